@@ -92,6 +92,9 @@ type Config struct {
 	// StartTimeout is how long the system may take to become ready; 0 selects DefaultStartTimeout.
 	// If it exceeds RecoveryTimeout, it also replaces that, because a recovery restarts nodes.
 	StartTimeout time.Duration `json:"start_timeout_ns,omitempty"`
+	// Election, unless it is 0, is the measured election time of a server that declares none. It sets
+	// the pace of the faults.
+	Election time.Duration `json:"election_ns,omitempty"`
 
 	// Subject names the system in summaries and reports. It does not affect the run.
 	Subject Subject `json:"-"`

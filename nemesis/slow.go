@@ -31,14 +31,14 @@ var (
 	slowGoroutines = slowVariant("pause/slow", "the random pauses of goroutines are long", world.SlowGoroutines, form{
 		text:  "slow goroutines {Nodes:nodes} by {By:1ns..1m}",
 		needs: []requirement{needRandomPauses},
-		about: "lets the random pauses of `-pauses` last up to TIME, instead of 256 ms",
+		about: "lets the random pauses of goroutines last up to TIME, instead of 256 ms",
 		step:  "pauses random goroutines of {Nodes} for up to {By}",
 	})
 )
 
 var (
 	needSlowdowns    = processOnly(requirementOf[target.Slowdowns]("slowdowns of processes"))
-	needRandomPauses = processOnly(traitRequirement("random pauses of goroutines, which need -simulated and -pauses",
+	needRandomPauses = processOnly(traitRequirement("random pauses of goroutines, which need -simulated",
 		func(t target.Traits) bool { return t.RandomPauses }))
 )
 

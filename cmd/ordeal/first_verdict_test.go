@@ -103,7 +103,7 @@ func TestLayerThatMattersIsNamed(t *testing.T) {
 	require.Contains(t, stderr, "the check passes without simulated time and the disk layer,")
 	summary, err := harness.ReadSummary(filepath.Join(dir, "out", "register-1"))
 	require.NoError(t, err)
-	require.Equal(t, "true", summary.Config.Options["no-disk"], "a replay must omit the layer too")
+	require.Equal(t, "disk", summary.Config.Options["without"], "a replay must omit the layer too")
 }
 
 // TestSimulatedRuntimeIsNotBlamedOnServer uses a server that, depending on its last argument, does
@@ -126,7 +126,7 @@ func TestSimulatedRuntimeIsNotBlamedOnServer(t *testing.T) {
 	summary, err := harness.ReadSummary(filepath.Join(dir, "out", "register-1"))
 	require.NoError(t, err)
 	require.False(t, summary.Config.Wall)
-	require.Equal(t, "0", summary.Config.Options["pauses"], "a replay must omit the pauses too")
+	require.Equal(t, "pauses", summary.Config.Options["without"], "a replay must omit the pauses too")
 
 	code, stdout, stderr = ordeal(t, dir, append(args, "-args=crash", "-seeds=2", "-simulated", "-check=false")...)
 	require.Equal(t, cli.ExitInconclusive, code, stdout+stderr)
@@ -145,7 +145,7 @@ func TestHelpOfTestListsFlags(t *testing.T) {
 	t.Parallel()
 	code, stdout, _ := ordeal(t, t.TempDir(), "help", "test")
 	require.Equal(t, cli.ExitOK, code)
-	require.Contains(t, stdout, "-no-disk")
+	require.Contains(t, stdout, "-without")
 }
 
 // TestFromGoTest tests a server from a module of its own, as its author would.

@@ -71,6 +71,7 @@ var sampleValues = map[string]string{
 	"rebuild":     "1-1",
 	"set":         "default",
 	"shrink":      "1s",
+	"without":     "disk",
 }
 
 // sampleFlag returns an argument that sets a flag to a valid value. Any file that it names is in dir.
@@ -94,9 +95,9 @@ func prerequisites(name, system string, listed []string) []string {
 		return []string{"-workload=register", "-seeds=1"}
 	case system == simulatedStore:
 		return nil
-	case name == "pauses" || name == "cover":
+	case name == "cover":
 		return []string{"-simulated"}
-	case slices.Contains([]string{"net", "no-disk", "no-clock", "isolation"}, name) &&
+	case slices.Contains([]string{"net", "without", "isolation"}, name) &&
 		slices.Contains(listed, "simulated"):
 		return []string{"-simulated=false"}
 	}
@@ -164,7 +165,7 @@ func TestHelpOmitsInapplicableFlags(t *testing.T) {
 		"nightly":        {"repeat", "trace"},
 		"hashes":         {"out", "keep", "json"},
 		"test ordeal":    {"check", "read-mode"},
-		"test redis":     {"check", "simulated", "pauses", "cover"},
+		"test redis":     {"check", "simulated", "cover"},
 		"test zookeeper": {"set"},
 		"ctl get":        {"bytes", "yes"},
 		"ctl bench":      {"json", "timeout", "yes"},

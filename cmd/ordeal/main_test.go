@@ -200,9 +200,9 @@ func TestInapplicableFlags(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644))
 	}
 	for _, line := range []string{
-		"test etcd -simulated -no-disk",
+		"test etcd -simulated -without=disk",
 		"test etcd -simulated -net=plain",
-		"test etcd -pauses=3",
+		"test etcd -without=pauses",
 		"test etcd -read-mode=list -nodes=1",
 		"test etcd -nemesis=list -seeds=3",
 		"test etcd -consistency=serializable",

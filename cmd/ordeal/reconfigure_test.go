@@ -43,7 +43,7 @@ settings: {cipher: {values: none, changeable: true, change_to: aes}}`
 	const plan = "+0.100s reconfigure all pick(1) graceful\n+0.600s for 0.100s kill all process\n"
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "faults.txt"), []byte(plan), 0o644))
 
-	code, stdout, stderr := ordeal(t, dir, "test", "-net=plain", "-no-disk", "-check=false", "-schedule=faults.txt",
+	code, stdout, stderr := ordeal(t, dir, "test", "-net=plain", "-without=disk", "-check=false", "-schedule=faults.txt",
 		"-workload=register", "-seeds=1", "-duration=1s", "-rate=100", "-clients=2", "-json")
 	require.Equal(t, cli.ExitOK, code, "%s%s", stdout, stderr)
 	require.Contains(t, stdout, "n1 changed cipher from none to aes")

@@ -63,7 +63,7 @@ func TestSecretsStayAtHome(t *testing.T) {
 			"-duration=300ms", "-rate=100", "-clients=2")...)
 	}
 	search("test", "-simulated", "-shrink=300ms", "-junit=out/junit.xml")
-	search("test", "-net=plain", "-no-disk", "-shrink=0", "-json", "-out=out/real")
+	search("test", "-net=plain", "-without=disk", "-shrink=0", "-json", "-out=out/real")
 	if testutil.Long { // it spends a fixed budget on a case
 		search("nightly", ".", "-shrink=0", "-for=1m", "-until-fail", "-out=out/nightly")
 	}

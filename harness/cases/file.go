@@ -68,6 +68,7 @@ type run struct {
 	Unhealed     bool              `json:"no_heal,omitempty"`
 	LastStage    string            `json:"last_stage,omitempty"`
 	StartTimeout duration          `json:"start_timeout,omitempty"`
+	Election     duration          `json:"election,omitempty"`
 	Options      map[string]string `json:"options,omitempty"`
 	Settings     map[string]string `json:"settings,omitempty"`
 	Refuted      []string          `json:"refuted,omitempty"`
@@ -258,6 +259,7 @@ func (c *Case) toFile() file {
 			Unhealed:     c.Unhealed,
 			LastStage:    c.LastStage,
 			StartTimeout: duration(c.StartTimeout),
+			Election:     duration(c.Election),
 			Options:      c.Options,
 			Settings:     c.Settings,
 			Refuted:      c.Refuted,
@@ -299,6 +301,7 @@ func (f file) toCase() (c *Case, err error) {
 		Unhealed:     f.Run.Unhealed,
 		LastStage:    f.Run.LastStage,
 		StartTimeout: time.Duration(f.Run.StartTimeout),
+		Election:     time.Duration(f.Run.Election),
 		Options:      f.Run.Options,
 		Settings:     f.Run.Settings,
 		Refuted:      f.Run.Refuted,

@@ -33,7 +33,6 @@ type buildSetup struct {
 	FileText  string `json:",omitempty"`
 	Nodes     int
 	Timeout   time.Duration
-	Pauses    int
 }
 
 // describeBuild returns the files and settings that are needed to repeat a run of the command later.
@@ -74,7 +73,6 @@ func (c *command) describeBuild() harness.Build {
 		FileText:  c.invocation.FileText,
 		Nodes:     c.Nodes,
 		Timeout:   c.Timeout,
-		Pauses:    c.pauses,
 	})
 	return b
 }
@@ -108,7 +106,6 @@ func (c *command) openBuild(box *sandbox.Sandbox, b harness.Build, paths map[str
 	old.invocation.FileText = setup.FileText
 	old.Nodes = setup.Nodes
 	old.Timeout = setup.Timeout
-	old.pauses = setup.Pauses
 	old.blocks = nil
 	if c.simulated {
 		// A run is exact only if its processes see the recorded paths.
@@ -140,7 +137,6 @@ func (c *command) newSimulator(box *sandbox.Sandbox) *simrun.Executor {
 		Program:  c.guest,
 		Args:     c.invocation.GuestArgs,
 		FileText: c.invocation.FileText,
-		Pauses:   c.pauses,
 		Blocks:   c.blocks,
 	}
 }

@@ -10,25 +10,22 @@ import (
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/setup"
-	"ordeal/harness/process/internal/simrun"
 )
 
 // electionSeed is the seed of the measurement. It is fixed, so that all searches of one build get the same
 // result in simulated time, and a seed selects the same run in each.
 const electionSeed = 1
 
-// measureElection measures the election time of a system that declares none, and makes it the option of
+// measureElection measures the election time of a system that declares none, and records it in
 // all later runs. A failure of the measurement is only printed, because the runs judge the system.
 func (c layerCheck) measureElection(ctx context.Context) error {
 	d, traits := c.driver, process.TraitsOf(c.Adapter)
 	plan := setup.ElectionPlan(d.Config)
-	isKnown := traits.ElectionMax > 0 || c.Election > 0
-	if isKnown || traits.NoFailover || c.Nodes-traits.Spares < machines.ReplaceMinNodes || plan == "" {
+	if traits.ElectionMax > 0 || traits.NoFailover || c.Nodes-traits.Spares < machines.ReplaceMinNodes || plan == "" {
 		return nil
 	}
-	d.Measured = []string{simrun.ElectionOption}
 	if !cli.IsSet(c.flags, "duration") {
-		d.Measured = append(d.Measured, "duration")
+		d.Measured = []string{"duration"}
 	}
 	if d.FailedEndsSearch() {
 		return nil
@@ -44,8 +41,9 @@ func (c layerCheck) measureElection(ctx context.Context) error {
 		fmt.Fprintf(c.status, "assuming an election time of %v: %s\n", c.ElectionTime(), whyUnmeasured(s))
 		return nil
 	}
-	d.Options[simrun.ElectionOption] = c.Election.String()
-	fmt.Fprintf(c.status, "measured an election time of about %v (to declare it instead, set the key `election`)\n", c.Election)
+	d.Election = c.Election
+	fmt.Fprintf(c.status, "measured an election time of about %v (to declare it instead, set the key `election`)\n",
+		c.Election)
 	return nil
 }
 

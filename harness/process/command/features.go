@@ -50,8 +50,8 @@ func (c *command) selectFeatures(obstacles sandbox.Features) string {
 
 	c.Disks = false
 	switch {
-	case c.noDisk:
-		missing("disks", "-no-disk")
+	case c.without.has(diskLayerName):
+		missing("disks", diskLayer.argument())
 	case obstacles.Seccomp != "":
 		missing("disks", obstacles.Seccomp)
 	default:
@@ -59,11 +59,11 @@ func (c *command) selectFeatures(obstacles sandbox.Features) string {
 		features = append(features, "disk faults")
 	}
 
-	c.Clocks = obstacles.Ptrace == "" && !c.noClock
+	c.Clocks = obstacles.Ptrace == "" && !c.without.has(clockLayerName)
 	if c.Clocks {
 		features = append(features, "clock jumps")
 	} else {
-		missing("clocks", cmp.Or(obstacles.Ptrace, "-no-clock"))
+		missing("clocks", cmp.Or(obstacles.Ptrace, clockLayer.argument()))
 	}
 
 	text := "available on this machine: " + strings.Join(features, ", ")

@@ -19,6 +19,7 @@ import (
 	"ordeal/harness/internal/sandbox"
 	"ordeal/harness/known"
 	"ordeal/harness/process/internal/setup"
+	"ordeal/harness/process/internal/simrun"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/workloads"
@@ -35,7 +36,7 @@ type layer struct {
 	name string
 	// flag is the name of the flag.
 	flag string
-	// off is the value of the flag that removes the layer.
+	// off is the value of the flag that removes the layer. For -without, it is one element of the list.
 	off string
 	// loss describes what runs without the layer lack.
 	loss string
@@ -45,17 +46,50 @@ type layer struct {
 	inUse func(*command) bool
 }
 
+// argument returns the argument of the command that removes the layer.
+func (l layer) argument() string { return "-" + l.flag + "=" + l.off }
+
+// The names that -without accepts, in addition to simrun.PausesLayer.
+const (
+	diskLayerName  = "disk"
+	clockLayerName = "clock"
+)
+
+// layerNames is the value of -without.
+type layerNames []string
+
+// String implements flag.Value.
+func (n *layerNames) String() string { return strings.Join(*n, ",") }
+
+// Set implements flag.Value.
+func (n *layerNames) Set(list string) error {
+	valid := []string{diskLayerName, clockLayerName, simrun.PausesLayer}
+	*n = xslices.SortedSet(strings.Fields(strings.ReplaceAll(list, ",", " ")))
+	for _, name := range *n {
+		if !slices.Contains(valid, name) {
+			return fmt.Errorf("unknown layer %q %s", name, phrase.Suggest(name, valid))
+		}
+	}
+	return nil
+}
+
+// has reports whether the named layer is removed.
+func (n *layerNames) has(name string) bool { return slices.Contains(*n, name) }
+
+// needRealTime reports whether one of the removed layers exists only in real time.
+func (n *layerNames) needRealTime() bool { return n.has(diskLayerName) || n.has(clockLayerName) }
+
 // pausesLayer is a part of simulationLayer.
 var pausesLayer = layer{
 	name:  "the pauses of goroutines",
-	flag:  "pauses",
-	off:   "0",
+	flag:  simrun.WithoutOption,
+	off:   simrun.PausesLayer,
 	loss:  "running without pauses, so races show only where a goroutine blocks",
 	doubt: "a race in the server, which -simulated -check=false searches for",
-	inUse: func(c *command) bool { return c.simulated && c.pauses != 0 },
+	inUse: func(c *command) bool { return c.simulated && !c.without.has(simrun.PausesLayer) },
 }
 
-// simulationLayer replaces realTimeLayers and networkLayer.
+// simulationLayer replaces diskLayer, clockLayer and networkLayer.
 var simulationLayer = layer{
 	name:  "simulated time",
 	flag:  "simulated",
@@ -64,22 +98,22 @@ var simulationLayer = layer{
 	inUse: func(c *command) bool { return c.simulated },
 }
 
-// realTimeLayers lists the layers that intercept a process in real time, the most intrusive first.
-var realTimeLayers = []layer{
-	{
-		name:  "the disk layer",
-		flag:  "no-disk",
-		off:   "true",
-		loss:  "running without disk faults, and a kill loses no writes",
-		inUse: func(c *command) bool { return c.Disks },
-	},
-	{
-		name:  "the clock layer",
-		flag:  "no-clock",
-		off:   "true",
-		loss:  "running without clock jumps",
-		inUse: func(c *command) bool { return c.Clocks },
-	},
+// diskLayer intercepts the system calls of a process in real time. It is the most intrusive layer.
+var diskLayer = layer{
+	name:  "the disk layer",
+	flag:  simrun.WithoutOption,
+	off:   diskLayerName,
+	loss:  "running without disk faults, and a kill loses no writes",
+	inUse: func(c *command) bool { return c.Disks },
+}
+
+// clockLayer starts a process in real time under ptrace, in order to adjust its clock.
+var clockLayer = layer{
+	name:  "the clock layer",
+	flag:  simrun.WithoutOption,
+	off:   clockLayerName,
+	loss:  "running without clock jumps",
+	inUse: func(c *command) bool { return c.Clocks },
 }
 
 // networkLayer is removed last, because its replacement does not suit every server either.
@@ -151,7 +185,7 @@ func (c layerCheck) suspectLayers(ctx context.Context, failure *checkFailure) er
 		restore()
 	}
 	wasSimulated := c.simulated
-	removed, restore := c.remove(append([]layer{simulationLayer}, realTimeLayers...))
+	removed, restore := c.remove([]layer{simulationLayer, diskLayer, clockLayer})
 	var err error = failure
 	if len(removed) > 0 {
 		err = c.attemptWithout(ctx, removed, failure)
@@ -215,8 +249,12 @@ func (c layerCheck) remove(layers []layer) (removed []layer, restore func()) {
 	for _, l := range layers {
 		if l.inUse(c.command) {
 			removed = append(removed, l)
-			values = append(values, c.flags.Lookup(l.flag).Value.String())
-			c.set(l, l.off)
+			values = append(values, c.valueOf(l))
+			off := l.off
+			if l.flag == simrun.WithoutOption {
+				off += "," + c.valueOf(l)
+			}
+			c.set(l, off)
 		}
 	}
 	return removed, func() {
@@ -235,6 +273,9 @@ func namesOf(layers []layer) string {
 	return strings.Join(names, " and ")
 }
 
+// valueOf returns the current value of the flag of a layer.
+func (c layerCheck) valueOf(l layer) string { return c.flags.Lookup(l.flag).Value.String() }
+
 // set changes the flag of a layer, without marking it as the user's choice.
 func (c layerCheck) set(l layer, value string) {
 	_ = c.flags.Lookup(l.flag).Value.Set(value) // the value is valid
@@ -243,10 +284,14 @@ func (c layerCheck) set(l layer, value string) {
 
 // requires reports whether the command line depends on a layer.
 func (c layerCheck) requires(l layer) bool {
-	if l.flag == simulationLayer.flag {
-		return !c.automatic || cli.IsSet(c.flags, "pauses")
+	isSet := func(name string) bool { return cli.IsSet(c.flags, name) }
+	switch l.flag {
+	case simulationLayer.flag:
+		return !c.automatic || slices.ContainsFunc(c.simulationFlags(), isSet)
+	case simrun.WithoutOption:
+		return false // it can only remove layers
 	}
-	return cli.IsSet(c.flags, l.flag)
+	return isSet(l.flag)
 }
 
 // attemptWithout repeats a check that has failed, after layers have been removed.
@@ -276,14 +321,17 @@ func (c layerCheck) continueWithout(layers []layer) error {
 	if c.driver.Failed != nil {
 		cause = fmt.Sprintf("the nodes serve without %s, but then fail", names)
 	}
+	arguments := xslices.Map(layers, func(l layer) string { return "-" + l.flag + "=" + c.valueOf(l) })
+	removal := strings.Join(slices.Compact(arguments), " ")
 	if slices.ContainsFunc(layers, c.requires) {
-		return fmt.Errorf("%s: use %s", cause, xslices.Join(layers, " ", func(l layer) string { return "-" + l.flag + "=" + l.off }))
+		return fmt.Errorf("%s: use %s", cause, removal)
 	}
 	fmt.Fprintln(c.status, cause)
 	for _, l := range layers {
-		fmt.Fprintf(c.status, "%s (-%s=%s skips these attempts)\n", l.loss, l.flag, l.off)
-		c.driver.Options[l.flag] = l.off
+		fmt.Fprintln(c.status, l.loss)
+		c.driver.Options[l.flag] = c.valueOf(l)
 	}
+	fmt.Fprintf(c.status, "%s skips these attempts\n", removal)
 	return nil
 }
 
@@ -351,6 +399,9 @@ func (c layerCheck) runOf(plan string, startLimit time.Duration) harness.Config 
 	}
 	if c.simulated {
 		run.Options["simulated"] = "true"
+	}
+	if len(c.without) > 0 {
+		run.Options[simrun.WithoutOption] = c.without.String()
 	}
 	return run
 }

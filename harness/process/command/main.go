@@ -87,8 +87,6 @@ const (
 	clientsDefault = 12
 	// timeoutDefault bounds each client request.
 	timeoutDefault = 2 * time.Second
-	// pausesDefault is the default of simproc.Command.GoroutinePauses for nodes.
-	pausesDefault = 60
 )
 
 // command holds the settings from the command line.
@@ -105,10 +103,8 @@ type command struct {
 	pins string
 	// net is one of netKinds.
 	net string
-	// noDisk runs the nodes without intercepting their system calls.
-	noDisk bool
-	// noClock runs the nodes without adjustable clocks.
-	noClock bool
+	// without is the value of -without.
+	without layerNames
 	// selectedNet is the type of network in use, which is never netAuto.
 	selectedNet string
 	// automatic is set if the user has left the kind of time open.
@@ -125,8 +121,6 @@ type command struct {
 	adapterFlags []string
 	// simulated selects simulated time. Unless the user has set it, prepare may change it.
 	simulated bool
-	// pauses controls how often the nodes' goroutines are delayed.
-	pauses int
 	// cover is the value of -cover.
 	cover bool
 	// blocks lists the server's basic blocks if cover is set.
@@ -222,23 +216,18 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 		"choose; \"default\" selects the first choice of all others")
 	fs.StringVar(&c.Settings.Read, simrun.ReadModeOption, "", "read `mode` of the clients; list prints the valid modes")
 	fs.DurationVar(&c.Timeout, simrun.TimeoutOption, c.Timeout, "maximum `duration` of each request")
-	fs.DurationVar(&c.Election, simrun.ElectionOption, 0, "`duration` of an election, which sets the pace of the "+
-		"faults; the default is the declared one, or else the one that -check measures")
 	fs.StringVar(&c.net, "net", netAuto, "network `type` in real time: namespaces, proxies, or plain (loopback "+
 		"without link faults); auto selects the first that this machine supports")
-	fs.BoolVar(&c.noDisk, "no-disk", false, "in real time, disable disk faults and the loss of unsynced writes")
-	fs.BoolVar(&c.noClock, "no-clock", false,
-		"in real time, disable clock jumps, for which the nodes are started under ptrace")
+	fs.Var(&c.without, simrun.WithoutOption, "comma-separated `layers` to remove if the server cannot run with "+
+		"them: disk or clock in real time, and pauses in simulated time")
 	fs.BoolVar(&c.simulated, "simulated", false, "run nodes and clients in simulated time, so that a seed "+
 		"reproduces a run exactly; Go systems only, and the default for an ordeal.yaml where possible")
-	fs.IntVar(&c.pauses, simrun.PausesOption, pausesDefault, "with -simulated, delay a node's goroutine at one in `n` "+
-		"allocations, locks and channel operations to expose races; 0 disables it")
 }
 
 // inapplicableFlags returns the flags of defineFlags and NewDriver for which the system has no use.
 func (c *command) inapplicableFlags() (names []string) {
 	if c.traits.RealTime != "" {
-		names = append(names, "simulated", "pauses", "cover")
+		names = append(names, "simulated", "cover")
 	}
 	if len(c.traits.Reads) == 0 {
 		names = append(names, simrun.ReadModeOption)
@@ -260,8 +249,9 @@ func (c *command) checkFlags() error {
 		cli.RejectFlags(c.flags, listsReads, "with -read-mode=list",
 			cli.FlagsExcept(c.flags, simrun.ReadModeOption)...),
 		cli.RejectFlags(c.flags, c.simulated, "with -simulated", c.adapterFlags...),
-		cli.RejectFlags(c.flags, c.simulated, "with -simulated", "net", "no-disk", "no-clock"),
-		cli.RejectFlags(c.flags, !c.simulated, "without -simulated", "pauses", "cover"),
+		cli.RejectFlags(c.flags, c.simulated, "with -simulated", "net"),
+		cli.RejectFlags(c.flags, c.simulated && c.without.needRealTime(), "with -simulated", simrun.WithoutOption),
+		cli.RejectFlags(c.flags, !c.simulated, "without -simulated", c.simulationFlags()...),
 		cli.RejectFlags(c.flags, c.cover, "with -cover, which measures a search of one version", upgradeFlag),
 	); err != nil {
 		return err
@@ -271,8 +261,6 @@ func (c *command) checkFlags() error {
 		return fmt.Errorf("-nodes=%d: want 1 to %d", c.Nodes, process.NodesMax)
 	case c.Timeout <= 0:
 		return fmt.Errorf("-timeout=%v: want a positive duration", c.Timeout)
-	case c.Election < 0:
-		return fmt.Errorf("-election=%v: want a positive duration", c.Election)
 	case !slices.Contains(netKinds, c.net):
 		return fmt.Errorf("-net=%s: want %s", c.net, strings.Join(netKinds, ", "))
 	}

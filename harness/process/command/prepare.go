@@ -181,7 +181,6 @@ func (c *command) offerBuilds(d *cli.Command, box *sandbox.Sandbox) {
 	}
 	d.BuildOptions = []string{"bin"}
 	d.TestOptions = testOptions
-	d.RunOptions = []string{simrun.ElectionOption}
 	if c.simulated {
 		d.RunOptions = simrun.RunOptions
 		d.SimulatesProcesses = true
@@ -296,7 +295,7 @@ func (c *command) install(d *cli.Command, box *sandbox.Sandbox) {
 		c.Network = networks[netProxies]
 		c.Disks = true
 		c.Clocks = true
-		c.RandomPauses = c.pauses > 0
+		c.RandomPauses = !c.without.has(simrun.PausesLayer)
 		c.Simulation = new(simulated.Conn)
 		d.System = servers.New(c.Config)
 		d.Executor = nil
@@ -312,11 +311,14 @@ func (c *command) install(d *cli.Command, box *sandbox.Sandbox) {
 
 // needsRealTime returns the reason why simulated time cannot be the default, or "".
 func (c *command) needsRealTime() string {
-	realTimeFlags := append([]string{"bin", "net", "no-disk", "no-clock", "repeat"}, c.adapterFlags...)
+	realTimeFlags := append([]string{"bin", "net", "repeat"}, c.adapterFlags...)
 	for _, name := range realTimeFlags {
 		if cli.IsSet(c.flags, name) {
 			return "-" + name + " requires it"
 		}
+	}
+	if c.without.needRealTime() {
+		return "-" + simrun.WithoutOption + "=" + c.without.String() + " requires it"
 	}
 	if c.upgradesToExecutable() {
 		return "an executable in -" + upgradeFlag + " requires it"
@@ -324,10 +326,18 @@ func (c *command) needsRealTime() string {
 	return c.traits.RealTime
 }
 
+// simulationFlags returns the flags that need simulated time, given their current values.
+func (c *command) simulationFlags() []string {
+	if c.without.has(simrun.PausesLayer) {
+		return []string{simrun.WithoutOption, "cover"}
+	}
+	return []string{"cover"}
+}
+
 // useRealTime gives up on simulated time, and prints the reason if announce is set. It returns a
 // usage error if a flag requires simulated time.
 func (c *command) useRealTime(reason string, announce bool) error {
-	for _, name := range []string{"pauses", "cover"} {
+	for _, name := range c.simulationFlags() {
 		if cli.IsSet(c.flags, name) {
 			return harness.Usagef("-%s does not apply in real time; remove it. "+
 				"Simulated time is unavailable: %s", name, reason)

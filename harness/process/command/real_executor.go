@@ -19,7 +19,6 @@ import (
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/setup"
-	"ordeal/harness/process/internal/simrun"
 	"ordeal/harness/process/internal/tuning"
 	"ordeal/harness/process/servers"
 	"ordeal/workloads"
@@ -57,10 +56,10 @@ type realJob struct {
 	ReportsProgress bool
 
 	// The remaining fields are those of the command that the run, or the check of the setup, may change.
-	Settings        process.Settings
-	Upgrade         *machines.Upgrade
-	Net             string
-	NoDisk, NoClock bool
+	Settings process.Settings
+	Upgrade  *machines.Upgrade
+	Net      string
+	Without  layerNames
 }
 
 // realResult is the outcome of a realJob. It may have both a summary and an error.
@@ -103,8 +102,7 @@ func (e realExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summa
 		Settings:        tuning.PinnedFor(e.Settings, c),
 		Upgrade:         upgrade,
 		Net:             e.net,
-		NoDisk:          e.noDisk,
-		NoClock:         e.noClock,
+		Without:         e.without,
 	})
 	if err != nil {
 		return nil, err
@@ -166,10 +164,9 @@ func (c *command) performJob(ctx context.Context, dir string, box *sandbox.Sandb
 
 	c.Settings = job.Settings
 	c.Upgrade = job.Upgrade
-	c.Election = simrun.ElectionOf(job.Config, c.Election)
+	c.Election = job.Config.Election
 	c.net = job.Net
-	c.noDisk = job.NoDisk
-	c.noClock = job.NoClock
+	c.without = job.Without
 	c.selectFeatures(box.Features)
 	system := servers.New(c.Config)
 

@@ -216,7 +216,7 @@ func TestPanicBeforeReadiness(t *testing.T) {
 			t.Run(flaw+check, func(t *testing.T) {
 				t.Parallel()
 				code, text, _ := runCommand(t, "check:"+flaw, check,
-					"-net=plain", "-no-disk", "-no-clock", "-nemesis=none", "-duration=100ms", "-rate=200")
+					"-net=plain", "-without=disk,clock", "-nemesis=none", "-duration=100ms", "-rate=200")
 				require.Equal(t, cli.ExitFail, code, "%s", text)
 				require.Contains(t, text, "Panic on n1: at the start")
 			})
@@ -245,7 +245,7 @@ func TestCheckFindsMissingCalls(t *testing.T) {
 
 func TestPausesAreRejectedAfterFallback(t *testing.T) {
 	t.Setenv("PATH", "")
-	code, text, _ := runCommand(t, "check:no simulated build", "-pauses=5")
+	code, text, _ := runCommand(t, "check:no simulated build", "-without=pauses")
 	require.Equal(t, cli.ExitUsage, code, "%s", text)
-	require.Contains(t, text, "-pauses does not apply in real time")
+	require.Contains(t, text, "-without does not apply in real time")
 }

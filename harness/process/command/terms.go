@@ -20,7 +20,7 @@ import (
 )
 
 // testOptions is the value of driver.Driver.TestOptions.
-var testOptions = []string{simrun.TimeoutOption, simrun.ElectionOption, simrun.PausesOption, "net", "no-disk", "no-clock"}
+var testOptions = []string{simrun.TimeoutOption, simrun.WithoutOption, "net"}
 
 // testKeys lists the keys of an ordeal.yaml that cannot change the behavior of the system, apart from
 // those that declare checks.

@@ -42,8 +42,6 @@ type Executor struct {
 	FileText string
 	// Sandbox removes the directory of a run that is killed.
 	Sandbox *sandbox.Sandbox
-	// Pauses is simproc.Command.GoroutinePauses for nodes.
-	Pauses int
 	// Blocks lists the server's basic blocks if summaries must include their coverage.
 	Blocks []harness.Block
 	// Locations maps the paths of an earlier build's executables to where they are now.

@@ -25,13 +25,12 @@ func simulatedSetting(t harness.Config) string {
 // runPlan is the configuration passed to a simulated run. Equal plans produce identical runs.
 type runPlan struct {
 	harness.Config
-	// The next five fields are those of the same name in machines.Config.
+	// The next four fields are those of the same name in machines.Config.
 	Settings process.Settings
 	Upgrade  *machines.Upgrade `json:",omitempty"`
 	Nodes    int
 	Timeout  time.Duration
-	Election time.Duration `json:",omitempty"`
-	// Pauses is the value of -pauses.
+	// Pauses is simproc.Command.GoroutinePauses for the nodes.
 	Pauses int
 }
 
@@ -77,7 +76,7 @@ func (s *Executor) DefaultDuration(c harness.Config) time.Duration {
 	isLate := func(e nemesis.Entry) bool { return e.At > c.Duration }
 	mayBeLong := s.Upgrade == nil && (c.Schedule == "" || slices.ContainsFunc(plan.Schedule, isLate))
 	if mayBeLong && s.testsElections(c) && s.hasBursts(c) {
-		election := cmp.Or(ElectionOf(c, s.Election), machines.ElectionMax(s.Adapter))
+		election := cmp.Or(c.Election, machines.ElectionMax(s.Adapter))
 		return max(c.Duration, electingRunElections*election)
 	}
 	return c.Duration
@@ -89,8 +88,7 @@ func (s *Executor) plan(t harness.Config) runPlan {
 	upgrade := s.upgradeOf(t)
 	nodes := s.nodesOf(t)
 	timeout := s.timeoutOf(t)
-	election := ElectionOf(t, s.Election)
-	pauses := s.pausesOf(t)
+	pauses := pausesOf(t)
 	t.Bursts = s.hasBursts(t)
 	t.Settings = nil
 	t.Options = nil   // the other fields hold the parsed values
@@ -103,7 +101,6 @@ func (s *Executor) plan(t harness.Config) runPlan {
 		Upgrade:  upgrade,
 		Nodes:    nodes,
 		Timeout:  timeout,
-		Election: election,
 		Pauses:   pauses,
 	}
 }
@@ -150,13 +147,12 @@ func applyFlag(s *process.Settings, name, value string) error {
 const (
 	NodesOption    = "nodes"
 	TimeoutOption  = "timeout"
-	ElectionOption = "election"
-	PausesOption   = "pauses"
+	WithoutOption  = "without"
 	ReadModeOption = "read-mode"
 )
 
 // RunOptions lists the options in which the runs of one Executor may differ.
-var RunOptions = []string{NodesOption, tuning.Option, TimeoutOption, ElectionOption, PausesOption, ReadModeOption}
+var RunOptions = []string{NodesOption, tuning.Option, TimeoutOption, WithoutOption, ReadModeOption}
 
 // nodesOf returns the number of data nodes in a run.
 func (s *Executor) nodesOf(c harness.Config) int {
@@ -193,18 +189,16 @@ func (s *Executor) timeoutOf(c harness.Config) time.Duration {
 	return s.Timeout
 }
 
-// ElectionOf returns machines.Config.Election for a run, or fallback if the run lacks that option.
-func ElectionOf(c harness.Config, fallback time.Duration) time.Duration {
-	if election, err := time.ParseDuration(c.Options[ElectionOption]); err == nil {
-		return election
-	}
-	return fallback
-}
+// PausesLayer is the name in WithoutOption that turns the random pauses of goroutines off.
+const PausesLayer = "pauses"
 
-// pausesOf returns the odds of the random pauses in a run.
-func (s *Executor) pausesOf(c harness.Config) int {
-	if odds, err := strconv.Atoi(c.Options[PausesOption]); err == nil {
-		return odds
+// pauseOdds delays a node's goroutine at one in this many allocations, locks and channel operations.
+const pauseOdds = 60
+
+// pausesOf returns runPlan.Pauses for a run.
+func pausesOf(c harness.Config) int {
+	if slices.Contains(strings.Split(c.Options[WithoutOption], ","), PausesLayer) {
+		return 0
 	}
-	return s.Pauses
+	return pauseOdds
 }

@@ -36,7 +36,7 @@ func TestLongRunsFollowTheMeasuredElection(t *testing.T) {
 		process.Adapter
 		process.LeaderReporter
 	}{}
-	c := harness.Config{Workload: "register", Options: map[string]string{ElectionOption: "5s"}}
+	c := harness.Config{Workload: "register", Election: 5 * time.Second}
 	for !s.hasBursts(c) {
 		c.Seed++
 	}
