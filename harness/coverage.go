@@ -34,8 +34,6 @@ type Block struct {
 	Range string `json:"range"`
 	// Source is the source text that the page shows for the block.
 	Source string `json:"source"`
-	// Guard has the function and the condition of a block that refuses an input, and is otherwise "".
-	Guard string `json:"guard,omitempty"`
 	// Statements is the number of statements in the block.
 	Statements int `json:"statements"`
 	// Runs is the number of runs that entered the block.
@@ -61,31 +59,6 @@ func (c *Coverage) Merge(o Coverage) {
 	} else if o.Runs > 0 {
 		*c = Coverage{Runs: o.Runs, Blocks: slices.Clone(o.Blocks)}
 	}
-}
-
-// GuardCoverage describes the guards of the measured code.
-type GuardCoverage struct {
-	// Blocks lists the guards, those that refused in the fewest runs first.
-	Blocks []Block
-	// Refused counts the guards that have refused something in any run.
-	Refused int
-}
-
-// Guards returns the coverage of the blocks that have a Guard.
-func (c Coverage) Guards() (g GuardCoverage) {
-	for _, b := range c.Blocks {
-		if b.Guard != "" {
-			g.Blocks = append(g.Blocks, b)
-			g.Refused += min(b.Runs, 1)
-		}
-	}
-	slices.SortStableFunc(g.Blocks, func(a, b Block) int { return a.Runs - b.Runs })
-	return g
-}
-
-// Share returns the percentage of the given number of runs that entered the block.
-func (b Block) Share(runs int) string {
-	return fmt.Sprintf("%.1f%%", 100*float64(b.Runs)/float64(runs))
 }
 
 // PackageCoverage is the coverage of one package.
@@ -144,7 +117,6 @@ func (c Coverage) Write(dir string) error {
 		return page.Execute(w, map[string]any{
 			"CSS":      template.CSS(report.BaseCSS()),
 			"Runs":     c.Runs,
-			"Guards":   c.Guards(),
 			"Packages": c.Packages(),
 		})
 	})

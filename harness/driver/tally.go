@@ -376,9 +376,6 @@ func (d printer) printDetails(w io.Writer, t *Tally) {
 		fmt.Fprintf(w, "changes of leader: %d\n", *t.LeaderChanges)
 	}
 	d.printStates(w, t)
-	if g := t.Coverage.Guards(); len(g.Blocks) > 0 {
-		fmt.Fprintf(w, "guards: %d of %d refused something\n", g.Refused, len(g.Blocks))
-	}
 }
 
 // printTables prints a table of the fault families, and one of the states with the rarest first. It

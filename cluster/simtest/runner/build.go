@@ -18,7 +18,6 @@ import (
 	"github.com/gofrs/flock"
 
 	"ordeal"
-	"ordeal/cluster/internal/guards"
 	"ordeal/harness"
 	"ordeal/harness/driver"
 	"ordeal/harness/simproc/toolchain"
@@ -47,7 +46,7 @@ type tree struct {
 	// cache is the directory for the tree's workers, in the user's cache. Each tree has its own, so
 	// that several checkouts do not overwrite each other's workers.
 	cache string
-	// sources caches the result of readSource.
+	// sources caches the result of sourceLines.
 	sources sync.Map
 }
 
@@ -219,56 +218,31 @@ func (t *tree) parseProfile(profile string) (harness.Coverage, error) {
 	_, profile, _ = strings.Cut(profile, "\n") // the mode
 	for line := range strings.Lines(profile) {
 		var b harness.Block
-		var block guards.Span
+		var firstLine, lastLine, column int
 		b.File, line, _ = strings.Cut(line, ":")
 		b.Range, _, _ = strings.Cut(line, " ")
-		_, err := fmt.Sscanf(line, "%d.%d,%d.%d %d %d",
-			&block.Start.Line, &block.Start.Column, &block.End.Line, &block.End.Column, &b.Statements, &b.Runs)
+		_, err := fmt.Sscanf(line, "%d.%d,%d.%d %d %d", &firstLine, &column, &lastLine, &column, &b.Statements, &b.Runs)
 		if err != nil {
 			return c, fmt.Errorf("invalid cover profile line %q: %w", line, err)
 		}
-		source, err := t.readSource(b.File)
-		if err != nil {
-			return c, err
-		}
-		if block.End.Line <= len(source.lines) {
-			b.Source = strings.Join(source.lines[block.Start.Line-1:block.End.Line], "\n")
-		}
-		for _, g := range source.guards {
-			if g.StartsIn(block) {
-				b.Guard = g.Function + ": " + g.Text
-			}
+		if source := t.sourceLines(b.File); lastLine <= len(source) {
+			b.Source = strings.Join(source[firstLine-1:lastLine], "\n")
 		}
 		c.Blocks = append(c.Blocks, b)
 	}
 	return c, nil
 }
 
-// sourceFile is a file that a profile names.
-type sourceFile struct {
-	// lines is empty if the file cannot be read.
-	lines []string
-	// guards lists the guards of the file.
-	guards []guards.Guard
-}
-
-// readSource returns a file that a profile names. Each file is read once, so that edits during a
-// search do not affect its result.
-func (t *tree) readSource(file string) (source sourceFile, err error) {
-	if cached, ok := t.sources.Load(file); ok {
-		return cached.(sourceFile), nil
+// sourceLines returns the lines of a file that a profile names. Each file is read once, so that
+// edits during a search do not affect its result.
+func (t *tree) sourceLines(file string) []string {
+	lines, ok := t.sources.Load(file)
+	if !ok {
+		path := filepath.Join(t.root, strings.TrimPrefix(file, modulePrefix))
+		text, _ := os.ReadFile(path) // the page can do without the source
+		lines, _ = t.sources.LoadOrStore(file, strings.Split(string(text), "\n"))
 	}
-	name := strings.TrimPrefix(file, modulePrefix)
-	text, _ := os.ReadFile(filepath.Join(t.root, name)) // the source is optional
-	source.lines = strings.Split(string(text), "\n")
-	if len(text) > 0 {
-		source.guards, err = guards.Find(name, string(text))
-		if err != nil {
-			return source, fmt.Errorf("find the guards of %s: %w", name, err)
-		}
-	}
-	cached, _ := t.sources.LoadOrStore(file, source)
-	return cached.(sourceFile), nil
+	return lines.([]string)
 }
 
 // stepFunctions lists the functions in which the turns of the nodes begin, as locations of Delve.
