@@ -9,7 +9,6 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/internal/admin"
-	"ordeal/cluster/internal/situations"
 	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
@@ -48,8 +47,6 @@ type Sim struct {
 	OnWrongDisk func(store, owner world.NodeID, refused bool)
 	// watcher is the argument of target.Traits.WatchNodes, or nil.
 	watcher *target.NodeWatcher
-	// pairs recognizes the unusual states of replicas.
-	pairs *situations.Pairs
 
 	// storeSet holds the stores, with their disks and engines.
 	storeSet
@@ -177,7 +174,6 @@ func (c *Sim) subscribe() {
 
 	event.On(&stores.Load, c.recordDiskStall)
 	event.On(&stores.PDMembersLearned, c.recordPDMembers)
-	c.pairs = situations.WatchPairs(stores, c)
 	c.subscribeAudits(stores)
 	c.subscribeChanges(stores, pds)
 	event.On(&stores.RegistrationRefused, c.onRegistrationRefused)

@@ -84,25 +84,6 @@ func (c *Sim) PendingWrites(storeID world.NodeID, region uint64) int {
 	return 0
 }
 
-// PeerStatus implements situations.Cluster.
-func (c *Sim) PeerStatus(storeID world.NodeID, region uint64) (status event.PeerStatus, ok bool) {
-	s := c.store(storeID)
-	if s == nil || s.store == nil || !c.World.Up(storeID) {
-		return status, false
-	}
-	status, ok = s.store.PeerStatus(region)
-	status.Restarted = status.Restarted && s.downSince > 0 // the first start is no restart
-	return status, ok
-}
-
-// ReplicaStates implements target.ReplicaWatch.
-func (c *Sim) ReplicaStates(storeID world.NodeID, region uint64) []target.ReplicaState {
-	return c.pairs.ReplicaStates(storeID, region)
-}
-
-// Pairs returns how often each change of a region has found a replica in each unusual state.
-func (c *Sim) Pairs() map[string]uint64 { return c.pairs.Counts() }
-
 // CountHibernating returns the number of hibernating peers and the total number of peers on running
 // stores.
 func (c *Sim) CountHibernating() (hibernating, all int) {

@@ -152,7 +152,6 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	r.World = testbed.World()
 	r.Observer = state.NewObserver(r.World, r.Config.Regions)
 	r.Observer.KeepsMoments = r.Config.Observe
-	r.Observer.WatchSituations(&r.Knobs)
 	r.CountDecisions()
 	journal, logErr := r.openLog(testbed.Events)
 	bugErr := enableBug(r.Config.Bug)
@@ -221,8 +220,6 @@ func (sys system) AddToSummary(s *harness.Summary) {
 		s.SetMoments(slices.Clone(r.Observer.Moments))
 	}
 	addSituations(s, "client interruptions", r.Cluster.InterruptedSteps())
-	addSituations(s, "pairs", r.Cluster.Pairs())
-	addSituations(s, "repeated failures", r.Observer.Retries.Counts)
 	addSituations(s, "crashes at file operations", r.Cluster.FileCrashes())
 	addSituations(s, "errors of file operations", r.Cluster.FileErrors())
 	s.Conditions = r.conditions()

@@ -35,8 +35,6 @@ const (
 type reach struct {
 	// events is the result of Summary.EventCounts.
 	events map[string]uint64
-	// states is Summary.Reached.
-	states map[string]uint64
 	// checks counts the evaluations of each check, by its title.
 	checks map[string]uint64
 	// available is Summary.Available.
@@ -54,7 +52,7 @@ func searchReach(t *testing.T, flags ...string) (runs []reach) {
 		if err := s.Err(); err != nil {
 			t.Errorf("%s seed %d: %v", s.Workload, s.Seed, err)
 		}
-		r := reach{events: s.EventCounts(), states: s.Reached, checks: map[string]uint64{}, available: s.Available}
+		r := reach{events: s.EventCounts(), checks: map[string]uint64{}, available: s.Available}
 		for _, c := range s.Checks {
 			r.checks[c.Title] += c.Times
 		}
@@ -154,30 +152,6 @@ func TestRunsReachEveryKindOfEvent(t *testing.T) {
 			t.Errorf("%s: fewer than %d%% of the runs have:\n%s", api.name, reachPercentMin, strings.Join(short, "\n"))
 		}
 	}
-}
-
-// pairsPercentMin is the share of the possible pairs that the first reachBatch runs must reach.
-const pairsPercentMin = 95
-
-// TestRunsReachEveryPair checks that each change of a region finds a replica in each unusual state, unless
-// the store prevents that. If a pair is missing, improve its construction in the step pairs.
-func TestRunsReachEveryPair(t *testing.T) {
-	testutil.OnlyLong(t)
-	counts := map[string]uint64{}
-	var missing []string
-	for runs := 0; runs == 0 || (len(missing) > 0 && runs < reachRunsMax); runs += reachBatch {
-		for _, r := range rawAPI.batch(t, runs) {
-			for name, n := range r.states {
-				if pair, ok := strings.CutPrefix(name, "pairs"+harness.SituationSeparator); ok {
-					counts[pair] += n
-				}
-			}
-		}
-		require.NotEmpty(t, counts)
-		missing = xslices.Filter(slices.Sorted(maps.Keys(counts)), func(pair string) bool { return counts[pair] == 0 })
-		require.LessOrEqual(t, 100*len(missing), (100-pairsPercentMin)*len(counts), missing)
-	}
-	require.Empty(t, missing)
 }
 
 // familyPercentMin is the share of default runs in which each fault family must take effect.

@@ -116,8 +116,7 @@ type Peer struct {
 	SizeCheckPending bool
 }
 
-// PeerStatus describes what a peer and its store are doing. Unlike a [Peer], it can be read in the
-// middle of a turn.
+// PeerStatus describes what a peer and its store are doing, so that a step can wait for a state.
 type PeerStatus struct {
 	// Region is the peer's descriptor, which has no members if the peer is uninitialized.
 	Region *metapb.Region

@@ -20,8 +20,6 @@ import (
 // demand for that work too. In the step repeated-failures, one stage of an operation fails while all
 // else works, and the operation is requested again and again. A few regions are treated like that at
 // once, each with another failure, because they then share the cost of the waiting.
-//
-// situations.Retries counts the second and third consecutive failures that were reached.
 
 var checkAfterRepeatedFailures = state.NewCheck("operation fails although its obstacle is gone",
 	"An operation succeeds once its fault has healed, however often it has failed before.")

@@ -9,7 +9,6 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/internal/apiclient"
 	"ordeal/cluster/internal/pdcheck"
-	"ordeal/cluster/internal/situations"
 	"ordeal/cluster/invariants"
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/knobs"
@@ -54,8 +53,6 @@ type Observer struct {
 	KeepsMoments bool
 	// Moments holds the latest times at which states were reached, if KeepsMoments is set.
 	Moments []harness.Moment
-	// Retries counts consecutive failures. It is nil until WatchSituations is called.
-	Retries *situations.Retries
 }
 
 // pdNames holds the names for violations in PD's own Raft group. The invariants see that group as
@@ -139,12 +136,6 @@ func (ob *Observer) subscribe() {
 		ob.Placement.onOperatorEnded(e.OperatorRecord)
 		ob.Timeline.onOperatorEnded(e.OperatorRecord)
 	})
-}
-
-// WatchSituations starts to count situations. A retry counts if it follows the previous attempt by
-// half an election timeout.
-func (ob *Observer) WatchSituations(k *knobs.Knobs) {
-	ob.Retries = situations.WatchRetries(ob.Stores, ob.PDs, ob.w.Now, k.Elections(1)/2)
 }
 
 // onMerged records that a region was merged into another.
