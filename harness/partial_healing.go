@@ -34,6 +34,9 @@ type PartialHealing struct {
 	// Meanwhile, unless it is nil, makes further checks once the majority has served. The minority still has
 	// its fault, and the clients visit the regions. Its result is that of a check.
 	Meanwhile func(p world.Proc, m *nemesis.Minority, regions []target.Region) error
+	// Finally, unless it is nil, follows the last probes, and so may leave no healthy majority. The
+	// minority still has its fault, and the clients visit the regions.
+	Finally func(p world.Proc, m *nemesis.Minority, regions []target.Region)
 }
 
 // PartialHealingStep keeps the faults of a minority. Its Run must call StepRun.HealPartially.
@@ -160,8 +163,22 @@ func (s *partialHealing) run() error {
 	if err := s.probeMajority(regions); err != nil || s.in.Failed() {
 		return err
 	}
-	if err := s.checkTransfer(regions); err != nil || s.options.Meanwhile == nil || s.in.Failed() {
+	if err := s.checkTransfer(regions); err != nil || s.in.Failed() {
 		return err
+	}
+	if err := s.checkMeanwhile(regions); err != nil || s.in.Failed() {
+		return err
+	}
+	if s.options.Finally != nil {
+		s.options.Finally(s.p, s.minority, regions)
+	}
+	return nil
+}
+
+// checkMeanwhile calls PartialHealing.Meanwhile, and probes again if that has taken any time.
+func (s *partialHealing) checkMeanwhile(regions []target.Region) error {
+	if s.options.Meanwhile == nil {
+		return nil
 	}
 	began := s.p.Now()
 	err := s.options.Meanwhile(s.p, s.minority, regions)

@@ -329,8 +329,8 @@ func TestCheckOfPDHandover(t *testing.T) {
 }
 
 func TestCheckOfRest(t *testing.T) {
-	runSabotages(t, scenario{plan: "then lasting-faults seed(SEED) nemesis(partition/pd)"}, []sabotage{
-		{check: "reactions do not come to rest", before: "lasting-faults", do: func(r saboteur) {
+	runSabotages(t, scenario{plan: "then partial-healing seed(SEED) nemesis(partition/pd)"}, []sabotage{
+		{check: "reactions do not come to rest", before: "partial-healing", do: func(r saboteur) {
 			r.every(r.Knobs.Elections(1), func(p world.Proc) {
 				if g := r.Cluster.Regions()[0]; g.Leader != 0 {
 					_ = r.Cluster.TransferLeader(p, g.ID, g.Followers()[0])

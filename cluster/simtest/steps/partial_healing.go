@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"ordeal/internal/diskhealth"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -41,6 +43,19 @@ const (
 	handoverHeartbeats = 12
 )
 
+const (
+	// One in spreadOdds steps ends with faults of all voters of a region.
+	spreadOdds = 2
+	// These last for noticeElections election timeouts under load, within which a store notices each
+	// of them, and then for idleElections without load.
+	noticeElections = 20
+	idleElections   = 8
+	// Either part continues until no reaction has repeated for quietElections, but at most
+	// prolongationsMax times that long.
+	quietElections   = 10
+	prolongationsMax = 15
+)
+
 // healPartially performs the step partial-healing.
 func (r *Set) healPartially(step *harness.StepRun) error {
 	k := r.Knobs
@@ -55,6 +70,7 @@ func (r *Set) healPartially(step *harness.StepRun) error {
 			}
 			return nil
 		},
+		Finally: r.spreadFaults,
 	})
 }
 
@@ -124,6 +140,53 @@ func (r *Set) checkPDHandover(p world.Proc, m *nemesis.Minority) {
 			return
 		}
 		_, _ = client.Timestamp() // a failure only postpones the next write
+	}
+}
+
+// spreadFaults may give a fault to each voter of a region that is not in the minority.
+//
+// A store reacts to its own fault by relying on another store. If that one has a fault too, their
+// reactions must still end; see checks.Rest.
+func (r *Set) spreadFaults(p world.Proc, m *nemesis.Minority, regions []target.Region) {
+	in, rng := r.Step.Injector(), r.Step.Rand(checks.SpreadAction)
+	if !xrand.OneIn(rng, spreadOdds) || !r.Step.Performs(checks.SpreadAction) {
+		return
+	}
+	injected := false
+	for _, store := range in.RegionAt(regions[0].Start).Voters() {
+		faults := xslices.Filter(r.handicapsOf(rng, store), in.CanInject)
+		if len(faults) > 0 && !slices.Contains(m.Nodes, store) {
+			in.Inject(p, checks.SpreadAction, xrand.Pick(rng, faults...))
+			injected = true
+		}
+	}
+	if !injected {
+		return
+	}
+	r.outlastReactions(p, noticeElections)
+	defer r.Handle.SuspendClients()()
+	r.outlastReactions(p, idleElections)
+}
+
+// handicapsOf returns the faults with which a store still runs, but is a bad leader.
+func (r *Set) handicapsOf(rng *rand.Rand, store world.NodeID) []nemesis.Fault {
+	delay := xrand.LogBetween(rng, 2*r.slowDiskThreshold(), slowDiskFactor*r.slowDiskThreshold()/2)
+	return []nemesis.Fault{
+		nemesis.DiskFaultOn(store, world.DiskFault{Slow: delay.Round(time.Millisecond)}),
+		nemesis.DiskFaultOn(store, world.DiskFault{Low: true}),
+		nemesis.SeparationFromPD(r.Cluster, store),
+	}
+}
+
+// outlastReactions waits for some election timeouts, and then for as long as reactions repeat. A
+// correct store thus pays little for the long wait that a verdict needs.
+func (r *Set) outlastReactions(p world.Proc, elections int) {
+	for i := 0; i < elections && !r.HasViolation(); i++ {
+		p.Sleep(r.Knobs.Elections(1))
+	}
+	quiet := r.Knobs.Elections(quietElections)
+	for i := 0; r.Rest.Check(quiet) && i < prolongationsMax; i++ {
+		p.Sleep(quiet)
 	}
 }
 

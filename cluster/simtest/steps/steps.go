@@ -151,19 +151,6 @@ var AfterSchedule = []Kind{
 	},
 	{
 		StepKind: harness.StepKind{
-			Name:      "lasting-faults",
-			About:     "several replicas of a region keep their faults, until the cluster's reactions have ended",
-			PerRun:    0.3,
-			Needs:     []string{"disk/device", "partition/pd"},
-			Uses:      []string{"kill/store", "partition/store"},
-			Selective: true,
-		},
-		requires:     []precondition{hasFewRegions},
-		takesReplica: true,
-		perform:      (*Set).runLastingFaults,
-	},
-	{
-		StepKind: harness.StepKind{
 			Name:   "pd-rotation",
 			About:  "each PD member becomes the leader, and must have the state of its predecessors",
 			PerRun: 0.4,

@@ -73,11 +73,16 @@ func (s *Service) limit() time.Duration {
 	return failover + clientDelayMax + s.snapshotTime + time.Duration(s.Config.Regions)*state.RecoverTimePerRegion
 }
 
-// isTolerated implements availability.Promise.Tolerates. A store hands its leaders over if its disk is slow
-// or nearly full, or if it alone has lost PD. The step partial-healing makes these faults severe enough for
-// the store to notice them, whereas those of a schedule may have any strength.
+// SpreadAction is the number of the action with which the step partial-healing gives faults to the
+// majority too.
+const SpreadAction = 1
+
+// isTolerated implements availability.Promise.Tolerates. A store hands its leaders over if its disk
+// is slow or nearly full, or if it alone has lost PD. The step partial-healing makes these faults
+// severe enough for the store to notice them, whereas those of a schedule may have any strength.
+// After its SpreadAction, no healthy store is left to take the leaders.
 func isTolerated(f world.FaultRecord, _ world.Impairment) bool {
-	return f.StepName == harness.PartialHealingStep.Name
+	return f.StepName == harness.PartialHealingStep.Name && f.Action != SpreadAction
 }
 
 // Demand runs f in n procs, each with its index and a client. It waits until they have returned or the
