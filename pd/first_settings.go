@@ -33,23 +33,6 @@ import (
 // that it has. Older builds propose nothing, and an operator may omit a flag when replacing them. So a
 // leader also infers the replicas and the GC life time from the state that earlier leaders have left.
 
-const (
-	// gcIntervalMin and gcIntervalMax bound the interval between garbage collections.
-	gcIntervalMin, gcIntervalMax = time.Second, 10 * time.Minute
-	// gcPollInterval is the interval at which the collector polls a safe point that only clients advance.
-	gcPollInterval = time.Minute
-	// gcDelayMax is the time by which a collection may be late without suggesting a longer life time.
-	gcDelayMax = time.Minute
-)
-
-// GCInterval returns the time between two garbage collections.
-func (s Settings) GCInterval() time.Duration {
-	if s.GCLifeTime == 0 {
-		return gcPollInterval
-	}
-	return min(max(s.GCLifeTime, gcIntervalMin), gcIntervalMax)
-}
-
 // provisional holds what a leader knows about the settings before they are stored, apart from proposals.
 type provisional struct {
 	// policy is the record in the format before version 5, or nil. It has the schedulers, and also the

@@ -1,16 +1,12 @@
 package pd
 
 import (
-	"errors"
 	"time"
 
-	"ordeal/internal/engine"
 	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/restart"
 	"ordeal/internal/setting"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
-	"ordeal/world"
 )
 
 // This file holds the methods with which observers inspect a member between its turns. They have no
@@ -99,75 +95,30 @@ func (m *Member) Overdue() (o *schedule.Operator, excess time.Duration) {
 	return o, excess
 }
 
+// Counters holds a member's event counts since it started.
+type Counters struct {
+	// Dropped counts malformed messages, and responses discarded because too many were pending.
+	Dropped uint64
+	// StaleHeartbeats counts region heartbeats that were older than PD's view.
+	StaleHeartbeats uint64
+	// InvalidHeartbeats counts region heartbeats that were malformed.
+	InvalidHeartbeats uint64
+	// OperatorsStarted counts the accepted operators. Each is counted again by one of the next
+	// three fields once it has an outcome.
+	OperatorsStarted uint64
+	// OperatorsFinished counts the operators that completed all of their steps.
+	OperatorsFinished uint64
+	// OperatorsCanceled counts the operators that became stale or were canceled on request.
+	OperatorsCanceled uint64
+	// OperatorsExpired counts the operators that made no progress for too long.
+	OperatorsExpired uint64
+	// ScheduleTicks counts the scheduling ticks as leader, one every Config.ScheduleEvery.
+	ScheduleTicks uint64
+}
+
 // Counters returns the member's event counts since it started.
 func (m *Member) Counters() Counters {
 	c := m.counters
 	c.Dropped += m.outbox.dropped
 	return c
-}
-
-// Twin loads an inert copy of the member from its disk, as a restart would. Observers may call it
-// between steps. It returns nil and no error if the member has lost its disk or was removed.
-func (m *Member) Twin() (*restart.Twin, error) {
-	eng := m.rep.eng.Inert()
-	cfg := m.cfg
-	cfg.Events = nil // the copy must publish nothing
-	cfg.Settings = m.own
-	loaded, err := open(cfg, world.Env{Addr: m.env.Addr}, eng)
-	removed := m.rep.removed && errors.Is(err, ErrRemoved)
-	lostDisk := m.rep.fenced && !m.rep.removed
-	if removed || lostDisk {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	// The other members would send the newer member list again.
-	loaded.rep.quorum.received = m.rep.quorum.adopted
-	loaded.rep.adoptMembers()
-	loaded.rep.group.ReleaseCache() // as an idle member does
-	if m.provisional != nil && loaded.provisional != nil {
-		// The nodes would repeat their proposals.
-		loaded.useSettings(loaded.provisional.withPolicy(m.cfg.Settings))
-	}
-	t := &restart.Twin{
-		Live:   m,
-		Loaded: loaded,
-		Disk:   eng,
-		Limits: map[string]int{
-			"evictions.version":  core.EvictionsMax,
-			"evictions.order":    core.EvictionsMax,
-			"history.records":    schedule.HistoryMax,
-			"waitForGraph.edges": 2 * waitEdgesMax, // a map entry and a slice element for each edge
-		},
-	}
-	for _, r := range loaded.Regions() {
-		t.Members += len(r.Region.GetPeers())
-	}
-	// Only the leader keeps the applied state in memory, and it is ahead of its disk until its
-	// changes are applied.
-	hasLeaderState := m.term != 0 && m.rebuild == nil
-	isAhead := !m.isApplied() || len(m.dirtyRegions) > 0
-	if !hasLeaderState || isAhead {
-		t.Live = m.rep
-		t.Loaded = loaded.rep
-	}
-	return t, nil
-}
-
-// LoadInert loads an inert copy of a member from its disk, as a restart would. Observers may call it at
-// any time. The result has no live member. It is nil, without an error, in the same cases as that of
-// [Member.Twin]. Like a restart, LoadInert may panic if the state is invalid.
-func LoadInert(cfg Config, addr world.Addr, disk *engine.Engine) (*restart.Twin, error) {
-	eng := disk.Inert()
-	cfg.Events = nil // the copy must publish nothing
-	loaded, err := open(cfg, world.Env{Addr: addr}, eng)
-	if errors.Is(err, ErrRemoved) || (err == nil && loaded.rep.fenced) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	return &restart.Twin{Loaded: loaded, Disk: eng}, nil
 }

@@ -170,3 +170,20 @@ func (s Settings) newSchedulerSet() (*schedule.SchedulerSet, error) {
 	}
 	return schedule.NewSchedulerSet(names...)
 }
+
+const (
+	// gcIntervalMin and gcIntervalMax bound the interval between garbage collections.
+	gcIntervalMin, gcIntervalMax = time.Second, 10 * time.Minute
+	// gcPollInterval is the interval at which the collector polls a safe point that only clients advance.
+	gcPollInterval = time.Minute
+	// gcDelayMax is the time by which a collection may be late without suggesting a longer life time.
+	gcDelayMax = time.Minute
+)
+
+// GCInterval returns the time between two garbage collections.
+func (s Settings) GCInterval() time.Duration {
+	if s.GCLifeTime == 0 {
+		return gcPollInterval
+	}
+	return min(max(s.GCLifeTime, gcIntervalMin), gcIntervalMax)
+}

@@ -20,16 +20,6 @@ func (g *Group) isVoter() bool {
 	return slices.Contains(conf.GetVoters(), g.cfg.Peer) || slices.Contains(conf.GetVotersOutgoing(), g.cfg.Peer)
 }
 
-// isVoteRequest reports whether m requests a vote or a pre-vote.
-func isVoteRequest(m *raftpb.Message) bool {
-	return m.GetType() == raftpb.MsgVote || m.GetType() == raftpb.MsgPreVote
-}
-
-// isVoteRefusal reports whether m refuses a vote or a pre-vote.
-func isVoteRefusal(m *raftpb.Message) bool {
-	return m.GetReject() && (m.GetType() == raftpb.MsgVoteResp || m.GetType() == raftpb.MsgPreVoteResp)
-}
-
 // addCommitHint adds the hint to an outgoing message that needs one.
 func (g *Group) addCommitHint(m *raftpb.Message) {
 	if isVoteRequest(m) || (isVoteRefusal(m) && !g.isVoter()) {

@@ -28,3 +28,11 @@ func (g *Group) recordState(s coverage.State) {
 		f(s.Name)
 	}
 }
+
+// recordDeposed records the coverage states of a leader stepping down.
+func (g *Group) recordDeposed() {
+	g.recordState(stateLeaderDeposed)
+	if g.log.lastIndex() > g.CommitIndex() {
+		g.recordState(stateDeposedWithTail)
+	}
+}

@@ -111,7 +111,7 @@ var steps = map[string]step{
 		explanation: "The peer is destroyed. A tombstone on disk prevents delayed messages from recreating it.",
 	},
 	journal.OperatorStarted: {
-		file:     "pd/member.go",
+		file:     "pd/scheduling.go",
 		function: "addOperator",
 		explanation: "The placement driver starts an operator: a short sequence of steps that repairs or " +
 			"rebalances one region.",
@@ -128,7 +128,7 @@ var steps = map[string]step{
 		explanation: "The new replica has applied a snapshot at this index and replicates the log from there.",
 	},
 	journal.OperatorEnded: {
-		file:        "pd/member.go",
+		file:        "pd/scheduling.go",
 		function:    "onOperatorEnded",
 		explanation: "The leader's heartbeats show that the region has reached the operator's target state.",
 	},
@@ -191,7 +191,7 @@ var heartbeatSteps = map[string]step{
 			"driver routes clients by them, and rejects any that are older than what it knows.",
 	},
 	journal.OperatorStarted: {
-		file:     "pd/member.go",
+		file:     "pd/scheduling.go",
 		function: "addOperator",
 		explanation: "An administrator has asked to move all leaders off the store, so the placement " +
 			"driver starts an operator: a short sequence of steps for one region. It requests a " +

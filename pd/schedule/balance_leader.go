@@ -67,11 +67,6 @@ func (in Input) transferToLightestStore(sources, targets []*core.StoreInfo, slac
 	return nil
 }
 
-// planTransfer plans a leader transfer, or returns nil if the region does not allow it.
-func (in Input) planTransfer(r *core.RegionInfo, kind Kind, from, to uint64, reason string) *Operator {
-	return newOperator(in, r, kind, reason, TransferLeader{From: from, To: to})
-}
-
 // EvictLeader returns an operator that transfers one leader off a store, or nil.
 // Rules.EvictLeaderStores prevents other leaders from moving there.
 func EvictLeader(in Input, store uint64) *Operator {

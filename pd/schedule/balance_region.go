@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"ordeal/internal/proto/region"
 	"ordeal/pd/core"
@@ -138,6 +139,10 @@ func (in Input) isPrematureMove(r *core.RegionInfo, from, to *core.StoreInfo) bo
 	overdrains := (in.storeWeight(from)-weight(r))*n < sum
 	return (lighterBusy && (overfills || overdrains)) || (heavierBusy && overdrains)
 }
+
+// moveBackCooldown is how long balancing avoids moving a region back to a store that it left, since
+// another region can be moved instead.
+const moveBackCooldown = time.Minute
 
 // hasJustLeft reports whether balancing has moved r off a store within the moveBackCooldown.
 func (in Input) hasJustLeft(r *core.RegionInfo, s *core.StoreInfo) bool {

@@ -139,19 +139,3 @@ func (in Input) balanceWriteLoad() *Operator {
 	}
 	return nil
 }
-
-// filterMoving excludes stores that take part in an operator other than a leader transfer.
-func filterMoving(in Input, s *core.StoreInfo) string {
-	if n := in.Running.stores[s.ID()].operators[groupMoves]; n > 0 {
-		return fmt.Sprintf("has %d %s", n, groupMoves)
-	}
-	return ""
-}
-
-// filterUnmeasured excludes stores whose load may be higher than PD knows.
-func filterUnmeasured(_ Input, s *core.StoreInfo) string {
-	if s.Counts.Unmeasured > 0 {
-		return fmt.Sprintf("has %d regions of unknown load", s.Counts.Unmeasured)
-	}
-	return ""
-}

@@ -1,0 +1,91 @@
+package pd
+
+import (
+	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/pd/core"
+	"ordeal/world"
+)
+
+// bootstrap registers the first region and its store. It succeeds once per cluster. The region must
+// cover all keys.
+func (m *Member) bootstrap(req *pdpb.BootstrapRequest) error {
+	r := req.GetRegion()
+	switch {
+	case m.bootstrapped:
+		return requestErrorf(pdpb.ErrorType_ALREADY_BOOTSTRAPPED, "the cluster is already bootstrapped")
+	case len(r.GetStartKey()) > 0 || len(r.GetEndKey()) > 0:
+		return requestErrorf(pdpb.ErrorType_INVALID_VALUE, "the first region must cover all keys, got %s",
+			region.Format(r))
+	case region.FindPeer(r, req.GetStore().GetId()) == nil:
+		return requestErrorf(pdpb.ErrorType_INVALID_VALUE, "store %d has no peer of %s",
+			req.GetStore().GetId(), region.Format(r))
+	}
+	// Validate the region with a dry run, since a rejected request must have no effect.
+	scratch := core.NewCluster(core.Liveness{})
+	if _, err := scratch.ProcessHeartbeat(&core.RegionInfo{Region: r}); err != nil {
+		return err
+	}
+	if err := m.putStore(req.GetStore()); err != nil {
+		return err
+	}
+	_, err := m.cluster.ProcessHeartbeat(&core.RegionInfo{Region: r})
+	wire.Must(err, "pd: add the first region") // it is valid, and there are no others
+	first := &pdpb.RegionHeartbeatRequest{Region: r}
+	event.Publish(&m.cfg.Events.RegionHandled, RegionHandled{Source: m.source(), Heartbeat: first})
+
+	// The store chose these IDs, so they must never be allocated.
+	m.ids.skip(r.GetId(), m.saveIDs)
+	for _, p := range r.GetPeers() {
+		m.ids.skip(p.GetId(), m.saveIDs)
+	}
+	m.outbox.put(numberedKey(prefixRegion, r.GetId()), wire.Marshal(r))
+	m.saveCluster()
+	m.bootstrapped = true
+	return nil
+}
+
+// A PD that has lost its data looks like a new one. If a new store bootstrapped it, clients would
+// find no keys, and the rebuild would later discard their writes. The difference is that the stores
+// of the lost PD keep calling. An empty PD therefore listens for them during Config.BootstrapDelay,
+// and admits no store while they call. A new store then joins the cluster after the rebuild.
+
+// OtherCluster returns the ID of another cluster whose nodes are calling this member, or 0.
+func (m *Member) OtherCluster() uint64 {
+	if m.cfg.OtherCluster == nil {
+		return 0
+	}
+	return m.cfg.OtherCluster(m.rep.clusterID)
+}
+
+// checkMayBootstrap returns a retryable error if req would begin a new cluster, and must wait.
+func (m *Member) checkMayBootstrap(req *ordealpb.PDRequest) error {
+	if m.bootstrapped || m.rebuild != nil || (req.GetBootstrap() == nil && req.GetPutStore() == nil) {
+		return nil
+	}
+	if other := m.OtherCluster(); other != 0 {
+		return requestErrorf(pdpb.ErrorType_UNKNOWN, "the placement driver is empty, but nodes of cluster %d "+
+			"are calling it, so it must be rebuilt; see `ordeal ctl doctor`", other)
+	}
+	// Stores may register meanwhile. Until they have, PD cannot respond to them, and their search for
+	// its leader would take several seconds.
+	if req.GetBootstrap() != nil && m.now.Sub(m.startedAt) < m.cfg.BootstrapDelay {
+		return requestErrorf(pdpb.ErrorType_UNKNOWN, "the placement driver has just started, and listens for "+
+			"the stores of an earlier cluster")
+	}
+	return nil
+}
+
+// postponeBootstrap makes a store repeat its offer of the first region if that must wait, and
+// reports whether it has done so. A store takes any error as the sign that another store has
+// bootstrapped the cluster, so the response is a redirection without a target.
+func (m *Member) postponeBootstrap(ev *world.Event, req *ordealpb.PDRequest) bool {
+	if ev.Kind != world.EventMessage || req.GetBootstrap() == nil || m.checkMayBootstrap(req) == nil {
+		return false
+	}
+	m.replyNow(ev, m.notLeaderResponse(req.GetId()))
+	return true
+}

@@ -1,0 +1,153 @@
+package pd
+
+import (
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/pd/core"
+	"ordeal/pd/schedule"
+	"ordeal/raft"
+	"ordeal/world"
+)
+
+// source returns the Source of the member's events.
+func (m *Member) source() Source { return Source{Member: m.rep.id(), Now: m.now, Cluster: m.cluster} }
+
+// publishStoreChanged publishes the new state of a store.
+func (m *Member) publishStoreChanged(s core.StoreInfo) {
+	failed := m.recovery.attempt != 0 && slices.Contains(m.recovery.failed, s.ID())
+	event.Publish(&m.cfg.Events.StoreChanged, StoreChanged{Source: m.source(), Store: s, Failed: failed})
+}
+
+// publishSettings publishes the settings in effect. req may be nil.
+func (m *Member) publishSettings(req *ordealpb.PolicyRequest) {
+	event.Publish(&m.cfg.Events.SettingsChanged, SettingsChanged{
+		Source:   m.source(),
+		Settings: m.cfg.Settings,
+		Version:  m.leaderVersion(),
+		Request:  req,
+	})
+}
+
+// publishDispatched publishes the command for a region, which may be nil.
+func (m *Member) publishDispatched(snap *core.Snapshot, region uint64, cmd *pdpb.RegionHeartbeatResponse) {
+	event.Publish(&m.cfg.Events.Dispatched, Dispatched{
+		Source:       m.source(),
+		Region:       region,
+		Stores:       snap.Stores(),
+		Rules:        m.cfg.Rules,
+		Command:      cmd,
+		RepairPaused: m.pauses[string(schedule.KindReplica)] > 0,
+	})
+}
+
+// id returns the node ID that identifies the member in events.
+func (r *replica) id() world.NodeID { return world.NodeID(r.self) }
+
+// groupRegion represents the Raft group with the given members as a region.
+func groupRegion(list *ordealpb.PDMembers) *metapb.Region {
+	r := &metapb.Region{Id: GroupID, RegionEpoch: &metapb.RegionEpoch{ConfVer: 1 + list.GetVersion(), Version: 1}}
+	for _, member := range list.GetMembers() {
+		p := &metapb.Peer{Id: member.GetId(), StoreId: member.GetId()}
+		if member.GetLearner() {
+			p.Role = metapb.PeerRole_Learner
+		}
+		r.Peers = append(r.Peers, p)
+	}
+	return r
+}
+
+// publishStart publishes the member's initial state. The most recent member lists may have been
+// lost in a crash.
+func (r *replica) publishStart() {
+	if r.fenced {
+		event.Publish(&r.cfg.Events.Fenced, event.Fenced{Store: r.id()})
+		return
+	}
+	if r.isWaiting() {
+		// A founder starts when it is admitted. A joining member has no replica until then.
+		if r.isEmpty() {
+			event.Publish(&r.cfg.Events.Loaded, event.Loaded{Store: r.id()})
+		}
+		return
+	}
+	h := r.group.HardState()
+	event.Publish(&r.cfg.Events.Started, event.Started{
+		Store:   r.id(),
+		Region:  &metapb.Region{Id: GroupID},
+		Applied: r.applied.Index,
+		Term:    h.Term,
+		Vote:    h.Vote,
+		Commit:  h.Commit,
+	})
+	if len(r.members.GetMembers()) > 0 {
+		event.Publish(&r.cfg.Events.RegionChanged, event.RegionChanged{Store: r.id(), Region: groupRegion(r.members)})
+	}
+}
+
+// publishReady publishes the events for a Ready: the group's writes and this member's election.
+func (r *replica) publishReady(rd *raft.Ready) {
+	events := r.cfg.Events
+	if rd.Snapshot != nil {
+		event.Publish(&events.SnapshotApplied, event.SnapshotApplied{
+			Store:  r.id(),
+			Region: groupRegion(r.members),
+			Index:  r.applied.Index,
+			Term:   r.applied.Term,
+		})
+	}
+	if event.HasSubscribers(&events.Appended) {
+		for _, e := range rd.Appended {
+			event.Publish(&events.Appended, event.Appended{
+				Store:  r.id(),
+				Region: GroupID,
+				Index:  e.GetIndex(),
+				Term:   e.GetTerm(),
+				Hash:   xxhash.Sum64(e.GetData()),
+			})
+		}
+	}
+	for _, e := range rd.Appended {
+		if event.HasSubscribers(&events.ConfChangeProposed) && raft.IsConfChange(e) && r.group.IsLeader() {
+			w, _ := decodeEntry(e)
+			event.Publish(&events.ConfChangeProposed, event.ConfChangeProposed{
+				Store:         r.id(),
+				Before:        groupRegion(r.members),
+				After:         groupRegion(membersIn(w)),
+				Index:         e.GetIndex(),
+				Term:          e.GetTerm(),
+				Applied:       r.applied.Index,
+				PromoteLagMax: promoteLagMax,
+			})
+		}
+	}
+	if rd.HardStateChanged {
+		h := r.group.HardState()
+		event.Publish(&events.HardState, event.HardState{
+			Store:  r.id(),
+			Region: GroupID,
+			Term:   h.Term,
+			Vote:   h.Vote,
+			Commit: h.Commit,
+		})
+	}
+	if rd.LeaderChanged && r.group.IsLeader() {
+		event.Publish(&events.Elected, event.Elected{Store: r.id(), Region: GroupID, Term: r.group.Term()})
+	} else if rd.LeaderChanged {
+		event.Publish(&events.LeaderChanged, event.LeaderChanged{Store: r.id(), Region: GroupID, Term: r.group.Term()})
+	}
+}
+
+// publishLeaderMessage publishes an event if m, which the member is about to step, comes from a
+// current leader.
+func (r *replica) publishLeaderMessage(m *raft.Message) {
+	kind := raft.KindOf(m)
+	if kind != raft.KindOther && kind != raft.KindVote && m.GetTerm() >= r.group.Term() {
+		event.Publish(&r.cfg.Events.LeaderMessage, event.LeaderMessage{Store: r.id(), Region: GroupID, Term: m.GetTerm()})
+	}
+}
