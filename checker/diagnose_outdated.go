@@ -50,11 +50,12 @@ func (dg *diagnoser) matchOutdatedRead(o *Op) diagnosis {
 	return d
 }
 
-// matchUnorderedStates matches a read of one content if the counterexample shows another content both
-// before that read and after the first content. No order of the two contents then explains the reads,
-// as in the overlapping zones of Gibbons and Korach (1997), so one of them has missed a write. Unlike
-// matchOutdatedRead, this needs no certainty about the order of the writes, which may have overlapped
-// or timed out. If the reads of either content could be wrong, the one that disappears first is blamed.
+// matchUnorderedStates matches a read of one content if the counterexample shows another content
+// both before that read and after the first content. No order of the two contents then explains the
+// reads, as in the overlapping zones of Gibbons and Korach (1997), so one of them has missed a
+// write. Unlike matchOutdatedRead, this needs no certainty about the order of the writes, which may
+// have overlapped or timed out. If the reads of either content could be wrong, the one that
+// disappears first is blamed.
 func (dg *diagnoser) matchUnorderedStates(o *Op) diagnosis {
 	missed := dg.missedState(o)
 	if missed == nil {
@@ -146,52 +147,4 @@ func (dg *diagnoser) lastNewerOp(o *Op, ops, writers []*Op) (last *Op) {
 		}
 	}
 	return last
-}
-
-// matchLostElement matches the wrong read of a list or set if it lacks an element that had been
-// acknowledged or read. The read is stale if a later read has the element. The element is lost if a
-// read without it has one that was added later. Otherwise the history allows both causes.
-func (dg *diagnoser) matchLostElement(o, wrong *Op) diagnosis {
-	earlier, element := dg.missedElement(o)
-	if o != wrong || earlier == nil {
-		return diagnosis{}
-	}
-
-	hasElement := func(r *Op) bool { return r.Return > o.Return && slices.Contains(r.Items, element) }
-	if slices.ContainsFunc(dg.keyOps, hasElement) {
-		return diagnoseStaleRead(earlier, o)
-	}
-
-	addedLater := map[string]bool{}
-	for _, a := range dg.keyOps {
-		addedLater[a.Value] = addedLater[a.Value] || (isInsertion(a) && a.Invoke > earlier.Return)
-	}
-	misses := xslices.Filter(dg.keyOps, func(r *Op) bool { return r.observes() && !slices.Contains(r.Items, element) })
-	hasLater := func(r *Op) bool { return slices.ContainsFunc(r.Items, func(e string) bool { return addedLater[e] }) }
-	if slices.ContainsFunc(misses, hasLater) {
-		return diagnosis{anomaly: anomaly.LostWrite, guarantee: durability, other: earlier, wrong: o}
-	}
-	return diagnoseLostOrStale(earlier, o, misses)
-}
-
-// isInsertion reports whether o adds an element to a list or a set.
-func isInsertion(o *Op) bool { return o.Kind == Append || o.Kind == Add }
-
-// missedElement returns an element that the read o lacks, and the operation of the counterexample
-// that had inserted or read it before o was invoked. earlier is nil if there is no such element.
-func (dg *diagnoser) missedElement(o *Op) (earlier *Op, element string) {
-	isMissing := func(e string) bool { return !slices.Contains(o.Items, e) }
-	before := xslices.Filter(dg.shown, func(n *Op) bool { return n.Outcome == Ok && n.Return < o.Invoke })
-	for _, w := range before {
-		if isInsertion(w) && w.wrote() && isMissing(w.Value) {
-			return w, w.Value
-		}
-	}
-	onlyGrows := !slices.ContainsFunc(dg.keyOps, func(n *Op) bool { return n.Kind != Get && !isInsertion(n) })
-	for _, r := range before {
-		if i := slices.IndexFunc(r.Items, isMissing); i >= 0 && onlyGrows {
-			return r, r.Items[i]
-		}
-	}
-	return nil, ""
 }

@@ -92,7 +92,8 @@ type RecordedVersions string
 const (
 	// AllVersions means that both fields are as the store has reported them.
 	AllVersions RecordedVersions = ""
-	// CreationsOnly means that Version is 1 in an event that has created its key, and 0 in the others.
+	// CreationsOnly means that Version is 1 in an event that has created its key, and 0 in the
+	// others.
 	CreationsOnly RecordedVersions = "creations"
 	// NoVersions means that Version is 0 in all events.
 	NoVersions RecordedVersions = "none"
@@ -143,4 +144,36 @@ func (f *Feed) describe(kind OpKind) (call, response string) {
 		return call, fmt.Sprint("progress at revision ", f.Revision)
 	}
 	return call, "{" + formatFirst(f.Events, changesShown, ", ", Change.String) + "}"
+}
+
+// Detail holds the fields of a request and its response that only a store with revisions has. Only
+// package checker/revision can check a history with details.
+type Detail struct {
+	// Batch identifies the writes of one client that take effect together or not at all.
+	Batch int `json:"batch,omitempty"`
+	// AsOf is the revision of the state that a read returned, unless that is Op.Revision.
+	AsOf int64 `json:"as_of,omitempty"`
+	// Local is set if the node chose the revision AsOf.
+	Local bool `json:"local,omitempty"`
+	// Future is set if the node refused the revision AsOf as not yet reached.
+	Future bool `json:"future,omitempty"`
+	// KeysOnly is set if a read requested no values.
+	KeysOnly bool `json:"keys_only,omitempty"`
+	// CountOnly is set if a read requested no keys.
+	CountOnly bool `json:"count_only,omitempty"`
+	// Seen holds the revision and version of each key that a read returned.
+	Seen []Condition `json:"seen,omitempty"`
+	// Count is the number of keys in the range of a scan, ignoring its limit, or nil.
+	Count *int64 `json:"count,omitempty"`
+	// If is the condition of a Compare operation.
+	If *Condition `json:"if,omitempty"`
+	// Lease is the lease of a put. A delete with a lease only removes a key that has that lease.
+	Lease int64 `json:"lease,omitempty"`
+}
+
+// Condition requires that a key has had Version puts since its creation or, if Version is 0, that
+// its last change was at revision Modified. An absent key has 0 for both.
+type Condition struct {
+	Modified int64 `json:"modified,omitempty"`
+	Version  int64 `json:"version,omitempty"`
 }

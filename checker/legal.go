@@ -17,8 +17,9 @@ const (
 
 // legalResponses returns Violation.Legal.
 //
-// A response of a register is legal if the history of its key, as known when the response arrived, would
-// be linearizable with it. The counterexample cannot decide that, since it omits concurrent writes.
+// A response of a register is legal if the history of its key, as known when the response arrived,
+// would be linearizable with it. The counterexample cannot decide that, since it omits concurrent
+// writes.
 func (dg *diagnoser) legalResponses(wrong *Op) []string {
 	if dg.isObject {
 		return dg.legalResultOfObject(wrong)
@@ -37,7 +38,8 @@ func (dg *diagnoser) legalResponses(wrong *Op) []string {
 	return dg.tryResponses(wrong, slices.DeleteFunc(known, isAlike))
 }
 
-// knownAt returns the other operations on the key, without the responses that followed that of wrong.
+// knownAt returns the other operations on the key, without the responses that followed that of
+// wrong.
 func (dg *diagnoser) knownAt(wrong *Op) (known []Op) {
 	for _, o := range dg.keyOps {
 		switch op := *o; {
@@ -55,7 +57,8 @@ func (dg *diagnoser) knownAt(wrong *Op) (known []Op) {
 	return known
 }
 
-// observing returns the operation that o would be if it had found c. A scan becomes a get of the key.
+// observing returns the operation that o would be if it had found c. A scan becomes a get of the
+// key.
 func (dg *diagnoser) observing(o *Op, c content) Op {
 	op := Op{ID: o.ID, Client: o.Client, Kind: Get, Key: dg.Key, Invoke: o.Invoke, Return: o.Return, Outcome: Ok}
 	if o.isConditional() {
@@ -89,8 +92,8 @@ func (dg *diagnoser) tryResponses(wrong *Op, known []Op) (legal []string) {
 	return legal
 }
 
-// candidateContents returns the absence of the key, and the contents that were not certainly overwritten
-// when wrong was invoked. Those of acknowledged writes come first.
+// candidateContents returns the absence of the key, and the contents that were not certainly
+// overwritten when wrong was invoked. Those of acknowledged writes come first.
 func candidateContents(wrong *Op, known []Op) []content {
 	overwritten := Beginning
 	for i := range known {

@@ -219,8 +219,8 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 }
 
 // formatHeadline is like formatMessage, but omits the details. If a response does not reflect an
-// earlier operation, the headline names both results and their servers. The clients are not to blame,
-// and log positions mean nothing to most readers.
+// earlier operation, the headline names both results and their servers. The clients are not to
+// blame, and log positions mean nothing to most readers.
 func (dg *diagnoser) formatHeadline(d diagnosis) string {
 	earlier := d.other
 	o := d.wrong
@@ -243,7 +243,8 @@ func (dg *diagnoser) formatHeadline(d diagnosis) string {
 			return fmt.Sprintf("%s, although the acknowledged increments amount to %s", found, dg.Legal[0])
 		}
 	} else if !dg.differsFrom(earlier, o) {
-		// Only its log position shows that the earlier operation was newer, so a value is better evidence.
+		// Only its log position shows that the earlier operation was newer, so a value is better
+		// evidence.
 		writers := xslices.Filter(dg.writers(dg.observedContent(o)), dg.containsOp)
 		earlier = cmp.Or(dg.lastNewerOp(o, dg.shown, writers), earlier)
 	}
@@ -272,7 +273,8 @@ func (dg *diagnoser) formatRequest(o *Op) string {
 	return withArticle(o.Kind.String())
 }
 
-// formatFinding states what o has observed: `a get at s4 found x = "7"`. The adverb precedes the verb.
+// formatFinding states what o has observed: `a get at s4 found x = "7"`. The adverb precedes the
+// verb.
 func (dg *diagnoser) formatFinding(o *Op, adverb string) string {
 	if dg.isObject || o.ReadUnknown {
 		return fmt.Sprintf("%s %sreturned %s for %s", dg.formatRequest(o), adverb, o.Response(), objectName(dg.Key))
@@ -304,9 +306,6 @@ func (dg *diagnoser) formatEvent(o *Op) string {
 	}
 	return o.label() + " was acknowledged"
 }
-
-// label names the operation by its client and request, for example `c3's put x = "7"`.
-func (o *Op) label() string { return o.ClientName() + "'s " + o.Call() }
 
 func (dg *diagnoser) formatContent(v content) string { return v.format(dg.Key) }
 

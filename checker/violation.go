@@ -7,7 +7,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"ordeal/checker/anomaly"
 	"ordeal/internal/phrase"
 	"ordeal/world"
 )
@@ -30,7 +29,8 @@ type Violation struct {
 	Stalls  bool `json:"-"`
 	// Events lists the few events that constitute the violation, in order.
 	Events []Event `json:"events,omitempty"`
-	// Workload names the workload whose clients observed the violation, or is "". The harness sets it.
+	// Workload names the workload whose clients observed the violation, or is "". The harness sets
+	// it.
 	Workload string `json:"-"`
 	// Key is the key whose history is wrong. It is empty for an invariant of the store.
 	Key string `json:"key,omitempty"`
@@ -41,32 +41,34 @@ type Violation struct {
 	Message string `json:"message"`
 	// Brief is Message without the details that a title omits, or "" if it has none.
 	Brief string `json:"-"`
-	// Concerns lists the keys, regions and nodes that have failed, in addition to Key and to those of
-	// Ops. [Violation.Objects] returns all of them.
+	// Concerns lists the keys, regions and nodes that have failed, in addition to Key and to those
+	// of Ops. [Violation.Objects] returns all of them.
 	Concerns world.Objects `json:"concerns,omitzero"`
 	// Stack is the stack trace or the last output of a node that has crashed, or "".
 	Stack string `json:"stack,omitempty"`
 	// At is the time on the world's clock at which an invariant violation was detected. It is 0 if
 	// the time is unknown or given by Ops.
 	At world.Time `json:"-"`
-	// Since is the time at which a lasting condition began, such as an outage that was detected at At.
-	// It is 0 for other violations, and if the time is unknown.
+	// Since is the time at which a lasting condition began, such as an outage that was detected at
+	// At. It is 0 for other violations, and if the time is unknown.
 	Since world.Time `json:"-"`
 	// Ops is a minimized set of operations that has no linearization. It is empty for an invariant.
 	Ops []Op `json:"ops,omitempty"`
 	// Notes has one entry for each operation in Ops. If only part of an operation matters, its
 	// entry describes that part.
 	Notes []string `json:"notes,omitempty"`
-	// Requests is empty, or has one entry for each operation in Ops. If the operation is only a part
-	// of what its client has sent, the entry describes the whole request. The harness sets it.
+	// Requests is empty, or has one entry for each operation in Ops. If the operation is only a
+	// part of what its client has sent, the entry describes the whole request. The harness sets it.
 	Requests []string `json:"requests,omitempty"`
 	// Wrong is the ID of the operation with the first wrong response, or 0 if it is unknown.
 	Wrong int `json:"wrong,omitempty"`
-	// Legal lists the responses that the operation Wrong could have had, in the form of [Op.Response].
-	// For a list, a set or a counter, it states a condition instead. It is empty if they are unknown.
+	// Legal lists the responses that the operation Wrong could have had, in the form of
+	// [Op.Response]. For a list, a set or a counter, it states a condition instead. It is empty if
+	// they are unknown.
 	Legal []string `json:"legal,omitempty"`
-	// Witnesses holds requests that illustrate a violation without Ops, sorted by invocation: the last
-	// success and some failures of an outage, or the requests that were in progress at a panic.
+	// Witnesses holds requests that illustrate a violation without Ops, sorted by invocation: the
+	// last success and some failures of an outage, or the requests that were in progress at a
+	// panic.
 	Witnesses []Op `json:"witnesses,omitempty"`
 	// Call is the request with the wrong response if it is no operation of a history, or nil.
 	Call *Call `json:"call,omitempty"`
@@ -117,8 +119,8 @@ type Property struct {
 	// that prevents recovery. For example, if a store fails to start, calls to that store never
 	// return.
 	Follows bool `json:"-"`
-	// Stalls is set if a violation means that the system has stopped serving, or releasing what it holds.
-	// Its blocked goroutines are then likely to show why. Follows implies it.
+	// Stalls is set if a violation means that the system has stopped serving, or releasing what it
+	// holds. Its blocked goroutines are then likely to show why. Follows implies it.
 	Stalls bool `json:"-"`
 }
 
@@ -155,8 +157,8 @@ func (v *Violation) setText(t phrase.Text) *Violation {
 	return v
 }
 
-// Objects returns everything that has failed: Key, Concerns, and the keys, regions and nodes of Ops.
-// If the violation has a Key, the other keys of its scans do not count.
+// Objects returns everything that has failed: Key, Concerns, and the keys, regions and nodes of
+// Ops. If the violation has a Key, the other keys of its scans do not count.
 func (v *Violation) Objects() world.Objects {
 	var seen world.Objects
 	if v.Key != "" {
@@ -266,60 +268,3 @@ func (v *Violation) Detail() string {
 
 // ConcernsProgress reports whether v is a failure of progress; see Property.Stalls.
 func (v *Violation) ConcernsProgress() bool { return v.Follows || v.Stalls }
-
-// The store's guarantees that a violation can be attributed to if the history has log positions.
-const (
-	leaderReads = "A leader serves reads only after a majority has confirmed its leadership, " +
-		"or while its lease is valid."
-	followerReads = "A replica serves a read only after it has applied all entries that the leader had committed " +
-		"when the read arrived."
-	appliedReads = "A store serves a read only after it has applied all entries that were committed when the " +
-		"read arrived."
-	regionHandover = "When a key moves to another region, the former region stops serving it, and no write is lost."
-	durability     = "An acknowledged write is stored on a majority of the replicas, " +
-		"and remains visible until it is overwritten."
-	completeScans = "A scan returns every key that was in its range when it took effect."
-	atomicCompare = "A conditional write is evaluated against the state after all earlier log entries, " +
-		"and is applied once."
-	atMostOnce = "A write that is reported as failed has no effect, and no write is applied twice."
-)
-
-// linearizability is the guarantee that a violation is attributed to if the history has no log
-// positions.
-const linearizability = "Every operation takes effect at one instant between its invocation and its response " +
-	"(linearizability)."
-
-// The guarantees of the weaker read levels.
-const (
-	ownWritesVisible  = "No client reads a value that is older than its own acknowledged writes."
-	readsAdvance      = "No client reads a value that is older than one that it has read before."
-	onlyWrittenValues = "A read returns a value that its key has held at some earlier time."
-)
-
-// expectations states for each anomaly of a key what a correct system would have done.
-var expectations = map[string]string{
-	anomaly.StaleRead:      "The read reflects every write that was complete before it was sent.",
-	anomaly.LostWrite:      "The acknowledged write stays visible until it is overwritten.",
-	anomaly.LostOrStale:    "The read reflects the acknowledged write.",
-	anomaly.LostUpdate:     "At most one of the conditional writes succeeds.",
-	anomaly.AbortedRead:    "The request that failed has no effect, so no read returns its value.",
-	anomaly.DuplicateWrite: "The write takes effect at most once.",
-	anomaly.Overcount:      "Each increment counts at most once, and not at all if it has failed.",
-	anomaly.Resurrected:    "The deleted value is never returned again.",
-	anomaly.FromNowhere:    "The read returns a value that was written to its key.",
-	anomaly.FromFuture:     "The read returns a value whose write had been sent.",
-	anomaly.WrongRefusal:   "The conditional write succeeds, because its condition holds.",
-	anomaly.IncompleteScan: "The scan includes the key.",
-	anomaly.MalformedScan:  "The scan returns keys of its range, in order, and up to its limit.",
-	anomaly.Contradiction:  "One order of the requests explains all their responses.",
-}
-
-// Expected states what a correct system would have done. It returns "" if there is nothing to add
-// to the guarantee.
-func (v *Violation) Expected() string { return expectations[v.Anomaly] }
-
-// Breaks sets the guarantee of v, and returns v.
-func (v *Violation) Breaks(guarantee string) *Violation {
-	v.Guarantee = guarantee
-	return v
-}
