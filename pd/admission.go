@@ -84,8 +84,8 @@ func (r *replica) isWaiting() bool { return r.admission.record.GetWaiting() && !
 // isEmpty reports whether this is a joining member that has not applied its first snapshot.
 func (r *replica) isEmpty() bool { return r.applied.Index == 0 }
 
-// runsRaft reports whether this member sends and receives Raft messages. A joining member must do so
-// while it waits, in order to get a snapshot.
+// runsRaft reports whether this member sends and receives Raft messages. A joining member must do
+// so while it waits, in order to get a snapshot.
 func (r *replica) runsRaft() bool { return !r.fenced && (!r.isWaiting() || r.isEmpty()) }
 
 // witnesses returns the members that register the disk of this waiting member.
@@ -101,7 +101,8 @@ func votersIn(m *raft.Message) []uint64 {
 	return m.GetSnapshot().GetMetadata().GetConfState().GetVoters()
 }
 
-// awaitedWitnesses returns the witnesses that have not responded, or nil if this member is not waiting.
+// awaitedWitnesses returns the witnesses that have not responded, or nil if this member is not
+// waiting.
 func (r *replica) awaitedWitnesses() []uint64 {
 	if !r.isWaiting() {
 		return nil

@@ -70,8 +70,8 @@ func (m *Member) checkMayBootstrap(req *ordealpb.PDRequest) error {
 		return requestErrorf(pdpb.ErrorType_UNKNOWN, "the placement driver is empty, but nodes of cluster %d "+
 			"are calling it, so it must be rebuilt; see `ordeal ctl doctor`", other)
 	}
-	// Stores may register meanwhile. Until they have, PD cannot respond to them, and their search for
-	// its leader would take several seconds.
+	// Stores may register meanwhile. Until they have, PD cannot respond to them, and their search
+	// for its leader would take several seconds.
 	if req.GetBootstrap() != nil && m.now.Sub(m.startedAt) < m.cfg.BootstrapDelay {
 		return requestErrorf(pdpb.ErrorType_UNKNOWN, "the placement driver has just started, and listens for "+
 			"the stores of an earlier cluster")

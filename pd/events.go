@@ -21,8 +21,8 @@ type Events struct {
 	// TookOver is published when a member becomes the leader, with its view of the cluster.
 	// Unfinished operators of the previous leader are dropped.
 	TookOver event.Topic[TookOver]
-	// SettingsChanged is published when the leader stores the settings of the cluster, or starts to use
-	// other ones.
+	// SettingsChanged is published when the leader stores the settings of the cluster, or starts to
+	// use other ones.
 	SettingsChanged event.Topic[SettingsChanged]
 	// StoreChanged is published when the leader changes the state of a store.
 	StoreChanged event.Topic[StoreChanged]

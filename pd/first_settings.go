@@ -22,21 +22,24 @@ import (
 )
 
 // PD stores the settings of the cluster in the entry that raises the cluster version to 5. New and
-// upgraded clusters get there in the same way, once every node has reported its versions. Each report
-// also proposes the node's own values, so the first settings do not depend on which member leads:
+// upgraded clusters get there in the same way, once every node has reported its versions. Each
+// report also proposes the node's own values, so the first settings do not depend on which member
+// leads:
 //
 //   - A setting that protects data gets the safest of the proposed values.
 //   - Any other setting gets the first value that is not the default, of the stores and then of the
 //     members, in the order of their IDs.
 //
-// Until then the settings are provisional, and the leader derives them in the same way from the reports
-// that it has. Older builds propose nothing, and an operator may omit a flag when replacing them. So a
-// leader also infers the replicas and the GC life time from the state that earlier leaders have left.
+// Until then the settings are provisional, and the leader derives them in the same way from the
+// reports that it has. Older builds propose nothing, and an operator may omit a flag when replacing
+// them. So a leader also infers the replicas and the GC life time from the state that earlier
+// leaders have left.
 
-// provisional holds what a leader knows about the settings before they are stored, apart from proposals.
+// provisional holds what a leader knows about the settings before they are stored, apart from
+// proposals.
 type provisional struct {
-	// policy is the record in the format before version 5, or nil. It has the schedulers, and also the
-	// rules if an administrator has set them.
+	// policy is the record in the format before version 5, or nil. It has the schedulers, and also
+	// the rules if an administrator has set them.
 	policy *ordealpb.PlacementPolicy
 	// foundingReplicas is the number of replicas with which the cluster was bootstrapped.
 	foundingReplicas int
@@ -47,7 +50,8 @@ type provisional struct {
 	awaitsRegions bool
 	// history is the time by which the safe point was then behind the timestamps.
 	history time.Duration
-	// neverCollected is true if an older build has run a transactional cluster without a safe point.
+	// neverCollected is true if an older build has run a transactional cluster without a safe
+	// point.
 	neverCollected bool
 }
 
@@ -92,8 +96,8 @@ func (m *Member) updateProvisional() {
 	}
 }
 
-// lacksProposal reports whether the leader does not know the flags of some member, which is down or runs
-// an older build.
+// lacksProposal reports whether the leader does not know the flags of some member, which is down or
+// runs an older build.
 func (m *Member) lacksProposal() bool {
 	return slices.ContainsFunc(m.rep.members.GetMembers(), func(member *ordealpb.PDMember) bool {
 		return member.GetId() != m.rep.self && m.memberReports[member.GetId()].versions.GetProposedSettings() == ""
@@ -128,8 +132,8 @@ func (s Settings) proposal() string {
 	return setting.Proposal(own, DefaultSettings().Values())
 }
 
-// safety returns a number that is higher for a value that protects data better. It is 0 for a setting
-// that protects none, and for a malformed value.
+// safety returns a number that is higher for a value that protects data better. It is 0 for a
+// setting that protects none, and for a malformed value.
 func safety(name, value string) float64 {
 	if !setting.IsProtective(name) {
 		return 0
@@ -145,8 +149,8 @@ func safety(name, value string) float64 {
 	return life.Seconds()
 }
 
-// inferEarlierSettings runs on a new leader. It records what the loaded state shows of the settings of
-// earlier leaders, unless they are stored.
+// inferEarlierSettings runs on a new leader. It records what the loaded state shows of the settings
+// of earlier leaders, unless they are stored.
 func (m *Member) inferEarlierSettings() {
 	p := m.provisional
 	if p == nil || !m.bootstrapped {
@@ -194,8 +198,8 @@ func (p *provisional) safeReplicas(proposed int) int {
 	return max(proposed, p.voters)
 }
 
-// safeLifeTime returns the proposed GC life time, or a longer one if the cluster has more history than
-// the proposal explains.
+// safeLifeTime returns the proposed GC life time, or a longer one if the cluster has more history
+// than the proposal explains.
 func (p *provisional) safeLifeTime(proposed Settings) time.Duration {
 	life := proposed.GCLifeTime
 	switch {
@@ -228,8 +232,8 @@ func (p *provisional) withPolicy(s Settings) Settings {
 		s.Rules = rulesFromProto(rules, s.Rules)
 		s.Rules.LocationLabels = slices.DeleteFunc(slices.Clone(s.Rules.LocationLabels), isMalformedLabel)
 	case rules != nil:
-		// Only builds of version 1 store empty rules. In those builds, these two schedulers had no effect and
-		// were off by default, so their absence is not the administrator's choice.
+		// Only builds of version 1 store empty rules. In those builds, these two schedulers had no
+		// effect and were off by default, so their absence is not the administrator's choice.
 		for _, name := range []string{string(schedule.KindIsolation), string(schedule.KindHotRegion)} {
 			if slices.Contains(configured, name) && !slices.Contains(s.Schedulers, name) {
 				s.Schedulers = append(s.Schedulers, name)

@@ -34,8 +34,8 @@ func (m *Member) Contacts() *ordealpb.PDMembers { return m.rep.contacts() }
 // removed.
 func (m *Member) Fenced() bool { return m.rep.fenced }
 
-// AwaitedMembers returns the IDs of the members that have yet to register this member's empty disk. It
-// returns nil once the disk is admitted or refused, and is also valid on followers.
+// AwaitedMembers returns the IDs of the members that have yet to register this member's empty disk.
+// It returns nil once the disk is admitted or refused, and is also valid on followers.
 func (m *Member) AwaitedMembers() []uint64 { return m.rep.awaitedWitnesses() }
 
 // Applied returns the applied index.
@@ -71,8 +71,8 @@ func (m *Member) Stores() []core.StoreInfo { return m.cluster.Stores(m.now) }
 // Settings returns the settings of the cluster that are in effect.
 func (m *Member) Settings() Settings { return m.cfg.Settings }
 
-// StoredSettings returns the settings of the cluster as of the applied index, which are empty until PD
-// has stored any. It is also valid on followers.
+// StoredSettings returns the settings of the cluster as of the applied index, which are empty until
+// PD has stored any. It is also valid on followers.
 func (m *Member) StoredSettings() setting.Values {
 	return setting.Decode(m.storedPolicy().GetSettings())
 }

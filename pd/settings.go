@@ -18,12 +18,12 @@ import (
 // ReplicasMax is the highest number of replicas per region that an operator may choose.
 const ReplicasMax = 7
 
-// Settings lists the settings of the cluster: those that must not depend on which node leads. PD stores
-// them in its log (policy.go), and the nodes' own values only determine the first ones
+// Settings lists the settings of the cluster: those that must not depend on which node leads. PD
+// stores them in its log (policy.go), and the nodes' own values only determine the first ones
 // (first_settings.go).
 //
-// They are stored under the names that package setting derives, so a new or renamed field needs a new
-// cluster version.
+// They are stored under the names that package setting derives, so a new or renamed field needs a
+// new cluster version.
 type Settings struct {
 	// Replicas is the desired number of peers per region.
 	Replicas int
@@ -140,9 +140,9 @@ func isMalformedLabel(name string) bool {
 	return name == "" || strings.Contains(name, ",") || strings.ContainsFunc(name, unicode.IsSpace)
 }
 
-// CheckMerging returns an error unless the thresholds for merges are below half of those for splits,
-// which is the size of a region that was just split. A split threshold counts as at least its default,
-// so that it can be lowered by itself.
+// CheckMerging returns an error unless the thresholds for merges are below half of those for
+// splits, which is the size of a region that was just split. A split threshold counts as at least
+// its default, so that it can be lowered by itself.
 func (s Settings) CheckMerging() error {
 	defaults := setting.DefaultStores()
 	bytesLimit := schedule.MergedSizeMax(max(defaults.RegionSplitBytes, s.Stores.RegionSplitBytes))
@@ -158,8 +158,8 @@ func (s Settings) CheckMerging() error {
 	return nil
 }
 
-// newSchedulerSet returns the enabled checkers and schedulers, including the checkers that cannot be
-// removed: the replica checker and, if s enables merging, the merge checker.
+// newSchedulerSet returns the enabled checkers and schedulers, including the checkers that cannot
+// be removed: the replica checker and, if s enables merging, the merge checker.
 func (s Settings) newSchedulerSet() (*schedule.SchedulerSet, error) {
 	names := slices.Clone(s.Schedulers)
 	if !slices.Contains(names, string(schedule.KindReplica)) {
@@ -174,9 +174,11 @@ func (s Settings) newSchedulerSet() (*schedule.SchedulerSet, error) {
 const (
 	// gcIntervalMin and gcIntervalMax bound the interval between garbage collections.
 	gcIntervalMin, gcIntervalMax = time.Second, 10 * time.Minute
-	// gcPollInterval is the interval at which the collector polls a safe point that only clients advance.
+	// gcPollInterval is the interval at which the collector polls a safe point that only clients
+	// advance.
 	gcPollInterval = time.Minute
-	// gcDelayMax is the time by which a collection may be late without suggesting a longer life time.
+	// gcDelayMax is the time by which a collection may be late without suggesting a longer life
+	// time.
 	gcDelayMax = time.Minute
 )
 

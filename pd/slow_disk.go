@@ -7,8 +7,8 @@ import (
 )
 
 // A leader holds every response until its earlier writes are on its own disk, so a slow disk delays
-// all timestamps. Members therefore report their disks in each packet, and a leader whose disk is slow
-// hands over; see package diskhealth.
+// all timestamps. Members therefore report their disks in each packet, and a leader whose disk is
+// slow hands over; see package diskhealth.
 
 // handOverBackoffElections is the number of election timeouts between two attempts to hand over. An
 // attempt that fails blocks all writes for one timeout.
@@ -48,8 +48,8 @@ func (r *replica) handOver() {
 	}
 }
 
-// SlowMembers returns the IDs of the members whose disks are much slower than those of the others. Only
-// the leader receives the reports of all members.
+// SlowMembers returns the IDs of the members whose disks are much slower than those of the others.
+// Only the leader receives the reports of all members.
 func (m *Member) SlowMembers() []uint64 {
 	r := m.rep
 	if r.isSingleMember() {
@@ -61,7 +61,8 @@ func (m *Member) SlowMembers() []uint64 {
 	return xslices.Select(r.members.GetMembers(), isSlow, (*ordealpb.PDMember).GetId)
 }
 
-// IsDiskHung reports whether a sync has been pending for so long that the member ignores all messages.
+// IsDiskHung reports whether a sync has been pending for so long that the member ignores all
+// messages.
 func (m *Member) IsDiskHung() bool { return m.rep.isDiskStalled() }
 
 // isDiskStalled reports whether a write has waited for the disk for so long that the member should

@@ -60,9 +60,9 @@ func (m *Member) Twin() (*restart.Twin, error) {
 	return t, nil
 }
 
-// LoadInert loads an inert copy of a member from its disk, as a restart would. Observers may call it at
-// any time. The result has no live member. It is nil, without an error, in the same cases as that of
-// [Member.Twin]. Like a restart, LoadInert may panic if the state is invalid.
+// LoadInert loads an inert copy of a member from its disk, as a restart would. Observers may call
+// it at any time. The result has no live member. It is nil, without an error, in the same cases as
+// that of [Member.Twin]. Like a restart, LoadInert may panic if the state is invalid.
 func LoadInert(cfg Config, addr world.Addr, disk *engine.Engine) (*restart.Twin, error) {
 	eng := disk.Inert()
 	cfg.Events = nil // the copy must publish nothing

@@ -25,8 +25,8 @@ func (g *Group) Audit(r *audit.Report, applied ID, conf *ConfState) {
 	}
 }
 
-// HasOutput reports whether the library has work for the next Ready. Unlike HasReady, it has no side
-// effects.
+// HasOutput reports whether the library has work for the next Ready. Unlike HasReady, it has no
+// side effects.
 func (g *Group) HasOutput() bool { return g.rn.HasReady() }
 
 // sameConf reports whether two memberships are equal, regardless of the order of their peers.

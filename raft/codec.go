@@ -9,9 +9,10 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// Messages and entries are encoded more often than anything else, and the protobuf library allocates
-// each of their numbers separately when it decodes them. This file encodes and decodes the common
-// cases directly, under the rules of package codec, and leaves the others to the library.
+// Messages and entries are encoded more often than anything else, and the protobuf library
+// allocates each of their numbers separately when it decodes them. This file encodes and decodes
+// the common cases directly, under the rules of package codec, and leaves the others to the
+// library.
 
 // The tags of the fields of an Entry.
 const (

@@ -6,13 +6,15 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// A peer that is no voter never campaigns, but still refuses its vote to a candidate with a shorter log. If the
-// candidate counts that peer as a voter, the group may never have a leader again. The two then disagree about a
-// membership change that only one of them knows to be committed, and only a leader would tell the other.
+// A peer that is no voter never campaigns, but still refuses its vote to a candidate with a shorter
+// log. If the candidate counts that peer as a voter, the group may never have a leader again. The
+// two then disagree about a membership change that only one of them knows to be committed, and only
+// a leader would tell the other.
 //
-// Vote requests, and the refusals of such a peer, therefore carry a commit hint, as in TiKV's raft-rs: the
-// position of the sender's last applied entry. Its index is in the field Commit, and its term in RejectHint.
-// The library uses neither in these messages, so a build without hints ignores them.
+// Vote requests, and the refusals of such a peer, therefore carry a commit hint, as in TiKV's
+// raft-rs: the position of the sender's last applied entry. Its index is in the field Commit, and
+// its term in RejectHint. The library uses neither in these messages, so a build without hints
+// ignores them.
 
 // isVoter reports whether the peer votes in the configuration that it has applied.
 func (g *Group) isVoter() bool {
@@ -27,8 +29,8 @@ func (g *Group) addCommitHint(m *raftpb.Message) {
 	}
 }
 
-// takeCommitHint commits the entry that an incoming message names, if the log has it. Logs that share an entry
-// also share all earlier ones.
+// takeCommitHint commits the entry that an incoming message names, if the log has it. Logs that
+// share an entry also share all earlier ones.
 func (g *Group) takeCommitHint(m *raftpb.Message) {
 	isBlocking := isVoteRequest(m) && !g.isVoter()
 	isBlocked := isVoteRefusal(m) && g.IsCandidate()
@@ -39,8 +41,9 @@ func (g *Group) takeCommitHint(m *raftpb.Message) {
 	if term, err := g.log.Term(m.GetCommit()); err != nil || term != m.GetRejectHint() {
 		return
 	}
-	// Only a leader can advance the library's commit index. This heartbeat changes neither the term, the vote nor
-	// the known leader, and confirms no read. If there is no leader, takeReady drops the response.
+	// Only a leader can advance the library's commit index. This heartbeat changes neither the
+	// term, the vote nor the known leader, and confirms no read. If there is no leader, takeReady
+	// drops the response.
 	_ = g.rn.Step(&raftpb.Message{
 		Type:   raftpb.MsgHeartbeat.Enum(),
 		From:   new(g.lead),

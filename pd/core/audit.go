@@ -78,8 +78,8 @@ func (c *Cluster) auditStoreStats(r *audit.Report) {
 	audit.Equal(r, "the number of stores with statistics", len(c.statsByStore), "the number with peers", len(stores))
 }
 
-// recount adds p, a peer of r, to the counts. It shares no code with add, so that it does not repeat
-// a mistake in it.
+// recount adds p, a peer of r, to the counts. It shares no code with add, so that it does not
+// repeat a mistake in it.
 func (c *Counts) recount(r *RegionInfo, p *metapb.Peer) {
 	c.Regions++
 	c.Size += r.ApproximateSize

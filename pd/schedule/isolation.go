@@ -142,8 +142,8 @@ func CheckIsolation(in Input, r *core.RegionInfo) *Operator {
 	if gain == 0 {
 		return nil
 	}
-	// Another peer would gain more on the same store only if it waits for an even better one. Moving this
-	// peer meanwhile would copy the region twice.
+	// Another peer would gain more on the same store only if it waits for an even better one.
+	// Moving this peer meanwhile would copy the region twice.
 	for _, p := range r.Region.GetPeers() {
 		if source := p.GetStoreId(); in.isolationScore(r, to, source)-in.isolationScore(r, source, source) > gain {
 			return nil

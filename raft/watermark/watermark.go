@@ -3,7 +3,8 @@
 // A node's watermark is a counter on its disk, which rises while the node writes Raft state. Each
 // packet carries the sender's watermark, and the highest one that the sender knows of the receiver.
 // A receiver whose disk has a lower watermark has lost writes, and stops before it handles the
-// packet. It therefore neither votes for a node that knows of the loss, nor counts that node's vote.
+// packet. It therefore neither votes for a node that knows of the loss, nor counts that node's
+// vote.
 //
 // A node announces a watermark only once it is durable, so a power loss never stops it. Nor does a
 // delayed packet, because each node checks only its own watermark.
