@@ -28,7 +28,7 @@ func watchLeases(ob *Observer) {
 		id := e.Region.GetId()
 		ob.countCheck(checkPromise)
 		ob.countCheck(checkLease)
-		readEvent := func() step {
+		readEvent := func() violationEvent {
 			return ob.eventNow("%s served reads of %s under its lease of term %d",
 				phrase.Store(e.Store), phrase.Region(id), e.Term)
 		}

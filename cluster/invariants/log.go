@@ -156,7 +156,7 @@ func (ob *Observer) onAppended(e event.Appended) {
 }
 
 // committedEvent returns the event at which the slot's entry was first observed as committed.
-func (s *logSlot) committedEvent(region, index uint64) step {
+func (s *logSlot) committedEvent(region, index uint64) violationEvent {
 	return eventAt(s.at, "%s had committed %s at index %d of %s",
 		phrase.Store(s.committedBy), s.committed, index, phrase.Region(region))
 }

@@ -75,9 +75,9 @@ func (lo *logOrder) check(o *checker.Op) {
 		served := eventAt(earlier.Return, "%s served %s's %s (%s, term %d, index %d)",
 			serverName(earlier), earlier.ClientName(), earlier.Call(),
 			phrase.Region(earlier.Region), earlier.Term, earlier.ApplyIndex)
-		moment := fmt.Sprintf("when %s's %s returned at %s, before",
+		when := fmt.Sprintf("when %s's %s returned at %s, before",
 			earlier.ClientName(), earlier.Kind, checker.Clock(earlier.Return))
-		lo.fail(o, earlier.ApplyIndex, moment, served, *earlier, *o)
+		lo.fail(o, earlier.ApplyIndex, when, served, *earlier, *o)
 	case lo.observer != nil:
 		lo.checkAgainstStores(o)
 	}
@@ -109,19 +109,19 @@ func isStale(o *checker.Op, index uint64) bool {
 }
 
 // fail records that o was served from a state older than the given index, although the region had
-// already reached that index. cause is the event at which it did, and moment describes its time in
+// already reached that index. cause is the event at which it did, and the clause when dates it in
 // the message. The violation shows the given operations.
-func (lo *logOrder) fail(o *checker.Op, index uint64, moment string, cause step, shown ...checker.Op) {
+func (lo *logOrder) fail(o *checker.Op, index uint64, when string, cause violationEvent, shown ...checker.Op) {
 	summary := "lacked log entries that had taken effect before the request was sent"
 	message := fmt.Sprintf("%s's %s was served at index %d of region %d, although index %d had been reached "+
 		"in that region %s the operation was invoked at %s",
-		o.ClientName(), o.Kind, o.ApplyIndex, o.Region, index, moment, checker.Clock(o.Invoke))
+		o.ClientName(), o.Kind, o.ApplyIndex, o.Region, index, when, checker.Clock(o.Invoke))
 	lo.add(o, cause, summary, message, shown...)
 }
 
 // add records that o was served from a superseded state. cause is the event that superseded the
 // state, and summary describes that event for the headline.
-func (lo *logOrder) add(o *checker.Op, cause step, summary, message string, shown ...checker.Op) {
+func (lo *logOrder) add(o *checker.Op, cause violationEvent, summary, message string, shown ...checker.Op) {
 	lo.total++
 	if len(lo.found) >= repeatsMax {
 		return

@@ -24,7 +24,7 @@ type mergeModel struct {
 }
 
 // mergedEvent returns the event that describes the region's merge.
-func (m *mergeModel) mergedEvent(region uint64) step {
+func (m *mergeModel) mergedEvent(region uint64) violationEvent {
 	return eventAt(m.at, "%s merged %s, frozen at index %d, into %s",
 		phrase.Store(m.reporter), phrase.Region(region), m.commit, phrase.Region(m.target))
 }

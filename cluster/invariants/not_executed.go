@@ -28,7 +28,7 @@ func (ob *Observer) onNotExecuted(e event.WriteNotExecuted) {
 		return
 	}
 	ob.countCheck(checkNotExecuted)
-	denied := func() step {
+	denied := func() violationEvent {
 		return ob.eventNow("%s reported a write as not executed: %s, index %d, term %d",
 			phrase.Store(e.Store), phrase.Region(e.Region), e.Index, e.Term)
 	}

@@ -184,7 +184,7 @@ func (ob *Observer) countCheck(c *check) { ob.checkCounts[c.index]++ }
 
 // fail records a violation with the events that led to it. The events are in chronological order.
 // The first violation of each invariant also counts the later ones.
-func (ob *Observer) fail(c *check, events ...step) {
+func (ob *Observer) fail(c *check, events ...violationEvent) {
 	if ob.enforced != nil && !slices.Contains(ob.enforced, c) {
 		return
 	}
@@ -221,11 +221,12 @@ func (ob *Observer) fail(c *check, events ...step) {
 }
 
 // summarize joins the brief forms of the events that have one.
-func summarize(events []step) string {
-	if !slices.ContainsFunc(events, func(s step) bool { return s.at == 0 }) {
-		slices.SortStableFunc(events, func(a, b step) int { return cmp.Compare(a.at, b.at) })
+func summarize(events []violationEvent) string {
+	if !slices.ContainsFunc(events, func(e violationEvent) bool { return e.at == 0 }) {
+		slices.SortStableFunc(events, func(a, b violationEvent) int { return cmp.Compare(a.at, b.at) })
 	}
-	return strings.Join(xslices.Without(xslices.Map(events, func(s step) string { return s.text.Brief() }), ""), "; ")
+	briefs := xslices.Map(events, func(e violationEvent) string { return e.text.Brief() })
+	return strings.Join(xslices.Without(briefs, ""), "; ")
 }
 
 // clock returns the current time, or 0 if the observer has no clock.
@@ -239,8 +240,8 @@ func (ob *Observer) clock() world.Time {
 // timeAgo returns the current time minus the given duration, or 0 if the observer has no clock.
 func (ob *Observer) timeAgo(ago time.Duration) world.Time { return max(0, ob.clock().Add(-ago)) }
 
-// step is a [checker.Event] whose text still knows the objects that it mentions.
-type step struct {
+// violationEvent is a [checker.Event] whose text still knows the objects that it mentions.
+type violationEvent struct {
 	// at is the time of the event, or 0 if it is unknown.
 	at world.Time
 	// text describes the event.
@@ -248,32 +249,34 @@ type step struct {
 }
 
 // asDetail returns an event that the headline omits.
-func (s step) asDetail() step { return step{at: s.at, text: phrase.Detail("%s", s.text)} }
+func (e violationEvent) asDetail() violationEvent {
+	return violationEvent{at: e.at, text: phrase.Detail("%s", e.text)}
+}
 
 // setEvents sets the events of v, and the objects that they mention. An event has happened on the first
 // node that it mentions. The last one may also refer to the only node of the others.
-func setEvents(v *checker.Violation, steps ...step) {
-	v.Concerns = phrase.Join(xslices.Map(steps, func(s step) phrase.Text { return s.text }), "").Objects()
-	events := xslices.Map(steps, func(s step) checker.Event {
-		return checker.Event{At: s.at, Text: s.text.String(), Node: cmp.Or(s.text.Objects().Nodes...)}
+func setEvents(v *checker.Violation, events ...violationEvent) {
+	v.Concerns = phrase.Join(xslices.Map(events, func(e violationEvent) phrase.Text { return e.text }), "").Objects()
+	plain := xslices.Map(events, func(e violationEvent) checker.Event {
+		return checker.Event{At: e.at, Text: e.text.String(), Node: cmp.Or(e.text.Objects().Nodes...)}
 	})
 	if len(v.Concerns.Nodes) == 1 {
-		events[len(events)-1].Node = v.Concerns.Nodes[0]
+		plain[len(plain)-1].Node = v.Concerns.Nodes[0]
 	}
-	v.SetEvents(events...)
+	v.SetEvents(plain...)
 }
 
 // eventAt returns an event at the given time. A time of 0 means unknown. Pass keys, regions and
 // stores as [phrase.Key], [phrase.Region] and [phrase.Store], so that the report can show their context.
-func eventAt(at world.Time, format string, args ...any) step {
-	return step{at: at, text: phrase.Format(format, args...)}
+func eventAt(at world.Time, format string, args ...any) violationEvent {
+	return violationEvent{at: at, text: phrase.Format(format, args...)}
 }
 
 // untimedEvent returns an event at an unknown time.
-func untimedEvent(format string, args ...any) step { return eventAt(0, format, args...) }
+func untimedEvent(format string, args ...any) violationEvent { return eventAt(0, format, args...) }
 
 // eventNow returns an event at the current time.
-func (ob *Observer) eventNow(format string, args ...any) step {
+func (ob *Observer) eventNow(format string, args ...any) violationEvent {
 	return eventAt(ob.clock(), format, args...)
 }
 

@@ -24,8 +24,8 @@ const (
 	lateRequestTimeout = 100 * time.Millisecond
 )
 
-// stepCaller holds a client at the steps that faults are waiting for.
-type stepCaller struct {
+// holdingCaller holds a client at the steps that faults are waiting for.
+type holdingCaller struct {
 	kvclient.Caller
 	sim *Sim
 	// client is the client that makes its calls through this caller.
@@ -39,61 +39,61 @@ type stepCaller struct {
 }
 
 // Now implements kvclient.Caller. The client may be preempted.
-func (s *stepCaller) Now() world.Time { return s.sim.World.ReadClock() }
+func (hc *holdingCaller) Now() world.Time { return hc.sim.World.ReadClock() }
 
 // CallStore implements kvclient.Caller.
-func (s *stepCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
-	s.lastStoreCall = call
+func (hc *holdingCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
+	hc.lastStoreCall = call
 	var resp *ordealpb.Response
 	match := target.Match{Store: to.Node, Region: call.GetContext().GetRegionId()}
-	err := s.step(to, call, match, func() (err error) {
-		resp, err = s.Caller.CallStore(to, call, timeout)
+	err := hc.step(to, call, match, func() (err error) {
+		resp, err = hc.Caller.CallStore(to, call, timeout)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
 	if regionErr, _, _ := wire.Errors(call, resp); regionErr == nil {
-		s.positions[proto.MessageName(call)] = nextCall
+		hc.positions[proto.MessageName(call)] = nextCall
 	}
 	return resp, nil
 }
 
 // CallPD implements kvclient.Caller.
-func (s *stepCaller) CallPD(
+func (hc *holdingCaller) CallPD(
 	to world.Addr, req *ordealpb.PDRequest, timeout time.Duration,
 ) (*ordealpb.PDResponse, error) {
 	var resp *ordealpb.PDResponse
 	body := wire.Inner(req)
-	err := s.step(to, body, target.Match{}, func() (err error) {
-		resp, err = s.Caller.CallPD(to, req, timeout)
+	err := hc.step(to, body, target.Match{}, func() (err error) {
+		resp, err = hc.Caller.CallPD(to, req, timeout)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
 	if resp.GetNotLeader() == nil {
-		s.positions[proto.MessageName(body)] = nextCall
+		hc.positions[proto.MessageName(body)] = nextCall
 	}
 	return resp, nil
 }
 
 // step makes a call with send, under the control of a fault if one is waiting for it.
-func (s *stepCaller) step(to world.Addr, request proto.Message, match target.Match, send func() error) error {
-	if start := s.client.LastOpStats().Start; start != s.opStart {
-		s.opStart = start
-		clear(s.positions)
+func (hc *holdingCaller) step(to world.Addr, request proto.Message, match target.Match, send func() error) error {
+	if start := hc.client.LastOpStats().Start; start != hc.opStart {
+		hc.opStart = start
+		clear(hc.positions)
 	}
 	name := proto.MessageName(request)
-	shape := shapeOf(request, s.positions[name])
-	s.positions[name] = retryCall // until the call has succeeded
-	waiter := s.sim.takeWaiter(shape, match.Region)
+	shape := shapeOf(request, hc.positions[name])
+	hc.positions[name] = retryCall // until the call has succeeded
+	waiter := hc.sim.takeWaiter(shape, match.Region)
 	if waiter == nil {
 		return send()
 	}
 
-	w := s.sim.World
-	held := &heldCall{caller: s, proc: w.Current(), step: shape.step(), to: to, request: proto.Clone(request)}
+	w := hc.sim.World
+	held := &heldCall{caller: hc, proc: w.Current(), step: shape.step(), to: to, request: proto.Clone(request)}
 	match.Detail = held.step
 	match.Call = held
 	w.Go(cluster.NemesisNode, "when", func(p world.Proc) {
@@ -114,7 +114,7 @@ func (s *stepCaller) step(to world.Addr, request proto.Message, match target.Mat
 // If Send gets no response in time, the client counts as released, so that nobody wakes it inside
 // its transport.
 type heldCall struct {
-	caller *stepCaller
+	caller *holdingCaller
 	// proc is the client's proc.
 	proc world.Proc
 	// step is the name of the call's step.

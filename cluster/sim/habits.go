@@ -35,7 +35,7 @@ type Habits struct {
 // ClientWith returns a client of the cluster that has the given habits. Faults may hold it at any
 // of its steps. It reaches a store only at the store's current address.
 func (c *Sim) ClientWith(caller kvclient.Caller, opts kvclient.Options, habits Habits) *kvclient.Client {
-	steps := &stepCaller{Caller: caller, sim: c, positions: map[protoreflect.FullName]position{}}
+	steps := &holdingCaller{Caller: caller, sim: c, positions: map[protoreflect.FullName]position{}}
 	h := &habitCaller{Caller: steps, Habits: habits, admin: c.Admin}
 	h.client = kvclient.NewCaller(parallelCaller{Caller: newAddressCaller(c, h), sim: c}, c.cfg.PDAddrs(), opts)
 	steps.client = h.client

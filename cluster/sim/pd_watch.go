@@ -34,7 +34,7 @@ type watchedPD struct {
 	pacer audit.Pacer
 }
 
-// pendingRequest describes the moment at which a member received a request.
+// pendingRequest records when, and in which role, a member received a request.
 type pendingRequest struct {
 	// at is the time on the world's clock.
 	at world.Time

@@ -81,7 +81,7 @@ type Client struct {
 	splitsLeft int
 	// values counts the generated values, which makes them unique.
 	values int
-	// refusals lists the results of apimodel.Step.Refusal for the calls generated so far.
+	// refusals lists the results of apimodel.Prediction.Refusal for the calls generated so far.
 	refusals []string
 	// call is the call that is being generated.
 	call wire.Call

@@ -66,7 +66,7 @@ func (c *Client) chooseKind() protoreflect.MessageType {
 func (c *Client) generate() {
 	if c.env.Transactions && !c.library && xrand.OneIn(c.rand, repeatOdds) {
 		writes := xslices.Filter(c.executed, func(e executedCall) bool {
-			return !apimodel.IsRead(e.call) && e.step.Effect() > 0
+			return !apimodel.IsRead(e.call) && e.prediction.Effect() > 0
 		})
 		if len(writes) > 0 {
 			earlier := xrand.Pick(c.rand, writes[len(writes)-1], xrand.Pick(c.rand, writes...))
@@ -85,12 +85,12 @@ func (c *Client) generate() {
 		if r, ok := c.call.(*kvrpcpb.PrewriteRequest); ok && len(r.PessimisticActions) > 0 && !c.hostile {
 			r.PessimisticActions = slices.Repeat(r.PessimisticActions, len(r.Mutations))[:len(r.Mutations)]
 		}
-		step := c.model.Step(c.call, c.span(), false /* misaddressed */)
-		if refusal := step.Refusal(); refusal != "" && !slices.Contains(c.refusals, refusal) {
+		prediction := c.model.Predict(c.call, c.span(), false /* misaddressed */)
+		if refusal := prediction.Refusal(); refusal != "" && !slices.Contains(c.refusals, refusal) {
 			c.refusals = append(c.refusals, refusal)
 			return
 		}
-		effect := step.Effect()
+		effect := prediction.Effect()
 		if effect > bestEffect {
 			best = c.call
 			bestEffect = effect

@@ -34,7 +34,7 @@ func (c *Client) libraryCall() calls.Call {
 	return calls.Call{
 		ReadOnly: apimodel.IsRead(call),
 		Describe: func() phrase.Text { return phrase.Format("calls %s through the client library", describe(call)) },
-		Objects:  c.model.Step(call, c.span(), false /* misaddressed */).Objects(),
+		Objects:  c.model.Predict(call, c.span(), false /* misaddressed */).Objects(),
 		Do:       c.callLibrary,
 	}
 }
@@ -55,10 +55,10 @@ func (c *Client) callLibrary() (fmt.Stringer, error) {
 	}
 
 	got, err := c.libraryResponse(kv)
-	step := model.Step(c.call, c.span(), false /* misaddressed */)
+	prediction := model.Predict(c.call, c.span(), false /* misaddressed */)
 	switch {
 	case errors.Is(err, kvclient.ErrInvalid):
-		return nil, c.check(step, got, err.Error(), false /* more */)
+		return nil, c.check(prediction, got, err.Error(), false /* more */)
 	case errors.Is(err, kvclient.ErrOutcomeUnknown):
 		c.inaccurate = true
 		return nil, err
@@ -67,7 +67,7 @@ func (c *Client) callLibrary() (fmt.Stringer, error) {
 	case got == nil:
 		return nil, workloads.NoEffect(errors.New("the library has no such method"))
 	}
-	return apigen.Text{Message: got}, c.check(step, got, "", false /* more */)
+	return apigen.Text{Message: got}, c.check(prediction, got, "", false /* more */)
 }
 
 // libraryResponse performs the call, and returns its result as a response. It returns nil if there

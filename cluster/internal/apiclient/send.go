@@ -118,23 +118,23 @@ func (c *Client) storeCall() (calls.Call, error) {
 		rpc = true // only TiKV's protocol has these calls
 	}
 	misaddressed := c.address(rpc)
-	step := c.model.Step(c.call, c.span(), misaddressed)
+	prediction := c.model.Predict(c.call, c.span(), misaddressed)
 	// A new cluster starts at the oldest version, whose commands follow other rules than the model.
 	isLenient := c.env.Transactions && c.env.Cluster.StoreVersion(world.NodeID(c.leader.GetStoreId())) < version.V4
-	if step.Forbidden || (isLenient && !apimodel.IsRead(c.call)) {
+	if prediction.Forbidden || (isLenient && !apimodel.IsRead(c.call)) {
 		return calls.Call{}, calls.ErrNoCall
 	}
 	call := c.call
 	return calls.Call{
 		ReadOnly: apimodel.IsRead(call),
 		Describe: func() phrase.Text { return describeStoreCall(call, misaddressed) },
-		Objects:  step.Objects(),
-		Do:       func() (fmt.Stringer, error) { return c.sendToStore(step, rpc) },
+		Objects:  prediction.Objects(),
+		Do:       func() (fmt.Stringer, error) { return c.sendToStore(prediction, rpc) },
 	}, nil
 }
 
 // sendToStore implements calls.Call.Do. rpc selects TiKV's protocol.
-func (c *Client) sendToStore(step *apimodel.Step, rpc bool) (fmt.Stringer, error) {
+func (c *Client) sendToStore(prediction *apimodel.Prediction, rpc bool) (fmt.Stringer, error) {
 	to := world.NodeID(c.call.GetContext().GetPeer().GetStoreId())
 	direct := kvclient.ProcCaller(c.p)
 	var got proto.Message // nil if no response arrives
@@ -155,7 +155,7 @@ func (c *Client) sendToStore(step *apimodel.Step, rpc bool) (fmt.Stringer, error
 	}
 
 	regionErr := regionErrorOf(got)
-	err := c.check(step, got, rejection, more)
+	err := c.check(prediction, got, rejection, more)
 	if hint := regionErr.GetNotLeader().GetLeader(); hint != nil {
 		c.leader = hint
 	} else if regionErr != nil {
@@ -195,24 +195,24 @@ func regionRefusal(regionErr *errorpb.Error) error {
 
 // check compares a response with the model, and advances the model. It returns the error of
 // calls.Call.Do.
-func (c *Client) check(step *apimodel.Step, got proto.Message, rejection string, more bool) error {
+func (c *Client) check(prediction *apimodel.Prediction, got proto.Message, rejection string, more bool) error {
 	c.env.OnCheck()
-	executed, difference := step.Check(got, rejection, more)
+	executed, difference := prediction.Check(got, rejection, more)
 	if difference != nil {
 		c.inaccurate = true
 		if c.isPredictable() {
-			return c.violation(step, difference)
+			return c.violation(prediction, difference)
 		}
 		return errors.New("another client has resolved a transaction of the call")
 	}
 	if executed {
-		c.inaccurate = c.inaccurate || (more && step.InParts) // only the first part was executed
-		c.model = step.Next
-		c.executed = append(c.executed, executedCall{at: c.p.Now(), call: c.call, step: step})
+		c.inaccurate = c.inaccurate || (more && prediction.InParts) // only the first part was executed
+		c.model = prediction.Next
+		c.executed = append(c.executed, executedCall{at: c.p.Now(), call: c.call, prediction: prediction})
 		return nil
 	}
 	refusal := refusalOf(got, rejection)
-	if step.InParts {
+	if prediction.InParts {
 		c.inaccurate = true
 		return fmt.Errorf("some parts may have been executed: %v", refusal)
 	}

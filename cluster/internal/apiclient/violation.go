@@ -17,17 +17,17 @@ const earlierCallsMax = 6
 // executedCall is a call that a store has executed.
 type executedCall struct {
 	// at is the time of the response.
-	at   world.Time
-	call wire.Call
-	step *apimodel.Step
+	at         world.Time
+	call       wire.Call
+	prediction *apimodel.Prediction
 }
 
 // violation returns the violation for a response to the current call that differs from the model. Its
 // events are the latest writes of the call's keys, and then the call with its context.
-func (c *Client) violation(step *apimodel.Step, difference error) *checker.Violation {
+func (c *Client) violation(prediction *apimodel.Prediction, difference error) *checker.Violation {
 	var events []checker.Event
 	for _, e := range c.executed {
-		if !apimodel.IsRead(e.call) && step.SharesKeys(e.step) {
+		if !apimodel.IsRead(e.call) && prediction.SharesKeys(e.prediction) {
 			text := "earlier call on these keys: " + describe(e.call)
 			events = append(events, checker.Event{At: e.at, Text: text})
 		}

@@ -2,12 +2,13 @@
 // plain maps, shares no logic with the store, and predicts the response to any call of a single
 // client that owns the keys with a certain prefix.
 //
-// For each call, the client gets a prediction from [Model.Step], sends the call unless it is
-// [Step.Forbidden], and passes the response to [Step.Check]. If the call was executed, the client
-// continues with [Step.Next], and first sends the call of [Model.Probe] if there is one.
+// For each call, the client calls [Model.Predict], sends the call unless it is
+// [Prediction.Forbidden], and passes the response to [Prediction.Check]. If the call was executed,
+// the client continues with [Prediction.Next], and first sends the call of [Model.Probe] if there
+// is one.
 //
-// To model a new call, add a case to Step.raw or Step.transactional. Read the state with Step.key,
-// which also validates the key, and write the new state to Step.Next.
+// To model a new call, add a case to Prediction.raw or Prediction.transactional. Read the state
+// with Prediction.key, which also validates the key, and write the new state to Prediction.Next.
 package apimodel
 
 import (
@@ -128,8 +129,8 @@ func (s Span) clip(to Span) Span {
 	return Span{Start: max(s.Start, to.Start), End: s.End}
 }
 
-// Step is the prediction for one call.
-type Step struct {
+// Prediction holds the response and the effect that the model expects of one call.
+type Prediction struct {
 	// Next is the state after the call, if the store executes it.
 	Next *Model
 	// Forbidden is set if the call must not be sent: it would affect other clients' keys, or it
@@ -161,18 +162,18 @@ type Step struct {
 	touches bool
 }
 
-// Step predicts the result of a call to the region with the given range. If misaddressed is true,
-// the call has the wrong epoch, peer or cluster.
-func (m *Model) Step(call wire.Call, region Span, misaddressed bool) *Step {
-	return m.predict(call, region, misaddressed, choice{})
+// Predict returns the expected result of a call to the region with the given range. If misaddressed
+// is true, the call has the wrong epoch, peer or cluster.
+func (m *Model) Predict(call wire.Call, region Span, misaddressed bool) *Prediction {
+	return m.predictChoice(call, region, misaddressed, choice{})
 }
 
-// predict is like Step, for a given choice of the store.
-func (m *Model) predict(call wire.Call, region Span, misaddressed bool, chosen choice) *Step {
+// predictChoice is like Predict, for a given choice of the store.
+func (m *Model) predictChoice(call wire.Call, region Span, misaddressed bool, chosen choice) *Prediction {
 	next := *m
 	next.keys = maps.Clone(m.keys)
 	next.commits = maps.Clone(m.commits)
-	s := &Step{
+	pr := &Prediction{
 		Next:    &next,
 		before:  m,
 		call:    call,
@@ -182,22 +183,22 @@ func (m *Model) predict(call wire.Call, region Span, misaddressed bool, chosen c
 		invalid: misaddressed,
 	}
 
-	s.want = s.raw()
-	isTxnCall := s.want == nil
-	s.require(m.txn == isTxnCall) // a cluster serves only one API
+	pr.want = pr.raw()
+	isTxnCall := pr.want == nil
+	pr.require(m.txn == isTxnCall) // a cluster serves only one API
 	if isTxnCall {
-		s.want = s.transactional()
-		s.recordRead()
+		pr.want = pr.transactional()
+		pr.recordRead()
 	}
 
-	if !s.touches {
-		s.invalid = false
+	if !pr.touches {
+		pr.invalid = false
 	}
 	// A call that is rejected as a whole is harmless.
-	if s.invalid && !s.InParts {
-		s.Forbidden = false
+	if pr.invalid && !pr.InParts {
+		pr.Forbidden = false
 	}
-	return s
+	return pr
 }
 
 // IsRead reports whether a call leaves the state unchanged, whenever it is executed.
@@ -208,16 +209,16 @@ func IsRead(call wire.Call) bool {
 
 // Effect rates how much the call does: the size of a read's response, or 1 for a write that changes
 // the state. It is -1 for a call that is invalid, forbidden or without keys, and 0 otherwise.
-func (s *Step) Effect() int {
+func (pr *Prediction) Effect() int {
 	same := func(a, b keyState) bool {
 		return a.lock == b.lock && bytes.Equal(a.at(latest).value, b.at(latest).value)
 	}
 	switch {
-	case s.invalid || s.Forbidden || !s.touches:
+	case pr.invalid || pr.Forbidden || !pr.touches:
 		return -1
-	case IsRead(s.call):
-		return wire.Size(s.want)
-	case !maps.EqualFunc(s.before.keys, s.Next.keys, same):
+	case IsRead(pr.call):
+		return wire.Size(pr.want)
+	case !maps.EqualFunc(pr.before.keys, pr.Next.keys, same):
 		return 1
 	}
 	return 0
@@ -225,72 +226,72 @@ func (s *Step) Effect() int {
 
 // Refusal names the kind of the call and of its first predicted key error. It returns "" if there
 // is no such error, or if the call is invalid or forbidden.
-func (s *Step) Refusal() string {
+func (pr *Prediction) Refusal() string {
 	var first *kv.KeyError
-	switch want := s.want.(type) {
+	switch want := pr.want.(type) {
 	case interface{ GetError() *kv.KeyError }:
 		first = want.GetError()
 	case interface{ GetErrors() []*kv.KeyError }:
 		first = cmp.Or(want.GetErrors()...)
 	}
-	if first == nil || s.invalid || s.Forbidden {
+	if first == nil || pr.invalid || pr.Forbidden {
 		return ""
 	}
-	return fmt.Sprintf("%T: %s", s.call, cmp.Or(first.Abort, "locked"))
+	return fmt.Sprintf("%T: %s", pr.call, cmp.Or(first.Abort, "locked"))
 }
 
 // require marks the call as invalid unless ok is true.
-func (s *Step) require(ok bool) { s.invalid = s.invalid || !ok }
+func (pr *Prediction) require(ok bool) { pr.invalid = pr.invalid || !ok }
 
 // forbidIf marks the call as forbidden if cond is true.
-func (s *Step) forbidIf(cond bool) { s.Forbidden = s.Forbidden || cond }
+func (pr *Prediction) forbidIf(cond bool) { pr.Forbidden = pr.Forbidden || cond }
 
 // key validates a key of the call, and returns its state before the call.
-func (s *Step) key(key []byte) keyState {
-	s.require(s.isValidKey(key) && s.region.Has(string(key)))
-	s.touches = true
-	s.keys = append(s.keys, string(key))
-	s.forbidIf(!strings.HasPrefix(string(key), s.before.prefix))
-	return s.before.keys[string(key)]
+func (pr *Prediction) key(key []byte) keyState {
+	pr.require(pr.isValidKey(key) && pr.region.Has(string(key)))
+	pr.touches = true
+	pr.keys = append(pr.keys, string(key))
+	pr.forbidIf(!strings.HasPrefix(string(key), pr.before.prefix))
+	return pr.before.keys[string(key)]
 }
 
 // isValidKey reports whether the size of a key is within the limits of the cluster's API.
-func (s *Step) isValidKey(key []byte) bool {
-	if s.before.txn && len(key) > mvcc.KeySizeMax {
+func (pr *Prediction) isValidKey(key []byte) bool {
+	if pr.before.txn && len(key) > mvcc.KeySizeMax {
 		return false
 	}
 	return len(key) > 0 && len(key) <= region.MaxKeySize
 }
 
 // keysIn returns the existing keys that lie in both span and the region, in order.
-func (s *Step) keysIn(span Span) []string {
-	outside := func(k string) bool { return !span.Has(k) || !s.region.Has(k) }
-	keys := slices.Sorted(maps.Keys(s.before.keys))
+func (pr *Prediction) keysIn(span Span) []string {
+	outside := func(k string) bool { return !span.Has(k) || !pr.region.Has(k) }
+	keys := slices.Sorted(maps.Keys(pr.before.keys))
 	keys = slices.DeleteFunc(keys, outside)
-	s.keys = append(s.keys, keys...)
+	pr.keys = append(pr.keys, keys...)
 	return keys
 }
 
 // Objects returns the keys and the range of the call. It omits keys that are too long to be stored.
-func (s *Step) Objects() (o world.Objects) {
-	o.Keys = xslices.Filter(s.keys, func(key string) bool { return len(key) <= region.MaxKeySize })
-	if s.scanned != (Span{}) && (s.scanned.End == "" || s.scanned.Start < s.scanned.End) {
-		o.Ranges = []world.KeyRange{{Start: s.scanned.Start, End: s.scanned.End}}
+func (pr *Prediction) Objects() (o world.Objects) {
+	o.Keys = xslices.Filter(pr.keys, func(key string) bool { return len(key) <= region.MaxKeySize })
+	if pr.scanned != (Span{}) && (pr.scanned.End == "" || pr.scanned.Start < pr.scanned.End) {
+		o.Ranges = []world.KeyRange{{Start: pr.scanned.Start, End: pr.scanned.End}}
 	}
 	return o
 }
 
 // SharesKeys reports whether the call names or scans a key of an earlier call.
-func (s *Step) SharesKeys(earlier *Step) bool {
+func (pr *Prediction) SharesKeys(earlier *Prediction) bool {
 	return slices.ContainsFunc(earlier.keys, func(key string) bool {
-		return slices.Contains(s.keys, key) || s.scanned.Has(key)
+		return slices.Contains(pr.keys, key) || pr.scanned.Has(key)
 	})
 }
 
 // Check returns an error if a response differs from the prediction, and reports whether the call
 // was executed. The envelope's error and its flag for a truncated result are passed as rejection
 // and more. Check modifies got, and updates s.Next with the timestamps that the store has chosen.
-func (s *Step) Check(got proto.Message, rejection string, more bool) (executed bool, err error) {
+func (pr *Prediction) Check(got proto.Message, rejection string, more bool) (executed bool, err error) {
 	rejection += wire.Rejection(got)
 	regionErr := got.(interface{ GetRegionError() *errorpb.Error }).GetRegionError()
 	// These two region errors reject the call itself. The others, such as a change of leader, may
@@ -299,39 +300,39 @@ func (s *Step) Check(got proto.Message, rejection string, more bool) (executed b
 		rejection += regionErr.GetMessage()
 	}
 	switch {
-	case rejection != "" && s.mustBeAccepted():
-		return false, fmt.Errorf("got the rejection %.200q, want {%.400v}", rejection, s.want)
+	case rejection != "" && pr.mustBeAccepted():
+		return false, fmt.Errorf("got the rejection %.200q, want {%.400v}", rejection, pr.want)
 	case rejection != "" || regionErr != nil:
 		return false, nil
-	case s.invalid:
+	case pr.invalid:
 		return true, fmt.Errorf("got {%.300v}, want a rejection", got)
 	}
-	s.adoptChoices(got)
-	s.normalize(got, more)
-	if !proto.Equal(got, s.want) {
-		return true, fmt.Errorf("got {%.400v}, want {%.400v}", got, s.want)
+	pr.adoptChoices(got)
+	pr.normalize(got, more)
+	if !proto.Equal(got, pr.want) {
+		return true, fmt.Errorf("got {%.400v}, want {%.400v}", got, pr.want)
 	}
 	return true, nil
 }
 
 // mustBeAccepted reports whether the store has no reason to reject the call.
-func (s *Step) mustBeAccepted() bool { return s.touches && !s.invalid && !s.optional }
+func (pr *Prediction) mustBeAccepted() bool { return pr.touches && !pr.invalid && !pr.optional }
 
 // normalize removes the parts of a response that the model does not predict.
-func (s *Step) normalize(got proto.Message, more bool) {
+func (pr *Prediction) normalize(got proto.Message, more bool) {
 	switch g := got.(type) {
 	case *kv.RawScanResponse:
-		align(s, &g.Kvs, &s.want.(*kv.RawScanResponse).Kvs, more)
+		align(pr, &g.Kvs, &pr.want.(*kv.RawScanResponse).Kvs, more)
 	case *kv.ScanResponse:
-		align(s, &g.Pairs, &s.want.(*kv.ScanResponse).Pairs, more)
+		align(pr, &g.Pairs, &pr.want.(*kv.ScanResponse).Pairs, more)
 	case *kv.ScanLockResponse:
-		align(s, &g.Locks, &s.want.(*kv.ScanLockResponse).Locks, more)
+		align(pr, &g.Locks, &pr.want.(*kv.ScanLockResponse).Locks, more)
 	case *kv.BatchGetResponse:
 		g.Pairs = distinct(g.Pairs)
-		align(s, &g.Pairs, &s.want.(*kv.BatchGetResponse).Pairs, more)
+		align(pr, &g.Pairs, &pr.want.(*kv.BatchGetResponse).Pairs, more)
 	case *kv.PessimisticLockResponse:
 		// A call that waits for a lock reports only why the wait ended.
-		want := s.want.(*kv.PessimisticLockResponse).Errors
+		want := pr.want.(*kv.PessimisticLockResponse).Errors
 		mayWait := len(want) > 0 && want[0].Locked != nil
 		waitEnded := len(g.Errors) == 1 && (g.Errors[0].Deadlock != nil || g.Errors[0].Conflict != nil)
 		if mayWait && waitEnded {
@@ -349,11 +350,11 @@ func (s *Step) normalize(got proto.Message, more bool) {
 
 // align removes other clients' keys from the result of a scan. If the result is incomplete, or such
 // keys may have used up the limit, align truncates the prediction to the same length.
-func align[T interface{ GetKey() []byte }](s *Step, got, want *[]T, more bool) {
+func align[T interface{ GetKey() []byte }](pr *Prediction, got, want *[]T, more bool) {
 	n := len(*got)
 	*got = slices.DeleteFunc(*got, func(item T) bool {
 		key := string(item.GetKey())
-		return s.scanned.Has(key) && s.region.Has(key) && !strings.HasPrefix(key, s.before.prefix)
+		return pr.scanned.Has(key) && pr.region.Has(key) && !strings.HasPrefix(key, pr.before.prefix)
 	})
 	if more || len(*got) < n {
 		*want = (*want)[:min(len(*want), len(*got))]

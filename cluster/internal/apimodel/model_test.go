@@ -18,7 +18,7 @@ func TestCheck(t *testing.T) {
 	b := []byte("p/b")
 	outside := []byte("z")
 	region := Span{End: "q"}
-	m := New("p/", false /* txn */).Step(&kv.RawBatchPutRequest{
+	m := New("p/", false /* txn */).Predict(&kv.RawBatchPutRequest{
 		Pairs: []*kv.KvPair{{Key: a, Value: a}, {Key: b}},
 	}, region, false /* misaddressed */).Next
 	pairs := func(all ...*kv.KvPair) proto.Message { return &kv.RawScanResponse{Kvs: all} }
@@ -80,7 +80,7 @@ func TestCheck(t *testing.T) {
 			ok:   false,
 		},
 	} {
-		_, err := m.Step(c.call, region, false /* misaddressed */).Check(c.got, "", c.more)
+		_, err := m.Predict(c.call, region, false /* misaddressed */).Check(c.got, "", c.more)
 		require.Equal(t, c.ok, err == nil, "%s: %v", name, err)
 	}
 }
@@ -92,7 +92,7 @@ func TestForbidden(t *testing.T) {
 	key := []byte("p/a")
 	m := New("p/", true /* txn */)
 	forbidden := func(call wire.Call) bool {
-		s := m.Step(call, Span{}, false /* misaddressed */)
+		s := m.Predict(call, Span{}, false /* misaddressed */)
 		if !s.Forbidden {
 			m = s.Next
 		}
@@ -119,7 +119,7 @@ func TestChosenTimestamps(t *testing.T) {
 	t.Parallel()
 	key := []byte("p/a")
 	read := &kv.GetRequest{Key: key, Version: 20}
-	m := New("p/", true /* txn */).Step(read, Span{}, false /* misaddressed */).Next
+	m := New("p/", true /* txn */).Predict(read, Span{}, false /* misaddressed */).Next
 	prewrite := &kv.PrewriteRequest{
 		StartVersion:   10,
 		PrimaryLock:    key,
@@ -145,7 +145,7 @@ func TestChosenTimestamps(t *testing.T) {
 		"other protocol":  {got: &kv.PrewriteResponse{OnePcCommitTs: 21}, wrong: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := m.Step(prewrite, Span{}, false /* misaddressed */)
+			s := m.Predict(prewrite, Span{}, false /* misaddressed */)
 			_, err := s.Check(c.got, "", false /* more */)
 			require.Equal(t, c.wrong, err != nil, err)
 			if !c.wrong {
@@ -172,7 +172,7 @@ func TestFutureTimestamps(t *testing.T) {
 		&kv.PessimisticRollbackRequest{Keys: keys, StartVersion: 5, ForUpdateTs: latest}:            false,
 		&kv.GetRequest{Key: key, Version: latest, NeedCommitTs: true}:                               false,
 	} {
-		step := New("p/", true /* txn */).Step(call, Span{}, false /* misaddressed */)
+		step := New("p/", true /* txn */).Predict(call, Span{}, false /* misaddressed */)
 		require.Equal(t, invalid, step.invalid, "%T{%v}", call, call)
 	}
 }

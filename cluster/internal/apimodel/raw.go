@@ -13,82 +13,82 @@ import (
 
 // raw returns the response to a call of the raw API, or nil for any other call. A raw key has at
 // most one version and no lock, so raw reads share the transactional code by reading at latest.
-func (s *Step) raw() proto.Message {
-	if r, ok := s.call.(interface{ GetCf() string }); ok {
-		s.require(r.GetCf() == "" || r.GetCf() == "default")
+func (pr *Prediction) raw() proto.Message {
+	if r, ok := pr.call.(interface{ GetCf() string }); ok {
+		pr.require(r.GetCf() == "" || r.GetCf() == "default")
 	}
-	switch r := s.call.(type) {
+	switch r := pr.call.(type) {
 	case *kv.RawGetRequest:
-		v := s.key(r.Key).at(latest)
+		v := pr.key(r.Key).at(latest)
 		return &kv.RawGetResponse{Value: v.value, NotFound: !v.exists}
 	case *kv.RawGetKeyTTLRequest:
-		return &kv.RawGetKeyTTLResponse{NotFound: !s.key(r.Key).at(latest).exists}
+		return &kv.RawGetKeyTTLResponse{NotFound: !pr.key(r.Key).at(latest).exists}
 	case *kv.RawBatchGetRequest:
-		return &kv.RawBatchGetResponse{Pairs: s.read(r.Keys, latest, nil, false /* needCommitTS */)}
+		return &kv.RawBatchGetResponse{Pairs: pr.read(r.Keys, latest, nil, false /* needCommitTS */)}
 	case *kv.RawPutRequest:
-		s.put(r.Key, r.Value, r.Ttl)
+		pr.put(r.Key, r.Value, r.Ttl)
 		return &kv.RawPutResponse{}
 	case *kv.RawBatchPutRequest:
-		s.optional = len(r.Ttls) > 0
+		pr.optional = len(r.Ttls) > 0
 		var longestTTL uint64
 		for _, ttl := range r.Ttls {
 			longestTTL = max(longestTTL, ttl)
 		}
 		for _, p := range r.Pairs {
-			s.put(p.Key, p.Value, longestTTL)
+			pr.put(p.Key, p.Value, longestTTL)
 		}
 		return &kv.RawBatchPutResponse{}
 	case *kv.RawDeleteRequest:
-		s.remove(r.Key)
+		pr.remove(r.Key)
 		return &kv.RawDeleteResponse{}
 	case *kv.RawBatchDeleteRequest:
-		s.InParts = true
-		s.remove(r.Keys...)
+		pr.InParts = true
+		pr.remove(r.Keys...)
 		return &kv.RawBatchDeleteResponse{}
 	case *kv.RawDeleteRangeRequest:
-		keys := s.wholeRange(r.StartKey, r.EndKey)
-		s.remove(keys...)
+		keys := pr.wholeRange(r.StartKey, r.EndKey)
+		pr.remove(keys...)
 		return &kv.RawDeleteRangeResponse{}
 	case *kv.RawCASRequest:
-		return s.compareAndSwap(r)
+		return pr.compareAndSwap(r)
 	case *kv.RawScanRequest:
-		return &kv.RawScanResponse{Kvs: s.scan(r, latest)}
+		return &kv.RawScanResponse{Kvs: pr.scan(r, latest)}
 	case *kv.RawChecksumRequest:
-		return s.checksum(r)
+		return pr.checksum(r)
 	}
 	return nil
 }
 
 // compareAndSwap writes or deletes a key if its value is the expected one. In any case, the
 // response has the previous value.
-func (s *Step) compareAndSwap(r *kv.RawCASRequest) *kv.RawCASResponse {
-	previous := s.key(r.Key).at(latest)
+func (pr *Prediction) compareAndSwap(r *kv.RawCASRequest) *kv.RawCASResponse {
+	previous := pr.key(r.Key).at(latest)
 	bothAbsent := !previous.exists && r.PreviousNotExist
 	bothEqual := previous.exists && !r.PreviousNotExist && bytes.Equal(previous.value, r.PreviousValue)
 	matches := bothAbsent || bothEqual
-	s.require(len(r.PreviousValue) <= region.MaxValueSize)
+	pr.require(len(r.PreviousValue) <= region.MaxValueSize)
 
 	// The new value must be valid even if the comparison fails.
-	s.put(r.Key, r.Value, r.Ttl)
+	pr.put(r.Key, r.Value, r.Ttl)
 	if matches && r.Delete {
-		s.remove(r.Key)
+		pr.remove(r.Key)
 	}
-	s.undoIf(!matches)
+	pr.undoIf(!matches)
 	return &kv.RawCASResponse{Succeed: matches, PreviousValue: previous.value, PreviousNotExist: !previous.exists}
 }
 
 // put replaces the value of a raw key. The store does not support TTLs, so any but 0 is invalid.
-func (s *Step) put(key, value []byte, ttl uint64) {
-	s.key(key)
-	s.require(len(value) <= region.MaxValueSize && ttl == 0)
-	s.Next.keys[string(key)] = keyState{versions: []version{{value: value, exists: true}}}
+func (pr *Prediction) put(key, value []byte, ttl uint64) {
+	pr.key(key)
+	pr.require(len(value) <= region.MaxValueSize && ttl == 0)
+	pr.Next.keys[string(key)] = keyState{versions: []version{{value: value, exists: true}}}
 }
 
 // remove drops the whole state of the keys, including their locks and old versions.
-func (s *Step) remove(keys ...[]byte) {
+func (pr *Prediction) remove(keys ...[]byte) {
 	for _, key := range keys {
-		s.key(key)
-		delete(s.Next.keys, string(key))
+		pr.key(key)
+		delete(pr.Next.keys, string(key))
 	}
 }
 
@@ -97,42 +97,42 @@ func (s *Step) remove(keys ...[]byte) {
 //
 // The range is recorded in s.scanned. If it is empty, or a bound exceeds the maximum key size, the
 // call is marked as optional.
-func (s *Step) keyRange(start, end []byte, begins, ends bool) (keys [][]byte) {
-	s.scanned = Span{Start: string(start), End: string(end)}
+func (pr *Prediction) keyRange(start, end []byte, begins, ends bool) (keys [][]byte) {
+	pr.scanned = Span{Start: string(start), End: string(end)}
 	empty := len(end) > 0 && bytes.Compare(start, end) >= 0
 	if empty || max(len(start), len(end)) > region.MaxKeySize {
-		s.optional = true
+		pr.optional = true
 	}
 	if empty {
 		return nil
 	}
 
 	if begins {
-		s.require(s.region.Has(string(start)))
+		pr.require(pr.region.Has(string(start)))
 	}
 	if ends {
-		inside := s.scanned.clip(s.region)
+		inside := pr.scanned.clip(pr.region)
 		overlaps := len(end) == 0 || inside.Start < inside.End
-		s.require(inside.End == string(end) && overlaps)
+		pr.require(inside.End == string(end) && overlaps)
 	}
-	s.touches = true
-	for _, k := range s.keysIn(s.scanned) {
+	pr.touches = true
+	for _, k := range pr.keysIn(pr.scanned) {
 		keys = append(keys, []byte(k))
 	}
 	return keys
 }
 
 // wholeRange returns the keys in a range that must lie in the region.
-func (s *Step) wholeRange(start, end []byte) [][]byte {
-	keys := s.keyRange(start, end, true /* begins */, true /* ends */)
-	s.forbidOthersKeys()
+func (pr *Prediction) wholeRange(start, end []byte) [][]byte {
+	keys := pr.keyRange(start, end, true /* begins */, true /* ends */)
+	pr.forbidOthersKeys()
 	return keys
 }
 
 // forbidOthersKeys forbids the call if its last range extends beyond the model's prefix.
-func (s *Step) forbidOthersKeys() {
-	own := Span{Start: s.before.prefix, End: s.before.prefix + "\xff"}
-	s.forbidIf(s.scanned.clip(own) != s.scanned)
+func (pr *Prediction) forbidOthersKeys() {
+	own := Span{Start: pr.before.prefix, End: pr.before.prefix + "\xff"}
+	pr.forbidIf(pr.scanned.clip(own) != pr.scanned)
 }
 
 // scanRequest has the methods that raw and transactional scans share. The start key of a reverse
@@ -147,20 +147,20 @@ type scanRequest interface {
 }
 
 // scan returns the result of a raw or transactional scan. Only a raw scan must start in the region.
-func (s *Step) scan(r scanRequest, ts uint64) []*kv.KvPair {
+func (pr *Prediction) scan(r scanRequest, ts uint64) []*kv.KvPair {
 	_, raw := r.(*kv.RawScanRequest)
 	var keys [][]byte
 	switch {
 	case r.GetLimit() == 0:
 		// The scan reads nothing, so its range is not validated.
 	case r.GetReverse():
-		keys = s.keyRange(r.GetEndKey(), r.GetStartKey(), false /* begins */, raw /* ends */)
+		keys = pr.keyRange(r.GetEndKey(), r.GetStartKey(), false /* begins */, raw /* ends */)
 		slices.Reverse(keys)
 	default:
-		keys = s.keyRange(r.GetStartKey(), r.GetEndKey(), raw /* begins */, false /* ends */)
+		keys = pr.keyRange(r.GetStartKey(), r.GetEndKey(), raw /* begins */, false /* ends */)
 	}
 
-	pairs := s.read(keys, ts, r.GetContext(), false /* needCommitTS */)
+	pairs := pr.read(keys, ts, r.GetContext(), false /* needCommitTS */)
 	if r.GetKeyOnly() {
 		for _, p := range pairs {
 			p.Value = nil
@@ -171,17 +171,17 @@ func (s *Step) scan(r scanRequest, ts uint64) []*kv.KvPair {
 
 // checksum returns the XOR of the CRC-64 of each key and its value. A pair that lies in several
 // ranges counts once for each.
-func (s *Step) checksum(r *kv.RawChecksumRequest) *kv.RawChecksumResponse {
+func (pr *Prediction) checksum(r *kv.RawChecksumRequest) *kv.RawChecksumResponse {
 	sum := &kv.RawChecksumResponse{}
 	for _, each := range r.Ranges {
-		keys := s.keyRange(each.StartKey, each.EndKey, true /* begins */, false /* ends */)
-		pairs := s.read(keys, latest, nil, false /* needCommitTS */)
+		keys := pr.keyRange(each.StartKey, each.EndKey, true /* begins */, false /* ends */)
+		pairs := pr.read(keys, latest, nil, false /* needCommitTS */)
 		for _, p := range pairs {
 			sum.Checksum ^= crc64.Checksum(slices.Concat(p.Key, p.Value), crc64.MakeTable(crc64.ECMA))
 			sum.TotalKvs++
 			sum.TotalBytes += uint64(len(p.Key) + len(p.Value))
 		}
-		s.forbidOthersKeys()
+		pr.forbidOthersKeys()
 	}
 	return sum
 }

@@ -29,57 +29,57 @@ const rolledBack = 0
 
 // transactional returns the response to a call of the transactional API. The keys of one command
 // are evaluated against the state before the command, even if they repeat.
-func (s *Step) transactional() proto.Message {
-	s.require(!s.hasFutureTimestamp(s.call.ProtoReflect()))
-	_, isKnownLevel := kv.IsolationLevel_name[int32(s.call.GetContext().GetIsolationLevel())]
-	s.require(isKnownLevel || !IsRead(s.call))
-	switch r := s.call.(type) {
+func (pr *Prediction) transactional() proto.Message {
+	pr.require(!pr.hasFutureTimestamp(pr.call.ProtoReflect()))
+	_, isKnownLevel := kv.IsolationLevel_name[int32(pr.call.GetContext().GetIsolationLevel())]
+	pr.require(isKnownLevel || !IsRead(pr.call))
+	switch r := pr.call.(type) {
 	case *kv.GetRequest:
-		return s.get(r)
+		return pr.get(r)
 	case *kv.BatchGetRequest:
-		pairs := s.read(r.Keys, r.Version, r.Context, r.NeedCommitTs)
+		pairs := pr.read(r.Keys, r.Version, r.Context, r.NeedCommitTs)
 		return &kv.BatchGetResponse{Pairs: distinct(pairs)}
 	case *kv.ScanRequest:
-		return &kv.ScanResponse{Pairs: s.scan(r, r.Version)}
+		return &kv.ScanResponse{Pairs: pr.scan(r, r.Version)}
 	case *kv.ScanLockRequest:
-		return s.scanLock(r)
+		return pr.scanLock(r)
 	case *kv.DeleteRangeRequest:
-		return s.deleteRange(r)
+		return pr.deleteRange(r)
 	case *kv.PrewriteRequest:
-		return s.prewrite(r)
+		return pr.prewrite(r)
 	case *kv.PessimisticLockRequest:
-		return s.pessimisticLock(r)
+		return pr.pessimisticLock(r)
 	case *kv.PessimisticRollbackRequest:
-		return s.pessimisticRollback(r)
+		return pr.pessimisticRollback(r)
 	case *kv.CommitRequest:
-		return s.commit(r)
+		return pr.commit(r)
 	case *kv.BatchRollbackRequest:
-		return s.rollback(r)
+		return pr.rollback(r)
 	case *kv.ResolveLockRequest:
-		return s.resolveLock(r)
+		return pr.resolveLock(r)
 	case *kv.CheckTxnStatusRequest:
-		return s.checkTxnStatus(r)
+		return pr.checkTxnStatus(r)
 	case *kv.CleanupRequest:
-		return s.cleanup(r)
+		return pr.cleanup(r)
 	case *kv.CheckSecondaryLocksRequest:
-		return s.checkSecondaryLocks(r)
+		return pr.checkSecondaryLocks(r)
 	case *kv.TxnHeartBeatRequest:
-		return s.heartbeat(r)
+		return pr.heartbeat(r)
 	}
-	panic(fmt.Sprintf("apimodel: no model of %T", s.call))
+	panic(fmt.Sprintf("apimodel: no model of %T", pr.call))
 }
 
 // hasFutureTimestamp reports whether m, which is the call or a part of it, has a timestamp that PD
 // cannot have allocated. It finds timestamps by their names, so that it also covers new calls.
-func (s *Step) hasFutureTimestamp(m protoreflect.Message) (found bool) {
-	_, isRollback := s.call.(*kv.PessimisticRollbackRequest)
+func (pr *Prediction) hasFutureTimestamp(m protoreflect.Message) (found bool) {
+	_, isRollback := pr.call.(*kv.PessimisticRollbackRequest)
 	fields := m.Descriptor().Fields()
 	for i := 0; i < fields.Len() && !found; i++ {
 		value := m.Get(fields.Get(i))
 		switch name := string(fields.Get(i).Name()); {
 		case name == "txn_infos", name == "for_update_ts_constraints":
 			for n := range value.List().Len() {
-				found = found || s.hasFutureTimestamp(value.List().Get(n).Message())
+				found = found || pr.hasFutureTimestamp(value.List().Get(n).Message())
 			}
 		case name == "max_commit_ts", name == "for_update_ts" && isRollback:
 			// These are only limits.
@@ -94,8 +94,8 @@ func (s *Step) hasFutureTimestamp(m protoreflect.Message) (found bool) {
 }
 
 // get returns the value of one key, or the lock that blocks the read.
-func (s *Step) get(r *kv.GetRequest) *kv.GetResponse {
-	pairs := s.read([][]byte{r.Key}, r.Version, r.Context, r.NeedCommitTs)
+func (pr *Prediction) get(r *kv.GetRequest) *kv.GetResponse {
+	pairs := pr.read([][]byte{r.Key}, r.Version, r.Context, r.NeedCommitTs)
 	if len(pairs) == 0 {
 		return &kv.GetResponse{NotFound: true}
 	}
@@ -105,32 +105,32 @@ func (s *Step) get(r *kv.GetRequest) *kv.GetResponse {
 
 // deleteRange removes the committed and the prewritten values in a range. Locks and outcomes remain,
 // because they decide the fate of keys outside the range.
-func (s *Step) deleteRange(r *kv.DeleteRangeRequest) *kv.DeleteRangeResponse {
-	keys := s.wholeRange(r.StartKey, r.EndKey)
+func (pr *Prediction) deleteRange(r *kv.DeleteRangeRequest) *kv.DeleteRangeResponse {
+	keys := pr.wholeRange(r.StartKey, r.EndKey)
 	if r.NotifyOnly {
 		return &kv.DeleteRangeResponse{}
 	}
-	s.InParts = !s.invalid
+	pr.InParts = !pr.invalid
 	for _, key := range keys {
-		k := s.key(key)
+		k := pr.key(key)
 		k.versions, k.pending = nil, nil
 		if k.writes() {
 			k.lock = proto.CloneOf(k.lock)
 			k.lock.LockType = kv.Op_Lock
 		}
-		s.Next.keys[string(key)] = k
+		pr.Next.keys[string(key)] = k
 	}
 	return &kv.DeleteRangeResponse{}
 }
 
 // pessimisticRollback removes the transaction's pessimistic locks, unless they were taken after
 // r.ForUpdateTs. It records no outcome, so the transaction may lock the keys again.
-func (s *Step) pessimisticRollback(r *kv.PessimisticRollbackRequest) *kv.PessimisticRollbackResponse {
-	for _, key := range s.keysOrRegion(r.Keys) {
-		k := s.key(key)
+func (pr *Prediction) pessimisticRollback(r *kv.PessimisticRollbackRequest) *kv.PessimisticRollbackResponse {
+	for _, key := range pr.keysOrRegion(r.Keys) {
+		k := pr.key(key)
 		held := k.isLockedBy(r.StartVersion) && k.isPessimistic()
 		if held && k.lock.LockForUpdateTs <= r.ForUpdateTs {
-			s.setLock(key, nil, nil)
+			pr.setLock(key, nil, nil)
 		}
 	}
 	return &kv.PessimisticRollbackResponse{}
@@ -138,38 +138,38 @@ func (s *Step) pessimisticRollback(r *kv.PessimisticRollbackRequest) *kv.Pessimi
 
 // rollback rolls back all keys of the request, or none if the transaction has committed one of
 // them.
-func (s *Step) rollback(r *kv.BatchRollbackRequest) *kv.BatchRollbackResponse {
+func (pr *Prediction) rollback(r *kv.BatchRollbackRequest) *kv.BatchRollbackResponse {
 	resp := &kv.BatchRollbackResponse{}
 	for _, key := range r.Keys {
-		s.finish(key, r.StartVersion, rolledBack)
-		committed := s.key(key).outcomes[r.StartVersion] != 0
+		pr.finish(key, r.StartVersion, rolledBack)
+		committed := pr.key(key).outcomes[r.StartVersion] != 0
 		if committed {
 			resp.Error = failure("abort")
 		}
 	}
-	s.undoIf(resp.Error != nil)
+	pr.undoIf(resp.Error != nil)
 	return resp
 }
 
 // heartbeat extends the TTL of a transaction's primary lock. It never shortens the TTL.
-func (s *Step) heartbeat(r *kv.TxnHeartBeatRequest) *kv.TxnHeartBeatResponse {
-	k := s.key(r.PrimaryLock)
+func (pr *Prediction) heartbeat(r *kv.TxnHeartBeatRequest) *kv.TxnHeartBeatResponse {
+	k := pr.key(r.PrimaryLock)
 	if !k.isLockedBy(r.StartVersion) {
 		return &kv.TxnHeartBeatResponse{Error: failure("txn_not_found")}
 	}
 	lock := proto.CloneOf(k.lock)
 	lock.LockTtl = max(lock.LockTtl, r.AdviseLockTtl)
-	s.setLock(r.PrimaryLock, lock, k.pending)
+	pr.setLock(r.PrimaryLock, lock, k.pending)
 	return &kv.TxnHeartBeatResponse{LockTtl: lock.LockTtl}
 }
 
 // scanLock returns the locks in a range whose transactions started at or before r.MaxVersion. A
 // limit of 0 means no limit.
-func (s *Step) scanLock(r *kv.ScanLockRequest) *kv.ScanLockResponse {
+func (pr *Prediction) scanLock(r *kv.ScanLockRequest) *kv.ScanLockResponse {
 	resp := &kv.ScanLockResponse{}
-	keys := s.keyRange(r.StartKey, r.EndKey, false /* begins */, false /* ends */)
+	keys := pr.keyRange(r.StartKey, r.EndKey, false /* begins */, false /* ends */)
 	for _, key := range keys {
-		l := s.key(key).lock
+		l := pr.key(key).lock
 		belowLimit := r.Limit == 0 || len(resp.Locks) < int(r.Limit)
 		if l != nil && l.LockVersion <= r.MaxVersion && belowLimit {
 			resp.Locks = append(resp.Locks, l)
@@ -199,29 +199,29 @@ func (k keyState) writes() bool {
 }
 
 // undoIf discards the call's writes if it has failed.
-func (s *Step) undoIf(failed bool) {
+func (pr *Prediction) undoIf(failed bool) {
 	if failed {
-		s.Next = s.before
+		pr.Next = pr.before
 	}
 }
 
 // keysOrRegion returns keys, or all keys of the region if there are none. Only TiKV's protocol
 // supports the latter.
-func (s *Step) keysOrRegion(keys [][]byte) [][]byte {
+func (pr *Prediction) keysOrRegion(keys [][]byte) [][]byte {
 	if len(keys) > 0 {
 		return keys
 	}
 	// Only the timestamps of the parts are verified, and without locks there are no parts.
-	s.forbidIf(s.hasFutureTimestamp(s.call.ProtoReflect()))
-	s.optional = true
-	s.InParts = true
-	return s.keyRange(nil, nil, false /* begins */, false /* ends */)
+	pr.forbidIf(pr.hasFutureTimestamp(pr.call.ProtoReflect()))
+	pr.optional = true
+	pr.InParts = true
+	return pr.keyRange(nil, nil, false /* begins */, false /* ends */)
 }
 
 // read returns a pair for each key that exists at ts or whose lock blocks the read.
-func (s *Step) read(keys [][]byte, ts uint64, c *kv.Context, needCommitTS bool) (pairs []*kv.KvPair) {
+func (pr *Prediction) read(keys [][]byte, ts uint64, c *kv.Context, needCommitTS bool) (pairs []*kv.KvPair) {
 	for _, key := range keys {
-		k := s.key(key)
+		k := pr.key(key)
 		v := k.at(ts)
 		start := k.lock.GetLockVersion()
 		// A lock matters if its transaction may still commit at or before ts. A read of the latest
@@ -251,36 +251,36 @@ func (s *Step) read(keys [][]byte, ts uint64, c *kv.Context, needCommitTS bool) 
 }
 
 // setLock replaces the lock of a key and its pending value. A nil lock unlocks the key.
-func (s *Step) setLock(key []byte, lock *kv.LockInfo, pending []byte) {
-	k := s.key(key)
+func (pr *Prediction) setLock(key []byte, lock *kv.LockInfo, pending []byte) {
+	k := pr.key(key)
 	k.lock = lock
 	k.pending = pending
-	s.Next.keys[string(key)] = k
+	pr.Next.keys[string(key)] = k
 }
 
 // finish records a transaction's outcome at a key, and commits or removes its lock. commit may be
 // rolledBack. It forbids a commit timestamp that is not after the transaction's start and all
 // earlier commits, unless the transaction has already committed with it.
-func (s *Step) finish(key []byte, start, commit uint64) {
+func (pr *Prediction) finish(key []byte, start, commit uint64) {
 	if commit != rolledBack {
 		// A client obtains its commit timestamp after it has locked all keys.
-		stale := commit <= max(start, s.before.lastCommit)
-		repeated := commit == s.before.commits[start]
-		s.forbidIf(stale && !repeated)
+		stale := commit <= max(start, pr.before.lastCommit)
+		repeated := commit == pr.before.commits[start]
+		pr.forbidIf(stale && !repeated)
 	}
-	s.Next.keys[string(key)] = s.recordOutcome(s.key(key), start, commit)
+	pr.Next.keys[string(key)] = pr.recordOutcome(pr.key(key), start, commit)
 }
 
 // recordOutcome is like finish, but permits any timestamp, and returns the key's new state.
-func (s *Step) recordOutcome(k keyState, start, commit uint64) keyState {
+func (pr *Prediction) recordOutcome(k keyState, start, commit uint64) keyState {
 	// The old map belongs to the state before the call.
 	outcomes := map[uint64]uint64{}
 	maps.Copy(outcomes, k.outcomes)
 	outcomes[start] = commit
 	k.outcomes = outcomes
 	if commit != rolledBack {
-		s.Next.commits[start] = commit
-		s.Next.lastCommit = max(commit, s.Next.lastCommit)
+		pr.Next.commits[start] = commit
+		pr.Next.lastCommit = max(commit, pr.Next.lastCommit)
 	}
 	if k.isLockedBy(start) {
 		if commit != rolledBack && k.writes() {
@@ -302,11 +302,11 @@ func (s *Step) recordOutcome(k keyState, start, commit uint64) keyState {
 // checkSecondaryLocks returns the transaction's locks if it has prewritten all keys. Otherwise the
 // first key without such a lock decides: the response has the commit timestamp of that key, or the
 // key is rolled back so that a late prewrite fails.
-func (s *Step) checkSecondaryLocks(r *kv.CheckSecondaryLocksRequest) *kv.CheckSecondaryLocksResponse {
+func (pr *Prediction) checkSecondaryLocks(r *kv.CheckSecondaryLocksRequest) *kv.CheckSecondaryLocksResponse {
 	resp := &kv.CheckSecondaryLocksResponse{}
 	ended := false
 	for _, key := range r.Keys {
-		k := s.key(key)
+		k := pr.key(key)
 		switch {
 		case ended:
 			// The remaining keys are only validated.
@@ -317,7 +317,7 @@ func (s *Step) checkSecondaryLocks(r *kv.CheckSecondaryLocksRequest) *kv.CheckSe
 			resp.Locks = nil
 			resp.CommitTs = k.outcomes[r.StartVersion]
 			if resp.CommitTs == 0 {
-				s.finish(key, r.StartVersion, rolledBack)
+				pr.finish(key, r.StartVersion, rolledBack)
 			}
 		}
 	}
@@ -327,18 +327,18 @@ func (s *Step) checkSecondaryLocks(r *kv.CheckSecondaryLocksRequest) *kv.CheckSe
 // commit commits all keys of the request or none, and reports the first error. Keys that the
 // transaction has already committed are no error. If there are only such keys, the response has the
 // earlier commit timestamp.
-func (s *Step) commit(r *kv.CommitRequest) *kv.CommitResponse {
-	s.require(r.CommitVersion > r.StartVersion)
+func (pr *Prediction) commit(r *kv.CommitRequest) *kv.CommitResponse {
+	pr.require(r.CommitVersion > r.StartVersion)
 	var keyErr *kv.KeyError
 	var fresh uint64   // the commit timestamp, if this call commits a key
 	var earlier uint64 // the commit timestamp of a key that was committed before
 	for _, key := range r.Keys {
-		k := s.key(key)
+		k := pr.key(key)
 		switch {
 		case k.isLockedBy(r.StartVersion) && (r.CommitVersion < k.lock.MinCommitTs || k.refuses(r.CommitVersion)):
 			keyErr = cmp.Or(keyErr, failure("commit_ts_expired"))
 		case k.isLockedBy(r.StartVersion):
-			s.finish(key, r.StartVersion, r.CommitVersion)
+			pr.finish(key, r.StartVersion, r.CommitVersion)
 			fresh = r.CommitVersion
 		case k.outcomes[r.StartVersion] == 0:
 			keyErr = cmp.Or(keyErr, failure("txn_lock_not_found"))
@@ -349,7 +349,7 @@ func (s *Step) commit(r *kv.CommitRequest) *kv.CommitResponse {
 	if fresh != 0 && earlier != 0 && fresh != earlier {
 		keyErr = cmp.Or(keyErr, failure("abort"))
 	}
-	s.undoIf(keyErr != nil)
+	pr.undoIf(keyErr != nil)
 	if keyErr != nil {
 		return &kv.CommitResponse{Error: keyErr}
 	}
@@ -358,24 +358,24 @@ func (s *Step) commit(r *kv.CommitRequest) *kv.CommitResponse {
 
 // resolveLock commits or rolls back the locks of the listed transactions, and leaves other keys
 // unchanged. A status is a commit timestamp, or 0 for a rollback.
-func (s *Step) resolveLock(r *kv.ResolveLockRequest) *kv.ResolveLockResponse {
+func (pr *Prediction) resolveLock(r *kv.ResolveLockRequest) *kv.ResolveLockResponse {
 	ends := append(slices.Clone(r.TxnInfos), &kv.TxnInfo{Txn: r.StartVersion, Status: r.CommitVersion})
 	for _, end := range ends {
-		s.require(end.Status == rolledBack || end.Status > end.Txn)
+		pr.require(end.Status == rolledBack || end.Status > end.Txn)
 	}
 	resp := &kv.ResolveLockResponse{}
-	for _, key := range s.keysOrRegion(r.Keys) {
-		k := s.key(key)
+	for _, key := range pr.keysOrRegion(r.Keys) {
+		k := pr.key(key)
 		i := slices.IndexFunc(ends, func(e *kv.TxnInfo) bool { return k.isLockedBy(e.Txn) })
 		switch {
 		case i < 0:
 		case ends[i].Status != rolledBack && k.refuses(ends[i].Status):
 			resp.Error = failure("commit_ts_expired")
-			s.forbidIf(s.InParts) // the effect would depend on the division into parts
+			pr.forbidIf(pr.InParts) // the effect would depend on the division into parts
 		default:
-			s.finish(key, ends[i].Txn, ends[i].Status)
+			pr.finish(key, ends[i].Txn, ends[i].Status)
 		}
 	}
-	s.undoIf(resp.Error != nil)
+	pr.undoIf(resp.Error != nil)
 	return resp
 }

@@ -26,7 +26,7 @@ type choice struct {
 
 // chooseCommit completes a successful prewrite that requests one-phase or async commit. fresh lists
 // the keys that it has locked, and held the locks that the transaction had already prewritten.
-func (s *Step) chooseCommit(r *kv.PrewriteRequest, fresh []string, held []*kv.LockInfo) *kv.PrewriteResponse {
+func (pr *Prediction) chooseCommit(r *kv.PrewriteRequest, fresh []string, held []*kv.LockInfo) *kv.PrewriteResponse {
 	// A retry cannot commit in one phase, and cannot revoke an earlier fallback.
 	onePhase := r.TryOnePc && len(held) == 0
 	async := r.UseAsyncCommit
@@ -39,24 +39,24 @@ func (s *Step) chooseCommit(r *kv.PrewriteRequest, fresh []string, held []*kv.Lo
 		return granted(onePhase, async, heldBound)
 	}
 
-	commit := s.lowestCommit(r, fresh)
+	commit := pr.lowestCommit(r, fresh)
 	// The response has the highest bound of all locks, which may conceal that of the fresh ones.
-	concealed := len(held) > 0 && s.choice.ts <= heldBound
-	if !concealed && s.choice.ts > commit {
-		commit = s.choice.ts
-		s.Next.impliedRead = max(s.Next.impliedRead, commit-1)
+	concealed := len(held) > 0 && pr.choice.ts <= heldBound
+	if !concealed && pr.choice.ts > commit {
+		commit = pr.choice.ts
+		pr.Next.impliedRead = max(pr.Next.impliedRead, commit-1)
 	}
 	exceedsLimit := func(ts uint64) bool { return r.MaxCommitTs != 0 && ts > r.MaxCommitTs }
-	if s.choice.declined || exceedsLimit(commit) {
+	if pr.choice.declined || exceedsLimit(commit) {
 		onePhase = false
 		async = false
 	}
 
 	for _, key := range fresh {
-		k := s.Next.keys[key] // its lock is new, so no other state shares it
+		k := pr.Next.keys[key] // its lock is new, so no other state shares it
 		switch {
 		case onePhase:
-			k = s.recordOutcome(k, r.StartVersion, commit)
+			k = pr.recordOutcome(k, r.StartVersion, commit)
 		case async:
 			k.lock.UseAsyncCommit = true
 			k.lock.MinCommitTs = commit
@@ -66,19 +66,19 @@ func (s *Step) chooseCommit(r *kv.PrewriteRequest, fresh []string, held []*kv.Lo
 			}
 		default:
 			// A store that falls back may still raise the bound, but not beyond the limit.
-			k.boundUnknown = !exceedsLimit(s.before.readAt[key] + 1)
+			k.boundUnknown = !exceedsLimit(pr.before.readAt[key] + 1)
 		}
-		s.Next.keys[key] = k
+		pr.Next.keys[key] = k
 	}
 	return granted(onePhase, async, max(commit, heldBound))
 }
 
 // lowestCommit returns the lowest timestamp at which a store may commit the freshly locked keys.
-func (s *Step) lowestCommit(r *kv.PrewriteRequest, fresh []string) uint64 {
+func (pr *Prediction) lowestCommit(r *kv.PrewriteRequest, fresh []string) uint64 {
 	lowest := max(r.StartVersion, r.ForUpdateTs) + 1
 	for _, key := range fresh {
-		k := s.Next.keys[key]
-		lowest = max(lowest, k.lock.MinCommitTs, k.committedAt+1, s.before.readAt[key]+1)
+		k := pr.Next.keys[key]
+		lowest = max(lowest, k.lock.MinCommitTs, k.committedAt+1, pr.before.readAt[key]+1)
 	}
 	return lowest
 }
@@ -117,9 +117,9 @@ func (m *Model) mayCommitOutOfOrder(start uint64) bool {
 }
 
 // recordRead records the timestamp at which the call has observed its keys, if there is one.
-func (s *Step) recordRead() {
+func (pr *Prediction) recordRead() {
 	var ts uint64
-	switch r := s.call.(type) {
+	switch r := pr.call.(type) {
 	case *kv.GetRequest:
 		ts = r.Version
 	case *kv.BatchGetRequest:
@@ -139,24 +139,24 @@ func (s *Step) recordRead() {
 			ts = r.StartVersion
 		}
 	}
-	failed := s.Next == s.before
+	failed := pr.Next == pr.before
 	if ts == 0 || ts == latest || failed {
 		return
 	}
-	s.Next.readAt = maps.Clone(s.before.readAt)
-	for _, key := range s.keys {
-		s.Next.readAt[key] = max(s.Next.readAt[key], ts)
+	pr.Next.readAt = maps.Clone(pr.before.readAt)
+	for _, key := range pr.keys {
+		pr.Next.readAt[key] = max(pr.Next.readAt[key], ts)
 	}
 }
 
 // adoptChoices repeats the prediction of a valid call with the choices that its response reveals.
-func (s *Step) adoptChoices(got proto.Message) {
+func (pr *Prediction) adoptChoices(got proto.Message) {
 	switch g := got.(type) {
 	case *kv.PrewriteResponse:
 		ts := max(g.OnePcCommitTs, g.MinCommitTs)
-		*s = *s.before.predict(s.call, s.region, false /* misaddressed */, choice{declined: ts == 0, ts: ts})
+		*pr = *pr.before.predictChoice(pr.call, pr.region, false /* misaddressed */, choice{declined: ts == 0, ts: ts})
 	case *kv.ScanLockResponse:
-		*s = *s.before.withBounds(g.Locks).Step(s.call, s.region, false /* misaddressed */)
+		*pr = *pr.before.withBounds(g.Locks).Predict(pr.call, pr.region, false /* misaddressed */)
 	}
 }
 

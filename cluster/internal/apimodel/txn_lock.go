@@ -17,14 +17,14 @@ const KeysMax = 16 << 10
 // prewrite locks all keys of the request or none. Failed assertions are reported only if there is
 // no other error. If the transaction has already committed one of the keys, the call succeeds
 // without an effect.
-func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
-	s.validatePrewrite(r)
+func (pr *Prediction) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
+	pr.validatePrewrite(r)
 	var errs, assertions []*kv.KeyError
 	var fresh []string      // the keys that this call locks
 	var held []*kv.LockInfo // the locks that were already prewritten
 	var committedAt uint64
 	for i, m := range r.Mutations {
-		k := s.key(m.Key)
+		k := pr.key(m.Key)
 		op := m.Op
 		if op == kv.Op_Insert {
 			op = kv.Op_Put
@@ -45,9 +45,9 @@ func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
 			assertions = append(assertions, failure("assertion_failed"))
 		case op != kv.Op_CheckNotExists:
 			// A client never locks further keys after it has committed one.
-			s.forbidIf(s.before.commits[r.StartVersion] != 0)
+			pr.forbidIf(pr.before.commits[r.StartVersion] != 0)
 			fresh = append(fresh, string(m.Key))
-			s.setLock(m.Key, &kv.LockInfo{
+			pr.setLock(m.Key, &kv.LockInfo{
 				Key:             m.Key,
 				PrimaryLock:     r.PrimaryLock,
 				LockVersion:     r.StartVersion,
@@ -63,35 +63,35 @@ func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
 	if errs == nil {
 		errs = assertions
 	}
-	s.undoIf(errs != nil || committedAt != 0)
+	pr.undoIf(errs != nil || committedAt != 0)
 	if committedAt != 0 {
 		return granted(r.TryOnePc, r.UseAsyncCommit, committedAt)
 	}
 	resp := &kv.PrewriteResponse{Errors: errs}
 	if errs == nil && (r.TryOnePc || r.UseAsyncCommit) {
-		resp = s.chooseCommit(r, fresh, held)
+		resp = pr.chooseCommit(r, fresh, held)
 	}
-	s.forbidIf(errs == nil && s.Next.mayCommitOutOfOrder(r.StartVersion))
+	pr.forbidIf(errs == nil && pr.Next.mayCommitOutOfOrder(r.StartVersion))
 	return resp
 }
 
 // validatePrewrite validates the parts of a prewrite that do not depend on the state.
-func (s *Step) validatePrewrite(r *kv.PrewriteRequest) {
-	s.require(s.isValidKey(r.PrimaryLock) && r.StartVersion != 0)
+func (pr *Prediction) validatePrewrite(r *kv.PrewriteRequest) {
+	pr.require(pr.isValidKey(r.PrimaryLock) && r.StartVersion != 0)
 	// A pessimistic transaction has an action for each mutation.
-	s.require(r.ForUpdateTs == 0 || len(r.PessimisticActions) == len(r.Mutations))
+	pr.require(r.ForUpdateTs == 0 || len(r.PessimisticActions) == len(r.Mutations))
 	for _, key := range r.Secondaries {
-		s.require(s.isValidKey(key))
-		s.forbidIf(!strings.HasPrefix(string(key), s.before.prefix))
+		pr.require(pr.isValidKey(key))
+		pr.forbidIf(!strings.HasPrefix(string(key), pr.before.prefix))
 	}
 	size := 0
 	for _, m := range r.Mutations {
 		size += len(m.Key) + len(m.Value)
-		s.require(len(m.Value) <= region.MaxValueSize)
+		pr.require(len(m.Value) <= region.MaxValueSize)
 		_, knownOp := kv.Op_name[int32(m.Op)]
-		s.require(knownOp && m.Op != kv.Op_PessimisticLock)
+		pr.require(knownOp && m.Op != kv.Op_PessimisticLock)
 	}
-	s.require(size <= region.BatchBytesMax && len(r.Secondaries) <= KeysMax)
+	pr.require(size <= region.BatchBytesMax && len(r.Secondaries) <= KeysMax)
 }
 
 // assertionHolds reports whether a mutation's assertion agrees with the existence of its key.
@@ -146,15 +146,15 @@ func checkPrewrite(r *kv.PrewriteRequest, mutation int, k keyState) *kv.KeyError
 
 // pessimisticLock locks all keys of the request or none. A commit after r.ForUpdateTs is a
 // conflict, unless the request forces the lock, in which case the result reports that commit.
-func (s *Step) pessimisticLock(r *kv.PessimisticLockRequest) *kv.PessimisticLockResponse {
-	s.require(s.isValidKey(r.PrimaryLock) && r.StartVersion != 0)
+func (pr *Prediction) pessimisticLock(r *kv.PessimisticLockRequest) *kv.PessimisticLockResponse {
+	pr.require(pr.isValidKey(r.PrimaryLock) && r.StartVersion != 0)
 	// Both responses are built, because any later key may still fail the call.
 	resp := &kv.PessimisticLockResponse{}
 	failed := &kv.PessimisticLockResponse{}
 	force := r.WakeUpMode == kv.PessimisticLockWakeUpMode_WakeUpModeForceLock
 	for _, m := range r.Mutations {
-		k := s.key(m.Key)
-		s.require(m.Op == kv.Op_PessimisticLock)
+		k := pr.key(m.Key)
+		pr.require(m.Op == kv.Op_PessimisticLock)
 		_, finished := k.outcomes[r.StartVersion]
 		v := k.at(latest)
 		conflict := k.committedAt > r.ForUpdateTs
@@ -184,7 +184,7 @@ func (s *Step) pessimisticLock(r *kv.PessimisticLockRequest) *kv.PessimisticLock
 			resp.NotFounds = append(resp.NotFounds, !v.exists)
 		}
 		if v.exists || !r.LockOnlyIfExists {
-			s.setLock(m.Key, &kv.LockInfo{
+			pr.setLock(m.Key, &kv.LockInfo{
 				Key:             m.Key,
 				PrimaryLock:     r.PrimaryLock,
 				LockVersion:     r.StartVersion,
@@ -195,7 +195,7 @@ func (s *Step) pessimisticLock(r *kv.PessimisticLockRequest) *kv.PessimisticLock
 			}, nil)
 		}
 	}
-	s.undoIf(failed.Errors != nil)
+	pr.undoIf(failed.Errors != nil)
 	if failed.Errors != nil {
 		return failed
 	}

@@ -16,8 +16,8 @@ func (k keyState) hasExpired(now uint64) bool {
 // checkTxnStatus returns the state of a transaction according to its primary key. It rolls back a
 // transaction whose lock has expired or, if the request allows it, is missing. A live transaction
 // is made to commit after the caller's start, so that the caller can read past its locks.
-func (s *Step) checkTxnStatus(r *kv.CheckTxnStatusRequest) *kv.CheckTxnStatusResponse {
-	k := s.key(r.PrimaryKey)
+func (pr *Prediction) checkTxnStatus(r *kv.CheckTxnStatusRequest) *kv.CheckTxnStatusResponse {
+	k := pr.key(r.PrimaryKey)
 	commit, finished := k.outcomes[r.LockTs]
 	// A caller that has met a prewritten lock knows the primary better than a pessimistic lock does.
 	stale := r.VerifyIsPrimary && !r.ResolvingPessimisticLock && k.isPessimistic() && !k.isPrimary()
@@ -31,7 +31,7 @@ func (s *Step) checkTxnStatus(r *kv.CheckTxnStatusRequest) *kv.CheckTxnStatusRes
 	case !held && r.ResolvingPessimisticLock:
 		return &kv.CheckTxnStatusResponse{Action: kv.Action_LockNotExistDoNothing}
 	case !held:
-		s.finish(r.PrimaryKey, r.LockTs, rolledBack)
+		pr.finish(r.PrimaryKey, r.LockTs, rolledBack)
 		return &kv.CheckTxnStatusResponse{Action: kv.Action_LockNotExistRollback}
 	case !k.isPrimary() && (r.VerifyIsPrimary || !k.isPessimistic()):
 		return &kv.CheckTxnStatusResponse{Error: failure("primary_mismatch")}
@@ -39,10 +39,10 @@ func (s *Step) checkTxnStatus(r *kv.CheckTxnStatusRequest) *kv.CheckTxnStatusRes
 		// The transaction may have committed, so it can be neither rolled back nor pushed.
 		return &kv.CheckTxnStatusResponse{LockTtl: k.lock.LockTtl, LockInfo: k.lock}
 	case expired && r.ResolvingPessimisticLock && k.isPessimistic():
-		s.setLock(r.PrimaryKey, nil, nil)
+		pr.setLock(r.PrimaryKey, nil, nil)
 		return &kv.CheckTxnStatusResponse{Action: kv.Action_TTLExpirePessimisticRollback, LockInfo: k.lock}
 	case expired:
-		s.finish(r.PrimaryKey, r.LockTs, rolledBack)
+		pr.finish(r.PrimaryKey, r.LockTs, rolledBack)
 		return &kv.CheckTxnStatusResponse{Action: kv.Action_TTLExpireRollback, LockInfo: k.lock}
 	}
 
@@ -54,15 +54,15 @@ func (s *Step) checkTxnStatus(r *kv.CheckTxnStatusRequest) *kv.CheckTxnStatusRes
 		resp.Action = kv.Action_MinCommitTSPushed
 		if r.CallerStartTs != latest && r.CallerStartTs >= k.lock.MinCommitTs {
 			resp.LockInfo.MinCommitTs = max(r.CallerStartTs+1, r.CurrentTs)
-			s.setLock(r.PrimaryKey, resp.LockInfo, k.pending)
+			pr.setLock(r.PrimaryKey, resp.LockInfo, k.pending)
 		}
 	}
 	return resp
 }
 
 // cleanup rolls a transaction back at its primary key, unless it is alive or may have committed.
-func (s *Step) cleanup(r *kv.CleanupRequest) *kv.CleanupResponse {
-	k := s.key(r.Key)
+func (pr *Prediction) cleanup(r *kv.CleanupRequest) *kv.CleanupResponse {
+	k := pr.key(r.Key)
 	commit, finished := k.outcomes[r.StartVersion]
 	held := k.isLockedBy(r.StartVersion)
 	alive := r.CurrentTs != 0 && !k.hasExpired(r.CurrentTs)
@@ -74,6 +74,6 @@ func (s *Step) cleanup(r *kv.CleanupRequest) *kv.CleanupResponse {
 	case held && k.isPrimary() && (alive || k.lock.UseAsyncCommit):
 		return &kv.CleanupResponse{Error: &kv.KeyError{Locked: k.lock}}
 	}
-	s.finish(r.Key, r.StartVersion, rolledBack)
+	pr.finish(r.Key, r.StartVersion, rolledBack)
 	return &kv.CleanupResponse{}
 }

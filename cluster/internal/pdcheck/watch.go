@@ -1,4 +1,4 @@
-// Package pdcheck checks each decision of PD at the moment when it is made.
+// Package pdcheck checks each decision of PD as it is made.
 //
 // PD's knowledge is always stale, so a comparison with the true state of the cluster would accuse a
 // correct PD. [Watch] instead keeps its own record of what each PD leader was told, and evaluates

@@ -312,7 +312,7 @@ const stuckStepMessage = "infinite loop in a node"
 // simulation can interrupt an infinite loop. The run then fails, and the stack traces show the
 // loop. It returns once a debugger may prolong a step.
 func watchSteps() {
-	var detector stuckStep
+	var detector loopDetector
 	for !debugged.Load() {
 		stuck := detector.observe(sim.Turns())
 		if stuck {
@@ -323,8 +323,8 @@ func watchSteps() {
 	}
 }
 
-// stuckStep detects a stuck step from the step counter, which is sampled once per second.
-type stuckStep struct {
+// loopDetector detects a stuck step from the step counter, which is sampled once per second.
+type loopDetector struct {
 	// last is the previous sample.
 	last uint64
 	// repeats counts the consecutive samples that found the same step running.
@@ -332,13 +332,13 @@ type stuckStep struct {
 }
 
 // observe records a sample and reports whether the same step has been running for too long.
-func (s *stuckStep) observe(turns uint64) bool {
+func (d *loopDetector) observe(turns uint64) bool {
 	// The counter is odd while a step is running.
-	if turns%2 == 0 || turns != s.last {
-		s.last = turns
-		s.repeats = 0
+	if turns%2 == 0 || turns != d.last {
+		d.last = turns
+		d.repeats = 0
 		return false
 	}
-	s.repeats++
-	return s.repeats >= stepSeconds
+	d.repeats++
+	return d.repeats >= stepSeconds
 }

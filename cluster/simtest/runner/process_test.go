@@ -36,7 +36,7 @@ func TestPanicLine(t *testing.T) {
 
 func TestStuckStep(t *testing.T) {
 	t.Parallel()
-	s := stuckStep{}
+	s := loopDetector{}
 	for i := range uint64(100) {
 		require.False(t, s.observe(2*i+1), "steps are progressing")
 		require.False(t, s.observe(2000), "no step is running")

@@ -102,7 +102,7 @@ func (r *Set) runDisaster(step *harness.StepRun) {
 		func() { stopClients = sc.Handle.ResumeClients() },
 		d.spreadRegion,
 		func() { awaitLoad = d.startLoad() },
-		d.awaitMoment,
+		d.awaitTrigger,
 		// The disaster strikes PD and the stores at the same instant, while the load continues.
 		loss.strike,
 		d.failStores,
@@ -215,9 +215,9 @@ func (d *disaster) reshape(sc state.Script, p world.Proc) {
 	}
 }
 
-// awaitMoment lets the load run until a random time, or until a region reaches a random state.
+// awaitTrigger lets the load run until a random time, or until a region reaches a random state.
 // Meanwhile, some survivors are cut off from the other stores, so that they lag behind.
-func (d *disaster) awaitMoment() {
+func (d *disaster) awaitTrigger() {
 	randomDelay := func(rng *rand.Rand) time.Duration { return time.Duration(rng.Int64N(int64(disasterDelayMax))) }
 	for i, n := range d.storesInService() {
 		sc, rng, occurs := d.Choose(lagActions+i, survivorLagOdds)

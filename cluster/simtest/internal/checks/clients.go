@@ -20,7 +20,7 @@ const (
 	deadlineMin = 50 * time.Microsecond
 	// deadlineDoublings is the number of short deadlines, each of which is twice the previous one.
 	deadlineDoublings = 10
-	// coldRandStream is the random stream that selects the cold region and its moment.
+	// coldRandStream is the random stream that selects the cold region and its time.
 	coldRandStream = 0xc01d
 	// coldSlack is how long after the end of a fault a region may still become cold.
 	coldSlack = 20 * time.Millisecond

@@ -58,8 +58,8 @@ func (s *Service) Probe() {
 	})
 }
 
-// probeStep is one operation that a region must serve.
-type probeStep struct {
+// probeOp is one operation that a region must serve.
+type probeOp struct {
 	kind checker.OpKind
 	// do makes one attempt.
 	do func() error
@@ -74,7 +74,7 @@ func (s *Service) probeRegion(d *Demander, g target.Region) bool {
 	// write.
 	value := ""
 	tries := 0
-	steps := []probeStep{
+	ops := []probeOp{
 		{kind: checker.Put, do: func() error {
 			tries++
 			value = fmt.Sprintf("probe %d of region %d", tries, g.ID)
@@ -87,18 +87,18 @@ func (s *Service) probeRegion(d *Demander, g target.Region) bool {
 		}},
 	}
 	if ranges, ok := kv.(workloads.Ranges); ok {
-		steps = append(steps, probeRanges(ranges, key, string(g.End))...)
+		ops = append(ops, probeRanges(ranges, key, string(g.End))...)
 	}
 	if key == "" { // the only key of its region, which a transaction cannot write
-		steps = []probeStep{{kind: checker.Get, do: func() error {
+		ops = []probeOp{{kind: checker.Get, do: func() error {
 			_, err := kv.Get(context.Background(), key)
 			return err
 		}}}
 	}
 	s.CountChecks(ProbeResults, 1)
-	for _, step := range steps {
-		// The steps are idempotent, so they are also retried after an unknown outcome.
-		err := d.Repeat(step.kind, key, step.do)
+	for _, op := range ops {
+		// The operations are idempotent, so they are also retried after an unknown outcome.
+		err := d.Repeat(op.kind, key, op.do)
 		if errors.As(err, new(*wrongResult)) {
 			s.Violate(ProbeResults, "at the key %q of %s, %v%s",
 				phrase.Key(key), phrase.Region(g.ID), err, phrase.Detail(" (%s)", s.Cluster.Describe(g.ID)))
@@ -110,12 +110,12 @@ func (s *Service) probeRegion(d *Demander, g target.Region) bool {
 	return true
 }
 
-// probeRanges returns the steps that run range operations from a region's first key to its end.
+// probeRanges returns the operations on the range from a region's first key to its end.
 // They must run in order, after the key first has been written. An empty end means the end of the
 // key space.
-func probeRanges(kv workloads.Ranges, first, end string) []probeStep {
+func probeRanges(kv workloads.Ranges, first, end string) []probeOp {
 	last := ""
-	return []probeStep{
+	return []probeOp{
 		{kind: checker.Scan, do: func() error {
 			kvs, err := kv.Scan(context.Background(), first, end, 1, false /* reverse */)
 			return expectResult(err, len(kvs) == 1 && kvs[0].Key == first, "a scan returned %q", kvs)
