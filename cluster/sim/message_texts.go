@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"strconv"
@@ -12,8 +13,10 @@ import (
 	"ordeal/checker/report"
 	"ordeal/cluster"
 	"ordeal/internal/phrase"
+	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/raft"
@@ -69,6 +72,7 @@ func describeStorePacket(p *ordealpb.StorePacket) (all []report.Message) {
 		all = append(all, report.Message{Region: region, Text: describeBody(string(t), m).Text})
 	}
 	for _, c := range p.GetSnapshotChunks() {
+		c.Header = nil // it is encoded
 		add(SnapshotChunk, c.GetRegionId(), c)
 	}
 	for _, a := range p.GetSnapshotAcks() {
@@ -118,81 +122,89 @@ func describeEnvelope(envelope proto.Message, suffix string) report.Message {
 		body = envelope
 	}
 	m := describeBody(cmp.Or(name, "empty")+suffix, body)
-	if _, isCall := body.(wire.Call); !isCall {
-		m.About = "" // only the keys of a call tell which operation a message belongs to
+	if call, ok := body.(wire.Call); ok { // only a call's keys tell which operation a message belongs to
+		m.About = describeKeys(call)
 	}
 	return m
+}
+
+// describeKeys returns report.Message.About for a call. It is "" for a call with a range, which may
+// concern any key.
+func describeKeys(call wire.Call) string {
+	if _, isRange := call.(interface{ GetEndKey() []byte }); isRange {
+		return ""
+	}
+	keys := keysOfCall(call)
+	joined := string(bytes.Join(keys[:min(len(keys), elementsMax)], []byte(" ")))
+	isBlankOrControl := func(r rune) bool { return r <= ' ' }
+	return strings.Join(strings.FieldsFunc(joined, isBlankOrControl), " ")
 }
 
 const (
 	// messageTextMax bounds the text of a message, and fieldTextMax that of one of its byte strings.
 	messageTextMax = 240
 	fieldTextMax   = 24
-	// keysAboutMax bounds the keys in report.Message.About.
-	keysAboutMax = 16
+	// elementsMax bounds the elements of a repeated field that are described.
+	elementsMax = 16
 )
 
-// describeBody returns a message with its fields, the first region among them, and its keys.
+// describeBody returns a message with its fields, and the first region among them.
 func describeBody(name string, body proto.Message) report.Message {
 	d := &bodyDescriber{}
 	d.text.WriteString(name)
 	d.addFields(body.ProtoReflect())
-	if d.context != nil { // it is long, and much the same in all requests
-		d.addFields(d.context)
+	if d.context != nil { // it comes last, because it is long and much the same in all requests
+		d.addFields(d.context.ProtoReflect())
 	}
-	return report.Message{
-		Region: d.region,
-		Text:   phrase.Clip(d.text.String(), messageTextMax),
-		About:  strings.Join(d.keys, " "),
-	}
+	return report.Message{Region: d.region, Text: phrase.Clip(d.text.String(), messageTextMax)}
 }
 
 // bodyDescriber collects the results of describeBody.
 type bodyDescriber struct {
 	text   strings.Builder
 	region uint64
-	keys   []string
 	// context is the context of a call, or nil.
-	context protoreflect.Message
+	context *kvrpcpb.Context
 }
 
-// addFields adds the fields of m that are set, in the order of their declaration. It omits the header,
-// which is the same in all messages of PD.
+// addFields adds the fields of m that are set, in the order of their declaration.
 func (d *bodyDescriber) addFields(m protoreflect.Message) {
+	if addressed, ok := m.Interface().(interface{ GetRegionId() uint64 }); ok {
+		d.region = cmp.Or(d.region, addressed.GetRegionId())
+	}
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		f := fields.Get(i)
-		if !m.Has(f) || f.IsMap() || (f.Name() == "header" && !hasError(m.Get(f))) {
-			continue
-		}
-		if !f.IsList() {
+		switch {
+		case !m.Has(f) || f.IsMap():
+		case f.IsList():
+			list := m.Get(f).List()
+			for j := range min(list.Len(), elementsMax) {
+				d.addValue(f, list.Get(j))
+			}
+		default:
 			d.addValue(f, m.Get(f))
-			continue
-		}
-		for list, j := m.Get(f).List(), 0; j < min(list.Len(), keysAboutMax); j++ {
-			d.addValue(f, list.Get(j))
 		}
 	}
 }
 
-// hasError reports whether a value is a message with a field named error.
-func hasError(v protoreflect.Value) bool {
-	m, ok := v.Interface().(protoreflect.Message)
-	if !ok {
-		return false
-	}
-	f := m.Descriptor().Fields().ByName("error")
-	return f != nil && m.Has(f)
-}
-
-// addValue adds one value of a field.
+// addValue adds one value of a field. It keeps the context of a call for the end. It omits the
+// headers of PD, which are all alike unless they have an error.
 func (d *bodyDescriber) addValue(f protoreflect.FieldDescriptor, v protoreflect.Value) {
-	name := string(f.Name())
-	if name == "context" && f.Kind() == protoreflect.MessageKind {
-		d.context = v.Message()
-		return
+	if f.Kind() == protoreflect.MessageKind {
+		switch m := v.Message().Interface().(type) {
+		case *kvrpcpb.Context:
+			d.context = m
+			return
+		case *pdpb.RequestHeader:
+			return
+		case *pdpb.ResponseHeader:
+			if m.GetError() == nil {
+				return
+			}
+		}
 	}
-	d.text.WriteString(" " + name + "=")
+	d.text.WriteString(" " + string(f.Name()) + "=")
 	switch f.Kind() {
 	case protoreflect.MessageKind:
 		d.addMessage(v.Message())
@@ -202,9 +214,6 @@ func (d *bodyDescriber) addValue(f protoreflect.FieldDescriptor, v protoreflect.
 		if len(b) > fieldTextMax {
 			d.text.WriteString("…")
 		}
-		if (name == "key" || name == "keys") && len(d.keys) < keysAboutMax {
-			d.keys = append(d.keys, strings.Join(strings.FieldsFunc(string(b), func(r rune) bool { return r <= ' ' }), " "))
-		}
 	case protoreflect.StringKind:
 		d.text.WriteString(strconv.QuoteToASCII(v.String()))
 	case protoreflect.EnumKind:
@@ -213,9 +222,6 @@ func (d *bodyDescriber) addValue(f protoreflect.FieldDescriptor, v protoreflect.
 		}
 	default:
 		d.text.WriteString(v.String())
-		if name == "region_id" && d.region == 0 {
-			d.region = v.Uint()
-		}
 	}
 }
 

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -87,4 +88,7 @@ func checkMessages(t *testing.T, dir string) {
 	require.Regexp(t, `clients>s\d [1-9]\d* put key="k`, all)
 	require.Regexp(t, `s\d>pd\d? [1-9]\d* region_heartbeat`, all)
 	require.Contains(t, all, "|the link is cut")
+	require.NotContains(t, all, "header={ cluster_id", "the headers of PD are omitted")
+	put := xslices.Find(messages, func(m report.Message) bool { return strings.HasPrefix(m.Text, "put ") })
+	require.Contains(t, put.Text, fmt.Sprintf("key=%q", put.About))
 }

@@ -2,8 +2,6 @@ package knobs
 
 import (
 	"math/rand/v2"
-	"reflect"
-	"regexp"
 	"slices"
 	"time"
 
@@ -122,40 +120,31 @@ func (p Params) PrefersRealSize() bool {
 	return p.Size == SizeReal || (eligible && (p.Seed+offset)%realSizeEvery == 2)
 }
 
-// amountOfData matches the names of the settings that limit an amount of data, or its rate.
-var amountOfData = regexp.MustCompile(`Bytes|Keys`)
-
-// unscaled lists the settings that keep their production values although amountOfData matches them,
-// with the reason.
-var unscaled = map[string]string{
-	"Store.WaitingBytesMax": "must hold the largest entry",
-	"Store.CapacityBytes":   "describes a disk that never fills",
-	"Store.ReserveBytes":    "is compared with the free space of that disk",
-	"Store.LogIdleBytes":    "holds a few entries, whose headers do not shrink",
-	"PD.LogBytesMax":        "limits metadata, which does not shrink",
-	"PD.LogCacheBytes":      "limits metadata, which does not shrink",
-}
-
-// scaleDown divides every amount of data in the configurations of stores and PD by Scale. It finds
-// the settings by their names, so it follows new settings and changed defaults.
+// scaleDown divides the limits on amounts of data, and on their rates, by Scale. A few such limits
+// keep their production values; TestRealSizeScalesAmountsOfData lists them with the reasons.
 func (k *Knobs) scaleDown() {
-	scaleFields("Store", reflect.ValueOf(&k.Store).Elem())
-	scaleFields("PD", reflect.ValueOf(&k.PD).Elem())
-	k.Traffic.PageBytes = k.Store.ScanBytesMax
+	s := &k.Store
+	scale(&s.RegionSplitBytes, &s.RegionSplitKeys, &s.RegionMergeBytes, &s.RegionMergeKeys, &s.LoadSplitBytes)
+	scale(&s.LogCompactBytes, &s.LogRetainBytes, &s.LogStoreBytesMax, &s.LogCacheBytes)
+	scale(&s.Append.MessageBytes, &s.Append.ApplyBytes, &s.Append.InflightBytes, &s.Append.UncommittedBytes)
+	scale(&s.ScanBytesMax, &s.ScanKeysPerTurn, &s.TxnInlineBytes, &s.OpsBytesPerEntryMax, &s.MergeBytesMax)
+	scale(&s.GarbageBytesMax, &s.HashBytesPerTick, &s.SplitCheckBytesPerTick)
+	scale(&s.SnapshotChunkBytes, &s.SnapshotIngestBytes, &s.SnapshotTableBytes)
+	scale(&s.SnapshotBytesPerTick, &s.SnapshotBusyBytesPerTick)
+
+	p := &k.PD
+	scale(&p.Rules.SplitBytes, &p.Rules.SplitKeys, &p.Rules.MergeBytes, &p.Rules.MergeKeys, &p.Rules.HotBytes)
+	scale(&p.Merging.RegionBytesMax, &p.Merging.RegionKeysMax)
+	scale(&p.Stores.RegionSplitBytes, &p.Stores.RegionSplitKeys, &p.Stores.RegionMergeBytes, &p.Stores.RegionMergeKeys)
+
+	k.Traffic.PageBytes = s.ScanBytesMax
 }
 
-// scaleFields scales v, the setting with the given path, or all of its fields. A limit never
-// becomes 0, which would disable it.
-func scaleFields(path string, v reflect.Value) {
-	switch {
-	case v.Kind() == reflect.Struct:
-		for i := range v.NumField() {
-			scaleFields(path+"."+v.Type().Field(i).Name, v.Field(i))
+// scale divides limits by Scale. A limit never becomes 0, which would disable it.
+func scale[T int | uint64](limits ...*T) {
+	for _, limit := range limits {
+		if *limit != 0 {
+			*limit = max(1, *limit/Scale)
 		}
-	case !amountOfData.MatchString(path) || unscaled[path] != "" || v.IsZero():
-	case v.CanInt():
-		v.SetInt(max(1, v.Int()/Scale))
-	case v.CanUint():
-		v.SetUint(max(1, v.Uint()/Scale))
 	}
 }

@@ -1,47 +1,58 @@
 package knobs
 
 import (
-	"reflect"
+	"fmt"
+	"regexp"
+	"strconv"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/testutil"
 	"ordeal/workloads"
 )
 
-// TestRealSizeKeepsProductionRatios checks that a real-size run differs from a run with the
-// production values only in amounts of data, and in all of those by the same factor.
-func TestRealSizeKeepsProductionRatios(t *testing.T) {
+// TestRealSizeScalesAmountsOfData checks that a real-size run differs from a run with the production
+// values only in amounts of data, and in all of those by the same factor. It fails for a new setting
+// that looks like such an amount, until scaleDown or unscaled lists it.
+func TestRealSizeScalesAmountsOfData(t *testing.T) {
 	t.Parallel()
+	looksLikeAmount := regexp.MustCompile(`Bytes|Keys`).MatchString
+	unscaled := map[string]string{
+		"Store.WaitingBytesMax": "must hold the largest entry",
+		"Store.CapacityBytes":   "describes a disk that never fills",
+		"Store.ReserveBytes":    "is compared with the free space of that disk",
+		"Store.LogIdleBytes":    "holds a few entries, whose headers do not shrink",
+		"PD.LogBytesMax":        "limits metadata, which does not shrink",
+		"PD.LogCacheBytes":      "limits metadata, which does not shrink",
+	}
+
 	cfg := Params{Stores: 4, Replicas: 3, Clients: 8, Regions: 4, Faults: true, Defaults: []string{Random}}
 	production := Generate(cfg.with("churn", ProductionEvery-1))
 	cfg.Size = SizeReal
 	cfg.Defaults = append(Groups(), Random) // shrinking must not change the ratios
 	scaled := Generate(cfg.with("churn", 1))
 	require.True(t, scaled.RealSize.Enabled)
-	require.Equal(t, production.Store.RegionSplitBytes/Scale, scaled.Store.RegionSplitBytes)
-	require.Equal(t, production.Store.Append.MessageBytes/Scale, scaled.Store.Append.MessageBytes)
-	require.Equal(t, production.PD.Merging.RegionBytesMax/Scale, scaled.PD.Merging.RegionBytesMax)
-
 	scaled.PD.GCLifeTime = production.PD.GCLifeTime // no run has the production value
-	want := nodeFields(production.Config)
-	for path, got := range nodeFields(scaled.Config) {
-		if !amountOfData.MatchString(path) || unscaled[path] != "" {
-			require.Equal(t, want[path], got, path)
+
+	got := nodeFields(scaled.Config)
+	for path, want := range nodeFields(production.Config) {
+		if amount, err := strconv.ParseUint(want, 0, 64); err == nil && looksLikeAmount(path) && unscaled[path] == "" {
+			scale(&amount)
+			want = fmt.Sprint(amount)
 		}
+		assert.Equal(t, want, got[path], path)
 	}
 	for path := range unscaled {
-		require.Contains(t, want, path)
+		require.Contains(t, got, path)
 	}
 }
 
 func TestScalingKeepsLimitsEnabled(t *testing.T) {
 	t.Parallel()
-	limits := struct{ SmallBytes, DisabledBytes, LargeBytes, Ticks int }{1, 0, 3 * Scale, 1000}
-	scaleFields("", reflect.ValueOf(&limits).Elem())
-	require.Equal(t, testutil.Fields(struct{ SmallBytes, DisabledBytes, LargeBytes, Ticks int }{1, 0, 3, 1000}),
-		testutil.Fields(limits))
+	small, disabled, large := 1, 0, 3*Scale
+	scale(&small, &disabled, &large)
+	require.Equal(t, []int{1, 0, 3}, []int{small, disabled, large})
 }
 
 // TestRealSizeRunsAreEvenlySpaced checks that one run in 21 is a real-size run, and that any 45
