@@ -121,7 +121,7 @@ func (j *judge) checkSoFar() availability.Result {
 	if len(result.Violations) > 0 && !j.hasReported {
 		v := result.Violations[0]
 		j.nameRegions(&v)
-		if v.Check == Recovery.Title {
+		if v.Check == availability.Recovery.Title {
 			j.supervisor.diagnose(&v)
 		}
 		j.report(&v)

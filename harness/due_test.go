@@ -110,7 +110,7 @@ func TestSilentNodeIsViolation(t *testing.T) {
 	t.Parallel()
 	s := runWithFlaw(t, "no response", harness.Config{})
 	require.Equal(t, checker.FAIL, s.Verdict)
-	require.Equal(t, known.KindNoRecovery, s.Kind)
+	require.Equal(t, known.KindNotServing, s.Kind)
 }
 
 func TestDueChecksAreSaved(t *testing.T) {

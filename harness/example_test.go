@@ -45,7 +45,7 @@ func (s *powerCycled) Extend(run *harness.Handle) harness.Extension {
 	allUp := func() error {
 		someDown := func() bool { return !w.Up(1) || !w.Up(2) || !w.Up(3) }
 		if !run.WaitWhile(someDown, time.Second) {
-			return harness.Recovery.Violation("a server is still down after a second")
+			return harness.NodesStart.Violation("a server is still down after a second")
 		}
 		return nil
 	}

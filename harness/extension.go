@@ -7,6 +7,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/availability"
+	"ordeal/harness/known"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -111,7 +112,7 @@ var (
 	ErrNoResponse = errors.New("no response")
 	// ErrNotStarted indicates that a node of a healed system has not served since its last start, within
 	// the time that the system may take to recover.
-	ErrNotStarted = errors.New("a node failed to start")
+	ErrNotStarted = errors.New(known.KindFailedStart)
 )
 
 // Inapplicable is the result of a check whose precondition the run lacks, and names that

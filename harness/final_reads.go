@@ -35,7 +35,7 @@ func (p *player) finalReads() error {
 	}
 	switch {
 	case p.supervisor.crashLoopDuration > 0 && !p.verdict.muted && !p.judge.hasReported:
-		return p.supervisor.recoveryViolation(nodeNotStarted)
+		return p.supervisor.failedStart()
 	case len(unread) > 0: // whether the system had to serve them is left to the check of availability
 		return p.unreadError(slices.Min(unread))
 	case p.clients.activeProcs > 0:
@@ -79,7 +79,7 @@ func (p *player) awaitFinalReads(progress []workloads.FinalProgress, patience ti
 		} else if p.judge.checkSoFar(); p.judge.hasReported && !p.verdict.muted {
 			return
 		} else if p.env.Now().Sub(progressAt) > patience+drainTimeout {
-			p.supervisor.failRecovery("%d clients did not return from their final reads", p.clients.activeProcs)
+			p.supervisor.fail(NodesServe, "%d clients did not return from their final reads", p.clients.activeProcs)
 			return
 		}
 	}

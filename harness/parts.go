@@ -159,12 +159,12 @@ func (p *player) recordViolation(result error) error {
 	case p.verdict.worst == checker.FAIL:
 		return result // it may be a consequence of the earlier failure
 	case errors.Is(result, ErrCatchingUp):
-		p.supervisor.failRecovery("replication is incomplete"+AfterHealing+" (%v)", result)
+		p.supervisor.fail(NodesServe, "replication is incomplete"+AfterHealing+" (%v)", result)
 	case errors.Is(result, ErrNoResponse):
-		p.supervisor.failRecovery("a node does not respond"+AfterHealing+" (%v)", result)
+		p.supervisor.fail(NodesServe, "a call is unanswered"+AfterHealing+" (%v)", result)
 	case errors.Is(result, ErrNotStarted), isUnfinished(result) && p.supervisor.crashLoopDuration > 0:
 		// The node explains why the check could not finish.
-		p.supervisor.failRecovery(nodeNotStarted)
+		p.verdict.add(p.supervisor.failedStart())
 	default:
 		return result
 	}

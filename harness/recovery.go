@@ -1,11 +1,54 @@
 package harness
 
 import (
+	"cmp"
 	"time"
 
 	"ordeal/checker"
+	"ordeal/harness/known"
 	"ordeal/world"
 )
+
+// The properties of a system whose faults have been healed. Whether it serves its clients is not
+// among them: only availability.Check decides that, from the requests that were really sent.
+var (
+	// NodesStart is violated by a node that keeps exiting, or does not become ready.
+	NodesStart = checker.Property{
+		Title:   known.KindFailedStart,
+		Text:    "A node whose files no fault has damaged serves again after a restart.",
+		Follows: true,
+	}
+	// NodesServe is violated by a lasting [ErrNoResponse] or [ErrCatchingUp], and by a client whose
+	// call does not return.
+	NodesServe = checker.Property{
+		Title:   known.KindNotServing,
+		Text:    "Once all faults are healed, each node responds to calls, and its replicas become current.",
+		Follows: true,
+	}
+	// StepCallsSucceed is for a step that cannot continue, because one of its calls has failed.
+	StepCallsSucceed = checker.Property{
+		Title:   known.KindFailedCall,
+		Text:    "A healthy system accepts the calls with which a step disturbs or inspects it.",
+		Follows: true,
+	}
+	healingProperty = checker.Property{
+		Title:   known.KindFailedHealing,
+		Text:    "The system accepts the commands that undo the faults, and detects the damage that they left.",
+		Follows: true,
+	}
+	upgradeProperty = checker.Property{
+		Title:   known.KindUnfinishedUpgrade,
+		Text:    "Once all faults are healed, the remaining nodes can be upgraded one at a time.",
+		Follows: true,
+	}
+	existenceProperty = checker.Property{
+		Title: known.KindVanished,
+		Text:  "An object exists from its acknowledged creation until its deletion.",
+	}
+)
+
+// AfterHealing is a common phrase in the messages of liveness failures.
+const AfterHealing = " after all faults were healed"
 
 // Supervised is implemented by a System whose nodes can exit or fail assertions of their own
 // without ending the run, as processes do.
@@ -40,9 +83,6 @@ type Diagnosis struct {
 // run.
 const superviseInterval = 250 * time.Millisecond
 
-// nodeNotStarted begins the message for a node that does not start, and precedes the system's diagnosis.
-const nodeNotStarted = "a node failed to start" + AfterHealing
-
 // supervisor keeps the nodes of a healed system running, and explains why they do not serve.
 type supervisor struct {
 	env     *environment
@@ -71,28 +111,41 @@ func (sv *supervisor) start(system Supervised) {
 	})
 }
 
-// failRecovery fails the run with a recoveryViolation.
-func (sv *supervisor) failRecovery(format string, args ...any) {
-	sv.verdict.add(sv.recoveryViolation(format, args...))
+// fail fails the run with a violation of p, to which it adds the system's diagnosis.
+func (sv *supervisor) fail(p checker.Property, format string, args ...any) {
+	v := p.Violation(format, args...)
+	sv.diagnose(v)
+	sv.verdict.add(v)
 }
 
-// recoveryViolation returns a failure to recover with the system's diagnosis.
-func (sv *supervisor) recoveryViolation(format string, args ...any) *checker.Violation {
-	v := Recovery.Violation(format, args...)
-	sv.diagnose(v)
+// failedStart returns the violation for a node that does not start. Its message is the diagnosis.
+func (sv *supervisor) failedStart() *checker.Violation {
+	d := sv.diagnosis()
+	v := NodesStart.Violation("%s", cmp.Or(d.Cause, "it has not served"+AfterHealing))
+	d.locate(v)
 	return v
 }
 
-// diagnose adds the diagnosis of a healed system to v. It dates v to the first failed start, if there is
-// one, so that reports show the faults and log lines of that time.
+// diagnose adds the system's diagnosis to v.
 func (sv *supervisor) diagnose(v *checker.Violation) {
-	if sv.system == nil {
-		return
-	}
-	d := sv.system.Diagnose()
+	d := sv.diagnosis()
 	if d.Cause != "" {
 		v.Suffix(": %s", d.Cause)
 	}
+	d.locate(v)
+}
+
+// diagnosis returns the diagnosis of a Supervised system that has been healed, and otherwise zero.
+func (sv *supervisor) diagnosis() Diagnosis {
+	if sv.system == nil {
+		return Diagnosis{}
+	}
+	return sv.system.Diagnose()
+}
+
+// locate adds the nodes of the diagnosis to v. It dates v to the first failed start, if there is one,
+// so that reports show the faults and log lines of that time.
+func (d Diagnosis) locate(v *checker.Violation) {
 	v.Concerns = v.Concerns.Union(world.Objects{Nodes: d.Nodes})
 	if len(d.Events) > 0 {
 		v.Events = d.Events

@@ -13,6 +13,7 @@ import (
 	"ordeal/harness/driver"
 	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
+	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -51,7 +52,7 @@ func TestCrashLoopFailsWithItsCause(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, r.Verdict)
 	require.Contains(t, r.Reasons[0], "n2 exited 10 times in a row")
-	require.Equal(t, "documented (the system does not recover): see its manual", r.Reasons[1])
+	require.Equal(t, "documented (a node failed to start): see its manual", r.Reasons[1])
 }
 
 func TestCrashLoopShowsTheFaultsBeforeIt(t *testing.T) {
@@ -64,7 +65,7 @@ func TestCrashLoopShowsTheFaultsBeforeIt(t *testing.T) {
 	c := harness.Config{System: system, Duration: 6 * time.Second, Clients: 1, Out: t.TempDir()}
 	r, err := harness.Run(c.WithSchedule("+1s for 1s kill store(2)\n+5s for 1s kill store(3)"))
 	require.NoError(t, err)
-	require.Equal(t, known.KindNoRecovery, r.Kind)
+	require.Equal(t, known.KindFailedStart, r.Kind)
 	page, err := harness.ReadReportData(c.Out)
 	require.NoError(t, err)
 	require.Regexp(t, `fault: .*second`, page.StepLines(driver.LineWidth)[0])
@@ -79,4 +80,44 @@ func TestSystemThatDoesNotStartIsNotBlamed(t *testing.T) {
 	require.Equal(t, cli.ExitInconclusive, cli.ExitCode(r.Verdict))
 	require.Equal(t, []string{"the system did not start: no program"}, r.Reasons)
 	require.Equal(t, known.KindNotStarted, r.Kind)
+}
+
+// unbootable is a system whose node cannot be restarted.
+type unbootable struct{ *minimalSystem }
+
+func (unbootable) Restart(world.NodeID) error { return errors.New("corrupt log") }
+
+// unhealable is a system with a wiped store, whose disk the healing cannot destroy.
+type unhealable struct {
+	*minimalSystem
+	target.Losses
+}
+
+func (unhealable) WipedStores() []target.WipedStore { return []target.WipedStore{{Store: 1}} }
+func (unhealable) DestroyStore(world.NodeID) error  { return errors.New("device busy") }
+func (unhealable) DestroyedStores() []world.NodeID  { return nil }
+func (unhealable) Decommissioning() []world.NodeID  { return nil }
+func (unhealable) Damages() []target.Damage         { return nil }
+func (unhealable) Joined() int                      { return 0 }
+
+func TestErrorsOfTheHealing(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		system              harness.System
+		plan, check, reason string
+	}{
+		{system: new(minimalSystem), plan: "+0s for 10ms kill store(1)"},
+		{
+			system: unbootable{new(minimalSystem)},
+			plan:   "+0s for 10ms kill store(1)",
+			check:  known.KindFailedStart,
+			reason: "corrupt log",
+		},
+		{system: unhealable{minimalSystem: new(minimalSystem)}, check: known.KindFailedHealing, reason: "device busy"},
+	} {
+		s, err := harness.Run(harness.Config{System: c.system, Duration: 200 * time.Millisecond}.WithSchedule(c.plan))
+		require.NoError(t, err)
+		require.Equal(t, c.check, s.Kind, s.Reasons)
+		require.Contains(t, s.Reason(), c.reason)
+	}
 }

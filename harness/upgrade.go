@@ -40,9 +40,9 @@ func (in *injector) finishUpgrade(step, firstIndex int) error {
 	finished := in.env.waitWhile(func() bool { return !done }, limit)
 	switch {
 	case !finished:
-		in.supervisor.failRecovery("the upgrade did not finish within %v"+AfterHealing, limit)
+		in.supervisor.fail(upgradeProperty, "it is still in progress %v"+AfterHealing, limit)
 	case err != nil:
-		in.supervisor.failRecovery("the upgrade cannot be completed"+AfterHealing+" (%v)", err)
+		in.supervisor.fail(upgradeProperty, "%v", err)
 	default:
 		return nil
 	}

@@ -318,16 +318,6 @@ var (
 	}
 )
 
-// Properties of a system whose faults have been healed.
-var (
-	// Recovery is the property that a system violates if it does not serve again.
-	Recovery          = availability.Recovery
-	existenceProperty = checker.Property{
-		Title: known.KindVanished,
-		Text:  "An object exists from its acknowledged creation until its deletion.",
-	}
-)
-
 // checkCounts returns every checked property with the number of times it was evaluated. A count of
 // 0 shows that the run did not test the property.
 func (vd *verdict) checkCounts() []checker.CheckCount {
@@ -368,6 +358,3 @@ func (vd *verdict) count(p checker.Property, n int) {
 	}
 	vd.counted[i].Times += uint64(n)
 }
-
-// AfterHealing is a common phrase in the messages of liveness failures.
-const AfterHealing = " after all faults were healed"

@@ -53,6 +53,24 @@ type upgradable struct {
 	target.Upgrades
 }
 
+// stuckUpgrade is a target whose only node has the old version, and is down.
+type stuckUpgrade struct{ upgradable }
+
+func (stuckUpgrade) Nodes() []target.Node { return []target.Node{{ID: 1}} }
+func (stuckUpgrade) Up(world.NodeID) bool { return false }
+
+func (stuckUpgrade) Versions() []target.NodeVersion {
+	return []target.NodeVersion{{Node: target.Node{ID: 1}}}
+}
+
+func TestUpgradeThatCannotFinishFails(t *testing.T) {
+	t.Parallel()
+	p := idlePlayer(t)
+	p.env.target = stuckUpgrade{}
+	require.ErrorIs(t, p.finishUpgrade(), ErrViolated)
+	require.Equal(t, known.KindUnfinishedUpgrade, p.verdict.recorded[0].Check)
+}
+
 func TestSlowdownDoesNotMakeUpForOtherFaults(t *testing.T) {
 	t.Parallel()
 	const slowdown = "+0s for 1s slow syncs all by 0.01s\n"
@@ -249,9 +267,10 @@ func TestResultsThatFailARun(t *testing.T) {
 		{result: timeout},
 		{result: ErrVanished, want: known.KindVanished},
 		{result: ErrVanished, failed: true, want: known.KindVanished},
-		{result: ErrCatchingUp, want: known.KindNoRecovery},
+		{result: ErrCatchingUp, want: known.KindNotServing},
+		{result: ErrNotStarted, want: known.KindFailedStart},
 		{result: ErrCatchingUp, failed: true},
-		{result: timeout, crashLoop: true, want: known.KindNoRecovery},
+		{result: timeout, crashLoop: true, want: known.KindFailedStart},
 		{result: nil, crashLoop: true},
 		{result: Inapplicable("no views"), crashLoop: true},
 	} {
@@ -303,7 +322,7 @@ func TestCheckThatReportsAViolationHasNotPassed(t *testing.T) {
 		p.verdict.muted = muted
 		p.verdict.due = nil
 		p.runCheck("reports", func() error {
-			p.verdict.violate(Recovery, "no leader")
+			p.verdict.violate(NodesServe, "no leader")
 			return nil
 		})
 		p.runCheck("control", func() error { return nil })

@@ -178,8 +178,18 @@ func (tb *Table) start(n world.NodeID) (started bool, err error) {
 		}
 	})
 	tb.pollNodes()
-	return err == nil && tb.target.Up(n), err
+	if err != nil {
+		return false, StartError{Err: err}
+	}
+	return tb.target.Up(n), nil
 }
+
+// StartError is wrapped by the error of a fault, or of [HealAll], that could not restart a node.
+type StartError struct{ Err error }
+
+func (e StartError) Error() string { return e.Err.Error() }
+
+func (e StartError) Unwrap() error { return e.Err }
 
 // supervise restarts the nodes that have exited on their own, as an init system would, unless a fault keeps
 // them down. The target must implement Processes.

@@ -345,8 +345,8 @@ func TestErrorsOfTheComparison(t *testing.T) {
 	t.Parallel()
 	for err, want := range map[error]string{
 		harness.ErrVanished:   known.KindVanished,
-		harness.ErrCatchingUp: known.KindNoRecovery,
-		harness.ErrNoResponse: known.KindNoRecovery,
+		harness.ErrCatchingUp: known.KindNotServing,
+		harness.ErrNoResponse: known.KindNotServing,
 		errTimeout:            known.KindUnchecked,
 	} {
 		r, runErr := harness.Run(harness.Config{

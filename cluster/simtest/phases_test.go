@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -91,10 +92,11 @@ func TestPrimitivesReportProblems(t *testing.T) {
 	require.Equal(t, time.Second, r.World.Now().Sub(began))
 
 	r.Verify(checks.Starts, "a problem", "store %d", 1)
-	r.Verify(nil, "a problem", "store %d", 2)
+	r.Must(errors.New("a problem"), "store %d", 2)
 	require.Len(t, r.Failures(), 2)
 	require.Contains(t, r.Summary().Reasons, "store 2: a problem")
 	require.Equal(t, checks.Starts.Title, r.Failures()[0].Check)
+	require.Equal(t, harness.StepCallsSucceed.Title, r.Failures()[1].Check)
 }
 
 // TestCheckThatTimesOutIsUnfinished verifies that a step cannot give up silently.

@@ -176,7 +176,7 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	r.Cluster.OnReadBack = r.Txns.CheckReadBack
 	r.Cluster.OnWrongDisk = r.Observer.Invariants.CheckWrongDisk
 	r.Cluster.OnFailedRestart = func(node world.NodeID, crash string, err error) {
-		r.Fail("%s does not start after a crash (%s): %v", r.Mention(node), crash, err)
+		r.Handle.Violate(harness.NodesStart.Violation("%s, after a crash (%s): %v", r.Mention(node), crash, err))
 	}
 	r.Observer.Invariants.View = r.Cluster
 	r.Observer.Members.View = r.Cluster

@@ -16,6 +16,6 @@ func TestUpgradedNodeCannotStart(t *testing.T) {
 	dir, _ := newTinyRepository(t, "var mu", `log.Fatal("unsupported data format"); var mu`)
 	code, output, s := upgradeTiny(t, dir, "+0.200s upgrade all\n")
 	require.Equal(t, cli.ExitFail, code, output)
-	const want = `the upgrade cannot be completed.* n1 \(upgraded to .*\) exited .*unsupported data format`
+	const want = `The upgrade did not finish: .* n1 \(upgraded to .*\) exited .*unsupported data format`
 	require.Regexp(t, want, s.Reason())
 }

@@ -40,10 +40,16 @@ known:
     earlier_fault: 'held in (.*(Info|setupLeaderState|startStopReplication) < )?\S+\.runLeader < '
   - name: a follower never catches up after a compaction
     link: https://github.com/hashicorp/raft/issues/86
-    check: [replica does not catch up, healthy majority does not serve, the system does not recover]
+    check: &stuck
+      - replica does not catch up
+      - healthy majority does not serve
+      - the system does not recover
+      - a node failed to start
+      - a node does not serve
+      - the upgrade did not finish
     log: "failed to get log entry: .*log not found|failed to restore snapshot: .*no such file"
   - name: a follower never catches up after a compaction
     link: https://github.com/hashicorp/raft/issues/86
-    check: [replica does not catch up, healthy majority does not serve, the system does not recover]
+    check: *stuck
     log: Installed remote snapshot
     log_repeats: 8

@@ -176,7 +176,7 @@ func (c Circumstances) isCrash() bool {
 
 // IsOutage reports whether the failure is that the system does not serve, during or after the faults.
 func (c Circumstances) IsOutage() bool {
-	return c.Name == KindNoRecovery || c.Name == availability.Majority.Title
+	return isUnrecovered(c.Name) || c.Name == availability.Majority.Title
 }
 
 // IsDivergence reports whether the failure is a lasting difference between replicas, for any reason.

@@ -1,10 +1,22 @@
 package known
 
+import "slices"
+
 // Kinds of failure that the harness itself reports in Summary.Kind. Any other kind is the title of
 // the violated checker.Property or, for a panic, its harness.PanicSite.
 const (
-	// KindNoRecovery is a failure to recover after the faults were healed.
+	// KindNoRecovery is an outage that the clients observe after the faults were healed.
 	KindNoRecovery = "the system does not recover"
+	// KindFailedStart is a node that keeps exiting, or does not become ready after a restart.
+	KindFailedStart = "a node failed to start"
+	// KindNotServing is a node of a healed system that does not respond, or has incomplete replicas.
+	KindNotServing = "a node does not serve"
+	// KindFailedHealing is an error of the system while the faults are being undone.
+	KindFailedHealing = "healing failed"
+	// KindUnfinishedUpgrade is a rolling upgrade that cannot be completed in a healed system.
+	KindUnfinishedUpgrade = "the upgrade did not finish"
+	// KindFailedCall is an error of a call that a step has made, and that a healthy system accepts.
+	KindFailedCall = "a call of a step failed"
 	// KindDiverged is a permanent difference between replicas that have applied the same writes.
 	KindDiverged = "replicas diverged"
 	// KindLagging is a replica that has stopped applying writes.
@@ -42,3 +54,11 @@ const (
 	// KindUnfinished is a run that is still in progress, or whose process ended before the verdict.
 	KindUnfinished = "the run has not finished"
 )
+
+// isUnrecovered reports whether a kind means that a healed system has not returned to normal. One
+// defect, such as a node that keeps exiting, may show as any of these kinds.
+func isUnrecovered(kind string) bool {
+	return slices.Contains([]string{
+		KindNoRecovery, KindFailedStart, KindNotServing, KindFailedHealing, KindUnfinishedUpgrade, KindFailedCall,
+	}, kind)
+}

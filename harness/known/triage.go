@@ -69,7 +69,7 @@ const (
 	rankClientVisible
 	// rankInvariant is a violation of an internal invariant.
 	rankInvariant
-	// rankRecovery is a failure of kind KindNoRecovery.
+	// rankRecovery is a failure whose kind satisfies isUnrecovered.
 	rankRecovery
 	// rankLiveness is another liveness failure in Triage.Direct.
 	rankLiveness
@@ -86,7 +86,7 @@ func (tr *Triage) rank(v *checker.Violation) int {
 		return rankAnomaly
 	case len(v.Ops) > 0:
 		return rankClientVisible
-	case v.Check == KindNoRecovery:
+	case isUnrecovered(v.Check):
 		return rankRecovery
 	case v.Follows && slices.ContainsFunc(tr.Direct, func(f checker.Violation) bool { return f.Check == v.Check }):
 		return rankLiveness

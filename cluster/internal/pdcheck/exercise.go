@@ -119,7 +119,7 @@ func (e *exercise) run(st *stepper, rounds int, play func() error) (err error) {
 		e.rng = e.Step.Rand(-e.round)
 		e.endFaults(func(f activeFault) bool { return f.until <= e.round })
 		if err := st.nextRound(); err != nil {
-			return harness.Recovery.Violation("start PD: %v", err)
+			return harness.NodesStart.Violation("PD: %v", err)
 		}
 		if err := play(); err != nil {
 			return err
@@ -221,7 +221,7 @@ func Exercise(env Env) error {
 	e.act(changeAction, func() { e.inject(unreliable, memberNode, rounds+1) })
 	return e.run(st, rounds, func() error {
 		if st.member.Term() == 0 {
-			return harness.Recovery.Violation("start PD: the only member was not elected")
+			return harness.NodesStart.Violation("PD: the only member was not elected")
 		}
 		st.deliver(link.beginRound(e.round-1, mock.nextRound()))
 		for i, cmd := range link.commands {

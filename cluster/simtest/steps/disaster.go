@@ -96,7 +96,7 @@ func (r *Set) runDisaster(step *harness.StepRun) {
 	stopClients := func() {}
 	defer func() { stopClients() }()
 	sc.UntilViolated(
-		func() { sc.Settle(nil, "before a disaster") },
+		func() { sc.Settle(checks.Settles, "before a disaster") },
 		d.checkRefusesLiveStores,
 		loss.prepare,
 		func() { stopClients = sc.Handle.ResumeClients() },

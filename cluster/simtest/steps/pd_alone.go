@@ -57,7 +57,7 @@ func checkRegistry(env pdcheck.Env) (violation error) {
 	client := apiclient.Env{World: env.World, Property: property, OnCheck: func() { env.Checked(property) }}
 	runner := calls.NewRunner(env.Step, env.World.Now, func(v *checker.Violation) { violation = v })
 	if err := apiclient.CheckRegistry(env.Proc, client, env.Step, runner, env.Events); err != nil && violation == nil {
-		return harness.Recovery.Violation("run PD: %v", err)
+		return harness.StepCallsSucceed.Violation("run PD: %v", err)
 	}
 	return violation
 }

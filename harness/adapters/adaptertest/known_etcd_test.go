@@ -11,7 +11,7 @@ func etcdCases() []ruleCase { return append(etcdCrashes(), etcdAnomalies()...) }
 
 func etcdCrashes() []ruleCase {
 	const server = "go.etcd.io/etcd/server/v3/etcdserver/"
-	const exits = "a node failed to start: n1 exited 30 times in a row, first with exit status 2, log: "
+	const exits = "n1 exited 30 times in a row, first with exit status 2, log: "
 	return []ruleCase{
 		{
 			name:    "panic in processInternalRaftRequestOnce",
@@ -25,8 +25,8 @@ func etcdCrashes() []ruleCase {
 		},
 		{
 			name:    "panic in UpdateAttributes",
-			bug:     failure(known.KindNoRecovery, exits+`"panic: failed to update; member unknown"`),
-			similar: failure(known.KindNoRecovery, exits+`"panic: failed to recover v3 backend from snapshot"`),
+			bug:     failure(known.KindFailedStart, exits+`"panic: failed to update; member unknown"`),
+			similar: failure(known.KindFailedStart, exits+`"panic: failed to recover v3 backend from snapshot"`),
 		},
 		{
 			name:    "panic in downgradeCancel",
@@ -60,8 +60,8 @@ func etcdCrashes() []ruleCase {
 		},
 		{
 			name:    "verifySnapshotIndex fails",
-			bug:     failure(known.KindNoRecovery, exits+`"consistent_index(7) isn't equal to snapshot index (9)"`),
-			similar: failure(known.KindNoRecovery, exits+`"consistent_index(7) is older than the latest one (9)"`),
+			bug:     failure(known.KindFailedStart, exits+`"consistent_index(7) isn't equal to snapshot index (9)"`),
+			similar: failure(known.KindFailedStart, exits+`"consistent_index(7) is older than the latest one (9)"`),
 		},
 	}
 }

@@ -18,7 +18,7 @@ func divergence(view, field string) observed {
 
 func natsCrashes() []ruleCase {
 	const server = "github.com/nats-io/nats-server/v2/server/"
-	const exits = "a node failed to start after all faults were healed: n3 exited 30 times in a row, log: "
+	const exits = "n3 exited 30 times in a row, log: "
 	const bounds = "runtime error: slice bounds out of range "
 	return []ruleCase{
 		{
@@ -28,8 +28,8 @@ func natsCrashes() []ruleCase {
 		},
 		{
 			name:    "panic in recoverAEK or decryptMeta",
-			bug:     outage(exits + `"panic: ` + bounds + `[24:0]"`),
-			similar: outage(exits + `"panic: ` + bounds + `[8:0]"`),
+			bug:     failure(known.KindFailedStart, exits+`"panic: `+bounds+`[24:0]"`),
+			similar: failure(known.KindFailedStart, exits+`"panic: `+bounds+`[8:0]"`),
 		},
 		{
 			name:    "panic in processSnapshot",

@@ -102,11 +102,11 @@ func TestKnownFailures(t *testing.T) {
 }
 
 func redisClusterCases() []ruleCase {
-	const exits = "a node failed to start: n1 exited 30 times in a row, first with exit status 1, log: "
+	const exits = "n1 exited 30 times in a row, first with exit status 1, log: "
 	return []ruleCase{{
 		name:    "corrupted cluster config file",
-		bug:     failure(known.KindNoRecovery, exits+`"Unrecoverable error: corrupted cluster config file."`),
-		similar: failure(known.KindNoRecovery, exits+`"Bad file format reading the append only file"`),
+		bug:     failure(known.KindFailedStart, exits+`"Unrecoverable error: corrupted cluster config file."`),
+		similar: failure(known.KindFailedStart, exits+`"Bad file format reading the append only file"`),
 	}}
 }
 

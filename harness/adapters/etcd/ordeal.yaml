@@ -82,7 +82,11 @@ known:
   - name: panic in UpdateAttributes
     link: *bugs
     versions: *tested
-    check: the system does not recover
+    check: &unrecovered
+      - the system does not recover
+      - a node failed to start
+      - a node does not serve
+      - the upgrade did not finish
     message: failed to update; member unknown
   - name: panic in downgradeCancel
     link: *bugs
@@ -97,7 +101,7 @@ known:
   - name: a member keeps a log whose sync has failed
     link: *bugs
     versions: *tested
-    check: the system does not recover
+    check: *unrecovered
     message: "walpb: crc mismatch"
     earlier_fault: 'disk \S+ fails'
   - name: panic in bbolt's Bucket

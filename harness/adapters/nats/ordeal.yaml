@@ -94,7 +94,11 @@ known:
   - name: a stream stays leaderless
     link: *bugs
     versions: *tested
-    check: the system does not recover
+    check: &unrecovered
+      - the system does not recover
+      - a node failed to start
+      - a node does not serve
+      - the upgrade did not finish
     message: 'not serving \(nats: \w+ has no leader|not current: stream catching up'
     log: catchup aborted, no leader
   - name: a replica skips new messages after a power loss
@@ -115,7 +119,7 @@ known:
   - name: a replica skips new messages after a power loss
     link: findings/nats-replica-skips-new-messages-after-a-power-loss.sh
     versions: v2.15.3
-    check: the system does not recover
+    check: *unrecovered
     message: 'group node unhealthy.*Error applying stream entries .*: last sequence mismatch'
     setting: {sync_interval: [default, 2s]}
     log_before_power_loss: reverted unsynced changes of .*/S-R\d\w-\w+/msgs/

@@ -26,5 +26,9 @@ known:
   - name: corrupted cluster config file
     link: docs/systems/redis-cluster.md#bugs-found
     versions: 7.0.15
-    check: the system does not recover
+    check:
+      - the system does not recover
+      - a node failed to start
+      - a node does not serve
+      - the upgrade did not finish
     message: corrupted cluster config file

@@ -64,7 +64,7 @@ func TestNodeThatNeverStartsAgainFails(t *testing.T) {
 			cfg.System.(inMemorySystem).cfg.WrapBackend = failRestartsOfThird
 			s := execute(t, cfg)
 			require.Equal(t, checker.FAIL, s.Verdict, "%s: %v", name, s.Reasons)
-			require.Regexp(t, `a node failed to start.*n3 exited \d+ times.*corrupted config file`, s.Reason(), name)
+			require.Regexp(t, `^A node failed to start: n3 exited \d+ times.*corrupted config file`, s.Reason(), name)
 		})
 	}
 }

@@ -153,9 +153,9 @@ func (rs *Run) Violate(c *Check, format string, args ...any) {
 	rs.Handle.Violate(c.Violation(format, args...))
 }
 
-// Fail fails the run because the cluster does not recover.
+// Fail fails the run because a call has failed that cannot fail in a healthy cluster.
 func (rs *Run) Fail(format string, args ...any) {
-	rs.Handle.Violate(harness.Recovery.Violation(format, args...))
+	rs.Handle.Violate(harness.StepCallsSucceed.Violation(format, args...))
 }
 
 // CountChecks counts n evaluations of c.

@@ -25,7 +25,7 @@ import (
 //	sc.Inject(nemesis.PowerLoss(sc.Cluster, g.Leader))
 //	sc.Advance(limit)
 //	sc.Heal()
-//	sc.Settle(nil, "after %s restarted", phrase.Store(g.Leader))
+//	sc.Settle(checks.Settles, "after %s restarted", phrase.Store(g.Leader))
 //
 // The primitives that disturb the cluster need a step. A primitive that waits runs the
 // simulation, so it must not be called from a proc or an event handler. All limits are in virtual
@@ -48,22 +48,16 @@ func (sc Script) Must(err error, format string, args ...any) bool {
 }
 
 // Verify reports a violation of c unless the problem string is empty. The format and its arguments
-// describe the situation. If c is nil, the violation is a general failure to recover.
+// describe the situation.
 func (sc Script) Verify(c *Check, problem, format string, args ...any) {
 	sc.VerifyText(c, phrase.Format("%s", problem), format, args...)
 }
 
 // VerifyText is like Verify for a problem that may mention regions and stores.
 func (sc Script) VerifyText(c *Check, problem phrase.Text, format string, args ...any) {
-	if problem.String() == "" {
-		return
+	if problem.String() != "" {
+		sc.Violate(c, "%s: %s", phrase.Format(format, args...), problem)
 	}
-	situation := phrase.Format(format, args...)
-	if c == nil {
-		sc.Fail("%s: %s", situation, problem)
-		return
-	}
-	sc.Violate(c, "%s: %s", situation, problem)
 }
 
 // ReportViolation fails the run with v unless that is nil. The format and its arguments describe the

@@ -43,9 +43,9 @@ func TestFailedRestore(t *testing.T) {
 	t.Parallel()
 	for err, want := range map[error][]string{
 		context.DeadlineExceeded:             nil,
-		harness.ErrNoResponse:                {recoveryProperty.Title},
+		harness.ErrNoResponse:                {known.KindNotServing},
 		harness.ErrVanished:                  {violations.Existence.Title},
-		harness.ErrCatchingUp:                {recoveryProperty.Title},
+		harness.ErrCatchingUp:                {known.KindNotServing},
 		restartProperty.Violation("changed"): {restartProperty.Title},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/internal/wait"
-	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/machines"
 	"ordeal/harness/process/internal/violations"
@@ -37,11 +36,6 @@ var (
 		Title:  "valid operation failed",
 		Stalls: true,
 		Text:   "An operation that is declared valid succeeds while a quorum is healthy.",
-	}
-	recoveryProperty = checker.Property{
-		Title:  known.KindNoRecovery,
-		Stalls: true,
-		Text:   "Without faults, all nodes serve again after a restart.",
 	}
 )
 
@@ -200,7 +194,7 @@ func propertyViolatedBy(err error) (p checker.Property, ok bool) {
 	case errors.Is(err, harness.ErrVanished):
 		return violations.Existence, true
 	case errors.Is(err, harness.ErrCatchingUp) || errors.Is(err, harness.ErrNoResponse):
-		return recoveryProperty, true
+		return harness.NodesServe, true
 	}
 	return p, false
 }
@@ -275,17 +269,12 @@ func (q *quietChecks) startAll(event string) error {
 		})
 	})
 	if err != nil {
-		return q.notRecovered("a node does not serve after "+event, err)
+		diagnosis := q.suite.cluster.Diagnose()
+		v := harness.NodesStart.Violation("after %s, %s", event, cmp.Or(diagnosis.Cause, err.Error()))
+		v.Concerns.Nodes = diagnosis.Nodes
+		return v
 	}
 	return nil
-}
-
-// notRecovered returns the violation for nodes that do not serve, with their diagnosis.
-func (q *quietChecks) notRecovered(text string, err error) error {
-	diagnosis := q.suite.cluster.Diagnose()
-	v := recoveryProperty.Violation("%s: %s", text, cmp.Or(diagnosis.Cause, err.Error()))
-	v.Concerns.Nodes = diagnosis.Nodes
-	return v
 }
 
 // noVariant is the variant of an action that is no fault, such as a repair.

@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/process"
 	"ordeal/harness/process/internal/fake"
 	"ordeal/harness/process/internal/machines"
@@ -90,7 +91,7 @@ func TestQuietChecks(t *testing.T) {
 		"replays its log slowly":    nil,
 		"has a slow follower":       nil,
 		"has slow views":            nil,
-		"never returns views":       {recoveryProperty.Title},
+		"never returns views":       {known.KindNotServing},
 		"refuses at first":          nil,
 		"loses a response":          nil,
 		"persists nothing":          {restartProperty.Title},
