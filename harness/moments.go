@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -19,9 +18,9 @@ type Moment struct {
 	// State is a name that nemesis.Await accepts, or "" for a delay.
 	State string `json:"state,omitempty"`
 	// Site is where a goroutine was delayed.
-	Site target.Site `json:"site,omitzero"`
+	Site world.Site `json:"site,omitzero"`
 	// Point is the operation that followed the delay.
-	Point target.Point `json:"point,omitempty"`
+	Point world.Point `json:"point,omitempty"`
 	// Length is the duration of the delay.
 	Length time.Duration `json:"length_ns,omitempty"`
 	// Count is the number of the run's moments that differ from this one only in their time, node and

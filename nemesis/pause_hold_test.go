@@ -22,7 +22,7 @@ type holdingTarget struct {
 func (s holdingTarget) HoldGoroutine([]world.NodeID, target.GoroutineHold) (target.PendingHold, error) {
 	p := s.f.p
 	due := p.Now().Add(time.Second)
-	place := target.Place{Site: target.Site{Function: "a.(*B).c", Caller: "a.run"}, Point: target.AtLock, Skip: 2}
+	place := target.Place{Site: world.Site{Function: "a.(*B).c", Caller: "a.run"}, Point: world.AtLock, Skip: 2}
 	return target.PendingHold{
 		Wait: func(timeout time.Duration) (target.HeldGoroutine, bool) {
 			p.Sleep(min(timeout, due.Sub(p.Now())))

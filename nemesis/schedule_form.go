@@ -12,6 +12,7 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
+	"ordeal/world"
 )
 
 // form is one syntactic form of a fault. Its text is a template that is used to print, parse and
@@ -328,7 +329,7 @@ func (s *scanner) field(v reflect.Value, valid string) bool {
 		return s.selector(to, selectorScope(valid))
 	case *target.Condition:
 		return readCondition(to, s)
-	case *target.Site:
+	case *world.Site:
 		return readSite(to, s)
 	case interface{ read(*scanner) bool }:
 		return to.read(s)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ordeal/nemesis/target"
+	"ordeal/world"
 )
 
 // Usage is a form of a fault with one choice of its words. Its faults differ only in their nodes,
@@ -176,8 +177,8 @@ func (g *generator) plainValues(of reflect.Type, p formToken) (values []any) {
 		return []any{g.election() / 2}
 	case of == reflect.TypeFor[target.Condition]():
 		return []any{target.Condition{State: target.AnyState}}
-	case of == reflect.TypeFor[target.Site]():
-		return []any{target.Site{Function: "main.main"}}
+	case of == reflect.TypeFor[world.Site]():
+		return []any{world.Site{Function: "main.main"}}
 	case of == reflect.TypeFor[endpoint]():
 		return []any{endpoint{Word: "store", N: 1}}
 	case of == reflect.TypeFor[Fault]():
@@ -219,7 +220,7 @@ func placeholder(of reflect.Type, p formToken) string {
 		return "SIDE"
 	case field.Type == reflect.TypeFor[target.Condition]():
 		return "STATE"
-	case field.Type == reflect.TypeFor[target.Site]():
+	case field.Type == reflect.TypeFor[world.Site]():
 		return "FUNCTION"
 	case field.Type == reflect.TypeFor[time.Duration]():
 		return "TIME"

@@ -138,11 +138,11 @@ const (
 // firstOdds holds the initial odds of a pause at each point. A function has several such operations, of
 // which the first is not always the one that matters.
 var firstOdds = [...]uint64{
-	target.AtAllocation: 4,
-	target.AtLock:       2,
-	target.AtChannel:    2,
-	target.AtSync:       1,
-	target.AtFile:       2,
+	world.AtAllocation: 4,
+	world.AtLock:       2,
+	world.AtChannel:    2,
+	world.AtSync:       1,
+	world.AtFile:       2,
 }
 
 // dependingOn returns timelines that bring about a moment and wait for it.
@@ -153,7 +153,7 @@ func (w *witness) dependingOn(m harness.Moment) (all []Timeline) {
 		length := max(pauseLengthMin, 2*m.Length).Round(time.Millisecond)
 		a.pause = nemesis.PauseGoroutine{
 			Nodes:          nemesis.Store(m.Node),
-			GoroutinePause: target.GoroutinePause{Site: m.Site, Point: m.Point, Length: length, Odds: firstOdds[m.Point]},
+			GoroutinePause: world.GoroutinePause{Site: m.Site, Point: m.Point, Length: length, Odds: firstOdds[m.Point]},
 		}
 	}
 

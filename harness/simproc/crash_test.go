@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"ordeal/harness"
 )
 
 // runWithPauses runs a scenario of the program with frequent pauses until it exits or is done. It
@@ -48,7 +46,7 @@ func checkOverlayCrashes(t *testing.T, program string) {
 		"overlay panic in a leaf":      "runtime.memmove",
 	} {
 		_, _, err := runWithPauses(t, program, 1, scenario)
-		require.ErrorIs(t, err, harness.ErrInternal, scenario)
+		require.ErrorIs(t, err, ErrRuntimeCrashed, scenario)
 		require.ErrorContains(t, err, frame)
 	}
 
@@ -58,7 +56,7 @@ func checkOverlayCrashes(t *testing.T, program string) {
 		require.NoError(t, err)
 		n.CutPower()
 		if err := n.w.Run(time.Second); err != nil {
-			require.ErrorIs(t, err, harness.ErrInternal)
+			require.ErrorIs(t, err, ErrRuntimeCrashed)
 			require.ErrorContains(t, err, "/a: directory not empty")
 			return
 		}

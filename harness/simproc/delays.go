@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"ordeal/nemesis/target"
+	"ordeal/world"
 )
 
 // Delay is a period in which one goroutine of a process does not run, because the simulation has
@@ -16,14 +16,14 @@ type Delay struct {
 	// Length is 0 for a file operation other than a sync, which takes no time.
 	Length time.Duration
 	// Point is the operation that follows the delay.
-	Point target.Point
+	Point world.Point
 	// Chosen is set if Node.SetPauses has caused the delay.
 	Chosen bool
 	// stack holds the names of the functions, each followed by a zero byte.
 	stack string
 }
 
-// Stack returns the functions of the goroutine, innermost first, in the form of target.Site.Function.
+// Stack returns the functions of the goroutine, innermost first, in the form of world.Site.Function.
 // It omits the standard library.
 func (d Delay) Stack() []string { return splitStack(d.stack) }
 
@@ -44,7 +44,7 @@ func (n *Node) noteDelay(data []byte) {
 	n.command.OnDelay(Delay{
 		At:     time.Duration(word(0) - epoch),
 		Length: time.Duration(word(1)),
-		Point:  target.Point(word(2)),
+		Point:  world.Point(word(2)),
 		Chosen: word(3) != 0,
 		stack:  string(data[8*words:]),
 	})
@@ -52,7 +52,7 @@ func (n *Node) noteDelay(data []byte) {
 
 // SetPauses replaces the pauses of the node's goroutines. They apply to later processes too, from
 // their second turn.
-func (n *Node) SetPauses(pauses []target.GoroutinePause) {
+func (n *Node) SetPauses(pauses []world.GoroutinePause) {
 	n.pauses = pauses
 	if n.run == nil {
 		return

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/nemesis/target"
+	"ordeal/world"
 )
 
 // checkDelays checks that observing a process does not change it, and that a pause falls exactly at its
@@ -16,7 +16,7 @@ import (
 func checkDelays(t *testing.T, program string) {
 	t.Helper()
 	dir := t.TempDir()
-	run := func(observes bool, pauses ...target.GoroutinePause) (trace uint64, delays []Delay) {
+	run := func(observes bool, pauses ...world.GoroutinePause) (trace uint64, delays []Delay) {
 		w, err := New(Config{Seed: 1, Dir: dir, Latency: 10 * time.Millisecond})
 		require.NoError(t, err)
 		defer w.Close()
@@ -38,17 +38,17 @@ func checkDelays(t *testing.T, program string) {
 	require.Empty(t, none)
 	observed, all := run(true /* observes */)
 	require.Equal(t, plain, observed)
-	seen := map[target.Point]bool{}
+	seen := map[world.Point]bool{}
 	for _, d := range all {
 		if stack := d.Stack(); len(stack) > 0 && stack[0] == "main.flush" {
 			seen[d.Point] = true
 		}
 	}
-	require.Equal(t, map[target.Point]bool{target.AtAllocation: true, target.AtLock: true, target.AtSync: true}, seen)
+	require.Equal(t, map[world.Point]bool{world.AtAllocation: true, world.AtLock: true, world.AtSync: true}, seen)
 
 	for point := range seen {
-		site := target.Site{Function: "main.flush", Caller: "main.checkpoint"}
-		_, chosen := run(false /* observes */, target.GoroutinePause{Site: site, Point: point, Length: time.Millisecond})
+		site := world.Site{Function: "main.flush", Caller: "main.checkpoint"}
+		_, chosen := run(false /* observes */, world.GoroutinePause{Site: site, Point: point, Length: time.Millisecond})
 		require.NotEmpty(t, chosen)
 		for _, d := range chosen {
 			require.True(t, d.Chosen)
@@ -57,7 +57,7 @@ func checkDelays(t *testing.T, program string) {
 			require.Contains(t, d.Stack(), site.Caller)
 		}
 	}
-	elsewhere := target.Site{Function: "main.checkpoint"}
-	_, none = run(false /* observes */, target.GoroutinePause{Site: elsewhere, Point: target.AtSync, Length: 1})
+	elsewhere := world.Site{Function: "main.checkpoint"}
+	_, none = run(false /* observes */, world.GoroutinePause{Site: elsewhere, Point: world.AtSync, Length: 1})
 	require.Empty(t, none)
 }

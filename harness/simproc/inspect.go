@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"ordeal/harness"
 )
 
 // Nothing in this file changes a run, so a replay can use it and still have the recorded trace.
@@ -90,13 +88,6 @@ type Attacher func(pid int) error
 
 // Origin returns the value of sim.Origin for a time on the clock of World.Now.
 func Origin(at time.Duration) int64 { return epoch + int64(at) }
-
-// AttacherFor returns the Attacher that passes the node's process to the debugger of an inspection.
-func (n *Node) AttacherFor(in *harness.Inspection) Attacher {
-	return func(pid int) error {
-		return in.Attach(harness.HeldProcess{PID: pid, Node: n.name, Origin: Origin(in.Origin), Entries: []string{HeldFunction}})
-	}
-}
 
 // Hold lets a debugger attach to the node's process, and waits until the debugger has continued it. The
 // process has no watchdog from then on. An error ends the simulation. CanInspect must be true.

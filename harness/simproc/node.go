@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
-	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -73,7 +72,7 @@ type Node struct {
 	// trapped describes where trap has triggered in the current turn, or is "".
 	trapped string
 	// pauses holds the argument of SetPauses.
-	pauses []target.GoroutinePause
+	pauses []world.GoroutinePause
 }
 
 // hostIP is the address at which a process reaches the simulation itself.

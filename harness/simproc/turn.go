@@ -3,14 +3,13 @@ package simproc
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"math"
 	"regexp"
 	"slices"
 	"strings"
-
-	"ordeal/harness"
 )
 
 // The special values of the timer in a report.
@@ -119,6 +118,10 @@ const (
 	crashLinesMax       = 60
 )
 
+// ErrRuntimeCrashed is wrapped by the error that ends a simulation if Ordeal's own code has crashed in
+// one of its processes.
+var ErrRuntimeCrashed = errors.New("the simulated runtime has crashed")
+
 // crashPattern matches the first line that the runtime prints for a fatal error or a signal.
 var crashPattern = regexp.MustCompile(`(?m)(fatal error: |^SIG[A-Z]+: )`)
 
@@ -133,9 +136,8 @@ func (n *Node) stopAfterOverlayCrash() {
 		output = output[match[0]:]
 	}
 	lines := slices.Collect(strings.Lines(string(output)))
-	err := fmt.Errorf("%w: the simulated runtime of %s has crashed; this is a bug of Ordeal, "+
-		"and not of the program\n%s",
-		harness.ErrInternal, n.name, strings.Join(lines[:min(len(lines), crashLinesMax)], ""))
+	err := fmt.Errorf("%w in %s; this is a bug of Ordeal, and not of the program\n%s",
+		ErrRuntimeCrashed, n.name, strings.Join(lines[:min(len(lines), crashLinesMax)], ""))
 	n.w.err = cmp.Or(n.w.err, err)
 	n.stop("crash in the simulated runtime")
 }

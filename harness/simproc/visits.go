@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
-	"ordeal/nemesis/target"
+	"ordeal/world"
 )
 
 // HoldsMax is the number of goroutines of one process that may be held at a time.
@@ -17,7 +17,7 @@ type Visit struct {
 	// At is the time of the visit, on the clock of World.Now.
 	At time.Duration
 	// Point is the operation that the goroutine is about to perform.
-	Point target.Point
+	Point world.Point
 	// Stack has the form of Delay.Stack.
 	Stack []string
 	// Earlier is the number of earlier visits of the place in this process.
@@ -86,7 +86,7 @@ func (n *Node) respondToVisit(data []byte) {
 			At:         time.Duration(int64(word(0)) - epoch),
 			Idle:       time.Duration(word(1)),
 			Age:        time.Duration(word(2)),
-			Point:      target.Point(word(3)),
+			Point:      world.Point(word(3)),
 			Earlier:    word(4),
 			Goroutine:  word(5),
 			IsCallback: word(6) != 0,

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/nemesis/target"
+	"ordeal/world"
 )
 
 // checkVisits checks that each place is reported once, and that a hold lasts until it is ended.
@@ -23,7 +23,7 @@ func checkVisits(t *testing.T, program string) {
 	require.NoError(t, w.Run(time.Second))
 
 	// watch returns the visits of one place within a second.
-	watch := func(point target.Point, idleMin time.Duration, verdict Verdict) (visits []Visit) {
+	watch := func(point world.Point, idleMin time.Duration, verdict Verdict) (visits []Visit) {
 		n.SetWatch(Watch{IdleMin: idleMin, OnVisit: func(v Visit) Verdict {
 			if v.Point != point || !slices.Contains(v.Stack, "main.checkpoint") {
 				return Verdict{}
@@ -34,7 +34,7 @@ func checkVisits(t *testing.T, program string) {
 		require.NoError(t, w.Run(time.Second))
 		return visits
 	}
-	for _, point := range []target.Point{target.AtLock, target.AtSync} {
+	for _, point := range []world.Point{world.AtLock, world.AtSync} {
 		once := watch(point, 0, Verdict{})
 		require.Len(t, once, 1)
 		require.Equal(t, "main.flush", once[0].Stack[0])

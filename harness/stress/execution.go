@@ -132,6 +132,9 @@ func (x execution) perform(ctx context.Context) (_ *record, err error) {
 	if r.has(simproc.Unsupported) {
 		err = nil
 	}
+	if errors.Is(err, simproc.ErrRuntimeCrashed) {
+		err = fmt.Errorf("%w: %w", harness.ErrInternal, err)
+	}
 	return r, cmp.Or(ctx.Err(), err)
 }
 
@@ -186,7 +189,14 @@ func (x execution) scheduleHold(w *simproc.World, n *simproc.Node) simproc.Attac
 	if in == nil || in.Hold == nil {
 		return nil
 	}
-	attach := n.AttacherFor(in)
+	attach := func(pid int) error {
+		return in.Attach(harness.HeldProcess{
+			PID:     pid,
+			Node:    n.Name(),
+			Origin:  simproc.Origin(in.Origin),
+			Entries: []string{simproc.HeldFunction},
+		})
+	}
 	if in.Hold.At == 0 {
 		return attach
 	}

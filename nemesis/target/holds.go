@@ -22,8 +22,8 @@ const (
 
 // Place is an operation in the code of a Go server.
 type Place struct {
-	Site
-	Point Point
+	world.Site
+	Point world.Point
 	// Skip is the number of such operations that pass first.
 	Skip uint64
 }

@@ -1,9 +1,6 @@
 package target
 
 import (
-	"fmt"
-	"time"
-
 	"ordeal/world"
 )
 
@@ -154,7 +151,7 @@ type NodeVersion struct {
 type GoroutinePauses interface {
 	// PauseGoroutines adds a pause to a node. It also applies to the node's later processes.
 	// stop removes the pause, and returns how often it has occurred.
-	PauseGoroutines(n world.NodeID, p GoroutinePause) (stop func() (times uint64))
+	PauseGoroutines(n world.NodeID, p world.GoroutinePause) (stop func() (times uint64))
 	// HoldGoroutine requests a hold of one goroutine on any of the nodes, including their later
 	// processes. It returns an error if too many holds have not been ended.
 	HoldGoroutine(nodes []world.NodeID, h GoroutineHold) (PendingHold, error)
@@ -174,67 +171,5 @@ const (
 	MentionsSnapshot = "mentions-snapshot"
 )
 
-// GoroutinePaused is the state that a store reaches when a [GoroutinePause] begins.
+// GoroutinePaused is the state that a store reaches when a [world.GoroutinePause] begins.
 const GoroutinePaused = "goroutine-paused"
-
-// GoroutinePause describes where and for how long goroutines are paused.
-type GoroutinePause struct {
-	Site
-	// Point is the kind of operation before which a goroutine pauses.
-	Point Point
-	// Length is the duration of each pause. The next one begins at least as long after its end.
-	Length time.Duration
-	// Odds is at least 1. One in that many of the operations at the site is preceded by a pause.
-	Odds uint64
-}
-
-// String returns a phrase such as "a pause of 60ms in main.snapshot, before a sync".
-func (p GoroutinePause) String() string {
-	operations := [...]string{
-		AtAllocation: "an allocation",
-		AtLock:       "acquiring a lock",
-		AtChannel:    "a channel operation",
-		AtSync:       "a sync",
-		AtFile:       "changing a file",
-	}
-	place := p.Function
-	if p.Caller != "" {
-		place += ", called by " + p.Caller
-	}
-	return fmt.Sprintf("a pause of %v in %s, before %s", p.Length, place, operations[p.Point])
-}
-
-// Site is a place in the code of a Go server. Unlike an address or a line, it survives a rebuild.
-type Site struct {
-	// Function is the innermost function outside the standard library. Its name has the last element of
-	// its package's path, and ends before any type arguments, as in "mvcc.(*store).Compact". A closure or
-	// an inlined function counts as the function that contains it.
-	Function string `json:"function"`
-	// Caller, if not "", is a function that must be further up the stack.
-	Caller string `json:"caller,omitempty"`
-}
-
-// String returns the site in schedule syntax.
-func (s Site) String() string {
-	if s.Caller == "" {
-		return s.Function
-	}
-	return s.Function + " under " + s.Caller
-}
-
-// Point is a kind of operation before which a goroutine can be paused.
-type Point uint8
-
-// The kinds of operations.
-const (
-	// AtAllocation is an allocation on the heap.
-	AtAllocation Point = iota + 1
-	// AtLock is the acquisition of a mutex.
-	AtLock
-	// AtChannel is a send, a receive, a close or a select.
-	AtChannel
-	// AtSync is the sync of a file or a directory.
-	AtSync
-	// AtFile is any other change of a file or a directory.
-	AtFile
-)

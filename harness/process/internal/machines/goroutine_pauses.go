@@ -22,7 +22,7 @@ type goroutinePauses struct {
 // nodePause is a pause of one node.
 type nodePause struct {
 	node int
-	target.GoroutinePause
+	world.GoroutinePause
 }
 
 // newGoroutinePauses returns the pauses of one run, and subscribes them to the simulation.
@@ -35,7 +35,7 @@ func newGoroutinePauses(sys *Cluster) *goroutinePauses {
 }
 
 // PauseGoroutines implements target.GoroutinePauses.
-func (g *goroutinePauses) PauseGoroutines(id world.NodeID, p target.GoroutinePause) (stop func() (times uint64)) {
+func (g *goroutinePauses) PauseGoroutines(id world.NodeID, p world.GoroutinePause) (stop func() (times uint64)) {
 	count := func() uint64 {
 		g.mu.Lock()
 		defer g.mu.Unlock()
@@ -67,7 +67,7 @@ func (g *goroutinePauses) HoldGoroutine(nodes []world.NodeID, h target.Goroutine
 }
 
 // onPause is called when a goroutine of a node begins a pause. It does not block.
-func (g *goroutinePauses) onPause(node int, p target.GoroutinePause) {
+func (g *goroutinePauses) onPause(node int, p world.GoroutinePause) {
 	g.mu.Lock()
 	g.counts[nodePause{node, p}]++
 	g.mu.Unlock()

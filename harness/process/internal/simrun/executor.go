@@ -269,6 +269,9 @@ func (s *Executor) simulate(
 	if ctx.Err() != nil {
 		return "", ctx.Err()
 	}
+	if errors.Is(err, simproc.ErrRuntimeCrashed) {
+		err = fmt.Errorf("%w: %w", harness.ErrInternal, err)
+	}
 	saved := saveDump(p.Out, host.HangDump())
 	if host.Hung() != nil {
 		return "", fmt.Errorf("%w\n%s%s", host.Hung(), phrase.FirstLines(host.HangDump(), dumpLinesShown), saved)

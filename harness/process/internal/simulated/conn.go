@@ -14,6 +14,7 @@ import (
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/harness/simproc"
 	"ordeal/nemesis/target"
+	"ordeal/world"
 )
 
 // Conn is the harness process's connection to the simulation. With the zero value, which serves a
@@ -43,7 +44,7 @@ type Conn struct {
 	// holds has the channel of each hold, at its ID-1.
 	holds []chan target.HeldGoroutine
 	// onPause receives the notifications of pauses. It must not block.
-	onPause func(node int, p target.GoroutinePause)
+	onPause func(node int, p world.GoroutinePause)
 }
 
 // responseMax bounds a datagram from the simulation.
@@ -193,19 +194,19 @@ func (s *Conn) EndTrace() error {
 
 // OnPause sets the function that is called whenever a goroutine of a node begins a pause of AddPause. It
 // must not block.
-func (s *Conn) OnPause(f func(node int, p target.GoroutinePause)) {
+func (s *Conn) OnPause(f func(node int, p world.GoroutinePause)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.onPause = f
 }
 
 // AddPause makes the goroutines of a node pause at a site.
-func (s *Conn) AddPause(node int, p target.GoroutinePause) {
+func (s *Conn) AddPause(node int, p world.GoroutinePause) {
 	_, _ = s.call(request{Do: doAddPause, Node: node, Pause: p}) // cannot fail
 }
 
 // RemovePause undoes one call of AddPause.
-func (s *Conn) RemovePause(node int, p target.GoroutinePause) {
+func (s *Conn) RemovePause(node int, p world.GoroutinePause) {
 	_, _ = s.call(request{Do: doRemovePause, Node: node, Pause: p}) // cannot fail
 }
 

@@ -7,18 +7,17 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/simproc"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
 // addPause performs doAddPause.
-func (h *Host) addPause(node int, p target.GoroutinePause) {
+func (h *Host) addPause(node int, p world.GoroutinePause) {
 	h.chosenPauses[node] = append(h.chosenPauses[node], p)
 	h.node(node).SetPauses(h.chosenPauses[node])
 }
 
 // removePause performs doRemovePause.
-func (h *Host) removePause(node int, p target.GoroutinePause) {
+func (h *Host) removePause(node int, p world.GoroutinePause) {
 	h.chosenPauses[node] = xslices.Without(h.chosenPauses[node], p)
 	h.node(node).SetPauses(h.chosenPauses[node])
 }
@@ -67,7 +66,7 @@ func momentsOf(delays []nodeDelay, origin time.Duration) (moments []harness.Mome
 		if len(stack) == 0 {
 			continue
 		}
-		site := target.Site{Function: stack[0]}
+		site := world.Site{Function: stack[0]}
 		if rarest := slices.MinFunc(stack, func(a, b string) int { return seen[a] - seen[b] }); rarest != stack[0] {
 			site.Caller = rarest
 		}

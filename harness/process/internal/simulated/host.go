@@ -16,7 +16,7 @@ import (
 	"ordeal/harness/process/internal/serverlog"
 	"ordeal/harness/simproc"
 	"ordeal/harness/simproc/toolchain"
-	"ordeal/nemesis/target"
+	"ordeal/world"
 )
 
 // HostConfig specifies the host of one run.
@@ -57,7 +57,7 @@ type Host struct {
 	// delays holds the latest delays of the system's nodes if cfg.Observe is set.
 	delays []nodeDelay
 	// chosenPauses holds the pauses that the harness process has added, by node ID.
-	chosenPauses map[int][]target.GoroutinePause
+	chosenPauses map[int][]world.GoroutinePause
 	// holds lists the holds of goroutines that have not been ended, oldest first.
 	holds []*hold
 	// packages is shared by their finders.
@@ -97,7 +97,7 @@ func (h *Host) noteExit(path, status string) {
 // NewHost adds the system's nodes to w in ID order, followed by the node of the harness.
 // simproc.IP then gives each node's address by its ID.
 func NewHost(w *simproc.World, cfg HostConfig) *Host {
-	h := &Host{cfg: cfg, world: w, sites: map[int]*simproc.Node{}, chosenPauses: map[int][]target.GoroutinePause{}}
+	h := &Host{cfg: cfg, world: w, sites: map[int]*simproc.Node{}, chosenPauses: map[int][]world.GoroutinePause{}}
 	h.packages = concurrentPackages{}
 	h.startedAt = map[int]time.Duration{}
 	for _, name := range cfg.Nodes {

@@ -46,7 +46,14 @@ func (h *Host) nextAttacher(n *simproc.Node) simproc.Attacher {
 		return nil
 	}
 	h.holding = in.Hold.Node == ""
-	return n.AttacherFor(in)
+	return func(pid int) error {
+		return in.Attach(harness.HeldProcess{
+			PID:     pid,
+			Node:    n.Name(),
+			Origin:  simproc.Origin(in.Origin),
+			Entries: []string{simproc.HeldFunction},
+		})
+	}
 }
 
 // dumpGoroutines sets h.goroutines.

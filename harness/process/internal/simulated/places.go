@@ -117,7 +117,7 @@ func newPlaceFinder(hold target.GoroutineHold, election time.Duration, packages 
 // needs further visits of that place.
 func (f *placeFinder) consider(v visit) (isFound bool, again time.Duration) {
 	f.packages[packageOf(v.Stack[len(v.Stack)-1])] = true
-	f.hasSynced = f.hasSynced || v.Point == target.AtSync && v.Idle >= f.election/idleDiskDivisor
+	f.hasSynced = f.hasSynced || v.Point == world.AtSync && v.Idle >= f.election/idleDiskDivisor
 	if len(f.busy) > 0 && v.At >= f.surveyEnd {
 		f.Place = chooseBusy(f.busy, f.Pick)
 		f.busy = nil
@@ -168,9 +168,9 @@ func (f *placeFinder) placeOf(v visit) (p target.Place, isCandidate bool) {
 	}
 	f.visits[p.Function] = append(f.visits[p.Function], v)
 
-	synchronizes := p.Point == target.AtLock || p.Point == target.AtChannel
+	synchronizes := p.Point == world.AtLock || p.Point == world.AtChannel
 	isRepeated := isOfOtherGoroutine || p.Skip >= operationsPerSite || p.Skip > 0 && !synchronizes
-	isOnFile := p.Point == target.AtSync || p.Point == target.AtFile
+	isOnFile := p.Point == world.AtSync || p.Point == world.AtFile
 	return p, !isRepeated && (isOnFile || f.packages.has(p.Function))
 }
 
@@ -198,7 +198,7 @@ func (f *placeFinder) survey(c candidate) time.Duration {
 func chooseBusy(all []candidate, pick uint64) target.Place {
 	var goroutines []visit
 	for _, c := range all {
-		isOwnSync := func(other candidate) bool { return other.Point == target.AtSync && c.hasGoroutineOf(other.visit) }
+		isOwnSync := func(other candidate) bool { return other.Point == world.AtSync && c.hasGoroutineOf(other.visit) }
 		switch {
 		case slices.ContainsFunc(goroutines, c.hasGoroutineOf):
 		case slices.ContainsFunc(all, isOwnSync):

@@ -11,10 +11,11 @@ import (
 
 	"ordeal/harness/simproc"
 	"ordeal/nemesis/target"
+	"ordeal/world"
 )
 
 // firstVisit returns the first visit of a place by a main loop, whose stack is given with spaces.
-func firstVisit(point target.Point, stack string) visit {
+func firstVisit(point world.Point, stack string) visit {
 	const now = 10 * time.Second
 	v := simproc.Visit{At: now, Age: now, Idle: now, Point: point, Stack: strings.Fields(stack)}
 	return visit{Visit: v, node: 1, uptime: now}
@@ -33,14 +34,14 @@ func catch(hold target.GoroutineHold, visits []visit) (int, target.Place) {
 func TestRarePlacesAreChosenEvenlyAndFoundByName(t *testing.T) {
 	t.Parallel()
 	visits := []visit{
-		0: firstVisit(target.AtLock, "raft.open raft.run"),
-		1: firstVisit(target.AtLock, "raft.vote raft.run"),
-		2: firstVisit(target.AtLock, "raft.vote raft.run"),
-		3: firstVisit(target.AtLock, "logger.Print raft.vote raft.run"),
-		4: firstVisit(target.AtSync, "db.sync db.Commit raft.vote raft.run"),
-		5: firstVisit(target.AtLock, "raft.vote raft.run"),
-		6: firstVisit(target.AtAllocation, "raft.lead raft.run"),
-		7: firstVisit(target.AtAllocation, "raft.lead raft.run"),
+		0: firstVisit(world.AtLock, "raft.open raft.run"),
+		1: firstVisit(world.AtLock, "raft.vote raft.run"),
+		2: firstVisit(world.AtLock, "raft.vote raft.run"),
+		3: firstVisit(world.AtLock, "logger.Print raft.vote raft.run"),
+		4: firstVisit(world.AtSync, "db.sync db.Commit raft.vote raft.run"),
+		5: firstVisit(world.AtLock, "raft.vote raft.run"),
+		6: firstVisit(world.AtAllocation, "raft.lead raft.run"),
+		7: firstVisit(world.AtAllocation, "raft.lead raft.run"),
 	}
 	visits[0].uptime = startTime / 2
 	visits[1].Earlier = 1000
@@ -68,7 +69,7 @@ func TestBusyLoopsAreChosenEvenly(t *testing.T) {
 	for round := range time.Duration(2) {
 		for goroutine, places := range []int{short: 1, long: 9, handler: 3} {
 			for i := range places {
-				v := firstVisit(target.AtLock, fmt.Sprintf("raft.step%d raft.loop%d", i, goroutine))
+				v := firstVisit(world.AtLock, fmt.Sprintf("raft.step%d raft.loop%d", i, goroutine))
 				v.At += round * time.Second
 				v.Earlier, v.Goroutine, v.IsCallback = 1000, uint64(goroutine), goroutine == handler
 				visits = append(visits, v)

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"ordeal/harness/simproc"
-	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -43,7 +42,7 @@ type request struct {
 	// Trap replaces the node's trap. The zero value removes it.
 	Trap simproc.Trap `json:",omitzero"`
 	// Pause is the pause to add or remove.
-	Pause target.GoroutinePause `json:",omitzero"`
+	Pause world.GoroutinePause `json:",omitzero"`
 	// Part is the part of the node whose longest delay becomes Limit.
 	Part  world.SlowPart `json:",omitempty"`
 	Limit time.Duration  `json:",omitempty"`
@@ -121,7 +120,7 @@ type response struct {
 	// Output is a part of the node's output, or the result of doReadFile.
 	Output []byte `json:",omitempty"`
 	// Paused is set in the notification that a goroutine has begun a pause.
-	Paused *target.GoroutinePause `json:",omitempty"`
+	Paused *world.GoroutinePause `json:",omitempty"`
 	// Held is the location in the notification that a trap holds a goroutine.
 	Held string `json:",omitempty"`
 	// Caught is set in the notification that a hold has caught a goroutine.

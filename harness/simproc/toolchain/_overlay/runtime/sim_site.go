@@ -8,13 +8,13 @@ import (
 )
 
 // A site names a place in the program in a way that survives a rebuild: by a kind of operation, the
-// function that performs it, and optionally one of that function's callers. See target.Site.
+// function that performs it, and optionally one of that function's callers. See world.Site.
 //
 // The runtime reports the sites of its delays to the scheduler, and pauses goroutines at the sites
 // that the scheduler has chosen. Reports neither allocate, draw nor grow a goroutine's stack, so they
 // do not change the run.
 
-// The operations before which a goroutine can pause, in the order of the values of target.Point.
+// The operations before which a goroutine can pause, in the order of the values of world.Point.
 const (
 	simAtAllocation = iota + 1
 	simAtLock
@@ -94,7 +94,7 @@ func simShortName(name string) string {
 	return name
 }
 
-// simChosenPause is a pause that the scheduler has requested. See target.GoroutinePause.
+// simChosenPause is a pause that the scheduler has requested. See world.GoroutinePause.
 type simChosenPause struct {
 	point    int
 	function string
