@@ -1,8 +1,8 @@
 // Package ordeal holds Ordeal's own source code. Simulated time, planted bugs and coverage compile
 // parts of Ordeal again, and must work for an executable that was installed without a checkout.
 //
-// The command is in cmd/ordeal. To test a server from `go test`, use package harness/ordealtest. To
-// describe a server in Go, use package harness/process. To check a history, use package
+// The command is in cmd/ordeal. To test a server from `go test`, use package servers/ordealtest. To
+// describe a server in Go, use package servers. To check a history, use package
 // checker/lincheck.
 //
 // # Supported packages
@@ -33,14 +33,14 @@ import (
 //go:embed cluster/*.go cluster/*/*.go cluster/*/*/*.go cluster/daemon/page.* cluster/simtest/bugs
 //go:embed cluster/ordealkv/ordeal.yaml cluster/simtest/internal/*/*.go
 //go:embed cmd/*/*.go cmd/internal/*/*.* cmd/ordeal/_client/*.*
-//go:embed harness/*.* harness/*/*.go harness/driver/*.tmpl harness/adapters/*/*.* harness/internal/*/*.*
-//go:embed harness/adapters/internal/*/*.go harness/driver/cli/*.go
-//go:embed harness/internal/build/_hook harness/simproc/toolchain/*.go harness/simproc/toolchain/_overlay
-//go:embed harness/process/*/*.go harness/process/internal/*/*.go harness/results/*.*
+//go:embed harness/*.* harness/*/*.go harness/*/*/*.go harness/search/*.tmpl harness/results/*.*
+//go:embed servers/*.go servers/*/*.go servers/internal/*/*.* servers/internal/build/_hook
+//go:embed servers/adapters/*/*.go servers/adapters/internal/*/*.*
+//go:embed simproc/*.go simproc/toolchain/*.go simproc/toolchain/_overlay
 //go:embed internal/*/*.go internal/*/*/*.go internal/webstyle/*.css
 //go:embed nemesis/*.go nemesis/*/*.go pd/*.go pd/*/*.go raft/*.go raft/*/*.go world/*.go world/*/*.go
 //go:embed system/backup/*.go system/client/*.go system/client/internal/*/*.go system/internal/*/*.go
-//go:embed system/kvclient/*.go system/kvclient/*/*.go system/mvcc/*.go system/recovery/*.go
+//go:embed system/kvclient/*.go system/mvcc/*.go system/recovery/*.go
 //go:embed system/server/*.go system/store/*.go system/tikvrpc/*.go
 //go:embed workloads/*.go workloads/internal/*/*.go
 var source embed.FS

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/search"
 )
 
 // TestCoverageCountsRuns checks that tallies add up the runs that entered each block, and that the
@@ -22,7 +22,7 @@ func TestCoverageCountsRuns(t *testing.T) {
 			{File: "m/a/y.go", Range: "1.1,2.2", Source: "never()", Statements: 1},
 		}}}
 	}
-	var first, second, all driver.Tally
+	var first, second, all search.Tally
 	first.Add(run(1))
 	first.Add(&harness.Summary{}) // its worker crashed
 	for range 100 {

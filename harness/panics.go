@@ -78,7 +78,8 @@ var unblamedPackages = []string{
 	"os", "panic", "path", "reflect", "regexp", "runtime", "slices", "sort", "strconv", "strings", "sync", "syscall",
 	"testing", "text", "time", "unicode", "unique", "vendor", "weak", "golang.org/x",
 	"go.uber.org/zap", "github.com/sirupsen/logrus", "github.com/rs/zerolog",
-	modulePrefix + "harness", modulePrefix + "cluster/simtest", modulePrefix + "world",
+	modulePrefix + "harness", modulePrefix + "servers", modulePrefix + "simproc",
+	modulePrefix + "cluster/simtest", modulePrefix + "world",
 }
 
 // helperPattern matches the names of functions that panic on behalf of their callers.
@@ -188,7 +189,7 @@ func observerPanicked(stack string) bool {
 		case sim.WasExecuting(f.Function + "("):
 			return false // the remaining frames have called the node
 		case inModule && !inPackages(dir, "world", "internal/event"):
-			return inPackages(dir, "harness", "workloads", "nemesis", "checker", "cluster") &&
+			return inPackages(dir, "harness", "servers", "workloads", "nemesis", "checker", "cluster") &&
 				!strings.HasSuffix(dir, "_test")
 		}
 	}
@@ -204,8 +205,7 @@ func libraryPanicked(stack string) bool {
 	calledByHarness := strings.Contains(stack, modulePrefix+"harness") ||
 		strings.Contains(stack, modulePrefix+"cluster")
 	// A system of processes has none of its code here, only adapters and their client libraries.
-	inAdapter := strings.Contains(stack, modulePrefix+"harness/process") ||
-		strings.Contains(stack, modulePrefix+"harness/adapters")
+	inAdapter := strings.Contains(stack, modulePrefix+"servers")
 	external := false // whether the panic came through code outside Ordeal and the standard library
 	for _, f := range panicFrames(stack) {
 		dir, inModule := strings.CutPrefix(f.pkg, modulePrefix)
@@ -220,11 +220,11 @@ func libraryPanicked(stack string) bool {
 		case inPackages(dir, "harness", "workloads", "nemesis"):
 			// These packages call the user's System and client.
 			return external && !inAdapter
-		case inPackages(dir, "checker", "cluster"):
+		case inPackages(dir, "checker", "cluster", "servers"):
 			return false
 		default:
 			// The clients of Ordeal's own store are under test too, and run outside of any step.
-			isClient := inPackages(dir, "system/kvclient", "system/tikvrpc", "system/client")
+			isClient := inPackages(dir, "system/kvclient", "system/tikvrpc", "system/client", "internal/multiplex")
 			return isClient || (inPackages(dir, "internal/engine") && !calledByHarness)
 		}
 	}

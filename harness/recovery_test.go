@@ -10,9 +10,9 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/driver"
-	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
+	"ordeal/harness/search"
+	"ordeal/harness/search/cli"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -68,7 +68,7 @@ func TestCrashLoopShowsTheFaultsBeforeIt(t *testing.T) {
 	require.Equal(t, known.KindFailedStart, r.Kind)
 	page, err := harness.ReadReportData(c.Out)
 	require.NoError(t, err)
-	require.Regexp(t, `fault: .*second`, page.StepLines(driver.LineWidth)[0])
+	require.Regexp(t, `fault: .*second`, page.StepLines(search.LineWidth)[0])
 }
 
 func TestSystemThatDoesNotStartIsNotBlamed(t *testing.T) {

@@ -107,7 +107,7 @@ check_target() {
 }
 
 check_stress() {
-	local project=harness/stress/testdata/project run
+	local project=cmd/internal/stress/testdata/project run
 	local -x GOWORK=off # the project is not in the repository's workspace
 	expect 0 $project stress ./sound -run=TestFixedPort -seeds=10 -out="$out/sound"
 	echo "a sound test passes"
@@ -140,7 +140,7 @@ check_store() {
 	echo "both hashes equal those of amd64"
 }
 
-check_runtime() { go test -vet=off -tags=slow -timeout=30m ./harness/simproc/toolchain; }
+check_runtime() { go test -vet=off -tags=slow -timeout=30m ./simproc/toolchain; }
 
 [[ $host == linux/amd64 || $host == linux/arm64 ]] || fail "unsupported machine $host"
 rm -rf "$out"

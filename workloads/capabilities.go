@@ -185,7 +185,7 @@ func canAppend(kv KV) bool { return offers[Appender]("AppendValue")(kv) }
 func canIncrement(kv KV) bool { return offers[Incrementer]("Increment")(kv) }
 
 // In the interfaces below, errors of mutating calls have the same meaning as errors of writes in
-// KV. For a real server, "a short wait" is process.ShortWait.
+// KV. For a real server, "a short wait" is servers.ShortWait.
 
 // Queues is required by the queue workload. Each message is delivered at least once, in any order.
 type Queues interface {

@@ -8,8 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/sim"
-	"ordeal/cluster/workloadkv"
+	"ordeal/cluster/clustertest"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/nemesis"
@@ -21,7 +20,7 @@ import (
 
 // simCluster is a simulated cluster.
 type simCluster struct {
-	sim           *clustersim.Sim
+	sim           *clustertest.Simulated
 	t             *testing.T
 	lostWriteRate float64
 }
@@ -29,7 +28,7 @@ type simCluster struct {
 func startCluster(t *testing.T, w *sim.World, splitKeys [][]byte) *simCluster {
 	cfg := cluster.DefaultConfig()
 	cfg.Stores, cfg.SplitKeys = 3, splitKeys
-	c, err := clustersim.New(w, cfg)
+	c, err := clustertest.Simulate(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())
 	return &simCluster{sim: c, t: t}
@@ -40,7 +39,7 @@ func (c *simCluster) Go(client int, f func(world.Proc, workloads.KV)) {
 	c.sim.World.Go(cluster.FirstClient+world.NodeID(client), "client", func(p world.Proc) {
 		caller := lossyCaller{kvclient.ProcCaller(p), c}
 		pd := []world.Addr{{Node: cluster.PDNode}}
-		f(p, workloadkv.NewKV(kvclient.NewCaller(caller, pd, kvclient.Options{CallTimeout: 200 * time.Millisecond}), nil))
+		f(p, clustertest.NewKV(kvclient.NewCaller(caller, pd, kvclient.Options{CallTimeout: 200 * time.Millisecond})))
 	})
 }
 

@@ -16,8 +16,8 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
-	"ordeal/harness/driver"
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search"
+	"ordeal/harness/search/cli"
 )
 
 // storeDriver provides the flags of `ordeal run` for `go test ./workloads -nemesis=all -seeds=20`.
@@ -67,8 +67,8 @@ func TestMain(m *testing.M) {
 		storeDriver.Out = filepath.Join("..", storeDriver.Out)
 	}
 	switch cases := storeDriver.FlagSet.Lookup("cases").Value; {
-	case cases.String() == driver.CasesDir:
-		storeDriver.SetDefault("cases", filepath.Join("..", driver.CasesDir)) // only the default may be missing
+	case cases.String() == search.CasesDir:
+		storeDriver.SetDefault("cases", filepath.Join("..", search.CasesDir)) // only the default may be missing
 	case cases.String() != "" && !filepath.IsAbs(cases.String()):
 		_ = cases.Set(filepath.Join("..", cases.String())) // it accepts any text
 	}
@@ -90,7 +90,7 @@ func TestNemesis(t *testing.T) {
 	d := *storeDriver
 	d.Driver = new(*d.Driver)
 	d.Stdout = fromRoot{t.Output()}
-	d.Console = driver.NewConsole(t.Output())
+	d.Console = search.NewConsole(t.Output())
 	require.NoError(t, d.RunSubtests(t.Context(), t))
 }
 

@@ -15,7 +15,7 @@ import (
 	"ordeal/cluster/simtest"
 	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/search"
 	"ordeal/internal/testutil"
 )
 
@@ -44,9 +44,9 @@ func TestObjects(t *testing.T) {
 // TestObjectsFindPlantedBug also checks that `ordeal check` finds the same violation in the failed run's history.
 func TestObjectsFindPlantedBug(t *testing.T) {
 	testutil.OnlySlow(t)
-	pool, err := runner.NewPool(t.Context(), driver.NewConsole(os.Stderr), true /* bugs */)
+	pool, err := runner.NewPool(t.Context(), search.NewConsole(os.Stderr), true /* bugs */)
 	require.NoError(t, err)
-	buggy := &driver.Driver{Executor: pool}
+	buggy := &search.Driver{Executor: pool}
 	t.Cleanup(func() { require.NoError(t, buggy.Close()) })
 	for _, load := range objectWorkloads {
 		t.Run(load, func(t *testing.T) {
@@ -66,7 +66,7 @@ const staleSeedsMax = 40
 
 // findStaleRead tries seeds until a run violates linearizability, and checks that the history file
 // of that run shows the same violation.
-func findStaleRead(t *testing.T, d *driver.Driver, cfg harness.Config) {
+func findStaleRead(t *testing.T, d *search.Driver, cfg harness.Config) {
 	for cfg.Seed = 1; cfg.Seed <= staleSeedsMax; cfg.Seed++ {
 		cfg.Out = t.TempDir()
 		s, err := d.Run(t.Context(), cfg)

@@ -88,7 +88,7 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: go test -C harness/testdata/engines -timeout=170m -v -seed=$(date +%Y%m%d)00000
+      - run: go test -C servers/testdata/engines -timeout=170m -v -seed=$(date +%Y%m%d)00000
       - uses: actions/upload-artifact@v4
         if: failure()
         with:
@@ -220,8 +220,8 @@ jobs:
           - {package: ./internal/proto/region, target: FuzzKeys}
           - {package: ./system/store, target: FuzzPacket}
           - {package: ./system/store, target: FuzzRequest}
-          - {package: ./harness/adapters/etcd, target: FuzzResponseError}
-          - {package: ./harness/adapters/zookeeper, target: FuzzFrames}
+          - {package: ./servers/adapters/internal/etcd, target: FuzzResponseError}
+          - {package: ./servers/adapters/internal/zookeeper, target: FuzzFrames}
           - {package: ./system/mvcc, target: FuzzEncode}
           - {package: ./system/tikvrpc, target: FuzzBatch}
           - {package: ./system/backup, target: FuzzFile}

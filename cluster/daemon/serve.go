@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	"ordeal/internal/secure"
 	"ordeal/internal/webstyle"
 	"ordeal/pd"
 	"ordeal/system/kvclient"
@@ -26,7 +27,6 @@ import (
 	"ordeal/system/store"
 	"ordeal/world"
 	"ordeal/world/real"
-	"ordeal/world/secure"
 )
 
 // A node answers HTTP requests on its client address:

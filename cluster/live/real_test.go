@@ -10,8 +10,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
+	"ordeal/cluster/internal/workloadkv"
 	"ordeal/cluster/live"
-	"ordeal/cluster/workloadkv"
 	"ordeal/internal/proto/region"
 	"ordeal/nemesis"
 	"ordeal/workloads"

@@ -8,21 +8,21 @@ import (
 	"os"
 	"os/exec"
 
-	"ordeal/harness/adapters/spec"
-	"ordeal/harness/process"
+	"ordeal/servers"
+	"ordeal/servers/adapters/spec"
 )
 
 //go:embed ordeal.yaml
 var file string
 
 // New returns the adapter of `ordeal test ordeal`.
-func New() process.Adapter { return adapter{spec.Embedded(file, Protocol)} }
+func New() servers.Adapter { return adapter{spec.Embedded(file, Protocol)} }
 
 // adapter extends the file with versions and alarms.
 type adapter struct{ *spec.Adapter }
 
-// Command implements process.Adapter. Unless a version was built, a node runs this executable.
-func (a adapter) Command(n *process.Node) (*exec.Cmd, error) {
+// Command implements servers.Adapter. Unless a version was built, a node runs this executable.
+func (a adapter) Command(n *servers.Node) (*exec.Cmd, error) {
 	if n.Settings.Bin != "" {
 		return a.Adapter.Command(n)
 	}
@@ -36,7 +36,7 @@ func (a adapter) Command(n *process.Node) (*exec.Cmd, error) {
 }
 
 // IsClientOf reports whether an adapter comes from a file that selects [Protocol].
-func IsClientOf(a process.Adapter) bool {
+func IsClientOf(a servers.Adapter) bool {
 	described, ok := a.(interface{ Uses(spec.Protocol) bool })
 	return ok && described.Uses(Protocol)
 }

@@ -10,8 +10,8 @@ import (
 
 	"ordeal/checker/txn"
 	"ordeal/harness"
-	"ordeal/harness/adapters/spec"
-	"ordeal/harness/process"
+	"ordeal/servers"
+	"ordeal/servers/adapters/spec"
 )
 
 func TestFileWorksByItself(t *testing.T) {
@@ -20,12 +20,12 @@ func TestFileWorksByItself(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, IsClientOf(a))
 	require.Empty(t, a.Traits().RealTime)
-	shards, ok := process.As[process.Shards](a)
+	shards, ok := servers.As[servers.Shards](a)
 	require.True(t, ok)
-	require.ElementsMatch(t, []process.ShardRole{
-		process.TransferShard, process.AddReplica, process.RemoveReplica,
-		process.SplitShard, process.MergeShard, process.MoveShard,
-		process.AddLearner, process.ChangeVoters, process.LeaveJoint, process.BatchSplitShard,
+	require.ElementsMatch(t, []servers.ShardRole{
+		servers.TransferShard, servers.AddReplica, servers.RemoveReplica,
+		servers.SplitShard, servers.MergeShard, servers.MoveShard,
+		servers.AddLearner, servers.ChangeVoters, servers.LeaveJoint, servers.BatchSplitShard,
 	}, shards.Sharding().Roles)
 }
 
@@ -36,7 +36,7 @@ func TestFileForClientGo(t *testing.T) {
 	const path = "../../system/interop/clientgo/ordeal.yaml"
 	a, err := spec.Load(path)
 	require.NoError(t, err)
-	isolated, ok := process.As[harness.Isolated](a)
+	isolated, ok := servers.As[harness.Isolated](a)
 	require.True(t, ok)
 	require.Equal(t, txn.StrongSnapshotIsolation, isolated.Isolation())
 	require.NotEmpty(t, a.Traits().ClientMilestones)
@@ -58,7 +58,7 @@ func TestStoresServeTheAPIOfTheWorkload(t *testing.T) {
 	require.NoError(t, err)
 	a := New()
 	for _, workload := range []string{"register", "txn"} {
-		n := process.ExampleNodes(a, 3, process.Settings{})[0]
+		n := servers.ExampleNodes(a, 3, servers.Settings{})[0]
 		n.Workload = workload
 		cmd, err := a.Command(n)
 		require.NoError(t, err)

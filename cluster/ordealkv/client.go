@@ -8,10 +8,10 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/txn"
-	"ordeal/cluster/workloadkv"
-	"ordeal/harness/adapters/spec"
+	"ordeal/cluster/internal/workloadkv"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
+	"ordeal/servers/adapters/spec"
 	"ordeal/system/client"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
@@ -146,5 +146,5 @@ func (s *storeClient) Transact(
 // Isolation implements harness.Isolated.
 func (*storeClient) Isolation() txn.Level { return txn.StrongSnapshotIsolation }
 
-// Close implements process.Client. It only closes connections, so an error is of no consequence.
+// Close implements servers.Client. It only closes connections, so an error is of no consequence.
 func (s *storeClient) Close() { _ = s.c.Close() }

@@ -4,13 +4,13 @@ import (
 	"fmt"
 
 	"ordeal/cluster/ordealkv"
-	"ordeal/harness/process"
+	"ordeal/servers"
 )
 
 // This example lists the PD members that the adapter starts in addition to five stores.
 func Example() {
 	adapter := ordealkv.New()
-	for _, helper := range adapter.(process.Helpers).Helpers(5) {
+	for _, helper := range adapter.(servers.Helpers).Helpers(5) {
 		fmt.Println(helper.Name)
 	}
 	// Output:

@@ -10,14 +10,14 @@ import (
 	"ordeal"
 	"ordeal/cluster/journal"
 	"ordeal/harness"
-	"ordeal/harness/process"
 	"ordeal/internal/failpoint"
 	"ordeal/internal/version"
+	"ordeal/servers"
 )
 
-// Programs implements process.Builder. A version is a Git revision of Ordeal's source tree, or the
+// Programs implements servers.Builder. A version is a Git revision of Ordeal's source tree, or the
 // path of another checkout. The default version is this program, which needs no build.
-func (adapter) Programs(revision string) (map[string]process.GoProgram, error) {
+func (adapter) Programs(revision string) (map[string]servers.GoProgram, error) {
 	if revision == "" {
 		return nil, nil
 	}
@@ -26,14 +26,14 @@ func (adapter) Programs(revision string) (map[string]process.GoProgram, error) {
 	if tree == "" {
 		return nil, fmt.Errorf("another version of the store requires Ordeal's Git repository: %w", err)
 	}
-	server := process.GoProgram{
+	server := servers.GoProgram{
 		Name:    "ordeal",
 		Dir:     tree,
 		Package: "./cmd/ordeal",
 		Version: revision,
 		Cgo:     usesCgo(),
 	}
-	return map[string]process.GoProgram{process.Server: server}, nil
+	return map[string]servers.GoProgram{servers.Server: server}, nil
 }
 
 // usesCgo reports whether this program was built with cgo. A build with the same setting finds the
@@ -51,15 +51,15 @@ var alarms = map[string]*regexp.Regexp{
 	"the versions cannot work together":   regexp.MustCompile(regexp.QuoteMeta(version.ErrIncompatible.Error() + ":")),
 }
 
-// Traits implements process.Describer.
-func (a adapter) Traits() process.Traits {
+// Traits implements servers.Describer.
+func (a adapter) Traits() servers.Traits {
 	t := a.Adapter.Traits()
 	t.Alarms = alarms
 	return t
 }
 
-// Version implements process.Inspector. Without another executable, it is that of this program.
-func (a adapter) Version(s process.Settings, built string) (string, error) {
+// Version implements servers.Inspector. Without another executable, it is that of this program.
+func (a adapter) Version(s servers.Settings, built string) (string, error) {
 	if s.Bin == "" {
 		return cmp.Or(built, harness.Revision()), nil
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/cluster/simtest/knobs"
+	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"

@@ -10,7 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/internal/simrpc"
-	"ordeal/cluster/simtest/knobs"
+	"ordeal/cluster/simtest/internal/knobs"
 )
 
 // TestStreamsBreak checks that broken streams alone cause writes with unknown outcomes, and that

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/cluster/simtest/steps"
+	"ordeal/cluster/simtest/internal/steps"
 )
 
 // TestDisasters checks that a few runs reach every check of the step, and pass.

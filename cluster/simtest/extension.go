@@ -7,8 +7,8 @@ import (
 
 	"ordeal/cluster/invariants"
 	"ordeal/cluster/simtest/internal/checks"
-	"ordeal/cluster/simtest/knobs"
-	"ordeal/cluster/simtest/steps"
+	"ordeal/cluster/simtest/internal/knobs"
+	"ordeal/cluster/simtest/internal/steps"
 	"ordeal/harness"
 	"ordeal/nemesis"
 	"ordeal/system/store"

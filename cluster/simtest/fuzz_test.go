@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/search"
 	"ordeal/internal/testutil"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -76,7 +76,7 @@ func saveFuzzFailure(t *testing.T, cfg Config) string {
 	}
 	h := cfg.Encode()
 	h.Out, h.System = filepath.Join("../..", harness.DefaultOut, t.Name()), system{r: assembleRun(cfg)}
-	_, err := (&driver.Driver{Name: "ordeal run"}).Run(t.Context(), h)
+	_, err := (&search.Driver{Name: "ordeal run"}).Run(t.Context(), h)
 	require.NoError(t, err)
 	return "replay: go run ./cmd/ordeal replay " + filepath.ToSlash(filepath.Join(harness.DefaultOut, t.Name()))
 }

@@ -9,9 +9,9 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
-	"ordeal/cluster/simtest/knobs"
+	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/harness"
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/event"
 	"ordeal/pd"
 	"ordeal/world"

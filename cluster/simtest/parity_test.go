@@ -11,7 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/sim"
+	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/internal/event"
 	"ordeal/internal/testutil"

@@ -14,7 +14,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/internal/pdcheck"
 	"ordeal/cluster/journal"
-	"ordeal/cluster/simtest/steps"
+	"ordeal/cluster/simtest/internal/steps"
 	"ordeal/harness"
 	"ordeal/internal/event"
 	"ordeal/internal/nodelog"

@@ -11,8 +11,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest/internal/checks"
+	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/internal/event"
 	"ordeal/world"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	clustersim "ordeal/cluster/sim"
+	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/nemesis"

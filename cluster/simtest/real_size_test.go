@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/cluster/simtest/knobs"
-	"ordeal/cluster/simtest/steps"
+	"ordeal/cluster/simtest/internal/steps"
 	"ordeal/harness"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/search"
 	"ordeal/internal/testutil"
 	"ordeal/nemesis/nemesistest"
 	"ordeal/nemesis/target"
@@ -25,7 +25,7 @@ const observedShareMin = 0.8
 func TestRecordOfWholeRunsIsTrue(t *testing.T) {
 	testutil.OnlySlow(t)
 	t.Parallel()
-	var search driver.Tally
+	var search search.Tally
 	for seed := range testutil.Size[uint64](3, 200) {
 		cfg := Config{Duration: 10 * time.Second, Nemesis: nemesisNames(), Clients: 4, Regions: 4}
 		cfg.Defaults = []string{state.RandomValue}

@@ -5,8 +5,8 @@ import (
 
 	"ordeal/checker/report"
 	"ordeal/cluster"
+	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/journal"
-	clustersim "ordeal/cluster/sim"
 	"ordeal/harness"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"

@@ -5,9 +5,9 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest/internal/checks"
+	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/cluster/simtest/knobs"
-	"ordeal/cluster/simtest/steps"
+	"ordeal/cluster/simtest/internal/steps"
 	"ordeal/harness"
 	"ordeal/internal/event"
 	"ordeal/internal/nodelog"
@@ -53,6 +53,9 @@ const CheckerUsage = state.CheckerUsage
 
 // Decode parses and checks the options of a run; see [state.Decode].
 func Decode(h harness.Config) (Config, error) { return state.Decode(h) }
+
+// SettingGroups returns all valid elements of Config.Defaults that name a group of settings.
+func SettingGroups() []string { return knobs.Groups() }
 
 // Passes are the shrinking passes for the store's own options.
 var Passes = state.Passes

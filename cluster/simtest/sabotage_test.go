@@ -14,7 +14,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
-	"ordeal/cluster/simtest/knobs"
+	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/internal/proto/ordealpb"

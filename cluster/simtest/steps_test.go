@@ -12,7 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/cluster/simtest/steps"
+	"ordeal/cluster/simtest/internal/steps"
 	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/internal/testutil"

@@ -17,9 +17,9 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/load"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/secure"
 	"ordeal/internal/xslices"
 	"ordeal/system/client"
-	"ordeal/world/secure"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/testutil"
 )
 
@@ -45,8 +45,8 @@ func TestRaceIsFoundOnOtherBuilds(t *testing.T) {
 	edit("ordeal.yaml", "$BIN ", "$BIN serve ") // the kept executable starts only with the earlier file
 	require.Contains(t, run(cli.ExitOK, "replay", runDir), "fixed: ")
 
-	require.NoError(t, os.MkdirAll(filepath.Join(dir, driver.CasesDir), 0o755))
-	regression := filepath.Join(dir, driver.CasesDir, "lost-write.yaml")
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, search.CasesDir), 0o755))
+	regression := filepath.Join(dir, search.CasesDir, "lost-write.yaml")
 	require.NoError(t, os.Link(filepath.Join(runDir, harness.CaseFile), regression))
 	edit("main.go", "fixed = true", "fixed = false")
 	edit("main.go", "verbose = false", "verbose = true")

@@ -17,7 +17,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/checker/txn"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/search"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
@@ -79,7 +79,7 @@ func (r *checkJSON) print(w io.Writer) {
 	if r.Format != formats.JSONL || r.Model != formats.Registers.Name {
 		counts += fmt.Sprintf("; %s, checked as %s", r.Format, cmp.Or(r.Consistency, r.Model))
 	}
-	fmt.Fprintf(w, "verdict: %s (%s)\n", driver.Colored(w, r.Verdict), counts)
+	fmt.Fprintf(w, "verdict: %s (%s)\n", search.Colored(w, r.Verdict), counts)
 
 	// A remark that repeats the message of a violation is printed only with that violation.
 	for _, remark := range r.remarks() {
@@ -115,12 +115,12 @@ func (r *checkJSON) printViolations(w io.Writer) {
 	const indent = "  "
 	fmt.Fprintf(w, "\n%s\n", describeViolation(&r.Violations[0]))
 	page := r.page()
-	for _, line := range page.StepLines(driver.LineWidth - len(indent)) {
+	for _, line := range page.StepLines(search.LineWidth - len(indent)) {
 		fmt.Fprintln(w, indent+line)
 	}
 	further := r.Violations[1:]
 	for i := range min(len(further), furtherViolationsMax) {
-		fmt.Fprintln(w, phrase.Clip("also: "+describeViolation(&further[i]), driver.LineWidth))
+		fmt.Fprintln(w, phrase.Clip("also: "+describeViolation(&further[i]), search.LineWidth))
 	}
 	if more := len(further) - furtherViolationsMax; more > 0 {
 		fmt.Fprintf(w, "and %d more; see -report or -json\n", more)

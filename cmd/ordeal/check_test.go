@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search/cli"
 )
 
 // TestCheckStandardInput verifies that `check -` reads its input to the end, even if the writer

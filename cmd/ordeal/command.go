@@ -14,7 +14,7 @@ import (
 	urfave "github.com/urfave/cli/v3"
 
 	"ordeal/harness"
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 )

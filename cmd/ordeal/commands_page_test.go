@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search/cli"
 )
 
 var rewrite = flag.Bool("rewrite", false, "regenerate docs/reference/commands.md")

@@ -15,7 +15,7 @@ import (
 	"ordeal/checker/txn"
 	"ordeal/cluster/simtest/bugs"
 	"ordeal/harness"
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"

@@ -18,9 +18,9 @@ import (
 	"ordeal/cluster/daemon/local"
 	"ordeal/cmd/internal/ctl"
 	"ordeal/harness"
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search/cli"
+	"ordeal/internal/secure"
 	"ordeal/internal/xslices"
-	"ordeal/world/secure"
 )
 
 const (

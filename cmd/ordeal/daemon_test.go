@@ -14,9 +14,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search/cli"
+	"ordeal/internal/secure"
 	"ordeal/internal/testutil"
-	"ordeal/world/secure"
 )
 
 // TestDaemonMutualTLS checks that nodes reject peers and clients without a trusted

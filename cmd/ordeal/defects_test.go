@@ -17,8 +17,8 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/anomaly"
 	"ordeal/harness"
-	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/testutil"
 )
 

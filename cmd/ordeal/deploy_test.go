@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/testutil"
 )
 

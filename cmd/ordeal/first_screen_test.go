@@ -10,7 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/browsertest"
 	"ordeal/internal/testutil"
 )

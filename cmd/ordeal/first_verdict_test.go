@@ -13,12 +13,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
-	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
-	"ordeal/harness/ordealtest"
+	"ordeal/harness/search"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/failpoint"
 	"ordeal/internal/testutil"
+	"ordeal/servers/ordealtest"
 )
 
 // TestPlainTestFindsMissingSync also replays the simulated run from another directory.
@@ -155,13 +155,13 @@ func TestFromGoTest(t *testing.T) {
 	t.Parallel()
 	dir := writeTinyServer(t, "./used\n", "./used\n"+harness.Absolute(root)+"\n", "go 1.26\nuse", "go 1.26.0\nuse")
 	const source = `package used
-import ("testing"; "%s/harness/ordealtest")
+import ("testing"; "%s/servers/ordealtest")
 func TestFaults(t *testing.T) { ordealtest.Run(t, "../ordeal.yaml", 2, "-duration=1s", "-nemesis=none") }
 func TestTwoNodes(t *testing.T) { ordealtest.Run(t, "../ordeal.yaml", 1, "-nodes=2", "-shrink=0") }
 `
 	file := filepath.Join(dir, "used", "a_test.go")
 	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, source, failpoint.ModuleName), 0o644))
-	damaged := filepath.Join(dir, driver.CasesDir, "damaged.yaml")
+	damaged := filepath.Join(dir, search.CasesDir, "damaged.yaml")
 	require.NoError(t, os.MkdirAll(filepath.Dir(damaged), 0o755))
 	require.NoError(t, os.WriteFile(damaged, []byte("version: 1\n"), 0o644))
 	cmd := exec.Command("go", "-C", filepath.Dir(file), "test", "-vet=off", "-v")

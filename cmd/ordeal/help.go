@@ -10,8 +10,8 @@ import (
 	urfave "github.com/urfave/cli/v3"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search"
+	"ordeal/harness/search/cli"
 )
 
 // helpWidth is the column at which summaries are wrapped.
@@ -40,7 +40,7 @@ Examples:
 func printHelp(w io.Writer, cmd *urfave.Command, full bool) {
 	p := pageOf(cmd)
 	urfave.HelpPrinterCustom(w, helpTemplate, cmd, map[string]any{
-		"summary":   func() string { return driver.Wrap(p.short, helpWidth, 0) },
+		"summary":   func() string { return search.Wrap(p.short, helpWidth, 0) },
 		"synopsis":  p.synopsis,
 		"examples":  func() string { return p.examples },
 		"groups":    groupsOf,

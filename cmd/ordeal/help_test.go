@@ -18,11 +18,11 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest/runner"
 	"ordeal/cmd/internal/ctl"
-	"ordeal/cmd/internal/systems"
 	"ordeal/harness"
-	"ordeal/harness/driver"
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/delve"
+	"ordeal/servers/adapters"
 )
 
 // printed executes a command line in this process, and returns the help or the completions that it
@@ -109,12 +109,12 @@ const accepted = cli.Exit(42)
 
 // validateSearch performs a search up to the point at which it would prepare the runs. It returns the
 // error and the output.
-func validateSearch(s search, args ...string) (messages string, err error) {
+func validateSearch(s searchCommand, args ...string) (messages string, err error) {
 	var out strings.Builder
 	configure := s.configure
 	s.configure = func(d *cli.Command, system string) func() {
 		release := configure(d, system)
-		d.Console = driver.NewConsole(&out)
+		d.Console = search.NewConsole(&out)
 		d.Prepare = func(context.Context) error { return accepted }
 		return release
 	}
@@ -128,7 +128,7 @@ func TestListedFlagsOfSearchesAreAccepted(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "schedule"), []byte("+1s for 1s kill all\n"), 0o644))
-	check := func(s search, system string) {
+	check := func(s searchCommand, system string) {
 		words := strings.Fields(s.name + " " + system)
 		t.Run(strings.Join(words, " "), func(t *testing.T) {
 			t.Parallel()
@@ -147,7 +147,7 @@ func TestListedFlagsOfSearchesAreAccepted(t *testing.T) {
 			}
 		})
 	}
-	for _, s := range []search{runCommand, nightlyCommand, hashesCommand} {
+	for _, s := range []searchCommand{runCommand, nightlyCommand, hashesCommand} {
 		check(s, simulatedStore)
 	}
 	for _, system := range append(testedSystems(), filepath.Join(root, "examples", "raftd")) {
@@ -300,7 +300,7 @@ func TestSearchesShareFlags(t *testing.T) {
 func TestHelpWithUnfinishedFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, systems.FileName), []byte("start: [\n"), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, adapters.FileName), []byte("start: [\n"), 0o644))
 	for _, line := range []string{"test -h", "test -nodes=1 -h", "test . -h", "help test", "nightly . -h"} {
 		code, stdout, stderr := ordeal(t, dir, strings.Fields(line)...)
 		require.Equal(t, cli.ExitOK, code, "%s: %s", line, stderr)
@@ -308,7 +308,7 @@ func TestHelpWithUnfinishedFile(t *testing.T) {
 	}
 	code, _, stderr := ordeal(t, dir, "test")
 	require.Equal(t, cli.ExitUsage, code)
-	require.Contains(t, stderr, systems.FileName)
+	require.Contains(t, stderr, adapters.FileName)
 }
 
 // TestDashPrefixedArguments checks the arguments that a parser could mistake for flags.

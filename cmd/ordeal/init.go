@@ -14,8 +14,8 @@ import (
 	"strings"
 
 	"ordeal/cmd/internal/scaffold"
-	"ordeal/cmd/internal/systems"
 	"ordeal/internal/phrase"
+	"ordeal/servers/adapters"
 )
 
 // clientTemplates holds the files that -client writes. The underscore hides their directory from the
@@ -55,10 +55,10 @@ func writeTemplates(ctx context.Context, language string) error {
 	if err != nil {
 		return asFailure(err)
 	}
-	_, err = os.Lstat(systems.FileName)
+	_, err = os.Lstat(adapters.FileName)
 	exists := err == nil
 	if !exists {
-		files[systems.FileName] = result.Text
+		files[adapters.FileName] = result.Text
 	}
 
 	names, err := writeNewFiles(files)
@@ -78,7 +78,7 @@ func writeTemplates(ctx context.Context, language string) error {
 	}
 	if exists {
 		fmt.Printf("wrote %s: in %s, use this line with your port:\n%s\n",
-			names, systems.FileName, clientLine.FindString(result.Text))
+			names, adapters.FileName, clientLine.FindString(result.Text))
 		return nil
 	}
 	for _, note := range result.Notes {
@@ -142,11 +142,11 @@ func restoreLibrary(files map[string]string) (restored bool, err error) {
 // printSchemaRefresh reports that only the schema was written, and how an editor can find it.
 func printSchemaRefresh() {
 	fmt.Printf("wrote %s; %s already exists and is unchanged (remove it to start over)\n",
-		scaffold.SchemaFile, systems.FileName)
-	text, _ := os.ReadFile(systems.FileName) // `ordeal test` reports a file that cannot be read
+		scaffold.SchemaFile, adapters.FileName)
+	text, _ := os.ReadFile(adapters.FileName) // `ordeal test` reports a file that cannot be read
 	if !strings.Contains(string(text), scaffold.SchemaLine) {
 		fmt.Printf("for completion in your editor, add this first line to %s:\n%s\n",
-			systems.FileName, scaffold.SchemaLine)
+			adapters.FileName, scaffold.SchemaLine)
 	}
 }
 

@@ -15,10 +15,10 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cmd/internal/scaffold"
-	"ordeal/harness/adapters/program"
-	"ordeal/harness/driver/cli"
-	"ordeal/harness/process"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/testutil"
+	"ordeal/servers"
+	"ordeal/servers/adapters/program"
 	"ordeal/workloads"
 )
 
@@ -99,20 +99,20 @@ func listen(t *testing.T) string {
 }
 
 // startProgram returns a client with the operations that a program declares.
-func startProgram(t *testing.T, command func() *exec.Cmd) process.Client {
+func startProgram(t *testing.T, command func() *exec.Cmd) servers.Client {
 	out, err := command().CombinedOutput() // compiles the program, which may take long
 	require.NoError(t, err, "%s", out)
 	operations, err := program.Declared(command())
 	require.NoError(t, err)
-	node := process.NodeFor(process.Node{Settings: process.Settings{Operations: operations}}, nil)
+	node := servers.NodeFor(servers.Node{Settings: servers.Settings{Operations: operations}}, nil)
 	return new(program.Pool).Client(node, command)
 }
 
 // checkProgramOutcomes checks how a template handles rejections, errors and timeouts.
-func checkProgramOutcomes(ctx context.Context, t *testing.T, c process.Client) {
+func checkProgramOutcomes(ctx context.Context, t *testing.T, c servers.Client) {
 	require.NoError(t, c.Put(ctx, "k", "v"))
-	require.True(t, c.(process.Redirected).Redirected())
-	require.Error(t, c.(process.Ready).Ready(ctx, nil), "the client's own node is down")
+	require.True(t, c.(servers.Redirected).Redirected())
+	require.Error(t, c.(servers.Ready).Ready(ctx, nil), "the client's own node is down")
 	require.ErrorIs(t, c.Put(ctx, "rejected", "v"), workloads.ErrNoEffect)
 	require.False(t, workloads.Supports(c, "CompareAndSwap"))
 
@@ -132,7 +132,7 @@ func checkProgramOutcomes(ctx context.Context, t *testing.T, c process.Client) {
 }
 
 // checkClusterIsKept checks that a library that routes by itself is not replaced after an error.
-func checkClusterIsKept(ctx context.Context, t *testing.T, c process.Client) {
+func checkClusterIsKept(ctx context.Context, t *testing.T, c servers.Client) {
 	err := c.(workloads.Locks).Unlock(ctx, "l")
 	require.Error(t, err)
 	require.NotErrorIs(t, err, workloads.ErrNoEffect)
@@ -143,7 +143,7 @@ func checkClusterIsKept(ctx context.Context, t *testing.T, c process.Client) {
 }
 
 // checkProgramCommands checks scans, and that each of several commands has its own outcome.
-func checkProgramCommands(ctx context.Context, t *testing.T, c process.Client) {
+func checkProgramCommands(ctx context.Context, t *testing.T, c servers.Client) {
 	pairs, err := c.(workloads.Ranges).Scan(ctx, "a", "b", 3, true /* reverse */)
 	require.NoError(t, err)
 	require.Equal(t, []checker.KV{{Key: "a", Value: "b 3 true"}}, pairs)
@@ -164,7 +164,7 @@ func checkProgramCommands(ctx context.Context, t *testing.T, c process.Client) {
 }
 
 // checkProgramQueue checks that a receipt is valid only on its connection.
-func checkProgramQueue(ctx context.Context, t *testing.T, c process.Client) {
+func checkProgramQueue(ctx context.Context, t *testing.T, c servers.Client) {
 	q := c.(workloads.Queues)
 	m, err := q.Take(ctx, "q", time.Second)
 	require.NoError(t, err)
@@ -182,7 +182,7 @@ func checkProgramQueue(ctx context.Context, t *testing.T, c process.Client) {
 }
 
 // checkProgramInterfaces checks the arguments and results of the remaining operations.
-func checkProgramInterfaces(ctx context.Context, t *testing.T, c process.Client) {
+func checkProgramInterfaces(ctx context.Context, t *testing.T, c servers.Client) {
 	require.NoError(t, c.(workloads.Incrementer).Increment(ctx, "n"))
 	require.NoError(t, c.(workloads.Appender).AppendValue(ctx, "n", "0"))
 	got, err := c.Get(ctx, "n")

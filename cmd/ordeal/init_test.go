@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cmd/internal/scaffold"
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search/cli"
 )
 
 // TestInit checks that init finds the main package and writes a file that test accepts.
@@ -66,7 +66,7 @@ func TestInitFindsNestedModule(t *testing.T) {
 // only the nightly workflow runs.
 func TestExampleFilesAreValid(t *testing.T) {
 	t.Parallel()
-	for _, dir := range []string{"/examples", "/harness/testdata/engines"} {
+	for _, dir := range []string{"/examples", "/servers/testdata/engines"} {
 		files, err := filepath.Glob(root + dir + "/*/ordeal.yaml")
 		require.NoError(t, err)
 		require.NotEmpty(t, files)

@@ -12,10 +12,9 @@ import (
 
 	"ordeal/cluster/journal"
 	"ordeal/cluster/simtest"
-	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
-	"ordeal/harness/driver"
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
@@ -177,7 +176,7 @@ func (l *lesson) config() simtest.Config {
 		Replicas: 3,
 		Regions:  l.regions,
 		Clients:  1,
-		Defaults: knobs.Groups(),
+		Defaults: simtest.SettingGroups(),
 		Schedule: l.schedule,
 	}
 }
@@ -206,7 +205,7 @@ func showLesson(name string, w io.Writer) error {
 	for _, line := range shown {
 		if s, known := l.stepOf(line.Event); known && !explained[line.Event] {
 			explained[line.Event] = true
-			fmt.Fprintf(w, "\n%s\n  %s:%s\n\n", driver.Wrap(s.explanation, explanationWidth, 0), s.file, s.function)
+			fmt.Fprintf(w, "\n%s\n  %s:%s\n\n", search.Wrap(s.explanation, explanationWidth, 0), s.file, s.function)
 		}
 		fmt.Fprintln(w, line)
 	}

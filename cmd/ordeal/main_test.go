@@ -16,8 +16,8 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest/bugs"
 	"ordeal/harness"
-	"ordeal/harness/driver"
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/browsertest"
 )
 
@@ -419,7 +419,7 @@ func TestRunAndReplayAndHashes(t *testing.T) {
 
 	code, stdout, stderr = ordeal(t, dir, "replay", "-json", run)
 	require.Equal(t, cli.ExitOK, code, "%s%s", stdout, stderr)
-	var both driver.Comparison
+	var both search.Comparison
 	require.NoError(t, json.Unmarshal([]byte(stdout), &both))
 	require.True(t, both.Agree)
 	require.Equal(t, recorded.TraceHash, both.Replayed.TraceHash)

@@ -2,13 +2,13 @@ package main
 
 import (
 	"ordeal/cluster/simtest/runner"
-	"ordeal/harness/driver/cli"
 	"ordeal/harness/nightly"
-	"ordeal/harness/process/command"
+	"ordeal/harness/search/cli"
+	"ordeal/servers/command"
 )
 
 // nightlyCommand is `ordeal nightly`.
-var nightlyCommand = search{
+var nightlyCommand = searchCommand{
 	subcommand: subcommand{
 		name:  "nightly",
 		args:  "[SYSTEM]",

@@ -14,7 +14,7 @@ import (
 
 	"ordeal/cluster/daemon"
 	"ordeal/cluster/daemon/local"
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/testutil"
 	"ordeal/system/client"
 )

@@ -11,11 +11,11 @@ import (
 	urfave "github.com/urfave/cli/v3"
 
 	"ordeal/cluster/simtest/runner"
-	"ordeal/cmd/internal/systems"
+	"ordeal/cmd/internal/stress"
 	"ordeal/harness"
-	"ordeal/harness/driver"
-	"ordeal/harness/driver/cli"
-	"ordeal/harness/stress"
+	"ordeal/harness/search"
+	"ordeal/harness/search/cli"
+	"ordeal/servers/adapters"
 )
 
 // replayCommand is `ordeal replay`. It finds out which system a run has tested, and passes its flags
@@ -165,7 +165,7 @@ func replayRun(command string, args []string, fs *flag.FlagSet) error {
 	passed := append([]string{command, dir}, setFlags(fs)...)
 
 	var d *cli.Command
-	switch name, version := systems.SplitVersion(system); {
+	switch name, version := adapters.SplitVersion(system); {
 	case system == simulatedStore:
 		d = storeReplayDriver()
 		others := cli.FlagsExcept(fs, storeReplayFlags(d).Names()...)
@@ -193,7 +193,7 @@ func replayRun(command string, args []string, fs *flag.FlagSet) error {
 // systemToReplay returns the system that the run in dir has tested, or the one that the user has
 // named instead. named has at most one element.
 func systemToReplay(dir string, named []string) (string, error) {
-	summary, recordedCase, err := driver.ReadRecorded(dir)
+	summary, recordedCase, err := search.ReadRecorded(dir)
 	if err != nil {
 		return "", err
 	}
@@ -213,7 +213,7 @@ func systemToReplay(dir string, named []string) (string, error) {
 	case len(named) > 0:
 		return named[0], nil
 	}
-	if name, _ := systems.SplitVersion(system); filepath.IsAbs(name) {
+	if name, _ := adapters.SplitVersion(system); filepath.IsAbs(name) {
 		if _, err := os.Stat(name); err != nil {
 			local := "." + strings.TrimPrefix(system, filepath.Dir(name))
 			return "", harness.Usagef("the run tested %s, which does not exist here; next to your copy, run: "+
@@ -231,11 +231,11 @@ func systemOfCase(path string, named []string) (string, error) {
 	}
 	for dir := harness.Absolute(path); dir != filepath.Dir(dir); {
 		dir = filepath.Dir(dir)
-		if file := systems.File(dir); file != "" {
+		if file := adapters.File(dir); file != "" {
 			return file, nil
 		}
 	}
-	if file := systems.File("."); file != "" {
+	if file := adapters.File("."); file != "" {
 		return harness.Absolute(file), nil
 	}
 	return "", harness.Usagef("%s is a case of your own system, whose ordeal.yaml is not in sight; name it: "+
@@ -301,6 +301,6 @@ time has no messages. Without OBJECT, a long story keeps only the lines near the
 	examples: `  ordeal story out/register-7 | tail -100
   ordeal story out/register-7 region=12`,
 	flags: noFlags(func(_ context.Context, args []string) error {
-		return cli.PrintStory(os.Stdout, driver.NewConsole(os.Stderr), args)
+		return cli.PrintStory(os.Stdout, search.NewConsole(os.Stderr), args)
 	}),
 }

@@ -7,16 +7,16 @@ import (
 
 	urfave "github.com/urfave/cli/v3"
 
-	"ordeal/cmd/internal/systems"
 	"ordeal/harness"
-	"ordeal/harness/driver/cli"
-	"ordeal/harness/process"
-	"ordeal/harness/process/command"
+	"ordeal/harness/search/cli"
+	"ordeal/servers"
+	"ordeal/servers/adapters"
+	"ordeal/servers/command"
 )
 
-// search is a command that performs runs: run, test, nightly or hashes. All of them parse the flags
-// of a driver.Driver and execute it. They differ in the system and in how they configure the driver.
-type search struct {
+// searchCommand is a command that performs runs: run, test, nightly or hashes. All of them parse the flags
+// of a search.Driver and execute it. They differ in the system and in how they configure the driver.
+type searchCommand struct {
 	subcommand
 	// defaultSystem is tested unless the first argument names a system, which requires args.
 	defaultSystem string
@@ -31,18 +31,18 @@ type search struct {
 const simulatedStore = ""
 
 // build returns the command for package urfave.
-func (s search) build() *urfave.Command {
+func (s searchCommand) build() *urfave.Command {
 	c := s.subcommand
 	c.load = s.load
 	if c.args != "" {
-		c.choices = slices.Sorted(slices.Values(append(systems.Bundled(), ownStore)))
+		c.choices = slices.Sorted(slices.Values(append(adapters.Bundled(), ownStore)))
 	}
 	return c.build()
 }
 
 // load implements subcommand.load. The system must be the first argument, because it determines
 // which flags exist.
-func (s search) load(args []string, forHelp bool) (cmd *urfave.Command, rest []string, err error) {
+func (s searchCommand) load(args []string, forHelp bool) (cmd *urfave.Command, rest []string, err error) {
 	system := s.defaultSystem
 	isNamed := s.args != "" && len(args) > 0 && args[0] != "" && !strings.HasPrefix(args[0], "-")
 	if isNamed {
@@ -52,21 +52,21 @@ func (s search) load(args []string, forHelp bool) (cmd *urfave.Command, rest []s
 		s.args = ""
 	}
 
-	name, version := systems.SplitVersion(system)
+	name, version := adapters.SplitVersion(system)
 	var d *cli.Command
 	switch {
 	case system == simulatedStore:
 		d = storeDriver()
 	case isNamed && isAdapter(name):
 		return s.adapterCommand(name, version), args, nil
-	case !isNamed && systems.File(name) == "":
+	case !isNamed && adapters.File(name) == "":
 		err = harness.Usagef("no %s in this directory: run `ordeal init`, or name a system before the flags; "+
-			"see `ordeal %s -h`", systems.FileName, s.name)
+			"see `ordeal %s -h`", adapters.FileName, s.name)
 	default:
 		d, err = newTestDriver(name, version)
 	}
 	if err != nil {
-		selectsFile := !isNamed || systems.File(name) != ""
+		selectsFile := !isNamed || adapters.File(name) != ""
 		if !forHelp || !selectsFile {
 			return nil, nil, err
 		}
@@ -76,7 +76,7 @@ func (s search) load(args []string, forHelp bool) (cmd *urfave.Command, rest []s
 }
 
 // bindDriver returns the command that configures and executes the driver of a system.
-func (s search) bindDriver(d *cli.Command, system string) *urfave.Command {
+func (s searchCommand) bindDriver(d *cli.Command, system string) *urfave.Command {
 	release := s.configure(d, system)
 	s.ownSignals = true
 	return s.bind(d.FlagList(), func(_ context.Context, args []string) error {
@@ -91,7 +91,7 @@ func (s search) bindDriver(d *cli.Command, system string) *urfave.Command {
 }
 
 // adapterCommand returns the command that passes all its arguments to the adapter in dir.
-func (s search) adapterCommand(dir, version string) *urfave.Command {
+func (s searchCommand) adapterCommand(dir, version string) *urfave.Command {
 	s.flags = noFlags(nil)
 	cmd := s.subcommand.build()
 	cmd.SkipFlagParsing = true
@@ -109,7 +109,7 @@ func anyFileDriver() *cli.Command {
 }
 
 // anyFile stands for the adapter of an ordeal.yaml. Only its traits may be used.
-type anyFile struct{ process.Adapter }
+type anyFile struct{ servers.Adapter }
 
-// Traits implements process.Describer.
-func (anyFile) Traits() process.Traits { return process.Traits{Check: true} }
+// Traits implements servers.Describer.
+func (anyFile) Traits() servers.Traits { return servers.Traits{Check: true} }

@@ -5,8 +5,8 @@ import (
 
 	urfave "github.com/urfave/cli/v3"
 
-	"ordeal/harness/driver/cli"
-	"ordeal/harness/stress"
+	"ordeal/cmd/internal/stress"
+	"ordeal/harness/search/cli"
 )
 
 // stressCommand is `ordeal stress`.

@@ -11,18 +11,18 @@ import (
 
 	source "ordeal"
 	"ordeal/cluster/ordealkv"
-	"ordeal/cmd/internal/systems"
 	"ordeal/harness"
-	"ordeal/harness/driver"
-	"ordeal/harness/driver/cli"
-	"ordeal/harness/process"
-	"ordeal/harness/process/command"
-	"ordeal/harness/simproc/toolchain"
+	"ordeal/harness/search"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/xslices"
+	"ordeal/servers"
+	"ordeal/servers/adapters"
+	"ordeal/servers/command"
+	"ordeal/simproc/toolchain"
 )
 
 // testCommand is `ordeal test`.
-var testCommand = search{
+var testCommand = searchCommand{
 	subcommand: subcommand{
 		name:  "test",
 		args:  "[SYSTEM]",
@@ -56,14 +56,14 @@ const testPrefix = "ordeal test "
 const ownStore = "ordeal"
 
 // isAdapter reports whether a system, without its version, is the directory of an adapter in Go.
-func isAdapter(name string) bool { return systems.IsDirectory(name) && systems.File(name) == "" }
+func isAdapter(name string) bool { return adapters.IsDirectory(name) && adapters.File(name) == "" }
 
 // loadSystem returns the adapter of Ordeal's store, of a bundled system or of a file.
-func loadSystem(name string) (process.Adapter, error) {
+func loadSystem(name string) (servers.Adapter, error) {
 	if name == ownStore {
 		return ordealkv.New(), nil
 	}
-	return systems.Load(name, ordealkv.Protocol)
+	return adapters.Load(name, ordealkv.Protocol)
 }
 
 // newTestDriver returns the driver of Ordeal's store, of a bundled system or of a file.
@@ -73,11 +73,11 @@ func newTestDriver(name, version string) (*cli.Command, error) {
 	if err != nil {
 		return nil, err
 	}
-	casesDir := driver.CasesDir
-	if file := systems.File(name); file != "" {
+	casesDir := search.CasesDir
+	if file := adapters.File(name); file != "" {
 		casesDir = filepath.Join(filepath.Dir(file), casesDir)
 		name = harness.Absolute(file) // guests and replays have other working directories
-		text, err := process.ReadFile(name)
+		text, err := servers.ReadFile(name)
 		if err != nil {
 			return nil, err
 		}
@@ -113,7 +113,7 @@ func sourceOf(dir string) func() (string, error) {
 func execAdapter(dir, version string, args []string) error {
 	if version != "" {
 		return fmt.Errorf("%s@%s: a version requires an %s; for an adapter in Go, use -bin",
-			dir, version, systems.FileName)
+			dir, version, adapters.FileName)
 	}
 	bin, err := buildProgram(dir)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/testutil"
 )
 
@@ -30,7 +30,7 @@ func writeFakeTinyKV(t *testing.T) string {
 	for _, program := range []string{"kv", "scheduler"} {
 		require.NoError(t, os.CopyFS(filepath.Join(dir, program), os.DirFS("testdata/tinykv/node")))
 		for _, name := range []string{"codec.go", "messages.go"} {
-			copyFile("harness/adapters/tinykv/"+name, filepath.Join(program, name), "package tinykv", "package main")
+			copyFile("servers/adapters/internal/tinykv/"+name, filepath.Join(program, name), "package tinykv", "package main")
 		}
 	}
 	const file = "build: ./kv\nservices: {scheduler: {build: ./scheduler}}\nclient: {protocol: tinykv}\n"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search/cli"
 )
 
 // TestUpgradedNodeCannotStart waits for the timeouts of healing, which take a minute.

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
-	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
 	"ordeal/world"

@@ -5,7 +5,7 @@ package main
 import (
 	"testing"
 
-	"ordeal/harness/ordealtest"
+	"ordeal/servers/ordealtest"
 )
 
 // TestFaults tests raftd as its ordeal.yaml describes it, with one subtest per seed.

@@ -16,8 +16,8 @@ import (
 
 	"example.com/raftd/server"
 
-	"ordeal/harness/process"
-	"ordeal/harness/process/command"
+	"ordeal/servers"
+	"ordeal/servers/command"
 	"ordeal/workloads"
 )
 
@@ -35,12 +35,12 @@ const (
 	raftPort   = 8081
 )
 
-// adapter implements process.Adapter.
+// adapter implements servers.Adapter.
 type adapter struct{}
 
 // Command returns the command that starts n. A server binds n.Listen and reaches its peers at their
 // Addr, which may differ so that the harness can intercept the traffic.
-func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
+func (adapter) Command(n *servers.Node) (*exec.Cmd, error) {
 	program, err := os.Executable() // use the path of your server
 	if err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
 		"-peers", strings.Join(peers, ",")), nil
 }
 
-// client implements process.Client for one server.
+// client implements servers.Client for one server.
 type client struct {
 	url  string
 	http *http.Client
@@ -63,14 +63,14 @@ type client struct {
 }
 
 // Dial returns a client of n. Each client has its own connections.
-func (adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
+func (adapter) Dial(_ context.Context, n *servers.Node) (servers.Client, error) {
 	read := "get"
 	if n.Settings.Read == "local" {
 		read = "peek"
 	}
 	return client{
 		url:  "http://" + n.Addr(clientPort),
-		http: &http.Client{Transport: &http.Transport{DialContext: process.Dial}},
+		http: &http.Client{Transport: &http.Transport{DialContext: servers.Dial}},
 		read: read,
 	}, nil
 }
@@ -143,15 +143,15 @@ func (c client) AppendValue(ctx context.Context, key, suffix string) error {
 func (c client) Close() { c.http.CloseIdleConnections() }
 
 // Traits lists the read modes that -read-mode can select. The first is the default.
-func (adapter) Traits() process.Traits {
-	return process.Traits{Reads: []process.Read{
+func (adapter) Traits() servers.Traits {
+	return servers.Traits{Reads: []servers.Read{
 		{Name: "log", About: "linearizable reads through the Raft log"},
 		{Name: "local", About: "reads from the server's local state, which may be stale"},
 	}}
 }
 
 // Leads reports whether n is the leader, so that faults can target it.
-func (a adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
+func (a adapter) Leads(ctx context.Context, n *servers.Node) (bool, error) {
 	c, err := a.Dial(ctx, n)
 	if err != nil {
 		return false, err

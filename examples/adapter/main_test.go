@@ -6,8 +6,8 @@ import (
 
 	"example.com/raftd/server"
 
-	"ordeal/harness/adapters/adaptertest"
-	"ordeal/harness/process"
+	"ordeal/servers"
+	"ordeal/servers/adapters/adaptertest"
 )
 
 // TestMain lets the adapter start the test binary as a server.
@@ -20,4 +20,4 @@ func TestMain(m *testing.M) {
 
 // TestAdapter tests each call on loopback, with unusual values, paused and killed servers, and
 // refused connections.
-func TestAdapter(t *testing.T) { adaptertest.Run(t, adapter{}, process.Settings{}) }
+func TestAdapter(t *testing.T) { adaptertest.Run(t, adapter{}, servers.Settings{}) }

@@ -6,7 +6,7 @@
 //   - A check reports a checker.Violation.
 //   - Its [Circumstances] add the faults, settings and logs that can have caused it.
 //   - A [Failure] groups the violations of one run that have the same cause and symptom.
-//   - A driver.Finding groups the runs of a search by their [Failures.Cause].
+//   - A search.Finding groups the runs of a search by their [Failures.Cause].
 //
 // A [Rule] matches the circumstances of a known failure. It is either written, as an item of the key
 // known in ordeal.yaml or for [ParseRule], or it is the code of a [Documenter], which cites the system's

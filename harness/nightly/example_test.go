@@ -10,8 +10,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/driver/cli"
 	"ordeal/harness/nightly"
+	"ordeal/harness/search/cli"
 )
 
 // passingExecutor is an executor whose runs always pass.

@@ -11,9 +11,9 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/cases"
-	"ordeal/harness/driver"
 	"ordeal/harness/known"
 	"ordeal/harness/results"
+	"ordeal/harness/search"
 )
 
 // A finding is new in the nightly run in which it first occurs, and seen before in later ones. It
@@ -38,7 +38,7 @@ const (
 
 // addOccurrence adds a run to the history of its finding. The tally must already include the run, and
 // the current nightly run must not.
-func (s *shard) addOccurrence(sum *harness.Summary, f *driver.Finding) {
+func (s *shard) addOccurrence(sum *harness.Summary, f *search.Finding) {
 	n := s.Latest()
 	runs := s.Tally.Count()
 	if f.Status == known.StatusNew {
@@ -63,7 +63,7 @@ func (s *shard) addOccurrence(sum *harness.Summary, f *driver.Finding) {
 }
 
 // reopen records that a finding has appeared, for the first time or after a fix.
-func (s *shard) reopen(f *driver.Finding, revision string) {
+func (s *shard) reopen(f *search.Finding, revision string) {
 	h := &f.History
 	h.Found = time.Now()
 	h.NightlyRun = s.Latest().Number
@@ -92,11 +92,11 @@ func (s *shard) expireFindings() {
 }
 
 // isBug reports whether a finding is a failure of the system that nothing explains.
-func isBug(f *driver.Finding) bool { return f.Verdict == checker.FAIL && f.Status == known.StatusNew }
+func isBug(f *search.Finding) bool { return f.Verdict == checker.FAIL && f.Status == known.StatusNew }
 
 // bugs returns up to verifiedMax findings for which isBug is true, the open ones first.
-func (s *shard) bugs() driver.Findings {
-	all := slices.DeleteFunc(s.Findings.Sorted(), func(f *driver.Finding) bool { return !isBug(f) })
+func (s *shard) bugs() search.Findings {
+	all := slices.DeleteFunc(s.Findings.Sorted(), func(f *search.Finding) bool { return !isBug(f) })
 	return all[:min(len(all), verifiedMax)]
 }
 
@@ -126,7 +126,7 @@ func (s *shard) verifyExamples(ctx context.Context) {
 }
 
 // applyAnswer updates the history of a bug with the answer for its example.
-func (s *shard) applyAnswer(f *driver.Finding, a cases.Answer) {
+func (s *shard) applyAnswer(f *search.Finding, a cases.Answer) {
 	h := &f.History
 	h.Unsure = ""
 	switch {

@@ -23,8 +23,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/driver/cli"
 	"ordeal/harness/results"
+	"ordeal/harness/search/cli"
 	"ordeal/nemesis"
 )
 

@@ -24,9 +24,9 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
-	"ordeal/harness/driver"
-	"ordeal/harness/driver/cli"
 	"ordeal/harness/results"
+	"ordeal/harness/search"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/browsertest"
 	"ordeal/internal/nodelog"
 	"ordeal/world"
@@ -84,7 +84,7 @@ func (f *fixture) driver() (*cli.Command, *bytes.Buffer) {
 	d := cli.New("toy", flag.NewFlagSet("toy", flag.ContinueOnError), harness.Config{Wall: f.wall})
 	out := &bytes.Buffer{}
 	d.Stdout = out
-	d.Console = driver.NewConsole(out)
+	d.Console = search.NewConsole(out)
 	d.Executor = f
 	d.Workers = 1
 	d.Prepare = func(context.Context) error { return nil }
@@ -217,7 +217,7 @@ func TestSearchFlagsApply(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{102: "stale read"})
 	junit := filepath.Join(t.TempDir(), "junit.xml")
-	s.prepare = func(d *cli.Command) { d.Console = driver.NewConsole(io.Discard) }
+	s.prepare = func(d *cli.Command) { d.Console = search.NewConsole(io.Discard) }
 	require.Equal(t, 3, strings.Count(s.main(cli.ExitFail, "-until-fail -keep=1 -json", "-junit="+junit), "\n"))
 	require.FileExists(t, junit)
 	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100"))
@@ -369,7 +369,7 @@ func TestMergeCountsEachFailureOnce(t *testing.T) {
 	require.Contains(t, text, "FAIL in register seed 101 and 1 more run:\n  stale read of k1\n\nFAIL in register seed 104")
 	require.Contains(t, text, "replay: toy replay "+filepath.Join(all.dir, "machine-2/shard-2/runs/register-101"))
 	require.Equal(t, 2, strings.Count(all.read(results.IndexFile), `<tr class="new">`))
-	var j driver.JUnit
+	var j search.JUnit
 	require.NoError(t, xml.Unmarshal([]byte(all.read(results.JUnitFile)), &j))
 	require.Equal(t, []int{5, 2, 0}, []int{j.Tests, j.Failures, j.Skipped})
 

@@ -15,9 +15,9 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/driver"
-	"ordeal/harness/driver/cli"
 	"ordeal/harness/results"
+	"ordeal/harness/search"
+	"ordeal/harness/search/cli"
 )
 
 func TestParseShard(t *testing.T) {
@@ -152,7 +152,7 @@ func TestTaskWaitsForItsEarlierCopy(t *testing.T) {
 	s.main(cli.ExitOK, "-seeds=1 -id=monday")
 	earlier := flock.New(filepath.Join(s.dir, "shard-0", results.LockFile))
 	require.NoError(t, earlier.Lock())
-	s.prepare = func(d *cli.Command) { d.Console = driver.NewConsole(unlocker{earlier}) }
+	s.prepare = func(d *cli.Command) { d.Console = search.NewConsole(unlocker{earlier}) }
 	s.main(cli.ExitOK, "-seeds=1 -id=tuesday")
 	require.Len(t, s.performed, 2)
 }

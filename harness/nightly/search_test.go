@@ -14,9 +14,9 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/cases"
-	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
 	"ordeal/harness/results"
+	"ordeal/harness/search/cli"
 	"ordeal/world"
 )
 

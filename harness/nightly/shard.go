@@ -19,10 +19,10 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/driver"
-	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
 	"ordeal/harness/results"
+	"ordeal/harness/search"
+	"ordeal/harness/search/cli"
 )
 
 // A shard is the driver's search with its own seeds and a saved state. The state is saved after each
@@ -46,7 +46,7 @@ const (
 	signalDelayMax = 50 * time.Millisecond
 )
 
-// shard is the state of a running shard. It implements driver.Series.
+// shard is the state of a running shard. It implements search.Series.
 type shard struct {
 	*results.Shard
 	// c holds the flags and performs the runs.
@@ -87,7 +87,7 @@ func (c *command) newState() *results.Shard {
 		First:    c.Seed + (count+uint64(c.index)-c.Seed%count)%count,
 		Dir:      c.name,
 	}
-	fresh.Tally.Merge(driver.Tally{}) // allocates the maps, which a valid state must have
+	fresh.Tally.Merge(search.Tally{}) // allocates the maps, which a valid state must have
 	return fresh
 }
 
@@ -300,7 +300,7 @@ func (s *shard) search(ctx context.Context) (notes []string, err error) {
 func (s *shard) adopt(sum *harness.Summary) error {
 	first := path.Join(results.RunsDir, fmt.Sprintf("%s-%d", filepath.Base(sum.RunDir), s.Latest().Number))
 	name := first
-	isTaken := func(f *driver.Finding) bool { return f.Example.Dir == name && f.Name != sum.Cause().Name }
+	isTaken := func(f *search.Finding) bool { return f.Example.Dir == name && f.Name != sum.Cause().Name }
 	for n := 2; slices.ContainsFunc(s.Findings, isTaken); n++ {
 		name = fmt.Sprintf("%s-%d", first, n)
 	}
@@ -308,12 +308,12 @@ func (s *shard) adopt(sum *harness.Summary) error {
 	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o755), harness.RemoveRun(dir)); err != nil {
 		return err
 	}
-	return driver.MoveRun(sum, dir)
+	return search.MoveRun(sum, dir)
 }
 
 // isFromCase reports whether a run is an attempt of one of the cases that precede the search.
 func isFromCase(sum *harness.Summary) bool {
-	return strings.HasPrefix(filepath.Base(sum.RunDir), driver.CaseRunPrefix)
+	return strings.HasPrefix(filepath.Base(sum.RunDir), search.CaseRunPrefix)
 }
 
 // path returns the path of a file in the shard's directory.
@@ -322,7 +322,7 @@ func (s *shard) path(name string) string { return filepath.Join(s.c.root, s.Dir,
 // step returns the position of a run's seed among the shard's seeds of the current nightly run.
 func (s *shard) step(c harness.Config) uint64 { return (c.Seed - s.First) / uint64(s.Count) }
 
-// IsDone implements driver.Series.
+// IsDone implements search.Series.
 func (s *shard) IsDone(c harness.Config) bool {
 	// Each nightly run begins without faults, even if it has taken over the seeds of an unfinished one.
 	isFirstBaseline := s.isBaseline(c) && s.Latest().Runs == 0
@@ -331,13 +331,13 @@ func (s *shard) IsDone(c harness.Config) bool {
 
 // isBaseline reports whether a run is one of those without faults that precede the runs with faults.
 func (s *shard) isBaseline(c harness.Config) bool {
-	return c.Nemesis == driver.NoFaults && s.c.Nemesis != driver.NoFaults
+	return c.Nemesis == search.NoFaults && s.c.Nemesis != search.NoFaults
 }
 
 // markDone records that a run has finished.
 func (s *shard) markDone(c harness.Config) { s.Done[c.Workload] = s.Done[c.Workload].With(s.step(c)) }
 
-// Admit implements driver.Series. It refuses a run whose end may be due to a full disk or to the scheduler, which
+// Admit implements search.Series. It refuses a run whose end may be due to a full disk or to the scheduler, which
 // also signals the servers. The shard repeats such a run when it resumes.
 func (s *shard) Admit(ctx context.Context, sum *harness.Summary) (bool, error) {
 	if sum.HasNewFailure() || sum.Verdict == checker.INCONCLUSIVE {
@@ -366,9 +366,9 @@ func (s *shard) isPreliminary(sum *harness.Summary) bool {
 	return isFromCase(sum) || sum.Config.Schedule != s.Schedule
 }
 
-// Record implements driver.Series. It saves the state when that is due, and then removes the directory
+// Record implements search.Series. It saves the state when that is due, and then removes the directory
 // that the run has made obsolete, if any.
-func (s *shard) Record(ctx context.Context, sum *harness.Summary, f *driver.Finding) error {
+func (s *shard) Record(ctx context.Context, sum *harness.Summary, f *search.Finding) error {
 	obsolete := ""
 	if isFromCase(sum) { // the next nightly run reuses the case's directory
 		if err := s.adopt(sum); err != nil {
@@ -412,7 +412,7 @@ func (s *shard) countRun(sum *harness.Summary) {
 // chooseExample makes a run the example of its finding if it is the first since a fix, or the fastest.
 // It shrinks a new example if -shrink is set. It returns the directory that is no longer needed, or "".
 // That is either the run's own directory, or that of the example that the run replaces.
-func (s *shard) chooseExample(ctx context.Context, sum *harness.Summary, f *driver.Finding) (obsolete string) {
+func (s *shard) chooseExample(ctx context.Context, sum *harness.Summary, f *search.Finding) (obsolete string) {
 	// A faster run does not replace one whose replay has diverged, which is the evidence of another
 	// bug, nor one with a case, which has taken longer to make than the run.
 	_, caseErr := os.Stat(s.path(path.Join(f.Example.Dir, harness.CaseFile)))

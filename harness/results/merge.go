@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness/driver"
+	"ordeal/harness/search"
 )
 
 // shardDepthMax is the maximum nesting depth of a shard's directory. Downloaded artifacts and
@@ -31,7 +31,7 @@ type Report struct {
 	NightlyRuns []NightlyRun
 	// Results is the sum of the shards' results. Its findings are sorted, and the directories of their
 	// examples are relative to the one that was loaded.
-	driver.Results
+	search.Results
 	// States describes the states in Tally, by name.
 	States map[string]string
 }
@@ -177,7 +177,7 @@ func (r *Report) add(s *Shard, shift int) {
 
 // mergeHistory adds the history of the same finding in another shard to f, and chooses the better
 // example. The result is fixed only if both are.
-func mergeHistory(f *driver.Finding, other driver.Finding) {
+func mergeHistory(f *search.Finding, other search.Finding) {
 	for number, n := range other.History.ByNightlyRun {
 		f.History.ByNightlyRun[number] += n
 	}
@@ -243,8 +243,8 @@ func (r *Report) SetReplayCommands(replay func(dir string) string) {
 
 // JUnit returns the report as test cases: one for each shard, and one for each finding that is not
 // fixed.
-func (r *Report) JUnit() *driver.JUnit {
-	j := &driver.JUnit{Name: "ordeal nightly"}
+func (r *Report) JUnit() *search.JUnit {
+	j := &search.JUnit{Name: "ordeal nightly"}
 	for _, s := range r.Shards {
 		name := fmt.Sprint("shard ", s.Index)
 		if s.Status == Finished {

@@ -14,7 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/search"
 )
 
 var (
@@ -26,7 +26,7 @@ var (
 
 var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
 	"css":      func() template.CSS { return template.CSS(report.BaseCSS() + pageCSS) },
-	"class":    driver.BadgeClass,
+	"class":    search.BadgeClass,
 	"slug":     func(label string) string { return strings.ReplaceAll(label, " ", "-") },
 	"isURL":    func(link string) bool { return strings.Contains(link, "://") },
 	"round":    func(d time.Duration) time.Duration { return d.Round(time.Second) },

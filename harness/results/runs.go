@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/search"
 	"ordeal/internal/phrase"
 )
 
@@ -105,7 +105,7 @@ func (r Run) matches(q url.Values) bool {
 
 // systemFinding is a finding among the runs of one system.
 type systemFinding struct {
-	*driver.Finding
+	*search.Finding
 	System harness.Subject
 }
 
@@ -126,10 +126,10 @@ func findingsOf(all []Run) (rows []systemFinding) {
 	})
 
 	var systems []harness.Subject
-	bySystem := map[harness.Subject]*driver.Findings{}
+	bySystem := map[harness.Subject]*search.Findings{}
 	for _, r := range runs {
 		if bySystem[r.System] == nil {
-			bySystem[r.System] = new(driver.Findings)
+			bySystem[r.System] = new(search.Findings)
 			systems = append(systems, r.System)
 		}
 		if f := bySystem[r.System].Add(r.Summary); f != nil && f.Runs == 1 {

@@ -17,8 +17,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/driver"
 	"ordeal/harness/known"
+	"ordeal/harness/search"
 )
 
 // Files and directories of a nightly run.
@@ -98,7 +98,7 @@ type Shard struct {
 	// Seen is the set of states reached in the current nightly run.
 	Seen map[string]bool `json:"seen"`
 	// Results covers all nightly runs. The directories of its examples are relative to Dir.
-	driver.Results
+	search.Results
 	// States describes the states in Tally, by name.
 	States map[string]string `json:"states"`
 
@@ -245,7 +245,7 @@ func decodeShard(text []byte) (*Shard, error) {
 }
 
 // isValidFinding reports whether a shard can use a finding of its saved state.
-func isValidFinding(f *driver.Finding) bool {
+func isValidFinding(f *search.Finding) bool {
 	if f == nil {
 		return false
 	}
@@ -266,7 +266,7 @@ func (s *Shard) check() error {
 		return fmt.Errorf("invalid status %q", s.Status)
 	case len(s.NightlyRuns) == 0 || s.Seen == nil || s.Done == nil || !hasTally:
 		return errors.New("missing fields")
-	case slices.ContainsFunc(s.Findings, func(f *driver.Finding) bool { return !isValidFinding(f) }):
+	case slices.ContainsFunc(s.Findings, func(f *search.Finding) bool { return !isValidFinding(f) }):
 		return errors.New("invalid finding")
 	}
 	return nil

@@ -39,7 +39,7 @@ func supportedPackages(t *testing.T, repo *typedRepository) (dirs []string) {
 
 // partlySupported lists the packages of which only the names of borrowedNames are supported. Their other
 // exported names connect Ordeal's own packages.
-var partlySupported = []string{"harness", "harness/driver", "harness/driver/cli", "nemesis", "nemesis/target", "world"}
+var partlySupported = []string{"harness", "harness/search", "harness/search/cli", "nemesis", "nemesis/target", "world"}
 
 // borrowedNames returns the names of the partly supported packages that a user needs: those that occur in
 // a supported name's signature, in a guide, in an example or in a bundled adapter.
@@ -52,7 +52,7 @@ func borrowedNames(t *testing.T, repo *typedRepository) []apiName {
 	}
 	for dir, checked := range repo.packages {
 		for _, file := range checked.files {
-			if matchesAny([]string{"examples/...", "harness/adapters/..."}, dir) {
+			if matchesAny([]string{"examples/...", "servers/adapters/..."}, dir) {
 				n.markUses(file, checked.info)
 			}
 		}
@@ -156,9 +156,9 @@ func declaration(name apiName) string {
 // examplesThatCannotRun lists the supported packages whose examples are only compiled, with the
 // reason.
 var examplesThatCannotRun = map[string]string{
-	"harness/process/command":      "its Main ends the process",
-	"harness/ordealtest":           "its one function needs a *testing.T, and builds the ordeal command",
-	"harness/adapters/adaptertest": "its one function needs a *testing.T, and an installed server",
+	"servers/command":              "its Main ends the process",
+	"servers/ordealtest":           "its one function needs a *testing.T, and builds the ordeal command",
+	"servers/adapters/adaptertest": "its one function needs a *testing.T, and an installed server",
 }
 
 // TestAPIHasExamples checks that each supported package has an example that `go test` runs, which

@@ -41,20 +41,32 @@ var layers = []struct {
 	{dir: "nemesis", imports: []string{"world"}, why: "faults apply to any system"},
 	{dir: "checker", imports: []string{"world", "internal"}, why: "histories come from any system"},
 	{dir: "workloads", imports: []string{"world", "checker"}, why: "workloads run against any system"},
+	{dir: "simproc", imports: []string{"world"}, why: "the simulator of Go programs knows nothing of runs and faults"},
 	{
 		dir:     "harness",
 		imports: []string{"world", "nemesis", "checker", "workloads"},
 		why:     "the harness does not depend on the store",
 	},
 	{
-		dir:     "cluster",
-		imports: []string{"world", "internal", "raft", "pd", "system", "nemesis", "checker", "workloads", "harness"},
-		why:     "this is the only layer that combines the store and the harness",
+		dir:     "servers",
+		imports: []string{"world", "simproc", "nemesis", "checker", "workloads", "harness"},
+		why:     "testing another server does not depend on the store",
 	},
 	{
-		dir:     "cmd",
-		imports: []string{"world", "internal", "pd", "system", "checker", "nemesis", "workloads", "harness", "cluster"},
-		why:     "commands only parse and complete flags, and print",
+		dir: "cluster",
+		imports: []string{
+			"world", "internal", "raft", "pd", "system",
+			"simproc", "nemesis", "checker", "workloads", "harness", "servers",
+		},
+		why: "this is the only layer that combines the store and the harness",
+	},
+	{
+		dir: "cmd",
+		imports: []string{
+			"world", "internal", "pd", "system",
+			"simproc", "nemesis", "checker", "workloads", "harness", "servers", "cluster",
+		},
+		why: "commands only parse and complete flags, and print",
 	},
 }
 
@@ -76,26 +88,33 @@ var sharedPackages = []sharedPackage{
 	{pkg: "internal/cputime", why: "it extends the standard library, and must not tie one layer to another"},
 	{
 		pkg:       "internal/phrase",
-		importers: []string{"nemesis", "checker", "workloads", "harness", "cluster", "cmd", "internal/delve"},
+		importers: []string{"nemesis", "checker", "workloads", "harness", "servers", "cluster", "cmd", "internal/delve"},
 		imports:   []string{"world"},
 		why:       "it formats the messages of checks and faults",
 	},
 	{
 		pkg:       "internal/nodelog",
-		importers: []string{"checker", "harness", "cluster", "cmd"},
+		importers: []string{"checker", "harness", "servers", "cluster", "cmd"},
 		imports:   []string{"world", "internal/secret"},
 		why:       "it holds the log lines that reports show",
 	},
 	{pkg: "internal/secret", why: "each layer that writes output uses it"},
 	{
+		pkg:       "internal/sandbox",
+		importers: []string{"simproc", "servers"},
+		why:       "it confines the processes of servers, in real and in simulated time",
+	},
+	{pkg: "internal/disktest", importers: []string{"simproc"}, why: "it tests both models of power losses"},
+	{pkg: "internal/secure", why: "it configures TLS for the connections between nodes and for those of clients"},
+	{
 		pkg:       "internal/delve",
-		importers: []string{"harness"},
+		importers: []string{"harness", "cmd"},
 		imports:   []string{"internal/phrase"},
 		why:       "it drives a debugger, for any system",
 	},
 	{
 		pkg:       "internal/apigen",
-		importers: []string{"harness", "cluster"},
+		importers: []string{"servers", "cluster"},
 		why:       "it fills the requests of any system",
 	},
 }
@@ -138,13 +157,13 @@ var restrictedLibraries = []struct {
 		library: "google.golang.org/grpc",
 		only: []string{
 			"system/server", "system/client/...",
-			"harness/adapters/etcd", "harness/adapters/tinykv", "harness/adapters/internal/grpcdial",
+			"servers/adapters/internal/etcd", "servers/adapters/internal/tinykv", "servers/adapters/internal/grpcdial",
 		},
 		why: "nodes use their own framing; gRPC is only for clients",
 	},
 	{
 		library: "go.etcd.io/gofail",
-		only:    []string{"system/store", "cluster/sim", "cluster/simtest/..."},
+		only:    []string{"system/store", "cluster/internal/sim", "cluster/simtest/..."},
 		why:     "the store declares failpoints, and only the simulation enables them",
 	},
 }
@@ -236,7 +255,7 @@ func TestGuestDoesNotImportStore(t *testing.T) {
 func TestDaemonDoesNotImportTestCode(t *testing.T) {
 	t.Parallel()
 	forbidDependencies(t, "cluster/daemon", "nemesis/...", "workloads/...", "checker/...", "harness/...",
-		"world/sim", "internal/engine/simdisk", "internal/engine/crashfs")
+		"servers/...", "simproc/...", "world/sim", "internal/engine/simdisk", "internal/engine/crashfs")
 }
 
 // forbidDependencies fails if a package imports a forbidden one, directly or through others.

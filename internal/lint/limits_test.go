@@ -50,7 +50,7 @@ func TestLimitsAreConfigurable(t *testing.T) {
 		}
 		for _, name := range limitConstants(file.syntax) {
 			if _, allowed := used[name.Name]; !allowed {
-				t.Errorf("%s: %s is a constant limit: make it a Config field with a row in cluster/simtest/knobs/table.go",
+				t.Errorf("%s: %s is a constant limit: make it a Config field with a row in cluster/simtest/internal/knobs/table.go",
 					repo.fset.Position(name.Pos()), name.Name)
 			}
 			used[name.Name] = true

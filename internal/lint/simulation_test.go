@@ -14,7 +14,7 @@ import (
 	"ordeal/internal/testutil"
 )
 
-const knobsPackage = "cluster/simtest/knobs"
+const knobsPackage = "cluster/simtest/internal/knobs"
 
 // TestDifferencesOfSimulatedNodesAreListed reads the source instead of comparing configurations,
 // because the simulator could set a field only after some rare fault.
@@ -26,7 +26,7 @@ func TestDifferencesOfSimulatedNodesAreListed(t *testing.T) {
 
 	simulator := map[string]bool{}
 	for path, pkg := range repo.packages {
-		if strings.HasPrefix(path, "cluster/sim") && path != knobsPackage {
+		if strings.HasPrefix(path, "cluster/internal/sim") && path != knobsPackage {
 			maps.Copy(simulator, assignedFields(pkg, fields))
 		}
 	}

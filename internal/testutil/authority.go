@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/world/secure"
+	"ordeal/internal/secure"
 )
 
 // Authority is a certificate authority for tests. Its certificates are valid for one hour.

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/sim"
+	"ordeal/cluster/clustertest"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
@@ -31,7 +31,7 @@ const keys = 2500
 func key(i int) []byte { return fmt.Appendf(nil, "k%04d", i) }
 
 // newCluster starts a simulated cluster that is split at the given keys and loses no messages.
-func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *clustersim.Sim {
+func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *clustertest.Simulated {
 	t.Helper()
 	net := sim.DefaultNet()
 	net.Loss = 0
@@ -40,14 +40,14 @@ func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *clu
 	cfg := cluster.DefaultConfig()
 	cfg.Stores = stores
 	cfg.SplitKeys = splitKeys
-	c, err := clustersim.New(w, cfg)
+	c, err := clustertest.Simulate(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())
 	return c
 }
 
 // runJob runs f as the only client of c.
-func runJob(t *testing.T, c *clustersim.Sim, f func(*backup.Job)) {
+func runJob(t *testing.T, c *clustertest.Simulated, f func(*backup.Job)) {
 	t.Helper()
 	done := false
 	c.World.Go(cluster.FirstClient, "client", func(p world.Proc) {
@@ -66,7 +66,7 @@ func runJob(t *testing.T, c *clustersim.Sim, f func(*backup.Job)) {
 
 // withFaults calls f while a nemesis runs and the client's links are slow and lossy. It returns
 // when all faults have healed.
-func withFaults(t *testing.T, c *clustersim.Sim, p world.Proc, f func()) {
+func withFaults(t *testing.T, c *clustertest.Simulated, p world.Proc, f func()) {
 	families, err := nemesis.ParseSelection("split/single,merge,transfer-leader/store,conf-change/replace,kill/store,pause/node")
 	require.NoError(t, err)
 	const duration = 5 * time.Second
@@ -315,7 +315,7 @@ func afterInterruption(t *testing.T, f func(*backup.Job, *kvclient.Client)) {
 	cfg := cluster.DefaultConfig()
 	cfg.Store.Txn = true
 	cfg.SplitKeys = [][]byte{mvcc.Encode(key(1))}
-	c, err := clustersim.New(w, cfg)
+	c, err := clustertest.Simulate(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())
 	runJob(t, c, func(j *backup.Job) {

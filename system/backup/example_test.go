@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/sim"
+	"ordeal/cluster/clustertest"
 	"ordeal/system/backup"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -26,7 +26,7 @@ func Example() {
 	defer os.RemoveAll(dir)
 	w := sim.New(sim.Config{Seed: 1})
 	defer w.Close()
-	cl, err := clustersim.New(w, cluster.DefaultConfig())
+	cl, err := clustertest.Simulate(w, cluster.DefaultConfig())
 	check(cl, err)
 	check(cl, cl.Start())
 

@@ -5,13 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/cluster/servertest"
+	"ordeal/cluster/clustertest"
 	"ordeal/system/client"
 )
 
 // BenchmarkPut measures puts over gRPC to three in-process stores.
 func BenchmarkPut(b *testing.B) {
-	c, err := client.New(servertest.Start(b, nil).PDs, client.Options{})
+	c, err := client.New(clustertest.Start(b, nil).PDs, client.Options{})
 	require.NoError(b, err)
 	defer func() { require.NoError(b, c.Close()) }()
 	value := make([]byte, 128)

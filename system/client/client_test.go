@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/cluster/servertest"
+	"ordeal/cluster/clustertest"
 	"ordeal/system/client"
 	"ordeal/system/kvclient"
 	"ordeal/world"
@@ -31,7 +31,7 @@ func connect(t *testing.T, at []string, o client.Options) *client.Client {
 // oversized key and a canceled context.
 func TestCalls(t *testing.T) {
 	t.Parallel()
-	c := connect(t, servertest.Start(t, nil).PDs, client.Options{})
+	c := connect(t, clustertest.Start(t, nil).PDs, client.Options{})
 	ctx := t.Context()
 	require.NoError(t, c.Put(ctx, []byte("a"), nil))
 	value, found, err := c.Get(ctx, []byte("a"))
@@ -84,7 +84,7 @@ func TestSwapsAreCountedOnce(t *testing.T) {
 	t.Parallel()
 	const clients, crashes = 8, 3
 	var conns breaker
-	cluster := servertest.StartListening(t, conns.listen)
+	cluster := clustertest.StartListening(t, conns.listen)
 	key := []byte("counter")
 	c := connect(t, cluster.PDs, client.Options{})
 	require.NoError(t, c.Put(t.Context(), key, []byte("0")))
@@ -152,7 +152,7 @@ func TestSwapsAreCountedOnce(t *testing.T) {
 func TestTransactions(t *testing.T) {
 	t.Parallel()
 	const clients, moves = 4, 5
-	c := connect(t, servertest.StartTxn(t).PDs, client.Options{Timeout: time.Minute})
+	c := connect(t, clustertest.StartTxn(t).PDs, client.Options{Timeout: time.Minute})
 	keys := [][]byte{[]byte("a"), []byte("b")}
 	number := func(v client.Value) int {
 		n, _ := strconv.Atoi(string(v.Value)) // an absent key is 0
@@ -190,7 +190,7 @@ func TestTransactions(t *testing.T) {
 // TestScanInPages checks that a full page does not end the scan of a region.
 func TestScanInPages(t *testing.T) {
 	t.Parallel()
-	c := connect(t, servertest.StartTxn(t).PDs, client.Options{Timeout: time.Minute})
+	c := connect(t, clustertest.StartTxn(t).PDs, client.Options{Timeout: time.Minute})
 	var want []client.Write
 	for i := range 30 {
 		want = append(want, client.Write{Key: fmt.Appendf(nil, "k%02d", i), Value: []byte("v")})
@@ -221,7 +221,7 @@ func TestScanInPages(t *testing.T) {
 // TestLockOfDeadClientIsResolved checks that the store reports a lock before the request times out.
 func TestLockOfDeadClientIsResolved(t *testing.T) {
 	t.Parallel()
-	c := connect(t, servertest.StartTxn(t).PDs, client.Options{Timeout: 30 * time.Second})
+	c := connect(t, clustertest.StartTxn(t).PDs, client.Options{Timeout: 30 * time.Second})
 	for range 2 {
 		require.NoError(t, c.Do(t.Context(), func(kv *kvclient.Client) error {
 			txn, err := kv.Begin(kvclient.TxnOptions{LockTTL: time.Millisecond})
@@ -234,7 +234,7 @@ func TestLockOfDeadClientIsResolved(t *testing.T) {
 // TestOtherCluster checks that PD and the stores permanently reject a client of another cluster.
 func TestOtherCluster(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.Start(t, nil)
+	cluster := clustertest.Start(t, nil)
 	err := connect(t, cluster.PDs, client.Options{ClusterID: 2, Timeout: time.Hour}).Put(t.Context(), []byte("a"), nil)
 	require.ErrorIs(t, err, client.ErrNotDone)
 	require.Regexp(t, `this is cluster \d+, the request is for cluster 2`, err.Error())
@@ -257,7 +257,7 @@ func TestOtherCluster(t *testing.T) {
 // TestCanceledCallIsNoTimeout repeats the call, because it may or may not get a session first.
 func TestCanceledCallIsNoTimeout(t *testing.T) {
 	t.Parallel()
-	c := connect(t, servertest.Start(t, nil).PDs, client.Options{})
+	c := connect(t, clustertest.Start(t, nil).PDs, client.Options{})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for range 30 {

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"testing"
 
-	"ordeal/cluster/servertest"
+	"ordeal/cluster/clustertest"
 )
 
 // startCluster starts a cluster in this process for an example. It returns the addresses of the PD
 // members, and a function that stops the cluster.
 func startCluster() (pdMembers []string, stop func()) {
 	t := new(outsideTest)
-	return servertest.Start(t, nil).PDs, func() {
+	return clustertest.Start(t, nil).PDs, func() {
 		for _, cleanup := range slices.Backward(t.cleanups) {
 			cleanup()
 		}

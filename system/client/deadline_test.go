@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/cluster/servertest"
+	"ordeal/cluster/clustertest"
 	"ordeal/system/client"
 	"ordeal/system/kvclient"
 )
@@ -61,8 +61,8 @@ func requireNotDone(t *testing.T, errs map[string]error) {
 func TestShortDeadlines(t *testing.T) {
 	t.Parallel()
 	down := connect(t, unreachable, client.Options{})
-	raw := connect(t, servertest.Start(t, nil).PDs, client.Options{})
-	txn := connect(t, servertest.StartTxn(t).PDs, client.Options{})
+	raw := connect(t, clustertest.Start(t, nil).PDs, client.Options{})
+	txn := connect(t, clustertest.StartTxn(t).PDs, client.Options{})
 	requireNotDone(t, callAll(t, raw, after(t, math.MinInt64)))
 	for timeout := time.Duration(0); timeout < 2*time.Millisecond; timeout += 1 + timeout/8 {
 		requireNotDone(t, callAll(t, down, after(t, timeout)))
@@ -103,7 +103,7 @@ func TestExtremeOptions(t *testing.T) {
 	c := connect(t, []string{"", "%", "no port"}, client.Options{Timeout: 5 * time.Millisecond})
 	requireNotDone(t, callAll(t, c, t.Context))
 
-	c = connect(t, servertest.Start(t, nil).PDs, client.Options{Timeout: math.MaxInt64, CallsMax: math.MaxInt})
+	c = connect(t, clustertest.Start(t, nil).PDs, client.Options{Timeout: math.MaxInt64, CallsMax: math.MaxInt})
 	for method, err := range callAll(t, c, t.Context) {
 		require.Equal(t, method == "Transact", err != nil, "%s: %v", method, err)
 	}
@@ -111,7 +111,7 @@ func TestExtremeOptions(t *testing.T) {
 
 func TestInvalidCalls(t *testing.T) {
 	t.Parallel()
-	c := connect(t, servertest.Start(t, nil).PDs, client.Options{Timeout: time.Minute})
+	c := connect(t, clustertest.Start(t, nil).PDs, client.Options{Timeout: time.Minute})
 	require.NoError(t, c.Do(t.Context(), func(kv *kvclient.Client) error {
 		_, err := kv.Stores()
 		require.ErrorIs(t, err, client.ErrInvalid)
@@ -125,7 +125,7 @@ func TestInvalidCalls(t *testing.T) {
 
 func TestAbandonedTransactionWritesNothing(t *testing.T) {
 	t.Parallel()
-	c := connect(t, servertest.StartTxn(t).PDs, client.Options{Timeout: time.Minute})
+	c := connect(t, clustertest.StartTxn(t).PDs, client.Options{Timeout: time.Minute})
 	keys := [][]byte{[]byte("a")}
 	writes := []client.Write{{Key: keys[0], Value: []byte("1")}}
 	refusal := errors.New("insufficient funds")

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/sim"
+	"ordeal/cluster/clustertest"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -17,7 +17,7 @@ import (
 func Example() {
 	w := sim.New(sim.Config{Seed: 1})
 	defer w.Close()
-	cl, err := clustersim.New(w, cluster.DefaultConfig())
+	cl, err := clustertest.Simulate(w, cluster.DefaultConfig())
 	if err == nil {
 		err = cl.Start()
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/sim"
+	"ordeal/cluster/clustertest"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
@@ -48,7 +48,7 @@ type logPosition struct{ region, index uint64 }
 
 // testCluster is a simulated cluster that injects faults into the calls of its clients.
 type testCluster struct {
-	*clustersim.Sim
+	*clustertest.Simulated
 	t      *testing.T
 	faults faults
 	// applied holds, for each value, the entries that have written it.
@@ -76,7 +76,7 @@ func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *tes
 		c.applied[string(e.Value)][logPosition{e.Region, e.Index}] = true
 	})
 	var err error
-	c.Sim, err = clustersim.New(w, cfg)
+	c.Simulated, err = clustertest.Simulate(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())
 	return c
@@ -109,7 +109,7 @@ func (c *testCluster) changeTopology(p world.Proc) {
 	case 0, 1, 2:
 		_ = c.Split(p, randomKey(rnd))
 	case 3, 4:
-		_, _ = nemesis.Apply(p, c.Sim, nemesis.Merge{Region: uint64(i), Right: rnd.IntN(2) == 0})
+		_, _ = nemesis.Apply(p, c.Simulated, nemesis.Merge{Region: uint64(i), Right: rnd.IntN(2) == 0})
 	case 5, 6:
 		_ = c.TransferLeader(p, r.ID, r.Peers[rnd.IntN(len(r.Peers))].Store)
 	case 7, 8:

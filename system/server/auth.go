@@ -19,8 +19,8 @@ import (
 
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/secure"
 	"ordeal/system/mvcc"
-	"ordeal/world/secure"
 )
 
 // authorize returns a PermissionDenied error if the caller lacks the required role. Without TLS,

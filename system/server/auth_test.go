@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/cluster/servertest"
+	"ordeal/cluster/clustertest"
 	"ordeal/system/server"
 )
 
@@ -45,7 +45,7 @@ func TestRequireHost(t *testing.T) {
 // even if the request has no Origin and the node allows insecure access.
 func TestOtherHostsAreRejected(t *testing.T) {
 	t.Parallel()
-	c := servertest.Start(t, func(s *server.Config) { s.Insecure = true })
+	c := clustertest.Start(t, func(s *server.Config) { s.Insecure = true })
 	for _, at := range []string{c.PDs[0], c.Stores[1]} {
 		for _, path := range []string{"/", "/metrics", "/pd/api/v1/regions"} {
 			req, err := http.NewRequest(http.MethodGet, "http://"+at+path, nil)

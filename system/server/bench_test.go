@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"ordeal/cluster/servertest"
+	"ordeal/cluster/clustertest"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
@@ -21,7 +21,7 @@ import (
 // client sends them under load. The stores, PD and the client share the machine.
 func BenchmarkBatchCommands(b *testing.B) {
 	const perMessage, messages = 64, 8
-	c := servertest.Start(b, nil)
+	c := clustertest.Start(b, nil)
 	conn, reqCtx := dialLeader(b, c)
 	for name, request := range map[string]func(key []byte) *tikvpb.BatchCommandsRequest_Request{
 		"put": func(key []byte) *tikvpb.BatchCommandsRequest_Request {
@@ -71,7 +71,7 @@ func BenchmarkBatchCommands(b *testing.B) {
 
 // dialLeader connects to the leader of the first region, and returns the request context for calls to
 // it.
-func dialLeader(b testing.TB, c *servertest.Cluster) (*grpc.ClientConn, *kvrpcpb.Context) {
+func dialLeader(b testing.TB, c *clustertest.Cluster) (*grpc.ClientConn, *kvrpcpb.Context) {
 	b.Helper()
 	dial := func(at string) *grpc.ClientConn {
 		conn, err := grpc.NewClient(at, grpc.WithTransportCredentials(insecure.NewCredentials()))

@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/cluster/servertest"
+	"ordeal/cluster/clustertest"
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"
@@ -38,7 +38,7 @@ var (
 // loadedStore is the only store of a cluster, in which largeKey has largeValue.
 type loadedStore struct {
 	*testing.T
-	cluster *servertest.Cluster
+	cluster *clustertest.Cluster
 	kv      *client.Client
 	region  *kvrpcpb.Context
 	// responses counts the calls that have ended.
@@ -47,7 +47,7 @@ type loadedStore struct {
 
 func startLoadedStore(t *testing.T, txn bool) *loadedStore {
 	s := &loadedStore{T: t}
-	s.cluster = servertest.StartSingle(t, txn, func(cfg *server.Config) {
+	s.cluster = clustertest.StartSingle(t, txn, func(cfg *server.Config) {
 		cfg.OnResponse = func(string, time.Duration, string) { s.responses.Add(1) }
 	})
 	s.kv = connect(t, s.cluster, nil)
@@ -349,7 +349,7 @@ func TestSmallReadsPassLargeOnes(t *testing.T) {
 // TestIdleConnectionsAreReplaced fills a port with connections that have made one HTTP request.
 func TestIdleConnectionsAreReplaced(t *testing.T) {
 	t.Parallel()
-	c := servertest.StartSingle(t, false /* txn */, func(s *server.Config) { s.ConnsMax = connsMax })
+	c := clustertest.StartSingle(t, false /* txn */, func(s *server.Config) { s.ConnsMax = connsMax })
 	leader, _ := dialLeader(t, c)
 	s := &loadedStore{T: t}
 	empty := batchOf(&tikvpb.BatchCommandsEmptyRequest{})

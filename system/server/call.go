@@ -9,8 +9,8 @@ import (
 
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/secure"
 	"ordeal/system/tikvrpc"
-	"ordeal/world/secure"
 )
 
 const (

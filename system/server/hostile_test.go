@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"ordeal/cluster"
-	"ordeal/cluster/servertest"
+	"ordeal/cluster/clustertest"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/tikvpb"
 	"ordeal/system/server"
@@ -28,7 +28,7 @@ const connsMax = 64
 // garbage, idle connections and unterminated messages.
 func TestHostileConnectionsDoNotBlockClients(t *testing.T) {
 	t.Parallel()
-	c := servertest.Start(t, func(s *server.Config) { s.ConnsMax = connsMax })
+	c := clustertest.Start(t, func(s *server.Config) { s.ConnsMax = connsMax })
 	kv := connect(t, c, nil)
 	require.NoError(t, kv.Put(t.Context(), []byte("a"), nil))
 	ports := []string{c.PDs[0], c.Stores[1], c.Stores[2], c.Stores[3]}
@@ -72,7 +72,7 @@ func TestHostileConnectionsDoNotBlockClients(t *testing.T) {
 // serving.
 func TestOversizedMessages(t *testing.T) {
 	t.Parallel()
-	c := servertest.Start(t, nil)
+	c := clustertest.Start(t, nil)
 	conn, err := grpc.NewClient(c.Stores[1], grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
@@ -85,7 +85,7 @@ func TestOversizedMessages(t *testing.T) {
 
 func TestUnsupportedMethods(t *testing.T) {
 	t.Parallel()
-	c := servertest.Start(t, nil)
+	c := clustertest.Start(t, nil)
 	conn, err := grpc.NewClient(c.Stores[1], grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
@@ -106,7 +106,7 @@ func TestUnsupportedMethods(t *testing.T) {
 
 func TestPublicAddressRequiresTLS(t *testing.T) {
 	t.Parallel()
-	c := servertest.Start(t, nil)
+	c := clustertest.Start(t, nil)
 	members := func() map[world.NodeID]string { return map[world.NodeID]string{cluster.PDNode: c.PDs[0]} }
 	s, err := server.New(server.Config{World: c.World, Node: 1, IsStore: true, Members: members})
 	require.NoError(t, err)

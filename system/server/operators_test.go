@@ -9,13 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/cluster/servertest"
+	"ordeal/cluster/clustertest"
 )
 
 // TestInvalidPeerChangesAreRejected checks that a request for an unknown region or store changes nothing.
 func TestInvalidPeerChangesAreRejected(t *testing.T) {
 	t.Parallel()
-	c := servertest.Start(t, nil)
+	c := clustertest.Start(t, nil)
 	_, leader := dialLeader(t, c)
 	id := leader.GetRegionId()
 	for body, want := range map[string]string{
@@ -34,7 +34,7 @@ func TestInvalidPeerChangesAreRejected(t *testing.T) {
 // TestSchedulerOfStoreIsRemovedByTiKVsName checks that no removal is confirmed without an effect.
 func TestSchedulerOfStoreIsRemovedByTiKVsName(t *testing.T) {
 	t.Parallel()
-	addr := servertest.Start(t, nil).PDs[0]
+	addr := clustertest.Start(t, nil).PDs[0]
 	callAPI(t, addr, http.MethodPost, "schedulers", `{"name": "evict-leader-scheduler", "store_id": 3}`)
 	require.Contains(t, callAPI(t, addr, http.MethodDelete, "schedulers/evict-leader-scheduler", ""), "add the store")
 	require.Contains(t, callAPI(t, addr, http.MethodGet, "schedulers", ""), "evict-leader-3")

@@ -16,9 +16,9 @@ import (
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/secure"
 	"ordeal/internal/xslices"
 	"ordeal/world"
-	"ordeal/world/secure"
 )
 
 // pdService serves the clients of one PD member. Any member accepts any call, and forwards it to

@@ -12,9 +12,9 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/secure"
 	"ordeal/system/tikvrpc"
 	"ordeal/world"
-	"ordeal/world/secure"
 )
 
 // A client gets past a lock with KvCheckTxnStatus and KvResolveLock. Those calls take the client's word

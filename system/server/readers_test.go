@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/cluster/servertest"
+	"ordeal/cluster/clustertest"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/testutil"
 	"ordeal/system/kvclient"
@@ -19,7 +19,7 @@ func TestReaderGetsPastLocks(t *testing.T) {
 	t.Parallel()
 	authority := testutil.NewAuthority(t)
 	node := open(t, authority.Issue(t, "node"))
-	c := servertest.StartSingle(t, true /* txn */, func(s *server.Config) { s.Identity = node })
+	c := clustertest.StartSingle(t, true /* txn */, func(s *server.Config) { s.Identity = node })
 	writer := connect(t, c, open(t, authority.Issue(t, "write")).Client())
 	reader := connect(t, c, open(t, authority.Issue(t, "read")).Client())
 

@@ -12,8 +12,8 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/secure"
 	"ordeal/internal/xslices"
-	"ordeal/world/secure"
 )
 
 // TiKV's clients have used several APIs for garbage collection: a key in etcd, service safe points,

@@ -9,11 +9,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/cluster/servertest"
+	"ordeal/cluster/clustertest"
+	"ordeal/internal/secure"
 	"ordeal/internal/testutil"
 	"ordeal/system/client"
 	"ordeal/system/server"
-	"ordeal/world/secure"
 )
 
 func open(t *testing.T, f secure.Files) *secure.Identity {
@@ -23,7 +23,7 @@ func open(t *testing.T, f secure.Files) *secure.Identity {
 	return i
 }
 
-func connect(t *testing.T, c *servertest.Cluster, secure *tls.Config) *client.Client {
+func connect(t *testing.T, c *clustertest.Cluster, secure *tls.Config) *client.Client {
 	t.Helper()
 	kv, err := client.New(c.PDs, client.Options{TLS: secure, Timeout: 10 * time.Second})
 	require.NoError(t, err)
@@ -38,7 +38,7 @@ func TestCertificateRoles(t *testing.T) {
 	ours := testutil.NewAuthority(t)
 	otherCA := testutil.NewAuthority(t)
 	servers := open(t, ours.Issue(t, "node"))
-	c := servertest.Start(t, func(s *server.Config) { s.Identity = servers })
+	c := clustertest.Start(t, func(s *server.Config) { s.Identity = servers })
 	ctx := t.Context()
 	key := []byte("a")
 
@@ -104,7 +104,7 @@ func TestCertificateReload(t *testing.T) {
 	files := ours.Issue(t, "read")
 	identity := open(t, files)
 	servers := open(t, ours.Issue(t, "node"))
-	c := servertest.Start(t, func(s *server.Config) { s.Identity = servers })
+	c := clustertest.Start(t, func(s *server.Config) { s.Identity = servers })
 	require.Error(t, connect(t, c, identity.Client()).Put(t.Context(), []byte("a"), nil))
 	ours.Renew(t, files, "write")
 	require.Eventually(t, func() bool {
@@ -116,7 +116,7 @@ func TestCertificateReload(t *testing.T) {
 // only if they come from the cluster's own page.
 func TestCrossOriginRequestsAreRejected(t *testing.T) {
 	t.Parallel()
-	c := servertest.Start(t, nil)
+	c := clustertest.Start(t, nil)
 	for _, at := range []string{c.PDs[0], c.Stores[1]} {
 		for _, row := range []struct {
 			host, origin, site string

@@ -22,9 +22,9 @@ import (
 
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/secure"
 	"ordeal/world"
 	"ordeal/world/real"
-	"ordeal/world/secure"
 )
 
 // Limits on clients.

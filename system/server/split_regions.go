@@ -11,10 +11,10 @@ import (
 
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/secure"
 	"ordeal/system/kvclient"
 	"ordeal/system/tikvrpc"
 	"ordeal/world"
-	"ordeal/world/secure"
 )
 
 // splitKeysMax is the maximum number of keys in one SplitRegions request.

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"ordeal/cluster/servertest"
+	"ordeal/cluster/clustertest"
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"
@@ -27,12 +27,12 @@ import (
 // caller sends calls to the leader of the first region, and retries if the leader changes.
 type caller struct {
 	*testing.T
-	cluster    *servertest.Cluster
+	cluster    *clustertest.Cluster
 	conn       *grpc.ClientConn
 	reqContext *kvrpcpb.Context
 }
 
-func connectToLeader(t *testing.T, c *servertest.Cluster) *caller {
+func connectToLeader(t *testing.T, c *clustertest.Cluster) *caller {
 	conn, reqCtx := dialLeader(t, c)
 	return &caller{T: t, cluster: c, conn: conn, reqContext: reqCtx}
 }
@@ -118,7 +118,7 @@ func key(i int) []byte { return fmt.Appendf(nil, "key %02d", i) }
 // short response as the end of the region.
 func TestLargeResponsesAreComplete(t *testing.T) {
 	t.Parallel()
-	c := connectToLeader(t, servertest.StartTxn(t))
+	c := connectToLeader(t, clustertest.StartTxn(t))
 	const keys = 12
 	c.commit(10, 20, keys, region.MaxValueSize-1)
 	check := func(pairs []*kvrpcpb.KvPair, first, last int) {
@@ -148,7 +148,7 @@ func TestLargeResponsesAreComplete(t *testing.T) {
 // those of many transactions at once.
 func TestScanAndResolveRegionLocks(t *testing.T) {
 	t.Parallel()
-	c := connectToLeader(t, servertest.StartTxn(t))
+	c := connectToLeader(t, clustertest.StartTxn(t))
 	c.commit(10, 0, 7, 1)
 	scan := &kvrpcpb.ScanLockRequest{MaxVersion: 10}
 	require.Len(t, call(c, scan, (*tikvpb.BatchCommandsResponse_Response).GetScanLock).GetLocks(), 7)
@@ -172,7 +172,7 @@ func TestScanAndResolveRegionLocks(t *testing.T) {
 // other proceeds after the first rolls back.
 func TestDeadlock(t *testing.T) {
 	t.Parallel()
-	c := connectToLeader(t, servertest.StartTxn(t))
+	c := connectToLeader(t, clustertest.StartTxn(t))
 	lock := func(c caller, start uint64, i int) *kvrpcpb.KeyError {
 		got := call(&c, &kvrpcpb.PessimisticLockRequest{
 			Mutations:    []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: key(i)}},
@@ -217,7 +217,7 @@ func TestDeadlock(t *testing.T) {
 
 func TestTxnSplitKeysAreEncoded(t *testing.T) {
 	t.Parallel()
-	c := connectToLeader(t, servertest.StartTxn(t))
+	c := connectToLeader(t, clustertest.StartTxn(t))
 	require.Contains(t, c.split(true, key(1)).GetRegionError().GetMessage(), "must be encoded")
 	parts := c.split(false, key(1)).GetRegions()
 	require.Len(t, parts, 2)
@@ -230,10 +230,10 @@ func TestTxnSplitKeysAreEncoded(t *testing.T) {
 
 func TestAPIMismatchIsRejected(t *testing.T) {
 	t.Parallel()
-	c := connectToLeader(t, servertest.StartTxn(t))
+	c := connectToLeader(t, clustertest.StartTxn(t))
 	put := call(c, &kvrpcpb.RawPutRequest{Key: key(1)}, (*tikvpb.BatchCommandsResponse_Response).GetRawPut)
 	require.Contains(t, put.GetError(), "cluster was started with -api=txn")
-	c = connectToLeader(t, servertest.Start(t, nil))
+	c = connectToLeader(t, clustertest.Start(t, nil))
 	get := call(c, &kvrpcpb.GetRequest{Key: key(1)}, (*tikvpb.BatchCommandsResponse_Response).GetGet)
 	require.Contains(t, get.GetRegionError().GetMessage(), "cluster was started with -api=raw")
 }
@@ -243,7 +243,7 @@ func TestAPIMismatchIsRejected(t *testing.T) {
 func TestClientReleasesLocks(t *testing.T) {
 	t.Parallel()
 	const txns, keys = 8, 300 // too many keys for one-phase commit
-	cluster := servertest.StartTxn(t)
+	cluster := clustertest.StartTxn(t)
 	c := connectToLeader(t, cluster)
 	app, err := client.New(cluster.PDs, client.Options{Timeout: time.Minute})
 	require.NoError(t, err)
@@ -275,7 +275,7 @@ func TestClientReleasesLocks(t *testing.T) {
 // for values of 128 KiB.
 func TestLargeScansTakeTurns(t *testing.T) {
 	t.Parallel()
-	cluster := servertest.StartTxn(t)
+	cluster := clustertest.StartTxn(t)
 	const keys = 34
 	connectToLeader(t, cluster).commit(10, 20, keys, region.MaxValueSize-1)
 	for i := range 2 {
@@ -309,7 +309,7 @@ func (c *caller) split(raw bool, key []byte) *kvrpcpb.SplitRegionResponse {
 func TestContendedTransactionsAcrossRegions(t *testing.T) {
 	t.Parallel()
 	const clients, appends = 4, 5
-	cluster := servertest.StartTxn(t)
+	cluster := clustertest.StartTxn(t)
 	require.Len(t, connectToLeader(t, cluster).split(false, key(1)).GetRegions(), 2)
 	kv := connect(t, cluster, nil)
 	keys := [][]byte{key(0), key(1)}

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"ordeal/cluster/servertest"
+	"ordeal/cluster/clustertest"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/system/server"
 )
@@ -22,7 +22,7 @@ func TestUnreadScansWait(t *testing.T) {
 	// more than one connection's share of the budget
 	const scans, values, unreadMost = 24, 2, 8
 	var responded atomic.Int64
-	c := servertest.Start(t, func(s *server.Config) {
+	c := clustertest.Start(t, func(s *server.Config) {
 		s.OnResponse = func(call string, _ time.Duration, reason string) {
 			if call == "RawScan" && reason == "" {
 				responded.Add(1)

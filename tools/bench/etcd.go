@@ -13,9 +13,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
-	"ordeal/harness/adapters/etcd"
-	"ordeal/harness/process"
 	"ordeal/internal/xslices"
+	"ordeal/servers"
+	"ordeal/servers/adapters"
 )
 
 // etcdVersion is the release of etcd to compare with.
@@ -77,14 +77,18 @@ func (e *etcdSide) build() (string, error) {
 		return bin, nil
 	}
 
-	programs, err := etcd.New().(process.Builder).Programs(etcdVersion)
+	etcd, err := adapters.Load("etcd")
+	if err != nil {
+		return "", err
+	}
+	programs, err := etcd.(servers.Builder).Programs(etcdVersion)
 	if err != nil {
 		return "", err
 	}
 	if err := os.MkdirAll(cache, 0o755); err != nil {
 		return "", err
 	}
-	return programs[process.Server].Build(cache, false /* simulated */, os.Stderr)
+	return programs[servers.Server].Build(cache, false /* simulated */, os.Stderr)
 }
 
 // connect connects to the leader. It queries each member once, and returns an error if none of them

@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/secure"
 	"ordeal/internal/testutil"
 	"ordeal/world"
-	"ordeal/world/secure"
 )
 
 // TestUnauthorizedPeersAreRejected checks that a peer with no certificate, another cluster's

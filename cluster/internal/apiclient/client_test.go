@@ -11,7 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/sim"
+	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/harness"
 	"ordeal/harness/calls"
 	"ordeal/internal/event"

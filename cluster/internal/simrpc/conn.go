@@ -9,9 +9,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/multiplex"
 	"ordeal/internal/proto/tikvpb"
 	"ordeal/internal/proto/wire"
-	"ordeal/system/kvclient/multiplex"
 	"ordeal/system/tikvrpc"
 	"ordeal/world"
 )

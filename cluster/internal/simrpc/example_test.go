@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/internal/simrpc"
-	clustersim "ordeal/cluster/sim"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 	"ordeal/world/sim"

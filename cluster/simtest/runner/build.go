@@ -19,9 +19,9 @@ import (
 
 	"ordeal"
 	"ordeal/harness"
-	"ordeal/harness/driver"
-	"ordeal/harness/simproc/toolchain"
+	"ordeal/harness/search"
 	"ordeal/internal/failpoint"
+	"ordeal/simproc/toolchain"
 	"ordeal/world/sim"
 )
 
@@ -80,7 +80,7 @@ func treeAt(root, flag string) (*tree, error) {
 // buildWithBugs builds a worker with all planted bugs, and returns its path.
 // Each bug is compiled in behind a failpoint, so one binary serves all bugs. The binary is reused
 // until a source file changes.
-func buildWithBugs(ctx context.Context, console *driver.Console) (string, error) {
+func buildWithBugs(ctx context.Context, console *search.Console) (string, error) {
 	t, err := findTree("-bug")
 	if err != nil {
 		return "", err
@@ -106,7 +106,7 @@ func buildWithBugs(ctx context.Context, console *driver.Console) (string, error)
 
 // newBasePool builds a worker from a revision of the source tree, without the planted bugs, and returns a
 // pool of such workers. Every error is a usage error.
-func newBasePool(ctx context.Context, console *driver.Console, revision string) (harness.Executor, error) {
+func newBasePool(ctx context.Context, console *search.Console, revision string) (harness.Executor, error) {
 	const flag = "-base"
 	current, err := findTree(flag)
 	if err != nil {
@@ -138,7 +138,7 @@ const workerName = "ordeal-worker"
 
 // build builds a worker with a feature that the flags enable, and returns its path. The source
 // tree is not modified.
-func (t *tree) build(ctx context.Context, console *driver.Console, feature string, flags ...string) (string, error) {
+func (t *tree) build(ctx context.Context, console *search.Console, feature string, flags ...string) (string, error) {
 	worker := filepath.Join(t.cache, workerName)
 	if slices.Contains(flags, "-cover") {
 		worker += "-cover"
@@ -147,7 +147,7 @@ func (t *tree) build(ctx context.Context, console *driver.Console, feature strin
 }
 
 // buildAs is like build, but writes the given file, and keeps the debug information unless a flag removes it.
-func (t *tree) buildAs(ctx context.Context, console *driver.Console, worker, feature string, flags ...string) error {
+func (t *tree) buildAs(ctx context.Context, console *search.Console, worker, feature string, flags ...string) error {
 	// If several processes start at once, one builds the worker and the others find it up to date.
 	lock := flock.New(t.cache, flock.SetFlag(os.O_RDONLY)) // it is a directory
 	_ = lock.Lock()                                        // the build also works on a file system without locks
@@ -170,7 +170,7 @@ func (t *tree) buildAs(ctx context.Context, console *driver.Console, worker, fea
 }
 
 // storePackages are the patterns of the packages of the store and of PD.
-var storePackages = []string{"./system/...", "./raft/...", "./pd/...", "./internal/engine/..."}
+var storePackages = []string{"./system/...", "./raft/...", "./pd/...", "./internal/engine/...", "./internal/multiplex"}
 
 // coveredPackages lists the packages whose statement coverage -cover measures.
 var coveredPackages = strings.Join(storePackages, ",")
@@ -181,7 +181,7 @@ var modulePrefix = strings.TrimSuffix(reflect.TypeFor[harness.Block]().PkgPath()
 // MeasureCoverage makes the pool use an instrumented worker, which fills in Summary.Coverage. It
 // must be called before the first Run. Go writes its counters when a process exits, so each run
 // gets a new process.
-func (p *Pool) MeasureCoverage(ctx context.Context, console *driver.Console) (err error) {
+func (p *Pool) MeasureCoverage(ctx context.Context, console *search.Console) (err error) {
 	p.workerLifetime = 0
 	p.covered, err = findTree("-cover")
 	if err != nil {
@@ -250,7 +250,7 @@ var stepFunctions = []string{"store.(*Store).Step", "pd.(*Member).Step"}
 
 // newDebugPool builds a worker for a debugger, and returns a pool of such workers. With bugs, the worker has
 // the planted bugs.
-func newDebugPool(ctx context.Context, console *driver.Console, bugs bool) (harness.Executor, error) {
+func newDebugPool(ctx context.Context, console *search.Console, bugs bool) (harness.Executor, error) {
 	t, err := findTree("debugging")
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-// Package runner connects Ordeal's store to a driver.Driver and executes its runs in worker
+// Package runner connects Ordeal's store to a search.Driver and executes its runs in worker
 // processes.
 //
 // A run uses one goroutine and behaves identically in any process. One worker process per core is

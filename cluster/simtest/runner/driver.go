@@ -11,12 +11,12 @@ import (
 	"text/tabwriter"
 	"time"
 
-	clustersim "ordeal/cluster/sim"
+	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/simtest"
 	"ordeal/cluster/simtest/bugs"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search/cli"
 	"ordeal/workloads"
 )
 

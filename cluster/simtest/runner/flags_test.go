@@ -15,7 +15,7 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search/cli"
 	"ordeal/nemesis"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/driver"
+	"ordeal/harness/search"
 )
 
 const (
@@ -36,9 +36,9 @@ type Pool struct {
 
 // NewPool returns a pool whose workers start on demand. If bugs is true, it first builds a worker
 // with the planted bugs, and returns a usage error if Go or the source tree is missing.
-func NewPool(ctx context.Context, console *driver.Console, bugs bool) (*Pool, error) {
+func NewPool(ctx context.Context, console *search.Console, bugs bool) (*Pool, error) {
 	if !bugs {
-		return newPoolOf(driver.OwnExecutable()), nil
+		return newPoolOf(search.OwnExecutable()), nil
 	}
 	path, err := buildWithBugs(ctx, console)
 	if err != nil {
@@ -53,7 +53,7 @@ func newPoolOf(path string) *Pool {
 		path:           path,
 		stallTimeout:   defaultStallTimeout,
 		workerLifetime: defaultWorkerLifetime,
-		idle:           make(chan *process, driver.Parallel()),
+		idle:           make(chan *process, search.Parallel()),
 	}
 	for range cap(p.idle) {
 		p.idle <- nil

@@ -16,8 +16,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/driver/cli"
 	"ordeal/harness/known"
+	"ordeal/harness/search/cli"
 	"ordeal/pd"
 	"ordeal/world"
 	"ordeal/world/sim"

@@ -13,7 +13,7 @@ import (
 
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search/cli"
 	"ordeal/workloads"
 )
 

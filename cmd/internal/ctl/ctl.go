@@ -17,13 +17,13 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
-	"ordeal/harness/driver"
+	"ordeal/harness/search"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/secure"
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 	"ordeal/world/real"
-	"ordeal/world/secure"
 )
 
 // callTimeout is the timeout of one request, so that a stalled node cannot use up the timeout of
@@ -222,7 +222,7 @@ type progress struct {
 
 // newProgress returns a progress that writes to w, with times that count from now.
 func newProgress(w io.Writer) *progress {
-	return &progress{w: w, terminal: driver.IsTerminal(w), began: time.Now()}
+	return &progress{w: w, terminal: search.IsTerminal(w), began: time.Now()}
 }
 
 // note writes a line that stays visible, unless it has just been written.

@@ -7,14 +7,14 @@ import (
 	"fmt"
 	"os"
 
-	"ordeal/cmd/internal/systems"
-	"ordeal/harness/driver/cli"
-	"ordeal/harness/process/command"
+	"ordeal/harness/search/cli"
+	"ordeal/servers/adapters"
+	"ordeal/servers/command"
 )
 
 func main() {
 	if len(os.Args) == 2 {
-		adapter, err := systems.Load(os.Args[1])
+		adapter, err := adapters.Load(os.Args[1])
 		if err != nil {
 			fmt.Println(err)
 			os.Exit(cli.ExitUsage)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness/adapters/spec"
-	"ordeal/harness/process"
+	"ordeal/servers"
+	"ordeal/servers/adapters/spec"
 )
 
 // write creates a file and its directory.
@@ -35,9 +35,9 @@ func load(t *testing.T, dir, text string) *spec.Adapter {
 }
 
 // idleClient is a client that can only be closed.
-type idleClient struct{ process.Client }
+type idleClient struct{ servers.Client }
 
-// Close implements process.Client.
+// Close implements servers.Client.
 func (idleClient) Close() {}
 
 func TestProgramOfAProject(t *testing.T) {

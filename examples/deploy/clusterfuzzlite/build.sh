@@ -14,8 +14,8 @@ compile_native_go_fuzzer_v2 "$module/internal/engine/wal" FuzzRecovery engine_tu
 compile_native_go_fuzzer_v2 "$module/internal/proto/region" FuzzKeys region_keys
 compile_native_go_fuzzer_v2 "$module/system/store" FuzzPacket store_packet
 compile_native_go_fuzzer_v2 "$module/system/store" FuzzRequest store_request
-compile_native_go_fuzzer_v2 "$module/harness/adapters/etcd" FuzzResponseError etcd_refusals
-compile_native_go_fuzzer_v2 "$module/harness/adapters/zookeeper" FuzzFrames zookeeper_frames
+compile_native_go_fuzzer_v2 "$module/servers/adapters/internal/etcd" FuzzResponseError etcd_refusals
+compile_native_go_fuzzer_v2 "$module/servers/adapters/internal/zookeeper" FuzzFrames zookeeper_frames
 compile_native_go_fuzzer_v2 "$module/system/mvcc" FuzzEncode store_mvcc_encode
 compile_native_go_fuzzer_v2 "$module/system/tikvrpc" FuzzBatch server_batch
 compile_native_go_fuzzer_v2 "$module/cluster/simtest" FuzzSchedule runs_schedule

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/internal/simrpc"
-	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/internal/phrase"

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/nemesis/target"

@@ -11,8 +11,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/invariants"
+	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"

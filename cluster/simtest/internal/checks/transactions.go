@@ -9,9 +9,9 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/internal/apimodel"
-	clustersim "ordeal/cluster/sim"
+	clustersim "ordeal/cluster/internal/sim"
+	"ordeal/cluster/internal/workloadkv"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/cluster/workloadkv"
 	"ordeal/harness"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"

@@ -12,9 +12,9 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest/bugs"
-	"ordeal/cluster/simtest/knobs"
+	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/harness"
-	"ordeal/harness/driver/cli"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -177,7 +177,7 @@ func Decode(h harness.Config) (Config, error) {
 	return c, nil
 }
 
-// Encode returns c as the configuration of a driver.Driver.
+// Encode returns c as the configuration of a search.Driver.
 func (c Config) Encode() harness.Config {
 	h := harness.Config{
 		Workload:   c.Workload,

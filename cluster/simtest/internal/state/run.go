@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"ordeal/checker"
-	clustersim "ordeal/cluster/sim"
-	"ordeal/cluster/simtest/knobs"
+	clustersim "ordeal/cluster/internal/sim"
+	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"

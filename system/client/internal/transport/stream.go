@@ -12,10 +12,10 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/multiplex"
 	"ordeal/internal/proto/tikvpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/system/kvclient"
-	"ordeal/system/kvclient/multiplex"
 	"ordeal/world"
 )
 

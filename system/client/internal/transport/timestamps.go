@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/grpc"
 
+	"ordeal/internal/multiplex"
 	"ordeal/internal/proto/pdpb"
-	"ordeal/system/kvclient/multiplex"
 )
 
 // Each request costs PD a round of its quorum, however many timestamps it has. After a batch of at least

@@ -1,0 +1,270 @@
+package steps
+
+import (
+	"cmp"
+	"slices"
+
+	"ordeal/cluster/simtest/internal/checks"
+	"ordeal/cluster/simtest/internal/knobs"
+	"ordeal/cluster/simtest/internal/state"
+	"ordeal/harness"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/nemesis/target"
+)
+
+// Set holds the steps of one run, and the checks on which they rely.
+type Set struct {
+	*checks.Suite
+
+	// PD checks PD's guarantees, during the faults and after them.
+	PD *pdChecks
+	// RealSize runs the step under continuous load.
+	RealSize *realSize
+	// isRestless is set once the cluster has not become quiescent in time for a step under load.
+	isRestless bool
+}
+
+// NewSet returns the steps of a run.
+func NewSet(c *checks.Suite) *Set {
+	sc := c.Script
+	pd := &pdChecks{Script: sc}
+	return &Set{
+		Suite:    c,
+		PD:       pd,
+		RealSize: &realSize{Script: sc, costs: c.Costs, quiescence: c.Quiescence},
+	}
+}
+
+// Kind describes a kind of step for all runs.
+type Kind struct {
+	// StepKind lacks the fields that depend on the run: Unavailable and Schedule.
+	harness.StepKind
+	// requires lists the properties without which a run cannot have the step.
+	requires []precondition
+	// always, unless it is nil, reports whether a generated plan must have at least one such step.
+	always func(*Set) bool
+	// never, unless it is nil, reports whether a generated plan has none. always takes precedence.
+	never func(*Set) bool
+	// takesReplica is set if the step expects regions to continue without one of their replicas.
+	takesReplica bool
+	// faults, unless it is nil, implements StepKind.Schedule.
+	faults func(*Set, nemesis.Step, nemesis.Selection) nemesis.Schedule
+	// perform, unless it is nil, replaces StepKind.Run.
+	perform func(*Set, *harness.StepRun) error
+	// run, unless it is nil, does so too. It performs the step, and reports its violations to the run.
+	// After the schedule, it calls Skip if the cluster has no suitable region or store, and CutShort if it
+	// cannot reach a result.
+	run func(*Set, *harness.StepRun)
+}
+
+// precondition is a property of a run's configuration and knobs.
+type precondition struct {
+	// text completes the sentence "It needs ...".
+	text string
+	// holds reports whether a run has the property.
+	holds func(*Set) bool
+}
+
+// The preconditions of steps.
+var (
+	hasTransactions = precondition{
+		text:  "a workload with transactions",
+		holds: func(r *Set) bool { return r.Workload.Transactions },
+	}
+	hasFewRegions = precondition{
+		text:  "at most " + nemesis.Plural(knobs.ManyRegions, "region"),
+		holds: func(r *Set) bool { return r.Config.Regions <= knobs.ManyRegions },
+	}
+	hasJoiningStores = precondition{
+		text:  "spare stores that start empty; see `-regions`",
+		holds: func(r *Set) bool { return r.Config.Join > 0 },
+	}
+	hasNoJoiningStores = precondition{
+		text:  "a run in which no stores join",
+		holds: func(r *Set) bool { return r.Config.Join == 0 },
+	}
+	hasSeveralPDMembers = precondition{
+		text:  "several PD members",
+		holds: func(r *Set) bool { return r.Knobs.PDs > 1 },
+	}
+	clientsGiveUp = precondition{
+		text:  "clients with a short timeout",
+		holds: func(r *Set) bool { return r.Knobs.Client.OpTimeout > 0 },
+	}
+	hasRealSize = precondition{
+		text:  "the settings of -size=real",
+		holds: func(r *Set) bool { return r.Knobs.RealSize.Enabled },
+	}
+)
+
+// hasNoFaults reports whether the run has -nemesis=none.
+func hasNoFaults(r *Set) bool { return len(r.Config.Nemesis) == 0 }
+
+// insistsOnDisaster reports whether the user has named the family of disasters, instead of merely
+// requesting all families. -size=real takes precedence, because a run cannot have both steps.
+func (r *Set) insistsOnDisaster() bool {
+	named := r.Config.Nemesis.Includes(DisasterVariant) && !r.Config.Nemesis.IsAll()
+	return named && r.Config.Size != knobs.SizeReal
+}
+
+// omitsRealSize reports whether a run with the settings of a real-size run lacks that step. Slow links
+// and a continuous load are no faults, but a user who has named other families does not expect them.
+func (r *Set) omitsRealSize() bool {
+	requested := r.Config.Nemesis.Includes("kill/store") || r.Config.Nemesis.Includes(state.AddStoreVariant)
+	return r.insistsOnDisaster() || (!requested && r.Config.Size != knobs.SizeReal)
+}
+
+// Concurrently declares kinds of steps that run during the schedule.
+func (r *Set) Concurrently(rows ...Kind) harness.Steps {
+	return xslices.Map(rows, func(row Kind) harness.StepKind {
+		row.Concurrent = true
+		return r.declare(row, false /* underLoad */)
+	})
+}
+
+// UnderLoad declares kinds of steps that follow the schedule while the clients continue.
+func (r *Set) UnderLoad(rows ...Kind) harness.Steps {
+	return xslices.Map(rows, func(row Kind) harness.StepKind { return r.declare(row, true /* underLoad */) })
+}
+
+// WithoutLoad declares a kind of step that runs once the clients have stopped.
+func (r *Set) WithoutLoad(row Kind) harness.Steps {
+	return harness.Steps{r.declare(row, false /* underLoad */)}
+}
+
+// declare completes a kind for the run. It needs the run's knobs, but not its cluster.
+func (r *Set) declare(row Kind, underLoad bool) harness.StepKind {
+	kind := row.StepKind
+	for _, p := range row.requires {
+		if !p.holds(r) {
+			kind.Unavailable = "it needs " + p.text
+		}
+	}
+	if row.always != nil && row.always(r) {
+		kind.PerRun = max(kind.PerRun, 1)
+	} else if row.never != nil && row.never(r) {
+		kind.PerRun = 0
+	}
+	if row.faults != nil {
+		kind.Schedule = func(step nemesis.Step, selection nemesis.Selection) nemesis.Schedule {
+			return row.faults(r, step, selection)
+		}
+	}
+	kind.Run = func(step *harness.StepRun) error { return r.runStep(row, step, underLoad) }
+	return kind
+}
+
+// runStep implements harness.StepKind.Run.
+func (r *Set) runStep(row Kind, step *harness.StepRun, underLoad bool) error {
+	if underLoad {
+		// The step assumes PD's initial members and policy, which the healing does not restore.
+		r.PD.RestoreMembers()
+		r.PD.UndoPDCalls()
+		if r.Handle.Violated() {
+			return harness.ErrViolated
+		}
+	}
+	var result error
+	perform := func() {
+		switch {
+		case row.run != nil:
+			row.run(r, step)
+		case row.perform != nil:
+			result = row.perform(r, step)
+		default:
+			result = row.Run(step)
+		}
+	}
+	r.Step = &state.CurrentStep{StepRun: step}
+	defer func() { r.Step = nil }()
+	if step.Concurrent {
+		perform()
+		return nil
+	}
+	if underLoad {
+		perform = r.fromRest(perform)
+	}
+	if row.takesReplica {
+		perform = r.Outage(perform)
+	}
+	outcome := r.Perform(perform)
+	return cmp.Or(result, outcome)
+}
+
+// restElections bounds the wait for a quiescent cluster around a step under load, in election timeouts.
+const restElections = 30
+
+// fromRest wraps a step that runs while the clients do. It begins on a quiescent cluster, so that it cannot
+// repair what an earlier one has broken. If the cluster stays restless, the remaining such steps are left
+// out, and it is for the checks without load to decide whether that is a violation.
+func (r *Set) fromRest(run func()) func() {
+	return func() {
+		// A delayed message can keep a follower from noticing that its leader is gone.
+		limits := &r.Observer.Invariants.Limits
+		limits.WakeUp = max(limits.WakeUp, r.Knobs.WakeUpMax()+r.Step.Schedule.MessageDelayMax())
+		if !r.awaitRest() {
+			r.Skip("the cluster is still busy with earlier faults")
+			return
+		}
+		run()
+		r.Cluster.CancelCompactions() // a region that was merged away, or has no leader, has not compacted its log
+		if !r.HasViolation() {
+			r.PD.RestoreMembers()
+		}
+	}
+}
+
+// repairElections bounds the wait of AwaitRepairs, in election timeouts.
+const repairElections = 15
+
+// AwaitRepairs keeps the calm clients running while PD repairs and balances what the last step under
+// load has left behind.
+func (r *Set) AwaitRepairs() {
+	if !r.Handle.FaultsEnded() || r.HasViolation() || r.isRestless {
+		return
+	}
+	operators := -1
+	r.Poll(r.Knobs.Elections(repairElections), state.IdlePollInterval, func() bool {
+		before := operators
+		operators = r.Observer.Placement.Operators
+		return operators == before && r.Cluster.QuiescenceBlocker() == ""
+	})
+}
+
+// awaitRest waits until the cluster is quiescent, and reports whether it is. It waits in vain only once.
+func (r *Set) awaitRest() bool {
+	isQuiescent := func() bool { return r.Cluster.QuiescenceBlocker() == "" }
+	if !r.isRestless {
+		r.isRestless = !r.Poll(r.Knobs.Elections(restElections), state.ProgressStep, isQuiescent)
+	}
+	return isQuiescent()
+}
+
+// shared returns a kind of step that other systems have too, with its frequency for this one.
+func shared(kind harness.StepKind, perRun float64) harness.StepKind {
+	kind.PerRun = perRun
+	return kind
+}
+
+// generatedBy adapts the generator of a shared kind to Kind.faults.
+func generatedBy(
+	generate func(nemesis.Step, nemesis.Selection, int, nemesis.Options) nemesis.Schedule,
+) func(*Set, nemesis.Step, nemesis.Selection) nemesis.Schedule {
+	return func(r *Set, step nemesis.Step, selection nemesis.Selection) nemesis.Schedule {
+		return generate(step, selection, r.Config.Stores, r.FaultOptions)
+	}
+}
+
+// Outage wraps a function that takes a replica away and expects its region to continue. The result
+// does nothing while a disk is corrupt or a lost store still has replicas. Even a block that holds only
+// deleted data counts: a compaction may find it at any time and quarantine a second replica.
+func (r *Set) Outage(run func()) func() {
+	return func() {
+		if slices.ContainsFunc(r.Cluster.Damages(), func(d target.Damage) bool { return !d.Repaired }) {
+			r.Skip("a damaged or lost store leaves no replica to spare")
+			return
+		}
+		run()
+	}
+}

@@ -1,0 +1,279 @@
+package stress
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/search"
+	"ordeal/harness/search/cli"
+	"ordeal/internal/phrase"
+	"ordeal/simproc"
+	"ordeal/simproc/toolchain"
+)
+
+// Program is the name of the command in summaries and cases.
+const Program = "ordeal stress"
+
+const (
+	// Unless flags select the runs, each test gets up to defaultSeeds seeds, and at least one, within defaultSearch.
+	defaultSeeds  = 100
+	defaultSearch = time.Minute
+	// buildNoticeDelay is how long a build may take before it is announced.
+	buildNoticeDelay = 3 * time.Second
+)
+
+// searchFlags lists the flags of a search.
+var searchFlags = []cli.FlagGroup{
+	{Title: "Tests", Names: []string{"run", "skip", "race", "tags", "timeout", "short", "env"}},
+	{Title: "Runs", Names: []string{"seed", "seeds", "for", "until-fail"}},
+	{Title: "Output", Names: []string{"out", "keep", "v", "json", "junit"}},
+}
+
+// usages describes the common flags that mean something else for Go tests.
+var usages = map[string]string{
+	"seeds": "`number` of consecutive seeds to run for each test; the default is 1 with -seed, and otherwise " +
+		"up to 100 within a minute",
+	"until-fail": "run seeds until a test fails (at most -seeds, if set)",
+	"v":          "print a line for each run",
+}
+
+// Command is `ordeal stress`, and the replay of its runs.
+type Command struct {
+	*cli.Command
+	// Packages holds the patterns of a search, as for `go test`. None selects the package in Dir.
+	Packages []string
+	// Dir is the directory in which the go command runs, or "" for the current one. A replay with "" falls
+	// back to the recorded directory of its package, unless the current module has that package.
+	Dir string
+
+	options   options
+	run, skip pattern
+	executor  *executor
+}
+
+// NewCommand returns the command, with flags that have not been parsed.
+func NewCommand() *Command {
+	c := &Command{executor: &executor{programs: map[string]program{}, ownsPrograms: true, turnMax: spinMax}}
+	flags := flag.NewFlagSet("", flag.ContinueOnError)
+	c.options.define(flags)
+	c.Command = cli.New(Program, flags, harness.Config{Nemesis: search.NoFaults})
+	flags.Var(&c.run, "run", "run only the tests and subtests that match this `regexp`, as in go test")
+	flags.Var(&c.skip, "skip", "omit the tests and subtests that match this `regexp`, as in go test")
+	for name, usage := range usages {
+		flags.Lookup(name).Usage = usage
+	}
+	c.SetDefault("keep", 0)
+	c.SetDefault("cases", "")
+	c.SetDefault("shrink", time.Duration(0)) // the first replay on another build makes the case
+	c.TestOptions = []string{"race", "tags", "timeout", "short", "env"}
+	c.Validate = c.validate
+	c.Prepare = c.prepare
+	return c
+}
+
+// SearchFlags returns the flags that a search accepts.
+func (c *Command) SearchFlags() cli.FlagList {
+	short := []string{"run", "skip", "race", "tags", "timeout", "seed", "seeds", "for", "until-fail", "json", "junit"}
+	return cli.FlagList{FlagSet: c.FlagSet, Groups: searchFlags, Short: short}
+}
+
+// validate rejects the flags of other searches, and applies the defaults of the runs.
+func (c *Command) validate() error {
+	if c.ReplayPath != "" {
+		return nil
+	}
+	isSet := func(name string) bool { return cli.IsSet(c.FlagSet, name) }
+	if !slices.ContainsFunc([]string{"seed", "seeds", "for", "until-fail"}, isSet) {
+		c.Seeds, c.For = defaultSeeds, defaultSearch
+	}
+	c.TestsEachWorkload = true
+	if c.Out == "" {
+		return harness.Usagef("-out must name a directory, in which failed runs keep their logs")
+	}
+	if i := slices.IndexFunc(c.Packages, func(p string) bool { return strings.HasSuffix(p, "_test.go") }); i >= 0 {
+		return harness.Usagef("%s is a file; name its package, and select tests with -run", c.Packages[i])
+	}
+	return cli.RejectFlags(c.FlagSet, true, "to Go tests", cli.FlagsExcept(c.FlagSet, c.SearchFlags().Names()...)...)
+}
+
+// prepare builds the tests, and completes the driver.
+func (c *Command) prepare(ctx context.Context) (err error) {
+	if err := simproc.Supported(); err != nil {
+		return harness.Usagef("%w", err)
+	}
+	e := c.executor
+	e.status = func(text string) { c.Console.Line("%s", text) }
+	if c.ReplayPath != "" {
+		err = c.prepareReplay(ctx)
+	} else {
+		err = c.prepareSearch(ctx)
+	}
+	if goErr, ok := errors.AsType[*toolchain.GoError](err); ok && goErr.Output != "" {
+		c.Console.Line("%s", strings.TrimSpace(goErr.Output))
+		err = cli.Exit(cli.ExitUsage)
+	}
+	if err != nil {
+		return errors.Join(harness.Usagef("%w", err), e.Close())
+	}
+	c.Executor = e
+	return nil
+}
+
+// prepareSearch lists and builds the selected tests.
+func (c *Command) prepareSearch(ctx context.Context) error {
+	if err := c.adoptGoFlags(ctx); err != nil {
+		return err
+	}
+	packages, err := c.options.listPackages(ctx, c.Dir, c.Packages...)
+	if err != nil {
+		return err
+	}
+	var tests []harness.GoTest
+	var allNames []string
+	for _, p := range packages {
+		names, syntaxErr := p.testNames()
+		allNames = append(allNames, names...)
+		selected := selectTests(p, names, &c.run, &c.skip)
+		if len(selected) == 0 && syntaxErr == nil {
+			continue
+		}
+		if err := cmp.Or(c.compile(ctx, c.Dir, p), syntaxErr); err != nil {
+			return err
+		}
+		tests = append(tests, selected...)
+	}
+	if len(tests) == 0 {
+		return c.noTestsError(allNames)
+	}
+	c.Tests = labelTests(tests)
+	c.BuildOf = func(run harness.Config) harness.Build { return c.executor.programs[run.GoTest.Package].build() }
+	return createIgnored(c.Out)
+}
+
+// adoptGoFlags takes -race and -tags from GOFLAGS unless the user has given them, so that the runs record them.
+func (c *Command) adoptGoFlags(ctx context.Context) error {
+	text, err := toolchain.Go(ctx, c.Dir, "env", "GOFLAGS")
+	if err != nil {
+		return err
+	}
+	for setting := range strings.FieldsSeq(string(text)) {
+		name, value, hasValue := strings.Cut(strings.TrimLeft(setting, "-"), "=")
+		if !hasValue {
+			value = "true"
+		}
+		if (name == "race" || name == "tags") && !cli.IsSet(c.FlagSet, name) {
+			c.SetDefault(name, value)
+			c.Options[name] = value
+		}
+	}
+	return nil
+}
+
+// noTestsError returns the error for a search that selects none of the named tests.
+func (c *Command) noTestsError(names []string) error {
+	where := cmp.Or(strings.Join(c.Packages, " "), "this directory")
+	switch {
+	case len(names) == 0:
+		return fmt.Errorf("no tests in %s; name packages as for go test, such as ./... for all", where)
+	case c.skip.text != "":
+		return fmt.Errorf("no test in %s matches -run=%q but not -skip=%q", where, c.run.text, c.skip.text)
+	}
+	if nearest := phrase.Nearest(c.run.text, names); nearest != "" {
+		return fmt.Errorf("no test in %s matches -run=%q; did you mean %s?", where, c.run.text, nearest)
+	}
+	return fmt.Errorf("no test in %s matches -run=%q; `go test -list=.` prints their names", where, c.run.text)
+}
+
+// createIgnored creates a directory that Git ignores, unless the directory exists.
+func createIgnored(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return fmt.Errorf("%w; choose another -out", err)
+	}
+	return os.WriteFile(filepath.Join(dir, ".gitignore"), []byte("*\n"), 0o644)
+}
+
+// compile adds the program of a package to the executor. dir is the directory of the go command.
+func (c *Command) compile(ctx context.Context, dir string, p testPackage) error {
+	notice := time.AfterFunc(buildNoticeDelay, func() {
+		c.Console.Line("building the tests of %s; the first build for simulated time may take minutes", p.ImportPath)
+	})
+	defer notice.Stop()
+	built, err := c.options.compile(ctx, dir, p)
+	if goErr, ok := errors.AsType[*toolchain.GoError](err); ok && !strings.Contains(goErr.Output, "\nFAIL\t") {
+		goErr.Output += "FAIL\t" + p.ImportPath + " [build failed]\n"
+	}
+	if err == nil {
+		c.executor.programs[p.ImportPath] = built
+	}
+	return err
+}
+
+// prepareReplay builds the current source of the recorded test.
+func (c *Command) prepareReplay(ctx context.Context) error {
+	recorded, _, err := search.ReadRecorded(c.ReplayPath)
+	if err != nil {
+		return err
+	}
+	test := c.GoTest
+	if test == nil {
+		return fmt.Errorf("%s is corrupt: it names no test", c.ReplayPath)
+	}
+	p, dir, err := c.findPackage(ctx, test)
+	if err != nil {
+		return err
+	}
+	if p.Dir != test.Dir {
+		c.Console.Line("using the source in %s, instead of %s", p.Dir, test.Dir)
+	}
+	if names, err := p.testNames(); err == nil && !slices.Contains(names, test.Name) {
+		return fmt.Errorf("%s no longer has the test %s", p.Dir, test.Name)
+	}
+	if err := c.compile(ctx, dir, p); err != nil {
+		return err
+	}
+	c.executor.trustsFailures = recorded.Verdict == checker.FAIL
+	c.Build = c.executor.programs[test.Package].build()
+	c.OpenBuild = func(b harness.Build, paths map[string]string) (harness.Executor, error) {
+		old := program{file: paths[b.Files[0].Path], dir: test.Dir}
+		if _, err := os.Stat(old.dir); err != nil {
+			old.dir = p.Dir
+		}
+		return &executor{programs: map[string]program{test.Package: old}, trustsFailures: true, turnMax: spinMax}, nil
+	}
+	return nil
+}
+
+// findPackage returns the package of a recorded test, and the directory in which the go command has found it.
+func (c *Command) findPackage(ctx context.Context, test *harness.GoTest) (_ testPackage, dir string, err error) {
+	dirs := []string{c.Dir}
+	if c.Dir == "" {
+		dirs = append(dirs, test.Dir)
+	}
+	for _, dir := range dirs {
+		var found []testPackage
+		found, err = c.options.listPackages(ctx, dir, test.Package)
+		if err == nil && len(found) == 1 && (found[0].Module.Main || found[0].Dir == test.Dir) {
+			return found[0], dir, nil
+		}
+	}
+	last := dirs[len(dirs)-1]
+	if _, statErr := os.Stat(last); statErr == nil && err != nil {
+		return testPackage{}, "", err
+	}
+	return testPackage{}, "", fmt.Errorf("the package %s is not in %s; replay the run from within your copy of its module",
+		test.Package, last)
+}

@@ -1,0 +1,273 @@
+package stress
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/gofrs/flock"
+
+	"ordeal/harness"
+	"ordeal/internal/xrand"
+	"ordeal/simproc"
+	"ordeal/simproc/toolchain"
+)
+
+const (
+	// turnLength is the simulated time of one turn, and the precision of the times in the log.
+	turnLength = 2 * time.Millisecond
+	// spinMax is the processor time for which a test may compute while no simulated time passes.
+	spinMax = 5 * time.Second
+	// creepMax is the processor time that it may use within one simproc.Window.
+	creepMax = 2 * time.Minute
+	// raceSlowdown multiplies both with the race detector.
+	raceSlowdown = 4
+	// aftermathMax is the simulated time for which a test may continue once its verdict is certain.
+	aftermathMax = time.Minute
+	// clockOffsetMax bounds the random offset of the wall clock, which would otherwise start at a full second.
+	clockOffsetMax = time.Hour
+)
+
+// pauseOdds lists the values of simproc.Command.GoroutinePauses among which a seed chooses. Frequent pauses find
+// the races of short tests, and rare ones let a goroutine get far ahead of the others.
+var pauseOdds = []int{8, 30, 60, 120, 500}
+
+// calmOdds replaces them in a run that should resemble a plain `go test`.
+const calmOdds = 20_000
+
+// An execution is one simulated process that runs a test.
+type execution struct {
+	harness.Config
+	options
+	program
+	// calm makes pauses rare and instant.
+	calm bool
+	// confined is simproc.Standalone.Confined.
+	confined bool
+	// turnMax is simproc.Config.TurnMax, without the race detector.
+	turnMax time.Duration
+}
+
+// A record holds all that is known about an execution.
+type record struct {
+	// status is the exit status. It is "" if the process was still running at its time limit.
+	status string
+	// remarks holds the first remark of each kind.
+	remarks map[simproc.RemarkKind]simproc.Remark
+	// started names the tests and subtests that have started. skipped has the messages of those that have
+	// then skipped themselves.
+	started []string
+	skipped map[string]string
+	output  output
+	// goroutines holds the stacks of a process that has not ended by itself.
+	goroutines string
+	// elapsed is the simulated time of the execution.
+	elapsed       time.Duration
+	processorTime time.Duration
+	turns         uint64
+	traceHash     uint64
+}
+
+// has reports whether the process has made a remark of some kind.
+func (r *record) has(kind simproc.RemarkKind) bool { return r.remarks[kind].Kind == kind }
+
+// add records a remark.
+func (r *record) add(remark simproc.Remark) {
+	switch {
+	case r.has(simproc.Unsupported): // all that follows may be its consequence
+	case remark.Kind == simproc.TestStarted:
+		r.started = append(r.started, remark.Subject)
+	case remark.Kind == simproc.TestSkipped:
+		r.skipped[remark.Subject] = remark.Text
+	case !r.has(remark.Kind):
+		r.remarks[remark.Kind] = remark
+	}
+}
+
+// hasSkipped reports whether a test or a subtest has skipped itself.
+func (r *record) hasSkipped(test string) bool {
+	_, found := r.skipped[test]
+	return found
+}
+
+// perform runs the test to its end. The error is that of ctx, of a debugger or of the simulation itself.
+func (x execution) perform(ctx context.Context) (_ *record, err error) {
+	nameHash := xxhash.Sum64String(x.GoTest.Package + "." + x.GoTest.Name)
+	seed := rand.NewPCG(harness.WorldSeed(x.Seed, x.SecondSeed), nameHash).Uint64()
+	dir, release, err := acquireDir(ctx, seed)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, release()) }()
+	w, err := simproc.New(simproc.Config{Seed: seed, Dir: dir, Latency: turnLength})
+	if err != nil {
+		return nil, err
+	}
+	n := w.AddNode(harness.TestNode)
+	n.SetClock(time.Duration(seed % uint64(clockOffsetMax)))
+
+	r := &record{remarks: map[simproc.RemarkKind]simproc.Remark{}, skipped: map[string]string{}, output: output{now: w.Now}}
+	command := x.command(r)
+	// The attempts of a case keep the odds, because they differ only in their second seeds.
+	command.GoroutinePauses = xrand.Pick(rand.New(rand.NewPCG(x.Seed, nameHash)), pauseOdds...)
+	if x.calm {
+		command.GoroutinePauses = calmOdds
+	}
+	command.Attach = x.scheduleHold(w, n)
+	if err = n.Start(command); err == nil {
+		err = x.await(ctx, w, n, r)
+	}
+	r.status = n.ExitStatus()
+	r.elapsed = max(w.Now(), r.remarks[simproc.Exiting].At, time.Nanosecond)
+	_ = w.Close() // release removes the files that it cannot
+	r.processorTime, r.turns, r.traceHash = w.ProcessorTime(), w.Turns(), w.TraceHash()
+	if r.has(simproc.Unsupported) {
+		err = nil
+	}
+	if errors.Is(err, simproc.ErrRuntimeCrashed) {
+		err = fmt.Errorf("%w: %w", harness.ErrInternal, err)
+	}
+	return r, cmp.Or(ctx.Err(), err)
+}
+
+// command returns the command of the process, which writes to r.
+func (x execution) command(r *record) simproc.Command {
+	slowdown := time.Duration(1)
+	if x.race {
+		slowdown = raceSlowdown
+	}
+	return simproc.Command{
+		Path:       "/" + filepath.Base(x.file), // the test must not see where its executable is
+		File:       x.file,
+		Args:       x.args(x.GoTest),
+		Env:        x.environment(),
+		Dir:        x.dir,
+		Output:     &r.output,
+		TurnMax:    slowdown * x.turnMax,
+		WindowMax:  slowdown * creepMax,
+		Standalone: &simproc.Standalone{Confined: x.confined, OnRemark: r.add},
+	}
+}
+
+// await advances the world until the process has ended or has had its time, and sets r.goroutines.
+func (x execution) await(ctx context.Context, w *simproc.World, n *simproc.Node, r *record) (err error) {
+	continues := func() bool {
+		decisive := cmp.Or(r.remarks[simproc.TestFailed], r.remarks[simproc.Unsupported])
+		isOver := decisive.Kind != 0 && w.Now() > decisive.At+aftermathMax
+		return n.Up() && ctx.Err() == nil && !isOver
+	}
+	if _, err := w.RunWhile(continues, x.timeout); err != nil {
+		return err
+	}
+	// The clock of an idle process lags, so its goroutines would not seem to have waited. Resuming it updates that clock.
+	n.Pause()
+	n.Resume()
+	if _, err := w.RunWhile(n.Up, 2*turnLength); err != nil {
+		return err
+	}
+	r.goroutines = n.HangDump()
+	if n.CanInspect() {
+		r.goroutines, err = n.Goroutines()
+	} else {
+		_, err = w.RunWhile(n.Up, turnLength) // the process may have begun to exit in its last turn
+	}
+	return err
+}
+
+// scheduleHold makes the process wait for the debugger of an inspection, if there is one. It returns
+// simproc.Command.Attach.
+func (x execution) scheduleHold(w *simproc.World, n *simproc.Node) simproc.Attacher {
+	in := x.Inspection
+	if in == nil || in.Hold == nil {
+		return nil
+	}
+	attach := func(pid int) error {
+		return in.Attach(harness.HeldProcess{
+			PID:     pid,
+			Node:    n.Name(),
+			Origin:  simproc.Origin(in.Origin),
+			Entries: []string{simproc.HeldFunction},
+		})
+	}
+	if in.Hold.At == 0 {
+		return attach
+	}
+	w.Before(time.Duration(in.Hold.At), func() {
+		if n.CanInspect() {
+			n.Hold(attach)
+		}
+	})
+	return nil
+}
+
+const (
+	// dirsMax is the number of directories among which the seed of an execution chooses. Their names are short,
+	// because the path of a Unix socket has at most 107 bytes.
+	dirsMax = 1 << 12
+	// dirPollInterval is the polling interval while another execution has the directory.
+	dirPollInterval = 10 * time.Millisecond
+)
+
+// acquireDir returns an empty directory for the world with a seed, and a function that removes it. A test can see
+// that path, so a replay must get the same.
+func acquireDir(ctx context.Context, seed uint64) (dir string, release func() error, err error) {
+	parent, err := toolchain.CacheDir("tmp")
+	if err != nil {
+		return "", nil, err
+	}
+	dir = filepath.Join(parent, fmt.Sprintf("%03x", seed%dirsMax))
+	lock := flock.New(dir + ".lock")
+	if _, err := lock.TryLockContext(ctx, dirPollInterval); err != nil {
+		return "", nil, fmt.Errorf("lock %s: %w", dir, err)
+	}
+	if err := removeTree(dir); err != nil { // a killed search leaves its files
+		return "", nil, errors.Join(err, lock.Close())
+	}
+	return dir, func() error { return errors.Join(removeTree(dir), lock.Close()) }, nil
+}
+
+// removeTree removes a directory, even if a test has made parts of it read-only.
+func removeTree(dir string) error {
+	if err := os.RemoveAll(dir); !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	_ = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error { // RemoveAll reports any problem
+		if err == nil && entry.IsDir() {
+			err = os.Chmod(path, 0o700)
+		}
+		return err
+	})
+	return os.RemoveAll(dir)
+}
+
+// outputMax bounds the output that is kept, in bytes. Beyond it, the older half is dropped.
+const outputMax = 128 << 20
+
+// output holds what a process has printed. Each line begins with its time, as in the log of any node.
+type output struct {
+	now  func() time.Duration
+	text []byte
+}
+
+// Write implements io.Writer.
+func (o *output) Write(text []byte) (int, error) {
+	stamp := fmt.Sprintf("%10.3f ", o.now().Seconds())
+	if len(o.text) > outputMax {
+		o.text = append([]byte("(the earlier output was too long to keep)\n"), o.text[outputMax/2:]...)
+	}
+	for line := range bytes.Lines(text) {
+		if len(o.text) == 0 || o.text[len(o.text)-1] == '\n' {
+			o.text = append(o.text, stamp...)
+		}
+		o.text = append(o.text, line...)
+	}
+	return len(text), nil
+}

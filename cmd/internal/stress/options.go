@@ -1,0 +1,102 @@
+package stress
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/harness/search/cli"
+)
+
+// defaultTimeout is that of `go test`.
+const defaultTimeout = 10 * time.Minute
+
+// parallelMax is the value of -test.parallel. Its default would be the one processor of the simulated machine.
+const parallelMax = 8
+
+// options holds the flags that are recorded with each run.
+type options struct {
+	race, short bool
+	tags        string
+	// timeout is positive.
+	timeout time.Duration
+	// env holds variables of the form NAME=value.
+	env []string
+}
+
+// define defines the flags.
+func (o *options) define(fs *flag.FlagSet) {
+	fs.BoolVar(&o.race, "race", false, "enable the race detector")
+	fs.BoolVar(&o.short, "short", false, "tell long tests to shorten themselves")
+	fs.StringVar(&o.tags, "tags", "", "comma-separated build `tags`")
+	cli.DefineFlag(fs, "timeout", defaultTimeout, "simulated `duration` after which a test fails; 0 means 24h", o.setTimeout)
+	cli.DefineFlag(fs, "env", "", "space-separated `variables` for the tests, each as NAME=value; they inherit none", o.setEnv)
+}
+
+// optionsOf returns the options of a run.
+func optionsOf(c harness.Config) (o options, err error) {
+	fs := flag.NewFlagSet("", flag.ContinueOnError)
+	o.define(fs)
+	for name, value := range c.Options {
+		if err := fs.Set(name, value); err != nil {
+			return o, harness.Usagef("-%s=%s: %w", name, value, err)
+		}
+	}
+	return o, nil
+}
+
+// setTimeout parses the value of -timeout.
+func (o *options) setTimeout(text string) (err error) {
+	o.timeout, err = time.ParseDuration(text)
+	if err != nil || o.timeout < 0 || o.timeout > harness.DurationMax {
+		return fmt.Errorf("want a duration from 0 to %v, such as 30s or 2m", harness.DurationMax)
+	}
+	if o.timeout == 0 {
+		o.timeout = harness.DurationMax
+	}
+	return nil
+}
+
+// setEnv parses a value of -env.
+func (o *options) setEnv(text string) error {
+	if len(o.env) > 0 {
+		return errors.New("give this flag once, as in -env='A=1 B=2'")
+	}
+	o.env = strings.Fields(text)
+	for _, variable := range o.env {
+		if strings.Index(variable, "=") <= 0 {
+			return fmt.Errorf("invalid variable %q: want NAME=value", variable)
+		}
+	}
+	return nil
+}
+
+// buildTags returns the elements of -tags. Like the go command, it also accepts spaces between them.
+func (o options) buildTags() []string { return strings.Fields(strings.ReplaceAll(o.tags, ",", " ")) }
+
+// alarmDelay is the time by which the test's own timeout follows that of its run. The run must end first, since
+// only it can tell how long each goroutine has waited.
+const alarmDelay = time.Second
+
+// args returns the arguments of the process that runs a test.
+func (o options) args(test *harness.GoTest) []string {
+	return []string{
+		"-test.v",
+		"-test.paniconexit0",
+		"-test.run=" + test.Run,
+		"-test.skip=" + test.Skip,
+		"-test.short=" + strconv.FormatBool(o.short),
+		"-test.parallel=" + strconv.Itoa(parallelMax),
+		"-test.timeout=" + (o.timeout + alarmDelay).String(),
+	}
+}
+
+// environment returns the variables that such a process gets in addition.
+func (o options) environment() []string {
+	// By default, the race detector sleeps for a real second before the process exits.
+	return append([]string{"GORACE=atexit_sleep_ms=0"}, o.env...)
+}

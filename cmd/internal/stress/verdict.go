@@ -1,0 +1,291 @@
+package stress
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/harness"
+	"ordeal/harness/known"
+	"ordeal/internal/nodelog"
+	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
+	"ordeal/simproc"
+	"ordeal/world"
+)
+
+// The ways in which a test fails. They are values of harness.Summary.Kind.
+const (
+	kindAssertion = "failure"
+	kindRace      = "data race"
+	kindExit      = "exit"
+	kindTimeout   = "timeout"
+)
+
+// passedStatus is the exit status of a process whose tests have passed.
+const passedStatus = "exit status 0"
+
+const (
+	// messageMax bounds the message of a failure in a summary, in characters.
+	messageMax = 2000
+	// callersShownMax and waitingShownMax bound the callers and the groups of goroutines that follow it.
+	callersShownMax = 3
+	waitingShownMax = 4
+	// lastLinesShown is the number of lines of the output that stand for a missing message.
+	lastLinesShown = 5
+	// tailMax bounds the end of the output in which those lines and the message of a panic are searched, in bytes.
+	tailMax = 4 << 20
+)
+
+// A failure is the first thing that has gone wrong in an execution.
+type failure struct {
+	kind string
+	// test is the name of the test or subtest, or "" if that is unknown.
+	test string
+	at   time.Duration
+	// frames holds the line that has failed, and its callers. It may be empty.
+	frames  []report.Frame
+	message string
+	// details holds further lines for the user.
+	details []string
+	// stop is harness.Breakpoint.Function.
+	stop string
+}
+
+// summarize returns the summary of an execution.
+func (x execution) summarize(r *record) *harness.Summary {
+	s := &harness.Summary{
+		Verdict:    checker.OK,
+		Faults:     []world.FaultRecord{},
+		VirtualS:   r.elapsed.Seconds(),
+		ProcessorS: r.processorTime.Seconds(),
+		Events:     r.turns,
+		TraceHash:  fmt.Sprintf("%016x", r.traceHash),
+	}
+	passed := slices.DeleteFunc(slices.Clone(r.started), r.hasSkipped)
+	hasFailed := r.has(simproc.TestFailed) && r.status != passedStatus
+	switch {
+	case hasFailed:
+		x.describe(x.failureOf(r), s)
+	case r.has(simproc.Unsupported):
+		markInconclusive(s, known.KindUnsupported, describeFeature(r.remarks[simproc.Unsupported]))
+	case r.status == simproc.HungStatus:
+		markInconclusive(s, known.KindUnsupported, "a spinning loop, a long computation or a call of C code keeps "+
+			"simulated time from passing"+describePlace(r.goroutines))
+	case r.status == "signal: killed":
+		markInconclusive(s, known.KindUnfinished, "the process was killed, perhaps for lack of memory")
+	case r.status != passedStatus:
+		x.describe(x.failureOf(r), s)
+	case len(r.skipped) > 0 && r.has(simproc.Lacking):
+		markInconclusive(s, known.KindUnsupported, describeFeature(r.remarks[simproc.Lacking]))
+	case r.hasSkipped(x.GoTest.Name):
+		markInconclusive(s, known.KindSkipped, cmp.Or(strings.TrimSpace(r.skipped[x.GoTest.Name]), "the test has skipped itself"))
+	case !slices.Contains(passed, x.GoTest.Name):
+		markInconclusive(s, known.KindSkipped, "TestMain has not run the test")
+	case bytes.Contains(r.output.text, []byte("testing: warning: no tests to run")):
+		markInconclusive(s, known.KindNoSubtests, "the patterns select none of its subtests")
+	}
+	if s.Verdict == checker.OK {
+		// A case demands the subtest that has failed, so skipping that one is no fix.
+		s.Checks = xslices.Map(passed, checkOf)
+	}
+	return s
+}
+
+// checkOf returns the check that stands for a test or a subtest.
+func checkOf(test string) checker.CheckCount {
+	return checker.CheckCount{Property: checker.Property{Title: test}, Times: 1}
+}
+
+// markInconclusive replaces the verdict of a run.
+func markInconclusive(s *harness.Summary, kind, reason string) {
+	s.Verdict, s.Kind, s.Reasons = checker.INCONCLUSIVE, kind, []string{reason}
+	s.Headline, s.Failures, s.Checks = "", nil, nil
+}
+
+// describeFeature returns the reason why a test that has made a remark is unsupported.
+func describeFeature(remark simproc.Remark) string {
+	return remark.Subject + " is not simulated" + describePlace(remark.Stack)
+}
+
+// describePlace returns a phrase such as ", at split_test.go:41" for the first line of the tested code on a stack,
+// or "".
+func describePlace(stack string) string {
+	if frame, found := harness.BlamedFrame(stack); found {
+		return ", at " + position(frame)
+	}
+	return ""
+}
+
+// position returns the line of a frame as package testing prints it.
+func position(f report.Frame) string { return fmt.Sprintf("%s:%d", filepath.Base(f.File), f.Line) }
+
+// failureOf returns the failure of an execution that has not passed.
+func (x execution) failureOf(r *record) failure {
+	remark := cmp.Or(r.remarks[simproc.TestFailed], r.remarks[simproc.Exiting])
+	// Package testing notices a race only when the test ends, and the race may have caused any other failure.
+	if f, found := raceOf(r); found && x.race {
+		f.test = remark.Subject
+		return f
+	}
+	if r.status == "" && !r.has(simproc.TestFailed) {
+		return x.timeoutOf(r)
+	}
+
+	f := failure{test: remark.Subject, at: cmp.Or(remark.At, r.elapsed), stop: simproc.FailureFunction}
+	f.frames = slices.DeleteFunc(harness.BlamedFrames(remark.Stack), isGenerated)
+	lines := r.lastLines()
+	crash := crashMessage(lines)
+	isPanicking := strings.Contains("\n"+remark.Stack, "\npanic(")
+	switch {
+	case loggedFailure.MatchString(remark.Stack):
+		f.kind = kindAssertion
+		f.readMessage(remark.Text)
+	case crash != "" && (isPanicking || remark.Kind != simproc.TestFailed):
+		f.kind, f.message = known.KindPanic, crash
+	case remark.Kind == simproc.TestFailed:
+		f.kind, f.message = kindAssertion, "the test has failed without a message"
+		if remark.Text != "" {
+			f.message += "; it last logged " + remark.Text
+		}
+	default:
+		f.kind, f.message = kindExit, "the process has ended with "+r.status+"; its last output was:"
+		f.details = lines[max(0, len(lines)-lastLinesShown):]
+	}
+	return f
+}
+
+// isGenerated reports whether a frame is in the main function that `go test` has written.
+func isGenerated(f report.Frame) bool { return filepath.Base(f.File) == "_testmain.go" }
+
+// loggedFailure matches a stack on which a test fails with a message.
+var loggedFailure = regexp.MustCompile(`(?m)^testing\.\(\*common\)\.(Error|Fatal)f?\(`)
+
+// errorTrace matches the stack with which testify begins its messages.
+var errorTrace = regexp.MustCompile(`(?s)^\s*Error Trace:.*?\n\s*Error:`)
+
+// readMessage takes the message from a line that package testing has logged. That line names a position outside
+// of the test's helpers, at which f.frames then begins.
+func (f *failure) readMessage(line string) {
+	named, message, _ := strings.Cut(line, ": ")
+	f.message = errorTrace.ReplaceAllString(message, "")
+	first := slices.IndexFunc(f.frames, func(frame report.Frame) bool { return position(frame) == named })
+	f.frames = f.frames[max(0, first):]
+}
+
+// lastLines returns the lines at the end of the output that are not empty, without their times.
+func (r *record) lastLines() []string {
+	tail := r.output.text[max(0, len(r.output.text)-tailMax):]
+	hasText := func(l nodelog.Line) bool { return l.Text != "" }
+	return xslices.Select(nodelog.Parse(harness.TestNode, string(tail)), hasText, nodelog.Line.Message)
+}
+
+// crashLine matches the first line that the runtime prints for a crash, and captures its message.
+var crashLine = regexp.MustCompile(`^((?:panic|fatal error|SIG[A-Z]+): .*?)(?: \[recovered.*])?$`)
+
+// crashMessage returns the message of the crash with which some lines end, or "".
+func crashMessage(lines []string) string {
+	for _, line := range slices.Backward(lines) {
+		if match := crashLine.FindStringSubmatch(line); match != nil {
+			return match[1]
+		}
+	}
+	return ""
+}
+
+// raceAccess matches one of the two accesses in a report of the race detector, without the times of its lines.
+var raceAccess = regexp.MustCompile(`(?m)^([A-Za-z ]+) at 0x\w+ by .*:\n((?:.+\n)*)`)
+
+// raceOf returns the first data race in the output.
+func raceOf(r *record) (_ failure, found bool) {
+	before, after, found := bytes.Cut(r.output.text, []byte("WARNING: DATA RACE\n"))
+	if !found {
+		return failure{}, false
+	}
+	after, _, _ = bytes.Cut(after, []byte("=================="))
+	text := xslices.Join(nodelog.Parse(harness.TestNode, string(after)), "\n", nodelog.Line.Message)
+	text = strings.ReplaceAll(text, "()\n", "()\n\t") // as in the stack of a panic
+	stamp := strings.TrimSpace(string(before[bytes.LastIndexByte(before, '\n')+1:]))
+	seconds, _ := strconv.ParseFloat(stamp, 64) // otherwise a debugger starts at the beginning
+
+	f := failure{kind: kindRace, at: time.Duration(seconds * float64(time.Second))}
+	f.message = "two goroutines access the same memory without synchronization"
+	for _, access := range raceAccess.FindAllStringSubmatch(text, 2) {
+		frames := harness.BlamedFrames(access[2])
+		if len(frames) == 0 {
+			continue
+		}
+		f.details = append(f.details, fmt.Sprintf("%s at %v", strings.ToLower(access[1]), frames[0]))
+		// Either access may come first, but both orders are one failure.
+		if len(f.frames) == 0 || frames[0].String() < f.frames[0].String() {
+			f.frames = frames[:1]
+		}
+	}
+	return f, true
+}
+
+// timeoutOf returns the failure of a test that has not ended. Its line is that at which the test itself waits.
+func (x execution) timeoutOf(r *record) failure {
+	f := failure{kind: kindTimeout, at: x.timeout}
+	f.message = fmt.Sprintf("the test has not ended after %v of simulated time", x.timeout)
+	for stack := range strings.SplitSeq(r.goroutines, "\n\n") {
+		runsTest := strings.Contains(stack, "\ntesting.tRunner(") && !strings.Contains(stack, "\ntesting.(*T).Run(")
+		if runsTest && len(f.frames) == 0 {
+			f.frames = harness.BlamedFrames(stack)
+		}
+	}
+	// A test that keeps retrying may be anywhere in the code that it calls.
+	inTest := slices.IndexFunc(f.frames, func(frame report.Frame) bool { return strings.HasSuffix(frame.File, "_test.go") })
+	f.frames = f.frames[max(0, inTest):]
+
+	groups := harness.GroupWaiting([]harness.GoroutineDump{{Node: harness.TestNode, Main: x.GoTest.Package, Text: r.goroutines}})
+	groups = slices.DeleteFunc(groups, func(g report.WaitingGroup) bool { return isGenerated(g.Frames[0]) })
+	for _, g := range groups[:min(len(groups), waitingShownMax)] {
+		g.Nodes = nil
+		f.details = append(f.details, g.String())
+	}
+	f.details = append(f.details, "all stacks are in "+harness.GoroutinesFile+", next to the log")
+	return f
+}
+
+// closureNumber matches the end of the name of a closure, which an unrelated edit may change.
+var closureNumber = regexp.MustCompile(`[.-](func|range|gowrap|deferwrap)\d.*$`)
+
+// describe makes s the summary of a run with the failure f.
+func (x execution) describe(f failure, s *harness.Summary) {
+	test := cmp.Or(f.test, x.GoTest.Name)
+	// The name groups the runs of one build. The symptom must survive an edit, so it has no line.
+	name, symptom := x.Workload, f.kind
+	if f.kind != kindAssertion {
+		name += ", " + f.kind
+	}
+	s.Breakpoint.Function = f.stop
+	if len(f.frames) > 0 {
+		line := f.frames[0]
+		name += " at " + position(line)
+		symptom += " in " + closureNumber.ReplaceAllString(line.Name(), "")
+		s.Breakpoint.Line = fmt.Sprintf("%s:%d", line.File, line.Line)
+		s.Locations = []string{fmt.Sprintf("after %.3f s, at %v", f.at.Seconds(), line)}
+		for _, caller := range f.frames[1:min(len(f.frames), 1+callersShownMax)] {
+			s.Locations = append(s.Locations, fmt.Sprint("called from ", caller))
+		}
+	}
+	s.Verdict, s.Kind = checker.FAIL, f.kind
+	s.Headline = phrase.Clip(strings.Join(strings.Fields(f.message), " "), messageMax)
+	if test != x.GoTest.Name {
+		s.Headline = test + ": " + s.Headline
+	}
+	s.Reasons = append([]string{s.Headline}, f.details...)
+	s.Background = f.details
+	s.Times.Failure = world.Time(max(f.at, time.Nanosecond))
+	s.Checks = []checker.CheckCount{checkOf(test)}
+	s.Failures = known.Failures{{Name: name, Status: known.StatusNew, Symptom: symptom, Check: test, AtS: f.at.Seconds()}}
+}

@@ -1,7 +1,0 @@
-package driver
-
-// FindingsMax is for the external tests.
-const FindingsMax = findingsMax
-
-// PrintFindings exposes Findings.print.
-var PrintFindings = Findings.print

@@ -1,0 +1,242 @@
+package search
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync" //tidy:sync runs that fail at the same time share one copy of their build
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"ordeal/harness"
+)
+
+// The rate of a case can be measured only on a build that has the failure. A user who asks whether a
+// failure is fixed has already replaced that build. The executables of each failed run are therefore kept
+// in the user's cache, under the hash of their content, so that a case can still be made then.
+
+// keptBytesMax bounds the size of the kept executables. Those that were used least recently are removed.
+const keptBytesMax = 2 << 30
+
+// OwnExecutable returns a path that refers to the running program, if possible even after its file has
+// been replaced.
+func OwnExecutable() string {
+	const running = "/proc/self/exe"
+	if exists(running) {
+		return running
+	}
+	path, _ := os.Executable() // without it, the build is unknown
+	return path
+}
+
+// fileHashes remembers which files have been hashed and kept. It is safe for concurrent use.
+type fileHashes struct {
+	// mu guards the fields below.
+	mu sync.Mutex
+	// hashes holds the result of hashFile, by path.
+	hashes map[string]string
+	// kept holds the files that keepFile has been called with.
+	kept map[harness.BuildFile]bool
+}
+
+// newFileHashes returns an empty fileHashes.
+func newFileHashes() *fileHashes {
+	return &fileHashes{hashes: map[string]string{}, kept: map[harness.BuildFile]bool{}}
+}
+
+// identifyBuild returns the build under test.
+func (d verifier) identifyBuild() harness.Build { return d.identify(d.Build) }
+
+// identify adds the hashes and the terms to a build. A file that cannot be read has no hash.
+func (d verifier) identify(b harness.Build) harness.Build {
+	if d.files == nil {
+		return harness.Build{}
+	}
+	b.Files = slices.Clone(b.Files)
+	if len(b.Files) == 0 {
+		b.Files = []harness.BuildFile{{Path: OwnExecutable()}}
+	}
+	d.files.mu.Lock()
+	defer d.files.mu.Unlock()
+	for i, f := range b.Files {
+		if f.Hash != "" { // the build is a recorded one
+			continue
+		}
+		if _, isKnown := d.files.hashes[f.Path]; !isKnown {
+			d.files.hashes[f.Path] = hashFile(f.Path)
+		}
+		b.Files[i].Hash = d.files.hashes[f.Path]
+	}
+	// In real time, a system that does not describe itself may run any other program.
+	b.Terms = cmp.Or(b.Terms, &harness.Terms{Incomplete: d.Wall})
+	b.Terms = termsOf(b)
+	return b
+}
+
+// termsOf returns the terms of a build whose files have been hashed, with the system's executables.
+func termsOf(b harness.Build) *harness.Terms {
+	terms := *b.Terms
+	var hashes []string
+	for _, f := range b.Files {
+		if !f.OfTest {
+			hashes = append(hashes, f.Hash)
+		}
+	}
+	system := map[string]string{}
+	maps.Copy(system, terms.System)
+	system["executable"] = strings.Join(hashes, " ")
+	terms.System = system
+	terms.Incomplete = terms.Incomplete || slices.Contains(hashes, "")
+	return &terms
+}
+
+// keepBuild returns the build of a run, after keeping its executables.
+func (d verifier) keepBuild(c harness.Config) harness.Build {
+	b := d.Build
+	if d.BuildOf != nil {
+		b = d.BuildOf(c)
+	}
+	b = d.identify(b)
+	if d.files == nil {
+		return b
+	}
+	d.files.mu.Lock()
+	defer d.files.mu.Unlock()
+	for _, f := range b.Files {
+		if d.files.kept[f] {
+			continue
+		}
+		d.files.kept[f] = true
+		if err := keepFile(f); err != nil {
+			d.Console.Line("warning: cannot keep %s, so only a shrunk failure can be checked on another build: %v",
+				f.Path, err)
+		}
+	}
+	return b
+}
+
+// hashFile returns the hash of a file's content, or "" if it cannot be read.
+func hashFile(path string) string {
+	f, err := os.Open(path)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	hash := xxhash.New()
+	if _, err := io.Copy(hash, f); err != nil {
+		return ""
+	}
+	return fmt.Sprintf("%016x", hash.Sum64())
+}
+
+// keptPath returns the path of the copy of a file. It has the name of the original, on which the behavior
+// of some programs depends.
+func keptPath(f harness.BuildFile) (string, error) {
+	cache, err := os.UserCacheDir()
+	return filepath.Join(cache, "ordeal", "builds", filepath.Base(f.Hash), filepath.Base(f.Path)), err
+}
+
+// keepFile copies a needed file to the cache, unless it is there.
+func keepFile(f harness.BuildFile) error {
+	if !f.Needed || f.Hash == "" {
+		return nil
+	}
+	path, err := keptPath(f)
+	if err != nil {
+		return err
+	}
+	if exists(path) {
+		return os.Chtimes(path, time.Now(), time.Now())
+	}
+	original, err := os.Open(f.Path)
+	if err != nil {
+		return err
+	}
+	defer original.Close()
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	err = harness.ReplaceFile(path, func(w io.Writer) error {
+		_, err := io.Copy(w, original)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	removeOldFiles(filepath.Dir(filepath.Dir(path)), keptBytesMax)
+	return os.Chmod(path, 0o755)
+}
+
+// removeOldFiles removes the oldest files of the cache in dir until it has at most bytesMax. It ignores
+// errors, because other processes may do the same.
+func removeOldFiles(dir string, bytesMax int64) {
+	type keptFile struct {
+		path string
+		fs.FileInfo
+	}
+	var all []keptFile
+	paths, _ := filepath.Glob(filepath.Join(dir, "*", "*"))
+	for _, path := range paths {
+		if info, err := os.Stat(path); err == nil {
+			all = append(all, keptFile{path: path, FileInfo: info})
+		}
+	}
+	slices.SortFunc(all, func(a, b keptFile) int { return b.ModTime().Compare(a.ModTime()) })
+	for _, f := range all {
+		if bytesMax -= f.Size(); bytesMax < 0 {
+			_ = os.Remove(f.path)
+			_ = os.Remove(filepath.Dir(f.path))
+		}
+	}
+}
+
+// onRecordedBuild returns a driver that performs runs on the build of an earlier run. The caller must
+// close it. The error completes a sentence about why that is impossible.
+func (d verifier) onRecordedBuild(recorded *harness.Summary) (*Driver, error) {
+	b := recorded.Build
+	if d.OpenBuild == nil || len(b.Files) == 0 {
+		return nil, errors.New("the build that failed was not kept")
+	}
+	paths := map[string]string{}
+	for _, f := range b.Files {
+		if !f.Needed {
+			continue
+		}
+		if hashFile(f.Path) == f.Hash { // an installed program may need the files next to it
+			paths[f.Path] = f.Path
+			continue
+		}
+		kept, err := keptPath(f)
+		if err != nil || hashFile(kept) != f.Hash {
+			return nil, errors.New("the build that failed is not in this machine's cache")
+		}
+		paths[f.Path] = kept
+	}
+	executor, err := d.OpenBuild(b, paths)
+	if err != nil {
+		return nil, fmt.Errorf("the build that failed cannot be used: %w", err)
+	}
+	old := d.withExecutor(executor, recorded.System)
+	old.Options = recorded.Config.Options
+	old.Build = b
+	return old, nil
+}
+
+// withExecutor returns a copy of d that performs its runs on another build.
+func (d *Driver) withExecutor(executor harness.Executor, subject harness.Subject) *Driver {
+	other := *d
+	other.Executor = executor
+	other.Subject = cmp.Or(subject, d.Subject)
+	other.Base = nil
+	other.overrides = nil
+	other.given = nil
+	return &other
+}

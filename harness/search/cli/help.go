@@ -1,0 +1,280 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/known"
+	"ordeal/harness/search"
+	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+)
+
+// helpIndent is the column at which the description of each flag or command starts.
+const helpIndent = 26
+
+// FlagGroup is a section of a command's full help.
+type FlagGroup struct {
+	// Title is the heading of the section.
+	Title string
+	// Names lists its flags, without dashes.
+	Names []string
+}
+
+// FlagList describes the flags that a command accepts, for its help and its error messages.
+type FlagList struct {
+	// FlagSet defines the flags. It may have others, which the command rejects.
+	FlagSet *flag.FlagSet
+	// Groups holds the accepted flags, in the order of the full help.
+	Groups []FlagGroup
+	// Short names those of them that the short help shows. If it is nil, the short help has all.
+	Short []string
+}
+
+// Names returns the accepted flags, in the order of the full help.
+func (l FlagList) Names() (names []string) {
+	for _, g := range l.Groups {
+		names = append(names, g.Names...)
+	}
+	return names
+}
+
+// Help returns the sections of the full or the short help that describe the flags. Each begins with
+// an empty line. fullHelp is the command that prints the full help, to which the short one refers.
+func (l FlagList) Help(full bool, fullHelp string) string {
+	all := l.Names()
+	shown := slices.DeleteFunc(slices.Clone(all), func(name string) bool {
+		return !full && l.Short != nil && !slices.Contains(l.Short, name)
+	})
+	if len(shown) < len(all) {
+		return l.section(FlagGroup{Title: "Common flags", Names: shown}) +
+			fmt.Sprintf("\n`%s` describes all %d flags.\n", fullHelp, len(all))
+	}
+	var text strings.Builder
+	for _, g := range l.Groups {
+		text.WriteString(l.section(g))
+	}
+	return text.String()
+}
+
+// section returns the help for a group, or "" if it is empty. It omits defaults that are zero.
+func (l FlagList) section(g FlagGroup) string {
+	if len(g.Names) == 0 {
+		return ""
+	}
+	var text strings.Builder
+	fmt.Fprintf(&text, "\n%s:\n", g.Title)
+	for _, name := range g.Names {
+		f := l.FlagSet.Lookup(name)
+		kind, usage := flag.UnquoteUsage(f)
+		isZero := slices.Contains([]string{"", "0", "0s", "false"}, f.DefValue)
+		if !isZero && !strings.Contains(usage, "; the default is ") {
+			usage += " (default " + f.DefValue + ")"
+		}
+		text.WriteString(HelpRow("-"+name+" "+kind, usage))
+	}
+	return text.String()
+}
+
+// HelpRow returns the lines of a help that describe one flag or command, in two columns.
+func HelpRow(term, description string) string {
+	term = "  " + strings.TrimSpace(term)
+	if len(term)+2 > helpIndent {
+		term += "\n" + strings.Repeat(" ", helpIndent)
+	}
+	return fmt.Sprintf("%-*s%s\n", helpIndent, term, search.Wrap(description, search.LineWidth-helpIndent, helpIndent))
+}
+
+// undefinedFlag is the prefix of a parser's error for an unknown flag.
+const undefinedFlag = "flag provided but not defined: "
+
+// invalidValue matches the prefix of a parser's error for an invalid value.
+var invalidValue = regexp.MustCompile(`^invalid value "(.*?)" for flag -(\S+): `)
+
+// UsageError turns an error in the words of package flag into a usage error of one line.
+func (l FlagList) UsageError(err error) error {
+	name, isUnknown := strings.CutPrefix(err.Error(), undefinedFlag)
+	if !isUnknown {
+		return harness.Usagef("%w", errors.New(invalidValue.ReplaceAllString(err.Error(), "-$2=$1: ")))
+	}
+	valid := []string{"-h"}
+	for _, known := range l.Names() {
+		valid = append(valid, "-"+known)
+	}
+	slices.Sort(valid)
+	return harness.Usagef("unknown flag %s %s", name, phrase.Suggest(name, valid))
+}
+
+// commonFlags lists the flags of every Command.
+var commonFlags = []FlagGroup{
+	{
+		Title: "Runs",
+		Names: []string{"workload", "nemesis", "seed", "seeds", "duration", "clients"},
+	},
+	{
+		Title: "Search and shrinking",
+		Names: []string{"until-fail", "for", "known", "base", "cases", "shrink", "repeat"},
+	},
+	{
+		Title: "Output",
+		Names: []string{"out", "keep", "v", "json", "junit"},
+	},
+	{
+		Title: "Advanced",
+		Names: []string{"schedule", "checks", "rate", "consistency"},
+	},
+}
+
+// shortFlags is the default of Command.ShortHelp.
+var shortFlags = []string{"workload", "nemesis", "seed", "seeds", "duration", "until-fail", "for", "out", "v"}
+
+// replayFlags lists the common flags that apply to a replay.
+var replayFlags = []string{"shrink", "repeat", "v", "json"}
+
+// FlagList returns the flags that the command accepts: the common ones, those of the system and
+// those of the command. It must be called before the flags are parsed.
+func (cmd *Command) FlagList() FlagList {
+	own := FlagsExcept(cmd.FlagSet, slices.Concat(commonExcept(), cmd.options)...)
+	groups := append(slices.Clone(commonFlags),
+		FlagGroup{Title: "The system", Names: cmd.options},
+		FlagGroup{Title: "This command", Names: own})
+	groups = cmd.accepted(groups)
+	if !cmd.Wall { // only a replay repeats simulated runs
+		for i, g := range groups {
+			groups[i].Names = slices.DeleteFunc(g.Names, func(name string) bool { return name == "repeat" })
+		}
+	}
+	return FlagList{FlagSet: cmd.FlagSet, Groups: groups, Short: cmd.ShortHelp}
+}
+
+// ReplayFlagList returns the flags that a replay accepts. The system's flags replace recorded values.
+func (cmd *Command) ReplayFlagList() FlagList {
+	cmd.defineInspectFlags(observingFlags)
+	groups := []FlagGroup{
+		{Title: "Flags", Names: slices.Concat(replayFlags, observingFlags)},
+		{Title: "Changes to the system", Names: cmd.options},
+	}
+	return FlagList{FlagSet: cmd.FlagSet, Groups: cmd.accepted(groups)}
+}
+
+// accepted returns the groups without the flags that never apply to this command and system.
+func (cmd *Command) accepted(groups []FlagGroup) []FlagGroup {
+	isRejected := func(name string) bool { return slices.Contains(cmd.Unlisted, name) }
+	for i, g := range groups {
+		groups[i].Names = slices.DeleteFunc(slices.Clone(g.Names), isRejected)
+	}
+	return groups
+}
+
+// listFamilies prints each fault family with its description and variants. -v describes each variant
+// instead, with examples. -json prints each nemesis.Usage.
+func (cmd *Command) listFamilies(ctx context.Context) (checker.Verdict, error) {
+	s, err := cmd.probeFaults(ctx)
+	if err != nil {
+		return "", err
+	}
+	if cmd.JSON {
+		encoder := json.NewEncoder(cmd.Stdout)
+		for _, v := range s.Usages {
+			if err := encoder.Encode(v); err != nil {
+				return "", err
+			}
+		}
+		return checker.OK, nil
+	}
+	if !cmd.Verbose {
+		cmd.printFamilies(s)
+		return checker.OK, nil
+	}
+	for _, v := range nemesis.All().Variants() {
+		cmd.printVariant(v, s)
+	}
+	return checker.OK, nil
+}
+
+// probeFaults returns a summary with the available variants and, if the flags request them, the
+// usages. These are known only once the system has started, so it starts in a minimal run.
+func (cmd *Command) probeFaults(ctx context.Context) (*harness.Summary, error) {
+	c := cmd.Config
+	c.Workload = harness.DefaultWorkload
+	c.Nemesis = harness.DefaultNemesis
+	c.Out = ""
+	c.Duration = time.Millisecond
+	c.ListUsages = cmd.JSON || cmd.Verbose
+	if cmd.Executor != nil {
+		s, err := cmd.Run(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		if s.Kind == known.KindInternal || s.Kind == known.KindNotStarted {
+			return s, s.Err()
+		}
+		return s, nil
+	}
+	if c.System == nil {
+		return new(harness.Summary), nil
+	}
+
+	run, err := harness.Prepare(c)
+	if err != nil {
+		return nil, err
+	}
+	s := run.Summary()
+	if s.Verdict != checker.OK {
+		err = errors.New(s.Reasons[0])
+	}
+	return s, errors.Join(err, run.Close())
+}
+
+// familiesWidth is the width at which the variants of a family are wrapped.
+const familiesWidth = 100
+
+// printFamilies prints one row for each family, given the result of probeFaults.
+func (cmd *Command) printFamilies(s *harness.Summary) {
+	const row = "%-15s  %-26s  %s"
+	fmt.Fprintf(cmd.Stdout, row+"\n", "FAMILY", "EFFECT", "VARIANTS")
+	indent := len(fmt.Sprintf(row, "", "", ""))
+	for _, f := range nemesis.Families() {
+		var variants []string
+		for _, v := range f.Variants {
+			_, name, _ := strings.Cut(v.Name, "/")
+			if s.Available != nil && !s.Available.Includes(v.Name) {
+				name = "(" + cmp.Or(name, "unavailable") + ")"
+			}
+			variants = append(variants, name)
+		}
+		wrapped := search.Wrap(strings.Join(variants, " "), familiesWidth-indent, indent)
+		fmt.Fprintln(cmd.Stdout, strings.TrimSpace(fmt.Sprintf(row, f.Name, f.About, wrapped)))
+	}
+	fmt.Fprintln(cmd.Stdout, "\nSelect families or single variants, as in -nemesis=kill,conf-change/joint.")
+	fmt.Fprintln(cmd.Stdout, "Those in parentheses are unavailable here; -v gives the reasons, and examples.")
+}
+
+// printVariant prints the examples of a variant, or the reason why it has none.
+func (cmd *Command) printVariant(v nemesis.Variant, s *harness.Summary) {
+	usages := xslices.Filter(s.Usages, func(u nemesis.Usage) bool { return u.Variant == v.Name })
+	if len(usages) > 0 && !s.Available.Includes(v.Name) {
+		fmt.Fprintln(cmd.Stdout, usages[0].Unavailable)
+		return
+	}
+	fmt.Fprintln(cmd.Stdout, v.Name+": "+v.About)
+	for _, u := range usages {
+		if u.Unavailable != "" {
+			fmt.Fprintf(cmd.Stdout, "  # %s is %s\n", u.Name, u.Unavailable)
+		} else {
+			example, _, _ := strings.Cut(u.Examples[0], "\n")
+			fmt.Fprintln(cmd.Stdout, "  "+example)
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/cases"
+)
+
+// CasesDir is the default of -cases: the directory of a project whose cases precede each search.
+const CasesDir = "testdata/cases"
+
+// CaseRunPrefix starts the name of the directory of a run that comes from a case's file.
+const CaseRunPrefix = "case-"
+
+// A corpusCase is a regression test.
+type corpusCase struct {
+	*cases.Case
+	// path is the case's file.
+	path string
+}
+
+// caseName returns the name of the case in a file.
+func caseName(path string) string { return strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)) }
+
+// caseDir returns the directory for a failed attempt of the case in a file, or "".
+func (d verifier) caseDir(path string) string {
+	if d.Out == "" {
+		return ""
+	}
+	return filepath.Join(d.Out, CaseRunPrefix+caseName(path)+d.Suffix)
+}
+
+// LoadCases reads the cases that precede a search from a file or a directory, or none from "". The
+// path may be missing if it is the default of -cases.
+func (d *Driver) LoadCases(path string, isDefault bool) error {
+	d.corpus = nil
+	if d.ReplayPath != "" {
+		return nil
+	}
+	paths, err := caseFiles(path)
+	if err != nil && (!isDefault || !errors.Is(err, fs.ErrNotExist)) {
+		return harness.Usagef("-cases=%s: %w", path, err)
+	}
+	for _, file := range paths {
+		c, err := cases.Read(file)
+		if err != nil {
+			return err
+		}
+		d.corpus = append(d.corpus, corpusCase{Case: c, path: file})
+	}
+	if d.Seeds == 0 && len(d.corpus) == 0 {
+		return harness.Usagef("-seeds=0: want 1 or more, since there are no cases in %q", path)
+	}
+	return nil
+}
+
+// caseFiles returns the files that a value of -cases selects: none for "", a file itself, or all entries of
+// a directory that are neither hidden nor a README. Each must be a case, so that none is skipped because
+// of its name.
+func caseFiles(path string) (files []string, err error) {
+	if path == "" {
+		return nil, nil
+	}
+	if info, err := os.Stat(path); err == nil && !info.IsDir() {
+		return []string{path}, nil
+	}
+	entries, err := os.ReadDir(path)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		if !strings.HasPrefix(e.Name(), ".") && !strings.HasPrefix(e.Name(), "README") {
+			files = append(files, filepath.Join(path, e.Name()))
+		}
+	}
+	return files, nil
+}
+
+// runCorpus performs the attempts of each case, and reports whether the search should end with them.
+func (s *search) runCorpus(ctx context.Context) (ends bool, err error) {
+	for _, c := range s.corpus {
+		if builtinSystem(c.Program) != builtinSystem(s.Name) {
+			s.Console.Line("warning: case %s is not run, because it belongs to %s", c.path,
+				cmp.Or(c.Program, "a system of your own"))
+			continue
+		}
+		perform := func() { ends, err = s.runCase(ctx, c) }
+		if s.hooks.AroundCase == nil {
+			perform()
+		} else {
+			s.hooks.AroundCase(caseName(c.path), perform)
+		}
+		if ends || err != nil {
+			break
+		}
+	}
+	if ctx.Err() != nil {
+		return true, nil
+	}
+	return ends, err
+}
+
+// runCase performs the attempts of one case. Unless its failure is fixed, it adds one run to the results.
+func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err error) {
+	dir := s.verifier().caseDir(c.path)
+	a, err := s.verifier().ask(ctx, c.Case, dir)
+	if err != nil {
+		return false, fmt.Errorf("case %s: %w", c.path, err)
+	}
+	if a.Outcome == cases.Fixed {
+		s.casesPassed++
+		s.results.Tally.Checked.merge(checkTally{Cases: s.casesPassed})
+		if s.Verbose || s.Seeds == 0 {
+			s.caseNotes = append(s.caseNotes, fmt.Sprintf("case %s: passed %s", c.path, a.DescribePasses()))
+		}
+		if a.Caveat != "" {
+			s.Console.Line("%s", Wrap(fmt.Sprintf("warning: case %s: %s", c.path, a.Caveat), LineWidth, 2 /* indent */))
+		}
+		return false, nil
+	}
+	note := fmt.Sprintf("case %s: %v", c.path, a)
+	s.caseNotes = append(s.caseNotes, note)
+
+	sum := a.Run
+	if a.Outcome == cases.CannotTell && (sum == nil || !sum.HasNewFailure()) { // a test that has not run is not a pass
+		if sum, err = s.recordUnanswered(c, dir, note); err != nil {
+			return false, err
+		}
+	}
+	s.planned++
+	s.compareWithBase(ctx, sum)
+	ends = s.UntilFail && sum.HasNewFailure()
+	if ends {
+		s.planned = s.verdicts.Count() + 1
+	}
+	return ends, s.add(ctx, sum)
+}
+
+// recordUnanswered returns an INCONCLUSIVE run that stands for a case without an answer. The run
+// replaces the one in dir, unless that is "".
+func (s *search) recordUnanswered(c corpusCase, dir, reason string) (*harness.Summary, error) {
+	sum := harness.Unfinished(checker.INCONCLUSIVE, reason)
+	sum.Kind = "case " + caseName(c.path) + " has no answer"
+	run := s.withUnrecorded(c.Run())
+	run.Out = dir
+	var dirErr error
+	if dir != "" {
+		dirErr = errors.Join(harness.RemoveRun(dir), os.MkdirAll(dir, 0o755))
+	}
+	return sum, errors.Join(dirErr, s.Runner().Record(run, sum))
+}

@@ -1,0 +1,41 @@
+package search_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/search"
+)
+
+// racyExecutor stands in for a system with a bug that needs at least two clients.
+type racyExecutor struct{}
+
+func (racyExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+	if c.Clients < 2 {
+		return &harness.Summary{Verdict: checker.OK}, nil
+	}
+	return &harness.Summary{Verdict: checker.FAIL, Kind: "lost update"}, nil
+}
+
+func ExampleDriver_Shrink() {
+	d := search.Driver{Executor: racyExecutor{}, Workers: 1}
+	large, err := d.Run(context.Background(), harness.Config{
+		Workload: "register",
+		Nemesis:  "none",
+		Duration: 10 * time.Second,
+		Clients:  16,
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	small, err := d.Shrink(context.Background(), large, time.Minute)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(small.Config.Clients, "clients for", small.Config.Duration)
+	// Output: 2 clients for 20ms
+}

@@ -1,0 +1,7 @@
+package search
+
+// FindingsMax is for the external tests.
+const FindingsMax = findingsMax
+
+// PrintFindings exposes Findings.print.
+var PrintFindings = Findings.print

@@ -1,0 +1,77 @@
+package search
+
+import (
+	"cmp"
+	_ "embed"
+	"html/template"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"ordeal/checker/report"
+	"ordeal/harness"
+)
+
+//go:embed overlaps.html.tmpl
+var overlapsText string
+
+// overlapsTemplate renders an overlapPicture.
+var overlapsTemplate = template.Must(template.New("overlaps").Parse(overlapsText))
+
+// overlapPicture has a row for each fault family, and a column for each kind of change.
+type overlapPicture struct {
+	Columns []report.Count
+	// Rows begins with harness.AnyFamily. The families with the most faults follow.
+	Rows []overlapRow
+}
+
+// overlapRow has the bars of one fault family.
+type overlapRow struct {
+	Family string
+	// Faults is the family's share of all faults.
+	Faults bar
+	// Changes has the share of each column that the family has met.
+	Changes []bar
+}
+
+// bar is a part of a total.
+type bar struct{ Count, Total int }
+
+// Percent returns the length of the bar. It rounds up, so that only an empty bar is invisible.
+func (b bar) Percent() int { return int(math.Ceil(100 * float64(b.Count) / float64(max(1, b.Total)))) }
+
+// mergeOverlaps adds to t.Overlaps. It keeps no reference to its argument.
+func (t *Tally) mergeOverlaps(overlaps map[string]harness.Overlap) {
+	for family, o := range overlaps {
+		if t.Overlaps == nil {
+			t.Overlaps = map[string]harness.Overlap{}
+		}
+		sum := t.Overlaps[family]
+		t.Overlaps[family] = harness.Overlap{Faults: sum.Faults + o.Faults, Changes: addCounts(sum.Changes, o.Changes)}
+	}
+}
+
+// DrawOverlaps returns a section of a page that shows which faults have met which changes. It is empty if no
+// fault has taken effect during a workload.
+func (t *Tally) DrawOverlaps() (template.HTML, error) {
+	if len(t.Overlaps) == 0 {
+		return "", nil
+	}
+	picture := overlapPicture{Columns: harness.ChangeCounts(t.Changes, t.Unobserved)}
+	families := slices.SortedFunc(maps.Keys(t.Overlaps), func(a, b string) int {
+		return cmp.Or(t.Overlaps[b].Faults-t.Overlaps[a].Faults, cmp.Compare(a, b))
+	})
+	families = slices.DeleteFunc(families, func(family string) bool { return family == harness.AnyFamily })
+	for _, family := range slices.Insert(families, 0, harness.AnyFamily) {
+		o := t.Overlaps[family]
+		row := overlapRow{Family: family, Faults: bar{Count: o.Faults, Total: t.Overlaps[harness.AnyFamily].Faults}}
+		for _, column := range picture.Columns {
+			row.Changes = append(row.Changes, bar{Count: o.Changes[column.One], Total: column.N})
+		}
+		picture.Rows = append(picture.Rows, row)
+	}
+	var section strings.Builder
+	err := overlapsTemplate.Execute(&section, picture)
+	return template.HTML(section.String()), err
+}

@@ -1,0 +1,421 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/harness"
+	"ordeal/harness/known"
+	"ordeal/internal/phrase"
+)
+
+// internalErrorsMax is the number of consecutive internal errors that ends a search, because the
+// remaining runs would only repeat them.
+const internalErrorsMax = 25
+
+// Results holds the outcome of any number of runs, in bounded space. The zero value is empty.
+type Results struct {
+	// Tally counts all runs.
+	Tally Tally `json:"tally"`
+	// Findings groups the runs that are not OK.
+	Findings Findings `json:"findings"`
+}
+
+// A Series follows the runs of a search, and can thereby continue it in a later process. Its methods
+// are never called concurrently. A run is identified by its workload and its seed.
+type Series interface {
+	// IsDone reports whether an earlier search has performed a run.
+	IsDone(c harness.Config) bool
+	// Admit reports whether a finished run should be added to the Results. An error ends the search.
+	Admit(ctx context.Context, s *harness.Summary) (bool, error)
+	// Record is called once a run has been added to the Results. f is its finding, or nil if the run
+	// is OK. If Record removes the directory of the run, it must clear s.RunDir. An error ends the
+	// search.
+	Record(ctx context.Context, s *harness.Summary, f *Finding) error
+}
+
+// noSeries is the Series of a search that begins and ends in this process.
+type noSeries struct{}
+
+func (noSeries) IsDone(harness.Config) bool { return false }
+
+func (noSeries) Admit(context.Context, *harness.Summary) (bool, error) { return true, nil }
+
+func (noSeries) Record(context.Context, *harness.Summary, *Finding) error { return nil }
+
+// Hooks let a Go test make a subtest of each run and case of a search. Each may be nil. They are
+// never called concurrently, except that others may be called during a function perform.
+type Hooks struct {
+	// AroundRun is Runner.Around, for the runs of seeds.
+	AroundRun func(c harness.Config, perform func())
+	// AroundCase is called with the name of each case, and with a function that runs it.
+	AroundCase func(name string, perform func())
+	// OnFailure is called with each run that keeps the verdict of the search from being OK, and with the
+	// name of its finding. The results of the search describe that finding.
+	OnFailure func(s *harness.Summary, name string)
+}
+
+// search is the state of the loop over seeds, which commands, Go tests and nightly runs share.
+type search struct {
+	*Driver
+	// results receives the runs. It may already hold those of earlier searches.
+	results *Results
+	series  Series
+	hooks   Hooks
+	// caseNotes has a line for each case that has not passed or, on request, for each case.
+	caseNotes []string
+	// omissions has a line for each of Driver.Optional that the search has left out.
+	omissions []string
+	// skipped has the reason for each of Driver.Tests that has skipped itself.
+	skipped map[string]skipRecord
+	// casesPassed counts the cases whose failures are fixed.
+	casesPassed int
+	// comparison holds what is known about the revision of -base.
+	comparison baseComparison
+	// verdicts counts the runs of this search, by their verdicts alone.
+	verdicts Tally
+	// examples holds the summaries of the findings' first runs, or is nil if none will be shrunk.
+	examples map[*Finding]*harness.Summary
+	// matches counts the runs by the names of the rules of Config.Known that match them.
+	matches map[string]int
+	// unavailable has the reasons for the fault families that were unavailable in every run.
+	unavailable []string
+	// began is the start of the search.
+	began time.Time
+	// planned is the number of runs that the flags select.
+	planned int
+	// kept lists the first pageRunsMax runs whose directories remain.
+	kept []keptRun
+	// internalErrors counts the latest consecutive runs that have ended with an internal error.
+	internalErrors int
+}
+
+// newSearch returns a search that has not begun.
+func newSearch(d *Driver, results *Results, series Series) *search {
+	return &search{
+		Driver:     d,
+		results:    results,
+		series:     series,
+		comparison: baseComparison{failures: map[string]*baseRecord{}},
+		matches:    map[string]int{},
+		skipped:    map[string]skipRecord{},
+		began:      time.Now(),
+		planned:    d.Seeds * len(d.Workloads()) * d.Repetitions,
+	}
+}
+
+// Search performs the runs that the flags select and that series has not done, and adds them to
+// results. It returns notes for PrintResults. Cancellation of ctx is not an error.
+func (d *Driver) Search(ctx context.Context, results *Results, series Series) (notes []string, err error) {
+	s := newSearch(d, results, series)
+	err = s.run(ctx)
+	return s.notes(), err
+}
+
+// run performs the cases, the runs without faults, the opening, and then the seeds. It returns the error
+// that has ended the search, or nil.
+func (s *search) run(ctx context.Context) error {
+	defer s.Console.Done()
+	// The progress within a run is shown only if runs do not overlap.
+	if s.workers() == 1 || s.planned == 1 {
+		s.OnProgress = func(p harness.Progress) {
+			s.Console.Status(fmt.Sprintf("run %d, %.0f s: %d operations, %d faults  %s",
+				s.verdicts.Count()+1, p.VirtualS, p.Ops, p.Faults, p.Fault))
+		}
+	}
+	if s.Failed != nil && s.Failed.Ops.OK > 0 { // without a working setup, nothing can be compared
+		s.compareWithBase(ctx, s.Failed)
+	}
+	if s.Failed != nil && s.Failed.HasNewFailure() {
+		if s.FailedEndsSearch() {
+			s.planned = 1
+			return s.add(ctx, s.clearestFailure(ctx))
+		}
+		s.planned++
+		if err := s.add(ctx, s.Failed); err != nil {
+			return err
+		}
+	}
+	if ends, err := s.runCorpus(ctx); err != nil || ends || s.Seeds == 0 {
+		return err
+	}
+	if failed, err := s.runBaseline(ctx); err != nil || failed {
+		return err
+	}
+	if ends, err := s.runOpening(ctx); err != nil || ends {
+		return err
+	}
+	if err := s.runSeeds(ctx); err != nil {
+		return err
+	}
+	s.comparison.notes = s.compareRates(ctx)
+	return nil
+}
+
+// FailedEndsSearch reports whether a search will perform no runs if the failure of Failed is new. An
+// unattended search continues if that run had successes and faults, because its failure may be a rare one.
+func (d *Driver) FailedEndsSearch() bool {
+	if d.Failed == nil {
+		return false
+	}
+	return !d.Unattended || d.UntilFail || d.Failed.Ops.OK == 0 || d.Failed.Attempted() == 0
+}
+
+// clearestFailure returns Failed or, if that has a wrong result without any fault, a run of Baseline that
+// fails too. Such a run has calls that can be shrunk, and enough load to tell a fix from a higher threshold.
+func (s *search) clearestFailure(ctx context.Context) *harness.Summary {
+	if s.Baseline == 0 || s.Failed.Ops.OK == 0 || s.Failed.Attempted() > 0 || s.Failed.Stack != "" {
+		return s.Failed
+	}
+	c := baselineFor(s.Driver, s.Failed.Workload)
+	c.Schedule, c.Companions, c.Reads = "", nil, s.Failed.Config.Reads
+	if preserveFailure(s.Driver, c.Out) != nil {
+		return s.Failed
+	}
+	sum, err := s.Run(ctx, c)
+	if err != nil || !sum.HasNewFailure() || sum.Kind != s.Failed.Kind {
+		return s.Failed
+	}
+	sum.Warnings = append(sum.Warnings, s.Failed.Warnings...) // they may name a mistake in the client
+	return sum
+}
+
+// runOpening performs the run of Opening, and reports whether the search ends with it.
+func (s *search) runOpening(ctx context.Context) (ends bool, err error) {
+	if s.Opening == "" {
+		return false, nil
+	}
+	c := s.ConfigFor(s.Workloads()[0], s.Seed).WithSchedule(s.Opening)
+	if c.Out != "" {
+		c.Out += "-opening"
+	}
+	var addErr error
+	err = s.Runner().Each(ctx, slices.Values([]harness.Config{c}), func(_ int, sum *harness.Summary) bool {
+		s.compareWithBase(ctx, sum)
+		ends = s.UntilFail && sum.HasNewFailure()
+		s.planned++
+		addErr = s.add(ctx, sum)
+		return true
+	})
+	if ends {
+		s.planned = s.verdicts.Count()
+	}
+	return ends, cmp.Or(err, addErr)
+}
+
+// runSeeds performs the runs that the selector chooses.
+func (s *search) runSeeds(ctx context.Context) error {
+	selector := newSelector(s.Driver, s.series)
+	var addErr, preserveErr error
+	configs := func(yield func(harness.Config) bool) {
+		for c := range selector.configs {
+			// Save an earlier failure before the new run replaces its directory.
+			preserveErr = preserveFailure(s.Driver, c.Out)
+			if preserveErr != nil || !yield(c) {
+				return
+			}
+		}
+	}
+
+	var last *harness.Summary
+	runner := s.Runner()
+	runner.Around = s.hooks.AroundRun
+	err := runner.Each(ctx, configs, func(_ int, sum *harness.Summary) bool {
+		s.retireTest(selector, sum)
+		s.compareWithBase(ctx, sum)
+		ends := s.UntilFail && sum.HasNewFailure()
+		if ends && s.workers() > 1 {
+			last = sum // the other runs are canceled first, since they would delay the replay
+			return false
+		}
+		s.sampleRates(sum)
+		addErr = s.add(ctx, sum)
+		return addErr == nil && !ends
+	})
+	if last != nil {
+		addErr = s.add(ctx, last)
+	}
+	return cmp.Or(err, addErr, preserveErr)
+}
+
+// runBaseline performs the runs of Baseline, and reports whether one has a new failure or a client
+// that does not work. In a run with faults, such a failure would be attributed to whichever fault was
+// active at the time.
+func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
+	if s.Baseline == 0 || s.Nemesis == NoFaults || s.Schedule != "" {
+		return false, nil
+	}
+	var configs []harness.Config
+	for _, workload := range s.Workloads() {
+		c := baselineFor(s.Driver, workload)
+		if s.series.IsDone(c) {
+			continue
+		}
+		if err := preserveFailure(s.Driver, c.Out); err != nil {
+			return false, err
+		}
+		configs = append(configs, c)
+	}
+	var addErr error
+	err = s.Runner().Each(ctx, slices.Values(configs), func(_ int, sum *harness.Summary) bool {
+		if slices.Contains(s.Optional, sum.Workload) && isUnimplemented(sum) {
+			s.omitWorkload(sum)
+			return true
+		}
+		s.compareWithBase(ctx, sum)
+		failed = sum.HasNewFailure() || sum.Kind == known.KindInvalidSetup
+		addErr = s.addBaseline(ctx, sum, failed)
+		return addErr == nil && !failed
+	})
+	if failed {
+		s.planned = s.verdicts.Count()
+		s.Console.Line("the search ends, because a run without faults was not OK")
+	}
+	return failed, cmp.Or(err, addErr)
+}
+
+// isUnimplemented reports whether a run without faults suggests that the server lacks the calls of its workload.
+func isUnimplemented(sum *harness.Summary) bool {
+	return sum.Kind == known.KindInvalidSetup || (sum.Verdict != checker.OK && sum.Ops.OK == 0 && sum.Stack == "")
+}
+
+// omitWorkload removes the workload of a run from the search, and notes that in the results.
+func (s *search) omitWorkload(sum *harness.Summary) {
+	s.Workload = strings.Join(slices.DeleteFunc(s.Workloads(), func(name string) bool { return name == sum.Workload }), ",")
+	s.omissions = append(s.omissions, fmt.Sprintf("the workload %s was left out, because its calls fail without faults: %s",
+		sum.Workload, phrase.Clip(sum.Reason(), headlineMax)))
+}
+
+// baselineFor returns a run of the first seed without faults that lasts at most Baseline. Its
+// directory is kept only if the run is not OK.
+func baselineFor(d *Driver, workload string) harness.Config {
+	c := d.ConfigFor(workload, d.Seed)
+	c.Nemesis = NoFaults
+	c.Duration = min(c.Duration, d.Baseline)
+	c.FailedOnly = true
+	if c.Out != "" {
+		c.Out += "-no-faults"
+	}
+	return c
+}
+
+// addBaseline counts a run of the baseline if it has failed or has met an internal error. Other such
+// runs are too short to mean anything, and leave no directory.
+func (s *search) addBaseline(ctx context.Context, sum *harness.Summary, failed bool) error {
+	if failed || sum.Kind == known.KindInternal || sum.Cause().Status == known.StatusOnBase {
+		s.planned++
+		return s.add(ctx, sum)
+	}
+	if sum.RunDir == "" {
+		return nil
+	}
+	return harness.RemoveRun(sum.RunDir)
+}
+
+// add counts, records and prints a finished run. An error does not stop the remaining steps; add
+// returns the first one.
+func (s *search) add(ctx context.Context, sum *harness.Summary) error {
+	if isSkipped(sum) {
+		return s.addSkipped(sum)
+	}
+	if isAdmitted, err := s.series.Admit(ctx, sum); !isAdmitted {
+		return err
+	}
+	s.results.Tally.Add(sum)
+	s.verdicts.Add(&harness.Summary{Verdict: sum.Verdict, Failures: sum.Failures})
+	s.noteUnavailable(sum)
+	f := s.results.Findings.Add(sum)
+	if f != nil && f.Runs == 1 {
+		s.SetExample(ctx, f, sum)
+		if s.examples != nil {
+			s.examples[f] = sum
+		}
+	}
+
+	if s.hooks.OnFailure != nil && f != nil && f.affectsVerdict() {
+		s.hooks.OnFailure(sum, f.Name)
+	}
+	recordErr := s.series.Record(ctx, sum, f)
+	knownErr := s.noteKnown(sum, f)
+	if sum.RunDir != "" {
+		s.keep(sum)
+	}
+	printErr := s.printer().printSummary(sum)
+	s.Console.Status(s.progress())
+	return cmp.Or(recordErr, knownErr, printErr, s.countInternalErrors(sum))
+}
+
+// SetExample makes a run the example of its finding. It first replays a new failure, to check that
+// the failure repeats. An error is printed instead of returned, so that it does not end a search.
+func (d *Driver) SetExample(ctx context.Context, f *Finding, sum *harness.Summary) {
+	if sum.HasNewFailure() {
+		if err := d.checkReplay(ctx, sum); err != nil {
+			d.Console.Line("ordeal: replay %s: %v", sum.Title(), err)
+		}
+	}
+	f.Example = exampleOf(sum)
+}
+
+// countInternalErrors returns an error if sum is the last of internalErrorsMax consecutive runs that
+// have ended with an internal error.
+func (s *search) countInternalErrors(sum *harness.Summary) error {
+	if sum.Kind != known.KindInternal {
+		s.internalErrors = 0
+		return nil
+	}
+	s.internalErrors++
+	if s.internalErrors < internalErrorsMax {
+		return nil
+	}
+	return fmt.Errorf("the search ends, because %d consecutive runs had an %w", s.internalErrors, harness.ErrInternal)
+}
+
+// preserveFailure renames dir if it holds a run that failed in real time, which cannot be
+// reproduced exactly. The new name is dir with the first unused suffix of the form "-failed-1". Any
+// other run in dir is left for the new run to replace.
+func preserveFailure(d *Driver, dir string) error {
+	if dir == "" {
+		return nil
+	}
+	s, err := harness.ReadSummary(dir)
+	if err != nil {
+		return nil // RemoveRun decides whether dir may be replaced
+	}
+	// A simulated run whose process died has no trace hash either.
+	realTime := s.TraceHash == "" && s.HasRecords()
+	if s.Verdict != checker.FAIL || !realTime {
+		return nil
+	}
+
+	var to string
+	for n := 1; to == "" || exists(to); n++ {
+		to = fmt.Sprintf("%s-failed-%d", dir, n)
+	}
+	s.RunDir = dir
+	if err := MoveRun(s, to); err != nil {
+		return fmt.Errorf("keep the earlier failed run: %w", err)
+	}
+	d.Console.Line("moved the earlier run in %s, which failed in real time, to %s", dir, to)
+	return nil
+}
+
+// MoveRun renames the directory of a run, and updates its replay command in s and in its files.
+func MoveRun(s *harness.Summary, to string) error {
+	if err := os.Rename(s.RunDir, to); err != nil {
+		return err
+	}
+	s.Replay = strings.Replace(s.Replay, s.RunDir, to, 1)
+	s.RunDir = to
+	s.Config.Out = to
+	summaryErr := harness.WriteSummary(to, s)
+	reportErr := harness.UpdateReport(to, func(page *report.Data) { page.Replay = s.Replay })
+	return errors.Join(summaryErr, reportErr)
+}

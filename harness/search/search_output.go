@@ -1,0 +1,338 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"fmt"
+	"html/template"
+	"io"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/harness"
+	"ordeal/harness/known"
+	"ordeal/internal/phrase"
+)
+
+// barWidth is the width of the progress bar, in characters.
+const barWidth = 16
+
+// SearchAndReport performs a search, prints and writes the results, and shrinks the first of the
+// findings. After an error or a signal, it still reports the runs that have finished, and the verdict
+// is at best INCONCLUSIVE if planned runs are missing.
+func (d *Driver) SearchAndReport(ctx context.Context, hooks Hooks) (checker.Verdict, error) {
+	s := newSearch(d, new(Results), noSeries{})
+	s.hooks = hooks
+	s.examples = map[*Finding]*harness.Summary{}
+	err := s.run(ctx)
+	runs := s.verdicts.Count()
+	if err != nil && runs == 0 {
+		return "", err
+	}
+	if s.Tests != nil && runs+len(s.skipped) == 0 && ctx.Err() == nil {
+		return "", harness.Usagef("no subtest matches -run and -skip; `go test -v` prints their names")
+	}
+
+	verdict := s.results.Findings.Verdict()
+	onlyCasesPassed := s.Seeds == 0 && s.casesPassed > 0 && ctx.Err() == nil
+	if runs == 0 && !onlyCasesPassed {
+		verdict = checker.INCONCLUSIVE
+	}
+	notes := s.notes()
+	junit := JUnit{Name: s.Name}
+	if s.Tests != nil {
+		junit.addTests(s)
+	} else {
+		junit.addPassed(&s.results.Tally)
+	}
+	junit.AddFindings(s.results.Findings)
+	// A signal is a normal way to end an open-ended search, but it leaves a fixed one incomplete.
+	openEnded := s.UntilFail || s.For > 0
+	cutShort := err != nil || (ctx.Err() != nil && !openEnded)
+	if left := s.planned - runs; left > 0 && cutShort {
+		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
+		note := fmt.Sprintf("%d of %d runs did not finish", left, s.planned)
+		notes = append(notes, note)
+		junit.AddError("runs", "unfinished", note)
+	} else if ctx.Err() != nil {
+		notes = append(notes, "the search was interrupted")
+	}
+
+	elapsed := time.Since(s.began)
+	coverageErr := s.results.Tally.Coverage.Write(s.Out)
+	page, pageErr := s.writePage(verdict, elapsed, notes)
+	var junitErr error
+	if s.JUnit != "" {
+		junit.seconds = elapsed.Seconds()
+		junitErr = junit.Write(s.JUnit)
+	}
+	err = cmp.Or(err, coverageErr, pageErr, junitErr)
+	if !s.JSON {
+		s.printOutcome(ctx, verdict, elapsed, notes, page, err == nil /* mayShrink */)
+	}
+	return verdict, err
+}
+
+// printOutcome prints the results of a search, whose page may be "". With mayShrink, it shrinks the
+// most important finding.
+func (s *search) printOutcome(
+	ctx context.Context, verdict checker.Verdict, elapsed time.Duration, notes []string, page string, mayShrink bool,
+) {
+	if s.results.Tally.Coverage.Runs > 0 && s.Out != "" {
+		notes = append(notes, "coverage: "+filepath.Join(s.Out, harness.CoveragePage))
+	}
+	open := s.printer().printTally(s.results, elapsed, notes)
+	if s.Tests != nil {
+		s.printer().printTestFindings(s.results)
+	} else if len(open) > 0 {
+		open[1:].print(s.Stdout, s.Verbose)
+		first := *open[0]
+		if mayShrink {
+			first = s.shrinkExample(ctx, first, s.examples[open[0]])
+		}
+		s.printer().printVerdict(verdict)
+		s.printer().printEnding(first)
+		return
+	}
+	s.printer().printVerdict(verdict)
+	// The suggestion gives way to anything else that the reader should see, so that the results stay short.
+	if s.FailingCommand != "" && verdict == checker.OK && s.isUneventful(notes) {
+		fmt.Fprintln(s.Stdout, "to see a failure, plant a bug:", s.FailingCommand)
+	}
+	switch {
+	case page != "":
+		fmt.Fprintln(s.Stdout, "report:", page)
+	case len(s.kept) == 1 && verdict != checker.FAIL:
+		s.printer().printPage(s.kept[0].Example)
+	}
+}
+
+// isUneventful reports whether the results have no notes, findings, excuses or warnings.
+func (s *search) isUneventful(notes []string) bool {
+	tally := &s.results.Tally
+	warnings := s.printer().describeWarnings(tally)
+	return len(notes) == 0 && len(s.results.Findings) == 0 && len(tally.Excused) == 0 && len(warnings) == 0
+}
+
+// notes returns lines about the cases and the unavailable faults, and one line for each -known flag.
+func (s *search) notes() []string {
+	lines := slices.Concat(s.caseNotes, s.omissions, s.printer().describeUnavailable(s.unavailable), s.comparison.notes)
+	lines = append(lines, s.describeSkipped()...)
+	for _, name := range s.KnownLabels {
+		if s.matches[name] == 0 {
+			lines = append(lines, "known failure: "+name+": never matched")
+		} else {
+			lines = append(lines, "known failure: "+name+": "+plural(s.matches[name], "run"))
+		}
+	}
+	return lines
+}
+
+// noteUnavailable keeps the fault families that were unavailable in all runs so far.
+func (s *search) noteUnavailable(sum *harness.Summary) {
+	if s.verdicts.Count() == 1 {
+		s.unavailable = slices.Clone(sum.Unavailable)
+	}
+	s.unavailable = slices.DeleteFunc(s.unavailable, func(reason string) bool {
+		return !slices.Contains(sum.Unavailable, reason)
+	})
+}
+
+// noteKnown prints a line for the first run that each rule of a -known flag matches. With -v, it does
+// so for all rules, and for the first run of a documented finding. f is the finding of the run, or nil.
+//
+// To bound the disk space, noteKnown removes the directory of a run that only repeats a known or
+// documented failure, or a frequent failure of a Go test, as if the run had passed. The error is that of
+// the removal.
+func (s *search) noteKnown(sum *harness.Summary, f *Finding) (err error) {
+	if f == nil {
+		return nil
+	}
+	where := sum.Title()
+	if sum.RunDir != "" {
+		where += " (" + filepath.Join(sum.RunDir, harness.ReportFile) + ")"
+	}
+	isAbundant := s.Tests != nil && f.Runs > testRunsKeptMax
+	needed := (f.Status == known.StatusNew && !isAbundant) || filepath.Base(f.Example.Dir) == filepath.Base(sum.RunDir)
+	for _, name := range sum.Failures.Rules() {
+		s.matches[name]++
+		if s.matches[name] > 1 {
+			continue
+		}
+		needed = true
+		if s.Verbose || slices.Contains(s.KnownLabels, name) {
+			s.Console.Line("known failure: %s: first in %s", name, where)
+		}
+	}
+	if s.Verbose && f.Status == known.StatusDocumented && f.Runs == 1 {
+		s.Console.Line("documented failure: %s: first in %s", f.Name, where)
+		for _, reason := range slices.Concat(f.Example.Related, f.Example.Context) {
+			s.Console.Line("  %s", Wrap(phrase.Clip(reason, headlineMax), LineWidth, 2))
+		}
+	}
+
+	if !needed && sum.Config.FailedOnly && sum.RunDir != "" {
+		err = harness.RemoveRun(sum.RunDir)
+		sum.RunDir = ""
+	}
+	return err
+}
+
+// printSummary prints a summary if -json or -v is set. It first clears the status line, which would
+// otherwise mix with the output.
+func (d printer) printSummary(s *harness.Summary) (err error) {
+	if d.JSON {
+		d.Console.Done()
+		return harness.WriteJSON(d.Stdout, s)
+	}
+	if d.Verbose {
+		d.Console.Done()
+		lines := []string{s.String()}
+		for _, line := range s.DescribeChecks() {
+			lines = append(lines, "  "+Wrap(line, LineWidth-4, 4))
+		}
+		_, err = fmt.Fprintln(d.Stdout, strings.Join(lines, "\n"))
+	}
+	return err
+}
+
+// progress returns the status line. It has a bar and an estimate of the remaining time, unless the
+// search has no fixed end. At least one run must have finished.
+func (s *search) progress() string {
+	elapsed := time.Since(s.began)
+	headline := s.verdicts.Headline(elapsed)
+	share := min(1, float64(s.verdicts.Count())/float64(s.planned))
+	if s.For > 0 {
+		// The search ends with its runs or its time, whichever is used up first.
+		share = min(1, max(share, elapsed.Seconds()/s.For.Seconds()))
+	} else if s.UntilFail && !s.SeedsGiven {
+		return headline
+	}
+	bar := strings.Repeat("#", int(share*barWidth))
+	left := time.Duration(float64(elapsed) * (1 - share) / share)
+	return fmt.Sprintf("[%-*s] %s; %v left", barWidth, bar, headline, left.Round(time.Second))
+}
+
+// describeUnavailable returns lines about the requested faults that the system does not support.
+// Unless -v is set, it replaces many reasons with a count. -nemesis=all requests only the supported
+// faults, so the others are then merely counted, and only with -v.
+func (d printer) describeUnavailable(reasons []string) []string {
+	const listedMax = 3
+	switch {
+	case len(reasons) > 0 && d.Verbose && d.Nemesis == harness.DefaultNemesis:
+		return []string{fmt.Sprintf("unavailable fault families: %d (-nemesis=list -v gives the reasons)", len(reasons))}
+	case d.Nemesis == harness.DefaultNemesis:
+		return nil
+	case d.Verbose:
+		return reasons
+	case len(reasons) > listedMax:
+		return []string{fmt.Sprintf("unavailable fault families: %d (-v lists the reasons)", len(reasons))}
+	}
+	return reasons
+}
+
+const (
+	// searchPageFile is the page of the latest search, in the directory of -out.
+	searchPageFile = "runs.html"
+	// pageRunsMax bounds the runs that the page lists.
+	pageRunsMax = 1000
+)
+
+//go:embed search_page.html.tmpl
+var searchPageText string
+
+// keptRun is a run whose directory remains, as the page of a search lists it.
+type keptRun struct {
+	Example
+	// Outcome is Summary.Outcome.
+	Outcome string
+	// Operations counts the operations of all clients.
+	Operations int
+	// Counts holds the numbers of faults and changes under load, by their names in the plural.
+	Counts map[string]int
+}
+
+// keep records that the directory of a run remains.
+func (s *search) keep(sum *harness.Summary) {
+	if len(s.kept) == pageRunsMax {
+		return
+	}
+	run := keptRun{Example: exampleOf(sum), Outcome: sum.Outcome(), Operations: sum.Ops.All(), Counts: map[string]int{}}
+	faults, _ := harness.FaultCounts(sum.Overlaps)
+	for _, c := range append(faults, harness.ChangeCounts(sum.Changes, sum.Unobserved)...) {
+		run.Counts[c.Many] = c.N
+	}
+	s.kept = append(s.kept, run)
+}
+
+// keptInOrder returns the kept runs by workload and seed. Those without operations come last, because their
+// reports show the least.
+func (s *search) keptInOrder() []keptRun {
+	return slices.SortedStableFunc(slices.Values(s.kept), func(a, b keptRun) int {
+		return cmp.Or(
+			cmp.Compare(min(b.Operations, 1), min(a.Operations, 1)),
+			cmp.Compare(a.Workload, b.Workload),
+			cmp.Compare(a.Seed, b.Seed),
+		)
+	})
+}
+
+// BadgeClass returns the CSS class for a verdict, or for a result of Summary.Outcome or Finding.Outcome. A
+// known failure has none, and so does not get the color of FAIL.
+func BadgeClass(outcome any) string {
+	verdict := checker.Verdict(fmt.Sprint(outcome))
+	if !slices.Contains(harness.Verdicts, verdict) {
+		return ""
+	}
+	return strings.ToLower(string(verdict))
+}
+
+// writePage writes the page of the search, which has its results and links to the reports of its
+// runs. It returns the path of the page, or "" if the search needs none, because it has kept no run
+// or has performed only one.
+func (s *search) writePage(verdict checker.Verdict, elapsed time.Duration, notes []string) (path string, err error) {
+	if len(s.kept) == 0 || s.verdicts.Count() == 1 {
+		return "", nil
+	}
+	page := template.Must(template.New("").Funcs(template.FuncMap{
+		"class":      BadgeClass,
+		"hasClients": hasClients,
+		"link": func(e Example) string {
+			address := url.URL{Path: filepath.Base(e.Dir) + "/" + pageOf(e.Dir, e.Kind)}
+			return address.String()
+		},
+	}).Parse(searchPageText))
+
+	tally := &s.results.Tally
+	faults, _ := harness.FaultCounts(tally.Overlaps)
+	var details strings.Builder
+	s.printer().printDetails(&details, tally)
+	path = filepath.Join(s.Out, searchPageFile)
+	err = harness.ReplaceFile(path, func(w io.Writer) error {
+		return page.Execute(w, map[string]any{
+			"CSS":         template.CSS(report.BaseCSS()),
+			"Verdict":     verdict,
+			"Headline":    tally.Headline(elapsed),
+			"Began":       s.began.UTC().Format("2006-01-02 15:04 UTC"),
+			"Lines":       append(s.printer().describeTally(tally), notes...),
+			"Findings":    s.results.Findings.Sorted(),
+			"Tally":       tally,
+			"Columns":     append(faults, harness.ChangeCounts(tally.Changes, tally.Unobserved)...),
+			"Runs":        s.keptInOrder(),
+			"Unlisted":    s.verdicts.Count() - len(s.kept),
+			"Details":     strings.TrimSpace(details.String()),
+			"Unavailable": s.unavailable,
+			"HasGoTests":  s.Tests != nil,
+		})
+	})
+	if err != nil {
+		return "", err
+	}
+	return path, nil
+}

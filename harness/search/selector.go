@@ -1,0 +1,218 @@
+package search
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
+	"ordeal/workloads"
+)
+
+// A selector decides which runs a search performs. It only chooses among workloads and seeds, and
+// never changes how a seed generates its run, so each run can be replayed from its own summary.
+//
+// A search with -seeds performs every seed of every workload, and the workloads take turns. An
+// open-ended search makes three choices for each run:
+//
+//  1. The group of workloads that has had the fewest runs. The key-value workloads form one group,
+//     because they run nearly the same code of a server. The workload pd takes turns with them.
+//     Every other workload has an interface of its own, and is a group of its own.
+//  2. The workload of that group that has had the fewest runs, with its next seed.
+//  3. The companions, if the system can run several workloads on one cluster.
+//
+// No choice depends on the result of a run, so a search performs the same runs on any number of cores.
+
+// One run in soloOdds has no companions, because some bugs need a system that is idle at times.
+const soloOdds = 5
+
+// selector is the state of that selection. It is not safe for concurrent use.
+type selector struct {
+	*Driver
+	// series has the runs of earlier searches.
+	series Series
+	// sources has an element for each of Driver.Workloads, in the same order.
+	sources []*seedSource
+	// groups partitions the sources.
+	groups []*workloadGroup
+}
+
+// seedSource offers the seeds of one workload in ascending order.
+type seedSource struct {
+	// workload is the name of the workload.
+	workload string
+	// group is the group that the workload belongs to.
+	group *workloadGroup
+	// offered counts the seeds that have been run or skipped, up to Flags.Seeds.
+	offered int
+	// selected is set once the workload has had a run.
+	selected bool
+}
+
+// workloadGroup is a set of workloads that together get one share of the runs.
+type workloadGroup struct {
+	members []*seedSource
+	// runs counts the runs that were selected from the members.
+	runs int
+}
+
+// IsOpenEnded reports whether the search runs until a failure or a time limit, rather than for a
+// number of seeds.
+func (d *Driver) IsOpenEnded() bool { return (d.UntilFail || d.For > 0) && !d.SeedsGiven }
+
+// Configs yields the runs that the flags select, until the -for duration has elapsed. It
+// interleaves the workloads, so that a bug that only one of them finds is found early. With
+// -workload=register,scan -seeds=2, the order is register-1, scan-1, register-2, scan-2. In an
+// open-ended search, some workloads get more seeds than others, and runs may have companions.
+func (d *Driver) Configs(yield func(harness.Config) bool) { newSelector(d, noSeries{}).configs(yield) }
+
+// newSelector returns a selector that omits the runs that series has done.
+func newSelector(d *Driver, series Series) *selector {
+	s := &selector{Driver: d, series: series}
+	keyValue := new(workloadGroup)
+	for _, name := range d.Workloads() {
+		group := new(workloadGroup)
+		if load := workloadNamed(name); d.Tests == nil && d.IsOpenEnded() && (load.IsKeyValue() || !load.HasClients()) {
+			group = keyValue
+		}
+		if len(group.members) == 0 {
+			s.groups = append(s.groups, group)
+		}
+		source := &seedSource{workload: name, group: group}
+		group.members = append(group.members, source)
+		s.sources = append(s.sources, source)
+	}
+	return s
+}
+
+// workloadNamed returns one of Driver.Workloads.
+func workloadNamed(name string) workloads.Workload {
+	load, _ := workloads.ByName(name) // CheckWorkloads has reported the error
+	return load
+}
+
+// configs yields the selected runs, until the seeds or the -for duration are used up.
+func (s *selector) configs(yield func(harness.Config) bool) {
+	began := time.Now()
+	expired := func() bool {
+		incomplete := s.TestsEachWorkload && s.firstUntested() != nil
+		return s.For > 0 && time.Since(began) >= s.For && !incomplete
+	}
+	for sources := s.nextSources(); sources != nil; sources = s.nextSources() {
+		next, found := s.nextCandidate(sources)
+		if !found {
+			continue // an earlier search has done the remaining seeds of these sources
+		}
+		next.source.selected = true
+		next.source.group.runs++
+		for n := range s.Repetitions {
+			if !yield(repetition(next.config, n)) || expired() {
+				return
+			}
+		}
+	}
+}
+
+// nextSources returns the sources that supply the next run, or nil if none has seeds left. Every
+// workload gets one run before any gets a second.
+func (s *selector) nextSources() []*seedSource {
+	if source := s.firstUntested(); source != nil {
+		return []*seedSource{source}
+	}
+	var next *workloadGroup
+	for _, group := range s.groups {
+		if slices.ContainsFunc(group.members, s.hasSeeds) && (next == nil || group.runs < next.runs) {
+			next = group
+		}
+	}
+	if next == nil {
+		return nil
+	}
+	return next.members
+}
+
+// firstUntested returns the first source that has seeds left and has had no run, or nil.
+func (s *selector) firstUntested() *seedSource {
+	for _, source := range s.sources {
+		if !source.selected && s.hasSeeds(source) {
+			return source
+		}
+	}
+	return nil
+}
+
+// hasSeeds reports whether a source has seeds left to offer.
+func (s *selector) hasSeeds(source *seedSource) bool { return source.offered < s.Seeds }
+
+// retire ends the runs of a workload, and returns the number of its seeds that will not be run.
+func (s *selector) retire(workload string) (omitted int) {
+	source := xslices.Find(s.sources, func(source *seedSource) bool { return source.workload == workload })
+	omitted = s.Seeds - source.offered
+	source.offered = s.Seeds
+	return omitted
+}
+
+// offer is a candidate for a run.
+type offer struct {
+	config harness.Config
+	source *seedSource
+}
+
+// nextCandidate returns the next run that the series has not done. The sources take turns. It returns
+// false if they have no seeds left.
+func (s *selector) nextCandidate(sources []*seedSource) (_ offer, found bool) {
+	for {
+		source := slices.MinFunc(sources, func(a, b *seedSource) int { return cmp.Compare(a.offered, b.offered) })
+		if !s.hasSeeds(source) {
+			return offer{}, false
+		}
+		c := s.ConfigFor(source.workload, s.Seed+uint64(source.offered)*max(1, s.Stride))
+		source.offered++
+		if s.series.IsDone(c) {
+			continue
+		}
+		// No flag selects companions, so only its directory can repeat such a run.
+		if s.IsOpenEnded() && s.SharesCluster && s.Out != "" {
+			c.Companions = s.companions(source, c.Seed)
+		}
+		return offer{config: c, source: source}, true
+	}
+}
+
+// companions chooses the companions of a run. It takes each workload that is compatible with those
+// before it. Paced workloads come first, because they lose nothing as companions. The order is
+// otherwise random, and each group is equally likely to come next.
+func (s *selector) companions(main *seedSource, seed uint64) (names []string) {
+	rng := rand.New(rand.NewPCG(seed, uint64(slices.Index(s.sources, main))))
+	if xrand.OneIn(rng, soloOdds) {
+		return nil
+	}
+	// Among exponential delays, each is the shortest with a probability inverse to its mean.
+	delays := map[string]float64{}
+	var left []workloads.Workload
+	for _, source := range s.sources {
+		delays[source.workload] = rng.ExpFloat64() * float64(len(source.group.members))
+		left = append(left, workloadNamed(source.workload))
+	}
+	slices.SortFunc(left, func(x, y workloads.Workload) int {
+		switch {
+		case x.Paced && !y.Paced:
+			return -1
+		case y.Paced && !x.Paced:
+			return 1
+		}
+		return cmp.Compare(delays[x.Name], delays[y.Name])
+	})
+	for taken := workloadNamed(main.workload); ; {
+		left = slices.DeleteFunc(left, func(w workloads.Workload) bool { return !w.CanShare(taken) })
+		if len(left) == 0 {
+			slices.Sort(names)
+			return names
+		}
+		taken = left[0]
+		names = append(names, taken.Name)
+	}
+}

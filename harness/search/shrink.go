@@ -1,0 +1,111 @@
+package search
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/internal/shrink"
+)
+
+// DefaultShrink is the processor time for shrinking a simulated run. It is doubled for real-time
+// runs.
+const DefaultShrink = 30 * time.Second
+
+// Shrink returns the smallest run that it finds within the budget, and that fails in the same way as
+// s; see [shrink.Run].
+func (d *Driver) Shrink(ctx context.Context, s *harness.Summary, budget time.Duration) (*harness.Summary, error) {
+	small, _, err := d.shrink(ctx, s, budget)
+	return small, err
+}
+
+// shrink is Shrink, and also describes the attempts.
+func (d *Driver) shrink(
+	ctx context.Context, s *harness.Summary, budget time.Duration,
+) (*harness.Summary, shrink.Effort, error) {
+	if s.Config.GoTest != nil { // it has no faults and no calls to remove
+		return s, shrink.Effort{}, nil
+	}
+	defer d.Console.Done()
+	return shrink.Run(ctx, s, shrink.Options{
+		Runner:  d.Runner(),
+		Budget:  budget,
+		Passes:  d.Passes,
+		Status:  d.Console.Status,
+		Inspect: d.checkReplay,
+	})
+}
+
+// retryFactor multiplies a budget that was too short, for the suggested next one.
+const retryFactor = 4
+
+// ShrinkAndPrint shrinks a failed run with the budget of -shrink, and prints the size of
+// the result. It then makes the case of the failure, with the same budget again. It returns
+// the smaller run, or else s.
+//
+// It does nothing if that budget is 0 or the run has not failed. Errors are printed instead of
+// returned, so that they do not hide the verdict.
+func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harness.Summary {
+	if d.ShrinkBudget == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
+		return s
+	}
+	w := d.Stdout
+	fmt.Fprintln(w)
+	d.printer().printPage(exampleOf(s)) // the user can read it meanwhile
+	limit := fmt.Sprintf("%v of processor time", d.ShrinkBudget)
+	if s.Config.Wall {
+		limit = d.ShrinkBudget.String()
+	}
+	if s.Config.GoTest == nil {
+		d.Console.Line("shrinking %s for at most %s (-shrink=0 skips this)", s.Title(), limit)
+	}
+	small, effort, err := d.shrink(ctx, s, d.ShrinkBudget)
+	switch {
+	case errors.Is(err, harness.ErrInternal):
+		fmt.Fprintf(w, "shrinking failed: %v\n%s\n", err, harness.InternalAdvice)
+	case err != nil:
+		fmt.Fprintf(w, "shrinking failed: %v\n", err)
+	case s.Config.GoTest != nil:
+	case small == s:
+		fmt.Fprintf(w, "found no smaller run with the same failure in %s\n", plural(effort.Attempts, "attempt"))
+	case small.Ops.All() == s.Ops.All() && len(small.Faults) == len(s.Faults):
+		fmt.Fprintf(w, "shrinking simplified the run, which still has %s\n", shrink.Size(small))
+	default:
+		fmt.Fprintf(w, "shrunk to %s, from %s\n", shrink.Size(small), shrink.Size(s))
+		if len(small.Conditions) > 0 {
+			note := "settings that are not counted as faults, but may matter: " + strings.Join(small.Conditions, ", ")
+			fmt.Fprintln(w, Wrap(note, LineWidth, 2 /* indent */))
+		}
+	}
+	if other := effort.Other; other != nil {
+		line := "separate finding: an attempt failed another check: " + other.Cause().Name
+		fmt.Fprintf(w, "%s\n  to see it: %s\n", Wrap(line, LineWidth, 2 /* indent */), other.Replay)
+	}
+	if effort.InternalError != "" {
+		fmt.Fprintf(w, "an attempt to shrink ended with an %s\n%s\n", effort.InternalError, harness.InternalAdvice)
+	}
+	if err != nil {
+		return s
+	}
+	if effort.TimedOut && ctx.Err() == nil {
+		fmt.Fprintf(w, "shrinking ran out of time after %s; add -shrink=%v to the replay command to continue\n",
+			plural(effort.Attempts, "attempt"), retryFactor*d.ShrinkBudget)
+	}
+	if s.RunDir == "" || ctx.Err() != nil {
+		return small
+	}
+	switch _, err := d.verifier().makeAndSaveCase(ctx, s, small, d.ShrinkBudget); {
+	case err == nil:
+		fmt.Fprintln(w, "case:", filepath.Join(s.RunDir, harness.CaseFile))
+	case errors.Is(err, errNoCase):
+		fmt.Fprintf(w, "%v; add -shrink=%v to the replay command to search longer\n", err, retryFactor*d.ShrinkBudget)
+	case ctx.Err() == nil:
+		fmt.Fprintf(w, "making a case failed: %v\n", err)
+	}
+	return small
+}

@@ -1,0 +1,234 @@
+package search_test
+
+import (
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/cases"
+	"ordeal/harness/search"
+	"ordeal/harness/search/cli"
+	"ordeal/workloads"
+	"ordeal/world"
+	"ordeal/world/sim"
+)
+
+// TestShrink shrinks a stale read, which needs no fault, and a data loss, which needs a crash.
+func TestShrink(t *testing.T) {
+	t.Parallel()
+	for name, large := range map[string]harness.Config{
+		// An early partition might cause the first stale read, whose few calls would then need it.
+		"stale reads": {
+			System:   toy{AnyReads: true},
+			Schedule: "+2.5s for 0.01s partition isolate(store(2))",
+			Duration: 3 * time.Second,
+		},
+		"data loss": {System: toy{}, Nemesis: "kill", Duration: 3 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			large.Out = filepath.Join(t.TempDir(), "run")
+			r, err := harness.Run(large)
+			require.NoError(t, err)
+			require.Equal(t, checker.FAIL, r.Verdict)
+
+			found, err := new(search.Driver).Shrink(t.Context(), r, time.Minute)
+			require.NoError(t, err)
+			t.Logf("%v\n%v\n%v", r, found, found.Err())
+			require.Equal(t, checker.FAIL, found.Verdict)
+			require.Equal(t, large.Nemesis == "kill", len(found.Faults) > 0, "only the data loss requires a fault")
+			require.LessOrEqual(t, len(found.Faults), 3)
+			require.Less(t, found.Ops.All(), 10)
+			require.Equal(t, r.MainFailure().Symptom, found.MainFailure().Symptom)
+			issue, err := os.ReadFile(filepath.Join(large.Out, harness.IssueFile))
+			require.NoError(t, err)
+			require.Contains(t, string(issue), "Shrinking removed all that it could")
+			for _, f := range []string{harness.SummaryFile, harness.ReportFile, harness.ScheduleFile} {
+				require.FileExists(t, filepath.Join(large.Out, harness.ShrunkDir, f))
+			}
+			page, err := os.ReadFile(filepath.Join(large.Out, harness.ReportFile))
+			require.NoError(t, err)
+			require.Contains(t, string(page), `Shrunk run: <a href="shrunk/report.html">`)
+			again, err := harness.Run(found.Config)
+			require.NoError(t, err)
+			require.Equal(t, found.TraceHash, again.TraceHash)
+		})
+	}
+}
+
+func TestShrinkRequiresFailure(t *testing.T) {
+	t.Parallel()
+	fine := &harness.Summary{Verdict: checker.OK}
+	_, err := new(search.Driver).Shrink(t.Context(), fine, time.Second)
+	require.EqualError(t, err, "only failed runs can be shrunk, but the verdict was OK")
+}
+
+// statefulSystem keeps state across runs: it fails in its first two runs and never again.
+type statefulSystem struct {
+	toy
+	runs *int
+}
+
+func (s statefulSystem) Start(testbed *harness.Testbed) error {
+	*s.runs++
+	if *s.runs > 2 {
+		return s.toy.Start(testbed)
+	}
+	panic(io.ErrUnexpectedEOF)
+}
+
+func TestShrinkReportsNondeterminism(t *testing.T) {
+	t.Parallel()
+	cfg := harness.Config{System: statefulSystem{runs: new(int)}, Nemesis: "none", Duration: time.Second}
+	r, err := harness.Run(cfg)
+	require.NoError(t, err)
+	_, err = new(search.Driver).Shrink(t.Context(), r, time.Second)
+	require.ErrorContains(t, err, "a smaller run failed, but its verdict was OK when repeated")
+}
+
+var (
+	traceHashPattern = regexp.MustCompile(`trace (\w+)`)
+	replayPattern    = regexp.MustCompile(`replay: (.*)`)
+)
+
+// TestMainShrinksFirstFailure checks that the printed command replays the shrunk run
+// exactly.
+func TestMainShrinksFirstFailure(t *testing.T) {
+	t.Parallel()
+	run := func(arguments ...string) string {
+		code, text := runMain(harness.Config{System: toy{}, Nemesis: "kill"}, arguments...)
+		require.Equal(t, cli.ExitFail, code, text)
+		return text
+	}
+	out := t.TempDir()
+	text := run("-out="+out, "-seeds=2", "-duration=3s", "-shrink=1m")
+	t.Log(text)
+	require.Regexp(t, `shrunk to \d operations and 1 fault, from \d+ operations and \d+ faults\n`, text)
+	shrunk, err := harness.ReadSummary(filepath.Join(out, "register-1", harness.ShrunkDir))
+	require.NoError(t, err)
+	require.Less(t, shrunk.Times.Failure.Sub(shrunk.Times.FaultsStart), time.Second)
+	clients := map[int]bool{}
+	for _, call := range shrunk.Config.Script.Lines {
+		clients[call.Client] = true
+	}
+	require.LessOrEqual(t, len(clients), 2)
+	require.Equal(t, 1, strings.Count(text, "shrunk to"), "only the first failure is shrunk")
+	small, err := os.ReadFile(filepath.Join(out, "register-1", harness.ShrunkDir, harness.SummaryFile))
+	require.NoError(t, err)
+
+	commands := replayPattern.FindAllStringSubmatch(text, -1)
+	require.Len(t, commands, 1)
+	replayed := run(append(strings.Fields(commands[0][1])[1:], "-v")...)
+	require.Contains(t, string(small), traceHashPattern.FindStringSubmatch(replayed)[1])
+	require.NotContains(t, replayed, "shrunk to")
+
+	page, err := harness.ReadReportData(filepath.Join(out, "register-1", harness.ShrunkDir))
+	require.NoError(t, err)
+	steps := strings.Join(page.StepLines(search.LineWidth-2), "\n  ")
+	_, ending, _ := strings.Cut(text, "verdict: FAIL")
+	require.Contains(t, ending, steps)
+	require.Contains(t, replayed, steps)
+	require.Equal(t, 1, strings.Count(text, "← WRONG"))
+	require.LessOrEqual(t, strings.Count(ending, "\n"), 25)
+}
+
+func TestShrinkReportsTimeout(t *testing.T) {
+	t.Parallel()
+	code, text := runMain(harness.Config{System: toy{}, Nemesis: "kill"},
+		"-out="+t.TempDir(), "-seeds=1", "-duration=3s", "-shrink=1ns")
+	require.Equal(t, cli.ExitFail, code, text)
+	require.Regexp(t, `shrinking ran out of time after \d+ attempt`, text)
+}
+
+// pessimist is a toy whose clients believe that a put without a reply has had no effect. One lost reply
+// suffices for a failure.
+type pessimist struct{ toy }
+
+func (s pessimist) Client(p world.Proc, i int) workloads.KV {
+	return pessimistClient{s.toy.Client(p, i)}
+}
+
+type pessimistClient struct{ workloads.KV }
+
+func (c pessimistClient) Put(ctx context.Context, key, value string) error {
+	if err := c.KV.Put(ctx, key, value); err != nil {
+		return workloads.NoEffect(err)
+	}
+	return nil
+}
+
+// TestShrinkToSingleMessage checks that a fault with percentages shrinks to the lost reply, and that the
+// output, the report and the case all have it.
+func TestShrinkToSingleMessage(t *testing.T) {
+	t.Parallel()
+	for name, plan := range map[string]string{
+		"unreliable network": "+0s for 3s net unreliable loss(5) duplicate(5) reorder(20) late(0.1s)",
+		"degraded links":     "+0s for 3s net all loss(10) duplicate(0) reorder(0) delay(0s)",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			out := t.TempDir()
+			path := filepath.Join(t.TempDir(), harness.ScheduleFile)
+			require.NoError(t, os.WriteFile(path, []byte(plan), 0o644))
+			code, text := runMain(harness.Config{System: pessimist{}},
+				"-out="+out, "-seeds=1", "-duration=3s", "-schedule="+path, "-shrink=1m")
+			t.Log(text)
+			require.Equal(t, cli.ExitFail, code)
+			require.Regexp(t, `shrunk to \d+ operations and 1 fault,`, text)
+			require.Regexp(t, `fault: drops the next reply from first to c\d\n`, text)
+
+			dir := filepath.Join(out, "register-1")
+			page, err := os.ReadFile(filepath.Join(dir, harness.ShrunkDir, harness.ReportFile))
+			require.NoError(t, err)
+			require.Contains(t, string(page), "drops the next reply from first to c")
+			c, err := cases.Read(filepath.Join(dir, harness.CaseFile))
+			require.NoError(t, err)
+			require.Contains(t, c.Plan.String(), "net lose reply store(1)->client(")
+			require.Greater(t, 2*c.Rate.Failures, c.Rate.Attempts)
+		})
+	}
+}
+
+// TestListedMessagesYieldTheSameTrace checks that listing the messages does not change a run, and that they
+// are all that an unreliable network does.
+func TestListedMessagesYieldTheSameTrace(t *testing.T) {
+	t.Parallel()
+	run := func(plan string, list bool) *harness.Summary {
+		s, err := harness.Run(harness.Config{System: toy{}, Duration: time.Second, Schedule: plan, ListMessages: list})
+		require.NoError(t, err)
+		return s
+	}
+	const other = "+0.5s for 0.1s net store(2) loss(0) duplicate(0) reorder(0) delay(0.01s)\n"
+	const plan = "+0s for 1s net unreliable loss(2) duplicate(5) reorder(5) late(0.1s)\n" + other
+	listed := run(plan, true /* list */)
+	require.Equal(t, run(plan, false /* list */).TraceHash, listed.TraceHash)
+	require.Equal(t, 1, listed.Faults[1].Entry)
+	require.Equal(t, time.Second, listed.Faults[0].To().Sub(listed.Faults[0].From()), "the other heal does not end it")
+
+	require.NotEmpty(t, listed.Messages)
+	singles := other
+	for _, m := range listed.Messages {
+		singles += m.Line + "\n"
+	}
+	require.Equal(t, listed.TraceHash, run(singles, false /* list */).TraceHash)
+}
+
+func TestOnlyThePlanLosesMessages(t *testing.T) {
+	t.Parallel()
+	s, err := harness.Run(harness.Config{System: pessimist{}, Nemesis: "none", Duration: 3 * time.Second})
+	require.NoError(t, err)
+	require.Equal(t, checker.OK, s.Verdict)
+	require.Zero(t, s.Ops.Unknown+s.Ops.Failed)
+
+	_, err = harness.Run(harness.Config{System: toy{}, Net: sim.DefaultNet()})
+	require.ErrorContains(t, err, "use the faults of the family net")
+}

@@ -1,0 +1,466 @@
+package search
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/checker/availability"
+	"ordeal/checker/report"
+	"ordeal/harness"
+	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+)
+
+// FaultCount counts the faults of a family.
+type FaultCount struct {
+	// TookEffect counts the applied faults that have evidence of an effect.
+	TookEffect int `json:"took_effect"`
+	// Applied counts the faults that were neither skipped nor rejected requests.
+	Applied int `json:"applied"`
+	// Skipped counts the faults that could not be injected.
+	Skipped int `json:"skipped"`
+	// Example is the evidence of a fault that took effect.
+	Example string `json:"example,omitempty"`
+}
+
+// Tally aggregates runs. Its size does not grow with their number. The zero value is empty.
+type Tally struct {
+	// System is the system of the latest run that has named one.
+	System harness.Subject `json:"system,omitzero"`
+	// Simulated is set if any run has used simulated time.
+	Simulated bool `json:"simulated,omitempty"`
+	// Runs counts the runs by workload and verdict.
+	Runs map[string]map[checker.Verdict]int `json:"runs"`
+	// Known counts, by workload, those of the failed runs that have only known or documented failures.
+	Known map[string]int `json:"known,omitempty"`
+	// Checked counts what the runs have checked.
+	Checked checkTally `json:"checked,omitzero"`
+	// Ops is the sum of Summary.Ops.
+	Ops harness.Ops `json:"ops"`
+	// VirtualS is the total duration of the runs on their own clocks, in seconds.
+	VirtualS float64 `json:"virtual_s"`
+	// Faults are counted by family.
+	Faults map[string]FaultCount `json:"faults"`
+	// Changes is the sum of Summary.Changes.
+	Changes map[string]int `json:"changes,omitempty"`
+	// Unobserved is the sum of Summary.Unobserved.
+	Unobserved map[string]int `json:"unobserved_changes,omitempty"`
+	// LeaderChanges is the sum of Summary.LeaderChanges, or nil if all are.
+	LeaderChanges *int `json:"leader_changes,omitempty"`
+	// Overlaps is the sum of Summary.Overlaps.
+	Overlaps map[string]harness.Overlap `json:"overlaps,omitempty"`
+	// Outage is the longest of Summary.Outage.
+	Outage LongestOutage `json:"majority_outage,omitzero"`
+	// Reached is the number of runs that reached each declared state.
+	Reached map[string]int `json:"reached"`
+	// Coverage is the sum of Summary.Coverage.
+	Coverage harness.Coverage `json:"coverage,omitzero"`
+	// Excused is the sum of Summary.Excused. Stored results use an earlier name.
+	Excused map[string]int `json:"explained,omitempty"`
+	// Warnings counts the runs with warnings by their topic, which is the text before the first
+	// colon.
+	Warnings map[string]WarningCount `json:"warnings,omitempty"`
+}
+
+// LongestOutage is the longest outage of some runs.
+type LongestOutage struct {
+	// Length is 0 if they have had none.
+	Length time.Duration `json:"length_ns"`
+	// Run is the title of its run.
+	Run string `json:"run"`
+}
+
+// longer returns the longer of two outages. Of equal ones, it chooses by the title, so that the order of
+// the runs does not matter.
+func (o LongestOutage) longer(other LongestOutage) LongestOutage {
+	if other.Length > 0 && cmp.Or(cmp.Compare(other.Length, o.Length), cmp.Compare(o.Run, other.Run)) > 0 {
+		return other
+	}
+	return o
+}
+
+// WarningCount counts the runs with a kind of warning.
+type WarningCount struct {
+	// Runs is the number of runs.
+	Runs int `json:"runs"`
+	// Example is the warning of the first such run.
+	Example string `json:"example"`
+}
+
+// Add counts a run. It keeps no reference to s itself.
+func (t *Tally) Add(s *harness.Summary) {
+	warnings := map[string]WarningCount{}
+	for _, text := range s.Warnings {
+		topic, _, _ := strings.Cut(text, ":")
+		warnings[topic] = WarningCount{Runs: 1, Example: text}
+	}
+	t.Merge(Tally{
+		System:     s.System,
+		Simulated:  s.TraceHash != "",
+		Changes:    s.Changes,
+		Unobserved: s.Unobserved,
+		Overlaps:   s.Overlaps,
+		Runs:       map[string]map[checker.Verdict]int{s.Workload: {s.Verdict: 1}},
+		Ops:        s.Ops,
+		VirtualS:   s.VirtualS,
+		Excused:    s.Excused,
+		Warnings:   warnings,
+		Coverage:   s.Coverage,
+		Checked:    checksOf(s),
+
+		LeaderChanges: s.LeaderChanges,
+		Outage:        LongestOutage{Length: s.Outage.Length(), Run: s.Title()},
+	})
+	if s.HasOnlyKnownFailures() {
+		t.Known = addCounts(t.Known, map[string]int{s.Workload: 1})
+	}
+	selection, _ := nemesis.ParseSelection(s.Config.Nemesis) // without one, faults count by family
+	for _, f := range s.Faults {
+		name := selection.NameFor(cmp.Or(f.Variant, f.Kind))
+		switch {
+		case !f.IsFault():
+		case f.Skipped != "":
+			t.addFaults(name, FaultCount{Skipped: 1})
+		case !f.WasAttempted():
+		case !f.HasSource(): // its evidence is a mere response
+			t.addFaults(name, FaultCount{Applied: 1, TookEffect: 1})
+		case f.TookEffect:
+			t.addFaults(name, FaultCount{Applied: 1, TookEffect: 1, Example: f.Evidence})
+		default:
+			t.addFaults(name, FaultCount{Applied: 1})
+		}
+	}
+	for _, family := range s.Ineffective {
+		t.addFaults(family, FaultCount{}) // lists it even if no schedule had it
+	}
+	for state, times := range s.Reached {
+		// A state that was not reached still gets an entry, which marks it as declared.
+		t.Reached[state] += int(min(times, 1))
+	}
+}
+
+// Merge adds the runs of another tally. It allocates the maps of an empty tally, even if o is empty
+// too. Examples of faults and warnings keep their first values, so the order of merges affects
+// them.
+func (t *Tally) Merge(o Tally) {
+	if t.Runs == nil || t.Faults == nil || t.Reached == nil {
+		t.Runs = map[string]map[checker.Verdict]int{}
+		t.Faults = map[string]FaultCount{}
+		t.Reached = map[string]int{}
+	}
+	for workload, counts := range o.Runs {
+		if t.Runs[workload] == nil {
+			t.Runs[workload] = map[checker.Verdict]int{}
+		}
+		for v, n := range counts {
+			t.Runs[workload][v] += n
+		}
+	}
+	t.System = cmp.Or(o.System, t.System)
+	t.Simulated = t.Simulated || o.Simulated
+	t.Known = addCounts(t.Known, o.Known)
+	t.Checked.merge(o.Checked)
+	t.Changes = addCounts(t.Changes, o.Changes)
+	t.Unobserved = addCounts(t.Unobserved, o.Unobserved)
+	if o.LeaderChanges != nil {
+		t.LeaderChanges = new(*cmp.Or(t.LeaderChanges, new(0)) + *o.LeaderChanges)
+	}
+	t.mergeOverlaps(o.Overlaps)
+	t.Excused = addCounts(t.Excused, o.Excused)
+	t.Outage = t.Outage.longer(o.Outage)
+	t.Ops.OK += o.Ops.OK
+	t.Ops.Failed += o.Ops.Failed
+	t.Ops.Unknown += o.Ops.Unknown
+	t.VirtualS += o.VirtualS
+	t.Coverage.Merge(o.Coverage)
+	for topic, n := range o.Warnings {
+		if t.Warnings == nil {
+			t.Warnings = map[string]WarningCount{}
+		}
+		sum := t.Warnings[topic]
+		t.Warnings[topic] = WarningCount{Runs: sum.Runs + n.Runs, Example: cmp.Or(sum.Example, n.Example)}
+	}
+	for family, n := range o.Faults {
+		t.addFaults(family, n)
+	}
+	for state, runs := range o.Reached {
+		t.Reached[state] += runs
+	}
+}
+
+// addCounts adds counts to sum, and returns sum. It allocates sum only if there is a count.
+func addCounts(sum, counts map[string]int) map[string]int {
+	for name, n := range counts {
+		if sum == nil {
+			sum = map[string]int{}
+		}
+		sum[name] += n
+	}
+	return sum
+}
+
+// addFaults adds n to the counts of a family, and keeps its first example.
+func (t *Tally) addFaults(family string, n FaultCount) {
+	c := t.Faults[family]
+	c.TookEffect += n.TookEffect
+	c.Applied += n.Applied
+	c.Skipped += n.Skipped
+	c.Example = cmp.Or(c.Example, n.Example)
+	t.Faults[family] = c
+}
+
+// Count returns the number of runs with the given verdicts, or of all runs if none is given.
+func (t *Tally) Count(verdicts ...checker.Verdict) (runs int) {
+	for _, counts := range t.Runs {
+		for v, n := range counts {
+			if len(verdicts) == 0 || slices.Contains(verdicts, v) {
+				runs += n
+			}
+		}
+	}
+	return runs
+}
+
+// CountNew returns the number of runs with a verdict, without those of Known. The workload "" stands for all.
+func (t *Tally) CountNew(v checker.Verdict, workload string) int {
+	runs, known := t.Runs[workload][v], t.Known[workload]
+	if workload == "" {
+		runs, known = t.Count(v), t.CountKnown()
+	}
+	if v == checker.FAIL {
+		return runs - known
+	}
+	return runs
+}
+
+// CountKnown returns the number of runs that have only known or documented failures.
+func (t *Tally) CountKnown() (runs int) {
+	for _, n := range t.Known {
+		runs += n
+	}
+	return runs
+}
+
+// Headline returns a line such as "12 runs in 3s: 9 OK, 1 FAIL, 2 with known failures". Verdicts without
+// runs are omitted.
+func (t *Tally) Headline(elapsed time.Duration) string {
+	var counts []string
+	for _, v := range harness.Verdicts {
+		if n := t.CountNew(v, ""); n > 0 {
+			counts = append(counts, fmt.Sprint(n, " ", v))
+		}
+	}
+	if n := t.CountKnown(); n > 0 {
+		counts = append(counts, fmt.Sprint(n, " with known failures"))
+	}
+	line := fmt.Sprintf("%s in %v", plural(t.Count(), "run"), elapsed.Round(time.Second))
+	if len(counts) > 0 {
+		line += ": " + strings.Join(counts, ", ")
+	}
+	return line
+}
+
+// RarestStates returns the names of the declared states, ordered by the number of runs that reached
+// them. The rarest comes first, and ties are ordered by name.
+func (t *Tally) RarestStates() []string {
+	return slices.SortedFunc(maps.Keys(t.Reached), func(a, b string) int {
+		return cmp.Or(t.Reached[a]-t.Reached[b], cmp.Compare(a, b))
+	})
+}
+
+const (
+	// statesListedMax is the number of states without descriptions up to which each has its own
+	// line.
+	statesListedMax = 12
+	// evidenceMax bounds a cell of a table, in characters.
+	evidenceMax = 50
+	// Heavy faults now and then make a system unavailable for most of a run. Such runs weaken a
+	// search only if they are at least one in outageOdds.
+	outageOdds = 20
+)
+
+// describeTally returns the lines that state what the runs have tested, followed by the warnings.
+func (d printer) describeTally(t *Tally) (lines []string) {
+	switch {
+	case d.Tests != nil:
+		return []string{describeTests(t)}
+	case d.GoTest != nil: // the replay of one test
+		return nil
+	}
+	lines = append(t.Describe(), d.describeIneffective(t)...)
+	if o := t.Outage; o.Length > 0 {
+		lines = append(lines, fmt.Sprintf("longest outage of a healthy majority: %.1f s (%s)", o.Length.Seconds(), o.Run))
+	}
+	if len(t.Excused) > 0 {
+		lines = append(lines, d.describeExcuses(t.Excused))
+	}
+
+	for _, p := range t.Coverage.Packages() {
+		lines = append(lines, fmt.Sprintf("coverage: %s of %d statements in %s", p.Percent(), p.Statements, p.Path))
+	}
+	return append(lines, d.describeWarnings(t)...)
+}
+
+// describeWarnings returns a line for each kind of warning.
+func (d printer) describeWarnings(t *Tally) (lines []string) {
+	if t.LeaderChanges != nil && *t.LeaderChanges == 0 && t.Count(checker.OK) > 1 {
+		lines = append(lines, "warning: no run saw a change of leader, so failover was not tested")
+	}
+	for _, topic := range slices.Sorted(maps.Keys(t.Warnings)) {
+		n := t.Warnings[topic]
+		if isRare := n.Runs*outageOdds < t.Count(); isRare && topic == availability.MostFailed && !d.Verbose {
+			continue
+		}
+		lines = append(lines, "warning in "+plural(n.Runs, "run")+": "+n.Example)
+	}
+	return lines
+}
+
+// describeExcuses returns a line with the counts of the excuses. Without -v, it omits the rarest reasons
+// until the line fits.
+func (d printer) describeExcuses(counts map[string]int) string {
+	rarestFirst := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
+		return cmp.Or(cmp.Compare(counts[a], counts[b]), cmp.Compare(a, b))
+	})
+	shown, omitted := maps.Clone(counts), 0
+	line := "excused: " + harness.FormatCounts(shown)
+	for _, reason := range rarestFirst[:len(counts)-1] {
+		if d.Verbose || len(line) <= LineWidth {
+			break
+		}
+		omitted += counts[reason]
+		delete(shown, reason)
+		line = fmt.Sprintf("excused: %s, and %d more (-v lists them)", harness.FormatCounts(shown), omitted)
+	}
+	return line
+}
+
+// describeIneffective returns a line with the families of which no fault took effect, if there are any. A
+// few runs cannot have all families, so this needs -v unless the user has chosen the faults.
+func (d printer) describeIneffective(t *Tally) []string {
+	tookEffect := func(family string) bool { return t.Faults[family].TookEffect > 0 }
+	ineffective := slices.DeleteFunc(slices.Sorted(maps.Keys(t.Faults)), tookEffect)
+	areChosen := d.Nemesis != harness.DefaultNemesis || d.Schedule != ""
+	if len(ineffective) == 0 || (!areChosen && !d.Verbose) {
+		return nil
+	}
+	return []string{"no effect from " + strings.Join(ineffective, ", ")}
+}
+
+// describeObserved describes how many of the changes the clients have observed, or returns "".
+func describeObserved(t *Tally) string {
+	return xslices.Join(harness.ChangeCounts(t.Changes, t.Unobserved), ", ", func(all report.Count) string {
+		if observed := t.Changes[all.One]; observed < all.N {
+			return fmt.Sprintf("%d of %v", observed, all)
+		}
+		return all.String()
+	})
+}
+
+// printDetails prints what only -v shows of a series of runs.
+func (d printer) printDetails(w io.Writer, t *Tally) {
+	d.printTables(w, t)
+	fmt.Fprintf(w, "test time: %.0f s\n", t.VirtualS)
+	if observed := describeObserved(t); observed != "" {
+		fmt.Fprintln(w, Wrap("observed by clients: "+observed, LineWidth, 2 /* indent */))
+	}
+	if t.LeaderChanges != nil {
+		fmt.Fprintf(w, "changes of leader: %d\n", *t.LeaderChanges)
+	}
+	d.printStates(w, t)
+}
+
+// printTables prints a table of the fault families, and one of the states with the rarest first. It
+// omits a table without rows.
+func (d printer) printTables(w io.Writer, t *Tally) {
+	tables := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	if len(t.Faults) > 0 {
+		fmt.Fprintln(tables, "\nfault\ttook effect\tapplied\tskipped\tevidence")
+	}
+	for _, family := range slices.Sorted(maps.Keys(t.Faults)) {
+		n := t.Faults[family]
+		fmt.Fprintf(tables, "%s\t%d\t%d\t%d\t%s\n",
+			family, n.TookEffect, n.Applied, n.Skipped, phrase.Clip(n.Example, evidenceMax))
+	}
+
+	if len(t.Reached) > 0 {
+		fmt.Fprintln(tables, "\nstate\truns\tdescription")
+	}
+	for _, state := range t.RarestStates() {
+		fmt.Fprintf(tables, "%s\t%d\t%s\n", state, t.Reached[state], phrase.Clip(d.States[state], evidenceMax))
+	}
+	fmt.Fprintln(tables)
+	_ = tables.Flush() // terminal write errors are ignored
+}
+
+// printStates prints how many states and failpoints the runs have reached, and names the states
+// that no run has. A few states without descriptions get one line each instead.
+func (d printer) printStates(w io.Writer, t *Tally) {
+	var states, unreached []string
+	var failpoints, failpointsReached int
+	for _, name := range slices.Sorted(maps.Keys(t.Reached)) {
+		// Failpoints are counted like states, but get a line of their own.
+		if strings.HasPrefix(name, harness.FailpointPrefix) {
+			failpoints++
+			if t.Reached[name] > 0 {
+				failpointsReached++
+			}
+			continue
+		}
+		if strings.Contains(name, harness.SituationSeparator) {
+			continue
+		}
+		states = append(states, name)
+		if t.Reached[name] == 0 {
+			unreached = append(unreached, name)
+		}
+	}
+
+	if len(d.States) > 0 || len(states) > statesListedMax {
+		printReached(w, "states", len(states), unreached)
+	} else {
+		for _, state := range states {
+			fmt.Fprintf(w, "%s: %d of %s\n", state, t.Reached[state], plural(t.Count(), "run"))
+		}
+	}
+	printSituations(w, t)
+	if failpoints > 0 {
+		fmt.Fprintf(w, "failpoints: %d of %d reached\n", failpointsReached, failpoints)
+	}
+}
+
+// printSituations prints a line for each group of situations, which names those that no run reached.
+func printSituations(w io.Writer, t *Tally) {
+	total := map[string]int{}
+	unreached := map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(t.Reached)) {
+		group, situation, ok := strings.Cut(name, harness.SituationSeparator)
+		if !ok {
+			continue
+		}
+		total[group]++
+		if t.Reached[name] == 0 {
+			unreached[group] = append(unreached[group], situation)
+		}
+	}
+	for _, group := range slices.Sorted(maps.Keys(total)) {
+		printReached(w, group, total[group], unreached[group])
+	}
+}
+
+// printReached prints how many members of a group were reached, and names as many others as fit.
+func printReached(w io.Writer, group string, total int, unreached []string) {
+	line := fmt.Sprintf("%s: %d of %d reached", group, total-len(unreached), total)
+	if len(unreached) > 0 {
+		line += "; never: " + strings.Join(unreached, ", ")
+	}
+	fmt.Fprintln(w, phrase.Clip(line, LineWidth))
+}

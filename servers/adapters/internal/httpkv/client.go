@@ -1,0 +1,325 @@
+package httpkv
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/servers"
+	"ordeal/servers/adapters/spec"
+	"ordeal/workloads"
+)
+
+const (
+	// redirectsMax is the number of redirects that one operation follows.
+	redirectsMax = 5
+	// responseMax is the maximum size of a response's body in bytes.
+	responseMax = 16 << 20
+)
+
+// client sends requests to one node, and to the nodes to which it is redirected.
+type client struct {
+	// addrs holds the address of the node, and then those to try if it rejects an operation.
+	addrs []string
+	// headers are sent with every request.
+	headers map[string]string
+
+	// These are the compiled templates. One that was omitted has an empty Path.
+	get       operation
+	put       operation
+	delete    operation
+	swap      operation
+	create    operation
+	append    operation
+	increment operation
+
+	// conns holds a connection for each host. Unlike http.Transport, which repeats some requests if
+	// a reused connection breaks, http.ClientConn never sends a request twice.
+	conns map[string]*http.ClientConn
+	// target is the URL of the last request.
+	target string
+	// failing is the set of the further addresses whose latest request has failed without a rejection.
+	failing map[string]bool
+	// asked is the further address that is responsible for the last operation, or "".
+	asked string
+}
+
+// Protocol is the client of [NewClient] for an ordeal.yaml, whose keys are those of [Templates].
+var Protocol = spec.NewProtocol("http", NewClient).Verbatim()
+
+// NewClient returns a client of the server at addr (host:port), which must not require TLS. The
+// client connects on its first call and after any failure. It is not safe for concurrent use.
+//
+// For a server whose followers neither forward nor redirect, addr may be a comma-separated list. If
+// the response of the first address matches t.NoEffect, the operation goes to the others in turn,
+// for as long as it has no effect. One of those that fails in another way, as by a timeout, is
+// tried last from then on.
+//
+// Otherwise, a write is sent again only to follow a redirect that has status 307 or 308 or matches
+// t.NoEffect; any other redirect may be the response to an executed write. A read follows all
+// redirects. The method and the body never change.
+func NewClient(addr string, t Templates) (servers.Client, error) {
+	addrs := strings.FieldsFunc(addr, func(r rune) bool { return r == ',' })
+	if len(addrs) == 0 {
+		return nil, errors.New("want an address, such as $HOST:8080")
+	}
+	if strings.Contains(addr, ",") && t.NoEffect == "" {
+		return nil, errors.New("a list of addresses needs no_effect, the pattern of a follower's response")
+	}
+
+	c := &client{addrs: addrs, headers: t.Headers, conns: map[string]*http.ClientConn{}, failing: map[string]bool{}}
+	absent := cmp.Or(t.Absent, "404")
+	notSwapped := cmp.Or(t.NotSwapped, "412")
+	var getErr, putErr, deleteErr, swapErr, createErr, appendErr, incrementErr error
+	c.get, getErr = t.compile("get", t.Get, http.MethodGet, absent, "KEY")
+	c.put, putErr = t.compile("put", t.Put, http.MethodPut, never, "KEY", "VALUE")
+	c.delete, deleteErr = t.compile("delete", t.Delete, http.MethodDelete, absent, "KEY")
+	c.swap, swapErr = t.compile("swap", t.Swap, http.MethodPut, notSwapped, "KEY", "VALUE", "OLD")
+	c.create, createErr = t.compile("create", t.Create, http.MethodPut, notSwapped, "KEY", "VALUE")
+	c.append, appendErr = t.compile("append", t.Append, http.MethodPost, never, "KEY", "VALUE")
+	c.increment, incrementErr = t.compile("increment", t.Increment, http.MethodPost, never, "KEY")
+	if err := cmp.Or(getErr, putErr, deleteErr, swapErr, createErr, appendErr, incrementErr); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *client) Close() {
+	for _, conn := range c.conns {
+		_ = conn.Close() // no request is in flight
+	}
+	clear(c.conns)
+}
+
+// Redirected implements servers.Redirected. It reports whether the last request went to another
+// node than the client's own.
+func (c *client) Redirected() bool { return !strings.HasPrefix(c.target, "http://"+c.addrs[0]+"/") }
+
+// Asked implements servers.Router.
+func (c *client) Asked() (address string, ok bool) { return c.asked, c.asked != "" }
+
+func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
+	match, err := c.do(ctx, c.get, key, "", "")
+	if match == nil {
+		return workloads.Value{}, err
+	}
+	return workloads.Some(decode(match[1])), nil
+}
+
+func (c *client) Put(ctx context.Context, key, value string) error {
+	_, err := c.do(ctx, c.put, key, value, "")
+	return err
+}
+
+func (c *client) Delete(ctx context.Context, key string) error {
+	_, err := c.do(ctx, c.delete, key, "", "")
+	return err
+}
+
+func (c *client) CompareAndSwap(
+	ctx context.Context, key string, old workloads.Value, value string,
+) (workloads.Swap, error) {
+	op := c.create
+	if old.Found {
+		op = c.swap
+	}
+	match, err := c.do(ctx, op, key, value, old.Value)
+	return workloads.Swap{Swapped: match != nil}, err
+}
+
+// AppendValue implements workloads.Appender. The encodings of nonempty values can be concatenated.
+func (c *client) AppendValue(ctx context.Context, key, suffix string) error {
+	_, err := c.do(ctx, c.append, key, suffix, "")
+	return err
+}
+
+// Increment implements workloads.Incrementer.
+func (c *client) Increment(ctx context.Context, key string) error {
+	_, err := c.do(ctx, c.increment, key, "", "")
+	return err
+}
+
+// Supports implements workloads.Partial. A method is supported if it has a template.
+func (c *client) Supports(method string) bool {
+	switch method {
+	case "Get":
+		return c.get.Path != ""
+	case "Put":
+		return c.put.Path != ""
+	case "Delete":
+		return c.delete.Path != ""
+	case "CompareAndSwap":
+		return c.swap.Path != "" || c.create.Path != ""
+	case "AppendValue":
+		return c.append.Path != ""
+	case "Increment":
+		return c.increment.Path != ""
+	}
+	return true
+}
+
+// SwapsFrom implements workloads.PartialSwaps.
+func (c *client) SwapsFrom(old workloads.Value) bool {
+	if old.Found {
+		return c.swap.Path != ""
+	}
+	return c.create.Path != ""
+}
+
+// do performs an operation and returns the submatches of its OK pattern. It returns neither
+// submatches nor an error if the key is absent or the condition failed.
+func (c *client) do(ctx context.Context, op operation, key, value, old string) ([]string, error) {
+	if op.Path == "" {
+		return nil, workloads.NoEffect(fmt.Errorf("%s: %w", op.name, errors.ErrUnsupported))
+	}
+	values := map[string]string{"KEY": encode(key), "VALUE": encode(value), "OLD": encode(old), "$": "$"}
+	lookup := func(name string) string { return values[name] }
+	path := os.Expand(op.Path, lookup)
+	body := os.Expand(op.Body, lookup)
+
+	c.asked = ""
+	match, err := c.follow(ctx, op, "http://"+c.addrs[0]+path, body)
+	if !errors.Is(err, servers.ErrRejected) {
+		return match, err // other nodes must not hide that this one is down
+	}
+	rejection := err
+	for _, addr := range slices.Clone(c.addrs[1:]) {
+		if hasExpired(ctx) {
+			break
+		}
+		match, err := c.follow(ctx, op, "http://"+addr+path, body)
+		isNewFailure := c.noteResult(addr, err)
+		if errors.Is(err, workloads.ErrNoEffect) && !hasExpired(ctx) {
+			continue
+		}
+		// An address that had failed before is reached only after all others have rejected the
+		// operation. It must not excuse them.
+		if isNewFailure {
+			c.asked = addr
+		} else if err != nil {
+			err = fmt.Errorf("%v; then %s: %w", rejection, addr, err) // only err decides the outcome
+		}
+		return match, err
+	}
+	return nil, rejection
+}
+
+// hasExpired reports whether no time is left. A dial may time out just before ctx.Err reports that.
+func hasExpired(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ctx.Err() != nil || (ok && !time.Now().Before(deadline))
+}
+
+// noteResult moves a further address to the end of the list if its request has failed without a
+// rejection. It reports whether that failure is the first in a row.
+func (c *client) noteResult(addr string, err error) (isNewFailure bool) {
+	hadFailed := c.failing[addr]
+	c.failing[addr] = err != nil && !errors.Is(err, servers.ErrRejected)
+	if !c.failing[addr] {
+		return false
+	}
+	i := 1 + slices.Index(c.addrs[1:], addr)
+	c.addrs = append(slices.Delete(c.addrs, i, i+1), addr)
+	return !hadFailed
+}
+
+// follow sends an operation to the URL target and follows redirects. Its results are those of do.
+// Exceeding redirectsMax has no effect, because every response so far was a rejection.
+func (c *client) follow(ctx context.Context, op operation, target, body string) ([]string, error) {
+	for range redirectsMax + 1 {
+		c.target = target
+		r, text, err := c.send(ctx, op.Method, target, body)
+		if err != nil {
+			c.Close() // a late response must not be taken for that of the next request
+			return nil, err
+		}
+		isRedirect := r.StatusCode >= http.StatusMultipleChoices && r.StatusCode < http.StatusBadRequest
+		next, err := r.Location()
+		if err == nil && isRedirect && op.mayResend(r.StatusCode, text) {
+			target = next.String()
+			continue
+		}
+
+		switch {
+		case op.isRejection(text):
+			return nil, workloads.NoEffect(fmt.Errorf("%w: %w", servers.ErrRejected, op.responseError(text)))
+		case op.negative.MatchString(text):
+			return nil, nil
+		}
+		if match := op.matchOK(text); match != nil {
+			return match, nil
+		}
+		return nil, op.responseError(text)
+	}
+	return nil, workloads.NoEffect(fmt.Errorf("%s: more than %d redirects", op.name, redirectsMax))
+}
+
+// responseError returns the error for a response that is no result of the operation.
+func (op operation) responseError(text string) error {
+	return fmt.Errorf("%s: response %.200q", op.name, text)
+}
+
+// isRejection reports whether a response means that the request had no effect. If it also matches
+// the negative result, and that pattern extends the one for rejections, as "500 not found" extends
+// "500", it is the negative result.
+func (op operation) isRejection(text string) bool {
+	general := strings.TrimRight(op.noEffect.String(), ")")
+	negative := strings.TrimRight(op.negative.String(), ")")
+	refines := negative != general && strings.HasPrefix(negative, general)
+	if refines && op.negative.MatchString(text) {
+		return false
+	}
+	return op.noEffect.MatchString(text)
+}
+
+// mayResend reports whether the operation can be sent again after a redirect with the given status
+// and text. That is safe for a read, and for a write that was not executed.
+func (op operation) mayResend(status int, text string) bool {
+	if status == http.StatusTemporaryRedirect || status == http.StatusPermanentRedirect {
+		return true
+	}
+	return op.name == "get" || op.noEffect.MatchString(text)
+}
+
+// send sends one request. It returns the response and the text against which patterns are matched.
+// An error before the request was sent wraps workloads.ErrNoEffect.
+func (c *client) send(ctx context.Context, method, target, body string) (*http.Response, string, error) {
+	request, err := http.NewRequestWithContext(ctx, method, target, strings.NewReader(body))
+	if err != nil {
+		return nil, "", workloads.NoEffect(err)
+	}
+	for name, value := range c.headers {
+		request.Header.Set(name, value)
+	}
+	// Package http ignores a Host header and uses this field.
+	request.Host = cmp.Or(request.Header.Get("Host"), request.Host)
+
+	host := net.JoinHostPort(request.URL.Hostname(), cmp.Or(request.URL.Port(), "80"))
+	conn := c.conns[host]
+	if conn == nil || conn.Err() != nil {
+		conn, err = (&http.Transport{DialContext: servers.DialerOf(ctx)}).NewClientConn(ctx, request.URL.Scheme, host)
+		if err != nil {
+			return nil, "", workloads.NoEffect(err)
+		}
+		c.conns[host] = conn
+	}
+
+	r, err := conn.RoundTrip(request)
+	if err != nil {
+		return nil, "", err
+	}
+	defer func() { _ = r.Body.Close() }() // the body has been read
+	text, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, responseMax))
+	if r.Close {
+		c.Close() // conn.Err may not report this in time for the next request
+	}
+	return r, fmt.Sprintf("%d %s", r.StatusCode, text), err
+}

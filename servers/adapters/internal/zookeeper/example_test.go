@@ -1,0 +1,18 @@
+package zookeeper_test
+
+import (
+	"fmt"
+
+	"ordeal/servers"
+	"ordeal/servers/adapters/internal/zookeeper"
+)
+
+// Pass the adapter to command.Main to build a test program. Its read modes are the values of -read-mode.
+func ExampleNew() {
+	for _, mode := range servers.TraitsOf(zookeeper.New()).Reads {
+		fmt.Println(mode.Name)
+	}
+	// Output:
+	// local
+	// sync
+}

@@ -1,0 +1,211 @@
+package spec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"ordeal/servers"
+	"ordeal/servers/internal/wait"
+	"ordeal/workloads"
+)
+
+// The values of the key bootstrap.
+const (
+	// bootstrapAll is the default: all stores are members from their first start.
+	bootstrapAll = "all"
+	// bootstrapFirst lets the first store found the cluster alone. The others join it.
+	bootstrapFirst = "first"
+)
+
+// setupRetryInterval is the pause before a request that forms the cluster is repeated.
+const setupRetryInterval = 200 * time.Millisecond
+
+// joins returns the value of $JOINS. It stays set when the node restarts.
+func (s scope) joins() bool {
+	return s.node.Joins || (s.file.Bootstrap == bootstrapFirst && s.node.ID > 1)
+}
+
+// memberID returns the value of $MEMBER: $ID at first, and an unused number after each removal.
+func (s scope) memberID() int { return s.memberIDAfter(s.node.Removals()) }
+
+// memberIDAfter returns the value that $MEMBER has after the given number of removals of the node.
+func (s scope) memberIDAfter(removals int) int { return s.number() + removals*len(s.node.All) }
+
+// peer returns the store of $PEER, through which the node can join: the leader if that is known and
+// is another store, or else the first other store. A single store is its own peer.
+func (s scope) peer() *servers.Node {
+	for _, n := range append([]*servers.Node{s.node.Leader()}, s.node.Members()...) {
+		if n != nil && n.ID != s.node.ID {
+			return n
+		}
+	}
+	return s.node
+}
+
+// checkMembership validates the combination of the key bootstrap and the roles of the operations.
+func (a loader) checkMembership(root *yaml.Node, m *mistakes) {
+	at := child(root, "bootstrap")
+	first := a.file.Bootstrap == bootstrapFirst
+	m.require(first || a.file.Bootstrap == "" || a.file.Bootstrap == bootstrapAll, at,
+		"bootstrap: want all, or first if the other nodes join n1")
+	usesJoins := refersTo("JOINS", a.file.Server.templates())
+	m.require(!first || a.withRole(roleAdd) != nil || usesJoins, at,
+		"bootstrap: first needs an operation with the role add, or $JOINS in start")
+	spares := child(root, "spares")
+	m.require(a.file.Spares == 0 || (a.file.Spares > 0 && a.file.Spares < a.file.Server.Nodes), spares,
+		"spares: want a number from 0 to one less than the key nodes, which must be set and includes them")
+	m.require(a.file.Spares == 0 || a.withRole(roleRemove) != nil, spares,
+		"spares needs an operation with the role remove")
+
+	for _, o := range a.operations {
+		node := child(child(root, "operations"), o.name)
+		if o.Role == roleAdd || o.Role == rolePromote {
+			m.require(first || a.withRole(roleRemove) != nil, node,
+				"%s is unused: declare an operation with the role remove, or bootstrap: first", o.name)
+		}
+		if o.Role == roleRemove {
+			// The setup check can miss this mistake, if the leader reaches the empty node first.
+			m.require(usesJoins || !a.foundsCluster(), child(root, "start"),
+				"a replaced node would found a second cluster: in start, use ${if $JOINS ...}, "+
+					"and bootstrap: first in place of $IS_FIRST")
+		}
+		m.require(!first || !o.BeforeStart, child(node, "before_start"),
+			"before_start needs bootstrap: all, because all nodes start before the first request")
+	}
+}
+
+// foundsCluster reports whether the start command evidently founds a cluster: it singles out the
+// first store, or later members must be added although no request founds the cluster.
+func (a *Adapter) foundsCluster() bool {
+	if refersTo("IS_FIRST", a.file.Server.templates()) {
+		return true
+	}
+	return a.withRole(roleAdd) != nil && a.withRole(roleInit) == nil
+}
+
+// clusterParts returns the implementations of the interfaces that clusterRoles enable.
+func (a loader) clusterParts() (parts []any) {
+	if a.withRole(roleTransfer) != nil && !a.isSharded() {
+		parts = append(parts, declaredTransfer{a.Adapter})
+	}
+	if a.withRole(roleRemove) != nil {
+		parts = append(parts, members{a.Adapter})
+	}
+	if a.withRole(roleInit) != nil || a.file.Bootstrap == bootstrapFirst {
+		stock, _ := servers.As[servers.Setup](a.Adapter)
+		parts = append(parts, formation{a: a.Adapter, stock: stock})
+	}
+	return parts
+}
+
+// declaredTransfer implements servers.Transfer.
+type declaredTransfer struct{ a *Adapter }
+
+// Transfer implements servers.Transfer.
+func (d declaredTransfer) Transfer(ctx context.Context, from, to *servers.Node) error {
+	return d.a.perform(ctx, d.a.withRole(roleTransfer), from, to)
+}
+
+// members implements servers.Members and servers.Admitter.
+type members struct{ a *Adapter }
+
+// Remove implements servers.Members. Some leaders refuse to remove themselves, so after a failure
+// such a node is asked to step down before the next attempt.
+func (p members) Remove(ctx context.Context, gateway, n *servers.Node) error {
+	err := p.change(ctx, p.a.withRole(roleRemove), n)
+	if transfer, ok := servers.As[servers.Transfer](p.a); ok && err != nil && n.Leader() == n {
+		_ = transfer.Transfer(ctx, n, gateway) // the next failure repeats it
+	}
+	return err
+}
+
+// Add implements servers.Members. It leaves the request to Admit unless it must precede the start,
+// because many servers contact the new member before they respond.
+func (p members) Add(ctx context.Context, _, n *servers.Node) error {
+	if add := p.a.withRole(roleAdd); add != nil && add.BeforeStart {
+		return p.change(ctx, add, n)
+	}
+	return nil
+}
+
+// Admit implements servers.Admitter. A node that joins by itself needs neither of the requests.
+func (p members) Admit(ctx context.Context, n *servers.Node) error {
+	for _, role := range []string{roleAdd, rolePromote} {
+		if o := p.a.withRole(role); o != nil && !o.BeforeStart {
+			if err := p.change(ctx, o, n); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// change sends a membership change to the leader. If no leader is known, it tries the stores in
+// turn. The error wraps workloads.ErrNoEffect only if every attempt was rejected.
+func (p members) change(ctx context.Context, o *operation, target *servers.Node) error {
+	receivers := slices.DeleteFunc(target.Members(), func(n *servers.Node) bool { return n.ID == target.ID })
+	receivers = append(receivers, target) // last, because it is useful only if it leads
+	if leader := target.Leader(); leader != nil {
+		receivers = []*servers.Node{leader}
+	}
+
+	var failure error
+	for _, n := range receivers {
+		err := p.send(ctx, o, n, target)
+		if err == nil {
+			return nil
+		}
+		if failure == nil || (errors.Is(failure, workloads.ErrNoEffect) && !errors.Is(err, workloads.ErrNoEffect)) {
+			failure = err
+		}
+	}
+	return fmt.Errorf("operation %s: %w", o.name, failure)
+}
+
+// send sends a membership change to n. For a removal, n must serve: an isolated leader could
+// otherwise confirm one that it has never committed, and Ordeal would wipe a voter.
+func (p members) send(ctx context.Context, o *operation, n, target *servers.Node) error {
+	if o == p.a.withRole(roleRemove) {
+		if err := servers.ProbeClient(ctx, p.a, n); err != nil {
+			return workloads.NoEffect(err)
+		}
+	}
+	return p.a.perform(ctx, o, n, target)
+}
+
+// formation implements servers.Setup for a cluster that is formed by requests.
+type formation struct {
+	a *Adapter
+	// stock, unless it is nil, is the setup of the stock client, which needs the cluster.
+	stock servers.Setup
+}
+
+// Setup implements servers.Setup. It retries each step until ctx ends, so that earlier steps are
+// rarely repeated.
+func (f formation) Setup(ctx context.Context, first *servers.Node) error {
+	var steps []func() error
+	if o := f.a.withRole(roleInit); o != nil {
+		steps = append(steps, func() error { return f.a.perform(ctx, o, first, first) })
+	}
+	if f.a.file.Bootstrap == bootstrapFirst {
+		for _, n := range first.Members()[1:] {
+			steps = append(steps, func() error { return members{f.a}.Admit(ctx, n) })
+		}
+	}
+	if f.stock != nil {
+		steps = append(steps, func() error { return f.stock.Setup(ctx, first) })
+	}
+	for _, step := range steps {
+		for err := step(); err != nil; err = step() {
+			if !wait.Sleep(ctx, setupRetryInterval) {
+				return err
+			}
+		}
+	}
+	return nil
+}

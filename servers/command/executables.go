@@ -1,0 +1,233 @@
+package command
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ordeal/harness"
+	"ordeal/harness/search/cli"
+	"ordeal/internal/xslices"
+	"ordeal/servers"
+	"ordeal/servers/internal/build"
+	"ordeal/servers/internal/machines"
+	"ordeal/simproc/toolchain"
+)
+
+// source selects the server's executable. The zero value selects the adapter's default.
+type source struct {
+	// version is a version of the source code, as in GoProgram.Version.
+	version string
+	// bin is the path of an existing executable.
+	bin string
+	// allPrograms applies version to all programs that are built from directories, not only to the server.
+	allPrograms bool
+	// built describes the version that was built, once the source has been fetched.
+	built string
+}
+
+// fetch locates the system's executables, and fetches and builds them if necessary. With
+// forSimulation, the results can run in both simulated and real time. A dry run builds nothing,
+// unless it lists variants.
+func (c *command) fetch(forSimulation bool) error {
+	settings, err := c.fetchSource(&c.source, forSimulation)
+	if err != nil {
+		return err
+	}
+	c.Settings = settings
+	if c.upgradeTo == "" {
+		return nil
+	}
+	return c.fetchUpgrade(forSimulation)
+}
+
+// resolveVersion returns the version to pass to Builder.Programs. It makes the path of a checkout
+// absolute, also in s.
+//
+// s.version may be "" or "latest" for the adapter's default, a path, or anything else that
+// GoProgram.Version accepts. A release may omit its v, as in 3.5.4.
+func (s *source) resolveVersion() (string, error) {
+	if s.version == "" || s.version == "latest" {
+		return "", nil
+	}
+	if build.IsPath(s.version) {
+		path, err := filepath.Abs(s.version)
+		if err != nil {
+			return "", err
+		}
+		s.version = path
+		return path, nil
+	}
+	// A commit may start with a digit too, but has no dot.
+	startsWithDigit := '0' <= s.version[0] && s.version[0] <= '9'
+	if startsWithDigit && strings.Contains(s.version, ".") {
+		return "v" + s.version, nil
+	}
+	return s.version, nil
+}
+
+// fetchSource returns a copy of c.Settings with the executables and failpoints of a source. It
+// replaces a branch in from with its commit, and makes the path of a checkout absolute.
+func (c *command) fetchSource(from *source, forSimulation bool) (s servers.Settings, err error) {
+	version, err := from.resolveVersion()
+	if err != nil {
+		return s, err
+	}
+	var programs map[string]servers.GoProgram
+	if b, ok := c.Adapter.(servers.Builder); ok {
+		programs, err = b.Programs(version)
+	} else if from.version != "" {
+		err = servers.ErrNoVersions
+	}
+	if err != nil {
+		return s, err
+	}
+
+	paths := map[string]string{}
+	if from.bin != "" {
+		if from.version != "" {
+			return s, errors.New("want a version or -bin, not both")
+		}
+		paths[servers.Server], err = filepath.Abs(from.bin)
+		if err != nil {
+			return s, err
+		}
+		if _, err := os.Stat(from.bin); err != nil {
+			return s, err
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(programs)) {
+		if paths[name] != "" {
+			continue // -bin replaces the server, but not the other programs
+		}
+		p := programs[name]
+		if from.allPrograms && p.Dir != "" {
+			p.Version = version
+		}
+		p, err := build.Pin(p, c.status)
+		if err != nil {
+			return s, err
+		}
+		if name == servers.Server && version != "" && p.Version != version {
+			from.version = p.Version
+		}
+		if name == servers.Server {
+			from.built = p.Describe()
+			p.RecordsBlocks = forSimulation
+		}
+		if c.DryRun && !c.listsVariants {
+			paths[name] = build.Lookup(p, forSimulation)
+			continue
+		}
+		paths[name], err = build.Cached(p, forSimulation, c.status)
+		if err != nil {
+			return s, err
+		}
+	}
+
+	s = c.Settings
+	s.Args = slices.Clone(s.Args)
+	s.Failpoints = build.Failpoints(paths[servers.Server])
+	// A dry run lists the faults that depend on failpoints even if the server has not been built.
+	if _, ok := programs[servers.Server]; ok && paths[servers.Server] == "" {
+		fmt.Fprintln(c.status, "crash/at requires gofail failpoints; add -v to build the server and look for them")
+		s.Failpoints = []string{"unknown"}
+	}
+	s.Bin = paths[servers.Server]
+	delete(paths, servers.Server)
+	s.Programs = paths
+	return s, nil
+}
+
+// inspect sets c.subject and the operations of the client. The programs must have been built.
+func (c *command) inspect() (err error) {
+	c.subject = harness.Subject{Name: cmp.Or(c.traits.Name, c.invocation.System), Version: c.built}
+	a, ok := c.Adapter.(servers.Inspector)
+	if !ok {
+		if c.Settings.Bin == "" { // the server is usually part of this program
+			c.subject.Version = harness.Revision()
+		}
+		return nil
+	}
+	c.subject.Version, err = a.Version(c.Settings, c.built)
+	if err != nil {
+		return err
+	}
+	c.Settings.Operations, err = a.Operations(c.Settings)
+	return err
+}
+
+// upgradeFlag is the flag that names the new version.
+const upgradeFlag = "upgrade-to"
+
+// upgradesToExecutable reports whether -upgrade-to is what -bin would be, rather than a version of
+// the source. That can be a directory for a system that is not built from source.
+func (c *command) upgradesToExecutable() bool {
+	info, err := os.Stat(c.upgradeTo)
+	if err != nil || !build.IsPath(c.upgradeTo) {
+		return false
+	}
+	b, ok := c.Adapter.(servers.Builder)
+	if !ok || !info.IsDir() {
+		return true
+	}
+	_, err = b.Programs(c.upgradeTo)
+	return errors.Is(err, servers.ErrNoVersions)
+}
+
+// fetchUpgrade is like fetch for the version of -upgrade-to, and sets c.Upgrade. The old version
+// must have been fetched.
+func (c *command) fetchUpgrade(forSimulation bool) error {
+	next := source{version: c.upgradeTo}
+	if c.upgradesToExecutable() {
+		next = source{bin: c.upgradeTo}
+	}
+	settings, err := c.fetchSource(&next, forSimulation)
+	if err != nil {
+		return fmt.Errorf("-%s=%s: %w", upgradeFlag, c.upgradeTo, err)
+	}
+	// An executable that Ordeal has not built may be unable to run in simulated time.
+	if next.bin != "" && forSimulation && !c.DryRun {
+		if err := toolchain.Check(settings.Bin); err != nil {
+			return fmt.Errorf("-%s=%s: %w", upgradeFlag, c.upgradeTo, err)
+		}
+	}
+	if settings.Bin == c.Settings.Bin && !c.DryRun {
+		fmt.Fprintf(c.status, "warning: -%s=%s is also the old version; select another with SYSTEM@OLD or -bin\n",
+			upgradeFlag, c.upgradeTo)
+	}
+
+	c.upgradeTo = cmp.Or(next.version, settings.Bin)
+	from := build.VersionName(cmp.Or(c.version, c.bin))
+	c.Upgrade = &machines.Upgrade{
+		From:     cmp.Or(from, "the old version"),
+		To:       build.VersionName(c.upgradeTo),
+		Settings: settings,
+	}
+	// A process ignores armed failpoints that it does not have.
+	c.Settings.Failpoints = xslices.SortedSet(slices.Concat(c.Settings.Failpoints, settings.Failpoints))
+	return nil
+}
+
+// enableUpgrades records the resolved value of -upgrade-to for replays, and adds the upgrade to the
+// requested faults. A replay and a given schedule keep their faults.
+func (c *command) enableUpgrades(d *cli.Command) {
+	if c.Upgrade == nil {
+		return
+	}
+	d.Options[upgradeFlag] = c.upgradeTo
+	// A selection that starts with "all" already includes the upgrade.
+	families := strings.Split(strings.ReplaceAll(d.Nemesis, " ", ""), ",")
+	switch {
+	case d.ReplayPath != "" || d.Schedule != "" || slices.Contains(families, machines.UpgradeVariant):
+	case families[0] == "none":
+		d.Nemesis = machines.UpgradeVariant
+	case families[0] != harness.DefaultNemesis && families[0] != cli.ListValue:
+		d.Nemesis += "," + machines.UpgradeVariant
+	}
+}

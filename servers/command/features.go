@@ -1,0 +1,74 @@
+package command
+
+import (
+	"cmp"
+	"strings"
+
+	"ordeal/internal/sandbox"
+	"ordeal/servers/internal/network"
+)
+
+// Values of the -net flag.
+const (
+	netAuto       = "auto"
+	netNamespaces = "namespaces"
+	netProxies    = "proxies"
+	netPlain      = "plain"
+)
+
+// netKinds lists the valid values of -net, in the order of error messages.
+var netKinds = []string{netAuto, netNamespaces, netProxies, netPlain}
+
+// networks holds the constructor for each value of -net other than netAuto.
+var networks = map[string]func() (network.Network, error){
+	netNamespaces: network.NewNamespaces,
+	netProxies:    network.NewProxies,
+	netPlain:      network.NewPlain,
+}
+
+// selectFeatures enables the fault injection features that this machine supports, and returns a
+// one-line summary.
+//
+// A network type that the user has named is selected even if it is unavailable, so that the run
+// fails instead of silently testing less. Each field of obstacles is the reason why a feature is
+// unavailable, or "".
+func (c *command) selectFeatures(obstacles sandbox.Features) string {
+	var lacks []string
+	missing := func(feature, reason string) { lacks = append(lacks, feature+" ("+reason+")") }
+
+	kind := c.net
+	if kind == netAuto {
+		kind = netNamespaces
+		if obstacles.Namespaces != "" {
+			kind = netProxies
+			missing("packet loss and reordering", obstacles.Namespaces)
+		}
+	}
+	c.selectedNet = kind
+	c.Network = networks[kind]
+	features := []string{"network faults using " + kind}
+
+	c.Disks = false
+	switch {
+	case c.without.has(diskLayerName):
+		missing("disks", diskLayer.argument())
+	case obstacles.Seccomp != "":
+		missing("disks", obstacles.Seccomp)
+	default:
+		c.Disks = true
+		features = append(features, "disk faults")
+	}
+
+	c.Clocks = obstacles.Ptrace == "" && !c.without.has(clockLayerName)
+	if c.Clocks {
+		features = append(features, "clock jumps")
+	} else {
+		missing("clocks", cmp.Or(obstacles.Ptrace, clockLayer.argument()))
+	}
+
+	text := "available on this machine: " + strings.Join(features, ", ")
+	if len(lacks) > 0 {
+		text += "; unavailable: " + strings.Join(lacks, ", ")
+	}
+	return text
+}

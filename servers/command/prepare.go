@@ -1,0 +1,437 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/harness/search"
+	"ordeal/harness/search/cli"
+	"ordeal/internal/sandbox"
+	"ordeal/internal/secret"
+	"ordeal/servers"
+	"ordeal/servers/internal/assembly"
+	"ordeal/servers/internal/build"
+	"ordeal/servers/internal/machines"
+	"ordeal/servers/internal/shards"
+	"ordeal/servers/internal/simrun"
+	"ordeal/servers/internal/simulated"
+	"ordeal/servers/internal/tuning"
+)
+
+// The lengths of runs.
+const (
+	// simulatedDuration is the default length of the fault phase in simulated time. It is short because
+	// many seeds find more bugs than one long run.
+	simulatedDuration = 10 * time.Second
+	// searchDuration is that length in the default search in real time.
+	searchDuration = 15 * time.Second
+	// electionsMin is the minimum length in election times, which matters for a slow system.
+	electionsMin = 4
+	// upgradeDurationFactor lengthens the default duration of a run with an upgrade, so that each
+	// combination of versions lasts for about an election or more.
+	upgradeDurationFactor = 2
+	// baselineDuration is the length of the run without faults that follows the check.
+	baselineDuration = 3 * time.Second
+)
+
+// validate checks the flags, and makes the choices that need no build.
+//
+// If the adapter requests a check and the user has not chosen the kind of time, validate selects
+// simulated time unless a flag rules that out. prepare falls back to real time if the build or the check
+// fails.
+func (c *command) validate(d *cli.Command) error {
+	if err := cli.RejectFlags(c.flags, d.ReplayPath != "", "to a replay", "cover", "check"); err != nil {
+		return err
+	}
+	// A replay runs in the kind of time that was recorded, and nightly runs have their own default.
+	chosen := c.simulated || cli.IsSet(c.flags, "simulated") || d.ReplayPath != ""
+	c.automatic = c.traits.Check && !chosen
+	if c.automatic {
+		c.simulated = true
+		if reason := c.needsRealTime(); reason != "" {
+			if err := c.useRealTime(reason, !sandbox.Inside()); err != nil {
+				return err
+			}
+		}
+	}
+	if err := cli.RejectFlags(c.flags, c.upgradeTo != "", "with -"+upgradeFlag, "base"); err != nil {
+		return err
+	}
+	if err := c.checkFlags(); err != nil {
+		return harness.Usagef("%w", err)
+	}
+	c.namesWorkloads = cli.IsSet(c.flags, "workload") && d.Workload != "all"
+	// A mistake is reported before the build, unless the client must be built to tell.
+	if !c.traits.ClientProgram {
+		if err := c.chooseWorkloads(d); err != nil {
+			return harness.Usagef("%w", err)
+		}
+	}
+	return nil
+}
+
+// prepare builds the system's executables and enters the sandbox. It runs twice: in the process
+// that the user started, and again inside the sandbox.
+//
+// The first call builds, waits in sandbox.Enter until all runs are over, and returns their exit
+// code as a cli.Exit. The second call takes over the results of the build, checks the setup and
+// returns nil, so that the driver performs the runs. In real time, the process of each run makes a third
+// call, which performs that run; see realExecutor.
+func (c *command) prepare(ctx context.Context, d *cli.Command) (err error) {
+	if err := sandbox.Supported(); err != nil { // before the build, which can take minutes
+		return harness.Usagef("%w", err)
+	}
+	c.DryRun = d.Nemesis == cli.ListValue
+	c.listsVariants = c.DryRun && (d.Verbose || d.JSON)
+	requested := "@" + c.version
+	if err := c.build(d); err != nil {
+		return harness.Usagef("%w", err)
+	}
+	if err := c.chooseWorkloads(d); err != nil {
+		return harness.Usagef("%w", err)
+	}
+	if err := c.loadBlocks(); err != nil {
+		return harness.Usagef("%w", err)
+	}
+	if err := c.protectSecrets(); err != nil {
+		return harness.Usagef("%w", err)
+	}
+	c.recordVersion(d, requested)
+	c.enableUpgrades(d)
+
+	if d.Debugs() {
+		sandbox.RelayCtrlC() // it halts the process in Delve
+	}
+	if d.AcceptsEditor() {
+		sandbox.ShareNetwork() // a simulated run has a network of its own
+	}
+	box, code, err := sandbox.Enter()
+	if box == nil {
+		// This is the first call. The runs are over, or the sandbox could not be started.
+		return cmp.Or(err, error(cli.Exit(code)))
+	}
+	return c.prepareInSandbox(ctx, d, box)
+}
+
+// protectSecrets makes secrets of what the flags pass to the system, and warns of those that cannot be
+// masked.
+func (c *command) protectSecrets() error {
+	for _, name := range c.adapterFlags {
+		if cli.IsSet(c.flags, name) {
+			secret.AddSetting(name, c.flags.Lookup(name).Value.String())
+		}
+	}
+	if short := secret.TooShort(); len(short) > 0 && !sandbox.Inside() {
+		fmt.Fprintf(c.status, "warning: values of fewer than %d bytes cannot be masked everywhere: %s\n",
+			secret.LengthMin, strings.Join(short, ", "))
+	}
+	return tuning.ProtectSecrets(c.Settings)
+}
+
+// prepareInSandbox is the part of prepare that only the processes in the sandbox reach.
+func (c *command) prepareInSandbox(ctx context.Context, d *cli.Command, box *sandbox.Sandbox) error {
+	// The nodes' data is on the same disk as the report, and is removed with the sandbox.
+	dir, err := box.MkdirTemp(d.Out)
+	if err != nil {
+		return fmt.Errorf("create data directory: %w", err)
+	}
+	if err := os.Setenv("TMPDIR", dir); err != nil {
+		return err
+	}
+	if job := os.Getenv(jobVariable); job != "" {
+		return c.performJob(ctx, job, box)
+	}
+
+	c.install(d, box)
+	if !c.simulated {
+		fmt.Fprintln(c.status, c.selectFeatures(box.Features))
+	}
+	if c.checkSetup && d.ReplayPath == "" && !c.DryRun {
+		check := layerCheck{command: c, driver: d, box: box}
+		if err := check.run(ctx); err != nil {
+			return harness.Usagef("%w", err)
+		}
+		if err := check.measureElection(ctx); err != nil {
+			return err
+		}
+		if c.Upgrade == nil { // a run without faults would not upgrade
+			d.Baseline = baselineDuration
+		}
+		if sharded, ok := servers.As[servers.Shards](c.Adapter); ok && d.SearchesByDefault() && d.Nemesis == harness.DefaultNemesis {
+			d.Opening = shards.OpeningPlan(sharded.Sharding(), c.ElectionTime())
+		}
+	}
+	c.setDefaults(d)
+	c.offerBuilds(d, box)
+	return d.OmitUnsupported(ctx) // "all" is still unresolved if Dial requires a running node
+}
+
+// offerBuilds tells the driver how to run other builds.
+func (c *command) offerBuilds(d *cli.Command, box *sandbox.Sandbox) {
+	d.OpenBuild = func(b harness.Build, paths map[string]string) (harness.Executor, error) {
+		return c.openBuild(box, b, paths)
+	}
+	d.BuildOptions = []string{"bin"}
+	d.TestOptions = testOptions
+	if c.simulated {
+		d.RunOptions = simrun.RunOptions
+		d.SimulatesProcesses = true
+	}
+	if c.base != nil {
+		d.Base = c.baseExecutor(box)
+	} else {
+		d.BaseRevision = "" // buildBase has printed a warning
+	}
+}
+
+// setDefaults applies the defaults that depend on the kind of time.
+func (c *command) setDefaults(d *cli.Command) {
+	if c.simulated {
+		d.Options["simulated"] = "true"
+	}
+	if d.ReplayPath != "" {
+		return
+	}
+	switch {
+	case c.simulated:
+		if executor, ok := d.Executor.(*simrun.Executor); ok && !cli.IsSet(c.flags, "duration") {
+			d.DurationOf = executor.DefaultDuration
+		}
+		d.SetDefault("duration", c.scaleDuration(simulatedDuration))
+	case d.SearchesByDefault() || c.traits.Check:
+		// For a user's file, -seed then selects the same run as the search has performed.
+		d.SetDefault("duration", c.scaleDuration(searchDuration))
+	}
+	if d.SearchesByDefault() && !c.DryRun {
+		clock := "real"
+		if c.simulated {
+			clock = "simulated"
+		}
+		fmt.Fprintf(c.status, "testing %s in %s time for %v, or until a run fails (-for=10m searches longer)\n",
+			c.subject, clock, d.For)
+	}
+	if undeclared := c.undeclaredFaults(); d.IsOpenEnded() && d.Nemesis == harness.DefaultNemesis && len(undeclared) > 0 {
+		line := "faults that need a declaration in the file: " + strings.Join(undeclared, ", ")
+		fmt.Fprintln(c.status, search.Wrap(line, declarationsWidth, 2 /* indent */))
+	}
+}
+
+// declarationsWidth is the width at which the list of undeclaredFaults is wrapped.
+const declarationsWidth = 100
+
+// undeclaredFaults names the fault families that the runs of a user's file omit, each with the key that would
+// enable it.
+func (c *command) undeclaredFaults() (faults []string) {
+	if !c.traits.Check || c.DryRun || c.Nodes < machines.ReplaceMinNodes {
+		return nil
+	}
+	_, transfers := servers.As[servers.Transfer](c.Adapter)
+	_, isSharded := servers.As[servers.Shards](c.Adapter)
+	_, replaces := servers.As[servers.Members](c.Adapter)
+	tolerates := c.traits.Tolerances
+	for _, f := range []struct {
+		isDeclared bool
+		text       string
+	}{
+		{isDeclared: tolerates.Wipe, text: "corrupt/wipe (tolerates.wipe)"},
+		{isDeclared: len(tolerates.Corruption)+len(tolerates.Truncation) > 0, text: "corrupt/bit-rot (tolerates.corruption)"},
+		{isDeclared: transfers || isSharded, text: "transfer-leader (leader and operations.transfer)"},
+		{isDeclared: replaces, text: "member/replace (operations.remove)"},
+	} {
+		if !f.isDeclared {
+			faults = append(faults, f.text)
+		}
+	}
+	return faults
+}
+
+// scaleDuration extends the length of a fault phase for a slow system, and for an upgrade.
+func (c *command) scaleDuration(duration time.Duration) time.Duration {
+	duration = max(duration, electionsMin*c.ElectionTime())
+	if c.Upgrade != nil {
+		duration *= upgradeDurationFactor
+	}
+	return duration
+}
+
+// recordVersion records the server that the runs use. For replays, it replaces a branch with its
+// commit, and a relative path with an absolute one.
+func (c *command) recordVersion(d *cli.Command, requested string) {
+	d.Subject = c.subject
+	if c.bin != "" {
+		d.Options["bin"] = c.Settings.Bin
+	}
+	if name, ok := strings.CutSuffix(d.Name, requested); ok {
+		d.Name = name + "@" + c.version
+	}
+}
+
+// install makes the driver perform its runs in the selected kind of time.
+func (c *command) install(d *cli.Command, box *sandbox.Sandbox) {
+	c.Settings.Simulated = c.simulated
+	d.Wall = !c.simulated || c.DryRun
+	d.Build = c.describeBuild() // the check of the setup may fail
+	switch {
+	case !c.simulated && !c.DryRun:
+		// The process of each run creates its own System.
+		c.selectFeatures(box.Features)
+		d.System = nil
+		d.Executor = realExecutor{command: c, box: box}
+		d.Workers = 1
+	case !c.simulated:
+		c.selectFeatures(box.Features)
+		d.System = assembly.New(c.Config)
+		d.Executor = nil
+	case c.DryRun:
+		// Listing the faults needs no simulation, only a system with the same capabilities.
+		c.Network = networks[netProxies]
+		c.Disks = true
+		c.Clocks = true
+		c.RandomPauses = !c.without.has(simrun.PausesLayer)
+		c.Simulation = new(simulated.Conn)
+		d.System = assembly.New(c.Config)
+		d.Executor = nil
+	default:
+		// The guest of each run creates its own System.
+		d.System = nil
+		executor := c.newSimulator(box)
+		d.Executor = executor
+		d.Workers = 0 // one for each processor
+		d.Passes = executor.ShrinkPasses()
+	}
+}
+
+// needsRealTime returns the reason why simulated time cannot be the default, or "".
+func (c *command) needsRealTime() string {
+	realTimeFlags := append([]string{"bin", "net", "repeat"}, c.adapterFlags...)
+	for _, name := range realTimeFlags {
+		if cli.IsSet(c.flags, name) {
+			return "-" + name + " requires it"
+		}
+	}
+	if c.without.needRealTime() {
+		return "-" + simrun.WithoutOption + "=" + c.without.String() + " requires it"
+	}
+	if c.upgradesToExecutable() {
+		return "an executable in -" + upgradeFlag + " requires it"
+	}
+	return c.traits.RealTime
+}
+
+// simulationFlags returns the flags that need simulated time, given their current values.
+func (c *command) simulationFlags() []string {
+	if c.without.has(simrun.PausesLayer) {
+		return []string{simrun.WithoutOption, "cover"}
+	}
+	return []string{"cover"}
+}
+
+// useRealTime gives up on simulated time, and prints the reason if announce is set. It returns a
+// usage error if a flag requires simulated time.
+func (c *command) useRealTime(reason string, announce bool) error {
+	for _, name := range c.simulationFlags() {
+		if cli.IsSet(c.flags, name) {
+			return harness.Usagef("-%s does not apply in real time; remove it. "+
+				"Simulated time is unavailable: %s", name, reason)
+		}
+	}
+	c.simulated = false
+	if announce {
+		fmt.Fprintf(c.status, "%s: %s\n", simulationLayer.loss, reason)
+	}
+	return nil
+}
+
+// builtVariable passes the results of build into the sandbox.
+const builtVariable = "ORDEAL_BUILT"
+
+// build builds all executables of the runs, and determines their settings.
+func (c *command) build(d *cli.Command) error {
+	// The sandbox may have no network, so it cannot repeat the build. These are the fields that a
+	// build changes.
+	results := []any{&c.Settings, &c.simulated, &c.guest, &c.version, &c.Upgrade, &c.upgradeTo, &c.subject, &c.base}
+	if sandbox.Inside() {
+		return json.Unmarshal([]byte(os.Getenv(builtVariable)), &results)
+	}
+
+	if err := c.buildOrFallBack(); err != nil {
+		return err
+	}
+	if !c.DryRun {
+		if err := c.inspect(); err != nil {
+			return err
+		}
+		warnings := c.status
+		if d.ReplayPath != "" {
+			warnings = io.Discard // a replay varies no settings
+		}
+		if err := tuning.Tune(c.Adapter, &c.Settings, c.pins, warnings); err != nil {
+			return err
+		}
+		if c.Upgrade != nil {
+			if err := tuning.Tune(c.Adapter, &c.Upgrade.Settings, c.pins, warnings); err != nil {
+				return err
+			}
+		}
+	}
+	if d.BaseRevision != "" {
+		if err := c.buildBase(d.BaseRevision); err != nil {
+			return err
+		}
+	}
+	text, err := json.Marshal(results)
+	if err != nil {
+		return err
+	}
+	return os.Setenv(builtVariable, string(text))
+}
+
+// buildOrFallBack builds for the selected kind of time. If the user has left that open, it selects
+// real time for a system that can be built only for that.
+func (c *command) buildOrFallBack() error {
+	if !c.simulated {
+		return c.fetch(false /* forSimulation */)
+	}
+	simulationErr := c.buildForSimulation()
+	if simulationErr == nil || !c.automatic || errors.Is(simulationErr, build.ErrOldGo) {
+		return simulationErr
+	}
+	if err := c.fetch(false /* forSimulation */); err != nil {
+		return err
+	}
+	return c.useRealTime(simulationErr.Error(), true /* announce */)
+}
+
+// buildForSimulation builds the system and, except in a dry run, the guest.
+func (c *command) buildForSimulation() (err error) {
+	if err := c.fetch(true /* forSimulation */); err != nil {
+		return err
+	}
+	if !c.DryRun {
+		c.guest, err = c.buildGuest()
+	}
+	return err
+}
+
+// buildGuest builds the guest and returns its path.
+func (c *command) buildGuest() (string, error) {
+	locate := c.invocation.GuestDir
+	env := []string{"GOFLAGS=", "GOWORK="} // the user's settings are meant for another module
+	if locate == nil {
+		env = nil
+		locate = build.MainDir
+	}
+	dir, err := locate()
+	if err != nil {
+		return "", err
+	}
+	return build.Guest(dir, env, c.status)
+}

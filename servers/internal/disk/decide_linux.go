@@ -1,0 +1,179 @@
+//go:build amd64 || arm64
+
+package disk
+
+import (
+	"fmt"
+	"os"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"ordeal/internal/sandbox"
+)
+
+// passThrough is the verdict for a call that the kernel executes unchanged.
+var passThrough = verdict{kind: actionContinue}
+
+// emulated returns the verdict for a call that was executed on behalf of the kernel.
+//
+// An error that is not an errno is reported to the process as EIO.
+func emulated(err error) verdict {
+	e, ok := err.(unix.Errno)
+	if !ok && err != nil {
+		e = unix.EIO
+	}
+	return verdict{kind: actionReturn, errno: e}
+}
+
+// decide decides how to handle a call. d.mu must be held.
+//
+// It applies the call's effects on the undo log, but leaves syncs and the response to handle.
+func (s *supervisor) decide(c *call) verdict {
+	delete(s.d.durableWrites, c.tid)
+	fd := uint32(c.args[0])
+	switch c.nr {
+	case unix.SYS_WRITE, unix.SYS_PWRITE64, unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_PWRITEV2,
+		unix.SYS_FTRUNCATE, unix.SYS_FALLOCATE, unix.SYS_SENDFILE, unix.SYS_IOCTL:
+		return s.handleWrite(c, fd)
+	case unix.SYS_COPY_FILE_RANGE, unix.SYS_SPLICE:
+		return s.handleWrite(c, uint32(c.args[2]))
+	case unix.SYS_IO_SUBMIT:
+		return s.handleAIO(c)
+	case unix.SYS_IO_URING_SETUP:
+		return s.handleRingSetup(c)
+	case unix.SYS_IO_URING_ENTER:
+		return s.handleRingEnter(c, fd)
+	case unix.SYS_FSYNC, unix.SYS_FDATASYNC:
+		return s.handleSync(c, fd)
+	case unix.SYS_SYNC, unix.SYS_SYNCFS:
+		return s.hangIfPoweredOff(verdict{kind: actionSync, sync: allFiles})
+	case unix.SYS_MSYNC:
+		if s.mapsDataFile(c.tid, c.args[0], c.args[1]) {
+			return s.hangIfPoweredOff(verdict{kind: actionSyncThenContinue, sync: allMappings})
+		}
+	case unix.SYS_OPENAT:
+		return s.handleOpen(c, int(int32(c.args[2])), uint32(c.args[3]))
+	case unix.SYS_OPENAT2:
+		return s.handleOpenat2(c)
+	case unix.SYS_CLOSE:
+		s.fds.drop(fd)
+	case unix.SYS_FLOCK:
+		s.handleLock(c, fd)
+	case unix.SYS_FCNTL:
+		command := uint32(c.args[1])
+		if command != unix.F_DUPFD && command != unix.F_DUPFD_CLOEXEC {
+			s.handleLock(c, fd)
+		} else if minimum := uint32(c.args[2]); minimum < s.fds.data.from {
+			return s.handleDup(c, fd, command == unix.F_DUPFD_CLOEXEC)
+		}
+	case unix.SYS_DUP:
+		return s.handleDup(c, fd, false /* closeOnExec */)
+	case unix.SYS_DUP3:
+		s.handleDupTo(c, fd, uint32(c.args[1]))
+	case unix.SYS_MMAP:
+		s.handleMmap(c, uint32(c.args[4]))
+	default:
+		return s.handleDirChange(c)
+	}
+	return passThrough
+}
+
+// hangIfPoweredOff returns v, or a verdict that blocks the call if the power is cut.
+func (s *supervisor) hangIfPoweredOff(v verdict) verdict {
+	if s.d.poweredOff {
+		return verdict{kind: actionHang}
+	}
+	return v
+}
+
+// statDataFile returns the status of the file that a descriptor refers to, and whether it is in the
+// data directory.
+func (s *supervisor) statDataFile(c *call, fd uint32) (st unix.Stat_t, ok bool) {
+	name := fdFile(c.tid, fd)
+	if unix.Stat(name, &st) != nil {
+		s.checkAccess(c)
+		return st, false
+	}
+	if kind := st.Mode & unix.S_IFMT; kind != unix.S_IFREG && kind != unix.S_IFDIR {
+		return st, false
+	}
+	// A file that is already known needs no lookup of its path.
+	id := inodeOf(&st)
+	if s.d.undo.files[id] != nil || s.fds.copies[fd].id == id {
+		return st, true
+	}
+	path, err := os.Readlink(name)
+	return st, err == nil && (path == s.d.realDir || s.d.containsPath(path))
+}
+
+// handleSync handles fsync and fdatasync. The filter passes all of them, because a program may sync
+// a directory or a file that it has opened read-only, with an ordinary descriptor.
+func (s *supervisor) handleSync(c *call, fd uint32) verdict {
+	st, ok := s.statDataFile(c, fd)
+	if !ok {
+		return passThrough
+	}
+	if isRegular(&st) && !s.fds.intercepts(fd) {
+		s.untrackCallerFD(c, fd) // if it is writable, it may have arrived over a socket
+	}
+	if err := s.injectErrorOnDescriptor(c, fd, trapSync); err != nil {
+		return emulated(err)
+	}
+	if s.fireTrapOnDescriptor(c, fd, trapSync) {
+		return verdict{kind: actionHang}
+	}
+	return s.hangIfPoweredOff(verdict{kind: actionSync, sync: inodeOf(&st)})
+}
+
+// mapsDataFile reports whether a range of a thread's memory overlaps a shared mapping of a data
+// file. It returns true if the mappings are unreadable, because a missed sync would lose durable
+// data.
+func (s *supervisor) mapsDataFile(tid uint32, address, size uint64) bool {
+	text, err := os.ReadFile(sandbox.ProcPath(int(tid), "maps"))
+	if err != nil {
+		return true
+	}
+	for line := range strings.SplitSeq(string(text), "\n") {
+		var start, end, offset, ino uint64
+		var major, minor uint32
+		var mode string
+		_, err := fmt.Sscanf(line, "%x-%x %s %x %x:%x %d", &start, &end, &mode, &offset, &major, &minor, &ino)
+		if err != nil || end <= address || start >= address+size || !strings.HasSuffix(mode, "s") {
+			continue
+		}
+		// The path is needed too, because some file systems report another device here than in stat.
+		id := inode{dev: unix.Mkdev(major, minor), ino: ino}
+		_, path, _ := strings.Cut(line, "/")
+		if s.d.undo.mapped[id] || s.d.undo.untracked[id] || s.d.containsPath("/"+path) {
+			return true
+		}
+	}
+	return false
+}
+
+// handleLock closes the copies of a file that is about to be locked. They would hold the lock after
+// the process has exited.
+func (s *supervisor) handleLock(c *call, fd uint32) {
+	s.fds.drop(fd)
+	if st, ok := s.statDataFile(c, fd); ok {
+		s.fds.dropFile(inodeOf(&st))
+	}
+}
+
+// handleMmap records a shared mapping. Writes through it cannot be intercepted.
+func (s *supervisor) handleMmap(c *call, fd uint32) {
+	if c.args[3]&unix.MAP_ANONYMOUS != 0 {
+		return
+	}
+	st, ok := s.statDataFile(c, fd)
+	id := inodeOf(&st)
+	switch {
+	case ok && c.args[2]&unix.PROT_WRITE != 0:
+		s.d.untrackFile(id, currentName(fdFile(c.tid, fd)), "is written through a memory mapping (mmap)")
+	case ok:
+		s.d.undo.mapped[id] = true
+	case c.args[5] == ringRequestsOffset:
+		s.ringSizes[id] = max(s.ringSizes[id], int(c.args[1]))
+	}
+}

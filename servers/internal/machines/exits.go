@@ -1,0 +1,386 @@
+package machines
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/known"
+	"ordeal/internal/phrase"
+	"ordeal/servers/internal/serverlog"
+	"ordeal/servers/internal/violations"
+	"ordeal/simproc"
+	"ordeal/world"
+)
+
+// An exit that Ordeal did not cause fails the run, unless a fault explains it. A crash, which is a
+// panic or a fatal signal, is explained only by the faults after which a server cannot trust its
+// disk. An orderly exit, with any exit code, may be the server's design in more situations.
+
+// exitCauses holds the injected faults that would explain an exit of a node's process. A cause is a
+// short noun phrase, such as "failpoint", or "" if it does not apply. Summaries group incidents by
+// this text. The methods may be called with or without Machine.mu.
+type exitCauses struct {
+	// causesMu guards the fields of exitCauses, Machine.incidents and Machine.assertions.
+	causesMu sync.Mutex
+	// orderlyExit explains an exit of the current process, but not a crash.
+	orderlyExit string
+	// untilWiped explains exits and crashes of the current process and of later ones.
+	untilWiped string
+	// removal is like orderlyExit, but lasts until a wipe: a request that timed out may take effect
+	// later.
+	removal string
+	// clockJump is like orderlyExit, but never ends, because the clock keeps its offset across
+	// restarts.
+	clockJump string
+	// diskError lasts until a process that has only had a healthy disk serves, because the errors
+	// may have left files half written.
+	diskError string
+	// failedSync becomes untilWiped at the node's next power loss, which discards the data
+	// of the failed sync however old it is.
+	failedSync string
+	// diskFails is set if the current process has run on a disk that returns errors.
+	diskFails bool
+	// survived is set if such an error has actually occurred.
+	survived bool
+	// hadFileError is set if a single file operation of the current process has failed.
+	hadFileError bool
+}
+
+// diskErrorCause is the value of exitCauses.diskError.
+const diskErrorCause = "disk error"
+
+// setCause sets a field of c under its lock. An empty reason clears the cause.
+func (c *exitCauses) setCause(field *string, reason string) {
+	c.causesMu.Lock()
+	defer c.causesMu.Unlock()
+	*field = reason
+}
+
+// expectOrderlyExit explains an exit of the current process, but a panic or a fatal signal still
+// fails the run. It suits a graceful stop. The next start resets it.
+func (c *exitCauses) expectOrderlyExit(reason string) { c.setCause(&c.orderlyExit, reason) }
+
+// expectExitsUntilWiped explains all exits and failed assertions until Machine.wipe is called. It
+// suits damaged files.
+func (c *exitCauses) expectExitsUntilWiped(reason string) { c.setCause(&c.untilWiped, reason) }
+
+// expectDiskFault records that the current process runs with the given fault of its disk.
+func (c *exitCauses) expectDiskFault(f world.DiskFault) {
+	c.causesMu.Lock()
+	defer c.causesMu.Unlock()
+	if f.CausesErrors() {
+		c.diskFails = true
+		c.diskError = diskErrorCause
+	}
+	if f.Fails {
+		c.failedSync = "failed sync and power loss"
+	}
+	if f.Stalls {
+		c.orderlyExit = "disk stall"
+	}
+}
+
+// resetCauses forgets the causes that applied only to the previous process.
+func (c *exitCauses) resetCauses() {
+	c.causesMu.Lock()
+	defer c.causesMu.Unlock()
+	c.orderlyExit = ""
+	c.diskFails = false
+	c.survived = false
+	c.hadFileError = false
+}
+
+// recordPowerLoss records that a power loss has discarded the data of the node's failed syncs.
+func (m *Machine) recordPowerLoss() {
+	m.causesMu.Lock()
+	defer m.causesMu.Unlock()
+	if m.untilWiped == "" {
+		m.untilWiped = m.failedSync
+	}
+}
+
+// diskCause returns the fault because of which the node cannot trust its disk, or "". c.causesMu
+// must be held.
+func (c *exitCauses) diskCause() string {
+	return cmp.Or(c.diskError, c.untilWiped)
+}
+
+// Properties of the incidents of a node.
+const (
+	noCrashText   = "No node panics or exits, unless an injected fault explains it."
+	assertionText = "The server's own assertions hold."
+)
+
+// incident is a crash, an exit, a failed assertion or a necessary restart of a node. It is a
+// violation unless it has a cause.
+type incident struct {
+	checker.Violation
+	// cause names the kind of injected fault that explains the incident, such as "disk error", or is
+	// "".
+	cause string
+}
+
+// recordIncident stores an incident. If a fault explains the incident, recordIncident drops the
+// stack and notes the cause in the node's log. The list needs no limit: it grows only with the
+// node's starts and the assertions that fail in each. m.causesMu must be held.
+func (m *Machine) recordIncident(in incident) {
+	if in.cause != "" {
+		in.Stack = ""
+		m.log.NoteAction(in.Check + " explained by: " + in.cause)
+	}
+	in.Concerns.Nodes = []world.NodeID{world.NodeID(m.ID)}
+	m.incidents = append(m.incidents, in)
+}
+
+// goPanicStatus is the exit status of a Go program after a panic or a fatal error of the runtime.
+//
+// A program may also choose this status itself, so it indicates a panic only together with a stack
+// trace.
+const goPanicStatus = "exit status 2"
+
+// rustPanicStatus is the exit status of a Rust program after a panic of its main thread.
+const rustPanicStatus = "exit status 101"
+
+// classifyExit records the end of a process as an incident. killed is set if Ordeal was killing
+// the process. In that case, the exit is recorded only if the process panicked before the kill.
+func (m *Machine) classifyExit(status string, killed bool) {
+	if killed && status != goPanicStatus {
+		return
+	}
+	var output, recent []string
+	now := m.log.Now()
+	for _, l := range m.log.Lines(serverlog.LogLinesMax) { // a dump of all goroutines is long
+		output = append(output, l.Text)
+		if now.Sub(l.At) < lastWordsWindow {
+			recent = append(recent, l.Text)
+		}
+	}
+	in, crashed := describeExit(m.Title(), status, output, recent)
+
+	m.causesMu.Lock()
+	defer m.causesMu.Unlock()
+	in.At = now
+	in.Guarantee = noCrashText
+	in.Message = in.Headline
+	// The first cause that applies explains the exit. An incident without a cause fails the run.
+	in.cause = m.diskCause()
+	switch {
+	case in.cause != "":
+	case !crashed && !m.cluster.ready.Load(): // the server may give up while its peers are not up yet
+		in.cause = "first start"
+	case status == simproc.HungStatus: // in real time, a loop that polls is harmless
+		in.cause = hangCause
+	case crashed: // the remaining causes explain only an orderly exit
+	case m.served.Load():
+		in.cause = cmp.Or(m.removal, m.orderlyExit, m.clockJump)
+	default:
+		// A server may refuse to start without its peers. If it never starts, the run fails later.
+		in.cause = cmp.Or(m.removal, m.orderlyExit, "failed start")
+	}
+	if in.cause != "" {
+		in.Check = known.KindExit
+	}
+	m.recordIncident(in)
+}
+
+const (
+	// lastWordsWindow is how long before an exit a log line can name its reason.
+	lastWordsWindow = 2 * time.Second
+	// stackLinesMax bounds the lines of an incident's stack trace or last output.
+	stackLinesMax = 60
+)
+
+var (
+	// panicPattern matches the first line of a panic or a fatal error of Go, or of a panic of Rust.
+	panicPattern = regexp.MustCompile(`^(panic: |fatal error: |SIG[A-Z]+: |thread '.*' .*panicked at )`)
+	// fatalSignalPattern matches the status after a signal that a program causes itself: SIGILL,
+	// SIGTRAP, SIGABRT, SIGBUS, SIGFPE or SIGSEGV. A shell exits with 128 plus the signal's number.
+	fatalSignalPattern = regexp.MustCompile(`^signal: (segm|abort|bus|illegal|floating|trace)|^exit status 13[2-69]$`)
+	// filePattern matches the second line of a Go stack frame, whose indentation the log has
+	// dropped.
+	filePattern = regexp.MustCompile(`(?m)^\S+\.(go|s):\d+`)
+)
+
+// describeExit returns the incident for a process with the given exit status and output, of which
+// recent is the end. crashed reports whether a panic or a fatal signal ended the process.
+func describeExit(node, status string, output, recent []string) (in incident, crashed bool) {
+	crashed = fatalSignalPattern.MatchString(status)
+	stack := panicLines(output)
+	mayHavePanicked := crashed || status == goPanicStatus || status == rustPanicStatus
+	if stack != nil && mayHavePanicked {
+		return describePanic(node, stack), true
+	}
+
+	line := serverlog.LikelyCause(serverlog.WithoutUsage(recent))
+	prefix := known.KindExit
+	if crashed {
+		prefix = known.KindPanic
+	}
+	in.Check = strings.TrimSpace(fmt.Sprintf("%s: %s %s", prefix, status, serverlog.PlainWords(line)))
+	quote := serverlog.Quote(phrase.Clip(line, violations.HeadlineMax))
+	in.Heading = fmt.Sprintf("Unexpected exit of %s with %s", node, status)
+	in.Headline = in.Heading + quote
+	in.Stack = "last output:\n" + strings.Join(serverlog.LastN(output, stackLinesMax), "\n") + "\n"
+	return in, crashed
+}
+
+// describePanic returns the incident for the lines of a panic, the first of which has its message.
+func describePanic(node string, stack []string) (in incident) {
+	in.Stack = filePattern.ReplaceAllString(strings.Join(stack, "\n"), "\t$0") + "\n"
+	in.Check = cmp.Or(harness.PanicSite(in.Stack), known.KindPanic+": "+serverlog.PlainWords(stack[0]))
+	message := strings.TrimPrefix(stack[0], "panic: ")
+	in.Heading = "Panic on " + node
+	in.Headline = in.Heading + ": " + phrase.Clip(message, violations.HeadlineMax)
+	return in
+}
+
+// panicLines returns the last panic in a process's output with the stack of the first goroutine, or
+// nil. A server may have recovered from earlier panics.
+func panicLines(output []string) []string {
+	start := len(output) - 1
+	for start >= 0 && !panicPattern.MatchString(output[start]) {
+		start--
+	}
+	if start < 0 {
+		return nil
+	}
+	for start > 0 && panicPattern.MatchString(output[start-1]) { // a deferred call has panicked again
+		start--
+	}
+
+	lines := output[start:min(len(output), start+stackLinesMax)]
+	goroutines := 0
+	for i, l := range lines {
+		if strings.HasPrefix(l, "goroutine ") && strings.HasSuffix(l, "]:") {
+			goroutines++
+			if goroutines > 1 {
+				return lines[:i]
+			}
+		}
+	}
+	return lines
+}
+
+// recentFaultElections is the number of election times for which a fault explains an orderly exit
+// in a system with services.
+const recentFaultElections = 2
+
+// Incidents implements harness.Supervised.
+func (v *Supervisor) Incidents(faults []world.FaultRecord) (found []checker.Violation, explained map[string]int) {
+	explained = map[string]int{}
+	for _, in := range slices.Concat(v.incidentsOfNodes(faults), v.handlerPanics(faults)) {
+		if in.cause == "" {
+			found = append(found, in.Violation)
+		} else {
+			explained[in.Check+" ("+in.cause+")"]++
+		}
+	}
+	return append(found, v.alarms()...), explained
+}
+
+// Assertions implements harness.Supervised.
+func (v *Supervisor) Assertions() []checker.CheckCount {
+	reached := map[string]uint64{}
+	for _, m := range v.cluster.nodes {
+		m.causesMu.Lock()
+		for message, n := range m.assertions {
+			reached[message] += n
+		}
+		m.causesMu.Unlock()
+	}
+	return assertionChecks(reached)
+}
+
+// incidentsOfNodes returns the incidents of all nodes. A node that depends on another kind of node
+// may exit when it loses contact, for example because its lease has expired. In a system with
+// services, any recent fault therefore explains an orderly exit. In any system, so does a held goroutine,
+// which a watchdog cannot tell from a stalled disk or a deadlock.
+func (v *Supervisor) incidentsOfNodes(faults []world.FaultRecord) (all []incident) {
+	for _, m := range v.cluster.nodes {
+		m.causesMu.Lock()
+		all = append(all, m.incidents...)
+		m.causesMu.Unlock()
+	}
+
+	window := recentFaultElections * v.cluster.params.Election
+	for i, in := range all {
+		recent := func(f world.FaultRecord) bool {
+			return !isStoreRollout(f) && disturbsNodes(f, in.At.Add(-window), in.At)
+		}
+		switch {
+		case in.cause != "" || !strings.HasPrefix(in.Check, known.KindExit):
+		case slices.ContainsFunc(faults, in.isDuringHold):
+			all[i].Check = known.KindExit
+			all[i].cause = "held goroutine"
+		case len(v.cluster.services()) > 0 && slices.ContainsFunc(faults, recent):
+			all[i].Check = known.KindExit
+			all[i].cause = "fault in a system with services"
+		}
+	}
+	return all
+}
+
+const (
+	// goroutineVariant is the variant of the holds. Unlike its pauses, they have FaultRecord.Resolved.
+	goroutineVariant = "pause/goroutine"
+	// watchdogMin is the time for which a goroutine must have been held before that explains an exit.
+	// Random pauses are as long, and explain nothing.
+	watchdogMin = 256 * time.Millisecond
+	// exitLagMax bounds the time from the stop of a node, which ends its holds, to its incident.
+	exitLagMax = time.Microsecond
+)
+
+// isDuringHold reports whether a fault was holding a goroutine of the incident's node, and had done so
+// for watchdogMin. An exit after the release is not excused, because it may reveal the damage of a race.
+func (in incident) isDuringHold(f world.FaultRecord) bool {
+	isHold := f.Variant == goroutineVariant && f.Resolved != ""
+	return isHold && slices.ContainsFunc(f.Impairments, func(i world.Impairment) bool {
+		isOfNode := slices.Contains(in.Concerns.Nodes, i.Node)
+		return isOfNode && in.At.Sub(i.From()) >= watchdogMin && in.At.Sub(i.To()) <= exitLagMax
+	})
+}
+
+// disturbsNodes reports whether a fault may have disturbed the nodes at any moment of [from, to].
+func disturbsNodes(f world.FaultRecord, from, to world.Time) bool {
+	isHarmless := func(i world.Impairment) bool {
+		return i.Kind == world.ClientImpaired || (i.Kind == world.NodeSlowed && i.Mild)
+	}
+	if f.Skipped != "" || slices.ContainsFunc(f.Impairments, isHarmless) {
+		return false
+	}
+	holds := func(i world.Impairment) bool { return i.During(from, to) }
+	return (f.HasSource() && f.During(from, to)) || slices.ContainsFunc(f.Impairments, holds)
+}
+
+// hangCause is the cause of an exit that the watchdog of the simulation has forced.
+const hangCause = "watchdog of the simulation"
+
+// CheckHangs returns an error if a node has kept simulated time from passing. That may be an endless
+// loop as well as harmless polling, so the run can neither fail nor pass.
+func (v *Supervisor) CheckHangs() error {
+	if slices.ContainsFunc(v.incidentsOfNodes(nil), func(in incident) bool { return in.cause == hangCause }) {
+		return errors.New("a node kept simulated time from passing, and was ended; its log has the goroutines")
+	}
+	return nil
+}
+
+// HasCrashed reports whether a panic or an assertion of a node has failed the run.
+func (v *Supervisor) HasCrashed() bool {
+	return slices.ContainsFunc(v.incidentsOfNodes(nil), func(in incident) bool {
+		return in.cause == "" && !strings.HasPrefix(in.Check, known.KindExit)
+	})
+}
+
+// isStoreRollout reports whether a fault is a step of an upgrade that restarts no service. It must
+// not explain an exit, because an old node may exit as soon as it hears from a new one.
+func isStoreRollout(f world.FaultRecord) bool {
+	return f.Variant == UpgradeVariant && !slices.Contains(strings.Fields(f.Fault), "pd")
+}

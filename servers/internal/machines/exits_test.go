@@ -1,0 +1,353 @@
+package machines
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness/known"
+	"ordeal/internal/testutil"
+	"ordeal/servers/internal/backend"
+	"ordeal/simproc"
+	"ordeal/world"
+)
+
+// panicOutput has a panic that was recovered, a repeated panic, and the stacks of two goroutines.
+const panicOutput = `panic: recovered long ago
+serving
+panic: index 7 is missing [recovered]
+panic: again
+
+goroutine 9 [running]:
+go.uber.org/zap/zapcore.CheckWriteAction.OnWrite(0x1?, 0x2?)
+zap/zapcore/entry.go:196 +0x54
+example.com/db/check.Assert(...)
+db/check/check.go:9
+example.com/db/wal.(*Log).truncate(0x1)
+db/wal/log.go:12 +0x1d
+
+goroutine 1 [select]:
+panic({0x1, 0x2})
+runtime/panic.go:1 +0x1
+main.main()
+db/main.go:5 +0x1`
+
+// TestKindsOfExits checks how a server's exit status and output determine the kind and the headline
+// of the incident, and whether it counts as a crash.
+func TestKindsOfExits(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name     string
+		status   string
+		output   string
+		kind     string
+		headline string
+		crashed  bool
+	}{
+		{
+			name:     "panic with a stack",
+			status:   "exit status 2",
+			output:   panicOutput,
+			kind:     "panic in example.com/db/wal/log.go:truncate",
+			headline: "Panic on n1: index 7 is missing [recovered]",
+			crashed:  true,
+		},
+		{
+			name:     "fatal error of the runtime",
+			status:   "exit status 2",
+			output:   "fatal error: out of 12 pages",
+			kind:     "panic: fatal error: out of pages",
+			headline: "Panic on n1: fatal error",
+			crashed:  true,
+		},
+		{
+			name:     "fatal signal",
+			status:   "signal: segmentation fault",
+			kind:     "panic: signal: segmentation fault",
+			headline: "Unexpected exit of n1 with signal",
+			crashed:  true,
+		},
+		{
+			name:     "fatal error of the server",
+			status:   "exit status 1",
+			output:   "fatal error: no peers",
+			kind:     "exit: exit status 1 fatal error: no peers",
+			headline: `log: "fatal error: no peers"`,
+		},
+		{
+			name:     "structured log",
+			status:   "exit status 1",
+			output:   `{"level":"fatal","msg":"lost log 8f3a","at":"x"}`,
+			kind:     "exit: exit status 1 lost log",
+			headline: "lost log 8f3a",
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			lines := strings.Split(c.output, "\n")
+			in, crashed := describeExit("n1", c.status, lines, lines)
+			require.Equal(t, c.kind, in.Check)
+			require.Equal(t, c.crashed, crashed)
+			require.Contains(t, in.Headline, c.headline)
+			require.NotContains(t, in.Stack, "main.main")
+			require.False(t, known.Circumstances{Name: in.Check}.IsLoss())
+		})
+	}
+}
+
+// faultyBackend accepts disk faults, and reports that they affect calls.
+type faultyBackend struct{ backend.Backend }
+
+func (faultyBackend) InjectDiskFault(world.DiskFault) {}
+func (faultyBackend) TakeAffectedCalls() uint64       { return 1 }
+
+// exitScenario is a sequence of events before an exit, with the causes that must explain the exit.
+type exitScenario struct {
+	name  string
+	steps []exitStep
+	// orderly is the cause of an orderly exit, or "" if it must fail the run.
+	orderly string
+	// panic is the same for a panic.
+	panic string
+}
+
+// exitStep is one event of an exitScenario.
+type exitStep func(*testing.T, *Machine)
+
+func failDisk(f world.DiskFault) exitStep {
+	return func(_ *testing.T, m *Machine) { m.expectDiskFault(f) }
+}
+
+func startAgain(_ *testing.T, m *Machine)         { m.resetCauses() }
+func serveOnHealthyDisk(_ *testing.T, m *Machine) { m.diskError = "" }
+func losePower(_ *testing.T, m *Machine)          { m.recordPowerLoss() }
+func stopGracefully(_ *testing.T, m *Machine)     { m.expectOrderlyExit("stop") }
+func damageFiles(_ *testing.T, m *Machine)        { m.expectExitsUntilWiped("damage") }
+func wipeFiles(t *testing.T, m *Machine)          { require.NoError(t, m.wipe()) }
+func markNotServed(_ *testing.T, m *Machine)      { m.served.Store(false) }
+func markNotReady(_ *testing.T, m *Machine)       { m.cluster.ready.Store(false) }
+
+func jumpClockWhileDown(t *testing.T, m *Machine) {
+	err := jumpClock(m, time.Hour)
+	require.Error(t, err, "no process observes the jump")
+}
+
+var exitScenarios = []exitScenario{
+	{name: "no fault"},
+	{name: "slow disk", steps: []exitStep{failDisk(world.DiskFault{Slow: time.Second})}},
+	{name: "stalled disk", steps: []exitStep{failDisk(world.DiskFault{Stalls: true})}, orderly: "disk stall"},
+	{
+		name:    "full disk",
+		steps:   []exitStep{failDisk(world.DiskFault{Full: true})},
+		orderly: "disk error",
+		panic:   "disk error",
+	},
+	{
+		name:    "next start",
+		steps:   []exitStep{failDisk(world.DiskFault{Full: true}), startAgain},
+		orderly: "disk error",
+		panic:   "disk error",
+	},
+	{name: "recovered", steps: []exitStep{failDisk(world.DiskFault{Fails: true}), startAgain, serveOnHealthyDisk}},
+	{
+		name:    "lost sync",
+		steps:   []exitStep{failDisk(world.DiskFault{Fails: true}), startAgain, serveOnHealthyDisk, losePower},
+		orderly: "failed sync and power loss",
+		panic:   "failed sync and power loss",
+	},
+	{name: "graceful stop", steps: []exitStep{stopGracefully}, orderly: "stop"},
+	{name: "earlier stop", steps: []exitStep{stopGracefully, startAgain}},
+	{name: "wrong clock", steps: []exitStep{jumpClockWhileDown, startAgain}, orderly: "clock jump"},
+	{name: "damage", steps: []exitStep{damageFiles, startAgain}, orderly: "damage", panic: "damage"},
+	{name: "wiped", steps: []exitStep{damageFiles, wipeFiles}},
+	{name: "starting", steps: []exitStep{markNotServed}, orderly: "failed start"},
+	{name: "not ready", steps: []exitStep{markNotReady}, orderly: "first start"},
+}
+
+// TestCausesOfExits checks which faults explain an orderly exit and a panic of a node that has
+// served.
+func TestCausesOfExits(t *testing.T) {
+	t.Parallel()
+	for _, c := range exitScenarios {
+		t.Run(c.name, func(t *testing.T) {
+			s, m := newScriptSystem(t, &scriptAdapter{}) // it starts no process
+			m.served.Store(true)
+			for _, step := range c.steps {
+				step(t, m)
+			}
+
+			m.log.Print("panic: boom")
+			m.classifyExit("exit status 1", false /* killed */)
+			m.classifyExit("signal: killed", true /* killed */)
+			m.classifyExit(goPanicStatus, true /* killed */) // just before a kill
+
+			all := s.Supervisor.incidentsOfNodes(nil)
+			require.Len(t, all, 2)
+			require.Equal(t, c.orderly, all[0].cause, "orderly exit")
+			require.Equal(t, c.panic, all[1].cause, "panic")
+		})
+	}
+}
+
+func TestFaultExplainsOrderlyExitWithServices(t *testing.T) {
+	t.Parallel()
+	s, m := newScriptSystem(t, &scriptAdapter{helpers: oneService})
+	m.served.Store(true)
+	m.classifyExit("exit status 1", false)
+	m.classifyExit("signal: aborted", false)
+	quiet := s.Supervisor.incidentsOfNodes(nil)
+	faulted := s.Supervisor.incidentsOfNodes([]world.FaultRecord{{Fault: "kill store(2)"}})
+	upgraded := s.Supervisor.incidentsOfNodes([]world.FaultRecord{{Variant: UpgradeVariant, Fault: "upgrade store(2)"}})
+	require.Empty(t, upgraded[0].cause)
+	require.Empty(t, quiet[0].cause)
+	require.NotEmpty(t, faulted[0].cause)
+	require.Empty(t, faulted[1].cause)
+
+	for _, c := range []struct {
+		fault      string
+		impairment world.Impairment
+		excuses    bool
+	}{
+		{impairment: world.Impairment{Kind: world.NodeDown}, excuses: true}, // by a step
+		{impairment: world.Impairment{Kind: world.NodeDown, FromS: -60, ToS: -59}},
+		{fault: "kill client(1)", impairment: world.Impairment{Kind: world.ClientImpaired}},
+		{fault: "slow syncs all by 0.01s", impairment: world.Impairment{Kind: world.NodeSlowed, Mild: true}},
+		{fault: "slow syncs all by 1s", impairment: world.Impairment{Kind: world.NodeSlowed}, excuses: true},
+	} {
+		all := s.Supervisor.incidentsOfNodes([]world.FaultRecord{{Fault: c.fault, Impairments: []world.Impairment{c.impairment}}})
+		require.Equal(t, c.excuses, all[0].cause != "", "%+v", c)
+	}
+}
+
+func TestHoldExplainsExitOfWatchdog(t *testing.T) {
+	t.Parallel()
+	s, m := newScriptSystem(t, &scriptAdapter{})
+	m.served.Store(true)
+	m.classifyExit("exit status 1", false /* killed */)
+	m.classifyExit("signal: aborted", false /* killed */)
+	for name, c := range map[string]struct {
+		held    world.Impairment
+		excuses bool
+	}{
+		"held":       {held: world.Impairment{Node: 1, FromS: -3}, excuses: true},
+		"other node": {held: world.Impairment{Node: 2, FromS: -3}},
+		"just held":  {held: world.Impairment{Node: 1, FromS: -0.1}},
+		"released":   {held: world.Impairment{Node: 1, FromS: -3, ToS: -0.001}},
+	} {
+		c.held.Origin = m.incidents[0].At
+		hold := world.FaultRecord{Variant: goroutineVariant, Resolved: "hold", Impairments: []world.Impairment{c.held}}
+		all := s.Supervisor.incidentsOfNodes([]world.FaultRecord{hold})
+		require.Equal(t, c.excuses, all[0].cause != "", name)
+		require.Empty(t, all[1].cause, name)
+	}
+}
+
+func TestHungNodeIsNoPass(t *testing.T) {
+	t.Parallel()
+	s, m := newScriptSystem(t, &scriptAdapter{})
+	m.classifyExit("exit status 1", false /* killed */)
+	require.NoError(t, s.Supervisor.CheckHangs())
+	m.classifyExit(simproc.HungStatus, false /* killed */)
+	require.Error(t, s.Supervisor.CheckHangs())
+}
+
+func TestSurvivorOfDiskErrorsIsRestarted(t *testing.T) {
+	testutil.OnlyLinux(t)
+	s, m := newScriptSystem(t, &scriptAdapter{script: "exec sleep 600"})
+	m.backend = faultyBackend{m.backend}
+	require.NoError(t, m.Start())
+	for _, f := range []world.DiskFault{{Stalls: true}, {Full: true}, {Slow: time.Second}} {
+		before := m.run
+		m.injectDiskFault(f)
+		m.injectDiskFault(world.DiskFault{})
+		require.True(t, m.IsUp())
+		require.Equal(t, f.Full, m.run != before)
+	}
+	found, explained := s.Supervisor.Incidents(nil)
+	require.Empty(t, found)
+	require.Equal(t, map[string]int{"restart (disk error)": 1}, explained)
+}
+
+func TestSurvivorOfDiskErrorsMayKeepRunning(t *testing.T) {
+	testutil.OnlyLinux(t)
+	s, m := newScriptSystem(t, &scriptAdapter{script: "exec sleep 600"})
+	m.backend = faultyBackend{m.backend}
+	require.NoError(t, m.Start())
+	before := m.run
+	s.Supervisor.keepsSurvivors.Store(true)
+	m.injectDiskFault(world.DiskFault{NoDescriptors: true})
+	m.injectDiskFault(world.DiskFault{})
+	require.Same(t, before, m.run)
+	require.Len(t, s.Excuses(), 1)
+	require.Zero(t, s.Excuses()[0].To)
+
+	s.Signals().RestartSurvivors()
+	require.NotSame(t, before, m.run, "it is restarted when the faults end")
+	require.Positive(t, s.Excuses()[0].To, "the restart ends its excuse")
+}
+
+// TestAssertions checks which records of the Antithesis SDK become incidents, and how often each
+// assertion counts as checked. Records without a file come from the SDK itself and are ignored.
+func TestAssertions(t *testing.T) {
+	testutil.OnlyLinux(t)
+	a := &scriptAdapter{}
+	for _, line := range []struct {
+		message   string
+		display   string
+		class     string
+		hit       bool
+		condition bool
+		file      string
+	}{
+		{message: "held", display: "Always", class: "always", hit: true, condition: true, file: "a.go"},
+		{message: "broken", display: "Always", class: "always", hit: true, file: "a.go"},
+		{message: "reached", display: "Unreachable", class: "reachability", hit: true, file: "a.go"},
+		{message: "declared", display: "Unreachable", class: "reachability", file: "a.go"},
+		{message: "not yet", display: "Sometimes", class: "sometimes", hit: true, file: "a.go"},
+		{message: "of the SDK", display: "Always", class: "always", hit: true},
+	} {
+		const format = `{"antithesis_assert":{"message":%q,"display_type":%q,"assert_type":%q,` +
+			`"hit":%v,"condition":%v,"location":{"file":%q}}}`
+		text := fmt.Sprintf(format, line.message, line.display, line.class, line.hit, line.condition, line.file)
+		a.script += fmt.Sprintf("echo '%s' >>$%s\n", text, assertionsVariable)
+	}
+
+	// The script runs twice, the second time with damaged files.
+	s, m := newScriptSystem(t, a)
+	for _, damage := range []string{"", "damage"} {
+		m.expectExitsUntilWiped(damage)
+		require.NoError(t, m.Start())
+		<-m.run.exited
+	}
+
+	found, explained := s.Supervisor.Incidents(nil)
+	checks := s.Supervisor.Assertions()
+	var got []string
+	for _, v := range found {
+		got = append(got, v.Check)
+	}
+	require.Equal(t, []string{`assertion "broken"`, `assertion "reached"`}, got)
+	require.Equal(t, map[string]int{
+		"exit (failed start)":          1,
+		`assertion "broken" (damage)`:  1,
+		`assertion "reached" (damage)`: 1,
+		"exit (damage)":                1,
+	}, explained)
+	require.False(t, known.Circumstances{Name: got[0]}.IsLoss())
+
+	type count struct {
+		title string
+		times uint64
+	}
+	var counts []count
+	for _, c := range checks {
+		counts = append(counts, count{title: c.Title, times: c.Times})
+	}
+	require.Equal(t, []count{
+		{title: `assertion "broken"`, times: 2},
+		{title: `assertion "held"`, times: 2},
+		{title: `assertion "not yet"`, times: 0},
+	}, counts)
+}

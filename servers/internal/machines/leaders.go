@@ -1,0 +1,327 @@
+package machines
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ordeal/checker/report"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
+	"ordeal/servers"
+	"ordeal/servers/internal/wait"
+	"ordeal/world"
+)
+
+// leaderTracker tracks the leader by polling. Faults need the current leader immediately, and
+// reports need the history of leaders.
+type leaderTracker struct {
+	// leads reports whether a node claims to be the leader.
+	leads func(context.Context, *servers.Node) (bool, error)
+	// candidates has an element for each node that may lead.
+	candidates []*candidate
+	// now returns the time of the run, on the scale of its history.
+	now func() world.Time
+	// stopPolling ends the polling.
+	stopPolling func()
+	// publish is called with the result of each poll, and elected once for each election. They must not block.
+	publish func(leader int)
+	elected func(*Machine)
+
+	// current is the ID of the leader, or 0 if none is known.
+	current atomic.Int64
+
+	// mu guards the fields below, and those of the candidates.
+	mu sync.Mutex
+	// history lists the leaders in time order. It may be read once the polling has ended.
+	history []report.Leader
+	// roles records what each node has claimed. It may be read once the polling has ended.
+	roles report.RoleLog
+	// claims counts the claims of leadership that have begun.
+	claims int
+	// logsElections is set if the log of its node has announced the latest of them.
+	logsElections bool
+}
+
+// candidate is a node that a leaderTracker polls.
+type candidate struct {
+	*Machine
+	// wake ends the pause before the next poll.
+	wake chan struct{}
+	// claim is the number of the node's current claim of leadership, or 0. A node that runs but does not
+	// respond keeps its claim, as a paused leader does.
+	claim int
+	// responds is set if the latest poll has had a response.
+	responds bool
+	// announcedAt is when the node has logged an election that no poll has confirmed, or zero.
+	announcedAt time.Time
+}
+
+const (
+	// leaderPollInterval is the interval for polling the nodes for leadership.
+	leaderPollInterval = 200 * time.Millisecond
+	// followerPollInterval replaces it for the followers of a leader, if the nodes log their elections.
+	followerPollInterval = time.Second
+	// leaderWaitInterval replaces it just after such a line. It is also the interval at which a fault that
+	// waits for a leader checks the result.
+	leaderWaitInterval = 10 * time.Millisecond
+	// leaderTimeout is how long a fault that targets the leader waits for one.
+	leaderTimeout = time.Second
+)
+
+// announcementPattern matches the usual ways in which a node logs its own election. A poll would notice that
+// only after the leader's first commit. The line times faults and requests, but only polls name the leader.
+var announcementPattern = regexp.MustCompile(`\b(bec[ao]m\w+|enter\w*|(switch|transition)\w* to|am|now) (the )?leader\b`)
+
+// watchLeaders starts polling for the leader of the system and that of its coordinator, if the adapter
+// can report them.
+func (s *Cluster) watchLeaders(now func() world.Time) {
+	if reporter, ok := servers.As[servers.LeaderReporter](s.cfg.Adapter); ok {
+		s.leaders = newLeaderTracker(reporter.Leads, s.nodes, now)
+		s.leaders.publish = func(leader int) {
+			for _, m := range s.nodes {
+				m.member.Leads.Store(m.ID == leader)
+			}
+		}
+		s.leaders.elected = s.states.observeElection
+		s.leaders.start()
+		s.states.leaders.Store(s.leaders)
+	}
+	s.watchCoordinator(now)
+}
+
+// newLeaderTracker returns a tracker that has not started.
+func newLeaderTracker(leads func(context.Context, *servers.Node) (bool, error), nodes []*Machine, now func() world.Time) *leaderTracker {
+	l := &leaderTracker{leads: leads, now: now, publish: func(int) {}, elected: func(*Machine) {}}
+	for _, m := range nodes {
+		l.candidates = append(l.candidates, &candidate{Machine: m, wake: make(chan struct{}, 1)})
+	}
+	return l
+}
+
+// start polls each node separately, so that one that does not respond delays no other.
+func (l *leaderTracker) start() {
+	l.stopPolling = wait.Background(context.Background(), func(ctx context.Context) {
+		var all sync.WaitGroup
+		for _, c := range l.candidates {
+			all.Go(func() {
+				for ctx.Err() == nil {
+					pause := l.poll(c)
+					select {
+					case <-ctx.Done():
+					case <-c.wake:
+					case <-time.After(pause):
+					}
+				}
+			})
+		}
+		all.Wait()
+	})
+}
+
+// stop ends the polling. l may be nil.
+func (l *leaderTracker) stop() {
+	if l != nil {
+		l.stopPolling()
+	}
+}
+
+// observeLine looks for an election in a line of a node's output. l may be nil.
+func (l *leaderTracker) observeLine(m *Machine, line string) {
+	if l == nil {
+		return
+	}
+	if line = strings.ToLower(line); !strings.Contains(line, " leader") || !announcementPattern.MatchString(line) {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := l.candidates[m.ID-1]
+	if c.isAnnounced() {
+		return
+	}
+	c.announcedAt = time.Now()
+	l.elected(m)
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// isAnnounced reports whether a poll is about to confirm the node's election.
+func (c *candidate) isAnnounced() bool { return time.Since(c.announcedAt) < leaderPollInterval }
+
+// poll polls a node, and returns the time until its next poll.
+func (l *leaderTracker) poll(c *candidate) time.Duration {
+	var claims, responds bool
+	if c.IsUp() {
+		leads, err := QueryNode(l.leads, c.Node)
+		claims = leads && err == nil
+		responds = err == nil || errors.Is(err, servers.ErrNotLeader)
+	}
+	isUp := c.IsUp()
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c.responds = responds
+	role := report.Role{Region: report.SingleRegion, Node: world.NodeID(c.ID), Kind: report.Following}
+	wasAnnounced := !c.announcedAt.IsZero()
+	isNew := isUp && claims && (c.claim == 0 || wasAnnounced)
+	switch {
+	case !isUp:
+		c.claim, c.announcedAt = 0, time.Time{}
+		l.roles.EndNode(l.now(), role.Node)
+	case isNew:
+		l.claims++
+		c.claim, c.announcedAt, l.logsElections = l.claims, time.Time{}, wasAnnounced
+		role.Kind = report.Leading
+		l.roles.Set(l.now(), role)
+	case responds && !claims:
+		c.claim = 0
+		if !c.isAnnounced() {
+			c.announcedAt = time.Time{}
+		}
+		l.roles.Set(l.now(), role)
+	}
+	l.chooseLeader()
+	if isNew && !wasAnnounced {
+		l.elected(c.Machine)
+	}
+
+	switch {
+	case c.isAnnounced():
+		return leaderWaitInterval
+	case l.logsElections && responds && !claims:
+		return followerPollInterval
+	}
+	return leaderPollInterval
+}
+
+// chooseLeader publishes and records the node with the newest claim. A deposed leader may keep its claim
+// until it learns of the new term, as it does behind a partition. l.mu must be held.
+func (l *leaderTracker) chooseLeader() {
+	leader, newest := 0, 0
+	for _, c := range l.candidates {
+		if c.responds && c.claim > newest {
+			leader, newest = c.ID, c.claim
+		}
+	}
+	l.publish(leader)
+	l.current.Store(int64(leader))
+	if n := len(l.history); n > 0 && l.history[n-1].Store == world.NodeID(leader) {
+		return
+	}
+	l.history = append(l.history, report.Leader{
+		Region: report.SingleRegion,
+		Store:  world.NodeID(leader),
+		From:   l.now(),
+		Term:   uint64(len(l.history) + 1), // the real term is unknown
+	})
+}
+
+// Leader implements target.Leaders. It waits up to leaderTimeout for an election to finish.
+func (l *leaderTracker) Leader() world.NodeID {
+	deadline := time.Now().Add(leaderTimeout)
+	for (l.current.Load() == 0 || l.announced() != 0) && time.Now().Before(deadline) {
+		time.Sleep(leaderWaitInterval)
+	}
+	return world.NodeID(l.current.Load())
+}
+
+// announced returns a node whose election a poll is about to confirm, or 0.
+func (l *leaderTracker) announced() world.NodeID {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if i := slices.IndexFunc(l.candidates, (*candidate).isAnnounced); i >= 0 {
+		return world.NodeID(l.candidates[i].ID)
+	}
+	return 0
+}
+
+// likelyLeader returns the node that is known to lead or has just announced so, or 0. It does not wait.
+func (l *leaderTracker) likelyLeader() world.NodeID {
+	return cmp.Or(l.announced(), world.NodeID(l.current.Load()))
+}
+
+// AwaitLeader returns the ID of the leader, or 0 if the adapter reports none within leaderTimeout.
+func (s *Cluster) AwaitLeader() world.NodeID {
+	if s.leaders == nil {
+		return 0
+	}
+	return s.leaders.Leader()
+}
+
+// leaderTransferer provides leader transfers through an adapter. It requires a LeaderReporter too,
+// which identifies the source of the transfer.
+type leaderTransferer struct {
+	cluster *Cluster
+	adapter servers.Transfer
+}
+
+// TransferLeader implements target.Transfers.
+func (s leaderTransferer) TransferLeader(_ world.Proc, _ uint64, to world.NodeID) error {
+	from := s.cluster.leaders.current.Load()
+	if from == 0 {
+		return errors.New("no known leader")
+	}
+	// A fault may aim at either end of the transfer.
+	ends := []world.NodeID{world.NodeID(from), to}
+	s.cluster.states.observe(s.cluster.node(ends[rand.IntN(len(ends))]), StateTransfer, "" /* kind */)
+	timeout := s.cluster.params.Election // a transfer is an election
+	return wait.WithTimeout(timeout, func(ctx context.Context) error {
+		return s.adapter.Transfer(ctx, s.cluster.node(world.NodeID(from)).Node, s.cluster.node(to).Node)
+	})
+}
+
+// watchCoordinator starts polling for the leader of the coordinator, if the adapter can report it.
+func (s *Cluster) watchCoordinator(now func() world.Time) {
+	adapter, ok := servers.As[servers.Coordinator](s.cfg.Adapter)
+	members := xslices.Filter(s.services(), func(m *Machine) bool { return m.Role == target.RolePD })
+	if !ok || len(members) == 0 {
+		return
+	}
+	s.coordinator = newLeaderTracker(adapter.LeadsService, members, now)
+	s.coordinator.start()
+}
+
+// coordinatorCapabilities returns the capabilities of package target that concern the coordinator's
+// leader.
+func (s *Cluster) coordinatorCapabilities() []any {
+	if s.coordinator == nil {
+		return nil
+	}
+	if adapter, ok := servers.As[servers.CoordinatorTransfer](s.cfg.Adapter); ok {
+		return []any{coordinatorTransferer{coordinatorLeader: coordinatorLeader{cluster: s}, adapter: adapter}}
+	}
+	return []any{coordinatorLeader{cluster: s}}
+}
+
+// coordinatorLeader lets faults target the leader of the coordinator.
+type coordinatorLeader struct{ cluster *Cluster }
+
+// PDLeader implements target.PDLeaders.
+func (c coordinatorLeader) PDLeader() world.NodeID { return c.cluster.coordinator.Leader() }
+
+// coordinatorTransferer also provides transfers of that leadership.
+type coordinatorTransferer struct {
+	coordinatorLeader
+	adapter servers.CoordinatorTransfer
+}
+
+// TransferPD implements target.PDMembers.
+func (c coordinatorTransferer) TransferPD(_ world.Proc, to world.NodeID) error {
+	from := c.PDLeader()
+	if from == 0 {
+		return errors.New("no known leader")
+	}
+	return wait.WithTimeout(memberChangeTimeout, func(ctx context.Context) error {
+		return c.adapter.TransferService(ctx, c.cluster.node(from).Node, c.cluster.node(to).Node)
+	})
+}

@@ -1,0 +1,62 @@
+package machines
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/servers"
+	"ordeal/servers/internal/fake"
+	"ordeal/world"
+)
+
+func TestLoggedElectionIsReportedButNamesNoLeader(t *testing.T) {
+	t.Parallel()
+	s := prepare(t, Config{Nodes: 3}, stoppedAt(0))
+	for line, announces := range map[string]bool{
+		"raft: entering leader state":                   true,
+		"8e9 became leader at term 2":                   true,
+		"Switching to Leader":                           true,
+		"8e9 elected leader 91b at term 2":              false,
+		"raft: entering follower state: leader-address": false,
+	} {
+		l := newLeaderTracker(nil /* leads */, s.nodes, nil /* now */)
+		var elected *Machine
+		l.elected = func(m *Machine) { elected = m }
+		l.observeLine(s.nodes[1], line)
+		require.Equal(t, announces, elected == s.nodes[1], line)
+		require.Zero(t, l.current.Load())
+	}
+}
+
+func TestOnlyAResponseEndsAClaim(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startInMemory(t, new(fake.Counter))
+		for between, want := range map[error]int{servers.ErrNotLeader: 2, context.DeadlineExceeded: 1} {
+			l := newLeaderTracker(nil /* leads */, s.nodes, stoppedAt(0))
+			elections := 0
+			l.elected = func(*Machine) { elections++ }
+			for _, err := range []error{nil, between, nil} {
+				l.leads = func(context.Context, *servers.Node) (bool, error) { return err == nil, err }
+				l.poll(l.candidates[0])
+			}
+			require.Equal(t, want, elections, between)
+		}
+	})
+}
+
+func TestNewestClaimThatRespondsLeads(t *testing.T) {
+	t.Parallel()
+	s := prepare(t, Config{Nodes: 3}, stoppedAt(0))
+	l := newLeaderTracker(nil /* leads */, s.nodes, func() world.Time { return 0 })
+	for i, claim := range []int{2, 1, 3} {
+		l.candidates[i].claim, l.candidates[i].responds = claim, claim < 3
+	}
+	l.chooseLeader()
+	l.chooseLeader()
+	require.Equal(t, world.NodeID(1), l.Leader())
+	require.Len(t, l.history, 1)
+}

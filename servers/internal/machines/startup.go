@@ -1,0 +1,470 @@
+package machines
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/internal/sandbox"
+	"ordeal/nemesis/target"
+	"ordeal/servers"
+	"ordeal/servers/internal/backend"
+	"ordeal/servers/internal/serverlog"
+	"ordeal/servers/internal/wait"
+)
+
+// Startup follows a cluster until all its nodes have served.
+type Startup struct {
+	cluster *Cluster
+	// notReady is the latest result of Ready.
+	notReady atomic.Pointer[error]
+	// unreadySince is the time at which Ready first failed in real time, or nil.
+	unreadySince atomic.Pointer[time.Time]
+	// ports is the latest result of examinePorts, or nil.
+	ports atomic.Pointer[portDiagnosis]
+	// isSlow is set if a successful probe at the first start has taken longer than a status query may.
+	isSlow atomic.Bool
+	// partlyReadyAt is the time at which some stores first served while another rejected its probe.
+	partlyReadyAt time.Time
+	// acceptsRejections is set once that has lasted too long for a start; see noteRejection.
+	acceptsRejections atomic.Bool
+	// isSetUp is set once the adapter's Setup has succeeded.
+	isSetUp bool
+}
+
+// WasReady reports whether Ready has ever succeeded.
+func (u *Startup) WasReady() bool { return u.cluster.ready.Load() }
+
+// Ready returns nil if every node responds, and a permanent error if a node is in a crash loop. Calls
+// must not overlap.
+func (u *Startup) Ready() error {
+	if err := u.cluster.Aborted(); err != nil {
+		return harness.Permanent(err)
+	}
+	err := u.checkReady()
+	u.notReady.Store(&err)
+	if err == nil {
+		wasReady := u.cluster.ready.Swap(true)
+		if !wasReady {
+			u.cluster.cfg.Simulation.Reseed()
+		}
+		return nil
+	}
+	if services := u.cluster.Supervisor.failingServices(); services != "" {
+		return fmt.Errorf("%s; %w", services, err)
+	}
+	if !u.cluster.ready.Load() {
+		return u.examinePorts(err)
+	}
+	return err
+}
+
+// checkReady returns nil if all nodes serve and, at the first start, all shards do.
+func (u *Startup) checkReady() error {
+	if err := u.checkAllServing(); err != nil {
+		return err
+	}
+	if u.cluster.shards == nil || u.cluster.ready.Load() {
+		return nil
+	}
+	return u.cluster.shards.CheckReady()
+}
+
+// checkAllServing performs the adapter's setup, and returns the first reason why a node is not
+// ready.
+func (u *Startup) checkAllServing() error {
+	for _, m := range u.cluster.nodes {
+		if e := m.Exits(); e.InCrashLoop() {
+			return harness.Permanent(fmt.Errorf("%s %v", m.Title(), e))
+		}
+	}
+	for _, m := range u.cluster.nodes {
+		if m.UnexpectedExit() != "" {
+			return fmt.Errorf("%s %v", m.Title(), m.Exits())
+		}
+	}
+	if a, ok := servers.As[servers.Setup](u.cluster.cfg.Adapter); ok && !u.isSetUp {
+		first := u.cluster.nodes[0]
+		err := wait.WithTimeout(CommandTimeout, func(ctx context.Context) error { return a.Setup(ctx, first.Node) })
+		if err != nil {
+			return fmt.Errorf("set up %s: %w%s", first.Name, err, serverlog.Quote(first.LikelyCause()))
+		}
+		u.isSetUp = true
+	}
+	return u.probeAll()
+}
+
+// probeAll returns the first reason why a node does not serve. It probes all nodes even after an error,
+// because it matters whether any of them serves.
+//
+// A server that drops concurrent requests has a bug, which only the runs can report. At the start, the
+// probes are therefore repeated one at a time if some have timed out while another has succeeded.
+func (u *Startup) probeAll() error {
+	probe := func(m *Machine) error {
+		if err := m.CheckServing(); err != nil {
+			return explainNotServing(m, err)
+		}
+		return nil
+	}
+	began := time.Now()
+	err := wait.Each(u.cluster.nodes, probe)
+	if err == nil || u.cluster.ready.Load() {
+		return err
+	}
+	hasServed := func(m *Machine) bool { return m.served.Load() }
+	if errors.Is(err, servers.ErrRejected) && slices.ContainsFunc(u.cluster.Stores(), hasServed) {
+		u.noteRejection()
+	}
+	if time.Since(began) < queryTimeout || !slices.ContainsFunc(u.cluster.Stores(), hasServed) {
+		return err
+	}
+	for _, m := range u.cluster.nodes {
+		if err := probe(m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// noteRejection is called at the first start while some stores serve and another rejects its probe.
+// After half of the time for a start, such a store counts as ready whenever another one serves. It may
+// be a follower, and the check of availability decides whether it had to serve.
+func (u *Startup) noteRejection() {
+	if u.partlyReadyAt.IsZero() {
+		u.partlyReadyAt = time.Now()
+	}
+	u.acceptsRejections.Store(time.Since(u.partlyReadyAt) >= u.cluster.params.StartTimeout/2)
+}
+
+// probe returns nil if a node is ready.
+func (u *Startup) probe(m *Machine) error {
+	try := func(m *Machine) error {
+		return wait.WithTimeout(u.probeTimeout(), func(ctx context.Context) error {
+			return probeReady(ctx, u.cluster.cfg.Adapter, m.Node)
+		})
+	}
+	err := try(m)
+	servesInstead := func(other *Machine) bool { return other != m && try(other) == nil }
+	if errors.Is(err, servers.ErrRejected) && u.acceptsRejections.Load() && slices.ContainsFunc(u.cluster.Stores(), servesInstead) {
+		return nil
+	}
+	return err
+}
+
+// explainNotServing describes a failed readiness probe. It quotes the log only if the node is down,
+// because a running node may have logged errors from which it has long recovered.
+func explainNotServing(m *Machine, err error) error {
+	if !m.IsUp() {
+		return fmt.Errorf("%s: %w%s", m.Title(), err, serverlog.Quote(m.LikelyCause()))
+	}
+	return fmt.Errorf("%s is running, but is not ready: %w", m.Title(), err)
+}
+
+// CheckServing returns nil if the node is ready.
+//
+// A successful probe also ends the node's series of consecutive exits, unless the node has exited
+// again during the probe.
+func (m *Machine) CheckServing() error {
+	s := m.cluster
+	if m.IsAbsent() {
+		return nil // a spare need not serve
+	}
+	if err := m.CheckMember(); err != nil {
+		return err
+	}
+	before := m.lastExits.Load()
+	after := m.Exits()
+	after.consecutive = 0
+	began := time.Now()
+	if err := s.Startup.probe(m); err != nil {
+		return err
+	}
+	if !s.ready.Load() && time.Since(began) > queryTimeout {
+		s.Startup.isSlow.Store(true)
+	}
+	if !m.IsUp() {
+		return nil // the client has used another node, which proves nothing about this one
+	}
+	if m.lastExits.CompareAndSwap(before, &after) {
+		m.served.Store(true)
+		m.reconfigured.Store(false)
+		s.rollout.noteServing(m)
+	}
+	return nil
+}
+
+// probeTimeout returns the timeout of a readiness probe. It is that of a request if the server may be
+// slow, or a user's client may need long to connect.
+func (u *Startup) probeTimeout() time.Duration {
+	s := u.cluster
+	mayBeSlow := !s.ready.Load() && (s.cfg.Simulation == nil || s.run.Now().Sub(0) > SlowStart)
+	if mayBeSlow || u.isSlow.Load() || s.settings.Operations != nil {
+		return max(queryTimeout, s.cfg.Timeout)
+	}
+	return queryTimeout
+}
+
+// probeReady calls the adapter's readiness check, or else the default one.
+func probeReady(ctx context.Context, a servers.Adapter, n *servers.Node) error {
+	if r, ok := a.(servers.Ready); ok {
+		return r.Ready(ctx, n)
+	}
+	return servers.ProbeClient(ctx, a, n)
+}
+
+// SlowStart is how long the check waits for the nodes before it prints why they are not ready.
+const SlowStart = 10 * time.Second
+
+// ExplainWait prints the reason why the system has not become ready yet, if there is one.
+func (u *Startup) ExplainWait(w io.Writer) {
+	reason := u.notReady.Load()
+	if reason == nil || *reason == nil || u.cluster.ready.Load() {
+		return
+	}
+	fmt.Fprintf(w, "waiting at most %v for the nodes: %v\n", u.cluster.params.StartTimeout, *reason)
+	if d := u.ports.Load(); d != nil && d.text != "" && !d.isFinal {
+		fmt.Fprintln(w, d.text)
+	}
+}
+
+// startAdvice returns lines that help to correct the setup of a system that has stopped without
+// becoming ready. It returns "" if the cluster has run no command. isMistake reports whether the setup is
+// evidently wrong, so that no layer of Ordeal can be the cause.
+func (u *Startup) startAdvice() (advice string, isMistake bool) {
+	if slices.ContainsFunc(u.cluster.nodes, func(m *Machine) bool { return m.lacksCommand }) {
+		return "", true // the adapter's error has the remedy
+	}
+	if len(u.cluster.nodes) == 0 || u.cluster.nodes[0].args == nil {
+		return "", false
+	}
+	if m := u.firstFailedStart(); m != nil {
+		e := m.Exits()
+		advice = serverlog.QuoteErrors(m.Name, e.errors) + fmt.Sprintf("\nthe command of %s was %q", m.Name, m.args)
+		if remedy := serverlog.RemedyFor(e.errors); remedy != "" && !e.hadServed {
+			return advice + "\n" + remedy, true
+		}
+		return advice, false
+	}
+
+	// The nodes ran, so the readiness probe is what failed.
+	m := u.cluster.nodes[max(0, slices.IndexFunc(u.cluster.nodes, func(m *Machine) bool { return !m.served.Load() }))]
+	advice = serverlog.QuoteErrors(m.Name, serverlog.ErrorLines(m.recentOutput())) +
+		fmt.Sprintf("\nthe command of %s was %q", m.Name, m.args)
+	d := u.ports.Load()
+	if d != nil && d.text != "" {
+		advice += "\n" + d.text
+		if d.isMistake {
+			return advice, true
+		}
+	}
+	if reason := u.notReady.Load(); reason != nil && strings.Contains(fmt.Sprint(*reason), "connection refused") {
+		if d == nil { // otherwise the ports are known, and a guess could contradict them
+			advice += "\nthe server must listen on $HOST instead of localhost, and on the client's port"
+		}
+		return advice + "\nif the nodes are merely slow, raise start_timeout", false
+	}
+	return advice + "\nby default, each node, even a follower, must answer a read of an absent key without an error" +
+		"\nif the error comes from the server, check its configuration, " +
+		"and whether the client should report it as an absent key" +
+		"\nif the client cannot connect, check that the node listens on its own address and the client's port" +
+		"\nif only the leader serves, the client must report the others' responses as rejections" +
+		"\nif the server refuses that read although it has started, declare another probe with the key ready" +
+		"\nif the nodes are merely slow, raise start_timeout", false
+}
+
+// firstFailedStart returns a node that has exited and not served since, or nil. It prefers one whose
+// log shows a mistake in the setup, because the others may have failed as a consequence.
+func (u *Startup) firstFailedStart() (first *Machine) {
+	for _, m := range u.cluster.nodes {
+		e := m.Exits()
+		if e.consecutive > 0 && serverlog.RemedyFor(e.errors) != "" {
+			return m
+		}
+		if e.consecutive > 0 && first == nil {
+			first = m
+		}
+	}
+	return first
+}
+
+// StartFacts shows who may be at fault if the nodes do not become ready.
+type StartFacts struct {
+	// Served is set if a store has passed its readiness probe.
+	Served bool `json:"served"`
+	// Exited is set if a node has exited by itself, and has not served since or has done so
+	// repeatedly.
+	Exited bool `json:"exited"`
+	// Advice is the result of startAdvice for a system that has not become ready.
+	Advice string `json:"advice,omitempty"`
+	// Mistake is set if the system has not become ready because its setup is evidently wrong.
+	Mistake bool `json:"mistake,omitempty"`
+}
+
+// Facts returns the facts about a system that has stopped.
+func (u *Startup) Facts() (facts StartFacts) {
+	facts.Served = u.cluster.ready.Load() // the nodes may have exited since
+	for _, m := range u.cluster.nodes {
+		if m.Role == target.RoleStore && m.served.Load() {
+			facts.Served = true
+		}
+		if e := m.Exits(); e.consecutive > 0 || (e.recent > 1 && e.isRecent()) {
+			facts.Exited = true
+		}
+	}
+	if !u.cluster.ready.Load() {
+		facts.Advice, facts.Mistake = u.startAdvice()
+	}
+	return facts
+}
+
+// AnyPort is a port whose addresses show the host of a node, and whether the network has proxies.
+const AnyPort = 20101
+
+// listenGrace is how long the nodes may be unreachable before their ports are examined.
+const listenGrace = 3 * time.Second
+
+// portDiagnosis explains why the client cannot reach a running node.
+type portDiagnosis struct {
+	// text describes where the node listens, and the remedy if one is known.
+	text string
+	// isMistake is set if the setup is evidently wrong.
+	isMistake bool
+	// isFinal is set if waiting will not help, because the node has bound the right port already.
+	isFinal bool
+}
+
+// examinePorts records where the first node that has not served is listening. probeErr is the
+// reason why the system is not ready at its first start. examinePorts returns that error, as a
+// permanent one if there is no point in waiting. It does nothing in simulated time.
+func (u *Startup) examinePorts(probeErr error) error {
+	if u.cluster.cfg.Simulation != nil {
+		return probeErr
+	}
+	u.unreadySince.CompareAndSwap(nil, new(time.Now()))
+	waited := time.Since(*u.unreadySince.Load())
+	i := slices.IndexFunc(u.cluster.nodes, func(m *Machine) bool { return !m.served.Load() })
+	if waited < listenGrace || i < 0 {
+		return probeErr
+	}
+	m := u.cluster.nodes[i]
+	m.mu.Lock()
+	p := m.runningProgram()
+	args := m.args
+	m.mu.Unlock()
+	pids, isLocal := backend.PIDs(p)
+	if !isLocal {
+		return probeErr
+	}
+	host, _ := servers.HostPort(m.Listen(AnyPort))
+	d := diagnosePorts(m.Name, host, listeners(pids), args, probeErr)
+	u.ports.Store(&d)
+	// Until SlowStart, the listener may be a temporary server that initializes the data.
+	if d.isFinal && waited >= SlowStart {
+		return harness.Permanent(probeErr)
+	}
+	return probeErr
+}
+
+// refusedAddress matches the error of a refused connection, and captures the host and the port.
+var refusedAddress = regexp.MustCompile(`([\d.]+):(\d+): (?:connect: )?connection refused`)
+
+// diagnosePorts compares the addresses on which a node listens with the one that the client has
+// dialed, which probeErr may name. host is the node's own IP address, and args its command line.
+func diagnosePorts(node, host string, listening []netip.AddrPort, args []string, probeErr error) portDiagnosis {
+	if len(listening) == 0 {
+		return portDiagnosis{text: node + " listens on no TCP port"}
+	}
+	port := ""
+	if m := refusedAddress.FindStringSubmatch(probeErr.Error()); m != nil && m[1] == host {
+		port = m[2]
+	}
+	var all []string
+	var isReachable, hasPort bool
+	for _, addr := range listening {
+		all = append(all, addr.String())
+		reachable := addr.Addr().IsUnspecified() || addr.Addr().String() == host
+		matches := strconv.Itoa(int(addr.Port())) == port
+		if reachable && matches {
+			return portDiagnosis{} // it has begun to listen since the probe
+		}
+		isReachable = isReachable || reachable
+		hasPort = hasPort || matches
+	}
+	text := node + " listens on " + strings.Join(all, ", ")
+	switch {
+	case hasPort || !isReachable:
+		text += fmt.Sprintf(", but the client and the other nodes reach it only at %s; "+
+			"make the server listen on $HOST instead of localhost", host)
+		return portDiagnosis{text: text, isMistake: true, isFinal: hasPort}
+	case port != "":
+		text += fmt.Sprintf(", but not on port %s, which Ordeal connects to; "+
+			"use the same port in start as in client and ready", port)
+		// A server that was given the port may open it only once its cluster has formed.
+		wasGiven := regexp.MustCompile(`\b` + port + `\b`).MatchString(strings.Join(args, " "))
+		return portDiagnosis{text: text, isMistake: !wasGiven}
+	}
+	return portDiagnosis{text: text}
+}
+
+// The columns of a socket table in /proc, and the state of a listening socket.
+const (
+	socketAddressColumn = 1
+	socketStateColumn   = 3
+	socketInodeColumn   = 9
+	socketListens       = "0A"
+)
+
+// listeners returns the sorted TCP addresses on which processes of one network namespace listen.
+// It omits whatever it cannot read.
+func listeners(pids []int) (all []netip.AddrPort) {
+	if len(pids) == 0 {
+		return nil
+	}
+	isOpen := map[string]bool{}
+	for _, pid := range pids {
+		descriptors, _ := filepath.Glob(sandbox.ProcPath(pid, "fd/*")) // the pattern is valid
+		for _, descriptor := range descriptors {
+			target, _ := os.Readlink(descriptor)
+			isOpen[target] = true
+		}
+	}
+	for _, name := range []string{"net/tcp", "net/tcp6"} {
+		table, _ := os.ReadFile(sandbox.ProcPath(pids[0], name))
+		for line := range strings.Lines(string(table)) {
+			columns := strings.Fields(line)
+			if len(columns) > socketInodeColumn && columns[socketStateColumn] == socketListens &&
+				isOpen["socket:["+columns[socketInodeColumn]+"]"] {
+				all = append(all, parseSocketAddress(columns[socketAddressColumn]))
+			}
+		}
+	}
+	slices.SortFunc(all, netip.AddrPort.Compare)
+	return slices.Compact(all)
+}
+
+// parseSocketAddress parses an address of a socket table, such as 0100007F:1F90 for
+// 127.0.0.1:8080. The kernel prints the IP address as 32-bit words in the machine's byte order.
+func parseSocketAddress(text string) netip.AddrPort {
+	const wordDigits = 8
+	hexIP, hexPort, _ := strings.Cut(text, ":")
+	var bytes []byte
+	for digits := range slices.Chunk([]byte(hexIP), wordDigits) {
+		word, _ := strconv.ParseUint(string(digits), 16, 32)
+		bytes = binary.NativeEndian.AppendUint32(bytes, uint32(word))
+	}
+	ip, _ := netip.AddrFromSlice(bytes)
+	port, _ := strconv.ParseUint(hexPort, 16, 16)
+	return netip.AddrPortFrom(ip.Unmap(), uint16(port))
+}

@@ -1,0 +1,375 @@
+package simrun
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/harness"
+	"ordeal/internal/nodelog"
+	"ordeal/internal/phrase"
+	"ordeal/internal/sandbox"
+	"ordeal/internal/secret"
+	"ordeal/internal/xslices"
+	"ordeal/servers"
+	"ordeal/servers/internal/machines"
+	"ordeal/servers/internal/setup"
+	"ordeal/servers/internal/simulated"
+	"ordeal/simproc"
+	"ordeal/simproc/toolchain"
+	"ordeal/world"
+)
+
+// Executor performs runs in simulated time, each in its own world.
+type Executor struct {
+	machines.Config
+	// Program is the path of the guest's executable.
+	Program string
+	// Args holds the arguments that make that program select the same system.
+	Args []string
+	// FileText is the content of the file that describes the system, or "".
+	FileText string
+	// Sandbox removes the directory of a run that is killed.
+	Sandbox *sandbox.Sandbox
+	// Blocks lists the server's basic blocks if summaries must include their coverage.
+	Blocks []harness.Block
+	// Locations maps the paths of an earlier build's executables to where they are now.
+	Locations map[string]string
+}
+
+// Files in the working directory of a simulated run.
+const (
+	// planFile holds the runPlan, which the host writes for the guest.
+	planFile = "plan.json"
+	// resultsFile holds the guestResults, which the guest writes for the host.
+	resultsFile = "results.json"
+	// reportDir is the guest's output directory.
+	reportDir = "report"
+	// dataDir is the guest's TMPDIR.
+	dataDir = "data"
+	// nodesDir, in dataDir, holds the directories of the nodes.
+	nodesDir = "ordeal-nodes"
+)
+
+// latencies are the network latencies of consecutive seeds. Slow networks are cheaper to simulate
+// and keep races open for longer, but fast ones must be covered too.
+var latencies = []time.Duration{
+	4 * time.Millisecond, 2 * time.Millisecond, 4 * time.Millisecond, time.Millisecond, 4 * time.Millisecond,
+}
+
+// slownessMax bounds the factor by which a system that elects slowly gets a slower network, so that
+// its longer runs cost no more.
+const slownessMax = 3
+
+// overheadMax is the simulated time that a run may take in addition to its fault phase.
+const overheadMax = 10 * time.Minute
+
+// stepsElectionsMax is the number of election times by which the steps under load extend overheadMax.
+const stepsElectionsMax = 200
+
+// startsMax is the number of start limits by which a slow system extends overheadMax.
+const startsMax = 6
+
+// checkTimeout is the real time that the harness process may take for one turn. Its last turn
+// checks the history.
+const checkTimeout = 10 * time.Minute
+
+// Run implements harness.Executor. A process can observe the name of its directory, and the
+// resulting allocations affect its memory layout. For determinism, the same plan therefore always
+// runs in the same directory, regardless of the output directory.
+func (s *Executor) Run(ctx context.Context, t harness.Config) (*harness.Summary, error) {
+	began := time.Now()
+	p := s.plan(t)
+	if err := p.applyPrevention(); err != nil {
+		return nil, err
+	}
+	plan, _ := json.Marshal(p) // cannot fail
+	dir, end, err := s.createRunDir(ctx, plan)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	if err := writeKnown(dir, t); err != nil {
+		return nil, err
+	}
+
+	events, err := nodelog.Create(filepath.Join(dir, harness.EventsFile), 1) // only the file is used
+	if err != nil {
+		return nil, err
+	}
+	defer events.Close()
+	in := newInspector(t.Inspection)
+	w, err := s.newWorld(p, dir, events, in.tap())
+	if err != nil {
+		return nil, err
+	}
+	defer w.Close()
+
+	host, err := s.newHost(w, p, dir, t)
+	if err != nil {
+		return nil, err
+	}
+	console, err := s.simulate(ctx, w, host, p, dir, s.guestEnv(t, plan))
+	if usage, ok := strings.CutPrefix(console, usagePrefix); ok && err == nil {
+		return nil, harness.Usagef("%s", usage)
+	}
+	if console != "" {
+		err = errors.Join(err, errors.New(console))
+	}
+	if err != nil {
+		return nil, errors.Join(err, keepPartialResults(dir, t.Out))
+	}
+
+	results := filepath.Join(dir, reportDir)
+	r, err := harness.ReadSummary(results)
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(s.addCoverage(dir, r), addResults(host, dir, t.Observe, r)); err != nil {
+		return nil, err
+	}
+	// The guest cannot know these values.
+	traceHash, turns := host.Trace()
+	r.Events = turns
+	r.Counts = map[string]uint64{"packets": w.Packets()}
+	if turns > 0 { // an internal error may end the run before its trace
+		r.TraceHash = fmt.Sprintf("%016x", traceHash)
+	}
+	r.WallS = time.Since(began).Seconds()
+	r.ProcessorS = w.ProcessorTime().Seconds()
+	in.warnOfMissingPackets(r)
+	if t.Out == "" || (t.FailedOnly && r.Verdict == checker.OK) {
+		return r, nil
+	}
+	renameErr := os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(results, harness.EventsFile))
+	copyErr := copyResults(results, t, r, func(page *report.Data) error { return in.addTo(page, host, results, r) })
+	keepErr := harness.KeepNodeFiles(t.Out, r, harness.FilesBelow(filepath.Join(dir, dataDir, nodesDir)))
+	return r, errors.Join(renameErr, copyErr, keepErr)
+}
+
+// guestEnv returns the environment of a run's guest, with the variables to which the system's file and the
+// plan refer. The plan of a case may add secrets to those of this process.
+func (s *Executor) guestEnv(t harness.Config, plan []byte) []string {
+	_ = secret.Resolve(string(plan)) // the guest reports a variable that is not set
+	return append(secret.Forward(s.FileText+string(plan)), simulatedSetting(t))
+}
+
+// newWorld returns the empty world of a plan. dir is the working directory of the run.
+func (s *Executor) newWorld(p runPlan, dir string, events *nodelog.Writer, tap simproc.Tap) (*simproc.World, error) {
+	logEvent := func(at time.Duration, text string) { events.Add(nodelog.Line{At: world.Time(at), Text: text}) }
+	slowness := min(max(1, cmp.Or(p.Election, machines.ElectionMax(s.Adapter))/machines.DefaultElectionMax), slownessMax)
+	latency := latencies[p.seed()%uint64(len(latencies))]
+	return simproc.New(simproc.Config{
+		Seed:      p.worldSeed(),
+		Dir:       filepath.Join(dir, "nodes"),
+		Events:    logEvent,
+		Latency:   latency * slowness,
+		CutsReset: p.seed()%2 == 1,
+		Tap:       tap,
+	})
+}
+
+// keepPartialResults copies the files of a run without a result, such as its schedule and the logs of
+// its nodes, from its working directory to out, unless that is "".
+func keepPartialResults(dir, out string) error {
+	results := filepath.Join(dir, reportDir)
+	if _, err := os.Stat(results); out == "" || err != nil {
+		return nil // the guest may have died before its run began
+	}
+	if err := os.RemoveAll(filepath.Join(results, harness.SummaryFile)); err != nil {
+		return err
+	}
+	return os.CopyFS(out, os.DirFS(results))
+}
+
+// addResults sets r.Script, r.Times.Origin and, for an observed run, r.Moments. dir is the working directory of the run.
+func addResults(host *simulated.Host, dir string, observed bool, r *harness.Summary) error {
+	text, err := os.ReadFile(filepath.Join(dir, resultsFile))
+	if err != nil {
+		return err
+	}
+	var results guestResults
+	if err := json.Unmarshal(text, &results); err != nil {
+		return err
+	}
+	r.Script = results.Script
+	r.Times.Origin = results.Origin
+	if observed && r.Verdict == checker.FAIL {
+		r.SetMoments(host.Moments(results.Origin))
+	}
+	return nil
+}
+
+// newHost adds the nodes of a plan to w, and returns their host. dir is the working directory of the run.
+func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, t harness.Config) (*simulated.Host, error) {
+	blocksPath, err := createBlocksFile(dir)
+	if err != nil {
+		return nil, err
+	}
+	nodes := servers.ExampleNodes(s.Adapter, p.Nodes, s.Settings)
+	return simulated.NewHost(w, simulated.HostConfig{
+		Nodes:      xslices.Map(nodes, func(n *servers.Node) string { return n.Name }),
+		Seed:       p.worldSeed(),
+		Pauses:     p.Pauses,
+		WindowMax:  windowMax(t),
+		Observe:    t.Observe,
+		Inspection: t.Inspection,
+		Locations:  s.Locations,
+		Server:     s.Settings.Bin,
+		BlocksPath: blocksPath,
+	}), nil
+}
+
+// standstillShare divides the start limit into the processor time that a node may use within one
+// simproc.Window of the setup check. That is 4 s by default.
+const standstillShare = 15
+
+// windowMax returns simproc.Command.WindowMax for a run. Only the setup check has that limit, so that it
+// soon names a loop that polls.
+func windowMax(c harness.Config) time.Duration {
+	if !setup.IsPlanned(c) {
+		return 0
+	}
+	return max(harness.DefaultStartTimeout, c.StartTimeout) / standstillShare
+}
+
+// simulate runs the simulation to completion. If the run has no summary, simulate returns the
+// reason. env is the result of guestEnv.
+func (s *Executor) simulate(
+	ctx context.Context, w *simproc.World, host *simulated.Host, p runPlan, dir string, env []string,
+) (console string, err error) {
+	var out bytes.Buffer
+	err = host.Guest().Start(simproc.Command{
+		Path:    s.Program,
+		File:    s.Locations[s.Program],
+		Args:    s.Args,
+		Dir:     dir,
+		Output:  &out,
+		TurnMax: checkTimeout,
+		Env:     append(env, "TMPDIR="+filepath.Join(dir, dataDir)),
+	})
+	if err != nil {
+		return "", err
+	}
+
+	running := func() bool { return host.Guest().Up() && ctx.Err() == nil && host.Hung() == nil }
+	steps := stepsElectionsMax * max(p.Election, machines.ElectionMax(s.Adapter))
+	ended, err := w.RunWhile(running, p.Duration+steps+overheadMax+startsMax*p.StartTimeout)
+	if ctx.Err() != nil {
+		return "", ctx.Err()
+	}
+	if errors.Is(err, simproc.ErrRuntimeCrashed) {
+		err = fmt.Errorf("%w: %w", harness.ErrInternal, err)
+	}
+	saved := saveDump(p.Out, host.HangDump())
+	if host.Hung() != nil {
+		return "", fmt.Errorf("%w\n%s%s", host.Hung(), phrase.FirstLines(host.HangDump(), dumpLinesShown), saved)
+	}
+	if err == nil && !ended {
+		err = fmt.Errorf("simulated run did not finish within %v: %s", w.Now(), &out)
+	}
+	if console, ok := strings.CutSuffix(out.String(), doneLine); !ok {
+		if console = strings.TrimSpace(console); console == "" && err == nil {
+			console = "simulated run exited without a result: " + host.Guest().ExitStatus()
+		}
+		return console, err
+	}
+	return "", err
+}
+
+// dumpLinesShown is the number of lines of a goroutine dump that an error includes.
+const dumpLinesShown = 14
+
+// saveDump writes the goroutines of a hung process next to the directory of its run, which may be
+// removed. It returns a sentence about the file, or "" if there is no dump or no directory.
+func saveDump(runDir, dump string) string {
+	if runDir == "" || dump == "" {
+		return ""
+	}
+	path := runDir + "-goroutines.txt"
+	if err := os.WriteFile(path, []byte(secret.Text(dump)), 0o644); err != nil {
+		return "the goroutines were not saved: " + err.Error()
+	}
+	return "all goroutines are in " + path
+}
+
+// createRunDir creates the run's directory and writes the plan to it. The directory is in the
+// user's cache and never under the output directory, because a process can query its real path. If
+// an identical run is in progress, createRunDir waits for it. Directories of killed runs were
+// removed when the sandbox started.
+func (s *Executor) createRunDir(ctx context.Context, plan []byte) (dir string, end func(), err error) {
+	runs, err := toolchain.CacheDir("runs")
+	if err != nil {
+		return "", nil, err
+	}
+	dir = filepath.Join(runs, fmt.Sprintf("%016x", xxhash.Sum64(plan)))
+	// The directory doubles as the lock on its plan.
+	err = os.Mkdir(dir, 0o755)
+	for errors.Is(err, os.ErrExist) && ctx.Err() == nil {
+		time.Sleep(runDirPollInterval)
+		err = os.Mkdir(dir, 0o755)
+	}
+	if err != nil {
+		return "", nil, err
+	}
+
+	end = func() {
+		if err := os.RemoveAll(dir); err != nil {
+			return // the sandbox removes it
+		}
+		_ = s.Sandbox.CancelRemoval(dir) // so that another sandbox can reuse the path
+	}
+	if err := s.fillRunDir(dir, plan); err != nil {
+		end() // or the next run with this plan would wait forever
+		return "", nil, err
+	}
+	return dir, end, nil
+}
+
+// fillRunDir writes the files that the guest needs.
+func (s *Executor) fillRunDir(dir string, plan []byte) error {
+	if err := s.Sandbox.RemoveOnExit(dir); err != nil {
+		return err
+	}
+	return errors.Join(
+		os.WriteFile(filepath.Join(dir, planFile), plan, 0o644),
+		os.WriteFile(filepath.Join(dir, simulated.SystemFile), []byte(s.FileText), 0o600),
+		os.Mkdir(filepath.Join(dir, dataDir), 0o755),
+	)
+}
+
+// runDirPollInterval is the polling interval while an identical run is in progress.
+const runDirPollInterval = 100 * time.Millisecond
+
+// copyResults renders the report, whose replay command and trace hash the run could not know, and
+// copies the run's files to the output directory. complete adds to the report.
+func copyResults(dir string, t harness.Config, r *harness.Summary, complete func(*report.Data) error) error {
+	var completeErr error
+	err := harness.UpdateReport(dir, func(page *report.Data) {
+		completeErr = complete(page)
+		page.System = t.Subject.String()
+		page.Replay = t.Replay
+		page.Reproduction = t.Reproduction()
+		page.Events = r.Events
+		page.TraceHash = r.TraceHash
+	})
+	if err := errors.Join(err, completeErr); err != nil {
+		return err
+	}
+	// The driver writes the summary, with the values that the guest could not know.
+	if err := os.Remove(filepath.Join(dir, harness.SummaryFile)); err != nil {
+		return err
+	}
+	return os.CopyFS(t.Out, os.DirFS(dir))
+}

@@ -1,0 +1,119 @@
+package simrun
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/harness/search/cli"
+	"ordeal/servers"
+	"ordeal/servers/internal/assembly"
+	"ordeal/servers/internal/machines"
+	"ordeal/servers/internal/network"
+	"ordeal/servers/internal/simulated"
+	"ordeal/servers/internal/tuning"
+	"ordeal/simproc"
+	"ordeal/workloads"
+)
+
+// Guest performs one run and exits, if a simulation has started this process. Otherwise it returns
+// at once.
+func Guest(a servers.Adapter) {
+	if os.Getenv(simulated.Variable) == "" {
+		return
+	}
+	// The host reads the outcome from the standard output; see doneLine.
+	err := runSimulated(a)
+	switch {
+	case err == nil:
+		fmt.Print(doneLine)
+	case harness.IsUsage(err):
+		fmt.Println(usagePrefix + err.Error())
+	default:
+		fmt.Println(err)
+	}
+	os.Exit(cli.ExitOK)
+}
+
+// guestResults holds what the guest passes to the host in addition to its summary.
+type guestResults struct {
+	// Script is Summary.Script.
+	Script *workloads.Script
+	// Origin is the start of the run's clock on that of the world.
+	Origin time.Duration
+}
+
+// The guest reports its outcome on its standard output. Any other output is the text of an error.
+const (
+	// doneLine is the last line if the guest has written a summary.
+	doneLine = "done\n"
+	// usagePrefix precedes a usage error.
+	usagePrefix = "usage: "
+)
+
+// runSimulated performs the run that this process was started for, in simulated time.
+func runSimulated(a servers.Adapter) error {
+	b, err := os.ReadFile(planFile)
+	if err != nil {
+		return err
+	}
+	var p runPlan
+	if err := json.Unmarshal(b, &p); err != nil {
+		return err
+	}
+	if err := tuning.ProtectSecrets(p.Settings); err != nil {
+		return harness.Usagef("%w", err)
+	}
+	host, err := simulated.Join()
+	if err != nil {
+		return err
+	}
+	host.Reseed()
+
+	cfg := machines.Config{
+		Adapter:      a,
+		Settings:     p.Settings,
+		Upgrade:      p.Upgrade,
+		Nodes:        p.Nodes,
+		Timeout:      p.Timeout,
+		Election:     p.Election,
+		RandomPauses: p.Pauses > 0,
+		Simulation:   host,
+		Disks:        true,
+		Clocks:       true,
+		Network:      func() (network.Network, error) { return host.Network(), nil },
+	}
+	t := p.Config
+	t.System = assembly.New(cfg)
+	t.Wall = true // the clock of this process is the simulated one
+	t.Out = reportDir
+	t.DataDir = filepath.Join(os.TempDir(), nodesDir) // the host keeps or removes it
+	t.LoadKnown = func(c *harness.Config) error { return loadKnown(host, c) }
+	t.DeferReport = true // the replay command names the output directory, which must not affect the guest
+	sum, err := harness.Runner{Executor: guestExecutor{host}}.Run(context.Background(), t)
+	if err != nil {
+		return err
+	}
+	// No simulated time has passed since the summary was made.
+	origin := simproc.Time(time.Now()) - time.Duration(sum.VirtualS*float64(time.Second))
+	results, _ := json.Marshal(guestResults{Script: sum.Script, Origin: origin}) // cannot fail
+	return os.WriteFile(resultsFile, results, 0o644)
+}
+
+// guestExecutor performs the run of a guest. It adds the cut only after the Runner has recorded
+// the configuration, so that the cut causes no allocation of its own.
+type guestExecutor struct{ host *simulated.Conn }
+
+// Run implements harness.Executor.
+func (e guestExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+	cutAt, err := simulated.ParseCut(os.Getenv(simulated.Variable))
+	if err != nil {
+		return nil, err
+	}
+	c.CutAt = cutAt
+	return harness.Execute(c)
+}

@@ -1,0 +1,53 @@
+package simrun
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+
+	"ordeal/harness"
+	"ordeal/harness/known"
+	"ordeal/servers/internal/simulated"
+)
+
+// knownFile holds the knownFailures of a simulated run. Unlike the plan, the guest reads it only
+// after the nodes have stopped and the trace has ended, so that it cannot change the run.
+const knownFile = "known.json"
+
+// knownFailures holds the fields of harness.Config that only classify failures.
+type knownFailures struct {
+	Known   []known.Rule
+	Refuted []string
+	Subject harness.Subject
+}
+
+// applyTo replaces the fields of c.
+func (k knownFailures) applyTo(c *harness.Config) {
+	c.Known = k.Known
+	c.Refuted = k.Refuted
+	c.Subject = k.Subject
+}
+
+// writeKnown writes the knownFile of a run to its working directory.
+func writeKnown(dir string, c harness.Config) error {
+	k := knownFailures{Known: c.Known, Refuted: c.Refuted, Subject: c.Subject}
+	data, _ := json.Marshal(k) // cannot fail
+	return os.WriteFile(filepath.Join(dir, knownFile), data, 0o644)
+}
+
+// loadKnown ends the trace, and then reads the knownFile into c. It is called in the guest.
+func loadKnown(host *simulated.Conn, c *harness.Config) error {
+	if err := host.EndTrace(); err != nil {
+		return err
+	}
+	data, err := os.ReadFile(knownFile)
+	if err != nil {
+		return err
+	}
+	var k knownFailures
+	if err := json.Unmarshal(data, &k); err != nil {
+		return err
+	}
+	k.applyTo(c)
+	return nil
+}

@@ -1,0 +1,44 @@
+package simrun
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness"
+	"ordeal/servers"
+	"ordeal/servers/internal/machines"
+)
+
+// TestOptionsHoldForBothVersions checks that an upgraded node keeps what shrinking or a control run
+// has fixed. A replay turns those options into flags, which apply to both versions.
+func TestOptionsHoldForBothVersions(t *testing.T) {
+	t.Parallel()
+	s := new(Executor)
+	s.Settings.Tunables = []servers.Tunable{{Name: "sync", Choices: []string{"always", "never"}}}
+	s.Upgrade = &machines.Upgrade{Settings: s.Settings}
+	options := map[string]string{"set": "sync=never", ReadModeOption: "stale"}
+
+	p := s.plan(harness.Config{Options: options, Prevention: "-args=--safe"})
+	require.NoError(t, p.applyPrevention())
+	require.Equal(t, []string{"never"}, p.Settings.Tunables[0].Choices)
+	require.Equal(t, []string{"--safe"}, p.Settings.Args)
+	require.Equal(t, p.Settings, p.Upgrade.Settings)
+	require.Equal(t, s.Settings, s.Upgrade.Settings, "other runs must not be affected")
+}
+
+func TestLongRunsFollowTheMeasuredElection(t *testing.T) {
+	t.Parallel()
+	s := new(Executor)
+	s.Nodes = 3
+	s.Adapter = struct {
+		servers.Adapter
+		servers.LeaderReporter
+	}{}
+	c := harness.Config{Workload: "register", Election: 5 * time.Second}
+	for !s.hasBursts(c) {
+		c.Seed++
+	}
+	require.Equal(t, electingRunElections*5*time.Second, s.DefaultDuration(c))
+}

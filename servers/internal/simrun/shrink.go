@@ -1,0 +1,81 @@
+package simrun
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ordeal/harness"
+	"ordeal/nemesis"
+	"ordeal/servers"
+	"ordeal/servers/internal/machines"
+	"ordeal/servers/internal/tuning"
+)
+
+// withOption returns c with an option changed.
+func withOption(c harness.Config, name, value string) harness.Config {
+	options := map[string]string{}
+	maps.Copy(options, c.Options)
+	options[name] = value
+	c.Options = options
+	return c
+}
+
+// withSetting returns c with a value for a setting that seeds otherwise choose.
+func withSetting(c harness.Config, name, value string) harness.Config {
+	pins := append(tuning.SplitPins(c.Options[tuning.Option]), name+"="+value)
+	return withOption(c, tuning.Option, strings.Join(pins, ","))
+}
+
+// ShrinkPasses returns the passes that restore the first choices of settings, and remove nodes.
+func (s *Executor) ShrinkPasses() []harness.ShrinkPass {
+	return []harness.ShrinkPass{
+		{Parts: func(c harness.Config) int { return len(s.variedSettings(c)) }, Smaller: s.withFewerSettings},
+		{Parts: func(c harness.Config) int { return s.nodesOf(c) / 2 }, Smaller: s.withFewerNodes, Small: s.withFewNodes},
+	}
+}
+
+// variedSettings returns the settings for which the seed has not taken the first choice, and those
+// that the run's faults may change.
+func (s *Executor) variedSettings(c harness.Config) []servers.Tunable {
+	settings := settingsFor(s.Settings, c)
+	values := tuning.Choose(settings, c.Seed, c.Workload).Values
+	plan, _ := nemesis.ParsePlan(c.Schedule) // the run has parsed it
+	reconfigures := slices.ContainsFunc(plan.Entries(), func(e nemesis.Entry) bool {
+		return nemesis.VariantOf(e.Fault) == machines.ReconfigureVariant
+	})
+	return slices.DeleteFunc(settings.Tunables, func(t servers.Tunable) bool {
+		startsSimple := len(t.Choices) == 1 || values[t.Name] == t.Choices[0]
+		return startsSimple && !(t.Changeable && reconfigures)
+	})
+}
+
+// withFewerSettings returns runs in each of which n more settings have their first choice.
+func (s *Executor) withFewerSettings(c harness.Config, n int) (all []harness.Config) {
+	for chunk := range slices.Chunk(s.variedSettings(c), n) {
+		simpler := c
+		for _, t := range chunk {
+			simpler = withSetting(simpler, t.Name, t.Choices[0])
+		}
+		all = append(all, simpler)
+	}
+	return all
+}
+
+// fewNodes is the size of the smallest cluster that survives the loss of a node.
+const fewNodes = 3
+
+// withFewNodes returns c with at most fewNodes nodes, in addition to the spare ones.
+func (s *Executor) withFewNodes(c harness.Config) []harness.Config {
+	if nodes := fewNodes + servers.TraitsOf(s.Adapter).Spares; nodes < s.nodesOf(c) {
+		c = withOption(c, NodesOption, strconv.Itoa(nodes))
+	}
+	return []harness.Config{c}
+}
+
+// withFewerNodes removes pairs of nodes, so that the size of a cluster stays odd.
+func (s *Executor) withFewerNodes(c harness.Config, pairs int) []harness.Config {
+	nodes := max(1+servers.TraitsOf(s.Adapter).Spares, s.nodesOf(c)-2*pairs)
+	return []harness.Config{withOption(c, NodesOption, strconv.Itoa(nodes))}
+}

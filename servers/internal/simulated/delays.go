@@ -1,0 +1,82 @@
+package simulated
+
+import (
+	"slices"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/internal/xslices"
+	"ordeal/simproc"
+	"ordeal/world"
+)
+
+// addPause performs doAddPause.
+func (h *Host) addPause(node int, p world.GoroutinePause) {
+	h.chosenPauses[node] = append(h.chosenPauses[node], p)
+	h.node(node).SetPauses(h.chosenPauses[node])
+}
+
+// removePause performs doRemovePause.
+func (h *Host) removePause(node int, p world.GoroutinePause) {
+	h.chosenPauses[node] = xslices.Without(h.chosenPauses[node], p)
+	h.node(node).SetPauses(h.chosenPauses[node])
+}
+
+// nodeDelay is a delay on a node.
+type nodeDelay struct {
+	simproc.Delay
+	node int
+}
+
+// noteDelay keeps a delay if the run is observed, and reports a chosen pause to the harness process.
+func (h *Host) noteDelay(node int, d simproc.Delay) {
+	if h.cfg.Observe && !d.Chosen {
+		if len(h.delays) == harness.MomentsObservedMax {
+			h.delays = slices.Delete(h.delays, 0, len(h.delays)/2)
+		}
+		h.delays = append(h.delays, nodeDelay{Delay: d, node: node})
+	}
+	if !d.Chosen {
+		return
+	}
+	stack := d.Stack()
+	for _, p := range h.chosenPauses[node] {
+		if p.Point == d.Point && p.Length == d.Length && p.Function == stack[0] &&
+			(p.Caller == "" || slices.Contains(stack, p.Caller)) {
+			h.send(response{Node: node, Paused: &p})
+			return
+		}
+	}
+}
+
+// momentsOf converts delays to moments. origin is the start of the run's clock on that of the world.
+//
+// A helper that syncs a file or takes a lock serves many activities, so its name alone would not tell
+// which of them was delayed. The caller of a site is therefore the function on the stack that has been
+// seen least often, if that is rarer than the innermost one.
+func momentsOf(delays []nodeDelay, origin time.Duration) (moments []harness.Moment) {
+	seen := map[string]int{}
+	for _, d := range delays {
+		for _, function := range xslices.SortedSet(d.Stack()) {
+			seen[function]++
+		}
+	}
+	for _, d := range delays {
+		stack := d.Stack()
+		if len(stack) == 0 {
+			continue
+		}
+		site := world.Site{Function: stack[0]}
+		if rarest := slices.MinFunc(stack, func(a, b string) int { return seen[a] - seen[b] }); rarest != stack[0] {
+			site.Caller = rarest
+		}
+		moments = append(moments, harness.Moment{
+			At:     world.Time(d.At - origin),
+			Node:   world.NodeID(d.node),
+			Site:   site,
+			Point:  d.Point,
+			Length: d.Length,
+		})
+	}
+	return moments
+}

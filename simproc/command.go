@@ -1,0 +1,110 @@
+package simproc
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"ordeal/simproc/toolchain"
+)
+
+// Command specifies the process that a node runs.
+type Command struct {
+	// Path is an executable built by package toolchain.
+	Path string
+	// File, if not "", is executed in place of Path, which remains the name of the program.
+	File string
+	Args []string
+	// Env is added to the minimal default environment, in which HOME and TMPDIR name a directory
+	// that belongs to the node.
+	Env []string
+	// Dir is the working directory. The default is Node.Dir.
+	Dir string
+	// Output, if not nil, receives the process's output after each turn.
+	Output io.Writer
+	// Stdio, if not "", is the TCP address, as ip:port, of a listener on another node. The process
+	// connects to it before main runs, and uses the connection as its standard input and output.
+	// Output then receives only the standard error.
+	Stdio string
+	// OnExit, if not nil, is called with the exit status when the process exits.
+	OnExit func(status string)
+	// TurnMax, if not 0, overrides Config.TurnMax.
+	TurnMax time.Duration
+	// WindowMax is the processor time that the process may use within one Window before it counts as
+	// hung. It detects a loop that polls even if pauses let the clock creep. The default is five
+	// minutes, or the limit of a turn if that is longer.
+	WindowMax time.Duration
+	// GoroutinePauses, if not 0, delays a goroutine at one in this many allocations, lock
+	// acquisitions and channel operations, which exposes races within the process. Most delays are
+	// below 2 ms. The longest, in code that runs rarely, are 256 ms.
+	GoroutinePauses int
+	// OnDelay, if not nil, is called for each pause that Node.SetPauses has caused, before the end of
+	// its turn.
+	OnDelay func(Delay)
+	// ReportsAllDelays makes OnDelay receive the random pauses and the file operations too. That slows
+	// the process down, but does not change what it does.
+	ReportsAllDelays bool
+	// OnHold, if not nil, is called when a trap begins to hold a goroutine. location is a phrase such as
+	// "after the creation of /dir/backup".
+	OnHold func(location string)
+	// OnFileError, if not nil, is called when an ErrorTrap has made an operation fail, before the process's
+	// reaction can be observed. location is a phrase such as "at the read of wal/1.log".
+	OnFileError func(location string)
+	// OnUsage, if not nil, receives the response to Node.RequestUsage.
+	OnUsage func(Usage)
+	// Attach, if not nil, makes Start hold the process before any of its packages is initialized; see
+	// Node.Hold.
+	Attach Attacher
+	// Standalone, if not nil, gives the process the timing of an idle machine. It requires GoroutinePauses.
+	Standalone *Standalone
+}
+
+// resolveExecutable makes c.Path absolute and sets c.File. It returns an error unless that file was
+// built for simulation.
+func resolveExecutable(c *Command) error {
+	path, err := filepath.Abs(c.Path)
+	if err != nil {
+		return err
+	}
+	c.Path = path
+	c.File = cmp.Or(c.File, path)
+	return toolchain.Check(c.File)
+}
+
+// environment returns the environment of a new process, and draws its seed. The command's variables
+// can override the defaults, but not the settings of the simulated runtime, which come last.
+func (n *Node) environment(c Command) []string {
+	seed := n.w.rng.Uint32()
+	const notes = 0 // a log of all draws and allocations, for debugging the runtime
+	observes := 0
+	if c.ReportsAllDelays {
+		observes += observesDelays
+	}
+	if c.Attach != nil {
+		observes += observesStart
+	}
+	defaults := []string{"TZ=UTC", "HOME=" + tempDir(n), "TMPDIR=" + tempDir(n), "PATH=/usr/bin:/bin"}
+	settings := []string{
+		"GOMAXPROCS=1",
+		"GOGC=off",
+		"GOMEMLIMIT=off",
+		"PWD=" + c.Dir,
+		fmt.Sprint("SIM=", seed, " ", n.w.now, " ", c.GoroutinePauses, " ", notes, " ", observes),
+		"SIM_IP=" + n.IP(),
+		fmt.Sprint("SIM_LIFE=", n.incarnations),
+		fmt.Sprint("SIM_AHEAD=", int64(n.clockOffset)),
+		fmt.Sprint("SIM_DISK=", int64(n.disk.Slow), " ", diskFlags(n)),
+		// The name has the version of the file's format, so that an older program ignores the file.
+		"SIM_KEPT_V2=" + keptPath(n),
+		fmt.Sprintf("SIM_ERROR_TRAP=%x", n.errorTrap),
+		"SIM_HOSTS=" + n.w.hostsPath(),
+		"SIM_STDIO=" + c.Stdio,
+	}
+	if c.Standalone != nil {
+		settings = append(settings, c.Standalone.setting(n.w.cfg.Dir))
+	}
+	return slices.Concat(defaults, c.Env, settings)
+}

@@ -1,0 +1,283 @@
+// Package toolchain builds Go programs that run as simulated processes, with deterministic time,
+// network, disks, randomness and scheduling. It modifies neither the program nor the Go
+// installation: `go build -overlay` replaces a few files of the standard library. Every package
+// depends on those, so the first build compiles all packages again. Later builds use Go's cache.
+//
+// Child processes, pwritev, epoll, poll and select are not simulated. A program that uses them
+// exits with code 97 and prints a stack trace. IPv6 (except for "[::]"), inotify, io_uring and
+// system calls newer than Linux 4.10 fail as on a kernel without them. C code runs, but it blocks
+// the whole process when it waits, and it sees the real clock and network. A power loss while C
+// code has a file open for writing also exits with code 97. Assembly that makes system calls
+// directly sees the real machine too: os.Getpid returns 1, but unix.Getpid of golang.org/x/sys
+// returns the real PID. Timers behave as in Go 1.23 and later, whichever version go.mod names.
+package toolchain
+
+import (
+	"bytes"
+	"context"
+	"debug/buildinfo"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gofrs/flock"
+)
+
+// Options configures Build.
+type Options struct {
+	// Dir is a directory in the module; "" is the current directory.
+	Dir string
+	// Package is the main package or, with Test, any package, in the form that `go build` accepts.
+	Package string
+	// Out is the path of the executable to write.
+	Out string
+	// Tags holds build tags.
+	Tags []string
+	// Overlay, if not "", is a file for `go build -overlay` that replaces sources of the program.
+	Overlay string
+	// Env is added to the environment of `go build`. For example, "CGO_ENABLED=0" makes the program
+	// start faster.
+	Env []string
+	// Stripped omits the debug information, which saves time in linking. The program behaves the same.
+	Stripped bool
+	// Test builds the tests of the package, as `go test -c` does.
+	Test bool
+	// Race enables the race detector. It requires Test.
+	Race bool
+}
+
+// Build writes an executable that runs as a simulated process if the environment variable SIM is
+// set, and normally otherwise. It leaves an up-to-date executable unchanged.
+//
+// It returns an error for an unsupported Go version or platform, and for a server with the race
+// detector. If the go command fails, the error wraps a [GoError].
+func Build(ctx context.Context, options Options) (err error) {
+	b := builder{ctx: ctx, Options: options}
+	b.Out, err = filepath.Abs(b.Out)
+	if err != nil {
+		return err
+	}
+	if err := b.build(); err != nil {
+		return fmt.Errorf("build %s for simulation: %w", options.Package, err)
+	}
+	return nil
+}
+
+// builder runs the go command for one program.
+type builder struct {
+	Options
+	// ctx kills the running go command when it ends.
+	ctx context.Context
+	// goroot is "" until the module's Go installation has been determined.
+	goroot string
+}
+
+// Flags returns the flags for `go build`. PGO profiles and VCS stamps are disabled, because they
+// would change the executable without a source change.
+func (o Options) Flags() []string {
+	flags := []string{"-pgo=off", "-buildvcs=false", "-overlay=" + o.Overlay}
+	if len(o.Tags) > 0 {
+		flags = append(flags, "-tags="+strings.Join(o.Tags, ","))
+	}
+	if o.Race {
+		// The simulated kernel has no locks, so the detector must not see its memory.
+		flags = append(flags, "-race", "-gcflags=syscall=-race=false")
+	}
+	return flags
+}
+
+// GoError is the failure of a go command.
+type GoError struct {
+	// Command is its first argument, such as "build".
+	Command string
+	// Output is its standard error.
+	Output string
+	// Err is the error of its process.
+	Err error
+}
+
+// Error implements error.
+func (e *GoError) Error() string { return fmt.Sprintf("go %s: %v\n%s", e.Command, e.Err, e.Output) }
+
+// Unwrap returns e.Err.
+func (e *GoError) Unwrap() error { return e.Err }
+
+// Go runs the go command in a directory, and returns its output. The error is a [GoError].
+func Go(ctx context.Context, dir string, args ...string) ([]byte, error) {
+	return builder{ctx: ctx, Options: Options{Dir: dir}}.goCommand(args...)
+}
+
+// goCommand runs the go command in b.Dir and returns its output. Its error includes the command's
+// standard error.
+func (b builder) goCommand(args ...string) ([]byte, error) {
+	program := "go"
+	env := slices.Concat(os.Environ(), b.Env)
+	if b.goroot != "" {
+		program = filepath.Join(b.goroot, "bin", "go")
+		// Prevent the go command from switching to a toolchain that the overlay was not made for.
+		env = append(env, "GOROOT="+b.goroot, "GOTOOLCHAIN=local")
+	}
+	command := exec.CommandContext(b.ctx, program, args...)
+	command.Dir = b.Dir
+	command.Env = env
+	var out, errs bytes.Buffer
+	command.Stdout = &out
+	command.Stderr = &errs
+	if err := command.Run(); err != nil {
+		return nil, &GoError{Command: args[0], Output: errs.String(), Err: err}
+	}
+	return out.Bytes(), nil
+}
+
+// ID identifies the Go installation together with the simulation patches. Programs built with
+// different IDs may behave differently. It uses the installation that the go command selects outside
+// of any module, and writes the overlay if the cache lacks it.
+func ID(ctx context.Context) (string, error) {
+	b := builder{ctx: ctx, Options: Options{Dir: "/"}}
+	overlay, err := b.overlay()
+	return filepath.Base(filepath.Dir(overlay)), err
+}
+
+// overlay writes the patched Go sources if necessary and returns the path of the overlay file.
+// Later commands use the same Go installation.
+func (b *builder) overlay() (string, error) {
+	text, err := b.goCommand("env", "-json", "GOVERSION", "GOROOT", "GOOS", "GOARCH", "GOMODCACHE", "GOEXPERIMENT")
+	if err != nil {
+		return "", err
+	}
+	var installation goInstallation
+	if err := json.Unmarshal(text, &installation); err != nil {
+		return "", err
+	}
+	if err := installation.check(); err != nil {
+		return "", err
+	}
+	if err := installation.linkOutsideModuleCache(); err != nil {
+		return "", err
+	}
+	b.goroot = installation.GOROOT
+	b.Env = append(slices.Clone(b.Env), "GOEXPERIMENT="+installation.experiments())
+	return installation.writeOverlay()
+}
+
+// simulatedTag is a build tag that marks the executables of Build.
+const simulatedTag = "ordeal_simulated"
+
+// build compiles the program with the patched standard library.
+func (b *builder) build() error {
+	overlay, err := b.overlay()
+	if err != nil {
+		return err
+	}
+	finish := awaitFirstBuild(b.ctx, filepath.Dir(overlay))
+	defer finish()
+	if b.Overlay != "" {
+		overlay, err = mergeOverlays(overlay, b.Overlay)
+		if err != nil {
+			return err
+		}
+		defer os.Remove(overlay)
+	}
+	b.Overlay = overlay
+	// Only the resolver that is written in Go is simulated.
+	b.Tags = append([]string{simulatedTag, "netgo"}, b.Tags...)
+
+	ldflags, err := b.linkerFlags()
+	if err != nil {
+		return err
+	}
+	args := []string{"build"}
+	if b.Test {
+		args = []string{"test", "-c", "-vet=off"}
+	}
+	args = append(args, "-ldflags="+ldflags, "-o", b.Out)
+	_, err = b.goCommand(slices.Concat(args, b.Flags(), []string{b.Package})...)
+	return err
+}
+
+// firstBuildPollInterval is the interval at which a build checks whether the first one has ended.
+const firstBuildPollInterval = 100 * time.Millisecond
+
+// awaitFirstBuild waits while another build is the first with the overlay in dir. Concurrent go commands share
+// no work, so each of them would compile the patched standard library. The caller must call finish after its
+// build. Errors are ignored, because they only cost time.
+func awaitFirstBuild(ctx context.Context, dir string) (finish func()) {
+	lock := flock.New(filepath.Join(dir, "first-build.lock"))
+	marker := filepath.Join(dir, "first-build.done")
+	if _, err := os.Stat(marker); err != nil {
+		_, _ = lock.TryLockContext(ctx, firstBuildPollInterval)
+	}
+	if _, err := os.Stat(marker); err == nil {
+		lock.Close()
+		return func() {}
+	}
+	return func() {
+		_ = os.WriteFile(marker, nil, 0o644)
+		lock.Close()
+	}
+}
+
+// linkerFlags returns the value of -ldflags. It returns an error unless b.Package is a program that
+// can be simulated.
+func (b builder) linkerFlags() (string, error) {
+	args := []string{"list", "-json=Name,Deps,DefaultGODEBUG"}
+	if b.Test {
+		args = append(args, "-test", "-e") // the build reports errors as `go test` does
+	}
+	text, err := b.goCommand(slices.Concat(args, b.Flags(), []string{b.Package})...)
+	if err != nil {
+		return "", err
+	}
+	var p struct {
+		Name           string
+		Deps           []string
+		DefaultGODEBUG string
+	}
+	// With -test, the generated main package is one of several, and has the last default.
+	for decoder := json.NewDecoder(bytes.NewReader(text)); decoder.More(); {
+		if err := decoder.Decode(&p); err != nil {
+			return "", err
+		}
+	}
+	if p.Name != "main" && !b.Test {
+		return "", errors.New("the package must be a main package")
+	}
+	if slices.Contains(p.Deps, "runtime/race") && !b.Test {
+		return "", errors.New("the race detector is not supported: build without -race")
+	}
+
+	// A module for Go 1.22 or older has asynchronous timer channels, with which a synctest bubble
+	// cannot start.
+	godebug := strings.Replace(p.DefaultGODEBUG, "asynctimerchan=1", "asynctimerchan=0", 1)
+	// Compression would slow down both the linker and the start of a debugger.
+	debugInformation := "-compressdwarf=false"
+	if b.Stripped {
+		debugInformation = "-w"
+	}
+	// The overlay uses linknames that the linker rejects by default.
+	return debugInformation + " -checklinkname=0 -X=runtime.godebugDefault=" + godebug, nil
+}
+
+// Check returns nil if a program was built for simulation, and otherwise an error with the reason.
+// It reads only the build tags, so it also accepts a program that was built with older patches.
+func Check(program string) error {
+	if _, err := os.Stat(program); err != nil {
+		return err
+	}
+	info, err := buildinfo.ReadFile(program)
+	if err != nil {
+		return fmt.Errorf("%s is not written in Go; only Go programs can run in simulated time", program)
+	}
+	for _, setting := range info.Settings {
+		if setting.Key == "-tags" && strings.Contains(setting.Value, simulatedTag) {
+			return nil
+		}
+	}
+	return fmt.Errorf("%s was not built for simulated time; build it with package simproc/toolchain", program)
+}
