@@ -14,33 +14,24 @@ import (
 	"ordeal/world"
 )
 
-// Kinds of changes to a cluster, which are the keys of Summary.Changes.
-const (
-	LeaderTransfer = string(target.LeaderTransfer)
-	ConfChange     = string(target.MembershipChange)
-	Split          = string(target.RegionSplit)
-	Merge          = string(target.RegionMerge)
-	Move           = string(target.KeyMove)
-)
-
 // changeByVariant maps the fault variants that request a change to the kind of that change.
-var changeByVariant = map[string]target.ChangeKind{
-	"transfer-leader/store": target.LeaderTransfer,
-	"conf-change/simple":    target.MembershipChange,
-	"conf-change/joint":     target.MembershipChange,
-	"conf-change/learner":   target.MembershipChange,
-	"conf-change/replace":   target.MembershipChange,
-	"member/replace":        target.MembershipChange,
-	"member/resize":         target.MembershipChange,
-	"split/single":          target.RegionSplit,
-	"split/batch":           target.RegionSplit,
-	"merge":                 target.RegionMerge,
-	"conf-change/move":      target.KeyMove,
+var changeByVariant = map[string]world.ChangeKind{
+	"transfer-leader/store": world.LeaderTransfer,
+	"conf-change/simple":    world.MembershipChange,
+	"conf-change/joint":     world.MembershipChange,
+	"conf-change/learner":   world.MembershipChange,
+	"conf-change/replace":   world.MembershipChange,
+	"member/replace":        world.MembershipChange,
+	"member/resize":         world.MembershipChange,
+	"split/single":          world.RegionSplit,
+	"split/batch":           world.RegionSplit,
+	"merge":                 world.RegionMerge,
+	"conf-change/move":      world.KeyMove,
 }
 
 // countedKinds lists the kinds of changes that a summary counts.
-var countedKinds = []target.ChangeKind{
-	target.LeaderTransfer, target.MembershipChange, target.RegionSplit, target.RegionMerge, target.KeyMove,
+var countedKinds = []world.ChangeKind{
+	world.LeaderTransfer, world.MembershipChange, world.RegionSplit, world.RegionMerge, world.KeyMove,
 }
 
 // datedChange is a change that has taken effect between two times, or a proposal of one.
@@ -67,8 +58,7 @@ type changeLog struct {
 func (l *changeLog) add(now world.Time, c target.Change) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	isSnapshot := c.Kind == target.Recovery && c.Region != 0
-	if (c.Done || c.Proposed || isSnapshot) && len(l.changes) < changesMax {
+	if (c.Done || c.Proposed || c.Kind == world.SnapshotInstall) && len(l.changes) < changesMax {
 		l.changes = append(l.changes, datedChange{Change: c, from: now, to: now})
 	}
 }
@@ -100,11 +90,11 @@ func (rec *record) changes() []datedChange {
 }
 
 // countChanges returns Summary.Changes and Summary.Unobserved.
-func (rec *record) countChanges() (observed, unobserved map[string]int) {
-	observed, unobserved = map[string]int{}, map[string]int{}
+func (rec *record) countChanges() (observed, unobserved map[world.ChangeKind]int) {
+	observed, unobserved = map[world.ChangeKind]int{}, map[world.ChangeKind]int{}
 	for _, v := range rec.plan.variants() {
 		if kind, ok := changeByVariant[v.Name]; ok {
-			observed[string(kind)] = 0
+			observed[kind] = 0
 		}
 	}
 	if rec.env.target == nil {
@@ -117,10 +107,10 @@ func (rec *record) countChanges() (observed, unobserved map[string]int) {
 			continue
 		}
 		if c.isObserved(successes, span) {
-			observed[string(c.Kind)]++
+			observed[c.Kind]++
 		} else {
-			observed[string(c.Kind)] += 0
-			unobserved[string(c.Kind)]++
+			observed[c.Kind] += 0
+			unobserved[c.Kind]++
 		}
 	}
 	return observed, unobserved
@@ -128,11 +118,10 @@ func (rec *record) countChanges() (observed, unobserved map[string]int) {
 
 // ChangeCounts is like [FaultCounts], for the sum of a Summary.Changes and a Summary.Unobserved. It omits
 // the kinds that the runs could not have had.
-func ChangeCounts(observed, unobserved map[string]int) (counts []report.Count) {
+func ChangeCounts(observed, unobserved map[world.ChangeKind]int) (counts []report.Count) {
 	for _, kind := range countedKinds {
-		name := string(kind)
-		if n, isPossible := observed[name]; isPossible {
-			counts = append(counts, report.Count{N: n + unobserved[name], One: name, Many: name + "s"})
+		if n, isPossible := observed[kind]; isPossible {
+			counts = append(counts, report.Count{N: n + unobserved[kind], One: string(kind), Many: string(kind) + "s"})
 		}
 	}
 	return counts

@@ -14,17 +14,6 @@ import (
 	"ordeal/world"
 )
 
-// reportedKinds maps the kinds of changes that a report shows to their names there.
-var reportedKinds = map[target.ChangeKind]report.ChangeKind{
-	target.LeaderTransfer:   report.LeaderTransfer,
-	target.MembershipChange: report.ConfChange,
-	target.RegionSplit:      report.Split,
-	target.RegionMerge:      report.Merge,
-	target.KeyMove:          report.Move,
-	target.Election:         report.Election,
-	target.Recovery:         report.Snapshot,
-}
-
 // proposalLifetime is the time after which a proposal is taken to be lost. It then explains neither a
 // change nor a failure.
 const proposalLifetime = 2 * time.Second
@@ -64,7 +53,7 @@ func splitsBefore(end world.Time, ranges []report.Range) (all []datedChange) {
 		previous[r.Region] = keys
 		hasShrunk := keys.Start > old.Start || (keys.End != "" && old.Contains(keys.End))
 		if existed && hasShrunk && r.From < end {
-			split := target.Change{Kind: target.RegionSplit, Region: r.Region, Keys: old}
+			split := target.Change{Kind: world.RegionSplit, Region: r.Region, Keys: old}
 			all = append(all, datedChange{Change: split, from: r.From, to: r.From})
 		}
 	}
@@ -112,13 +101,13 @@ func joinLeaders(requested []datedChange, leaders []report.Leader) []datedChange
 		nodes := xslices.Without([]world.NodeID{previous[l.Region], l.Store}, 0)
 		previous[l.Region] = l.Store
 		i := slices.IndexFunc(requested, func(c datedChange) bool {
-			return c.Kind == target.LeaderTransfer && c.Region == l.Region && c.from <= l.From && l.From <= c.to
+			return c.Kind == world.LeaderTransfer && c.Region == l.Region && c.from <= l.From && l.From <= c.to
 		})
 		if i >= 0 {
 			requested[i].Nodes, requested[i].to = nodes, l.From
 			continue
 		}
-		election := target.Change{Kind: target.Election, Region: l.Region, Nodes: nodes}
+		election := target.Change{Kind: world.Election, Region: l.Region, Nodes: nodes}
 		elections = append(elections, datedChange{Change: election, from: l.From, to: l.From, isOfGroup: isGroup})
 	}
 	return append(requested, elections...)
@@ -127,7 +116,7 @@ func joinLeaders(requested []datedChange, leaders []report.Leader) []datedChange
 // forReport returns the change as a report shows it.
 func (c datedChange) forReport(name func(world.NodeID) string) report.Change {
 	r := report.Change{
-		Kind:       reportedKinds[c.Kind],
+		Kind:       c.Kind,
 		Began:      c.from,
 		At:         c.to,
 		Unfinished: c.Proposed,
@@ -163,24 +152,24 @@ func (c datedChange) describe(name func(world.NodeID) string) string {
 	switch {
 	case c.Proposed:
 		return fmt.Sprintf("%s begins a %s of %s, which does not complete", first, c.Kind, region)
-	case c.Kind == target.Recovery:
+	case c.Kind == world.SnapshotInstall:
 		return fmt.Sprintf("%s installs a snapshot of %s", first, region)
-	case c.Kind == target.LeaderTransfer && first != last:
+	case c.Kind == world.LeaderTransfer && first != last:
 		return fmt.Sprintf("%s transfers the leadership of %s to %s", first, region, last)
-	case c.Kind == target.LeaderTransfer:
+	case c.Kind == world.LeaderTransfer:
 		return fmt.Sprintf("the leadership of %s is transferred to %s", region, last)
-	case c.Kind == target.Election && first != last:
+	case c.Kind == world.Election && first != last:
 		return fmt.Sprintf("%s is elected leader of %s, in place of %s", last, region, first)
-	case c.Kind == target.Election:
+	case c.Kind == world.Election:
 		return fmt.Sprintf("%s is elected leader of %s", last, region)
-	case c.Kind == target.RegionMerge:
+	case c.Kind == world.RegionMerge:
 		return fmt.Sprintf("%s is merged into %s", region, others)
-	case c.Kind == target.KeyMove:
+	case c.Kind == world.KeyMove:
 		return fmt.Sprintf("keys of %s move to %s", region, others)
-	case c.Kind == target.RegionSplit && len(c.Parts) > 1:
+	case c.Kind == world.RegionSplit && len(c.Parts) > 1:
 		keys := xslices.Map(c.Parts[1:], func(p target.Part) string { return checker.KeyName(p.Start) })
 		return fmt.Sprintf("%s splits at %s, which creates %s", region, listSome(keys), others)
-	case c.Kind == target.RegionSplit:
+	case c.Kind == world.RegionSplit:
 		return region + " splits"
 	}
 	return region + " changes its members" + c.describeMembers(name)

@@ -27,12 +27,12 @@ func TestChangesOfAFeedAreReported(t *testing.T) {
 	first := []world.NodeID{1}
 	parts := []target.Part{{Region: 4}, {Region: 9, Start: "m"}}
 	before, after := []target.Peer{{Store: 1}, {Store: 2}}, []target.Peer{{Store: 1}, {Store: 3, Learner: true}}
-	log.add(1, target.Change{Kind: target.RegionSplit, Region: 4, Proposed: true, Nodes: first})
-	log.add(2, target.Change{Kind: target.RegionSplit, Region: 4, Done: true, Parts: parts})
-	log.add(3, target.Change{Kind: target.MembershipChange, Region: 9, Done: true, Before: before, After: after})
-	log.add(4, target.Change{Kind: target.Recovery, Region: 9, Nodes: []world.NodeID{3}})
-	log.add(5, target.Change{Kind: target.Recovery, Nodes: first})
-	log.add(6, target.Change{Kind: target.RegionMerge, Region: 9, Proposed: true, Nodes: first})
+	log.add(1, target.Change{Kind: world.RegionSplit, Region: 4, Proposed: true, Nodes: first})
+	log.add(2, target.Change{Kind: world.RegionSplit, Region: 4, Done: true, Parts: parts})
+	log.add(3, target.Change{Kind: world.MembershipChange, Region: 9, Done: true, Before: before, After: after})
+	log.add(4, target.Change{Kind: world.SnapshotInstall, Region: 9, Nodes: []world.NodeID{3}})
+	log.add(5, target.Change{Kind: world.StoreRestart, Nodes: first})
+	log.add(6, target.Change{Kind: world.RegionMerge, Region: 9, Proposed: true, Nodes: first})
 
 	want := []string{
 		"1-2 region 4 splits at m, which creates region 9",
@@ -46,7 +46,7 @@ func TestChangesOfAFeedAreReported(t *testing.T) {
 
 func TestChangesOfOneGroupAreReported(t *testing.T) {
 	t.Parallel()
-	transfer := datedChange{Change: target.Change{Kind: target.LeaderTransfer, Region: 1}, from: 2, to: 4, isOfGroup: true}
+	transfer := datedChange{Change: target.Change{Kind: world.LeaderTransfer, Region: 1}, from: 2, to: 4, isOfGroup: true}
 	leaders := []report.Leader{
 		{Region: 1, Store: 1, From: 1}, {Region: 1, Store: 2, From: 3}, {Region: 1, From: 5}, {Region: 1, Store: 3, From: 6},
 	}

@@ -56,21 +56,22 @@ func TestOnlyChangesBetweenOperationsAreObserved(t *testing.T) {
 		// No ordinary key lies in such a range, so only a change brings clients there.
 		emptyRange := func(start string) world.KeyRange { return world.KeyRange{Start: start, End: start + "z"} }
 		for _, c := range []target.Change{
-			{Kind: target.LeaderTransfer, Done: true},
-			{Kind: target.Election, Done: true},
-			{Kind: target.RegionSplit, Keys: emptyRange("k10a")},
-			{Kind: target.RegionSplit, Keys: emptyRange("k10a"), Done: true},
-			{Kind: target.RegionSplit, Keys: emptyRange("k20a"), Done: true}, // unannounced
-			{Kind: target.RegionMerge, Keys: emptyRange("x")},
-			{Kind: target.RegionMerge, Keys: emptyRange("x"), Done: true}, // not of the workload's keys
+			{Kind: world.LeaderTransfer, Done: true},
+			{Kind: world.Election, Done: true},
+			{Kind: world.RegionSplit, Keys: emptyRange("k10a")},
+			{Kind: world.RegionSplit, Keys: emptyRange("k10a"), Done: true},
+			{Kind: world.RegionSplit, Keys: emptyRange("k20a"), Done: true}, // unannounced
+			{Kind: world.RegionMerge, Keys: emptyRange("x")},
+			{Kind: world.RegionMerge, Keys: emptyRange("x"), Done: true}, // not of the workload's keys
 		} {
 			s.notify(c)
 			p.Sleep(100 * time.Millisecond)
 		}
 	})
 	require.NoError(t, s.Err())
-	require.Equal(t, map[string]int{harness.LeaderTransfer: 1, harness.Split: 1, harness.Merge: 0}, s.Changes)
-	require.Equal(t, map[string]int{harness.Split: 1, harness.Merge: 1}, s.Unobserved)
+	observed := map[world.ChangeKind]int{world.LeaderTransfer: 1, world.RegionSplit: 1, world.RegionMerge: 0}
+	require.Equal(t, observed, s.Changes)
+	require.Equal(t, map[world.ChangeKind]int{world.RegionSplit: 1, world.RegionMerge: 1}, s.Unobserved)
 }
 
 func TestChosenFaultsAreRecordedAndHealed(t *testing.T) {
@@ -116,7 +117,7 @@ func TestUndirectedClientsAreCalmToo(t *testing.T) {
 	system := undirected{&changing{step: func(s *changing, p world.Proc, _ *nemesis.Injector) {
 		p.Sleep(time.Second)
 		began = p.Now()
-		s.notify(target.Change{Kind: target.LeaderTransfer, Done: true})
+		s.notify(target.Change{Kind: world.LeaderTransfer, Done: true})
 		p.Sleep(time.Second)
 		ended = p.Now()
 	}}}

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/nemesis/target"
+	"ordeal/world"
 	"ordeal/world/sim"
 )
 
@@ -33,7 +34,7 @@ func TestClientsLeaveAStormOfChanges(t *testing.T) {
 	v := newVisitors(&environment{scheduler: simScheduler{w}}, false /* undirected */)
 	samples := 0
 	// spotsOf returns the number of the spots that n changes create, apart from samples.
-	spotsOf := func(n int, kind target.ChangeKind, report func(target.Change)) (spots int) {
+	spotsOf := func(n int, kind world.ChangeKind, report func(target.Change)) (spots int) {
 		for range n {
 			before := v.reports.Load()
 			v.attention.Wake = func() {
@@ -48,11 +49,11 @@ func TestClientsLeaveAStormOfChanges(t *testing.T) {
 		return spots
 	}
 
-	require.Zero(t, spotsOf(reportsFollowed, target.Activity, v.follow), "which also does not count")
-	require.Equal(t, reportsFollowed, spotsOf(reportsFollowed, target.LeaderTransfer, v.follow))
-	require.Equal(t, 10, spotsOf(10*stormDivisor, target.LeaderTransfer, v.follow))
+	require.Zero(t, spotsOf(reportsFollowed, world.Activity, v.follow), "which also does not count")
+	require.Equal(t, reportsFollowed, spotsOf(reportsFollowed, world.LeaderTransfer, v.follow))
+	require.Equal(t, 10, spotsOf(10*stormDivisor, world.LeaderTransfer, v.follow))
 	require.Equal(t, 10*(stormDivisor-1), samples)
-	require.Equal(t, 10, spotsOf(10, target.RegionSplit, v.attract), "the changes that a fault announces")
+	require.Equal(t, 10, spotsOf(10, world.RegionSplit, v.attract), "the changes that a fault announces")
 	v.beginStep()
-	require.Equal(t, reportsFollowed, spotsOf(reportsFollowed, target.LeaderTransfer, v.follow))
+	require.Equal(t, reportsFollowed, spotsOf(reportsFollowed, world.LeaderTransfer, v.follow))
 }

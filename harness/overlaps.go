@@ -27,8 +27,8 @@ const (
 type Overlap struct {
 	// Faults counts the faults of the family that took effect during the workload.
 	Faults int `json:"faults"`
-	// Changes counts the changes that at least one of them has met, by kinds such as LeaderTransfer.
-	Changes map[string]int `json:"changes,omitempty"`
+	// Changes counts the changes that at least one of them has met, by kind.
+	Changes map[world.ChangeKind]int `json:"changes,omitempty"`
 }
 
 // completedChanges is like changes, but each change begins with its proposal.
@@ -71,10 +71,10 @@ func (rec *record) countOverlaps() map[string]Overlap {
 	overlaps := map[string]Overlap{}
 	for _, family := range slices.Sorted(maps.Keys(byFamily)) {
 		members := byFamily[family]
-		overlap := Overlap{Faults: len(members), Changes: map[string]int{}}
+		overlap := Overlap{Faults: len(members), Changes: map[world.ChangeKind]int{}}
 		for _, c := range changes {
 			if slices.ContainsFunc(members, c.meets) {
-				overlap.Changes[string(c.Kind)]++
+				overlap.Changes[c.Kind]++
 			}
 		}
 		overlaps[family] = overlap

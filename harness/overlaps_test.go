@@ -18,21 +18,24 @@ func TestFaultsMeetChangesAtTheirTimeAndOnTheirNodes(t *testing.T) {
 	pause, err := nemesis.ParseSchedule("+0s for 1s pause store(2)")
 	require.NoError(t, err)
 	s := runChanging(t, "then change", func(s *changing, p world.Proc, in *nemesis.Injector) {
-		change := func(kind target.ChangeKind, nodes ...world.NodeID) {
+		change := func(kind world.ChangeKind, nodes ...world.NodeID) {
 			p.Sleep(10 * time.Millisecond)
 			s.notify(target.Change{Kind: kind, Done: true, Nodes: nodes})
 			p.Sleep(100 * time.Millisecond)
 		}
-		change(target.RegionSplit, 2) // before the fault
+		change(world.RegionSplit, 2) // before the fault
 		in.Inject(p, 1, pause[0].Fault)
-		change(target.RegionMerge, 1, 3) // on other nodes
-		change(target.Election, 2)       // of a kind that is not counted
-		change(target.LeaderTransfer, 1, 2)
-		change(target.MembershipChange) // on all nodes
-		s.notify(target.Change{Kind: target.LeaderTransfer, Done: true, Nodes: []world.NodeID{1}, Replicas: []world.NodeID{1, 2}})
+		change(world.RegionMerge, 1, 3) // on other nodes
+		change(world.Election, 2)       // of a kind that is not counted
+		change(world.LeaderTransfer, 1, 2)
+		change(world.MembershipChange) // on all nodes
+		s.notify(target.Change{Kind: world.LeaderTransfer, Done: true, Nodes: []world.NodeID{1}, Replicas: []world.NodeID{1, 2}})
 	})
 	require.NoError(t, s.Err())
-	want := harness.Overlap{Faults: 1, Changes: map[string]int{harness.LeaderTransfer: 2, harness.ConfChange: 1}}
+	want := harness.Overlap{
+		Faults:  1,
+		Changes: map[world.ChangeKind]int{world.LeaderTransfer: 2, world.MembershipChange: 1},
+	}
 	require.Equal(t, map[string]harness.Overlap{"pause": want, harness.AnyFamily: want}, s.Overlaps)
 }
 

@@ -146,7 +146,7 @@ var deposingVariants = []string{
 // countLeaderChanges returns Summary.LeaderChanges.
 func (rec *record) countLeaderChanges() *int {
 	n := rec.leaderChanges + xslices.Count(rec.changeLog.list(), func(c datedChange) bool {
-		return c.Done && (c.Kind == target.Election || c.Kind == target.LeaderTransfer)
+		return c.Done && (c.Kind == world.Election || c.Kind == world.LeaderTransfer)
 	})
 	isWatched := rec.changeLog.since != 0 || target.TraitsOf(rec.env.target).WatchLeaders != nil
 	deposes := func(v nemesis.Variant) bool { return slices.Contains(deposingVariants, v.Name) }

@@ -165,7 +165,7 @@ func attractClients(t target.Target, r target.Region) {
 	feed, hasFeed := target.As[target.ChangeFeed](t)
 	if hasClients && hasFeed {
 		c := feed.KeysOf(r)
-		c.Kind = target.Disturbance
+		c.Kind = world.Disturbance
 		clients.Attract(c)
 	}
 }

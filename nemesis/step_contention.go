@@ -264,7 +264,7 @@ func (c *contention) reactionNumber(now world.Time, kind string) int {
 // react may follow an event with an admin request for one of the regions involved. If a change is under
 // way, it may also make one of their replicas miss the rest of it.
 func (c *contention) react(now world.Time, change target.Change) {
-	if change.Kind != target.Activity && !change.Done {
+	if change.Kind != world.Activity && !change.Done {
 		return
 	}
 	regions := []uint64{change.Region, change.Other}

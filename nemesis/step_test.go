@@ -138,8 +138,8 @@ func TestContentionReactsToEvents(t *testing.T) {
 	b.in.Go(func(p world.Proc) {
 		for range 10 * reactionsMax {
 			p.Sleep(time.Microsecond)
-			b.notify(target.Change{Kind: target.RegionSplit, Region: 1001}) // it has not taken effect
-			b.notify(target.Change{Kind: target.RegionMerge, Done: true, Region: 1002, Other: 1003})
+			b.notify(target.Change{Kind: world.RegionSplit, Region: 1001}) // it has not taken effect
+			b.notify(target.Change{Kind: world.RegionMerge, Done: true, Region: 1002, Other: 1003})
 		}
 	})
 	b.perform(t, func(p world.Proc) {

@@ -42,11 +42,11 @@ func TestRequestsAreNotShaded(t *testing.T) {
 	t.Parallel()
 	d := sampleRun(checker.OK)
 	d.Faults[1].Impairments = []world.Impairment{{Kind: world.NodeDown, Node: 1}}
-	d.Changes = []Change{{Kind: Election}, {Kind: Split, Region: 1001, At: second}}
+	d.Changes = []Change{{Kind: world.Election}, {Kind: world.RegionSplit, Region: 1001, At: second}}
 	p := packAndDecode(t, d, opsDrawnMax)
 	require.Len(t, p.Faults, 1)
 	require.Equal(t, d.Faults[1].Fault, p.Faults[0].Name)
-	require.Equal(t, []packedChange{{Kind: Split, At: 1e6}}, p.Changes)
+	require.Equal(t, []packedChange{{Kind: world.RegionSplit, At: 1e6}}, p.Changes)
 }
 
 func TestLeaderMapWithoutShards(t *testing.T) {

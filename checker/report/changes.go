@@ -6,26 +6,9 @@ import (
 	"ordeal/world"
 )
 
-// ChangeKind is a kind of event in the life of a region. Its value is a label for users.
-type ChangeKind string
-
-// The kinds of changes.
-const (
-	LeaderTransfer ChangeKind = "leader transfer"
-	ConfChange     ChangeKind = "conf change"
-	Split          ChangeKind = "split"
-	Merge          ChangeKind = "merge"
-	// Move takes hash slots to another region.
-	Move ChangeKind = "move"
-	// Election is a new leader to which its predecessor has not transferred the leadership.
-	Election ChangeKind = "election"
-	// Snapshot is a replica that has installed a snapshot.
-	Snapshot ChangeKind = "snapshot"
-)
-
 // Change is something that has happened to a region, whether a fault, a step or the system caused it.
 type Change struct {
-	Kind ChangeKind
+	Kind world.ChangeKind
 	// Began is the time at which the change was proposed or requested, or At if that is unknown.
 	Began world.Time
 	// At is the time at which it took effect. For a system that is polled, it is the time of the poll.

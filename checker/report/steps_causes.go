@@ -207,7 +207,7 @@ func (r *ranking) changeCauses() (all []cause) {
 			Text:      clip(change.Text),
 		}}
 		c.rating = r.rateChange(change, during) * r.rateTime(during)
-		if change.Kind == Election { // it mostly follows from another cause
+		if change.Kind == world.Election { // it mostly follows from another cause
 			c.rating *= plausible
 		}
 		all = append(all, c)
@@ -257,12 +257,11 @@ func (r *ranking) operatorCauses() (all []cause) {
 }
 
 // changeByFamily has the kind of change that the faults of a family request.
-var changeByFamily = map[string]ChangeKind{
-	"transfer-leader": LeaderTransfer,
-	"conf-change":     ConfChange,
-	"split":           Split,
-	"batch-split":     Split,
-	"merge":           Merge,
+var changeByFamily = map[string]world.ChangeKind{
+	"transfer-leader": world.LeaderTransfer,
+	"conf-change":     world.MembershipChange,
+	"split":           world.RegionSplit,
+	"merge":           world.RegionMerge,
 }
 
 // creditChange reports whether a fault has done nothing but request one of the changes. The last such

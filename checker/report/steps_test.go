@@ -207,8 +207,11 @@ func staleAfterSplit() Data {
 		Ranges:     regionHistory(),
 		Violations: []checker.Violation{{Check: "linearizability", Key: "k", Ops: []checker.Op{put, get}, Wrong: get.ID}},
 		Changes: []Change{
-			{Kind: Split, At: at(4000), Region: 4, Others: []uint64{9}, Keys: world.KeyRange{End: "p"}, Text: "region 4 splits"},
-			{Kind: Snapshot, At: at(4150), Region: 5, Keys: world.KeyRange{Start: "p"}, Nodes: []world.NodeID{1}},
+			{
+				Kind: world.RegionSplit, At: at(4000), Region: 4, Others: []uint64{9},
+				Keys: world.KeyRange{End: "p"}, Text: "region 4 splits",
+			},
+			{Kind: world.SnapshotInstall, At: at(4150), Region: 5, Keys: world.KeyRange{Start: "p"}, Nodes: []world.NodeID{1}},
 		},
 		Faults: []world.FaultRecord{
 			{Kind: "kill", Fault: "kill s1", AtS: 0.5, HealS: 0.6, Nodes: []world.NodeID{1}, TookEffect: true},

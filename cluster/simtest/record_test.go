@@ -68,7 +68,7 @@ func TestRecordOfWholeRunsIsTrue(t *testing.T) {
 		}
 		require.NoError(t, r.Close())
 	}
-	for _, kind := range []string{harness.LeaderTransfer, harness.ConfChange, harness.Split} {
+	for _, kind := range []world.ChangeKind{world.LeaderTransfer, world.MembershipChange, world.RegionSplit} {
 		all := search.Changes[kind] + search.Unobserved[kind]
 		t.Logf("%s: the clients have observed %d of %d", kind, search.Changes[kind], all)
 		if testutil.Long { // the share of a single run varies too much

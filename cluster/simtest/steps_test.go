@@ -250,7 +250,7 @@ func TestClientsRunDuringStepsUnderLoad(t *testing.T) {
 		})
 		require.Positive(t, succeeded, stage.Name)
 	}
-	require.Greater(t, s.Changes[harness.LeaderTransfer], s.Unobserved[harness.LeaderTransfer])
+	require.Greater(t, s.Changes[world.LeaderTransfer], s.Unobserved[world.LeaderTransfer])
 }
 
 // TestHistoryChecksLeaveNoCheckUnfinished has enough seeds for some to postpone the probe, whose second half

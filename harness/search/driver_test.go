@@ -50,7 +50,7 @@ type fakeExecutor func(context.Context, harness.Config, *harness.Summary) error
 func (f fakeExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
 	s := &harness.Summary{
 		Verdict: checker.OK, TraceHash: "c0ffee", VirtualS: 20, Ops: harness.Ops{OK: 7, Failed: 2, Unknown: 1},
-		Changes:   map[string]int{harness.LeaderTransfer: 3, harness.Split: 0},
+		Changes:   map[world.ChangeKind]int{world.LeaderTransfer: 3, world.RegionSplit: 0},
 		Overlaps:  map[string]harness.Overlap{harness.AnyFamily: {Faults: 4}, "crash": {Faults: 3}, "disk": {Faults: 1}},
 		Histories: []harness.CheckedHistory{{Guarantee: "linearizable", Holds: true}},
 		Reached:   map[string]uint64{"split": 2, "merging": 0},

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/world"
 )
 
 //go:embed overlaps.html.tmpl
@@ -67,7 +68,8 @@ func (t *Tally) DrawOverlaps() (template.HTML, error) {
 		o := t.Overlaps[family]
 		row := overlapRow{Family: family, Faults: bar{Count: o.Faults, Total: t.Overlaps[harness.AnyFamily].Faults}}
 		for _, column := range picture.Columns {
-			row.Changes = append(row.Changes, bar{Count: o.Changes[column.One], Total: column.N})
+			met := o.Changes[world.ChangeKind(column.One)]
+			row.Changes = append(row.Changes, bar{Count: met, Total: column.N})
 		}
 		picture.Rows = append(picture.Rows, row)
 	}

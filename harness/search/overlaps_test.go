@@ -12,15 +12,16 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/world"
 )
 
 func TestPageBeginsWithFindingsAndOverlaps(t *testing.T) {
 	t.Parallel()
 	_, _, dir := fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
-		s.Unobserved = map[string]int{harness.LeaderTransfer: 1}
+		s.Unobserved = map[world.ChangeKind]int{world.LeaderTransfer: 1}
 		s.Overlaps = map[string]harness.Overlap{
-			harness.AnyFamily: {Faults: 3, Changes: map[string]int{harness.LeaderTransfer: 1}},
-			"kill":            {Faults: 2, Changes: map[string]int{harness.LeaderTransfer: 1}},
+			harness.AnyFamily: {Faults: 3, Changes: map[world.ChangeKind]int{world.LeaderTransfer: 1}},
+			"kill":            {Faults: 2, Changes: map[world.ChangeKind]int{world.LeaderTransfer: 1}},
 			"disk":            {Faults: 1},
 		}
 		if c.Seed == 2 {

@@ -17,6 +17,7 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // FaultCount counts the faults of a family.
@@ -50,9 +51,9 @@ type Tally struct {
 	// Faults are counted by family.
 	Faults map[string]FaultCount `json:"faults"`
 	// Changes is the sum of Summary.Changes.
-	Changes map[string]int `json:"changes,omitempty"`
+	Changes map[world.ChangeKind]int `json:"changes,omitempty"`
 	// Unobserved is the sum of Summary.Unobserved.
-	Unobserved map[string]int `json:"unobserved_changes,omitempty"`
+	Unobserved map[world.ChangeKind]int `json:"unobserved_changes,omitempty"`
 	// LeaderChanges is the sum of Summary.LeaderChanges, or nil if all are.
 	LeaderChanges *int `json:"leader_changes,omitempty"`
 	// Overlaps is the sum of Summary.Overlaps.
@@ -197,10 +198,10 @@ func (t *Tally) Merge(o Tally) {
 }
 
 // addCounts adds counts to sum, and returns sum. It allocates sum only if there is a count.
-func addCounts(sum, counts map[string]int) map[string]int {
+func addCounts[K comparable](sum, counts map[K]int) map[K]int {
 	for name, n := range counts {
 		if sum == nil {
-			sum = map[string]int{}
+			sum = map[K]int{}
 		}
 		sum[name] += n
 	}
@@ -358,7 +359,7 @@ func (d printer) describeIneffective(t *Tally) []string {
 // describeObserved describes how many of the changes the clients have observed, or returns "".
 func describeObserved(t *Tally) string {
 	return xslices.Join(harness.ChangeCounts(t.Changes, t.Unobserved), ", ", func(all report.Count) string {
-		if observed := t.Changes[all.One]; observed < all.N {
+		if observed := t.Changes[world.ChangeKind(all.One)]; observed < all.N {
 			return fmt.Sprintf("%d of %v", observed, all)
 		}
 		return all.String()

@@ -226,11 +226,11 @@ type ChangeFeed interface {
 
 // Change reports that a region is about to change, is changing, or has changed.
 type Change struct {
-	Kind ChangeKind
+	Kind world.ChangeKind
 	// Done is set in the one report with which the change has taken effect. Any number of others may
 	// precede and follow it, for example one for each replica.
 	Done bool
-	// Detail distinguishes the events of the kind Activity, and is otherwise "".
+	// Detail distinguishes the events of the kind world.Activity, and is otherwise "".
 	Detail string
 	// Region is the ID of the region, and Other that of a second one, such as the target of a merge, or 0.
 	Region, Other uint64
@@ -266,29 +266,3 @@ type Part struct {
 func (c Change) Affects(key string) bool {
 	return c.Keys.Contains(key) && (c.Holds == nil || c.Holds(key))
 }
-
-// ChangeKind is a kind of event in the life of a region.
-type ChangeKind string
-
-// The kinds of changes that a run counts.
-const (
-	LeaderTransfer   ChangeKind = "leader transfer"
-	MembershipChange ChangeKind = "conf change"
-	RegionSplit      ChangeKind = "split"
-	RegionMerge      ChangeKind = "merge"
-	KeyMove          ChangeKind = "move"
-)
-
-// The kinds that attract clients, but are not counted.
-const (
-	// Election is a new leader to which its predecessor has not transferred the leadership.
-	Election ChangeKind = "election"
-	// Recovery is a replica that has installed a snapshot or, without a region, a store that has restarted.
-	Recovery ChangeKind = "recovery"
-	// Disturbance is a fault or a plan that is about to affect the region in any way.
-	Disturbance ChangeKind = "disturbance"
-)
-
-// Activity is any other event of a region. Steps may react to it, but clients do not, because their own
-// requests may have caused it.
-const Activity ChangeKind = "activity"

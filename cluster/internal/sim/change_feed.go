@@ -61,11 +61,11 @@ func (cf *changeFeed) KeysOf(r target.Region) target.Change {
 // subscribeChanges subscribes to the events that precede, accompany and complete changes.
 func (cf *changeFeed) subscribeChanges(stores *event.Bus, pds *pd.Events) {
 	event.On(&pds.OperatorStarted, func(e pd.OperatorStarted) {
-		cf.report(target.Change{Kind: target.Disturbance}, cf.changesOf(e.Operator.Region).newest)
+		cf.report(target.Change{Kind: world.Disturbance}, cf.changesOf(e.Operator.Region).newest)
 	})
 	event.On(&stores.Proposed, cf.onProposed)
 	event.On(&stores.ConfChangeProposed, func(e event.ConfChangeProposed) {
-		cf.report(target.Change{Kind: target.MembershipChange, Proposed: true, Nodes: []world.NodeID{e.Store}}, e.Before)
+		cf.report(target.Change{Kind: world.MembershipChange, Proposed: true, Nodes: []world.NodeID{e.Store}}, e.Before)
 	})
 	event.On(&stores.LeaderTransferStarted, cf.onTransferStarted)
 	event.On(&stores.Elected, cf.onElected)
@@ -74,7 +74,7 @@ func (cf *changeFeed) subscribeChanges(stores *event.Bus, pds *pd.Events) {
 	event.On(&stores.MergeCommitted, cf.onMerge)
 	event.On(&stores.Started, cf.onStarted)
 	event.On(&stores.SnapshotApplied, func(e event.SnapshotApplied) {
-		cf.report(target.Change{Kind: target.Recovery, Nodes: []world.NodeID{e.Store}}, e.Region)
+		cf.report(target.Change{Kind: world.SnapshotInstall, Nodes: []world.NodeID{e.Store}}, e.Region)
 	})
 	event.On(&stores.Reached, func(e event.Reached) { cf.reportActivity(e.State, e.Region, e.Other) })
 }
@@ -105,7 +105,7 @@ func (cf *changeFeed) report(c target.Change, r *metapb.Region) {
 // reportActivity notifies the watchers of any other event of a region.
 func (cf *changeFeed) reportActivity(detail string, region, other uint64) {
 	if len(cf.watchers) > 0 {
-		cf.notify(target.Change{Kind: target.Activity, Detail: detail, Region: region, Other: other})
+		cf.notify(target.Change{Kind: world.Activity, Detail: detail, Region: region, Other: other})
 	}
 }
 
@@ -124,7 +124,7 @@ func (cf *changeFeed) onStarted(e event.Started) {
 	now := cf.sim.World.Now()
 	if now == cf.sim.store(e.Store).upSince && (e.Store != cf.started || now != cf.startedAt) {
 		cf.started, cf.startedAt = e.Store, now
-		cf.report(target.Change{Kind: target.Recovery, Nodes: []world.NodeID{e.Store}}, &metapb.Region{})
+		cf.report(target.Change{Kind: world.StoreRestart, Nodes: []world.NodeID{e.Store}}, &metapb.Region{})
 	}
 }
 
@@ -135,9 +135,9 @@ func (cf *changeFeed) onProposed(e event.Proposed) {
 	c := target.Change{Other: system, Nodes: []world.NodeID{e.Store}}
 	switch e.Command.GetBody().(type) {
 	case *ordealpb.AdminCommand_Split:
-		c.Kind, c.Proposed = target.RegionSplit, true
+		c.Kind, c.Proposed = world.RegionSplit, true
 	case *ordealpb.AdminCommand_PrepareMerge, *ordealpb.AdminCommand_CommitMerge, *ordealpb.AdminCommand_RollbackMerge:
-		c.Kind, c.Proposed = target.RegionMerge, e.Command.GetPrepareMerge() != nil
+		c.Kind, c.Proposed = world.RegionMerge, e.Command.GetPrepareMerge() != nil
 	default:
 		return
 	}
@@ -149,17 +149,17 @@ func (cf *changeFeed) onTransferStarted(e event.LeaderTransferStarted) {
 	known := cf.changesOf(e.Region)
 	known.transfer = e
 	cf.reportActivity("transfer", e.Region, 0 /* other */)
-	cf.report(target.Change{Kind: target.LeaderTransfer, Proposed: true, Nodes: []world.NodeID{e.Store}}, known.newest)
+	cf.report(target.Change{Kind: world.LeaderTransfer, Proposed: true, Nodes: []world.NodeID{e.Store}}, known.newest)
 }
 
 // onElected reports a transfer if its transferee has won the very next term, and otherwise an election.
 func (cf *changeFeed) onElected(e event.Elected) {
 	known := cf.changesOf(e.Region)
-	c := target.Change{Kind: target.Election, Done: true, Nodes: []world.NodeID{known.leader, e.Store}}
+	c := target.Change{Kind: world.Election, Done: true, Nodes: []world.NodeID{known.leader, e.Store}}
 	if t := known.transfer; t.Term != 0 && e.Term > t.Term {
 		known.transfer = event.LeaderTransferStarted{}
 		if e.Term == t.Term+1 && region.FindPeerByID(known.newest, t.Peer).GetStoreId() == uint64(e.Store) {
-			c.Kind = target.LeaderTransfer
+			c.Kind = world.LeaderTransfer
 		}
 	}
 	known.leader = e.Store
@@ -189,7 +189,7 @@ func (cf *changeFeed) onRegion(store world.NodeID, r *metapb.Region) {
 	}
 	if len(nodes) > 0 {
 		known.confChangeAt = r.GetRegionEpoch().GetConfVer()
-		c := target.Change{Kind: target.MembershipChange, Done: true, Nodes: append(nodes, store)}
+		c := target.Change{Kind: world.MembershipChange, Done: true, Nodes: append(nodes, store)}
 		c.Before, c.After = view.PeersOf(old), view.PeersOf(r)
 		cf.report(c, r)
 	}
@@ -218,7 +218,7 @@ func (cf *changeFeed) onSplit(e event.Split) {
 		Peers:    e.Region.GetPeers(),
 	}
 	nodes := []world.NodeID{known.leader, e.Store}
-	cf.report(target.Change{Kind: target.RegionSplit, Done: true, Nodes: nodes, Parts: parts}, whole)
+	cf.report(target.Change{Kind: world.RegionSplit, Done: true, Nodes: nodes, Parts: parts}, whole)
 }
 
 // onMerge reports a merge as a change of the source, whose keys have a new owner.
@@ -231,5 +231,5 @@ func (cf *changeFeed) onMerge(e event.MergeCommitted) {
 	into.mergeAt = e.Region.GetRegionEpoch().GetVersion()
 	cf.onRegion(e.Store, e.Region)
 	nodes := []world.NodeID{source.leader, into.leader}
-	cf.report(target.Change{Kind: target.RegionMerge, Done: true, Other: e.Region.GetId(), Nodes: nodes}, e.Source)
+	cf.report(target.Change{Kind: world.RegionMerge, Done: true, Other: e.Region.GetId(), Nodes: nodes}, e.Source)
 }

@@ -69,15 +69,15 @@ func TestChangesTakeEffectOnce(t *testing.T) {
 	parts := []target.Part{{Region: 1, Start: "a"}, {Region: 2, Start: "m"}}
 	three := nodes{1, 2, 3}
 	require.Equal(t, []target.Change{
-		{Kind: target.Election, Region: 1, Keys: all, Nodes: nodes{1}, Replicas: three[:2]},
+		{Kind: world.Election, Region: 1, Keys: all, Nodes: nodes{1}, Replicas: three[:2]},
 		{
-			Kind: target.MembershipChange, Region: 1, Keys: all, Nodes: nodes{3, 2},
+			Kind: world.MembershipChange, Region: 1, Keys: all, Nodes: nodes{3, 2},
 			Before: peers[:2], After: peers, Replicas: three,
 		},
-		{Kind: target.RegionSplit, Region: 1, Keys: all, Nodes: nodes{1, 2}, Parts: parts, Replicas: three},
-		{Kind: target.RegionMerge, Region: 2, Other: 1, Keys: upper, Nodes: nodes{1, 1}, Replicas: three},
-		{Kind: target.LeaderTransfer, Region: 1, Keys: all, Nodes: nodes{1, 2}, Replicas: three},
-		{Kind: target.Election, Region: 1, Keys: all, Nodes: nodes{2, 1}, Replicas: three},
-		{Kind: target.Election, Region: 1, Keys: all, Nodes: nodes{1, 3}, Replicas: three},
+		{Kind: world.RegionSplit, Region: 1, Keys: all, Nodes: nodes{1, 2}, Parts: parts, Replicas: three},
+		{Kind: world.RegionMerge, Region: 2, Other: 1, Keys: upper, Nodes: nodes{1, 1}, Replicas: three},
+		{Kind: world.LeaderTransfer, Region: 1, Keys: all, Nodes: nodes{1, 2}, Replicas: three},
+		{Kind: world.Election, Region: 1, Keys: all, Nodes: nodes{2, 1}, Replicas: three},
+		{Kind: world.Election, Region: 1, Keys: all, Nodes: nodes{1, 3}, Replicas: three},
 	}, done)
 }

@@ -14,6 +14,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/servers"
+	"ordeal/world"
 )
 
 // jointSystem adds learners, joint configurations and batch splits to a shardedSystem. It has no balancer,
@@ -142,7 +143,7 @@ func TestBatchSplitOfShard(t *testing.T) {
 		cfg := shardedConfig(a, "+2s batch-split region(0) keys(5) right")
 		s := execute(t, cfg)
 		require.Equal(t, checker.OK, s.Verdict, s.Reasons)
-		require.Equal(t, map[string]int{harness.Split: 1}, s.Changes)
+		require.Equal(t, map[world.ChangeKind]int{world.RegionSplit: 1}, s.Changes)
 		require.Len(t, a.shards, 7)
 		require.True(t, a.requests[0].KeepsRight)
 		require.Contains(t, cfg.System.(inMemorySystem).data, a.requests[0].Keys[0], "the split is at keys in use")

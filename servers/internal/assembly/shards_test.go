@@ -300,7 +300,7 @@ func execute(t *testing.T, cfg harness.Config) *harness.Summary {
 }
 
 // allChanges counts the changes of a run, whether or not its client has observed them.
-func allChanges(s *harness.Summary) map[string]int {
+func allChanges(s *harness.Summary) map[world.ChangeKind]int {
 	all := maps.Clone(s.Changes)
 	for kind, n := range s.Unobserved {
 		all[kind] += n
@@ -325,7 +325,9 @@ func TestFaultsChangeShards(t *testing.T) {
 		require.Equal(t, "leadership of region 10 moved from n1 to n2", s.Faults[0].Evidence)
 		require.Greater(t, s.Faults[0].AtS, quirkTime.Seconds(), "readiness needs all replicas")
 		// The balancer undoes the addition, and the replacement consists of two changes.
-		want := map[string]int{harness.LeaderTransfer: 1, harness.ConfChange: 4, harness.Split: 1, harness.Merge: 1}
+		want := map[world.ChangeKind]int{
+			world.LeaderTransfer: 1, world.MembershipChange: 4, world.RegionSplit: 1, world.RegionMerge: 1,
+		}
 		require.Equal(t, want, allChanges(s))
 		require.Contains(t, cfg.System.(inMemorySystem).data, a.requests[1].Key, "the split is at a key in use")
 
@@ -343,7 +345,7 @@ func TestGeneratedFaultsChangeShards(t *testing.T) {
 		func() *shardedSystem { return rangeSystem("none") },
 		func() *shardedSystem { return slotSystem("none", servers.TransferShard) },
 	} {
-		changes := map[string]int{}
+		changes := map[world.ChangeKind]int{}
 		for seed := range uint64(4) {
 			synctest.Test(t, func(t *testing.T) {
 				cfg := shardedConfig(a(), "")
@@ -412,7 +414,7 @@ func TestMoveHoldsEachStep(t *testing.T) {
 		cfg := shardedConfig(a, "+1s move region(0) pick(0) to(0) hold(2s)\n+1.5s transfer-leader region(0) to(0)")
 		s := execute(t, cfg)
 		require.Equal(t, checker.OK, s.Verdict, s.Reasons)
-		want := map[string]int{harness.Move: 1, harness.LeaderTransfer: 0}
+		want := map[world.ChangeKind]int{world.KeyMove: 1, world.LeaderTransfer: 0}
 		require.Equal(t, want, s.Changes, "a shard has one change at a time")
 		require.Equal(t, []int{0, 1, 2}, a.steps())
 		require.Contains(t, cfg.System.(inMemorySystem).data, a.requests[0].Key)
@@ -584,7 +586,8 @@ func TestOpeningChangesTheShards(t *testing.T) {
 		a := rangeSystem("none")
 		s := execute(t, shardedConfig(a, shards.OpeningPlan(a.sharding, 2*time.Second)))
 		// The balancer undoes each conf change.
-		require.Equal(t, map[string]int{harness.LeaderTransfer: 1, harness.ConfChange: 4, harness.Split: 1}, s.Changes)
+		want := map[world.ChangeKind]int{world.LeaderTransfer: 1, world.MembershipChange: 4, world.RegionSplit: 1}
+		require.Equal(t, want, s.Changes)
 	})
 }
 

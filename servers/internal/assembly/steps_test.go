@@ -60,7 +60,7 @@ func TestStepsRunUnderTheClients(t *testing.T) {
 			require.Equal(t, checker.OK, s.Verdict, s.Reasons)
 			require.Positive(t, s.TookEffect(), name)
 			require.False(t, slices.ContainsFunc(s.Faults, func(f world.FaultRecord) bool { return f.Step != 1 }), s.Faults)
-			require.Positive(t, s.Changes[harness.Split], "%s: the clients have observed a change of the step", name)
+			require.Positive(t, s.Changes[world.RegionSplit], "%s: the clients have observed a change of the step", name)
 
 			step := stageOf(t, s, name)
 			finalReads := stageOf(t, s, "final reads")

@@ -15,12 +15,12 @@ import (
 // interval of the polling late.
 
 // requestedKinds maps the roles to the kinds of the changes that they request.
-var requestedKinds = map[servers.ShardRole]target.ChangeKind{
-	servers.TransferShard:   target.LeaderTransfer,
-	servers.SplitShard:      target.RegionSplit,
-	servers.BatchSplitShard: target.RegionSplit,
-	servers.MergeShard:      target.RegionMerge,
-	servers.MoveShard:       target.KeyMove,
+var requestedKinds = map[servers.ShardRole]world.ChangeKind{
+	servers.TransferShard:   world.LeaderTransfer,
+	servers.SplitShard:      world.RegionSplit,
+	servers.BatchSplitShard: world.RegionSplit,
+	servers.MergeShard:      world.RegionMerge,
+	servers.MoveShard:       world.KeyMove,
 }
 
 // WatchChanges implements target.ChangeFeed.
@@ -78,7 +78,7 @@ func (t *Tracker) announce(c servers.ShardChange) {
 		record.transferee = idOf(c.To)
 		record.transferDeadline = t.findings.Now().Add(changeTimeoutMax + changeElections*t.params.Election)
 	}
-	t.report(target.Change{Kind: cmp.Or(requestedKinds[c.Role], target.MembershipChange)}, c.Shard, c.From, c.To)
+	t.report(target.Change{Kind: cmp.Or(requestedKinds[c.Role], world.MembershipChange)}, c.Shard, c.From, c.To)
 }
 
 // reportDifferences reports how the next list of shards differs from the current one. t.mu must be held.
@@ -90,16 +90,16 @@ func (t *Tracker) reportDifferences(next []servers.Shard) {
 			continue
 		}
 		if lostKeys(old, now) {
-			kind := target.RegionSplit
+			kind := world.RegionSplit
 			if t.sharding.Slots > 0 {
-				kind = target.KeyMove
+				kind = world.KeyMove
 			}
 			t.report(target.Change{Kind: kind, Done: true, Parts: t.partsOf(old, next)}, old, old.Leader)
 		}
 		// During a failover, a system with slots may list the old leader as a shard of its own.
 		hasMembers := t.sharding.Slots == 0 || t.sharding.can(servers.AddReplica)
 		if hasMembers && replicaNames(old) != replicaNames(now) {
-			c := target.Change{Kind: target.MembershipChange, Done: true, Before: peersOf(old), After: peersOf(now)}
+			c := target.Change{Kind: world.MembershipChange, Done: true, Before: peersOf(old), After: peersOf(now)}
 			t.report(c, now, now.Leader)
 		}
 		t.reportLeader(now, old.Leader)
@@ -112,9 +112,9 @@ func (t *Tracker) reportVanished(old servers.Shard, next []servers.Shard) {
 	if t.sharding.Slots > 0 {
 		return // a shard disappears only after its slots have moved
 	}
-	kind := target.RegionSplit
+	kind := world.RegionSplit
 	if slices.ContainsFunc(next, func(s servers.Shard) bool { return !lostKeys(old, s) }) {
-		kind = target.RegionMerge
+		kind = world.RegionMerge
 	}
 	t.report(target.Change{Kind: kind, Done: true, Parts: t.partsOf(old, next)}, old, old.Leader)
 }
@@ -142,9 +142,9 @@ func (t *Tracker) reportLeader(s servers.Shard, previous *servers.Node) {
 	if s.Leader == nil || idOf(s.Leader) == idOf(previous) {
 		return
 	}
-	kind := target.Election
+	kind := world.Election
 	if idOf(s.Leader) == record.transferee && t.findings.Now() <= record.transferDeadline {
-		kind = target.LeaderTransfer
+		kind = world.LeaderTransfer
 	}
 	record.transferee = 0
 	t.report(target.Change{Kind: kind, Done: true}, s, previous, s.Leader)

@@ -58,7 +58,7 @@ func (w *watchedTracker) list(shards ...servers.Shard) (changes []target.Change)
 }
 
 // doneChange returns the report of a change that has taken effect on nodes 1 and 2.
-func doneChange(kind target.ChangeKind, region uint64, start, end string, nodes ...world.NodeID) target.Change {
+func doneChange(kind world.ChangeKind, region uint64, start, end string, nodes ...world.NodeID) target.Change {
 	keys := world.KeyRange{Start: start, End: end}
 	replicas := []world.NodeID{1, 2}
 	return target.Change{Kind: kind, Done: true, Region: region, Keys: keys, Nodes: nodes, Replicas: replicas}
@@ -69,16 +69,16 @@ func TestFeedReportsChangesOfRanges(t *testing.T) {
 	w := watchTracker(t, scheme{})
 	require.Empty(t, w.list(w.shard("1", "", "", 1, 2)), "the first list changes nothing")
 
-	split := doneChange(target.RegionSplit, 1, "", "", 1)
+	split := doneChange(world.RegionSplit, 1, "", "", 1)
 	split.Parts = []target.Part{{Region: 1}, {Region: 2, Start: "m"}}
 	require.Equal(t, []target.Change{split}, w.list(w.shard("1", "", "m", 1, 2), w.shard("2", "m", "", 1, 2)))
-	growth := doneChange(target.MembershipChange, 2, "m", "", 1)
+	growth := doneChange(world.MembershipChange, 2, "m", "", 1)
 	growth.After = []target.Peer{{ID: 1, Store: 1}, {ID: 2, Store: 2}, {ID: 3, Store: 3}}
 	growth.Before = growth.After[:2]
 	growth.Replicas = []world.NodeID{1, 2, 3}
 	require.Equal(t, []target.Change{growth}, w.list(w.shard("1", "", "m", 1, 2), w.shard("2", "m", "", 1, 2, 3)))
 	require.Empty(t, w.list(w.shard("1", "", "m", 1, 2)), "an incomplete list shows no merge")
-	merge := doneChange(target.RegionMerge, 2, "m", "", 1)
+	merge := doneChange(world.RegionMerge, 2, "m", "", 1)
 	merge.Parts = []target.Part{{Region: 1}}
 	merge.Replicas = growth.Replicas
 	require.Equal(t, []target.Change{merge}, w.list(w.shard("1", "", "", 1, 2)))
@@ -95,16 +95,16 @@ func TestFeedTellsTransfersFromElections(t *testing.T) {
 	w := watchTracker(t, scheme{})
 	ledByFirst, ledBySecond := w.shard("1", "", "", 1, 2), w.shard("1", "", "", 2, 1)
 	transfer := servers.ShardChange{Role: servers.TransferShard, Shard: ledByFirst, From: w.node(1), To: w.node(2)}
-	announced := target.Change{Kind: target.LeaderTransfer, Region: 1, Nodes: []world.NodeID{1, 2}}
+	announced := target.Change{Kind: world.LeaderTransfer, Region: 1, Nodes: []world.NodeID{1, 2}}
 	w.list(ledByFirst)
 
 	w.announce(transfer)
-	require.Equal(t, []target.Change{announced, doneChange(target.LeaderTransfer, 1, "", "", 1, 2)}, w.list(ledBySecond))
-	require.Equal(t, []target.Change{doneChange(target.Election, 1, "", "", 2, 1)}, w.list(ledByFirst))
+	require.Equal(t, []target.Change{announced, doneChange(world.LeaderTransfer, 1, "", "", 1, 2)}, w.list(ledBySecond))
+	require.Equal(t, []target.Change{doneChange(world.Election, 1, "", "", 2, 1)}, w.list(ledByFirst))
 
 	w.announce(transfer)
 	w.now = w.now.Add(time.Minute)
-	require.Equal(t, []target.Change{announced, doneChange(target.Election, 1, "", "", 1, 2)}, w.list(ledBySecond),
+	require.Equal(t, []target.Change{announced, doneChange(world.Election, 1, "", "", 1, 2)}, w.list(ledBySecond),
 		"the transfer failed long ago")
 }
 
@@ -125,7 +125,7 @@ func TestFeedSelectsTheKeysOfSlots(t *testing.T) {
 	w.now++
 	changes := w.list(dividedAt(4)...)
 	require.Len(t, changes, 1)
-	require.Equal(t, target.KeyMove, changes[0].Kind)
+	require.Equal(t, world.KeyMove, changes[0].Kind)
 	require.True(t, changes[0].Affects("4"))
 	require.False(t, changes[0].Affects("5"))
 	require.True(t, w.KeysOf(target.Region{ID: 2}).Affects("4"))

@@ -68,15 +68,15 @@ var reactionOfOperator = map[schedule.Kind]reactions.Kind{
 func (r *Rest) onChange(c target.Change) {
 	reaction := reactions.Reaction{Region: c.Region, Nodes: c.Nodes}
 	switch {
-	case c.Kind == target.Recovery && c.Region != 0:
+	case c.Kind == world.SnapshotInstall:
 		reaction.Kind = reactions.Snapshot
 	case !c.Done:
 		return
-	case c.Kind == target.Election:
+	case c.Kind == world.Election:
 		reaction.Kind = reactions.Election
-	case c.Kind == target.LeaderTransfer:
+	case c.Kind == world.LeaderTransfer:
 		reaction.Kind = reactions.Transfer
-	case c.Kind == target.RegionSplit || c.Kind == target.RegionMerge:
+	case c.Kind == world.RegionSplit || c.Kind == world.RegionMerge:
 		reaction.Kind, reaction.Keys = reactions.Reshaping, c.Keys
 	default:
 		return // a conf change is a step of an operator, or a fault
