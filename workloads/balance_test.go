@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/simtest"
+	"ordeal/cluster/simtest/runner"
 	"ordeal/internal/testutil"
 	"ordeal/workloads"
 )
@@ -28,12 +29,13 @@ import (
 //	go test -tags=slow ./workloads -nemesis=all -run=TestBalance -seeds=500
 func TestBalance(t *testing.T) {
 	testutil.OnlySlow(t)
-	names := slices.DeleteFunc(storeDriver.Workloads(), func(name string) bool { return name == workloads.PD })
+	store := storeTests.Open(t, runner.Scenario{})
+	names := slices.DeleteFunc(store.Workloads(), func(name string) bool { return name == workloads.PD })
 	require.NotEmpty(t, names, "the workload pd has no cluster to balance")
-	for i := range uint64(storeDriver.Seeds) {
-		seed := (storeDriver.Seed | 1) + 2*i // stores join only for odd seeds
-		c := storeDriver.ConfigFor(names[seed/2%uint64(len(names))], seed)
-		c.Out, c.Options = filepath.Join(storeDriver.Out, "balance", filepath.Base(c.Out)), maps.Clone(c.Options)
+	for i := range uint64(store.Seeds) {
+		seed := (store.Seed | 1) + 2*i // stores join only for odd seeds
+		c := store.ConfigFor(names[seed/2%uint64(len(names))], seed)
+		c.Out, c.Options = filepath.Join(store.Out, "balance", filepath.Base(c.Out)), maps.Clone(c.Options)
 		regions := balanceRegionsMin + seed*balanceRegionsStep%(balanceRegionsMax-balanceRegionsMin+1)
 		maps.Copy(c.Options, map[string]string{
 			"nodes":    "6",
@@ -43,7 +45,7 @@ func TestBalance(t *testing.T) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			var details simtest.Details
-			require.NoError(t, json.Unmarshal(runOne(t, c).Details, &details))
+			require.NoError(t, json.Unmarshal(runOne(t, store.Driver, c).Details, &details))
 			if b := details.Balance; b != nil {
 				t.Logf("%d moves of at most %d (%d necessary, %d operators unfinished, %d changes by others), "+
 					"peers %v, leaders %v",

@@ -29,16 +29,26 @@ func objectConfig(load string) simtest.Config {
 
 // TestObjects checks that those workloads pass on correct code.
 func TestObjects(t *testing.T) {
+	store := storeTests.Open(t, runner.Scenario{})
 	for _, load := range objectWorkloads {
 		t.Run(load, func(t *testing.T) {
 			t.Parallel()
 			c := objectConfig(load).Encode()
-			c.Nemesis = storeDriver.Nemesis
-			c.Seed = storeDriver.Seed
+			c.Nemesis = store.Nemesis
+			c.Seed = store.Seed
 			c.Out = t.TempDir()
-			require.NotZero(t, runOne(t, c).Ops.OK)
+			require.NotZero(t, runOne(t, store.Driver, c).Ops.OK)
 		})
 	}
+}
+
+// runOne performs a run that must be OK: INCONCLUSIVE fails the test too.
+func runOne(t *testing.T, d *search.Driver, c harness.Config) *harness.Summary {
+	s, err := d.Run(t.Context(), c)
+	require.NoError(t, err)
+	t.Log(s)
+	require.NoError(t, s.Err())
+	return s
 }
 
 // TestObjectsFindPlantedBug also checks that `ordeal check` finds the same violation in the failed run's history.

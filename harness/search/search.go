@@ -58,9 +58,9 @@ type Hooks struct {
 	AroundRun func(c harness.Config, perform func())
 	// AroundCase is called with the name of each case, and with a function that runs it.
 	AroundCase func(name string, perform func())
-	// OnFailure is called with each run that keeps the verdict of the search from being OK, and with the
-	// name of its finding. The results of the search describe that finding.
-	OnFailure func(s *harness.Summary, name string)
+	// OnRun is called with each run that the search counts. If the run keeps the verdict of the search
+	// from being OK, finding is the name under which the results describe it. Otherwise it is "".
+	OnRun func(s *harness.Summary, finding string)
 }
 
 // search is the state of the loop over seeds, which commands, Go tests and nightly runs share.
@@ -340,8 +340,12 @@ func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 		}
 	}
 
-	if s.hooks.OnFailure != nil && f != nil && f.affectsVerdict() {
-		s.hooks.OnFailure(sum, f.Name)
+	if s.hooks.OnRun != nil {
+		finding := ""
+		if f != nil && f.affectsVerdict() {
+			finding = f.Name
+		}
+		s.hooks.OnRun(sum, finding)
 	}
 	recordErr := s.series.Record(ctx, sum, f)
 	knownErr := s.noteKnown(sum, f)

@@ -7,5 +7,7 @@
 // planted bugs and coverage need another binary, which is built from the source tree. The driver
 // and the workers exchange lines of JSON.
 //
+// [NewDriver] returns the command `ordeal run`, and [GoTests] performs its searches in Go tests.
+//
 // This package is outside the simulation, so it may use clocks, goroutines and processes.
 package runner

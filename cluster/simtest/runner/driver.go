@@ -193,10 +193,13 @@ func printBugs(w io.Writer) {
 // paths stay relative, so it also works for a copy of the directory on another machine.
 func ReplayCommand(dir string) string { return command() + " replay " + harness.ShellQuote(dir) }
 
+// goRunCommand starts `ordeal` in the root of its repository.
+const goRunCommand = "go run ./cmd/ordeal"
+
 // command returns the shell command that starts this program.
 func command() string {
 	if strings.Contains(os.Args[0], "go-build") { // go run or go test
-		return "go run ./cmd/ordeal"
+		return goRunCommand
 	}
 	return harness.ShellQuote(os.Args[0])
 }

@@ -50,7 +50,7 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 	cmd.SetDefault("out", filepath.Join(cmp.Or(c.Out, harness.DefaultOut), t.Name()))
 
 	cmd.Job = func(ctx context.Context) (checker.Verdict, error) {
-		return checker.OK, cmd.RunSubtests(ctx, t) // the subtests have reported the failures
+		return checker.OK, cmd.RunSubtests(ctx, t, failOnFinding) // the subtests have reported the failures
 	}
 	cmd.Prepare = func(context.Context) error {
 		return RejectFlags(cmd.FlagSet, true, "to a Go test; use the flags of go test", "json", "junit")
@@ -63,13 +63,23 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 	}
 }
 
+// A RunCheck decides whether a run fails its subtest t. finding names the failure of the run. It is
+// "" if the run is OK, or if its failure is known or documented.
+type RunCheck func(t *testing.T, run *harness.Summary, finding string)
+
+// failOnFinding is the RunCheck of Test.
+func failOnFinding(t *testing.T, run *harness.Summary, finding string) {
+	if finding != "" {
+		t.Errorf("%s: %s", run.Verdict, finding)
+	}
+}
+
 // RunSubtests performs the search of an open Command within a Go test, and prints its results. Each
-// run is a subtest such as "seed=7", or "register/seed=7" if several workloads are selected. A run
-// that is not OK fails its subtest, unless its failure is known or documented. The error is the one
-// that has ended the search, or nil.
-func (cmd *Command) RunSubtests(ctx context.Context, t *testing.T) error {
-	tests := &subtests{parent: t, workload: cmd.Workload, running: map[runID]*testing.T{}}
-	hooks := search.Hooks{AroundRun: tests.run, AroundCase: tests.runCase, OnFailure: tests.fail}
+// run is a subtest such as "seed=7", or "register/seed=7" if several workloads are selected, in
+// which check is called. The error is the one that has ended the search, or nil.
+func (cmd *Command) RunSubtests(ctx context.Context, t *testing.T, check RunCheck) error {
+	tests := &subtests{parent: t, check: check, workload: cmd.Workload, running: map[runID]*testing.T{}}
+	hooks := search.Hooks{AroundRun: tests.run, AroundCase: tests.runCase, OnRun: tests.checkRun}
 	_, err := cmd.SearchAndReport(ctx, hooks)
 	return err
 }
@@ -77,6 +87,7 @@ func (cmd *Command) RunSubtests(ctx context.Context, t *testing.T) error {
 // subtests provides the hooks of RunSubtests.
 type subtests struct {
 	parent *testing.T
+	check  RunCheck
 	// workload is the value of -workload.
 	workload string
 	// running holds the subtest of each run in progress.
@@ -114,9 +125,9 @@ func (s *subtests) runCase(name string, perform func()) {
 	})
 }
 
-// fail fails a run's subtest. A run outside of a subtest, such as one without faults that precedes the
-// search, is reported in the parent test.
-func (s *subtests) fail(sum *harness.Summary, name string) {
+// checkRun checks a run in its subtest. A run outside of a subtest, such as one without faults that
+// precedes the search, is checked in the parent test.
+func (s *subtests) checkRun(sum *harness.Summary, finding string) {
 	t := cmp.Or(s.runningCase, s.running[runID{workload: sum.Workload, seed: sum.Seed}], s.parent)
-	t.Errorf("%s: %s", sum.Verdict, name)
+	s.check(t, sum, finding)
 }
