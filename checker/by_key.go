@@ -21,7 +21,7 @@ import (
 // The engines represent a key's history as steps on interned values.
 type (
 	value = register.Value
-	step  = register.Step
+	step  = register.KeyStep
 )
 
 // absent is the value of a key that does not exist. anything stands for a value that a step does

@@ -112,14 +112,14 @@ func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
 
 // checkLevel checks the steps of a key at the given read level.
 func (c *checkRun) checkLevel(steps []step, level Reads) keyResult {
-	all := make([]reads.Step, 0, len(steps))
+	all := make([]reads.SessionStep, 0, len(steps))
 	start := absent
 	var buf OpBuffer
 	for _, st := range steps {
 		if o := c.h.At(int(st.Op), &buf); o.Client == Start {
 			start = st.Value
 		} else {
-			all = append(all, reads.Step{Step: st, Client: o.Client, WeakRead: isRead(o)})
+			all = append(all, reads.SessionStep{KeyStep: st, Client: o.Client, WeakRead: isRead(o)})
 		}
 	}
 	if level != StaleReads && reads.Overlap(all) {

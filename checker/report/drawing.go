@@ -56,7 +56,7 @@ type illustrator struct {
 	d *Data
 	v *checker.Violation
 	// steps holds the steps that are drawn. All have a time.
-	steps []step
+	steps []reportStep
 	// invented lists the times that were given to steps without one.
 	invented []world.Time
 	// nodes holds the node of each lane.
@@ -67,7 +67,7 @@ type illustrator struct {
 }
 
 // newDrawing draws the steps of the first violation, of which there is at least one.
-func newDrawing(d *Data, steps []step) *drawing {
+func newDrawing(d *Data, steps []reportStep) *drawing {
 	il := illustrate(d, steps)
 	return &drawing{SVG: template.HTML(il.figure.SVG()), Legend: xslices.Filter(legend, il.uses), Notes: il.notes()}
 }
@@ -90,8 +90,8 @@ func (il *illustrator) notes() []string {
 		}
 	}
 	isOfPD := func(r Role) bool { return r.Region == CoordinatorGroup && slices.Contains(il.nodes, r.Node) }
-	isUntimed := func(s step) bool { return slices.Contains(il.invented, s.from) }
-	untimed := xslices.Select(il.steps, isUntimed, func(s step) string { return fmt.Sprint("step ", s.Number) })
+	isUntimed := func(s reportStep) bool { return slices.Contains(il.invented, s.from) }
+	untimed := xslices.Select(il.steps, isUntimed, func(s reportStep) string { return fmt.Sprint("step ", s.Number) })
 	omitted := len(il.v.Ops) - len(il.endpoints)
 	add(omitted > 0, "The counterexample has "+plural(omitted, "more operation")+".")
 	add(len(untimed) > 0, "The time of "+strings.Join(untimed, ", ")+" is unknown.")
@@ -103,7 +103,7 @@ func (il *illustrator) notes() []string {
 }
 
 // illustrate returns an illustrator whose figure is complete.
-func illustrate(d *Data, steps []step) *illustrator {
+func illustrate(d *Data, steps []reportStep) *illustrator {
 	il := &illustrator{d: d, v: &d.Violations[0], endpoints: map[int]figure.Endpoint{}}
 	il.figure.FormatTime = il.formatTime
 	il.setSteps(steps)
@@ -123,13 +123,13 @@ func illustrate(d *Data, steps []step) *illustrator {
 }
 
 // isEvidence reports whether a step shows the violation, as opposed to a possible cause.
-func isEvidence(s step) bool {
+func isEvidence(s reportStep) bool {
 	return s.Kind == stepRequest || s.Kind == stepEvent || s.Kind == stepFailure
 }
 
 // setSteps gives each step its place in time. One without a time directly precedes the failure, and
 // a lasting failure, such as an outage, extends back to its beginning.
-func (il *illustrator) setSteps(steps []step) {
+func (il *illustrator) setSteps(steps []reportStep) {
 	end := il.v.At
 	if end == 0 {
 		for _, s := range steps {
@@ -148,7 +148,7 @@ func (il *illustrator) setSteps(steps []step) {
 		}
 		il.steps = append(il.steps, s)
 	}
-	slices.SortStableFunc(il.steps, func(a, b step) int { return cmp.Compare(a.from, b.from) })
+	slices.SortStableFunc(il.steps, func(a, b reportStep) int { return cmp.Compare(a.from, b.from) })
 }
 
 // formatTime returns the label of a time on the axis.
@@ -159,11 +159,11 @@ func (il *illustrator) formatTime(t world.Time) string {
 	case il.d.Source != "" || t <= 0:
 		return checker.Clock(t)
 	}
-	return step{timeRange: instant(t)}.When()
+	return reportStep{timeRange: instant(t)}.When()
 }
 
 // newCard returns the card of a step, with its title.
-func (il *illustrator) newCard(s step, title string) figure.Card {
+func (il *illustrator) newCard(s reportStep, title string) figure.Card {
 	return figure.Card{
 		Number:     s.Number,
 		Class:      s.Kind,
@@ -185,7 +185,7 @@ func write(c *figure.Card, font figure.Font, class, text string) {
 
 // addRequest adds the card of a request. Of a request in the counterexample, it shows the parts that
 // matter.
-func (il *illustrator) addRequest(s step) {
+func (il *illustrator) addRequest(s reportStep) {
 	c := il.newCard(s, "Client "+s.Actor)
 	if s.from <= checker.Beginning {
 		c = il.newCard(s, "Initial state")
@@ -285,7 +285,7 @@ func (il *illustrator) addArrows() {
 }
 
 // addEvent adds the card of one of the violation's events, or of the failure itself.
-func (il *illustrator) addEvent(s step) {
+func (il *illustrator) addEvent(s reportStep) {
 	c := il.newCard(s, il.v.Name())
 	if s.Kind == stepEvent {
 		c.Paragraphs = nil
@@ -302,7 +302,7 @@ func (il *illustrator) addEvent(s step) {
 }
 
 // addCause adds the card of a fault, an action, a change or an earlier violation.
-func (il *illustrator) addCause(s step) {
+func (il *illustrator) addCause(s reportStep) {
 	s.to = s.from // the lanes show the duration
 	c := il.newCard(s, causeTitle(s))
 	write(&c, figure.Plain, "", cmp.Or(s.Text, s.Result))
@@ -322,7 +322,7 @@ var faultTitles = map[world.ImpairmentKind]string{
 }
 
 // causeTitle returns the title of the card of a cause.
-func causeTitle(s step) string {
+func causeTitle(s reportStep) string {
 	switch s.Kind {
 	case stepFault:
 		kinds := distinct(s.impairments, func(i *world.Impairment) world.ImpairmentKind { return i.Kind })

@@ -19,7 +19,7 @@ const restOfCluster world.NodeID = 0
 func (il *illustrator) addLanes() {
 	roles := il.roles()
 	il.nodes = il.chooseNodes(roles)
-	if slices.ContainsFunc(il.steps, func(s step) bool { return !isEvidence(s) && len(il.lanesOf(s)) == 0 }) {
+	if slices.ContainsFunc(il.steps, func(s reportStep) bool { return !isEvidence(s) && len(il.lanesOf(s)) == 0 }) {
 		il.nodes = append(il.nodes, restOfCluster)
 	}
 	for _, node := range il.nodes {
@@ -108,7 +108,7 @@ func (il *illustrator) isServer(id world.NodeID) bool {
 
 // visibleImpairments returns the impairments of a step that the lanes show. A link counts for both
 // of its ends. A partition cuts links of all nodes, so only those remain that have lost the most.
-func visibleImpairments(s step) []world.Impairment {
+func visibleImpairments(s reportStep) []world.Impairment {
 	var all []world.Impairment
 	for _, i := range s.impairments {
 		all = append(all, i)
@@ -131,7 +131,7 @@ func visibleImpairments(s step) []world.Impairment {
 }
 
 // targetsOf returns the nodes on whose lanes a step belongs.
-func targetsOf(s step) []world.NodeID {
+func targetsOf(s reportStep) []world.NodeID {
 	if impairments := visibleImpairments(s); len(impairments) > 0 {
 		return xslices.Map(impairments, func(i world.Impairment) world.NodeID { return i.Node })
 	}
@@ -139,7 +139,7 @@ func targetsOf(s step) []world.NodeID {
 }
 
 // lanesOf returns the indexes of the lanes of a step.
-func (il *illustrator) lanesOf(s step) (lanes []int) {
+func (il *illustrator) lanesOf(s reportStep) (lanes []int) {
 	targets := targetsOf(s)
 	for i, node := range il.nodes {
 		belongs := slices.Contains(targets, node)
@@ -206,7 +206,7 @@ var impairmentLabels = map[world.ImpairmentKind]string{
 
 // addImpairments shows on the lanes how long a step has lasted. A lane gets one span for each kind
 // of impairment, so that a flapping fault cannot fill the picture.
-func (il *illustrator) addImpairments(s step) {
+func (il *illustrator) addImpairments(s reportStep) {
 	for position, index := range il.lanesOf(s) {
 		lane := &il.figure.Lanes[index]
 		own := xslices.Filter(visibleImpairments(s), func(i world.Impairment) bool { return i.Node == il.nodes[index] })
@@ -226,8 +226,8 @@ func (il *illustrator) addImpairments(s step) {
 }
 
 // overlapsEvidence reports whether s is a fault or a change during which a step of the evidence began.
-func (il *illustrator) overlapsEvidence(s step) bool {
-	isDuring := func(e step) bool { return isEvidence(e) && s.from <= e.from && e.from <= s.to }
+func (il *illustrator) overlapsEvidence(s reportStep) bool {
+	isDuring := func(e reportStep) bool { return isEvidence(e) && s.from <= e.from && e.from <= s.to }
 	lasts := (s.Kind == stepFault || s.Kind == stepChange) && s.from < s.to
 	return lasts && slices.ContainsFunc(il.steps, isDuring)
 }

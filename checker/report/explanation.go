@@ -20,7 +20,7 @@ type explanation struct {
 	// Failed names the keys, regions and nodes by which the steps were chosen, or is "".
 	Failed string
 	// Steps lists what led to the violation, in order.
-	Steps []step
+	Steps []reportStep
 	// Race describes the pauses on which the failure depends, or is "".
 	Race string
 	// Scope has sentences about shrinking, and about what Steps omits.

@@ -171,7 +171,7 @@ func (w *issueWriter) writeSteps() {
 }
 
 // formatStep formats a step as an item of a numbered list.
-func formatStep(s step) string {
+func formatStep(s reportStep) string {
 	var text string
 	var details []string
 	switch s.Kind {

@@ -75,7 +75,7 @@ func (p *timelineData) packLanes(d *Data, actionsMax int) {
 	}
 
 	steps, _ := listSteps(d)
-	for _, s := range xslices.Filter(steps, func(s step) bool { return s.Kind == stepRequest }) {
+	for _, s := range xslices.Filter(steps, func(s reportStep) bool { return s.Kind == stepRequest }) {
 		text := fmt.Sprintf("step %d, %s: %s\n→ %s", s.Number, s.Actor, clip(s.Code), clip(s.Result))
 		item := laneItem{Style: "request", Label: fmt.Sprint(s.Number), Text: text}
 		if s.Wrong {

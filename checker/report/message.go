@@ -263,7 +263,7 @@ const (
 )
 
 // newDiagram returns the diagram of a step, or nil if there are no messages or the step has no time.
-func newDiagram(d *Data, s step) *diagram {
+func newDiagram(d *Data, s reportStep) *diagram {
 	if d.Inspected == nil || s.from == 0 {
 		return nil
 	}

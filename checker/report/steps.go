@@ -41,8 +41,8 @@ const (
 	stepFailure   = "failure"
 )
 
-// step is a request, a fault, a change, an action, a stage or an event on the way to a violation.
-type step struct {
+// reportStep is a request, a fault, a change, an action, a stage or an event on the way to a violation.
+type reportStep struct {
 	// timeRange starts at 0 if the time is unknown, and ends at Open if no response arrived.
 	timeRange
 	// node is the one of nodes that is most concerned, or 0.
@@ -94,7 +94,7 @@ type step struct {
 func knownTime(t world.Time) world.Time { return max(t, 1) }
 
 // When formats the time or the interval of the step. It returns "" if the time is unknown.
-func (s step) When() string {
+func (s reportStep) When() string {
 	_, timeless := checker.FilePosition(s.from)
 	from := fmt.Sprintf("%.3f", s.from.Seconds())
 	to := fmt.Sprintf("%.3f", s.to.Seconds())
@@ -120,13 +120,13 @@ type stepList struct {
 	// stage is the stage of the violation, or zero if that is unknown.
 	stage Stage
 	// steps is in no particular order.
-	steps []step
+	steps []reportStep
 	// omissions describes what was left out.
 	omissions []string
 }
 
 // listSteps returns the steps of the first violation, and phrases that describe what they omit.
-func listSteps(d *Data) (steps []step, omissions []string) {
+func listSteps(d *Data) (steps []reportStep, omissions []string) {
 	v := &d.Violations[0]
 	l := &stepList{d: d, v: v, end: endOf(v), stage: d.stageOf(v)}
 	l.addCounterexample()
@@ -137,21 +137,21 @@ func listSteps(d *Data) (steps []step, omissions []string) {
 	stages := l.stageSteps()
 	chosen := chooseCauses(causes, stepsMax-len(l.steps)-len(stages))
 	if len(v.Ops) == 0 && len(stages)+len(chosen)+len(l.steps) == 1 && l.stage != (Stage{}) {
-		stages = []step{stageStep(l.stage)} // the failure would be the only step
+		stages = []reportStep{stageStep(l.stage)} // the failure would be the only step
 	}
 	// Within one instant, a stage precedes its actions, and a cause its effect.
 	l.steps = slices.Concat(stages, chosen, l.steps)
 	l.countOmissions()
 
 	// Events and steps of the plan without a time directly precede the failure.
-	sortTime := func(s step) world.Time {
+	sortTime := func(s reportStep) world.Time {
 		isUntimed := s.timeRange == timeRange{}
 		if s.Kind == stepFailure || (isUntimed && (s.Kind == stepEvent || s.Kind == stepPlan)) {
 			return Open
 		}
 		return s.from
 	}
-	slices.SortStableFunc(l.steps, func(a, b step) int { return cmp.Compare(sortTime(a), sortTime(b)) })
+	slices.SortStableFunc(l.steps, func(a, b reportStep) int { return cmp.Compare(sortTime(a), sortTime(b)) })
 	for i := range l.steps {
 		l.steps[i].Number = i + 1
 		l.steps[i].During = overlaps(l.steps[i], l.steps[:i])
@@ -169,19 +169,19 @@ func describeCause(v *checker.Violation) string {
 }
 
 // eventStep returns a step without a duration. It ignores a node that is 0.
-func eventStep(kind string, at world.Time, text string, nodes ...world.NodeID) step {
-	s := step{timeRange: instant(at), Kind: kind, Label: kind, Text: clipTo(text, requestMax)}
+func eventStep(kind string, at world.Time, text string, nodes ...world.NodeID) reportStep {
+	s := reportStep{timeRange: instant(at), Kind: kind, Label: kind, Text: clipTo(text, requestMax)}
 	s.nodes = xslices.Filter(nodes, func(n world.NodeID) bool { return n != 0 })
 	s.node = itemAt(s.nodes, 0)
 	return s
 }
 
 // overlaps names the earlier steps that had not ended when s began.
-func overlaps(s step, earlier []step) string {
+func overlaps(s reportStep, earlier []reportStep) string {
 	// A stage lasts throughout its own steps, so naming it would add nothing.
-	isStage := func(s step) bool { return s.Kind == stepPlan || s.Kind == stepStage }
-	inProgress := func(e step) bool { return s.from > 0 && e.to > s.from && !isStage(e) }
-	numbers := xslices.Select(earlier, inProgress, func(e step) string { return strconv.Itoa(e.Number) })
+	isStage := func(s reportStep) bool { return s.Kind == stepPlan || s.Kind == stepStage }
+	inProgress := func(e reportStep) bool { return s.from > 0 && e.to > s.from && !isStage(e) }
+	numbers := xslices.Select(earlier, inProgress, func(e reportStep) string { return strconv.Itoa(e.Number) })
 	switch {
 	case len(numbers) == 0:
 		return ""
@@ -202,7 +202,7 @@ func (l *stepList) omit(n int, thing, qualifier string) {
 
 // relevantLeaderships returns a step for each leadership in the regions of the first violation, or
 // in the only region.
-func relevantLeaderships(d *Data) (all []step) {
+func relevantLeaderships(d *Data) (all []reportStep) {
 	regions := distinct(d.Leaders, func(l *Leader) uint64 { return l.Region })
 	sharded := len(regions) > 1
 	if sharded && len(d.Violations) == 0 {
@@ -215,7 +215,7 @@ func relevantLeaderships(d *Data) (all []step) {
 		if l.Store == 0 || !slices.Contains(regions, l.Region) {
 			continue
 		}
-		s := step{timeRange: timeRange{from: l.From, to: Open}, node: l.Store}
+		s := reportStep{timeRange: timeRange{from: l.From, to: Open}, node: l.Store}
 		s.Text = d.nodeName(l.Store) + " is now the leader"
 		if sharded {
 			s.Text += fmt.Sprintf(" of region %d, in term %d", l.Region, l.Term)
@@ -243,7 +243,7 @@ func (l *stepList) countOmissions() {
 
 // stageSteps returns the step of the plan in which the violation has occurred, unless a counterexample
 // explains more. If the time is unknown, every step of the plan is a suspect, and they get half the room.
-func (l *stepList) stageSteps() []step {
+func (l *stepList) stageSteps() []reportStep {
 	if !isTimed(l.v) {
 		all := xslices.Select(l.d.Stages, func(s Stage) bool { return s.Step != 0 || s.Kind == WorkloadStage }, stageStep)
 		room := (stepsMax - len(l.steps)) / 2
@@ -251,14 +251,14 @@ func (l *stepList) stageSteps() []step {
 		return head(all, room)
 	}
 	if l.stage.Kind == AfterStage && len(l.v.Ops) == 0 {
-		return []step{stageStep(l.stage)}
+		return []reportStep{stageStep(l.stage)}
 	}
 	return nil
 }
 
 // stageStep returns the step that introduces a stage.
-func stageStep(s Stage) step {
-	introduction := step{timeRange: timeRange{from: s.From, to: s.To}, Kind: stepStage, Label: s.Name, Text: s.About}
+func stageStep(s Stage) reportStep {
+	introduction := reportStep{timeRange: timeRange{from: s.From, to: s.To}, Kind: stepStage, Label: s.Name, Text: s.About}
 	switch {
 	case s.Step != 0:
 		introduction.Kind = stepPlan
@@ -293,9 +293,9 @@ func (l *stepList) addCounterexample() {
 
 // abridge shortens a long counterexample. It prefers the wrong response, the last write that was
 // acknowledged before it, the members of a cycle, and then the steps at both ends.
-func (l *stepList) abridge(cited []step) []step {
+func (l *stepList) abridge(cited []reportStep) []reportStep {
 	l.omit(len(cited)-citedStepsMax, "more step", "of the counterexample")
-	wrong := slices.IndexFunc(cited, func(s step) bool { return s.Wrong })
+	wrong := slices.IndexFunc(cited, func(s reportStep) bool { return s.Wrong })
 	isWrite := func(op int) bool { return l.v.Ops[op].Outcome == checker.Ok && !isRead(&l.v.Ops[op]) }
 	isInCycle := func(op int) bool {
 		return slices.ContainsFunc(l.v.Arrows, func(a checker.Arrow) bool { return a.From == op || a.To == op })
@@ -318,14 +318,14 @@ func (l *stepList) abridge(cited []step) []step {
 		}
 	}
 	slices.Sort(kept)
-	return xslices.Map(kept, func(i int) step { return cited[i] })
+	return xslices.Map(kept, func(i int) reportStep { return cited[i] })
 }
 
 // isRead reports whether an operation is known to change nothing.
 func isRead(o *checker.Op) bool { return o.Kind == checker.Get || o.Kind == checker.Scan }
 
 // witnessSteps returns the requests that a violation without a counterexample cites.
-func (l *stepList) witnessSteps() (steps []step) {
+func (l *stepList) witnessSteps() (steps []reportStep) {
 	for i := range l.v.Witnesses {
 		steps = append(steps, l.requestStep(requestOf(&l.v.Witnesses[i])))
 	}
@@ -350,14 +350,14 @@ func (l *stepList) witnessSteps() (steps []step) {
 
 // operationSteps returns the requests of the counterexample in the order of sending. An operation or a
 // transaction that belongs to no request, such as one of an imported history, is a step of its own.
-func (l *stepList) operationSteps() []step {
+func (l *stepList) operationSteps() []reportStep {
 	requests := xslices.Filter(l.d.Requests, func(r Request) bool { return r.Involved })
 	steps := xslices.Map(requests, l.requestStep)
 	for i := range l.v.Ops {
 		o := &l.v.Ops[i]
 		index := enclosingRequest(requests, o)
 		if index < 0 {
-			index = slices.IndexFunc(steps, func(s step) bool {
+			index = slices.IndexFunc(steps, func(s reportStep) bool {
 				return len(s.ops) > 0 && isSameTransaction(&l.v.Ops[s.ops[0]], o)
 			})
 		}
@@ -398,7 +398,7 @@ func (l *stepList) operationSteps() []step {
 			s.addNote(fmt.Sprintf("region %d, term %d, index %d", o.Region, o.Term, o.ApplyIndex))
 		}
 	}
-	slices.SortStableFunc(steps, func(a, b step) int { return cmp.Compare(a.from, b.from) })
+	slices.SortStableFunc(steps, func(a, b reportStep) int { return cmp.Compare(a.from, b.from) })
 	return steps
 }
 
@@ -453,8 +453,8 @@ func responseOf(o *checker.Op) string {
 }
 
 // requestStep returns the step of a request.
-func (l *stepList) requestStep(r Request) step {
-	s := step{
+func (l *stepList) requestStep(r Request) reportStep {
+	s := reportStep{
 		timeRange: timeRange{from: r.Sent, to: r.Returned},
 		client:    r.Client,
 		Kind:      stepRequest,
@@ -472,7 +472,7 @@ func (l *stepList) requestStep(r Request) step {
 }
 
 // setReceiver names the node that has received a request, unless it is 0.
-func (l *stepList) setReceiver(s *step, node world.NodeID) {
+func (l *stepList) setReceiver(s *reportStep, node world.NodeID) {
 	if node != 0 {
 		s.node = node
 		s.nodes = []world.NodeID{node}
@@ -481,7 +481,7 @@ func (l *stepList) setReceiver(s *step, node world.NodeID) {
 }
 
 // addNote adds a note, unless it is empty or the step already has its text.
-func (s *step) addNote(note string) {
+func (s *reportStep) addNote(note string) {
 	note = clipTo(note, requestMax)
 	if !strings.Contains(s.Result, note) && !slices.Contains(s.Notes, note) {
 		s.Notes = append(s.Notes, note)

@@ -44,7 +44,7 @@ const (
 
 // cause is something that may have led to the violation.
 type cause struct {
-	step
+	reportStep
 	// family groups the causes that resemble each other.
 	family string
 	// rating is the product of the three ratings.
@@ -57,7 +57,7 @@ type cause struct {
 func (c cause) score() float64 { return c.rating + c.survival }
 
 // chooseCauses returns the steps of the best causes, at most limit, in the order of the argument.
-func chooseCauses(all []cause, limit int) []step {
+func chooseCauses(all []cause, limit int) []reportStep {
 	var chosen []int
 	bestScore := 0.0
 	for len(chosen) < min(limit, len(all)) {
@@ -83,7 +83,7 @@ func chooseCauses(all []cause, limit int) []step {
 		}
 	}
 	slices.Sort(chosen)
-	return xslices.Map(chosen, func(i int) step { return all[i].step })
+	return xslices.Map(chosen, func(i int) reportStep { return all[i].reportStep })
 }
 
 // ranking rates the possible causes of a violation.
@@ -197,7 +197,7 @@ func (r *ranking) changeCauses() (all []cause) {
 		if during.from > r.end {
 			continue
 		}
-		c := cause{family: string(change.Kind), step: step{
+		c := cause{family: string(change.Kind), reportStep: reportStep{
 			timeRange: during,
 			node:      itemAt(change.Nodes, len(change.Nodes)-1),
 			nodes:     change.Nodes,
@@ -240,7 +240,7 @@ func (r *ranking) operatorCauses() (all []cause) {
 		if o.From > r.end || hasFinished || !r.focus.hasRegion(o.Region, during) {
 			continue
 		}
-		c := cause{family: "operator", rating: plausible * r.rateTime(during), step: step{
+		c := cause{family: "operator", rating: plausible * r.rateTime(during), reportStep: reportStep{
 			timeRange: during,
 			regions:   []uint64{o.Region},
 			Kind:      stepChange,
@@ -289,7 +289,7 @@ func (r *ranking) recordCauses() []cause {
 		if r.d.isRemoved(i) || f.From() > r.end || r.isFailedCall(f) || !r.mayMatter(f) {
 			continue
 		}
-		c := cause{step: r.recordStep(f), family: cmp.Or(f.Kind, f.Fault, f.StepName)}
+		c := cause{reportStep: r.recordStep(f), family: cmp.Or(f.Kind, f.Fault, f.StepName)}
 		if !f.IsFault() { // the actions of a step resemble each other only if they have the same targets
 			c.family += fmt.Sprint(f.Nodes)
 		}
@@ -365,8 +365,8 @@ func (r *ranking) rateRecord(f world.FaultRecord) float64 {
 }
 
 // recordStep returns the step of a fault or an action. The page's tables have the responses to actions.
-func (r *ranking) recordStep(f world.FaultRecord) step {
-	s := step{
+func (r *ranking) recordStep(f world.FaultRecord) reportStep {
+	s := reportStep{
 		timeRange:   intervalOf(f),
 		node:        itemAt(f.Nodes, 0),
 		nodes:       f.Nodes,
@@ -392,20 +392,20 @@ func (r *ranking) recordStep(f world.FaultRecord) step {
 // requestCauses returns the requests outside the counterexample that may matter: those that have
 // survived shrinking and, if the violation cites none, those on its keys.
 func (r *ranking) requestCauses() (all []cause) {
-	citesRequests := slices.ContainsFunc(r.steps, func(s step) bool { return s.Kind == stepRequest })
+	citesRequests := slices.ContainsFunc(r.steps, func(s reportStep) bool { return s.Kind == stepRequest })
 	if citesRequests && !r.d.isShrunk() {
 		return nil
 	}
 	isInert := r.d.inertRequests()
 	for _, request := range r.d.Requests {
 		during := timeRange{from: request.Sent, to: request.Returned}
-		isListed := func(s step) bool { return s.client == request.Client && s.from == request.Sent }
+		isListed := func(s reportStep) bool { return s.client == request.Client && s.from == request.Sent }
 		mayBeFailure := !citesRequests && request.Returned >= r.end
 		changesNothing := request.Final || isInert(request)
 		if request.Sent > r.end || (changesNothing && !mayBeFailure) || slices.ContainsFunc(r.steps, isListed) {
 			continue
 		}
-		c := cause{step: r.requestStep(request), family: stepRequest}
+		c := cause{reportStep: r.requestStep(request), family: stepRequest}
 		if !citesRequests && r.focus.Failed.SharesKeys(world.Objects{Keys: request.Keys}) {
 			c.rating = possible * r.rateTime(during)
 		}

@@ -284,7 +284,7 @@ func TestOldChangeIsNoPadding(t *testing.T) {
 
 func TestLongFaultGetsASecondLine(t *testing.T) {
 	t.Parallel()
-	s := step{Kind: stepFault, Text: "holds n1 in db.lastIndex under db.lead"}
+	s := reportStep{Kind: stepFault, Text: "holds n1 in db.lastIndex under db.lead"}
 	require.Equal(t, []string{"fault: " + s.Text}, s.lines(45))
 	require.Equal(t, []string{"fault: holds n1 in db.lastIndex under", "db.lead"}, s.lines(44))
 	require.Equal(t, []string{"fault: holds n1 in", "db.lastIndex under db…"}, s.lines(22))
@@ -292,7 +292,7 @@ func TestLongFaultGetsASecondLine(t *testing.T) {
 
 func TestLongRequestLineKeepsWhatMatters(t *testing.T) {
 	t.Parallel()
-	s := step{Kind: stepRequest, Actor: "c1", Code: `cas k from "old" to "new"`, Result: "swapped"}
+	s := reportStep{Kind: stepRequest, Actor: "c1", Code: `cas k from "old" to "new"`, Result: "swapped"}
 	s.remark = "its condition is irrelevant to the violation"
 	require.Equal(t, `c1: cas k from "old" to "new" → swapped`, s.line(60))
 	require.Contains(t, s.line(100), s.remark)

@@ -47,7 +47,7 @@ const (
 )
 
 // lines is like line, but continues a long fault or failure on further lines.
-func (s step) lines(width int) []string {
+func (s reportStep) lines(width int) []string {
 	switch s.Kind {
 	case stepFault:
 		return breakLines(s.line(math.MaxInt), width, faultLinesMax)
@@ -68,7 +68,7 @@ func breakLines(text string, width, n int) []string {
 }
 
 // line describes a step in at most width characters.
-func (s step) line(width int) string {
+func (s reportStep) line(width int) string {
 	text := s.Text
 	switch s.Kind {
 	case stepRequest:
@@ -89,7 +89,7 @@ func (s step) line(width int) string {
 
 // requestLine is like line, for a request. A long call leaves half of the width to the response.
 // A remark that is longer than shortRemarkMax appears only if it displaces neither of them.
-func (s step) requestLine(width int) string {
+func (s reportStep) requestLine(width int) string {
 	mark := ""
 	if s.Wrong {
 		mark = wrongMark

@@ -2,8 +2,8 @@ package main
 
 import "ordeal/cluster/journal"
 
-// step explains the first occurrence of an event.
-type step struct {
+// lessonStep explains the first occurrence of an event.
+type lessonStep struct {
 	// file is the path of the code that causes the event, relative to the source tree.
 	file string
 	// function is the name of the function in file.
@@ -13,7 +13,7 @@ type step struct {
 }
 
 // steps maps the names of events to their explanations. Other events are shown without one.
-var steps = map[string]step{
+var steps = map[string]lessonStep{
 	journal.SplitRequested: {
 		file:     "system/store/split.go",
 		function: "requestSplit",
@@ -135,7 +135,7 @@ var steps = map[string]step{
 }
 
 // transferCampaignStep explains the campaign that a leader transfer causes.
-var transferCampaignStep = step{
+var transferCampaignStep = lessonStep{
 	file:     "raft/transfer.go",
 	function: "TransferLeader",
 	explanation: "The follower campaigns at once, without waiting for an election timeout. Its vote " +
@@ -144,7 +144,7 @@ var transferCampaignStep = step{
 }
 
 // confChangeAppliedStep explains the new descriptor after a membership change.
-var confChangeAppliedStep = step{
+var confChangeAppliedStep = lessonStep{
 	file:     "system/store/confchange_apply.go",
 	function: "applyConfChange",
 	explanation: "The change takes effect on each replica when that replica applies the committed " +
@@ -152,7 +152,7 @@ var confChangeAppliedStep = step{
 }
 
 // transferSteps is for the lesson transfer-leader.
-var transferSteps = map[string]step{
+var transferSteps = map[string]lessonStep{
 	journal.Campaigned: transferCampaignStep,
 	journal.Heartbeat: {
 		file:     "system/store/region_heartbeat.go",
@@ -163,7 +163,7 @@ var transferSteps = map[string]step{
 }
 
 // confChangeSteps is for the lesson conf-change.
-var confChangeSteps = map[string]step{
+var confChangeSteps = map[string]lessonStep{
 	journal.ChangeProposed: {
 		file:     "system/store/confchange_propose.go",
 		function: "proposeConfChange",
@@ -182,7 +182,7 @@ var confChangeSteps = map[string]step{
 }
 
 // heartbeatSteps is for the lesson region-heartbeats.
-var heartbeatSteps = map[string]step{
+var heartbeatSteps = map[string]lessonStep{
 	journal.Heartbeat: {
 		file:     "system/store/region_heartbeat.go",
 		function: "heartbeatRegion",
@@ -201,7 +201,7 @@ var heartbeatSteps = map[string]step{
 }
 
 // balanceSteps is for the lesson balance-region.
-var balanceSteps = map[string]step{
+var balanceSteps = map[string]lessonStep{
 	journal.OperatorStarted: {
 		file:     "pd/schedule/balance_region.go",
 		function: "BalanceRegion",

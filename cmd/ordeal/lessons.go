@@ -49,7 +49,7 @@ type lesson struct {
 	// omit lists the events that the excerpt leaves out.
 	omit []string
 	// steps replaces the general explanations of some events.
-	steps map[string]step
+	steps map[string]lessonStep
 	// page is the page of the manual about the operation, or "".
 	page string
 }
@@ -216,7 +216,7 @@ func showLesson(name string, w io.Writer) error {
 }
 
 // stepOf returns the explanation of an event in this lesson, if there is one.
-func (l *lesson) stepOf(event string) (s step, known bool) {
+func (l *lesson) stepOf(event string) (s lessonStep, known bool) {
 	if s, known = l.steps[event]; known {
 		return s, true
 	}

@@ -176,7 +176,7 @@ func (g *generator) randomSize() int {
 }
 
 // isSafe reports whether a step can be performed without a signal or a leak.
-func (g *generator) isSafe(s step) bool {
+func (g *generator) isSafe(s scriptStep) bool {
 	mapped := g.runner.mapped
 	switch s.op {
 	case "mmap":
@@ -208,7 +208,7 @@ func (g *generator) perform(words []string) error {
 }
 
 // recordEffects records which data a successful step has made durable or mapped.
-func (g *generator) recordEffects(s step) error {
+func (g *generator) recordEffects(s scriptStep) error {
 	if s.op == "msync" {
 		g.reference.syncRange(g.mappedFile, 0, len(g.runner.mapped))
 		return nil

@@ -68,14 +68,14 @@ var openFlags = map[string]int{
 // heapMax bounds the bytes that a process has allocated at a step check-heap.
 const heapMax = 16 << 20
 
-// step is a parsed step. name is a path, and the meaning of arg and text depends on op.
-type step struct{ op, name, arg, text string }
+// scriptStep is a parsed step. name is a path, and the meaning of arg and text depends on op.
+type scriptStep struct{ op, name, arg, text string }
 
 // parseStep returns the step with the given words. Missing arguments are empty.
-func parseStep(words []string) step {
+func parseStep(words []string) scriptStep {
 	var all [4]string
 	copy(all[:], words)
-	return step{op: all[0], name: all[1], arg: all[2], text: all[3]}
+	return scriptStep{op: all[0], name: all[1], arg: all[2], text: all[3]}
 }
 
 // run performs one step.
@@ -101,7 +101,7 @@ func (r *runner) run(words []string) error {
 		}
 		return nil
 	}
-	for _, run := range []func(step) error{r.runOnName, r.runOnDescriptor, r.runOnMapping} {
+	for _, run := range []func(scriptStep) error{r.runOnName, r.runOnDescriptor, r.runOnMapping} {
 		if err := run(s); err != errUnknownStep {
 			return err
 		}
@@ -120,7 +120,7 @@ func (r *runner) fd(name string) int {
 }
 
 // runOnName performs a step whose name is a path.
-func (r *runner) runOnName(s step) error {
+func (r *runner) runOnName(s scriptStep) error {
 	path := r.root + s.name
 	switch s.op {
 	case "open":
@@ -153,7 +153,7 @@ func (r *runner) runOnName(s step) error {
 }
 
 // runOnDescriptor performs a step whose name is that of a descriptor.
-func (r *runner) runOnDescriptor(s step) (err error) {
+func (r *runner) runOnDescriptor(s scriptStep) (err error) {
 	fd := r.fd(s.name)
 	switch s.op {
 	case "close":
@@ -201,7 +201,7 @@ func (r *runner) runOnDescriptor(s step) (err error) {
 }
 
 // runOnMapping performs a step that creates or uses the latest mapping.
-func (r *runner) runOnMapping(s step) (err error) {
+func (r *runner) runOnMapping(s scriptStep) (err error) {
 	mapped := r.mapped
 	switch s.op {
 	case "mmap", "mmap-read":

@@ -15,7 +15,7 @@ import (
 )
 
 // spansOf returns the spans of the steps, without any reduction.
-func spansOf(steps []register.Step) []frontier.Span {
+func spansOf(steps []register.KeyStep) []frontier.Span {
 	spans := make([]frontier.Span, len(steps))
 	for i := range steps {
 		spans[i] = frontier.Span{Call: steps[i].Call, Ret: steps[i].Ret}
@@ -29,14 +29,14 @@ func spansOf(steps []register.Step) []frontier.Span {
 	return spans
 }
 
-func modelOf(steps []register.Step) frontier.Model[uint64] {
+func modelOf(steps []register.KeyStep) frontier.Model[uint64] {
 	return func(state uint64, op int32) (uint64, bool) {
 		ok, next := steps[op].Apply(register.Value(state))
 		return uint64(next), ok
 	}
 }
 
-func check(steps []register.Step, limits frontier.Limits) frontier.Result {
+func check(steps []register.KeyStep, limits frontier.Limits) frontier.Result {
 	return search(spansOf(steps), modelOf(steps), limits)
 }
 
@@ -134,8 +134,8 @@ func TestPassesAgree(t *testing.T) {
 }
 
 // historyAt returns the history as it is known at time now, when only the given steps have returned.
-func historyAt(steps []register.Step, returned []int32, now world.Time) []register.Step {
-	var cut []register.Step
+func historyAt(steps []register.KeyStep, returned []int32, now world.Time) []register.KeyStep {
+	var cut []register.KeyStep
 	for i := range steps {
 		s := steps[i]
 		if s.Certain && !slices.Contains(returned, int32(i)) {
@@ -151,10 +151,10 @@ func historyAt(steps []register.Step, returned []int32, now world.Time) []regist
 
 // overlappingWrites returns n overlapping writes, followed by reads of the first and of the last of them. Every
 // order must be tried to show that the history is not linearizable.
-func overlappingWrites(n int) []register.Step {
-	var steps []register.Step
+func overlappingWrites(n int) []register.KeyStep {
+	var steps []register.KeyStep
 	for i := range n {
-		steps = append(steps, register.Step{
+		steps = append(steps, register.KeyStep{
 			Kind:    register.Write,
 			Value:   register.Value(i + 1),
 			Expect:  register.Anything,
@@ -164,7 +164,7 @@ func overlappingWrites(n int) []register.Step {
 	}
 	for i := range n {
 		at := world.Time(20 + i)
-		steps = append(steps, register.Step{
+		steps = append(steps, register.KeyStep{
 			Kind:    register.Read,
 			Value:   register.Value(max(1, n*(i%2))),
 			Expect:  register.Anything,
@@ -191,8 +191,8 @@ func TestLimits(t *testing.T) {
 // TestReturnBeforeCall checks that an operation that returns before its call is not linearizable.
 func TestReturnBeforeCall(t *testing.T) {
 	t.Parallel()
-	s := register.Step{Kind: register.Read, Expect: register.Anything, Certain: true, Call: 5, Ret: 4}
-	require.Equal(t, frontier.NotLinearizable, check([]register.Step{s}, frontier.DefaultLimits))
+	s := register.KeyStep{Kind: register.Read, Expect: register.Anything, Certain: true, Call: 5, Ret: 4}
+	require.Equal(t, frontier.NotLinearizable, check([]register.KeyStep{s}, frontier.DefaultLimits))
 }
 
 // TestAnyModel checks a model other than a register: a counter whose increments return the new

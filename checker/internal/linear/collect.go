@@ -108,7 +108,7 @@ func (c *Checker) reset(values int) {
 
 // addRead adds a read. It returns false for a conditional step that observed its expected value but
 // did not swap.
-func (c *Checker) addRead(i int32, s *register.Step) bool {
+func (c *Checker) addRead(i int32, s *register.KeyStep) bool {
 	if s.Value == register.Absent {
 		c.addItem(i, item{from: s.Call, to: s.Ret, ref: i, class: absentRead})
 		return s.Expect != s.Value

@@ -60,7 +60,7 @@ var (
 // zero value is ready to use.
 type Checker struct {
 	// steps is the input of the running Check, and nil between calls.
-	steps []register.Step
+	steps []register.KeyStep
 	// values is indexed by interned value.
 	values []valueInfo
 	// heads holds the writes that depend on no value, including those of unknown outcome, in
@@ -99,7 +99,7 @@ type Checker struct {
 // Check decides whether steps are linearizable. The steps must be sorted by call (see
 // register.Sort), and every interned value in them must be less than the values argument. Check
 // does not modify the steps. It returns an error if it cannot decide.
-func (c *Checker) Check(steps []register.Step, values int) (linearizable bool, err error) {
+func (c *Checker) Check(steps []register.KeyStep, values int) (linearizable bool, err error) {
 	c.steps = steps
 	defer func() { c.steps = nil }()
 	sound, unique := c.collect(values)

@@ -17,7 +17,7 @@ import (
 // each order, all versions that the weak reads may have observed. It shares only the register
 // specification with the search.
 type oracle struct {
-	steps []Step
+	steps []SessionStep
 	level Level
 	// used marks the steps that are part of the current order.
 	used []bool
@@ -98,7 +98,7 @@ func (o *oracle) assignWeakReads(i int, floors map[int]int) bool {
 	return false
 }
 
-func bruteForce(steps []Step, start register.Value, level Level) bool {
+func bruteForce(steps []SessionStep, start register.Value, level Level) bool {
 	f := &oracle{
 		steps:  steps,
 		level:  level,
@@ -111,15 +111,15 @@ func bruteForce(steps []Step, start register.Value, level Level) bool {
 }
 
 // randomSteps returns a small random register history with weak reads, which may or may not be valid.
-func randomSteps(r *rand.Rand) []Step {
+func randomSteps(r *rand.Rand) []SessionStep {
 	clients := 1 + r.IntN(3)
 	values := 1 + r.IntN(7)
 	free := make([]world.Time, clients)
 	span := 1 + r.IntN(12)
-	var steps []Step
+	var steps []SessionStep
 	for i := range 2 + r.IntN(6) {
 		c := r.IntN(clients)
-		st := Step{Client: c}
+		st := SessionStep{Client: c}
 		st.Call = free[c] + world.Time(r.IntN(span))
 		st.Ret = st.Call + world.Time(r.IntN(span))
 		free[c] = st.Ret + world.Time(r.IntN(2))
@@ -154,7 +154,7 @@ func randomSteps(r *rand.Rand) []Step {
 		}
 		steps = append(steps, st)
 	}
-	slices.SortStableFunc(steps, func(a, b Step) int {
+	slices.SortStableFunc(steps, func(a, b SessionStep) int {
 		if a.Call != b.Call {
 			return cmp.Compare(a.Call, b.Call)
 		}
@@ -196,7 +196,7 @@ func TestAgreesWithBruteForce(t *testing.T) {
 	}
 }
 
-func formatSteps(steps []Step) string {
+func formatSteps(steps []SessionStep) string {
 	s := ""
 	for _, st := range steps {
 		s += fmt.Sprintln(st)
@@ -205,7 +205,7 @@ func formatSteps(steps []Step) string {
 }
 
 // String formats the step for test failures.
-func (s Step) String() string {
+func (s SessionStep) String() string {
 	return fmt.Sprintf("c%d kind %d value %d expect %d [%d, %d] certain %v weak %v", s.Client, s.Kind, s.Value,
 		s.Expect, s.Call, s.Ret, s.Certain, s.WeakRead)
 }

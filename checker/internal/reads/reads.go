@@ -41,9 +41,9 @@ const (
 	OwnWrites
 )
 
-// Step is the effect of one client's operation on one key.
-type Step struct {
-	register.Step
+// SessionStep is the effect of one client's operation on one key.
+type SessionStep struct {
+	register.KeyStep
 	// Client identifies the session whose program order the step belongs to.
 	Client int
 	// WeakRead marks a weak read, which only has to satisfy the Level.
@@ -55,7 +55,7 @@ const workMax = 20_000_000
 
 // Check reports whether the steps of one key, whose initial value is start, satisfy level. decided
 // is false if the search reached its work limit.
-func Check(steps []Step, start register.Value, level Level) (consistent, decided bool) {
+func Check(steps []SessionStep, start register.Value, level Level) (consistent, decided bool) {
 	s := newSearch(steps, start, level)
 	if ok := s.assignWriters(); ok {
 		consistent, _ = s.solve()
@@ -73,7 +73,7 @@ const beginning = -register.Never
 type search struct {
 	level Level
 	// steps is sorted by call. The first step writes the initial value.
-	steps []Step
+	steps []SessionStep
 	// writers holds the writes of each value, in step order.
 	writers map[register.Value][]int32
 	// writerOf is the writer of the value that each step observed, or none if it is not yet known.
@@ -92,9 +92,9 @@ type search struct {
 
 // newSearch prepares a search on a copy of steps. It adds a write of the initial value before all
 // other steps, so that every read, including one of the initial state, needs a writer.
-func newSearch(steps []Step, start register.Value, level Level) *search {
+func newSearch(steps []SessionStep, start register.Value, level Level) *search {
 	s := &search{level: level, workLeft: workMax, writers: map[register.Value][]int32{}}
-	first := register.Step{
+	first := register.KeyStep{
 		Call:    beginning,
 		Ret:     beginning,
 		Kind:    register.Write,
@@ -103,8 +103,8 @@ func newSearch(steps []Step, start register.Value, level Level) *search {
 		Certain: true,
 	}
 
-	s.steps = make([]Step, 0, len(steps)+1)
-	s.steps = append(s.steps, Step{Step: first, Client: none})
+	s.steps = make([]SessionStep, 0, len(steps)+1)
+	s.steps = append(s.steps, SessionStep{KeyStep: first, Client: none})
 	for i := range steps {
 		// A read without a response constrains nothing.
 		if steps[i].Certain || steps[i].Kind != register.Read {
@@ -112,7 +112,7 @@ func newSearch(steps []Step, start register.Value, level Level) *search {
 		}
 	}
 
-	slices.SortStableFunc(s.steps, func(a, b Step) int {
+	slices.SortStableFunc(s.steps, func(a, b SessionStep) int {
 		return cmp.Or(cmp.Compare(a.Call, b.Call), cmp.Compare(a.Ret, b.Ret))
 	})
 	s.writerOf = make([]int32, len(s.steps))
@@ -136,14 +136,14 @@ func newSearch(steps []Step, start register.Value, level Level) *search {
 		}
 		s.sessions[at] = append(s.sessions[at], int32(i))
 	}
-	s.replaced = register.ReplacedBefore(len(s.steps), func(i int) *register.Step { return &s.steps[i].Step })
+	s.replaced = register.ReplacedBefore(len(s.steps), func(i int) *register.KeyStep { return &s.steps[i].KeyStep })
 	return s
 }
 
 // Overlap reports whether a client has two concurrent steps. Such a client has no program order.
-func Overlap(steps []Step) bool {
-	steps = slices.DeleteFunc(slices.Clone(steps), func(st Step) bool { return !st.Certain })
-	slices.SortStableFunc(steps, func(a, b Step) int {
+func Overlap(steps []SessionStep) bool {
+	steps = slices.DeleteFunc(slices.Clone(steps), func(st SessionStep) bool { return !st.Certain })
+	slices.SortStableFunc(steps, func(a, b SessionStep) int {
 		return cmp.Or(cmp.Compare(a.Client, b.Client), cmp.Compare(a.Call, b.Call))
 	})
 	for i := 1; i < len(steps); i++ {
@@ -155,13 +155,13 @@ func Overlap(steps []Step) bool {
 }
 
 // isWrite reports whether the step modifies the key if it takes effect.
-func (s *Step) isWrite() bool { return s.Kind != register.Read }
+func (s *SessionStep) isWrite() bool { return s.Kind != register.Read }
 
 // needsWriter reports whether the step observes a value, and so needs a writer.
-func (s *Step) needsWriter() bool { return s.Kind != register.Write }
+func (s *SessionStep) needsWriter() bool { return s.Kind != register.Write }
 
 // canObserve reports whether the step is consistent with having observed v.
-func (s *Step) canObserve(v register.Value) bool {
+func (s *SessionStep) canObserve(v register.Value) bool {
 	if s.Kind == register.Swap {
 		return v == s.Expect
 	}

@@ -27,7 +27,7 @@ func (v *Verifier) isUsed(i int) bool { return v.used[i/wordBits]&(1<<(i%wordBit
 // yields all their responses. Steps of unknown outcome may be omitted.
 //
 // Verify is independent of how the order was found, and takes linear time.
-func (v *Verifier) Verify(steps []Step, order []int32) error {
+func (v *Verifier) Verify(steps []KeyStep, order []int32) error {
 	words := (len(steps) + wordBits - 1) / wordBits
 	v.used = slices.Grow(v.used[:0], words)[:words]
 	clear(v.used)

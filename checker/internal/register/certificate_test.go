@@ -12,10 +12,10 @@ import (
 // once, respects real time and satisfies the register specification.
 func TestVerify(t *testing.T) {
 	t.Parallel()
-	step := func(kind Kind, value, expect Value, call, ret world.Time) Step {
-		return Step{Kind: kind, Value: value, Expect: expect, Call: call, Ret: ret, Certain: ret != Never}
+	step := func(kind Kind, value, expect Value, call, ret world.Time) KeyStep {
+		return KeyStep{Kind: kind, Value: value, Expect: expect, Call: call, Ret: ret, Certain: ret != Never}
 	}
-	steps := []Step{
+	steps := []KeyStep{
 		0: step(Write, 1, Anything, 0, 10),
 		1: step(Read, 1, Anything, 5, 20),
 		2: step(Swap, 2, 1, 20, 30),
@@ -58,7 +58,7 @@ func TestVerify(t *testing.T) {
 		}
 		require.ErrorContains(t, err, c.want, c.why)
 	}
-	refused := []Step{0: step(Write, 1, Anything, 0, 1), 1: step(Read, 1, 1, 2, 3)}
+	refused := []KeyStep{0: step(Write, 1, Anything, 0, 1), 1: step(Read, 1, 1, 2, 3)}
 	require.ErrorContains(t, new(Verifier).Verify(refused, []int32{0, 1}), "cannot be applied",
 		"refusal despite the expected value")
 }

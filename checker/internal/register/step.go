@@ -1,5 +1,5 @@
 // Package register models one key as a register that holds a value or is absent. It provides the
-// sequential specification (Step.Apply) and a verifier for the linearizations that checkers find
+// sequential specification (KeyStep.Apply) and a verifier for the linearizations that checkers find
 // (Verifier).
 package register
 
@@ -40,8 +40,8 @@ const (
 	Swap
 )
 
-// Step is the effect of one operation on one key.
-type Step struct {
+// KeyStep is the effect of one operation on one key.
+type KeyStep struct {
 	// Call is the earliest instant at which the step can have taken effect.
 	Call world.Time
 	// Ret is the latest such instant.
@@ -65,7 +65,7 @@ type Step struct {
 
 // Apply is the sequential specification. It returns the state after the step, or false if the step
 // cannot take effect in the given state.
-func (s *Step) Apply(state Value) (ok bool, next Value) {
+func (s *KeyStep) Apply(state Value) (ok bool, next Value) {
 	switch s.Kind {
 	case Read:
 		return (s.Value == state || s.Value == Anything) && s.Expect != state, state
@@ -80,11 +80,11 @@ func (s *Step) Apply(state Value) (ok bool, next Value) {
 }
 
 // ValueUnknown reports whether s is a read whose value is only known to differ from Expect.
-func (s *Step) ValueUnknown() bool { return s.Kind == Read && s.Value == Anything }
+func (s *KeyStep) ValueUnknown() bool { return s.Kind == Read && s.Value == Anything }
 
 // Observed returns the value that the step observed if it took effect. It returns Absent if the
 // step observed an absent key, or no particular value.
-func (s *Step) Observed() Value {
+func (s *KeyStep) Observed() Value {
 	switch {
 	case s.Kind == Read && s.Value != Anything:
 		return s.Value
@@ -96,25 +96,25 @@ func (s *Step) Observed() Value {
 }
 
 // ObservedAbsent reports whether the step observed an absent key if it took effect.
-func (s *Step) ObservedAbsent() bool {
+func (s *KeyStep) ObservedAbsent() bool {
 	return (s.Kind == Read && s.Value == Absent) || (s.Kind == Swap && s.Expect == Absent)
 }
 
 // DropCondition drops the condition of a conditional write, making it unconditional.
-func (s *Step) DropCondition() {
+func (s *KeyStep) DropCondition() {
 	s.Kind = Write
 	s.Expect = Anything
 	s.Weak = true
 }
 
 // Sorted reports whether steps are sorted by call.
-func Sorted(steps []Step) bool {
-	return slices.IsSortedFunc(steps, func(a, b Step) int { return cmp.Compare(a.Call, b.Call) })
+func Sorted(steps []KeyStep) bool {
+	return slices.IsSortedFunc(steps, func(a, b KeyStep) int { return cmp.Compare(a.Call, b.Call) })
 }
 
 // Sort sorts steps by call, then by return.
-func Sort(steps []Step) {
-	slices.SortFunc(steps, func(a, b Step) int {
+func Sort(steps []KeyStep) {
+	slices.SortFunc(steps, func(a, b KeyStep) int {
 		return cmp.Or(cmp.Compare(a.Call, b.Call), cmp.Compare(a.Ret, b.Ret), cmp.Compare(a.Op, b.Op))
 	})
 }
@@ -122,14 +122,14 @@ func Sort(steps []Step) {
 // ReplacedBefore returns a time for each of n steps, which must be sorted by call: the latest call
 // time among the certain writes that returned before the step was invoked. A write that returned
 // before that time had been overwritten when the step began.
-func ReplacedBefore(n int, step func(i int) *Step) []world.Time {
-	var ended []*Step
+func ReplacedBefore(n int, step func(i int) *KeyStep) []world.Time {
+	var ended []*KeyStep
 	for i := range n {
 		if s := step(i); s.Certain && s.Kind != Read {
 			ended = append(ended, s)
 		}
 	}
-	slices.SortFunc(ended, func(a, b *Step) int { return cmp.Compare(a.Ret, b.Ret) })
+	slices.SortFunc(ended, func(a, b *KeyStep) int { return cmp.Compare(a.Ret, b.Ret) })
 	replaced := make([]world.Time, n)
 	last := world.Time(math.MinInt64)
 	for i := range n {

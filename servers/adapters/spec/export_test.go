@@ -24,7 +24,7 @@ var Types = map[string]reflect.Type{
 	"operation":     reflect.TypeFor[operation](),
 	"shardList":     reflect.TypeFor[shardList](),
 	"shardFields":   reflect.TypeFor[shardFields](),
-	"step":          reflect.TypeFor[step](),
+	"moveStep":      reflect.TypeFor[moveStep](),
 	"view":          reflect.TypeFor[view](),
 }
 

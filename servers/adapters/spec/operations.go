@@ -35,7 +35,7 @@ type operation struct {
 	// and repeats a step after an error, so each must be idempotent.
 	//
 	// Example: [{name: copy, run: mydbctl copy $SLOT}, {name: assign, run: mydbctl assign $SLOT}]
-	Steps []*step `yaml:"steps"`
+	Steps []*moveStep `yaml:"steps"`
 	// Parameters lists values that Ordeal chooses anew for each call, by name. They are written
 	// like the `values` of a setting. The request uses a parameter as a variable, with its name in
 	// upper case.

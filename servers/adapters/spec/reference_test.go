@@ -113,7 +113,7 @@ var typeDescriptions = map[string]string{
 	"call":        "[keys of a call](#calls)",
 	"shardList":   "[keys of a list of shards](#shards)",
 	"shardFields": "[paths of fields](#fields-of-a-shard)",
-	"step":        "[keys of a step](#operations-on-shards)",
+	"moveStep":    "[keys of a step](#operations-on-shards)",
 	"service":     "[keys of a service](#services)",
 	"setting":     "list of values, or [keys of a setting](#settings)",
 	"Node":        "[keys of a client](#client)",

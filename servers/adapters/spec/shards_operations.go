@@ -32,8 +32,8 @@ const (
 	onTarget = "target"
 )
 
-// step is an item of the key steps.
-type step struct {
+// moveStep is an item of the key steps.
+type moveStep struct {
 	// Name identifies the step in reports.
 	//
 	// Example: copy

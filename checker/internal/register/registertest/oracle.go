@@ -10,7 +10,7 @@ import (
 
 // Porcupine checks the unmodified steps with porcupine and an independent model. The second result
 // is false if the check exceeded limit; 0 means no limit.
-func Porcupine(steps []register.Step, limit time.Duration) (linearizable, checked bool) {
+func Porcupine(steps []register.KeyStep, limit time.Duration) (linearizable, checked bool) {
 	ops := make([]porcupine.Operation, len(steps))
 	for i := range steps {
 		ops[i] = porcupine.Operation{Input: &steps[i], Call: int64(steps[i].Call), Return: int64(steps[i].Ret)}
@@ -19,12 +19,12 @@ func Porcupine(steps []register.Step, limit time.Duration) (linearizable, checke
 	return result == porcupine.Ok, result != porcupine.Unknown
 }
 
-// oracleModel is a register model written independently of Step.Apply, so that a bug in either is
+// oracleModel is a register model written independently of KeyStep.Apply, so that a bug in either is
 // detected.
 var oracleModel = porcupine.Model{
 	Init: func() any { return register.Value(0) },
 	Step: func(state, input, _ any) (bool, any) {
-		s := input.(*register.Step)
+		s := input.(*register.KeyStep)
 		current := state.(register.Value)
 		matches := s.Expect == current
 		switch {

@@ -47,7 +47,7 @@ var defaultMix = []int{mixGet: 3, mixPut: 2, mixDelete: 1, mixSwap: 2, mixCondDe
 
 // Steps is a history of one key, sorted by call.
 type Steps struct {
-	Steps []register.Step
+	Steps []register.KeyStep
 	// Values is one more than the largest value.
 	Values int
 }
@@ -90,7 +90,7 @@ func Random(r *rand.Rand, s Shape) Steps {
 	}
 	sum := xslices.Sum(mix, func(weight int) int { return weight })
 	kinds := make([]int, s.Ops)
-	steps := make([]register.Step, s.Ops)
+	steps := make([]register.KeyStep, s.Ops)
 
 	// free holds the earliest time at which each client can invoke its next operation.
 	free := make([]world.Time, s.Clients)
@@ -133,14 +133,14 @@ func Random(r *rand.Rand, s Shape) Steps {
 	}
 
 	// Drop conditional deletes of absent with an unknown outcome, which constrain nothing.
-	steps = slices.DeleteFunc(steps, func(s register.Step) bool { return s.Kind == discarded })
+	steps = slices.DeleteFunc(steps, func(s register.KeyStep) bool { return s.Kind == discarded })
 	register.Sort(steps)
 	return Steps{Steps: steps, Values: s.Ops + 1}
 }
 
 // applyStep applies a step to the register and fills in its arguments and result. kind is an index
 // into Shape.Mix. state is the value of the register, and last is the highest value written so far.
-func applyStep(r *rand.Rand, st *register.Step, kind int, a effect, state, last *register.Value) {
+func applyStep(r *rand.Rand, st *register.KeyStep, kind int, a effect, state, last *register.Value) {
 	takesEffect := a.at != register.Never
 	expect := *state
 	if r.IntN(3) == 0 {
@@ -242,7 +242,7 @@ func (h Steps) String() string {
 	return b.String()
 }
 
-func describeStep(s *register.Step) string {
+func describeStep(s *register.KeyStep) string {
 	name := func(v register.Value) string {
 		if v == register.Absent {
 			return "absent"
