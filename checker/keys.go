@@ -24,7 +24,7 @@ var narrowLimits = frontier.Limits{Width: 10_000, Work: 5_000_000}
 // skippedKey is the reason reported for a key that checkKeys skipped.
 const skippedKey = "search skipped: the key is expensive to check, and a violation was already found"
 
-// checkKeys returns the results of n keys, with nil for a key that passed without a remark. Each
+// checkKeys returns the results of n keys, with nil for a key that passed without a note. Each
 // goroutine calls worker once to obtain its own KeyCheck.
 //
 // It checks in two rounds, so that one violation among many keys is found quickly. The first round

@@ -352,7 +352,7 @@ const (
 	inProgressNote       = "still in progress when the violation occurred"
 )
 
-// note returns a remark about which part of o matters in a counterexample, or "" if the whole
+// note returns the part of o that matters in a counterexample, or "" if the whole
 // operation matters.
 func (k *keyHistory) note(st *step, o *Op) string {
 	switch {

@@ -43,7 +43,7 @@ func Worst(a, b Verdict) Verdict { return slices.MinFunc([]Verdict{a, b}, Compar
 // Result is the result of a check.
 type Result struct {
 	Verdict Verdict
-	// Reasons explains why the verdict is not OK. It may also hold remarks.
+	// Reasons explains why the verdict is not OK. It may also hold notes.
 	Reasons []string
 	// Totals lists those of the reasons that only count violations. Several checks may see one failure
 	// and count it in their own units, so a report omits them.

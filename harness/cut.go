@@ -14,7 +14,7 @@ import (
 // A cut avoids all of that. The run keeps its whole configuration, and only this file acts on
 // Config.CutAt. Up to that time, the run therefore has exactly the events of the uncut one.
 
-// Times holds the moments of a run, on its own clock, to which shrinking relates its steps. A moment
+// Times holds the times of a run, on its own clock, to which shrinking relates its steps. A time
 // that the run has not reached is 0.
 type Times struct {
 	// FaultsStart is the start of the fault phase, from which the times of the plan count.

@@ -33,7 +33,7 @@ const (
 	deletesNeedAll    quirk = "deletes need all nodes"
 	rangeNeedsAll     quirk = "some keys need all nodes"
 	rangeHangs        quirk = "some keys time out while a node is down"
-	trickles          quirk = "serves one request in eight while a node is down"
+	servesRarely      quirk = "serves one request in eight while a node is down"
 	isFlaky           quirk = "always rejects one request in four"
 	stopsAtTransfer   quirk = "neither serves nor leads after a transfer"
 	hidesLeader       quirk = "serves without a leader after a transfer"
@@ -145,7 +145,7 @@ func (c *replicatedClient) reach(kind checker.OpKind, key string) error {
 		deletesNeedAll:  kind == checker.Delete && isDegraded,
 		rangeNeedsAll:   key >= "kc" && isDegraded,
 		rangeHangs:      key >= "kc" && isDegraded,
-		trickles:        isDegraded && c.p.Rand().IntN(8) > 0,
+		servesRarely:    isDegraded && c.p.Rand().IntN(8) > 0,
 		isFlaky:         c.p.Rand().IntN(4) == 0,
 		stopsAtTransfer: s.transfers > 0,
 	}
@@ -205,7 +205,7 @@ func TestPartialHealing(t *testing.T) {
 		deletesNeedAll:   "healthy majority does not serve",
 		rangeNeedsAll:    "healthy majority does not serve",
 		rangeHangs:       "healthy majority does not serve",
-		trickles:         "healthy majority does not serve",
+		servesRarely:     "healthy majority does not serve",
 		stopsAtTransfer:  "healthy majority does not serve",
 		ignoresTransfers: "leader transfers keep failing",
 		fillsUpForever:   "healthy majority does not serve",

@@ -36,10 +36,10 @@ const (
 	// Of the requests that have failed before a probing, it repeats the earlierRepeatsMax that have failed
 	// most often, and as many of the latest. Faults leave hundreds.
 	earlierRepeatsMax = 8
-	// A kind of request that rarely succeeds is repeated once it has failed trickleFailuresMin times, and
-	// trickleSpeedup times as often as others.
-	trickleFailuresMin = 4
-	trickleSpeedup     = 4
+	// A kind of request that rarely succeeds is repeated once it has failed partialFailuresMin times, and
+	// partialSpeedup times as often as others.
+	partialFailuresMin = 4
+	partialSpeedup     = 4
 )
 
 // request identifies what a probe sends.
@@ -55,8 +55,8 @@ type probe struct {
 	request
 	// isRepeat is set for a pending request. Any other probe is sent once.
 	isRepeat bool
-	// isTrickle is set for a repeat that needs several consecutive successes.
-	isTrickle bool
+	// isPartial is set for a repeat that needs several consecutive successes.
+	isPartial bool
 	// lane is nil for a repeat.
 	lane *lane
 	// after, unless it is nil, must be settled before the probe is sent.
@@ -195,13 +195,13 @@ func (pr *probing) repeat(pending []availability.Request, now world.Time) {
 	}
 	for _, r := range pr.choose(pending) {
 		if !slices.ContainsFunc(pr.open, func(p *probe) bool { return p.isRepeat && p.request == requestOf(r) }) {
-			pr.addRepeat(&probe{request: requestOf(r), isRepeat: true, isTrickle: isTrickle(r)})
+			pr.addRepeat(&probe{request: requestOf(r), isRepeat: true, isPartial: isPartial(r)})
 		}
 	}
 }
 
-// isTrickle reports whether one success does not settle a pending request.
-func isTrickle(r availability.Request) bool { return r.Trickle && r.Failures >= trickleFailuresMin }
+// isPartial reports whether one success does not settle a pending request.
+func isPartial(r availability.Request) bool { return r.Partial && r.Failures >= partialFailuresMin }
 
 // choose returns the pending requests that need a repeat. Only its first call samples the earlier ones.
 func (pr *probing) choose(pending []availability.Request) (chosen []availability.Request) {
@@ -209,10 +209,10 @@ func (pr *probing) choose(pending []availability.Request) (chosen []availability
 	for _, r := range pending {
 		switch result, isClosed := pr.closed[requestOf(r)]; {
 		case r.FailedAt < pr.since || slices.Contains(pr.faulty, r.Node):
-		case isClosed && (result == workloads.ProbeImpossible || !isTrickle(r)):
+		case isClosed && (result == workloads.ProbeImpossible || !isPartial(r)):
 		case r.FailedAt < pr.began:
 			earlier = append(earlier, r)
-		case r.FailedAt <= pr.coveredAt || isTrickle(r):
+		case r.FailedAt <= pr.coveredAt || isPartial(r):
 			chosen = append(chosen, r)
 		}
 	}
@@ -246,7 +246,7 @@ func (pr *probing) note(p *probe, result workloads.ProbeResult) {
 	case !p.isRepeat:
 		p.settled = true
 	case result == workloads.ProbeFailed:
-	case result == workloads.ProbeServed && p.isTrickle && p.successes < availability.SuccessesToSettle:
+	case result == workloads.ProbeServed && p.isPartial && p.successes < availability.SuccessesToSettle:
 	default:
 		p.settled = true
 		pr.closed[p.request] = result
@@ -307,8 +307,8 @@ func (p *prober) Send(c *workloads.Ctx) {
 		return
 	}
 	due := c.Proc.Now().Add(pr.interval)
-	if current.isTrickle {
-		due = c.Proc.Now().Add(pr.interval / trickleSpeedup)
+	if current.isPartial {
+		due = c.Proc.Now().Add(pr.interval / partialSpeedup)
 	}
 	result := p.traffic.Load.SendProbe(c, current.Probe)
 	pr.note(current, result)

@@ -58,7 +58,7 @@ func TestRepeatsAreBounded(t *testing.T) {
 	pending[50].FailedAt = 2 * second
 	pr.repeat(pending, 2*second)
 	require.Empty(t, pr.open)
-	pending[0].Trickle, pending[0].Failures = true, trickleFailuresMin
+	pending[0].Partial, pending[0].Failures = true, partialFailuresMin
 	pr.repeat(pending, 2*second)
 	require.Len(t, pr.open, 1)
 }

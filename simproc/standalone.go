@@ -16,21 +16,21 @@ import (
 //   - The pauses of Command.GoroutinePauses last at most 1 ms. Together they take at most a quarter
 //     of any period, plus 3 ms. With odds above 1,000, a pause only lets the other goroutines run.
 type Standalone struct {
-	// Confined ends the process, with the remark SharedFile, before it changes a file outside of
+	// Confined ends the process, with the notice SharedFile, before it changes a file outside of
 	// Config.Dir. It does not affect the process until then.
 	Confined bool
-	// OnRemark is called for each remark, before the end of its turn. It is required.
-	OnRemark func(Remark)
+	// OnNotice is called for each notice, before the end of its turn. It is required.
+	OnNotice func(Notice)
 }
 
-// RemarkKind is the kind of a Remark.
-type RemarkKind int
+// NoticeKind is the kind of a Notice.
+type NoticeKind int
 
-// The kinds of remarks. The runtime's overlay shares these values.
+// The kinds of notices. The runtime's overlay shares these values.
 const (
 	// TestFailed is the first failure of a Go test. The subject is the name of the test or subtest,
 	// and the text is the last line that the goroutine has logged through package testing.
-	TestFailed RemarkKind = iota + 1
+	TestFailed NoticeKind = iota + 1
 	// Exiting precedes an exit, a fatal panic or a fatal error of the runtime.
 	Exiting
 	// Lacking is a request for a feature that the simulated machine lacks, which is the subject. The
@@ -47,12 +47,12 @@ const (
 	TestSkipped
 )
 
-// FailureFunction is the function that a process calls after the remarks TestFailed and Exiting.
+// FailureFunction is the function that a process calls after the notices TestFailed and Exiting.
 const FailureFunction = "runtime.simFailedHere"
 
-// A Remark is an event within a standalone process.
-type Remark struct {
-	Kind RemarkKind
+// A Notice is an event within a standalone process.
+type Notice struct {
+	Kind NoticeKind
 	// At is the time on the clock of World.Now.
 	At time.Duration
 	// Subject and Text depend on the kind. Text has at most 64 KiB.
@@ -74,16 +74,16 @@ func (s *Standalone) setting(dir string) string {
 	return "SIM_STANDALONE=" + confined + dir + "/"
 }
 
-// noteRemark passes the report of a remark to Standalone.OnRemark. Its data is:
+// deliverNotice passes the report of a notice to Standalone.OnNotice. Its data is:
 //
 //	[8] kind [8] time [8] size of the subject [8] size of the text, subject, text, stack
-func (n *Node) noteRemark(data []byte) {
+func (n *Node) deliverNotice(data []byte) {
 	const words = 4
 	word := func(i int) int64 { return int64(binary.LittleEndian.Uint64(data[8*i:])) }
 	texts := string(data[8*words:])
 	textStart, stackStart := word(2), word(2)+word(3)
-	n.command.Standalone.OnRemark(Remark{
-		Kind:    RemarkKind(word(0)),
+	n.command.Standalone.OnNotice(Notice{
+		Kind:    NoticeKind(word(0)),
 		At:      time.Duration(word(1) - epoch),
 		Subject: texts[:textStart],
 		Text:    texts[textStart:stackStart],

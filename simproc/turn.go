@@ -24,8 +24,8 @@ const (
 	timerDelay = 3
 	// timerVisit marks a report that describes a Visit, and needs a response.
 	timerVisit = 5
-	// timerRemark marks a report that describes a Remark.
-	timerRemark = 6
+	// timerNotice marks a report that describes a Notice.
+	timerNotice = 6
 )
 
 // The sizes of the headers of a turn and of a report, in bytes. In both, the second word is the
@@ -104,8 +104,8 @@ func (n *Node) awaitEndOfTurn(head []byte) ([]byte, error) {
 			n.noteDelay(data)
 		case timerVisit:
 			n.respondToVisit(data)
-		case timerRemark:
-			n.noteRemark(data)
+		case timerNotice:
+			n.deliverNotice(data)
 		default:
 			return data, nil
 		}

@@ -186,9 +186,9 @@ type Request struct {
 	FailedAt world.Time
 	// Failures is the number of attempts that have failed.
 	Failures int
-	// Trickle is set if most requests of the kind fail, on any key. It then takes SuccessesToSettle
+	// Partial is set if most requests of the kind fail, on any key. It then takes SuccessesToSettle
 	// consecutive successes to settle them, and many more failures to show a violation.
-	Trickle bool
+	Partial bool
 }
 
 // Check judges the availability of a system. It takes time linear in the number of operations, and

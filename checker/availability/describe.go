@@ -28,7 +28,7 @@ func (j *judge) violation(outages []outage) *checker.Violation {
 	from, last := o.requests[0].invoked, o.last()
 	failures := xslices.Filter(o.requests, func(r *request) bool { return !r.succeeded })
 	amount := "no"
-	if o.isTrickle {
+	if o.isPartial {
 		amount = "almost no"
 	}
 	subject := phrase.Format("%s %s%s", amount, o.kind, j.describeScope(failures))
@@ -82,7 +82,7 @@ func witnessesOf(o outage, failures []*request) (witnesses []checker.Op) {
 // narrowness orders classes from the one that tells a reader the most.
 func (c class) narrowness() int {
 	switch {
-	case c.isTrickle:
+	case c.isPartial:
 		return 4
 	case c.key != nil && c.node != 0:
 		return 3

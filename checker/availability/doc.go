@@ -10,7 +10,8 @@
 //  1. One pass over each history finds the streaks of failures in each class of requests. A class is
 //     a kind of request, either on one key or on all, and either through one node or through all
 //     (streak.go).
-//  2. The record of faults gives the periods in which a class had to be served (health.go, duty.go).
+//  2. The record of faults gives the periods in which a class had to be served (health.go,
+//     requirement.go).
 //  3. A streak is a violation if it outlasts the limit within one such period (judge.go).
 //
 // For example, n1 of three nodes is killed at 10 s, and the limit is 12 s. Deletes of the key k fail

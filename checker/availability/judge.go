@@ -25,8 +25,8 @@ const (
 	// coincide by chance, for example in conflicts, so it otherwise needs promptFailuresMin.
 	failuresMin       = 3
 	promptFailuresMin = 16
-	// A trickle needs trickleFailuresMin failures after the limit has passed.
-	trickleFailuresMin = 40
+	// A partial outage needs partialFailuresMin failures after the limit has passed.
+	partialFailuresMin = 40
 )
 
 // judge compares streaks with the record of faults.
@@ -96,14 +96,14 @@ func (j *judge) examine(st *streak) {
 		return
 	}
 
-	d := j.dutyOf(st, from)
+	req := j.requirementOf(st, from)
 	var excuse string
 	rest := st.requests
-	for _, sp := range d.spans(from, to) {
+	for _, sp := range req.spans(from, to) {
 		excuse = cmp.Or(excuse, sp.excuse, sp.loss)
 		var counted []*request
 		for ; len(rest) > 0 && rest[0].invoked < sp.to; rest = rest[1:] {
-			if reason := cmp.Or(sp.excuse, d.excuseFor(rest[0])); reason == "" {
+			if reason := cmp.Or(sp.excuse, req.excuseFor(rest[0])); reason == "" {
 				counted = append(counted, rest[0])
 			} else {
 				excuse = cmp.Or(excuse, reason)
@@ -112,7 +112,7 @@ func (j *judge) examine(st *streak) {
 		if mayBeLongest {
 			j.measure(st.class, counted)
 		}
-		if evidence := j.findEvidence(st.class, counted, d.candidates); evidence != nil {
+		if evidence := j.findEvidence(st.class, counted, req.candidates); evidence != nil {
 			j.outages = append(j.outages, outage{class: st.class, requests: evidence})
 			needsExcuse = false
 		}
@@ -201,8 +201,8 @@ func (e *evidence) add(r *request) {
 
 // suffices reports whether the requests are numerous enough, and have outlasted the limit.
 func (e *evidence) suffices(c class) bool {
-	if c.isTrickle {
-		return e.lateFailures >= trickleFailuresMin && e.lateFailures > successWeight*e.lateSuccesses
+	if c.isPartial {
+		return e.lateFailures >= partialFailuresMin && e.lateFailures > successWeight*e.lateSuccesses
 	}
 	hasWaited := e.failures >= failuresMin && e.waited >= e.limit/2
 	return e.lateFailures > 0 && (hasWaited || e.failures >= promptFailuresMin)
@@ -227,13 +227,13 @@ func (j *judge) measure(c class, failures []*request) {
 // keys needs no entry, because the key of its last failure has one.
 func (j *judge) addPending(st *streak) {
 	r := st.recentFailure()
-	if r == nil || (st.key == nil && !st.isTrickle) {
+	if r == nil || (st.key == nil && !st.isPartial) {
 		return
 	}
-	if !st.isPromised() && (st.isTrickle || !(j.isUnanswered(r) || j.mayBeWarmingUp(st))) {
+	if !st.isPromised() && (st.isPartial || !(j.isUnanswered(r) || j.mayBeWarmingUp(st))) {
 		return
 	}
-	if j.dutyOf(st, checker.Never).excuseAt(checker.Never) != "" {
+	if j.requirementOf(st, checker.Never).excuseAt(checker.Never) != "" {
 		return
 	}
 	// Clients keep failing at a node that is still absent, which gives no reason to try the others.
@@ -247,7 +247,7 @@ func (j *judge) addPending(st *streak) {
 		Key:      r.key,
 		Node:     st.node,
 		FailedAt: r.invoked,
-		Trickle:  st.isTrickle,
+		Partial:  st.isPartial,
 		Failures: xslices.Count(st.requests, func(r *request) bool { return !r.succeeded }),
 	})
 }
@@ -306,13 +306,13 @@ func (j *judge) result() Result {
 func (j *judge) countEnforced(property *checker.Property) (times uint64) {
 	periods := j.timeline.periods
 	hadImpairments := periods[len(periods)-1].wasImpaired
-	d := duty{timeline: j.timeline, failover: j.promise.Failover, groups: j.groups}
+	req := requirement{timeline: j.timeline, failover: j.promise.Failover, groups: j.groups}
 	for i, successes := range j.successes {
 		switch p := &periods[i]; {
 		case successes == 0 || p.property() != property:
 		case property == &Recovery || !hadImpairments:
 			times += successes
-		case p.isImpaired && j.promise.Failover == Promised && d.excuseAt(p.from) == "":
+		case p.isImpaired && j.promise.Failover == Promised && req.excuseAt(p.from) == "":
 			times += successes
 		}
 	}
@@ -326,7 +326,7 @@ func distinctRequests(requests []Request) []Request {
 	})
 	seen := map[Request]bool{}
 	return slices.DeleteFunc(requests, func(r Request) bool {
-		r.FailedAt, r.Failures, r.Trickle = 0, 0, false
+		r.FailedAt, r.Failures, r.Partial = 0, 0, false
 		isDuplicate := seen[r]
 		seen[r] = true
 		return isDuplicate

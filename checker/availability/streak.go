@@ -8,13 +8,15 @@ import (
 )
 
 const (
-	// A trickle continues while its score is positive. A failure adds 1, and a success subtracts
-	// successWeight, so the score grows if over three quarters of the requests fail. This is Page's
-	// cumulative sum ("Continuous inspection schemes", 1954).
+	// A partial outage is one in which a few requests still succeed. It continues while its score is
+	// positive. A failure adds 1, and a success subtracts successWeight, so the score grows if over
+	// three quarters of the requests fail. This is Page's cumulative sum ("Continuous inspection
+	// schemes", 1954).
 	successWeight = 3
-	// scoreMax bounds the score, so that a trickle ends soon after a long outage.
+	// scoreMax bounds the score, so that a partial outage ends soon after a long total one.
 	scoreMax = 60
-	// SuccessesToSettle is the number of consecutive successes after which a trickle is not pending.
+	// SuccessesToSettle is the number of consecutive successes after which the request of a partial
+	// outage is no longer pending.
 	SuccessesToSettle = 3
 )
 
@@ -25,17 +27,17 @@ type class struct {
 	key *keyState
 	// node is the node to which the clients are bound, or 0 for all.
 	node world.NodeID
-	// isTrickle is set if a rare success does not end a streak of the class.
-	isTrickle bool
+	// isPartial is set if a rare success does not end a streak of the class.
+	isPartial bool
 }
 
-// streak is a sequence of requests of one class that begins with a failure. Only that of a trickle
-// includes successes.
+// streak is a sequence of requests of one class that begins with a failure. Only that of a partial
+// outage includes successes.
 type streak struct {
 	class
 	// requests is in the order of the invocations.
 	requests []*request
-	// score is that of a trickle.
+	// score is that of a partial outage.
 	score int
 }
 
@@ -124,7 +126,7 @@ func (s *service) addFailure(r *request) {
 		extend(&k.open, class{service: s, key: k, node: r.through}, r)
 	}
 	if !r.mayConflict() {
-		extend(&s.open, class{service: s, node: r.through, isTrickle: true}, r)
+		extend(&s.open, class{service: s, node: r.through, isPartial: true}, r)
 	}
 }
 
@@ -162,7 +164,7 @@ func (t *tracker) endStreaks(open *[]*streak, r *request) {
 		if st.node != 0 && st.node != r.through {
 			return false
 		}
-		if st.isTrickle && st.score > successWeight {
+		if st.isPartial && st.score > successWeight {
 			st.score -= successWeight
 			st.requests = append(st.requests, new(*r))
 			return false

@@ -169,7 +169,7 @@ func (f *File) checkRegisters(h checker.Operations, opts checker.Options) checke
 }
 
 // checkCollections checks a history of lists, sets or counters. If a set or a counter fails, it
-// adds a remark if the history satisfies -consistency=eventual.
+// adds a note if the history satisfies -consistency=eventual.
 func (f *File) checkCollections(model *Model, h checker.Operations, opts checker.Options) (checker.Result, error) {
 	check := func() (checker.Result, error) { return model.Check(h, "", opts) }
 	if opts.Reads == checker.EventualReads {

@@ -361,7 +361,7 @@ func (f *File) checkSuspects(m *Model, h checker.Operations, opts checker.Option
 		packer.Add(&o)
 	}
 
-	// The copy keeps the remarks of the second check out of the result.
+	// The copy keeps the notes of the second check out of the result.
 	scratch := *f
 	scratch.unchecked = nil
 	scratch.Try = nil

@@ -44,7 +44,7 @@ func validateTransfer(o *checker.Op) error {
 // checkBank checks that every read has the same total, which takes linear time, and then searches
 // for a linearization.
 //
-// A negative balance is not a violation, and only yields a remark.
+// A negative balance is not a violation, and only yields a note.
 func checkBank(k *keyHistory) *violation {
 	var overdrawn *checker.Op
 	reads := xslices.Filter(k.ops, isGet)

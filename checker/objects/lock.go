@@ -13,7 +13,7 @@ import (
 // acquired it.
 
 // checkMutex checks mutual exclusion, and then the fencing tokens. Lowering the verdict to OK only
-// adds a remark, such as a hint that another model would fit.
+// adds a note, such as a hint that another model would fit.
 func checkMutex(k *keyHistory) *violation {
 	wrong, invoked := semaphoreModel(1).firstWrong(k, k.ops)
 	if wrong != nil {
@@ -80,7 +80,7 @@ func firstNotIncreasing(ops []*checker.Op) (highest, o *checker.Op) {
 }
 
 // foreignRelease returns the first release by a client that cannot have held the lock, or nil. The
-// model allows such a release, so it yields only a remark.
+// model allows such a release, so it yields only a note.
 func (k *keyHistory) foreignRelease() *checker.Op {
 	held := map[int]int{} // possible acquisitions that each client has not released
 	for _, o := range k.ops {

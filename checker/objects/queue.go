@@ -142,11 +142,11 @@ func (c *content) checkEmptyReads() *violation {
 	}
 	// The container can become empty only when a value is removed.
 	removals := slices.Concat(left, c.unknownRemovals, []world.Time{c.firstUnknownDrain})
-	moments := xslices.Filter(removals, func(t world.Time) bool { return t != checker.Never && mayBeEmpty(t) })
-	slices.Sort(moments)
+	emptyTimes := xslices.Filter(removals, func(t world.Time) bool { return t != checker.Never && mayBeEmpty(t) })
+	slices.Sort(emptyTimes)
 	for _, o := range c.emptyReads {
-		next, _ := slices.BinarySearch(moments, o.Invoke)
-		if !mayBeEmpty(o.Invoke) && (next == len(moments) || moments[next] > o.Return) {
+		next, _ := slices.BinarySearch(emptyTimes, o.Invoke)
+		if !mayBeEmpty(o.Invoke) && (next == len(emptyTimes) || emptyTimes[next] > o.Return) {
 			return c.emptyReadViolation(o)
 		}
 	}

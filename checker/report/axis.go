@@ -57,7 +57,7 @@ func (p *timelineData) packFolds(d *Data, opening timeRange) {
 	slices.SortFunc(p.Folds, func(a, b fold) int { return cmp.Compare(a.From, b.From) })
 }
 
-// eventfulPeriods returns the periods that are never folded: the workload, the violations, and the moments
+// eventfulPeriods returns the periods that are never folded: the workload, the violations, and the times
 // at which a fault under load begins or ends. Without stages, all operations belong to the workload.
 func eventfulPeriods(d *Data) (all []timeRange) {
 	ops := d.ops()

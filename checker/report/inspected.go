@@ -108,8 +108,8 @@ func (d *Data) Locations() []string {
 	return xslices.Map(waiting, WaitingGroup.String)
 }
 
-// A Moment is a point of a run at which a debugger can stop.
-type Moment struct {
+// A StopPoint is a point of a run at which a debugger can stop.
+type StopPoint struct {
 	// At is the time on the run's clock.
 	At world.Time
 	// Node is the name of the node that is most concerned, or "" if the run has no nodes.
@@ -118,27 +118,27 @@ type Moment struct {
 	Crash bool
 }
 
-// StepMoment returns the start of the step with the given number in the report. The error completes a
+// StopAtStep returns the start of the step with the given number in the report. The error completes a
 // sentence about the number.
-func (d *Data) StepMoment(number int) (Moment, error) {
+func (d *Data) StopAtStep(number int) (StopPoint, error) {
 	if len(d.Violations) == 0 {
-		return Moment{}, fmt.Errorf("is no step, because the verdict was %s", d.Verdict)
+		return StopPoint{}, fmt.Errorf("is no step, because the verdict was %s", d.Verdict)
 	}
 	steps, _ := listSteps(d)
 	if number < 1 || number > len(steps) {
-		return Moment{}, fmt.Errorf("is no step of the report, which has steps 1 to %d", len(steps))
+		return StopPoint{}, fmt.Errorf("is no step of the report, which has steps 1 to %d", len(steps))
 	}
 	s := steps[number-1]
 	if s.from == 0 {
-		return Moment{}, fmt.Errorf("is a step without a time")
+		return StopPoint{}, fmt.Errorf("is a step without a time")
 	}
-	return Moment{At: s.from, Node: d.serverName(cmp.Or(s.node, d.failedNode()))}, nil
+	return StopPoint{At: s.from, Node: d.serverName(cmp.Or(s.node, d.failedNode()))}, nil
 }
 
-// FailureMoment returns the moment just before the first violation: the invocation of its wrong
+// StopAtFailure returns the point just before the first violation: the invocation of its wrong
 // operation, or else its detection. Its time is 0 if the run has neither.
-func (d *Data) FailureMoment() Moment {
-	m := Moment{Node: d.serverName(d.failedNode())}
+func (d *Data) StopAtFailure() StopPoint {
+	m := StopPoint{Node: d.serverName(d.failedNode())}
 	if len(d.Violations) == 0 {
 		return m
 	}
@@ -154,12 +154,12 @@ func (d *Data) FailureMoment() Moment {
 	return m
 }
 
-// FirstMoment returns the start of the first step that has a time. It returns FailureMoment if no
+// StopAtFirstStep returns the start of the first step that has a time. It returns StopAtFailure if no
 // step precedes that.
-func (d *Data) FirstMoment() Moment {
-	failure := d.FailureMoment()
+func (d *Data) StopAtFirstStep() StopPoint {
+	failure := d.StopAtFailure()
 	for number := 1; number <= stepsMax; number++ {
-		if m, err := d.StepMoment(number); err == nil && m.At < failure.At {
+		if m, err := d.StopAtStep(number); err == nil && m.At < failure.At {
 			return m
 		}
 	}

@@ -59,9 +59,9 @@ type reportStep struct {
 	ops []int
 	// essence describes those operations if they are only a part of the request, and is "" otherwise.
 	essence string
-	// remark is the checker's note on the first of them, such as its line in a file, or "".
-	remark string
-	// excerpt replaces remark for a scan. It is the part of the response that matters.
+	// annotation is the checker's note on the first of them, such as its line in a file, or "".
+	annotation string
+	// excerpt replaces annotation for a scan. It is the part of the response that matters.
 	excerpt string
 
 	// Number counts from 1.
@@ -392,7 +392,7 @@ func (l *stepList) operationSteps() []reportStep {
 		if o.Kind == checker.Scan {
 			s.excerpt = cmp.Or(s.excerpt, itemAt(l.v.Notes, i))
 		} else {
-			s.remark = cmp.Or(s.remark, itemAt(l.v.Notes, i))
+			s.annotation = cmp.Or(s.annotation, itemAt(l.v.Notes, i))
 		}
 		if o.Region != 0 {
 			s.addNote(fmt.Sprintf("region %d, term %d, index %d", o.Region, o.Term, o.ApplyIndex))

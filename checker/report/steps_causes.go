@@ -94,8 +94,8 @@ type ranking struct {
 	serving []world.NodeID
 	// holders lists the nodes that have held the failed keys. It is empty if they are unknown.
 	holders []world.NodeID
-	// moments holds the times near which a cause is likeliest.
-	moments []timeRange
+	// focalTimes holds the times near which a cause is likeliest.
+	focalTimes []timeRange
 	// period extends from the first step of the counterexample to the onset of the violation.
 	period timeRange
 }
@@ -104,7 +104,7 @@ type ranking struct {
 func newRanking(l *stepList) *ranking {
 	r := &ranking{stepList: l, focus: NewFocus(l.v, l.d.Ranges), period: onset(l.v)}
 	r.serving = slices.Clone(r.focus.Failed.Nodes)
-	r.moments = []timeRange{instant(r.period.to)}
+	r.focalTimes = []timeRange{instant(r.period.to)}
 	for _, s := range l.steps {
 		r.serving = append(r.serving, s.nodes...)
 		if s.from == 0 || s.from > r.period.to {
@@ -114,7 +114,7 @@ func newRanking(l *stepList) *ranking {
 		if s.to == Open {
 			s.to = s.from
 		}
-		r.moments = append(r.moments, s.timeRange)
+		r.focalTimes = append(r.focalTimes, s.timeRange)
 	}
 	for _, held := range l.d.Ranges {
 		if r.focus.covers(held) && held.From <= l.end {
@@ -142,8 +142,8 @@ func (r *ranking) rateTime(during timeRange) (rating float64) {
 	} else if r.stage.Kind == AfterStage && during.from >= r.stage.From {
 		rating = possible // that step began on a healthy system
 	}
-	for _, moment := range r.moments {
-		distance := moment.distance(during).Seconds() / halfRatingDistance.Seconds()
+	for _, focal := range r.focalTimes {
+		distance := focal.distance(during).Seconds() / halfRatingDistance.Seconds()
 		rating = max(rating, likely/(1+distance))
 	}
 	if len(r.v.Ops) > 1 && during.to < r.period.from {

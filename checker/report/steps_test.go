@@ -293,11 +293,11 @@ func TestLongFaultGetsASecondLine(t *testing.T) {
 func TestLongRequestLineKeepsWhatMatters(t *testing.T) {
 	t.Parallel()
 	s := reportStep{Kind: stepRequest, Actor: "c1", Code: `cas k from "old" to "new"`, Result: "swapped"}
-	s.remark = "its condition is irrelevant to the violation"
+	s.annotation = "its condition is irrelevant to the violation"
 	require.Equal(t, `c1: cas k from "old" to "new" → swapped`, s.line(60))
-	require.Contains(t, s.line(100), s.remark)
+	require.Contains(t, s.line(100), s.annotation)
 
-	s.remark = "line 7"
+	s.annotation = "line 7"
 	s.Result = "failed: " + strings.Repeat("retried; ", 20) + "no leader"
 	require.Regexp(t, `"new" → failed.*….*no leader \(line 7\)$`, s.line(80))
 	require.Len(t, []rune(s.line(80)), 80)

@@ -13,8 +13,8 @@ import (
 // wrongMark follows the wrong response in a line of text.
 const wrongMark = "  ← WRONG"
 
-// shortRemarkMax is the length up to which a remark, such as a line number, is never omitted.
-const shortRemarkMax = 24
+// shortAnnotationMax is the length up to which an annotation, such as a line number, is never omitted.
+const shortAnnotationMax = 24
 
 // StepLines returns the steps of the first violation for a terminal, with the numbers that they have in
 // the page. Each is one line of at most width characters, except for a long fault or failure. It returns
@@ -88,7 +88,7 @@ func (s reportStep) line(width int) string {
 }
 
 // requestLine is like line, for a request. A long call leaves half of the width to the response.
-// A remark that is longer than shortRemarkMax appears only if it displaces neither of them.
+// An annotation that is longer than shortAnnotationMax appears only if it displaces neither of them.
 func (s reportStep) requestLine(width int) string {
 	mark := ""
 	if s.Wrong {
@@ -97,11 +97,11 @@ func (s reportStep) requestLine(width int) string {
 	width -= utf8.RuneCountInString(mark)
 	call := printable(s.Actor + ": " + s.Code)
 	response := " → " + printable(cmp.Or(s.excerpt, s.Result))
-	remark := " (" + printable(s.remark) + ")"
-	hasRoom := len(s.remark) <= shortRemarkMax || utf8.RuneCountInString(call+response+remark) <= width
-	if hasRoom && !strings.Contains(s.Result, s.remark) {
-		mark = remark + mark
-		width -= utf8.RuneCountInString(remark)
+	annotation := " (" + printable(s.annotation) + ")"
+	hasRoom := len(s.annotation) <= shortAnnotationMax || utf8.RuneCountInString(call+response+annotation) <= width
+	if hasRoom && !strings.Contains(s.Result, s.annotation) {
+		mark = annotation + mark
+		width -= utf8.RuneCountInString(annotation)
 	}
 	if s.essence != "" && utf8.RuneCountInString(call+response) > width {
 		return phrase.Clip(printable(s.Actor+": … "+s.essence), width) + mark

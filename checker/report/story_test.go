@@ -161,15 +161,15 @@ func TestAppendSeconds(t *testing.T) {
 	}
 }
 
-func TestMoments(t *testing.T) {
+func TestStopPoints(t *testing.T) {
 	t.Parallel()
 	d, _ := twoLeaders()
-	require.Equal(t, d.Violations[0].At, d.FailureMoment().At)
-	first, err := d.StepMoment(1)
+	require.Equal(t, d.Violations[0].At, d.StopAtFailure().At)
+	first, err := d.StopAtStep(1)
 	require.NoError(t, err)
-	require.Equal(t, Moment{At: at(300), Node: "s1"}, first)
-	require.Equal(t, first, d.FirstMoment())
-	_, err = d.StepMoment(99)
+	require.Equal(t, StopPoint{At: at(300), Node: "s1"}, first)
+	require.Equal(t, first, d.StopAtFirstStep())
+	_, err = d.StopAtStep(99)
 	require.ErrorContains(t, err, "which has steps 1 to")
 }
 

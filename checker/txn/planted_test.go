@@ -140,8 +140,8 @@ var plantedBugs = []testutil.PlantedBug{
 	},
 	{
 		File:     "edges.go",
-		Original: "g.add(moment, next)",
-		Planted:  "if planted(N, true, false) { g.add(moment, next) }",
+		Original: "g.add(timeNode, next)",
+		Planted:  "if planted(N, true, false) { g.add(timeNode, next) }",
 	},
 	{
 		File:     "edges.go",

@@ -60,12 +60,12 @@ type checkJSON struct {
 	Holds []txn.Level `json:"holds,omitempty"`
 }
 
-// remarks returns the warnings, the parts of the file that were not checked, and the reasons.
-func (r *checkJSON) remarks() []string {
+// notes returns the warnings, the parts of the file that were not checked, and the reasons.
+func (r *checkJSON) notes() []string {
 	return slices.Concat(r.Warnings, xslices.Map(r.Unchecked, formats.Unchecked.String), r.Reasons)
 }
 
-// print prints the verdict, the remarks and the violations.
+// print prints the verdict, the notes and the violations.
 func (r *checkJSON) print(w io.Writer) {
 	keys := fmt.Sprint(r.Keys, " keys")
 	if r.Keys == 1 {
@@ -81,10 +81,10 @@ func (r *checkJSON) print(w io.Writer) {
 	}
 	fmt.Fprintf(w, "verdict: %s (%s)\n", search.Colored(w, r.Verdict), counts)
 
-	// A remark that repeats the message of a violation is printed only with that violation.
-	for _, remark := range r.remarks() {
-		if !slices.ContainsFunc(r.Violations, func(v checker.Violation) bool { return v.Message == remark }) {
-			fmt.Fprintln(w, remark)
+	// A note that repeats the message of a violation is printed only with that violation.
+	for _, note := range r.notes() {
+		if !slices.ContainsFunc(r.Violations, func(v checker.Violation) bool { return v.Message == note }) {
+			fmt.Fprintln(w, note)
 		}
 	}
 
@@ -142,7 +142,7 @@ func (r *checkJSON) page() report.Data {
 	d := report.Data{
 		Workload:   cmp.Or(r.Consistency, r.Model),
 		Verdict:    r.Verdict,
-		Reasons:    r.remarks(),
+		Reasons:    r.notes(),
 		Totals:     r.totals,
 		Violations: r.Violations,
 		Faults:     r.Faults,

@@ -73,7 +73,7 @@ func (d *Replayer) checkInspectFlags() (err error) {
 
 // chosenMoment returns the moment that the flags select. Without -at, print statements begin with the run, and
 // a debugger stops at the first step of the report, or else just before the failure.
-func (d *Replayer) chosenMoment() (m report.Moment, err error) {
+func (d *Replayer) chosenMoment() (m report.StopPoint, err error) {
 	f := &d.inspect
 	page, err := harness.ReadReportData(d.ReplayPath)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -87,7 +87,7 @@ func (d *Replayer) chosenMoment() (m report.Moment, err error) {
 		page.Nodes = []report.Node{{Name: harness.TestNode}}
 		page.Violations = []checker.Violation{{At: d.recorded.Times.Failure}}
 	}
-	failure := page.FailureMoment()
+	failure := page.StopAtFailure()
 	step, notStep := strconv.Atoi(f.At)
 	at, notTime := time.ParseDuration(f.At)
 	switch {
@@ -97,26 +97,26 @@ func (d *Replayer) chosenMoment() (m report.Moment, err error) {
 	case (f.At == "" || f.At == AtFailure) && failure.At == 0:
 		return m, harness.Usagef("the run in %s has no failure with a known time; choose a time with -at", d.ReplayPath)
 	case f.At == "":
-		m = page.FirstMoment()
+		m = page.StopAtFirstStep()
 	case f.At == AtFailure:
 		m = failure
 	case notStep == nil && step != 0 && d.GoTest != nil:
 		return m, harness.Usagef("-at=%d: a Go test has no steps; for a time, add its unit: -at=%[1]ds", step)
 	case notStep == nil && step != 0:
-		if m, err = page.StepMoment(step); err != nil {
+		if m, err = page.StopAtStep(step); err != nil {
 			return m, harness.Usagef("-at=%d %w; for a time, add its unit: -at=%[1]ds", step, err)
 		}
 	case notTime != nil || at < 0 || (d.recorded.HasRecords() && at.Seconds() > d.recorded.VirtualS):
 		return m, harness.Usagef("-at=%s: want the number of a step, a time from 0s to %.3fs, or %s",
 			f.At, d.recorded.VirtualS, AtFailure)
 	default:
-		m = report.Moment{At: world.Time(at), Node: failure.Node}
+		m = report.StopPoint{At: world.Time(at), Node: failure.Node}
 	}
 	if !f.Debugs {
 		return m, nil
 	}
 	if f.Node != "" && f.Node != m.Node {
-		m = report.Moment{At: m.At, Node: f.Node}
+		m = report.StopPoint{At: m.At, Node: f.Node}
 	}
 	names := xslices.Map(page.Nodes, func(n report.Node) string { return n.Name })
 	switch {

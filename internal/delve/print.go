@@ -254,9 +254,9 @@ func isInvalidCondition(message string) bool {
 	return slices.ContainsFunc(markers, func(marker string) bool { return strings.Contains(message, marker) })
 }
 
-// Wait waits until all processes have exited. It returns the lines in the order of time, and remarks about
+// Wait waits until all processes have exited. It returns the lines in the order of time, and notes about
 // the statements that have printed nothing or not everything. The error is that of an invalid statement.
-func (p *Printer) Wait() (lines []Printed, remarks []string, err error) {
+func (p *Printer) Wait() (lines []Printed, notes []string, err error) {
 	p.following.Wait()
 	slices.SortStableFunc(p.lines, func(a, b Printed) int {
 		if a.Seconds != b.Seconds {
@@ -269,14 +269,14 @@ func (p *Printer) Wait() (lines []Printed, remarks []string, err error) {
 		case !st.found && st.missing != nil:
 			p.err = cmp.Or(p.err, fmt.Errorf("%s: %w", st.Location, st.missing))
 		case st.reached == 0:
-			remarks = append(remarks, st.Location+" was not reached")
+			notes = append(notes, st.Location+" was not reached")
 		case st.reached == reachedMax:
-			remarks = append(remarks, fmt.Sprintf("%s has stopped at %.3f s, after %d executions; begin later with -at",
+			notes = append(notes, fmt.Sprintf("%s has stopped at %.3f s, after %d executions; begin later with -at",
 				st.Location, st.last, reachedMax))
 		case st.printed == 0:
-			remarks = append(remarks, fmt.Sprintf("%s was reached %d times, but its condition never held",
+			notes = append(notes, fmt.Sprintf("%s was reached %d times, but its condition never held",
 				st.Location, st.reached))
 		}
 	}
-	return p.lines, remarks, p.err
+	return p.lines, notes, p.err
 }

@@ -81,7 +81,7 @@ func wordsOf(name string) []string {
 	return strings.FieldsFunc(strings.ToLower(name), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 }
 
-// SuggestNearest returns a remark such as " (the nearest is b)" with the valid name that differs least
+// SuggestNearest returns a note such as " (the nearest is b)" with the valid name that differs least
 // from name, or "" if no name is valid.
 func SuggestNearest(name string, valid []string) string {
 	if len(valid) == 0 {

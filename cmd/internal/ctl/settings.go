@@ -63,7 +63,7 @@ func checkSettingName(name string) error {
 	return harness.Usagef("unknown setting %q %s", name, phrase.SuggestOr(name, valid, "`ordeal ctl settings` lists them"))
 }
 
-// settingNotes returns doctor's remarks on settings, which do not make a cluster unhealthy. v is nil if PD
+// settingNotes returns doctor's notes on settings, which do not make a cluster unhealthy. v is nil if PD
 // has no leader.
 func (inv *invocation) settingNotes(v *daemon.View) []string {
 	if v == nil || v.Rebuilding || v.Outdated {

@@ -80,7 +80,7 @@ func (e *executor) runControls(ctx context.Context, x execution, r *record, s *h
 		return controlResult{}, err
 	}
 	if r.has(simproc.Lacking) {
-		return controlResult{unsupported: describeFeature(r.remarks[simproc.Lacking])}, nil
+		return controlResult{unsupported: describeFeature(r.notices[simproc.Lacking])}, nil
 	}
 
 	limit := realLimit(x, s)

@@ -60,8 +60,8 @@ type execution struct {
 type record struct {
 	// status is the exit status. It is "" if the process was still running at its time limit.
 	status string
-	// remarks holds the first remark of each kind.
-	remarks map[simproc.RemarkKind]simproc.Remark
+	// notices holds the first notice of each kind.
+	notices map[simproc.NoticeKind]simproc.Notice
 	// started names the tests and subtests that have started. skipped has the messages of those that have
 	// then skipped themselves.
 	started []string
@@ -76,19 +76,19 @@ type record struct {
 	traceHash     uint64
 }
 
-// has reports whether the process has made a remark of some kind.
-func (r *record) has(kind simproc.RemarkKind) bool { return r.remarks[kind].Kind == kind }
+// has reports whether the process has made a notice of some kind.
+func (r *record) has(kind simproc.NoticeKind) bool { return r.notices[kind].Kind == kind }
 
-// add records a remark.
-func (r *record) add(remark simproc.Remark) {
+// add records a notice.
+func (r *record) add(notice simproc.Notice) {
 	switch {
 	case r.has(simproc.Unsupported): // all that follows may be its consequence
-	case remark.Kind == simproc.TestStarted:
-		r.started = append(r.started, remark.Subject)
-	case remark.Kind == simproc.TestSkipped:
-		r.skipped[remark.Subject] = remark.Text
-	case !r.has(remark.Kind):
-		r.remarks[remark.Kind] = remark
+	case notice.Kind == simproc.TestStarted:
+		r.started = append(r.started, notice.Subject)
+	case notice.Kind == simproc.TestSkipped:
+		r.skipped[notice.Subject] = notice.Text
+	case !r.has(notice.Kind):
+		r.notices[notice.Kind] = notice
 	}
 }
 
@@ -114,7 +114,7 @@ func (x execution) perform(ctx context.Context) (_ *record, err error) {
 	n := w.AddNode(harness.TestNode)
 	n.SetClock(time.Duration(seed % uint64(clockOffsetMax)))
 
-	r := &record{remarks: map[simproc.RemarkKind]simproc.Remark{}, skipped: map[string]string{}, output: output{now: w.Now}}
+	r := &record{notices: map[simproc.NoticeKind]simproc.Notice{}, skipped: map[string]string{}, output: output{now: w.Now}}
 	command := x.command(r)
 	// The attempts of a case keep the odds, because they differ only in their second seeds.
 	command.GoroutinePauses = xrand.Pick(rand.New(rand.NewPCG(x.Seed, nameHash)), pauseOdds...)
@@ -126,7 +126,7 @@ func (x execution) perform(ctx context.Context) (_ *record, err error) {
 		err = x.await(ctx, w, n, r)
 	}
 	r.status = n.ExitStatus()
-	r.elapsed = max(w.Now(), r.remarks[simproc.Exiting].At, time.Nanosecond)
+	r.elapsed = max(w.Now(), r.notices[simproc.Exiting].At, time.Nanosecond)
 	_ = w.Close() // release removes the files that it cannot
 	r.processorTime, r.turns, r.traceHash = w.ProcessorTime(), w.Turns(), w.TraceHash()
 	if r.has(simproc.Unsupported) {
@@ -153,14 +153,14 @@ func (x execution) command(r *record) simproc.Command {
 		Output:     &r.output,
 		TurnMax:    slowdown * x.turnMax,
 		WindowMax:  slowdown * creepMax,
-		Standalone: &simproc.Standalone{Confined: x.confined, OnRemark: r.add},
+		Standalone: &simproc.Standalone{Confined: x.confined, OnNotice: r.add},
 	}
 }
 
 // await advances the world until the process has ended or has had its time, and sets r.goroutines.
 func (x execution) await(ctx context.Context, w *simproc.World, n *simproc.Node, r *record) (err error) {
 	continues := func() bool {
-		decisive := cmp.Or(r.remarks[simproc.TestFailed], r.remarks[simproc.Unsupported])
+		decisive := cmp.Or(r.notices[simproc.TestFailed], r.notices[simproc.Unsupported])
 		isOver := decisive.Kind != 0 && w.Now() > decisive.At+aftermathMax
 		return n.Up() && ctx.Err() == nil && !isOver
 	}

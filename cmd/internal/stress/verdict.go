@@ -76,7 +76,7 @@ func (x execution) summarize(r *record) *harness.Summary {
 	case hasFailed:
 		x.describe(x.failureOf(r), s)
 	case r.has(simproc.Unsupported):
-		markInconclusive(s, known.KindUnsupported, describeFeature(r.remarks[simproc.Unsupported]))
+		markInconclusive(s, known.KindUnsupported, describeFeature(r.notices[simproc.Unsupported]))
 	case r.status == simproc.HungStatus:
 		markInconclusive(s, known.KindUnsupported, "a spinning loop, a long computation or a call of C code keeps "+
 			"simulated time from passing"+describePlace(r.goroutines))
@@ -85,7 +85,7 @@ func (x execution) summarize(r *record) *harness.Summary {
 	case r.status != passedStatus:
 		x.describe(x.failureOf(r), s)
 	case len(r.skipped) > 0 && r.has(simproc.Lacking):
-		markInconclusive(s, known.KindUnsupported, describeFeature(r.remarks[simproc.Lacking]))
+		markInconclusive(s, known.KindUnsupported, describeFeature(r.notices[simproc.Lacking]))
 	case r.hasSkipped(x.GoTest.Name):
 		markInconclusive(s, known.KindSkipped, cmp.Or(strings.TrimSpace(r.skipped[x.GoTest.Name]), "the test has skipped itself"))
 	case !slices.Contains(passed, x.GoTest.Name):
@@ -111,9 +111,9 @@ func markInconclusive(s *harness.Summary, kind, reason string) {
 	s.Headline, s.Failures, s.Checks = "", nil, nil
 }
 
-// describeFeature returns the reason why a test that has made a remark is unsupported.
-func describeFeature(remark simproc.Remark) string {
-	return remark.Subject + " is not simulated" + describePlace(remark.Stack)
+// describeFeature returns the reason why a test that has made a notice is unsupported.
+func describeFeature(notice simproc.Notice) string {
+	return notice.Subject + " is not simulated" + describePlace(notice.Stack)
 }
 
 // describePlace returns a phrase such as ", at split_test.go:41" for the first line of the tested code on a stack,
@@ -130,31 +130,31 @@ func position(f report.Frame) string { return fmt.Sprintf("%s:%d", filepath.Base
 
 // failureOf returns the failure of an execution that has not passed.
 func (x execution) failureOf(r *record) failure {
-	remark := cmp.Or(r.remarks[simproc.TestFailed], r.remarks[simproc.Exiting])
+	notice := cmp.Or(r.notices[simproc.TestFailed], r.notices[simproc.Exiting])
 	// Package testing notices a race only when the test ends, and the race may have caused any other failure.
 	if f, found := raceOf(r); found && x.race {
-		f.test = remark.Subject
+		f.test = notice.Subject
 		return f
 	}
 	if r.status == "" && !r.has(simproc.TestFailed) {
 		return x.timeoutOf(r)
 	}
 
-	f := failure{test: remark.Subject, at: cmp.Or(remark.At, r.elapsed), stop: simproc.FailureFunction}
-	f.frames = slices.DeleteFunc(harness.BlamedFrames(remark.Stack), isGenerated)
+	f := failure{test: notice.Subject, at: cmp.Or(notice.At, r.elapsed), stop: simproc.FailureFunction}
+	f.frames = slices.DeleteFunc(harness.BlamedFrames(notice.Stack), isGenerated)
 	lines := r.lastLines()
 	crash := crashMessage(lines)
-	isPanicking := strings.Contains("\n"+remark.Stack, "\npanic(")
+	isPanicking := strings.Contains("\n"+notice.Stack, "\npanic(")
 	switch {
-	case loggedFailure.MatchString(remark.Stack):
+	case loggedFailure.MatchString(notice.Stack):
 		f.kind = kindAssertion
-		f.readMessage(remark.Text)
-	case crash != "" && (isPanicking || remark.Kind != simproc.TestFailed):
+		f.readMessage(notice.Text)
+	case crash != "" && (isPanicking || notice.Kind != simproc.TestFailed):
 		f.kind, f.message = known.KindPanic, crash
-	case remark.Kind == simproc.TestFailed:
+	case notice.Kind == simproc.TestFailed:
 		f.kind, f.message = kindAssertion, "the test has failed without a message"
-		if remark.Text != "" {
-			f.message += "; it last logged " + remark.Text
+		if notice.Text != "" {
+			f.message += "; it last logged " + notice.Text
 		}
 	default:
 		f.kind, f.message = kindExit, "the process has ended with "+r.status+"; its last output was:"

@@ -10,22 +10,22 @@ import (
 	"ordeal/world"
 )
 
-// Moment is the position of a crash relative to a file operation.
-type Moment string
+// Timing is the position of a crash relative to a file operation.
+type Timing string
 
-// The moments of a crash.
+// The timings of a crash.
 const (
-	BeforeOp Moment = "before"
+	BeforeOp Timing = "before"
 	// DuringOp applies only to a write, of which a prefix has reached the page cache.
-	DuringOp Moment = "during"
-	AfterOp  Moment = "after"
+	DuringOp Timing = "during"
+	AfterOp  Timing = "after"
 )
 
 // CrashPicker chooses the file operation at which a disk crashes. Its methods are called with the
 // mutex of the file system held.
 type CrashPicker interface {
 	// Visit offers a point for the crash. capture returns the files at that point.
-	Visit(kind engine.FileKind, op engine.FileOp, m Moment, capture func() *Image)
+	Visit(kind engine.FileKind, op engine.FileOp, m Timing, capture func() *Image)
 	// TearAt returns the number of bytes after which a crash interrupts a write of n bytes.
 	TearAt(n int) int
 }
@@ -61,7 +61,7 @@ func (fs *FS) ErrorPicker() ErrorPicker {
 }
 
 // visit offers a crash point to the picker, if there is one. The caller must hold the mutex.
-func (fs *FS) visit(kind engine.FileKind, op engine.FileOp, m Moment) {
+func (fs *FS) visit(kind engine.FileKind, op engine.FileOp, m Timing) {
 	if fs.picker != nil {
 		fs.picker.Visit(kind, op, m, fs.capture)
 	}

@@ -263,15 +263,15 @@ type crashPoint struct {
 	activity engine.Activity
 	file     engine.FileKind
 	op       engine.FileOp
-	moment   crashfs.Moment
+	timing   crashfs.Timing
 }
 
-// situation returns the name under which crashes at p are counted, whatever their moment.
+// situation returns the name under which crashes at p are counted, whatever their timing.
 func (p crashPoint) situation() string { return fmt.Sprintf("%s, %s of %s", p.activity, p.op, p.file) }
 
 // String describes the point, as in "before the sync of the manifest (flush)".
 func (p crashPoint) String() string {
-	return fmt.Sprintf("%s the %s of the %s (%s)", p.moment, p.op, p.file, p.activity)
+	return fmt.Sprintf("%s the %s of the %s (%s)", p.timing, p.op, p.file, p.activity)
 }
 
 // The weights of crash points, relative to those at the files of Pebble.
@@ -306,11 +306,11 @@ type crashPicker struct {
 }
 
 // Visit implements crashfs.CrashPicker.
-func (p *crashPicker) Visit(file engine.FileKind, op engine.FileOp, m crashfs.Moment, capture func() *crashfs.Image) {
+func (p *crashPicker) Visit(file engine.FileKind, op engine.FileOp, timing crashfs.Timing, capture func() *crashfs.Image) {
 	if only := p.disk.crashes.Op; only != "" && only != op {
 		return
 	}
-	point := crashPoint{activity: p.activity, file: file, op: op, moment: m}
+	point := crashPoint{activity: p.activity, file: file, op: op, timing: timing}
 	p.visits[point]++
 	weight := p.weight(point)
 	p.totalWeight += weight
@@ -328,7 +328,7 @@ func (p *crashPicker) Visit(file engine.FileKind, op engine.FileOp, m crashfs.Mo
 // crashed yet, and keeps an operation that the activity repeats from crowding out the others.
 func (p *crashPicker) weight(point crashPoint) float64 {
 	weight := 1 / float64(1+p.disk.crashes.Hits[point.situation()])
-	awaitsSync := point.op == engine.OpWriteFile && point.moment == crashfs.AfterOp && point.file != engine.MarkFile
+	awaitsSync := point.op == engine.OpWriteFile && point.timing == crashfs.AfterOp && point.file != engine.MarkFile
 	switch {
 	case awaitsSync && !p.powerLoss:
 		return weight * unsyncedWriteWeight

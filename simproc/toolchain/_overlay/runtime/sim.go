@@ -231,7 +231,7 @@ const simExitUnsupported = 97
 // simFatal exits because the program used an unsupported feature. The scheduler recognizes the exit
 // code.
 func simFatal(feature string) {
-	simRemark(simRemarkUnsupported, feature, "")
+	simNotice(simNoticeUnsupported, feature, "")
 	print("simproc: ", feature, " is not simulated. It was called from:\n")
 	pc := sys.GetCallerPC()
 	sp := sys.GetCallerSP()
@@ -253,7 +253,7 @@ func simEnd() {
 	gp := getg()
 	if f := simEnding; f != nil && !simCrashed && gp == gp.m.curg && gp.m.mallocing == 0 {
 		simEnding = nil
-		simRemark(simRemarkExit, "", "")
+		simNotice(simNoticeExit, "", "")
 		f()
 	}
 }

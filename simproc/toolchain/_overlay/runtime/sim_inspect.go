@@ -66,7 +66,7 @@ func simInspect(kind int64) {
 //go:nosplit
 func simHeldHere() {}
 
-// simResponse is the buffer of the response to an inspection, and of a remark. Further text is dropped.
+// simResponse is the buffer of the response to an inspection, and of a notice. Further text is dropped.
 var simResponse struct {
 	// timer, size and draw are the header of any report.
 	timer, size, draw uint64

@@ -193,32 +193,32 @@ func simHides(gp *g) bool {
 //go:nosplit
 func simIgnoresRaces() bool { return simOn && (simHeld > 0 || getg() == simDriver) }
 
-// simTimerRemark marks the report of a remark, which precedes the report that ends the turn.
-const simTimerRemark = 6
+// simTimerNotice marks the report of a notice, which precedes the report that ends the turn.
+const simTimerNotice = 6
 
-// The kinds of remarks, in the order of the values of simproc.RemarkKind.
+// The kinds of notices, in the order of the values of simproc.NoticeKind.
 const (
-	simRemarkTestFailed = iota + 1
-	simRemarkExit
-	simRemarkLacks
-	simRemarkSharedFile
-	simRemarkUnsupported
-	simRemarkTestStarted
-	simRemarkTestSkipped
+	simNoticeTestFailed = iota + 1
+	simNoticeExit
+	simNoticeLacks
+	simNoticeSharedFile
+	simNoticeUnsupported
+	simNoticeTestStarted
+	simNoticeTestSkipped
 )
 
-// simRemarkTextMax bounds the text of a remark, in bytes.
-const simRemarkTextMax = 1 << 16
+// simNoticeTextMax bounds the text of a notice, in bytes.
+const simNoticeTextMax = 1 << 16
 
-// simRemark reports an event of a standalone process, with the stack of the calling goroutine. See
-// simproc.Node.noteRemark for the format.
-func simRemark(kind int, subject, text string) {
+// simNotice reports an event of a standalone process, with the stack of the calling goroutine. See
+// simproc.Node.deliverNotice for the format.
+func simNotice(kind int, subject, text string) {
 	if !simStandalone {
 		return
 	}
 	pc, sp, gp := sys.GetCallerPC(), sys.GetCallerSP(), getg()
 	systemstack(func() {
-		text = text[:min(len(text), simRemarkTextMax)]
+		text = text[:min(len(text), simNoticeTextMax)]
 		header := (*[4]int64)(unsafe.Pointer(&simResponse.text))
 		*header = [4]int64{int64(kind), simNow(), int64(len(subject)), int64(len(text))}
 		g0 := getg()
@@ -227,9 +227,9 @@ func simRemark(kind int, subject, text string) {
 		traceback(pc, sp, 0, gp)
 		size := len(g0.writebuf)
 		g0.writebuf = nil
-		simRespond(simTimerRemark, size)
+		simRespond(simTimerNotice, size)
 	})
-	if kind == simRemarkTestFailed || kind == simRemarkExit {
+	if kind == simNoticeTestFailed || kind == simNoticeExit {
 		simFailedHere()
 	}
 }
@@ -247,7 +247,7 @@ func simTestStarts(name string) {
 	if name == "" {
 		return
 	}
-	simRemark(simRemarkTestStarted, name, "")
+	simNotice(simNoticeTestStarted, name, "")
 	if !simTestHasStarted {
 		simTestHasStarted = true
 		simStallsPaidAt = 0
@@ -255,24 +255,24 @@ func simTestStarts(name string) {
 }
 
 // simTestSkips reports that a test or a subtest skips itself.
-func simTestSkips(name string) { simRemark(simRemarkTestSkipped, name, getg().simLogged) }
+func simTestSkips(name string) { simNotice(simNoticeTestSkipped, name, getg().simLogged) }
 
 // simTestLogs records a line that the calling goroutine logs through package testing.
 func simTestLogs(line string) { getg().simLogged = line }
 
-// simTestHasFailed is set once simTestFails has made its remark.
+// simTestHasFailed is set once simTestFails has made its notice.
 var simTestHasFailed bool
 
 // simTestFails reports the first failure of a test. A testing.T without a name is a mock.
 func simTestFails(name string) {
 	if name != "" && !simTestHasFailed {
 		simTestHasFailed = true
-		simRemark(simRemarkTestFailed, name, getg().simLogged)
+		simNotice(simNoticeTestFailed, name, getg().simLogged)
 	}
 }
 
 // simLacks reports that the program has asked for a feature that the simulated machine lacks.
-func simLacks(feature string) { simRemark(simRemarkLacks, feature, "") }
+func simLacks(feature string) { simNotice(simNoticeLacks, feature, "") }
 
 // simRefuse is simFatal for a feature whose use can return an error. A test continues, so that it removes
 // its files.
@@ -280,11 +280,11 @@ func simRefuse(feature string) {
 	if !simStandalone {
 		simFatal(feature)
 	}
-	simRemark(simRemarkUnsupported, feature, "")
+	simNotice(simNoticeUnsupported, feature, "")
 }
 
 // simRefuseSharedFile ends a process that is about to change a file outside of its own directory.
 func simRefuseSharedFile(path string) {
-	simRemark(simRemarkSharedFile, path, "")
+	simNotice(simNoticeSharedFile, path, "")
 	exit(1)
 }

@@ -30,8 +30,8 @@ func groupsOf(record *Record) []Group {
 // existsAt reports whether the group is needed at a time.
 func (g Group) existsAt(at world.Time) bool { return g.From <= at && (g.To == 0 || at < g.To) }
 
-// duty tells when the requests of one streak had to succeed.
-type duty struct {
+// requirement determines when the requests of one streak had to succeed.
+type requirement struct {
 	class
 	timeline *timeline
 	failover Failover
@@ -39,31 +39,31 @@ type duty struct {
 	groups []Group
 }
 
-// dutyOf returns the duty for a streak, from a time on.
-func (j *judge) dutyOf(st *streak, from world.Time) duty {
+// requirementOf returns the requirement for a streak, from a time on.
+func (j *judge) requirementOf(st *streak, from world.Time) requirement {
 	needsAll := st.key == nil || slices.ContainsFunc(st.requests, func(r *request) bool { return r.isCompound })
 	groups := xslices.Filter(j.groups, func(g Group) bool {
 		return (g.To == 0 || g.To > from) && (needsAll || g.Holds == nil || g.Holds(st.key.name))
 	})
-	return duty{class: st.class, timeline: j.timeline, failover: j.promise.Failover, groups: groups}
+	return requirement{class: st.class, timeline: j.timeline, failover: j.promise.Failover, groups: groups}
 }
 
 // excuseAt returns the reason why the requests need not succeed at a time, or "" if they must.
-func (d duty) excuseAt(at world.Time) (reason string) {
-	p := d.timeline.at(at)
+func (req requirement) excuseAt(at world.Time) (reason string) {
+	p := req.timeline.at(at)
 	if p.ofAll != nil {
 		return p.ofAll.reason
 	}
-	if h := p.nodes[d.node]; h.condition != healthy {
+	if h := p.nodes[req.node]; h.condition != healthy {
 		return h.cause.reason
 	}
 	isHeld := false
-	for _, g := range d.groups {
+	for _, g := range req.groups {
 		if !g.existsAt(at) {
 			continue
 		}
 		isHeld = isHeld || !g.Service
-		if reason := d.excuseOf(g, p); reason != "" {
+		if reason := req.excuseOf(g, p); reason != "" {
 			return reason
 		}
 	}
@@ -74,7 +74,7 @@ func (d duty) excuseAt(at world.Time) (reason string) {
 }
 
 // excuseOf returns the reason why a group need not serve the requests in a period, or "".
-func (d duty) excuseOf(g Group, p *period) (reason string) {
+func (req requirement) excuseOf(g Group, p *period) (reason string) {
 	remaining := len(g.Voters)
 	for _, n := range g.Voters {
 		h := p.nodes[n]
@@ -83,18 +83,18 @@ func (d duty) excuseOf(g Group, p *period) (reason string) {
 		}
 		remaining--
 		// A dispensable node may lead without being reachable for each of the others.
-		mayBypassNode := h.condition == dispensable && (d.node != 0 || d.isTrickle)
+		mayBypassNode := h.condition == dispensable && (req.node != 0 || req.isPartial)
 		if h.condition == obstructive || mayBypassNode || 2*remaining <= len(g.Voters) {
 			return h.cause.reason
 		}
-		if d.failover == NoFailover || (d.failover == Undeclared && !p.isImpaired) {
+		if req.failover == NoFailover || (req.failover == Undeclared && !p.isImpaired) {
 			return noFailoverReason
 		}
 	}
 	return ""
 }
 
-// span is a time in which a duty is either excused, or has to be fulfilled within one limit.
+// span is a period in which the requests are either excused, or must succeed within one limit.
 type span struct {
 	from, to world.Time
 	// excuse is the reason why the requests need not succeed, or "".
@@ -105,18 +105,18 @@ type span struct {
 }
 
 // spans divides [from, to) into spans.
-func (d duty) spans(from, to world.Time) (spans []span) {
+func (req requirement) spans(from, to world.Time) (spans []span) {
 	times := []world.Time{from}
-	for i := d.timeline.indexAt(from); d.timeline.endOf(i) < to; i++ {
-		times = append(times, d.timeline.endOf(i))
+	for i := req.timeline.indexAt(from); req.timeline.endOf(i) < to; i++ {
+		times = append(times, req.timeline.endOf(i))
 	}
-	for _, g := range d.groups {
+	for _, g := range req.groups {
 		times = append(times, g.From, g.To)
 	}
 	times = slices.DeleteFunc(times, func(at world.Time) bool { return at < from || at >= to })
 
 	for _, at := range xslices.SortedSet(times) {
-		next := span{from: at, to: to, excuse: d.excuseAt(at), loss: d.lossAt(at)}
+		next := span{from: at, to: to, excuse: req.excuseAt(at), loss: req.lossAt(at)}
 		if n := len(spans); n > 0 {
 			if next.loss == "" && next.excuse == spans[n-1].excuse {
 				continue
@@ -129,11 +129,11 @@ func (d duty) spans(from, to world.Time) (spans []span) {
 }
 
 // lossAt returns span.loss for a span that begins at a time.
-func (d duty) lossAt(at world.Time) (reason string) {
-	before, after := d.timeline.at(at-1), d.timeline.at(at)
-	for _, n := range d.timeline.nodes {
+func (req requirement) lossAt(at world.Time) (reason string) {
+	before, after := req.timeline.at(at-1), req.timeline.at(at)
+	for _, n := range req.timeline.nodes {
 		h := after.nodes[n.ID]
-		if h.condition != healthy && before.nodes[n.ID].condition == healthy && d.isVoter(n.ID, at) {
+		if h.condition != healthy && before.nodes[n.ID].condition == healthy && req.isVoter(n.ID, at) {
 			return h.cause.reason
 		}
 	}
@@ -141,27 +141,27 @@ func (d duty) lossAt(at world.Time) (reason string) {
 }
 
 // isVoter reports whether a node votes in any of the groups at a time.
-func (d duty) isVoter(n world.NodeID, at world.Time) bool {
-	return slices.ContainsFunc(d.groups, func(g Group) bool { return g.existsAt(at) && slices.Contains(g.Voters, n) })
+func (req requirement) isVoter(n world.NodeID, at world.Time) bool {
+	return slices.ContainsFunc(req.groups, func(g Group) bool { return g.existsAt(at) && slices.Contains(g.Voters, n) })
 }
 
 // candidates returns the stores that may lead at a time.
-func (d duty) candidates(at world.Time) []world.NodeID {
-	p := d.timeline.at(at)
-	mayLead := func(n Node) bool { return !n.Service && p.nodes[n.ID].condition != absent && d.isVoter(n.ID, at) }
-	return xslices.Select(d.timeline.nodes, mayLead, func(n Node) world.NodeID { return n.ID })
+func (req requirement) candidates(at world.Time) []world.NodeID {
+	p := req.timeline.at(at)
+	mayLead := func(n Node) bool { return !n.Service && p.nodes[n.ID].condition != absent && req.isVoter(n.ID, at) }
+	return xslices.Select(req.timeline.nodes, mayLead, func(n Node) world.NodeID { return n.ID })
 }
 
 // excuseFor returns the reason why a request has not reached a node that could serve it, or "".
-func (d duty) excuseFor(r *request) (reason string) {
-	if e := d.timeline.clientEffect(r); e != nil {
+func (req requirement) excuseFor(r *request) (reason string) {
+	if e := req.timeline.clientEffect(r); e != nil {
 		return e.reason
 	}
 	asked := r.asked
 	if asked == 0 {
 		asked = r.through
 	}
-	if h := d.timeline.at(r.invoked).nodes[asked]; h.condition >= obstructive {
+	if h := req.timeline.at(r.invoked).nodes[asked]; h.condition >= obstructive {
 		return h.cause.reason
 	}
 	return ""
