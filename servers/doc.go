@@ -1,8 +1,21 @@
-// Package servers defines the adapter through which Ordeal tests a server whose nodes are Linux
-// processes. An [Adapter] supplies the command that starts a [Node], and a [Client]. The function
-// Main of package servers/command turns an adapter into a test program, which injects faults
-// into each node's network, disk and clock. examples/adapter is a complete one, and
-// docs/guides/go-adapters.md explains it.
+// Package servers tests other people's servers, whose nodes are Linux processes. Ordeal starts the
+// nodes, injects faults into their networks, disks and clocks, and checks what clients observe.
+//
+// All that Ordeal knows about a server comes from an [Adapter], which supplies the command that
+// starts a [Node], and a [Client]. Most users describe both in an ordeal.yaml, and need no Go code.
+// An adapter in Go becomes a test program with one call:
+//
+//	func (myDB) Command(n *servers.Node) (*exec.Cmd, error) {
+//		return exec.Command("mydb", "-listen", n.Listen(8080), "-join", n.All[0].Addr(8080)), nil
+//	}
+//
+//	func (myDB) Dial(ctx context.Context, n *servers.Node) (servers.Client, error) {
+//		return connect(ctx, n.Addr(8080))
+//	}
+//
+//	func main() { command.Main(myDB{}) }
+//
+// examples/adapter is a complete one, and docs/guides/go-adapters.md explains it.
 //
 // # Optional interfaces
 //
@@ -21,4 +34,18 @@
 // In real time, the nodes are ordinary processes in any language, and a seed determines the faults
 // but not the outcome. The servers of a [Builder] can also run in simulated time, through package
 // simproc. A seed then reproduces a run exactly. The same adapter serves both.
+//
+// # The packages below
+//
+// This package holds only the contract of an adapter, so that its documentation shows nothing else.
+// Package command chooses real or simulated time, builds the server, and starts a search of the
+// harness. Package ordealtest starts such a search from `go test`. Package adapters has the bundled
+// systems, such as etcd, and its subpackage spec turns an ordeal.yaml into an adapter.
+//
+// The internal packages perform a run. Package setup first tests the user's client and commands,
+// because a wrong client makes a correct server look broken. Package machines then runs the nodes
+// and injects the faults. It also decides what an exit means: one that follows an injected disk
+// error is expected, whereas one without a cause fails the run. Package shards changes and checks
+// the shards, and package healthy checks the system once it is free of faults. Package assembly
+// presents all of them to the harness as one system.
 package servers

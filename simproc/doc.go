@@ -1,8 +1,38 @@
 // Package simproc runs unmodified Go programs as processes whose time, network, disks, randomness
 // and scheduling are determined by a seed. The same seed produces the same run, packet by packet.
+// `ordeal test` uses it for servers, and `ordeal stress` for Go tests.
 //
-// Package toolchain builds the programs with a modified Go runtime that executes in turns. A
-// [World] schedules the turns, delivers packets between nodes, and injects link and node faults. A
-// turn covers the minimum packet latency, one millisecond of simulated time by default. Processes
-// cannot affect each other within a turn, so all runnable processes can execute it in parallel.
+// A [World] holds the clock and the network, and each [Node] is a machine with an address and a
+// disk. Without the handling of errors, a server loses power like this:
+//
+//	toolchain.Build(ctx, toolchain.Options{Package: "./mydb", Out: program})
+//	w, _ := simproc.New(simproc.Config{Seed: 7, Dir: dir})
+//	server := w.AddNode("server")
+//	server.Start(simproc.Command{Path: program})
+//	w.Run(2 * time.Second)
+//	server.CutPower() // unsynced writes may be lost
+//
+// # Why processes
+//
+// A server has global variables, calls os.Exit, and depends on libraries that start goroutines. So
+// instead of rewriting its source, package toolchain builds it with a modified Go runtime, and each
+// node remains a process of its own. That runtime chooses the next goroutine by the seed, reads a
+// simulated clock, and passes packets to the World instead of to the kernel. The documentation of
+// package toolchain lists what it does not simulate.
+//
+// # Turns
+//
+// Processes execute in turns, which the World schedules. A turn covers the minimum latency of a
+// packet, one millisecond of simulated time by default. A packet that is sent in a turn therefore
+// arrives in a later one, so all runnable processes can execute a turn in parallel and still be
+// deterministic. Time in which no process has work is skipped.
+//
+// # Faults and observation
+//
+// [World.SetLink] impairs the network. A node can be killed, paused or lose power, and its disk and
+// its clock can be impaired. [Node.SetPauses] delays single goroutines, which exposes races. This
+// package only provides the faults; package nemesis decides when they occur.
+//
+// A [Tap], [Node.Goroutines] and [Node.Hold], which attaches a debugger, do not change a run. A
+// replay can use them and still have the recorded [World.TraceHash].
 package simproc

@@ -1,5 +1,8 @@
-// Package adapters resolves the argument of `ordeal test` to the adapter of a bundled system or of
-// an ordeal.yaml. It does not depend on Ordeal's own store.
+// Package adapters provides the adapters of the bundled systems, such as etcd, and of the systems
+// that an ordeal.yaml describes. [Load] returns either kind.
+//
+// The bundled systems are described by such files too. Their packages, below internal, add in Go
+// only what a file cannot express, such as the client of a protocol.
 package adapters
 
 import (
