@@ -3,7 +3,6 @@ package daemon
 import (
 	"cmp"
 	"context"
-	"flag"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -20,8 +19,8 @@ import (
 	"ordeal/world"
 )
 
-// A node's flags give only the first values of the cluster's settings; see pd.Settings. This file tells
-// the operator when a node's own value is not the one in effect.
+// A node's tunables give only the first values of the cluster's settings; see pd.Settings. This file
+// tells the operator when a node's own value is not the one in effect.
 
 const (
 	// settingsInterval is the interval at which a node compares its own values with the cluster's.
@@ -97,9 +96,9 @@ func (n *node) checkSameAPI(c *kvclient.Client) error {
 	return nil
 }
 
-// OverriddenFlags describes each value that a reachable node was given for a setting of the cluster, and
+// OverriddenSettings describes each value that a reachable node was given for a setting of the cluster, and
 // that differs from the one in effect. It omits default values.
-func (c *StatusClient) OverriddenFlags(ctx context.Context, nodes Topology, inEffect setting.Values) (notes []string) {
+func (c *StatusClient) OverriddenSettings(ctx context.Context, nodes Topology, inEffect setting.Values) (notes []string) {
 	all := slices.Concat(nodes.PD, nodes.Stores)
 	reports := make([]setting.Values, len(all))
 	var wg sync.WaitGroup
@@ -116,38 +115,9 @@ func (c *StatusClient) OverriddenFlags(ctx context.Context, nodes Topology, inEf
 		}
 		for _, name := range own.Differing(defaults).Differing(inEffect).Names() {
 			notes = append(notes, fmt.Sprintf("%s was started with %s=%s, but the cluster has %s. "+
-				"Remove the flag, or use `ordeal ctl settings`.", role.NodeName(all[i].ID), name, own[name], inEffect[name]))
+				"Remove it from the node's settings, or use `ordeal ctl settings`.",
+				role.NodeName(all[i].ID), name, own[name], inEffect[name]))
 		}
 	}
 	return notes
-}
-
-// settingOfFlag maps the flags that `ordeal up` shares with `ordeal pd` to settings of the cluster.
-var settingOfFlag = map[string]string{
-	"replicas":        setting.Replicas,
-	"gc-life-time":    setting.GCLifeTime,
-	mergeSizeFlag:     "pd.merging.region-bytes-max",
-	mergeKeysFlag:     "pd.merging.region-keys-max",
-	mergeIntervalFlag: "pd.merging.split-interval",
-}
-
-// GivenSettings returns the settings of the cluster that the command line of `ordeal up` sets. flags holds
-// the values of its flags other than -set.
-func GivenSettings(fs *flag.FlagSet, flags pd.Settings, overrides Overrides) setting.Values {
-	all := flags.Values()
-	given := setting.Values{}
-	fs.Visit(func(f *flag.Flag) {
-		if name, found := settingOfFlag[f.Name]; found {
-			given[name] = all[name]
-		}
-	})
-	if flags.Replicas == 0 {
-		delete(given, setting.Replicas) // it stands for the number of the existing cluster
-	}
-	for _, name := range all.Names() {
-		if value, found := overrides[name]; found {
-			given[name] = value
-		}
-	}
-	return given
 }

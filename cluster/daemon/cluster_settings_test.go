@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -66,8 +65,8 @@ func TestEveryTunableHasAnOwner(t *testing.T) {
 		"otherwise list it in nodeTunables, or in reservedTunables if it is no setting")
 }
 
-// TestDefaultsAreThoseOfFlags checks that PD can tell which flags a node has omitted.
-func TestDefaultsAreThoseOfFlags(t *testing.T) {
+// TestNodesHaveTheDefaultsOfPD checks that PD can tell which settings a node has omitted.
+func TestNodesHaveTheDefaultsOfPD(t *testing.T) {
 	t.Parallel()
 	defaults := pd.DefaultSettings().Values()
 	for _, role := range []Role{Store, RolePD} {
@@ -75,15 +74,9 @@ func TestDefaultsAreThoseOfFlags(t *testing.T) {
 		require.NoError(t, err)
 		require.Empty(t, startingValues(t, s).Differing(defaults))
 	}
-	for flag, name := range settingOfFlag {
-		value := map[string]string{"gc-life-time": "5s", mergeIntervalFlag: "5s", mergeSizeFlag: "5B"}[flag]
-		s, err := parseSettings(t, RolePD, "", nil, "-"+flag, cmp.Or(value, "5"))
-		require.NoError(t, err)
-		require.Equal(t, []string{name}, startingValues(t, s).Differing(defaults).Names())
-	}
 }
 
-func TestOverriddenFlags(t *testing.T) {
+func TestOverriddenSettings(t *testing.T) {
 	t.Parallel()
 	var nodes Topology
 	for i, replicas := range []string{"5", "3", "7"} { // in effect, the default, and neither
@@ -93,7 +86,7 @@ func TestOverriddenFlags(t *testing.T) {
 		defer server.Close()
 		nodes.PD = append(nodes.PD, NodeAddrs{ID: uint64(i + 1), Clients: server.Listener.Addr().String()})
 	}
-	notes := NewStatusClient(nil).OverriddenFlags(t.Context(), nodes, setting.Values{setting.Replicas: "5"})
+	notes := NewStatusClient(nil).OverriddenSettings(t.Context(), nodes, setting.Values{setting.Replicas: "5"})
 	require.Len(t, notes, 1)
 	require.Contains(t, notes[0], "pd3 was started with pd.replicas=7, but the cluster has 5")
 }

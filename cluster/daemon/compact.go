@@ -74,7 +74,7 @@ func (n *node) compact(ctx context.Context) (result Compaction, err error) {
 // awaitShortLogs waits a bounded time for the Raft logs of recent writes to be compacted.
 func (n *node) awaitShortLogs(ctx context.Context) {
 	ticks := logWaitElections * store.DefaultConfig().ElectionTicks
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(ticks)*n.Tick)
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(ticks)*n.tick())
 	defer cancel()
 	for ctx.Err() == nil {
 		long := true
@@ -83,6 +83,6 @@ func (n *node) awaitShortLogs(ctx context.Context) {
 		if !long {
 			return
 		}
-		time.Sleep(n.Tick)
+		time.Sleep(n.tick())
 	}
 }

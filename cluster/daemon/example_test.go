@@ -17,13 +17,13 @@ func Example() {
 	if err := fs.Parse([]string{"-id=2"}); err != nil {
 		log.Fatal(err)
 	}
-	env := func(name string) (string, bool) { return "50ms", name == "ORDEAL_TICK" }
-	if err := daemon.Load(fs, "", env); err != nil {
+	env := func(name string) (string, bool) { return "store.tick-interval=50ms", name == "ORDEAL_SET" }
+	if err := s.Load(fs, env); err != nil {
 		log.Fatal(err)
 	}
 	if err := s.Complete(); err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(s.ID, s.Tick, s.Advertise)
+	fmt.Println(s.ID, s.ClusterConfig().Store.TickInterval, s.Advertise)
 	// Output: 2 50ms 127.0.0.1:7461
 }

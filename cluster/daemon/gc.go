@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"flag"
 	"slices"
 	"time"
 
@@ -25,13 +24,6 @@ const (
 	// gcOpTimeout bounds a GC request including its retries.
 	gcOpTimeout = 30 * time.Second
 )
-
-// RegisterGC adds the -gc-life-time flag to fs.
-func RegisterGC(fs *flag.FlagSet, life *time.Duration) {
-	fs.DurationVar(life, "gc-life-time", pd.DefaultSettings().GCLifeTime,
-		"how long a transactional cluster retains old versions; "+
-			"transactions that run longer are rolled back (0: only clients advance the safe point)")
-}
 
 // collectGarbage periodically removes old versions from a transactional cluster while this member
 // is the PD leader.

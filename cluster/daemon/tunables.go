@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"ordeal/cluster"
 	"ordeal/internal/phrase"
@@ -34,7 +33,7 @@ var reservedTunables = map[string]string{
 	"store.capacity-bytes": "use -capacity",
 	// With other values in these two fields, a store could break a lease.
 	"store.lease-promise": "it is the same on all stores, because their leases rely on each other's promises",
-	"store.lease-reads":   "use -lease-reads",
+	"store.lease-reads":   "use store.quorum-reads",
 	"pd.cluster-id":       "PD generates it",
 	"pd.initial-cluster":  "use -pd",
 	"pd.members":          "use -pd",
@@ -46,6 +45,14 @@ var reservedTunables = map[string]string{
 
 // splitBytesTunable is the size at which regions split.
 const splitBytesTunable = "store.region-split-bytes"
+
+// TickTunable returns the name of the tunable that holds the Raft tick interval of this role.
+func (r Role) TickTunable() string {
+	if r == RolePD {
+		return "pd.tick"
+	}
+	return "store.tick-interval"
+}
 
 // These tables include the reserved fields.
 var (
@@ -89,7 +96,7 @@ type Overrides map[string]string
 // RegisterOverrides adds the -set flag to fs.
 func RegisterOverrides(fs *flag.FlagSet, o *Overrides) {
 	*o = Overrides{}
-	fs.Var(*o, setFlag, "change a setting, as `NAME=VALUE`, even if another flag sets it too; may be repeated; "+
+	fs.Var(*o, setFlag, "change a setting, as `NAME=VALUE`; may be repeated; "+
 		"\"ordeal store -"+printFlag+"\" and \"ordeal pd -"+printFlag+"\" list the names")
 }
 
@@ -170,19 +177,15 @@ func (o Overrides) checkNames(roles ...Role) error {
 }
 
 // CheckAll returns an error unless the overrides are valid for all nodes of a cluster, each
-// of which gets those that apply to its role. merging must suit the resulting split thresholds.
-func (o Overrides) CheckAll(tick time.Duration, merging pd.Merging) error {
+// of which gets those that apply to its role.
+func (o Overrides) CheckAll() error {
 	if err := o.checkNames(Store, RolePD); err != nil {
 		return err
 	}
 	for _, role := range []Role{Store, RolePD} {
 		var s Settings
 		s.Register(flag.NewFlagSet(string(role), flag.ContinueOnError), role)
-		s.Tick = tick
 		s.Overrides = o.ForRole(role)
-		if role == RolePD {
-			s.Merging = merging
-		}
 		if err := s.Complete(); err != nil {
 			return err
 		}
@@ -207,6 +210,9 @@ func (s *Settings) checkConfig() error {
 	}
 	if err := validate(s.id()); err != nil {
 		return errors.New(tunablesOf(&c, s.Role).Rename(err.Error()))
+	}
+	if s.Role == RolePD {
+		return c.ForNode(s.id()).PD.CheckMerging()
 	}
 	return nil
 }

@@ -78,23 +78,29 @@ func TestReservedTunablesExist(t *testing.T) {
 
 func TestTunablePrecedence(t *testing.T) {
 	t.Parallel()
-	const file = `moves-per-store = 5
-[set]
+	const file = `[set]
 pd.id-batch = 1
 pd.regions-per-tick = 1
-pd.operators-per-store-max = 1
 pd.rules.location-labels = ["region", "zone"]
 "store.region-split-bytes" = "256MiB"
 `
 	env := map[string]string{"ORDEAL_SET": "pd.id-batch=2 pd.regions-per-tick=2"}
-	s, err := parseSettings(t, RolePD, file, env, "-set=pd.id-batch=3", "-max-merge-region-size=100MiB")
+	s, err := parseSettings(t, RolePD, file, env, "-set=pd.id-batch=3", "-set=pd.merging.region-bytes-max=100MiB")
 	require.NoError(t, err)
 	c := s.ClusterConfig().PD
 	require.EqualValues(t, 3, c.IDBatch, "the command line overrides the environment")
 	require.Equal(t, 2, c.RegionsPerTick, "the environment overrides the file")
-	require.Equal(t, 1, c.OperatorsPerStoreMax, "a tunable overrides a flag")
 	require.Equal(t, []string{"region", "zone"}, c.Rules.LocationLabels)
 	require.EqualValues(t, 256<<20, s.ClusterConfig().Store.RegionSplitBytes)
+}
+
+func TestSnapshotRatesDoNotDependOnTheTick(t *testing.T) {
+	t.Parallel()
+	s, err := parseSettings(t, Store, "", nil, "-set=store.tick-interval=50ms store.snapshot-busy-bytes-per-tick=7")
+	require.NoError(t, err)
+	c := s.ClusterConfig().Store
+	require.Equal(t, store.DefaultConfig().SnapshotBytesPerTick/2, c.SnapshotBytesPerTick)
+	require.Equal(t, 7, c.SnapshotBusyBytesPerTick, "unless they are set")
 }
 
 func TestInvalidTunables(t *testing.T) {
@@ -126,14 +132,15 @@ func TestInvalidTunables(t *testing.T) {
 		_, err := parseSettings(t, c.role, "", nil, "-set", c.set)
 		require.ErrorContains(t, err, c.want)
 	}
-	require.NoError(t, Overrides{"store.election-ticks": "15", "pd.id-batch": "5"}.CheckAll(defaultTick, pd.Merging{}))
-	require.ErrorContains(t, Overrides{"pd.id-batch": "0"}.CheckAll(defaultTick, pd.Merging{}), "pd.id-batch must be positive")
+	require.NoError(t, Overrides{"store.election-ticks": "15", "pd.id-batch": "5"}.CheckAll())
+	require.ErrorContains(t, Overrides{"pd.id-batch": "0"}.CheckAll(), "pd.id-batch must be positive")
 
-	large := pd.Merging{RegionBytesMax: 100 << 20}
-	require.ErrorContains(t, Overrides{}.CheckAll(defaultTick, large), "half the size at which regions split")
-	require.NoError(t, Overrides{"store.region-split-bytes": "256MiB"}.CheckAll(defaultTick, large))
+	large := Overrides{"pd.merging.region-bytes-max": "100MiB"}
+	require.ErrorContains(t, large.CheckAll(), "half the size at which regions split")
+	large["store.region-split-bytes"] = "256MiB"
+	require.NoError(t, large.CheckAll())
 
-	_, err := parseSettings(t, RolePD, "", nil, "-down-after=1s")
+	_, err := parseSettings(t, RolePD, "", nil, "-set=pd.store-down-after=1s")
 	require.ErrorContains(t, err, "pd.store-down-after must be at least pd.store-disconnect-after")
 	_, err = parseSettings(t, Store, "", nil, "-advertise-clients", "no-port")
 	require.ErrorContains(t, err, `advertise-clients: "no-port"`)

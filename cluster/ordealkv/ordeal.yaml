@@ -4,14 +4,17 @@ name: ordeal
 build: {dir: ../.., package: ./cmd/ordeal}
 # With three replicas, a fourth store gives a replica a place to move to.
 nodes: 4
-# A tick of 20ms gives an election timeout of 0.2 s to 0.4 s.
 start: >
-  $BIN store -id=$ID -data=$DIR -insecure -tick=20ms ${if $IS_TXN -api=txn}
+  $BIN store -id=$ID -data=$DIR -insecure ${if $IS_TXN -api=txn}
   -listen=$HOST:7451 -advertise=$ADDR:7451 -clients=$HOST:7401 -advertise-clients=$ADDR:7401
   -pd=${pd $ADDR:7451} -pd-clients=${pd $ADDR:7401} -stores=${each $ID=$ADDR:7451}
+# An upgrade also starts older builds, which ignore the variables that they do not know, whereas they
+# would reject a flag. The oldest ones lack ORDEAL_SET, and read ORDEAL_TICK and ORDEAL_DOWN_AFTER.
 env:
-  # Builds from before this variable ignore it, whereas they would reject a flag.
+  # This gives an election timeout of 0.2 s to 0.4 s.
+  ORDEAL_TICK: 20ms
   ORDEAL_SET: >
+    store.tick-interval=20ms
     ${if $INGEST_BYTES store.snapshot-ingest-bytes=$INGEST_BYTES}
     ${if $LOG_ENTRIES store.log-entries-max=$LOG_ENTRIES}
 settings:
@@ -27,13 +30,15 @@ client: {protocol: ordeal, address: "${pd $ADDR:7401}", transactions: $IS_TXN}
 services:
   pd:
     nodes: 3
-    # -down-after is short enough for a store's replicas to be replaced within a run.
     start: >
-      $BIN pd -id=$ID -data=$DIR -insecure -tick=20ms -down-after=10s
+      $BIN pd -id=$ID -data=$DIR -insecure
       -listen=$HOST:7451 -advertise=$ADDR:7451 -clients=$HOST:7401 -advertise-clients=$ADDR:7401
       -pd=${pd $ADDR:7451} -pd-clients=${pd $ADDR:7401} -stores=${each $ID=$ADDR:7451}
     env:
-      ORDEAL_SET: ${if $SCHEDULERS pd.schedulers=$SCHEDULERS}
+      ORDEAL_TICK: 20ms
+      # This is short enough for a store's replicas to be replaced within a run.
+      ORDEAL_DOWN_AFTER: 10s
+      ORDEAL_SET: pd.tick=20ms pd.store-down-after=10s ${if $SCHEDULERS pd.schedulers=$SCHEDULERS}
     settings:
       # A merge needs both regions on the same stores, which is rare while PD balances the replicas.
       schedulers: {values: [default, balance-leader], changeable: true}

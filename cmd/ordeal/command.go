@@ -48,6 +48,10 @@ type subcommand struct {
 	flags func(fs *flag.FlagSet) action
 	// shortFlags names the flags that -h shows. If it is nil, -h shows all.
 	shortFlags []string
+	// hiddenFlags names the flags that only contributors need, and that the help therefore omits.
+	hiddenFlags []string
+	// flagAdvice is cli.FlagList.Advice.
+	flagAdvice func(name string) string
 	// load takes the place of flags if they depend on the first argument or are costly to define. It
 	// returns the command that parses the remaining arguments. forHelp is set if it will not run.
 	load func(args []string, forHelp bool) (cmd *urfave.Command, rest []string, err error)
@@ -92,6 +96,8 @@ func (c subcommand) build() *urfave.Command {
 // bind returns the command for package cli, given flags that are defined already. It parses all
 // flags of list.FlagSet, so that run can explain why one that is not listed does not apply.
 func (c subcommand) bind(list cli.FlagList, run action) *urfave.Command {
+	list.Hidden = c.hiddenFlags
+	list.Advice = c.flagAdvice
 	p := &page{subcommand: c, list: list, helpFlags: flag.NewFlagSet("", flag.ContinueOnError)}
 	p.helpFlags.Bool("h", false, "")
 	p.helpFlags.Bool("help", false, "")

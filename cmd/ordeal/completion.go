@@ -125,7 +125,7 @@ func flagCompletions(p *page, word string) (lines []string) {
 	text := strings.TrimLeft(word, "-")
 	dashes := strings.TrimSuffix(word, text)
 	typed, _, hasValue := strings.Cut(text, "=")
-	for _, name := range p.list.Names() {
+	for _, name := range p.list.Visible().Names() {
 		f := p.list.FlagSet.Lookup(name)
 		_, usage := flag.UnquoteUsage(f)
 		switch {

@@ -34,11 +34,11 @@ func TestDaemonMutualTLS(t *testing.T) {
 	}
 	known := certificates(authority.Issue(t, "node"))
 	start := func(args ...string) *cluster {
-		return startDaemon(t, dir, slices.Concat(args, known, []string{"-tick=20ms", "-pd=" + at[0], "-pd-clients=" + at[1]})...)
+		return startDaemon(t, dir, slices.Concat(args, known, []string{"-pd=" + at[0], "-pd-clients=" + at[1]})...)
 	}
 	nodes := []*cluster{
-		start("pd", "-replicas=1", "-listen="+at[0], "-clients="+at[1]),
-		start("store", "-listen="+at[2], "-clients="+at[3], "-monitor="+at[4]),
+		start("pd", "-set=pd.tick=20ms pd.replicas=1", "-listen="+at[0], "-clients="+at[1]),
+		start("store", "-set=store.tick-interval=20ms", "-listen="+at[2], "-clients="+at[3], "-monitor="+at[4]),
 	}
 	ctl := func(certFlags []string, args ...string) (int, string) {
 		code, out, errs := ordeal(t, dir, append(append([]string{"ctl", "-timeout=2s", "-at=" + at[1]}, certFlags...), args...)...)
@@ -97,12 +97,12 @@ func TestReusedStoreID(t *testing.T) {
 			require.Equal(t, want+"\n", string(body))
 		}, upTimeout, 50*time.Millisecond)
 	}
-	start("store", "-id=1", "-data=first", "-listen="+freeAddr(t), "-clients="+clients)
+	start("store", "-set=store.tick-interval=20ms", "-id=1", "-data=first", "-listen="+freeAddr(t), "-clients="+clients)
 	awaitReadiness("PD has not admitted the store")
 	start("pd", "-listen="+pdPeers, "-clients="+pdClients)
 	awaitReadiness("ok")
 
-	second := start("store", "-id=1", "-data=second", "-listen="+freeAddr(t), "-clients="+freeAddr(t))
+	second := start("store", "-set=store.tick-interval=20ms", "-id=1", "-data=second", "-listen="+freeAddr(t), "-clients="+freeAddr(t))
 	require.Eventually(t, func() bool {
 		return strings.Contains(second.String(), "the cluster already has a store 1")
 	}, upTimeout, 50*time.Millisecond, "%s", second)

@@ -15,12 +15,11 @@ import (
 // requireSettings requires that a node accepts the given arguments and environment variables.
 func requireSettings(t *testing.T, args, env []string) {
 	t.Helper()
-	cmd := exec.Command(binary, append(args, "-check-config")...)
+	cmd := exec.Command(binary, append(args, "-print-settings")...)
 	cmd.Dir = t.TempDir()
 	cmd.Env = append(os.Environ(), env...)
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%q %q: %s", env, args, out)
-	require.Equal(t, "configuration is valid\n", string(out))
 }
 
 func TestCompose(t *testing.T) {

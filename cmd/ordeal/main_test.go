@@ -218,7 +218,6 @@ func TestInapplicableFlags(t *testing.T) {
 		"hashes -out=x",
 		"nightly -repeat=3",
 		"nightly -merge -seed=3",
-		"up -gc-life-time=1m",
 		"ctl get a -keys=3",
 		"ctl bench -json",
 		"ctl stores -yes",

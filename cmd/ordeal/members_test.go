@@ -47,7 +47,7 @@ func TestPDMembershipChange(t *testing.T) {
 		peers = append(peers, at.Peers)
 		clients = append(clients, at.Clients)
 	}
-	joined := &cluster{cmd: exec.Command(binary, "pd", "-id=4", "-join", "-data=pd4", "-tick=50ms", "-parent",
+	joined := &cluster{cmd: exec.Command(binary, "pd", "-id=4", "-join", "-data=pd4", "-set=pd.tick=50ms", "-parent",
 		"-pd="+strings.Join(peers, ","), "-pd-clients="+strings.Join(clients, ","),
 		"-listen="+freeAddr(t), "-clients="+freeAddr(t))}
 	joined.cmd.Dir = dir

@@ -23,6 +23,7 @@ run or, if the run has finished, starts a new one with the next seeds.`,
   ordeal nightly -for=8h -shard=3/10     # the fourth of ten shards, which have disjoint seeds
   ordeal nightly -merge                  # one report, JUnit file and exit code for all shards
   ordeal nightly etcd@v3.5.4 -nemesis=partition,kill`,
+		hiddenFlags: contributorFlags,
 	},
 	defaultSystem: simulatedStore,
 	adapterArgs:   []string{"nightly"},

@@ -44,6 +44,7 @@ values also appear in the logs and the report in DIR/replay. They end soon after
   ordeal replay out/register-7 -print='kv.go:120 req.Key, s.term if req.Key == "k3"'
   ordeal replay out/register-7 etcd@v3.7.4
   ordeal replay testdata/cases/lost-write.yaml`,
+	hiddenFlags: contributorFlags,
 }
 
 // buildReplay returns the command for package urfave.
@@ -69,7 +70,6 @@ var replayUsage = map[string]string{
 	"set":    "`settings`, as for the command that has recorded the run",
 	"bug":    "`name` of a planted bug; -bug= replays the run without its bug",
 	"at":     "with -print, the `moment` at which to begin: the number of a step of the report, or a time such as 11.3s",
-	"trace":  "write one line per simulation event to this `file`",
 }
 
 // replayFlags returns the flags that the replay of some system accepts. They only store their text.
@@ -107,7 +107,7 @@ func replayFlags() cli.FlagList {
 			fs.String(name, "", usage)
 		}
 	}
-	short := []string{"shrink", "print", "at", "v", "json", "bug", "trace", "repeat", "bin", "upgrade-to"}
+	short := []string{"shrink", "print", "at", "v", "json", "bug", "repeat", "bin", "upgrade-to"}
 	return cli.FlagList{FlagSet: fs, Groups: []cli.FlagGroup{common, storeOnly, fileOnly}, Short: short}
 }
 

@@ -85,7 +85,7 @@ func (c *cluster) kill(t *testing.T, name string) {
 func TestUpWaitsForClusterVersion(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	startCluster(t, dir, "-replicas=1", "-set=pd.schedule-every=3s")
+	startCluster(t, dir, "-set=pd.replicas=1", "-set=pd.schedule-every=3s")
 	code, _, errs := ordeal(t, dir, "ctl", "-timeout=20s", "settings", "pd.store-down-after=1h")
 	require.Equal(t, cli.ExitOK, code, errs)
 }
@@ -93,11 +93,11 @@ func TestUpWaitsForClusterVersion(t *testing.T) {
 func TestUpWithOneReplica(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	code, _, errs := ordeal(t, dir, "up", "-replicas=4")
+	code, _, errs := ordeal(t, dir, "up", "-set=pd.replicas=4")
 	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, errs, "want 1 to 3")
-	startCluster(t, dir, "-replicas=1").stop(t, syscall.SIGINT)
-	startCluster(t, dir, "-split-merge-interval=2h") // keeps the number
+	startCluster(t, dir, "-set=pd.replicas=1").stop(t, syscall.SIGINT)
+	startCluster(t, dir, "-set=pd.merging.split-interval=2h") // keeps the number
 	code, out, errs := ordeal(t, dir, "ctl", "-timeout=20s", "regions", "-json")
 	require.Equal(t, cli.ExitOK, code, errs)
 	var regions []struct{ Voters []uint64 }
@@ -200,7 +200,7 @@ func TestCtlErrors(t *testing.T) {
 func TestUpMergesRegions(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	startCluster(t, dir, "-split-merge-interval=1s")
+	startCluster(t, dir, "-set=pd.merging.split-interval=1s")
 	for _, args := range [][]string{{"schedulers", "remove", "balance-leader"}, {"put", "z", "1"}, {"split", "m"}} {
 		code, _, errs := ordeal(t, dir, append([]string{"ctl", "-timeout=20s"}, args...)...)
 		require.Equal(t, cli.ExitOK, code, "%q: %s", args, errs)

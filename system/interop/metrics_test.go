@@ -36,7 +36,7 @@ func (c *cluster) pdGauge(name string) float64 {
 
 func TestMetricsOfTransactions(t *testing.T) {
 	t.Parallel()
-	c, err := start(filepath.Join(t.TempDir(), "data"), "-api=txn", "-gc-life-time=0")
+	c, err := start(filepath.Join(t.TempDir(), "data"), "-api=txn", "-set=pd.gc-life-time=0")
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.stop()) })
 	client, err := txnkv.NewClient(c.pdMembers)

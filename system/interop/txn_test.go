@@ -72,7 +72,7 @@ func TestNoFileIsLost(t *testing.T) {
 func TestCtlOnTransactionalCluster(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(t.TempDir(), "data")
-	c, err := start(data, "-api=txn", "-gc-life-time=2s")
+	c, err := start(data, "-api=txn", "-set=pd.gc-life-time=2s")
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.stop()) })
 	client, err := txnkv.NewClient(c.pdMembers)

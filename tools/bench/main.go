@@ -170,7 +170,7 @@ func serve(role daemon.Role, args []string) error {
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
-	if err := daemon.Load(fs, s.Config, os.LookupEnv); err != nil {
+	if err := s.Load(fs, os.LookupEnv); err != nil {
 		return err
 	}
 	if err := s.Complete(); err != nil {

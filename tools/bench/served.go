@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"os"
-	"time"
 
 	"google.golang.org/grpc"
 
@@ -12,9 +11,6 @@ import (
 	"ordeal/internal/proto/region"
 	"ordeal/system/client"
 )
-
-// gcLifeTime matches the default GC lifetime of the "ordeal up" command.
-const gcLifeTime = 10 * time.Minute
 
 // serverSide runs three stores and three PD members as separate processes, and sends requests over
 // gRPC.
@@ -42,7 +38,6 @@ func (s *serverSide) Start(dir string, sc scenario) (err error) {
 	o := local.Options{Dir: dir, Program: self, Out: io.Discard}
 	if sc.TxnKeys > 0 {
 		o.API = region.APITxn
-		o.GCLifeTime = gcLifeTime
 	}
 	s.cluster, err = local.Start(o)
 	if err != nil {

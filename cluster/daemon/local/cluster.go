@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,13 +16,9 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/pelletier/go-toml/v2"
-
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
 	"ordeal/cluster/live"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/setting"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/world"
@@ -43,8 +38,8 @@ const (
 	TopologyFile = "cluster.json"
 	// nodeCount is the number of PD members, and also of stores.
 	nodeCount = 3
-	// Tick gives an election timeout of 0.5 s to 1 s.
-	Tick = 50 * time.Millisecond
+	// tick gives an election timeout of 0.5 s to 1 s.
+	tick = 50 * time.Millisecond
 	// readyTimeout bounds the wait for a cluster to become ready.
 	readyTimeout = time.Minute
 	// stopTimeout is how long a process may take to stop before it is killed.
@@ -63,18 +58,9 @@ type Options struct {
 	Port int
 	// API is the API that the cluster serves: region.APIRaw or region.APITxn.
 	API string
-	// GCLifeTime is how long a transactional cluster retains old versions.
-	GCLifeTime time.Duration
-	// Merging holds the values of the flags of [daemon.RegisterMerging]. Nil means their defaults.
-	Merging *pd.Merging
-	// Overrides changes tunables of the stores and of PD. It must pass [daemon.Overrides.CheckAll].
+	// Overrides changes tunables of the stores and of PD. [Cluster.Ready] also applies those that are
+	// settings of the cluster to an existing cluster.
 	Overrides daemon.Overrides
-	// Replicas is the number of replicas per region, from 1 to 3. Zero keeps the number of an
-	// existing cluster, and otherwise means 3.
-	Replicas int
-	// Changes holds new values for the settings of an existing cluster, to which the fields above give
-	// only their first values. [Cluster.Ready] applies them.
-	Changes setting.Values
 	// Rebuild, if not zero, replaces the data of PD with that of a PD rebuilt from the stores.
 	Rebuild pd.Rebuild
 	// Program is the path of the binary to run, normally the current one.
@@ -107,9 +93,9 @@ type Cluster struct {
 	exits chan *Node
 }
 
-// Start starts the processes of a local cluster. If o.Dir holds the data of an earlier
-// cluster, that cluster is resumed. It does not wait for the cluster; see [Cluster.Ready].
-// After a success, the caller must call [Cluster.Stop].
+// Start starts the processes of a local cluster, whose options must be valid. If o.Dir holds the data
+// of an earlier cluster, that cluster is resumed. Start does not wait for the cluster; see
+// [Cluster.Ready]. After a success, the caller must call [Cluster.Stop].
 func Start(o Options) (*Cluster, error) {
 	o.Host = cmp.Or(o.Host, defaultHost)
 	for id := range uint64(nodeCount) {
@@ -154,12 +140,7 @@ func (c *Cluster) prepare(o Options) (err error) {
 			"replacements with `ordeal pd`, and the stores with `ordeal store`", o.Dir)
 	}
 
-	var earlier struct{ Replicas int }
-	// Errors are ignored: a new cluster has no such file, and the file is about to be replaced.
-	text, _ := os.ReadFile(filepath.Join(o.Dir, daemon.RolePD.NodeName(c.Topology.PD[0].ID)+".toml"))
-	_ = toml.Unmarshal(text, &earlier)
-	c.replicas.Store(int64(cmp.Or(o.Replicas, earlier.Replicas, nodeCount)))
-
+	c.replicas.Store(c.firstReplicas())
 	if err := c.resume(o); err != nil {
 		return err
 	}
@@ -183,48 +164,6 @@ func (c *Cluster) startAll() error {
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
-}
-
-// settings returns the content of the settings file of one node.
-func (c *Cluster) settings(role daemon.Role, at daemon.NodeAddrs) map[string]any {
-	o := c.options
-	name := role.NodeName(at.ID)
-	peerAddr := func(n daemon.NodeAddrs) string { return fmt.Sprintf("%d=%s", n.ID, n.Peers) }
-	pdMembers := xslices.Map(c.Topology.PD, peerAddr)
-	stores := xslices.Map(c.Topology.Stores, peerAddr)
-	clients := xslices.Map(c.Topology.PD, func(n daemon.NodeAddrs) string { return n.Clients })
-	settings := map[string]any{
-		"id":         at.ID,
-		"data":       filepath.Join(o.Dir, name),
-		"listen":     at.Peers,
-		"clients":    at.Clients,
-		"pd":         pdMembers,
-		"pd-clients": clients,
-		"stores":     stores,
-		"tick":       Tick.String(),
-	}
-	if overrides := o.Overrides.ForRole(role); len(overrides) > 0 {
-		settings["set"] = overrides
-	}
-	if role == daemon.Store && o.API != "" {
-		settings["api"] = o.API
-	}
-	if role == daemon.RolePD {
-		settings["replicas"] = c.replicas.Load()
-		if c.Topology.Cluster == 0 {
-			settings["bootstrap-delay"] = "0s" // resume has found no earlier cluster
-		}
-		if o.Merging != nil {
-			daemon.AddMergeSettings(settings, *o.Merging)
-		}
-		if o.rebuilds() {
-			settings["rebuild"] = o.Rebuild.String()
-		}
-		if o.API == region.APITxn {
-			settings["gc-life-time"] = o.GCLifeTime.String()
-		}
-	}
-	return settings
 }
 
 // start starts a node for the first time, and adds it to the cluster.
@@ -281,7 +220,7 @@ var ErrDegraded = errors.New("the cluster is running, but not ready")
 // PD member.
 func (c *Cluster) Ready(ctx context.Context) error {
 	if c.degraded {
-		c.reportUnapplied(c.options.Changes)
+		c.reportUnapplied(c.options.clusterSettings())
 		return fmt.Errorf("%w: a store has lost its data", ErrDegraded)
 	}
 	ctx, cancel := context.WithCancel(ctx) // so that the goroutine ends with this call

@@ -1,15 +1,22 @@
 package local
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"strconv"
 	"time"
 
+	"github.com/pelletier/go-toml/v2"
+
 	"ordeal/cluster"
+	"ordeal/cluster/daemon"
 	"ordeal/cluster/live"
 	"ordeal/internal/setting"
+	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/system/kvclient"
 	"ordeal/world"
@@ -22,8 +29,85 @@ const settingsPollInterval = 100 * time.Millisecond
 // settings. Even a new cluster starts at the oldest version, until all nodes have reported to PD.
 var errVersionNotRaised = errors.New("PD has not raised the cluster version yet; see `ordeal ctl version`")
 
-// applySettings applies Options.Changes, and adopts the cluster's number of replicas. It tries for
-// progressInterval, because PD may have no leader yet, or may be about to raise the cluster version.
+// Validate returns an error if a node would reject the overrides, or if they need more stores than a
+// local cluster has.
+func (o Options) Validate() error {
+	if n, _ := strconv.Atoi(o.Overrides[setting.Replicas]); n > nodeCount { // CheckAll reports other errors
+		return fmt.Errorf("%s = %d: want 1 to %d, the number of stores", setting.Replicas, n, nodeCount)
+	}
+	overrides := daemon.Overrides{daemon.Store.TickTunable(): tick.String()}
+	maps.Copy(overrides, o.Overrides)
+	return overrides.CheckAll()
+}
+
+// clusterSettings returns those of the overrides that are settings of the cluster.
+func (o Options) clusterSettings() setting.Values {
+	values := setting.Values{}
+	for name := range pd.DefaultSettings().Values() {
+		if value, found := o.Overrides[name]; found {
+			values[name] = value
+		}
+	}
+	return values
+}
+
+// firstReplicas returns the number of replicas with which PD's members start. Unless the overrides
+// have one, it is that of the last start, because PD may not have stored the cluster's settings yet.
+func (c *Cluster) firstReplicas() int64 {
+	var earlier struct {
+		Set daemon.Overrides
+		// Replicas is the key that earlier builds have written.
+		Replicas int64
+	}
+	// Errors are ignored: a new cluster has no such file, and the file is about to be replaced.
+	text, _ := os.ReadFile(filepath.Join(c.options.Dir, daemon.RolePD.NodeName(c.Topology.PD[0].ID)+".toml"))
+	_ = toml.Unmarshal(text, &earlier)
+	given, _ := strconv.ParseInt(cmp.Or(c.options.Overrides[setting.Replicas], earlier.Set[setting.Replicas]), 10, 64)
+	return cmp.Or(given, earlier.Replicas, nodeCount)
+}
+
+// settings returns the content of the settings file of one node.
+func (c *Cluster) settings(role daemon.Role, at daemon.NodeAddrs) map[string]any {
+	o := c.options
+	name := role.NodeName(at.ID)
+	peerAddr := func(n daemon.NodeAddrs) string { return fmt.Sprintf("%d=%s", n.ID, n.Peers) }
+	pdMembers := xslices.Map(c.Topology.PD, peerAddr)
+	stores := xslices.Map(c.Topology.Stores, peerAddr)
+	clients := xslices.Map(c.Topology.PD, func(n daemon.NodeAddrs) string { return n.Clients })
+	settings := map[string]any{
+		"id":         at.ID,
+		"data":       filepath.Join(o.Dir, name),
+		"listen":     at.Peers,
+		"clients":    at.Clients,
+		"pd":         pdMembers,
+		"pd-clients": clients,
+		"stores":     stores,
+		"set":        c.overrides(role),
+	}
+	if role == daemon.Store && o.API != "" {
+		settings["api"] = o.API
+	}
+	if role == daemon.RolePD && o.rebuilds() {
+		settings["rebuild"] = o.Rebuild.String()
+	}
+	return settings
+}
+
+// overrides returns the tunables of the nodes of one role.
+func (c *Cluster) overrides(role daemon.Role) daemon.Overrides {
+	overrides := daemon.Overrides{role.TickTunable(): tick.String()}
+	if role == daemon.RolePD {
+		overrides[setting.Replicas] = fmt.Sprint(c.replicas.Load())
+		if c.Topology.Cluster == 0 {
+			overrides["pd.bootstrap-delay"] = "0s" // resume has found no earlier cluster
+		}
+	}
+	maps.Copy(overrides, c.options.Overrides.ForRole(role))
+	return overrides
+}
+
+// applySettings applies Options.clusterSettings, and adopts the cluster's number of replicas. It tries
+// for progressInterval, because PD may have no leader yet, or may be about to raise the cluster version.
 func (c *Cluster) applySettings(remote *live.Remote) error {
 	return remote.Do(cluster.SetupNode, "apply settings", func(p world.Proc) error {
 		deadline := p.Now().Add(progressInterval)
@@ -41,13 +125,13 @@ func (c *Cluster) applySettings(remote *live.Remote) error {
 func (c *Cluster) changeSettings(client *kvclient.Client) error {
 	before, provisional, err := client.Settings(nil)
 	if errors.Is(err, kvclient.ErrNoSettings) {
-		return nil // Options.Program is an older build, in which the flags apply
+		return nil // Options.Program is an older build, in which the nodes' own values apply
 	}
 	if err != nil {
 		return err
 	}
 	combined := maps.Clone(before)
-	maps.Copy(combined, c.options.Changes)
+	maps.Copy(combined, c.options.clusterSettings())
 	wanted, err := pd.Settings{}.With(combined)
 	if err != nil {
 		return err

@@ -74,12 +74,12 @@ func (inv *invocation) settingNotes(v *daemon.View) []string {
 		return nil // the diagnosis covers a PD that has failed or runs an older build
 	}
 	if provisional {
-		return nil // the flags still matter
+		return nil // the nodes' own values still matter
 	}
 	nodes := inv.Topology
 	nodes.Stores = xslices.Select(v.Stores, func(s daemon.StoreView) bool { return s.Alive },
 		func(s daemon.StoreView) daemon.NodeAddrs { return daemon.NodeAddrs{ID: s.ID, Clients: s.Clients} })
-	notes := inv.status.OverriddenFlags(inv.ctx, nodes, inEffect)
+	notes := inv.status.OverriddenSettings(inv.ctx, nodes, inEffect)
 	if inEffect[setting.GCLifeTime] == "0s" {
 		notes = append(notes, setting.GCLifeTime+" is 0, so old versions remain until a client advances the safe point.")
 	}

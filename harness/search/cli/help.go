@@ -40,6 +40,10 @@ type FlagList struct {
 	Groups []FlagGroup
 	// Short names those of them that the short help shows. If it is nil, the short help has all.
 	Short []string
+	// Hidden names those of them that no help shows, and that are never suggested.
+	Hidden []string
+	// Advice, if not nil, returns what to use in place of an unknown flag, or "".
+	Advice func(name string) string
 }
 
 // Names returns the accepted flags, in the order of the full help.
@@ -50,9 +54,24 @@ func (l FlagList) Names() (names []string) {
 	return names
 }
 
+// Visible returns the list without its hidden flags.
+func (l FlagList) Visible() FlagList {
+	l.Groups = withoutFlags(l.Groups, l.Hidden)
+	return l
+}
+
+// withoutFlags returns a copy of the groups without the named flags.
+func withoutFlags(groups []FlagGroup, names []string) []FlagGroup {
+	return xslices.Map(groups, func(g FlagGroup) FlagGroup {
+		g.Names = xslices.Filter(g.Names, func(name string) bool { return !slices.Contains(names, name) })
+		return g
+	})
+}
+
 // Help returns the sections of the full or the short help that describe the flags. Each begins with
 // an empty line. fullHelp is the command that prints the full help, to which the short one refers.
 func (l FlagList) Help(full bool, fullHelp string) string {
+	l = l.Visible()
 	all := l.Names()
 	shown := slices.DeleteFunc(slices.Clone(all), func(name string) bool {
 		return !full && l.Short != nil && !slices.Contains(l.Short, name)
@@ -108,8 +127,13 @@ func (l FlagList) UsageError(err error) error {
 	if !isUnknown {
 		return harness.Usagef("%w", errors.New(invalidValue.ReplaceAllString(err.Error(), "-$2=$1: ")))
 	}
+	if l.Advice != nil {
+		if advice := l.Advice(strings.TrimLeft(name, "-")); advice != "" {
+			return harness.Usagef("unknown flag %s; %s", name, advice)
+		}
+	}
 	valid := []string{"-h"}
-	for _, known := range l.Names() {
+	for _, known := range l.Visible().Names() {
 		valid = append(valid, "-"+known)
 	}
 	slices.Sort(valid)
@@ -149,11 +173,9 @@ func (cmd *Command) FlagList() FlagList {
 	groups := append(slices.Clone(commonFlags),
 		FlagGroup{Title: "The system", Names: cmd.options},
 		FlagGroup{Title: "This command", Names: own})
-	groups = cmd.accepted(groups)
+	groups = withoutFlags(groups, cmd.Unlisted)
 	if !cmd.Wall { // only a replay repeats simulated runs
-		for i, g := range groups {
-			groups[i].Names = slices.DeleteFunc(g.Names, func(name string) bool { return name == "repeat" })
-		}
+		groups = withoutFlags(groups, []string{"repeat"})
 	}
 	return FlagList{FlagSet: cmd.FlagSet, Groups: groups, Short: cmd.ShortHelp}
 }
@@ -165,16 +187,7 @@ func (cmd *Command) ReplayFlagList() FlagList {
 		{Title: "Flags", Names: slices.Concat(replayFlags, observingFlags)},
 		{Title: "Changes to the system", Names: cmd.options},
 	}
-	return FlagList{FlagSet: cmd.FlagSet, Groups: cmd.accepted(groups)}
-}
-
-// accepted returns the groups without the flags that never apply to this command and system.
-func (cmd *Command) accepted(groups []FlagGroup) []FlagGroup {
-	isRejected := func(name string) bool { return slices.Contains(cmd.Unlisted, name) }
-	for i, g := range groups {
-		groups[i].Names = slices.DeleteFunc(slices.Clone(g.Names), isRejected)
-	}
-	return groups
+	return FlagList{FlagSet: cmd.FlagSet, Groups: withoutFlags(groups, cmd.Unlisted)}
 }
 
 // listFamilies prints each fault family with its description and variants. -v describes each variant

@@ -117,14 +117,14 @@ func (c *cluster) bootstrap(ctx context.Context, o storeOptions) (err error) {
 func (c *cluster) configure(added *local.Node) (err error) {
 	n := &node{Node: added}
 	// The defaults of production apply. A list of the stores would also bypass their relays.
-	for _, name := range []string{"tick", "bootstrap-delay", "stores"} {
+	for _, name := range []string{"set", "stores"} {
 		delete(n.Settings, name)
 	}
 	n.Settings["log-format"] = "json"
 	if n.Role == daemon.RolePD {
 		c.pds = append(c.pds, n)
 		if c.gcLifeTime > 0 {
-			n.Settings["gc-life-time"] = c.gcLifeTime.String()
+			n.Settings["set"] = daemon.Overrides{"pd.gc-life-time": c.gcLifeTime.String()}
 		}
 		return nil
 	}

@@ -44,7 +44,7 @@ func daemonKnobs(t *testing.T, base Knobs) Knobs {
 	base.Store = daemonSettings(t, daemon.Store).ClusterConfig().Store
 	base.PD = member.ClusterConfig().PD
 	base.Replicas = member.ClusterConfig().Replicas
-	base.merging = member.Merging
+	base.merging = base.PD.Merging
 	return base
 }
 
