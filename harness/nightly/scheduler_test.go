@@ -263,7 +263,7 @@ func TestSeriesContinuesWhenAllWorkloadsAreOthers(t *testing.T) {
 	}
 	s.main(cli.ExitOK, "-seeds=1 -workload=all")
 	supported = "register,set"
-	require.Contains(t, s.main(cli.ExitOK, "-seeds=2 -workload=all"), "nightly run 2: 2 runs")
+	require.Contains(t, s.main(cli.ExitOK, "-seeds=1 -workload=all"), "nightly run 2: 2 runs")
 	require.Contains(t, s.main(cli.ExitUsage, "-workload=register,set"), "(-workload=all, not -workload=register,set)")
 }
 
