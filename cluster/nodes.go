@@ -2,10 +2,8 @@ package cluster
 
 import (
 	"fmt"
-	"strconv"
 
 	"ordeal/internal/engine"
-	"ordeal/internal/proto/wire"
 	"ordeal/pd"
 	"ordeal/system/store"
 	"ordeal/world"
@@ -89,48 +87,3 @@ func (c *Config) seedElections(seed uint64) {
 	// The shift keeps the result nonnegative.
 	c.PD.Jitter = func(member, term uint64) int { return int(raftjitter.Hash(seed, member, term) >> 1) }
 }
-
-// StoreName returns the name of a store's node and data directory.
-func StoreName(id world.NodeID) string { return "s" + strconv.FormatUint(uint64(id), 10) }
-
-// PDName returns the name of a PD member's node and data directory: pd1, pd2 and so on.
-func PDName(id world.NodeID) string { return wire.PDMemberName(uint64(id)) }
-
-// StoreIDs returns the nodes of the initial stores.
-func (c Config) StoreIDs() []world.NodeID {
-	if len(c.StoreNodes) > 0 {
-		return c.StoreNodes
-	}
-	return nodesFrom(1, c.Stores)
-}
-
-// ClientIDs returns the nodes of the clients, in ascending order.
-func (c Config) ClientIDs() []world.NodeID { return nodesFrom(FirstClient, c.Clients) }
-
-// nodesFrom returns n consecutive node IDs.
-func nodesFrom(first world.NodeID, n int) []world.NodeID {
-	ids := make([]world.NodeID, n)
-	for i := range ids {
-		ids[i] = first + world.NodeID(i)
-	}
-	return ids
-}
-
-// NodeName returns the name of any node of a simulated run. isServer is set for a store or a member of PD.
-func NodeName(id world.NodeID) (name string, isServer bool) {
-	switch {
-	case IsPD(id):
-		return PDName(id), true
-	case IsServer(id):
-		return StoreName(id), true
-	case FirstClient <= id && id < NemesisNode:
-		return fmt.Sprintf("c%d", id-FirstClient), false
-	}
-	return "harness", false
-}
-
-// IsServer reports whether a node's ID is one of those that stores and members of PD have.
-func IsServer(id world.NodeID) bool { return id > 0 && (id < FirstClient || id >= FirstOverflowStore) }
-
-// IsPD reports whether a node's ID is one of those that members of PD have.
-func IsPD(id world.NodeID) bool { return PDNode <= id && id < FirstClient }

@@ -1,16 +1,13 @@
 package invariants
 
 import (
-	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/internal/event"
 	"ordeal/internal/ordered"
 	"ordeal/internal/phrase"
-	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -182,53 +179,6 @@ func (ob *Observer) CheckCounts() []checker.CheckCount {
 // countCheck counts one evaluation of an invariant.
 func (ob *Observer) countCheck(c *check) { ob.checkCounts[c.index]++ }
 
-// fail records a violation with the events that led to it. The events are in chronological order.
-// The first violation of each invariant also counts the later ones.
-func (ob *Observer) fail(c *check, events ...violationEvent) {
-	if ob.enforced != nil && !slices.Contains(ob.enforced, c) {
-		return
-	}
-	to := ob
-	if ob.parent != nil {
-		to = ob.parent
-		for i := range events {
-			// The members of PD's group are nodes too, but the group is no region.
-			nodes := phrase.Mention("", world.Objects{Nodes: events[i].text.Objects().Nodes})
-			events[i].text = phrase.Format("%s%s", events[i].text.Rename(ob.names), nodes)
-		}
-	}
-
-	to.count++
-	first := slices.IndexFunc(to.violations, func(v checker.Violation) bool { return v.Check == c.Title })
-	if first >= 0 {
-		to.violations[first].Count++
-		if to.violations[first].Count > repeatsMax {
-			return
-		}
-	}
-
-	found := checker.Violation{At: ob.clock(), Count: 1}
-	found.SetProperty(c.Property)
-	setEvents(&found, events...)
-	texts := xslices.Map(found.Events, func(e checker.Event) string { return e.Text })
-	prefix := ""
-	if found.At != 0 {
-		prefix = "at " + checker.Clock(found.At) + ": "
-	}
-	found.Message = prefix + strings.Join(texts, "; ")
-	found.Brief = summarize(events)
-	to.violations = append(to.violations, found)
-}
-
-// summarize joins the brief forms of the events that have one.
-func summarize(events []violationEvent) string {
-	if !slices.ContainsFunc(events, func(e violationEvent) bool { return e.at == 0 }) {
-		slices.SortStableFunc(events, func(a, b violationEvent) int { return cmp.Compare(a.at, b.at) })
-	}
-	briefs := xslices.Map(events, func(e violationEvent) string { return e.text.Brief() })
-	return strings.Join(xslices.Without(briefs, ""), "; ")
-}
-
 // clock returns the current time, or 0 if the observer has no clock.
 func (ob *Observer) clock() world.Time {
 	if ob.now == nil {
@@ -239,86 +189,3 @@ func (ob *Observer) clock() world.Time {
 
 // timeAgo returns the current time minus the given duration, or 0 if the observer has no clock.
 func (ob *Observer) timeAgo(ago time.Duration) world.Time { return max(0, ob.clock().Add(-ago)) }
-
-// violationEvent is a [checker.Event] whose text still knows the objects that it mentions.
-type violationEvent struct {
-	// at is the time of the event, or 0 if it is unknown.
-	at world.Time
-	// text describes the event.
-	text phrase.Text
-}
-
-// asDetail returns an event that the headline omits.
-func (e violationEvent) asDetail() violationEvent {
-	return violationEvent{at: e.at, text: phrase.Detail("%s", e.text)}
-}
-
-// setEvents sets the events of v, and the objects that they mention. An event has happened on the first
-// node that it mentions. The last one may also refer to the only node of the others.
-func setEvents(v *checker.Violation, events ...violationEvent) {
-	v.Concerns = phrase.Join(xslices.Map(events, func(e violationEvent) phrase.Text { return e.text }), "").Objects()
-	plain := xslices.Map(events, func(e violationEvent) checker.Event {
-		return checker.Event{At: e.at, Text: e.text.String(), Node: cmp.Or(e.text.Objects().Nodes...)}
-	})
-	if len(v.Concerns.Nodes) == 1 {
-		plain[len(plain)-1].Node = v.Concerns.Nodes[0]
-	}
-	v.SetEvents(plain...)
-}
-
-// eventAt returns an event at the given time. A time of 0 means unknown. Pass keys, regions and
-// stores as [phrase.Key], [phrase.Region] and [phrase.Store], so that the report can show their context.
-func eventAt(at world.Time, format string, args ...any) violationEvent {
-	return violationEvent{at: at, text: phrase.Format(format, args...)}
-}
-
-// untimedEvent returns an event at an unknown time.
-func untimedEvent(format string, args ...any) violationEvent { return eventAt(0, format, args...) }
-
-// eventNow returns an event at the current time.
-func (ob *Observer) eventNow(format string, args ...any) violationEvent {
-	return eventAt(ob.clock(), format, args...)
-}
-
-// trackers lists the watch functions that maintain state for other invariants, or that must see it before it
-// changes. They receive each event in this order, and before all other invariants.
-var trackers = []func(*Observer){
-	watchLogs,
-	watchDurableLogs,
-	trackDisks,
-	watchRegions,
-	watchReadTimestamps, // it must precede watchRegionData, which records the write
-	watchRegionData,
-	trackMerges,
-}
-
-// watchers lists the other watch functions, whose order does not matter.
-var watchers []func(*Observer)
-
-// register makes each new Observer call watch, which subscribes to events. It must be called from an init
-// function.
-func register(watch func(*Observer)) { watchers = append(watchers, watch) }
-
-// check is an invariant together with its index in an Observer's counters.
-type check struct {
-	checker.Property
-	// index is the position in Observer.checkCounts.
-	index int
-}
-
-// allChecks lists the declared invariants.
-var allChecks []*check
-
-// newCheck declares an invariant. title names a violation, and text states the guarantee.
-func newCheck(title, text string) *check {
-	c := &check{Property: checker.Property{Title: title, Text: text}, index: len(allChecks)}
-	allChecks = append(allChecks, c)
-	return c
-}
-
-// markSecondary marks the invariant as secondary. A secondary invariant can also be violated as a
-// side effect of any bug that prevents recovery.
-func (c *check) markSecondary() *check {
-	c.Follows = true
-	return c
-}

@@ -14,6 +14,48 @@ import (
 	"ordeal/world"
 )
 
+// MessageType is the type of a message between stores, or between a store and PD. The type of a Raft
+// message has the library's name, such as "MsgApp". That of another message between peers has the
+// name of its field in ordealpb.ExtraMessage, such as "hibernate". See also [PDRequest] and
+// [PDResponse].
+type MessageType string
+
+// The types of the remaining messages between stores.
+const (
+	SnapshotChunk MessageType = "snapshot chunk"
+	SnapshotAck   MessageType = "snapshot acknowledgment"
+	MergeQuery    MessageType = "merge query"
+	MergeAnswer   MessageType = "merge answer"
+	RemovalNotice MessageType = "removal notice"
+)
+
+// PDRequest returns the type of a store's request, given its field in ordealpb.PDRequest.
+func PDRequest(field string) MessageType { return MessageType(field + " request") }
+
+// PDResponse returns the type of PD's response or command, given its field in ordealpb.PDResponse.
+func PDResponse(field string) MessageType { return MessageType(field + " response") }
+
+// Name returns the type as target.DropSelector names it, such as "snapshot-chunk".
+func (t MessageType) Name() string { return typeNames.Replace(string(t)) }
+
+// typeNames implements MessageType.Name.
+var typeNames = strings.NewReplacer(" ", "-", "_", "-")
+
+// typeOfPeerMessage returns the type of a message between two peers, or "" if it is malformed.
+func typeOfPeerMessage(m *ordealpb.RaftMessage) MessageType {
+	switch {
+	case m.GetIsTombstone():
+		return RemovalNotice
+	case m.GetExtra() != nil:
+		return MessageType(wire.BodyName(m.GetExtra()))
+	}
+	msg := &raft.Message{}
+	if wire.Unmarshal(m.GetMessage(), msg) != nil {
+		return ""
+	}
+	return MessageType(msg.GetType().String())
+}
+
 // MessageTypesOf implements target.Internals. The names are those of [MessageType], with hyphens
 // instead of spaces. A call to a store is named after its field in ordealpb.Request, as in "put-request" and
 // "put-response".

@@ -7,11 +7,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -22,7 +20,6 @@ import (
 	"ordeal/harness/search"
 	"ordeal/internal/failpoint"
 	"ordeal/simproc/toolchain"
-	"ordeal/world/sim"
 )
 
 // buildNoticeDelay is how long a build may take before it is announced.
@@ -171,129 +168,3 @@ func (t *tree) buildAs(ctx context.Context, console *search.Console, worker, fea
 
 // storePackages are the patterns of the packages of the store and of PD.
 var storePackages = []string{"./system/...", "./raft/...", "./pd/...", "./internal/engine/...", "./internal/multiplex"}
-
-// coveredPackages lists the packages whose statement coverage -cover measures.
-var coveredPackages = strings.Join(storePackages, ",")
-
-// modulePrefix starts the file names in a cover profile.
-var modulePrefix = strings.TrimSuffix(reflect.TypeFor[harness.Block]().PkgPath(), "harness")
-
-// MeasureCoverage makes the pool use an instrumented worker, which fills in Summary.Coverage. It
-// must be called before the first Run. Go writes its counters when a process exits, so each run
-// gets a new process.
-func (p *Pool) MeasureCoverage(ctx context.Context, console *search.Console) (err error) {
-	p.workerLifetime = 0
-	p.covered, err = findTree("-cover")
-	if err != nil {
-		return err
-	}
-	// A program writes counters only if its main package is instrumented too.
-	packages := "-coverpkg=" + workerPackage + "," + coveredPackages
-	p.path, err = p.covered.build(ctx, console, "coverage", "-cover", "-covermode=set", packages)
-	return err
-}
-
-// readCoverage returns the coverage of the one run whose worker wrote its counters to dir.
-func (t *tree) readCoverage(dir string) (harness.Coverage, error) {
-	file := filepath.Join(dir, harness.CoverageProfile)
-	packages := strings.ReplaceAll(coveredPackages, "./", modulePrefix)
-	cmd := exec.Command(t.goCommand, "tool", "covdata", "textfmt", "-pkg="+packages, "-i="+dir, "-o="+file)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return harness.Coverage{}, fmt.Errorf("read coverage (%s): %w\n%s", cmd, err, out)
-	}
-	profile, err := os.ReadFile(file)
-	if err != nil {
-		return harness.Coverage{}, err
-	}
-	return t.parseProfile(string(profile))
-}
-
-// parseProfile parses the cover profile of one run, and adds the source lines from the tree.
-// After a line with the mode, each line describes a block by its file, the line and column of its
-// start and of its end, its number of statements, and whether it ran:
-//
-//	MODULE/raft/group.go:41.30,44.2 2 1
-func (t *tree) parseProfile(profile string) (harness.Coverage, error) {
-	c := harness.Coverage{Runs: 1}
-	_, profile, _ = strings.Cut(profile, "\n") // the mode
-	for line := range strings.Lines(profile) {
-		var b harness.Block
-		var firstLine, lastLine, column int
-		b.File, line, _ = strings.Cut(line, ":")
-		b.Range, _, _ = strings.Cut(line, " ")
-		_, err := fmt.Sscanf(line, "%d.%d,%d.%d %d %d", &firstLine, &column, &lastLine, &column, &b.Statements, &b.Runs)
-		if err != nil {
-			return c, fmt.Errorf("invalid cover profile line %q: %w", line, err)
-		}
-		if source := t.sourceLines(b.File); lastLine <= len(source) {
-			b.Source = strings.Join(source[firstLine-1:lastLine], "\n")
-		}
-		c.Blocks = append(c.Blocks, b)
-	}
-	return c, nil
-}
-
-// sourceLines returns the lines of a file that a profile names. Each file is read once, so that
-// edits during a search do not affect its result.
-func (t *tree) sourceLines(file string) []string {
-	lines, ok := t.sources.Load(file)
-	if !ok {
-		path := filepath.Join(t.root, strings.TrimPrefix(file, modulePrefix))
-		text, _ := os.ReadFile(path) // the page can do without the source
-		lines, _ = t.sources.LoadOrStore(file, strings.Split(string(text), "\n"))
-	}
-	return lines.([]string)
-}
-
-// stepFunctions lists the functions in which the turns of the nodes begin, as locations of Delve.
-var stepFunctions = []string{"store.(*Store).Step", "pd.(*Member).Step"}
-
-// newDebugPool builds a worker for a debugger, and returns a pool of such workers. With bugs, the worker has
-// the planted bugs.
-func newDebugPool(ctx context.Context, console *search.Console, bugs bool) (harness.Executor, error) {
-	t, err := findTree("debugging")
-	if err != nil {
-		return nil, err
-	}
-	o := toolchain.Options{Dir: t.root, Package: workerPackage, Env: ownModule}
-	o.Out = filepath.Join(t.cache, workerName+"-debug")
-	flags := []string{"-ldflags=-compressdwarf=false"}
-	// A debugger must see all lines and variables of these packages. The machine code does not affect a
-	// trace. The others stay optimized, because they take most of a run's time.
-	for _, pattern := range storePackages {
-		flags = append(flags, "-gcflags="+pattern+"=-N -l")
-	}
-	if bugs {
-		o.Out += "-bugs"
-	}
-	err = toolchain.IfChanged(o, "", func() error {
-		if bugs {
-			overlay, _, err := failpoint.Build(t.root, t.cache)
-			if err != nil {
-				return err
-			}
-			flags = append(flags, "-overlay="+overlay)
-		}
-		return t.buildAs(ctx, console, o.Out, "debug information", flags...)
-	})
-	return newPoolOf(o.Out), err
-}
-
-// debugged is set in a worker that has waited for a debugger.
-var debugged atomic.Bool
-
-// releasePollInterval is the interval at which a worker checks whether a debugger has released it.
-const releasePollInterval = time.Millisecond
-
-// awaitDebugger lets any process attach to this one, calls announce, and waits for the release.
-func awaitDebugger(announce func() error) error {
-	debugged.Store(true)
-	allowTracing()
-	if err := announce(); err != nil {
-		return err
-	}
-	for !sim.Released {
-		time.Sleep(releasePollInterval)
-	}
-	return nil
-}

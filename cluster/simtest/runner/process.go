@@ -12,16 +12,13 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
-	"runtime/debug"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
 	"ordeal/harness"
 	"ordeal/internal/cputime"
-	"ordeal/world/sim"
 )
 
 // stopTimeout is how long a worker may take to exit.
@@ -238,61 +235,6 @@ const (
 	captureTailMax = 64 << 10
 )
 
-// capture is a writer that keeps the beginning and the end of its input. It is safe for
-// concurrent use, because package exec writes to it from another goroutine.
-type capture struct {
-	// mu guards all other fields.
-	mu sync.Mutex
-	// head holds the first captureHeadMax bytes.
-	head []byte
-	// tail holds the latest bytes after head.
-	tail []byte
-	// skipped counts the bytes that were dropped between head and tail.
-	skipped int
-}
-
-// Write implements io.Writer. It never fails.
-func (c *capture) Write(p []byte) (int, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	n := min(len(p), captureHeadMax-len(c.head))
-	c.head = append(c.head, p[:n]...)
-	c.tail = append(c.tail, p[n:]...)
-	// Let the tail grow to twice its limit, to amortize the copying.
-	if len(c.tail) > 2*captureTailMax {
-		c.trimTail()
-	}
-	return len(p), nil
-}
-
-// trimTail shortens the tail to captureTailMax bytes. The caller must hold mu.
-func (c *capture) trimTail() {
-	if over := len(c.tail) - captureTailMax; over > 0 {
-		c.skipped += over
-		c.tail = append(c.tail[:0], c.tail[over:]...)
-	}
-}
-
-// reset discards the captured text, so that a crash shows only the output of its own job.
-func (c *capture) reset() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.head = nil
-	c.tail = nil
-	c.skipped = 0
-}
-
-// String returns the captured text, with a line that marks any omission.
-func (c *capture) String() string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.trimTail()
-	if c.skipped == 0 {
-		return string(c.head) + string(c.tail)
-	}
-	return fmt.Sprintf("%s\n... %d bytes omitted ...\n%s", c.head, c.skipped, c.tail)
-}
-
 // panicLine returns the line of stderr that gives the cause of a Go program's crash, or "".
 func panicLine(stderr string) string {
 	return strings.TrimSpace(panicPattern.FindString(stderr))
@@ -300,45 +242,3 @@ func panicLine(stderr string) string {
 
 // panicPattern matches the first line that Go's runtime prints for a crash.
 var panicPattern = regexp.MustCompile(`(?m)^\s*(panic: |fatal error: |runtime: out of memory|SIGQUIT).*`)
-
-// stepSeconds is the wall-clock limit for one step of a simulated node. Most steps take
-// microseconds.
-const stepSeconds = 30
-
-// stuckStepMessage begins the message of the panic for a step that exceeds that limit.
-const stuckStepMessage = "infinite loop in a node"
-
-// watchSteps crashes this process if a node's step does not finish, because nothing in the
-// simulation can interrupt an infinite loop. The run then fails, and the stack traces show the
-// loop. It returns once a debugger may prolong a step.
-func watchSteps() {
-	var detector loopDetector
-	for !debugged.Load() {
-		stuck := detector.observe(sim.Turns())
-		if stuck {
-			debug.SetTraceback("all")
-			panic(fmt.Sprintf("%s: its step has not finished for %d s", stuckStepMessage, stepSeconds))
-		}
-		time.Sleep(time.Second)
-	}
-}
-
-// loopDetector detects a stuck step from the step counter, which is sampled once per second.
-type loopDetector struct {
-	// last is the previous sample.
-	last uint64
-	// repeats counts the consecutive samples that found the same step running.
-	repeats int
-}
-
-// observe records a sample and reports whether the same step has been running for too long.
-func (d *loopDetector) observe(turns uint64) bool {
-	// The counter is odd while a step is running.
-	if turns%2 == 0 || turns != d.last {
-		d.last = turns
-		d.repeats = 0
-		return false
-	}
-	d.repeats++
-	return d.repeats >= stepSeconds
-}

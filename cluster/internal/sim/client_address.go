@@ -1,0 +1,71 @@
+package sim
+
+import (
+	"fmt"
+	"time"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+)
+
+// The simulator routes messages by node ID. A real store also has a network address for clients, which
+// it advertises in a label, and which a client's transport learns whenever the client looks the store
+// up. addressCaller models that transport, so that a store's change of address matters to clients.
+
+// refusalTime is how long a call to an address that no store listens on takes to fail.
+const refusalTime = 500 * time.Microsecond
+
+// addressCaller refuses the calls of a client that has an outdated address of a store.
+type addressCaller struct {
+	kvclient.Caller
+	sim *Sim
+	// learned holds the address of each store, from PD's latest response.
+	learned map[world.NodeID]string
+	// refusals counts the refused calls to each store since the client last tried to look it up.
+	refusals map[world.NodeID]int
+}
+
+// newAddressCaller returns the transport of a new client, whose other calls go to next.
+func newAddressCaller(c *Sim, next kvclient.Caller) *addressCaller {
+	return &addressCaller{Caller: next, sim: c, learned: map[world.NodeID]string{}, refusals: map[world.NodeID]int{}}
+}
+
+// CallPD implements kvclient.Caller.
+func (a *addressCaller) CallPD(
+	to world.Addr, req *ordealpb.PDRequest, timeout time.Duration,
+) (*ordealpb.PDResponse, error) {
+	delete(a.refusals, world.NodeID(req.GetGetStore().GetStoreId()))
+	resp, err := a.Caller.CallPD(to, req, timeout)
+	if s := resp.GetGetStore().GetStore(); err == nil && s != nil {
+		a.learned[world.NodeID(s.GetId())] = region.Label(s, region.ClientsLabel)
+	}
+	return resp, err
+}
+
+// CallStore implements kvclient.Caller.
+func (a *addressCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
+	s := a.sim.store(to.Node)
+	if s == nil || s.clientAddress() == a.learned[s.id] {
+		return a.Caller.CallStore(to, call, timeout)
+	}
+	a.refusals[s.id]++
+	if report := a.sim.OnOutdatedAddress; report != nil {
+		report(s.id, a.refusals[s.id])
+	}
+	a.Sleep(min(refusalTime, timeout))
+	return nil, fmt.Errorf("%w: store %d has moved to %s", world.ErrRefused, s.id, s.clientAddress())
+}
+
+// clientAddress returns the address on which the store's latest incarnation listens for clients. It is
+// "" until a fault moves the store.
+func (s *simStore) clientAddress() string {
+	for _, l := range s.labels {
+		if l.Key == region.ClientsLabel {
+			return l.Value
+		}
+	}
+	return ""
+}

@@ -1,0 +1,102 @@
+package sim
+
+import (
+	"slices"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+// activeDrop is a drop that is in effect.
+type activeDrop struct {
+	target.DropSelector
+	// count is the number of messages that it has dropped.
+	count uint64
+}
+
+// DropMessages implements target.Internals. A merge query and its answer belong to the source. The
+// links count as degraded meanwhile, so that no invariant expects progress.
+func (mh *messageHolds) DropMessages(selector target.DropSelector) (stop func() (dropped uint64)) {
+	d := &activeDrop{DropSelector: selector}
+	mh.drops = append(mh.drops, d)
+	mh.updateFilter()
+	return func() uint64 {
+		mh.drops = xslices.Without(mh.drops, d)
+		mh.updateFilter()
+		return d.count
+	}
+}
+
+// mayDrop reports whether a drop may apply to a message for the given receiver.
+func (mh *messageHolds) mayDrop(to world.NodeID, m event.Message) bool {
+	return slices.ContainsFunc(mh.drops, func(d *activeDrop) bool { return d.covers(to, m.Region) })
+}
+
+// covers reports whether the drop applies to some messages of a region for the given receiver. A
+// region of 0 stands for any.
+func (d *activeDrop) covers(to world.NodeID, region uint64) bool {
+	return (d.To == 0 || d.To == uint64(to)) && (d.Region == 0 || region == 0 || d.Region == region)
+}
+
+// dropFromPacket returns a packet without the messages that the drops select, or nil if the whole
+// packet is dropped. A packet that cannot be decoded is returned unchanged.
+func (mh *messageHolds) dropFromPacket(from, to world.NodeID, payload []byte) []byte {
+	if !mh.mayDrop(to, event.Message{}) {
+		return payload
+	}
+	dropped := false
+	shouldDrop := func(t MessageType, region uint64) bool {
+		for _, d := range mh.drops {
+			if d.covers(to, region) && d.Type == t.Name() {
+				d.count++
+				dropped = true
+				return true
+			}
+		}
+		return false
+	}
+
+	switch {
+	case mh.sim.store(to) != nil:
+		packet := &ordealpb.StorePacket{}
+		if wire.Unmarshal(payload, packet) == nil {
+			dropFromStorePacket(packet, shouldDrop)
+		}
+		if dropped {
+			return wire.Marshal(packet)
+		}
+	case mh.sim.store(from) != nil:
+		req := &ordealpb.PDRequest{}
+		isValid := wire.Unmarshal(payload, req) == nil
+		if isValid && shouldDrop(PDRequest(wire.BodyName(req)), req.GetRegionHeartbeat().GetRegion().GetId()) {
+			return nil
+		}
+	}
+	return payload
+}
+
+// dropFromStorePacket removes the messages from p for which shouldDrop returns true.
+func dropFromStorePacket(p *ordealpb.StorePacket, shouldDrop func(t MessageType, region uint64) bool) {
+	p.Raft = slices.DeleteFunc(p.Raft, func(m *ordealpb.RaftMessage) bool {
+		return shouldDrop(typeOfPeerMessage(m), m.GetRegionId())
+	})
+	p.SnapshotChunks = slices.DeleteFunc(p.SnapshotChunks, func(c *ordealpb.SnapshotChunk) bool {
+		return shouldDrop(SnapshotChunk, c.GetRegionId())
+	})
+	p.SnapshotAcks = slices.DeleteFunc(p.SnapshotAcks, func(a *ordealpb.SnapshotAck) bool {
+		return shouldDrop(SnapshotAck, a.GetRegionId())
+	})
+	p.MergeQueries = slices.DeleteFunc(p.MergeQueries, func(q *ordealpb.MergeQuery) bool {
+		return shouldDrop(MergeQuery, q.GetSourceId())
+	})
+	p.MergeAnswers = slices.DeleteFunc(p.MergeAnswers, func(a *ordealpb.MergeAnswer) bool {
+		return shouldDrop(MergeAnswer, a.GetSourceId())
+	})
+	if p.Pd != nil && shouldDrop(PDResponse(wire.BodyName(p.Pd)), p.Pd.GetRegionHeartbeat().GetRegionId()) {
+		p.Pd = nil
+	}
+}

@@ -1,0 +1,90 @@
+package cluster
+
+import (
+	"fmt"
+	"strconv"
+
+	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
+	"ordeal/world"
+)
+
+// Node IDs follow a convention. Stores use 1 to 99 and then continue from 10001, PD members start
+// at 100, clients at 1001, and control nodes (nemesis, setup, probes) at 2001. IDs are never
+// reused.
+const (
+	// PDNode is the first PD member.
+	PDNode world.NodeID = wire.FirstPDMemberID
+	// FirstClient is the first client of a workload.
+	FirstClient world.NodeID = 1001
+	// NemesisNode runs the procs that inject faults.
+	NemesisNode world.NodeID = 2001
+	// SetupNode runs the procs that prepare or repair the cluster.
+	SetupNode world.NodeID = 2002
+	// ProbeNode runs the procs that query the cluster's state.
+	ProbeNode world.NodeID = 2003
+	// FirstOverflowStore is the ID of the store that is created after store 99.
+	FirstOverflowStore world.NodeID = 10001
+	// StoresMax bounds the number of stores that exist at one time.
+	StoresMax = 99
+	// PDsMax bounds the number of PD members that exist at one time.
+	PDsMax = 7
+)
+
+// StoreName returns the name of a store's node and data directory.
+func StoreName(id world.NodeID) string { return "s" + strconv.FormatUint(uint64(id), 10) }
+
+// PDName returns the name of a PD member's node and data directory: pd1, pd2 and so on.
+func PDName(id world.NodeID) string { return wire.PDMemberName(uint64(id)) }
+
+// StoreIDs returns the nodes of the initial stores.
+func (c Config) StoreIDs() []world.NodeID {
+	if len(c.StoreNodes) > 0 {
+		return c.StoreNodes
+	}
+	return nodesFrom(1, c.Stores)
+}
+
+// ClientIDs returns the nodes of the clients, in ascending order.
+func (c Config) ClientIDs() []world.NodeID { return nodesFrom(FirstClient, c.Clients) }
+
+// nodesFrom returns n consecutive node IDs.
+func nodesFrom(first world.NodeID, n int) []world.NodeID {
+	ids := make([]world.NodeID, n)
+	for i := range ids {
+		ids[i] = first + world.NodeID(i)
+	}
+	return ids
+}
+
+// NodeName returns the name of any node of a simulated run. isServer is set for a store or a member of PD.
+func NodeName(id world.NodeID) (name string, isServer bool) {
+	switch {
+	case IsPD(id):
+		return PDName(id), true
+	case IsServer(id):
+		return StoreName(id), true
+	case FirstClient <= id && id < NemesisNode:
+		return fmt.Sprintf("c%d", id-FirstClient), false
+	}
+	return "harness", false
+}
+
+// IsServer reports whether a node's ID is one of those that stores and members of PD have.
+func IsServer(id world.NodeID) bool { return id > 0 && (id < FirstClient || id >= FirstOverflowStore) }
+
+// IsPD reports whether a node's ID is one of those that members of PD have.
+func IsPD(id world.NodeID) bool { return PDNode <= id && id < FirstClient }
+
+// PDIDs returns the nodes of the PD members. The caller must not modify the result.
+func (c Config) PDIDs() []world.NodeID {
+	if len(c.PDNodes) > 0 {
+		return c.PDNodes
+	}
+	return nodesFrom(PDNode, max(c.PDs, 1))
+}
+
+// PDAddrs returns the addresses of the PD members.
+func (c Config) PDAddrs() []world.Addr {
+	return xslices.Map(c.PDIDs(), func(n world.NodeID) world.Addr { return world.Addr{Node: n} })
+}

@@ -1,0 +1,103 @@
+package state
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+
+	"ordeal/cluster/simtest/internal/knobs"
+	"ordeal/harness"
+	"ordeal/nemesis"
+)
+
+// These constants define the cluster shape when the flags leave it to the seed.
+const (
+	// RandomStoresMin is the smallest generated number of stores.
+	RandomStoresMin = 3
+	// RandomStoresMax is the largest generated number of stores.
+	RandomStoresMax = 9
+	// randomReplicasMax is the largest generated number of replicas per region.
+	randomReplicasMax = 5
+	// A run with enough stores has that many with probability 1/manyReplicasOdds. The other runs have
+	// DefaultReplicas.
+	manyReplicasOdds = 3
+	// DefaultStores is the number of stores in runs that do not benefit from a random shape.
+	DefaultStores = 5
+	// DefaultReplicas is the number of replicas per region in such runs.
+	DefaultReplicas = 3
+	// joinRegionsMin is the number of regions from which seeds let stores join. With fewer, a single
+	// move decides whether the stores are balanced.
+	joinRegionsMin = 20
+	// joinMax is the largest number of stores that join.
+	joinMax = 3
+	// shapeRandStream is the random stream that generates the shape.
+	shapeRandStream = 0x5a9e
+)
+
+// RandSeed returns the seed for all random choices of a run.
+// It mixes in the workload's name, so that the workloads of one seed explore different knobs and
+// faults.
+func (c Config) RandSeed() uint64 { return harness.WorkloadSeed(c.Seed, c.Workload) }
+
+// Rand returns one of the independent random streams of a run; see knobs.Params.Rand.
+func (c Config) Rand(stream uint64) *rand.Rand { return c.KnobParams().Rand(stream) }
+
+// JoinStep is the name of the step in which the stores of Config.Join join the cluster.
+const JoinStep = "join"
+
+// GenerateShape generates the numbers of stores and replicas if they are 0, and sets Join.
+func (c *Config) GenerateShape() {
+	joins := c.startsSpareStoresEmpty()
+	if c.Stores == 0 || c.Replicas == 0 {
+		c.generateNumbers(joins)
+	}
+	c.Join = 0
+	if joins {
+		c.Join = min(c.Stores-c.Replicas, joinMax)
+	}
+}
+
+// startsSpareStoresEmpty reports whether the stores that the replicas do not need join during the
+// run. A given plan decides this, and otherwise the seed.
+func (c Config) startsSpareStoresEmpty() bool {
+	if c.Schedule == "" {
+		return c.Seed%2 == 1 && c.Regions >= joinRegionsMin && c.Regions <= knobs.ManyRegions
+	}
+	plan, _ := nemesis.ParsePlan(c.Schedule) // the run reports the error
+	return slices.ContainsFunc(plan.Steps, func(s nemesis.Step) bool { return s.Name == JoinStep })
+}
+
+// generateNumbers generates the numbers of stores and replicas that are 0. If only one of the
+// numbers is given, it bounds the generated number. joins is set if stores join during the run.
+func (c *Config) generateNumbers(joins bool) {
+	rng := c.Rand(shapeRandStream)
+	// Favor small clusters: a fault affects more of their regions, they have no spare store, and
+	// they are cheaper.
+	const choices = RandomStoresMax - RandomStoresMin + 1
+	stores := RandomStoresMin + rng.IntN(choices)
+	if rng.IntN(2) == 0 {
+		stores = min(stores, RandomStoresMin+rng.IntN(choices))
+	}
+	replicas := DefaultReplicas
+	if rng.IntN(manyReplicasOdds) == 0 {
+		replicas = randomReplicasMax
+	}
+	switch {
+	case joins || c.Regions > knobs.ManyRegions:
+		stores = DefaultStores
+		replicas = DefaultReplicas
+	case c.KnobParams().PrefersRealSize():
+		// A new store then gets most regions, including the full ones, and the run stays cheap.
+		stores = DefaultReplicas + stores%2
+		replicas = DefaultReplicas
+	}
+
+	if c.Replicas == 0 {
+		most := cmp.Or(c.Stores, stores)
+		c.Replicas = replicas
+		if c.Replicas > most {
+			c.Replicas = min(DefaultReplicas, most)
+		}
+	}
+	c.Stores = cmp.Or(c.Stores, max(stores, c.Replicas))
+}
