@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -11,10 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"ordeal/internal/proto/region"
 	"ordeal/internal/setting"
 	"ordeal/pd"
-	"ordeal/system/kvclient"
 	"ordeal/system/store"
 	"ordeal/world"
 )
@@ -82,18 +79,6 @@ func (n *node) watchSettings(p world.Proc) {
 		}
 		maps.Copy(last, current)
 	}
-}
-
-// checkSameAPI returns an error if PD lists stores with another API than that of this new store.
-func (n *node) checkSameAPI(c *kvclient.Client) error {
-	stores, _ := c.Stores() // after an error, the caller retries
-	for _, s := range stores {
-		if api := cmp.Or(region.Label(s, region.APILabel), region.APIRaw); api != n.API {
-			return fmt.Errorf("the store was started with -api=%s, but the cluster serves the %s API: "+
-				"start it with -api=%[2]s and an empty data directory", n.API, api)
-		}
-	}
-	return nil
 }
 
 // OverriddenSettings describes each value that a reachable node was given for a setting of the cluster, and

@@ -1,8 +1,6 @@
 package daemon
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -84,12 +82,4 @@ func writeProbe(dir string) error {
 	_, writeErr := f.WriteString("Health checks write this file.\n")
 	syncErr := f.Sync()
 	return errors.Join(writeErr, syncErr, f.Close())
-}
-
-// withDiskCheck runs check while it probes the disk. It returns the disk's error, or else that of
-// check.
-func (n *node) withDiskCheck(ctx context.Context, check func(context.Context) error) error {
-	write := n.disk.start()
-	checkErr := check(ctx)
-	return cmp.Or(write.wait(inspectTimeout), checkErr)
 }

@@ -17,7 +17,6 @@ import (
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/pd/core"
-	"ordeal/system/kvclient"
 	"ordeal/world"
 	"ordeal/world/real"
 )
@@ -187,33 +186,4 @@ func (n *node) onVersionAdopted(e event.VersionAdopted) {
 // checkClusterVersion returns an error unless this build supports the cluster version.
 func checkClusterVersion(versions *ordealpb.VersionsResponse) error {
 	return version.Supported().Check("the cluster", version.Version(versions.GetCluster().GetVersion()))
-}
-
-// awaitAdmission stops a new store if PD refuses its ID or its version. PD cannot send the refusal,
-// because it learns only the addresses of registered stores. A store of another version runs until
-// PD has its report, so that doctor can show the refusal.
-func (n *node) awaitAdmission(p world.Proc) {
-	c := n.client(p, kvclient.Options{CallTimeout: discoveryInterval, OpTimeout: discoveryTimeout})
-	for ; n.instance.World.ClusterID() == 0; p.Sleep(discoveryInterval) {
-		if err := n.checkIDUnused(c); err != nil {
-			n.stopIncompatible(err)
-			return
-		}
-		versions, err := c.Versions()
-		if err != nil || !wire.ReportedVersions(versions.GetStores(), n.ID).IsValid() {
-			continue
-		}
-		if err := errors.Join(checkClusterVersion(versions), n.checkSameAPI(c)); err != nil {
-			n.stopIncompatible(err)
-			return
-		}
-	}
-}
-
-// stopIncompatible makes Run return err, unless it is already returning.
-func (n *node) stopIncompatible(err error) {
-	select {
-	case n.incompatible <- err:
-	default:
-	}
 }

@@ -1,14 +1,9 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
-	"errors"
-	"flag"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -16,7 +11,6 @@ import (
 	"ordeal/checker/formats"
 	"ordeal/checker/report"
 	"ordeal/checker/txn"
-	"ordeal/harness"
 	"ordeal/harness/search"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
@@ -152,188 +146,4 @@ func (r *checkJSON) page() report.Data {
 	}
 	slices.SortFunc(d.Nodes, func(a, b report.Node) int { return strings.Compare(a.Name, b.Name) })
 	return d
-}
-
-// linearizationOpsMax is the maximum number of operations of a linearization that a report shows.
-const linearizationOpsMax = 60
-
-// export writes the history to the new file that -out names, if any. It encodes the history first,
-// so that an error in the conversion leaves no file behind.
-func (c *checkArgs) export(f *formats.File) error {
-	if c.out == "" {
-		return nil
-	}
-	var text bytes.Buffer
-	if err := c.encode(&text, f); err != nil {
-		return harness.Usagef("-out=%s: %v", c.out, err)
-	}
-	file, err := os.OpenFile(c.out, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	if err != nil {
-		return harness.Usagef("-out=%s: %v; want a new file", c.out, err)
-	}
-	_, writeErr := text.WriteTo(file)
-	closeErr := file.Close()
-	return asFailure(errors.Join(writeErr, closeErr))
-}
-
-// encode writes the history in the format that the extension of -out selects.
-func (c *checkArgs) encode(w io.Writer, f *formats.File) error {
-	if c.model == nil {
-		h, err := f.Transactions()
-		if err != nil {
-			return err
-		}
-		if h.Untimed || filepath.Ext(c.out) != ".edn" {
-			return errors.New("writing transactions requires a file name ending in .edn and a history with timestamps")
-		}
-		return formats.WriteTransactions(w, h)
-	}
-
-	h, err := f.History(c.model)
-	if err != nil {
-		return err
-	}
-	switch filepath.Ext(c.out) {
-	case ".edn":
-		return formats.WriteEDN(w, h)
-	case ".jsonl":
-		return checker.WriteJSONL(w, h)
-	}
-	return errors.New("want a file name ending in .edn or .jsonl")
-}
-
-// timeline returns the operations of a history that has been checked.
-func (c *checkArgs) timeline(f *formats.File) *checker.History {
-	if c.model == nil {
-		h, _ := f.Transactions() // the check converted them
-		return h.Operations()
-	}
-	ops, _ := f.History(c.model) // the check converted them
-	h := &checker.History{}
-	for i := range ops.Len() {
-		h.Ops = append(h.Ops, *ops.At(i, nil))
-	}
-	return h
-}
-
-// writeReport writes the HTML report if one was requested. For a linearizable history of registers,
-// the report shows the start of a linearization as evidence.
-func (c *checkArgs) writeReport(f *formats.File, r *checkJSON) error {
-	if c.report == "" {
-		return nil
-	}
-	if filepath.Ext(c.report) != ".html" {
-		return harness.Usagef("-report=%s: want a file name ending in .html", c.report)
-	}
-
-	d := r.page()
-	d.Source = strings.Join(c.files, ", ")
-	d.History = c.timeline(f)
-	d.Replay = formats.Command(c.read.Flags, c.files)
-	d.Linearizable = c.model == formats.Registers && c.opts.Reads == ""
-	if r.Verdict == checker.OK && d.Linearizable {
-		d.Order = f.Linearization(d.History)
-		d.OrderLost = max(0, len(d.Order)-linearizationOpsMax)
-		d.Order = d.Order[:len(d.Order)-d.OrderLost]
-	}
-	// The writes of initial values have no time, and would stretch the timeline over decades.
-	d.History.Ops = slices.DeleteFunc(d.History.Ops, func(o checker.Op) bool { return o.Client == checker.Start })
-
-	if err := os.MkdirAll(filepath.Dir(c.report), 0o755); err != nil {
-		return harness.Usagef("-report=%s: %v", c.report, err)
-	}
-	file, err := os.Create(c.report)
-	if err != nil {
-		return harness.Usagef("-report=%s: %v", c.report, err)
-	}
-	writeErr := report.Write(file, d)
-	closeErr := file.Close()
-	return asFailure(errors.Join(writeErr, closeErr))
-}
-
-// verdictFlags returns the flags that determine the verdict. The report shows them in the command
-// that repeats the check.
-func verdictFlags(fs *flag.FlagSet) (flags []string) {
-	fs.Visit(func(f *flag.Flag) {
-		if f.Name != "report" && f.Name != "out" {
-			flags = append(flags, "-"+f.Name+"="+f.Value.String())
-		}
-	})
-	return flags
-}
-
-// suggestionChecksMax bounds the checks that are run to verify and complete one suggested command.
-const suggestionChecksMax = 32
-
-// trySuggestion implements formats.Options.Try. If the history is refused with the given flags, it
-// follows the suggestions of that refusal, depth first, until a command yields a verdict.
-func (c *checkArgs) trySuggestion(flags []string) ([]string, error) {
-	var refusal error
-	pending := [][]string{flags}
-	for checks := 0; len(pending) > 0 && checks < suggestionChecksMax; checks++ {
-		next, err := c.checkWith(pending[0])
-		if err == nil {
-			return pending[0], nil
-		}
-		if refusal == nil {
-			refusal = err
-		}
-		pending = append(next, pending[1:]...)
-	}
-	return nil, refusal
-}
-
-// checkWith checks the same files with other flags, and prints nothing. If the history is refused,
-// it returns the error and the flags of the new commands that the error suggests.
-func (c *checkArgs) checkWith(flags []string) (suggested [][]string, err error) {
-	fs := flag.NewFlagSet("check", flag.ContinueOnError)
-	fs.SetOutput(io.Discard)
-	other := checkArgs{flags: fs, opts: checker.Options{Parallel: checker.Parallel}}
-	other.defineFlags(fs)
-	if err := fs.Parse(flags); err != nil {
-		return nil, err
-	}
-	if err := other.complete(c.files); err != nil {
-		return nil, err
-	}
-	other.applyRunDefaults(io.Discard)
-	other.read.Open = c.read.Open
-	other.read.Try = func(next []string) ([]string, error) {
-		suggested = append(suggested, next)
-		return next, nil
-	}
-	if _, _, err = other.check(); err == nil {
-		return nil, nil
-	}
-	return slices.DeleteFunc(suggested, func(next []string) bool {
-		repeats := slices.Contains(flags, next[len(next)-1])
-		return repeats || !strings.Contains(err.Error(), formats.Command(next, nil)+" ")
-	}), err
-}
-
-// pipeCache holds the contents of the inputs that can be read only once, by name.
-type pipeCache map[string][]byte
-
-// open implements formats.Options.Open. It keeps standard input and pipes in memory, so that
-// suggested commands can be tried on them.
-func (p pipeCache) open(name string) (io.ReadCloser, error) {
-	if data, cached := p[name]; cached {
-		return io.NopCloser(bytes.NewReader(data)), nil
-	}
-	var err error
-	switch {
-	case name == "-":
-		p[name], err = io.ReadAll(os.Stdin)
-	case isSpecialFile(name):
-		p[name], err = os.ReadFile(name)
-	default:
-		return os.Open(name)
-	}
-	return io.NopCloser(bytes.NewReader(p[name])), err
-}
-
-// isSpecialFile reports whether a file exists and is not a regular file.
-func isSpecialFile(name string) bool {
-	info, err := os.Stat(name)
-	return err == nil && !info.Mode().IsRegular()
 }

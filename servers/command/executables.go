@@ -2,8 +2,10 @@ package command
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -12,10 +14,12 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/search/cli"
+	"ordeal/internal/sandbox"
 	"ordeal/internal/xslices"
 	"ordeal/servers"
 	"ordeal/servers/internal/build"
 	"ordeal/servers/internal/machines"
+	"ordeal/servers/internal/tuning"
 	"ordeal/simproc/toolchain"
 )
 
@@ -230,4 +234,90 @@ func (c *command) enableUpgrades(d *cli.Command) {
 	case families[0] != harness.DefaultNemesis && families[0] != cli.ListValue:
 		d.Nemesis += "," + machines.UpgradeVariant
 	}
+}
+
+// builtVariable passes the results of build into the sandbox.
+const builtVariable = "ORDEAL_BUILT"
+
+// build builds all executables of the runs, and determines their settings.
+func (c *command) build(d *cli.Command) error {
+	// The sandbox may have no network, so it cannot repeat the build. These are the fields that a
+	// build changes.
+	results := []any{&c.Settings, &c.simulated, &c.guest, &c.version, &c.Upgrade, &c.upgradeTo, &c.subject, &c.base}
+	if sandbox.Inside() {
+		return json.Unmarshal([]byte(os.Getenv(builtVariable)), &results)
+	}
+
+	if err := c.buildOrFallBack(); err != nil {
+		return err
+	}
+	if !c.DryRun {
+		if err := c.inspect(); err != nil {
+			return err
+		}
+		warnings := c.status
+		if d.ReplayPath != "" {
+			warnings = io.Discard // a replay varies no settings
+		}
+		if err := tuning.Tune(c.Adapter, &c.Settings, c.pins, warnings); err != nil {
+			return err
+		}
+		if c.Upgrade != nil {
+			if err := tuning.Tune(c.Adapter, &c.Upgrade.Settings, c.pins, warnings); err != nil {
+				return err
+			}
+		}
+	}
+	if d.BaseRevision != "" {
+		if err := c.buildBase(d.BaseRevision); err != nil {
+			return err
+		}
+	}
+	text, err := json.Marshal(results)
+	if err != nil {
+		return err
+	}
+	return os.Setenv(builtVariable, string(text))
+}
+
+// buildOrFallBack builds for the selected kind of time. If the user has left that open, it selects
+// real time for a system that can be built only for that.
+func (c *command) buildOrFallBack() error {
+	if !c.simulated {
+		return c.fetch(false /* forSimulation */)
+	}
+	simulationErr := c.buildForSimulation()
+	if simulationErr == nil || !c.automatic || errors.Is(simulationErr, build.ErrOldGo) {
+		return simulationErr
+	}
+	if err := c.fetch(false /* forSimulation */); err != nil {
+		return err
+	}
+	return c.useRealTime(simulationErr.Error(), true /* announce */)
+}
+
+// buildForSimulation builds the system and, except in a dry run, the guest.
+func (c *command) buildForSimulation() (err error) {
+	if err := c.fetch(true /* forSimulation */); err != nil {
+		return err
+	}
+	if !c.DryRun {
+		c.guest, err = c.buildGuest()
+	}
+	return err
+}
+
+// buildGuest builds the guest and returns its path.
+func (c *command) buildGuest() (string, error) {
+	locate := c.invocation.GuestDir
+	env := []string{"GOFLAGS=", "GOWORK="} // the user's settings are meant for another module
+	if locate == nil {
+		env = nil
+		locate = build.MainDir
+	}
+	dir, err := locate()
+	if err != nil {
+		return "", err
+	}
+	return build.Guest(dir, env, c.status)
 }

@@ -6,21 +6,17 @@ package ctl
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"sync"
-	"text/tabwriter"
 	"time"
 
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
-	"ordeal/harness/search"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/secure"
-	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 	"ordeal/world/real"
@@ -158,102 +154,39 @@ func (inv *invocation) client(o kvclient.Options) *kvclient.Client {
 	return kvclient.New(inv.p, inv.Topology.PDs(), o)
 }
 
-// print writes v as JSON if JSON output was requested, and otherwise calls plain. plain may be nil
-// only if JSON output was requested.
-func (inv *invocation) print(v any, plain func()) error {
-	if !inv.JSON {
-		plain()
-		return nil
+// registerMembers registers the addresses of new members with w and returns the updated topology.
+func (o Options) registerMembers(w *real.World, list *ordealpb.PDMembers) daemon.Topology {
+	topology := o.Topology.WithMembers(list, o.Topology.PD)
+	for _, at := range topology.PD {
+		w.SetAddr(daemon.PDNode(at.ID), at.Peers)
 	}
-	return json.NewEncoder(inv.Out).Encode(v)
+	return topology
 }
 
-// confirm prints that the command succeeded if err is nil, and otherwise returns err.
-func (inv *invocation) confirm(err error) error {
-	if err != nil {
-		return err
-	}
-	return inv.print(map[string]bool{"ok": true}, func() { fmt.Fprintln(inv.Out, "OK") })
-}
+// discoverInterval is the interval at which ctl refreshes store addresses.
+const discoverInterval = 200 * time.Millisecond
 
-// printTable prints views as JSON, or as a table with the given header and one row for each view.
-// views should not be nil, which JSON shows as null.
-func printTable[V any](inv *invocation, views []V, header []any, row func(V) []any) error {
-	return inv.print(views, func() {
-		const padding = 2 // spaces between columns
-		w := tabwriter.NewWriter(inv.Out, 0, 0, padding, ' ', 0)
-		printRow := func(cells []any) {
-			fmt.Fprintln(w, xslices.Join(cells, "\t", func(cell any) string { return fmt.Sprint(cell) }))
+// discoverStores returns a proc that keeps discovering store addresses. The initial topology can be
+// incomplete: a node that has just started does not know all stores, and stores may have joined
+// after `ordeal up` wrote its file.
+func (o Options) discoverStores(w *real.World) func(world.Proc) {
+	return func(p world.Proc) {
+		c := kvclient.New(p, o.Topology.PDs(), kvclient.Options{
+			CallTimeout: callTimeout,
+			PDChanged:   func(list *ordealpb.PDMembers) { o.registerMembers(w, list) },
+		})
+		for ; ; p.Sleep(discoverInterval) {
+			all, err := c.Stores()
+			if err != nil {
+				continue // the command itself reports the error
+			}
+			for _, s := range all {
+				at := daemon.StoreAddrs(s)
+				node := daemon.StoreNode(at.ID)
+				if at.Peers != "" && w.Addr(node) != at.Peers {
+					w.SetAddr(node, at.Peers)
+				}
+			}
 		}
-		printRow(header)
-		for _, v := range views {
-			printRow(row(v))
-		}
-		w.Flush()
-	})
-}
-
-const (
-	// logInterval is the minimum interval between two updates in a log.
-	logInterval = time.Second
-	// repeatInterval is the interval at which a log repeats a line that has not changed.
-	repeatInterval = 30 * time.Second
-	// updateColumnsMax limits an update on a terminal, because a wrapped line cannot be
-	// overwritten.
-	updateColumnsMax = 79
-	// eraseLine moves a terminal's cursor to the start of the line and erases the line.
-	eraseLine = "\r\x1b[K"
-)
-
-// progress shows the progress of a long-running command. Each line starts with the elapsed time. On
-// a terminal, an update replaces the previous one; in a log, updates are separate lines.
-type progress struct {
-	// w receives the output. It is not the command's standard output, which scripts may parse.
-	w io.Writer
-	// terminal is true if w can overwrite a line.
-	terminal bool
-	// began is when the command started.
-	began time.Time
-	// lastLine is when the last complete line was written.
-	lastLine time.Time
-	// lastText is the text of the last complete line.
-	lastText string
-}
-
-// newProgress returns a progress that writes to w, with times that count from now.
-func newProgress(w io.Writer) *progress {
-	return &progress{w: w, terminal: search.IsTerminal(w), began: time.Now()}
-}
-
-// note writes a line that stays visible, unless it has just been written.
-func (p *progress) note(text string) {
-	if text == p.lastText && time.Since(p.lastLine) < repeatInterval {
-		return
 	}
-	p.erase()
-	fmt.Fprintln(p.w, p.withTime(text))
-	p.lastLine = time.Now()
-	p.lastText = text
-}
-
-// update shows the current state.
-func (p *progress) update(text string) {
-	switch {
-	case p.terminal:
-		fmt.Fprintf(p.w, "%s%.*s", eraseLine, updateColumnsMax, p.withTime(text))
-	case time.Since(p.lastLine) >= logInterval:
-		p.note(text)
-	}
-}
-
-// erase removes the last update from a terminal. It must be called before other output.
-func (p *progress) erase() {
-	if p.terminal {
-		fmt.Fprint(p.w, eraseLine)
-	}
-}
-
-// withTime prefixes text with the elapsed time, as in "[1m5s] text".
-func (p *progress) withTime(text string) string {
-	return fmt.Sprintf("[%v] %s", time.Since(p.began).Round(time.Second), text)
 }

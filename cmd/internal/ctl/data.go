@@ -1,13 +1,10 @@
 package ctl
 
 import (
-	"bytes"
 	"encoding/hex"
 	"fmt"
 	"slices"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
@@ -22,16 +19,6 @@ const scanMax = 100
 type pair struct {
 	Key   []byte `json:"key"`
 	Value []byte `json:"value"`
-}
-
-// formatBytes returns b unchanged if it is printable and not empty, and quoted otherwise.
-func formatBytes(b []byte) string {
-	isUnprintable := func(r rune) bool { return !unicode.IsPrint(r) }
-	printable := utf8.Valid(b) && !bytes.ContainsFunc(b, isUnprintable)
-	if len(b) > 0 && printable {
-		return string(b)
-	}
-	return fmt.Sprintf("%q", b)
 }
 
 // isTransactional reports whether the cluster serves the transactional API instead of the raw API.

@@ -80,12 +80,6 @@ func (v regionView) row() []any {
 	return []any{v.ID, from, to, fmt.Sprintf("store %d", v.Leader), replicas, epoch}
 }
 
-// formatStoreIDs separates the IDs with spaces, because commas separate the groups of replicas in a
-// table cell. Sentences use formatStoreList.
-func formatStoreIDs(stores []uint64) string {
-	return xslices.Join(stores, " ", func(id uint64) string { return fmt.Sprint(id) })
-}
-
 // regions prints all regions, as PD knows them.
 func regions(inv *invocation, _ []string) error {
 	all, err := inv.c.Regions()

@@ -1,0 +1,111 @@
+package ctl
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"ordeal/internal/xslices"
+	"ordeal/system/kvclient"
+	"ordeal/system/mvcc"
+	"ordeal/system/recovery"
+)
+
+// RemoveFailedCommand is the name of the subcommand that removes failed stores.
+const RemoveFailedCommand = "remove-failed-stores"
+
+// removalCallTimeout is the timeout of one request of a removal. A report may hold thousands of
+// replicas.
+const removalCallTimeout = 2 * time.Second
+
+// removalResult is the JSON representation of a removal.
+type removalResult struct {
+	*recovery.Plan
+	// Executed is false if the plan was only printed.
+	Executed bool `json:"executed"`
+}
+
+// removeFailedStores prints the plan for removing the stores, or executes it if Options.Yes is set.
+func removeFailedStores(inv *invocation, args []string) error {
+	removal := &recovery.Removal{
+		Proc:   inv.p,
+		Client: inv.client(kvclient.Options{CallTimeout: min(removalCallTimeout, inv.Timeout), OpTimeout: inv.Timeout}),
+	}
+	for _, arg := range args {
+		id, err := parseID("store", arg)
+		if err != nil {
+			return err
+		}
+		removal.Failed = append(removal.Failed, id)
+	}
+
+	run := removal.Preview
+	if inv.Yes {
+		run = removal.Run
+	}
+	plan, err := run()
+	// After an error, a plan that is not empty is still printed.
+	if err != nil && (plan == nil || plan.IsEmpty()) {
+		return err
+	}
+
+	// The plan's bounds are region boundaries, which a transactional cluster encodes.
+	txn, _ := inv.isTransactional() // without PD, the encoded keys are printed
+	if txn {
+		for i, r := range plan.Ranges {
+			plan.Ranges[i].Start = userKey(r.Start)
+			plan.Ranges[i].End = userKey(r.End)
+		}
+	}
+	printErr := inv.print(removalResult{Plan: plan, Executed: inv.Yes}, func() { inv.printRemoval(plan) })
+	return errors.Join(printErr, err)
+}
+
+// userKey decodes a region boundary of a transactional cluster.
+func userKey(boundary []byte) []byte {
+	if !mvcc.IsEncodedKey(boundary) {
+		return boundary // the beginning or the end of the key space
+	}
+	return mvcc.Decode(boundary)
+}
+
+// printRemoval describes what a plan would do or, with Options.Yes, has done.
+func (inv *invocation) printRemoval(plan *recovery.Plan) {
+	if plan.IsEmpty() {
+		fmt.Fprintln(inv.Out, "nothing to do: the stores are already removed, and every region has a quorum")
+		return
+	}
+
+	surviving := xslices.Filter(plan.Ranges, func(r recovery.Range) bool { return r.SourceRegion != 0 })
+	lost := xslices.Filter(plan.Ranges, func(r recovery.Range) bool { return r.SourceRegion == 0 })
+	inv.printRanges("These ranges may lose recent writes:", surviving)
+	inv.printRanges("These ranges have no replica left, and lose all their keys:", lost)
+	if len(plan.Ranges) == 0 {
+		fmt.Fprintln(inv.Out, "Every region has a quorum, so no write is lost.")
+	}
+
+	switch {
+	case !inv.Yes:
+		fmt.Fprintln(inv.Out, "Nothing was changed. Add -yes to do this; the stores can then never rejoin.")
+	case len(plan.Stores) > 0:
+		fmt.Fprintf(inv.Out, "Removed stores: %s. Add stores with new IDs to restore the replicas.\n",
+			formatStoreList(plan.Stores))
+	}
+}
+
+// printRanges prints the ranges under a heading, unless there are none.
+func (inv *invocation) printRanges(heading string, ranges []recovery.Range) {
+	if len(ranges) > 0 {
+		fmt.Fprintln(inv.Out, heading)
+	}
+	for _, r := range ranges {
+		source := fmt.Sprintf("the replica of region %d on store %d", r.SourceRegion, r.Store)
+		if r.SourceRegion == 0 {
+			source = fmt.Sprintf("an empty region on store %d", r.Store)
+		}
+		if len(r.CorruptOn) > 0 {
+			source += fmt.Sprintf("; corrupt replicas are deleted (stores: %s)", formatStoreList(r.CorruptOn))
+		}
+		fmt.Fprintf(inv.Out, "  %s: served by %s\n", formatRange(r.Start, r.End), source)
+	}
+}
