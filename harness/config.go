@@ -26,7 +26,7 @@ import (
 type Config struct {
 	// System is restarted from scratch by each run.
 	System System `json:"-"`
-	// Options maps the names of the system's non-default flags to their values. A Driver fills it
+	// Options maps the names of the system's non-default flags to their values. A Searcher fills it
 	// in, and sets the flags from it to replay a run.
 	Options map[string]string `json:"options,omitempty"`
 	// Settings replaces the values that the seed would choose for the settings of a server, by name; see
@@ -134,7 +134,7 @@ type Config struct {
 	// DataDir, if not "", is the Testbed.Dir of a run in real time. The run creates it, but leaves it to the
 	// caller to keep or remove the files.
 	DataDir string `json:"-"`
-	// Replay is the command that repeats the run, for its report. A Driver sets it.
+	// Replay is the command that repeats the run, for its report. A Searcher sets it.
 	Replay string `json:"-"`
 	// Program is the command without flags, for the run's issue. A Runner sets it.
 	Program string `json:"-"`

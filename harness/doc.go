@@ -34,6 +34,6 @@
 //
 // # Many runs
 //
-// This package performs one run at a time. Package driver turns command-line flags into many runs,
-// and shrinks and replays their failures. Package nightly runs a driver for hours on many machines.
+// This package performs one run at a time. Package search turns command-line flags into many runs,
+// and shrinks and replays their failures. Package nightly runs a searcher for hours on many machines.
 package harness

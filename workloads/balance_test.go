@@ -45,7 +45,7 @@ func TestBalance(t *testing.T) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			var details simtest.Details
-			require.NoError(t, json.Unmarshal(runOne(t, store.Driver, c).Details, &details))
+			require.NoError(t, json.Unmarshal(runOne(t, store.Searcher, c).Details, &details))
 			if b := details.Balance; b != nil {
 				t.Logf("%d moves of at most %d (%d necessary, %d operators unfinished, %d changes by others), "+
 					"peers %v, leaders %v",

@@ -37,13 +37,13 @@ func TestObjects(t *testing.T) {
 			c.Nemesis = store.Nemesis
 			c.Seed = store.Seed
 			c.Out = t.TempDir()
-			require.NotZero(t, runOne(t, store.Driver, c).Ops.OK)
+			require.NotZero(t, runOne(t, store.Searcher, c).Ops.OK)
 		})
 	}
 }
 
 // runOne performs a run that must be OK: INCONCLUSIVE fails the test too.
-func runOne(t *testing.T, d *search.Driver, c harness.Config) *harness.Summary {
+func runOne(t *testing.T, d *search.Searcher, c harness.Config) *harness.Summary {
 	s, err := d.Run(t.Context(), c)
 	require.NoError(t, err)
 	t.Log(s)
@@ -56,7 +56,7 @@ func TestObjectsFindPlantedBug(t *testing.T) {
 	testutil.OnlySlow(t)
 	pool, err := runner.NewPool(t.Context(), search.NewConsole(os.Stderr), true /* bugs */)
 	require.NoError(t, err)
-	buggy := &search.Driver{Executor: pool}
+	buggy := &search.Searcher{Executor: pool}
 	t.Cleanup(func() { require.NoError(t, buggy.Close()) })
 	for _, load := range objectWorkloads {
 		t.Run(load, func(t *testing.T) {
@@ -76,7 +76,7 @@ const staleSeedsMax = 40
 
 // findStaleRead tries seeds until a run violates linearizability, and checks that the history file
 // of that run shows the same violation.
-func findStaleRead(t *testing.T, d *search.Driver, cfg harness.Config) {
+func findStaleRead(t *testing.T, d *search.Searcher, cfg harness.Config) {
 	for cfg.Seed = 1; cfg.Seed <= staleSeedsMax; cfg.Seed++ {
 		cfg.Out = t.TempDir()
 		s, err := d.Run(t.Context(), cfg)

@@ -76,7 +76,7 @@ func saveFuzzFailure(t *testing.T, cfg Config) string {
 	}
 	h := cfg.Encode()
 	h.Out, h.System = filepath.Join("../..", harness.DefaultOut, t.Name()), system{r: assembleRun(cfg)}
-	_, err := (&search.Driver{Name: "ordeal run"}).Run(t.Context(), h)
+	_, err := (&search.Searcher{Name: "ordeal run"}).Run(t.Context(), h)
 	require.NoError(t, err)
 	return "replay: go run ./cmd/ordeal replay " + filepath.ToSlash(filepath.Join(harness.DefaultOut, t.Name()))
 }

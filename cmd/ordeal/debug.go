@@ -36,7 +36,7 @@ With -listen, Delve serves editors through the Debug Adapter Protocol. SYSTEM is
 func buildDebug() *urfave.Command {
 	c := debugCommand
 	c.load = func(args []string, _ bool) (*urfave.Command, []string, error) {
-		all := storeDriver().DebugFlagList()
+		all := storeCLI().DebugFlagList()
 		list := cli.FlagList{FlagSet: flag.NewFlagSet(c.name, flag.ContinueOnError), Groups: all.Groups}
 		for _, name := range all.Names() {
 			list.FlagSet.String(name, "", all.FlagSet.Lookup(name).Usage)

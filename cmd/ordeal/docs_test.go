@@ -66,13 +66,13 @@ func commandsOf(text string) (commands []string) {
 
 // validateRunFlags validates the flag values of `ordeal run`, which -h does not do.
 func validateRunFlags(args []string) error {
-	d := storeDriver()
+	d := storeCLI()
 	flags := d.FlagSet
 	d.Prepare = nil // it would build a worker for -bug
 	for _, arg := range args {
 		name, value, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 		if flags.Lookup(name) == nil {
-			continue // a flag of the command, not of the driver
+			continue // a flag of the command, not of the searcher
 		}
 		if err := flags.Set(name, cmp.Or(value, "true")); err != nil {
 			return err

@@ -24,7 +24,7 @@ var hashesCommand = searchCommand{
 	configure:     configureHashes,
 }
 
-// configureHashes makes the driver print trace hashes instead of searching.
+// configureHashes makes the searcher print trace hashes instead of searching.
 func configureHashes(d *cli.Command, _ string) (release func()) {
 	d.SetDefault("out", "")
 	defineTrace(d)

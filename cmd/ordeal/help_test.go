@@ -198,7 +198,7 @@ func TestListedFlagsOfCtlAreAccepted(t *testing.T) {
 	}
 }
 
-// TestListedFlagsOfReplayAreAccepted passes each flag in the help of replay to the drivers that the
+// TestListedFlagsOfReplayAreAccepted passes each flag in the help of replay to the searchers that the
 // help names for it.
 func TestListedFlagsOfReplayAreAccepted(t *testing.T) {
 	t.Parallel()
@@ -211,11 +211,11 @@ func TestListedFlagsOfReplayAreAccepted(t *testing.T) {
 		config := harness.Config{}.WithDefaults()
 		require.NoError(t, harness.WriteSummary(dir, &harness.Summary{Program: program, Verdict: checker.FAIL, Config: config}))
 		for _, name := range names {
-			d, system := storeReplayDriver(), simulatedStore
+			d, system := storeReplayCLI(), simulatedStore
 			if program != runner.Program {
 				var err error
 				system = "etcd"
-				d, err = newTestDriver(system, "")
+				d, err = newTestCLI(system, "")
 				require.NoError(t, err)
 			}
 			arg := sampleFlag(d.ReplayFlagList().FlagSet.Lookup(name), dir)

@@ -19,7 +19,7 @@ import (
 )
 
 // replayCommand is `ordeal replay`. It finds out which system a run has tested, and passes its flags
-// on to the driver of that system.
+// on to the searcher of that system.
 var replayCommand = subcommand{
 	name:       "replay",
 	args:       "DIR|CASE [SYSTEM]",
@@ -74,8 +74,8 @@ var replayUsage = map[string]string{
 
 // replayFlags returns the flags that the replay of some system accepts. They only store their text.
 func replayFlags() cli.FlagList {
-	store := storeReplayFlags(storeReplayDriver())
-	file := anyFileDriver().ReplayFlagList()
+	store := storeReplayFlags(storeReplayCLI())
+	file := anyFileCLI().ReplayFlagList()
 	common := cli.FlagGroup{Title: "Flags"}
 	storeOnly := cli.FlagGroup{Title: "For runs of ordeal run"}
 	fileOnly := cli.FlagGroup{Title: "For runs of ordeal test"}
@@ -135,14 +135,14 @@ func setFlags(fs *flag.FlagSet) (args []string) {
 	return args
 }
 
-// storeReplayDriver returns the driver that replays a run of the simulated store.
-func storeReplayDriver() *cli.Command {
-	d := storeDriver()
+// storeReplayCLI returns the command that replays a run of the simulated store.
+func storeReplayCLI() *cli.Command {
+	d := storeCLI()
 	defineTrace(d)
 	return d
 }
 
-// storeReplayFlags returns the flags that the result of storeReplayDriver accepts.
+// storeReplayFlags returns the flags that the result of storeReplayCLI accepts.
 func storeReplayFlags(d *cli.Command) cli.FlagList {
 	list := d.ReplayFlagList()
 	list.Groups = append(list.Groups, cli.FlagGroup{Names: []string{"trace"}})
@@ -167,17 +167,17 @@ func replayRun(command string, args []string, fs *flag.FlagSet) error {
 	var d *cli.Command
 	switch name, version := adapters.SplitVersion(system); {
 	case system == simulatedStore:
-		d = storeReplayDriver()
+		d = storeReplayCLI()
 		others := cli.FlagsExcept(fs, storeReplayFlags(d).Names()...)
 		err = cli.RejectFlags(fs, command == replayCommand.name, "to runs recorded by ordeal run", others...)
 	case system == stress.Program:
-		d = stressReplayDriver(args[1:])
+		d = stressReplayCLI(args[1:])
 		others := cli.FlagsExcept(fs, d.ReplayFlagList().Names()...)
 		err = cli.RejectFlags(fs, command == replayCommand.name, "to runs recorded by "+stress.Program, others...)
 	case isAdapter(name):
 		return execAdapter(name, version, passed)
 	default:
-		if d, err = newTestDriver(name, version); err != nil {
+		if d, err = newTestCLI(name, version); err != nil {
 			return err
 		}
 		others := cli.FlagsExcept(fs, cli.FlagsExcept(d.ReplayFlagList().FlagSet)...)

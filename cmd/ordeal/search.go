@@ -15,15 +15,15 @@ import (
 )
 
 // searchCommand is a command that performs runs: run, test, nightly or hashes. All of them parse the flags
-// of a search.Driver and execute it. They differ in the system and in how they configure the driver.
+// of a search.Searcher and execute it. They differ in the system and in how they configure the searcher.
 type searchCommand struct {
 	subcommand
 	// defaultSystem is tested unless the first argument names a system, which requires args.
 	defaultSystem string
 	// adapterArgs precede the user's arguments if the system is an adapter in Go.
 	adapterArgs []string
-	// configure adapts the driver of a system, as the user has written it. If it returns a function,
-	// that is called once the driver has finished.
+	// configure adapts the searcher of a system, as the user has written it. If it returns a function,
+	// that is called once the searcher has finished.
 	configure func(d *cli.Command, system string) (release func())
 }
 
@@ -56,27 +56,27 @@ func (s searchCommand) load(args []string, forHelp bool) (cmd *urfave.Command, r
 	var d *cli.Command
 	switch {
 	case system == simulatedStore:
-		d = storeDriver()
+		d = storeCLI()
 	case isNamed && isAdapter(name):
 		return s.adapterCommand(name, version), args, nil
 	case !isNamed && adapters.File(name) == "":
 		err = harness.Usagef("no %s in this directory: run `ordeal init`, or name a system before the flags; "+
 			"see `ordeal %s -h`", adapters.FileName, s.name)
 	default:
-		d, err = newTestDriver(name, version)
+		d, err = newTestCLI(name, version)
 	}
 	if err != nil {
 		selectsFile := !isNamed || adapters.File(name) != ""
 		if !forHelp || !selectsFile {
 			return nil, nil, err
 		}
-		d = anyFileDriver() // the help must not depend on a finished file
+		d = anyFileCLI() // the help must not depend on a finished file
 	}
-	return s.bindDriver(d, system), args, nil
+	return s.bindCLI(d, system), args, nil
 }
 
-// bindDriver returns the command that configures and executes the driver of a system.
-func (s searchCommand) bindDriver(d *cli.Command, system string) *urfave.Command {
+// bindCLI returns the command that configures and executes the searcher of a system.
+func (s searchCommand) bindCLI(d *cli.Command, system string) *urfave.Command {
 	release := s.configure(d, system)
 	s.ownSignals = true
 	return s.bind(d.FlagList(), func(_ context.Context, args []string) error {
@@ -101,9 +101,9 @@ func (s searchCommand) adapterCommand(dir, version string) *urfave.Command {
 	return cmd
 }
 
-// anyFileDriver returns a driver with every flag that some ordeal.yaml accepts. It cannot run.
-func anyFileDriver() *cli.Command {
-	d := command.NewDriver(anyFile{}, command.Invocation{})
+// anyFileCLI returns a command with every flag that some ordeal.yaml accepts. It cannot run.
+func anyFileCLI() *cli.Command {
+	d := command.NewCommand(anyFile{}, command.Invocation{})
 	d.Unlisted = nil
 	return d
 }

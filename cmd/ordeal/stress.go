@@ -38,8 +38,8 @@ func buildStress() *urfave.Command {
 	return c.build()
 }
 
-// stressReplayDriver returns the driver that replays a Go test. dirs is empty, or has the directory of the source.
-func stressReplayDriver(dirs []string) *cli.Command {
+// stressReplayCLI returns the command that replays a Go test. dirs is empty, or has the directory of the source.
+func stressReplayCLI(dirs []string) *cli.Command {
 	d := stress.NewCommand()
 	if len(dirs) > 0 {
 		d.Dir = dirs[0]

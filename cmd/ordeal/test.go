@@ -66,8 +66,8 @@ func loadSystem(name string) (servers.Adapter, error) {
 	return adapters.Load(name, ordealkv.Protocol)
 }
 
-// newTestDriver returns the driver of Ordeal's store, of a bundled system or of a file.
-func newTestDriver(name, version string) (*cli.Command, error) {
+// newTestCLI returns the command of Ordeal's store, of a bundled system or of a file.
+func newTestCLI(name, version string) (*cli.Command, error) {
 	in := command.Invocation{Version: version}
 	adapter, err := loadSystem(name)
 	if err != nil {
@@ -95,7 +95,7 @@ func newTestDriver(name, version string) (*cli.Command, error) {
 	if version != "" {
 		in.Name += "@" + version
 	}
-	d := command.NewDriver(adapter, in)
+	d := command.NewCommand(adapter, in)
 	d.SetDefault("cases", casesDir)
 	return d, nil
 }

@@ -85,7 +85,7 @@ func TestDamagedFileOrOtherVersionIsAnError(t *testing.T) {
 	}
 }
 
-// TestUnfixedBuildIsRarelyCalledFixed measures rates as a driver does, and then asks about a build on which
+// TestUnfixedBuildIsRarelyCalledFixed measures rates as a searcher does, and then asks about a build on which
 // the failure has become half as likely.
 func TestUnfixedBuildIsRarelyCalledFixed(t *testing.T) {
 	t.Parallel()

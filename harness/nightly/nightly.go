@@ -1,5 +1,5 @@
 // Package nightly runs fresh seeds for hours, on one machine or on many, and keeps the fastest run
-// of each finding. A nightly run is the search of package driver, with sharded seeds and a saved state.
+// of each finding. A nightly run is the search of package search, with sharded seeds and a saved state.
 //
 // Shard i of n takes every n-th seed and writes only to the directory shard-i under -out, where it
 // holds a lock and saves its state. An interrupted shard resumes from that state. A finished one
@@ -70,7 +70,7 @@ type command struct {
 	release func()
 }
 
-// Main performs a nightly run with the driver of any system and returns the exit code. See Configure
+// Main performs a nightly run with the searcher of any system and returns the exit code. See Configure
 // for inner.
 func Main(d *cli.Command, args []string, inner bool) int {
 	release := Configure(d, inner)
@@ -78,8 +78,8 @@ func Main(d *cli.Command, args []string, inner bool) int {
 	return d.Main(args)
 }
 
-// Configure makes the driver perform a nightly run instead of its search. The caller must call release
-// once the driver has finished. inner must be set if the driver's Prepare started this process. The
+// Configure makes the searcher perform a nightly run instead of its search. The caller must call release
+// once the searcher has finished. inner must be set if the searcher's Prepare started this process. The
 // lock then stays with the outer process.
 func Configure(d *cli.Command, inner bool) (release func()) {
 	c := &command{Command: d, release: func() {}}
@@ -169,7 +169,7 @@ func (c *command) defineFlags(now time.Time) {
 }
 
 // open merges the shards or takes the shard's lock. The lock comes before the
-// driver's own Prepare, so that a second process for the same shard fails before it builds
+// searcher's own Prepare, so that a second process for the same shard fails before it builds
 // anything.
 //
 // For -merge, the error is the cli.Exit of mergeShards, which ends the command before the system

@@ -45,7 +45,7 @@ type fixture struct {
 	kinds map[uint64]string
 	// hook, if not nil, is called during each run.
 	hook func(harness.Config, *harness.Summary) error
-	// prepare, if not nil, changes the driver as a system does.
+	// prepare, if not nil, changes the searcher as a system does.
 	prepare func(*cli.Command)
 	wall    bool
 	// performed lists the runs that had a directory.
@@ -80,7 +80,7 @@ func (f *fixture) Run(_ context.Context, c harness.Config) (*harness.Summary, er
 	return sum, nil
 }
 
-func (f *fixture) driver() (*cli.Command, *bytes.Buffer) {
+func (f *fixture) searcher() (*cli.Command, *bytes.Buffer) {
 	d := cli.New("toy", flag.NewFlagSet("toy", flag.ContinueOnError), harness.Config{Wall: f.wall})
 	out := &bytes.Buffer{}
 	d.Stdout = out
@@ -97,7 +97,7 @@ func (f *fixture) driver() (*cli.Command, *bytes.Buffer) {
 // main runs the command, requires its exit code, and returns its output.
 func (f *fixture) main(code int, args string, more ...string) string {
 	f.t.Helper()
-	d, out := f.driver()
+	d, out := f.searcher()
 	all := []string{"-out=" + f.dir}
 	if !strings.Contains(args, "-merge") {
 		all = append(all, "-workload=register", "-seed=100")
@@ -184,7 +184,7 @@ func TestMergeMatchesNightlyRunsByTime(t *testing.T) {
 
 func TestDefaultSeedIsTheDate(t *testing.T) {
 	t.Parallel()
-	d, _ := newFixture(t, nil).driver()
+	d, _ := newFixture(t, nil).searcher()
 	(&command{Command: d}).defineFlags(time.Date(2026, 11, 28, 23, 0, 0, 0, time.UTC))
 	require.Equal(t, uint64(20261128_00000000), d.Seed)
 	require.Less(t, d.Seed, uint64(1)<<53, "JavaScript would read another seed")

@@ -25,7 +25,7 @@ import (
 	"ordeal/harness/search/cli"
 )
 
-// A shard is the driver's search with its own seeds and a saved state. The state is saved after each
+// A shard is the searcher's search with its own seeds and a saved state. The state is saved after each
 // run that is not OK, and otherwise every saveInterval. It never refers to a directory that has been
 // removed, so a shard can be killed at any time: it then repeats only the runs since its last save.
 
@@ -279,7 +279,7 @@ func (s *shard) search(ctx context.Context) (notes []string, err error) {
 		return nil, nil
 	}
 	s.verifyExamples(ctx)
-	d := s.c.Driver
+	d := s.c.Searcher
 	d.Seed = s.First
 	d.Stride = uint64(s.Count)
 	d.Out = s.path(results.RunsDir)

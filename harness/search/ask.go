@@ -58,7 +58,7 @@ func (d verifier) answer(ctx context.Context, question cases.Question) (a cases.
 }
 
 // adapt returns a copy of a case with timelineFor applied to all of its runs. The error is the reason why
-// this driver cannot perform one of them.
+// this searcher cannot perform one of them.
 func (d verifier) adapt(c *cases.Case) (*cases.Case, error) {
 	timeline, unusable := d.timelineFor(c)
 	adapted := *c
@@ -122,7 +122,7 @@ func (d verifier) caseOptions(options map[string]string) map[string]string {
 }
 
 // timelineFor returns the timeline of a case on the build under test, with the options that the user has
-// overridden. If this driver cannot perform it, timelineFor returns the reason instead.
+// overridden. If this searcher cannot perform it, timelineFor returns the reason instead.
 func (d verifier) timelineFor(c *cases.Case) (_ cases.Timeline, unusable string) {
 	t := c.Timeline
 	t.Config = d.withUnrecorded(t.Config)
@@ -144,15 +144,15 @@ func (d verifier) timelineFor(c *cases.Case) (_ cases.Timeline, unusable string)
 
 	for _, name := range slices.Sorted(maps.Keys(d.Defaults)) {
 		want, inCase := c.Options[name]
-		have, inDriver := d.Options[name]
+		have, inSearcher := d.Options[name]
 		isPerRun := d.Executor != nil && slices.Contains(d.RunOptions, name)
 		switch {
 		case slices.Contains(slices.Concat(d.BuildOptions, d.given), name) || completes(name, have, want):
 			t.Options[name] = have
-			if !inDriver {
+			if !inSearcher {
 				delete(t.Options, name)
 			}
-		case inCase == inDriver && want == have:
+		case inCase == inSearcher && want == have:
 		case !isPerRun:
 			want = harness.PublicOption(name, cmp.Or(want, d.Defaults[name]))
 			return t, fmt.Sprintf("the case needs -%s=%s; run it with `ordeal replay`", name, want)

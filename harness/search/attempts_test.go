@@ -20,26 +20,26 @@ func TestOptionsOfACase(t *testing.T) {
 	type options = map[string]string
 	never := options{"sync": "never"}
 	for name, c := range map[string]struct {
-		inCase, inDriver options
-		perRun           bool
-		overrides        []string
-		want             options
-		unusable         string
+		inCase, inSearcher options
+		perRun             bool
+		overrides          []string
+		want               options
+		unusable           string
 	}{
-		"equal":             {inCase: never, inDriver: never, want: never},
-		"another build":     {inDriver: options{"bin": "new"}, want: options{"bin": "new"}},
+		"equal":             {inCase: never, inSearcher: never, want: never},
+		"another build":     {inSearcher: options{"bin": "new"}, want: options{"bin": "new"}},
 		"unknown":           {inCase: options{"color": "red"}, unusable: "unknown option -color"},
 		"only in the case":  {inCase: never, unusable: "needs -sync=never"},
-		"another value":     {inCase: never, inDriver: options{"sync": "2s"}, unusable: "needs -sync=never"},
-		"empty in driver":   {inDriver: options{"sync": ""}, unusable: "needs -sync=always"},
+		"another value":     {inCase: never, inSearcher: options{"sync": "2s"}, unusable: "needs -sync=never"},
+		"empty in searcher": {inSearcher: options{"sync": ""}, unusable: "needs -sync=always"},
 		"for each run":      {inCase: never, perRun: true, want: never},
-		"default, each run": {inDriver: never, perRun: true, want: options{"sync": "always"}},
+		"default, each run": {inSearcher: never, perRun: true, want: options{"sync": "always"}},
 		"not for each run":  {inCase: options{"size": "big"}, perRun: true, unusable: "needs -size=big"},
-		"overridden":        {inCase: options{"sync": "2s"}, inDriver: never, overrides: []string{"sync"}, want: never},
+		"overridden":        {inCase: options{"sync": "2s"}, inSearcher: never, overrides: []string{"sync"}, want: never},
 		"back to default":   {inCase: never, overrides: []string{"sync"}, want: options{}},
 	} {
-		d := driverOf(fixedBuild())
-		d.Options = c.inDriver
+		d := searcherOf(fixedBuild())
+		d.Options = c.inSearcher
 		d.given = c.overrides
 		if c.perRun {
 			d.RunOptions = []string{"sync"}
@@ -55,9 +55,9 @@ func TestOptionsOfACase(t *testing.T) {
 	}
 }
 
-func TestCaseRunsAsTheDriverDemands(t *testing.T) {
+func TestCaseRunsAsTheSearcherDemands(t *testing.T) {
 	t.Parallel()
-	d := driverOf(fixedBuild())
+	d := searcherOf(fixedBuild())
 	d.Known = []known.Rule{{Pattern: "current"}}
 	d.Subject.Version = "v2"
 	c := lossCase(40)
@@ -82,7 +82,7 @@ func TestCaseRunsAsTheDriverDemands(t *testing.T) {
 
 // corpusSearch returns a search of a build, whose corpus has the cases "a" and "b".
 func corpusSearch(t *testing.T, b *scriptedBuild) *search {
-	d := driverOf(b)
+	d := searcherOf(b)
 	d.Out = t.TempDir()
 	d.Seeds = 5
 	d.corpus = []corpusCase{{Case: lossCase(40), path: "a.yaml"}, {Case: lossCase(40), path: "b.yaml"}}
@@ -161,7 +161,7 @@ func TestFilesOfTheCorpus(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o644))
 	}
 	load := func(defaultPath, given string) (int, error) {
-		d := driverOf(fixedBuild())
+		d := searcherOf(fixedBuild())
 		if strings.HasSuffix(defaultPath, "replay") {
 			d.ReplayPath = dir
 		}

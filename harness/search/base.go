@@ -222,8 +222,8 @@ func (q *baseQuestion) caseOfMain(ctx context.Context, budget time.Duration) (*c
 	return q.verifier().makeAndSaveCase(ctx, q.sum, small, max(budget, lateCaseBudget))
 }
 
-// onBase returns a driver that performs its runs on the base.
-func (s *search) onBase() *Driver {
+// onBase returns a searcher that performs its runs on the base.
+func (s *search) onBase() *Searcher {
 	base := s.withExecutor(s.Base, s.Subject)
 	base.Options = s.verifier().caseOptions(s.Options)
 	return base

@@ -25,7 +25,7 @@ func statusesOf(s *harness.Summary) []known.Status {
 // compareLoss compares n runs of a search with the base. Both builds always lose a write. It returns the last
 // run, and the output.
 func compareLoss(t *testing.T, n int, wall bool, runDir string) (sum *harness.Summary, output string) {
-	d := driverOf(failsWhen("new", anyRun, "loss"))
+	d := searcherOf(failsWhen("new", anyRun, "loss"))
 	var console bytes.Buffer
 	d.Console = NewConsole(&console)
 	d.Wall = wall
@@ -88,7 +88,7 @@ func TestWhatTheBaseIsAsked(t *testing.T) {
 	t.Parallel()
 	compare := func(dir failedDir, base *scriptedBuild, failures ...string) (*harness.Summary, *scriptedBuild) {
 		change := failsWhen("old", anyRun, failures...)
-		d := dir.driver(change, nil /* old */)
+		d := dir.searcher(change, nil /* old */)
 		d.Base = base
 		d.Options = dir.config.Options
 		sum, err := harness.ReadSummary(dir.path)
@@ -150,7 +150,7 @@ func (b faultyBuild) Run(ctx context.Context, c harness.Config) (*harness.Summar
 
 func TestFailureWithoutTheUsualFaultIsComparedAgain(t *testing.T) {
 	t.Parallel()
-	d := driverOf(fixedBuild())
+	d := searcherOf(fixedBuild())
 	var console bytes.Buffer
 	d.Console = NewConsole(&console)
 	d.Executor = faultyBuild{alwaysLoses: true}

@@ -198,9 +198,9 @@ func removeOldFiles(dir string, bytesMax int64) {
 	}
 }
 
-// onRecordedBuild returns a driver that performs runs on the build of an earlier run. The caller must
+// onRecordedBuild returns a searcher that performs runs on the build of an earlier run. The caller must
 // close it. The error completes a sentence about why that is impossible.
-func (d verifier) onRecordedBuild(recorded *harness.Summary) (*Driver, error) {
+func (d verifier) onRecordedBuild(recorded *harness.Summary) (*Searcher, error) {
 	b := recorded.Build
 	if d.OpenBuild == nil || len(b.Files) == 0 {
 		return nil, errors.New("the build that failed was not kept")
@@ -231,7 +231,7 @@ func (d verifier) onRecordedBuild(recorded *harness.Summary) (*Driver, error) {
 }
 
 // withExecutor returns a copy of d that performs its runs on another build.
-func (d *Driver) withExecutor(executor harness.Executor, subject harness.Subject) *Driver {
+func (d *Searcher) withExecutor(executor harness.Executor, subject harness.Subject) *Searcher {
 	other := *d
 	other.Executor = executor
 	other.Subject = cmp.Or(subject, d.Subject)

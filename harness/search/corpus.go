@@ -41,7 +41,7 @@ func (d verifier) caseDir(path string) string {
 
 // LoadCases reads the cases that precede a search from a file or a directory, or none from "". The
 // path may be missing if it is the default of -cases.
-func (d *Driver) LoadCases(path string, isDefault bool) error {
+func (d *Searcher) LoadCases(path string, isDefault bool) error {
 	d.corpus = nil
 	if d.ReplayPath != "" {
 		return nil

@@ -1,5 +1,5 @@
 // Package search performs many runs of package harness. It searches seeds, shrinks and replays
-// failures, and prints the results, in the same way for every system. Package cli fills a [Driver]
+// failures, and prints the results, in the same way for every system. Package cli fills a [Searcher]
 // from command-line flags.
 //
 //   - A search (search.go) performs the runs that its selector (selector.go) chooses among the seeds
@@ -10,6 +10,6 @@
 //     the first difference (difference.go). If the build has changed, it tells whether the failure
 //     is fixed (verify.go).
 //
-// [Driver.ShrinkAndPrint] then shrinks a failure with package shrink, and makes its case with
+// [Searcher.ShrinkAndPrint] then shrinks a failure with package shrink, and makes its case with
 // package cases.
 package search

@@ -21,8 +21,8 @@ func (racyExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, 
 	return &harness.Summary{Verdict: checker.FAIL, Kind: "lost update"}, nil
 }
 
-func ExampleDriver_Shrink() {
-	d := search.Driver{Executor: racyExecutor{}, Workers: 1}
+func ExampleSearcher_Shrink() {
+	d := search.Searcher{Executor: racyExecutor{}, Workers: 1}
 	large, err := d.Run(context.Background(), harness.Config{
 		Workload: "register",
 		Nemesis:  "none",

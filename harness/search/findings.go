@@ -263,7 +263,7 @@ const (
 // PrintResults prints what was tested, the notes, the verdict and the findings that affect the
 // verdict. It ends with the replay command of the first such finding, and with page, which is the
 // path of a page that leads to all findings.
-func (d *Driver) PrintResults(
+func (d *Searcher) PrintResults(
 	r *Results, elapsed time.Duration, verdict checker.Verdict, page string, notes ...string,
 ) {
 	open := d.printer().printTally(r, elapsed, notes)
@@ -275,11 +275,11 @@ func (d *Driver) PrintResults(
 	fmt.Fprintln(d.Stdout, "report:", page)
 }
 
-// printer is the part of a driver that describes its results and its faults on the console.
-type printer struct{ *Driver }
+// printer is the part of a searcher that describes its results and its faults on the console.
+type printer struct{ *Searcher }
 
-// printer returns that part of the driver.
-func (d *Driver) printer() printer { return printer{d} }
+// printer returns that part of the searcher.
+func (d *Searcher) printer() printer { return printer{d} }
 
 // printTally prints the part of the results that precedes the verdict. It returns the
 // findings that affect the verdict, the most important first.
@@ -339,7 +339,7 @@ func (d printer) printVerdict(verdict checker.Verdict) {
 }
 
 // shrinkExample shrinks s, which is the example of f, and returns a copy of f that describes the result.
-func (d *Driver) shrinkExample(ctx context.Context, f Finding, s *harness.Summary) Finding {
+func (d *Searcher) shrinkExample(ctx context.Context, f Finding, s *harness.Summary) Finding {
 	if small := d.ShrinkAndPrint(ctx, s); small != s {
 		original := f.Example
 		f.Example = exampleOf(small)

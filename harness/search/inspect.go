@@ -150,7 +150,7 @@ func (d *Replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err e
 	if err != nil {
 		return "", err
 	}
-	if observed != d.Driver {
+	if observed != d.Searcher {
 		defer func() { err = errors.Join(err, observed.Close()) }()
 	}
 
@@ -174,9 +174,9 @@ func (d *Replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err e
 	return verdict, nil
 }
 
-// observedBuild returns the driver for an observed run. A seed belongs to one build, so that is the recorded
-// one if possible. The caller must close a driver other than d.
-func (d *Replayer) observedBuild(ctx context.Context) (*Driver, error) {
+// observedBuild returns the searcher for an observed run. A seed belongs to one build, so that is the recorded
+// one if possible. The caller must close a searcher other than d.
+func (d *Replayer) observedBuild(ctx context.Context) (*Searcher, error) {
 	changed := len(d.recorded.Build.Files) > 0 && d.verifier().hasChanged(d.recorded)
 	if d.OpenDebugBuild != nil {
 		if changed {
@@ -189,12 +189,12 @@ func (d *Replayer) observedBuild(ctx context.Context) (*Driver, error) {
 		return d.withExecutor(executor, d.Subject), nil
 	}
 	if !changed {
-		return d.Driver, nil
+		return d.Searcher, nil
 	}
 	old, err := d.verifier().onRecordedBuild(d.recorded)
 	if err != nil {
 		d.Console.Line("warning: the run may differ from the recorded one, because %v", err)
-		return d.Driver, nil
+		return d.Searcher, nil
 	}
 	d.Console.Line("Ordeal or the server has changed since the run, so its recorded executables are used; " +
 		"line numbers are those of that time")
@@ -205,7 +205,7 @@ func (d *Replayer) observedBuild(ctx context.Context) (*Driver, error) {
 const printsAfterFailure = 15 * time.Millisecond
 
 // runWithPrints performs a run with the print statements, and adds their lines to its logs and to the output.
-func (d *Replayer) runWithPrints(ctx context.Context, on *Driver, c harness.Config) (*harness.Summary, error) {
+func (d *Replayer) runWithPrints(ctx context.Context, on *Searcher, c harness.Config) (*harness.Summary, error) {
 	moment, _ := d.chosenMoment() // checkInspectFlags has reported the error
 	ctx, abort := context.WithCancel(ctx)
 	defer abort()
@@ -255,7 +255,7 @@ const (
 )
 
 // runWithDebugger performs a run, during which the user debugs one process.
-func (d *Replayer) runWithDebugger(ctx context.Context, on *Driver, c harness.Config) (*harness.Summary, error) {
+func (d *Replayer) runWithDebugger(ctx context.Context, on *Searcher, c harness.Config) (*harness.Summary, error) {
 	moment, _ := d.chosenMoment() // checkInspectFlags has reported the error
 	session := delve.Session{Delve: d.dlv, Break: d.inspect.BreakAt, Listen: d.inspect.Listen}
 	session.Stdin = os.Stdin

@@ -86,7 +86,7 @@ func TestUsageErrorEndsSearch(t *testing.T) {
 // TestPanicsAroundRunsKeepVerdict plants panics in the traits and in the shrinker.
 func TestPanicsAroundRunsKeepVerdict(t *testing.T) {
 	t.Parallel()
-	d, out := newDriver(harness.Config{Out: t.TempDir()})
+	d, out := newSearcher(harness.Config{Out: t.TempDir()})
 	d.Workers = 2
 	d.Executor = fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
 		if c.Seed == 5 {

@@ -17,7 +17,7 @@ func TestSearchWithoutChangeOfLeaderWarns(t *testing.T) {
 		for _, n := range counts {
 			tally.Add(&harness.Summary{Workload: "register", Verdict: checker.OK, LeaderChanges: n})
 		}
-		return new(Driver).printer().describeTally(&tally)
+		return new(Searcher).printer().describeTally(&tally)
 	}
 	require.Contains(t, describe(new(0), nil), warning)
 	require.NotContains(t, describe(new(1), new(0)), warning)

@@ -21,9 +21,9 @@ import (
 // seed determines the faults and the operations, but not their timing.
 const replayTries = 5
 
-// A Replayer repeats the run or the case in its driver's ReplayPath.
+// A Replayer repeats the run or the case in its searcher's ReplayPath.
 type Replayer struct {
-	*Driver
+	*Searcher
 	// recorded is the run in ReplayPath.
 	recorded *harness.Summary
 	// recordedCase is the case in ReplayPath if that is a file. recorded then describes its timeline.
@@ -41,8 +41,8 @@ type Replayer struct {
 //
 // It returns a usage error if a different program recorded the run, if the run has an option that
 // this program lacks, or if it cannot be observed as inspect requests.
-func (d *Driver) LoadReplay(given map[string]string, inspect InspectFlags) (*Replayer, error) {
-	r := &Replayer{Driver: d, inspect: inspect}
+func (d *Searcher) LoadReplay(given map[string]string, inspect InspectFlags) (*Replayer, error) {
+	r := &Replayer{Searcher: d, inspect: inspect}
 	if err := r.loadRecorded(given); err != nil {
 		return nil, err
 	}
@@ -108,7 +108,7 @@ func ReadRecorded(path string) (*harness.Summary, *cases.Case, error) {
 }
 
 // withUnrecorded returns the configuration of a recorded run with the fields that no file has.
-func (d *Driver) withUnrecorded(c harness.Config) harness.Config {
+func (d *Searcher) withUnrecorded(c harness.Config) harness.Config {
 	c.System = d.System
 	c.Subject = d.Subject
 	if len(c.Known) == 0 {
@@ -137,7 +137,7 @@ func builtinSystem(program string) string {
 //
 // It does nothing for a run in real time or if ctx ends first. It returns an error only if it cannot update the
 // files.
-func (d *Driver) checkReplay(ctx context.Context, s *harness.Summary) (err error) {
+func (d *Searcher) checkReplay(ctx context.Context, s *harness.Summary) (err error) {
 	defer harness.RecoverInternal(&err)
 	c := s.Config
 	if c.Wall {

@@ -65,16 +65,16 @@ type Hooks struct {
 
 // search is the state of the loop over seeds, which commands, Go tests and nightly runs share.
 type search struct {
-	*Driver
+	*Searcher
 	// results receives the runs. It may already hold those of earlier searches.
 	results *Results
 	series  Series
 	hooks   Hooks
 	// caseNotes has a line for each case that has not passed or, on request, for each case.
 	caseNotes []string
-	// omissions has a line for each of Driver.Optional that the search has left out.
+	// omissions has a line for each of Searcher.Optional that the search has left out.
 	omissions []string
-	// skipped has the reason for each of Driver.Tests that has skipped itself.
+	// skipped has the reason for each of Searcher.Tests that has skipped itself.
 	skipped map[string]skipRecord
 	// casesPassed counts the cases whose failures are fixed.
 	casesPassed int
@@ -99,9 +99,9 @@ type search struct {
 }
 
 // newSearch returns a search that has not begun.
-func newSearch(d *Driver, results *Results, series Series) *search {
+func newSearch(d *Searcher, results *Results, series Series) *search {
 	return &search{
-		Driver:     d,
+		Searcher:   d,
 		results:    results,
 		series:     series,
 		comparison: baseComparison{failures: map[string]*baseRecord{}},
@@ -114,7 +114,7 @@ func newSearch(d *Driver, results *Results, series Series) *search {
 
 // Search performs the runs that the flags select and that series has not done, and adds them to
 // results. It returns notes for PrintResults. Cancellation of ctx is not an error.
-func (d *Driver) Search(ctx context.Context, results *Results, series Series) (notes []string, err error) {
+func (d *Searcher) Search(ctx context.Context, results *Results, series Series) (notes []string, err error) {
 	s := newSearch(d, results, series)
 	err = s.run(ctx)
 	return s.notes(), err
@@ -162,7 +162,7 @@ func (s *search) run(ctx context.Context) error {
 
 // FailedEndsSearch reports whether a search will perform no runs if the failure of Failed is new. An
 // unattended search continues if that run had successes and faults, because its failure may be a rare one.
-func (d *Driver) FailedEndsSearch() bool {
+func (d *Searcher) FailedEndsSearch() bool {
 	if d.Failed == nil {
 		return false
 	}
@@ -175,9 +175,9 @@ func (s *search) clearestFailure(ctx context.Context) *harness.Summary {
 	if s.Baseline == 0 || s.Failed.Ops.OK == 0 || s.Failed.Attempted() > 0 || s.Failed.Stack != "" {
 		return s.Failed
 	}
-	c := baselineFor(s.Driver, s.Failed.Workload)
+	c := baselineFor(s.Searcher, s.Failed.Workload)
 	c.Schedule, c.Companions, c.Reads = "", nil, s.Failed.Config.Reads
-	if preserveFailure(s.Driver, c.Out) != nil {
+	if preserveFailure(s.Searcher, c.Out) != nil {
 		return s.Failed
 	}
 	sum, err := s.Run(ctx, c)
@@ -213,12 +213,12 @@ func (s *search) runOpening(ctx context.Context) (ends bool, err error) {
 
 // runSeeds performs the runs that the selector chooses.
 func (s *search) runSeeds(ctx context.Context) error {
-	selector := newSelector(s.Driver, s.series)
+	selector := newSelector(s.Searcher, s.series)
 	var addErr, preserveErr error
 	configs := func(yield func(harness.Config) bool) {
 		for c := range selector.configs {
 			// Save an earlier failure before the new run replaces its directory.
-			preserveErr = preserveFailure(s.Driver, c.Out)
+			preserveErr = preserveFailure(s.Searcher, c.Out)
 			if preserveErr != nil || !yield(c) {
 				return
 			}
@@ -255,11 +255,11 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 	}
 	var configs []harness.Config
 	for _, workload := range s.Workloads() {
-		c := baselineFor(s.Driver, workload)
+		c := baselineFor(s.Searcher, workload)
 		if s.series.IsDone(c) {
 			continue
 		}
-		if err := preserveFailure(s.Driver, c.Out); err != nil {
+		if err := preserveFailure(s.Searcher, c.Out); err != nil {
 			return false, err
 		}
 		configs = append(configs, c)
@@ -296,7 +296,7 @@ func (s *search) omitWorkload(sum *harness.Summary) {
 
 // baselineFor returns a run of the first seed without faults that lasts at most Baseline. Its
 // directory is kept only if the run is not OK.
-func baselineFor(d *Driver, workload string) harness.Config {
+func baselineFor(d *Searcher, workload string) harness.Config {
 	c := d.ConfigFor(workload, d.Seed)
 	c.Nemesis = NoFaults
 	c.Duration = min(c.Duration, d.Baseline)
@@ -359,7 +359,7 @@ func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 
 // SetExample makes a run the example of its finding. It first replays a new failure, to check that
 // the failure repeats. An error is printed instead of returned, so that it does not end a search.
-func (d *Driver) SetExample(ctx context.Context, f *Finding, sum *harness.Summary) {
+func (d *Searcher) SetExample(ctx context.Context, f *Finding, sum *harness.Summary) {
 	if sum.HasNewFailure() {
 		if err := d.checkReplay(ctx, sum); err != nil {
 			d.Console.Line("ordeal: replay %s: %v", sum.Title(), err)
@@ -385,7 +385,7 @@ func (s *search) countInternalErrors(sum *harness.Summary) error {
 // preserveFailure renames dir if it holds a run that failed in real time, which cannot be
 // reproduced exactly. The new name is dir with the first unused suffix of the form "-failed-1". Any
 // other run in dir is left for the new run to replace.
-func preserveFailure(d *Driver, dir string) error {
+func preserveFailure(d *Searcher, dir string) error {
 	if dir == "" {
 		return nil
 	}

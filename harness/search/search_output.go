@@ -26,7 +26,7 @@ const barWidth = 16
 // SearchAndReport performs a search, prints and writes the results, and shrinks the first of the
 // findings. After an error or a signal, it still reports the runs that have finished, and the verdict
 // is at best INCONCLUSIVE if planned runs are missing.
-func (d *Driver) SearchAndReport(ctx context.Context, hooks Hooks) (checker.Verdict, error) {
+func (d *Searcher) SearchAndReport(ctx context.Context, hooks Hooks) (checker.Verdict, error) {
 	s := newSearch(d, new(Results), noSeries{})
 	s.hooks = hooks
 	s.examples = map[*Finding]*harness.Summary{}

@@ -31,10 +31,10 @@ const soloOdds = 5
 
 // selector is the state of that selection. It is not safe for concurrent use.
 type selector struct {
-	*Driver
+	*Searcher
 	// series has the runs of earlier searches.
 	series Series
-	// sources has an element for each of Driver.Workloads, in the same order.
+	// sources has an element for each of Searcher.Workloads, in the same order.
 	sources []*seedSource
 	// groups partitions the sources.
 	groups []*workloadGroup
@@ -61,17 +61,19 @@ type workloadGroup struct {
 
 // IsOpenEnded reports whether the search runs until a failure or a time limit, rather than for a
 // number of seeds.
-func (d *Driver) IsOpenEnded() bool { return (d.UntilFail || d.For > 0) && !d.SeedsGiven }
+func (d *Searcher) IsOpenEnded() bool { return (d.UntilFail || d.For > 0) && !d.SeedsGiven }
 
 // Configs yields the runs that the flags select, until the -for duration has elapsed. It
 // interleaves the workloads, so that a bug that only one of them finds is found early. With
 // -workload=register,scan -seeds=2, the order is register-1, scan-1, register-2, scan-2. In an
 // open-ended search, some workloads get more seeds than others, and runs may have companions.
-func (d *Driver) Configs(yield func(harness.Config) bool) { newSelector(d, noSeries{}).configs(yield) }
+func (d *Searcher) Configs(yield func(harness.Config) bool) {
+	newSelector(d, noSeries{}).configs(yield)
+}
 
 // newSelector returns a selector that omits the runs that series has done.
-func newSelector(d *Driver, series Series) *selector {
-	s := &selector{Driver: d, series: series}
+func newSelector(d *Searcher, series Series) *selector {
+	s := &selector{Searcher: d, series: series}
 	keyValue := new(workloadGroup)
 	for _, name := range d.Workloads() {
 		group := new(workloadGroup)
@@ -88,7 +90,7 @@ func newSelector(d *Driver, series Series) *selector {
 	return s
 }
 
-// workloadNamed returns one of Driver.Workloads.
+// workloadNamed returns one of Searcher.Workloads.
 func workloadNamed(name string) workloads.Workload {
 	load, _ := workloads.ByName(name) // CheckWorkloads has reported the error
 	return load

@@ -19,7 +19,7 @@ import (
 // searchRuns returns the first n runs of a search with -until-fail and the given flags, for a system that
 // shares its cluster.
 func searchRuns(t *testing.T, n int, args ...string) (runs []harness.Config) {
-	d, _ := newDriver(harness.Config{})
+	d, _ := newSearcher(harness.Config{})
 	d.Console = search.NewConsole(io.Discard)
 	d.Workers = 1
 	d.SharesCluster = true
@@ -89,7 +89,7 @@ func TestSearchIsIndependentOfCores(t *testing.T) {
 	t.Parallel()
 	const n = 60
 	describe := func(c harness.Config) string { return fmt.Sprint(c.Workload, c.Seed, c.Companions) }
-	d, _ := newDriver(harness.Config{})
+	d, _ := newSearcher(harness.Config{})
 	d.Console = search.NewConsole(io.Discard)
 	d.Workers = 2
 	d.SharesCluster = true

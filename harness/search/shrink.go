@@ -19,13 +19,13 @@ const DefaultShrink = 30 * time.Second
 
 // Shrink returns the smallest run that it finds within the budget, and that fails in the same way as
 // s; see [shrink.Run].
-func (d *Driver) Shrink(ctx context.Context, s *harness.Summary, budget time.Duration) (*harness.Summary, error) {
+func (d *Searcher) Shrink(ctx context.Context, s *harness.Summary, budget time.Duration) (*harness.Summary, error) {
 	small, _, err := d.shrink(ctx, s, budget)
 	return small, err
 }
 
 // shrink is Shrink, and also describes the attempts.
-func (d *Driver) shrink(
+func (d *Searcher) shrink(
 	ctx context.Context, s *harness.Summary, budget time.Duration,
 ) (*harness.Summary, shrink.Effort, error) {
 	if s.Config.GoTest != nil { // it has no faults and no calls to remove
@@ -50,7 +50,7 @@ const retryFactor = 4
 //
 // It does nothing if that budget is 0 or the run has not failed. Errors are printed instead of
 // returned, so that they do not hide the verdict.
-func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harness.Summary {
+func (d *Searcher) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harness.Summary {
 	if d.ShrinkBudget == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
 		return s
 	}

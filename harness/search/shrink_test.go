@@ -41,7 +41,7 @@ func TestShrink(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, checker.FAIL, r.Verdict)
 
-			found, err := new(search.Driver).Shrink(t.Context(), r, time.Minute)
+			found, err := new(search.Searcher).Shrink(t.Context(), r, time.Minute)
 			require.NoError(t, err)
 			t.Logf("%v\n%v\n%v", r, found, found.Err())
 			require.Equal(t, checker.FAIL, found.Verdict)
@@ -68,7 +68,7 @@ func TestShrink(t *testing.T) {
 func TestShrinkRequiresFailure(t *testing.T) {
 	t.Parallel()
 	fine := &harness.Summary{Verdict: checker.OK}
-	_, err := new(search.Driver).Shrink(t.Context(), fine, time.Second)
+	_, err := new(search.Searcher).Shrink(t.Context(), fine, time.Second)
 	require.EqualError(t, err, "only failed runs can be shrunk, but the verdict was OK")
 }
 
@@ -91,7 +91,7 @@ func TestShrinkReportsNondeterminism(t *testing.T) {
 	cfg := harness.Config{System: statefulSystem{runs: new(int)}, Nemesis: "none", Duration: time.Second}
 	r, err := harness.Run(cfg)
 	require.NoError(t, err)
-	_, err = new(search.Driver).Shrink(t.Context(), r, time.Second)
+	_, err = new(search.Searcher).Shrink(t.Context(), r, time.Second)
 	require.ErrorContains(t, err, "a smaller run failed, but its verdict was OK when repeated")
 }
 

@@ -16,7 +16,7 @@ import (
 // warning does not.
 func TestRareOutagesAreLeftToVerbose(t *testing.T) {
 	t.Parallel()
-	var d Driver
+	var d Searcher
 	var tally Tally
 	printed := func() string { return strings.Join(d.printer().describeTally(&tally), "\n") }
 	tally.Add(&harness.Summary{Verdict: checker.OK, Warnings: []string{availability.MostFailed + ": 3 of 4", "another"}})
@@ -33,7 +33,7 @@ func TestRareOutagesAreLeftToVerbose(t *testing.T) {
 
 func TestWorkloadWithoutClientsCountsNoOperations(t *testing.T) {
 	t.Parallel()
-	var d Driver
+	var d Searcher
 	for workload, want := range map[string]bool{"pd": false, "register": true} {
 		var tally Tally
 		tally.Add(&harness.Summary{Verdict: checker.OK, Workload: workload})
@@ -45,7 +45,7 @@ func TestWorkloadWithoutClientsCountsNoOperations(t *testing.T) {
 func TestEndingFitsATerminal(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	d := Driver{Stdout: &out}
+	d := Searcher{Stdout: &out}
 	long := strings.Repeat("word ", 1000)
 	d.printer().printVerdict(checker.FAIL)
 	d.printer().printEnding(Finding{Verdict: checker.FAIL, Example: Example{Reason: long, Context: []string{long}, Dir: t.TempDir()}})

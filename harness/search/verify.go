@@ -40,7 +40,7 @@ const (
 // outcome Fixed also needs that of harness.CauseCaseFile.
 //
 // It returns a usage error if dir does not hold a failed run, or if its case is damaged.
-func (d *Driver) Verify(ctx context.Context, dir string) (cases.Answer, error) {
+func (d *Searcher) Verify(ctx context.Context, dir string) (cases.Answer, error) {
 	recorded, err := harness.ReadSummary(dir)
 	if err != nil {
 		return cases.Answer{}, err
@@ -68,7 +68,7 @@ func (d *Driver) Verify(ctx context.Context, dir string) (cases.Answer, error) {
 // EnsureCase makes the case of the failed run in dir on that run's build, unless it has one. It allows more
 // time than a search does, because that build may not be available later. It is no error if no attempt fails,
 // and the run remains without a case.
-func (d *Driver) EnsureCase(ctx context.Context, dir string) error {
+func (d *Searcher) EnsureCase(ctx context.Context, dir string) error {
 	recorded, err := harness.ReadSummary(dir)
 	if err != nil {
 		return err
@@ -119,12 +119,12 @@ func (d verifier) answerForCause(ctx context.Context, dir string) (cases.Answer,
 	return d.ask(ctx, c, filepath.Join(dir, harness.ReplayDir))
 }
 
-// verifier is the part of a driver that keeps builds and cases, and decides with them whether a
+// verifier is the part of a searcher that keeps builds and cases, and decides with them whether a
 // failure has been fixed.
-type verifier struct{ *Driver }
+type verifier struct{ *Searcher }
 
-// verifier returns that part of the driver.
-func (d *Driver) verifier() verifier { return verifier{d} }
+// verifier returns that part of the searcher.
+func (d *Searcher) verifier() verifier { return verifier{d} }
 
 // hasChanged reports whether the build or the options differ from those of a recorded run. It is also
 // true if the run's build is unknown.
@@ -195,7 +195,7 @@ func (d verifier) isWorthImproving(c *cases.Case) bool {
 }
 
 // runSeedOf performs a recorded run on the build under test, and writes it to the directory out if it is not
-// OK. It returns nil in real time, and if this driver cannot perform the run.
+// OK. It returns nil in real time, and if this searcher cannot perform the run.
 func (d verifier) runSeedOf(ctx context.Context, recorded *harness.Summary, out string) (*harness.Summary, error) {
 	c := new(cases.Case)
 	c.Config = recorded.Config
@@ -294,7 +294,7 @@ func (d verifier) makeCaseLate(
 	if recorded.FruitlessEffort >= budget {
 		return nil, fmt.Errorf("%w in an earlier search of %v", errNoCase, recorded.FruitlessEffort)
 	}
-	old := d.Driver
+	old := d.Searcher
 	if d.hasChanged(recorded) {
 		if old, err = d.onRecordedBuild(recorded); err != nil {
 			return nil, err

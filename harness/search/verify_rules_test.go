@@ -83,8 +83,8 @@ func isShrunk(c harness.Config) bool  { return !isAttempt(c) && c.Clients == 1 }
 // fixedBuild returns a build without failures.
 func fixedBuild() *scriptedBuild { return failsWhen("fixed", anyRun) }
 
-// driverOf returns a driver for a build. Its system has the options -bin, -sync and -size.
-func driverOf(b *scriptedBuild) *Driver {
+// searcherOf returns a searcher for a build. Its system has the options -bin, -sync and -size.
+func searcherOf(b *scriptedBuild) *Searcher {
 	d := New("scripted", harness.Config{})
 	d.Defaults = map[string]string{"bin": "", "size": "small", "sync": "always"}
 	d.ShrinkBudget = DefaultShrink
@@ -122,7 +122,7 @@ func (dir failedDir) record(c harness.Config, subdirectory, build string, failur
 	b := failsWhen(build, anyRun, failures...)
 	b.trace = "recorded"
 	c.Out = filepath.Join(dir.path, subdirectory)
-	_, err := driverOf(b).Run(dir.t.Context(), c)
+	_, err := searcherOf(b).Run(dir.t.Context(), c)
 	require.NoError(dir.t, err)
 }
 
@@ -155,9 +155,9 @@ func (dir failedDir) readCase(subdirectory string) *cases.Case {
 	return c
 }
 
-// driver returns a driver for a build, in the kind of time of the run. old is the kept build, or nil.
-func (dir failedDir) driver(b, old *scriptedBuild) *Driver {
-	d := driverOf(b)
+// searcher returns a searcher for a build, in the kind of time of the run. old is the kept build, or nil.
+func (dir failedDir) searcher(b, old *scriptedBuild) *Searcher {
+	d := searcherOf(b)
 	d.Wall = dir.config.Wall
 	if old != nil {
 		d.OpenBuild = func(harness.Build, map[string]string) (harness.Executor, error) { return old, nil }
@@ -167,7 +167,7 @@ func (dir failedDir) driver(b, old *scriptedBuild) *Driver {
 
 // verify returns the answer for a build.
 func (dir failedDir) verify(b, old *scriptedBuild) cases.Answer {
-	a, err := dir.driver(b, old).Verify(dir.t.Context(), dir.path)
+	a, err := dir.searcher(b, old).Verify(dir.t.Context(), dir.path)
 	require.NoError(dir.t, err)
 	return a
 }
@@ -211,7 +211,7 @@ func TestWhenABuildCountsAsChanged(t *testing.T) {
 	t.Parallel()
 	dir := recordFailure(t, nil, "loss").withCase(lossCase(40))
 	same := failsWhen("old", anyRun)
-	d := dir.driver(same, nil /* old */)
+	d := dir.searcher(same, nil /* old */)
 	d.given = []string{"sync"}
 	d.Options = map[string]string{"sync": "never"}
 	a, err := d.Verify(t.Context(), dir.path)
@@ -223,7 +223,7 @@ func TestWhenABuildCountsAsChanged(t *testing.T) {
 	wall := recordFailure(t, inRealTime, "loss").shrunkTo("old", "loss").withCase(lossCase(40))
 	require.Regexp(t, "^fixed: .*assumes one in a script", wall.verify(same, nil /* old */).String())
 	require.Len(t, same.runs, 23, "a shrunk seed means little in real time")
-	d = wall.driver(same, nil /* old */)
+	d = wall.searcher(same, nil /* old */)
 	d.Build.Terms = new(harness.Terms) // the system depends on nothing else
 	a, err = d.Verify(t.Context(), wall.path)
 	require.NoError(t, err)
@@ -233,7 +233,7 @@ func TestWhenABuildCountsAsChanged(t *testing.T) {
 
 func TestOnlyAFailedRunCanBeVerified(t *testing.T) {
 	t.Parallel()
-	_, err := driverOf(fixedBuild()).Verify(t.Context(), recordFailure(t, nil).path)
+	_, err := searcherOf(fixedBuild()).Verify(t.Context(), recordFailure(t, nil).path)
 	require.ErrorContains(t, err, "holds no failure")
 }
 
@@ -242,7 +242,7 @@ func TestErrorsAreNoAnswer(t *testing.T) {
 	dir := recordFailure(t, nil, "loss").shrunkTo("old", "loss").withCase(lossCase(40))
 	for _, condition := range []func(harness.Config) bool{isShrunk, isAttempt, isWhole} {
 		b := failsWhen("new", condition, "error")
-		_, err := dir.driver(b, nil /* old */).Verify(t.Context(), dir.path)
+		_, err := dir.searcher(b, nil /* old */).Verify(t.Context(), dir.path)
 		require.ErrorIs(t, err, errScripted)
 		require.True(t, condition(b.runs[len(b.runs)-1]), "no run follows the error")
 	}
@@ -303,7 +303,7 @@ func TestRunWithoutACase(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	old := failsWhen("old", func(harness.Config) bool { cancel(); return true }, "loss")
 	b := fixedBuild()
-	_, err := dir.driver(b, old).Verify(ctx, dir.path)
+	_, err := dir.searcher(b, old).Verify(ctx, dir.path)
 	require.ErrorIs(t, err, context.Canceled)
 	require.Len(t, b.runs, 1)
 }
@@ -349,7 +349,7 @@ func TestCaseIsMadeOnTheBuildThatFailed(t *testing.T) {
 		"real time":               {recordFailure(t, inRealTime, "loss"), lateCaseBudget, 0},
 	} {
 		b := failsWhen("old", anyRun, "loss")
-		d := c.dir.driver(b, nil /* old */)
+		d := c.dir.searcher(b, nil /* old */)
 		d.Net.LatencyMax = 25 * time.Millisecond
 		require.NoError(t, d.EnsureCase(t.Context(), c.dir.path), name)
 		require.Equal(t, c.effort, c.dir.readCase("").Effort, name)
@@ -369,7 +369,7 @@ func TestCaseIsMadeOnTheBuildThatFailed(t *testing.T) {
 	}
 
 	dir := recordFailure(t, nil, "loss").shrunkTo("old", "loss")
-	err := dir.driver(failsWhen("old", isWhole, "loss"), nil /* old */).EnsureCase(t.Context(), dir.path)
+	err := dir.searcher(failsWhen("old", isWhole, "loss"), nil /* old */).EnsureCase(t.Context(), dir.path)
 	require.ErrorContains(t, err, "no longer repeats")
 }
 
@@ -385,7 +385,7 @@ func TestLateCaseHasTheRecordedFaults(t *testing.T) {
 		require.NoError(t, harness.WriteSummary(path, s))
 		require.NoError(t, os.WriteFile(filepath.Join(path, harness.ScheduleFile), []byte(schedule), 0o644))
 	}
-	require.NoError(t, dir.driver(failsWhen("old", anyRun, "loss"), nil /* old */).EnsureCase(t.Context(), dir.path))
+	require.NoError(t, dir.searcher(failsWhen("old", anyRun, "loss"), nil /* old */).EnsureCase(t.Context(), dir.path))
 	require.Equal(t, schedule, dir.readCase("").Plan.String())
 }
 
@@ -426,7 +426,7 @@ func TestRunWithOtherOptionsIsNotRepeated(t *testing.T) {
 	recorded, err := harness.ReadSummary(dir.path)
 	require.NoError(t, err)
 	b := failsWhen("new", anyRun, "loss")
-	s, err := driverOf(b).verifier().runSeedOf(t.Context(), recorded, "" /* out */)
+	s, err := searcherOf(b).verifier().runSeedOf(t.Context(), recorded, "" /* out */)
 	require.NoError(t, err)
 	require.Nil(t, s)
 }
@@ -436,7 +436,7 @@ func TestSeedProvesNothingWithoutATrace(t *testing.T) {
 	recorded, err := harness.ReadSummary(recordFailure(t, nil, "loss").path)
 	require.NoError(t, err)
 	recorded.TraceHash = "" // the process has died
-	d := driverOf(failsWhen("new", anyRun, "panic"))
+	d := searcherOf(failsWhen("new", anyRun, "panic"))
 	a, err := d.verifier().answerFor(t.Context(), recorded.RunDir, recorded)
 	require.NoError(t, err)
 	require.Equal(t, cases.CannotTell, a.Outcome)
@@ -458,7 +458,7 @@ func TestCaseHasTheRecordedPlanAndIsInTheReport(t *testing.T) {
 
 	// Like a process that has died, this build returns no plan.
 	b := failsWhen("old", func(c harness.Config) bool { return strings.Contains(c.Schedule, "kill") }, "loss")
-	require.NoError(t, dir.driver(b, nil /* old */).EnsureCase(t.Context(), dir.path))
+	require.NoError(t, dir.searcher(b, nil /* old */).EnsureCase(t.Context(), dir.path))
 	made := dir.readCase("")
 	require.Len(t, made.Plan.Schedule, 1)
 	page, err := os.ReadFile(filepath.Join(dir.path, harness.ReportFile))
@@ -471,7 +471,7 @@ func TestAllPathsGiveOneAnswer(t *testing.T) {
 	dir := recordFailure(t, nil, "loss").shrunkTo("old", "loss")
 	shrunk := filepath.Join(dir.path, harness.ShrunkDir)
 	// The case has the original run even if it is made of the shrunk one.
-	require.NoError(t, driverOf(failsWhen("old", anyRun, "loss")).EnsureCase(t.Context(), shrunk))
+	require.NoError(t, searcherOf(failsWhen("old", anyRun, "loss")).EnsureCase(t.Context(), shrunk))
 	alone := t.TempDir()
 	require.NoError(t, os.CopyFS(alone, os.DirFS(shrunk)))
 	isLargeAttempt := func(c harness.Config) bool { return isAttempt(c) && c.Clients > 1 }
@@ -490,7 +490,7 @@ func TestAllPathsGiveOneAnswer(t *testing.T) {
 		{failsWhen("old", anyRun), "sync", "^fixed"},
 		{fixedBuild(), "size", "^cannot tell.* -size differs"},
 	} {
-		d := driverOf(c.build)
+		d := searcherOf(c.build)
 		d.TestOptions = []string{"size"}
 		if c.option != "" {
 			d.given = []string{c.option}

@@ -13,7 +13,7 @@ func TestPlaceholdersCannotShowAFix(t *testing.T) {
 	var c cases.Case
 	c.Options = map[string]string{"args": "--mode=***"}
 	for args, weakened := range map[string]int{"--mode=***": 1, "--mode=fast": 0} {
-		var d Driver
+		var d Searcher
 		d.Defaults = map[string]string{"args": ""}
 		d.Options = map[string]string{"args": args}
 		adapted, err := d.verifier().adapt(&c)

@@ -24,9 +24,9 @@ import (
 // promisedReads returns the guarantee against which the check's reads are judged. It is the weakest one
 // unless the runs check registers too.
 func (c layerCheck) promisedReads() checker.Reads {
-	for _, name := range c.driver.Workloads() {
+	for _, name := range c.searcher.Workloads() {
 		if load, err := workloads.ByName(name); err != nil || (load.Model == "" && !load.Transactions) {
-			return c.driver.Reads
+			return c.searcher.Reads
 		}
 	}
 	return checker.StaleReads
@@ -36,7 +36,7 @@ func (c layerCheck) promisedReads() checker.Reads {
 // -out, for the logs of a failure. The error is a *checkFailure unless the client or the setup
 // is evidently at fault.
 func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Duration) (setup.Facts, error) {
-	d := c.driver
+	d := c.searcher
 	run := c.runOf(setup.Plan(d.Config), startLimit)
 	if d.Out != "" {
 		run.Out = filepath.Join(d.Out, dir)
@@ -49,7 +49,7 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 	facts := factsOf(s)
 	isServers := isServerFailure(s, facts)
 	if isServers && s.HasNewFailure() {
-		d.Failed = s // the driver prints its warnings
+		d.Failed = s // the searcher prints its warnings
 		if d.FailedEndsSearch() {
 			return facts, nil
 		}
@@ -64,7 +64,7 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 
 // runOf returns the run that performs a plan of package setup.
 func (c layerCheck) runOf(plan string, startLimit time.Duration) harness.Config {
-	d := c.driver
+	d := c.searcher
 	// The plan of this run replaces its workload, which is only nominal.
 	run := harness.Config{
 		System:       d.System,

@@ -19,7 +19,7 @@ const electionSeed = 1
 // measureElection measures the election time of a system that declares none, and records it in
 // all later runs. A failure of the measurement is only printed, because the runs judge the system.
 func (c layerCheck) measureElection(ctx context.Context) error {
-	d, traits := c.driver, servers.TraitsOf(c.Adapter)
+	d, traits := c.searcher, servers.TraitsOf(c.Adapter)
 	plan := setup.ElectionPlan(d.Config)
 	if traits.ElectionMax > 0 || traits.NoFailover || c.Nodes-traits.Spares < machines.ReplaceMinNodes || plan == "" {
 		return nil

@@ -145,18 +145,18 @@ func (f *checkFailure) recursIn(other *checkFailure) bool {
 // layerCheck performs the check with varying layers.
 type layerCheck struct {
 	*command
-	// driver performs the runs.
-	driver *cli.Command
+	// searcher performs the runs.
+	searcher *cli.Command
 	// box is the sandbox in which they run.
 	box *sandbox.Sandbox
 }
 
 // run checks the setup. If it passes only without a layer, run removes that layer for all later
 // runs, unless the user has requested the layer. A crash that no layer explains is a failure of the
-// server, which the driver reports.
+// server, which the searcher reports.
 func (c layerCheck) run(ctx context.Context) error {
 	fmt.Fprintln(c.status, "checking the start of the nodes and the client")
-	_, err := c.attempt(ctx, checkDir, c.driver.StartLimit())
+	_, err := c.attempt(ctx, checkDir, c.searcher.StartLimit())
 	failure, ok := errors.AsType[*checkFailure](err)
 	if !ok {
 		return err
@@ -166,7 +166,7 @@ func (c layerCheck) run(ctx context.Context) error {
 }
 
 // suspectLayers repeats a failed check without the layers. It returns nil if the runs can do without those
-// that matter, or if the driver has a failure to report.
+// that matter, or if the searcher has a failure to report.
 func (c layerCheck) suspectLayers(ctx context.Context, failure *checkFailure) error {
 	// Real time has pauses too, so only this attempt shows whether they make a node exit.
 	if pauses := []layer{pausesLayer}; failure.crashed && pausesLayer.inUse(c.command) {
@@ -199,7 +199,7 @@ func (c layerCheck) suspectLayers(ctx context.Context, failure *checkFailure) er
 	case !failed || (failure.summary.Kind == known.KindInternal && !failure.recursIn(last)):
 		return fmt.Errorf("without %s, %w", namesOf(removed), err) // this diagnosis is more precise
 	case failure.summary.HasNewFailure() && last.summary.Verdict == checker.FAIL:
-		c.driver.Failed = failure.summary
+		c.searcher.Failed = failure.summary
 		return nil
 	case len(removed) == 0:
 		return failure
@@ -222,7 +222,7 @@ func (c layerCheck) removeFewest(ctx context.Context, sufficient []layer, failur
 			candidates = append(candidates, candidate)
 		}
 	}
-	failed := c.driver.Failed
+	failed := c.searcher.Failed
 	for _, layers := range candidates {
 		_, restore := c.remove(layers)
 		if c.attemptWithout(ctx, layers, failure) == nil {
@@ -231,7 +231,7 @@ func (c layerCheck) removeFewest(ctx context.Context, sufficient []layer, failur
 		restore()
 	}
 	c.remove(sufficient)
-	c.driver.Failed = failed
+	c.searcher.Failed = failed
 	return c.continueWithout(sufficient)
 }
 
@@ -271,7 +271,7 @@ func (c layerCheck) valueOf(l layer) string { return c.flags.Lookup(l.flag).Valu
 // set changes the flag of a layer, without marking it as the user's choice.
 func (c layerCheck) set(l layer, value string) {
 	_ = c.flags.Lookup(l.flag).Value.Set(value) // the value is valid
-	c.install(c.driver, c.box)
+	c.install(c.searcher, c.box)
 }
 
 // requires reports whether the command line depends on a layer.
@@ -288,15 +288,15 @@ func (c layerCheck) requires(l layer) bool {
 
 // attemptWithout repeats a check that has failed, after layers have been removed.
 func (c layerCheck) attemptWithout(ctx context.Context, layers []layer, failure *checkFailure) error {
-	c.driver.Failed = nil
-	limit := c.driver.StartLimit()
+	c.searcher.Failed = nil
+	limit := c.searcher.StartLimit()
 	if !failure.crashed {
 		limit /= retryShare
 	}
 	fmt.Fprintf(c.status, "checking again without %s, in case Ordeal is the cause\n", namesOf(layers))
 	dir := checkDir + xslices.Join(layers, "", func(l layer) string { return "-" + l.flag + "-" + l.off })
 	facts, err := c.attempt(ctx, dir, limit)
-	if err == nil && facts.Incomplete && facts.Exited && c.driver.Failed == nil {
+	if err == nil && facts.Incomplete && facts.Exited && c.searcher.Failed == nil {
 		return failure
 	}
 	return err
@@ -310,7 +310,7 @@ func (c layerCheck) continueWithout(layers []layer) error {
 	if doubt := layers[0].doubt; doubt != "" {
 		cause = fmt.Sprintf("the check passes without %s, so this is a limit of Ordeal or %s", names, doubt)
 	}
-	if c.driver.Failed != nil {
+	if c.searcher.Failed != nil {
 		cause = fmt.Sprintf("the nodes serve without %s, but then fail", names)
 	}
 	arguments := xslices.Map(layers, func(l layer) string { return "-" + l.flag + "=" + c.valueOf(l) })
@@ -321,7 +321,7 @@ func (c layerCheck) continueWithout(layers []layer) error {
 	fmt.Fprintln(c.status, cause)
 	for _, l := range layers {
 		fmt.Fprintln(c.status, l.loss)
-		c.driver.Options[l.flag] = c.valueOf(l)
+		c.searcher.Options[l.flag] = c.valueOf(l)
 	}
 	fmt.Fprintf(c.status, "%s skips these attempts\n", removal)
 	return nil

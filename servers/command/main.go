@@ -33,7 +33,7 @@ const CommandVariable = "ORDEAL_COMMAND"
 // for flags and exit codes. Main must be the first call in main.
 func Main(a servers.Adapter) {
 	Child()
-	d := NewDriver(a, Invocation{Name: cli.ProgramName(), System: filepath.Base(os.Args[0])})
+	d := NewCommand(a, Invocation{Name: cli.ProgramName(), System: filepath.Base(os.Args[0])})
 	args := os.Args[1:]
 	if len(args) > 0 && args[0] == "nightly" {
 		// Shards run on several machines and are merged on another, so their paths stay relative.
@@ -53,8 +53,8 @@ func Main(a servers.Adapter) {
 	os.Exit(d.Main(args))
 }
 
-// Nightly makes a driver from NewDriver perform a nightly run, by default in simulated time if the
-// system supports that. The caller must call release once the driver has finished.
+// Nightly makes a searcher from NewCommand perform a nightly run, by default in simulated time if the
+// system supports that. The caller must call release once the searcher has finished.
 func Nightly(d *cli.Command) (release func()) {
 	if !slices.Contains(d.Unlisted, "simulated") {
 		d.SetDefault("simulated", true)
@@ -115,7 +115,7 @@ type command struct {
 	listsVariants bool
 	// subject identifies the system, once it has been built.
 	subject harness.Subject
-	// flags holds the flags of the adapter, of this package and of the driver.
+	// flags holds the flags of the adapter, of this package and of the searcher.
 	flags *flag.FlagSet
 	// adapterFlags are the names of the flags that the adapter defines.
 	adapterFlags []string
@@ -129,7 +129,7 @@ type command struct {
 	traits servers.Traits
 	// checkSetup is set if the runs are preceded by a check.
 	checkSetup bool
-	// invocation is the argument of NewDriver.
+	// invocation is the argument of NewCommand.
 	invocation Invocation
 	// guest is the path of the guest's executable.
 	guest string
@@ -146,7 +146,7 @@ type Invocation struct {
 	// Version is the version of the system, or "" for the default or the installed one.
 	Version string
 	// GuestDir returns the directory of the main package that performs a run in simulated time, by
-	// calling Guest or NewDriver. If it is nil, that package is this program's.
+	// calling Guest or NewCommand. If it is nil, that package is this program's.
 	GuestDir func() (string, error)
 	// GuestArgs holds the arguments with which that program selects the same system.
 	GuestArgs []string
@@ -156,9 +156,9 @@ type Invocation struct {
 	FileText string
 }
 
-// NewDriver returns the driver for a system. It first calls Guest, so it does not return in the
+// NewCommand returns the command for a system. It first calls Guest, so it does not return in the
 // process of a simulated run.
-func NewDriver(a servers.Adapter, in Invocation) *cli.Command {
+func NewCommand(a servers.Adapter, in Invocation) *cli.Command {
 	simrun.Guest(a)
 	c := &command{
 		Config:     machines.Config{Adapter: a, Nodes: nodesDefault, Timeout: timeoutDefault},
@@ -189,7 +189,7 @@ func NewDriver(a servers.Adapter, in Invocation) *cli.Command {
 	d.DefaultSearch = searchDefault
 	d.SharesCluster = c.traits.SharesCluster
 	d.ChoosesWorkload = c.traits.ClientProgram
-	// These flags are defined after the driver's, so that they are not recorded.
+	// These flags are defined after the searcher's, so that they are not recorded.
 	c.flags.BoolVar(&c.cover, "cover", false,
 		"with -simulated, write the statement coverage of the server to "+harness.CoveragePage+" in -out")
 	if c.traits.Check {
@@ -224,7 +224,7 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 		"reproduces a run exactly; Go systems only, and the default for an ordeal.yaml where possible")
 }
 
-// inapplicableFlags returns the flags of defineFlags and NewDriver for which the system has no use.
+// inapplicableFlags returns the flags of defineFlags and NewCommand for which the system has no use.
 func (c *command) inapplicableFlags() (names []string) {
 	if c.traits.RealTime != "" {
 		names = append(names, "simulated", "cover")

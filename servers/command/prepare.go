@@ -79,7 +79,7 @@ func (c *command) validate(d *cli.Command) error {
 //
 // The first call builds, waits in sandbox.Enter until all runs are over, and returns their exit
 // code as a cli.Exit. The second call takes over the results of the build, checks the setup and
-// returns nil, so that the driver performs the runs. In real time, the process of each run makes a third
+// returns nil, so that the searcher performs the runs. In real time, the process of each run makes a third
 // call, which performs that run; see realExecutor.
 func (c *command) prepare(ctx context.Context, d *cli.Command) (err error) {
 	if err := sandbox.Supported(); err != nil { // before the build, which can take minutes
@@ -151,7 +151,7 @@ func (c *command) prepareInSandbox(ctx context.Context, d *cli.Command, box *san
 		fmt.Fprintln(c.status, c.selectFeatures(box.Features))
 	}
 	if c.checkSetup && d.ReplayPath == "" && !c.DryRun {
-		check := layerCheck{command: c, driver: d, box: box}
+		check := layerCheck{command: c, searcher: d, box: box}
 		if err := check.run(ctx); err != nil {
 			return harness.Usagef("%w", err)
 		}
@@ -170,7 +170,7 @@ func (c *command) prepareInSandbox(ctx context.Context, d *cli.Command, box *san
 	return d.OmitUnsupported(ctx) // "all" is still unresolved if Dial requires a running node
 }
 
-// offerBuilds tells the driver how to run other builds.
+// offerBuilds tells the searcher how to run other builds.
 func (c *command) offerBuilds(d *cli.Command, box *sandbox.Sandbox) {
 	d.OpenBuild = func(b harness.Build, paths map[string]string) (harness.Executor, error) {
 		return c.openBuild(box, b, paths)
@@ -270,7 +270,7 @@ func (c *command) recordVersion(d *cli.Command, requested string) {
 	}
 }
 
-// install makes the driver perform its runs in the selected kind of time.
+// install makes the searcher perform its runs in the selected kind of time.
 func (c *command) install(d *cli.Command, box *sandbox.Sandbox) {
 	c.Settings.Simulated = c.simulated
 	d.Wall = !c.simulated || c.DryRun

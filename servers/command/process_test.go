@@ -46,7 +46,7 @@ func TestMain(m *testing.M) {
 		if flaw, ok := strings.CutPrefix(mode, "check:"); ok {
 			a = checkedAdapter{adapter{"careful"}, flaw}
 		}
-		os.Exit(command.NewDriver(a, command.Invocation{Name: "trial"}).Main(os.Args[1:]))
+		os.Exit(command.NewCommand(a, command.Invocation{Name: "trial"}).Main(os.Args[1:]))
 	}
 	os.Exit(m.Run())
 }

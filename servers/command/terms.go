@@ -19,7 +19,7 @@ import (
 	"ordeal/servers/internal/simrun"
 )
 
-// testOptions is the value of search.Driver.TestOptions.
+// testOptions is the value of search.Searcher.TestOptions.
 var testOptions = []string{simrun.TimeoutOption, simrun.WithoutOption, "net"}
 
 // testKeys lists the keys of an ordeal.yaml that cannot change the behavior of the system, apart from

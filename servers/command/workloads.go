@@ -95,7 +95,7 @@ func onePerInterface(names []string) []string {
 // dropWorkloads removes the workloads for which lacks has a reason. It returns an error if the user
 // has named one of them, or if none would remain.
 func (c layerCheck) dropWorkloads(lacks map[string]string) error {
-	d := c.driver
+	d := c.searcher
 	all := d.Workloads()
 	rest := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return lacks[name] != "" })
 	for _, name := range all {

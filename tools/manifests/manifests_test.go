@@ -98,7 +98,7 @@ func checkCronJob(t *testing.T, o *batchv1.CronJob) (claims []string) {
 		for _, m := range c.VolumeMounts {
 			require.True(t, volumes[m.Name], "volume %s is mounted but not defined", m.Name)
 		}
-		// Each CPU of the limit runs one worker of 1 GiB, and the driver needs another GiB.
+		// Each CPU of the limit runs one worker of 1 GiB, and the searcher needs another GiB.
 		cpus := c.Resources.Limits.Cpu().Value()
 		memory := c.Resources.Limits.Memory().Value()
 		require.True(t, merges || memory >= (cpus+1)<<30)

@@ -8,14 +8,14 @@ import (
 	"ordeal/cluster/simtest/runner"
 )
 
-// This example configures the store's driver from command-line flags. A program that executes the
+// This example configures the store's searcher from command-line flags. A program that executes the
 // runs must call [runner.Child] first in main.
 func Example() {
 	fs := flag.NewFlagSet("run", flag.ContinueOnError)
-	driver := runner.NewDriver(fs)
+	searcher := runner.NewCommand(fs)
 	if err := fs.Parse([]string{"-workload=register,scan", "-seeds=3", "-nodes=5"}); err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(driver.Workloads(), driver.Seeds)
+	fmt.Println(searcher.Workloads(), searcher.Seeds)
 	// Output: [register scan] 3
 }

@@ -19,9 +19,9 @@ import (
 	"ordeal/nemesis"
 )
 
-// parse returns the store's driver, configured with the given arguments.
+// parse returns the store's command, configured with the given arguments.
 func parse(t *testing.T, args ...string) (*cli.Command, error) {
-	d := NewDriver(flag.NewFlagSet("test", flag.ContinueOnError))
+	d := NewCommand(flag.NewFlagSet("test", flag.ContinueOnError))
 	if err := d.Parse(args); err != nil {
 		return nil, err
 	}

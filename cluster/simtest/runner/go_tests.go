@@ -38,7 +38,7 @@ func (g *GoTests) Main(m *testing.M, primary string) int {
 	Child()
 	debug.SetGCPercent(400) // simulations allocate much and keep little
 
-	cmd := NewDriver(flag.NewFlagSet("", flag.ContinueOnError))
+	cmd := NewCommand(flag.NewFlagSet("", flag.ContinueOnError))
 	for _, name := range cli.FlagsExcept(cmd.FlagSet, flagsNotInTests...) {
 		record := func(value string) error {
 			g.args = append(g.args, "-"+name+"="+value)
@@ -90,7 +90,7 @@ const FromSeed = 0
 func (g *GoTests) Open(t *testing.T, s Scenario) *cli.Command {
 	t.Helper()
 	t.Chdir(g.Base)
-	cmd := NewDriver(flag.NewFlagSet("", flag.ContinueOnError))
+	cmd := NewCommand(flag.NewFlagSet("", flag.ContinueOnError))
 	cmd.Stdout = t.Output()
 	cmd.Console = search.NewConsole(t.Output())
 	cmd.ReplayCommand = func(dir string) string { return goRunCommand + " replay " + harness.ShellQuote(dir) }

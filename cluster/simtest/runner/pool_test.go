@@ -73,8 +73,8 @@ func fakeRun(c harness.Config) (*harness.Summary, error) {
 	return s, nil
 }
 
-// fakeDriver returns a driver with one fake worker.
-func fakeDriver(t *testing.T) (*cli.Command, *Pool) {
+// fakeCommand returns a command with one fake worker.
+func fakeCommand(t *testing.T) (*cli.Command, *Pool) {
 	d, err := parse(t, "-out="+t.TempDir())
 	require.NoError(t, err)
 	p := d.Executor.(*Pool)
@@ -85,10 +85,10 @@ func fakeDriver(t *testing.T) (*cli.Command, *Pool) {
 }
 
 // TestWorkerCrashAffectsOnlyItsRun checks the verdict and the files of runs that end abnormally,
-// and that the driver still executes later runs.
+// and that the searcher still executes later runs.
 func TestWorkerCrashAffectsOnlyItsRun(t *testing.T) {
 	t.Parallel()
-	d, _ := fakeDriver(t)
+	d, _ := fakeCommand(t)
 	const internal = known.KindInternal + ": "
 	for _, want := range []struct {
 		seed    uint64
@@ -157,7 +157,7 @@ func TestWorkerCrashAffectsOnlyItsRun(t *testing.T) {
 
 func TestStuckRunDumpsStacks(t *testing.T) {
 	t.Parallel()
-	d, p := fakeDriver(t)
+	d, p := fakeCommand(t)
 	// start the worker before the timeout is reduced
 	_, err := d.Run(t.Context(), d.ConfigFor("register", seedOK))
 	require.NoError(t, err)
@@ -177,7 +177,7 @@ func TestStuckRunDumpsStacks(t *testing.T) {
 
 func TestUsageErrorAndCancellationLeaveNoDirectory(t *testing.T) {
 	t.Parallel()
-	d, _ := fakeDriver(t)
+	d, _ := fakeCommand(t)
 	c := d.ConfigFor("register", seedUsage)
 	_, err := d.Run(t.Context(), c)
 	require.EqualError(t, err, "no such thing")
@@ -195,7 +195,7 @@ func TestUsageErrorAndCancellationLeaveNoDirectory(t *testing.T) {
 
 func TestWorkersAreReplaced(t *testing.T) {
 	t.Parallel()
-	d, p := fakeDriver(t)
+	d, p := fakeCommand(t)
 	pids := map[string]bool{}
 	for _, lifetime := range []time.Duration{time.Hour, 0, time.Hour, 0, time.Hour, 0} {
 		p.workerLifetime = lifetime

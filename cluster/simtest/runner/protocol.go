@@ -17,14 +17,14 @@ import (
 	"ordeal/workloads"
 )
 
-// The driver writes one job per line to a worker's standard input, and the worker writes one report
+// The searcher writes one job per line to a worker's standard input, and the worker writes one report
 // per line to its standard output. A worker has at most one job at a time:
 //
-//	driver: {"id":1,"config":{...}}
+//	searcher: {"id":1,"config":{...}}
 //	worker: {"id":1,"progress":{...}}
 //	worker: {"id":1,"summary":{...}}
 //
-// The protocol has no version. A worker is usually the driver's own binary or built from the source
+// The protocol has no version. A worker is usually the searcher's own binary or built from the source
 // tree on demand. One of another revision may reject a job, which never counts as a pass.
 
 const (
@@ -88,7 +88,7 @@ func child(execute executeFunc) {
 	if os.Getenv(workerVariable) == "" {
 		return
 	}
-	// A terminal signals its whole process group, but the driver stops its workers itself.
+	// A terminal signals its whole process group, but the searcher stops its workers itself.
 	signal.Ignore(os.Interrupt, syscall.SIGTERM)
 	// Redirect standard output, so that a run cannot corrupt the stream of reports.
 	out := os.Stdout
@@ -100,11 +100,11 @@ func child(execute executeFunc) {
 
 // serve is the worker's main loop. It reads jobs from its input, runs them sequentially and writes
 // reports to its output. It returns on a read or write error. The end of the input means that the
-// driver has exited. serve then calls onEOF, which should exit the process.
+// searcher has exited. serve then calls onEOF, which should exit the process.
 func serve(in io.Reader, out io.Writer, run executeFunc, onEOF func()) error {
 	jobs := make(chan job)
 	var readErr error // may be read once jobs is closed
-	// A separate goroutine reads the jobs, so that it notices the driver's exit during a run.
+	// A separate goroutine reads the jobs, so that it notices the searcher's exit during a run.
 	go func() {
 		defer close(jobs)
 		dec := json.NewDecoder(in)
@@ -157,7 +157,7 @@ func runJob(j job, run executeFunc, enc *json.Encoder) report {
 	c.OnProgress = func(p harness.Progress) {
 		if now := time.Now(); now.Sub(last) >= progressEvery {
 			last = now
-			// If the driver has exited, the job reader detects it.
+			// If the searcher has exited, the job reader detects it.
 			_ = enc.Encode(report{ID: j.ID, Progress: &p})
 		}
 	}
@@ -170,7 +170,7 @@ func runJob(j job, run executeFunc, enc *json.Encoder) report {
 		return report{ID: j.ID, Err: "no summary returned"}
 	}
 	if j.Inspection != nil && j.DeferReport {
-		summary.Script = nil // the driver has that of the recorded run
+		summary.Script = nil // the searcher has that of the recorded run
 	}
 	return report{ID: j.ID, Summary: summary, Script: summary.Script}
 }

@@ -59,7 +59,7 @@ func (f fakeExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary
 
 // shrink returns the configuration of the smallest run that fails like from.
 func (f fakeExecutor) shrink(ctx context.Context, from *harness.Summary) (simtest.Config, error) {
-	small, err := (&search.Driver{Executor: f, Workers: 1, Passes: simtest.Passes}).Shrink(ctx, from, time.Hour)
+	small, err := (&search.Searcher{Executor: f, Workers: 1, Passes: simtest.Passes}).Shrink(ctx, from, time.Hour)
 	if err != nil {
 		return simtest.Config{}, err
 	}

@@ -24,7 +24,7 @@ type program struct {
 	dir string
 }
 
-// build describes the program, so that the driver keeps it after a failure.
+// build describes the program, so that the searcher keeps it after a failure.
 func (p program) build() harness.Build {
 	return harness.Build{Files: []harness.BuildFile{{Path: p.file, Needed: true}}}
 }

@@ -107,7 +107,7 @@ func (c *Command) validate() error {
 	return cli.RejectFlags(c.FlagSet, true, "to Go tests", cli.FlagsExcept(c.FlagSet, c.SearchFlags().Names()...)...)
 }
 
-// prepare builds the tests, and completes the driver.
+// prepare builds the tests, and completes the searcher.
 func (c *Command) prepare(ctx context.Context) (err error) {
 	if err := simproc.Supported(); err != nil {
 		return harness.Usagef("%w", err)

@@ -1,5 +1,5 @@
 // Package toytest provides a small simulated system with known bugs, for the tests of the harness
-// and its driver. It keeps its data in memory, so a crash loses acknowledged writes.
+// and its searcher. It keeps its data in memory, so a crash loses acknowledged writes.
 package toytest
 
 import (

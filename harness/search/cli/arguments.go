@@ -16,7 +16,7 @@ import (
 	"ordeal/internal/phrase"
 )
 
-// Parse parses the arguments of a program that has only this driver: flags, or "replay DIR" with
+// Parse parses the arguments of a program that has only this searcher: flags, or "replay DIR" with
 // flags. It returns flag.ErrHelp for -h, and otherwise a usage error.
 //
 // It uses package flag, because the processes of simulated runs import this package, and everything

@@ -41,7 +41,7 @@ const ListValue = "list"
 // with each run. Flags that are added later belong to the command, and are not recorded.
 func New(name string, fs *flag.FlagSet, c harness.Config) *Command {
 	cmd := &Command{
-		Driver:    search.New(name, c),
+		Searcher:  search.New(name, c),
 		FlagSet:   fs,
 		Usage:     "Usage:\n  " + name + " [flags]\n  " + name + " replay DIR [flags]\n",
 		ShortHelp: slices.Clip(shortFlags),

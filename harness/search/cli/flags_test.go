@@ -75,7 +75,7 @@ func TestFileInPlaceOfOutIsReportedBeforeTheBuild(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "out")
 	require.NoError(t, os.WriteFile(file, nil, 0o644))
 	for _, out := range []string{file, filepath.Join(file, "today")} {
-		d, output := newDriver(harness.Config{System: toy{}})
+		d, output := newSearcher(harness.Config{System: toy{}})
 		d.Prepare = func(context.Context) error { panic("the build has begun") }
 		require.Equal(t, cli.ExitUsage, d.Main([]string{"-out=" + out}))
 		require.Contains(t, output.String(), "choose a directory with -out")
@@ -84,8 +84,8 @@ func TestFileInPlaceOfOutIsReportedBeforeTheBuild(t *testing.T) {
 
 type toy = toytest.System
 
-// newDriver returns a driver whose output and status go to one buffer.
-func newDriver(c harness.Config) (*cli.Command, *bytes.Buffer) {
+// newSearcher returns a searcher whose output and status go to one buffer.
+func newSearcher(c harness.Config) (*cli.Command, *bytes.Buffer) {
 	d := cli.New("toy", flag.NewFlagSet("toy", flag.ContinueOnError), c)
 	out := &bytes.Buffer{}
 	d.Stdout = out
@@ -95,7 +95,7 @@ func newDriver(c harness.Config) (*cli.Command, *bytes.Buffer) {
 
 // runMain returns the exit code and the output of a program that tests c.System.
 func runMain(c harness.Config, args ...string) (int, string) {
-	d, out := newDriver(c)
+	d, out := newSearcher(c)
 	return d.Main(args), out.String()
 }
 

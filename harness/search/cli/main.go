@@ -1,5 +1,5 @@
 // Package cli gives a program that tests a system the command line of Ordeal: its flags, its help
-// and its exit codes. Package driver does the work.
+// and its exit codes. Package search does the work.
 //
 // [Main] is the main function of such a program, and [Test] does the same in a Go test:
 //
@@ -27,10 +27,10 @@ import (
 	"ordeal/harness/search"
 )
 
-// A Command is a driver with a command line. It defines the flags, turns their values into the
-// driver's fields, and performs the job that they select.
+// A Command is a searcher with a command line. It defines the flags, turns their values into the
+// searcher's fields, and performs the job that they select.
 type Command struct {
-	*search.Driver
+	*search.Searcher
 	// FlagSet holds all flags: the system's, the common ones and the command's.
 	FlagSet *flag.FlagSet
 	// Usage is printed by -h before the flags.

@@ -17,7 +17,7 @@ import (
 const allWorkloads = "all"
 
 // OmitUnsupported removes the workloads whose calls the client lacks from -workload=all. It performs
-// a minimal run, because the client may exist only while the system runs. A driver with a Prepare or
+// a minimal run, because the client may exist only while the system runs. A searcher with a Prepare or
 // an Executor must call it itself, unless it knows the workloads by other means.
 func (cmd *Command) OmitUnsupported(ctx context.Context) error {
 	if cmd.Workload != allWorkloads || cmd.ReplayPath != "" || cmd.Nemesis == ListValue {

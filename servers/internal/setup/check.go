@@ -289,7 +289,7 @@ func Plan(c harness.Config) string {
 	return plan.String()
 }
 
-// faultsOf returns the variants that c selects or, if it has a plan, those of its schedules. The driver
+// faultsOf returns the variants that c selects or, if it has a plan, those of its schedules. The searcher
 // has reported any errors in c.
 func faultsOf(c harness.Config) nemesis.Selection {
 	if c.Schedule == "" {

@@ -367,7 +367,7 @@ func copyResults(dir string, t harness.Config, r *harness.Summary, complete func
 	if err := errors.Join(err, completeErr); err != nil {
 		return err
 	}
-	// The driver writes the summary, with the values that the guest could not know.
+	// The searcher writes the summary, with the values that the guest could not know.
 	if err := os.Remove(filepath.Join(dir, harness.SummaryFile)); err != nil {
 		return err
 	}

@@ -176,7 +176,7 @@ func Decode(h harness.Config) (Config, error) {
 	return c, nil
 }
 
-// Encode returns c as the configuration of a search.Driver.
+// Encode returns c as the configuration of a search.Searcher.
 func (c Config) Encode() harness.Config {
 	h := harness.Config{
 		Workload:   c.Workload,

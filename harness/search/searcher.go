@@ -17,10 +17,10 @@ import (
 	"ordeal/workloads"
 )
 
-// A Driver performs many runs of one system: it searches seeds, shrinks and replays failures, and
+// A Searcher performs many runs of one system: it searches seeds, shrinks and replays failures, and
 // reports the results. Package cli connects it to command-line flags. The zero value can Run and
 // Shrink in this process.
-type Driver struct {
+type Searcher struct {
 	// Config is the template of all runs. Its Workload is a list, Seed is the first seed, and Out
 	// is the parent of the runs' directories.
 	harness.Config
@@ -109,7 +109,7 @@ type Driver struct {
 	given []string
 	// corpus holds the cases of -cases.
 	corpus []corpusCase
-	// files is nil unless New has made the driver.
+	// files is nil unless New has made the searcher.
 	files *fileHashes
 }
 
@@ -125,7 +125,7 @@ type Flags struct {
 	For time.Duration
 	// TestsEachWorkload prolongs the search beyond For until each workload has had a run.
 	TestsEachWorkload bool
-	// ShrinkBudget limits the shrinking of the first failure; see Driver.Shrink.
+	// ShrinkBudget limits the shrinking of the first failure; see Searcher.Shrink.
 	ShrinkBudget time.Duration
 	// BaseRevision, if not "", is the revision whose failures do not count.
 	BaseRevision string
@@ -149,10 +149,10 @@ type Flags struct {
 // NoFaults is the value of -nemesis for runs without faults.
 const NoFaults = "none"
 
-// New returns a Driver for the command with the given name, which prints to standard output and
+// New returns a Searcher for the command with the given name, which prints to standard output and
 // standard error. c is the template of its runs.
-func New(name string, c harness.Config) *Driver {
-	return &Driver{
+func New(name string, c harness.Config) *Searcher {
+	return &Searcher{
 		Config:        c.WithDefaults(),
 		Flags:         Flags{Seeds: 1, Repetitions: 1},
 		Name:          name,
@@ -164,7 +164,7 @@ func New(name string, c harness.Config) *Driver {
 }
 
 // Workloads returns the names that -workload selects, or those of Tests.
-func (d *Driver) Workloads() []string {
+func (d *Searcher) Workloads() []string {
 	if d.Tests != nil {
 		return slices.Sorted(maps.Keys(d.Tests))
 	}
@@ -172,7 +172,7 @@ func (d *Driver) Workloads() []string {
 }
 
 // Close releases the Executor and Base.
-func (d *Driver) Close() (err error) {
+func (d *Searcher) Close() (err error) {
 	for _, executor := range []harness.Executor{d.Executor, d.Base} {
 		if c, ok := executor.(io.Closer); ok {
 			err = errors.Join(err, c.Close())
@@ -183,7 +183,7 @@ func (d *Driver) Close() (err error) {
 
 // ConfigFor returns the configuration of one run. Its directory is a subdirectory of Out, such as
 // register-7. If the run passes, -keep decides whether that directory is kept.
-func (d *Driver) ConfigFor(workload string, seed uint64) harness.Config {
+func (d *Searcher) ConfigFor(workload string, seed uint64) harness.Config {
 	c := d.Config
 	c.Workload = workload
 	c.Seed = seed
@@ -212,12 +212,12 @@ func repetition(c harness.Config, n int) harness.Config {
 }
 
 // Run performs one run and maintains its directory; see [harness.Runner.Run].
-func (d *Driver) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+func (d *Searcher) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
 	return d.Runner().Run(ctx, c)
 }
 
 // Runner returns a Runner with the current fields of d.
-func (d *Driver) Runner() harness.Runner {
+func (d *Searcher) Runner() harness.Runner {
 	return harness.Runner{
 		Name:          d.Name,
 		ReplayCommand: d.ReplayCommand,
@@ -229,7 +229,7 @@ func (d *Driver) Runner() harness.Runner {
 }
 
 // workers returns the number of runs that are performed at a time.
-func (d *Driver) workers() int {
+func (d *Searcher) workers() int {
 	if d.Executor == nil {
 		return 1
 	}

@@ -28,8 +28,8 @@ import (
 
 type toy = toytest.System
 
-// newDriver returns a driver whose output and status go to one buffer.
-func newDriver(c harness.Config) (*cli.Command, *bytes.Buffer) {
+// newSearcher returns a searcher whose output and status go to one buffer.
+func newSearcher(c harness.Config) (*cli.Command, *bytes.Buffer) {
 	d := cli.New("toy", flag.NewFlagSet("toy", flag.ContinueOnError), c)
 	out := &bytes.Buffer{}
 	d.Stdout = out
@@ -39,7 +39,7 @@ func newDriver(c harness.Config) (*cli.Command, *bytes.Buffer) {
 
 // runMain returns the exit code and the output of a program that tests c.System.
 func runMain(c harness.Config, args ...string) (int, string) {
-	d, out := newDriver(c)
+	d, out := newSearcher(c)
 	return d.Main(args), out.String()
 }
 
@@ -69,7 +69,7 @@ func (f fakeExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summa
 
 // main runs a program with one worker in a new directory, which appears as "out" in the output.
 func (f fakeExecutor) main(t *testing.T, args ...string) (code int, text, dir string) {
-	d, out := newDriver(harness.Config{Out: t.TempDir()})
+	d, out := newSearcher(harness.Config{Out: t.TempDir()})
 	d.Executor = f
 	d.Workers = 1
 	d.States = map[string]string{"merging": "a region is frozen"}
@@ -222,7 +222,7 @@ func TestSearchStopsAtTheFirstFailure(t *testing.T) {
 
 func TestSearchCancelsOtherRunsBeforeTheReplay(t *testing.T) {
 	t.Parallel()
-	d, out := newDriver(harness.Config{Out: t.TempDir()})
+	d, out := newSearcher(harness.Config{Out: t.TempDir()})
 	d.Workers = 2
 	started := make(chan context.Context, 1)
 	var other context.Context
@@ -264,7 +264,7 @@ func TestEachCancelsRunsInProgress(t *testing.T) {
 	t.Parallel()
 	for _, interrupt := range []bool{false, true} {
 		ctx, cancel := context.WithCancel(t.Context())
-		d, _ := newDriver(harness.Config{Out: t.TempDir()})
+		d, _ := newSearcher(harness.Config{Out: t.TempDir()})
 		started := make(chan struct{})
 		d.Seeds = 2
 		d.Workers = 2
@@ -294,7 +294,7 @@ func TestEachCancelsRunsInProgress(t *testing.T) {
 
 func TestNoRunIsNotOK(t *testing.T) {
 	t.Parallel()
-	d, out := newDriver(harness.Config{Out: t.TempDir()})
+	d, out := newSearcher(harness.Config{Out: t.TempDir()})
 	d.Prepare = func(context.Context) error {
 		d.Seeds = 0
 		return nil
@@ -334,7 +334,7 @@ func TestReplayComparesSchedules(t *testing.T) {
 	t.Parallel()
 	const warning = "the seed now generates a different plan"
 	run := func(state string, args ...string) string {
-		d, out := newDriver(harness.Config{})
+		d, out := newSearcher(harness.Config{})
 		d.Executor = fakeExecutor(func(_ context.Context, _ harness.Config, s *harness.Summary) error {
 			s.Schedule = "+1s for 1s when " + state + " region(3) within 1s: partition isolate(matched-store)\n"
 			return nil
@@ -401,7 +401,7 @@ func TestReplayInRealTime(t *testing.T) {
 	dir := t.TempDir()
 	attempts := 0
 	run := func(args ...string) (int, string) {
-		d, out := newDriver(harness.Config{Wall: true, Out: dir})
+		d, out := newSearcher(harness.Config{Wall: true, Out: dir})
 		d.Workers = 1
 		d.Executor = fakeExecutor(func(_ context.Context, _ harness.Config, s *harness.Summary) error {
 			s.TraceHash = ""
@@ -451,7 +451,7 @@ func TestOpeningPrecedesTheSeeds(t *testing.T) {
 	const opening = "+1.000s split region(0)\n"
 	for fails, want := range map[bool]string{false: "3 runs in", true: "1 run in"} {
 		var schedules []string
-		d, out := newDriver(harness.Config{})
+		d, out := newSearcher(harness.Config{})
 		d.Opening = opening
 		d.Workers = 1
 		d.Executor = buggyBuild(func(c harness.Config) []string {
@@ -494,7 +494,7 @@ func TestRealTimeFailuresAreNotOverwritten(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
 	run := func(v checker.Verdict, traceHash string) string {
-		d, text := newDriver(harness.Config{Out: out})
+		d, text := newSearcher(harness.Config{Out: out})
 		d.ReplayCommand = func(dir string) string { return "replay " + dir }
 		d.Executor = fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
 			s.Verdict = v

@@ -32,11 +32,11 @@ const (
 	defaultDuration = 4 * time.Second
 )
 
-// NewDriver returns the driver for Ordeal's store and adds its flags to fs.
+// NewCommand returns the command for Ordeal's store and adds its flags to fs.
 //
-// The driver's Prepare function creates the pool of workers. With -bug or
+// The searcher's Prepare function creates the pool of workers. With -bug or
 // -cover, it first builds a worker from the source tree.
-func NewDriver(fs *flag.FlagSet) *cli.Command {
+func NewCommand(fs *flag.FlagSet) *cli.Command {
 	var options simtest.Config
 	options.DefineOptions(fs)
 	optionNames := cli.FlagsExcept(fs)
@@ -90,7 +90,7 @@ func NewDriver(fs *flag.FlagSet) *cli.Command {
 	return d
 }
 
-// startWorkers gives the driver its executor and, with -base, that of the base revision.
+// startWorkers gives the searcher its executor and, with -base, that of the base revision.
 func startWorkers(ctx context.Context, d *cli.Command, bug string, cover bool) error {
 	pool, err := NewPool(ctx, d.Console, bug != "")
 	if err != nil {
