@@ -32,8 +32,8 @@ func (c *Certificates) Identity() (*secure.Identity, error) {
 	return secure.Open(c.Files)
 }
 
-// World returns a world configuration that encrypts traffic between nodes if id is not nil.
-func World(id *secure.Identity) (c real.Config) {
+// WorldConfig returns a world configuration that encrypts traffic between nodes if id is not nil.
+func WorldConfig(id *secure.Identity) (c real.Config) {
 	if id != nil {
 		c.Accept, c.Dial = id.PeerConfigs()
 	}

@@ -96,7 +96,7 @@ func (c *StatusClient) OverriddenSettings(ctx context.Context, nodes Topology, i
 	for i, own := range reports {
 		role := RolePD
 		if i >= len(nodes.PD) {
-			role = Store
+			role = RoleStore
 		}
 		for _, name := range own.Differing(defaults).Differing(inEffect).Names() {
 			notes = append(notes, fmt.Sprintf("%s was started with %s=%s, but the cluster has %s. "+

@@ -59,7 +59,7 @@ func TestEveryTunableHasAnOwner(t *testing.T) {
 	for _, names := range nodeTunables {
 		classified = append(classified, names...)
 	}
-	all := Tunables(cluster.Config{}, Store)
+	all := Tunables(cluster.Config{}, RoleStore)
 	maps.Copy(all, Tunables(cluster.Config{}, RolePD))
 	require.ElementsMatch(t, all.Names(), classified, "move a field into pd.Settings if all nodes must agree on it; "+
 		"otherwise list it in nodeTunables, or in reservedTunables if it is no setting")
@@ -69,7 +69,7 @@ func TestEveryTunableHasAnOwner(t *testing.T) {
 func TestNodesHaveTheDefaultsOfPD(t *testing.T) {
 	t.Parallel()
 	defaults := pd.DefaultSettings().Values()
-	for _, role := range []Role{Store, RolePD} {
+	for _, role := range []Role{RoleStore, RolePD} {
 		s, err := parseSettings(t, role, "", nil)
 		require.NoError(t, err)
 		require.Empty(t, startingValues(t, s).Differing(defaults))

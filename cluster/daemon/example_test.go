@@ -13,7 +13,7 @@ import (
 func Example() {
 	var s daemon.Settings
 	fs := flag.NewFlagSet("store", flag.ContinueOnError)
-	s.Register(fs, daemon.Store)
+	s.Register(fs, daemon.RoleStore)
 	if err := fs.Parse([]string{"-id=2"}); err != nil {
 		log.Fatal(err)
 	}

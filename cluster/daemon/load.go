@@ -31,13 +31,13 @@ var replacedFlags = map[Role]map[string]string{
 		"split-merge-interval":  "pd.merging.split-interval",
 		"tick":                  RolePD.TickTunable(),
 	},
-	Store: {
+	RoleStore: {
 		"lease-reads":         "store.quorum-reads",
 		"snapshot-busy-rate":  "store.snapshot-busy-bytes-per-tick",
 		"snapshot-rate":       "store.snapshot-bytes-per-tick",
 		"snapshots-receiving": "store.snapshots-receiving-max",
 		"snapshots-sending":   "store.snapshots-sending-max",
-		"tick":                Store.TickTunable(),
+		"tick":                RoleStore.TickTunable(),
 	},
 }
 

@@ -78,7 +78,7 @@ func (n *node) serve() (stop func(), err error) {
 		Members:  n.pdMembersForClients,
 		Hosts:    n.hostNames(),
 	}
-	if n.Role == Store {
+	if n.Role == RoleStore {
 		cfg.IsStore = true
 		cfg.OnResponse = n.counts.recordCall
 	}
@@ -177,7 +177,7 @@ func (n *node) httpHandler() http.Handler {
 		found, _ := n.status.Diagnose(r.Context(), *n.topology.Load(), nil)
 		writeJSON(w, append([]string{}, found...)) // [] instead of null
 	})
-	if n.Role == Store {
+	if n.Role == RoleStore {
 		mux.HandleFunc("POST "+compactPath, n.serveCompact)
 		mux.HandleFunc("GET "+brokenKeysPath, n.serveBrokenKeys)
 	}

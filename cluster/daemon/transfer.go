@@ -34,7 +34,7 @@ const (
 // wait for elections. It gives up after a timeout because the other nodes may be down.
 func (n *node) transferLeaders() {
 	limit := pdTransferTimeout
-	if n.Role == Store {
+	if n.Role == RoleStore {
 		limit = storeTransferTimeout
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), limit)

@@ -56,7 +56,7 @@ func (r Role) TickTunable() string {
 
 // These tables include the reserved fields.
 var (
-	storeTable = setting.NewTable[store.Config](string(Store))
+	storeTable = setting.NewTable[store.Config](string(RoleStore))
 	pdTable    = setting.NewTable[pd.Config](string(RolePD))
 )
 
@@ -66,7 +66,7 @@ func tunablesOf(c *cluster.Config, role Role) setting.Fields {
 	all := storeTable.Of(&c.Store)
 	if role == RolePD {
 		// PD's copies of the stores' settings are filled in from c.Store.
-		isCopy := func(f setting.Field) bool { return strings.HasPrefix(f.Name, string(Store)) }
+		isCopy := func(f setting.Field) bool { return strings.HasPrefix(f.Name, string(RoleStore)) }
 		all = append(c.Store.Stores.Fields(), slices.DeleteFunc(pdTable.Of(&c.PD), isCopy)...)
 	}
 	return slices.DeleteFunc(all, func(f setting.Field) bool { return reservedTunables[outerField(f.Name)] != "" })
@@ -149,7 +149,7 @@ func (o Overrides) apply(c *cluster.Config, role Role) error {
 // checkNames returns an error for each override that none of the roles accepts.
 func (o Overrides) checkNames(roles ...Role) error {
 	var errs []error
-	accepted := map[Role]Overrides{Store: o.ForRole(Store), RolePD: o.ForRole(RolePD)}
+	accepted := map[Role]Overrides{RoleStore: o.ForRole(RoleStore), RolePD: o.ForRole(RolePD)}
 	for _, name := range slices.Sorted(maps.Keys(o)) {
 		accepts := func(role Role) bool {
 			_, found := accepted[role][name]
@@ -159,7 +159,7 @@ func (o Overrides) checkNames(roles ...Role) error {
 		case slices.ContainsFunc(roles, accepts):
 		case reservedTunables[name] != "":
 			errs = append(errs, fmt.Errorf("%s: %s cannot be changed here; %s", setFlag, name, reservedTunables[name]))
-		case accepts(Store):
+		case accepts(RoleStore):
 			errs = append(errs, fmt.Errorf("%s: %s has no effect on PD; pass it to the stores", setFlag, name))
 		case accepts(RolePD):
 			errs = append(errs, fmt.Errorf("%s: %s has no effect on a store; pass it to PD's members", setFlag, name))
@@ -179,10 +179,10 @@ func (o Overrides) checkNames(roles ...Role) error {
 // CheckAll returns an error unless the overrides are valid for all nodes of a cluster, each
 // of which gets those that apply to its role.
 func (o Overrides) CheckAll() error {
-	if err := o.checkNames(Store, RolePD); err != nil {
+	if err := o.checkNames(RoleStore, RolePD); err != nil {
 		return err
 	}
-	for _, role := range []Role{Store, RolePD} {
+	for _, role := range []Role{RoleStore, RolePD} {
 		var s Settings
 		s.Register(flag.NewFlagSet(string(role), flag.ContinueOnError), role)
 		s.Overrides = o.ForRole(role)
@@ -204,7 +204,7 @@ func (s *Settings) checkConfig() error {
 		return fmt.Errorf("%s = %d: want 1 to %d", setting.Replicas, c.Replicas, pd.ReplicasMax)
 	}
 	validate := c.ValidatePD
-	if s.Role == Store {
+	if s.Role == RoleStore {
 		validate = c.ValidateStore
 		c.Labels = s.storeLabels
 	}

@@ -34,7 +34,7 @@ func otherValues(value string) []string {
 // node's actor is created, and from the output of -print-settings.
 func TestEveryTunableTakesEffect(t *testing.T) {
 	t.Parallel()
-	for _, role := range []Role{Store, RolePD} {
+	for _, role := range []Role{RoleStore, RolePD} {
 		plain, err := parseSettings(t, role, "", nil)
 		require.NoError(t, err)
 		for name, usual := range Tunables(plain.ClusterConfig(), role) {
@@ -96,7 +96,7 @@ pd.rules.location-labels = ["region", "zone"]
 
 func TestSnapshotRatesDoNotDependOnTheTick(t *testing.T) {
 	t.Parallel()
-	s, err := parseSettings(t, Store, "", nil, "-set=store.tick-interval=50ms store.snapshot-busy-bytes-per-tick=7")
+	s, err := parseSettings(t, RoleStore, "", nil, "-set=store.tick-interval=50ms store.snapshot-busy-bytes-per-tick=7")
 	require.NoError(t, err)
 	c := s.ClusterConfig().Store
 	require.Equal(t, store.DefaultConfig().SnapshotBytesPerTick/2, c.SnapshotBytesPerTick)
@@ -109,21 +109,21 @@ func TestInvalidTunables(t *testing.T) {
 		role      Role
 		set, want string
 	}{
-		{role: Store, set: "store.election-tick=5", want: `unknown setting "store.election-tick" (did you mean`},
-		{role: Store, set: "store.lease-promise=900ms", want: "it is the same on all stores"},
-		{role: Store, set: "store.tick-interval=5ms", want: "on which the leases of other stores rely"},
+		{role: RoleStore, set: "store.election-tick=5", want: `unknown setting "store.election-tick" (did you mean`},
+		{role: RoleStore, set: "store.lease-promise=900ms", want: "it is the same on all stores"},
+		{role: RoleStore, set: "store.tick-interval=5ms", want: "on which the leases of other stores rely"},
 		{role: RolePD, set: "pd.replicas=8", want: "want 1 to 7"},
-		{role: Store, set: "store.txn=true", want: "store.txn cannot be changed here; use -api"},
-		{role: Store, set: "pd.id-batch=5", want: "has no effect on a store"},
+		{role: RoleStore, set: "store.txn=true", want: "store.txn cannot be changed here; use -api"},
+		{role: RoleStore, set: "pd.id-batch=5", want: "has no effect on a store"},
 		{role: RolePD, set: "store.election-ticks=20", want: "has no effect on PD"},
-		{role: Store, set: "store.hibernate-ticks=-1", want: "want an integer of 0 or more"},
-		{role: Store, set: "store.hibernate-ticks=10000000000000000000", want: "too large"},
-		{role: Store, set: "store.region-split-bytes=large", want: "want a number of bytes"},
-		{role: Store, set: "store.clock-drift=NaN", want: "want a number of 0 or more"},
-		{role: Store, set: "store.right-derive=maybe", want: "want true or false"},
+		{role: RoleStore, set: "store.hibernate-ticks=-1", want: "want an integer of 0 or more"},
+		{role: RoleStore, set: "store.hibernate-ticks=10000000000000000000", want: "too large"},
+		{role: RoleStore, set: "store.region-split-bytes=large", want: "want a number of bytes"},
+		{role: RoleStore, set: "store.clock-drift=NaN", want: "want a number of 0 or more"},
+		{role: RoleStore, set: "store.right-derive=maybe", want: "want true or false"},
 		{role: RolePD, set: "pd.operator-timeout=15", want: "want a duration"},
 		{
-			role: Store, set: "store.election-ticks=3",
+			role: RoleStore, set: "store.election-ticks=3",
 			want: "store.election-ticks must be more than twice store.heartbeat-ticks",
 		},
 		{role: RolePD, set: "pd.rules.tolerance-percent=101", want: "pd.rules.tolerance-percent must be between"},
@@ -142,6 +142,6 @@ func TestInvalidTunables(t *testing.T) {
 
 	_, err := parseSettings(t, RolePD, "", nil, "-set=pd.store-down-after=1s")
 	require.ErrorContains(t, err, "pd.store-down-after must be at least pd.store-disconnect-after")
-	_, err = parseSettings(t, Store, "", nil, "-advertise-clients", "no-port")
+	_, err = parseSettings(t, RoleStore, "", nil, "-advertise-clients", "no-port")
 	require.ErrorContains(t, err, `advertise-clients: "no-port"`)
 }

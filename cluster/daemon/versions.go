@@ -97,7 +97,7 @@ func nameOfNode(id world.NodeID) string {
 	if id >= cluster.PDNode {
 		return RolePD.NodeName(PDMemberID(uint64(id)))
 	}
-	return Store.NodeName(uint64(id))
+	return RoleStore.NodeName(uint64(id))
 }
 
 // problems describes the refused nodes, and an upgrade that is not complete.

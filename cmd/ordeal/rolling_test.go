@@ -86,7 +86,7 @@ func TestRollingRestarts(t *testing.T) {
 	pids := c.PIDs()
 	for range *rollingRounds {
 		for i, at := range slices.Concat(c.Topology.PD, c.Topology.Stores) {
-			role := daemon.Store
+			role := daemon.RoleStore
 			if i < len(c.Topology.PD) {
 				role = daemon.RolePD
 			}

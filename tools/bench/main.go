@@ -106,7 +106,7 @@ func main() {
 		role = daemon.Role(os.Args[1])
 	}
 	var err error
-	if role == daemon.Store || role == daemon.RolePD {
+	if role == daemon.RoleStore || role == daemon.RolePD {
 		err = serve(role, os.Args[2:])
 	} else {
 		o := parseOptions()

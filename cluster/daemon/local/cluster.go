@@ -99,7 +99,7 @@ type Cluster struct {
 func Start(o Options) (*Cluster, error) {
 	o.Host = cmp.Or(o.Host, defaultHost)
 	for id := range uint64(nodeCount) {
-		for _, role := range []daemon.Role{daemon.RolePD, daemon.Store} {
+		for _, role := range []daemon.Role{daemon.RolePD, daemon.RoleStore} {
 			s := daemon.Settings{Role: role, ID: id + 1, Data: filepath.Join(o.Dir, role.NodeName(id+1))}
 			if err := s.CheckDataDir(); err != nil {
 				return nil, errors.New(withLocalRemedy(err.Error(), o.Dir, role, s.ID))
@@ -160,7 +160,7 @@ func (c *Cluster) startAll() error {
 		errs = append(errs, err)
 	}
 	for _, at := range c.Topology.Stores {
-		err := c.start(daemon.Store, at)
+		err := c.start(daemon.RoleStore, at)
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
@@ -190,12 +190,12 @@ func (c *Cluster) start(role daemon.Role, at daemon.NodeAddrs) error {
 
 // AddStore starts a store with an unused ID. A later Start does not resume that store.
 func (c *Cluster) AddStore(id uint64) error {
-	at, err := reserveNode(c.options.Host, c.options.Port, daemon.Store, id)
+	at, err := reserveNode(c.options.Host, c.options.Port, daemon.RoleStore, id)
 	if err != nil {
 		return err
 	}
 	c.Topology.Stores = append(c.Topology.Stores, at)
-	return c.start(daemon.Store, at)
+	return c.start(daemon.RoleStore, at)
 }
 
 // Exits receives each node that exits without a call of Stop, unless Ready or Wait consumes it.
@@ -294,7 +294,7 @@ func (c *Cluster) saveClusterID(ctx context.Context, dir string) (err error) {
 // Stop stops all processes, the stores before PD, and kills those that take too long.
 func (c *Cluster) Stop() error {
 	var wg sync.WaitGroup
-	for _, role := range []daemon.Role{daemon.Store, daemon.RolePD} {
+	for _, role := range []daemon.Role{daemon.RoleStore, daemon.RolePD} {
 		for _, n := range c.nodes {
 			if n.Role == role {
 				wg.Go(n.shutDown)

@@ -68,5 +68,5 @@ func TestLocalRemedy(t *testing.T) {
 	require.Contains(t, local, "000007.sst is missing")
 	require.Contains(t, local, "rebuilds PD")
 	require.NotContains(t, local, "remove-member")
-	require.Equal(t, "other", withLocalRemedy("other", "cluster", daemon.Store, 1))
+	require.Equal(t, "other", withLocalRemedy("other", "cluster", daemon.RoleStore, 1))
 }

@@ -68,7 +68,7 @@ func choosePorts(host string, first int) (daemon.Topology, error) {
 func reserveTopology(host string, first int) (topo daemon.Topology, err error) {
 	for id := uint64(1); id <= nodeCount; id++ {
 		member, memberErr := reserveNode(host, first, daemon.RolePD, id)
-		store, storeErr := reserveNode(host, first, daemon.Store, id)
+		store, storeErr := reserveNode(host, first, daemon.RoleStore, id)
 		if err := errors.Join(memberErr, storeErr); err != nil {
 			return topo, err
 		}
@@ -83,7 +83,7 @@ func reserveNode(host string, first int, role daemon.Role, id uint64) (daemon.No
 	var clientPort, peerPort int
 	if first > 0 {
 		clientPort = first + int(id)
-		if role == daemon.Store {
+		if role == daemon.RoleStore {
 			clientPort += storePortOffset
 		}
 		peerPort = clientPort + peerPortOffset

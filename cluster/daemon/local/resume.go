@@ -20,7 +20,7 @@ const replacementStep = 10
 // this cluster has lost. It returns an error if PD's data is lost and no rebuild was requested.
 func (c *Cluster) resume(o Options) error {
 	earlier, _ := daemon.ReadTopology(filepath.Join(o.Dir, TopologyFile)) // a new cluster has none
-	storesLeft := xslices.Count(earlier.Stores, func(at daemon.NodeAddrs) bool { return hasData(o.Dir, daemon.Store, at.ID) })
+	storesLeft := xslices.Count(earlier.Stores, func(at daemon.NodeAddrs) bool { return hasData(o.Dir, daemon.RoleStore, at.ID) })
 	allLost := storesLeft == 0 && !c.hasPDMajority(o.Dir)
 	if earlier.Cluster == 0 || allLost {
 		// Nothing is left to resume, so a new cluster starts.
@@ -65,7 +65,7 @@ func (c *Cluster) resumePD(o Options, earlier daemon.Topology) error {
 	var membersVersion uint64
 	for _, at := range earlier.Stores {
 		// The file is missing while the member list has version 0.
-		cached, _ := daemon.ReadTopology(filepath.Join(o.Dir, daemon.Store.NodeName(at.ID), daemon.TopologyCacheFile))
+		cached, _ := daemon.ReadTopology(filepath.Join(o.Dir, daemon.RoleStore.NodeName(at.ID), daemon.TopologyCacheFile))
 		membersVersion = max(membersVersion, cached.Version)
 	}
 	next := pd.NextRebuild(earlier.Cluster, membersVersion)
@@ -103,10 +103,10 @@ func (c *Cluster) resumePD(o Options, earlier daemon.Topology) error {
 // resumeStore gives the store at the given addresses its earlier ID. If that store has lost its
 // data or was removed, a new store takes its place, on other ports.
 func (c *Cluster) resumeStore(o Options, at *daemon.NodeAddrs, id uint64) error {
-	name := daemon.Store.NodeName(id)
+	name := daemon.RoleStore.NodeName(id)
 	problem := ""
 	switch {
-	case !hasData(o.Dir, daemon.Store, id):
+	case !hasData(o.Dir, daemon.RoleStore, id):
 		problem = "has lost its data"
 		c.degraded = true
 	case daemon.IsRemoved(filepath.Join(o.Dir, name)):
@@ -117,14 +117,14 @@ func (c *Cluster) resumeStore(o Options, at *daemon.NodeAddrs, id uint64) error 
 		if id > cluster.StoresMax {
 			return fmt.Errorf("%s %s, and no ID is left for a replacement: start the nodes separately", name, problem)
 		}
-		fmt.Fprintf(o.Out, "%s %s; starting %s in its place\n", name, problem, daemon.Store.NodeName(id))
+		fmt.Fprintf(o.Out, "%s %s; starting %s in its place\n", name, problem, daemon.RoleStore.NodeName(id))
 	}
 	if id == at.ID {
 		return nil
 	}
 	// PD still lists the usual ports for the lost store, which must not seem to respond.
 	var err error
-	*at, err = reserveNode(o.Host, 0, daemon.Store, id)
+	*at, err = reserveNode(o.Host, 0, daemon.RoleStore, id)
 	return err
 }
 

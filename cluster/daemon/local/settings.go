@@ -35,7 +35,7 @@ func (o Options) Validate() error {
 	if n, _ := strconv.Atoi(o.Overrides[setting.Replicas]); n > nodeCount { // CheckAll reports other errors
 		return fmt.Errorf("%s = %d: want 1 to %d, the number of stores", setting.Replicas, n, nodeCount)
 	}
-	overrides := daemon.Overrides{daemon.Store.TickTunable(): tick.String()}
+	overrides := daemon.Overrides{daemon.RoleStore.TickTunable(): tick.String()}
 	maps.Copy(overrides, o.Overrides)
 	return overrides.CheckAll()
 }
@@ -84,7 +84,7 @@ func (c *Cluster) settings(role daemon.Role, at daemon.NodeAddrs) map[string]any
 		"stores":     stores,
 		"set":        c.overrides(role),
 	}
-	if role == daemon.Store && o.API != "" {
+	if role == daemon.RoleStore && o.API != "" {
 		settings["api"] = o.API
 	}
 	if role == daemon.RolePD && o.rebuilds() {

@@ -37,7 +37,7 @@ func withRegionAndStore(
 		if err := cmp.Or(idErr, storeErr); err != nil {
 			return err
 		}
-		all, err := inv.c.Regions()
+		all, err := inv.kv.Regions()
 		if err != nil {
 			return err
 		}
@@ -55,7 +55,7 @@ func split(inv *invocation, args []string) error {
 	if err != nil {
 		return err
 	}
-	parts, err := inv.c.Split(key)
+	parts, err := inv.kv.Split(key)
 	if err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func split(inv *invocation, args []string) error {
 	// The result of a split names no leaders, so each part is looked up.
 	views := make([]regionView, len(parts))
 	for i, r := range parts {
-		_, leader, err := inv.c.LocateRegion(r.GetStartKey())
+		_, leader, err := inv.kv.LocateRegion(r.GetStartKey())
 		if err != nil {
 			return err
 		}
@@ -79,13 +79,13 @@ func transferLeader(inv *invocation, r *metapb.Region, store uint64, _ []string)
 	if to == nil {
 		return fmt.Errorf("%w: region %d has no replica on store %d", ErrNegative, r.GetId(), store)
 	}
-	err := inv.c.TransferLeader(r, to)
+	err := inv.kv.TransferLeader(r, to)
 	return inv.confirm(err)
 }
 
 // addPeer adds a voter on the store, with a new peer ID from PD.
 func addPeer(inv *invocation, r *metapb.Region, store uint64, _ []string) error {
-	id, err := inv.c.AllocID()
+	id, err := inv.kv.AllocID()
 	if err != nil {
 		return err
 	}
@@ -103,14 +103,14 @@ func removePeer(inv *invocation, r *metapb.Region, store uint64, _ []string) err
 
 // changePeer sends a membership change directly to the region, without an operator of PD.
 func (inv *invocation) changePeer(r *metapb.Region, change pdpb.ConfChangeType, peer *metapb.Peer) error {
-	_, err := inv.c.ChangePeer(r, change, peer)
+	_, err := inv.kv.ChangePeer(r, change, peer)
 	return inv.confirm(err)
 }
 
 // startOperator asks PD to start an operator and prints its description. It does not wait for the
 // operator to finish.
 func (inv *invocation) startOperator(req *ordealpb.OperatorRequest) error {
-	operator, err := inv.c.AddOperator(req)
+	operator, err := inv.kv.AddOperator(req)
 	if err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func schedulers(inv *invocation, args []string) error {
 	default:
 		return harness.Usagef("usage: ordeal ctl schedulers [add NAME | remove NAME | pause NAME DURATION]")
 	}
-	policy, err := inv.c.Policy(req)
+	policy, err := inv.kv.Policy(req)
 	if err != nil {
 		return err
 	}

@@ -32,11 +32,11 @@ func (inv *invocation) newJob(dir string, report *progress) (*backup.Job, error)
 	}
 	c := inv.client(kvclient.Options{CallTimeout: pageTimeout, OpTimeout: pageTries * pageTimeout})
 	j := &backup.Job{
-		Proc:         inv.p,
+		Proc:         inv.proc,
 		Client:       c,
 		Dir:          dir,
 		Now:          time.Now,
-		Cluster:      inv.c.ClusterID(),
+		Cluster:      inv.kv.ClusterID(),
 		ClusterNamed: inv.Cluster != 0,
 	}
 	if txn {

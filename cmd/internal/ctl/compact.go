@@ -49,7 +49,7 @@ func compact(inv *invocation, args []string) error {
 // selectStores returns the stores with the given IDs, or without IDs, all that were not removed.
 // The result is negative if an ID is unknown or belongs to a removed store.
 func (inv *invocation) selectStores(ids []string) ([]*metapb.Store, error) {
-	all, err := inv.c.Stores()
+	all, err := inv.kv.Stores()
 	if err != nil {
 		return nil, err
 	}

@@ -57,12 +57,12 @@ type invocation struct {
 	Options
 	// ctx ends when the user interrupts the command.
 	ctx context.Context
-	// w connects to the nodes' peer addresses.
-	w *real.World
-	// p is the proc that runs the subcommand.
-	p world.Proc
-	// c is the client for single operations, bound to p. It is nil for an offline subcommand.
-	c *kvclient.Client
+	// world connects to the nodes' peer addresses.
+	world *real.World
+	// proc is the proc that runs the subcommand.
+	proc world.Proc
+	// kv is the client for single operations, bound to proc. It is nil for an offline subcommand.
+	kv *kvclient.Client
 	// status queries the nodes' client addresses.
 	status *daemon.StatusClient
 }
@@ -81,14 +81,14 @@ func Run(ctx context.Context, o Options, args []string) error {
 			o.Identity.Role())
 	}
 
-	net := daemon.World(o.Identity)
+	config := daemon.WorldConfig(o.Identity)
 	refused := make(chan error, 1)
-	net.Listen = o.Topology.Listen()
+	config.Listen = o.Topology.Listen()
 	// A PD that has lost its data refuses the cluster's ID, which doctor explains better.
 	if sub.name != doctorCommand || o.Cluster != 0 {
-		net.Refused = reportAllRefused(o.Topology.PDs(), refused)
+		config.Refused = reportAllRefused(o.Topology.PDs(), refused)
 	}
-	w := real.New(net)
+	w := real.New(config)
 	w.SetClusterID(cmp.Or(o.Cluster, o.Topology.Cluster))
 
 	// Both channels are buffered, so that their senders do not block once Run has returned.
@@ -100,12 +100,12 @@ func Run(ctx context.Context, o Options, args []string) error {
 		inv := &invocation{
 			Options: o,
 			ctx:     ctx,
-			w:       w,
-			p:       p,
+			world:   w,
+			proc:    p,
 			status:  daemon.NewStatusClient(o.Identity),
 		}
 		if !IsOffline(args) {
-			inv.c = inv.client(kvclient.Options{
+			inv.kv = inv.client(kvclient.Options{
 				CallTimeout:  min(callTimeout, o.Timeout),
 				WriteTimeout: o.Timeout,
 				OpTimeout:    o.Timeout,
@@ -150,8 +150,8 @@ func reportAllRefused(members []world.Addr, report chan<- error) func(world.Node
 
 // client returns a client that also discovers PD members that joined later.
 func (inv *invocation) client(o kvclient.Options) *kvclient.Client {
-	o.PDChanged = func(list *ordealpb.PDMembers) { inv.Topology = inv.registerMembers(inv.w, list) }
-	return kvclient.New(inv.p, inv.Topology.PDs(), o)
+	o.PDChanged = func(list *ordealpb.PDMembers) { inv.Topology = inv.registerMembers(inv.world, list) }
+	return kvclient.New(inv.proc, inv.Topology.PDs(), o)
 }
 
 // registerMembers registers the addresses of new members with w and returns the updated topology.

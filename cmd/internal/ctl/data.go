@@ -23,7 +23,7 @@ type pair struct {
 
 // isTransactional reports whether the cluster serves the transactional API instead of the raw API.
 func (inv *invocation) isTransactional() (bool, error) {
-	all, err := inv.c.Stores()
+	all, err := inv.kv.Stores()
 	return slices.ContainsFunc(all, daemon.ServesTxn), err
 }
 
@@ -48,9 +48,9 @@ func withKVClient(run func(*invocation, cluster.KeyValues, []string) error) func
 			return err
 		}
 		if txn {
-			return run(inv, inv.c.Txn(), args)
+			return run(inv, inv.kv.Txn(), args)
 		}
-		return run(inv, inv.c, args)
+		return run(inv, inv.kv, args)
 	}
 }
 
@@ -97,7 +97,7 @@ func purge(inv *invocation, args []string) error {
 	if err := inv.checkMayDeleteRange(); err != nil {
 		return err
 	}
-	_, _, err = inv.c.Txn().DeleteRange(key, append(slices.Clip(key), 0))
+	_, _, err = inv.kv.Txn().DeleteRange(key, append(slices.Clip(key), 0))
 	return inv.confirm(err)
 }
 
@@ -111,13 +111,13 @@ const (
 // checkMayDeleteRange returns an error unless all stores can safely delete a transactional range. During
 // an upgrade, the old builds would delete their parts of the range, and the new ones would refuse.
 func (inv *invocation) checkMayDeleteRange() error {
-	for end := inv.p.Now().Add(versionRiseTimeout); ; inv.p.Sleep(versionPollInterval) {
-		versions, err := inv.c.Versions()
+	for end := inv.proc.Now().Add(versionRiseTimeout); ; inv.proc.Sleep(versionPollInterval) {
+		versions, err := inv.kv.Versions()
 		current := version.Version(versions.GetCluster().GetVersion())
 		if err != nil || current >= version.V5 {
 			return err
 		}
-		if versions.GetCluster().GetHeld() || inv.p.Now() >= end {
+		if versions.GetCluster().GetHeld() || inv.proc.Now() >= end {
 			return fmt.Errorf("at cluster version %d, deleting a range could roll back transactions outside it: "+
 				"upgrade all nodes, and run `ordeal ctl version release` first. Nothing was changed", current)
 		}

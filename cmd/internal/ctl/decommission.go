@@ -35,7 +35,7 @@ func decommission(inv *invocation, args []string) error {
 
 	// A repeated command finds the store offline or a tombstone, and skips the steps that are done.
 	if state == metapb.StoreState_Up {
-		if err := inv.c.RemoveStore(id, false /* cancel */); err != nil {
+		if err := inv.kv.RemoveStore(id, false /* cancel */); err != nil {
 			return inv.withLostQuorum(err)
 		}
 	}
@@ -53,13 +53,13 @@ func recommission(inv *invocation, args []string) error {
 	if err != nil {
 		return err
 	}
-	err = inv.c.RemoveStore(id, true /* cancel */)
+	err = inv.kv.RemoveStore(id, true /* cancel */)
 	return inv.confirm(err)
 }
 
 // storeState returns the state that PD has persisted for a store.
 func (inv *invocation) storeState(id uint64) (metapb.StoreState, error) {
-	all, err := inv.c.Stores()
+	all, err := inv.kv.Stores()
 	if err != nil {
 		return 0, err
 	}
@@ -92,7 +92,7 @@ func (inv *invocation) awaitTombstone(id uint64) error {
 		"`ordeal ctl recommission %d`", id)
 	d := drain{store: id, lastProgress: time.Now(), lastUnblocked: time.Now()}
 
-	for ; ; inv.p.Sleep(drainPollInterval) {
+	for ; ; inv.proc.Sleep(drainPollInterval) {
 		v, err := inv.status.View(inv.ctx, inv.Topology.PD, "")
 		if inv.ctx.Err() != nil {
 			return errors.New("interrupted; " + hint)

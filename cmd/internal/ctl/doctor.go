@@ -39,7 +39,7 @@ func doctor(inv *invocation, _ []string) error {
 		}
 		if len(found) == 0 {
 			fmt.Fprintf(inv.Out, "healthy: %d regions on %d stores, in cluster %d, at %s\n",
-				len(v.Regions), len(v.Stores), inv.c.ClusterID(), formatVersion(v.Versions))
+				len(v.Regions), len(v.Stores), inv.kv.ClusterID(), formatVersion(v.Versions))
 		}
 		for _, note := range notes {
 			fmt.Fprintln(inv.Out, "note:", note)
@@ -82,7 +82,7 @@ func (inv *invocation) probe(regions []daemon.RegionView) map[uint64]error {
 	var probes sync.WaitGroup
 	for range min(probesMax, len(regions)) {
 		probes.Add(1)
-		inv.w.Go(cluster.FirstClient, "probe", func(p world.Proc) {
+		inv.world.Go(cluster.FirstClient, "probe", func(p world.Proc) {
 			defer probes.Done()
 			options := kvclient.Options{CallTimeout: min(callTimeout, inv.Timeout), OpTimeout: inv.Timeout}
 			c := kvclient.New(p, inv.Topology.PDs(), options)

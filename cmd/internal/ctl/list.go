@@ -82,7 +82,7 @@ func (v regionView) row() []any {
 
 // regions prints all regions, as PD knows them.
 func regions(inv *invocation, _ []string) error {
-	all, err := inv.c.Regions()
+	all, err := inv.kv.Regions()
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func regionOf(inv *invocation, args []string) error {
 	if err != nil {
 		return err
 	}
-	r, leader, err := inv.c.LocateRegion(key)
+	r, leader, err := inv.kv.LocateRegion(key)
 	if err != nil {
 		return err
 	}
@@ -123,15 +123,15 @@ type storeView struct {
 
 // stores prints all stores with their numbers of leaders and replicas.
 func stores(inv *invocation, _ []string) error {
-	all, err := inv.c.Stores()
+	all, err := inv.kv.Stores()
 	if err != nil {
 		return err
 	}
-	allRegions, err := inv.c.Regions()
+	allRegions, err := inv.kv.Regions()
 	if err != nil {
 		return err
 	}
-	versions, err := inv.c.Versions()
+	versions, err := inv.kv.Versions()
 	if err != nil {
 		return err
 	}

@@ -41,14 +41,14 @@ func (v memberView) role() string {
 
 // members prints PD's members. It works even if PD has no leader, but then omits their versions.
 func members(inv *invocation, _ []string) error {
-	all, leader, err := inv.c.PDMembers()
+	all, leader, err := inv.kv.PDMembers()
 	if err != nil {
 		return err
 	}
 	var versions *ordealpb.VersionsResponse
 	if leader != 0 {
 		// Only the leader knows the versions, but the list is most needed when PD has no quorum.
-		versions, _ = inv.c.Versions()
+		versions, _ = inv.kv.Versions()
 	}
 
 	views := make([]memberView, len(all))
@@ -56,7 +56,7 @@ func members(inv *invocation, _ []string) error {
 		id := daemon.PDMemberID(node)
 		at := xslices.Find(inv.Topology.PD, func(at daemon.NodeAddrs) bool { return at.ID == id })
 		isNode := func(m *ordealpb.PDMember) bool { return m.GetId() == node }
-		member := xslices.Find(inv.c.LatestPDMembers().GetMembers(), isNode)
+		member := xslices.Find(inv.kv.LatestPDMembers().GetMembers(), isNode)
 		views[i] = memberView{
 			ID:       id,
 			Leader:   node == leader,
@@ -79,7 +79,7 @@ func removeMember(inv *invocation, args []string) error {
 	if err != nil {
 		return err
 	}
-	all, _, err := inv.c.PDMembers()
+	all, _, err := inv.kv.PDMembers()
 	if err != nil {
 		return err
 	}
@@ -87,6 +87,6 @@ func removeMember(inv *invocation, args []string) error {
 	if !slices.Contains(all, node) {
 		return fmt.Errorf("%w: member %s not found", ErrNegative, memberName(id))
 	}
-	err = inv.c.RemovePDMember(node)
+	err = inv.kv.RemovePDMember(node)
 	return inv.confirm(err)
 }

@@ -28,7 +28,7 @@ type removalResult struct {
 // removeFailedStores prints the plan for removing the stores, or executes it if Options.Yes is set.
 func removeFailedStores(inv *invocation, args []string) error {
 	removal := &recovery.Removal{
-		Proc:   inv.p,
+		Proc:   inv.proc,
 		Client: inv.client(kvclient.Options{CallTimeout: min(removalCallTimeout, inv.Timeout), OpTimeout: inv.Timeout}),
 	}
 	for _, arg := range args {

@@ -36,7 +36,7 @@ func settings(inv *invocation, args []string) error {
 			changes[name] = value
 		}
 	}
-	shown, provisional, err := inv.c.Settings(changes)
+	shown, provisional, err := inv.kv.Settings(changes)
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func checkSettingName(name string) error {
 	if slices.Contains(valid, name) {
 		return nil
 	}
-	for _, role := range []daemon.Role{daemon.Store, daemon.RolePD} {
+	for _, role := range []daemon.Role{daemon.RoleStore, daemon.RolePD} {
 		if _, found := daemon.Tunables(cluster.Config{}, role)[name]; found {
 			return harness.Usagef("%s is a setting of each node: restart the node with -set %[1]s=VALUE", name)
 		}
@@ -69,7 +69,7 @@ func (inv *invocation) settingNotes(v *daemon.View) []string {
 	if v == nil || v.Rebuilding || v.Outdated {
 		return nil
 	}
-	inEffect, provisional, err := inv.c.Settings(nil)
+	inEffect, provisional, err := inv.kv.Settings(nil)
 	if err != nil {
 		return nil // the diagnosis covers a PD that has failed or runs an older build
 	}

@@ -262,7 +262,7 @@ func Subcommands() []Description {
 const verifyCommand = "verify"
 
 // IsOffline reports whether the subcommand in args runs without a cluster. Such a subcommand must
-// not use invocation.c, which is nil.
+// not use invocation.kv, which is nil.
 func IsOffline(args []string) bool { return len(args) > 0 && args[0] == verifyCommand }
 
 // CheckArgs returns a usage error unless args holds a subcommand with a valid number of arguments.

@@ -14,7 +14,7 @@ func clusterVersion(inv *invocation, args []string) error {
 		if args[0] != "hold" && args[0] != "release" {
 			return harness.Usagef("unknown argument %q; usage: ordeal ctl version [hold|release]", args[0])
 		}
-		if _, err := inv.c.HoldVersion(args[0] == "hold"); err != nil {
+		if _, err := inv.kv.HoldVersion(args[0] == "hold"); err != nil {
 			return err
 		}
 	}

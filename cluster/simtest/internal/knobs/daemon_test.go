@@ -41,7 +41,7 @@ func daemonSettings(t *testing.T, role daemon.Role, args ...string) *daemon.Sett
 // given no settings. Knobs that describe the environment or the clients are taken from base.
 func daemonKnobs(t *testing.T, base Knobs) Knobs {
 	member := daemonSettings(t, daemon.RolePD)
-	base.Store = daemonSettings(t, daemon.Store).ClusterConfig().Store
+	base.Store = daemonSettings(t, daemon.RoleStore).ClusterConfig().Store
 	base.PD = member.ClusterConfig().PD
 	base.Replicas = member.ClusterConfig().Replicas
 	base.merging = base.PD.Merging

@@ -33,10 +33,10 @@ func TestOperatorsCanReproduceEveryRun(t *testing.T) {
 			// cannot know that, and refuses them.
 			simulated.Store.LeasePromise = productionLeasePromise
 			simulated.Store.TickInterval = max(simulated.Store.TickInterval, 20*ms)
-			storeArgs := commandLine(simulated, daemon.Store)
+			storeArgs := commandLine(simulated, daemon.RoleStore)
 			storeArgs = append(storeArgs, fmt.Sprint("-capacity=", simulated.Store.CapacityBytes))
 			configured := cluster.Config{
-				Store: daemonSettings(t, daemon.Store, storeArgs...).ClusterConfig().Store,
+				Store: daemonSettings(t, daemon.RoleStore, storeArgs...).ClusterConfig().Store,
 				PD:    daemonSettings(t, daemon.RolePD, commandLine(simulated, daemon.RolePD)...).ClusterConfig().PD,
 			}
 
