@@ -20,6 +20,10 @@ import (
 	"ordeal/world"
 )
 
+// A node with an empty directory may be new, or may have lost its data, including its votes. It
+// therefore takes part only once PD has admitted it. The procs in this file request the admission,
+// and stop the node with a remedy if PD refuses it.
+
 const (
 	// joinPause is the time between two attempts to join.
 	joinPause = time.Second
@@ -68,7 +72,8 @@ func checkAdmitted(m *pd.Member) error {
 	}
 	return fmt.Errorf("the member began with an empty directory, and waits for %s to confirm that it is new: "+
 		"start them. If its -pd or -rebuild has differed from theirs, correct that and empty the directory again. "+
-		"If it has lost its data, remove it, and add a member with a new ID", xslices.Join(awaited, " and ", wire.PDMemberName))
+		"If it has lost its data, remove it, and add a member with a new ID",
+		xslices.Join(awaited, " and ", wire.PDMemberName))
 }
 
 // reportAdmission logs a warning periodically while this PD member waits for its admission.

@@ -41,8 +41,8 @@ func (n *node) serveBrokenKeys(w http.ResponseWriter, r *http.Request) {
 	}))
 }
 
-// IsKeyBroken reports whether a reachable store has found broken records of a key. It returns an error if
-// PD has no leader.
+// IsKeyBroken reports whether a reachable store has found broken records of a key. It returns an
+// error if PD has no leader.
 func (c *StatusClient) IsKeyBroken(ctx context.Context, nodes Topology, key []byte) (bool, error) {
 	v, err := c.View(ctx, nodes.PD, "")
 	if err != nil {

@@ -15,7 +15,8 @@ import (
 
 const (
 	// defaultBootstrapDelay exceeds the longest time between two calls of a running store to a PD
-	// member that does not serve it: discoveryInterval, plus the backoff of its client and its link.
+	// member that does not serve it: discoveryInterval, plus the backoff of its client and its
+	// link.
 	defaultBootstrapDelay = 1500 * time.Millisecond
 	// callersFor is how long a cluster is remembered after its last call. It outlasts a restart of
 	// its stores.

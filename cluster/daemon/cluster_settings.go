@@ -16,8 +16,8 @@ import (
 	"ordeal/world"
 )
 
-// A node's tunables give only the first values of the cluster's settings; see pd.Settings. This file
-// tells the operator when a node's own value is not the one in effect.
+// A node's tunables give only the first values of the cluster's settings; see pd.Settings. This
+// file notifies the operator when a node's own value is not the one in effect.
 
 const (
 	// settingsInterval is the interval at which a node compares its own values with the cluster's.
@@ -74,15 +74,16 @@ func (n *node) watchSettings(p world.Proc) {
 			if own[name] == defaults[name] {
 				level = slog.LevelInfo
 			}
-			n.log.Log(context.Background(), level, "using the cluster's value of a setting; `ordeal ctl settings` changes it",
+			n.log.Log(context.Background(), level,
+				"using the cluster's value of a setting; `ordeal ctl settings` changes it",
 				"setting", name, "cluster", current[name], "own", own[name])
 		}
 		maps.Copy(last, current)
 	}
 }
 
-// OverriddenSettings describes each value that a reachable node was given for a setting of the cluster, and
-// that differs from the one in effect. It omits default values.
+// OverriddenSettings describes each value that a reachable node was given for a setting of the
+// cluster, and that differs from the one in effect. It omits default values.
 func (c *StatusClient) OverriddenSettings(ctx context.Context, nodes Topology, inEffect setting.Values) (notes []string) {
 	all := slices.Concat(nodes.PD, nodes.Stores)
 	reports := make([]setting.Values, len(all))

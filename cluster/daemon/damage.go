@@ -68,15 +68,15 @@ func (s *Settings) checkEngineExists() error {
 func (s *Settings) CheckDataDir() error { return s.explainDamage(checkDataDir(s.Data)) }
 
 const (
-	// outdatedFile marks a data directory that lacks writes which its node has acknowledged. Without
-	// the mark, the node could rejoin while the nodes that know of the loss are down.
+	// outdatedFile marks a data directory that lacks writes which its node has acknowledged.
+	// Without the mark, the node could rejoin while the nodes that know of the loss are down.
 	outdatedFile = "outdated.json"
 	// useAnywayFile is the name that an operator gives outdatedFile to accept the loss.
 	useAnywayFile = "use-anyway"
 )
 
-// applyUseAnyway makes the other nodes accept the data directory if it has useAnywayFile. It removes
-// the file, so that they notice a later loss.
+// applyUseAnyway makes the other nodes accept the data directory if it has useAnywayFile. It
+// removes the file, so that they notice a later loss.
 func (s *Settings) applyUseAnyway() error {
 	path := filepath.Join(s.Data, useAnywayFile)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {

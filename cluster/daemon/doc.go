@@ -4,7 +4,10 @@
 // A cluster needs no topology file. Every node is configured with the addresses of the PD members,
 // in the same order. Stores register their addresses with PD, and other nodes discover them there.
 //
-// [Run] runs one node with the given [Settings]. The node listens for other nodes on its peer
+// [Settings] holds a node's flags, which give its identity, its addresses and its files. All limits
+// and timeouts are tunables, which the flag -set changes by name; see [Tunables].
+//
+// [Run] runs one node with the given Settings. The node listens for other nodes on its peer
 // address, and serves clients, the status page and monitoring on its client address. Its data
 // directory holds:
 //

@@ -52,8 +52,8 @@ func (c *StatusClient) Diagnose(
 	return diagnose(v, seen), v
 }
 
-// preferOwnCluster returns a view of nodes.Cluster if any member has one, and otherwise v. A member that
-// has lost its data may lead an empty PD, although the others are a healthy majority.
+// preferOwnCluster returns a view of nodes.Cluster if any member has one, and otherwise v. A member
+// that has lost its data may lead an empty PD, although the others are a healthy majority.
 func (c *StatusClient) preferOwnCluster(ctx context.Context, nodes Topology, v *View) *View {
 	if nodes.Cluster == 0 || v.Cluster == nodes.Cluster {
 		return v
@@ -115,8 +115,8 @@ func (c *StatusClient) checkNodes(ctx context.Context, nodes Topology) (seen fin
 	return seen
 }
 
-// unreadyMembers describes the running members that do not count toward the quorum of PD, which must
-// have a leader.
+// unreadyMembers describes the running members that do not count toward the quorum of PD, which
+// must have a leader.
 func (c *StatusClient) unreadyMembers(ctx context.Context, members []NodeAddrs, cluster uint64) (problems []string) {
 	for _, at := range members {
 		var reported Topology

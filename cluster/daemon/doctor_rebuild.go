@@ -71,7 +71,7 @@ func diagnoseGaps(v *View, down []uint64) string {
 		return "PD has no regions. If the cluster had data, PD has lost its own, and must be rebuilt: add no store, " +
 			"keep the existing ones running, and " + adviseRebuild(pd.Rebuild{}) +
 			" Only a new cluster needs its first store; check the log of that store if it is running." +
-			" A new cluster also waits for the -bootstrap-delay of PD."
+			" A new cluster also waits for the setting pd.bootstrap-delay."
 	}
 	return "" // after a split, the parts report one after the other
 }

@@ -71,8 +71,8 @@ func (n *node) collectOnce(c *kvclient.Client, collected uint64, expires bool) (
 	return safePoint, nil
 }
 
-// txnLeaderSettings reports whether this member is the PD leader of a transactional cluster. If so, it
-// also returns the settings of the cluster.
+// txnLeaderSettings reports whether this member is the PD leader of a transactional cluster. If so,
+// it also returns the settings of the cluster.
 func (n *node) txnLeaderSettings() (settings pd.Settings, leads bool) {
 	// A member that does not respond counts as a follower.
 	_ = n.inspect(context.Background(), func(_ *store.Store, m *pd.Member) {

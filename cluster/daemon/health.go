@@ -12,8 +12,8 @@ import (
 	"ordeal/world"
 )
 
-// checkEventLoop returns an error if the node's event loop does not respond, or only waits for a sync.
-// The log may hang although the file of the disk's probe does not.
+// checkEventLoop returns an error if the node's event loop does not respond, or only waits for a
+// sync. The log may hang although the file of the disk's probe does not.
 func (n *node) checkEventLoop(ctx context.Context) error {
 	isHung := false
 	err := n.inspect(ctx, func(s *store.Store, m *pd.Member) {
@@ -26,8 +26,8 @@ func (n *node) checkEventLoop(ctx context.Context) error {
 }
 
 // checkReady returns an error unless the node can serve clients. Once the node is ready, it is safe
-// to stop another node. A store is ready if its replicas have caught up with their leaders, and a PD
-// member if it is a voter. Both also need a reachable PD leader.
+// to stop another node. A store is ready if its replicas have caught up with their leaders, and a
+// PD member if it is a voter. Both also need a reachable PD leader.
 func (n *node) checkReady(ctx context.Context) error {
 	if n.stopping.Load() {
 		return errors.New("shutting down")

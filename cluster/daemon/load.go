@@ -16,9 +16,9 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// replacedFlags maps the flags of earlier builds to the tunables that have replaced them. Operators'
-// files and environments may still have those flags, and ignoring one could cost replicas, history
-// or the freshness of reads.
+// replacedFlags maps the flags of earlier builds to the tunables that have replaced them.
+// Operators' files and environments may still have those flags, and ignoring one could cost
+// replicas, history or the freshness of reads.
 var replacedFlags = map[Role]map[string]string{
 	RolePD: {
 		"bootstrap-delay":       "pd.bootstrap-delay",

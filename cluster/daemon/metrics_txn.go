@@ -20,7 +20,8 @@ var (
 )
 
 const (
-	// lockScanPauseFactor is the pause after a scan for locks, as a multiple of the scan's duration.
+	// lockScanPauseFactor is the pause after a scan for locks, as a multiple of the scan's
+	// duration.
 	lockScanPauseFactor = 50
 	// lockScanOpTimeout bounds one request of the scan, including its retries.
 	lockScanOpTimeout = 2 * time.Second

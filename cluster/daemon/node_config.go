@@ -29,8 +29,9 @@ const (
 )
 
 // ClusterConfig returns the part of a node's configuration that depends only on its settings, which
-// must have passed [Settings.Complete], and on the size of its disk. Every tunable value belongs here,
-// where -set overrides it, and where a test compares it with the value that the simulation uses.
+// must have passed [Settings.Complete], and on the size of its disk. Every tunable value belongs
+// here, where -set overrides it, and where a test compares it with the value that the simulation
+// uses.
 func (s *Settings) ClusterConfig() cluster.Config {
 	c := s.defaultConfig()
 	_ = s.Overrides.apply(&c, s.Role) // Complete reports the errors

@@ -15,18 +15,19 @@ import (
 	"ordeal/world/real"
 )
 
-// A node answers HTTP requests on its client address:
+// A node serves these HTTP requests on its client address:
 //
-//	GET  /               the status page
-//	GET  /healthz        200 if the event loop and the disk make progress
-//	GET  /readyz         200 if the node can serve clients; then another node may be stopped
-//	GET  /metrics        Prometheus metrics
-//	GET  /places.json    the nodes that this node knows
-//	GET  /cluster.json   the PD leader's view of the stores and regions
-//	GET  /heat.json      the PD leader's history of traffic
-//	GET  /doctor.json    the problems of the cluster
-//	GET  /settings.json  the values of the node's tunables
-//	POST /compact        compacts the disk (stores only)
+//	GET  /                  the status page
+//	GET  /healthz           200 if the event loop and the disk make progress
+//	GET  /readyz            200 if the node can serve clients; then another node may be stopped
+//	GET  /metrics           Prometheus metrics
+//	GET  /places.json       the nodes that this node knows
+//	GET  /cluster.json      the PD leader's view of the stores and regions
+//	GET  /heat.json         the PD leader's history of traffic
+//	GET  /doctor.json       the problems of the cluster
+//	GET  /settings.json     the values of the node's tunables
+//	GET  /broken-keys.json  the transactional keys with malformed records (stores only)
+//	POST /compact           compacts the disk (stores only)
 //
 // Any node serves the PD leader's data, by fetching it if necessary. The listener of -monitor
 // serves only /healthz, /readyz and /metrics, which reveal no keys.
@@ -62,7 +63,7 @@ const (
 	doctorPath = "/doctor.json"
 	// tunablesPath serves the values of the node's tunables, by name.
 	tunablesPath = "/settings.json"
-	// noForwardQuery tells a node not to forward the request to other nodes.
+	// noForwardQuery keeps a node from forwarding the request to other nodes.
 	noForwardQuery = "?here=1"
 )
 

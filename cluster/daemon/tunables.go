@@ -18,8 +18,8 @@ import (
 )
 
 // Every field of store.Config and pd.Config is a tunable, unless reservedTunables lists it. Package
-// setting finds them by reflection, so an operator can set whatever a simulation varies, and a new field
-// needs no code here. Its validation belongs in the Validate method of its configuration.
+// setting finds them by reflection, so an operator can set whatever a simulation varies, and a new
+// field needs no code here. Its validation belongs in the Validate method of its configuration.
 
 // reservedTunables maps the fields that -set must not change to advice for the operator.
 var reservedTunables = map[string]string{

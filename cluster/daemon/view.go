@@ -21,7 +21,8 @@ import (
 type View struct {
 	// Leader is the name of the member that produced the view.
 	Leader string `json:"leader"`
-	// SlowMembers lists the names of PD's members whose disks are much slower than those of the others.
+	// SlowMembers lists the names of PD's members whose disks are much slower than those of the
+	// others.
 	SlowMembers []string `json:"slow_members,omitempty"`
 	// Stores lists the stores other than tombstones.
 	Stores []StoreView `json:"stores"`

@@ -45,8 +45,8 @@ type checkJSON struct {
 	Violations []checker.Violation `json:"violations,omitempty"`
 	// Nodes names the nodes of the operations and faults. Node n has the index n-1.
 	Nodes []string `json:"nodes,omitempty"`
-	// Faults holds the faults of the nemesis. If the history has no times, a nanosecond of theirs stands
-	// for a line or an index.
+	// Faults holds the faults of the nemesis. If the history has no times, a nanosecond of theirs
+	// stands for a line or an index.
 	Faults []world.FaultRecord `json:"faults,omitempty"`
 	// Consistency is the required isolation level, or "" without transactions.
 	Consistency string `json:"consistency,omitempty"`
@@ -121,8 +121,8 @@ func (r *checkJSON) printViolations(w io.Writer) {
 	}
 }
 
-// describeViolation returns the anomaly, the key and the message of a violation. Unlike its title, the
-// message has the times or the lines by which the operations can be found in their file.
+// describeViolation returns the anomaly, the key and the message of a violation. Unlike its title,
+// the message has the times or the lines by which the operations can be found in their file.
 func describeViolation(v *checker.Violation) string {
 	name := cmp.Or(v.Anomaly, v.Check)
 	if v.Key != "" {

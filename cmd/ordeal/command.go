@@ -22,8 +22,9 @@ import (
 // action performs a command with its positional arguments, once its flags are parsed.
 type action = func(ctx context.Context, args []string) error
 
-// subcommand declares a command, which build turns into a urfave.Command. Its flags are those of package
-// flag, because `go test`, adapters, recorded runs and the settings files of nodes share them.
+// subcommand declares a command, which build turns into a urfave.Command. Its flags are those of
+// package flag, because `go test`, adapters, recorded runs and the settings files of nodes share
+// them.
 type subcommand struct {
 	// name holds the words that follow "ordeal", such as "ctl get".
 	name string
@@ -52,8 +53,9 @@ type subcommand struct {
 	hiddenFlags []string
 	// flagAdvice is cli.FlagList.Advice.
 	flagAdvice func(name string) string
-	// load takes the place of flags if they depend on the first argument or are costly to define. It
-	// returns the command that parses the remaining arguments. forHelp is set if it will not run.
+	// load takes the place of flags if they depend on the first argument or are costly to define.
+	// It returns the command that parses the remaining arguments. forHelp is set if it will not
+	// run.
 	load func(args []string, forHelp bool) (cmd *urfave.Command, rest []string, err error)
 }
 
@@ -93,7 +95,7 @@ func (c subcommand) build() *urfave.Command {
 	return cmd
 }
 
-// bind returns the command for package cli, given flags that are defined already. It parses all
+// bind returns the command for package urfave, given flags that are defined already. It parses all
 // flags of list.FlagSet, so that run can explain why one that is not listed does not apply.
 func (c subcommand) bind(list cli.FlagList, run action) *urfave.Command {
 	list.Hidden = c.hiddenFlags
@@ -108,9 +110,9 @@ func (c subcommand) bind(list cli.FlagList, run action) *urfave.Command {
 		Description:   c.details,
 		Hidden:        c.hidden,
 		Commands:      c.subcommands,
-		Flags:         slices.Concat(cliFlags(list.FlagSet), cliFlags(p.helpFlags)),
+		Flags:         slices.Concat(urfaveFlags(list.FlagSet), urfaveFlags(p.helpFlags)),
 		Metadata:      map[string]any{pageKey: p},
-		HideHelp:      true, // package cli has only one length of help
+		HideHelp:      true, // package urfave has only one length of help
 		ShellComplete: printCompletions,
 		OnUsageError: func(_ context.Context, _ *urfave.Command, err error, _ bool) error {
 			return list.UsageError(errors.New(strings.ReplaceAll(err.Error(), quotedEscape, "")))
@@ -167,28 +169,30 @@ func oneArgument(command, description string, args []string) (string, error) {
 	return args[0], nil
 }
 
-// cliFlag is a flag of package flag as a urfave.Flag. It sets the flag through its FlagSet, which
-// therefore knows the flags that the user has given.
-type cliFlag struct {
+// urfaveFlag is a flag of package flag as a urfave.Flag. It sets the flag through its FlagSet,
+// which therefore knows the flags that the user has given.
+type urfaveFlag struct {
 	fs   *flag.FlagSet
 	name string
 }
 
-// cliFlags returns all flags of fs.
-func cliFlags(fs *flag.FlagSet) []urfave.Flag {
-	return xslices.Map(cli.FlagsExcept(fs), func(name string) urfave.Flag { return cliFlag{fs: fs, name: name} })
+// urfaveFlags returns all flags of fs.
+func urfaveFlags(fs *flag.FlagSet) []urfave.Flag {
+	return xslices.Map(cli.FlagsExcept(fs), func(name string) urfave.Flag { return urfaveFlag{fs: fs, name: name} })
 }
 
-func (f cliFlag) String() string            { return "-" + f.name }
-func (f cliFlag) Names() []string           { return []string{f.name} }
-func (f cliFlag) Get() any                  { return f.fs.Lookup(f.name).Value }
-func (f cliFlag) IsSet() bool               { return cli.IsSet(f.fs, f.name) }
-func (f cliFlag) Set(_, value string) error { return f.fs.Set(f.name, unescape(value)) }
-func (f cliFlag) PreParse() error           { return nil }
-func (f cliFlag) PostParse() error          { return nil }
+// These methods implement urfave.Flag.
+
+func (f urfaveFlag) String() string            { return "-" + f.name }
+func (f urfaveFlag) Names() []string           { return []string{f.name} }
+func (f urfaveFlag) Get() any                  { return f.fs.Lookup(f.name).Value }
+func (f urfaveFlag) IsSet() bool               { return cli.IsSet(f.fs, f.name) }
+func (f urfaveFlag) Set(_, value string) error { return f.fs.Set(f.name, unescape(value)) }
+func (f urfaveFlag) PreParse() error           { return nil }
+func (f urfaveFlag) PostParse() error          { return nil }
 
 // IsBoolFlag reports whether the flag needs no value.
-func (f cliFlag) IsBoolFlag() bool { return isBoolFlag(f.fs.Lookup(f.name)) }
+func (f urfaveFlag) IsBoolFlag() bool { return isBoolFlag(f.fs.Lookup(f.name)) }
 
 // isBoolFlag reports whether a flag needs no value.
 func isBoolFlag(f *flag.Flag) bool {
@@ -196,8 +200,8 @@ func isBoolFlag(f *flag.Flag) bool {
 	return ok && b.IsBoolFlag()
 }
 
-// Package cli stops parsing flags at a negative number, and takes " -x" for a flag. Such arguments
-// therefore reach it with a prefix, which no argument of a process can contain.
+// Package urfave stops parsing flags at a negative number, and takes " -x" for a flag. Such
+// arguments therefore reach it with a prefix, which no argument of a process can contain.
 const (
 	escapePrefix = "\x00"
 	// quotedEscape is escapePrefix in an error message.
@@ -207,7 +211,7 @@ const (
 // looksLikeFlag matches the arguments that need escapePrefix.
 var looksLikeFlag = regexp.MustCompile(`^(-\.?[0-9]|\s+-)`)
 
-// escape returns an argument in the form in which package cli must get it.
+// escape returns an argument in the form in which package urfave must get it.
 func escape(arg string) string {
 	if looksLikeFlag.MatchString(arg) {
 		return escapePrefix + arg

@@ -25,7 +25,7 @@ import (
 // shells lists the shells for which `ordeal completion` has a script.
 var shells = []string{"bash", "zsh", "fish"}
 
-// bashCompletion replaces the script of package cli, which needs the package bash-completion and
+// bashCompletion replaces the script of package urfave, which needs the package bash-completion and
 // cannot complete -flag=value.
 const bashCompletion = `_ordeal() {
 	local line=${COMP_LINE:0:COMP_POINT} words current= request= candidate
@@ -46,7 +46,7 @@ const bashCompletion = `_ordeal() {
 complete -o default -F _ordeal ordeal
 `
 
-// configureCompletion turns the command that package cli adds into `ordeal completion`.
+// configureCompletion turns the command that package urfave adds into `ordeal completion`.
 func configureCompletion(cmd *urfave.Command) {
 	scripts := &urfave.Command{Commands: cmd.Commands}
 	*cmd = *subcommand{
@@ -119,8 +119,8 @@ func completions(cmd *urfave.Command, last string) []string {
 	return xslices.Map(cmd.VisibleCommands(), func(c *urfave.Command) string { return c.Name + ":" + c.Usage })
 }
 
-// flagCompletions returns the flags that begin with word or, after an equals sign, the flag with each
-// of its values. Only the last element of a comma-separated list is completed.
+// flagCompletions returns the flags that begin with word or, after an equals sign, the flag with
+// each of its values. Only the last element of a comma-separated list is completed.
 func flagCompletions(p *page, word string) (lines []string) {
 	text := strings.TrimLeft(word, "-")
 	dashes := strings.TrimSuffix(word, text)

@@ -72,11 +72,11 @@ func (f *clusterFlags) find(ctx context.Context) (topology daemon.Topology, id *
 	return topology, id, nil
 }
 
-// dashHelp tells how to pass an argument that looks like a flag.
+// dashHelp explains how to pass an argument that looks like a flag.
 const dashHelp = "Write -- before a key or value that begins with a dash, unless it is a number."
 
-// buildCtl returns `ordeal ctl`. Package ctl implements its subcommands, except for bench. A negative
-// result, such as a missing key, has exit code 1.
+// buildCtl returns `ordeal ctl`. Package ctl implements its subcommands, except for bench. A
+// negative result, such as a missing key, has exit code 1.
 //
 // All subcommands parse one set of flags, so a flag may also precede its subcommand. Each lists and
 // accepts only its own flags.
@@ -139,7 +139,7 @@ func (a *ctlArgs) subcommand(d ctl.Description) *urfave.Command {
 
 // ctlArgs holds the flags of `ordeal ctl`.
 type ctlArgs struct {
-	// flags tells which flags the user has set.
+	// flags records which flags the user has set.
 	flags *flag.FlagSet
 	// cluster identifies the cluster.
 	cluster clusterFlags
@@ -149,6 +149,7 @@ type ctlArgs struct {
 	bench benchOptions
 }
 
+// register defines the flags of all subcommands.
 func (a *ctlArgs) register(fs *flag.FlagSet) {
 	a.cluster.register(fs)
 	a.bench.register(fs)
@@ -185,12 +186,12 @@ func (a *ctlArgs) run(ctx context.Context, args []string) (err error) {
 	}
 
 	err = ctl.Run(ctx, o, args)
-	if !errors.Is(err, ctl.ErrNegative) {
+	negative, isNegative := errors.AsType[*ctl.NegativeError](err)
+	if !isNegative {
 		return asFailure(err)
 	}
-	// A bare ErrNegative comes from a subcommand that has printed its own explanation.
-	if reason := strings.TrimPrefix(err.Error(), ctl.ErrNegative.Error()); reason != "" {
-		fmt.Fprintln(os.Stderr, "no"+reason)
+	if negative.Reason != "" {
+		fmt.Fprintln(os.Stderr, err)
 	}
 	return exitWith(checker.FAIL)
 }

@@ -18,7 +18,7 @@ var debugCommand = subcommand{
 	details: `The steps are those of the report. -at=N stops at step N instead, and -at=failure at the failure.
 A Go test stops at the line that fails.
 
-The whole cluster stands still while the node is stopped, and no watchdog fires. When you quit, the
+The whole cluster is paused while the node is stopped, and no watchdog fires. When you quit, the
 run continues to its end, and is compared with the recorded one.
 
 Expressions and the conditions of breakpoints can use sim.Seconds, the simulated time. The nodes of

@@ -36,7 +36,8 @@ Examples:
 {{- flags}}
 {{exitCodes}}`
 
-// printHelp writes the full or the short help of a command. They differ in the flags that they show.
+// printHelp writes the full or the short help of a command. They differ in the flags that they
+// show.
 func printHelp(w io.Writer, cmd *urfave.Command, full bool) {
 	p := pageOf(cmd)
 	urfave.HelpPrinterCustom(w, helpTemplate, cmd, map[string]any{

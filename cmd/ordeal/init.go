@@ -18,8 +18,8 @@ import (
 	"ordeal/servers/adapters"
 )
 
-// clientTemplates holds the files that -client writes. The underscore hides their directory from the
-// go command.
+// clientTemplates holds the files that -client writes. The underscore hides their directory from
+// the go command.
 //
 //go:embed _client/*.py _client/*.go
 var clientTemplates embed.FS
@@ -34,15 +34,15 @@ func clientTemplate(name string) string {
 var initCommand = subcommand{
 	name:  "init",
 	short: "Write an ordeal.yaml that describes the server in this directory, for ordeal test",
-	flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
+	flags: func(fs *flag.FlagSet) action {
 		language := fs.String("client", "", "also write a client program to fill in, in this `language`: python or go")
 		return func(ctx context.Context, _ []string) error { return writeTemplates(ctx, *language) }
 	},
 }
 
-// writeTemplates writes ordeal.yaml, and a client program unless language is "". It never changes an
-// existing ordeal.yaml, and never replaces a file of the client. It always replaces the
-// schema, which belongs to this version of Ordeal.
+// writeTemplates writes ordeal.yaml, and a client program unless language is "". It never changes
+// an existing ordeal.yaml, and never replaces a file of the client. It always replaces the schema,
+// which belongs to this version of Ordeal.
 func writeTemplates(ctx context.Context, language string) error {
 	files, client, err := clientFiles(ctx, language)
 	if err != nil {
@@ -112,7 +112,8 @@ func clientFiles(ctx context.Context, language string) (files map[string]string,
 			files["testclient/go.mod"] = "module testclient\n\ngo 1.26\n"
 		}
 	default:
-		return nil, "", fmt.Errorf("unknown client language %q %s", language, phrase.Suggest(language, []string{"go", "python"}))
+		advice := phrase.Suggest(language, []string{"go", "python"})
+		return nil, "", fmt.Errorf("unknown client language %q %s", language, advice)
 	}
 	return files, client, nil
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -262,18 +261,16 @@ var explainCommand = subcommand{
 	short:   "Walk through a cluster operation in a small simulated run, step by step, with pointers to the source",
 	examples: `  ordeal explain split
   ordeal explain transfer-leader`,
-	flags: func(*flag.FlagSet) func(context.Context, []string) error {
-		return func(_ context.Context, args []string) error {
-			if len(args) == 0 {
-				fmt.Printf("Run `ordeal explain TOPIC` with one of these topics:\n%s", listLessons())
-				return nil
-			}
-			topic, err := oneArgument("explain", "one of "+strings.Join(lessonNames, ", "), args)
-			if err != nil {
-				return err
-			}
-			err = showLesson(topic, os.Stdout)
-			return asFailure(err)
+	flags: noFlags(func(_ context.Context, args []string) error {
+		if len(args) == 0 {
+			fmt.Printf("Run `ordeal explain TOPIC` with one of these topics:\n%s", listLessons())
+			return nil
 		}
-	},
+		topic, err := oneArgument("explain", "one of "+strings.Join(lessonNames, ", "), args)
+		if err != nil {
+			return err
+		}
+		err = showLesson(topic, os.Stdout)
+		return asFailure(err)
+	}),
 }

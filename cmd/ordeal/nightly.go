@@ -13,7 +13,8 @@ var nightlyCommand = searchCommand{
 		name:  "nightly",
 		args:  "[SYSTEM]",
 		short: "Test new seeds for hours, on one or more machines, and merge the results",
-		details: `Without SYSTEM, the command tests the simulated store, like ` + "`ordeal run`" + `. SYSTEM is any system of
+		details: `Without SYSTEM, the command tests the simulated store, like ` + "`ordeal run`" +
+			`. SYSTEM is any system of
 ` + "`ordeal test`" + `, such as etcd, or . for ./ordeal.yaml. A Go server runs in simulated time by default.
 
 Each shard writes to its own subdirectory of -out. If the shards do not share -out, copy their

@@ -18,8 +18,8 @@ import (
 	"ordeal/servers/adapters"
 )
 
-// replayCommand is `ordeal replay`. It finds out which system a run has tested, and passes its flags
-// on to the searcher of that system.
+// replayCommand is `ordeal replay`. It finds out which system a run has tested, and passes its
+// flags on to the searcher of that system.
 var replayCommand = subcommand{
 	name:       "replay",
 	args:       "DIR|CASE [SYSTEM]",
@@ -114,8 +114,10 @@ func replayFlags() cli.FlagList {
 // repeatedFlag is a flag.Value that keeps the text of each of its occurrences.
 type repeatedFlag []string
 
+// String implements flag.Value.
 func (f *repeatedFlag) String() string { return strings.Join(*f, " ") }
 
+// Set implements flag.Value.
 func (f *repeatedFlag) Set(text string) error {
 	*f = append(*f, text)
 	return nil
@@ -149,9 +151,10 @@ func storeReplayFlags(d *cli.Command) cli.FlagList {
 	return list
 }
 
-// replayRun performs the command replay or debug for the run in args[0], and passes on the flags that are
-// set in fs. It returns a usage error for a flag that does not apply to the run's system, and for a run that
-// another program has recorded. Otherwise the result carries the exit code of the replay.
+// replayRun performs the command replay or debug for the run in args[0], and passes on the flags
+// that are set in fs. It returns a usage error for a flag that does not apply to the run's system,
+// and for a run that another program has recorded. Otherwise the result carries the exit code of
+// the replay.
 func replayRun(command string, args []string, fs *flag.FlagSet) error {
 	if len(args) == 0 || len(args) > 2 {
 		return harness.Usagef("%s takes a run directory or a case, and optionally a system; got %d arguments",
@@ -223,8 +226,9 @@ func systemToReplay(dir string, named []string) (string, error) {
 	return system, nil
 }
 
-// systemOfCase returns the user's system for the case in a file. Unless the user has named it, that is the
-// nearest ordeal.yaml in or above the directory of the case, or else that of the working directory.
+// systemOfCase returns the user's system for the case in a file. Unless the user has named it, that
+// is the nearest ordeal.yaml in or above the directory of the case, or else that of the working
+// directory.
 func systemOfCase(path string, named []string) (string, error) {
 	if len(named) > 0 {
 		return named[0], nil
@@ -238,7 +242,7 @@ func systemOfCase(path string, named []string) (string, error) {
 	if file := adapters.File("."); file != "" {
 		return harness.Absolute(file), nil
 	}
-	return "", harness.Usagef("%s is a case of your own system, whose ordeal.yaml is not in sight; name it: "+
+	return "", harness.Usagef("%s is a case of your own system, whose ordeal.yaml was not found; name it: "+
 		"ordeal replay %[1]s SYSTEM", path)
 }
 

@@ -14,16 +14,17 @@ import (
 	"ordeal/servers/command"
 )
 
-// searchCommand is a command that performs runs: run, test, nightly or hashes. All of them parse the flags
-// of a search.Searcher and execute it. They differ in the system and in how they configure the searcher.
+// searchCommand is a command that performs runs: run, test, nightly or hashes. All of them parse
+// the flags of a search.Searcher and execute it. They differ in the system and in how they
+// configure the searcher.
 type searchCommand struct {
 	subcommand
 	// defaultSystem is tested unless the first argument names a system, which requires args.
 	defaultSystem string
 	// adapterArgs precede the user's arguments if the system is an adapter in Go.
 	adapterArgs []string
-	// configure adapts the searcher of a system, as the user has written it. If it returns a function,
-	// that is called once the searcher has finished.
+	// configure adapts the searcher of a system, as the user has written it. If it returns a
+	// function, that is called once the searcher has finished.
 	configure func(d *cli.Command, system string) (release func())
 }
 

@@ -33,12 +33,12 @@ var serveCommand = subcommand{
 	short: "Browse the reports of the runs in a directory, which is out by default",
 	examples: `  ordeal serve
   ordeal serve -listen=127.0.0.1:0 nightly/out`,
-	flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
+	flags: func(fs *flag.FlagSet) action {
 		addr := fs.String("listen", serveAddr, "`address` to listen on; port 0 picks a free port")
 		allowedHosts := fs.String("allowed-hosts", "", "comma-separated host `names`, as NAME or *.DOMAIN, that "+
 			"requests may use in addition to IP addresses, localhost, the machine's name and the name in -listen")
 		return func(ctx context.Context, args []string) error {
-			dir := "out"
+			dir := harness.DefaultOut
 			if len(args) > 0 {
 				var err error
 				dir, err = oneArgument("serve", "a directory containing runs", args)

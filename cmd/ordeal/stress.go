@@ -38,7 +38,8 @@ func buildStress() *urfave.Command {
 	return c.build()
 }
 
-// stressReplayCLI returns the command that replays a Go test. dirs is empty, or has the directory of the source.
+// stressReplayCLI returns the command that replays a Go test. dirs is empty, or has the directory
+// of the source.
 func stressReplayCLI(dirs []string) *cli.Command {
 	d := stress.NewCommand()
 	if len(dirs) > 0 {

@@ -35,7 +35,8 @@ type buildSetup struct {
 	Timeout   time.Duration
 }
 
-// describeBuild returns the files and settings that are needed to repeat a run of the command later.
+// describeBuild returns the files and settings that are needed to repeat a run of the command
+// later.
 func (c *command) describeBuild() harness.Build {
 	b := harness.Build{Terms: c.describeTerms()}
 	add := func(path string, needed bool) {
@@ -141,10 +142,11 @@ func (c *command) newSimulator(box *sandbox.Sandbox) *simrun.Executor {
 	}
 }
 
-// buildBase builds the revision of -base, and sets c.base. The version under test must have been built.
+// buildBase builds the revision of -base, and sets c.base. The version under test must have been
+// built.
 //
-// A pull request may add the server or repair its build, so a base that exists but cannot be built yields
-// only a warning. All failures then count as new.
+// A pull request may add the server or repair its build, so a base that exists but cannot be built
+// yields only a warning. All failures then count as new.
 func (c *command) buildBase(revision string) error {
 	settings, err := c.buildRevision(revision)
 	switch {

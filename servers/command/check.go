@@ -21,8 +21,8 @@ import (
 	"ordeal/workloads"
 )
 
-// promisedReads returns the guarantee against which the check's reads are judged. It is the weakest one
-// unless the runs check registers too.
+// promisedReads returns the guarantee against which the check's reads are judged. It is the weakest
+// one unless the runs check registers too.
 func (c layerCheck) promisedReads() checker.Reads {
 	for _, name := range c.searcher.Workloads() {
 		if load, err := workloads.ByName(name); err != nil || (load.Model == "" && !load.Transactions) {
@@ -95,7 +95,8 @@ func (c layerCheck) runOf(plan string, startLimit time.Duration) harness.Config 
 // printWarnings prints the warnings of a check, and why the server has cut it short.
 func (c layerCheck) printWarnings(s *harness.Summary, facts setup.Facts) {
 	if cause := s.Cause(); isServerFailure(s, facts) && (facts.Incomplete || !facts.Passed) {
-		fmt.Fprintf(c.status, "warning: the check is incomplete, because of the %s failure %q\n", cause.Status, cause.Name)
+		fmt.Fprintf(c.status, "warning: the check is incomplete, because of the %s failure %q\n",
+			cause.Status, cause.Name)
 		return
 	}
 	for _, warning := range s.Warnings {
@@ -123,8 +124,8 @@ func isServerFailure(s *harness.Summary, facts setup.Facts) bool {
 // errnoMax is the highest error number of Linux.
 const errnoMax = 133
 
-// isOwnPanic reports whether a stack is that of a panic in the server's own code. A panic that quotes the
-// error of a system call does not count, because a layer may have caused that error.
+// isOwnPanic reports whether a stack is that of a panic in the server's own code. A panic that
+// quotes the error of a system call does not count, because a layer may have caused that error.
 func isOwnPanic(stack string) bool {
 	message, _, _ := strings.Cut(stack, "\n")
 	for errno := range syscall.Errno(errnoMax + 1) {
@@ -173,7 +174,8 @@ func describeInternal(s *harness.Summary) error {
 	if s.RunDir != "" {
 		text += "\nthe details are in " + filepath.Join(s.RunDir, harness.CrashFile)
 	}
-	// In simulated time, the usual cause is a feature that is not simulated, and real time comes next.
+	// In simulated time, the usual cause is a feature that is not simulated, and real time comes
+	// next.
 	if s.Config.Wall {
 		text += "\n" + harness.InternalAdvice
 	}

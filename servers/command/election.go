@@ -12,8 +12,8 @@ import (
 	"ordeal/servers/internal/setup"
 )
 
-// electionSeed is the seed of the measurement. It is fixed, so that all searches of one build get the same
-// result in simulated time, and a seed selects the same run in each.
+// electionSeed is the seed of the measurement. It is fixed, so that all searches of one build get
+// the same result in simulated time, and a seed selects the same run in each.
 const electionSeed = 1
 
 // measureElection measures the election time of a system that declares none, and records it in

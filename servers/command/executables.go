@@ -29,7 +29,8 @@ type source struct {
 	version string
 	// bin is the path of an existing executable.
 	bin string
-	// allPrograms applies version to all programs that are built from directories, not only to the server.
+	// allPrograms applies version to all programs that are built from directories, not only to the
+	// server.
 	allPrograms bool
 	// built describes the version that was built, once the source has been fetched.
 	built string

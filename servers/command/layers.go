@@ -19,8 +19,8 @@ import (
 
 // Ordeal puts layers between a server and the kernel: the simulation or, in real time, its disks,
 // clocks and network namespaces. A server that fails the check because of a layer is not at fault.
-// The check is therefore repeated once without the layers. Only if that helps are they removed one at a
-// time, and the runs do without the layer that matters.
+// The check is therefore repeated once without the layers. Only if that helps are they removed one
+// at a time, and the runs do without the layer that matters.
 
 // layer is a part of Ordeal's environment that a flag removes.
 type layer struct {
@@ -28,7 +28,8 @@ type layer struct {
 	name string
 	// flag is the name of the flag.
 	flag string
-	// off is the value of the flag that removes the layer. For -without, it is one element of the list.
+	// off is the value of the flag that removes the layer. For -without, it is one element of the
+	// list.
 	off string
 	// loss describes what runs without the layer lack.
 	loss string
@@ -165,8 +166,8 @@ func (c layerCheck) run(ctx context.Context) error {
 	return c.suspectLayers(ctx, failure)
 }
 
-// suspectLayers repeats a failed check without the layers. It returns nil if the runs can do without those
-// that matter, or if the searcher has a failure to report.
+// suspectLayers repeats a failed check without the layers. It returns nil if the runs can do
+// without those that matter, or if the searcher has a failure to report.
 func (c layerCheck) suspectLayers(ctx context.Context, failure *checkFailure) error {
 	// Real time has pauses too, so only this attempt shows whether they make a node exit.
 	if pauses := []layer{pausesLayer}; failure.crashed && pausesLayer.inUse(c.command) {

@@ -53,8 +53,8 @@ func Main(a servers.Adapter) {
 	os.Exit(d.Main(args))
 }
 
-// Nightly makes a searcher from NewCommand perform a nightly run, by default in simulated time if the
-// system supports that. The caller must call release once the searcher has finished.
+// Nightly makes a searcher from NewCommand perform a nightly run, by default in simulated time if
+// the system supports that. The caller must call release once the searcher has finished.
 func Nightly(d *cli.Command) (release func()) {
 	if !slices.Contains(d.Unlisted, "simulated") {
 		d.SetDefault("simulated", true)
@@ -63,8 +63,8 @@ func Nightly(d *cli.Command) (release func()) {
 	return nightly.Configure(d, sandbox.Inside())
 }
 
-// Guest performs one run and exits, if a simulation has started this process. Otherwise it returns at once.
-// A program that only serves as Invocation.GuestDir needs no other call.
+// Guest performs one run and exits, if a simulation has started this process. Otherwise it returns
+// at once. A program that only serves as Invocation.GuestDir needs no other call.
 func Guest(a servers.Adapter) { simrun.Guest(a) }
 
 // Child must be the first call in main and TestMain of a program that tests real processes. If the
@@ -111,7 +111,8 @@ type command struct {
 	automatic bool
 	// namesWorkloads is set if the user has listed the workloads.
 	namesWorkloads bool
-	// listsVariants is set if a dry run lists the variants of faults, whose examples name failpoints.
+	// listsVariants is set if a dry run lists the variants of faults, whose examples name
+	// failpoints.
 	listsVariants bool
 	// subject identifies the system, once it has been built.
 	subject harness.Subject
@@ -152,7 +153,8 @@ type Invocation struct {
 	GuestArgs []string
 	// File is the path of the file that describes the system, or "". It must be among GuestArgs.
 	File string
-	// FileText is the content of File. Guests get this text from ReadFile, even if the file has changed.
+	// FileText is the content of File. Guests get this text from ReadFile, even if the file has
+	// changed.
 	FileText string
 }
 
@@ -224,7 +226,8 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 		"reproduces a run exactly; Go systems only, and the default for an ordeal.yaml where possible")
 }
 
-// inapplicableFlags returns the flags of defineFlags and NewCommand for which the system has no use.
+// inapplicableFlags returns the flags of defineFlags and NewCommand for which the system has no
+// use.
 func (c *command) inapplicableFlags() (names []string) {
 	if c.traits.RealTime != "" {
 		names = append(names, "simulated", "cover")

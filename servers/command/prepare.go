@@ -24,8 +24,8 @@ import (
 
 // The lengths of runs.
 const (
-	// simulatedDuration is the default length of the fault phase in simulated time. It is short because
-	// many seeds find more bugs than one long run.
+	// simulatedDuration is the default length of the fault phase in simulated time. It is short
+	// because many seeds find more bugs than one long run.
 	simulatedDuration = 10 * time.Second
 	// searchDuration is that length in the default search in real time.
 	searchDuration = 15 * time.Second
@@ -41,8 +41,8 @@ const (
 // validate checks the flags, and makes the choices that need no build.
 //
 // If the adapter requests a check and the user has not chosen the kind of time, validate selects
-// simulated time unless a flag rules that out. prepare falls back to real time if the build or the check
-// fails.
+// simulated time unless a flag rules that out. prepare falls back to real time if the build or the
+// check fails.
 func (c *command) validate(d *cli.Command) error {
 	if err := cli.RejectFlags(c.flags, d.ReplayPath != "", "to a replay", "cover", "check"); err != nil {
 		return err
@@ -79,8 +79,8 @@ func (c *command) validate(d *cli.Command) error {
 //
 // The first call builds, waits in sandbox.Enter until all runs are over, and returns their exit
 // code as a cli.Exit. The second call takes over the results of the build, checks the setup and
-// returns nil, so that the searcher performs the runs. In real time, the process of each run makes a third
-// call, which performs that run; see realExecutor.
+// returns nil, so that the searcher performs the runs. In real time, the process of each run makes
+// a third call, which performs that run; see realExecutor.
 func (c *command) prepare(ctx context.Context, d *cli.Command) (err error) {
 	if err := sandbox.Supported(); err != nil { // before the build, which can take minutes
 		return harness.Usagef("%w", err)
@@ -117,8 +117,8 @@ func (c *command) prepare(ctx context.Context, d *cli.Command) (err error) {
 	return c.prepareInSandbox(ctx, d, box)
 }
 
-// protectSecrets makes secrets of what the flags pass to the system, and warns of those that cannot be
-// masked.
+// protectSecrets makes secrets of what the flags pass to the system, and warns of those that cannot
+// be masked.
 func (c *command) protectSecrets() error {
 	for _, name := range c.adapterFlags {
 		if cli.IsSet(c.flags, name) {
@@ -161,7 +161,8 @@ func (c *command) prepareInSandbox(ctx context.Context, d *cli.Command, box *san
 		if c.Upgrade == nil { // a run without faults would not upgrade
 			d.Baseline = baselineDuration
 		}
-		if sharded, ok := servers.As[servers.Shards](c.Adapter); ok && d.SearchesByDefault() && d.Nemesis == harness.DefaultNemesis {
+		sharded, isSharded := servers.As[servers.Shards](c.Adapter)
+		if isSharded && d.SearchesByDefault() && d.Nemesis == harness.DefaultNemesis {
 			d.Opening = shards.OpeningPlan(sharded.Sharding(), c.ElectionTime())
 		}
 	}
@@ -223,8 +224,8 @@ func (c *command) setDefaults(d *cli.Command) {
 // declarationsWidth is the width at which the list of undeclaredFaults is wrapped.
 const declarationsWidth = 100
 
-// undeclaredFaults names the fault families that the runs of a user's file omit, each with the key that would
-// enable it.
+// undeclaredFaults names the fault families that the runs of a user's file omit, each with the key
+// that would enable it.
 func (c *command) undeclaredFaults() (faults []string) {
 	if !c.traits.Check || c.DryRun || c.Nodes < machines.ReplaceMinNodes {
 		return nil
@@ -233,12 +234,13 @@ func (c *command) undeclaredFaults() (faults []string) {
 	_, isSharded := servers.As[servers.Shards](c.Adapter)
 	_, replaces := servers.As[servers.Members](c.Adapter)
 	tolerates := c.traits.Tolerances
+	survivesCorruption := len(tolerates.Corruption)+len(tolerates.Truncation) > 0
 	for _, f := range []struct {
 		isDeclared bool
 		text       string
 	}{
 		{isDeclared: tolerates.Wipe, text: "corrupt/wipe (tolerates.wipe)"},
-		{isDeclared: len(tolerates.Corruption)+len(tolerates.Truncation) > 0, text: "corrupt/bit-rot (tolerates.corruption)"},
+		{isDeclared: survivesCorruption, text: "corrupt/bit-rot (tolerates.corruption)"},
 		{isDeclared: transfers || isSharded, text: "transfer-leader (leader and operations.transfer)"},
 		{isDeclared: replaces, text: "member/replace (operations.remove)"},
 	} {

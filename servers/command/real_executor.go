@@ -24,10 +24,10 @@ import (
 	"ordeal/workloads"
 )
 
-// A run in real time has many goroutines, including those of client libraries, and a panic in any of
-// them ends its process. Each run therefore has a process of its own, in a nested sandbox that removes
-// its nodes and its network. That process has the command line of the search, so that it selects the
-// same adapter. The two exchange JSON files in a job directory.
+// A run in real time has many goroutines, including those of client libraries, and a panic in any
+// of them ends its process. Each run therefore has a process of its own, in a nested sandbox that
+// removes its nodes and its network. That process has the command line of the search, so that it
+// selects the same adapter. The two exchange JSON files in a job directory.
 
 // jobVariable holds the job directory in the process of a run in real time.
 const jobVariable = "ORDEAL_JOB"
@@ -55,7 +55,8 @@ type realJob struct {
 	// ReportsProgress requests progressFile.
 	ReportsProgress bool
 
-	// The remaining fields are those of the command that the run, or the check of the setup, may change.
+	// The remaining fields are those of the command that the run, or the check of the setup, may
+	// change.
 	Settings servers.Settings
 	Upgrade  *machines.Upgrade
 	Net      string

@@ -22,8 +22,8 @@ import (
 // testOptions is the value of search.Searcher.TestOptions.
 var testOptions = []string{simrun.TimeoutOption, simrun.WithoutOption, "net"}
 
-// testKeys lists the keys of an ordeal.yaml that cannot change the behavior of the system, apart from
-// those that declare checks.
+// testKeys lists the keys of an ordeal.yaml that cannot change the behavior of the system, apart
+// from those that declare checks.
 var testKeys = []string{
 	"name", "version", "known", "reached", "shared", "election", "failover", "start_timeout", "value_bytes",
 	"tolerates", "rollback", "faults", "leader",
@@ -84,8 +84,8 @@ func addFileTerms(t *harness.Terms, text string) {
 }
 
 // shortHash returns a hash of a value's text, in which maps are sorted. It has only 16 bits, which
-// show a change, but cannot confirm a guess at a secret. They could still rule out most guesses at a weak
-// password, so they do not cover credentials.
+// show a change, but cannot confirm a guess at a secret. They could still rule out most guesses at
+// a weak password, so they do not cover credentials.
 func shortHash(value any) string {
 	return fmt.Sprintf("%04x", uint16(crc32.ChecksumIEEE([]byte(secret.WithoutCredentials(fmt.Sprint(value))))))
 }

@@ -75,16 +75,16 @@ func requireSupport(conn servers.Client, names []string) error {
 	return nil
 }
 
-// searchesAllWorkloads reports whether the default of -workload is "all". That holds for an open-ended
-// search, unless a flag concerns only registers.
+// searchesAllWorkloads reports whether the default of -workload is "all". That holds for an
+// open-ended search, unless a flag concerns only registers.
 func searchesAllWorkloads(d *cli.Command, flags *flag.FlagSet) bool {
 	restricted := cli.IsSet(flags, "workload") || cli.IsSet(flags, simrun.ReadModeOption) || d.Reads != ""
 	return d.IsOpenEnded() && !restricted
 }
 
-// onePerInterface removes all but two of the workloads that need only workloads.KV: the first, which has
-// few keys, and the one with many. The result still uses every operation that the user has taken the
-// trouble to implement.
+// onePerInterface removes all but two of the workloads that need only workloads.KV: the first,
+// which has few keys, and the one with many. The result still uses every operation that the user
+// has taken the trouble to implement.
 func onePerInterface(names []string) []string {
 	keyValue := workloads.Select("all")
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {

@@ -58,8 +58,8 @@ type Options struct {
 	Port int
 	// API is the API that the cluster serves: region.APIRaw or region.APITxn.
 	API string
-	// Overrides changes tunables of the stores and of PD. [Cluster.Ready] also applies those that are
-	// settings of the cluster to an existing cluster.
+	// Overrides changes tunables of the stores and of PD. [Cluster.Ready] also applies those that
+	// are settings of the cluster to an existing cluster.
 	Overrides daemon.Overrides
 	// Rebuild, if not zero, replaces the data of PD with that of a PD rebuilt from the stores.
 	Rebuild pd.Rebuild
@@ -93,8 +93,8 @@ type Cluster struct {
 	exits chan *Node
 }
 
-// Start starts the processes of a local cluster, whose options must be valid. If o.Dir holds the data
-// of an earlier cluster, that cluster is resumed. Start does not wait for the cluster; see
+// Start starts the processes of a local cluster, whose options must be valid. If o.Dir holds the
+// data of an earlier cluster, that cluster is resumed. Start does not wait for the cluster; see
 // [Cluster.Ready]. After a success, the caller must call [Cluster.Stop].
 func Start(o Options) (*Cluster, error) {
 	o.Host = cmp.Or(o.Host, defaultHost)
@@ -112,7 +112,7 @@ func Start(o Options) (*Cluster, error) {
 	}
 
 	c := &Cluster{options: o, lock: lock, exits: make(chan *Node, 2*nodeCount)}
-	if err := c.prepare(o); err != nil {
+	if err := c.prepare(); err != nil {
 		closeErr := lock.Close()
 		return nil, errors.Join(err, closeErr)
 	}
@@ -124,7 +124,8 @@ func Start(o Options) (*Cluster, error) {
 }
 
 // prepare determines the nodes, their ports and the number of replicas, and writes TopologyFile.
-func (c *Cluster) prepare(o Options) (err error) {
+func (c *Cluster) prepare() (err error) {
+	o := c.options
 	c.Topology, err = choosePorts(o.Host, o.Port)
 	if err != nil {
 		return err
@@ -141,7 +142,7 @@ func (c *Cluster) prepare(o Options) (err error) {
 	}
 
 	c.replicas.Store(c.firstReplicas())
-	if err := c.resume(o); err != nil {
+	if err := c.resume(); err != nil {
 		return err
 	}
 	return c.Topology.Write(filepath.Join(o.Dir, TopologyFile))
@@ -207,7 +208,9 @@ func (c *Cluster) Connect() *live.Remote {
 	cfg.Stores = len(c.Topology.Stores)
 	cfg.Replicas = int(c.replicas.Load())
 	cfg.PDNodes = c.Topology.PDNodes()
-	cfg.StoreNodes = xslices.Map(c.Topology.Stores, func(at daemon.NodeAddrs) world.NodeID { return daemon.StoreNode(at.ID) })
+	for _, at := range c.Topology.Stores {
+		cfg.StoreNodes = append(cfg.StoreNodes, daemon.StoreNode(at.ID))
+	}
 	return live.NewRemote(cfg, c.Topology.Listen(), func(world.NodeID) bool { return true })
 }
 
@@ -216,8 +219,8 @@ func (c *Cluster) Connect() *live.Remote {
 var ErrDegraded = errors.New("the cluster is running, but not ready")
 
 // Ready waits until PD has stored the cluster's settings, and every region has all its replicas. It
-// gives up after readyTimeout, when ctx is done, or when a node exits, unless that node is a removed
-// PD member.
+// gives up after readyTimeout, when ctx is done, or when a node exits, unless that node is a
+// removed PD member.
 func (c *Cluster) Ready(ctx context.Context) error {
 	if c.degraded {
 		c.reportUnapplied(c.options.clusterSettings())
@@ -240,12 +243,12 @@ func (c *Cluster) Ready(ctx context.Context) error {
 			case err != nil:
 				return fmt.Errorf("cluster not ready after %v: %w", readyTimeout, err)
 			}
-			return c.saveClusterID(ctx, c.options.Dir)
+			return c.saveClusterID(ctx)
 		case n := <-c.exits:
 			if !n.isRemoved() { // a node may exit on learning of an earlier removal
 				return fmt.Errorf("%s exited before the cluster was ready: %s", n.Name, n.lastLogLine())
 			}
-			if n.isStore() {
+			if n.Role == daemon.RoleStore {
 				return fmt.Errorf("%w: %s was %s", ErrDegraded, n.Name, n.describeRemoval())
 			}
 		}
@@ -261,8 +264,8 @@ func (c *Cluster) settle(ctx context.Context) error {
 	return c.retry(ctx, deadline, func(remote *live.Remote) error { return remote.WaitQuiescent(progressInterval) })
 }
 
-// retry repeats attempt until it succeeds, the deadline passes or ctx is done. It reports each failure,
-// which should take about progressInterval.
+// retry repeats attempt until it succeeds, the deadline passes or ctx is done. It reports each
+// failure, which should take about progressInterval.
 func (c *Cluster) retry(ctx context.Context, deadline time.Time, attempt func(*live.Remote) error) error {
 	remote := c.Connect()
 	defer remote.Close()
@@ -279,13 +282,13 @@ func (c *Cluster) retry(ctx context.Context, deadline time.Time, attempt func(*l
 
 // saveClusterID records the cluster ID in TopologyFile, because another cluster may reuse the ports
 // later.
-func (c *Cluster) saveClusterID(ctx context.Context, dir string) (err error) {
+func (c *Cluster) saveClusterID(ctx context.Context) (err error) {
 	for _, at := range c.Topology.Stores {
 		var reported daemon.Topology
 		err = daemon.NewStatusClient(nil).GetJSON(ctx, at.Clients, daemon.TopologyPath, &reported)
 		if err == nil {
 			c.Topology.Cluster = reported.Cluster
-			return c.Topology.Write(filepath.Join(dir, TopologyFile))
+			return c.Topology.Write(filepath.Join(c.options.Dir, TopologyFile))
 		}
 	}
 	return fmt.Errorf("get cluster ID: %w", err)

@@ -55,9 +55,9 @@ func TestRebuildWithoutBackupDir(t *testing.T) {
 	require.NoError(t, os.MkdirAll(data, 0o755))
 
 	earlier := daemon.Topology{Cluster: 1<<32 + 1, PD: []daemon.NodeAddrs{{ID: 1}}}
-	c := &Cluster{Topology: earlier}
 	o := Options{Dir: dir, Rebuild: pd.NextRebuild(earlier.Cluster, 0), Out: io.Discard}
-	require.ErrorIs(t, c.resumePD(o, earlier), syscall.ENAMETOOLONG)
+	c := &Cluster{Topology: earlier, options: o}
+	require.ErrorIs(t, c.resumePD(earlier), syscall.ENAMETOOLONG)
 	require.DirExists(t, data)
 }
 

@@ -134,11 +134,9 @@ func (n *Node) awaitExit(timeout time.Duration) error {
 // isRemoved reports whether the node was removed from the cluster.
 func (n *Node) isRemoved() bool { return daemon.IsRemoved(n.Dir) }
 
-func (n *Node) isStore() bool { return n.Role == daemon.RoleStore }
-
 // describeRemoval explains the exit of a process for which isRemoved is true.
 func (n *Node) describeRemoval() string {
-	if n.isStore() {
+	if n.Role == daemon.RoleStore {
 		return "removed as failed; the next `ordeal up` starts a new store in its place"
 	}
 	return "removed from PD"

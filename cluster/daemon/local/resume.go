@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"ordeal/cluster"
@@ -16,12 +17,14 @@ import (
 // leaves the IDs in between to the stores that users add themselves.
 const replacementStep = 10
 
-// resume adapts the topology to the cluster in o.Dir, if there is one, and to the directories that
-// this cluster has lost. It returns an error if PD's data is lost and no rebuild was requested.
-func (c *Cluster) resume(o Options) error {
+// resume adapts the topology to the cluster in its directory, if there is one, and to the
+// directories that this cluster has lost. It returns an error if PD's data is lost and no rebuild
+// was requested.
+func (c *Cluster) resume() error {
+	o := c.options
 	earlier, _ := daemon.ReadTopology(filepath.Join(o.Dir, TopologyFile)) // a new cluster has none
-	storesLeft := xslices.Count(earlier.Stores, func(at daemon.NodeAddrs) bool { return hasData(o.Dir, daemon.RoleStore, at.ID) })
-	allLost := storesLeft == 0 && !c.hasPDMajority(o.Dir)
+	isLeft := func(at daemon.NodeAddrs) bool { return hasData(o.Dir, daemon.RoleStore, at.ID) }
+	allLost := !slices.ContainsFunc(earlier.Stores, isLeft) && !c.hasPDMajority()
 	if earlier.Cluster == 0 || allLost {
 		// Nothing is left to resume, so a new cluster starts.
 		if o.rebuilds() {
@@ -30,11 +33,11 @@ func (c *Cluster) resume(o Options) error {
 		return nil
 	}
 	c.Topology.Cluster = earlier.Cluster
-	if err := c.resumePD(o, earlier); err != nil {
+	if err := c.resumePD(earlier); err != nil {
 		return err
 	}
 	for i, at := range earlier.Stores[:min(len(earlier.Stores), len(c.Topology.Stores))] {
-		if err := c.resumeStore(o, &c.Topology.Stores[i], at.ID); err != nil {
+		if err := c.resumeStore(&c.Topology.Stores[i], at.ID); err != nil {
 			return err
 		}
 	}
@@ -48,20 +51,22 @@ func hasData(dir string, role daemon.Role, id uint64) bool {
 	return err == nil
 }
 
-// hasPDMajority reports whether more than half of the PD members have their data directories in
-// dir.
-func (c *Cluster) hasPDMajority(dir string) bool {
+// hasPDMajority reports whether more than half of the PD members have their data directories.
+func (c *Cluster) hasPDMajority() bool {
+	dir := c.options.Dir
 	left := xslices.Count(c.Topology.PD, func(at daemon.NodeAddrs) bool { return hasData(dir, daemon.RolePD, at.ID) })
 	return 2*left > len(c.Topology.PD)
 }
 
-// hasLostData reports whether a member of a resumed PD has no data, so that the others would refuse it.
+// hasLostData reports whether a member of a resumed PD has no data, so that the others would refuse
+// it.
 func (c *Cluster) hasLostData(member uint64) bool {
 	return c.Topology.Cluster != 0 && !c.options.rebuilds() && !hasData(c.options.Dir, daemon.RolePD, member)
 }
 
 // resumePD checks that PD can start. For a rebuild, it moves the members' directories away.
-func (c *Cluster) resumePD(o Options, earlier daemon.Topology) error {
+func (c *Cluster) resumePD(earlier daemon.Topology) error {
+	o := c.options
 	var membersVersion uint64
 	for _, at := range earlier.Stores {
 		// The file is missing while the member list has version 0.
@@ -70,7 +75,7 @@ func (c *Cluster) resumePD(o Options, earlier daemon.Topology) error {
 	}
 	next := pd.NextRebuild(earlier.Cluster, membersVersion)
 	switch {
-	case !o.rebuilds() && c.hasPDMajority(o.Dir):
+	case !o.rebuilds() && c.hasPDMajority():
 		return nil
 	case !o.rebuilds():
 		return fmt.Errorf("PD has lost its data in %s: rebuild it from the stores by adding -rebuild=%s", o.Dir, next)
@@ -78,7 +83,13 @@ func (c *Cluster) resumePD(o Options, earlier daemon.Topology) error {
 		return fmt.Errorf("-rebuild=%s is finished or for another cluster: omit the flag, or use -rebuild=%s if PD's "+
 			"data is lost", o.Rebuild, next)
 	}
-	// The old directories are kept, in case the rebuild was a mistake.
+	return c.movePDAside()
+}
+
+// movePDAside moves the directories of PD's members into a new one. They are kept, in case the
+// rebuild was a mistake.
+func (c *Cluster) movePDAside() error {
+	o := c.options
 	aside := ""
 	for _, at := range c.Topology.PD {
 		name := daemon.RolePD.NodeName(at.ID)
@@ -102,7 +113,8 @@ func (c *Cluster) resumePD(o Options, earlier daemon.Topology) error {
 
 // resumeStore gives the store at the given addresses its earlier ID. If that store has lost its
 // data or was removed, a new store takes its place, on other ports.
-func (c *Cluster) resumeStore(o Options, at *daemon.NodeAddrs, id uint64) error {
+func (c *Cluster) resumeStore(at *daemon.NodeAddrs, id uint64) error {
+	o := c.options
 	name := daemon.RoleStore.NodeName(id)
 	problem := ""
 	switch {

@@ -25,12 +25,13 @@ import (
 // settingsPollInterval is the pause between two attempts to apply the settings.
 const settingsPollInterval = 100 * time.Millisecond
 
-// errVersionNotRaised indicates that the cluster still refuses some requests, such as changes of its
-// settings. Even a new cluster starts at the oldest version, until all nodes have reported to PD.
+// errVersionNotRaised indicates that the cluster still refuses some requests, such as changes of
+// its settings. Even a new cluster starts at the oldest version, until all nodes have reported to
+// PD.
 var errVersionNotRaised = errors.New("PD has not raised the cluster version yet; see `ordeal ctl version`")
 
-// Validate returns an error if a node would reject the overrides, or if they need more stores than a
-// local cluster has.
+// Validate returns an error if a node would reject the overrides, or if they need more stores than
+// a local cluster has.
 func (o Options) Validate() error {
 	if n, _ := strconv.Atoi(o.Overrides[setting.Replicas]); n > nodeCount { // CheckAll reports other errors
 		return fmt.Errorf("%s = %d: want 1 to %d, the number of stores", setting.Replicas, n, nodeCount)
@@ -52,7 +53,8 @@ func (o Options) clusterSettings() setting.Values {
 }
 
 // firstReplicas returns the number of replicas with which PD's members start. Unless the overrides
-// have one, it is that of the last start, because PD may not have stored the cluster's settings yet.
+// have one, it is that of the last start, because PD may not have stored the cluster's settings
+// yet.
 func (c *Cluster) firstReplicas() int64 {
 	var earlier struct {
 		Set daemon.Overrides
@@ -106,8 +108,9 @@ func (c *Cluster) overrides(role daemon.Role) daemon.Overrides {
 	return overrides
 }
 
-// applySettings applies Options.clusterSettings, and adopts the cluster's number of replicas. It tries
-// for progressInterval, because PD may have no leader yet, or may be about to raise the cluster version.
+// applySettings applies Options.clusterSettings, and adopts the cluster's number of replicas. It
+// tries for progressInterval, because PD may have no leader yet, or may be about to raise the
+// cluster version.
 func (c *Cluster) applySettings(remote *live.Remote) error {
 	return remote.Do(cluster.SetupNode, "apply settings", func(p world.Proc) error {
 		deadline := p.Now().Add(progressInterval)
@@ -157,14 +160,14 @@ func (c *Cluster) changeSettings(client *kvclient.Client) error {
 	return nil
 }
 
-// isVersionHeld reports whether an administrator holds the cluster version. It returns false if PD does
-// not respond.
+// isVersionHeld reports whether an administrator holds the cluster version. It returns false if PD
+// does not respond.
 func isVersionHeld(client *kvclient.Client) bool {
 	versions, _ := client.Versions()
 	return versions.GetCluster().GetHeld()
 }
 
-// reportUnapplied tells the user that the given settings were not applied.
+// reportUnapplied prints that the given settings were not applied.
 func (c *Cluster) reportUnapplied(changes setting.Values) {
 	for _, name := range changes.Names() {
 		fmt.Fprintf(c.options.Out, "the cluster keeps its value of %s; `ordeal ctl settings` changes it\n", name)

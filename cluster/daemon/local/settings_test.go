@@ -16,9 +16,9 @@ import (
 // firstMember returns the configuration with which the first PD member of a local cluster starts.
 func firstMember(t *testing.T, o Options) pd.Config {
 	require.NoError(t, o.Validate())
-	c := &Cluster{options: o}
 	o.Host = defaultHost
-	require.NoError(t, c.prepare(o))
+	c := &Cluster{options: o}
+	require.NoError(t, c.prepare())
 	n := Node{Dir: filepath.Join(o.Dir, "pd1"), Settings: c.settings(daemon.RolePD, c.Topology.PD[0])}
 	require.NoError(t, n.writeSettings())
 

@@ -43,7 +43,7 @@ func withRegionAndStore(
 		}
 		r := xslices.Find(all, func(r *pdpb.Region) bool { return r.GetRegion().GetId() == id })
 		if r == nil {
-			return fmt.Errorf("%w: region %d not found", ErrNegative, id)
+			return negativef("region %d not found", id)
 		}
 		return run(inv, r.GetRegion(), store, args[2:])
 	}
@@ -77,7 +77,7 @@ func split(inv *invocation, args []string) error {
 func transferLeader(inv *invocation, r *metapb.Region, store uint64, _ []string) error {
 	to := region.FindPeer(r, store)
 	if to == nil {
-		return fmt.Errorf("%w: region %d has no replica on store %d", ErrNegative, r.GetId(), store)
+		return negativef("region %d has no replica on store %d", r.GetId(), store)
 	}
 	err := inv.kv.TransferLeader(r, to)
 	return inv.confirm(err)
@@ -96,7 +96,7 @@ func addPeer(inv *invocation, r *metapb.Region, store uint64, _ []string) error 
 func removePeer(inv *invocation, r *metapb.Region, store uint64, _ []string) error {
 	peer := region.FindPeer(r, store)
 	if peer == nil {
-		return fmt.Errorf("%w: region %d has no replica on store %d", ErrNegative, r.GetId(), store)
+		return negativef("region %d has no replica on store %d", r.GetId(), store)
 	}
 	return inv.changePeer(r, pdpb.ConfChangeType_RemoveNode, peer)
 }

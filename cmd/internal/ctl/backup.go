@@ -71,7 +71,7 @@ func (inv *invocation) newJob(dir string, report *progress) (*backup.Job, error)
 func (inv *invocation) explainStall(stall backup.Stall, txn bool) string {
 	v, err := inv.status.View(inv.ctx, inv.Topology.PD, "")
 	if err != nil {
-		return "" // the client may not need PD, and its own error tells whether it does
+		return "" // the client may not need PD, and its own error shows whether it does
 	}
 	// An empty key stands for an unbounded end, and must stay empty.
 	boundary := func(key []byte) []byte {

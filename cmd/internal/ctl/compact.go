@@ -66,7 +66,7 @@ func (inv *invocation) selectStores(ids []string) ([]*metapb.Store, error) {
 		}
 		st := xslices.Find(all, func(st *metapb.Store) bool { return st.GetId() == id })
 		if st == nil {
-			return nil, fmt.Errorf("%w: store %d does not exist or was removed", ErrNegative, id)
+			return nil, negativef("store %d does not exist or was removed", id)
 		}
 		chosen = append(chosen, st)
 	}

@@ -49,8 +49,19 @@ type Options struct {
 	Progress io.Writer
 }
 
-// ErrNegative indicates a negative result, such as a missing key or a failed compare-and-swap.
-var ErrNegative = errors.New("no")
+// NegativeError is a negative result, such as a missing key or a failed compare-and-swap.
+type NegativeError struct {
+	// Reason is empty if the subcommand has printed its own explanation.
+	Reason string
+}
+
+// Error implements error.
+func (e *NegativeError) Error() string { return "no: " + e.Reason }
+
+// negativef returns a NegativeError with a formatted reason.
+func negativef(format string, args ...any) error {
+	return &NegativeError{Reason: fmt.Sprintf(format, args...)}
+}
 
 // invocation holds the state of a running command.
 type invocation struct {
@@ -67,7 +78,7 @@ type invocation struct {
 	status *daemon.StatusClient
 }
 
-// Run runs the subcommand in args. A negative result wraps ErrNegative, and harness.IsUsage
+// Run runs the subcommand in args. A negative result wraps a NegativeError, and harness.IsUsage
 // identifies invalid arguments. The subcommand runs as a proc of a real world, because the client
 // of package kvclient requires one. Run returns when it ends, when all members of PD have refused
 // the connection, or shortly after ctx ends.

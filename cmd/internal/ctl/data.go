@@ -8,6 +8,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
+	"ordeal/harness"
 	"ordeal/internal/version"
 	"ordeal/system/mvcc"
 )
@@ -62,7 +63,7 @@ func get(inv *invocation, c cluster.KeyValues, args []string) error {
 		return err
 	}
 	if !found {
-		return fmt.Errorf("%w: key %s not found", ErrNegative, formatBytes([]byte(args[0])))
+		return negativef("key %s not found", formatBytes([]byte(args[0])))
 	}
 	return inv.print(pair{Key: []byte(args[0]), Value: value}, func() { fmt.Fprintln(inv.Out, string(value)) })
 }
@@ -84,15 +85,15 @@ func remove(inv *invocation, c cluster.KeyValues, args []string) error {
 func purge(inv *invocation, args []string) error {
 	key, err := hex.DecodeString(args[0])
 	if err != nil || len(key) == 0 {
-		return fmt.Errorf("invalid key %q: pass it in hexadecimal, as `ordeal ctl doctor` prints it", args[0])
+		return harness.Usagef("invalid key %q: pass it in hexadecimal, as `ordeal ctl doctor` prints it", args[0])
 	}
 	isBroken, err := inv.status.IsKeyBroken(inv.ctx, inv.Topology, key)
 	if err != nil {
 		return err
 	}
 	if !isBroken {
-		return fmt.Errorf("%w: no store reports key %s as broken; to remove an intact key, use `ordeal ctl delete`",
-			ErrNegative, formatBytes(key))
+		return negativef("no store reports key %s as broken; to remove an intact key, use `ordeal ctl delete`",
+			formatBytes(key))
 	}
 	if err := inv.checkMayDeleteRange(); err != nil {
 		return err
@@ -108,8 +109,9 @@ const (
 	versionPollInterval = 100 * time.Millisecond
 )
 
-// checkMayDeleteRange returns an error unless all stores can safely delete a transactional range. During
-// an upgrade, the old builds would delete their parts of the range, and the new ones would refuse.
+// checkMayDeleteRange returns an error unless all stores can safely delete a transactional range.
+// During an upgrade, the old builds would delete their parts of the range, and the new ones would
+// refuse.
 func (inv *invocation) checkMayDeleteRange() error {
 	for end := inv.proc.Now().Add(versionRiseTimeout); ; inv.proc.Sleep(versionPollInterval) {
 		versions, err := inv.kv.Versions()
@@ -171,7 +173,7 @@ func cas(inv *invocation, c cluster.KeyValues, args []string) error {
 	case swapped:
 		return inv.confirm(nil)
 	case !found:
-		return fmt.Errorf("%w: key %s not found", ErrNegative, formatBytes(key))
+		return negativef("key %s not found", formatBytes(key))
 	}
-	return fmt.Errorf("%w: current value is %s", ErrNegative, formatBytes(seen))
+	return negativef("current value is %s", formatBytes(seen))
 }

@@ -20,8 +20,8 @@ const doctorCommand = "doctor"
 // doctor prints the cluster's problems, most severe first. The result is negative if there are any.
 func doctor(inv *invocation, _ []string) error {
 	found, v := inv.status.Diagnose(inv.ctx, inv.Topology, inv.probe)
-	// Without a view, the diagnosis blames PD. If PD answers at its peer addresses, either an election
-	// has just ended, or only its client addresses are wrong.
+	// Without a view, the diagnosis blames PD. If PD answers at its peer addresses, either an
+	// election has just ended, or only its client addresses are wrong.
 	hasLeader := v == nil && inv.hasPDLeader()
 	if hasLeader {
 		found, v = inv.status.Diagnose(inv.ctx, inv.Topology, inv.probe)
@@ -53,7 +53,7 @@ func doctor(inv *invocation, _ []string) error {
 		return err
 	}
 	if len(found) > 0 {
-		return ErrNegative
+		return &NegativeError{}
 	}
 	return nil
 }

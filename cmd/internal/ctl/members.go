@@ -1,7 +1,6 @@
 package ctl
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -67,11 +66,10 @@ func members(inv *invocation, _ []string) error {
 		}
 	}
 	return printTable(inv, views, []any{"member", "role", "clients", "nodes", "versions"},
-		func(v memberView) []any { return []any{memberName(v.ID), v.role(), v.Clients, v.Peers, v.Versions} })
+		func(v memberView) []any {
+			return []any{daemon.RolePD.NodeName(v.ID), v.role(), v.Clients, v.Peers, v.Versions}
+		})
 }
-
-// memberName returns a name such as "pd3". id is the member's number, not its node ID.
-func memberName(id uint64) string { return fmt.Sprintf("%s%d", daemon.RolePD, id) }
 
 // removeMember removes the PD member with the given name (such as pd3) or number.
 func removeMember(inv *invocation, args []string) error {
@@ -85,7 +83,7 @@ func removeMember(inv *invocation, args []string) error {
 	}
 	node := uint64(daemon.PDNode(id))
 	if !slices.Contains(all, node) {
-		return fmt.Errorf("%w: member %s not found", ErrNegative, memberName(id))
+		return negativef("member %s not found", daemon.RolePD.NodeName(id))
 	}
 	err = inv.kv.RemovePDMember(node)
 	return inv.confirm(err)

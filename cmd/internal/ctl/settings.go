@@ -41,7 +41,8 @@ func settings(inv *invocation, args []string) error {
 		return err
 	}
 	if provisional {
-		fmt.Fprintln(inv.Progress, "These values are provisional until the cluster version rises; see `ordeal ctl version`.")
+		fmt.Fprintln(inv.Progress,
+			"These values are provisional until the cluster version rises; see `ordeal ctl version`.")
 	}
 	if len(names) > 0 {
 		maps.DeleteFunc(shown, func(name, _ string) bool { return !slices.Contains(names, name) })
@@ -60,11 +61,12 @@ func checkSettingName(name string) error {
 			return harness.Usagef("%s is a setting of each node: restart the node with -set %[1]s=VALUE", name)
 		}
 	}
-	return harness.Usagef("unknown setting %q %s", name, phrase.SuggestOr(name, valid, "`ordeal ctl settings` lists them"))
+	advice := phrase.SuggestOr(name, valid, "`ordeal ctl settings` lists them")
+	return harness.Usagef("unknown setting %q %s", name, advice)
 }
 
-// settingNotes returns doctor's notes on settings, which do not make a cluster unhealthy. v is nil if PD
-// has no leader.
+// settingNotes returns doctor's notes on settings, which do not make a cluster unhealthy. v is nil
+// if PD has no leader.
 func (inv *invocation) settingNotes(v *daemon.View) []string {
 	if v == nil || v.Rebuilding || v.Outdated {
 		return nil

@@ -1,6 +1,7 @@
-// Command guest runs the clients and the faults of one run of `ordeal test -simulated`. Its argument
-// is the system. Users never install or start it: ordeal builds it for simulated time from the
-// source that ordeal contains. It omits Ordeal's own store, which halves the time of that build.
+// Command guest runs the clients and the faults of one run of `ordeal test -simulated`. Its
+// argument is the system. Users never install or start it: ordeal builds it for simulated time from
+// the source that ordeal contains. It omits Ordeal's own store, which halves the time of that
+// build.
 package main
 
 import (

@@ -23,9 +23,9 @@ var (
 	moduleLine = regexp.MustCompile(`(?m)^module\s+"?([^\s"]+)`)
 )
 
-// mainPackages returns the sorted directories of the main packages below root, as "." or "./PATH". Unlike
-// `go list`, it includes nested modules and needs no Go. It skips whatever it cannot read. Directories
-// that the go command hides, such as _examples, count only if no other has a server.
+// mainPackages returns the sorted directories of the main packages below root, as "." or "./PATH".
+// Unlike `go list`, it includes nested modules and needs no Go. It skips whatever it cannot read.
+// Directories that the go command hides, such as _examples, count only if no other has a server.
 func mainPackages(root string) (dirs []string) {
 	_ = fs.WalkDir(os.DirFS(root), ".", func(file string, entry fs.DirEntry, err error) error {
 		switch {

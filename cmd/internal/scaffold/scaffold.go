@@ -1,5 +1,5 @@
-// Package scaffold generates the ordeal.yaml that `ordeal init` writes: a commented template, in which the
-// key build names the project's Go program. It only reads files, and runs no program.
+// Package scaffold generates the ordeal.yaml that `ordeal init` writes: a commented template, in
+// which the key build names the project's Go program. It only reads files, and runs no program.
 package scaffold
 
 import (
@@ -32,8 +32,8 @@ const (
 type Client string
 
 const (
-	// StockClient is a stock client, whose protocol the user must choose. Until then, the error of the file
-	// lists the protocols.
+	// StockClient is a stock client, whose protocol the user must choose. Until then, the error of
+	// the file lists the protocols.
 	StockClient Client = "{protocol: CHOOSE, port: 7000}"
 	// PythonClient runs client.py.
 	PythonClient Client = "{run: 'python3 client.py $HOST:7000,${others $HOST:7000}'}"
@@ -72,8 +72,8 @@ type document struct {
 	Client Client
 }
 
-// Generate returns the file for the project in dir. If the server may be one of several main packages,
-// the file lists them as comments, and is incomplete until the user chooses one.
+// Generate returns the file for the project in dir. If the server may be one of several main
+// packages, the file lists them as comments, and is incomplete until the user chooses one.
 func Generate(dir string, client Client) (Result, error) {
 	root, err := filepath.Abs(dir)
 	if err != nil {
@@ -89,8 +89,8 @@ func Generate(dir string, client Client) (Result, error) {
 	return Result{Text: text.String(), Notes: doc.Notes}, err
 }
 
-// chooseProgram returns the lines that select the server of the project in the absolute directory root,
-// and notes for the user.
+// chooseProgram returns the lines that select the server of the project in the absolute directory
+// root, and notes for the user.
 func chooseProgram(root string) (lines string, notes []string) {
 	packages := mainPackages(root)
 	for _, dir := range packages {

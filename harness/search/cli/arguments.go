@@ -67,7 +67,8 @@ func (cmd *Command) flagListFor(args []string) FlagList {
 	return cmd.ReplayFlagList()
 }
 
-// unknownLevel returns the error for a name that is neither a level of reads nor an isolation level.
+// unknownLevel returns the error for a name that is neither a level of reads nor an isolation
+// level.
 func unknownLevel(name string) error {
 	valid := []string{"linearizable", "own-writes", "monotonic", "stale", "eventual"}
 	advice := fmt.Sprintf("for reads, want %s; for transactions, want %s", strings.Join(valid, ", "), txn.LevelNames())

@@ -17,8 +17,8 @@ import (
 	"ordeal/nemesis"
 )
 
-// listFamilies prints each fault family with its description and variants. -v describes each variant
-// instead, with examples. -json prints each nemesis.Usage.
+// listFamilies prints each fault family with its description and variants. -v describes each
+// variant instead, with examples. -json prints each nemesis.Usage.
 func (cmd *Command) listFamilies(ctx context.Context) (checker.Verdict, error) {
 	s, err := cmd.probeFaults(ctx)
 	if err != nil {

@@ -106,7 +106,8 @@ func (cmd *Command) defineOutputFlags(fs *flag.FlagSet) {
 	fs.StringVar(&cmd.Out, "out", cmp.Or(cmd.Out, harness.DefaultOut), "output `directory`")
 	DefineFlag(fs, "keep", defaultKeep,
 		"`number` of seeds for which the output of passing runs is kept", Number(&cmd.Keep, 0, SeedsMax))
-	fs.BoolVar(&cmd.Verbose, "v", false, "print a line for each run, tables of faults and states, and details of failures")
+	fs.BoolVar(&cmd.Verbose, "v", false,
+		"print a line for each run, tables of faults and states, and details of failures")
 	fs.BoolVar(&cmd.JSON, "json", false, "print only each run's summary, as one JSON object per line")
 	fs.StringVar(&cmd.JUnit, "junit", "", "write a JUnit report to this `file`")
 }
@@ -166,7 +167,8 @@ func (cmd *Command) SetDefault(name string, value any) {
 }
 
 // CheckFlags checks the parsed flags without building or starting anything. It loads the run that
-// ReplayPath names, records the system's options in Options, and then calls Validate. Open calls it.
+// ReplayPath names, records the system's options in Options, and then calls Validate. Open calls
+// it.
 func (cmd *Command) CheckFlags() error {
 	if err := cmd.checkFlags(); err != nil {
 		return harness.Usagef("%w", err)
@@ -195,8 +197,8 @@ func (cmd *Command) CheckFlags() error {
 	return nil
 }
 
-// Open calls CheckFlags and Prepare. Close must be called unless Open fails. Execute calls Open; other
-// callers need it only if they perform the runs themselves.
+// Open calls CheckFlags and Prepare. Close must be called unless Open fails. Execute calls Open;
+// other callers need it only if they perform the runs themselves.
 func (cmd *Command) Open(ctx context.Context) error {
 	if err := cmd.CheckFlags(); err != nil {
 		return err
@@ -224,7 +226,8 @@ func (cmd *Command) Open(ctx context.Context) error {
 	return nil
 }
 
-// checkPrepared returns a usage error for a flag that does not apply to the system as Prepare has left it.
+// checkPrepared returns a usage error for a flag that does not apply to the system as Prepare has
+// left it.
 func (cmd *Command) checkPrepared() error {
 	if cmd.Repetitions > 1 && !cmd.Wall && cmd.ReplayPath == "" {
 		return harness.Usagef("-repeat does not apply to simulated runs, which are deterministic; use -seeds=%d",

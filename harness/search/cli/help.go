@@ -173,7 +173,8 @@ func (cmd *Command) FlagList() FlagList {
 	return FlagList{FlagSet: cmd.FlagSet, Groups: groups, Short: cmd.ShortHelp}
 }
 
-// ReplayFlagList returns the flags that a replay accepts. The system's flags replace recorded values.
+// ReplayFlagList returns the flags that a replay accepts. The system's flags replace recorded
+// values.
 func (cmd *Command) ReplayFlagList() FlagList {
 	cmd.defineInspectFlags(observingFlags)
 	groups := []FlagGroup{

@@ -128,8 +128,8 @@ func Main(c harness.Config) {
 
 // Main parses the arguments, performs the runs, prints the results and returns the exit code.
 //
-// args excludes the name of the program. It consists of flags, of "replay DIR" or "debug DIR" with flags,
-// of "story DIR [OBJECT]", or of "help", which prints the full help.
+// args excludes the name of the program. It consists of flags, of "replay DIR" or "debug DIR" with
+// flags, of "story DIR [OBJECT]", or of "help", which prints the full help.
 func (cmd *Command) Main(args []string) int {
 	if slices.Equal(args, []string{"help"}) {
 		cmd.printHelp(cmd.FlagList(), true /* full */)
@@ -155,8 +155,8 @@ func (cmd *Command) printHelp(list FlagList, full bool) {
 }
 
 // Execute does what the parsed flags request, and prints the results. Once the job has run, the
-// error is an Exit with the code of its verdict. The first SIGINT or SIGTERM cancels the job's context,
-// so that the job can still report its results.
+// error is an Exit with the code of its verdict. The first SIGINT or SIGTERM cancels the job's
+// context, so that the job can still report its results.
 func (cmd *Command) Execute() (err error) {
 	defer harness.RecoverInternal(&err)
 	ctx := context.Background()

@@ -28,12 +28,12 @@ func (cmd *Command) defineInspectFlags(names []string) {
 	all.Func("print", "print values whenever a node reaches a line, without changing the run; the `statement` is "+
 		"'FILE:LINE EXPRESSION, ... [if CONDITION]'; may be repeated; requires Delve",
 		func(text string) error {
-			print, err := delve.ParsePrint(text)
-			f.Prints = append(f.Prints, print)
+			statement, err := delve.ParsePrint(text)
+			f.Prints = append(f.Prints, statement)
 			return err
 		})
-	all.StringVar(&f.At, "at", "", "`moment` at which to begin: the number of a step of the report, a time such as 11.3s, or "+
-		search.AtFailure)
+	all.StringVar(&f.At, "at", "",
+		"`moment` at which to begin: the number of a step of the report, a time such as 11.3s, or "+search.AtFailure)
 	all.StringVar(&f.Node, "node", "", "`name` of the node to debug; the default is the one that the step concerns")
 	all.StringVar(&f.BreakAt, "break", "", "continue from that moment until the node reaches this `location`, "+
 		"which is FILE:LINE or a function")

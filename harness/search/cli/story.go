@@ -14,13 +14,16 @@ import (
 // storyCommand is the command that calls PrintStory.
 const storyCommand = "story"
 
-// PrintStory prints the story of an object of a failed run; see report.WriteStory. args holds the run's
-// directory, and optionally the object. Every error is a usage error.
+// PrintStory prints the story of an object of a failed run; see report.WriteStory. args holds the
+// run's directory, and optionally the object. Every error is a usage error.
 func PrintStory(w io.Writer, console *search.Console, args []string) error {
 	if len(args) == 0 || len(args) > 2 {
 		return harness.Usagef("story takes a run directory, and optionally an object; got %d arguments", len(args))
 	}
-	dir, object := args[0], append(args[1:], "")[0]
+	dir, object := args[0], ""
+	if len(args) > 1 {
+		object = args[1]
+	}
 	s, err := harness.ReadSummary(dir)
 	if err != nil {
 		return err
@@ -40,7 +43,8 @@ func PrintStory(w io.Writer, console *search.Console, args []string) error {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return harness.Usagef("%s: %w", dir, err)
 	case len(messages) == harness.MessagesMax:
-		console.Line("the story lacks the messages before %.3f s, because there were too many", messages[0].Sent.Seconds())
+		console.Line("the story lacks the messages before %.3f s, because there were too many",
+			messages[0].Sent.Seconds())
 	}
 	if err := report.WriteStory(w, page, messages, object); err != nil {
 		return harness.Usagef("%w", err)

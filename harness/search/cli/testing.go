@@ -25,9 +25,10 @@ const flagsVariable = "ORDEAL_FLAGS"
 const testShrinkBudget = 5 * time.Second
 
 // Test performs a search in which each run is a subtest: `go test -run 'TestStore/seed=7$'` repeats
-// one. A run that is not OK leaves its files below out/TESTNAME in the package's directory, and fails
-// its subtest unless its failure is known or documented. The first finding is shrunk for a few seconds.
-// The cases in the package's testdata/cases run first, each as a subtest such as "case=lost-write".
+// one. A run that is not OK leaves its files below out/TESTNAME in the package's directory, and
+// fails its subtest unless its failure is known or documented. The first finding is shrunk for a
+// few seconds. The cases in the package's testdata/cases run first, each as a subtest such as
+// "case=lost-write".
 //
 // The flags in the environment variable ORDEAL_FLAGS override c and seeds. They are split at white
 // space, without quoting, and -json and -junit are rejected.

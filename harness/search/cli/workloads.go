@@ -16,9 +16,9 @@ import (
 // allWorkloads is the value of -workload that selects every workload that the system supports.
 const allWorkloads = "all"
 
-// OmitUnsupported removes the workloads whose calls the client lacks from -workload=all. It performs
-// a minimal run, because the client may exist only while the system runs. A searcher with a Prepare or
-// an Executor must call it itself, unless it knows the workloads by other means.
+// OmitUnsupported removes the workloads whose calls the client lacks from -workload=all. It
+// performs a minimal run, because the client may exist only while the system runs. A searcher with
+// a Prepare or an Executor must call it itself, unless it knows the workloads by other means.
 func (cmd *Command) OmitUnsupported(ctx context.Context) error {
 	if cmd.Workload != allWorkloads || cmd.ReplayPath != "" || cmd.Nemesis == ListValue {
 		return nil
