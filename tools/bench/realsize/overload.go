@@ -20,11 +20,8 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// The figures of overloads that have limits.
-var (
-	unreadMemory   = metric{name: "peak memory of a store, MiB", atMost: 0.2, relative: true}
-	overloadMemory = metric{name: "peak memory of a store, MiB", atMost: 0.5, relative: true}
-)
+// overloadMemory is the figure of an overload that has a limit.
+var overloadMemory = metric{name: "peak memory of a store, MiB", atMost: costRatioMax, relative: true}
 
 const (
 	// unreadGets is the number of gets whose responses are not read.
@@ -73,7 +70,7 @@ func (e *experiment) unread(ctx context.Context) error {
 
 	_, otherErr := e.scanTxn(ctx, key(0), nil, 1 /* limit */)
 	used, usageErr := usageOf(e.stores)
-	e.record(unreadMemory, used.peakBytes/mib)
+	e.record(overloadMemory, used.peakBytes/mib)
 	first := &tikvpb.BatchCommandsResponse{}
 	if err := errors.Join(otherErr, usageErr, stream.RecvMsg(first)); err != nil {
 		return err

@@ -20,6 +20,10 @@ func progress(format string, args ...any) {
 	fmt.Fprintf(os.Stderr, "%5.0f s  %s\n", time.Since(started).Seconds(), fmt.Sprintf(format, args...))
 }
 
+// costRatioMax is the highest acceptable ratio of a cost to that of the baseline. It is generous,
+// because each side runs only once.
+const costRatioMax = 1.5
+
 // metric names a figure, and may limit it. A limit of 0 means none.
 type metric struct {
 	name            string

@@ -54,7 +54,7 @@ var (
 	bytesSent    = metric{name: "bytes sent / minimum", atMost: 1.25}
 	peakMemory   = metric{name: "peak memory of a new store, MiB", atMost: 240}
 	movesLatency = metric{name: "p99 with moves / without", atMost: 3}
-	diskWrites   = metric{name: "disk writes / bytes loaded", atMost: 0.6, relative: true}
+	diskWrites   = metric{name: "disk writes / bytes loaded", atMost: costRatioMax, relative: true}
 	putRate      = metric{name: "puts/s", atLeast: rateRatioMin, relative: true}
 	getRate      = metric{name: "gets/s", atLeast: rateRatioMin, relative: true}
 	txnRate      = metric{name: "transactions/s", atLeast: rateRatioMin, relative: true}

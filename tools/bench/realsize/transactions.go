@@ -16,8 +16,8 @@ import (
 
 // The figures of transactions that have limits.
 var (
-	firstScan     = metric{name: "first scan, ms", atMost: 0.1, relative: true}
-	laterScan     = metric{name: "median of later scans, ms", atMost: 0.1, relative: true}
+	firstScan     = metric{name: "first scan, ms", atMost: costRatioMax, relative: true}
+	laterScan     = metric{name: "median of later scans, ms", atMost: costRatioMax, relative: true}
 	readsBeside   = metric{name: "p99 of reads with scans / without", atMost: 5}
 	txnDiskWrites = metric{name: "disk writes / bytes loaded", atMost: 4}
 )
