@@ -116,12 +116,12 @@ func (rec *record) countChanges() (observed, unobserved map[world.ChangeKind]int
 	return observed, unobserved
 }
 
-// ChangeCounts is like [FaultCounts], for the sum of a Summary.Changes and a Summary.Unobserved. It omits
-// the kinds that the runs could not have had.
-func ChangeCounts(observed, unobserved map[world.ChangeKind]int) (counts []report.Count) {
+// ChangeCounts returns the numbers of the observed and unobserved changes together. It omits the kinds
+// that the runs could not have had.
+func (u UnderLoad) ChangeCounts() (counts []report.Count) {
 	for _, kind := range countedKinds {
-		if n, isPossible := observed[kind]; isPossible {
-			counts = append(counts, report.Count{N: n + unobserved[kind], One: string(kind), Many: string(kind) + "s"})
+		if n, isPossible := u.Changes[kind]; isPossible {
+			counts = append(counts, report.Count{N: n + u.Unobserved[kind], One: string(kind), Many: string(kind) + "s"})
 		}
 	}
 	return counts

@@ -129,7 +129,7 @@ func TestFaultsAffectOnlyTheirClient(t *testing.T) {
 			Duration: time.Second,
 			Knobs:    workloads.Knobs{ThinkMax: 10 * time.Millisecond},
 			Schedule: "+0.2s for 0.5s " + fault,
-			Out:      t.TempDir(),
+			Files:    harness.Files{Out: t.TempDir()},
 		})
 		require.NoError(t, err)
 		require.Equal(t, checker.OK, s.Verdict, "%s: %v", fault, s.Reasons)

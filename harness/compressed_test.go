@@ -38,7 +38,12 @@ func TestOnlyPassingRunsAreCompressed(t *testing.T) {
 		suffix  string
 	}{{verdict: checker.OK, suffix: harness.CompressedSuffix}, {verdict: checker.FAIL}} {
 		system := abruptLogger{toy: toy{AnyReads: c.verdict == checker.FAIL}, t: t}
-		s, err := harness.Run(harness.Config{System: system, Nemesis: "partition", Duration: time.Second, Out: out, Compact: true})
+		s, err := harness.Run(harness.Config{
+			System:   system,
+			Nemesis:  "partition",
+			Duration: time.Second,
+			Files:    harness.Files{Out: out, Compact: true},
+		})
 		require.NoError(t, err)
 		require.Equal(t, c.verdict, s.Verdict)
 		for _, name := range []string{harness.HistoryFile, harness.EventsFile} {

@@ -18,14 +18,21 @@ import (
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
-	"ordeal/world/sim"
 )
 
-// Config describes one run. Only System is required. Its JSON form, which summary.json contains,
-// determines a simulated run.
+// Config describes one run. Only System is required.
+//
+// Its own fields determine what happens in the run. [Observers] and [Files] only determine what is
+// reported of it. The JSON form, which summary.json contains, suffices to repeat a simulated run.
 type Config struct {
 	// System is restarted from scratch by each run.
 	System System `json:"-"`
+	// Subject names the system in summaries and reports. It does not affect the run.
+	Subject Subject `json:"-"`
+	// Wall selects real time, which is not deterministic. System must then provide its own nodes,
+	// such as processes, and implement target.Target.
+	Wall bool `json:"-"`
+
 	// Options maps the names of the system's non-default flags to their values. A Searcher fills it
 	// in, and sets the flags from it to replay a run.
 	Options map[string]string `json:"options,omitempty"`
@@ -77,69 +84,70 @@ type Config struct {
 	CutAt world.Time `json:"cut_at_ns,omitempty"`
 	// Unprobed omits the probes of the healed system, whose check then counts as not exercised.
 	Unprobed bool `json:"unprobed,omitempty"`
-	// Known lists known failures. A run with only such failures is still a FAIL, but its cause
-	// has known.StatusKnown.
-	Known []known.Rule `json:"rules,omitempty"`
-	// Refuted names the failures that are not documented, because they have also occurred without
-	// their Excuse. Like Known, it does not affect the trace.
-	Refuted []string `json:"refuted,omitempty"`
-	// ListUsages fills Summary.Usages. It does not affect the trace.
-	ListUsages bool `json:"list_usages,omitempty"`
-	// Observe fills Summary.Moments if a simulated run fails. It does not affect the trace.
-	Observe bool `json:"observe,omitempty"`
-	// ListMessages fills Summary.Messages in a simulated world of actors. It does not affect the trace.
-	ListMessages bool `json:"list_messages,omitempty"`
 	// StartTimeout is how long the system may take to become ready; 0 selects DefaultStartTimeout.
 	// If it exceeds RecoveryTimeout, it also replaces that, because a recovery restarts nodes.
 	StartTimeout time.Duration `json:"start_timeout_ns,omitempty"`
 	// Election, unless it is 0, is the measured election time of a server that declares none. It sets
 	// the pace of the faults.
 	Election time.Duration `json:"election_ns,omitempty"`
+	// Prevention is the Excuse.Flag of a control run, or "". The Executor must apply it.
+	Prevention string `json:"-"`
 
-	// Subject names the system in summaries and reports. It does not affect the run.
-	Subject Subject `json:"-"`
-	// Wall selects real time, which is not deterministic. System must then provide its own nodes,
-	// such as processes, and implement target.Target.
-	Wall bool `json:"-"`
-	// Net sets the latencies of the simulated network; the zero value selects sim.ReliableNet. Only the
-	// faults of the plan may lose, duplicate or reorder messages.
-	Net sim.NetConfig `json:"-"`
-	// Disk configures the simulated disks; the zero value selects their defaults.
-	Disk sim.DiskConfig `json:"-"`
+	Observers
+	Files `json:"-"`
+}
 
+// Observers holds the part of a Config that classifies the failures of a run, or collects more
+// evidence about it. None of it affects the trace, so a replay may observe more than the original.
+type Observers struct {
+	// Known lists known failures. A run with only such failures is still a FAIL, but its cause
+	// has known.StatusKnown.
+	Known []known.Rule `json:"rules,omitempty"`
+	// Refuted names the failures that are not documented, because they have also occurred without
+	// their Excuse.
+	Refuted []string `json:"refuted,omitempty"`
 	// ConfirmExcuses tests each Excuse of a simulated run with a control run. It is not set in
 	// Summary.Config, so replays and shrinking inherit Refuted and perform no control runs.
 	ConfirmExcuses bool `json:"-"`
-	// Prevention is the Excuse.Flag of a control run, or "". The Executor must apply it.
-	Prevention string `json:"-"`
 	// LoadKnown, if not nil, is called after the system has stopped, and may set Known, Refuted and
 	// Subject.
 	LoadKnown func(*Config) error `json:"-"`
 
-	// Out is the directory for the run's files; "" writes none. It must be missing, empty, or the
-	// directory of an earlier run, whose files are replaced.
-	Out string `json:"-"`
-	// FailedOnly removes the directory if the verdict is OK.
-	FailedOnly bool `json:"-"`
-	// Compact saves space if a simulated run is OK: HistoryFile and Testbed.Events are compressed,
-	// SummaryFile is not indented, and the report is brief.
-	Compact bool `json:"-"`
-	// DeferReport writes the data of the report but does not render it. The caller completes the
-	// data with UpdateReport.
-	DeferReport bool `json:"-"`
-	// Trace names a file that receives a line for every event of the simulated world; "" for none.
-	Trace string `json:"-"`
+	// ListUsages fills Summary.Usages.
+	ListUsages bool `json:"list_usages,omitempty"`
+	// Observe fills Summary.Moments if a simulated run fails.
+	Observe bool `json:"observe,omitempty"`
+	// ListMessages fills Summary.Messages in a simulated world of actors.
+	ListMessages bool `json:"list_messages,omitempty"`
 	// Inspection, if not nil, makes a simulated run collect more evidence.
 	Inspection *Inspection `json:"-"`
-	// DataDir, if not "", is the Testbed.Dir of a run in real time. The run creates it, but leaves it to the
-	// caller to keep or remove the files.
-	DataDir string `json:"-"`
-	// Replay is the command that repeats the run, for its report. A Searcher sets it.
-	Replay string `json:"-"`
-	// Program is the command without flags, for the run's issue. A Runner sets it.
-	Program string `json:"-"`
 	// OnProgress, if not nil, is called several times per second of the run's clock.
 	OnProgress func(Progress) `json:"-"`
+}
+
+// Files holds the part of a Config that specifies which files a run writes, and where. It does not
+// affect the trace. The zero value writes none.
+type Files struct {
+	// Out is the directory for the run's files; "" writes none. It must be missing, empty, or the
+	// directory of an earlier run, whose files are replaced.
+	Out string
+	// FailedOnly removes the directory if the verdict is OK.
+	FailedOnly bool
+	// Compact saves space if a simulated run is OK: HistoryFile and Testbed.Events are compressed,
+	// SummaryFile is not indented, and the report is brief.
+	Compact bool
+	// DeferReport writes the data of the report but does not render it. The caller completes the
+	// data with UpdateReport.
+	DeferReport bool
+	// Trace names a file that receives a line for every event of the simulated world; "" for none.
+	Trace string
+	// DataDir, if not "", is the Testbed.Dir of a run in real time. The run creates it, but leaves it to the
+	// caller to keep or remove the files.
+	DataDir string
+	// Replay is the command that repeats the run, for its report. A Searcher sets it.
+	Replay string
+	// Program is the command without flags, for the run's issue. A Runner sets it.
+	Program string
 }
 
 // Subject identifies the system under test.
@@ -204,9 +212,7 @@ func (c Config) recoveryLimit() time.Duration { return max(RecoveryTimeout, c.St
 
 // WithoutFiles returns the configuration of a run that writes nothing.
 func (c Config) WithoutFiles() Config {
-	c.Out = ""
-	c.Trace = ""
-	c.Replay = ""
+	c.Files = Files{}
 	c.OnProgress = nil
 	return c
 }

@@ -20,7 +20,12 @@ import (
 func TestDirectoryHoldsOneRun(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
-	cfg := harness.Config{System: toy{AnyReads: true}, Nemesis: "partition", Duration: time.Second, Out: out}
+	cfg := harness.Config{
+		System:   toy{AnyReads: true},
+		Nemesis:  "partition",
+		Duration: time.Second,
+		Files:    harness.Files{Out: out},
+	}
 	r, err := harness.Run(cfg)
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, r.Verdict)
@@ -39,7 +44,12 @@ func TestDirectoryHoldsOneRun(t *testing.T) {
 
 func TestOnlyRunDirectoriesAreReplaced(t *testing.T) {
 	t.Parallel()
-	c := harness.Config{System: toy{}, Nemesis: "none", Duration: 100 * time.Millisecond, Out: t.TempDir()}
+	c := harness.Config{
+		System:   toy{},
+		Nemesis:  "none",
+		Duration: 100 * time.Millisecond,
+		Files:    harness.Files{Out: t.TempDir()},
+	}
 	run := func() error {
 		_, err := harness.Run(c)
 		return err
@@ -98,7 +108,7 @@ func TestCorruptRunDirectories(t *testing.T) {
 
 func TestReportCountsSkippedFaults(t *testing.T) {
 	t.Parallel()
-	c := harness.Config{System: toy{}, Duration: time.Second, Clients: 1, Out: t.TempDir()}
+	c := harness.Config{System: toy{}, Duration: time.Second, Clients: 1, Files: harness.Files{Out: t.TempDir()}}
 	s, err := harness.Run(c.WithSchedule("+0.1s for 0.5s kill store(2)\n+0.2s for 0.1s pause store(2)"))
 	require.NoError(t, err)
 	require.Contains(t, s.String(), "1 of 1 faults took effect")
@@ -114,7 +124,7 @@ func TestUpdateReport(t *testing.T) {
 		System:   toy{AnyReads: true},
 		Nemesis:  "partition",
 		Duration: time.Second,
-		Out:      dir,
+		Files:    harness.Files{Out: dir},
 	})
 	require.NoError(t, err)
 	read := func() string {
@@ -136,11 +146,10 @@ func TestDeferredReportOfPassingRun(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	_, err := harness.Run(harness.Config{
-		System:      toy{},
-		Nemesis:     "none",
-		Duration:    time.Second,
-		Out:         dir,
-		DeferReport: true,
+		System:   toy{},
+		Nemesis:  "none",
+		Duration: time.Second,
+		Files:    harness.Files{Out: dir, DeferReport: true},
 	})
 	require.NoError(t, err)
 	require.NoFileExists(t, filepath.Join(dir, harness.ReportFile))

@@ -116,7 +116,7 @@ func TestSilentNodeIsViolation(t *testing.T) {
 func TestDueChecksAreSaved(t *testing.T) {
 	t.Parallel()
 	out := filepath.Join(t.TempDir(), "run")
-	runWithFlaw(t, "comparison", harness.Config{Out: out})
+	runWithFlaw(t, "comparison", harness.Config{Files: harness.Files{Out: out}})
 	saved, err := harness.ReadSummary(out)
 	require.NoError(t, err)
 	require.Contains(t, saved.Due, checker.DueCheck{Name: "comparison", State: checker.Unfinished, Reason: "out of luck"})

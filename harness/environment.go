@@ -33,7 +33,8 @@ type Configurer interface {
 
 // Parameters holds the choices of a run that a Configurer may replace.
 type Parameters struct {
-	// World configures the simulated world.
+	// World configures the simulated world. Its network may only have latencies, because only the faults
+	// of the plan may lose, duplicate or reorder messages.
 	World sim.Config
 	// NodeIDs must not overlap with the IDs of the system's nodes.
 	NodeIDs NodeIDs
@@ -89,7 +90,7 @@ func (c Config) parameters() Parameters {
 		faultSeed = WorkloadSeed(c.Seed, c.Workload)
 	}
 	p := Parameters{
-		World:     sim.Config{Seed: WorldSeed(c.Seed, c.SecondSeed), Net: c.Net, Disk: c.Disk},
+		World:     sim.Config{Seed: WorldSeed(c.Seed, c.SecondSeed)},
 		NodeIDs:   defaultNodeIDs,
 		Knobs:     c.Knobs,
 		FaultRand: rand.New(rand.NewPCG(faultSeed, scheduleStream)),

@@ -22,7 +22,12 @@ import (
 func TestInspectionAddsMessagesAndKeepsTheTrace(t *testing.T) {
 	t.Parallel()
 	dir, replayDir := t.TempDir(), t.TempDir()
-	c := harness.Config{System: toy{AnyReads: true}, Nemesis: "partition", Duration: 3 * time.Second, Out: dir}
+	c := harness.Config{
+		System:   toy{AnyReads: true},
+		Nemesis:  "partition",
+		Duration: 3 * time.Second,
+		Files:    harness.Files{Out: dir},
+	}
 	recorded, err := harness.Run(c)
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, recorded.Verdict)

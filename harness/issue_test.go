@@ -15,7 +15,9 @@ import (
 func TestIssueOfADeadProcess(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := Config{Out: dir, Program: "ordeal test " + filepath.Join(dir, "db", "ordeal.yaml")}.WithDefaults()
+	c := Config{
+		Files: Files{Out: dir, Program: "ordeal test " + filepath.Join(dir, "db", "ordeal.yaml")},
+	}.WithDefaults()
 	sum := Unfinished(checker.FAIL, "the worker died in "+dir)
 	sum.Schedule = "then race seed(3)\n  +0s for 1s kill all\n"
 	require.NoError(t, Runner{}.Record(c, sum))
@@ -33,7 +35,7 @@ func TestIssueOfADeadProcess(t *testing.T) {
 // steps of the shrunk run and keeps its own seed.
 func TestIssueFollowsShrinking(t *testing.T) {
 	t.Parallel()
-	c := Config{Out: t.TempDir(), Program: "ordeal run", Seed: 7}.WithDefaults()
+	c := Config{Files: Files{Out: t.TempDir(), Program: "ordeal run"}, Seed: 7}.WithDefaults()
 	read := func(name string) string {
 		text, err := os.ReadFile(filepath.Join(c.Out, name))
 		require.NoError(t, err)

@@ -55,7 +55,7 @@ func TestUnknownFailureHeadsTheRun(t *testing.T) {
 			rules = append(rules, known.Rule{Pattern: pattern})
 		}
 		s, err := harness.Run(harness.Config{System: &twiceBroken{documented: c.documented}, Nemesis: "none",
-			Duration: 100 * time.Millisecond, Known: rules})
+			Duration: 100 * time.Millisecond, Observers: harness.Observers{Known: rules}})
 		require.NoError(t, err)
 		require.Equal(t, checker.FAIL, s.Verdict)
 		require.Equal(t, c.kind, s.Kind, c)
@@ -110,7 +110,9 @@ func TestKnownIncidentDoesNotHideLaterOne(t *testing.T) {
 			System:   repeatingSystem{minimalSystem: &minimalSystem{}, messages: messages},
 			Nemesis:  "none",
 			Duration: 10 * time.Millisecond,
-			Known:    []known.Rule{{Check: known.List{"wrong result"}, Message: "of Range"}},
+			Observers: harness.Observers{
+				Known: []known.Rule{{Check: known.List{"wrong result"}, Message: "of Range"}},
+			},
 		})
 		require.NoError(t, err)
 		return s
@@ -164,7 +166,12 @@ func TestControlRunRefutesAnExcuse(t *testing.T) {
 		{status: known.StatusNew, reason: "no excuse (loss): the failure also occurs without kill", runs: 3},
 	} {
 		system := &excusing{needsFault: c.needsFault}
-		config := harness.Config{System: system, Duration: time.Second / 2, Clients: 1, Out: t.TempDir()}
+		config := harness.Config{
+			System:   system,
+			Duration: time.Second / 2,
+			Clients:  1,
+			Files:    harness.Files{Out: t.TempDir()},
+		}
 		s, err := harness.Run(config.WithSchedule("+0.1s for 0.1s kill store(2)"))
 		require.NoError(t, err)
 		stored, err := harness.ReadSummary(config.Out)

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -21,6 +22,52 @@ const (
 	// shutdownFamily counts the faults that have stopped nodes gracefully.
 	shutdownFamily = "shutdown"
 )
+
+// UnderLoad counts the faults and the changes that have happened while the clients ran, in one run or
+// in several. A fault that meets no request and no change has tested little.
+type UnderLoad struct {
+	// Changes counts the changes to the cluster that clients have observed, by kind.
+	// A change is observed if operations on its keys were invoked shortly before and shortly after it took
+	// effect, and have succeeded. That means 250 ms, or half of a real server's election time if that is
+	// longer. A kind is absent unless the run could have had it.
+	Changes map[world.ChangeKind]int `json:"changes,omitempty"`
+	// Unobserved counts the other changes during the workload. Those that no fault has requested are
+	// known only of a system that implements target.ChangeFeed.
+	Unobserved map[world.ChangeKind]int `json:"unobserved_changes,omitempty"`
+	// LeaderChanges counts the changes of leader since the clients started. It is nil if there were none,
+	// and none could be expected or seen.
+	LeaderChanges *int `json:"leader_changes,omitempty"`
+	// Overlaps counts the faults during the workload, and the changes that they have met, by family and for
+	// AnyFamily. Requests for changes are no such faults.
+	Overlaps map[string]Overlap `json:"overlaps,omitempty"`
+}
+
+// Add adds the counts of other, and keeps no reference to it.
+func (u *UnderLoad) Add(other UnderLoad) {
+	u.Changes = addChanges(u.Changes, other.Changes)
+	u.Unobserved = addChanges(u.Unobserved, other.Unobserved)
+	if other.LeaderChanges != nil {
+		u.LeaderChanges = new(*cmp.Or(u.LeaderChanges, new(0)) + *other.LeaderChanges)
+	}
+	for _, family := range slices.Sorted(maps.Keys(other.Overlaps)) {
+		if u.Overlaps == nil {
+			u.Overlaps = map[string]Overlap{}
+		}
+		sum, o := u.Overlaps[family], other.Overlaps[family]
+		u.Overlaps[family] = Overlap{Faults: sum.Faults + o.Faults, Changes: addChanges(sum.Changes, o.Changes)}
+	}
+}
+
+// addChanges adds counts to sum, which may be nil, and returns it.
+func addChanges(sum, counts map[world.ChangeKind]int) map[world.ChangeKind]int {
+	for _, kind := range slices.Sorted(maps.Keys(counts)) {
+		if sum == nil {
+			sum = map[world.ChangeKind]int{}
+		}
+		sum[kind] += counts[kind]
+	}
+	return sum
+}
 
 // Overlap counts the changes that the faults of one family have met. A fault meets a change if it impairs
 // a node of the change's region, or a link of that node, between the start of the change and its effect.
@@ -120,10 +167,10 @@ func countedFamily(f world.FaultRecord) string {
 	return f.Kind
 }
 
-// FaultCounts returns the numbers of partitions, of crashes and of all other faults in a Summary.Overlaps, or
-// in the sum of several. The terminal and all pages show these counts. others names the families of the
-// other faults, the most frequent first.
-func FaultCounts(overlaps map[string]Overlap) (counts []report.Count, others []string) {
+// FaultCounts returns the numbers of partitions, of crashes and of all other faults, as the terminal and
+// all pages show them. others names the families of the other faults, the most frequent first.
+func (u UnderLoad) FaultCounts() (counts []report.Count, others []string) {
+	overlaps := u.Overlaps
 	partitions, crashes := overlaps[partitionFamily].Faults, overlaps[crashFamily].Faults
 	counts = []report.Count{
 		{N: partitions, One: "partition", Many: "partitions"},

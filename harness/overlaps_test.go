@@ -47,7 +47,7 @@ func TestEachCrashOfANodeCounts(t *testing.T) {
 +0.4s for 0.1s pause store(2)
 +0.6s for 0.1s kill client(0)`))
 	require.NoError(t, err)
-	counts, others := harness.FaultCounts(s.Overlaps)
+	counts, others := s.FaultCounts()
 	require.Equal(t, "[0 partitions 4 crashes 1 other fault]", fmt.Sprint(counts), "the pause is skipped")
 	require.Equal(t, []string{"kill/client"}, others)
 }

@@ -188,7 +188,7 @@ func healPartially(t *testing.T, system *replicated, out string) *harness.Summar
 		Clients:  3,
 		Duration: 100 * time.Millisecond,
 		Schedule: "then partial-healing seed(1) nemesis(kill,transfer-leader)",
-		Out:      out,
+		Files:    harness.Files{Out: out},
 	})
 	require.NoError(t, err)
 	return s

@@ -62,7 +62,7 @@ func TestCrashLoopShowsTheFaultsBeforeIt(t *testing.T) {
 		{At: 2 * second, Text: "n2 started"},
 		{At: 3 * second, Text: "n2 exited"},
 	}}
-	c := harness.Config{System: system, Duration: 6 * time.Second, Clients: 1, Out: t.TempDir()}
+	c := harness.Config{System: system, Duration: 6 * time.Second, Clients: 1, Files: harness.Files{Out: t.TempDir()}}
 	r, err := harness.Run(c.WithSchedule("+1s for 1s kill store(2)\n+5s for 1s kill store(3)"))
 	require.NoError(t, err)
 	require.Equal(t, known.KindFailedStart, r.Kind)

@@ -72,9 +72,14 @@ func (res *results) completePage(sum *Summary) report.Data {
 		page.Warnings = append(slices.Clone(page.Warnings), warning)
 	}
 	page.NeedsNoFault = len(res.triage.Violations()) > 0 && res.record.hadNoFaults()
+	page.Facts = []report.Fact{
+		{Name: "flags", Text: strings.Join(sum.Config.Args(), " ")},
+		{Name: "excused", Text: FormatCounts(sum.Excused)},
+	}
 	if res.record.hadClients() {
-		page.FaultCounts, _ = FaultCounts(sum.Overlaps)
-		page.ChangeCounts = ChangeCounts(sum.Changes, sum.Unobserved)
+		page.FaultCounts, _ = sum.FaultCounts()
+		changes := xslices.Join(sum.ChangeCounts(), ", ", report.Count.String)
+		page.Facts = append(page.Facts, report.Fact{Name: "changes under load", Text: changes})
 	}
 	if sum.HasOnlyKnownFailures() {
 		page.Outcome = sum.Outcome()
@@ -87,7 +92,6 @@ func (res *results) completePage(sum *Summary) report.Data {
 	page.Advice = sum.Advice()
 	page.Brief = res.cfg.isCompact(sum.Verdict)
 	page.Seed = res.cfg.Seed
-	page.Flags = strings.Join(sum.Config.Args(), " ")
 	page.Replay = res.cfg.Replay
 	page.Reproduction = sum.Config.Reproduction()
 	page.Nodes = res.env.serverNodes(page.Faults)
@@ -136,7 +140,6 @@ func (res *results) page() report.Data {
 		Checked:      res.verdict.checkCounts(),
 		Virtual:      res.env.Now().Sub(0),
 		History:      t.history,
-		Excused:      FormatCounts(res.verdict.excused),
 		Linearizable: t.Load.HasClients() && res.verdict.histories.guaranteeOf(t.Load) == linearizable,
 	}
 	if len(d.Violations) > 0 {

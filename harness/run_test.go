@@ -18,7 +18,12 @@ func TestToy(t *testing.T) {
 	t.Parallel()
 	const d = 3 * time.Second
 	out := filepath.Join(t.TempDir(), "run")
-	r, err := harness.Run(harness.Config{System: toy{AnyReads: true}, Nemesis: "partition", Duration: d, Out: out})
+	r, err := harness.Run(harness.Config{
+		System:   toy{AnyReads: true},
+		Nemesis:  "partition",
+		Duration: d,
+		Files:    harness.Files{Out: out},
+	})
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, r.Verdict, "%v", r.Reasons)
 	t.Log(r.Err(), r.Ops, r.TraceHash)

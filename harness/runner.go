@@ -8,7 +8,6 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -151,7 +150,6 @@ func (r Runner) Record(c Config, s *Summary) error {
 	s.Program = r.Name
 	s.Replay = r.replayCommand(c)
 	s.Revision = cmp.Or(s.Revision, Revision())
-	s.Go = runtime.Version()
 	if s.Kind == "" && s.Verdict != checker.OK {
 		s.Kind = known.KindUnfinished
 	}
@@ -323,10 +321,7 @@ func (r Runner) confirmExcuses(ctx context.Context, s *Summary) (*Summary, error
 // runControl repeats the run s without the conditions of an excuse, and returns its failures. It
 // writes no files. An INCONCLUSIVE run is an error.
 func (r Runner) runControl(ctx context.Context, s *Summary, e *known.Excuse) ([]known.Failure, error) {
-	c := s.Config
-	c.Out = ""
-	c.Trace = ""
-	c.OnProgress = nil
+	c := s.Config.WithoutFiles()
 	c.Prevention = e.Flag
 	if len(e.Without) > 0 {
 		plan, err := nemesis.ParsePlan(s.Schedule)

@@ -33,7 +33,10 @@ func runWithControl(ctx context.Context, t *testing.T, control executorFunc) (s 
 		s := &Summary{Verdict: checker.FAIL, Kind: "loss", Failures: findings, Schedule: "+1s for 1s kill all"}
 		return s, writeReportData(c.Out, report.Data{Verdict: checker.FAIL, History: new(checker.History)})
 	})
-	c := Config{Out: t.TempDir(), Trace: "trace", OnProgress: func(Progress) {}, ConfirmExcuses: true}.WithDefaults()
+	c := Config{
+		Files:     Files{Out: t.TempDir(), Trace: "trace"},
+		Observers: Observers{OnProgress: func(Progress) {}, ConfirmExcuses: true},
+	}.WithDefaults()
 	s, err = Runner{Executor: executor}.Run(ctx, c)
 	return s, runs, err
 }
@@ -88,6 +91,8 @@ func TestControlRunWithoutADirectoryReadsNoReport(t *testing.T) {
 	executor := executorFunc(func(Config) (*Summary, error) {
 		return &Summary{Verdict: checker.FAIL, Failures: []known.Failure{{Excuse: &known.Excuse{Flag: "-sync"}}}}, nil
 	})
-	_, err := Runner{Executor: executor}.Run(t.Context(), Config{ConfirmExcuses: true}.WithDefaults())
+	_, err := Runner{
+		Executor: executor,
+	}.Run(t.Context(), Config{Observers: Observers{ConfirmExcuses: true}}.WithDefaults())
 	require.NoError(t, err)
 }

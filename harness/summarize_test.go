@@ -18,7 +18,7 @@ import (
 // failedRun returns the results of a run of the register workload that has failed, but has no violation
 // so far.
 func failedRun(t *testing.T, rules ...known.Rule) *results {
-	c := Config{Workload: DefaultWorkload, Known: rules}
+	c := Config{Workload: DefaultWorkload, Observers: Observers{Known: rules}}
 	loads, err := c.Loads()
 	require.NoError(t, err)
 	env, err := openEnvironment(c, c.parameters(), loads[0])
@@ -314,7 +314,11 @@ func TestAdvice(t *testing.T) {
 // user learns which rule it resembles.
 func TestRuleOfAnotherVersion(t *testing.T) {
 	t.Parallel()
-	c := Config{Known: []known.Rule{{Name: "bug 7", Link: "page", Versions: known.List{"v1.0.0..v1.0.5"}, Check: known.List{"loss"}}}}
+	c := Config{
+		Observers: Observers{
+			Known: []known.Rule{{Name: "bug 7", Link: "page", Versions: known.List{"v1.0.0..v1.0.5"}, Check: known.List{"loss"}}},
+		},
+	}
 	summarize := func(version, upgradedTo string) *Summary {
 		o := known.Circumstances{Violation: checker.Violation{Check: "loss"}, Name: "loss", Version: version}
 		o.UpgradedTo = upgradedTo

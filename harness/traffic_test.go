@@ -59,7 +59,9 @@ func TestCompanions(t *testing.T) {
 		Companions: []string{"lock"},
 		Nemesis:    "none",
 		Duration:   time.Second / 2,
-		Known:      []known.Rule{{Pattern: " in lock$"}, {Pattern: " in register$"}},
+		Observers: harness.Observers{
+			Known: []known.Rule{{Pattern: " in lock$"}, {Pattern: " in register$"}},
+		},
 	}
 	r, err := harness.Run(c)
 	require.NoError(t, err)
@@ -94,11 +96,13 @@ func TestFinalReadsBackOff(t *testing.T) {
 	before := 0
 	r, err := harness.Run(harness.Config{
 		System: system, Nemesis: "none", Clients: 1, Duration: 10 * time.Millisecond,
-		OnProgress: func(p harness.Progress) {
-			if p.Ops > 0 && !system.down {
-				system.down = true
-				before = p.Ops
-			}
+		Observers: harness.Observers{
+			OnProgress: func(p harness.Progress) {
+				if p.Ops > 0 && !system.down {
+					system.down = true
+					before = p.Ops
+				}
+			},
 		},
 	})
 	require.NoError(t, err)

@@ -161,7 +161,7 @@ func runFeeds(t *testing.T, bug string, seed uint64, out string) *harness.Summar
 		Nemesis:  "none",
 		Seed:     seed,
 		Duration: 8 * time.Second,
-		Out:      out,
+		Files:    harness.Files{Out: out},
 	})
 	require.NoError(t, err)
 	return r

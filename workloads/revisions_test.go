@@ -173,7 +173,7 @@ func runRevisions(t *testing.T, bug string, seed uint64, out string) *harness.Su
 		Nemesis:  "none",
 		Seed:     seed,
 		Duration: 2 * time.Second,
-		Out:      out,
+		Files:    harness.Files{Out: out},
 	})
 	require.NoError(t, err)
 	return r

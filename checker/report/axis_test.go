@@ -51,7 +51,10 @@ func TestRequestsAreNotShaded(t *testing.T) {
 
 func TestLeaderMapWithoutShards(t *testing.T) {
 	t.Parallel()
-	d := Data{Virtual: 2 * time.Second, Leaders: []Leader{{Region: 1, Store: 2}, {Region: 1, Store: 3, From: second}}}
+	d := Data{
+		Virtual:       2 * time.Second,
+		RegionHistory: RegionHistory{Leaders: []Leader{{Region: 1, Store: 2}, {Region: 1, Store: 3, From: second}}},
+	}
 	require.Equal(t, []int{2, 3}, packAndDecode(t, d, opsDrawnMax).LeaderMap.Store)
 }
 

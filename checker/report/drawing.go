@@ -36,13 +36,13 @@ const (
 type drawing struct {
 	SVG template.HTML
 	// Legend explains the colors that the picture has. Each name is a CSS class.
-	Legend []pair
+	Legend []Fact
 	// Notes has sentences that explain the axis and the terms.
 	Notes []string
 }
 
 // legend lists the entries that a drawing's legend can have.
-var legend = []pair{
+var legend = []Fact{
 	{Name: classWrong, Text: "what went wrong"},
 	{Name: classConflict, Text: "requests that cannot all be right"},
 	{Name: stepRequest, Text: "request, from sending to response"},
@@ -73,7 +73,7 @@ func newDrawing(d *Data, steps []reportStep) *drawing {
 }
 
 // uses reports whether the figure has something that an entry of the legend explains.
-func (il *illustrator) uses(entry pair) bool {
+func (il *illustrator) uses(entry Fact) bool {
 	isCard := func(c figure.Card) bool { return slices.Contains(strings.Fields(c.Class), entry.Name) }
 	isRole := func(s figure.Span) bool { return s.Class == entry.Name }
 	hasRole := func(l figure.Lane) bool { return slices.ContainsFunc(l.Roles, isRole) }

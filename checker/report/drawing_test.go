@@ -53,9 +53,11 @@ func readFromDeposedLeader(writes int) Data {
 		Verdict:    checker.FAIL,
 		Violations: []checker.Violation{v},
 		Faults:     []world.FaultRecord{partition},
-		Roles: []Role{
-			{Region: 1, Node: 1, Kind: Leading, From: 1e9, To: Open, Term: 1},
-			{Region: 1, Node: 2, Kind: Leading, From: 2.5e9, To: Open, Term: 2},
+		RegionHistory: RegionHistory{
+			Roles: []Role{
+				{Region: 1, Node: 1, Kind: Leading, From: 1e9, To: Open, Term: 1},
+				{Region: 1, Node: 2, Kind: Leading, From: 2.5e9, To: Open, Term: 2},
+			},
 		},
 	}
 }

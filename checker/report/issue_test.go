@@ -36,8 +36,10 @@ func abortedRead() Data {
 			{Description: "n2: lost wal/1", AtS: 1, HealS: 1, Nodes: []world.NodeID{2}, TookEffect: true},
 			{Description: "too late", AtS: 9, HealS: 9, TookEffect: true},
 		},
-		Shrinking: &Shrinking{Attempts: 7, TimedOut: true, RemovedFaults: []int{0}},
-		Known:     []Known{{Name: "aborted read", Status: "listed", Link: "https://example.com/1"}},
+		FollowUp: FollowUp{
+			Shrinking: &Shrinking{Attempts: 7, TimedOut: true, RemovedFaults: []int{0}},
+		},
+		Known: []Known{{Name: "aborted read", Status: "listed", Link: "https://example.com/1"}},
 	}
 }
 

@@ -82,13 +82,15 @@ func TestLeaderMap(t *testing.T) {
 	t.Parallel()
 	d := Data{
 		Virtual: 10e9,
-		Ranges: []Range{
-			{Region: 1, To: 2 * second}, {Region: 1, End: []byte("m"), From: 2 * second, To: 8 * second},
-			{Region: 2, Start: []byte("m"), From: 2 * second, To: 8 * second}, {Region: 1, From: 8 * second, To: Open},
-		},
-		Leaders: []Leader{
-			{Region: 1, Store: 3, From: second, Term: 6},
-			{Region: 2, Store: 1, From: 3 * second, Term: 6}, {Region: 2, Store: 2, From: 5 * second, Term: 7},
+		RegionHistory: RegionHistory{
+			Ranges: []Range{
+				{Region: 1, To: 2 * second}, {Region: 1, End: []byte("m"), From: 2 * second, To: 8 * second},
+				{Region: 2, Start: []byte("m"), From: 2 * second, To: 8 * second}, {Region: 1, From: 8 * second, To: Open},
+			},
+			Leaders: []Leader{
+				{Region: 1, Store: 3, From: second, Term: 6},
+				{Region: 2, Store: 1, From: 3 * second, Term: 6}, {Region: 2, Store: 2, From: 5 * second, Term: 7},
+			},
 		},
 	}
 	p := packAndDecode(t, d, 1)

@@ -30,7 +30,7 @@ func TestKilledNodeDoesNotLead(t *testing.T) {
 	log.Set(roleTime(5), Role{Region: 1, Node: 1, Kind: Following})
 	log.Set(roleTime(5), Role{Region: 1, Node: 2, Kind: Leading})
 	kill := world.FaultRecord{Impairments: []world.Impairment{{Kind: world.NodeDown, Node: 1, FromS: 3, ToS: 7}}}
-	d := Data{Roles: log.Roles(), Faults: []world.FaultRecord{kill}}
+	d := Data{RegionHistory: RegionHistory{Roles: log.Roles()}, Faults: []world.FaultRecord{kill}}
 	d.ReconcileRoles()
 	require.Equal(t, []string{"s1 leader 1-3", "s2 leader 5-99", "s1 follower 7-99"}, formatRoles(d.Roles))
 	require.Equal(t, []Leader{
@@ -47,7 +47,7 @@ func TestLeaderIsDeposedByItsSuccessor(t *testing.T) {
 		log.Set(roleTime(1), Role{Region: 1, Node: 1, Kind: Leading, Term: terms[0]})
 		log.Set(roleTime(2), Role{Region: 1, Node: 2, Kind: Leading, Term: terms[1]})
 		log.EndNode(roleTime(4), 1)
-		d := Data{Roles: log.Roles()}
+		d := Data{RegionHistory: RegionHistory{Roles: log.Roles()}}
 		d.ReconcileRoles()
 		require.Equal(t, []string{"s1 leader 1-2", "s1 deposed leader 2-4", "s2 leader 2-99"}, formatRoles(d.Roles))
 		require.Len(t, d.Leaders, 2)
@@ -59,7 +59,7 @@ func TestSplitDeposesALeaderOnlyForTheKeysThatMove(t *testing.T) {
 	var log RoleLog
 	log.Set(roleTime(1), Role{Region: 1, Node: 1, Kind: Leading, Term: 9, Version: 1})
 	log.Set(roleTime(2), Role{Region: 2, Node: 2, Kind: Leading, Term: 6, Version: 2, Keys: world.KeyRange{Start: "m"}})
-	d := Data{Roles: log.Roles()}
+	d := Data{RegionHistory: RegionHistory{Roles: log.Roles()}}
 	d.ReconcileRoles()
 	require.Equal(t, []string{"s1 leader 1-99"}, formatRoles(d.RolesOfKey("a")))
 	require.Equal(t, []string{"s1 leader 1-2", "s1 deposed leader 2-99", "s2 leader 2-99"}, formatRoles(d.RolesOfKey("z")))

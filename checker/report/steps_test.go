@@ -69,10 +69,10 @@ func contendedRun() Data {
 	}
 	node := func(id world.NodeID) world.Objects { return world.Objects{Nodes: []world.NodeID{id}} }
 	d := Data{
-		Verdict:    checker.FAIL,
-		Nodes:      []Node{{ID: 1, Name: "s1"}, {ID: 5, Name: "s5"}},
-		Ranges:     regionHistory(),
-		Violations: []checker.Violation{{Check: "two leaders", Message: "in region 9", At: 6 * second, Concerns: region(9)}},
+		Verdict:       checker.FAIL,
+		Nodes:         []Node{{ID: 1, Name: "s1"}, {ID: 5, Name: "s5"}},
+		RegionHistory: RegionHistory{Ranges: regionHistory()},
+		Violations:    []checker.Violation{{Check: "two leaders", Message: "in region 9", At: 6 * second, Concerns: region(9)}},
 		Stages: []Stage{
 			{Kind: WorkloadStage, Name: "workload", About: "the workload runs", To: second},
 			{Kind: DuringStage, Name: "pd-calls", Step: 1, Line: "during pd-calls seed(1)", To: second},
@@ -203,16 +203,18 @@ func staleAfterSplit() Data {
 	get := checker.Op{ID: 2, Client: 2, Kind: checker.Get, Key: "k", Found: true, Read: "old", Store: 1,
 		Invoke: at(4200), Return: at(4210), Outcome: checker.Ok}
 	d := Data{
-		Verdict:    checker.FAIL,
-		Ranges:     regionHistory(),
-		Violations: []checker.Violation{{Check: "linearizability", Key: "k", Ops: []checker.Op{put, get}, Wrong: get.ID}},
-		Changes: []Change{
-			{
-				Kind: world.RegionSplit, At: at(4000), Region: 4, Others: []uint64{9},
-				Keys: world.KeyRange{End: "p"}, Text: "region 4 splits",
+		Verdict: checker.FAIL,
+		RegionHistory: RegionHistory{
+			Ranges: regionHistory(),
+			Changes: []Change{
+				{
+					Kind: world.RegionSplit, At: at(4000), Region: 4, Others: []uint64{9},
+					Keys: world.KeyRange{End: "p"}, Text: "region 4 splits",
+				},
+				{Kind: world.SnapshotInstall, At: at(4150), Region: 5, Keys: world.KeyRange{Start: "p"}, Nodes: []world.NodeID{1}},
 			},
-			{Kind: world.SnapshotInstall, At: at(4150), Region: 5, Keys: world.KeyRange{Start: "p"}, Nodes: []world.NodeID{1}},
 		},
+		Violations: []checker.Violation{{Check: "linearizability", Key: "k", Ops: []checker.Op{put, get}, Wrong: get.ID}},
 		Faults: []world.FaultRecord{
 			{Kind: "kill", Fault: "kill s1", AtS: 0.5, HealS: 0.6, Nodes: []world.NodeID{1}, TookEffect: true},
 			{Kind: "split", Fault: "split", AtS: 3.9, HealS: 4.1, Regions: []uint64{4}, TookEffect: true},
@@ -327,7 +329,7 @@ func TestLastingRequestHasTheTimeOfItsResponse(t *testing.T) {
 
 func TestUnfinishedShrinkingProvesLittle(t *testing.T) {
 	t.Parallel()
-	r := &ranking{stepList: &stepList{d: &Data{Shrinking: &Shrinking{TimedOut: true}}}}
+	r := &ranking{stepList: &stepList{d: &Data{FollowUp: FollowUp{Shrinking: &Shrinking{TimedOut: true}}}}}
 	survivors := make([]cause, 3)
 	r.creditSurvivors(survivors)
 	require.Less(t, survivors[0].score(), possible, "it would displace a change of the failed key")

@@ -28,7 +28,9 @@ func twoLeaders() (Data, []Message) {
 		Replay:     "ordeal replay out/register-7",
 		Events:     1,
 		Nodes:      []Node{{ID: 1, Name: "s1"}, {ID: 2, Name: "s2"}, {ID: 3, Name: "s3"}},
-		Ranges:     []Range{{Region: 7, End: []byte("m"), To: Open}, {Region: 8, Start: []byte("m"), To: Open}},
+		RegionHistory: RegionHistory{
+			Ranges: []Range{{Region: 7, End: []byte("m"), To: Open}, {Region: 8, Start: []byte("m"), To: Open}},
+		},
 		Requests: []Request{
 			{Client: "c1", Node: 1, Sent: at(400), Returned: at(410), Text: "put a", Keys: []string{"a"}, Response: "ok"},
 			{Client: "c2", Node: 3, Sent: at(420), Returned: at(430), Text: "put x", Keys: []string{"x"}, Response: "ok"},

@@ -62,7 +62,7 @@ type view struct {
 	// Replay is the command that reproduces the run.
 	Replay string
 	// Chips holds the few facts about the run that appear with the headline.
-	Chips []pair
+	Chips []Fact
 	// Violations holds the first violation of each property.
 	Violations []violation
 	// Further holds the violations after the first.
@@ -98,19 +98,14 @@ type view struct {
 	FinalRegions     []Region
 	MoreFinalRegions int
 	// Run lists the parameters that identify the run.
-	Run []pair
+	Run []Fact
 	// Checks lists the checked properties.
 	Checks []checkRow
 	// Idle is the number of those properties that were never exercised.
 	Idle int
 	// Order is a sample linearization.
-	Order []opRow
-}
-
-// pair is a labeled fact about the run.
-type pair struct {
-	Name string
-	Text string
+	Order     []opRow
+	MoreOrder int
 }
 
 // faultRow is a fault and the index of the color of its kind.
@@ -142,6 +137,7 @@ func newView(d *Data, size pageLimits) (*view, error) {
 		Headline:         headline(d),
 		Replay:           strings.TrimSpace(d.Replay),
 		Order:            opRows(d, &checker.Violation{Ops: d.Order}),
+		MoreOrder:        len(d.Order) - opsMax,
 		Kinds:            kindRows(d.ops()),
 		OperatorKinds:    operatorRows(d.Operators),
 		Faults:           faultRows(d, faultRowsMax),
@@ -276,23 +272,23 @@ func faultRows(d *Data, limit int) (rows []faultRow) {
 // addRunSummary fills in v.Run and v.Chips. An imported history has no seed or clock, and its
 // faults have no measured effects.
 func (v *view) addRunSummary(d *Data) {
-	var counts []pair
+	var counts []Fact
 	if d.History != nil {
 		c := d.History.Count()
-		counts = []pair{
+		counts = []Fact{
 			{Name: "operations", Text: formatCount(c.Total())},
 			{Name: "unknown", Text: formatCount(c.Unknown)},
 		}
 	}
 	if d.Source != "" {
-		v.Run = []pair{{Name: "history", Text: clip(d.Source)}, {Name: "checked as", Text: d.Workload}}
+		v.Run = []Fact{{Name: "history", Text: clip(d.Source)}, {Name: "checked as", Text: d.Workload}}
 		v.Chips = slices.Concat(v.Run, counts)
 		if len(d.Nodes) > 0 {
 			names := xslices.Join(d.Nodes, ", ", func(n Node) string { return n.Name })
-			v.Chips = append(v.Chips, pair{Name: "nodes", Text: clip(names)})
+			v.Chips = append(v.Chips, Fact{Name: "nodes", Text: clip(names)})
 		}
 		if n := len(d.countedFaults()); n > 0 {
-			v.Chips = append(v.Chips, pair{Name: "faults", Text: formatCount(n)})
+			v.Chips = append(v.Chips, Fact{Name: "faults", Text: formatCount(n)})
 		}
 		return
 	}
@@ -308,35 +304,34 @@ func (v *view) addRunSummary(d *Data) {
 		effective += fmt.Sprintf(" (%d more skipped)", d.SkippedFaults)
 	}
 
-	v.Run = []pair{{Name: "workload", Text: d.Workload}, {Name: "seed", Text: strconv.FormatUint(d.Seed, 10)}}
+	v.Run = []Fact{{Name: "workload", Text: d.Workload}, {Name: "seed", Text: strconv.FormatUint(d.Seed, 10)}}
 	if d.System != "" {
-		v.Run = slices.Insert(v.Run, 0, pair{Name: "system", Text: d.System})
+		v.Run = slices.Insert(v.Run, 0, Fact{Name: "system", Text: d.System})
 	}
 	v.Chips = slices.Clone(v.Run)
-	v.Chips = append(v.Chips, pair{Name: clock, Text: fmt.Sprintf("%.1f s", d.Virtual.Seconds())})
+	v.Chips = append(v.Chips, Fact{Name: clock, Text: fmt.Sprintf("%.1f s", d.Virtual.Seconds())})
 	v.Chips = append(v.Chips, counts...)
 	for _, c := range d.FaultCounts {
-		v.Chips = append(v.Chips, pair{Name: c.Many, Text: formatCount(c.N)})
+		v.Chips = append(v.Chips, Fact{Name: c.Many, Text: formatCount(c.N)})
 	}
 
-	v.Run = append(v.Run, pair{Name: "flags", Text: clip(d.Flags)})
-	v.Run = append(v.Run, pair{Name: clock, Text: fmt.Sprintf("%.3f s", d.Virtual.Seconds())})
-	v.Run = append(v.Run, pair{Name: "faults and requests that took effect", Text: effective})
+	v.Run = append(v.Run, Fact{Name: clock, Text: fmt.Sprintf("%.3f s", d.Virtual.Seconds())})
+	v.Run = append(v.Run, Fact{Name: "faults and requests that took effect", Text: effective})
 	add := func(known bool, name, text string) {
 		if known {
-			v.Run = append(v.Run, pair{Name: name, Text: clip(text)})
+			v.Run = append(v.Run, Fact{Name: name, Text: clip(text)})
 		}
 	}
 
-	add(len(d.ChangeCounts) > 0, "changes under load", xslices.Join(d.ChangeCounts, ", ", Count.String))
 	add(len(d.Settings) > 0, "settings", strings.Join(d.Settings, " "))
 	add(d.Events > 0, "trace hash", d.TraceHash)
 	add(d.Events > 0, "events", formatCount(d.Events))
 	add(d.Wall > 0 && d.Events > 0, "wall time",
 		fmt.Sprintf("%.3f s (%.0f times faster than real time)",
 			d.Wall.Seconds(), d.Virtual.Seconds()/d.Wall.Seconds()))
-	add(d.Excused != "", "excused", d.Excused)
-	add(len(d.Hibernating) > 0, "hibernating", strings.Join(d.Hibernating, ", "))
+	for _, f := range d.Facts {
+		add(f.Text != "", f.Name, f.Text)
+	}
 }
 
 // Limits on the violations of a page.

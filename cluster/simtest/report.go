@@ -7,6 +7,7 @@ import (
 	"ordeal/cluster"
 	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/journal"
+	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/harness"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"
@@ -27,9 +28,10 @@ func (sys system) AddToReport(d *report.Data) {
 	d.Operators = r.Observer.Timeline.Operators
 	d.OperatorsLost = r.Observer.Timeline.Dropped
 	d.Logs = r.log.Since(0)
-	for _, n := range r.Hibernation.Samples {
-		d.Hibernating = append(d.Hibernating, fmt.Sprintf("%d of %d peers (%s)", n.Hibernating, n.Peers, n.When))
-	}
+	hibernating := xslices.Join(r.Hibernation.Samples, ", ", func(n checks.HibernationSample) string {
+		return fmt.Sprintf("%d of %d peers (%s)", n.Hibernating, n.Peers, n.When)
+	})
+	d.Facts = append(d.Facts, report.Fact{Name: "hibernating", Text: hibernating})
 	for _, role := range r.Observer.Roles.Roles() {
 		role.Keys = r.Cluster.KeysBetween([]byte(role.Keys.Start), []byte(role.Keys.End))
 		d.Roles = append(d.Roles, role)

@@ -209,6 +209,8 @@ type Details struct {
 	Operators map[schedule.Kind]int `json:"operators,omitempty"`
 	// Balance describes how peers were moved, if stores joined and the run reached its end.
 	Balance *checks.Balance `json:"balance,omitempty"`
+	// Costs holds the highest value of each measured cost, by name.
+	Costs map[string]float64 `json:"costs,omitempty"`
 }
 
 // AddToSummary implements harness.Reporter.
@@ -223,13 +225,13 @@ func (sys system) AddToSummary(s *harness.Summary) {
 	addSituations(s, "crashes at file operations", r.Cluster.FileCrashes())
 	addSituations(s, "errors of file operations", r.Cluster.FileErrors())
 	s.Conditions = r.conditions()
-	s.Costs = r.Costs.Highest
 	details := Details{
 		Stores:      r.Config.Stores,
 		Replicas:    r.Config.Replicas,
 		Hibernation: r.Hibernation.Samples,
 		Operators:   r.Observer.Placement.OperatorsByKind,
 		Balance:     r.Joining.Balance,
+		Costs:       r.Costs.Highest,
 	}
 	s.Details, _ = json.Marshal(details) // plain data cannot fail to encode
 }

@@ -16,9 +16,6 @@ import (
 	"ordeal/harness"
 )
 
-// linearizationOpsMax is the maximum number of operations of a linearization that a report shows.
-const linearizationOpsMax = 60
-
 // export writes the history to the new file that -out names, if any. It encodes the history first,
 // so that an error in the conversion leaves no file behind.
 func (c *checkArgs) export(f *formats.File) error {
@@ -95,8 +92,6 @@ func (c *checkArgs) writeReport(f *formats.File, r *checkJSON) error {
 	d.Linearizable = c.model == formats.Registers && c.opts.Reads == ""
 	if r.Verdict == checker.OK && d.Linearizable {
 		d.Order = f.Linearization(d.History)
-		d.OrderLost = max(0, len(d.Order)-linearizationOpsMax)
-		d.Order = d.Order[:len(d.Order)-d.OrderLost]
 	}
 	// The writes of initial values have no time, and would stretch the timeline over decades.
 	d.History.Ops = slices.DeleteFunc(d.History.Ops, func(o checker.Op) bool { return o.Client == checker.Start })

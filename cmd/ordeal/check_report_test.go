@@ -79,7 +79,7 @@ func TestCheckReportsTransactions(t *testing.T) {
 func TestCheckUsesRunConsistency(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	summary := &harness.Summary{Consistency: "strong-snapshot-isolation", Reads: checker.StaleReads}
+	summary := &harness.Summary{Consistency: "strong-snapshot-isolation", Config: harness.Config{Reads: checker.StaleReads}}
 	require.NoError(t, harness.WriteSummary(dir, summary))
 	flags := flag.NewFlagSet("check", flag.ContinueOnError)
 	c := checkArgs{flags: flags, files: []string{dir}}

@@ -304,7 +304,7 @@ func (f file) toCase() (c *Case, err error) {
 		Election:     time.Duration(f.Run.Election),
 		Options:      f.Run.Options,
 		Settings:     f.Run.Settings,
-		Refuted:      f.Run.Refuted,
+		Observers:    harness.Observers{Refuted: f.Run.Refuted},
 	}
 	for _, r := range []Rate{c.Rate, c.RateWithoutFaults} {
 		if r.Failures < 0 || r.Failures > r.Attempts {

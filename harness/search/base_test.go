@@ -61,7 +61,7 @@ func sometimes(n int, salt uint64, failure string) buggyBuild {
 
 // compare searches a change with -base, and returns the exit code and the output.
 func compare(t *testing.T, change, base harness.Executor, args ...string) (int, string) {
-	d, out := newSearcher(harness.Config{Out: t.TempDir()})
+	d, out := newSearcher(harness.Config{Files: harness.Files{Out: t.TempDir()}})
 	d.Executor = change
 	d.Base = base
 	d.Workers = 1

@@ -53,7 +53,12 @@ func (brokenStop) Stop() error { return errors.New("planted") }
 
 func TestErrorAtEndOfRunInThisProcess(t *testing.T) {
 	t.Parallel()
-	c := harness.Config{System: brokenStop{}, Nemesis: "none", Duration: 100 * time.Millisecond, Out: t.TempDir()}
+	c := harness.Config{
+		System:   brokenStop{},
+		Nemesis:  "none",
+		Duration: 100 * time.Millisecond,
+		Files:    harness.Files{Out: t.TempDir()},
+	}
 	code, text := runMain(c, "-seeds=2")
 	require.Equal(t, cli.ExitInconclusive, code)
 	require.Contains(t, text,
@@ -86,7 +91,7 @@ func TestUsageErrorEndsSearch(t *testing.T) {
 // TestPanicsAroundRunsKeepVerdict plants panics in the traits and in the shrinker.
 func TestPanicsAroundRunsKeepVerdict(t *testing.T) {
 	t.Parallel()
-	d, out := newSearcher(harness.Config{Out: t.TempDir()})
+	d, out := newSearcher(harness.Config{Files: harness.Files{Out: t.TempDir()}})
 	d.Workers = 2
 	d.Executor = fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
 		if c.Seed == 5 {

@@ -15,7 +15,11 @@ func TestSearchWithoutChangeOfLeaderWarns(t *testing.T) {
 	describe := func(counts ...*int) []string {
 		var tally Tally
 		for _, n := range counts {
-			tally.Add(&harness.Summary{Workload: "register", Verdict: checker.OK, LeaderChanges: n})
+			tally.Add(&harness.Summary{
+				Workload:  "register",
+				Verdict:   checker.OK,
+				UnderLoad: harness.UnderLoad{LeaderChanges: n},
+			})
 		}
 		return new(Searcher).printer().describeTally(&tally)
 	}

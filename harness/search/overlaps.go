@@ -42,24 +42,13 @@ type bar struct{ Count, Total int }
 // Percent returns the length of the bar. It rounds up, so that only an empty bar is invisible.
 func (b bar) Percent() int { return int(math.Ceil(100 * float64(b.Count) / float64(max(1, b.Total)))) }
 
-// mergeOverlaps adds to t.Overlaps. It keeps no reference to its argument.
-func (t *Tally) mergeOverlaps(overlaps map[string]harness.Overlap) {
-	for family, o := range overlaps {
-		if t.Overlaps == nil {
-			t.Overlaps = map[string]harness.Overlap{}
-		}
-		sum := t.Overlaps[family]
-		t.Overlaps[family] = harness.Overlap{Faults: sum.Faults + o.Faults, Changes: addCounts(sum.Changes, o.Changes)}
-	}
-}
-
 // DrawOverlaps returns a section of a page that shows which faults have met which changes. It is empty if no
 // fault has taken effect during a workload.
 func (t *Tally) DrawOverlaps() (template.HTML, error) {
 	if len(t.Overlaps) == 0 {
 		return "", nil
 	}
-	picture := overlapPicture{Columns: harness.ChangeCounts(t.Changes, t.Unobserved)}
+	picture := overlapPicture{Columns: t.ChangeCounts()}
 	families := slices.SortedFunc(maps.Keys(t.Overlaps), func(a, b string) int {
 		return cmp.Or(t.Overlaps[b].Faults-t.Overlaps[a].Faults, cmp.Compare(a, b))
 	})

@@ -115,8 +115,6 @@ func (d *Searcher) withUnrecorded(c harness.Config) harness.Config {
 		c.Known = d.Known
 	}
 	c.Wall = d.Wall
-	c.Net = d.Net
-	c.Disk = d.Disk
 	return c
 }
 

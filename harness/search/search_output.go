@@ -264,8 +264,8 @@ func (s *search) keep(sum *harness.Summary) {
 		return
 	}
 	run := keptRun{Example: exampleOf(sum), Outcome: sum.Outcome(), Operations: sum.Ops.All(), Counts: map[string]int{}}
-	faults, _ := harness.FaultCounts(sum.Overlaps)
-	for _, c := range append(faults, harness.ChangeCounts(sum.Changes, sum.Unobserved)...) {
+	faults, _ := sum.FaultCounts()
+	for _, c := range append(faults, sum.ChangeCounts()...) {
 		run.Counts[c.Many] = c.N
 	}
 	s.kept = append(s.kept, run)
@@ -310,7 +310,7 @@ func (s *search) writePage(verdict checker.Verdict, elapsed time.Duration, notes
 	}).Parse(searchPageText))
 
 	tally := &s.results.Tally
-	faults, _ := harness.FaultCounts(tally.Overlaps)
+	faults, _ := tally.FaultCounts()
 	var details strings.Builder
 	s.printer().printDetails(&details, tally)
 	path = filepath.Join(s.Out, searchPageFile)
@@ -323,7 +323,7 @@ func (s *search) writePage(verdict checker.Verdict, elapsed time.Duration, notes
 			"Lines":       append(s.printer().describeTally(tally), notes...),
 			"Findings":    s.results.Findings.Sorted(),
 			"Tally":       tally,
-			"Columns":     append(faults, harness.ChangeCounts(tally.Changes, tally.Unobserved)...),
+			"Columns":     append(faults, tally.ChangeCounts()...),
 			"Runs":        s.keptInOrder(),
 			"Unlisted":    s.verdicts.Count() - len(s.kept),
 			"Details":     strings.TrimSpace(details.String()),

@@ -50,10 +50,12 @@ type fakeExecutor func(context.Context, harness.Config, *harness.Summary) error
 func (f fakeExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
 	s := &harness.Summary{
 		Verdict: checker.OK, TraceHash: "c0ffee", VirtualS: 20, Ops: harness.Ops{OK: 7, Failed: 2, Unknown: 1},
-		Changes:   map[world.ChangeKind]int{world.LeaderTransfer: 3, world.RegionSplit: 0},
-		Overlaps:  map[string]harness.Overlap{harness.AnyFamily: {Faults: 4}, "crash": {Faults: 3}, "disk": {Faults: 1}},
-		Histories: []harness.CheckedHistory{{Guarantee: "linearizable", Holds: true}},
-		Reached:   map[string]uint64{"split": 2, "merging": 0},
+		UnderLoad: harness.UnderLoad{
+			Changes:  map[world.ChangeKind]int{world.LeaderTransfer: 3, world.RegionSplit: 0},
+			Overlaps: map[string]harness.Overlap{harness.AnyFamily: {Faults: 4}, "crash": {Faults: 3}, "disk": {Faults: 1}},
+		},
+		Histories:     []harness.CheckedHistory{{Guarantee: "linearizable", Holds: true}},
+		SystemResults: harness.SystemResults{Reached: map[string]uint64{"split": 2, "merging": 0}},
 		Faults: []world.FaultRecord{
 			{Kind: "split", Skipped: "too little data"},
 			{Kind: "kill", Fault: "kill all", TookEffect: true, Evidence: strings.Repeat("cut ", 50)},
@@ -69,7 +71,7 @@ func (f fakeExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summa
 
 // main runs a program with one worker in a new directory, which appears as "out" in the output.
 func (f fakeExecutor) main(t *testing.T, args ...string) (code int, text, dir string) {
-	d, out := newSearcher(harness.Config{Out: t.TempDir()})
+	d, out := newSearcher(harness.Config{Files: harness.Files{Out: t.TempDir()}})
 	d.Executor = f
 	d.Workers = 1
 	d.States = map[string]string{"merging": "a region is frozen"}
@@ -222,7 +224,7 @@ func TestSearchStopsAtTheFirstFailure(t *testing.T) {
 
 func TestSearchCancelsOtherRunsBeforeTheReplay(t *testing.T) {
 	t.Parallel()
-	d, out := newSearcher(harness.Config{Out: t.TempDir()})
+	d, out := newSearcher(harness.Config{Files: harness.Files{Out: t.TempDir()}})
 	d.Workers = 2
 	started := make(chan context.Context, 1)
 	var other context.Context
@@ -264,7 +266,7 @@ func TestEachCancelsRunsInProgress(t *testing.T) {
 	t.Parallel()
 	for _, interrupt := range []bool{false, true} {
 		ctx, cancel := context.WithCancel(t.Context())
-		d, _ := newSearcher(harness.Config{Out: t.TempDir()})
+		d, _ := newSearcher(harness.Config{Files: harness.Files{Out: t.TempDir()}})
 		started := make(chan struct{})
 		d.Seeds = 2
 		d.Workers = 2
@@ -294,7 +296,7 @@ func TestEachCancelsRunsInProgress(t *testing.T) {
 
 func TestNoRunIsNotOK(t *testing.T) {
 	t.Parallel()
-	d, out := newSearcher(harness.Config{Out: t.TempDir()})
+	d, out := newSearcher(harness.Config{Files: harness.Files{Out: t.TempDir()}})
 	d.Prepare = func(context.Context) error {
 		d.Seeds = 0
 		return nil
@@ -305,7 +307,12 @@ func TestNoRunIsNotOK(t *testing.T) {
 
 func TestReplay(t *testing.T) {
 	t.Parallel()
-	c := harness.Config{System: toy{}, Nemesis: "partition", Duration: time.Second, Out: t.TempDir()}
+	c := harness.Config{
+		System:   toy{},
+		Nemesis:  "partition",
+		Duration: time.Second,
+		Files:    harness.Files{Out: t.TempDir()},
+	}
 	code, text := runMain(c, "-clients=2", "-seed=3")
 	require.Equal(t, cli.ExitOK, code, text)
 	dir := filepath.Join(c.Out, "register-3")
@@ -401,7 +408,7 @@ func TestReplayInRealTime(t *testing.T) {
 	dir := t.TempDir()
 	attempts := 0
 	run := func(args ...string) (int, string) {
-		d, out := newSearcher(harness.Config{Wall: true, Out: dir})
+		d, out := newSearcher(harness.Config{Wall: true, Files: harness.Files{Out: dir}})
 		d.Workers = 1
 		d.Executor = fakeExecutor(func(_ context.Context, _ harness.Config, s *harness.Summary) error {
 			s.TraceHash = ""
@@ -473,7 +480,12 @@ func TestMainKeepsDirectories(t *testing.T) {
 	t.Parallel()
 	for _, bad := range []bool{false, true} {
 		out := t.TempDir()
-		cfg := harness.Config{System: toy{AnyReads: bad}, Nemesis: "partition", Duration: time.Second, Out: out}
+		cfg := harness.Config{
+			System:   toy{AnyReads: bad},
+			Nemesis:  "partition",
+			Duration: time.Second,
+			Files:    harness.Files{Out: out},
+		}
 		code, _ := runMain(cfg, "-shrink=0", "-seeds=2", "-keep=1")
 		dirs, err := filepath.Glob(filepath.Join(out, "register-*"))
 		require.NoError(t, err)
@@ -494,7 +506,7 @@ func TestRealTimeFailuresAreNotOverwritten(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
 	run := func(v checker.Verdict, traceHash string) string {
-		d, text := newSearcher(harness.Config{Out: out})
+		d, text := newSearcher(harness.Config{Files: harness.Files{Out: out}})
 		d.ReplayCommand = func(dir string) string { return "replay " + dir }
 		d.Executor = fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
 			s.Verdict = v

@@ -203,7 +203,12 @@ func TestShrinkToSingleMessage(t *testing.T) {
 func TestListedMessagesYieldTheSameTrace(t *testing.T) {
 	t.Parallel()
 	run := func(plan string, list bool) *harness.Summary {
-		s, err := harness.Run(harness.Config{System: toy{}, Duration: time.Second, Schedule: plan, ListMessages: list})
+		s, err := harness.Run(harness.Config{
+			System:    toy{},
+			Duration:  time.Second,
+			Schedule:  plan,
+			Observers: harness.Observers{ListMessages: list},
+		})
 		require.NoError(t, err)
 		return s
 	}
@@ -222,6 +227,11 @@ func TestListedMessagesYieldTheSameTrace(t *testing.T) {
 	require.Equal(t, listed.TraceHash, run(singles, false /* list */).TraceHash)
 }
 
+// lossyToy asks for a network that loses messages by itself.
+type lossyToy struct{ toy }
+
+func (lossyToy) Configure(p *harness.Parameters) { p.World.Net = sim.DefaultNet() }
+
 func TestOnlyThePlanLosesMessages(t *testing.T) {
 	t.Parallel()
 	s, err := harness.Run(harness.Config{System: pessimist{}, Nemesis: "none", Duration: 3 * time.Second})
@@ -229,6 +239,6 @@ func TestOnlyThePlanLosesMessages(t *testing.T) {
 	require.Equal(t, checker.OK, s.Verdict)
 	require.Zero(t, s.Ops.Unknown+s.Ops.Failed)
 
-	_, err = harness.Run(harness.Config{System: toy{}, Net: sim.DefaultNet()})
+	_, err = harness.Run(harness.Config{System: lossyToy{}})
 	require.ErrorContains(t, err, "use the faults of the family net")
 }

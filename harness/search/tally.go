@@ -50,14 +50,8 @@ type Tally struct {
 	VirtualS float64 `json:"virtual_s"`
 	// Faults are counted by family.
 	Faults map[string]FaultCount `json:"faults"`
-	// Changes is the sum of Summary.Changes.
-	Changes map[world.ChangeKind]int `json:"changes,omitempty"`
-	// Unobserved is the sum of Summary.Unobserved.
-	Unobserved map[world.ChangeKind]int `json:"unobserved_changes,omitempty"`
-	// LeaderChanges is the sum of Summary.LeaderChanges, or nil if all are.
-	LeaderChanges *int `json:"leader_changes,omitempty"`
-	// Overlaps is the sum of Summary.Overlaps.
-	Overlaps map[string]harness.Overlap `json:"overlaps,omitempty"`
+	// UnderLoad is the sum of Summary.UnderLoad.
+	harness.UnderLoad
 	// Outage is the longest of Summary.Outage.
 	Outage LongestOutage `json:"majority_outage,omitzero"`
 	// Reached is the number of runs that reached each declared state.
@@ -104,21 +98,17 @@ func (t *Tally) Add(s *harness.Summary) {
 		warnings[topic] = WarningCount{Runs: 1, Example: text}
 	}
 	t.Merge(Tally{
-		System:     s.System,
-		Simulated:  s.TraceHash != "",
-		Changes:    s.Changes,
-		Unobserved: s.Unobserved,
-		Overlaps:   s.Overlaps,
-		Runs:       map[string]map[checker.Verdict]int{s.Workload: {s.Verdict: 1}},
-		Ops:        s.Ops,
-		VirtualS:   s.VirtualS,
-		Excused:    s.Excused,
-		Warnings:   warnings,
-		Coverage:   s.Coverage,
-		Checked:    checksOf(s),
-
-		LeaderChanges: s.LeaderChanges,
-		Outage:        LongestOutage{Length: s.Outage.Length(), Run: s.Title()},
+		System:    s.System,
+		Simulated: s.TraceHash != "",
+		UnderLoad: s.UnderLoad,
+		Runs:      map[string]map[checker.Verdict]int{s.Workload: {s.Verdict: 1}},
+		Ops:       s.Ops,
+		VirtualS:  s.VirtualS,
+		Excused:   s.Excused,
+		Warnings:  warnings,
+		Coverage:  s.Coverage,
+		Checked:   checksOf(s),
+		Outage:    LongestOutage{Length: s.Outage.Length(), Run: s.Title()},
 	})
 	if s.HasOnlyKnownFailures() {
 		t.Known = addCounts(t.Known, map[string]int{s.Workload: 1})
@@ -169,12 +159,7 @@ func (t *Tally) Merge(o Tally) {
 	t.Simulated = t.Simulated || o.Simulated
 	t.Known = addCounts(t.Known, o.Known)
 	t.Checked.merge(o.Checked)
-	t.Changes = addCounts(t.Changes, o.Changes)
-	t.Unobserved = addCounts(t.Unobserved, o.Unobserved)
-	if o.LeaderChanges != nil {
-		t.LeaderChanges = new(*cmp.Or(t.LeaderChanges, new(0)) + *o.LeaderChanges)
-	}
-	t.mergeOverlaps(o.Overlaps)
+	t.UnderLoad.Add(o.UnderLoad)
 	t.Excused = addCounts(t.Excused, o.Excused)
 	t.Outage = t.Outage.longer(o.Outage)
 	t.Ops.OK += o.Ops.OK
@@ -198,10 +183,10 @@ func (t *Tally) Merge(o Tally) {
 }
 
 // addCounts adds counts to sum, and returns sum. It allocates sum only if there is a count.
-func addCounts[K comparable](sum, counts map[K]int) map[K]int {
+func addCounts(sum, counts map[string]int) map[string]int {
 	for name, n := range counts {
 		if sum == nil {
-			sum = map[K]int{}
+			sum = map[string]int{}
 		}
 		sum[name] += n
 	}
@@ -358,7 +343,7 @@ func (d printer) describeIneffective(t *Tally) []string {
 
 // describeObserved describes how many of the changes the clients have observed, or returns "".
 func describeObserved(t *Tally) string {
-	return xslices.Join(harness.ChangeCounts(t.Changes, t.Unobserved), ", ", func(all report.Count) string {
+	return xslices.Join(t.ChangeCounts(), ", ", func(all report.Count) string {
 		if observed := t.Changes[world.ChangeKind(all.One)]; observed < all.N {
 			return fmt.Sprintf("%d of %v", observed, all)
 		}

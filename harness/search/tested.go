@@ -29,7 +29,7 @@ func (t *Tally) Describe() []string {
 	lines := []string{t.describeSubject(names)}
 	if t.Ops.All() > 0 || slices.ContainsFunc(names, hasClients) {
 		lines = append(lines, t.describeOperations(), t.describeFaults())
-		if changes := harness.ChangeCounts(t.Changes, t.Unobserved); len(changes) > 0 {
+		if changes := t.ChangeCounts(); len(changes) > 0 {
 			lines = append(lines, "changes under load: "+xslices.Join(changes, ", ", report.Count.String))
 		}
 	} else {
@@ -81,7 +81,7 @@ func (t *Tally) describeFaults() string {
 		}
 		return "faults under load: none"
 	}
-	counts, others := harness.FaultCounts(t.Overlaps)
+	counts, others := t.FaultCounts()
 	line := "faults under load: " + xslices.Join(counts, ", ", report.Count.String)
 	if len(others) > familiesNamedMax {
 		others = append(others[:familiesNamedMax], "...")

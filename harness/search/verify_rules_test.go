@@ -350,10 +350,10 @@ func TestCaseIsMadeOnTheBuildThatFailed(t *testing.T) {
 	} {
 		b := failsWhen("old", anyRun, "loss")
 		d := c.dir.searcher(b, nil /* old */)
-		d.Net.LatencyMax = 25 * time.Millisecond
+		d.Subject.Name = "server"
 		require.NoError(t, d.EnsureCase(t.Context(), c.dir.path), name)
 		require.Equal(t, c.effort, c.dir.readCase("").Effort, name)
-		require.Equal(t, d.Net, b.runs[0].Net, "no file has this field")
+		require.Equal(t, d.Subject, b.runs[0].Subject, "no file has this field")
 		if repeated := slices.IndexFunc(b.runs, isAttempt); c.repeated >= 0 {
 			require.Equal(t, c.repeated, repeated, name)
 		} else {

@@ -102,7 +102,9 @@ func (p project) ordeal(build racyBuild, code int, args ...string) string {
 	p.t.Helper()
 	file := filepath.Join(p.dir, string(build))
 	require.NoError(p.t, os.WriteFile(file, []byte(build), 0o644))
-	d := cli.New("racy", flag.NewFlagSet("racy", flag.ContinueOnError), harness.Config{Out: p.path("out")})
+	d := cli.New("racy", flag.NewFlagSet("racy", flag.ContinueOnError), harness.Config{
+		Files: harness.Files{Out: p.path("out")},
+	})
 	d.SetDefault("cases", p.path(search.CasesDir))
 	var out bytes.Buffer
 	d.Stdout = &out

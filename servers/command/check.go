@@ -79,9 +79,9 @@ func (c layerCheck) runOf(plan string, startLimit time.Duration) harness.Config 
 		Checks:       d.Checks,
 		Schedule:     plan,
 		StartTimeout: startLimit,
-		FailedOnly:   true,
+		Files:        harness.Files{FailedOnly: true},
 		Options:      maps.Clone(d.Options),
-		Known:        d.Known,
+		Observers:    harness.Observers{Known: d.Known},
 	}
 	if c.simulated {
 		run.Options["simulated"] = "true"

@@ -180,7 +180,7 @@ func NewCommand(a servers.Adapter, in Invocation) *cli.Command {
 		Wall:         true,
 		Duration:     durationDefault,
 		Clients:      clientsDefault,
-		Known:        c.traits.Known,
+		Observers:    harness.Observers{Known: c.traits.Known},
 		StartTimeout: c.traits.StartTimeout,
 	})
 	c.flags.Lookup("workload").Usage += "; the default adds append and counter if the client has those calls, " +

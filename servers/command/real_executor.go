@@ -49,9 +49,8 @@ const progressPollInterval = 200 * time.Millisecond
 type realJob struct {
 	Config harness.Config
 	// The JSON of a Config omits its fields with these names.
-	Out, Replay, Program string
-	Subject              harness.Subject
-	FailedOnly           bool
+	Files   harness.Files
+	Subject harness.Subject
 	// ReportsProgress requests progressFile.
 	ReportsProgress bool
 
@@ -94,11 +93,8 @@ func (e realExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summa
 	}
 	err = writeJobFile(dir, jobFile, realJob{
 		Config:          c,
-		Out:             c.Out,
-		Replay:          c.Replay,
-		Program:         c.Program,
+		Files:           c.Files,
 		Subject:         c.Subject,
-		FailedOnly:      c.FailedOnly,
 		ReportsProgress: c.OnProgress != nil,
 		Settings:        tuning.PinnedFor(e.Settings, c),
 		Upgrade:         upgrade,
@@ -174,11 +170,8 @@ func (c *command) performJob(ctx context.Context, dir string, box *sandbox.Sandb
 	run := job.Config
 	run.System = system
 	run.Wall = true
-	run.Out = job.Out
-	run.Replay = job.Replay
-	run.Program = job.Program
+	run.Files = job.Files
 	run.Subject = job.Subject
-	run.FailedOnly = job.FailedOnly
 	if job.ReportsProgress {
 		run.OnProgress = func(p harness.Progress) { _ = writeJobFile(dir, progressFile, p) } // only for display
 	}

@@ -44,7 +44,7 @@ func NewCommand(fs *flag.FlagSet) *cli.Command {
 		Workload: strings.Join(defaultWorkloads(), ","),
 		Clients:  defaultClients,
 		Duration: defaultDuration,
-		Compact:  true,
+		Files:    harness.Files{Compact: true},
 		Subject:  harness.Subject{Name: "ordeal", Version: harness.Revision()},
 	})
 	d.SetDefault("seeds", defaultSeeds)

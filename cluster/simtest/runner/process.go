@@ -103,19 +103,7 @@ func (p *process) read(stdout io.Reader) {
 func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.Duration) (*harness.Summary, error) {
 	p.jobs++
 	p.stderr.reset()
-	j := job{
-		ID:          p.jobs,
-		Config:      c,
-		Out:         c.Out,
-		Trace:       c.Trace,
-		Replay:      c.Replay,
-		Program:     c.Program,
-		Subject:     c.Subject,
-		FailedOnly:  c.FailedOnly,
-		Compact:     c.Compact,
-		DeferReport: c.DeferReport,
-		Inspection:  c.Inspection,
-	}
+	j := job{ID: p.jobs, Config: c, Files: c.Files, Subject: c.Subject, Inspection: c.Inspection}
 	if err := json.NewEncoder(p.stdin).Encode(j); err != nil {
 		return nil, p.waitForCrash("before accepting the job")
 	}

@@ -42,15 +42,9 @@ type job struct {
 	Config harness.Config `json:"config"`
 
 	// The JSON of a Config omits its fields with these names.
-	Out         string
-	Trace       string
-	Replay      string
-	Program     string
-	Subject     harness.Subject
-	FailedOnly  bool
-	Compact     bool
-	DeferReport bool
-	Inspection  *harness.Inspection
+	Files      harness.Files
+	Subject    harness.Subject
+	Inspection *harness.Inspection
 }
 
 // report is a worker's message about a job. A job yields any number of progress reports, followed
@@ -139,14 +133,8 @@ func serve(in io.Reader, out io.Writer, run executeFunc, onEOF func()) error {
 // runJob runs one job and returns its last report.
 func runJob(j job, run executeFunc, enc *json.Encoder) report {
 	c := j.Config
-	c.Out = j.Out
-	c.Trace = j.Trace
-	c.Replay = j.Replay
-	c.Program = j.Program
+	c.Files = j.Files
 	c.Subject = j.Subject
-	c.FailedOnly = j.FailedOnly
-	c.Compact = j.Compact
-	c.DeferReport = j.DeferReport
 	c.Inspection = j.Inspection
 	if c.Inspection != nil {
 		c.Inspection.Attach = func(harness.HeldProcess) error {
@@ -169,7 +157,7 @@ func runJob(j job, run executeFunc, enc *json.Encoder) report {
 	if summary == nil {
 		return report{ID: j.ID, Err: "no summary returned"}
 	}
-	if j.Inspection != nil && j.DeferReport {
+	if j.Inspection != nil && c.DeferReport {
 		summary.Script = nil // the searcher has that of the recorded run
 	}
 	return report{ID: j.ID, Summary: summary, Script: summary.Script}

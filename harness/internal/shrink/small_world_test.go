@@ -44,7 +44,11 @@ func (failure shardedSystem) shrink(t *testing.T, workers int) (_ *harness.Summa
 		c.Options = map[string]string{"shards": "2"}
 		return []harness.Config{c}
 	}
-	c := harness.Config{Schedule: stormPlan, Options: map[string]string{"shards": "16"}, Out: t.TempDir()}
+	c := harness.Config{
+		Schedule: stormPlan,
+		Options:  map[string]string{"shards": "16"},
+		Files:    harness.Files{Out: t.TempDir()},
+	}
 	first, err := opts.Runner.Run(t.Context(), c.WithDefaults())
 	require.NoError(t, err)
 	small, effort, err := Run(t.Context(), first, opts)

@@ -61,11 +61,11 @@ func TestKnownFailurePassesGoTest(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
 	cli.Test(t, harness.Config{
-		System:   toy{AnyReads: true},
-		Nemesis:  "partition",
-		Duration: time.Second,
-		Known:    []known.Rule{{Pattern: "."}},
-		Out:      out,
+		System:    toy{AnyReads: true},
+		Nemesis:   "partition",
+		Duration:  time.Second,
+		Observers: harness.Observers{Known: []known.Rule{{Pattern: "."}}},
+		Files:     harness.Files{Out: out},
 	}, 1)
 	s, err := harness.ReadSummary(filepath.Join(out, t.Name(), "register-1"))
 	require.NoError(t, err)

@@ -102,7 +102,7 @@ func start(t *testing.T, cfg assembly.Config) cluster {
 		Workload: harness.DefaultWorkload,
 		Nemesis:  "none",
 		Schedule: "then check-setup",
-		Out:      out,
+		Files:    harness.Files{Out: out},
 	})
 	require.NoError(t, err)
 	c.run = run

@@ -186,7 +186,7 @@ func (c Config) Encode() harness.Config {
 		Clients:    c.Clients,
 		Unhealed:   c.Unhealed,
 		Schedule:   c.Schedule,
-		Observe:    c.Observe,
+		Observers:  harness.Observers{Observe: c.Observe},
 		Nemesis:    c.Nemesis.String(),
 		Options: map[string]string{
 			"nodes":    fmt.Sprint(c.Stores),
