@@ -32,7 +32,8 @@ func (g *Group) HasOutput() bool { return g.rn.HasReady() }
 // sameConf reports whether two memberships are equal, regardless of the order of their peers.
 func sameConf(a, b *ConfState) bool {
 	same := func(x, y []uint64) bool {
-		return len(x) == len(y) && !slices.ContainsFunc(x, func(id uint64) bool { return !slices.Contains(y, id) })
+		isMissing := func(id uint64) bool { return !slices.Contains(y, id) }
+		return len(x) == len(y) && !slices.ContainsFunc(x, isMissing)
 	}
 	return same(a.GetVoters(), b.GetVoters()) && same(a.GetVotersOutgoing(), b.GetVotersOutgoing()) &&
 		same(a.GetLearners(), b.GetLearners()) && same(a.GetLearnersNext(), b.GetLearnersNext())
@@ -44,7 +45,8 @@ func (g *Group) auditPositions(r *audit.Report) {
 	audit.AtMost(r, "the truncated index", l.truncated.Index, "the applied index", g.applied.Index)
 	audit.AtMost(r, "the applied index", g.applied.Index, "the commit index", g.CommitIndex())
 	audit.AtMost(r, "the commit index", g.CommitIndex(), "the last index", l.lastIndex())
-	audit.AtMost(r, "the applied index", g.applied.Index, "the durable index", max(l.cache.stable, l.truncated.Index))
+	durable := max(l.cache.stable, l.truncated.Index)
+	audit.AtMost(r, "the applied index", g.applied.Index, "the durable index", durable)
 	audit.Equal(r, "the term", g.term, "the term in the hard state", l.hardState.GetTerm())
 	if r.Mismatch != nil {
 		return // the log may be unable to look up terms
@@ -61,8 +63,7 @@ func (g *Group) auditPositions(r *audit.Report) {
 			break
 		}
 		if IsConfChange(e) {
-			at := ID{Index: e.GetIndex(), Term: e.GetTerm()}
-			audit.Equal(r, "the leader's last conf change", g.lastConfChange, "the last one in its log", at)
+			audit.Equal(r, "the leader's last conf change", g.lastConfChange, "the last one in its log", idOf(e))
 			break
 		}
 	}
@@ -89,8 +90,7 @@ func (g *Group) auditMembers(r *audit.Report) {
 // auditStatus compares the group's copies of the library's state with that state.
 func (g *Group) auditStatus(r *audit.Report) {
 	st := g.rn.BasicStatus()
-	hardState := HardState{Term: st.HardState.GetTerm(), Vote: st.HardState.GetVote(), Commit: st.HardState.GetCommit()}
-	audit.Equal(r, "the hard state", g.HardState(), "that of the Raft library", hardState)
+	audit.Equal(r, "the hard state", g.HardState(), "that of the Raft library", hardStateOf(st.HardState))
 	audit.Equal(r, "the leader", g.lead, "that of the Raft library", st.Lead)
 	audit.Equal(r, "the role", g.role, "that of the Raft library", st.RaftState)
 	audit.Zero(r, "the number of proposals without a position", len(g.proposed), "after the last Ready")
@@ -157,8 +157,7 @@ func (l *log) auditCache(r *audit.Report) {
 			continue
 		}
 		for _, index := range [...]uint64{max(start.Index, first), last} {
-			e := c.entries[index-first]
-			audit.Equal(r, "a cached entry", ID{Index: e.GetIndex(), Term: e.GetTerm()},
+			audit.Equal(r, "a cached entry", idOf(c.entries[index-first]),
 				"the log's entry at its position", ID{Index: index, Term: start.Term})
 		}
 	}

@@ -32,8 +32,8 @@ func appendCoalesced(messages []*raftpb.Message, m *raftpb.Message) []*raftpb.Me
 func supersedes(earlier, m *raftpb.Message) bool {
 	switch m.GetType() {
 	case raftpb.MsgApp:
-		return len(earlier.GetEntries()) == 0 && earlier.GetCommit() <= m.GetCommit() &&
-			earlier.GetIndex() == m.GetIndex() && earlier.GetLogTerm() == m.GetLogTerm()
+		sameStart := earlier.GetIndex() == m.GetIndex() && earlier.GetLogTerm() == m.GetLogTerm()
+		return sameStart && len(earlier.GetEntries()) == 0 && earlier.GetCommit() <= m.GetCommit()
 	case raftpb.MsgAppResp:
 		return !earlier.GetReject() && !m.GetReject() && earlier.GetIndex() <= m.GetIndex()
 	}
@@ -42,6 +42,9 @@ func supersedes(earlier, m *raftpb.Message) bool {
 
 // isCommitOnly reports whether m adds only a commit index to an earlier append.
 func isCommitOnly(earlier, m *raftpb.Message) bool {
-	return m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0 && earlier.GetCommit() <= m.GetCommit() &&
-		m.GetIndex() == earlier.GetIndex()+uint64(len(earlier.GetEntries()))
+	if KindOf(m) != KindCommit {
+		return false
+	}
+	lastSent := earlier.GetIndex() + uint64(len(earlier.GetEntries()))
+	return m.GetIndex() == lastSent && earlier.GetCommit() <= m.GetCommit()
 }

@@ -8,8 +8,8 @@ import (
 
 // A peer that is no voter never campaigns, but still refuses its vote to a candidate with a shorter
 // log. If the candidate counts that peer as a voter, the group may never have a leader again. The
-// two then disagree about a membership change that only one of them knows to be committed, and only
-// a leader would tell the other.
+// two then disagree about a membership change that only one of them knows to be committed, and
+// commit indexes normally come only from a leader.
 //
 // Vote requests, and the refusals of such a peer, therefore carry a commit hint, as in TiKV's
 // raft-rs: the position of the sender's last applied entry. Its index is in the field Commit, and
@@ -18,8 +18,8 @@ import (
 
 // isVoter reports whether the peer votes in the configuration that it has applied.
 func (g *Group) isVoter() bool {
-	conf := g.log.conf
-	return slices.Contains(conf.GetVoters(), g.cfg.Peer) || slices.Contains(conf.GetVotersOutgoing(), g.cfg.Peer)
+	conf, self := g.log.conf, g.cfg.Peer
+	return slices.Contains(conf.GetVoters(), self) || slices.Contains(conf.GetVotersOutgoing(), self)
 }
 
 // addCommitHint adds the hint to an outgoing message that needs one.
@@ -34,9 +34,12 @@ func (g *Group) addCommitHint(m *raftpb.Message) {
 func (g *Group) takeCommitHint(m *raftpb.Message) {
 	isBlocking := isVoteRequest(m) && !g.isVoter()
 	isBlocked := isVoteRefusal(m) && g.IsCandidate()
-	// Pending work may be about to replace the entry. The candidate will ask again.
-	if (!isBlocking && !isBlocked) || m.GetCommit() <= g.CommitIndex() || g.rn.HasReady() {
+	needsHint := isBlocking || isBlocked
+	if !needsHint || m.GetCommit() <= g.CommitIndex() {
 		return
+	}
+	if g.rn.HasReady() {
+		return // pending work may replace the entry; the candidate will campaign again
 	}
 	if term, err := g.log.Term(m.GetCommit()); err != nil || term != m.GetRejectHint() {
 		return

@@ -58,7 +58,8 @@ func (c ConfChange) encode() *raftpb.ConfChangeV2 {
 		v2.Transition = raftpb.ConfChangeTransitionJointExplicit.Enum()
 	}
 	for _, change := range c.Changes {
-		v2.Changes = append(v2.Changes, &raftpb.ConfChangeSingle{Type: change.Change.Enum(), NodeId: new(change.Peer)})
+		single := &raftpb.ConfChangeSingle{Type: change.Change.Enum(), NodeId: new(change.Peer)}
+		v2.Changes = append(v2.Changes, single)
 	}
 	return v2
 }
@@ -84,18 +85,18 @@ func DecodeConfChange(e *Entry) ConfChange {
 // current term is applied. It returns ErrRefused if the group is in a joint configuration and cc
 // does not leave it, or if cc leaves a joint configuration that the group is not in.
 func (g *Group) ProposeConfChange(token uint64, cc ConfChange) error {
-	// This test is redundant with the one in propose, but gives a follower the right error.
+	// A follower must not get ErrBusy from the next test, or its caller would retry here.
 	if g.rn.BasicStatus().RaftState != etcd.StateLeader {
 		return ErrNotLeader
 	}
 	if !g.hasAppliedCurrentTerm() || g.hasPendingConfChange() {
 		return ErrBusy
 	}
-	// This test is redundant for an owner that validates its changes, as the store does.
 	if cc.LeavesJoint() != g.Joint() {
 		return ErrRefused
 	}
-	return g.propose(token, &raftpb.Entry{Type: raftpb.EntryConfChangeV2.Enum(), Data: wire.Marshal(cc.encode())})
+	entry := &raftpb.Entry{Type: raftpb.EntryConfChangeV2.Enum(), Data: wire.Marshal(cc.encode())}
+	return g.propose(token, entry)
 }
 
 // hasPendingConfChange reports whether this leader has an unapplied conf change, including one that
@@ -115,6 +116,7 @@ func (g *Group) ApplyConfChange(cc ConfChange) *ConfState {
 	g.applyingConfChange = true
 	g.log.conf = g.rn.ApplyConfChange(cc.encode())
 	g.applyingConfChange = false
+	// The rounds and the lease rest on quorums of the previous membership.
 	g.reads.requeueRounds()
 	g.DropLease()
 	g.resetElectionTimeout()

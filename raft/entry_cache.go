@@ -5,6 +5,10 @@ import "go.etcd.io/raft/v3/raftpb"
 // entryCache holds the tail of a log in memory: all entries that are not yet durable or applied,
 // and about maxBytes of preceding entries, which followers and the apply path are likely to need
 // next. Older entries are read from disk.
+//
+// The cache always ends where the log does, so it stores no indexes, and its methods take the log.
+// Entries returns slices of the cache, which the library may retain in messages. An element of
+// entries must therefore never be overwritten.
 type entryCache struct {
 	entries []*raftpb.Entry
 	// bytes is the encoded size of entries.
@@ -42,8 +46,7 @@ func (c *entryCache) truncateFrom(l *log, index uint64) {
 	for i := max(index, first); i <= l.lastIndex(); i++ {
 		c.bytes -= l.entrySize(i)
 	}
-	// A slice that Entries has returned may still hold the dropped entries, so they must not be
-	// overwritten.
+	// Limit the capacity, so that the next append does not overwrite the dropped entries.
 	c.entries = c.entries[:keep:keep]
 }
 
@@ -80,6 +83,5 @@ func (c *entryCache) release(l *log, applied, keep uint64) {
 	c.dropThrough(l, index)
 }
 
-// ReleaseCache evicts all durable, applied entries from memory. It is called before a group
-// hibernates.
+// ReleaseCache evicts all durable, applied entries from memory. An idle group calls it by itself.
 func (g *Group) ReleaseCache() { g.log.cache.release(g.log, g.applied.Index, 0) }

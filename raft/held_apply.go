@@ -39,7 +39,7 @@ func (g *Group) holdOrRelease(out *Ready) {
 	}
 	holds := g.cfg.HoldsApply(waiting)
 	if !holds && !g.IsApplyHeld() {
-		return
+		return // the usual case, which need not copy the entries
 	}
 
 	g.held.entries = append(g.held.entries, out.Committed...)

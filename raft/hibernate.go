@@ -11,7 +11,6 @@ import (
 // monitored by other means.
 func (g *Group) CanHibernate() bool {
 	last := g.log.lastIndex()
-	// This test is redundant, but cheap: once all peers have the log, applying it is pending work.
 	if g.applied.Index != last || !g.hasAppliedCurrentTerm() {
 		return false
 	}

@@ -52,7 +52,9 @@ func PositionQuery(snapshot *Message) *Message {
 func IsVoteGranted(m *Message) bool { return m.GetType() == raftpb.MsgVoteResp && !m.GetReject() }
 
 // IsPreVoteGranted reports whether m grants a pre-vote.
-func IsPreVoteGranted(m *Message) bool { return m.GetType() == raftpb.MsgPreVoteResp && !m.GetReject() }
+func IsPreVoteGranted(m *Message) bool {
+	return m.GetType() == raftpb.MsgPreVoteResp && !m.GetReject()
+}
 
 // IsReadRoundAck reports whether m acknowledges a heartbeat that confirms reads or renews a lease.
 func IsReadRoundAck(m *Message) bool {

@@ -13,7 +13,9 @@ import (
 const snapshotResendElections = 3
 
 // Compact deletes the log entries up to and including the given index, and returns the new
-// truncated position. It returns false if that index is already compacted or not yet applied.
+// truncated position, which the owner must store in the same batch. A follower that lacks any of
+// these entries will need a snapshot. Compact returns false if the index is already compacted or
+// not yet applied.
 func (g *Group) Compact(b *engine.Batch, to uint64) (ID, bool) {
 	if to <= g.log.truncated.Index || to > g.applied.Index {
 		return ID{}, false

@@ -20,10 +20,7 @@ func (g *Group) IsLeader() bool { return g.role == etcd.StateLeader }
 
 // HardState returns the term, vote and commit index. The term and vote are the last values written;
 // the commit index may be higher than the value on disk.
-func (g *Group) HardState() HardState {
-	h := g.log.hardState
-	return HardState{Term: h.GetTerm(), Vote: h.GetVote(), Commit: h.GetCommit()}
-}
+func (g *Group) HardState() HardState { return hardStateOf(g.log.hardState) }
 
 // Term returns the current term, as last written.
 func (g *Group) Term() uint64 { return g.term }

@@ -7,6 +7,9 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
+// Checks observe a peer from outside, by decoding every message that it sends and every hard state
+// that it writes.
+
 // MessageType is the library's type of a message.
 type MessageType = raftpb.MessageType
 
@@ -29,7 +32,7 @@ func Summarize(data []byte) Summary {
 	var s Summary
 	for d := codec.NewDecoder(data); d.More(); {
 		number, value, _ := d.AnyField()
-		switch number<<3 | codec.Varint {
+		switch number<<3 | codec.Varint { // the field's tag, if it is a number
 		case tagType:
 			s.Type = MessageType(value)
 		case tagFrom:
@@ -57,5 +60,5 @@ func Summarize(data []byte) Summary {
 func DecodeHardState(value []byte) (HardState, error) {
 	h := &raftpb.HardState{}
 	err := wire.Unmarshal(value, h)
-	return HardState{Term: h.GetTerm(), Vote: h.GetVote(), Commit: h.GetCommit()}, err
+	return hardStateOf(h), err
 }

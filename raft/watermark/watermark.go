@@ -100,9 +100,8 @@ func (t *Table) Of(node world.NodeID) uint64 {
 
 // search returns the position that a node has, or would have, in t.others.
 func (t *Table) search(node world.NodeID) (i int, found bool) {
-	return slices.BinarySearchFunc(t.others, uint64(node), func(w *ordealpb.NodeWatermark, id uint64) int {
-		return cmp.Compare(w.GetNode(), id)
-	})
+	byNode := func(w *ordealpb.NodeWatermark, id uint64) int { return cmp.Compare(w.GetNode(), id) }
+	return slices.BinarySearchFunc(t.others, uint64(node), byNode)
 }
 
 // Learn records a watermark that another node has announced.
@@ -112,7 +111,8 @@ func (t *Table) Learn(node world.NodeID, watermark uint64) {
 		t.others[i].Watermark = watermark
 		t.hasLearned = true
 	case !found && watermark > 0 && len(t.others) < nodesMax:
-		t.others = slices.Insert(t.others, i, &ordealpb.NodeWatermark{Node: uint64(node), Watermark: watermark})
+		first := &ordealpb.NodeWatermark{Node: uint64(node), Watermark: watermark}
+		t.others = slices.Insert(t.others, i, first)
 		t.hasLearned = true
 	}
 }
@@ -140,6 +140,7 @@ func (t *Table) OnReady(rd *raft.Ready) {
 func (t *Table) SaveIfDue(b *engine.Batch, tick uint64, v version.Version) bool {
 	rises := t.hasWritten && t.isChecked
 	hasChanges := rises || t.hasLearned
+	// Older cluster versions have no watermarks on disk.
 	if !hasChanges || tick < t.nextSave || v < version.V5 {
 		return false
 	}
