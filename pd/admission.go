@@ -38,8 +38,8 @@ import (
 const foundingTicks = 2 * electionTicks
 
 // ErrDiskRefused is the reason for which a member is fenced, unless it was removed.
-var ErrDiskRefused = errors.New("the member began with an empty directory, but its ID is already in use, " +
-	"so it may have lost its votes and must not rejoin")
+var ErrDiskRefused = errors.New("the member began with an empty directory, " +
+	"but its ID is already in use, so it may have lost its votes and must not rejoin")
 
 // admission is the state of the registration of disks.
 type admission struct {
@@ -64,7 +64,7 @@ func (r *replica) initializeAdmission() {
 func (r *replica) loadAdmission() {
 	raw, _ := r.eng.Get(engine.PDAdmissionKey())
 	r.admission.record = wire.MustDecode[ordealpb.PDAdmission](raw)
-	if r.admission.record.GetWaiting() && !r.admission.record.GetRefused() && r.version != 0 {
+	if record := r.admission.record; record.GetWaiting() && !record.GetRefused() && r.version != 0 {
 		// Such a build has used the disk after a rollback, and has applied entries.
 		r.admission.record = &ordealpb.PDAdmission{}
 	}
@@ -93,7 +93,8 @@ func (r *replica) witnesses() []uint64 {
 	if r.isEmpty() {
 		return votersIn(r.admission.snapshot)
 	}
-	return xslices.Filter(confState(r.members).GetVoters(), func(id uint64) bool { return id != r.self })
+	voters := confState(r.members).GetVoters()
+	return xslices.Filter(voters, func(id uint64) bool { return id != r.self })
 }
 
 // votersIn returns the voters of the snapshot in m, which may be nil.
@@ -148,7 +149,8 @@ func (r *replica) stepAdmission(from uint64, p *ordealpb.PDPacket) {
 		// The sender may have joined after the founders, which may all be gone. A sender that waits
 		// too must register this disk before the response admits it.
 		isWaitingFounder := p.GetRegisterDisk() != nil && r.isWitnessOf(p.GetRegisterDisk())
-		if !r.isEmpty() && r.admission.responses[from] == nil && (isWaitingFounder || len(p.GetRaft()) > 0) {
+		mayBeWitness := isWaitingFounder || len(p.GetRaft()) > 0
+		if !r.isEmpty() && mayBeWitness && r.admission.responses[from] == nil {
 			r.requestRegistration(from)
 		}
 	case resp.GetRefused():
@@ -208,8 +210,11 @@ func (r *replica) isRegistered() bool {
 		return registered > len(witnesses)/2
 	}
 
+	// Both counts include this member.
 	founders := 1 + len(witnesses)
-	waited := 1 + xslices.Count(witnesses, func(id uint64) bool { return r.admission.responses[id].GetWitnessWaited() })
+	waited := 1 + xslices.Count(witnesses, func(id uint64) bool {
+		return r.admission.responses[id].GetWitnessWaited()
+	})
 	unanimous := founders > 1 && registered == len(witnesses)
 	return unanimous || (waited > founders/2 && r.ticks >= foundingTicks)
 }
@@ -271,7 +276,8 @@ func (r *replica) indicatesLostVotes(m *raft.Message) bool {
 	case raft.KindSnapshot:
 		return r.isEmpty() && slices.Contains(votersIn(m), r.self)
 	case raft.KindHeartbeat:
-		return m.GetCommit() > r.applied.Index // a leader caps it at the index that this member acknowledged
+		// A leader caps the commit index at the last entry that this member has acknowledged.
+		return m.GetCommit() > r.applied.Index
 	}
 	return false
 }

@@ -1,7 +1,6 @@
 package pd
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 
@@ -34,6 +33,8 @@ func (r *replica) apply(entries []*raft.Entry) {
 		r.applyEntry(e)
 		r.applied = at
 		r.group.AppliedTo(at)
+		// The terms need not be compared. If another leader has replaced a proposal, this member
+		// drops its responses at the end of the step.
 		for len(r.inflight) > 0 && r.inflight[0].at.Index <= at.Index {
 			r.appliedSeq = r.inflight[0].seq
 			r.inflight = r.inflight[1:]
@@ -51,7 +52,7 @@ func (r *replica) applyEntry(e *raft.Entry) {
 		r.loadMembersFromWrites(w)
 		r.applyConfChange(change)
 	}
-	if r.group.IsLeader() && slices.ContainsFunc(w.GetWrites(), isReservation) {
+	if r.group.IsLeader() && hasReservation(w) {
 		r.recordState(stateBoundReserved, 0)
 	}
 }
@@ -66,9 +67,9 @@ func decodeEntry(e *raft.Entry) (w *ordealpb.PDWrites, change raft.ConfChange) {
 	return wire.MustDecode[ordealpb.PDWrites](data), change
 }
 
-// isReservation reports whether w reserves IDs or timestamps for the leader.
-func isReservation(w *ordealpb.PDWrite) bool {
-	return bytes.Equal(w.GetKey(), engine.PDKey(keyIDs)) || bytes.Equal(w.GetKey(), engine.PDKey(keyTSO))
+// hasReservation reports whether w reserves IDs or timestamps for the leader.
+func hasReservation(w *ordealpb.PDWrites) bool {
+	return findWrite(w, keyIDs) != nil || findWrite(w, keyTSO) != nil
 }
 
 // applyWrites adds the writes of an entry or snapshot to the batch. It stops the member at a write
@@ -115,7 +116,7 @@ func (r *replica) snapshot() []byte {
 	if r.quorum.adopted != nil {
 		return nil // the group has a newer configuration than the data
 	}
-	r.eng.Commit(r.batch)
+	r.eng.Commit(r.batch) // the batch may hold applied writes
 	w := readAllKeys(r.eng)
 	size := 0
 	w.Writes = slices.DeleteFunc(w.Writes, func(write *ordealpb.PDWrite) bool {
@@ -125,11 +126,11 @@ func (r *replica) snapshot() []byte {
 	return wire.Marshal(w)
 }
 
-// restore replaces all of PD's keys with a snapshot.
+// restore replaces all of PD's keys with a snapshot. The keys, the applied position and the reset
+// of the log share one batch, so a crash leaves either the old state or the new one.
 func (r *replica) restore(data []byte, at raft.ID) {
 	w := wire.MustDecode[ordealpb.PDWrites](data)
-	isVersion := func(write *ordealpb.PDWrite) bool { return bytes.Equal(write.GetKey(), engine.PDKey(keyVersion)) }
-	if !slices.ContainsFunc(w.GetWrites(), isVersion) {
+	if findWrite(w, keyVersion) == nil {
 		r.version = 0 // the snapshot is from a group that is being rebuilt
 	}
 	start, end := engine.PDRange("")

@@ -87,11 +87,12 @@ func (m *Member) auditLeaderState(r *audit.Report) {
 	}
 	audit.Equal(r, "the count of wait-for edges", m.waits.count, "their number", edges)
 
-	if len(m.pauses) > 0 {
-		for _, name := range slices.Sorted(maps.Keys(m.pauses)) {
-			if !m.schedulers.Has(name) {
-				r.Differ("a paused scheduler", name, "the list of schedulers", m.schedulers.Names())
-			}
+	if len(m.pauses) == 0 {
+		return // audits are frequent, and sorting allocates
+	}
+	for _, name := range slices.Sorted(maps.Keys(m.pauses)) {
+		if !m.schedulers.Has(name) {
+			r.Differ("a paused scheduler", name, "the list of schedulers", m.schedulers.Names())
 		}
 	}
 }

@@ -63,18 +63,21 @@ func (m *Member) OtherCluster() uint64 {
 
 // checkMayBootstrap returns a retryable error if req would begin a new cluster, and must wait.
 func (m *Member) checkMayBootstrap(req *ordealpb.PDRequest) error {
-	if m.bootstrapped || m.rebuild != nil || (req.GetBootstrap() == nil && req.GetPutStore() == nil) {
+	isEmpty := !m.bootstrapped && m.rebuild == nil
+	addsStore := req.GetBootstrap() != nil || req.GetPutStore() != nil
+	if !isEmpty || !addsStore {
 		return nil
 	}
 	if other := m.OtherCluster(); other != 0 {
-		return requestErrorf(pdpb.ErrorType_UNKNOWN, "the placement driver is empty, but nodes of cluster %d "+
-			"are calling it, so it must be rebuilt; see `ordeal ctl doctor`", other)
+		return requestErrorf(pdpb.ErrorType_UNKNOWN,
+			"the placement driver is empty, but nodes of cluster %d are calling it, "+
+				"so it must be rebuilt; see `ordeal ctl doctor`", other)
 	}
 	// Stores may register meanwhile. Until they have, PD cannot respond to them, and their search
 	// for its leader would take several seconds.
 	if req.GetBootstrap() != nil && m.now.Sub(m.startedAt) < m.cfg.BootstrapDelay {
-		return requestErrorf(pdpb.ErrorType_UNKNOWN, "the placement driver has just started, and listens for "+
-			"the stores of an earlier cluster")
+		return requestErrorf(pdpb.ErrorType_UNKNOWN,
+			"the placement driver has just started, and listens for the stores of an earlier cluster")
 	}
 	return nil
 }

@@ -59,8 +59,9 @@ func (m *Member) checkNotOvertaken(req *ordealpb.PDRequest) error {
 	if c.overtakenRound == 0 || req.GetGetMembers() != nil || req.GetGetAllStores() != nil {
 		return nil
 	}
-	return requestErrorf(pdpb.ErrorType_UNKNOWN, "the placement driver has lost data that the stores have seen, "+
-		"and must be rebuilt; see `ordeal ctl doctor`")
+	return requestErrorf(pdpb.ErrorType_UNKNOWN,
+		"the placement driver has lost data that the stores have seen, "+
+			"and must be rebuilt; see `ordeal ctl doctor`")
 }
 
 // Outdated reports whether the stores have seen a later state of PD than this leader has, although
@@ -112,8 +113,7 @@ func (m *Member) readCheckpoint() *ordealpb.PDCheckpoint {
 	add := func(key, value []byte) bool {
 		isKey := func(name string) bool { return slices.Equal(key, engine.PDKey(name)) }
 		if !slices.ContainsFunc(uncopiedKeys, isKey) {
-			write := &ordealpb.PDWrite{Key: slices.Clone(key), Value: slices.Clone(value)}
-			c.State.Writes = append(c.State.Writes, write)
+			c.State.Writes = append(c.State.Writes, cloneAsWrite(key, value))
 		}
 		return true
 	}

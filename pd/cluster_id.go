@@ -3,7 +3,6 @@ package pd
 import (
 	"cmp"
 	"encoding/binary"
-	"slices"
 
 	"ordeal/internal/engine"
 	"ordeal/internal/proto/metapb"
@@ -45,7 +44,7 @@ const initialClusterBits = 32
 // proposeClusterID proposes a cluster ID on a new leader if the group has none. The ID is derived
 // from the nonce, so it consumes no further randomness.
 func (r *replica) proposeClusterID() {
-	if r.clusterID != 0 || !r.hasCaughtUp() || r.clusterIDProposalTerm == r.group.Term() {
+	if r.clusterID != 0 || !r.hasAppliedOwnTerm() || r.clusterIDProposalTerm == r.group.Term() {
 		return
 	}
 	// The nonce must not yield 0, which means that there is no ID.
@@ -56,7 +55,8 @@ func (r *replica) proposeClusterID() {
 	w := &ordealpb.PDWrites{Writes: []*ordealpb.PDWrite{
 		{Key: engine.PDKey(keyClusterID), Value: binary.BigEndian.AppendUint64(nil, id)},
 	}}
-	// If the proposal is dropped, the next call retries.
+	// No response waits for this entry, so it takes no new sequence number. If the proposal is
+	// dropped, the next call retries.
 	if err := r.group.Propose(r.appliedSeq, wire.Marshal(w)); err == nil {
 		r.clusterIDProposalTerm = r.group.Term()
 	}
@@ -67,10 +67,7 @@ func (r *replica) adoptClusterID(w *ordealpb.PDWrites) {
 	if r.clusterID != 0 {
 		return
 	}
-	key := engine.PDKey(keyClusterID)
-	for _, write := range w.GetWrites() {
-		if slices.Equal(write.GetKey(), key) {
-			r.clusterID = binary.BigEndian.Uint64(write.GetValue())
-		}
+	if write := findWrite(w, keyClusterID); write != nil {
+		r.clusterID = binary.BigEndian.Uint64(write.GetValue())
 	}
 }

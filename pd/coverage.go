@@ -9,10 +9,12 @@ import (
 var States coverage.Table
 
 var (
-	stateLeaderElected    = States.Declare("pd-leader-elected", "a new leader took over a bootstrapped cluster")
-	stateBoundReserved    = States.Declare("pd-reserved", "the PD leader reserved more IDs or timestamps in the log")
-	stateOperatorCanceled = States.Declare("pd-operator-canceled", "an operator became stale or was replaced")
-
+	stateLeaderElected = States.Declare("pd-leader-elected",
+		"a new leader took over a bootstrapped cluster")
+	stateBoundReserved = States.Declare("pd-reserved",
+		"the PD leader reserved more IDs or timestamps in the log")
+	stateOperatorCanceled = States.Declare("pd-operator-canceled",
+		"an operator became stale or was replaced")
 	stateHandedOverForSlowDisk = States.Declare("pd-handed-over-for-slow-disk",
 		"the PD leader began to hand over to a member whose disk is much faster")
 )

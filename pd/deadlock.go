@@ -59,7 +59,7 @@ func (m *Member) waitFor(req *ordealpb.WaitForRequest) *ordealpb.WaitForResponse
 	return &ordealpb.WaitForResponse{}
 }
 
-// removeEdge removes a wait-for edge.
+// removeEdge removes the edge with the waiter, the holder and the key of e, if there is one.
 func (w *waitForGraph) removeEdge(e *kvrpcpb.WaitForEntry) {
 	w.filterEdges(e.GetTxn(), func(x waitEdge) bool {
 		return x.GetWaitForTxn() != e.GetWaitForTxn() || string(x.GetKey()) != string(e.GetKey())
@@ -92,29 +92,29 @@ func (w *waitForGraph) filterEdges(txn uint64, keep func(waitEdge) bool) {
 
 // findPath returns the edges of a path between two transactions, or nil if there is none.
 func (w *waitForGraph) findPath(from, to uint64, now world.Time) []*kvrpcpb.WaitForEntry {
-	type step struct {
+	type visit struct {
 		txn uint64
-		// edge is the edge that led to this transaction, or nil for the first step.
+		// edge is the edge that led to this transaction, or nil for the first visit.
 		edge *kvrpcpb.WaitForEntry
-		// parent is the index of the previous step.
+		// parent is the index of the visit at the other end of that edge.
 		parent int
 	}
-	// Search breadth-first, so that the path is a shortest one. steps is the queue.
-	steps := []step{{txn: from}}
+	// Search breadth-first, so that the path is a shortest one.
+	queue := []visit{{txn: from}}
 	seen := map[uint64]bool{from: true}
-	for i := 0; i < len(steps); i++ {
-		if steps[i].txn == to {
+	for i := 0; i < len(queue); i++ {
+		if queue[i].txn == to {
 			var path []*kvrpcpb.WaitForEntry
-			for ; steps[i].edge != nil; i = steps[i].parent {
-				path = append(path, steps[i].edge)
+			for v := queue[i]; v.edge != nil; v = queue[v.parent] {
+				path = append(path, v.edge)
 			}
 			slices.Reverse(path)
 			return path
 		}
-		for _, x := range w.edges[steps[i].txn] {
-			if next := x.GetWaitForTxn(); x.expiresAt > now && !seen[next] {
+		for _, e := range w.edges[queue[i].txn] {
+			if next := e.GetWaitForTxn(); e.expiresAt > now && !seen[next] {
 				seen[next] = true
-				steps = append(steps, step{txn: next, edge: x.WaitForEntry, parent: i})
+				queue = append(queue, visit{txn: next, edge: e.WaitForEntry, parent: i})
 			}
 		}
 	}

@@ -100,7 +100,8 @@ func (m *Member) updateProvisional() {
 // runs an older build.
 func (m *Member) lacksProposal() bool {
 	return slices.ContainsFunc(m.rep.members.GetMembers(), func(member *ordealpb.PDMember) bool {
-		return member.GetId() != m.rep.self && m.memberReports[member.GetId()].versions.GetProposedSettings() == ""
+		proposal := m.memberReports[member.GetId()].versions.GetProposedSettings()
+		return member.GetId() != m.rep.self && proposal == ""
 	})
 }
 
@@ -181,8 +182,9 @@ func (p *provisional) countVoters(regions []*core.RegionInfo) {
 	if len(regions) == 0 {
 		return
 	}
+	isVoter := func(peer *metapb.Peer) bool { return peer.GetRole() == metapb.PeerRole_Voter }
 	voters := xslices.Map(regions, func(r *core.RegionInfo) int {
-		return xslices.Count(r.Region.GetPeers(), func(p *metapb.Peer) bool { return p.GetRole() == metapb.PeerRole_Voter })
+		return xslices.Count(r.Region.GetPeers(), isVoter)
 	})
 	slices.Sort(voters)
 	p.voters = min(voters[len(voters)/2], ReplicasMax)

@@ -46,8 +46,8 @@ func (a *idAllocator) extendBound(save func(bound uint64)) {
 func (m *Member) allocID(req *pdpb.AllocIDRequest) (*pdpb.AllocIDResponse, error) {
 	n := max(req.GetCount(), 1)
 	if n > allocCountMax {
-		return nil, requestErrorf(pdpb.ErrorType_INVALID_VALUE, "requested %d IDs, but the maximum per request is %d",
-			n, allocCountMax)
+		return nil, requestErrorf(pdpb.ErrorType_INVALID_VALUE,
+			"requested %d IDs, but the maximum per request is %d", n, allocCountMax)
 	}
 	first := m.ids.allocate(uint64(n), m.saveIDs)
 	return &pdpb.AllocIDResponse{Id: first + uint64(n) - 1, Count: n}, nil

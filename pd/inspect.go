@@ -9,7 +9,7 @@ import (
 	"ordeal/pd/schedule"
 )
 
-// This file holds the methods with which observers inspect a member between its turns. They have no
+// This file holds the methods with which observers inspect a member between its steps. They have no
 // side effects, and their results must not be modified. Unless noted otherwise, only the leader has
 // data to return.
 
@@ -27,7 +27,7 @@ func (m *Member) Members() *ordealpb.PDMembers { return m.rep.members }
 func (m *Member) Removed() bool { return m.rep.removed }
 
 // Contacts returns the list of members that this member queries when it has no leader. The list may
-// be newer than the one it has applied, and must not be modified.
+// be newer than the one it has applied.
 func (m *Member) Contacts() *ordealpb.PDMembers { return m.rep.contacts() }
 
 // Fenced reports whether this member has stopped participating because it lost its disk or was

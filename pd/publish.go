@@ -16,7 +16,9 @@ import (
 )
 
 // source returns the Source of the member's events.
-func (m *Member) source() Source { return Source{Member: m.rep.id(), Now: m.now, Cluster: m.cluster} }
+func (m *Member) source() Source {
+	return Source{Member: m.rep.id(), Now: m.now, Cluster: m.cluster}
+}
 
 // publishStoreChanged publishes the new state of a store.
 func (m *Member) publishStoreChanged(s core.StoreInfo) {
@@ -49,9 +51,11 @@ func (m *Member) publishDispatched(snap *core.Snapshot, region uint64, cmd *pdpb
 // id returns the node ID that identifies the member in events.
 func (r *replica) id() world.NodeID { return world.NodeID(r.self) }
 
-// groupRegion represents the Raft group with the given members as a region.
+// groupRegion represents the Raft group with the given members as a region, so that the invariants
+// of the stores' groups can check PD's group too.
 func groupRegion(list *ordealpb.PDMembers) *metapb.Region {
-	r := &metapb.Region{Id: GroupID, RegionEpoch: &metapb.RegionEpoch{ConfVer: 1 + list.GetVersion(), Version: 1}}
+	epoch := &metapb.RegionEpoch{ConfVer: 1 + list.GetVersion(), Version: 1}
+	r := &metapb.Region{Id: GroupID, RegionEpoch: epoch}
 	for _, member := range list.GetMembers() {
 		p := &metapb.Peer{Id: member.GetId(), StoreId: member.GetId()}
 		if member.GetLearner() {
@@ -86,8 +90,14 @@ func (r *replica) publishStart() {
 		Commit:  h.Commit,
 	})
 	if len(r.members.GetMembers()) > 0 {
-		event.Publish(&r.cfg.Events.RegionChanged, event.RegionChanged{Store: r.id(), Region: groupRegion(r.members)})
+		r.publishMembers()
 	}
+}
+
+// publishMembers publishes the applied member list.
+func (r *replica) publishMembers() {
+	changed := event.RegionChanged{Store: r.id(), Region: groupRegion(r.members)}
+	event.Publish(&r.cfg.Events.RegionChanged, changed)
 }
 
 // publishReady publishes the events for a Ready: the group's writes and this member's election.
@@ -136,10 +146,12 @@ func (r *replica) publishReady(rd *raft.Ready) {
 			Commit: h.Commit,
 		})
 	}
-	if rd.LeaderChanged && r.group.IsLeader() {
-		event.Publish(&events.Elected, event.Elected{Store: r.id(), Region: GroupID, Term: r.group.Term()})
-	} else if rd.LeaderChanged {
-		event.Publish(&events.LeaderChanged, event.LeaderChanged{Store: r.id(), Region: GroupID, Term: r.group.Term()})
+	term := r.group.Term()
+	switch {
+	case rd.LeaderChanged && r.group.IsLeader():
+		event.Publish(&events.Elected, event.Elected{Store: r.id(), Region: GroupID, Term: term})
+	case rd.LeaderChanged:
+		event.Publish(&events.LeaderChanged, event.LeaderChanged{Store: r.id(), Region: GroupID, Term: term})
 	}
 }
 
@@ -148,6 +160,7 @@ func (r *replica) publishReady(rd *raft.Ready) {
 func (r *replica) publishLeaderMessage(m *raft.Message) {
 	kind := raft.KindOf(m)
 	if kind != raft.KindOther && kind != raft.KindVote && m.GetTerm() >= r.group.Term() {
-		event.Publish(&r.cfg.Events.LeaderMessage, event.LeaderMessage{Store: r.id(), Region: GroupID, Term: m.GetTerm()})
+		received := event.LeaderMessage{Store: r.id(), Region: GroupID, Term: m.GetTerm()}
+		event.Publish(&r.cfg.Events.LeaderMessage, received)
 	}
 }

@@ -18,8 +18,7 @@ import (
 //     raft a change takes effect when it is applied, so members with different lists could
 //     otherwise deny each other their votes forever.
 //
-// docs/decisions/pd.md explains why a majority that has kept its disks always elects a
-// leader.
+// docs/decisions/pd.md explains why a majority that has kept its disks always elects a leader.
 
 // queryAfterElections is the number of election timeouts without a leader after which a member
 // queries the others.
@@ -56,7 +55,12 @@ type queryResponse struct {
 // incarnation are ignored.
 func newQuorum(nonce, durable uint64) quorum {
 	first := nonce >> 1 // halved, so that the numbers cannot overflow
-	return quorum{queryBase: first, lastQuery: first, responses: map[uint64]queryResponse{}, durableVersion: durable}
+	return quorum{
+		queryBase:      first,
+		lastQuery:      first,
+		responses:      map[uint64]queryResponse{},
+		durableVersion: durable,
+	}
 }
 
 // newestMembers returns the newest member list that is known to be committed.
@@ -82,14 +86,16 @@ func (r *replica) sendQuery() {
 	list := r.contacts()
 	r.quorum.lastQuery++
 	for _, member := range list.GetMembers() {
-		if member.GetId() != r.self {
-			p := r.sendNow.getOrCreate(member.GetId())
-			p.Question = r.quorum.lastQuery
-			// A response in the same packet must keep the version on disk. As the version of the
-			// query, it can only cause the receiver to send a list that this member already has.
-			if p.GetAnswer() == 0 {
-				p.MembersVersion = list.GetVersion()
-			}
+		if member.GetId() == r.self {
+			continue
+		}
+		p := r.sendNow.getOrCreate(member.GetId())
+		p.Question = r.quorum.lastQuery
+		// A response in the same packet shares this field, and needs the version on disk. That may
+		// be too low for the query, in which case the receiver merely sends a list that is known
+		// here.
+		if p.GetAnswer() == 0 {
+			p.MembersVersion = list.GetVersion()
 		}
 	}
 }
@@ -191,18 +197,19 @@ func (r *replica) adoptMembers() {
 	}
 
 	// Add before removing, since the group must always have a voter.
+	apply := func(change raft.Change, id uint64) {
+		r.group.ApplyConfChange(raft.ConfChange{Changes: []raft.PeerChange{{Change: change, Peer: id}}})
+	}
 	for _, member := range list.GetMembers() {
-		change := raft.PeerChange{Change: raft.AddVoter, Peer: member.GetId()}
 		if member.GetLearner() {
-			change.Change = raft.AddLearner
+			apply(raft.AddLearner, member.GetId())
+		} else {
+			apply(raft.AddVoter, member.GetId())
 		}
-		r.group.ApplyConfChange(raft.ConfChange{Changes: []raft.PeerChange{change}})
 	}
 	for _, member := range old.GetMembers() {
 		if findMember(list, member.GetId()) == nil {
-			r.group.ApplyConfChange(raft.ConfChange{
-				Changes: []raft.PeerChange{{Change: raft.Remove, Peer: member.GetId()}},
-			})
+			apply(raft.Remove, member.GetId())
 		}
 	}
 }

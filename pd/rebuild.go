@@ -86,7 +86,8 @@ func (r *replica) initializeRebuild(memberIDs []uint64) {
 	members.Version = origin
 	r.batch.Put(engine.PDKey(keyMembers), wire.Marshal(members))
 	if r.cfg.ClusterID == 0 {
-		r.batch.Put(engine.PDKey(keyClusterID), binary.BigEndian.AppendUint64(nil, r.cfg.Rebuild.ClusterID))
+		id := binary.BigEndian.AppendUint64(nil, r.cfg.Rebuild.ClusterID)
+		r.batch.Put(engine.PDKey(keyClusterID), id)
 	}
 	r.batch.Put(engine.PDKey(keyRebuilding), binary.BigEndian.AppendUint64(nil, origin))
 }
@@ -149,11 +150,12 @@ func (m *Member) Rebuilding() (rebuilding bool, awaited []uint64) {
 	return true, awaited
 }
 
-// errRebuilding returns the retryable error for requests that arrive during a rebuild.
-func (m *Member) errRebuilding() error {
+// rebuildingError returns the retryable error for requests that arrive during a rebuild.
+func (m *Member) rebuildingError() error {
 	_, awaited := m.Rebuilding()
-	return requestErrorf(pdpb.ErrorType_UNKNOWN, "the placement driver is being rebuilt, and waits for the stores %v; "+
-		"see `ordeal ctl doctor`", awaited)
+	return requestErrorf(pdpb.ErrorType_UNKNOWN,
+		"the placement driver is being rebuilt, and waits for the stores %v; see `ordeal ctl doctor`",
+		awaited)
 }
 
 // admitWhileRebuilding returns an error if req must wait for a rebuild in progress. It collects the
@@ -169,7 +171,7 @@ func (m *Member) admitWhileRebuilding(req *ordealpb.PDRequest) error {
 	case *ordealpb.PDRequest_PutStore:
 		m.collectCheckpoint(body.PutStore.GetStore(), req.GetCheckpoint())
 	}
-	return m.errRebuilding()
+	return m.rebuildingError()
 }
 
 // collectCheckpoint records a store's report. The stores are also added to the leader's view, for

@@ -14,30 +14,32 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// PD's keys. The bootstrap record, the cluster ID (cluster_id.go), the ID and timestamp limits, the
-// members (membership.go) and the stores are written before any response that depends on them.
-// Regions are written lazily, since their leaders report them again anyway.
+// The names of PD's keys; Records has the types of their values. Each key is written before any
+// response that depends on it, except for the regions, whose leaders report them again anyway.
 const (
+	// keyCluster exists once the cluster is bootstrapped.
 	keyCluster   = "cluster"
 	keyClusterID = "cluster-id"
-	keyIDs       = "ids"
-	keyTSO       = "tso"
+	// keyIDs holds the highest reserved ID.
+	keyIDs = "ids"
+	// keyTSO holds the highest reserved physical timestamp, in milliseconds.
+	keyTSO = "tso"
+	// keyMembers exists once the members have changed.
 	keyMembers   = engine.PDMembersName
 	keyVersion   = "version"
 	prefixStore  = "store/"
 	prefixRegion = "region/"
-
-	// keyPolicy is the key of the policy.
+	// keyPolicy holds the settings of the cluster, and the pauses of schedulers.
 	keyPolicy = engine.PDPolicyName
-	// keySafePoints is the key of the safe points. In the stored value, a barrier's ttl_seconds
-	// holds its expiry time in seconds.
+	// keySafePoints holds the safe points of garbage collection. In the stored value, the
+	// ttl_seconds of a barrier is its expiry time.
 	keySafePoints = "safe-points"
-	// keyRecovery is the key of the RecoveryRecord.
+	// keyRecovery holds the last committed removal of failed stores.
 	keyRecovery = "recovery"
 	// keyRebuilding exists from the start of a rebuilt group until its state is complete. Its value
 	// is the group's first index.
 	keyRebuilding = "rebuilding"
-	// keyRebuiltAt is the key of PDCheckpoint.rebuilt_at.
+	// keyRebuiltAt holds PDCheckpoint.rebuilt_at.
 	keyRebuiltAt = "rebuilt-at"
 )
 
@@ -48,6 +50,17 @@ func numberedKey(prefix string, id uint64) []byte {
 
 // isRegionKey reports whether key holds data that can be recovered from heartbeats.
 func isRegionKey(key []byte) bool { return bytes.HasPrefix(key, engine.PDKey(prefixRegion)) }
+
+// findWrite returns the first write in w to the key with the given name, or nil.
+func findWrite(w *ordealpb.PDWrites, name string) *ordealpb.PDWrite {
+	key := engine.PDKey(name)
+	for _, write := range w.GetWrites() {
+		if bytes.Equal(write.GetKey(), key) {
+			return write
+		}
+	}
+	return nil
+}
 
 // Record describes one kind of key in PD's replicated state.
 type Record struct {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"ordeal/internal/engine"
-	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/wire"
@@ -60,7 +59,11 @@ func (m *Member) handleRecovery(req *ordealpb.RecoveryRequest) (*ordealpb.Recove
 			r.attempt = 0
 		}
 	}
-	return &ordealpb.RecoveryResponse{Attempt: r.attempt, Record: r.record, Rebuilding: m.rebuild != nil}, err
+	return &ordealpb.RecoveryResponse{
+		Attempt:    r.attempt,
+		Record:     r.record,
+		Rebuilding: m.rebuild != nil,
+	}, err
 }
 
 // checkFailed returns an error unless all the given stores are known and have stopped, and another
@@ -76,12 +79,13 @@ func (m *Member) checkFailed(failed []uint64) error {
 		case !known:
 			return requestErrorf(pdpb.ErrorType_ENTRY_NOT_FOUND, "store %d not found", id)
 		case s.State != core.StoreTombstone && !m.cluster.IsSilent(id, m.now):
-			return requestErrorf(pdpb.ErrorType_UNKNOWN, "store %d may be alive: it must send no heartbeat for %v",
-				id, m.cfg.StoreDisconnectAfter)
+			return requestErrorf(pdpb.ErrorType_UNKNOWN,
+				"store %d may be alive: it must send no heartbeat for %v", id, m.cfg.StoreDisconnectAfter)
 		}
 	}
 	if len(m.survivors(failed)) == 0 {
-		return requestErrorf(pdpb.ErrorType_INVALID_VALUE, "no store would remain: start a store with a new ID first")
+		return requestErrorf(pdpb.ErrorType_INVALID_VALUE,
+			"no store would remain: start a store with a new ID first")
 	}
 	return nil
 }
@@ -105,7 +109,7 @@ func (m *Member) beginRecovery(failed []uint64) error {
 	}
 	if m.rebuild != nil {
 		m.rebuild.failed = failed
-		return m.errRebuilding()
+		return m.rebuildingError()
 	}
 	m.recovery.attempt = m.ids.allocate(1, m.saveIDs)
 	m.recovery.failed = failed
@@ -122,7 +126,8 @@ func (m *Member) commitRecovery(c *ordealpb.RecoveryCommit) error {
 	}
 	if r.attempt == 0 || c.GetAttempt() != r.attempt {
 		return requestErrorf(pdpb.ErrorType_INVALID_VALUE,
-			"attempt %d has timed out, or was ended by another attempt or a change of PD's leader", c.GetAttempt())
+			"attempt %d has timed out, or was ended by another attempt or a change of PD's leader",
+			c.GetAttempt())
 	}
 	if err := m.checkFailed(r.failed); err != nil {
 		return err
@@ -130,7 +135,8 @@ func (m *Member) commitRecovery(c *ordealpb.RecoveryCommit) error {
 	// A store that has registered meanwhile may have replicas that the plan does not account for.
 	if want := m.survivors(r.failed); !slices.Equal(c.GetPreparedStores(), want) {
 		return requestErrorf(pdpb.ErrorType_INVALID_VALUE,
-			"stores %v have prepared the plan, but the remaining stores are %v", c.GetPreparedStores(), want)
+			"stores %v have prepared the plan, but the remaining stores are %v",
+			c.GetPreparedStores(), want)
 	}
 
 	// The record lists every store that did not prepare the plan, including earlier tombstones.
@@ -141,8 +147,7 @@ func (m *Member) commitRecovery(c *ordealpb.RecoveryCommit) error {
 		}
 		record.RemovedStores = append(record.RemovedStores, s.ID())
 		if s.State != core.StoreTombstone {
-			m.setState(s.Meta, metapb.StoreState_Tombstone)
-			delete(m.offlineSince, s.ID())
+			m.tombstoneStore(s.Meta)
 		}
 	}
 	m.outbox.put(engine.PDKey(keyRecovery), wire.Marshal(record))

@@ -58,13 +58,15 @@ func (m *Member) handleRegionHeartbeat(ev *world.Event, req *ordealpb.PDRequest)
 
 	from := *ev
 	from.Payload = nil
-	m.pendingHeartbeats = append(m.pendingHeartbeats, pendingHeartbeat{r: change.New, from: from, id: req.GetId()})
+	pending := pendingHeartbeat{r: change.New, from: from, id: req.GetId()}
+	m.pendingHeartbeats = append(m.pendingHeartbeats, pending)
 	return nil
 }
 
-// dispatch responds to the region heartbeats of this step, with the next step of each region's
-// operator, if any.
-func (m *Member) dispatch() {
+// respondToHeartbeats responds to the region heartbeats of this step, with the next command of each
+// region's operator, if any. It runs at the end of the step, so that all of them share one
+// snapshot.
+func (m *Member) respondToHeartbeats() {
 	if len(m.pendingHeartbeats) == 0 {
 		return
 	}

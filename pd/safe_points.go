@@ -15,6 +15,10 @@ import (
 // gcBarriersMax is the maximum number of GC barriers.
 const gcBarriersMax = 1024
 
+// Garbage collection has two safe points. No transaction may read below the transaction safe point,
+// and stores may remove the versions that are hidden at the GC safe point. A barrier keeps both
+// from passing a timestamp for a limited time, for example while a backup reads at that timestamp.
+
 // SafePoints returns the leader's safe points, or nil if there are none. The caller must not modify
 // the result.
 func (m *Member) SafePoints() *pdpb.GCState { return m.safePoints }
@@ -29,7 +33,7 @@ func (m *Member) advanceSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGC
 		return nil, err
 	}
 	old := m.safePoints
-	nowSeconds := int64(time.Duration(m.now.Add(m.cfg.ClockOrigin)) / time.Second)
+	nowSeconds := int64(time.Duration(m.unixTime()) / time.Second)
 	ttlStart := nowSeconds + 1 // exclude the current second, so that a barrier lasts its full TTL
 	next := &pdpb.GCState{TxnSafePoint: old.GetTxnSafePoint()}
 	limit := uint64(math.MaxUint64) // the timestamp of the lowest barrier
@@ -84,14 +88,15 @@ func (m *Member) checkNotInFuture(req *ordealpb.SafePointsRequest) error {
 		return nil
 	}
 	// Clients may derive a past timestamp from a clock, and an idle oracle lags behind the clock.
-	m.oracle.allocate(1, m.now.Add(m.cfg.ClockOrigin), m.saveTSO)
+	m.oracle.allocate(1, m.unixTime(), m.saveTSO)
 	// They may also add a little to the logical part of a timestamp. Allocate that one too.
 	if last := m.oracle.last(); ts > last && ts-last <= tsoCountMax {
-		m.oracle.allocate(int64(ts-last), m.now.Add(m.cfg.ClockOrigin), m.saveTSO)
+		m.oracle.allocate(int64(ts-last), m.unixTime(), m.saveTSO)
 	}
 	if last := m.oracle.last(); ts > last {
 		return requestErrorf(pdpb.ErrorType_INVALID_VALUE,
-			"invalid safe point or GC barrier %d: PD has not allocated that timestamp, its latest is %d", ts, last)
+			"invalid safe point or GC barrier %d: PD has not allocated that timestamp, its latest is %d",
+			ts, last)
 	}
 	return nil
 }

@@ -6,8 +6,8 @@ import (
 	"ordeal/pd/schedule"
 )
 
-// tick runs the checkers on the next batch of regions, and then the schedulers.
-func (m *Member) tick() {
+// scheduleTick does the leader's periodic work, once every Config.ScheduleEvery.
+func (m *Member) scheduleTick() {
 	m.flushRegions()
 	m.expireVersionReports()
 	if !m.bootstrapped {
@@ -20,11 +20,22 @@ func (m *Member) tick() {
 	}
 	m.counters.ScheduleTicks++
 	m.tombstoneEmptyStores()
+
+	// Ended operators free their share of the limits, and repairs get that share before balancing.
 	snap := m.cluster.View(m.now)
 	for _, end := range m.ctl.Sweep(snap) {
 		m.onOperatorEnded(end)
 	}
+	checked := m.patrolRegions(snap)
+	m.runSchedulers(snap)
 
+	m.requestHeartbeats(snap, checked)
+	m.announceMembers(snap.Stores())
+}
+
+// patrolRegions runs the checkers on the next batch of regions, and returns that batch. They also
+// run at each heartbeat, but a hibernating region seldom sends one.
+func (m *Member) patrolRegions(snap *core.Snapshot) []*core.RegionInfo {
 	// A short batch has reached the last region, so the next tick starts over.
 	regions := snap.Scan(m.cursor, nil, m.cfg.RegionsPerTick)
 	m.cursor = nil
@@ -35,6 +46,11 @@ func (m *Member) tick() {
 		o := m.schedulers.Check(m.scheduleInput(snap), r)
 		m.tryAddOperator(o)
 	}
+	return regions
+}
+
+// runSchedulers starts the operators of the schedulers that are not paused.
+func (m *Member) runSchedulers(snap *core.Snapshot) {
 	for _, s := range m.schedulers.Running(m.now) {
 		for range m.cfg.SchedulerOperatorsPerTick {
 			o := s.Schedule(m.scheduleInput(snap))
@@ -43,9 +59,6 @@ func (m *Member) tick() {
 			}
 		}
 	}
-
-	m.requestHeartbeats(snap, regions)
-	m.announceMembers(snap.Stores())
 }
 
 // scheduleInput returns the input of one scheduling decision. It must be rebuilt after an operator
@@ -67,11 +80,7 @@ func (m *Member) scheduleInput(snap *core.Snapshot) schedule.Input {
 
 // tryAddOperator starts o, which may be nil, and reports whether it was accepted.
 func (m *Member) tryAddOperator(o *schedule.Operator) bool {
-	if o == nil {
-		return false
-	}
-	reason := m.addOperator(o)
-	return reason == ""
+	return o != nil && m.addOperator(o) == ""
 }
 
 // addOperator starts an operator. It returns "" on success, or the reason for the rejection.

@@ -28,7 +28,8 @@ func (r *replica) tickHealth(now world.Time) {
 		r.batch.Touch()
 		r.mustSync = true
 	}
-	if r.disk.IsSlow() && r.group.IsLeader() && !r.group.Transferring() && r.ticks >= r.nextHandOverTick {
+	mayHandOver := r.group.IsLeader() && !r.group.Transferring() && r.ticks >= r.nextHandOverTick
+	if mayHandOver && r.disk.IsSlow() {
 		r.handOver()
 	}
 }
@@ -39,7 +40,11 @@ func (r *replica) handOver() {
 	for i := range followers {
 		// Each attempt begins with another follower, in case one of them cannot win an election.
 		f := followers[(i+r.handOvers)%len(followers)]
-		if f.Active && f.Match >= r.applied.Index && r.disk.Prefers(f.Peer) && r.transferLeader(f.Peer) == nil {
+		isCandidate := f.Active && f.Match >= r.applied.Index && r.disk.Prefers(f.Peer)
+		if !isCandidate {
+			continue
+		}
+		if err := r.transferLeader(f.Peer); err == nil {
 			r.handOvers++
 			r.nextHandOverTick = r.ticks + handOverBackoffElections*electionTicks
 			r.recordState(stateHandedOverForSlowDisk, 0)
@@ -69,7 +74,10 @@ func (m *Member) IsDiskHung() bool { return m.rep.isDiskStalled() }
 // ignore all other events. A stalled leader applies nothing, but its heartbeats need no disk and
 // would prevent the election of a new leader.
 func (r *replica) isDiskStalled() bool {
-	return len(r.barriers) > 0 && r.ticks-r.barriers[0].createdTick >= diskStallElections*electionTicks
+	if len(r.barriers) == 0 {
+		return false
+	}
+	return r.ticks-r.barriers[0].createdTick >= diskStallElections*electionTicks
 }
 
 // handleWhileStalled handles an event while the disk is stalled. It drops messages and redirects

@@ -55,7 +55,11 @@ func (m *Member) ClusterVersion() version.Version { return m.rep.version }
 func (m *Member) Versions() *ordealpb.VersionsResponse {
 	members := maps.Clone(m.memberReports)
 	members[m.rep.self] = versionReport{versions: m.rep.versionReport()}
-	return &ordealpb.VersionsResponse{Cluster: m.version, Stores: m.storeReports.list(), Members: members.list()}
+	return &ordealpb.VersionsResponse{
+		Cluster: m.version,
+		Stores:  m.storeReports.list(),
+		Members: members.list(),
+	}
 }
 
 // loadVersionRecord returns the applied record of the cluster version. Its version is 0 if there is
@@ -88,7 +92,8 @@ func (r *replica) adoptVersion(w *ordealpb.PDWrites) {
 			continue
 		}
 		wire.Stop(r.cfg.Versions.Check("the cluster", v))
-		event.Publish(&r.cfg.Events.VersionAdopted, event.VersionAdopted{Store: r.id(), Old: r.version, New: v})
+		adopted := event.VersionAdopted{Store: r.id(), Old: r.version, New: v}
+		event.Publish(&r.cfg.Events.VersionAdopted, adopted)
 		if r.version != 0 {
 			r.mustSync = true // so that an older build is refused at its start
 		}
@@ -152,8 +157,10 @@ func (m *Member) routeFromStore(req *ordealpb.PDRequest) (proto.Message, error) 
 	// determines the version.
 	v := max(m.leaderVersion(), version.Version(report.GetCluster()))
 	if !m.cfg.Versions.Contains(v) {
-		return nil, requestErrorf(pdpb.ErrorType_INCOMPATIBLE_VERSION, "store %d has version %d, but PD's build "+
-			"supports version %s: start PD with a build that supports version %d", id, v, m.cfg.Versions, v)
+		return nil, requestErrorf(pdpb.ErrorType_INCOMPATIBLE_VERSION,
+			"store %d has version %d, but PD's build supports version %s: "+
+				"start PD with a build that supports version %d",
+			id, v, m.cfg.Versions, v)
 	}
 	if err := wire.SupportedVersions(report).Check("the cluster", v); err != nil {
 		return nil, requestErrorf(pdpb.ErrorType_INCOMPATIBLE_VERSION, "PD refused store %d: %v", id, err)

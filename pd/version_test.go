@@ -83,7 +83,7 @@ func TestTombstoneDoesNotHoldTheVersion(t *testing.T) {
 	require.Nil(t, h.register(1, &ordealpb.NodeVersions{Oldest: 1, Newest: 3}))
 	h.advance(time.Second)
 	require.EqualValues(t, 1, h.m.ClusterVersion(), "store 2 has not reported")
-	h.m.setState(pdtest.Store(2), metapb.StoreState_Tombstone)
+	h.m.setStoreState(pdtest.Store(2), metapb.StoreState_Tombstone)
 	h.advance(time.Second)
 	require.EqualValues(t, 2, h.m.ClusterVersion())
 }

@@ -15,7 +15,8 @@ import (
 // records the watermarks in the packet.
 func (r *replica) checkWatermarks(from world.NodeID, p *ordealpb.PDPacket) {
 	// A rebuilt group reuses the IDs of the lost members, which a former member may remember.
-	r.watermarks.SetFloor(r.members.GetVersion() >> rebuildShift << rebuildShift)
+	origin := r.members.GetVersion() >> rebuildShift << rebuildShift // see Rebuild.origin
+	r.watermarks.SetFloor(origin)
 	// A disk without a cluster version counts as empty, which is the concern of admission.go.
 	if r.version != 0 {
 		wire.Stop(r.watermarks.Check(p.GetReceiverWatermark()))

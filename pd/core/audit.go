@@ -27,8 +27,9 @@ func (c *Cluster) Audit(r *audit.Report) {
 			r.Differ("the region", info, "its predecessor, which overlaps it,", previous)
 		}
 		previous = info
-		audit.AtMost(r, "the arrival of the region's state", info.Reported, "its last heartbeat", c.lastHeartbeat[it.id])
-		if c.lastHeartbeat[it.id] != 0 {
+		last := c.lastHeartbeat[it.id]
+		audit.AtMost(r, "the arrival of the region's state", info.Reported, "its last heartbeat", last)
+		if last != 0 {
 			reported++
 		}
 		return true
@@ -79,7 +80,7 @@ func (c *Cluster) auditStoreStats(r *audit.Report) {
 }
 
 // recount adds p, a peer of r, to the counts. It shares no code with add, so that it does not
-// repeat a mistake in it.
+// repeat a bug of that method.
 func (c *Counts) recount(r *RegionInfo, p *metapb.Peer) {
 	c.Regions++
 	c.Size += r.ApproximateSize
@@ -133,5 +134,6 @@ func (c *Cluster) auditRoleTrees(r *audit.Report, store uint64, sum Counts) {
 		})
 	}
 	r.About(audit.Store, store)
-	audit.Equal(r, "the count of indexed leaders, followers, learners and pending peers", got, "that of its regions", want)
+	audit.Equal(r, "the count of indexed leaders, followers, learners and pending peers", got,
+		"that of its regions", want)
 }

@@ -35,11 +35,7 @@ type HeartbeatResult struct {
 func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (HeartbeatResult, error) {
 	old := c.Region(r.ID())
 	if old != nil && onlyRefreshes(r, old) {
-		c.recordHeartbeatTime(r)
-		r.inheritSize(old)
-		r.inheritLoad(old)
-		r.setLastSplit(old)
-		c.trackProgress(old, r)
+		c.accept(old, r)
 		if sameState(old, r) {
 			return HeartbeatResult{Old: old, New: old}, nil
 		}
@@ -65,13 +61,22 @@ func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (HeartbeatResult, error) {
 		c.removeRegion(o)
 		c.evicted.add(o)
 	}
-	c.recordHeartbeatTime(r)
+	c.accept(old, r)
+	c.put(old, r)
+	return HeartbeatResult{Old: old, New: r, Evicted: evicted}, nil
+}
+
+// accept records the arrival of a valid heartbeat, and completes r with what only earlier
+// heartbeats show. old is the previous state of the region, or nil.
+func (c *Cluster) accept(old, r *RegionInfo) {
+	// A region that was loaded from disk or bootstrapped has sent no heartbeat.
+	if r.Reported != 0 {
+		c.lastHeartbeat[r.ID()] = r.Reported
+	}
 	r.inheritSize(old)
 	r.inheritLoad(old)
 	r.setLastSplit(old)
 	c.trackProgress(old, r)
-	c.put(old, r)
-	return HeartbeatResult{Old: old, New: r, Evicted: evicted}, nil
 }
 
 // onlyRefreshes reports whether r is a valid successor of old that keeps its epoch, range and
@@ -178,13 +183,6 @@ func staleError(r, known *RegionInfo) error {
 // 0 if there was none.
 func (c *Cluster) LastHeartbeat(id uint64) world.Time { return c.lastHeartbeat[id] }
 
-// recordHeartbeatTime updates LastHeartbeat, unless r was loaded from disk or bootstrapped.
-func (c *Cluster) recordHeartbeatTime(r *RegionInfo) {
-	if r.Reported != 0 {
-		c.lastHeartbeat[r.ID()] = r.Reported
-	}
-}
-
 // put replaces old by r, a newer state of the same region. old is nil for a new region.
 func (c *Cluster) put(old, r *RegionInfo) {
 	switch {
@@ -199,7 +197,7 @@ func (c *Cluster) put(old, r *RegionInfo) {
 	c.updateStoreStats(old, r)
 }
 
-// removeRegion removes a region.
+// removeRegion removes a region from the indexes and from the statistics of its stores.
 func (c *Cluster) removeRegion(r *RegionInfo) {
 	c.remove(r)
 	c.updateStoreStats(r, nil)
@@ -224,10 +222,10 @@ func sameState(a, b *RegionInfo) bool {
 	}
 	sameLeader := a.Leader.GetId() == b.Leader.GetId() && (a.Leader == nil) == (b.Leader == nil)
 	sameSize := a.ApproximateSize == b.ApproximateSize && a.ApproximateKeys == b.ApproximateKeys
-	if a.Term != b.Term || !sameLeader || !sameSize || a.Load != b.Load || a.Unmeasured != b.Unmeasured {
-		return false
-	}
-	return slices.EqualFunc(a.Pending, b.Pending, samePeer) && slices.EqualFunc(a.Down, b.Down, sameDownPeer)
+	sameLoad := a.Load == b.Load && a.Unmeasured == b.Unmeasured
+	return a.Term == b.Term && sameLeader && sameSize && sameLoad &&
+		slices.EqualFunc(a.Pending, b.Pending, samePeer) &&
+		slices.EqualFunc(a.Down, b.Down, sameDownPeer)
 }
 
 func samePeer(a, b *metapb.Peer) bool {

@@ -57,6 +57,7 @@ func (r *RegionInfo) ProgressOf(peerID uint64) *Progress {
 // also records when a snapshot has advanced, for both of its stores.
 func (c *Cluster) trackProgress(old, r *RegionInfo) {
 	for _, p := range r.Progress {
+		// Keep the peer's best marks, and replace only its report.
 		if old != nil && old.ProgressOf(p.GetPeerId()) != nil {
 			report := p.PeerProgress
 			*p = *old.ProgressOf(p.GetPeerId())
@@ -72,13 +73,15 @@ func (c *Cluster) trackProgress(old, r *RegionInfo) {
 		if sender, known := c.stores.Get(r.LeaderStore()); known {
 			sender.snapshots.Sent = r.Reported
 		}
-		if receiver, known := c.stores.Get(region.FindPeerByID(r.Region, p.GetPeerId()).GetStoreId()); known {
+		peer := region.FindPeerByID(r.Region, p.GetPeerId())
+		if receiver, known := c.stores.Get(peer.GetStoreId()); known {
 			receiver.snapshots.Received = r.Reported
 		}
 	}
 }
 
-// advance takes the latest report into account, and reports whether it shows progress.
+// advance takes the latest report into account, and reports whether it shows progress. A peer must
+// beat its best mark, and not merely its last report, so that it cannot make progress forever.
 func (p *Progress) advance() bool {
 	if p.GetPhase() == ordealpb.PeerProgress_LOG {
 		isCloser := p.GetEntriesBehind() < p.fewestBehind

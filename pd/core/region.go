@@ -160,7 +160,8 @@ func (r *RegionInfo) checkFields() error {
 	for i, p := range m.GetPeers() {
 		for _, q := range slices.Backward(m.GetPeers()[:i]) {
 			if p.GetStoreId() == q.GetStoreId() || p.GetId() == q.GetId() {
-				return fmt.Errorf("peers %s and %s share an ID or a store", region.FormatPeer(q), region.FormatPeer(p))
+				return fmt.Errorf("peers %s and %s share an ID or a store",
+					region.FormatPeer(q), region.FormatPeer(p))
 			}
 		}
 		if p.GetId() == 0 || p.GetStoreId() == 0 {

@@ -8,7 +8,9 @@ import (
 	"ordeal/world"
 )
 
-// Snapshot is the state of a Cluster at one moment. It is valid until the Cluster changes.
+// Snapshot is a read-only view of a Cluster, with the states that its stores have at one time. It
+// is no copy, which would cost time in the number of regions, and is valid only until the Cluster
+// changes.
 type Snapshot struct {
 	regionTree
 	now    world.Time
@@ -17,8 +19,7 @@ type Snapshot struct {
 	roles []roleTrees
 }
 
-// View returns a Snapshot that shares its regions with c. It is meant for decisions within one
-// actor step.
+// View returns a Snapshot for the decisions of one step of PD.
 func (c *Cluster) View(now world.Time) *Snapshot {
 	s := &Snapshot{regionTree: c.regionTree, now: now, stores: c.Stores(now)}
 	s.roles = make([]roleTrees, len(s.stores))

@@ -21,7 +21,7 @@ func BalanceLeader(in Input) *Operator {
 	slack := in.tolerance(count)
 	for _, from := range sources[:min(len(sources), sourcesMax)] {
 		if !in.isImbalanced(count(from)-count(targets[0]), 1, slack) {
-			break // redundant, since each transfer is checked below; it skips the lighter sources
+			break // the remaining sources have even fewer leaders
 		}
 		candidates := in.candidates(from.ID(), core.RoleLeader, func(r *core.RegionInfo) bool {
 			return allHealthy(in.Snapshot, r)
@@ -72,7 +72,7 @@ func (in Input) transferToLightestStore(sources, targets []*core.StoreInfo, slac
 func EvictLeader(in Input, store uint64) *Operator {
 	for _, r := range in.candidates(store, core.RoleLeader, func(*core.RegionInfo) bool { return true }) {
 		to := in.bestFollower(r)
-		if to == 0 || in.leaderPenalty(in.Snapshot.Store(to)) != 0 {
+		if to == 0 || in.isEvicting(in.Snapshot.Store(to)) {
 			continue
 		}
 		reason := fmt.Sprintf("s%d is evicting leaders", store)
@@ -90,8 +90,7 @@ func GrantLeader(in Input, store uint64) *Operator {
 	if s == nil || rejectReason(in, s, filterNotUp, filterTransferLimit, filterEvicting) != "" {
 		return nil
 	}
-	regions := in.candidates(store, core.RoleFollower, func(r *core.RegionInfo) bool { return in.hasLiveLeader(r) })
-	for _, r := range regions {
+	for _, r := range in.candidates(store, core.RoleFollower, in.hasLiveLeader) {
 		reason := fmt.Sprintf("s%d is granted leaders", store)
 		if op := in.planTransfer(r, KindGrantLeader, r.LeaderStore(), store, reason); op != nil {
 			return op

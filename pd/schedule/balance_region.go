@@ -28,7 +28,7 @@ func BalanceRegion(in Input) *Operator {
 	slack := in.tolerance(in.storeWeight)
 	for _, from := range sources[:min(len(sources), sourcesMax)] {
 		if !in.isImbalanced(in.storeWeight(from)-in.storeWeight(targets[0]), 1, slack) {
-			break // redundant, since each move is checked below; it skips the lighter sources
+			break // the remaining sources are even lighter
 		}
 		candidates := in.movableRegions(from)
 		for _, to := range targets[:min(len(targets), targetsMax)] {
@@ -101,7 +101,7 @@ func (in Input) canMovePeer(r *core.RegionInfo, from, to uint64) bool {
 // keepsIsolation reports whether the target store is at least as isolated from r's other peers as
 // the source store.
 func (in Input) keepsIsolation(r *core.RegionInfo, from, to uint64) bool {
-	return in.isolationScore(r, to, from) >= in.isolationScore(r, from, from)
+	return in.isolationGain(r, from, to) >= 0
 }
 
 // isPrematureMove reports whether a move should be deferred. There are three reasons:

@@ -87,9 +87,10 @@ func (in Input) hotRegions(store uint64, load func(core.Load) uint64, roles ...c
 
 // busiestStores returns up to sourcesMax stores that pass the filters and may hold a hot region,
 // sorted by descending load.
-func (in Input) busiestStores(load func(*core.StoreInfo) int64, filters ...Filter) []*core.StoreInfo {
+func (in Input) busiestStores(load func(*core.StoreInfo) int64, filters ...filter) []*core.StoreInfo {
 	stores := in.rankStores(load, filters...)
-	stores = slices.DeleteFunc(stores, func(s *core.StoreInfo) bool { return load(s) < int64(in.Rules.HotBytes) })
+	isCold := func(s *core.StoreInfo) bool { return load(s) < int64(in.Rules.HotBytes) }
+	stores = slices.DeleteFunc(stores, isCold)
 	slices.Reverse(stores)
 	return stores[:min(len(stores), sourcesMax)]
 }
@@ -119,7 +120,8 @@ func (in Input) balanceLeaderLoad() *Operator {
 // expensive, so it involves only stores whose load is settled: neither store takes part in another
 // move, and the load of all regions on the target is known.
 func (in Input) balanceWriteLoad() *Operator {
-	targets := in.rankStores(in.writeLoad, slices.Concat(balanceFilters, []Filter{filterMoving, filterUnmeasured})...)
+	filters := slices.Concat(balanceFilters, []filter{filterMoving, filterUnmeasured})
+	targets := in.rankStores(in.writeLoad, filters...)
 	for _, from := range in.busiestStores(in.writeLoad, filterNotUp, filterMoving) {
 		for _, r := range in.hotRegions(from.ID(), core.Load.Writes, core.RoleFollower, core.RoleLeader) {
 			for _, to := range targets {

@@ -46,10 +46,17 @@ func (in Input) isolationScore(r *core.RegionInfo, store, ignoredStore uint64) i
 	return sum
 }
 
+// isolationGain returns the amount by which moving a peer of r between two stores would raise its
+// isolation score. The gain is negative if the peer would be closer to the others.
+func (in Input) isolationGain(r *core.RegionInfo, from, to uint64) int {
+	return in.isolationScore(r, to, from) - in.isolationScore(r, from, from)
+}
+
 // LabelsInUse returns those of the location labels that some store has.
 func LabelsInUse(labels []string, s *core.Snapshot) []string {
 	return xslices.Filter(labels, func(label string) bool {
-		return slices.ContainsFunc(s.Stores(), func(store core.StoreInfo) bool { return store.Label(label) != "" })
+		hasLabel := func(store core.StoreInfo) bool { return store.Label(label) != "" }
+		return slices.ContainsFunc(s.Stores(), hasLabel)
 	})
 }
 
@@ -77,7 +84,8 @@ func (in Input) bestTargetFor(r *core.RegionInfo, replaced uint64) uint64 {
 		return 0
 	}
 	for i := range stores {
-		if s := &stores[i]; in.isWorthAwaiting(r, s, replaced) && in.isolationScore(r, s.ID(), replaced) > bestScore {
+		s := &stores[i]
+		if in.isWorthAwaiting(r, s, replaced) && in.isolationScore(r, s.ID(), replaced) > bestScore {
 			return 0
 		}
 	}
@@ -129,7 +137,7 @@ func CheckIsolation(in Input, r *core.RegionInfo) *Operator {
 		if best == 0 {
 			continue
 		}
-		improvement := in.isolationScore(r, best, source) - in.isolationScore(r, source, source)
+		improvement := in.isolationGain(r, source, best)
 		// On a tie, prefer a peer that is not the leader.
 		winsTie := improvement == gain && improvement > 0 && from == r.LeaderStore()
 		if improvement > gain || winsTie {
@@ -138,16 +146,16 @@ func CheckIsolation(in Input, r *core.RegionInfo) *Operator {
 			gain = improvement
 		}
 	}
-	// This guard is redundant: without a gain there is no target, and planMove refuses.
 	if gain == 0 {
 		return nil
 	}
 	// Another peer would gain more on the same store only if it waits for an even better one.
 	// Moving this peer meanwhile would copy the region twice.
 	for _, p := range r.Region.GetPeers() {
-		if source := p.GetStoreId(); in.isolationScore(r, to, source)-in.isolationScore(r, source, source) > gain {
+		if in.isolationGain(r, p.GetStoreId(), to) > gain {
 			return nil
 		}
 	}
-	return in.planMove(r, KindIsolation, fmt.Sprintf("s%d is more isolated than s%d", to, from), from, to)
+	reason := fmt.Sprintf("s%d is more isolated than s%d", to, from)
+	return in.planMove(r, KindIsolation, reason, from, to)
 }

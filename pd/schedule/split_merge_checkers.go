@@ -54,7 +54,27 @@ func CheckMerge(in Input, r *core.RegionInfo) *Operator {
 		return nil // the cause of the rollback may persist, and a frozen region serves no requests
 	}
 
-	var best *core.RegionInfo
+	target := in.mergeTarget(r)
+	if target == nil {
+		return nil
+	}
+
+	var op *Operator
+	reason := fmt.Sprintf("%d B and %d keys", r.ApproximateSize, r.ApproximateKeys)
+	if sameStores(r.Region, target.Region) {
+		step := MergeInto{Version: r.Region.GetRegionEpoch().GetVersion(), Target: target.Region}
+		op = newOperator(in, r, KindMerge, reason, step)
+	} else {
+		op = in.planColocation(r, target, reason)
+	}
+	if op != nil {
+		op.OtherRegions = []uint64{target.ID()} // the target must stay on its stores meanwhile
+	}
+	return op
+}
+
+// mergeTarget returns the smaller of the neighbors into which r can be merged now, or nil.
+func (in Input) mergeTarget(r *core.RegionInfo) (best *core.RegionInfo) {
 	for _, t := range []*core.RegionInfo{in.leftNeighbor(r), in.rightNeighbor(r)} {
 		if t == nil || !in.canMergeNow(t) || !in.fitsAfterMerge(r, t) {
 			continue
@@ -63,33 +83,21 @@ func CheckMerge(in Input, r *core.RegionInfo) *Operator {
 			best = t
 		}
 	}
-	if best == nil {
-		return nil
-	}
+	return best
+}
 
-	reason := fmt.Sprintf("%d B and %d keys", r.ApproximateSize, r.ApproximateKeys)
-	if sameStores(r.Region, best.Region) {
-		op := newOperator(in, r, KindMerge, reason, MergeInto{
-			Version: r.Region.GetRegionEpoch().GetVersion(),
-			Target:  best.Region,
-		})
-		if op != nil {
-			op.OtherRegions = []uint64{best.ID()}
-		}
-		return op
-	}
-	from := storesWithout(r.Region, best.Region)
-	to := storesWithout(best.Region, r.Region)
+// planColocation plans to move the peers of r to the stores of target. It returns nil if one of
+// those stores cannot receive a peer now.
+func (in Input) planColocation(r, target *core.RegionInfo, reason string) *Operator {
+	from := storesWithout(r.Region, target.Region)
+	to := storesWithout(target.Region, r.Region)
 	for _, store := range to {
 		if rejectReason(in, in.Snapshot.Store(store), targetFilters...) != "" {
 			return nil
 		}
 	}
-	op := in.buildOperator(r, KindMerge, reason+fmt.Sprintf(", to colocate with r%d", best.ID()), from, to, 0)
-	if op != nil {
-		op.OtherRegions = []uint64{best.ID()}
-	}
-	return op
+	reason += fmt.Sprintf(", to colocate with r%d", target.ID())
+	return in.buildOperator(r, KindMerge, reason, from, to, 0 /* leader */)
 }
 
 // canMergeNow reports whether r is mergeable, has no operator, and has a leader to execute one.
@@ -112,7 +120,8 @@ func (in Input) isMergeable(r *core.RegionInfo) bool {
 		return false
 	}
 	// An unmeasured region may be busy, for example if it was just split by load.
-	if limit := in.Rules.MergeLoadMax; limit > 0 && (r.Unmeasured || r.Load.ReadKeys+r.Load.WriteKeys > limit) {
+	mayBeBusy := r.Unmeasured || r.Load.ReadKeys+r.Load.WriteKeys > in.Rules.MergeLoadMax
+	if in.Rules.MergeLoadMax > 0 && mayBeBusy {
 		return false
 	}
 	return !in.isHot(r.Load.Total()) && in.isFullyReplicated(r)
@@ -121,8 +130,11 @@ func (in Input) isMergeable(r *core.RegionInfo) bool {
 // fitsAfterMerge reports whether the merged region would stay below MergedSizeMax, in bytes and in
 // keys. It returns false if the size of b is unknown.
 func (in Input) fitsAfterMerge(a, b *core.RegionInfo) bool {
-	fits := func(n, splitThreshold uint64) bool { return splitThreshold == 0 || n < MergedSizeMax(splitThreshold) }
-	return b.ApproximateSize > 0 && fits(a.ApproximateSize+b.ApproximateSize, in.Rules.SplitBytes) &&
+	fits := func(n, splitThreshold uint64) bool {
+		return splitThreshold == 0 || n < MergedSizeMax(splitThreshold)
+	}
+	return b.ApproximateSize > 0 &&
+		fits(a.ApproximateSize+b.ApproximateSize, in.Rules.SplitBytes) &&
 		fits(a.ApproximateKeys+b.ApproximateKeys, in.Rules.SplitKeys)
 }
 
@@ -146,6 +158,6 @@ func (in Input) rightNeighbor(r *core.RegionInfo) *core.RegionInfo {
 
 // storesWithout returns the stores that have a peer of a but none of b.
 func storesWithout(a, b *metapb.Region) []uint64 {
-	only := xslices.Filter(a.GetPeers(), func(p *metapb.Peer) bool { return region.FindPeer(b, p.GetStoreId()) == nil })
-	return xslices.Map(only, (*metapb.Peer).GetStoreId)
+	lacksB := func(p *metapb.Peer) bool { return region.FindPeer(b, p.GetStoreId()) == nil }
+	return xslices.Select(a.GetPeers(), lacksB, (*metapb.Peer).GetStoreId)
 }
