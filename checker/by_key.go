@@ -115,7 +115,7 @@ type splitHistory struct {
 	malformed error
 }
 
-// splitRegisters groups the operations of a history of registers by key.
+// splitRegisters is split for a history that has only operations on registers.
 func splitRegisters(h Operations) *splitHistory {
 	return split(h, (*Op).validateRegisterOp, true /* registers */)
 }

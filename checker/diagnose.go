@@ -10,9 +10,10 @@ import (
 	"ordeal/world"
 )
 
-// A counterexample does not show which of its responses is wrong. This file identifies that
+// A counterexample does not show which of its responses is wrong. The diagnosis identifies that
 // response and classifies the anomaly: by log positions if the responses have them, otherwise by
-// real time and by the observations of later operations. It produces no text; messages.go does.
+// real time and by the observations of later operations. The verdict is already certain, so a wrong
+// diagnosis can only misname a real violation. messages.go turns it into text.
 
 // A diagnosis is the cause of a violation. The zero value means that a rule does not apply.
 type diagnosis struct {
@@ -65,7 +66,7 @@ func newDiagnoser(v *Violation, h Operations, opts Options) *diagnoser {
 		dg.isObject = dg.isObject || o.Kind.OfObject() || len(o.Items) > 0
 	}
 
-	slices.SortStableFunc(dg.shown, func(a, b *Op) int { return cmp.Compare(a.Return, b.Return) })
+	slices.SortStableFunc(dg.shown, byReturn)
 	dg.responses = xslices.Filter(dg.shown, (*Op).observes)
 	dg.laterInLog = make([]*Op, len(dg.responses))
 
@@ -73,14 +74,16 @@ func newDiagnoser(v *Violation, h Operations, opts Options) *diagnoser {
 	for i, o := range Each(h) {
 		for n, r := range dg.responses {
 			returnedBefore := o.Outcome == Ok && o.Return < r.Invoke
-			if returnedBefore && servedLater(o, r, o.covers(dg.Key)) && dg.isBetterEvidence(o, dg.laterInLog[n]) {
+			isLaterInLog := returnedBefore && servedLater(o, r, o.covers(dg.Key))
+			if isLaterInLog && dg.isBetterEvidence(o, dg.laterInLog[n]) {
 				dg.laterInLog[n] = h.At(i, nil)
 			}
 		}
 		switch {
 		case o.Kind.Historical():
 		case !o.covers(dg.Key):
-			observedIt := func(r *Op) bool { return dg.observedContent(r) == content{found: true, value: o.Value} }
+			written := content{found: true, value: o.Value}
+			observedIt := func(r *Op) bool { return dg.observedContent(r) == written }
 			if o.Kind.Writes() && slices.ContainsFunc(dg.responses, observedIt) {
 				dg.otherKeyWrites = append(dg.otherKeyWrites, h.At(i, nil))
 			}
@@ -93,6 +96,9 @@ func newDiagnoser(v *Violation, h Operations, opts Options) *diagnoser {
 	}
 	return dg
 }
+
+// byReturn orders operations by their return times.
+func byReturn(a, b *Op) int { return cmp.Compare(a.Return, b.Return) }
 
 // isBetterEvidence reports whether o is better evidence than best, which may be nil. A write to the
 // key is best, then any operation on the key; of two equal ones, the later is better.
@@ -166,12 +172,7 @@ func (dg *diagnoser) readers(v content) []*Op {
 // operations come first: a value that was never written is not stale.
 func (dg *diagnoser) diagnose() diagnosis {
 	wrong := xslices.Find(dg.responses, func(o *Op) bool { return o.ID == dg.Wrong })
-	// The rules that use log positions precede matchOutdatedRead, which has only real time to go
-	// by.
-	rules := []func(*Op) diagnosis{
-		dg.matchUnwrittenValue, dg.matchMissedWrite, dg.matchLogRegression, dg.matchLostUpdate, dg.matchWrongRefusal,
-		dg.matchMissingInLog, dg.matchBlindRefusal, dg.matchOutdatedRead, dg.matchUnorderedStates,
-	}
+	var rules []func(*Op) diagnosis
 	switch {
 	case dg.Check == ScanForm:
 		return diagnosis{anomaly: anomaly.MalformedScan, guarantee: completeScans, wrong: dg.shown[0]}
@@ -180,8 +181,23 @@ func (dg *diagnoser) diagnose() diagnosis {
 			wrong = dg.responses[len(dg.responses)-1]
 		}
 		rules = []func(*Op) diagnosis{
-			dg.matchMissedWrite, dg.matchLogRegression, func(o *Op) diagnosis { return dg.matchLostElement(o, wrong) },
+			dg.matchMissedWrite,
+			dg.matchLogRegression,
+			func(o *Op) diagnosis { return dg.matchLostElement(o, wrong) },
 			func(o *Op) diagnosis { return dg.matchStaleCount(o, wrong) },
+		}
+	default:
+		rules = []func(*Op) diagnosis{
+			dg.matchUnwrittenValue,
+			dg.matchMissedWrite,
+			dg.matchLogRegression,
+			dg.matchLostUpdate,
+			dg.matchWrongRefusal,
+			dg.matchMissingInLog,
+			dg.matchBlindRefusal,
+			// These come last, because real time is weaker evidence than a log position.
+			dg.matchOutdatedRead,
+			dg.matchUnorderedStates,
 		}
 	}
 

@@ -9,6 +9,9 @@ import (
 	"ordeal/internal/xslices"
 )
 
+// Lists, sets and counters have their own rules, because a response shows the effect of many writes
+// at once.
+
 // matchLostElement matches the wrong read of a list or set if it lacks an element that had been
 // acknowledged or read. The read is stale if a later read has the element. The element is lost if a
 // read without it has one that was added later. Otherwise the history allows both causes.
@@ -27,8 +30,12 @@ func (dg *diagnoser) matchLostElement(o, wrong *Op) diagnosis {
 	for _, a := range dg.keyOps {
 		addedLater[a.Value] = addedLater[a.Value] || (isInsertion(a) && a.Invoke > earlier.Return)
 	}
-	misses := xslices.Filter(dg.keyOps, func(r *Op) bool { return r.observes() && !slices.Contains(r.Items, element) })
-	hasLater := func(r *Op) bool { return slices.ContainsFunc(r.Items, func(e string) bool { return addedLater[e] }) }
+	misses := xslices.Filter(dg.keyOps, func(r *Op) bool {
+		return r.observes() && !slices.Contains(r.Items, element)
+	})
+	hasLater := func(r *Op) bool {
+		return slices.ContainsFunc(r.Items, func(e string) bool { return addedLater[e] })
+	}
 	if slices.ContainsFunc(misses, hasLater) {
 		return diagnosis{anomaly: anomaly.LostWrite, guarantee: durability, other: earlier, wrong: o}
 	}
@@ -65,62 +72,76 @@ func (dg *diagnoser) missedElement(o *Op) (earlier *Op, element string) {
 // If the last reads lack increments too, those are lost. That is the more serious anomaly, so the
 // diagnosis then describes the first of those reads, even if the wrong read was merely stale.
 func (dg *diagnoser) matchStaleCount(o, wrong *Op) diagnosis {
-	increments := xslices.Filter(dg.keyOps, func(w *Op) bool { return w.Kind == Increment })
-	onlyGrows := !slices.ContainsFunc(increments, func(w *Op) bool { return parseCount(w.Value) < 0 })
+	c := counterHistory{
+		increments: xslices.Filter(dg.keyOps, func(w *Op) bool { return w.Kind == Increment }),
+		reads:      xslices.Filter(dg.keyOps, (*Op).observes),
+	}
+	onlyGrows := !slices.ContainsFunc(c.increments, func(w *Op) bool { return parseCount(w.Value) < 0 })
 	if o != wrong || o.Kind != Get || !onlyGrows || parseCount(o.Read) < 0 {
 		return diagnosis{}
 	}
-
-	acknowledgedBefore := func(r *Op) []*Op {
-		return xslices.Filter(increments, func(w *Op) bool { return w.Outcome == Ok && w.Return < r.Invoke })
-	}
-	byReturn := func(a, b *Op) int { return cmp.Compare(a.Return, b.Return) }
-	reads := xslices.Filter(dg.keyOps, (*Op).observes)
-	// missedBy returns an earlier operation whose increments r lacks, or nil.
-	missedBy := func(r *Op) *Op {
-		count, acknowledged := parseCount(r.Read), acknowledgedBefore(r)
-		if count < sumOfIncrements(acknowledged) {
-			return slices.MaxFunc(acknowledged, byReturn)
-		}
-		earlier := xslices.Filter(reads, func(n *Op) bool { return n.Return < r.Invoke })
-		if n := xslices.Find(earlier, func(n *Op) bool { return parseCount(n.Read) > count }); n != nil {
-			return n
-		}
-		// An earlier read may count increments of unknown outcome, to which the later ones add.
-		for _, n := range earlier {
-			since := xslices.Filter(acknowledged, func(w *Op) bool { return w.Invoke > n.Return })
-			if count < parseCount(n.Read)+sumOfIncrements(since) {
-				return slices.MaxFunc(since, byReturn)
-			}
-		}
-		return nil
-	}
-	isComplete := func(r *Op) bool {
-		invoked := xslices.Filter(increments, func(w *Op) bool { return w.Invoke <= r.Return })
-		return parseCount(r.Read) == sumOfIncrements(invoked)
-	}
-	missed := missedBy(o)
-	later := xslices.Filter(reads, func(r *Op) bool { return r.Return > o.Return })
-	// short holds the last reads as long as they lack increments, the last one first.
-	var short []*Op
-	for _, r := range slices.Backward(slices.SortedStableFunc(slices.Values(reads), byReturn)) {
-		if missedBy(r) == nil {
-			break
-		}
-		short = append(short, r)
-	}
-	switch {
-	case missed == nil:
+	missed := c.missedBy(o)
+	if missed == nil {
 		return diagnosis{}
-	case len(later) > 0 && len(short) > 0:
-		first := short[len(short)-1]
-		return diagnosis{anomaly: anomaly.LostWrite, guarantee: durability, other: missedBy(first), wrong: first}
-	case slices.ContainsFunc(later, isComplete):
+	}
+
+	later := xslices.Filter(c.reads, func(r *Op) bool { return r.Return > o.Return })
+	if r := c.firstOfLastShortReads(); r != nil && len(later) > 0 {
+		return diagnosis{anomaly: anomaly.LostWrite, guarantee: durability, other: c.missedBy(r), wrong: r}
+	}
+	if slices.ContainsFunc(later, c.isComplete) {
 		return diagnoseStaleRead(missed, o)
 	}
 	// Later reads that are short of other increments are stale in their own right.
 	misses := xslices.Filter(later, func(r *Op) bool { return parseCount(r.Read) <= parseCount(o.Read) })
 	return diagnoseLostOrStale(missed, o, misses)
+}
+
+// counterHistory holds the operations on a counter that only grows.
+type counterHistory struct {
+	increments []*Op
+	reads      []*Op
+}
+
+// missedBy returns an earlier operation whose increments the read r lacks, or nil.
+func (c counterHistory) missedBy(r *Op) *Op {
+	count := parseCount(r.Read)
+	precedes := func(o *Op) bool { return o.Outcome == Ok && o.Return < r.Invoke }
+	acknowledged := xslices.Filter(c.increments, precedes)
+	if count < sumOfIncrements(acknowledged) {
+		return slices.MaxFunc(acknowledged, byReturn)
+	}
+	earlier := xslices.Filter(c.reads, precedes)
+	if n := xslices.Find(earlier, func(n *Op) bool { return parseCount(n.Read) > count }); n != nil {
+		return n
+	}
+	// An earlier read may count increments of unknown outcome, to which the later ones add.
+	for _, n := range earlier {
+		since := xslices.Filter(acknowledged, func(w *Op) bool { return w.Invoke > n.Return })
+		if count < parseCount(n.Read)+sumOfIncrements(since) {
+			return slices.MaxFunc(since, byReturn)
+		}
+	}
+	return nil
+}
+
+// isComplete reports whether the read r counts every increment that had been invoked when it
+// returned.
+func (c counterHistory) isComplete(r *Op) bool {
+	invoked := xslices.Filter(c.increments, func(w *Op) bool { return w.Invoke <= r.Return })
+	return parseCount(r.Read) == sumOfIncrements(invoked)
+}
+
+// firstOfLastShortReads returns the earliest read from which on all reads lack increments. It
+// returns nil if the last read lacks none.
+func (c counterHistory) firstOfLastShortReads() (first *Op) {
+	for _, r := range slices.Backward(slices.SortedStableFunc(slices.Values(c.reads), byReturn)) {
+		if c.missedBy(r) == nil {
+			break
+		}
+		first = r
+	}
+	return first
 }
 
 // parseCount returns the value of a counter or an increment, which is 0 for "". It returns -1

@@ -10,14 +10,14 @@ import (
 )
 
 // The rules in this file need no log positions. They distinguish a stale read from a lost write by
-// real time and by what later operations observed.
+// real time and by the responses of later operations.
 
 // matchOutdatedRead matches a response that is older than an operation that had returned before it
 // was requested. The read is stale if a later response still observes the newer state. That state
 // is lost if a conditional write replaced the older one. Otherwise the history allows both causes.
 func (dg *diagnoser) matchOutdatedRead(o *Op) diagnosis {
-	// The newer operation is looked for twice: last in the whole history, for the diagnosis, and
-	// shown in the counterexample, for the message.
+	// Two operations may prove that the content was outdated. The diagnosis uses last, from the
+	// whole history. The message uses shown, from the counterexample.
 	old := dg.observedContent(o)
 	writers := xslices.Filter(dg.writers(old), func(w *Op) bool { return w.Invoke <= o.Return })
 	last := dg.lastNewerOp(o, xslices.Filter(dg.keyOps, (*Op).wrote), writers)
@@ -31,15 +31,16 @@ func (dg *diagnoser) matchOutdatedRead(o *Op) diagnosis {
 		return diagnosis{}
 	}
 	sources := dg.writers(old)
-	replacedOld := func(r *Op) bool { return r.wrote() && r.Invoke > last.Return && !anyWriteBetween(sources, last, r) }
+	// missesLast reports whether a reader of the old content cannot have seen a newer write of it.
+	missesLast := func(r *Op) bool { return !anyWriteBetween(sources, last, r) }
+	replacedOld := func(r *Op) bool { return r.wrote() && r.Invoke > last.Return && missesLast(r) }
 	d := dg.diagnoseLostWrite(last, o)
 	switch {
 	case d.anomaly == anomaly.IncompleteScan:
 	case dg.newerStateSurvives(last, o):
 		d = diagnoseStaleRead(last, o)
 	case !o.wrote() && !slices.ContainsFunc(dg.readers(old), replacedOld):
-		misses := xslices.Filter(dg.readers(old), func(r *Op) bool { return !anyWriteBetween(sources, last, r) })
-		d = diagnoseLostOrStale(last, o, misses)
+		d = diagnoseLostOrStale(last, o, xslices.Filter(dg.readers(old), missesLast))
 	}
 
 	// A resurrection must be illustrated by an operation that left the key absent.
@@ -128,6 +129,9 @@ func (dg *diagnoser) newerStateSurvives(last, o *Op) bool {
 // lastNewerOp returns the last of ops that proves that the content which o observed had been
 // replaced before o was invoked, or nil. writers are the possible sources of that content.
 func (dg *diagnoser) lastNewerOp(o *Op, ops, writers []*Op) (last *Op) {
+	if o.ReadUnknown {
+		return nil
+	}
 	v := dg.observedContent(o)
 	written := Beginning - 1 // the latest time at which v may have been written
 	for _, w := range writers {
@@ -142,7 +146,7 @@ func (dg *diagnoser) lastNewerOp(o *Op, ops, writers []*Op) (last *Op) {
 	for _, n := range ops {
 		differs := n.Outcome == Ok && !n.ReadUnknown && dg.contentAfter(n) != v
 		proves := differs && n.Invoke > written && n.Return < o.Invoke
-		if proves && !o.ReadUnknown && (last == nil || n.Invoke > last.Return) {
+		if proves && (last == nil || n.Invoke > last.Return) {
 			last = n
 		}
 	}

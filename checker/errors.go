@@ -27,9 +27,9 @@ type ErrKind string
 const (
 	// Unconfirmed is the kind of ErrUnconfirmed.
 	Unconfirmed ErrKind = "unconfirmed"
-	// NoUpdates marks an update for which the client has turned out to lack the calls.
+	// NoUpdates marks an update that failed because the client does not support updates.
 	NoUpdates ErrKind = "no-updates"
-	// Unsupported marks a request that the client or the system lacks.
+	// Unsupported marks a request that the client or the system does not support.
 	Unsupported ErrKind = "unsupported"
 	// Withheld marks a request that the test has not sent, or has abandoned, on purpose.
 	Withheld ErrKind = "withheld"

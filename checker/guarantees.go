@@ -31,7 +31,7 @@ const (
 	onlyWrittenValues = "A read returns a value that its key has held at some earlier time."
 )
 
-// expectations states for each anomaly of a key what a correct system would have done.
+// expectations maps each anomaly of a key to the behavior of a correct system.
 var expectations = map[string]string{
 	anomaly.StaleRead:      "The read reflects every write that was complete before it was sent.",
 	anomaly.LostWrite:      "The acknowledged write stays visible until it is overwritten.",
@@ -49,8 +49,8 @@ var expectations = map[string]string{
 	anomaly.Contradiction:  "One order of the requests explains all their responses.",
 }
 
-// Expected states what a correct system would have done. It returns "" if there is nothing to add
-// to the guarantee.
+// Expected describes the behavior of a correct system in place of the anomaly. It returns "" if
+// there is nothing to add to the guarantee.
 func (v *Violation) Expected() string { return expectations[v.Anomaly] }
 
 // Breaks sets the guarantee of v, and returns v.

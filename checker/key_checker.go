@@ -21,8 +21,8 @@ import (
 //	2. Package frontier, on the steps that the tightener leaves.
 //	3. Porcupine, only if Options.Repeats is set and the frontier search is too wide.
 //
-// An algorithm that cannot decide a key reports the reason instead of a verdict, so that the
-// message can tell the user what to change.
+// An algorithm that cannot decide a key returns the reason instead of a verdict, so that the
+// message can suggest a remedy.
 
 // The number of steps passed to porcupine at once is bounded, since its memory use is quadratic:
 // 10,000 steps with a concurrency of ten take 0.8 GB. The larger bound applies if porcupine was
@@ -150,7 +150,7 @@ func (kc *keyChecker) searchReduced(steps []step, values int) keyResult {
 	case t == nil && kc.repeats && kc.engine == Auto:
 		return kc.searchRepeats(steps)
 	case t == nil:
-		result := search(steps, false)
+		result := search(steps, false /* unique */)
 		// A search within narrow limits reports tooWide, so that it is repeated with wider ones.
 		retry := kc.useNarrowLimits && result == tooWide
 		if result == keyNotLinearizable || kc.repeats || retry {
@@ -160,9 +160,10 @@ func (kc *keyChecker) searchReduced(steps []step, values int) keyResult {
 	case t.refutes():
 		return keyNotLinearizable
 	case anyBlindRefusal(steps):
-		return search(steps, false) // an unobserved write may be the reason for a refusal
+		// No write can be dropped, because an unobserved one may be the reason for a refusal.
+		return search(steps, false /* unique */)
 	}
-	return search(t.reduce(), true)
+	return search(t.reduce(), true /* unique */)
 }
 
 // searchRepeats checks steps in which a value is written more than once. It is then impossible to
@@ -170,14 +171,16 @@ func (kc *keyChecker) searchReduced(steps []step, values int) keyResult {
 // much wider. Porcupine's depth-first search is often fast if a linearization exists, so porcupine
 // is tried as soon as a frontier search exceeds narrowLimits.
 func (kc *keyChecker) searchRepeats(steps []step) keyResult {
-	if result := searchFrontier(steps, false /* unique */, narrowLimits); result != tooWide || kc.useNarrowLimits {
+	result := searchFrontier(steps, false /* unique */, narrowLimits)
+	if result != tooWide || kc.useNarrowLimits {
 		return result
 	}
-	result := kc.checkSegments(steps, min(kc.timeout, firstTryTimeout))
+	result = kc.checkSegments(steps, min(kc.timeout, firstTryTimeout))
 	if result == keyLinearizable || result == keyNotLinearizable {
 		return result
 	}
-	if result := searchFrontier(steps, false /* unique */, frontier.DefaultLimits); result != tooWide {
+	result = searchFrontier(steps, false /* unique */, frontier.DefaultLimits)
+	if result != tooWide {
 		return result
 	}
 	return kc.checkSegments(steps, kc.timeout)
@@ -192,9 +195,9 @@ func searchFrontier(steps []step, unique bool, limits frontier.Limits) keyResult
 		switch {
 		case st.Kind == register.Read:
 			span.Mode = frontier.Reader
-		case st.Certain:
+		case st.Certain: // the default mode
 		case st.Kind == register.Write && st.Value == absent:
-			span.Mode = frontier.Interchangeable
+			span.Mode = frontier.Interchangeable // all unconditional deletes have the same effect
 		case st.Kind == register.Swap && st.Value == absent && unique:
 			span.Mode = frontier.Once // the expected value is never written again
 		default:
@@ -262,7 +265,8 @@ func (kc *keyChecker) checkSegment(state value, steps []step, timeout time.Durat
 func porcupineOps(steps []step) []porcupine.Operation {
 	ops := make([]porcupine.Operation, len(steps))
 	for i := range steps {
-		ops[i] = porcupine.Operation{Input: &steps[i], Call: int64(steps[i].Call), Return: int64(steps[i].Ret)}
+		st := &steps[i]
+		ops[i] = porcupine.Operation{Input: st, Call: int64(st.Call), Return: int64(st.Ret)}
 	}
 	return ops
 }

@@ -56,7 +56,9 @@ func (o *Options) checkKeys(n int, worker func() KeyCheck) []*Result {
 	endsSearch := func(r *Result) bool { return r.failed() && !o.AllKeys }
 	skip := slices.ContainsFunc(found, endsSearch)
 	if !skip {
-		var end atomic.Int64 // the index in wide of a key that fails
+		// end is the index in wide of some key that fails, beyond which no key need be checked. It
+		// need not be the first such key, so the goroutines may overwrite each other's values.
+		var end atomic.Int64
 		end.Store(int64(len(wide)))
 		o.runTasks(len(wide), func() func(int) {
 			check := worker()
@@ -99,7 +101,10 @@ func (r *Result) CheckKeys(names []string, opts Options, check KeyCheck) {
 //
 // CheckObjects serves packages objects and lincheck. Most callers should use one of those instead.
 func CheckObjects(
-	h Operations, opts Options, validate func(*Op) error, check func(ops []*Op, limits frontier.Limits) Result,
+	h Operations,
+	opts Options,
+	validate func(*Op) error,
+	check func(ops []*Op, limits frontier.Limits) Result,
 ) (Result, error) {
 	s := split(h, validate, false /* registers */)
 	if s.malformed != nil {
@@ -116,7 +121,12 @@ func CheckObjects(
 
 // result merges the results of the keys of s.
 func (s *splitHistory) result(found []*Result, opts Options) Result {
-	r := Result{Verdict: OK, KeysChecked: len(s.keys), OpsChecked: s.opsChecked, Violations: s.scanViolations}
+	r := Result{
+		Verdict:     OK,
+		Violations:  s.scanViolations,
+		KeysChecked: len(s.keys),
+		OpsChecked:  s.opsChecked,
+	}
 	if !s.anySucceeded {
 		r.Lower(INCONCLUSIVE, "no operation succeeded: nothing to check")
 	}
@@ -150,7 +160,8 @@ func (r *Result) merge(found []*Result, opts Options, name func(i int) string) {
 		slices.SortStableFunc(r.Violations, func(a, b Violation) int { return size(a) - size(b) })
 		r.Violations = r.Violations[:min(n, opts.keyLimit(violationsMax))]
 		last := r.Violations[len(r.Violations)-1]
-		r.Abridged = n > len(r.Violations) || len(last.Ops) == 0 || keys[skippedKey] != nil
+		isTruncated := n > len(r.Violations)
+		r.Abridged = isTruncated || len(last.Ops) == 0 || keys[skippedKey] != nil
 		r.Lower(FAIL, "%s", r.Violations[0].Message)
 		if n > 1 {
 			r.AddTotal(n, "violations")

@@ -31,7 +31,7 @@ func (dg *diagnoser) legalResponses(wrong *Op) []string {
 	if legal := dg.tryResponses(wrong, known); len(legal) > 0 {
 		return legal
 	}
-	// No response can mend a history in which another read has already made the same mistake.
+	// No response is legal if another read has returned the same wrong content, so omit such reads.
 	isAlike := func(o Op) bool {
 		return o.observes() && !o.wrote() && dg.observedContent(&o) == dg.observedContent(wrong)
 	}
@@ -42,17 +42,20 @@ func (dg *diagnoser) legalResponses(wrong *Op) []string {
 // wrong.
 func (dg *diagnoser) knownAt(wrong *Op) (known []Op) {
 	for _, o := range dg.keyOps {
-		switch op := *o; {
-		case o.ID == wrong.ID || o.Invoke > wrong.Return:
-		case o.Return > wrong.Return && !o.mayWrite():
-		case o.Return > wrong.Return:
-			op.Outcome, op.Return, op.Swapped = Unknown, Never, false
-			known = append(known, op)
-		case o.Kind == Scan:
-			known = append(known, dg.observing(o, dg.observedContent(o)))
-		default:
-			known = append(known, op)
+		returnedLater := o.Return > wrong.Return
+		if o.ID == wrong.ID || o.Invoke > wrong.Return || (returnedLater && !o.mayWrite()) {
+			continue
 		}
+		op := *o
+		switch {
+		case returnedLater:
+			op.Outcome = Unknown
+			op.Return = Never
+			op.Swapped = false
+		case o.Kind == Scan:
+			op = dg.observing(o, dg.observedContent(o))
+		}
+		known = append(known, op)
 	}
 	return known
 }
@@ -60,12 +63,24 @@ func (dg *diagnoser) knownAt(wrong *Op) (known []Op) {
 // observing returns the operation that o would be if it had found c. A scan becomes a get of the
 // key.
 func (dg *diagnoser) observing(o *Op, c content) Op {
-	op := Op{ID: o.ID, Client: o.Client, Kind: Get, Key: dg.Key, Invoke: o.Invoke, Return: o.Return, Outcome: Ok}
+	op := Op{
+		ID:      o.ID,
+		Client:  o.Client,
+		Kind:    Get,
+		Key:     dg.Key,
+		Invoke:  o.Invoke,
+		Return:  o.Return,
+		Outcome: Ok,
+	}
 	if o.isConditional() {
-		op.Kind, op.Value, op.Expect, op.Swapped = o.Kind, o.Value, o.Expect, c == o.expectedContent()
+		op.Kind = o.Kind
+		op.Value = o.Value
+		op.Expect = o.Expect
+		op.Swapped = c == o.expectedContent()
 	}
 	if !op.Swapped {
-		op.Found, op.Read = c.found, c.value
+		op.Found = c.found
+		op.Read = c.value
 	}
 	return op
 }
@@ -101,12 +116,15 @@ func candidateContents(wrong *Op, known []Op) []content {
 			overwritten = max(overwritten, w.Invoke)
 		}
 	}
-	writes := xslices.Filter(known, func(w Op) bool { return w.mayWrite() && w.latestEffectTime() >= overwritten })
+	writes := xslices.Filter(known, func(w Op) bool {
+		return w.mayWrite() && w.latestEffectTime() >= overwritten
+	})
 	slices.SortStableFunc(writes, func(a, b Op) int {
 		return cmp.Or(cmp.Compare(a.latestEffectTime(), b.latestEffectTime()), cmp.Compare(b.Invoke, a.Invoke))
 	})
 	var candidates []content
-	for _, c := range append(xslices.Map(writes, func(w Op) content { return w.writtenContent() }), content{}) {
+	written := xslices.Map(writes, func(w Op) content { return w.writtenContent() })
+	for _, c := range append(written, content{}) {
 		if !slices.Contains(candidates, c) {
 			candidates = append(candidates, c)
 		}

@@ -12,7 +12,7 @@ import (
 	"ordeal/world"
 )
 
-// This file words violations. For a register, the input is a diagnosis (diagnose.go). Other models
+// This file writes the text of violations. For a register, the input is a diagnosis. Other models
 // pass the wrong operation and the facts that contradict it to NewViolation.
 
 // shownMax is the maximum number of operations in a violation from NewViolation.
@@ -37,8 +37,9 @@ func NewViolation(wrong *Op, evidence []*Op, format string, facts ...any) *Viola
 	}
 
 	v := &Violation{Check: checkLinear, Key: wrong.Key, Wrong: wrong.ID}
-	v.setText(phrase.Format("%s → %s%s%s",
-		wrong.label(), wrong.Response(), phrase.Detail(" %s", wrong.formatInterval()), fmt.Sprintf(format, words...)))
+	interval := phrase.Detail(" %s", wrong.formatInterval())
+	reason := fmt.Sprintf(format, words...)
+	v.setText(phrase.Format("%s → %s%s%s", wrong.label(), wrong.Response(), interval, reason))
 	slices.SortStableFunc(ops, func(a, b *Op) int {
 		return cmp.Or(cmp.Compare(a.Invoke, b.Invoke), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Client, b.Client))
 	})
@@ -64,7 +65,8 @@ func NewUnwrittenValue(wrong *Op, value string, write *Op) *Violation {
 		v := NewViolation(wrong, nil, ": %q was returned, although %s failed", value, write)
 		return v.Named(anomaly.AbortedRead)
 	}
-	v := NewViolation(wrong, nil, ": %q was returned, although %s was not invoked until %s", value, write, write.Invoke)
+	v := NewViolation(wrong, nil, ": %q was returned, although %s was not invoked until %s",
+		value, write, write.Invoke)
 	return v.Named(anomaly.FromFuture)
 }
 
@@ -98,7 +100,10 @@ func describeViolation(v *Violation, h Operations, opts Options) {
 		diagnose = dg.diagnoseSession
 	}
 	d := diagnose()
-	v.Message, v.Brief = dg.formatMessage(d, true /* detailed */), dg.formatMessage(d, false /* detailed */)
+	// Either text may fall back on the present Message, so both are formatted before it changes.
+	message := dg.formatMessage(d, true /* detailed */)
+	v.Brief = dg.formatMessage(d, false /* detailed */)
+	v.Message = message
 	if opts.Reads == linearizableReads {
 		dg.annotate(d)
 	}
@@ -273,8 +278,8 @@ func (dg *diagnoser) formatRequest(o *Op) string {
 	return withArticle(o.Kind.String())
 }
 
-// formatFinding states what o has observed: `a get at s4 found x = "7"`. The adverb precedes the
-// verb.
+// formatFinding describes the content that o observed: `a get at s4 found x = "7"`. The adverb
+// precedes the verb.
 func (dg *diagnoser) formatFinding(o *Op, adverb string) string {
 	if dg.isObject || o.ReadUnknown {
 		return fmt.Sprintf("%s %sreturned %s for %s", dg.formatRequest(o), adverb, o.Response(), objectName(dg.Key))
@@ -352,8 +357,8 @@ const (
 	inProgressNote       = "still in progress when the violation occurred"
 )
 
-// note returns the part of o that matters in a counterexample, or "" if the whole
-// operation matters.
+// note returns the entry of Violation.Notes for a step of a counterexample. It describes the part
+// of the operation o that matters, and is "" if the whole operation does.
 func (k *keyHistory) note(st *step, o *Op) string {
 	switch {
 	case o.Kind == Scan:

@@ -100,7 +100,9 @@ var Kinds = [...]OpKind{
 }
 
 // Writes reports whether an operation of this kind can modify a key.
-func (k OpKind) Writes() bool { return k == Put || k == Delete || k == CAS || k == CAD || k.OfObject() }
+func (k OpKind) Writes() bool {
+	return k == Put || k == Delete || k == CAS || k == CAD || k.OfObject()
+}
 
 // Historical reports whether operations of this kind concern past revisions. Only package
 // checker/revision checks them.
@@ -110,8 +112,8 @@ func (k OpKind) Historical() bool { return k == GetAt || k == Compact || k == Co
 // a lock.
 func (k OpKind) OfObject() bool {
 	switch k {
-	case Append, Add, Remove, Increment, Acquire, Release, Enqueue, Dequeue, Drain, Push, Pop, Transfer, Generate,
-		Send, Poll, Ack, Commit, Notify:
+	case Append, Add, Remove, Increment, Acquire, Release, Enqueue, Dequeue, Drain, Push, Pop,
+		Transfer, Generate, Send, Poll, Ack, Commit, Notify:
 		return true
 	}
 	return false
@@ -226,7 +228,7 @@ type Op struct {
 	ApplyIndex uint64
 	// Store is the node that served the response, or 0 if it is unknown.
 	Store uint64
-	// Routes may list the nodes that the client has asked, if Store is 0. History files omit it.
+	// Routes may list the nodes that the client has called, if Store is 0. History files omit it.
 	Routes []Route
 	// Revision is the revision of the store in the response, or 0. Package revision checks it.
 	Revision int64
@@ -241,25 +243,27 @@ type Op struct {
 
 // Route is a part of a client's call that has gone to one node.
 type Route struct {
-	// Keys is the range that the client has believed the node to hold.
+	// Keys is the node's range according to the client's cache.
 	Keys world.KeyRange
 	Node uint64
 	// Served is set if the node has executed its part.
 	Served bool
 }
 
-// NodeFor returns the node that has served a key of the operation or, if the operation has not
-// succeeded, that was last asked for it. It returns 0 if that is unknown or ambiguous.
+// NodeFor returns the node that served a key of the operation. If the operation did not succeed, it
+// returns the last node that was called for that key. It returns 0 if the node is unknown or
+// ambiguous.
 func (o *Op) NodeFor(key string) uint64 {
 	node := o.Store
+	succeeded := o.Outcome == Ok
 	for _, r := range o.Routes {
-		switch {
-		case !r.Keys.Contains(key) || (o.Outcome == Ok && !r.Served):
-		case o.Outcome == Ok && node != 0 && node != r.Node:
-			return 0
-		default:
-			node = r.Node
+		if !r.Keys.Contains(key) || (succeeded && !r.Served) {
+			continue
 		}
+		if succeeded && node != 0 && node != r.Node {
+			return 0
+		}
+		node = r.Node
 	}
 	return node
 }

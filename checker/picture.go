@@ -44,8 +44,11 @@ func confirmAndVisualize(
 		}
 		return label
 	}
+	model.DescribeState = func(state any) string {
+		v := state.(value)
+		return formatRead(v != absent, k.values[v])
+	}
 
-	model.DescribeState = func(state any) string { return formatRead(state.(value) != absent, k.values[state.(value)]) }
 	result, info := porcupine.CheckOperationsVerbose(model, ops, timeout)
 	if result != porcupine.Illegal {
 		return result, nil

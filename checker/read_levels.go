@@ -60,7 +60,9 @@ func ParseReads(name string) (Reads, error) {
 	case linearizableReads, OwnWrites, MonotonicReads, StaleReads, EventualReads:
 		return r, nil
 	}
-	valid := []string{"linearizable", string(OwnWrites), string(MonotonicReads), string(StaleReads), string(EventualReads)}
+	valid := []string{
+		"linearizable", string(OwnWrites), string(MonotonicReads), string(StaleReads), string(EventualReads),
+	}
 	return "", fmt.Errorf("unknown read level %q %s", name, phrase.Suggest(name, valid))
 }
 
@@ -96,8 +98,8 @@ func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
 			if r == nil {
 				continue
 			}
-			if !r.failed() && l.name == linearizableReads { // it is undecided whether the key is linearizable
-				return "", false
+			if !r.failed() && l.name == linearizableReads {
+				return "", false // it is undecided whether the key is linearizable
 			}
 			left = append(left, keys[i])
 		}

@@ -15,8 +15,9 @@ type Verdict string
 const (
 	// OK means that the check completed and found no violation.
 	OK Verdict = "OK"
-	// INCONCLUSIVE means that no violation was found, but that this proves too little: a check could
-	// not be completed, or the run did not exercise what it should have. It always has a reason.
+	// INCONCLUSIVE means that no violation was found, but that this proves too little: a check
+	// could not be completed, or the run did not exercise what it should have. It always has a
+	// reason.
 	INCONCLUSIVE Verdict = "INCONCLUSIVE"
 	// FAIL means that a violation was found.
 	FAIL Verdict = "FAIL"
@@ -45,13 +46,13 @@ type Result struct {
 	Verdict Verdict
 	// Reasons explains why the verdict is not OK. It may also hold notes.
 	Reasons []string
-	// Totals lists those of the reasons that only count violations. Several checks may see one failure
-	// and count it in their own units, so a report omits them.
+	// Totals lists those of the reasons that only count violations. Several checks may see one
+	// failure and count it in their own units, so a report omits them.
 	Totals []string
 	// Violations holds a bounded number of violations, the smallest counterexample first.
 	Violations []Violation
-	// Undecided reports that a part of the history could not be checked, and may have a violation. An
-	// INCONCLUSIVE history without it was checked completely, but contains too little.
+	// Undecided reports that a part of the history could not be checked, and may have a violation.
+	// An INCONCLUSIVE history without it was checked completely, but contains too little.
 	Undecided bool
 	// Abridged reports that Options.AllKeys may add violations or their counterexamples.
 	Abridged bool
@@ -78,7 +79,8 @@ func (r *Result) Lower(v Verdict, format string, args ...any) {
 // AddTotal appends a reason such as "3 violations in total".
 func (r *Result) AddTotal(n int, plural string) {
 	total := fmt.Sprintf("%d %s in total", n, plural)
-	r.Reasons, r.Totals = append(r.Reasons, total), append(r.Totals, total)
+	r.Reasons = append(r.Reasons, total)
+	r.Totals = append(r.Totals, total)
 }
 
 // MarkUndecided sets Undecided, and lowers the verdict to INCONCLUSIVE with a formatted reason.
@@ -105,7 +107,8 @@ const disagreementPrefix = "checkers disagree (this is a bug in one of them): "
 func (r *Result) Confirm(v *Violation, result porcupine.CheckResult) *Violation {
 	switch result {
 	case porcupine.Ok:
-		r.MarkUndecided(disagreementPrefix+"porcupine found a linearization of this counterexample: %s", v.Message)
+		r.MarkUndecided(disagreementPrefix+"porcupine found a linearization of this counterexample: %s",
+			v.Message)
 		return nil
 	case porcupine.Unknown:
 		v.Message += "; porcupine timed out while confirming this violation"
@@ -119,30 +122,3 @@ func (r *Result) Add(v *Violation) {
 		r.Violations = append(r.Violations, *v)
 	}
 }
-
-// DueCheck is a check that a run had to perform, such as its final reads, and how far it got.
-type DueCheck struct {
-	// Name is a short noun phrase, such as "final reads".
-	Name string `json:"name"`
-	// State is Unfinished until the check has reported otherwise.
-	State CheckState `json:"state"`
-	// Reason explains the states NotExercised and Unfinished.
-	Reason string `json:"reason,omitempty"`
-}
-
-// CheckState is the result of a DueCheck. Files of earlier builds have "finished" for both Passed and
-// Violated, and "inapplicable" for NotExercised.
-type CheckState string
-
-// A check has three results, and is Unfinished until it has one.
-const (
-	// Passed means that the check was exercised and enforced, and has found no violation.
-	Passed CheckState = "passed"
-	// Violated means that the check has found a violation.
-	Violated CheckState = "failed"
-	// NotExercised means that the run lacked a precondition, without which a correct system need not
-	// pass the check, or that the check was muted. The run is no evidence about that check.
-	NotExercised CheckState = "not exercised"
-	// Unfinished means that the check was skipped or cut short. A run with such a check is not OK.
-	Unfinished CheckState = "unfinished"
-)

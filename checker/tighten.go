@@ -173,7 +173,8 @@ func (t *tightener) dropIdleCondDeletes() {
 	expected := make([]bool, len(t.writer))
 	for i, st := range t.steps {
 		if isUnknownCondDelete(st) {
-			t.dropped[i] = t.writer[st.Expect] == none || t.consumer[st.Expect] != none || expected[st.Expect]
+			cannotApply := t.writer[st.Expect] == none || t.consumer[st.Expect] != none
+			t.dropped[i] = cannotApply || expected[st.Expect]
 			expected[st.Expect] = true
 		}
 	}
@@ -189,6 +190,7 @@ func (t *tightener) dropUnknownWrites() {
 		if t.dropped[i] || !isUnknownCondDelete(st) {
 			continue
 		}
+		// Follow the swaps backward, up to a write that certainly took effect.
 		for v := st.Expect; !needed[v] && t.writer[v] != none && !t.steps[t.writer[v]].Certain; {
 			needed[v] = true
 			v = t.steps[t.writer[v]].Observed()

@@ -106,30 +106,22 @@ type Arrow struct {
 	Why string `json:"reason"`
 }
 
-// Property describes a checked property for readers who do not know the code.
-type Property struct {
-	// Title names a violation of the property: "two leaders in one term".
-	Title string `json:"title"`
-	// Text states the property: "A region has at most one leader in a term."
-	Text string `json:"guarantee"`
-	// Anomaly is the name of the client-visible anomaly that a violation represents. It is empty if
-	// the check does not observe such an anomaly directly.
-	Anomaly string `json:"-"`
-	// Follows is set if a violation of the property may be a mere consequence of another failure
-	// that prevents recovery. For example, if a store fails to start, calls to that store never
-	// return.
-	Follows bool `json:"-"`
-	// Stalls is set if a violation means that the system has stopped serving, or releasing what it
-	// holds. Its blocked goroutines are then likely to show why. Follows implies it.
-	Stalls bool `json:"-"`
+// Event is one step in the sequence that led to a violation.
+type Event struct {
+	// At is the time of the event, or 0 if it is unknown.
+	At world.Time `json:"at_ns,omitempty"`
+	// Text describes the event: "s3 became leader of region 7 in term 5".
+	Text string `json:"text"`
+	// Node is the node on which the event happened, or 0 if it is unknown.
+	Node world.NodeID `json:"node,omitempty"`
 }
 
-// Violation returns a violation of p with a formatted message. The violation concerns the objects
-// that the arguments mention; see package phrase.
-func (p Property) Violation(format string, args ...any) *Violation {
-	v := new(Violation).setText(phrase.Format(format, args...))
-	v.SetProperty(p)
-	return v
+// String returns the description of the event, preceded by its time if known.
+func (e Event) String() string {
+	if e.At == 0 {
+		return e.Text
+	}
+	return Clock(e.At) + ": " + e.Text
 }
 
 // Prefix puts a formatted text before the message of v, and returns v. The objects that the
@@ -150,7 +142,9 @@ func (v *Violation) text() phrase.Text {
 
 // setText is the reverse of text, and returns v.
 func (v *Violation) setText(t phrase.Text) *Violation {
-	v.Message, v.Brief, v.Concerns = t.String(), t.Brief(), t.Objects()
+	v.Message = t.String()
+	v.Brief = t.Brief()
+	v.Concerns = t.Objects()
 	if v.Brief == v.Message {
 		v.Brief = ""
 	}
@@ -167,7 +161,7 @@ func (v *Violation) Objects() world.Objects {
 	for i := range v.Ops {
 		o := &v.Ops[i]
 		switch {
-		case v.Key != "":
+		case v.Key != "": // only that key counts
 		case o.Kind == Scan:
 			seen.Ranges = append(seen.Ranges, world.KeyRange{Start: o.Start, End: o.End})
 		case o.Key != "":
@@ -187,41 +181,6 @@ func (v *Violation) Objects() world.Objects {
 // error that has kept it from checking.
 func (v *Violation) Error() string { return v.Check + ": " + v.Message }
 
-// CheckCount is a property and the number of times it was checked.
-type CheckCount struct {
-	Property
-	Times uint64 `json:"times"`
-	// Invariant is set for a property of the nodes' own state, which clients do not observe.
-	Invariant bool `json:"invariant,omitempty"`
-}
-
-// Event is one step in the sequence that led to a violation.
-type Event struct {
-	// At is the time of the event, or 0 if it is unknown.
-	At world.Time `json:"at_ns,omitempty"`
-	// Text describes the event: "s3 became leader of region 7 in term 5".
-	Text string `json:"text"`
-	// Node is the node on which the event happened, or 0 if it is unknown.
-	Node world.NodeID `json:"node,omitempty"`
-}
-
-// String returns the description of the event, preceded by its time if known.
-func (e Event) String() string {
-	if e.At == 0 {
-		return e.Text
-	}
-	return Clock(e.At) + ": " + e.Text
-}
-
-// SetProperty records p as the violated property.
-func (v *Violation) SetProperty(p Property) {
-	v.Check = p.Title
-	v.Guarantee = p.Text
-	v.Anomaly = p.Anomaly
-	v.Follows = p.Follows
-	v.Stalls = p.Stalls
-}
-
 // SetEvents sets v.Events, sorted by time. If the time of any event is unknown, the given order is
 // kept.
 func (v *Violation) SetEvents(events ...Event) {
@@ -229,12 +188,6 @@ func (v *Violation) SetEvents(events ...Event) {
 		slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.At, b.At) })
 	}
 	v.Events = events
-}
-
-// Capitalize returns s with its first letter in upper case.
-func Capitalize(s string) string {
-	_, size := utf8.DecodeRuneInString(s)
-	return strings.ToUpper(s[:size]) + s[size:]
 }
 
 // Title returns a one-line summary: the headline if there is one, otherwise the name of the check
@@ -268,3 +221,9 @@ func (v *Violation) Detail() string {
 
 // ConcernsProgress reports whether v is a failure of progress; see Property.Stalls.
 func (v *Violation) ConcernsProgress() bool { return v.Follows || v.Stalls }
+
+// Capitalize returns s with its first letter in upper case.
+func Capitalize(s string) string {
+	_, size := utf8.DecodeRuneInString(s)
+	return strings.ToUpper(s[:size]) + s[size:]
+}

@@ -2,6 +2,8 @@ package checker
 
 import "fmt"
 
+// The types in this file describe the operations of a store with revisions, such as etcd.
+
 // Feed holds the arguments and results of a [Commit] or a [Notify] operation.
 type Feed struct {
 	// Writes is the request of a commit. Only the Span, Value and Deleted of each write are set.
