@@ -21,8 +21,10 @@ const (
 	TestLogFile = TestNode + ".log"
 )
 
-// Breakpoint specifies where a debugger finds the failure of a Go test.
+// Breakpoint specifies where a debugger finds the failure of a run without a report.
 type Breakpoint struct {
+	// Node is the name of the run's only node.
+	Node string `json:"node"`
 	// Function is a location of Delve that the test first reaches at its failure. If it is "", only the time
 	// of the failure is known.
 	Function string `json:"function,omitempty"`

@@ -341,7 +341,7 @@ func (q *inquiry) missingRequest() string {
 
 // originalsNeeded returns the number of runs with the original load that must pass.
 func (q *inquiry) originalsNeeded() int {
-	if len(q.Recorded) == 0 || q.GoTest != nil { // every attempt of a Go test has the original load
+	if len(q.Recorded) == 0 || q.Whole {
 		return 0
 	}
 	return max(originalPassesMin, q.needed/originalOdds)

@@ -48,6 +48,8 @@ type Case struct {
 	Untested []string
 	// Timeline is the run from which the attempts are derived.
 	Timeline
+	// Whole is set if the timeline is the whole original run, so that every attempt has its load.
+	Whole bool
 	// Needs lists what has happened in every failed attempt, as Happenings names it. An attempt that
 	// lacks any of it says nothing about a fix.
 	Needs []string

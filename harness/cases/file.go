@@ -38,6 +38,7 @@ type file struct {
 	RateWithoutFaults Rate           `json:"rate_without_faults,omitzero"`
 	Effort            duration       `json:"effort"`
 	Run               run            `json:"run"`
+	Whole             bool           `json:"whole,omitempty"`
 	Plan              string         `json:"plan"`
 	Calls             *[]call        `json:"calls,omitempty"`
 	Needs             []string       `json:"needs,omitempty"`
@@ -235,6 +236,7 @@ func (c *Case) toFile() file {
 		Rate:              c.Rate,
 		RateWithoutFaults: c.RateWithoutFaults,
 		Effort:            duration(c.Effort),
+		Whole:             c.Whole,
 		Plan:              c.Plan.String(),
 		Needs:             c.Needs,
 		Doubtful:          c.Doubtful,
@@ -281,6 +283,7 @@ func (f file) toCase() (c *Case, err error) {
 	c.RateWithoutFaults = f.RateWithoutFaults
 	c.Effort = time.Duration(f.Effort)
 	c.Check = f.Check
+	c.Whole = f.Whole
 	c.Untested = f.Untested
 	c.Terms = f.Terms
 	c.Recorded = f.Recorded

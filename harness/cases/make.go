@@ -143,7 +143,11 @@ func Unmeasured(original, small *harness.Summary) (c *Case, err error) {
 		}
 	}
 	c.Untested = slices.Compact(c.Untested)
-	c.Timeline, err = TimelineOf(small)
+	if small.Indivisible {
+		c.Timeline, c.Whole = Timeline{Config: small.Config.WithoutFiles()}, true
+		return c, nil
+	}
+	c.Timeline, err = timelineOf(small)
 	return c, err
 }
 
@@ -158,12 +162,12 @@ func (t Tester) Make(
 	if err != nil {
 		return nil, 0, err
 	}
-	starts, err := startingTimelines(original, small)
-	if err != nil {
-		return nil, 0, err
-	}
-	m.best = &contender{Timeline: starts[0]}
-	if !small.Config.Wall && small.Config.GoTest == nil { // a Go test has only one timeline
+	m.best = &contender{Timeline: c.Timeline}
+	if !c.Wall && !c.Whole {
+		starts, err := startingTimelines(original, small)
+		if err != nil {
+			return nil, 0, err
+		}
 		m.search(ctx, small, starts[1:])
 	}
 
@@ -182,7 +186,7 @@ func (t Tester) MeasureWhole(
 	if err != nil {
 		return nil, err
 	}
-	c := &Case{Failure: FailureID{Symptom: f.Symptom}}
+	c := &Case{Failure: FailureID{Symptom: f.Symptom}, Whole: true}
 	m := &maker{Tester: t, failure: c.Failure, budget: budget}
 	m.best = &contender{Timeline: Timeline{Config: s.Config.WithoutFiles(), Plan: plan}}
 	m.measure(ctx, c)
@@ -261,7 +265,7 @@ func (m *maker) observe(ctx context.Context, failed *harness.Summary) *witness {
 		again.Schedule = failed.Schedule // a process that has died leaves none
 		failed = again
 	}
-	timeline, _ := TimelineOf(failed) // startingTimelines has parsed the plan
+	timeline, _ := timelineOf(failed) // startingTimelines has parsed the plan
 	return &witness{timeline: timeline, performed: timeline, summary: failed}
 }
 

@@ -24,11 +24,8 @@ const (
 	caseLag = 500 * time.Millisecond
 )
 
-// TimelineOf returns a failed run without what follows its failure, and without its random numbers.
-func TimelineOf(s *harness.Summary) (Timeline, error) {
-	if s.Config.GoTest != nil {
-		return Timeline{Config: s.Config.WithoutFiles()}, nil
-	}
+// timelineOf returns a failed run without what follows its failure, and without its random numbers.
+func timelineOf(s *harness.Summary) (Timeline, error) {
 	c, plan, err := shrink.Trim(s, caseLag)
 	if err != nil {
 		return Timeline{}, err
@@ -60,8 +57,8 @@ func TimelineOf(s *harness.Summary) (Timeline, error) {
 // startingTimelines returns the timelines from which the search for a case starts, the smallest first.
 // Shrinking may have kept a run that failed only by luck, so larger ones follow.
 func startingTimelines(original, small *harness.Summary) ([]Timeline, error) {
-	smallest, smallErr := TimelineOf(small)
-	whole, wholeErr := TimelineOf(original)
+	smallest, smallErr := timelineOf(small)
+	whole, wholeErr := timelineOf(original)
 	if err := cmp.Or(smallErr, wholeErr); err != nil {
 		return nil, err
 	}

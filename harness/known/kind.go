@@ -43,12 +43,6 @@ const (
 	KindUnchecked = "a check did not finish"
 	// KindUndecided is a history that a checker could not decide.
 	KindUndecided = "the checker could not reach a verdict"
-	// KindUnsupported is a Go test that needs something that the simulation lacks.
-	KindUnsupported = "unsupported"
-	// KindSkipped is a Go test that has skipped itself.
-	KindSkipped = "skipped"
-	// KindNoSubtests is a Go test of which the patterns select no subtest.
-	KindNoSubtests = "no subtest selected"
 	// KindInternal is an error of Ordeal itself, such as a panic in the harness.
 	KindInternal = "internal error in the harness"
 	// KindUnfinished is a run that is still in progress, or whose process ended before the verdict.

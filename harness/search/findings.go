@@ -266,7 +266,8 @@ const (
 func (d *Searcher) PrintResults(
 	r *Results, elapsed time.Duration, verdict checker.Verdict, page string, notes ...string,
 ) {
-	open := d.printer().printTally(r, elapsed, notes)
+	d.printer().printTally(&r.Tally, elapsed, notes)
+	open := d.printer().printOverview(r.Findings)
 	d.printer().printVerdict(verdict)
 	open.print(d.Stdout, d.Verbose)
 	if len(open) > 0 {
@@ -281,23 +282,24 @@ type printer struct{ *Searcher }
 // printer returns that part of the searcher.
 func (d *Searcher) printer() printer { return printer{d} }
 
-// printTally prints the part of the results that precedes the verdict. It returns the
-// findings that affect the verdict, the most important first.
-func (d printer) printTally(r *Results, elapsed time.Duration, notes []string) Findings {
+// printTally prints what the runs have tested, and the notes.
+func (d printer) printTally(t *Tally, elapsed time.Duration, notes []string) {
 	w := d.Stdout
 	if d.Verbose {
-		d.printDetails(w, &r.Tally)
+		d.printDetails(w, t)
 	}
-	fmt.Fprintln(w, r.Tally.Headline(elapsed))
-	for _, line := range append(d.describeTally(&r.Tally), notes...) {
-		fmt.Fprintln(w, Wrap(line, LineWidth, 2))
+	fmt.Fprintln(w, t.Headline(elapsed))
+	for _, line := range append(d.suite().Describe(t), notes...) {
+		fmt.Fprintln(w, Wrap(line, LineWidth, 2 /* indent */))
 	}
+}
 
-	findings := r.Findings.Sorted()
-	open := slices.DeleteFunc(slices.Clone(findings), func(f *Finding) bool { return !f.affectsVerdict() })
-	if d.Tests != nil {
-		return open // printTestFindings lists them with their rates
-	}
+// printOverview lists all findings briefly. It returns those that affect the verdict, the most
+// important first.
+func (d printer) printOverview(all Findings) (open Findings) {
+	w := d.Stdout
+	findings := all.Sorted()
+	open = xslices.Filter(findings, (*Finding).affectsVerdict)
 	isKnown := func(f *Finding) bool {
 		return (f.Status == known.StatusKnown || f.Status == known.StatusDocumented) && !f.IsFixed()
 	}
@@ -417,16 +419,16 @@ func (f *Finding) print(w io.Writer, steps []string, verbose bool) {
 		where += " and " + plural(f.Runs-1, "more run")
 	}
 	fmt.Fprintf(w, "\n%s in %s:\n", Colored(w, checker.Verdict(f.Outcome())), where)
-	f.printDescription(w, steps, verbose)
+	f.PrintDescription(w, steps, verbose)
 }
 
-// printDescription prints the lines that follow the heading of a finding.
-func (f *Finding) printDescription(w io.Writer, steps []string, verbose bool) {
+// PrintDescription prints the lines that follow the heading of a finding. steps may be nil.
+func (f *Finding) PrintDescription(w io.Writer, steps []string, verbose bool) {
 	e := f.Example
 	lines := slices.Concat(wrapLines(describeFailure(e)), steps)
 	// The last step is the failure, so the steps are never cut.
 	kept := max(len(lines), findingLinesMax-1)
-	lines = append(lines, wrapLines(f.remarks(verbose)...)...)
+	lines = append(lines, wrapLines(f.notes(verbose)...)...)
 	if verbose {
 		lines = append(lines, e.Advice...)
 	} else if len(lines) > kept+1 {
@@ -447,8 +449,8 @@ func wrapLines(paragraphs ...string) (lines []string) {
 	return lines
 }
 
-// remarks returns the sentences that follow the steps of a finding, the most important first.
-func (f *Finding) remarks(verbose bool) (lines []string) {
+// notes returns the sentences that follow the steps of a finding, the most important first.
+func (f *Finding) notes(verbose bool) (lines []string) {
 	e := f.Example
 	if e.Divergence != "" {
 		lines = append(lines, harness.DivergenceWarning(e.Divergence))
@@ -497,20 +499,24 @@ func (d printer) printReplay(e Example) {
 	}
 }
 
-// printPage prints the path of the most informative file of a run, unless it has no directory.
+// printPage prints Example.DescribePage, unless the run has no directory.
 func (d printer) printPage(e Example) {
-	if e.Dir == "" {
-		return
+	if e.Dir != "" {
+		fmt.Fprintln(d.Stdout, e.DescribePage())
 	}
-	label := "report:"
+}
+
+// DescribePage returns a line with the path of the most informative file in the run's directory.
+func (e Example) DescribePage() string {
+	label := "report: "
 	file := pageOf(e.Dir, e.Kind)
 	switch file {
 	case harness.CrashFile:
-		label = "stacks:"
+		label = "stacks: "
 	case harness.TestLogFile:
-		label = "log:"
+		label = "log: "
 	}
-	fmt.Fprintln(d.Stdout, label, filepath.Join(e.Dir, file))
+	return label + filepath.Join(e.Dir, file)
 }
 
 // pageOf returns the name of the most informative file in the directory of a run with the given

@@ -25,7 +25,7 @@ import (
 	"ordeal/world"
 )
 
-// AtFailure is the value of -at for the moment just before the failure.
+// AtFailure is the value of -at for the time just before the failure.
 const AtFailure = "failure"
 
 // InspectFlags holds the values of the flags with which a replay observes more, and of those of the
@@ -62,7 +62,7 @@ func (d *Replayer) checkInspectFlags() (err error) {
 	case len(d.overrides) > 0:
 		return harness.Usagef("-%s would change the run that is to be observed; remove it", d.overrides[0])
 	}
-	if _, err := d.chosenMoment(); err != nil {
+	if d.stop, err = d.chooseStop(); err != nil {
 		return err
 	}
 	if d.dlv, err = delve.Find(); err != nil {
@@ -71,65 +71,104 @@ func (d *Replayer) checkInspectFlags() (err error) {
 	return nil
 }
 
-// chosenMoment returns the moment that the flags select. Without -at, print statements begin with the run, and
-// a debugger stops at the first step of the report, or else just before the failure.
-func (d *Replayer) chosenMoment() (m report.StopPoint, err error) {
-	f := &d.inspect
-	page, err := harness.ReadReportData(d.ReplayPath)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return m, harness.Usagef("%w", err)
-	}
-	if err != nil && f.Debugs && d.recorded.Verdict == checker.FAIL && f.Node == "" && d.GoTest == nil {
-		return m, NoDetailsError(d.ReplayPath)
-	}
-	page.Verdict = d.recorded.Verdict
-	if d.GoTest != nil {
-		page.Nodes = []report.Node{{Name: harness.TestNode}}
-		page.Violations = []checker.Violation{{At: d.recorded.Times.Failure}}
-	}
-	failure := page.StopAtFailure()
-	step, notStep := strconv.Atoi(f.At)
-	at, notTime := time.ParseDuration(f.At)
-	switch {
-	case f.At == "" && !f.Debugs:
-	case f.At == "" && f.BreakAt != "" && d.GoTest != nil:
-		m.Node = failure.Node
-	case (f.At == "" || f.At == AtFailure) && failure.At == 0:
-		return m, harness.Usagef("the run in %s has no failure with a known time; choose a time with -at", d.ReplayPath)
-	case f.At == "":
-		m = page.StopAtFirstStep()
-	case f.At == AtFailure:
-		m = failure
-	case notStep == nil && step != 0 && d.GoTest != nil:
-		return m, harness.Usagef("-at=%d: a Go test has no steps; for a time, add its unit: -at=%[1]ds", step)
-	case notStep == nil && step != 0:
-		if m, err = page.StopAtStep(step); err != nil {
-			return m, harness.Usagef("-at=%d %w; for a time, add its unit: -at=%[1]ds", step, err)
-		}
-	case notTime != nil || at < 0 || (d.recorded.HasRecords() && at.Seconds() > d.recorded.VirtualS):
-		return m, harness.Usagef("-at=%s: want the number of a step, a time from 0s to %.3fs, or %s",
-			f.At, d.recorded.VirtualS, AtFailure)
-	default:
-		m = report.StopPoint{At: world.Time(at), Node: failure.Node}
-	}
-	if !f.Debugs {
-		return m, nil
-	}
-	if f.Node != "" && f.Node != m.Node {
-		m = report.StopPoint{At: m.At, Node: f.Node}
-	}
-	names := xslices.Map(page.Nodes, func(n report.Node) string { return n.Name })
-	switch {
-	case m.Node == "":
-		return m, harness.Usagef("choose a node with -node")
-	case f.Node != "" && len(names) > 0 && !slices.Contains(names, f.Node):
-		return m, harness.Usagef("unknown node %q %s", f.Node, phrase.Suggest(f.Node, names))
-	}
-	return m, nil
+// stopPoints describes where a debugger can stop in the recorded run.
+type stopPoints struct {
+	// nodes names the nodes. It is empty if they are unknown.
+	nodes []string
+	// failure has the time 0 unless the run has failed at a known time.
+	failure report.StopPoint
+	// first is the default, or nil if there is none.
+	first *report.StopPoint
+	// atStep returns the start of a step of the report. Its error completes a sentence about the number.
+	atStep func(number int) (report.StopPoint, error)
 }
 
-// describeMoment returns a phrase such as "s2 at 11.300000 s".
-func describeMoment(node string, seconds float64) string {
+// readStopPoints returns the stop points of the recorded run, from its Breakpoint or its report.
+func (d *Replayer) readStopPoints() (p stopPoints, err error) {
+	if node := d.recorded.Breakpoint.Node; node != "" {
+		p.nodes = []string{node}
+		p.failure = report.StopPoint{At: d.recorded.Times.Failure, Node: node}
+		p.atStep = func(int) (report.StopPoint, error) {
+			return report.StopPoint{}, errors.New("is no step, because this run has none")
+		}
+		if d.inspect.BreakAt != "" { // the location may be reached at any time before the failure
+			p.first = &report.StopPoint{Node: node}
+		} else if p.failure.At != 0 {
+			p.first = new(p.failure)
+		}
+		return p, nil
+	}
+
+	page, err := harness.ReadReportData(d.ReplayPath)
+	switch needsReport := d.inspect.Debugs && d.recorded.Verdict == checker.FAIL && d.inspect.Node == ""; {
+	case errors.Is(err, fs.ErrNotExist) && needsReport:
+		return p, NoDetailsError(d.ReplayPath)
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return p, harness.Usagef("%w", err)
+	}
+	page.Verdict = d.recorded.Verdict
+	p.nodes = xslices.Map(page.Nodes, func(n report.Node) string { return n.Name })
+	p.failure = page.StopAtFailure()
+	p.atStep = page.StopAtStep
+	if p.failure.At != 0 {
+		p.first = new(page.StopAtFirstStep())
+	}
+	return p, nil
+}
+
+// chooseStop returns the stop point that the flags select.
+func (d *Replayer) chooseStop() (report.StopPoint, error) {
+	f := &d.inspect
+	points, err := d.readStopPoints()
+	if err != nil {
+		return report.StopPoint{}, err
+	}
+	stop, err := d.parseAt(points)
+	switch {
+	case err != nil || !f.Debugs:
+		return stop, err
+	case f.Node != "" && len(points.nodes) > 0 && !slices.Contains(points.nodes, f.Node):
+		return stop, harness.Usagef("unknown node %q %s", f.Node, phrase.Suggest(f.Node, points.nodes))
+	case f.Node != "" && f.Node != stop.Node:
+		return report.StopPoint{At: stop.At, Node: f.Node}, nil
+	case stop.Node == "":
+		return stop, harness.Usagef("choose a node with -node")
+	}
+	return stop, nil
+}
+
+// parseAt returns the stop point that -at selects. Without that flag, print statements begin with
+// the run.
+func (d *Replayer) parseAt(points stopPoints) (stop report.StopPoint, err error) {
+	text := d.inspect.At
+	switch {
+	case text == "" && !d.inspect.Debugs:
+		return stop, nil
+	case text == "" && points.first != nil:
+		return *points.first, nil
+	case text == AtFailure && points.failure.At != 0:
+		return points.failure, nil
+	case text == "" || text == AtFailure:
+		return stop, harness.Usagef("the run in %s has no failure with a known time; choose a time with -at",
+			d.ReplayPath)
+	}
+
+	if number, err := strconv.Atoi(text); err == nil && number != 0 {
+		if stop, err = points.atStep(number); err != nil {
+			return stop, harness.Usagef("-at=%d %w; for a time, add its unit: -at=%[1]ds", number, err)
+		}
+		return stop, nil
+	}
+	at, err := time.ParseDuration(text)
+	if err != nil || at < 0 || (d.recorded.HasRecords() && at.Seconds() > d.recorded.VirtualS) {
+		return stop, harness.Usagef("-at=%s: want the number of a step, a time from 0s to %.3fs, or %s",
+			text, d.recorded.VirtualS, AtFailure)
+	}
+	return report.StopPoint{At: world.Time(at), Node: points.failure.Node}, nil
+}
+
+// describeStop returns a phrase such as "s2 at 11.300000 s".
+func describeStop(node string, seconds float64) string {
 	return strings.TrimSpace(fmt.Sprintf("%s at %.6f s", node, seconds))
 }
 
@@ -206,11 +245,10 @@ const printsAfterFailure = 15 * time.Millisecond
 
 // runWithPrints performs a run with the print statements, and adds their lines to its logs and to the output.
 func (d *Replayer) runWithPrints(ctx context.Context, on *Searcher, c harness.Config) (*harness.Summary, error) {
-	moment, _ := d.chosenMoment() // checkInspectFlags has reported the error
 	ctx, abort := context.WithCancel(ctx)
 	defer abort()
-	hold := &harness.Hold{At: moment.At}
-	if failedAt := c.Inspection.FailedAt; failedAt > moment.At {
+	hold := &harness.Hold{At: d.stop.At}
+	if failedAt := c.Inspection.FailedAt; failedAt > d.stop.At {
 		hold.Until = failedAt.Add(printsAfterFailure)
 	}
 	printer := delve.NewPrinter(d.dlv, d.inspect.Prints, cmp.Or(hold.Until, report.Open).Seconds(), abort)
@@ -218,7 +256,7 @@ func (d *Replayer) runWithPrints(ctx context.Context, on *Searcher, c harness.Co
 	c.Inspection.Attach = func(p harness.HeldProcess) error { return asUsage("-print", printer.Attach(delve.Process(p))) }
 	c.OnProgress = func(p harness.Progress) { d.Console.Status(fmt.Sprintf("replaying, %.0f s", p.VirtualS)) }
 	s, runErr := on.Run(ctx, c)
-	printed, remarks, err := printer.Wait()
+	printed, warnings, err := printer.Wait()
 	d.Console.Done()
 	if err := cmp.Or(asUsage("-print", err), runErr); err != nil {
 		return nil, err
@@ -233,8 +271,8 @@ func (d *Replayer) runWithPrints(ctx context.Context, on *Searcher, c harness.Co
 			fmt.Fprintln(d.Stdout, secret.Text(row))
 		}
 	}
-	for _, remark := range remarks {
-		d.Console.Line("%s", remark)
+	for _, warning := range warnings {
+		d.Console.Line("%s", warning)
 	}
 	return s, harness.AddLogLines(c.Out, lines)
 }
@@ -256,33 +294,33 @@ const (
 
 // runWithDebugger performs a run, during which the user debugs one process.
 func (d *Replayer) runWithDebugger(ctx context.Context, on *Searcher, c harness.Config) (*harness.Summary, error) {
-	moment, _ := d.chosenMoment() // checkInspectFlags has reported the error
+	stop := d.stop
 	session := delve.Session{Delve: d.dlv, Break: d.inspect.BreakAt, Listen: d.inspect.Listen}
 	session.Stdin = os.Stdin
 	session.Stdout = d.Stdout
-	session.AtCrash = moment.Crash
-	if moment.Crash && !d.SimulatesProcesses {
+	session.AtCrash = stop.Crash
+	if stop.Crash && !d.SimulatesProcesses {
 		session.Break = cmp.Or(session.Break, crashLocation)
 	}
 	atFailure := d.inspect.At == "" || d.inspect.At == AtFailure
 	if atFailure && d.SimulatesProcesses {
-		moment.At = max(0, moment.At.Add(-noticeDelayMax))
+		stop.At = max(0, stop.At.Add(-noticeDelayMax))
 	}
-	holdAt := moment.At
-	if stop := d.recorded.Breakpoint; atFailure && session.Break == "" && stop.Function != "" {
-		session.Break, session.Caller = stop.Function, stop.Line
+	holdAt := stop.At
+	if b := d.recorded.Breakpoint; atFailure && session.Break == "" && b.Function != "" {
+		session.Break, session.Caller = b.Function, b.Line
 		holdAt = 0
 	}
 
 	runEnded := make(chan struct{})
-	wait := func() error { return fmt.Errorf("%s has no process from then on", moment.Node) }
-	c.Inspection.Hold = &harness.Hold{At: holdAt, Node: moment.Node}
+	wait := func() error { return fmt.Errorf("%s has no process from then on", stop.Node) }
+	c.Inspection.Hold = &harness.Hold{At: holdAt, Node: stop.Node}
 	c.Inspection.Attach = func(p harness.HeldProcess) error {
 		if p.Node == "" {
-			session.Node = moment.Node
+			session.Node = stop.Node
 		}
 		session.Stopped = func(seconds float64, address string) {
-			d.printWelcome(describeMoment(moment.Node, seconds), session, p, address)
+			d.printWelcome(describeStop(stop.Node, seconds), session, p, address)
 		}
 		waitForUser, err := session.Start(ctx, delve.Process(p), runEnded)
 		if err == nil {
@@ -290,23 +328,19 @@ func (d *Replayer) runWithDebugger(ctx context.Context, on *Searcher, c harness.
 		}
 		return asUsage("debug", err)
 	}
-	d.Console.Line("replaying until %s", describeMoment(moment.Node, moment.At.Seconds()))
+	d.Console.Line("replaying until %s", describeStop(stop.Node, stop.At.Seconds()))
 	s, err := on.Run(ctx, c)
 	close(runEnded)
-	if err := cmp.Or(err, asUsage(describeMoment(moment.Node, moment.At.Seconds()), wait()), ctx.Err()); err != nil {
+	if err := cmp.Or(err, asUsage(describeStop(stop.Node, stop.At.Seconds()), wait()), ctx.Err()); err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
 // printWelcome tells the user where the process p has stopped, and what a simulation adds to Delve.
-func (d *Replayer) printWelcome(moment string, session delve.Session, p harness.HeldProcess, address string) {
+func (d *Replayer) printWelcome(where string, session delve.Session, p harness.HeldProcess, address string) {
 	w := d.Stdout
-	stopped := "the whole cluster"
-	if d.GoTest != nil {
-		stopped = "simulated time"
-	}
-	fmt.Fprintf(w, "stopped %s; %s stands still until you continue\n", moment, stopped)
+	fmt.Fprintf(w, "stopped %s; simulated time stands still until you continue\n", where)
 	switch {
 	case session.AtCrash && d.inspect.BreakAt == "":
 		fmt.Fprintln(w, "the node is crashing; `bt` lists the frames, and `frame N` selects one")
@@ -319,7 +353,7 @@ func (d *Replayer) printWelcome(moment string, session delve.Session, p harness.
 	} else {
 		fmt.Fprintln(w, "conditions can use the simulated time: break FILE:LINE if sim.Seconds > 11.3")
 	}
-	if p.Node != "" && d.GoTest == nil {
+	if p.Node != "" && d.recorded.Attempted() > 0 {
 		fmt.Fprintln(w, "the session ends if a fault kills the process; for the next one, add a later -at")
 	}
 	fmt.Fprintln(w, "to go back, quit and add -at=TIME, and perhaps -break=FILE:LINE")

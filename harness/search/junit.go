@@ -4,8 +4,6 @@ import (
 	"encoding/xml"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"strings"
 
 	"ordeal/checker"
@@ -85,15 +83,6 @@ func (j *JUnit) addCase(c junitCase, seconds float64) {
 	j.Cases = append(j.Cases, c)
 }
 
-// addPassed adds a test case for each workload with runs that are OK.
-func (j *JUnit) addPassed(t *Tally) {
-	for _, workload := range slices.Sorted(maps.Keys(t.Runs)) {
-		if t.Runs[workload][checker.OK] > 0 {
-			j.Add("workloads", workload, 0, checker.OK, "", "")
-		}
-	}
-}
-
 // AddFindings adds a test case for each finding that is not fixed. Only a new FAIL is a failure; the
 // other findings are skipped, with the reason.
 func (j *JUnit) AddFindings(all Findings) {
@@ -108,9 +97,13 @@ func (j *JUnit) AddFindings(all Findings) {
 			j.Add("findings", name, 0, f.Verdict, reason, e.Replay)
 			continue
 		}
-		skipped := &junitResult{Message: reason, Text: e.Replay}
-		j.addCase(junitCase{Class: "findings." + string(f.Status), Name: name, Skipped: skipped}, 0 /* seconds */)
+		j.AddSkipped("findings."+string(f.Status), name, reason, e.Replay)
 	}
+}
+
+// AddSkipped adds a test case that does not count.
+func (j *JUnit) AddSkipped(class, name, reason, text string) {
+	j.addCase(junitCase{Class: class, Name: name, Skipped: &junitResult{Message: reason, Text: text}}, 0 /* seconds */)
 }
 
 // AddError adds a test case for work that was not completed.

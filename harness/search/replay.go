@@ -30,6 +30,8 @@ type Replayer struct {
 	recordedCase *cases.Case
 	// inspect selects what the replay observes.
 	inspect InspectFlags
+	// stop is where that observation begins.
+	stop report.StopPoint
 	// dlv is the path of Delve, if inspect needs it.
 	dlv string
 }
@@ -394,7 +396,7 @@ func (d *Replayer) printComparison(c Comparison) error {
 	tally.Add(s)
 	// No single run is expected to have all families.
 	maps.DeleteFunc(tally.Faults, func(_ string, n FaultCount) bool { return n.Applied == 0 })
-	for _, line := range d.printer().describeTally(&tally) {
+	for _, line := range d.suite().Describe(&tally) {
 		fmt.Fprintln(w, Wrap(line, LineWidth, 2))
 	}
 	d.printAgreement(c)

@@ -74,8 +74,6 @@ type search struct {
 	caseNotes []string
 	// omissions has a line for each of Searcher.Optional that the search has left out.
 	omissions []string
-	// skipped has the reason for each of Searcher.Tests that has skipped itself.
-	skipped map[string]skipRecord
 	// casesPassed counts the cases whose failures are fixed.
 	casesPassed int
 	// comparison holds what is known about the revision of -base.
@@ -106,7 +104,6 @@ func newSearch(d *Searcher, results *Results, series Series) *search {
 		series:     series,
 		comparison: baseComparison{failures: map[string]*baseRecord{}},
 		matches:    map[string]int{},
-		skipped:    map[string]skipRecord{},
 		began:      time.Now(),
 		planned:    d.Seeds * len(d.Workloads()) * d.Repetitions,
 	}
@@ -229,7 +226,10 @@ func (s *search) runSeeds(ctx context.Context) error {
 	runner := s.Runner()
 	runner.Around = s.hooks.AroundRun
 	err := runner.Each(ctx, configs, func(_ int, sum *harness.Summary) bool {
-		s.retireTest(selector, sum)
+		var counts bool
+		if counts, addErr = s.screen(selector, sum); !counts {
+			return addErr == nil
+		}
 		s.compareWithBase(ctx, sum)
 		ends := s.UntilFail && sum.HasNewFailure()
 		if ends && s.workers() > 1 {
@@ -244,6 +244,30 @@ func (s *search) runSeeds(ctx context.Context) error {
 		addErr = s.add(ctx, last)
 	}
 	return cmp.Or(err, addErr, preserveErr)
+}
+
+// screen applies Suite.Screen to the run of a seed, and reports whether the run counts.
+func (s *search) screen(selector *selector, sum *harness.Summary) (counts bool, err error) {
+	screening, err := s.suite().Screen(sum, &s.results.Tally)
+	if screening.Retire {
+		s.planned -= selector.retire(sum.Workload)
+	}
+	if !screening.Omit {
+		return err == nil, err
+	}
+	s.planned--
+	removeErr := discardDir(sum)
+	return false, cmp.Or(err, removeErr, s.printer().printSummary(sum))
+}
+
+// discardDir removes the directory of a run, if it has one.
+func discardDir(sum *harness.Summary) error {
+	dir := sum.RunDir
+	if dir == "" {
+		return nil
+	}
+	sum.RunDir = ""
+	return harness.RemoveRun(dir)
 }
 
 // runBaseline performs the runs of Baseline, and reports whether one has a new failure or a client
@@ -314,18 +338,12 @@ func (s *search) addBaseline(ctx context.Context, sum *harness.Summary, failed b
 		s.planned++
 		return s.add(ctx, sum)
 	}
-	if sum.RunDir == "" {
-		return nil
-	}
-	return harness.RemoveRun(sum.RunDir)
+	return discardDir(sum)
 }
 
 // add counts, records and prints a finished run. An error does not stop the remaining steps; add
 // returns the first one.
 func (s *search) add(ctx context.Context, sum *harness.Summary) error {
-	if isSkipped(sum) {
-		return s.addSkipped(sum)
-	}
 	if isAdmitted, err := s.series.Admit(ctx, sum); !isAdmitted {
 		return err
 	}

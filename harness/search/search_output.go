@@ -35,9 +35,6 @@ func (d *Searcher) SearchAndReport(ctx context.Context, hooks Hooks) (checker.Ve
 	if err != nil && runs == 0 {
 		return "", err
 	}
-	if s.Tests != nil && runs+len(s.skipped) == 0 && ctx.Err() == nil {
-		return "", harness.Usagef("no subtest matches -run and -skip; `go test -v` prints their names")
-	}
 
 	verdict := s.results.Findings.Verdict()
 	onlyCasesPassed := s.Seeds == 0 && s.casesPassed > 0 && ctx.Err() == nil
@@ -46,11 +43,7 @@ func (d *Searcher) SearchAndReport(ctx context.Context, hooks Hooks) (checker.Ve
 	}
 	notes := s.notes()
 	junit := JUnit{Name: s.Name}
-	if s.Tests != nil {
-		junit.addTests(s)
-	} else {
-		junit.addPassed(&s.results.Tally)
-	}
+	s.suite().AddTestCases(&junit, &s.results.Tally)
 	junit.AddFindings(s.results.Findings)
 	// A signal is a normal way to end an open-ended search, but it leaves a fixed one incomplete.
 	openEnded := s.UntilFail || s.For > 0
@@ -87,17 +80,14 @@ func (s *search) printOutcome(
 	if s.results.Tally.Coverage.Runs > 0 && s.Out != "" {
 		notes = append(notes, "coverage: "+filepath.Join(s.Out, harness.CoveragePage))
 	}
-	open := s.printer().printTally(s.results, elapsed, notes)
-	if s.Tests != nil {
-		s.printer().printTestFindings(s.results)
-	} else if len(open) > 0 {
-		open[1:].print(s.Stdout, s.Verbose)
-		first := *open[0]
+	s.printer().printTally(&s.results.Tally, elapsed, notes)
+	if f := s.suite().PrintFindings(s.results); f != nil {
+		last := *f
 		if mayShrink {
-			first = s.shrinkExample(ctx, first, s.examples[open[0]])
+			last = s.shrinkExample(ctx, last, s.examples[f])
 		}
 		s.printer().printVerdict(verdict)
-		s.printer().printEnding(first)
+		s.printer().printEnding(last)
 		return
 	}
 	s.printer().printVerdict(verdict)
@@ -123,7 +113,6 @@ func (s *search) isUneventful(notes []string) bool {
 // notes returns lines about the cases and the unavailable faults, and one line for each -known flag.
 func (s *search) notes() []string {
 	lines := slices.Concat(s.caseNotes, s.omissions, s.printer().describeUnavailable(s.unavailable), s.comparison.notes)
-	lines = append(lines, s.describeSkipped()...)
 	for _, name := range s.KnownLabels {
 		if s.matches[name] == 0 {
 			lines = append(lines, "known failure: "+name+": never matched")
@@ -148,9 +137,9 @@ func (s *search) noteUnavailable(sum *harness.Summary) {
 // so for all rules, and for the first run of a documented finding. f is the finding of the run, or nil.
 //
 // To bound the disk space, noteKnown removes the directory of a run that only repeats a known or
-// documented failure, or a frequent failure of a Go test, as if the run had passed. The error is that of
+// documented failure, or exceeds KeptPerFinding, as if the run had passed. The error is that of
 // the removal.
-func (s *search) noteKnown(sum *harness.Summary, f *Finding) (err error) {
+func (s *search) noteKnown(sum *harness.Summary, f *Finding) error {
 	if f == nil {
 		return nil
 	}
@@ -158,7 +147,7 @@ func (s *search) noteKnown(sum *harness.Summary, f *Finding) (err error) {
 	if sum.RunDir != "" {
 		where += " (" + filepath.Join(sum.RunDir, harness.ReportFile) + ")"
 	}
-	isAbundant := s.Tests != nil && f.Runs > testRunsKeptMax
+	isAbundant := s.KeptPerFinding > 0 && f.Runs > s.KeptPerFinding
 	needed := (f.Status == known.StatusNew && !isAbundant) || filepath.Base(f.Example.Dir) == filepath.Base(sum.RunDir)
 	for _, name := range sum.Failures.Rules() {
 		s.matches[name]++
@@ -177,11 +166,10 @@ func (s *search) noteKnown(sum *harness.Summary, f *Finding) (err error) {
 		}
 	}
 
-	if !needed && sum.Config.FailedOnly && sum.RunDir != "" {
-		err = harness.RemoveRun(sum.RunDir)
-		sum.RunDir = ""
+	if needed || !sum.Config.FailedOnly {
+		return nil
 	}
-	return err
+	return discardDir(sum)
 }
 
 // printSummary prints a summary if -json or -v is set. It first clears the status line, which would
@@ -320,7 +308,7 @@ func (s *search) writePage(verdict checker.Verdict, elapsed time.Duration, notes
 			"Verdict":     verdict,
 			"Headline":    tally.Headline(elapsed),
 			"Began":       s.began.UTC().Format("2006-01-02 15:04 UTC"),
-			"Lines":       append(s.printer().describeTally(tally), notes...),
+			"Lines":       append(s.suite().Describe(tally), notes...),
 			"Findings":    s.results.Findings.Sorted(),
 			"Tally":       tally,
 			"Columns":     append(faults, tally.ChangeCounts()...),
@@ -328,7 +316,6 @@ func (s *search) writePage(verdict checker.Verdict, elapsed time.Duration, notes
 			"Unlisted":    s.verdicts.Count() - len(s.kept),
 			"Details":     strings.TrimSpace(details.String()),
 			"Unavailable": s.unavailable,
-			"HasGoTests":  s.Tests != nil,
 		})
 	})
 	if err != nil {

@@ -6,11 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"path/filepath"
 	"runtime" //tidy:sync runs are performed in parallel, each in a world of its own
-	"slices"
 	"time"
 
 	"ordeal/harness"
@@ -48,16 +46,18 @@ type Searcher struct {
 	// Baseline, if not 0, is the duration of a run without faults that precedes a search, for each
 	// workload. If that run fails, the search ends with it.
 	Baseline time.Duration
-	// DurationOf, if not nil, replaces the duration of each run of a seed.
-	DurationOf func(harness.Config) time.Duration
+	// Adjust, if not nil, completes the configuration of each run of a seed.
+	Adjust func(*harness.Config)
 	// Optional lists workloads that the user has not asked for, and whose calls the server may lack. The
 	// search leaves such a workload out, and says so, if its calls fail in its run of Baseline.
 	Optional []string
 	// Opening, if not "", is the plan of a run that follows those of Baseline, and counts like the others.
 	// It is for faults that a search must try even if its first seed fails.
 	Opening string
-	// Tests, if not nil, holds the Go tests that take the place of the workloads, by the names of their runs.
-	Tests map[string]harness.GoTest
+	// Suite, if not nil, replaces the default for the workloads of package workloads.
+	Suite Suite
+	// KeptPerFinding, if not 0, bounds the directories that the runs of a new finding keep.
+	KeptPerFinding int
 	// SharesCluster is set if the system supports companions, which an open-ended search then adds.
 	SharesCluster bool
 
@@ -163,13 +163,8 @@ func New(name string, c harness.Config) *Searcher {
 	}
 }
 
-// Workloads returns the names that -workload selects, or those of Tests.
-func (d *Searcher) Workloads() []string {
-	if d.Tests != nil {
-		return slices.Sorted(maps.Keys(d.Tests))
-	}
-	return workloads.Select(d.Workload)
-}
+// Workloads returns the names that -workload selects.
+func (d *Searcher) Workloads() []string { return workloads.Select(d.Workload) }
 
 // Close releases the Executor and Base.
 func (d *Searcher) Close() (err error) {
@@ -187,11 +182,8 @@ func (d *Searcher) ConfigFor(workload string, seed uint64) harness.Config {
 	c := d.Config
 	c.Workload = workload
 	c.Seed = seed
-	if test, ok := d.Tests[workload]; ok {
-		c.GoTest = &test
-	}
-	if d.DurationOf != nil {
-		c.Duration = d.DurationOf(c)
+	if d.Adjust != nil {
+		d.Adjust(&c)
 	}
 	c.ConfirmExcuses = true
 	c.FailedOnly = (seed-d.Seed)/max(1, d.Stride) >= uint64(d.Keep)

@@ -77,7 +77,8 @@ func newSelector(d *Searcher, series Series) *selector {
 	keyValue := new(workloadGroup)
 	for _, name := range d.Workloads() {
 		group := new(workloadGroup)
-		if load := workloadNamed(name); d.Tests == nil && d.IsOpenEnded() && (load.IsKeyValue() || !load.HasClients()) {
+		load, err := workloads.ByName(name) // a Suite may have other workloads
+		if err == nil && d.IsOpenEnded() && (load.IsKeyValue() || !load.HasClients()) {
 			group = keyValue
 		}
 		if len(group.members) == 0 {

@@ -28,9 +28,6 @@ func (d *Searcher) Shrink(ctx context.Context, s *harness.Summary, budget time.D
 func (d *Searcher) shrink(
 	ctx context.Context, s *harness.Summary, budget time.Duration,
 ) (*harness.Summary, shrink.Effort, error) {
-	if s.Config.GoTest != nil { // it has no faults and no calls to remove
-		return s, shrink.Effort{}, nil
-	}
 	defer d.Console.Done()
 	return shrink.Run(ctx, s, shrink.Options{
 		Runner:  d.Runner(),
@@ -57,20 +54,41 @@ func (d *Searcher) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harn
 	w := d.Stdout
 	fmt.Fprintln(w)
 	d.printer().printPage(exampleOf(s)) // the user can read it meanwhile
+	small := s
+	if !s.Indivisible {
+		var ok bool
+		if small, ok = d.shrinkAndDescribe(ctx, s); !ok {
+			return s
+		}
+	}
+	if s.RunDir == "" || ctx.Err() != nil {
+		return small
+	}
+	switch _, err := d.verifier().makeAndSaveCase(ctx, s, small, d.ShrinkBudget); {
+	case err == nil:
+		fmt.Fprintln(w, "case:", filepath.Join(s.RunDir, harness.CaseFile))
+	case errors.Is(err, errNoCase):
+		fmt.Fprintf(w, "%v; add -shrink=%v to the replay command to search longer\n", err, retryFactor*d.ShrinkBudget)
+	case ctx.Err() == nil:
+		fmt.Fprintf(w, "making a case failed: %v\n", err)
+	}
+	return small
+}
+
+// shrinkAndDescribe shrinks a failed run, and prints the result. ok is false after an error.
+func (d *Searcher) shrinkAndDescribe(ctx context.Context, s *harness.Summary) (small *harness.Summary, ok bool) {
+	w := d.Stdout
 	limit := fmt.Sprintf("%v of processor time", d.ShrinkBudget)
 	if s.Config.Wall {
 		limit = d.ShrinkBudget.String()
 	}
-	if s.Config.GoTest == nil {
-		d.Console.Line("shrinking %s for at most %s (-shrink=0 skips this)", s.Title(), limit)
-	}
+	d.Console.Line("shrinking %s for at most %s (-shrink=0 skips this)", s.Title(), limit)
 	small, effort, err := d.shrink(ctx, s, d.ShrinkBudget)
 	switch {
 	case errors.Is(err, harness.ErrInternal):
 		fmt.Fprintf(w, "shrinking failed: %v\n%s\n", err, harness.InternalAdvice)
 	case err != nil:
 		fmt.Fprintf(w, "shrinking failed: %v\n", err)
-	case s.Config.GoTest != nil:
 	case small == s:
 		fmt.Fprintf(w, "found no smaller run with the same failure in %s\n", plural(effort.Attempts, "attempt"))
 	case small.Ops.All() == s.Ops.All() && len(small.Faults) == len(s.Faults):
@@ -89,23 +107,9 @@ func (d *Searcher) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harn
 	if effort.InternalError != "" {
 		fmt.Fprintf(w, "an attempt to shrink ended with an %s\n%s\n", effort.InternalError, harness.InternalAdvice)
 	}
-	if err != nil {
-		return s
-	}
-	if effort.TimedOut && ctx.Err() == nil {
+	if err == nil && effort.TimedOut && ctx.Err() == nil {
 		fmt.Fprintf(w, "shrinking ran out of time after %s; add -shrink=%v to the replay command to continue\n",
 			plural(effort.Attempts, "attempt"), retryFactor*d.ShrinkBudget)
 	}
-	if s.RunDir == "" || ctx.Err() != nil {
-		return small
-	}
-	switch _, err := d.verifier().makeAndSaveCase(ctx, s, small, d.ShrinkBudget); {
-	case err == nil:
-		fmt.Fprintln(w, "case:", filepath.Join(s.RunDir, harness.CaseFile))
-	case errors.Is(err, errNoCase):
-		fmt.Fprintf(w, "%v; add -shrink=%v to the replay command to search longer\n", err, retryFactor*d.ShrinkBudget)
-	case ctx.Err() == nil:
-		fmt.Fprintf(w, "making a case failed: %v\n", err)
-	}
-	return small
+	return small, err == nil
 }

@@ -275,12 +275,6 @@ const (
 
 // describeTally returns the lines that state what the runs have tested, followed by the warnings.
 func (d printer) describeTally(t *Tally) (lines []string) {
-	switch {
-	case d.Tests != nil:
-		return []string{describeTests(t)}
-	case d.GoTest != nil: // the replay of one test
-		return nil
-	}
 	lines = append(t.Describe(), d.describeIneffective(t)...)
 	if o := t.Outage; o.Length > 0 {
 		lines = append(lines, fmt.Sprintf("longest outage of a healthy majority: %.1f s (%s)", o.Length.Seconds(), o.Run))

@@ -59,7 +59,7 @@ func TestLastStepIsNeverCut(t *testing.T) {
 	var out strings.Builder
 	f := Finding{Verdict: checker.FAIL, Example: Example{Context: []string{"one", "two"}}}
 	steps := append(slices.Repeat([]string{"a step"}, findingLinesMax), "FAILURE")
-	f.printDescription(&out, steps, false /* verbose */)
+	f.PrintDescription(&out, steps, false /* verbose */)
 	require.Contains(t, out.String(), "FAILURE\n  (-v prints 2 more lines)")
 }
 

@@ -200,7 +200,7 @@ func (c *command) setDefaults(d *cli.Command) {
 	switch {
 	case c.simulated:
 		if executor, ok := d.Executor.(*simrun.Executor); ok && !cli.IsSet(c.flags, "duration") {
-			d.DurationOf = executor.DefaultDuration
+			d.Adjust = func(run *harness.Config) { run.Duration = executor.DefaultDuration(*run) }
 		}
 		d.SetDefault("duration", c.scaleDuration(simulatedDuration))
 	case d.SearchesByDefault() || c.traits.Check:

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -60,6 +61,7 @@ type Command struct {
 	options   options
 	run, skip pattern
 	executor  *executor
+	suite     *suite
 }
 
 // NewCommand returns the command, with flags that have not been parsed.
@@ -77,6 +79,9 @@ func NewCommand() *Command {
 	c.SetDefault("cases", "")
 	c.SetDefault("shrink", time.Duration(0)) // the first replay on another build makes the case
 	c.TestOptions = []string{"race", "tags", "timeout", "short", "env"}
+	c.suite = &suite{searcher: c.Searcher, skipped: map[string]skipRecord{}, empty: map[string]bool{}}
+	c.Suite = c.suite
+	c.KeptPerFinding = keptPerFinding
 	c.Validate = c.validate
 	c.Prepare = c.prepare
 	return c
@@ -156,7 +161,9 @@ func (c *Command) prepareSearch(ctx context.Context) error {
 	if len(tests) == 0 {
 		return c.noTestsError(allNames)
 	}
-	c.Tests = labelTests(tests)
+	c.suite.tests = labelTests(tests)
+	c.Workload = strings.Join(slices.Sorted(maps.Keys(c.suite.tests)), ",")
+	c.Adjust = func(run *harness.Config) { run.GoTest = new(c.suite.tests[run.Workload]) }
 	c.BuildOf = func(run harness.Config) harness.Build { return c.executor.programs[run.GoTest.Package].build() }
 	return createIgnored(c.Out)
 }

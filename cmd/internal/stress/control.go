@@ -13,7 +13,6 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/known"
 	"ordeal/simproc"
 )
 
@@ -47,7 +46,7 @@ type controlResult struct {
 
 // needsControls reports whether the result of a run may be due to the simulated machine. A data race is not.
 func needsControls(s *harness.Summary) bool {
-	return (s.Verdict == checker.FAIL && s.Kind != kindRace) || s.Kind == known.KindSkipped
+	return (s.Verdict == checker.FAIL && s.Kind != kindRace) || s.Kind == kindSkipped
 }
 
 // confirm makes such a run unsupported if the control runs of its test blame the simulation.
@@ -63,7 +62,7 @@ func (e *executor) confirm(ctx context.Context, x execution, r *record, s *harne
 		state.controls[s.Verdict] = result
 	}
 	if result.unsupported != "" {
-		markInconclusive(s, known.KindUnsupported, result.unsupported)
+		x.markInconclusive(s, kindUnsupported, result.unsupported)
 	} else if result.note != "" {
 		s.Locations = append(s.Locations, result.note)
 	}
@@ -73,7 +72,7 @@ func (e *executor) confirm(ctx context.Context, x execution, r *record, s *harne
 // runControls performs the control runs for an execution, whose record is r and whose summary is s.
 func (e *executor) runControls(ctx context.Context, x execution, r *record, s *harness.Summary) (controlResult, error) {
 	x.Inspection, x.calm = nil, true
-	if s.Kind == known.KindSkipped {
+	if s.Kind == kindSkipped {
 		return e.examineSkip(ctx, x, s)
 	}
 	if isAlways, err := e.alwaysGives(ctx, x, s.Verdict); !isAlways {

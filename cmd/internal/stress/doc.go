@@ -8,4 +8,5 @@
 //   - execution.go performs one run, and records what has happened.
 //   - verdict.go judges that record.
 //   - control.go keeps a sound test from being accused of what the simulation has caused.
+//   - suite.go tells the search which runs count, and prints its findings.
 package stress

@@ -30,6 +30,16 @@ const (
 	kindTimeout   = "timeout"
 )
 
+// The reasons for which a run has no verdict. They are values of harness.Summary.Kind too.
+const (
+	// kindUnsupported is a test that needs something that the simulation lacks.
+	kindUnsupported = "unsupported"
+	// kindSkipped is a test that has skipped itself.
+	kindSkipped = "skipped"
+	// kindNoSubtests is a test of which the patterns select no subtest.
+	kindNoSubtests = "no subtest selected"
+)
+
 // passedStatus is the exit status of a process whose tests have passed.
 const passedStatus = "exit status 0"
 
@@ -63,12 +73,14 @@ type failure struct {
 // summarize returns the summary of an execution.
 func (x execution) summarize(r *record) *harness.Summary {
 	s := &harness.Summary{
-		Verdict:    checker.OK,
-		Faults:     []world.FaultRecord{},
-		VirtualS:   r.elapsed.Seconds(),
-		ProcessorS: r.processorTime.Seconds(),
-		Events:     r.turns,
-		TraceHash:  fmt.Sprintf("%016x", r.traceHash),
+		Verdict:     checker.OK,
+		Faults:      []world.FaultRecord{},
+		VirtualS:    r.elapsed.Seconds(),
+		ProcessorS:  r.processorTime.Seconds(),
+		Events:      r.turns,
+		TraceHash:   fmt.Sprintf("%016x", r.traceHash),
+		Indivisible: true,
+		Breakpoint:  harness.Breakpoint{Node: harness.TestNode},
 	}
 	passed := slices.DeleteFunc(slices.Clone(r.started), r.hasSkipped)
 	hasFailed := r.has(simproc.TestFailed) && r.status != passedStatus
@@ -76,22 +88,22 @@ func (x execution) summarize(r *record) *harness.Summary {
 	case hasFailed:
 		x.describe(x.failureOf(r), s)
 	case r.has(simproc.Unsupported):
-		markInconclusive(s, known.KindUnsupported, describeFeature(r.notices[simproc.Unsupported]))
+		x.markInconclusive(s, kindUnsupported, describeFeature(r.notices[simproc.Unsupported]))
 	case r.status == simproc.HungStatus:
-		markInconclusive(s, known.KindUnsupported, "a spinning loop, a long computation or a call of C code keeps "+
+		x.markInconclusive(s, kindUnsupported, "a spinning loop, a long computation or a call of C code keeps "+
 			"simulated time from passing"+describePlace(r.goroutines))
 	case r.status == "signal: killed":
-		markInconclusive(s, known.KindUnfinished, "the process was killed, perhaps for lack of memory")
+		x.markInconclusive(s, known.KindUnfinished, "the process was killed, perhaps for lack of memory")
 	case r.status != passedStatus:
 		x.describe(x.failureOf(r), s)
 	case len(r.skipped) > 0 && r.has(simproc.Lacking):
-		markInconclusive(s, known.KindUnsupported, describeFeature(r.notices[simproc.Lacking]))
+		x.markInconclusive(s, kindUnsupported, describeFeature(r.notices[simproc.Lacking]))
 	case r.hasSkipped(x.GoTest.Name):
-		markInconclusive(s, known.KindSkipped, cmp.Or(strings.TrimSpace(r.skipped[x.GoTest.Name]), "the test has skipped itself"))
+		x.markInconclusive(s, kindSkipped, cmp.Or(strings.TrimSpace(r.skipped[x.GoTest.Name]), "the test has skipped itself"))
 	case !slices.Contains(passed, x.GoTest.Name):
-		markInconclusive(s, known.KindSkipped, "TestMain has not run the test")
+		x.markInconclusive(s, kindSkipped, "TestMain has not run the test")
 	case bytes.Contains(r.output.text, []byte("testing: warning: no tests to run")):
-		markInconclusive(s, known.KindNoSubtests, "the patterns select none of its subtests")
+		x.markInconclusive(s, kindNoSubtests, "the patterns select none of its subtests")
 	}
 	if s.Verdict == checker.OK {
 		// A case demands the subtest that has failed, so skipping that one is no fix.
@@ -105,10 +117,11 @@ func checkOf(test string) checker.CheckCount {
 	return checker.CheckCount{Property: checker.Property{Title: test}, Times: 1}
 }
 
-// markInconclusive replaces the verdict of a run.
-func markInconclusive(s *harness.Summary, kind, reason string) {
+// markInconclusive replaces the verdict of a run. Each test gets a finding of its own.
+func (x execution) markInconclusive(s *harness.Summary, kind, reason string) {
 	s.Verdict, s.Kind, s.Reasons = checker.INCONCLUSIVE, kind, []string{reason}
-	s.Headline, s.Failures, s.Checks = "", nil, nil
+	s.Headline, s.Checks = "", nil
+	s.Failures = known.Failures{{Name: x.Workload + ", " + kind, Status: known.StatusNew}}
 }
 
 // describeFeature returns the reason why a test that has made a notice is unsupported.

@@ -100,6 +100,9 @@ func (s *shrinker) run(ctx context.Context, original *harness.Summary) (_ *harne
 	if original.Verdict != checker.FAIL {
 		return nil, harness.Usagef("only failed runs can be shrunk, but the verdict was %s", original.Verdict)
 	}
+	if original.Indivisible {
+		return original, nil
+	}
 	s.best, err = newFailedRun(original, 0 /* lag */)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,69 @@
+package search
+
+import (
+	"maps"
+	"slices"
+
+	"ordeal/checker"
+	"ordeal/harness"
+)
+
+// A Suite adapts a search to the nature of its workloads. The default is for those of package
+// workloads, whose runs have operations and faults. A project's Go tests have another. The methods
+// are never called concurrently.
+type Suite interface {
+	// Screen examines the finished run of a seed. t holds the runs that were counted before it. An
+	// error ends the search.
+	Screen(s *harness.Summary, t *Tally) (Screening, error)
+	// Describe returns the lines that state what the runs have tested.
+	Describe(t *Tally) []string
+	// PrintFindings prints the part of the findings that precedes the verdict. It returns the finding
+	// that the search should shrink and describe after the verdict, or nil.
+	PrintFindings(r *Results) (last *Finding)
+	// AddTestCases adds the workloads that no finding covers to a JUnit report.
+	AddTestCases(j *JUnit, t *Tally)
+}
+
+// Screening is the result of Suite.Screen. The zero value counts the run and continues.
+type Screening struct {
+	// Omit is set if the run has tested nothing. It is not counted, and leaves no directory.
+	Omit bool
+	// Retire is set if further seeds of the run's workload would be futile.
+	Retire bool
+}
+
+// suite returns Suite or its default.
+func (d *Searcher) suite() Suite {
+	if d.Suite == nil {
+		return workloadSuite{d.printer()}
+	}
+	return d.Suite
+}
+
+// workloadSuite is the default Suite.
+type workloadSuite struct{ printer }
+
+// Screen implements Suite. Every run counts.
+func (workloadSuite) Screen(*harness.Summary, *Tally) (Screening, error) { return Screening{}, nil }
+
+// Describe implements Suite.
+func (w workloadSuite) Describe(t *Tally) []string { return w.describeTally(t) }
+
+// PrintFindings implements Suite. The most important finding comes last, where the user sees it.
+func (w workloadSuite) PrintFindings(r *Results) (last *Finding) {
+	open := w.printOverview(r.Findings)
+	if len(open) == 0 {
+		return nil
+	}
+	open[1:].print(w.Stdout, w.Verbose)
+	return open[0]
+}
+
+// AddTestCases implements Suite. It adds each workload with runs that are OK.
+func (workloadSuite) AddTestCases(j *JUnit, t *Tally) {
+	for _, workload := range slices.Sorted(maps.Keys(t.Runs)) {
+		if t.Runs[workload][checker.OK] > 0 {
+			j.Add("workloads", workload, 0, checker.OK, "", "")
+		}
+	}
+}
