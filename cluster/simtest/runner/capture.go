@@ -5,6 +5,13 @@ import (
 	"sync"
 )
 
+// A crashing Go program prints the cause first and the stacks after it, so both ends of a worker's
+// output are kept.
+const (
+	captureHeadMax = 256 << 10
+	captureTailMax = 64 << 10
+)
+
 // capture is a writer that keeps the beginning and the end of its input. It is safe for
 // concurrent use, because package exec writes to it from another goroutine.
 type capture struct {

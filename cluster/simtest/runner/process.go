@@ -216,13 +216,6 @@ func (p *process) stop() {
 	_ = p.cmd.Wait()
 }
 
-// A crashing Go program prints the cause first and the stacks after it, so both ends of a worker's
-// output are kept.
-const (
-	captureHeadMax = 256 << 10
-	captureTailMax = 64 << 10
-)
-
 // panicLine returns the line of stderr that gives the cause of a Go program's crash, or "".
 func panicLine(stderr string) string {
 	return strings.TrimSpace(panicPattern.FindString(stderr))

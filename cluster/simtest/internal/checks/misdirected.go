@@ -2,6 +2,7 @@ package checks
 
 import (
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -15,6 +16,20 @@ import (
 	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
 	"ordeal/world"
+)
+
+// A store that does not validate admin requests would appear healthy, because PD and the faults
+// stop using an old epoch as soon as a store rejects it. Probers therefore send each region's
+// leader admin requests that the leader must reject. Package apiclient does the same for reads and
+// writes.
+
+const (
+	// misdirectedTimeout is the timeout of such a request.
+	misdirectedTimeout = time.Second
+	// misdirectedMax bounds the number of regions per prober.
+	misdirectedMax = 16
+	// FarFuture exceeds every version and peer ID of a run.
+	FarFuture = 1 << 30
 )
 
 // misdirected is a request that no store may execute.

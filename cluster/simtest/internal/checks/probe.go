@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest/internal/knobs"
@@ -134,17 +133,3 @@ func expectResult(err error, correct bool, format string, args ...any) error {
 	}
 	return &wrongResult{text: fmt.Sprintf(format, args...)}
 }
-
-// A store that does not validate admin requests would appear healthy, because PD and the faults
-// stop using an old epoch as soon as a store rejects it. Probers therefore send each region's
-// leader admin requests that the leader must reject. Package apiclient does the same for reads and
-// writes.
-
-const (
-	// misdirectedTimeout is the timeout of such a request.
-	misdirectedTimeout = time.Second
-	// misdirectedMax bounds the number of regions per prober.
-	misdirectedMax = 16
-	// FarFuture exceeds every version and peer ID of a run.
-	FarFuture = 1 << 30
-)

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -292,3 +293,11 @@ func (c Config) Bounded() bool {
 // IsEveryThirdSeed reports whether the run is among the third of all runs that have some slow
 // checks.
 func (c Config) IsEveryThirdSeed() bool { return c.RandSeed()%3 == 0 }
+
+// RandSeed returns the seed for all random choices of a run.
+// It mixes in the workload's name, so that the workloads of one seed explore different knobs and
+// faults.
+func (c Config) RandSeed() uint64 { return harness.WorkloadSeed(c.Seed, c.Workload) }
+
+// Rand returns one of the independent random streams of a run; see knobs.Params.Rand.
+func (c Config) Rand(stream uint64) *rand.Rand { return c.KnobParams().Rand(stream) }

@@ -2,11 +2,9 @@ package state
 
 import (
 	"cmp"
-	"math/rand/v2"
 	"slices"
 
 	"ordeal/cluster/simtest/internal/knobs"
-	"ordeal/harness"
 	"ordeal/nemesis"
 )
 
@@ -33,14 +31,6 @@ const (
 	// shapeRandStream is the random stream that generates the shape.
 	shapeRandStream = 0x5a9e
 )
-
-// RandSeed returns the seed for all random choices of a run.
-// It mixes in the workload's name, so that the workloads of one seed explore different knobs and
-// faults.
-func (c Config) RandSeed() uint64 { return harness.WorkloadSeed(c.Seed, c.Workload) }
-
-// Rand returns one of the independent random streams of a run; see knobs.Params.Rand.
-func (c Config) Rand(stream uint64) *rand.Rand { return c.KnobParams().Rand(stream) }
 
 // JoinStep is the name of the step in which the stores of Config.Join join the cluster.
 const JoinStep = "join"

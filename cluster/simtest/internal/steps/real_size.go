@@ -346,14 +346,3 @@ func transferTime(bytes, rate uint64) time.Duration {
 func realBytes(bytes uint64) string {
 	return fmt.Sprintf("%.1f MiB", float64(bytes)*knobs.Scale/(1<<20))
 }
-
-const (
-	// loadWritersMin is the least number of concurrent puts with which a steadyLoad keeps its rate.
-	loadWritersMin = 8
-	// putSyncs is the number of consecutive syncs for which a put may wait. A transaction has two
-	// phases, and each may find a sync in progress.
-	putSyncs = 4
-	// putElections bounds the time for one of its puts, in election timeouts. The slowest put meets
-	// the crash of a leader, and then a split vote or a leader transfer.
-	putElections = 15
-)
