@@ -19,7 +19,7 @@ import (
 
 // A receiver acts on a message even if its sender loses power right after sending it. The state on
 // which a message rests must therefore be durable when the message leaves. The simulator reports
-// that moment, and disks.go knows what is durable, so the check needs no crash.
+// that time, and disks.go knows what is durable, so the check needs no crash.
 //
 // Tables in messages_raft.go, messages_store.go and messages_pd.go have a rule for every kind of
 // message. A test fails if a kind has none, and docs/reference/messages.md is generated from them.

@@ -79,7 +79,7 @@ func (c *Remote) Start() error {
 
 // SplitRegion splits one region at many sorted keys, in batches. It must not be called from a proc.
 func (c *Remote) SplitRegion(keys [][]byte) error {
-	return c.Do(cluster.SetupNode, "cut", func(p world.Proc) error { return c.splitAt(p, keys, true /* batched */) })
+	return c.Do(cluster.SetupNode, "split", func(p world.Proc) error { return c.splitAt(p, keys, true /* batched */) })
 }
 
 // splitAt calls setup.SplitAt with the time limit for the configured split keys.

@@ -144,7 +144,7 @@ func (c *Remote) region(p world.Proc, id uint64) *metapb.Region {
 // are unresponsive. While PD is unreachable, it returns the previous result.
 func (c *Remote) Regions() []target.Region {
 	var all []view.Store
-	err := c.Do(cluster.ProbeNode, "look", func(p world.Proc) error {
+	err := c.Do(cluster.ProbeNode, "poll", func(p world.Proc) error {
 		all, _ = c.poll(p)
 		return nil
 	})
@@ -160,7 +160,7 @@ func (c *Remote) PDLeader() world.NodeID {
 	opts := kvclient.Options{CallTimeout: realAdminTimeout, OpTimeout: realAdminTimeout}
 	var leader world.NodeID
 	// A closed cluster has no leader.
-	_ = c.Do(cluster.ProbeNode, "look", func(p world.Proc) error {
+	_ = c.Do(cluster.ProbeNode, "poll", func(p world.Proc) error {
 		for _, member := range xslices.Filter(c.cfg.PDIDs(), c.isUp) {
 			cl := kvclient.New(p, []world.Addr{{Node: member}}, opts)
 			_, id, err := cl.PDMembers()

@@ -12,7 +12,7 @@ import (
 // twice as often.
 //
 // PD reserves IDs and timestamps constantly. A fault that waits for pd-reserved therefore always
-// triggers, and it does so at a critical moment.
+// triggers, and it does so at a critical point.
 var awaitedStates = append(slices.Repeat([]target.TriggerState{{State: "pd-reserved"}}, 8), []target.TriggerState{
 	{State: "merging", By: "merge"},
 	{State: "merging", By: "merge"},

@@ -126,7 +126,7 @@ func phaseOf(parts ...harness.Part) harness.Phase {
 // revise completes a generated plan, or checks a given one.
 func (r *run) revise(draft *harness.Draft) error {
 	if r.Config.Join > 0 && !draft.Given {
-		draft.Schedule = append(draft.Schedule, r.Joining.PdFaults(draft.Rand, draft.Nemesis)...)
+		draft.Schedule = append(draft.Schedule, r.Joining.PDFaults(draft.Rand, draft.Nemesis)...)
 	}
 	r.Plan = draft.Plan
 	r.episodes = draft.Episodes

@@ -81,7 +81,7 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 		require.InDelta(t, regions*cfg.Replicas, rest.Peers, float64(regions), "%s: faults add and remove some peers",
 			rest.When)
 		if rest.When != checks.SampleChaos {
-			require.Greater(t, rest.Hibernating*100, rest.Peers*checks.HibernatePct, rest.When)
+			require.Greater(t, rest.Hibernating*100, rest.Peers*checks.HibernatePercent, rest.When)
 		}
 	}
 	// The probe wrote to every region, so each leader must have woken up and then hibernated again. Only

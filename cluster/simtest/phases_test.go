@@ -88,7 +88,7 @@ func TestPrimitivesReportProblems(t *testing.T) {
 	require.Empty(t, r.Failures())
 
 	began := r.World.Now()
-	require.False(t, r.Poll(time.Second, state.ProgressStep, func() bool { return false }))
+	require.False(t, r.Poll(time.Second, state.ProgressInterval, func() bool { return false }))
 	require.Equal(t, time.Second, r.World.Now().Sub(began))
 
 	r.Verify(checks.Starts, "a problem", "store %d", 1)
@@ -215,7 +215,7 @@ func TestHibernatingRegionReachesPD(t *testing.T) {
 		})
 	})
 	r.Do("split", time.Minute, func(p world.Proc) { require.NoError(t, r.Cluster.Split(p, []byte("k00/cut"))) })
-	r.Poll(10*time.Second, state.ProgressStep, func() bool {
+	r.Poll(10*time.Second, state.ProgressInterval, func() bool {
 		hibernating, peers := r.Cluster.CountHibernating()
 		return hibernating == peers
 	})

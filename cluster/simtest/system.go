@@ -75,6 +75,9 @@ func (system) Isolation() txn.Level { return txn.StrongSnapshotIsolation }
 // Locks expire by the clocks of PD, so the exaggerated drift of other runs would break the time limits.
 const txnDriftMax = 0.001
 
+// scheduleRandStream is the random stream that generates a run's schedule of faults.
+const scheduleRandStream = 0x5c4ed01e
+
 // Configure implements harness.Configurer. It generates the knobs.
 func (sys system) Configure(p *harness.Parameters) {
 	r := sys.r
@@ -117,7 +120,7 @@ func (sys system) Configure(p *harness.Parameters) {
 	}
 	r.FaultOptions = r.faultOptions()
 	p.FaultOptions = &r.FaultOptions
-	p.FaultRand = cfg.Rand(checks.ScheduleStream)
+	p.FaultRand = cfg.Rand(scheduleRandStream)
 }
 
 // faultOptions returns the options for generating faults that suit the cluster and its knobs.
@@ -135,7 +138,7 @@ func (r *run) faultOptions() nemesis.Options {
 	if r.Workload.Transactions {
 		opts.InterruptionGap = checks.TxnInterruptionGap
 	}
-	// The store's failpoints let faults strike at chosen lines of its code.
+	// The store's failpoints let faults take effect at chosen lines of its code.
 	opts.CrashPoints, opts.ErrorPoints = nemesis.SplitPoints(clustersim.Failpoints())
 	if cfg.Regions > knobs.ManyRegions {
 		// A fault that picks one of thousands of regions at random would rarely hit one that

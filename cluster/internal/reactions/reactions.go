@@ -67,7 +67,7 @@ var rules = map[Kind]rule{
 	Transfer:       {causes: []Kind{Request, Reshaping, Election, Rebalancing, Repair}},
 }
 
-// erraticImpairments strike again and again while they last, so that the faults do not stay the same.
+// erraticImpairments take effect again and again while they last, so that the faults do not stay the same.
 var erraticImpairments = []world.ImpairmentKind{world.LinksDegraded, world.NodeDisturbed}
 
 const (

@@ -20,20 +20,20 @@ type activeDrop struct {
 
 // DropMessages implements target.Internals. A merge query and its answer belong to the source. The
 // links count as degraded meanwhile, so that no invariant expects progress.
-func (mh *messageHolds) DropMessages(selector target.DropSelector) (stop func() (dropped uint64)) {
+func (mf *messageFilter) DropMessages(selector target.DropSelector) (stop func() (dropped uint64)) {
 	d := &activeDrop{DropSelector: selector}
-	mh.drops = append(mh.drops, d)
-	mh.updateFilter()
+	mf.drops = append(mf.drops, d)
+	mf.updateFilter()
 	return func() uint64 {
-		mh.drops = xslices.Without(mh.drops, d)
-		mh.updateFilter()
+		mf.drops = xslices.Without(mf.drops, d)
+		mf.updateFilter()
 		return d.count
 	}
 }
 
 // mayDrop reports whether a drop may apply to a message for the given receiver.
-func (mh *messageHolds) mayDrop(to world.NodeID, m event.Message) bool {
-	return slices.ContainsFunc(mh.drops, func(d *activeDrop) bool { return d.covers(to, m.Region) })
+func (mf *messageFilter) mayDrop(to world.NodeID, m event.Message) bool {
+	return slices.ContainsFunc(mf.drops, func(d *activeDrop) bool { return d.covers(to, m.Region) })
 }
 
 // covers reports whether the drop applies to some messages of a region for the given receiver. A
@@ -44,13 +44,13 @@ func (d *activeDrop) covers(to world.NodeID, region uint64) bool {
 
 // dropFromPacket returns a packet without the messages that the drops select, or nil if the whole
 // packet is dropped. A packet that cannot be decoded is returned unchanged.
-func (mh *messageHolds) dropFromPacket(from, to world.NodeID, payload []byte) []byte {
-	if !mh.mayDrop(to, event.Message{}) {
+func (mf *messageFilter) dropFromPacket(from, to world.NodeID, payload []byte) []byte {
+	if !mf.mayDrop(to, event.Message{}) {
 		return payload
 	}
 	dropped := false
 	shouldDrop := func(t MessageType, region uint64) bool {
-		for _, d := range mh.drops {
+		for _, d := range mf.drops {
 			if d.covers(to, region) && d.Type == t.Name() {
 				d.count++
 				dropped = true
@@ -61,7 +61,7 @@ func (mh *messageHolds) dropFromPacket(from, to world.NodeID, payload []byte) []
 	}
 
 	switch {
-	case mh.sim.store(to) != nil:
+	case mf.sim.store(to) != nil:
 		packet := &ordealpb.StorePacket{}
 		if wire.Unmarshal(payload, packet) == nil {
 			dropFromStorePacket(packet, shouldDrop)
@@ -69,7 +69,7 @@ func (mh *messageHolds) dropFromPacket(from, to world.NodeID, payload []byte) []
 		if dropped {
 			return wire.Marshal(packet)
 		}
-	case mh.sim.store(from) != nil:
+	case mf.sim.store(from) != nil:
 		req := &ordealpb.PDRequest{}
 		isValid := wire.Unmarshal(payload, req) == nil
 		if isValid && shouldDrop(PDRequest(wire.BodyName(req)), req.GetRegionHeartbeat().GetRegion().GetId()) {

@@ -24,27 +24,27 @@ type garbler struct {
 }
 
 // GarbleMessages implements target.Internals.
-func (mh *messageHolds) GarbleMessages(rng *rand.Rand) (stop func() (garbled uint64)) {
+func (mf *messageFilter) GarbleMessages(rng *rand.Rand) (stop func() (garbled uint64)) {
 	g := &garbler{rng: rng}
-	mh.garblers = append(mh.garblers, g)
-	mh.updateFilter()
+	mf.garblers = append(mf.garblers, g)
+	mf.updateFilter()
 	return func() uint64 {
-		mh.garblers = xslices.Without(mh.garblers, g)
-		mh.updateFilter()
+		mf.garblers = xslices.Without(mf.garblers, g)
+		mf.updateFilter()
 		return g.count
 	}
 }
 
 // garble returns the payload to send. For some packets it corrupts the snapshot chunks, and sends a
 // copy of the Raft messages and chunks to a wrong store, as if that store had reused an address.
-func (mh *messageHolds) garble(g *garbler, from, to world.Addr, payload []byte) []byte {
+func (mf *messageFilter) garble(g *garbler, from, to world.Addr, payload []byte) []byte {
 	rng := g.rng
-	if !mh.isFilteredLink(from.Node, to.Node) || rng.IntN(garbleOdds) > 0 {
+	if !mf.isFilteredLink(from.Node, to.Node) || rng.IntN(garbleOdds) > 0 {
 		return payload
 	}
 	g.count++
 	packet := wire.MustDecode[ordealpb.StorePacket](payload)
-	stores := mh.sim.Stores()
+	stores := mf.sim.Stores()
 	if wrong := stores[rng.IntN(len(stores))]; wrong != to.Node {
 		stray := wire.Marshal(&ordealpb.StorePacket{
 			ClusterId:      packet.GetClusterId(),
@@ -52,7 +52,7 @@ func (mh *messageHolds) garble(g *garbler, from, to world.Addr, payload []byte) 
 			Raft:           packet.GetRaft(),
 			SnapshotChunks: packet.GetSnapshotChunks(),
 		})
-		mh.sim.World.RunAfterStep(func() { mh.sim.World.Forward(from, world.Addr{Node: wrong}, stray) })
+		mf.sim.World.RunAfterStep(func() { mf.sim.World.Forward(from, world.Addr{Node: wrong}, stray) })
 	}
 
 	for _, c := range packet.GetSnapshotChunks() {

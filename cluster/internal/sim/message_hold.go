@@ -32,11 +32,11 @@ type heldPacket struct {
 }
 
 // HoldMessages implements target.Internals.
-func (mh *messageHolds) HoldMessages(selector target.MessageSelector) target.MessageHold {
+func (mf *messageFilter) HoldMessages(selector target.MessageSelector) target.MessageHold {
 	h := &messageHold{spec: selector}
-	mh.holds = append(mh.holds, h)
-	mh.updateFilter()
-	return target.MessageHold{Caught: h.caught, Release: func() { mh.releaseHold(h) }}
+	mf.holds = append(mf.holds, h)
+	mf.updateFilter()
+	return target.MessageHold{Caught: h.caught, Release: func() { mf.releaseHold(h) }}
 }
 
 // caught returns the number of held packets, and the receiver of the last one.
@@ -49,20 +49,20 @@ func (h *messageHold) caught() (n uint64, to world.NodeID) {
 
 // releaseHold ends a hold, and forwards its packets in their original order, unless another hold
 // catches them.
-func (mh *messageHolds) releaseHold(h *messageHold) {
-	mh.holds = xslices.Without(mh.holds, h)
-	mh.updateFilter()
+func (mf *messageFilter) releaseHold(h *messageHold) {
+	mf.holds = xslices.Without(mf.holds, h)
+	mf.updateFilter()
 	for _, p := range h.packets {
-		if payload := mh.holdFromPacket(p.from, p.to, p.payload); payload != nil {
-			mh.sim.World.Forward(p.from, p.to, payload)
+		if payload := mf.holdFromPacket(p.from, p.to, p.payload); payload != nil {
+			mf.sim.World.Forward(p.from, p.to, payload)
 		}
 	}
 }
 
 // holdFromPacket is the part of filterPacket that applies the holds.
-func (mh *messageHolds) holdFromPacket(from, to world.Addr, payload []byte) []byte {
-	for _, h := range mh.holds {
-		if payload == nil || !mh.isFilteredLink(from.Node, to.Node) {
+func (mf *messageFilter) holdFromPacket(from, to world.Addr, payload []byte) []byte {
+	for _, h := range mf.holds {
+		if payload == nil || !mf.isFilteredLink(from.Node, to.Node) {
 			break
 		}
 		sent, kept := store.FilterPacket(payload, func(m event.Message) store.FilterAction {

@@ -66,8 +66,8 @@ type Sim struct {
 	conditions
 	// clientSteps lets it wait until a client makes a certain call.
 	clientSteps
-	// messageHolds holds back selected messages between stores.
-	messageHolds
+	// messageFilter garbles, drops and holds back selected messages.
+	messageFilter
 	// changeFeed reports the changes of regions.
 	changeFeed
 	// heldWork holds back the application of entries, and background tasks.
@@ -116,7 +116,7 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	c.fileErrors = fileErrors{sim: c, log: simdisk.NewFileErrors()}
 	c.conditions = conditions{sim: c}
 	c.clientSteps = clientSteps{sim: c, lastCall: map[callShape]world.Time{}, pairs: map[string]uint64{}}
-	c.messageHolds = messageHolds{sim: c}
+	c.messageFilter = messageFilter{sim: c}
 	c.confChanges = confChanges{sim: c, inFlight: map[uint64]int{}, expires: map[uint64]world.Time{}}
 	c.comparisons = comparisons{sim: c, compared: map[world.NodeID]comparison{}}
 	c.audits = audits{sim: c}

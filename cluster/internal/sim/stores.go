@@ -62,7 +62,7 @@ type simStore struct {
 	inspectIn int
 	// pacer decides after which turns the store is audited.
 	pacer audit.Pacer
-	// lost is true if the store has lost its disk or has failed for good. Restart refuses such a
+	// lost is true if the store has lost its disk or has failed permanently. Restart refuses such a
 	// store.
 	lost bool
 }

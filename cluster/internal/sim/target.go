@@ -33,8 +33,7 @@ func (c *Sim) Crash(n world.NodeID) (target.LostWrites, error) {
 	return target.LostWrites{Count: lost, Unit: "commit", File: "the write-ahead log"}, err
 }
 
-// Restart implements target.Target.
-// It fails for a store that is lost.
+// Restart implements target.Target. It fails for a store that is lost.
 func (c *Sim) Restart(n world.NodeID) error {
 	if s := c.store(n); s != nil && s.lost {
 		return fmt.Errorf("s%d has lost its disk", n)

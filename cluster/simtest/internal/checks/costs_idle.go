@@ -202,6 +202,14 @@ func (m *trafficMeter) Record(situation string) {
 	}
 }
 
+const (
+	// entryOverheadFactor is the space that the WAL needs per byte of the smallest Raft entries.
+	entryOverheadFactor = 4
+	// reclaimRounds is the number of chances that the stores get to free their space. A round may
+	// coincide with a snapshot or a consistency check, whose view keeps old values alive.
+	reclaimRounds = 20
+)
+
 // MeasureIdleDisks deletes the value that MeasureWrites has overwritten, and records the size of
 // the stores' files once they have had the time to free its space. The deletion is repeated in each
 // round, so the stores are not entirely idle.

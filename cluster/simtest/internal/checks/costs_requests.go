@@ -24,11 +24,6 @@ const (
 	// diskSlack is the space that a disk may use without any data, for Raft logs and unflushed WAL
 	// segments.
 	diskSlack = 512 << 10
-	// entryOverheadFactor is the space that the WAL needs per byte of the smallest Raft entries.
-	entryOverheadFactor = 4
-	// reclaimRounds is the number of chances that the stores get to free their space. A round may
-	// coincide with a snapshot or a consistency check, whose view keeps old values alive.
-	reclaimRounds = 20
 )
 
 // measurementPatience is how long a measurement retries an operation. Even in a healthy cluster, a slow

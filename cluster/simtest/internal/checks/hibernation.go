@@ -37,15 +37,15 @@ const (
 const (
 	// hibernateTimeout is the virtual time that thousands of idle regions may take to hibernate.
 	hibernateTimeout = 60 * time.Second
-	// HibernatePct is the percentage of peers that must hibernate by then. The remainder allows for
+	// HibernatePercent is the percentage of peers that must hibernate by then. The remainder allows for
 	// regions that PD is moving.
-	HibernatePct = 90
+	HibernatePercent = 90
 	// idleTicksMax is the number of ticks that a run waits for all peers to hibernate.
 	idleTicksMax = 1000
 )
 
-// hibernation checks that idle regions hibernate, and that they still report to PD.
-type hibernation struct {
+// Hibernation checks that idle regions hibernate, and that they still report to PD.
+type Hibernation struct {
 	state.Script
 	// Samples holds the counts for the summary and the report, in the order in which they were
 	// taken.
@@ -53,22 +53,22 @@ type hibernation struct {
 }
 
 // SampleHibernation records a HibernationSample.
-func (h *hibernation) SampleHibernation(when string) {
+func (h *Hibernation) SampleHibernation(when string) {
 	hibernating, peers := h.Cluster.CountHibernating()
 	h.Samples = append(h.Samples, HibernationSample{When: when, Hibernating: hibernating, Peers: peers})
 }
 
 // AwaitMostHibernate waits until most regions hibernate, if the cluster has too many regions to
 // keep them all awake. In such a cluster, hibernation is as essential as correctness.
-func (h *hibernation) AwaitMostHibernate(when string) {
+func (h *Hibernation) AwaitMostHibernate(when string) {
 	if h.Config.Regions > knobs.ManyRegions {
 		var hibernating, peers int
 		enough := func() bool {
 			hibernating, peers = h.Cluster.CountHibernating()
-			return hibernating*100 >= peers*HibernatePct
+			return hibernating*100 >= peers*HibernatePercent
 		}
 		h.CountChecks(checkHibernation, 1)
-		if ok := h.Poll(hibernateTimeout, state.ProgressStep, enough); !ok {
+		if ok := h.Poll(hibernateTimeout, state.ProgressInterval, enough); !ok {
 			h.Violate(checkHibernation, "only %d of %d peers hibernate after %v of idleness (%s)",
 				hibernating, peers, hibernateTimeout, when)
 		}
@@ -78,14 +78,14 @@ func (h *hibernation) AwaitMostHibernate(when string) {
 
 // AwaitAllHibernate checks that all peers hibernate.
 // It allows idleTicksMax ticks, and requires that the knobs enable hibernation.
-func (h *hibernation) AwaitAllHibernate() {
+func (h *Hibernation) AwaitAllHibernate() {
 	var awake []event.Peer
 	allHibernate := func() bool {
 		awake = slices.DeleteFunc(h.Cluster.Peers(nil), func(p event.Peer) bool { return p.Hibernating })
 		return len(awake) == 0
 	}
 	h.CountChecks(checkHibernation, 1)
-	if ok := h.Poll(h.Knobs.Ticks(idleTicksMax), state.ProgressStep, allHibernate); !ok {
+	if ok := h.Poll(h.Knobs.Ticks(idleTicksMax), state.ProgressInterval, allHibernate); !ok {
 		h.Violate(checkHibernation, "%s is awake after %d idle ticks",
 			phrase.Region(awake[0].Region.GetId()), idleTicksMax)
 	}
@@ -93,7 +93,7 @@ func (h *hibernation) AwaitAllHibernate() {
 
 // AwaitIdleReports waits until each region has sent a heartbeat to PD.
 // A region that stayed silent would keep a new PD leader from ever learning its state.
-func (h *hibernation) AwaitIdleReports() {
+func (h *Hibernation) AwaitIdleReports() {
 	reported := map[uint64]bool{}
 	event.On(&h.Observer.PDs.RegionHeartbeat, func(e event.RegionReported) { reported[e.Region.GetId()] = true })
 	interval := h.Knobs.Ticks(max(h.Knobs.Store.HibernateReportTicks, h.Knobs.Store.RegionHeartbeatTicks))

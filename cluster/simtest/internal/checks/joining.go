@@ -22,9 +22,6 @@ var checkBalance = state.NewCheck("PD does not balance new stores",
 // In some runs, empty stores join a loaded cluster while clients are running. This tests PD's
 // balancing: the stores must become balanced with few moves, and no peer may move back and forth.
 
-// ScheduleStream is the random stream for a run's fault schedule.
-const ScheduleStream = 0x5c4ed01e
-
 const (
 	// Stores join within the first 1/joinShare of the fault period.
 	joinShare = 4
@@ -56,15 +53,15 @@ type Balance struct {
 	Leaders []int `json:"leaders"`
 }
 
-// joining adds the stores of Config.Join to the cluster, and checks how PD balances them.
-type joining struct {
+// Joining adds the stores of Config.Join to the cluster, and checks how PD balances them.
+type Joining struct {
 	state.Script
 	// Balance is the result for the summary. It is nil until CheckPlacement has run.
 	Balance *Balance
 }
 
 // JoinStores schedules each new store to join at a random time.
-func (j *joining) JoinStores(step *harness.StepRun) {
+func (j *Joining) JoinStores(step *harness.StepRun) {
 	rng := step.Rand(0)
 	j.Observer.Placement.StartCounting()
 	for range j.Config.Join {
@@ -80,8 +77,8 @@ func (j *joining) JoinStores(step *harness.StepRun) {
 	}
 }
 
-// PdFaults returns PD-only faults for a light schedule, because PD is busy throughout such a run.
-func (j *joining) PdFaults(rng *rand.Rand, selection nemesis.Selection) nemesis.Schedule {
+// PDFaults returns PD-only faults for a light schedule, because PD is busy throughout such a run.
+func (j *Joining) PDFaults(rng *rand.Rand, selection nemesis.Selection) nemesis.Schedule {
 	own := selection.Intersect(nemesis.Selection{"kill/pd", "corrupt/pd", "transfer-leader/pd", "member/pd"})
 	opts := nemesis.Options{PDs: j.Knobs.PDs}
 	return nemesis.Generate(rng, own, j.Config.Duration, j.Config.Stores, opts)
@@ -89,7 +86,7 @@ func (j *joining) PdFaults(rng *rand.Rand, selection nemesis.Selection) nemesis.
 
 // CheckPlacement checks how PD balanced a cluster in which stores joined. The cluster must be
 // quiescent.
-func (j *joining) CheckPlacement() {
+func (j *Joining) CheckPlacement() {
 	p := j.Observer.Placement
 	if !p.IsCounting() {
 		j.Skip("the plan lacks the step join")

@@ -12,13 +12,13 @@ type Suite struct {
 	// Txns runs the background work of a transactional cluster.
 	Txns *Transactions
 	// Joining adds empty stores and checks how PD fills them.
-	Joining *joining
+	Joining *Joining
 	// Service sends the requests that the healed cluster must serve.
 	Service *Service
 	// Quiescence waits for background work to end, and compares the replicas.
 	Quiescence *Quiescence
 	// Hibernation checks that idle regions hibernate.
-	Hibernation *hibernation
+	Hibernation *Hibernation
 	// Costs measures the use of disks, network and memory.
 	Costs *CostMeter
 	// Rest checks that automatic reactions end.
@@ -30,10 +30,10 @@ func NewSuite(sc state.Script) *Suite {
 	c := &Suite{
 		Script:      sc,
 		Clients:     &Clients{Script: sc},
-		Joining:     &joining{Script: sc},
+		Joining:     &Joining{Script: sc},
 		Service:     &Service{Script: sc},
 		Quiescence:  &Quiescence{Script: sc},
-		Hibernation: &hibernation{Script: sc},
+		Hibernation: &Hibernation{Script: sc},
 		Costs:       &CostMeter{Script: sc, Highest: map[string]float64{}},
 		Rest:        &Rest{Script: sc},
 	}

@@ -36,9 +36,9 @@ type Observer struct {
 	// Waiting counts the pending client requests in each store.
 	Waiting map[world.NodeID]uint64
 	// Placement checks PD's operators and counts peer moves.
-	Placement *placement
+	Placement *Placement
 	// Timeline records key ranges and operators for the report.
-	Timeline *timeline
+	Timeline *Timeline
 	// Reached counts how often the run reached each coverage state.
 	Reached map[string]uint64
 	// counts holds the result of Counts.

@@ -57,10 +57,10 @@ func (rs *Run) CountDecisions() {
 	})
 }
 
-// placement tracks peer moves by matching PD's operators with the membership changes that stores
+// Placement tracks peer moves by matching PD's operators with the membership changes that stores
 // apply. It distinguishes balancing moves from all other changes. Balancing moves must be few and
 // must never be reversed.
-type placement struct {
+type Placement struct {
 	// now returns the simulator's time.
 	now func() world.Time
 	// regions holds the newest descriptor of each region that any store has applied.
@@ -104,8 +104,8 @@ type startedOperator struct {
 
 // newPlacement returns a tracker that checks operators at once, and counts moves only after
 // StartCounting.
-func newPlacement(now func() world.Time) *placement {
-	return &placement{
+func newPlacement(now func() world.Time) *Placement {
+	return &Placement{
 		now:             now,
 		regions:         map[uint64]*metapb.Region{},
 		adds:            map[uint64]startedOperator{},
@@ -117,10 +117,10 @@ func newPlacement(now func() world.Time) *placement {
 }
 
 // StartCounting starts counting moves. It is called before stores join.
-func (p *placement) StartCounting() { p.counting = true }
+func (p *Placement) StartCounting() { p.counting = true }
 
 // IsCounting reports whether moves are being counted.
-func (p *placement) IsCounting() bool { return p.counting }
+func (p *Placement) IsCounting() bool { return p.counting }
 
 // isBalanceOperator reports whether o is a region balancing operator. It accepts nil.
 func isBalanceOperator(o *schedule.Operator) bool {
@@ -132,7 +132,7 @@ func isBalanceOperator(o *schedule.Operator) bool {
 const reportDelayMax = 2 * time.Second
 
 // fail records a violation. The run reports the first one; see ReportPlacement.
-func (p *placement) fail(v *checker.Violation) {
+func (p *Placement) fail(v *checker.Violation) {
 	if p.Disabled && v.Check != pdcheck.Settings.Title { // the settings must survive a disaster
 		return
 	}
@@ -142,7 +142,7 @@ func (p *placement) fail(v *checker.Violation) {
 
 // onNewLeader records a new PD leader, which starts without operators. The new leader has not
 // received any heartbeats yet, so it must not consider any store down.
-func (p *placement) onNewLeader(s *core.Snapshot) {
+func (p *Placement) onNewLeader(s *core.Snapshot) {
 	p.Unfinished += len(p.open)
 	clear(p.open)
 	// PD persists regions lazily, and its history of moves not at all. A new leader may thus overlook the last
@@ -157,7 +157,7 @@ func (p *placement) onNewLeader(s *core.Snapshot) {
 }
 
 // onOperatorStarted records a new operator.
-func (p *placement) onOperatorStarted(o *schedule.Operator) {
+func (p *Placement) onOperatorStarted(o *schedule.Operator) {
 	p.OperatorsByKind[o.Kind]++
 	p.Operators++
 	if isBalanceOperator(o) {
@@ -177,7 +177,7 @@ func (p *placement) onOperatorStarted(o *schedule.Operator) {
 }
 
 // onOperatorEnded counts a balancing operator that ended without finishing.
-func (p *placement) onOperatorEnded(e schedule.OperatorRecord) {
+func (p *Placement) onOperatorEnded(e schedule.OperatorRecord) {
 	if !p.open[e.Operator] {
 		return // not a balancing operator, or started by a deposed leader
 	}
@@ -188,7 +188,7 @@ func (p *placement) onOperatorEnded(e schedule.OperatorRecord) {
 }
 
 // onRegionChanged records the membership of a region that a store has applied.
-func (p *placement) onRegionChanged(r *metapb.Region) {
+func (p *Placement) onRegionChanged(r *metapb.Region) {
 	// Every replica reports each change, so only the first report of an epoch counts.
 	before, known := p.regions[r.GetId()]
 	if known && !region.IsEpochStale(before.GetRegionEpoch(), r.GetRegionEpoch()) {
@@ -215,7 +215,7 @@ func (p *placement) onRegionChanged(r *metapb.Region) {
 
 // recordOtherChange records a change that the balancer did not make. Such a change may justify
 // further moves, including one that reverses an earlier move.
-func (p *placement) recordOtherChange() {
+func (p *Placement) recordOtherChange() {
 	if p.IsCounting() {
 		p.Others++
 	}
@@ -223,12 +223,12 @@ func (p *placement) recordOtherChange() {
 }
 
 // onMerged forgets a region that was merged into another.
-func (p *placement) onMerged(source uint64) { delete(p.regions, source) }
+func (p *Placement) onMerged(source uint64) { delete(p.regions, source) }
 
 // peerAdded counts a balancing move, and checks that it does not return a region to a store that
 // the balancer has moved it off. That is allowed only if PD may have started the earlier move
 // before it knew of the latest other change.
-func (p *placement) peerAdded(region uint64, m *metapb.Peer) {
+func (p *Placement) peerAdded(region uint64, m *metapb.Peer) {
 	planned := p.adds[m.GetId()]
 	delete(p.adds, m.GetId()) // a peer ID is added only once
 	if !isBalanceOperator(planned.Operator) {
@@ -248,7 +248,7 @@ func (p *placement) peerAdded(region uint64, m *metapb.Peer) {
 }
 
 // peerRemoved remembers that the balancer has moved a region off a store, for peerAdded.
-func (p *placement) peerRemoved(region uint64, m *metapb.Peer) {
+func (p *Placement) peerRemoved(region uint64, m *metapb.Peer) {
 	planned := p.removes[m.GetId()]
 	delete(p.removes, m.GetId())
 	if !isBalanceOperator(planned.Operator) {

@@ -14,7 +14,7 @@ import (
 
 // placementFixture is a placement with a manual clock and one region on stores 1, 2 and 3.
 type placementFixture struct {
-	*placement
+	*Placement
 	at     world.Time
 	region *metapb.Region
 }
@@ -24,7 +24,7 @@ func newPlacementFixture() *placementFixture {
 		at:     world.Time(time.Hour),
 		region: &metapb.Region{Id: 7, RegionEpoch: &metapb.RegionEpoch{ConfVer: 3, Version: 1}},
 	}
-	p.placement = newPlacement(func() world.Time { return p.at })
+	p.Placement = newPlacement(func() world.Time { return p.at })
 	for i := range uint64(3) {
 		p.region.Peers = append(p.region.Peers, &metapb.Peer{Id: 11 + i, StoreId: 1 + i})
 	}

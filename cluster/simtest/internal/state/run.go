@@ -128,8 +128,8 @@ const (
 	ResponseTimeout = 10 * time.Second
 	// DrainTimeout bounds the time until clients have finished their last operations.
 	DrainTimeout = 30 * time.Second
-	// ProgressStep is how often a run reports its progress, in virtual time.
-	ProgressStep = 100 * time.Millisecond
+	// ProgressInterval is how often a run reports its progress, in virtual time.
+	ProgressInterval = 100 * time.Millisecond
 )
 
 // IdlePollInterval is the interval at which the checks of a healed cluster poll it.

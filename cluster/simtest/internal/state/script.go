@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"ordeal/checker"
 	"ordeal/cluster"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
@@ -54,14 +53,6 @@ func (sc Script) VerifyText(c *Check, problem phrase.Text, format string, args .
 	}
 }
 
-// ReportViolation fails the run with v unless that is nil. The format and its arguments describe the
-// situation.
-func (sc Script) ReportViolation(v *checker.Violation, format string, args ...any) {
-	if v != nil {
-		sc.Handle.Violate(v.Prefix("%s: ", phrase.Format(format, args...)))
-	}
-}
-
 // Settle waits until the cluster is quiescent, and reports a violation of c if that takes too long.
 // The format and its arguments describe when the cluster should have become quiescent. A run that
 // has already failed does not wait.
@@ -88,8 +79,8 @@ func (sc Script) Advance(d time.Duration) { sc.Handle.WaitWhile(func() bool { re
 // Poll evaluates a condition at the given interval until the condition is true or the limit has
 // passed. It returns the condition's last value.
 // It evaluates the condition first, so it does not wait if the condition already holds.
-func (sc Script) Poll(limit, step time.Duration, done func() bool) bool {
-	for end := sc.World.Now().Add(limit); !done(); sc.Advance(step) {
+func (sc Script) Poll(limit, interval time.Duration, done func() bool) bool {
+	for end := sc.World.Now().Add(limit); !done(); sc.Advance(interval) {
 		if sc.World.Now() >= end {
 			return false
 		}

@@ -18,9 +18,9 @@ const (
 	timelinePerRegion = 4
 )
 
-// timeline records the key ranges of regions and PD's operators over time, for the report. No
+// Timeline records the key ranges of regions and PD's operators over time, for the report. No
 // verdict depends on it.
-type timeline struct {
+type Timeline struct {
 	// now returns the simulator's time, which is the report's time axis.
 	now func() world.Time
 
@@ -41,8 +41,8 @@ type timeline struct {
 }
 
 // newTimeline returns an empty timeline for a cluster that starts with the given number of regions.
-func newTimeline(now func() world.Time, regions int) *timeline {
-	return &timeline{
+func newTimeline(now func() world.Time, regions int) *Timeline {
+	return &Timeline{
 		now:       now,
 		rangesMax: timelineMax + timelinePerRegion*regions,
 		last:      map[uint64]int{},
@@ -53,7 +53,7 @@ func newTimeline(now func() world.Time, regions int) *timeline {
 
 // recordRange records the key range and the stores of a region that a store has applied. It uses the
 // version to ignore old ranges from lagging stores.
-func (tl *timeline) recordRange(r *metapb.Region) {
+func (tl *Timeline) recordRange(r *metapb.Region) {
 	id := r.GetId()
 	version := r.GetRegionEpoch().GetVersion()
 	if version < tl.version[id] || len(tl.Ranges) >= tl.rangesMax {
@@ -84,7 +84,7 @@ func (tl *timeline) recordRange(r *metapb.Region) {
 }
 
 // onMerged ends the range of a source region.
-func (tl *timeline) onMerged(source uint64) {
+func (tl *Timeline) onMerged(source uint64) {
 	if i, known := tl.last[source]; known {
 		tl.Ranges[i].To = tl.now()
 	}
@@ -95,7 +95,7 @@ func (tl *timeline) onMerged(source uint64) {
 
 // onOperatorStarted opens an operator's interval. It uses the simulator's clock, because the clock
 // of a PD member may drift or jump.
-func (tl *timeline) onOperatorStarted(o *schedule.Operator) {
+func (tl *Timeline) onOperatorStarted(o *schedule.Operator) {
 	if len(tl.Operators) >= timelineMax {
 		tl.Dropped++
 		return
@@ -112,7 +112,7 @@ func (tl *timeline) onOperatorStarted(o *schedule.Operator) {
 }
 
 // onOperatorEnded closes an operator's interval, and records its outcome.
-func (tl *timeline) onOperatorEnded(e schedule.OperatorRecord) {
+func (tl *Timeline) onOperatorEnded(e schedule.OperatorRecord) {
 	i, known := tl.open[e.Operator]
 	if !known {
 		return // started by an earlier PD leader, or dropped
@@ -125,7 +125,7 @@ func (tl *timeline) onOperatorEnded(e schedule.OperatorRecord) {
 }
 
 // onNewLeader ends all running operators, because a new PD leader does not inherit them.
-func (tl *timeline) onNewLeader() {
+func (tl *Timeline) onNewLeader() {
 	//tidy:maporder each is ended in the same way
 	for _, i := range tl.open {
 		op := &tl.Operators[i]

@@ -20,8 +20,7 @@ import (
 
 // Some runs end with a disaster: they lose any number of stores, PD's data, or both, while clients
 // write and regions split, merge and move. The run then recovers as an operator would, and checks
-// the regions and the data. The files disaster_*.go hold the two recoveries and the check of the
-// data.
+// the regions and the data. The files disaster_*.go hold the two recoveries and their checks.
 
 var (
 	checkRecovers = state.NewCheck("cluster does not recover from a disaster",
@@ -85,7 +84,7 @@ const (
 	powerLossOdds        = 2
 )
 
-// disasterStates are the states of a region at which a disaster may strike.
+// disasterStates are the states of a region at which a disaster may happen.
 var disasterStates = []string{
 	"split", "merging", "merge-committed", "merge-rolled-back", "joint", "removal-applied", "peer-by-message",
 	"snapshot-receiving",
@@ -138,8 +137,8 @@ func (r *Set) runDisaster(step *harness.StepRun) {
 		d.spreadRegion,
 		func() { awaitLoad = d.startLoad() },
 		d.awaitTrigger,
-		// The disaster strikes PD and the stores at the same instant, while the load continues.
-		loss.strike,
+		// PD and the stores are lost at the same instant, while the load continues.
+		loss.loseDisks,
 		d.failStores,
 		// No recorded request may see the recovery, which can lose its key's writes.
 		func() { stopClients() },
@@ -275,7 +274,7 @@ func (d *disaster) awaitTrigger() {
 	d.ledger.beforeDisaster = false
 }
 
-// failStores loses the chosen stores. Some survivors lose power at the same moment, and with it the
+// failStores loses the chosen stores. Some survivors lose power at the same time, and with it the
 // entries that they had applied but not synced.
 func (d *disaster) failStores() {
 	if len(d.failed) > 0 {

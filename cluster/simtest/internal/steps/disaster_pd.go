@@ -113,8 +113,8 @@ func (l *pdLoss) allocate(cl *kvclient.Client) error {
 	return errors.Join(idErr, timestampErr)
 }
 
-// strike loses the disks of all members, or of all but one.
-func (l *pdLoss) strike() {
+// loseDisks loses the disks of all members, or of all but one.
+func (l *pdLoss) loseDisks() {
 	if !l.losesPD {
 		return
 	}

@@ -123,8 +123,11 @@ func (d *disaster) spreadRegion() {
 		return free[:max(0, spreadVoters-xslices.Count(stores, hasPeer))]
 	}
 	wait := sc.SpawnOverlapping(cluster.SetupNode, disasterProc, 1, func(p world.Proc, _ int) {
-		// If a request fails, the disaster strikes a region with fewer voters, which is valid too.
-		pause := &ordealpb.SchedulerPause{Name: string(schedule.KindReplica), Milliseconds: uint64(2 * spreadTime / time.Millisecond)}
+		// If a request fails, the disaster meets a region with fewer voters, which is valid too.
+		pause := &ordealpb.SchedulerPause{
+			Name:         string(schedule.KindReplica),
+			Milliseconds: uint64(2 * spreadTime / time.Millisecond),
+		}
 		_, _ = d.Cluster.Client(p).Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
 		for _, n := range slices.Concat(missingOn(survivors), missingOn(d.failed)) {
 			current, _ := d.FindRegion(g.ID)
@@ -238,7 +241,7 @@ func (d *disaster) reviveFailedStores() {
 	followsSurvivor := func(p event.Peer) bool {
 		return slices.Contains(d.failed, p.Store) && p.LeaderStore != 0 && !slices.Contains(d.failed, p.LeaderStore)
 	}
-	rejoined := d.Poll(d.Knobs.Elections(3), state.ProgressStep, func() bool {
+	rejoined := d.Poll(d.Knobs.Elections(3), state.ProgressInterval, func() bool {
 		return slices.ContainsFunc(d.Cluster.Peers(nil), followsSurvivor)
 	})
 	if rejoined {
@@ -249,14 +252,14 @@ func (d *disaster) reviveFailedStores() {
 
 	d.Heal()
 	for _, n := range d.failed {
-		learned := d.Poll(harness.RecoveryTimeout, state.ProgressStep, func() bool { return d.Cluster.KnowsRemoval(n) })
+		learned := d.Poll(harness.RecoveryTimeout, state.ProgressInterval, func() bool { return d.Cluster.KnowsRemoval(n) })
 		if !learned {
 			d.Violate(CheckStaysRemoved, "%s has not learned of its removal in %v",
 				phrase.Store(n), harness.RecoveryTimeout)
 			return
 		}
 		// Wait until the knowledge of the removal is durable, so that it must survive a power loss.
-		d.Poll(harness.RecoveryTimeout, state.ProgressStep, func() bool {
+		d.Poll(harness.RecoveryTimeout, state.ProgressInterval, func() bool {
 			made, durable := d.World.Commits(n)
 			return made == durable
 		})
@@ -278,7 +281,7 @@ func (d *disaster) reviveBlank(sc state.Script, n world.NodeID) {
 	event.On(&d.Observer.Stores.RegistrationRefused, func(e event.RegistrationRefused) { refused = refused || e.Store == n })
 	sc.Act(DisasterVariant, "starts the removed %s with an empty disk", phrase.Store(n))
 	d.Must(d.Cluster.ReviveBlank(n), "start %s with an empty disk", phrase.Store(n))
-	if !d.Poll(harness.RecoveryTimeout, state.ProgressStep, func() bool { return refused }) {
+	if !d.Poll(harness.RecoveryTimeout, state.ProgressInterval, func() bool { return refused }) {
 		d.Violate(CheckStaysRemoved, "PD has not refused the removed %s in %v", phrase.Store(n), harness.RecoveryTimeout)
 	}
 	sc.Act(DisasterVariant, "cuts the power of the removed %s", phrase.Store(n))

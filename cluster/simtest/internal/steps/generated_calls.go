@@ -17,7 +17,7 @@ import (
 	"ordeal/world"
 )
 
-// This file has the steps in which the clients of package apiclient call stores and PD.
+// This file has the steps in which the clients of package apiclient call stores.
 
 var checkAPI = state.NewCheck("response differs from the model",
 	"For a single client, a store rejects exactly the invalid calls and answers the others as a reference model does.")

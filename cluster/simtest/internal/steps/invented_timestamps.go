@@ -77,7 +77,7 @@ func (v *inventor) readAhead(key []byte) {
 	if err != nil {
 		return
 	}
-	// To refuse this read, the store asks PD, and then extrapolates from almost the same moment.
+	// To refuse this read, the store asks PD, and then extrapolates from almost the same time.
 	v.scanAt(key, now+1000*timestampsPerMilli)
 	protocol := xrand.Pick(v.rng, kvclient.OnePhase, kvclient.Async)
 	txn, err := v.cl.Begin(kvclient.TxnOptions{Protocol: protocol, LockTTL: inventorTimeout})

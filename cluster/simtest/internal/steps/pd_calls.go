@@ -17,9 +17,9 @@ var checkPDCalls = state.NewCheck("PD's response contradicts its API",
 		"Rejected calls change nothing, lookups return the requested regions, "+
 		"and safe points never regress or pass a barrier.")
 
-// pdChecks checks PD. During the faults it sends PD generated
-// requests. After healing it runs the steps in pd_rotation.go.
-type pdChecks struct {
+// PDChecks performs the steps that test PD within a cluster. During the faults, it sends PD
+// generated requests. After them, it tests PD's Raft group; see pd_group.go.
+type PDChecks struct {
 	state.Script
 	// caller sends the generated requests. It is nil unless the plan has the step pd-calls.
 	caller *apiclient.PDCaller
@@ -31,7 +31,7 @@ type pdChecks struct {
 const pdCallPauseMax = 30 * time.Millisecond
 
 // callPD sends generated requests to PD until the faults have ended.
-func (pc *pdChecks) callPD(step *harness.StepRun) {
+func (pc *PDChecks) callPD(step *harness.StepRun) {
 	pc.Handle.Go(cluster.ProbeNode, "pd calls", func(p world.Proc) {
 		pc.caller = apiclient.NewPDCaller(p, apiEnv(pc.Run, checkPDCalls), step.Seed)
 		pc.isCalling = true
@@ -41,7 +41,7 @@ func (pc *pdChecks) callPD(step *harness.StepRun) {
 }
 
 // UndoPDCalls reverts the changes of callPD, because later checks assume the initial policy.
-func (pc *pdChecks) UndoPDCalls() {
+func (pc *PDChecks) UndoPDCalls() {
 	if pc.caller == nil {
 		return
 	}

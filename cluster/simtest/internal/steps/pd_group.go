@@ -45,7 +45,7 @@ const (
 // RotatePDLeader makes each PD member the leader once, because followers do not expose their state.
 // Each leader must schedule, and must have the store states that were set under earlier leaders.
 // Members that have lost their disks are skipped.
-func (pc *pdChecks) RotatePDLeader() {
+func (pc *PDChecks) RotatePDLeader() {
 	pc.changePolicy() // the restart check verifies that it is kept
 	staying := pc.cancelStoreRemoval()
 	for _, n := range pc.Cluster.PDs() {
@@ -66,7 +66,7 @@ func (pc *pdChecks) RotatePDLeader() {
 
 // makePDLeader transfers leadership to a member and waits until it schedules. It returns a
 // description of the member's problem, or "".
-func (pc *pdChecks) makePDLeader(n world.NodeID) string {
+func (pc *PDChecks) makePDLeader(n world.NodeID) string {
 	member := pc.Cluster.PDMember(n)
 	if member == nil {
 		return "is down"
@@ -96,7 +96,7 @@ func (pc *pdChecks) makePDLeader(n world.NodeID) string {
 // isolatePDMember partitions one member from the others: the member that clients try first. The
 // partition lasts until that member is not the leader and does not know the leader. A new client
 // must then try the next member.
-func (pc *pdChecks) isolatePDMember() {
+func (pc *PDChecks) isolatePDMember() {
 	all := pc.Cluster.PDs()
 	if len(all) == 1 || slices.ContainsFunc(all, pc.Cluster.IsFenced) {
 		pc.Skip("PD has no member to spare")
@@ -111,7 +111,7 @@ func (pc *pdChecks) isolatePDMember() {
 // CheckRetired checks that removed PD members learn of their removal. Otherwise they would query
 // the other members forever. A removed member is exempt only while it knows no running member that
 // could inform it.
-func (pc *pdChecks) CheckRetired() {
+func (pc *PDChecks) CheckRetired() {
 	pc.CountChecks(checkPDMembers, len(pc.Cluster.Retired()))
 	unaware := func(m *pd.Member) bool { return !m.Removed() && !pc.Cluster.IsStranded(m) }
 	if !pc.Handle.WaitWhile(func() bool { return slices.ContainsFunc(pc.Cluster.Retired(), unaware) }, pdLeaderTimeout) {
@@ -121,7 +121,7 @@ func (pc *pdChecks) CheckRetired() {
 
 // RestoreMembers adds the members that faults have removed from PD. Healing restores only nodes, links
 // and disks.
-func (pc *pdChecks) RestoreMembers() {
+func (pc *PDChecks) RestoreMembers() {
 	if pc.Cluster.NeedsPDRepair() {
 		pc.CompletePD()
 	}
@@ -129,8 +129,8 @@ func (pc *pdChecks) RestoreMembers() {
 
 // CompletePD finishes the PD membership changes that faults interrupted, and replaces removed
 // members.
-func (pc *pdChecks) CompletePD() {
-	why := "failed operation"
+func (pc *PDChecks) CompletePD() {
+	why := "no response"
 	pc.Do(pdProc, pdLeaderTimeout+state.DrainTimeout, func(p world.Proc) {
 		why = pc.Cluster.RestorePDMembership(p, pdLeaderTimeout)
 	})
@@ -140,7 +140,7 @@ func (pc *pdChecks) CompletePD() {
 
 // changePolicyWithLostResponses changes PD's rules three times while the responses are lost. A
 // client with a short timeout must not report "not executed" for a change that took effect.
-func (pc *pdChecks) changePolicyWithLostResponses() {
+func (pc *PDChecks) changePolicyWithLostResponses() {
 	for range 3 {
 		pc.CountChecks(checkPolicyOutcome, 1)
 		pc.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) error {
@@ -167,14 +167,14 @@ func (pc *pdChecks) changePolicyWithLostResponses() {
 
 // changePolicy raises the threshold of hot regions beyond any traffic.
 // This adds an entry to PD's log, and a change that PD must keep, without causing operators.
-func (pc *pdChecks) changePolicy() {
+func (pc *PDChecks) changePolicy() {
 	pc.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) error {
 		return pc.raiseHotBytes(cl, policy, 1<<50)
 	})
 }
 
 // raiseHotBytes modifies policy, and sends its rules to PD.
-func (pc *pdChecks) raiseHotBytes(cl *kvclient.Client, policy *ordealpb.PlacementPolicy, by uint64) error {
+func (pc *PDChecks) raiseHotBytes(cl *kvclient.Client, policy *ordealpb.PlacementPolicy, by uint64) error {
 	policy.GetRules().HotBytes += by
 	what := phrase.Format("sets the threshold of hot regions in PD's rules to %d bytes", policy.GetRules().GetHotBytes())
 	return pc.Request(state.NoVariant, what, func() error {
@@ -185,7 +185,7 @@ func (pc *pdChecks) raiseHotBytes(cl *kvclient.Client, policy *ordealpb.Placemen
 
 // cancelStoreRemoval starts and then cancels the removal of the store that leads the most regions,
 // and returns that store. It returns 0 if no store can be spared, or the step may not remove one.
-func (pc *pdChecks) cancelStoreRemoval() world.NodeID {
+func (pc *PDChecks) cancelStoreRemoval() world.NodeID {
 	store := pc.BusiestStore()
 	usable := xslices.Count(pc.Cluster.PD().Stores(), func(s core.StoreInfo) bool { return s.State < core.StoreDown })
 	if store == 0 || usable <= pc.Config.Replicas || !pc.Allows("member/decommission") {
@@ -204,7 +204,7 @@ func (pc *pdChecks) cancelStoreRemoval() world.NodeID {
 }
 
 // checkStoreStays checks that a new leader does not remove a store whose removal was canceled.
-func (pc *pdChecks) checkStoreStays(leader, store world.NodeID) {
+func (pc *PDChecks) checkStoreStays(leader, store world.NodeID) {
 	if store == 0 {
 		return
 	}
@@ -219,12 +219,12 @@ func (pc *pdChecks) checkStoreStays(leader, store world.NodeID) {
 
 // retryPD retries f, each time with a new client, until it succeeds. PD must respond within
 // pdLeaderTimeout.
-func (pc *pdChecks) retryPD(f func(*kvclient.Client) error) {
+func (pc *PDChecks) retryPD(f func(*kvclient.Client) error) {
 	pc.verifyPDServes(func(p world.Proc) error { return f(pc.Cluster.Client(p)) })
 }
 
 // verifyPDServes retries f until it succeeds, and reports a violation after pdLeaderTimeout.
-func (pc *pdChecks) verifyPDServes(f func(world.Proc) error) {
+func (pc *PDChecks) verifyPDServes(f func(world.Proc) error) {
 	pc.CountChecks(checkPDServes, 1)
 	if err := pc.Retry(pdProc, pdLeaderTimeout, f); err != nil {
 		pc.Violate(checkPDServes, "PD does not respond"+harness.AfterHealing+": %v", err)
@@ -232,7 +232,7 @@ func (pc *pdChecks) verifyPDServes(f func(world.Proc) error) {
 }
 
 // withPolicy is like retryPD, but reads PD's policy before each call of f.
-func (pc *pdChecks) withPolicy(f func(*kvclient.Client, *ordealpb.PlacementPolicy) error) {
+func (pc *PDChecks) withPolicy(f func(*kvclient.Client, *ordealpb.PlacementPolicy) error) {
 	pc.retryPD(func(cl *kvclient.Client) error {
 		policy, err := cl.Policy(&ordealpb.PolicyRequest{})
 		if err != nil {

@@ -70,8 +70,8 @@ const (
 	realSizePoll = 200 * time.Millisecond
 )
 
-// realSize runs the step of a real-size run.
-type realSize struct {
+// RealSizeStep runs the step of a real-size run.
+type RealSizeStep struct {
 	state.Script
 	// quiescence compares the replicas after the load.
 	quiescence *checks.Quiescence
@@ -84,7 +84,7 @@ type realSize struct {
 }
 
 // RunUnderLoad performs the stages of the step. It leaves the bandwidths limited.
-func (rs *realSize) RunUnderLoad(rng *rand.Rand, outage func(func()) func()) {
+func (rs *RealSizeStep) RunUnderLoad(rng *rand.Rand, outage func(func()) func()) {
 	k := rs.Knobs.RealSize
 	rs.Note("limits the links of all stores to %s/s, and their disks to %s/s",
 		realBytes(k.Bandwidth/knobs.Scale), realBytes(k.DiskBandwidth/knobs.Scale))
@@ -108,7 +108,7 @@ func (rs *realSize) RunUnderLoad(rng *rand.Rand, outage func(func()) func()) {
 
 // await runs the simulation until done returns true, or a violation is found. It checks the sizes of
 // the regions meanwhile, and reports whether the run is still without a violation.
-func (rs *realSize) await(done func() bool) bool {
+func (rs *RealSizeStep) await(done func() bool) bool {
 	for !rs.HasViolation() && !done() {
 		rs.Advance(realSizePoll)
 		rs.checkRegionSizes()
@@ -117,14 +117,14 @@ func (rs *realSize) await(done func() bool) bool {
 }
 
 // awaitTime is like await for a fixed duration.
-func (rs *realSize) awaitTime(d time.Duration) bool {
+func (rs *RealSizeStep) awaitTime(d time.Duration) bool {
 	end := rs.World.Now().Add(d)
 	return rs.await(func() bool { return rs.World.Now() >= end })
 }
 
 // checkRegionSizes checks the size of each region. It counts only the load's acknowledged pairs, so
 // it does not depend on the stores' own estimates, and never overstates a size.
-func (rs *realSize) checkRegionSizes() {
+func (rs *RealSizeStep) checkRegionSizes() {
 	limit := rs.Knobs.Store.RegionSplitBytes
 	for _, g := range rs.Cluster.Regions() {
 		size := rs.load.bytesIn(g)
@@ -139,7 +139,7 @@ func (rs *realSize) checkRegionSizes() {
 }
 
 // fill writes enough for several regions into one.
-func (rs *realSize) fill() {
+func (rs *RealSizeStep) fill() {
 	rs.CountChecks(CheckSustainsLoad, 1)
 	want := rs.Knobs.Store.RegionSplitBytes * fillPercent / 100
 	// The writes may also wait for an election after each split.
@@ -167,7 +167,7 @@ type absence struct {
 }
 
 // restartStore powers off a store of the busiest region for a few seconds, under many small puts.
-func (rs *realSize) restartStore(rng *rand.Rand) {
+func (rs *RealSizeStep) restartStore(rng *rand.Rand) {
 	if !rs.Allows("kill/store") {
 		return
 	}
@@ -216,7 +216,7 @@ func (rs *realSize) restartStore(rng *rand.Rand) {
 
 // watchAbsence starts to check that the peers of a store, which is about to crash, will need no
 // snapshot.
-func (rs *realSize) watchAbsence(store world.NodeID) *absence {
+func (rs *RealSizeStep) watchAbsence(store world.NodeID) *absence {
 	a := &absence{store: store, current: map[uint64]event.Peer{}, missed: map[uint64]uint64{}}
 	peers := rs.Cluster.Peers(nil)
 	for _, p := range peers {
@@ -250,7 +250,7 @@ func (rs *realSize) watchAbsence(store world.NodeID) *absence {
 }
 
 // commitIndexes returns the highest commit index of each region on the running stores.
-func (rs *realSize) commitIndexes() map[uint64]uint64 {
+func (rs *RealSizeStep) commitIndexes() map[uint64]uint64 {
 	committed := map[uint64]uint64{}
 	for _, p := range rs.Cluster.Peers(nil) {
 		committed[p.Region.GetId()] = max(committed[p.Region.GetId()], p.Commit)
@@ -260,7 +260,7 @@ func (rs *realSize) commitIndexes() map[uint64]uint64 {
 
 // findLagging returns a region whose replica on the restarted store has not applied the given commit
 // index, or 0. Regions that were split off meanwhile count too.
-func (rs *realSize) findLagging(a *absence, committed map[uint64]uint64) uint64 {
+func (rs *RealSizeStep) findLagging(a *absence, committed map[uint64]uint64) uint64 {
 	applied := map[uint64]uint64{}
 	for _, p := range rs.Cluster.Peers(nil) {
 		if p.Store == a.store {
@@ -275,7 +275,7 @@ func (rs *realSize) findLagging(a *absence, committed map[uint64]uint64) uint64 
 }
 
 // addStore adds an empty store behind a slow link, and waits until PD has filled it.
-func (rs *realSize) addStore() {
+func (rs *RealSizeStep) addStore() {
 	k := rs.Knobs.RealSize
 	s := &rs.Knobs.Store
 	id := rs.AddEmptyStore(state.AddStoreVariant)
@@ -304,19 +304,19 @@ func (rs *realSize) addStore() {
 		if problem != "" && took > limit {
 			rs.Violate(CheckFillsStore, "%s is not filled after %v, although its link carries the %s of its %d "+
 				"regions in %v: %s", phrase.Store(id), took, realBytes(needed), moves,
-				transferTime(needed, link.bandwidth).Round(state.ProgressStep), problem)
+				transferTime(needed, link.bandwidth).Round(state.ProgressInterval), problem)
 		}
 		return problem == "" && took >= joinTime
 	})
 }
 
 // concurrentMoves returns the number of replicas that can move to one store at a time.
-func (rs *realSize) concurrentMoves() int {
+func (rs *RealSizeStep) concurrentMoves() int {
 	return min(rs.Knobs.PD.OperatorsPerStoreMax, rs.Knobs.Store.SnapshotsReceivingMax)
 }
 
 // describeUnfilled describes why a new store does not have its share of the replicas, or returns "".
-func (rs *realSize) describeUnfilled(store world.NodeID) string {
+func (rs *RealSizeStep) describeUnfilled(store world.NodeID) string {
 	voters, all := 0, 0
 	for _, g := range rs.Cluster.Regions() {
 		for _, m := range g.Peers {

@@ -17,21 +17,21 @@ type Set struct {
 	*checks.Suite
 
 	// PD checks PD's guarantees, during the faults and after them.
-	PD *pdChecks
+	PD *PDChecks
 	// RealSize runs the step under continuous load.
-	RealSize *realSize
-	// isRestless is set once the cluster has not become quiescent in time for a step under load.
-	isRestless bool
+	RealSize *RealSizeStep
+	// isBusy is set once the cluster has not become quiescent in time for a step under load.
+	isBusy bool
 }
 
 // NewSet returns the steps of a run.
 func NewSet(c *checks.Suite) *Set {
 	sc := c.Script
-	pd := &pdChecks{Script: sc}
+	pd := &PDChecks{Script: sc}
 	return &Set{
 		Suite:    c,
 		PD:       pd,
-		RealSize: &realSize{Script: sc, costs: c.Costs, quiescence: c.Quiescence},
+		RealSize: &RealSizeStep{Script: sc, costs: c.Costs, quiescence: c.Quiescence},
 	}
 }
 
@@ -103,7 +103,7 @@ func (r *Set) runStep(row Kind, step *harness.StepRun, underLoad bool) error {
 		return nil
 	}
 	if underLoad {
-		perform = r.fromRest(perform)
+		perform = r.fromQuiescence(perform)
 	}
 	if row.takesReplica {
 		perform = r.Outage(perform)
@@ -112,18 +112,18 @@ func (r *Set) runStep(row Kind, step *harness.StepRun, underLoad bool) error {
 	return cmp.Or(result, outcome)
 }
 
-// restElections bounds the wait for a quiescent cluster around a step under load, in election timeouts.
-const restElections = 30
+// quiescenceElections bounds the wait for a quiescent cluster around a step under load, in election timeouts.
+const quiescenceElections = 30
 
-// fromRest wraps a step that runs while the clients do. It begins on a quiescent cluster, so that it cannot
-// repair what an earlier one has broken. If the cluster stays restless, the remaining such steps are left
+// fromQuiescence wraps a step that runs while the clients do. It begins on a quiescent cluster, so that it cannot
+// repair what an earlier one has broken. If the cluster stays busy, the remaining such steps are left
 // out, and it is for the checks without load to decide whether that is a violation.
-func (r *Set) fromRest(run func()) func() {
+func (r *Set) fromQuiescence(run func()) func() {
 	return func() {
 		// A delayed message can keep a follower from noticing that its leader is gone.
 		limits := &r.Observer.Invariants.Limits
 		limits.WakeUp = max(limits.WakeUp, r.Knobs.WakeUpMax()+r.Step.Schedule.MessageDelayMax())
-		if !r.awaitRest() {
+		if !r.awaitQuiescence() {
 			r.Skip("the cluster is still busy with earlier faults")
 			return
 		}
@@ -141,7 +141,7 @@ const repairElections = 15
 // AwaitRepairs keeps the calm clients running while PD repairs and balances what the last step under
 // load has left behind.
 func (r *Set) AwaitRepairs() {
-	if !r.Handle.FaultsEnded() || r.HasViolation() || r.isRestless {
+	if !r.Handle.FaultsEnded() || r.HasViolation() || r.isBusy {
 		return
 	}
 	operators := -1
@@ -152,11 +152,11 @@ func (r *Set) AwaitRepairs() {
 	})
 }
 
-// awaitRest waits until the cluster is quiescent, and reports whether it is. It waits in vain only once.
-func (r *Set) awaitRest() bool {
+// awaitQuiescence waits until the cluster is quiescent, and reports whether it is. It waits in vain only once.
+func (r *Set) awaitQuiescence() bool {
 	isQuiescent := func() bool { return r.Cluster.QuiescenceBlocker() == "" }
-	if !r.isRestless {
-		r.isRestless = !r.Poll(r.Knobs.Elections(restElections), state.ProgressStep, isQuiescent)
+	if !r.isBusy {
+		r.isBusy = !r.Poll(r.Knobs.Elections(quiescenceElections), state.ProgressInterval, isQuiescent)
 	}
 	return isQuiescent()
 }
