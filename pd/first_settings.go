@@ -114,7 +114,7 @@ func (m *Member) chooseProposals() setting.Values {
 	})
 	chosen := setting.Values{}
 	for _, r := range slices.Concat(admitted, reports.GetMembers()) {
-		proposed := setting.Decode(r.GetVersions().GetProposedSettings())
+		proposed := setting.Decode(r.GetVersions().GetProposedSettings()).WithoutRetired()
 		for _, name := range proposed.Names() {
 			if earlier, found := chosen[name]; !found || safety(name, proposed[name]) > safety(name, earlier) {
 				chosen[name] = proposed[name]

@@ -74,7 +74,7 @@ func (m *Member) Settings() Settings { return m.cfg.Settings }
 // StoredSettings returns the settings of the cluster as of the applied index, which are empty until
 // PD has stored any. It is also valid on followers.
 func (m *Member) StoredSettings() setting.Values {
-	return setting.Decode(m.storedPolicy().GetSettings())
+	return setting.Decode(m.storedPolicy().GetSettings()).WithoutRetired()
 }
 
 // Operators returns the running operators, sorted by region ID.

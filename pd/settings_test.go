@@ -26,8 +26,8 @@ func (h *memberHarness) raiseTo(v version.Version) {
 	h.advance(h.cfg.ScheduleEvery)
 }
 
-// TestNamesOfSettingsAreFrozen guards a stored format. A change needs a new cluster version, before which
-// PD must neither store nor accept the new name.
+// TestNamesOfSettingsAreFrozen guards a stored format. A new name needs a new cluster version,
+// before which PD must neither store nor accept it. A deleted name must become setting.IsRetired.
 func TestNamesOfSettingsAreFrozen(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, []string{
@@ -39,9 +39,23 @@ func TestNamesOfSettingsAreFrozen(t *testing.T) {
 		"pd.rules.merge-load-max", "pd.rules.split-bytes", "pd.rules.split-keys",
 		"pd.rules.split-merge-interval", "pd.rules.tolerance-percent",
 		"pd.scheduler-operators-per-tick", "pd.schedulers", "pd.store-disconnect-after",
-		"pd.store-down-after", "store.clock-drift", "store.region-merge-bytes",
-		"store.region-merge-keys", "store.region-split-bytes", "store.region-split-keys",
+		"pd.store-down-after", "store.clock-drift", "store.region-split-bytes", "store.region-split-keys",
 	}, DefaultSettings().Values().Names())
+}
+
+// TestRetiredSettingsAreReadable restarts a member on a record that an earlier build has stored.
+func TestRetiredSettingsAreReadable(t *testing.T) {
+	t.Parallel()
+	h := newMemberHarness(t)
+	h.bootstrapCluster(5)
+	record := &ordealpb.PlacementPolicy{Settings: "pd.replicas=5\nstore.region-merge-bytes=1024"}
+	h.m.outbox.put(engine.PDKey(keyPolicy), wire.Marshal(record))
+	h.m.provisional = nil
+	h.raiseTo(version.V5)
+
+	h.crash(0)
+	require.Equal(t, 5, h.m.Settings().Replicas)
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, setRequest("store.region-merge-bytes=1024"))
 }
 
 func TestSettingsChangeOnlyOnRequest(t *testing.T) {

@@ -29,7 +29,7 @@ var nodeTunables = map[string][]string{
 		"store.tick-interval", "store.election-ticks", "store.heartbeat-ticks",
 		"store.store-heartbeat-ticks", "store.region-heartbeat-ticks", "store.split-check-ticks",
 		"store.stale-check-ticks", "store.down-peer-ticks", "store.hibernate-ticks",
-		"store.hibernate-report-ticks", "store.log-grace-ticks", "store.merge-rest-ticks",
+		"store.hibernate-report-ticks", "store.log-grace-ticks",
 		"store.measure-sizes", "store.reclaim-ticks", "store.traffic-interval",
 		"store.consistency-check-ticks", "pd.tick", "pd.schedule-every",
 	},

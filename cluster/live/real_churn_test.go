@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
+	"ordeal/pd"
 	"ordeal/workloads"
 )
 
@@ -23,8 +24,7 @@ func TestRealChurn(t *testing.T) {
 	cfg.Stores = 4
 	cfg.Store.LeaseReads = true
 	cfg.Store.RegionSplitKeys = 40
-	cfg.Store.RegionMergeKeys = 10
-	cfg.Store.MergeRestTicks = 20
+	cfg.EnableMerging(pd.Merging{RegionBytesMax: 1 << 20, RegionKeysMax: 10, SplitInterval: 200 * time.Millisecond})
 	cfg.Store.ConsistencyCheckTicks = 20
 	cfg.Store.LogEntriesMax = 16
 	cfg.SplitKeys = workloads.SplitKeys(4)

@@ -34,12 +34,6 @@ type Stores struct {
 	// RegionSplitKeys is like RegionSplitBytes, for the number of keys. If both are zero, the store
 	// never initiates splits.
 	RegionSplitKeys uint64
-	// RegionMergeBytes is the size of keys and values up to which a region is merged into a
-	// neighbor. Zero disables the limit.
-	RegionMergeBytes uint64
-	// RegionMergeKeys is like RegionMergeBytes, for the number of keys. A region must be within
-	// both limits. If both are zero, the store never initiates merges.
-	RegionMergeKeys uint64
 	// ClockDrift is between 0 and 1. A lease lasts for the promise divided by 1+ClockDrift.
 	ClockDrift float64
 }

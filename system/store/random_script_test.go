@@ -132,7 +132,7 @@ func (s *randomScript) startCluster() {
 		}
 	}
 	if !s.injectCorruption && xrand.OneIn(s.rng, 3) {
-		options += " split-keys=6 merge-keys=2 rest=10" // a corrupted key could become a split key
+		options += " split-keys=6" // a corrupted key could become a split key
 	}
 	s.stores = 3 + s.rng.IntN(3)
 	s.exec("cluster stores=%d log=%d%s", s.stores, 6+s.rng.IntN(20), options)

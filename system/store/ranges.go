@@ -64,18 +64,6 @@ func (idx *ranges) allOverlapping(id uint64, start, end []byte) []*metapb.Region
 // len returns the number of regions.
 func (idx *ranges) len() int { return len(idx.byRegion) }
 
-// neighbors returns the local regions adjacent to r on each side. Either may be nil.
-func (idx *ranges) neighbors(r *metapb.Region) (before, after *metapb.Region) {
-	before, after = idx.surrounding(r.GetStartKey(), r.GetEndKey())
-	if string(before.GetEndKey()) != string(r.GetStartKey()) {
-		before = nil
-	}
-	if string(after.GetStartKey()) != string(r.GetEndKey()) {
-		after = nil
-	}
-	return before, after
-}
-
 // surrounding returns the nearest local regions before start and at or after end. Either may be
 // nil. Every region that overlaps [start, end) must lie within it.
 func (idx *ranges) surrounding(start, end []byte) (before, after *metapb.Region) {

@@ -23,20 +23,20 @@ func TestRanges(t *testing.T) {
 	require.Equal(t, uint64(1), table.findOverlapping(2, []byte("b"), []byte("m")).GetId())
 	require.Equal(t, uint64(3), table.findOverlapping(2, []byte("c"), nil).GetId())
 
-	before, after := table.neighbors(r(2, "c", "m"))
+	before, after := table.surrounding([]byte("c"), []byte("m"))
 	require.Equal(t, uint64(1), before.GetId())
 	require.Equal(t, uint64(3), after.GetId())
-	before, after = table.neighbors(r(1, "", "c"))
+	before, after = table.surrounding(nil, []byte("c"))
 	require.Nil(t, before)
 	require.Equal(t, uint64(2), after.GetId())
-	_, after = table.neighbors(r(3, "m", ""))
+	_, after = table.surrounding([]byte("m"), nil)
 	require.Nil(t, after)
 
 	table.drop(2)
 	table.set(r(3, "c", "")) // a region can extend into an unowned range
-	before, _ = table.neighbors(r(3, "c", ""))
+	before, _ = table.surrounding([]byte("c"), nil)
 	require.Equal(t, uint64(1), before.GetId())
 	table.drop(1)
-	before, _ = table.neighbors(r(3, "c", ""))
+	before, _ = table.surrounding([]byte("c"), nil)
 	require.Nil(t, before)
 }

@@ -30,9 +30,6 @@ const (
 	loadSamples = 256
 	// sideDivisor requires each side of a split key to have 1/sideDivisor of the sampled load.
 	sideDivisor = 4
-	// busyDivisor keeps the store from merging a region that has 1/busyDivisor of the load at which
-	// it would be split.
-	busyDivisor = 8
 )
 
 // loadSampler samples the keys of the requests to the store's hot region. The zero value samples
@@ -158,8 +155,7 @@ func (s *splits) endLoadWindow() {
 }
 
 // takeHotRegion returns a leader that was hot in the window that has just ended, or nil. It prefers
-// the region that is being sampled. It resets the load of all regions, and postpones the merges of
-// the busy ones.
+// the region that is being sampled. It resets the load of all regions.
 func (s *splits) takeHotRegion(sampled uint64) *peer {
 	window := time.Duration(s.cfg.LoadSplitTicks) * s.cfg.TickInterval
 	threshold := uint64(float64(s.cfg.LoadSplitRequests) * float64(s.cfg.LoadSplitBytes) * window.Seconds())
@@ -172,9 +168,6 @@ func (s *splits) takeHotRegion(sampled uint64) *peer {
 	for _, p := range s.activePeers {
 		weight := p.loadWeight
 		p.loadWeight = 0
-		if weight > threshold/busyDivisor {
-			p.size.mergeAfter = s.ticks + uint64(s.cfg.MergeRestTicks+s.cfg.LoadSplitTicks)
-		}
 		leads := !p.destroyed && p.isMember() && p.group.IsLeader()
 		isHot := weight >= max(threshold, total/100*s.cfg.LoadSplitPercent, 1)
 		if leads && isHot && (hot == nil || p.region.GetId() == sampled) {

@@ -34,12 +34,6 @@ func TestLoadSplit(t *testing.T) {
 			want:    []string{"", "k1"},
 		},
 		{
-			name:    "busy parts are not merged",
-			options: "merge-bytes=1000 rest=1",
-			request: func(i int) string { return fmt.Sprintf("get s1 k%d", i%10) },
-			want:    []string{"", "k5"},
-		},
-		{
 			name:    "a single hot key",
 			request: func(i int) string { return fmt.Sprintf("get s1 k%d", max(i%20-17, 0)) },
 			want:    []string{""},

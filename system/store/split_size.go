@@ -52,20 +52,11 @@ type sizeState struct {
 	splitRequested bool
 	// idsRequestedAt is the tick of the last request for split IDs. Only one split runs at a time.
 	idsRequestedAt uint64
-	// smallChecks counts the consecutive checks at which the region was small; see merge.go.
-	smallChecks int
-	// smallBytes is the region's size at the first of those checks.
-	smallBytes uint64
-	// mergeAfter is the earliest tick at which the region may be merged.
-	mergeAfter uint64
-	// mergeChecked is set if a small region has searched for a merge target since its last write.
-	mergeChecked bool
 }
 
 // recordOp adds an operation to the estimate. A range deletion invalidates the estimate until the
 // next scan.
 func (s *sizeState) recordOp(op *ordealpb.Op) {
-	s.mergeChecked = false
 	switch op.GetKind() {
 	case ordealpb.Op_DELETE_RANGE:
 		s.known = false
@@ -189,7 +180,8 @@ const uncertainDivisor = 4
 // deletedDivisor triggers a rescan once the deletions reach 1/deletedDivisor of the scanned keys.
 const deletedDivisor = 4
 
-// isScanDue reports whether a scan is needed to decide on a split or a merge.
+// isScanDue reports whether a scan is needed to decide on a split, or to correct the size that PD
+// bases its decisions on.
 func (s *sizeState) isScanDue(c *Config) bool {
 	if s.splitRequested {
 		return true
@@ -212,15 +204,7 @@ func (s *sizeState) isScanDue(c *Config) bool {
 	if c.MeasureSizes && (written > max(s.scannedBytes, rescanBytes) || manyDeleted) {
 		return true // the estimate may be off by half
 	}
-	if s.mayExceedLimit(c) {
-		return true
-	}
-	if !c.mergeEnabled() {
-		return false
-	}
-	// Deletions and overwrites may have left the region small enough to merge.
-	nearlySmall := c.RegionMergeBytes > 0 && s.scannedBytes <= 2*c.RegionMergeBytes
-	return manyDeleted || (nearlySmall && written > c.RegionMergeBytes)
+	return s.mayExceedLimit(c)
 }
 
 // keysPerRestTick makes a region rest for one tick per that many keys before mayHaveShrunk starts a scan. Most
@@ -230,7 +214,7 @@ const keysPerRestTick = 1000
 // mayHaveShrunk reports whether the deletions and short values since the last scan may have removed a quarter
 // of the data. A few suffice if most of the data is in a few pairs.
 func (s *sizeState) mayHaveShrunk(c *Config) bool {
-	matters := (c.MeasureSizes || c.mergeEnabled()) && len(s.cuts) == 0 && s.scannedBytes > rescanBytes
+	matters := c.MeasureSizes && len(s.cuts) == 0 && s.scannedBytes > rescanBytes
 	return matters && s.shrinks >= max(s.largest.count, 1)
 }
 
@@ -256,8 +240,7 @@ func (s *sizeState) onLimitsChanged(c *Config) {
 
 // hasPendingWork reports whether size-related work is pending even without further writes.
 func (s *sizeState) hasPendingWork(c *Config) bool {
-	return s.scan != nil || len(s.cuts) > 0 || s.isScanDue(c) || s.mayHaveShrunk(c) ||
-		(c.mergeEnabled() && s.isSmall(c) && !s.mergeChecked)
+	return s.scan != nil || len(s.cuts) > 0 || s.isScanDue(c) || s.mayHaveShrunk(c)
 }
 
 // reachesLimit reports whether n has reached bound. A bound of 0 means no limit.
@@ -268,24 +251,18 @@ func reachesLimit(n, bound uint64) bool { return bound > 0 && n >= bound }
 func (c *Config) splitEnabled() bool { return c.RegionSplitBytes > 0 || c.RegionSplitKeys > 0 }
 
 // sizeTrackingEnabled reports whether leaders measure the sizes of their regions.
-func (c *Config) sizeTrackingEnabled() bool {
-	return c.splitEnabled() || c.mergeEnabled() || c.MeasureSizes
-}
+func (c *Config) sizeTrackingEnabled() bool { return c.splitEnabled() || c.MeasureSizes }
 
-// checkSize updates a leader's size estimate and starts a split or merge if needed. A scan in
-// progress and a split that awaits its IDs continue on every tick.
+// checkSize updates a leader's size estimate and starts a split if needed. A scan in progress and
+// a split that awaits its IDs continue on every tick.
 func (s *splits) checkSize(p *peer, due bool) {
 	size := &p.size
 	isSuspect := s.ticks >= size.restUntil && size.mayHaveShrunk(&s.cfg)
 	if size.scan != nil || (due && (isSuspect || size.isScanDue(&s.cfg))) {
 		s.scanSize(p)
 	}
-	switch {
-	case size.scan != nil:
-	case len(size.cuts) > 0:
+	if size.scan == nil && len(size.cuts) > 0 {
 		s.splitBySize(p)
-	case due:
-		s.merges.maybeMerge(p)
 	}
 }
 
@@ -312,7 +289,7 @@ func (s *splits) splitBySize(p *peer) {
 	err := s.requestSplit(p, keys, s.cfg.RightDerive, nil)
 	if err.GetKeyNotInRegion() != nil {
 		// The range has changed since the scan, so the keys and the estimate are obsolete.
-		p.size = sizeState{mergeAfter: p.size.mergeAfter}
+		p.size = sizeState{}
 	}
 	// After any other error, the next tick retries.
 }

@@ -80,7 +80,7 @@ func ifSet[K comparable, T any](earlier *K, d generator[T]) generator[T] {
 // randomBurst enables bursts in seven of eight runs.
 func randomBurst(rng *rand.Rand, _ bool) bool { return rng.IntN(8) > 0 }
 
-// randomMerging returns merge settings that the regions of a churn run reach.
+// randomMerging returns merge settings that the regions of a short run reach.
 func randomMerging(rng *rand.Rand, _ pd.Merging) pd.Merging {
 	return pd.Merging{
 		RegionBytesMax: 1 << 10 << rng.IntN(3),

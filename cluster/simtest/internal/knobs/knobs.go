@@ -120,9 +120,9 @@ type Knobs struct {
 	shortPDTimeouts bool
 	// jointChanges enables the scheduler schedule.KindJointState.
 	jointChanges bool
-	// pdSplits moves the decisions to split and merge from the stores to PD.
+	// pdSplits moves the decision to split from the stores to PD.
 	pdSplits bool
-	// merging makes PD merge the regions that the stores split, as in production.
+	// merging configures PD's merges of small regions.
 	merging pd.Merging
 }
 
@@ -295,8 +295,6 @@ func (k *Knobs) limitForSize(cfg Params) {
 		s.HibernateTicks = max(s.HibernateTicks, 1)
 		// One store must be able to hold the waiting requests of all probers.
 		s.WaitingMax = max(s.WaitingMax, ProbersMax)
-		// The regions, which start empty, must not be merged.
-		s.RegionMergeBytes = 0
 	}
 }
 
@@ -319,12 +317,10 @@ func (k *Knobs) resolvePD(cfg Params) {
 	}
 	enable(schedule.KindJointState, k.jointChanges)
 	enable(schedule.KindSplit, k.pdSplits)
-	enable(schedule.KindMerge, k.pdSplits)
 
 	if k.pdSplits {
 		rules.SplitBytes = s.RegionSplitBytes
 		rules.SplitKeys = s.RegionSplitKeys
-		rules.MergeBytes = s.RegionMergeBytes
 		s.MeasureSizes = true
 		// A split in half scans the whole region.
 		s.SplitCheckBytesPerTick = max(s.SplitCheckBytesPerTick, 64<<10)
@@ -341,17 +337,12 @@ func (k *Knobs) resolvePD(cfg Params) {
 		*rules = schedule.Rules{} // such runs count moves, and every rule causes more of them
 	}
 	if k.pdSplits || cfg.Join > 0 {
-		// The stores neither split nor merge regions by themselves.
+		// The stores do not split regions by themselves.
 		s.RegionSplitBytes = 0
 		s.RegionSplitKeys = 0
-		s.RegionMergeBytes = 0
 	}
-	if s.RegionMergeBytes == 0 {
-		s.MergeRestTicks = store.DefaultConfig().MergeRestTicks
-	}
-	mergesOtherwise := k.pdSplits || s.RegionMergeBytes > 0
-	keepsRegions := cfg.Join > 0 || cfg.Regions > ManyRegions
-	if !mergesOtherwise && !keepsRegions {
+	// Other runs must keep their regions, which start empty.
+	if cfg.Join == 0 && cfg.Regions <= ManyRegions {
 		k.EnableMerging(k.merging)
 	}
 }

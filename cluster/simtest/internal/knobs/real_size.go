@@ -124,7 +124,7 @@ func (p Params) PrefersRealSize() bool {
 // keep their production values; TestRealSizeScalesAmountsOfData lists them with the reasons.
 func (k *Knobs) scaleDown() {
 	s := &k.Store
-	scale(&s.RegionSplitBytes, &s.RegionSplitKeys, &s.RegionMergeBytes, &s.RegionMergeKeys, &s.LoadSplitBytes)
+	scale(&s.RegionSplitBytes, &s.RegionSplitKeys, &s.LoadSplitBytes)
 	scale(&s.LogCompactBytes, &s.LogRetainBytes, &s.LogStoreBytesMax, &s.LogCacheBytes)
 	scale(&s.Append.MessageBytes, &s.Append.ApplyBytes, &s.Append.InflightBytes, &s.Append.UncommittedBytes)
 	scale(&s.ScanBytesMax, &s.ScanKeysPerTurn, &s.TxnInlineBytes, &s.OpsBytesPerEntryMax, &s.MergeBytesMax)
@@ -135,7 +135,7 @@ func (k *Knobs) scaleDown() {
 	p := &k.PD
 	scale(&p.Rules.SplitBytes, &p.Rules.SplitKeys, &p.Rules.MergeBytes, &p.Rules.MergeKeys, &p.Rules.HotBytes)
 	scale(&p.Merging.RegionBytesMax, &p.Merging.RegionKeysMax)
-	scale(&p.Stores.RegionSplitBytes, &p.Stores.RegionSplitKeys, &p.Stores.RegionMergeBytes, &p.Stores.RegionMergeKeys)
+	scale(&p.Stores.RegionSplitBytes, &p.Stores.RegionSplitKeys)
 
 	k.Traffic.PageBytes = s.ScanBytesMax
 }

@@ -113,10 +113,8 @@ func (k *Knobs) schedulingStreams(cfg Params) []knobStream {
 // mergeStreams returns the knobs that let PD decide on splits and merges.
 func (k *Knobs) mergeStreams(cfg Params) []knobStream {
 	s := &k.Store
-	mayMerge := cfg.AllowsProductionValues() && cfg.Workload == "churn"
 	return []knobStream{
-		// With this knob, PD decides when to split and merge regions, and the stores only measure
-		// the regions.
+		// With this knob, PD decides when to split regions, and the stores only measure them.
 		{id: 0x517e5, rows: []row{
 			{
 				name: "scheduling.splits",
@@ -124,13 +122,12 @@ func (k *Knobs) mergeStreams(cfg Params) []knobStream {
 				knob: newKnob(&k.pdSplits, ifSet(&s.RegionSplitBytes, oneOf(false, true))),
 			},
 		}},
-		// This knob applies only if neither the stores nor the previous knob merge regions.
 		{id: 0x3e26e, rows: []row{
 			{
 				name:  "sizes.pd-merging",
 				group: "sizes",
 				set:   "sizes",
-				knob:  newKnob(&k.merging, when(mayMerge, randomMerging)).withSimplest(pd.Merging{}),
+				knob:  newKnob(&k.merging, when(cfg.hasSmallRegions(), maybe(2, randomMerging))).withSimplest(pd.Merging{}),
 			},
 		}},
 	}

@@ -139,8 +139,8 @@ func (k *Knobs) peerSizeRows() []row {
 	}
 }
 
-// regionSizeRows returns the knobs with which stores measure, split, merge and scan regions. Only
-// some workloads get thresholds for splits and merges.
+// regionSizeRows returns the knobs with which stores measure, split and scan regions. Only some
+// workloads get thresholds for splits.
 func (k *Knobs) regionSizeRows(cfg Params) []row {
 	s := &k.Store
 	isSmall := cfg.hasSmallRegions()
@@ -159,19 +159,6 @@ func (k *Knobs) regionSizeRows(cfg Params) []row {
 			set:   "sizes",
 			knob:  newKnob(&s.RegionSplitKeys, when(isSmall, maybe(2, doubled[uint64](32, 3)))).withSimplest(0),
 		},
-		{
-			name:  "sizes.merge-bytes",
-			group: "sizes",
-			set:   "sizes",
-			knob:  newKnob(&s.RegionMergeBytes, when(isSmall, maybe(2, doubled[uint64](1<<10, 3)))),
-		},
-		// The pause after a split is short enough that the parts can merge again within the run.
-		{
-			name:  "sizes.merge-rest",
-			group: "sizes",
-			set:   "sizes",
-			knob:  newKnob(&s.MergeRestTicks, ifSet(&s.RegionMergeBytes, between(10, 69))),
-		},
 		// With the smallest limits, every pair is a page of its own, and scans wait for later
 		// turns.
 		{
@@ -180,8 +167,7 @@ func (k *Knobs) regionSizeRows(cfg Params) []row {
 			set:   "sizes",
 			knob:  newKnob(&s.ScanBytesMax, maybe(3, doubled(1, 9))),
 		},
-		// Stores then measure regions only if they or PD decide on splits and merges; see
-		// resolvePD.
+		// Stores then measure regions only if a split or a merge may depend on it; see resolvePD.
 		{
 			name:  "sizes.measure",
 			group: "sizes",
