@@ -11,9 +11,6 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-var checkTransfer = newCheck("leader transfer without its precondition",
-	"Only an established leader that is in contact with a quorum transfers leadership, and only to a voter.")
-
 var checkDestruction = newCheck("needed peer destroyed",
 	"A peer is destroyed only if it was removed, or if its region was merged and no local peer must still absorb it.")
 

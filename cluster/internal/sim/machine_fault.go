@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -129,16 +128,6 @@ func (mf *machineFaults) InjectDiskFault(n world.NodeID, d world.DiskFault) erro
 	mf.failedOps[n] += disk.ClearFaults()
 	disk.InjectFault(d)
 	return mf.sim.World.InjectDiskFault(n, d)
-}
-
-// SetTraits implements target.Described.
-func (c *Sim) SetTraits(t *target.Traits) {
-	t.StorageFaults = true
-	t.DelayPatterns = true
-	t.Disasters = true
-	t.LacksData = c.lacksData
-	t.KeysBetween = c.KeysBetween
-	t.WatchNodes = func(w *target.NodeWatcher) { c.watcher = w }
 }
 
 // DiskOperationsAffected implements target.Disks.

@@ -77,3 +77,13 @@ func stopCause(crash *world.Crash) target.StopCause {
 	}
 	return target.StopByItself
 }
+
+// SetTraits implements target.Described.
+func (c *Sim) SetTraits(t *target.Traits) {
+	t.StorageFaults = true
+	t.DelayPatterns = true
+	t.Disasters = true
+	t.LacksData = c.lacksData
+	t.KeysBetween = c.KeysBetween
+	t.WatchNodes = func(w *target.NodeWatcher) { c.watcher = w }
+}
