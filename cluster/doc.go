@@ -1,9 +1,9 @@
 // Package cluster assembles Ordeal's key-value store, and its subpackages run and test the result.
 //
-// A cluster has stores, each of which holds replicas of many Raft groups, one for each range of keys
-// or region (package system/store). Its placement driver, PD, tracks the regions and moves their
-// replicas (package pd). Those packages know nothing of the harness, and the harness knows nothing
-// of them. They meet here.
+// A cluster has stores, each of which holds replicas of many Raft groups, one for each range of
+// keys or region (package system/store). Its placement driver, PD, tracks the regions and moves
+// their replicas (package pd). Those packages know nothing of the harness, and the harness knows
+// nothing of them. They meet here.
 //
 // This package itself is small, and ships in every node. [Config] describes a cluster, [NewNode]
 // makes a store or a member of PD from it, and [SingleNode] runs such a node in a process.
@@ -21,7 +21,8 @@
 //
 //   - simtest is the test behind `ordeal run`. It describes a simulated cluster to the harness, and
 //     adds the checks and steps that only this store has. Start there to follow a run.
-//   - invariants checks the events of all nodes during a run, such as each election, split and merge.
+//   - invariants checks the events of all nodes during a run, such as each election, split and
+//     merge.
 //   - internal/sim puts the nodes into the simulator, and implements the faults of package nemesis.
 //   - internal/pdcheck checks each decision of PD, and internal/apiclient compares the responses to
 //     generated calls with a model.
@@ -30,9 +31,9 @@
 //
 // # Why
 //
-// A simulation proves something only about the code that it runs. Real and simulated nodes therefore
-// both come from [NewNode]. They differ in their clock, network and file system, and in the few
-// settings that docs/reference/simulation.md lists.
+// A simulation proves something only about the code that it runs. Real and simulated nodes
+// therefore both come from [NewNode]. They differ in their clock, network and file system, and in
+// the few settings that docs/reference/simulation.md lists.
 //
 // A broken rule of Raft often loses data only after two further faults, so a history seldom shows
 // it. Each node therefore publishes its decisions as events (package internal/event), and the

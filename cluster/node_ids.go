@@ -57,7 +57,8 @@ func nodesFrom(first world.NodeID, n int) []world.NodeID {
 	return ids
 }
 
-// NodeName returns the name of any node of a simulated run. isServer is set for a store or a member of PD.
+// NodeName returns the name of any node of a simulated run. isServer is set for a store or a member
+// of PD.
 func NodeName(id world.NodeID) (name string, isServer bool) {
 	switch {
 	case IsPD(id):

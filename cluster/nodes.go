@@ -16,10 +16,11 @@ type NodeSpec struct {
 	ID world.NodeID
 	// Disk holds the node's data.
 	Disk engine.Disk
-	// Config is called with the ID at each start, and returns the settings of that incarnation. It is
-	// usually the method [Config.ForNode].
+	// Config is called with the ID at each start, and returns the settings of that incarnation. It
+	// is usually the method [Config.ForNode].
 	Config func(world.NodeID) Config
-	// Opened, if not nil, is called once the disk is open, before the store or the member is created.
+	// Opened, if not nil, is called once the disk is open, before the store or the member is
+	// created.
 	Opened func(Incarnation)
 	// Started, if not nil, is called once it is created. It returns the incarnation's Actor, or a
 	// wrapper that observes it.
@@ -40,8 +41,8 @@ type Incarnation struct {
 	Actor world.Actor
 }
 
-// NewNode returns a node for a real or a simulated world. All clusters make their nodes with it, and
-// docs/reference/simulation.md lists how their arguments differ.
+// NewNode returns a node for a real or a simulated world. All clusters make their nodes with it,
+// and docs/reference/simulation.md lists how their arguments differ.
 func NewNode(spec NodeSpec) world.Node {
 	name, _ := NodeName(spec.ID)
 	return world.Node{ID: spec.ID, Name: name, Disk: spec.Disk, Actors: 1, Boot: spec.boot}
@@ -79,8 +80,8 @@ func (spec NodeSpec) boot(envs []world.Env) ([]world.Actor, error) {
 	return []world.Actor{inc.Config.stopIfIncompatible(spec.ID, actor)}, nil
 }
 
-// seedElections derives the node's election timeouts from seed. The Raft library would take them from
-// the system's randomness, which a simulation cannot replay.
+// seedElections derives the node's election timeouts from seed. The Raft library would take them
+// from the system's randomness, which a simulation cannot replay.
 func (c *Config) seedElections(seed uint64) {
 	ticks := uint64(c.Store.ElectionTicks)
 	c.Store.Jitter = func(peer, term uint64) int { return int(raftjitter.Hash(seed, peer, term) % ticks) }

@@ -27,13 +27,15 @@ type storedReplica struct {
 	applied uint64
 }
 
-// storedReplicas holds the replicas on a disk that are neither destroyed nor quarantined, by region.
+// storedReplicas holds the replicas on a disk that are neither destroyed nor quarantined, by
+// region.
 type storedReplicas map[uint64]*storedReplica
 
 func init() { register(watchBatches) }
 
-// watchBatches finds the torn states that load without an error, such as half of an entry's writes. They
-// show only in a comparison with the previous state. watchCrashStates covers the states that do not load.
+// watchBatches finds the torn states that load without an error, such as half of an entry's writes.
+// They show only in a comparison with the previous state. watchCrashStates covers the states that
+// do not load.
 func watchBatches(ob *Observer) {
 	disks := map[world.NodeID]storedReplicas{}
 	event.On(&ob.Configured, func(e event.Configured) { disks[e.Store] = storedReplicas{} })
@@ -112,8 +114,8 @@ func (disk storedReplicas) changeableBy(e event.BatchCommitted) (changeable []*s
 	return changeable
 }
 
-// findOverlap returns the replica with the lowest ID that has some of the keys and is not exempt, or
-// nil.
+// findOverlap returns the replica with the lowest ID that has some of the keys and is not exempt,
+// or nil.
 func (disk storedReplicas) findOverlap(keys event.KeyRange, exempt []*storedReplica) *storedReplica {
 	for _, id := range slices.Sorted(maps.Keys(disk)) {
 		r := disk[id]

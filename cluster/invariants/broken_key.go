@@ -10,8 +10,8 @@ var checkKeyIntact = newCheck("broken records of a key",
 
 func init() { register(watchBrokenKeys) }
 
-// watchBrokenKeys reports the broken keys that stores find. A store only rejects the requests for such a
-// key, which no history would show as an anomaly.
+// watchBrokenKeys reports the broken keys that stores find. A store only rejects the requests for
+// such a key, which no history would show as an anomaly.
 func watchBrokenKeys(ob *Observer) {
 	event.On(&ob.GarbageScanned, func(event.GarbageScanned) { ob.countCheck(checkKeyIntact) })
 	event.On(&ob.TxnRead, func(event.TxnRead) { ob.countCheck(checkKeyIntact) })

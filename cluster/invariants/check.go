@@ -2,8 +2,8 @@ package invariants
 
 import "ordeal/checker"
 
-// trackers lists the watch functions that maintain state for other invariants, or that must see it before it
-// changes. They receive each event in this order, and before all other invariants.
+// trackers lists the watch functions that maintain state for other invariants, or that must see it
+// before it changes. They receive each event in this order, and before all other invariants.
 var trackers = []func(*Observer){
 	watchLogs,
 	watchDurableLogs,
@@ -17,8 +17,8 @@ var trackers = []func(*Observer){
 // watchers lists the other watch functions, whose order does not matter.
 var watchers []func(*Observer)
 
-// register makes each new Observer call watch, which subscribes to events. It must be called from an init
-// function.
+// register makes each new Observer call watch, which subscribes to events. It must be called from
+// an init function.
 func register(watch func(*Observer)) { watchers = append(watchers, watch) }
 
 // check is an invariant together with its index in an Observer's counters.

@@ -83,7 +83,8 @@ type versionRecord struct {
 	isOutcome bool
 }
 
-// decodeVersion decodes the record of a version. A capital letter means that its key has the start timestamp.
+// decodeVersion decodes the record of a version. A capital letter means that its key has the start
+// timestamp.
 func decodeVersion(record, value string) versionRecord {
 	inKey, kind := ^timestampOf(record[len(record)-timestampBytes:]), rune(value[timestampBytes])
 	if unicode.IsUpper(kind) {

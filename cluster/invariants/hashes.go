@@ -18,7 +18,8 @@ var checkHashes = newCheck("replicas differ at one applied index",
 var checkMajority = newCheck("consistency check without a majority",
 	"A consistency check uses a majority of the voters to determine which data is correct.")
 
-// statesMax is the number of recent data hashes, and of recent states, that are remembered per region.
+// statesMax is the number of recent data hashes, and of recent states, that are remembered per
+// region.
 const statesMax = 256
 
 // ReplicaHash is the hash of a peer's data at an applied index.

@@ -10,13 +10,14 @@ import (
 const LongLogFactor = 8
 
 // compactElectionsMax is the number of election timeouts that a leader may take to compact a log
-// that exceeds this limit. The leader needs some slack because, for example, it cannot compact during
-// a leader transfer.
+// that exceeds this limit. The leader needs some slack because, for example, it cannot compact
+// during a leader transfer.
 const compactElectionsMax = 6
 
 func init() { register(watchLongLogs) }
 
-// watchLongLogs reports a leader's log that keeps growing beyond these limits without being compacted.
+// watchLongLogs reports a leader's log that keeps growing beyond these limits without being
+// compacted.
 func watchLongLogs(ob *Observer) {
 	// A compaction changes the truncated index, and so starts a new observation.
 	type log struct {

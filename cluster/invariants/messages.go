@@ -222,8 +222,8 @@ func (m *sentMessage) regionWithMajority(id uint64) *regionModel {
 }
 
 // requireMajority checks that a region's log is durable on a majority up to index. The initial
-// index is exempt: it stands for the split, bootstrap or recovery that has created the region, which
-// a store repeats if it has lost the result.
+// index is exempt: it stands for the split, bootstrap or recovery that has created the region,
+// which a store repeats if it has lost the result.
 func (m *sentMessage) requireMajority(region, index uint64) {
 	if index <= raft.InitialIndex {
 		return

@@ -82,9 +82,9 @@ func (m *sentMessage) checkRaft(region uint64, data []byte) {
 	}
 }
 
-// A message may leave with the same sync that makes later changes durable. It is then like a message
-// that the network has delayed. The checks therefore also accept a later term, and a peer that has
-// ended, which can never contradict its messages.
+// A message may leave with the same sync that makes later changes durable. It is then like a
+// message that the network has delayed. The checks therefore also accept a later term, and a peer
+// that has ended, which can never contradict its messages.
 
 // requireTerm checks that the term of the Raft message is durable on its sender.
 func (m *sentMessage) requireTerm() {

@@ -57,8 +57,8 @@ type group struct {
 	peers  []event.Peer
 }
 
-// Poll polls the current state of the cluster. large is true if the cluster has so many regions that
-// a full poll would dominate the run time. Poll then checks only the cheap invariants.
+// Poll polls the current state of the cluster. large is true if the cluster has so many regions
+// that a full poll would dominate the run time. Poll then checks only the cheap invariants.
 func (ob *Observer) Poll(large bool) {
 	ps := &ob.lastPoll
 	ps.View = ob.View

@@ -73,7 +73,8 @@ type lineage struct {
 type extent struct {
 	// peer is the highest ID of a peer that was initialized.
 	peer uint64
-	// removed is the highest ID of a peer that was removed. Adding that ID again does not revive it.
+	// removed is the highest ID of a peer that was removed. Adding that ID again does not revive
+	// it.
 	removed uint64
 	// last is the highest log index.
 	last uint64
@@ -136,8 +137,8 @@ type contact struct {
 	// streamNeeded is the sender's truncated index at the start of that stream. A peer whose log
 	// ends before it depends on the snapshot.
 	streamNeeded uint64
-	// abandoned is the last compaction that was allowed to drop entries which the peer needs, and the
-	// leader's term. It is reset when the peer acknowledges that index.
+	// abandoned is the last compaction that was allowed to drop entries which the peer needs, and
+	// the leader's term. It is reset when the peer acknowledges that index.
 	abandoned logPosition
 }
 

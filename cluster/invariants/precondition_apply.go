@@ -61,7 +61,8 @@ func (pc *preconditions) decode(p event.Payload, hash uint64) *command {
 	if len(pc.commands) >= commandsMax {
 		clear(pc.commands)
 	}
-	// The store, which is about to decode the same bytes, fails in the same way if they are invalid.
+	// The store, which is about to decode the same bytes, fails in the same way if they are
+	// invalid.
 	decoded := wire.MustDecode[ordealpb.Command](data)
 	c := &command{epoch: decoded.GetEpoch(), admin: decoded.GetAdmin()}
 	c.deletesRange = slices.ContainsFunc(decoded.GetOps(), func(op *ordealpb.Op) bool {

@@ -56,7 +56,8 @@ func (pc *preconditions) watchMessages() {
 	})
 	// A suspended store publishes no ticks, so the model no longer knows when its promises end.
 	event.On(&pc.Resumed, func(e event.Resumed) { pc.stores[e.Store].LeaseReads = false })
-	// The child of a split may replace an uninitialized peer with its ID, and has its own allowance.
+	// The child of a split may replace an uninitialized peer with its ID, and has its own
+	// allowance.
 	event.On(&pc.Split, func(e event.Split) {
 		s := pc.stores[e.Store]
 		if s == nil {

@@ -127,8 +127,8 @@ func (pc *preconditions) objectToHibernation(r *replica, leader bool) string {
 	return pc.objectToNewLeader(r)
 }
 
-// objectToSilentLeader objects if the follower r has been awake without a Raft message for more than
-// an election timeout. A request to hibernate may then be from a leader that has since failed.
+// objectToSilentLeader objects if the follower r has been awake without a Raft message for more
+// than an election timeout. A request to hibernate may then be from a leader that has since failed.
 func (r *replica) objectToSilentLeader() string {
 	silence := r.store.ticks - max(r.activeSince, r.lastMessage)
 	// The peer may not count a tick in the same turn as the message or the wake-up.

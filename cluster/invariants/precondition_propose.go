@@ -104,7 +104,8 @@ func (pc *preconditions) objectToCompaction(r *replica, index uint64) string {
 	for _, m := range r.region.GetPeers() {
 		last := pc.extentOf(r.region.GetId(), m).last
 		c := getOrCreate(r.contacts, m.GetId())
-		// A stream may outlast the term in which it was opened, but a leader knows only those of its term.
+		// A stream may outlast the term in which it was opened, but a leader knows only those of
+		// its term.
 		isStreaming := c.stream.term == pc.term(r)
 		abandoned := c.abandoned.term == pc.term(r) && (!isStreaming || c.abandoned.index > c.stream.index)
 		// A follower that is full may need a snapshot to learn of deletes.

@@ -9,8 +9,8 @@ import (
 var checkPrimaryDecides = newCheck("transaction decided at a secondary key",
 	"A check of a transaction's status decides the outcome only at the primary key that its prewrites name.")
 
-// decidesTxn reports whether a check of a transaction's status has rolled the transaction back, or has
-// returned the lock by which its caller decides an async commit.
+// decidesTxn reports whether a check of a transaction's status has rolled the transaction back, or
+// has returned the lock by which its caller decides an async commit.
 func decidesTxn(status *kvrpcpb.CheckTxnStatusResponse) bool {
 	return status.GetAction() == kvrpcpb.Action_TTLExpireRollback ||
 		status.GetAction() == kvrpcpb.Action_LockNotExistRollback ||
@@ -19,8 +19,8 @@ func decidesTxn(status *kvrpcpb.CheckTxnStatusResponse) bool {
 
 func init() { register(watchPrimaries) }
 
-// watchPrimaries checks where transactions are decided. A decision at another key than the primary is
-// wrong even if the primary happens to agree, in which case watchTransactions sees nothing.
+// watchPrimaries checks where transactions are decided. A decision at another key than the primary
+// is wrong even if the primary happens to agree, in which case watchTransactions sees nothing.
 func watchPrimaries(ob *Observer) {
 	var primaries boundedMap[string] // by start timestamp
 	event.On(&ob.TxnApplied, func(e event.TxnApplied) {

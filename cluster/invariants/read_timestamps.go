@@ -156,8 +156,8 @@ func (w *readWatcher) onWrote(e event.Wrote) {
 
 // onTxnApplied checks a commit timestamp that a leader has chosen. A leader keeps one maximum for
 // its whole region, so the timestamp must exceed the reads of all keys. That exposes a lost maximum
-// even if the transaction writes other keys. The exception are reads that the same leader has recorded
-// by key.
+// even if the transaction writes other keys. The exception are reads that the same leader has
+// recorded by key.
 func (w *readWatcher) onTxnApplied(e event.TxnApplied) {
 	req, _ := e.Request.(*kvrpcpb.PrewriteRequest)
 	requested := req.GetTryOnePc() || req.GetUseAsyncCommit()

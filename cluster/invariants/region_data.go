@@ -230,11 +230,11 @@ func (r *regionModel) checksumAt(index uint64) (sum uint64, known bool) {
 	return 0, false
 }
 
-// describeDifference names a key in which a copy of a region's data is wrong. got is the checksum of
-// the copy, and want the expected one.
+// describeDifference names a key in which a copy of a region's data is wrong. got is the checksum
+// of the copy, and want the expected one.
 //
-// Only the newest pairs are tracked. If the copy is older, later writes also make keys differ, and a
-// key is certainly wrong only if it accounts for the whole difference of the checksums.
+// Only the newest pairs are tracked. If the copy is older, later writes also make keys differ, and
+// a key is certainly wrong only if it accounts for the whole difference of the checksums.
 func (ob *Observer) describeDifference(e event.Data, got, want uint64) phrase.Text {
 	// The hash of an absent pair is 0.
 	found := map[string]uint64{}

@@ -134,9 +134,9 @@ func watchStaleViews(ob *Observer) {
 	})
 }
 
-// awaitsSnapshot reports whether a store has a current replica of a region that only a snapshot can bring
-// up to date. The store must keep the source of a merge until then, which may take long with a limited
-// rate. The checks of the healed cluster demand that the replica catches up.
+// awaitsSnapshot reports whether a store has a current replica of a region that only a snapshot can
+// bring up to date. The store must keep the source of a merge until then, which may take long with
+// a limited rate. The checks of the healed cluster demand that the replica catches up.
 func awaitsSnapshot(g group, store world.NodeID) bool {
 	leader, _ := g.leader()
 	return slices.ContainsFunc(g.peers, func(p event.Peer) bool {

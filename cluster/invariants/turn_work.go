@@ -14,8 +14,8 @@ const readsPerKeyMax = 32
 
 func init() { register(watchTurnWork) }
 
-// watchTurnWork checks the work of each turn's reads. Simulated computation takes no time, so clients would
-// never notice a long turn.
+// watchTurnWork checks the work of each turn's reads. Simulated computation takes no time, so
+// clients would never notice a long turn.
 func watchTurnWork(ob *Observer) {
 	reads := map[world.NodeID]int{} // of each store's current turn
 	event.On(&ob.Loaded, func(e event.Loaded) { delete(reads, e.Store) })

@@ -71,8 +71,8 @@ func (e violationEvent) asDetail() violationEvent {
 	return violationEvent{at: e.at, text: phrase.Detail("%s", e.text)}
 }
 
-// setEvents sets the events of v, and the objects that they mention. An event has happened on the first
-// node that it mentions. The last one may also refer to the only node of the others.
+// setEvents sets the events of v, and the objects that they mention. An event has happened on the
+// first node that it mentions. The last one may also refer to the only node of the others.
 func setEvents(v *checker.Violation, events ...violationEvent) {
 	v.Concerns = phrase.Join(xslices.Map(events, func(e violationEvent) phrase.Text { return e.text }), "").Objects()
 	plain := xslices.Map(events, func(e violationEvent) checker.Event {
@@ -85,7 +85,8 @@ func setEvents(v *checker.Violation, events ...violationEvent) {
 }
 
 // eventAt returns an event at the given time. A time of 0 means unknown. Pass keys, regions and
-// stores as [phrase.Key], [phrase.Region] and [phrase.Store], so that the report can show their context.
+// stores as [phrase.Key], [phrase.Region] and [phrase.Store], so that the report can show their
+// context.
 func eventAt(at world.Time, format string, args ...any) violationEvent {
 	return violationEvent{at: at, text: phrase.Format(format, args...)}
 }

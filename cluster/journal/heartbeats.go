@@ -11,8 +11,8 @@ import (
 	"ordeal/world"
 )
 
-// ListenToHeartbeats also logs every region heartbeat, and every command with which PD responds. That
-// suits only a short run with few regions. The name function is that of Listen.
+// ListenToHeartbeats also logs every region heartbeat, and every command with which PD responds.
+// That suits only a short run with few regions. The name function is that of Listen.
 func (j *Journal) ListenToHeartbeats(pds *pd.Events, name func(world.NodeID) string) {
 	event.On(&pds.RegionHandled, func(e pd.RegionHandled) {
 		hb := e.Heartbeat

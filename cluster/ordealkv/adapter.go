@@ -1,6 +1,6 @@
-// Package ordealkv describes Ordeal's own store as a system of processes. Its ordeal.yaml starts the
-// stores and PD, and lists and changes the regions. The package adds the client, and lets the current
-// executable stand in for a build.
+// Package ordealkv describes Ordeal's own store as a system of processes. Its ordeal.yaml starts
+// the stores and PD, and lists and changes the regions. The package adds the client, and lets the
+// current executable stand in for a build.
 package ordealkv
 
 import (

@@ -17,8 +17,8 @@ import (
 	"ordeal/workloads"
 )
 
-// Protocol is the client that applications import, which connects to the stores as TiKV's clients do.
-// Its address lists the client addresses of PD's members.
+// Protocol is the client that applications import, which connects to the stores as TiKV's clients
+// do. Its address lists the client addresses of PD's members.
 var Protocol = spec.NewProtocol("ordeal", newClient)
 
 // options holds the client's keys in the file.
@@ -29,12 +29,13 @@ type options struct {
 	Transactions bool `yaml:"transactions"`
 }
 
-// storeClient adapts a client.Client to the interfaces of package workloads. Its errors pass through
-// workloadkv.Classify.
+// storeClient adapts a client.Client to the interfaces of package workloads. Its errors pass
+// through workloadkv.Classify.
 type storeClient struct {
 	c       *client.Client
 	options options
-	// positions has one element for each response from which the result of the last call was assembled.
+	// positions has one element for each response from which the result of the last call was
+	// assembled.
 	positions []workloads.LogPosition
 }
 

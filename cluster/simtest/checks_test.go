@@ -95,7 +95,8 @@ func (r saboteur) rejectPuts(n int) {
 	})
 }
 
-// repeatMessages makes each store send its large messages three times. Protobuf concatenates the copies.
+// repeatMessages makes each store send its large messages three times. Protobuf concatenates the
+// copies.
 func (r saboteur) repeatMessages() {
 	r.World.SetMessageFilter(func(from, to world.Addr, payload []byte) []byte {
 		if r.isPD(from.Node) || r.isPD(to.Node) || len(payload) < 1<<10 {
@@ -228,7 +229,8 @@ func TestCheckOfLostResponses(t *testing.T) {
 	})
 }
 
-// forgeReads makes the reads of the checks, but not those of the workload, return value. Nil means absent.
+// forgeReads makes the reads of the checks, but not those of the workload, return value. Nil means
+// absent.
 func (r saboteur) forgeReads(value []byte) {
 	forge(r, func(resp *kvrpcpb.RawGetResponse, to world.NodeID) {
 		if to == cluster.ProbeNode {
@@ -297,8 +299,8 @@ func TestChecksOfTransactions(t *testing.T) {
 	})
 }
 
-// hideSlowDisks makes the delays of each disk negligible after the first one, so that its node acts as if
-// it did not notice a slow disk.
+// hideSlowDisks makes the delays of each disk negligible after the first one, so that its node acts
+// as if it did not notice a slow disk.
 func (r saboteur) hideSlowDisks() {
 	delayed := map[world.NodeID]uint64{}
 	r.every(10*time.Millisecond, func(world.Proc) {
@@ -311,7 +313,8 @@ func (r saboteur) hideSlowDisks() {
 	})
 }
 
-// slowDisks returns a scenario in which the disk of a store, or of one of several PD members, may stay slow.
+// slowDisks returns a scenario in which the disk of a store, or of one of several PD members, may
+// stay slow.
 func slowDisks(members int) scenario {
 	return scenario{plan: "then partial-healing seed(SEED) nemesis(disk)", tune: func(k *knobs.Knobs) { k.PDs = members }}
 }

@@ -14,8 +14,8 @@ import (
 	"ordeal/system/store"
 )
 
-// Extend implements harness.Extender. It lists everything that a run does, in order. That is also the
-// order in which procs start and subscribe to events, and so is part of the trace hash.
+// Extend implements harness.Extender. It lists everything that a run does, in order. That is also
+// the order in which procs start and subscribe to events, and so is part of the trace hash.
 func (sys system) Extend(handle *harness.Handle) harness.Extension {
 	r := sys.r
 	r.Handle = handle
@@ -54,8 +54,9 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 // quietParts returns the parts of the phase Quiet, with nil for each that this run lacks.
 //
 // To add a check, declare its property with state.NewCheck in package checks, write a method of a
-// component there from the primitives of state.Script, and add a row. It may read and write keys as a
-// client does, but injects no fault and requests no change of the cluster. Whatever does is a step.
+// component there from the primitives of state.Script, and add a row. It may read and write keys as
+// a client does, but injects no fault and requests no change of the cluster. Whatever does is a
+// step.
 func (r *run) quietParts() []harness.Part {
 	bounded := r.Config.Bounded()
 	fewRegions := r.Config.Regions <= knobs.ManyRegions
@@ -65,8 +66,8 @@ func (r *run) quietParts() []harness.Part {
 	// them.
 	stalls := r.Knobs.Store.BarriersMax < store.DefaultConfig().BarriersMax
 	oneCallPerOp := !r.Workload.Transactions && !stalls
-	// The check of idle disks waits for several periods of reclaiming, so it is slow unless those are
-	// short.
+	// The check of idle disks waits for several periods of reclaiming, so it is slow unless those
+	// are short.
 	reclaimsSoon := r.Knobs.Store.ReclaimTicks < store.DefaultConfig().ReclaimTicks
 	return []harness.Part{
 		// It follows all requests of the workload, whose scans would otherwise find its keys.
@@ -96,8 +97,8 @@ func (r *run) quietParts() []harness.Part {
 	}
 }
 
-// check returns a due check. f reports its violations to the run. It calls Skip if the cluster has no
-// suitable region or store, and CutShort if it cannot reach a result.
+// check returns a due check. f reports its violations to the run. It calls Skip if the cluster has
+// no suitable region or store, and CutShort if it cannot reach a result.
 func (r *run) check(name string, f func()) harness.Check {
 	return harness.Check{Name: name, Run: func() error { return r.Perform(f) }}
 }

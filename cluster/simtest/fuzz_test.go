@@ -46,8 +46,8 @@ func fuzzConfig(workload byte, seed uint16, faults []byte) Config {
 //
 // The options list no failpoints, so the crash-at faults are never generated.
 func FuzzSchedule(f *testing.F) {
-	// Add a seed input for each fault variant (a sample in short mode), alone and with a power loss.
-	// The inputs in testdata came from fuzzing.
+	// Add a seed input for each fault variant (a sample in short mode), alone and with a power
+	// loss. The inputs in testdata came from fuzzing.
 	for i := 0; i < len(nemesis.All().Variants()); i += testutil.Size(8, 1) {
 		variant := byte((i*256 + 128) / len(nemesis.All().Variants()))
 		f.Add(byte(i), uint16(i), []byte{90, 200, variant, 7, 1, 3, 2, 9, 60, 120, 70, 40, 5, 1, 2, 3})

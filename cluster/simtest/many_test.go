@@ -33,7 +33,8 @@ func TestThousandRegions(t *testing.T) {
 }
 
 // TestTenThousandRegions is like TestThousandRegions with ten times as many regions. It takes a few
-// minutes. It measures the memory of the whole process, so it runs alone, and with the default of GOGC.
+// minutes. It measures the memory of the whole process, so it runs alone, and with the default of
+// GOGC.
 func TestTenThousandRegions(t *testing.T) {
 	testutil.OnlyLong(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
@@ -84,8 +85,8 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 			require.Greater(t, rest.Hibernating*100, rest.Peers*checks.HibernatePercent, rest.When)
 		}
 	}
-	// The probe wrote to every region, so each leader must have woken up and then hibernated again. Only
-	// leaders report that state, whereas a sample counts all peers.
+	// The probe wrote to every region, so each leader must have woken up and then hibernated again.
+	// Only leaders report that state, whereas a sample counts all peers.
 	require.Greater(t, hibernations, r.Hibernation.Samples[0].Hibernating/cfg.Replicas+regions)
 }
 

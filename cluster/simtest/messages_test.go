@@ -12,8 +12,8 @@ import (
 	"ordeal/harness"
 )
 
-// TestSingleMessagesReplaceUnreliableNetwork checks that the store names its messages, and that lines with
-// those names repeat the run of an unreliable network exactly.
+// TestSingleMessagesReplaceUnreliableNetwork checks that the store names its messages, and that
+// lines with those names repeat the run of an unreliable network exactly.
 func TestSingleMessagesReplaceUnreliableNetwork(t *testing.T) {
 	t.Parallel()
 	run := func(plan string) *harness.Summary {

@@ -47,8 +47,9 @@ func (run taskStarter) Step(_ world.Time, _ []world.Event, out *world.Effects) {
 	out.Tasks = append(out.Tasks, world.Task{Run: run})
 }
 
-// TestPanicInCodeOfNode checks that a node is blamed for a panic in its code, whoever has called that.
-// TestHarnessPanicIsNotBlamedOnStore is the control: it has the same panic outside of any node.
+// TestPanicInCodeOfNode checks that a node is blamed for a panic in its code, whoever has called
+// that. TestHarnessPanicIsNotBlamedOnStore is the control: it has the same panic outside of any
+// node.
 func TestPanicInCodeOfNode(t *testing.T) {
 	const id = 77
 	var down *pd.Member

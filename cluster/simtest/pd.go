@@ -54,8 +54,8 @@ var _ interface {
 	harness.Stopper
 } = (*pdSystem)(nil)
 
-// SuitsPD reports whether a search with the given flags should include the workload pd without being
-// asked to. That requires a generated plan with one of its faults, and all checks.
+// SuitsPD reports whether a search with the given flags should include the workload pd without
+// being asked to. That requires a generated plan with one of its faults, and all checks.
 func SuitsPD(h harness.Config) bool {
 	selection, _ := nemesis.ParseSelection(h.Nemesis) // Decode reports the error
 	hasFaults := slices.ContainsFunc(steps.PDAlone, func(k steps.PDKind) bool {

@@ -72,7 +72,8 @@ func TestOutagesAvoidCorruptDisks(t *testing.T) {
 	require.Equal(t, 1, outages)
 }
 
-// TestPrimitivesReportProblems verifies that primitives notice a fault, its healing, and a violation.
+// TestPrimitivesReportProblems verifies that primitives notice a fault, its healing, and a
+// violation.
 func TestPrimitivesReportProblems(t *testing.T) {
 	r := shortRun(t, 3)
 	require.NoError(t, r.start())

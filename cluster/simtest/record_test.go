@@ -17,11 +17,13 @@ import (
 	"ordeal/world"
 )
 
-// observedShareMin is the least share of each kind of change that the clients of a search must observe.
+// observedShareMin is the least share of each kind of change that the clients of a search must
+// observe.
 const observedShareMin = 0.8
 
-// TestRecordOfWholeRunsIsTrue compares the record of default runs, with all of their steps and checks, with
-// the state of the world. Its long form also checks that the clients observe most changes of regions.
+// TestRecordOfWholeRunsIsTrue compares the record of default runs, with all of their steps and
+// checks, with the state of the world. Its long form also checks that the clients observe most
+// changes of regions.
 func TestRecordOfWholeRunsIsTrue(t *testing.T) {
 	testutil.OnlySlow(t)
 	t.Parallel()

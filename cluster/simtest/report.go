@@ -86,7 +86,8 @@ func (r *run) openLog(path string) (_ *journal.Journal, err error) {
 		return nil, err
 	}
 	j := journal.New(r.World.Now, r.log.Add)
-	// A fault that crashes nodes at failpoints or file operations records only its own start and end.
+	// A fault that crashes nodes at failpoints or file operations records only its own start and
+	// end.
 	r.World.OnCrash(func(id world.NodeID, crash *world.Crash) {
 		node, _ := cluster.NodeName(id)
 		j.NoteCrash(node, crash.Point)

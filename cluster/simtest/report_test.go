@@ -17,8 +17,8 @@ import (
 	"ordeal/world"
 )
 
-// TestUnavailableRegionIsNamed takes the majority of a region away once the clients have stopped, and does
-// not record that.
+// TestUnavailableRegionIsNamed takes the majority of a region away once the clients have stopped,
+// and does not record that.
 func TestUnavailableRegionIsNamed(t *testing.T) {
 	t.Parallel()
 	r := newRun(Config{
@@ -77,7 +77,8 @@ func TestInspectionRecordsMessagesAndKeepsTheTrace(t *testing.T) {
 	checkMessages(t, c.Out)
 }
 
-// checkMessages checks that the messages of the run in dir have their names, and that some were lost.
+// checkMessages checks that the messages of the run in dir have their names, and that some were
+// lost.
 func checkMessages(t *testing.T, dir string) {
 	messages, err := harness.ReadMessages(dir)
 	require.NoError(t, err)

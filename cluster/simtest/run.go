@@ -17,12 +17,12 @@ import (
 	"ordeal/world/sim"
 )
 
-// run is one simulated run. The harness drives it through type system, whose Extend method lists the
-// steps and checks of the components.
+// run is one simulated run. The harness drives it through type system, whose Extend method lists
+// the steps and checks of the components.
 //
-// A run has three layers. Package state holds what every part needs: the configuration, the cluster, the
-// violations, and the primitives of steps and checks. Package checks observes the cluster, and package
-// steps disturbs it.
+// A run has three layers. Package state holds what every part needs: the configuration, the
+// cluster, the violations, and the primitives of steps and checks. Package checks observes the
+// cluster, and package steps disturbs it.
 type run struct {
 	*steps.Set
 
@@ -60,8 +60,8 @@ func SettingGroups() []string { return knobs.Groups() }
 // Passes are the shrinking passes for the store's own options.
 var Passes = state.Passes
 
-// snapshotRefusalsMax is the number of consecutive snapshot attempts that may fail for a region. An idle
-// region makes one attempt per heartbeat.
+// snapshotRefusalsMax is the number of consecutive snapshot attempts that may fail for a region. An
+// idle region makes one attempt per heartbeat.
 const snapshotRefusalsMax = 12
 
 // start bootstraps the cluster, under the faults of the plan's start.
@@ -88,7 +88,8 @@ func (r *run) conditions() (all []string) {
 }
 
 // startPreemption lets time pass at readings of clocks until the faults end, if the knob is set. A
-// preempted node counts as healthy, so it loses too little time for an election. Faults stall it longer.
+// preempted node counts as healthy, so it loses too little time for an election. Faults stall it
+// longer.
 func (r *run) startPreemption() {
 	election := r.Knobs.Elections(1)
 	r.World.SetPreemption(sim.Preemption{

@@ -26,8 +26,8 @@ import (
 	"ordeal/world"
 )
 
-// A sabotage breaks the cluster, or what a check observes of it, without the knowledge of the run. Its
-// check must fail the run. The control, which is the same run without the sabotage, must pass.
+// A sabotage breaks the cluster, or what a check observes of it, without the knowledge of the run.
+// Its check must fail the run. The control, which is the same run without the sabotage, must pass.
 type sabotage struct {
 	// check is the name of the check.
 	check string
@@ -53,7 +53,8 @@ type scenario struct {
 	tune func(*knobs.Knobs)
 }
 
-// sabotageSeedsMax bounds the seeds that a sabotage tries. Some checks depend on a random choice of their step.
+// sabotageSeedsMax bounds the seeds that a sabotage tries. Some checks depend on a random choice of
+// their step.
 const sabotageSeedsMax = 30
 
 // runSabotages performs each sabotage in a run of its own.

@@ -118,8 +118,8 @@ func TestGivenPlanRepeatsTheRun(t *testing.T) {
 	require.Equal(t, generated.TraceHash, given.TraceHash)
 }
 
-// TestSplitMeansSplits checks that one family admits no other. Seed 2 has the settings of a real-size
-// run.
+// TestSplitMeansSplits checks that one family admits no other. Seed 2 has the settings of a
+// real-size run.
 func TestSplitMeansSplits(t *testing.T) {
 	t.Parallel()
 	for seed := range testutil.Size[uint64](2, 30) {
@@ -135,11 +135,12 @@ func TestSplitMeansSplits(t *testing.T) {
 	}
 }
 
-// TestRunsKeepToTheirFamily checks the record of a run with a single family, and the faults that the simulator
-// has traced.
+// TestRunsKeepToTheirFamily checks the record of a run with a single family, and the faults that
+// the simulator has traced.
 func TestRunsKeepToTheirFamily(t *testing.T) {
 	t.Parallel()
-	// These families must cause no other kinds of faults in the simulator. The others restart nodes, for example.
+	// These families must cause no other kinds of faults in the simulator. The others restart
+	// nodes, for example.
 	traced := map[string][]sim.Kind{
 		"conf-change":     nil,
 		"transfer-leader": nil,
@@ -195,8 +196,8 @@ func TestFaultsOfStepsAreRecorded(t *testing.T) {
 	}
 }
 
-// TestContentionPerformsOnlyTheListedActions also checks that the listed actions keep their times, and
-// that listing all of them changes nothing that the cluster can observe.
+// TestContentionPerformsOnlyTheListedActions also checks that the listed actions keep their times,
+// and that listing all of them changes nothing that the cluster can observe.
 func TestContentionPerformsOnlyTheListedActions(t *testing.T) {
 	t.Parallel()
 	numbered := func(only []int) []world.FaultRecord {
@@ -233,8 +234,8 @@ func TestDisasterWithoutCircumstances(t *testing.T) {
 	}
 }
 
-// TestClientsRunDuringStepsUnderLoad checks that each such step has successful operations in the history, and
-// that they observe its changes.
+// TestClientsRunDuringStepsUnderLoad checks that each such step has successful operations in the
+// history, and that they observe its changes.
 func TestClientsRunDuringStepsUnderLoad(t *testing.T) {
 	t.Parallel()
 	r := shortRunWith(t, 4, "then race seed(1)\n+0.1s transfer-leader region(0) to(0)\n"+
@@ -253,8 +254,8 @@ func TestClientsRunDuringStepsUnderLoad(t *testing.T) {
 	require.Greater(t, s.Changes[world.LeaderTransfer], s.Unobserved[world.LeaderTransfer])
 }
 
-// TestHistoryChecksLeaveNoCheckUnfinished has enough seeds for some to postpone the probe, whose second half
-// is muted.
+// TestHistoryChecksLeaveNoCheckUnfinished has enough seeds for some to postpone the probe, whose
+// second half is muted.
 func TestHistoryChecksLeaveNoCheckUnfinished(t *testing.T) {
 	t.Parallel()
 	for seed := range testutil.Size[uint64](6, 40) {

@@ -45,15 +45,15 @@ func Execute(h harness.Config) (*harness.Summary, error) {
 	return harness.Execute(h)
 }
 
-// prepare creates the cluster and the plan of the run, whose configuration is h, without running the
-// simulation.
+// prepare creates the cluster and the plan of the run, whose configuration is h, without running
+// the simulation.
 func (r *run) prepare(h harness.Config) (*harness.Prepared, error) {
 	h.System = system{r: r}
 	return harness.Prepare(h)
 }
 
-// system adapts a run to the interfaces of the harness. It is a separate type so that the run's methods
-// are not mistaken for capabilities of the system.
+// system adapts a run to the interfaces of the harness. It is a separate type so that the run's
+// methods are not mistaken for capabilities of the system.
 type system struct {
 	describer
 	r *run
@@ -71,8 +71,9 @@ var _ interface {
 // Isolation implements harness.Isolated.
 func (system) Isolation() txn.Level { return txn.StrongSnapshotIsolation }
 
-// txnDriftMax bounds the drift of clocks in a transactional run. It is about that of a poor real clock.
-// Locks expire by the clocks of PD, so the exaggerated drift of other runs would break the time limits.
+// txnDriftMax bounds the drift of clocks in a transactional run. It is about that of a poor real
+// clock. Locks expire by the clocks of PD, so the exaggerated drift of other runs would break the
+// time limits.
 const txnDriftMax = 0.001
 
 // scheduleRandStream is the random stream that generates a run's schedule of faults.

@@ -63,7 +63,8 @@ func TestUnhealedTraceIsPrefix(t *testing.T) {
 	require.NotEmpty(t, s.Faults)
 }
 
-// TestCutTraceIsPrefix checks the same for a run that is cut after the healing, in one of its checks.
+// TestCutTraceIsPrefix checks the same for a run that is cut after the healing, in one of its
+// checks.
 func TestCutTraceIsPrefix(t *testing.T) {
 	t.Parallel()
 	cfg := state.Config{

@@ -62,8 +62,8 @@ func (a *Admin) UserKey(boundary []byte) []byte {
 	return boundary
 }
 
-// KeysBetween implements target.Traits.KeysBetween. It describes failures, so it accepts a boundary that
-// a broken store has not encoded.
+// KeysBetween implements target.Traits.KeysBetween. It describes failures, so it accepts a boundary
+// that a broken store has not encoded.
 func (a *Admin) KeysBetween(start, end []byte) world.KeyRange {
 	decode := func(boundary []byte) string {
 		if !mvcc.IsEncodedKey(boundary) {

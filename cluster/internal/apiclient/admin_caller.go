@@ -32,11 +32,12 @@ const (
 )
 
 // AdminCaller sends generated admin requests to the regions of a key range, like administrators who
-// do not coordinate. The requests may be valid, invalid or stale, and are not retried. Several procs
-// may use a caller at once.
+// do not coordinate. The requests may be valid, invalid or stale, and are not retried. Several
+// procs may use a caller at once.
 //
 // The caller checks that stale requests are rejected. The invariants check the other preconditions.
-// A request may leave a region with one voter, so no disk may be damaged while the caller is in use.
+// A request may leave a region with one voter, so no disk may be damaged while the caller is in
+// use.
 type AdminCaller struct {
 	// Env connects the caller to its run.
 	Env Env
@@ -59,8 +60,8 @@ func (c *AdminCaller) Peers() []event.Peer {
 }
 
 // Next returns the call of a turn that runs in p. It goes to a leader, unless it is unusual, and
-// prefers the regions with the given IDs. There is no call if no region in the range has a leader, or if
-// the step does not allow the request that was chosen.
+// prefers the regions with the given IDs. There is no call if no region in the range has a leader,
+// or if the step does not allow the request that was chosen.
 func (c *AdminCaller) Next(p world.Proc, turn calls.Turn, preferred ...uint64) (calls.Call, error) {
 	peers := c.Peers()
 	leaders := xslices.Filter(peers, func(v event.Peer) bool { return v.Leader })
@@ -117,8 +118,8 @@ func (c *AdminCaller) StuckJoints() (ids []uint64) {
 	return ids
 }
 
-// MayEnterJoint reports whether a region that was asked to stay in a joint configuration has no leader.
-// Its next leader may commit such a change, even if the request has long timed out.
+// MayEnterJoint reports whether a region that was asked to stay in a joint configuration has no
+// leader. Its next leader may commit such a change, even if the request has long timed out.
 func (c *AdminCaller) MayEnterJoint() bool {
 	for _, r := range c.Env.Cluster.Regions() {
 		if r.Leader == 0 && slices.Contains(c.explicit, r.ID) {

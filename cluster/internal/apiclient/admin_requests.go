@@ -15,7 +15,8 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// AdminKind is a kind of admin request. It is named after the fault variant that makes such requests.
+// AdminKind is a kind of admin request. It is named after the fault variant that makes such
+// requests.
 type AdminKind string
 
 // The kinds of admin request.
@@ -135,7 +136,8 @@ func (g *adminGenerator) changeType() pdpb.ConfChangeType {
 }
 
 // changes usually returns a few independent changes, or none, which leaves a joint configuration.
-// Otherwise it returns the same change for all members, or for more new peers than a region may have.
+// Otherwise it returns the same change for all members, or for more new peers than a region may
+// have.
 func (g *adminGenerator) changes() (all []*ordealpb.ChangePeerRequest) {
 	var peers []*metapb.Peer
 	// Each case makes a random choice of its own.

@@ -118,8 +118,8 @@ type generation struct {
 }
 
 // New returns a client that runs in p, on cluster.ProbeNode. seed selects the fields that it never
-// sets, and the faults of its streams. The client requests at most splits region splits. UseKeys must
-// precede its first turn.
+// sets, and the faults of its streams. The client requests at most splits region splits. UseKeys
+// must precede its first turn.
 func New(p world.Proc, env Env, seed uint64, splits int) *Client {
 	c := &Client{
 		env:        env,
@@ -163,8 +163,8 @@ func (c *Client) UseKeys(base string) {
 	}
 }
 
-// DeleteKeys ends the current generation, if there is one, and makes one attempt to delete the keys of
-// all generations with its base.
+// DeleteKeys ends the current generation, if there is one, and makes one attempt to delete the keys
+// of all generations with its base.
 func (c *Client) DeleteKeys() {
 	if c.prefix != "" {
 		_, _, _ = c.keyValues().DeleteRange([]byte(c.base), []byte(c.prefix+"\xff"))
@@ -207,8 +207,8 @@ func (c *Client) Next(turn calls.Turn) (calls.Call, error) {
 	return c.storeCall()
 }
 
-// continueGeneration counts a turn, for which it first begins a new generation if necessary. library
-// specifies whether the turn's call uses package kvclient.
+// continueGeneration counts a turn, for which it first begins a new generation if necessary.
+// library specifies whether the turn's call uses package kvclient.
 func (c *Client) continueGeneration(library bool) {
 	resolvedByOthers := c.disturbed && !c.library
 	if c.prefix == "" || c.inaccurate || resolvedByOthers || c.turns == generationTurnsMax || c.library != library {
@@ -221,8 +221,8 @@ func (c *Client) continueGeneration(library bool) {
 	c.turns++
 }
 
-// advanceTime occasionally obtains a timestamp, and switches to another transaction. Unless it returns
-// an error, the generation has a transaction.
+// advanceTime occasionally obtains a timestamp, and switches to another transaction. Unless it
+// returns an error, the generation has a transaction.
 func (c *Client) advanceTime() error {
 	if len(c.timestamps) == 0 {
 		if err := c.addTimestamp(); err != nil {
@@ -245,8 +245,8 @@ func (c *Client) advanceTime() error {
 	return nil // the earlier timestamps suffice
 }
 
-// addTimestamp obtains a timestamp from PD. It returns calls.ErrNoCall if that fails, and a violation
-// if the timestamp contradicts the model.
+// addTimestamp obtains a timestamp from PD. It returns calls.ErrNoCall if that fails, and a
+// violation if the timestamp contradicts the model.
 func (c *Client) addTimestamp() error {
 	ts, err := c.cl.Timestamp()
 	if err != nil {
@@ -262,7 +262,8 @@ func (c *Client) addTimestamp() error {
 	return nil
 }
 
-// locate looks up the region of the focus key if necessary, and reports whether the region is known.
+// locate looks up the region of the focus key if necessary, and reports whether the region is
+// known.
 func (c *Client) locate() bool {
 	key := []byte(c.focus)
 	if c.env.Transactions {

@@ -6,6 +6,6 @@
 // A [Client] calls stores, and checks them against package apimodel. A [PDCaller] calls PD, and
 // checks it against a model in this package. An [AdminCaller] requests splits, merges, membership
 // changes and leader transfers. All of them are generators for package calls, run in procs of the
-// simulator, and tolerate any fault. [CheckRegistry] sends the requests that would damage a cluster to
-// a PD of its own.
+// simulator, and tolerate any fault. [CheckRegistry] sends the requests that would damage a cluster
+// to a PD of its own.
 package apiclient

@@ -105,7 +105,8 @@ func (c *Client) generate() {
 	if r, ok := best.(*kvrpcpb.PrewriteRequest); ok && bestEffect >= 0 && xrand.OneIn(c.rand, oversizeOdds) {
 		c.oversize(r)
 	}
-	// A hostile call usually has several defects, of which one would hide a missing check of another.
+	// A hostile call usually has several defects, of which one would hide a missing check of
+	// another.
 	r, hasMutations := best.(interface{ GetMutations() []*kvrpcpb.Mutation })
 	if hasMutations && bestEffect > 0 && xrand.OneIn(c.rand, wrongOpOdds) {
 		setWrongOp(xrand.Pick(c.rand, r.GetMutations()...))

@@ -54,8 +54,8 @@ type PDCaller struct {
 	undone int
 }
 
-// NewPDCaller returns a caller whose turns run in p, on cluster.ProbeNode. seed selects the fields that
-// it never sets. Some of its changes to PD may outlast the turns; see Undo.
+// NewPDCaller returns a caller whose turns run in p, on cluster.ProbeNode. seed selects the fields
+// that it never sets. Some of its changes to PD may outlast the turns; see Undo.
 func NewPDCaller(p world.Proc, env Env, seed uint64) *PDCaller {
 	c := &PDCaller{env: env, p: p, pdModel: pdModel{mergesConfigured: env.Merging}}
 	c.gen = apigen.New(apigen.Swarm(seed), c.pools()...)
@@ -92,9 +92,9 @@ func (c *PDCaller) Next(turn calls.Turn) (calls.Call, error) {
 	return call, nil
 }
 
-// readState reads what most requests need and the model lacks. After a request without a response it
-// reads the policy, since a change during an outage would weaken the model. It returns an error unless
-// a leader serves.
+// readState reads what most requests need and the model lacks. After a request without a response
+// it reads the policy, since a change during an outage would weaken the model. It returns an error
+// unless a leader serves.
 func (c *PDCaller) readState(from world.NodeID) error {
 	var reads []proto.Message
 	if !c.served || c.initial == nil {
@@ -117,8 +117,8 @@ func (c *PDCaller) readState(from world.NodeID) error {
 	return nil
 }
 
-// undoCall returns the call that reverts the changes since the last such call. It also sends a malformed
-// message, which any node must drop.
+// undoCall returns the call that reverts the changes since the last such call. It also sends a
+// malformed message, which any node must drop.
 func (c *PDCaller) undoCall(to world.NodeID) calls.Call {
 	receiver := xrand.Pick(c.rand, slices.Concat(c.env.Cluster.PDs(), c.env.Cluster.Stores())...)
 	malformed := append(wire.Marshal(c.candidate()), 0xff)
@@ -190,9 +190,10 @@ func (c *PDCaller) revert(p world.Proc, to world.NodeID, req *ordealpb.PDRequest
 	return nil
 }
 
-// Undo reverts all changes of the caller. Changes that were already undone are undone again, since a
-// delayed call may have overtaken its undo. Undo returns a *checker.Violation for a wrong response, and
-// another error if no leader responds to a request; the next call then resumes with that request.
+// Undo reverts all changes of the caller. Changes that were already undone are undone again, since
+// a delayed call may have overtaken its undo. Undo returns a *checker.Violation for a wrong
+// response, and another error if no leader responds to a request; the next call then resumes with
+// that request.
 func (c *PDCaller) Undo(p world.Proc) error {
 	for len(c.undo) > 0 {
 		to := c.env.Cluster.PDLeader()

@@ -29,7 +29,8 @@ type pdModel struct {
 	initial *ordealpb.PlacementPolicy
 	// policy is the policy in the latest response, without the nemesis's schedulers.
 	policy *ordealpb.PlacementPolicy
-	// settings holds the values that PD has acknowledged. It is nil until PD has stored its settings.
+	// settings holds the values that PD has acknowledged. It is nil until PD has stored its
+	// settings.
 	settings setting.Values
 	// points holds the safe points and barriers in the latest response.
 	points *pdpb.GCState
@@ -191,8 +192,8 @@ func (m *pdModel) checkPolicy(req *ordealpb.PolicyRequest, now *ordealpb.Placeme
 	return ""
 }
 
-// checkSettings checks that a response has the requested settings, and those that PD has acknowledged
-// before.
+// checkSettings checks that a response has the requested settings, and those that PD has
+// acknowledged before.
 func (m *pdModel) checkSettings(req *ordealpb.PolicyRequest, resp *ordealpb.PolicyResponse) string {
 	if resp.GetProvisional() {
 		return ""

@@ -188,7 +188,8 @@ func (c *PDCaller) candidate() *ordealpb.PDRequest {
 // It requires that the initial policy is known.
 func (c *PDCaller) generate(allows func(variant string) bool) *ordealpb.PDRequest {
 	req := c.candidate()
-	// Most requests need current stores and regions, so lookups replace those that must not be sent.
+	// Most requests need current stores and regions, so lookups replace those that must not be
+	// sent.
 	if variant := variantOf(req); c.classify(req) == forbidden || (variant != "" && !allows(variant)) {
 		lookup := xrand.Pick[proto.Message](c.rand, &pdpb.GetAllStoresRequest{}, &pdpb.ScanRegionsRequest{})
 		return wire.Wrap(&ordealpb.PDRequest{}, lookup)

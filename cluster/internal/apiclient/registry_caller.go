@@ -29,12 +29,13 @@ import (
 )
 
 const (
-	// registryCalls is the number of requests that CheckRegistry generates. One more turn follows them.
+	// registryCalls is the number of requests that CheckRegistry generates. One more turn follows
+	// them.
 	registryCalls = 180
 	// registryStores is the highest store ID in these requests.
 	registryStores = 5
-	// registryPause is the length of the client's pauses, and the silence after which a store counts
-	// as stopped. An attempt to remove failed stores outlasts one pause, but not two.
+	// registryPause is the length of the client's pauses, and the silence after which a store
+	// counts as stopped. An attempt to remove failed stores outlasts one pause, but not two.
 	registryPause = pd.RecoveryTimeout * 2 / 3
 	// registryCallTime bounds the total duration of the calls, which the model neglects.
 	registryCallTime = registryPause / 4

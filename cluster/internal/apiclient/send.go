@@ -172,8 +172,8 @@ func regionErrorOf(got proto.Message) *errorpb.Error {
 	return got.(interface{ GetRegionError() *errorpb.Error }).GetRegionError()
 }
 
-// refusalOf returns the error of calls.Call.Do for a store's response, or nil if the store has executed
-// the call. rejection is the error in the response's envelope.
+// refusalOf returns the error of calls.Call.Do for a store's response, or nil if the store has
+// executed the call. rejection is the error in the response's envelope.
 func refusalOf(got proto.Message, rejection string) error {
 	if regionErr := regionErrorOf(got); regionErr != nil {
 		return regionRefusal(regionErr)

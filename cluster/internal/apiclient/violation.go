@@ -22,8 +22,8 @@ type executedCall struct {
 	prediction *apimodel.Prediction
 }
 
-// violation returns the violation for a response to the current call that differs from the model. Its
-// events are the latest writes of the call's keys, and then the call with its context.
+// violation returns the violation for a response to the current call that differs from the model.
+// Its events are the latest writes of the call's keys, and then the call with its context.
 func (c *Client) violation(prediction *apimodel.Prediction, difference error) *checker.Violation {
 	var events []checker.Event
 	for _, e := range c.executed {

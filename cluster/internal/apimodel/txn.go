@@ -103,8 +103,8 @@ func (pr *Prediction) get(r *kv.GetRequest) *kv.GetResponse {
 	return &kv.GetResponse{Error: p.Error, Value: p.Value, CommitTs: p.CommitTs}
 }
 
-// deleteRange removes the committed and the prewritten values in a range. Locks and outcomes remain,
-// because they decide the fate of keys outside the range.
+// deleteRange removes the committed and the prewritten values in a range. Locks and outcomes
+// remain, because they decide the fate of keys outside the range.
 func (pr *Prediction) deleteRange(r *kv.DeleteRangeRequest) *kv.DeleteRangeResponse {
 	keys := pr.wholeRange(r.StartKey, r.EndKey)
 	if r.NotifyOnly {
@@ -187,7 +187,8 @@ func (k keyState) isPessimistic() bool { return k.lock.GetLockType() == kv.Op_Pe
 // isPrimary reports whether the key's lock names the key itself as its primary.
 func (k keyState) isPrimary() bool { return bytes.Equal(k.lock.GetPrimaryLock(), k.lock.GetKey()) }
 
-// refuses reports whether a commit timestamp is too low for the key's lock, whichever call brings it.
+// refuses reports whether a commit timestamp is too low for the key's lock, whichever call brings
+// it.
 func (k keyState) refuses(commit uint64) bool {
 	belowBound := k.isPrimary() && (commit < k.lock.MinCommitTs || commit <= k.lock.LockForUpdateTs)
 	return !k.isPessimistic() && (commit <= k.committedAt || belowBound)

@@ -119,7 +119,8 @@ func checkPrewrite(r *kv.PrewriteRequest, mutation int, k keyState) *kv.KeyError
 	violated := func(c *kv.PrewriteRequest_ForUpdateTSConstraint) bool {
 		return int(c.Index) == mutation && (!held || k.lock.LockForUpdateTs != c.ExpectedForUpdateTs)
 	}
-	// A forced lock may be newer than r.ForUpdateTs. Its commit must be certain to follow the key's last.
+	// A forced lock may be newer than r.ForUpdateTs. Its commit must be certain to follow the key's
+	// last.
 	covers := func(c *kv.PrewriteRequest_ForUpdateTSConstraint) bool { return c.ExpectedForUpdateTs >= k.committedAt }
 	followsCommit := slices.Equal(k.lock.GetKey(), r.PrimaryLock) || slices.ContainsFunc(r.ForUpdateTsConstraints, covers)
 

@@ -19,7 +19,8 @@ func (k keyState) hasExpired(now uint64) bool {
 func (pr *Prediction) checkTxnStatus(r *kv.CheckTxnStatusRequest) *kv.CheckTxnStatusResponse {
 	k := pr.key(r.PrimaryKey)
 	commit, finished := k.outcomes[r.LockTs]
-	// A caller that has met a prewritten lock knows the primary better than a pessimistic lock does.
+	// A caller that has met a prewritten lock knows the primary better than a pessimistic lock
+	// does.
 	stale := r.VerifyIsPrimary && !r.ResolvingPessimisticLock && k.isPessimistic() && !k.isPrimary()
 	held := k.isLockedBy(r.LockTs) && !stale
 	expired := k.hasExpired(r.CurrentTs)

@@ -1,5 +1,5 @@
-// Package names mentions the keys, regions and operators of the store in violations. A message has their
-// exact form, and a headline one that needs no knowledge of the code; see package phrase.
+// Package names mentions the keys, regions and operators of the store in violations. A message has
+// their exact form, and a headline one that needs no knowledge of the code; see package phrase.
 package names
 
 import (
@@ -32,7 +32,8 @@ func decode(key []byte) string {
 	return string(key)
 }
 
-// Describe returns a descriptor in words: region 7 (keys ["a", "m"), version 2, conf_ver 3, on s1, s2).
+// Describe returns a descriptor in words: region 7 (keys ["a", "m"), version 2, conf_ver 3, on s1,
+// s2).
 func Describe(r *metapb.Region) string {
 	if r == nil {
 		return region.Format(r)

@@ -62,8 +62,8 @@ type Env struct {
 
 // fault is a kind of fault of a mock.
 type fault struct {
-	// variant is the variant of package nemesis that has the same effect on a real node, or "" for a
-	// state that a node reaches without any fault.
+	// variant is the variant of package nemesis that has the same effect on a real node, or "" for
+	// a state that a node reaches without any fault.
 	variant string
 	// impairs is "" if variant is.
 	impairs world.ImpairmentKind
@@ -109,7 +109,8 @@ func newExercise(env Env) *exercise {
 // report records a wrong decision.
 func (e *exercise) report(v *checker.Violation) { e.violation = cmp.Or(e.violation, v) }
 
-// run starts the member, and calls play in each round until the first wrong decision, which it returns.
+// run starts the member, and calls play in each round until the first wrong decision, which it
+// returns.
 func (e *exercise) run(st *stepper, rounds int, play func() error) (err error) {
 	defer func() { err = cmp.Or(err, st.disk.Close()) }()
 	defer e.endFaults(func(activeFault) bool { return true })

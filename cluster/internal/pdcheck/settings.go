@@ -13,9 +13,9 @@ import (
 	"ordeal/pd"
 )
 
-// settingsHistory holds the settings that any leader has tried to store. Those of a deposed leader may or
-// may not be in the log, so its successor may have any of them. The model of PD's callers checks that it has
-// the acknowledged ones.
+// settingsHistory holds the settings that any leader has tried to store. Those of a deposed leader
+// may or may not be in the log, so its successor may have any of them. The model of PD's callers
+// checks that it has the acknowledged ones.
 type settingsHistory struct {
 	// stored holds each of the settings in its encoded form.
 	stored map[string]bool

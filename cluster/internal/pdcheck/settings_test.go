@@ -10,7 +10,8 @@ import (
 
 func TestSettings(t *testing.T) {
 	t.Parallel()
-	// changeAndElect lets a leader change its replicas to 5, and then elects one with the given number.
+	// changeAndElect lets a leader change its replicas to 5, and then elects one with the given
+	// number.
 	changeAndElect := func(requested string, replicas int) func(*fixture) {
 		return func(f *fixture) {
 			var h settingsHistory

@@ -13,15 +13,16 @@ import (
 	"ordeal/world/sim"
 )
 
-// stepper runs a single PD member outside of the simulator, so that a model knows the inputs of each
-// step. Its disk syncs at once.
+// stepper runs a single PD member outside of the simulator, so that a model knows the inputs of
+// each step. Its disk syncs at once.
 type stepper struct {
 	*exercise
 	cfg  pd.Config
 	disk *simdisk.Disk
 	// beforeStep receives the inputs of each step. It may be nil.
 	beforeStep func([]world.Event)
-	// afterStep receives the outputs of each step. Sends includes the messages that wait for a sync.
+	// afterStep receives the outputs of each step. Sends includes the messages that wait for a
+	// sync.
 	afterStep func(*world.Effects)
 	// pacer decides after which steps the member is audited.
 	pacer audit.Pacer
@@ -42,8 +43,8 @@ func newStepper(e *exercise, cfg pd.Config) *stepper {
 // restartVariant is the variant of a restart of the member.
 const restartVariant = "kill/pd"
 
-// auditWorkPerStep is the average audit.Report.Work per step. It is higher than in a cluster, because
-// one step handles a whole round.
+// auditWorkPerStep is the average audit.Report.Work per step. It is higher than in a cluster,
+// because one step handles a whole round.
 const auditWorkPerStep = 64
 
 // timer is a pending timer of the member.

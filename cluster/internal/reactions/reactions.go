@@ -67,7 +67,8 @@ var rules = map[Kind]rule{
 	Transfer:       {causes: []Kind{Request, Reshaping, Election, Rebalancing, Repair}},
 }
 
-// erraticImpairments take effect again and again while they last, so that the faults do not stay the same.
+// erraticImpairments take effect again and again while they last, so that the faults do not stay
+// the same.
 var erraticImpairments = []world.ImpairmentKind{world.LinksDegraded, world.NodeDisturbed}
 
 const (
@@ -110,7 +111,8 @@ func (r Reaction) subject() subject {
 type Limits struct {
 	// Replicas is the number of replicas of a region.
 	Replicas int
-	// Retry is the least mean interval at which a correct cluster repeats a reaction. It must be positive.
+	// Retry is the least mean interval at which a correct cluster repeats a reaction. It must be
+	// positive.
 	Retry time.Duration
 }
 

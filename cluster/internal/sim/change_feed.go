@@ -14,8 +14,9 @@ import (
 	"ordeal/world"
 )
 
-// changeFeed is the component of [Sim] that reports the changes of regions, whether a fault, PD or a store
-// has started them. Every replica publishes a change, and the first one makes it take effect.
+// changeFeed is the component of [Sim] that reports the changes of regions, whether a fault, PD or
+// a store has started them. Every replica publishes a change, and the first one makes it take
+// effect.
 type changeFeed struct {
 	sim *Sim
 	// regions is keyed by the ID of a region. It is used only for lookups.
@@ -152,7 +153,8 @@ func (cf *changeFeed) onTransferStarted(e event.LeaderTransferStarted) {
 	cf.report(target.Change{Kind: world.LeaderTransfer, Proposed: true, Nodes: []world.NodeID{e.Store}}, known.newest)
 }
 
-// onElected reports a transfer if its transferee has won the very next term, and otherwise an election.
+// onElected reports a transfer if its transferee has won the very next term, and otherwise an
+// election.
 func (cf *changeFeed) onElected(e event.Elected) {
 	known := cf.changesOf(e.Region)
 	c := target.Change{Kind: world.Election, Done: true, Nodes: []world.NodeID{known.leader, e.Store}}
@@ -167,8 +169,9 @@ func (cf *changeFeed) onElected(e event.Elected) {
 	cf.report(c, known.newest)
 }
 
-// onRegion records the descriptor that a store has applied or loaded. It reports a conf change if that has
-// new members or roles. A higher conf_ver alone does not suffice, because merges raise it too.
+// onRegion records the descriptor that a store has applied or loaded. It reports a conf change if
+// that has new members or roles. A higher conf_ver alone does not suffice, because merges raise it
+// too.
 func (cf *changeFeed) onRegion(store world.NodeID, r *metapb.Region) {
 	known := cf.changesOf(r.GetId())
 	old := known.newest

@@ -14,8 +14,8 @@ import (
 	worldsim "ordeal/world/sim"
 )
 
-// TestChangesTakeEffectOnce checks that only the first replica that publishes a change makes it take effect,
-// and that a transfer needs its transferee to win the next term.
+// TestChangesTakeEffectOnce checks that only the first replica that publishes a change makes it
+// take effect, and that a transfer needs its transferee to win the next term.
 func TestChangesTakeEffectOnce(t *testing.T) {
 	t.Parallel()
 	w := worldsim.New(worldsim.Config{})

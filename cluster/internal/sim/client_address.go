@@ -11,9 +11,10 @@ import (
 	"ordeal/world"
 )
 
-// The simulator routes messages by node ID. A real store also has a network address for clients, which
-// it advertises in a label, and which a client's transport learns whenever the client looks the store
-// up. addressCaller models that transport, so that a store's change of address matters to clients.
+// The simulator routes messages by node ID. A real store also has a network address for clients,
+// which it advertises in a label, and which a client's transport learns whenever the client looks
+// the store up. addressCaller models that transport, so that a store's change of address matters to
+// clients.
 
 // refusalTime is how long a call to an address that no store listens on takes to fail.
 const refusalTime = 500 * time.Microsecond
@@ -59,8 +60,8 @@ func (a *addressCaller) CallStore(to world.Addr, call wire.Call, timeout time.Du
 	return nil, fmt.Errorf("%w: store %d has moved to %s", world.ErrRefused, s.id, s.clientAddress())
 }
 
-// clientAddress returns the address on which the store's latest incarnation listens for clients. It is
-// "" until a fault moves the store.
+// clientAddress returns the address on which the store's latest incarnation listens for clients. It
+// is "" until a fault moves the store.
 func (s *simStore) clientAddress() string {
 	for _, l := range s.labels {
 		if l.Key == region.ClientsLabel {

@@ -34,7 +34,8 @@ type holdingCaller struct {
 	opStart world.Time
 	// positions holds the position of that operation's next call of each type.
 	positions map[protoreflect.FullName]position
-	// lastStoreCall is the latest call to a store, or nil. Its keys stand in for a call without any.
+	// lastStoreCall is the latest call to a store, or nil. Its keys stand in for a call without
+	// any.
 	lastStoreCall wire.Call
 }
 
@@ -106,8 +107,8 @@ func (hc *holdingCaller) step(to world.Addr, request proto.Message, match target
 // heldCall implements target.HeldCall. The client's proc runs block, and the fault's proc calls the
 // other methods. The two take turns:
 //
-//  1. The client parks before its request. If the fault releases it now, or clientHoldMax passes, it
-//     makes the call undisturbed, or returns the fault's error.
+//  1. The client parks before its request. If the fault releases it now, or clientHoldMax passes,
+//     it makes the call undisturbed, or returns the fault's error.
 //  2. Send wakes the client and parks the fault. The client sends the request, and wakes the fault.
 //  3. If there was a response, the client parks again, until Release or for clientHoldMax.
 //

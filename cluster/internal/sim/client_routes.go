@@ -20,8 +20,8 @@ type routedTxnKV struct {
 	*router
 }
 
-// router implements workloads.Routable for one client. It only puts descriptors into the client's cache that
-// some store has, and that the client could therefore have learned from that store.
+// router implements workloads.Routable for one client. It only puts descriptors into the client's
+// cache that some store has, and that the client could therefore have learned from that store.
 type router struct {
 	sim    *Sim
 	client *kvclient.Client

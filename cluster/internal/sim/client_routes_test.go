@@ -12,8 +12,8 @@ import (
 	worldsim "ordeal/world/sim"
 )
 
-// TestRouteDeterminesTheStore checks that nothing but its route selects the store of a read, so that a script
-// can repeat it.
+// TestRouteDeterminesTheStore checks that nothing but its route selects the store of a read, so
+// that a script can repeat it.
 func TestRouteDeterminesTheStore(t *testing.T) {
 	t.Parallel()
 	w := worldsim.New(worldsim.Config{Seed: 1, Net: worldsim.ReliableNet()})

@@ -18,9 +18,9 @@ import (
 )
 
 // A step of a client is the type of a request together with its position in the operation. For
-// example, "commit" is a transaction's first commit request, "commit-retry" follows one that failed,
-// and "commit-next" follows one that succeeded. Steps are observed at the transport, so a new kind of
-// call or operation needs no declaration.
+// example, "commit" is a transaction's first commit request, "commit-retry" follows one that
+// failed, and "commit-next" follows one that succeeded. Steps are observed at the transport, so a
+// new kind of call or operation needs no declaration.
 
 // position is the suffix of a step's name.
 type position string
@@ -140,8 +140,9 @@ func (cs *clientSteps) countPair(step, interruption string, n uint64) {
 // takeWaiter records a call of the running proc, and removes and returns the oldest waiter that it
 // matches, or nil. region is 0 for a call to PD.
 //
-// A call matches "any" or "multi-key" with a probability proportional to the time since the previous
-// call of its shape. Frequent shapes are thus interrupted no more often than infrequent ones.
+// A call matches "any" or "multi-key" with a probability proportional to the time since the
+// previous call of its shape. Frequent shapes are thus interrupted no more often than infrequent
+// ones.
 func (cs *clientSteps) takeWaiter(shape callShape, region uint64) *conditionWaiter {
 	p := cs.sim.World.Current()
 	gap := p.Now().Sub(cs.lastCall[shape])

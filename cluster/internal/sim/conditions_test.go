@@ -73,8 +73,8 @@ func TestConditionalFaultTimeout(t *testing.T) {
 	require.Equal(t, "waited 3.000s for quarantined, which did not occur", records[0].Skipped)
 }
 
-// TestConditionalFaultOutlastsAnother checks that a conditional fault is not ended by the heal of an
-// unconditional fault of the same kind.
+// TestConditionalFaultOutlastsAnother checks that a conditional fault is not ended by the heal of
+// an unconditional fault of the same kind.
 func TestConditionalFaultOutlastsAnother(t *testing.T) {
 	t.Parallel()
 	_, records := runSchedule(t,

@@ -10,14 +10,14 @@ import (
 )
 
 // A crash leaves a prefix of a node's commits, whatever its log and its tables have each kept: the
-// tables are never ahead of the log, and recovery replays the rest. The states that a crash can leave
-// are therefore those between two commits. Few crashes of a run fall on the interesting ones, so
-// these are loaded without a crash, with the code that a restart uses:
+// tables are never ahead of the log, and recovery replays the rest. The states that a crash can
+// leave are therefore those between two commits. Few crashes of a run fall on the interesting ones,
+// so these are loaded without a crash, with the code that a restart uses:
 //
 //   - each state between two commits of one turn,
 //   - each state after a commit that changes a descriptor, a tombstone or a record of the node, and
-//   - a sample of the states after a turn that has truncated a log, saved the watermarks or changed a
-//     record of PD.
+//   - a sample of the states after a turn that has truncated a log, saved the watermarks or changed
+//     a record of PD.
 //
 // A state is loaded just before the next commit replaces it. It then includes the ingestions and
 // excisions in between, which bypass the log.
@@ -30,8 +30,8 @@ type crashStates struct {
 	sim  *Sim
 	node world.NodeID
 	bus  *event.Bus
-	// load loads an inert copy of the node, or at least the part in the footprint. It returns nil and no
-	// error if the node need not start.
+	// load loads an inert copy of the node, or at least the part in the footprint. It returns nil
+	// and no error if the node need not start.
 	load func(engine.Footprint) (*restart.Twin, error)
 
 	// hasCommitted is set once the incarnation has made a commit.
@@ -43,8 +43,8 @@ type crashStates struct {
 	recordChanges int
 }
 
-// watchCrashStates starts to load the states of a node that is about to boot from eng, if the results
-// have a subscriber.
+// watchCrashStates starts to load the states of a node that is about to boot from eng, if the
+// results have a subscriber.
 func (c *Sim) watchCrashStates(
 	node world.NodeID, eng *engine.Engine, bus *event.Bus, load func(engine.Footprint) (*restart.Twin, error),
 ) {

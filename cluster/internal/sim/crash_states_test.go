@@ -15,8 +15,8 @@ import (
 	worldsim "ordeal/world/sim"
 )
 
-// TestTornStatesAreReported commits the first half of a change to a store's disk, and checks that the
-// next commit of the same turn reports the state in between.
+// TestTornStatesAreReported commits the first half of a change to a store's disk, and checks that
+// the next commit of the same turn reports the state in between.
 func TestTornStatesAreReported(t *testing.T) {
 	t.Parallel()
 	const id = store.FirstRegion

@@ -20,8 +20,8 @@ import (
 
 // A store can refuse an older copy of its disk only if it first hears from a witness: a node that
 // has seen a higher watermark. In any other order, correct code may lose writes. The incarnation on
-// a copy therefore runs outside the simulated network. It receives one packet that a witness has sent
-// to the store, and all other packets from and to it count as lost.
+// a copy therefore runs outside the simulated network. It receives one packet that a witness has
+// sent to the store, and all other packets from and to it count as lost.
 
 // diskCopy implements target.DiskCopy.
 type diskCopy struct {
@@ -112,8 +112,8 @@ func (c *diskCopy) Start(n world.NodeID) (refusal error) {
 	return refusal
 }
 
-// run boots store n on the copy, and delivers the packet if it is addressed to that store. It returns
-// the error with which the store stops.
+// run boots store n on the copy, and delivers the packet if it is addressed to that store. It
+// returns the error with which the store stops.
 func (c *diskCopy) run(n world.NodeID) (refusal error) {
 	defer func() {
 		panicked := recover()

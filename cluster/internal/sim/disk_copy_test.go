@@ -16,8 +16,8 @@ import (
 	worldsim "ordeal/world/sim"
 )
 
-// TestOlderCopyIsRefused checks that a node on an older copy of its disk stops at the first packet of
-// each kind of witness, although all nodes have lost power and PD's former leader stays down.
+// TestOlderCopyIsRefused checks that a node on an older copy of its disk stops at the first packet
+// of each kind of witness, although all nodes have lost power and PD's former leader stays down.
 func TestOlderCopyIsRefused(t *testing.T) {
 	t.Parallel()
 	w := worldsim.New(worldsim.Config{Seed: 1, Net: worldsim.DefaultNet()})
@@ -69,7 +69,8 @@ func TestOlderCopyIsRefused(t *testing.T) {
 	require.ErrorContains(t, err, "the disk belongs to a store")
 }
 
-// deliverOnCopy boots the receiver of a message on a disk, and returns the error with which it stops.
+// deliverOnCopy boots the receiver of a message on a disk, and returns the error with which it
+// stops.
 func deliverOnCopy(t *testing.T, cfg cluster.Config, disk *simdisk.Disk, e event.MessageDeparted) (err error) {
 	defer func() { require.NoError(t, disk.Close()) }()
 	defer wire.Recover(&err)

@@ -16,12 +16,12 @@ import (
 	"ordeal/world"
 )
 
-// crashRequestGap is the mean time between two crashes that are requested from the disks of all stores
-// together. The disks add crashes during their recoveries and their rare activities.
+// crashRequestGap is the mean time between two crashes that are requested from the disks of all
+// stores together. The disks add crashes during their recoveries and their rare activities.
 const crashRequestGap = 150 * time.Millisecond
 
-// fileCrashes is the component of [Sim] that crashes stores at the file operations of their disks, and
-// restarts them at once.
+// fileCrashes is the component of [Sim] that crashes stores at the file operations of their disks,
+// and restarts them at once.
 type fileCrashes struct {
 	sim *Sim
 	// loops holds the active faults, oldest first.
@@ -46,8 +46,8 @@ type crashLoop struct {
 	last    string
 }
 
-// StartTargetedCrashes implements target.TargetedCrashes. The event must be a file operation. Of several
-// faults on one disk, the newest applies.
+// StartTargetedCrashes implements target.TargetedCrashes. The event must be a file operation. Of
+// several faults on one disk, the newest applies.
 func (fc *fileCrashes) StartTargetedCrashes(
 	nodes []world.NodeID, on target.CrashEvent, powerLoss bool,
 ) (stop func() (crashes uint64, last string)) {
@@ -135,9 +135,9 @@ func (fc *fileCrashes) scheduleCrashRequest() {
 // FileCrashes returns the number of crashes so far, by activity, file operation and kind of file.
 func (fc *fileCrashes) FileCrashes() map[string]uint64 { return fc.hits }
 
-// restartAfterFileCrash restarts node n if it has crashed at a file operation. A store that does not
-// start stays down until a fault is healed, which reports the error if it persists. Unless a fault of the
-// disk explains the error, Sim.OnFailedRestart receives it at once.
+// restartAfterFileCrash restarts node n if it has crashed at a file operation. A store that does
+// not start stays down until a fault is healed, which reports the error if it persists. Unless a
+// fault of the disk explains the error, Sim.OnFailedRestart receives it at once.
 func (fc *fileCrashes) restartAfterFileCrash(n world.NodeID, point string) {
 	description, isFileCrash := strings.CutPrefix(point, simdisk.FileCrash)
 	if !isFileCrash {

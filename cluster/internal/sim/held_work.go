@@ -23,8 +23,8 @@ type applyHold struct {
 	waiting map[uint64]int
 }
 
-// HoldApply implements target.Internals. After the release, replicas apply their entries by their next
-// tick.
+// HoldApply implements target.Internals. After the release, replicas apply their entries by their
+// next tick.
 func (hw *heldWork) HoldApply(store world.NodeID, region uint64) (release func() (entries uint64)) {
 	h := &applyHold{store: store, region: region, waiting: map[uint64]int{}}
 	hw.applyHolds = append(hw.applyHolds, h)

@@ -23,8 +23,8 @@ import (
 	"ordeal/world"
 )
 
-// DescribeMessages returns the messages in a packet of a cluster, as harness.MessageDescriber specifies. The
-// roles of the nodes follow from their IDs, so they may have left the cluster.
+// DescribeMessages returns the messages in a packet of a cluster, as harness.MessageDescriber
+// specifies. The roles of the nodes follow from their IDs, so they may have left the cluster.
 func DescribeMessages(p world.Packet) []report.Message {
 	fromServer, toServer := cluster.IsServer(p.From), cluster.IsServer(p.To)
 	switch isReply := p.Kind == world.PacketReply; {
@@ -141,7 +141,8 @@ func describeKeys(call wire.Call) string {
 }
 
 const (
-	// messageTextMax bounds the text of a message, and fieldTextMax that of one of its byte strings.
+	// messageTextMax bounds the text of a message, and fieldTextMax that of one of its byte
+	// strings.
 	messageTextMax = 240
 	fieldTextMax   = 24
 	// elementsMax bounds the elements of a repeated field that are described.

@@ -14,9 +14,9 @@ import (
 	"ordeal/world"
 )
 
-// MessageType is the type of a message between stores, or between a store and PD. The type of a Raft
-// message has the library's name, such as "MsgApp". That of another message between peers has the
-// name of its field in ordealpb.ExtraMessage, such as "hibernate". See also [PDRequest] and
+// MessageType is the type of a message between stores, or between a store and PD. The type of a
+// Raft message has the library's name, such as "MsgApp". That of another message between peers has
+// the name of its field in ordealpb.ExtraMessage, such as "hibernate". See also [PDRequest] and
 // [PDResponse].
 type MessageType string
 
@@ -57,8 +57,8 @@ func typeOfPeerMessage(m *ordealpb.RaftMessage) MessageType {
 }
 
 // MessageTypesOf implements target.Internals. The names are those of [MessageType], with hyphens
-// instead of spaces. A call to a store is named after its field in ordealpb.Request, as in "put-request" and
-// "put-response".
+// instead of spaces. A call to a store is named after its field in ordealpb.Request, as in
+// "put-request" and "put-response".
 func (c *Sim) MessageTypesOf(p world.Packet) (names []string) {
 	add := func(t MessageType) {
 		// The name of an empty envelope begins with a space.
@@ -100,8 +100,8 @@ func addTypesOfPDRequest(req *ordealpb.PDRequest, add func(MessageType)) {
 	}
 }
 
-// callName returns the field of an envelope that holds its call. txn is the envelope within it, and may be
-// a nil pointer.
+// callName returns the field of an envelope that holds its call. txn is the envelope within it, and
+// may be a nil pointer.
 func callName(envelope, txn proto.Message) string {
 	if txn.ProtoReflect().IsValid() {
 		return wire.BodyName(txn)
@@ -109,8 +109,8 @@ func callName(envelope, txn proto.Message) string {
 	return wire.BodyName(envelope)
 }
 
-// decodeOrEmpty decodes a payload into m, and returns m. It is empty if the payload is malformed, as some
-// that checks send are.
+// decodeOrEmpty decodes a payload into m, and returns m. It is empty if the payload is malformed,
+// as some that checks send are.
 func decodeOrEmpty[M proto.Message](payload []byte, m M) M {
 	if wire.Unmarshal(payload, m) != nil {
 		proto.Reset(m)

@@ -10,12 +10,13 @@ import (
 	"ordeal/world"
 )
 
-// Operators start nodes with other flags than the cluster's first nodes had. In a run whose faults may
-// change configurations, every later node omits the flags for the settings of the cluster, as the commands
-// in the manual do, and the fault reconfigure omits them or gives them other values. None of that may have
-// any effect.
+// Operators start nodes with other flags than the cluster's first nodes had. In a run whose faults
+// may change configurations, every later node omits the flags for the settings of the cluster, as
+// the commands in the manual do, and the fault reconfigure omits them or gives them other values.
+// None of that may have any effect.
 
-// flagsChange is the name of the change that replaces a node's own values of the cluster's settings.
+// flagsChange is the name of the change that replaces a node's own values of the cluster's
+// settings.
 const flagsChange = "cluster-flags"
 
 // omitFlags makes node n start with the default values of the cluster's settings.
@@ -25,7 +26,8 @@ func (rc *reconfigurations) omitFlags(n world.NodeID) {
 	}
 }
 
-// otherFlags returns the change of node n's flags, if any, that the fault reconfigure makes for a pick.
+// otherFlags returns the change of node n's flags, if any, that the fault reconfigure makes for a
+// pick.
 func (rc *reconfigurations) otherFlags(n world.NodeID, pick uint64) []cluster.Change {
 	if !rc.mayChangeFlags() {
 		return nil
@@ -54,8 +56,8 @@ func lowestSettings() pd.Settings {
 	return lowest
 }
 
-// mayChangeFlags reports whether the run changes configurations, and the cluster has its first settings.
-// Before that, flags are meant to have an effect.
+// mayChangeFlags reports whether the run changes configurations, and the cluster has its first
+// settings. Before that, flags are meant to have an effect.
 func (rc *reconfigurations) mayChangeFlags() bool {
 	if rc.sim.cfg.Changes != nil && !rc.settingsStored {
 		stores := rc.sim.allStores()

@@ -14,8 +14,8 @@ import (
 	"ordeal/world"
 )
 
-// TestSettingsOutliveFlags upgrades nodes with different flags, changes a setting, and then starts all
-// nodes with other flags, also to rebuild PD.
+// TestSettingsOutliveFlags upgrades nodes with different flags, changes a setting, and then starts
+// all nodes with other flags, also to rebuild PD.
 func TestSettingsOutliveFlags(t *testing.T) {
 	t.Parallel()
 	c := newMixedCluster(t)

@@ -14,8 +14,8 @@ import (
 	"ordeal/world"
 )
 
-// TestOutcomeOutlivesItsKey checks that a committed transaction keeps its locked secondary key if the
-// versions of its primary key are removed.
+// TestOutcomeOutlivesItsKey checks that a committed transaction keeps its locked secondary key if
+// the versions of its primary key are removed.
 func TestOutcomeOutlivesItsKey(t *testing.T) {
 	t.Parallel()
 	for name, remove := range map[string]func(*scriptedTxn) error{

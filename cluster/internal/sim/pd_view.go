@@ -51,8 +51,8 @@ func (c *Sim) PDViewDiff() phrase.Text {
 	return c.storesDiff()
 }
 
-// storesDiff describes the first running store whose labels or settings differ in PD, or returns "". The
-// labels include its address. PD accepts no changes from a store that is lost or removed.
+// storesDiff describes the first running store whose labels or settings differ in PD, or returns
+// "". The labels include its address. PD accepts no changes from a store that is lost or removed.
 func (c *Sim) storesDiff() phrase.Text {
 	for _, inPD := range c.PD().Stores() {
 		s := c.store(world.NodeID(inPD.ID()))

@@ -9,8 +9,8 @@ import (
 	"ordeal/world"
 )
 
-// reconfigurations is the component of [Sim] that remembers how the configuration of each node differs
-// from the cluster's.
+// reconfigurations is the component of [Sim] that remembers how the configuration of each node
+// differs from the cluster's.
 type reconfigurations struct {
 	sim *Sim
 	// changes holds the latest change of each setting, by node.

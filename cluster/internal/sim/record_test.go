@@ -18,7 +18,8 @@ import (
 	worldsim "ordeal/world/sim"
 )
 
-// newBusyCluster returns a cluster of five stores and three members of PD, to which a client keeps writing.
+// newBusyCluster returns a cluster of five stores and three members of PD, to which a client keeps
+// writing.
 func newBusyCluster(t *testing.T, seed uint64) *Sim {
 	w := worldsim.New(worldsim.Config{Seed: seed})
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
@@ -90,7 +91,8 @@ func TestRecordMatchesTrueState(t *testing.T) {
 	}
 }
 
-// TestFalseRecordIsNoticed changes the world behind the back of the table, as a heal of everything did.
+// TestFalseRecordIsNoticed changes the world behind the back of the table, as a heal of everything
+// did.
 func TestFalseRecordIsNoticed(t *testing.T) {
 	t.Parallel()
 	s, err := nemesis.ParseSchedule(`+0.1s for 2s kill store(1)

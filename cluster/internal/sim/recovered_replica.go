@@ -40,8 +40,8 @@ func (s *simStore) eachReplica(
 }
 
 // inspectEvery is the number of calls of InspectData after which a store is inspected again, unless
-// one of its peers was reshaped, restored or destroyed meanwhile, or it has continued after a failed
-// file operation.
+// one of its peers was reshaped, restored or destroyed meanwhile, or it has continued after a
+// failed file operation.
 const inspectEvery = 10
 
 // InspectData publishes the replicas of each running store that has written to its disk and is due

@@ -32,12 +32,13 @@ type Sim struct {
 	base
 	// cfg describes the cluster. Its PDNodes follow PD's membership.
 	cfg cluster.Config
-	// UsedKeys, if not nil, bounds the keys of the workload. Faults prefer the regions that have any.
+	// UsedKeys, if not nil, bounds the keys of the workload. Faults prefer the regions that have
+	// any.
 	UsedKeys *world.KeyRange
 	// OnReadBack is workloadkv.TxnKV.OnReadBack for the clients of the workload.
 	OnReadBack func(key []byte, missed bool)
-	// OnOutdatedAddress, if not nil, is called whenever a client calls a store at a former address. calls
-	// counts such calls since that client last tried to look the store up.
+	// OnOutdatedAddress, if not nil, is called whenever a client calls a store at a former address.
+	// calls counts such calls since that client last tried to look the store up.
 	OnOutdatedAddress func(store world.NodeID, calls int)
 	// OnFailedRestart, if not nil, is called if a node with a sound disk does not start after a
 	// crash or an error at a file operation. crash describes that operation.
@@ -202,7 +203,8 @@ func (c *Sim) disk(id world.NodeID) *simdisk.Disk {
 	return c.pdDisk(id)
 }
 
-// DiskProbes returns the number of commits with which stores or PD members have only probed their disks.
+// DiskProbes returns the number of commits with which stores or PD members have only probed their
+// disks.
 func (c *Sim) DiskProbes(nodes []world.NodeID) (sum uint64) {
 	for _, n := range nodes {
 		sum += c.disk(n).Touches()

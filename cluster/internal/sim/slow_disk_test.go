@@ -26,8 +26,8 @@ var delayPatterns = map[string]world.DiskFault{
 	"heavy tail": {Slow: 600 * time.Millisecond, HeavyTail: true},
 }
 
-// diskTrial is a cluster of three stores and three members of PD under a light load. Five of its six
-// regions hibernate.
+// diskTrial is a cluster of three stores and three members of PD under a light load. Five of its
+// six regions hibernate.
 type diskTrial struct {
 	*Sim
 	t *testing.T
@@ -77,8 +77,8 @@ func (d *diskTrial) leadersOn(store world.NodeID) int {
 	return xslices.Count(d.Regions(), func(r target.Region) bool { return r.Leader == store })
 }
 
-// TestLeadersLeaveBadDisk checks that a store and PD's leader hand over, that no leader returns while the
-// disks stay bad, and that leaders return to the store afterward.
+// TestLeadersLeaveBadDisk checks that a store and PD's leader hand over, that no leader returns
+// while the disks stay bad, and that leaders return to the store afterward.
 func TestLeadersLeaveBadDisk(t *testing.T) {
 	t.Parallel()
 	for name, fault := range delayPatterns {
@@ -120,8 +120,8 @@ func TestLeadersStayOnEquallyBadDisks(t *testing.T) {
 	}
 }
 
-// TestProbesEndInIdleCluster checks that probes do not sustain themselves. A report to PD waits for a
-// pending probe with a barrier of its own, which must not count as a use of the disk.
+// TestProbesEndInIdleCluster checks that probes do not sustain themselves. A report to PD waits for
+// a pending probe with a barrier of its own, which must not count as a use of the disk.
 func TestProbesEndInIdleCluster(t *testing.T) {
 	t.Parallel()
 	d := newDiskTrial(t, func(cfg *cluster.Config) { cfg.Store.HibernateReportTicks = 50 })

@@ -26,8 +26,8 @@ func TestHibernationOnStalledStore(t *testing.T) {
 	c, err := New(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())
-	// With a single barrier, stores drop messages, so PD's first leader transfer may have to wait out
-	// a backoff.
+	// With a single barrier, stores drop messages, so PD's first leader transfer may have to wait
+	// out a backoff.
 	w.Run(w.Now().Add(30 * time.Second))
 	hibernating, all := c.CountHibernating()
 	require.Equal(t, all, hibernating)

@@ -153,8 +153,9 @@ func TestStalePrimary(t *testing.T) {
 	}
 }
 
-// TestLockThatCannotCommitIsRemoved lets a faulty client commit its primary key below the last commit of a
-// secondary key. That commit must survive, and the lock must not block garbage collection.
+// TestLockThatCannotCommitIsRemoved lets a faulty client commit its primary key below the last
+// commit of a secondary key. That commit must survive, and the lock must not block garbage
+// collection.
 func TestLockThatCannotCommitIsRemoved(t *testing.T) {
 	t.Parallel()
 	withTxnCluster(t, func(p world.Proc, c *kvclient.Client) {
@@ -202,8 +203,8 @@ func (r resolveRefuser) CallStore(to world.Addr, call wire.Call, timeout time.Du
 	return r.Caller.CallStore(to, call, timeout)
 }
 
-// TestUnresolvedLockHoldsSafePoint checks that garbage collection keeps the outcome of a transaction as
-// long as it fails to resolve one of its locks.
+// TestUnresolvedLockHoldsSafePoint checks that garbage collection keeps the outcome of a
+// transaction as long as it fails to resolve one of its locks.
 func TestUnresolvedLockHoldsSafePoint(t *testing.T) {
 	t.Parallel()
 	withTxnSim(t, func(p world.Proc, sim *Sim) {

@@ -37,8 +37,8 @@ type simStore struct {
 	store *store.Store
 	// engine is the engine of that incarnation.
 	engine *engine.Engine
-	// pds lists the members of PD with which the store starts: those at its creation, until it learns
-	// of others. A real store keeps this list in a file.
+	// pds lists the members of PD with which the store starts: those at its creation, until it
+	// learns of others. A real store keeps this list in a file.
 	pds []world.NodeID
 	// labels are the labels of that incarnation.
 	labels []store.Label

@@ -168,7 +168,8 @@ func (c *Sim) Disks() []*simdisk.Disk {
 // quiescent cluster, every region has a leader and all its replicas are in sync.
 func (c *Sim) QuiescenceBlocker() string { return c.ExplainQuiescence().String() }
 
-// ExplainQuiescence is like QuiescenceBlocker, and also mentions the regions and stores of the reason.
+// ExplainQuiescence is like QuiescenceBlocker, and also mentions the regions and stores of the
+// reason.
 func (c *Sim) ExplainQuiescence() phrase.Text {
 	return view.QuiescenceBlocker(c.storeViews(), c.cfg.Replicas)
 }

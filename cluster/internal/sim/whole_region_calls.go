@@ -15,8 +15,8 @@ import (
 // A call that removes locks covers its whole region with probability 1/wholeRegionEvery.
 const wholeRegionEvery = 4
 
-// wholeRegionCaller omits the keys from some of the calls that remove locks, as TiKV's client does for
-// large transactions and in garbage collection. Only package tikvrpc serves such calls.
+// wholeRegionCaller omits the keys from some of the calls that remove locks, as TiKV's client does
+// for large transactions and in garbage collection. Only package tikvrpc serves such calls.
 type wholeRegionCaller struct{ kvclient.Caller }
 
 // CallStore implements kvclient.Caller.

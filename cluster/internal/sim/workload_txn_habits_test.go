@@ -25,7 +25,8 @@ import (
 // featureRecorder records the features of the protocol that calls to stores use.
 type featureRecorder struct {
 	kvclient.Caller
-	// seen holds the names of messages, of fields that are set, of enum values and of some situations.
+	// seen holds the names of messages, of fields that are set, of enum values and of some
+	// situations.
 	seen map[string]bool
 	// lastLock is the latest request for pessimistic locks.
 	lastLock *kvrpcpb.PessimisticLockRequest
@@ -61,8 +62,8 @@ func (f *featureRecorder) recordFields(m protoreflect.Message) {
 	}
 }
 
-// TestTxnKVUsesWholeProtocol checks that a client of the workload sends the requests of TiKV's client, and
-// that it reads exactly the writes that it has reported as committed.
+// TestTxnKVUsesWholeProtocol checks that a client of the workload sends the requests of TiKV's
+// client, and that it reads exactly the writes that it has reported as committed.
 func TestTxnKVUsesWholeProtocol(t *testing.T) {
 	t.Parallel()
 	recorder := &featureRecorder{seen: map[string]bool{}}
@@ -103,8 +104,8 @@ func TestTxnKVUsesWholeProtocol(t *testing.T) {
 	}
 }
 
-// TestFailedLock checks that a transaction survives a failed call of Lock, whose cleanup is lost, but
-// commits only after another call has succeeded.
+// TestFailedLock checks that a transaction survives a failed call of Lock, whose cleanup is lost,
+// but commits only after another call has succeeded.
 func TestFailedLock(t *testing.T) {
 	t.Parallel()
 	withTxnCluster(t, func(_ world.Proc, c *kvclient.Client) {

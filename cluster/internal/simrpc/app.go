@@ -61,8 +61,8 @@ type App struct {
 	idle map[world.NodeID][]*worker
 	// timestamps holds the batcher for each PD member.
 	timestamps map[world.NodeID]*timestampBatcher
-	// inReply is set during the callback for a store's reply. A real store runs those callbacks one after
-	// another, so a preemption must not reorder them.
+	// inReply is set during the callback for a store's reply. A real store runs those callbacks one
+	// after another, so a preemption must not reorder them.
 	inReply bool
 }
 

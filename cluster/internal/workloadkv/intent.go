@@ -16,7 +16,8 @@ type Intent struct {
 // NoteWithheld notes that the test has kept a call of the current operation from being sent.
 func (in *Intent) NoteWithheld() { in.withheld = true }
 
-// explain ends an operation. It returns its error, which also wraps the intended cause if there is one.
+// explain ends an operation. It returns its error, which also wraps the intended cause if there is
+// one.
 func (in *Intent) explain(err error) error {
 	withheld := in.withheld
 	in.withheld = false

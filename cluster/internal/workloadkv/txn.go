@@ -21,8 +21,8 @@ import (
 // After a simulated crash, it continues as a new client.
 type TxnKV struct {
 	Intent
-	// OnReadBack, if not nil, makes the client read back some of its writes. It is called after each
-	// such read; missed is set if the read has returned the value that the write had replaced.
+	// OnReadBack, if not nil, makes the client read back some of its writes. It is called after
+	// each such read; missed is set if the read has returned the value that the write had replaced.
 	OnReadBack func(key []byte, missed bool)
 	// Fragile makes every transaction likely to leave locks behind, instead of only some.
 	Fragile bool
@@ -60,8 +60,8 @@ const (
 	sharedReleaseEvery = 4
 	// releaseTimeout bounds the time that a committed transaction spends on its remaining locks.
 	releaseTimeout = time.Second
-	// scanLimit is the limit of a read that uses a scan. If the range holds more keys, the requested
-	// keys are read individually.
+	// scanLimit is the limit of a read that uses a scan. If the range holds more keys, the
+	// requested keys are read individually.
 	scanLimit = 64
 )
 
@@ -108,8 +108,8 @@ func (k *TxnKV) Transact(
 	return seen, Classify(err)
 }
 
-// Write commits writes without reading their keys, and may overwrite concurrent writes. It may first
-// lock any of keys, which must not be empty. Its errors are those of kvclient.Txn.Commit.
+// Write commits writes without reading their keys, and may overwrite concurrent writes. It may
+// first lock any of keys, which must not be empty. Its errors are those of kvclient.Txn.Commit.
 func (k *TxnKV) Write(keys [][]byte, writes []*kvrpcpb.Mutation) error {
 	t, err := k.begin(k.deviates(2) /* blind */)
 	if err != nil {

@@ -13,11 +13,12 @@ import (
 	"ordeal/workloads"
 )
 
-// This file chooses how each transaction of a TxnKV uses the protocol. The choices cover the behavior
-// of TiKV's Go client, which docs/decisions/transactions.md lists. None of them weakens snapshot
-// isolation, so the checks of a history need not know them.
+// This file chooses how each transaction of a TxnKV uses the protocol. The choices cover the
+// behavior of TiKV's Go client, which docs/decisions/transactions.md lists. None of them weakens
+// snapshot isolation, so the checks of a history need not know them.
 
-// mishaps holds the odds of a transaction's accidents. Each has a probability of 1 in the given number.
+// mishaps holds the odds of a transaction's accidents. Each has a probability of 1 in the given
+// number.
 type mishaps struct {
 	// crashEvery applies before each call.
 	crashEvery int
@@ -25,8 +26,8 @@ type mishaps struct {
 	loseEvery int
 	// delayEvery applies to each cleanup that is not lost.
 	delayEvery int
-	// restartEvery applies to a transaction that has all its pessimistic locks. It releases them and
-	// locks other keys, as after a failed statement.
+	// restartEvery applies to a transaction that has all its pessimistic locks. It releases them
+	// and locks other keys, as after a failed statement.
 	restartEvery int
 }
 
@@ -34,7 +35,8 @@ type mishaps struct {
 var usualMishaps = mishaps{crashEvery: 200, loseEvery: 200, delayEvery: 200, restartEvery: 8}
 
 // fragileMishaps returns the odds for a transaction whose locks expire at once. Each is one of two
-// extremes. With moderate odds for all, few transactions would have several accidents and still commit.
+// extremes. With moderate odds for all, few transactions would have several accidents and still
+// commit.
 func fragileMishaps(r *rand.Rand) mishaps {
 	return mishaps{
 		crashEvery:   xrand.Pick(r, 6, usualMishaps.crashEvery),
@@ -45,8 +47,8 @@ func fragileMishaps(r *rand.Rand) mishaps {
 }
 
 const (
-	// One transaction in fragileEvery exercises recovery. Half of those also make some stores decline
-	// to choose a commit timestamp.
+	// One transaction in fragileEvery exercises recovery. Half of those also make some stores
+	// decline to choose a commit timestamp.
 	fragileEvery = 4
 	// A write transaction locks keys before reading them with probability 1/pessimisticEvery.
 	pessimisticEvery = 3
@@ -139,8 +141,9 @@ func (t *randomTxn) postpone(cleanup func()) bool {
 	return isLate
 }
 
-// lock acquires pessimistic locks on some of the keys. It may start over with other keys and another
-// primary, so that each cleanup that is lost or late leaves locks that name a former primary.
+// lock acquires pessimistic locks on some of the keys. It may start over with other keys and
+// another primary, so that each cleanup that is lost or late leaves locks that name a former
+// primary.
 func (t *randomTxn) lock(keys [][]byte) error {
 	rounds := xrand.Between(t.kv.rand, 2, lockRoundsMax)
 	for round := 1; ; round++ {
@@ -193,7 +196,8 @@ func (t *randomTxn) abandon(err error) error {
 }
 
 // addConditions makes the commit of writes depend on some of the values that the transaction has
-// seen at keys. It may modify the writes, and returns them with further mutations that write nothing.
+// seen at keys. It may modify the writes, and returns them with further mutations that write
+// nothing.
 func (k *TxnKV) addConditions(writes []*kvrpcpb.Mutation, keys []string, seen []workloads.Value) []*kvrpcpb.Mutation {
 	for i, key := range keys {
 		m := xslices.Find(writes, func(m *kvrpcpb.Mutation) bool { return string(m.GetKey()) == key })

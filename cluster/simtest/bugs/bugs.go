@@ -1,5 +1,5 @@
-// Package bugs lists the planted bugs of the store. Each is a text file in this directory, which package
-// failpoint compiles in on request.
+// Package bugs lists the planted bugs of the store. Each is a text file in this directory, which
+// package failpoint compiles in on request.
 package bugs
 
 import (
@@ -24,11 +24,11 @@ type Bug struct {
 	Workload string
 	// Nemesis is the corresponding value of -nemesis.
 	Nemesis string
-	// Checks names the checks that find the bug in runs with those flags. At least one of them fails.
-	// A bug has exactly one of Checks, Test and Missed.
+	// Checks names the checks that find the bug in runs with those flags. At least one of them
+	// fails. A bug has exactly one of Checks, Test and Missed.
 	Checks []string
-	// Test names a test that finds a bug which runs seldom or never find: a directory and a function,
-	// as in "system/store TestScripts". It may select a subtest.
+	// Test names a test that finds a bug which runs seldom or never find: a directory and a
+	// function, as in "system/store TestScripts". It may select a subtest.
 	Test string
 	// Missed explains why neither runs nor tests reliably find the bug.
 	Missed string

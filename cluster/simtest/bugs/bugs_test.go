@@ -19,8 +19,8 @@ import (
 
 var bugFlag = flag.String("bug", "", "name of the planted bug for TestNamedTestFindsBug")
 
-// TestEveryBugNamesItsFinder checks the form of these lines, and tools/bug-bench.sh their truth. A test of
-// internal/lint checks the names of the checks.
+// TestEveryBugNamesItsFinder checks the form of these lines, and tools/bug-bench.sh their truth. A
+// test of internal/lint checks the names of the checks.
 func TestEveryBugNamesItsFinder(t *testing.T) {
 	t.Parallel()
 	root, err := failpoint.ModuleRoot(".")
@@ -44,8 +44,8 @@ func TestEveryBugNamesItsFinder(t *testing.T) {
 	}
 }
 
-// enablerSource is a file that makes a package's tests enable the failpoints in the environment variable
-// ORDEAL_BUG_POINTS. Those of packages that the tests do not import are missing.
+// enablerSource is a file that makes a package's tests enable the failpoints in the environment
+// variable ORDEAL_BUG_POINTS. Those of packages that the tests do not import are missing.
 const enablerSource = `package %s_test
 
 import (
@@ -62,7 +62,8 @@ func init() {
 }
 `
 
-// plantInTests returns an overlay that compiles all bugs into the tests of a directory, and their failpoints.
+// plantInTests returns an overlay that compiles all bugs into the tests of a directory, and their
+// failpoints.
 func plantInTests(t *testing.T, root, dir string) (overlayFile string, points []string) {
 	cache := t.TempDir()
 	overlayFile, points, err := failpoint.Build(root, cache)
@@ -83,7 +84,8 @@ func plantInTests(t *testing.T, root, dir string) (overlayFile string, points []
 	return overlayFile, points
 }
 
-// TestNamedTestFindsBug checks that the test in a bug's file passes without the bug, and fails with it.
+// TestNamedTestFindsBug checks that the test in a bug's file passes without the bug, and fails with
+// it.
 func TestNamedTestFindsBug(t *testing.T) {
 	if *bugFlag == "" {
 		t.Skip("tools/bug-bench.sh runs this test with -bug")

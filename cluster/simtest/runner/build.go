@@ -90,7 +90,8 @@ func buildWithBugs(ctx context.Context, console *search.Console) (string, error)
 		if err != nil {
 			return err
 		}
-		// These packages are compiled again anyway, and the linker would discard their debug information.
+		// These packages are compiled again anyway, and the linker would discard their debug
+		// information.
 		flags := []string{"-overlay=" + overlay, "-gcflags=./cluster/...=-dwarf=false"}
 		for _, pattern := range storePackages {
 			flags = append(flags, "-gcflags="+pattern+"=-dwarf=false")
@@ -101,8 +102,8 @@ func buildWithBugs(ctx context.Context, console *search.Console) (string, error)
 	return o.Out, err
 }
 
-// newBasePool builds a worker from a revision of the source tree, without the planted bugs, and returns a
-// pool of such workers. Every error is a usage error.
+// newBasePool builds a worker from a revision of the source tree, without the planted bugs, and
+// returns a pool of such workers. Every error is a usage error.
 func newBasePool(ctx context.Context, console *search.Console, revision string) (harness.Executor, error) {
 	const flag = "-base"
 	current, err := findTree(flag)
@@ -143,7 +144,8 @@ func (t *tree) build(ctx context.Context, console *search.Console, feature strin
 	return worker, t.buildAs(ctx, console, worker, feature, append([]string{"-ldflags=-w"}, flags...)...)
 }
 
-// buildAs is like build, but writes the given file, and keeps the debug information unless a flag removes it.
+// buildAs is like build, but writes the given file, and keeps the debug information unless a flag
+// removes it.
 func (t *tree) buildAs(ctx context.Context, console *search.Console, worker, feature string, flags ...string) error {
 	// If several processes start at once, one builds the worker and the others find it up to date.
 	lock := flock.New(t.cache, flock.SetFlag(os.O_RDONLY)) // it is a directory

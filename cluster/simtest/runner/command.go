@@ -27,8 +27,8 @@ const Program = "ordeal run"
 const (
 	defaultSeeds   = 5
 	defaultClients = 8
-	// defaultDuration is the part of the workload that has a schedule. The clients then continue through the
-	// steps, which take much longer.
+	// defaultDuration is the part of the workload that has a schedule. The clients then continue
+	// through the steps, which take much longer.
 	defaultDuration = 4 * time.Second
 )
 
@@ -113,17 +113,17 @@ func startWorkers(ctx context.Context, d *cli.Command, bug string, cover bool) e
 	return err
 }
 
-// defaultWorkloads returns workloads.Defaults in the order of a search. It adds the workload pd, whose
-// runs are cheap. Transactions come early, because they alone reach a large part of the store, whereas
-// the raw workloads mostly find the same bugs.
+// defaultWorkloads returns workloads.Defaults in the order of a search. It adds the workload pd,
+// whose runs are cheap. Transactions come early, because they alone reach a large part of the
+// store, whereas the raw workloads mostly find the same bugs.
 func defaultWorkloads() []string {
 	const transactions = "txn"
 	raw := slices.DeleteFunc(workloads.Defaults(), func(name string) bool { return name == transactions })
 	return slices.Insert(raw, 1, workloads.PD, transactions)
 }
 
-// selectWorkloads expands -workload=all. It omits the workload pd if the other flags do not suit it,
-// unless the user has named it.
+// selectWorkloads expands -workload=all. It omits the workload pd if the other flags do not suit
+// it, unless the user has named it.
 func selectWorkloads(d *cli.Command) {
 	names := d.Workloads()
 	if d.Workload == "all" {
@@ -137,8 +137,8 @@ func selectWorkloads(d *cli.Command) {
 	d.Workload = strings.Join(names, ",")
 }
 
-// notePDFlags names the flags that have no effect because pd is the only workload. They are no error,
-// since the command that repeats a run has all flags of its search.
+// notePDFlags names the flags that have no effect because pd is the only workload. They are no
+// error, since the command that repeats a run has all flags of its search.
 func notePDFlags(d *cli.Command) {
 	var unused []string
 	for _, name := range []string{

@@ -16,8 +16,8 @@ import (
 // stepFunctions lists the functions in which the turns of the nodes begin, as locations of Delve.
 var stepFunctions = []string{"store.(*Store).Step", "pd.(*Member).Step"}
 
-// newDebugPool builds a worker for a debugger, and returns a pool of such workers. With bugs, the worker has
-// the planted bugs.
+// newDebugPool builds a worker for a debugger, and returns a pool of such workers. With bugs, the
+// worker has the planted bugs.
 func newDebugPool(ctx context.Context, console *search.Console, bugs bool) (harness.Executor, error) {
 	t, err := findTree("debugging")
 	if err != nil {
@@ -26,8 +26,8 @@ func newDebugPool(ctx context.Context, console *search.Console, bugs bool) (harn
 	o := toolchain.Options{Dir: t.root, Package: workerPackage, Env: ownModule}
 	o.Out = filepath.Join(t.cache, workerName+"-debug")
 	flags := []string{"-ldflags=-compressdwarf=false"}
-	// A debugger must see all lines and variables of these packages. The machine code does not affect a
-	// trace. The others stay optimized, because they take most of a run's time.
+	// A debugger must see all lines and variables of these packages. The machine code does not
+	// affect a trace. The others stay optimized, because they take most of a run's time.
 	for _, pattern := range storePackages {
 		flags = append(flags, "-gcflags="+pattern+"=-N -l")
 	}

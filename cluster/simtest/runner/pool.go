@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// defaultWorkerLifetime bounds the growth of a worker, which keeps the memory of its largest run.
+	// defaultWorkerLifetime bounds the growth of a worker, which keeps the memory of its largest
+	// run.
 	defaultWorkerLifetime = time.Minute
 	// defaultStallTimeout is how long a worker may report no progress before it counts as stuck.
 	// Checking a long history can take a while.
@@ -71,9 +72,9 @@ func (p *Pool) Close() error {
 	return nil
 }
 
-// Run implements harness.Executor. It waits until a worker is idle. If the store crashes the worker,
-// the verdict is FAIL, and the worker's output is written to harness.CrashFile. If the worker dies for
-// another reason or hangs, the error includes that output.
+// Run implements harness.Executor. It waits until a worker is idle. If the store crashes the
+// worker, the verdict is FAIL, and the worker's output is written to harness.CrashFile. If the
+// worker dies for another reason or hangs, the error includes that output.
 func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, err error) {
 	var w *process
 	select {

@@ -30,7 +30,8 @@ type crashError struct {
 	reason string
 	// stderr is the worker's output during the job.
 	stderr string
-	// processorS is the processor time in seconds that the worker has used, apart from earlier runs.
+	// processorS is the processor time in seconds that the worker has used, apart from earlier
+	// runs.
 	processorS float64
 }
 
@@ -148,8 +149,8 @@ func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.D
 }
 
 // waitForCrash waits for a dead worker and returns an error that describes the cause. It is a
-// *crashError only if the worker's output blames the store. The user or the OOM killer may also have
-// killed the worker, or the harness may have crashed it.
+// *crashError only if the worker's output blames the store. The user or the OOM killer may also
+// have killed the worker, or the harness may have crashed it.
 func (p *process) waitForCrash(phase string) error {
 	p.stdin.Close()
 	_ = p.cmd.Wait() // ProcessState has the exit status
@@ -189,8 +190,8 @@ func (p *process) discardReports(timeout time.Duration) {
 	}
 }
 
-// internalError returns the error for a job whose end is no evidence against the store. The worker's
-// output follows the reason.
+// internalError returns the error for a job whose end is no evidence against the store. The
+// worker's output follows the reason.
 func (p *process) internalError(reason string) error {
 	return fmt.Errorf("%s\n%s", reason, p.stderr)
 }

@@ -17,15 +17,15 @@ import (
 	"ordeal/workloads"
 )
 
-// The searcher writes one job per line to a worker's standard input, and the worker writes one report
-// per line to its standard output. A worker has at most one job at a time:
+// The searcher writes one job per line to a worker's standard input, and the worker writes one
+// report per line to its standard output. A worker has at most one job at a time:
 //
 //	searcher: {"id":1,"config":{...}}
 //	worker: {"id":1,"progress":{...}}
 //	worker: {"id":1,"summary":{...}}
 //
-// The protocol has no version. A worker is usually the searcher's own binary or built from the source
-// tree on demand. One of another revision may reject a job, which never counts as a pass.
+// The protocol has no version. A worker is usually the searcher's own binary or built from the
+// source tree on demand. One of another revision may reject a job, which never counts as a pass.
 
 const (
 	// lineMax bounds the length of a worker's report. It fits a summary with the longest script.

@@ -133,8 +133,8 @@ func TestShrinkRemovesPrefix(t *testing.T) {
 	require.Less(t, tries, 300)
 }
 
-// TestShrinkUsesFailureTime checks that shrinking immediately ends the run shortly after its failure,
-// and removes all faults that had not begun in one attempt.
+// TestShrinkUsesFailureTime checks that shrinking immediately ends the run shortly after its
+// failure, and removes all faults that had not begun in one attempt.
 func TestShrinkUsesFailureTime(t *testing.T) {
 	t.Parallel()
 	from := failingSummary()

@@ -16,13 +16,14 @@ import (
 	"ordeal/world"
 )
 
-// The workload reads its keys so often that a reader resolves almost every abandoned lock. Where no client
-// reads, a writer or garbage collection meets such locks instead, and in any order. The invariants check
-// the outcomes of these transactions.
+// The workload reads its keys so often that a reader resolves almost every abandoned lock. Where no
+// client reads, a writer or garbage collection meets such locks instead, and in any order. The
+// invariants check the outcomes of these transactions.
 
 const (
-	// Each of unreadClients clients visits unreadGroups groups of unreadGroupKeys keys, and never returns
-	// to a group. A single client would spend most of a run waiting for an unavailable region.
+	// Each of unreadClients clients visits unreadGroups groups of unreadGroupKeys keys, and never
+	// returns to a group. A single client would spend most of a run waiting for an unavailable
+	// region.
 	unreadClients   = 4
 	unreadGroups    = 4
 	unreadGroupKeys = 6
@@ -32,8 +33,9 @@ const (
 	unreadDeletionOdds = 4
 )
 
-// AbandonLocks runs transactions that often leave locks behind, at most until the faults end. Each meets
-// the locks of its predecessors. The last locks in each group of keys remain for garbage collection.
+// AbandonLocks runs transactions that often leave locks behind, at most until the faults end. Each
+// meets the locks of its predecessors. The last locks in each group of keys remain for garbage
+// collection.
 func (tx *Transactions) AbandonLocks(step *harness.StepRun) {
 	step.Record(state.NewAction(state.NoVariant, 0, phrase.Format("leaves locks on keys that no client reads")))
 	for client := range unreadClients {
@@ -49,8 +51,8 @@ func (tx *Transactions) AbandonLocks(step *harness.StepRun) {
 	}
 }
 
-// writeUnread runs transactions that each write up to half of the keys, and may lock any of them. In
-// between, it deletes ranges that contain one of the keys.
+// writeUnread runs transactions that each write up to half of the keys, and may lock any of them.
+// In between, it deletes ranges that contain one of the keys.
 func (tx *Transactions) writeUnread(cl *kvclient.Client, kv *workloadkv.TxnKV, rng *rand.Rand, keys [][]byte) {
 	for left := xrand.Between(rng, 1, unreadTxnsMax); left > 0 && !tx.Handle.FaultsEnded(); left-- {
 		written := rng.Perm(len(keys))[:xrand.Between(rng, 1, len(keys)/2)]
@@ -65,7 +67,8 @@ func (tx *Transactions) writeUnread(cl *kvclient.Client, kv *workloadkv.TxnKV, r
 	}
 }
 
-// unreadKeys returns the keys of a group. They lie at two random places among those of the workload.
+// unreadKeys returns the keys of a group. They lie at two random places among those of the
+// workload.
 func unreadKeys(rng *rand.Rand, group int) (keys [][]byte) {
 	buckets := []int{rng.IntN(256), rng.IntN(256)}
 	for n := range unreadGroupKeys {

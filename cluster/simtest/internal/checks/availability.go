@@ -17,26 +17,27 @@ import (
 )
 
 const (
-	// FailoverElections bounds the time until a healthy majority serves, in election timeouts. It covers a
-	// handover, an election, and the transfers of the new leader.
+	// FailoverElections bounds the time until a healthy majority serves, in election timeouts. It
+	// covers a handover, an election, and the transfers of the new leader.
 	FailoverElections = 2 * invariants.LeaderlessMax
-	// clientDelayMax is what a client adds to that time. It may wait for several timeouts of its calls, and
-	// for the locks of a transaction to expire.
+	// clientDelayMax is what a client adds to that time. It may wait for several timeouts of its
+	// calls, and for the locks of a transaction to expire.
 	clientDelayMax = 10 * time.Second
-	// While requests are repeated, the availability is judged roundsPerLimit times within its limit.
+	// While requests are repeated, the availability is judged roundsPerLimit times within its
+	// limit.
 	roundsPerLimit = 4
 	// demandRoundsMax bounds these rounds. It outlasts the recovery from any fault.
 	demandRoundsMax = 100
 )
 
-// Service states what the cluster promises its clients, and records the requests of checks as evidence.
-// Only the harness judges whether the cluster was available.
+// Service states what the cluster promises its clients, and records the requests of checks as
+// evidence. Only the harness judges whether the cluster was available.
 type Service struct {
 	state.Script
 	// demands has an element for each call of Demand so far.
 	demands []*demand
-	// snapshotTime is the longest SnapshotTime so far. The limit applies to the whole run, so it must not
-	// shrink with the data.
+	// snapshotTime is the longest SnapshotTime so far. The limit applies to the whole run, so it
+	// must not shrink with the data.
 	snapshotTime time.Duration
 }
 
@@ -64,8 +65,8 @@ func (s *Service) Availability() harness.Availability {
 	}
 }
 
-// limit returns the longest outage of a healthy quorum. One of its voters may need a snapshot first, and
-// some runs send only a few kB per second.
+// limit returns the longest outage of a healthy quorum. One of its voters may need a snapshot
+// first, and some runs send only a few kB per second.
 func (s *Service) limit() time.Duration {
 	k := &s.Knobs
 	s.snapshotTime = max(s.snapshotTime, s.SnapshotTime())
@@ -85,8 +86,8 @@ func isTolerated(f world.FaultRecord, _ world.Impairment) bool {
 	return f.StepName == harness.PartialHealingStep.Name && f.Action != SpreadAction
 }
 
-// Demand runs f in n procs, each with its index and a client. It waits until they have returned or the
-// harness has found an outage. lockTime is the time for which the locks of earlier clients may
+// Demand runs f in n procs, each with its index and a client. It waits until they have returned or
+// the harness has found an outage. lockTime is the time for which the locks of earlier clients may
 // block the requests.
 func (s *Service) Demand(name string, n int, lockTime time.Duration, f func(d *Demander, index int)) {
 	current := &demand{lockTime: lockTime}
@@ -115,8 +116,8 @@ type Demander struct {
 	demand   *demand
 }
 
-// Repeat calls send until it succeeds, returns a wrongResult, or Demand has returned. It records each
-// attempt as a request of the given kind and key, and returns the last error.
+// Repeat calls send until it succeeds, returns a wrongResult, or Demand has returned. It records
+// each attempt as a request of the given kind and key, and returns the last error.
 func (d *Demander) Repeat(kind checker.OpKind, key string, send func() error) error {
 	for ; ; d.Sleep(state.ProbePause) {
 		op := d.recorder.Begin(checker.Op{Kind: kind, Key: key, Start: key}, d.Now())
@@ -133,8 +134,8 @@ func (d *Demander) Repeat(kind checker.OpKind, key string, send func() error) er
 	}
 }
 
-// wrongResult is an incorrect result, which must not be retried. A retry could return the right result and
-// hide the violation.
+// wrongResult is an incorrect result, which must not be retried. A retry could return the right
+// result and hide the violation.
 type wrongResult struct{ text string }
 
 func (w *wrongResult) Error() string { return w.text }

@@ -99,8 +99,8 @@ func (cs *Clients) CoolRegion() {
 var checkAddresses = state.NewCheck("client keeps an outdated address",
 	"A client whose calls to a store keep failing asks PD for the store's address again.")
 
-// outdatedCallsMax is the number of calls that a client may send to a former address of a store without
-// trying to look the store up.
+// outdatedCallsMax is the number of calls that a client may send to a former address of a store
+// without trying to look the store up.
 const outdatedCallsMax = 16
 
 // CheckOutdatedCalls is called with the number of such calls, after each of them. Only the first

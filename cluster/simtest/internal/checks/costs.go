@@ -38,16 +38,16 @@ var (
 	})
 	// CostIdleDisk is the disk space at rest. Once writes stop, leaders compact their logs to
 	// LogIdleBytes, the tables are merged, and the WAL shrinks to twice its live entries plus
-	// engine.SimIdleBytes; see internal/engine/reclaim.go. The tables get the same factor, for their
-	// indexes, filters and footers.
+	// engine.SimIdleBytes; see internal/engine/reclaim.go. The tables get the same factor, for
+	// their indexes, filters and footers.
 	CostIdleDisk = declareCost(Cost{
 		Name:  "idle-disk",
 		unit:  "bytes in an idle store's files per byte of its data, idle Raft logs and 16 KiB",
 		Bound: 2,
 		title: "idle store does not free disk space",
 	})
-	// CostIdle is the disk commits at rest. Nothing is persisted periodically, so the quietest window
-	// has no commit.
+	// CostIdle is the disk commits at rest. Nothing is persisted periodically, so the quietest
+	// window has no commit.
 	CostIdle = declareCost(Cost{
 		Name:  "idle-commits",
 		unit:  "disk commits in ten idle ticks",
@@ -70,25 +70,26 @@ var (
 		Bound: 1,
 		title: "client sends unnecessary requests",
 	})
-	// CostTSO is PD's commits for timestamps. PD reserves timestamps for seconds, so the measurement
-	// spans at most one reservation. That is one commit to append it and one to apply it.
+	// CostTSO is PD's commits for timestamps. PD reserves timestamps for seconds, so the
+	// measurement spans at most one reservation. That is one commit to append it and one to apply
+	// it.
 	CostTSO = declareCost(Cost{
 		Name:  "tso-commits",
 		unit:  "disk commits by a PD member per 20 timestamps",
 		Bound: 2,
 		title: "PD persists its timestamp limit too often",
 	})
-	// CostPackets is the packets between stores. A turn sends a store at most one packet at once and
-	// one after the sync. In each tick, a store has a turn for the tick, and one for each of the
-	// other store's messages and syncs that it responds to.
+	// CostPackets is the packets between stores. A turn sends a store at most one packet at once
+	// and one after the sync. In each tick, a store has a turn for the tick, and one for each of
+	// the other store's messages and syncs that it responds to.
 	CostPackets = declareCost(Cost{
 		Name:  "packets",
 		unit:  "packets per tick from one store to another",
 		Bound: 2 * (1 + 4),
 		title: "stores exchange too many messages",
 	})
-	// CostPDCalls is the calls to PD. Heartbeats and queries are sent by timers, at most one per tick
-	// and peer.
+	// CostPDCalls is the calls to PD. Heartbeats and queries are sent by timers, at most one per
+	// tick and peer.
 	CostPDCalls = declareCost(Cost{
 		Name:  "pd-calls",
 		unit:  "messages per tick and peer from a store to PD",
@@ -97,8 +98,8 @@ var (
 	})
 )
 
-// declareCost declares a cost and the check of its bound. Like state.NewCheck, it must be called only
-// to initialize a package variable.
+// declareCost declares a cost and the check of its bound. Like state.NewCheck, it must be called
+// only to initialize a package variable.
 func declareCost(c Cost) *Cost {
 	text := fmt.Sprintf("There are at most %g %s.", c.Bound, c.unit)
 	c.Check = state.NewCheck(c.title, text)

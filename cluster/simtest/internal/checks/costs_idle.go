@@ -41,10 +41,10 @@ func (cm *CostMeter) MeasureIdle() {
 // MeasureIdleTraffic measures the traffic of a cluster without clients, and calls wait to let time
 // pass. situation describes the state of the cluster, as in "without clients".
 //
-// The quietest window counts. While that exceeds a bound and PD has operators, the measurement continues,
-// because PD may move a region long after the load has ended, and a snapshot is not idle traffic. If PD
-// never stops scheduling, the windows with operators count anyway. Windows in which a client is still
-// finishing its operation do not.
+// The quietest window counts. While that exceeds a bound and PD has operators, the measurement
+// continues, because PD may move a region long after the load has ended, and a snapshot is not idle
+// traffic. If PD never stops scheduling, the windows with operators count anyway. Windows in which
+// a client is still finishing its operation do not.
 func (cm *CostMeter) MeasureIdleTraffic(situation string, wait func(time.Duration)) {
 	meter := cm.meterTraffic()
 	isClient := func(n target.Node) bool { return n.Role == target.RoleClient }
@@ -186,7 +186,8 @@ func (m *trafficMeter) busiestLink(targets []world.NodeID, ticks float64, peers 
 	return busiest
 }
 
-// isWithinBounds reports whether Record would find no violation. Further windows cannot change that.
+// isWithinBounds reports whether Record would find no violation. Further windows cannot change
+// that.
 func (m *trafficMeter) isWithinBounds() bool {
 	return m.toStores.rate <= CostPackets.Bound && m.toPD.rate <= CostPDCalls.Bound
 }

@@ -26,8 +26,8 @@ const (
 	diskSlack = 512 << 10
 )
 
-// measurementPatience is how long a measurement retries an operation. Even in a healthy cluster, a slow
-// sync can outlast a short timeout. The few retries do not change a median.
+// measurementPatience is how long a measurement retries an operation. Even in a healthy cluster, a
+// slow sync can outlast a short timeout. The few retries do not change a median.
 const measurementPatience = 2 * time.Second
 
 // backlogPatience is how long the first measured write is retried. After an overload, a leader may
@@ -74,8 +74,8 @@ func (cm *CostMeter) MeasureWrites() {
 	}
 }
 
-// checkNoMove returns an error if a region has an additional replica. Its snapshot and its entries would
-// count as the cost of a write, and one move can span most of the measured writes.
+// checkNoMove returns an error if a region has an additional replica. Its snapshot and its entries
+// would count as the cost of a write, and one move can span most of the measured writes.
 func (cm *CostMeter) checkNoMove() error {
 	for _, r := range cm.Cluster.Regions() {
 		if len(r.Peers) > cm.Config.Replicas {

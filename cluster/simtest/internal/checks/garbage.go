@@ -28,7 +28,8 @@ const (
 	garbageLockTTL = 200 * time.Millisecond
 	// garbageValueMax bounds the size of its values, in bytes.
 	garbageValueMax = 400
-	// A new client takes over before a pass with probability 1/newCollectorOdds, as after an election in PD.
+	// A new client takes over before a pass with probability 1/newCollectorOdds, as after an
+	// election in PD.
 	newCollectorOdds = 8
 )
 
@@ -111,7 +112,8 @@ func (tx *Transactions) commitGarbage(p world.Proc, rng *rand.Rand, writes []*kv
 }
 
 // garbageWrites returns mutations for two or an eighth of the garbage keys. A third of them are
-// puts, and the others deletions. bucket, from 0 to 255, places the keys among those of the workload.
+// puts, and the others deletions. bucket, from 0 to 255, places the keys among those of the
+// workload.
 func garbageWrites(rng *rand.Rand, bucket int) (writes []*kvrpcpb.Mutation) {
 	numbers := rng.Perm(garbageKeys)[:garbageKeys/8]
 	if rng.IntN(2) == 0 {

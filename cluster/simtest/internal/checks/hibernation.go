@@ -37,8 +37,8 @@ const (
 const (
 	// hibernateTimeout is the virtual time that thousands of idle regions may take to hibernate.
 	hibernateTimeout = 60 * time.Second
-	// HibernatePercent is the percentage of peers that must hibernate by then. The remainder allows for
-	// regions that PD is moving.
+	// HibernatePercent is the percentage of peers that must hibernate by then. The remainder allows
+	// for regions that PD is moving.
 	HibernatePercent = 90
 	// idleTicksMax is the number of ticks that a run waits for all peers to hibernate.
 	idleTicksMax = 1000

@@ -17,14 +17,15 @@ import (
 	"ordeal/world"
 )
 
-// The transactions of the workload are short, and delete nothing. A backup or a long transaction instead reads
-// at a timestamp that many writes, deletions and newer reads have followed.
+// The transactions of the workload are short, and delete nothing. A backup or a long transaction
+// instead reads at a timestamp that many writes, deletions and newer reads have followed.
 
 var checkRepeatable = state.NewCheck("old snapshot changes",
 	"A scan at a timestamp has the same result each time, until the safe point makes it fail.")
 
 const (
-	// The client writes snapshotKeys keys in [snapshotStart, snapshotEnd), which no other client uses.
+	// The client writes snapshotKeys keys in [snapshotStart, snapshotEnd), which no other client
+	// uses.
 	snapshotKeys               = 8
 	snapshotStart, snapshotEnd = "z/snapshots/", "z/snapshots0"
 	// snapshotPauseMax bounds the pause between two of its rounds.
@@ -37,8 +38,9 @@ type snapshot struct {
 	pairs []string
 }
 
-// RepeatOldScans writes and deletes some keys until the faults end. After each transaction, it scans them at
-// a new timestamp, and then repeats one of its earlier scans. Faults may make any of that fail.
+// RepeatOldScans writes and deletes some keys until the faults end. After each transaction, it
+// scans them at a new timestamp, and then repeats one of its earlier scans. Faults may make any of
+// that fail.
 func (tx *Transactions) RepeatOldScans(step *harness.StepRun) {
 	rng := step.Rand(0)
 	step.Record(state.NewAction(state.NoVariant, 0, phrase.Format("writes keys, and repeats earlier scans of them")))

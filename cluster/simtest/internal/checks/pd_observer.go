@@ -195,9 +195,9 @@ func callMember(p world.Proc, member world.NodeID, req proto.Message) *ordealpb.
 	return resp
 }
 
-// overdueOperator returns a violation for an operator that has exceeded its timeout or whose timeout
-// is too long.
-// usual is PD's configured timeout, which an operator may exceed by schedule.TimeoutFactorMax.
+// overdueOperator returns a violation for an operator that has exceeded its timeout or whose
+// timeout is too long. usual is PD's configured timeout, which an operator may exceed by
+// schedule.TimeoutFactorMax.
 func overdueOperator(m *pd.Member, usual time.Duration) *checker.Violation {
 	if o, by := m.Overdue(); by > overdueMax {
 		return checkOperatorEnds.Violation("an operator has exceeded its timeout by %v: %s", by, names.Operator(o))

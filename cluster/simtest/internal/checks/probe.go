@@ -31,8 +31,8 @@ func partitionRegions(regions []target.Region) [][]target.Region {
 	return shares
 }
 
-// Probe writes and reads at both ends of every region of the healed cluster, including those that hold no
-// key of the workload. The probers then send requests that must be rejected.
+// Probe writes and reads at both ends of every region of the healed cluster, including those that
+// hold no key of the workload. The probers then send requests that must be rejected.
 func (s *Service) Probe() {
 	shares := partitionRegions(s.Cluster.Regions())
 	s.Demand("probe", len(shares), 0 /* lockTime */, func(d *Demander, i int) {
@@ -52,8 +52,8 @@ type probeOp struct {
 	do func() error
 }
 
-// probeRegion writes and reads a key of a region, and uses the keys at both of its ends. It reports whether
-// the region has responded correctly.
+// probeRegion writes and reads a key of a region, and uses the keys at both of its ends. It reports
+// whether the region has responded correctly.
 func (s *Service) probeRegion(d *Demander, g target.Region) bool {
 	kv := d.KV
 	key := s.Cluster.FirstKey(g)

@@ -96,8 +96,8 @@ func (r *Rest) limits() reactions.Limits {
 }
 
 // Check judges the reactions so far, unless the run has a violation, which may have caused them. No
-// fault may be in the middle of its injection. The result reports whether some reaction has repeated
-// within the given time, so that a longer wait may yield a violation.
+// fault may be in the middle of its injection. The result reports whether some reaction has
+// repeated within the given time, so that a longer wait may yield a violation.
 func (r *Rest) Check(recent time.Duration) (isRestless bool) {
 	if r.HasViolation() {
 		return false

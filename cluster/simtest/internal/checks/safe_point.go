@@ -98,8 +98,8 @@ func (tx *Transactions) callBelowSafePoints(bucket int) {
 	})
 }
 
-// trackSafePoint returns a function that returns the highest safe point that any replica has applied
-// to an encoded key, or 0.
+// trackSafePoint returns a function that returns the highest safe point that any replica has
+// applied to an encoded key, or 0.
 func (tx *Transactions) trackSafePoint(key []byte) func() uint64 {
 	var safePoint uint64
 	event.On(&tx.Observer.Stores.GarbageRemoved, func(e event.GarbageRemoved) {

@@ -46,8 +46,8 @@ const (
 	idleFor = 3 * time.Second
 	// idleMax bounds the wait for such a period, excluding the time for snapshots.
 	idleMax = 180 * time.Second
-	// BalanceTolerancePercent is the allowed difference between stores, as a percentage of the mean, in
-	// addition to the effect of one move.
+	// BalanceTolerancePercent is the allowed difference between stores, as a percentage of the
+	// mean, in addition to the effect of one move.
 	BalanceTolerancePercent = 10
 )
 

@@ -2,8 +2,8 @@ package checks
 
 import "ordeal/cluster/simtest/internal/state"
 
-// Suite holds the checks of one run that have a state. Each embeds a script, and reaches another one
-// only through an explicit field.
+// Suite holds the checks of one run that have a state. Each embeds a script, and reaches another
+// one only through an explicit field.
 type Suite struct {
 	state.Script
 

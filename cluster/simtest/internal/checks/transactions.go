@@ -25,8 +25,8 @@ var checkTimestampsAdvance = state.NewCheck("PD's timestamps stall",
 	"Timestamps track the clock, so that locks expire.")
 
 const (
-	// TxnInterruptionGap is the typical time between two interruptions of clients. It is short because
-	// transactions have many more steps than raw operations.
+	// TxnInterruptionGap is the typical time between two interruptions of clients. It is short
+	// because transactions have many more steps than raw operations.
 	TxnInterruptionGap = 150 * time.Millisecond
 	// LockTTLMax exceeds the lock TTL of every client.
 	LockTTLMax = 5 * time.Second

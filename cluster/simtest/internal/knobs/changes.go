@@ -14,9 +14,9 @@ import (
 	"ordeal/world"
 )
 
-// changeableKnobs names the knobs that the fault reconfigure changes on single nodes, by role. It omits
-// the knobs on which all nodes must agree, such as those of leases, and those from which a check derives
-// one bound for the whole cluster, such as the tick.
+// changeableKnobs names the knobs that the fault reconfigure changes on single nodes, by role. It
+// omits the knobs on which all nodes must agree, such as those of leases, and those from which a
+// check derives one bound for the whole cluster, such as the tick.
 var changeableKnobs = map[target.Role][]string{
 	target.RoleStore: {
 		"snapshots.chunk", "snapshots.window", "snapshots.sending", "snapshots.receiving", "snapshots.ingest",
@@ -34,10 +34,11 @@ var changeableKnobs = map[target.Role][]string{
 }
 
 const (
-	// changeStream is the random stream of a fault's knobs. That of a store's labels adds the store's ID.
+	// changeStream is the random stream of a fault's knobs. That of a store's labels adds the
+	// store's ID.
 	changeStream = 0xc4a26e << 32
-	// A fault generates one in changeOdds changeable knobs again, and likewise changes a store's address
-	// and each of its labels.
+	// A fault generates one in changeOdds changeable knobs again, and likewise changes a store's
+	// address and each of its labels.
 	changeOdds = 2
 	// One in unlabeledOdds changes of a location label removes it.
 	unlabeledOdds = 8
@@ -47,8 +48,8 @@ const (
 	fastChunkBytes = 4 << 10
 )
 
-// changes implements cluster.Config.Changes for the run that cfg describes. All nodes of a role get the
-// same knobs from one pick, as when an operator rolls out a new configuration.
+// changes implements cluster.Config.Changes for the run that cfg describes. All nodes of a role get
+// the same knobs from one pick, as when an operator rolls out a new configuration.
 func (k *Knobs) changes(cfg Params, id world.NodeID, pick uint64) (all []cluster.Change) {
 	role := target.RoleStore
 	if cluster.IsPD(id) {
@@ -94,8 +95,8 @@ func knobChange(name string, value any) cluster.Change {
 	return cluster.Change{Name: name, Apply: apply}
 }
 
-// labelChanges returns random changes of a store's address and location. The store may move to a zone or
-// a rack that has had no store, even in a cluster without labels.
+// labelChanges returns random changes of a store's address and location. The store may move to a
+// zone or a rack that has had no store, even in a cluster without labels.
 func (k *Knobs) labelChanges(id world.NodeID, rng *rand.Rand) (all []cluster.Change) {
 	if xrand.OneIn(rng, changeOdds) {
 		address := fmt.Sprintf("s%d:%d", id, firstMovedPort+rng.IntN(movedPorts))

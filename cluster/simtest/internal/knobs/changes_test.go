@@ -10,8 +10,8 @@ import (
 	"ordeal/nemesis/target"
 )
 
-// TestChangesAreValid checks that every changeable knob and label changes, and that no sequence of changes
-// yields a configuration that a node would refuse.
+// TestChangesAreValid checks that every changeable knob and label changes, and that no sequence of
+// changes yields a configuration that a node would refuse.
 func TestChangesAreValid(t *testing.T) {
 	t.Parallel()
 	changed := map[string]bool{}

@@ -69,8 +69,8 @@ func (p Params) Rand(stream uint64) *rand.Rand {
 type Knobs struct {
 	// Config lacks the split keys, the labels and the changes; ClusterConfig adds them.
 	cluster.Config
-	// Late is the longest time by which the plan's message faults can make a message late. The seed does not
-	// select it, but the liveness limits depend on it.
+	// Late is the longest time by which the plan's message faults can make a message late. The seed
+	// does not select it, but the liveness limits depend on it.
 	Late time.Duration
 	// Bandwidth is the simulator's sim.Config.Bandwidth.
 	Bandwidth uint64
@@ -181,8 +181,8 @@ func productionKnobs(cfg Params) Knobs {
 // The result depends only on cfg.
 func Generate(cfg Params) Knobs { return generate(cfg, nil /* other */) }
 
-// generate implements Generate. If other is not nil, it supplies the values of the changeable knobs, which
-// the constraints then fit to the run's remaining knobs.
+// generate implements Generate. If other is not nil, it supplies the values of the changeable
+// knobs, which the constraints then fit to the run's remaining knobs.
 func generate(cfg Params, other *rand.Rand) Knobs {
 	k := productionKnobs(cfg)
 	production := pickProductionSets(cfg)
@@ -264,7 +264,8 @@ func (k *Knobs) resolve(cfg Params, production []string) {
 	if k.LateSnapshots {
 		s.EntriesInFlightMax = 1
 	}
-	// EntriesInFlightMax is not a snapshot setting, so it stays even if those have production values.
+	// EntriesInFlightMax is not a snapshot setting, so it stays even if those have production
+	// values.
 	if slices.Contains(production, "snapshots") {
 		k.LateSnapshots = false
 	}
@@ -347,8 +348,9 @@ func (k *Knobs) resolvePD(cfg Params) {
 	}
 }
 
-// hasSmallRegions reports whether the run's regions may split and merge at sizes that a short run reaches.
-// That holds for one workload of each API that writes many keys, and for the one that scans across them.
+// hasSmallRegions reports whether the run's regions may split and merge at sizes that a short run
+// reaches. That holds for one workload of each API that writes many keys, and for the one that
+// scans across them.
 func (p Params) hasSmallRegions() bool {
 	return slices.Contains([]string{"churn", "txn", "scan"}, p.Workload)
 }

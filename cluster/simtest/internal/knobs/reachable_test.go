@@ -29,8 +29,8 @@ func TestOperatorsCanReproduceEveryRun(t *testing.T) {
 	for seed := range uint64(30) {
 		for _, w := range workloads.Defaults() {
 			simulated := Generate(base.with(w, seed)).Config
-			// Runs also have longer leases and shorter ticks, which are safe only if all stores agree. A daemon
-			// cannot know that, and refuses them.
+			// Runs also have longer leases and shorter ticks, which are safe only if all stores
+			// agree. A daemon cannot know that, and refuses them.
 			simulated.Store.LeasePromise = productionLeasePromise
 			simulated.Store.TickInterval = max(simulated.Store.TickInterval, 20*ms)
 			storeArgs := commandLine(simulated, daemon.RoleStore)

@@ -12,9 +12,9 @@ import (
 	"ordeal/workloads"
 )
 
-// TestRealSizeScalesAmountsOfData checks that a real-size run differs from a run with the production
-// values only in amounts of data, and in all of those by the same factor. It fails for a new setting
-// that looks like such an amount, until scaleDown or unscaled lists it.
+// TestRealSizeScalesAmountsOfData checks that a real-size run differs from a run with the
+// production values only in amounts of data, and in all of those by the same factor. It fails for a
+// new setting that looks like such an amount, until scaleDown or unscaled lists it.
 func TestRealSizeScalesAmountsOfData(t *testing.T) {
 	t.Parallel()
 	looksLikeAmount := regexp.MustCompile(`Bytes|Keys`).MatchString

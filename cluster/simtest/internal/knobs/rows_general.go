@@ -41,7 +41,8 @@ func (k *Knobs) generalStreams(cfg Params) []knobStream {
 				knob:  newKnob(&k.PreemptionOdds, when(mayPreempt, maybe(2, doubled(2, 3)))),
 			},
 		}},
-		// Links and disks carry 256 MiB to 2 GiB per second, so large messages and batches take time.
+		// Links and disks carry 256 MiB to 2 GiB per second, so large messages and batches take
+		// time.
 		{id: 0xba2d, rows: []row{
 			{
 				name:  "net.bandwidth",
@@ -193,7 +194,8 @@ func (k *Knobs) clientStreams(cfg Params) []knobStream {
 				knob:  newKnob(&k.RPCFaults, when(faults, ifSet(&k.RPCClients, randomStreamFaults))),
 			},
 		}},
-		// Records that span pages, and many deleted keys, are expensive in the tiny regions of most runs.
+		// Records that span pages, and many deleted keys, are expensive in the tiny regions of most
+		// runs.
 		{id: 0xda7a, rows: []row{
 			{
 				name: "traffic.value-bytes",

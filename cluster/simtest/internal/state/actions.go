@@ -16,15 +16,17 @@ import (
 	"ordeal/world/sim"
 )
 
-// Only a step after the schedule may disturb the cluster. It injects a fault with Inject, and records
-// whatever else it does with Act or Request. Each of them does nothing if the step does not allow the
-// action's fault variant. A step whose checks depend on a fault must therefore call Allows first.
+// Only a step after the schedule may disturb the cluster. It injects a fault with Inject, and
+// records whatever else it does with Act or Request. Each of them does nothing if the step does not
+// allow the action's fault variant. A step whose checks depend on a fault must therefore call
+// Allows first.
 
 const (
-	// NoVariant is the variant of the actions that every step may perform, such as writes and repairs.
+	// NoVariant is the variant of the actions that every step may perform, such as writes and
+	// repairs.
 	NoVariant = ""
-	// AddStoreVariant is the variant of adding a store that the cluster does not need, to which PD then
-	// moves replicas.
+	// AddStoreVariant is the variant of adding a store that the cluster does not need, to which PD
+	// then moves replicas.
 	AddStoreVariant = "member/resize"
 )
 
@@ -38,8 +40,8 @@ type CurrentStep struct {
 // actionProcsMax bounds the procs of one action whose random streams differ from all others.
 const actionProcsMax = 1 << 20
 
-// seed returns a proc of an action with random numbers from the step's seed. Its stream is negative,
-// and so differs from those of the actions themselves.
+// seed returns a proc of an action with random numbers from the step's seed. Its stream is
+// negative, and so differs from those of the actions themselves.
 func (s *CurrentStep) seed(p world.Proc, action int) world.Proc {
 	if s.procs == nil {
 		s.procs = map[int]int{}
@@ -63,8 +65,8 @@ func (sc Script) Numbered(action int) Script {
 	return sc
 }
 
-// Choose decides whether the action with a number occurs: in one of odds cases, unless the plan omits
-// it. It also returns the script and the random stream for that action.
+// Choose decides whether the action with a number occurs: in one of odds cases, unless the plan
+// omits it. It also returns the script and the random stream for that action.
 func (sc Script) Choose(action, odds int) (_ Script, _ *rand.Rand, occurs bool) {
 	rng := sc.Step.Rand(action)
 	return sc.Numbered(action), rng, xrand.OneIn(rng, odds) && sc.Step.Performs(action)
@@ -76,7 +78,8 @@ const Certain = 1
 // Allows reports whether the current step may perform actions of a fault variant.
 func (sc Script) Allows(variant string) bool { return variant == NoVariant || sc.Step.Allows(variant) }
 
-// NewAction returns the action that a text describes. It concerns the objects that the text mentions.
+// NewAction returns the action that a text describes. It concerns the objects that the text
+// mentions.
 func NewAction(variant string, number int, what phrase.Text) world.FaultRecord {
 	return world.FaultRecord{Variant: variant, Action: number, Description: what.String()}.Concerning(what.Objects())
 }
@@ -108,7 +111,8 @@ func (sc Script) Request(variant string, what phrase.Text, send func() error) er
 	return err
 }
 
-// ResultOf returns the result of a request that has returned err. It may take effect despite an error.
+// ResultOf returns the result of a request that has returned err. It may take effect despite an
+// error.
 func ResultOf(err error) (_ checker.Outcome, evidence string) {
 	if err != nil {
 		return checker.Unknown, err.Error()
@@ -134,8 +138,9 @@ func (sc Script) Mention(nodes ...world.NodeID) phrase.Text {
 	}), ", ")
 }
 
-// Inject injects a fault that takes no time to inject, such as a partition. Unlike the step's injector, it
-// needs no proc, so it may be called between two events. f may be nil. Heal ends the fault.
+// Inject injects a fault that takes no time to inject, such as a partition. Unlike the step's
+// injector, it needs no proc, so it may be called between two events. f may be nil. Heal ends the
+// fault.
 func (sc Script) Inject(f nemesis.Fault) {
 	if result := sc.Step.Injector().Inject(instant{world: sc.World}, sc.Action, f); result.Err != nil {
 		sc.Fail("%s: %v", nemesis.Text(f), result.Err)

@@ -51,8 +51,8 @@ func (rs *Run) Fail(format string, args ...any) {
 // The summary shows the counts, so that a check that never ran is not mistaken for one that passed.
 func (rs *Run) CountChecks(c *Check, n int) { rs.CheckCounts[c] += uint64(n) }
 
-// Perform runs a check or a step, and returns its result for the harness. That is nil unless f calls
-// CutShort or Skip.
+// Perform runs a check or a step, and returns its result for the harness. That is nil unless f
+// calls CutShort or Skip.
 func (rs *Run) Perform(f func()) error {
 	rs.outcome = nil
 	f()

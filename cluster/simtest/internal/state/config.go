@@ -39,8 +39,8 @@ type Config struct {
 	Clients int
 	// Unhealed ends the run after the faults, without healing or final reads.
 	Unhealed bool
-	// Schedule is the run's plan, in the format of nemesis.ParsePlan. If it is "", the plan is generated
-	// from the seed.
+	// Schedule is the run's plan, in the format of nemesis.ParsePlan. If it is "", the plan is
+	// generated from the seed.
 	Schedule string
 	// Observe is harness.Config.Observe.
 	Observe bool
@@ -73,8 +73,8 @@ const (
 	ClientsMax  = 256
 )
 
-// The bounds on costs assume a small cluster, whose Raft logs are short and whose regions stay in place
-// during a measurement.
+// The bounds on costs assume a small cluster, whose Raft logs are short and whose regions stay in
+// place during a measurement.
 const (
 	boundedRegions  = 4
 	BoundedClients  = 8

@@ -7,8 +7,8 @@ import (
 	"ordeal/raft"
 )
 
-// eventCounts counts what the nodes do, for harness.Summary.Counts. A new topic, message or operator is
-// counted without a change here.
+// eventCounts counts what the nodes do, for harness.Summary.Counts. A new topic, message or
+// operator is counted without a change here.
 type eventCounts struct {
 	// counters is keyed by a group and a name, such as "store event Elected".
 	counters map[kindOfEvent]*uint64
@@ -33,8 +33,8 @@ func countEvents(stores *event.Bus, pds *pd.Events) *eventCounts {
 	return c
 }
 
-// groupOf returns the group of a Raft message. The heartbeats that confirm reads have a context, and would
-// otherwise hide the periodic ones.
+// groupOf returns the group of a Raft message. The heartbeats that confirm reads have a context,
+// and would otherwise hide the periodic ones.
 func groupOf(m *raft.Message) string {
 	if len(m.GetContext()) > 0 {
 		return "store message with a context"
@@ -53,7 +53,8 @@ func (c *eventCounts) counter(group, name string) *uint64 {
 	return n
 }
 
-// Counts returns the number of events and messages of each kind. It includes the topics without an event.
+// Counts returns the number of events and messages of each kind. It includes the topics without an
+// event.
 func (ob *Observer) Counts() map[string]uint64 {
 	counts := map[string]uint64{}
 	//tidy:maporder the result is a map

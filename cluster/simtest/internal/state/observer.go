@@ -162,7 +162,8 @@ func (ob *Observer) ComparePDMembers(c *clustersim.Sim) {
 	ob.Members.CheckHashes(hashes)
 }
 
-// noteReached counts a state, and keeps its moment if the run is observed. store is 0 for a state of PD.
+// noteReached counts a state, and keeps its moment if the run is observed. store is 0 for a state
+// of PD.
 func (ob *Observer) noteReached(state string, store world.NodeID) {
 	ob.Reached[state]++
 	if !ob.KeepsMoments {

@@ -29,7 +29,8 @@ var (
 		"PD counts a store's missed heartbeats only from the time when the current member became leader.")
 )
 
-// Package pdcheck reports these violations itself. The declarations add them to a run's list of checks.
+// Package pdcheck reports these violations itself. The declarations add them to a run's list of
+// checks.
 var (
 	checkOperators  = DecisionCheck(pdcheck.Operator)
 	checkRepairs    = DecisionCheck(pdcheck.Repair)
@@ -145,8 +146,9 @@ func (p *Placement) fail(v *checker.Violation) {
 func (p *Placement) onNewLeader(s *core.Snapshot) {
 	p.Unfinished += len(p.open)
 	clear(p.open)
-	// PD persists regions lazily, and its history of moves not at all. A new leader may thus overlook the last
-	// moves of its predecessor, overshoot, and correct that with any region. The bound on all moves still holds.
+	// PD persists regions lazily, and its history of moves not at all. A new leader may thus
+	// overlook the last moves of its predecessor, overshoot, and correct that with any region. The
+	// bound on all moves still holds.
 	p.lastOtherChange = p.now()
 	for _, store := range s.Stores() {
 		if store.State == core.StoreDown {

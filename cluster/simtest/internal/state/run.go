@@ -42,8 +42,8 @@ type Run struct {
 	Observer *Observer
 	// CheckCounts counts the evaluations of each check.
 	CheckCounts map[*Check]uint64
-	// Step is the step that is running on the healed cluster, or nil. Checks run without one, so they
-	// cannot disturb the cluster.
+	// Step is the step that is running on the healed cluster, or nil. Checks run without one, so
+	// they cannot disturb the cluster.
 	Step *CurrentStep
 	// outcome is the reason why the current due check is incomplete or does not apply, or nil.
 	outcome error
@@ -118,8 +118,8 @@ func VoterStores(g target.Region) []world.NodeID {
 
 // Time limits for a healed cluster, in virtual time.
 const (
-	// RecoverTimePerRegion is added to the longest permitted outage for each region, since all regions
-	// may have to elect leaders and report to PD at once.
+	// RecoverTimePerRegion is added to the longest permitted outage for each region, since all
+	// regions may have to elect leaders and report to PD at once.
 	RecoverTimePerRegion = 2 * time.Millisecond
 	// SettleTimeout bounds the time until every region is fully replicated and its replicas agree.
 	SettleTimeout = 120 * time.Second

@@ -141,8 +141,8 @@ func (sc Script) Retry(name string, limit time.Duration, f func(world.Proc) erro
 }
 
 // RetryUntil repeats an operation until it succeeds, or the time is past end.
-// It makes at least one attempt, and returns the last error. Unlike the primitives above, it must be
-// called from the proc p.
+// It makes at least one attempt, and returns the last error. Unlike the primitives above, it must
+// be called from the proc p.
 func RetryUntil(p world.Proc, end world.Time, do func() error) error {
 	for ; ; p.Sleep(ProbePause) {
 		if err := do(); err == nil || p.Now() >= end {

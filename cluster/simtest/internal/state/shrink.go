@@ -48,8 +48,8 @@ func withFewRegions(c Config) []Config {
 	return []Config{one, two}
 }
 
-// withFewStores returns c with at most DefaultReplicas replicas and as many stores, and with the spare
-// store that a conf change needs.
+// withFewStores returns c with at most DefaultReplicas replicas and as many stores, and with the
+// spare store that a conf change needs.
 func withFewStores(c Config) []Config {
 	c.Replicas = min(c.Replicas, DefaultReplicas)
 	full, spare := c, c
@@ -61,7 +61,8 @@ func withFewStores(c Config) []Config {
 // pass adapts a shrinking pass over Config to harness.Config. It ignores Decode errors, because the
 // configuration has already been run.
 // parts returns the number of things that the pass could remove from a configuration, and smaller
-// returns the candidates that lack n of them. small, which may be nil, returns those with few of them.
+// returns the candidates that lack n of them. small, which may be nil, returns those with few of
+// them.
 func pass(parts func(Config) int, smaller func(Config, int) []Config, small func(Config) []Config) harness.ShrinkPass {
 	return harness.ShrinkPass{
 		Parts: func(h harness.Config) int {

@@ -51,8 +51,8 @@ func newTimeline(now func() world.Time, regions int) *Timeline {
 	}
 }
 
-// recordRange records the key range and the stores of a region that a store has applied. It uses the
-// version to ignore old ranges from lagging stores.
+// recordRange records the key range and the stores of a region that a store has applied. It uses
+// the version to ignore old ranges from lagging stores.
 func (tl *Timeline) recordRange(r *metapb.Region) {
 	id := r.GetId()
 	version := r.GetRegionEpoch().GetVersion()

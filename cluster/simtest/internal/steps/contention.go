@@ -14,8 +14,8 @@ import (
 	"ordeal/world"
 )
 
-// In the step contention, this store gets generated admin requests instead of the valid changes that other
-// systems get. Many of them are invalid or stale.
+// In the step contention, this store gets generated admin requests instead of the valid changes
+// that other systems get. Many of them are invalid or stale.
 
 var checkStaleAdmin = state.NewCheck("stale admin request executed",
 	"A split, merge or membership change is rejected if its region has changed since it was requested.")
@@ -27,7 +27,8 @@ type contender struct {
 	admin *apiclient.AdminCaller
 	// runner performs them.
 	runner *calls.Runner
-	// awaitedLeader is set if the previous call of Finish has found a region that may still become joint.
+	// awaitedLeader is set if the previous call of Finish has found a region that may still become
+	// joint.
 	awaitedLeader bool
 }
 
@@ -35,7 +36,8 @@ type contender struct {
 func (r *Set) runContention(step *harness.StepRun) error {
 	newContender := func(rng *rand.Rand, start, end []byte) nemesis.Contender {
 		admin := &apiclient.AdminCaller{Env: apiEnv(r.Run, checkStaleAdmin), Start: start, End: end}
-		// Each step has its own mix. With frequent membership changes, for example, few merges are valid.
+		// Each step has its own mix. With frequent membership changes, for example, few merges are
+		// valid.
 		isAllowed := func(k apiclient.AdminKind) bool { return step.Allows(string(k)) }
 		allowed := xslices.Filter(apiclient.AdminKinds(), isAllowed)
 		for range allowed {
@@ -53,7 +55,8 @@ func (c *contender) Request(a *nemesis.Administrator, preferred ...uint64) {
 	_ = c.runner.Take(turn, func(t calls.Turn) (calls.Call, error) { return c.admin.Next(p, t, preferred...) })
 }
 
-// Finish implements nemesis.Contender. It ends the joint configurations that may not end by themselves.
+// Finish implements nemesis.Contender. It ends the joint configurations that may not end by
+// themselves.
 func (c *contender) Finish(p world.Proc) (done bool) {
 	stuck := c.admin.StuckJoints()
 	for _, id := range stuck {

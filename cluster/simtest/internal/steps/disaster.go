@@ -303,7 +303,8 @@ func (d *disaster) settleLimit() time.Duration {
 	return state.SettleTimeout + 2*copyTime // regions may have moved since, and streams may restart
 }
 
-// awaitRepairs adds stores in place of the lost ones, and gives the regions time to regain their replicas.
+// awaitRepairs adds stores in place of the lost ones, and gives the regions time to regain their
+// replicas.
 func (d *disaster) awaitRepairs() {
 	missing := max(d.Config.Replicas-len(d.storesInService()), 0)
 	for range missing {

@@ -200,9 +200,9 @@ func (l *pdLoss) compare(cl *kvclient.Client) (problem string, err error) {
 	return "", nil
 }
 
-// stablePart returns the part of a store's record that cannot have changed since prepare. If a fault has
-// relabeled the store, a replayed registration may have restored former labels for a while. Those are
-// compared once the cluster has settled instead; see Sim.PDViewDiff. s may be nil.
+// stablePart returns the part of a store's record that cannot have changed since prepare. If a
+// fault has relabeled the store, a replayed registration may have restored former labels for a
+// while. Those are compared once the cluster has settled instead; see Sim.PDViewDiff. s may be nil.
 func (l *pdLoss) stablePart(s *metapb.Store) *metapb.Store {
 	if !l.Cluster.IsRelabeled(world.NodeID(s.GetId())) {
 		return s

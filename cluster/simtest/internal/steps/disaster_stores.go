@@ -102,8 +102,8 @@ func (d *disaster) checkRefusesLiveStores() {
 }
 
 // spreadRegion gives the recovery a choice between replicas. A region with three voters that loses
-// its majority has only one left. spreadRegion therefore adds voters to a region until it has two on
-// the surviving stores and two on the others, and then lets one of the survivors lag.
+// its majority has only one left. spreadRegion therefore adds voters to a region until it has two
+// on the surviving stores and two on the others, and then lets one of the survivors lag.
 func (d *disaster) spreadRegion() {
 	survivors := d.storesInService()
 	regions := d.Cluster.Regions()
@@ -274,8 +274,8 @@ func (d *disaster) reviveFailedStores() {
 	d.reviveBlank(sc, d.failed[0])
 }
 
-// reviveBlank starts a removed store with an empty disk, as an operator might after repairing its machine.
-// Only PD still knows of the removal, and must refuse the store.
+// reviveBlank starts a removed store with an empty disk, as an operator might after repairing its
+// machine. Only PD still knows of the removal, and must refuse the store.
 func (d *disaster) reviveBlank(sc state.Script, n world.NodeID) {
 	refused := false
 	event.On(&d.Observer.Stores.RegistrationRefused, func(e event.RegistrationRefused) { refused = refused || e.Store == n })

@@ -24,8 +24,9 @@ import (
 )
 
 // Generated calls use timestamps that are centuries ahead of PD, which every store recognizes. A
-// client that extrapolates timestamps with its own clock is only slightly ahead, when PD's timestamps
-// advance slowly. Its reads may have any result, but the invariants must hold for all transactions.
+// client that extrapolates timestamps with its own clock is only slightly ahead, when PD's
+// timestamps advance slowly. Its reads may have any result, but the invariants must hold for all
+// transactions.
 
 const (
 	// The client extrapolates a timestamp for a time from extrapolationMin to extrapolationMax.

@@ -23,9 +23,9 @@ type Kind struct {
 	faults func(*Set, nemesis.Step, nemesis.Selection) nemesis.Schedule
 	// perform, unless it is nil, replaces StepKind.Run.
 	perform func(*Set, *harness.StepRun) error
-	// run, unless it is nil, does so too. It performs the step, and reports its violations to the run.
-	// After the schedule, it calls Skip if the cluster has no suitable region or store, and CutShort if it
-	// cannot reach a result.
+	// run, unless it is nil, does so too. It performs the step, and reports its violations to the
+	// run. After the schedule, it calls Skip if the cluster has no suitable region or store, and
+	// CutShort if it cannot reach a result.
 	run func(*Set, *harness.StepRun)
 }
 
@@ -79,8 +79,9 @@ func (r *Set) insistsOnDisaster() bool {
 	return named && r.Config.Size != knobs.SizeReal
 }
 
-// omitsRealSize reports whether a run with the settings of a real-size run lacks that step. Slow links
-// and a continuous load are no faults, but a user who has named other families does not expect them.
+// omitsRealSize reports whether a run with the settings of a real-size run lacks that step. Slow
+// links and a continuous load are no faults, but a user who has named other families does not
+// expect them.
 func (r *Set) omitsRealSize() bool {
 	requested := r.Config.Nemesis.Includes("kill/store") || r.Config.Nemesis.Includes(state.AddStoreVariant)
 	return r.insistsOnDisaster() || (!requested && r.Config.Size != knobs.SizeReal)

@@ -27,27 +27,29 @@ var CheckPDHandover = state.NewCheck("PD's leader stays on a slow disk",
 	"PD's leader hands over if its disk is much slower than those of the other members.")
 
 const (
-	// The longest syncs of a slow disk take at least slowDiskTicks, and slowDiskFactor times the delay at
-	// which a disk counts as slow. The mildest pattern has a mean delay of a fifth of that.
+	// The longest syncs of a slow disk take at least slowDiskTicks, and slowDiskFactor times the
+	// delay at which a disk counts as slow. The mildest pattern has a mean delay of a fifth of
+	// that.
 	slowDiskTicks  = 4
 	slowDiskFactor = 10
-	// handoverWindows is the number of windows of package diskhealth in which a node must notice its slow
-	// disk. During the first, its peers may still remember faults of their own.
+	// handoverWindows is the number of windows of package diskhealth in which a node must notice
+	// its slow disk. During the first, its peers may still remember faults of their own.
 	handoverWindows = 2
-	// pdWritesMax is the number of writes within which PD's leader must meet a delay of its disk, and hand over.
+	// pdWritesMax is the number of writes within which PD's leader must meet a delay of its disk,
+	// and hand over.
 	pdWritesMax = 30
 	// pdElectionTicks is the election timeout of PD.
 	pdElectionTicks = 10
-	// handoverHeartbeats is the number of store heartbeats in which a store must notice that it alone has
-	// lost PD. It waits for four of its own, and for four of a follower.
+	// handoverHeartbeats is the number of store heartbeats in which a store must notice that it
+	// alone has lost PD. It waits for four of its own, and for four of a follower.
 	handoverHeartbeats = 12
 )
 
 const (
 	// One in spreadOdds steps ends with faults of all voters of a region.
 	spreadOdds = 2
-	// These last for noticeElections election timeouts under load, within which a store notices each
-	// of them, and then for idleElections without load.
+	// These last for noticeElections election timeouts under load, within which a store notices
+	// each of them, and then for idleElections without load.
 	noticeElections = 20
 	idleElections   = 8
 	// Either part continues until no reaction has repeated for quietElections, but at most
@@ -79,7 +81,8 @@ func (r *Set) slowDiskThreshold() time.Duration {
 	return max(diskhealth.NoticeableDelay, diskhealth.SlowFactor*r.Knobs.Disk.SyncMax)
 }
 
-// checkHandover checks that a minority that would be a bad leader gives up the regions that the clients use.
+// checkHandover checks that a minority that would be a bad leader gives up the regions that the
+// clients use.
 func (r *Set) checkHandover(p world.Proc, m *nemesis.Minority, regions []target.Region) {
 	if m.Fault != nemesis.MinoritySlowDisk && m.Fault != nemesis.MinorityWithoutPD {
 		return
@@ -97,7 +100,8 @@ func (r *Set) checkHandover(p world.Proc, m *nemesis.Minority, regions []target.
 	in := r.Step.Injector()
 	for _, region := range regions {
 		r.CountChecks(CheckHandover, 1)
-		// Only a store that writes can know that its disk is slow, and only an active leader hands over.
+		// Only a store that writes can know that its disk is slow, and only an active leader hands
+		// over.
 		applied, busy := r.appliedIndex(region.ID), time.Duration(0)
 		for end := p.Now().Add(2 * limit); p.Now() < end && !r.HasViolation(); p.Sleep(in.Election) {
 			now := in.RegionAt(region.Start)
@@ -116,9 +120,10 @@ func (r *Set) checkHandover(p world.Proc, m *nemesis.Minority, regions []target.
 	}
 }
 
-// checkPDHandover checks that a member of PD with a slow disk does not remain the leader. It requests
-// timestamps, because a member knows of a slow disk only once a sync has been delayed. The limit begins
-// then. The requests have random intervals, or all writes could fall between the bursts of a fault.
+// checkPDHandover checks that a member of PD with a slow disk does not remain the leader. It
+// requests timestamps, because a member knows of a slow disk only once a sync has been delayed. The
+// limit begins then. The requests have random intervals, or all writes could fall between the
+// bursts of a fault.
 func (r *Set) checkPDHandover(p world.Proc, m *nemesis.Minority) {
 	r.CountChecks(CheckPDHandover, 1)
 	election := pdElectionTicks * r.Knobs.PD.Tick

@@ -8,12 +8,13 @@ import (
 	"ordeal/harness/calls"
 )
 
-// PDKind describes a kind of step of the workload pd, which has no cluster. Each such step starts PD
-// with an empty disk, and stops it again.
+// PDKind describes a kind of step of the workload pd, which has no cluster. Each such step starts
+// PD with an empty disk, and stops it again.
 type PDKind struct {
 	// StepKind lacks Run.
 	harness.StepKind
-	// Perform performs a step in a proc on cluster.ProbeNode. Its result is that of a harness.Check.
+	// Perform performs a step in a proc on cluster.ProbeNode. Its result is that of a
+	// harness.Check.
 	Perform func(pdcheck.Env) error
 }
 

@@ -119,8 +119,8 @@ func (pc *PDChecks) CheckRetired() {
 	}
 }
 
-// RestoreMembers adds the members that faults have removed from PD. Healing restores only nodes, links
-// and disks.
+// RestoreMembers adds the members that faults have removed from PD. Healing restores only nodes,
+// links and disks.
 func (pc *PDChecks) RestoreMembers() {
 	if pc.Cluster.NeedsPDRepair() {
 		pc.CompletePD()

@@ -54,8 +54,8 @@ const (
 	// limit. Up to that size, the log is much cheaper to send than a typical region.
 	retainedShare = 4
 	// catchUpElections is the time that a restarted store may take in addition to the transfer, in
-	// election timeouts. The store registers, its regions may have to wake up or elect a leader, and
-	// each leader probes the store's log.
+	// election timeouts. The store registers, its regions may have to wake up or elect a leader,
+	// and each leader probes the store's log.
 	catchUpElections = 5
 	// transferPercent is the time that a transfer may take, in percent of the time that its bytes
 	// occupy the link. The rest is for round trips and for the unequal progress of streams.
@@ -64,7 +64,8 @@ const (
 	// region heartbeats. A leader reports each step at once, but PD may have to wait for one
 	// periodic heartbeat to start the move, and for another to see that the learner has caught up.
 	moveHeartbeats = 2
-	// joinHeartbeats is the time until PD uses a new store and sees the result, in store heartbeats.
+	// joinHeartbeats is the time until PD uses a new store and sees the result, in store
+	// heartbeats.
 	joinHeartbeats = 5
 	// realSizePoll is the interval at which the step checks its bounds.
 	realSizePoll = 200 * time.Millisecond
@@ -106,8 +107,8 @@ func (rs *RealSizeStep) RunUnderLoad(rng *rand.Rand, outage func(func()) func())
 	)
 }
 
-// await runs the simulation until done returns true, or a violation is found. It checks the sizes of
-// the regions meanwhile, and reports whether the run is still without a violation.
+// await runs the simulation until done returns true, or a violation is found. It checks the sizes
+// of the regions meanwhile, and reports whether the run is still without a violation.
 func (rs *RealSizeStep) await(done func() bool) bool {
 	for !rs.HasViolation() && !done() {
 		rs.Advance(realSizePoll)
@@ -258,8 +259,8 @@ func (rs *RealSizeStep) commitIndexes() map[uint64]uint64 {
 	return committed
 }
 
-// findLagging returns a region whose replica on the restarted store has not applied the given commit
-// index, or 0. Regions that were split off meanwhile count too.
+// findLagging returns a region whose replica on the restarted store has not applied the given
+// commit index, or 0. Regions that were split off meanwhile count too.
 func (rs *RealSizeStep) findLagging(a *absence, committed map[uint64]uint64) uint64 {
 	applied := map[uint64]uint64{}
 	for _, p := range rs.Cluster.Peers(nil) {
@@ -315,7 +316,8 @@ func (rs *RealSizeStep) concurrentMoves() int {
 	return min(rs.Knobs.PD.OperatorsPerStoreMax, rs.Knobs.Store.SnapshotsReceivingMax)
 }
 
-// describeUnfilled describes why a new store does not have its share of the replicas, or returns "".
+// describeUnfilled describes why a new store does not have its share of the replicas, or returns
+// "".
 func (rs *RealSizeStep) describeUnfilled(store world.NodeID) string {
 	voters, all := 0, 0
 	for _, g := range rs.Cluster.Regions() {

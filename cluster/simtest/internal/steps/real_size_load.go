@@ -69,8 +69,8 @@ func (l *steadyLoad) offerBytes(rate uint64) {
 	l.recordRate()
 }
 
-// offerSmallPuts makes the load write many small values to a range of their own, which starts within
-// one region.
+// offerSmallPuts makes the load write many small values to a range of their own, which starts
+// within one region.
 func (l *steadyLoad) offerSmallPuts() {
 	l.prefix = l.base + "b"
 	l.valueBytes = l.Knobs.RealSize.SmallValueBytes
@@ -100,8 +100,8 @@ func (l *steadyLoad) start() (stop func()) {
 	}
 }
 
-// write is the loop of one writer. Puts that no writer was free for are omitted, so the load does not
-// exceed its rate after a stall.
+// write is the loop of one writer. Puts that no writer was free for are omitted, so the load does
+// not exceed its rate after a stall.
 func (l *steadyLoad) write(p world.Proc) {
 	kv := l.Cluster.KV(p, kvclient.Leader)
 	for !l.stopped {
@@ -111,8 +111,8 @@ func (l *steadyLoad) write(p world.Proc) {
 
 		key := l.nextKey()
 		size := l.valueBytes
-		// Each attempt has its own value, because an invariant treats a repeated value as a repeated
-		// write.
+		// Each attempt has its own value, because an invariant treats a repeated value as a
+		// repeated write.
 		put := func() error { return kv.Put(context.Background(), key, randomBytes(p.Rand(), size)) }
 		limit := l.Knobs.Elections(putElections)
 		if err := state.RetryUntil(p, p.Now().Add(limit), put); err != nil {

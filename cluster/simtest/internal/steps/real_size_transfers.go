@@ -62,8 +62,8 @@ type transfer struct {
 	streams []uint64
 	// origin describes the latest of them.
 	origin transferOrigin
-	// needed is the size of the copies that were necessary: one, and another whenever an election, a
-	// split or an outage has made the last one useless.
+	// needed is the size of the copies that were necessary: one, and another whenever an election,
+	// a split or an outage has made the last one useless.
 	needed uint64
 	// received is the size of the chunks that have arrived, whether or not they were accepted.
 	received uint64
@@ -121,7 +121,8 @@ func watchTransfers(sc state.Script, costs *checks.CostMeter) *transfers {
 	return ts
 }
 
-// onBuilt records the size of a new snapshot. A read error ends the stream as well, so it is ignored.
+// onBuilt records the size of a new snapshot. A read error ends the stream as well, so it is
+// ignored.
 func (ts *transfers) onBuilt(e event.Data) {
 	var size uint64
 	_ = e.Pairs(func(key, value []byte) { size += uint64(len(key)+len(value)) + pairOverhead })
@@ -245,8 +246,8 @@ func (m *linkMeter) otherBytes() (bytes uint64) {
 }
 
 // timeFor returns the time that the link may take for the bytes, given the traffic with which they
-// have had to share it. The load needs much less than half of the link, so more traffic than that is
-// no excuse.
+// have had to share it. The load needs much less than half of the link, so more traffic than that
+// is no excuse.
 func (m *linkMeter) timeFor(bytes uint64) time.Duration {
 	other := max(m.otherBytes(), m.before) - m.before
 	shared := min(transferTime(other, m.bandwidth), m.World.Now().Sub(m.began)/2)

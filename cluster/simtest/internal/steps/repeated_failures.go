@@ -16,17 +16,17 @@ import (
 	"ordeal/world"
 )
 
-// Most faults end before the second retry of the work that they interrupt, and a partition stops the
-// demand for that work too. In the step repeated-failures, one stage of an operation fails while all
-// else works, and the operation is requested again and again. A few regions are treated like that at
-// once, each with another failure, because they then share the cost of the waiting.
+// Most faults end before the second retry of the work that they interrupt, and a partition stops
+// the demand for that work too. In the step repeated-failures, one stage of an operation fails
+// while all else works, and the operation is requested again and again. A few regions are treated
+// like that at once, each with another failure, because they then share the cost of the waiting.
 
 var checkAfterRepeatedFailures = state.NewCheck("operation fails although its obstacle is gone",
 	"An operation succeeds once its fault has healed, however often it has failed before.")
 
 const (
-	// failingElections is the duration of the failures, in election timeouts. It exceeds three of the
-	// longest timeouts of a store, which are those of writes and snapshots.
+	// failingElections is the duration of the failures, in election timeouts. It exceeds three of
+	// the longest timeouts of a store, which are those of writes and snapshots.
 	failingElections = 3*8 + 2
 	// failingRegions is the number of regions with a failure.
 	failingRegions = 3
@@ -48,8 +48,8 @@ type repeatedFailure struct {
 	txn bool
 }
 
-// An obstacle returns the faults that affect one stage of an operation on a region. victim is the store of
-// one of its followers.
+// An obstacle returns the faults that affect one stage of an operation on a region. victim is the
+// store of one of its followers.
 type obstacle func(g target.Region, victim world.NodeID) []nemesis.Fault
 
 // The operations that only this step has.
@@ -109,7 +109,8 @@ func hideRemoval(g target.Region, victim world.NodeID) []nemesis.Fault {
 	})
 }
 
-// failing returns the obstacle that makes a failpoint return errors on the store of a region's leader.
+// failing returns the obstacle that makes a failpoint return errors on the store of a region's
+// leader.
 func failing(point string) obstacle {
 	return func(g target.Region, _ world.NodeID) []nemesis.Fault {
 		return []nemesis.Fault{nemesis.ErrorsAt(point, g.Leader)}
@@ -195,7 +196,8 @@ func (r *Set) chooseFailingRegions(in *nemesis.Injector) (chosen []*failingRegio
 	return chosen
 }
 
-// prepare gives a region that will merge a neighbor, and a leader on another store than the neighbor's.
+// prepare gives a region that will merge a neighbor, and a leader on another store than the
+// neighbor's.
 func (f *failingRegion) prepare() {
 	if !f.merges {
 		return
@@ -206,8 +208,8 @@ func (f *failingRegion) prepare() {
 	}
 }
 
-// demandUntil begins the failure, and requests the operation until the given time. The clients use the region
-// meanwhile.
+// demandUntil begins the failure, and requests the operation until the given time. The clients use
+// the region meanwhile.
 func (f *failingRegion) demandUntil(end world.Time) {
 	if f.late {
 		f.accepted = f.Perform(f.operation, f.key).Accepted()
@@ -228,8 +230,9 @@ func (f *failingRegion) demandUntil(end world.Time) {
 	}
 }
 
-// requireProgress checks that the operation succeeds within limit or does not apply, unless the cluster has
-// accepted it before. Later checks verify that accepted work ends, and that the region serves.
+// requireProgress checks that the operation succeeds within limit or does not apply, unless the
+// cluster has accepted it before. Later checks verify that accepted work ends, and that the region
+// serves.
 func (r *Set) requireProgress(f *failingRegion, limit time.Duration) {
 	if f.once && f.accepted {
 		return

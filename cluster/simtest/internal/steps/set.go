@@ -112,12 +112,14 @@ func (r *Set) runStep(row Kind, step *harness.StepRun, underLoad bool) error {
 	return cmp.Or(result, outcome)
 }
 
-// quiescenceElections bounds the wait for a quiescent cluster around a step under load, in election timeouts.
+// quiescenceElections bounds the wait for a quiescent cluster around a step under load, in election
+// timeouts.
 const quiescenceElections = 30
 
-// fromQuiescence wraps a step that runs while the clients do. It begins on a quiescent cluster, so that it cannot
-// repair what an earlier one has broken. If the cluster stays busy, the remaining such steps are left
-// out, and it is for the checks without load to decide whether that is a violation.
+// fromQuiescence wraps a step that runs while the clients do. It begins on a quiescent cluster, so
+// that it cannot repair what an earlier one has broken. If the cluster stays busy, the remaining
+// such steps are left out, and it is for the checks without load to decide whether that is a
+// violation.
 func (r *Set) fromQuiescence(run func()) func() {
 	return func() {
 		// A delayed message can keep a follower from noticing that its leader is gone.
@@ -138,8 +140,8 @@ func (r *Set) fromQuiescence(run func()) func() {
 // repairElections bounds the wait of AwaitRepairs, in election timeouts.
 const repairElections = 15
 
-// AwaitRepairs keeps the calm clients running while PD repairs and balances what the last step under
-// load has left behind.
+// AwaitRepairs keeps the calm clients running while PD repairs and balances what the last step
+// under load has left behind.
 func (r *Set) AwaitRepairs() {
 	if !r.Handle.FaultsEnded() || r.HasViolation() || r.isBusy {
 		return
@@ -152,7 +154,8 @@ func (r *Set) AwaitRepairs() {
 	})
 }
 
-// awaitQuiescence waits until the cluster is quiescent, and reports whether it is. It waits in vain only once.
+// awaitQuiescence waits until the cluster is quiescent, and reports whether it is. It waits in vain
+// only once.
 func (r *Set) awaitQuiescence() bool {
 	isQuiescent := func() bool { return r.Cluster.QuiescenceBlocker() == "" }
 	if !r.isBusy {
@@ -162,8 +165,8 @@ func (r *Set) awaitQuiescence() bool {
 }
 
 // Outage wraps a function that takes a replica away and expects its region to continue. The result
-// does nothing while a disk is corrupt or a lost store still has replicas. Even a block that holds only
-// deleted data counts: a compaction may find it at any time and quarantine a second replica.
+// does nothing while a disk is corrupt or a lost store still has replicas. Even a block that holds
+// only deleted data counts: a compaction may find it at any time and quarantine a second replica.
 func (r *Set) Outage(run func()) func() {
 	return func() {
 		if slices.ContainsFunc(r.Cluster.Damages(), func(d target.Damage) bool { return !d.Repaired }) {

@@ -6,8 +6,8 @@ import (
 )
 
 // This file lists everything that disturbs the cluster, apart from the schedule and the workload.
-// PerRun is the mean number of such steps in a run that can have them. The numbers follow the planted
-// bugs that each kind finds per processor second.
+// PerRun is the mean number of such steps in a run that can have them. The numbers follow the
+// planted bugs that each kind finds per processor second.
 //
 // To add a kind, write a function from the primitives of state.Script, and add a row. The function
 // must heal its faults, because the next step assumes a healthy cluster.
