@@ -107,7 +107,10 @@ var pdPacketRules = newMessageTable(&ordealpb.PDPacket{}, []messageRule{
 		exempt: "without `answer`, it only selects the response. Each incarnation numbers its queries differently",
 	},
 	senderWatermarkRule,
-	{kinds: []string{"receiver_watermark", "watermarks"}, exempt: "it repeats watermarks that their nodes have announced"},
+	{
+		kinds:  []string{"receiver_watermark", "watermarks"},
+		exempt: "it repeats watermarks that their nodes have announced",
+	},
 	{kinds: []string{"sync_millis", "disk_health"}, exempt: "it only steers the choice of the leader"},
 	{kinds: []string{"cluster_id"}, exempt: "a member learns it from its settings or from a committed entry"},
 })

@@ -167,11 +167,13 @@ func (m *sentMessage) requireElection() {
 	r.majorityTerm = m.raft.Term
 	have := xslices.Count(r.peers, func(p storePeer) bool {
 		voter := &m.ob.replicaOnDisk(p.store, m.region).durable
-		return voter.cannotVoteForOther(m.raft.Term, m.raft.From) || voter.endedTerm >= m.raft.Term || m.ob.hasLostDisk(p.store)
+		return voter.cannotVoteForOther(m.raft.Term, m.raft.From) || voter.endedTerm >= m.raft.Term ||
+			m.ob.hasLostDisk(p.store)
 	})
 	if need := r.majority(); have < need {
 		m.fail(
-			phrase.Format("%d voters of %s had synced their votes in term %d", have, phrase.Region(m.region), m.raft.Term),
+			phrase.Format("%d voters of %s had synced their votes in term %d",
+				have, phrase.Region(m.region), m.raft.Term),
 			phrase.Format("%d votes", need))
 	}
 }

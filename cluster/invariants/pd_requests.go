@@ -85,7 +85,8 @@ func watchPDPolling(ob *Observer) {
 		s.current[e.Lookup] = s.previous[e.Lookup] + 1
 		if s.current[e.Lookup] > pollingTicksMax {
 			ob.fail(checkPDPolling,
-				untimedEvent("%s looked up %s in each of %d ticks", phrase.Store(e.Store), phrase.Region(e.Lookup), pollingTicksMax),
+				untimedEvent("%s looked up %s in each of %d ticks",
+					phrase.Store(e.Store), phrase.Region(e.Lookup), pollingTicksMax),
 				ob.eventNow("the store repeated the lookup in the next tick"))
 		}
 	})

@@ -179,7 +179,8 @@ func (pc *preconditions) verify(c *check, r *replica, decision, objection string
 	if objection == "" {
 		return
 	}
-	actor := phrase.Format("the store").Briefly("in %s, %s", phrase.Region(r.region.GetId()), phrase.Store(r.store.Store))
+	actor := phrase.Format("the store").Briefly("in %s, %s",
+		phrase.Region(r.region.GetId()), phrase.Store(r.store.Store))
 	pc.fail(c,
 		untimedEvent("%s had %s at applied index %d", phrase.Store(r.store.Store),
 			names.Describe(r.region), r.applied.index).asDetail(),
@@ -344,7 +345,8 @@ func (pc *preconditions) trackLogs() {
 		if r == nil || !raft.IsAppendAck(m) {
 			return
 		}
-		if c := r.contacts[m.GetFrom()]; c != nil && m.GetTerm() == c.abandoned.term && m.GetIndex() >= c.abandoned.index {
+		if c := r.contacts[m.GetFrom()]; c != nil && m.GetTerm() == c.abandoned.term &&
+			m.GetIndex() >= c.abandoned.index {
 			c.abandoned = logPosition{}
 		}
 	})

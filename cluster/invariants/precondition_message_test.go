@@ -65,7 +65,9 @@ func TestMessagePreconditions(t *testing.T) {
 		compacts, endsTurn, requestsHibernation, compacts, requestsHibernation)
 	expectObjection(t, checkHibernation, "silent for 12", waits(12), hibernates)
 	expectObjection(t, nil, "", waits(12), accepts(12, 11, "type: MsgApp"), waits(11), hibernates)
-	abandonsClient := func(f fixture) { event.Publish(&f.Hibernated, event.Hibernation{Store: 1, Region: leftID, Pending: 1}) }
+	abandonsClient := func(f fixture) {
+		event.Publish(&f.Hibernated, event.Hibernation{Store: 1, Region: leftID, Pending: 1})
+	}
 	expectObjection(t, checkHibernation, "client awaits", abandonsClient)
 
 	suspects := func(f fixture) {
@@ -74,7 +76,9 @@ func TestMessagePreconditions(t *testing.T) {
 	expectObjection(t, checkMessage, "corrupt", grants, suspects, grants)
 	unaddressed := message(11, 12, "type: MsgApp")
 	unaddressed.Envelope.ToPeer = nil
-	expectObjection(t, checkMessage, "recipient is unknown", func(f fixture) { event.Publish(&f.MessageSent, unaddressed) })
+	expectObjection(t, checkMessage, "recipient is unknown", func(f fixture) {
+		event.Publish(&f.MessageSent, unaddressed)
+	})
 }
 
 func TestStreamPreconditions(t *testing.T) {

@@ -114,7 +114,8 @@ func (pc *preconditions) objectToCompaction(r *replica, index uint64) string {
 		}
 		receiving := isStreaming && last < c.streamNeeded
 		if receiving && index > c.stream.index && !pc.retainsEnough(r, index, snapshotRetention) {
-			return fmt.Sprintf("peer %d needs entry %d after its snapshot at index %d", m.GetId(), index, c.stream.index)
+			return fmt.Sprintf("peer %d needs entry %d after its snapshot at index %d",
+				m.GetId(), index, c.stream.index)
 		}
 		if index > max(last, r.snapshot) && !pc.retainsEnough(r, index, 1) {
 			return fmt.Sprintf("peer %d lacks entry %d, which is recent", m.GetId(), index)

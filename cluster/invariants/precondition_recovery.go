@@ -11,7 +11,8 @@ import (
 )
 
 var checkRecoveryStep = newCheck("store ignores the state of a recovery",
-	"A store works only in its own generation, pauses while suspended or removed, and recovers only data that it holds.")
+	"A store works only in its own generation, pauses while suspended or removed, "+
+		"and recovers only data that it holds.")
 
 // trackRecoveries maintains each store's generation, suspension and removal.
 func (pc *preconditions) trackRecoveries() {
@@ -76,7 +77,8 @@ func (s *storeModel) objectToWork(generation uint64) string {
 
 // objectToSalvage objects if a replica lacks the data on which an entry's writes may depend.
 func objectToSalvage(e event.EntrySalvaged) string {
-	holdsRange := region.Contains(e.Region, e.Projected.GetStartKey()) && region.EndsIn(e.Region, e.Projected.GetEndKey())
+	holdsRange := region.Contains(e.Region, e.Projected.GetStartKey()) &&
+		region.EndsIn(e.Region, e.Projected.GetEndKey())
 	switch {
 	case region.FindPeer(e.Region, uint64(e.Store)) == nil:
 		return "its peer was removed from " + names.Describe(e.Region)

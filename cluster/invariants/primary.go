@@ -31,7 +31,8 @@ func watchPrimaries(ob *Observer) {
 			}
 		case *kvrpcpb.CheckTxnStatusRequest:
 			i, known := primaries.find(r.GetLockTs())
-			if !known || isGeneratedKey(r.GetPrimaryKey()) || !decidesTxn(e.Response.(*kvrpcpb.CheckTxnStatusResponse)) {
+			if !known || isGeneratedKey(r.GetPrimaryKey()) ||
+				!decidesTxn(e.Response.(*kvrpcpb.CheckTxnStatusResponse)) {
 				return
 			}
 			ob.countCheck(checkPrimaryDecides)

@@ -171,7 +171,9 @@ func (w *readWatcher) onTxnApplied(e event.TxnApplied) {
 	keys := w.region(e.Region).data.keys
 	binds := func(r servedRead) bool {
 		if r.byKey && r.region == e.Region && w.term <= r.term {
-			return slices.ContainsFunc(mvcc.Keys(req), func(key []byte) bool { return string(mvcc.Encode(key)) == r.key })
+			return slices.ContainsFunc(mvcc.Keys(req), func(key []byte) bool {
+				return string(mvcc.Encode(key)) == r.key
+			})
 		}
 		return keys.contains(r.key)
 	}

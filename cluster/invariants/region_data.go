@@ -75,7 +75,9 @@ func hashPair(key, value []byte) uint64 { return xxhash.Sum64(key) * (xxhash.Sum
 func watchRegionData(ob *Observer) {
 	event.On(&ob.Started, func(e event.Started) { ob.recordKeyRange(e.Store, e.Region) })
 	event.On(&ob.RegionChanged, func(e event.RegionChanged) { ob.recordKeyRange(e.Store, e.Region) })
-	event.On(&ob.Applied, func(e event.Applied) { ob.region(e.Region).advanceData(ob.peer(e.Store, e.Region), e.Index) })
+	event.On(&ob.Applied, func(e event.Applied) {
+		ob.region(e.Region).advanceData(ob.peer(e.Store, e.Region), e.Index)
+	})
 	event.On(&ob.Wrote, ob.onWrote)
 	event.On(&ob.Deleted, ob.onDeleted)
 	event.On(&ob.Recovered, ob.compareData(checkRecovered, "%s restarted with %s at applied index %d"))

@@ -26,7 +26,8 @@ func watchTurnWork(ob *Observer) {
 		reads[e.Store] += e.Reads
 		if earlier >= e.Budget || (e.Resumable && e.Reads > e.Budget+readsPerKeyMax) {
 			ob.fail(checkTurnWork,
-				untimedEvent("%s may read %d records per turn, and had read %d", phrase.Store(e.Store), e.Budget, earlier),
+				untimedEvent("%s may read %d records per turn, and had read %d",
+					phrase.Store(e.Store), e.Budget, earlier),
 				ob.eventNow("one request then read %d records of %s", e.Reads, phrase.Region(e.Region)))
 		}
 	})

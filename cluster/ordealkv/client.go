@@ -93,7 +93,9 @@ func (s *storeClient) Delete(ctx context.Context, key string) error {
 func (s *storeClient) CompareAndSwap(
 	ctx context.Context, key string, old workloads.Value, value string,
 ) (workloads.Swap, error) {
-	return call(ctx, s, func(kv *workloadkv.KV) (workloads.Swap, error) { return kv.CompareAndSwap(ctx, key, old, value) })
+	return call(ctx, s, func(kv *workloadkv.KV) (workloads.Swap, error) {
+		return kv.CompareAndSwap(ctx, key, old, value)
+	})
 }
 
 // CompareAndDelete implements workloads.CompareAndDeleter.
@@ -103,7 +105,9 @@ func (s *storeClient) CompareAndDelete(ctx context.Context, key, old string) (wo
 
 // Scan implements workloads.Ranges.
 func (s *storeClient) Scan(ctx context.Context, start, end string, limit int, reverse bool) ([]checker.KV, error) {
-	return call(ctx, s, func(kv *workloadkv.KV) ([]checker.KV, error) { return kv.Scan(ctx, start, end, limit, reverse) })
+	return call(ctx, s, func(kv *workloadkv.KV) ([]checker.KV, error) {
+		return kv.Scan(ctx, start, end, limit, reverse)
+	})
 }
 
 // DeleteRange implements workloads.Ranges.

@@ -63,7 +63,9 @@ func TestChecksOfIdleClusters(t *testing.T) {
 		r.Advance(time.Second)
 	}
 	chatter := func(r saboteur, to world.NodeID) {
-		r.every(r.Knobs.Ticks(1)/20, func(world.Proc) { r.World.Forward(world.Addr{Node: 1}, world.Addr{Node: to}, nil) })
+		r.every(r.Knobs.Ticks(1)/20, func(world.Proc) {
+			r.World.Forward(world.Addr{Node: 1}, world.Addr{Node: to}, nil)
+		})
 	}
 	tune := func(k *knobs.Knobs) { k.Store.HibernateReportTicks, k.Store.ReclaimTicks = 20, 10 }
 	runSabotages(t, scenario{tune: tune}, []sabotage{
@@ -119,7 +121,9 @@ func TestChecksOfCosts(t *testing.T) {
 			})
 		}},
 		{check: "PD persists its timestamp limit too often", before: "timestamp-costs", do: func(r saboteur) {
-			r.every(10*time.Millisecond, func(world.Proc) { _ = r.World.JumpClock(r.Cluster.PDLeader(), 5*time.Second) })
+			r.every(10*time.Millisecond, func(world.Proc) {
+				_ = r.World.JumpClock(r.Cluster.PDLeader(), 5*time.Second)
+			})
 		}},
 		{check: "client retries without backoff", do: func(r saboteur) {
 			// The clients keep their shorter backoff.
@@ -203,14 +207,18 @@ func TestChecksOfPDLeaders(t *testing.T) {
 		{check: "PD loses the cancellation of a store removal", before: step, do: func(r saboteur) {
 			var changed uint64
 			event.On(&r.Observer.PDs.StoreChanged, func(e pd.StoreChanged) { changed = e.Store.ID() })
-			r.every(r.Knobs.Ticks(1), func(p world.Proc) { _ = r.Cluster.Client(p).RemoveStore(changed, false /* cancel */) })
+			r.every(r.Knobs.Ticks(1), func(p world.Proc) {
+				_ = r.Cluster.Client(p).RemoveStore(changed, false /* cancel */)
+			})
 		}},
 	})
 }
 
 func TestCheckOfLostResponses(t *testing.T) {
 	const step, timeout = "pd-lost-responses", time.Second
-	runSabotages(t, scenario{plan: "then " + step, tune: func(k *knobs.Knobs) { k.Client.OpTimeout = timeout }}, []sabotage{
+	runSabotages(t, scenario{plan: "then " + step, tune: func(k *knobs.Knobs) {
+		k.Client.OpTimeout = timeout
+	}}, []sabotage{
 		{check: "rule change reported as not executed takes effect", before: step, do: func(r saboteur) {
 			// Instead of losing its responses, the leader claims that it has rejected the requests.
 			var until world.Time
@@ -246,7 +254,8 @@ func TestChecksOfGeneratedCalls(t *testing.T) {
 		}},
 		{check: "PD's response contradicts its API", before: "pd-calls", do: func(r saboteur) {
 			forge(r, func(resp *ordealpb.PDResponse, _ world.NodeID) {
-				if body, ok := wire.Inner(resp).(interface{ GetHeader() *pdpb.ResponseHeader }); ok && body.GetHeader() != nil {
+				if body, ok := wire.Inner(resp).(interface{ GetHeader() *pdpb.ResponseHeader }); ok &&
+					body.GetHeader() != nil {
 					body.GetHeader().Error = nil
 				}
 			})
@@ -356,7 +365,9 @@ func TestChecksOfDisasters(t *testing.T) {
 		{check: "recovery loses a write that a survivor had applied", before: step, do: func(r saboteur) {
 			r.forgeReads(nil)
 		}},
-		{check: "rebuilt PD contradicts the lost one", before: step, do: func(r saboteur) { r.repeatIDs(cluster.SetupNode) }},
+		{check: "rebuilt PD contradicts the lost one", before: step, do: func(r saboteur) {
+			r.repeatIDs(cluster.SetupNode)
+		}},
 		{check: "gap or overlap after a disaster", before: step, do: func(r saboteur) {
 			event.On(&r.Observer.Stores.Resumed, func(event.Resumed) {
 				r.World.RunAfterStep(func() {
@@ -378,7 +389,8 @@ func TestChecksOfDisasters(t *testing.T) {
 		{check: "store is removed as failed although it is alive", before: step, do: func(r saboteur) {
 			// A store that only one of them should be unable to reach is hidden from both.
 			r.drop(func(p world.Packet) bool {
-				return !r.isPD(p.From) && !(r.World.Delivers(p.From, cluster.SetupNode) && r.World.Delivers(p.From, cluster.PDNode))
+				return !r.isPD(p.From) &&
+					!(r.World.Delivers(p.From, cluster.SetupNode) && r.World.Delivers(p.From, cluster.PDNode))
 			})
 		}},
 		{check: "removed store rejoins the cluster", before: step, do: func(r saboteur) {

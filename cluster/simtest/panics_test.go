@@ -24,7 +24,9 @@ func TestHarnessPanicIsNotBlamedOnStore(t *testing.T) {
 	for name, plant := range map[string]func(r *testRun){
 		"in a phase":     func(r *testRun) { r.onProgress = func() { panic("boom") } },
 		"in an accessor": func(r *testRun) { r.onProgress = func() { down.Counters() } },
-		"in a proc":      func(r *testRun) { r.World.Go(cluster.NemesisNode, "bug", func(world.Proc) { down.Counters() }) },
+		"in a proc": func(r *testRun) {
+			r.World.Go(cluster.NemesisNode, "bug", func(world.Proc) { down.Counters() })
+		},
 		"in an event handler": func(r *testRun) {
 			event.On(&r.Observer.Stores.WriteReplied, func(event.WriteReplied) { panic("boom") })
 		},

@@ -181,7 +181,9 @@ func TestPartialHealing(t *testing.T) {
 		sum, err := r.Finish()
 		require.NoError(t, err)
 		require.Equal(t, checker.OK, sum.Verdict, "%s: %v", family, sum.Reasons)
-		isServed := func(c checker.CheckCount) bool { return c.Title == "healthy majority does not serve" && c.Times > 0 }
+		isServed := func(c checker.CheckCount) bool {
+			return c.Title == "healthy majority does not serve" && c.Times > 0
+		}
 		require.True(t, slices.ContainsFunc(sum.Checks, isServed), family)
 	}
 }

@@ -34,7 +34,9 @@ func TestRunsCountStates(t *testing.T) {
 	s, err := Execute(cfg.Encode())
 	require.NoError(t, err)
 	states := maps.Clone(s.Reached)
-	maps.DeleteFunc(states, func(name string, _ uint64) bool { return strings.Contains(name, harness.SituationSeparator) })
+	maps.DeleteFunc(states, func(name string, _ uint64) bool {
+		return strings.Contains(name, harness.SituationSeparator)
+	})
 	require.Len(t, states, len(clustersim.States()))
 	for _, state := range []string{
 		"split",

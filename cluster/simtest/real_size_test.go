@@ -46,7 +46,9 @@ func TestRealSizeRejectsBadDefaults(t *testing.T) {
 		check *state.Check
 		tune  func(*knobs.Knobs)
 	}{
-		{check: steps.CheckSustainsLoad, tune: func(k *knobs.Knobs) { k.RealSize.DiskBandwidth = k.RealSize.FillRate / 2 }},
+		{check: steps.CheckSustainsLoad, tune: func(k *knobs.Knobs) {
+			k.RealSize.DiskBandwidth = k.RealSize.FillRate / 2
+		}},
 		{check: steps.CheckRestartSnapshot, tune: func(k *knobs.Knobs) { k.Store.LogEntriesMax = 64 }},
 		{check: steps.CheckFillsStore, tune: func(k *knobs.Knobs) { k.PD.Schedulers = nil }},
 	} {

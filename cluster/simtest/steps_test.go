@@ -215,7 +215,9 @@ func TestContentionPerformsOnlyTheListedActions(t *testing.T) {
 
 	// Reactions have higher numbers, and would lack their causes.
 	const plannedMax = 1000
-	requests := xslices.Filter(all, func(a world.FaultRecord) bool { return a.IsFault() && !a.HasSource() && a.Action < plannedMax })
+	requests := xslices.Filter(all, func(a world.FaultRecord) bool {
+		return a.IsFault() && !a.HasSource() && a.Action < plannedMax
+	})
 	kept := []world.FaultRecord{requests[len(requests)/2], requests[len(requests)-1]}
 	few := numbered(numbersOf(kept))
 	require.Equal(t, numbersOf(kept), numbersOf(few))

@@ -69,7 +69,9 @@ func (c *AdminCaller) Next(p world.Proc, turn calls.Turn, preferred ...uint64) (
 		return calls.Call{}, calls.ErrNoCall
 	}
 	g := c.newGenerator(p, turn.Rand)
-	receivers := xslices.Filter(leaders, func(v event.Peer) bool { return slices.Contains(preferred, v.Region.GetId()) })
+	receivers := xslices.Filter(leaders, func(v event.Peer) bool {
+		return slices.Contains(preferred, v.Region.GetId())
+	})
 	if len(receivers) == 0 {
 		receivers = leaders
 	}

@@ -88,7 +88,9 @@ func (c *PDCaller) pools() []apigen.Pool {
 			return []byte(xrand.Pick(c.rand, "", barrierPrefix+"a", barrierPrefix+"b", barrierPrefix+"c"))
 		}),
 		apigen.Always(`ttl_seconds`, func() any { return number(0, 1, 1<<40, 1<<63-1) }),
-		apigen.Always(`location_labels`, func() any { return []byte(xrand.Pick(c.rand, "zone", "rack", "zone", "rack", "row", "")) }),
+		apigen.Always(`location_labels`, func() any {
+			return []byte(xrand.Pick(c.rand, "zone", "rack", "zone", "rack", "row", ""))
+		}),
 		apigen.Always(`PolicyRequest\.(add|remove)|SchedulerPause\.name`, func() any {
 			name := xrand.Pick(c.rand, schedule.Schedulers()...).Name
 			// The nemesis owns the schedulers that evict leaders from real stores.

@@ -257,7 +257,8 @@ func (m *pdModel) classifyPolicy(req *ordealpb.PolicyRequest) validity {
 		return invalidIf(tooLong || !slices.Contains(m.policy.GetSchedulers(), change.Pause.GetName()), valid)
 	}
 	rules := req.GetRules()
-	hasInvalidLabels := len(rules.GetLocationLabels()) > locationLabelsMax || slices.Contains(rules.GetLocationLabels(), "")
+	hasInvalidLabels := len(rules.GetLocationLabels()) > locationLabelsMax ||
+		slices.Contains(rules.GetLocationLabels(), "")
 	return invalidIf(rules.GetTolerancePercent() > tolerancePercentMax || hasInvalidLabels, valid)
 }
 

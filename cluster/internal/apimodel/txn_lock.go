@@ -122,7 +122,8 @@ func checkPrewrite(r *kv.PrewriteRequest, mutation int, k keyState) *kv.KeyError
 	// A forced lock may be newer than r.ForUpdateTs. Its commit must be certain to follow the key's
 	// last.
 	covers := func(c *kv.PrewriteRequest_ForUpdateTSConstraint) bool { return c.ExpectedForUpdateTs >= k.committedAt }
-	followsCommit := slices.Equal(k.lock.GetKey(), r.PrimaryLock) || slices.ContainsFunc(r.ForUpdateTsConstraints, covers)
+	followsCommit := slices.Equal(k.lock.GetKey(), r.PrimaryLock) ||
+		slices.ContainsFunc(r.ForUpdateTsConstraints, covers)
 
 	switch {
 	case slices.ContainsFunc(r.ForUpdateTsConstraints, violated):

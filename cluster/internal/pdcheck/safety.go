@@ -212,7 +212,9 @@ func (l *leader) mayAwaitTarget(r *regionState) bool {
 // canRepair reports whether r can change its members, and no operator or limit is in the way.
 func (l *leader) canRepair(r *regionState) bool {
 	moves := l.moves()
-	isAtLimit := func(p *metapb.Peer) bool { return countOn(moves, p.GetStoreId()) >= l.cfg.Limits.OperatorsPerStoreMax }
+	isAtLimit := func(p *metapb.Peer) bool {
+		return countOn(moves, p.GetStoreId()) >= l.cfg.Limits.OperatorsPerStoreMax
+	}
 	isLimited := len(moves) >= l.cfg.Limits.OperatorsMax || slices.ContainsFunc(r.GetPeers(), isAtLimit)
 	if l.operatorOn(r.GetId()) != nil || isLimited || region.IsJoint(r.Region) {
 		return false

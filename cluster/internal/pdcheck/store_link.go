@@ -36,7 +36,10 @@ func (l *storeLink) beginRound(round int, requests []proto.Message) (messages []
 		if i == 0 && round%checkpointRounds == 0 {
 			req.Checkpoint = &ordealpb.PDCheckpoint{Index: l.checkpoint}
 		}
-		store := cmp.Or(req.GetRegionHeartbeat().GetLeader().GetStoreId(), req.GetStoreHeartbeat().GetStats().GetStoreId())
+		store := cmp.Or(
+			req.GetRegionHeartbeat().GetLeader().GetStoreId(),
+			req.GetStoreHeartbeat().GetStats().GetStoreId(),
+		)
 		from := world.Addr{Node: cmp.Or(world.NodeID(store), adminNode)}
 		messages = append(messages, world.Event{Kind: world.EventMessage, From: from, Payload: wire.Marshal(req)})
 	}

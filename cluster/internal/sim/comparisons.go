@@ -107,7 +107,8 @@ func (cm *comparisons) withTwin(n world.NodeID, f func(*restart.Twin, *event.Bus
 		var err error
 		cm.sim.World.Execute(n, func() { t, err = load() })
 		if err != nil {
-			event.Publish(&bus.MemoryCompared, event.MemoryCompared{Store: n, Diff: "a restart would fail: " + err.Error()})
+			diff := "a restart would fail: " + err.Error()
+			event.Publish(&bus.MemoryCompared, event.MemoryCompared{Store: n, Diff: diff})
 			return
 		}
 		if t != nil {

@@ -35,7 +35,8 @@ func (c *Sim) PDViewDiff() phrase.Text {
 		sameEnd := bytes.Equal(want.End, got.Region.GetEndKey())
 		switch {
 		case want.ID != got.ID() || !sameStart || !sameEnd:
-			return phrase.Format("PD has %s, want %s %s", mention(got), phrase.Region(want.ID), c.KeysBetween(want.Start, want.End))
+			return phrase.Format("PD has %s, want %s %s",
+				mention(got), phrase.Region(want.ID), c.KeysBetween(want.Start, want.End))
 		case want.Version != epoch.GetVersion() || want.ConfVer != epoch.GetConfVer():
 			return phrase.Format("PD has %s, want version %d and conf_ver %d", mention(got), want.Version, want.ConfVer)
 		case uint64(want.Leader) != got.LeaderStore():

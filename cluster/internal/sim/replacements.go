@@ -143,7 +143,8 @@ func (rp *replacements) removalBlocker(n world.NodeID, pdStores []core.StoreInfo
 		}
 	}
 	if state != core.StoreTombstone {
-		return fmt.Sprintf("decommissioned store %s is empty or lost, but has state %s in PD", cluster.StoreName(n), state)
+		return fmt.Sprintf("decommissioned store %s is empty or lost, but has state %s in PD",
+			cluster.StoreName(n), state)
 	}
 	return ""
 }

@@ -175,7 +175,8 @@ func QuiescenceBlocker(all []Store, replicas int) phrase.Text {
 				return phrase.Format("%s has uninitialized peer %d of %s, %s",
 					name, peer.Peer, phrase.Region(id), names.Region(r))
 			case region.FindPeerByID(r, peer.Peer) == nil:
-				return phrase.Format("%s has peer %d, which was removed from %s", name, peer.Peer, names.Region(cmp.Or(r, peer.Region)))
+				return phrase.Format("%s has peer %d, which was removed from %s",
+					name, peer.Peer, names.Region(cmp.Or(r, peer.Region)))
 			case !region.SameEpoch(peer.Region.GetRegionEpoch(), r.GetRegionEpoch()):
 				return phrase.Format("peer %d on %s lags behind %s", peer.Peer, name, names.Region(r))
 			}

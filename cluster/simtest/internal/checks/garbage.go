@@ -64,7 +64,8 @@ func (tx *Transactions) CollectGarbage(step *harness.StepRun) {
 			}
 			if step.Performs(pass) {
 				began := p.Now()
-				end := step.Record(state.NewAction(state.NoVariant, pass, phrase.Format("collects garbage in all regions")))
+				what := phrase.Format("collects garbage in all regions")
+				end := step.Record(state.NewAction(state.NoVariant, pass, what))
 				seeded := state.SeededProc{Proc: p, Rng: step.Rand(pass)}
 				if collector == nil || xrand.OneIn(seeded.Rng, newCollectorOdds) {
 					collector = tx.collector(seeded, tx.Knobs.Client, tx.Handle.FaultsEnded)

@@ -69,7 +69,8 @@ func (j *Joining) JoinStores(step *harness.StepRun) {
 		j.World.Go(cluster.SetupNode, "join", func(p world.Proc) {
 			p.Sleep(wait)
 			id, err := j.Cluster.AddEmptyStore()
-			step.Record(state.NewAction(state.NoVariant, 0 /* number */, phrase.Format("adds the empty %s", phrase.Store(id))))
+			what := phrase.Format("adds the empty %s", phrase.Store(id))
+			step.Record(state.NewAction(state.NoVariant, 0 /* number */, what))
 			if err != nil {
 				j.Fail("%s could not join: %v", phrase.Store(id), err)
 			}

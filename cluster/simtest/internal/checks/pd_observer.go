@@ -152,7 +152,9 @@ func (po *pdObserver) checkAllocations(p world.Proc, member world.NodeID) *check
 
 // checkTimestampOrder requests a batch of timestamps from a member, and checks that the batch
 // follows the previous one and is reserved. A missing response is not a violation.
-func (po *pdObserver) checkTimestampOrder(p world.Proc, member world.NodeID, incarnation *pd.Member) *checker.Violation {
+func (po *pdObserver) checkTimestampOrder(
+	p world.Proc, member world.NodeID, incarnation *pd.Member,
+) *checker.Violation {
 	tso := callMember(p, member, &pdpb.TsoRequest{Count: observeTimestamps}).GetTso()
 	ts := tso.GetTimestamp()
 	if ts == nil {

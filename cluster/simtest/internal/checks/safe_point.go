@@ -40,7 +40,9 @@ func expiredCalls(ctx *kvrpcpb.Context, key []byte, ts uint64) []wire.Call {
 		&kvrpcpb.BatchGetRequest{Context: ctx, Keys: keys, Version: ts},
 		&kvrpcpb.ScanRequest{Context: ctx, StartKey: key, EndKey: Successor(key), Limit: 1, Version: ts},
 		&kvrpcpb.PrewriteRequest{Context: ctx, Mutations: put, PrimaryLock: key, StartVersion: ts},
-		&kvrpcpb.PessimisticLockRequest{Context: ctx, Mutations: lock, PrimaryLock: key, StartVersion: ts, ForUpdateTs: ts},
+		&kvrpcpb.PessimisticLockRequest{
+			Context: ctx, Mutations: lock, PrimaryLock: key, StartVersion: ts, ForUpdateTs: ts,
+		},
 		&kvrpcpb.CommitRequest{Context: ctx, Keys: keys, StartVersion: ts, CommitVersion: ts + 1},
 		&kvrpcpb.CheckSecondaryLocksRequest{Context: ctx, Keys: keys, StartVersion: ts},
 	}

@@ -91,7 +91,9 @@ func (q *Quiescence) SettleAndCompare() {
 // repairs the damage that no store has noticed.
 func (q *Quiescence) repairDamage(limit time.Duration) {
 	awaitsSnapshot := func(d target.Damage) bool { return d.AwaitingSnapshot }
-	q.Poll(limit, state.IdlePollInterval, func() bool { return !slices.ContainsFunc(q.Cluster.Damages(), awaitsSnapshot) })
+	q.Poll(limit, state.IdlePollInterval, func() bool {
+		return !slices.ContainsFunc(q.Cluster.Damages(), awaitsSnapshot)
+	})
 
 	undetected := func(d target.Damage) bool { return len(d.Undetected) > 0 }
 	if slices.ContainsFunc(q.Cluster.Damages(), undetected) {

@@ -28,7 +28,9 @@ func countEvents(stores *event.Bus, pds *pd.Events) *eventCounts {
 			*c.counter(groupOf(m), m.GetType().String())++
 		}
 	})
-	event.On(&stores.PDRequestSent, func(e event.PDRequestSent) { *c.counter("request to PD", wire.BodyName(e.Request))++ })
+	event.On(&stores.PDRequestSent, func(e event.PDRequestSent) {
+		*c.counter("request to PD", wire.BodyName(e.Request))++
+	})
 	event.On(&pds.OperatorStarted, func(e pd.OperatorStarted) { *c.counter("PD operator", string(e.Operator.Kind))++ })
 	return c
 }

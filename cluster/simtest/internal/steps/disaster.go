@@ -237,7 +237,8 @@ func (d *disaster) reshape(sc state.Script, p world.Proc) {
 		inject(merge)
 	case 5:
 		move := target.OperatorRequest{Kind: target.OperatorMovePeer, Region: g.ID, From: member, To: store}
-		what := phrase.Format("has PD move %s from %s to %s", phrase.Region(g.ID), phrase.Store(member), phrase.Store(store))
+		what := phrase.Format("has PD move %s from %s to %s",
+			phrase.Region(g.ID), phrase.Store(member), phrase.Store(store))
 		_ = sc.Request("conf-change/replace", what, func() error {
 			_, err := d.Cluster.Order(p, move)
 			return err

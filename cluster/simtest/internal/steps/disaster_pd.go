@@ -165,7 +165,8 @@ func (l *pdLoss) checkRebuild() {
 		return err
 	})
 	if err != nil {
-		l.Violate(checkRecovers, "PD does not serve %v after the loss of %s: %v", state.SettleTimeout, l.describe(), err)
+		l.Violate(checkRecovers, "PD does not serve %v after the loss of %s: %v",
+			state.SettleTimeout, l.describe(), err)
 		return
 	}
 	l.Verify(CheckRebuiltPD, problem, "after the loss of %s", l.describe())
@@ -193,7 +194,8 @@ func (l *pdLoss) compare(cl *kvclient.Client) (problem string, err error) {
 	}
 	for _, want := range l.stores {
 		got := xslices.Find(stores, func(s *metapb.Store) bool { return s.GetId() == want.GetId() })
-		if !proto.Equal(l.stablePart(got), l.stablePart(want)) && !slices.Contains(l.failed, world.NodeID(want.GetId())) {
+		if !proto.Equal(l.stablePart(got), l.stablePart(want)) &&
+			!slices.Contains(l.failed, world.NodeID(want.GetId())) {
 			return fmt.Sprintf("PD has the store {%v}, want {%v}", got, want), nil
 		}
 	}

@@ -69,7 +69,9 @@ func (d *disaster) newPlanMutator(p world.Proc) planMutator {
 	m := planMutator{Caller: kvclient.ProcCaller(p), sent: map[world.NodeID][]*ordealpb.RecoveryPlan{}}
 	event.On(&d.Observer.Stores.PlanPrepared, func(e event.PlanPrepared) {
 		d.CountChecks(checkInvalidPlan, len(m.sent[e.Store]))
-		i := slices.IndexFunc(m.sent[e.Store], func(plan *ordealpb.RecoveryPlan) bool { return proto.Equal(plan, e.Plan) })
+		i := slices.IndexFunc(m.sent[e.Store], func(plan *ordealpb.RecoveryPlan) bool {
+			return proto.Equal(plan, e.Plan)
+		})
 		if i >= 0 {
 			d.Violate(checkInvalidPlan, "%s voted for variant %d of invalidPlans", phrase.Store(e.Store), i)
 		}

@@ -172,7 +172,9 @@ func (d *disaster) removeFailedStores() {
 		})
 		wait(d.Knobs.PD.StoreDisconnectAfter + time.Second)
 	}
-	err := d.Retry(disasterProc, removalTimeout, func(p world.Proc) error { return d.remove(d.Script, p, "" /* when */) })
+	err := d.Retry(disasterProc, removalTimeout, func(p world.Proc) error {
+		return d.remove(d.Script, p, "" /* when */)
+	})
 	stop()
 	if err != nil {
 		d.Violate(checkRecovers, "%s cannot be recovered from within %v: %v", d.describe(), removalTimeout, err)
@@ -252,7 +254,9 @@ func (d *disaster) reviveFailedStores() {
 
 	d.Heal()
 	for _, n := range d.failed {
-		learned := d.Poll(harness.RecoveryTimeout, state.ProgressInterval, func() bool { return d.Cluster.KnowsRemoval(n) })
+		learned := d.Poll(harness.RecoveryTimeout, state.ProgressInterval, func() bool {
+			return d.Cluster.KnowsRemoval(n)
+		})
 		if !learned {
 			d.Violate(CheckStaysRemoved, "%s has not learned of its removal in %v",
 				phrase.Store(n), harness.RecoveryTimeout)
@@ -278,11 +282,14 @@ func (d *disaster) reviveFailedStores() {
 // machine. Only PD still knows of the removal, and must refuse the store.
 func (d *disaster) reviveBlank(sc state.Script, n world.NodeID) {
 	refused := false
-	event.On(&d.Observer.Stores.RegistrationRefused, func(e event.RegistrationRefused) { refused = refused || e.Store == n })
+	event.On(&d.Observer.Stores.RegistrationRefused, func(e event.RegistrationRefused) {
+		refused = refused || e.Store == n
+	})
 	sc.Act(DisasterVariant, "starts the removed %s with an empty disk", phrase.Store(n))
 	d.Must(d.Cluster.ReviveBlank(n), "start %s with an empty disk", phrase.Store(n))
 	if !d.Poll(harness.RecoveryTimeout, state.ProgressInterval, func() bool { return refused }) {
-		d.Violate(CheckStaysRemoved, "PD has not refused the removed %s in %v", phrase.Store(n), harness.RecoveryTimeout)
+		d.Violate(CheckStaysRemoved, "PD has not refused the removed %s in %v",
+			phrase.Store(n), harness.RecoveryTimeout)
 	}
 	sc.Act(DisasterVariant, "cuts the power of the removed %s", phrase.Store(n))
 	_, err := d.Cluster.Crash(n)

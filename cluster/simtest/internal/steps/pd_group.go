@@ -114,7 +114,8 @@ func (pc *PDChecks) isolatePDMember() {
 func (pc *PDChecks) CheckRetired() {
 	pc.CountChecks(checkPDMembers, len(pc.Cluster.Retired()))
 	unaware := func(m *pd.Member) bool { return !m.Removed() && !pc.Cluster.IsStranded(m) }
-	if !pc.Handle.WaitWhile(func() bool { return slices.ContainsFunc(pc.Cluster.Retired(), unaware) }, pdLeaderTimeout) {
+	anyUnaware := func() bool { return slices.ContainsFunc(pc.Cluster.Retired(), unaware) }
+	if !pc.Handle.WaitWhile(anyUnaware, pdLeaderTimeout) {
 		pc.Violate(checkPDMembers, "a removed PD member has not learned of its removal"+harness.AfterHealing)
 	}
 }
@@ -176,7 +177,8 @@ func (pc *PDChecks) changePolicy() {
 // raiseHotBytes modifies policy, and sends its rules to PD.
 func (pc *PDChecks) raiseHotBytes(cl *kvclient.Client, policy *ordealpb.PlacementPolicy, by uint64) error {
 	policy.GetRules().HotBytes += by
-	what := phrase.Format("sets the threshold of hot regions in PD's rules to %d bytes", policy.GetRules().GetHotBytes())
+	what := phrase.Format("sets the threshold of hot regions in PD's rules to %d bytes",
+		policy.GetRules().GetHotBytes())
 	return pc.Request(state.NoVariant, what, func() error {
 		_, err := cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: policy.GetRules()}})
 		return err
