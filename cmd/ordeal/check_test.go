@@ -1,83 +1,20 @@
 package main
 
 import (
-	"bytes"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/checker"
+	"ordeal/harness"
 	"ordeal/harness/search/cli"
 )
-
-// TestCheckStandardInput verifies that `check -` reads its input to the end, even if the writer
-// pauses after a violation, and reports the same result as for a file.
-func TestCheckStandardInput(t *testing.T) {
-	t.Parallel()
-	const last = `{"client":1,"kind":"put","key":"k","value":"v2","invoke_ns":5,"return_ns":6,"outcome":"ok"}` + "\n"
-	for _, c := range []struct {
-		name string
-		read string
-		code int
-	}{
-		{name: "linearizable", read: "v1", code: cli.ExitOK},
-		{name: "stale read", read: "", code: cli.ExitFail},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			dir := t.TempDir()
-			first := putGetHistory(t, c.read)
-			require.NoError(t, os.WriteFile(filepath.Join(dir, "h.jsonl"), []byte(first+last), 0o644))
-			code, want, _ := ordeal(t, dir, "check", "h.jsonl")
-			require.Equal(t, c.code, code)
-			require.Contains(t, want, "3 operations recorded")
-
-			var got bytes.Buffer
-			cmd := exec.Command(binary, "check", "-")
-			cmd.Stdout = &got
-			in, err := cmd.StdinPipe()
-			require.NoError(t, err)
-			require.NoError(t, cmd.Start())
-			_, err = io.WriteString(in, first)
-			require.NoError(t, err)
-			time.Sleep(500 * time.Millisecond)
-			_, err = io.WriteString(in, last)
-			require.NoError(t, err)
-			require.NoError(t, in.Close())
-			_ = cmd.Wait() // the exit code is checked below
-			require.Equal(t, c.code, cmd.ProcessState.ExitCode())
-			require.Equal(t, want, got.String())
-		})
-	}
-}
-
-// TestCheckPrintsACommandThatWorks verifies that the first suggested command yields a verdict, even
-// if the history needs several mappings.
-func TestCheckPrintsACommandThatWorks(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "h.json"), []byte(`
-{"client":0,"op":1,"account":"a","value":"x","call":1,"return":2,"rack":1}
-{"client":0,"op":1,"account":"a","value":"y","call":3,"return":4,"rack":2}
-{"client":0,"op":1,"account":"b","value":"z","call":3,"return":4,"rack":2}
-{"client":1,"op":0,"account":"a","value":"x","call":5,"return":6,"rack":3}
-`), 0o644))
-	args := []string{"check", "-json", "-fields=ignore=rack", "h.json"}
-	code, _, stderr := ordeal(t, dir, args...)
-	require.Equal(t, cli.ExitUsage, code, stderr)
-	args = strings.Fields(regexp.MustCompile(`(?m): ordeal (check .*)$`).FindStringSubmatch(stderr)[1])
-	code, stdout, stderr := ordeal(t, dir, args...)
-	require.Equal(t, cli.ExitFail, code, "%v: %s", args, stderr)
-	require.Regexp(t, `"unchecked":\s*\[\s*{\s*"text":\s*"field \\"rack`, stdout)
-}
 
 // TestCheckJSONAccountsForEveryOperation verifies that the checked and the unchecked operations add
 // up to the recorded ones.
@@ -105,5 +42,59 @@ func TestCheckJSONAccountsForEveryOperation(t *testing.T) {
 			}
 		}
 		require.Equal(t, r.Ops, r.Checked, stdout)
+	}
+}
+
+// TestCheckUsesRunConsistency checks that a run's history is checked at the run's consistency
+// level by default.
+func TestCheckUsesRunConsistency(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	summary := &harness.Summary{Consistency: "strong-snapshot-isolation", Config: harness.Config{Reads: checker.StaleReads}}
+	require.NoError(t, harness.WriteSummary(dir, summary))
+	flags := flag.NewFlagSet("check", flag.ContinueOnError)
+	c := checkArgs{flags: flags, files: []string{dir}}
+	c.applyRunDefaults(io.Discard)
+	require.Equal(t, "strong-snapshot-isolation", c.level)
+	require.Equal(t, checker.StaleReads, c.opts.Reads)
+	c = checkArgs{flags: flags, files: []string{filepath.Join(dir, harness.HistoryFile)}, level: "serializable"}
+	c.readsName = "linearizable"
+	c.applyRunDefaults(io.Discard)
+	require.Equal(t, "serializable", c.level, "flags take precedence")
+	require.Empty(t, c.opts.Reads)
+	c = checkArgs{files: []string{filepath.Join(dir, "absent")}}
+	c.applyRunDefaults(io.Discard)
+	require.Empty(t, c.level)
+}
+
+// TestCheckTriesSuggestions verifies that a suggestion is completed until it yields a verdict, or
+// else withheld, even if the input can be read only once.
+func TestCheckTriesSuggestions(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name    string
+		history string
+		want    []string
+	}{
+		{
+			name:    "sufficient",
+			history: `{"who":0,"type":"invoke","f":"read"}`,
+			want:    []string{"-fields=client=who"},
+		},
+		{
+			name:    "needs another flag",
+			history: `{"who":0,"type":"invoke","f":"peek"}`,
+			want:    []string{"-fields=client=who", "-ops=peek=get"},
+		},
+		{name: "refused", history: `{"who":"slow disk"}`},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			args := checkArgs{files: []string{"-"}}
+			args.read.Open = pipeCache{"-": []byte(c.history)}.open
+			got, err := args.trySuggestion([]string{"-fields=client=who"})
+			require.Equal(t, c.want, got)
+			require.Equal(t, c.want == nil, err != nil, "error: %v", err)
+		})
 	}
 }

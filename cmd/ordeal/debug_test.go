@@ -68,7 +68,6 @@ func TestDelveOnASimulatedServer(t *testing.T) {
 	t.Parallel()
 	source := filepath.Join(t.TempDir(), "racy")
 	require.NoError(t, os.CopyFS(source, os.DirFS("testdata/racy")))
-	require.NoError(t, os.WriteFile(filepath.Join(source, "go.mod"), []byte("module racy\n\ngo 1.26\n"), 0o644))
 	require.NoError(t, os.WriteFile(filepath.Join(source, "plan"), []byte("+0.5s for 0.2s kill all\n"), 0o644))
 	code, stdout, stderr := ordeal(t, source, "test", "-simulated", "-schedule=plan", "-workload=register",
 		"-duration=1s", "-clients=2", "-seeds=1", "-check=false")

@@ -16,13 +16,13 @@ import (
 	urfave "github.com/urfave/cli/v3"
 
 	"ordeal/checker"
+	"ordeal/cluster/simtest/bugs"
 	"ordeal/cluster/simtest/runner"
 	"ordeal/cmd/internal/ctl"
 	"ordeal/harness"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/delve"
-	"ordeal/servers/adapters"
 )
 
 // printed executes a command line in this process, and returns the help or the completions that it
@@ -296,19 +296,13 @@ func TestSearchesShareFlags(t *testing.T) {
 	}
 }
 
-// TestHelpWithUnfinishedFile checks that the help does not need a valid ordeal.yaml, but a run does.
-func TestHelpWithUnfinishedFile(t *testing.T) {
+func TestListOfBugsIsComplete(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, adapters.FileName), []byte("start: [\n"), 0o644))
-	for _, line := range []string{"test -h", "test -nodes=1 -h", "test . -h", "help test", "nightly . -h"} {
-		code, stdout, stderr := ordeal(t, dir, strings.Fields(line)...)
-		require.Equal(t, cli.ExitOK, code, "%s: %s", line, stderr)
-		require.Contains(t, listedFlags(stdout), "simulated", line)
+	code, stdout, stderr := ordeal(t, t.TempDir(), "run", "-bug=list")
+	require.Equal(t, cli.ExitOK, code, stderr)
+	for _, b := range bugs.All() {
+		require.Contains(t, stdout, b.Name)
 	}
-	code, _, stderr := ordeal(t, dir, "test")
-	require.Equal(t, cli.ExitUsage, code)
-	require.Contains(t, stderr, adapters.FileName)
 }
 
 // TestDashPrefixedArguments checks the arguments that a parser could mistake for flags.

@@ -213,20 +213,6 @@ func checkProgramInterfaces(ctx context.Context, t *testing.T, c servers.Client)
 	require.Equal(t, workloads.Some("v"), seen[1])
 }
 
-func TestInitAddsClientLater(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	file := filepath.Join(dir, "ordeal.yaml")
-	require.NoError(t, os.WriteFile(file, []byte("edited"), 0o644))
-	code, stdout, stderr := ordeal(t, dir, "init", "-client=python")
-	require.Equal(t, cli.ExitOK, code, stderr)
-	require.Contains(t, stdout, "client: {run: 'python3 client.py")
-	require.FileExists(t, filepath.Join(dir, "client.py"))
-	text, err := os.ReadFile(file)
-	require.NoError(t, err)
-	require.Equal(t, "edited", string(text))
-}
-
 func TestExampleHasCurrentTemplate(t *testing.T) {
 	t.Parallel()
 	for _, copied := range []string{
@@ -238,17 +224,6 @@ func TestExampleHasCurrentTemplate(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, clientTemplate(filepath.Base(copied)), string(text))
 	}
-}
-
-func TestInitCompletesCopiedExample(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Join(root, "examples/redsync"))))
-	code, _, stderr := ordeal(t, dir, "init", "-client=go")
-	require.Equal(t, cli.ExitOK, code, stderr)
-	text, err := os.ReadFile(filepath.Join(dir, "testclient/ordeal.go"))
-	require.NoError(t, err)
-	require.Equal(t, clientTemplate("ordeal.go"), string(text))
 }
 
 // TestInitStockClients checks that the commented clients in the file are valid.

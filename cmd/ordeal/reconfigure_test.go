@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,40 +13,9 @@ import (
 
 	"ordeal/cluster/daemon"
 	"ordeal/cluster/daemon/local"
-	"ordeal/harness/search/cli"
 	"ordeal/internal/testutil"
 	"ordeal/system/client"
 )
-
-// TestChangeableSetting tests a server that exits unless its arguments, its environment and its file agree
-// on a setting, and unless it is given the value with which it has last run.
-func TestChangeableSetting(t *testing.T) {
-	testutil.OnlyLinux(t)
-	testutil.OnlySlow(t)
-	t.Parallel()
-	const checks = `
-	conf, _ := os.ReadFile("conf/cipher")
-	last, _ := os.ReadFile("last")
-	if cipher := os.Args[2]; string(conf) != cipher || os.Getenv("CIPHER") != cipher {
-		log.Fatalf("the settings differ: %s, %s", conf, cipher)
-	} else if len(last) > 0 && string(last) != cipher && string(last) != os.Getenv("OLD") {
-		log.Fatalf("cannot convert from %s", last)
-	}
-	must(os.WriteFile("last", []byte(os.Args[2]), 0o644))
-	var mu sync.Mutex`
-	const settings = `, conf/cipher: $CIPHER}
-env: {CIPHER: $CIPHER, OLD: $PREVIOUS_CIPHER}
-settings: {cipher: {values: none, changeable: true, change_to: aes}}`
-	dir := writeTinyServer(t, "var mu sync.Mutex", checks,
-		"$BIN $HOST:8080", "$BIN $HOST:8080 $CIPHER", "conf/name: $NAME}", "conf/name: $NAME"+settings)
-	const plan = "+0.100s reconfigure all pick(1) graceful\n+0.600s for 0.100s kill all process\n"
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "faults.txt"), []byte(plan), 0o644))
-
-	code, stdout, stderr := ordeal(t, dir, "test", "-net=plain", "-without=disk", "-check=false", "-schedule=faults.txt",
-		"-workload=register", "-seeds=1", "-duration=1s", "-rate=100", "-clients=2", "-json")
-	require.Equal(t, cli.ExitOK, code, "%s%s", stdout, stderr)
-	require.Contains(t, stdout, "n1 changed cipher from none to aes")
-}
 
 // TestStoresMove restarts each store with other addresses and a zone. In the end, a write succeeds only if
 // the stores, and a client that was running all the time, have learned the new addresses.

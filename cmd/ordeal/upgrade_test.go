@@ -17,21 +17,15 @@ import (
 	"ordeal/world"
 )
 
-// newTinyRepository returns a Git repository whose tag v1 has tinyServer, and the hash of that commit.
-// In the working copy, before is replaced with after in the server's source.
+// newTinyRepository returns a Git repository whose tag v1 has testdata/tiny, and the hash of that
+// commit. In the working copy, before is replaced with after in the server's source.
 func newTinyRepository(t *testing.T, before, after string) (dir, commit string) {
 	t.Helper()
 	testutil.OnlyLinux(t)
-	for _, tool := range []string{"cc", "git"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skip("the test needs " + tool)
-		}
+	if _, err := exec.LookPath("git"); err != nil {
+		t.Skip("the test needs git")
 	}
-	dir = t.TempDir()
-	write := func(name, text string) {
-		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
-	}
+	dir = copyTinyServer(t)
 	git := func(args ...string) string {
 		identity := []string{"-c", "user.name=test", "-c", "user.email=test@example.com"}
 		cmd := exec.Command("git", append(identity, args...)...)
@@ -42,16 +36,12 @@ func newTinyRepository(t *testing.T, before, after string) (dir, commit string) 
 		require.NoError(t, err, "%s", out)
 		return strings.TrimSpace(string(out))
 	}
-	for name, text := range tinyServer {
-		write(name, text)
-	}
-	write("ordeal.yaml", tinyServer["ordeal.yaml"]+"rollback: always\n")
+	require.NoError(t, editFile(filepath.Join(dir, "ordeal.yaml"), "nodes: 1", "nodes: 1\nrollback: always"))
 	git("init")
 	git("add", ".")
 	git("commit", "-m", "first")
 	git("tag", "v1")
-	require.Contains(t, tinyServer["server/main.go"], before)
-	write("server/main.go", strings.Replace(tinyServer["server/main.go"], before, after, 1))
+	require.NoError(t, editFile(filepath.Join(dir, "server", "main.go"), before, after))
 	return dir, git("rev-parse", "HEAD")
 }
 
@@ -86,6 +76,17 @@ func TestUpgradeFromRevision(t *testing.T) {
 	code, output, s = upgradeTiny(t, dir, "+0.100s for 0.100s kill all process\n")
 	require.Equal(t, cli.ExitInconclusive, code, output)
 	require.Equal(t, known.KindNoUpgrade, s.Kind)
+}
+
+// TestUpgradedNodeCannotStart waits for the timeouts of healing, which take a minute.
+func TestUpgradedNodeCannotStart(t *testing.T) {
+	testutil.OnlyLong(t)
+	t.Parallel()
+	dir, _ := newTinyRepository(t, "onStart()", `log.Fatal("unsupported data format")`)
+	code, output, s := upgradeTiny(t, dir, "+0.200s upgrade all\n")
+	require.Equal(t, cli.ExitFail, code, output)
+	const want = `The upgrade did not finish: .* n1 \(upgraded to .*\) exited .*unsupported data format`
+	require.Regexp(t, want, s.Reason())
 }
 
 func TestUpgradeUsageErrors(t *testing.T) {

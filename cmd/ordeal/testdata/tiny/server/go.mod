@@ -1,0 +1,7 @@
+module tiny
+
+go 1.26
+
+require replaced v0.0.0
+
+replace replaced => ../replaced
