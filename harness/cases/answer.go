@@ -155,8 +155,8 @@ func (t *tally) describeWasted() string {
 	return strings.Join(counts, ", ")
 }
 
-// inquiry is the state of the runs of a case on one build.
-type inquiry struct {
+// verification is the state of the runs of a case on one build.
+type verification struct {
 	*Case
 	changes Changes
 	// whyUnmeasured is the reason why the case has no rate, if Question.Improve has given one.
@@ -191,52 +191,52 @@ type inquiry struct {
 	passesWith map[string]int
 }
 
-// newInquiry returns an inquiry without runs. attemptsMax is that of a Question.
-func newInquiry(c *Case, attemptsMax int) *inquiry {
-	q := &inquiry{tally: tally{wasted: map[string]int{}}, original: tally{wasted: map[string]int{}}}
-	q.setCase(c, attemptsMax)
-	return q
+// newVerification returns a verification without runs. attemptsMax is that of a Question.
+func newVerification(c *Case, attemptsMax int) *verification {
+	v := &verification{tally: tally{wasted: map[string]int{}}, original: tally{wasted: map[string]int{}}}
+	v.setCase(c, attemptsMax)
+	return v
 }
 
 // setCase sets the case, and the bounds that follow from its rate. It must precede the first attempt.
-func (q *inquiry) setCase(c *Case, attemptsMax int) {
-	q.Case = c
-	q.needed = c.Rate.PassesNeeded()
-	q.attemptsMax = answerAttemptsMax
-	q.budget = answerBudget
+func (v *verification) setCase(c *Case, attemptsMax int) {
+	v.Case = c
+	v.needed = c.Rate.PassesNeeded()
+	v.attemptsMax = answerAttemptsMax
+	v.budget = answerBudget
 	switch {
 	case attemptsMax > 0:
-		q.attemptsMax = attemptsMax
-		q.budget = math.MaxInt64
+		v.attemptsMax = attemptsMax
+		v.budget = math.MaxInt64
 	case c.Rate.Failures == 0 && c.Wall:
-		q.attemptsMax = unmeasuredWallAttempts
+		v.attemptsMax = unmeasuredWallAttempts
 	case c.Rate.Failures == 0:
-		q.attemptsMax = unmeasuredAttempts
+		v.attemptsMax = unmeasuredAttempts
 	}
 }
 
 // costMax returns the cost that ends the attempts. It doubles once half of the needed ones have passed, because
 // a user who asks again would have to repeat all of those.
-func (q *inquiry) costMax() time.Duration {
-	if q.budget == answerBudget && q.Rate.Failures > 0 && q.passes > q.needed/2 {
+func (v *verification) costMax() time.Duration {
+	if v.budget == answerBudget && v.Rate.Failures > 0 && v.passes > v.needed/2 {
 		return 2 * answerBudget
 	}
-	return q.budget
+	return v.budget
 }
 
 // noteFailure keeps a run that has the failure, or one that may be the same bug in another form.
-func (q *inquiry) noteFailure(s *harness.Summary, name string) {
+func (v *verification) noteFailure(s *harness.Summary, name string) {
 	isSuspect := func(f known.Failure) bool {
 		if f.Status == known.StatusNew {
-			return !slices.Contains(q.Untested, f.Name)
+			return !slices.Contains(v.Untested, f.Name)
 		}
 		// A rule that was added since may explain the very failure of the case.
-		return f.Symptom == q.Failure.Symptom && !slices.Contains(q.Also, f.Name)
+		return f.Symptom == v.Failure.Symptom && !slices.Contains(v.Also, f.Name)
 	}
-	if q.Failure.In(s) {
-		q.failed, q.failedName, q.isExact = s, name, false
-	} else if q.other == nil && slices.ContainsFunc(failuresOf(s), isSuspect) {
-		q.other = s
+	if v.Failure.In(s) {
+		v.failed, v.failedName, v.isExact = s, name, false
+	} else if v.other == nil && slices.ContainsFunc(failuresOf(s), isSuspect) {
+		v.other = s
 	}
 }
 
@@ -252,60 +252,60 @@ func flawOf(s *harness.Summary) string {
 }
 
 // take adds the result of an attempt of the timeline.
-func (q *inquiry) take(s *harness.Summary) {
+func (v *verification) take(s *harness.Summary) {
 	happened := Happenings(s)
-	lacking := q.Lacks(slices.Concat(happened, q.Doubtful))
+	lacking := v.Lacks(slices.Concat(happened, v.Doubtful))
 	if lacking != "" {
 		lacking = fmt.Sprintf("lacked %q", lacking)
 	}
 	// The only fault of a small plan often has no effect. That hides nothing if all checks have finished.
 	isOnlyIdle := s.Kind == known.KindNoFaults && countUnfinished(s) == 0
-	missed := cmp.Or(lacking, q.demandOf(s, q.Check).missedBy(s))
+	missed := cmp.Or(lacking, v.demandOf(s, v.Check).missedBy(s))
 	flaw := cmp.Or(flawOf(s), missed)
-	if isOnlyIdle && missed == "" && q.countWithoutFaults() {
+	if isOnlyIdle && missed == "" && v.countWithoutFaults() {
 		flaw = ""
 	}
 	if flaw == "" {
-		flaw = q.countDoubtful(happened)
+		flaw = v.countDoubtful(happened)
 	}
-	q.add(s, flaw)
-	q.noteFailure(s, fmt.Sprint("attempt ", q.attempts))
+	v.add(s, flaw)
+	v.noteFailure(s, fmt.Sprint("attempt ", v.attempts))
 	if s.Verdict != checker.INCONCLUSIVE || isOnlyIdle {
 		return
 	}
-	q.unfinished++
-	mayHideFailure := s.Undecided() || q.Lacks(happened) == ""
-	if mayHideFailure && !slices.Contains(q.Also, s.Cause().Name) {
-		q.undecided++
+	v.unfinished++
+	mayHideFailure := s.Undecided() || v.Lacks(happened) == ""
+	if mayHideFailure && !slices.Contains(v.Also, s.Cause().Name) {
+		v.undecided++
 	}
 }
 
 // countWithoutFaults notes an attempt that has passed its checks although no fault took effect, and reports
 // whether it counts as a pass. The failure may be much rarer without faults, so only a share of such
 // attempts counts: they suffice by themselves once there are as many as Case.RateWithoutFaults needs.
-func (q *inquiry) countWithoutFaults() bool {
-	if q.RateWithoutFaults.Failures == 0 {
+func (v *verification) countWithoutFaults() bool {
+	if v.RateWithoutFaults.Failures == 0 {
 		return false
 	}
-	q.withoutFaults += float64(q.needed) / float64(q.RateWithoutFaults.PassesNeeded())
-	if q.withoutFaults < 1 {
+	v.withoutFaults += float64(v.needed) / float64(v.RateWithoutFaults.PassesNeeded())
+	if v.withoutFaults < 1 {
 		return false
 	}
-	q.withoutFaults--
+	v.withoutFaults--
 	return true
 }
 
 // countDoubtful notes the doubtful needs of an attempt that has passed. It returns a flaw unless the
 // number of passes can grow without exceeding the count of any such need.
-func (q *inquiry) countDoubtful(happened []string) (flaw string) {
-	if q.passesWith == nil {
-		q.passesWith = map[string]int{}
+func (v *verification) countDoubtful(happened []string) (flaw string) {
+	if v.passesWith == nil {
+		v.passesWith = map[string]int{}
 	}
-	for _, need := range q.Doubtful {
+	for _, need := range v.Doubtful {
 		if slices.Contains(happened, need) {
-			q.passesWith[need]++
+			v.passesWith[need]++
 		}
-		if q.passesWith[need] <= q.passes {
+		if v.passesWith[need] <= v.passes {
 			flaw = fmt.Sprintf("lacked %q", need)
 		}
 	}
@@ -314,17 +314,17 @@ func (q *inquiry) countDoubtful(happened []string) (flaw string) {
 
 // takeOriginal adds the result of a run with the original load and plan. It returns "" if the run is
 // OK and has passed the check, and otherwise a phrase about its result.
-func (q *inquiry) takeOriginal(s *harness.Summary, name string) (flaw string) {
-	r := q.Recorded[0]
-	check := q.demandOf(s, r.Check)
+func (v *verification) takeOriginal(s *harness.Summary, name string) (flaw string) {
+	r := v.Recorded[0]
+	check := v.demandOf(s, r.Check)
 	flaw = cmp.Or(flawOf(s), check.missedBy(s))
-	if r.isOutlastedBy(s) && check.commonWith(q.Check).missedBy(s) == "" {
-		q.original.add(s, "" /* flaw */)
+	if r.isOutlastedBy(s) && check.commonWith(v.Check).missedBy(s) == "" {
+		v.original.add(s, "" /* flaw */)
 	} else {
-		q.original.add(s, flaw)
+		v.original.add(s, flaw)
 	}
-	q.requests = append(q.requests, requestsOf(s)...)
-	q.noteFailure(s, name)
+	v.requests = append(v.requests, requestsOf(s)...)
+	v.noteFailure(s, name)
 	return flaw
 }
 
@@ -332,61 +332,61 @@ func (q *inquiry) takeOriginal(s *harness.Summary, name string) (flaw string) {
 //
 // The attempts of the timeline cannot show that. They may have a single read during a partition, which
 // a fixed system rightly refuses.
-func (q *inquiry) missingRequest() string {
-	if len(q.Recorded) == 0 {
+func (v *verification) missingRequest() string {
+	if len(v.Recorded) == 0 {
 		return ""
 	}
-	return xslices.Find(q.Recorded[0].Requests, func(name string) bool { return !slices.Contains(q.requests, name) })
+	return xslices.Find(v.Recorded[0].Requests, func(name string) bool { return !slices.Contains(v.requests, name) })
 }
 
 // originalsNeeded returns the number of runs with the original load that must pass.
-func (q *inquiry) originalsNeeded() int {
-	if len(q.Recorded) == 0 || q.Whole {
+func (v *verification) originalsNeeded() int {
+	if len(v.Recorded) == 0 || v.Whole {
 		return 0
 	}
-	return max(originalPassesMin, q.needed/originalOdds)
+	return max(originalPassesMin, v.needed/originalOdds)
 }
 
 // isOver reports whether further attempts of the timeline are useless or too expensive.
-func (q *inquiry) isOver() bool {
-	isWasteful := q.attempts >= wasteMin && q.passes*wasteMax < q.attempts
-	isPointless := q.attempts >= serialAttempts && len(q.changes.Weakened) > 0
-	isSpent := q.attempts >= q.attemptsMax || q.spent >= q.costMax()
-	return q.failed != nil || q.passes >= q.needed || isSpent || isWasteful || isPointless
+func (v *verification) isOver() bool {
+	isWasteful := v.attempts >= wasteMin && v.passes*wasteMax < v.attempts
+	isPointless := v.attempts >= serialAttempts && len(v.changes.Weakened) > 0
+	isSpent := v.attempts >= v.attemptsMax || v.spent >= v.costMax()
+	return v.failed != nil || v.passes >= v.needed || isSpent || isWasteful || isPointless
 }
 
 // needsOriginal reports whether the answer depends on a further run with the original load.
-func (q *inquiry) needsOriginal() bool {
-	isOpen := q.failed == nil && q.other == nil && q.passes >= q.needed
-	isLacking := q.original.passes < q.originalsNeeded() || q.missingRequest() != ""
-	return isOpen && isLacking && q.original.attempts < originalTries*q.originalsNeeded()
+func (v *verification) needsOriginal() bool {
+	isOpen := v.failed == nil && v.other == nil && v.passes >= v.needed
+	isLacking := v.original.passes < v.originalsNeeded() || v.missingRequest() != ""
+	return isOpen && isLacking && v.original.attempts < originalTries*v.originalsNeeded()
 }
 
 // answer returns the result of the runs so far. No other function decides that a failure is fixed.
-func (q *inquiry) answer() Answer {
+func (v *verification) answer() Answer {
 	a := Answer{
-		Attempts:       q.attempts,
-		Passes:         q.passes,
-		OriginalPasses: q.original.passes,
-		Changed:        q.changes.Names,
-		ProcessorS:     (q.spent + q.original.spent).Seconds(),
-		Run:            cmp.Or(q.failed, q.other),
-		IsExact:        q.isExact,
+		Attempts:       v.attempts,
+		Passes:         v.passes,
+		OriginalPasses: v.original.passes,
+		Changed:        v.changes.Names,
+		ProcessorS:     (v.spent + v.original.spent).Seconds(),
+		Run:            cmp.Or(v.failed, v.other),
+		IsExact:        v.isExact,
 	}
-	switch doubt := q.doubt(); {
-	case q.failed != nil:
+	switch doubt := v.doubt(); {
+	case v.failed != nil:
 		a.Outcome = StillFails
-		a.Reason = q.failedName + " had the same failure"
+		a.Reason = v.failedName + " had the same failure"
 	case doubt != "":
 		a.Outcome = CannotTell
 		a.Reason = doubt
 	default:
 		a.Outcome = Fixed
-		a.Untested = q.Untested
-		a.Caveat = q.caveat()
+		a.Untested = v.Untested
+		a.Caveat = v.caveat()
 		a.Reason = fmt.Sprintf("%s; the unfixed build failed %v, and would pass that many with a chance below %g%%",
-			q.describePassed(), q.Rate, 100*ErrorMax)
-		if a.OriginalPasses > 0 && q.originalsNeeded() > 0 {
+			v.describePassed(), v.Rate, 100*ErrorMax)
+		if a.OriginalPasses > 0 && v.originalsNeeded() > 0 {
 			a.Reason += fmt.Sprintf("; %d runs with the original load passed the check too", a.OriginalPasses)
 		}
 		if a.Caveat != "" {
@@ -397,66 +397,66 @@ func (q *inquiry) answer() Answer {
 }
 
 // doubt returns the first reason why runs without the failure do not show a fix, or "".
-func (q *inquiry) doubt() string {
+func (v *verification) doubt() string {
 	switch {
-	case q.other != nil:
+	case v.other != nil:
 		return fmt.Sprintf("the failure did not recur in %s, but one had another: %s (%s)",
-			nemesis.Plural(q.attempts+q.original.attempts, "attempt"), q.other.Cause().Name, q.other.Cause().Status)
-	case len(q.changes.Weakened) > 0:
-		return "the failure did not recur, but the test may have become weaker: " + strings.Join(q.changes.Weakened, "; ")
-	case q.changes.SameSystem:
+			nemesis.Plural(v.attempts+v.original.attempts, "attempt"), v.other.Cause().Name, v.other.Cause().Status)
+	case len(v.changes.Weakened) > 0:
+		return "the failure did not recur, but the test may have become weaker: " + strings.Join(v.changes.Weakened, "; ")
+	case v.changes.SameSystem:
 		return "the failure did not recur, but the system's executables and settings are unchanged"
-	case q.undecided > undecidedMax || q.unfinished*unfinishedOdds > q.attempts:
+	case v.undecided > undecidedMax || v.unfinished*unfinishedOdds > v.attempts:
 		return fmt.Sprintf("%d of %d attempts did not finish their checks, and may hide the failure: %s",
-			q.unfinished, q.attempts, q.describeWasted())
-	case q.passes < q.needed:
-		return q.describeShortfall()
-	case q.original.passes < q.originalsNeeded():
+			v.unfinished, v.attempts, v.describeWasted())
+	case v.passes < v.needed:
+		return v.describeShortfall()
+	case v.original.passes < v.originalsNeeded():
 		return fmt.Sprintf("%s, but only %d of %d runs with the original load tested the failure: %s",
-			q.describePassed(), q.original.passes, q.original.attempts, q.original.describeWasted())
-	case q.missingRequest() != "":
+			v.describePassed(), v.original.passes, v.original.attempts, v.original.describeWasted())
+	case v.missingRequest() != "":
 		return fmt.Sprintf("%s, but unlike the run that failed, %d runs with its load had no %s",
-			q.describePassed(), q.original.attempts, q.missingRequest())
+			v.describePassed(), v.original.attempts, v.missingRequest())
 	}
 	return ""
 }
 
 // describeShortfall explains why too few attempts of the timeline have passed.
-func (q *inquiry) describeShortfall() string {
+func (v *verification) describeShortfall() string {
 	switch {
-	case q.whyUnmeasured != nil:
+	case v.whyUnmeasured != nil:
 		return fmt.Sprintf("%s did not fail, but the run has no case, and %v; on that build, "+
-			"`ordeal replay -shrink=10m DIR` searches for one", nemesis.Plural(q.attempts, "attempt"), q.whyUnmeasured)
-	case 2*q.passes < q.attempts:
-		return fmt.Sprintf("only %d of %d attempts tested the failure: %s", q.passes, q.attempts, q.describeWasted())
-	case q.Rate.Failures == 0:
+			"`ordeal replay -shrink=10m DIR` searches for one", nemesis.Plural(v.attempts, "attempt"), v.whyUnmeasured)
+	case 2*v.passes < v.attempts:
+		return fmt.Sprintf("only %d of %d attempts tested the failure: %s", v.passes, v.attempts, v.describeWasted())
+	case v.Rate.Failures == 0:
 		return fmt.Sprintf("%s, but the unfixed build also passed all %d; on that build, "+
-			"`ordeal replay -shrink=10m DIR` searches longer for a case that fails", q.describePassed(), q.Rate.Attempts)
+			"`ordeal replay -shrink=10m DIR` searches longer for a case that fails", v.describePassed(), v.Rate.Attempts)
 	}
 	return fmt.Sprintf("%s, but the unfixed build failed only %v, so %d must pass; -repeat=%d allows more",
-		q.describePassed(), q.Rate, q.needed, min(AttemptsMax, 2*q.needed))
+		v.describePassed(), v.Rate, v.needed, min(AttemptsMax, 2*v.needed))
 }
 
 // describePassed returns a phrase such as "20 attempts passed", and lists those that did not count.
-func (q *inquiry) describePassed() string {
-	passed := nemesis.Plural(q.passes, "attempt") + " passed"
-	if len(q.wasted) > 0 {
-		passed += fmt.Sprintf(" (not counted: %s)", q.describeWasted())
+func (v *verification) describePassed() string {
+	passed := nemesis.Plural(v.passes, "attempt") + " passed"
+	if len(v.wasted) > 0 {
+		passed += fmt.Sprintf(" (not counted: %s)", v.describeWasted())
 	}
 	return passed
 }
 
 // caveat returns Answer.Caveat.
-func (q *inquiry) caveat() string {
+func (v *verification) caveat() string {
 	var all []string
 	switch {
-	case q.Terms == nil:
+	case v.Terms == nil:
 		all = append(all, "the case does not describe the build that failed, so it may miss a weaker test")
-	case len(q.changes.Names) == 0:
+	case len(v.changes.Names) == 0:
 		all = append(all, "Ordeal has seen no change, and assumes one in a script or another file")
 	}
-	if len(q.Untested) > 0 {
-		all = append(all, "the case does not test the run's other failures: "+strings.Join(q.Untested, ", "))
+	if len(v.Untested) > 0 {
+		all = append(all, "the case does not test the run's other failures: "+strings.Join(v.Untested, ", "))
 	}
 	return strings.Join(all, "; ")
 }

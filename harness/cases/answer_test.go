@@ -18,7 +18,7 @@ import (
 	"ordeal/world"
 )
 
-// attemptsOf returns n attempts that have had a successful operation, which the case of newTestInquiry needs.
+// attemptsOf returns n attempts that have had a successful operation, which the case of newTestVerification needs.
 func attemptsOf(n int, verdict checker.Verdict, kind string) []*harness.Summary {
 	s := &harness.Summary{Verdict: verdict, Kind: kind, ProcessorS: 1}
 	s.Ops.OK = 1
@@ -37,18 +37,18 @@ func idleAttempts(n int, verdict checker.Verdict) []*harness.Summary {
 	return slices.Repeat([]*harness.Summary{{Verdict: verdict, Kind: "idle"}}, n)
 }
 
-// newTestInquiry returns an inquiry that needs 20 passes, and has taken the attempts.
-func newTestInquiry(attempts ...[]*harness.Summary) *inquiry {
-	q := newInquiry(&Case{
+// newTestVerification returns a verification that needs 20 passes, and has taken the attempts.
+func newTestVerification(attempts ...[]*harness.Summary) *verification {
+	v := newVerification(&Case{
 		Failure: FailureID{Symptom: "lost write"},
 		Needs:   []string{"a successful operation"},
 		Also:    []string{"usual", "old loss"},
 		Rate:    Rate{Failures: 12, Attempts: 12},
 	}, 0 /* attemptsMax */)
 	for _, s := range slices.Concat(attempts...) {
-		q.take(s)
+		v.take(s)
 	}
-	return q
+	return v
 }
 
 func TestAnswers(t *testing.T) {
@@ -87,7 +87,7 @@ func TestAnswers(t *testing.T) {
 			"fixed: 20 attempts passed (not counted: 7 ended",
 		},
 	} {
-		require.Contains(t, newTestInquiry(passes, c.attempts).answer().String(), c.want)
+		require.Contains(t, newTestVerification(passes, c.attempts).answer().String(), c.want)
 	}
 }
 
@@ -106,12 +106,12 @@ func TestAttemptsWithoutFaults(t *testing.T) {
 		{rare, rare.PassesNeeded() - 1, CannotTell},
 		{rare, rare.PassesNeeded() + 1, Fixed},
 	} {
-		q := newTestInquiry()
-		q.RateWithoutFaults = c.rate
+		v := newTestVerification()
+		v.RateWithoutFaults = c.rate
 		for _, s := range attemptsOf(c.attempts, checker.INCONCLUSIVE, known.KindNoFaults) {
-			q.take(s)
+			v.take(s)
 		}
-		require.Equal(t, c.want, q.answer().Outcome, "%+v", c)
+		require.Equal(t, c.want, v.answer().Outcome, "%+v", c)
 	}
 }
 
@@ -141,41 +141,41 @@ func TestRateWithoutFaultsOmitsActiveFaults(t *testing.T) {
 
 func TestAnswerWithTooFewPasses(t *testing.T) {
 	t.Parallel()
-	q := newTestInquiry(attemptsOf(5, checker.OK, ""), idleAttempts(5, checker.OK))
-	require.Contains(t, q.answer().String(),
+	v := newTestVerification(attemptsOf(5, checker.OK, ""), idleAttempts(5, checker.OK))
+	require.Contains(t, v.answer().String(),
 		"but the unfixed build failed only 12 of 12 attempts, so 20 must pass; -repeat=40")
-	require.Equal(t, "5 attempts (not counted: 5 that tested nothing)", q.answer().DescribePasses())
-	require.Equal(t, 5.0, q.answer().ProcessorS)
+	require.Equal(t, "5 attempts (not counted: 5 that tested nothing)", v.answer().DescribePasses())
+	require.Equal(t, 5.0, v.answer().ProcessorS)
 
-	q.Rate.Failures = 0
-	require.Contains(t, q.answer().String(), "but the unfixed build also passed all 12")
-	q.take(idleAttempts(1, checker.OK)[0])
-	require.Contains(t, q.answer().String(), "cannot tell: only 5 of 11 attempts tested the failure: 6 lacked")
+	v.Rate.Failures = 0
+	require.Contains(t, v.answer().String(), "but the unfixed build also passed all 12")
+	v.take(idleAttempts(1, checker.OK)[0])
+	require.Contains(t, v.answer().String(), "cannot tell: only 5 of 11 attempts tested the failure: 6 lacked")
 }
 
 func TestAnswerKeepsTheFirstOtherFailure(t *testing.T) {
 	t.Parallel()
-	q := newTestInquiry(attemptsOf(1, checker.FAIL, "panic"), attemptsOf(1, checker.FAIL, "stale read"))
-	require.Equal(t, "panic", q.answer().Run.Kind)
+	v := newTestVerification(attemptsOf(1, checker.FAIL, "panic"), attemptsOf(1, checker.FAIL, "stale read"))
+	require.Equal(t, "panic", v.answer().Run.Kind)
 }
 
 func TestEndOfAttempts(t *testing.T) {
 	t.Parallel()
 	passes := func(n int) []*harness.Summary { return attemptsOf(n, checker.OK, "") }
-	require.False(t, newTestInquiry(passes(19)).isOver())
-	require.True(t, newTestInquiry(passes(20)).isOver())
-	require.True(t, newTestInquiry(attemptsOf(1, checker.FAIL, "lost write")).isOver())
-	require.False(t, newTestInquiry(idleAttempts(wasteMin-1, checker.OK)).isOver())
-	require.False(t, newTestInquiry(passes(3), idleAttempts(57, checker.OK)).isOver())
-	require.True(t, newTestInquiry(passes(2), idleAttempts(58, checker.OK)).isOver())
+	require.False(t, newTestVerification(passes(19)).isOver())
+	require.True(t, newTestVerification(passes(20)).isOver())
+	require.True(t, newTestVerification(attemptsOf(1, checker.FAIL, "lost write")).isOver())
+	require.False(t, newTestVerification(idleAttempts(wasteMin-1, checker.OK)).isOver())
+	require.False(t, newTestVerification(passes(3), idleAttempts(57, checker.OK)).isOver())
+	require.True(t, newTestVerification(passes(2), idleAttempts(58, checker.OK)).isOver())
 
-	q := newTestInquiry(passes(3))
-	q.budget = 3 * time.Second
-	require.True(t, q.isOver())
-	q.budget++
-	require.False(t, q.isOver())
-	q.attemptsMax = 3
-	require.True(t, q.isOver())
+	v := newTestVerification(passes(3))
+	v.budget = 3 * time.Second
+	require.True(t, v.isOver())
+	v.budget++
+	require.False(t, v.isOver())
+	v.attemptsMax = 3
+	require.True(t, v.isOver())
 }
 
 func TestCaseThatNeverFailedGetsFewAttempts(t *testing.T) {
@@ -183,7 +183,7 @@ func TestCaseThatNeverFailedGetsFewAttempts(t *testing.T) {
 	attemptsMax := func(failures int, wall bool) int {
 		c := &Case{Rate: Rate{Failures: failures, Attempts: 10}}
 		c.Wall = wall
-		return newInquiry(c, 0 /* attemptsMax */).attemptsMax
+		return newVerification(c, 0 /* attemptsMax */).attemptsMax
 	}
 	require.Equal(t, unmeasuredAttempts, attemptsMax(0, false))
 	require.Equal(t, unmeasuredWallAttempts, attemptsMax(0, true))
@@ -192,7 +192,7 @@ func TestCaseThatNeverFailedGetsFewAttempts(t *testing.T) {
 
 func TestRequestedAttemptsLiftTheBudget(t *testing.T) {
 	t.Parallel()
-	require.Greater(t, newInquiry(lossCase(), 500).budget, answerBudget)
+	require.Greater(t, newVerification(lossCase(), 500).budget, answerBudget)
 }
 
 // lossCase returns a case whose attempts have all had the failure "loss".

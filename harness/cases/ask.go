@@ -27,10 +27,10 @@ type Question struct {
 	Out string
 }
 
-// asker performs the runs of an inquiry.
+// asker performs the runs of a verification.
 type asker struct {
 	Tester
-	q *inquiry
+	v *verification
 	// out is Question.Out.
 	out string
 	// written is the latest run that was performed in that directory.
@@ -40,20 +40,20 @@ type asker struct {
 // Ask performs runs until they give an answer: first the recorded ones, then attempts of the timeline,
 // and then attempts with the original load. The error is that of a run, or of ctx.
 func (t Tester) Ask(ctx context.Context, question Question) (Answer, error) {
-	q := newInquiry(question.Case, question.AttemptsMax)
-	q.changes = question.Changes
-	k := &asker{Tester: t, q: q, out: question.Out}
+	v := newVerification(question.Case, question.AttemptsMax)
+	v.changes = question.Changes
+	k := &asker{Tester: t, v: v, out: question.Out}
 	if err := k.repeatRecorded(ctx); err != nil {
 		return Answer{}, err
 	}
-	if question.Improve != nil && q.failed == nil && len(q.changes.Weakened) == 0 {
+	if question.Improve != nil && v.failed == nil && len(v.changes.Weakened) == 0 {
 		switch better, err := question.Improve(); {
 		case ctx.Err() != nil:
 			return Answer{}, ctx.Err()
 		case err == nil:
-			q.setCase(better, question.AttemptsMax)
-		case q.Rate.Attempts == 0:
-			q.whyUnmeasured = err
+			v.setCase(better, question.AttemptsMax)
+		case v.Rate.Attempts == 0:
+			v.whyUnmeasured = err
 		}
 	}
 	if err := k.attemptTimeline(ctx); err != nil {
@@ -65,7 +65,7 @@ func (t Tester) Ask(ctx context.Context, question Question) (Answer, error) {
 	if err := k.attemptOriginal(ctx); err != nil {
 		return Answer{}, err
 	}
-	a := q.answer()
+	a := v.answer()
 	err := k.saveAttempt(ctx, &a)
 	return a, err
 }
@@ -73,7 +73,7 @@ func (t Tester) Ask(ctx context.Context, question Question) (Answer, error) {
 // run performs a run. It writes its files in case it fails, unless they would replace those of a run
 // with the failure.
 func (k *asker) run(ctx context.Context, c harness.Config) (_ *harness.Summary, err error) {
-	if k.q.failed != nil {
+	if k.v.failed != nil {
 		return k.Runner.Run(ctx, c)
 	}
 	c.Out = k.out
@@ -86,9 +86,9 @@ func (k *asker) run(ctx context.Context, c harness.Config) (_ *harness.Summary, 
 // failed, because it is easier to debug. In real time, it would be only one more attempt.
 func (k *asker) repeatRecorded(ctx context.Context) error {
 	const name = "the recorded seed"
-	q := k.q
-	for i, r := range q.Recorded {
-		if i > 0 && q.Wall {
+	v := k.v
+	for i, r := range v.Recorded {
+		if i > 0 && v.Wall {
 			break
 		}
 		k.Status("repeating " + name)
@@ -97,13 +97,13 @@ func (k *asker) repeatRecorded(ctx context.Context) error {
 			return err
 		}
 		if i > 0 {
-			q.spent += s.Cost()
-			q.noteFailure(s, name)
-		} else if flaw := q.takeOriginal(s, name); k.Announce != nil {
+			v.spent += s.Cost()
+			v.noteFailure(s, name)
+		} else if flaw := v.takeOriginal(s, name); k.Announce != nil {
 			k.Announce(fmt.Sprintf("the original run, %s, %s", s.Title(), cmp.Or(flaw, "passed")))
 		}
 		if r.isRepeatedBy(s) { // even if a rule now explains its failure
-			q.failed, q.failedName, q.isExact = s, name, true
+			v.failed, v.failedName, v.isExact = s, name, true
 		}
 	}
 	return nil
@@ -114,25 +114,25 @@ const estimateAttempts = 2
 
 // attemptTimeline performs the attempts on which the confidence of the answer rests.
 func (k *asker) attemptTimeline(ctx context.Context) error {
-	q := k.q
+	v := k.v
 	take := func(s *harness.Summary) {
-		q.take(s)
+		v.take(s)
 		show := k.Status
-		if q.attempts == estimateAttempts && k.Announce != nil {
+		if v.attempts == estimateAttempts && k.Announce != nil {
 			show = k.Announce
 		}
-		if !q.isOver() {
-			show(q.progress(k.Runner.Workers))
+		if !v.isOver() {
+			show(v.progress(k.Runner.Workers))
 		}
 	}
 	started := uint64(0)
 	next := func() harness.Config {
 		started++
-		return q.Attempt(firstAnswerAttempt + started).Run()
+		return v.Attempt(firstAnswerAttempt + started).Run()
 	}
 
 	// A run in real time cannot be repeated, so each writes its files.
-	for !q.isOver() && (started < serialAttempts || q.Wall) {
+	for !v.isOver() && (started < serialAttempts || v.Wall) {
 		s, err := k.run(ctx, next())
 		if err != nil {
 			return err
@@ -140,12 +140,12 @@ func (k *asker) attemptTimeline(ctx context.Context) error {
 		take(s)
 	}
 	rest := func(yield func(harness.Config) bool) {
-		for !q.isOver() && yield(next()) {
+		for !v.isOver() && yield(next()) {
 		}
 	}
 	err := k.Runner.Each(ctx, rest, func(_ int, s *harness.Summary) bool {
 		take(s)
-		return q.failed == nil // attempts that have begun must end, because a failure may take longer than a pass
+		return v.failed == nil // attempts that have begun must end, because a failure may take longer than a pass
 	})
 	return cmp.Or(err, ctx.Err())
 }
@@ -154,21 +154,21 @@ func (k *asker) attemptTimeline(ctx context.Context) error {
 // omit what follows the stage of its failure, unless an earlier one has lacked a check or a request. The
 // recorded seed has covered the rest.
 func (k *asker) attemptOriginal(ctx context.Context) error {
-	q := k.q
-	for q.needsOriginal() {
-		whole, err := q.Recorded[0].timeline()
+	v := k.v
+	for v.needsOriginal() {
+		whole, err := v.Recorded[0].timeline()
 		if err != nil {
 			return err
 		}
-		if q.original.passes == q.original.attempts && q.missingRequest() == "" {
-			whole.LastStage = q.Recorded[0].LastStage
+		if v.original.passes == v.original.attempts && v.missingRequest() == "" {
+			whole.LastStage = v.Recorded[0].LastStage
 		}
-		k.Status(q.progress(k.Runner.Workers))
-		s, err := k.run(ctx, whole.Attempt(2*firstAnswerAttempt+uint64(q.original.attempts)).Run())
+		k.Status(v.progress(k.Runner.Workers))
+		s, err := k.run(ctx, whole.Attempt(2*firstAnswerAttempt+uint64(v.original.attempts)).Run())
 		if err != nil {
 			return err
 		}
-		q.takeOriginal(s, "an attempt with the original load")
+		v.takeOriginal(s, "an attempt with the original load")
 	}
 	return nil
 }

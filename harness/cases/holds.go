@@ -44,23 +44,23 @@ func moveHold(f nemesis.Fault, shift int) (_ nemesis.Fault, ok bool) {
 // attemptMovedHolds spreads as many attempts as the timeline has had to pass over the results of
 // withMovedHolds. Only their failures count, because their places need not exist.
 func (k *asker) attemptMovedHolds(ctx context.Context) error {
-	q := k.q
-	moved := q.withMovedHolds()
-	if len(moved) == 0 || q.failed != nil || q.other != nil || q.passes < q.needed {
+	v := k.v
+	moved := v.withMovedHolds()
+	if len(moved) == 0 || v.failed != nil || v.other != nil || v.passes < v.needed {
 		return nil
 	}
 	k.Status("holding the goroutine at neighboring places")
 	attempts := func(yield func(harness.Config) bool) {
-		for i := range q.needed {
+		for i := range v.needed {
 			if !yield(moved[i%len(moved)].Attempt(3*firstAnswerAttempt + uint64(i)).Run()) {
 				return
 			}
 		}
 	}
 	err := k.Runner.Each(ctx, attempts, func(_ int, s *harness.Summary) bool {
-		q.spent += s.Cost()
-		q.noteFailure(s, "an attempt with the hold at a neighboring place")
-		return q.failed == nil
+		v.spent += s.Cost()
+		v.noteFailure(s, "an attempt with the hold at a neighboring place")
+		return v.failed == nil
 	})
 	return cmp.Or(err, ctx.Err())
 }

@@ -213,9 +213,9 @@ func TestProgressHasTheFailuresAndTheTimeLeft(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"3 of 23 runs passed, 0 failed; about 40 seconds left"}, announced[1:])
 
-	q := newTestInquiry(knownAttempts(1, "old panic", "panic"))
-	q.wallS = 60
-	require.Equal(t, "0 of 20 runs passed, 1 failed; about 10 minutes left", q.progress(4 /* workers */))
+	v := newTestVerification(knownAttempts(1, "old panic", "panic"))
+	v.wallS = 60
+	require.Equal(t, "0 of 20 runs passed, 1 failed; about 10 minutes left", v.progress(4 /* workers */))
 }
 
 // A case may lack the true original, as that of another failure during shrinking does.
@@ -230,14 +230,14 @@ func TestTimelineOfAShrunkRecordOmitsNoStage(t *testing.T) {
 func TestEachDoubtfulNeedIsCountedByItself(t *testing.T) {
 	t.Parallel()
 	passes := func(attempts ...string) int {
-		q := &inquiry{}
-		q.Case = &Case{Doubtful: []string{"kill", "pause"}}
+		v := &verification{}
+		v.Case = &Case{Doubtful: []string{"kill", "pause"}}
 		for _, happened := range attempts {
-			if q.countDoubtful([]string{happened}) == "" {
-				q.passes++
+			if v.countDoubtful([]string{happened}) == "" {
+				v.passes++
 			}
 		}
-		return q.passes
+		return v.passes
 	}
 	require.Equal(t, 2, passes("kill", "pause", "pause", "kill"))
 	require.Zero(t, passes("kill", "kill", "kill"), "the build may have escaped the cause")

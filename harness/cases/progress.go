@@ -9,35 +9,35 @@ import (
 
 // progress describes the runs so far, and the time until the answer if no run fails. workers is the
 // number of attempts that are performed at a time.
-func (q *inquiry) progress(workers int) string {
-	failures := q.failures + q.original.failures
-	left := describeTimeLeft(q.timeLeft(workers))
-	if q.Rate.Failures == 0 { // no number of passes is enough
-		return fmt.Sprintf("%d of %d attempts made, %d failed; %s", q.attempts, q.attemptsMax, failures, left)
+func (v *verification) progress(workers int) string {
+	failures := v.failures + v.original.failures
+	left := describeTimeLeft(v.timeLeft(workers))
+	if v.Rate.Failures == 0 { // no number of passes is enough
+		return fmt.Sprintf("%d of %d attempts made, %d failed; %s", v.attempts, v.attemptsMax, failures, left)
 	}
-	passes := min(q.passes, q.needed) + min(q.original.passes, q.originalsNeeded())
-	text := fmt.Sprintf("%d of %d runs passed, %d failed", passes, q.needed+q.originalsNeeded(), failures)
-	if idle := q.attempts - q.passes - q.failures; idle > 0 {
+	passes := min(v.passes, v.needed) + min(v.original.passes, v.originalsNeeded())
+	text := fmt.Sprintf("%d of %d runs passed, %d failed", passes, v.needed+v.originalsNeeded(), failures)
+	if idle := v.attempts - v.passes - v.failures; idle > 0 {
 		text += fmt.Sprintf(", %d tested nothing", idle)
 	}
 	return text + "; " + left
 }
 
 // timeLeft estimates the duration of the remaining runs from that of the earlier ones.
-func (q *inquiry) timeLeft(workers int) time.Duration {
-	attempts := min(q.attemptsUntil(q.needed), float64(q.attemptsMax-q.attempts))
-	if len(q.changes.Weakened) > 0 { // see isOver
-		attempts = min(attempts, float64(serialAttempts-q.attempts))
+func (v *verification) timeLeft(workers int) time.Duration {
+	attempts := min(v.attemptsUntil(v.needed), float64(v.attemptsMax-v.attempts))
+	if len(v.changes.Weakened) > 0 { // see isOver
+		attempts = min(attempts, float64(serialAttempts-v.attempts))
 	}
-	if q.spent > 0 {
-		attempts = min(attempts, float64(q.attempts)*float64(q.costMax()-q.spent)/float64(q.spent))
+	if v.spent > 0 {
+		attempts = min(attempts, float64(v.attempts)*float64(v.costMax()-v.spent)/float64(v.spent))
 	}
-	if q.Wall {
+	if v.Wall {
 		workers = 1
 	}
-	left := q.durationOf(max(0, attempts) / float64(max(1, workers)))
-	if attempts >= q.attemptsUntil(q.needed) {
-		left += q.original.durationOf(q.original.attemptsUntil(q.originalsNeeded()))
+	left := v.durationOf(max(0, attempts) / float64(max(1, workers)))
+	if attempts >= v.attemptsUntil(v.needed) {
+		left += v.original.durationOf(v.original.attemptsUntil(v.originalsNeeded()))
 	}
 	return left
 }

@@ -201,23 +201,23 @@ func (s *shard) startNightlyRun(number int, now time.Time) {
 		return
 	}
 
-	var steps uint64
+	var passed uint64
 	for _, done := range s.Done {
-		steps = max(steps, done.End())
+		passed = max(passed, done.End())
 	}
-	s.First += steps * uint64(s.Count)
+	s.First += passed * uint64(s.Count)
 	s.Done = map[string]results.SeedSet{}
 }
 
 // dropDoneSeeds advances First to the lowest seed that some workload still needs.
 func (s *shard) dropDoneSeeds() {
-	steps := uint64(math.MaxUint64)
+	passed := uint64(math.MaxUint64)
 	for _, workload := range slices.AppendSeq(s.c.Workloads(), maps.Keys(s.Done)) {
-		steps = min(steps, s.Done[workload].Next)
+		passed = min(passed, s.Done[workload].Next)
 	}
-	s.First += steps * uint64(s.Count)
+	s.First += passed * uint64(s.Count)
 	for workload, done := range s.Done {
-		s.Done[workload] = done.Shifted(steps)
+		s.Done[workload] = done.Shifted(passed)
 	}
 }
 
@@ -319,14 +319,14 @@ func isFromCase(sum *harness.Summary) bool {
 // path returns the path of a file in the shard's directory.
 func (s *shard) path(name string) string { return filepath.Join(s.c.root, s.Dir, name) }
 
-// step returns the position of a run's seed among the shard's seeds of the current nightly run.
-func (s *shard) step(c harness.Config) uint64 { return (c.Seed - s.First) / uint64(s.Count) }
+// position returns the position of a run's seed among the shard's seeds of the current nightly run.
+func (s *shard) position(c harness.Config) uint64 { return (c.Seed - s.First) / uint64(s.Count) }
 
 // IsDone implements search.Series.
 func (s *shard) IsDone(c harness.Config) bool {
 	// Each nightly run begins without faults, even if it has taken over the seeds of an unfinished one.
 	isFirstBaseline := s.isBaseline(c) && s.Latest().Runs == 0
-	return !isFirstBaseline && s.Done[c.Workload].Contains(s.step(c))
+	return !isFirstBaseline && s.Done[c.Workload].Contains(s.position(c))
 }
 
 // isBaseline reports whether a run is one of those without faults that precede the runs with faults.
@@ -335,7 +335,9 @@ func (s *shard) isBaseline(c harness.Config) bool {
 }
 
 // markDone records that a run has finished.
-func (s *shard) markDone(c harness.Config) { s.Done[c.Workload] = s.Done[c.Workload].With(s.step(c)) }
+func (s *shard) markDone(c harness.Config) {
+	s.Done[c.Workload] = s.Done[c.Workload].With(s.position(c))
+}
 
 // Admit implements search.Series. It refuses a run whose end may be due to a full disk or to the scheduler, which
 // also signals the servers. The shard repeats such a run when it resumes.

@@ -347,19 +347,19 @@ func (c candidate) withPausesUpTo(limit time.Duration) candidate {
 	if c.Script != nil {
 		lines = slices.Clone(c.Script.Lines)
 	}
-	moments := []time.Duration{0, c.Duration}
+	times := []time.Duration{0, c.Duration}
 	for _, l := range lines {
-		moments = append(moments, max(0, l.At))
+		times = append(times, max(0, l.At))
 	}
 	for _, e := range faults {
-		moments = append(moments, e.At, e.At+e.For)
+		times = append(times, e.At, e.At+e.For)
 	}
-	slices.Sort(moments)
+	slices.Sort(times)
 
-	// saved is the time that is removed before each moment. Schedules have whole milliseconds.
+	// saved is the time that is removed before each of the times. Schedules have whole milliseconds.
 	saved := map[time.Duration]time.Duration{}
-	for i, to := range moments[1:] {
-		from := moments[i]
+	for i, to := range times[1:] {
+		from := times[i]
 		excess := max(0, to-from-limit).Truncate(time.Millisecond)
 		// An unreliable network lasts for the whole run, and shrinks with it.
 		isActive := func(e nemesis.Entry) bool {

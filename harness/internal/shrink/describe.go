@@ -8,21 +8,21 @@ import (
 	"ordeal/world"
 )
 
-// countSteps returns the number of faults, actions and requests up to the failure of a run. Of the
+// lengthOf returns the number of faults, actions and requests up to the failure of a run. Of the
 // final reads, it counts only those that the violation cites.
-func countSteps(s *harness.Summary) int {
-	steps := xslices.Count(s.Faults, func(f world.FaultRecord) bool {
+func lengthOf(s *harness.Summary) int {
+	length := xslices.Count(s.Faults, func(f world.FaultRecord) bool {
 		return (f.IsFault() || f.Step > 0) && f.Skipped == "" && f.From() <= s.FailureTime()
 	})
 	if s.Script == nil {
-		return steps + s.Ops.All()
+		return length + s.Ops.All()
 	}
 	for _, l := range s.Script.Lines {
 		if l.Result.Involved || (l.Phase != workloads.FinalPhase && s.Script.Origin.Add(l.At) <= s.FailureTime()) {
-			steps++
+			length++
 		}
 	}
-	return steps
+	return length
 }
 
 // Size describes the size of a run, such as "40 operations and 2 faults". If the clients have sent nothing, it

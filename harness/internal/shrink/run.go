@@ -57,9 +57,9 @@ type failedRun struct {
 	// failedAt is the time on the run's clock by which the failure is evident. It is at most the end of
 	// the run.
 	failedAt world.Time
-	// steps counts the faults, actions and requests up to the failure.
-	steps int
-	size  size
+	// length counts the faults, actions and requests up to the failure.
+	length int
+	size   size
 	// parts holds the result of listParts.
 	parts [partKinds][]part
 }
@@ -76,7 +76,7 @@ func newFailedRun(s *harness.Summary, lag time.Duration) (failedRun, error) {
 		candidate: candidate{Config: s.Config, plan: plan.Resolved(s.Faults)},
 		summary:   s,
 		failedAt:  s.FailureTime().Add(lag),
-		steps:     countSteps(s),
+		length:    lengthOf(s),
 	}
 	if lag > 0 {
 		r.failedAt = min(r.failedAt, secondsToTime(s.VirtualS))
@@ -92,13 +92,13 @@ func secondsToTime(seconds float64) world.Time { return world.Time(seconds * flo
 // canScript reports whether the run's calls were recorded, and can be repeated at the same times.
 func (r failedRun) canScript() bool { return !r.Wall && r.summary.Script != nil }
 
-// isReadable reports whether the run has few steps.
-func (r failedRun) isReadable() bool { return r.steps <= readableSteps }
+// isReadable reports whether the run is short enough to read.
+func (r failedRun) isReadable() bool { return r.length <= readableLength }
 
-// isSmallerThan reports whether r has fewer steps than other, or else a plan with fewer lines.
+// isSmallerThan reports whether r has a smaller length than other, or else a plan with fewer lines.
 func (r failedRun) isSmallerThan(other failedRun) bool {
 	lines := func(p nemesis.Plan) int { return len(p.Steps) + len(p.Entries()) }
-	return cmp.Or(r.steps-other.steps, lines(r.plan)-lines(other.plan)) < 0
+	return cmp.Or(r.length-other.length, lines(r.plan)-lines(other.plan)) < 0
 }
 
 // failsDuringFaults reports whether the failure is known to precede the healing.
@@ -186,7 +186,7 @@ func (r failedRun) lastStageNeeded() string {
 	return ""
 }
 
-// revealsFailure reports whether an action has ended at the very moment of the failure, as a call with
+// revealsFailure reports whether an action has ended at the very time of the failure, as a call with
 // a wrong response does.
 func (r failedRun) revealsFailure(f world.FaultRecord) bool {
 	return (f.HasSource() || f.Evidence != "") && f.To() == r.summary.Times.Failure

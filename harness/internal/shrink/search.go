@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	// readableSteps is the number of faults, actions and requests up to which a run is small enough
+	// readableLength is the number of faults, actions and requests up to which a run is small enough
 	// to read.
-	readableSteps = 15
-	// stepsPerRound makes the search persist with a large run. It ends after one round without a gain,
-	// and one more for every stepsPerRound steps.
-	stepsPerRound = 4
+	readableLength = 15
+	// lengthPerRound makes the search persist with a large run. It ends after one round without a gain,
+	// and one more for every lengthPerRound of its length.
+	lengthPerRound = 4
 	// fruitlessRoundsMax bounds that number of rounds.
 	fruitlessRoundsMax = 8
 	// fewParts is the number of parts of a kind up to which each is removed by itself.
@@ -66,7 +66,7 @@ type shrinker struct {
 	// fruitlessRounds counts the latest rounds that have gained nothing.
 	fruitlessRounds int
 
-	// growthAllowed is the number of steps that a candidate may have beyond those of the best run.
+	// growthAllowed is the length by which a candidate may exceed the best run.
 	growthAllowed int
 	// irreplaceable holds the number of messages of each fault that single messages could not replace.
 	irreplaceable map[randomFault]int
@@ -93,7 +93,7 @@ func (s *shrinker) shrink(ctx context.Context) {
 	simplified := false
 	for ; s.mayContinue(ctx) && s.fruitlessRounds < s.patience(); s.round++ {
 		before := s.best
-		s.removeSteps(ctx)
+		s.performRound(ctx)
 		// Simpler settings may make the failure rarer, so they wait until removal stalls.
 		if !simplified && (!s.best.isSmallerThan(before) || s.polishLeft <= 0) {
 			s.polishLeft += simplifyLeft
@@ -150,12 +150,12 @@ func (s *shrinker) patience() int {
 	if s.best.Wall {
 		return 1 // each round repeats its candidates anyway
 	}
-	return min(1+s.best.steps/stepsPerRound, fruitlessRoundsMax)
+	return min(1+s.best.length/lengthPerRound, fruitlessRoundsMax)
 }
 
-// removeSteps performs one round. The clients' calls account for most of the cost of a run, so it
+// performRound performs one round. The clients' calls account for most of the cost of a run, so it
 // begins with the candidates that have few calls.
-func (s *shrinker) removeSteps(ctx context.Context) {
+func (s *shrinker) performRound(ctx context.Context) {
 	s.removeLoad(ctx)
 	s.adoptFirst(ctx, s.best.failingStepAlone(s.round))
 	s.adoptFirst(ctx, s.best.withoutUnrelatedParts())
@@ -212,7 +212,7 @@ func (s *shrinker) adoptWhilePossible(ctx context.Context, propose func(failedRu
 	}
 }
 
-// simplify makes the steps that remain easier to read, and the system smaller.
+// simplify makes the calls and faults that remain easier to read, and the system smaller.
 func (s *shrinker) simplify(ctx context.Context) {
 	s.adoptFirst(ctx, s.best.withPlainCalls())
 	if s.best.isReadable() {
@@ -404,7 +404,7 @@ func (s *shrinker) isGain(run failedRun) bool {
 		return run.size.isWithin(s.best.size) || run.size.isBetterThan(s.best.size)
 	}
 	// While clients generate their calls, the number of those varies from run to run.
-	return s.best.Script == nil || run.steps <= s.best.steps+s.growthAllowed
+	return s.best.Script == nil || run.length <= s.best.length+s.growthAllowed
 }
 
 // reportProgress calls Status. The search may pass through runs with more faults or operations, but the

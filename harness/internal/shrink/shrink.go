@@ -7,7 +7,7 @@
 //     the same failure in a small world (small_world.go).
 //  2. It cuts the run right after the failure. This changes nothing before the failure, so a
 //     simulated run fails again.
-//  3. It removes steps, in rounds. A round begins with guesses whose runs are cheap, such as the
+//  3. It removes parts of the run, in rounds. A round begins with guesses whose runs are cheap, such as the
 //     failing step alone. It then applies delta debugging (Zeller and Hildebrandt, "Simplifying and
 //     Isolating Failure-Inducing Input", 2002) to each kind of part. The failing keys, regions and
 //     nodes decide which parts are removed first. Faults that affect a percentage of the messages
@@ -51,7 +51,7 @@ type Options struct {
 	Passes []harness.ShrinkPass
 	// Status, if not nil, receives the progress.
 	Status func(text string)
-	// Inspect, if not nil, adds details such as messages and stacks to the files of the smaller run.
+	// Inspect, if not nil, adds details such as messages to the files of the smaller run.
 	Inspect func(context.Context, *harness.Summary) error
 }
 

@@ -127,7 +127,7 @@ func TestShrinkKeepsNeededActions(t *testing.T) {
 	small, _ := shrinkStorm(t, harness.Runner{Executor: steppingSystem(needsThreeActions)}, time.Hour)
 	require.Equal(t, "then storm seed(3) only(17,92,147)\n", small.Schedule)
 	require.Empty(t, small.Config.Script.Lines)
-	require.Equal(t, 3, countSteps(small))
+	require.Equal(t, 3, lengthOf(small))
 }
 
 func TestShrinkFollowsTheFailingRegion(t *testing.T) {
