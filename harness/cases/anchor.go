@@ -151,10 +151,8 @@ func (w *witness) dependingOn(m harness.Moment) (all []Timeline) {
 	t := w.withLateFaultsAfter(a.at)
 	if m.State == "" {
 		length := max(pauseLengthMin, 2*m.Length).Round(time.Millisecond)
-		a.pause = nemesis.PauseGoroutine{
-			Nodes:          nemesis.Store(m.Node),
-			GoroutinePause: world.GoroutinePause{Site: m.Site, Point: m.Point, Length: length, Odds: firstOdds[m.Point]},
-		}
+		pause := world.GoroutinePause{Site: m.Site, Point: m.Point, Length: length, Odds: firstOdds[m.Point]}
+		a.pause = nemesis.PauseGoroutine{Nodes: nemesis.Store(m.Node), GoroutinePause: pause}
 	}
 
 	// A call that was sent just before the moment may have caused it, or may have raced with it.
@@ -258,15 +256,15 @@ func (a anchor) awaitedAfter(t Timeline, earlier []time.Duration) Timeline {
 	if a.pause.Length > 0 {
 		growth = 2*a.pause.Length - a.moment.Length
 	}
-	const step = 100 * time.Microsecond // keeps the later times after the wait
+	const gapMin = 100 * time.Microsecond // keeps the later times after the wait
 	t = t.Retimed(func(at time.Duration) time.Duration {
 		switch {
 		case at <= last:
 			return armingTime + at
 		case at <= a.at+a.moment.Length:
-			return armingTime + begin + step + max(0, at-a.at)
+			return armingTime + begin + gapMin + max(0, at-a.at)
 		}
-		return armingTime + begin + step + at - a.at + growth
+		return armingTime + begin + gapMin + at - a.at + growth
 	})
 
 	// A periodic activity may take as long to recur as it took to occur.

@@ -403,7 +403,8 @@ func (v *verification) doubt() string {
 		return fmt.Sprintf("the failure did not recur in %s, but one had another: %s (%s)",
 			nemesis.Plural(v.attempts+v.original.attempts, "attempt"), v.other.Cause().Name, v.other.Cause().Status)
 	case len(v.changes.Weakened) > 0:
-		return "the failure did not recur, but the test may have become weaker: " + strings.Join(v.changes.Weakened, "; ")
+		return "the failure did not recur, but the test may have become weaker: " +
+			strings.Join(v.changes.Weakened, "; ")
 	case v.changes.SameSystem:
 		return "the failure did not recur, but the system's executables and settings are unchanged"
 	case v.undecided > undecidedMax || v.unfinished*unfinishedOdds > v.attempts:
@@ -431,7 +432,8 @@ func (v *verification) describeShortfall() string {
 		return fmt.Sprintf("only %d of %d attempts tested the failure: %s", v.passes, v.attempts, v.describeWasted())
 	case v.Rate.Failures == 0:
 		return fmt.Sprintf("%s, but the unfixed build also passed all %d; on that build, "+
-			"`ordeal replay -shrink=10m DIR` searches longer for a case that fails", v.describePassed(), v.Rate.Attempts)
+			"`ordeal replay -shrink=10m DIR` searches longer for a case that fails",
+			v.describePassed(), v.Rate.Attempts)
 	}
 	return fmt.Sprintf("%s, but the unfixed build failed only %v, so %d must pass; -repeat=%d allows more",
 		v.describePassed(), v.Rate, v.needed, min(AttemptsMax, 2*v.needed))

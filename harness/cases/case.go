@@ -128,7 +128,7 @@ func failuresOf(s *harness.Summary) known.Failures {
 	return s.Failures
 }
 
-// anySuccess is the only one of the Happenings that is no fault.
+// anySuccess is among the Happenings of a run in which an operation has succeeded.
 const anySuccess = "a successful operation"
 
 // Happenings names the faults that took effect before a run's failure or end, and whether any

@@ -5,9 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/harness/internal/shrink"
-
 	"ordeal/harness"
+	"ordeal/harness/internal/shrink"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
@@ -212,12 +211,13 @@ func (w *witness) withOtherSteps() (all []Timeline) {
 		return nil
 	}
 	last := len(steps) - 1
+	requested, _ := nemesis.ParseSelection(w.summary.Config.Nemesis) // the run has had it
 	for _, seed := range slices.Compact([]uint64{w.performed.Plan.Steps[last].Seed, AnySeed}) {
 		whole := steps[last]
 		whole.Seed = seed
 		whole.Only = nil
 		whole.Nemesis = nil
-		if requested, _ := nemesis.ParseSelection(w.summary.Config.Nemesis); !requested.IsAll() && steps[last].Nemesis != nil {
+		if !requested.IsAll() && steps[last].Nemesis != nil {
 			whole.Nemesis = requested
 		}
 		if whole.String() != steps[last].String() {

@@ -117,13 +117,14 @@ func (all Failures) Cause() Failure {
 		}
 		return 3
 	}
-	return slices.MinFunc(slices.DeleteFunc(slices.Clone(all), all.namesBetter), func(a, b Failure) int {
+	return slices.MinFunc(slices.DeleteFunc(slices.Clone(all), all.hasBetterName), func(a, b Failure) int {
 		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.AtS, b.AtS))
 	})
 }
 
-// namesBetter reports whether f is a mere contradiction, while its check has named another anomaly.
-func (all Failures) namesBetter(f Failure) bool {
+// hasBetterName reports whether f is only a contradiction, and its check has also found a more
+// specific anomaly.
+func (all Failures) hasBetterName(f Failure) bool {
 	return f.Symptom == anomaly.Contradiction && slices.ContainsFunc(all, func(other Failure) bool {
 		return other.Check == f.Check && other.Status == f.Status && other.Symptom != f.Symptom
 	})
@@ -203,9 +204,6 @@ type Documenter interface {
 	// circumstances.
 	Documented(c Circumstances) *Excuse
 }
-
-// codeRule returns the rule that matches the failures for which d has an excuse.
-func codeRule(d Documenter) Rule { return Rule{code: d} }
 
 // Excuse is the claim that a failure is documented behavior. In simulated time, a control run with
 // Flag and without the families of Without tests the claim, unless both are empty.

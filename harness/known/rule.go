@@ -120,7 +120,7 @@ type Rule struct {
 	// Example: true
 	MajorityLostPower bool `json:"majority_lost_power,omitempty" yaml:"majority_lost_power"`
 
-	// code is nil unless the rule is that of a documented failure; see codeRule.
+	// code is nil unless the rule is that of a documented failure.
 	code Documenter `yaml:"-"`
 }
 

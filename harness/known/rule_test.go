@@ -35,20 +35,19 @@ func TestVersionsOfRules(t *testing.T) {
 func TestInvalidRules(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"":                                   "missing check, crash or message",
-		"(":                                  "missing closing )",
-		"^stale read$ && ^during: partition": "&& no longer joins",
-		"{fault: partition}":                 "missing check, crash or message",
-		"{check: a, during: kill}":           `unknown key "during" (valid: name, link, versions, check, crash,`,
-		"{check: a, check: b}":               "duplicate key",
-		"{check: a, log: }":                  "empty value of log",
-		"{check: a, versions: []}":           "empty value of versions",
-		"{check: a, log: [b, c]}":            "value of log",
-		"{check: a, log: '('}":               "missing closing )",
-		"{check: a, versions: '<v1.2'}":      "invalid versions",
-		"{check: a, versions: v1.2..main}":   "invalid versions",
-		"{check: a, versions: v1.3..v1.2}":   "the range is empty",
-		"{check: a":                          "yaml",
+		"":                                 "missing check, crash or message",
+		"(":                                "missing closing )",
+		"{fault: partition}":               "missing check, crash or message",
+		"{check: a, during: kill}":         `unknown key "during" (valid: name, link, versions, check, crash,`,
+		"{check: a, check: b}":             "duplicate key",
+		"{check: a, log: }":                "empty value of log",
+		"{check: a, versions: []}":         "empty value of versions",
+		"{check: a, log: [b, c]}":          "value of log",
+		"{check: a, log: '('}":             "missing closing )",
+		"{check: a, versions: '<v1.2'}":    "invalid versions",
+		"{check: a, versions: v1.2..main}": "invalid versions",
+		"{check: a, versions: v1.3..v1.2}": "the range is empty",
+		"{check: a":                        "yaml",
 	} {
 		_, err := ParseRule(text)
 		require.ErrorContains(t, err, want, text)

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/internal/phrase"
-
 	"go.yaml.in/yaml/v3"
+
+	"ordeal/internal/phrase"
 )
 
 // ruleExample shows the form of a rule in errors.
@@ -46,18 +46,15 @@ func ParseRule(text string) (Rule, error) {
 
 // parseRule is ParseRule without the advice in its errors.
 func parseRule(text string) (Rule, error) {
-	r := Rule{Pattern: text}
-	switch {
-	case strings.HasPrefix(text, "{"):
-		var document yaml.Node
-		if err := yaml.Unmarshal([]byte(text), &document); err != nil {
-			return r, err
-		}
-		return decodeRule(document.Content[0])
-	case strings.Contains(text, " && "):
-		return r, errors.New("&& no longer joins regular expressions")
+	if !strings.HasPrefix(text, "{") {
+		r := Rule{Pattern: text}
+		return r, r.validate()
 	}
-	return r, r.validate()
+	var document yaml.Node
+	if err := yaml.Unmarshal([]byte(text), &document); err != nil {
+		return Rule{}, err
+	}
+	return decodeRule(document.Content[0])
 }
 
 // UnmarshalYAML implements yaml.Unmarshaler. It rejects unknown keys and invalid rules.

@@ -205,7 +205,7 @@ func (tr *Triage) classify(v checker.Violation) Failure {
 	rules := tr.Rules
 	if d, ok := tr.System.(Documenter); ok {
 		// This rule comes first, so that a pattern can refer to its result.
-		rules = append([]Rule{codeRule(d)}, rules...)
+		rules = append([]Rule{{code: d}}, rules...)
 	}
 	f := Classify(tr.circumstances(v), rules)
 	f.Follows = tr.rank(&v) >= rankRecovery

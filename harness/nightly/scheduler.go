@@ -31,7 +31,8 @@ func parseShard(text string, getenv func(string) string) (index, count int, err 
 	case text == autoIndex && getenv(slurmIndex) != "":
 		return shardOfArray(getenv)
 	case text == autoIndex && assigned != "":
-		return 0, 0, errors.New("a pod does not know the size of its Job; pass -shard=auto/n, where n is its completions")
+		return 0, 0, errors.New("a pod does not know the size of its Job; " +
+			"pass -shard=auto/n, where n is its completions")
 	case text == autoIndex:
 		return 0, 1, nil
 	case indexText == autoIndex && assigned == "":
@@ -43,7 +44,8 @@ func parseShard(text string, getenv func(string) string) (index, count int, err 
 	index, indexErr := strconv.Atoi(indexText)
 	count, countErr := strconv.Atoi(countText)
 	if indexErr != nil || countErr != nil || !isShard(index, count) {
-		return 0, 0, fmt.Errorf("want i/n, where n is 1 to %d and i is 0 to n-1, such as 3/10; i is %q", results.ShardsMax, indexText)
+		return 0, 0, fmt.Errorf("want i/n, where n is 1 to %d and i is 0 to n-1, such as 3/10; i is %q",
+			results.ShardsMax, indexText)
 	}
 	return index, count, nil
 }

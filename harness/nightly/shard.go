@@ -25,7 +25,7 @@ import (
 	"ordeal/harness/search/cli"
 )
 
-// A shard is the searcher's search with its own seeds and a saved state. The state is saved after each
+// The state of a shard is saved after each
 // run that is not OK, and otherwise every saveInterval. It never refers to a directory that has been
 // removed, so a shard can be killed at any time: it then repeats only the runs since its last save.
 

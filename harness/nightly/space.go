@@ -36,5 +36,6 @@ func (c *command) explainFullDisk(err error) error {
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
 		return err
 	}
-	return fmt.Errorf("the disk of %s is full; free some space and repeat the command, which then resumes: %w", c.root, err)
+	return fmt.Errorf("the disk of %s is full; free some space and repeat the command, which then resumes: %w",
+		c.root, err)
 }

@@ -17,7 +17,7 @@ import (
 func (d verifier) tester() cases.Tester {
 	t := cases.Tester{Runner: d.Runner(), Status: d.Console.Status}
 	if d.ReplayPath != "" {
-		t.Announce = func(text string) { d.Console.Line("%s", Wrap(text, LineWidth, 2 /* indent */)) }
+		t.Announce = func(text string) { d.Console.Line("%s", paragraph(text)) }
 	}
 	return t
 }

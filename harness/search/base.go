@@ -8,7 +8,6 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"ordeal/checker"
@@ -139,7 +138,7 @@ func (q *baseQuestion) isOnBase(ctx context.Context, f known.Failure, isMain boo
 	case a.Outcome == cases.Fixed:
 		q.Console.Line("%s: it is new: %s has passed %s", f.Name, q.BaseRevision, a.DescribePasses())
 	case a.Outcome == cases.CannotTell:
-		q.Console.Line("%s", Wrap(f.Name+": it counts as new, because "+a.Reason, LineWidth, 2))
+		q.Console.Line("%s", paragraph(f.Name+": it counts as new, because "+a.Reason))
 	default:
 		q.Console.Line("%s: it is not new: %s", f.Name, a.Reason)
 		record.confirmations++
@@ -176,10 +175,10 @@ func hasFailure(s *harness.Summary, f known.Failure) bool {
 // then among the attempts of a case.
 func (q *baseQuestion) find(ctx context.Context, f known.Failure, isMain bool) (cases.Answer, error) {
 	if hasFailure(q.twin, f) {
-		return cases.Answer{Outcome: cases.StillFails, Reason: "the recorded seed had the same failure", Run: q.twin}, nil
+		return stillFails(q.twin, "the recorded seed had the same failure"), nil
 	}
 	if s := xslices.Find(q.witnesses, func(s *harness.Summary) bool { return hasFailure(s, f) }); s != nil {
-		return cases.Answer{Outcome: cases.StillFails, Reason: "an earlier attempt had this failure too", Run: s}, nil
+		return stillFails(s, "an earlier attempt had this failure too"), nil
 	}
 
 	budget := cmp.Or(q.ShrinkBudget, DefaultShrink)
@@ -194,7 +193,8 @@ func (q *baseQuestion) find(ctx context.Context, f known.Failure, isMain bool) (
 		return cases.Answer{}, err
 	}
 	c.Options = q.verifier().caseOptions(c.Options)
-	// The twin has had the original load, and the base has the same test. Its other bugs do not matter.
+	// The twin has already had the original load on the base, so the recorded runs are not repeated. Both
+	// revisions are tested in the same way, so their terms are not compared.
 	c.Recorded = nil
 	c.Terms = nil
 	a, err := q.onBase().verifier().ask(ctx, c, "" /* out */)
@@ -206,6 +206,11 @@ func (q *baseQuestion) find(ctx context.Context, f known.Failure, isMain bool) (
 		return cannotTell("an attempt failed only in a similar way: %s", a.Run.Cause().Name), nil
 	}
 	return a, nil
+}
+
+// stillFails returns the answer for a run that has had the failure.
+func stillFails(s *harness.Summary, reason string) cases.Answer {
+	return cases.Answer{Outcome: cases.StillFails, Reason: reason, Run: s}
 }
 
 // caseOfMain returns the case of the run's main failure. Unless the run has one, it shrinks the run within
@@ -290,15 +295,10 @@ func (s *search) compareRates(ctx context.Context) (notes []string) {
 	var pairs []countPair
 	err := base.Runner().Each(ctx, slices.Values(configs), func(i int, twin *harness.Summary) bool {
 		if twin.Verdict == checker.OK {
-			pair := countPair{before: twin.EventCounts(), after: samples[i].counts}
-			if twin.Counts == nil { // an old revision counts only states
-				maps.DeleteFunc(pair.after, func(kind string, _ uint64) bool {
-					return !strings.HasPrefix(kind, harness.StatePrefix)
-				})
-			}
-			pairs = append(pairs, pair)
+			pairs = append(pairs, countPair{before: twin.EventCounts(), after: samples[i].counts})
 		}
-		s.Console.Status(fmt.Sprintf("comparing rates with %s: %d of %d runs", s.BaseRevision, len(pairs), len(configs)))
+		s.Console.Status(fmt.Sprintf("comparing rates with %s: %d of %d runs",
+			s.BaseRevision, len(pairs), len(configs)))
 		return true
 	})
 	switch err := cmp.Or(err, ctx.Err()); {

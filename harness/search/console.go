@@ -140,5 +140,8 @@ func Wrap(text string, width, indent int) string {
 	return strings.Join(lines, "\n"+strings.Repeat(" ", indent))
 }
 
+// paragraph wraps text to LineWidth, with a hanging indent.
+func paragraph(text string) string { return Wrap(text, LineWidth, 2 /* indent */) }
+
 // plural returns a count with its noun, such as "1 run" or "2 runs".
 func plural(n int, noun string) string { return nemesis.Plural(uint64(n), noun) }

@@ -123,7 +123,7 @@ func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err erro
 			s.caseNotes = append(s.caseNotes, fmt.Sprintf("case %s: passed %s", c.path, a.DescribePasses()))
 		}
 		if a.Caveat != "" {
-			s.Console.Line("%s", Wrap(fmt.Sprintf("warning: case %s: %s", c.path, a.Caveat), LineWidth, 2 /* indent */))
+			s.Console.Line("%s", paragraph(fmt.Sprintf("warning: case %s: %s", c.path, a.Caveat)))
 		}
 		return false, nil
 	}

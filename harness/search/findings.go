@@ -279,7 +279,7 @@ func (d *Searcher) PrintResults(
 // printer is the part of a searcher that describes its results and its faults on the console.
 type printer struct{ *Searcher }
 
-// printer returns that part of the searcher.
+// printer returns the printer of the searcher's results.
 func (d *Searcher) printer() printer { return printer{d} }
 
 // printTally prints what the runs have tested, and the notes.
@@ -290,7 +290,7 @@ func (d printer) printTally(t *Tally, elapsed time.Duration, notes []string) {
 	}
 	fmt.Fprintln(w, t.Headline(elapsed))
 	for _, line := range append(d.suite().Describe(t), notes...) {
-		fmt.Fprintln(w, Wrap(line, LineWidth, 2 /* indent */))
+		fmt.Fprintln(w, paragraph(line))
 	}
 }
 
@@ -304,7 +304,7 @@ func (d printer) printOverview(all Findings) (open Findings) {
 		return (f.Status == known.StatusKnown || f.Status == known.StatusDocumented) && !f.IsFixed()
 	}
 	if len(findings) > 0 && xslices.Count(findings, isKnown) == len(findings) && !d.Verbose {
-		fmt.Fprintln(w, Wrap(findings.describeKnown(), LineWidth, 2 /* indent */))
+		fmt.Fprintln(w, paragraph(findings.describeKnown()))
 		return open
 	}
 	// The table would only repeat the description of a single new finding.
@@ -390,7 +390,7 @@ func (all Findings) printTable(w io.Writer, verbose bool) {
 	_ = table.Flush() // terminal write errors are ignored
 }
 
-// print describes the examples of the first 20 findings, each after an empty line. With verbose, it
+// print describes the examples of the first findingsPrinted findings, each after an empty line. With verbose, it
 // adds the check that has detected a failure, the known and documented failures of the same run, and
 // the rules that would make the failure known. In GitHub Actions, each finding also becomes an
 // annotation.

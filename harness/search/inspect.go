@@ -28,8 +28,7 @@ import (
 // AtFailure is the value of -at for the time just before the failure.
 const AtFailure = "failure"
 
-// InspectFlags holds the values of the flags with which a replay observes more, and of those of the
-// command debug.
+// InspectFlags holds the values of -print and of the flags of the command debug.
 type InspectFlags struct {
 	// Debugs is set for the command debug.
 	Debugs bool
@@ -253,7 +252,9 @@ func (d *Replayer) runWithPrints(ctx context.Context, on *Searcher, c harness.Co
 	}
 	printer := delve.NewPrinter(d.dlv, d.inspect.Prints, cmp.Or(hold.Until, report.Open).Seconds(), abort)
 	c.Inspection.Hold = hold
-	c.Inspection.Attach = func(p harness.HeldProcess) error { return asUsage("-print", printer.Attach(delve.Process(p))) }
+	c.Inspection.Attach = func(p harness.HeldProcess) error {
+		return asUsage("-print", printer.Attach(delve.Process(p)))
+	}
 	c.OnProgress = func(p harness.Progress) { d.Console.Status(fmt.Sprintf("replaying, %.0f s", p.VirtualS)) }
 	s, runErr := on.Run(ctx, c)
 	printed, warnings, err := printer.Wait()
@@ -344,9 +345,11 @@ func (d *Replayer) printWelcome(where string, session delve.Session, p harness.H
 	switch {
 	case session.AtCrash && d.inspect.BreakAt == "":
 		fmt.Fprintln(w, "the node is crashing; `bt` lists the frames, and `frame N` selects one")
-		fmt.Fprintln(w, "if arguments are unreadable, quit and add -break=FILE:LINE of the caller, or replay with -print")
+		fmt.Fprintln(w, "if arguments are unreadable, quit and add -break=FILE:LINE of the caller, "+
+			"or replay with -print")
 	case session.Break == "" && p.Node != "":
-		fmt.Fprintln(w, "all its goroutines are waiting; list them with `goroutines`, or set a breakpoint and `continue`")
+		fmt.Fprintln(w, "all its goroutines are waiting; list them with `goroutines`, "+
+			"or set a breakpoint and `continue`")
 	}
 	if p.Node == "" {
 		fmt.Fprintln(w, `all nodes share this process; conditions can use sim.Node == "s1" and sim.Seconds > 11.3`)

@@ -302,9 +302,9 @@ func (d *Replayer) reportAnswer(ctx context.Context, a cases.Answer) (checker.Ve
 		return verdict, harness.WriteJSON(d.Stdout, Comparison{Recorded: d.recorded, Replayed: a.Run, Answer: &a})
 	}
 	if len(a.Changed) > 0 {
-		fmt.Fprintln(d.Stdout, Wrap("changed since the failure: "+strings.Join(a.Changed, ", "), LineWidth, 2))
+		fmt.Fprintln(d.Stdout, paragraph("changed since the failure: "+strings.Join(a.Changed, ", ")))
 	}
-	fmt.Fprintln(d.Stdout, Wrap(a.String(), LineWidth, 2))
+	fmt.Fprintln(d.Stdout, paragraph(a.String()))
 	if a.Run == nil {
 		return verdict, nil
 	}
@@ -397,7 +397,7 @@ func (d *Replayer) printComparison(c Comparison) error {
 	// No single run is expected to have all families.
 	maps.DeleteFunc(tally.Faults, func(_ string, n FaultCount) bool { return n.Applied == 0 })
 	for _, line := range d.suite().Describe(&tally) {
-		fmt.Fprintln(w, Wrap(line, LineWidth, 2))
+		fmt.Fprintln(w, paragraph(line))
 	}
 	d.printAgreement(c)
 	return nil

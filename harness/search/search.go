@@ -15,6 +15,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 )
 
 // internalErrorsMax is the number of consecutive internal errors that ends a search, because the
@@ -313,9 +314,10 @@ func isUnimplemented(sum *harness.Summary) bool {
 
 // omitWorkload removes the workload of a run from the search, and notes that in the results.
 func (s *search) omitWorkload(sum *harness.Summary) {
-	s.Workload = strings.Join(slices.DeleteFunc(s.Workloads(), func(name string) bool { return name == sum.Workload }), ",")
-	s.omissions = append(s.omissions, fmt.Sprintf("the workload %s was left out, because its calls fail without faults: %s",
-		sum.Workload, phrase.Clip(sum.Reason(), headlineMax)))
+	s.Workload = strings.Join(xslices.Without(s.Workloads(), sum.Workload), ",")
+	note := fmt.Sprintf("the workload %s was left out, because its calls fail without faults: %s",
+		sum.Workload, phrase.Clip(sum.Reason(), headlineMax))
+	s.omissions = append(s.omissions, note)
 }
 
 // baselineFor returns a run of the first seed without faults that lasts at most Baseline. Its
@@ -341,8 +343,8 @@ func (s *search) addBaseline(ctx context.Context, sum *harness.Summary, failed b
 	return discardDir(sum)
 }
 
-// add counts, records and prints a finished run. An error does not stop the remaining steps; add
-// returns the first one.
+// add counts, records and prints a finished run. It does all of that even after an
+// error, and returns the first one.
 func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 	if isAdmitted, err := s.series.Admit(ctx, sum); !isAdmitted {
 		return err

@@ -162,7 +162,7 @@ func (s *search) noteKnown(sum *harness.Summary, f *Finding) error {
 	if s.Verbose && f.Status == known.StatusDocumented && f.Runs == 1 {
 		s.Console.Line("documented failure: %s: first in %s", f.Name, where)
 		for _, reason := range slices.Concat(f.Example.Related, f.Example.Context) {
-			s.Console.Line("  %s", Wrap(phrase.Clip(reason, headlineMax), LineWidth, 2))
+			s.Console.Line("  %s", paragraph(phrase.Clip(reason, headlineMax)))
 		}
 	}
 
@@ -212,15 +212,16 @@ func (s *search) progress() string {
 // faults, so the others are then merely counted, and only with -v.
 func (d printer) describeUnavailable(reasons []string) []string {
 	const listedMax = 3
+	count := fmt.Sprint("unavailable fault families: ", len(reasons))
 	switch {
 	case len(reasons) > 0 && d.Verbose && d.Nemesis == harness.DefaultNemesis:
-		return []string{fmt.Sprintf("unavailable fault families: %d (-nemesis=list -v gives the reasons)", len(reasons))}
+		return []string{count + " (-nemesis=list -v gives the reasons)"}
 	case d.Nemesis == harness.DefaultNemesis:
 		return nil
 	case d.Verbose:
 		return reasons
 	case len(reasons) > listedMax:
-		return []string{fmt.Sprintf("unavailable fault families: %d (-v lists the reasons)", len(reasons))}
+		return []string{count + " (-v lists the reasons)"}
 	}
 	return reasons
 }

@@ -97,12 +97,12 @@ func (d *Searcher) shrinkAndDescribe(ctx context.Context, s *harness.Summary) (s
 		fmt.Fprintf(w, "shrunk to %s, from %s\n", shrink.Size(small), shrink.Size(s))
 		if len(small.Conditions) > 0 {
 			note := "settings that are not counted as faults, but may matter: " + strings.Join(small.Conditions, ", ")
-			fmt.Fprintln(w, Wrap(note, LineWidth, 2 /* indent */))
+			fmt.Fprintln(w, paragraph(note))
 		}
 	}
 	if other := effort.Other; other != nil {
 		line := "separate finding: an attempt failed another check: " + other.Cause().Name
-		fmt.Fprintf(w, "%s\n  to see it: %s\n", Wrap(line, LineWidth, 2 /* indent */), other.Replay)
+		fmt.Fprintf(w, "%s\n  to see it: %s\n", paragraph(line), other.Replay)
 	}
 	if effort.InternalError != "" {
 		fmt.Fprintf(w, "an attempt to shrink ended with an %s\n%s\n", effort.InternalError, harness.InternalAdvice)

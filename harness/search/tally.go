@@ -58,8 +58,8 @@ type Tally struct {
 	Reached map[string]int `json:"reached"`
 	// Coverage is the sum of Summary.Coverage.
 	Coverage harness.Coverage `json:"coverage,omitzero"`
-	// Excused is the sum of Summary.Excused. Stored results use an earlier name.
-	Excused map[string]int `json:"explained,omitempty"`
+	// Excused is the sum of Summary.Excused.
+	Excused map[string]int `json:"excused,omitempty"`
 	// Warnings counts the runs with warnings by their topic, which is the text before the first
 	// colon.
 	Warnings map[string]WarningCount `json:"warnings,omitempty"`
@@ -277,7 +277,8 @@ const (
 func (d printer) describeTally(t *Tally) (lines []string) {
 	lines = append(t.Describe(), d.describeIneffective(t)...)
 	if o := t.Outage; o.Length > 0 {
-		lines = append(lines, fmt.Sprintf("longest outage of a healthy majority: %.1f s (%s)", o.Length.Seconds(), o.Run))
+		line := fmt.Sprintf("longest outage of a healthy majority: %.1f s (%s)", o.Length.Seconds(), o.Run)
+		lines = append(lines, line)
 	}
 	if len(t.Excused) > 0 {
 		lines = append(lines, d.describeExcuses(t.Excused))
@@ -350,7 +351,7 @@ func (d printer) printDetails(w io.Writer, t *Tally) {
 	d.printTables(w, t)
 	fmt.Fprintf(w, "test time: %.0f s\n", t.VirtualS)
 	if observed := describeObserved(t); observed != "" {
-		fmt.Fprintln(w, Wrap("observed by clients: "+observed, LineWidth, 2 /* indent */))
+		fmt.Fprintln(w, paragraph("observed by clients: "+observed))
 	}
 	if t.LeaderChanges != nil {
 		fmt.Fprintf(w, "changes of leader: %d\n", *t.LeaderChanges)

@@ -91,7 +91,9 @@ func (d *Searcher) EnsureCase(ctx context.Context, dir string) error {
 
 // ensureCauseCase writes harness.CauseCaseFile for the run in dir, unless it exists or the build has changed.
 // Shrinking preserves the clearest failure of a run, whereas a finding is named after the earliest.
-func (d verifier) ensureCauseCase(ctx context.Context, dir string, recorded *harness.Summary, budget time.Duration) error {
+func (d verifier) ensureCauseCase(
+	ctx context.Context, dir string, recorded *harness.Summary, budget time.Duration,
+) error {
 	path := filepath.Join(dir, harness.CauseCaseFile)
 	if exists(path) || d.hasChanged(recorded) {
 		return nil
@@ -106,7 +108,7 @@ func (d verifier) ensureCauseCase(ctx context.Context, dir string, recorded *har
 	return c.Write(path)
 }
 
-// answerForCause returns the answer for that file.
+// answerForCause returns the answer for the harness.CauseCaseFile in dir.
 func (d verifier) answerForCause(ctx context.Context, dir string) (cases.Answer, error) {
 	path := filepath.Join(dir, harness.CauseCaseFile)
 	if !exists(path) {
@@ -123,7 +125,7 @@ func (d verifier) answerForCause(ctx context.Context, dir string) (cases.Answer,
 // failure has been fixed.
 type verifier struct{ *Searcher }
 
-// verifier returns that part of the searcher.
+// verifier returns the verifier of the build under test.
 func (d *Searcher) verifier() verifier { return verifier{d} }
 
 // hasChanged reports whether the build or the options differ from those of a recorded run. It is also
@@ -162,7 +164,8 @@ func failedRunsOf(dir string, recorded *harness.Summary) (runs []*harness.Summar
 	return runs
 }
 
-// answerFor implements Verify. It only finds the case, so that the answer is that for the case's file.
+// answerFor implements Verify. It decides nothing itself, so a directory and the file of its
+// case get the same answer.
 func (d verifier) answerFor(ctx context.Context, dir string, recorded *harness.Summary) (cases.Answer, error) {
 	runs := failedRunsOf(dir, recorded)
 	c, err := d.caseOf(runs)
@@ -398,7 +401,7 @@ func (d verifier) makeAndSaveCase(
 		}
 	}
 	for _, pause := range c.Pauses() {
-		d.Console.Line("%s", Wrap("the failure depends on "+pause, LineWidth, 2))
+		d.Console.Line("%s", paragraph("the failure depends on "+pause))
 	}
 	return c, nil
 }

@@ -45,7 +45,14 @@ func (o options) compile(ctx context.Context, dir string, p testPackage) (progra
 
 	name := path.Base(p.ImportPath) + ".test"
 	latest := filepath.Join(cache, name) // the go command does not link it again if it is up to date
-	build := toolchain.Options{Dir: dir, Package: p.ImportPath, Out: latest, Tags: o.buildTags(), Test: true, Race: o.race}
+	build := toolchain.Options{
+		Dir:     dir,
+		Package: p.ImportPath,
+		Out:     latest,
+		Tags:    o.buildTags(),
+		Test:    true,
+		Race:    o.race,
+	}
 	if err := toolchain.Build(ctx, build); err != nil {
 		return program{}, err
 	}

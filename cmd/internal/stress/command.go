@@ -281,6 +281,6 @@ func (c *Command) findPackage(ctx context.Context, test *harness.GoTest) (_ test
 	if _, statErr := os.Stat(last); statErr == nil && err != nil {
 		return testPackage{}, "", err
 	}
-	return testPackage{}, "", fmt.Errorf("the package %s is not in %s; replay the run from within your copy of its module",
-		test.Package, last)
+	return testPackage{}, "", fmt.Errorf(
+		"the package %s is not in %s; replay the run from within your copy of its module", test.Package, last)
 }

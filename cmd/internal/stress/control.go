@@ -83,19 +83,20 @@ func (e *executor) runControls(ctx context.Context, x execution, r *record, s *h
 	}
 
 	limit := realLimit(x, s)
-	e.status(fmt.Sprintf("%s keeps failing; running it in real time, for at most %v", x.Workload, limit.Round(time.Second)))
+	shown := limit.Round(time.Second)
+	e.status(fmt.Sprintf("%s keeps failing; running it in real time, for at most %v", x.Workload, shown))
 	switch err := e.runInRealTime(ctx, x, limit, nil /* stdout */); {
 	case ctx.Err() != nil:
 		return controlResult{}, ctx.Err()
 	case errors.Is(err, context.DeadlineExceeded):
-		return controlResult{note: fmt.Sprintf("in real time, the test had not ended after %v", limit.Round(time.Second))}, nil
+		return controlResult{note: fmt.Sprintf("in real time, the test had not ended after %v", shown)}, nil
 	case errors.As(err, new(*exec.ExitError)):
 		return controlResult{note: "the test also fails in real time, when it runs without the other tests"}, nil
 	case err != nil:
 		return controlResult{}, fmt.Errorf("run %s in real time: %w", x.Workload, err)
 	}
-	return controlResult{unsupported: "it passes in real time but keeps failing in the simulation, even without pauses, " +
-		"so it may need the real machine or a variable of -env: " + s.Headline}, nil
+	return controlResult{unsupported: "it passes in real time but keeps failing in the simulation, " +
+		"even without pauses, so it may need the real machine or a variable of -env: " + s.Headline}, nil
 }
 
 // examineSkip is runControls for a test that has skipped itself. Most do so on any machine, so the run in real
@@ -113,10 +114,13 @@ func (e *executor) examineSkip(ctx context.Context, x execution, s *harness.Summ
 	return controlResult{unsupported: "it skips itself only in the simulation: " + s.Reason()}, nil
 }
 
-// alwaysGives reports whether an execution has a verdict with all of some other seeds.
+// alwaysGives reports whether an execution has the given verdict with each of several other seeds.
 func (e *executor) alwaysGives(ctx context.Context, x execution, verdict checker.Verdict) (bool, error) {
 	var spent time.Duration
-	for runs := 0; runs < simulatedControlsMin || (runs < simulatedControlsMax && spent < simulatedControlsBudget); runs++ {
+	for runs := range simulatedControlsMax {
+		if runs >= simulatedControlsMin && spent >= simulatedControlsBudget {
+			break
+		}
 		x.Seed++
 		x.SecondSeed++
 		r, s, err := e.simulate(ctx, x)

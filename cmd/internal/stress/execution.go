@@ -114,7 +114,11 @@ func (x execution) perform(ctx context.Context) (_ *record, err error) {
 	n := w.AddNode(harness.TestNode)
 	n.SetClock(time.Duration(seed % uint64(clockOffsetMax)))
 
-	r := &record{notices: map[simproc.NoticeKind]simproc.Notice{}, skipped: map[string]string{}, output: output{now: w.Now}}
+	r := &record{
+		notices: map[simproc.NoticeKind]simproc.Notice{},
+		skipped: map[string]string{},
+		output:  output{now: w.Now},
+	}
 	command := x.command(r)
 	// The attempts of a case keep the odds, because they differ only in their second seeds.
 	command.GoroutinePauses = xrand.Pick(rand.New(rand.NewPCG(x.Seed, nameHash)), pauseOdds...)

@@ -62,7 +62,8 @@ func (p testPackage) testNames() (names []string, err error) {
 			return nil, err
 		}
 		for _, declaration := range file.Decls {
-			if f, ok := declaration.(*ast.FuncDecl); ok && f.Recv == nil && testName.MatchString(f.Name.Name) && !isMain(f) {
+			f, ok := declaration.(*ast.FuncDecl)
+			if ok && f.Recv == nil && testName.MatchString(f.Name.Name) && !isMain(f) {
 				names = append(names, f.Name.Name)
 			}
 		}
@@ -115,7 +116,8 @@ func (p *pattern) Set(text string) error {
 				return err
 			}
 		}
-		p.alternatives = append(p.alternatives, alternative{test: regexp.MustCompile(levels[0]), subtests: part[len(levels[0]):]})
+		a := alternative{test: regexp.MustCompile(levels[0]), subtests: part[len(levels[0]):]}
+		p.alternatives = append(p.alternatives, a)
 	}
 	return nil
 }
@@ -161,10 +163,11 @@ func selectTests(p testPackage, names []string, run, skip *pattern) (tests []har
 		if len(subtests) == 0 || slices.Contains(skip.subtestsOf(name), "") {
 			continue
 		}
+		anchored := func(rest string) string { return "^" + name + "$" + rest }
 		test := harness.GoTest{Package: p.ImportPath, Dir: p.Dir, Name: name}
-		test.Run = xslices.Join(slices.Compact(subtests), "|", func(rest string) string { return "^" + name + "$" + rest })
+		test.Run = xslices.Join(slices.Compact(subtests), "|", anchored)
 		// The patterns affect the course of a run, so they must not mention other tests.
-		test.Skip = xslices.Join(skip.subtestsOf(name), "|", func(rest string) string { return "^" + name + "$" + rest })
+		test.Skip = xslices.Join(skip.subtestsOf(name), "|", anchored)
 		tests = append(tests, test)
 	}
 	return tests

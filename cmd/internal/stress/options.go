@@ -33,8 +33,10 @@ func (o *options) define(fs *flag.FlagSet) {
 	fs.BoolVar(&o.race, "race", false, "enable the race detector")
 	fs.BoolVar(&o.short, "short", false, "tell long tests to shorten themselves")
 	fs.StringVar(&o.tags, "tags", "", "comma-separated build `tags`")
-	cli.DefineFlag(fs, "timeout", defaultTimeout, "simulated `duration` after which a test fails; 0 means 24h", o.setTimeout)
-	cli.DefineFlag(fs, "env", "", "space-separated `variables` for the tests, each as NAME=value; they inherit none", o.setEnv)
+	cli.DefineFlag(fs, "timeout", defaultTimeout,
+		"simulated `duration` after which a test fails; 0 means 24h", o.setTimeout)
+	cli.DefineFlag(fs, "env", "",
+		"space-separated `variables` for the tests, each as NAME=value; they inherit none", o.setEnv)
 }
 
 // optionsOf returns the options of a run.

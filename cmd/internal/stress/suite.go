@@ -69,7 +69,7 @@ func (s *suite) Screen(run *harness.Summary, t *search.Tally) (screening search.
 // Describe implements search.Suite. It counts the tests by their worst verdicts.
 func (s *suite) Describe(t *search.Tally) []string {
 	if s.tests == nil {
-		return nil // the result of a replay says it all
+		return nil // a replay prints its one run itself
 	}
 	tests := map[checker.Verdict]int{}
 	for _, counts := range t.Runs {

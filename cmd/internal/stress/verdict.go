@@ -99,7 +99,8 @@ func (x execution) summarize(r *record) *harness.Summary {
 	case len(r.skipped) > 0 && r.has(simproc.Lacking):
 		x.markInconclusive(s, kindUnsupported, describeFeature(r.notices[simproc.Lacking]))
 	case r.hasSkipped(x.GoTest.Name):
-		x.markInconclusive(s, kindSkipped, cmp.Or(strings.TrimSpace(r.skipped[x.GoTest.Name]), "the test has skipped itself"))
+		message := strings.TrimSpace(r.skipped[x.GoTest.Name])
+		x.markInconclusive(s, kindSkipped, cmp.Or(message, "the test has skipped itself"))
 	case !slices.Contains(passed, x.GoTest.Name):
 		x.markInconclusive(s, kindSkipped, "TestMain has not run the test")
 	case bytes.Contains(r.output.text, []byte("testing: warning: no tests to run")):
@@ -256,10 +257,11 @@ func (x execution) timeoutOf(r *record) failure {
 		}
 	}
 	// A test that keeps retrying may be anywhere in the code that it calls.
-	inTest := slices.IndexFunc(f.frames, func(frame report.Frame) bool { return strings.HasSuffix(frame.File, "_test.go") })
-	f.frames = f.frames[max(0, inTest):]
+	isInTest := func(frame report.Frame) bool { return strings.HasSuffix(frame.File, "_test.go") }
+	f.frames = f.frames[max(0, slices.IndexFunc(f.frames, isInTest)):]
 
-	groups := harness.GroupWaiting([]harness.GoroutineDump{{Node: harness.TestNode, Main: x.GoTest.Package, Text: r.goroutines}})
+	dump := harness.GoroutineDump{Node: harness.TestNode, Main: x.GoTest.Package, Text: r.goroutines}
+	groups := harness.GroupWaiting([]harness.GoroutineDump{dump})
 	groups = slices.DeleteFunc(groups, func(g report.WaitingGroup) bool { return isGenerated(g.Frames[0]) })
 	for _, g := range groups[:min(len(groups), waitingShownMax)] {
 		g.Nodes = nil
@@ -300,5 +302,7 @@ func (x execution) describe(f failure, s *harness.Summary) {
 	s.Background = f.details
 	s.Times.Failure = world.Time(max(f.at, time.Nanosecond))
 	s.Checks = []checker.CheckCount{checkOf(test)}
-	s.Failures = known.Failures{{Name: name, Status: known.StatusNew, Symptom: symptom, Check: test, AtS: f.at.Seconds()}}
+	s.Failures = known.Failures{
+		{Name: name, Status: known.StatusNew, Symptom: symptom, Check: test, AtS: f.at.Seconds()},
+	}
 }

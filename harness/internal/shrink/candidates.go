@@ -84,7 +84,9 @@ func (r failedRun) withoutUnrelatedParts() (all []candidate) {
 	}
 	previous := 0
 	for _, relevance := range []report.Relevance{report.Direct, report.Indirect} {
-		removed := xslices.Filter(parts, func(p part) bool { return !p.essential && (p.idle || p.relevance < relevance) })
+		removed := xslices.Filter(parts, func(p part) bool {
+			return !p.essential && (p.idle || p.relevance < relevance)
+		})
 		if len(removed) > 0 && len(removed) != previous {
 			all = append(all, r.without(removed))
 		}
@@ -179,7 +181,8 @@ func (r failedRun) withoutProbes() []candidate {
 // mayNeedProbes reports whether the evidence for the failure may include probes.
 func (r failedRun) mayNeedProbes() bool {
 	isCitedProbe := func(l workloads.Line) bool { return l.Phase == workloads.FinalPhase && l.Result.Involved }
-	return !r.canScript() || r.summary.Kind == known.KindNoRecovery || slices.ContainsFunc(r.summary.Script.Lines, isCitedProbe)
+	return !r.canScript() || r.summary.Kind == known.KindNoRecovery ||
+		slices.ContainsFunc(r.summary.Script.Lines, isCitedProbe)
 }
 
 // withPlainCalls returns the run without the options of its calls, or nil if its script has none.

@@ -100,8 +100,8 @@ func (s *shrinker) sample(ctx context.Context) {
 	s.best = smallest
 }
 
-// forgive limits the debts after the turn of a strategy has ended with a new run, which has the given
-// number of events. That run is likely to have needless parts, so the thinning comes first.
+// forgive limits the debts after the strategy latest has replaced the best run with one that has the
+// given number of events. That run is likely to have needless parts, so the thinning comes first.
 func forgive(all []*strategy, latest *strategy, events uint64) {
 	least := latest.debt
 	for _, st := range all {

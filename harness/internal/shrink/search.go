@@ -383,7 +383,7 @@ func (s *shrinker) take(result *harness.Summary) (adopted bool) {
 	return adopted
 }
 
-// polishCost returns the number of attempts as which one on a small run counts. It is 0 for a run
+// polishCost returns how much of shrinker.polishLeft an attempt on a small run uses. It is 0 for a run
 // without events, such as one in real time, which only the budget limits.
 func polishCost(result *harness.Summary) float64 {
 	switch hasProcesses := result.HistoryHash != ""; {

@@ -34,7 +34,7 @@ var (
 	worldPauses = []time.Duration{50 * time.Millisecond, 200 * time.Millisecond, time.Second}
 )
 
-// One small world in exceptionOdds departs from each rule of thumb, since some failures need a fifth
+// exceptionOdds makes one small world in that many depart from each rule of thumb, since some failures need a fifth
 // node, a step that seems unrelated, or what the best run has already lost.
 const exceptionOdds = 4
 
