@@ -7,12 +7,10 @@ import (
 	"maps"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"ordeal/checker"
 	"ordeal/checker/report"
-	"ordeal/internal/secret"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -302,141 +300,4 @@ func Validate(rules []Rule) error {
 		}
 	}
 	return nil
-}
-
-// rangeSeparator separates the ends of a range in Rule.Versions.
-const rangeSeparator = ".."
-
-// releasePattern matches the version of a release. Anything after the numbers marks a prerelease, a
-// later commit or a modified checkout, whose order among the releases does not show which fixes it
-// has.
-var releasePattern = regexp.MustCompile(`^v?\d{1,9}(\.\d{1,9})+$`)
-
-// parseRelease returns the numbers of a release without trailing zeros, so that 3.7 equals 3.7.0.
-func parseRelease(version string) (numbers []int, ok bool) {
-	if !releasePattern.MatchString(version) {
-		return nil, false
-	}
-	for text := range strings.SplitSeq(strings.TrimPrefix(version, "v"), ".") {
-		n, _ := strconv.Atoi(text) // the pattern allows only small numbers
-		numbers = append(numbers, n)
-	}
-	for len(numbers) > 0 && numbers[len(numbers)-1] == 0 {
-		numbers = numbers[:len(numbers)-1]
-	}
-	return numbers, true
-}
-
-// checkVersions returns an error if an item of Rule.Versions is malformed.
-func checkVersions(item string) error {
-	from, to, isRange := strings.Cut(item, rangeSeparator)
-	first, hasFirst := parseRelease(from)
-	last, hasLast := parseRelease(to)
-	valid := (hasFirst || from == "") && (hasLast || to == "") && (hasFirst || hasLast)
-	if !isRange {
-		// Other notations for ranges would pass for the name of a version, and never match.
-		valid = item != "" && !strings.ContainsAny(item, "<>=*^, ") && !strings.HasSuffix(item, ".x")
-	}
-	if !valid {
-		return fmt.Errorf("invalid versions %q: want a version, or a range of releases such as v1.2.0..v1.2.5", item)
-	}
-	if hasLast && slices.Compare(first, last) > 0 {
-		return fmt.Errorf("invalid versions %q: the range is empty", item)
-	}
-	return nil
-}
-
-// includesVersion reports whether a valid item of Rule.Versions includes a version.
-func includesVersion(item, version string) bool {
-	from, to, isRange := strings.Cut(item, rangeSeparator)
-	if !isRange {
-		to = from
-	}
-	numbers, isRelease := parseRelease(version)
-	first, hasFirst := parseRelease(from)
-	last, hasLast := parseRelease(to)
-	if !isRelease || (!hasFirst && !hasLast) {
-		return !isRange && strings.TrimPrefix(item, "v") == strings.TrimPrefix(version, "v")
-	}
-	return slices.Compare(first, numbers) <= 0 && (!hasLast || slices.Compare(numbers, last) <= 0)
-}
-
-// suggest returns a rule that matches a violation, and as few other bugs as
-// is possible without times, keys and nodes, which differ in each run.
-func suggest(c Circumstances) Rule {
-	r := Rule{Name: c.defaultName(), Check: List{c.Name}}
-	if _, isRelease := parseRelease(c.testedVersion()); isRelease {
-		r.Versions = List{c.testedVersion()} // other versions change with each edit of the server
-	}
-	if c.crashSite() != "" {
-		r.Check = nil
-		r.Crash = List{c.crashSite()}
-	}
-
-	detail := c.Title()
-	if _, rest, found := strings.Cut(detail, ": "); found {
-		detail = rest
-	}
-	refused := slices.IndexFunc(c.Ops, func(op checker.Op) bool { return op.Outcome == checker.Failed && op.Err != "" })
-	switch {
-	case len(c.Ops) == 0:
-		r.Message = wordingPattern(detail, messageWordsMax)
-	case refused >= 0:
-		r.Error = wordingPattern(c.Ops[refused].Err, messageWordsMax)
-	case c.Anomaly != "" && strings.HasPrefix(c.Check, c.Anomaly):
-		// The anomaly has a check of its own, whose name is specific.
-	default:
-		// Many bugs cause an anomaly such as a stale read.
-		r.Message = wordingPattern(detail, anomalyWordsMax)
-		r.Fault = faultsPattern(c.activeFaults())
-		if c.Workload != "" {
-			r.Workload = List{c.Workload}
-		}
-	}
-	return r
-}
-
-// faultsPattern returns a regular expression for the faults of the same kind as one of faults, or "" if
-// there are none.
-func faultsPattern(faults []string) string {
-	if len(faults) == 0 {
-		return ""
-	}
-	var kinds []string
-	for _, fault := range faults {
-		kind, _, _ := strings.Cut(fault, " ")
-		kinds = append(kinds, regexp.QuoteMeta(kind))
-	}
-	slices.Sort(kinds)
-	return "^(" + strings.Join(slices.Compact(kinds), "|") + ")"
-}
-
-const (
-	// messageWordsMax bounds the words of a message or an error in a suggested rule.
-	messageWordsMax = 30
-	// anomalyWordsMax is the bound for an anomaly, whose later words describe arbitrary operations.
-	anomalyWordsMax = 6
-)
-
-// plainWordPattern matches a word, as opposed to a number, a key, a value or the name of a node.
-var plainWordPattern = regexp.MustCompile(`^[A-Za-z][A-Za-z_-]*[:,;]?$`)
-
-// wordingPattern returns a regular expression for the plain words of the first clause of a text.
-// For example, "store 3 lacks entry 7" yields "store.*lacks entry".
-func wordingPattern(text string, wordsMax int) string {
-	line, _, _ := strings.Cut(secret.Text(text), "\n") // a mask is no plain word
-	line, _, _ = strings.Cut(line, "; ")               // the length of a list varies
-	var pattern strings.Builder
-	words := 0
-	gap := ""
-	for word := range strings.SplitSeq(line, " ") {
-		if words < wordsMax && plainWordPattern.MatchString(word) {
-			pattern.WriteString(gap + word)
-			words++
-			gap = " "
-		} else if words > 0 {
-			gap = ".*"
-		}
-	}
-	return pattern.String()
 }

@@ -11,21 +11,13 @@ package nightly
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
-
-	"github.com/gofrs/flock"
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/results"
 	"ordeal/harness/search/cli"
-	"ordeal/nemesis"
 )
 
 const (
@@ -35,16 +27,6 @@ const (
 	firstSeedMax = 9_000_000_000_000_000
 	// seedsPerDay is the distance between the default first seeds of two days. It keeps them below firstSeedMax.
 	seedsPerDay = 100_000_000
-	// staleAfter is the age at which -merge treats a shard's results as stale. It is well below a day
-	// less defaultLength, which is their age at the beginning of the next night.
-	staleAfter = 12 * time.Hour
-	// lockTimeout bounds the attempts to take a shard's lock, which readers hold briefly.
-	lockTimeout = time.Second
-	// takeoverTimeout replaces lockTimeout with -id. A scheduler may restart a task while an earlier
-	// copy is still ending, or while a file server keeps the lock of an unresponsive node.
-	takeoverTimeout = 15 * time.Minute
-	// lockRetryInterval is the pause between those attempts.
-	lockRetryInterval = 50 * time.Millisecond
 )
 
 // command holds the state of one invocation.
@@ -166,187 +148,4 @@ func (c *command) defineFlags(now time.Time) {
 	c.SetDefault("out", filepath.Join(harness.DefaultOut, "nightly"))
 	c.SetDefault("keep", 0)
 	c.SetDefault("shrink", time.Duration(0))
-}
-
-// open merges the shards or takes the shard's lock. The lock comes before the
-// searcher's own Prepare, so that a second process for the same shard fails before it builds
-// anything.
-//
-// For -merge, the error is the cli.Exit of mergeShards, which ends the command before the system
-// is prepared.
-func (c *command) open(ctx context.Context, inner bool) error {
-	c.root = c.Out
-	c.name = fmt.Sprint("shard-", c.index)
-	if c.merge {
-		return c.mergeShards()
-	}
-	c.Out = filepath.Join(c.root, c.name) // a server's data and the check of its setup also go there
-	if inner {
-		return nil
-	}
-
-	if err := c.checkRoot(); err != nil {
-		return err
-	}
-	lock, err := c.lock(ctx)
-	if err != nil {
-		return err
-	}
-	c.release = func() {
-		dir := filepath.Dir(lock.Path())
-		if entries, _ := os.ReadDir(dir); len(entries) == 1 { // the shard never started
-			_ = os.RemoveAll(dir)
-		}
-		lock.Close()
-	}
-	return checkSpace(c.Out)
-}
-
-// checkRoot returns an error if -out holds something other than a nightly run. An empty or missing
-// directory is fine. This keeps a mistyped -out from scattering shards over a directory of the
-// user's.
-func (c *command) checkRoot() error {
-	entries, err := os.ReadDir(c.root)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return harness.Usagef("%v; choose another -out", err)
-	}
-	shards, problems := results.FindShards(os.DirFS(c.root))
-	for _, e := range entries {
-		if e.Name() == results.StateFile {
-			return harness.Usagef("%s is the directory of one shard: choose its parent as -out", c.root)
-		}
-		// A shard that is just starting has a directory but no state, and a new volume has
-		// lost+found.
-		foreign := !strings.HasPrefix(e.Name(), "shard-") && e.Name() != "lost+found"
-		if foreign && len(shards)+len(problems) == 0 {
-			return harness.Usagef("refusing to use directory %s, which contains no %s: move it or choose another -out",
-				c.root, results.StateFile)
-		}
-	}
-	return nil
-}
-
-// lock takes the lock of the shard. The kernel releases it when the process ends.
-// Closing the result also releases it. If another process still holds the lock after
-// lockTimeout or takeoverTimeout, lock returns a usage error.
-func (c *command) lock(ctx context.Context) (*flock.Flock, error) {
-	dir := filepath.Join(c.root, c.name)
-	mkdirErr := os.MkdirAll(dir, 0o755) // explains a failure to open the file best
-	lock := flock.New(filepath.Join(dir, results.LockFile),
-		flock.SetFlag(os.O_CREATE|os.O_RDWR), flock.SetPermissions(0o644))
-	try := func(timeout time.Duration) error {
-		ctx, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		_, err := lock.TryLockContext(ctx, lockRetryInterval)
-		return err
-	}
-	err := try(lockTimeout)
-	if errors.Is(err, context.DeadlineExceeded) && c.id != "" {
-		c.Console.Line("waiting up to %v for an earlier process of shard %d to end", takeoverTimeout, c.index)
-		err = try(takeoverTimeout)
-	}
-	switch {
-	case errors.Is(err, context.Canceled):
-		return nil, err
-	case errors.Is(err, context.DeadlineExceeded):
-		return nil, harness.Usagef("shard %d is already running in %s: end that process and repeat this "+
-			"command, or give each process its own -shard", c.index, dir)
-	case err != nil:
-		return nil, harness.Usagef("%w; choose another -out", cmp.Or(mkdirErr, err))
-	}
-	return lock, nil
-}
-
-// replayCommand returns the command that repeats a run whose directory is relative to the root.
-func (c *command) replayCommand(dir string) string {
-	return c.ReplayCommand(filepath.Join(c.root, dir))
-}
-
-// page reads the saved states of all shards below the root. Unusable states are listed in the
-// page's Problems, and its Nightly may be nil.
-func (c *command) page() *results.Page {
-	return results.NewPage(os.DirFS(c.root), c.root, c.replayCommand)
-}
-
-// publish writes the page and the JUnit files. Each file is replaced atomically, so several shards
-// may do this at the same time.
-//
-// p.Nightly must not be nil. A file that cannot be written does not prevent the others.
-func (c *command) publish(p *results.Page) error {
-	p.Nightly.SetReplayCommands(c.replayCommand)
-	junit := p.Nightly.JUnit()
-	pageErr := harness.ReplaceFile(filepath.Join(c.root, results.IndexFile), p.Write)
-	junitErr := junit.Write(filepath.Join(c.root, results.JUnitFile))
-	coverageErr := p.Nightly.Tally.Coverage.Write(c.root)
-	var copyErr error
-	if c.JUnit != "" {
-		copyErr = junit.Write(c.JUnit)
-	}
-	return errors.Join(pageErr, junitErr, coverageErr, copyErr)
-}
-
-// mergeShards publishes and prints the result of all shards. It writes nothing if a state is
-// unusable. On success it returns a cli.Exit with the code of the merged verdict.
-func (c *command) mergeShards() error {
-	p := c.page()
-	if len(p.Problems) > 0 {
-		return harness.Usagef("cannot merge the shards in %s: %v; move that shard's directory elsewhere to "+
-			"merge the others", c.root, p.Problems[0])
-	}
-	if p.Nightly == nil {
-		return harness.Usagef("no %s found under %s: -out must be the directory that holds the shards",
-			results.StateFile, c.root)
-	}
-
-	r := p.Nightly
-	c.markOutdated(r.Shards)
-	if err := c.publish(p); err != nil {
-		return err
-	}
-
-	note := fmt.Sprintf("%s; %d of %d shards finished", describeNightlyRun(r.Latest()),
-		len(r.Shards)-len(r.Incomplete()), len(r.Shards))
-	for _, s := range r.Incomplete() {
-		note += fmt.Sprintf("; shard %d: %s", s.Index, s.Status)
-	}
-	c.print(r, r.Verdict(), note)
-	return cli.Exit(cli.ExitCode(r.Verdict()))
-}
-
-// markOutdated changes the status of the shards whose results belong to an earlier nightly run than the one
-// that is being merged. A scheduler may start the shards of one nightly run many hours apart, so their age makes
-// them stale only if all are old.
-func (c *command) markOutdated(shards []*results.Shard) {
-	anyRecent := false
-	for _, s := range shards {
-		if c.id != "" && s.Status != results.Missing && s.Latest().ID != c.id {
-			s.Status = results.Missing
-		}
-		if s.Status != results.Missing && time.Since(s.Updated) <= staleAfter {
-			anyRecent = true
-		}
-	}
-	for _, s := range shards {
-		if s.Status == results.Finished && (!anyRecent || s.Latest().IDReused) {
-			s.Status = results.Stale
-		}
-	}
-}
-
-// describeNightlyRun returns a line such as "nightly run 3: 500 runs".
-func describeNightlyRun(n results.NightlyRun) string {
-	return fmt.Sprintf("nightly run %d: %s", n.Number, nemesis.Plural(uint64(n.Runs), "run"))
-}
-
-// print prints a report in the form of any other search. It changes the directories of the examples.
-func (c *command) print(r *results.Report, verdict checker.Verdict, notes ...string) {
-	r.SetReplayCommands(c.replayCommand)
-	for _, f := range r.Findings {
-		f.Example.Dir = filepath.Join(c.root, f.Example.Dir)
-	}
-	c.States = r.States
-	if len(r.NightlyRuns) > 1 {
-		notes = append([]string{"totals include earlier nightly runs"}, notes...)
-	}
-	c.PrintResults(&r.Results, r.Elapsed(), verdict, filepath.Join(c.root, results.IndexFile), notes...)
 }

@@ -3,19 +3,11 @@ package search
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"slices"
-	"strings"
 	"time"
 
-	"ordeal/checker"
-	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/known"
-	"ordeal/internal/phrase"
-	"ordeal/internal/xslices"
 )
 
 // internalErrorsMax is the number of consecutive internal errors that ends a search, because the
@@ -158,57 +150,6 @@ func (s *search) run(ctx context.Context) error {
 	return nil
 }
 
-// FailedEndsSearch reports whether a search will perform no runs if the failure of Failed is new. An
-// unattended search continues if that run had successes and faults, because its failure may be a rare one.
-func (d *Searcher) FailedEndsSearch() bool {
-	if d.Failed == nil {
-		return false
-	}
-	return !d.Unattended || d.UntilFail || d.Failed.Ops.OK == 0 || d.Failed.Attempted() == 0
-}
-
-// clearestFailure returns Failed or, if that has a wrong result without any fault, a run of Baseline that
-// fails too. Such a run has calls that can be shrunk, and enough load to tell a fix from a higher threshold.
-func (s *search) clearestFailure(ctx context.Context) *harness.Summary {
-	if s.Baseline == 0 || s.Failed.Ops.OK == 0 || s.Failed.Attempted() > 0 || s.Failed.Stack != "" {
-		return s.Failed
-	}
-	c := baselineFor(s.Searcher, s.Failed.Workload)
-	c.Schedule, c.Companions, c.Reads = "", nil, s.Failed.Config.Reads
-	if preserveFailure(s.Searcher, c.Out) != nil {
-		return s.Failed
-	}
-	sum, err := s.Run(ctx, c)
-	if err != nil || !sum.HasNewFailure() || sum.Kind != s.Failed.Kind {
-		return s.Failed
-	}
-	sum.Warnings = append(sum.Warnings, s.Failed.Warnings...) // they may name a mistake in the client
-	return sum
-}
-
-// runOpening performs the run of Opening, and reports whether the search ends with it.
-func (s *search) runOpening(ctx context.Context) (ends bool, err error) {
-	if s.Opening == "" {
-		return false, nil
-	}
-	c := s.ConfigFor(s.Workloads()[0], s.Seed).WithSchedule(s.Opening)
-	if c.Out != "" {
-		c.Out += "-opening"
-	}
-	var addErr error
-	err = s.Runner().Each(ctx, slices.Values([]harness.Config{c}), func(_ int, sum *harness.Summary) bool {
-		s.compareWithBase(ctx, sum)
-		ends = s.UntilFail && sum.HasNewFailure()
-		s.planned++
-		addErr = s.add(ctx, sum)
-		return true
-	})
-	if ends {
-		s.planned = s.verdicts.Count()
-	}
-	return ends, cmp.Or(err, addErr)
-}
-
 // runSeeds performs the runs that the selector chooses.
 func (s *search) runSeeds(ctx context.Context) error {
 	selector := newSelector(s.Searcher, s.series)
@@ -259,88 +200,6 @@ func (s *search) screen(selector *selector, sum *harness.Summary) (counts bool, 
 	s.planned--
 	removeErr := discardDir(sum)
 	return false, cmp.Or(err, removeErr, s.printer().printSummary(sum))
-}
-
-// discardDir removes the directory of a run, if it has one.
-func discardDir(sum *harness.Summary) error {
-	dir := sum.RunDir
-	if dir == "" {
-		return nil
-	}
-	sum.RunDir = ""
-	return harness.RemoveRun(dir)
-}
-
-// runBaseline performs the runs of Baseline, and reports whether one has a new failure or a client
-// that does not work. In a run with faults, such a failure would be attributed to whichever fault was
-// active at the time.
-func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
-	if s.Baseline == 0 || s.Nemesis == NoFaults || s.Schedule != "" {
-		return false, nil
-	}
-	var configs []harness.Config
-	for _, workload := range s.Workloads() {
-		c := baselineFor(s.Searcher, workload)
-		if s.series.IsDone(c) {
-			continue
-		}
-		if err := preserveFailure(s.Searcher, c.Out); err != nil {
-			return false, err
-		}
-		configs = append(configs, c)
-	}
-	var addErr error
-	err = s.Runner().Each(ctx, slices.Values(configs), func(_ int, sum *harness.Summary) bool {
-		if slices.Contains(s.Optional, sum.Workload) && isUnimplemented(sum) {
-			s.omitWorkload(sum)
-			return true
-		}
-		s.compareWithBase(ctx, sum)
-		failed = sum.HasNewFailure() || sum.Kind == known.KindInvalidSetup
-		addErr = s.addBaseline(ctx, sum, failed)
-		return addErr == nil && !failed
-	})
-	if failed {
-		s.planned = s.verdicts.Count()
-		s.Console.Line("the search ends, because a run without faults was not OK")
-	}
-	return failed, cmp.Or(err, addErr)
-}
-
-// isUnimplemented reports whether a run without faults suggests that the server lacks the calls of its workload.
-func isUnimplemented(sum *harness.Summary) bool {
-	return sum.Kind == known.KindInvalidSetup || (sum.Verdict != checker.OK && sum.Ops.OK == 0 && sum.Stack == "")
-}
-
-// omitWorkload removes the workload of a run from the search, and notes that in the results.
-func (s *search) omitWorkload(sum *harness.Summary) {
-	s.Workload = strings.Join(xslices.Without(s.Workloads(), sum.Workload), ",")
-	note := fmt.Sprintf("the workload %s was left out, because its calls fail without faults: %s",
-		sum.Workload, phrase.Clip(sum.Reason(), headlineMax))
-	s.omissions = append(s.omissions, note)
-}
-
-// baselineFor returns a run of the first seed without faults that lasts at most Baseline. Its
-// directory is kept only if the run is not OK.
-func baselineFor(d *Searcher, workload string) harness.Config {
-	c := d.ConfigFor(workload, d.Seed)
-	c.Nemesis = NoFaults
-	c.Duration = min(c.Duration, d.Baseline)
-	c.FailedOnly = true
-	if c.Out != "" {
-		c.Out += "-no-faults"
-	}
-	return c
-}
-
-// addBaseline counts a run of the baseline if it has failed or has met an internal error. Other such
-// runs are too short to mean anything, and leave no directory.
-func (s *search) addBaseline(ctx context.Context, sum *harness.Summary, failed bool) error {
-	if failed || sum.Kind == known.KindInternal || sum.Cause().Status == known.StatusOnBase {
-		s.planned++
-		return s.add(ctx, sum)
-	}
-	return discardDir(sum)
 }
 
 // add counts, records and prints a finished run. It does all of that even after an
@@ -400,46 +259,4 @@ func (s *search) countInternalErrors(sum *harness.Summary) error {
 		return nil
 	}
 	return fmt.Errorf("the search ends, because %d consecutive runs had an %w", s.internalErrors, harness.ErrInternal)
-}
-
-// preserveFailure renames dir if it holds a run that failed in real time, which cannot be
-// reproduced exactly. The new name is dir with the first unused suffix of the form "-failed-1". Any
-// other run in dir is left for the new run to replace.
-func preserveFailure(d *Searcher, dir string) error {
-	if dir == "" {
-		return nil
-	}
-	s, err := harness.ReadSummary(dir)
-	if err != nil {
-		return nil // RemoveRun decides whether dir may be replaced
-	}
-	// A simulated run whose process died has no trace hash either.
-	realTime := s.TraceHash == "" && s.HasRecords()
-	if s.Verdict != checker.FAIL || !realTime {
-		return nil
-	}
-
-	var to string
-	for n := 1; to == "" || exists(to); n++ {
-		to = fmt.Sprintf("%s-failed-%d", dir, n)
-	}
-	s.RunDir = dir
-	if err := MoveRun(s, to); err != nil {
-		return fmt.Errorf("keep the earlier failed run: %w", err)
-	}
-	d.Console.Line("moved the earlier run in %s, which failed in real time, to %s", dir, to)
-	return nil
-}
-
-// MoveRun renames the directory of a run, and updates its replay command in s and in its files.
-func MoveRun(s *harness.Summary, to string) error {
-	if err := os.Rename(s.RunDir, to); err != nil {
-		return err
-	}
-	s.Replay = strings.Replace(s.Replay, s.RunDir, to, 1)
-	s.RunDir = to
-	s.Config.Out = to
-	summaryErr := harness.WriteSummary(to, s)
-	reportErr := harness.UpdateReport(to, func(page *report.Data) { page.Replay = s.Replay })
-	return errors.Join(summaryErr, reportErr)
 }

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -112,4 +113,17 @@ func (d *Searcher) shrinkAndDescribe(ctx context.Context, s *harness.Summary) (s
 			plural(effort.Attempts, "attempt"), retryFactor*d.ShrinkBudget)
 	}
 	return small, err == nil
+}
+
+// shrinkExample shrinks s, which is the example of f, and returns a copy of f that describes the result.
+func (d *Searcher) shrinkExample(ctx context.Context, f Finding, s *harness.Summary) Finding {
+	if small := d.ShrinkAndPrint(ctx, s); small != s {
+		original := f.Example
+		f.Example = exampleOf(small)
+		f.Example.Title = original.Title
+		f.Example.Related = original.Related
+		f.Example.Advice = original.Advice
+		f.Example.Divergence = cmp.Or(small.Divergence, original.Divergence)
+	}
+	return f
 }

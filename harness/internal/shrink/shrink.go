@@ -18,8 +18,9 @@
 // that the failure needs. A candidate that is proposed again therefore gets another second seed, and
 // a large run gets several rounds even if they gain nothing. A small one gets few further attempts.
 //
-// search.go has the order of the attempts, and performs them. parts.go ranks the parts of a run,
-// run.go removes them, and candidates.go proposes the candidates.
+// search.go has the order of the attempts, and attempts.go performs them. parts.go ranks the parts
+// of a run, and run.go removes them. candidates.go proposes runs with fewer parts, and shorten.go
+// runs that take less time.
 package shrink
 
 import (

@@ -1,0 +1,117 @@
+package nightly
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/gofrs/flock"
+
+	"ordeal/harness"
+	"ordeal/harness/results"
+)
+
+const (
+	// lockTimeout bounds the attempts to take a shard's lock, which readers hold briefly.
+	lockTimeout = time.Second
+	// takeoverTimeout replaces lockTimeout with -id. A scheduler may restart a task while an earlier
+	// copy is still ending, or while a file server keeps the lock of an unresponsive node.
+	takeoverTimeout = 15 * time.Minute
+	// lockRetryInterval is the pause between those attempts.
+	lockRetryInterval = 50 * time.Millisecond
+)
+
+// open merges the shards or takes the shard's lock. The lock comes before the
+// searcher's own Prepare, so that a second process for the same shard fails before it builds
+// anything.
+//
+// For -merge, the error is the cli.Exit of mergeShards, which ends the command before the system
+// is prepared.
+func (c *command) open(ctx context.Context, inner bool) error {
+	c.root = c.Out
+	c.name = fmt.Sprint("shard-", c.index)
+	if c.merge {
+		return c.mergeShards()
+	}
+	c.Out = filepath.Join(c.root, c.name) // a server's data and the check of its setup also go there
+	if inner {
+		return nil
+	}
+
+	if err := c.checkRoot(); err != nil {
+		return err
+	}
+	lock, err := c.lock(ctx)
+	if err != nil {
+		return err
+	}
+	c.release = func() {
+		dir := filepath.Dir(lock.Path())
+		if entries, _ := os.ReadDir(dir); len(entries) == 1 { // the shard never started
+			_ = os.RemoveAll(dir)
+		}
+		lock.Close()
+	}
+	return checkSpace(c.Out)
+}
+
+// checkRoot returns an error if -out holds something other than a nightly run. An empty or missing
+// directory is fine. This keeps a mistyped -out from scattering shards over a directory of the
+// user's.
+func (c *command) checkRoot() error {
+	entries, err := os.ReadDir(c.root)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return harness.Usagef("%v; choose another -out", err)
+	}
+	shards, problems := results.FindShards(os.DirFS(c.root))
+	for _, e := range entries {
+		if e.Name() == results.StateFile {
+			return harness.Usagef("%s is the directory of one shard: choose its parent as -out", c.root)
+		}
+		// A shard that is just starting has a directory but no state, and a new volume has
+		// lost+found.
+		foreign := !strings.HasPrefix(e.Name(), "shard-") && e.Name() != "lost+found"
+		if foreign && len(shards)+len(problems) == 0 {
+			return harness.Usagef("refusing to use directory %s, which contains no %s: move it or choose another -out",
+				c.root, results.StateFile)
+		}
+	}
+	return nil
+}
+
+// lock takes the lock of the shard. The kernel releases it when the process ends.
+// Closing the result also releases it. If another process still holds the lock after
+// lockTimeout or takeoverTimeout, lock returns a usage error.
+func (c *command) lock(ctx context.Context) (*flock.Flock, error) {
+	dir := filepath.Join(c.root, c.name)
+	mkdirErr := os.MkdirAll(dir, 0o755) // explains a failure to open the file best
+	lock := flock.New(filepath.Join(dir, results.LockFile),
+		flock.SetFlag(os.O_CREATE|os.O_RDWR), flock.SetPermissions(0o644))
+	try := func(timeout time.Duration) error {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		_, err := lock.TryLockContext(ctx, lockRetryInterval)
+		return err
+	}
+	err := try(lockTimeout)
+	if errors.Is(err, context.DeadlineExceeded) && c.id != "" {
+		c.Console.Line("waiting up to %v for an earlier process of shard %d to end", takeoverTimeout, c.index)
+		err = try(takeoverTimeout)
+	}
+	switch {
+	case errors.Is(err, context.Canceled):
+		return nil, err
+	case errors.Is(err, context.DeadlineExceeded):
+		return nil, harness.Usagef("shard %d is already running in %s: end that process and repeat this "+
+			"command, or give each process its own -shard", c.index, dir)
+	case err != nil:
+		return nil, harness.Usagef("%w; choose another -out", cmp.Or(mkdirErr, err))
+	}
+	return lock, nil
+}

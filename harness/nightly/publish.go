@@ -1,0 +1,113 @@
+package nightly
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/results"
+	"ordeal/harness/search/cli"
+	"ordeal/nemesis"
+)
+
+// staleAfter is the age at which -merge treats a shard's results as stale. It is well below a day
+// less defaultLength, which is their age at the beginning of the next night.
+const staleAfter = 12 * time.Hour
+
+// replayCommand returns the command that repeats a run whose directory is relative to the root.
+func (c *command) replayCommand(dir string) string {
+	return c.ReplayCommand(filepath.Join(c.root, dir))
+}
+
+// page reads the saved states of all shards below the root. Unusable states are listed in the
+// page's Problems, and its Nightly may be nil.
+func (c *command) page() *results.Page {
+	return results.NewPage(os.DirFS(c.root), c.root, c.replayCommand)
+}
+
+// publish writes the page and the JUnit files. Each file is replaced atomically, so several shards
+// may do this at the same time.
+//
+// p.Nightly must not be nil. A file that cannot be written does not prevent the others.
+func (c *command) publish(p *results.Page) error {
+	p.Nightly.SetReplayCommands(c.replayCommand)
+	junit := p.Nightly.JUnit()
+	pageErr := harness.ReplaceFile(filepath.Join(c.root, results.IndexFile), p.Write)
+	junitErr := junit.Write(filepath.Join(c.root, results.JUnitFile))
+	coverageErr := p.Nightly.Tally.Coverage.Write(c.root)
+	var copyErr error
+	if c.JUnit != "" {
+		copyErr = junit.Write(c.JUnit)
+	}
+	return errors.Join(pageErr, junitErr, coverageErr, copyErr)
+}
+
+// mergeShards publishes and prints the result of all shards. It writes nothing if a state is
+// unusable. On success it returns a cli.Exit with the code of the merged verdict.
+func (c *command) mergeShards() error {
+	p := c.page()
+	if len(p.Problems) > 0 {
+		return harness.Usagef("cannot merge the shards in %s: %v; move that shard's directory elsewhere to "+
+			"merge the others", c.root, p.Problems[0])
+	}
+	if p.Nightly == nil {
+		return harness.Usagef("no %s found under %s: -out must be the directory that holds the shards",
+			results.StateFile, c.root)
+	}
+
+	r := p.Nightly
+	c.markOutdated(r.Shards)
+	if err := c.publish(p); err != nil {
+		return err
+	}
+
+	note := fmt.Sprintf("%s; %d of %d shards finished", describeNightlyRun(r.Latest()),
+		len(r.Shards)-len(r.Incomplete()), len(r.Shards))
+	for _, s := range r.Incomplete() {
+		note += fmt.Sprintf("; shard %d: %s", s.Index, s.Status)
+	}
+	c.print(r, r.Verdict(), note)
+	return cli.Exit(cli.ExitCode(r.Verdict()))
+}
+
+// markOutdated changes the status of the shards whose results belong to an earlier nightly run than the one
+// that is being merged. A scheduler may start the shards of one nightly run many hours apart, so their age makes
+// them stale only if all are old.
+func (c *command) markOutdated(shards []*results.Shard) {
+	anyRecent := false
+	for _, s := range shards {
+		if c.id != "" && s.Status != results.Missing && s.Latest().ID != c.id {
+			s.Status = results.Missing
+		}
+		if s.Status != results.Missing && time.Since(s.Updated) <= staleAfter {
+			anyRecent = true
+		}
+	}
+	for _, s := range shards {
+		if s.Status == results.Finished && (!anyRecent || s.Latest().IDReused) {
+			s.Status = results.Stale
+		}
+	}
+}
+
+// describeNightlyRun returns a line such as "nightly run 3: 500 runs".
+func describeNightlyRun(n results.NightlyRun) string {
+	return fmt.Sprintf("nightly run %d: %s", n.Number, nemesis.Plural(uint64(n.Runs), "run"))
+}
+
+// print prints a report in the form of any other search. It changes the directories of the examples.
+func (c *command) print(r *results.Report, verdict checker.Verdict, notes ...string) {
+	r.SetReplayCommands(c.replayCommand)
+	for _, f := range r.Findings {
+		f.Example.Dir = filepath.Join(c.root, f.Example.Dir)
+	}
+	c.States = r.States
+	if len(r.NightlyRuns) > 1 {
+		notes = append([]string{"totals include earlier nightly runs"}, notes...)
+	}
+	c.PrintResults(&r.Results, r.Elapsed(), verdict, filepath.Join(c.root, results.IndexFile), notes...)
+}

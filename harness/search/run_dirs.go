@@ -1,0 +1,117 @@
+package search
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/harness"
+	"ordeal/harness/known"
+)
+
+// pageOf returns the name of the most informative file in the directory of a run with the given
+// Summary.Kind. A run whose process died has no report, but may have left its stacks or an issue.
+func pageOf(dir, kind string) string {
+	files := []string{harness.ReportFile, harness.CrashFile, harness.IssueFile, harness.TestLogFile}
+	if kind == known.KindInternal {
+		files = []string{harness.CrashFile, harness.ReportFile}
+	}
+	for _, name := range files {
+		if exists(filepath.Join(dir, name)) {
+			return name
+		}
+	}
+	return harness.SummaryFile
+}
+
+// exists reports whether a file exists and is accessible.
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// discardDir removes the directory of a run, if it has one.
+func discardDir(sum *harness.Summary) error {
+	dir := sum.RunDir
+	if dir == "" {
+		return nil
+	}
+	sum.RunDir = ""
+	return harness.RemoveRun(dir)
+}
+
+// preserveFailure renames dir if it holds a run that failed in real time, which cannot be
+// reproduced exactly. The new name is dir with the first unused suffix of the form "-failed-1". Any
+// other run in dir is left for the new run to replace.
+func preserveFailure(d *Searcher, dir string) error {
+	if dir == "" {
+		return nil
+	}
+	s, err := harness.ReadSummary(dir)
+	if err != nil {
+		return nil // RemoveRun decides whether dir may be replaced
+	}
+	// A simulated run whose process died has no trace hash either.
+	realTime := s.TraceHash == "" && s.HasRecords()
+	if s.Verdict != checker.FAIL || !realTime {
+		return nil
+	}
+
+	var to string
+	for n := 1; to == "" || exists(to); n++ {
+		to = fmt.Sprintf("%s-failed-%d", dir, n)
+	}
+	s.RunDir = dir
+	if err := MoveRun(s, to); err != nil {
+		return fmt.Errorf("keep the earlier failed run: %w", err)
+	}
+	d.Console.Line("moved the earlier run in %s, which failed in real time, to %s", dir, to)
+	return nil
+}
+
+// MoveRun renames the directory of a run, and updates its replay command in s and in its files.
+func MoveRun(s *harness.Summary, to string) error {
+	if err := os.Rename(s.RunDir, to); err != nil {
+		return err
+	}
+	s.Replay = strings.Replace(s.Replay, s.RunDir, to, 1)
+	s.RunDir = to
+	s.Config.Out = to
+	summaryErr := harness.WriteSummary(to, s)
+	reportErr := harness.UpdateReport(to, func(page *report.Data) { page.Replay = s.Replay })
+	return errors.Join(summaryErr, reportErr)
+}
+
+// lineageOf returns the directory of the original run from which the run in dir was shrunk, followed by
+// those of all its shrunk runs. They share one case. The result includes dir.
+func lineageOf(dir string) []string {
+	isRun := func(dir string) bool { return exists(filepath.Join(dir, harness.SummaryFile)) }
+	for filepath.Base(harness.Absolute(dir)) == harness.ShrunkDir && isRun(filepath.Join(dir, "..")) {
+		dir = filepath.Join(dir, "..")
+	}
+	dirs := []string{dir}
+	for dir = filepath.Join(dir, harness.ShrunkDir); isRun(dir); dir = filepath.Join(dir, harness.ShrunkDir) {
+		dirs = append(dirs, dir)
+	}
+	return dirs
+}
+
+// failedRunsOf returns the failed runs of lineageOf(dir) whose plans were not edited, and in any case
+// recorded, which is the run in dir. It sets their RunDir, since the directories may have been moved.
+func failedRunsOf(dir string, recorded *harness.Summary) (runs []*harness.Summary) {
+	for _, other := range lineageOf(dir) {
+		s, err := harness.ReadSummary(other)
+		if harness.Absolute(other) == harness.Absolute(dir) {
+			s = new(*recorded)
+		} else if err != nil || s.Edited || s.Verdict != checker.FAIL {
+			continue
+		}
+		s.RunDir = other
+		runs = append(runs, s)
+	}
+	return runs
+}
