@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -55,7 +56,8 @@ var nodeTunables = map[string][]string{
 // TestEveryTunableHasAnOwner requires a decision for each new field of store.Config and pd.Config.
 func TestEveryTunableHasAnOwner(t *testing.T) {
 	t.Parallel()
-	classified := pd.DefaultSettings().Values().Names()
+	isReserved := func(name string) bool { return ReservedAdvice(name) != "" }
+	classified := slices.DeleteFunc(pd.DefaultSettings().Values().Names(), isReserved)
 	for _, names := range nodeTunables {
 		classified = append(classified, names...)
 	}

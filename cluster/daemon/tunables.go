@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -41,6 +42,11 @@ var reservedTunables = map[string]string{
 	"pd.rebuild":          "use -rebuild",
 	"pd.clock-origin":     "PD reads the clock",
 	"pd.versions":         "use `ordeal ctl version`",
+	// PD fills these rules from pd.Merging. They are a part of the stored settings, so they must stay.
+	"pd.rules.merge-bytes":          "use pd.merging.region-bytes-max",
+	"pd.rules.merge-keys":           "use pd.merging.region-keys-max",
+	"pd.rules.merge-load-max":       "use pd.merging.load-max",
+	"pd.rules.split-merge-interval": "use pd.merging.split-interval",
 }
 
 // splitBytesTunable is the size at which regions split.
@@ -69,7 +75,13 @@ func tunablesOf(c *cluster.Config, role Role) setting.Fields {
 		isCopy := func(f setting.Field) bool { return strings.HasPrefix(f.Name, string(RoleStore)) }
 		all = append(c.Store.Stores.Fields(), slices.DeleteFunc(pdTable.Of(&c.PD), isCopy)...)
 	}
-	return slices.DeleteFunc(all, func(f setting.Field) bool { return reservedTunables[outerField(f.Name)] != "" })
+	return slices.DeleteFunc(all, func(f setting.Field) bool { return ReservedAdvice(f.Name) != "" })
+}
+
+// ReservedAdvice returns what an operator should do instead of changing the named field, or "" if the
+// field is not reserved.
+func ReservedAdvice(name string) string {
+	return cmp.Or(reservedTunables[name], reservedTunables[outerField(name)])
 }
 
 // outerField returns the name of the field of store.Config or pd.Config that contains a tunable.
@@ -163,8 +175,8 @@ func (o Overrides) checkNames(roles ...Role) error {
 		}
 		switch {
 		case slices.ContainsFunc(roles, accepts):
-		case reservedTunables[name] != "":
-			errs = append(errs, fmt.Errorf("%s: %s cannot be changed here; %s", setFlag, name, reservedTunables[name]))
+		case ReservedAdvice(name) != "":
+			errs = append(errs, fmt.Errorf("%s: %s cannot be changed here; %s", setFlag, name, ReservedAdvice(name)))
 		case accepts(RoleStore):
 			errs = append(errs, fmt.Errorf("%s: %s has no effect on PD; pass it to the stores", setFlag, name))
 		case accepts(RolePD):

@@ -71,6 +71,7 @@ func TestReservedTunablesExist(t *testing.T) {
 	t.Parallel()
 	fields := slices.Concat(storeTable.Of(&store.Config{}), pdTable.Of(&pd.Config{}))
 	names := xslices.Map(fields, func(f setting.Field) string { return outerField(f.Name) })
+	names = append(names, fields.Values().Names()...)
 	for name := range reservedTunables {
 		require.Contains(t, names, name)
 	}
@@ -113,6 +114,7 @@ func TestInvalidTunables(t *testing.T) {
 		{role: RoleStore, set: "store.election-tick=5", want: `unknown setting "store.election-tick" (did you mean`},
 		{role: RoleStore, set: "store.lease-promise=900ms", want: "it is the same on all stores"},
 		{role: RoleStore, set: "store.tick-interval=5ms", want: "on which the leases of other stores rely"},
+		{role: RolePD, set: "pd.rules.merge-bytes=1", want: "use pd.merging.region-bytes-max"},
 		{role: RolePD, set: "pd.replicas=8", want: "want 1 to 7"},
 		{role: RoleStore, set: "store.txn=true", want: "store.txn cannot be changed here; use -api"},
 		{role: RoleStore, set: "pd.id-batch=5", want: "has no effect on a store"},

@@ -107,9 +107,10 @@ func TestUpWithOneReplica(t *testing.T) {
 	_, out, errs = ordeal(t, dir, "ctl", "-timeout=20s", "settings", "pd.merging.split-interval", "pd.store-down-after=1h")
 	require.Equal(t, "pd.merging.split-interval=2h0m0s\npd.store-down-after=1h0m0s\n", out, errs)
 	for command, want := range map[string]string{
-		"settings pd.replica=2":        "did you mean pd.replicas?",
-		"settings pd.replicas=5":       "add stores first",
-		"schedulers remove hot-regoin": "hot-region",
+		"settings pd.replica=2":          "did you mean pd.replicas?",
+		"settings pd.rules.merge-keys=5": "use pd.merging.region-keys-max",
+		"settings pd.replicas=5":         "add stores first",
+		"schedulers remove hot-regoin":   "hot-region",
 	} {
 		code, _, errs = ordeal(t, dir, strings.Fields("ctl -timeout=20s "+command)...)
 		require.NotEqual(t, cli.ExitOK, code, command)

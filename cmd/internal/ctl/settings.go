@@ -32,9 +32,13 @@ func settings(inv *invocation, args []string) error {
 			return harness.Usagef("setting %s is repeated", name)
 		}
 		names = append(names, name)
-		if isChange {
-			changes[name] = value
+		if !isChange {
+			continue
 		}
+		if advice := daemon.ReservedAdvice(name); advice != "" && !isUnusedRule(name, value) {
+			return harness.Usagef("%s can only be reset to %s; %s", name, pd.DefaultSettings().Values()[name], advice)
+		}
+		changes[name] = value
 	}
 	shown, provisional, err := inv.kv.Settings(changes)
 	if err != nil {
@@ -46,8 +50,16 @@ func settings(inv *invocation, args []string) error {
 	}
 	if len(names) > 0 {
 		maps.DeleteFunc(shown, func(name, _ string) bool { return !slices.Contains(names, name) })
+	} else {
+		maps.DeleteFunc(shown, isUnusedRule)
 	}
 	return inv.print(shown, func() { fmt.Fprintln(inv.Out, shown.Encode()) })
+}
+
+// isUnusedRule reports whether a setting of the cluster is reserved, and has its default value.
+// Earlier builds could store other values, which remain in effect until an operator resets them.
+func isUnusedRule(name, value string) bool {
+	return daemon.ReservedAdvice(name) != "" && value == pd.DefaultSettings().Values()[name]
 }
 
 // checkSettingName returns a usage error unless name is a setting of the cluster.
