@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"flag"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"ordeal/harness"
@@ -204,93 +202,4 @@ func NewCommand(a servers.Adapter, in Invocation) *cli.Command {
 	d.Validate = func() error { return c.validate(d) }
 	d.Prepare = func(ctx context.Context) error { return c.prepare(ctx, d) }
 	return d
-}
-
-// defineFlags defines the flags that apply to all systems of processes.
-func (c *command) defineFlags(fs *flag.FlagSet) {
-	fs.IntVar(&c.Nodes, simrun.NodesOption, c.Nodes, "`number` of nodes that store data")
-	fs.StringVar(&c.bin, "bin", "", "`path` of the system's executable")
-	fs.StringVar(&c.upgradeTo, upgradeFlag, "", "upgrade the nodes one at a time to this `version`: a release, "+
-		"a commit or a branch, or the path of a checkout or an executable; adds upgrade to -nemesis")
-	fs.StringVar(&c.args, "args", "", "additional `arguments` for each node, separated by spaces; "+
-		"write a secret as ${env NAME}")
-	fs.StringVar(&c.pins, tuning.Option, "", "comma-separated `name=value` pairs for settings that seeds otherwise "+
-		"choose; \"default\" selects the first choice of all others")
-	fs.StringVar(&c.Settings.Read, simrun.ReadModeOption, "", "read `mode` of the clients; list prints the valid modes")
-	fs.DurationVar(&c.Timeout, simrun.TimeoutOption, c.Timeout, "maximum `duration` of each request")
-	fs.StringVar(&c.net, "net", netAuto, "network `type` in real time: namespaces, proxies, or plain (loopback "+
-		"without link faults); auto selects the first that this machine supports")
-	fs.Var(&c.without, simrun.WithoutOption, "comma-separated `layers` to remove if the server cannot run with "+
-		"them: disk or clock in real time, and pauses in simulated time")
-	fs.BoolVar(&c.simulated, "simulated", false, "run nodes and clients in simulated time, so that a seed "+
-		"reproduces a run exactly; Go systems only, and the default for an ordeal.yaml where possible")
-}
-
-// inapplicableFlags returns the flags of defineFlags and NewCommand for which the system has no
-// use.
-func (c *command) inapplicableFlags() (names []string) {
-	if c.traits.RealTime != "" {
-		names = append(names, "simulated", "cover")
-	}
-	if len(c.traits.Reads) == 0 {
-		names = append(names, simrun.ReadModeOption)
-	}
-	if _, isTuner := servers.As[servers.Tuner](c.Adapter); !isTuner || c.traits.NoSettings {
-		names = append(names, tuning.Option)
-	}
-	return names
-}
-
-// checkFlags validates the flags. It returns a cli.Exit if they only request a list.
-func (c *command) checkFlags() error {
-	if err := secret.Resolve(c.args + " " + c.pins); err != nil {
-		return err
-	}
-	c.Settings.Args = secret.Fields(c.args)
-	listsReads := c.Settings.Read == cli.ListValue
-	if err := cmp.Or(
-		cli.RejectFlags(c.flags, listsReads, "with -read-mode=list",
-			cli.FlagsExcept(c.flags, simrun.ReadModeOption)...),
-		cli.RejectFlags(c.flags, c.simulated, "with -simulated", c.adapterFlags...),
-		cli.RejectFlags(c.flags, c.simulated, "with -simulated", "net"),
-		cli.RejectFlags(c.flags, c.simulated && c.without.needRealTime(), "with -simulated", simrun.WithoutOption),
-		cli.RejectFlags(c.flags, !c.simulated, "without -simulated", c.simulationFlags()...),
-		cli.RejectFlags(c.flags, c.cover, "with -cover, which measures a search of one version", upgradeFlag),
-	); err != nil {
-		return err
-	}
-	switch {
-	case c.Nodes < 1 || c.Nodes > servers.NodesMax:
-		return fmt.Errorf("-nodes=%d: want 1 to %d", c.Nodes, servers.NodesMax)
-	case c.Timeout <= 0:
-		return fmt.Errorf("-timeout=%v: want a positive duration", c.Timeout)
-	case !slices.Contains(netKinds, c.net):
-		return fmt.Errorf("-net=%s: want %s", c.net, strings.Join(netKinds, ", "))
-	}
-	return c.checkRead()
-}
-
-// checkRead validates -read-mode against the adapter's read modes.
-//
-// For -read-mode=list, it prints the modes and returns a cli.Exit.
-func (c *command) checkRead() error {
-	if c.Settings.Read == "" {
-		return nil
-	}
-	var names []string
-	for _, read := range servers.TraitsOf(c.Adapter).Reads {
-		names = append(names, read.Name)
-		if c.Settings.Read == cli.ListValue {
-			fmt.Fprintf(c.status, "%s: %s\n", read.Name, read.About)
-		}
-	}
-	switch {
-	case len(names) == 0:
-		return fmt.Errorf("-read-mode=%s: this system has only one read mode", c.Settings.Read)
-	case c.Settings.Read == cli.ListValue:
-		return cli.Exit(cli.ExitOK)
-	case !slices.Contains(names, c.Settings.Read):
-		return fmt.Errorf("-read-mode=%s: want %s", c.Settings.Read, strings.Join(names, ", "))
-	}
-	return nil
 }

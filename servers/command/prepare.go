@@ -38,42 +38,6 @@ const (
 	baselineDuration = 3 * time.Second
 )
 
-// validate checks the flags, and makes the choices that need no build.
-//
-// If the adapter requests a check and the user has not chosen the kind of time, validate selects
-// simulated time unless a flag rules that out. prepare falls back to real time if the build or the
-// check fails.
-func (c *command) validate(d *cli.Command) error {
-	if err := cli.RejectFlags(c.flags, d.ReplayPath != "", "to a replay", "cover", "check"); err != nil {
-		return err
-	}
-	// A replay runs in the kind of time that was recorded, and nightly runs have their own default.
-	chosen := c.simulated || cli.IsSet(c.flags, "simulated") || d.ReplayPath != ""
-	c.automatic = c.traits.Check && !chosen
-	if c.automatic {
-		c.simulated = true
-		if reason := c.needsRealTime(); reason != "" {
-			if err := c.useRealTime(reason, !sandbox.Inside()); err != nil {
-				return err
-			}
-		}
-	}
-	if err := cli.RejectFlags(c.flags, c.upgradeTo != "", "with -"+upgradeFlag, "base"); err != nil {
-		return err
-	}
-	if err := c.checkFlags(); err != nil {
-		return harness.Usagef("%w", err)
-	}
-	c.namesWorkloads = cli.IsSet(c.flags, "workload") && d.Workload != "all"
-	// A mistake is reported before the build, unless the client must be built to tell.
-	if !c.traits.ClientProgram {
-		if err := c.chooseWorkloads(d); err != nil {
-			return harness.Usagef("%w", err)
-		}
-	}
-	return nil
-}
-
 // prepare builds the system's executables and enters the sandbox. It runs twice: in the process
 // that the user started, and again inside the sandbox.
 //
@@ -305,45 +269,4 @@ func (c *command) install(d *cli.Command, box *sandbox.Sandbox) {
 		d.Workers = 0 // one for each processor
 		d.Passes = executor.ShrinkPasses()
 	}
-}
-
-// needsRealTime returns the reason why simulated time cannot be the default, or "".
-func (c *command) needsRealTime() string {
-	realTimeFlags := append([]string{"bin", "net", "repeat"}, c.adapterFlags...)
-	for _, name := range realTimeFlags {
-		if cli.IsSet(c.flags, name) {
-			return "-" + name + " requires it"
-		}
-	}
-	if c.without.needRealTime() {
-		return "-" + simrun.WithoutOption + "=" + c.without.String() + " requires it"
-	}
-	if c.upgradesToExecutable() {
-		return "an executable in -" + upgradeFlag + " requires it"
-	}
-	return c.traits.RealTime
-}
-
-// simulationFlags returns the flags that need simulated time, given their current values.
-func (c *command) simulationFlags() []string {
-	if c.without.has(simrun.PausesLayer) {
-		return []string{simrun.WithoutOption, "cover"}
-	}
-	return []string{"cover"}
-}
-
-// useRealTime gives up on simulated time, and prints the reason if announce is set. It returns a
-// usage error if a flag requires simulated time.
-func (c *command) useRealTime(reason string, announce bool) error {
-	for _, name := range c.simulationFlags() {
-		if cli.IsSet(c.flags, name) {
-			return harness.Usagef("-%s does not apply in real time; remove it. "+
-				"Simulated time is unavailable: %s", name, reason)
-		}
-	}
-	c.simulated = false
-	if announce {
-		fmt.Fprintf(c.status, "%s: %s\n", simulationLayer.loss, reason)
-	}
-	return nil
 }
