@@ -15,7 +15,6 @@ import (
 var adminCommands = Variant{
 	Name:      "admin/command",
 	About:     "maintenance commands such as compact and defragment",
-	weight:    1,
 	storesMin: 1,
 	needs:     []requirement{needAdminCommands},
 	generate:  randomAdminCommand,
@@ -31,7 +30,6 @@ var adminCommands = Variant{
 var targetedCommands = Variant{
 	Name:      "admin/background",
 	About:     "maintenance commands run whenever an event occurs",
-	weight:    1,
 	generate:  randomTargetedCommand,
 	storesMin: 1,
 	traits:    outlastsTimeouts,
@@ -106,10 +104,9 @@ func (f adminCommand) apply(p world.Proc, t target.Target) (Evidence, error) {
 	return withEffect("ran %s on %s", f.What, formatNodes(t, done)).onlyIf(len(done) > 0), errs
 }
 
-// randomTargetedCommand runs half of the commands at random times.
 func randomTargetedCommand(g *generator) Fault {
 	what := xrand.Pick(g.rng, capability[target.AdminCommands](g.opts.target).AdminCommands()...)
-	event := choose(g, weighted(1, target.AtRestart), weighted(1, target.AtElection), weighted(1, target.AtSnapshot), weighted(3, target.AtRandom))
+	event := xrand.Pick(g.rng, target.AtRestart, target.AtElection, target.AtSnapshot, target.AtRandom)
 	return adminCommandAt{What: what, Nodes: everyStore, Event: event}
 }
 
@@ -132,7 +129,6 @@ func randomAdminCommand(g *generator) Fault {
 var pdOperatorBursts = Variant{
 	Name:      "admin/pd-operators",
 	About:     "many operators are requested from PD at once",
-	weight:    1,
 	busy:      200 * time.Millisecond,
 	storesMin: 2,
 	needs:     []requirement{needPDOperators},

@@ -15,7 +15,6 @@ import (
 var confChanges = Variant{
 	Name:      "conf-change/simple",
 	About:     "voters are added and removed, one at a time",
-	weight:    3,
 	busy:      300 * time.Millisecond,
 	storesMin: 2,
 	needs:     []requirement{needRegions, needMembers},
@@ -272,7 +271,6 @@ func formatMembers(r target.Region, t target.Target) string {
 var learners = Variant{
 	Name:      "conf-change/learner",
 	About:     "learners are added, promoted, demoted and removed",
-	weight:    2,
 	busy:      400 * time.Millisecond,
 	storesMin: 2,
 	traits:    needsSpareStore | changesReplicas,
@@ -376,7 +374,6 @@ func randomLearner(g *generator) Fault {
 var jointChanges = Variant{
 	Name:      "conf-change/joint",
 	About:     "voters are replaced through a joint configuration",
-	weight:    3,
 	busy:      700 * time.Millisecond,
 	storesMin: 2,
 	traits:    needsSpareStore | changesReplicas,

@@ -13,7 +13,6 @@ import (
 var replicaMoves = Variant{
 	Name:      "conf-change/replace",
 	About:     "a replica moves to another store",
-	weight:    4,
 	busy:      800 * time.Millisecond,
 	storesMin: 2,
 	traits:    needsSpareStore | changesReplicas,
@@ -120,7 +119,7 @@ var needMoves = processOnly(requirementOf[target.Moves]("moves of slots, or move
 var moves = Variant{
 	Name:      "conf-change/move",
 	About:     "a hash slot or a replica moves in steps, with requests and faults between them",
-	weight:    8,
+	weight:    3, // with hash slots, it replaces the splits, merges and conf changes
 	busy:      150 * time.Millisecond,
 	storesMin: 2,
 	traits:    changesReplicas,

@@ -18,7 +18,7 @@ import (
 var bitRot = Variant{
 	Name:      "corrupt/bit-rot",
 	About:     "a file, a data block or the write-ahead log of a store is corrupted",
-	weight:    2,
+	weight:    lossWeight,
 	busy:      900 * time.Millisecond,
 	storesMin: 3,
 	traits:    losesReplicas,

@@ -3,6 +3,7 @@ package nemesis
 import (
 	"slices"
 
+	"ordeal/internal/xrand"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -95,7 +96,7 @@ const choiceLimit = 1 << 20
 func randomFileDamage(g *generator) Fault {
 	return damageFile{
 		Nodes:  g.leaderOrStore(2),
-		How:    choose(g, weighted(3, target.FlipBit), weighted(2, target.TruncateFile), weighted(1, target.ZeroBlock)),
+		How:    xrand.Pick(g.rng, target.FlipBit, target.TruncateFile, target.ZeroBlock),
 		Choice: g.rng.Uint64N(choiceLimit),
 	}
 }

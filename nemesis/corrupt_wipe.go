@@ -13,7 +13,7 @@ import (
 var wipes = Variant{
 	Name:      "corrupt/wipe",
 	About:     "a store loses its disk, and a new one joins",
-	weight:    1,
+	weight:    lossWeight,
 	busy:      time.Second,
 	storesMin: 3,
 	traits:    takesStore | losesReplicas,

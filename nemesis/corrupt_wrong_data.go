@@ -12,7 +12,7 @@ import (
 var wrongDisks = Variant{
 	Name:      "corrupt/wrong-data",
 	About:     "a store is started on a wrong disk",
-	weight:    0.5,
+	weight:    lossWeight,
 	busy:      time.Second,
 	storesMin: 2,
 	traits:    takesStore,

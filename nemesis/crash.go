@@ -13,7 +13,6 @@ import (
 var failpointFaults = Variant{
 	Name:      "crash/at",
 	About:     "power loss, a stall or an error at a failpoint in the code",
-	weight:    3,
 	storesMin: 3,
 	anyStores: needServerFailpoints,
 	lasts:     true,
@@ -250,7 +249,6 @@ func requireFailpoint(t target.Target, point string) {
 var targetedCrashes = Variant{
 	Name:      "crash/on",
 	About:     "a store crashes repeatedly, each time at a file operation or a leader change",
-	weight:    3,
 	storesMin: 1,
 	traits:    takesStore | outlastsTimeouts,
 	needs:     []requirement{needTargetedCrashes},
@@ -315,14 +313,15 @@ func randomCrashOn(g *generator) Fault {
 	if g.hasSimulatedDisks() {
 		return g.randomFileCrashes()
 	}
-	// The weights favor the events that occur in every server and every run.
 	event := choose(g,
-		weighted(4, target.OnSync),
-		weighted(1, target.OnRename),
-		weighted(2, target.OnSnapshot),
-		weighted(1, target.OnNewLeader),
-		weighted(4, target.OnFileOp),
+		// These events occur in every server and every run, or the fault causes them.
+		weighted(3, target.OnSync),
+		weighted(3, target.OnFileOp),
 		weighted(3, target.OnAdminCommand),
+		// These may not occur while the fault lasts.
+		weighted(1, target.OnRename),
+		weighted(1, target.OnSnapshot),
+		weighted(1, target.OnNewLeader),
 	)
 	f := CrashOn{Event: event, Process: g.rng.IntN(2) == 0}
 	f.Nodes = g.store()

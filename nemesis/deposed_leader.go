@@ -15,7 +15,6 @@ import (
 var deposedLeaders = Variant{
 	Name:      "deposed-leader/isolated",
 	About:     "a region elects a new leader while the old leader still acts as leader",
-	weight:    4,
 	busy:      1200 * time.Millisecond,
 	storesMin: 3,
 	traits:    takesLinks,

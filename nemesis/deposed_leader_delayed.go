@@ -12,7 +12,6 @@ import (
 var delayedLeaders = Variant{
 	Name:      "deposed-leader/delayed",
 	About:     "a leader is deposed while it still receives delayed responses from its followers",
-	weight:    2,
 	storesMin: 3,
 	traits:    takesAll,
 	needs:     []requirement{needLatencies, needLeader},

@@ -12,7 +12,6 @@ import (
 var diskFaults = Variant{
 	Name:      "disk/device",
 	About:     "fsyncs are slow, stall or fail; disks are full or unreadable; files cannot be opened",
-	weight:    3,
 	storesMin: 1,
 	traits:    takesDisk,
 	lasts:     true,
@@ -147,23 +146,19 @@ const diskPDOdds = 4
 // has a store to spare, or has only one store.
 func randomDisk(g *generator) Fault {
 	nodes := g.randomNodeSelector(diskPDOdds)
-	options := []option[world.DiskFault]{
-		weighted(3, world.DiskFault{Slow: fsyncMin}),
-		weighted(2, world.DiskFault{Stalls: true}),
-		weighted(2, world.DiskFault{Low: true}),
-	}
+	kinds := []world.DiskFault{{Slow: fsyncMin}, {Stalls: true}, {Low: true}}
 	if g.stoppedMax() != 0 {
-		options = append(options,
-			weighted(2, world.DiskFault{Fails: true}),
-			weighted(1, world.DiskFault{Full: true}),
-			weighted(1, world.DiskFault{Unreadable: true}),
-			weighted(1, world.DiskFault{NoDescriptors: true}),
+		kinds = append(kinds,
+			world.DiskFault{Fails: true},
+			world.DiskFault{Full: true},
+			world.DiskFault{Unreadable: true},
+			world.DiskFault{NoDescriptors: true},
 		)
 		if g.opts.supports(needProcesses) {
-			options = append(options, weighted(2, world.DiskFault{Fails: true, KeepsFailing: true}))
+			kinds = append(kinds, world.DiskFault{Fails: true, KeepsFailing: true})
 		}
 	}
-	f := diskFault{Nodes: nodes, DiskFault: choose(g, options...)}
+	f := diskFault{Nodes: nodes, DiskFault: xrand.Pick(g.rng, kinds...)}
 	if f.Slow > 0 {
 		f.Slow = g.logUniform(fsyncMin, g.pace.scale(fsyncMax))
 		if g.opts.supports(needDelayPatterns) {
@@ -202,7 +197,6 @@ func failsSyncs(f Fault) bool {
 var fileErrors = Variant{
 	Name:      "disk/file-error",
 	About:     "single file operations fail with EIO or ENOSPC",
-	weight:    1,
 	storesMin: 1,
 	needs:     []requirement{needFileErrors},
 	generate:  func(*generator) Fault { return fileErrorFault{Nodes: everyStore} },

@@ -60,7 +60,7 @@ func TestSomeRunsEndNoProcess(t *testing.T) {
 
 func TestOpeningFitsInRunShorterThanElection(t *testing.T) {
 	t.Parallel()
-	replacements := Variant{weight: 1, generate: randomReplaceMember}
+	replacements := Variant{generate: randomReplaceMember}
 	for seed := range uint64(20) {
 		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), All(), time.Second, 3, OptionsFor(slowTarget{newProcessTarget(3), time.Minute}))
 		opening, _ := g.openingFault([]Variant{replacements}, 0)

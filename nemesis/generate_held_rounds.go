@@ -27,11 +27,16 @@ const (
 	heldRunShare = 0.4
 	// heldRunElectionsMax bounds the length of those runs, whose entries must last until their end.
 	heldRunElectionsMax = 60
-	// heldGoroutinesWeight is the weight of the pattern in the other runs that can hold goroutines.
-	heldGoroutinesWeight = 4
 	// heldElectionsMax bounds the time for which a hold outlasts the transition of its round, in election
 	// times.
 	heldElectionsMax = 4
+	// One in unusualHoldOdds holds is shorter or longer than an election needs.
+	unusualHoldOdds = 4
+	// One in otherTransitionOdds holds in rare code is not aimed at an election, which runs the most
+	// of that code.
+	otherTransitionOdds = 3
+	// One in anyReleaseOdds holds has a random end, instead of the one that best exposes its damage.
+	anyReleaseOdds = 4
 	// One in overtakenElectionOdds holds in a change of leader meets a further transition.
 	overtakenElectionOdds = 5
 	// One in earlyHoldOdds holds in an election precedes the votes, when nodes have decided nothing yet.
@@ -58,11 +63,11 @@ func (g *generator) heldRun(enabled []Variant) Schedule {
 // heldRound generates a round with a hold.
 func (r *round) heldRound() {
 	choose(r.generator,
-		weighted(11, r.heldTransition),
-		weighted(8, r.heldLaggard),
-		weighted(2, r.heldLoop),
+		// These two construct the sequences above, which other faults hardly ever produce.
+		weighted(4, r.heldTransition),
+		weighted(4, r.heldLaggard),
+		weighted(1, r.heldLoop),
 		weighted(1, r.heldDevice),
-		weighted(1, r.lateConnection),
 	)()
 	r.heldUntil = (r.from + r.length).Truncate(time.Millisecond)
 }
@@ -75,28 +80,29 @@ func (r *round) heldTransition() {
 	}
 	armed := r.election() / soonDivisor
 	var from time.Duration
-	choose(r.generator,
-		weighted(17, func() {
-			r.depose(armed, r.soon())
-			if !xrand.OneIn(r.rng, earlyHoldOdds) {
-				hold.Synced = true
-				from = r.election() / backlogDivisor // after the syncs of the old term
-			}
-			r.length += r.election() * 2 / 3 // either election may need a second attempt
-		}),
-		weighted(2, func() { r.transfer(armed) }),
-		weighted(1, func() { r.add(armed, r.briefly(), r.matchingFault(r.variants, isRepeatable)) }),
-		weighted(1, func() { r.compact(armed, func(f Fault) Fault { return f }) }),
-		weighted(1, r.disturbedMemberChange),
-		weighted(3, func() {
-			follower, backlog := r.follower(), r.election()/backlogDivisor
-			r.length = 2 * backlog
-			r.add(0, r.length, separation(follower, rest, false /* oneWay */))
-			r.compact(backlog, func(f Fault) Fault { return f })
-			from = r.length - armed // the hold begins when the follower catches up
-			hold.Nodes = r.maybeLeader(heldLeaderOdds, follower)
-		}),
-	)()
+	if xrand.OneIn(r.rng, otherTransitionOdds) {
+		xrand.Pick(r.rng,
+			func() { r.transfer(armed) },
+			func() { r.add(armed, r.briefly(), r.matchingFault(r.variants, isRepeatable)) },
+			func() { r.compact(armed, func(f Fault) Fault { return f }) },
+			r.disturbedMemberChange,
+			func() {
+				follower, backlog := r.follower(), r.election()/backlogDivisor
+				r.length = 2 * backlog
+				r.add(0, r.length, separation(follower, rest, false /* oneWay */))
+				r.compact(backlog, func(f Fault) Fault { return f })
+				from = r.length - armed // the hold begins when the follower catches up
+				hold.Nodes = r.maybeLeader(heldLeaderOdds, follower)
+			},
+		)()
+	} else {
+		r.depose(armed, r.soon())
+		if !xrand.OneIn(r.rng, earlyHoldOdds) {
+			hold.Synced = true
+			from = r.election() / backlogDivisor // after the syncs of the old term
+		}
+		r.length += r.election() * 2 / 3 // either election may need a second attempt
+	}
 	if r.term == 0 { // other transitions run less code than an election
 		hold.Pick /= 2
 	}
@@ -105,7 +111,7 @@ func (r *round) heldTransition() {
 		r.overtake(r.onceHeld)
 	}
 	r.add(from, r.length-from, hold)
-	r.release(releaseWeights{lostLeader: 12, transfers: 1})
+	r.release(r.loseLeader)
 }
 
 // heldLoop holds a goroutine in busy code.
@@ -117,7 +123,7 @@ func (r *round) heldLoop() {
 	r.overtake(r.onceHeld)
 	r.length += r.election() / backlogDivisor // the loop may be idle at first
 	r.add(0, r.length, hold)
-	r.release(releaseWeights{lostLeader: 3, transfers: 3})
+	r.release(xrand.Pick(r.rng, r.loseLeader, r.rotateLeader))
 }
 
 // heldLaggard holds busy code of a follower, and isolates that follower until it may need a snapshot. A crash
@@ -146,7 +152,7 @@ func (r *round) heldLaggard() {
 	}
 	r.length = start + absent + present
 	r.add(0, r.length, r.inTerm(0, hold))
-	r.release(releaseWeights{lostLeader: 1, transfers: 10})
+	r.release(r.rotateLeader)
 }
 
 // queuingTime returns the time for which work queues up behind a hold, before a fault follows.
@@ -165,7 +171,7 @@ func (r *round) heldDevice() {
 	}
 	r.overtake(r.inTerm)
 	r.add(0, r.length, hold)
-	r.release(releaseWeights{lostLeader: 6, transfers: 1})
+	r.release(r.loseLeader)
 }
 
 // onceHeld returns a fault that follows the start of a goroutine's hold.
@@ -173,14 +179,14 @@ func (r *round) onceHeld(after time.Duration, f Fault) When {
 	return When{Cond: target.Condition{State: target.GoroutineHeld, After: after.Truncate(time.Millisecond)}, Fault: f}
 }
 
-// heldTime returns a time for which a hold continues. It mostly suffices for an election.
+// heldTime returns a time for which a hold continues. It mostly just suffices for an election, since
+// a longer hold leaves time for fewer rounds.
 func (r *round) heldTime() time.Duration {
 	election := r.election()
-	return choose(r.generator,
-		weighted(1, r.logUniform(election/2, election)),
-		weighted(6, r.logUniform(election*5/4, 2*election)),
-		weighted(1, r.logUniform(2*election, heldElectionsMax*election)),
-	)
+	if xrand.OneIn(r.rng, unusualHoldOdds) {
+		return r.logUniform(election/2, heldElectionsMax*election)
+	}
+	return r.logUniform(election*5/4, 2*election)
 }
 
 // overtake adds a transition during a hold, and makes the round long enough for it. during returns a fault
@@ -190,60 +196,70 @@ func (r *round) overtake(during func(after time.Duration, f Fault) When) {
 	start := r.queuingTime()
 	add := func(after, lasts time.Duration, f Fault) { r.add(0, lasts, during(start+after, f)) }
 	length := r.heldTime()
-	choose(r.generator,
+	xrand.Pick(r.rng,
 		// The held node gains or loses the leadership.
-		weighted(2, func() {
+		func() {
 			for i := range time.Duration(r.between(1, depositionsMax)) {
 				add(i*backlog/2, 0, transferLeaderFault{To: r.ordinal()})
 			}
 			length /= 2
-		}),
-		weighted(2, func() { add(0, length*3/4, r.absence(leaderSelector(0))) }),
-		weighted(2, func() { add(0, length*3/4, separation(heldStore, rest, false /* oneWay */)) }),
-		weighted(2, func() {
+		},
+		func() { add(0, length*3/4, r.absence(leaderSelector(0))) },
+		func() { add(0, length*3/4, separation(heldStore, rest, false /* oneWay */)) },
+		func() {
 			add(0, r.briefly(), r.anyFaultOn(heldStore))
 			add(r.upTo(length/2), r.briefly(), r.matchingFault(r.variants, isRepeatable))
-		}),
+		},
 	)()
 	r.length = max(r.length, start+length)
 }
 
-// release adds the faults around the end of the round's hold, and gives the clients time to see the result.
-// It cancels a round whose hold does not fit into the run.
-func (r *round) release(weights releaseWeights) {
-	end := r.length
-	if r.from+end > r.end {
+// release adds the faults around the end of the round's hold, and gives the clients time to see the
+// result. expose adds those that are the most likely to turn the hold's damage into a failure.
+// release cancels a round whose hold does not fit into the run.
+func (r *round) release(expose func()) {
+	if r.from+r.length > r.end {
 		r.length = 0
 		return
 	}
-	margin := r.election() / soonDivisor
 	if !xrand.OneIn(r.rng, fastReleaseOdds) {
 		// The node would notice at once that its work is obsolete, unless round trips fit into its syncs.
+		margin := r.election() / soonDivisor
 		slow := world.DiskFault{Slow: r.logUniform(margin/8, margin/2)}
-		r.add(end-margin, 2*margin, diskFault{Nodes: heldStore, DiskFault: slow})
+		r.add(r.length-margin, 2*margin, diskFault{Nodes: heldStore, DiskFault: slow})
 	}
-	choose(r.generator,
-		weighted(1, func() {}),
-		// The held work is lost, or interrupted.
-		weighted(1, func() { r.add(end-r.soon()+r.soon(), faultDurationMin, r.crash(heldStore)) }),
-		// The leader cannot repair what the late work destroys.
-		weighted(weights.lostLeader, func() {
-			loss := When{Cond: target.Condition{State: target.Leading}, Fault: r.absence(matchedStore)}
-			loss.Until = target.Condition{State: target.Elected, After: margin.Truncate(time.Millisecond)}
-			r.add(max(0, end-r.upTo(r.election()/2)), absenceElections*r.election(), loss)
-			r.length += r.election() * 5 / 4
-		}),
-		// Clients may see a node's state only if it leads. A snapshot saves that state from later crashes.
-		weighted(weights.transfers, func() {
-			r.compact(end+3*margin, func(f Fault) Fault { return f })
-			for range r.stores - 1 {
-				r.length += 2 * margin
-				r.add(r.length, 0, transferLeaderFault{To: r.ordinal()})
-			}
-		}),
-	)()
+	if xrand.OneIn(r.rng, anyReleaseOdds) {
+		expose = xrand.Pick(r.rng, func() {}, r.crashHeldStore, r.loseLeader, r.rotateLeader)
+	}
+	expose()
 	r.length += r.election() / backlogDivisor
 }
 
-// releaseWeights holds the frequencies of two ends of a hold, relative to that of a crash.
-type releaseWeights struct{ lostLeader, transfers float64 }
+// crashHeldStore crashes the held store just before or after the release, so that the held work is
+// lost or interrupted.
+func (r *round) crashHeldStore() {
+	r.add(r.length-r.soon()+r.soon(), faultDurationMin, r.crash(heldStore))
+}
+
+// loseLeader deposes the leader at the release, so that it cannot repair what the late work destroys.
+func (r *round) loseLeader() {
+	overlap := (r.election() / soonDivisor).Truncate(time.Millisecond)
+	loss := When{
+		Cond:  target.Condition{State: target.Leading},
+		Until: target.Condition{State: target.Elected, After: overlap},
+		Fault: r.absence(matchedStore),
+	}
+	r.add(max(0, r.length-r.upTo(r.election()/2)), absenceElections*r.election(), loss)
+	r.length += r.election() * 5 / 4
+}
+
+// rotateLeader transfers the leadership several times after the release, because clients may see a
+// node's state only if it leads. A snapshot first saves that state from later crashes.
+func (r *round) rotateLeader() {
+	margin := r.election() / soonDivisor
+	r.compact(r.length+3*margin, func(f Fault) Fault { return f })
+	for range r.stores - 1 {
+		r.length += 2 * margin
+		r.add(r.length, 0, transferLeaderFault{To: r.ordinal()})
+	}
+}

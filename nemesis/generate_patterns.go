@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -17,10 +18,6 @@ import (
 type pattern struct {
 	// name appears in Episode.Pattern.
 	name string
-	// needsConditions is set if the pattern consists of conditional faults.
-	needsConditions bool
-	// weight is the pattern's relative frequency.
-	weight float64
 	// needsBackground is set if the pattern is pointless without independent faults.
 	needsBackground bool
 	// excludesBackground is set if independent faults would take the runner's time from the
@@ -31,56 +28,55 @@ type pattern struct {
 	generate func(g *generator, all []Variant, from time.Duration) Schedule
 }
 
-// patterns returns all patterns. Seeds depend on their order.
-func patterns() []pattern {
-	return []pattern{
-		{name: "chain", weight: 2, generate: (*generator).chain},
-		{name: "repetition", weight: 2, generate: (*generator).repetition},
-		{name: "outage", weight: 1, needsBackground: true, generate: (*generator).outage},
-		{name: "race", needsConditions: true, weight: 2, generate: (*generator).races},
-		{name: windowPattern, weight: 2, excludesBackground: true, generate: (*generator).windows},
+// The names of the patterns to which other code refers.
+const (
+	independentPattern = "independent"
+	repetitionPattern  = "repetition"
+	windowPattern      = "window"
+	successionPattern  = "succession"
+)
+
+// patterns returns the patterns that suit the target and the variants.
+func (g *generator) patterns(all []Variant) []pattern {
+	patterns := []pattern{
+		{name: independentPattern, generate: func(*generator, []Variant, time.Duration) Schedule { return nil }},
+		{name: "chain", generate: (*generator).chain},
+		{name: repetitionPattern, generate: (*generator).repetition},
+		{name: "outage", needsBackground: true, generate: (*generator).outage},
+		{name: windowPattern, excludesBackground: true, generate: (*generator).windows},
 	}
+	if includes(all, conditionsName) {
+		patterns = append(patterns, pattern{name: "race", generate: (*generator).races})
+	}
+	if g.hasElections() {
+		patterns = append(patterns,
+			pattern{name: successionPattern, excludesBackground: true, generate: (*generator).successions})
+	}
+	return patterns
 }
 
-const (
-	// independentPattern is the name for an episode that has only independent faults.
-	independentPattern = "independent"
-	// windowPattern is the name for one that holds parts of nodes.
-	windowPattern = "window"
-	// independentWeight is the weight of such episodes, and shardedIndependentWeight replaces it for
-	// a sharded system.
-	independentWeight        = 2
-	shardedIndependentWeight = 7
-)
+// patternWeight returns the relative frequency of a pattern.
+func (g *generator) patternWeight(p pattern, all []Variant) float64 {
+	switch {
+	case p.name == independentPattern && g.isSharded():
+		return 4 // a pattern disturbs few of the regions, and uses few of the many variants
+	case p.name == repetitionPattern:
+		return 2 // a bug with a narrow window, such as etcd's issue 13766, needs very many crashes
+	case p.name == successionPattern && g.isLongRun():
+		return 10 // faults at fixed times cause hardly any elections or snapshots
+	case p.name == windowPattern && includes(all, goroutinePauses.Name):
+		return 2 // each window tries only one of the many places at which a goroutine can be held
+	}
+	return 1
+}
 
 // randomPattern chooses a pattern and generates its faults. It returns no faults for an episode of
 // independent faults.
 func (g *generator) randomPattern(all []Variant, from time.Duration) (pattern, Schedule) {
-	var possible []pattern
-	var weights []float64
-	for _, p := range patterns() {
-		if p.name == windowPattern && includes(all, goroutinePauses.Name) {
-			p.weight = heldGoroutinesWeight
-		}
-		if !p.needsConditions || includes(all, conditionsName) {
-			possible = append(possible, p)
-			weights = append(weights, p.weight)
-		}
-	}
-	if p := g.successionPattern(); g.hasElections() {
-		possible = append(possible, p)
-		weights = append(weights, p.weight)
-	}
-	if g.isSharded() {
-		weights = append(weights, shardedIndependentWeight)
-	} else {
-		weights = append(weights, independentWeight)
-	}
-	i := g.weightedIndex(weights)
-	if i == len(possible) {
-		return pattern{}, nil
-	}
-	return possible[i], possible[i].generate(g, all, from)
+	patterns := g.patterns(all)
+	weights := xslices.Map(patterns, func(p pattern) float64 { return g.patternWeight(p, all) })
+	p := patterns[g.weightedIndex(weights)]
+	return p, p.generate(g, all, from)
 }
 
 // independent generates faults of the given variants as a Poisson process. The rate of each variant
@@ -334,9 +330,6 @@ const (
 	endReleasedThenPowerLoss
 )
 
-// windowEnds lists the ends in proportion to their frequency.
-var windowEnds = []windowEnd{endReleased, endReleased, endPowerLoss, endPowerLoss, endReleasedThenPowerLoss}
-
 // window describes one held window.
 type window struct {
 	// hold is the fault that holds the window open.
@@ -372,7 +365,7 @@ func (g *generator) window(all []Variant, w window) Schedule {
 	w.hold, w.node = g.windowHold(all, w.region)
 
 	heldUntil := w.to
-	end := xrand.Pick(g.rng, windowEnds...)
+	end := xrand.Pick(g.rng, endReleased, endPowerLoss, endReleasedThenPowerLoss)
 	if end == endPowerLoss {
 		heldUntil += faultDurationMin // even a late power loss must precede the release
 	}

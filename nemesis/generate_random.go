@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -39,11 +40,7 @@ func (g *generator) rates(variants []Variant) []float64 {
 
 // weightsOf returns the variants' weights.
 func weightsOf(variants []Variant) []float64 {
-	weights := make([]float64, len(variants))
-	for i, f := range variants {
-		weights[i] = f.weight
-	}
-	return weights
+	return xslices.Map(variants, func(v Variant) float64 { return cmp.Or(v.weight, 1) })
 }
 
 // gap returns an exponentially distributed time to the next fault, truncated to milliseconds and at
@@ -88,8 +85,11 @@ func weighted[T any](weight float64, value T) option[T] {
 	return option[T]{weight: weight, value: value}
 }
 
-// choose returns the value of a random option. Seeds depend on the order of the options. If an option
-// needs further random choices, the values must be functions, so that only the chosen one makes them.
+// choose returns the value of a random option. Choices are uniform unless there is a reason, so use
+// xrand.Pick instead, or give the reason for the weights in a comment.
+//
+// If an option needs further random choices, the values must be functions, so that only the chosen
+// one makes them.
 func choose[T any](g *generator, options ...option[T]) T {
 	weights := xslices.Map(options, func(o option[T]) float64 { return o.weight })
 	return options[g.weightedIndex(weights)].value
@@ -163,24 +163,25 @@ func (g *generator) leader() Selector {
 // region's leader or any store.
 func (g *generator) randomNodeSelector(pdOdds int) Selector {
 	if g.rng.IntN(pdOdds) == 0 {
-		return g.randomPDSelector(pdWeights{leader: 3, one: 1})
+		return g.pdMember()
 	}
 	return g.leaderOrStore(2)
 }
 
-// pdWeights holds the relative frequencies of selecting PD's leader, any one member, and all members.
-type pdWeights struct{ leader, one, all float64 }
-
-// randomPDSelector selects PD members. If PD has a single member, it always selects all.
-func (g *generator) randomPDSelector(w pdWeights) Selector {
+// pdMember selects PD's leader or any one of its members.
+func (g *generator) pdMember() Selector {
 	if g.opts.PDs < 2 {
 		return everyPDMember
 	}
-	kind := choose(g, weighted(w.leader, SelectPDLeader), weighted(w.one, SelectPDMember), weighted(w.all, SelectAllPD))
-	if kind == SelectPDMember {
-		return pdMemberSelector(g.ordinal())
+	return xrand.Pick(g.rng, Selector{Kind: SelectPDLeader}, pdMemberSelector(g.ordinal()))
+}
+
+// pdMembers selects PD's leader, any one of its members, or all of them.
+func (g *generator) pdMembers() Selector {
+	if xrand.OneIn(g.rng, 3) {
+		return everyPDMember
 	}
-	return Selector{Kind: kind}
+	return g.pdMember()
 }
 
 // leaderOrStore selects a leader with a probability of one in odds, and otherwise any store.

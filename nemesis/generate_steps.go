@@ -163,8 +163,8 @@ func (g *generator) neglectedFault() Fault {
 	}
 	return xrand.Pick(g.rng,
 		func() Fault { return g.fault(evictions) },
-		func() Fault { return pauseFault{Nodes: g.randomPDSelector(pdWeights{leader: 3, all: 1})} },
-		func() Fault { return wipePD{Nodes: g.randomPDSelector(pdWeights{leader: 1, one: 1})} },
+		func() Fault { return pauseFault{Nodes: g.pdMembers()} },
+		func() Fault { return wipePD{Nodes: g.pdMember()} },
 		func() Fault { return lagging(target.HeldVotes, nil) },
 		func() Fault { return lagging(target.HeldSnapshot, batchSplit{Keys: 2}) },
 		func() Fault { return lagging(target.HeldLog, Merge{Right: xrand.OneIn(g.rng, 2)}) },

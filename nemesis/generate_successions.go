@@ -24,13 +24,8 @@ import (
 const LongRunElections = 12
 
 const (
-	// successionName is the name of the pattern.
-	successionName = "succession"
 	// installationParts bounds the snapshots of a run that installationFaults disturbs.
 	installationParts = 2
-	// successionWeight is the weight of the pattern in a long run, and shortSuccessionWeight in any other.
-	successionWeight      = 18
-	shortSuccessionWeight = 2
 	// longRunEpisodeElectionsMax bounds the episodes of a long run, so that it has several patterns.
 	longRunEpisodeElectionsMax = 5
 	// depositionsMax bounds the leaders that one round deposes by any means, and transfersMax those that
@@ -78,29 +73,20 @@ func (g *generator) isLongRun() bool {
 	return g.hasElections() && g.end+g.quiet >= LongRunElections*g.election()
 }
 
-// successionPattern returns the pattern with its weight for this run.
-func (g *generator) successionPattern() pattern {
-	p := pattern{name: successionName, weight: shortSuccessionWeight, excludesBackground: true}
-	p.generate = (*generator).successions
-	if g.isLongRun() {
-		p.weight = successionWeight
-	}
-	return p
-}
-
 // successions generates the rounds of an episode.
 func (g *generator) successions(all []Variant, at time.Duration) Schedule {
 	return g.rounds(all, at, func(r *round) {
 		choose(g,
-			weighted(3, r.depositions),
-			weighted(12, r.transfers),
-			weighted(4, r.laggingFollower),
-			weighted(2, r.laggingLeader),
-			weighted(2, r.disturbedTransfer),
-			weighted(6, r.lateConnection),
-			weighted(3, r.disturbedMemberChange),
-			weighted(2, r.contestedElection),
-			weighted(3, r.unnoticedElection),
+			// A transfer takes a fraction of the time of an election, so these rounds are cheap.
+			weighted(4, r.transfers),
+			weighted(1, r.depositions),
+			weighted(1, r.laggingFollower),
+			weighted(1, r.laggingLeader),
+			weighted(1, r.disturbedTransfer),
+			weighted(1, r.lateConnection),
+			weighted(1, r.disturbedMemberChange),
+			weighted(1, r.contestedElection),
+			weighted(1, r.unnoticedElection),
 		)()
 	})
 }
@@ -164,12 +150,12 @@ func (r *round) can(f Fault) bool {
 }
 
 // pick returns one of the faults that the round may have, or nil.
-func (r *round) pick(options ...option[Fault]) Fault {
-	options = filter(options, func(o option[Fault]) bool { return r.can(o.value) })
-	if len(options) == 0 {
+func (r *round) pick(faults ...Fault) Fault {
+	faults = filter(faults, r.can)
+	if len(faults) == 0 {
 		return nil
 	}
-	return choose(r.generator, options...)
+	return xrand.Pick(r.rng, faults...)
 }
 
 // add adds a fault if the round may have it. lasts applies only if the fault has a duration.
@@ -217,20 +203,24 @@ func separation(first, second Selector, oneWay bool) Fault {
 	return Partition{First: first, Second: second, OneWay: oneWay, PD: SideBoth, Clients: SideBoth}
 }
 
-// absence returns a fault that keeps a store from taking part, or nil.
+// absence returns a fault that keeps a store from taking part, or nil. Half of the absences are
+// isolations, in which the store keeps acting on old knowledge while the others replace it.
 func (r *round) absence(store Selector) Fault {
+	isolation := separation(store, rest, false /* oneWay */)
+	if r.can(isolation) && xrand.OneIn(r.rng, 2) {
+		return isolation
+	}
 	return r.pick(
-		weighted(10, separation(store, rest, false /* oneWay */)),
-		weighted(1, separation(store, rest, true /* oneWay */)),
-		weighted(2, separation(rest, store, true /* oneWay */)),
-		weighted[Fault](2, pauseFault{Nodes: store}),
-		weighted(4, r.crash(store)),
+		separation(store, rest, true /* oneWay */),
+		separation(rest, store, true /* oneWay */),
+		pauseFault{Nodes: store},
+		r.crash(store),
 	)
 }
 
 // crash returns a fault that stops stores, or nil.
 func (r *round) crash(stores Selector) Fault {
-	return r.pick(weighted[Fault](2, killFault{Nodes: stores}), weighted[Fault](1, killProcess{Nodes: stores}))
+	return r.pick(killFault{Nodes: stores}, killProcess{Nodes: stores})
 }
 
 // anyFaultOn returns a fault of any variant that is aimed at a store, or nil.
@@ -295,8 +285,8 @@ func (r *round) widen() {
 	by := r.logUniform(raceSyncMin, r.election()/belowElection)
 	r.length += time.Duration(r.term) * 4 * by // an election and a commit take a round trip each
 	r.add(0, r.length, r.pick(
-		weighted[Fault](1, slowLinks{From: everyStore, Nodes: everyStore, By: by}),
-		weighted[Fault](1, diskFault{Nodes: everyStore, DiskFault: world.DiskFault{Slow: by}}),
+		slowLinks{From: everyStore, Nodes: everyStore, By: by},
+		diskFault{Nodes: everyStore, DiskFault: world.DiskFault{Slow: by}},
 	))
 }
 
@@ -405,10 +395,10 @@ func (r *round) catchUp(returns time.Duration) {
 	}
 	reign := returns + r.logUniform(r.election()/backlogDivisor, r.election())
 	r.add(r.length, r.briefly(), When{Cond: snapshot, Fault: r.pick(
-		weighted(4, r.crash(matchedStore)),
-		weighted(1, r.absence(leaderSelector(0))),
-		weighted[Fault](2, transferLeaderFault{To: r.ordinal()}),
-		weighted(2, r.anyFaultOn(matchedStore)),
+		r.crash(matchedStore),
+		r.absence(leaderSelector(0)),
+		transferLeaderFault{To: r.ordinal()},
+		r.anyFaultOn(matchedStore),
 	)})
 	if r.sometimes() { // the followers must recover from their snapshots, and from what remains of their logs
 		r.add(0, faultDurationMin, r.inTerm(reign, r.crash(Selector{Kind: SelectMajority})))
@@ -454,9 +444,9 @@ func (r *round) disturbedTransfer() {
 func (r *round) disturbedMemberChange() {
 	member := xrand.Pick(r.rng, leaderSelector(0), r.follower())
 	change := r.pick(
-		weighted[Fault](2, replaceMember{Nodes: member}),
-		weighted[Fault](1, shrinkFault{Nodes: member}),
-		weighted[Fault](1, growFault{}),
+		replaceMember{Nodes: member},
+		shrinkFault{Nodes: member},
+		growFault{},
 	)
 	if change == nil {
 		return
@@ -466,9 +456,9 @@ func (r *round) disturbedMemberChange() {
 		request.Then, request.Skip = target.MemberChange, earlier-1
 	}
 	r.add(0, r.logUniform(r.election()/2, absenceElections*r.election()), When{Cond: request, Fault: r.pick(
-		weighted(3, r.absence(leaderSelector(0))),
-		weighted(2, r.absence(r.follower())),
-		weighted[Fault](1, transferLeaderFault{To: r.ordinal()}),
+		r.absence(leaderSelector(0)),
+		r.absence(r.follower()),
+		transferLeaderFault{To: r.ordinal()},
 	)})
 	if r.sometimes() {
 		r.transfer(0 /* reign */)
@@ -490,7 +480,7 @@ func (r *round) disturbedMemberChange() {
 // part of a run with successions. No schedule can tell which absences will need one. The store mostly stalls
 // and hears nothing, so that its timeouts expire while the snapshot is pending.
 func (g *generator) installationFaults(all []Variant, episodes []Episode) (s Schedule) {
-	if !slices.ContainsFunc(episodes, func(e Episode) bool { return e.Pattern == successionName }) {
+	if !slices.ContainsFunc(episodes, func(e Episode) bool { return e.Pattern == successionPattern }) {
 		return nil
 	}
 	for part := range time.Duration(installationParts) {

@@ -55,7 +55,7 @@ func TestGenerateIsVariedAndBounded(t *testing.T) {
 		}
 	}
 	for _, f := range simulatedVariants() {
-		require.Greater(t, runsWith[f.Name], int(seeds/20*f.weight), f.Name)
+		require.Greater(t, runsWith[f.Name], int(seeds/10*cmp.Or(f.weight, 1)), f.Name)
 		require.Less(t, runsWith[f.Name], seeds, "swarm: %s must be missing in some runs", f.Name)
 	}
 	require.Greater(t, several, seeds*3/4)
@@ -86,7 +86,7 @@ func TestIndependentIsolationsVary(t *testing.T) {
 		}
 	}
 	require.InDelta(t, 0.5, float64(leaders)/float64(isolated), 0.1)
-	require.InDelta(t, 0.5, float64(pdOut)/float64(isolated), 0.1)
+	require.InDelta(t, 1.0/3, float64(pdOut)/float64(isolated), 0.1)
 	require.InDelta(t, 0.25, float64(clientsCut)/float64(isolated), 0.1)
 }
 

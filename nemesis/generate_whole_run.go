@@ -234,11 +234,10 @@ func (g *generator) interruptions() (s Schedule) {
 // randomInterruption returns an interruption at no particular step, because only the target knows which steps
 // its clients take.
 func randomInterruption(g *generator) Fault {
-	calls := []callFault{holdRequest, holdResponse, loseResponse, loseResponse, lateRequest, lateRequest}
-	f := interruptFault{Call: calls[g.rng.IntN(len(calls))]}
-	events := []clientEvent{noEvent, noEvent, eventDeadline, eventDeadline}
+	f := interruptFault{Call: xrand.Pick(g.rng, holdRequest, holdResponse, loseResponse, lateRequest)}
+	events := []clientEvent{noEvent, eventDeadline}
 	if !g.opts.Light {
-		events = append(events, eventTransfer, eventSplit, eventSplit, eventSplit, eventMerge, eventMerge, eventConfChange)
+		events = append(events, eventTransfer, eventSplit, eventMerge, eventConfChange)
 	}
 	events = filter(events, func(e clientEvent) bool { return g.selection.permits(interruptFault{Call: f.Call, Event: e}) })
 	f.Event = events[g.rng.IntN(len(events))]

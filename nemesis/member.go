@@ -13,7 +13,7 @@ import (
 var memberReplacements = Variant{
 	Name:      "member/replace",
 	About:     "a member is removed, wiped, and added back as a new member",
-	weight:    1,
+	weight:    lossWeight,
 	storesMin: replaceMemberMin,
 	needs:     []requirement{needMemberReplacements},
 	generate:  randomReplaceMember,
@@ -85,7 +85,6 @@ var needResizes = processOnly(requirementOf[target.Resizes]("adding and removing
 var resizes = Variant{
 	Name:      "member/resize",
 	About:     "a new store joins the cluster, or a store leaves it permanently",
-	weight:    2,
 	busy:      300 * time.Millisecond,
 	storesMin: 1,
 	traits:    changesReplicas,
@@ -202,7 +201,7 @@ func randomResize(g *generator) Fault {
 var decommissions = Variant{
 	Name:      "member/decommission",
 	About:     "a store is drained and removed, and another one joins",
-	weight:    1,
+	weight:    lossWeight,
 	busy:      300 * time.Millisecond,
 	traits:    losesReplicas,
 	storesMin: 2,
@@ -317,7 +316,7 @@ func randomDecommission(g *generator) Fault {
 var pdMemberChanges = Variant{
 	Name:      "member/pd",
 	About:     "a PD member is replaced or removed",
-	weight:    1.5,
+	weight:    lossWeight,
 	busy:      350 * time.Millisecond,
 	storesMin: 1,
 	needs:     []requirement{needPD},
@@ -348,10 +347,10 @@ var pdMemberChanges = Variant{
 // randomPDMemberChange replaces a member twice as often as it removes one.
 func randomPDMemberChange(g *generator) Fault {
 	if xrand.OneIn(g.rng, 3) {
-		members := g.randomPDSelector(pdWeights{leader: 1, one: 4})
+		members := g.pdMember()
 		return removePDMembers{Nodes: members, Twice: xrand.OneIn(g.rng, 4)}
 	}
-	return replacePDMember{g.randomPDSelector(pdWeights{leader: 1, one: 2})}
+	return replacePDMember{g.pdMember()}
 }
 
 // replacePDMember adds a new PD member and, once it is a voter, permanently removes an old one.

@@ -13,7 +13,6 @@ import (
 var delayedMessages = Variant{
 	Name:      "net/delay",
 	About:     "some messages to a replica are delayed while its region changes",
-	weight:    4,
 	busy:      time.Second,
 	storesMin: 3,
 	lasts:     true,
@@ -170,7 +169,7 @@ func randomDelayMessages(g *generator) Fault {
 	if len(g.selection.Intersect(Selection{splits.Name, batchSplits.Name, merges.Name, confChanges.Name})) == 0 {
 		return MessageDrop{Type: LogMessages, To: g.storeAt(g.rng.IntN(g.stores)).N}
 	}
-	what := choose(g, weighted(2, target.HeldLog), weighted(3, target.HeldSnapshot), weighted(1, target.HeldVotes))
+	what := xrand.Pick(g.rng, target.HeldLog, target.HeldSnapshot, target.HeldVotes)
 	f := delayMessages{What: what, Region: g.region(), On: g.ordinal()}
 	switch f.What {
 	case target.HeldLog:

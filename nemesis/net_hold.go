@@ -11,7 +11,6 @@ import (
 var connectionHolds = Variant{
 	Name:      "net/hold",
 	About:     "one connection between two nodes delivers its data late, while others work",
-	weight:    2,
 	storesMin: 2,
 	traits:    outlastsTimeouts,
 	lasts:     true,
@@ -86,12 +85,12 @@ func randomConnectionHold(g *generator) Fault {
 	if leader.Kind != SelectLeader {
 		follower = Selector{Kind: SelectAny, N: leader.N + 1}
 	}
-	return g.withRandomConnection(choose(g,
-		weighted(3, holdConnection{From: leader, Nodes: everyStore}),
-		weighted(2, holdConnection{From: leader, Nodes: follower}),
-		weighted(1, holdConnection{From: everyStore, Nodes: leader}),
-		weighted(1, holdConnection{From: store, Nodes: everyStore}),
-		weighted(1, holdConnection{From: everyStore, Nodes: store}),
+	return g.withRandomConnection(xrand.Pick(g.rng,
+		holdConnection{From: leader, Nodes: everyStore},
+		holdConnection{From: leader, Nodes: follower},
+		holdConnection{From: everyStore, Nodes: leader},
+		holdConnection{From: store, Nodes: everyStore},
+		holdConnection{From: everyStore, Nodes: store},
 	))
 }
 
@@ -99,12 +98,12 @@ func randomConnectionHold(g *generator) Fault {
 func (g *generator) withRandomConnection(f holdConnection) holdConnection {
 	f.Connection, f.Segment = 1, 1
 	choose(g,
-		// Entries or a snapshot.
-		weighted(6, func() { f.Large = true }),
+		// Entries or a snapshot. Any other choice mostly catches a heartbeat, which does no harm.
+		weighted(3, func() { f.Large = true }),
 		// Any message, perhaps between a handshake and its request.
-		weighted(2, func() { f.Segment = g.between(1, heldSegmentMax) }),
+		weighted(1, func() { f.Segment = g.between(1, heldSegmentMax) }),
 		// A connection that is new or seldom used, as for a vote.
-		weighted(2, func() { f.Connection = g.between(2, heldConnectionMax) }),
+		weighted(1, func() { f.Connection = g.between(2, heldConnectionMax) }),
 	)()
 	return f
 }
@@ -117,8 +116,9 @@ const (
 	// at most lateConnectionsMax of them.
 	lateConnectionOdds = 2
 	lateConnectionsMax = 16
-	// A late connection is held for up to lateElectionsMax election times before the loss, because the
-	// timeout of a transport may be that long.
+	// One in longLateOdds late connections is held for up to lateElectionsMax election times before
+	// the loss, because the timeout of a transport may be that long. Such a hold takes much of a run.
+	longLateOdds     = 8
 	lateElectionsMax = 6
 	// In one of lateResponseOdds holds of small segments, the data is for the lost node instead of from it.
 	lateResponseOdds = 2
@@ -133,13 +133,13 @@ func (g *generator) lateHold(node Selector) (f holdConnection, before, after tim
 		f.From, f.Nodes = f.Nodes, f.From
 	}
 	election := g.election()
-	before = choose(g,
-		weighted(7, g.logUniform(election*3/4, election*5/4)),
-		weighted(1, g.logUniform(2*election, lateElectionsMax*election)),
-	)
-	after = choose(g,
-		weighted(3, g.logUniform(election/belowElection, election/4)), // in the same term
-		weighted(1, g.logUniform(election/2, 2*election)),             // during or after the election
+	before = g.logUniform(election*3/4, election*5/4)
+	if xrand.OneIn(g.rng, longLateOdds) {
+		before = g.logUniform(2*election, lateElectionsMax*election)
+	}
+	after = xrand.Pick(g.rng,
+		g.logUniform(election/belowElection, election/4), // in the same term
+		g.logUniform(election/2, 2*election),             // during or after the election
 	)
 	return f, before, after
 }

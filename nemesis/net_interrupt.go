@@ -22,7 +22,6 @@ import (
 var interruptions = Variant{
 	Name:      "net/interrupt",
 	About:     "a client's request is late, its response is lost, or its region changes mid-operation",
-	weight:    1,
 	storesMin: 1,
 	needs: []requirement{
 		needClientCalls, needStates, needRegions, needTransfers, needSplits, needBatchSplits, needMerges, needMembers,

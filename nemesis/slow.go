@@ -48,7 +48,6 @@ func slowVariant(name, about string, part world.SlowPart, m form) Variant {
 	return Variant{
 		Name:      name,
 		About:     about,
-		weight:    1,
 		storesMin: slowScales[part].storesMin,
 		lasts:     true,
 		needs:     []requirement{needSlowdowns},

@@ -403,7 +403,7 @@ func delayLogTo(a *Administrator, r target.Region, n world.NodeID) {
 
 // competingOperations lists the requests of a faultContender.
 var competingOperations = []Operation{
-	TransferOperation, TransferOperation, SplitOperation, MergeOutOperation, MergeInOperation,
+	TransferOperation, SplitOperation, MergeOutOperation, MergeInOperation,
 	addLearnerOperation, RemoveOperation, replaceOperation, DemoteOperation,
 }
 

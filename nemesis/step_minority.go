@@ -141,9 +141,9 @@ func (m *Minority) storeFaults(stores []world.NodeID, syncDelay time.Duration) (
 		isolation.PD = SideOut
 	}
 	bridge := slices.Index(all, xrand.Pick(m.rng, without(all, stores)...))
-	add(3, MinorityDown, stoppage(t, nodes))
+	add(1, MinorityDown, stoppage(t, nodes))
 	add(1, MinorityPaused, pauseFault{Nodes: nodes})
-	add(2, MinorityIsolated, isolation)
+	add(1, MinorityIsolated, isolation)
 	add(1, MinorityMute, Partition{First: nodes, Second: rest, OneWay: true, PD: SideBoth, Clients: SideBoth})
 	add(1, MinorityDeaf, Partition{First: rest, Second: nodes, OneWay: true, PD: SideBoth, Clients: SideBoth})
 	add(1, MinorityBridged, shapeFault{Kind: shapeBridge, Mask: maskOf(t, stores), Over: uint64(bridge)})
@@ -153,8 +153,9 @@ func (m *Minority) storeFaults(stores []world.NodeID, syncDelay time.Duration) (
 		add(1, MinoritySlowDisk, diskFault{Nodes: nodes, DiskFault: world.DiskFault{Slow: syncDelay}})
 		return options
 	}
-	add(3, MinoritySlowDisk, m.slowDisks(nodes, syncDelay))
 	add(1, MinorityFullDisk, diskFault{Nodes: nodes, DiskFault: world.DiskFault{Low: true}})
+	// A store must hand its leaders over during these faults, for which a schedule seldom has the time.
+	add(3, MinoritySlowDisk, m.slowDisks(nodes, syncDelay))
 	add(3, MinorityWithoutPD, SeparationFromPD(t, stores...))
 	return options
 }
@@ -178,6 +179,7 @@ func (m *Minority) pdFaults(member world.NodeID, syncDelay time.Duration) []mino
 		leader := cmp.Or(pdLeader(t), member)
 		slow := m.slowDisks(selectorOf(t, leader), syncDelay)
 		nodes = []world.NodeID{leader}
+		// With half of this weight, PD's leader resigned because of its disk in under 5% of the runs.
 		options = append(options, minorityOption{weight: 6, kind: MinoritySlowDisk, nodes: nodes, fault: slow})
 	}
 	return options

@@ -322,7 +322,7 @@ func (r *pairRound) stallSender() {
 // stallReceiver makes the victim accept a snapshot whose rest is not sent, or whose tables it cannot write.
 func (r *pairRound) stallReceiver() {
 	unacknowledged := MessageDrop{Type: snapshotAckMessages, Region: r.focus.ID}
-	r.keep(unacknowledged, unacknowledged, holdTasks{Nodes: Store(r.Victim)})
+	r.keep(unacknowledged, holdTasks{Nodes: Store(r.Victim)})
 	r.causeSnapshot()
 }
 

@@ -15,7 +15,6 @@ import (
 var leaderTransfers = Variant{
 	Name:      "transfer-leader/store",
 	About:     "leadership is transferred to another replica",
-	weight:    4,
 	busy:      80 * time.Millisecond,
 	storesMin: 2,
 	needs:     []requirement{needLeader, needTransfers},
@@ -75,7 +74,6 @@ func randomTransferLeader(g *generator) Fault {
 var evictions = Variant{
 	Name:      "transfer-leader/evict",
 	About:     "all leaders are temporarily evicted from a store",
-	weight:    1,
 	busy:      200 * time.Millisecond,
 	storesMin: 2,
 	needs:     []requirement{needPDOperators},
@@ -155,7 +153,6 @@ func randomEvictLeader(g *generator) Fault {
 var pdTransfers = Variant{
 	Name:      "transfer-leader/pd",
 	About:     "PD's leadership is transferred",
-	weight:    1.5,
 	busy:      350 * time.Millisecond,
 	storesMin: 1,
 	needs:     []requirement{needPD},

@@ -13,7 +13,6 @@ import (
 var upgrades = Variant{
 	Name:      "upgrade",
 	About:     "nodes restart with the version of -upgrade-to",
-	weight:    1,
 	storesMin: 1,
 	needs:     []requirement{needUpgrades},
 	generate:  randomUpgrade,

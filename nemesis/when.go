@@ -20,7 +20,6 @@ const conditionsName = "condition"
 var conditions = Variant{
 	Name:      conditionsName,
 	About:     "faults triggered by a state of a store or by a failpoint",
-	weight:    4,
 	storesMin: 3,
 	anyStores: needServerStates,
 	traits:    needsSpareStore,
@@ -237,11 +236,11 @@ func (g *generator) withConditions(variants []Variant) []Variant {
 		return variants
 	}
 	total := 0.0
-	for _, v := range variants {
-		total += v.weight
+	for _, weight := range weightsOf(variants) {
+		total += weight
 	}
 	scaled := conditions
-	scaled.weight = min(scaled.weight, total*conditionsShare)
+	scaled.weight = min(1, total*conditionsShare)
 	return append(slices.Clip(variants), scaled)
 }
 
@@ -260,7 +259,7 @@ func randomWhen(g *generator) Fault {
 	}
 	f.Cond = target.Condition{State: g.randomState().State}
 	if strings.HasPrefix(f.Cond.State, pdStatePrefix) && g.rng.IntN(4) > 0 {
-		f.Fault = killFault{g.randomPDSelector(pdWeights{leader: 3, one: 1, all: 2})}
+		f.Fault = killFault{g.pdMembers()}
 	}
 	return f
 }
@@ -321,14 +320,14 @@ func (g *generator) triggeredFault() Fault {
 		return f
 	}
 	return g.chooseSelected(
-		weighted(4, kill),
-		weighted(3, partition),
-		weighted(2, failpoint),
-		weighted(2, func() Fault { return transferLeaderFault{Region: near, To: g.ordinal()} }),
-		weighted(2, func() Fault { return ConfChange{Kind: RemoveReplica, Region: near, From: g.ordinal()} }),
+		weighted(1, kill),
+		weighted(1, partition),
+		weighted(1, failpoint),
+		weighted(1, func() Fault { return transferLeaderFault{Region: near, To: g.ordinal()} }),
+		weighted(1, func() Fault { return ConfChange{Kind: RemoveReplica, Region: near, From: g.ordinal()} }),
 		weighted(1, func() Fault { return splitFault{Region: near} }),
 		// Unlike after a kill, the store returns before the others have replaced it as leader.
-		weighted(6, func() Fault { return restartFault{Nodes: g.relatedStore(), Times: 1 + g.rng.Uint64N(2)} }),
+		weighted(3, func() Fault { return restartFault{Nodes: g.relatedStore(), Times: 1 + g.rng.Uint64N(2)} }),
 		weighted(1, func() Fault { return Merge{Region: 0, Right: g.rng.IntN(2) == 0} }),
 	)
 }
@@ -343,7 +342,8 @@ func (g *generator) chooseSelected(options ...option[func() Fault]) (f Fault) {
 	return f
 }
 
-// relatedStore returns a random selector for a store involved in the match.
+// relatedStore returns a random selector for a store involved in the match. Only a few states
+// involve a second region, without which a fault of its leader is skipped.
 func (g *generator) relatedStore() Selector {
 	kind := choose(g, weighted(3, SelectMatchedStore), weighted(3, SelectItsLeader), weighted(1, SelectOtherLeader))
 	return Selector{Kind: kind}
@@ -411,15 +411,15 @@ func (g *generator) serverInterruption() Fault {
 	}
 	return g.chooseSelected(
 		// This is more precise than a power loss, which waits for a write.
-		weighted(6, func() Fault { return killProcess{Nodes: matched} }),
-		weighted(2, func() Fault { return killFault{Nodes: matched} }),
-		weighted(2, func() Fault { return stopFault{Nodes: matched} }),
+		weighted(3, func() Fault { return killProcess{Nodes: matched} }),
+		weighted(1, func() Fault { return killFault{Nodes: matched} }),
+		weighted(1, func() Fault { return stopFault{Nodes: matched} }),
 		weighted(1, func() Fault { return pauseFault{Nodes: matched} }),
-		weighted(2, partition),
+		weighted(1, partition),
 		weighted(1, func() Fault { return diskFault{Nodes: matched, DiskFault: world.DiskFault{Stalls: true}} }),
 		weighted(1, func() Fault { return transferLeaderFault{To: g.ordinal()} }),
-		weighted(3, diskFailure),
-		weighted(2, command),
+		weighted(1, diskFailure),
+		weighted(1, command),
 	)
 }
 
