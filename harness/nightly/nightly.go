@@ -54,33 +54,33 @@ type command struct {
 
 // Main performs a nightly run with the searcher of any system and returns the exit code. See Configure
 // for inner.
-func Main(d *cli.Command, args []string, inner bool) int {
-	release := Configure(d, inner)
+func Main(cmd *cli.Command, args []string, inner bool) int {
+	release := Configure(cmd, inner)
 	defer release()
-	return d.Main(args)
+	return cmd.Main(args)
 }
 
 // Configure makes the searcher perform a nightly run instead of its search. The caller must call release
 // once the searcher has finished. inner must be set if the searcher's Prepare started this process. The
 // lock then stays with the outer process.
-func Configure(d *cli.Command, inner bool) (release func()) {
-	c := &command{Command: d, release: func() {}}
+func Configure(cmd *cli.Command, inner bool) (release func()) {
+	c := &command{Command: cmd, release: func() {}}
 	c.defineFlags(time.Now())
-	d.Unattended = true
-	validate := d.Validate
-	prepare := d.Prepare
-	d.Job = func(ctx context.Context) (checker.Verdict, error) {
+	cmd.Unattended = true
+	validate := cmd.Validate
+	prepare := cmd.Prepare
+	cmd.Job = func(ctx context.Context) (checker.Verdict, error) {
 		verdict, err := c.run(ctx)
 		return verdict, c.explainFullDisk(err)
 	}
-	d.Validate = func() error {
+	cmd.Validate = func() error {
 		c.requestedWorkloads = c.Workload
 		if err := c.checkFlags(); err != nil || validate == nil {
 			return err
 		}
 		return validate()
 	}
-	d.Prepare = func(ctx context.Context) error {
+	cmd.Prepare = func(ctx context.Context) error {
 		if c.searches() {
 			if err := c.open(ctx, inner); err != nil {
 				return c.explainFullDisk(err)

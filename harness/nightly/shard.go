@@ -103,20 +103,20 @@ func (s *shard) search(ctx context.Context) (notes []string, err error) {
 		return nil, nil
 	}
 	s.verifyExamples(ctx)
-	d := s.c.Searcher
-	d.Seed = s.First
-	d.Stride = uint64(s.Count)
-	d.Out = s.path(results.RunsDir)
-	d.For -= time.Since(s.resumed)
-	if d.For <= 0 {
+	searcher := s.c.Searcher
+	searcher.Seed = s.First
+	searcher.Stride = uint64(s.Count)
+	searcher.Out = s.path(results.RunsDir)
+	searcher.For -= time.Since(s.resumed)
+	if searcher.For <= 0 {
 		return nil, nil
 	}
-	if d.Failed != nil {
-		if err := s.adopt(d.Failed); err != nil {
+	if searcher.Failed != nil {
+		if err := s.adopt(searcher.Failed); err != nil {
 			return nil, fmt.Errorf("keep the failed check: %w", err)
 		}
 	}
-	return d.Search(ctx, &s.Results, s)
+	return searcher.Search(ctx, &s.Results, s)
 }
 
 // adopt moves a run that has preceded the search into the shard, under a name that no later nightly run

@@ -233,14 +233,14 @@ func (s *search) onBase() *Searcher {
 
 // runSeedOf performs a recorded run on the build under test, and writes it to the directory out if it is not
 // OK. It returns nil in real time, and if this searcher cannot perform the run.
-func (d verifier) runSeedOf(ctx context.Context, recorded *harness.Summary, out string) (*harness.Summary, error) {
+func (vf verifier) runSeedOf(ctx context.Context, recorded *harness.Summary, out string) (*harness.Summary, error) {
 	c := new(cases.Case)
 	c.Config = recorded.Config
-	t, unusable := d.timelineFor(c)
-	if d.Wall || unusable != "" {
+	t, unusable := vf.timelineFor(c)
+	if vf.Wall || unusable != "" {
 		return nil, nil
 	}
 	t.Out = out
 	t.FailedOnly = true
-	return d.Run(ctx, t.Config)
+	return vf.Run(ctx, t.Config)
 }

@@ -53,30 +53,30 @@ func newFileHashes() *fileHashes {
 }
 
 // identifyBuild returns the build under test.
-func (d verifier) identifyBuild() harness.Build { return d.identify(d.Build) }
+func (vf verifier) identifyBuild() harness.Build { return vf.identify(vf.Build) }
 
 // identify adds the hashes and the terms to a build. A file that cannot be read has no hash.
-func (d verifier) identify(b harness.Build) harness.Build {
-	if d.files == nil {
+func (vf verifier) identify(b harness.Build) harness.Build {
+	if vf.files == nil {
 		return harness.Build{}
 	}
 	b.Files = slices.Clone(b.Files)
 	if len(b.Files) == 0 {
 		b.Files = []harness.BuildFile{{Path: OwnExecutable()}}
 	}
-	d.files.mu.Lock()
-	defer d.files.mu.Unlock()
+	vf.files.mu.Lock()
+	defer vf.files.mu.Unlock()
 	for i, f := range b.Files {
 		if f.Hash != "" { // the build is a recorded one
 			continue
 		}
-		if _, isKnown := d.files.hashes[f.Path]; !isKnown {
-			d.files.hashes[f.Path] = hashFile(f.Path)
+		if _, isKnown := vf.files.hashes[f.Path]; !isKnown {
+			vf.files.hashes[f.Path] = hashFile(f.Path)
 		}
-		b.Files[i].Hash = d.files.hashes[f.Path]
+		b.Files[i].Hash = vf.files.hashes[f.Path]
 	}
 	// In real time, a system that does not describe itself may run any other program.
-	b.Terms = cmp.Or(b.Terms, &harness.Terms{Incomplete: d.Wall})
+	b.Terms = cmp.Or(b.Terms, &harness.Terms{Incomplete: vf.Wall})
 	b.Terms = termsOf(b)
 	return b
 }
@@ -99,24 +99,24 @@ func termsOf(b harness.Build) *harness.Terms {
 }
 
 // keepBuild returns the build of a run, after keeping its executables.
-func (d verifier) keepBuild(c harness.Config) harness.Build {
-	b := d.Build
-	if d.BuildOf != nil {
-		b = d.BuildOf(c)
+func (vf verifier) keepBuild(c harness.Config) harness.Build {
+	b := vf.Build
+	if vf.BuildOf != nil {
+		b = vf.BuildOf(c)
 	}
-	b = d.identify(b)
-	if d.files == nil {
+	b = vf.identify(b)
+	if vf.files == nil {
 		return b
 	}
-	d.files.mu.Lock()
-	defer d.files.mu.Unlock()
+	vf.files.mu.Lock()
+	defer vf.files.mu.Unlock()
 	for _, f := range b.Files {
-		if d.files.kept[f] {
+		if vf.files.kept[f] {
 			continue
 		}
-		d.files.kept[f] = true
+		vf.files.kept[f] = true
 		if err := keepFile(f); err != nil {
-			d.Console.Line("warning: cannot keep %s, so only a shrunk failure can be checked on another build: %v",
+			vf.Console.Line("warning: cannot keep %s, so only a shrunk failure can be checked on another build: %v",
 				f.Path, err)
 		}
 	}
@@ -200,9 +200,9 @@ func removeOldFiles(dir string, bytesMax int64) {
 
 // onRecordedBuild returns a searcher that performs runs on the build of an earlier run. The caller must
 // close it. The error completes a sentence about why that is impossible.
-func (d verifier) onRecordedBuild(recorded *harness.Summary) (*Searcher, error) {
+func (vf verifier) onRecordedBuild(recorded *harness.Summary) (*Searcher, error) {
 	b := recorded.Build
-	if d.OpenBuild == nil || len(b.Files) == 0 {
+	if vf.OpenBuild == nil || len(b.Files) == 0 {
 		return nil, errors.New("the build that failed was not kept")
 	}
 	paths := map[string]string{}
@@ -220,21 +220,21 @@ func (d verifier) onRecordedBuild(recorded *harness.Summary) (*Searcher, error) 
 		}
 		paths[f.Path] = kept
 	}
-	executor, err := d.OpenBuild(b, paths)
+	executor, err := vf.OpenBuild(b, paths)
 	if err != nil {
 		return nil, fmt.Errorf("the build that failed cannot be used: %w", err)
 	}
-	old := d.withExecutor(executor, recorded.System)
+	old := vf.withExecutor(executor, recorded.System)
 	old.Options = recorded.Config.Options
 	old.Build = b
 	return old, nil
 }
 
-// withExecutor returns a copy of d that performs its runs on another build.
-func (d *Searcher) withExecutor(executor harness.Executor, subject harness.Subject) *Searcher {
-	other := *d
+// withExecutor returns a copy of sr that performs its runs on another build.
+func (sr *Searcher) withExecutor(executor harness.Executor, subject harness.Subject) *Searcher {
+	other := *sr
 	other.Executor = executor
-	other.Subject = cmp.Or(subject, d.Subject)
+	other.Subject = cmp.Or(subject, sr.Subject)
 	other.Base = nil
 	other.overrides = nil
 	other.given = nil

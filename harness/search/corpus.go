@@ -32,18 +32,18 @@ type corpusCase struct {
 func caseName(path string) string { return strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)) }
 
 // caseDir returns the directory for a failed attempt of the case in a file, or "".
-func (d verifier) caseDir(path string) string {
-	if d.Out == "" {
+func (vf verifier) caseDir(path string) string {
+	if vf.Out == "" {
 		return ""
 	}
-	return filepath.Join(d.Out, CaseRunPrefix+caseName(path)+d.Suffix)
+	return filepath.Join(vf.Out, CaseRunPrefix+caseName(path)+vf.Suffix)
 }
 
 // LoadCases reads the cases that precede a search from a file or a directory, or none from "". The
 // path may be missing if it is the default of -cases.
-func (d *Searcher) LoadCases(path string, isDefault bool) error {
-	d.corpus = nil
-	if d.ReplayPath != "" {
+func (sr *Searcher) LoadCases(path string, isDefault bool) error {
+	sr.corpus = nil
+	if sr.ReplayPath != "" {
 		return nil
 	}
 	paths, err := caseFiles(path)
@@ -55,9 +55,9 @@ func (d *Searcher) LoadCases(path string, isDefault bool) error {
 		if err != nil {
 			return err
 		}
-		d.corpus = append(d.corpus, corpusCase{Case: c, path: file})
+		sr.corpus = append(sr.corpus, corpusCase{Case: c, path: file})
 	}
-	if d.Seeds == 0 && len(d.corpus) == 0 {
+	if sr.Seeds == 0 && len(sr.corpus) == 0 {
 		return harness.Usagef("-seeds=0: want 1 or more, since there are no cases in %q", path)
 	}
 	return nil

@@ -38,58 +38,58 @@ const (
 // PrintResults prints what was tested, the notes, the verdict and the findings that affect the
 // verdict. It ends with the replay command of the first such finding, and with page, which is the
 // path of a page that leads to all findings.
-func (d *Searcher) PrintResults(
+func (sr *Searcher) PrintResults(
 	r *Results, elapsed time.Duration, verdict checker.Verdict, page string, notes ...string,
 ) {
-	d.printer().printTally(&r.Tally, elapsed, notes)
-	open := d.printer().printOverview(r.Findings)
-	d.printer().printVerdict(verdict)
-	open.print(d.Stdout, d.Verbose)
+	sr.printer().printTally(&r.Tally, elapsed, notes)
+	open := sr.printer().printOverview(r.Findings)
+	sr.printer().printVerdict(verdict)
+	open.print(sr.Stdout, sr.Verbose)
 	if len(open) > 0 {
-		d.printer().printReplay(open[0].Example)
+		sr.printer().printReplay(open[0].Example)
 	}
-	fmt.Fprintln(d.Stdout, "report:", page)
+	fmt.Fprintln(sr.Stdout, "report:", page)
 }
 
 // printer is the part of a searcher that describes its results and its faults on the console.
 type printer struct{ *Searcher }
 
 // printer returns the printer of the searcher's results.
-func (d *Searcher) printer() printer { return printer{d} }
+func (sr *Searcher) printer() printer { return printer{sr} }
 
 // printTally prints what the runs have tested, and the notes.
-func (d printer) printTally(t *Tally, elapsed time.Duration, notes []string) {
-	w := d.Stdout
-	if d.Verbose {
-		d.printDetails(w, t)
+func (pr printer) printTally(t *Tally, elapsed time.Duration, notes []string) {
+	w := pr.Stdout
+	if pr.Verbose {
+		pr.printDetails(w, t)
 	}
 	fmt.Fprintln(w, t.Headline(elapsed))
-	for _, line := range append(d.suite().Describe(t), notes...) {
+	for _, line := range append(pr.suite().Describe(t), notes...) {
 		fmt.Fprintln(w, paragraph(line))
 	}
 }
 
 // printOverview lists all findings briefly. It returns those that affect the verdict, the most
 // important first.
-func (d printer) printOverview(all Findings) (open Findings) {
-	w := d.Stdout
+func (pr printer) printOverview(all Findings) (open Findings) {
+	w := pr.Stdout
 	findings := all.Sorted()
 	open = xslices.Filter(findings, (*Finding).affectsVerdict)
 	isKnown := func(f *Finding) bool {
 		return (f.Status == known.StatusKnown || f.Status == known.StatusDocumented) && !f.IsFixed()
 	}
-	if len(findings) > 0 && xslices.Count(findings, isKnown) == len(findings) && !d.Verbose {
+	if len(findings) > 0 && xslices.Count(findings, isKnown) == len(findings) && !pr.Verbose {
 		fmt.Fprintln(w, paragraph(findings.describeKnown()))
 		return open
 	}
 	// The table would only repeat the description of a single new finding.
 	if len(findings) > 1 || (len(findings) == 1 && findings[0].Label() != string(known.StatusNew)) {
-		findings.printTable(w, d.Verbose)
+		findings.printTable(w, pr.Verbose)
 	}
 	if len(open) < len(findings) {
 		excused := "known, documented and fixed failures"
-		if d.BaseRevision != "" {
-			excused = "known and documented failures, and those that " + d.BaseRevision + " has too,"
+		if pr.BaseRevision != "" {
+			excused = "known and documented failures, and those that " + pr.BaseRevision + " has too,"
 		}
 		fmt.Fprintln(w, excused, "do not affect the verdict")
 	}
@@ -111,16 +111,16 @@ func (all Findings) describeKnown() string {
 }
 
 // printVerdict prints the line with the verdict.
-func (d printer) printVerdict(verdict checker.Verdict) {
-	fmt.Fprintf(d.Stdout, "verdict: %s\n", Colored(d.Stdout, verdict))
+func (pr printer) printVerdict(verdict checker.Verdict) {
+	fmt.Fprintf(pr.Stdout, "verdict: %s\n", Colored(pr.Stdout, verdict))
 }
 
 // printEnding prints the last lines of the results: a finding with the steps of its report, the command
 // that replays it, and the path of that report.
-func (d printer) printEnding(f Finding) {
-	f.print(d.Stdout, stepLines(f.Example.Dir), d.Verbose)
-	d.printReplay(f.Example)
-	d.printPage(f.Example)
+func (pr printer) printEnding(f Finding) {
+	f.print(pr.Stdout, stepLines(f.Example.Dir), pr.Verbose)
+	pr.printReplay(f.Example)
+	pr.printPage(f.Example)
 }
 
 // stepLines returns the steps of the report in a run's directory, which may be "".
@@ -250,21 +250,21 @@ func annotate(w io.Writer, f *Finding) {
 
 // printReplay prints the command that repeats a run, after an empty line. With -v, it adds the path
 // of the run's issue.
-func (d printer) printReplay(e Example) {
-	fmt.Fprintln(d.Stdout, "\nreplay:", e.Replay)
+func (pr printer) printReplay(e Example) {
+	fmt.Fprintln(pr.Stdout, "\nreplay:", e.Replay)
 	dir := e.Dir
 	if filepath.Base(dir) == harness.ShrunkDir {
 		dir = filepath.Dir(dir) // its issue has the same steps, and also the command with the seed
 	}
-	if issuePath := filepath.Join(dir, harness.IssueFile); d.Verbose && dir != "" && exists(issuePath) {
-		fmt.Fprintln(d.Stdout, "issue:", issuePath)
+	if issuePath := filepath.Join(dir, harness.IssueFile); pr.Verbose && dir != "" && exists(issuePath) {
+		fmt.Fprintln(pr.Stdout, "issue:", issuePath)
 	}
 }
 
 // printPage prints Example.DescribePage, unless the run has no directory.
-func (d printer) printPage(e Example) {
+func (pr printer) printPage(e Example) {
 	if e.Dir != "" {
-		fmt.Fprintln(d.Stdout, e.DescribePage())
+		fmt.Fprintln(pr.Stdout, e.DescribePage())
 	}
 }
 

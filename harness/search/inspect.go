@@ -37,26 +37,26 @@ func (f *InspectFlags) IsRequested() bool { return f.Debugs || len(f.Prints) > 0
 
 // checkInspectFlags returns a usage error if the recorded run cannot be observed as the flags request. It
 // finds Delve, so that a missing one is reported before anything is built.
-func (d *Replayer) checkInspectFlags() (err error) {
-	f := &d.inspect
+func (rp *Replayer) checkInspectFlags() (err error) {
+	f := &rp.inspect
 	switch {
 	case f.At != "" && !f.IsRequested():
 		return harness.Usagef("-at does not apply without -print; remove it, or use the command debug")
 	case !f.IsRequested():
 		return nil
-	case d.recordedCase != nil:
+	case rp.recordedCase != nil:
 		return harness.Usagef("%s is a case, which has no exact run; replay it first, and use the directory of the "+
-			"attempt that fails", d.ReplayPath)
-	case d.recorded.TraceHash == "" && d.recorded.HistoryHash != "":
+			"attempt that fails", rp.ReplayPath)
+	case rp.recorded.TraceHash == "" && rp.recorded.HistoryHash != "":
 		return harness.Usagef("%s ran in real time, so it cannot be repeated exactly; for a server in Go, find the "+
-			"failure again with -simulated", d.ReplayPath)
-	case len(d.overrides) > 0:
-		return harness.Usagef("-%s would change the run that is to be observed; remove it", d.overrides[0])
+			"failure again with -simulated", rp.ReplayPath)
+	case len(rp.overrides) > 0:
+		return harness.Usagef("-%s would change the run that is to be observed; remove it", rp.overrides[0])
 	}
-	if d.stop, err = d.chooseStop(); err != nil {
+	if rp.stop, err = rp.chooseStop(); err != nil {
 		return err
 	}
-	if d.dlv, err = delve.Find(); err != nil {
+	if rp.dlv, err = delve.Find(); err != nil {
 		return harness.Usagef("%w", err)
 	}
 	return nil
@@ -64,63 +64,63 @@ func (d *Replayer) checkInspectFlags() (err error) {
 
 // replayObserved repeats the recorded run with a debugger or print statements, and compares the two
 // runs. Unlike a plain replay, it never performs attempts of a case.
-func (d *Replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err error) {
-	f := &d.inspect
-	if d.Executor == nil || d.Wall {
+func (rp *Replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err error) {
+	f := &rp.inspect
+	if rp.Executor == nil || rp.Wall {
 		return "", harness.Usagef("the nodes of this run are not in simulated processes of their own, so no debugger " +
 			"can hold them; start this program's replay under `dlv exec` instead")
 	}
-	observed, err := d.observedBuild(ctx)
+	observed, err := rp.observedBuild(ctx)
 	if err != nil {
 		return "", err
 	}
-	if observed != d.Searcher {
+	if observed != rp.Searcher {
 		defer func() { err = errors.Join(err, observed.Close()) }()
 	}
 
-	c := d.Config
-	c.Out = filepath.Join(d.ReplayPath, harness.ReplayDir)
-	c.Inspection = harness.NewInspection(d.recorded)
-	run := d.runWithPrints
+	c := rp.Config
+	c.Out = filepath.Join(rp.ReplayPath, harness.ReplayDir)
+	c.Inspection = harness.NewInspection(rp.recorded)
+	run := rp.runWithPrints
 	if f.Debugs {
-		run = d.runWithDebugger
+		run = rp.runWithDebugger
 	}
 	s, err := run(ctx, observed, c)
 	if err != nil {
 		return "", err
 	}
-	if d.JSON {
-		return d.reportReplay(ctx, s)
+	if rp.JSON {
+		return rp.reportReplay(ctx, s)
 	}
-	fmt.Fprintf(d.Stdout, "replayed %s: %s\n", s.Title(), s.Outcome())
-	result, verdict := d.compare(s)
-	d.printAgreement(result)
+	fmt.Fprintf(rp.Stdout, "replayed %s: %s\n", s.Title(), s.Outcome())
+	result, verdict := rp.compare(s)
+	rp.printAgreement(result)
 	return verdict, nil
 }
 
 // observedBuild returns the searcher for an observed run. A seed belongs to one build, so that is the recorded
-// one if possible. The caller must close a searcher other than d.
-func (d *Replayer) observedBuild(ctx context.Context) (*Searcher, error) {
-	changed := len(d.recorded.Build.Files) > 0 && d.verifier().hasChanged(d.recorded)
-	if d.OpenDebugBuild != nil {
+// one if possible. The caller must close a searcher other than rp.
+func (rp *Replayer) observedBuild(ctx context.Context) (*Searcher, error) {
+	changed := len(rp.recorded.Build.Files) > 0 && rp.verifier().hasChanged(rp.recorded)
+	if rp.OpenDebugBuild != nil {
 		if changed {
-			d.Console.Line("warning: the build differs from the recorded one, so the run may differ too")
+			rp.Console.Line("warning: the build differs from the recorded one, so the run may differ too")
 		}
-		executor, err := d.OpenDebugBuild(ctx)
+		executor, err := rp.OpenDebugBuild(ctx)
 		if err != nil {
 			return nil, err
 		}
-		return d.withExecutor(executor, d.Subject), nil
+		return rp.withExecutor(executor, rp.Subject), nil
 	}
 	if !changed {
-		return d.Searcher, nil
+		return rp.Searcher, nil
 	}
-	old, err := d.verifier().onRecordedBuild(d.recorded)
+	old, err := rp.verifier().onRecordedBuild(rp.recorded)
 	if err != nil {
-		d.Console.Line("warning: the run may differ from the recorded one, because %v", err)
-		return d.Searcher, nil
+		rp.Console.Line("warning: the run may differ from the recorded one, because %v", err)
+		return rp.Searcher, nil
 	}
-	d.Console.Line("Ordeal or the server has changed since the run, so its recorded executables are used; " +
+	rp.Console.Line("Ordeal or the server has changed since the run, so its recorded executables are used; " +
 		"line numbers are those of that time")
 	return old, nil
 }
@@ -129,22 +129,22 @@ func (d *Replayer) observedBuild(ctx context.Context) (*Searcher, error) {
 const printsAfterFailure = 15 * time.Millisecond
 
 // runWithPrints performs a run with the print statements, and adds their lines to its logs and to the output.
-func (d *Replayer) runWithPrints(ctx context.Context, on *Searcher, c harness.Config) (*harness.Summary, error) {
+func (rp *Replayer) runWithPrints(ctx context.Context, on *Searcher, c harness.Config) (*harness.Summary, error) {
 	ctx, abort := context.WithCancel(ctx)
 	defer abort()
-	hold := &harness.Hold{At: d.stop.At}
-	if failedAt := c.Inspection.FailedAt; failedAt > d.stop.At {
+	hold := &harness.Hold{At: rp.stop.At}
+	if failedAt := c.Inspection.FailedAt; failedAt > rp.stop.At {
 		hold.Until = failedAt.Add(printsAfterFailure)
 	}
-	printer := delve.NewPrinter(d.dlv, d.inspect.Prints, cmp.Or(hold.Until, report.Open).Seconds(), abort)
+	printer := delve.NewPrinter(rp.dlv, rp.inspect.Prints, cmp.Or(hold.Until, report.Open).Seconds(), abort)
 	c.Inspection.Hold = hold
 	c.Inspection.Attach = func(p harness.HeldProcess) error {
 		return asUsage("-print", printer.Attach(delve.Process(p)))
 	}
-	c.OnProgress = func(p harness.Progress) { d.Console.Status(fmt.Sprintf("replaying, %.0f s", p.VirtualS)) }
+	c.OnProgress = func(p harness.Progress) { rp.Console.Status(fmt.Sprintf("replaying, %.0f s", p.VirtualS)) }
 	s, runErr := on.Run(ctx, c)
 	printed, warnings, err := printer.Wait()
-	d.Console.Done()
+	rp.Console.Done()
 	if err := cmp.Or(asUsage("-print", err), runErr); err != nil {
 		return nil, err
 	}
@@ -153,13 +153,13 @@ func (d *Replayer) runWithPrints(ctx context.Context, on *Searcher, c harness.Co
 		at := world.Time(math.Round(p.Seconds * float64(time.Second)))
 		return nodelog.Line{At: at, Node: p.Node, Event: report.PrintEvent, Text: secret.Text(p.Text())}
 	})
-	if !d.JSON {
+	if !rp.JSON {
 		for _, row := range delve.Table(printed, s.Times.Failure.Seconds()) {
-			fmt.Fprintln(d.Stdout, secret.Text(row))
+			fmt.Fprintln(rp.Stdout, secret.Text(row))
 		}
 	}
 	for _, warning := range warnings {
-		d.Console.Line("%s", warning)
+		rp.Console.Line("%s", warning)
 	}
 	return s, harness.AddLogLines(c.Out, lines)
 }
@@ -180,21 +180,21 @@ const (
 )
 
 // runWithDebugger performs a run, during which the user debugs one process.
-func (d *Replayer) runWithDebugger(ctx context.Context, on *Searcher, c harness.Config) (*harness.Summary, error) {
-	stop := d.stop
-	session := delve.Session{Delve: d.dlv, Break: d.inspect.BreakAt, Listen: d.inspect.Listen}
+func (rp *Replayer) runWithDebugger(ctx context.Context, on *Searcher, c harness.Config) (*harness.Summary, error) {
+	stop := rp.stop
+	session := delve.Session{Delve: rp.dlv, Break: rp.inspect.BreakAt, Listen: rp.inspect.Listen}
 	session.Stdin = os.Stdin
-	session.Stdout = d.Stdout
+	session.Stdout = rp.Stdout
 	session.AtCrash = stop.Crash
-	if stop.Crash && !d.SimulatesProcesses {
+	if stop.Crash && !rp.SimulatesProcesses {
 		session.Break = cmp.Or(session.Break, crashLocation)
 	}
-	atFailure := d.inspect.At == "" || d.inspect.At == AtFailure
-	if atFailure && d.SimulatesProcesses {
+	atFailure := rp.inspect.At == "" || rp.inspect.At == AtFailure
+	if atFailure && rp.SimulatesProcesses {
 		stop.At = max(0, stop.At.Add(-noticeDelayMax))
 	}
 	holdAt := stop.At
-	if b := d.recorded.Breakpoint; atFailure && session.Break == "" && b.Function != "" {
+	if b := rp.recorded.Breakpoint; atFailure && session.Break == "" && b.Function != "" {
 		session.Break, session.Caller = b.Function, b.Line
 		holdAt = 0
 	}
@@ -207,7 +207,7 @@ func (d *Replayer) runWithDebugger(ctx context.Context, on *Searcher, c harness.
 			session.Node = stop.Node
 		}
 		session.Stopped = func(seconds float64, address string) {
-			d.printWelcome(describeStop(stop.Node, seconds), session, p, address)
+			rp.printWelcome(describeStop(stop.Node, seconds), session, p, address)
 		}
 		waitForUser, err := session.Start(ctx, delve.Process(p), runEnded)
 		if err == nil {
@@ -215,7 +215,7 @@ func (d *Replayer) runWithDebugger(ctx context.Context, on *Searcher, c harness.
 		}
 		return asUsage("debug", err)
 	}
-	d.Console.Line("replaying until %s", describeStop(stop.Node, stop.At.Seconds()))
+	rp.Console.Line("replaying until %s", describeStop(stop.Node, stop.At.Seconds()))
 	s, err := on.Run(ctx, c)
 	close(runEnded)
 	if err := cmp.Or(err, asUsage(describeStop(stop.Node, stop.At.Seconds()), wait()), ctx.Err()); err != nil {
@@ -225,11 +225,11 @@ func (d *Replayer) runWithDebugger(ctx context.Context, on *Searcher, c harness.
 }
 
 // printWelcome tells the user where the process p has stopped, and what a simulation adds to Delve.
-func (d *Replayer) printWelcome(where string, session delve.Session, p harness.HeldProcess, address string) {
-	w := d.Stdout
+func (rp *Replayer) printWelcome(where string, session delve.Session, p harness.HeldProcess, address string) {
+	w := rp.Stdout
 	fmt.Fprintf(w, "stopped %s; simulated time stands still until you continue\n", where)
 	switch {
-	case session.AtCrash && d.inspect.BreakAt == "":
+	case session.AtCrash && rp.inspect.BreakAt == "":
 		fmt.Fprintln(w, "the node is crashing; `bt` lists the frames, and `frame N` selects one")
 		fmt.Fprintln(w, "if arguments are unreadable, quit and add -break=FILE:LINE of the caller, "+
 			"or replay with -print")
@@ -242,7 +242,7 @@ func (d *Replayer) printWelcome(where string, session delve.Session, p harness.H
 	} else {
 		fmt.Fprintln(w, "conditions can use the simulated time: break FILE:LINE if sim.Seconds > 11.3")
 	}
-	if p.Node != "" && d.recorded.Attempted() > 0 {
+	if p.Node != "" && rp.recorded.Attempted() > 0 {
 		fmt.Fprintln(w, "the session ends if a fault kills the process; for the next one, add a later -at")
 	}
 	fmt.Fprintln(w, "to go back, quit and add -at=TIME, and perhaps -break=FILE:LINE")

@@ -33,51 +33,51 @@ const (
 // EnsureCase makes the case of the failed run in dir on that run's build, unless it has one. It allows more
 // time than a search does, because that build may not be available later. It is no error if no attempt fails,
 // and the run remains without a case.
-func (d *Searcher) EnsureCase(ctx context.Context, dir string) error {
+func (sr *Searcher) EnsureCase(ctx context.Context, dir string) error {
 	recorded, err := harness.ReadSummary(dir)
 	if err != nil {
 		return err
 	}
-	budget := max(d.ShrinkBudget, ensuredCaseBudget)
-	if d.Wall {
+	budget := max(sr.ShrinkBudget, ensuredCaseBudget)
+	if sr.Wall {
 		budget = max(budget, lateCaseBudget)
 	}
 	var c *cases.Case
 	if path := filepath.Join(dir, harness.CaseFile); exists(path) {
 		c, err = cases.Read(path)
-	} else if c, err = d.verifier().makeCaseLate(ctx, dir, recorded, budget); errors.Is(err, errNoCase) {
+	} else if c, err = sr.verifier().makeCaseLate(ctx, dir, recorded, budget); errors.Is(err, errNoCase) {
 		return nil
 	}
 	if err != nil || !slices.Contains(c.Untested, recorded.Cause().Name) {
 		return err
 	}
-	return d.verifier().ensureCauseCase(ctx, dir, recorded, budget)
+	return sr.verifier().ensureCauseCase(ctx, dir, recorded, budget)
 }
 
 // ensureCauseCase writes harness.CauseCaseFile for the run in dir, unless it exists or the build has changed.
 // Shrinking preserves the clearest failure of a run, whereas a finding is named after the earliest.
-func (d verifier) ensureCauseCase(
+func (vf verifier) ensureCauseCase(
 	ctx context.Context, dir string, recorded *harness.Summary, budget time.Duration,
 ) error {
 	path := filepath.Join(dir, harness.CauseCaseFile)
-	if exists(path) || d.hasChanged(recorded) {
+	if exists(path) || vf.hasChanged(recorded) {
 		return nil
 	}
-	recorded.Config = d.withUnrecorded(recorded.Config)
-	c, err := d.tester().MeasureWhole(ctx, recorded, recorded.Cause(), budget)
+	recorded.Config = vf.withUnrecorded(recorded.Config)
+	c, err := vf.tester().MeasureWhole(ctx, recorded, recorded.Cause(), budget)
 	if err != nil || ctx.Err() != nil || c.Rate.Failures == 0 {
 		return err
 	}
 	c.Headline, c.Terms = recorded.Cause().Name, recorded.Build.Terms
-	d.makePortable(c)
+	vf.makePortable(c)
 	return c.Write(path)
 }
 
 // isWorthImproving reports whether making a case again would probably save more time than it takes.
-func (d verifier) isWorthImproving(c *cases.Case) bool {
+func (vf verifier) isWorthImproving(c *cases.Case) bool {
 	passesMax := usefulPassesMax
 	switch {
-	case d.Wall:
+	case vf.Wall:
 		passesMax = usefulWallPassesMax
 	case c.Rate.Failures <= vagueFailuresMax:
 		passesMax = usefulVaguePassesMax
@@ -118,12 +118,12 @@ func betterCase(c *cases.Case, dir string) *cases.Case {
 
 // caseOf returns the case of the runs of failedRunsOf, or a case without a rate if they have none. It
 // adds the runs that the file lacks.
-func (d verifier) caseOf(runs []*harness.Summary) (*cases.Case, error) {
+func (vf verifier) caseOf(runs []*harness.Summary) (*cases.Case, error) {
 	c, err := cases.Unmeasured(runs[0], runs[len(runs)-1])
 	if err != nil {
 		return nil, err
 	}
-	d.makePortable(c)
+	vf.makePortable(c)
 	for _, s := range runs {
 		path := filepath.Join(s.RunDir, harness.CaseFile)
 		if !exists(path) {
@@ -142,19 +142,19 @@ func (d verifier) caseOf(runs []*harness.Summary) (*cases.Case, error) {
 }
 
 // makePortable names the system of a new case, and removes the options that select its build.
-func (d verifier) makePortable(c *cases.Case) {
-	c.Program = builtinSystem(d.Name)
-	c.Wall = d.Wall
-	c.Options = d.caseOptions(c.Options)
+func (vf verifier) makePortable(c *cases.Case) {
+	c.Program = builtinSystem(vf.Name)
+	c.Wall = vf.Wall
+	c.Options = vf.caseOptions(c.Options)
 	for i := range c.Recorded {
-		c.Recorded[i].Config.Options = d.caseOptions(c.Recorded[i].Config.Options)
+		c.Recorded[i].Config.Options = vf.caseOptions(c.Recorded[i].Config.Options)
 	}
 }
 
 // inheritOriginal puts the true original first among the recorded runs of a new case. The run from which
 // the case was made may itself be shrunk, or an attempt of an earlier case.
-func (d verifier) inheritOriginal(c *cases.Case, from *harness.Summary) {
-	earlier, err := d.caseOf(failedRunsOf(from.RunDir, from))
+func (vf verifier) inheritOriginal(c *cases.Case, from *harness.Summary) {
+	earlier, err := vf.caseOf(failedRunsOf(from.RunDir, from))
 	if err != nil {
 		return // the new case replaces a damaged one
 	}
@@ -165,26 +165,26 @@ func (d verifier) inheritOriginal(c *cases.Case, from *harness.Summary) {
 
 // makeCaseLate shrinks the run in dir on its own build unless that has been done, and makes and saves its
 // case. The error completes a sentence about why that is impossible.
-func (d verifier) makeCaseLate(
+func (vf verifier) makeCaseLate(
 	ctx context.Context, dir string, recorded *harness.Summary, budget time.Duration,
 ) (_ *cases.Case, err error) {
 	if recorded.FruitlessEffort >= budget {
 		return nil, fmt.Errorf("%w in an earlier search of %v", errNoCase, recorded.FruitlessEffort)
 	}
-	old := d.Searcher
-	if d.hasChanged(recorded) {
-		if old, err = d.onRecordedBuild(recorded); err != nil {
+	old := vf.Searcher
+	if vf.hasChanged(recorded) {
+		if old, err = vf.onRecordedBuild(recorded); err != nil {
 			return nil, err
 		}
 		defer func() { err = errors.Join(err, old.Close()) }()
 	}
-	d.Console.Line("making a case of %s on the build that failed; this is done once, and may take minutes",
+	vf.Console.Line("making a case of %s on the build that failed; this is done once, and may take minutes",
 		recorded.Title())
 
 	// repeat returns a recorded run with what its summary omits, and shows that the old build still works.
 	repeat := func(s *harness.Summary) (*harness.Summary, error) {
 		s.Config = old.withUnrecorded(s.Config)
-		if d.Wall {
+		if vf.Wall {
 			return s, nil
 		}
 		again, err := old.Run(ctx, s.Config)
@@ -210,7 +210,7 @@ func (d verifier) makeCaseLate(
 			return nil, err
 		}
 		small.RunDir = shrunkDir
-	} else if !d.Wall { // in real time, the measurement needs all the time there is
+	} else if !vf.Wall { // in real time, the measurement needs all the time there is
 		if small, err = old.Shrink(ctx, original, min(budget, lateShrinkBudget)); err != nil {
 			return nil, err
 		}
@@ -238,11 +238,11 @@ func noteFruitlessEffort(dir string, budget time.Duration) error {
 
 // makeAndSaveCase makes the case of a failure, and adds it to the directories and reports of both runs.
 // It prints a description to the console. If no attempt has the failure, the error wraps errNoCase.
-func (d verifier) makeAndSaveCase(
+func (vf verifier) makeAndSaveCase(
 	ctx context.Context, original, small *harness.Summary, budget time.Duration,
 ) (*cases.Case, error) {
-	c, spent, err := d.tester().Make(ctx, original, small, budget)
-	d.Console.Done()
+	c, spent, err := vf.tester().Make(ctx, original, small, budget)
+	vf.Console.Done()
 	if err != nil {
 		return nil, err
 	}
@@ -251,14 +251,14 @@ func (d verifier) makeAndSaveCase(
 			errNoCase, plural(c.Rate.Attempts, "attempt"))
 		return nil, errors.Join(err, noteFruitlessEffort(original.RunDir, budget))
 	}
-	d.makePortable(c)
+	vf.makePortable(c)
 	c.Effort = budget
 	var dirs []string
 	if original.RunDir != "" {
-		d.inheritOriginal(c, original)
+		vf.inheritOriginal(c, original)
 		dirs = lineageOf(original.RunDir)
 	}
-	d.Console.Line("made a case in %.1fs that fails %v", spent.Seconds(), c.Rate)
+	vf.Console.Line("made a case in %.1fs that fails %v", spent.Seconds(), c.Rate)
 	for _, dir := range dirs { // any of them may have a better case
 		c = betterCase(c, dir)
 	}
@@ -275,7 +275,7 @@ func (d verifier) makeAndSaveCase(
 		}
 	}
 	for _, pause := range c.Pauses() {
-		d.Console.Line("%s", paragraph("the failure depends on "+pause))
+		vf.Console.Line("%s", paragraph("the failure depends on "+pause))
 	}
 	return c, nil
 }

@@ -16,11 +16,11 @@ import (
 
 // FailedEndsSearch reports whether a search will perform no runs if the failure of Failed is new. An
 // unattended search continues if that run had successes and faults, because its failure may be a rare one.
-func (d *Searcher) FailedEndsSearch() bool {
-	if d.Failed == nil {
+func (sr *Searcher) FailedEndsSearch() bool {
+	if sr.Failed == nil {
 		return false
 	}
-	return !d.Unattended || d.UntilFail || d.Failed.Ops.OK == 0 || d.Failed.Attempted() == 0
+	return !sr.Unattended || sr.UntilFail || sr.Failed.Ops.OK == 0 || sr.Failed.Attempted() == 0
 }
 
 // clearestFailure returns Failed or, if that has a wrong result without any fault, a run of Baseline that
@@ -116,10 +116,10 @@ func (s *search) omitWorkload(sum *harness.Summary) {
 
 // baselineFor returns a run of the first seed without faults that lasts at most Baseline. Its
 // directory is kept only if the run is not OK.
-func baselineFor(d *Searcher, workload string) harness.Config {
-	c := d.ConfigFor(workload, d.Seed)
+func baselineFor(sr *Searcher, workload string) harness.Config {
+	c := sr.ConfigFor(workload, sr.Seed)
 	c.Nemesis = NoFaults
-	c.Duration = min(c.Duration, d.Baseline)
+	c.Duration = min(c.Duration, sr.Baseline)
 	c.FailedOnly = true
 	if c.Out != "" {
 		c.Out += "-no-faults"

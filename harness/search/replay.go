@@ -41,8 +41,8 @@ type Replayer struct {
 //
 // It returns a usage error if a different program recorded the run, if the run has an option that
 // this program lacks, or if it cannot be observed as inspect requests.
-func (d *Searcher) LoadReplay(given map[string]string, inspect InspectFlags) (*Replayer, error) {
-	r := &Replayer{Searcher: d, inspect: inspect}
+func (sr *Searcher) LoadReplay(given map[string]string, inspect InspectFlags) (*Replayer, error) {
+	r := &Replayer{Searcher: sr, inspect: inspect}
 	if err := r.loadRecorded(given); err != nil {
 		return nil, err
 	}
@@ -50,44 +50,44 @@ func (d *Searcher) LoadReplay(given map[string]string, inspect InspectFlags) (*R
 }
 
 // loadRecorded reads the recorded run, and sets Config and overrides.
-func (d *Replayer) loadRecorded(given map[string]string) (err error) {
-	d.recorded, d.recordedCase, err = ReadRecorded(d.ReplayPath)
+func (rp *Replayer) loadRecorded(given map[string]string) (err error) {
+	rp.recorded, rp.recordedCase, err = ReadRecorded(rp.ReplayPath)
 	if err != nil {
 		return err
 	}
-	if builtinSystem(d.recorded.Program) != builtinSystem(d.Name) {
+	if builtinSystem(rp.recorded.Program) != builtinSystem(rp.Name) {
 		return harness.Usagef("%s was recorded by %q; replay it with: %s",
-			d.ReplayPath, d.recorded.Program, d.recorded.Replay)
+			rp.ReplayPath, rp.recorded.Program, rp.recorded.Replay)
 	}
 
-	c := d.recorded.Config
-	d.given = slices.Sorted(maps.Keys(given))
-	for _, name := range d.given {
+	c := rp.recorded.Config
+	rp.given = slices.Sorted(maps.Keys(given))
+	for _, name := range rp.given {
 		value, isRecorded := c.Options[name]
 		if !isRecorded {
-			value = d.Defaults[name]
+			value = rp.Defaults[name]
 		}
 		if given[name] != value && !completes(name, given[name], value) {
-			d.overrides = append(d.overrides, name)
+			rp.overrides = append(rp.overrides, name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
-		if isWithheld(c.Options[name]) && !slices.Contains(d.given, name) {
-			d.overrides = append(d.overrides, name) // the placeholders replace the recorded values
+		if isWithheld(c.Options[name]) && !slices.Contains(rp.given, name) {
+			rp.overrides = append(rp.overrides, name) // the placeholders replace the recorded values
 		}
-		if _, isKnown := d.Defaults[name]; !isKnown {
+		if _, isKnown := rp.Defaults[name]; !isKnown {
 			return harness.Usagef("%s uses the unknown option -%s; it was recorded by %q",
-				d.ReplayPath, name, d.recorded.Program)
+				rp.ReplayPath, name, rp.recorded.Program)
 		}
 	}
 
-	c = d.withUnrecorded(c)
-	c.Trace = d.Trace
-	c.Out = d.ReplayPath
-	if d.recordedCase != nil {
-		c.Out = d.Out
+	c = rp.withUnrecorded(c)
+	c.Trace = rp.Trace
+	c.Out = rp.ReplayPath
+	if rp.recordedCase != nil {
+		c.Out = rp.Out
 	}
-	d.Config = c
+	rp.Config = c
 	return nil
 }
 
@@ -108,13 +108,13 @@ func ReadRecorded(path string) (*harness.Summary, *cases.Case, error) {
 }
 
 // withUnrecorded returns the configuration of a recorded run with the fields that no file has.
-func (d *Searcher) withUnrecorded(c harness.Config) harness.Config {
-	c.System = d.System
-	c.Subject = d.Subject
+func (sr *Searcher) withUnrecorded(c harness.Config) harness.Config {
+	c.System = sr.System
+	c.Subject = sr.Subject
 	if len(c.Known) == 0 {
-		c.Known = d.Known
+		c.Known = sr.Known
 	}
-	c.Wall = d.Wall
+	c.Wall = sr.Wall
 	return c
 }
 
@@ -132,70 +132,70 @@ func builtinSystem(program string) string {
 // Perform repeats the recorded run, compares the two, and shrinks the run if -shrink is set. The
 // verdict is that of the new run, or INCONCLUSIVE if it has diverged. A failure that cannot be repeated exactly
 // gets an answer instead; see answerReplay.
-func (d *Replayer) Perform(ctx context.Context) (checker.Verdict, error) {
-	if advice := describeWithheld(d.Options); advice != "" {
-		d.Console.Line("warning: %s", advice)
+func (rp *Replayer) Perform(ctx context.Context) (checker.Verdict, error) {
+	if advice := describeWithheld(rp.Options); advice != "" {
+		rp.Console.Line("warning: %s", advice)
 	}
-	if d.inspect.IsRequested() {
-		return d.replayObserved(ctx)
+	if rp.inspect.IsRequested() {
+		return rp.replayObserved(ctx)
 	}
-	recorded := d.recorded
-	if d.ShrinkBudget > 0 && recorded.Verdict != checker.FAIL {
+	recorded := rp.recorded
+	if rp.ShrinkBudget > 0 && recorded.Verdict != checker.FAIL {
 		return "", harness.Usagef("-shrink: only failed runs can be shrunk, but the verdict was %s", recorded.Verdict)
 	}
 	// A user who edits the plan wants to see that very run.
 	isFailure := recorded.Verdict == checker.FAIL && !recorded.Edited
-	hasCase := exists(filepath.Join(d.ReplayPath, harness.CaseFile))
+	hasCase := exists(filepath.Join(rp.ReplayPath, harness.CaseFile))
 	// In real time, the system may have changed in a script or a file that its build does not list.
-	if d.recordedCase != nil || (isFailure && (d.verifier().hasChanged(recorded) || (d.Wall && hasCase))) {
-		a, err := d.answerReplay(ctx)
+	if rp.recordedCase != nil || (isFailure && (rp.verifier().hasChanged(recorded) || (rp.Wall && hasCase))) {
+		a, err := rp.answerReplay(ctx)
 		if err != nil {
 			return "", err
 		}
 		// Another executable may have the same code, as those of `go test` and `go run` do.
-		if !a.IsExact || !a.Run.Reproduces(recorded) || len(d.overrides) > 0 {
-			return d.reportAnswer(ctx, a)
+		if !a.IsExact || !a.Run.Reproduces(recorded) || len(rp.overrides) > 0 {
+			return rp.reportAnswer(ctx, a)
 		}
 	}
-	s, err := d.repeatRecorded(ctx)
+	s, err := rp.repeatRecorded(ctx)
 	if err != nil {
 		return "", err
 	}
-	if isFailure && s.Verdict != checker.FAIL && d.Wall {
-		return d.reportAnswer(ctx, cannotTell("the failure did not recur, but the build is unchanged, and timing "+
+	if isFailure && s.Verdict != checker.FAIL && rp.Wall {
+		return rp.reportAnswer(ctx, cannotTell("the failure did not recur, but the build is unchanged, and timing "+
 			"varies in real time; -repeat=20 allows more attempts"))
 	}
 	if isFailure && s.Verdict != checker.FAIL && hasCase {
-		d.Console.Line("the replay diverged although the build seems unchanged")
-		a, err := d.answerReplay(ctx)
+		rp.Console.Line("the replay diverged although the build seems unchanged")
+		a, err := rp.answerReplay(ctx)
 		if err != nil {
 			return "", err
 		}
-		return d.reportAnswer(ctx, a)
+		return rp.reportAnswer(ctx, a)
 	}
-	return d.reportReplay(ctx, s)
+	return rp.reportReplay(ctx, s)
 }
 
 // answerReplay tells whether the build under test still has the recorded failure.
-func (d *Replayer) answerReplay(ctx context.Context) (cases.Answer, error) {
-	if d.recordedCase != nil {
-		return d.verifier().ask(ctx, d.recordedCase, d.verifier().caseDir(d.ReplayPath))
+func (rp *Replayer) answerReplay(ctx context.Context) (cases.Answer, error) {
+	if rp.recordedCase != nil {
+		return rp.verifier().ask(ctx, rp.recordedCase, rp.verifier().caseDir(rp.ReplayPath))
 	}
-	return d.verifier().answerFor(ctx, d.ReplayPath, d.recorded)
+	return rp.verifier().answerFor(ctx, rp.ReplayPath, rp.recorded)
 }
 
 // repeatRecorded performs the recorded run until it fails or the attempts are used up, and returns
 // the summary of the last attempt. The number of attempts is -repeat. If that flag is not set, a
 // failure in real time gets replayTries.
-func (d *Replayer) repeatRecorded(ctx context.Context) (s *harness.Summary, err error) {
-	recorded := d.recorded
-	c := d.Config
-	c.Out = filepath.Join(d.ReplayPath, harness.ReplayDir)
-	tries := d.Repetitions
+func (rp *Replayer) repeatRecorded(ctx context.Context) (s *harness.Summary, err error) {
+	recorded := rp.recorded
+	c := rp.Config
+	c.Out = filepath.Join(rp.ReplayPath, harness.ReplayDir)
+	tries := rp.Repetitions
 	switch {
 	case !c.Wall:
 		tries = 1
-	case recorded.Verdict == checker.FAIL && !d.RepeatGiven:
+	case recorded.Verdict == checker.FAIL && !rp.RepeatGiven:
 		tries = replayTries
 	}
 	if !c.Wall {
@@ -204,9 +204,9 @@ func (d *Replayer) repeatRecorded(ctx context.Context) (s *harness.Summary, err 
 
 	for try := 1; try <= tries; try++ {
 		c.OnProgress = func(p harness.Progress) {
-			d.Console.Status(fmt.Sprintf("replay %d of %d, %.0f s", try, tries, p.VirtualS))
+			rp.Console.Status(fmt.Sprintf("replay %d of %d, %.0f s", try, tries, p.VirtualS))
 		}
-		s, err = d.Run(ctx, c)
+		s, err = rp.Run(ctx, c)
 		if err != nil {
 			return nil, err
 		}
@@ -214,17 +214,17 @@ func (d *Replayer) repeatRecorded(ctx context.Context) (s *harness.Summary, err 
 		// recorded schedule.
 		generated := c.Schedule == "" && recorded.Schedule != ""
 		if generated && s.Schedule != recorded.Schedule {
-			d.Console.Line("the seed now generates a different plan; replaying the recorded one")
+			rp.Console.Line("the seed now generates a different plan; replaying the recorded one")
 			c.Schedule = recorded.Schedule
 			try-- // the attempt does not count
 			continue
 		}
 
-		d.Console.Done()
-		if d.Verbose {
-			fmt.Fprintln(d.Stdout, s)
-		} else if !d.JSON {
-			fmt.Fprintf(d.Stdout, "replayed %s in %.1fs: %s\n", s.Title(), s.WallS, s.Outcome())
+		rp.Console.Done()
+		if rp.Verbose {
+			fmt.Fprintln(rp.Stdout, s)
+		} else if !rp.JSON {
+			fmt.Fprintf(rp.Stdout, "replayed %s in %.1fs: %s\n", s.Title(), s.WallS, s.Outcome())
 		}
 		if s.Verdict == checker.FAIL {
 			break

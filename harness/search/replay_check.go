@@ -17,7 +17,7 @@ import (
 //
 // It does nothing for a run in real time or if ctx ends first. It returns an error only if it cannot update the
 // files.
-func (d *Searcher) checkReplay(ctx context.Context, s *harness.Summary) (err error) {
+func (sr *Searcher) checkReplay(ctx context.Context, s *harness.Summary) (err error) {
 	defer harness.RecoverInternal(&err)
 	c := s.Config
 	if c.Wall {
@@ -31,8 +31,8 @@ func (d *Searcher) checkReplay(ctx context.Context, s *harness.Summary) (err err
 		c.DeferReport = true // the directory is removed unless the replay diverges
 	}
 
-	d.Console.Status("replaying " + s.Title())
-	again, err := d.Run(ctx, c)
+	sr.Console.Status("replaying " + s.Title())
+	again, err := sr.Run(ctx, c)
 	switch {
 	case err != nil && ctx.Err() != nil: // an interrupted replay shows nothing
 	case err != nil:

@@ -28,42 +28,42 @@ type Comparison struct {
 }
 
 // reportReplay prints how the run s compares with the recorded one, and shrinks s if -shrink is set.
-func (d *Replayer) reportReplay(ctx context.Context, s *harness.Summary) (checker.Verdict, error) {
-	result, verdict := d.compare(s)
-	if result.Agree && !d.Wall && !exists(filepath.Join(d.ReplayPath, harness.MessagesFile)) {
-		if err := harness.AdoptInspection(s, d.ReplayPath, s.RunDir); err != nil {
+func (rp *Replayer) reportReplay(ctx context.Context, s *harness.Summary) (checker.Verdict, error) {
+	result, verdict := rp.compare(s)
+	if result.Agree && !rp.Wall && !exists(filepath.Join(rp.ReplayPath, harness.MessagesFile)) {
+		if err := harness.AdoptInspection(s, rp.ReplayPath, s.RunDir); err != nil {
 			return "", err
 		}
 	}
-	if d.JSON {
-		return verdict, harness.WriteJSON(d.Stdout, result)
+	if rp.JSON {
+		return verdict, harness.WriteJSON(rp.Stdout, result)
 	}
-	if err := d.printComparison(result); err != nil {
+	if err := rp.printComparison(result); err != nil {
 		return "", err
 	}
 
 	f := new(Findings).Add(s)
 	if f == nil {
-		d.printer().printVerdict(s.Verdict)
-		d.printer().printPage(exampleOf(s))
+		rp.printer().printVerdict(s.Verdict)
+		rp.printer().printPage(exampleOf(s))
 		return verdict, nil
 	}
-	f.Example.Replay = d.ReplayCommand(d.ReplayPath) // not a replay of the replay
-	isSameRun := result.Agree && d.recorded.TraceHash != "" && !d.recorded.Edited
-	if isSameRun && exists(filepath.Join(d.ReplayPath, harness.ReportFile)) {
+	f.Example.Replay = rp.ReplayCommand(rp.ReplayPath) // not a replay of the replay
+	isSameRun := result.Agree && rp.recorded.TraceHash != "" && !rp.recorded.Edited
+	if isSameRun && exists(filepath.Join(rp.ReplayPath, harness.ReportFile)) {
 		// Only the recorded report knows what shrinking has shown, and a debugger uses its steps.
-		f.Example.Dir = d.ReplayPath
+		f.Example.Dir = rp.ReplayPath
 	}
-	s.RunDir = d.ReplayPath // store the shrunk run under the recorded one
-	shrunk := d.shrinkExample(ctx, *f, s)
-	d.printer().printVerdict(checker.Verdict(s.Outcome()))
-	d.printer().printEnding(shrunk)
+	s.RunDir = rp.ReplayPath // store the shrunk run under the recorded one
+	shrunk := rp.shrinkExample(ctx, *f, s)
+	rp.printer().printVerdict(checker.Verdict(s.Outcome()))
+	rp.printer().printEnding(shrunk)
 	return verdict, nil
 }
 
 // compare compares the run s with the recorded one. The verdict is that of s, or INCONCLUSIVE if it has diverged.
-func (d *Replayer) compare(s *harness.Summary) (Comparison, checker.Verdict) {
-	recorded := d.recorded
+func (rp *Replayer) compare(s *harness.Summary) (Comparison, checker.Verdict) {
+	recorded := rp.recorded
 	result := Comparison{Recorded: recorded, Replayed: s}
 	result.Agree = recorded.TraceHash == s.TraceHash || s.Reproduces(recorded)
 	if recorded.TraceHash == "" {
@@ -75,67 +75,67 @@ func (d *Replayer) compare(s *harness.Summary) (Comparison, checker.Verdict) {
 }
 
 // reportAnswer prints an answer and its run, and shrinks that run if -shrink is set.
-func (d *Replayer) reportAnswer(ctx context.Context, a cases.Answer) (checker.Verdict, error) {
+func (rp *Replayer) reportAnswer(ctx context.Context, a cases.Answer) (checker.Verdict, error) {
 	verdict := a.Outcome.Verdict()
-	if d.JSON {
-		return verdict, harness.WriteJSON(d.Stdout, Comparison{Recorded: d.recorded, Replayed: a.Run, Answer: &a})
+	if rp.JSON {
+		return verdict, harness.WriteJSON(rp.Stdout, Comparison{Recorded: rp.recorded, Replayed: a.Run, Answer: &a})
 	}
 	if len(a.Changed) > 0 {
-		fmt.Fprintln(d.Stdout, paragraph("changed since the failure: "+strings.Join(a.Changed, ", ")))
+		fmt.Fprintln(rp.Stdout, paragraph("changed since the failure: "+strings.Join(a.Changed, ", ")))
 	}
-	fmt.Fprintln(d.Stdout, paragraph(a.String()))
+	fmt.Fprintln(rp.Stdout, paragraph(a.String()))
 	if a.Run == nil {
 		return verdict, nil
 	}
-	if err := d.printLogs(a.Run); err != nil {
+	if err := rp.printLogs(a.Run); err != nil {
 		return "", err
 	}
 	if f := new(Findings).Add(a.Run); f != nil {
-		d.printer().printEnding(d.shrinkExample(ctx, *f, a.Run))
+		rp.printer().printEnding(rp.shrinkExample(ctx, *f, a.Run))
 	} else {
-		d.printer().printReplay(exampleOf(a.Run))
-		d.printer().printPage(exampleOf(a.Run))
+		rp.printer().printReplay(exampleOf(a.Run))
+		rp.printer().printPage(exampleOf(a.Run))
 	}
-	if a.Outcome == cases.StillFails && d.recordedCase == nil && d.ShrinkBudget > 0 {
-		return verdict, copyCase(a.Run.RunDir, lineageOf(d.ReplayPath)...) // the next replay removes the new run
+	if a.Outcome == cases.StillFails && rp.recordedCase == nil && rp.ShrinkBudget > 0 {
+		return verdict, copyCase(a.Run.RunDir, lineageOf(rp.ReplayPath)...) // the next replay removes the new run
 	}
 	return verdict, nil
 }
 
 // printLogs prints the logs of a run's nodes if -v is set.
-func (d *Replayer) printLogs(s *harness.Summary) error {
-	if !d.Verbose {
+func (rp *Replayer) printLogs(s *harness.Summary) error {
+	if !rp.Verbose {
 		return nil
 	}
 	lines, err := harness.ReadLogs(os.DirFS(s.RunDir))
 	for _, line := range lines {
-		fmt.Fprintln(d.Stdout, line)
+		fmt.Fprintln(rp.Stdout, line)
 	}
 	return err
 }
 
 // printComparison prints the result of a replay and whether it agrees with the recorded run. With
 // -v, the logs of the nodes come first.
-func (d *Replayer) printComparison(c Comparison) error {
-	w := d.Stdout
+func (rp *Replayer) printComparison(c Comparison) error {
+	w := rp.Stdout
 	s := c.Replayed
-	if err := d.printLogs(s); err != nil {
+	if err := rp.printLogs(s); err != nil {
 		return err
 	}
 	var tally Tally
 	tally.Add(s)
 	// No single run is expected to have all families.
 	maps.DeleteFunc(tally.Faults, func(_ string, n FaultCount) bool { return n.Applied == 0 })
-	for _, line := range d.suite().Describe(&tally) {
+	for _, line := range rp.suite().Describe(&tally) {
 		fmt.Fprintln(w, paragraph(line))
 	}
-	d.printAgreement(c)
+	rp.printAgreement(c)
 	return nil
 }
 
 // printAgreement prints whether a replay agrees with the recorded run, and otherwise their first difference.
-func (d *Replayer) printAgreement(c Comparison) {
-	w := d.Stdout
+func (rp *Replayer) printAgreement(c Comparison) {
+	w := rp.Stdout
 	recorded := c.Recorded
 	s := c.Replayed
 	switch {
@@ -149,13 +149,13 @@ func (d *Replayer) printAgreement(c Comparison) {
 	case c.Agree:
 		fmt.Fprintln(w, "the traces agree: the replay is identical to the recorded run")
 	default:
-		if d.inspect.Debugs {
+		if rp.inspect.Debugs {
 			fmt.Fprintln(w, "a session that kills the process or changes a variable makes the replay diverge")
 		}
 		fmt.Fprintf(w, "replay diverged: the recorded run had verdict %s and trace %s\n"+
 			"The code, Go version or schedule has changed, or the simulation is not deterministic.\n",
 			recorded.Verdict, recorded.TraceHash)
-		if err := printDifference(w, os.DirFS(d.ReplayPath), os.DirFS(s.RunDir)); err != nil {
+		if err := printDifference(w, os.DirFS(rp.ReplayPath), os.DirFS(s.RunDir)); err != nil {
 			fmt.Fprintf(w, "cannot find the first difference: %v\n", err)
 		}
 	}

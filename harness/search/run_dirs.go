@@ -47,7 +47,7 @@ func discardDir(sum *harness.Summary) error {
 // preserveFailure renames dir if it holds a run that failed in real time, which cannot be
 // reproduced exactly. The new name is dir with the first unused suffix of the form "-failed-1". Any
 // other run in dir is left for the new run to replace.
-func preserveFailure(d *Searcher, dir string) error {
+func preserveFailure(sr *Searcher, dir string) error {
 	if dir == "" {
 		return nil
 	}
@@ -69,7 +69,7 @@ func preserveFailure(d *Searcher, dir string) error {
 	if err := MoveRun(s, to); err != nil {
 		return fmt.Errorf("keep the earlier failed run: %w", err)
 	}
-	d.Console.Line("moved the earlier run in %s, which failed in real time, to %s", dir, to)
+	sr.Console.Line("moved the earlier run in %s, which failed in real time, to %s", dir, to)
 	return nil
 }
 

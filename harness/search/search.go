@@ -90,22 +90,22 @@ type search struct {
 }
 
 // newSearch returns a search that has not begun.
-func newSearch(d *Searcher, results *Results, series Series) *search {
+func newSearch(sr *Searcher, results *Results, series Series) *search {
 	return &search{
-		Searcher:   d,
+		Searcher:   sr,
 		results:    results,
 		series:     series,
 		comparison: baseComparison{failures: map[string]*baseRecord{}},
 		matches:    map[string]int{},
 		began:      time.Now(),
-		planned:    d.Seeds * len(d.Workloads()) * d.Repetitions,
+		planned:    sr.Seeds * len(sr.Workloads()) * sr.Repetitions,
 	}
 }
 
 // Search performs the runs that the flags select and that series has not done, and adds them to
 // results. It returns notes for PrintResults. Cancellation of ctx is not an error.
-func (d *Searcher) Search(ctx context.Context, results *Results, series Series) (notes []string, err error) {
-	s := newSearch(d, results, series)
+func (sr *Searcher) Search(ctx context.Context, results *Results, series Series) (notes []string, err error) {
+	s := newSearch(sr, results, series)
 	err = s.run(ctx)
 	return s.notes(), err
 }
@@ -238,10 +238,10 @@ func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 
 // SetExample makes a run the example of its finding. It first replays a new failure, to check that
 // the failure repeats. An error is printed instead of returned, so that it does not end a search.
-func (d *Searcher) SetExample(ctx context.Context, f *Finding, sum *harness.Summary) {
+func (sr *Searcher) SetExample(ctx context.Context, f *Finding, sum *harness.Summary) {
 	if sum.HasNewFailure() {
-		if err := d.checkReplay(ctx, sum); err != nil {
-			d.Console.Line("ordeal: replay %s: %v", sum.Title(), err)
+		if err := sr.checkReplay(ctx, sum); err != nil {
+			sr.Console.Line("ordeal: replay %s: %v", sum.Title(), err)
 		}
 	}
 	f.Example = exampleOf(sum)

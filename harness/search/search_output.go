@@ -21,8 +21,8 @@ const barWidth = 16
 // SearchAndReport performs a search, prints and writes the results, and shrinks the first of the
 // findings. After an error or a signal, it still reports the runs that have finished, and the verdict
 // is at best INCONCLUSIVE if planned runs are missing.
-func (d *Searcher) SearchAndReport(ctx context.Context, hooks Hooks) (checker.Verdict, error) {
-	s := newSearch(d, new(Results), noSeries{})
+func (sr *Searcher) SearchAndReport(ctx context.Context, hooks Hooks) (checker.Verdict, error) {
+	s := newSearch(sr, new(Results), noSeries{})
 	s.hooks = hooks
 	s.examples = map[*Finding]*harness.Summary{}
 	err := s.run(ctx)
@@ -169,18 +169,18 @@ func (s *search) noteKnown(sum *harness.Summary, f *Finding) error {
 
 // printSummary prints a summary if -json or -v is set. It first clears the status line, which would
 // otherwise mix with the output.
-func (d printer) printSummary(s *harness.Summary) (err error) {
-	if d.JSON {
-		d.Console.Done()
-		return harness.WriteJSON(d.Stdout, s)
+func (pr printer) printSummary(s *harness.Summary) (err error) {
+	if pr.JSON {
+		pr.Console.Done()
+		return harness.WriteJSON(pr.Stdout, s)
 	}
-	if d.Verbose {
-		d.Console.Done()
+	if pr.Verbose {
+		pr.Console.Done()
 		lines := []string{s.String()}
 		for _, line := range s.DescribeChecks() {
 			lines = append(lines, "  "+Wrap(line, LineWidth-4, 4))
 		}
-		_, err = fmt.Fprintln(d.Stdout, strings.Join(lines, "\n"))
+		_, err = fmt.Fprintln(pr.Stdout, strings.Join(lines, "\n"))
 	}
 	return err
 }
@@ -205,15 +205,15 @@ func (s *search) progress() string {
 // describeUnavailable returns lines about the requested faults that the system does not support.
 // Unless -v is set, it replaces many reasons with a count. -nemesis=all requests only the supported
 // faults, so the others are then merely counted, and only with -v.
-func (d printer) describeUnavailable(reasons []string) []string {
+func (pr printer) describeUnavailable(reasons []string) []string {
 	const listedMax = 3
 	count := fmt.Sprint("unavailable fault families: ", len(reasons))
 	switch {
-	case len(reasons) > 0 && d.Verbose && d.Nemesis == harness.DefaultNemesis:
+	case len(reasons) > 0 && pr.Verbose && pr.Nemesis == harness.DefaultNemesis:
 		return []string{count + " (-nemesis=list -v gives the reasons)"}
-	case d.Nemesis == harness.DefaultNemesis:
+	case pr.Nemesis == harness.DefaultNemesis:
 		return nil
-	case d.Verbose:
+	case pr.Verbose:
 		return reasons
 	case len(reasons) > listedMax:
 		return []string{count + " (-v lists the reasons)"}

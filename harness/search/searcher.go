@@ -164,11 +164,11 @@ func New(name string, c harness.Config) *Searcher {
 }
 
 // Workloads returns the names that -workload selects.
-func (d *Searcher) Workloads() []string { return workloads.Select(d.Workload) }
+func (sr *Searcher) Workloads() []string { return workloads.Select(sr.Workload) }
 
 // Close releases the Executor and Base.
-func (d *Searcher) Close() (err error) {
-	for _, executor := range []harness.Executor{d.Executor, d.Base} {
+func (sr *Searcher) Close() (err error) {
+	for _, executor := range []harness.Executor{sr.Executor, sr.Base} {
 		if c, ok := executor.(io.Closer); ok {
 			err = errors.Join(err, c.Close())
 		}
@@ -178,17 +178,17 @@ func (d *Searcher) Close() (err error) {
 
 // ConfigFor returns the configuration of one run. Its directory is a subdirectory of Out, such as
 // register-7. If the run passes, -keep decides whether that directory is kept.
-func (d *Searcher) ConfigFor(workload string, seed uint64) harness.Config {
-	c := d.Config
+func (sr *Searcher) ConfigFor(workload string, seed uint64) harness.Config {
+	c := sr.Config
 	c.Workload = workload
 	c.Seed = seed
-	if d.Adjust != nil {
-		d.Adjust(&c)
+	if sr.Adjust != nil {
+		sr.Adjust(&c)
 	}
 	c.ConfirmExcuses = true
-	c.FailedOnly = (seed-d.Seed)/max(1, d.Stride) >= uint64(d.Keep)
+	c.FailedOnly = (seed-sr.Seed)/max(1, sr.Stride) >= uint64(sr.Keep)
 	if c.Out != "" {
-		c.Out = filepath.Join(c.Out, fmt.Sprintf("%s-%d%s", workload, seed, d.Suffix))
+		c.Out = filepath.Join(c.Out, fmt.Sprintf("%s-%d%s", workload, seed, sr.Suffix))
 	}
 	return c
 }
@@ -204,28 +204,28 @@ func repetition(c harness.Config, n int) harness.Config {
 }
 
 // Run performs one run and maintains its directory; see [harness.Runner.Run].
-func (d *Searcher) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
-	return d.Runner().Run(ctx, c)
+func (sr *Searcher) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+	return sr.Runner().Run(ctx, c)
 }
 
-// Runner returns a Runner with the current fields of d.
-func (d *Searcher) Runner() harness.Runner {
+// Runner returns a Runner with the current fields of sr.
+func (sr *Searcher) Runner() harness.Runner {
 	return harness.Runner{
-		Name:          d.Name,
-		ReplayCommand: d.ReplayCommand,
-		Executor:      d.Executor,
-		Workers:       d.workers(),
-		Build:         d.verifier().keepBuild,
-		Interrupted:   d.Interrupted,
+		Name:          sr.Name,
+		ReplayCommand: sr.ReplayCommand,
+		Executor:      sr.Executor,
+		Workers:       sr.workers(),
+		Build:         sr.verifier().keepBuild,
+		Interrupted:   sr.Interrupted,
 	}
 }
 
 // workers returns the number of runs that are performed at a time.
-func (d *Searcher) workers() int {
-	if d.Executor == nil {
+func (sr *Searcher) workers() int {
+	if sr.Executor == nil {
 		return 1
 	}
-	return cmp.Or(d.Workers, Parallel())
+	return cmp.Or(sr.Workers, Parallel())
 }
 
 // Parallel returns the number of runs that an Executor performs at a time. It respects the

@@ -61,24 +61,24 @@ type workloadGroup struct {
 
 // IsOpenEnded reports whether the search runs until a failure or a time limit, rather than for a
 // number of seeds.
-func (d *Searcher) IsOpenEnded() bool { return (d.UntilFail || d.For > 0) && !d.SeedsGiven }
+func (sr *Searcher) IsOpenEnded() bool { return (sr.UntilFail || sr.For > 0) && !sr.SeedsGiven }
 
 // Configs yields the runs that the flags select, until the -for duration has elapsed. It
 // interleaves the workloads, so that a bug that only one of them finds is found early. With
 // -workload=register,scan -seeds=2, the order is register-1, scan-1, register-2, scan-2. In an
 // open-ended search, some workloads get more seeds than others, and runs may have companions.
-func (d *Searcher) Configs(yield func(harness.Config) bool) {
-	newSelector(d, noSeries{}).configs(yield)
+func (sr *Searcher) Configs(yield func(harness.Config) bool) {
+	newSelector(sr, noSeries{}).configs(yield)
 }
 
 // newSelector returns a selector that omits the runs that series has done.
-func newSelector(d *Searcher, series Series) *selector {
-	s := &selector{Searcher: d, series: series}
+func newSelector(sr *Searcher, series Series) *selector {
+	s := &selector{Searcher: sr, series: series}
 	keyValue := new(workloadGroup)
-	for _, name := range d.Workloads() {
+	for _, name := range sr.Workloads() {
 		group := new(workloadGroup)
 		load, err := workloads.ByName(name) // a Suite may have other workloads
-		if err == nil && d.IsOpenEnded() && (load.IsKeyValue() || !load.HasClients()) {
+		if err == nil && sr.IsOpenEnded() && (load.IsKeyValue() || !load.HasClients()) {
 			group = keyValue
 		}
 		if len(group.members) == 0 {

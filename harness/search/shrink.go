@@ -20,22 +20,22 @@ const DefaultShrink = 30 * time.Second
 
 // Shrink returns the smallest run that it finds within the budget, and that fails in the same way as
 // s; see [shrink.Run].
-func (d *Searcher) Shrink(ctx context.Context, s *harness.Summary, budget time.Duration) (*harness.Summary, error) {
-	small, _, err := d.shrink(ctx, s, budget)
+func (sr *Searcher) Shrink(ctx context.Context, s *harness.Summary, budget time.Duration) (*harness.Summary, error) {
+	small, _, err := sr.shrink(ctx, s, budget)
 	return small, err
 }
 
 // shrink is Shrink, and also describes the attempts.
-func (d *Searcher) shrink(
+func (sr *Searcher) shrink(
 	ctx context.Context, s *harness.Summary, budget time.Duration,
 ) (*harness.Summary, shrink.Effort, error) {
-	defer d.Console.Done()
+	defer sr.Console.Done()
 	return shrink.Run(ctx, s, shrink.Options{
-		Runner:  d.Runner(),
+		Runner:  sr.Runner(),
 		Budget:  budget,
-		Passes:  d.Passes,
-		Status:  d.Console.Status,
-		Inspect: d.checkReplay,
+		Passes:  sr.Passes,
+		Status:  sr.Console.Status,
+		Inspect: sr.checkReplay,
 	})
 }
 
@@ -48,28 +48,28 @@ const retryFactor = 4
 //
 // It does nothing if that budget is 0 or the run has not failed. Errors are printed instead of
 // returned, so that they do not hide the verdict.
-func (d *Searcher) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harness.Summary {
-	if d.ShrinkBudget == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
+func (sr *Searcher) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harness.Summary {
+	if sr.ShrinkBudget == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
 		return s
 	}
-	w := d.Stdout
+	w := sr.Stdout
 	fmt.Fprintln(w)
-	d.printer().printPage(exampleOf(s)) // the user can read it meanwhile
+	sr.printer().printPage(exampleOf(s)) // the user can read it meanwhile
 	small := s
 	if !s.Indivisible {
 		var ok bool
-		if small, ok = d.shrinkAndDescribe(ctx, s); !ok {
+		if small, ok = sr.shrinkAndDescribe(ctx, s); !ok {
 			return s
 		}
 	}
 	if s.RunDir == "" || ctx.Err() != nil {
 		return small
 	}
-	switch _, err := d.verifier().makeAndSaveCase(ctx, s, small, d.ShrinkBudget); {
+	switch _, err := sr.verifier().makeAndSaveCase(ctx, s, small, sr.ShrinkBudget); {
 	case err == nil:
 		fmt.Fprintln(w, "case:", filepath.Join(s.RunDir, harness.CaseFile))
 	case errors.Is(err, errNoCase):
-		fmt.Fprintf(w, "%v; add -shrink=%v to the replay command to search longer\n", err, retryFactor*d.ShrinkBudget)
+		fmt.Fprintf(w, "%v; add -shrink=%v to the replay command to search longer\n", err, retryFactor*sr.ShrinkBudget)
 	case ctx.Err() == nil:
 		fmt.Fprintf(w, "making a case failed: %v\n", err)
 	}
@@ -77,14 +77,14 @@ func (d *Searcher) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harn
 }
 
 // shrinkAndDescribe shrinks a failed run, and prints the result. ok is false after an error.
-func (d *Searcher) shrinkAndDescribe(ctx context.Context, s *harness.Summary) (small *harness.Summary, ok bool) {
-	w := d.Stdout
-	limit := fmt.Sprintf("%v of processor time", d.ShrinkBudget)
+func (sr *Searcher) shrinkAndDescribe(ctx context.Context, s *harness.Summary) (small *harness.Summary, ok bool) {
+	w := sr.Stdout
+	limit := fmt.Sprintf("%v of processor time", sr.ShrinkBudget)
 	if s.Config.Wall {
-		limit = d.ShrinkBudget.String()
+		limit = sr.ShrinkBudget.String()
 	}
-	d.Console.Line("shrinking %s for at most %s (-shrink=0 skips this)", s.Title(), limit)
-	small, effort, err := d.shrink(ctx, s, d.ShrinkBudget)
+	sr.Console.Line("shrinking %s for at most %s (-shrink=0 skips this)", s.Title(), limit)
+	small, effort, err := sr.shrink(ctx, s, sr.ShrinkBudget)
 	switch {
 	case errors.Is(err, harness.ErrInternal):
 		fmt.Fprintf(w, "shrinking failed: %v\n%s\n", err, harness.InternalAdvice)
@@ -110,14 +110,14 @@ func (d *Searcher) shrinkAndDescribe(ctx context.Context, s *harness.Summary) (s
 	}
 	if err == nil && effort.TimedOut && ctx.Err() == nil {
 		fmt.Fprintf(w, "shrinking ran out of time after %s; add -shrink=%v to the replay command to continue\n",
-			plural(effort.Attempts, "attempt"), retryFactor*d.ShrinkBudget)
+			plural(effort.Attempts, "attempt"), retryFactor*sr.ShrinkBudget)
 	}
 	return small, err == nil
 }
 
 // shrinkExample shrinks s, which is the example of f, and returns a copy of f that describes the result.
-func (d *Searcher) shrinkExample(ctx context.Context, f Finding, s *harness.Summary) Finding {
-	if small := d.ShrinkAndPrint(ctx, s); small != s {
+func (sr *Searcher) shrinkExample(ctx context.Context, f Finding, s *harness.Summary) Finding {
+	if small := sr.ShrinkAndPrint(ctx, s); small != s {
 		original := f.Example
 		f.Example = exampleOf(small)
 		f.Example.Title = original.Title

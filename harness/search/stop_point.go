@@ -33,14 +33,14 @@ type stopPoints struct {
 }
 
 // readStopPoints returns the stop points of the recorded run, from its Breakpoint or its report.
-func (d *Replayer) readStopPoints() (p stopPoints, err error) {
-	if node := d.recorded.Breakpoint.Node; node != "" {
+func (rp *Replayer) readStopPoints() (p stopPoints, err error) {
+	if node := rp.recorded.Breakpoint.Node; node != "" {
 		p.nodes = []string{node}
-		p.failure = report.StopPoint{At: d.recorded.Times.Failure, Node: node}
+		p.failure = report.StopPoint{At: rp.recorded.Times.Failure, Node: node}
 		p.atStep = func(int) (report.StopPoint, error) {
 			return report.StopPoint{}, errors.New("is no step, because this run has none")
 		}
-		if d.inspect.BreakAt != "" { // the location may be reached at any time before the failure
+		if rp.inspect.BreakAt != "" { // the location may be reached at any time before the failure
 			p.first = &report.StopPoint{Node: node}
 		} else if p.failure.At != 0 {
 			p.first = new(p.failure)
@@ -48,14 +48,14 @@ func (d *Replayer) readStopPoints() (p stopPoints, err error) {
 		return p, nil
 	}
 
-	page, err := harness.ReadReportData(d.ReplayPath)
-	switch needsReport := d.inspect.Debugs && d.recorded.Verdict == checker.FAIL && d.inspect.Node == ""; {
+	page, err := harness.ReadReportData(rp.ReplayPath)
+	switch needsReport := rp.inspect.Debugs && rp.recorded.Verdict == checker.FAIL && rp.inspect.Node == ""; {
 	case errors.Is(err, fs.ErrNotExist) && needsReport:
-		return p, NoDetailsError(d.ReplayPath)
+		return p, NoDetailsError(rp.ReplayPath)
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return p, harness.Usagef("%w", err)
 	}
-	page.Verdict = d.recorded.Verdict
+	page.Verdict = rp.recorded.Verdict
 	p.nodes = xslices.Map(page.Nodes, func(n report.Node) string { return n.Name })
 	p.failure = page.StopAtFailure()
 	p.atStep = page.StopAtStep
@@ -66,13 +66,13 @@ func (d *Replayer) readStopPoints() (p stopPoints, err error) {
 }
 
 // chooseStop returns the stop point that the flags select.
-func (d *Replayer) chooseStop() (report.StopPoint, error) {
-	f := &d.inspect
-	points, err := d.readStopPoints()
+func (rp *Replayer) chooseStop() (report.StopPoint, error) {
+	f := &rp.inspect
+	points, err := rp.readStopPoints()
 	if err != nil {
 		return report.StopPoint{}, err
 	}
-	stop, err := d.parseAt(points)
+	stop, err := rp.parseAt(points)
 	switch {
 	case err != nil || !f.Debugs:
 		return stop, err
@@ -88,10 +88,10 @@ func (d *Replayer) chooseStop() (report.StopPoint, error) {
 
 // parseAt returns the stop point that -at selects. Without that flag, print statements begin with
 // the run.
-func (d *Replayer) parseAt(points stopPoints) (stop report.StopPoint, err error) {
-	text := d.inspect.At
+func (rp *Replayer) parseAt(points stopPoints) (stop report.StopPoint, err error) {
+	text := rp.inspect.At
 	switch {
-	case text == "" && !d.inspect.Debugs:
+	case text == "" && !rp.inspect.Debugs:
 		return stop, nil
 	case text == "" && points.first != nil:
 		return *points.first, nil
@@ -99,7 +99,7 @@ func (d *Replayer) parseAt(points stopPoints) (stop report.StopPoint, err error)
 		return points.failure, nil
 	case text == "" || text == AtFailure:
 		return stop, harness.Usagef("the run in %s has no failure with a known time; choose a time with -at",
-			d.ReplayPath)
+			rp.ReplayPath)
 	}
 
 	if number, err := strconv.Atoi(text); err == nil && number != 0 {
@@ -109,9 +109,9 @@ func (d *Replayer) parseAt(points stopPoints) (stop report.StopPoint, err error)
 		return stop, nil
 	}
 	at, err := time.ParseDuration(text)
-	if err != nil || at < 0 || (d.recorded.HasRecords() && at.Seconds() > d.recorded.VirtualS) {
+	if err != nil || at < 0 || (rp.recorded.HasRecords() && at.Seconds() > rp.recorded.VirtualS) {
 		return stop, harness.Usagef("-at=%s: want the number of a step, a time from 0s to %.3fs, or %s",
-			text, d.recorded.VirtualS, AtFailure)
+			text, rp.recorded.VirtualS, AtFailure)
 	}
 	return report.StopPoint{At: world.Time(at), Node: points.failure.Node}, nil
 }

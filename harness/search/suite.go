@@ -33,11 +33,11 @@ type Screening struct {
 }
 
 // suite returns Suite or its default.
-func (d *Searcher) suite() Suite {
-	if d.Suite == nil {
-		return workloadSuite{d.printer()}
+func (sr *Searcher) suite() Suite {
+	if sr.Suite == nil {
+		return workloadSuite{sr.printer()}
 	}
-	return d.Suite
+	return sr.Suite
 }
 
 // workloadSuite is the default Suite.

@@ -30,30 +30,30 @@ const (
 )
 
 // describeTally returns the lines that state what the runs have tested, followed by the warnings.
-func (d printer) describeTally(t *Tally) (lines []string) {
-	lines = append(t.Describe(), d.describeIneffective(t)...)
+func (pr printer) describeTally(t *Tally) (lines []string) {
+	lines = append(t.Describe(), pr.describeIneffective(t)...)
 	if o := t.Outage; o.Length > 0 {
 		line := fmt.Sprintf("longest outage of a healthy majority: %.1f s (%s)", o.Length.Seconds(), o.Run)
 		lines = append(lines, line)
 	}
 	if len(t.Excused) > 0 {
-		lines = append(lines, d.describeExcuses(t.Excused))
+		lines = append(lines, pr.describeExcuses(t.Excused))
 	}
 
 	for _, p := range t.Coverage.Packages() {
 		lines = append(lines, fmt.Sprintf("coverage: %s of %d statements in %s", p.Percent(), p.Statements, p.Path))
 	}
-	return append(lines, d.describeWarnings(t)...)
+	return append(lines, pr.describeWarnings(t)...)
 }
 
 // describeWarnings returns a line for each kind of warning.
-func (d printer) describeWarnings(t *Tally) (lines []string) {
+func (pr printer) describeWarnings(t *Tally) (lines []string) {
 	if t.LeaderChanges != nil && *t.LeaderChanges == 0 && t.Count(checker.OK) > 1 {
 		lines = append(lines, "warning: no run saw a change of leader, so failover was not tested")
 	}
 	for _, topic := range slices.Sorted(maps.Keys(t.Warnings)) {
 		n := t.Warnings[topic]
-		if isRare := n.Runs*outageOdds < t.Count(); isRare && topic == availability.MostFailed && !d.Verbose {
+		if isRare := n.Runs*outageOdds < t.Count(); isRare && topic == availability.MostFailed && !pr.Verbose {
 			continue
 		}
 		lines = append(lines, "warning in "+plural(n.Runs, "run")+": "+n.Example)
@@ -63,14 +63,14 @@ func (d printer) describeWarnings(t *Tally) (lines []string) {
 
 // describeExcuses returns a line with the counts of the excuses. Without -v, it omits the rarest reasons
 // until the line fits.
-func (d printer) describeExcuses(counts map[string]int) string {
+func (pr printer) describeExcuses(counts map[string]int) string {
 	rarestFirst := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
 		return cmp.Or(cmp.Compare(counts[a], counts[b]), cmp.Compare(a, b))
 	})
 	shown, omitted := maps.Clone(counts), 0
 	line := "excused: " + harness.FormatCounts(shown)
 	for _, reason := range rarestFirst[:len(counts)-1] {
-		if d.Verbose || len(line) <= LineWidth {
+		if pr.Verbose || len(line) <= LineWidth {
 			break
 		}
 		omitted += counts[reason]
@@ -82,11 +82,11 @@ func (d printer) describeExcuses(counts map[string]int) string {
 
 // describeIneffective returns a line with the families of which no fault took effect, if there are any. A
 // few runs cannot have all families, so this needs -v unless the user has chosen the faults.
-func (d printer) describeIneffective(t *Tally) []string {
+func (pr printer) describeIneffective(t *Tally) []string {
 	tookEffect := func(family string) bool { return t.Faults[family].TookEffect > 0 }
 	ineffective := slices.DeleteFunc(slices.Sorted(maps.Keys(t.Faults)), tookEffect)
-	areChosen := d.Nemesis != harness.DefaultNemesis || d.Schedule != ""
-	if len(ineffective) == 0 || (!areChosen && !d.Verbose) {
+	areChosen := pr.Nemesis != harness.DefaultNemesis || pr.Schedule != ""
+	if len(ineffective) == 0 || (!areChosen && !pr.Verbose) {
 		return nil
 	}
 	return []string{"no effect from " + strings.Join(ineffective, ", ")}
@@ -103,8 +103,8 @@ func describeObserved(t *Tally) string {
 }
 
 // printDetails prints what only -v shows of a series of runs.
-func (d printer) printDetails(w io.Writer, t *Tally) {
-	d.printTables(w, t)
+func (pr printer) printDetails(w io.Writer, t *Tally) {
+	pr.printTables(w, t)
 	fmt.Fprintf(w, "test time: %.0f s\n", t.VirtualS)
 	if observed := describeObserved(t); observed != "" {
 		fmt.Fprintln(w, paragraph("observed by clients: "+observed))
@@ -112,12 +112,12 @@ func (d printer) printDetails(w io.Writer, t *Tally) {
 	if t.LeaderChanges != nil {
 		fmt.Fprintf(w, "changes of leader: %d\n", *t.LeaderChanges)
 	}
-	d.printStates(w, t)
+	pr.printStates(w, t)
 }
 
 // printTables prints a table of the fault families, and one of the states with the rarest first. It
 // omits a table without rows.
-func (d printer) printTables(w io.Writer, t *Tally) {
+func (pr printer) printTables(w io.Writer, t *Tally) {
 	tables := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	if len(t.Faults) > 0 {
 		fmt.Fprintln(tables, "\nfault\ttook effect\tapplied\tskipped\tevidence")
@@ -132,7 +132,7 @@ func (d printer) printTables(w io.Writer, t *Tally) {
 		fmt.Fprintln(tables, "\nstate\truns\tdescription")
 	}
 	for _, state := range t.RarestStates() {
-		fmt.Fprintf(tables, "%s\t%d\t%s\n", state, t.Reached[state], phrase.Clip(d.States[state], evidenceMax))
+		fmt.Fprintf(tables, "%s\t%d\t%s\n", state, t.Reached[state], phrase.Clip(pr.States[state], evidenceMax))
 	}
 	fmt.Fprintln(tables)
 	_ = tables.Flush() // terminal write errors are ignored
@@ -140,7 +140,7 @@ func (d printer) printTables(w io.Writer, t *Tally) {
 
 // printStates prints how many states and failpoints the runs have reached, and names the states
 // that no run has. A few states without descriptions get one line each instead.
-func (d printer) printStates(w io.Writer, t *Tally) {
+func (pr printer) printStates(w io.Writer, t *Tally) {
 	var states, unreached []string
 	var failpoints, failpointsReached int
 	for _, name := range slices.Sorted(maps.Keys(t.Reached)) {
@@ -161,7 +161,7 @@ func (d printer) printStates(w io.Writer, t *Tally) {
 		}
 	}
 
-	if len(d.States) > 0 || len(states) > statesListedMax {
+	if len(pr.States) > 0 || len(states) > statesListedMax {
 		printReached(w, "states", len(states), unreached)
 	} else {
 		for _, state := range states {

@@ -19,7 +19,7 @@ import (
 // outcome Fixed also needs that of harness.CauseCaseFile.
 //
 // It returns a usage error if dir does not hold a failed run, or if its case is damaged.
-func (d *Searcher) Verify(ctx context.Context, dir string) (cases.Answer, error) {
+func (sr *Searcher) Verify(ctx context.Context, dir string) (cases.Answer, error) {
 	recorded, err := harness.ReadSummary(dir)
 	if err != nil {
 		return cases.Answer{}, err
@@ -27,9 +27,9 @@ func (d *Searcher) Verify(ctx context.Context, dir string) (cases.Answer, error)
 	if recorded.Verdict != checker.FAIL {
 		return cases.Answer{}, harness.Usagef("%s holds no failure: its verdict is %s", dir, recorded.Verdict)
 	}
-	a, err := d.verifier().answerFor(ctx, dir, recorded)
+	a, err := sr.verifier().answerFor(ctx, dir, recorded)
 	if err == nil && slices.Contains(a.Untested, recorded.Cause().Name) {
-		a, err = d.verifier().answerForCause(ctx, dir)
+		a, err = sr.verifier().answerForCause(ctx, dir)
 	}
 	if a.Run == nil || !recorded.HasNewFailure() || a.Run.HasNewFailure() {
 		return a, err
@@ -45,7 +45,7 @@ func (d *Searcher) Verify(ctx context.Context, dir string) (cases.Answer, error)
 }
 
 // answerForCause returns the answer for the harness.CauseCaseFile in dir.
-func (d verifier) answerForCause(ctx context.Context, dir string) (cases.Answer, error) {
+func (vf verifier) answerForCause(ctx context.Context, dir string) (cases.Answer, error) {
 	path := filepath.Join(dir, harness.CauseCaseFile)
 	if !exists(path) {
 		return cannotTell("its case tests only another failure of the same run, which is fixed"), nil
@@ -54,7 +54,7 @@ func (d verifier) answerForCause(ctx context.Context, dir string) (cases.Answer,
 	if err != nil {
 		return cases.Answer{}, err
 	}
-	return d.ask(ctx, c, filepath.Join(dir, harness.ReplayDir))
+	return vf.ask(ctx, c, filepath.Join(dir, harness.ReplayDir))
 }
 
 // verifier is the part of a searcher that keeps builds and cases, and decides with them whether a
@@ -62,31 +62,31 @@ func (d verifier) answerForCause(ctx context.Context, dir string) (cases.Answer,
 type verifier struct{ *Searcher }
 
 // verifier returns the verifier of the build under test.
-func (d *Searcher) verifier() verifier { return verifier{d} }
+func (sr *Searcher) verifier() verifier { return verifier{sr} }
 
 // hasChanged reports whether the build or the options differ from those of a recorded run. It is also
 // true if the run's build is unknown.
-func (d verifier) hasChanged(recorded *harness.Summary) bool {
-	return len(d.overrides) > 0 || !recorded.Build.SameAs(d.identifyBuild())
+func (vf verifier) hasChanged(recorded *harness.Summary) bool {
+	return len(vf.overrides) > 0 || !recorded.Build.SameAs(vf.identifyBuild())
 }
 
 // answerFor implements Verify. It decides nothing itself, so a directory and the file of its
 // case get the same answer.
-func (d verifier) answerFor(ctx context.Context, dir string, recorded *harness.Summary) (cases.Answer, error) {
+func (vf verifier) answerFor(ctx context.Context, dir string, recorded *harness.Summary) (cases.Answer, error) {
 	runs := failedRunsOf(dir, recorded)
-	c, err := d.caseOf(runs)
+	c, err := vf.caseOf(runs)
 	if err != nil {
 		return cases.Answer{}, err
 	}
 	question := cases.Question{Case: c, Out: filepath.Join(dir, harness.ReplayDir)}
-	if d.isWorthImproving(c) {
+	if vf.isWorthImproving(c) {
 		question.Improve = func() (*cases.Case, error) {
-			better, err := d.makeCaseLate(ctx, runs[0].RunDir, runs[0], lateCaseBudget)
+			better, err := vf.makeCaseLate(ctx, runs[0].RunDir, runs[0], lateCaseBudget)
 			if err != nil && c.Rate.Failures > 0 && ctx.Err() == nil {
-				d.Console.Line("warning: the run's case seldom fails, and no better one can be made: %v", err)
+				vf.Console.Line("warning: the run's case seldom fails, and no better one can be made: %v", err)
 			}
 			return better, err
 		}
 	}
-	return d.answer(ctx, question)
+	return vf.answer(ctx, question)
 }
