@@ -162,7 +162,7 @@ func (r *Result) merge(found []*Result, opts Options, name func(i int) string) {
 		last := r.Violations[len(r.Violations)-1]
 		isTruncated := n > len(r.Violations)
 		r.Abridged = isTruncated || len(last.Ops) == 0 || keys[skippedKey] != nil
-		r.Lower(FAIL, "%s", r.Violations[0].Message)
+		r.Fail(r.Violations[0].Message)
 		if n > 1 {
 			r.AddTotal(n, "violations")
 		}

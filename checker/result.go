@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/anishathalye/porcupine"
+
+	"ordeal/internal/xslices"
 )
 
 // Verdict is the outcome of a check.
@@ -46,9 +48,9 @@ type Result struct {
 	Verdict Verdict
 	// Reasons explains why the verdict is not OK. It may also hold notes.
 	Reasons []string
-	// Totals lists those of the reasons that only count violations. Several checks may see one
-	// failure and count it in their own units, so a report omits them.
-	Totals []string
+	// Restated lists those of the reasons that only repeat or count the violations. A caller that shows
+	// the violations themselves needs only the others; see [Result.Notes].
+	Restated []string
 	// Violations holds a bounded number of violations, the smallest counterexample first.
 	Violations []Violation
 	// Undecided reports that a part of the history could not be checked, and may have a violation.
@@ -76,11 +78,27 @@ func (r *Result) Lower(v Verdict, format string, args ...any) {
 	r.Reasons = append(r.Reasons, fmt.Sprintf(format, args...))
 }
 
+// Fail sets the verdict to FAIL, with a reason that repeats or counts the violations.
+func (r *Result) Fail(reason string) {
+	r.Lower(FAIL, "%s", reason)
+	r.Restated = append(r.Restated, reason)
+}
+
 // AddTotal appends a reason such as "3 violations in total".
-func (r *Result) AddTotal(n int, plural string) {
-	total := fmt.Sprintf("%d %s in total", n, plural)
-	r.Reasons = append(r.Reasons, total)
-	r.Totals = append(r.Totals, total)
+func (r *Result) AddTotal(n int, plural string) { r.Fail(fmt.Sprintf("%d %s in total", n, plural)) }
+
+// Reword replaces the reason that repeats a violation, if there is one, after its text has changed.
+func (r *Result) Reword(before, after string) {
+	for _, reasons := range [][]string{r.Reasons, r.Restated} {
+		if i := slices.Index(reasons, before); i >= 0 {
+			reasons[i] = after
+		}
+	}
+}
+
+// Notes returns the reasons that add something to the violations.
+func (r Result) Notes() []string {
+	return xslices.Filter(r.Reasons, func(reason string) bool { return !slices.Contains(r.Restated, reason) })
 }
 
 // MarkUndecided sets Undecided, and lowers the verdict to INCONCLUSIVE with a formatted reason.

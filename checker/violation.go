@@ -29,6 +29,9 @@ type Violation struct {
 	Stalls  bool `json:"-"`
 	// Events lists the few events that constitute the violation, in order.
 	Events []Event `json:"events,omitempty"`
+	// JoinsEvents is set if Message consists of the texts of Events, which a report
+	// therefore shows only once.
+	JoinsEvents bool `json:"-"`
 	// Workload names the workload whose clients observed the violation, or is "". The harness sets
 	// it.
 	Workload string `json:"-"`

@@ -96,7 +96,7 @@ func (hc *historyChecker) check() (checker.Result, error) {
 		all.Undecided = all.Undecided || result.Undecided
 		all.Violations = append(all.Violations, result.Violations...)
 		all.Reasons = append(all.Reasons, result.Reasons...)
-		all.Totals = append(all.Totals, result.Totals...)
+		all.Restated = append(all.Restated, result.Restated...)
 		all.KeysChecked += result.KeysChecked
 		all.OpsChecked += result.OpsChecked
 	}
@@ -114,9 +114,7 @@ func (hc *historyChecker) explain(t *traffic, result *checker.Result) {
 		// Replace the checker's generic reason with the diagnosis.
 		generic := v.Message
 		checker.Explain(v, t.history, checker.Options{NodeName: hc.record.env.nodeName})
-		if j := slices.Index(result.Reasons, generic); j >= 0 {
-			result.Reasons[j] = v.Title()
-		}
+		result.Reword(generic, v.Title())
 	}
 }
 

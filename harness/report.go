@@ -133,15 +133,13 @@ func (res *results) page() report.Data {
 	d := report.Data{
 		Workload:     t.Load.Name,
 		Verdict:      res.verdict.worst,
-		Reasons:      res.verdict.reasons,
-		Totals:       res.verdict.totals,
-		Violations:   res.reportedFailures(),
 		Due:          res.verdict.due,
 		Checked:      res.verdict.checkCounts(),
 		Virtual:      res.env.Now().Sub(0),
 		History:      t.history,
 		Linearizable: t.Load.HasClients() && res.verdict.histories.guaranteeOf(t.Load) == linearizable,
 	}
+	d.Violations, d.Reasons = res.reportedFailures()
 	if len(d.Violations) > 0 {
 		d.Cause = res.triage.Precursor(d.Violations)
 		d.DetectedBy = res.triage.DetectedBy(&d.Violations[0])

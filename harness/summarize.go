@@ -187,7 +187,7 @@ func (res *results) reasons(failures known.Failures, background []string) []stri
 		all = append(all, first.Message)
 	}
 	for _, r := range res.verdict.reasons {
-		if !strings.Contains(r, first.Message) && r != first.Title() {
+		if r != first.Message && r != first.Title() {
 			all = append(all, r)
 		}
 	}

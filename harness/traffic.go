@@ -122,11 +122,16 @@ func (res *results) reported() *traffic {
 	return res.record.main()
 }
 
-// reportedFailures returns the failures without those whose operations are not in the reported history.
-// The reasons of the run still list them.
-func (res *results) reportedFailures() []checker.Violation {
-	reported := res.reported()
-	return slices.DeleteFunc(res.triage.Violations(), func(v checker.Violation) bool {
-		return len(v.Ops) > 0 && res.record.trafficOf(v) != reported
-	})
+// reportedFailures returns report.Data.Violations and report.Data.Reasons. A violation whose operations
+// are not in the reported history appears only as a reason.
+func (res *results) reportedFailures() (violations []checker.Violation, reasons []string) {
+	reasons = checker.Result{Reasons: res.verdict.reasons, Restated: res.verdict.restated}.Notes()
+	for _, v := range res.triage.Violations() {
+		if len(v.Ops) == 0 || res.record.trafficOf(v) == res.reported() {
+			violations = append(violations, v)
+		} else if !slices.Contains(reasons, v.Title()) {
+			reasons = append(reasons, v.Title())
+		}
+	}
+	return violations, reasons
 }

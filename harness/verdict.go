@@ -33,8 +33,8 @@ type verdict struct {
 	worst checker.Verdict
 	// reasons explains worst, in the order of discovery.
 	reasons []string
-	// totals is as in checker.Result.
-	totals []string
+	// restated is as in checker.Result.
+	restated []string
 	// kind is the first cause of a verdict of INCONCLUSIVE.
 	kind string
 	// warnings become Summary.Warnings.
@@ -86,9 +86,15 @@ func (vd *verdict) add(v *checker.Violation) {
 func (vd *verdict) addUnmuted(v *checker.Violation) {
 	dated := *v
 	dated.At = cmp.Or(v.At, vd.env.Now())
-	vd.worst = checker.FAIL
-	vd.reasons = append(vd.reasons, v.Message)
+	vd.fail(v.Message)
 	vd.recorded = append(vd.recorded, dated)
+}
+
+// fail sets the verdict to FAIL, with the message of a violation as a reason.
+func (vd *verdict) fail(message string) {
+	vd.worst = checker.FAIL
+	vd.reasons = append(vd.reasons, message)
+	vd.restated = append(vd.restated, message)
 }
 
 // violate records a violation of p at the current time.
@@ -157,7 +163,7 @@ func (vd *verdict) merge(results ...checker.Result) {
 	for _, r := range results {
 		vd.worst = checker.Worst(vd.worst, r.Verdict)
 		vd.reasons = append(vd.reasons, r.Reasons...)
-		vd.totals = append(vd.totals, r.Totals...)
+		vd.restated = append(vd.restated, r.Restated...)
 	}
 }
 
@@ -273,6 +279,7 @@ func (vd *verdict) addIncidents(system Supervised, faults []world.FaultRecord) {
 	worded := map[string]bool{}
 	for _, v := range all {
 		v.SetEvents(checker.Event{At: v.At, Text: v.Message, Node: cmp.Or(v.Concerns.Nodes...)})
+		v.JoinsEvents = true
 		// Incidents whose headlines differ only in numbers are repetitions of one failure.
 		wording := v.Check + digits.ReplaceAllString(v.Headline, "")
 		isRepetition := worded[wording]
@@ -287,7 +294,7 @@ func (vd *verdict) addIncidents(system Supervised, faults []world.FaultRecord) {
 		}
 		found = append(found, v)
 		vd.endCheck(incidentsCheck, ErrViolated)
-		vd.merge(checker.Result{Verdict: checker.FAIL, Reasons: []string{v.Message}})
+		vd.fail(v.Message)
 		vd.notes += fmt.Sprintf("at %s: %s\n%s\n", checker.Clock(v.At), v.Message, v.Stack)
 	}
 	vd.recorded = append(found, vd.recorded...) // the others were detected after the faults

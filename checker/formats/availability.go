@@ -166,7 +166,7 @@ func (f *File) checkAvailability(r *checker.Result, h checker.Operations) {
 	switch {
 	case judged.Violations != nil:
 		r.Violations = judged.Violations
-		r.Lower(checker.FAIL, "%s", judged.Violations[0].Message)
+		r.Fail(judged.Violations[0].Message)
 	case r.Verdict != checker.OK:
 	case judged.Unexercised == nil:
 		r.Reasons = append(r.Reasons, judged.Warnings...)

@@ -267,6 +267,7 @@ func (f *File) checkWatches(r *checker.Result, opts checker.Options) error {
 	r.Undecided = r.Undecided || watched.Undecided
 	r.Violations = append(r.Violations, watched.Violations...)
 	r.Reasons = append(r.Reasons, watched.Reasons...)
+	r.Restated = append(r.Restated, watched.Restated...)
 	r.OpsChecked += len(f.watches.responses)
 	f.warn(fmt.Sprintf("watches checked: %d; their %d responses count as operations",
 		f.watches.count, len(f.watches.responses)))

@@ -13,8 +13,7 @@ import (
 func locate(r *checker.Result, position func(*checker.Op) string) {
 	for i := range r.Violations {
 		v := &r.Violations[i]
-		// The message also appears among the reasons, which must be kept in sync.
-		reason := slices.Index(r.Reasons, v.Message)
+		message := v.Message
 		// Notes is parallel to Ops, but may be shorter.
 		for len(v.Notes) < len(v.Ops) {
 			v.Notes = append(v.Notes, "")
@@ -35,9 +34,7 @@ func locate(r *checker.Result, position func(*checker.Op) string) {
 		if v.Count > 1 {
 			v.Message += fmt.Sprintf("; %d results are invalid", v.Count)
 		}
-		if reason >= 0 {
-			r.Reasons[reason] = v.Message
-		}
+		r.Reword(message, v.Message)
 	}
 }
 

@@ -186,8 +186,7 @@ func (r *Result) WriteReport(path string) error {
 		Workload:     "porcupine model",
 		Linearizable: true,
 		Verdict:      r.Verdict,
-		Reasons:      r.Reasons,
-		Totals:       r.Totals,
+		Reasons:      r.Notes(),
 		Violations:   r.Violations,
 		History:      h,
 	})

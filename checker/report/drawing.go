@@ -290,8 +290,8 @@ func (il *illustrator) addEvent(s reportStep) {
 	if s.Kind == stepEvent {
 		c.Paragraphs = nil
 	}
-	if s.Text == il.v.Name() {
-		s.Text = il.v.Sentence()
+	if s.Kind == stepFailure && !endsWithEvent(il.v) {
+		s.Text = il.v.Sentence() // the title of the card has the name
 	}
 	write(&c, figure.Plain, "", s.Text)
 	if s.Kind == stepFailure {

@@ -22,7 +22,7 @@ func ExampleWrite() {
 		Source:     "history.jsonl",
 		Workload:   "register",
 		Verdict:    r.Verdict,
-		Reasons:    r.Reasons,
+		Reasons:    r.Notes(),
 		Violations: r.Violations,
 		History:    h,
 	})

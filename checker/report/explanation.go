@@ -31,7 +31,7 @@ type explanation struct {
 func newExplanation(d *Data) *explanation {
 	v := &d.Violations[0]
 	s := &explanation{Expected: v.Expected(), Guarantee: guaranteeOf(d, v)}
-	if !isToldByEvents(v) {
+	if !endsWithEvent(v) {
 		s.Observed = observed(v)
 	}
 	steps, omissions := listSteps(d)
@@ -73,11 +73,9 @@ func observed(v *checker.Violation) string {
 	return clipTo(v.Sentence(), requestMax)
 }
 
-// isToldByEvents reports whether the message of v merely joins several events.
-func isToldByEvents(v *checker.Violation) bool {
-	addsDetail := func(e checker.Event) bool { return !strings.Contains(v.Message, e.Text) }
-	return len(v.Ops) == 0 && len(v.Events) > 1 && !slices.ContainsFunc(v.Events, addsDetail)
-}
+// endsWithEvent reports whether the last of several events of v is the failure itself. The steps then
+// have all that the message of v has.
+func endsWithEvent(v *checker.Violation) bool { return v.JoinsEvents && len(v.Events) > 1 }
 
 // guaranteeOf returns the guarantee of v, or else the text of the check that found it, or "".
 func guaranteeOf(d *Data, v *checker.Violation) string {
@@ -102,16 +100,6 @@ func describeShrinking(d *Data) string {
 	default:
 		return fmt.Sprintf("Shrinking removed all that it could, in %s.", plural(s.Attempts, "attempt"))
 	}
-}
-
-// isRedundantReason reports whether a reason repeats one of the violations, or counts them.
-func isRedundantReason(d *Data, reason string) bool {
-	if len(d.Violations) > 0 && slices.Contains(d.Totals, reason) {
-		return true
-	}
-	return slices.ContainsFunc(d.Violations, func(v checker.Violation) bool {
-		return (v.Message != "" && strings.Contains(reason, v.Detail())) || strings.Contains(reason, v.Title())
-	})
 }
 
 // headline returns a one-line summary of the outcome of a run.

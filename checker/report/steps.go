@@ -277,16 +277,16 @@ func (l *stepList) addCounterexample() {
 	}
 	events := l.v.Events
 	failure := eventStep(stepFailure, l.v.At, clip(l.v.Name()), l.v.Objects().Nodes...)
-	if isToldByEvents(l.v) {
+	if endsWithEvent(l.v) {
 		last := events[len(events)-1]
 		events = events[:len(events)-1]
 		failure = eventStep(stepFailure, l.v.At, last.Text, cmp.Or(last.Node, failure.node))
+	} else if l.v.JoinsEvents {
+		events = nil // the only one is the message
 	}
 	cited := l.witnessSteps()
 	for _, e := range events {
-		if !strings.Contains(e.Text, l.v.Detail()) {
-			cited = append(cited, eventStep(stepEvent, e.At, e.Text, e.Node))
-		}
+		cited = append(cited, eventStep(stepEvent, e.At, e.Text, e.Node))
 	}
 	l.steps = append(l.abridge(cited), failure)
 }

@@ -21,7 +21,7 @@ func at(milliseconds int) world.Time { return world.Time(milliseconds) * world.T
 func twoLeaders() (Data, []Message) {
 	v := checker.Violation{Check: "two leaders in one term", At: at(900), Concerns: world.Objects{Regions: []uint64{7}}}
 	v.SetEvents(checker.Event{At: at(300), Text: "s1 became leader"}, checker.Event{At: at(900), Text: "s2 became leader"})
-	v.Message = "s1 became leader; s2 became leader"
+	v.Message, v.JoinsEvents = "s1 became leader; s2 became leader", true
 	d := Data{
 		Verdict:    checker.FAIL,
 		Violations: []checker.Violation{v},

@@ -57,8 +57,7 @@ type view struct {
 	DebugCommand, StoryCommand string
 	// DetectedBy names the check that found the failure. It is "" if the headline does.
 	DetectedBy string
-	// Reasons holds the reasons that the headline and the violations do not already state.
-	Reasons []string
+	Reasons    []string
 	// Replay is the command that reproduces the run.
 	Replay string
 	// Chips holds the few facts about the run that appear with the headline.
@@ -135,6 +134,7 @@ func newView(d *Data, size pageLimits) (*view, error) {
 		JS:               template.JS(scripts),
 		Class:            strings.ToLower(string(d.Verdict)),
 		Headline:         headline(d),
+		Reasons:          xslices.Map(head(d.Reasons, reasonsMax), clip),
 		Replay:           strings.TrimSpace(d.Replay),
 		Order:            opRows(d, &checker.Violation{Ops: d.Order}),
 		MoreOrder:        len(d.Order) - opsMax,
@@ -150,12 +150,6 @@ func newView(d *Data, size pageLimits) (*view, error) {
 
 	v.addFailure(d)
 	v.addDiagnosis(d, size)
-	for _, full := range head(d.Reasons, reasonsMax) {
-		if r := clip(full); r != v.Headline && !isRedundantReason(d, full) {
-			v.Reasons = append(v.Reasons, r)
-		}
-	}
-
 	v.addChecks(d)
 	v.addViolations(d, size)
 	v.addRunSummary(d)

@@ -157,7 +157,7 @@ func (ob *Observer) Result() checker.Result {
 func newResult(kept []checker.Violation, total int, plural string) checker.Result {
 	r := checker.Result{Verdict: checker.OK, Violations: kept}
 	if total > 0 {
-		r.Lower(checker.FAIL, "%s", kept[0].Title())
+		r.Fail(kept[0].Title())
 	}
 	if total > 1 {
 		r.AddTotal(total, plural)

@@ -45,6 +45,7 @@ func (ob *Observer) fail(c *check, events ...violationEvent) {
 		prefix = "at " + checker.Clock(found.At) + ": "
 	}
 	found.Message = prefix + strings.Join(texts, "; ")
+	found.JoinsEvents = true
 	found.Brief = summarize(events)
 	to.violations = append(to.violations, found)
 }

@@ -159,6 +159,7 @@ func (m monitor) Result() checker.Result {
 		result.Verdict = checker.FAIL
 		result.Violations = slices.Concat(result.Violations, order.Violations)
 		result.Reasons = slices.Concat(result.Reasons, order.Reasons)
+		result.Restated = slices.Concat(result.Restated, order.Restated)
 	}
 	return result
 }

@@ -37,8 +37,8 @@ type checkJSON struct {
 	BrokenLine int `json:"broken_line,omitempty"`
 	// Reasons explains the verdict.
 	Reasons []string `json:"reasons,omitempty"`
-	// totals is as in checker.Result.
-	totals []string
+	// notesOfCheck holds those of the reasons that do not repeat or count the violations.
+	notesOfCheck []string
 	// Warnings holds warnings about how the file was interpreted.
 	Warnings []string `json:"warnings,omitempty"`
 	// Violations holds the violations with their counterexamples.
@@ -54,9 +54,9 @@ type checkJSON struct {
 	Holds []txn.Level `json:"holds,omitempty"`
 }
 
-// notes returns the warnings, the parts of the file that were not checked, and the reasons.
-func (r *checkJSON) notes() []string {
-	return slices.Concat(r.Warnings, xslices.Map(r.Unchecked, formats.Unchecked.String), r.Reasons)
+// caveats returns the warnings, and the parts of the file that were not checked.
+func (r *checkJSON) caveats() []string {
+	return slices.Concat(r.Warnings, xslices.Map(r.Unchecked, formats.Unchecked.String))
 }
 
 // print prints the verdict, the notes and the violations.
@@ -76,7 +76,7 @@ func (r *checkJSON) print(w io.Writer) {
 	fmt.Fprintf(w, "verdict: %s (%s)\n", search.Colored(w, r.Verdict), counts)
 
 	// A note that repeats the message of a violation is printed only with that violation.
-	for _, note := range r.notes() {
+	for _, note := range slices.Concat(r.caveats(), r.Reasons) {
 		if !slices.ContainsFunc(r.Violations, func(v checker.Violation) bool { return v.Message == note }) {
 			fmt.Fprintln(w, note)
 		}
@@ -136,8 +136,7 @@ func (r *checkJSON) page() report.Data {
 	d := report.Data{
 		Workload:   cmp.Or(r.Consistency, r.Model),
 		Verdict:    r.Verdict,
-		Reasons:    r.notes(),
-		Totals:     r.totals,
+		Reasons:    slices.Concat(r.caveats(), r.notesOfCheck),
 		Violations: r.Violations,
 		Faults:     r.Faults,
 	}
