@@ -314,8 +314,8 @@ const (
 	deposedTailMin, deposedTailMax = 500 * time.Microsecond, 20 * time.Millisecond
 )
 
-// randomDeposedLeader chooses among the forms. The one that restarts the followers is the
-// default, and also replaces isolatedNewVoter if no store can take another replica.
+// randomDeposedLeader chooses among the forms. The one that restarts the followers also
+// replaces isolatedNewVoter if no store can take another replica.
 func randomDeposedLeader(g *generator) Fault {
 	// In workloads with read-only clients, those are the first clients.
 	someOfFirstTwoClients := func() uint64 { return 1 + g.rng.Uint64N(0b11) }
@@ -356,9 +356,7 @@ func randomDeposedLeader(g *generator) Fault {
 		return f
 	}
 	removal := func() Fault { return inheritedRemoval{Region: g.region(), On: g.ordinal()} }
-	generate := xrand.Pick(g.rng,
-		transfer, merge, removal, late, newcomer, newcomer, tail, tail, missedMerge, missedMerge,
-		restarting, restarting, restarting)
+	generate := xrand.Pick(g.rng, restarting, transfer, merge, late, newcomer, tail, missedMerge, removal)
 	return generate()
 }
 

@@ -257,22 +257,20 @@ func (g *generator) handoverCause(variants []Variant, region uint64) Fault {
 	transfer := transferLeaderFault{Region: region, To: region}
 	forgetful := deposedLeader{Region: region, Clients: ^uint64(0), After: g.logUniform(g.election(), 2*g.election())}
 	deafness := Partition{First: rest, Second: leaderSelector(region), OneWay: true, PD: SideBoth, Clients: SideBoth}
-	options := filter([]option[Fault]{
-		weighted[Fault](6, transfer),
-		weighted[Fault](1, Merge{Region: region, Right: xrand.OneIn(g.rng, 2)}),
-		weighted[Fault](1, splitFault{Region: region}),
-		weighted[Fault](3, deposedLeader{Region: region, Merge: true, Right: xrand.OneIn(g.rng, 2)}),
-		weighted[Fault](4, forgetful),
-		weighted[Fault](3, deafness),
-		weighted[Fault](1, inheritedRemoval{Region: region, On: region}),
-		weighted(1, g.cause(deposedLeaders.Name)),
-	}, func(o option[Fault]) bool {
-		return o.value != nil && includes(variants, VariantOf(o.value)) && g.allows(o.value)
-	})
-	if len(options) == 0 {
+	causes := filter([]Fault{
+		transfer, transfer, // GenerateHandover makes two scenarios of it, with and without a late successor
+		Merge{Region: region, Right: xrand.OneIn(g.rng, 2)},
+		splitFault{Region: region},
+		deposedLeader{Region: region, Merge: true, Right: xrand.OneIn(g.rng, 2)},
+		forgetful,
+		deafness,
+		inheritedRemoval{Region: region, On: region},
+		g.cause(deposedLeaders.Name),
+	}, func(f Fault) bool { return f != nil && includes(variants, VariantOf(f)) && g.allows(f) })
+	if len(causes) == 0 {
 		return nil
 	}
-	return choose(g, options...)
+	return xrand.Pick(g.rng, causes...)
 }
 
 // FavorsStraggler reports whether the schedule keeps the log from a follower that should then be elected.

@@ -35,7 +35,7 @@ var (
 
 const (
 	// pdProc is the name of the procs that call PD.
-	pdProc = "office"
+	pdProc = "pd-admin"
 	// pdLeaderTimeout is how long a member may take to become leader and to start scheduling.
 	pdLeaderTimeout = 20 * time.Second
 	// pdIsolationTicks is how long isolatePDMember waits for the others to elect a leader.
