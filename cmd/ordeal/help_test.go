@@ -135,7 +135,7 @@ func TestListedFlagsOfSearchesAreAccepted(t *testing.T) {
 			cmd, _, err := s.load(words[1:], true /* forHelp */)
 			require.NoError(t, err)
 			listed := listedFlags(fullHelp(t, s.name+" "+system))
-			require.Greater(t, len(listed), 20)
+			require.Greater(t, len(listed), 10)
 			for _, name := range listed {
 				arg := sampleFlag(pageOf(cmd).list.FlagSet.Lookup(name), dir)
 				if name == "set" && system == simulatedStore {
