@@ -105,11 +105,13 @@ func excusesOf(stalls []stall, limit time.Duration) (excuses []availability.Excu
 	var total time.Duration
 	first := 0
 	for _, s := range stalls {
-		for total += s.to.Sub(s.from); s.to.Sub(stalls[first].to) > limit; first++ {
+		total += s.to.Sub(s.from)
+		for ; s.to.Sub(stalls[first].to) > limit; first++ {
 			total -= stalls[first].to.Sub(stalls[first].from)
 		}
 		if total >= limit/stallDivisor {
-			excuses = append(excuses, availability.Excuse{Reason: string(workloads.MachineStall), From: s.from, To: s.to})
+			reason := string(workloads.MachineStall)
+			excuses = append(excuses, availability.Excuse{Reason: reason, From: s.from, To: s.to})
 		}
 	}
 	return excuses
@@ -190,7 +192,8 @@ func (j *judge) conclude(isComplete bool) {
 func (j *judge) concludeUnexercised(reason error, isComplete bool) error {
 	switch isUndeclared := errors.Is(reason, availability.ErrUndeclared); {
 	case isUndeclared && !j.verdict.muted:
-		j.verdict.markInconclusive(known.KindUnchecked, fmt.Errorf("%s: %w. %s", availabilityCheck, reason, j.declared().Advice))
+		advised := fmt.Errorf("%s: %w. %s", availabilityCheck, reason, j.declared().Advice)
+		j.verdict.markInconclusive(known.KindUnchecked, advised)
 	case !isUndeclared && isComplete && j.record.cfg.Script == nil:
 		j.verdict.markInconclusive(known.KindFewOperations, reason)
 	}

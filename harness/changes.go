@@ -109,7 +109,7 @@ func (rec *record) countChanges() (observed, unobserved map[world.ChangeKind]int
 		if c.isObserved(successes, span) {
 			observed[c.Kind]++
 		} else {
-			observed[c.Kind] += 0
+			observed[c.Kind] += 0 // the kind is possible, so it needs an entry
 			unobserved[c.Kind]++
 		}
 	}
@@ -121,7 +121,8 @@ func (rec *record) countChanges() (observed, unobserved map[world.ChangeKind]int
 func (u UnderLoad) ChangeCounts() (counts []report.Count) {
 	for _, kind := range countedKinds {
 		if n, isPossible := u.Changes[kind]; isPossible {
-			counts = append(counts, report.Count{N: n + u.Unobserved[kind], One: string(kind), Many: string(kind) + "s"})
+			name := string(kind)
+			counts = append(counts, report.Count{N: n + u.Unobserved[kind], One: name, Many: name + "s"})
 		}
 	}
 	return counts

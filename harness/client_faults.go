@@ -13,8 +13,8 @@ import (
 // clientControl implements target.Clients.
 type clientControl struct {
 	injector *injector
-	// locked runs a function with access to the run; see scheduler.GoBlocking. It is nil in a step.
-	locked func(func())
+	// canHold is false in a step, whose faults must not suspend the clients.
+	canHold bool
 }
 
 // ClientCount implements target.Clients.
@@ -58,14 +58,14 @@ func (c clientControl) Visit(visit target.Visit) (leave func()) {
 }
 
 // CanHold implements target.Clients.
-func (c clientControl) CanHold() bool { return c.locked != nil }
+func (c clientControl) CanHold() bool { return c.canHold }
 
 // Hold implements target.Clients.
 func (c clientControl) Hold(node world.NodeID) {
 	c.holdCalls(node)
 	stores := target.NodesOf(c.injector.env.target, target.RoleStore)
 	index := slices.Index(stores, node)
-	c.locked(func() {
+	c.injector.env.Locked(func() {
 		c.injector.clients.hold.Begin(func(client int) bool { return nodeOfClient(client, len(stores)) == index })
 		c.injector.clients.burst.Begin(c.injector.env.Now()) // the fault needs requests in flight
 		if t := c.injector.clients.transitions; t != nil {
@@ -76,13 +76,13 @@ func (c clientControl) Hold(node world.NodeID) {
 
 // Follow implements target.Clients.
 func (c clientControl) Follow() {
-	c.locked(func() { c.injector.clients.hold.Follow(c.injector.env.Now()) })
+	c.injector.env.Locked(func() { c.injector.clients.hold.Follow(c.injector.env.Now()) })
 }
 
 // Release implements target.Clients.
 func (c clientControl) Release() (reads uint64) {
 	c.holdCalls(0)
-	c.locked(func() { reads = c.injector.clients.hold.End() })
+	c.injector.env.Locked(func() { reads = c.injector.clients.hold.End() })
 	return reads
 }
 

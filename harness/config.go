@@ -283,7 +283,8 @@ func (c Config) check() error {
 		return err
 	}
 	if !loads[0].HasClients() && (c.Unhealed || c.Checks == HistoryChecks || c.Script != nil) {
-		return fmt.Errorf("workload %s has no history, so it cannot be unhealed, scripted or limited by -checks", c.Workload)
+		return fmt.Errorf("workload %s has no history, so it cannot be unhealed, scripted or limited by -checks",
+			c.Workload)
 	}
 	if _, err := nemesis.ParseSelection(c.Nemesis); err != nil {
 		return err

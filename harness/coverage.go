@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"ordeal/checker/report"
+	"ordeal/internal/webstyle"
 )
 
 const (
@@ -115,7 +115,7 @@ func (c Coverage) Write(dir string) error {
 	page := template.Must(template.New("").Parse(coverageText))
 	pageErr := ReplaceFile(filepath.Join(dir, CoveragePage), func(w io.Writer) error {
 		return page.Execute(w, map[string]any{
-			"CSS":      template.CSS(report.BaseCSS()),
+			"CSS":      template.CSS(webstyle.CSS),
 			"Runs":     c.Runs,
 			"Packages": c.Packages(),
 		})

@@ -82,6 +82,9 @@ type workLimit struct{ events, bytes uint64 }
 // beginAftermath bounds the work that follows a violation.
 func (e *environment) beginAftermath() {
 	if e.sim != nil {
-		e.aftermath = workLimit{events: e.sim.Events() + aftermathEventsMax, bytes: e.sim.BytesSent() + aftermathBytesMax}
+		e.aftermath = workLimit{
+			events: e.sim.Events() + aftermathEventsMax,
+			bytes:  e.sim.BytesSent() + aftermathBytesMax,
+		}
 	}
 }

@@ -11,9 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/internal/xslices"
 	"ordeal/nemesis"
-	"ordeal/world"
 )
 
 // Files in a run's directory.
@@ -206,47 +204,12 @@ func ReadSummary(dir string) (*Summary, error) {
 	return s, nil
 }
 
-// DecodeSummary decodes the contents of a SummaryFile, without validating them. Earlier builds have
-// listed the actions of steps apart from the faults; it merges the two lists.
+// DecodeSummary decodes the contents of a SummaryFile, without validating them.
 func DecodeSummary(text []byte) (*Summary, error) {
-	var stored struct {
-		Summary
-		Actions []struct {
-			At                   world.Time `json:"at_ns"`
-			Ended                world.Time `json:"ended_ns"`
-			StepName             string     `json:"step_name"`
-			Step, Number         int
-			Family, Text, Result string
-			Objects              world.Objects
-			Inert, Unknown       bool
-		}
-	}
-	if err := json.Unmarshal(text, &stored); err != nil {
+	s := new(Summary)
+	if err := json.Unmarshal(text, s); err != nil {
 		return nil, err
 	}
-	s := &stored.Summary
-	for i, f := range s.Faults {
-		if f.Step > 0 && f.StepName == "" { // the name of a stage is that of its step, with an optional number
-			stage := xslices.Find(s.Stages, func(stage Stage) bool { return stage.Step == f.Step })
-			s.Faults[i].StepName, _, _ = strings.Cut(stage.Name, " ")
-		}
-	}
-	for _, a := range stored.Actions {
-		s.Faults = append(s.Faults, world.FaultRecord{
-			Kind:        a.Family,
-			Step:        a.Step,
-			StepName:    a.StepName,
-			Entry:       nemesis.NoEntry,
-			Action:      a.Number,
-			Description: a.Text,
-			AtS:         a.At.Seconds(),
-			HealS:       max(a.At, a.Ended).Seconds(),
-			Evidence:    a.Result,
-			TookEffect:  !a.Inert && !a.Unknown,
-			Unknown:     a.Unknown,
-		}.Concerning(a.Objects))
-	}
-	s.Faults = sortedByStart(s.Faults)
 	return s, nil
 }
 

@@ -157,18 +157,3 @@ func TestDeferredReportOfPassingRun(t *testing.T) {
 	require.FileExists(t, filepath.Join(dir, harness.ReportFile))
 	require.NoFileExists(t, filepath.Join(dir, harness.ReportDataFile))
 }
-
-func TestActionsOfAnEarlierSummaryJoinItsFaults(t *testing.T) {
-	t.Parallel()
-	s, err := harness.DecodeSummary([]byte(`{
-		"faults": [{"kind": "kill", "fault": "kill store(1)", "step": 1, "entry": -1, "at_s": 2, "heal_s": 3}],
-		"actions": [{"at_ns": 1000000000, "step": 1, "step_name": "contention", "number": 4, "family": "split",
-			"text": "splits region 7", "objects": {"regions": [7]}, "result": "ok"}],
-		"stages": [{"name": "contention #2", "step": 1}]}`))
-	require.NoError(t, err)
-	require.Equal(t, []int{1, 2}, []int{s.TookEffect(), s.Attempted()})
-	require.Equal(t, "contention splits region 7", s.Faults[0].Title())
-	require.Equal(t, []uint64{7}, s.Faults[0].Regions)
-	require.Equal(t, 4, s.Faults[0].Action)
-	require.Equal(t, "contention", s.Faults[1].StepName)
-}

@@ -187,7 +187,7 @@ func (e *environment) openSimulation(c Config, cfg sim.Config) error {
 		})
 	}
 	e.close = func() error {
-		// errors of simulated disks do not matter, since nothing reads them again
+		// Errors of simulated disks do not matter, since nothing reads them again.
 		defer e.sim.Close()
 		return closeTrace()
 	}
@@ -209,7 +209,7 @@ func (e *environment) start(system System) error {
 		e.target = target.With(e.testbed.sim, system) // the system's capabilities take precedence
 	}
 	spawn := func(f func(world.Proc)) {
-		e.GoBlocking(e.nodes.Nemesis, "undo", func(p world.Proc, _ func(func())) { f(p) })
+		e.GoBlocking(e.nodes.Nemesis, "undo", f)
 	}
 	if e.sim != nil {
 		e.procClients = &procClients{spawn: spawn}
@@ -235,10 +235,10 @@ func (e *environment) clientProc(p world.Proc, client int) world.Proc {
 // error, either at once if that is Permanent or after limit.
 func (e *environment) awaitReady(system Ready, limit time.Duration) error {
 	err := errors.New("no response yet")
-	e.GoBlocking(e.nodes.Helper, "ready", func(p world.Proc, locked func(func())) {
+	e.GoBlocking(e.nodes.Helper, "ready", func(p world.Proc) {
 		for retry := true; retry; {
 			result := system.Ready(p)
-			locked(func() { err = result })
+			e.Locked(func() { err = result })
 			retry = result != nil && !IsPermanent(result)
 			if retry {
 				p.Sleep(progressInterval)
@@ -274,9 +274,9 @@ func (e *environment) waitWhile(cond func() bool, limit time.Duration) bool {
 // ended.
 func (e *environment) await(name string, limit time.Duration, f func(world.Proc) (record func())) {
 	done := false
-	e.GoBlocking(e.nodes.Helper, name, func(p world.Proc, locked func(func())) {
+	e.GoBlocking(e.nodes.Helper, name, func(p world.Proc) {
 		record := f(p)
-		locked(func() {
+		e.Locked(func() {
 			done = true
 			record()
 		})

@@ -48,7 +48,8 @@ func (p *player) finalReads() error {
 func (p *player) unreadError(key string) error {
 	isLeased := func(t *traffic) bool { return t.Load.Lease > 0 && slices.Contains(t.Keys.Used(), key) }
 	if slices.ContainsFunc(p.record.traffic, isLeased) {
-		return fmt.Errorf("no client could acquire %q after the faults; the lease of its last holder may never expire", key)
+		return fmt.Errorf("no client could acquire %q after the faults; "+
+			"the lease of its last holder may never expire", key)
 	}
 	return fmt.Errorf("some keys cannot be read, such as %q, so their last writes were not checked", key)
 }
@@ -76,9 +77,13 @@ func (p *player) awaitFinalReads(progress []workloads.FinalProgress, patience ti
 	for !p.env.waitWhile(isReading, round) {
 		if read, _ := countRead(progress); read > before {
 			before, progressAt = read, p.env.Now()
-		} else if p.judge.checkSoFar(); p.judge.hasReported && !p.verdict.muted {
+			continue
+		}
+		p.judge.checkSoFar()
+		if p.judge.hasReported && !p.verdict.muted {
 			return
-		} else if p.env.Now().Sub(progressAt) > patience+drainTimeout {
+		}
+		if p.env.Now().Sub(progressAt) > patience+drainTimeout {
 			p.supervisor.fail(NodesServe, "%d clients did not return from their final reads", p.clients.activeProcs)
 			return
 		}

@@ -50,7 +50,8 @@ func GroupWaiting(dumps []GoroutineDump) (groups []report.WaitingGroup) {
 		goroutines, age := parseGoroutines(dump)
 		for _, one := range goroutines {
 			line := one.Frames[0]
-			i := slices.IndexFunc(groups, func(g report.WaitingGroup) bool { return g.Frames[0] == line && g.Reason == one.Reason })
+			isAlike := func(g report.WaitingGroup) bool { return g.Frames[0] == line && g.Reason == one.Reason }
+			i := slices.IndexFunc(groups, isAlike)
 			if i < 0 {
 				i = len(groups)
 				groups = append(groups, report.WaitingGroup{Reason: one.Reason})
@@ -69,7 +70,15 @@ func GroupWaiting(dumps []GoroutineDump) (groups []report.WaitingGroup) {
 		groups[i].Idle = !g.Stuck && (g.Longest < briefWait || !hasWorked[g.Frames[0]] || g.Reason == inputReason)
 	}
 	classOf := func(g report.WaitingGroup) int {
-		return slices.Index([]bool{g.Stuck, !g.Idle, hasWorked[g.Frames[0]], true}, true)
+		switch {
+		case g.Stuck:
+			return 0
+		case !g.Idle:
+			return 1
+		case hasWorked[g.Frames[0]]:
+			return 2
+		}
+		return 3
 	}
 	slices.SortFunc(groups, func(a, b report.WaitingGroup) int {
 		return cmp.Or(classOf(a)-classOf(b), cmp.Compare(b.Longest, a.Longest), b.Count-a.Count,
@@ -107,7 +116,7 @@ func libraryFrames(stack string) []report.Frame {
 	frames := parseFrames(stack)
 	for i, f := range frames {
 		if domain, _, _ := strings.Cut(f.pkg, "/"); strings.Contains(domain, ".") {
-			return xslices.Map(frames[i:], func(f stackFrame) report.Frame { return f.Frame })
+			return xslices.Map(frames[i:], stackFrame.forReport)
 		}
 	}
 	return nil
@@ -124,9 +133,10 @@ func ownFrames(stack, main string) []report.Frame {
 		return strings.Join(elements[:min(2, len(elements))], "/")
 	}
 	frames := parseFrames(stack)
-	first := slices.IndexFunc(frames, func(f stackFrame) bool { return f.pkg == "main" || project(f.pkg) == project(main) })
+	isOwn := func(f stackFrame) bool { return f.pkg == "main" || project(f.pkg) == project(main) }
+	first := slices.IndexFunc(frames, isOwn)
 	if first < 0 {
 		return nil
 	}
-	return xslices.Map(frames[first:], func(f stackFrame) report.Frame { return f.Frame })
+	return xslices.Map(frames[first:], stackFrame.forReport)
 }

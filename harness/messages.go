@@ -15,7 +15,8 @@ import (
 // checkReliable returns an error if a network would disturb messages outside of the plan.
 func checkReliable(net sim.NetConfig) error {
 	if net.Loss > 0 || net.Duplicate > 0 || net.Reorder > 0 {
-		return errors.New("invalid parameters: World.Net may only set latencies; use the faults of the family net instead")
+		return errors.New("invalid parameters: World.Net may only set latencies; " +
+			"use the faults of the family net instead")
 	}
 	return nil
 }

@@ -13,8 +13,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"ordeal/checker"
-	"ordeal/harness/known"
 	"ordeal/internal/secret"
 )
 
@@ -68,19 +66,19 @@ func FilesBelow(dir string) NodeFiles {
 // KeepNodeFiles copies the files of the nodes to the NodesDir of the run in dir, if that run has a failure
 // that is neither known nor documented. A file that would exceed nodeFilesBytesMax is only listed.
 func KeepNodeFiles(dir string, s *Summary, files NodeFiles) error {
-	if s.Verdict != checker.FAIL || s.Cause().Status != known.StatusNew {
+	if !s.HasNewFailure() {
 		return nil
 	}
 	left := nodeFilesBytesMax
 	var omitted []string
 	for name, content := range files {
-		used, err := 0, errNoRoom
+		used, err := 0, errTooLarge
 		path := filepath.Join(dir, NodesDir, name)
 		if content != nil {
 			path, content = maskTextFile(path, content)
 			used, err = copySparsely(path, content, left)
 		}
-		if errors.Is(err, errNoRoom) {
+		if errors.Is(err, errTooLarge) {
 			omitted = append(omitted, name)
 			err = os.RemoveAll(path)
 		}
@@ -112,11 +110,11 @@ func maskTextFile(path string, content io.Reader) (string, io.Reader) {
 	return path, buffered
 }
 
-// errNoRoom means that a file has more data than may be kept.
-var errNoRoom = errors.New("no room for the file")
+// errTooLarge means that a file has more data than may be kept.
+var errTooLarge = errors.New("file too large to keep")
 
 // copySparsely writes a file with holes in the place of blocks of zeros, and returns the size of its other
-// blocks. If that would exceed limit, it returns 0 and errNoRoom.
+// blocks. If that would exceed limit, it returns 0 and errTooLarge.
 func copySparsely(path string, content io.Reader, limit int) (used int, err error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return 0, err
@@ -136,7 +134,7 @@ func copySparsely(path string, content io.Reader, limit int) (used int, err erro
 		}
 		if bytes.Count(block[:n], []byte{0}) < n {
 			if used += n; used > limit {
-				return 0, errNoRoom
+				return 0, errTooLarge
 			}
 			if _, err := f.WriteAt(block[:n], size); err != nil {
 				return 0, err

@@ -96,6 +96,9 @@ type stackFrame struct {
 	report.Frame
 }
 
+// forReport returns the frame as a report shows it.
+func (f stackFrame) forReport() report.Frame { return f.Frame }
+
 // panicFrames returns the frames below the last panic on a stack, innermost first. The frames above
 // it belong to deferred calls, such as the one that recovers.
 func panicFrames(stack string) (frames []stackFrame) {
@@ -141,7 +144,7 @@ func BlamedFrame(stack string) (_ report.Frame, found bool) {
 // BlamedFrames returns the frame of BlamedFrame and those of its callers that could be blamed too, given the
 // stack of one goroutine.
 func BlamedFrames(stack string) []report.Frame {
-	return xslices.Select(panicFrames(stack), stackFrame.canBeBlamed, func(f stackFrame) report.Frame { return f.Frame })
+	return xslices.Select(panicFrames(stack), stackFrame.canBeBlamed, stackFrame.forReport)
 }
 
 // blamedFrame implements PanicSite and BlamedFrame.

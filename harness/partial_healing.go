@@ -299,7 +299,8 @@ func (s *partialHealing) transferUnderLoad(region target.Region) nemesis.Transfe
 func (s *partialHealing) concludeTransfer(result nemesis.TransferResult, began world.Time) error {
 	switch {
 	case result.Leaderless:
-		s.verdict.warn(fmt.Sprintf("leader transfers were not checked: no healthy node was known to lead for %v, while %s",
+		s.verdict.warn(fmt.Sprintf(
+			"leader transfers were not checked: no healthy node was known to lead for %v, while %s",
 			s.declared.Promise.Limit, s.minority.Describe()))
 	case result.Moved && result.Attempts > 0:
 		s.verdict.count(transferProperty, 1)

@@ -13,7 +13,7 @@ import (
 // unnamedCheck is the name under which the error of a check without a name is reported.
 const unnamedCheck = "a check of the system"
 
-// expect declares the named parts of a phase, and the checks of the phase stopped, as due. In an
+// expect declares the named parts of a phase, and the checks of the phase Stopped, as due. In an
 // unhealed run, it reports the steps that would follow the schedule as omitted.
 func (p *player) expect(phase Phase) {
 	for _, part := range phase {
@@ -47,6 +47,7 @@ func (p *player) performUntilViolated(phase Phase) {
 	for _, part := range phase {
 		switch c, isCheck := part.(Check); {
 		case isSkippable(part) && p.verdict.violated():
+			// It stays unfinished, which does not matter to a run that has failed.
 		case !isCheck || !p.isPastLastStage():
 			p.perform(Phase{part})
 		case c.Name != "":

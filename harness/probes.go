@@ -125,7 +125,8 @@ func (cl *clients) newProbing(limit time.Duration, since world.Time, faulty []wo
 // cover adds probes of a workload: each kind through each node that is not faulty, and a write and a
 // read of each key.
 func (pr *probing) cover(t *traffic, keys []string) {
-	lanes := xslices.Filter(pr.lanes, func(l *lane) bool { return l.traffic == t && !slices.Contains(pr.faulty, l.node) })
+	mustServe := func(l *lane) bool { return l.traffic == t && !slices.Contains(pr.faulty, l.node) }
+	lanes := xslices.Filter(pr.lanes, mustServe)
 	if len(lanes) == 0 || len(keys) == 0 {
 		return
 	}
@@ -218,7 +219,8 @@ func (pr *probing) choose(pending []availability.Request) (chosen []availability
 	}
 	pr.since = pr.began
 	n := min(len(earlier), earlierRepeatsMax)
-	slices.SortStableFunc(earlier[n:], func(a, b availability.Request) int { return cmp.Compare(b.FailedAt, a.FailedAt) })
+	latestFirst := func(a, b availability.Request) int { return cmp.Compare(b.FailedAt, a.FailedAt) }
+	slices.SortStableFunc(earlier[n:], latestFirst)
 	return append(chosen, earlier[:min(len(earlier), 2*n)]...)
 }
 
@@ -239,14 +241,18 @@ func (pr *probing) addRepeat(p *probe) {
 
 // note records the result of an attempt.
 func (pr *probing) note(p *probe, result workloads.ProbeResult) {
-	if p.successes++; result != workloads.ProbeServed {
+	if result == workloads.ProbeServed {
+		p.successes++
+	} else {
 		p.successes = 0
 	}
 	switch {
 	case !p.isRepeat:
 		p.settled = true
 	case result == workloads.ProbeFailed:
+		// The client keeps repeating it.
 	case result == workloads.ProbeServed && p.isPartial && p.successes < availability.SuccessesToSettle:
+		// A single success does not end a partial outage.
 	default:
 		p.settled = true
 		pr.closed[p.request] = result
@@ -375,7 +381,8 @@ func (cl *clients) setProbing(pr *probing) {
 			p.settled = true
 		}
 	}
-	if cl.probing = pr; pr != nil && cl.visitors != nil {
+	cl.probing = pr
+	if pr != nil && cl.visitors != nil {
 		cl.visitors.wake()
 	}
 }
@@ -408,10 +415,12 @@ func (j *judge) probeQuietSystem() error {
 		}
 	}
 	cl.probeGeneration++
-	if pr.repeat(pending, j.env.Now()); pr.unsettled() == nil {
+	pr.repeat(pending, j.env.Now())
+	if pr.unsettled() == nil {
 		return nil
 	}
-	defer cl.startProbers(pr)()
+	stop := cl.startProbers(pr)
+	defer stop()
 	wait := func() { j.env.waitWhile(func() bool { return true }, probePollInterval) }
 	return j.probeUntilDecided(pr, probingLimits*j.outageMax(), wait, func(f func()) { f() })
 }

@@ -98,8 +98,12 @@ func (l *quorumLog) sample(t target.Target, now world.Time) {
 		i, existed := previous[id]
 		if !existed {
 			i = len(l.all)
-			holds := keysOfRegion(t, q.region)
-			l.all = append(l.all, availability.Group{Holds: holds, Voters: q.voters, Service: q.isService, From: l.sampledAt})
+			l.all = append(l.all, availability.Group{
+				Holds:   keysOfRegion(t, q.region),
+				Voters:  q.voters,
+				Service: q.isService,
+				From:    l.sampledAt,
+			})
 		}
 		l.all[i].To = 0
 		l.indexes[id] = i

@@ -96,10 +96,10 @@ type supervisor struct {
 // start restarts the exited nodes of a healed system until the run ends.
 func (sv *supervisor) start(system Supervised) {
 	sv.system = system
-	sv.env.GoBlocking(sv.env.nodes.Helper, "supervisor", func(p world.Proc, locked func(func())) {
+	sv.env.GoBlocking(sv.env.nodes.Helper, "supervisor", func(p world.Proc) {
 		for {
 			crashLoop := system.Supervise()
-			locked(func() {
+			sv.env.Locked(func() {
 				if crashLoop {
 					sv.crashLoopDuration += superviseInterval
 				} else {

@@ -366,8 +366,12 @@ func writeMissingIssue(c Config, s *Summary) error {
 		}},
 	}
 	for _, e := range plan.Schedule {
-		end := e.At + e.For
-		planned := world.FaultRecord{Fault: nemesis.Text(e.Fault), AtS: e.At.Seconds(), HealS: end.Seconds(), TookEffect: true}
+		planned := world.FaultRecord{
+			Fault:      nemesis.Text(e.Fault),
+			AtS:        e.At.Seconds(),
+			HealS:      (e.At + e.For).Seconds(),
+			TookEffect: true,
+		}
 		planned.Named, planned.Description = nemesis.Describe(nil /* target */, e.Fault)
 		d.Faults = append(d.Faults, planned)
 	}

@@ -81,7 +81,8 @@ func Prepare(c Config) (*Prepared, error) {
 	histories.record = rec
 	histories.engine = params.Engine
 	vd := newVerdict(env, histories)
-	if vd.muted = c.Checks == HistoryChecks; vd.muted {
+	vd.muted = c.Checks == HistoryChecks
+	if vd.muted {
 		vd.warn(mutedWarning)
 	}
 	run := &Prepared{cfg: c, env: env, record: rec, verdict: vd, player: newPlayer(c, params, env, rec, vd)}
@@ -136,7 +137,8 @@ func (r *Prepared) Play() {
 		r.verdict.expect(availabilityCheck)
 	}
 	defer r.record.stages.end()
-	defer r.env.armCut()()
+	disarm := r.env.armCut()
+	defer disarm()
 	defer func() { r.player.clients.stopping = true }() // after a panic, the world cannot wake them
 	if r.planned {
 		r.playErr = r.player.play()

@@ -16,9 +16,8 @@ type scheduler interface {
 	// its Proc, so procs may share memory with each other and with the cond of RunWhile.
 	Go(node world.NodeID, name string, f func(world.Proc))
 	// GoBlocking starts a proc that runs concurrently with the others, for work that may block,
-	// such as starting a process. The proc must access shared state only inside functions that it
-	// passes to the locked callback.
-	GoBlocking(node world.NodeID, name string, f func(p world.Proc, locked func(func())))
+	// such as starting a process. The proc must access shared state only through Locked.
+	GoBlocking(node world.NodeID, name string, f func(world.Proc))
 	// Locked runs f with access to shared state. Only a proc of GoBlocking may call it in real time.
 	Locked(f func())
 }
@@ -28,16 +27,15 @@ type scheduler interface {
 type simScheduler struct{ *sim.World }
 
 // GoBlocking implements scheduler. Nothing blocks in a simulated world.
-func (s simScheduler) GoBlocking(node world.NodeID, name string, f func(world.Proc, func(func()))) {
-	locked := func(do func()) { do() } // only one proc runs at a time, so no lock is needed
-	s.Go(node, name, func(p world.Proc) { f(p, locked) })
+func (s simScheduler) GoBlocking(node world.NodeID, name string, f func(world.Proc)) {
+	s.Go(node, name, f)
 }
 
-// Locked implements scheduler.
+// Locked implements scheduler. Only one proc runs at a time, so it needs no lock.
 func (simScheduler) Locked(f func()) { f() }
 
 // Outside runs f, which blocks on an external resource such as a socket, on behalf of a proc. In
-// real time, other procs run meanwhile. Package process wraps client requests in it. In a simulated
+// real time, other procs run meanwhile. Package servers wraps client requests in it. In a simulated
 // world, Outside simply calls f, which must not block.
 func Outside(p world.Proc, f func()) {
 	if o, ok := p.(lockedProc); ok {

@@ -125,7 +125,12 @@ func (k StepKind) generate(rng *rand.Rand, selection nemesis.Selection) (steps [
 		count = min(count, 1)
 	}
 	for range count {
-		step := nemesis.Step{Concurrent: k.Concurrent, Name: k.Name, Seed: uint64(rng.Uint32()), Nemesis: k.limit(selection)}
+		step := nemesis.Step{
+			Concurrent: k.Concurrent,
+			Name:       k.Name,
+			Seed:       uint64(rng.Uint32()),
+			Nemesis:    k.limit(selection),
+		}
 		if k.Schedule != nil {
 			step.Schedule = k.Schedule(step, selection)
 		}
@@ -257,7 +262,8 @@ func (r *StepRun) Perform(f func(world.Proc) (unfit string)) error {
 func (r *StepRun) performWithin(limit time.Duration, f func(world.Proc) error) error {
 	result := noResultWithin(limit)
 	r.injector.env.await(r.Name, limit, func(p world.Proc) func() {
-		defer r.Injector().Supervise()()
+		stopSupervising := r.Injector().Supervise()
+		defer stopSupervising()
 		err := f(p)
 		r.Injector().HealAll(p)
 		return func() { result = err }

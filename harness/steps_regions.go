@@ -74,7 +74,9 @@ func GenerateRace(step nemesis.Step, selection nemesis.Selection, stores int, op
 
 // GenerateHandover returns the schedule of a HandoverStep. It is empty if the families cannot change an
 // owner.
-func GenerateHandover(step nemesis.Step, selection nemesis.Selection, stores int, opts nemesis.Options) nemesis.Schedule {
+func GenerateHandover(
+	step nemesis.Step, selection nemesis.Selection, stores int, opts nemesis.Options,
+) nemesis.Schedule {
 	return nemesis.GenerateHandover(step.Rand(1), selection, regionOf(step), stores, opts)
 }
 

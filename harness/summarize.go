@@ -83,7 +83,11 @@ func (res *results) summary() *Summary {
 
 // times returns Summary.Times.
 func (res *results) times() Times {
-	return Times{FaultsStart: res.record.faultsStart, FaultsEnd: res.record.faultsEnd, Failure: res.triage.FailureTime()}
+	return Times{
+		FaultsStart: res.record.faultsStart,
+		FaultsEnd:   res.record.faultsEnd,
+		Failure:     res.triage.FailureTime(),
+	}
 }
 
 // newTriage returns the triage of the run so far, before its violations are sorted.

@@ -90,7 +90,7 @@ func (rec *record) successesByKind() map[checker.OpKind]int {
 			if op.Outcome == checker.Ok {
 				counts[op.Kind]++
 			} else if op.ErrKind != checker.Unsupported && op.ErrKind != checker.Withheld {
-				counts[op.Kind] += 0
+				counts[op.Kind] += 0 // the kind was sent, so it needs an entry
 			}
 		}
 	}

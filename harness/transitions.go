@@ -44,9 +44,12 @@ func (cl *clients) followLeaders() {
 	}
 	t := &transitions{env: cl.env}
 	t.rng = rand.New(rand.NewPCG(WorkloadSeed(cl.cfg.Seed, cl.cfg.Workload), backlogStream))
-	t.Election, t.NodeOf, t.Sleep, t.Wake = nemesis.ElectionOf(cl.env.target), cl.record.homeOf, t.sleep, t.wake
+	t.Election = nemesis.ElectionOf(cl.env.target)
+	t.NodeOf = cl.record.homeOf
+	t.Sleep, t.Wake = t.sleep, t.wake
 	isLong := cl.cfg.Duration >= nemesis.LongRunElections*t.Election || cl.record.plan.Schedule.FollowsLeaders()
-	if t.Sparse = isLong && cl.cfg.Bursts && cl.record.main().Load.IsKeyValue(); t.Sparse {
+	t.Sparse = isLong && cl.cfg.Bursts && cl.record.main().Load.IsKeyValue()
+	if t.Sparse {
 		cl.knobs.WaveKeys /= sparseWaveDivisor
 	}
 	cl.transitions = t
@@ -104,7 +107,8 @@ func (t *transitions) setPatient(isPatient bool) {
 // noteFault reports that the fault of an entry has begun or ended. t may be nil.
 func (t *transitions) noteFault(e nemesis.Entry, r world.FaultRecord) {
 	isOfNode := func(i world.Impairment) bool { return i.Kind != world.ClientImpaired }
-	if t == nil || e.For == 0 || r.Skipped != "" || (len(r.Impairments) > 0 && !slices.ContainsFunc(r.Impairments, isOfNode)) {
+	isOnlyOfClients := len(r.Impairments) > 0 && !slices.ContainsFunc(r.Impairments, isOfNode)
+	if t == nil || e.For == 0 || r.Skipped != "" || isOnlyOfClients {
 		return
 	}
 	if r.Active {

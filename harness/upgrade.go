@@ -24,10 +24,10 @@ func (in *injector) finishUpgrade(step, firstIndex int) error {
 	}
 	done := false
 	var err error
-	in.env.GoBlocking(in.env.nodes.Helper, "upgrade", func(p world.Proc, locked func(func())) {
+	in.env.GoBlocking(in.env.nodes.Helper, "upgrade", func(p world.Proc) {
 		system := target.With(in.env.target, nemesis.StepPosition(step))
 		result := nemesis.FinishUpgrade(p, system, in.cfg.recoveryLimit(), firstIndex, in.beginBurst)
-		locked(func() {
+		in.env.Locked(func() {
 			done = true
 			err = result
 		})

@@ -37,7 +37,8 @@ func (j *judge) violation(outages []outage) *checker.Violation {
 	length := last.invoked.Sub(from).Round(time.Millisecond)
 	health, lastError := j.describeHealth(j.timeline.at(last.invoked)), cmp.Or(last.err, "no response")
 	text := phrase.Format(
-		"%s succeeded for at least %v, although %s and the limit is %v; %d of %d requests failed, the last one with: %s%s",
+		"%s succeeded for at least %v, although %s and the limit is %v; "+
+			"%d of %d requests failed, the last one with: %s%s",
 		subject, length, health, limit, len(failures), len(o.requests), lastError, describeOtherKinds(o, concurrent))
 	text = text.Briefly("%s succeeded within the limit of %v, although %s (last error: %s)",
 		subject, limit, health, lastError)

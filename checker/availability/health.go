@@ -70,7 +70,13 @@ func effectsOf(record *Record, promise Promise) (effects []*effect) {
 	for _, x := range record.Excuses {
 		to := cmp.Or(x.To, checker.Never)
 		disturbance := world.Impairment{Kind: world.NodeDisturbed, Node: x.Node}
-		effects = append(effects, &effect{Impairment: disturbance, reason: x.Reason, from: x.From, to: to, recovered: to})
+		effects = append(effects, &effect{
+			Impairment: disturbance,
+			reason:     x.Reason,
+			from:       x.From,
+			to:         to,
+			recovered:  to,
+		})
 	}
 	return effects
 }
@@ -188,7 +194,8 @@ func (tl *timeline) at(at world.Time) *period {
 
 // clientEffect returns an effect on the client of a request during that request, or nil.
 func (tl *timeline) clientEffect(r *request) *effect {
-	return xslices.Find(tl.ofClients[r.client], func(e *effect) bool { return e.from <= r.returned && r.invoked < e.recovered })
+	overlaps := func(e *effect) bool { return e.from <= r.returned && r.invoked < e.recovered }
+	return xslices.Find(tl.ofClients[r.client], overlaps)
 }
 
 // node returns the node with an ID, or the zero Node if the ID is that of a client.

@@ -154,7 +154,8 @@ func (j *judge) findEvidence(c class, requests []*request, candidates func(world
 	for _, part := range j.continuousParts(c, requests) {
 		e := evidence{start: part[0].invoked, limit: limit}
 		for i, r := range part {
-			if e.add(r); r.succeeded || !e.suffices(c) {
+			e.add(r)
+			if r.succeeded || !e.suffices(c) {
 				continue
 			}
 			// If any node may serve the class, the refusals of followers alone prove nothing.
@@ -293,7 +294,8 @@ func (j *judge) result() Result {
 	}
 
 	for _, property := range []*checker.Property{&Majority, &Recovery} {
-		violations := xslices.Count(result.Violations, func(v checker.Violation) bool { return v.Check == property.Title })
+		violates := func(v checker.Violation) bool { return v.Check == property.Title }
+		violations := xslices.Count(result.Violations, violates)
 		if times := j.countEnforced(property) + uint64(violations); times > 0 {
 			result.Checks = append(result.Checks, checker.CheckCount{Property: *property, Times: times})
 		}

@@ -77,7 +77,8 @@ func (s *likelyState) explains(o *checker.Op) bool {
 // apply updates the state, and reports whether o has certainly changed it.
 func (s *likelyState) apply(o *checker.Op) (changed bool) {
 	switch {
-	case o.Kind == checker.Dequeue || o.Kind == checker.Pop: // even one with an unknown outcome may have taken an element
+	case o.Kind == checker.Dequeue || o.Kind == checker.Pop:
+		// Even one with an unknown outcome may have taken an element.
 		s.count = max(0, s.count-1)
 	case o.Outcome != checker.Ok:
 	case o.Kind == checker.Acquire || o.Kind == checker.Enqueue || o.Kind == checker.Push:

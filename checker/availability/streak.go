@@ -152,7 +152,8 @@ func (t *tracker) addSuccess(s *service, r *request) {
 		return
 	}
 	if k := s.keys[r.key]; k != nil && len(k.open) > 0 {
-		if t.endStreaks(&k.open, r); len(k.open) == 0 {
+		t.endStreaks(&k.open, r)
+		if len(k.open) == 0 {
 			s.failingKeys--
 		}
 	}

@@ -65,7 +65,8 @@ func (t *tally) checkEnough(name string) error {
 	if t.total() < attemptsMin || t.succeeded*successOdds >= t.total() || t.succeeded >= successesEnough {
 		return nil
 	}
-	return fmt.Errorf("only %d of %d %s succeeded%s", t.succeeded, t.total(), name, t.describeErrors("; the others ended"))
+	return fmt.Errorf("only %d of %d %s succeeded%s",
+		t.succeeded, t.total(), name, t.describeErrors("; the others ended"))
 }
 
 // checkAny is like checkEnough, but is content with one success.
@@ -311,7 +312,8 @@ func (s *successes) checkEnough() error {
 
 // checkServedKeys returns an error if nothing has succeeded on most keys, be it during faults.
 func (s *successes) checkServedKeys() error {
-	served := xslices.Count(s.keyOrder, func(k *keyTallies) bool { return k.reads.hasSucceeded || k.writes.hasSucceeded })
+	wasServed := func(k *keyTallies) bool { return k.reads.hasSucceeded || k.writes.hasSucceeded }
+	served := xslices.Count(s.keyOrder, wasServed)
 	if len(s.all.errs) < attemptsMin || served >= servedKeysEnough || served*servedKeysOdds >= len(s.keys) {
 		return nil
 	}

@@ -52,7 +52,8 @@ func (p *timelineData) packFolds(d *Data, opening timeRange) {
 	}
 	p.Folds = []fold{}
 	for _, gap := range folded {
-		p.Folds = append(p.Folds, fold{From: micros(gap.from - p.start), To: micros(gap.to - p.start), Width: micros(width)})
+		from, to := micros(gap.from-p.start), micros(gap.to-p.start)
+		p.Folds = append(p.Folds, fold{From: from, To: to, Width: micros(width)})
 	}
 	slices.SortFunc(p.Folds, func(a, b fold) int { return cmp.Compare(a.From, b.From) })
 }

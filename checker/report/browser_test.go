@@ -180,7 +180,8 @@ func TestBrowserShowsAnOKRun(t *testing.T) {
 	t.Parallel()
 	b := openReport(t, render(t, sampleRun(checker.OK)))
 	b.waitDrawn()
-	require.Equal(t, []string{"header", "summary", "timeline", "latency", "moves", "faults", "regions", "checks", "run"},
+	require.Equal(t,
+		[]string{"header", "summary", "timeline", "latency", "operators", "faults", "regions", "checks", "run"},
 		b.visibleSections())
 	require.Equal(t, "OK", b.text(".badge"))
 	b.requireFits("report-ok")
@@ -198,7 +199,7 @@ func TestBrowserBeginsAnOKRunWithItsPlots(t *testing.T) {
 	b.await(`(() => {
 		const canvas = document.querySelector('#panel-latency canvas');
 		return canvas.width === canvas.clientWidth })()`)
-	require.Equal(t, []string{"panel-river", "panel-changes", "panel-faults", "panel-throughput", "panel-latency"},
+	require.Equal(t, []string{"panel-leaders", "panel-changes", "panel-faults", "panel-throughput", "panel-latency"},
 		evaluate[[]string](b, `[...document.querySelectorAll('.panel')]
 			.filter((n) => n.getBoundingClientRect().bottom <= innerHeight).map((n) => n.id)`))
 
@@ -221,12 +222,12 @@ func TestBrowserShowsAFailure(t *testing.T) {
 	require.Equal(t,
 		[]string{
 			"header", "violations", "about", "story", "summary",
-			"timeline", "latency", "moves", "faults", "regions", "checks", "run",
+			"timeline", "latency", "operators", "faults", "regions", "checks", "run",
 		},
 		b.visibleSections())
 	require.Equal(t, "FAIL", b.text(".badge"))
 	require.Contains(t, browsertest.FirstScreen(t, b.ctx), "wrong response")
-	for _, panel := range []string{"nodes", "river", "faults", "throughput", "latency", "clients", "moves"} {
+	for _, panel := range []string{"nodes", "leaders", "faults", "throughput", "latency", "clients", "operators"} {
 		require.Greater(t, b.countColors("#panel-"+panel+" canvas"), 4, panel)
 	}
 	b.requireFits("report-fail")

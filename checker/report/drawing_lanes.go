@@ -88,9 +88,10 @@ func (il *illustrator) chooseNodes(roles []Role) []world.NodeID {
 
 	// A fault of many nodes needs no lanes for those that have nothing else to do with the failure.
 	involved := slices.Concat(failed, serving, leaders, replicas)
+	isInvolved := func(n world.NodeID) bool { return slices.Contains(involved, n) }
 	for _, s := range slices.Backward(il.steps) {
 		nodes := targetsOf(s)
-		if near := xslices.Filter(nodes, func(n world.NodeID) bool { return slices.Contains(involved, n) }); len(near) > 0 {
+		if near := xslices.Filter(nodes, isInvolved); len(near) > 0 {
 			nodes = near
 		}
 		targets = append(targets, nodes...)

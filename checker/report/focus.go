@@ -88,7 +88,7 @@ func NewFocus(v *checker.Violation, history []Range) Focus {
 			involved = append(involved, r.Stores...)
 		}
 	}
-	f.Bystanders = slices.DeleteFunc(newDictionary(stores), func(n world.NodeID) bool {
+	f.Bystanders = slices.DeleteFunc(xslices.SortedSet(stores), func(n world.NodeID) bool {
 		return slices.Contains(involved, n)
 	})
 	return f

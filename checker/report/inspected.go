@@ -2,6 +2,7 @@ package report
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -80,7 +81,8 @@ func (g WaitingGroup) String() string {
 	if len(g.Nodes) > 0 {
 		subject += " on " + strings.Join(g.Nodes, ", ")
 	}
-	return fmt.Sprintf("%s waited up to %v in %s at %v", subject, g.Longest.Round(time.Millisecond), g.Reason, g.Frames[0])
+	longest := g.Longest.Round(time.Millisecond)
+	return fmt.Sprintf("%s waited up to %v in %s at %v", subject, longest, g.Reason, g.Frames[0])
 }
 
 const (
@@ -130,7 +132,7 @@ func (d *Data) StopAtStep(number int) (StopPoint, error) {
 	}
 	s := steps[number-1]
 	if s.from == 0 {
-		return StopPoint{}, fmt.Errorf("is a step without a time")
+		return StopPoint{}, errors.New("is a step without a time")
 	}
 	return StopPoint{At: s.from, Node: d.serverName(cmp.Or(s.node, d.failedNode()))}, nil
 }

@@ -281,7 +281,8 @@ func (w *issueWriter) writeReproduction() {
 			code(secret.Hidden))
 	}
 	if len(w.files) > 0 {
-		w.add("The working directory needs a copy of the reporter's %s.", xslices.Join(newDictionary(w.files), ", ", code))
+		files := xslices.Join(xslices.SortedSet(w.files), ", ", code)
+		w.add("The working directory needs a copy of the reporter's %s.", files)
 	}
 }
 

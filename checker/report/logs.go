@@ -153,7 +153,8 @@ func logCandidates(d *Data, v *checker.Violation) (all []logCandidate) {
 	clues := append(cluesOf(v), xslices.Filter(keys, func(key string) bool { return len(key) >= clueMin })...)
 	for i := range d.Logs {
 		l := &d.Logs[i]
-		if (window.distance(instant(l.At)) > 0 && !isEarlyWarning(l)) || isUnrelated(l) || strings.Contains(v.Stack, l.Message()) {
+		isTimely := window.distance(instant(l.At)) == 0 || isEarlyWarning(l)
+		if !isTimely || isUnrelated(l) || strings.Contains(v.Stack, l.Message()) {
 			continue
 		}
 		c := logCandidate{line: l, entry: parseLogLine(l), distance: target.distance(instant(l.At))}
@@ -169,7 +170,8 @@ func logCandidates(d *Data, v *checker.Violation) (all []logCandidate) {
 			c.relevance += nodeWeight
 		}
 		// The lines of other people's servers have no fields for their keys and streams.
-		if l.Event == "" && slices.ContainsFunc(clues, func(clue string) bool { return strings.Contains(l.Text, clue) }) {
+		isInLine := func(clue string) bool { return strings.Contains(l.Text, clue) }
+		if l.Event == "" && slices.ContainsFunc(clues, isInLine) {
 			c.relevance += clueWeight
 		}
 		all = append(all, c)

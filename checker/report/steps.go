@@ -132,7 +132,8 @@ func listSteps(d *Data) (steps []reportStep, omissions []string) {
 	l.addCounterexample()
 	causes := newRanking(l).causes()
 	if d.Cause != nil {
-		l.steps = append(l.steps, eventStep(stepInvariant, d.Cause.At, describeCause(d.Cause), d.Cause.Objects().Nodes...))
+		earlier := eventStep(stepInvariant, d.Cause.At, describeCause(d.Cause), d.Cause.Objects().Nodes...)
+		l.steps = append(l.steps, earlier)
 	}
 	stages := l.stageSteps()
 	chosen := chooseCauses(causes, stepsMax-len(l.steps)-len(stages))
@@ -242,13 +243,14 @@ func (l *stepList) countOmissions() {
 }
 
 // stageSteps returns the step of the plan in which the violation has occurred, unless a counterexample
-// explains more. If the time is unknown, every step of the plan is a suspect, and they get half the room.
+// explains more. If the time is unknown, every step of the plan is a suspect, and they get half of the remaining steps.
 func (l *stepList) stageSteps() []reportStep {
 	if !isTimed(l.v) {
-		all := xslices.Select(l.d.Stages, func(s Stage) bool { return s.Step != 0 || s.Kind == WorkloadStage }, stageStep)
-		room := (stepsMax - len(l.steps)) / 2
-		l.omit(len(all)-room, "step", "of the plan")
-		return head(all, room)
+		isSuspect := func(s Stage) bool { return s.Step != 0 || s.Kind == WorkloadStage }
+		all := xslices.Select(l.d.Stages, isSuspect, stageStep)
+		limit := (stepsMax - len(l.steps)) / 2
+		l.omit(len(all)-limit, "step", "of the plan")
+		return head(all, limit)
 	}
 	if l.stage.Kind == AfterStage && len(l.v.Ops) == 0 {
 		return []reportStep{stageStep(l.stage)}
@@ -258,7 +260,12 @@ func (l *stepList) stageSteps() []reportStep {
 
 // stageStep returns the step that introduces a stage.
 func stageStep(s Stage) reportStep {
-	introduction := reportStep{timeRange: timeRange{from: s.From, to: s.To}, Kind: stepStage, Label: s.Name, Text: s.About}
+	introduction := reportStep{
+		timeRange: timeRange{from: s.From, to: s.To},
+		Kind:      stepStage,
+		Label:     s.Name,
+		Text:      s.About,
+	}
 	switch {
 	case s.Step != 0:
 		introduction.Kind = stepPlan

@@ -49,7 +49,7 @@ type storyEntry struct {
 // When formats the time of the entry.
 func (e storyEntry) When() string { return exactTime(e.at) }
 
-// story is the story of the failed objects, as far as a page has room for it.
+// story is the story of the failed objects, abridged to fit into a page.
 type story struct {
 	// Subject names the objects, or is "".
 	Subject string
@@ -203,7 +203,8 @@ func (s *subject) requestEntries() (all []storyEntry) {
 			continue
 		}
 		e := storyEntry{at: r.Sent, Kind: stepRequest, Actor: r.Client}
-		e.Text = clipTo(oneLine(r.Text), logLineMax) + " → " + clipTo(oneLine(cmp.Or(r.Response, "no response")), logLineMax)
+		response := cmp.Or(r.Response, "no response")
+		e.Text = clipTo(oneLine(r.Text), logLineMax) + " → " + clipTo(oneLine(response), logLineMax)
 		if r.Returned != Open {
 			e.Text += " (at " + exactTime(r.Returned) + ")"
 		}
@@ -418,7 +419,8 @@ func (s *subject) hasLogLine(l *nodelog.Line) bool {
 	}
 	if l.Event != "" && s.hasRegions() {
 		isOfFailedNode := func(n world.NodeID) bool { return s.d.nodeName(n) == l.Node }
-		return s.hasRegionAt(l.Region, l.At) || (l.Region == 0 && slices.ContainsFunc(s.focus.Failed.Nodes, isOfFailedNode))
+		return s.hasRegionAt(l.Region, l.At) ||
+			(l.Region == 0 && slices.ContainsFunc(s.focus.Failed.Nodes, isOfFailedNode))
 	}
 	if l.Event != "" || (len(s.names) == 0 && !s.hasRegions()) {
 		return s.hasNode(l.Node)
@@ -430,7 +432,7 @@ func (s *subject) hasLogLine(l *nodelog.Line) bool {
 		id, _ := strconv.ParseUint(match[1], 10, 64) // no region has a larger ID
 		return s.hasRegionAt(id, l.At)
 	}
-	// If nothing tells the groups apart, all lines of Raft may be those of the subject's group.
+	// If nothing distinguishes the groups, all lines of Raft may be those of the subject's group.
 	level := parseLogLine(l).Level
 	hasOneGroup := !s.hasGroups && !s.hasRegions()
 	isOfRaft := level == levelWarn || strings.Contains(strings.ToLower(l.Text), "raft")

@@ -207,7 +207,8 @@ func (d *Data) stageOf(v *checker.Violation) Stage {
 		return Stage{}
 	}
 	at := span(v).to
-	current := xslices.Filter(d.Stages, func(s Stage) bool { return s.Kind != DuringStage && s.From <= at && at <= s.To })
+	isCurrent := func(s Stage) bool { return s.Kind != DuringStage && s.From <= at && at <= s.To }
+	current := xslices.Filter(d.Stages, isCurrent)
 	slices.Reverse(current)
 	return cmp.Or(xslices.Find(current, func(s Stage) bool { return s.Kind == AfterStage }), itemAt(current, 0))
 }

@@ -499,9 +499,7 @@ func opRows(d *Data, v *checker.Violation) []opRow {
 		if o.Store != 0 {
 			row.Node = d.nodeName(world.NodeID(o.Store))
 		}
-		if i < len(v.Notes) {
-			row.Note = clip(v.Notes[i])
-		}
+		row.Note = clip(itemAt(v.Notes, i))
 		if isWrong(v, o) {
 			row.Class += " wrong"
 		}

@@ -32,7 +32,7 @@ func parseTemplate() *template.Template {
 		"keyRange": keyRange,
 		"response": responseOf,
 		"isURL":    func(link string) bool { return strings.Contains(link, "://") },
-		"place":    func(i int) int { return i + 1 },
+		"ordinal":  func(i int) int { return i + 1 },
 		"plural":   plural,
 		"isOpen":   func(t world.Time) bool { return t == Open },
 	}).ParseFS(files, "page/*.tmpl"))
@@ -44,7 +44,7 @@ var (
 	styles = webstyle.CSS +
 		readAssets("page/report.css", "page/failure.css", "page/plots.css", "page/logs.css", "page/diagnosis.css")
 	scripts = "(() => {\n'use strict';\n" +
-		readAssets("page/data.js", "page/view.js", "page/canvas.js", "page/lanes.js", "page/river.js",
+		readAssets("page/data.js", "page/view.js", "page/canvas.js", "page/lanes.js", "page/leaders.js",
 			"page/charts.js", "page/tip.js", "page/logs.js", "page/main.js") + "})();\n"
 )
 
@@ -79,9 +79,6 @@ func readAssets(names ...string) string {
 	}
 	return string(all)
 }
-
-// BaseCSS returns the style sheet that all of Ordeal's pages share.
-func BaseCSS() string { return webstyle.CSS }
 
 // Write writes the report to w as one HTML page of at most 10 MiB. To meet that limit, it first
 // omits porcupine's visualizations and most log lines and actions, and then most operations of the

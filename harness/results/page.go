@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/search"
+	"ordeal/internal/webstyle"
 )
 
 var (
@@ -25,7 +25,7 @@ var (
 )
 
 var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
-	"css":      func() template.CSS { return template.CSS(report.BaseCSS() + pageCSS) },
+	"css":      func() template.CSS { return template.CSS(webstyle.CSS + pageCSS) },
 	"class":    search.BadgeClass,
 	"slug":     func(label string) string { return strings.ReplaceAll(label, " ", "-") },
 	"isURL":    func(link string) bool { return strings.Contains(link, "://") },

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/internal/webstyle"
 )
 
 const (
@@ -96,7 +96,7 @@ func (s *search) writePage(verdict checker.Verdict, elapsed time.Duration, notes
 	path = filepath.Join(s.Out, searchPageFile)
 	err = harness.ReplaceFile(path, func(w io.Writer) error {
 		return page.Execute(w, map[string]any{
-			"CSS":         template.CSS(report.BaseCSS()),
+			"CSS":         template.CSS(webstyle.CSS),
 			"Verdict":     verdict,
 			"Headline":    tally.Headline(elapsed),
 			"Began":       s.began.UTC().Format("2006-01-02 15:04 UTC"),

@@ -181,8 +181,8 @@ function nodesPanel(view, canvas) {
   return panel;
 }
 
-function movesPanel(view, canvas) {
-  return lanesPanel(view, canvas, lanesOf(view.run.moves, (m) => m.kind), {
+function operatorsPanel(view, canvas) {
+  return lanesPanel(view, canvas, lanesOf(view.run.operators, (o) => o.kind), {
     paint: ({g}, m, b) => {
       g.fillStyle = m.outcome === 'finished' ? color('ok') : color('unknown');
       g.fillRect(b.x, b.y, b.w, b.h);

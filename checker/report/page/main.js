@@ -128,14 +128,14 @@ async function start() {
   tools(view);
   overview(view);
   const panels = [
-    ['river', riverPanel, run.river.region.length],
+    ['leaders', leadersPanel, run.leaders.region.length],
     ['changes', changesPanel, run.changes.length],
     ['faults', faultsPanel, run.faults.length],
     ['throughput', throughputPanel, run.Ops.n],
     ['latency', latencyPanel, run.Ops.n],
     ['clients', clientsPanel, run.Ops.n],
     ['nodes', nodesPanel, run.lanes.length],
-    ['moves', movesPanel, run.moves.length],
+    ['operators', operatorsPanel, run.operators.length],
   ];
   // The empty panels go first, because the last of the others gets the axis.
   for (const [id, , items] of panels) if (items === 0) $('panel-' + id)?.remove();

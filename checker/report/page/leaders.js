@@ -1,8 +1,8 @@
 // The key space over time. Each region is a band in the color of its leader's store. Splits and
 // merges add and remove boundaries.
 
-function riverPanel(view, canvas) {
-  const r = view.run.river, n = r.region.length;
+function leadersPanel(view, canvas) {
+  const r = view.run.leaders, n = r.region.length;
   const strips = r.borders.length + 1;
   const stores = [...new Set(r.store)].filter((s) => s > 0).sort((a, b) => a - b);
   const legend = document.getElementById('stores');
