@@ -1,10 +1,6 @@
 package harness
 
-import (
-	"time"
-
-	"ordeal/world"
-)
+import "ordeal/world"
 
 // A shorter run is in general not a prefix of a longer one, because a run looks ahead. Clients speed
 // up before a fault that is due, faults wait for a condition only until the end of the fault phase,
@@ -13,19 +9,6 @@ import (
 //
 // A cut avoids all of that. The run keeps its whole configuration, and only this file acts on
 // Config.CutAt. Up to that time, the run therefore has exactly the events of the uncut one.
-
-// Times holds the times of a run, on its own clock, to which shrinking relates its steps. A time
-// that the run has not reached is 0.
-type Times struct {
-	// FaultsStart is the start of the fault phase, from which the times of the plan count.
-	FaultsStart world.Time `json:"faults_start_ns,omitempty"`
-	// FaultsEnd is the end of the fault phase, after which the system is healed.
-	FaultsEnd world.Time `json:"faults_end_ns,omitempty"`
-	// Failure is when the main failure became observable. It is also 0 if that is unknown.
-	Failure world.Time `json:"failure_ns,omitempty"`
-	// Origin is the start of the run's clock on that of a world of simulated processes, and otherwise 0.
-	Origin time.Duration `json:"origin_ns,omitempty"`
-}
 
 // cutReached is the value of the panic with which stopIfCut ends Play.
 type cutReached struct{}

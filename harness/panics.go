@@ -6,7 +6,6 @@ import (
 	"path"
 	"reflect"
 	"regexp"
-	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,18 +18,6 @@ import (
 	"ordeal/world"
 	"ordeal/world/sim"
 )
-
-// ErrInternal is wrapped by errors that report a bug in Ordeal itself rather than in the system
-// under test. Commands exit with ExitInconclusive for it.
-var ErrInternal = errors.New(known.KindInternal)
-
-// RecoverInternal turns a panic into an error that wraps ErrInternal and contains the stack. It
-// must be deferred directly.
-func RecoverInternal(err *error) {
-	if p := recover(); p != nil {
-		*err = fmt.Errorf("%w: panic: %v\n%s", ErrInternal, p, debug.Stack())
-	}
-}
 
 // modulePrefix precedes the directory in the import path of each of Ordeal's packages.
 var modulePrefix = path.Dir(reflect.TypeFor[Config]().PkgPath()) + "/"
@@ -62,13 +49,6 @@ func summarizePanic(message string) string {
 	return descriptorInPanic.ReplaceAllString(strings.TrimSpace(phrase.FirstLines(message, 1)), "region $1")
 }
 
-// framePattern matches the two lines of a stack frame and captures its package, function, file and line.
-var framePattern = regexp.MustCompile(`(?m)^([\w./%-]+?)\.` + // package
-	`(?:\(\*[^/\n)]+\)\.|\w+\.)??` + // receiver
-	`(\w+)(?:\[\.\.\.])?` + // function and type arguments
-	`(?:[.-](?:func|range|deferwrap|gowrap|fm)[\d.]*)*` + // suffixes of closures and method values
-	`\(.*\)\n\t(\S.*\.go):(\d+)`) // arguments, file and line
-
 // unblamedPackages lists the packages that, with their subpackages, are never blamed for a panic:
 // they only propagate it, or call the code that panics.
 var unblamedPackages = []string{
@@ -84,38 +64,6 @@ var unblamedPackages = []string{
 
 // helperPattern matches the names of functions that panic on behalf of their callers.
 var helperPattern = regexp.MustCompile(`(?i)^(d?panic|fatal|assert|must|verify|verifier)(f|ln|w)?$`)
-
-// stackFrame is one call in the text of a stack trace.
-type stackFrame struct {
-	// pkg is the import path of the package.
-	pkg string
-	// function is the name of the function or method, without its receiver. A closure has the name
-	// of the function that contains it.
-	function string
-	// Frame has the full name of the function, and the position.
-	report.Frame
-}
-
-// forReport returns the frame as a report shows it.
-func (f stackFrame) forReport() report.Frame { return f.Frame }
-
-// panicFrames returns the frames below the last panic on a stack, innermost first. The frames above
-// it belong to deferred calls, such as the one that recovers.
-func panicFrames(stack string) (frames []stackFrame) {
-	start := max(0, strings.LastIndex(stack, "\npanic("))
-	return parseFrames(stack[start:])
-}
-
-// parseFrames returns the frames in the text of a stack.
-func parseFrames(stack string) (frames []stackFrame) {
-	for _, m := range framePattern.FindAllStringSubmatch(stack, -1) {
-		call, _, _ := strings.Cut(m[0], "\n")
-		frame := report.Frame{Function: call[:strings.LastIndex(call, "(")], File: m[3]}
-		frame.Line, _ = strconv.Atoi(m[4]) // the pattern accepts only digits
-		frames = append(frames, stackFrame{pkg: m[1], function: m[2], Frame: frame})
-	}
-	return frames
-}
 
 // inPackages reports whether pkg is one of the parents or a subpackage of one.
 func inPackages(pkg string, parents ...string) bool {
@@ -236,3 +184,37 @@ func libraryPanicked(stack string) bool {
 
 // NoPanic is the property that a panic violates.
 var NoPanic = checker.Property{Title: known.KindPanic, Text: "No node panics under any fault."}
+
+// recordPanic records the panic that has ended the run, given its value and the stack of the recovering
+// goroutine. A panic of the system under test makes the run FAIL. A panic of the harness proves nothing
+// about the system: it makes the run INCONCLUSIVE, unless a violation was found before.
+func (vd *verdict) recordPanic(recovered any, stack string) {
+	message := fmt.Sprint(recovered)
+	// The panic of a proc was rethrown on that goroutine, whose own stack does not show the cause.
+	var procPanic sim.ProcPanic
+	if err, _ := recovered.(error); errors.As(err, &procPanic) {
+		message = fmt.Sprintf("%s: %v", procPanic.Proc, procPanic.Value)
+		stack = procPanic.Stack
+	}
+
+	vd.panicked = true
+	vd.stack = stack
+	var node world.NodeID
+	if vd.env.sim != nil {
+		node = vd.env.sim.Executing()
+	}
+	if systemPanicked(node != 0, stack) {
+		v := NoPanic.Violation("%s", panicText(message, node))
+		v.Stack = stack
+		if node != 0 {
+			v.Brief = vd.env.nodeName(node) + " crashed with: " + summarizePanic(message)
+		}
+		vd.addUnmuted(v)
+	} else {
+		vd.markInternal(fmt.Sprintf("panic: %s (see %s for the stack trace)", message, CrashFile))
+	}
+	vd.notes += fmt.Sprintf("panic: %s\n%s\n", message, stack)
+	if vd.env.sim != nil {
+		vd.notes += vd.env.sim.DumpState() + "\n"
+	}
+}

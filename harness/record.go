@@ -146,32 +146,3 @@ func (rec *record) ineffectiveFaults() (names []string) {
 func (rec *record) hadNoFaults() bool {
 	return rec.cfg.Wall && len(rec.plan.Schedule) == 0 && !slices.ContainsFunc(rec.faults(), world.FaultRecord.IsFault)
 }
-
-// lacksFaults reports whether the run was meant to have faults, but none has taken effect. The faults
-// of steps count only if the schedule has none.
-func (rec *record) lacksFaults() bool {
-	if len(rec.plan.Schedule) > 0 {
-		return !slices.ContainsFunc(rec.faults(), rec.fulfillsSchedule)
-	}
-	wantsFaults := len(rec.plan.whole.Entries()) > 0 || (!rec.plan.given && rec.cfg.Nemesis != noFaults)
-	hadEffect := func(f world.FaultRecord) bool { return f.IsFault() && !f.Inert() }
-	return wantsFaults && !slices.ContainsFunc(rec.faults(), hadEffect)
-}
-
-// fulfillsSchedule reports whether r is a fault of the plan's schedule that has taken effect. Most
-// plans have an unreliable network or slowdowns, which do not make up for their other faults.
-func (rec *record) fulfillsSchedule(r world.FaultRecord) bool {
-	schedule := rec.plan.whole.Schedule
-	if r.Step == nemesis.StartStep {
-		schedule = rec.plan.whole.Start
-	}
-	if !r.TookEffect || r.Step > 0 || r.Entry == nemesis.NoEntry || r.Entry >= len(schedule) {
-		return false
-	}
-	f := schedule[r.Entry].Fault
-	if nemesis.IsSlowdown(f) {
-		isOther := func(e nemesis.Entry) bool { return !nemesis.IsSlowdown(e.Fault) }
-		return !slices.ContainsFunc(rec.plan.Schedule, isOther)
-	}
-	return !nemesis.IsMessageFault(f) || nemesis.IsSingleMessage(f)
-}

@@ -6,14 +6,12 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
-	"ordeal/world"
 )
 
 // StepKind declares a kind of step. A generated plan has any number of steps of each kind.
@@ -212,79 +210,4 @@ func (k StepKind) obstacle(step nemesis.Step) string {
 		return "its faults must follow its line; copy the whole step from a run's schedule.txt"
 	}
 	return k.Unavailable
-}
-
-// StepRun is a step that is being performed. The zero value allows all actions, records none, and
-// has no Injector.
-type StepRun struct {
-	nemesis.Step
-	// position is the step's position in the plan, counting from 1.
-	position int
-
-	// kind is the step's declaration.
-	kind StepKind
-	// label is the step's name among the due checks and the stages. It has a number if an earlier
-	// step has the same name.
-	label string
-	// log receives the actions.
-	log *actionLog
-	// injector injects the faults. It is nil until the step begins.
-	injector *injector
-	// own is the result of Injector, or nil.
-	own *nemesis.Injector
-}
-
-// Injector returns the injector of the faults that the step chooses while it runs. They are recorded like
-// those of a schedule. The step must not be concurrent, and must heal its faults.
-func (r *StepRun) Injector() *nemesis.Injector {
-	if r.own == nil {
-		r.own = r.injector.newStepInjector(r)
-	}
-	return r.own
-}
-
-// stepElectionsMax bounds the duration of a function of Perform, in election times.
-const stepElectionsMax = 600
-
-// Perform runs f in a proc that may block, heals the faults of the step's injector, and returns the result of
-// the step. f returns the reason why the system is unfit for the step, or "". Nodes that exit meanwhile are
-// restarted.
-func (r *StepRun) Perform(f func(world.Proc) (unfit string)) error {
-	return r.performWithin(stepElectionsMax*r.Injector().Election, func(p world.Proc) error {
-		if unfit := f(p); unfit != "" {
-			return Inapplicable(unfit)
-		}
-		return nil
-	})
-}
-
-// performWithin is like Perform, for a function that returns the result of the step within limit.
-func (r *StepRun) performWithin(limit time.Duration, f func(world.Proc) error) error {
-	result := noResultWithin(limit)
-	r.injector.env.await(r.Name, limit, func(p world.Proc) func() {
-		stopSupervising := r.Injector().Supervise()
-		defer stopSupervising()
-		err := f(p)
-		r.Injector().HealAll(p)
-		return func() { result = err }
-	})
-	return result
-}
-
-// StageOfLast returns the Stage.Name of the last of the steps that have the given name.
-func StageOfLast(name string, steps []nemesis.Step) string {
-	if n := xslices.Count(steps, func(step nemesis.Step) bool { return step.Name == name }); n > 1 {
-		return fmt.Sprintf("%s #%d", name, n)
-	}
-	return name
-}
-
-// newStepRuns returns the runs of steps that fit the kinds.
-func newStepRuns(steps []nemesis.Step, kinds []StepKind, log *actionLog) (runs []*StepRun) {
-	for i, step := range steps {
-		run := &StepRun{Step: step, position: i + 1, kind: kinds[kindIndex(step.Name, kinds)], log: log}
-		run.label = StageOfLast(step.Name, steps[:i+1])
-		runs = append(runs, run)
-	}
-	return runs
 }

@@ -2,7 +2,6 @@ package harness
 
 import (
 	"fmt"
-	"slices"
 
 	"ordeal/checker"
 	"ordeal/workloads"
@@ -109,29 +108,4 @@ func (rec *record) trafficOf(v checker.Violation) *traffic {
 		}
 	}
 	return rec.main()
-}
-
-// reported returns the workload whose history the run's report and HistoryFile show. That is the
-// first one with a failure of its own, in the order of failures, or else the main workload.
-func (res *results) reported() *traffic {
-	for _, v := range res.triage.Violations() {
-		if v.Workload != "" {
-			return res.record.trafficOf(v)
-		}
-	}
-	return res.record.main()
-}
-
-// reportedFailures returns report.Data.Violations and report.Data.Reasons. A violation whose operations
-// are not in the reported history appears only as a reason.
-func (res *results) reportedFailures() (violations []checker.Violation, reasons []string) {
-	reasons = checker.Result{Reasons: res.verdict.reasons, Restated: res.verdict.restated}.Notes()
-	for _, v := range res.triage.Violations() {
-		if len(v.Ops) == 0 || res.record.trafficOf(v) == res.reported() {
-			violations = append(violations, v)
-		} else if !slices.Contains(reasons, v.Title()) {
-			reasons = append(reasons, v.Title())
-		}
-	}
-	return violations, reasons
 }

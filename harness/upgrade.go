@@ -48,16 +48,3 @@ func (in *injector) finishUpgrade(step, firstIndex int) error {
 	}
 	return ErrViolated
 }
-
-// missedUpgrade reports whether the system has a new version that no node has received.
-func (rec *record) missedUpgrade() bool {
-	if _, ok := target.As[target.Upgrades](rec.env.target); !ok {
-		return false
-	}
-	for fault, r := range rec.env.table.All {
-		if r.TookEffect && (nemesis.Schedule{{Fault: fault}}).HasUpgrade() {
-			return false
-		}
-	}
-	return true
-}

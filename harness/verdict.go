@@ -2,19 +2,14 @@ package harness
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"ordeal/checker"
 	"ordeal/checker/availability"
 	"ordeal/harness/known"
-	"ordeal/workloads"
-	"ordeal/world"
-	"ordeal/world/sim"
 )
 
 // verdict collects the results of all checks of a run: which are due, which have finished, and what
@@ -124,40 +119,6 @@ func (vd *verdict) violated() bool {
 	return hasFailed || len(vd.histories.result.Violations) > 0 || len(vd.monitored()) > 0
 }
 
-// recordPanic records the panic that has ended the run, given its value and the stack of the recovering
-// goroutine. A panic of the system under test makes the run FAIL. A panic of the harness proves nothing
-// about the system: it makes the run INCONCLUSIVE, unless a violation was found before.
-func (vd *verdict) recordPanic(recovered any, stack string) {
-	message := fmt.Sprint(recovered)
-	// The panic of a proc was rethrown on that goroutine, whose own stack does not show the cause.
-	var procPanic sim.ProcPanic
-	if err, _ := recovered.(error); errors.As(err, &procPanic) {
-		message = fmt.Sprintf("%s: %v", procPanic.Proc, procPanic.Value)
-		stack = procPanic.Stack
-	}
-
-	vd.panicked = true
-	vd.stack = stack
-	var node world.NodeID
-	if vd.env.sim != nil {
-		node = vd.env.sim.Executing()
-	}
-	if systemPanicked(node != 0, stack) {
-		v := NoPanic.Violation("%s", panicText(message, node))
-		v.Stack = stack
-		if node != 0 {
-			v.Brief = vd.env.nodeName(node) + " crashed with: " + summarizePanic(message)
-		}
-		vd.addUnmuted(v)
-	} else {
-		vd.markInternal(fmt.Sprintf("panic: %s (see %s for the stack trace)", message, CrashFile))
-	}
-	vd.notes += fmt.Sprintf("panic: %s\n%s\n", message, stack)
-	if vd.env.sim != nil {
-		vd.notes += vd.env.sim.DumpState() + "\n"
-	}
-}
-
 // merge merges results into the run's verdict, keeping the worst, and appends their reasons.
 func (vd *verdict) merge(results ...checker.Result) {
 	for _, r := range results {
@@ -186,118 +147,6 @@ func (vd *verdict) markInconclusive(kind string, cause error) {
 		reason += ": " + cause.Error()
 	}
 	vd.reasons = append(vd.reasons, reason)
-}
-
-// conclude makes the run INCONCLUSIVE if no operation succeeded, no fault took effect or a
-// requested upgrade did not begin. stoppedEarly is set if the run was stopped at its first violation.
-func (vd *verdict) conclude(rec *record, stoppedEarly bool) {
-	if stoppedEarly && vd.worst == checker.FAIL {
-		vd.reasons = append(vd.reasons,
-			fmt.Sprintf("the run was stopped at %s, after the first violation", checker.Clock(vd.env.Now())))
-	}
-	if vd.panicked || stoppedEarly {
-		return // the run was incomplete
-	}
-	if rec.cfg.Script != nil && vd.worst == checker.FAIL {
-		return // a shrunk run has few operations and faults on purpose
-	}
-	if rec.counts().OK == 0 && rec.cfg.Script == nil {
-		vd.markInconclusive(known.KindNoOperations, nil)
-	}
-	for _, t := range rec.traffic {
-		vd.checkProgress(rec, t)
-	}
-	if rec.missedUpgrade() {
-		vd.markInconclusive(known.KindNoUpgrade, nil)
-	}
-	if rec.lacksFaults() {
-		vd.markInconclusive(known.KindNoFaults, nil)
-	}
-}
-
-// checkProgress reports a workload whose history is too poor to show a violation.
-func (vd *verdict) checkProgress(rec *record, t *traffic) {
-	if t.history == nil {
-		return
-	}
-	if rec.counts().OK > 0 && rec.hadNoFaults() {
-		if err := neverSucceeded(t.history); err != nil {
-			vd.markInconclusive(known.KindInvalidSetup, err)
-		}
-	}
-	if slices.ContainsFunc(t.history.Ops, func(o checker.Op) bool { return o.ErrKind == checker.NoUpdates }) {
-		vd.markInconclusive(known.KindInvalidSetup, fmt.Errorf("workload %s: %w; implement workloads.Partial, "+
-			"so that -workload=all omits it", t.Load.Name, workloads.ErrNoUpdates))
-	}
-	if rec.counts().OK > 0 && t.history.Count().Ok == 0 {
-		vd.warn("one of the workloads had no successful operation: " + t.Load.Name)
-	}
-}
-
-// essentialKinds lists the operations without which their workloads test nothing. Others may be
-// unsupported, or fail by design.
-var essentialKinds = []checker.OpKind{checker.Put, checker.Enqueue, checker.Ack, checker.Send, checker.Append}
-
-// attemptsMin is the number of failures from which an operation counts as never succeeding.
-const attemptsMin = 10
-
-// neverSucceeded returns an error if an essential kind of operation has always failed. In a run
-// without faults, that indicates a mistake in the client.
-func neverSucceeded(h *checker.History) error {
-	succeeded := map[checker.OpKind]bool{}
-	errs := map[checker.OpKind][]string{}
-	for _, op := range checker.Each(h) {
-		if op.Outcome == checker.Ok || op.ErrKind == checker.Unconfirmed {
-			succeeded[op.Kind] = true
-		} else {
-			errs[op.Kind] = append(errs[op.Kind], op.Err)
-		}
-	}
-	for _, kind := range essentialKinds {
-		if !succeeded[kind] && len(errs[kind]) >= attemptsMin {
-			return fmt.Errorf("every %s failed without any fault, most often with %.200q; check the client",
-				kind, checker.MostFrequent(errs[kind]))
-		}
-	}
-	return nil
-}
-
-// digits matches the parts of a headline that vary between occurrences, such as ports.
-var digits = regexp.MustCompile(`\d+`)
-
-// addIncidents fails the run for each kind of incident that no fault explains, and counts the others.
-func (vd *verdict) addIncidents(system Supervised, faults []world.FaultRecord) {
-	all, excused := system.Incidents(faults)
-	vd.endCheck(incidentsCheck, nil)
-	vd.assertions = system.Assertions()
-	for _, reason := range slices.Sorted(maps.Keys(excused)) {
-		vd.excuse(reason, excused[reason])
-	}
-	slices.SortStableFunc(all, func(a, b checker.Violation) int { return cmp.Compare(a.At, b.At) })
-
-	var found []checker.Violation
-	worded := map[string]bool{}
-	for _, v := range all {
-		v.SetEvents(checker.Event{At: v.At, Text: v.Message, Node: cmp.Or(v.Concerns.Nodes...)})
-		v.JoinsEvents = true
-		// Incidents whose headlines differ only in numbers are repetitions of one failure.
-		wording := v.Check + digits.ReplaceAllString(v.Headline, "")
-		isRepetition := worded[wording]
-		worded[wording] = true
-		if i := slices.IndexFunc(found, func(f checker.Violation) bool { return f.Check == v.Check }); i >= 0 {
-			// Only the first incident of a kind is described. A Count of 0 stands for one.
-			found[i].Count = max(found[i].Count, 1) + 1
-			if !isRepetition {
-				vd.repeatedIncidents = append(vd.repeatedIncidents, v)
-			}
-			continue
-		}
-		found = append(found, v)
-		vd.endCheck(incidentsCheck, ErrViolated)
-		vd.fail(v.Message)
-		vd.notes += fmt.Sprintf("at %s: %s\n%s\n", checker.Clock(v.At), v.Message, v.Stack)
-	}
-	vd.recorded = append(found, vd.recorded...) // the others were detected after the faults
 }
 
 // FormatCounts lists counts by name, such as "3× exit (disk error), 1× exit (member removal)".

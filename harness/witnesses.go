@@ -90,3 +90,10 @@ func recordedOp(h *checker.History, o *checker.Op) *checker.Op {
 	}
 	return o
 }
+
+// addRequests sets Violation.Requests.
+func (t *traffic) addRequests(violations []checker.Violation) {
+	for i := range violations {
+		violations[i].Requests = xslices.Map(violations[i].Ops, t.transcript.Enclosing)
+	}
+}

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -164,102 +163,6 @@ func Span(v *checker.Violation) (from, to world.Time) {
 		return s.from, s.to
 	}
 	return max(0, s.from.Add(-contextWindow)), s.to
-}
-
-// timeRange is a closed interval of time.
-type timeRange struct {
-	from world.Time
-	to   world.Time
-}
-
-// instant returns the interval that has only the time t.
-func instant(t world.Time) timeRange { return timeRange{from: t, to: t} }
-
-// distance returns the time between two intervals, or 0 if they overlap.
-func (s timeRange) distance(other timeRange) time.Duration {
-	return max(s.from.Sub(other.to), other.from.Sub(s.to), 0)
-}
-
-// nearest returns the limit items whose intervals are nearest to target, the nearest first. Of equally
-// near items, it prefers the later ones. It does not modify items.
-func nearest[T any](items []T, limit int, target timeRange, interval func(T) timeRange) []T {
-	items = slices.Clone(items)
-	slices.Reverse(items)
-	slices.SortStableFunc(items, func(a, b T) int {
-		return cmp.Compare(target.distance(interval(a)), target.distance(interval(b)))
-	})
-	return head(items, limit)
-}
-
-// span returns the time range of a violation. The result is meaningful only if isTimed is true.
-func span(v *checker.Violation) timeRange {
-	if len(v.Ops) == 0 {
-		return instant(v.At)
-	}
-	return spanOfOps(v.Ops)
-}
-
-// endOf returns the time at which a violation became observable, or Open if that is unknown.
-func endOf(v *checker.Violation) world.Time { return cmp.Or(span(v).to, Open) }
-
-// onset returns the time near which the cause of a violation is likeliest. For a lasting condition,
-// that is its beginning rather than its detection. If the time is unknown, it is the end of time.
-func onset(v *checker.Violation) timeRange {
-	switch {
-	case v.Since != 0:
-		return instant(v.Since)
-	case !isTimed(v):
-		return instant(Open)
-	}
-	return span(v)
-}
-
-// isTimed reports whether the time of a violation is known.
-func isTimed(v *checker.Violation) bool { return len(v.Ops) > 0 || v.At > 0 }
-
-// spanOfOps returns the time range of operations, or the zero range if there are none. An open
-// operation contributes only its invocation.
-func spanOfOps(ops []checker.Op) (s timeRange) {
-	for i := range ops {
-		o := &ops[i]
-		if i == 0 {
-			s = instant(o.Invoke)
-		}
-		s.from = min(s.from, o.Invoke)
-		s.to = max(s.to, o.Invoke)
-		if o.Return != checker.Never {
-			s.to = max(s.to, o.Return)
-		}
-	}
-	return s
-}
-
-// violationContext describes the faults during a violation other than the first.
-func violationContext(d *Data, v *checker.Violation) []string {
-	var faults []string
-	// The steps already list the faults of the first violation.
-	if from, to := Span(v); to != 0 && (len(d.Violations) == 0 || v != &d.Violations[0]) {
-		faults = faultsAround(d, from, to)
-	}
-	if more := len(faults) - contextEventsMax; more > 0 {
-		faults = append(faults[:contextEventsMax], "and "+plural(more, "more fault"))
-	}
-	return faults
-}
-
-// faultsAround describes the faults that were in force at any time in [from, to].
-func faultsAround(d *Data, from, to world.Time) []string {
-	during := func(f world.FaultRecord) bool { return f.During(from, to) }
-	return xslices.Select(d.countedFaults(), during, describeFault)
-}
-
-// describeFault returns a sentence with the title, the times and the evidence of a fault.
-func describeFault(f world.FaultRecord) string {
-	s := fmt.Sprintf("Fault %s, %s to %s", f.Title(), checker.Clock(f.From()), checker.Clock(f.To()))
-	if f.Evidence != "" {
-		s += ": " + f.Evidence
-	}
-	return clip(s + ".")
 }
 
 // hasSeveralRegions reports whether the system divides its keys among regions.

@@ -1,6 +1,6 @@
 // Decodes the data of the run. Times are in microseconds on the world's clock.
 
-// unpack decodes the output of pack.go.
+// unpack decodes the output of timeline.go.
 async function unpack(text) {
   const coded = atob(JSON.parse(text).replace(/-/g, '+').replace(/_/g, '/'));
   const bytes = new Uint8Array(coded.length);

@@ -36,10 +36,6 @@ func (rec *record) armMessageFaults(clock *nemesis.Clock) {
 	}
 }
 
-// EndStartFaults ends the faults of the plan's start, for a system that has started in the phase Start
-// but has more to do in it. They otherwise end when the fault phase begins.
-func (h *Handle) EndStartFaults() { h.player.record.messages.EndStart(h.player.env.Now()) }
-
 // affectedMessages returns Summary.Messages.
 func (rec *record) affectedMessages() []nemesis.AffectedMessage {
 	if rec.messages == nil {

@@ -12,15 +12,13 @@
 //
 // The verdict and the violations are plain HTML; the timeline requires JavaScript.
 //
-// Operations are packed into the page (pack.go) and drawn on canvases (page/*.js) instead of as DOM
+// Operations are packed into the page (timeline.go) and drawn on canvases (page/*.js) instead of as DOM
 // elements, so that a page with 100,000 operations loads quickly. Every list is bounded, and the
 // page reports any omissions. The output is deterministic.
 package report
 
 import (
-	"encoding/gob"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -127,27 +125,6 @@ type Data struct {
 
 	RegionHistory
 	FollowUp
-}
-
-// RegionHistory describes how the regions of a system have changed during a run. A system without
-// shards has one region, [SingleRegion].
-type RegionHistory struct {
-	// Changes lists what has happened to the regions since the clients started, sorted by At. A failed
-	// run also has the earlier splits.
-	Changes []Change
-	// Roles is sorted by From. It is empty if the system reports neither leaders nor replicas.
-	Roles []Role
-	// Leaders is sorted by time within each region. [Data.ReconcileRoles] derives it from Roles.
-	Leaders []Leader
-	// Ranges holds the key ranges of the regions over time, sorted by start time. If it is empty,
-	// Regions is used instead.
-	Ranges []Range
-	// Regions lists the regions at the end of the run.
-	Regions []Region
-	// Operators lists PD's operators, sorted by start time.
-	Operators []Operator
-	// OperatorsLost is the number of operators that Operators omits.
-	OperatorsLost int
 }
 
 // FollowUp holds what replays and shrinking have found out after the run. It is added to the data
@@ -275,74 +252,6 @@ func (d *Data) isShrunk() bool { return d.Shrinking != nil && d.Shrunk == nil }
 // Open is the end time of an interval that was still open at the end of the run.
 const Open = checker.Never
 
-// Leader records that Store has led Region since From. Store is 0 if the region has no leader.
-type Leader struct {
-	Region uint64
-	Store  world.NodeID
-	// From is the time of the election. The leadership lasts until the region's next entry.
-	From world.Time
-	Term uint64
-}
-
-// Range records that a region covered the keys [Start, End) between From and To. The keys are those
-// that clients use. An empty End means unbounded, and To may be [Open].
-type Range struct {
-	Region uint64
-	Start  []byte
-	End    []byte
-	From   world.Time
-	To     world.Time
-	// Stores lists the stores that had a replica at any time of the interval. It may be empty.
-	Stores []world.NodeID
-}
-
-// Region describes a region at the end of the run.
-type Region struct {
-	ID uint64
-	// Start is the first key of the region.
-	Start []byte
-	// End is the exclusive end of its key range. It is empty if the range is unbounded.
-	End []byte
-	// ConfVer is the part of the region's epoch that counts membership changes.
-	ConfVer uint64
-	// Version is the part of the epoch that counts splits and merges.
-	Version uint64
-	// Peers lists the stores that have a replica.
-	Peers []world.NodeID
-	// Leader is the store that leads the region, or 0.
-	Leader world.NodeID
-	// Term is the Raft term in which Leader leads.
-	Term uint64
-}
-
-// Operator is a scheduling operation of PD, such as a leader transfer.
-type Operator struct {
-	// Kind names the type of the operator, such as "balance-leader". The page counts operators by
-	// kind.
-	Kind   string
-	Region uint64
-	// Why is PD's reason for the operator.
-	Why string
-	// Steps describes the steps of the operator.
-	Steps string
-	// From is the start time.
-	From world.Time
-	// To is the end time, or Open.
-	To world.Time
-	// Outcome is the final status, or "" if the operator is still running.
-	Outcome string
-	// End has details of the outcome, or is "".
-	End string
-}
-
-// Well-known values of Operator.Outcome. The page shows other values verbatim.
-const (
-	// Finished means that the operator completed all its steps.
-	Finished = "finished"
-	// Forgotten means that the operator was lost in a change of PD's leader.
-	Forgotten = "forgotten"
-)
-
 // Known describes a failure of the run that was known before it.
 type Known struct {
 	// Name is the name of the failure, such as "stale read".
@@ -366,71 +275,4 @@ func (k Known) Label() string {
 		return "Known failure"
 	}
 	return "Known failure (" + k.Status + ")"
-}
-
-// encodingVersion is the version of the format that Encode writes. Raise it if a field of Data
-// changes its name or its meaning; fields may be added without doing so.
-const encodingVersion = 3
-
-// encodedData is the stored form of Data. It is written with package gob, because the JSON forms of
-// violations and log lines omit fields and replace invalid UTF-8.
-type encodedData struct {
-	// Version is encodingVersion.
-	Version int
-	// Data is the input of the report.
-	Data Data
-	// ExpectEmpty has the indexes in Data.allOps of the operations that expect an empty value. Gob
-	// decodes a pointer to "" as nil, which would mean that they expect an absent key.
-	ExpectEmpty []int
-}
-
-// allOps returns pointers to all operations in d, in a fixed order.
-func (d *Data) allOps() (all []*checker.Op) {
-	lists := [][]checker.Op{d.ops(), d.Order}
-	for _, v := range d.Violations {
-		lists = append(lists, v.Ops, v.Witnesses)
-	}
-	if d.Cause != nil {
-		lists = append(lists, d.Cause.Ops, d.Cause.Witnesses)
-	}
-	for _, ops := range lists {
-		for i := range ops {
-			all = append(all, &ops[i])
-		}
-	}
-	return all
-}
-
-// Encode writes d to w, so that another process can [Decode] it, add what has become known since,
-// and [Write] the report again.
-func Encode(w io.Writer, d Data) error {
-	e := encodedData{Version: encodingVersion, Data: d}
-	for i, o := range d.allOps() {
-		if o.Expect != nil && *o.Expect == "" {
-			e.ExpectEmpty = append(e.ExpectEmpty, i)
-		}
-	}
-	return gob.NewEncoder(w).Encode(e)
-}
-
-// Decode reads the output of [Encode]. It returns an error if that is corrupt or has another
-// version.
-func Decode(r io.Reader) (Data, error) {
-	var e encodedData
-	if err := gob.NewDecoder(r).Decode(&e); err != nil {
-		return Data{}, fmt.Errorf("decode report data: %w", err)
-	}
-	if e.Version != encodingVersion {
-		return Data{}, fmt.Errorf("decode report data: unsupported version %d, want %d: "+
-			"use the build of Ordeal that performed the run, or repeat the run with this one",
-			e.Version, encodingVersion)
-	}
-	ops := e.Data.allOps()
-	for _, i := range e.ExpectEmpty {
-		if i < 0 || i >= len(ops) {
-			return Data{}, fmt.Errorf("decode report data: invalid operation index %d", i)
-		}
-		ops[i].Expect = new("")
-	}
-	return e.Data, nil
 }

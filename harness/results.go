@@ -1,0 +1,71 @@
+package harness
+
+import (
+	"errors"
+	"slices"
+
+	"ordeal/checker"
+	"ordeal/harness/known"
+	"ordeal/internal/secret"
+)
+
+// results turns the record and the findings of a run into its summary, its report and its other files.
+// It changes nothing of the run.
+type results struct {
+	cfg     Config
+	env     *environment
+	record  *record
+	verdict *verdict
+	// loaded is cfg with the known failures and the version that Config.LoadKnown provides.
+	loaded Config
+	// triage is nil until summary has been called.
+	triage *known.Triage
+	// supported is Summary.Supported.
+	supported []string
+}
+
+// write writes the history, the notes and the report.
+func (res *results) write(sum *Summary) error {
+	var errs []error
+	if res.verdict.notes != "" {
+		errs = append(errs, res.cfg.writeFile(CrashFile, secret.Text(res.verdict.notes)))
+	}
+	err := res.cfg.writeHistory(sum.Verdict, maskedOperations{res.reported().history})
+	errs = append(errs, err, res.keepNodeFiles(sum))
+
+	page := res.completePage(sum)
+	if in := res.env.inspector; in != nil {
+		errs = append(errs, AddMessages(res.cfg.Out, &page, in.messages()))
+	}
+	if res.cfg.DeferReport {
+		errs = append(errs, writeReportData(res.cfg.Out, maskReport(page)))
+	} else {
+		errs = append(errs, writeReport(res.cfg.Out, page))
+	}
+	return errors.Join(errs...)
+}
+
+// reported returns the workload whose history the run's report and HistoryFile show. That is the
+// first one with a failure of its own, in the order of failures, or else the main workload.
+func (res *results) reported() *traffic {
+	for _, v := range res.triage.Violations() {
+		if v.Workload != "" {
+			return res.record.trafficOf(v)
+		}
+	}
+	return res.record.main()
+}
+
+// reportedFailures returns report.Data.Violations and report.Data.Reasons. A violation whose operations
+// are not in the reported history appears only as a reason.
+func (res *results) reportedFailures() (violations []checker.Violation, reasons []string) {
+	reasons = checker.Result{Reasons: res.verdict.reasons, Restated: res.verdict.restated}.Notes()
+	for _, v := range res.triage.Violations() {
+		if len(v.Ops) == 0 || res.record.trafficOf(v) == res.reported() {
+			violations = append(violations, v)
+		} else if !slices.Contains(reasons, v.Title()) {
+			reasons = append(reasons, v.Title())
+		}
+	}
+	return violations, reasons
+}
