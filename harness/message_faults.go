@@ -8,7 +8,7 @@ import (
 	"ordeal/world/sim"
 )
 
-// A simulated network loses, duplicates and reorders messages only as the plan says. The message faults of
+// A simulated network loses, duplicates and reorders messages only as the plan specifies. The message faults of
 // a plan have their own injector, and the rest of the harness sees the plan without them. Thus they neither
 // change the pace of the clients nor wait for other faults.
 

@@ -210,7 +210,7 @@ func (r *Prepared) check() error {
 		vd.merge(vd.monitor.Result())
 	}
 	if hadClients && !r.record.checksSetup() { // that check leaves outages to the runs
-		vd.conclude(r.record, r.player.stoppedEarly)
+		vd.checkStrength(r.record, r.player.stoppedEarly)
 	}
 	if hadClients && !vd.panicked && !r.record.checksSetup() {
 		r.player.judge.conclude(!r.player.stoppedEarly)

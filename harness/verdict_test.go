@@ -141,7 +141,7 @@ func TestConclusionOfARun(t *testing.T) {
 		for _, change := range c.changes {
 			change(r)
 		}
-		r.verdict.conclude(r.record, c.stoppedEarly)
+		r.verdict.checkStrength(r.record, c.stoppedEarly)
 		(&judge{env: r.env, record: r.record, verdict: r.verdict}).conclude(!c.stoppedEarly)
 		require.Len(t, r.verdict.reasons, len(c.reasons), name)
 		for i, want := range c.reasons {
@@ -158,7 +158,7 @@ func TestWorkloadWithoutASuccessIsNamed(t *testing.T) {
 	r := passingRun(t)
 	addWorkload(r, "main", opsOf(30, checker.Get, checker.Ok, ""))
 	addWorkload(r, "other", opsOf(3, checker.Get, checker.Failed, "busy"))
-	r.verdict.conclude(r.record, false /* stoppedEarly */)
+	r.verdict.checkStrength(r.record, false /* stoppedEarly */)
 	require.Equal(t, []string{"one of the workloads had no successful operation: other"}, r.verdict.warnings)
 }
 

@@ -2,7 +2,7 @@ package harness
 
 import (
 	"slices"
-	"sync/atomic"
+	"sync/atomic" //tidy:sync a real system reports its changes from any goroutine
 	"time"
 
 	"ordeal/nemesis/target"

@@ -12,9 +12,12 @@ import (
 	"ordeal/world"
 )
 
-// conclude makes the run INCONCLUSIVE if no operation succeeded, no fault took effect or a
+// A run without a violation has passed only if it could have found one. The rules in this file make
+// a run INCONCLUSIVE if its clients or its faults have done too little.
+
+// checkStrength makes the run INCONCLUSIVE if no operation succeeded, no fault took effect or a
 // requested upgrade did not begin. stoppedEarly is set if the run was stopped at its first violation.
-func (vd *verdict) conclude(rec *record, stoppedEarly bool) {
+func (vd *verdict) checkStrength(rec *record, stoppedEarly bool) {
 	if stoppedEarly && vd.worst == checker.FAIL {
 		vd.reasons = append(vd.reasons,
 			fmt.Sprintf("the run was stopped at %s, after the first violation", checker.Clock(vd.env.Now())))

@@ -11,7 +11,8 @@ import (
 	"ordeal/world"
 )
 
-// This file completes violations with the requests that their checks do not know.
+// A check knows little about the requests around its violation. The functions below add those that
+// let a reader see the failure as the clients saw it.
 
 const (
 	// crashWitnessesMax bounds the requests that illustrate a crash.

@@ -1,20 +1,3 @@
-// Package report renders the result of a run as one self-contained HTML file, and a failure also as
-// a bug report in Markdown.
-//
-// The page has these sections, in order:
-//   - The verdict and its reasons.
-//   - The numbered steps that led to the first violation, each with a diagram of the messages around it.
-//   - The violations, each with a minimal counterexample as text and as a drawing, and its context.
-//   - The story of the failed objects: their requests, faults, messages and log lines.
-//   - A timeline of the regions, faults, throughput and latency, with which the page of a passing run
-//     begins. The clients, nodes, logs and PD's operators follow, with zooming and filtering.
-//   - Summary tables, and the parameters for reproducing the run.
-//
-// The verdict and the violations are plain HTML; the timeline requires JavaScript.
-//
-// Operations are packed into the page (timeline.go) and drawn on canvases (page/*.js) instead of as DOM
-// elements, so that a page with 100,000 operations loads quickly. Every list is bounded, and the
-// page reports any omissions. The output is deterministic.
 package report
 
 import (

@@ -40,7 +40,7 @@ func (d *Data) StepLines(width int) (lines []string) {
 }
 
 // Bounds on the lines of one step. The end of a fault often matters most, as does the caller of a function in
-// which a goroutine is held. The failure is what the reader has come for.
+// which a goroutine is held. The failure matters most.
 const (
 	faultLinesMax   = 2
 	failureLinesMax = 6

@@ -16,7 +16,7 @@ import (
 )
 
 // The story of an object is everything that is known to concern it, in the order of time. The steps of a
-// report are the few things that the failure is likely to need. The story also has what the nodes made of
+// report are the few things that the failure is likely to need. The story also shows how the nodes have reacted to
 // them.
 
 // PrintEvent is the nodelog.Line.Event of the values that a replay has printed.
