@@ -30,9 +30,9 @@ type actionLog struct {
 	deferred []func() []world.FaultRecord
 }
 
-// Record records an action of the step that begins now. f needs a Description that starts with a verb,
-// and a Variant if it is a fault. The action counts as having taken effect, unless f.Unknown is set or
-// the caller passes another outcome to end. Both functions are safe for concurrent use.
+// Record records an action of the step that begins now. f needs a Description that starts with a
+// verb, and a Variant if it is a fault. The action counts as having taken effect, unless f.Unknown
+// is set or the caller passes another outcome to end. Both functions are safe for concurrent use.
 func (r *StepRun) Record(f world.FaultRecord) (end func(outcome checker.Outcome, evidence string)) {
 	if r.log == nil {
 		return func(checker.Outcome, string) {}
@@ -40,8 +40,8 @@ func (r *StepRun) Record(f world.FaultRecord) (end func(outcome checker.Outcome,
 	return r.log.add(r.attribute(f))
 }
 
-// RecordStop is like Record, for an action that is about to stop nodes. The record shows for how long each
-// of them is down.
+// RecordStop is like Record, for an action that is about to stop nodes. The record shows for how
+// long each of them is down.
 func (r *StepRun) RecordStop(f world.FaultRecord, nodes ...world.NodeID) {
 	if r.injector != nil {
 		r.Injector().RecordStop(f, nodes...)
@@ -49,8 +49,9 @@ func (r *StepRun) RecordStop(f world.FaultRecord, nodes ...world.NodeID) {
 }
 
 // RecordLater is for a step with so many actions that describing all of them would slow down each
-// run. list returns them with their times. It is called after the system has stopped, and only if the
-// run is not OK or writes a report. These actions must not be faults, because they are not counted.
+// run. list returns them with their times. It is called after the system has stopped, and only if
+// the run is not OK or writes a report. These actions must not be faults, because they are not
+// counted.
 func (r *StepRun) RecordLater(list func() []world.FaultRecord) {
 	if r.log == nil {
 		return

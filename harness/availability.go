@@ -20,19 +20,20 @@ import (
 
 // Availability is what a system contributes to the check of its availability.
 type Availability struct {
-	// Promise holds the system's limits. A zero Limit or Recovery selects the run's time for a recovery.
+	// Promise holds the system's limits. A zero Limit or Recovery selects the run's time for a
+	// recovery.
 	Promise availability.Promise
 	// Advice tells the user how to declare a failover that is availability.Undeclared.
 	Advice string
 	// Excuses lists the periods so far in which the system need not serve by design.
 	Excuses []availability.Excuse
-	// Histories holds the requests that the system's own checks have made. Their clients are bound to
-	// nodes like those of a workload, and the harness does not repeat them.
+	// Histories holds the requests that the system's own checks have made. Their clients are bound
+	// to nodes like those of a workload, and the harness does not repeat them.
 	Histories []availability.History
 }
 
-// judge passes the record of a run to availability.Check, and its result to the verdict. Its methods
-// need the run's lock.
+// judge passes the record of a run to availability.Check, and its result to the verdict. Its
+// methods need the run's lock.
 type judge struct {
 	env     *environment
 	record  *record
@@ -96,11 +97,12 @@ func (j *judge) check() availability.Result {
 	return availability.Check(record, declared.Promise)
 }
 
-// stallDivisor divides the limit to give the time for which the machine must stall within one limit.
+// stallDivisor divides the limit to give the time for which the machine must stall within one
+// limit.
 const stallDivisor = 10
 
-// excusesOf returns the excuses for the stalls of the machine. An excuse restarts the limit, so if each
-// short stall were one, a busy machine would hide every outage.
+// excusesOf returns the excuses for the stalls of the machine. An excuse restarts the limit, so if
+// each short stall were one, a busy machine would hide every outage.
 func excusesOf(stalls []stall, limit time.Duration) (excuses []availability.Excuse) {
 	var total time.Duration
 	first := 0
@@ -117,7 +119,8 @@ func excusesOf(stalls []stall, limit time.Duration) (excuses []availability.Excu
 	return excuses
 }
 
-// checkSoFar calls check while the system runs, and reports a violation with the system's diagnosis.
+// checkSoFar calls check while the system runs, and reports a violation with the system's
+// diagnosis.
 func (j *judge) checkSoFar() availability.Result {
 	result := j.check()
 	if len(result.Violations) > 0 && !j.hasReported {
@@ -152,7 +155,8 @@ func (j *judge) nameRegions(v *checker.Violation) {
 	}
 }
 
-// conclude checks the record of a system that has stopped. isComplete is set unless the run has ended early.
+// conclude checks the record of a system that has stopped. isComplete is set unless the run has
+// ended early.
 func (j *judge) conclude(isComplete bool) {
 	vd, result := j.verdict, j.check()
 	if len(result.Violations) > 0 && !j.hasReported {
@@ -187,8 +191,8 @@ func (j *judge) conclude(isComplete bool) {
 	}
 }
 
-// concludeUnexercised makes the run INCONCLUSIVE, and returns the result of the check. A run that has
-// ended early, or follows a script, has few operations on purpose.
+// concludeUnexercised makes the run INCONCLUSIVE, and returns the result of the check. A run that
+// has ended early, or follows a script, has few operations on purpose.
 func (j *judge) concludeUnexercised(reason error, isComplete bool) error {
 	switch isUndeclared := errors.Is(reason, availability.ErrUndeclared); {
 	case isUndeclared && !j.verdict.muted:
@@ -208,7 +212,8 @@ func (rec *record) homeOf(client int) world.NodeID {
 	return rec.homes[nodeOfClient(client, len(rec.homes))]
 }
 
-// operations returns the workload's operations so far, in the order of a history. It does not copy them.
+// operations returns the workload's operations so far, in the order of a history. It does not copy
+// them.
 func (t *traffic) operations() checker.Operations {
 	if t.history != nil && t.history.Len() >= xslices.Sum(t.recs, (*checker.Recorder).Len) {
 		return t.history

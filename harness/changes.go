@@ -45,12 +45,13 @@ type datedChange struct {
 // changesMax bounds the changes that a run records. It counts no later ones.
 const changesMax = 300_000
 
-// changeLog holds the changes that a target.ChangeFeed has reported since the clients started. It is safe
-// for concurrent use.
+// changeLog holds the changes that a target.ChangeFeed has reported since the clients started. It
+// is safe for concurrent use.
 type changeLog struct {
 	mu      sync.Mutex
 	changes []datedChange
-	// since is the time from which the feed has been watched, or 0. Only the run itself accesses it.
+	// since is the time from which the feed has been watched, or 0. Only the run itself accesses
+	// it.
 	since world.Time
 }
 
@@ -70,8 +71,8 @@ func (l *changeLog) list() []datedChange {
 	return slices.Clone(l.changes)
 }
 
-// changes returns the changes that have taken effect since the clients started. Those of a system without
-// a target.ChangeFeed are the ones that faults have requested and then observed.
+// changes returns the changes that have taken effect since the clients started. Those of a system
+// without a target.ChangeFeed are the ones that faults have requested and then observed.
 func (rec *record) changes() []datedChange {
 	if _, hasFeed := target.As[target.ChangeFeed](rec.env.target); hasFeed {
 		isCounted := func(c datedChange) bool { return c.Done && slices.Contains(countedKinds, c.Kind) }
@@ -116,8 +117,8 @@ func (rec *record) countChanges() (observed, unobserved map[world.ChangeKind]int
 	return observed, unobserved
 }
 
-// ChangeCounts returns the numbers of the observed and unobserved changes together. It omits the kinds
-// that the runs could not have had.
+// ChangeCounts returns the numbers of the observed and unobserved changes together. It omits the
+// kinds that the runs could not have had.
 func (u UnderLoad) ChangeCounts() (counts []report.Count) {
 	for _, kind := range countedKinds {
 		if n, isPossible := u.Changes[kind]; isPossible {
@@ -128,7 +129,8 @@ func (u UnderLoad) ChangeCounts() (counts []report.Count) {
 	return counts
 }
 
-// successfulOps returns the successful operations of all workloads in the order of their invocation.
+// successfulOps returns the successful operations of all workloads in the order of their
+// invocation.
 func (rec *record) successfulOps() (ops []*checker.Op) {
 	for _, t := range rec.traffic {
 		for _, recorder := range t.recs {
@@ -143,8 +145,8 @@ func (rec *record) successfulOps() (ops []*checker.Op) {
 	return ops
 }
 
-// isObserved reports whether some of the operations, which are sorted by their invocation, were invoked on
-// the keys of the change within span before it, and others within span after it.
+// isObserved reports whether some of the operations, which are sorted by their invocation, were
+// invoked on the keys of the change within span before it, and others within span after it.
 func (c datedChange) isObserved(ops []*checker.Op, span time.Duration) bool {
 	anyBetween := func(from, to world.Time) bool {
 		first := sort.Search(len(ops), func(i int) bool { return ops[i].Invoke >= from })

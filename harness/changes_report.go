@@ -14,8 +14,8 @@ import (
 	"ordeal/world"
 )
 
-// proposalLifetime is the time after which a proposal is taken to be lost. It then explains neither a
-// change nor a failure.
+// proposalLifetime is the time after which a proposal is taken to be lost. It then explains neither
+// a change nor a failure.
 const proposalLifetime = 2 * time.Second
 
 // reportedChanges returns report.Data.Changes for a page that has its violations and leaders.
@@ -60,8 +60,8 @@ func splitsBefore(end world.Time, ranges []report.Range) (all []datedChange) {
 	return all
 }
 
-// joinProposals returns the changes of a log that have taken effect, each from the time of its proposal.
-// It adds the proposals that were pending at the first violation, and never took effect.
+// joinProposals returns the changes of a log that have taken effect, each from the time of its
+// proposal. It adds the proposals that were pending at the first violation, and never took effect.
 func joinProposals(log []datedChange, violations []checker.Violation) (all []datedChange) {
 	var failedAt world.Time
 	if len(violations) > 0 {
@@ -88,8 +88,8 @@ func joinProposals(log []datedChange, violations []checker.Violation) (all []dat
 	return append(all, xslices.Filter(pending, wasPending)...)
 }
 
-// joinLeaders returns the changes that faults have requested of a system without a feed, and its elections.
-// A new leader during a requested transfer is the result of that transfer.
+// joinLeaders returns the changes that faults have requested of a system without a feed, and its
+// elections. A new leader during a requested transfer is the result of that transfer.
 func joinLeaders(requested []datedChange, leaders []report.Leader) []datedChange {
 	var elections []datedChange
 	isGroup := !slices.ContainsFunc(leaders, func(l report.Leader) bool { return l.Region != report.SingleRegion })
@@ -195,8 +195,8 @@ func (c datedChange) changedStores() []world.NodeID {
 	return xslices.SortedSet(xslices.Select(slices.Concat(c.Before, c.After), differs, storeOf))
 }
 
-// describeMembers returns a suffix such as ": s4 becomes a learner, s2 is removed", or "" if the members
-// are unknown.
+// describeMembers returns a suffix such as ": s4 becomes a learner, s2 is removed", or "" if the
+// members are unknown.
 func (c datedChange) describeMembers(name func(world.NodeID) string) string {
 	stores := c.changedStores()
 	if len(stores) == 0 {

@@ -8,8 +8,8 @@ import (
 	"ordeal/world"
 )
 
-// procClients implements target.ClientFaults for a simulated world of actors. Its clients reach the nodes only
-// through the calls of their procs, so the faults apply to these calls.
+// procClients implements target.ClientFaults for a simulated world of actors. Its clients reach the
+// nodes only through the calls of their procs, so the faults apply to these calls.
 type procClients struct {
 	// spawn starts the proc that delivers a late request.
 	spawn func(func(world.Proc))
@@ -97,7 +97,8 @@ func (p faultyProc) awaitResume() {
 	}
 }
 
-// isAbsent reports whether the client is killed or cut off. In the latter case, it counts a dropped message.
+// isAbsent reports whether the client is killed or cut off. In the latter case, it counts a dropped
+// message.
 func (p faultyProc) isAbsent() bool {
 	if cut := p.all.find(p.client, world.ClientCut); cut != nil {
 		cut.affected++

@@ -13,7 +13,8 @@ import (
 	"ordeal/internal/nodelog"
 )
 
-// CompressedSuffix follows the name of a run's file that is compressed with gzip; see Config.Compact.
+// CompressedSuffix follows the name of a run's file that is compressed with gzip; see
+// Config.Compact.
 const CompressedSuffix = nodelog.CompressedSuffix
 
 // historyCompression is the gzip level of a history. A higher one would slow down every run.
@@ -22,8 +23,8 @@ const historyCompression = 2
 // isCompact reports whether a run with the given verdict leaves a compact directory.
 func (c Config) isCompact(v checker.Verdict) bool { return c.Compact && !c.Wall && v == checker.OK }
 
-// eventsPath returns Testbed.Events. The verdict is still unknown, so expandEvents may have to undo the
-// compression.
+// eventsPath returns Testbed.Events. The verdict is still unknown, so expandEvents may have to undo
+// the compression.
 func (c Config) eventsPath() string {
 	switch {
 	case c.Out == "":
@@ -69,8 +70,8 @@ type decompressedFile struct {
 	io.Closer
 }
 
-// readLog returns the text of a log. A compressed log lacks its end if its process has died, which is
-// no error.
+// readLog returns the text of a log. A compressed log lacks its end if its process has died, which
+// is no error.
 func readLog(dir fs.FS, name string) (text []byte, err error) {
 	f, err := OpenRunFile(dir, name)
 	if err == nil {

@@ -36,15 +36,16 @@ type Config struct {
 	// Options maps the names of the system's non-default flags to their values. A Searcher fills it
 	// in, and sets the flags from it to replay a run.
 	Options map[string]string `json:"options,omitempty"`
-	// Settings replaces the values that the seed would choose for the settings of a server, by name; see
-	// Summary.Settings. An option that names a setting takes precedence.
+	// Settings replaces the values that the seed would choose for the settings of a server, by
+	// name; see Summary.Settings. An option that names a setting takes precedence.
 	Settings map[string]string `json:"settings,omitempty"`
 	// Workload is the name of one of workloads.Names. The default is register.
 	Workload string `json:"workload"`
-	// GoTest, if not nil, replaces the system and its clients. Workload is then any name for the test.
+	// GoTest, if not nil, replaces the system and its clients. Workload is then any name for the
+	// test.
 	GoTest *GoTest `json:"go_test,omitempty"`
-	// Companions names workloads that run on the same cluster, each with Clients clients and a history
-	// of its own. The faults and the system's settings depend only on Workload.
+	// Companions names workloads that run on the same cluster, each with Clients clients and a
+	// history of its own. The faults and the system's settings depend only on Workload.
 	Companions []string `json:"companions,omitempty"`
 	// Nemesis is a comma-separated list of fault families, "all" or "none". The default is all,
 	// which selects the families that the system supports.
@@ -53,7 +54,8 @@ type Config struct {
 	Seed uint64 `json:"seed"`
 	// SecondSeed changes all random choices except the plan and the system's settings.
 	SecondSeed uint64 `json:"second_seed,omitempty"`
-	// Duration is the length of the schedule of faults, which the steps follow. The default is 10 s.
+	// Duration is the length of the schedule of faults, which the steps follow. The default is 10
+	// s.
 	Duration time.Duration `json:"duration_ns"`
 	// Clients is the number of concurrent clients. The default is 5.
 	Clients int `json:"clients"`
@@ -68,16 +70,17 @@ type Config struct {
 	Consistency string `json:"consistency,omitempty"`
 	// Checks is HistoryChecks, or "" for all checks.
 	Checks string `json:"checks,omitempty"`
-	// Schedule is the text of the run's nemesis.Plan; "" generates the plan from the seed and Nemesis.
-	// A given plan is complete: the run has no other faults and steps.
+	// Schedule is the text of the run's nemesis.Plan; "" generates the plan from the seed and
+	// Nemesis. A given plan is complete: the run has no other faults and steps.
 	Schedule string `json:"schedule,omitempty"`
 	// Script, if not nil, holds the calls that the clients make instead of generated ones. The plan
 	// is then that of Schedule, even if that is "".
 	Script *workloads.Script `json:"script,omitempty"`
 	// Unhealed ends the run after the fault phase, without healing or final reads.
 	Unhealed bool `json:"unhealed,omitempty"`
-	// LastStage, if not "", is the Stage.Name after which the run omits all steps and the checks of the
-	// phase Quiet. They count as not exercised. The run is still healed, and has its final reads.
+	// LastStage, if not "", is the Stage.Name after which the run omits all steps and the checks of
+	// the phase Quiet. They count as not exercised. The run is still healed, and has its final
+	// reads.
 	LastStage string `json:"last_stage,omitempty"`
 	// CutAt, if not 0, ends the run at that time of its clock, and changes nothing before it. The
 	// history is still checked. Later checks stay unfinished, so a run that passes is INCONCLUSIVE.
@@ -87,8 +90,8 @@ type Config struct {
 	// StartTimeout is how long the system may take to become ready; 0 selects DefaultStartTimeout.
 	// If it exceeds RecoveryTimeout, it also replaces that, because a recovery restarts nodes.
 	StartTimeout time.Duration `json:"start_timeout_ns,omitempty"`
-	// Election, unless it is 0, is the measured election time of a server that declares none. It sets
-	// the pace of the faults.
+	// Election, unless it is 0, is the measured election time of a server that declares none. It
+	// sets the pace of the faults.
 	Election time.Duration `json:"election_ns,omitempty"`
 	// Prevention is the Excuse.Flag of a control run, or "". The Executor must apply it.
 	Prevention string `json:"-"`
@@ -141,8 +144,8 @@ type Files struct {
 	DeferReport bool
 	// Trace names a file that receives a line for every event of the simulated world; "" for none.
 	Trace string
-	// DataDir, if not "", is the Testbed.Dir of a run in real time. The run creates it, but leaves it to the
-	// caller to keep or remove the files.
+	// DataDir, if not "", is the Testbed.Dir of a run in real time. The run creates it, but leaves
+	// it to the caller to keep or remove the files.
 	DataDir string
 	// Replay is the command that repeats the run, for its report. A Searcher sets it.
 	Replay string
@@ -183,9 +186,9 @@ const DurationMin = 20 * time.Millisecond
 // DurationMax bounds Config.Duration.
 const DurationMax = 24 * time.Hour
 
-// HistoryChecks is the value of Config.Checks that mutes everything but the checks of histories and of
-// panics. The run then finds only what it would find in a system without invariants. It is also the name
-// of the check of the histories in Summary.Due.
+// HistoryChecks is the value of Config.Checks that mutes everything but the checks of histories and
+// of panics. The run then finds only what it would find in a system without invariants. It is also
+// the name of the check of the histories in Summary.Due.
 const HistoryChecks = "history"
 
 // mutedWarning is the warning of such a run.
@@ -320,7 +323,7 @@ type ShrinkPass struct {
 	Parts func(Config) int
 	// Smaller returns configurations with n parts removed. It must not modify c.
 	Smaller func(c Config, n int) []Config
-	// Small, if not nil, returns one or more configurations with the few parts that suffice for most
-	// failures, such as three nodes. None has more parts than c, which it must not modify.
+	// Small, if not nil, returns one or more configurations with the few parts that suffice for
+	// most failures, such as three nodes. None has more parts than c, which it must not modify.
 	Small func(c Config) []Config
 }

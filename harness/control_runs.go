@@ -13,8 +13,8 @@ import (
 )
 
 // confirmExcuses performs a control run for each distinct excuse of the simulated run s. If a
-// failure recurs there without an excuse, it repeats s with Config.Refuted, so that all files of the
-// run agree. It returns the final summary, which has a warning if a control run had no result.
+// failure recurs there without an excuse, it repeats s with Config.Refuted, so that all files of
+// the run agree. It returns the final summary, which has a warning if a control run had no result.
 //
 // A control run diverges from s at its first change. A pass is therefore no proof of the excuse,
 // which must rest on evidence from s itself.

@@ -2,10 +2,10 @@ package harness
 
 import "ordeal/world"
 
-// A shorter run is in general not a prefix of a longer one, because a run looks ahead. Clients speed
-// up before a fault that is due, faults wait for a condition only until the end of the fault phase,
-// and the limits of checks allow for the longest delay of the plan. Simulated processes even depend
-// on the length of the plan's text, which shifts their garbage collections.
+// A shorter run is in general not a prefix of a longer one, because a run looks ahead. Clients
+// speed up before a fault that is due, faults wait for a condition only until the end of the fault
+// phase, and the limits of checks allow for the longest delay of the plan. Simulated processes even
+// depend on the length of the plan's text, which shifts their garbage collections.
 //
 // A cut avoids all of that. The run keeps its whole configuration, and only this file acts on
 // Config.CutAt. Up to that time, the run therefore has exactly the events of the uncut one.
@@ -51,9 +51,10 @@ func (e *environment) isCut() bool {
 	return e.cutAt > 0 && e.Now() >= e.cutAt
 }
 
-// A run continues after a violation, to show its effect on clients. A broken system may then exchange ever more
-// messages, until the process runs out of memory and the violation is lost. A simulated world of actors is
-// therefore cut after this many further events or bytes. Few whole runs have as many.
+// A run continues after a violation, to show its effect on clients. A broken system may then
+// exchange ever more messages, until the process runs out of memory and the violation is lost. A
+// simulated world of actors is therefore cut after this many further events or bytes. Few whole
+// runs have as many.
 const (
 	aftermathEventsMax = 1_000_000
 	aftermathBytesMax  = 256 << 20

@@ -17,8 +17,9 @@ import (
 const (
 	// SummaryFile holds the Summary, and marks a directory as that of a run.
 	SummaryFile = "summary.json"
-	// PrivateFile holds what SummaryFile omits because it may be secret: the text of the system's file,
-	// and the values of the server's arguments. Only its owner can read it, and it must not be posted.
+	// PrivateFile holds what SummaryFile omits because it may be secret: the text of the system's
+	// file, and the values of the server's arguments. Only its owner can read it, and it must not
+	// be posted.
 	PrivateFile = "private.json"
 	// ScheduleFile holds the plan as text. The user may edit it before a replay.
 	ScheduleFile = "schedule.txt"
@@ -30,9 +31,11 @@ const (
 	IssueFile = "issue.md"
 	// ReportDataFile holds the input of ReportFile; see UpdateReport.
 	ReportDataFile = "report.gob"
-	// CaseFile holds the case of a failed run, with which other builds can be tested for its failure.
+	// CaseFile holds the case of a failed run, with which other builds can be tested for its
+	// failure.
 	CaseFile = "case.yaml"
-	// CauseCaseFile holds the case of Summary.Cause, if CaseFile tests another failure. Only nightly runs make it.
+	// CauseCaseFile holds the case of Summary.Cause, if CaseFile tests another failure. Only
+	// nightly runs make it.
 	CauseCaseFile = "cause.yaml"
 	// CrashFile holds panics with their stacks, failed assertions, and the last output of a process
 	// that crashed during the run.

@@ -33,9 +33,9 @@
 //
 //  1. Start. The system starts, and becomes ready.
 //  2. Load. The clients send requests (clients.go), while package nemesis injects the faults of the
-//     plan (faults.go). Each operation is recorded as ok, failed or unknown. When a region splits or
-//     changes its leader, the clients turn to its keys (visitors.go), because most bugs of such a
-//     change are visible only briefly. The steps follow, such as a merge that a crash interrupts.
+//     plan (faults.go). Each operation is recorded as ok, failed or unknown. When a region splits
+//     or changes its leader, the clients turn to its keys (visitors.go), because most bugs of such
+//     a change are visible only briefly. The steps follow, such as a merge that a crash interrupts.
 //  3. Healed. All faults are undone. Final reads of every key reveal lost writes (final_reads.go).
 //     The clients then repeat the requests that have failed (probes.go), until package availability
 //     can decide whether the system has recovered.
@@ -44,7 +44,8 @@
 //
 // The run writes all that happens to one record (record.go), and the checks report to one verdict
 // (verdict.go). Package known ranks the violations, and classifies them as new or known failures.
-// The results are a [Summary], and the files of the run (results.go). [Prepare] connects these parts.
+// The results are a [Summary], and the files of the run (results.go). [Prepare] connects these
+// parts.
 //
 // # Steps and checks
 //
@@ -55,16 +56,16 @@
 //
 // # Why a verdict can be trusted
 //
-// A check is declared before the faults begin, and is unfinished until it reports a result. An early
-// return or a timeout therefore makes the run INCONCLUSIVE, and never OK (due.go). So does a run that
-// was too weak to find anything (weak_runs.go).
+// A check is declared before the faults begin, and is unfinished until it reports a result. An
+// early return or a timeout therefore makes the run INCONCLUSIVE, and never OK (due.go). So does a
+// run that was too weak to find anything (weak_runs.go).
 //
 // A check may pass over misbehavior only if the record shows a cause: an injected fault, or a
 // measured stall of the machine (excuses.go). An error or a late response excuses nothing, because
 // the tested code can produce it.
 //
-// A panic fails the run only if the system's code was running. A panic of the harness is no evidence
-// against the system, and makes the run INCONCLUSIVE (panics.go).
+// A panic fails the run only if the system's code was running. A panic of the harness is no
+// evidence against the system, and makes the run INCONCLUSIVE (panics.go).
 //
 // # Many runs
 //

@@ -114,8 +114,8 @@ func (s *Summary) DescribeChecks() (lines []string) {
 	return slices.Insert(lines, 0, fmt.Sprintf("%s: %s", checker.Passed, strings.Join(passed, ", ")))
 }
 
-// CommonChecks describes those checks of all systems that the run has exercised, other than that of its
-// history. The words are for a reader who does not know Ordeal.
+// CommonChecks describes those checks of all systems that the run has exercised, other than that of
+// its history. The words are for a reader who does not know Ordeal.
 func (s *Summary) CommonChecks() (checks []string) {
 	descriptions := map[string]string{
 		availabilityCheck: "availability",

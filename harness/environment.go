@@ -20,8 +20,8 @@ import (
 // progressInterval is the interval between two polls while a run waits.
 const progressInterval = 100 * time.Millisecond
 
-// environment is the world in which a run takes place, in simulated or real time. It owns the clock,
-// the procs and the system's nodes.
+// environment is the world in which a run takes place, in simulated or real time. It owns the
+// clock, the procs and the system's nodes.
 type environment struct {
 	scheduler
 	// sim is the simulated world, or nil in real time.
@@ -34,7 +34,8 @@ type environment struct {
 	target target.Target
 	// table holds the injected faults and their effects. It is nil until the system has started.
 	table *nemesis.Table
-	// procClients injects the faults of single clients in a simulated world of actors, and is otherwise nil.
+	// procClients injects the faults of single clients in a simulated world of actors, and is
+	// otherwise nil.
 	procClients *procClients
 	// stallMeter is nil in simulated time, and until the system has started.
 	stallMeter *stallMeter
@@ -198,8 +199,8 @@ func (e *environment) await(name string, limit time.Duration, f func(world.Proc)
 // noResultWithin returns the result of a check whose proc has not returned in time.
 func noResultWithin(limit time.Duration) error { return fmt.Errorf("no result within %v", limit) }
 
-// serverNodes returns the nodes of the system without its clients, and those that have left it after
-// one of the faults disturbed them.
+// serverNodes returns the nodes of the system without its clients, and those that have left it
+// after one of the faults disturbed them.
 func (e *environment) serverNodes(faults []world.FaultRecord) []report.Node {
 	if e.target == nil {
 		return nil

@@ -15,8 +15,8 @@ import (
 // clientPauseVariant is the only fault that keeps a live client from running.
 const clientPauseVariant = "pause/client"
 
-// excuse counts n excuses. reason has the form "what (cause)", such as "exit (disk error)". It must not
-// contain nodes, keys or times, because a search adds up the counts of its runs.
+// excuse counts n excuses. reason has the form "what (cause)", such as "exit (disk error)". It must
+// not contain nodes, keys or times, because a search adds up the counts of its runs.
 func (vd *verdict) excuse(reason string, n int) {
 	if n == 0 {
 		return

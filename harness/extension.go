@@ -19,21 +19,21 @@ type Extender interface {
 
 // Extension holds everything that a system adds to a run. All fields are optional.
 //
-// Whatever disturbs the system must be a step, so that users can see, select and shrink it. Whatever
-// only observes the system, or uses it as a client does, is a check.
+// Whatever disturbs the system must be a step, so that users can see, select and shrink it.
+// Whatever only observes the system, or uses it as a client does, is a check.
 //
 // A run has five phases. The system lists its checks and steps for each, in their order. A run with
 // Config.Unhealed goes from the faults of its schedule directly to the phase Stopped.
 type Extension struct {
-	// Start begins once the system is Ready. A step in this phase tests the test itself, such as the
-	// client that a user has written. It must be all of its plan, and replaces the workload. If it
-	// returns an error other than Inapplicable, a run without a violation is INCONCLUSIVE with
+	// Start begins once the system is Ready. A step in this phase tests the test itself, such as
+	// the client that a user has written. It must be all of its plan, and replaces the workload. If
+	// it returns an error other than Inapplicable, a run without a violation is INCONCLUSIVE with
 	// known.KindInvalidSetup.
 	Start Phase
-	// Load begins once the clients have started. The schedule is injected after the list or, if that
-	// has steps that are not Concurrent, before them. During those steps, the clients go to the
-	// regions that change, and are otherwise calm. A step belongs here unless it may lose data by
-	// design, or needs a silent system.
+	// Load begins once the clients have started. The schedule is injected after the list or, if
+	// that has steps that are not Concurrent, before them. During those steps, the clients go to
+	// the regions that change, and are otherwise calm. A step belongs here unless it may lose data
+	// by design, or needs a silent system.
 	Load Phase
 	// Healed begins once all faults have been healed. The clients continue to its end, unless
 	// Handle.StopClients stops them. The final reads and probes follow, and so test its steps.
@@ -44,16 +44,16 @@ type Extension struct {
 	// Stopped follows the stop of the system and the check of the history. Every run reaches it.
 	Stopped []Check
 
-	// Availability returns what the system promises, and its excuses so far. It must not block, and is
-	// also called after the system has stopped. Without it, the system promises only to recover.
+	// Availability returns what the system promises, and its excuses so far. It must not block, and
+	// is also called after the system has stopped. Without it, the system promises only to recover.
 	Availability func() Availability
 	// Monitor checks the system continuously.
 	Monitor Monitor
-	// Revise is called once the plan has been generated or parsed, and may change a generated one. An
-	// error is a usage error.
+	// Revise is called once the plan has been generated or parsed, and may change a generated one.
+	// An error is a usage error.
 	Revise func(*Draft) error
-	// Hold suspends the calls of the system's steps to one node, for a fault that needs the node idle.
-	// Node 0 resumes them. It is called from the proc of the fault.
+	// Hold suspends the calls of the system's steps to one node, for a fault that needs the node
+	// idle. Node 0 resumes them. It is called from the proc of the fault.
 	Hold func(node world.NodeID)
 }
 
@@ -68,9 +68,9 @@ type Part interface {
 	perform(*player)
 }
 
-// Steps declares kinds of steps, and is the place in a phase at which the plan's steps of these kinds
-// are performed, in the order of the plan. Either all of the kinds are Concurrent or none is. The
-// names of all kinds of a system must differ.
+// Steps declares kinds of steps, and is the place in a phase at which the plan's steps of these
+// kinds are performed, in the order of the plan. Either all of the kinds are Concurrent or none is.
+// The names of all kinds of a system must differ.
 type Steps []StepKind
 
 // Check is a procedure that runs at a fixed point of every run, whatever the plan.
@@ -79,18 +79,19 @@ type Check struct {
 	// Checks may share a name, whose last result then counts. A check without a name has no result
 	// unless it returns an error; it may, for example, start a proc that observes the system.
 	Name string
-	// Diagnostic is set if the check may explain an earlier violation. Not even the phase Quiet then
-	// skips it.
+	// Diagnostic is set if the check may explain an earlier violation. Not even the phase Quiet
+	// then skips it.
 	Diagnostic bool
 	// Run performs the check. It may advance time, but must not block in any other way; see
 	// Handle.Await. It returns
 	//
 	//   - nil if the check has finished;
 	//   - a *checker.Violation, which fails the run, or ErrViolated if it has reported one itself;
-	//   - an error that wraps ErrVanished, ErrCatchingUp, ErrNoResponse or ErrNotStarted, which also
-	//     fails the run;
+	//   - an error that wraps ErrVanished, ErrCatchingUp, ErrNoResponse or ErrNotStarted, which
+	//     also fails the run;
 	//   - an [Inapplicable] if the run lacks a precondition; or
-	//   - any other error, which makes the run INCONCLUSIVE, or fails it if a node is in a crash loop.
+	//   - any other error, which makes the run INCONCLUSIVE, or fails it if a node is in a crash
+	//     loop.
 	Run func() error
 }
 
@@ -107,8 +108,8 @@ var (
 	// ErrNoResponse indicates that a node of a healed system has left a request unanswered for as
 	// long as the system may take to recover.
 	ErrNoResponse = errors.New("no response")
-	// ErrNotStarted indicates that a node of a healed system has not served since its last start, within
-	// the time that the system may take to recover.
+	// ErrNotStarted indicates that a node of a healed system has not served since its last start,
+	// within the time that the system may take to recover.
 	ErrNotStarted = errors.New(known.KindFailedStart)
 )
 

@@ -12,9 +12,10 @@ import (
 // crashLoopWait is how long the final reads may continue once a node is in a crash loop.
 const crashLoopWait = 3 * time.Second
 
-// finalReads reads every key that the run used, and returns the result of a check. If clients are bound to
-// nodes, it reads each key from every node, because replicas may have diverged permanently. A node that only
-// redirects to the leader gets a sample of the keys. The clients must have been drained.
+// finalReads reads every key that the run used, and returns the result of a check. If clients are
+// bound to nodes, it reads each key from every node, because replicas may have diverged
+// permanently. A node that only redirects to the leader gets a sample of the keys. The clients must
+// have been drained.
 func (p *player) finalReads() error {
 	p.record.finalReadsStart = p.env.Now()
 	patience := p.judge.outageMax()
@@ -29,7 +30,8 @@ func (p *player) finalReads() error {
 
 	_, unread := countRead(progress)
 	if len(unread) > 0 && p.hasReadEachKey(progress) {
-		// Followers may reject requests. The check of availability decides whether they had to serve.
+		// Followers may reject requests. The check of availability decides whether they had to
+		// serve.
 		p.verdict.warn("some nodes have not served the final reads, so only the responses of the others were checked")
 		unread = nil
 	}
@@ -44,7 +46,8 @@ func (p *player) finalReads() error {
 	return nil
 }
 
-// unreadError returns the error for a key whose final read has failed. That of a lock is an attempt to take it.
+// unreadError returns the error for a key whose final read has failed. That of a lock is an attempt
+// to take it.
 func (p *player) unreadError(key string) error {
 	isLeased := func(t *traffic) bool { return t.Load.Lease > 0 && slices.Contains(t.Keys.Used(), key) }
 	if slices.ContainsFunc(p.record.traffic, isLeased) {
@@ -54,8 +57,8 @@ func (p *player) unreadError(key string) error {
 	return fmt.Errorf("some keys cannot be read, such as %q, so their last writes were not checked", key)
 }
 
-// hasReadEachKey reports whether each key has been read through at least one node. progress has the clients
-// of one workload after another.
+// hasReadEachKey reports whether each key has been read through at least one node. progress has the
+// clients of one workload after another.
 func (p *player) hasReadEachKey(progress []workloads.FinalProgress) bool {
 	for i, t := range p.record.traffic {
 		own := progress[i*p.cfg.Clients:][:p.cfg.Clients]
@@ -68,8 +71,8 @@ func (p *player) hasReadEachKey(progress []workloads.FinalProgress) bool {
 	return true
 }
 
-// awaitFinalReads waits until the final reads have ended, the system has failed to serve them, or a node is
-// in a crash loop. They continue while they make progress, because many keys can take long.
+// awaitFinalReads waits until the final reads have ended, the system has failed to serve them, or a
+// node is in a crash loop. They continue while they make progress, because many keys can take long.
 func (p *player) awaitFinalReads(progress []workloads.FinalProgress, patience time.Duration) {
 	isReading := func() bool { return p.clients.activeProcs > 0 && p.supervisor.crashLoopDuration < crashLoopWait }
 	round := p.judge.declared().Promise.Limit / roundsPerLimit
@@ -106,8 +109,8 @@ func countRead(progress []workloads.FinalProgress) (read int, unread []string) {
 	return read, unread
 }
 
-// startFinalReads starts the final reads of a workload, and returns the progress of each client. A client
-// gives up once it has read nothing for patience.
+// startFinalReads starts the final reads of a workload, and returns the progress of each client. A
+// client gives up once it has read nothing for patience.
 func (cl *clients) startFinalReads(t *traffic, patience time.Duration) []workloads.FinalProgress {
 	keys := t.Keys.Used()
 	nodes := max(1, min(len(cl.record.homes), cl.cfg.Clients))

@@ -1,7 +1,7 @@
 package harness
 
-// GoTest identifies one of a project's own Go tests. A run of such a test has no workload, no faults and
-// no history: the test is its only check. Package stress performs these runs.
+// GoTest identifies one of a project's own Go tests. A run of such a test has no workload, no
+// faults and no history: the test is its only check. Package stress performs these runs.
 type GoTest struct {
 	// Package is the import path of the test's package.
 	Package string `json:"package"`
@@ -9,7 +9,8 @@ type GoTest struct {
 	Dir string `json:"dir"`
 	// Name is the name of the function, such as "TestSplit".
 	Name string `json:"name"`
-	// Run and Skip are the values of -test.run and -test.skip. They select this test, or some of its subtests.
+	// Run and Skip are the values of -test.run and -test.skip. They select this test, or some of
+	// its subtests.
 	Run  string `json:"run"`
 	Skip string `json:"skip,omitempty"`
 }
@@ -25,8 +26,8 @@ const (
 type Breakpoint struct {
 	// Node is the name of the run's only node.
 	Node string `json:"node"`
-	// Function is a location of Delve that the test first reaches at its failure. If it is "", only the time
-	// of the failure is known.
+	// Function is a location of Delve that the test first reaches at its failure. If it is "", only
+	// the time of the failure is known.
 	Function string `json:"function,omitempty"`
 	// Line is the position of the caller that has failed, such as "/src/split_test.go:41", or "".
 	Line string `json:"line,omitempty"`

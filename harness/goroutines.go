@@ -16,9 +16,11 @@ import (
 type GoroutineDump struct {
 	// Node is the name of the process's node.
 	Node string
-	// Main is the import path of its main package. Other packages of the same project are the server's own.
+	// Main is the import path of its main package. Other packages of the same project are the
+	// server's own.
 	Main string
-	// Text has a stack for each goroutine, after a line such as "goroutine 7 [chan send, 1500 ms]:".
+	// Text has a stack for each goroutine, after a line such as "goroutine 7 [chan send, 1500
+	// ms]:".
 	Text string
 }
 
@@ -39,12 +41,14 @@ const (
 
 // GroupWaiting groups the goroutines that are blocked in a server's own code by its innermost line.
 //
-// The goroutines that have waited longest of all are usually loops that have had no work since the start of
-// their process, which is no failure. The groups therefore come in four classes, and within each the longest
-// wait comes first: long waits for a lock, a send or a wait group, which should be brief; the other long waits that
-// began after the start; the brief ones, and those for input; and the rest.
+// The goroutines that have waited longest of all are usually loops that have had no work since the
+// start of their process, which is no failure. The groups therefore come in four classes, and
+// within each the longest wait comes first: long waits for a lock, a send or a wait group, which
+// should be brief; the other long waits that began after the start; the brief ones, and those for
+// input; and the rest.
 func GroupWaiting(dumps []GoroutineDump) (groups []report.WaitingGroup) {
-	// hasWorked holds the innermost lines at which all goroutines began to wait after the start of their process.
+	// hasWorked holds the innermost lines at which all goroutines began to wait after the start of
+	// their process.
 	hasWorked := map[report.Frame]bool{}
 	for _, dump := range dumps {
 		goroutines, age := parseGoroutines(dump)
@@ -87,9 +91,9 @@ func GroupWaiting(dumps []GoroutineDump) (groups []report.WaitingGroup) {
 	return groups
 }
 
-// parseGoroutines returns a group for each goroutine that is blocked in the server's own code, or is stuck
-// in a library, such as that of Raft. age is the longest wait of any goroutine, which stands for the age of
-// the process.
+// parseGoroutines returns a group for each goroutine that is blocked in the server's own code, or
+// is stuck in a library, such as that of Raft. age is the longest wait of any goroutine, which
+// stands for the age of the process.
 func parseGoroutines(dump GoroutineDump) (all []report.WaitingGroup, age time.Duration) {
 	for goroutine := range strings.SplitSeq(dump.Text, "\n\n") {
 		header := goroutineHeader.FindStringSubmatch(goroutine)
@@ -110,8 +114,8 @@ func parseGoroutines(dump GoroutineDump) (all []report.WaitingGroup, age time.Du
 	return all, age
 }
 
-// libraryFrames returns the frames of a stack from the innermost one of a module with a domain, which
-// excludes the standard library.
+// libraryFrames returns the frames of a stack from the innermost one of a module with a domain,
+// which excludes the standard library.
 func libraryFrames(stack string) []report.Frame {
 	frames := parseFrames(stack)
 	for i, f := range frames {
@@ -122,8 +126,9 @@ func libraryFrames(stack string) []report.Frame {
 	return nil
 }
 
-// ownFrames returns the frames of a stack from the innermost one that belongs to the same project as the
-// main package. A project is what the first two elements of an import path name, as for coverage.
+// ownFrames returns the frames of a stack from the innermost one that belongs to the same project
+// as the main package. A project is what the first two elements of an import path name, as for
+// coverage.
 func ownFrames(stack, main string) []report.Frame {
 	project := func(pkg string) string {
 		elements := strings.Split(strings.TrimSuffix(pkg, "_test"), "/")

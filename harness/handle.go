@@ -32,8 +32,8 @@ func (h *Handle) History() *checker.History {
 	return h.player.record.main().history
 }
 
-// RecordHistory is for a step that replaces the workload. It adds operations that have returned to the
-// history of the main workload, which the run then checks as usual.
+// RecordHistory is for a step that replaces the workload. It adds operations that have returned to
+// the history of the main workload, which the run then checks as usual.
 func (h *Handle) RecordHistory(ops []checker.Op) {
 	t := h.player.record.main()
 	for _, op := range ops {
@@ -45,8 +45,8 @@ func (h *Handle) RecordHistory(ops []checker.Op) {
 	}
 }
 
-// Go starts a proc that runs like a client. The run waits for it when it stops the clients, so it must
-// return soon after Stopped reports true.
+// Go starts a proc that runs like a client. The run waits for it when it stops the clients, so it
+// must return soon after Stopped reports true.
 func (h *Handle) Go(node world.NodeID, name string, f func(world.Proc)) {
 	h.player.clients.goTracked(node, name, f)
 }
@@ -54,12 +54,13 @@ func (h *Handle) Go(node world.NodeID, name string, f func(world.Proc)) {
 // Stopped reports whether the clients should stop.
 func (h *Handle) Stopped() bool { return h.player.clients.stopping }
 
-// FaultsEnded reports whether the clients should stop, or have turned to the steps under load. Concurrent
-// steps should end then, because later steps assume a system that is otherwise left alone.
+// FaultsEnded reports whether the clients should stop, or have turned to the steps under load.
+// Concurrent steps should end then, because later steps assume a system that is otherwise left
+// alone.
 func (h *Handle) FaultsEnded() bool { return h.player.clients.stopping || h.player.clients.calmed }
 
-// StopClients stops the clients before the end of the phase Healed, and waits for them. The run fails
-// if they do not stop in time.
+// StopClients stops the clients before the end of the phase Healed, and waits for them. The run
+// fails if they do not stop in time.
 func (h *Handle) StopClients() { _ = h.player.clients.drain() }
 
 // SuspendClients keeps the clients from beginning operations, other than probes, until resume is
@@ -73,10 +74,11 @@ func (h *Handle) SuspendClients() (resume func()) {
 // Faults returns the run's record of faults and other actions so far, sorted by their start.
 func (h *Handle) Faults() []world.FaultRecord { return h.player.record.faults() }
 
-// ResumeClients is for a step of a simulated system that loses data by design, before or after that. The
-// recorded clients follow the changes of regions again, with new keys, until stop is called. Their operations
-// are checked against the workload's model with the rest of the history. A system's own check of the history
-// covers them only if it runs afterwards. It may be called again after stop.
+// ResumeClients is for a step of a simulated system that loses data by design, before or after
+// that. The recorded clients follow the changes of regions again, with new keys, until stop is
+// called. Their operations are checked against the workload's model with the rest of the history. A
+// system's own check of the history covers them only if it runs afterwards. It may be called again
+// after stop.
 func (h *Handle) ResumeClients() (stop func()) { return h.player.clients.resume() }
 
 // WaitWhile advances time while cond holds, for at most limit. It reports whether cond stopped
@@ -100,8 +102,8 @@ func (h *Handle) Await(name string, limit time.Duration, f func(world.Proc) erro
 func (h *Handle) ReportProgress() { h.player.reportProgress() }
 
 // Upgrade upgrades the nodes that have the old version one at a time, and records that as faults of
-// the step. The system must implement target.Upgrades. If it does not serve meanwhile, Upgrade fails
-// the run and returns ErrViolated.
+// the step. The system must implement target.Upgrades. If it does not serve meanwhile, Upgrade
+// fails the run and returns ErrViolated.
 func (h *Handle) Upgrade(step *StepRun) error {
 	return h.player.injector.finishUpgrade(step.position, len(step.Schedule))
 }
@@ -109,14 +111,14 @@ func (h *Handle) Upgrade(step *StepRun) error {
 // Violate fails the run. If v.At is 0, the violation occurs at the current time.
 func (h *Handle) Violate(v *checker.Violation) { h.player.verdict.add(v) }
 
-// Probe is for the phase Quiet. It sends each kind of request of the workloads through each node and to each
-// shard, as the run does after its final reads, and repeats those that fail. The requests are recorded. Those
-// of key-value workloads use new keys, so the system may have lost their data by design.
-// The result is that of a check.
+// Probe is for the phase Quiet. It sends each kind of request of the workloads through each node
+// and to each shard, as the run does after its final reads, and repeats those that fail. The
+// requests are recorded. Those of key-value workloads use new keys, so the system may have lost
+// their data by design. The result is that of a check.
 func (h *Handle) Probe() error { return h.player.judge.probeQuietSystem() }
 
-// JudgeAvailability checks the availability in the run so far, and reports a violation. It is for a check
-// that repeats the requests of Availability.Histories, and must not be called from a proc.
+// JudgeAvailability checks the availability in the run so far, and reports a violation. It is for a
+// check that repeats the requests of Availability.Histories, and must not be called from a proc.
 func (h *Handle) JudgeAvailability() availability.Result { return h.player.judge.checkSoFar() }
 
 // Violated reports whether the run has a violation so far.
@@ -125,10 +127,10 @@ func (h *Handle) Violated() bool { return h.player.verdict.violated() }
 // Warn adds warnings to the summary, about anything that the verdict does not cover.
 func (h *Handle) Warn(warnings ...string) { h.player.verdict.warn(warnings...) }
 
-// End skips the rest of the run once the current check or step has returned, up to the phase Stopped.
-// It is for a system that does not serve, whose further checks would only time out.
+// End skips the rest of the run once the current check or step has returned, up to the phase
+// Stopped. It is for a system that does not serve, whose further checks would only time out.
 func (h *Handle) End() { h.player.ended = true }
 
-// EndStartFaults ends the faults of the plan's start, for a system that has started in the phase Start
-// but has more to do in it. They otherwise end when the fault phase begins.
+// EndStartFaults ends the faults of the plan's start, for a system that has started in the phase
+// Start but has more to do in it. They otherwise end when the fault phase begins.
 func (h *Handle) EndStartFaults() { h.player.record.messages.EndStart(h.player.env.Now()) }

@@ -32,8 +32,8 @@ type historyChecker struct {
 
 // CheckedHistory is the result of checking the history of one workload.
 type CheckedHistory struct {
-	// Guarantee is "linearizable", an isolation level, a phrase such as "at read level monotonic", or "valid"
-	// for the model of another object, such as a queue.
+	// Guarantee is "linearizable", an isolation level, a phrase such as "at read level monotonic",
+	// or "valid" for the model of another object, such as a queue.
 	Guarantee string `json:"guarantee"`
 	// Holds is set if the history satisfies the guarantee.
 	Holds bool `json:"holds"`
@@ -42,7 +42,8 @@ type CheckedHistory struct {
 // linearizable is the guarantee of registers, unless their reads are declared to be weaker.
 const linearizable = "linearizable"
 
-// guaranteeOf returns CheckedHistory.Guarantee for a workload. It follows the choice of checkTraffic.
+// guaranteeOf returns CheckedHistory.Guarantee for a workload. It follows the choice of
+// checkTraffic.
 func (hc *historyChecker) guaranteeOf(load workloads.Workload) string {
 	switch {
 	case load.Transactions:

@@ -11,12 +11,12 @@ import (
 )
 
 // The trace of simulated processes covers every byte that they send and each of their random draws,
-// until they have been stopped. A server may expose values that the simulation does not fix, such as
-// the addresses of C's heap or of mapped files. Its traces then differ although the run has the same
-// course. What clients and faults observe therefore decides whether a replay has diverged.
+// until they have been stopped. A server may expose values that the simulation does not fix, such
+// as the addresses of C's heap or of mapped files. Its traces then differ although the run has the
+// same course. What clients and faults observe therefore decides whether a replay has diverged.
 
-// historyHash returns a hash of the operations of all workloads and of the faults, with their times.
-// It omits the texts of errors and evidence, which no check of a history reads.
+// historyHash returns a hash of the operations of all workloads and of the faults, with their
+// times. It omits the texts of errors and evidence, which no check of a history reads.
 func (rec *record) historyHash() string {
 	hash := xxhash.New()
 	out := checker.NewWriter(hash)

@@ -14,7 +14,8 @@ import (
 // digits matches the parts of a headline that vary between occurrences, such as ports.
 var digits = regexp.MustCompile(`\d+`)
 
-// addIncidents fails the run for each kind of incident that no fault explains, and counts the others.
+// addIncidents fails the run for each kind of incident that no fault explains, and counts the
+// others.
 func (vd *verdict) addIncidents(system Supervised, faults []world.FaultRecord) {
 	all, excused := system.Incidents(faults)
 	vd.endCheck(incidentsCheck, nil)

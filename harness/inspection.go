@@ -18,8 +18,9 @@ import (
 	"ordeal/world"
 )
 
-// A search records only what its checks need. Everything else about a failure comes from an inspection: an
-// exact replay that knows in advance where the failure is, and that observes the run without changing it.
+// A search records only what its checks need. Everything else about a failure comes from an
+// inspection: an exact replay that knows in advance where the failure is, and that observes the run
+// without changing it.
 
 // Inspection specifies what a simulated run observes in addition. It does not affect the trace.
 type Inspection struct {
@@ -29,7 +30,8 @@ type Inspection struct {
 	FailedAt world.Time
 	// Hold, if not nil, makes processes wait for a debugger.
 	Hold *Hold
-	// Attach is called for each process that waits, and must then arrange its release. An error ends the run.
+	// Attach is called for each process that waits, and must then arrange its release. An error
+	// ends the run.
 	Attach func(HeldProcess) error `json:"-"`
 }
 
@@ -39,7 +41,8 @@ type Hold struct {
 	At world.Time
 	// Until, if not 0, is the time after which no new process is held.
 	Until world.Time
-	// Node names the node whose process is held once. If it is "", all processes of all nodes are held.
+	// Node names the node whose process is held once. If it is "", all processes of all nodes are
+	// held.
 	Node string
 }
 
@@ -48,16 +51,18 @@ type Hold struct {
 type HeldProcess struct {
 	// PID is the ID of the process.
 	PID int
-	// Node is the name of its node. It is "" if the process runs all nodes, and its variable sim.Node
-	// names the current one.
+	// Node is the name of its node. It is "" if the process runs all nodes, and its variable
+	// sim.Node names the current one.
 	Node string
-	// Origin, if not 0, is the value that the debugger must assign to sim.Origin before the release.
+	// Origin, if not 0, is the value that the debugger must assign to sim.Origin before the
+	// release.
 	Origin int64
 	// Entries lists the functions in one of which a node continues, as locations of Delve.
 	Entries []string
 }
 
-// MessagesMax bounds the messages that an inspection keeps. They are the last ones before the failure.
+// MessagesMax bounds the messages that an inspection keeps. They are the last ones before the
+// failure.
 const MessagesMax = 200_000
 
 // messagesAfterFailure is the time after a failure for which an inspection still keeps messages.
@@ -77,8 +82,8 @@ func NewInspection(recorded *Summary) *Inspection {
 	return in
 }
 
-// AddMessages writes the messages of an inspected run to the MessagesFile in dir, and adds those that it
-// needs to the data of its report. It sorts the messages.
+// AddMessages writes the messages of an inspected run to the MessagesFile in dir, and adds those
+// that it needs to the data of its report. It sorts the messages.
 func AddMessages(dir string, page *report.Data, messages []report.Message) error {
 	slices.SortStableFunc(messages, func(a, b report.Message) int { return cmp.Compare(a.Sent, b.Sent) })
 	messages = messages[max(0, len(messages)-MessagesMax):]
@@ -89,8 +94,8 @@ func AddMessages(dir string, page *report.Data, messages []report.Message) error
 	})
 }
 
-// ReadMessages returns the messages in the directory of a run. The error wraps fs.ErrNotExist unless the run
-// was inspected.
+// ReadMessages returns the messages in the directory of a run. The error wraps fs.ErrNotExist
+// unless the run was inspected.
 func ReadMessages(dir string) ([]report.Message, error) {
 	f, err := os.Open(filepath.Join(dir, MessagesFile))
 	if err != nil {
@@ -100,9 +105,9 @@ func ReadMessages(dir string) ([]report.Message, error) {
 	return report.ReadMessages(f)
 }
 
-// AdoptInspection adds what an exact replay has observed to the recorded run s and to its directory dir.
-// replayDir is the directory of the replay. A directory that has only a summary, as one from a bug report does,
-// also gets the data of the report. Existing files of the same names are kept.
+// AdoptInspection adds what an exact replay has observed to the recorded run s and to its directory
+// dir. replayDir is the directory of the replay. A directory that has only a summary, as one from a
+// bug report does, also gets the data of the report. Existing files of the same names are kept.
 func AdoptInspection(s *Summary, dir, replayDir string) error {
 	replayed, err := ReadReportData(replayDir)
 	if errors.Is(err, fs.ErrNotExist) || (err == nil && replayed.Inspected == nil) {
@@ -129,8 +134,8 @@ func AdoptInspection(s *Summary, dir, replayDir string) error {
 	return nil
 }
 
-// AddLogLines inserts lines into the logs in the directory of a run, and into its report. They must be
-// sorted by time.
+// AddLogLines inserts lines into the logs in the directory of a run, and into its report. They must
+// be sorted by time.
 func AddLogLines(dir string, lines []nodelog.Line) error {
 	byFile := map[string][]nodelog.Line{}
 	var files []string
@@ -152,7 +157,8 @@ func AddLogLines(dir string, lines []nodelog.Line) error {
 	return UpdateReport(dir, func(page *report.Data) { page.Logs = append(page.Logs, lines...) })
 }
 
-// insertLines inserts each of the sorted lines into a log file, before the first line that is later.
+// insertLines inserts each of the sorted lines into a log file, before the first line that is
+// later.
 func insertLines(file string, lines []nodelog.Line) error {
 	log, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

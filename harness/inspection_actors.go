@@ -12,14 +12,14 @@ import (
 	"ordeal/world/sim"
 )
 
-// MessageDescriber is implemented by a System of actors that can explain its packets. Without it, the
-// diagrams of a report show only their kinds and sizes.
+// MessageDescriber is implemented by a System of actors that can explain its packets. Without it,
+// the diagrams of a report show only their kinds and sizes.
 type MessageDescriber interface {
-	// NodeName returns the name of any node, even of one that has left the cluster. isServer is false for a
-	// client, and for a node of the harness.
+	// NodeName returns the name of any node, even of one that has left the cluster. isServer is
+	// false for a client, and for a node of the harness.
 	NodeName(id world.NodeID) (name string, isServer bool)
-	// DescribeMessages returns the messages in a packet, with the fields Text, Region and About. A reply
-	// inherits the last two from its request unless it has them.
+	// DescribeMessages returns the messages in a packet, with the fields Text, Region and About. A
+	// reply inherits the last two from its request unless it has them.
 	DescribeMessages(p world.Packet) []report.Message
 }
 

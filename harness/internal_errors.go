@@ -15,16 +15,17 @@ import (
 	"ordeal/world"
 )
 
-// An error of Ordeal itself is no evidence against the system under test, and the next seed may well
-// avoid it. The Runner therefore turns it into an INCONCLUSIVE run with known.KindInternal, which
-// keeps its directory. This covers panics, the errors of an Executor, and the death of its processes.
+// An error of Ordeal itself is no evidence against the system under test, and the next seed may
+// well avoid it. The Runner therefore turns it into an INCONCLUSIVE run with known.KindInternal,
+// which keeps its directory. This covers panics, the errors of an Executor, and the death of its
+// processes.
 
 // InternalAdvice tells the user what to do about an internal error.
 const InternalAdvice = "this is a bug in Ordeal or in an adapter, not in the system under test; " +
 	"please report it to Ordeal's issue tracker, with the files of the run and the output of `ordeal -version`"
 
-// isInternal reports whether the error of a run is Ordeal's own. The other errors would recur in each
-// further run: usage errors, cancellation, and a full disk.
+// isInternal reports whether the error of a run is Ordeal's own. The other errors would recur in
+// each further run: usage errors, cancellation, and a full disk.
 func isInternal(ctx context.Context, err error) bool {
 	switch {
 	case err == nil || ctx.Err() != nil || errors.Is(err, errInterrupted):
@@ -35,9 +36,9 @@ func isInternal(ctx context.Context, err error) bool {
 	return !IsUsage(err) && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT)
 }
 
-// recordInternal records the run c, which has ended with an internal error, and adds the whole error
-// to its CrashFile. s is the summary that the run has produced nevertheless, or nil. A violation in s
-// remains a failure.
+// recordInternal records the run c, which has ended with an internal error, and adds the whole
+// error to its CrashFile. s is the summary that the run has produced nevertheless, or nil. A
+// violation in s remains a failure.
 func (r Runner) recordInternal(c Config, s *Summary, cause error) (_ *Summary, err error) {
 	defer RecoverInternal(&err) // the cause may be a panic in Record
 	reason, _, _ := strings.Cut(cause.Error(), "\n")

@@ -34,8 +34,8 @@ type journal struct {
 // journalInterval is the interval between journal writes.
 const journalInterval = 250 * time.Millisecond
 
-// openJournal creates the journal of a real-time run in its directory, or returns nil. A directory that
-// the caller has yet to complete is of no use after a kill, so it gets none.
+// openJournal creates the journal of a real-time run in its directory, or returns nil. A directory
+// that the caller has yet to complete is of no use after a kill, so it gets none.
 func openJournal(c Config) (*journal, error) {
 	if !c.Wall || c.Out == "" || c.DeferReport {
 		return nil, nil
@@ -59,7 +59,8 @@ func (j *journal) flush(env *environment, recs []*checker.Recorder) {
 	for i, r := range recs {
 		for _, o := range r.Since(j.written[i]) {
 			op := *o
-			// The release of a lock is recorded in advance, and may then happen at any time from now on.
+			// The release of a lock is recorded in advance, and may then happen at any time from
+			// now on.
 			op.Invoke = min(op.Invoke, now)
 			ops = append(ops, op)
 		}

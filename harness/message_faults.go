@@ -8,9 +8,9 @@ import (
 	"ordeal/world/sim"
 )
 
-// A simulated network loses, duplicates and reorders messages only as the plan specifies. The message faults of
-// a plan have their own injector, and the rest of the harness sees the plan without them. Thus they neither
-// change the pace of the clients nor wait for other faults.
+// A simulated network loses, duplicates and reorders messages only as the plan specifies. The
+// message faults of a plan have their own injector, and the rest of the harness sees the plan
+// without them. Thus they neither change the pace of the clients nor wait for other faults.
 
 // checkReliable returns an error if a network would disturb messages outside of the plan.
 func checkReliable(net sim.NetConfig) error {
@@ -26,8 +26,9 @@ func withoutMessageFaults(whole nemesis.Plan) nemesis.Plan {
 	return nemesis.Plan{Schedule: whole.Schedule.WithoutMessageFaults(), Steps: whole.Steps}
 }
 
-// armMessageFaults starts the injector of the plan's message faults. They follow the given clock, and
-// end with the fault phase, because the time limits of all that follows assume a reliable network.
+// armMessageFaults starts the injector of the plan's message faults. They follow the given clock,
+// and end with the fault phase, because the time limits of all that follows assume a reliable
+// network.
 func (rec *record) armMessageFaults(clock *nemesis.Clock) {
 	ended := func() world.Time { return rec.faultsEnd }
 	rec.messages = nemesis.NewMessageInjector(rec.env.target, rec.plan.whole, clock, ended)

@@ -23,8 +23,8 @@ type Moment struct {
 	Point world.Point `json:"point,omitempty"`
 	// Length is the duration of the delay.
 	Length time.Duration `json:"length_ns,omitempty"`
-	// Count is the number of the run's moments that differ from this one only in their time, node and
-	// length.
+	// Count is the number of the run's moments that differ from this one only in their time, node
+	// and length.
 	Count int `json:"count"`
 }
 
@@ -39,8 +39,8 @@ const (
 	yieldWeight = 100 * time.Microsecond
 )
 
-// Weight returns how likely the moment is to matter, apart from its time. Code that runs rarely is less
-// well tested, and a long delay lets more happen in the meantime.
+// Weight returns how likely the moment is to matter, apart from its time. Code that runs rarely is
+// less well tested, and a long delay lets more happen in the meantime.
 func (m Moment) Weight() float64 {
 	return (cmp.Or(m.Length, instantWeight) + yieldWeight).Seconds() / float64(m.Count)
 }

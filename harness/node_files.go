@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// nodeFilesBytesMax bounds the data in the NodesDir of a run. Blocks of zeros take no space, and do not
-	// count.
+	// nodeFilesBytesMax bounds the data in the NodesDir of a run. Blocks of zeros take no space,
+	// and do not count.
 	nodeFilesBytesMax = 64 << 20
 	// nodeFileBytesMax bounds the size of a file that is read at all, including its zeros.
 	nodeFileBytesMax = 256 << 20
@@ -30,8 +30,9 @@ const (
 	maskedSuffix = ".masked"
 )
 
-// NodeFiles yields the files of all nodes. A path begins with the name of its node, as in "n1/wal/0.log".
-// The reader is valid until the next file, and is nil for a file that cannot be kept.
+// NodeFiles yields the files of all nodes. A path begins with the name of its node, as in
+// "n1/wal/0.log". The reader is valid until the next file, and is nil for a file that cannot be
+// kept.
 type NodeFiles = iter.Seq2[string, io.Reader]
 
 // FileOwner is implemented by a System whose nodes have their files elsewhere than in Testbed.Dir.
@@ -63,8 +64,9 @@ func FilesBelow(dir string) NodeFiles {
 	}
 }
 
-// KeepNodeFiles copies the files of the nodes to the NodesDir of the run in dir, if that run has a failure
-// that is neither known nor documented. A file that would exceed nodeFilesBytesMax is only listed.
+// KeepNodeFiles copies the files of the nodes to the NodesDir of the run in dir, if that run has a
+// failure that is neither known nor documented. A file that would exceed nodeFilesBytesMax is only
+// listed.
 func KeepNodeFiles(dir string, s *Summary, files NodeFiles) error {
 	if !s.HasNewFailure() {
 		return nil
@@ -96,9 +98,9 @@ func KeepNodeFiles(dir string, s *Summary, files NodeFiles) error {
 	return err
 }
 
-// maskTextFile returns the path and the content with which a node's file is kept. A text of less than one
-// block that has secrets, such as a configuration, is masked and gets maskedSuffix. Other files are
-// evidence, and stay as they are.
+// maskTextFile returns the path and the content with which a node's file is kept. A text of less
+// than one block that has secrets, such as a configuration, is masked and gets maskedSuffix. Other
+// files are evidence, and stay as they are.
 func maskTextFile(path string, content io.Reader) (string, io.Reader) {
 	buffered := bufio.NewReaderSize(content, nodeFileBlockBytes)
 	text, err := buffered.Peek(nodeFileBlockBytes)
@@ -113,8 +115,8 @@ func maskTextFile(path string, content io.Reader) (string, io.Reader) {
 // errTooLarge means that a file has more data than may be kept.
 var errTooLarge = errors.New("file too large to keep")
 
-// copySparsely writes a file with holes in the place of blocks of zeros, and returns the size of its other
-// blocks. If that would exceed limit, it returns 0 and errTooLarge.
+// copySparsely writes a file with holes in the place of blocks of zeros, and returns the size of
+// its other blocks. If that would exceed limit, it returns 0 and errTooLarge.
 func copySparsely(path string, content io.Reader, limit int) (used int, err error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return 0, err
@@ -144,7 +146,8 @@ func copySparsely(path string, content io.Reader, limit int) (used int, err erro
 	}
 }
 
-// keepNodeFiles calls KeepNodeFiles with the files of the run's system, unless the caller of the run owns them.
+// keepNodeFiles calls KeepNodeFiles with the files of the run's system, unless the caller of the
+// run owns them.
 func (res *results) keepNodeFiles(sum *Summary) error {
 	if res.cfg.Inspection != nil && res.cfg.DeferReport {
 		return nil // the run only adds to the directory of a recorded one, which has the files

@@ -23,22 +23,22 @@ const (
 	shutdownFamily = "shutdown"
 )
 
-// UnderLoad counts the faults and the changes that have happened while the clients ran, in one run or
-// in several. A fault that meets no request and no change has tested little.
+// UnderLoad counts the faults and the changes that have happened while the clients ran, in one run
+// or in several. A fault that meets no request and no change has tested little.
 type UnderLoad struct {
 	// Changes counts the changes to the cluster that clients have observed, by kind.
-	// A change is observed if operations on its keys were invoked shortly before and shortly after it took
-	// effect, and have succeeded. That means 250 ms, or half of a real server's election time if that is
-	// longer. A kind is absent unless the run could have had it.
+	// A change is observed if operations on its keys were invoked shortly before and shortly after
+	// it took effect, and have succeeded. That means 250 ms, or half of a real server's election
+	// time if that is longer. A kind is absent unless the run could have had it.
 	Changes map[world.ChangeKind]int `json:"changes,omitempty"`
-	// Unobserved counts the other changes during the workload. Those that no fault has requested are
-	// known only of a system that implements target.ChangeFeed.
+	// Unobserved counts the other changes during the workload. Those that no fault has requested
+	// are known only of a system that implements target.ChangeFeed.
 	Unobserved map[world.ChangeKind]int `json:"unobserved_changes,omitempty"`
-	// LeaderChanges counts the changes of leader since the clients started. It is nil if there were none,
-	// and none could be expected or seen.
+	// LeaderChanges counts the changes of leader since the clients started. It is nil if there were
+	// none, and none could be expected or seen.
 	LeaderChanges *int `json:"leader_changes,omitempty"`
-	// Overlaps counts the faults during the workload, and the changes that they have met, by family and for
-	// AnyFamily. Requests for changes are no such faults.
+	// Overlaps counts the faults during the workload, and the changes that they have met, by family
+	// and for AnyFamily. Requests for changes are no such faults.
 	Overlaps map[string]Overlap `json:"overlaps,omitempty"`
 }
 
@@ -69,8 +69,9 @@ func addChanges(sum, counts map[world.ChangeKind]int) map[world.ChangeKind]int {
 	return sum
 }
 
-// Overlap counts the changes that the faults of one family have met. A fault meets a change if it impairs
-// a node of the change's region, or a link of that node, between the start of the change and its effect.
+// Overlap counts the changes that the faults of one family have met. A fault meets a change if it
+// impairs a node of the change's region, or a link of that node, between the start of the change
+// and its effect.
 type Overlap struct {
 	// Faults counts the faults of the family that took effect during the workload.
 	Faults int `json:"faults"`
@@ -90,8 +91,8 @@ func (rec *record) completedChanges() []datedChange {
 	return xslices.Filter(joinProposals(rec.changeLog.list(), nil /* violations */), isCounted)
 }
 
-// duringWorkload reports whether the clients of a workload were running at the given time. They stop for the
-// final reads, but a later step may resume them.
+// duringWorkload reports whether the clients of a workload were running at the given time. They
+// stop for the final reads, but a later step may resume them.
 func (rec *record) duringWorkload(at world.Time) bool {
 	if !rec.main().Load.HasClients() || at < rec.faultsStart {
 		return false
@@ -129,8 +130,9 @@ func (rec *record) countOverlaps() map[string]Overlap {
 	return overlaps
 }
 
-// countedEffects returns a record for each time that a fault counts, whose Kind is a key of Summary.Overlaps.
-// A fault counts once for each node that it has crashed, and once for whatever else it has done.
+// countedEffects returns a record for each time that a fault counts, whose Kind is a key of
+// Summary.Overlaps. A fault counts once for each node that it has crashed, and once for whatever
+// else it has done.
 func countedEffects(f world.FaultRecord) (effects []world.FaultRecord) {
 	var others []world.Impairment
 	for _, i := range f.Impairments {
@@ -154,7 +156,8 @@ func countedEffects(f world.FaultRecord) (effects []world.FaultRecord) {
 	return append(effects, world.FaultRecord{Kind: countedFamily(f), Impairments: others})
 }
 
-// countedFamily returns the key of Summary.Overlaps for what a fault has done, other than crashing nodes.
+// countedFamily returns the key of Summary.Overlaps for what a fault has done, other than crashing
+// nodes.
 func countedFamily(f world.FaultRecord) string {
 	switch {
 	case slices.ContainsFunc(f.Impairments, func(i world.Impairment) bool { return i.Kind == world.LinksCut }):
@@ -167,8 +170,9 @@ func countedFamily(f world.FaultRecord) string {
 	return f.Kind
 }
 
-// FaultCounts returns the numbers of partitions, of crashes and of all other faults, as the terminal and
-// all pages show them. others names the families of the other faults, the most frequent first.
+// FaultCounts returns the numbers of partitions, of crashes and of all other faults, as the
+// terminal and all pages show them. others names the families of the other faults, the most
+// frequent first.
 func (u UnderLoad) FaultCounts() (counts []report.Count, others []string) {
 	overlaps := u.Overlaps
 	partitions, crashes := overlaps[partitionFamily].Faults, overlaps[crashFamily].Faults
@@ -184,8 +188,8 @@ func (u UnderLoad) FaultCounts() (counts []report.Count, others []string) {
 	return counts, others
 }
 
-// meets reports whether a fault has met the change; see Overlap. A change concerns all nodes if it lists
-// none, or if the system has no shards.
+// meets reports whether a fault has met the change; see Overlap. A change concerns all nodes if it
+// lists none, or if the system has no shards.
 func (c datedChange) meets(f world.FaultRecord) bool {
 	concernsAll := c.isOfGroup || len(c.Nodes)+len(c.Replicas) == 0
 	concerns := func(node world.NodeID) bool {

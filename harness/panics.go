@@ -22,12 +22,13 @@ import (
 // modulePrefix precedes the directory in the import path of each of Ordeal's packages.
 var modulePrefix = path.Dir(reflect.TypeFor[Config]().PkgPath()) + "/"
 
-// regionInPanic matches the usual ways to name a region, "region 7" and "r7 [a,b)", and captures its ID.
+// regionInPanic matches the usual ways to name a region, "region 7" and "r7 [a,b)", and captures
+// its ID.
 var regionInPanic = regexp.MustCompile(`\bregion (\d+)\b|\br(\d+) \[`)
 
-// panicText returns the message of a panic with its objects: the node whose code has panicked, unless
-// that is 0, and the regions in the message. Unlike the message of a check, it comes from the system
-// under test, which provides nothing but text.
+// panicText returns the message of a panic with its objects: the node whose code has panicked,
+// unless that is 0, and the regions in the message. Unlike the message of a check, it comes from
+// the system under test, which provides nothing but text.
 func panicText(message string, node world.NodeID) phrase.Text {
 	var objects world.Objects
 	if node != 0 {
@@ -44,7 +45,8 @@ func panicText(message string, node world.NodeID) phrase.Text {
 // descriptorInPanic matches a region with its keys, epoch and peers, and captures its ID.
 var descriptorInPanic = regexp.MustCompile(`(?:^store \d+ )?\br(\d+) \[.*?\) v\d+ c\d+ \{.*?}`)
 
-// summarizePanic returns the first line of a panic for a headline, with only the IDs of its regions.
+// summarizePanic returns the first line of a panic for a headline, with only the IDs of its
+// regions.
 func summarizePanic(message string) string {
 	return descriptorInPanic.ReplaceAllString(strings.TrimSpace(phrase.FirstLines(message, 1)), "region $1")
 }
@@ -82,15 +84,15 @@ func PanicSite(stack string) string {
 	return known.KindPanic + " in " + path.Join(dir, path.Base(f.File)) + ":" + f.function
 }
 
-// BlamedFrame returns the frame that PanicSite names, and reports whether there is one. In stacks without
-// a panic, that is the first frame of the tested code.
+// BlamedFrame returns the frame that PanicSite names, and reports whether there is one. In stacks
+// without a panic, that is the first frame of the tested code.
 func BlamedFrame(stack string) (_ report.Frame, found bool) {
 	f, found := blamedFrame(stack)
 	return f.Frame, found
 }
 
-// BlamedFrames returns the frame of BlamedFrame and those of its callers that could be blamed too, given the
-// stack of one goroutine.
+// BlamedFrames returns the frame of BlamedFrame and those of its callers that could be blamed too,
+// given the stack of one goroutine.
 func BlamedFrames(stack string) []report.Frame {
 	return xslices.Select(panicFrames(stack), stackFrame.canBeBlamed, stackFrame.forReport)
 }
@@ -101,13 +103,15 @@ func blamedFrame(stack string) (_ stackFrame, found bool) {
 	return f, f != stackFrame{}
 }
 
-// canBeBlamed reports whether a frame is in the tested code, and does not merely report the failure of its caller.
+// canBeBlamed reports whether a frame is in the tested code, and does not merely report the failure
+// of its caller.
 func (f stackFrame) canBeBlamed() bool {
 	isHelper := path.Base(f.File) == "logger.go" || helperPattern.MatchString(f.function)
 	return !isHelper && (!inPackages(f.pkg, unblamedPackages...) || f.isInUsersTest())
 }
 
-// isInUsersTest reports whether a frame is in a test of another module, whose path may resemble a standard one.
+// isInUsersTest reports whether a frame is in a test of another module, whose path may resemble a
+// standard one.
 func (f stackFrame) isInUsersTest() bool {
 	return strings.HasSuffix(f.File, "_test.go") && !strings.HasPrefix(f.pkg, modulePrefix)
 }
@@ -115,8 +119,8 @@ func (f stackFrame) isInUsersTest() bool {
 // crashedGoroutine matches the first stack in the output of a Go program that has crashed.
 var crashedGoroutine = regexp.MustCompile(`(?ms)^goroutine [1-9].*?(\n\n|\z)`)
 
-// SystemCrashed reports whether the system under test has crashed the process that simulated it, given
-// the output of that process. It is false if the output has no stack.
+// SystemCrashed reports whether the system under test has crashed the process that simulated it,
+// given the output of that process. It is false if the output has no stack.
 func SystemCrashed(output string) bool {
 	stack := crashedGoroutine.FindString(output)
 	return systemPanicked(sim.WasExecuting(stack), stack)
@@ -148,9 +152,9 @@ func observerPanicked(stack string) bool {
 }
 
 // libraryPanicked reports whether a panic outside of all nodes comes from tested code that the
-// simulator does not run: a client library, or a goroutine of the storage engine. The innermost frame
-// decides, ignoring packages that only forward calls. Any other code of a server runs there because the
-// harness inspects a node, and may panic because the harness has passed a nil receiver.
+// simulator does not run: a client library, or a goroutine of the storage engine. The innermost
+// frame decides, ignoring packages that only forward calls. Any other code of a server runs there
+// because the harness inspects a node, and may panic because the harness has passed a nil receiver.
 func libraryPanicked(stack string) bool {
 	// The storage engine also has goroutines of its own, which the harness never calls.
 	calledByHarness := strings.Contains(stack, modulePrefix+"harness") ||
@@ -185,9 +189,10 @@ func libraryPanicked(stack string) bool {
 // NoPanic is the property that a panic violates.
 var NoPanic = checker.Property{Title: known.KindPanic, Text: "No node panics under any fault."}
 
-// recordPanic records the panic that has ended the run, given its value and the stack of the recovering
-// goroutine. A panic of the system under test makes the run FAIL. A panic of the harness proves nothing
-// about the system: it makes the run INCONCLUSIVE, unless a violation was found before.
+// recordPanic records the panic that has ended the run, given its value and the stack of the
+// recovering goroutine. A panic of the system under test makes the run FAIL. A panic of the harness
+// proves nothing about the system: it makes the run INCONCLUSIVE, unless a violation was found
+// before.
 func (vd *verdict) recordPanic(recovered any, stack string) {
 	message := fmt.Sprint(recovered)
 	// The panic of a proc was rethrown on that goroutine, whose own stack does not show the cause.

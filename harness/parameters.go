@@ -21,8 +21,8 @@ type Configurer interface {
 
 // Parameters holds the choices of a run that a Configurer may replace.
 type Parameters struct {
-	// World configures the simulated world. Its network may only have latencies, because only the faults
-	// of the plan may lose, duplicate or reorder messages.
+	// World configures the simulated world. Its network may only have latencies, because only the
+	// faults of the plan may lose, duplicate or reorder messages.
 	World sim.Config
 	// NodeIDs must not overlap with the IDs of the system's nodes.
 	NodeIDs NodeIDs
@@ -30,8 +30,8 @@ type Parameters struct {
 	Knobs workloads.Knobs
 	// Burst, if not nil, slows clients down between faults.
 	Burst *workloads.Burst
-	// Undirected keeps the clients from following the changes of regions. They are still calm during
-	// the steps under load.
+	// Undirected keeps the clients from following the changes of regions. They are still calm
+	// during the steps under load.
 	Undirected bool
 	// WithoutClients is set if the system can run a workload that has no clients. Such a run has no
 	// schedule, and skips the phases Load and Healed.
@@ -40,10 +40,11 @@ type Parameters struct {
 	Engine checker.Engine
 	// FaultRand generates the schedule.
 	FaultRand *rand.Rand
-	// FaultOptions tells the generator what the system supports. If it is nil, it is derived from the
-	// system's capabilities.
+	// FaultOptions tells the generator what the system supports. If it is nil, it is derived from
+	// the system's capabilities.
 	FaultOptions *nemesis.Options
-	// Stores is the number of stores that the schedule assumes. If it is 0, the system's are counted.
+	// Stores is the number of stores that the schedule assumes. If it is 0, the system's are
+	// counted.
 	Stores int
 }
 
@@ -63,11 +64,11 @@ const (
 	scheduleStream = 1
 	// dataStream does so for the choices of a run's data.
 	dataStream = 0x64617461
-	// sharedDataStream decides whether a run with companions makes those choices. It has its own stream,
-	// so that such a run keeps its data when shrinking removes the companions.
+	// sharedDataStream decides whether a run with companions makes those choices. It has its own
+	// stream, so that such a run keeps its data when shrinking removes the companions.
 	sharedDataStream = 0x73686172
-	// One in sharedDataOdds runs with several workloads makes these choices. Such runs look for races between
-	// features, which large data only makes more expensive.
+	// One in sharedDataOdds runs with several workloads makes these choices. Such runs look for
+	// races between features, which large data only makes more expensive.
 	sharedDataOdds = 4
 )
 

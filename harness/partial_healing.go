@@ -18,21 +18,23 @@ import (
 // whether a healthy majority serves; see docs/decisions/verdicts.md.
 //
 //  1. Probes show which requests succeed without any fault.
-//  2. A minority gets a fault, which it keeps until the end of the step. It may have had that fault before.
+//  2. A minority gets a fault, which it keeps until the end of the step. It may have had that fault
+//     before.
 //  3. In some steps, another node has a fault for a while, so that no quorum is left.
 //  4. Once the system has had time to notice the fault, the clients probe it again.
-//  5. The leader must be able to hand over to another healthy node, after which they probe once more.
+//  5. The leader must be able to hand over to another healthy node, after which they probe once
+//     more.
 
 // PartialHealing adapts the step partial-healing to a system. Its limits are those of
 // Extension.Availability.
 type PartialHealing struct {
 	// SyncDelay is the longest delay of a sync of a slow disk. It must be positive.
 	SyncDelay time.Duration
-	// Prolonged lets some steps last for over a hundred election times, to outlast all timeouts, and lets the
-	// minority recover and fail again. It is for a system whose idle time is cheap.
+	// Prolonged lets some steps last for over a hundred election times, to outlast all timeouts,
+	// and lets the minority recover and fail again. It is for a system whose idle time is cheap.
 	Prolonged bool
-	// Meanwhile, unless it is nil, makes further checks once the majority has served. The minority still has
-	// its fault, and the clients visit the regions. Its result is that of a check.
+	// Meanwhile, unless it is nil, makes further checks once the majority has served. The minority
+	// still has its fault, and the clients visit the regions. Its result is that of a check.
 	Meanwhile func(p world.Proc, m *nemesis.Minority, regions []target.Region) error
 	// Finally, unless it is nil, follows the last probes, and so may leave no healthy majority. The
 	// minority still has its fault, and the clients visit the regions.
@@ -68,12 +70,12 @@ const (
 const (
 	// observedRegionsMax bounds the regions that the clients visit.
 	observedRegionsMax = 3
-	// They visit each region visitsPerElection times per election time, and transferVisitsPerElection times
-	// during a transfer.
+	// They visit each region visitsPerElection times per election time, and
+	// transferVisitsPerElection times during a transfer.
 	visitsPerElection         = 4
 	transferVisitsPerElection = 50
-	// clientPausesPerElection slows the clients of a real server down, which would otherwise make the step
-	// cost as much as the faults.
+	// clientPausesPerElection slows the clients of a real server down, which would otherwise make
+	// the step cost as much as the faults.
 	clientPausesPerElection = 4
 	// The quorum is disturbed for between an election time divided by disturbanceDivisor, and
 	// disturbanceElectionsMax election times.
@@ -82,21 +84,23 @@ const (
 	// The probes follow after between one and holdElectionsMax election times. A system needs about
 	// one to notice the fault, and may stop serving only then.
 	holdElectionsMax = 2
-	// One in prolongedOdds steps of a system that allows it makes that disturbance, or else the time after
-	// it, last between prolongedElectionsMin and prolongedElectionsMax election times. The clients then visit
-	// each region only once per election time.
+	// One in prolongedOdds steps of a system that allows it makes that disturbance, or else the
+	// time after it, last between prolongedElectionsMin and prolongedElectionsMax election times.
+	// The clients then visit each region only once per election time.
 	prolongedOdds         = 5
 	prolongedElectionsMin = 30
 	prolongedElectionsMax = 120
-	// One in relapseOdds of its steps gives the minority its fault twice. The first fault, and the recovery from it,
-	// each last between relapseElectionsMin and relapseElectionsMax election times.
+	// One in relapseOdds of its steps gives the minority its fault twice. The first fault, and the
+	// recovery from it, each last between relapseElectionsMin and relapseElectionsMax election
+	// times.
 	relapseOdds         = 2
 	relapseElectionsMin = 2
 	relapseElectionsMax = 10
-	// transferSyncDelayMax bounds the delay of the syncs during a transfer. It is that of a hard disk.
+	// transferSyncDelayMax bounds the delay of the syncs during a transfer. It is that of a hard
+	// disk.
 	transferSyncDelayMax = 20 * time.Millisecond
-	// partialHealingLimits bounds the waits of a step, in multiples of the longest permitted outage. It
-	// covers four probings and the transfers.
+	// partialHealingLimits bounds the waits of a step, in multiples of the longest permitted
+	// outage. It covers four probings and the transfers.
 	partialHealingLimits = 8 * probingLimits
 )
 
@@ -113,7 +117,8 @@ type partialHealing struct {
 	p            world.Proc
 	rng          *rand.Rand
 	minority     *nemesis.Minority
-	// began is the start of the step. It leaves earlier failures alone, because a write may hide a lost one.
+	// began is the start of the step. It leaves earlier failures alone, because a write may hide a
+	// lost one.
 	began world.Time
 	// leaves end the current visits of the clients.
 	leaves []func()
@@ -213,7 +218,8 @@ func (s *partialHealing) probe(regions []target.Region, faulty []world.NodeID, w
 	return s.judge.probeUntilDecided(pr, s.probingLimit, wait, s.env.Locked)
 }
 
-// visit makes the clients use each of the regions at a mean interval, in place of their previous visits.
+// visit makes the clients use each of the regions at a mean interval, in place of their previous
+// visits.
 func (s *partialHealing) visit(regions []target.Region, pause time.Duration) {
 	for _, leave := range s.leaves {
 		leave()
@@ -294,8 +300,8 @@ func (s *partialHealing) transferUnderLoad(region target.Region) nemesis.Transfe
 	})
 }
 
-// concludeTransfer returns the result of the step for transfers that began at the given time. A missed
-// limit that rests on a guess makes the run INCONCLUSIVE.
+// concludeTransfer returns the result of the step for transfers that began at the given time. A
+// missed limit that rests on a guess makes the run INCONCLUSIVE.
 func (s *partialHealing) concludeTransfer(result nemesis.TransferResult, began world.Time) error {
 	switch {
 	case result.Leaderless:

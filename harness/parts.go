@@ -59,7 +59,8 @@ func (p *player) performUntilViolated(phase Phase) {
 // pastLastStage is the result of the steps and checks that follow Config.LastStage.
 const pastLastStage = Inapplicable("it follows the stage in which the case's failure arose")
 
-// isPastLastStage reports whether Config.LastStage has begun, so that any new stage would follow it.
+// isPastLastStage reports whether Config.LastStage has begun, so that any new stage would follow
+// it.
 func (p *player) isPastLastStage() bool {
 	isLast := func(s stageStart) bool { return s.name == p.cfg.LastStage }
 	return p.cfg.LastStage != "" && slices.ContainsFunc(p.record.stages.starts, isLast)
@@ -71,7 +72,8 @@ func isSkippable(part Part) bool {
 	return isCheck && !c.Diagnostic
 }
 
-// cutAtSequentialSteps divides a phase before its first steps that are not concurrent, or at its end.
+// cutAtSequentialSteps divides a phase before its first steps that are not concurrent, or at its
+// end.
 func (phase Phase) cutAtSequentialSteps() (before, rest Phase) {
 	for i, part := range phase {
 		if steps, _ := part.(Steps); len(steps) > 0 && !steps[0].Concurrent {

@@ -119,7 +119,8 @@ func (pl planner) generate(draft *Draft, result *plan) error {
 	return nil
 }
 
-// generateSteps is generate for a workload without clients, whose only faults are those of its steps.
+// generateSteps is generate for a workload without clients, whose only faults are those of its
+// steps.
 func (pl planner) generateSteps(draft *Draft, result *plan) error {
 	var used nemesis.Selection
 	for _, k := range pl.kinds {

@@ -17,8 +17,8 @@ const (
 	drainTimeout = 30 * time.Second
 )
 
-// postViolationPeriod is how long the faults continue after a violation, so that the report shows its
-// effect on clients.
+// postViolationPeriod is how long the faults continue after a violation, so that the report shows
+// its effect on clients.
 const postViolationPeriod = time.Second
 
 // Progress describes the progress of a run.
@@ -52,7 +52,8 @@ type player struct {
 	journal *journal
 	// violatedAt is when a poll first noticed a violation, or 0. It stays 0 without a Monitor.
 	violatedAt world.Time
-	// violatedBeforeFaults is set if a run with a Monitor has failed before its first fault was due.
+	// violatedBeforeFaults is set if a run with a Monitor has failed before its first fault was
+	// due.
 	violatedBeforeFaults bool
 	// stoppedEarly is set if the run ended during its faults, or at Config.CutAt.
 	stoppedEarly bool
@@ -121,8 +122,8 @@ func (p *player) play() (err error) {
 	return nil
 }
 
-// load returns the phase in which the clients run under faults: first those of the schedule, and then
-// those of one step after another.
+// load returns the phase in which the clients run under faults: first those of the schedule, and
+// then those of one step after another.
 func (p *player) load() Phase {
 	concurrent, sequential := p.extension.Load.cutAtSequentialSteps()
 	phase := slices.Concat(
@@ -207,8 +208,8 @@ func (p *player) healBeforeSteps() error {
 	return p.injector.healAll(recoveryCheck)
 }
 
-// finishUpgrade upgrades the nodes that the schedule has left. The additional faults are recorded as
-// if they followed the schedule.
+// finishUpgrade upgrades the nodes that the schedule has left. The additional faults are recorded
+// as if they followed the schedule.
 func (p *player) finishUpgrade() error {
 	return p.injector.finishUpgrade(0 /* step */, len(p.record.plan.Schedule))
 }
@@ -223,8 +224,8 @@ func (p *player) heal() error {
 	return err
 }
 
-// shouldStop reports whether the faults should end before their time. An unhealed run continues after
-// a violation, because shrinking looks for the violation's effect on clients.
+// shouldStop reports whether the faults should end before their time. An unhealed run continues
+// after a violation, because shrinking looks for the violation's effect on clients.
 func (p *player) shouldStop() bool {
 	if p.setupError() != nil || p.ended {
 		return true

@@ -70,8 +70,8 @@ func PublicOption(name, value string) string {
 	return value
 }
 
-// Public returns c as it may be posted; see PublicOption. It omits the settings and the rules that have
-// secrets, which a replay then takes from the system's file.
+// Public returns c as it may be posted; see PublicOption. It omits the settings and the rules that
+// have secrets, which a replay then takes from the system's file.
 func (c Config) Public() Config {
 	c.Options = maps.Clone(c.Options)
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
@@ -91,8 +91,8 @@ func publicSettings(settings map[string]string) map[string]string {
 	return settings
 }
 
-// MarshalJSON implements json.Marshaler. Wherever a summary is written, it lacks the setup of its build,
-// and has the public form of its configuration.
+// MarshalJSON implements json.Marshaler. Wherever a summary is written, it lacks the setup of its
+// build, and has the public form of its configuration.
 func (s Summary) MarshalJSON() ([]byte, error) {
 	type fields Summary // without this method
 	s = secret.Value(s)
@@ -149,8 +149,8 @@ func (p private) restoreOptions(options map[string]string) {
 	}
 }
 
-// RestoreOptions reverses PublicOption in the options of a file in dir, if dir has a PrivateFile. Every
-// error is a usage error.
+// RestoreOptions reverses PublicOption in the options of a file in dir, if dir has a PrivateFile.
+// Every error is a usage error.
 func RestoreOptions(dir string, all ...map[string]string) error {
 	p, err := readPrivate(dir)
 	for _, options := range all {
@@ -170,8 +170,8 @@ func (s *Summary) restorePrivate(dir string) error {
 	return err
 }
 
-// maskUsage masks the secrets in a usage error of a run, which may quote a server that does not start. It
-// returns any other error as it is.
+// maskUsage masks the secrets in a usage error of a run, which may quote a server that does not
+// start. It returns any other error as it is.
 func maskUsage(err error) error {
 	if IsUsage(err) && secret.Text(err.Error()) != err.Error() {
 		return Usagef("%s", secret.Text(err.Error()))

@@ -15,29 +15,33 @@ import (
 	"ordeal/world"
 )
 
-// Probing gives the check of availability its evidence, and decides nothing itself. The recorded clients
-// first cover the system: they send each kind of request through each node, and use each shard. They
-// then repeat the requests that the check lists as pending, until it lists none or has a violation.
+// Probing gives the check of availability its evidence, and decides nothing itself. The recorded
+// clients first cover the system: they send each kind of request through each node, and use each
+// shard. They then repeat the requests that the check lists as pending, until it lists none or has
+// a violation.
 //
-// A client keeps to one pending request until that is settled. Its attempts are therefore dense even if
-// each lasts until its timeout, and one request that keeps failing suffices for a violation.
+// A client keeps to one pending request until that is settled. Its attempts are therefore dense
+// even if each lasts until its timeout, and one request that keeps failing suffices for a
+// violation.
 
 const (
 	// A request is repeated attemptsPerLimit times within the promised limit, and the check runs
 	// roundsPerLimit times, or whenever the clients have nothing left to send.
 	attemptsPerLimit = 16
 	roundsPerLimit   = 4
-	// probePollInterval is the interval at which a client, or the harness, polls for the other's progress.
+	// probePollInterval is the interval at which a client, or the harness, polls for the other's
+	// progress.
 	probePollInterval = 20 * time.Millisecond
-	// probingLimits bounds the repeats, in multiples of the longest outage that the system may have.
+	// probingLimits bounds the repeats, in multiples of the longest outage that the system may
+	// have.
 	probingLimits = 4
 	// coverTimePerProbe extends that bound for each probe that covers the system.
 	coverTimePerProbe = 100 * time.Millisecond
-	// Of the requests that have failed before a probing, it repeats the earlierRepeatsMax that have failed
-	// most often, and as many of the latest. Faults leave hundreds.
+	// Of the requests that have failed before a probing, it repeats the earlierRepeatsMax that have
+	// failed most often, and as many of the latest. Faults leave hundreds.
 	earlierRepeatsMax = 8
-	// A kind of request that rarely succeeds is repeated once it has failed partialFailuresMin times, and
-	// partialSpeedup times as often as others.
+	// A kind of request that rarely succeeds is repeated once it has failed partialFailuresMin
+	// times, and partialSpeedup times as often as others.
 	partialFailuresMin = 4
 	partialSpeedup     = 4
 )
@@ -67,7 +71,8 @@ type probe struct {
 	settled bool
 }
 
-// lane holds the probes for the clients of one workload that are bound to the same node, or to none.
+// lane holds the probes for the clients of one workload that are bound to the same node, or to
+// none.
 type lane struct {
 	traffic *traffic
 	// node is 0 if the clients route by themselves.
@@ -78,7 +83,8 @@ type lane struct {
 	waiting []*probe
 }
 
-// probing is the state of the probes from a cover until the decision. Its methods need the run's lock.
+// probing is the state of the probes from a cover until the decision. Its methods need the run's
+// lock.
 type probing struct {
 	lanes []*lane
 	// open holds the probes that were unsettled at the latest round.
@@ -93,8 +99,9 @@ type probing struct {
 	faulty []world.NodeID
 	// interval is the time between two attempts of a client.
 	interval time.Duration
-	// All failures from began to coveredAt are repeated, and a sample of those from since to began. Later
-	// ones are not, because the ordinary clients of a correct system may never stop having some.
+	// All failures from began to coveredAt are repeated, and a sample of those from since to began.
+	// Later ones are not, because the ordinary clients of a correct system may never stop having
+	// some.
 	since, began, coveredAt world.Time
 }
 
@@ -122,8 +129,8 @@ func (cl *clients) newProbing(limit time.Duration, since world.Time, faulty []wo
 	return pr
 }
 
-// cover adds probes of a workload: each kind through each node that is not faulty, and a write and a
-// read of each key.
+// cover adds probes of a workload: each kind through each node that is not faulty, and a write and
+// a read of each key.
 func (pr *probing) cover(t *traffic, keys []string) {
 	mustServe := func(l *lane) bool { return l.traffic == t && !slices.Contains(pr.faulty, l.node) }
 	lanes := xslices.Filter(pr.lanes, mustServe)
@@ -154,9 +161,9 @@ func (pr *probing) add(l *lane, what workloads.Probe) *probe {
 	return p
 }
 
-// alternate follows the cover of one kind. If two nodes have served it, they get the same request in turns.
-// That shows whether all nodes serve the kind, or only the leader of each key. It matters only if another
-// node has failed, or may fail later.
+// alternate follows the cover of one kind. If two nodes have served it, they get the same request
+// in turns. That shows whether all nodes serve the kind, or only the leader of each key. It matters
+// only if another node has failed, or may fail later.
 func (pr *probing) alternate(cover []*probe) {
 	served := xslices.Filter(cover, func(p *probe) bool { return p.successes > 0 })
 	other := xslices.Find(served, func(p *probe) bool { return p.lane != served[0].lane })
@@ -204,7 +211,8 @@ func (pr *probing) repeat(pending []availability.Request, now world.Time) {
 // isPartial reports whether one success does not settle a pending request.
 func isPartial(r availability.Request) bool { return r.Partial && r.Failures >= partialFailuresMin }
 
-// choose returns the pending requests that need a repeat. Only its first call samples the earlier ones.
+// choose returns the pending requests that need a repeat. Only its first call samples the earlier
+// ones.
 func (pr *probing) choose(pending []availability.Request) (chosen []availability.Request) {
 	var earlier []availability.Request
 	for _, r := range pending {
@@ -224,8 +232,8 @@ func (pr *probing) choose(pending []availability.Request) (chosen []availability
 	return append(chosen, earlier[:min(len(earlier), 2*n)]...)
 }
 
-// addRepeat gives a repeat to each lane that can send it, ahead of the cover. The order is the same in all
-// lanes, so their clients soon try the same request through all nodes.
+// addRepeat gives a repeat to each lane that can send it, ahead of the cover. The order is the same
+// in all lanes, so their clients soon try the same request through all nodes.
 func (pr *probing) addRepeat(p *probe) {
 	lanes := xslices.Filter(pr.lanes, func(l *lane) bool {
 		return l.traffic.Load.Name == p.workload && (p.node == 0 || p.node == l.node)
@@ -333,9 +341,9 @@ func (cl *clients) probeKeys(t *traffic, regions []target.Region) []string {
 	return t.Load.ProbeKeys(t.client, cl.knobs, shards, cl.probeGeneration, used)
 }
 
-// probeUntilDecided lets the running clients send the probes, and repeat the pending requests. wait lets
-// a little time pass, and locked provides the run's lock. The result is that of a check, which is
-// unfinished if a request is still undecided after limit.
+// probeUntilDecided lets the running clients send the probes, and repeat the pending requests. wait
+// lets a little time pass, and locked provides the run's lock. The result is that of a check, which
+// is unfinished if a request is still undecided after limit.
 func (j *judge) probeUntilDecided(pr *probing, limit time.Duration, wait func(), locked func(func())) (err error) {
 	end := j.env.Now().Add(limit + time.Duration(len(pr.open))*coverTimePerProbe)
 	roundLength := pr.interval * attemptsPerLimit / roundsPerLimit
@@ -354,8 +362,8 @@ func (j *judge) probeUntilDecided(pr *probing, limit time.Duration, wait func(),
 	return err
 }
 
-// playRound checks the record so far, and passes the pending requests to the clients. If the probing is
-// done, it returns its result.
+// playRound checks the record so far, and passes the pending requests to the clients. If the
+// probing is done, it returns its result.
 func (j *judge) playRound(pr *probing, isLast bool) (done bool, err error) {
 	result := j.checkSoFar()
 	pr.repeat(result.Pending, j.env.Now())
@@ -387,7 +395,8 @@ func (cl *clients) setProbing(pr *probing) {
 	}
 }
 
-// probeQuietSystem probes a healed system whose final reads have ended. Its result is that of a check.
+// probeQuietSystem probes a healed system whose final reads have ended. Its result is that of a
+// check.
 func (j *judge) probeQuietSystem() error {
 	cl := j.clients
 	if j.verdict.muted {
@@ -425,7 +434,8 @@ func (j *judge) probeQuietSystem() error {
 	return j.probeUntilDecided(pr, probingLimits*j.outageMax(), wait, func(f func()) { f() })
 }
 
-// startProbers starts clients that only send probes, until stop is called. One for each node suffices.
+// startProbers starts clients that only send probes, until stop is called. One for each node
+// suffices.
 func (cl *clients) startProbers(pr *probing) (stop func()) {
 	cl.record.main().history = nil // it is checked again
 	stopping := false

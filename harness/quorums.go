@@ -19,8 +19,8 @@ const (
 	quorumIntervalPerRegion = time.Millisecond
 )
 
-// quorumLog records the nodes of a system, and the quorums that its requests need, over time. Between
-// two samples that differ, the requests need the quorums of both.
+// quorumLog records the nodes of a system, and the quorums that its requests need, over time.
+// Between two samples that differ, the requests need the quorums of both.
 type quorumLog struct {
 	// nodes lists all servers that the system has had.
 	nodes []availability.Node

@@ -12,9 +12,9 @@ import (
 	"ordeal/world"
 )
 
-// record holds what has happened in a run: the operations of the clients, the faults and the actions of
-// the steps, with the plan that they follow. The player fills it, and the checks and the results read
-// it. It knows nothing of violations.
+// record holds what has happened in a run: the operations of the clients, the faults and the
+// actions of the steps, with the plan that they follow. The player fills it, and the checks and the
+// results read it. It knows nothing of violations.
 type record struct {
 	cfg Config
 	// env dates the entries.
@@ -47,7 +47,8 @@ type record struct {
 	finalReadsStart world.Time
 	// resumed lists the later periods in which the clients have run again.
 	resumed []*resumption
-	// homes lists the nodes to which the clients are bound round-robin. It is empty if they may use any.
+	// homes lists the nodes to which the clients are bound round-robin. It is empty if they may use
+	// any.
 	homes []world.NodeID
 	// startUsage is the processor time that this process had used before the run.
 	startUsage time.Duration
@@ -100,8 +101,8 @@ func (rec *record) progress() Progress {
 	return progress
 }
 
-// faults returns the run's record of faults so far, in the order of their starts. The entries refer to the
-// whole plan, and active faults are reported as ending now.
+// faults returns the run's record of faults so far, in the order of their starts. The entries refer
+// to the whole plan, and active faults are reported as ending now.
 func (rec *record) faults() (all []world.FaultRecord) {
 	if rec.messages != nil {
 		all = rec.messages.Records(rec.env.Now())
@@ -126,8 +127,8 @@ func (rec *record) faults() (all []world.FaultRecord) {
 	return sortedByStart(append(all, rec.actions.list()...))
 }
 
-// ineffectiveFaults returns the requested families and variants that the system supports, but of which no
-// fault has taken effect. A given plan requests the families that it contains.
+// ineffectiveFaults returns the requested families and variants that the system supports, but of
+// which no fault has taken effect. A given plan requests the families that it contains.
 func (rec *record) ineffectiveFaults() (names []string) {
 	selection, _ := nemesis.ParseSelection(rec.cfg.Nemesis) // Config.check has reported the error
 	faults := rec.faults()

@@ -59,9 +59,9 @@ type Supervised interface {
 	// Diagnose describes the nodes that are not serving. Its result is zero if all are serving.
 	Diagnose() Diagnosis
 	// Incidents is called after Stop, with the faults of the run. It returns the crashes, exits and
-	// failed assertions that no fault explains, and the violations that the system's checks have found.
-	// Each has a time, and a headline of one line. explained counts the other incidents, by names such
-	// as "exit (disk error)".
+	// failed assertions that no fault explains, and the violations that the system's checks have
+	// found. Each has a time, and a headline of one line. explained counts the other incidents, by
+	// names such as "exit (disk error)".
 	Incidents(faults []world.FaultRecord) (violations []checker.Violation, explained map[string]int)
 	// Assertions lists the assertions that the nodes have declared or reached, and the properties
 	// that the system has checked. It is called after Stop.
@@ -143,8 +143,8 @@ func (sv *supervisor) diagnosis() Diagnosis {
 	return sv.system.Diagnose()
 }
 
-// locate adds the nodes of the diagnosis to v. It dates v to the first failed start, if there is one,
-// so that reports show the faults and log lines of that time.
+// locate adds the nodes of the diagnosis to v. It dates v to the first failed start, if there is
+// one, so that reports show the faults and log lines of that time.
 func (d Diagnosis) locate(v *checker.Violation) {
 	v.Concerns = v.Concerns.Union(world.Objects{Nodes: d.Nodes})
 	if len(d.Events) > 0 {

@@ -19,7 +19,8 @@ func ReplaceFile(name string, write func(io.Writer) error) error {
 	return replaceFile(name, 0o644, write)
 }
 
-// ReplaceSyncedFile is like ReplaceFile, but the file has its old or its new contents after a power loss too.
+// ReplaceSyncedFile is like ReplaceFile, but the file has its old or its new contents after a power
+// loss too.
 func ReplaceSyncedFile(name string, write func(io.Writer) error) error {
 	return ReplaceFile(name, func(w io.Writer) error {
 		if err := write(w); err != nil {

@@ -75,7 +75,8 @@ func (res *results) completePage(sum *Summary) report.Data {
 	return page
 }
 
-// focusOf returns the focus of a violation, with the history of the regions that a Reporter provides.
+// focusOf returns the focus of a violation, with the history of the regions that a Reporter
+// provides.
 func (res *results) focusOf(v *checker.Violation) report.Focus {
 	var page report.Data
 	if r, ok := res.cfg.System.(Reporter); ok {
@@ -134,8 +135,8 @@ func reportStages(sum *Summary, steps []*StepRun) (all []report.Stage) {
 	return all
 }
 
-// plannedStages returns the stages of a run whose process has died. Their times are unknown, and only
-// the plan describes its steps.
+// plannedStages returns the stages of a run whose process has died. Their times are unknown, and
+// only the plan describes its steps.
 func plannedStages(c Config, plan nemesis.Plan) []report.Stage {
 	all := []report.Stage{workloadStage(c)}
 	for i, step := range plan.Steps {

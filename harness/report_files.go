@@ -58,8 +58,8 @@ func UpdateReport(dir string, update func(*report.Data)) error {
 	return writeReport(dir, d)
 }
 
-// ReadReportData reads the ReportDataFile in dir. The error wraps fs.ErrNotExist if the run was OK or
-// unfinished.
+// ReadReportData reads the ReportDataFile in dir. The error wraps fs.ErrNotExist if the run was OK
+// or unfinished.
 func ReadReportData(dir string) (report.Data, error) {
 	f, err := os.Open(filepath.Join(dir, ReportDataFile))
 	if err != nil {
@@ -73,8 +73,8 @@ func ReadReportData(dir string) (report.Data, error) {
 	return d, nil
 }
 
-// issueOf returns the issue of the run in dir. If the run was shrunk, the issue has the steps of the
-// shrunk run. It is "" unless the run has failed.
+// issueOf returns the issue of the run in dir. If the run was shrunk, the issue has the steps of
+// the shrunk run. It is "" unless the run has failed.
 func issueOf(dir string, d report.Data) (string, error) {
 	if d.Shrunk == nil {
 		return report.Issue(d), nil

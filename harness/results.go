@@ -9,8 +9,8 @@ import (
 	"ordeal/internal/secret"
 )
 
-// results turns the record and the findings of a run into its summary, its report and its other files.
-// It changes nothing of the run.
+// results turns the record and the findings of a run into its summary, its report and its other
+// files. It changes nothing of the run.
 type results struct {
 	cfg     Config
 	env     *environment
@@ -56,8 +56,8 @@ func (res *results) reported() *traffic {
 	return res.record.main()
 }
 
-// reportedFailures returns report.Data.Violations and report.Data.Reasons. A violation whose operations
-// are not in the reported history appears only as a reason.
+// reportedFailures returns report.Data.Violations and report.Data.Reasons. A violation whose
+// operations are not in the reported history appears only as a reason.
 func (res *results) reportedFailures() (violations []checker.Violation, reasons []string) {
 	reasons = checker.Result{Reasons: res.verdict.reasons, Restated: res.verdict.restated}.Notes()
 	for _, v := range res.triage.Violations() {

@@ -15,8 +15,8 @@ import (
 // report. Errors are reserved for usage errors and failures of the harness.
 
 // Run performs one run in this process and writes its directory. An error means that the run could
-// not be performed. Failures of the system under test and errors of Ordeal itself are reported in the
-// summary.
+// not be performed. Failures of the system under test and errors of Ordeal itself are reported in
+// the summary.
 func Run(c Config) (*Summary, error) {
 	c.ConfirmExcuses = true
 	return Runner{}.Run(context.Background(), c.WithDefaults())
@@ -36,8 +36,8 @@ func Execute(c Config) (_ *Summary, err error) {
 }
 
 // Prepared is a run whose system has started and whose plan is known. It is for programs that need
-// only a part of Execute, for example to print the plan. Its methods must be called in the order Play,
-// Finish, Close, of which only Close is required.
+// only a part of Execute, for example to print the plan. Its methods must be called in the order
+// Play, Finish, Close, of which only Close is required.
 type Prepared struct {
 	cfg     Config
 	env     *environment
@@ -53,8 +53,8 @@ type Prepared struct {
 	stopped bool
 }
 
-// Prepare checks the configuration, creates the world, starts the system and makes the plan. No time
-// passes in a simulated world. A system that fails to start is no error, but makes the run
+// Prepare checks the configuration, creates the world, starts the system and makes the plan. No
+// time passes in a simulated world. A system that fails to start is no error, but makes the run
 // INCONCLUSIVE. Like Execute, Prepare applies no defaults.
 func Prepare(c Config) (*Prepared, error) {
 	if err := cmp.Or(c.checkSystem(), c.check()); err != nil {
@@ -145,7 +145,8 @@ func (r *Prepared) Play() {
 	}
 }
 
-// recoverPanic records the panic or the cut that ends the run, if any. It must be deferred directly.
+// recoverPanic records the panic or the cut that ends the run, if any. It must be deferred
+// directly.
 func (r *Prepared) recoverPanic() {
 	switch recovered := recover(); recovered {
 	case nil:
@@ -219,8 +220,8 @@ func (r *Prepared) check() error {
 	return nil
 }
 
-// Summary returns the outcome of the run so far. Before Finish, the verdict omits the history and the
-// Monitor.
+// Summary returns the outcome of the run so far. Before Finish, the verdict omits the history and
+// the Monitor.
 func (r *Prepared) Summary() *Summary { return r.results().summary() }
 
 // results returns the writer of the run's results.

@@ -38,8 +38,8 @@ type Runner struct {
 	Executor Executor
 	// Workers is the number of runs that Each performs at a time; 0 means 1.
 	Workers int
-	// Around, if not nil, receives each configuration of Each, with a function that performs the run
-	// and passes on its summary. It omits the run by not calling that function.
+	// Around, if not nil, receives each configuration of Each, with a function that performs the
+	// run and passes on its summary. It omits the run by not calling that function.
 	Around func(c Config, perform func())
 	// Build, if not nil, returns Summary.Build for a run. It may be called concurrently.
 	Build func(Config) Build
@@ -50,8 +50,8 @@ type Runner struct {
 // Run performs one run and maintains its directory. From the start, the directory has a summary
 // that is enough to replay the run, in case the process is killed.
 //
-// An error of Ordeal itself yields a summary with known.KindInternal. Run returns only the errors that must
-// end a search: usage errors, cancellation, and the failure to write the directory.
+// An error of Ordeal itself yields a summary with known.KindInternal. Run returns only the errors
+// that must end a search: usage errors, cancellation, and the failure to write the directory.
 func (r Runner) Run(ctx context.Context, c Config) (*Summary, error) {
 	s, err := r.runAndConfirm(ctx, c)
 	if !isInternal(ctx, err) {
@@ -96,7 +96,8 @@ func (r Runner) runOnce(ctx context.Context, c Config) (*Summary, error) {
 	s, err := r.execute(ctx, c)
 
 	passed := s != nil && c.FailedOnly && s.Verdict == checker.OK
-	// An abandoned run in real time or in this process keeps its directory, with the history so far.
+	// An abandoned run in real time or in this process keeps its directory, with the history so
+	// far.
 	canceled := s == nil && ctx.Err() != nil && r.Executor != nil && !c.Wall
 	if c.Out != "" && (passed || canceled || IsUsage(err)) && !isInternal(ctx, err) {
 		err = errors.Join(err, RemoveRun(c.Out))

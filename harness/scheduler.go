@@ -18,7 +18,8 @@ type scheduler interface {
 	// GoBlocking starts a proc that runs concurrently with the others, for work that may block,
 	// such as starting a process. The proc must access shared state only through Locked.
 	GoBlocking(node world.NodeID, name string, f func(world.Proc))
-	// Locked runs f with access to shared state. Only a proc of GoBlocking may call it in real time.
+	// Locked runs f with access to shared state. Only a proc of GoBlocking may call it in real
+	// time.
 	Locked(f func())
 }
 

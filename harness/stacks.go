@@ -8,7 +8,8 @@ import (
 	"ordeal/checker/report"
 )
 
-// framePattern matches the two lines of a stack frame and captures its package, function, file and line.
+// framePattern matches the two lines of a stack frame and captures its package, function, file and
+// line.
 var framePattern = regexp.MustCompile(`(?m)^([\w./%-]+?)\.` + // package
 	`(?:\(\*[^/\n)]+\)\.|\w+\.)??` + // receiver
 	`(\w+)(?:\[\.\.\.])?` + // function and type arguments

@@ -16,8 +16,8 @@ type Stage struct {
 	StartS float64 `json:"start_s"`
 	// EndS is its end.
 	EndS float64 `json:"end_s"`
-	// Events is the number of events that the simulation processed meanwhile. It is deterministic, but
-	// omits the work of checks.
+	// Events is the number of events that the simulation processed meanwhile. It is deterministic,
+	// but omits the work of checks.
 	Events uint64 `json:"events"`
 	// WallS is the stage's real duration, in seconds.
 	WallS float64 `json:"wall_s"`
@@ -94,9 +94,10 @@ func (l *stageLog) list() (all []Stage) {
 	return all
 }
 
-// failedStage returns the stage in which the first violation became observable, or nil if the run has
-// not failed. No step begins after a violation, so the later of two adjacent stages gets their common
-// instant. The exception is the healing, which begins as soon as a violation has ended a step under load.
+// failedStage returns the stage in which the first violation became observable, or nil if the run
+// has not failed. No step begins after a violation, so the later of two adjacent stages gets their
+// common instant. The exception is the healing, which begins as soon as a violation has ended a
+// step under load.
 func (s *Summary) failedStage() *Stage {
 	if len(s.Failures) == 0 {
 		return nil

@@ -29,8 +29,8 @@ type StepRun struct {
 	own *nemesis.Injector
 }
 
-// Injector returns the injector of the faults that the step chooses while it runs. They are recorded like
-// those of a schedule. The step must not be concurrent, and must heal its faults.
+// Injector returns the injector of the faults that the step chooses while it runs. They are
+// recorded like those of a schedule. The step must not be concurrent, and must heal its faults.
 func (r *StepRun) Injector() *nemesis.Injector {
 	if r.own == nil {
 		r.own = r.injector.newStepInjector(r)
@@ -41,9 +41,9 @@ func (r *StepRun) Injector() *nemesis.Injector {
 // stepElectionsMax bounds the duration of a function of Perform, in election times.
 const stepElectionsMax = 600
 
-// Perform runs f in a proc that may block, heals the faults of the step's injector, and returns the result of
-// the step. f returns the reason why the system is unfit for the step, or "". Nodes that exit meanwhile are
-// restarted.
+// Perform runs f in a proc that may block, heals the faults of the step's injector, and returns the
+// result of the step. f returns the reason why the system is unfit for the step, or "". Nodes that
+// exit meanwhile are restarted.
 func (r *StepRun) Perform(f func(world.Proc) (unfit string)) error {
 	return r.performWithin(stepElectionsMax*r.Injector().Election, func(p world.Proc) error {
 		if unfit := f(p); unfit != "" {

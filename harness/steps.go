@@ -20,17 +20,17 @@ type StepKind struct {
 	Name string
 	// About describes the kind in one line.
 	About string
-	// Concurrent marks a kind of the phase Load whose steps run during the schedule. Their lines begin
-	// with "during", and those of other steps with "then".
+	// Concurrent marks a kind of the phase Load whose steps run during the schedule. Their lines
+	// begin with "during", and those of other steps with "then".
 	Concurrent bool
-	// Once marks a kind of which a plan has at most one step, because two would contradict each other's
-	// models, or because one leaves the system unfit for another.
+	// Once marks a kind of which a plan has at most one step, because two would contradict each
+	// other's models, or because one leaves the system unfit for another.
 	Once bool
-	// PerRun is the mean number of such steps in a generated plan. With 2.5, for example, half of the
-	// plans have two and the others three. With 0, only a given plan can have such a step.
+	// PerRun is the mean number of such steps in a generated plan. With 2.5, for example, half of
+	// the plans have two and the others three. With 0, only a given plan can have such a step.
 	PerRun float64
-	// Needs lists variants of faults of which the step needs at least one. If it is empty, even a run
-	// without faults may have the step.
+	// Needs lists variants of faults of which the step needs at least one. If it is empty, even a
+	// run without faults may have the step.
 	Needs []string
 	// Uses lists the further variants of its actions. The step must omit each action whose variant
 	// nemesis.Step.Allows rejects.
@@ -40,8 +40,8 @@ type StepKind struct {
 	Unavailable string
 	// Selective is set if the step numbers its actions, and obeys nemesis.Step.Only.
 	Selective bool
-	// Schedule, unless it is nil, generates the step's own faults from its seed and the run's selection.
-	// The step is omitted if there are none. Needs then applies only to the generation.
+	// Schedule, unless it is nil, generates the step's own faults from its seed and the run's
+	// selection. The step is omitted if there are none. Needs then applies only to the generation.
 	Schedule func(step nemesis.Step, selection nemesis.Selection) nemesis.Schedule
 	// Run performs a step. For a concurrent one, it starts procs and must not block. Otherwise it
 	// returns once it has healed its faults. Its result is that of a check; see Check.Run.
@@ -95,9 +95,9 @@ func (k StepKind) IsPossible(selection nemesis.Selection) bool {
 	return k.Unavailable == "" && k.isAllowed(selection.Includes)
 }
 
-// chooseSteps returns the steps of a generated plan. seed is the run's WorkloadSeed. Each kind has a
-// random stream of its own, so adding a kind, or changing its frequency, leaves the other steps of a
-// seed unchanged.
+// chooseSteps returns the steps of a generated plan. seed is the run's WorkloadSeed. Each kind has
+// a random stream of its own, so adding a kind, or changing its frequency, leaves the other steps
+// of a seed unchanged.
 func chooseSteps(kinds []StepKind, selection nemesis.Selection, seed uint64) (steps []nemesis.Step) {
 	for _, k := range kinds {
 		steps = append(steps, k.generate(rand.New(rand.NewPCG(seed, xxhash.Sum64String(k.Name))), selection)...)
@@ -139,8 +139,8 @@ func (k StepKind) generate(rng *rand.Rand, selection nemesis.Selection) (steps [
 	return steps
 }
 
-// limit returns nemesis.Step.Nemesis for a step of a run with the requested faults. It is part of the
-// plan, so that the bound also holds in a replay.
+// limit returns nemesis.Step.Nemesis for a step of a run with the requested faults. It is part of
+// the plan, so that the bound also holds in a replay.
 func (k StepKind) limit(requested nemesis.Selection) nemesis.Selection {
 	own := k.Uses
 	if k.Schedule == nil {

@@ -11,8 +11,8 @@ import (
 	"ordeal/world"
 )
 
-// The kinds of steps in this file need only regions and nodes, so every sharded system has them in its
-// phase Load. Package nemesis has their faults.
+// The kinds of steps in this file need only regions and nodes, so every sharded system has them in
+// its phase Load. Package nemesis has their faults.
 
 // RaceStep interrupts one operation. Its Schedule must come from GenerateRace.
 var RaceStep = StepKind{
@@ -72,24 +72,24 @@ func GenerateRace(step nemesis.Step, selection nemesis.Selection, stores int, op
 	return nemesis.GenerateRace(step.Rand(1), selection, regionOf(step), stores, opts)
 }
 
-// GenerateHandover returns the schedule of a HandoverStep. It is empty if the families cannot change an
-// owner.
+// GenerateHandover returns the schedule of a HandoverStep. It is empty if the families cannot
+// change an owner.
 func GenerateHandover(
 	step nemesis.Step, selection nemesis.Selection, stores int, opts nemesis.Options,
 ) nemesis.Schedule {
 	return nemesis.GenerateHandover(step.Rand(1), selection, regionOf(step), stores, opts)
 }
 
-// raceVisits lists the numbers of the clients' turns per election time at the region of a race, apart from
-// those that its changes attract. Without any, the region can hibernate at any point. Frequent ones fill a
-// short log, so that a store that is absent meanwhile needs a snapshot.
+// raceVisits lists the numbers of the clients' turns per election time at the region of a race,
+// apart from those that its changes attract. Without any, the region can hibernate at any point.
+// Frequent ones fill a short log, so that a store that is absent meanwhile needs a snapshot.
 var raceVisits = []int{0, 0, 4, 16}
 
 // handoverVisits is that number for a handover. It keeps the leader's lease alive.
 const handoverVisits = 6
 
-// runOnRegion executes the step's schedule while the clients visit its region the given number of times per
-// election time.
+// runOnRegion executes the step's schedule while the clients visit its region the given number of
+// times per election time.
 func (r *StepRun) runOnRegion(visits int) error {
 	in := r.Injector()
 	if region := in.RegionByIndex(regionOf(r.Step)); visits > 0 && region.ID != 0 {
@@ -100,9 +100,9 @@ func (r *StepRun) runOnRegion(visits int) error {
 	return nil
 }
 
-// RegionSteps returns the kinds of steps for a system of processes that lists its regions. Each takes several
-// election times, so a run has few. A search may have time for only one run, which must therefore have a race
-// and a contention.
+// RegionSteps returns the kinds of steps for a system of processes that lists its regions. Each
+// takes several election times, so a run has few. A search may have time for only one run, which
+// must therefore have a race and a contention.
 func (h *Handle) RegionSteps() Steps {
 	t := h.player.env.target
 	stores := cmp.Or(len(target.NodesOf(t, target.RoleStore)), 1)

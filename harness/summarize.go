@@ -105,8 +105,8 @@ func (res *results) newTriage() *known.Triage {
 	}
 }
 
-// sortViolations replaces the triage with that of the run so far. It has violations only if the verdict
-// is FAIL.
+// sortViolations replaces the triage with that of the run so far. It has violations only if the
+// verdict is FAIL.
 func (res *results) sortViolations() {
 	res.triage = new(known.Triage)
 	if res.verdict.worst == checker.FAIL {
@@ -119,7 +119,8 @@ func (res *results) sortViolations() {
 // known failures must have been loaded.
 //
 // Checks abridge their results: they describe the first incident of each kind, and the first few
-// failing keys. That suffices to show that a run has failed, but not that all of its failures are known.
+// failing keys. That suffices to show that a run has failed, but not that all of its failures are
+// known.
 func (res *results) revealHidden() error {
 	if res.verdict.worst != checker.FAIL {
 		return nil

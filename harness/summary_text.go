@@ -71,8 +71,8 @@ func DivergenceWarning(divergence string) string {
 }
 
 // Context returns lines about the circumstances of the main failure: the IDs of the nodes in the
-// system's logs, the first check that was cut short, why a similar known or documented failure does not
-// explain it, and where the code was.
+// system's logs, the first check that was cut short, why a similar known or documented failure does
+// not explain it, and where the code was.
 func (s *Summary) Context() (lines []string) {
 	if frame, found := BlamedFrame(s.Stack); found && s.Verdict == checker.FAIL {
 		lines = append(lines, "at "+frame.String())

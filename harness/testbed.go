@@ -29,8 +29,8 @@ type Testbed struct {
 	Dir string
 	// Out is the run's directory, or "". Files that the system writes there are kept.
 	Out string
-	// Events is the path for the run's EventsFile, or "". If it ends in CompressedSuffix, a system that
-	// writes the file must compress it.
+	// Events is the path for the run's EventsFile, or "". If it ends in CompressedSuffix, a system
+	// that writes the file must compress it.
 	Events string
 	// Workload is the workload that the clients will run. Some systems must be configured for
 	// transactions at startup.
@@ -67,8 +67,8 @@ func (t *Testbed) SetTarget(system target.Target) { t.target = system }
 // Now returns the time on the run's clock. In real time, it is safe for concurrent use.
 func (t *Testbed) Now() world.Time { return t.now() }
 
-// Record adds an event of a node, such as a repair or a loss of data, to the run's record of faults.
-// It sets the times of f, and is safe for concurrent use.
+// Record adds an event of a node, such as a repair or a loss of data, to the run's record of
+// faults. It sets the times of f, and is safe for concurrent use.
 func (t *Testbed) Record(f world.FaultRecord) {
 	f.Entry = nemesis.NoEntry
 	t.log.add(f)

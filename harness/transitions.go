@@ -16,15 +16,17 @@ import (
 const (
 	// backlogStream separates the random numbers of the backlogs from others of the same seed.
 	backlogStream = 0x6c6167
-	// backlogMin and backlogMax bound the operations that the clients make at once while a node is absent.
+	// backlogMin and backlogMax bound the operations that the clients make at once while a node is
+	// absent.
 	backlogMin = 12
 	backlogMax = 160
-	// sparseWaveDivisor divides the number of keys that sparse clients fill. They would never use most.
+	// sparseWaveDivisor divides the number of keys that sparse clients fill. They would never use
+	// most.
 	sparseWaveDivisor = 16
 )
 
-// transitions passes the elections and faults of a server with a single group to its clients. Its methods
-// need the run's lock.
+// transitions passes the elections and faults of a server with a single group to its clients. Its
+// methods need the run's lock.
 type transitions struct {
 	workloads.Transitions
 	env *environment
@@ -35,8 +37,8 @@ type transitions struct {
 	alarm
 }
 
-// followLeaders counts the changes of leader, and makes the clients react to them, if the system reports
-// them.
+// followLeaders counts the changes of leader, and makes the clients react to them, if the system
+// reports them.
 func (cl *clients) followLeaders() {
 	watch := target.TraitsOf(cl.env.target).WatchLeaders
 	if watch == nil || len(cl.record.homes) < 2 {
@@ -97,7 +99,8 @@ func (t *transitions) endSchedule() {
 	}
 }
 
-// setPatient sets wallScheduler.isPatient. Its polls would be a quarter of the turns of a sparse run.
+// setPatient sets wallScheduler.isPatient. Its polls would be a quarter of the turns of a sparse
+// run.
 func (t *transitions) setPatient(isPatient bool) {
 	if wall, ok := t.env.scheduler.(*wallScheduler); ok {
 		wall.isPatient = isPatient

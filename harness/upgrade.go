@@ -7,16 +7,16 @@ import (
 )
 
 // hasBegunUpgrade reports whether the schedule upgrades nodes, so that the run must upgrade the
-// remaining ones after healing. Upgrades are skipped during other faults, but the final reads should
-// test the new version.
+// remaining ones after healing. Upgrades are skipped during other faults, but the final reads
+// should test the new version.
 func (in *injector) hasBegunUpgrade() bool {
 	_, ok := target.As[target.Upgrades](in.env.target)
 	return ok && in.record.plan.Schedule.HasUpgrade()
 }
 
-// finishUpgrade upgrades the nodes that have the old version. It records that as faults of the step at
-// the given position, or of the schedule if that is 0, with indexes from firstIndex. If a node of the
-// healed system does not serve, it fails the run and returns ErrViolated.
+// finishUpgrade upgrades the nodes that have the old version. It records that as faults of the step
+// at the given position, or of the schedule if that is 0, with indexes from firstIndex. If a node
+// of the healed system does not serve, it fails the run and returns ErrViolated.
 func (in *injector) finishUpgrade(step, firstIndex int) error {
 	u, ok := target.As[target.Upgrades](in.env.target)
 	if !ok {

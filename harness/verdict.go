@@ -41,8 +41,8 @@ type verdict struct {
 	recorded []checker.Violation
 	// reports counts the calls of add, including the muted ones.
 	reports int
-	// announced is set once a check has returned ErrViolated. The violation may be an incident, which
-	// arrives only after the system has stopped.
+	// announced is set once a check has returned ErrViolated. The violation may be an incident,
+	// which arrives only after the system has stopped.
 	announced bool
 	// repeatedIncidents holds the incidents that recorded omits, because it has one of their kind.
 	repeatedIncidents []checker.Violation
@@ -76,8 +76,8 @@ func (vd *verdict) add(v *checker.Violation) {
 	}
 }
 
-// addUnmuted records a violation and sets the verdict to FAIL. If v.At is 0, the violation occurs at the
-// current time.
+// addUnmuted records a violation and sets the verdict to FAIL. If v.At is 0, the violation occurs
+// at the current time.
 func (vd *verdict) addUnmuted(v *checker.Violation) {
 	dated := *v
 	dated.At = cmp.Or(v.At, vd.env.Now())

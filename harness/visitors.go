@@ -11,14 +11,16 @@ import (
 )
 
 const (
-	// attentionSpan is how long a change attracts clients, unless an election of a real server takes longer.
+	// attentionSpan is how long a change attracts clients, unless an election of a real server
+	// takes longer.
 	attentionSpan = 250 * time.Millisecond
-	// calmPauseElections bounds the pause of a client between its ordinary operations during the steps, in
-	// election times. A simulated region then has time to hibernate.
+	// calmPauseElections bounds the pause of a client between its ordinary operations during the
+	// steps, in election times. A simulated region then has time to hibernate.
 	calmPauseElections = 30
-	// The clients follow the first reportsFollowed reports of changes in the fault phase and in each step, and
-	// then one in stormDivisor. Their requests are a load, to which a balancer may react with further changes.
-	// Without a bound, the two can keep each other busy, and make a run ten times as expensive.
+	// The clients follow the first reportsFollowed reports of changes in the fault phase and in
+	// each step, and then one in stormDivisor. Their requests are a load, to which a balancer may
+	// react with further changes. Without a bound, the two can keep each other busy, and make a run
+	// ten times as expensive.
 	reportsFollowed = 128
 	stormDivisor    = 8
 )
@@ -27,7 +29,8 @@ const (
 type visitors struct {
 	env       *environment
 	attention *workloads.Attention
-	// undirected is Parameters.Undirected. The attention then gets no spots, and only calms the clients.
+	// undirected is Parameters.Undirected. The attention then gets no spots, and only calms the
+	// clients.
 	undirected bool
 	// parked holds the clients of a simulated world that sleep until there is something to do.
 	parked []world.Proc
@@ -116,8 +119,9 @@ func (cl *clients) followChanges() {
 	})
 }
 
-// calm makes the clients leave the regions alone that do not change. election is the system's election time.
-// The clients of a real server keep their pace, because they learn of its changes late.
+// calm makes the clients leave the regions alone that do not change. election is the system's
+// election time. The clients of a real server keep their pace, because they learn of its changes
+// late.
 func (cl *clients) calm(election time.Duration) {
 	cl.calmed = true
 	if cl.visitors != nil && !cl.cfg.Wall {

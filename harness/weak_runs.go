@@ -16,7 +16,8 @@ import (
 // a run INCONCLUSIVE if its clients or its faults have done too little.
 
 // checkStrength makes the run INCONCLUSIVE if no operation succeeded, no fault took effect or a
-// requested upgrade did not begin. stoppedEarly is set if the run was stopped at its first violation.
+// requested upgrade did not begin. stoppedEarly is set if the run was stopped at its first
+// violation.
 func (vd *verdict) checkStrength(rec *record, stoppedEarly bool) {
 	if stoppedEarly && vd.worst == checker.FAIL {
 		vd.reasons = append(vd.reasons,
@@ -89,8 +90,8 @@ func neverSucceeded(h *checker.History) error {
 	return nil
 }
 
-// lacksFaults reports whether the run was meant to have faults, but none has taken effect. The faults
-// of steps count only if the schedule has none.
+// lacksFaults reports whether the run was meant to have faults, but none has taken effect. The
+// faults of steps count only if the schedule has none.
 func (rec *record) lacksFaults() bool {
 	if len(rec.plan.Schedule) > 0 {
 		return !slices.ContainsFunc(rec.faults(), rec.fulfillsSchedule)

@@ -21,8 +21,8 @@ const (
 	exitLagMax = 100 * time.Millisecond
 )
 
-// addCrashWitnesses adds to each crash the first requests that were in progress on its node, and have
-// not succeeded.
+// addCrashWitnesses adds to each crash the first requests that were in progress on its node, and
+// have not succeeded.
 func addCrashWitnesses(page *report.Data) {
 	for i := range page.Violations {
 		v := &page.Violations[i]
@@ -41,8 +41,9 @@ func addCrashWitnesses(page *report.Data) {
 // callWitnessesMax bounds the operations of one call that illustrate a violation.
 const callWitnessesMax = 4
 
-// addLastCall adds the last call among a client's operations to a violation that this client has found. Its
-// keys become those of the violation, unless that mentions any; operations on other keys are then omitted.
+// addLastCall adds the last call among a client's operations to a violation that this client has
+// found. Its keys become those of the violation, unless that mentions any; operations on other keys
+// are then omitted.
 func addLastCall(v *checker.Violation, ops []*checker.Op) {
 	for _, o := range ops[max(0, len(ops)-callWitnessesMax):] {
 		isUnrelated := o.Key != "" && v.Concerns.HasKeys() && !v.Concerns.HasKey(o.Key)
@@ -55,8 +56,9 @@ func addLastCall(v *checker.Violation, ops []*checker.Op) {
 	}
 }
 
-// locateRequests sets the nodes of the violations' operations and requests from their routes. Only the report
-// gets them: the node of a failed operation would excuse an outage, although its client could have chosen another.
+// locateRequests sets the nodes of the violations' operations and requests from their routes. Only
+// the report gets them: the node of a failed operation would excuse an outage, although its client
+// could have chosen another.
 func locateRequests(page *report.Data) {
 	for i := range page.Violations {
 		v := &page.Violations[i]
@@ -79,7 +81,8 @@ func locateRequests(page *report.Data) {
 	}
 }
 
-// recordedOp returns the operation of h from which a checker has derived o, or else o. h may be nil.
+// recordedOp returns the operation of h from which a checker has derived o, or else o. h may be
+// nil.
 func recordedOp(h *checker.History, o *checker.Op) *checker.Op {
 	if h == nil || len(o.Routes) > 0 {
 		return o

@@ -25,27 +25,29 @@ var (
 
 // Record holds what has happened in a test. All of its times are on one clock.
 type Record struct {
-	// Histories are judged separately, so a success in one does not make up for a failure in another.
+	// Histories are judged separately, so a success in one does not make up for a failure in
+	// another.
 	Histories []History
-	// Faults excuse failures by their impairments. An impairment whose Node is 0 affects all nodes. A
-	// cut between a node and an ID that is not in Nodes separates that node from the clients. Mild
-	// impairments are ignored.
+	// Faults excuse failures by their impairments. An impairment whose Node is 0 affects all nodes.
+	// A cut between a node and an ID that is not in Nodes separates that node from the clients.
+	// Mild impairments are ignored.
 	Faults []world.FaultRecord
 	// Nodes lists all nodes that the system has had. If it is empty, any impairment is an excuse.
 	Nodes []Node
-	// Groups lists the quorums that requests need. Without any group of stores, they need a majority of
-	// the stores, and a service that is in no group is always needed. While no group holds a key, its
-	// requests need all nodes.
+	// Groups lists the quorums that requests need. Without any group of stores, they need a
+	// majority of the stores, and a service that is in no group is always needed. While no group
+	// holds a key, its requests need all nodes.
 	Groups []Group
 	// Excuses lists the periods without demands for which there is no fault.
 	Excuses []Excuse
-	// NodeOf returns the node to which the client of an operation is bound, or 0. It is nil if clients
-	// choose their nodes. In either case, Op.Store of a failed operation is the node that was really asked.
+	// NodeOf returns the node to which the client of an operation is bound, or 0. It is nil if
+	// clients choose their nodes. In either case, Op.Store of a failed operation is the node that
+	// was really asked.
 	NodeOf func(*checker.Op) world.NodeID
 	// End is when the record was taken.
 	End world.Time
-	// Repeats is set if the test repeats the requests of Result.Pending. Otherwise an outage may lack
-	// the evidence for a violation, so signs of one make the result unexercised.
+	// Repeats is set if the test repeats the requests of Result.Pending. Otherwise an outage may
+	// lack the evidence for a violation, so signs of one make the result unexercised.
 	Repeats bool
 }
 
@@ -56,13 +58,13 @@ type History struct {
 	// Ops must be sorted by invocation. Adjacent operations of one client with the same time of
 	// invocation are one request.
 	Ops checker.Operations
-	// Promised is set if the system is known to support every kind of request in Ops. Otherwise it may
-	// refuse a kind that it has never served.
+	// Promised is set if the system is known to support every kind of request in Ops. Otherwise it
+	// may refuse a kind that it has never served.
 	Promised bool
 	// Lease is the time for which a failed client may block others. It extends the limit.
 	Lease time.Duration
-	// UncontendedFrom, unless it is 0, is the time from which no client keeps a lock. Until then, a lock
-	// that may be held explains a failed acquisition.
+	// UncontendedFrom, unless it is 0, is the time from which no client keeps a lock. Until then, a
+	// lock that may be held explains a failed acquisition.
 	UncontendedFrom world.Time
 }
 
@@ -101,20 +103,22 @@ type Excuse struct {
 type Promise struct {
 	// Limit is the longest outage of a healthy quorum. If it is 0, there are no violations.
 	Limit time.Duration
-	// Recovery replaces Limit, if it is longer, for a quorum that needs a node that has just restarted.
+	// Recovery replaces Limit, if it is longer, for a quorum that needs a node that has just
+	// restarted.
 	Recovery time.Duration
 	// Timeout is the time after which a client gives up, or 0 if it is unknown. A node may refuse
 	// requests that it does not promise to serve, but must do so within half of that time.
 	Timeout  time.Duration
 	Failover Failover
-	// Tolerates reports whether the other nodes must serve despite an impairment that leaves its node
-	// running and connected, such as a slow disk. By default they need not, because that node may keep
-	// its leadership. A tolerated impairment of all nodes is ignored. Tolerates may be nil.
+	// Tolerates reports whether the other nodes must serve despite an impairment that leaves its
+	// node running and connected, such as a slow disk. By default they need not, because that node
+	// may keep its leadership. A tolerated impairment of all nodes is ignored. Tolerates may be
+	// nil.
 	Tolerates func(world.FaultRecord, world.Impairment) bool
 }
 
-// OutageMax returns the longest time after the end of the faults for which a system may fail to serve,
-// apart from leases.
+// OutageMax returns the longest time after the end of the faults for which a system may fail to
+// serve, apart from leases.
 func (p Promise) OutageMax(faults []world.FaultRecord) time.Duration {
 	var longest time.Duration
 	for _, f := range faults {
@@ -157,9 +161,9 @@ type Result struct {
 	Excused map[string]int
 	// Longest is the longest time for which a kind of request has failed despite healthy quorums.
 	Longest Outage
-	// Pending lists the requests whose latest attempts have failed, and which must succeed if the active
-	// faults stay as they are. Those that have failed most often come first. To reach a decision, repeat
-	// them with pauses of well under a third of the limit.
+	// Pending lists the requests whose latest attempts have failed, and which must succeed if the
+	// active faults stay as they are. Those that have failed most often come first. To reach a
+	// decision, repeat them with pauses of well under a third of the limit.
 	Pending []Request
 }
 
@@ -179,8 +183,8 @@ type Request struct {
 	Kind     checker.OpKind
 	// Key is the key of the request, or the start of a scan.
 	Key string
-	// Node is the node through which the request must succeed. If it is 0, any node will do, but only
-	// failures through all reachable nodes are a violation.
+	// Node is the node through which the request must succeed. If it is 0, any node will do, but
+	// only failures through all reachable nodes are a violation.
 	Node world.NodeID
 	// FailedAt is when the latest failed attempt was invoked.
 	FailedAt world.Time

@@ -15,8 +15,9 @@ import (
 // namedMax bounds the keys, and the nodes, that a message names.
 const namedMax = 3
 
-// violation returns the violation for outages, which must be sorted by the end of their evidence. One
-// defect causes outages of many classes, so it describes the broadest one that overlaps the first.
+// violation returns the violation for outages, which must be sorted by the end of their evidence.
+// One defect causes outages of many classes, so it describes the broadest one that overlaps the
+// first.
 func (j *judge) violation(outages []outage) *checker.Violation {
 	first := outages[0].last()
 	p := j.timeline.at(first.invoked)
@@ -33,7 +34,8 @@ func (j *judge) violation(outages []outage) *checker.Violation {
 	}
 	subject := phrase.Format("%s %s%s", amount, o.kind, j.describeScope(failures))
 	limit := j.limitOf(o.class).Round(time.Millisecond)
-	// The length is measured as in Result.Longest, which also covers the requests after the evidence.
+	// The length is measured as in Result.Longest, which also covers the requests after the
+	// evidence.
 	length := last.invoked.Sub(from).Round(time.Millisecond)
 	health, lastError := j.describeHealth(j.timeline.at(last.invoked)), cmp.Or(last.err, "no response")
 	text := phrase.Format(
@@ -156,7 +158,8 @@ func (h nodeHealth) describe() string {
 	return "was " + string(h.cause.Kind)
 }
 
-// describeOtherKinds names the kinds of requests that have had outages at the time of o, or returns "".
+// describeOtherKinds names the kinds of requests that have had outages at the time of o, or returns
+// "".
 func describeOtherKinds(o outage, concurrent []outage) string {
 	kinds := xslices.SortedSet(xslices.Map(concurrent, func(other outage) checker.OpKind { return other.kind }))
 	if kinds = xslices.Without(kinds, o.kind); len(kinds) == 0 {

@@ -29,7 +29,8 @@ type effect struct {
 	isTolerated         bool
 	// isInjected is set unless the effect is an Excuse.
 	isInjected bool
-	// healed is to, unless the system has replaced a node that stays impaired. It is then that time.
+	// healed is to, unless the system has replaced a node that stays impaired. It is then that
+	// time.
 	healed world.Time
 }
 
@@ -83,7 +84,8 @@ func effectsOf(record *Record, promise Promise) (effects []*effect) {
 
 // aftermath returns the time after an impairment until the limit begins.
 func aftermath(i world.Impairment, promise Promise) time.Duration {
-	// With exponential backoff, in TCP or above it, a retry can follow as late as the fault has lasted.
+	// With exponential backoff, in TCP or above it, a retry can follow as late as the fault has
+	// lasted.
 	backoff := min(i.To().Sub(i.From()), backoffMax)
 	switch i.Kind {
 	case world.LinksCut, world.LinksDegraded, world.NodePaused, world.ClientImpaired:
@@ -121,7 +123,8 @@ type period struct {
 	from world.Time
 	// effects lists the effects that hold, or whose aftermath does.
 	effects []*effect
-	// isImpaired is set if an injected impairment of any node holds, and wasImpaired once one has begun.
+	// isImpaired is set if an injected impairment of any node holds, and wasImpaired once one has
+	// begun.
 	isImpaired, wasImpaired bool
 	// nodes omits the healthy ones. It is nil until timeline.assess has been called.
 	nodes map[world.NodeID]nodeHealth
@@ -234,7 +237,8 @@ func (tl *timeline) assess(p *period) {
 	}
 }
 
-// addCuts adds the links between nodes that an effect cuts. A cut from the clients disturbs the node.
+// addCuts adds the links between nodes that an effect cuts. A cut from the clients disturbs the
+// node.
 func (tl *timeline) addCuts(p *period, cuts map[link]*effect, e *effect) {
 	for _, peer := range e.Peers {
 		l := link{from: e.Node, to: peer}
@@ -278,8 +282,8 @@ func (tl *timeline) separate(p *period, cuts map[link]*effect) {
 	}
 }
 
-// mostCut returns the node that is cut from the most others, with one of its cuts. It prefers a store
-// to a service. cause is nil if all nodes are connected.
+// mostCut returns the node that is cut from the most others, with one of its cuts. It prefers a
+// store to a service. cause is nil if all nodes are connected.
 func mostCut(nodes []Node, cuts map[link]*effect) (worst Node, cause *effect) {
 	highest := 0
 	for _, n := range nodes {

@@ -18,11 +18,11 @@ import (
 var ErrUndeclared = errors.New("the system does not declare whether it fails over")
 
 const (
-	// idleDivisor divides the limit to give the longest time without a waiting request within an outage.
-	// The system may have served unnoticed during a longer one.
+	// idleDivisor divides the limit to give the longest time without a waiting request within an
+	// outage. The system may have served unnoticed during a longer one.
 	idleDivisor = 3
-	// An outage needs failuresMin failures if the clients have waited for most of it. Prompt errors can
-	// coincide by chance, for example in conflicts, so it otherwise needs promptFailuresMin.
+	// An outage needs failuresMin failures if the clients have waited for most of it. Prompt errors
+	// can coincide by chance, for example in conflicts, so it otherwise needs promptFailuresMin.
 	failuresMin       = 3
 	promptFailuresMin = 16
 	// A partial outage needs partialFailuresMin failures after the limit has passed.
@@ -42,8 +42,8 @@ type judge struct {
 	excused map[string][]Outage
 	longest Outage
 	pending []Request
-	// successes has the number of successes for each period of the timeline. current is the index of the
-	// period of the latest one.
+	// successes has the number of successes for each period of the timeline. current is the index
+	// of the period of the latest one.
 	successes []uint64
 	current   int
 }
@@ -253,8 +253,8 @@ func (j *judge) addPending(st *streak) {
 	})
 }
 
-// mayBeWarmingUp reports whether it is too early to conclude that the system never serves the writes of
-// a streak. A new cluster may serve reads first.
+// mayBeWarmingUp reports whether it is too early to conclude that the system never serves the
+// writes of a streak. A new cluster may serve reads first.
 func (j *judge) mayBeWarmingUp(st *streak) bool {
 	if r := st.last(); st.hasSucceeded || st.node != 0 || !r.stores() || r.mayConflict() {
 		return false
@@ -304,7 +304,8 @@ func (j *judge) result() Result {
 }
 
 // countEnforced returns the number of successes whose failure could have violated a property. If
-// there were impairments, Majority counts only during them, so that the count shows a tested failover.
+// there were impairments, Majority counts only during them, so that the count shows a tested
+// failover.
 func (j *judge) countEnforced(property *checker.Property) (times uint64) {
 	periods := j.timeline.periods
 	hadImpairments := periods[len(periods)-1].wasImpaired

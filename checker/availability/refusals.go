@@ -5,9 +5,10 @@ import (
 	"ordeal/world"
 )
 
-// Many tools record a lock that is taken, an empty queue and a mismatch of a compare-and-swap as failures.
-// A correct system may refuse most such operations, so they do not show that it is unavailable. That
-// excuse needs evidence too: the other operations on the object must be able to explain the refusal.
+// Many tools record a lock that is taken, an empty queue and a mismatch of a compare-and-swap as
+// failures. A correct system may refuse most such operations, so they do not show that it is
+// unavailable. That excuse needs evidence too: the other operations on the object must be able to
+// explain the refusal.
 
 // refusals tells which refusals of a history the state of their object explains.
 type refusals struct {
@@ -43,7 +44,8 @@ func isRefusal(o *checker.Op) bool {
 	return false
 }
 
-// likelyState is the state of an object if its operations took effect in the order of their invocations.
+// likelyState is the state of an object if its operations took effect in the order of their
+// invocations.
 type likelyState struct {
 	// count is the number of the holders of a lock, or of the elements of a queue.
 	count int
@@ -95,8 +97,8 @@ func (s *likelyState) apply(o *checker.Op) (changed bool) {
 	return o.Outcome == checker.Ok
 }
 
-// explainedRefusals returns the set of the indexes of the refusals in h that need no other cause than the
-// state of their object. It errs in their favor.
+// explainedRefusals returns the set of the indexes of the refusals in h that need no other cause
+// than the state of their object. It errs in their favor.
 func explainedRefusals(h checker.Operations) map[int]bool {
 	states := map[string]*likelyState{}
 	explained := map[int]bool{}

@@ -20,16 +20,17 @@ type request struct {
 	succeeded         bool
 	// isUndecided is set if the operation is open, and may yet succeed within the limit.
 	isUndecided bool
-	// isCompound is set for a scan, and for a part of a batch or transaction. It may fail because of
-	// any other key.
+	// isCompound is set for a scan, and for a part of a batch or transaction. It may fail because
+	// of any other key.
 	isCompound bool
 	// readsCollection is set for a read that has returned a whole set, list or queue.
 	readsCollection bool
 	err             string
 }
 
-// requestsOf yields the requests of a history, each of which is valid until the next one. It omits the
-// failures that the test has intended, and the refusals that the state of their object explains.
+// requestsOf yields the requests of a history, each of which is valid until the next one. It omits
+// the failures that the test has intended, and the refusals that the state of their object
+// explains.
 func requestsOf(record *Record, h *History, promise Promise) iter.Seq[*request] {
 	return func(yield func(*request) bool) {
 		refusals := refusals{history: h}
@@ -119,7 +120,8 @@ func (r *request) reads() bool {
 	return !r.kind.Writes()
 }
 
-// stores reports whether the request adds data. A removal may succeed although nothing can be stored.
+// stores reports whether the request adds data. A removal may succeed although nothing can be
+// stored.
 func (r *request) stores() bool {
 	switch r.kind {
 	case checker.Delete, checker.CAD, checker.Remove, checker.Release:

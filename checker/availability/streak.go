@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// A partial outage is one in which a few requests still succeed. It continues while its score is
-	// positive. A failure adds 1, and a success subtracts successWeight, so the score grows if over
-	// three quarters of the requests fail. This is Page's cumulative sum ("Continuous inspection
-	// schemes", 1954).
+	// A partial outage is one in which a few requests still succeed. It continues while its score
+	// is positive. A failure adds 1, and a success subtracts successWeight, so the score grows if
+	// over three quarters of the requests fail. This is Page's cumulative sum ("Continuous
+	// inspection schemes", 1954).
 	successWeight = 3
 	// scoreMax bounds the score, so that a partial outage ends soon after a long total one.
 	scoreMax = 60
@@ -214,8 +214,8 @@ const switchesMin = 3
 // only through the leader of each key.
 //
 // A switch is a success through one node that follows a success on the same key through another. A
-// change of the leader explains the switches in one direction. Several directions, without any failure
-// in between, show that the nodes serve at the same time.
+// change of the leader explains the switches in one direction. Several directions, without any
+// failure in between, show that the nodes serve at the same time.
 type symmetry struct {
 	// holds is set once the history has shown the symmetry.
 	holds bool

@@ -11,34 +11,39 @@ import (
 	"ordeal/world"
 )
 
-// A failed operation constrains nothing, so a history in which nearly everything has failed is valid
-// whatever the system does. A missing table or a wrong password produces such a history. The same holds
-// for a part of a history: a kind of request, a set of keys, or the time of the faults.
+// A failed operation constrains nothing, so a history in which nearly everything has failed is
+// valid whatever the system does. A missing table or a wrong password produces such a history. The
+// same holds for a part of a history: a kind of request, a set of keys, or the time of the faults.
 
 const (
-	// Too few requests have succeeded if fewer than one in successOdds did, of at least attemptsMin.
+	// Too few requests have succeeded if fewer than one in successOdds did, of at least
+	// attemptsMin.
 	successOdds = 20
 	attemptsMin = 20
-	// successesEnough suffices in any case. A client that retries without a pause fails very often in a
-	// short outage.
+	// successesEnough suffices in any case. A client that retries without a pause fails very often
+	// in a short outage.
 	successesEnough = 1000
 	// A key is untested if none of its reads, or none of its writes, has succeeded, although
-	// keyFailuresMin have failed without a fault. Fewer than one in untestedKeysOdds only cause a warning.
+	// keyFailuresMin have failed without a fault. Fewer than one in untestedKeysOdds only cause a
+	// warning.
 	keyFailuresMin   = 4
 	untestedKeysOdds = 5
-	// Whatever the faults, something must succeed on one in servedKeysOdds keys, or on servedKeysEnough.
+	// Whatever the faults, something must succeed on one in servedKeysOdds keys, or on
+	// servedKeysEnough.
 	servedKeysOdds   = 4
 	servedKeysEnough = 20
-	// A history ends in an outage if its last failures without a fault span one in finalOutageOdds parts
-	// of its time.
+	// A history ends in an outage if its last failures without a fault span one in finalOutageOdds
+	// parts of its time.
 	finalOutageOdds = 5
-	// Rejections are quick, so they outnumber the successes of a run with many elections. That causes no
-	// warning if there are ampleSuccessesMin successes, and one in ampleSuccessOdds requests is one.
+	// Rejections are quick, so they outnumber the successes of a run with many elections. That
+	// causes no warning if there are ampleSuccessesMin successes, and one in ampleSuccessOdds
+	// requests is one.
 	ampleSuccessesMin = 200
 	ampleSuccessOdds  = 5
 )
 
-// MostFailed begins the warning that over half of the operations have failed, and few have succeeded.
+// MostFailed begins the warning that over half of the operations have failed, and few have
+// succeeded.
 const MostFailed = "most operations failed, so little was tested"
 
 // tally counts requests.
@@ -60,7 +65,8 @@ func (t *tally) add(r *request) {
 // total returns the number of requests.
 func (t *tally) total() int { return t.succeeded + len(t.errs) }
 
-// checkEnough returns an error if almost none of the requests, which have the given name, have succeeded.
+// checkEnough returns an error if almost none of the requests, which have the given name, have
+// succeeded.
 func (t *tally) checkEnough(name string) error {
 	if t.total() < attemptsMin || t.succeeded*successOdds >= t.total() || t.succeeded >= successesEnough {
 		return nil
@@ -77,8 +83,8 @@ func (t *tally) checkAny(name string) error {
 	return t.checkEnough(name)
 }
 
-// describeErrors returns a phrase with the most frequent error after the prefix, or "" if that error has
-// no text.
+// describeErrors returns a phrase with the most frequent error after the prefix, or "" if that
+// error has no text.
 func (t *tally) describeErrors(prefix string) string {
 	example := checker.MostFrequent(t.errs)
 	if example == "" {
@@ -117,8 +123,8 @@ type successes struct {
 	record             *Record
 	all, reads, writes tally
 	kinds              []*kindTally
-	// endsWithCollection is set if a read of a whole set, list or queue has followed the last write. It
-	// tests all writes, however many other reads have failed.
+	// endsWithCollection is set if a read of a whole set, list or queue has followed the last
+	// write. It tests all writes, however many other reads have failed.
 	endsWithCollection bool
 
 	// The remaining fields are used only without Record.Repeats.
@@ -129,8 +135,9 @@ type successes struct {
 	faultsFrom, faultsTo world.Time
 	// underFaults and writesUnderFaults count the requests between them.
 	underFaults, writesUnderFaults tally
-	// duringFaults and writesDuringFaults count the requests while a majority of the nodes was running
-	// despite a fault. Successes between the faults do not show that the system tolerates any.
+	// duringFaults and writesDuringFaults count the requests while a majority of the nodes was
+	// running despite a fault. Successes between the faults do not show that the system tolerates
+	// any.
 	duringFaults, writesDuringFaults tally
 	// faulty holds the times of all faults, and stopped those of the faults that stop a majority.
 	faulty, stopped intervals
@@ -238,7 +245,8 @@ func (k *kindTally) addFinal(r *request) {
 	k.final.add(r)
 }
 
-// addDuringFaults counts a failure that began during a fault, and a success that also ended during it.
+// addDuringFaults counts a failure that began during a fault, and a success that also ended during
+// it.
 func (s *successes) addDuringFaults(r *request) {
 	end := r.invoked
 	if r.succeeded {
@@ -327,8 +335,8 @@ func (s *successes) untestedKeys() []*keyTallies {
 	})
 }
 
-// areTooMany reports whether untested keys make the result unexercised. In a history with only a few
-// failures, those may have met one key by chance.
+// areTooMany reports whether untested keys make the result unexercised. In a history with only a
+// few failures, those may have met one key by chance.
 func (s *successes) areTooMany(untested []*keyTallies) bool {
 	return len(untested) > 0 && len(untested)*untestedKeysOdds >= len(s.keys) && len(s.all.errs) >= attemptsMin
 }

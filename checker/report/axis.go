@@ -11,20 +11,23 @@ import (
 	"ordeal/world"
 )
 
-// A run may inject most of its faults within seconds, and then wait for minutes while a check holds one
-// of them. On a linear axis, that wait would fill the page. The timeline therefore draws long uneventful
-// periods on a smaller scale. They keep their contents, and zooming in shows them in full.
+// A run may inject most of its faults within seconds, and then wait for minutes while a check holds
+// one of them. On a linear axis, that wait would fill the page. The timeline therefore draws long
+// uneventful periods on a smaller scale. They keep their contents, and zooming in shows them in
+// full.
 
 const (
 	// foldsMax bounds the folds of a timeline.
 	foldsMax = 6
-	// A period is folded if it would otherwise take more than one in foldThresholdDivisor parts of the axis.
+	// A period is folded if it would otherwise take more than one in foldThresholdDivisor parts of
+	// the axis.
 	foldThresholdDivisor = 5
 	// foldWidthDivisor is the ratio of all unfolded time to the width of a fold.
 	foldWidthDivisor = 16
 	// unfoldedMin is the least time that remains unfolded, so that a few events keep a linear axis.
 	unfoldedMin = time.Second
-	// loadDistanceMax is the time within which an operation must follow a fault that counts as under load.
+	// loadDistanceMax is the time within which an operation must follow a fault that counts as
+	// under load.
 	loadDistanceMax = time.Second
 )
 
@@ -58,8 +61,9 @@ func (p *timelineData) packFolds(d *Data, opening timeRange) {
 	slices.SortFunc(p.Folds, func(a, b fold) int { return cmp.Compare(a.From, b.From) })
 }
 
-// eventfulPeriods returns the periods that are never folded: the workload, the violations, and the times
-// at which a fault under load begins or ends. Without stages, all operations belong to the workload.
+// eventfulPeriods returns the periods that are never folded: the workload, the violations, and the
+// times at which a fault under load begins or ends. Without stages, all operations belong to the
+// workload.
 func eventfulPeriods(d *Data) (all []timeRange) {
 	ops := d.ops()
 	if len(d.Stages) == 0 {
@@ -85,8 +89,8 @@ func eventfulPeriods(d *Data) (all []timeRange) {
 	return all
 }
 
-// isUnderLoad reports whether one of the operations, which are sorted by their invocation, was invoked soon
-// after the given time.
+// isUnderLoad reports whether one of the operations, which are sorted by their invocation, was
+// invoked soon after the given time.
 func isUnderLoad(ops []checker.Op, at world.Time) bool {
 	next := sort.Search(len(ops), func(i int) bool { return ops[i].Invoke >= at })
 	return next < len(ops) && ops[next].Invoke.Sub(at) <= loadDistanceMax

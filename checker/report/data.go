@@ -81,7 +81,8 @@ type Data struct {
 
 	// Nodes lists the servers. Each has a lane on the timeline.
 	Nodes []Node
-	// Faults is the run's record of faults, with the other actions of its steps, sorted by their start.
+	// Faults is the run's record of faults, with the other actions of its steps, sorted by their
+	// start.
 	Faults []world.FaultRecord
 	// Stages lists the periods of the run and the steps of its plan, sorted by their start.
 	Stages []Stage
@@ -96,8 +97,8 @@ type Data struct {
 	// Logs holds the log lines of the nodes. There is no limit: the page keeps the lines nearest to
 	// a violation.
 	Logs []nodelog.Line
-	// Groups maps the names of objects, such as streams, to the names by which logs and messages call
-	// their Raft groups.
+	// Groups maps the names of objects, such as streams, to the names by which logs and messages
+	// call their Raft groups.
 	Groups map[string][]string
 	// Requests lists the requests of a failed run in the order in which they were sent.
 	Requests []Request

@@ -8,8 +8,8 @@ import (
 	"ordeal/world"
 )
 
-// A diagram shows the messages around one step, as Lamport's diagrams do. Each node has a vertical line,
-// and each message has a row, in the order of sending. Coordinates are in pixels.
+// A diagram shows the messages around one step, as Lamport's diagrams do. Each node has a vertical
+// line, and each message has a row, in the order of sending. Coordinates are in pixels.
 type diagram struct {
 	Width, Height int
 	Lanes         []diagramLane
@@ -31,7 +31,8 @@ type diagramLane struct {
 // diagramRow is the arrow of one message.
 type diagramRow struct {
 	Y int
-	// FromX is on the sender's line. ToX is on the receiver's, or short of it if the message was lost.
+	// FromX is on the sender's line. ToX is on the receiver's, or short of it if the message was
+	// lost.
 	FromX, ToX int
 	// Head is the path of the arrow's head, or of a cross.
 	Head string
@@ -43,8 +44,8 @@ type diagramRow struct {
 }
 
 const (
-	// nearRows and farRows bound the rows on the two sides of a step. Most are on the side that explains
-	// it: after a request or a fault, and before anything else.
+	// nearRows and farRows bound the rows on the two sides of a step. Most are on the side that
+	// explains it: after a request or a fault, and before anything else.
 	nearRows = 28
 	farRows  = 10
 	// diagramTextMax bounds the text of a row, in bytes.
@@ -58,7 +59,8 @@ const (
 	diagramCharWidth = 7.3
 )
 
-// newDiagram returns the diagram of a step, or nil if there are no messages or the step has no time.
+// newDiagram returns the diagram of a step, or nil if there are no messages or the step has no
+// time.
 func newDiagram(d *Data, s reportStep) *diagram {
 	if d.Inspected == nil || s.from == 0 {
 		return nil
@@ -98,7 +100,8 @@ func newDiagram(d *Data, s reportStep) *diagram {
 	return g
 }
 
-// laneNames returns the parties of the messages: first the clients, and then the nodes in their order.
+// laneNames returns the parties of the messages: first the clients, and then the nodes in their
+// order.
 func laneNames(d *Data, messages []repeatedMessage) []string {
 	var names []string
 	for _, m := range messages {

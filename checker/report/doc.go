@@ -6,9 +6,9 @@
 //
 // A run has hundreds of faults and thousands of requests, of which a failure needs a few. The page
 // of a failed run therefore begins with at most twelve numbered steps: the counterexample of the
-// first violation (steps.go), and its likeliest causes (steps_causes.go). A cause is likely if it was
-// near in time, and touched the failed keys, their regions or their nodes ([Focus]). That is only a
-// ranking; shrinking provides the proof. The picture, the bug report and the terminal
+// first violation (steps.go), and its likeliest causes (steps_causes.go). A cause is likely if it
+// was near in time, and touched the failed keys, their regions or their nodes ([Focus]). That is
+// only a ranking; shrinking provides the proof. The picture, the bug report and the terminal
 // ([Data.StepLines]) all use the same numbers.
 //
 // The picture has a card for each step (drawing.go), and a lane for each node, with its roles and
@@ -17,16 +17,16 @@
 //
 // # Where a split is drawn
 //
-// A split arrives in the [RegionHistory] as one [Change] of the kind world.RegionSplit, and as a new
-// [Range] for each of its parts. It is drawn in up to three places:
+// A split arrives in the [RegionHistory] as one [Change] of the kind world.RegionSplit, and as a
+// new [Range] for each of its parts. It is drawn in up to three places:
 //
 //   - The leader map shows the key space over time, with each region as a band in the color of its
 //     leader. A split divides a band. newLeaderMap in leader_map.go computes the bands from the
 //     ranges, and page/leaders.js paints them.
 //   - The strips below that map have a mark for each change. packChanges in timeline.go selects the
 //     changes, and changesPanel in page/lanes.js paints them.
-//   - If the split may have caused the failure, it becomes a step (changeCauses in steps_causes.go),
-//     and so a card of the picture (addCause in drawing.go).
+//   - If the split may have caused the failure, it becomes a step (changeCauses in
+//     steps_causes.go), and so a card of the picture (addCause in drawing.go).
 //
 // Leader transfers, conf changes and merges take the same way.
 //

@@ -13,8 +13,8 @@ import (
 	"ordeal/world"
 )
 
-// The picture of a failure shows its steps, with the same numbers. This file puts them into words and
-// drawing_lanes.go adds the nodes. Package figure does the layout.
+// The picture of a failure shows its steps, with the same numbers. This file puts them into words
+// and drawing_lanes.go adds the nodes. Package figure does the layout.
 
 const (
 	// cardOpsMax bounds the operations in the card of one request. As many more may be wrong ones,
@@ -183,8 +183,8 @@ func write(c *figure.Card, font figure.Font, class, text string) {
 	}
 }
 
-// addRequest adds the card of a request. Of a request in the counterexample, it shows the parts that
-// matter.
+// addRequest adds the card of a request. Of a request in the counterexample, it shows the parts
+// that matter.
 func (il *illustrator) addRequest(s reportStep) {
 	c := il.newCard(s, "Client "+s.Actor)
 	if s.from <= checker.Beginning {

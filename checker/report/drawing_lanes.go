@@ -158,7 +158,8 @@ func (il *illustrator) lanesOf(s reportStep) (lanes []int) {
 var roleClasses = map[RoleKind]string{Leading: "leader", Deposed: "deposed", Following: "follower", Learning: "learner"}
 
 // roleSpans returns the spans of the roles of one node, which are sorted by their start. It joins
-// neighbors that would look alike. If two replicas on the node claim the key, the later one is shown.
+// neighbors that would look alike. If two replicas on the node claim the key, the later one is
+// shown.
 func (il *illustrator) roleSpans(roles []Role) (spans []figure.Span) {
 	sharded := il.d.hasSeveralRegions()
 	for _, r := range roles {
@@ -193,7 +194,8 @@ func appendSpan(spans []figure.Span, next figure.Span) []figure.Span {
 }
 
 // impairmentLabels describes a node with each kind of impairment. During the other kinds, such as
-// an armed failpoint, a node may well have worked normally, so its lane only calls the fault active.
+// an armed failpoint, a node may well have worked normally, so its lane only calls the fault
+// active.
 var impairmentLabels = map[world.ImpairmentKind]string{
 	world.NodeDown:      "down",
 	world.NodePaused:    "paused",
@@ -226,7 +228,8 @@ func (il *illustrator) addImpairments(s reportStep) {
 	}
 }
 
-// overlapsEvidence reports whether s is a fault or a change during which a step of the evidence began.
+// overlapsEvidence reports whether s is a fault or a change during which a step of the evidence
+// began.
 func (il *illustrator) overlapsEvidence(s reportStep) bool {
 	isDuring := func(e reportStep) bool { return isEvidence(e) && s.from <= e.from && e.from <= s.to }
 	lasts := (s.Kind == stepFault || s.Kind == stepChange) && s.from < s.to

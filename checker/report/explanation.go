@@ -73,8 +73,8 @@ func observed(v *checker.Violation) string {
 	return clipTo(v.Sentence(), requestMax)
 }
 
-// endsWithEvent reports whether the last of several events of v is the failure itself. The steps then
-// have all that the message of v has.
+// endsWithEvent reports whether the last of several events of v is the failure itself. The steps
+// then have all that the message of v has.
 func endsWithEvent(v *checker.Violation) bool { return v.JoinsEvents && len(v.Events) > 1 }
 
 // guaranteeOf returns the guarantee of v, or else the text of the check that found it, or "".

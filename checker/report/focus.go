@@ -13,9 +13,9 @@ import (
 
 // Focus holds the objects of a violation, and those through which a fault can have reached them.
 //
-// For example, key k has a stale read in region 9 on s3. Region 9 was split from region 4, which had
-// absorbed region 2. The focus then has k, s3, region 9, regions 4 and 2 for as long as they held keys
-// of region 9, and all stores with a replica of these regions.
+// For example, key k has a stale read in region 9 on s3. Region 9 was split from region 4, which
+// had absorbed region 2. The focus then has k, s3, region 9, regions 4 and 2 for as long as they
+// held keys of region 9, and all stores with a replica of these regions.
 //
 // The zero value is the focus of a violation without objects, to which nothing is unrelated.
 type Focus struct {

@@ -47,8 +47,8 @@ func keyRange(start, end []byte) string {
 // oneLine replaces each run of white space with one space.
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-// escapeControls replaces control characters by their escape sequences. A server may put any bytes into an
-// error, and tools such as grep would take the output for a binary file.
+// escapeControls replaces control characters by their escape sequences. A server may put any bytes
+// into an error, and tools such as grep would take the output for a binary file.
 func escapeControls(text string) string {
 	var escaped strings.Builder
 	for _, r := range text {

@@ -9,8 +9,8 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// Inspected holds the evidence that is too costly to collect in every run. An exact replay of a failed
-// run adds it.
+// Inspected holds the evidence that is too costly to collect in every run. An exact replay of a
+// failed run adds it.
 type Inspected struct {
 	// Messages holds the result of SelectMessages.
 	Messages []Message
@@ -34,8 +34,9 @@ func (f Frame) Name() string {
 	return f.Function[strings.LastIndex(outsideTypes, "/")+1:]
 }
 
-// Position returns the line with the end of its file's path, such as "system/store/read.go:41". That end has
-// the directories that are also in the import path, and at least one. It is usually relative to the module.
+// Position returns the line with the end of its file's path, such as "system/store/read.go:41".
+// That end has the directories that are also in the import path, and at least one. It is usually
+// relative to the module.
 func (f Frame) Position() string {
 	parents := strings.TrimSuffix(f.Function, f.Name()) // of the package, each followed by a slash
 	dir := path.Dir(f.File)
@@ -81,13 +82,15 @@ func (g WaitingGroup) String() string {
 }
 
 const (
-	// waitingShownMax and waitingPrintedMax bound the groups of goroutines in a report and in a terminal.
+	// waitingShownMax and waitingPrintedMax bound the groups of goroutines in a report and in a
+	// terminal.
 	waitingShownMax   = 12
 	waitingPrintedMax = 3
 )
 
-// waiting returns the first groups of Inspected.Waiting if the first violation is a failure of progress.
-// Any server has goroutines that wait for work, so they would only distract from other failures.
+// waiting returns the first groups of Inspected.Waiting if the first violation is a failure of
+// progress. Any server has goroutines that wait for work, so they would only distract from other
+// failures.
 func (d *Data) waiting(limit int) []WaitingGroup {
 	if d.Inspected == nil || len(d.Violations) == 0 || !d.Violations[0].ConcernsProgress() {
 		return nil

@@ -35,7 +35,8 @@ type Reproduction struct {
 }
 
 // Issue returns a bug report in Markdown, for a maintainer who has no other file of the run. It
-// has no path of this machine. Issue returns d.Issue if that is set, and "" unless the verdict is FAIL.
+// has no path of this machine. Issue returns d.Issue if that is set, and "" unless the verdict is
+// FAIL.
 func Issue(d Data) string {
 	if d.Verdict != checker.FAIL || d.Issue != "" {
 		return d.Issue
@@ -236,8 +237,8 @@ func (w *issueWriter) writeOutput() {
 	}
 }
 
-// withoutRecovery removes the frames above the last panic from a stack that was taken while recovering
-// from it. They would fill the lines that an issue has for the cause.
+// withoutRecovery removes the frames above the last panic from a stack that was taken while
+// recovering from it. They would fill the lines that an issue has for the cause.
 func withoutRecovery(stack string) string {
 	first := strings.Index(stack, "\nruntime/debug.Stack(")
 	last := strings.LastIndex(stack, "\npanic(")

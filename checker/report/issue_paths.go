@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// An issue is posted in public, and is read on other machines. Absolute paths of the tester's machine
-// are useless there, and may reveal the names of users and projects. They occur in commands, options,
-// stack traces, errors and log lines. Keys and URLs can look the same, so a path counts as local only
-// if this machine has it, or if it is that of a source file.
+// An issue is posted in public, and is read on other machines. Absolute paths of the tester's
+// machine are useless there, and may reveal the names of users and projects. They occur in
+// commands, options, stack traces, errors and log lines. Keys and URLs can look the same, so a path
+// counts as local only if this machine has it, or if it is that of a source file.
 
 var (
 	// absolutePath captures the character before an absolute path, and the path.
@@ -46,8 +46,8 @@ func newPathHider(dirs []string) pathHider {
 	return pathHider{dirs: slices.Compact(dirs)}
 }
 
-// hide returns text with an ellipsis in place of the leading directories of each local path. A file of
-// a Go module keeps its path from the module's name on.
+// hide returns text with an ellipsis in place of the leading directories of each local path. A file
+// of a Go module keeps its path from the module's name on.
 func (h pathHider) hide(text string) string {
 	// absolutePath would match only a part of a directory with a space or a parenthesis.
 	for _, dir := range h.dirs {
@@ -81,7 +81,8 @@ func (h pathHider) shorten(name string) string {
 	if rest == name {
 		elements = elements[min(2, len(elements)-1):]
 	}
-	// A source file keeps the directory of its package. Other directories have random or private names.
+	// A source file keeps the directory of its package. Other directories have random or private
+	// names.
 	kept := 1
 	if isSourceFile(name) {
 		kept = 2
@@ -92,8 +93,8 @@ func (h pathHider) shorten(name string) string {
 // isSourceFile reports whether a path has one of the sourceExtensions.
 func isSourceFile(name string) bool { return slices.Contains(sourceExtensions, path.Ext(name)) }
 
-// isLocalPath reports whether an absolute path is that of a source file, or begins with two elements
-// that exist on this machine.
+// isLocalPath reports whether an absolute path is that of a source file, or begins with two
+// elements that exist on this machine.
 func isLocalPath(name string) bool {
 	elements := strings.Split(name, "/")[1:]
 	if len(elements) < 2 || slices.Contains(kernelDirs, elements[0]) {
@@ -110,12 +111,12 @@ func isLocalPath(name string) bool {
 	return !os.IsNotExist(err)
 }
 
-// commandPath captures the start of a word or of a flag's value, and the path there, if it is absolute
-// or leaves the working directory. A path with spaces is in single quotes.
+// commandPath captures the start of a word or of a flag's value, and the path there, if it is
+// absolute or leaves the working directory. A path with spaces is in single quotes.
 var commandPath = regexp.MustCompile(`(')((?:\.\.)?/[^']*)|(^|[\s=,])((?:\.\.)?/[^\s',]*)`)
 
-// portableCommand returns a command, or an option, with the last element of each local path in place
-// of the path. It also returns those elements, and the directories that it has removed.
+// portableCommand returns a command, or an option, with the last element of each local path in
+// place of the path. It also returns those elements, and the directories that it has removed.
 func (h pathHider) portableCommand(command string) (portable string, files, dirs []string) {
 	portable = commandPath.ReplaceAllStringFunc(command, func(match string) string {
 		parts := commandPath.FindStringSubmatch(match)

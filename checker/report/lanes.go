@@ -26,8 +26,9 @@ type nodeLane struct {
 
 // laneItem is an interval in a lane.
 type laneItem struct {
-	// Style is "leader", "fault", "idle" for a fault without effect, "removed" for one that shrinking
-	// removed, "step" for a step of the plan, "stage" for another stage, "action", "request" or "wrong".
+	// Style is "leader", "fault", "idle" for a fault without effect, "removed" for one that
+	// shrinking removed, "step" for a step of the plan, "stage" for another stage, "action",
+	// "request" or "wrong".
 	Style string `json:"style"`
 	From  int64  `json:"from"`
 	To    int64  `json:"to"`
@@ -37,8 +38,8 @@ type laneItem struct {
 	Text string `json:"text"`
 }
 
-// packLanes fills in the lane of the plan, and those of the nodes: their leaderships, their faults, at
-// most actionsMax actions, and the requests among the steps of the first violation.
+// packLanes fills in the lane of the plan, and those of the nodes: their leaderships, their faults,
+// at most actionsMax actions, and the requests among the steps of the first violation.
 func (p *timelineData) packLanes(d *Data, actionsMax int) {
 	p.Lanes = []nodeLane{}
 	for _, s := range d.Stages {
@@ -84,8 +85,8 @@ func (p *timelineData) packLanes(d *Data, actionsMax int) {
 	}
 }
 
-// addRecord adds an item for a record to the lanes of the servers that it has disturbed, or else to that
-// of its step. The item's text follows that of the record.
+// addRecord adds an item for a record to the lanes of the servers that it has disturbed, or else to
+// that of its step. The item's text follows that of the record.
 func (p *timelineData) addRecord(d *Data, f world.FaultRecord, item laneItem) {
 	item.Text = strings.TrimSpace(clip(f.Title())+"\n"+clip(f.Evidence)) + item.Text
 	servers := xslices.Filter(d.Nodes, func(n Node) bool { return slices.Contains(f.Nodes, n.ID) })

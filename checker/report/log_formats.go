@@ -50,8 +50,9 @@ type logEntry struct {
 	Fields string
 }
 
-// parseLogLine splits a line that is a JSON object, is in the format logfmt, or has a level after its
-// timestamp. Any other line is all message. Text and Fields have about logLineMax bytes in total.
+// parseLogLine splits a line that is a JSON object, is in the format logfmt, or has a level after
+// its timestamp. Any other line is all message. Text and Fields have about logLineMax bytes in
+// total.
 func parseLogLine(l *nodelog.Line) logEntry {
 	e := logEntry{Text: l.Message()}
 	if l.Event == "" {

@@ -58,8 +58,8 @@ type logColumns struct {
 }
 
 // logsAround returns the few log lines that are most relevant to a violation, sorted by time. It
-// prefers lines that mention its keys or errors, then errors and warnings, then lines of its nodes, and
-// then the nearest. Repetitions of a message are omitted.
+// prefers lines that mention its keys or errors, then errors and warnings, then lines of its nodes,
+// and then the nearest. Repetitions of a message are omitted.
 func logsAround(d *Data, v *checker.Violation) []logRow {
 	if !isTimed(v) {
 		return nil
@@ -107,9 +107,9 @@ const (
 	clueWeight    = 6
 )
 
-// logWindow returns the interval from which the log lines of a violation are chosen. It excludes the
-// start of the nodes, unless the violation precedes the first request, and whatever preceded the step
-// of the plan in which the violation occurred.
+// logWindow returns the interval from which the log lines of a violation are chosen. It excludes
+// the start of the nodes, unless the violation precedes the first request, and whatever preceded
+// the step of the plan in which the violation occurred.
 func logWindow(d *Data, v *checker.Violation) timeRange {
 	began := onset(v).from
 	window := timeRange{from: began.Add(-logAround), to: span(v).to.Add(logDelayMax)}
@@ -122,8 +122,8 @@ func logWindow(d *Data, v *checker.Violation) timeRange {
 	return window
 }
 
-// logCandidates rates the lines near a violation. It omits those that the steps or the stack show, and
-// those about regions or stores that are unrelated to the violation.
+// logCandidates rates the lines near a violation. It omits those that the steps or the stack show,
+// and those about regions or stores that are unrelated to the violation.
 func logCandidates(d *Data, v *checker.Violation) (all []logCandidate) {
 	window := logWindow(d, v)
 	target := instant(onset(v).to)

@@ -27,8 +27,8 @@ type Message struct {
 	Region uint64
 	// Text begins with its type, as in "MsgVote term 6 index 30 logterm 5". It has one line.
 	Text string
-	// About has the keys and names that it concerns, separated by spaces. It is "" if the message may
-	// concern any, as one of Raft does.
+	// About has the keys and names that it concerns, separated by spaces. It is "" if the message
+	// may concern any, as one of Raft does.
 	About string
 	// Loss is the reason why it has not arrived, or "".
 	Loss string
@@ -72,7 +72,8 @@ func (m RaftMessage) String() string {
 // messagesHeader is the first line of a file of messages. Its version changes with the columns.
 const messagesHeader = "# v1: sent\tarrived\tfrom\tto\tregion\tmessage\tabout\tloss"
 
-// WriteMessages writes one line for each message, with tabs between the fields and times in seconds.
+// WriteMessages writes one line for each message, with tabs between the fields and times in
+// seconds.
 func WriteMessages(w io.Writer, all []Message) error {
 	out := bufio.NewWriter(w)
 	fmt.Fprintln(out, messagesHeader)
@@ -87,7 +88,8 @@ func WriteMessages(w io.Writer, all []Message) error {
 	return out.Flush()
 }
 
-// appendSeconds appends a time in seconds, with nine decimal places. It is much faster than fmt's %.9f.
+// appendSeconds appends a time in seconds, with nine decimal places. It is much faster than fmt's
+// %.9f.
 func appendSeconds(b []byte, t world.Time) []byte {
 	const second = int64(time.Second)
 	b = strconv.AppendInt(b, int64(t)/second, 10)
@@ -124,8 +126,8 @@ func ReadMessages(r io.Reader) (all []Message, err error) {
 // messagesPerStep is the number of messages that a report keeps on each side of a step.
 const messagesPerStep = 300
 
-// SelectMessages returns the messages that the report of d needs: those that concern its first violation,
-// and are near one of its steps. all must be sorted by the time of sending.
+// SelectMessages returns the messages that the report of d needs: those that concern its first
+// violation, and are near one of its steps. all must be sorted by the time of sending.
 func SelectMessages(d *Data, all []Message) (kept []Message) {
 	if len(d.Violations) == 0 {
 		return nil
@@ -168,7 +170,8 @@ func firstSentFrom(all []Message, t world.Time) int {
 	return i
 }
 
-// repeatedMessage stands for a message and its repetitions, such as heartbeats that report no change.
+// repeatedMessage stands for a message and its repetitions, such as heartbeats that report no
+// change.
 type repeatedMessage struct {
 	Message
 	// count is the number of all of them.
@@ -189,8 +192,8 @@ func (m repeatedMessage) label(withRegion bool) string {
 	return text
 }
 
-// foldRepeats merges each message into the previous one of its link and its region, if they are equal.
-// Messages of clients are never merged, because equal requests are different operations.
+// foldRepeats merges each message into the previous one of its link and its region, if they are
+// equal. Messages of clients are never merged, because equal requests are different operations.
 func foldRepeats(all []Message) (folded []repeatedMessage) {
 	type channel struct {
 		from, to string

@@ -6,25 +6,29 @@ import (
 	"ordeal/world"
 )
 
-// Change is something that has happened to a region, whether a fault, a step or the system caused it.
+// Change is something that has happened to a region, whether a fault, a step or the system caused
+// it.
 type Change struct {
 	Kind world.ChangeKind
 	// Began is the time at which the change was proposed or requested, or At if that is unknown.
 	Began world.Time
-	// At is the time at which it took effect. For a system that is polled, it is the time of the poll.
+	// At is the time at which it took effect. For a system that is polled, it is the time of the
+	// poll.
 	At world.Time
-	// Unfinished is set for a change that was proposed shortly before a failure, and never took effect.
-	// At is then Began.
+	// Unfinished is set for a change that was proposed shortly before a failure, and never took
+	// effect. At is then Began.
 	Unfinished bool
 	Region     uint64
 	// Others lists the new parts of a split, or the target of a merge.
 	Others []uint64
 	// Keys covers the affected keys of the clients.
 	Keys world.KeyRange
-	// Except lists the failed keys that are not affected, in a system that divides its keys by their hashes.
+	// Except lists the failed keys that are not affected, in a system that divides its keys by
+	// their hashes.
 	Except []string
-	// Nodes lists the old and the new leader, the nodes whose replicas have changed, or the receiver of a
-	// snapshot. For a split or a merge, it lists the leaders and the node that applied it first.
+	// Nodes lists the old and the new leader, the nodes whose replicas have changed, or the
+	// receiver of a snapshot. For a split or a merge, it lists the leaders and the node that
+	// applied it first.
 	Nodes []world.NodeID
 	// Text describes the change: "s1 transfers the leadership of region 4 to s2".
 	Text string
@@ -35,7 +39,8 @@ func (c Change) Affects(key string) bool {
 	return c.Keys.Contains(key) && !slices.Contains(c.Except, key)
 }
 
-// Objects returns the regions of the change. It omits the nodes, whose other regions are not affected.
+// Objects returns the regions of the change. It omits the nodes, whose other regions are not
+// affected.
 func (c Change) Objects() world.Objects {
 	return world.Objects{Regions: append([]uint64{c.Region}, c.Others...)}
 }
@@ -53,8 +58,8 @@ func (d *Data) KeysOutside(holds func(key string) bool) []string {
 // RegionHistory describes how the regions of a system have changed during a run. A system without
 // shards has one region, [SingleRegion].
 type RegionHistory struct {
-	// Changes lists what has happened to the regions since the clients started, sorted by At. A failed
-	// run also has the earlier splits.
+	// Changes lists what has happened to the regions since the clients started, sorted by At. A
+	// failed run also has the earlier splits.
 	Changes []Change
 	// Roles is sorted by From. It is empty if the system reports neither leaders nor replicas.
 	Roles []Role

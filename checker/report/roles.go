@@ -109,9 +109,9 @@ func (l *RoleLog) Roles() []Role {
 	return xslices.Filter(l.roles, func(r Role) bool { return r.From < r.To })
 }
 
-// ReconcileRoles completes the roles that a system has recorded. It removes the times at which d.Faults
-// had stopped a node, which polling notices late or never, marks the deposed leaders, and derives
-// d.Leaders. It does nothing if d has no roles.
+// ReconcileRoles completes the roles that a system has recorded. It removes the times at which
+// d.Faults had stopped a node, which polling notices late or never, marks the deposed leaders, and
+// derives d.Leaders. It does nothing if d has no roles.
 func (d *Data) ReconcileRoles() {
 	if len(d.Roles) == 0 {
 		return
@@ -133,8 +133,8 @@ func (d *Data) ReconcileRoles() {
 	sortRoles(d.Roles)
 }
 
-// RolesOfKey returns the roles of the replicas that have held a key of a violation, sorted by From. A
-// leader also counts as deposed once the key has a leader in a newer region.
+// RolesOfKey returns the roles of the replicas that have held a key of a violation, sorted by From.
+// A leader also counts as deposed once the key has a leader in a newer region.
 func (d *Data) RolesOfKey(key string) []Role {
 	return markDeposed(xslices.Filter(d.Roles, func(r Role) bool {
 		return r.Region != CoordinatorGroup && r.Keys.Contains(key) && !slices.Contains(r.Except, key)
@@ -186,8 +186,8 @@ func (r Role) without(downtimes []timeRange) (parts []Role) {
 	return parts
 }
 
-// markDeposed returns roles, which share a region or a key, with each leadership divided at the election
-// of its first successor. It sorts both the argument and the result.
+// markDeposed returns roles, which share a region or a key, with each leadership divided at the
+// election of its first successor. It sorts both the argument and the result.
 func markDeposed(roles []Role) (marked []Role) {
 	sortRoles(roles)
 	leaders := xslices.Filter(roles, func(r Role) bool { return r.Kind == Leading })

@@ -47,8 +47,8 @@ func (d *Data) stageOfStep(position int) Stage {
 }
 
 // stageOf returns the stage in which a violation became observable, or the zero value if that is
-// unknown. A step takes precedence over a check that begins in the instant of its end, because no step
-// begins after a violation, whereas checks do.
+// unknown. A step takes precedence over a check that begins in the instant of its end, because no
+// step begins after a violation, whereas checks do.
 func (d *Data) stageOf(v *checker.Violation) Stage {
 	if !isTimed(v) {
 		return Stage{}

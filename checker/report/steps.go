@@ -13,14 +13,15 @@ import (
 	"ordeal/world"
 )
 
-// The steps of a failure are one short, numbered sequence, which the picture, the page, the issue, the
-// terminal and the debugger share. It has the counterexample, and the likeliest of its causes;
+// The steps of a failure are one short, numbered sequence, which the picture, the page, the issue,
+// the terminal and the debugger share. It has the counterexample, and the likeliest of its causes;
 // steps_causes.go ranks those.
 
 const (
 	// stepsMax bounds the steps.
 	stepsMax = 12
-	// citedStepsMax bounds the requests and events of the violation itself, to leave room for causes.
+	// citedStepsMax bounds the requests and events of the violation itself, to leave room for
+	// causes.
 	citedStepsMax = 8
 	// overlapsMax bounds the concurrent steps that one step names.
 	overlapsMax = 5
@@ -41,13 +42,15 @@ const (
 	stepFailure   = "failure"
 )
 
-// reportStep is a request, a fault, a change, an action, a stage or an event on the way to a violation.
+// reportStep is a request, a fault, a change, an action, a stage or an event on the way to a
+// violation.
 type reportStep struct {
 	// timeRange starts at 0 if the time is unknown, and ends at Open if no response arrived.
 	timeRange
 	// node is the one of nodes that is most concerned, or 0.
 	node world.NodeID
-	// nodes lists the receiver of a request, the targets of a fault, or the nodes of a change or an event.
+	// nodes lists the receiver of a request, the targets of a fault, or the nodes of a change or an
+	// event.
 	nodes []world.NodeID
 	// regions lists those of a fault, an action or a change.
 	regions []uint64
@@ -57,7 +60,8 @@ type reportStep struct {
 	client string
 	// ops holds the indexes of a request's operations in the violation's Ops.
 	ops []int
-	// essence describes those operations if they are only a part of the request, and is "" otherwise.
+	// essence describes those operations if they are only a part of the request, and is ""
+	// otherwise.
 	essence string
 	// annotation is the checker's note on the first of them, such as its line in a file, or "".
 	annotation string
@@ -160,8 +164,8 @@ func listSteps(d *Data) (steps []reportStep, omissions []string) {
 	return l.steps, l.omissions
 }
 
-// describeCause describes an earlier violation. One with a headline of its own is a separate finding
-// about a server, whose details belong in another bug report.
+// describeCause describes an earlier violation. One with a headline of its own is a separate
+// finding about a server, whose details belong in another bug report.
 func describeCause(v *checker.Violation) string {
 	if v.Headline != "" {
 		return v.Check + " (a separate finding, which may be unrelated)"
@@ -242,8 +246,9 @@ func (l *stepList) countOmissions() {
 	l.omit(len(l.d.Requests)-listed[stepRequest], stepRequest, "")
 }
 
-// stageSteps returns the step of the plan in which the violation has occurred, unless a counterexample
-// explains more. If the time is unknown, every step of the plan is a suspect, and they get half of the remaining steps.
+// stageSteps returns the step of the plan in which the violation has occurred, unless a
+// counterexample explains more. If the time is unknown, every step of the plan is a suspect, and
+// they get half of the remaining steps.
 func (l *stepList) stageSteps() []reportStep {
 	if !isTimed(l.v) {
 		isSuspect := func(s Stage) bool { return s.Step != 0 || s.Kind == WorkloadStage }
@@ -276,7 +281,8 @@ func stageStep(s Stage) reportStep {
 	return introduction
 }
 
-// addCounterexample adds what the violation itself cites. Without operations, that ends with the failure.
+// addCounterexample adds what the violation itself cites. Without operations, that ends with the
+// failure.
 func (l *stepList) addCounterexample() {
 	if len(l.v.Ops) > 0 {
 		l.steps = l.abridge(l.operationSteps())
@@ -355,8 +361,9 @@ func (l *stepList) witnessSteps() (steps []reportStep) {
 	return steps
 }
 
-// operationSteps returns the requests of the counterexample in the order of sending. An operation or a
-// transaction that belongs to no request, such as one of an imported history, is a step of its own.
+// operationSteps returns the requests of the counterexample in the order of sending. An operation
+// or a transaction that belongs to no request, such as one of an imported history, is a step of its
+// own.
 func (l *stepList) operationSteps() []reportStep {
 	requests := xslices.Filter(l.d.Requests, func(r Request) bool { return r.Involved })
 	steps := xslices.Map(requests, l.requestStep)
@@ -382,7 +389,8 @@ func (l *stepList) operationSteps() []reportStep {
 		}
 		s.ops = append(s.ops, i)
 		if index < len(requests) && requests[index].Returned == Open && !isOpenEnded(o) {
-			// A lasting request, such as a campaign, may have begun long before the responses that matter.
+			// A lasting request, such as a campaign, may have begun long before the responses that
+			// matter.
 			s.timeRange = spanOfOps(xslices.Map(s.ops, func(op int) checker.Op { return l.v.Ops[op] }))
 			s.Result = clipTo(responseOf(o), requestMax)
 		}
@@ -414,7 +422,8 @@ func isSameTransaction(a, b *checker.Op) bool {
 	return a.ID != 0 && a.ID == b.ID && a.Client == b.Client && a.Invoke == b.Invoke
 }
 
-// transactionOf returns a request with all the operations that the counterexample has of o's transaction.
+// transactionOf returns a request with all the operations that the counterexample has of o's
+// transaction.
 func (l *stepList) transactionOf(o *checker.Op) Request {
 	r := requestOf(o)
 	parts := xslices.Filter(l.v.Ops, func(other checker.Op) bool { return isSameTransaction(o, &other) })
@@ -425,8 +434,9 @@ func (l *stepList) transactionOf(o *checker.Op) Request {
 	return r
 }
 
-// enclosingRequest returns the index of the request that an operation of the counterexample is a part
-// of, or -1. The responses of a stream begin at any time during the request that receives them.
+// enclosingRequest returns the index of the request that an operation of the counterexample is a
+// part of, or -1. The responses of a stream begin at any time during the request that receives
+// them.
 func enclosingRequest(requests []Request, o *checker.Op) int {
 	for i, r := range slices.Backward(requests) {
 		sameTime := r.Sent == o.Invoke && (r.Returned >= o.Return || isOpenEnded(o))

@@ -11,9 +11,9 @@ import (
 	"ordeal/world"
 )
 
-// A run has hundreds of faults, changes, actions and requests. One score ranks them as causes of the
-// violation. It is the product of three ratings: what the thing is, which objects it has touched, and
-// when it happened. Having survived shrinking adds to the score.
+// A run has hundreds of faults, changes, actions and requests. One score ranks them as causes of
+// the violation. It is the product of three ratings: what the thing is, which objects it has
+// touched, and when it happened. Having survived shrinking adds to the score.
 
 // The ratings. Only their proportions matter.
 const (
@@ -26,14 +26,14 @@ const (
 const (
 	// halfRatingDistance is the distance from the counterexample that halves the rating of a time.
 	halfRatingDistance = 500 * time.Millisecond
-	// repetitionFactor lowers the other scores of a family whenever one of its members is chosen, so
-	// that a series of transfers cannot crowd out the one crash before it.
+	// repetitionFactor lowers the other scores of a family whenever one of its members is chosen,
+	// so that a series of transfers cannot crowd out the one crash before it.
 	repetitionFactor = 0.6
-	// sharePerCause is the share of the best score that a cause needs for each one chosen before it. The
-	// longer the list, the better the reason that it takes to extend it.
+	// sharePerCause is the share of the best score that a cause needs for each one chosen before
+	// it. The longer the list, the better the reason that it takes to extend it.
 	sharePerCause = 0.11
-	// changeScoreMin is the score below which a change cannot explain a wrong response, even if nothing
-	// else does. Every region has had a split and an election at some time.
+	// changeScoreMin is the score below which a change cannot explain a wrong response, even if
+	// nothing else does. Every region has had a split and an election at some time.
 	changeScoreMin = 0.1
 	// fewSurvivors is the number of things of one kind up to which all that survive shrinking are
 	// likely to be needed.
@@ -178,8 +178,8 @@ func (r *ranking) rateData(o world.Objects, during timeRange) Relevance {
 	return r.focus.Rate(o, during.from, during.to)
 }
 
-// creditSurvivors sets the survival of causes of one kind that shrinking has left. If it has left many,
-// or has run out of time, it has shown little about any of them.
+// creditSurvivors sets the survival of causes of one kind that shrinking has left. If it has left
+// many, or has run out of time, it has shown little about any of them.
 func (r *ranking) creditSurvivors(survivors []cause) {
 	share := min(1, fewSurvivors/float64(len(survivors)))
 	if r.d.Shrinking.TimedOut {
@@ -231,8 +231,9 @@ func (r *ranking) rateChange(c Change, during timeRange) float64 {
 	return r.rateObjects(objects, during)
 }
 
-// operatorCauses returns PD's operators on the failed regions that had not finished by the violation. The
-// changes show the others. An attempt explains a wrong response less often than it explains an outage.
+// operatorCauses returns PD's operators on the failed regions that had not finished by the
+// violation. The changes show the others. An attempt explains a wrong response less often than it
+// explains an outage.
 func (r *ranking) operatorCauses() (all []cause) {
 	for _, o := range r.d.Operators {
 		during := timeRange{from: o.From, to: min(o.To, r.end)}
@@ -264,8 +265,8 @@ var changeByFamily = map[string]world.ChangeKind{
 	"merge":           world.RegionMerge,
 }
 
-// creditChange reports whether a fault has done nothing but request one of the changes. The last such
-// change then stands for both.
+// creditChange reports whether a fault has done nothing but request one of the changes. The last
+// such change then stands for both.
 func creditChange(changes []cause, fault cause) bool {
 	if len(fault.impairments) > 0 {
 		return false
@@ -330,7 +331,8 @@ func (r *ranking) mayMatter(f world.FaultRecord) bool {
 	if len(f.Impairments) == 0 { // a request that the failure has interrupted lacks its evidence
 		return f.Active || (f.Evidence != "" && f.To() >= r.end)
 	}
-	// Of overlapping impairments, only one may be credited with the effect. A crash that is merely armed has none.
+	// Of overlapping impairments, only one may be credited with the effect. A crash that is merely
+	// armed has none.
 	isInForce := func(i world.Impairment) bool { return i.Kind != world.NodeDisturbed && i.To() >= r.period.from }
 	return r.d.isShrunk() || slices.ContainsFunc(f.Impairments, isInForce)
 }
@@ -364,7 +366,8 @@ func (r *ranking) rateRecord(f world.FaultRecord) float64 {
 	return unlikely
 }
 
-// recordStep returns the step of a fault or an action. The page's tables have the responses to actions.
+// recordStep returns the step of a fault or an action. The page's tables have the responses to
+// actions.
 func (r *ranking) recordStep(f world.FaultRecord) reportStep {
 	s := reportStep{
 		timeRange:   intervalOf(f),
@@ -417,8 +420,8 @@ func (r *ranking) requestCauses() (all []cause) {
 	return all
 }
 
-// inertRequests returns a function that reports whether the history shows that a request has changed
-// nothing, because all its operations were reads, were rejected, or did not swap.
+// inertRequests returns a function that reports whether the history shows that a request has
+// changed nothing, because all its operations were reads, were rejected, or did not swap.
 func (d *Data) inertRequests() func(Request) bool {
 	type invocation struct {
 		client string

@@ -13,12 +13,13 @@ import (
 // wrongMark follows the wrong response in a line of text.
 const wrongMark = "  ← WRONG"
 
-// shortAnnotationMax is the length up to which an annotation, such as a line number, is never omitted.
+// shortAnnotationMax is the length up to which an annotation, such as a line number, is never
+// omitted.
 const shortAnnotationMax = 24
 
-// StepLines returns the steps of the first violation for a terminal, with the numbers that they have in
-// the page. Each is one line of at most width characters, except for a long fault or failure. It returns
-// nil if there is no violation.
+// StepLines returns the steps of the first violation for a terminal, with the numbers that they
+// have in the page. Each is one line of at most width characters, except for a long fault or
+// failure. It returns nil if there is no violation.
 func (d *Data) StepLines(width int) (lines []string) {
 	if len(d.Violations) == 0 {
 		return nil
@@ -39,8 +40,8 @@ func (d *Data) StepLines(width int) (lines []string) {
 	return lines
 }
 
-// Bounds on the lines of one step. The end of a fault often matters most, as does the caller of a function in
-// which a goroutine is held. The failure matters most.
+// Bounds on the lines of one step. The end of a fault often matters most, as does the caller of a
+// function in which a goroutine is held. The failure matters most.
 const (
 	faultLinesMax   = 2
 	failureLinesMax = 6
@@ -57,7 +58,8 @@ func (s reportStep) lines(width int) []string {
 	return []string{s.line(width)}
 }
 
-// breakLines breaks text at spaces into at most n lines of at most width characters, and clips the last.
+// breakLines breaks text at spaces into at most n lines of at most width characters, and clips the
+// last.
 func breakLines(text string, width, n int) []string {
 	line := phrase.Clip(text, width)
 	space := strings.LastIndexByte(line, ' ')
@@ -88,7 +90,8 @@ func (s reportStep) line(width int) string {
 }
 
 // requestLine is like line, for a request. A long call leaves half of the width to the response.
-// An annotation that is longer than shortAnnotationMax appears only if it displaces neither of them.
+// An annotation that is longer than shortAnnotationMax appears only if it displaces neither of
+// them.
 func (s reportStep) requestLine(width int) string {
 	mark := ""
 	if s.Wrong {

@@ -21,8 +21,8 @@ type StopPoint struct {
 	Crash bool
 }
 
-// StopAtStep returns the start of the step with the given number in the report. The error completes a
-// sentence about the number.
+// StopAtStep returns the start of the step with the given number in the report. The error completes
+// a sentence about the number.
 func (d *Data) StopAtStep(number int) (StopPoint, error) {
 	if len(d.Violations) == 0 {
 		return StopPoint{}, fmt.Errorf("is no step, because the verdict was %s", d.Verdict)
@@ -57,8 +57,8 @@ func (d *Data) StopAtFailure() StopPoint {
 	return m
 }
 
-// StopAtFirstStep returns the start of the first step that has a time. It returns StopAtFailure if no
-// step precedes that.
+// StopAtFirstStep returns the start of the first step that has a time. It returns StopAtFailure if
+// no step precedes that.
 func (d *Data) StopAtFirstStep() StopPoint {
 	failure := d.StopAtFailure()
 	for number := 1; number <= stepsMax; number++ {
@@ -79,8 +79,8 @@ func wrongOp(v *checker.Violation) *checker.Op {
 	return &v.Ops[len(v.Ops)-1]
 }
 
-// failedNode returns the node that has given the wrong response, or else one that the first violation
-// concerns, or 0.
+// failedNode returns the node that has given the wrong response, or else one that the first
+// violation concerns, or 0.
 func (d *Data) failedNode() world.NodeID {
 	if len(d.Violations) == 0 {
 		return 0

@@ -15,9 +15,9 @@ import (
 	"ordeal/world"
 )
 
-// The story of an object is everything that is known to concern it, in the order of time. The steps of a
-// report are the few things that the failure is likely to need. The story also shows how the nodes have reacted to
-// them.
+// The story of an object is everything that is known to concern it, in the order of time. The steps
+// of a report are the few things that the failure is likely to need. The story also shows how the
+// nodes have reacted to them.
 
 // PrintEvent is the nodelog.Line.Event of the values that a replay has printed.
 const PrintEvent = "print"
@@ -52,7 +52,8 @@ type story struct {
 	Omitted int
 }
 
-// epilogue is the time for which a story continues after the failure. A log line may take that long to be read.
+// epilogue is the time for which a story continues after the failure. A log line may take that long
+// to be read.
 const epilogue = 15 * time.Millisecond
 
 // storyEntriesPerKind bounds the entries of each kind in the story of a failure.
@@ -75,7 +76,8 @@ func newStory(d *Data) *story {
 	return s
 }
 
-// abridgeStory keeps the entries of each kind that are nearest to the start of a step, in their order.
+// abridgeStory keeps the entries of each kind that are nearest to the start of a step, in their
+// order.
 func abridgeStory(d *Data, all []storyEntry) (kept []storyEntry, omitted int) {
 	steps, _ := listSteps(d)
 	end := endOf(&d.Violations[0])
@@ -100,13 +102,13 @@ func abridgeStory(d *Data, all []storyEntry) (kept []storyEntry, omitted int) {
 	return xslices.Map(order, func(i int) storyEntry { return all[i] }), len(all) - len(order)
 }
 
-// WriteStory writes the requests, faults, actions, messages and log lines that concern an object, one per
-// line and in the order of time, until shortly after the first violation. messages holds all that are known,
-// sorted by the time of sending.
+// WriteStory writes the requests, faults, actions, messages and log lines that concern an object,
+// one per line and in the order of time, until shortly after the first violation. messages holds
+// all that are known, sorted by the time of sending.
 //
-// object is "region=7", "node=s2", a key or a stream. If it is "", the objects are those of the first
-// violation, and a long story keeps only the entries near its steps. WriteStory returns an error
-// that names the nearest choice if the run has no such object.
+// object is "region=7", "node=s2", a key or a stream. If it is "", the objects are those of the
+// first violation, and a long story keeps only the entries near its steps. WriteStory returns an
+// error that names the nearest choice if the run has no such object.
 func WriteStory(w io.Writer, d Data, messages []Message, object string) (err error) {
 	var s *subject
 	switch {
@@ -154,7 +156,8 @@ func (s *subject) entries(messages []Message) []storyEntry {
 	return all
 }
 
-// faultEntries returns the starts and the ends of the faults, and the actions, that may concern the subject.
+// faultEntries returns the starts and the ends of the faults, and the actions, that may concern the
+// subject.
 func (s *subject) faultEntries() (all []storyEntry) {
 	for _, f := range s.d.Faults {
 		if s.focus.RateFault(f) == Unrelated {

@@ -16,7 +16,8 @@ import (
 	"ordeal/world"
 )
 
-// A subject is the set of objects that a story or a diagram is about. It decides what concerns them.
+// A subject is the set of objects that a story or a diagram is about. It decides what concerns
+// them.
 type subject struct {
 	d     *Data
 	focus Focus
@@ -61,8 +62,8 @@ func (d *Data) subjectOf(v *checker.Violation) *subject {
 	return s
 }
 
-// parseSubject returns the subject that a user has named: "region=7", "node=s2", or a key or a stream,
-// optionally after "key=". It returns an error if the run has no such object.
+// parseSubject returns the subject that a user has named: "region=7", "node=s2", or a key or a
+// stream, optionally after "key=". It returns an error if the run has no such object.
 func (d *Data) parseSubject(text string) (*subject, error) {
 	v := &checker.Violation{}
 	if len(d.Violations) > 0 {
@@ -109,8 +110,8 @@ func (s *subject) hasRegions() bool {
 	return s.d.hasSeveralRegions() && len(s.focus.Lineage)+len(s.focus.Failed.Regions) > 0
 }
 
-// hasRegionAt reports whether a region concerns the subject at a time. A lagging replica may still be in a
-// state that its region has left.
+// hasRegionAt reports whether a region concerns the subject at a time. A lagging replica may still
+// be in a state that its region has left.
 func (s *subject) hasRegionAt(id uint64, at world.Time) bool {
 	return s.focus.hasRegion(id, timeRange{from: at.Add(-logAround), to: at})
 }

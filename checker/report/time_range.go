@@ -23,8 +23,8 @@ func (s timeRange) distance(other timeRange) time.Duration {
 	return max(s.from.Sub(other.to), other.from.Sub(s.to), 0)
 }
 
-// nearest returns the limit items whose intervals are nearest to target, the nearest first. Of equally
-// near items, it prefers the later ones. It does not modify items.
+// nearest returns the limit items whose intervals are nearest to target, the nearest first. Of
+// equally near items, it prefers the later ones. It does not modify items.
 func nearest[T any](items []T, limit int, target timeRange, interval func(T) timeRange) []T {
 	items = slices.Clone(items)
 	slices.Reverse(items)
@@ -77,8 +77,8 @@ func spanOfOps(ops []checker.Op) (s timeRange) {
 	return s
 }
 
-// nearestToFailure returns the limit items that are nearest to the first violation, or else the last
-// ones. The items are sorted by time, and so is the result.
+// nearestToFailure returns the limit items that are nearest to the first violation, or else the
+// last ones. The items are sorted by time, and so is the result.
 func nearestToFailure[T any](d *Data, items []T, limit int, interval func(T) timeRange) []T {
 	if len(items) <= limit {
 		return items

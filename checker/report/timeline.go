@@ -37,8 +37,8 @@ const (
 	changesDrawnMax = 2000
 	// operatorsDrawnMax bounds the operators on the timeline.
 	operatorsDrawnMax = 5000
-	// openingMarginDivisor determines the margin on each side of the opening range, as a fraction of
-	// its length. The margin keeps a violation at the edge visible.
+	// openingMarginDivisor determines the margin on each side of the opening range, as a fraction
+	// of its length. The margin keeps a violation at the edge visible.
 	openingMarginDivisor = 100
 	// compressionLevel is the gzip level of the timeline. A higher one would slow down every run.
 	compressionLevel = 2
@@ -198,8 +198,9 @@ func newTimeline(d *Data, size pageLimits) *timelineData {
 	return p
 }
 
-// packFaults adds the faults that took effect. If the plots have operations and the record has impairments,
-// it omits the faults that have impaired nothing. Those are requests, whose effects appear as changes.
+// packFaults adds the faults that took effect. If the plots have operations and the record has
+// impairments, it omits the faults that have impaired nothing. Those are requests, whose effects
+// appear as changes.
 func (p *timelineData) packFaults(d *Data) {
 	faults := xslices.Filter(d.countedFaults(), func(f world.FaultRecord) bool { return f.TookEffect })
 	impairing := xslices.Filter(faults, func(f world.FaultRecord) bool { return len(f.Impairments) > 0 })
@@ -446,8 +447,8 @@ func timelineRange(d *Data) timeRange {
 	return timeRange{from: s.from, to: max(s.to, s.from.Add(time.Microsecond))}
 }
 
-// openingRange returns the part of the timeline with which the page opens: the period of the recorded
-// operations, extended to the violations. Without operations, it is the whole timeline.
+// openingRange returns the part of the timeline with which the page opens: the period of the
+// recorded operations, extended to the violations. Without operations, it is the whole timeline.
 func openingRange(d *Data, whole timeRange) timeRange {
 	if len(d.ops()) == 0 {
 		return whole

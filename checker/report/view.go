@@ -157,8 +157,8 @@ func newView(d *Data, size pageLimits) (*view, error) {
 	return v, err
 }
 
-// addFailure fills in the top of the page: the explanation of the first violation, and the check that
-// detected it.
+// addFailure fills in the top of the page: the explanation of the first violation, and the check
+// that detected it.
 func (v *view) addFailure(d *Data) {
 	if len(d.Violations) == 0 {
 		return
@@ -246,8 +246,8 @@ func (v *view) addChecks(d *Data) {
 	v.Idle = len(idle)
 }
 
-// faultRows returns the limit faults that are nearest to the failure. Each family gets a color, in the
-// order of their first occurrence.
+// faultRows returns the limit faults that are nearest to the failure. Each family gets a color, in
+// the order of their first occurrence.
 func faultRows(d *Data, limit int) (rows []faultRow) {
 	kinds := distinct(d.countedFaults(), func(f *world.FaultRecord) string { return f.Kind })
 	for i, f := range d.Faults {

@@ -82,7 +82,8 @@ func readAssets(names ...string) string {
 
 // Write writes the report to w as one HTML page of at most 10 MiB. To meet that limit, it first
 // omits porcupine's visualizations and most log lines and actions, and then most operations of the
-// timeline; the page reports the omissions. Write returns an error if the page is still too large or w fails.
+// timeline; the page reports the omissions. Write returns an error if the page is still too large
+// or w fails.
 func Write(w io.Writer, d Data) error {
 	d.Issue = Issue(d)
 	sizes := []pageLimits{
