@@ -106,7 +106,7 @@ var steps = map[string]lessonStep{
 			"local. The source region no longer exists.",
 	},
 	journal.PeerDestroyed: {
-		file:        "system/store/merge_commit.go",
+		file:        "system/store/peer_lifecycle.go",
 		function:    "destroyPeer",
 		explanation: "The peer is destroyed. A tombstone on disk prevents delayed messages from recreating it.",
 	},

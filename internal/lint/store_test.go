@@ -15,18 +15,18 @@ import (
 // files may use a component's fields only to initialize it, so that all changes to its state are in
 // one place.
 var storeComponents = map[string][]string{
-	"applier":     {"apply.go"},
-	"hashes":      {"integrity.go"},
+	"applier":     {"apply.go", "overlay.go"},
+	"hashes":      {"consistency.go"},
 	"health":      {"health.go"},
 	"hibernator":  {"liveness.go"},
 	"logs":        {"compact.go"},
 	"membership":  {"confchange*.go", "transfer.go"},
 	"merges":      {"merge*.go"},
-	"operations":  {"request.go", "read.go", "flow_control.go"},
+	"operations":  {"request.go", "read.go", "flow_control.go", "reclaim.go"},
 	"pdClient":    {"pd_*.go", "region_heartbeat.go"},
 	"quarantines": {"quarantine.go"},
 	"recovery":    {"recovery*.go"},
-	"snapshots":   {"snap*.go"},
+	"snapshots":   {"snapshot*.go"},
 	"space":       {"space.go"},
 	"splits":      {"split*.go"},
 	"tasks":       {"tasks.go"},

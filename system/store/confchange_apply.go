@@ -3,8 +3,6 @@ package store
 import (
 	"slices"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -118,64 +116,4 @@ func (s *membership) decodeChange(
 func (s *membership) lingerAfterRemoval(p *peer, r *metapb.Region) {
 	s.setRegion(p, r)
 	s.transferFromRemoved(p)
-}
-
-// destroyWithData removes a peer and its data from this store and leaves a tombstone. r is a
-// version of the region that no longer includes the peer.
-func (s *Store) destroyWithData(p *peer, r *metapb.Region, reason string) {
-	event.Publish(&s.cfg.Events.PeerRemoved, event.PeerRemoved{
-		Store:   s.id(),
-		Region:  p.region.GetId(),
-		ConfVer: r.GetRegionEpoch().GetConfVer(),
-	})
-	s.ops.failAll(p, reason)
-	if p.initialized() {
-		s.batch.DeleteRange(engine.DataRange(p.region.GetStartKey(), p.region.GetEndKey()))
-	}
-	s.destroyPeer(p, r.GetRegionEpoch(), nil)
-	// The overlay does not track this deletion, so commit now to hide the data from later reads in
-	// this turn.
-	s.commit()
-	s.evalFailpoint(crashAfterDestroy, p.region.GetId())
-}
-
-// createByMessage creates the uninitialized peer that a message is addressed to. It returns nil if
-// the peer must not be created.
-func (s *Store) createByMessage(m *ordealpb.RaftMessage, kind raft.Kind) *peer {
-	id := m.GetRegionId()
-	to := m.GetToPeer()
-	if kind != raft.KindVote && kind != raft.KindHeartbeat {
-		return nil
-	}
-	if to.GetId() <= s.tombstones[id] {
-		// The peer, or a later one, was destroyed here. The message is stale.
-		return nil
-	}
-	// A newer peer of the same region proves that the quarantined replica is obsolete.
-	if o := s.quarantines.find(id); o != nil {
-		if purged := s.quarantines.purge(o); !purged {
-			return nil
-		}
-	}
-	if s.ranges.findOverlapping(id, m.GetStartKey(), m.GetEndKey()) != nil {
-		// The sender has probably applied a split that this store has not. Buffer its vote request,
-		// or the new region would wait for another election timeout.
-		if kind == raft.KindVote {
-			s.splits.bufferVote(m)
-		}
-		return nil
-	}
-
-	s.splits.takeVote(id) // m supersedes any buffered vote request
-	p := s.openPeer(&metapb.Region{Id: id}, to)
-	p.creationRegion = &metapb.Region{
-		Id:          id,
-		RegionEpoch: m.GetRegionEpoch(),
-		StartKey:    m.GetStartKey(),
-		EndKey:      m.GetEndKey(),
-	}
-	s.recordPeerState(p, statePeerByMessage)
-	s.addPeer(p)
-	event.Publish(&s.cfg.Events.PeerCreated, event.PeerCreated{Store: s.id(), Region: id, Peer: to.GetId()})
-	return p
 }

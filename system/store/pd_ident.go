@@ -1,14 +1,10 @@
 package store
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 
-	"google.golang.org/protobuf/proto"
-
 	"ordeal/internal/engine"
-	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -100,37 +96,3 @@ func (s *pdClient) header() *pdpb.RequestHeader {
 // isAdmitted reports whether the store may participate in regions. That is so once PD has accepted
 // its disk, even if PD is unreachable after a restart. A disk without an ID needs no admission.
 func (s *Store) isAdmitted() bool { return s.pd.ident.GetRegistered() || s.pd.ident.GetDiskId() == 0 }
-
-// onRegistered handles PD's response to the store's registration. The first acceptance is recorded
-// on disk, together with the cluster ID if the store had none, and with PD's checkpoint.
-func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse, checkpoint *ordealpb.PDCheckpoint) {
-	if refusal := resp.GetHeader().GetError(); refusal != nil {
-		s.stopIfIncompatible(refusal)
-		s.retryRegistration = true
-		s.permanentlyRejected = refusal.GetType() == pdpb.ErrorType_STORE_TOMBSTONE ||
-			refusal.GetType() == pdpb.ErrorType_DUPLICATED_ENTRY
-		if !s.isAdmitted() {
-			event.Publish(&s.cfg.Events.RegistrationRefused, event.RegistrationRefused{
-				Store:  s.id(),
-				Reason: refusal.GetMessage(),
-			})
-		}
-		return
-	}
-
-	s.registered = true
-	s.retryRegistration = false
-	s.heartbeatDue = true // PD places no peers on a store before its first heartbeat
-	if !s.isAdmitted() {
-		id := proto.CloneOf(s.ident)
-		id.Registered = true
-		id.ClusterId = cmp.Or(id.GetClusterId(), resp.GetHeader().GetClusterId())
-		if policyIn(checkpoint) != nil {
-			// The store must never lead a region without the cluster's settings.
-			s.ident = id
-			s.recovery.onCheckpoint(checkpoint)
-		}
-		s.saveIdent(id)
-	}
-	s.register()
-}

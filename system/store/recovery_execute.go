@@ -131,18 +131,6 @@ func (s *recovery) endReplica(id uint64) {
 	}
 }
 
-// openSoleVoter opens and elects the only peer of a region whose initial state was just committed.
-func (s *Store) openSoleVoter(r *metapb.Region) *peer {
-	meta := r.GetPeers()[0]
-	p := s.openPeer(r, meta)
-	s.addPeer(p)
-	event.Publish(&s.cfg.Events.PeerCreated, event.PeerCreated{Store: s.id(), Region: r.GetId(), Peer: meta.GetId()})
-	event.Publish(&s.cfg.Events.RegionChanged, event.RegionChanged{Store: s.id(), Region: r})
-	p.group.Campaign()
-	s.markReady(p)
-	return p
-}
-
 // carriedEntries returns the entries that the unapplied CommitMerges of the given regions carry, by
 // the ID of the merge's source. The source has committed them, even if the merge never takes effect.
 func (s *recovery) carriedEntries(regions []uint64) map[uint64][]*raft.Entry {

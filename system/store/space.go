@@ -65,6 +65,9 @@ type reportedSpace struct {
 	since uint64
 }
 
+// newSpace returns the state of a store that has not measured its disk yet.
+func newSpace() space { return space{measured: math.MaxUint64, others: map[uint64]reportedSpace{}} }
+
 // tick resets the scan budget. It measures the free space periodically, because other programs use
 // the disk too.
 func (s *space) tick() {
@@ -324,6 +327,3 @@ func prewriteAddsData(r *kvrpcpb.PrewriteRequest) bool {
 		return m.GetOp() == kvrpcpb.Op_Put || m.GetOp() == kvrpcpb.Op_Insert
 	})
 }
-
-// newSpace returns the state of a store that has not measured its disk yet.
-func newSpace() space { return space{measured: math.MaxUint64, others: map[uint64]reportedSpace{}} }

@@ -61,6 +61,28 @@ func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 	return nil
 }
 
+// quorumSilence computes event.Peer.TicksSinceQuorum. It returns 0 in a joint configuration. It
+// also returns 0 for a follower and for a hibernating leader, which expect no responses.
+func (s *Store) quorumSilence(p *peer) uint64 {
+	if !p.group.IsLeader() || p.hibernation.isHibernating() || region.IsJoint(p.region) {
+		return 0
+	}
+	const typicalVoters = 8 // a slice of this capacity stays on the stack
+	contacts := make([]uint64, 0, typicalVoters)
+	for _, m := range p.region.GetPeers() {
+		switch {
+		case !region.IsVoter(m):
+		case m.GetId() == p.meta.GetId():
+			contacts = append(contacts, s.ticks)
+		default:
+			contacts = append(contacts, p.lastContact[m.GetId()])
+		}
+	}
+	// A majority of the voters was last seen at or after the lower median.
+	slices.Sort(contacts)
+	return s.ticks - contacts[(len(contacts)-1)/2]
+}
+
 // transferForPD starts a transfer that PD has commanded. PD repeats a command that has no effect.
 //
 // A store that cannot reach PD hands the leadership back at once, and PD never learns that it has led.

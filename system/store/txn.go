@@ -158,14 +158,6 @@ func outcomeMayBeCollected(call, resp proto.Message, safePoint uint64) bool {
 	return resp.(*kvrpcpb.CommitResponse).GetError().GetTxnLockNotFound() != nil
 }
 
-// overlayReader is an mvcc.Reader that sees all earlier commands, including those of this turn.
-type overlayReader struct{ *applier }
-
-// Read implements mvcc.Reader.
-func (c overlayReader) Read(key []byte) ([]byte, bool, error) {
-	return c.read(key)
-}
-
 // readTxn serves a transactional read.
 func (s *operations) readTxn(p *peer, req *request, reader *regionReader) (*ordealpb.Response, error) {
 	call := req.body.GetTxn()

@@ -7,7 +7,6 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/raft"
 	"ordeal/world"
@@ -113,28 +112,6 @@ func (s *Store) peerInfo(p *peer) event.Peer {
 	v.PendingWrites = len(p.ops) + xslices.Sum(p.unindexed, numOps) + xslices.Sum(p.pending, numOps)
 	v.Merged = xslices.Map(p.merge.history.GetRegions(), (*ordealpb.MergedRegion).GetId)
 	return v
-}
-
-// quorumSilence computes event.Peer.TicksSinceQuorum. It returns 0 in a joint configuration. It
-// also returns 0 for a follower and for a hibernating leader, which expect no responses.
-func (s *Store) quorumSilence(p *peer) uint64 {
-	if !p.group.IsLeader() || p.hibernation.isHibernating() || region.IsJoint(p.region) {
-		return 0
-	}
-	const typicalVoters = 8 // a slice of this capacity stays on the stack
-	contacts := make([]uint64, 0, typicalVoters)
-	for _, m := range p.region.GetPeers() {
-		switch {
-		case !region.IsVoter(m):
-		case m.GetId() == p.meta.GetId():
-			contacts = append(contacts, s.ticks)
-		default:
-			contacts = append(contacts, p.lastContact[m.GetId()])
-		}
-	}
-	// A majority of the voters was last seen at or after the lower median.
-	slices.Sort(contacts)
-	return s.ticks - contacts[(len(contacts)-1)/2]
 }
 
 // ChangePending reports whether the region's local peer has an unapplied membership change in its
