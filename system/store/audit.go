@@ -11,8 +11,8 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// The audits list the facts that a store holds twice, and compare the copies. They
-// may read the fields of all components, and must change none.
+// The audits list the facts that a store holds twice, and compare the copies. They may
+// read the fields of all components, and must change none.
 
 // afterTurn is the situation in which a store is audited.
 const afterTurn = "after a turn"
@@ -100,17 +100,18 @@ func countIf(condition bool) int {
 
 // auditRanges compares the two halves of the range index with each other, and with the replicas.
 func (s *Store) auditRanges(r *audit.Report) {
-	for _, o := range s.quarantines.quarantined {
-		id := o.region.GetId()
+	for _, q := range s.quarantines.quarantined {
+		id := q.region.GetId()
 		r.About(audit.Region, id)
-		auditDescriptor(r, "the quarantined descriptor", o.region, "the indexed one", s.ranges.byRegion[id])
-		audit.AtMost(r, "the quarantined peer", o.peer.GetId(), "the tombstone", s.tombstones[id])
+		auditDescriptor(r, "the quarantined descriptor", q.region, "the indexed one", s.ranges.byRegion[id])
+		audit.AtMost(r, "the quarantined peer", q.peer.GetId(), "the tombstone", s.tombstones[id])
 		audit.Zero(r, "the number of live peers", countIf(s.peers[id] != nil), "during a quarantine")
 	}
 
 	s.ranges.byStart.Scan(func(byStart *metapb.Region) bool {
-		r.About(audit.Region, byStart.GetId())
-		auditDescriptor(r, "the descriptor indexed by key", byStart, "the one by ID", s.ranges.byRegion[byStart.GetId()])
+		id := byStart.GetId()
+		r.About(audit.Region, id)
+		auditDescriptor(r, "the descriptor indexed by key", byStart, "the one by ID", s.ranges.byRegion[id])
 		return true
 	})
 
@@ -201,10 +202,12 @@ func (s *Store) auditSnapshots(r *audit.Report) {
 	for _, o := range s.snapshots.sending {
 		r.About(audit.Region, o.p.region.GetId())
 		for i, c := range o.window.chunks {
-			audit.Equal(r, "the number of a chunk in flight", c.chunk.GetSeq(), "its position", o.window.acked+uint32(i))
+			audit.Equal(r, "the number of a chunk in flight", c.chunk.GetSeq(),
+				"its position", o.window.acked+uint32(i))
 		}
 		if idle {
-			streams := xslices.Count(s.snapshots.sending, func(other *outgoingSnapshot) bool { return other.src == o.src })
+			sharesSource := func(other *outgoingSnapshot) bool { return other.src == o.src }
+			streams := xslices.Count(s.snapshots.sending, sharesSource)
 			audit.Equal(r, "the count of a snapshot's users", o.src.users, "the number of its streams", streams)
 			audit.Zero(r, "the flag reading", o.reading, "without a task")
 		}
@@ -253,7 +256,8 @@ func (s *Store) AuditSize(r *audit.Report, id, bytes, pairs uint64) {
 	r.About(audit.Region, id)
 	audit.AtMost(r, "the size of the data", bytes, "the size estimate", p.size.bytes)
 	if p.size.bytes == p.size.scannedBytes {
-		audit.Equal(r, "the size at the last scan, which no write has followed,", p.size.bytes, "the size of the data", bytes)
+		audit.Equal(r, "the size at the last scan, which no write has followed,", p.size.bytes,
+			"the size of the data", bytes)
 	}
 	if !s.cfg.Txn { // a transactional key has several pairs
 		audit.AtMost(r, "the number of keys", pairs, "its estimate", p.size.keys)
@@ -310,7 +314,8 @@ func (p *peer) auditRequests(r *audit.Report) {
 	audit.Zero(r, "the number of reads that can be served", len(p.readable), afterTurn)
 	audit.Zero(r, "the number of deferred appends", len(p.emptyAppends), afterTurn)
 	for _, c := range p.confirmed {
-		audit.AtMost(r, "the index after the applied one", p.applied.Index+1, "the index that a read waits for", c.Index)
+		audit.AtMost(r, "the index after the applied one", p.applied.Index+1,
+			"the index that a read waits for", c.Index)
 	}
 }
 

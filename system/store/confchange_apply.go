@@ -15,16 +15,16 @@ import (
 // changed since the proposal. The decision depends only on the entry and the region, so all peers
 // agree.
 func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
-	cc, c, fits := s.decodeChange(p, e)
+	cc, c, epochMatches := s.decodeChange(p, e)
 	if e.GetTerm() < p.group.Term() && p.group.IsLeader() {
 		s.recordPeerState(p, stateConfChangeInherited)
 	}
-	// This test is redundant with the next one, because freezing increments conf_ver.
+	// This check is redundant with the next one, because freezing increments conf_ver.
 	if !p.acceptsConfChanges() {
 		s.ops.failProposal(p, pr, region.ProposalInMergingMode(p.region.GetId()))
 		return
 	}
-	if !fits {
+	if !epochMatches {
 		s.ops.failProposal(p, pr, region.EpochNotMatch(p.region))
 		return
 	}
@@ -91,7 +91,7 @@ func (s *membership) recordChange(p *peer, c *ordealpb.ChangePeerV2Request, cc r
 // configuration, and no other can be entered until that one has been left.
 func (s *membership) decodeChange(
 	p *peer, e *raft.Entry,
-) (cc raft.ConfChange, c *ordealpb.ChangePeerV2Request, fits bool) {
+) (cc raft.ConfChange, c *ordealpb.ChangePeerV2Request, epochMatches bool) {
 	cc = raft.DecodeConfChange(e)
 	if cc.LeavesJoint() && len(cc.Context) == 0 {
 		return cc, &ordealpb.ChangePeerV2Request{}, region.IsJoint(p.region)

@@ -17,8 +17,9 @@ import (
 	"ordeal/world"
 )
 
-// This file publishes the events that are expensive to build, and builds them only if they have
-// subscribers.
+// The store publishes events for metrics, logs and the invariants of tests, and never depends on a
+// subscriber. This file keeps the longer ones out of the code that they describe. An event that is
+// expensive to build is built only if it has subscribers.
 
 // id returns the store ID in the type that events use.
 func (s *Store) id() world.NodeID { return world.NodeID(s.cfg.StoreID) }
@@ -73,7 +74,12 @@ func (s *Store) publishPersisting(p *peer, rd *raft.Ready) {
 func (s *Store) publishReads(p *peer, rd *raft.Ready) {
 	id := p.region.GetId()
 	served := func(term, index uint64) {
-		event.Publish(&s.cfg.Events.ReadIndexServed, event.ReadIndexServed{Store: s.id(), Region: id, Term: term, Index: index})
+		event.Publish(&s.cfg.Events.ReadIndexServed, event.ReadIndexServed{
+			Store:  s.id(),
+			Region: id,
+			Term:   term,
+			Index:  index,
+		})
 	}
 	for _, c := range rd.Reads {
 		event.Publish(&s.cfg.Events.ReadConfirmed, event.ReadConfirmed{
@@ -90,6 +96,14 @@ func (s *Store) publishReads(p *peer, rd *raft.Ready) {
 		if raft.IsReadIndexResp(m) {
 			served(m.GetTerm(), m.GetIndex())
 		}
+	}
+	if rd.ByLease {
+		event.Publish(&s.cfg.Events.LeaseRead, event.LeaseRead{
+			Store:     s.id(),
+			Region:    p.region,
+			Term:      p.group.Term(),
+			Remaining: p.group.UntilLeaseExpires(),
+		})
 	}
 }
 
@@ -195,7 +209,11 @@ func (s *Store) publishStateHash(p *peer) {
 // publishRegionState publishes a peer's replicated state other than its data. The state is a string
 // that covers the descriptor, auto-leave, any prepared merge and the merge history.
 func (s *Store) publishRegionState(p *peer, changed bool) {
-	event.Publish(&s.cfg.Events.MergeHistory, event.MergeHistory{Store: s.id(), Region: p.region, Merged: p.merge.history})
+	event.Publish(&s.cfg.Events.MergeHistory, event.MergeHistory{
+		Store:  s.id(),
+		Region: p.region,
+		Merged: p.merge.history,
+	})
 	if !event.HasSubscribers(&s.cfg.Events.RegionState) {
 		return
 	}
@@ -244,6 +262,40 @@ func (s *Store) publishConfig() {
 	})
 }
 
+// publishProposed publishes an admin command that p has proposed.
+func (s *Store) publishProposed(p *peer, cmd *ordealpb.Command) {
+	event.Publish(&s.cfg.Events.Proposed, event.Proposed{Store: s.id(), Region: p.region, Command: cmd.GetAdmin()})
+}
+
+// publishStarted publishes the state in which p was loaded from the disk.
+func (s *Store) publishStarted(p *peer) {
+	h := p.group.HardState()
+	event.Publish(&s.cfg.Events.Started, event.Started{
+		Store:     s.id(),
+		Region:    p.region,
+		Applied:   p.applied.Index,
+		Term:      h.Term,
+		Vote:      h.Vote,
+		Commit:    h.Commit,
+		Truncated: p.group.Truncated().Index,
+	})
+}
+
+// publishElected publishes that p has become the leader.
+func (s *Store) publishElected(p *peer) {
+	id := p.region.GetId()
+	term := p.group.Term()
+	last := p.group.LastEntryBeforeTerm()
+	event.Publish(&s.cfg.Events.Elected, event.Elected{Store: s.id(), Region: id, Term: term})
+	event.Publish(&s.cfg.Events.LastEntryAtElection, event.LastEntryAtElection{
+		Store:     s.id(),
+		Region:    id,
+		Term:      term,
+		LastIndex: last.Index,
+		LastTerm:  last.Term,
+	})
+}
+
 // publishFinished publishes p's state after an entry.
 func (s *Store) publishFinished(p *peer) {
 	event.Publish(&s.cfg.Events.EntryFinished, event.EntryFinished{
@@ -260,7 +312,12 @@ func (s *Store) streamEvent(o *outgoingSnapshot) event.SnapshotStream {
 
 // hibernationEvent returns the event for the start or the end of p's hibernation.
 func (s *Store) hibernationEvent(p *peer) event.Hibernation {
-	return event.Hibernation{Store: s.id(), Region: p.region.GetId(), Leader: p.group.IsLeader(), Pending: p.load.requests}
+	return event.Hibernation{
+		Store:   s.id(),
+		Region:  p.region.GetId(),
+		Leader:  p.group.IsLeader(),
+		Pending: p.load.requests,
+	}
 }
 
 // messageEvent returns the event for a message to or from p. msg is the Raft message in m, or nil.

@@ -38,12 +38,12 @@ const (
 	storeBackoff  = 20 * time.Millisecond
 )
 
-// admit charges a request of size bytes to its region and to the store, or returns an error if
+// admit charges a request to its region and to the store, or returns an error if
 // either is at capacity. Reads and writes count equally, because both hold memory until they
 // complete. It also rejects requests that add data while disks are nearly full; see space.go. The
 // charge lasts until request.release.
-func (s *operations) admit(p *peer, req *request, size int) *errorpb.Error {
-	cost := requestCost(req.body, size)
+func (s *operations) admit(p *peer, req *request) *errorpb.Error {
+	cost := requestCost(req.body, req.size)
 	if addsData(req.body) && s.space.rejectsData(p) {
 		return s.space.reject(p)
 	}
@@ -129,7 +129,7 @@ func (s *operations) publishLoad() {
 		DiskStalled:  s.turn.diskStalled(),
 		PDCalls:      s.pd.numPendingCalls(),
 		PDCallsMax:   MaxPDCalls,
-		Votes:        s.splits.bufferedVotes(),
+		Votes:        s.splits.numBufferedVotes(),
 		VotesMax:     uint64(s.cfg.PendingVotesMax),
 		Snapshots:    s.snapshots.numReceiving(),
 		SnapshotsMax: uint64(s.cfg.SnapshotsReceivingMax),

@@ -102,8 +102,13 @@ func (s *health) wakeLeaders() {
 	stride := wakeElections * s.cfg.ElectionTicks
 	for i := int(s.ticks % uint64(stride)); i < len(s.sortedPeers); i += stride {
 		p := s.sortedPeers[i]
-		canLead := func(m *metapb.Peer) bool { return region.IsVoter(m) && s.isHealthier(m) && s.space.canAppend(p, m) }
-		if p.hibernation.isHibernating() && p.group.IsLeader() && slices.ContainsFunc(p.region.GetPeers(), canLead) {
+		if !p.hibernation.isHibernating() || !p.group.IsLeader() {
+			continue
+		}
+		canLead := func(m *metapb.Peer) bool {
+			return region.IsVoter(m) && s.isHealthier(m) && s.space.canAppend(p, m)
+		}
+		if slices.ContainsFunc(p.region.GetPeers(), canLead) {
 			s.markReady(p)
 		}
 	}

@@ -28,7 +28,7 @@ func (s *Store) AppendPeers(all []event.Peer) []event.Peer {
 // HashRegion returns the hash and the number of key-value pairs in r's range, for comparing
 // replicas at the same applied index. It returns an error if the data cannot be read.
 func (s *Store) HashRegion(r *metapb.Region) (hash uint64, pairs int, err error) {
-	lo, hi := engine.DataRange(r.GetStartKey(), r.GetEndKey())
+	lo, hi := dataRange(r)
 	v := s.eng.View()
 	defer v.Close()
 	return v.Hash(lo, hi)

@@ -12,6 +12,9 @@ import (
 
 // overlay holds the data that the turn's batch will write, so that commands see the effects of
 // earlier commands of the same turn. Each commit empties it.
+//
+// The overlay tracks only the writes of commands. Code that changes user data in the batch in any
+// other way, as a snapshot or the destruction of a peer does, must commit before the next command.
 type overlay struct {
 	// values holds the point writes that no later range deletion covers.
 	values map[string]overlayValue

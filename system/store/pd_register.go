@@ -14,6 +14,11 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
+// After each start, a store registers its address, labels and disk with PD. It then offers to host
+// the cluster's first region, which PD accepts from only one store. Periodic store heartbeats report
+// its space and health from then on. PD may lose its data, so the store also repeats its registration
+// now and then.
+
 // FirstRegion and FirstPeer are the IDs of a cluster's first region and its first peer. PD
 // allocates higher IDs.
 const (
@@ -35,7 +40,9 @@ func (s *pdClient) register() {
 	switch {
 	case !s.registered:
 		req := &pdpb.PutStoreRequest{Header: s.header(), Store: s.storeMeta()}
-		s.sendRegistration(req, func(resp *ordealpb.PDResponse) { s.onRegistered(resp.GetPutStore(), resp.GetCheckpoint()) })
+		s.sendRegistration(req, func(resp *ordealpb.PDResponse) {
+			s.onRegistered(resp.GetPutStore(), resp.GetCheckpoint())
+		})
 	case !s.bootstrapped:
 		req := &pdpb.BootstrapRequest{Header: s.header(), Store: s.storeMeta(), Region: s.firstRegion()}
 		s.sendRegistration(req, func(resp *ordealpb.PDResponse) { s.onBootstrap(resp.GetBootstrap()) })
@@ -160,6 +167,17 @@ func (s *pdClient) heartbeatStore() {
 		s.notifyPD(wire.Wrap(&ordealpb.PDRequest{SenderVersions: s.versionReport()}, registration))
 	}
 
+	s.notifyPD(&ordealpb.PDRequest{
+		SenderVersions:  s.versionReport(),
+		SenderWatermark: s.watermarks.Durable(),
+		Body: &ordealpb.PDRequest_StoreHeartbeat{
+			StoreHeartbeat: &pdpb.StoreHeartbeatRequest{Header: s.header(), Stats: s.storeStats()},
+		},
+	})
+}
+
+// storeStats returns the contents of a store heartbeat.
+func (s *pdClient) storeStats() *pdpb.StoreStats {
 	st := &pdpb.StoreStats{StoreId: s.cfg.StoreID, RegionCount: uint32(s.ranges.len()), UsedSize: s.eng.UsedBytes()}
 	// If only its responses are lost, PD would otherwise return the leaders that this store hands over.
 	st.IsBusy = s.stopping || s.health.lacksPD()
@@ -170,13 +188,7 @@ func (s *pdClient) heartbeatStore() {
 	if st.Capacity > 0 {
 		st.Available = s.space.availableBytes()
 	}
-	s.notifyPD(&ordealpb.PDRequest{
-		SenderVersions:  s.versionReport(),
-		SenderWatermark: s.watermarks.Durable(),
-		Body: &ordealpb.PDRequest_StoreHeartbeat{
-			StoreHeartbeat: &pdpb.StoreHeartbeatRequest{Header: s.header(), Stats: st},
-		},
-	})
+	return st
 }
 
 // AnnounceStop makes the store report itself as busy from its next tick on, so that PD does not

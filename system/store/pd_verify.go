@@ -125,7 +125,8 @@ func (s *pdClient) isPresumed(req *request, ts uint64) bool {
 
 // isWithin reports whether ts is at most d ahead of the last timestamp from PD.
 func (v *verifier) isWithin(ts uint64, d time.Duration) bool {
-	return ts>>logicalBits <= v.rounds.ts>>logicalBits+uint64(d/time.Millisecond)
+	millis, lastMillis := ts>>logicalBits, v.rounds.ts>>logicalBits
+	return millis <= lastMillis+uint64(d/time.Millisecond)
 }
 
 // requestVerification requests a timestamp now, or after the pending request has ended.
@@ -171,6 +172,7 @@ func (s *pdClient) releaseHeld() {
 		h := &held[i]
 		isAnswered := h.round <= v.rounds.done
 		isWrite := h.req.body.GetTxn() != nil && !isRead(h.req.body)
+		isFarFuture := h.ts>>logicalBits >= physicalYear2200
 		switch {
 		case s.isAllocated(h.ts) || s.isPresumed(&h.req, h.ts):
 			s.ops.restart(h.req)
@@ -183,7 +185,7 @@ func (s *pdClient) releaseHeld() {
 			s.ops.reply(&h.req, wire.RejectRequest(h.req.body, nil, reason))
 		case !v.unreachable:
 			v.held = append(v.held, *h)
-		case isWrite || h.req.body.GetAdmin() != nil || h.ts>>logicalBits >= physicalYear2200:
+		case isWrite || h.req.body.GetAdmin() != nil || isFarFuture:
 			busy := region.BusyWithBackoff("cannot reach PD to verify the timestamp", storeBackoff)
 			s.ops.replyError(&h.req, nil, busy)
 		default:

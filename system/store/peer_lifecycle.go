@@ -1,14 +1,25 @@
 package store
 
 import (
-	"slices"
-
 	"ordeal/internal/engine"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
 	"ordeal/raft"
 )
+
+// A peer is created by a bootstrap or a recovery, by a split of a local region (split_apply.go), or
+// by the first message from a leader or a candidate. In the last case it is uninitialized until a
+// snapshot arrives. It is destroyed when it has been removed from its region, or when its region has
+// been merged into another (merge_commit.go and merge_stale.go). Two invariants hold throughout:
+//
+//   - A peer is destroyed only with proof that its region no longer needs it, and never after a
+//     timeout. For a removal, the proof is the applied change, a notice from a member, a descriptor
+//     from PD, or a message for a later peer on the same store.
+//   - A destroyed peer never returns, since it has forgotten its votes and its log. PD allocates
+//     peer IDs in increasing order, so it suffices that a tombstone keeps the highest destroyed ID
+//     of each region.
 
 // createByMessage creates the uninitialized peer that a message is addressed to. It returns nil if
 // the peer must not be created.
@@ -23,8 +34,8 @@ func (s *Store) createByMessage(m *ordealpb.RaftMessage, kind raft.Kind) *peer {
 		return nil
 	}
 	// A newer peer of the same region proves that the quarantined replica is obsolete.
-	if o := s.quarantines.find(id); o != nil {
-		if purged := s.quarantines.purge(o); !purged {
+	if q := s.quarantines.find(id); q != nil {
+		if purged := s.quarantines.purge(q); !purged {
 			return nil
 		}
 	}
@@ -71,14 +82,14 @@ func (s *Store) onMembershipResponse(p *peer, r *metapb.Region) {
 		return
 	}
 	if s.quarantines.find(p.region.GetId()) != nil {
-		s.quarantines.releaseQuarantined(p.region.GetId(), p.meta.GetId(), r.GetRegionEpoch(), r.GetPeers())
+		s.quarantines.release(p.region.GetId(), p.meta.GetId(), r.GetRegionEpoch(), r.GetPeers())
 		return
 	}
 	known := p.lastKnownRegion().GetRegionEpoch()
 	if r.GetRegionEpoch().GetConfVer() < known.GetConfVer() {
 		return
 	}
-	if slices.ContainsFunc(r.GetPeers(), func(m *metapb.Peer) bool { return m.GetId() == p.meta.GetId() }) {
+	if region.FindPeerByID(r, p.meta.GetId()) != nil {
 		return
 	}
 	s.destroyWithData(p, r, "PD reports that the peer was removed")
@@ -94,7 +105,7 @@ func (s *Store) destroyWithData(p *peer, r *metapb.Region, reason string) {
 	})
 	s.ops.failAll(p, reason)
 	if p.initialized() {
-		s.batch.DeleteRange(engine.DataRange(p.region.GetStartKey(), p.region.GetEndKey()))
+		s.batch.DeleteRange(dataRange(p.region))
 	}
 	s.destroyPeer(p, r.GetRegionEpoch(), nil)
 	// The overlay does not track this deletion, so commit now to hide the data from later reads in
@@ -132,7 +143,11 @@ func (s *Store) writeTombstone(id uint64, epoch *metapb.RegionEpoch, peer *metap
 	s.putRegionState(tomb)
 	s.turn.whenDurable(func() {
 		if s.peers[id] == nil {
-			event.Publish(&s.cfg.Events.PeerDestroyed, event.PeerDestroyed{Store: s.id(), Region: id, Peer: peer.GetId()})
+			event.Publish(&s.cfg.Events.PeerDestroyed, event.PeerDestroyed{
+				Store:  s.id(),
+				Region: id,
+				Peer:   peer.GetId(),
+			})
 		}
 	})
 }

@@ -3,6 +3,7 @@ package store
 import (
 	"fmt"
 
+	"ordeal/internal/engine"
 	"ordeal/internal/ordered"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
@@ -96,4 +97,9 @@ func (idx *ranges) findOverlapping(id uint64, start, end []byte) *metapb.Region 
 		return all[0]
 	}
 	return nil
+}
+
+// dataRange returns the bounds of the engine keys that hold the data of r.
+func dataRange(r *metapb.Region) (lo, hi []byte) {
+	return engine.DataRange(r.GetStartKey(), r.GetEndKey())
 }

@@ -314,8 +314,8 @@ func (s *recovery) report(req *ordealpb.ReportReplicasRequest) (*ordealpb.AdminR
 // reportReplica describes the local replica of a region, or the tombstone that it has left.
 func (s *recovery) reportReplica(id uint64) *ordealpb.ReplicaReport {
 	r := &ordealpb.ReplicaReport{Region: &metapb.Region{Id: id}, DestroyedPeerId: s.tombstones[id]}
-	if o := s.quarantines.find(id); o != nil {
-		r.Region = o.region
+	if q := s.quarantines.find(id); q != nil {
+		r.Region = q.region
 		r.Quarantined = true
 	}
 	p := s.peers[id]

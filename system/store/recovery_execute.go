@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"ordeal/internal/engine"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
@@ -100,7 +99,7 @@ func (s *recovery) execute(plan *ordealpb.RecoveryPlan) {
 	for _, recovered := range plan.GetRegions() {
 		r, source := recovered.GetRegion(), recovered.GetSourceRegionId()
 		if !s.isLocal(r) || source == 0 {
-			s.batch.DeleteRange(engine.DataRange(r.GetStartKey(), r.GetEndKey()))
+			s.batch.DeleteRange(dataRange(r))
 		}
 		if s.isLocal(r) {
 			s.splits.writeInitialState(r, r.GetPeers()[0], nil, sources[source])
@@ -120,8 +119,8 @@ func (s *recovery) execute(plan *ordealpb.RecoveryPlan) {
 // endReplica destroys the local replica of an ended region, if any. It keeps the data of a replica
 // that is not corrupt, since a new region may adopt it.
 func (s *recovery) endReplica(id uint64) {
-	if o := s.quarantines.find(id); o != nil {
-		s.quarantines.discard(o)
+	if q := s.quarantines.find(id); q != nil {
+		s.quarantines.discard(q)
 	}
 	if p := s.peers[id]; p != nil {
 		s.ops.failAll(p, "region was replaced when failed stores were removed")
@@ -229,8 +228,8 @@ func (s *Store) project(p *peer) *projection {
 // entry's command if that would take effect, and nil otherwise or for a membership change.
 func (f *projection) advance(e *raft.Entry) *ordealpb.Command {
 	if raft.IsConfChange(e) {
-		_, change, fits := f.store.membership.decodeChange(&peer{region: f.region}, e)
-		if fits && f.prepareIndex == 0 {
+		_, change, epochMatches := f.store.membership.decodeChange(&peer{region: f.region}, e)
+		if epochMatches && f.prepareIndex == 0 {
 			f.region = regionAfterChange(f.region, change)
 		}
 		return nil

@@ -39,19 +39,8 @@ func (s *pdClient) heartbeatRegion(p *peer) {
 		if isPending || m.GetRole() == metapb.PeerRole_Learner {
 			progress = append(progress, s.snapshots.describeProgress(p, f, isPending))
 		}
-		if p.hibernation.isHibernating() {
-			continue // the follower's store is alive, or this peer would have woken
-		}
-		last, ok := p.lastContact[f.Peer]
-		if !ok {
-			// The follower has not responded to this leader yet. Its silence counts from this
-			// report.
-			p.recordContact(f.Peer, s.ticks)
-			continue
-		}
-		if silent := s.ticks - last; silent >= uint64(s.cfg.DownPeerTicks) {
-			down := uint64(s.cfg.TickInterval.Seconds() * float64(silent))
-			hb.DownPeers = append(hb.DownPeers, &pdpb.PeerStats{Peer: m, DownSeconds: down})
+		if down := s.checkDown(p, m); down != nil {
+			hb.DownPeers = append(hb.DownPeers, down)
 		}
 	}
 
@@ -61,6 +50,24 @@ func (s *pdClient) heartbeatRegion(p *peer) {
 		PeerProgress:   progress,
 	}
 	s.pendingPDReports = append(s.pendingPDReports, world.Send{To: s.finder.Leader(), Payload: wire.Marshal(req)})
+}
+
+// checkDown returns the report of a follower that has been silent for DownPeerTicks, or nil. If the
+// follower has not responded to this leader yet, its silence counts from the first call.
+func (s *pdClient) checkDown(p *peer, m *metapb.Peer) *pdpb.PeerStats {
+	if p.hibernation.isHibernating() {
+		return nil // the follower's store is alive, or this peer would have woken
+	}
+	last, ok := p.lastContact[m.GetId()]
+	if !ok {
+		p.recordContact(m.GetId(), s.ticks)
+		return nil
+	}
+	silent := s.ticks - last
+	if silent < uint64(s.cfg.DownPeerTicks) {
+		return nil
+	}
+	return &pdpb.PeerStats{Peer: m, DownSeconds: uint64(s.cfg.TickInterval.Seconds() * float64(silent))}
 }
 
 // isPendingPeer reports whether a follower needs or is receiving a snapshot, or is far behind in

@@ -34,7 +34,8 @@ func isMultiKeyRead(body *ordealpb.Request) bool {
 // column families, TTLs, and invalid keys, values and ranges. A reverse scan has its upper bound in
 // StartKey.
 func validateRequest(body *ordealpb.Request) error {
-	if r, ok := wire.Inner(body).(interface{ GetCf() string }); ok && r.GetCf() != "" && r.GetCf() != "default" {
+	r, hasFamily := wire.Inner(body).(interface{ GetCf() string })
+	if hasFamily && r.GetCf() != "" && r.GetCf() != "default" {
 		return fmt.Errorf("unknown column family %q (only the default is supported)", r.GetCf())
 	}
 	if body.GetPut().GetTtl() != 0 || len(body.GetBatchPut().GetTtls()) > 0 || body.GetCas().GetTtl() != 0 {

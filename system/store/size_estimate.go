@@ -70,8 +70,12 @@ func (s *sizeState) recordOp(op *ordealpb.Op) {
 	}
 	written := uint64(opSize(op) - len(op.GetExpect()))
 	s.bytes += written
-	// A larger write brings the next scan closer by its own size. Before a scan has ended, any write counts.
-	if pairs := uint64(max(len(op.GetPairs()), 1)); written < pairs*s.largest.bytesMin/4 || s.scan != nil {
+
+	// A deletion or a short value may replace one of the largest pairs, whereas a long value brings the
+	// next scan closer by its own size. During a scan, the largest pairs are not known yet.
+	pairs := uint64(max(len(op.GetPairs()), 1))
+	isShort := written < pairs*s.largest.bytesMin/4
+	if isShort || s.scan != nil {
 		s.shrinks += pairs
 	}
 }
@@ -94,7 +98,8 @@ func (c *Config) addsOtherKey(op *ordealpb.Op, key []byte) bool {
 	case ordealpb.Op_DELETE, ordealpb.Op_COMPARE_AND_DELETE, ordealpb.Op_DELETE_RANGE:
 		return false
 	case ordealpb.Op_BATCH_PUT:
-		return slices.ContainsFunc(op.GetPairs(), func(pair *ordealpb.KeyValue) bool { return isOther(pair.GetKey()) })
+		hasOtherKey := func(pair *ordealpb.KeyValue) bool { return isOther(pair.GetKey()) }
+		return slices.ContainsFunc(op.GetPairs(), hasOtherKey)
 	}
 	return isOther(op.GetKey())
 }
@@ -119,15 +124,19 @@ func (s *sizeState) onElected() {
 // later writes. Otherwise the parts are assumed to be equal until they are scanned.
 func (s *sizeState) divide(c *Config, parts []*metapb.Region) []sizeState {
 	n := uint64(len(parts))
-	sizes := slices.Repeat([]sizeState{{bytes: s.bytes / n, keys: s.keys / n, partial: s.partial}}, len(parts))
+	share := sizeState{bytes: s.bytes / n, keys: s.keys / n, partial: s.partial}
+	sizes := slices.Repeat([]sizeState{share}, len(parts))
 	startsAt := func(cut splitCandidate, r *metapb.Region) bool { return bytes.Equal(cut.key, r.GetStartKey()) }
+	isChosenSplit := s.known && slices.EqualFunc(s.cuts, parts[1:], startsAt)
 	laterBytes, laterKeys := s.bytes-s.scannedBytes, s.keys-s.scannedKeys
 	fewWrites := laterBytes <= s.scannedBytes/n/2 && laterKeys <= s.scannedKeys/n/2
-	if !s.known || !fewWrites || !slices.EqualFunc(s.cuts, parts[1:], startsAt) {
+	if !isChosenSplit || !fewWrites {
 		return sizes
 	}
 
-	bounds := slices.Concat([]splitCandidate{{}}, s.cuts, []splitCandidate{{bytes: s.scannedBytes, keys: s.scannedKeys}})
+	// Part i lies between bounds[i] and bounds[i+1].
+	start, end := splitCandidate{}, splitCandidate{bytes: s.scannedBytes, keys: s.scannedKeys}
+	bounds := slices.Concat([]splitCandidate{start}, s.cuts, []splitCandidate{end})
 	for i := range sizes {
 		partBytes, partKeys := bounds[i+1].bytes-bounds[i].bytes, bounds[i+1].keys-bounds[i].keys
 		sizes[i] = sizeState{
@@ -220,7 +229,8 @@ func (s *sizeState) mayHaveShrunk(c *Config) bool {
 // the last scan to justify another.
 func (s *sizeState) mayExceedLimit(c *Config) bool {
 	exceeds := func(estimate, scanned, limit uint64) bool {
-		return reachesLimit(estimate, limit) && estimate-scanned >= max(max(limit, scanned)/rescanDivisor, 1)
+		growthMin := max(limit/rescanDivisor, scanned/rescanDivisor, 1)
+		return reachesLimit(estimate, limit) && estimate-scanned >= growthMin
 	}
 	return exceeds(s.bytes, s.scannedBytes, c.RegionSplitBytes) || exceeds(s.keys, s.scannedKeys, c.RegionSplitKeys)
 }

@@ -246,6 +246,7 @@ func (s *snapshots) startReceiving(p *peer, c *ordealpb.SnapshotChunk, ack *orde
 	blocked := s.merges.hasBlockingOverlap(r, in.data.GetMerged())
 	superseded := old != nil && (old.term > in.term || (old.term == in.term && old.at.Index > in.at.Index))
 	atCapacity := old == nil && len(s.receiving) >= s.cfg.SnapshotsReceivingMax
+	neededBytes := c.GetApproximateBytes() + s.expectedBytes(in.region)
 	switch {
 	case in.at.Index <= p.applied.Index:
 		ack.Done = true // the leader learns this peer's progress from log replication
@@ -258,7 +259,7 @@ func (s *snapshots) startReceiving(p *peer, c *ordealpb.SnapshotChunk, ack *orde
 		s.transport.onRaft(query)
 		ack.Refused = true
 		return nil
-	case superseded || blocked || !s.space.fitsSnapshot(p, r, c.GetApproximateBytes()+s.expectedBytes(in.region)):
+	case superseded || blocked || !s.space.fitsSnapshot(p, r, neededBytes):
 		ack.Refused = true
 		return nil
 	case atCapacity || s.isReceivingOverlap(r):
@@ -306,8 +307,9 @@ func (in *incomingSnapshot) decodeHeader(header []byte) (*raft.Message, error) {
 // will create r by applying the split, and needs no snapshot of it.
 func (s *snapshots) isReceivingOverlap(r *metapb.Region) bool {
 	return slices.ContainsFunc(s.receiving, func(in *incomingSnapshot) bool {
-		o := in.data.GetRegion()
-		return in.region != r.GetId() && region.Overlaps(r.GetStartKey(), r.GetEndKey(), o.GetStartKey(), o.GetEndKey())
+		other := in.data.GetRegion()
+		overlaps := region.Overlaps(r.GetStartKey(), r.GetEndKey(), other.GetStartKey(), other.GetEndKey())
+		return overlaps && in.region != r.GetId()
 	})
 }
 

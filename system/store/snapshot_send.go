@@ -184,12 +184,17 @@ func (s *snapshots) fillWindows() {
 // startReading starts a task that reads chunks until they fill the window or reach the given number
 // of bytes. The chunks are then sent.
 func (s *snapshots) startReading(o *outgoingSnapshot, budget int) {
-	r := &chunkRead{view: o.src.view, chunkBytes: s.cfg.SnapshotChunkBytes, count: o.window.available(), budget: budget}
+	r := &chunkRead{
+		view:       o.src.view,
+		chunkBytes: s.cfg.SnapshotChunkBytes,
+		count:      o.window.available(),
+		capacity:   o.chunkCapacity,
+		budget:     budget,
+	}
 	r.lo, r.hi = engine.DataRange(o.cursor, o.src.data.GetRegion().GetEndKey())
-	r.capacity = o.chunkCapacity
 	bytes := min(r.count*r.chunkBytes, budget)
 	o.reading = true
-	o.src.users++
+	o.src.users++ // the task may outlive the stream
 	s.readingBytes += bytes
 	s.tasks.start(world.Task{Run: r.run, Bytes: bytes}, func() {
 		o.reading = false
@@ -315,10 +320,7 @@ func (s *snapshots) onAck(a *ordealpb.SnapshotAck) {
 		return
 	}
 	acked := o.window.between(0, a.GetNext())
-	bytes := 0
-	for _, c := range acked {
-		bytes += len(c.chunk.GetData())
-	}
+	bytes := xslices.Sum(acked, func(c sentChunk) int { return len(c.chunk.GetData()) })
 	if o.window.advance(a.GetNext(), s.now, &s.cfg) {
 		o.ackedBytes += uint64(bytes)
 		o.lastProgress = s.ticks

@@ -6,12 +6,31 @@ import (
 	"ordeal/internal/xslices"
 )
 
+// Ticks alone cannot bound a region's size, because any amount may be written between two of them.
+// The writes themselves therefore drive the split:
+//
+//  1. The write that takes the estimate to a split limit starts a scan in the same turn.
+//  2. Each later write lets that scan read scanPace times as much, so the region grows by a fixed
+//     fraction during the scan, at any write rate and with any number of regions.
+//  3. The turn that completes the scan requests the split.
+//  4. If the region still reaches one and a half times its limit, it rejects writes for a while.
+//
+// See docs/decisions/regions.md.
+
+// scanPace is the number of bytes that a scan may read for each byte written to its region.
+const scanPace = 16
+
+// backpressureElections is the number of election timeouts for which a region rejects writes while
+// it waits for its split. It covers a change of PD's leader.
+const backpressureElections = 5
+
 // checkSize updates a leader's size estimate and starts a split if needed. A scan in progress and
 // a split that awaits its IDs continue on every tick.
 func (s *splits) checkSize(p *peer, due bool) {
 	size := &p.size
-	isSuspect := s.ticks >= size.restUntil && size.mayHaveShrunk(&s.cfg)
-	if size.scan != nil || (due && (isSuspect || size.isScanDue(&s.cfg))) {
+	mayHaveShrunk := s.ticks >= size.restUntil && size.mayHaveShrunk(&s.cfg)
+	startsScan := due && (mayHaveShrunk || size.isScanDue(&s.cfg))
+	if size.scan != nil || startsScan {
 		s.scanSize(p)
 	}
 	if size.scan == nil && len(size.cuts) > 0 {
@@ -32,24 +51,6 @@ func (s *splits) splitBySize(p *peer) {
 	}
 	// After any other error, the next tick retries.
 }
-
-// Ticks alone cannot bound a region's size, because any amount may be written between two of them.
-// The writes themselves therefore drive the split:
-//
-//  1. The write that takes the estimate to a split limit starts a scan in the same turn.
-//  2. Each later write lets that scan read scanPace times as much, so the region grows by a fixed
-//     fraction during the scan, at any write rate and with any number of regions.
-//  3. The turn that completes the scan requests the split.
-//  4. If the region still reaches one and a half times its limit, it rejects writes for a while.
-//
-// See docs/decisions/regions.md.
-
-// scanPace is the number of bytes that a scan may read for each byte written to its region.
-const scanPace = 16
-
-// backpressureElections is the number of election timeouts for which a region rejects writes while
-// it waits for its split. It covers a change of PD's leader.
-const backpressureElections = 5
 
 // onWrite paces the size scan of a leader that has applied a write.
 func (s *splits) onWrite(p *peer, op *ordealpb.Op) {

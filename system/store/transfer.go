@@ -24,7 +24,7 @@ import (
 // the leader's first report to PD.
 func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 	m := region.FindPeerByID(p.region, to.GetId())
-	// This test is redundant with the group's test for a voter, but gives the more useful error.
+	// This check is redundant with the group's check for a voter, but gives the more useful error.
 	if m == nil {
 		return errors.New("transfer leader: no such peer in " + region.Format(p.region))
 	}
@@ -61,7 +61,8 @@ func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 	return nil
 }
 
-// quorumSilence computes event.Peer.TicksSinceQuorum. It returns 0 in a joint configuration. It
+// quorumSilence returns the number of ticks since the leader p was last in contact with a majority.
+// It returns 0 in a joint configuration. It
 // also returns 0 for a follower and for a hibernating leader, which expect no responses.
 func (s *Store) quorumSilence(p *peer) uint64 {
 	if !p.group.IsLeader() || p.hibernation.isHibernating() || region.IsJoint(p.region) {
@@ -168,13 +169,16 @@ func (s *membership) handOver(p *peer, isEligible func(*metapb.Peer) bool) (star
 	followers := p.group.Followers()
 	// Each call begins with another follower, so that one store does not get all leaders.
 	first := s.handOvers % max(1, len(followers))
-	started = slices.ContainsFunc(slices.Concat(followers[first:], followers[:first]), func(f raft.PeerProgress) bool {
+	for _, f := range slices.Concat(followers[first:], followers[:first]) {
 		m := region.FindPeerByID(p.region, f.Peer)
 		isReady := m != nil && region.IsVoter(m) && f.Match >= p.applied.Index && s.space.canAppend(p, m)
-		return isReady && isEligible(m) && s.transferLeader(p, m) == nil
-	})
-	if started {
-		s.handOvers++
+		if !isReady || !isEligible(m) {
+			continue
+		}
+		if err := s.transferLeader(p, m); err == nil {
+			s.handOvers++
+			return true
+		}
 	}
-	return started
+	return false
 }

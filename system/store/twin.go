@@ -68,7 +68,7 @@ func (s *Store) Twin() (t *restart.Twin, err error) {
 // of quarantined peers.
 func (s *Store) claimUnread() {
 	for _, r := range s.ranges.allOverlapping(0, nil, nil) {
-		s.eng.Claim(engine.DataRange(r.GetStartKey(), r.GetEndKey()))
+		s.eng.Claim(dataRange(r))
 	}
 	for _, id := range s.Quarantined() {
 		s.eng.Claim(engine.RegionRaftRange(id))
@@ -181,7 +181,8 @@ func (s *Store) loadRegions(ids []uint64) (moved bool) {
 	}
 	for _, old := range former {
 		r := s.ranges.byRegion[old.GetId()]
-		if r == nil || !bytes.Equal(r.GetStartKey(), old.GetStartKey()) || !bytes.Equal(r.GetEndKey(), old.GetEndKey()) {
+		sameRange := bytes.Equal(r.GetStartKey(), old.GetStartKey()) && bytes.Equal(r.GetEndKey(), old.GetEndKey())
+		if r == nil || !sameRange {
 			return true
 		}
 	}

@@ -112,26 +112,10 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 	}
 	if len(writes) > 0 {
 		s.recovery.observeTimestamp(mvcc.WriteTimestamp(inner))
-	}
-	s.publishTxnApplied(p, inner, resp)
-
-	if outcomeMayBeCollected(inner, resp, p.garbage.safePoint) {
-		resp = &kvrpcpb.CommitResponse{
-			RegionError: region.UndeterminedResult(
-				"transaction has finished, and its outcome may have been garbage collected"),
-		}
-	}
-	if r, ok := resp.(*kvrpcpb.CheckSecondaryLocksResponse); ok {
-		seemsRolledBack := len(r.GetLocks()) == 0 && r.GetCommitTs() == 0
-		if seemsRolledBack && call.GetCheckSecondaryLocks().GetStartVersion() < p.garbage.safePoint {
-			// Not a region error, because a client that resolves a remaining lock must proceed.
-			r.Error = &kvrpcpb.KeyError{Abort: "the transaction's outcome may have been garbage collected"}
-		}
-	}
-
-	if len(writes) > 0 {
 		p.garbage.lastWriteTurn = s.turns
 	}
+	s.publishTxnApplied(p, inner, resp)
+	resp = qualifyCollected(inner, resp, p.garbage.safePoint)
 	s.applyTxnWrites(p, writes)
 	return opResult{txn: resp}, nil
 }
@@ -148,14 +132,26 @@ func (s *applier) publishTxnApplied(p *peer, req, resp proto.Message) {
 	})
 }
 
-// outcomeMayBeCollected reports whether a commit may have failed only because it is a duplicate
-// whose outcome record has been garbage collected.
-func outcomeMayBeCollected(call, resp proto.Message, safePoint uint64) bool {
-	c, ok := call.(*kvrpcpb.CommitRequest)
-	if !ok || c.GetStartVersion() >= safePoint {
-		return false
+// qualifyCollected returns resp, unless resp suggests that a transaction from before the safe point
+// has not committed. Garbage collection may have removed the record of that commit, so the result
+// then reports an unknown outcome instead. It may modify resp.
+func qualifyCollected(call, resp proto.Message, safePoint uint64) proto.Message {
+	switch c := call.(type) {
+	case *kvrpcpb.CommitRequest:
+		lockNotFound := resp.(*kvrpcpb.CommitResponse).GetError().GetTxnLockNotFound() != nil
+		if lockNotFound && c.GetStartVersion() < safePoint {
+			const reason = "transaction has finished, and its outcome may have been garbage collected"
+			return &kvrpcpb.CommitResponse{RegionError: region.UndeterminedResult(reason)}
+		}
+	case *kvrpcpb.CheckSecondaryLocksRequest:
+		r := resp.(*kvrpcpb.CheckSecondaryLocksResponse)
+		seemsRolledBack := len(r.GetLocks()) == 0 && r.GetCommitTs() == 0
+		if seemsRolledBack && c.GetStartVersion() < safePoint {
+			// Not a region error, because a client that resolves a remaining lock must proceed.
+			r.Error = &kvrpcpb.KeyError{Abort: "the transaction's outcome may have been garbage collected"}
+		}
 	}
-	return resp.(*kvrpcpb.CommitResponse).GetError().GetTxnLockNotFound() != nil
+	return resp
 }
 
 // readTxn serves a transactional read.
