@@ -24,7 +24,6 @@ import (
 
 // reservedTunables maps the fields that -set must not change to advice for the operator.
 var reservedTunables = map[string]string{
-	"store.cluster-id":     "PD generates it",
 	"store.store-id":       "use -id",
 	"store.address":        "use -id and -advertise",
 	"store.pd":             "use -pd",

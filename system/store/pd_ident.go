@@ -22,19 +22,16 @@ import (
 // returns an error if the disk was created for the other API, or has an unsupported version.
 func (s *pdClient) loadIdent() error {
 	v, ok := s.eng.Get(engine.StoreIdentKey())
-	id := &ordealpb.StoreIdent{ClusterId: s.cfg.ClusterID, StoreId: s.cfg.StoreID, DiskId: s.env.Nonce, Txn: s.cfg.Txn}
 	if !ok {
 		// Registration waits until this write is durable, because a crash would lose the disk ID.
-		s.saveIdent(id)
+		s.saveIdent(&ordealpb.StoreIdent{StoreId: s.cfg.StoreID, DiskId: s.env.Nonce, Txn: s.cfg.Txn})
 		return nil
 	}
 
-	id = wire.MustDecode[ordealpb.StoreIdent](v)
-	otherCluster := s.cfg.ClusterID != 0 && id.GetClusterId() != s.cfg.ClusterID
-	if id.GetStoreId() != s.cfg.StoreID || otherCluster {
-		return fmt.Errorf("store %d of cluster %d: the disk belongs to store %d of cluster %d: "+
-			"start the store with its own data",
-			s.cfg.StoreID, s.cfg.ClusterID, id.GetStoreId(), id.GetClusterId())
+	id := wire.MustDecode[ordealpb.StoreIdent](v)
+	if id.GetStoreId() != s.cfg.StoreID {
+		return fmt.Errorf("store %d: the disk belongs to store %d of cluster %d: start the store with its own data",
+			s.cfg.StoreID, id.GetStoreId(), id.GetClusterId())
 	}
 	if id.GetTxn() != s.cfg.Txn {
 		return fmt.Errorf("store %d: data was created with -api=%s, but the store was started with -api=%s",
@@ -84,10 +81,9 @@ func (s *Store) isOtherCluster(pkt *ordealpb.StorePacket) bool {
 	return localID != 0 && senderID != 0 && localID != senderID
 }
 
-// header returns a request header with the store's cluster ID, or nil if the ID is unknown or fixed
-// by the configuration.
+// header returns a request header with the store's cluster ID, or nil if the ID is unknown.
 func (s *pdClient) header() *pdpb.RequestHeader {
-	if s.cfg.ClusterID != 0 || s.ClusterID() == 0 {
+	if s.ClusterID() == 0 {
 		return nil
 	}
 	return &pdpb.RequestHeader{ClusterId: s.ClusterID()}

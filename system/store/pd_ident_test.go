@@ -177,7 +177,7 @@ func TestRegistrationRetry(t *testing.T) {
 // registers it, and sends that ID in later requests.
 func TestStoreAdoptsClusterID(t *testing.T) {
 	t.Parallel()
-	n := &emptyStore{t: t, disk: simdisk.New(), configure: func(c *Config) { c.ClusterID = 0 }}
+	n := &emptyStore{t: t, disk: simdisk.New()}
 	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
 	n.boot()
 	_, durable := n.step()
