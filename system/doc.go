@@ -1,6 +1,7 @@
 // Package system is the key-value store that Ordeal tests: a sharded, replicated database with
-// TiKV's design and protocol. This package has no code. Its subdirectories hold the stores and their
-// clients, and packages ordeal/pd and ordeal/raft hold the placement driver and the Raft groups.
+// TiKV's design and protocol. This package has no code. Its subdirectories hold the stores and
+// their clients, and packages ordeal/pd and ordeal/raft hold the placement driver and the Raft
+// groups.
 //
 // # The cluster
 //
@@ -32,8 +33,9 @@
 // That put passes through these packages:
 //
 //  1. [ordeal/system/client] is the client for applications. It adds goroutines, contexts and gRPC
-//     to [ordeal/system/kvclient], which finds the leader of the key's region in its cache or at PD.
-//     If the region has changed, the store's error corrects the cache, and the client tries again.
+//     to [ordeal/system/kvclient], which finds the leader of the key's region in its cache or at
+//     PD. If the region has changed, the store's error corrects the cache, and the client tries
+//     again.
 //  2. [ordeal/system/server] receives the call, within a budget of memory.
 //     [ordeal/system/tikvrpc] turns it into a request to the store.
 //  3. [ordeal/system/store] proposes the write, and responds once it has applied the committed
@@ -45,13 +47,14 @@
 // once, it had no effect and never will, or its outcome is unknown. The client retries a write only
 // in the second case, so a history can be checked without allowing for duplicates.
 //
-// A cluster serves either this raw API or transactions with snapshot isolation. A client coordinates
-// its own transaction: it locks all the keys, and then commits one of them, which decides the
-// outcome. Any client that meets a remaining lock can finish the transaction from that key, so no
-// coordinator has to survive. [ordeal/system/mvcc] explains the protocol and its records.
+// A cluster serves either this raw API or transactions with snapshot isolation. A client
+// coordinates its own transaction: it locks all the keys, and then commits one of them, which
+// decides the outcome. Any client that meets a remaining lock can finish the transaction from that
+// key, so no coordinator has to survive. [ordeal/system/mvcc] explains the protocol and its
+// records.
 //
-// Two packages serve operators. [ordeal/system/backup] copies a range of keys to files and back, and
-// [ordeal/system/recovery] makes the regions that have lost their majority serve again.
+// Two packages serve operators. [ordeal/system/backup] copies a range of keys to files and back,
+// and [ordeal/system/recovery] makes the regions that have lost their majority serve again.
 //
 // # Why it is divided this way
 //

@@ -121,8 +121,9 @@ func (s *Store) auditRanges(r *audit.Report) {
 	audit.Equal(r, "the number of ranges indexed by ID", s.ranges.len(), "the number of replicas", replicas)
 }
 
-// auditLoad compares the charges for pending requests with those requests. It compares nothing while
-// a request to PD is outstanding, because its callback may hold a client's request for a split.
+// auditLoad compares the charges for pending requests with those requests. It compares nothing
+// while a request to PD is outstanding, because its callback may hold a client's request for a
+// split.
 func (s *Store) auditLoad(r *audit.Report) {
 	if len(s.pd.calls) > 0 {
 		return
@@ -167,7 +168,8 @@ func (l *load) add(req *request) {
 	l.bytes += req.cost
 }
 
-// auditDependents compares the number of peers that depend on each store with the hibernating peers.
+// auditDependents compares the number of peers that depend on each store with the hibernating
+// peers.
 func (s *Store) auditDependents(r *audit.Report) {
 	for _, l := range s.hibernator.liveness {
 		depends := func(p *peer) bool { return p.hibernation.isHibernating() && p.dependsOn(l.id) }
@@ -194,8 +196,9 @@ func (s *Store) auditPDCalls(r *audit.Report) {
 	}
 }
 
-// auditSnapshots compares the counters of the snapshot streams with their chunks, and the open views
-// with their users. The latter needs all tasks to have ended, because a task may outlive its stream.
+// auditSnapshots compares the counters of the snapshot streams with their chunks, and the open
+// views with their users. The latter needs all tasks to have ended, because a task may outlive its
+// stream.
 func (s *Store) auditSnapshots(r *audit.Report) {
 	idle := s.tasks.isIdle()
 	var sources []*snapshotSource

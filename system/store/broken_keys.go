@@ -13,15 +13,16 @@ import (
 	"ordeal/system/mvcc"
 )
 
-// A transactional key whose records are broken fails its own requests, and nothing else. A quarantine
-// would not help, since every replica has the same records. The store remembers such keys for
-// `ordeal ctl doctor`. After a restart, the next request or garbage collection finds them again.
+// A transactional key whose records are broken fails its own requests, and nothing else. A
+// quarantine would not help, since every replica has the same records. The store remembers such
+// keys for `ordeal ctl doctor`. After a restart, the next request or garbage collection finds them
+// again.
 
 // brokenKeysMax is the number of broken keys that a store remembers. It keeps the most recent ones.
 const brokenKeysMax = 32
 
-// rejectIfBroken returns the response to a call whose evaluation has failed with err, if the cause is a
-// broken key. Otherwise it returns nil and err.
+// rejectIfBroken returns the response to a call whose evaluation has failed with err, if the cause
+// is a broken key. Otherwise it returns nil and err.
 func (s *Store) rejectIfBroken(p *peer, call proto.Message, err error) (proto.Message, error) {
 	broken, ok := errors.AsType[*mvcc.BrokenError](err)
 	if !ok {

@@ -5,9 +5,9 @@
 //
 // # The event loop
 //
-// A [Store] is an actor. It never blocks, reads a clock or starts a goroutine, so the same code runs
-// in the simulator and in production. [New] loads it from its disk. Each call of [Store.Step], a
-// turn, takes the events that have arrived, and returns the effects for the caller to carry out:
+// A [Store] is an actor. It never blocks, reads a clock or starts a goroutine, so the same code
+// runs in the simulator and in production. [New] loads it from its disk. Each call of [Store.Step],
+// a turn, takes the events that have arrived, and returns the effects for the caller to carry out:
 //
 //	s, err := store.New(cfg, env, eng)
 //	...
@@ -20,10 +20,10 @@
 // # Writes and reads
 //
 // A leader checks a request (request.go), packs the waiting writes of the region into one log entry
-// (propose.go), and responds when it applies that entry (apply.go). A read needs no entry (read.go).
-// The leader serves it under its lease or after a round of heartbeats, and a follower first obtains
-// the leader's commit index. Reads are linearizable in each case. Every replica evaluates the
-// commands of transactions, with package mvcc (txn.go).
+// (propose.go), and responds when it applies that entry (apply.go). A read needs no entry
+// (read.go). The leader serves it under its lease or after a round of heartbeats, and a follower
+// first obtains the leader's commit index. Reads are linearizable in each case. Every replica
+// evaluates the commands of transactions, with package mvcc (txn.go).
 //
 // # How regions change
 //
@@ -33,8 +33,8 @@
 // that is outdated. The changes are entries in the region's log too:
 //
 //   - A split is proposed with new IDs from PD (split.go), and applied by applySplit
-//     (split_apply.go), which creates the new regions in one batch. No data moves. The leader starts
-//     a split when the region is too large or too busy, or on request.
+//     (split_apply.go), which creates the new regions in one batch. No data moves. The leader
+//     starts a split when the region is too large or too busy, or on request.
 //   - A membership change is validated and proposed in confchange_propose.go, and applied in
 //     confchange_apply.go. A new peer receives the region as a stream of chunks (snapshot.go). A
 //     removed peer leaves a tombstone, so that no delayed message revives it (peer_lifecycle.go).
@@ -55,17 +55,17 @@
 //
 // # Failures that Raft does not handle
 //
-// Raft assumes that a disk keeps what it has synced. A store that has lost votes or entries therefore
-// never rejoins under its old ID (pd_ident.go). Corrupt user data costs only one replica, which the
-// store quarantines and PD replaces (quarantine.go). Replicas compare hashes to find such data
-// (consistency.go). A leader with a slow disk or without PD hands over to a healthier follower
-// (health.go). A region that has lost its majority permanently is replaced, on an operator's request,
-// by a new region with the data of its best replica (recovery.go).
+// Raft assumes that a disk keeps what it has synced. A store that has lost votes or entries
+// therefore never rejoins under its old ID (pd_ident.go). Corrupt user data costs only one replica,
+// which the store quarantines and PD replaces (quarantine.go). Replicas compare hashes to find such
+// data (consistency.go). A leader with a slow disk or without PD hands over to a healthier follower
+// (health.go). A region that has lost its majority permanently is replaced, on an operator's
+// request, by a new region with the data of its best replica (recovery.go).
 //
 // # Testing
 //
 // A store publishes its decisions as events, which the invariants of package cluster/invariants
 // check. [Store.Audit] compares the facts that it holds twice, and [Store.Twin] compares its memory
-// with its disk. The scripts in testdata step small clusters through single scenarios, and are a good
-// way to watch a protocol at work. docs/decisions/regions.md gives the reasons for the design.
+// with its disk. The scripts in testdata step small clusters through single scenarios, and are a
+// good way to watch a protocol at work. docs/decisions/regions.md gives the reasons for the design.
 package store

@@ -11,16 +11,19 @@ import (
 )
 
 // A store can be alive, and still be a bad leader. With a slow disk, it delays every write of its
-// regions, although the other replicas are a fast majority. Without PD, it gets no IDs for splits, no
-// timestamps and no commands. Raft notices neither, because its heartbeats need no disk and no PD.
+// regions, although the other replicas are a fast majority. Without PD, it gets no IDs for splits,
+// no timestamps and no commands. Raft notices neither, because its heartbeats need no disk and no
+// PD.
 //
-// Each Raft message and liveness message therefore reports the delay of the sender's disk (see package
-// diskhealth), and whether the sender reaches PD. A leader hands over to a follower that is clearly
-// healthier. A slow disk wakes the hibernating leaders for that. Without PD, they wait for a request.
+// Each Raft message and liveness message therefore reports the delay of the sender's disk (see
+// package diskhealth), and whether the sender reaches PD. A leader hands over to a follower that is
+// clearly healthier. A slow disk wakes the hibernating leaders for that. Without PD, they wait for
+// a request.
 //
-// Leaders do not bounce, because health is relative and ordered. If all disks are slow or PD is down,
-// no store is healthier than another. Contact with PD counts first, and the disk only between stores
-// that are equal in that. An unhealthy store also reports itself to PD, which then sends it no leaders.
+// Leaders do not bounce, because health is relative and ordered. If all disks are slow or PD is
+// down, no store is healthier than another. Contact with PD counts first, and the disk only between
+// stores that are equal in that. An unhealthy store also reports itself to PD, which then sends it
+// no leaders.
 
 const (
 	// slowScore is the pdpb.StoreStats.SlowScore of a store whose disk is slow.
@@ -28,11 +31,11 @@ const (
 	// pdContactHeartbeats is the number of store heartbeats for which a store must have lost or had
 	// contact with PD. Stores notice the start and the end of an outage of PD at different times.
 	pdContactHeartbeats = 4
-	// reportLifetimeElections is the number of election timeouts after which the report of another store is
-	// ignored.
+	// reportLifetimeElections is the number of election timeouts after which the report of another
+	// store is ignored.
 	reportLifetimeElections = 3
-	// wakeElections is the number of election timeouts over which a store with a slow disk spreads the
-	// waking of its leaders.
+	// wakeElections is the number of election timeouts over which a store with a slow disk spreads
+	// the waking of its leaders.
 	wakeElections = 3
 )
 
@@ -50,8 +53,8 @@ type reportedHealth struct {
 	store uint64
 	// at is the tick at which the message arrived.
 	at uint64
-	// reachesPD is set if the store has contact with PD. All its messages since the tick reachesPDSince
-	// have then reported that.
+	// reachesPD is set if the store has contact with PD. All its messages since the tick
+	// reachesPDSince have then reported that.
 	reachesPD      bool
 	reachesPDSince uint64
 }
@@ -154,8 +157,8 @@ func (s *health) isReportedWithoutPD(store uint64) bool {
 // lacksPD reports whether PD has not acknowledged this store's heartbeats for a long time.
 func (s *health) lacksPD() bool { return s.pd.unacknowledgedHeartbeats() > pdContactHeartbeats }
 
-// awakeTicks returns the time for which an idle leader must stay awake. Without PD, it needs the messages of
-// its followers to learn whether they have PD.
+// awakeTicks returns the time for which an idle leader must stay awake. Without PD, it needs the
+// messages of its followers to learn whether they have PD.
 func (s *health) awakeTicks() uint64 {
 	if !s.lacksPD() {
 		return 0
@@ -163,15 +166,16 @@ func (s *health) awakeTicks() uint64 {
 	return uint64((pdContactHeartbeats+1)*s.cfg.StoreHeartbeatTicks + s.cfg.ElectionTicks)
 }
 
-// onHeld wakes a peer whose request waits for PD in vain. Such a request never reaches the Raft group, so
-// a hibernating leader would reject all of them and never hand over.
+// onHeld wakes a peer whose request waits for PD in vain. Such a request never reaches the Raft
+// group, so a hibernating leader would reject all of them and never hand over.
 func (s *health) onHeld(p *peer) {
 	if s.lacksPD() {
 		s.markReady(p)
 	}
 }
 
-// isSlow reports whether this store's disk is much slower than those of the stores that share its regions.
+// isSlow reports whether this store's disk is much slower than those of the stores that share its
+// regions.
 func (s *health) isSlow() bool { return s.disk.IsSlow() }
 
 // isHealthier reports whether a member of a region is on a store that would lead it clearly better.

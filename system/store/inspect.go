@@ -57,8 +57,8 @@ func (s *Store) Peer(id uint64) (v event.Peer, ok bool) {
 	return s.peerInfo(p), true
 }
 
-// PeerStatus returns the status of the local peer of a region, if any. It is only for simulations, whose
-// event handlers may call it.
+// PeerStatus returns the status of the local peer of a region, if any. It is only for simulations,
+// whose event handlers may call it.
 func (s *Store) PeerStatus(id uint64) (status event.PeerStatus, ok bool) {
 	p := s.peers[id]
 	if p == nil {

@@ -12,11 +12,11 @@ import (
 	"ordeal/system/mvcc"
 )
 
-// A store chooses commit timestamps above those of reads, which it may only have presumed valid; see
-// pd_verify.go. If a reader has invented its timestamp, the commit is ahead of PD, and transactions
-// that start after its acknowledgment would miss it. The store therefore withholds a response that
-// reveals a commit timestamp until PD has reached that timestamp. It asks PD while the entry is
-// being replicated.
+// A store chooses commit timestamps above those of reads, which it may only have presumed valid;
+// see pd_verify.go. If a reader has invented its timestamp, the commit is ahead of PD, and
+// transactions that start after its acknowledgment would miss it. The store therefore withholds a
+// response that reveals a commit timestamp until PD has reached that timestamp. It asks PD while
+// the entry is being replicated.
 //
 // A commit that directly follows its transaction's own timestamps need not wait. To make that the
 // usual case, a presumed read of single keys raises only the commits of those keys. It counts for
@@ -35,7 +35,8 @@ type withheldReply struct {
 	resp *ordealpb.Response
 }
 
-// observeRequest is like peer.observeRead for the read that a transactional request implies, if any.
+// observeRequest is like peer.observeRead for the read that a transactional request implies, if
+// any.
 func (s *pdClient) observeRequest(p *peer, req *request) (index uint64) {
 	call := wire.Inner(req.body.GetTxn())
 	ts := mvcc.ReadTimestamp(call)
@@ -87,8 +88,8 @@ func (s *pdClient) prepareCommit(p *peer, req *kvrpcpb.PrewriteRequest) uint64 {
 	return ts
 }
 
-// mustAwait reports whether other clients may have pushed a commit timestamp beyond the next one that
-// PD allocates. req is the transaction's prewrite, or nil.
+// mustAwait reports whether other clients may have pushed a commit timestamp beyond the next one
+// that PD allocates. req is the transaction's prewrite, or nil.
 func (s *pdClient) mustAwait(req *kvrpcpb.PrewriteRequest, commit uint64) bool {
 	return commit > mvcc.RequestedCommit(req) && !s.isAllocated(commit-1)
 }

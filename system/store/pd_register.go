@@ -15,9 +15,9 @@ import (
 )
 
 // After each start, a store registers its address, labels and disk with PD. It then offers to host
-// the cluster's first region, which PD accepts from only one store. Periodic store heartbeats report
-// its space and health from then on. PD may lose its data, so the store also repeats its registration
-// now and then.
+// the cluster's first region, which PD accepts from only one store. Periodic store heartbeats
+// report its space and health from then on. PD may lose its data, so the store also repeats its
+// registration now and then.
 
 // FirstRegion and FirstPeer are the IDs of a cluster's first region and its first peer. PD
 // allocates higher IDs.
@@ -30,9 +30,9 @@ const (
 // unacknowledged before the store repeats its registration.
 const reregisterAfterHeartbeats = 3
 
-// refreshHeartbeats is the number of store heartbeats after which the store repeats its registration
-// anyway. PD cannot tell which of two registrations is newer, so a delayed one from an earlier
-// incarnation restores that incarnation's addresses and labels.
+// refreshHeartbeats is the number of store heartbeats after which the store repeats its
+// registration anyway. PD cannot tell which of two registrations is newer, so a delayed one from an
+// earlier incarnation restores that incarnation's addresses and labels.
 const refreshHeartbeats = 16
 
 // register registers the store with PD and offers to bootstrap the cluster.
@@ -159,7 +159,8 @@ func (s *pdClient) heartbeatStore() {
 
 	s.unacknowledged++
 	s.heartbeats++
-	// A PD that does not respond may have lost its data. It then needs this store's address and checkpoint.
+	// A PD that does not respond may have lost its data. It then needs this store's address and
+	// checkpoint.
 	mayBeUnknown := s.unacknowledged > reregisterAfterHeartbeats
 	refreshDue := s.heartbeats%refreshHeartbeats == 0
 	if s.registered && (mayBeUnknown || refreshDue) {
@@ -179,7 +180,8 @@ func (s *pdClient) heartbeatStore() {
 // storeStats returns the contents of a store heartbeat.
 func (s *pdClient) storeStats() *pdpb.StoreStats {
 	st := &pdpb.StoreStats{StoreId: s.cfg.StoreID, RegionCount: uint32(s.ranges.len()), UsedSize: s.eng.UsedBytes()}
-	// If only its responses are lost, PD would otherwise return the leaders that this store hands over.
+	// If only its responses are lost, PD would otherwise return the leaders that this store hands
+	// over.
 	st.IsBusy = s.stopping || s.health.lacksPD()
 	if s.health.isSlow() {
 		st.SlowScore = slowScore

@@ -195,8 +195,8 @@ func (s *pdClient) releaseHeld() {
 	}
 }
 
-// observeUnverifiedRead is like peer.observeRead for a read at a leader whose timestamp could not be
-// verified.
+// observeUnverifiedRead is like peer.observeRead for a read at a leader whose timestamp could not
+// be verified.
 func (s *pdClient) observeUnverifiedRead(p *peer) (index uint64) {
 	// PD is known to be slow, so prewrites fall back to two phases without a wait.
 	since := p.reads.staleSince

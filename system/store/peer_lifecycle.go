@@ -11,8 +11,9 @@ import (
 
 // A peer is created by a bootstrap or a recovery, by a split of a local region (split_apply.go), or
 // by the first message from a leader or a candidate. In the last case it is uninitialized until a
-// snapshot arrives. It is destroyed when it has been removed from its region, or when its region has
-// been merged into another (merge_commit.go and merge_stale.go). Two invariants hold throughout:
+// snapshot arrives. It is destroyed when it has been removed from its region, or when its region
+// has been merged into another (merge_commit.go and merge_stale.go). Two invariants hold
+// throughout:
 //
 //   - A peer is destroyed only with proof that its region no longer needs it, and never after a
 //     timeout. For a removal, the proof is the applied change, a notice from a member, a descriptor

@@ -131,7 +131,8 @@ func (s *recovery) endReplica(id uint64) {
 }
 
 // carriedEntries returns the entries that the unapplied CommitMerges of the given regions carry, by
-// the ID of the merge's source. The source has committed them, even if the merge never takes effect.
+// the ID of the merge's source. The source has committed them, even if the merge never takes
+// effect.
 func (s *recovery) carriedEntries(regions []uint64) map[uint64][]*raft.Entry {
 	carried := map[uint64][]*raft.Entry{}
 	for _, id := range regions {
@@ -173,8 +174,8 @@ func extendLog(applied uint64, log, committed []*raft.Entry) []*raft.Entry {
 
 // applyRemainingWrites applies the writes in p's log that are not known to be committed. The
 // lost majority may have acknowledged them. The survivor itself may even have applied them, and
-// lost that work in a power failure. carried holds further entries of p's region, which have reached
-// this store in the log of a merge's target.
+// lost that work in a power failure. carried holds further entries of p's region, which have
+// reached this store in the log of a merge's target.
 //
 // The writes have the effect that they would have had in the region. They stop at a corrupt block,
 // and at a CommitMerge, because later writes depend on the data of another region.

@@ -12,9 +12,9 @@ import (
 	"ordeal/world"
 )
 
-// The leader of each region reports it to PD in region heartbeats: periodically, and at once after an
-// election or a change of the region. PD responds with the next step of the region's operator, if it
-// has one. See docs/store/region-heartbeats.md.
+// The leader of each region reports it to PD in region heartbeats: periodically, and at once after
+// an election or a change of the region. PD responds with the next step of the region's operator,
+// if it has one. See docs/store/region-heartbeats.md.
 
 // heartbeatRegion sends a region heartbeat to PD if p is the leader.
 func (s *pdClient) heartbeatRegion(p *peer) {

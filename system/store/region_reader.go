@@ -8,8 +8,9 @@ import (
 	"ordeal/system/mvcc"
 )
 
-// regionReader reads the committed data of a region for one request, and counts that work. It implements
-// mvcc.Snapshot, and translates between user keys and engine keys. It must be closed before the next commit.
+// regionReader reads the committed data of a region for one request, and counts that work. It
+// implements mvcc.Snapshot, and translates between user keys and engine keys. It must be closed
+// before the next commit.
 type regionReader struct {
 	eng    *engine.Engine
 	region *metapb.Region
@@ -19,14 +20,16 @@ type regionReader struct {
 	finder *engine.Cursor
 	// pointReads counts the reads without a cursor.
 	pointReads int
-	// moves counts the moves of cursors. Unlike Steps, it omits the deleted keys that a move passes.
+	// moves counts the moves of cursors. Unlike Steps, it omits the deleted keys that a move
+	// passes.
 	moves int
 }
 
 // newReader returns a reader of p's region.
 func (s *Store) newReader(p *peer) *regionReader { return &regionReader{eng: s.eng, region: p.region} }
 
-// Read implements mvcc.Reader. The state of a key is cached, because a write of the key often follows.
+// Read implements mvcc.Reader. The state of a key is cached, because a write of the key often
+// follows.
 func (r *regionReader) Read(key []byte) ([]byte, bool, error) {
 	r.pointReads++
 	if mvcc.IsState(key) {

@@ -13,7 +13,8 @@ import (
 // A store uses them from its admission on, and also after a restart during which PD is unreachable.
 // Until PD has stored any, the store uses its own values, and proposes them to PD.
 
-// Settings returns the settings of the cluster that the store applies, and whether they are from PD.
+// Settings returns the settings of the cluster that the store applies, and whether they are from
+// PD.
 func (s *Store) Settings() (_ setting.Stores, stored bool) { return s.cfg.Stores, s.hasStoredSettings }
 
 // proposedSettings returns the value of NodeVersions.proposed_settings.

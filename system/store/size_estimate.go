@@ -30,8 +30,8 @@ type sizeState struct {
 	soleKey []byte
 	// deleted counts the deletions since that scan.
 	deleted uint64
-	// largest describes the largest pairs of that scan, and shrinks counts the later writes that may have
-	// removed one of them.
+	// largest describes the largest pairs of that scan, and shrinks counts the later writes that
+	// may have removed one of them.
 	largest largestPairs
 	shrinks uint64
 	// restUntil is the tick before which those writes start no scan.
@@ -71,8 +71,8 @@ func (s *sizeState) recordOp(op *ordealpb.Op) {
 	written := uint64(opSize(op) - len(op.GetExpect()))
 	s.bytes += written
 
-	// A deletion or a short value may replace one of the largest pairs, whereas a long value brings the
-	// next scan closer by its own size. During a scan, the largest pairs are not known yet.
+	// A deletion or a short value may replace one of the largest pairs, whereas a long value brings
+	// the next scan closer by its own size. During a scan, the largest pairs are not known yet.
 	pairs := uint64(max(len(op.GetPairs()), 1))
 	isShort := written < pairs*s.largest.bytesMin/4
 	if isShort || s.scan != nil {
@@ -105,8 +105,8 @@ func (c *Config) addsOtherKey(op *ordealpb.Op, key []byte) bool {
 }
 
 // expire makes a scan due if the region has been written since the last one. It is called at every
-// consistency check, which reads the whole region anyway. The other triggers tolerate an estimate that
-// is off by a constant factor.
+// consistency check, which reads the whole region anyway. The other triggers tolerate an estimate
+// that is off by a constant factor.
 func (s *sizeState) expire() { s.expired = s.bytes != s.scannedBytes }
 
 // onElected discards an estimate that may consist mostly of overwrites. Followers do not scan, so
@@ -214,12 +214,12 @@ func (s *sizeState) isScanDue(c *Config) bool {
 	return s.mayExceedLimit(c)
 }
 
-// keysPerRestTick makes a region rest for one tick per that many keys before mayHaveShrunk starts a scan. Most
-// such scans find no change, so they must take only a small share of the store's budget.
+// keysPerRestTick makes a region rest for one tick per that many keys before mayHaveShrunk starts a
+// scan. Most such scans find no change, so they must take only a small share of the store's budget.
 const keysPerRestTick = 1000
 
-// mayHaveShrunk reports whether the deletions and short values since the last scan may have removed a quarter
-// of the data. A few suffice if most of the data is in a few pairs.
+// mayHaveShrunk reports whether the deletions and short values since the last scan may have removed
+// a quarter of the data. A few suffice if most of the data is in a few pairs.
 func (s *sizeState) mayHaveShrunk(c *Config) bool {
 	matters := c.MeasureSizes && len(s.cuts) == 0 && s.scannedBytes > rescanBytes
 	return matters && s.shrinks >= max(s.largest.count, 1)
@@ -235,8 +235,8 @@ func (s *sizeState) mayExceedLimit(c *Config) bool {
 	return exceeds(s.bytes, s.scannedBytes, c.RegionSplitBytes) || exceeds(s.keys, s.scannedKeys, c.RegionSplitKeys)
 }
 
-// onLimitsChanged discards the split keys that were chosen for other limits, and requests a scan if the
-// region may be too large now. A hibernating region is scanned when it wakes.
+// onLimitsChanged discards the split keys that were chosen for other limits, and requests a scan if
+// the region may be too large now. A hibernating region is scanned when it wakes.
 func (s *sizeState) onLimitsChanged(c *Config) {
 	isLarge := reachesLimit(s.bytes, c.RegionSplitBytes) || reachesLimit(s.keys, c.RegionSplitKeys)
 	if isLarge || s.scan != nil || len(s.cuts) > 0 {

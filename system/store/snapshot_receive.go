@@ -252,8 +252,8 @@ func (s *snapshots) startReceiving(p *peer, c *ordealpb.SnapshotChunk, ack *orde
 		ack.Done = true // the leader learns this peer's progress from log replication
 		return nil
 	case c.GetTruncatedIndex() > 0 && c.GetTruncatedIndex() <= p.applied.Index:
-		// The log suffices, typically because a split has initialized the peer since the leader last
-		// probed it. The leader would never probe it again, so the peer reports its position.
+		// The log suffices, typically because a split has initialized the peer since the leader
+		// last probed it. The leader would never probe it again, so the peer reports its position.
 		query := proto.CloneOf(in.header)
 		query.Message = wire.Marshal(raft.PositionQuery(msg))
 		s.transport.onRaft(query)
@@ -275,8 +275,8 @@ func (s *snapshots) startReceiving(p *peer, c *ordealpb.SnapshotChunk, ack *orde
 	return in
 }
 
-// expectedBytes returns the approximate size of the data that has yet to arrive for the snapshots of
-// the regions other than the given one.
+// expectedBytes returns the approximate size of the data that has yet to arrive for the snapshots
+// of the regions other than the given one.
 func (s *snapshots) expectedBytes(except uint64) (total uint64) {
 	for _, in := range s.receiving {
 		if in.region != except {
@@ -313,8 +313,8 @@ func (s *snapshots) isReceivingOverlap(r *metapb.Region) bool {
 	})
 }
 
-// finishReceiving passes the Raft message of a stored snapshot to the group, and ends the stream. The
-// stream is done if the peer has then applied the snapshot's index, and refused otherwise.
+// finishReceiving passes the Raft message of a stored snapshot to the group, and ends the stream.
+// The stream is done if the peer has then applied the snapshot's index, and refused otherwise.
 func (s *snapshots) finishReceiving(in *incomingSnapshot) {
 	p := s.receiver(in)
 	if p == nil {
@@ -335,8 +335,8 @@ func (s *snapshots) finishReceiving(in *incomingSnapshot) {
 	s.dropIncoming(in.region)
 }
 
-// receiver returns the peer to which a stream is addressed. It returns nil if the peer is gone, or if
-// a recovery has taken place, which may have ended the snapshot's region.
+// receiver returns the peer to which a stream is addressed. It returns nil if the peer is gone, or
+// if a recovery has taken place, which may have ended the snapshot's region.
 func (s *snapshots) receiver(in *incomingSnapshot) *peer {
 	p := s.peers[in.region]
 	if p == nil || p.meta.GetId() != in.header.GetToPeer().GetId() || in.generation != s.recovery.generation() {
@@ -373,8 +373,8 @@ func (s *snapshots) dropIncoming(region uint64) {
 	}
 }
 
-// tickReceiving abandons streams whose sender is silent, or whose peer is gone or has caught up from
-// the log.
+// tickReceiving abandons streams whose sender is silent, or whose peer is gone or has caught up
+// from the log.
 func (s *snapshots) tickReceiving() {
 	for _, in := range slices.Clone(s.receiving) {
 		if p := s.receiver(in); p == nil || s.isSilentSince(in.lastChunk) || p.applied.Index >= in.at.Index {

@@ -14,8 +14,8 @@ import (
 	"ordeal/world"
 )
 
-// Timeouts of snapshot streams. On a slow link, the log entries of other regions may delay a chunk by
-// seconds, and an abort wastes all that was sent.
+// Timeouts of snapshot streams. On a slow link, the log entries of other regions may delay a chunk
+// by seconds, and an abort wastes all that was sent.
 const (
 	snapshotProbeTicks       = 4      // the sender probes after this long without an acknowledgment
 	snapshotSilenceElections = 8      // either end aborts after this long without a message
@@ -297,8 +297,8 @@ func (s *snapshots) sendChunk(o *outgoingSnapshot, c *ordealpb.SnapshotChunk) {
 	pkt.SnapshotChunks = append(pkt.SnapshotChunks, c)
 }
 
-// onAck handles an acknowledgment and advances its stream. Acknowledgments are cumulative, so a lost
-// one needs no retransmission. Those for a stream that has ended are ignored.
+// onAck handles an acknowledgment and advances its stream. Acknowledgments are cumulative, so a
+// lost one needs no retransmission. Those for a stream that has ended are ignored.
 func (s *snapshots) onAck(a *ordealpb.SnapshotAck) {
 	p := s.peers[a.GetRegionId()]
 	o := s.findOutgoing(p, a.GetFromPeer().GetId())
@@ -325,7 +325,8 @@ func (s *snapshots) onAck(a *ordealpb.SnapshotAck) {
 		o.ackedBytes += uint64(bytes)
 		o.lastProgress = s.ticks
 	}
-	// Builds of version 1 report no gaps. After a loss, a stream to such a store stalls and restarts.
+	// Builds of version 1 report no gaps. After a loss, a stream to such a store stalls and
+	// restarts.
 	if gap := a.GetGap(); gap.GetRound() == o.round {
 		o.round++
 		for _, c := range o.window.between(gap.GetFrom(), gap.GetTo()) {
@@ -357,8 +358,8 @@ func (s *snapshots) tickSending() {
 	}
 }
 
-// isSilentSince reports whether a stream must be aborted, given the tick of the last message from its
-// other end.
+// isSilentSince reports whether a stream must be aborted, given the tick of the last message from
+// its other end.
 func (s *snapshots) isSilentSince(tick uint64) bool {
 	return s.ticks-tick >= uint64(snapshotSilenceElections*s.cfg.ElectionTicks)
 }

@@ -18,8 +18,8 @@ const batchedSnapshotBytesMax = 1 << 30
 // errMalformedChunk reports a chunk whose checksum is valid but whose pairs are not.
 var errMalformedChunk = errors.New("malformed snapshot chunk")
 
-// stage stores the chunks that have arrived in order, and acknowledges them. After the last chunk, it
-// finishes the stream. A snapshot stays in memory until it exceeds SnapshotIngestBytes.
+// stage stores the chunks that have arrived in order, and acknowledges them. After the last chunk,
+// it finishes the stream. A snapshot stays in memory until it exceeds SnapshotIngestBytes.
 func (s *snapshots) stage(in *incomingSnapshot) {
 	if in.tables == nil && in.bytes > s.cfg.SnapshotIngestBytes && s.ClusterVersion() >= version.V2 {
 		in.tables = s.eng.NewStaging(s.cfg.SnapshotTableBytes)
@@ -45,8 +45,8 @@ func (s *snapshots) onStored(in *incomingSnapshot, count uint32, all bool) {
 }
 
 // writeBuffered starts to write the buffered chunks of each stream that has no running task. The
-// stream of a busy sender also waits for the budget, which delays its acknowledgments and thereby the
-// sender.
+// stream of a busy sender also waits for the budget, which delays its acknowledgments and thereby
+// the sender.
 func (s *snapshots) writeBuffered() {
 	for _, in := range slices.Clone(s.receiving) {
 		if in.tables == nil || in.writing || len(in.buffered) == 0 {

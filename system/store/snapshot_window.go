@@ -8,13 +8,13 @@ import (
 	"ordeal/world"
 )
 
-// snapshotDebtTicks bounds the debt of a byteBudget, so that a large chunk cannot hold up all streams
-// for long.
+// snapshotDebtTicks bounds the debt of a byteBudget, so that a large chunk cannot hold up all
+// streams for long.
 const snapshotDebtTicks = 2
 
-// byteBudget is a token bucket that limits the rate of snapshots. It grows with time rather than with
-// ticks. A busy store has many turns per tick, and thus works evenly instead of in bursts that would
-// delay its clients.
+// byteBudget is a token bucket that limits the rate of snapshots. It grows with time rather than
+// with ticks. A busy store has many turns per tick, and thus works evenly instead of in bursts that
+// would delay its clients.
 type byteBudget struct {
 	// perTick is the rate in bytes per tick, and the maximum of bytes.
 	perTick int
@@ -38,8 +38,8 @@ func (b *byteBudget) available(now world.Time) int {
 // spend subtracts bytes, which may exceed the available amount.
 func (b *byteBudget) spend(bytes int) { b.bytes = max(b.bytes-bytes, -snapshotDebtTicks*b.perTick) }
 
-// moveToEnd moves a stream that has used the budget to the end of its list, so that the streams take
-// turns.
+// moveToEnd moves a stream that has used the budget to the end of its list, so that the streams
+// take turns.
 func moveToEnd[T comparable](streams []T, used T) {
 	i := slices.Index(streams, used)
 	copy(streams[i:], streams[i+1:])
@@ -50,8 +50,8 @@ func moveToEnd[T comparable](streams []T, used T) {
 // receivers of the store's snapshots keep to SnapshotBusyBytesPerTick.
 func (s *snapshots) recordClientRequest() { s.busyUntil = s.ticks + uint64(s.cfg.ElectionTicks) }
 
-// baseDelayTicks caps the round-trip time that a window attributes to the link itself. A stream that
-// starts while others fill the link never measures the true value.
+// baseDelayTicks caps the round-trip time that a window attributes to the link itself. A stream
+// that starts while others fill the link never measures the true value.
 const baseDelayTicks = 2
 
 // initialChunks is the number of chunks that a stream may send before it has measured the link.
@@ -61,9 +61,9 @@ const initialChunks = 2
 // their connections with Raft messages, so chunks that queue up on a slow link would delay
 // heartbeats and cause elections.
 //
-// As in TCP BBR, the limit is the number of chunks that the best recent rate delivers in the shortest
-// round trip, here plus half a tick. A slow link caps that rate. A busy store delays only some round
-// trips, and so does not reduce the limit.
+// As in TCP BBR, the limit is the number of chunks that the best recent rate delivers in the
+// shortest round trip, here plus half a tick. A slow link caps that rate. A busy store delays only
+// some round trips, and so does not reduce the limit.
 type sendWindow struct {
 	// chunks holds the chunks in flight, in order.
 	chunks []sentChunk
@@ -105,8 +105,8 @@ func (w *sendWindow) sent() uint32 { return w.acked + uint32(len(w.chunks)) }
 // available returns the number of chunks that may be added.
 func (w *sendWindow) available() int { return max(0, w.limit-len(w.chunks)) }
 
-// advance removes the chunks before next, and adapts the limit to the round trip of the last one. It
-// reports whether there were any.
+// advance removes the chunks before next, and adapts the limit to the round trip of the last one.
+// It reports whether there were any.
 func (w *sendWindow) advance(next uint32, now world.Time, cfg *Config) bool {
 	if next <= w.acked || next > w.sent() {
 		return false

@@ -79,8 +79,8 @@ func (s *splits) recordLoad(p *peer, body *ordealpb.Request, size uint64) {
 	}
 
 	// Weighted reservoir sampling: the key enters a full sample with a probability of loadSamples
-	// times its share of the weight so far. A hash replaces randomness, which an actor lacks. A fixed
-	// stride could match the period of the clients' keys.
+	// times its share of the weight so far. A hash replaces randomness, which an actor lacks. A
+	// fixed stride could match the period of the clients' keys.
 	hot.weight += weight
 	random := xxhash.Sum64(binary.LittleEndian.AppendUint64(make([]byte, 0, 8), hot.weight+s.ticks))
 	full := len(hot.keys) == loadSamples

@@ -53,7 +53,8 @@ type largestPairs struct {
 	bytesMin uint64
 }
 
-// largest returns the fewest pairs that hold the given number of bytes. They may hold up to twice as many.
+// largest returns the fewest pairs that hold the given number of bytes. They may hold up to twice
+// as many.
 func (c *sizeClasses) largest(bytes uint64) (l largestPairs) {
 	for class := len(c) - 1; class > 0 && bytes > 0; class-- {
 		l.bytesMin = 1 << (class - 1)

@@ -6,8 +6,8 @@ import (
 	"ordeal/world"
 )
 
-// tasks runs disk work outside the event loop. Each snapshot stream has at most one unfinished task,
-// and one more when it ends.
+// tasks runs disk work outside the event loop. Each snapshot stream has at most one unfinished
+// task, and one more when it ends.
 type tasks struct {
 	*Store
 	// callbacks holds one function for each task that has not been resumed, oldest first.
@@ -28,8 +28,8 @@ func (s *tasks) isIdle() bool { return len(s.callbacks) == 0 }
 // onDone records that the oldest unfinished task has finished.
 func (s *tasks) onDone() { s.finished++ }
 
-// resume calls the callbacks of the finished tasks. Like messages, they may change replicas, so they
-// wait while the store is stalled or suspended.
+// resume calls the callbacks of the finished tasks. Like messages, they may change replicas, so
+// they wait while the store is stalled or suspended.
 func (s *tasks) resume() {
 	for s.finished > 0 && !s.turn.diskStalled() && !s.recovery.isSuspended() {
 		done := s.callbacks[0]

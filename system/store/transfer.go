@@ -12,8 +12,8 @@ import (
 )
 
 // A leader transfers its leadership when PD or a client requests it, when a conf change is about to
-// take its vote, when its disk is almost full, and when a follower is healthier (see health.go). All
-// of these call transferLeader, which refuses a transfer that would only block writes. See
+// take its vote, when its disk is almost full, and when a follower is healthier (see health.go).
+// All of these call transferLeader, which refuses a transfer that would only block writes. See
 // docs/store/transfer-leader.md.
 
 // transferLeader starts a leader transfer. The request is not replicated, and success means only
@@ -62,8 +62,8 @@ func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 }
 
 // quorumSilence returns the number of ticks since the leader p was last in contact with a majority.
-// It returns 0 in a joint configuration. It
-// also returns 0 for a follower and for a hibernating leader, which expect no responses.
+// It returns 0 in a joint configuration. It also returns 0 for a follower and for a hibernating
+// leader, which expect no responses.
 func (s *Store) quorumSilence(p *peer) uint64 {
 	if !p.group.IsLeader() || p.hibernation.isHibernating() || region.IsJoint(p.region) {
 		return 0
@@ -86,8 +86,8 @@ func (s *Store) quorumSilence(p *peer) uint64 {
 
 // transferForPD starts a transfer that PD has commanded. PD repeats a command that has no effect.
 //
-// A store that cannot reach PD hands the leadership back at once, and PD never learns that it has led.
-// Each new leader therefore waits before it transfers to such a store.
+// A store that cannot reach PD hands the leadership back at once, and PD never learns that it has
+// led. Each new leader therefore waits before it transfers to such a store.
 func (s *membership) transferForPD(p *peer, to *metapb.Peer) {
 	isNew := s.ticks-p.electedTick < uint64(transferBackoffElections*s.cfg.ElectionTicks)
 	if !isNew || !s.health.isReportedWithoutPD(to.GetStoreId()) {
@@ -160,8 +160,8 @@ func (s *membership) transferFromRemoved(p *peer) {
 	}
 }
 
-// handOver starts to transfer p's leadership to an eligible voter that has space and has caught up. It
-// reports whether there was one.
+// handOver starts to transfer p's leadership to an eligible voter that has space and has caught up.
+// It reports whether there was one.
 func (s *membership) handOver(p *peer, isEligible func(*metapb.Peer) bool) (started bool) {
 	if p.group.Transferring() {
 		return false

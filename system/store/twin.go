@@ -64,8 +64,8 @@ func (s *Store) Twin() (t *restart.Twin, err error) {
 	return t, nil
 }
 
-// claimUnread claims the keys that an inert store owns without having read them: the data, and the logs
-// of quarantined peers.
+// claimUnread claims the keys that an inert store owns without having read them: the data, and the
+// logs of quarantined peers.
 func (s *Store) claimUnread() {
 	for _, r := range s.ranges.allOverlapping(0, nil, nil) {
 		s.eng.Claim(dataRange(r))
@@ -86,8 +86,8 @@ func (c Config) withoutHooks() Config {
 	return c
 }
 
-// ignoreCorruption clears the results of a function that has failed or panicked at a corrupt block. It
-// must be deferred.
+// ignoreCorruption clears the results of a function that has failed or panicked at a corrupt block.
+// It must be deferred.
 func ignoreCorruption(t **restart.Twin, err *error) {
 	cause := corruptionFromPanic(recover())
 	if cause == nil {
@@ -105,7 +105,8 @@ type ChangeLoader struct {
 	cfg  Config
 	addr world.Addr
 	disk *engine.Engine
-	// ranges holds the ranges of all regions as of the last load. It is nil unless that load has succeeded.
+	// ranges holds the ranges of all regions as of the last load. It is nil unless that load has
+	// succeeded.
 	ranges *ranges
 }
 
@@ -114,11 +115,11 @@ func NewChangeLoader(cfg Config, addr world.Addr, disk *engine.Engine) *ChangeLo
 	return &ChangeLoader{cfg: cfg.withoutHooks(), addr: addr, disk: disk}
 }
 
-// Load loads an inert copy of the part of the store that its last commit has changed. It may be called
-// within a turn, and must be called for each commit that changes a region state.
+// Load loads an inert copy of the part of the store that its last commit has changed. It may be
+// called within a turn, and must be called for each commit that changes a region state.
 //
-// The result has no live store. It is nil, without an error, in the same cases as that of [Store.Twin].
-// Like a restart, Load may panic if the state is invalid.
+// The result has no live store. It is nil, without an error, in the same cases as that of
+// [Store.Twin]. Like a restart, Load may panic if the state is invalid.
 func (l *ChangeLoader) Load(changed engine.Footprint) (t *restart.Twin, err error) {
 	defer ignoreCorruption(&t, &err)
 	defer wire.Recover(&err)
@@ -164,8 +165,8 @@ func (s *Store) loadRanges() {
 	}
 }
 
-// loadRegions is like loadPeers for some regions, whose former ranges it replaces. It reports whether
-// one of those ranges has changed or disappeared.
+// loadRegions is like loadPeers for some regions, whose former ranges it replaces. It reports
+// whether one of those ranges has changed or disappeared.
 func (s *Store) loadRegions(ids []uint64) (moved bool) {
 	var former []*metapb.Region
 	for _, id := range ids {

@@ -9,8 +9,9 @@ import (
 	"ordeal/system/mvcc"
 )
 
-// checkRangeDeletion refuses a transactional range deletion while a replica might apply it by erasing
-// all records. The error is retryable, because a new cluster also starts at the oldest version.
+// checkRangeDeletion refuses a transactional range deletion while a replica might apply it by
+// erasing all records. The error is retryable, because a new cluster also starts at the oldest
+// version.
 func (s *operations) checkRangeDeletion(body *ordealpb.Request) *errorpb.Error {
 	if body.GetTxn().GetDeleteRange() == nil || s.ClusterVersion() >= version.V5 {
 		return nil
