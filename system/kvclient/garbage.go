@@ -11,7 +11,6 @@ import (
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/setting"
-	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
 )
 
@@ -122,58 +121,6 @@ func (c *Client) collectPart(from []byte, safePoint, locksUntil uint64) (next []
 			ErrNotExecuted, region.FormatKey(from), region.FormatKey(next))
 	}
 	return next, len(next) > 0, nil
-}
-
-// lockGroup identifies the locks that can be resolved together.
-type lockGroup struct {
-	start       uint64
-	primary     string
-	pessimistic bool
-}
-
-func groupOf(l *kvrpcpb.LockInfo) lockGroup {
-	return lockGroup{start: l.GetLockVersion(), primary: string(l.GetPrimaryLock()), pessimistic: isPessimistic(l)}
-}
-
-// groupLocks divides locks into their groups, in the order of their first locks.
-func groupLocks(locks []*kvrpcpb.LockInfo) (groups [][]*kvrpcpb.LockInfo) {
-	indexes := map[lockGroup]int{}
-	for _, l := range locks {
-		i, ok := indexes[groupOf(l)]
-		if !ok {
-			i = len(groups)
-			indexes[groupOf(l)] = i
-			groups = append(groups, nil)
-		}
-		groups[i] = append(groups[i], l)
-	}
-	return groups
-}
-
-// resolveAll resolves locks whether or not they have expired. It ends the transactions of
-// prewritten locks, and only removes pessimistic ones.
-func (c *Client) resolveAll(locks []*kvrpcpb.LockInfo) error {
-	for _, group := range groupLocks(locks) {
-		if err := c.resolveGroup(group); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// resolveGroup is like resolveAll for the locks of one lockGroup.
-func (c *Client) resolveGroup(locks []*kvrpcpb.LockInfo) error {
-	first := locks[0]
-	keys := xslices.Map(locks, (*kvrpcpb.LockInfo).GetKey)
-	t := &Txn{o: c.newOp(readOp, "resolve lock on", first.GetKey())}
-	if isPessimistic(first) {
-		return t.removePessimisticLocks(first.GetLockVersion(), latestTS, keys)
-	}
-	status, err := t.checkTxnStatus(first, 0, latestTS)
-	if err != nil {
-		return err
-	}
-	return t.resolveLocks(first.GetLockVersion(), status.GetCommitVersion(), keys)
 }
 
 // lockPageMax is the maximum number of locks that OldestLockAge reads with one request.

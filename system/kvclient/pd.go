@@ -9,7 +9,6 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/world"
@@ -126,98 +125,6 @@ func (c *Client) UsePD(pd []world.Addr) { c.pd.SetMembers(pd) }
 func (c *Client) PreferPD(member world.Addr) {
 	c.pd.Follow(member.String())
 	c.pd.ResetSearch()
-}
-
-// locate returns the entry of the region that contains key, from the cache or else from PD.
-func (o *op) locate(key []byte) (*entry, *failure) {
-	if e := o.c.cache.find(key); e != nil {
-		return e, nil
-	}
-	got, f := o.getRegion(key)
-	if f != nil {
-		return nil, f
-	}
-	// The cache may reject the entry because it has a newer region for part of the range. Use the
-	// entry for key anyway: if it is stale, the store rejects the request and returns the current
-	// regions.
-	e := newEntry(got.GetRegion(), got.GetLeader())
-	o.c.cache.insert(e)
-	return e, nil
-}
-
-// getRegion makes one attempt to look up the region of key in PD. A gap in PD's regions is a
-// retryable failure, since it closes with the next heartbeat.
-func (o *op) getRegion(key []byte) (*pdpb.GetRegionResponse, *failure) {
-	req := &pdpb.GetRegionRequest{RegionKey: key}
-	got, f := attemptPDRequest[*pdpb.GetRegionResponse](o, req)
-	if f != nil {
-		return nil, f
-	}
-	if !region.Contains(got.GetRegion(), key) || len(got.GetRegion().GetPeers()) == 0 {
-		err := fmt.Errorf("the placement driver has no region for key %s (got %s)", region.FormatKey(key),
-			region.Format(got.GetRegion()))
-		return nil, &failure{cause: pdRetryable, err: err}
-	}
-	return got, nil
-}
-
-// storeAddr is the cached address of a store.
-type storeAddr struct {
-	addr world.Addr
-	// unanswered counts the consecutive requests to this address that got no response.
-	unanswered int
-}
-
-// unansweredMax is the number of consecutive requests without a response after which a store is looked
-// up again. Operations may keep succeeding on other stores, as reads from any replica do, and would then
-// never notice that the store has restarted at another address.
-const unansweredMax = 8
-
-// recordResponse records whether a store responded at its cached address.
-func (c *Client) recordResponse(storeID uint64, responded bool) {
-	a := c.stores[storeID]
-	switch {
-	case !responded:
-		a.unanswered++
-	case a.unanswered == 0:
-		return
-	default:
-		a.unanswered = 0
-	}
-	c.stores[storeID] = a
-}
-
-// address returns the address of a store.
-func (o *op) address(storeID uint64) (world.Addr, *failure) {
-	cached, ok := o.c.stores[storeID]
-	if ok && cached.unanswered < unansweredMax {
-		return cached.addr, nil
-	}
-	addr, f := o.lookUpStore(storeID)
-	if ok && f != nil && f.cause != outOfTime {
-		// The store may return at the same address while PD is unavailable.
-		o.c.stores[storeID] = storeAddr{addr: cached.addr, unanswered: 1}
-		return cached.addr, nil
-	}
-	return addr, f
-}
-
-// lookUpStore requests the address of a store from PD, and caches it.
-func (o *op) lookUpStore(storeID uint64) (world.Addr, *failure) {
-	req := &pdpb.GetStoreRequest{StoreId: storeID}
-	got, f := attemptPDRequest[*pdpb.GetStoreResponse](o, req)
-	if f != nil {
-		if f.cause == pdRetryable || (f.cause == pdRejected && f.notFound) {
-			f.cause = storeUnknown
-		}
-		return world.Addr{}, f
-	}
-	addr, err := world.ParseAddr(got.GetStore().GetAddress())
-	if err != nil {
-		return world.Addr{}, &failure{cause: storeUnknown, err: fmt.Errorf("store %d: %w", storeID, err)}
-	}
-	o.c.stores[storeID] = storeAddr{addr: addr}
-	return addr, nil
 }
 
 // pdBody is the constraint for PD response bodies.

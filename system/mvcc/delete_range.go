@@ -99,3 +99,17 @@ func (c *command) keepOutcome(encoded []byte, start, commit uint64) {
 		c.put(timestampedKey(encoded, recordOutcome, start), binary.BigEndian.AppendUint64(nil, commit))
 	}
 }
+
+// eraseRange removes all records in a range, even the outcomes that other keys need. Only the log
+// entries of cluster versions 1 to 4 still require it; see [DeleteRange].
+func (c *command) eraseRange(req *kvrpcpb.DeleteRangeRequest) *kvrpcpb.DeleteRangeResponse {
+	if !req.GetNotifyOnly() {
+		c.writes = append(c.writes, Write{
+			// A range deletion carries its end key in Value.
+			Kind:  ordealpb.Op_DELETE_RANGE,
+			Key:   Encode(req.GetStartKey()),
+			Value: EncodeEnd(req.GetEndKey()),
+		})
+	}
+	return &kvrpcpb.DeleteRangeResponse{}
+}

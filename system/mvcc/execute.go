@@ -187,37 +187,6 @@ func (r record) lockInfo() *kvrpcpb.LockInfo {
 	return lock
 }
 
-// heartbeat extends the TTL of a transaction's primary lock, so that other clients do not roll back
-// a long transaction. It never shortens the TTL.
-func (c *command) heartbeat(req *kvrpcpb.TxnHeartBeatRequest) *kvrpcpb.TxnHeartBeatResponse {
-	r := c.load(req.GetPrimaryLock())
-	if !r.isLockedBy(req.GetStartVersion()) {
-		return &kvrpcpb.TxnHeartBeatResponse{Error: &kvrpcpb.KeyError{TxnNotFound: &kvrpcpb.TxnNotFound{
-			StartTs:    req.GetStartVersion(),
-			PrimaryKey: req.GetPrimaryLock(),
-		}}}
-	}
-	if req.GetAdviseLockTtl() > r.Lock.GetLockTtl() {
-		r.Lock.LockTtl = req.GetAdviseLockTtl()
-		c.save(r)
-	}
-	return &kvrpcpb.TxnHeartBeatResponse{LockTtl: r.Lock.GetLockTtl()}
-}
-
-// eraseRange removes all records in a range, even the outcomes that other keys need. Only the log
-// entries of cluster versions 1 to 4 still require it; see [DeleteRange].
-func (c *command) eraseRange(req *kvrpcpb.DeleteRangeRequest) *kvrpcpb.DeleteRangeResponse {
-	if !req.GetNotifyOnly() {
-		c.writes = append(c.writes, Write{
-			// A range deletion carries its end key in Value.
-			Kind:  ordealpb.Op_DELETE_RANGE,
-			Key:   Encode(req.GetStartKey()),
-			Value: EncodeEnd(req.GetEndKey()),
-		})
-	}
-	return &kvrpcpb.DeleteRangeResponse{}
-}
-
 // detailBytesMax is the size after which a response gets no more key errors or details of locks. Each
 // repeats a primary key, so they could be hundreds of times as large as their request.
 const detailBytesMax = 64 << 10

@@ -7,7 +7,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/wire"
 )
 
 // prewrite atomically locks the given keys, or commits them if the request is for a one-phase
@@ -178,32 +177,6 @@ func newLock(req *kvrpcpb.PrewriteRequest, m *kvrpcpb.Mutation, old *kvrpcpb.Loc
 // isPrewrittenBy reports whether a transaction holds a lock that is not pessimistic.
 func (r record) isPrewrittenBy(start uint64) bool {
 	return r.isLockedBy(start) && r.Lock.GetLockType() != kvrpcpb.Op_PessimisticLock
-}
-
-// checkSecondaryLocks returns an async commit's locks on the given keys, or its outcome. If a key
-// is not prewritten, the transaction is rolled back there, so that a delayed prewrite cannot
-// complete it.
-func (c *command) checkSecondaryLocks(req *kvrpcpb.CheckSecondaryLocksRequest) *kvrpcpb.CheckSecondaryLocksResponse {
-	resp := &kvrpcpb.CheckSecondaryLocksResponse{}
-	size := 0
-	start := req.GetStartVersion()
-	for _, key := range req.GetKeys() {
-		r := c.load(key)
-		if !r.isPrewrittenBy(start) {
-			commit, ended := c.loadOutcome(r, start)
-			if !ended {
-				c.finishTxn(r, start, 0)
-			}
-			return &kvrpcpb.CheckSecondaryLocksResponse{CommitTs: commit}
-		}
-		if size > detailBytesMax { // the caller has both from the primary lock
-			r.Lock.PrimaryLock = nil
-			r.Lock.Secondaries = nil
-		}
-		size += wire.Size(r.Lock)
-		resp.Locks = append(resp.Locks, r.lockInfo())
-	}
-	return resp
 }
 
 // lockNotFoundError returns the error for a transaction that has lost a pessimistic lock. Clients

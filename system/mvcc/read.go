@@ -3,7 +3,6 @@ package mvcc
 import (
 	"bytes"
 	"fmt"
-	"math"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -12,9 +11,6 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
 )
-
-// latestTS is the timestamp for reading the latest committed version.
-const latestTS = math.MaxUint64
 
 // Snapshot is a consistent point-in-time view of a region's records.
 type Snapshot interface {

@@ -1,12 +1,9 @@
 package mvcc
 
-import "ordeal/internal/proto/kvrpcpb"
-
-// logicalBits is the width of a timestamp's logical part.
-const logicalBits = 18
-
-// physicalMillis returns the physical part of a timestamp, in milliseconds.
-func physicalMillis(ts uint64) uint64 { return ts >> logicalBits }
+import (
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/wire"
+)
 
 // checkTxnStatus returns a transaction's status from its primary key. If the lock has expired, it
 // rolls the transaction back to unblock waiters. Otherwise it pushes the transaction's minimum
@@ -77,4 +74,47 @@ func (c *command) checkUnlockedPrimary(r record, req *kvrpcpb.CheckTxnStatusRequ
 		StartTs:    req.GetLockTs(),
 		PrimaryKey: req.GetPrimaryKey(),
 	}}}
+}
+
+// checkSecondaryLocks returns an async commit's locks on the given keys, or its outcome. If a key
+// is not prewritten, the transaction is rolled back there, so that a delayed prewrite cannot
+// complete it.
+func (c *command) checkSecondaryLocks(req *kvrpcpb.CheckSecondaryLocksRequest) *kvrpcpb.CheckSecondaryLocksResponse {
+	resp := &kvrpcpb.CheckSecondaryLocksResponse{}
+	size := 0
+	start := req.GetStartVersion()
+	for _, key := range req.GetKeys() {
+		r := c.load(key)
+		if !r.isPrewrittenBy(start) {
+			commit, ended := c.loadOutcome(r, start)
+			if !ended {
+				c.finishTxn(r, start, 0)
+			}
+			return &kvrpcpb.CheckSecondaryLocksResponse{CommitTs: commit}
+		}
+		if size > detailBytesMax { // the caller has both from the primary lock
+			r.Lock.PrimaryLock = nil
+			r.Lock.Secondaries = nil
+		}
+		size += wire.Size(r.Lock)
+		resp.Locks = append(resp.Locks, r.lockInfo())
+	}
+	return resp
+}
+
+// heartbeat extends the TTL of a transaction's primary lock, so that other clients do not roll back
+// a long transaction. It never shortens the TTL.
+func (c *command) heartbeat(req *kvrpcpb.TxnHeartBeatRequest) *kvrpcpb.TxnHeartBeatResponse {
+	r := c.load(req.GetPrimaryLock())
+	if !r.isLockedBy(req.GetStartVersion()) {
+		return &kvrpcpb.TxnHeartBeatResponse{Error: &kvrpcpb.KeyError{TxnNotFound: &kvrpcpb.TxnNotFound{
+			StartTs:    req.GetStartVersion(),
+			PrimaryKey: req.GetPrimaryLock(),
+		}}}
+	}
+	if req.GetAdviseLockTtl() > r.Lock.GetLockTtl() {
+		r.Lock.LockTtl = req.GetAdviseLockTtl()
+		c.save(r)
+	}
+	return &kvrpcpb.TxnHeartBeatResponse{LockTtl: r.Lock.GetLockTtl()}
 }

@@ -2,15 +2,11 @@ package server
 
 import (
 	"context"
-	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/wire"
-	"ordeal/internal/secure"
-	"ordeal/system/tikvrpc"
 )
 
 const (
@@ -118,63 +114,4 @@ func (c *call) release() {
 	c.inWindow.release()
 	c.request.release()
 	c.response.release()
-}
-
-// unary describes a unary gRPC method. The server has no interceptors, so the handler ignores them.
-func unary[Q, R any](name string, serve func(context.Context, *Q) (R, error)) grpc.MethodDesc {
-	return grpc.MethodDesc{
-		MethodName: name,
-		Handler: func(_ any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
-			req := new(Q)
-			if err := decode(req); err != nil {
-				return nil, err
-			}
-			return serve(ctx, req)
-		},
-	}
-}
-
-// requireReadRole wraps a handler so that it requires the read role.
-func requireReadRole[Q, R any](serve func(context.Context, *Q) (R, error)) func(context.Context, *Q) (R, error) {
-	return func(ctx context.Context, req *Q) (none R, err error) {
-		if err := authorize(ctx, secure.Read); err != nil {
-			return none, err
-		}
-		return serve(ctx, req)
-	}
-}
-
-// bidirectional describes a gRPC method whose requests and responses are both streams.
-func bidirectional(name string, serve func(grpc.ServerStream) error) grpc.StreamDesc {
-	handler := func(_ any, stream grpc.ServerStream) error { return serve(stream) }
-	return grpc.StreamDesc{StreamName: name, ServerStreams: true, ClientStreams: true, Handler: handler}
-}
-
-// registerService registers a service whose handlers are closures, so it needs no implementation
-// value.
-func registerService(r grpc.ServiceRegistrar, name string, methods []grpc.MethodDesc, streams ...grpc.StreamDesc) {
-	r.RegisterService(&grpc.ServiceDesc{ServiceName: name, Methods: methods, Streams: streams}, nil)
-}
-
-// signal implements tikvrpc.Signal. Its capacity is 1.
-type signal chan struct{}
-
-// NewSignal implements tikvrpc.Host.
-func (*host) NewSignal() tikvrpc.Signal { return make(signal, 1) }
-
-// Notify implements tikvrpc.Signal.
-func (s signal) Notify() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
-
-// Wait implements tikvrpc.Signal.
-func (s signal) Wait(ctx context.Context, timeout time.Duration) {
-	select {
-	case <-s:
-	case <-time.After(timeout):
-	case <-ctx.Done():
-	}
 }

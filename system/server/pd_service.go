@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"io"
 	"slices"
 
 	"google.golang.org/grpc"
@@ -16,7 +15,6 @@ import (
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
-	"ordeal/internal/secure"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -182,31 +180,6 @@ func (svc *pdService) scanRegions(
 	return forward[*pdpb.ScanRegionsResponse](ctx, svc, req)
 }
 
-// serveEach serves the requests of a stream sequentially. It requires the read role. The role is
-// checked only once, when the stream opens. The first error ends the stream.
-func serveEach[Q, R any](stream grpc.ServerStream, serve func(context.Context, *Q) (R, error)) error {
-	if err := authorize(stream.Context(), secure.Read); err != nil {
-		return err
-	}
-	for {
-		req := new(Q)
-		err := stream.RecvMsg(req)
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		resp, err := serve(stream.Context(), req)
-		if err != nil {
-			return err
-		}
-		if err := stream.SendMsg(resp); err != nil {
-			return err
-		}
-	}
-}
-
 // unavailable converts the error of a failed PD call to a gRPC status. It returns nil for nil.
 func unavailable(err error) error {
 	switch {
@@ -216,43 +189,6 @@ func unavailable(err error) error {
 		return status.FromContextError(err).Err()
 	}
 	return status.Error(codes.Unavailable, err.Error())
-}
-
-// registerEtcd registers the services that TiKV's clients expect from the etcd embedded in TiKV's
-// PD: the member list, the transaction safe point, and stored settings, which are always empty
-// here.
-func (svc *pdService) registerEtcd(r grpc.ServiceRegistrar) {
-	registerService(r, "etcdserverpb.Cluster", []grpc.MethodDesc{unary("MemberList", requireReadRole(svc.memberList))})
-	registerService(r, "etcdserverpb.KV", []grpc.MethodDesc{unary("Range", svc.etcdRange), unary("Put", svc.etcdPut)})
-	registerService(r, "meta_storagepb.MetaStorage", []grpc.MethodDesc{
-		unary("Get", requireReadRole(svc.metaStorageGet)),
-	})
-}
-
-// memberList lists PD's members as the members of an etcd cluster.
-func (svc *pdService) memberList(ctx context.Context, _ *pdpb.MemberListRequest) (*pdpb.MemberListResponse, error) {
-	got, err := svc.getMembers(ctx, &pdpb.GetMembersRequest{})
-	if err != nil {
-		return nil, err
-	}
-	resp := &pdpb.MemberListResponse{Header: svc.etcdHeader(got.GetHeader())}
-	for _, m := range got.GetMembers() {
-		resp.Members = append(resp.Members, &pdpb.EtcdMember{
-			ID:         m.GetMemberId(),
-			Name:       m.GetName(),
-			PeerURLs:   m.GetPeerUrls(),
-			ClientURLs: m.GetClientUrls(),
-		})
-	}
-	return resp, nil
-}
-
-// metaStorageGet reports that no setting is stored, whatever the key.
-func (svc *pdService) metaStorageGet(
-	ctx context.Context, _ *pdpb.MetaStorageGetRequest,
-) (*pdpb.MetaStorageGetResponse, error) {
-	got, err := svc.getMembers(ctx, &pdpb.GetMembersRequest{})
-	return &pdpb.MetaStorageGetResponse{Header: &pdpb.ResponseHeader{ClusterId: got.GetHeader().GetClusterId()}}, err
 }
 
 // queryMax is the maximum number of lookups in one QueryRegion request. TiKV's client batches up to

@@ -4,10 +4,6 @@ import (
 	"context"
 	"math"
 	"net/http"
-	"strconv"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -16,14 +12,10 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// TiKV's clients have used several APIs for garbage collection: a key in etcd, service safe points,
-// and GC barriers. This file maps all of them to one request to the PD leader, which keeps two
+// TiKV's clients have used several APIs for garbage collection: a key in etcd (pd_etcd.go), service
+// safe points, and GC barriers. Each becomes the same request to the PD leader, which keeps two
 // timestamps. No transaction may start before the transaction safe point. Versions before the GC
 // safe point, which never exceeds it, may be deleted.
-
-// savedSafePoint is the etcd key from which older clients read the transaction safe point, in
-// decimal.
-const savedSafePoint = "/tidb/store/gcworker/saved_safe_point"
 
 // readSafePoints returns the safe points and the barriers.
 func (svc *pdService) readSafePoints(
@@ -153,36 +145,6 @@ func (svc *pdService) updateServiceGCSafePoint(
 		TTL:          math.MaxInt64,
 		MinSafePoint: state.GetGcState().GetTxnSafePoint(),
 	}, err
-}
-
-// etcdRange serves the transaction safe point. No other key exists. The key is absent while the
-// safe point is 0, and only an exact match finds it.
-func (svc *pdService) etcdRange(ctx context.Context, req *pdpb.EtcdRangeRequest) (*pdpb.EtcdRangeResponse, error) {
-	state, err := svc.readSafePoints(ctx, nil /* header */)
-	resp := &pdpb.EtcdRangeResponse{Header: svc.etcdHeader(state.GetHeader())}
-	if ts := state.GetGcState().GetTxnSafePoint(); ts != 0 && string(req.GetKey()) == savedSafePoint {
-		resp.Kvs = []*pdpb.EtcdKeyValue{{Key: req.GetKey(), Value: strconv.AppendUint(nil, ts, 10)}}
-		resp.Count = 1
-	}
-	return resp, err
-}
-
-// etcdPut advances the transaction safe point. It rejects every key other than savedSafePoint.
-func (svc *pdService) etcdPut(ctx context.Context, req *pdpb.EtcdPutRequest) (*pdpb.EtcdPutResponse, error) {
-	ts, err := strconv.ParseUint(string(req.GetValue()), 10, 64)
-	if err != nil || string(req.GetKey()) != savedSafePoint {
-		return nil, status.Errorf(codes.InvalidArgument,
-			"unsupported put: the key must be %s and the value a timestamp", savedSafePoint)
-	}
-	state, err := svc.raiseSafePoints(ctx, nil /* header */, &pdpb.GCState{TxnSafePoint: ts})
-	if refusal := state.GetHeader().GetError(); refusal != nil { // etcd's header cannot carry it
-		return nil, status.Error(codes.InvalidArgument, refusal.GetMessage())
-	}
-	return &pdpb.EtcdPutResponse{Header: svc.etcdHeader(state.GetHeader())}, err
-}
-
-func (svc *pdService) etcdHeader(h *pdpb.ResponseHeader) *pdpb.EtcdHeader {
-	return &pdpb.EtcdHeader{ClusterId: h.GetClusterId(), MemberId: uint64(svc.cfg.Node)}
 }
 
 // showMinResolvedTS returns the timestamp before which no transaction can still commit, for the
