@@ -151,7 +151,7 @@ func (s *Store) checksum(
 			EndKey:   r.GetEndKey(),
 			Limit:    checksumPairs,
 		}
-		for more := true; more && ctx.Err() == nil; {
+		for more := true; more; {
 			resp := s.sendAndWait(ctx, next)
 			got := resp.GetScan()
 			if resp.GetError() != "" || got.GetRegionError() != nil {
