@@ -15,7 +15,7 @@ import (
 )
 
 // errStopIteration stops an iteration early.
-var errStopIteration = errors.New("found")
+var errStopIteration = errors.New("stop iteration")
 
 // Verify reads the whole backup in dir and returns its manifest. It returns an error if the backup
 // is unfinished or corrupt.

@@ -144,7 +144,7 @@ type Client struct {
 	contacts []Contact
 	// end is the argument of SetDeadline, or 0.
 	end world.Time
-	// patience is set by SetPatience.
+	// patience is the argument of SetPatience, or 0.
 	patience time.Duration
 	// follower is the argument of ReadFromFollower.
 	follower uint64
@@ -171,7 +171,7 @@ func NewCaller(p Caller, pd []world.Addr, opts Options) *Client {
 // none.
 func (c *Client) ServedBy() uint64 { return c.servedBy }
 
-// Contact is a call to a store.
+// Contact records a call to a store, so that a test can determine where a client has been served.
 type Contact struct {
 	// Region is the region of the call, as the client knew it. It must not be modified.
 	Region *metapb.Region
@@ -237,9 +237,9 @@ func (c *Client) ReadFromFollower(store uint64) { c.follower = store }
 // Caller, during a call.
 func (c *Client) Abandon() { c.last.deadline = c.last.start }
 
-// Get returns the value of key. found is false if the key does not exist. w is the log position at
-// which the read was served.
-func (c *Client) Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt, err error) {
+// Get returns the value of key. found is false if the key does not exist. position is the point in the
+// log at which the read was served.
+func (c *Client) Get(key []byte) (value []byte, found bool, position *ordealpb.ServedAt, err error) {
 	if err := wrapInvalid(region.CheckKey(key)); err != nil {
 		return nil, false, nil, fmt.Errorf("get: %w", err)
 	}
@@ -283,7 +283,7 @@ func (c *Client) Delete(key []byte) (*ordealpb.ServedAt, error) {
 // set, the condition is instead that the key does not exist. swapped reports whether the value was
 // written. seen is the previous value, and seenFound reports whether the key existed.
 func (c *Client) CompareAndSwap(key, expect []byte, expectAbsent bool, value []byte) (
-	swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error,
+	swapped bool, seen []byte, seenFound bool, position *ordealpb.ServedAt, err error,
 ) {
 	if err := wrapInvalid(region.CheckValue(value)); err != nil {
 		return false, nil, false, nil, fmt.Errorf("compare-and-swap: %w", err)
@@ -298,7 +298,7 @@ func (c *Client) CompareAndSwap(key, expect []byte, expectAbsent bool, value []b
 
 // CompareAndDelete removes key if its value equals expect. The results are as for CompareAndSwap.
 func (c *Client) CompareAndDelete(key, expect []byte) (
-	swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error,
+	swapped bool, seen []byte, seenFound bool, position *ordealpb.ServedAt, err error,
 ) {
 	return c.compare("compare-and-delete", &kvrpcpb.RawCASRequest{Key: key, PreviousValue: expect, Delete: true})
 }
@@ -306,7 +306,7 @@ func (c *Client) CompareAndDelete(key, expect []byte) (
 // compare executes a conditional write. Like any write, it is not retried if its outcome is
 // unknown, because a second attempt would compare against the result of the first.
 func (c *Client) compare(label string, req *kvrpcpb.RawCASRequest) (
-	swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error,
+	swapped bool, seen []byte, seenFound bool, position *ordealpb.ServedAt, err error,
 ) {
 	if err := wrapInvalid(region.CheckKey(req.GetKey()), region.CheckValue(req.GetPreviousValue())); err != nil {
 		return false, nil, false, nil, fmt.Errorf("%s: %w", label, err)

@@ -96,6 +96,10 @@ type TxnOptions struct {
 	Crash func() bool
 }
 
+// ErrConflict indicates that another transaction wrote or locked one of this transaction's keys,
+// or rolled it back.
+var ErrConflict = errors.New("transaction conflict")
+
 // ErrClientCrashed indicates that a transaction simulated a client crash before it committed; see
 // TxnOptions.
 var ErrClientCrashed = errors.New("client crashed")
@@ -232,10 +236,6 @@ func txnError(e *kvrpcpb.KeyError) error {
 	}
 	return fmt.Errorf("%w: %s", ErrNotExecuted, reason)
 }
-
-// ErrConflict indicates that another transaction wrote or locked one of this transaction's keys,
-// or rolled it back.
-var ErrConflict = errors.New("transaction conflict")
 
 // Get returns the values of keys in the transaction's snapshot, in the same order.
 func (t *Txn) Get(keys ...[]byte) ([]Value, error) {

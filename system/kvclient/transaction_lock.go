@@ -206,10 +206,11 @@ func (t *Txn) addLockChecks(req *kvrpcpb.PrewriteRequest) {
 		}
 		req.PessimisticActions = append(req.PessimisticActions, action)
 		if slices.Contains(t.forced, string(m.GetKey())) {
-			req.ForUpdateTsConstraints = append(req.ForUpdateTsConstraints, &kvrpcpb.PrewriteRequest_ForUpdateTSConstraint{
+			constraint := &kvrpcpb.PrewriteRequest_ForUpdateTSConstraint{
 				Index:               uint32(i),
 				ExpectedForUpdateTs: t.held[string(m.GetKey())].forUpdateTS,
-			})
+			}
+			req.ForUpdateTsConstraints = append(req.ForUpdateTsConstraints, constraint)
 		}
 	}
 }

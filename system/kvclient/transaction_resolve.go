@@ -65,7 +65,8 @@ func isPessimistic(l *kvrpcpb.LockInfo) bool { return l.GetLockType() == kvrpcpb
 
 // hasExpired reports whether the TTL of l has passed at the given timestamp.
 func hasExpired(l *kvrpcpb.LockInfo, now uint64) bool {
-	return l.GetLockVersion()>>logicalBits+l.GetLockTtl() < now>>logicalBits
+	startMillis, nowMillis := l.GetLockVersion()>>logicalBits, now>>logicalBits
+	return startMillis+l.GetLockTtl() < nowMillis
 }
 
 // removePessimisticLocks removes a transaction's pessimistic locks on keys, up to forUpdateTS. That

@@ -41,7 +41,8 @@ const (
 
 // Elapsed returns the physical time between two timestamps.
 func Elapsed(from, to uint64) time.Duration {
-	return time.Duration(to>>logicalBits-from>>logicalBits) * time.Millisecond
+	fromMillis, toMillis := from>>logicalBits, to>>logicalBits
+	return time.Duration(toMillis-fromMillis) * time.Millisecond
 }
 
 // Timestamp allocates a timestamp from PD.
@@ -63,7 +64,7 @@ func (o *op) timestamp() (uint64, error) {
 func (c *Client) Latest() *Txn { return &Txn{o: c.newOp(readOp, "read", nil), readTS: latestTS} }
 
 // Get returns the value of key. found is false if the key does not exist.
-func (t *TxnClient) Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt, err error) {
+func (t *TxnClient) Get(key []byte) (value []byte, found bool, position *ordealpb.ServedAt, err error) {
 	txn, err := t.c.Begin(TxnOptions{})
 	if err != nil {
 		return nil, false, nil, err
@@ -137,7 +138,7 @@ func (t *TxnClient) retryOnConflict(do func(*Txn) error) error {
 // set, the condition is instead that the key does not exist. The results are as for
 // Client.CompareAndSwap.
 func (t *TxnClient) CompareAndSwap(key, expect []byte, expectAbsent bool, value []byte) (
-	swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error,
+	swapped bool, seen []byte, seenFound bool, position *ordealpb.ServedAt, err error,
 ) {
 	err = t.retryOnConflict(func(txn *Txn) error {
 		got, err := txn.Get(key)
@@ -146,7 +147,10 @@ func (t *TxnClient) CompareAndSwap(key, expect []byte, expectAbsent bool, value 
 		}
 		seen = got[0].Value
 		seenFound = got[0].Found
-		swapped = seenFound != expectAbsent && (!seenFound || bytes.Equal(seen, expect))
+		swapped = !seenFound
+		if !expectAbsent {
+			swapped = seenFound && bytes.Equal(seen, expect)
+		}
 		if !swapped {
 			return nil
 		}
@@ -199,7 +203,8 @@ func (t *TxnClient) ScanPart(
 }
 
 // DeleteRange deletes all versions of the keys in [start, end), one part of a region at a time. All
-// keys in [start, done) were deleted. It changes the outcome of no transaction; see [mvcc.DeleteRange].
+// keys in [start, done) were deleted. An error, even ErrNotExecuted, therefore concerns only
+// the keys from done on. The deletion changes the outcome of no transaction; see [mvcc.DeleteRange].
 func (t *TxnClient) DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error) {
 	txn := &Txn{o: t.c.newOp(readOp, "delete range from", start)}
 	for last := false; !last; {

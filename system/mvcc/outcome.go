@@ -9,6 +9,11 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 )
 
+// Any request may be repeated, or arrive after its transaction has ended. Whichever command ends a
+// transaction at a key therefore records the outcome there, in the same writes that release the lock.
+// A late prewrite then finds that outcome instead of locking the key again, and a late commit or
+// rollback cannot contradict it.
+
 // decodeOutcome returns the commit timestamp in one of a key's outcome records, or a [BrokenError].
 func decodeOutcome(encoded, b []byte) (commit uint64, err error) {
 	if len(b) != timestampLen {

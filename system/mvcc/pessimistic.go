@@ -132,8 +132,8 @@ func (c *command) checkPessimisticLock(
 func (c *command) pessimisticRollback(req *kvrpcpb.PessimisticRollbackRequest) *kvrpcpb.PessimisticRollbackResponse {
 	for _, key := range req.GetKeys() {
 		r := c.load(key)
-		if r.isLockedBy(req.GetStartVersion()) && r.Lock.GetLockType() == kvrpcpb.Op_PessimisticLock &&
-			r.Lock.GetLockForUpdateTs() <= req.GetForUpdateTs() {
+		isPessimistic := r.isLockedBy(req.GetStartVersion()) && r.Lock.GetLockType() == kvrpcpb.Op_PessimisticLock
+		if isPessimistic && r.Lock.GetLockForUpdateTs() <= req.GetForUpdateTs() {
 			c.unlock(r)
 		}
 	}

@@ -84,7 +84,8 @@ func (c *command) writeLocks(req *kvrpcpb.PrewriteRequest, fresh []record, onePh
 		if last[string(r.key)] != i {
 			continue
 		}
-		if r.Lock.GetLockType() != kvrpcpb.Op_Put && !(c.layout.isOriginal() && c.layout.Lenient) {
+		keepsAnyValue := c.layout.isOriginal() && c.layout.Lenient // as the builds of those entries did
+		if r.Lock.GetLockType() != kvrpcpb.Op_Put && !keepsAnyValue {
 			r.Value = nil // no version would refer to it, so it would never be collected
 		}
 		r.ValueApart = c.layout.storesApart(r.Value, onePhase)

@@ -90,7 +90,8 @@ func unlessLatest(ts uint64) uint64 {
 // TestEveryTimestampIsClaimed fails for a new command or field until this function covers it.
 func ClaimedTimestamp(req proto.Message) uint64 {
 	prewrite, _ := req.(*kvrpcpb.PrewriteRequest)
-	return max(ReadTimestamp(req), max(WriteTimestamp(req), 1)-1, ForcedLockTimestamp(prewrite))
+	beforeWrite := max(WriteTimestamp(req), 1) - 1
+	return max(ReadTimestamp(req), beforeWrite, ForcedLockTimestamp(prewrite))
 }
 
 // ForcedLockTimestamp returns the highest timestamp of the locks that req names, if that exceeds its

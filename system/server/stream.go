@@ -48,7 +48,8 @@ type stream struct {
 func newStream(rpc grpc.ServerStream) (*stream, error) {
 	in, ok := grpc.ServerTransportStreamFromContext(rpc.Context()).(transportStream)
 	if !ok {
-		return nil, status.Errorf(codes.Internal, "unsupported gRPC version %s; build with that of go.mod", grpc.Version)
+		return nil, status.Errorf(codes.Internal,
+			"unsupported gRPC version %s; build with that of go.mod", grpc.Version)
 	}
 	return &stream{rpc: rpc, in: in, conn: connOf(rpc.Context()).budget}, nil
 }

@@ -61,41 +61,41 @@ type transfers struct {
 }
 
 // begin opens a transfer. One that was open before continues with its lag and age.
-func (all *transfers) begin(t *transfer) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if all.closed {
+func (ts *transfers) begin(t *transfer) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	if ts.closed {
 		t.releaseCalls()
 		return
 	}
-	if all.open == nil {
-		all.open = map[*transfer]struct{}{}
+	if ts.open == nil {
+		ts.open = map[*transfer]struct{}{}
 	}
-	all.open[t] = struct{}{}
-	if !all.checking {
-		all.checking = true
-		time.AfterFunc(transferCheckInterval, all.check)
+	ts.open[t] = struct{}{}
+	if !ts.checking {
+		ts.checking = true
+		time.AfterFunc(transferCheckInterval, ts.check)
 	}
 }
 
 // end closes a transfer, and releases its calls. It is idempotent.
-func (all *transfers) end(t *transfer) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	delete(all.open, t)
+func (ts *transfers) end(t *transfer) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	delete(ts.open, t)
 	t.releaseCalls()
 }
 
 // close ends all present and future transfers. gRPC does not report the messages that it drops with
 // a connection.
-func (all *transfers) close() {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	for t := range all.open {
+func (ts *transfers) close() {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for t := range ts.open {
 		t.releaseCalls()
 	}
-	all.open = nil
-	all.closed = true
+	ts.open = nil
+	ts.closed = true
 }
 
 func (t *transfer) releaseCalls() {
@@ -106,17 +106,17 @@ func (t *transfer) releaseCalls() {
 }
 
 // check closes the connection if it is slow at the expense of others.
-func (all *transfers) check() {
-	lag, age := all.advance()
+func (ts *transfers) check() {
+	lag, age := ts.advance()
 	isOverdue := age >= transferTimeMax
 	isSlow := isOverdue || lag >= transferLagMax
-	for id := range all.conn.accounts {
-		a := &all.conn.accounts[id]
+	for id := range ts.conn.accounts {
+		a := &ts.conn.accounts[id]
 		// A lag of one interval means only that a transfer was open during a check.
 		a.setLagging(lag > transferCheckInterval)
 		if (isSlow && a.delaysOthers()) || (isOverdue && a.isOverdrawn()) {
-			all.conn.budget.evictions.Add(1)
-			all.disconnect()
+			ts.conn.budget.evictions.Add(1)
+			ts.disconnect()
 			return
 		}
 	}
@@ -124,21 +124,21 @@ func (all *transfers) check() {
 
 // advance adds one interval to the open transfers, and returns their highest lag and age. It
 // schedules the next check unless none is open.
-func (all *transfers) advance() (lag, age time.Duration) {
+func (ts *transfers) advance() (lag, age time.Duration) {
 	var earned [numDirections]time.Duration
 	for d := range earned {
-		earned[d] = time.Duration(all.moved[d].Swap(0)) * (time.Second / transferRateMin)
+		earned[d] = time.Duration(ts.moved[d].Swap(0)) * (time.Second / transferRateMin)
 	}
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	for t := range all.open {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	for t := range ts.open {
 		t.lag = max(t.lag+transferCheckInterval-earned[t.direction], 0)
 		t.age += transferCheckInterval
 		lag, age = max(lag, t.lag), max(age, t.age)
 	}
-	all.checking = len(all.open) > 0
-	if all.checking {
-		time.AfterFunc(transferCheckInterval, all.check)
+	ts.checking = len(ts.open) > 0
+	if ts.checking {
+		time.AfterFunc(transferCheckInterval, ts.check)
 	}
 	return lag, age
 }
