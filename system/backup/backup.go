@@ -22,8 +22,8 @@ import (
 // Backup writes the key-value pairs in [from, to) to j.Dir, which must be empty or missing. If
 // j.Dir holds an interrupted backup of the same range and cluster, Backup resumes it.
 //
-// If j.Client is a *kvclient.TxnClient, the backup is one snapshot. Backup resumes at the manifest's
-// timestamp, and fails if there is none or garbage collection has passed it.
+// If j.Client is a *kvclient.TxnClient, the backup is one snapshot. Backup resumes at the
+// manifest's timestamp, and fails if there is none or garbage collection has passed it.
 func (j *Job) Backup(ctx context.Context, from, to []byte) (Manifest, error) {
 	if err := region.CheckRange(from, to); err != nil {
 		return Manifest{}, err
@@ -196,8 +196,8 @@ func (j *Job) writeNextFile(ctx context.Context, m *Manifest) (err error) {
 }
 
 const (
-	// barrierTTL is the TTL of a backup's GC barrier. It bounds how long an interrupted backup holds
-	// up garbage collection, and so how long it is sure to be resumable.
+	// barrierTTL is the TTL of a backup's GC barrier. It bounds how long an interrupted backup
+	// holds up garbage collection, and so how long it is sure to be resumable.
 	barrierTTL = 10 * time.Minute
 	// barrierRenewInterval is the interval at which a running backup renews its barrier.
 	barrierRenewInterval = time.Minute

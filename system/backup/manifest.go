@@ -41,8 +41,8 @@ type Manifest struct {
 	Consistency string `json:"consistency"`
 	// Cluster is the ID of the source cluster. It is 0 in version 1.
 	Cluster uint64 `json:"cluster_id,omitempty,string"`
-	// Timestamp is the timestamp at which all pairs were read. It is 0 for a raw cluster, and before
-	// version 3.
+	// Timestamp is the timestamp at which all pairs were read. It is 0 for a raw cluster, and
+	// before version 3.
 	Timestamp uint64 `json:"timestamp,omitempty,string"`
 	// From is the inclusive start of the key range.
 	From []byte `json:"from"`

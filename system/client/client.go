@@ -131,9 +131,10 @@ func (c *Client) Close() error {
 	return c.net.Close()
 }
 
-// Do runs f as one call, once fewer than Options.CallsMax are in progress. It gives access to reads and
-// writes that have no method here, such as batches. f must not retain its client, whose administrative
-// requests fail with ErrInvalid. Unlike this package, kvclient may change in any release.
+// Do runs f as one call, once fewer than Options.CallsMax are in progress. It gives access to reads
+// and writes that have no method here, such as batches. f must not retain its client, whose
+// administrative requests fail with ErrInvalid. Unlike this package, kvclient may change in any
+// release.
 func (c *Client) Do(ctx context.Context, f func(*kvclient.Client) error) error {
 	if f == nil {
 		return errNilFunction

@@ -117,8 +117,8 @@ func (c *Client) changePeers(
 func (c *Client) TransferLeader(r *metapb.Region, to *metapb.Peer) error {
 	body := &ordealpb.AdminRequest_TransferLeader{TransferLeader: &ordealpb.TransferLeaderRequest{Peer: to}}
 	label := fmt.Sprintf("transfer leader of %s to %s", region.Format(r), region.FormatPeer(to))
-	// Without a cached leader, the request goes to the target, which names the leader. Any other peer
-	// may be the unresponsive one that the caller wants to avoid.
+	// Without a cached leader, the request goes to the target, which names the leader. Any other
+	// peer may be the unresponsive one that the caller wants to avoid.
 	_, err := c.changeRegionVia(r, to, label, &ordealpb.AdminRequest{Body: body})
 	return err
 }
@@ -161,8 +161,8 @@ func (c *Client) changeRegion(r *metapb.Region, label string, req *ordealpb.Admi
 	return c.changeRegionVia(r, nil /* first */, label, req)
 }
 
-// changeRegionVia is like changeRegion. Unless the leader is cached, it begins with the peer first, if that
-// is one of r's.
+// changeRegionVia is like changeRegion. Unless the leader is cached, it begins with the peer first,
+// if that is one of r's.
 func (c *Client) changeRegionVia(
 	r *metapb.Region, first *metapb.Peer, label string, req *ordealpb.AdminRequest,
 ) (*metapb.Region, error) {
@@ -220,8 +220,9 @@ func (c *Client) Policy(req *ordealpb.PolicyRequest) (*ordealpb.PlacementPolicy,
 // ErrNoSettings indicates that PD's leader runs a build that does not share the cluster's settings.
 var ErrNoSettings = errors.New("PD's leader runs an older build, which takes all settings from its flags")
 
-// Settings applies the given changes, if any, to the settings of the cluster, and returns all of them.
-// They are provisional until PD has stored them. It returns ErrNotExecuted if PD rejects the changes.
+// Settings applies the given changes, if any, to the settings of the cluster, and returns all of
+// them. They are provisional until PD has stored them. It returns ErrNotExecuted if PD rejects the
+// changes.
 func (c *Client) Settings(changes setting.Values) (all setting.Values, provisional bool, err error) {
 	req := &ordealpb.PolicyRequest{}
 	what := "read settings"

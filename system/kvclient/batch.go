@@ -65,9 +65,9 @@ func (c *Client) BatchGet(keys [][]byte) ([]Value, []*ordealpb.ServedAt, error) 
 	return values, positions, nil
 }
 
-// BatchPut atomically writes up to region.BatchPairsMax pairs totaling at most region.BatchBytesMax.
-// If a key is repeated, the last value wins. All keys must be in one region; otherwise nothing is
-// written, and the error wraps ErrSpansRegions and names the region's range.
+// BatchPut atomically writes up to region.BatchPairsMax pairs totaling at most
+// region.BatchBytesMax. If a key is repeated, the last value wins. All keys must be in one region;
+// otherwise nothing is written, and the error wraps ErrSpansRegions and names the region's range.
 func (c *Client) BatchPut(pairs []*kvrpcpb.KvPair) (*ordealpb.ServedAt, error) {
 	if err := wrapInvalid(region.CheckBatchPut(pairs)); err != nil {
 		return nil, fmt.Errorf("batch put: %w", err)

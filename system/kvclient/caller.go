@@ -30,7 +30,8 @@ type Caller interface {
 // prewrites its regions one after another.
 type ConcurrentCaller interface {
 	Caller
-	// CallStores is like CallStore for all calls at once, and sets their results. They must be transactional.
+	// CallStores is like CallStore for all calls at once, and sets their results. They must be
+	// transactional.
 	CallStores(calls []StoreCall, timeout time.Duration)
 }
 

@@ -56,8 +56,8 @@ type Options struct {
 	// OpTimeout is the timeout for a whole operation, including lookups and retries. The default is
 	// 5s.
 	OpTimeout time.Duration
-	// TimeoutPerRegion restarts the timeout of DeleteRange after each region. A short timeout could otherwise
-	// never suffice for a range with many regions.
+	// TimeoutPerRegion restarts the timeout of DeleteRange after each region. A short timeout could
+	// otherwise never suffice for a range with many regions.
 	TimeoutPerRegion bool
 	// AttemptMin is the minimum remaining time needed to start an attempt. With less time left, the
 	// operation fails with ErrNotExecuted instead of risking an unknown outcome. The default is
@@ -183,8 +183,8 @@ type Contact struct {
 // contactsMax bounds the contacts that a client remembers.
 const contactsMax = 64
 
-// TakeContacts returns the latest calls to stores since it was last called, in order. The result is valid
-// until the client's next call.
+// TakeContacts returns the latest calls to stores since it was last called, in order. The result is
+// valid until the client's next call.
 func (c *Client) TakeContacts() []Contact {
 	all := c.contacts
 	c.contacts = c.contacts[:0]
@@ -208,8 +208,8 @@ func (c *Client) SetDeadline(end world.Time) {
 	c.opts.AttemptMin = max(min(c.opts.CallTimeout, left)/attemptMinDivisor, time.Nanosecond)
 }
 
-// SetPatience replaces both the timeout of subsequent operations and Options.WriteTimeout with d. A d of 0
-// restores them.
+// SetPatience replaces both the timeout of subsequent operations and Options.WriteTimeout with d. A
+// d of 0 restores them.
 func (c *Client) SetPatience(d time.Duration) { c.patience = d }
 
 // attemptMin returns Options.AttemptMin, or less for a client with little patience.
@@ -220,8 +220,9 @@ func (c *Client) attemptMin() time.Duration {
 	return c.opts.AttemptMin
 }
 
-// Assume replaces what the client knows about the keys of r, even if that is newer. The next request for
-// them goes to the peer on the given store. A wrong assumption is corrected like any outdated route.
+// Assume replaces what the client knows about the keys of r, even if that is newer. The next
+// request for them goes to the peer on the given store. A wrong assumption is corrected like any
+// outdated route.
 func (c *Client) Assume(r *metapb.Region, store uint64) {
 	c.cache.entries = slices.DeleteFunc(c.cache.entries, func(e *entry) bool {
 		return region.Overlaps(e.region.GetStartKey(), e.region.GetEndKey(), r.GetStartKey(), r.GetEndKey())
@@ -229,16 +230,16 @@ func (c *Client) Assume(r *metapb.Region, store uint64) {
 	c.cache.insert(newEntry(r, region.FindPeer(r, store)))
 }
 
-// ReadFromFollower lets the given store serve the reads that are sent to it, even if it does not lead. A
-// store of 0 ends that.
+// ReadFromFollower lets the given store serve the reads that are sent to it, even if it does not
+// lead. A store of 0 ends that.
 func (c *Client) ReadFromFollower(store uint64) { c.follower = store }
 
 // Abandon makes the operation in progress time out now. It may be called only by the client's
 // Caller, during a call.
 func (c *Client) Abandon() { c.last.deadline = c.last.start }
 
-// Get returns the value of key. found is false if the key does not exist. position is the point in the
-// log at which the read was served.
+// Get returns the value of key. found is false if the key does not exist. position is the point in
+// the log at which the read was served.
 func (c *Client) Get(key []byte) (value []byte, found bool, position *ordealpb.ServedAt, err error) {
 	if err := wrapInvalid(region.CheckKey(key)); err != nil {
 		return nil, false, nil, fmt.Errorf("get: %w", err)

@@ -93,8 +93,8 @@ func (c *Client) collectAll(safePoint, locksUntil uint64) (err error) {
 	return err
 }
 
-// collectPart is like collectAll for part of a region, starting at the encoded key from. next is the
-// key at which to continue if more is set.
+// collectPart is like collectAll for part of a region, starting at the encoded key from. next is
+// the key at which to continue if more is set.
 func (c *Client) collectPart(from []byte, safePoint, locksUntil uint64) (next []byte, more bool, err error) {
 	req := &ordealpb.CollectGarbageRequest{SafePoint: safePoint, LocksUntil: locksUntil, StartKey: from}
 	resp, err := c.newOp(readOp, "collect garbage from", from).sendToKey(from, func(e *entry) wire.Call {

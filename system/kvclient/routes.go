@@ -48,9 +48,9 @@ type storeAddr struct {
 	unanswered int
 }
 
-// unansweredMax is the number of consecutive requests without a response after which a store is looked
-// up again. Operations may keep succeeding on other stores, as reads from any replica do, and would then
-// never notice that the store has restarted at another address.
+// unansweredMax is the number of consecutive requests without a response after which a store is
+// looked up again. Operations may keep succeeding on other stores, as reads from any replica do,
+// and would then never notice that the store has restarted at another address.
 const unansweredMax = 8
 
 // recordResponse records whether a store responded at its cached address.

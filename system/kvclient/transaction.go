@@ -75,21 +75,23 @@ type TxnOptions struct {
 	// CommitAheadMax bounds how far ahead of PD's time a store may choose a commit timestamp. The
 	// default is 2s. If it is negative, stores decline in regions that were read since the start.
 	CommitAheadMax time.Duration
-	// PrimaryFirst sends the prewrite of the primary key before the others instead of after them. The
-	// protocol must allow both orders.
+	// PrimaryFirst sends the prewrite of the primary key before the others instead of after them.
+	// The protocol must allow both orders.
 	PrimaryFirst bool
-	// CommitWithPrimary makes the call that commits the primary key include other keys of its region.
+	// CommitWithPrimary makes the call that commits the primary key include other keys of its
+	// region.
 	CommitWithPrimary bool
 	// OrderedCommit obtains a timestamp before a one-phase or async commit, which thus follows all
 	// commits that have completed.
 	OrderedCommit bool
 	// BatchKeysMax, if positive, limits the keys of one call.
 	BatchKeysMax int
-	// BlindWrites lets a pessimistic transaction overwrite concurrent writes to the keys that it has not
-	// locked, as TiKV's client does by default. Those keys then lack snapshot isolation.
+	// BlindWrites lets a pessimistic transaction overwrite concurrent writes to the keys that it
+	// has not locked, as TiKV's client does by default. Those keys then lack snapshot isolation.
 	BlindWrites bool
-	// Postpone, if not nil, is offered each cleanup of locks for which the transaction need not wait.
-	// If it returns true, the caller may run the cleanup between any later calls of the Client, or never.
+	// Postpone, if not nil, is offered each cleanup of locks for which the transaction need not
+	// wait. If it returns true, the caller may run the cleanup between any later calls of the
+	// Client, or never.
 	Postpone func(cleanup func()) bool
 	// Crash, if not nil, is called before each request. If it returns true, the transaction
 	// simulates a client crash: it fails with ErrClientCrashed and leaves its locks in place.
@@ -357,8 +359,8 @@ func (t *Txn) detached() *Txn {
 	return &Txn{o: o}
 }
 
-// postpone offers a job that removes locks to TxnOptions.Postpone, and reports whether it was taken.
-// If the job fails, other transactions resolve the locks.
+// postpone offers a job that removes locks to TxnOptions.Postpone, and reports whether it was
+// taken. If the job fails, other transactions resolve the locks.
 func (t *Txn) postpone(job func(*Txn) error) bool {
 	return t.opts.Postpone != nil && t.opts.Postpone(func() { _ = job(t.detached()) })
 }

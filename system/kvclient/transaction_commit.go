@@ -30,7 +30,8 @@ type lockingCommand struct {
 	onLocked func(regionCall)
 	// onConflict prepares a retry after a write conflict. If it is nil, the command fails instead.
 	onConflict func() error
-	// noWait makes the command fail after any conflict, including the lock of a running transaction.
+	// noWait makes the command fail after any conflict, including the lock of a running
+	// transaction.
 	noWait bool
 }
 
@@ -85,9 +86,9 @@ func (t *Txn) write(keys [][]byte, cmd lockingCommand) ([][]byte, error) {
 	return nil, nil
 }
 
-// yieldsTo reports whether the transaction fails with a conflict instead of waiting for a lock, which may be
-// nil. Two transactions that prewrite the same regions at once can each lock one of them. The older one then
-// yields at once, as in TiKV's client.
+// yieldsTo reports whether the transaction fails with a conflict instead of waiting for a lock,
+// which may be nil. Two transactions that prewrite the same regions at once can each lock one of
+// them. The older one then yields at once, as in TiKV's client.
 func (t *Txn) yieldsTo(l *kvrpcpb.LockInfo, tries int) bool {
 	// A prewrite without a response may still arrive, and complete the transaction.
 	if l == nil || t.unanswered || t.forUpdateTS != 0 {
@@ -185,7 +186,8 @@ func (t *Txn) Decide(writes []*kvrpcpb.Mutation) error {
 	t.primary = all[0]
 	// TiKV's clients lock in any order, so the protocol must work even if the primary is last.
 	slices.Reverse(all)
-	// A check leaves no lock, so other clients could complete an async commit although it has failed.
+	// A check leaves no lock, so other clients could complete an async commit although it has
+	// failed.
 	found, err := t.prewrite(all, byKey, t.opts.Protocol == TwoPhase || len(checks) > 0)
 	slices.Reverse(keys)
 	switch {
@@ -204,8 +206,8 @@ func (t *Txn) Decide(writes []*kvrpcpb.Mutation) error {
 	return err
 }
 
-// planCommit returns the keys that a commit of writes locks, starting with the primary, the keys whose
-// absence it only checks, and the mutations of both.
+// planCommit returns the keys that a commit of writes locks, starting with the primary, the keys
+// whose absence it only checks, and the mutations of both.
 func (t *Txn) planCommit(writes []*kvrpcpb.Mutation) (keys, checks [][]byte, byKey map[string]*kvrpcpb.Mutation) {
 	// A key that was locked but not written still needs a mutation, which releases its lock.
 	byKey = map[string]*kvrpcpb.Mutation{}
@@ -306,7 +308,8 @@ func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation, twoPha
 	return state, nil
 }
 
-// prewriteRequest returns the prewrite of the keys of p, without the fields that depend on the protocol.
+// prewriteRequest returns the prewrite of the keys of p, without the fields that depend on the
+// protocol.
 func (t *Txn) prewriteRequest(p regionCall, byKey map[string]*kvrpcpb.Mutation) *kvrpcpb.PrewriteRequest {
 	req := &kvrpcpb.PrewriteRequest{
 		Context:      p.ctx,
@@ -335,7 +338,8 @@ func (t *Txn) extendDeadline() {
 }
 
 // commitPrimary commits the primary key, which is the transaction's commit point. It returns the
-// commit timestamp, which is no lower than minCommitTS, and the secondary keys that may still be locked.
+// commit timestamp, which is no lower than minCommitTS, and the secondary keys that may still be
+// locked.
 func (t *Txn) commitPrimary(minCommitTS uint64, secondaries [][]byte) (at uint64, locked [][]byte, err error) {
 	keys, locked := [][]byte{t.primary}, secondaries
 	if t.opts.CommitWithPrimary {
@@ -362,8 +366,8 @@ func (t *Txn) commitPrimary(minCommitTS uint64, secondaries [][]byte) (at uint64
 var errCommitTSExpired = errors.New("a key was read at a later timestamp")
 
 // commitPart commits the transaction's locks on the keys in the region of keys[0] at the given
-// timestamp, and returns the other keys. It returns errCommitTSExpired if a reader has pushed a lock's
-// minimum commit timestamp beyond it.
+// timestamp, and returns the other keys. It returns errCommitTSExpired if a reader has pushed a
+// lock's minimum commit timestamp beyond it.
 func (t *Txn) commitPart(at uint64, keys [][]byte) (rest [][]byte, err error) {
 	p, rest, err := t.send(keys, true /* command */, func(p regionCall) wire.Call {
 		return &kvrpcpb.CommitRequest{Context: p.ctx, StartVersion: t.startTS, Keys: p.keys, CommitVersion: at}
@@ -404,9 +408,9 @@ func notCommitted(err error) error {
 // concurrentCallsMax bounds the regions that a transaction prewrites at a time.
 const concurrentCallsMax = 32
 
-// prewriteConcurrently makes one attempt to prewrite the keys of each region, and passes each successful
-// response to onLocked. It returns the keys that may not be locked. It leaves retries and the locks of other
-// transactions to write, and so fails only after a conflict or a crash.
+// prewriteConcurrently makes one attempt to prewrite the keys of each region, and passes each
+// successful response to onLocked. It returns the keys that may not be locked. It leaves retries
+// and the locks of other transactions to write, and so fails only after a conflict or a crash.
 func (t *Txn) prewriteConcurrently(keys [][]byte, build callBuilder, onLocked func(regionCall)) ([][]byte, error) {
 	caller, isConcurrent := t.o.c.p.(ConcurrentCaller)
 	for isConcurrent && len(keys) > 1 {
@@ -441,9 +445,9 @@ type routedCall struct {
 	storeID uint64
 }
 
-// prepareRound builds the prewrites of some regions, and returns the other keys. It stops at a region whose
-// leader cannot be found, and builds nothing for a single region. If the client crashes, the round has the
-// calls that it has sent before.
+// prepareRound builds the prewrites of some regions, and returns the other keys. It stops at a
+// region whose leader cannot be found, and builds nothing for a single region. If the client
+// crashes, the round has the calls that it has sent before.
 func (t *Txn) prepareRound(keys [][]byte, build callBuilder) (r prewriteRound, rest [][]byte, err error) {
 	for len(keys) > 0 && len(r.calls) < concurrentCallsMax {
 		e, f := t.o.locate(mvcc.Encode(keys[0]))
@@ -470,8 +474,8 @@ func (t *Txn) prepareRound(keys [][]byte, build callBuilder) (r prewriteRound, r
 	return r, keys, nil
 }
 
-// finishRound handles the results of a round. It returns the keys of the calls that have not succeeded, and
-// an error if one of them has met a write conflict.
+// finishRound handles the results of a round. It returns the keys of the calls that have not
+// succeeded, and an error if one of them has met a write conflict.
 func (t *Txn) finishRound(r prewriteRound, onLocked func(regionCall)) (failed [][]byte, conflict error) {
 	t.o.replica = nil
 	for i, part := range r.parts {

@@ -16,13 +16,13 @@ type LockOptions struct {
 	// NoWait makes the call fail with ErrConflict if a running transaction holds one of the keys,
 	// or if one is written during the call.
 	NoWait bool
-	// StoreWait bounds how long a store holds a request that has met a lock, before the client checks
-	// whether that lock has expired. The default is three quarters of Options.CallTimeout, so that
-	// the response arrives in time.
+	// StoreWait bounds how long a store holds a request that has met a lock, before the client
+	// checks whether that lock has expired. The default is three quarters of Options.CallTimeout,
+	// so that the response arrives in time.
 	StoreWait time.Duration
-	// Fair locks a key even if it is written during the call, so that a waiter need not queue again.
-	// As in TiKV's client, it applies only to a call with one key. The transaction can then write
-	// that key only while it holds its lock.
+	// Fair locks a key even if it is written during the call, so that a waiter need not queue
+	// again. As in TiKV's client, it applies only to a call with one key. The transaction can then
+	// write that key only while it holds its lock.
 	Fair bool
 	// Read selects what the call learns about its keys. Txn.Get uses that instead of reading them.
 	Read LockRead
@@ -50,7 +50,8 @@ type pessimisticLocks struct {
 	// held describes the lock of each of those keys.
 	held map[string]heldLock
 	// forced lists the keys of all fair requests. A late copy of such a request can restore a lost
-	// lock although the key has been written since, so the prewrite must verify the lock's timestamp.
+	// lock although the key has been written since, so the prewrite must verify the lock's
+	// timestamp.
 	forced []string
 	// forUpdateTS is the latest for_update_ts, or 0 in an optimistic transaction.
 	forUpdateTS uint64
@@ -95,7 +96,8 @@ func (t *Txn) LockWith(opts LockOptions, keys ...[]byte) error {
 	_, err := t.write(keys, lockingCommand{
 		build:    func(p regionCall) wire.Call { return t.lockRequest(p, opts) },
 		onLocked: func(p regionCall) { t.recordLocks(p, opts) },
-		// A write conflict means that a key was committed after forUpdateTS. A later one can succeed.
+		// A write conflict means that a key was committed after forUpdateTS. A later one can
+		// succeed.
 		onConflict: t.advanceForUpdateTS,
 		noWait:     opts.NoWait,
 	})

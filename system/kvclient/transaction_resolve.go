@@ -24,8 +24,8 @@ func (t *Txn) handleReadLock(e *kvrpcpb.KeyError) error {
 }
 
 // resolve determines the status of the lock's transaction from its primary key, and resolves the
-// lock if that transaction has ended. The result bypass reports whether a read at the timestamp reader
-// may ignore a lock that remains. Writers pass 0 for that timestamp.
+// lock if that transaction has ended. The result bypass reports whether a read at the timestamp
+// reader may ignore a lock that remains. Writers pass 0 for that timestamp.
 func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (resolved, bypass bool, err error) {
 	now, err := t.timestamp()
 	if err != nil {
@@ -228,12 +228,12 @@ func (t *Txn) resolveLocks(start, commit uint64, keys [][]byte) error {
 	return nil
 }
 
-// PassLocks handles the locks that have blocked another client's read at readTS. It resolves the locks
-// of transactions that have ended or expired, and makes live transactions commit after readTS. It returns
-// the start timestamps of the latter, whose locks the read may ignore.
+// PassLocks handles the locks that have blocked another client's read at readTS. It resolves the
+// locks of transactions that have ended or expired, and makes live transactions commit after
+// readTS. It returns the start timestamps of the latter, whose locks the read may ignore.
 //
-// If a transaction allows neither, as during an async commit, PassLocks waits briefly, and the repeated
-// read may meet its locks again.
+// If a transaction allows neither, as during an async commit, PassLocks waits briefly, and the
+// repeated read may meet its locks again.
 func (c *Client) PassLocks(locks []*kvrpcpb.LockInfo, readTS uint64) (bypassed []uint64, err error) {
 	mustWait := false
 	for _, group := range groupLocks(locks) {

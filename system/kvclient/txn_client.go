@@ -204,7 +204,8 @@ func (t *TxnClient) ScanPart(
 
 // DeleteRange deletes all versions of the keys in [start, end), one part of a region at a time. All
 // keys in [start, done) were deleted. An error, even ErrNotExecuted, therefore concerns only
-// the keys from done on. The deletion changes the outcome of no transaction; see [mvcc.DeleteRange].
+// the keys from done on. The deletion changes the outcome of no transaction; see
+// [mvcc.DeleteRange].
 func (t *TxnClient) DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error) {
 	txn := &Txn{o: t.c.newOp(readOp, "delete range from", start)}
 	for last := false; !last; {

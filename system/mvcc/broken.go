@@ -10,16 +10,18 @@ import (
 )
 
 // BrokenError reports that the records of a key are malformed or contradict each other. Commands of
-// cluster versions 1 to 3 could leave such records. Unlike a corrupt block, they are the same on every
-// replica, so only the requests for that key fail.
+// cluster versions 1 to 3 could leave such records. Unlike a corrupt block, they are the same on
+// every replica, so only the requests for that key fail.
 type BrokenError struct {
-	// Prefix starts the keys of the records. It is an encoded key, unless a record's key is malformed.
+	// Prefix starts the keys of the records. It is an encoded key, unless a record's key is
+	// malformed.
 	Prefix []byte
 	// Reason describes the first defect that was found.
 	Reason string
 }
 
-// brokenf returns the error for the key to which a record belongs. record may also be an encoded key.
+// brokenf returns the error for the key to which a record belongs. record may also be an encoded
+// key.
 func brokenf(record []byte, format string, args ...any) *BrokenError {
 	if encoded := EncodedPrefix(record); len(encoded) > 0 {
 		record = encoded
@@ -55,7 +57,8 @@ func (e *BrokenError) IsRepaired(r Region) bool {
 type keyAudit struct {
 	// isPartial is set if a scan has begun or ended within the key's records.
 	isPartial bool
-	// named is the timestamp in the key of the version that the state names as the current value, or 0.
+	// named is the timestamp in the key of the version that the state names as the current value,
+	// or 0.
 	named uint64
 	// current is that timestamp for the newest version, or 0 if the key has no value.
 	current uint64

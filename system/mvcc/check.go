@@ -67,8 +67,8 @@ var prewriteOps = []kvrpcpb.Op{
 
 // Check validates a request independently of its region. It returns an error if the request type or
 // a mutation is unsupported, or if a size limit is exceeded. It also rejects an empty key, a
-// missing primary key, a lock that would never expire, and all that [CheckTimestamps] rejects. Every
-// request except a scan or a range deletion needs at least one key.
+// missing primary key, a lock that would never expire, and all that [CheckTimestamps] rejects.
+// Every request except a scan or a range deletion needs at least one key.
 func Check(req proto.Message) error {
 	return cmp.Or(checkContents(req), checkLockTTL(req), CheckTimestamps(req), checkIsolationLevel(req))
 }
@@ -141,8 +141,8 @@ func checkContents(req proto.Message) error {
 	return nil
 }
 
-// CheckTimestamps returns an error if req would lock keys without a start timestamp, or has a commit
-// timestamp that is not after the start of its transaction.
+// CheckTimestamps returns an error if req would lock keys without a start timestamp, or has a
+// commit timestamp that is not after the start of its transaction.
 func CheckTimestamps(req proto.Message) (err error) {
 	switch r := req.(type) {
 	case *kvrpcpb.PrewriteRequest:

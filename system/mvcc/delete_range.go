@@ -15,16 +15,17 @@ import (
 
 // Scanner reads ranges of a region's records, including the writes of all earlier commands.
 type Scanner interface {
-	// Scan calls visit with the records in [start, end), in order, until visit returns false. It may
-	// omit the content of a long value. The arguments of visit are valid only during the call. An
-	// error means that the data is corrupt.
+	// Scan calls visit with the records in [start, end), in order, until visit returns false. It
+	// may omit the content of a long value. The arguments of visit are valid only during the call.
+	// An error means that the data is corrupt.
 	Scan(start, end []byte, visit func(key, value []byte) bool) error
 }
 
 // DeleteRange returns the writes that remove all versions and prewritten values in a range. That is
 // not transactional: reads at earlier timestamps lose the data too. Malformed records are removed.
 //
-// DeleteRange stops at the first key after it has read bytesMax bytes, and returns that key in next.
+// DeleteRange stops at the first key after it has read bytesMax bytes, and returns that key in
+// next.
 func DeleteRange(
 	data Scanner, req *kvrpcpb.DeleteRangeRequest, safePoint uint64, bytesMax int,
 ) (writes []Write, next Next, err error) {

@@ -23,9 +23,9 @@
 //	E(k) 2 ^start   transaction outcome: commit timestamp (8 bytes), 0 if rolled back
 //	E(k) 3 ^start   long value, written at prewrite so that commit need not copy it
 //
-// A usual commit leaves two records: the state, and a version of the first form, which also records the
-// outcome. The second form needs a separate outcome. It is used if the key was committed after the
-// transaction's start, and always before cluster version 3; see [Layout].
+// A usual commit leaves two records: the state, and a version of the first form, which also records
+// the outcome. The second form needs a separate outcome. It is used if the key was committed after
+// the transaction's start, and always before cluster version 3; see [Layout].
 //
 // Timestamps are inverted and big-endian, so the newest record sorts first. Region boundaries are
 // encoded keys with no suffix.

@@ -19,16 +19,18 @@ type Reader interface {
 	Read(key []byte) (value []byte, ok bool, err error)
 }
 
-// Layout selects the records that a command writes. All replicas must use the same one for a command, but
-// the commands of one transaction may differ. Reads understand every layout.
+// Layout selects the records that a command writes. All replicas must use the same one for a
+// command, but the commands of one transaction may differ. Reads understand every layout.
 type Layout struct {
-	// InlineBytes is the size of the largest value that its lock and its version hold themselves. 0 selects
-	// the original layout of cluster versions 1 and 2, in which every commit has a record of its outcome.
+	// InlineBytes is the size of the largest value that its lock and its version hold themselves. 0
+	// selects the original layout of cluster versions 1 and 2, in which every commit has a record
+	// of its outcome.
 	InlineBytes int
-	// SafePoint is the region's safe point. Versions up to it may outlive the state that names them.
+	// SafePoint is the region's safe point. Versions up to it may outlive the state that names
+	// them.
 	SafePoint uint64
-	// Lenient selects the rules of cluster versions 1 to 3, which logs may still require. They trust a
-	// client to commit each key in order, and to ask only a primary key for an outcome.
+	// Lenient selects the rules of cluster versions 1 to 3, which logs may still require. They
+	// trust a client to commit each key in order, and to ask only a primary key for an outcome.
 	Lenient bool
 }
 
@@ -40,12 +42,13 @@ func (l Layout) storesApart(value []byte, onePhase bool) bool {
 	if l.isOriginal() {
 		return !onePhase && len(value) > shortValueMax
 	}
-	// The engine's log can then refer to the value in the Raft entry, and garbage collection need not read it.
+	// The engine's log can then refer to the value in the Raft entry, and garbage collection need
+	// not read it.
 	return len(value) > l.InlineBytes
 }
 
-// Write is a put, a deletion or a range deletion. Its fields are those of an ordealpb.Op, which is three times
-// as large.
+// Write is a put, a deletion or a range deletion. Its fields are those of an ordealpb.Op, which is
+// three times as large.
 type Write struct {
 	Kind       ordealpb.Op_Kind
 	Key, Value []byte
@@ -147,8 +150,8 @@ func (c *command) load(key []byte) record {
 	return r
 }
 
-// decodeState decodes the value of a key's state record into state. It returns a [BrokenError] if b is
-// malformed.
+// decodeState decodes the value of a key's state record into state. It returns a [BrokenError] if b
+// is malformed.
 func decodeState(encoded, b []byte, state *ordealpb.TxnKey) error {
 	if wire.DecodeStored[ordealpb.TxnKey](b, state) != nil {
 		return brokenf(encoded, "its state is malformed")
@@ -187,8 +190,8 @@ func (r record) lockInfo() *kvrpcpb.LockInfo {
 	return lock
 }
 
-// detailBytesMax is the size after which a response gets no more key errors or details of locks. Each
-// repeats a primary key, so they could be hundreds of times as large as their request.
+// detailBytesMax is the size after which a response gets no more key errors or details of locks.
+// Each repeats a primary key, so they could be hundreds of times as large as their request.
 const detailBytesMax = 64 << 10
 
 // keyErrors collects the first errors of a command. Its client meets the others when it retries.

@@ -154,7 +154,8 @@ func (s *sweep) visit(k, v []byte) {
 	}
 }
 
-// visitVersion removes a version that a newer one hides at the safe point. ts is the timestamp in k.
+// visitVersion removes a version that a newer one hides at the safe point. ts is the timestamp in
+// k.
 func (s *sweep) visitVersion(k, v, encoded []byte, ts uint64) {
 	old, err := decodeVersion(k, v)
 	if err != nil {

@@ -105,19 +105,21 @@ const (
 	// recordOutcome holds a transaction's commit timestamp, or 0 for a rollback, under its start
 	// timestamp. It is omitted if a version is stored under that timestamp.
 	recordOutcome = 2
-	// recordValue holds a value that is too long for its lock and its version, under the writer's start
-	// timestamp. It must remain the highest kind, because nextKey skips a key by seeking past it.
+	// recordValue holds a value that is too long for its lock and its version, under the writer's
+	// start timestamp. It must remain the highest kind, because nextKey skips a key by seeking past
+	// it.
 	recordValue = 3
 )
 
-// kindStart returns the lower bound of a key's records of one kind. It never modifies the array of encoded.
+// kindStart returns the lower bound of a key's records of one kind. It never modifies the array of
+// encoded.
 func kindStart(encoded []byte, kind byte) []byte { return slices.Concat(encoded, []byte{kind}) }
 
 // stateKey returns the key of the state record.
 func stateKey(encoded []byte) []byte { return kindStart(encoded, recordState) }
 
-// IsState reports whether a valid record key is that of a state. The suffix of any other record is as long
-// as a group of the encoding.
+// IsState reports whether a valid record key is that of a state. The suffix of any other record is
+// as long as a group of the encoding.
 func IsState(record []byte) bool { return len(record)%(groupSize+1) == 1 }
 
 // IsLongValue reports whether a valid record key is that of a value that is stored separately.

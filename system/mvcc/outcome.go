@@ -10,9 +10,9 @@ import (
 )
 
 // Any request may be repeated, or arrive after its transaction has ended. Whichever command ends a
-// transaction at a key therefore records the outcome there, in the same writes that release the lock.
-// A late prewrite then finds that outcome instead of locking the key again, and a late commit or
-// rollback cannot contradict it.
+// transaction at a key therefore records the outcome there, in the same writes that release the
+// lock. A late prewrite then finds that outcome instead of locking the key again, and a late commit
+// or rollback cannot contradict it.
 
 // decodeOutcome returns the commit timestamp in one of a key's outcome records, or a [BrokenError].
 func decodeOutcome(encoded, b []byte) (commit uint64, err error) {
@@ -74,8 +74,8 @@ func (c *command) finishTxn(r record, start, commit uint64) {
 
 // commitValue turns the value stored in the lock into a committed version. It updates r's state,
 // which the caller must save. A lock of type Lock creates no version, but still advances CommitTs
-// and so conflicts with concurrent writers. commitValue reports whether the version also records the
-// transaction's outcome.
+// and so conflicts with concurrent writers. commitValue reports whether the version also records
+// the transaction's outcome.
 func (c *command) commitValue(r record, commit uint64) (recordsOutcome bool) {
 	if r.Lock.GetLockType() == kvrpcpb.Op_PessimisticLock {
 		// The key is not part of the commit. A delayed request may have locked it after later
@@ -149,8 +149,8 @@ func (c *command) commit(req *kvrpcpb.CommitRequest) *kvrpcpb.CommitResponse {
 // lowestCommit returns the lowest timestamp at which any command may commit the lock of r. The
 // versions of a key must stay in the order of their commits.
 //
-// The lock's own bounds count only at the primary key. Once that key has committed, the others must be
-// able to follow, and their last commits may be as late as the transaction's for_update_ts.
+// The lock's own bounds count only at the primary key. Once that key has committed, the others must
+// be able to follow, and their last commits may be as late as the transaction's for_update_ts.
 func (c *command) lowestCommit(r record) uint64 {
 	if c.layout.Lenient || !r.isPrewrittenBy(r.Lock.GetLockVersion()) {
 		return 0 // a pessimistic lock leaves no version
@@ -161,7 +161,8 @@ func (c *command) lowestCommit(r record) uint64 {
 	return r.CommitTs + 1
 }
 
-// commitTooLowError returns the error for an attempt to commit the lock of r below the timestamp lowest.
+// commitTooLowError returns the error for an attempt to commit the lock of r below the timestamp
+// lowest.
 func (r record) commitTooLowError(attempted, lowest uint64) *kvrpcpb.KeyError {
 	return &kvrpcpb.KeyError{CommitTsExpired: &kvrpcpb.CommitTsExpired{
 		StartTs:           r.Lock.GetLockVersion(),
@@ -201,8 +202,8 @@ func (c *command) batchRollback(req *kvrpcpb.BatchRollbackRequest) *kvrpcpb.Batc
 }
 
 // resolveLock commits or rolls back the locks of one or more transactions according to their known
-// outcomes. If a request lists a transaction twice, the first outcome in txn_infos counts. If a commit
-// timestamp is too low for one of the locks, no lock is resolved.
+// outcomes. If a request lists a transaction twice, the first outcome in txn_infos counts. If a
+// commit timestamp is too low for one of the locks, no lock is resolved.
 func (c *command) resolveLock(req *kvrpcpb.ResolveLockRequest) *kvrpcpb.ResolveLockResponse {
 	c.writes = slices.Grow(c.writes, typicalWrites*len(req.GetKeys()))
 	commits := map[uint64]uint64{req.GetStartVersion(): req.GetCommitVersion()}

@@ -92,7 +92,8 @@ func (c *command) currentValue(r record) []byte {
 		return nil
 	}
 	if c.layout.Lenient {
-		// Earlier builds lock a key whose version is missing, and their replicas apply this command too.
+		// Earlier builds lock a key whose version is missing, and their replicas apply this command
+		// too.
 		if _, ok := c.readVersion(r, r.valueRecordTS()); !ok {
 			return nil
 		}

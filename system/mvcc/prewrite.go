@@ -141,8 +141,8 @@ func RequestedCommit(req *kvrpcpb.PrewriteRequest) uint64 {
 	return max(req.GetMinCommitTs(), req.GetStartVersion()+1, req.GetForUpdateTs()+1)
 }
 
-// ChosenCommit returns the highest commit timestamp that a client may derive from a response, instead
-// of obtaining one from PD. It returns 0 if there is none.
+// ChosenCommit returns the highest commit timestamp that a client may derive from a response,
+// instead of obtaining one from PD. It returns 0 if there is none.
 func ChosenCommit(resp proto.Message) (ts uint64) {
 	switch r := resp.(type) {
 	case *kvrpcpb.PrewriteResponse:

@@ -25,12 +25,13 @@ type Snapshot interface {
 
 // CursorOptions selects the records of a Cursor.
 type CursorOptions struct {
-	// Start (inclusive) and End (exclusive) are the bounds. An empty End denotes the end of the key space.
+	// Start (inclusive) and End (exclusive) are the bounds. An empty End denotes the end of the key
+	// space.
 	Start, End []byte
 	// Reverse selects descending order.
 	Reverse bool
-	// Sparse lets the cursor omit the records that an earlier sparse cursor has passed without Keep, unless
-	// they were written again.
+	// Sparse lets the cursor omit the records that an earlier sparse cursor has passed without
+	// Keep, unless they were written again.
 	Sparse bool
 	// AsOf is the timestamp of a sparse cursor.
 	AsOf uint64
@@ -40,7 +41,8 @@ type CursorOptions struct {
 type Cursor interface {
 	// Next moves to the next record, and reports whether there is one.
 	Next() bool
-	// Seek is like Next, for the first record at or after key, or in reverse for the last one before key.
+	// Seek is like Next, for the first record at or after key, or in reverse for the last one
+	// before key.
 	Seek(key []byte) bool
 	Key() []byte
 	Value() ([]byte, error)
@@ -48,7 +50,8 @@ type Cursor interface {
 	Keep()
 	// UselessSince is like Keep, for the cursors whose timestamps are less than ts.
 	UselessSince(ts uint64)
-	// Close returns the error that has ended the cursor early, if any. The current record counts as kept.
+	// Close returns the error that has ended the cursor early, if any. The current record counts as
+	// kept.
 	Close() error
 }
 
@@ -180,8 +183,8 @@ func (s *snapshotRead) getLoaded(r record) (*kvrpcpb.KvPair, error) {
 	return s.newPair(r, v)
 }
 
-// findVersion returns the newest version of a key that was committed at or before ts, if its record precedes
-// end.
+// findVersion returns the newest version of a key that was committed at or before ts, if its record
+// precedes end.
 func (r Region) findVersion(encoded []byte, ts uint64, end []byte) (v version, ok bool, err error) {
 	// The first record may be that of a transaction that started before ts, but committed after it.
 	for from := timestampedKey(encoded, recordVersion, ts); ; {

@@ -11,15 +11,16 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// A scan moves one sparse cursor over the states of its keys. A state shows whether its key was deleted
-// before the scan's timestamp, so only the other keys cost more than a step per record. Their versions are
-// read with Snapshot.First, which moves a second cursor.
+// A scan moves one sparse cursor over the states of its keys. A state shows whether its key was
+// deleted before the scan's timestamp, so only the other keys cost more than a step per record.
+// Their versions are read with Snapshot.First, which moves a second cursor.
 
 const (
 	// recordsBeforeSeek is the number of a key's records after which a scan seeks past the others.
 	recordsBeforeSeek = 6
-	// gapDelayMillis is the time for which a deleted key is still shown to later scans. A scan can jump only
-	// over a gap whose deletions all precede it, and concurrent scans have slightly different timestamps.
+	// gapDelayMillis is the time for which a deleted key is still shown to later scans. A scan can
+	// jump only over a gap whose deletions all precede it, and concurrent scans have slightly
+	// different timestamps.
 	gapDelayMillis = 200
 )
 
@@ -48,7 +49,8 @@ func (s *snapshotRead) scan(q *kvrpcpb.ScanRequest) (pairs []*kvrpcpb.KvPair, ne
 	return pairs, next, err
 }
 
-// seekingSnapshot reads single records with First, which is cheaper than Read if they are close together.
+// seekingSnapshot reads single records with First, which is cheaper than Read if they are close
+// together.
 type seekingSnapshot struct{ Snapshot }
 
 // Read implements Reader.
@@ -76,8 +78,9 @@ func scanLock(r Region, q *kvrpcpb.ScanLockRequest) (locks []*kvrpcpb.LockInfo, 
 	return locks, next, err
 }
 
-// eachKey calls fn for each key in a range that is locked or may exist at the timestamp keys.AsOf. It stops
-// once fn has accepted limit keys, or BytesMax or StepsMax is reached, but always passes at least one key.
+// eachKey calls fn for each key in a range that is locked or may exist at the timestamp keys.AsOf.
+// It stops once fn has accepted limit keys, or BytesMax or StepsMax is reached, but always passes
+// at least one key.
 func (r Region) eachKey(
 	keys CursorOptions, limit int, fn func(record) (size int, accepted bool, err error),
 ) (next Next, err error) {
@@ -140,8 +143,9 @@ func (r Region) eachKey(
 	return next, nil
 }
 
-// nextKey moves a cursor to the next state and returns its key, or nil at the end. Keys that are being
-// collected have no state, so after a few of those it may instead stop at another record of a further key.
+// nextKey moves a cursor to the next state and returns its key, or nil at the end. Keys that are
+// being collected have no state, so after a few of those it may instead stop at another record of a
+// further key.
 func nextKey(c Cursor, reverse bool) (key []byte) {
 	for range recordsBeforeSeek {
 		if !c.Next() {

@@ -14,12 +14,13 @@ func (c *command) checkTxnStatus(req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.Ch
 	if !r.isLockedBy(start) {
 		return c.checkUnlockedPrimary(r, req)
 	}
-	// A secondary key may belong to a committed transaction. Older clients do not request the check,
-	// although they too follow stale pessimistic locks to such a key (pingcap/tidb#42937).
+	// A secondary key may belong to a committed transaction. Older clients do not request the
+	// check, although they too follow stale pessimistic locks to such a key (pingcap/tidb#42937).
 	mustBePrimary := req.GetVerifyIsPrimary() || (r.isPrewrittenBy(start) && !c.layout.Lenient)
 	if mustBePrimary && !r.isPrimary() {
 		if !r.isPrewrittenBy(start) && !req.GetResolvingPessimisticLock() && !c.layout.Lenient {
-			// The caller's lock is prewritten, and so names the final primary. This lock is the stale one.
+			// The caller's lock is prewritten, and so names the final primary. This lock is the
+			// stale one.
 			return c.checkUnlockedPrimary(r, req)
 		}
 		return &kvrpcpb.CheckTxnStatusResponse{Error: &kvrpcpb.KeyError{

@@ -94,11 +94,12 @@ func ClaimedTimestamp(req proto.Message) uint64 {
 	return max(ReadTimestamp(req), beforeWrite, ForcedLockTimestamp(prewrite))
 }
 
-// ForcedLockTimestamp returns the highest timestamp of the locks that req names, if that exceeds its
-// for_update_ts, and otherwise 0. req may be nil.
+// ForcedLockTimestamp returns the highest timestamp of the locks that req names, if that exceeds
+// its for_update_ts, and otherwise 0. req may be nil.
 //
 // Such a lock was forced after a commit, whose timestamp a store may have chosen ahead of PD. The
-// transaction's own commit timestamp is certain to be higher only if PD has passed it before the prewrite.
+// transaction's own commit timestamp is certain to be higher only if PD has passed it before the
+// prewrite.
 func ForcedLockTimestamp(req *kvrpcpb.PrewriteRequest) (ts uint64) {
 	for _, lock := range req.GetForUpdateTsConstraints() {
 		if lock.GetExpectedForUpdateTs() > req.GetForUpdateTs() {

@@ -2,16 +2,16 @@ package mvcc
 
 import "encoding/binary"
 
-// version is a committed write to a key. Its record has one of the two timestamps in its key, and the other
-// in its value.
+// version is a committed write to a key. Its record has one of the two timestamps in its key, and
+// the other in its value.
 type version struct {
 	// startTS is the start timestamp of the writer. A long value is stored under it.
 	startTS uint64
 	// commitTS is the timestamp from which on reads see the version.
 	commitTS uint64
-	// underStart is set if the record's key has startTS. A point read then finds the transaction's outcome,
-	// which needs no record of its own. All earlier commits of the key must precede startTS, so that the
-	// versions stay in the order of their commits.
+	// underStart is set if the record's key has startTS. A point read then finds the transaction's
+	// outcome, which needs no record of its own. All earlier commits of the key must precede
+	// startTS, so that the versions stay in the order of their commits.
 	underStart bool
 	// kind is the version type. Only versionPut stores its value inline.
 	kind byte
@@ -37,8 +37,8 @@ const versionHeaderLen = timestampLen + 1
 // shortValueMax is the size in bytes of the largest value that a lock holds in the original layout.
 const shortValueMax = 255
 
-// marshal returns the record of v. Its value is a timestamp (8 bytes, big-endian), the kind and the inline
-// value.
+// marshal returns the record of v. Its value is a timestamp (8 bytes, big-endian), the kind and the
+// inline value.
 func (v version) marshal(encoded []byte) (key, value []byte) {
 	inKey, inValue, kind := v.commitTS, v.startTS, v.kind
 	if v.underStart {

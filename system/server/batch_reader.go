@@ -175,7 +175,8 @@ func (r *batchReader) keep(ctx context.Context, memory *claim, kept []byte, in i
 	return kept, nil
 }
 
-// writesValues reports whether an encoded call, of which a prefix suffices, carries values to write.
+// writesValues reports whether an encoded call, of which a prefix suffices, carries values to
+// write.
 func writesValues(encoded []byte) bool {
 	number, _, _ := protowire.ConsumeTag(encoded)
 	kind := (*tikvpb.BatchCommandsRequest_Request)(nil).ProtoReflect().Descriptor().Fields().ByNumber(number)

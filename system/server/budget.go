@@ -28,8 +28,8 @@ const (
 	callPool
 	// requestPool covers large requests while they are read and executed.
 	requestPool
-	// lockPool replaces the previous two for the calls that may wait for a lock, so that they cannot
-	// delay the commit that releases it.
+	// lockPool replaces the previous two for the calls that may wait for a lock, so that they
+	// cannot delay the commit that releases it.
 	lockPool
 	// responsePool covers the responses that are neither small nor in scanPool.
 	responsePool
@@ -47,7 +47,8 @@ var poolConfigs = [numPools]struct {
 	messagePool: {name: "messages", capacity: 8 << 20, allowsOverdraft: true},
 	// The store's inbox can hold as many calls as this pool; see real.InboxMaxDefault.
 	callPool: {name: "calls", capacity: 32 << 20},
-	// Raft's messages queue behind the writes of this pool, and each replica copies them repeatedly.
+	// Raft's messages queue behind the writes of this pool, and each replica copies them
+	// repeatedly.
 	requestPool:  {name: "requests", capacity: 16 << 20},
 	lockPool:     {name: "locks", capacity: 40 << 20},
 	responsePool: {name: "responses", capacity: 48 << 20},
@@ -59,15 +60,15 @@ const (
 	// the server reads it. It is gRPC's minimum, which would otherwise grow to 16 MiB. Requests and
 	// messages up to this size are small.
 	streamWindowBytes = 64 << 10
-	// connWindowBytes is the window of a connection. gRPC renews it as data arrives, so it bounds no
-	// memory.
+	// connWindowBytes is the window of a connection. gRPC renews it as data arrives, so it bounds
+	// no memory.
 	connWindowBytes = 16 << 20
 	// pausedBytesMax bounds the data that paused streams have received. Beyond it, only connections
 	// below connPausedBytesMin may pause further streams.
 	pausedBytesMax     = streamsMax * streamWindowBytes
 	connPausedBytesMin = 4 * streamWindowBytes
-	// memoryWaitMax bounds a wait for memory by a call or message that holds some. It is the longest
-	// timeout of TiKV's client.
+	// memoryWaitMax bounds a wait for memory by a call or message that holds some. It is the
+	// longest timeout of TiKV's client.
 	memoryWaitMax = time.Minute
 	// untilStreamEnds is the timeout of a stream that waits to start its next call.
 	untilStreamEnds = time.Duration(math.MaxInt64)
@@ -183,8 +184,8 @@ func (c *connBudget) admit(ctx context.Context, memory *claim, bytes int, p paus
 const (
 	// readWindowMin is the initial size of a readWindow, in concurrent scans or batch gets.
 	readWindowMin = 100
-	// getWeight is the part of the window that a get takes. It exceeds that of a scan, which is also
-	// bounded by its deposit.
+	// getWeight is the part of the window that a get takes. It exceeds that of a scan, which is
+	// also bounded by its deposit.
 	getWeight = 4
 	// readWindowMax exceeds what callPool admits.
 	readWindowMax = 1024 * getWeight

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// callBytes is charged for each call in addition to its request. It covers a goroutine while the
-	// call runs, and then a response of up to this size, which is called small.
+	// callBytes is charged for each call in addition to its request. It covers a goroutine while
+	// the call runs, and then a response of up to this size, which is called small.
 	callBytes = 8 << 10
 	// finishedCallBytes is the size of the bookkeeping of a call that has its response.
 	finishedCallBytes = 256

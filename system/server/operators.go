@@ -39,7 +39,8 @@ type operatorRequest struct {
 	Promote []uint64 `json:"promote_store_ids"`
 	// Demote lists the stores whose voters change-voters turns into learners.
 	Demote []uint64 `json:"demote_store_ids"`
-	// ExplicitLeave keeps the leader from ending the joint configuration of change-voters by itself.
+	// ExplicitLeave keeps the leader from ending the joint configuration of change-voters by
+	// itself.
 	ExplicitLeave bool `json:"explicit_leave"`
 	// Source is the region that merge-region merges into Target.
 	Source uint64 `json:"source_region_id"`

@@ -70,7 +70,8 @@ func (m *protocolMux) run() error {
 			continue
 		}
 		accepted := &conn{Conn: c, limited: limited, protect: sync.OnceFunc(limited.MarkActive)}
-		// Closing the socket makes its server close accepted. Closing TLS would wait for the client.
+		// Closing the socket makes its server close accepted. Closing TLS would wait for the
+		// client.
 		accepted.budget = m.budget.connect(func() { c.Close() })
 		go m.dispatch(accepted)
 	}
@@ -151,8 +152,9 @@ func connOf(ctx context.Context) *conn {
 	return remote.Addr.(connAddr).conn
 }
 
-// protectCaller is a tap.ServerInHandle that protects the connection of each gRPC call. Without TLS,
-// only that distinguishes a client from a connection that has sent a few bytes and fallen idle.
+// protectCaller is a tap.ServerInHandle that protects the connection of each gRPC call. Without
+// TLS, only that distinguishes a client from a connection that has sent a few bytes and fallen
+// idle.
 func protectCaller(ctx context.Context, _ *tap.Info) (context.Context, error) {
 	connOf(ctx).protect()
 	return ctx, nil

@@ -17,9 +17,10 @@ import (
 	"ordeal/world"
 )
 
-// A client gets past a lock with KvCheckTxnStatus and KvResolveLock. Those calls take the client's word
-// for the expiry of a lock and for the outcome of its transaction, so the role read may not make them.
-// The server makes them instead, with its own client, and repeats the read. A reader never sees a lock.
+// A client gets past a lock with KvCheckTxnStatus and KvResolveLock. Those calls take the client's
+// word for the expiry of a lock and for the outcome of its transaction, so the role read may not
+// make them. The server makes them instead, with its own client, and repeats the read. A reader
+// never sees a lock.
 
 // passedLocksMax is the maximum number of locks that are handled between two attempts of a read.
 const passedLocksMax = 256
@@ -39,8 +40,8 @@ func (s *store) starterFor(ctx context.Context) tikvrpc.Starter {
 	return s.startForReader
 }
 
-// startForReader starts a call of a client that may not write. A call that its role does not allow is
-// rejected by itself, so that a stream can continue.
+// startForReader starts a call of a client that may not write. A call that its role does not allow
+// is rejected by itself, so that a stream can continue.
 func (s *store) startForReader(ctx context.Context, req wire.Call, callback func(proto.Message)) {
 	if err := authorize(ctx, requiredRole(req)); err != nil {
 		callback(wire.Reject(req, nil, status.Convert(err).Message()))

@@ -21,15 +21,15 @@ import (
 // the budget, the read drops it, waits for that much memory, and runs again.
 
 const (
-	// mediumResponseBytes is the size up to which a scan or batch get stays in responsePool, where it
-	// does not wait behind larger ones.
+	// mediumResponseBytes is the size up to which a scan or batch get stays in responsePool, where
+	// it does not wait behind larger ones.
 	mediumResponseBytes = 2 << 20
 	// partBytes is the size of the largest reply of the store to one part of a read.
 	partBytes = region.ScanBytesMax + region.MaxValueSize
 	// scanDepositBytes is reserved before a scan runs, which bounds the number of concurrent scans.
 	scanDepositBytes = 512 << 10
-	// smallBatchKeysMax is the number of keys that a batch get may read without that deposit, if its
-	// client's last response was small. The deposit thus does not delay small transactions.
+	// smallBatchKeysMax is the number of keys that a batch get may read without that deposit, if
+	// its client's last response was small. The deposit thus does not delay small transactions.
 	smallBatchKeysMax = 16
 	// discountMax is the highest factor by which a write reserves less than it could return.
 	discountMax = 16

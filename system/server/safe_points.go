@@ -155,7 +155,8 @@ func (svc *pdService) showMinResolvedTS(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Before the first collection, the safe point is 0, which clients take for a PD without this feature.
+	// Before the first collection, the safe point is 0, which clients take for a PD without this
+	// feature.
 	ts := max(state.GetSafePoints().GetGcState().GetGcSafePoint(), 1)
 	result := map[string]any{"min_resolved_ts": ts, "is_real_time": true}
 	if r.URL.Query().Get("scope") != "" {

@@ -95,8 +95,9 @@ func splitAtKey(p world.Proc, c *kvclient.Client, key []byte, end world.Time) (u
 const scatterRegionsMax = 4096
 
 // scatterRegion starts operators that move regions to random stores, and does not wait for them.
-// Regions that cannot move now, for example because they have another operator, are listed as failed.
-// An unknown region is an error, which clients retry: PD may not have learned of its split yet.
+// Regions that cannot move now, for example because they have another operator, are listed as
+// failed. An unknown region is an error, which clients retry: PD may not have learned of its split
+// yet.
 func (svc *pdService) scatterRegion(
 	ctx context.Context, req *pdpb.ScatterRegionRequest,
 ) (*pdpb.ScatterRegionResponse, error) {

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// messageHeaderBytes is the size of the prefix of a gRPC message: a byte that is 1 if the message
-	// is compressed, and a big-endian length.
+	// messageHeaderBytes is the size of the prefix of a gRPC message: a byte that is 1 if the
+	// message is compressed, and a big-endian length.
 	messageHeaderBytes = 5
 	// readBytesMax is the most that is requested from gRPC at once, which holds a copy of it.
 	readBytesMax = 2 << 20
@@ -118,8 +118,8 @@ func (s *stream) send(encoded []byte, calls []*call) error {
 	m := &outgoing{encoded: encoded, transfers: &s.conn.transfers, transfer: transfer{direction: sending, calls: calls}}
 	m.transfers.begin(&m.transfer)
 	err := s.rpc.SendMsg(m)
-	// gRPC does not report the end of a tiny message, of which it queues up to 64 KiB per stream, nor
-	// that of a message whose stream was reset during the call.
+	// gRPC does not report the end of a tiny message, of which it queues up to 64 KiB per stream,
+	// nor that of a message whose stream was reset during the call.
 	if err != nil || mem.IsBelowBufferPoolingThreshold(cap(encoded)) || s.rpc.Context().Err() != nil {
 		m.transfers.end(&m.transfer)
 	}

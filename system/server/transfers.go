@@ -18,8 +18,8 @@ const (
 	transferRateMin = 256 << 10
 	// transferLagMax is how far a transfer may fall behind while it delays other connections.
 	transferLagMax = 2 * time.Second
-	// transferTimeMax is how long a transfer may take at any rate, if it delays other connections or
-	// its connection has an overdraft.
+	// transferTimeMax is how long a transfer may take at any rate, if it delays other connections
+	// or its connection has an overdraft.
 	transferTimeMax = 30 * time.Second
 )
 

@@ -13,8 +13,8 @@ import (
 const (
 	// batchResponsesMax is the maximum number of responses in one message.
 	batchResponsesMax = 256
-	// batchBytesMax is the size at which a message accepts no more. Its memory is returned only as a
-	// whole, and gRPC's clients refuse more than 4 MiB by default.
+	// batchBytesMax is the size at which a message accepts no more. Its memory is returned only as
+	// a whole, and gRPC's clients refuse more than 4 MiB by default.
 	batchBytesMax = 1 << 20
 	// sizeHintMax limits the capacity that is preallocated for a message based on the previous
 	// one.
@@ -34,8 +34,8 @@ type BatchResponse struct {
 // Starter wraps [Store.Start], for example to check the role of a client.
 type Starter func(ctx context.Context, req wire.Call, callback func(proto.Message))
 
-// StartBatched is like Start for an element of a BatchCommands message. If start is not nil, it takes
-// the place of Start.
+// StartBatched is like Start for an element of a BatchCommands message. If start is not nil, it
+// takes the place of Start.
 func (s *Store) StartBatched(ctx context.Context, one *tikvpb.BatchCommandsRequest_Request,
 	start Starter, done func(proto.Message)) {
 	switch call := wire.Inner(one).(type) {

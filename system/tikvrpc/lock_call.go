@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// holderWaitMax is how long a call waits for one transaction, as in TiKV. The client then checks
-	// whether that transaction is still alive, and retries. It is also the default wait_timeout.
+	// holderWaitMax is how long a call waits for one transaction, as in TiKV. The client then
+	// checks whether that transaction is still alive, and retries. It is also the default
+	// wait_timeout.
 	holderWaitMax = time.Second
 	// queueWaitMax is how long a call waits in a queue that advances, if its wait_timeout allows.
 	queueWaitMax = 5 * time.Second
@@ -185,7 +186,8 @@ func (c *lockCall) probe(ctx context.Context, q *lockQueue, holder uint64) {
 	})
 }
 
-// register adds the call's wait to PD's wait-for graph, or returns the deadlock that it would close.
+// register adds the call's wait to PD's wait-for graph, or returns the deadlock that it would
+// close.
 func (c *lockCall) register(ctx context.Context, key []byte, holder uint64, timeout time.Duration) *kvrpcpb.Deadlock {
 	c.detectDelay = min(2*c.detectDelay, detectDelayMax)
 	edge := &kvrpcpb.WaitForEntry{
@@ -213,7 +215,8 @@ func (c *lockCall) register(ctx context.Context, key []byte, holder uint64, time
 	}
 }
 
-// unregister removes the call's edge, if any, in the background, even if the client has disconnected.
+// unregister removes the call's edge, if any, in the background, even if the client has
+// disconnected.
 func (c *lockCall) unregister(ctx context.Context) {
 	if c.edge == nil {
 		return

@@ -63,7 +63,8 @@ type lockQueue struct {
 	// woken transactions need not return.
 	wakeUps int
 	// wakeUpDelay is the time that a woken transaction has to request the lock again, before more
-	// waiters are woken. It follows the store's latency, so that an overloaded cluster wakes no herd.
+	// waiters are woken. It follows the store's latency, so that an overloaded cluster wakes no
+	// herd.
 	wakeUpDelay time.Duration
 }
 

@@ -30,9 +30,9 @@ type Host interface {
 	// IsOtherCluster reports whether a request with the given cluster ID must be rejected.
 	IsOtherCluster(id uint64) bool
 	// Start sends an *ordealpb.Request to the store's actor without waiting. The callback is called
-	// once, with an *ordealpb.Response or an error of world.Proc.Call, and must not block. ctx is that
-	// of the call, which is charged for the values in the reply. A call may have only one request at a
-	// time that returns values.
+	// once, with an *ordealpb.Response or an error of world.Proc.Call, and must not block. ctx is
+	// that of the call, which is charged for the values in the reply. A call may have only one
+	// request at a time that returns values.
 	Start(ctx context.Context, to world.Addr, request any, timeout time.Duration, onReply func(reply any, err error))
 	// Go runs a function concurrently with the caller.
 	Go(func())
@@ -56,8 +56,8 @@ type Signal interface {
 	Wait(ctx context.Context, timeout time.Duration)
 }
 
-// Reserve is called with the size in bytes that a response has reached, before it grows further. It may wait
-// for memory. If it returns an error, the read must fail with it.
+// Reserve is called with the size in bytes that a response has reached, before it grows further. It
+// may wait for memory. If it returns an error, the read must fail with it.
 type Reserve func(bytes int) *errorpb.Error
 
 // Store executes TiKV's calls by sending requests to the actor of one store.

@@ -24,7 +24,8 @@ import (
 // requests run at different times, but reads at a fixed timestamp always see the same data. Reads
 // of the latest version (MaxUint64) do not: their parts may straddle a commit.
 
-// readInParts executes a transactional read of several keys. It panics for an unsupported call type.
+// readInParts executes a transactional read of several keys. It panics for an unsupported call
+// type.
 func (s *Store) readInParts(ctx context.Context, req wire.Call, reserve Reserve) proto.Message {
 	var resp proto.Message
 	var err *errorpb.Error
@@ -80,8 +81,8 @@ func withoutRepetitions(keys [][]byte) [][]byte {
 // ReserveNothing is the Reserve of a read that needs no limit on its memory.
 func ReserveNothing(int) *errorpb.Error { return nil }
 
-// executeInParts executes any other transactional call that needs several requests. It panics for an
-// unsupported call type.
+// executeInParts executes any other transactional call that needs several requests. It panics for
+// an unsupported call type.
 func (s *Store) executeInParts(ctx context.Context, req wire.Call) proto.Message {
 	switch r := req.(type) {
 	case *kvrpcpb.ResolveLockRequest:
@@ -229,8 +230,9 @@ func (s *Store) forEachKeyBatch(
 	return nil
 }
 
-// startCleanup executes KvCleanup, with which older clients determine the outcome of a transaction at its
-// primary key. It is translated into its successor, KvCheckTxnStatus, so the log needs no new command.
+// startCleanup executes KvCleanup, with which older clients determine the outcome of a transaction
+// at its primary key. It is translated into its successor, KvCheckTxnStatus, so the log needs no
+// new command.
 //
 // Unlike in TiKV, it rolls back neither a secondary key nor an async commit. Both may belong to a
 // committed transaction.

@@ -25,8 +25,8 @@ var (
 	errCompacted = errors.New("compacted")
 )
 
-// redirect is like errRejected, but names the node to try next, as in redirect("10.0.0.2:8080"). That
-// may be the same node, or one that the program's argument does not list.
+// redirect is like errRejected, but names the node to try next, as in redirect("10.0.0.2:8080").
+// That may be the same node, or one that the program's argument does not list.
 type redirect string
 
 func (r redirect) Error() string        { return "redirected to " + string(r) }
@@ -37,9 +37,9 @@ func (r redirect) Is(target error) bool { return target == errRejected }
 type client struct {
 	// connect connects to one node. The connection is closed after an error and at a timeout.
 	connect func(ctx context.Context, addr string) (conn, error)
-	// connectCluster is for a library that finds the right node and reconnects by itself. Its result
-	// is never closed, so that the test covers the library's state after errors. It must outlive ctx,
-	// and its calls must end with their contexts.
+	// connectCluster is for a library that finds the right node and reconnects by itself. Its
+	// result is never closed, so that the test covers the library's state after errors. It must
+	// outlive ctx, and its calls must end with their contexts.
 	connectCluster func(ctx context.Context, addrs []string) (conn, error)
 
 	get func(ctx context.Context, c conn, key string) (value string, found bool, err error)
@@ -62,7 +62,8 @@ type client struct {
 
 	// pipeline sends all commands at once, and returns a result for each. It also needs get.
 	pipeline func(ctx context.Context, c conn, commands []command) []result
-	// concurrent performs one command, while other goroutines do the same with c. It also needs get.
+	// concurrent performs one command, while other goroutines do the same with c. It also needs
+	// get.
 	concurrent func(ctx context.Context, c conn, cmd command) result
 
 	// enqueue waits for the server's confirmation.
@@ -93,10 +94,10 @@ type client struct {
 	renew  func(ctx context.Context, c conn, name string, ttl time.Duration) error
 	unlock func(ctx context.Context, c conn, name string) error
 
-	// lead is for a library that renews a lock or a leadership by itself. It campaigns with a lease of ttl,
-	// calls started once it leads, and calls ended as soon as an application would have to stop acting
-	// as the leader. It should return then, or give up its leadership and return once ctx is done. It runs in the
-	// background, and is called again afterward.
+	// lead is for a library that renews a lock or a leadership by itself. It campaigns with a lease
+	// of ttl, calls started once it leads, and calls ended as soon as an application would have to
+	// stop acting as the leader. It should return then, or give up its leadership and return once
+	// ctx is done. It runs in the background, and is called again afterward.
 	lead func(ctx context.Context, c conn, name string, ttl time.Duration, started, ended func()) error
 
 	// begin starts a transaction, which must outlive ctx. It returns the values of the keys, with
@@ -231,7 +232,8 @@ func failure(err error) fields {
 	return fields{"outcome": "unknown", "err": err.Error(), "compacted": errors.Is(err, errCompacted)}
 }
 
-// sendCommands performs a pipeline or concurrent calls, and returns the responses as encodeResults does.
+// sendCommands performs a pipeline or concurrent calls, and returns the responses as encodeResults
+// does.
 func (c client) sendCommands(ctx context.Context, s *session, op operation) ([]fields, error) {
 	results := make([]result, len(op.Commands))
 	if op.Kind == "pipeline" {
@@ -433,8 +435,8 @@ func (p *program) follow(addr string, left []string) []string {
 	return append([]string{addr}, left...)
 }
 
-// postpone makes later operations try a node last, unless it is the client's own. Otherwise a node that does
-// not respond would use up the time of each of them.
+// postpone makes later operations try a node last, unless it is the client's own. Otherwise a node
+// that does not respond would use up the time of each of them.
 func (p *program) postpone(addr string) {
 	if addr == p.addrs[0] {
 		return
@@ -531,7 +533,8 @@ var periods int64
 // campaigns holds the latest campaign for each leadership, through whichever node it has started.
 var campaigns = map[string]*campaign{}
 
-// pollCampaign starts a campaign unless one is running, or ends it if op says so. It returns the current period.
+// pollCampaign starts a campaign unless one is running, or ends it if op says so. It returns the
+// current period.
 func (c client) pollCampaign(s *session, op operation) int64 {
 	if running := campaigns[op.Key]; running != nil {
 		if op.Resign {

@@ -104,8 +104,8 @@ func connect(_ context.Context, pdAddrs []string) (conn, error) {
 	return c, nil
 }
 
-// uncanceledOracle avoids a bug of PD's client, which docs/store/protocol.md lists. If a context ends
-// just as its request for a timestamp is queued, later requests return 0 without an error.
+// uncanceledOracle avoids a bug of PD's client, which docs/store/protocol.md lists. If a context
+// ends just as its request for a timestamp is queued, later requests return 0 without an error.
 type uncanceledOracle struct{ oracle.Oracle }
 
 // GetTimestamp implements oracle.Oracle.

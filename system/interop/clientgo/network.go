@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// A late message is delayed by between delayMin and delayMax. That range includes the life times
-	// of locks and of old versions.
+	// A late message is delayed by between delayMin and delayMax. That range includes the life
+	// times of locks and of old versions.
 	delayMin = time.Millisecond
 	delayMax = 4 * time.Second
 	// lockTTL is the life time of locks. With the library's 3 s and 20 s, one abandoned transaction
@@ -45,8 +45,8 @@ type network struct {
 	mu sync.Mutex
 	// committing is the start timestamp in the latest commit request.
 	committing uint64
-	// abandoned holds the start timestamps of transactions that send no more requests, oldest first.
-	// To the stores, their client has crashed.
+	// abandoned holds the start timestamps of transactions that send no more requests, oldest
+	// first. To the stores, their client has crashed.
 	abandoned []uint64
 }
 
@@ -73,8 +73,8 @@ func (n *network) SendRequest(
 	return f.inject(ctx, send)
 }
 
-// abandons reports whether a request belongs to an abandoned transaction. Any write of a transaction
-// may be the first such request.
+// abandons reports whether a request belongs to an abandoned transaction. Any write of a
+// transaction may be the first such request.
 func (n *network) abandons(req *tikvrpc.Request) bool {
 	switch req.Type {
 	case tikvrpc.CmdPessimisticLock, tikvrpc.CmdPrewrite, tikvrpc.CmdCommit,
@@ -161,7 +161,8 @@ func delayRequest(ctx context.Context, send sendFunc) (*tikvrpc.Response, error)
 	})
 }
 
-// overtakeRequest fails at once and delivers the request late, so that later requests can overtake it.
+// overtakeRequest fails at once and delivers the request late, so that later requests can overtake
+// it.
 func overtakeRequest(_ context.Context, send sendFunc) (*tikvrpc.Response, error) {
 	time.AfterFunc(logUniform(delayMin, delayMax), func() {
 		_, _ = send(context.Background()) // the caller has returned

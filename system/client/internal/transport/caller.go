@@ -33,7 +33,8 @@ type Caller struct {
 	// deadline is the result of Begin.
 	deadline world.Time
 	// skipped is the time by which Now is ahead after expire. It includes the sleeps that were cut
-	// short, because an operation that extends its own deadline would otherwise retry in a busy loop.
+	// short, because an operation that extends its own deadline would otherwise retry in a busy
+	// loop.
 	skipped time.Duration
 	// timer is reused by successive stream calls.
 	timer *time.Timer
@@ -140,8 +141,8 @@ func (c *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 	call.GetContext().ClusterId = c.net.clusterID.Load()
 	switch call.(type) {
 	case *kvrpcpb.RawScanRequest, *kvrpcpb.DeleteRangeRequest:
-		// Scans queue at a store, and a transactional range deletion reads its range. If they timed out
-		// early and were retried, none would finish.
+		// Scans queue at a store, and a transactional range deletion reads its range. If they timed
+		// out early and were retried, none would finish.
 		timeout = max(timeout, c.deadline.Sub(c.Now())/2)
 	}
 

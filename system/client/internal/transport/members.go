@@ -50,8 +50,8 @@ func (n *Network) RefreshMembers() {
 	}
 }
 
-// queryMembers queries the members in order until one responds. If the leader responds too, it becomes
-// the first member to call, which saves the hop through a follower.
+// queryMembers queries the members in order until one responds. If the leader responds too, it
+// becomes the first member to call, which saves the hop through a follower.
 func (n *Network) queryMembers() {
 	n.mu.Lock()
 	// Work on a copy, so that the lock is not held during the requests.

@@ -57,9 +57,9 @@ type streamCall struct {
 	response responseChan
 }
 
-// CallStores implements kvclient.ConcurrentCaller. It sends each call on the stream to its store, and waits
-// for the responses. The timeout covers both opening the streams and waiting. A call whose stream has not
-// opened by then was not sent, and its error wraps world.ErrRefused.
+// CallStores implements kvclient.ConcurrentCaller. It sends each call on the stream to its store,
+// and waits for the responses. The timeout covers both opening the streams and waiting. A call
+// whose stream has not opened by then was not sent, and its error wraps world.ErrRefused.
 func (c *Caller) CallStores(calls []kvclient.StoreCall, timeout time.Duration) {
 	c.timer.Reset(timeout)
 	defer c.timer.Stop()

@@ -12,9 +12,9 @@ import (
 	"ordeal/internal/proto/pdpb"
 )
 
-// Each request costs PD a round of its quorum, however many timestamps it has. After a batch of at least
-// busyBatch callers, the next one therefore waits for more. The interval is a fraction of the time that stores
-// take to respond, so it adds little to the latency of a transaction.
+// Each request costs PD a round of its quorum, however many timestamps it has. After a batch of at
+// least busyBatch callers, the next one therefore waits for more. The interval is a fraction of the
+// time that stores take to respond, so it adds little to the latency of a transaction.
 const (
 	busyBatch = 4
 	// latencyDivisor gives that fraction, and batchIntervalMax bounds the interval.
@@ -29,7 +29,8 @@ type movingLatency struct{ nanoseconds atomic.Int64 }
 
 func (m *movingLatency) get() time.Duration { return time.Duration(m.nanoseconds.Load()) }
 
-// addSince adds the latency of a call that ends now. A single timeout must not dominate the average.
+// addSince adds the latency of a call that ends now. A single timeout must not dominate the
+// average.
 func (m *movingLatency) addSince(began time.Time) {
 	sample, average := min(time.Since(began), latencyDivisor*batchIntervalMax), m.get()
 	m.nanoseconds.Store(int64(average + (sample-average)/latencySamples))
