@@ -9,12 +9,12 @@
 //     outcomes. The flags -fields and -ops add rows. rows.go applies the tables to a map, which is
 //     an event (row_events.go) or a whole operation (records.go). log.go turns each line of a log
 //     into such a map. native.go, etcd.go and sessions.go read the formats with a fixed layout.
-//  3. order.go pairs the events and orders them by index, else by time, else by line.
+//  3. pairing.go pairs the events, and order.go orders them by index, else by time, else by line.
 //  4. shape.go splits values into keys and versions, based on the form of the invocations.
 //  5. operations.go, streams.go and transactions.go build the history for a Model or for package
 //     txn. etcd_watch.go builds a second one for the watches in a report of etcd's tests.
-//  6. nemesis.go and faults.go turn the lines of a nemesis into a record of faults, with which
-//     availability.go has the outages judged.
+//  6. nemesis.go and faults.go turn the lines of a nemesis into a record of faults, against which
+//     availability.go checks the outages.
 //
 // A Jepsen operation that failed had no effect. One that completed with :info, or never completed,
 // may take effect at any later time.
