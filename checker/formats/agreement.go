@@ -41,8 +41,8 @@ func (r *reader) complete(c *call, e *event) {
 		})
 	case e.typ != typeOK && (c.needsArgument() || c.in.isPair()):
 		mayBeError := e.value.isName() && e.value.kind != kindAtom
-		agrees = mayBeError || e.value.isZero() || !haveSameForm(c.in, e.value) || c.in.equal(e.value) ||
-			c.in.String() == e.value.String()
+		repeatsRequest := !mayBeError && !e.value.isZero() && haveSameForm(c.in, e.value)
+		agrees = !repeatsRequest || c.in.equal(e.value) || c.in.String() == e.value.String()
 	}
 	c.complete(e)
 	if !agrees {
@@ -84,7 +84,8 @@ func answersSend(in, out *value) bool {
 	if out.isPair() && !out.equal(in) {
 		sent := out.item(1)
 		hasOffset := out.item(0).isNumber() || out.item(0).kind == kindNil
-		return hasOffset && (sent.isZero() || sent.isConfirmation() || sent.equal(in) || (in.isName() && sent.text == in.text))
+		sameValue := sent.equal(in) || (in.isName() && sent.text == in.text)
+		return hasOffset && (sameValue || sent.isZero() || sent.isConfirmation())
 	}
 	return out.isNumber() || out.equal(in) || out.isConfirmation()
 }

@@ -31,8 +31,8 @@ func parseInteger(v *value) (string, error) {
 	return "", fmt.Errorf("invalid value %.60s: want an integer", v)
 }
 
-// subtractsPositive reports whether some decrement with the given name has a positive amount. Its negative
-// amounts are then subtracted too.
+// subtractsPositive reports whether some decrement with the given name has a positive amount. Its
+// negative amounts are then subtracted too.
 func (cv *converter) subtractsPositive(name string) bool {
 	return slices.ContainsFunc(cv.f.calls, func(c *call) bool {
 		if c.f != name {

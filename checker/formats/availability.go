@@ -89,7 +89,8 @@ func (f *File) nativeRequests() checker.Operations {
 	}}
 }
 
-// requestsOfTransactions returns the micro-operations of h, with the outcomes of their transactions.
+// requestsOfTransactions returns the micro-operations of h, with the outcomes of their
+// transactions.
 func (f *File) requestsOfTransactions(h *txn.History) checker.Operations {
 	if f.native != nil {
 		return f.nativeRequests()
@@ -134,8 +135,8 @@ func (f *File) validateLimit() error {
 	case f.Run != nil:
 		return fmt.Errorf("-max-outage=%v does not apply to a run, which has enforced its system's own limit", f.Limit)
 	case !f.hasRealTimes():
-		return fmt.Errorf("-max-outage=%v requires a time in each event, and times that agree with the order of the events",
-			f.Limit)
+		return fmt.Errorf("-max-outage=%v requires a time in each event, "+
+			"and times that agree with the order of the events", f.Limit)
 	}
 	return nil
 }
@@ -157,30 +158,31 @@ func (f *File) recordOf(h checker.Operations) availability.Record {
 	return record
 }
 
-// checkAvailability judges the requests h, and adds the outcome to r unless r has a violation.
+// checkAvailability checks the requests h, and adds the outcome to r unless r has a violation.
 func (f *File) checkAvailability(r *checker.Result, h checker.Operations) {
 	if r.Verdict == checker.FAIL {
 		return
 	}
-	judged := availability.Check(f.recordOf(h), availability.Promise{Limit: f.Limit})
+	result := availability.Check(f.recordOf(h), availability.Promise{Limit: f.Limit})
 	switch {
-	case judged.Violations != nil:
-		r.Violations = judged.Violations
-		r.Fail(judged.Violations[0].Message)
+	case result.Violations != nil:
+		r.Violations = result.Violations
+		r.Fail(result.Violations[0].Message)
 	case r.Verdict != checker.OK:
-	case judged.Unexercised == nil:
-		r.Reasons = append(r.Reasons, judged.Warnings...)
+	case result.Unexercised == nil:
+		r.Reasons = append(r.Reasons, result.Warnings...)
 	case f.Run != nil && f.Run.Passed:
-		r.Reasons = append(r.Reasons, fmt.Sprintf("%v; the run has passed with all of its histories", judged.Unexercised))
+		r.Reasons = append(r.Reasons,
+			fmt.Sprintf("%v; the run has passed with all of its histories", result.Unexercised))
 	default:
-		r.Lower(checker.INCONCLUSIVE, "%v", judged.Unexercised)
+		r.Lower(checker.INCONCLUSIVE, "%v", result.Unexercised)
 	}
-	f.skipOutages(h, judged)
+	f.skipOutages(h, result)
 }
 
-// skipOutages counts what the check of availability has left out.
-func (f *File) skipOutages(h checker.Operations, judged availability.Result) {
-	for _, reason := range slices.Sorted(maps.Keys(judged.Excused)) {
+// skipOutages counts the outages that the check of availability has left out.
+func (f *File) skipOutages(h checker.Operations, result availability.Result) {
+	for _, reason := range slices.Sorted(maps.Keys(result.Excused)) {
 		f.skip(0, Unchecked{
 			Text:   "outages during or after " + reason,
 			Reason: "the lines of the nemesis do not show that a majority was healthy",
@@ -188,13 +190,16 @@ func (f *File) skipOutages(h checker.Operations, judged availability.Result) {
 			CouldHide: slices.ContainsFunc(f.faults, func(fault world.FaultRecord) bool {
 				return fault.Kind == reason && fault.Nodes == nil
 			}),
-		}).Count = judged.Excused[reason]
+		}).Count = result.Excused[reason]
 	}
 	const text = "the length of outages"
 	switch {
 	case f.Limit > 0 && h.Len() > 0 && f.invoked.Sub(h.At(0, nil).Invoke) <= f.Limit:
-		f.skip(0, Unchecked{Text: text, Reason: "the history is shorter than -max-outage, if its times are nanoseconds"})
-	case f.Limit == 0 && f.Run == nil && f.hasRealTimes() && (f.faults != nil || judged.Unexercised != nil):
+		f.skip(0, Unchecked{
+			Text:   text,
+			Reason: "the history is shorter than -max-outage, if its times are nanoseconds",
+		})
+	case f.Limit == 0 && f.Run == nil && f.hasRealTimes() && (f.faults != nil || result.Unexercised != nil):
 		f.skip(0, Unchecked{Text: text, Reason: "no limit is declared; see -max-outage"})
 	}
 }

@@ -14,7 +14,8 @@ import (
 
 // Check checks f against model m. It returns an error for an operation that the model does not
 // support, or for an unknown field that could explain an apparent violation. A broken file is
-// checked up to the error. Its verdict is at best INCONCLUSIVE, unless only its last line is truncated.
+// checked up to the error. Its verdict is at best INCONCLUSIVE, unless only its last line is
+// truncated.
 func Check(f *File, m *Model, opts checker.Options) (checker.Result, error) {
 	// Eventual reads apply to counters and sets. The other weak levels apply to registers.
 	eventual := opts.Reads == checker.EventualReads
@@ -296,8 +297,8 @@ func (f *File) Linearization(h checker.Operations) []checker.Op {
 	return checker.Order(h)
 }
 
-// checkConvergence checks eventual consistency. The final reads are those marked as final, or else each
-// client's last read if it began after all writes had completed.
+// checkConvergence checks eventual consistency. The final reads are those marked as final, or else
+// each client's last read if it began after all writes had completed.
 func (f *File) checkConvergence(h checker.Operations, opts checker.Options) (checker.Result, error) {
 	final := func(o *checker.Op) bool {
 		return o.Kind == checker.Get && o.Outcome == checker.Ok && f.native == nil && f.calls[o.ID-1].final

@@ -62,8 +62,8 @@ const unixTimeMin = 1e17
 const clockErrorMax = 100 * time.Millisecond
 
 // strictClock returns a clock with real times that has the order of positional, which is a clock of
-// file positions. It delays each event whose time does not exceed that of its predecessor. The result
-// is positional itself if the times contradict that order by more than clockErrorMax.
+// file positions. It delays each event whose time does not exceed that of its predecessor. The
+// result is positional itself if the times contradict that order by more than clockErrorMax.
 func (r *reader) strictClock(positional func(eventPos) world.Time) func(eventPos) world.Time {
 	type tick struct{ position, time world.Time }
 	ticks := make([]tick, 0, r.events+len(r.nemesis))

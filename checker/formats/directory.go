@@ -16,8 +16,8 @@ import (
 // This file divides the files of a directory into those that form its history and the others, which
 // are listed as unchecked.
 
-// historyNames lists the patterns of the files that form a history, in order of preference. The last
-// row is for etcd's robustness tests. Each name may also end in .gz or .zst.
+// historyNames lists the patterns of the files that form a history, in order of preference. The
+// last row is for etcd's robustness tests. Each name may also end in .gz or .zst.
 var historyNames = [][]string{
 	{"history.jsonl"},
 	{"history.edn"},
@@ -76,19 +76,21 @@ func findHistoryFiles(name string) ([]string, error) {
 		name, strings.Join(slices.Concat(historyNames...), ", "))
 }
 
-// matchFiles returns the paths of the files in dir that match a pattern, whether they are compressed
-// or not. It omits the compressed copy of another file.
+// matchFiles returns the paths of the files in dir that match a pattern, whether they are
+// compressed or not. It omits the compressed copy of another file.
 func matchFiles(dir, pattern string) []string {
 	found, _ := fs.Glob(os.DirFS(dir), pattern+"*") // the patterns are valid
-	found = xslices.Filter(found, func(name string) bool { return path.Base(uncompressedName(name)) == path.Base(pattern) })
+	found = xslices.Filter(found, func(name string) bool {
+		return path.Base(uncompressedName(name)) == path.Base(pattern)
+	})
 	found = slices.CompactFunc(found, func(a, b string) bool { return uncompressedName(a) == uncompressedName(b) })
 	// Shorter names come first, so that client-9 precedes client-10.
 	slices.SortStableFunc(found, func(a, b string) int { return len(a) - len(b) })
 	return xslices.Map(found, func(name string) string { return filepath.Join(dir, name) })
 }
 
-// skipOtherFiles counts the files in and below dir that were not read. It does nothing unless dir is
-// a directory.
+// skipOtherFiles counts the files in and below dir that were not read. It does nothing unless dir
+// is a directory.
 func (f *File) skipOtherFiles(dir string) {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		return
@@ -129,8 +131,8 @@ func (f *File) skipFiles(names []string, u Unchecked) {
 	f.skip(0, u).Count += len(names) - 1
 }
 
-// mayHoldOperations reports whether the name or the start of a file suggests a part of a history, or
-// whether the file cannot be read. name is its path within the history's directory.
+// mayHoldOperations reports whether the name or the start of a file suggests a part of a history,
+// or whether the file cannot be read. name is its path within the history's directory.
 func mayHoldOperations(fullPath, name string) bool {
 	if info, err := os.Stat(fullPath); err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
 		return false

@@ -23,9 +23,9 @@
 // that input could hide or explain a violation. File.adjustVerdict (unchecked.go) then keeps an OK
 // only if nothing could hide a violation, and a FAIL only if nothing could explain it. An operation
 // that is not in the tables is refused with a NotUnderstoodError, as is an unknown field or an
-// undeclared initial value that could change the verdict. Input is unchecked unless a reader claims it:
-// directory.go lists the files that were not read, layout.go the fields that no reader uses, and
-// agreement.go the completions that do not answer their invocations.
+// undeclared initial value that could change the verdict. Input is unchecked unless a reader claims
+// it: directory.go lists the files that were not read, layout.go the fields that no reader uses,
+// and agreement.go the completions that do not answer their invocations.
 //
 // A malformed file is read up to the error (see Broken), and the rest is reported as unchecked. A
 // truncated last line, as left by a crashed writer, does not prevent OK.

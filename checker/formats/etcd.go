@@ -118,7 +118,9 @@ func (r *etcdRecord) isAnswered() bool {
 	}
 	return results.kind == kindNil || slices.EqualFunc(ops, results.items, func(op, result value) bool {
 		typ := op.at("Type").text
-		return (typ == "range-operation" || result.at("KVs").isEmpty()) && (typ == etcdDelete || result.at("Deleted").isZero())
+		strayPairs := typ != "range-operation" && !result.at("KVs").isEmpty()
+		strayCount := typ != etcdDelete && !result.at("Deleted").isZero()
+		return !strayPairs && !strayCount
 	})
 }
 

@@ -101,8 +101,9 @@ func (r *reader) addWatchResponse(w checker.Watch, v *value, line int) error {
 		n.Events = append(n.Events, change)
 	}
 	add := func(n checker.Notification) {
+		feed := &checker.Feed{Watch: w, Notification: n}
 		r.watches.responses = append(r.watches.responses, feedOp{
-			Op:     checker.Op{Kind: checker.Notify, Outcome: checker.Ok, Feed: &checker.Feed{Watch: w, Notification: n}},
+			Op:     checker.Op{Kind: checker.Notify, Outcome: checker.Ok, Feed: feed},
 			client: r.clientOf(new(stringOf("the watcher")), typeOK, noWord, line),
 			pos:    eventPos{time: v.at("Time").integer(), line: int32(line), index: none, file: r.file},
 		})
@@ -219,13 +220,15 @@ func (r *reader) earlierCommits(base int64) (commits []feedOp) {
 			Reason:    "the files lack the requests that created their revisions",
 			CouldHide: true,
 		})
-		if feeds[c.Revision] == nil {
-			feeds[c.Revision] = &checker.Feed{}
-			o.Op = checker.Op{Kind: checker.Commit, Outcome: checker.Unknown, Return: checker.Never, Feed: feeds[c.Revision]}
+		feed := feeds[c.Revision]
+		if feed == nil {
+			feed = &checker.Feed{}
+			feeds[c.Revision] = feed
+			o.Op = checker.Op{Kind: checker.Commit, Outcome: checker.Unknown, Return: checker.Never, Feed: feed}
 			commits = append(commits, o)
 		}
 		write := checker.Change{Span: c.Span, Value: c.Value, Deleted: c.Deleted}
-		if feed := feeds[c.Revision]; !slices.Contains(feed.Writes, write) {
+		if !slices.Contains(feed.Writes, write) {
 			feed.Writes = append(feed.Writes, write)
 		}
 	}
@@ -258,7 +261,8 @@ func (f *File) checkWatches(r *checker.Result, opts checker.Options) error {
 	}
 	locate(&watched, func(o *checker.Op) string { return f.formatPosition(all[o.ID-len(f.calls)-1].pos) })
 
-	if r.Verdict == checker.INCONCLUSIVE && !r.Undecided { // the watches have observed what no read has
+	// A history without reads has nothing to check, but here the watches have observed the writes.
+	if r.Verdict == checker.INCONCLUSIVE && !r.Undecided {
 		r.Verdict = checker.OK
 		r.Reasons = nil
 	}

@@ -71,7 +71,7 @@ func familyOf(words ...string) faultFamily {
 	})
 }
 
-// parseFaultAction returns what the name of an operation means by itself.
+// parseFaultAction interprets the name of an operation, regardless of the other operations.
 func parseFaultAction(op nemesisOp) faultAction {
 	words := strings.FieldsFunc(strings.ToLower(op.name), func(c rune) bool { return !unicode.IsLetter(c) })
 	a := faultAction{nemesisOp: op, family: familyOf(words...)}
@@ -101,13 +101,13 @@ func (a *faultAction) applyToServer() {
 	}
 }
 
-// isMendedByHeal reports whether the action is a fault for which tests use a bare :heal or :stop.
-func (a faultAction) isMendedByHeal() bool {
+// isEndedByHeal reports whether the action is a fault for which tests use a bare :heal or :stop.
+func (a faultAction) isEndedByHeal() bool {
 	return !a.ends && (a.family.name == partitionFamily || a.family.effect == world.LinksDegraded || a.verb == "start")
 }
 
-// resolveStarts decides whether start and stop concern a fault or a server. They concern a server if
-// the history first stops it, or kills it and never stops it.
+// resolveStarts decides whether start and stop concern a fault or a server. They concern a server
+// if the history first stops it, or kills it and never stops it.
 func (r *reader) resolveStarts(actions []faultAction) {
 	killed := map[string]bool{}
 	stopped := map[string]bool{}
@@ -128,8 +128,12 @@ func (r *reader) resolveStarts(actions []faultAction) {
 	}
 	for i := range actions {
 		a := &actions[i]
-		isServer := stoppedFirst[a.subject] || (a.subject != "" && killed[a.subject]) ||
-			(killed[""] && (!stopped[a.subject] || a.verb == "restart") && a.subject == "")
+		wasKilled := killed[a.subject]
+		if a.subject == "" {
+			// If the history also has a bare :stop, then :start and :stop delimit another fault.
+			wasKilled = wasKilled && (!stopped[""] || a.verb == "restart")
+		}
+		isServer := stoppedFirst[a.subject] || wasKilled
 		if a.family.name == "" && isServer {
 			a.applyToServer()
 		}

@@ -13,8 +13,8 @@ import (
 )
 
 // This file turns the operations of a nemesis into a record of faults. Impairments excuse failures,
-// so every doubt makes them longer and wider: a fault lasts from its invocation until its repair has
-// completed, and an unknown fault may disturb any node.
+// so every doubt makes them longer and wider: a fault lasts from its invocation until its repair
+// has completed, and an unknown fault may disturb any node.
 
 // openFault is a fault that has not ended.
 type openFault struct {
@@ -53,7 +53,7 @@ func (r *reader) recordFaults() {
 	actions := xslices.Map(r.pairNemesis(), parseFaultAction)
 	r.resolveStarts(actions)
 	rec := faultRecorder{reader: r, repairs: map[string][]string{}}
-	rec.healsAll = !slices.ContainsFunc(actions, faultAction.isMendedByHeal)
+	rec.healsAll = !slices.ContainsFunc(actions, faultAction.isEndedByHeal)
 	end := int64(r.invoked)
 	for _, c := range r.calls {
 		end = max(end, c.lastPos().time)
@@ -168,7 +168,10 @@ func (rec *faultRecorder) impairments(a faultAction) []world.Impairment {
 			return world.Impairment{Kind: a.family.effect, Node: id}
 		})
 	}
-	rec.skip(int(a.began.line), Unchecked{Text: "the effects of faults", Reason: "unknown, so they may disturb any node"})
+	rec.skip(int(a.began.line), Unchecked{
+		Text:   "the effects of faults",
+		Reason: "unknown, so they may disturb any node",
+	})
 	return []world.Impairment{{Kind: world.NodeDisturbed}}
 }
 
@@ -228,9 +231,11 @@ func (rec *faultRecorder) end(a faultAction) (repaired bool) {
 		f.Active = false
 		for i := range f.Impairments {
 			impaired := &f.Impairments[i]
+			// A repair that names nodes still ends all cuts, and the impairments of unknown nodes.
+			ignoresTargets := nodes == nil || impaired.Node == 0 || impaired.Kind == world.LinksCut
 			switch {
-			case impaired.ToS < rec.endS:
-			case nodes == nil || impaired.Node == 0 || impaired.Kind == world.LinksCut || slices.Contains(nodes, impaired.Node):
+			case impaired.ToS < rec.endS: // it has already ended
+			case ignoresTargets || slices.Contains(nodes, impaired.Node):
 				impaired.ToS = now
 				repaired = true
 			default:

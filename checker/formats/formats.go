@@ -73,14 +73,14 @@ type Options struct {
 	Run *Run
 	// Flags are the flags of `ordeal check` to include in suggested commands.
 	Flags []string
-	// Try, if set, is called once with the flags of each command before the command is suggested. It
-	// returns them with any others that a verdict needs, or the error that refuses the history.
+	// Try, if set, is called once with the flags of each command before the command is suggested.
+	// It returns them with any others that a verdict needs, or the error that refuses the history.
 	Try func(flags []string) ([]string, error)
 	// Open, if set, opens the inputs of ReadFiles, including "-".
 	Open func(name string) (io.ReadCloser, error)
 }
 
-// Run holds what the summary of one of Ordeal's runs adds to its history.
+// Run holds the parts of the summary of one of Ordeal's runs that a check of its history needs.
 type Run struct {
 	// Faults is the run's record of faults.
 	Faults []world.FaultRecord
@@ -147,7 +147,8 @@ type File struct {
 	model *Model
 	// converted caches the latest result of history.
 	converted map[*Model]checker.Operations
-	// native holds the operations of a file in Ordeal's own format, JSONL. It is nil for all others.
+	// native holds the operations of a file in Ordeal's own format, JSONL. It is nil for all
+	// others.
 	native *checker.Packed
 	// lineRuns has the lines of the operations in native.
 	lineRuns []lineRun

@@ -21,7 +21,8 @@ var (
 	pairsLayout    = layout{"key": nil, "value": nil}
 )
 
-// skipOutside counts the fields of v that l lacks, and reports whether any could affect the verdict.
+// skipOutside counts the fields of v that l lacks, and reports whether any could affect the
+// verdict.
 func (r *reader) skipOutside(l layout, v *value, line int, source string) (doubtful bool) {
 	if l == nil {
 		return false
@@ -111,8 +112,8 @@ func (w *row) valueLayout() layout {
 	return nil
 }
 
-// unusedNativeField returns the name of a field of Ordeal's own format that o has, although no check
-// of its kind reads it. It returns "" if there is none.
+// unusedNativeField returns the name of a field of Ordeal's own format that o has, although no
+// check of its kind reads it. It returns "" if there is none.
 func unusedNativeField(o *checker.Op) string {
 	isResultless := func() bool { return o.Outcome == checker.Ok && slices.Contains(resultlessKinds, o.Kind) }
 	switch {

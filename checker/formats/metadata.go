@@ -167,8 +167,8 @@ func (r *reader) containsOperation(item *value) bool {
 	return len(item.items) > 0 && (item.isMicroOps() || r.hasOperation(item, true /* nested */))
 }
 
-// hasOperation reports whether v is or contains an operation, regardless of the rest of the file. In
-// a nested map, times and a value do not suffice, since the faults in a header have them too.
+// hasOperation reports whether v is or contains an operation, regardless of the rest of the file.
+// In a nested map, times and a value do not suffice, since the faults in a header have them too.
 func (r *reader) hasOperation(v *value, nested bool) bool {
 	var has [fieldCount]bool
 	named := false
@@ -185,7 +185,9 @@ func (r *reader) hasOperation(v *value, nested bool) bool {
 		isWhole = isWhole && (!nested || hasClient || has[fieldKey] || has[fieldInput])
 		isTimestamp := f == fieldKind && named && slices.Contains(timestampOps, v.items[i+1].text)
 		isFault := f == fieldClient && !nested && r.Format != JSONL && v.items[i+1].text == "nemesis"
-		if isWhole || isTimestamp || isFault || (hasClient && (has[fieldOutcome] || (named && (hasData || has[fieldCall])))) {
+		isRequest := named && (hasData || has[fieldCall])
+		isEvent := hasClient && (has[fieldOutcome] || isRequest)
+		if isWhole || isEvent || isTimestamp || isFault {
 			return true
 		}
 	}

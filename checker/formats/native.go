@@ -57,7 +57,7 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 		return fmt.Errorf("invalid operation: want a map, got %.60s", v)
 	}
 	o := &r.op
-	*o = checker.Op{ID: r.count + 1, Return: checker.Never} // a diagnosis tells operations apart by ID
+	*o = checker.Op{ID: r.count + 1, Return: checker.Never} // a diagnosis needs distinct IDs
 	// The items of a map alternate between keys and values.
 	for i := 0; i < len(v.items); i += 2 {
 		name := &v.items[i]

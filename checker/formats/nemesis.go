@@ -59,7 +59,8 @@ func (r *reader) nodeOf(v *value, line int) world.NodeID {
 type nemesisOp struct {
 	// name is its :f.
 	name string
-	// argument and result are the values of its invocation and its completion. They may be nil values.
+	// argument and result are the values of its invocation and its completion. They may be nil
+	// values.
 	argument, result *value
 	// began and ended are their positions, which are equal if the operation has one line.
 	began, ended eventPos
@@ -83,7 +84,8 @@ func isNemesis(process *value, op *word) bool {
 var (
 	// nemesisPattern matches other names of a process that injects faults.
 	nemesisPattern = regexp.MustCompile(`(?i)^:?(nemesis|chaos|fault)`)
-	// nodePattern matches what is taken for a node although no client has mentioned it: "n2", or an address.
+	// nodePattern matches the names that count as nodes even if no client has mentioned them: "n2",
+	// or an address.
 	nodePattern = regexp.MustCompile(`^(\pL[\w.:-]*\d[\w.:-]*|(\d+\.){3}[\d:]+)$`)
 )
 
@@ -119,8 +121,8 @@ func (r *reader) readNemesis(v *value, w *row) {
 	r.nemesis = append(r.nemesis, op)
 }
 
-// nemesisPos returns the position of a line of the nemesis, with the last of the given times that the
-// line has. A line without a time or an index inherits that of the preceding event.
+// nemesisPos returns the position of a line of the nemesis, with the last of the given times that
+// the line has. A line without a time or an index inherits that of the preceding event.
 func (r *reader) nemesisPos(w *row, times ...field) eventPos {
 	pos := r.previous
 	pos.line, pos.file = w.line, w.file
@@ -161,8 +163,8 @@ func (r *reader) completesNemesisOp(line, op *nemesisOp) bool {
 	return requested == nil || affected == nil || slices.Equal(requested, affected)
 }
 
-// nodesIn returns the sorted nodes that a value of the nemesis names: itself, the items of a list, or
-// the keys of a map. The result is nil for a selector such as :majority.
+// nodesIn returns the sorted nodes that a value of the nemesis names: itself, the items of a list,
+// or the keys of a map. The result is nil for a selector such as :majority.
 func (r *reader) nodesIn(v *value) (nodes []world.NodeID) {
 	switch v.kind {
 	case kindList:
@@ -186,8 +188,9 @@ func (r *reader) nodesIn(v *value) (nodes []world.NodeID) {
 	return slices.Compact(nodes)
 }
 
-// grudgeIn returns the description of a partition that v holds, or nil. That is a map from each node
-// to the nodes whose messages it drops. labeled is set if v itself shows that this is a partition.
+// grudgeIn returns the description of a partition that v holds, or nil. That is a map from each
+// node to the nodes whose messages it drops. labeled is set if v itself shows that this is a
+// partition.
 func grudgeIn(v *value) (grudge *value, labeled bool) {
 	if text, isOld := strings.CutPrefix(v.text, "Cut off "); isOld {
 		v, _, _ = newEDNFromString(text, false /* json */).next() // v is nil after an error

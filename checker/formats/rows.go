@@ -15,7 +15,7 @@ import (
 //	{"op": "put", "key": "x", "value": 1}
 //	{"input": {"op": "put", "key": "x", "value": 1}}
 //
-// A field that finds no place in the row is never dropped. It goes to row.extra, and is counted as
+// A field that has no slot in the row is never dropped. It goes to row.extra, and is counted as
 // unchecked input.
 
 // row is one map of a file, indexed by the meanings of its fields. Its values are valid until the

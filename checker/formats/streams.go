@@ -63,7 +63,7 @@ func (cv *converter) convertStreams() (checker.Operations, error) {
 				Reason: "an empty poll is valid because a consumer may lag",
 			})
 		}
-		// Found tells the model that a poll continues where the client's previous poll of the
+		// For the model, Found means that a poll continues where the client's previous poll of the
 		// stream ended.
 		for n := range ops {
 			if o := &ops[n]; o.Kind == checker.Poll {

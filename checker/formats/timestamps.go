@@ -40,7 +40,10 @@ func (cv *converter) parseGenerated(c *call, out *value, op *checker.Op) {
 		return
 	case !ordered && c.isTimestamp():
 		// If the file's own model differs, the user has chosen this one.
-		cv.f.skipPart(c, "order", Unchecked{Reason: "only -model=timestamps checks it", CouldHide: cv.model == cv.f.model})
+		cv.f.skipPart(c, "order", Unchecked{
+			Reason:    "only -model=timestamps checks it",
+			CouldHide: cv.model == cv.f.model,
+		})
 	case ordered && physical != nil && logical != nil && len(out.items) == 4:
 		out = pairOf(physical, logical)
 	case ordered && len(out.items) > 1:

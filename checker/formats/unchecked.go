@@ -128,8 +128,9 @@ func (f *File) skipField(name string, means field, v *value, line int, source st
 
 // adjustVerdict adjusts the verdict for unchecked input. OK is kept only if no unchecked input
 // could hide a violation, and FAIL is kept only if no unchecked input could explain the violation.
-// Otherwise the verdict becomes INCONCLUSIVE; if an unknown field is the cause, adjustVerdict returns an
-// error instead. h is the history that was checked, or nil if its keys are not independent.
+// Otherwise the verdict becomes INCONCLUSIVE; if an unknown field is the cause, adjustVerdict
+// returns an error instead. h is the history that was checked, or nil if its keys are not
+// independent.
 func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 	if err := f.rejectUnapplied(); err != nil {
 		return err
@@ -142,8 +143,8 @@ func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 	for i := range f.unchecked {
 		u := &f.unchecked[i]
 		if u.unknown != "" {
-			// A field that is constant on every line is neither a key nor a result. But it may be the only
-			// sign that an operation has succeeded.
+			// A field that is constant on every line is neither a key nor a result. But it may be
+			// the only sign that an operation has succeeded.
 			isOpen := func(c *call) bool { return c.outcome == checker.Unknown }
 			u.CouldHide = u.varies || u.Count < f.rows || (u.confirms && slices.ContainsFunc(f.calls, isOpen))
 		}

@@ -52,8 +52,8 @@ func (f *File) namesWithResults() map[string]bool {
 }
 
 // mappingAdvice returns the lines that suggest values of -ops. A file does not show whether an
-// operation adds to a counter or subtracts from it, nor whether generated numbers must grow. The wrong
-// guess reverses the verdict, so the user gets both.
+// operation adds to a counter or subtracts from it, nor whether generated numbers must grow. The
+// wrong guess reverses the verdict, so the user gets both.
 func (f *File) mappingAdvice(flags []string) string {
 	replace := func(kind checker.OpKind, other string) []string {
 		return xslices.Map(flags, func(flag string) string {

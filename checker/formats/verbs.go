@@ -218,9 +218,9 @@ func (cv *converter) unsupportedError(c *call, kind checker.OpKind) error {
 		cv.f.ignoreAdvice(kind.Writes(), "-ops="+c.f+"=ignore"))
 }
 
-// ignoreAdvice returns a line about the flags that ignore some operations. It has no command if they may
-// be writes, because reads of their effects would then fail, and reads that miss them would pass. Even an
-// operation without an argument may be one, which only the user knows.
+// ignoreAdvice returns a line about the flags that ignore some operations. It has no command if
+// they may be writes, because reads of their effects would then fail, and reads that miss them
+// would pass. Even an operation without an argument may be one, which only the user knows.
 func (f *File) ignoreAdvice(mayWrite bool, flags ...string) string {
 	if mayWrite {
 		return "do not ignore an operation that changes what others read: the verdict would be wrong"

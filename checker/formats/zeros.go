@@ -10,10 +10,11 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// A recorder that serializes one struct for all operations writes 0, "", false or null in the fields
-// that an operation does not use. This file distinguishes such padding from values. A zero is
-// padding if the operation cannot have the field, or if no operation of its kind has another value
-// there. If both readings remain plausible and their verdicts differ, the verdict is INCONCLUSIVE.
+// A recorder that serializes one struct for all operations writes 0, "", false or null in the
+// fields that an operation does not use. This file distinguishes such padding from values. A zero
+// is padding if the operation cannot have the field, or if no operation of its kind has another
+// value there. If both readings remain plausible and their verdicts differ, the verdict is
+// INCONCLUSIVE.
 
 // isZero reports whether v is nil, 0, false, empty, or a map of such values.
 func (v *value) isZero() bool {
@@ -64,7 +65,8 @@ func (w *row) dropPadding() {
 	if resultless || w.kind == checker.Send || w.kind == checker.Acquire {
 		w.dropZero(fieldFound)
 	}
-	// A bare result of 0 may be a count or a refusal, unlike the value among the fields of a result.
+	// A bare result of 0 may be a count or a refusal, unlike the value among the fields of a
+	// result.
 	structured := orNilValue(w.values[fieldOutput]).kind == kindMap
 	if structured && (resultless || (w.kind == checker.CAS && w.values[fieldOk] != nil)) {
 		w.dropZero(fieldRead)

@@ -41,8 +41,9 @@ import (
 )
 
 // Result is the outcome of Check. Its Verdict is FAIL if the history is not linearizable. It is
-// INCONCLUSIVE if a search timed out, an operation returns before its call or no operation returned,
-// and OK otherwise. It has a violation for each partition that failed, the smallest first.
+// INCONCLUSIVE if a search timed out, an operation returns before its call or no operation
+// returned, and OK otherwise. It has a violation for each partition that failed, the smallest
+// first.
 type Result struct {
 	checker.Result
 	// Counterexample holds the operations of the first violation, sorted by call. They are not

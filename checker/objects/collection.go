@@ -15,10 +15,12 @@ import (
 
 // checkList checks a list, whose reads return all appended elements in order.
 func checkList(k *keyHistory) *violation { return k.checkElements(listModel(), true /* isList */) }
-func checkSet(k *keyHistory) *violation  { return k.checkElements(setModel(), false /* isList */) }
 
-// checkElements checks a list, whose reads return the elements in order, or a set. It uses the
-// specialized check of a chain if newChain accepts the history, and otherwise a search.
+// checkSet checks a set, whose reads return the elements in any order.
+func checkSet(k *keyHistory) *violation { return k.checkElements(setModel(), false /* isList */) }
+
+// checkElements checks a list or a set. It uses the specialized check of a chain if newChain
+// accepts the history, and otherwise a search.
 func (k *keyHistory) checkElements(m Model[string], isList bool) *violation {
 	if c := newChain(k, m, isList); c != nil {
 		return c.check()
@@ -62,7 +64,8 @@ func checkCounter(k *keyHistory) *violation {
 	m := counterModel()
 	begun := xslices.Filter(k.ops, isIncrement)
 	// The conversion to uint64 makes a negative amount exceed the limit too.
-	if slices.ContainsFunc(begun, func(o *checker.Op) bool { return uint64(parseValidatedInt(o.Value)) > incrementMax }) {
+	outOfRange := func(o *checker.Op) bool { return uint64(parseValidatedInt(o.Value)) > incrementMax }
+	if slices.ContainsFunc(begun, outOfRange) {
 		return k.searchCollection(m)
 	}
 
@@ -73,7 +76,7 @@ func checkCounter(k *keyHistory) *violation {
 	lower := prefixSums(acknowledged)
 	for _, o := range xslices.Filter(k.ops, isGet) {
 		n, valid := counterValue(o)
-		// done increments must precede the read, and only the first tried can.
+		// The read must include acknowledged[:done], and can include only begun[:tried].
 		done := sort.Search(len(acknowledged), func(i int) bool { return acknowledged[i].Return >= o.Invoke })
 		tried := sort.Search(len(begun), func(i int) bool { return begun[i].Invoke > o.Return })
 		switch {

@@ -11,10 +11,11 @@ import (
 	"ordeal/world"
 )
 
-// Converged checks eventually consistent counters and sets. A read may miss updates, but may reflect
-// only those that were invoked before it returned. A final read, which isFinal selects among the
-// successful ones after the last update, must also reflect all acknowledged updates. Unless marked is set,
-// the replicas may not have had time to converge, so a missing update yields INCONCLUSIVE instead of FAIL.
+// Converged checks eventually consistent counters and sets. A read may miss updates, but may
+// reflect only those that were invoked before it returned. A final read, which isFinal selects
+// among the successful ones after the last update, must also reflect all acknowledged updates.
+// Unless marked is set, the replicas may not have had time to converge, so a missing update yields
+// INCONCLUSIVE instead of FAIL.
 //
 // Converged returns an error if an operation is malformed.
 func Converged(
@@ -40,8 +41,10 @@ func Converged(
 		})
 		late := checkReads()
 		switch {
-		case invented != nil && late != nil && (late.Wrong == invented.Wrong || (marked && isEarlier(late, invented))):
-			return late // it is earlier, or has the more precise reason
+		case invented != nil && late != nil && late.Wrong == invented.Wrong:
+			return late // it has the more precise reason
+		case invented != nil && late != nil && marked && isEarlier(late, invented):
+			return late
 		case invented != nil:
 			return invented
 		case !slices.ContainsFunc(k.ops, isGet):
@@ -64,8 +67,8 @@ func isEarlier(a, b *violation) bool {
 	return returned(a) < returned(b)
 }
 
-// checkElementOrigins returns the first read of a set that no subset of the additions explains. Such
-// a read has an element twice, or one whose addition had not been invoked.
+// checkElementOrigins returns the first read of a set that no subset of the additions explains.
+// Such a read has an element twice, or one whose addition had not been invoked.
 func (k *keyHistory) checkElementOrigins() *violation {
 	type origin struct {
 		added world.Time
@@ -85,7 +88,8 @@ func (k *keyHistory) checkElementOrigins() *violation {
 			case from == nil || from.added > o.Return:
 				return k.unwritten(o, element)
 			case from.reader == o:
-				return checker.NewViolation(o, nil, ": a set cannot hold %q twice", element).Named(anomaly.DuplicateWrite)
+				v := checker.NewViolation(o, nil, ": a set cannot hold %q twice", element)
+				return v.Named(anomaly.DuplicateWrite)
 			}
 			from.reader = o
 		}
@@ -93,15 +97,17 @@ func (k *keyHistory) checkElementOrigins() *violation {
 	return nil
 }
 
-// partialSumsMax bounds the sums that checkSumOrigins remembers. Beyond it, a read needs only to lie
-// between the smallest and the largest sum, and to be a multiple of the increments' common divisor.
+// partialSumsMax bounds the sums that checkSumOrigins remembers. Beyond it, a read needs only to
+// lie between the smallest and the largest sum, and to be a multiple of the increments' common
+// divisor.
 const partialSumsMax = 1 << 10
 
-// checkSumOrigins returns the first read of a counter that is not the sum of any subset of the increments
-// that were invoked before it returned.
+// checkSumOrigins returns the first read of a counter that is not the sum of any subset of the
+// increments that were invoked before it returned.
 func (k *keyHistory) checkSumOrigins() *violation {
 	pending := xslices.Filter(k.ops, isIncrement)
-	// The sums omit initial, which no read may miss. divisor is the greatest common divisor of the others.
+	// The sums omit initial, which no read may miss. divisor is the greatest common divisor of the
+	// others.
 	sums := map[int64]bool{0: true}
 	var initial, low, high, divisor int64
 	for _, o := range completed(xslices.Filter(k.ops, isGet)) {
@@ -155,8 +161,8 @@ func addToEach(sums map[int64]bool, n int64) {
 // increment can double that number. Beyond the bound, the verdict is INCONCLUSIVE.
 const sumsMax = 1 << 20
 
-// checkFinalCounter returns the first final read of a counter that is not the sum of the acknowledged
-// increments and of some of the others, or nil.
+// checkFinalCounter returns the first final read of a counter that is not the sum of the
+// acknowledged increments and of some of the others, or nil.
 func (k *keyHistory) checkFinalCounter() *violation {
 	// sure is the sum of the acknowledged increments.
 	var sure int64
@@ -187,9 +193,10 @@ func (k *keyHistory) checkFinalCounter() *violation {
 	return nil
 }
 
-// checkFinalSet returns the first final read of a set that lacks an acknowledged element, or nil. Removed
-// elements are not required to be present, since the order of an add and a remove is unknown. But all final
-// reads must agree on such an element, unless an update of it has an unknown outcome.
+// checkFinalSet returns the first final read of a set that lacks an acknowledged element, or nil.
+// Removed elements are not required to be present, since the order of an add and a remove is
+// unknown. But all final reads must agree on such an element, unless an update of it has an unknown
+// outcome.
 func (k *keyHistory) checkFinalSet() *violation {
 	removed := map[string]bool{}
 	uncertain := map[string]bool{}

@@ -3,8 +3,8 @@
 // operations, each taking effect between its call and its return, that yields all responses.
 //
 // Each object has a sequential model for a common search (model.go), which is exact but reports
-// INCONCLUSIVE if too many orders remain possible. Some rules need no search and apply to histories of
-// any size:
+// INCONCLUSIVE if too many orders remain possible. Some rules need no search and apply to histories
+// of any size:
 //
 //   - Lists and sets whose elements are written once and never removed are decided in O(n log n)
 //     time, because the reads leave only one order to try (chain.go).

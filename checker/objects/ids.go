@@ -50,8 +50,8 @@ func (t timestamp) exceeds(other timestamp) bool {
 	return slices.CompareFunc(t, other, (*big.Rat).Cmp) > 0
 }
 
-// checkTimestamps checks that timestamps are unique, and that each exceeds all that had been returned
-// before it was requested. Concurrent requests may get theirs in either order.
+// checkTimestamps checks that timestamps are unique, and that each exceeds all that had been
+// returned before it was requested. Concurrent requests may get theirs in either order.
 func checkTimestamps(k *keyHistory) *violation {
 	if v := checkIDs(k); v != nil {
 		return v

@@ -108,7 +108,8 @@ func (l *changeLog) observe(o *checker.Op, c checker.Change) {
 	otherRevision := l.revisions[writer] != 0 && l.revisions[writer] != c.Revision
 
 	switch {
-	case c.Deleted && !had.Deleted && !slices.ContainsFunc(l.indeterminate, mayHaveDeleted), !c.Deleted && unwritten:
+	case c.Deleted && !had.Deleted && !slices.ContainsFunc(l.indeterminate, mayHaveDeleted),
+		!c.Deleted && unwritten:
 		l.report("event without a write", faithful, o, cmp.Or(writer, creator), "no commit can have caused %s", c)
 	case !c.Deleted && (otherCreator || otherRevision):
 		l.report("event at the wrong revision", faithful, o, creator,

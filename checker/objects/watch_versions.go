@@ -13,7 +13,7 @@ import (
 // firstRevision is the revision of the first change of an empty store.
 const firstRevision = 2
 
-// derivedVersion is what the known changes imply about the version of a put.
+// derivedVersion is the version of a put, as far as the known changes determine it.
 type derivedVersion struct {
 	// least is a lower bound, or 0 if the put may or may not have created its key.
 	least int64
@@ -21,12 +21,14 @@ type derivedVersion struct {
 	exact bool
 }
 
-// deriveVersions returns the version of each known put, as far as the known changes determine it.
+// deriveVersions returns the derived version of each known put.
 func (l *changeLog) deriveVersions() map[changeID]derivedVersion {
-	// The complete revisions are those of which all changes are known.
+	// The complete revisions are those of which all changes are known. Without a response, it is
+	// unknown which keys a commit has deleted.
+	isDelete := func(w checker.Change) bool { return w.Deleted }
 	complete := slices.DeleteFunc(slices.Sorted(maps.Keys(l.commits)), func(revision int64) bool {
 		o := l.commits[revision]
-		return o.Outcome != checker.Ok && slices.ContainsFunc(o.Feed.Writes, func(w checker.Change) bool { return w.Deleted })
+		return o.Outcome != checker.Ok && slices.ContainsFunc(o.Feed.Writes, isDelete)
 	})
 	versions := map[changeID]derivedVersion{}
 	latest := map[string]checker.Change{}
@@ -36,8 +38,11 @@ func (l *changeLog) deriveVersions() map[changeID]derivedVersion {
 		next := max(previous.Revision+1, firstRevision)
 		from, _ := slices.BinarySearch(complete, next)
 		to, _ := slices.BinarySearch(complete, c.Revision)
+		// Unless all revisions between the two changes are complete, the key may have changed
+		// there.
+		consecutive := int64(to-from) == c.Revision-next
 		switch before := versions[idOf(previous)]; {
-		case c.Deleted || int64(to-from) != c.Revision-next: // another change may lie between the two
+		case c.Deleted || !consecutive:
 		case !written || previous.Deleted:
 			versions[idOf(c.Change)] = derivedVersion{least: 1, exact: true}
 		default:
@@ -62,7 +67,8 @@ func (l *changeLog) checkPartialVersions(responses []*checker.Op) {
 			case e.Version == 1 && (own.least > 1 || e.Prev != nil || e.Deleted):
 				l.report(wrongVersionName, faithful, o, nil, "%s is marked as a creation, but the key existed", e)
 			case e.Version != 1 && own.least == 1 && o.Feed.Watch.Versions == checker.CreationsOnly:
-				l.report(wrongVersionName, faithful, o, nil, "%s is not marked as a creation, but the key was absent", e)
+				l.report(wrongVersionName, faithful, o, nil,
+					"%s is not marked as a creation, but the key was absent", e)
 			case e.Prev != nil && !versions[idOf(*e.Prev)].allows(e.Prev.Version):
 				l.report(wrongVersionName, faithful, o, nil,
 					"the previous value of %s has version %d, which contradicts the earlier puts", e, e.Prev.Version)

@@ -62,9 +62,11 @@ func (c *clock) checkCompactions(ops []*Op) {
 		if o.AsOf == 0 || (o.Kind == checker.Compact && !o.Compacted) || o.detail().Local {
 			continue
 		}
-		// A compaction is also refused if it repeats another.
+		// A refusal is valid if a later revision may have been compacted by then, and required if
+		// one certainly had been. A compaction is also refused if it repeats another.
 		possible := o.Compacted && slices.ContainsFunc(compactions, func(by *Op) bool {
-			return (by.AsOf > o.AsOf || (by.AsOf == o.AsOf && o.Kind == checker.Compact)) && by.Invoke <= o.Return
+			repeats := by.AsOf == o.AsOf && o.Kind == checker.Compact
+			return (by.AsOf > o.AsOf || repeats) && by.Invoke <= o.Return
 		})
 		certain := slices.IndexFunc(compactions, func(by *Op) bool {
 			return by.AsOf > o.AsOf && by.known && by.Return < o.Invoke

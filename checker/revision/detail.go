@@ -8,10 +8,8 @@ import (
 	"ordeal/checker/anomaly"
 )
 
-// Detailed reports whether ops have a [checker.Detail]. [checker.Check] cannot check such a
-// history, because its reads need not return current values.
-//
-// Such a history is checked with [Check] instead.
+// Detailed reports whether ops have a [checker.Detail]. Such a history needs [Check] instead of
+// [checker.Check], because its reads need not return current values.
 func Detailed(ops []Op) bool {
 	return slices.ContainsFunc(ops, func(o Op) bool { return o.Detail != nil })
 }
@@ -88,7 +86,7 @@ func resolveWrites(ops []Op) (first *checker.Violation) {
 	}
 
 	if first != nil {
-		first.Check = string(Store) + "s"
+		first.Check = Store.checkName()
 		if first.Guarantee == "" {
 			first.Guarantee = Store.guarantee()
 		}

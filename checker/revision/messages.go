@@ -8,8 +8,6 @@ import (
 	"ordeal/checker"
 )
 
-// This file words the violations, with the revisions of the operations involved.
-
 // fail records a violation. The arguments are those of newViolation.
 //
 // Only the first violation is described. Later ones increase its Count.
@@ -37,7 +35,7 @@ func (c *clock) newViolation(name string, wrong, other *Op, format string, facts
 			v.Notes = append(v.Notes, c.formatRevision(wrong))
 		}
 	}
-	v.Check = string(c.scope) + "s"
+	v.Check = c.scope.checkName()
 	v.Guarantee = c.scope.guarantee()
 	return v.Named(fmt.Sprintf(name, c.scope))
 }
@@ -82,7 +80,10 @@ func (c *clock) describe(o *Op) string {
 	return strings.TrimSpace(fmt.Sprintf("%s's %s %s", o.ClientName(), o.Call(), c.formatRevision(o)))
 }
 
-// guarantee states what the numbers of a scope guarantee.
+// checkName returns the name of the check of a scope: "revisions" or "versions".
+func (s Scope) checkName() string { return string(s) + "s" }
+
+// guarantee returns the guarantee that a violation in a scope breaks.
 func (s Scope) guarantee() string {
 	return fmt.Sprintf("Requests take effect atomically, in the order of their %[1]ss, which agrees with real time. "+
 		"Each change gets a new %[1]s, and each response shows the data as of its %[1]s.", s)

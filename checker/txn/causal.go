@@ -161,8 +161,8 @@ func (s *visibility) findMissedWrite() (missed arc, known bool) {
 			if chain == s.chain[u.txn] {
 				upTo = s.position[u.txn] - 1
 			}
-			last, _ := slices.BinarySearchFunc(all[:n], upTo+1, func(t, place int32) int {
-				return cmp.Compare(s.position[t], place)
+			last, _ := slices.BinarySearchFunc(all[:n], upTo+1, func(t, position int32) int {
+				return cmp.Compare(s.position[t], position)
 			})
 			if last > 0 && s.isNewer(all[last-1], u) {
 				return arc{from: u.txn, to: all[last-1], key: u.key, rw: true}, true

@@ -49,9 +49,9 @@
 //
 // Reads identify the writer of a value but not the version order, and finding one is NP-complete. A
 // search (search.go) replays an order that satisfies the known constraints, and repairs it at each
-// inconsistent read. It stops after Options.Steps, with the verdict INCONCLUSIVE. It typically takes
-// about twenty steps per transaction, but thousands if hundreds of clients contend for ten keys.
-// Causal consistency and weaker levels need no search (causal.go), and the version order that
+// inconsistent read. It stops after Options.Steps, with the verdict INCONCLUSIVE. It typically
+// takes about twenty steps per transaction, but thousands if hundreds of clients contend for ten
+// keys. Causal consistency and weaker levels need no search (causal.go), and the version order that
 // causal consistency implies shortens the other searches.
 //
 // If a value was written to a key twice, a read does not identify its writer. The transactions are

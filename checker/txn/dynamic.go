@@ -139,8 +139,8 @@ func (d *dynamic) path(to int32) (arcs []arc, added, txns []int32) {
 
 // insertEdge adds an edge, which must not close a cycle, and repairs the order by moving the
 // affected nodes after its source. It first calls rewind with the earliest position that changes.
-func (d *dynamic) insertEdge(e addedEdge, rewind func(place int32)) {
-	// Only the nodes between the two ends can be out of order. Those that e.to reaches move behind
+func (d *dynamic) insertEdge(e addedEdge, rewind func(position int32)) {
+	// Only the nodes between the two ends can be out of order. Those that e.to reaches move after
 	// the others, and both groups keep their relative order.
 	first, last := d.nodeIndex[e.to], d.nodeIndex[e.from]
 	if first < last {

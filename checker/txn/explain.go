@@ -10,7 +10,7 @@ import (
 
 // A proof is a path through the nodes of a graph, many of which are auxiliary. This file converts
 // it to dependencies between transactions, labels each with its kind and key, and adds the
-// transactions that a reader needs in order to verify it. messages.go then words the result.
+// transactions that a reader needs in order to verify it. messages.go then formats the result.
 
 // explain converts the proof of a violation of level l into an anomaly. The proof has one of three
 // forms: a conflict from the search, a missed write, or a cycle in the graph.

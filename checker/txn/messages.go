@@ -202,12 +202,14 @@ func (d *describer) describeAnomaly(a *anomaly) string {
 	return d.describePath(slices.Concat(a.Cycle[i+1:], a.Cycle[:i+1]), "; but ")
 }
 
-// briefLabels returns a function that names each of the transactions by its client, and if necessary
-// by its time.
+// briefLabels returns a function that names each of the transactions by its client, and if
+// necessary by its time.
 func (an *analysis) briefLabels(txns []int) func(txn int) string {
 	return func(t int) string {
 		x := &an.h.Txns[t]
-		others := xslices.Filter(txns, func(other int) bool { return other != t && an.h.Txns[other].Client == x.Client })
+		others := xslices.Filter(txns, func(other int) bool {
+			return other != t && an.h.Txns[other].Client == x.Client
+		})
 		switch {
 		case x.Client == "" || len(others) > 1:
 			return "the transaction at " + checker.Clock(x.Invoke)

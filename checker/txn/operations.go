@@ -10,8 +10,8 @@ import (
 // whose Txn is 0 forms its own transaction.
 //
 // The history is always one of lists, so every operation other than an append counts as a read. A
-// transaction lasts from its earliest invocation to its latest return. Its outcome is unknown unless
-// all its operations have the same one, and its error is that of the first.
+// transaction lasts from its earliest invocation to its latest return. Its outcome is unknown
+// unless all its operations have the same one, and its error is that of the first.
 func FromOperations(h checker.Operations) *History {
 	all := &History{Lists: true}
 	type txnID struct {

@@ -53,8 +53,8 @@ func (an *analysis) checkRepeatedValues(decisions *decisions) {
 	}
 }
 
-// searchSerialOrder searches for a serial order, which must respect real time if realTime is set. If
-// there is none, stuck is the transaction at whose return the search failed.
+// searchSerialOrder searches for a serial order, which must respect real time if realTime is set.
+// If there is none, stuck is the transaction at whose return the search failed.
 //
 // The result is unknown if the search exceeds frontier.DefaultLimits.
 func (an *analysis) searchSerialOrder(realTime bool) (_ decision, stuck int) {

@@ -11,8 +11,8 @@ const (
 	axisHeight = 32
 	// leadIn shows the roles before the first card.
 	leadIn = 70
-	// edgeGap is the space that the start or end of a span asks for, and edgeGapsMax bounds that space
-	// between two instants.
+	// edgeGap is the space that the start or end of a span asks for, and edgeGapsMax bounds that
+	// space between two instants.
 	edgeGap     = 24
 	edgeGapsMax = 96
 )

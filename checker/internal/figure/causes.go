@@ -14,8 +14,8 @@ const (
 // causeLettersMin keeps a cause intelligible, however crowded the evidence is.
 const causeLettersMin = 90
 
-// arrangeCauses returns the boxes of the causes, each as near to its time as the others permit. Their
-// y coordinates count from the top of the band.
+// arrangeCauses returns the boxes of the causes, each as near to its time as the others permit.
+// Their y coordinates count from the top of the band.
 //
 // Many boxes alternate between two rows, like bricks. The link to a lower box then passes between
 // two upper ones, so that no link crosses a box or another link.

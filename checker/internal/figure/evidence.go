@@ -29,8 +29,9 @@ func (c *canvas) placeEvidence(boxes []*box, a *axis, arrows []Arrow) {
 	}
 }
 
-// anchorEvidence chooses the place of each link within its interval. A link keeps clear of the other
-// numbers. If it can, it ends at a role that serves, passes behind no box, and is near the middle.
+// anchorEvidence chooses the position of each link within its interval. A link keeps clear of the
+// other numbers. If it can, it ends at a role that serves, passes behind no box, and is near the
+// middle.
 func anchorEvidence(boxes []*box, a *axis, lanes []Lane) {
 	var taken []int
 	for _, t := range a.instants {

@@ -25,7 +25,8 @@ import (
 // 1,280 by 900 pixels.
 const (
 	width = 1110
-	// heightMax is exceeded only if even the briefest cards need more. The page then scales the figure.
+	// heightMax is exceeded only if even the briefest cards need more. The page then scales the
+	// figure.
 	heightMax = 620
 )
 
@@ -80,7 +81,8 @@ type Lane struct {
 	Faults []Span
 }
 
-// Span is a labeled interval of a lane. The figure shows only the part within the times of its cards.
+// Span is a labeled interval of a lane. The figure shows only the part within the times of its
+// cards.
 type Span struct {
 	From, To world.Time
 	// Class holds the CSS classes.
@@ -152,7 +154,7 @@ const margin = 2
 // canvas collects the elements of a figure in three layers, so that a link never covers text.
 type canvas struct {
 	back, links, front layer
-	// height is the bottom of what has been laid out so far.
+	// height is the bottom of the elements that have been laid out so far.
 	height int
 }
 
@@ -199,6 +201,7 @@ const (
 
 // badge adds the number of a card in a circle.
 func (l *layer) badge(x, y int, card *Card) {
-	fmt.Fprintf(l, `<circle class="%s" cx="%d" cy="%d" r="%d"></circle>`, html.EscapeString(card.Class), x, y, badgeRadius)
+	fmt.Fprintf(l, `<circle class="%s" cx="%d" cy="%d" r="%d"></circle>`,
+		html.EscapeString(card.Class), x, y, badgeRadius)
 	l.text(x, y, Paragraph{Text: fmt.Sprint(card.Number), Font: small, Class: "number"})
 }

@@ -30,8 +30,8 @@ func namesWidth(lanes []Lane) int {
 	return widest
 }
 
-// drawLanes draws the lanes, and returns the y coordinates of their centers. Labels keep clear of the
-// numbers of the boxes.
+// drawLanes draws the lanes, and returns the y coordinates of their centers. Labels keep clear of
+// the numbers of the boxes.
 func (c *canvas) drawLanes(lanes []Lane, a *axis, boxes []*box) (centers []int) {
 	c.height += laneGap
 	for i, lane := range lanes {
@@ -60,8 +60,8 @@ func (c *canvas) drawLanes(lanes []Lane, a *axis, boxes []*box) (centers []int) 
 	return centers
 }
 
-// drawFaults draws the faults of a lane in as few rows as possible. A label that does not fit into its
-// span stands next to it.
+// drawFaults draws the faults of a lane in as few rows as possible. A label that does not fit into
+// its span stands next to it.
 func (c *canvas) drawFaults(faults []Span, a *axis, links []int) {
 	top := c.height + 1
 	var taken []rectangle
@@ -105,7 +105,8 @@ func (c *canvas) labelSpan(s Span, r rectangle, links, numbers []int) {
 	for _, label := range s.Labels {
 		for _, obstacles := range [][]int{links, numbers} {
 			if x, ok := findGap(r, small.measure(label)+2*labelPadding, obstacles); ok {
-				c.front.text(x+labelPadding, r.y+r.height/2, Paragraph{Text: label, Font: small, Class: "label " + s.Class})
+				p := Paragraph{Text: label, Font: small, Class: "label " + s.Class}
+				c.front.text(x+labelPadding, r.y+r.height/2, p)
 				return
 			}
 		}

@@ -25,8 +25,8 @@
 //
 // For example, a put of 1 during [0, 2] and a read of 1 during [8, 9] form a chain with first = 2
 // and last = 8. The key must hold 1 throughout [2, 8], so the chain is a zone. A put of 2 during
-// [4, 5] would have to take effect inside that zone, and the history fails. A put of 2 during [4,
-// 12] is an item whose window is clipped to [8, 12].
+// [4, 5] would have to take effect inside that zone, and the history fails. A put of 2 during
+// [4, 12] is an item whose window is clipped to [8, 12].
 //
 // Zones are due to Gibbons and Korach. Chains of swaps are used by Rystsov's and Redpanda's
 // checkers. The treatment of deletes and unknown outcomes is specific to this package.

@@ -126,18 +126,18 @@ func (s *search) findUnsatisfied() int32 {
 // earliest suitable version. It returns a read that has no suitable version, or none if every read
 // was matched.
 func (s *search) replay() int32 {
-	// Each write creates a version. place holds the position of each write in the order, since
-	// holds the earliest time at which each position can have existed, and versions holds the
-	// positions of each value.
-	place := make([]int32, len(s.steps))
+	// Each write creates a version, which is identified by its position in the order. since holds
+	// the earliest time at which each position can have existed, and versions holds the positions of
+	// each value.
+	position := make([]int32, len(s.steps))
 	since := make([]world.Time, 0, len(s.steps))
 	versions := map[register.Value][]int32{}
 	now := beginning
 	for _, b := range s.order {
 		for w := b; w != none; w = s.next[w] {
 			now = max(now, s.steps[w].Call)
-			place[w] = int32(len(since))
-			versions[s.steps[w].Value] = append(versions[s.steps[w].Value], place[w])
+			position[w] = int32(len(since))
+			versions[s.steps[w].Value] = append(versions[s.steps[w].Value], position[w])
 			since = append(since, now)
 			now = max(now, s.called[w])
 		}
@@ -179,10 +179,10 @@ func (s *search) replay() int32 {
 				if floor == none {
 					return i
 				}
-			case place[w] < floor:
+			case position[w] < floor:
 				return free
 			default:
-				floor = place[w]
+				floor = position[w]
 			}
 		}
 	}

@@ -19,8 +19,8 @@ func Porcupine(steps []register.KeyStep, limit time.Duration) (linearizable, che
 	return result == porcupine.Ok, result != porcupine.Unknown
 }
 
-// oracleModel is a register model written independently of KeyStep.Apply, so that a bug in either is
-// detected.
+// oracleModel is a register model written independently of KeyStep.Apply, so that a bug in either
+// is detected.
 var oracleModel = porcupine.Model{
 	Init: func() any { return register.Value(0) },
 	Step: func(state, input, _ any) (bool, any) {
