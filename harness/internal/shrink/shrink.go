@@ -120,7 +120,9 @@ func (s *shrinker) run(ctx context.Context, original *harness.Summary) (_ *harne
 		return original, s.err
 	}
 
-	c := s.best.config()
+	// Only the very same configuration is sure to fail again. Even a plan that is given as text, instead
+	// of being generated, changes the run of a simulated server.
+	c := s.best.summary.Config.WithoutFiles()
 	if original.RunDir != "" {
 		c.Out = filepath.Join(original.RunDir, harness.ShrunkDir)
 		c.FailedOnly = true

@@ -173,6 +173,24 @@ func TestShrinkCutsAnIrreducibleRun(t *testing.T) {
 	require.Equal(t, first.Times.Failure.Add(time.Millisecond), small.Config.CutAt)
 }
 
+// TestShrinkKeepsAGeneratedPlanGenerated uses a failure that disappears if the same plan is given as
+// text, as that of a simulated server may.
+func TestShrinkKeepsAGeneratedPlanGenerated(t *testing.T) {
+	t.Parallel()
+	runner := harness.Runner{Executor: fakeRuns(func(c fakeRun, s *harness.Summary) (bool, error) {
+		s.Schedule = "+0.500s for 1.000s kill all\n"
+		s.Times.Failure = world.Time(time.Second)
+		s.VirtualS = 10
+		return c.Schedule == "", nil
+	})}
+	first, err := runner.Run(t.Context(), harness.Config{}.WithDefaults())
+	require.NoError(t, err)
+	small, _, err := Run(t.Context(), first, Options{Runner: runner})
+	require.NoError(t, err)
+	require.Positive(t, small.Config.CutAt)
+	require.Empty(t, small.Config.Schedule)
+}
+
 // TestShrinkIsIndependentOfCores uses a bug that also depends on the second seed, and runs that take
 // different times.
 func TestShrinkIsIndependentOfCores(t *testing.T) {
