@@ -293,7 +293,7 @@ func TestFindingsBecomeSeenBeforeAndFixed(t *testing.T) {
 	}
 	s.rebuild("first")
 	night(cli.ExitFail, 100, "new")
-	require.FileExists(t, filepath.Join(s.dir, "shard-0/runs/register-100", harness.CaseFile))
+	require.FileExists(t, filepath.Join(s.dir, "shard-0/runs/register-102", harness.CaseFile), "the faster run")
 	night(cli.ExitFail, 1, "seen before")
 
 	s.rebuild("unrelated change")

@@ -188,6 +188,9 @@ func decodeShard(text []byte) (*Shard, error) {
 	if err := json.Unmarshal(text, &header); err != nil {
 		return nil, fmt.Errorf("is corrupt: %w", err)
 	}
+	if header.Format == 0 {
+		return nil, errors.New("is corrupt: missing format")
+	}
 	if header.Format != Format {
 		return nil, fmt.Errorf("has format %d, but this version of Ordeal reads only format %d",
 			header.Format, Format)

@@ -141,8 +141,14 @@ func lossCase(failures int) *cases.Case {
 	return c
 }
 
-// withCase adds a case.
+// withCase adds a case, with the terms and the untested failures of the runs so far.
 func (dir failedDir) withCase(c *cases.Case) failedDir {
+	recorded, err := harness.ReadSummary(dir.path)
+	require.NoError(dir.t, err)
+	runs := failedRunsOf(dir.path, recorded)
+	unmeasured, err := cases.Unmeasured(runs[0], runs[len(runs)-1])
+	require.NoError(dir.t, err)
+	c.Terms, c.Untested = unmeasured.Terms, unmeasured.Untested
 	c.Wall = dir.config.Wall
 	require.NoError(dir.t, c.Write(filepath.Join(dir.path, harness.CaseFile)))
 	return dir
@@ -252,7 +258,7 @@ func TestFailuresThatShrinkingHasLostAreNotFixed(t *testing.T) {
 	t.Parallel()
 	dir := recordFailure(t, nil, "loss", "gap", "(old)", "no reads").withCase(lossCase(40))
 	require.NotContains(t, dir.verify(fixedBuild(), nil /* old */).Reason, "other failures")
-	dir.shrunkTo("old", "loss")
+	dir.shrunkTo("old", "loss").withCase(lossCase(40))
 	require.Regexp(t, "^fixed: .*other failures: gap$", dir.verify(fixedBuild(), nil /* old */).String())
 	require.NotContains(t, dir.verify(failsWhen("new", isAttempt, "panic"), nil /* old */).Reason, "other failures")
 
