@@ -22,6 +22,9 @@ import (
 	"ordeal/world/sim"
 )
 
+// dataLoss is a plan with which the toy loses data, whatever the seed.
+const dataLoss = "+1s for 0.1s kill all\n+2s for 0.1s kill all\n"
+
 // TestShrink shrinks a stale read, which needs no fault, and a data loss, which needs a crash.
 func TestShrink(t *testing.T) {
 	t.Parallel()
@@ -32,7 +35,7 @@ func TestShrink(t *testing.T) {
 			Schedule: "+2.5s for 0.01s partition isolate(store(2))",
 			Duration: 3 * time.Second,
 		},
-		"data loss": {System: toy{}, Nemesis: "kill", Duration: 3 * time.Second},
+		"data loss": {System: toy{}, Schedule: dataLoss, Duration: 3 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -45,7 +48,7 @@ func TestShrink(t *testing.T) {
 			require.NoError(t, err)
 			t.Logf("%v\n%v\n%v", r, found, found.Err())
 			require.Equal(t, checker.FAIL, found.Verdict)
-			require.Equal(t, large.Nemesis == "kill", len(found.Faults) > 0, "only the data loss requires a fault")
+			require.Equal(t, large.Schedule == dataLoss, len(found.Faults) > 0, "only the data loss requires a fault")
 			require.LessOrEqual(t, len(found.Faults), 3)
 			require.Less(t, found.Ops.All(), 10)
 			require.Equal(t, r.MainFailure().Symptom, found.MainFailure().Symptom)
@@ -105,7 +108,7 @@ var (
 func TestMainShrinksFirstFailure(t *testing.T) {
 	t.Parallel()
 	run := func(arguments ...string) string {
-		code, text := runMain(harness.Config{System: toy{}, Nemesis: "kill"}, arguments...)
+		code, text := runMain(harness.Config{System: toy{}, Schedule: dataLoss}, arguments...)
 		require.Equal(t, cli.ExitFail, code, text)
 		return text
 	}
@@ -143,7 +146,7 @@ func TestMainShrinksFirstFailure(t *testing.T) {
 
 func TestShrinkReportsTimeout(t *testing.T) {
 	t.Parallel()
-	code, text := runMain(harness.Config{System: toy{}, Nemesis: "kill"},
+	code, text := runMain(harness.Config{System: toy{}, Schedule: dataLoss},
 		"-out="+t.TempDir(), "-seeds=1", "-duration=3s", "-shrink=1ns")
 	require.Equal(t, cli.ExitFail, code, text)
 	require.Regexp(t, `shrinking ran out of time after \d+ attempt`, text)

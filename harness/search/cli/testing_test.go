@@ -22,7 +22,7 @@ func TestLosesData(t *testing.T) {
 	if os.Getenv("TOY_LOSES_DATA") == "" {
 		t.Skip("only runs as a subprocess")
 	}
-	cli.Test(t, harness.Config{System: toy{}, Nemesis: "kill"}, 2)
+	cli.Test(t, harness.Config{System: toy{}, Schedule: "+1s for 0.1s kill all\n"}, 2)
 }
 
 // TestTestShrinksFirstFailure runs a failing Go test in a subprocess, and checks that the printed
