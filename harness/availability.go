@@ -77,7 +77,7 @@ func (j *judge) check() availability.Result {
 	record := availability.Record{
 		Faults:  j.record.faults(),
 		Nodes:   j.record.quorums.nodes,
-		Groups:  j.record.quorums.groups(),
+		Groups:  j.record.quorums.all,
 		Excuses: slices.Concat(declared.Excuses, excusesOf(j.record.stalls(), declared.Promise.Limit)),
 		End:     j.env.Now(),
 		Repeats: true,

@@ -71,12 +71,16 @@ func (l *changeLog) list() []datedChange {
 	return slices.Clone(l.changes)
 }
 
-// changes returns the changes that have taken effect since the clients started. Those of a system
-// without a target.ChangeFeed are the ones that faults have requested and then observed.
-func (rec *record) changes() []datedChange {
+// changes returns the counted changes that have taken effect since the clients started. log holds
+// those of the target.ChangeFeed. Without a feed, they are the ones that faults have requested and
+// then observed.
+func (rec *record) changes(log []datedChange) []datedChange {
+	if rec.env.target == nil {
+		return nil
+	}
 	if _, hasFeed := target.As[target.ChangeFeed](rec.env.target); hasFeed {
 		isCounted := func(c datedChange) bool { return c.Done && slices.Contains(countedKinds, c.Kind) }
-		return xslices.Filter(rec.changeLog.list(), isCounted)
+		return xslices.Filter(log, isCounted)
 	}
 	_, hasRegions := target.As[target.RegionMap](rec.env.target)
 	var all []datedChange
@@ -103,7 +107,7 @@ func (rec *record) countChanges() (observed, unobserved map[world.ChangeKind]int
 	}
 	successes := rec.successfulOps()
 	span := spanOf(rec.env.target)
-	for _, c := range rec.changes() {
+	for _, c := range rec.changes(rec.changeLog.list()) {
 		if !rec.duringWorkload(c.to) {
 			continue
 		}

@@ -30,7 +30,7 @@ func (rec *record) reportedChanges(page *report.Data) (all []report.Change) {
 			changes = append(changes, splitsBefore(cmp.Or(rec.changeLog.since, report.Open), page.Ranges)...)
 		}
 	} else {
-		changes = joinLeaders(rec.changes(), page.Leaders)
+		changes = joinLeaders(rec.changes(nil /* log */), page.Leaders)
 	}
 	slices.SortStableFunc(changes, func(a, b datedChange) int { return cmp.Compare(a.to, b.to) })
 	for _, c := range changes {

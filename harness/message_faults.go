@@ -21,11 +21,6 @@ func checkReliable(net sim.NetConfig) error {
 	return nil
 }
 
-// withoutMessageFaults returns the part of a plan that nemesis.Run and the steps perform.
-func withoutMessageFaults(whole nemesis.Plan) nemesis.Plan {
-	return nemesis.Plan{Schedule: whole.Schedule.WithoutMessageFaults(), Steps: whole.Steps}
-}
-
 // armMessageFaults starts the injector of the plan's message faults. They follow the given clock,
 // and end with the fault phase, because the time limits of all that follows assume a reliable
 // network.

@@ -7,7 +7,6 @@ import (
 
 	"ordeal/checker/report"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -79,18 +78,6 @@ type Overlap struct {
 	Changes map[world.ChangeKind]int `json:"changes,omitempty"`
 }
 
-// completedChanges is like changes, but each change begins with its proposal.
-func (rec *record) completedChanges() []datedChange {
-	if rec.env.target == nil {
-		return nil
-	}
-	if _, hasFeed := target.As[target.ChangeFeed](rec.env.target); !hasFeed {
-		return rec.changes()
-	}
-	isCounted := func(c datedChange) bool { return c.Done && slices.Contains(countedKinds, c.Kind) }
-	return xslices.Filter(joinProposals(rec.changeLog.list(), nil /* violations */), isCounted)
-}
-
 // duringWorkload reports whether the clients of a workload were running at the given time. They
 // stop for the final reads, but a later step may resume them.
 func (rec *record) duringWorkload(at world.Time) bool {
@@ -115,7 +102,8 @@ func (rec *record) countOverlaps() map[string]Overlap {
 			byFamily[AnyFamily] = append(byFamily[AnyFamily], effect)
 		}
 	}
-	changes := xslices.Filter(rec.completedChanges(), func(c datedChange) bool { return rec.duringWorkload(c.to) })
+	changes := rec.changes(joinProposals(rec.changeLog.list(), nil /* violations */))
+	changes = xslices.Filter(changes, func(c datedChange) bool { return rec.duringWorkload(c.to) })
 	overlaps := map[string]Overlap{}
 	for _, family := range slices.Sorted(maps.Keys(byFamily)) {
 		members := byFamily[family]

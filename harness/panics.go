@@ -76,8 +76,8 @@ func inPackages(pkg string, parents ...string) bool {
 // "system/store/apply.go:apply", or "" if the stack shows none. It skips packages that only
 // propagate panics, and loggers and assertions, which report the panics of their callers.
 func PanicSite(stack string) string {
-	f, found := blamedFrame(stack)
-	if !found {
+	f := xslices.Find(panicFrames(stack), stackFrame.canBeBlamed)
+	if f == (stackFrame{}) {
 		return ""
 	}
 	dir := strings.TrimPrefix(f.pkg, modulePrefix)
@@ -87,20 +87,14 @@ func PanicSite(stack string) string {
 // BlamedFrame returns the frame that PanicSite names, and reports whether there is one. In stacks
 // without a panic, that is the first frame of the tested code.
 func BlamedFrame(stack string) (_ report.Frame, found bool) {
-	f, found := blamedFrame(stack)
-	return f.Frame, found
+	f := xslices.Find(panicFrames(stack), stackFrame.canBeBlamed)
+	return f.Frame, f != stackFrame{}
 }
 
 // BlamedFrames returns the frame of BlamedFrame and those of its callers that could be blamed too,
 // given the stack of one goroutine.
 func BlamedFrames(stack string) []report.Frame {
 	return xslices.Select(panicFrames(stack), stackFrame.canBeBlamed, stackFrame.forReport)
-}
-
-// blamedFrame implements PanicSite and BlamedFrame.
-func blamedFrame(stack string) (_ stackFrame, found bool) {
-	f := xslices.Find(panicFrames(stack), stackFrame.canBeBlamed)
-	return f, f != stackFrame{}
 }
 
 // canBeBlamed reports whether a frame is in the tested code, and does not merely report the failure

@@ -158,7 +158,7 @@ func (p *player) recordViolation(result error) error {
 	case isViolation:
 		p.verdict.add(v)
 	case errors.Is(result, ErrVanished):
-		p.verdict.violate(existenceProperty, "%v", result)
+		p.verdict.violate(ObjectsExist, "%v", result)
 	case p.verdict.worst == checker.FAIL:
 		return result // it may be a consequence of the earlier failure
 	case errors.Is(result, ErrCatchingUp):

@@ -79,7 +79,7 @@ func (pl planner) makePlan() (plan, error) {
 		}
 	}
 	result.whole = draft.Plan
-	result.Plan = withoutMessageFaults(draft.Plan)
+	result.Plan = nemesis.Plan{Schedule: draft.Schedule.WithoutMessageFaults(), Steps: draft.Steps}
 	return result, checkPlan(draft.Plan, pl.kinds)
 }
 

@@ -56,9 +56,6 @@ func (q quorum) id() quorumID {
 	return id
 }
 
-// groups returns the groups so far.
-func (l *quorumLog) groups() []availability.Group { return slices.Clone(l.all) }
-
 // poll notes new nodes, and takes a sample if one is due. t is nil until the system has started.
 func (l *quorumLog) poll(t target.Target, now world.Time) {
 	if t == nil {
@@ -98,12 +95,11 @@ func (l *quorumLog) sample(t target.Target, now world.Time) {
 		i, existed := previous[id]
 		if !existed {
 			i = len(l.all)
-			l.all = append(l.all, availability.Group{
-				Holds:   keysOfRegion(t, q.region),
-				Voters:  q.voters,
-				Service: q.isService,
-				From:    l.sampledAt,
-			})
+			g := availability.Group{Voters: q.voters, Service: q.isService, From: l.sampledAt}
+			if q.region != nil {
+				g.Holds = keysOf(t, *q.region).Affects
+			}
+			l.all = append(l.all, g)
 		}
 		l.all[i].To = 0
 		l.indexes[id] = i
@@ -145,12 +141,4 @@ func serviceQuorums(t target.Target) []quorum {
 		voters := xslices.Select(members, isMember, func(n target.Node) world.NodeID { return n.ID })
 		return quorum{voters: voters, isService: true}
 	})
-}
-
-// keysOfRegion returns availability.Group.Holds for a region, which may be nil.
-func keysOfRegion(t target.Target, r *target.Region) func(key string) bool {
-	if r == nil {
-		return nil
-	}
-	return keysOf(t, *r).Affects
 }

@@ -24,7 +24,7 @@ func (l listedRegions) Regions() []target.Region { return l }
 
 // votersFor returns the voters of each group that a key needs at a time.
 func votersFor(l *quorumLog, key string, at world.Time) (all [][]world.NodeID) {
-	for _, g := range l.groups() {
+	for _, g := range l.all {
 		if g.From <= at && (g.To == 0 || at < g.To) && (g.Holds == nil || g.Holds(key)) {
 			all = append(all, g.Voters)
 		}

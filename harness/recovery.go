@@ -41,7 +41,8 @@ var (
 		Text:    "Once all faults are healed, the remaining nodes can be upgraded one at a time.",
 		Follows: true,
 	}
-	existenceProperty = checker.Property{
+	// ObjectsExist is violated by a lasting [ErrVanished].
+	ObjectsExist = checker.Property{
 		Title: known.KindVanished,
 		Text:  "An object exists from its acknowledged creation until its deletion.",
 	}

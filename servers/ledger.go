@@ -7,12 +7,12 @@ import (
 	"sync"
 
 	"ordeal/checker"
+	"ordeal/harness"
 	"ordeal/internal/phrase"
-	"ordeal/servers/internal/violations"
 	"ordeal/workloads"
 )
 
-// absenceProperty is the counterpart of violations.Existence.
+// absenceProperty is the counterpart of harness.ObjectsExist.
 var absenceProperty = checker.Property{
 	Title: "deleted object used",
 	Text:  "No call finds an object whose deletion or absence was known before the call began.",
@@ -111,7 +111,7 @@ func (witness *LedgerEntry) Contradiction(later *LedgerEntry, seen Claim) error 
 		return absenceProperty.Violation("%s found %s, which was absent after %s",
 			later.Description, object, witness.Description)
 	}
-	return violations.Existence.Violation("%s missed %s, which existed after %s",
+	return harness.ObjectsExist.Violation("%s missed %s, which existed after %s",
 		later.Description, object, witness.Description)
 }
 

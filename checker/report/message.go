@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"time"
@@ -161,13 +162,7 @@ func SelectMessages(d *Data, all []Message) (kept []Message) {
 
 // firstSentFrom returns the index of the first of the sorted messages that was not sent before t.
 func firstSentFrom(all []Message, t world.Time) int {
-	i, _ := slices.BinarySearchFunc(all, t, func(m Message, t world.Time) int {
-		if m.Sent < t {
-			return -1
-		}
-		return 1
-	})
-	return i
+	return sort.Search(len(all), func(i int) bool { return all[i].Sent >= t })
 }
 
 // repeatedMessage stands for a message and its repetitions, such as heartbeats that report no

@@ -65,8 +65,7 @@ type RegionHistory struct {
 	Roles []Role
 	// Leaders is sorted by time within each region. [Data.ReconcileRoles] derives it from Roles.
 	Leaders []Leader
-	// Ranges holds the key ranges of the regions over time, sorted by start time. If it is empty,
-	// Regions is used instead.
+	// Ranges holds the key ranges of the regions over time, sorted by start time.
 	Ranges []Range
 	// Regions lists the regions at the end of the run.
 	Regions []Region

@@ -16,7 +16,6 @@ import (
 	"ordeal/servers"
 	"ordeal/servers/internal/fake"
 	"ordeal/servers/internal/machines"
-	"ordeal/servers/internal/violations"
 	"ordeal/servers/internal/wait"
 	"ordeal/workloads"
 )
@@ -44,7 +43,7 @@ func TestFailedRestore(t *testing.T) {
 	for err, want := range map[error][]string{
 		context.DeadlineExceeded:             nil,
 		harness.ErrNoResponse:                {known.KindNotServing},
-		harness.ErrVanished:                  {violations.Existence.Title},
+		harness.ErrVanished:                  {harness.ObjectsExist.Title},
 		harness.ErrCatchingUp:                {known.KindNotServing},
 		restartProperty.Violation("changed"): {restartProperty.Title},
 	} {

@@ -192,7 +192,7 @@ func (q *quietChecks) awaitAgreedViews(p checker.Property, event string) (viewSe
 func propertyViolatedBy(err error) (p checker.Property, ok bool) {
 	switch {
 	case errors.Is(err, harness.ErrVanished):
-		return violations.Existence, true
+		return harness.ObjectsExist, true
 	case errors.Is(err, harness.ErrCatchingUp) || errors.Is(err, harness.ErrNoResponse):
 		return harness.NodesServe, true
 	}
