@@ -1,7 +1,6 @@
 package live
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -106,30 +105,12 @@ func (c *Remote) checkQuiescent(p world.Proc) error {
 		return err
 	}
 	// PD may not know yet of a region that was just split off.
-	if err := checkKeySpace(view.Regions(all)); err != nil {
-		return err
+	regions := view.ForNemesis(view.Regions(all), func(uint64) bool { return false })
+	if problem := view.GapOrOverlap(regions); problem != "" {
+		return errors.New(problem)
 	}
 	if reason := view.QuiescenceBlocker(all, c.cfg.Replicas).String(); reason != "" {
 		return errors.New(reason)
-	}
-	return nil
-}
-
-// checkKeySpace returns an error unless each key belongs to exactly one of the regions, which are
-// sorted by start key.
-func checkKeySpace(regions []view.Region) error {
-	next := []byte{} // the first key that is not covered yet
-	for i, r := range regions {
-		if !bytes.Equal(r.Region.GetStartKey(), next) {
-			return fmt.Errorf("no known region starts at key %s", region.FormatKey(next))
-		}
-		next = r.Region.GetEndKey()
-		if len(next) == 0 && i < len(regions)-1 {
-			return fmt.Errorf("%s is unbounded but is not the last region", region.Format(r.Region))
-		}
-	}
-	if len(regions) == 0 || len(next) > 0 {
-		return fmt.Errorf("no known region starts at key %s", region.FormatKey(next))
 	}
 	return nil
 }

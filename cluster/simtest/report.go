@@ -11,7 +11,6 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -51,14 +50,9 @@ func (sys system) AddToReport(d *report.Data) {
 			Version: g.Version,
 			Leader:  g.Leader,
 			Term:    g.Term,
-			Peers:   storesOf(g),
+			Peers:   g.Stores(),
 		})
 	}
-}
-
-// storesOf returns the stores of a region's peers.
-func storesOf(g target.Region) []world.NodeID {
-	return xslices.Map(g.Peers, func(p target.Peer) world.NodeID { return p.Store })
 }
 
 // describer names the nodes of a cluster, and explains their packets.

@@ -165,7 +165,7 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	cc := r.Knobs.ClusterConfig(r.Config.KnobParams())
 	cc.Store.Events = r.Observer.Stores
 	cc.PD.Events = r.Observer.PDs
-	cc.Journal = journal
+	journal.Listen(r.Observer.Stores, r.Observer.PDs, cluster.PDName)
 	if r.Workload.Transactions {
 		cc.EnableTransactions()
 	}

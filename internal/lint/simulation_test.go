@@ -26,7 +26,8 @@ func TestDifferencesOfSimulatedNodesAreListed(t *testing.T) {
 
 	simulator := map[string]bool{}
 	for path, pkg := range repo.packages {
-		if strings.HasPrefix(path, "cluster/internal/sim") && path != knobsPackage {
+		isSimulator := strings.HasPrefix(path, "cluster/internal/sim") || strings.HasPrefix(path, "cluster/simtest")
+		if isSimulator && path != knobsPackage {
 			maps.Copy(simulator, assignedFields(pkg, fields))
 		}
 	}

@@ -24,9 +24,6 @@ type machineFaults struct {
 	failedOps map[world.NodeID]uint64
 }
 
-// lastResume returns the time at which paused nodes were last resumed.
-func (mf *machineFaults) lastResume() world.Time { return mf.resumedAt }
-
 // healthyAfter is how long the effects of a fault can last after it has ended.
 const healthyAfter = time.Second
 

@@ -156,9 +156,6 @@ func (c *Sim) subscribe() {
 	c.cfg.PD.Events = cmp.Or(c.cfg.PD.Events, &pd.Events{})
 	stores := c.cfg.Store.Events
 	pds := c.cfg.PD.Events
-	if c.cfg.Journal != nil {
-		c.cfg.Journal.Listen(stores, pds, cluster.PDName)
-	}
 	event.On(&stores.Quarantined, c.countQuarantined)
 
 	// A change of a peer's range or existence makes its store due for a comparison of memory and

@@ -40,7 +40,7 @@ func (c *Sim) Machine(node world.NodeID) event.Machine {
 		DiskLow: s.diskFault.Low,
 	}
 	if !m.Blocked && !c.World.Paused(node) {
-		m.ResponsiveFor = now.Sub(max(c.lastResume(), s.responsiveSince))
+		m.ResponsiveFor = now.Sub(max(c.resumedAt, s.responsiveSince))
 	}
 	return m
 }

@@ -129,6 +129,27 @@ func Find(all []Region, id uint64) *metapb.Region {
 	return xslices.Find(all, func(r Region) bool { return r.Region.GetId() == id }).Region
 }
 
+// GapOrOverlap describes the first key that does not belong to exactly one of the regions, which
+// are sorted by start key. It returns "" if there is none.
+func GapOrOverlap(regions []target.Region) string {
+	var next []byte // the first key that is not covered yet
+	for i, g := range regions {
+		order := bytes.Compare(g.Start, next)
+		followsUnbounded := i > 0 && len(next) == 0
+		switch {
+		case followsUnbounded || order < 0:
+			return "two regions contain the key " + region.FormatKey(g.Start)
+		case order > 0:
+			return "no region contains the key " + region.FormatKey(next)
+		}
+		next = g.End
+	}
+	if len(regions) == 0 || len(next) > 0 {
+		return "no region contains the key " + region.FormatKey(next)
+	}
+	return ""
+}
+
 // QuiescenceBlocker returns the reason why a cluster is not quiescent, which is empty if it is. A
 // cluster is quiescent if all of the following hold:
 //   - It has at least one region.

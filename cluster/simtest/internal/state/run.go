@@ -1,7 +1,6 @@
 package state
 
 import (
-	"slices"
 	"time"
 
 	clustersim "ordeal/cluster/internal/sim"
@@ -106,14 +105,6 @@ func (rs *Run) BusiestStore() (most world.NodeID) {
 type PeerKey struct {
 	Store  world.NodeID
 	Region uint64
-}
-
-// VoterStores returns the stores of a region's voters, in ascending order.
-func VoterStores(g target.Region) []world.NodeID {
-	isVoter := func(m target.Peer) bool { return !m.Learner }
-	stores := xslices.Select(g.Peers, isVoter, func(m target.Peer) world.NodeID { return m.Store })
-	slices.Sort(stores)
-	return stores
 }
 
 // Time limits for a healed cluster, in virtual time.

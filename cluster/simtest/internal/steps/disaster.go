@@ -1,17 +1,16 @@
 package steps
 
 import (
-	"bytes"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"ordeal/cluster"
+	"ordeal/cluster/internal/view"
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
@@ -327,7 +326,7 @@ func (d *disaster) settleAfterDisaster() {
 	})
 
 	d.CountChecks(checkRecoveredKeySpace, 1)
-	d.Verify(checkRecoveredKeySpace, gapOrOverlap(d.Cluster.Regions()), "after the loss of %s", d.describe())
+	d.Verify(checkRecoveredKeySpace, view.GapOrOverlap(d.Cluster.Regions()), "after the loss of %s", d.describe())
 	d.VerifyText(checkRecovers, blocker, "the cluster is not quiescent %v after the loss of %s", limit, d.describe())
 	d.Observer.Invariants.CheckHashes(d.Cluster.Replicas())
 	d.Observer.ComparePDMembers(d.Cluster)
@@ -344,25 +343,4 @@ func (d *disaster) describe() phrase.Text {
 		return phrase.Format("PD")
 	}
 	return phrase.Format("%s and PD", lost)
-}
-
-// gapOrOverlap describes the first key that does not belong to exactly one of the regions, which
-// are sorted by start key. It returns "" if there is none.
-func gapOrOverlap(regions []target.Region) string {
-	var next []byte // the first key that is not covered yet
-	for i, g := range regions {
-		order := bytes.Compare(g.Start, next)
-		followsUnbounded := i > 0 && len(next) == 0
-		switch {
-		case followsUnbounded || order < 0:
-			return "two regions contain the key " + region.FormatKey(g.Start)
-		case order > 0:
-			return "no region contains the key " + region.FormatKey(next)
-		}
-		next = g.End
-	}
-	if len(regions) == 0 || len(next) > 0 {
-		return "no region contains the key " + region.FormatKey(next)
-	}
-	return ""
 }

@@ -1,7 +1,6 @@
 package steps
 
 import (
-	"slices"
 	"time"
 
 	"ordeal/cluster"
@@ -180,7 +179,7 @@ func (r *Set) chooseFailingRegions(in *nemesis.Injector) (chosen []*failingRegio
 	for i, index := range order[:min(len(order), failingRegions)] {
 		number, g := i+1, regions[index]
 		rng := in.Step.Rand(number)
-		followers := slices.DeleteFunc(state.VoterStores(g), func(n world.NodeID) bool { return n == g.Leader })
+		followers := xslices.Without(xslices.SortedSet(g.Voters()), g.Leader)
 		victim := xrand.Pick(rng, followers...)
 		failures := xslices.Filter(repeatedFailures, func(f repeatedFailure) bool {
 			return in.CanInject(f.obstacle(g, victim)[0]) && (!f.txn || r.Workload.Transactions)
