@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"sync"
 
 	"ordeal/internal/xslices"
 	"ordeal/pd"
@@ -54,14 +53,7 @@ func (c *StatusClient) IsKeyBroken(ctx context.Context, nodes Topology, key []by
 
 // brokenKeys returns the keys that any of the stores reports as broken, in order.
 func (c *StatusClient) brokenKeys(ctx context.Context, stores []NodeAddrs) []brokenKey {
-	reports := make([][]brokenKey, len(stores))
-	var wg sync.WaitGroup
-	for i, at := range stores {
-		// An older build lacks the path, and checkNodes reports a store that does not respond.
-		wg.Go(func() { _ = c.GetJSON(ctx, at.Clients, brokenKeysPath, &reports[i]) })
-	}
-	wg.Wait()
-	all := slices.Concat(reports...)
+	all := slices.Concat(fetchFromEach[[]brokenKey](ctx, c, stores, brokenKeysPath)...)
 	slices.SortStableFunc(all, func(a, b brokenKey) int { return bytes.Compare(a.Key, b.Key) })
 	return slices.CompactFunc(all, func(a, b brokenKey) bool { return bytes.Equal(a.Key, b.Key) })
 }

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"sync"
 	"time"
 
 	"ordeal/internal/setting"
@@ -92,13 +91,7 @@ func (n *node) watchSettings(p world.Proc) {
 // cluster, and that differs from the one in effect. It omits default values.
 func (c *StatusClient) OverriddenSettings(ctx context.Context, nodes Topology, inEffect setting.Values) (notes []string) {
 	all := slices.Concat(nodes.PD, nodes.Stores)
-	reports := make([]setting.Values, len(all))
-	var wg sync.WaitGroup
-	for i, at := range all {
-		wg.Go(func() { _ = c.GetJSON(ctx, at.Clients, tunablesPath+"?"+ownParameter, &reports[i]) })
-	}
-	wg.Wait()
-
+	reports := fetchFromEach[setting.Values](ctx, c, all, tunablesPath+"?"+ownParameter)
 	defaults := pd.DefaultSettings().Values()
 	for i, own := range reports {
 		role := RolePD

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -161,12 +160,7 @@ func diagnoseSizes(v *View, splitBytes map[uint64]uint64) []string {
 // splitSizes returns the size in bytes at which each of the stores splits regions, by store ID. The
 // size is 0 for a store that does not split by size, is unreachable or is too old to report it.
 func (c *StatusClient) splitSizes(ctx context.Context, stores []NodeAddrs) map[uint64]uint64 {
-	reports := make([]map[string]string, len(stores))
-	var wg sync.WaitGroup
-	for i, at := range stores {
-		wg.Go(func() { _ = c.GetJSON(ctx, at.Clients, tunablesPath, &reports[i]) })
-	}
-	wg.Wait()
+	reports := fetchFromEach[map[string]string](ctx, c, stores, tunablesPath)
 	sizes := map[uint64]uint64{}
 	for i, at := range stores {
 		sizes[at.ID], _ = strconv.ParseUint(reports[i][splitBytesTunable], 10, 64)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -86,14 +87,14 @@ func buildCtl() *urfave.Command {
 		opts:  ctl.Options{Out: os.Stdout, Progress: os.Stderr},
 	}
 	a.register(a.flags)
-	bench := ctl.Description{Name: benchCommand, Summary: "measure throughput and latency"}
+	bench := ctl.Subcommand{Name: benchCommand, Summary: "measure throughput and latency"}
 	c := subcommand{
 		name:        "ctl",
 		args:        "COMMAND",
 		short:       "Query and administer a running cluster of the built-in store",
 		details:     "`ordeal ctl COMMAND -h` describes a command and its flags.\n" + dashHelp,
 		examples:    "  ordeal ctl put a 1\n  ordeal ctl -at=127.0.0.1:7401 regions",
-		subcommands: xslices.Map(append(ctl.Subcommands(), bench), a.subcommand),
+		subcommands: xslices.Map(append(slices.Clip(ctl.Subcommands), bench), a.subcommand),
 	}
 	list := cli.FlagList{FlagSet: a.flags, Groups: []cli.FlagGroup{connectionFlags}}
 	return c.bind(list, func(context.Context, []string) error {
@@ -108,7 +109,7 @@ var connectionFlags = cli.FlagGroup{
 }
 
 // subcommand returns one subcommand of ctl.
-func (a *ctlArgs) subcommand(d ctl.Description) *urfave.Command {
+func (a *ctlArgs) subcommand(d ctl.Subcommand) *urfave.Command {
 	own := cli.FlagGroup{Title: "Flags", Names: []string{"json", "timeout"}}
 	connection := connectionFlags
 	switch {
@@ -116,7 +117,7 @@ func (a *ctlArgs) subcommand(d ctl.Description) *urfave.Command {
 		own.Names = benchFlags
 	case d.Name == ctl.RemoveFailedCommand:
 		own.Names = append(own.Names, "yes")
-	case ctl.IsOffline([]string{d.Name}):
+	case d.IsOffline():
 		own.Names = []string{"json"}
 		connection.Names = nil
 	}
@@ -133,7 +134,7 @@ func (a *ctlArgs) subcommand(d ctl.Description) *urfave.Command {
 		if err != nil {
 			return err
 		}
-		return a.run(ctx, append([]string{d.Name}, args...))
+		return a.run(ctx, d, args)
 	})
 }
 
@@ -160,19 +161,19 @@ func (a *ctlArgs) register(fs *flag.FlagSet) {
 	fs.BoolVar(&a.opts.Yes, "yes", false, "execute the plan instead of printing it")
 }
 
-// run finds the cluster and runs the subcommand in args.
-func (a *ctlArgs) run(ctx context.Context, args []string) (err error) {
-	isBench := args[0] == benchCommand
+// run finds the cluster and runs a subcommand.
+func (a *ctlArgs) run(ctx context.Context, sub ctl.Subcommand, args []string) (err error) {
+	isBench := sub.Name == benchCommand
 	if isBench {
 		err = a.bench.validate()
 	} else {
-		err = ctl.CheckArgs(args)
+		err = sub.CheckArgs(args)
 	}
 	if err != nil {
 		return err
 	}
 	o := a.opts
-	if !ctl.IsOffline(args) {
+	if !sub.IsOffline() {
 		o.Topology, o.Identity, err = a.cluster.find(ctx)
 		if err != nil {
 			return err
@@ -185,7 +186,7 @@ func (a *ctlArgs) run(ctx context.Context, args []string) (err error) {
 		return asFailure(err)
 	}
 
-	err = ctl.Run(ctx, o, args)
+	err = sub.Run(ctx, o, args)
 	negative, isNegative := errors.AsType[*ctl.NegativeError](err)
 	if !isNegative {
 		return asFailure(err)

@@ -34,7 +34,7 @@
 // # The code
 //
 // This package declares the commands, and leaves their work to others. rootCommand assembles them.
-// The commands that perform runs share their flags through [ordeal/harness/search/cli], and differ
-// in the system: [ordeal/cluster/simtest/runner] provides the simulated store, and
-// [ordeal/servers/command] any server. [ordeal/cluster/daemon] runs the nodes of the store.
+// The commands that perform runs share their flags through package harness/search/cli, and differ in
+// the system: cluster/simtest/runner provides the simulated store, and servers/command any server.
+// Package cluster/daemon runs the nodes of the store.
 package main

@@ -185,9 +185,9 @@ func TestListedFlagsOfCtlAreAccepted(t *testing.T) {
 	dir := t.TempDir()
 	subcommands := buildCtl().Commands
 	require.Len(t, subcommands, 30)
-	for _, sub := range subcommands {
+	for i, sub := range subcommands {
 		args := []string{sub.Name}
-		for sub.Name != benchCommand && ctl.CheckArgs(args) != nil {
+		for sub.Name != benchCommand && ctl.Subcommands[i].CheckArgs(args[1:]) != nil {
 			args = append(args, "1")
 		}
 		for _, name := range listedFlags(fullHelp(t, "ctl "+sub.Name)) {

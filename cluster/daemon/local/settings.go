@@ -127,9 +127,6 @@ func (c *Cluster) applySettings(remote *live.Remote) error {
 // changeSettings makes one attempt for applySettings, and reports each setting that it changes.
 func (c *Cluster) changeSettings(client *kvclient.Client) error {
 	before, provisional, err := client.Settings(nil)
-	if errors.Is(err, kvclient.ErrNoSettings) {
-		return nil // Options.Program is an older build, in which the nodes' own values apply
-	}
 	if err != nil {
 		return err
 	}

@@ -78,15 +78,11 @@ type invocation struct {
 	status *daemon.StatusClient
 }
 
-// Run runs the subcommand in args. A negative result wraps a NegativeError, and harness.IsUsage
-// identifies invalid arguments. The subcommand runs as a proc of a real world, because the client
-// of package kvclient requires one. Run returns when it ends, when all members of PD have refused
-// the connection, or shortly after ctx ends.
-func Run(ctx context.Context, o Options, args []string) error {
-	sub, err := findSubcommand(args)
-	if err != nil {
-		return err
-	}
+// Run runs the subcommand with arguments that have passed CheckArgs. A negative result wraps a
+// NegativeError, and harness.IsUsage identifies invalid arguments. The subcommand runs as a proc of
+// a real world, because the client of package kvclient requires one. Run returns when it ends, when
+// all members of PD have refused the connection, or shortly after ctx ends.
+func (s Subcommand) Run(ctx context.Context, o Options, args []string) (err error) {
 	if o.Identity != nil && o.Identity.Role() < secure.Administer {
 		return fmt.Errorf("certificate has role %s, but ctl requires the organizational unit (OU) to be \"administer\"",
 			o.Identity.Role())
@@ -96,7 +92,7 @@ func Run(ctx context.Context, o Options, args []string) error {
 	refused := make(chan error, 1)
 	config.Listen = o.Topology.Listen()
 	// A PD that has lost its data refuses the cluster's ID, which doctor explains better.
-	if sub.name != doctorCommand || o.Cluster != 0 {
+	if s.Name != doctorCommand || o.Cluster != 0 {
 		config.Refused = reportAllRefused(o.Topology.PDs(), refused)
 	}
 	w := real.New(config)
@@ -104,7 +100,7 @@ func Run(ctx context.Context, o Options, args []string) error {
 
 	// Both channels are buffered, so that their senders do not block once Run has returned.
 	ended := make(chan error, 1)
-	if !IsOffline(args) {
+	if !s.IsOffline() {
 		w.Go(cluster.ProbeNode, "reach", o.discoverStores(w))
 	}
 	w.Go(cluster.FirstClient, "ctl", func(p world.Proc) {
@@ -115,14 +111,14 @@ func Run(ctx context.Context, o Options, args []string) error {
 			proc:    p,
 			status:  daemon.NewStatusClient(o.Identity),
 		}
-		if !IsOffline(args) {
+		if !s.IsOffline() {
 			inv.kv = inv.client(kvclient.Options{
 				CallTimeout:  min(callTimeout, o.Timeout),
 				WriteTimeout: o.Timeout,
 				OpTimeout:    o.Timeout,
 			})
 		}
-		ended <- sub.run(inv, args[1:])
+		ended <- s.run(inv, args)
 	})
 
 	select {

@@ -15,9 +15,6 @@ import (
 	"ordeal/pd"
 )
 
-// settingArgsMax bounds the arguments of settings. It exceeds the number of settings.
-const settingArgsMax = 100
-
 // settings changes the settings of the cluster that args give a value, all at once. It prints the
 // settings that args name, or all of them.
 func settings(inv *invocation, args []string) error {
