@@ -85,18 +85,17 @@ func (s *System) Start(testbed *harness.Testbed) error {
 		return err
 	}
 
-	parts := s.Parts()
 	var keys healthy.ShardKeys
 	if adapter, ok := servers.As[servers.Shards](s.cfg.Adapter); ok {
-		s.shards, err = shards.NewTracker(parts, s.Params(), adapter, machines.NodesOf(s.AllStores()), s.findings)
+		s.shards, err = shards.NewTracker(s.Cluster, s.Params(), adapter, machines.NodesOf(s.AllStores()), s.findings)
 		if err != nil {
 			return harness.Usagef("%w", err)
 		}
 		s.SetShards(s.shards)
 		keys = s.shards
 	}
-	s.suite = healthy.NewSuite(parts, s.Params(), keys, s.findings, harness.WorkloadSeed(testbed.Seed, testbed.Workload.Name))
-	s.check = setup.NewCheck(parts, s.Members, s.Params(), s.suite, testbed.Now)
+	s.suite = healthy.NewSuite(s.Cluster, keys, s.findings, harness.WorkloadSeed(testbed.Seed, testbed.Workload.Name))
+	s.check = setup.NewCheck(s.Cluster, s.suite, testbed.Now)
 	return s.Cluster.Start()
 }
 

@@ -12,10 +12,16 @@ import (
 	"ordeal/world"
 )
 
-// idleBackend starts programs that do nothing until a signal ends them.
+// idleBackend starts programs that do nothing until a signal ends them. The command "false" exits at once.
 type idleBackend struct{ backend.Backend }
 
-func (idleBackend) Start(*exec.Cmd) (backend.Program, error) { return make(idleProgram), nil }
+func (idleBackend) Start(c *exec.Cmd) (backend.Program, error) {
+	p := make(idleProgram)
+	if c.Args[0] == "false" {
+		close(p)
+	}
+	return p, nil
+}
 
 // idleProgram is closed when a signal has ended it.
 type idleProgram chan struct{}

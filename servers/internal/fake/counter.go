@@ -76,6 +76,9 @@ func (c *Counter) Command(n *servers.Node) (*exec.Cmd, error) {
 	if c.Quirk == "misreads old data" && n.Settings.Bin == NewVersion {
 		c.replicas[n.ID-1] = 0
 	}
+	if c.Quirk == "exits at once" {
+		return exec.Command("false"), nil
+	}
 	return exec.Command("unused", n.Settings.Bin), nil
 }
 

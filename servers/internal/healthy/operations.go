@@ -204,7 +204,7 @@ func (o *operations) restore() error {
 		if errors.As(err, &violation) {
 			return harness.Permanent(errors.New(violation.Check)) // the caller must not record it again
 		}
-		if err != nil && attempts >= len(stores) && o.suite.cluster.HasCrashLoop() {
+		if err != nil && attempts >= len(stores) && o.suite.cluster.Supervisor.HasCrashLoop() {
 			return harness.Permanent(errCrashLoop)
 		}
 		return err

@@ -74,17 +74,19 @@ func TestLongAuditFinishes(t *testing.T) {
 	})
 }
 
-// crashLooping is a cluster in which a node keeps exiting.
-type crashLooping struct{ Cluster }
-
-func (crashLooping) HasCrashLoop() bool { return true }
-
 func TestCrashLoopEndsRestore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := startInMemory(t, new(fake.Counter))
+		system := new(fake.Counter)
+		s := startInMemory(t, system)
 		s.operations.generator = unrestorable{Generator: s.operations.generator, err: harness.ErrCatchingUp}
-		s.cluster = crashLooping{s.cluster}
+		system.Quirk = "exits at once"
+		m := s.cluster.Stores()[0]
+		require.NoError(t, m.Kill())
+		for !m.Exits().InCrashLoop() {
+			require.NoError(t, m.Start())
+			synctest.Wait()
+		}
 		require.ErrorIs(t, s.operations.restore(), errCrashLoop)
 		require.Empty(t, violatedKinds(s), "the stores had too little time to catch up")
 	})
@@ -105,7 +107,7 @@ func TestOnlyEarlierOperationsWithAnEffectAreCircumstances(t *testing.T) {
 		perform("Elsewhere", "GEN2 on n1", nil)
 		o := known.Circumstances{Violation: checker.Violation{Message: "GEN1 differs on n1"}, Seen: s.findings.Now() - 1}
 		perform("Later", "GEN1", nil)
-		clusterOf(s).Reporter.AddCircumstances(&o)
+		s.cluster.Reporter.AddCircumstances(&o)
 		require.Regexp(t, `^Succeeded[^\n]*\nTimedOut[^\n]*$`, strings.Join(o.Operations, "\n"))
 	})
 }

@@ -87,7 +87,7 @@ func (q *quietChecks) repairSuspects() error {
 			return err
 		}
 		q.note(noVariant, "repairs "+m.Name+", which has had damaged files", m)
-		repair := func() error { return q.suite.cluster.Repair(m) }
+		repair := func() error { return q.suite.cluster.Members.Repair(m) }
 		if err := wait.Retry(q.suite.params.RecoveryLimit, q.suite.retryInterval(), repair); err != nil {
 			return fmt.Errorf("repair %s: %v", m.Name, err) // not wrapped, because it is no violation
 		}
@@ -115,7 +115,7 @@ func (q *quietChecks) checkRestart() error {
 	}
 	if q.rand.IntN(2) == 0 {
 		q.note(q.stopVariant(), "stops all nodes with SIGTERM, and restarts them", q.suite.cluster.Stores()...)
-		_, err = q.suite.cluster.Signals().StopGracefully(machines.IDsOf(q.suite.cluster.Stores()))
+		_, err = q.suite.cluster.Processes().StopGracefully(machines.IDsOf(q.suite.cluster.Stores()))
 	} else {
 		q.note(q.stopVariant(), "kills all nodes with SIGKILL, and restarts them", q.suite.cluster.Stores()...)
 		err = wait.Each(q.suite.cluster.Stores(), (*machines.Machine).Kill)
@@ -155,7 +155,7 @@ func (q *quietChecks) checkNewMember() error {
 	m := q.randomStore()
 	q.note(servers.ReplaceVariant, "removes "+m.Name+", wipes its data, and adds it as a new member", m)
 	removals := m.Removals()
-	replace := func() error { return q.suite.cluster.ReplaceOnce(m, removals) }
+	replace := func() error { return q.suite.cluster.Members.ReplaceOnce(m, removals) }
 	err := wait.Retry(q.suite.ValidLimit(), q.suite.retryInterval(), replace)
 	q.suite.findings.Count(validityProperty, 1)
 	if err != nil {
@@ -269,7 +269,7 @@ func (q *quietChecks) startAll(event string) error {
 		})
 	})
 	if err != nil {
-		diagnosis := q.suite.cluster.Diagnose()
+		diagnosis := q.suite.cluster.Supervisor.Diagnose()
 		v := harness.NodesStart.Violation("after %s, %s", event, cmp.Or(diagnosis.Cause, err.Error()))
 		v.Concerns.Nodes = diagnosis.Nodes
 		return v

@@ -28,7 +28,7 @@ import (
 // must be called within synctest.Test.
 func startInMemory(t *testing.T, a servers.Adapter) *Suite {
 	cluster := machinestest.Start(t, a)
-	s := NewSuite(cluster, cluster.Params(), nil /* shards */, &violations.Log{Now: fake.Clock()}, 0 /* seed */)
+	s := NewSuite(cluster, nil /* shards */, &violations.Log{Now: fake.Clock()}, 0 /* seed */)
 	t.Cleanup(s.Close)
 	s.operations.prepare()
 	s.operations.start(new(harness.StepRun))
@@ -36,9 +36,6 @@ func startInMemory(t *testing.T, a servers.Adapter) *Suite {
 	require.NoError(t, s.operations.end())
 	return s
 }
-
-// clusterOf returns the cluster of a suite from startInMemory.
-func clusterOf(s *Suite) machines.Parts { return s.cluster.(machines.Parts) }
 
 // checkQuiet performs checks as consecutive steps, and returns the first error.
 func checkQuiet(s *Suite, checks ...func(*quietChecks) error) error {
@@ -142,7 +139,7 @@ func TestSuspectIsRepairedForQuietChecks(t *testing.T) {
 		s := startInMemory(t, corruptible{&fake.Counter{Quirk: "applies rejected requests"}})
 		suspect := s.cluster.Stores()[1]
 		require.NoError(t, os.WriteFile(filepath.Join(suspect.Dir, "data"), []byte("intact"), 0o644))
-		faults, _ := target.As[target.Processes](clusterOf(s).Cluster)
+		faults, _ := target.As[target.Processes](s.cluster)
 		_, err := faults.InjectDataFault(2, target.FlipBit, 0 /* choice */)
 		require.NoError(t, err)
 		require.True(t, suspect.IsSuspect())
@@ -176,7 +173,7 @@ func TestQuietUpgrade(t *testing.T) {
 // loggedBy returns the number of lines in the log of a node.
 func loggedBy(s *Suite, node string) int {
 	var page report.Data
-	clusterOf(s).Reporter.AddToReport(&page)
+	s.cluster.Reporter.AddToReport(&page)
 	return len(xslices.Filter(page.Logs, func(line nodelog.Line) bool { return line.Node == node }))
 }
 

@@ -13,31 +13,6 @@ import (
 	"ordeal/world"
 )
 
-// Cluster is what the checks need from the nodes of their system.
-type Cluster interface {
-	// Stores returns the members that store data.
-	Stores() []*machines.Machine
-	// Signals returns the faults that stop nodes.
-	Signals() machines.Signals
-	// Observe notifies the faults that wait for a state of a store. kind is the name of an operation.
-	Observe(n *servers.Node, state, kind string)
-	// Excuses returns harness.Availability.Excuses.
-	Excuses() []availability.Excuse
-	// NoteSuspension announces an operation that may keep the system from serving until NoteRestore.
-	NoteSuspension()
-	// NoteRestore records the result of an attempt to undo the generated operations.
-	NoteRestore(err error)
-	// HasCrashLoop reports whether a node keeps exiting.
-	HasCrashLoop() bool
-	// Diagnose explains why nodes do not serve.
-	Diagnose() harness.Diagnosis
-	// Repair makes one attempt to repair a suspect node.
-	Repair(m *machines.Machine) error
-	// ReplaceOnce makes one attempt to replace a member that had been removed the given number of times
-	// before the first attempt.
-	ReplaceOnce(m *machines.Machine, removals int) error
-}
-
 // ShardKeys is what the check of progress needs to know about the shards of a system.
 type ShardKeys interface {
 	// KeysOfOtherShards returns a key for each shard that holds none of the covered keys.
@@ -46,7 +21,7 @@ type ShardKeys interface {
 
 // Suite holds the steps and checks of one run.
 type Suite struct {
-	cluster Cluster
+	cluster *machines.Cluster
 	params  machines.Params
 	// shards is nil unless the system lists its shards.
 	shards ShardKeys
@@ -54,15 +29,15 @@ type Suite struct {
 	findings *violations.Log
 	// operations performs the generated operations.
 	operations *operations
-	// quiet is nil until Extend is called.
+	// quiet is nil until Parts is called.
 	quiet *quietSteps
 	// unserved holds the attempts at the call that checkOtherCalls is repeating. The run's lock guards it.
 	unserved []availability.History
 }
 
 // NewSuite returns the suite of a run. shards may be nil. seed is the result of harness.WorkloadSeed.
-func NewSuite(cluster Cluster, params machines.Params, shards ShardKeys, log *violations.Log, seed uint64) *Suite {
-	s := &Suite{cluster: cluster, params: params, shards: shards, findings: log}
+func NewSuite(cluster *machines.Cluster, shards ShardKeys, log *violations.Log, seed uint64) *Suite {
+	s := &Suite{cluster: cluster, params: cluster.Params(), shards: shards, findings: log}
 	s.operations = newOperations(s, seed)
 	return s
 }

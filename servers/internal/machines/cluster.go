@@ -287,6 +287,9 @@ func (s *Cluster) Start() error {
 // Params returns the facts about the cluster. It must have been prepared.
 func (s *Cluster) Params() Params { return s.params }
 
+// WasReady reports whether Startup.Ready has ever succeeded.
+func (s *Cluster) WasReady() bool { return s.ready.Load() }
+
 // Machines returns all machines, including spares and helpers, in the order of their IDs. The caller must
 // not modify the result.
 func (s *Cluster) Machines() []*Machine { return s.nodes }
@@ -366,20 +369,6 @@ func (s *Cluster) Stop() error {
 		errs = append(errs, s.state.Net.Close())
 	}
 	return errors.Join(errs...)
-}
-
-// Parts joins a cluster with its parts. It satisfies the small interfaces through which other packages
-// reach the nodes.
-type Parts struct {
-	*Cluster
-	*Startup
-	*Supervisor
-	*Members
-}
-
-// Parts returns the cluster together with its parts.
-func (s *Cluster) Parts() Parts {
-	return Parts{Cluster: s, Startup: s.Startup, Supervisor: s.Supervisor, Members: s.Members}
 }
 
 // Params holds the facts about a cluster that do not change during its run.

@@ -283,7 +283,7 @@ func TestSurvivorOfDiskErrorsMayKeepRunning(t *testing.T) {
 	require.Len(t, s.Excuses(), 1)
 	require.Zero(t, s.Excuses()[0].To)
 
-	s.Signals().RestartSurvivors()
+	s.Processes().RestartSurvivors()
 	require.NotSame(t, before, m.run, "it is restarted when the faults end")
 	require.Positive(t, s.Excuses()[0].To, "the restart ends its excuse")
 }

@@ -212,11 +212,11 @@ func (c *Members) Repair(m *Machine) error {
 
 // NoteReplicaRemoval records that a replica of a shard is about to be removed, or returns an error if it
 // must not be.
-func (c *Members) NoteReplicaRemoval() error {
-	if len(c.cluster.processes.Impaired()) > 0 {
+func (s *Cluster) NoteReplicaRemoval() error {
+	if len(s.processes.Impaired()) > 0 {
 		return workloads.NoEffect(errors.New("a node may lack data, so all other replicas are needed"))
 	}
-	c.removedReplicas.Store(true)
+	s.Members.removedReplicas.Store(true)
 	return nil
 }
 

@@ -44,9 +44,6 @@ type Startup struct {
 	isSetUp bool
 }
 
-// WasReady reports whether Ready has ever succeeded.
-func (u *Startup) WasReady() bool { return u.cluster.ready.Load() }
-
 // Ready returns nil if every node responds, and a permanent error if a node is in a crash loop. Calls
 // must not overlap.
 func (u *Startup) Ready() error {

@@ -136,6 +136,9 @@ type processes struct {
 	operators wait.Repeater
 }
 
+// Processes returns those capabilities, for a step or a check that injects a fault itself.
+func (s *Cluster) Processes() target.Processes { return s.processes }
+
 // Blackout implements target.Processes. All nodes are frozen before the first is killed.
 func (s *processes) Blackout(ids []world.NodeID) (sum target.LostWrites, errs error) {
 	s.cluster.state.PowerLoss.Store(true)
@@ -291,12 +294,3 @@ func jumpClock(m *Machine, delta time.Duration) error {
 	m.setCause(&m.clockJump, "clock jump")
 	return m.backend.SetClock(m.runningProgram(), m.clockOffset)
 }
-
-// Signals is the set of faults that every cluster supports.
-type Signals interface {
-	target.Processes
-	target.Pauses
-}
-
-// Signals returns those faults, for a step or a check that injects them itself.
-func (s *Cluster) Signals() Signals { return s.processes }

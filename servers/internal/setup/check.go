@@ -38,36 +38,9 @@ const (
 	patientStarts = 2
 )
 
-// Cluster is what the check needs from the nodes of its system.
-type Cluster interface {
-	// Machines returns all nodes, including spares and helpers, in the order of their IDs.
-	Machines() []*machines.Machine
-	// Stores returns the members that store data.
-	Stores() []*machines.Machine
-	// HasCrashed reports whether a panic or an assertion of a node has failed the run.
-	HasCrashed() bool
-	// Supervise restarts the nodes that have exited.
-	Supervise() (crashLoop bool)
-	// Ready returns nil if all nodes serve.
-	Ready() error
-	// Aborted returns the failure of a client program, or nil.
-	Aborted() error
-	// AwaitLeader returns the ID of the leader, or 0 if none becomes known.
-	AwaitLeader() world.NodeID
-}
-
-// Members is what the check needs to change the members of its system; see machines.Members.
-type Members interface {
-	AddSpares() error
-	Remove(m *machines.Machine) error
-	ReplaceOnce(m *machines.Machine, removals int) error
-	ContinueReplacement(admitter servers.Admitter, m *machines.Machine) error
-}
-
 // Check is the check of one system. It can be performed once.
 type Check struct {
-	cluster Cluster
-	members Members
+	cluster *machines.Cluster
 	params  machines.Params
 	// suite performs operations as the runs do.
 	suite *healthy.Suite
@@ -102,8 +75,8 @@ type Check struct {
 }
 
 // NewCheck returns a check that has not begun.
-func NewCheck(cluster Cluster, members Members, params machines.Params, suite *healthy.Suite, now func() world.Time) *Check {
-	return &Check{cluster: cluster, members: members, params: params, suite: suite, now: now, warnings: map[string]string{}}
+func NewCheck(cluster *machines.Cluster, suite *healthy.Suite, now func() world.Time) *Check {
+	return &Check{cluster: cluster, params: cluster.Params(), suite: suite, now: now, warnings: map[string]string{}}
 }
 
 // stores returns the members that store data.
@@ -152,7 +125,7 @@ func (c *Check) addSpares() error {
 	if slices.ContainsFunc(c.cluster.Machines(), (*machines.Machine).IsAbsent) {
 		c.step.Record(world.FaultRecord{Variant: resizeVariant, Description: "adds all spare nodes"})
 	}
-	return c.members.AddSpares()
+	return c.cluster.Members.AddSpares()
 }
 
 // checkAdmin tests the calls that no workload makes.
@@ -219,7 +192,7 @@ func (c *Check) patience() time.Duration {
 func (c *Check) retry(patience time.Duration, f func(context.Context) error) error {
 	var first error
 	for began, attempts := time.Now(), 1; ; attempts++ {
-		c.cluster.Supervise()
+		c.cluster.Supervisor.Supervise()
 		err := callWithin(attemptCalls*c.callTimeout(), f)
 		if aborted := c.cluster.Aborted(); aborted != nil {
 			err = harness.Permanent(aborted)
@@ -229,7 +202,7 @@ func (c *Check) retry(patience time.Duration, f func(context.Context) error) err
 			return fmt.Errorf("%w (the first attempt failed with: %v)", err, first)
 		case err == nil || harness.IsPermanent(err):
 			return err
-		case c.cluster.HasCrashed() || time.Since(c.began) > patientStarts*c.timeUnit():
+		case c.cluster.Supervisor.HasCrashed() || time.Since(c.began) > patientStarts*c.timeUnit():
 			return blameServer(first)
 		case attempts >= attemptsMin && time.Since(began) >= patience:
 			return first

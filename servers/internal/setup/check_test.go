@@ -115,8 +115,8 @@ func newCheck(t *testing.T) *Check { return newCheckOf(t, new(fake.Counter)) }
 // newCheckOf is like newCheck, with another adapter.
 func newCheckOf(t *testing.T, a servers.Adapter) *Check {
 	cluster := machinestest.Start(t, a)
-	suite := healthy.NewSuite(cluster, cluster.Params(), nil /* shards */, new(violations.Log), 0 /* seed */)
-	c := NewCheck(cluster, cluster, cluster.Params(), suite, fake.Clock())
+	suite := healthy.NewSuite(cluster, nil /* shards */, new(violations.Log), 0 /* seed */)
+	c := NewCheck(cluster, suite, fake.Clock())
 	c.began = time.Now()
 	return c
 }

@@ -61,7 +61,7 @@ func (c *Check) checkDeclared() error {
 // persist retries f for as long as the runs would retry a valid operation.
 func (d *declaredCheck) persist(f func(context.Context) error) error {
 	return wait.Retry(d.suite.ValidLimit(), d.params.Election/4, func() error {
-		d.cluster.Supervise()
+		d.cluster.Supervisor.Supervise()
 		err := wait.WithTimeout(machines.CommandTimeout, f)
 		if aborted := d.cluster.Aborted(); aborted != nil {
 			return harness.Permanent(aborted)
@@ -180,15 +180,15 @@ func (d *declaredCheck) checkMembers() error {
 // timeout.
 func (d *declaredCheck) checkReplacement(admitter servers.Admitter, m *machines.Machine) error {
 	const repeated = "%w; requests are repeated after a timeout, so ok must also match the response to a repetition"
-	if err := d.persist(func(context.Context) error { return d.members.Remove(m) }); err != nil {
+	if err := d.persist(func(context.Context) error { return d.cluster.Members.Remove(m) }); err != nil {
 		return err
 	}
 	removals := m.Removals()
-	err := d.persist(func(context.Context) error { return d.members.ReplaceOnce(m, removals) })
+	err := d.persist(func(context.Context) error { return d.cluster.Members.ReplaceOnce(m, removals) })
 	if err != nil {
 		return fmt.Errorf(repeated, err)
 	}
-	if err := d.persist(func(context.Context) error { return d.members.ContinueReplacement(admitter, m) }); err != nil {
+	if err := d.persist(func(context.Context) error { return d.cluster.Members.ContinueReplacement(admitter, m) }); err != nil {
 		return err
 	}
 	if err := d.persist(func(ctx context.Context) error { return admitter.Admit(ctx, m.Node) }); err != nil {

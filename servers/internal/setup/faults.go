@@ -269,7 +269,7 @@ func (w *checkWriter) writeHastily() error {
 func (c *Check) awaitReady() error {
 	return wait.Retry(c.params.StartTimeout, readyPollInterval, func() error {
 		startErr := wait.Each(c.cluster.Machines(), (*machines.Machine).Start)
-		readyErr := c.cluster.Ready()
+		readyErr := c.cluster.Startup.Ready()
 		return cmp.Or(startErr, readyErr)
 	})
 }
