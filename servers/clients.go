@@ -258,7 +258,3 @@ func DialerOf(ctx context.Context) Dialer {
 func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return DialerOf(ctx)(ctx, network, address)
 }
-
-// Abort ends the run with err instead of a verdict. An adapter calls it when the test setup is at
-// fault rather than the system. Only the first call has an effect.
-func (n *Node) Abort(err error) { n.shared().Run.Clients.Abort(err) }

@@ -279,3 +279,7 @@ func (n *Node) ListenAs(other *Node) (listener net.Listener, address string, err
 	}
 	return r.ObeyPartitions(listener, world.NodeID(n.ID), world.NodeID(other.ID)), address, nil
 }
+
+// Abort ends the run with err instead of a verdict. An adapter calls it when the test setup is at
+// fault rather than the system. Only the first call has an effect.
+func (n *Node) Abort(err error) { n.shared().Run.Clients.Abort(err) }

@@ -57,6 +57,10 @@ type namespaces struct {
 	err error
 }
 
+// NewNamespaces returns a network with a namespace for each node. It must be called in a sandbox
+// that has namespaces.
+func NewNamespaces() (Network, error) { return newNamespaces(true /* bridge */) }
+
 // newNamespaces creates the network in the current namespace, which must have only a loopback
 // interface. Unless bridge is set, the switch forwards all packets, as it does on a kernel without
 // bridges.
@@ -345,13 +349,6 @@ func (n *namespaces) Close() error {
 	clear(n.byNode)
 	return errors.Join(errs...)
 }
-
-// NewNamespaces returns a network with a namespace for each node. It must be called in a sandbox
-// that has namespaces.
-func NewNamespaces() (Network, error) { return newNamespaces(true /* bridge */) }
-
-// NewProxies returns a network of proxies, which needs no namespaces or privileges.
-func NewProxies() (Network, error) { return newProxies() }
 
 // macLocal is the first byte of all MAC addresses. It marks them as locally administered.
 const macLocal = 2

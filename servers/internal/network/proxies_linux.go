@@ -48,6 +48,9 @@ type proxies struct {
 	processes map[int]int
 }
 
+// NewProxies returns a network of proxies, which needs no namespaces or privileges.
+func NewProxies() (Network, error) { return newProxies() }
+
 func newProxies() (*proxies, error) {
 	plain, err := newNoFaults()
 	if err != nil {

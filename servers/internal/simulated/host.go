@@ -80,20 +80,6 @@ type Host struct {
 	traceHash, turns uint64
 }
 
-// noteExit ends the run if a process hangs before the system is ready. Such a program cannot be
-// simulated, and each restart would waste the watchdog's time again.
-func (h *Host) noteExit(path, status string) {
-	if status != simproc.HungStatus || (h.ready && h.cfg.WindowMax == 0) || h.hung != nil {
-		return
-	}
-	place := ""
-	if frame, found := harness.BlamedFrame(h.dump); found {
-		place = " in " + frame.String()
-	}
-	h.hung = fmt.Errorf("%s hung%s, so simulated time cannot pass: it polls without blocking, or waits for "+
-		"something that is not simulated; if it merely computes for long, raise start_timeout", filepath.Base(path), place)
-}
-
 // NewHost adds the system's nodes to w in ID order, followed by the node of the harness.
 // simproc.IP then gives each node's address by its ID.
 func NewHost(w *simproc.World, cfg HostConfig) *Host {
@@ -142,6 +128,20 @@ func (h *Host) Trace() (hash, turns uint64) { return h.traceHash, h.turns }
 // of the world.
 func (h *Host) Moments(origin time.Duration) []harness.Moment {
 	return momentsOf(h.delays, origin)
+}
+
+// noteExit ends the run if a process hangs before the system is ready. Such a program cannot be
+// simulated, and each restart would waste the watchdog's time again.
+func (h *Host) noteExit(path, status string) {
+	if status != simproc.HungStatus || (h.ready && h.cfg.WindowMax == 0) || h.hung != nil {
+		return
+	}
+	place := ""
+	if frame, found := harness.BlamedFrame(h.dump); found {
+		place = " in " + frame.String()
+	}
+	h.hung = fmt.Errorf("%s hung%s, so simulated time cannot pass: it polls without blocking, or waits for "+
+		"something that is not simulated; if it merely computes for long, raise start_timeout", filepath.Base(path), place)
 }
 
 // send sends a response or a notification to the harness process.
