@@ -2,7 +2,6 @@ package simproc
 
 import (
 	"encoding/binary"
-	"strings"
 	"time"
 
 	"ordeal/world"
@@ -25,12 +24,7 @@ type Delay struct {
 
 // Stack returns the functions of the goroutine, innermost first, in the form of world.Site.Function.
 // It omits the standard library.
-func (d Delay) Stack() []string { return splitStack(d.stack) }
-
-// splitStack splits names that each end in a zero byte.
-func splitStack(names string) []string {
-	return strings.FieldsFunc(names, func(r rune) bool { return r == 0 })
-}
+func (d Delay) Stack() []string { return splitNames(d.stack) }
 
 // noteDelay passes the report of a delay to Command.OnDelay. Its data is:
 //
@@ -54,18 +48,14 @@ func (n *Node) noteDelay(data []byte) {
 // their second turn.
 func (n *Node) SetPauses(pauses []world.GoroutinePause) {
 	n.pauses = pauses
-	if n.run == nil {
-		return
-	}
 	// Each pause is: [1] point [8] odds [8] length in ns, function, caller. Both names end in a zero byte.
 	var data []byte
 	for _, p := range pauses {
 		data = append(data, byte(p.Point))
-		data = binary.LittleEndian.AppendUint64(data, max(p.Odds, 1))
-		data = binary.LittleEndian.AppendUint64(data, uint64(p.Length))
+		data = append(data, encodeWords(max(p.Odds, 1), uint64(p.Length))...)
 		data = append(data, p.Function+"\x00"+p.Caller+"\x00"...)
 	}
-	n.inbox = append(n.inbox, newPacket(kindPauses, n.w.now, n.ip, data...))
+	n.post(kindPauses, data...)
 }
 
 // Time returns the time on the clock of World.Now at which a process's monotonic or unadjusted wall

@@ -24,8 +24,8 @@ const (
 // HeldFunction is the function that a held process calls once a debugger has released it.
 const HeldFunction = "runtime.simHeldHere"
 
-// appointment is a call that World.Before has scheduled.
-type appointment struct {
+// scheduledCall is a call that World.Before has scheduled.
+type scheduledCall struct {
 	at int64
 	f  func()
 }
@@ -33,18 +33,18 @@ type appointment struct {
 // Before calls f between two turns, before the first turn that reaches the given time on the clock of
 // Now. f may inspect nodes, but must not change the world.
 func (w *World) Before(at time.Duration, f func()) {
-	w.appointments = append(w.appointments, appointment{at: epoch + int64(at), f: f})
+	w.scheduledCalls = append(w.scheduledCalls, scheduledCall{at: epoch + int64(at), f: f})
 }
 
-// keepAppointments makes the calls that are due before a turn that lasts until the given time.
-func (w *World) keepAppointments(until int64) {
-	isDue := func(a appointment) bool { return a.at <= until }
-	for _, a := range w.appointments {
+// runDueCalls makes the calls that are due before a turn that lasts until the given time.
+func (w *World) runDueCalls(until int64) {
+	isDue := func(a scheduledCall) bool { return a.at <= until }
+	for _, a := range w.scheduledCalls {
 		if isDue(a) {
 			a.f()
 		}
 	}
-	w.appointments = slices.DeleteFunc(w.appointments, isDue)
+	w.scheduledCalls = slices.DeleteFunc(w.scheduledCalls, isDue)
 }
 
 // Name returns the argument of World.AddNode.

@@ -182,7 +182,8 @@ func (w *World) interrupt(l *link, p packet) (consumed bool) {
 		l.counts.Interrupted++
 		l.counts.LastInterrupted = w.portsOf(p.stream())
 	}
-	if p.kind() == kindDatagram || p.kind() == kindGone || l.interrupted == (streamID{}) || p.stream() != l.interrupted {
+	hasStream := p.kind() != kindDatagram && p.kind() != kindGone
+	if !hasStream || l.interrupted == (streamID{}) || p.stream() != l.interrupted {
 		return false
 	}
 	if !l.Interruption.Reset {

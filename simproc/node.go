@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -342,14 +343,11 @@ func (n *Node) CutPower() (lost int) {
 // loss, including that of a trap, and forgets them. Those in the working directory or in Dir are
 // relative to it.
 func (n *Node) TakeLostFiles() (files []string) {
-	for path := range strings.SplitSeq(n.lostPaths, "\x00") {
-		if path != "" {
-			files = append(files, strings.TrimPrefix(path, n.dir+"/"))
-		}
+	for _, path := range splitNames(n.lostPaths) {
+		files = append(files, strings.TrimPrefix(path, n.dir+"/"))
 	}
 	n.lostPaths = ""
-	slices.Sort(files)
-	return slices.Compact(files)
+	return xslices.SortedSet(files)
 }
 
 // Pause stops the process as SIGSTOP does.
@@ -408,12 +406,7 @@ func (n *Node) SlowDown(part world.SlowPart, limit time.Duration) {
 
 // sendSlowness sends the arguments of SlowDown to the process.
 func (n *Node) sendSlowness() {
-	if n.run == nil {
-		return
-	}
-	data := binary.LittleEndian.AppendUint64(nil, uint64(n.syncDelayMax))
-	data = binary.LittleEndian.AppendUint64(data, uint64(n.pauseMax))
-	n.inbox = append(n.inbox, newPacket(kindSlowness, n.w.now, n.ip, data...))
+	n.post(kindSlowness, encodeWords(uint64(n.syncDelayMax), uint64(n.pauseMax))...)
 }
 
 // SetClock sets the offset of the node's wall clock from simulated time, for this process and later
@@ -424,20 +417,17 @@ func (n *Node) SetClock(ahead time.Duration) {
 }
 
 // Reseed resets all randomness of the process from seed.
-func (n *Node) Reseed(seed uint64) {
-	data := binary.LittleEndian.AppendUint64(nil, seed)
-	n.inbox = append(n.inbox, newPacket(kindSeed, n.w.now, n.ip, data...))
-}
+func (n *Node) Reseed(seed uint64) { n.post(kindSeed, encodeWords(seed)...) }
 
 // sendSettings sends the disk and clock settings to the process.
 func (n *Node) sendSettings() {
-	if n.run == nil {
-		return
+	n.post(kindClock, encodeWords(uint64(n.clockOffset))...)
+	n.post(kindDisk, append(encodeWords(uint64(n.disk.Slow)), diskFlags(n))...)
+}
+
+// post adds a packet from the world to the next turn of the node's process, if there is one.
+func (n *Node) post(kind byte, data ...byte) {
+	if n.run != nil {
+		n.inbox = append(n.inbox, newPacket(kind, n.w.now, n.ip, data...))
 	}
-	clock := binary.LittleEndian.AppendUint64(nil, uint64(n.clockOffset))
-	disk := binary.LittleEndian.AppendUint64(nil, uint64(n.disk.Slow))
-	disk = append(disk, diskFlags(n))
-	n.inbox = append(n.inbox,
-		newPacket(kindClock, n.w.now, n.ip, clock...),
-		newPacket(kindDisk, n.w.now, n.ip, disk...))
 }

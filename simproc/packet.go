@@ -1,6 +1,9 @@
 package simproc
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"strings"
+)
 
 // A packet is a message between processes, or from the world to a process:
 //
@@ -82,6 +85,19 @@ func (p packet) stream() streamID {
 func (p packet) provokesReset() bool {
 	kind := p.kind()
 	return kind != kindReset && kind != kindGone && kind != kindDatagram
+}
+
+// encodeWords returns the data of a packet that consists of 64-bit integers.
+func encodeWords(words ...uint64) (data []byte) {
+	for _, word := range words {
+		data = binary.LittleEndian.AppendUint64(data, word)
+	}
+	return data
+}
+
+// splitNames splits names that each end in a zero byte.
+func splitNames(names string) []string {
+	return strings.FieldsFunc(names, func(r rune) bool { return r == 0 })
 }
 
 // newPacket returns a packet that originates from the world.

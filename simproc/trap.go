@@ -1,7 +1,6 @@
 package simproc
 
 import (
-	"encoding/binary"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -87,10 +86,7 @@ func (t Trap) encode() []byte {
 	if t.CutsPower {
 		data[1] = 1
 	}
-	data = binary.LittleEndian.AppendUint64(data, max(t.Odds, 1))
-	data = binary.LittleEndian.AppendUint64(data, uint64(t.Interval))
-	data = binary.LittleEndian.AppendUint64(data, uint64(t.Hold))
-	data = binary.LittleEndian.AppendUint64(data, uint64(len(t.Skip)))
+	data = append(data, encodeWords(max(t.Odds, 1), uint64(t.Interval), uint64(t.Hold), uint64(len(t.Skip)))...)
 	for _, word := range slices.Concat(t.Skip, t.Words) {
 		data = append(data, word...)
 		data = append(data, 0)

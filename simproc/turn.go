@@ -170,7 +170,7 @@ func (n *Node) forwardOutput() {
 func (n *Node) runLastTurn(kind byte) {
 	n.inbox = nil
 	n.Resume()
-	n.inbox = append(n.inbox, newPacket(kind, n.w.now, n.ip))
+	n.post(kind)
 	n.startTurn(n.w.now)
 	n.finishTurn()
 }

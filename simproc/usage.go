@@ -1,9 +1,6 @@
 package simproc
 
-import (
-	"encoding/binary"
-	"strings"
-)
+import "encoding/binary"
 
 // Usage counts the resources of a process.
 type Usage struct {
@@ -16,11 +13,7 @@ type Usage struct {
 
 // RequestUsage makes the process pass its usage to Command.OnUsage in its next turn. It does nothing if
 // no process is running.
-func (n *Node) RequestUsage() {
-	if n.run != nil {
-		n.inbox = append(n.inbox, newPacket(kindUsage, n.w.now, n.ip))
-	}
-}
+func (n *Node) RequestUsage() { n.post(kindUsage) }
 
 // noteUsage passes a response to Command.OnUsage. Its data is [8] descriptors, and then the creator of
 // each goroutine, followed by a zero byte.
@@ -29,10 +22,8 @@ func (n *Node) noteUsage(data []byte) {
 		return
 	}
 	u := Usage{Descriptors: int(binary.LittleEndian.Uint64(data)), Goroutines: map[string]int{}}
-	for creator := range strings.SplitSeq(string(data[8:]), "\x00") {
-		if creator != "" {
-			u.Goroutines[creator]++
-		}
+	for _, creator := range splitNames(string(data[8:])) {
+		u.Goroutines[creator]++
 	}
 	n.command.OnUsage(u)
 }

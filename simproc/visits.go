@@ -54,24 +54,15 @@ type Watch struct {
 // SetWatch replaces the node's watch. It applies to later processes too, from their second turn.
 func (n *Node) SetWatch(w Watch) {
 	n.watch = w
-	if n.run == nil {
-		return
-	}
 	var isOn byte
 	if w.OnVisit != nil {
 		isOn = 1
 	}
-	data := append(binary.LittleEndian.AppendUint64(nil, uint64(w.IdleMin)), isOn)
-	n.inbox = append(n.inbox, newPacket(kindWatch, n.w.now, n.ip, data...))
+	n.post(kindWatch, append(encodeWords(uint64(w.IdleMin)), isOn)...)
 }
 
 // EndHold continues the goroutine that a Verdict has held, unless its process has ended.
-func (n *Node) EndHold(id uint64) {
-	if n.run != nil {
-		data := binary.LittleEndian.AppendUint64(nil, id)
-		n.inbox = append(n.inbox, newPacket(kindEndHold, n.w.now, n.ip, data...))
-	}
-}
+func (n *Node) EndHold(id uint64) { n.post(kindEndHold, encodeWords(id)...) }
 
 // respondToVisit sends the verdict on a visit. The report and the response are:
 //
@@ -90,10 +81,9 @@ func (n *Node) respondToVisit(data []byte) {
 			Earlier:    word(4),
 			Goroutine:  word(5),
 			IsCallback: word(6) != 0,
-			Stack:      splitStack(string(data[8*words:])),
+			Stack:      splitNames(string(data[8*words:])),
 		})
 	}
-	response := binary.LittleEndian.AppendUint64(nil, verdict.Hold)
-	response = binary.LittleEndian.AppendUint64(response, uint64(verdict.Mute.Milliseconds()))
+	response := encodeWords(verdict.Hold, uint64(verdict.Mute.Milliseconds()))
 	_, _ = n.run.to.Write(response) // finishTurn detects an exited process
 }

@@ -75,8 +75,8 @@ type World struct {
 	dialed map[uint64]world.Ports
 	// serve is the handler that Serve has registered, or nil.
 	serve func(from *Node, port int, request []byte)
-	// appointments holds the pending calls of Before.
-	appointments []appointment
+	// scheduledCalls holds the pending calls of Before.
+	scheduledCalls []scheduledCall
 	// trace hashes the reports of all processes.
 	trace *xxhash.Digest
 	// turns counts the turns of all processes.
@@ -207,7 +207,7 @@ func (w *World) step(limit int64) {
 	// A packet that is sent in this turn arrives after until, so the processes are independent.
 	// Their reports are read in the order of the nodes, whichever finishes first.
 	until := w.now + int64(w.cfg.Latency) - 1
-	w.keepAppointments(until)
+	w.runDueCalls(until)
 	if w.err != nil {
 		return // a process may still be held
 	}
