@@ -125,7 +125,7 @@ func TrickyValues() []string {
 	return []string{
 		"", " ", "0", "null", // resemble a missing value
 		"\x00", "\r\n$-1\r\n", "\"quoted\"", // contain delimiters of common protocols
-		"a+b",                      // changes in the query of a URL, unless it is escaped; large values contain a plus sign
+		"a+b",                      // changes in the query of a URL unless it is escaped, as do the large values
 		"\xff\xfe\x80", "später ☃", // invalid and valid UTF-8
 		string(make([]byte, 5000)), // exceeds a buffer of 4 KiB
 	}
@@ -234,8 +234,8 @@ func (n *Node) StartClient(ctx context.Context, cmd *exec.Cmd) (*ClientProcess, 
 // standard error. It may be called repeatedly and concurrently.
 func (p *ClientProcess) Stop() (status, stderr string) { return p.process.Stop() }
 
-// WasKilled reports whether a fault has killed the process. Its exit is then no mistake, and the client must
-// start another for its next call.
+// WasKilled reports whether a fault has killed the process. Its exit is then expected, and the
+// client must start another for its next call.
 func (p *ClientProcess) WasKilled() bool { return p.process.WasKilled() }
 
 // CanServe reports whether the process has been started for the client that makes a call. A process must not

@@ -78,8 +78,8 @@ func (n *Node) SetOwnID(id string) {
 	}
 }
 
-// NoteGroup records the name by which the system's logs and messages call the Raft group of an object, such
-// as a stream. The story of that object then includes them. It is safe for concurrent use.
+// NoteGroup records the name by which the system's logs and messages call the Raft group of an
+// object, such as a stream. A report on the object then includes them. It is safe for concurrent use.
 func (n *Node) NoteGroup(object, group string) { n.shared().Run.Groups.Add(object, group) }
 
 // Dial calls Adapter.Dial for a node of a run. It lets a client reach other nodes than its

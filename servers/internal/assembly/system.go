@@ -36,7 +36,7 @@ type System struct {
 	shards *shards.Tracker
 	// suite is nil until the machines of a run have been prepared.
 	suite *healthy.Suite
-	// check is nil until then too.
+	// check tests the setup. It is nil until then too.
 	check *setup.Check
 	// setupCheckedAt is the time at which the check of the setup began, or 0.
 	setupCheckedAt world.Time

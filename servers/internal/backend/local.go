@@ -25,17 +25,9 @@ import (
 
 // Local runs a node's process on this machine.
 type Local struct {
-	// id is Node.ID, which selects the node's place in net.
-	id int
-	// dir is Node.Dir.
-	dir string
-	net network.Network
-	// log receives the output of the node's processes.
-	log *serverlog.Log
+	cfg LocalConfig
 	// disk is nil if disk faults are unavailable. A killed process then loses no writes.
 	disk *disk.Disk
-	// clocks is set if the clocks of the node's processes can be adjusted.
-	clocks bool
 	// clockOffset is the offset from the true time with which the next process starts.
 	clockOffset time.Duration
 }
@@ -58,7 +50,7 @@ type LocalConfig struct {
 
 // NewLocal returns a backend that has started no process.
 func NewLocal(cfg LocalConfig) (_ *Local, err error) {
-	b := &Local{id: cfg.ID, dir: cfg.Dir, net: cfg.Net, log: cfg.Log, clocks: cfg.Clocks}
+	b := &Local{cfg: cfg}
 	if cfg.Disks {
 		b.disk, err = disk.New(cfg.Dir) // the error names the directory
 	}
@@ -134,7 +126,7 @@ const normalExitStatus = "exit code 0"
 
 // Start implements Backend. It replaces the command's standard output and error.
 func (b *Local) Start(c *exec.Cmd) (Program, error) {
-	if err := ownTempDir(c, b.dir); err != nil {
+	if err := ownTempDir(c, b.cfg.Dir); err != nil {
 		return nil, err
 	}
 	r, w, err := os.Pipe()
@@ -147,7 +139,7 @@ func (b *Local) Start(c *exec.Cmd) (Program, error) {
 	c.Stdout = w
 	c.Stderr = w
 	p := &localProgram{Cmd: c, output: r}
-	p.logged.Go(func() { b.log.Read(r) })
+	p.logged.Go(func() { b.cfg.Log.Read(r) })
 	p.family, err = sandbox.StartFamily(c, func() error { return b.launch(p) })
 	return p, err
 }
@@ -180,7 +172,7 @@ func (b *Local) launch(p *localProgram) (err error) {
 		}
 		wrappers++
 	}
-	return b.net.Start(b.id, p.Cmd, func() error {
+	return b.cfg.Net.Start(b.cfg.ID, p.Cmd, func() error {
 		startErr := b.startWithClock(p, wrappers)
 		return errors.Join(startErr, execError())
 	})
@@ -188,13 +180,13 @@ func (b *Local) launch(p *localProgram) (err error) {
 
 // startWithClock starts the process, with an adjustable clock if possible.
 func (b *Local) startWithClock(p *localProgram, wrappers int) (err error) {
-	if !b.clocks {
+	if !b.cfg.Clocks {
 		return p.Start()
 	}
 	p.clock, err = clock.Start(p.Cmd, wrappers)
 	if errors.Is(err, errors.ErrUnsupported) {
 		// The process is running, but with the true time.
-		b.log.Note(err.Error())
+		b.cfg.Log.Note(err.Error())
 		return nil
 	}
 	if err != nil {
@@ -219,7 +211,7 @@ func (b *Local) CutPower(p Program, f world.DiskFault, acked func() time.Time) {
 		b.disk.Inject(f.With(world.DiskFault{Slow: PowerCutSyncDelay}))
 		deadline := time.Now().Add(PowerCutTimeout)
 		for time.Now().Before(deadline) {
-			pendingSince := b.disk.Holds()
+			pendingSince := b.disk.SyncsDelayedSince()
 			if !pendingSince.IsZero() && acked().After(pendingSince) {
 				break
 			}
@@ -283,9 +275,9 @@ func (b *Local) Settle(f world.DiskFault) (target.LostWrites, error) {
 	}
 	lost, err := b.disk.Settle()
 	for _, note := range b.disk.Notes() {
-		b.log.Note("this power loss may lose less than a real one: " + note)
+		b.cfg.Log.Note("this power loss may lose less than a real one: " + note)
 	}
-	b.log.NotePowerLoss(uint64(lost.Count()), lost.Files)
+	b.cfg.Log.NotePowerLoss(uint64(lost.Count()), lost.Files)
 	b.disk.Inject(f)
 	return target.LostWrites{Count: uint64(lost.Count()), Unit: "write"}, err
 }

@@ -145,7 +145,7 @@ func writeAt(name string, data []byte, offset int) error {
 
 // chooseFile returns the relative path and the data of a random file in dir that may suffer a
 // fault. data is empty if no such file has any.
-func chooseFile(t servers.Tolerances, dir string, f target.DataFault, rng *rand.Rand) (name string, data []byte, err error) {
+func chooseFile(t servers.Tolerances, dir string, f target.DataFault, rng *rand.Rand) (string, []byte, error) {
 	names, err := eligibleFiles(t, dir, f, rng)
 	if err != nil {
 		return "", nil, err

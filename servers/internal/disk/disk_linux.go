@@ -32,7 +32,7 @@ type Disk struct {
 	fault world.DiskFault
 	// slowness is the argument of SlowDown.
 	slowness time.Duration
-	// affectedCalls counts the calls that a fault has delayed or failed since the last Heal.
+	// affectedCalls counts the calls that a fault has delayed or failed, until TakeAffectedCalls.
 	affectedCalls uint64
 	// trap is nil unless Await is waiting.
 	trap *activeTrap
@@ -122,9 +122,9 @@ func (d *Disk) wait(limit time.Duration) {
 	d.changed.Wait()
 }
 
-// Holds returns the time since which at least one sync has continuously been delayed by a fault, or
-// the zero time if none is delayed now.
-func (d *Disk) Holds() time.Time {
+// SyncsDelayedSince returns the time since which at least one sync has continuously been delayed by
+// a fault, or the zero time if none is delayed now.
+func (d *Disk) SyncsDelayedSince() time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.delayedSyncs == 0 {

@@ -39,8 +39,8 @@ func (*Disk) SlowDown(time.Duration) {}
 // TakeAffectedCalls returns 0 on this platform.
 func (*Disk) TakeAffectedCalls() uint64 { return 0 }
 
-// Holds returns the zero time on this platform.
-func (*Disk) Holds() time.Time { return time.Time{} }
+// SyncsDelayedSince returns the zero time on this platform.
+func (*Disk) SyncsDelayedSince() time.Time { return time.Time{} }
 
 // CutPower does nothing on this platform.
 func (*Disk) CutPower() {}

@@ -107,7 +107,8 @@ func (q *quietChecks) checkLeaks() error {
 		return strings.Compare(a.name+a.store.Name, b.name+b.store.Name)
 	})
 	v := leakProperty.Violation("the %s of %s grew with each of %d rounds of clients, from %d to %d, "+
-		"and mostly remain %v after the clients have left", r.name, r.store.Name, leakRounds, first[r], last[r], leakPatience)
+		"and mostly remain %v after the clients have left",
+		r.name, r.store.Name, leakRounds, first[r], last[r], leakPatience)
 	if idle[r]-last[r] >= leakRounds {
 		v = leakProperty.Violation("the %s of %s keep growing even without clients, from %d to %d in %v",
 			r.name, r.store.Name, last[r], idle[r], leakPatience)
@@ -119,7 +120,8 @@ func (q *quietChecks) checkLeaks() error {
 
 // visitAndCount performs one round, and returns the counts after it.
 func (q *quietChecks) visitAndCount() (map[resource]int, error) {
-	q.step.Record(world.FaultRecord{Description: "connects a client to each node, which makes calls and leaves abruptly"})
+	const description = "connects a client to each node, which makes calls and leaves abruptly"
+	q.step.Record(world.FaultRecord{Description: description})
 	_ = wait.Each(q.suite.cluster.Stores(), func(m *machines.Machine) error {
 		// A client that fails to connect leaves nothing behind, which only hides a leak.
 		return wait.WithTimeout(machines.CommandTimeout, func(ctx context.Context) error {

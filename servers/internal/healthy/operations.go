@@ -62,7 +62,8 @@ func newOperations(s *Suite, seed uint64) *operations {
 // tracks the objects that they create.
 func (o *operations) prepare() {
 	if a, ok := servers.As[servers.Generated](o.suite.params.Adapter); ok {
-		o.generator = a.NewGenerator(machines.NodesOf(o.suite.cluster.Stores()), rand.New(rand.NewPCG(o.rand.Uint64(), operationsStream)))
+		stores := machines.NodesOf(o.suite.cluster.Stores())
+		o.generator = a.NewGenerator(stores, rand.New(rand.NewPCG(o.rand.Uint64(), operationsStream)))
 	}
 }
 

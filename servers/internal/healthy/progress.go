@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"ordeal/checker"
@@ -58,8 +57,8 @@ type keyCall struct {
 	do   func(ctx context.Context, c servers.Client, key string) error
 }
 
-// optionalCall returns a call of an interface that a client need not implement.
-func optionalCall[I any](method string, kind checker.OpKind, do func(ctx context.Context, c I, key string) error) keyCall {
+// newKeyCall returns a call of the interface I, which a client need not implement.
+func newKeyCall[I any](method string, kind checker.OpKind, do func(context.Context, I, string) error) keyCall {
 	return keyCall{method: method, kind: kind, do: func(ctx context.Context, c servers.Client, key string) error {
 		if implementation, ok := c.(I); ok {
 			return do(ctx, implementation, key)
@@ -68,65 +67,55 @@ func optionalCall[I any](method string, kind checker.OpKind, do func(ctx context
 	}}
 }
 
-// keyCalls returns the calls of the key-value workloads. The final reads have covered Get.
-func keyCalls() []keyCall { return slices.Concat(basicKeyCalls(), optionalKeyCalls()) }
-
 // putCall is the call of workloads.KV.Put.
-var putCall = keyCall{method: "Put", kind: checker.Put, do: func(ctx context.Context, c servers.Client, key string) error {
+var putCall = newKeyCall("Put", checker.Put, func(ctx context.Context, c servers.Client, key string) error {
 	return c.Put(ctx, key, firstValue)
-}}
+})
 
-// basicKeyCalls returns the writes of workloads.KV.
-func basicKeyCalls() []keyCall {
-	return []keyCall{
-		putCall,
-		{method: "CompareAndSwap", kind: checker.CAS, do: func(ctx context.Context, c servers.Client, key string) error {
-			if !workloads.CanSwap(c, workloads.Some(firstValue)) {
-				return errors.ErrUnsupported
-			}
-			_, err := c.CompareAndSwap(ctx, key, workloads.Some(firstValue), secondValue)
-			return err
-		}},
-		{method: "Delete", kind: checker.Delete, do: func(ctx context.Context, c servers.Client, key string) error {
-			return c.Delete(ctx, key)
-		}},
-	}
-}
-
-// optionalKeyCalls returns the calls that only some clients have.
-func optionalKeyCalls() []keyCall {
-	return []keyCall{
-		optionalCall("Increment", checker.Increment, func(ctx context.Context, c workloads.Incrementer, key string) error {
-			return c.Increment(ctx, key+"/counter")
-		}),
-		optionalCall("AppendValue", checker.Append, func(ctx context.Context, c workloads.Appender, key string) error {
-			return c.AppendValue(ctx, key, firstValue)
-		}),
-		optionalCall("CompareAndDelete", checker.CAD, func(ctx context.Context, c workloads.CompareAndDeleter, key string) error {
+// keyCalls lists the calls of the key-value workloads. The final reads have covered Get.
+var keyCalls = []keyCall{
+	putCall,
+	newKeyCall("CompareAndSwap", checker.CAS, func(ctx context.Context, c servers.Client, key string) error {
+		if !workloads.CanSwap(c, workloads.Some(firstValue)) {
+			return errors.ErrUnsupported
+		}
+		_, err := c.CompareAndSwap(ctx, key, workloads.Some(firstValue), secondValue)
+		return err
+	}),
+	newKeyCall("Delete", checker.Delete, func(ctx context.Context, c servers.Client, key string) error {
+		return c.Delete(ctx, key)
+	}),
+	newKeyCall("Increment", checker.Increment, func(ctx context.Context, c workloads.Incrementer, key string) error {
+		return c.Increment(ctx, key+"/counter")
+	}),
+	newKeyCall("AppendValue", checker.Append, func(ctx context.Context, c workloads.Appender, key string) error {
+		return c.AppendValue(ctx, key, firstValue)
+	}),
+	newKeyCall("CompareAndDelete", checker.CAD,
+		func(ctx context.Context, c workloads.CompareAndDeleter, key string) error {
 			_, err := c.CompareAndDelete(ctx, key, firstValue)
 			return err
 		}),
-		optionalCall("BatchPut", checker.Put, func(ctx context.Context, c workloads.Batches, key string) error {
-			return c.BatchPut(ctx, []checker.KV{{Key: key, Value: firstValue}})
-		}),
-		optionalCall("BatchGet", checker.Get, func(ctx context.Context, c workloads.Batches, key string) error {
-			_, err := c.BatchGet(ctx, []string{key})
-			return err
-		}),
-		optionalCall("Scan", checker.Scan, func(ctx context.Context, c workloads.Ranges, key string) error {
-			_, err := c.Scan(ctx, key, key+"/", 1, false /* reverse */)
-			return err
-		}),
-		optionalCall("DeleteRange", checker.Delete, func(ctx context.Context, c workloads.Ranges, key string) error {
-			_, err := c.DeleteRange(ctx, key, key+"/")
-			return err
-		}),
-		optionalCall("Transact", checker.Put, func(ctx context.Context, c workloads.Transactions, key string) error {
-			write := func([]workloads.Value) []checker.KV { return []checker.KV{{Key: key, Value: firstValue}} }
-			_, err := c.Transact(ctx, []string{key}, write)
-			return err
-		}),
-	}
+	newKeyCall("BatchPut", checker.Put, func(ctx context.Context, c workloads.Batches, key string) error {
+		return c.BatchPut(ctx, []checker.KV{{Key: key, Value: firstValue}})
+	}),
+	newKeyCall("BatchGet", checker.Get, func(ctx context.Context, c workloads.Batches, key string) error {
+		_, err := c.BatchGet(ctx, []string{key})
+		return err
+	}),
+	newKeyCall("Scan", checker.Scan, func(ctx context.Context, c workloads.Ranges, key string) error {
+		_, err := c.Scan(ctx, key, key+"/", 1 /* limit */, false /* reverse */)
+		return err
+	}),
+	newKeyCall("DeleteRange", checker.Delete, func(ctx context.Context, c workloads.Ranges, key string) error {
+		_, err := c.DeleteRange(ctx, key, key+"/")
+		return err
+	}),
+	newKeyCall("Transact", checker.Put, func(ctx context.Context, c workloads.Transactions, key string) error {
+		write := func([]workloads.Value) []checker.KV { return []checker.KV{{Key: key, Value: firstValue}} }
+		_, err := c.Transact(ctx, []string{key}, write)
+		return err
+	}),
 }
 
 // callSeries is a call that is repeated until it is settled.
@@ -146,7 +135,7 @@ func (s *Suite) checkOtherCalls(run *harness.Handle) error {
 	clients := &servers.ClientPool[servers.Client]{Dial: s.params.Adapter.Dial}
 	defer clients.Close()
 	var open []*callSeries
-	for _, call := range keyCalls() {
+	for _, call := range keyCalls {
 		for _, m := range s.cluster.Stores() {
 			open = append(open, &callSeries{keyCall: call, key: "progress/" + m.Name, stores: []*machines.Machine{m}})
 		}
@@ -178,11 +167,11 @@ func (s *Suite) putsOfOtherShards(h *checker.History) []*callSeries {
 	if h == nil {
 		return nil
 	}
-	puts := xslices.Filter(h.Ops, func(op checker.Op) bool { return op.Kind == checker.Put && op.Outcome == checker.Ok })
-	if len(puts) == 0 {
+	isPut := func(op checker.Op) bool { return op.Kind == checker.Put && op.Outcome == checker.Ok }
+	written := xslices.SortedSet(xslices.Select(h.Ops, isPut, func(op checker.Op) string { return op.Key }))
+	if len(written) == 0 {
 		return nil
 	}
-	written := xslices.SortedSet(xslices.Map(puts, func(op checker.Op) string { return op.Key }))
 	return xslices.Map(s.shards.KeysOfOtherShards(written), func(key string) *callSeries {
 		return &callSeries{keyCall: putCall, key: key, stores: s.cluster.Stores(), needsSuccess: true}
 	})

@@ -140,7 +140,8 @@ func (q *quietChecks) nextNamed(turn quietTurn, name string) (op servers.Operati
 // unanswered returns the violation for a kind of call that a node keeps leaving without an answer. err is
 // the error of the last attempt.
 func unanswered(kind string, m *machines.Machine, err error) *checker.Violation {
-	v := answerProperty.Violation("%s on %s keeps timing out with %q, although the cluster is healthy", kind, m.Name, err)
+	v := answerProperty.Violation("%s on %s keeps timing out with %q, although the cluster is healthy",
+		kind, m.Name, err)
 	v.Part = kind
 	v.Concerns.Nodes = []world.NodeID{world.NodeID(m.ID)}
 	return v

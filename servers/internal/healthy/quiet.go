@@ -159,7 +159,8 @@ func (q *quietChecks) checkNewMember() error {
 	err := wait.Retry(q.suite.ValidLimit(), q.suite.retryInterval(), replace)
 	q.suite.findings.Count(validityProperty, 1)
 	if err != nil {
-		message := fmt.Sprintf("a member of a healthy cluster was not replaced within %v: %v", q.suite.ValidLimit(), err)
+		message := fmt.Sprintf("a member of a healthy cluster was not replaced within %v: %v",
+			q.suite.ValidLimit(), err)
 		return validityProperty.Violation("%s", message)
 	}
 	event := "the replacement of " + m.Name

@@ -105,7 +105,8 @@ func readViews(source servers.Views, nodes []*machines.Machine, timeout time.Dur
 				holders[v.Name] = n
 			} else if differ := compareViews(first, v, "on "+holder.Name, "on "+n.Name); differ != nil {
 				differ.Concerns.Nodes = []world.NodeID{world.NodeID(holder.ID), world.NodeID(n.ID)}
-				return nil, &difference{violation: differ, view: v.Name, a: holder, b: n, areCurrent: first.Current && v.Current}
+				areCurrent := first.Current && v.Current
+				return nil, &difference{violation: differ, view: v.Name, a: holder, b: n, areCurrent: areCurrent}
 			}
 		}
 	}
@@ -213,20 +214,16 @@ func DescribeField(field string, a, b servers.View, whereA, whereB string) strin
 	if valueA == valueB && inA == inB {
 		return ""
 	}
-	quote := func(v servers.View, field string) string {
-		value, ok := v.Fields[field]
-		if !ok {
+	quote := func(value string, isPresent bool) string {
+		if !isPresent {
 			return "absent"
 		}
 		return fmt.Sprintf("%q", phrase.Clip(value, quotedValueMax))
 	}
-	return fmt.Sprintf("%s is %s %s but %s %s", field, quote(a, field), whereA, quote(b, field), whereB)
+	return fmt.Sprintf("%s is %s %s but %s %s", field, quote(valueA, inA), whereA, quote(valueB, inB), whereB)
 }
 
 // KeysOfBoth returns the sorted keys that either map has.
 func KeysOfBoth[V any](a, b map[string]V) []string {
-	keys := slices.Collect(maps.Keys(a))
-	keys = slices.AppendSeq(keys, maps.Keys(b))
-	slices.Sort(keys)
-	return slices.Compact(keys)
+	return xslices.SortedSet(slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b)))
 }

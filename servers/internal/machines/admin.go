@@ -10,8 +10,7 @@ import (
 	"ordeal/world"
 )
 
-// adminCommander runs an adapter's admin commands, either immediately or at an event of the server
-// (see admin.go).
+// adminCommander runs an adapter's admin commands, immediately or at an event of the server.
 type adminCommander struct {
 	cluster *Cluster
 	servers.Maintenance

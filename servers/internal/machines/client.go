@@ -147,7 +147,10 @@ func SharesGateway(a servers.Adapter, stores []*Machine) bool {
 func askedNode(c servers.Client, own *servers.Node) uint64 {
 	if r, ok := c.(servers.Router); ok {
 		if address, ok := r.Asked(); ok {
-			return uint64(cmp.Or(own.NodeAt(address), new(servers.Node)).ID)
+			if asked := own.NodeAt(address); asked != nil {
+				return uint64(asked.ID)
+			}
+			return 0
 		}
 	}
 	if _, routes := c.(workloads.LogPositions); routes {
@@ -197,8 +200,9 @@ func (s *clientFaults) client(i int) *live.Client {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.clients) <= i {
-		site := world.NodeID(network.Client(len(s.clients)))
-		s.clients = append(s.clients, &live.Client{Index: len(s.clients), Attach: func() { s.cluster.links.attach(site) }})
+		index := len(s.clients)
+		attach := func() { s.cluster.links.attach(world.NodeID(network.Client(index))) }
+		s.clients = append(s.clients, &live.Client{Index: index, Attach: attach})
 	}
 	return s.clients[i]
 }

@@ -68,18 +68,20 @@ func (m *Machine) recordExit(startedAt world.Time, status string, cause target.S
 	}
 	// The details are replaced until they are those of a failed start. A panic replaces those of an
 	// orderly exit too, which may only have been a start before the peers were ready.
-	if e.consecutive == 0 || e.hadServed || e.hadFileError || (status == goPanicStatus && e.status != goPanicStatus) {
+	isFailedStart := e.consecutive > 0 && !e.hadServed && !e.hadFileError
+	isFirstPanic := status == goPanicStatus && e.status != goPanicStatus
+	if !isFailedStart || isFirstPanic {
 		output := m.recentOutput()
 		e = exitHistory{
-			recent:    e.recent,
-			hadServed: m.served.Load(),
-			status:    status,
-			line:      serverlog.LikelyCause(output),
-			errors:    serverlog.ErrorLines(output),
-			startedAt: startedAt,
-			failedAt:  m.log.Now(),
+			recent:       e.recent,
+			hadServed:    m.served.Load(),
+			status:       status,
+			line:         serverlog.LikelyCause(output),
+			errors:       serverlog.ErrorLines(output),
+			startedAt:    startedAt,
+			failedAt:     m.log.Now(),
+			hadFileError: cause == target.StopAtFileError,
 		}
-		e.hadFileError = cause == target.StopAtFileError
 		for _, l := range m.log.LastLines() {
 			if l.Text == e.line {
 				e.failedAt = l.At

@@ -28,7 +28,7 @@ import (
 // short noun phrase, such as "failpoint", or "" if it does not apply. Summaries group incidents by
 // this text. The methods may be called with or without Machine.mu.
 type exitCauses struct {
-	// causesMu guards the fields of exitCauses, Machine.incidents and Machine.assertions.
+	// causesMu guards the fields of exitCauses, and Machine.incidents, assertions and operations.
 	causesMu sync.Mutex
 	// orderlyExit explains an exit of the current process, but not a crash.
 	orderlyExit string

@@ -130,7 +130,7 @@ func markNotServed(_ *testing.T, m *Machine)      { m.served.Store(false) }
 func markNotReady(_ *testing.T, m *Machine)       { m.cluster.ready.Store(false) }
 
 func jumpClockWhileDown(t *testing.T, m *Machine) {
-	err := jumpClock(m, time.Hour)
+	err := clocks{m.cluster}.JumpWallClock(world.NodeID(m.ID), time.Hour)
 	require.Error(t, err, "no process observes the jump")
 }
 

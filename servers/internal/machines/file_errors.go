@@ -93,14 +93,14 @@ func attemptFileError(ctx context.Context, m *Machine) (description string) {
 
 // randomErrorTrap returns a trap that prefers rare operations. forStart is set if the node is about to start.
 func randomErrorTrap(m *Machine, forStart bool) simproc.ErrorTrap {
-	rare := simproc.Trap{Odds: trapOdds, Interval: rareInterval}
-	anyOperation := simproc.ErrorTrap{Trap: rare, Errno: syscall.EIO}
-	anyOperation.Ops = simproc.AllFileOps | simproc.Openings
-	allocation := simproc.ErrorTrap{Trap: rare, Errno: syscall.ENOSPC}
-	allocation.Ops = simproc.Creations | simproc.Writes
+	newTrap := func(errno syscall.Errno, ops simproc.FileOps, odds uint64, interval time.Duration) simproc.ErrorTrap {
+		return simproc.ErrorTrap{Trap: simproc.Trap{Ops: ops, Odds: odds, Interval: interval}, Errno: errno}
+	}
+	anyOperation := newTrap(syscall.EIO, simproc.AllFileOps|simproc.Openings, trapOdds, rareInterval)
+	allocation := newTrap(syscall.ENOSPC, simproc.Creations|simproc.Writes, trapOdds, rareInterval)
 	// The appends to a log are routine, but their errors matter too.
-	routine := simproc.ErrorTrap{Trap: simproc.Trap{Ops: simproc.Writes | simproc.Syncs, Odds: trapOdds}, Errno: syscall.EIO}
-	read := simproc.ErrorTrap{Trap: simproc.Trap{Ops: simproc.Reads, Odds: 1 << rand.IntN(readOddsBits)}, Errno: syscall.EIO}
+	routine := newTrap(syscall.EIO, simproc.Writes|simproc.Syncs, trapOdds, 0 /* interval */)
+	read := newTrap(syscall.EIO, simproc.Reads, 1<<rand.IntN(readOddsBits), 0 /* interval */)
 
 	choices := []simproc.ErrorTrap{anyOperation, anyOperation, allocation}
 	if !forStart {

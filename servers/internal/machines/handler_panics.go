@@ -59,8 +59,12 @@ func firstHandlerPanic(node string, lines []nodelog.Line) (_ incident, found boo
 
 // hadBadDisk reports whether a fault had impaired the disk or the data of a node by some time.
 func hadBadDisk(faults []world.FaultRecord, node world.NodeID, at world.Time) bool {
-	isOfDisk := func(i world.Impairment) bool {
-		return (i.Kind == world.DiskImpaired || i.Kind == world.DataDamaged) && i.Node == node && i.From() <= at
+	for _, f := range faults {
+		for _, i := range f.Impairments {
+			if (i.Kind == world.DiskImpaired || i.Kind == world.DataDamaged) && i.Node == node && i.From() <= at {
+				return true
+			}
+		}
 	}
-	return slices.ContainsFunc(faults, func(f world.FaultRecord) bool { return slices.ContainsFunc(f.Impairments, isOfDisk) })
+	return false
 }

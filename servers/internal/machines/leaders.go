@@ -78,7 +78,8 @@ const (
 
 // announcementPattern matches the usual ways in which a node logs its own election. A poll would notice that
 // only after the leader's first commit. The line times faults and requests, but only polls name the leader.
-var announcementPattern = regexp.MustCompile(`\b(bec[ao]m\w+|enter\w*|(switch|transition)\w* to|am|now) (the )?leader\b`)
+var announcementPattern = regexp.MustCompile(
+	`\b(bec[ao]m\w+|enter\w*|(switch|transition)\w* to|am|now) (the )?leader\b`)
 
 // watchLeaders starts polling for the leader of the system and that of its coordinator, if the adapter
 // can report them.
@@ -98,7 +99,9 @@ func (s *Cluster) watchLeaders(now func() world.Time) {
 }
 
 // newLeaderTracker returns a tracker that has not started.
-func newLeaderTracker(leads func(context.Context, *servers.Node) (bool, error), nodes []*Machine, now func() world.Time) *leaderTracker {
+func newLeaderTracker(
+	leads func(context.Context, *servers.Node) (bool, error), nodes []*Machine, now func() world.Time,
+) *leaderTracker {
 	l := &leaderTracker{leads: leads, now: now, publish: func(int) {}, elected: func(*Machine) {}}
 	for _, m := range nodes {
 		l.candidates = append(l.candidates, &candidate{Machine: m, wake: make(chan struct{}, 1)})
@@ -111,19 +114,22 @@ func (l *leaderTracker) start() {
 	l.stopPolling = wait.Background(context.Background(), func(ctx context.Context) {
 		var all sync.WaitGroup
 		for _, c := range l.candidates {
-			all.Go(func() {
-				for ctx.Err() == nil {
-					pause := l.poll(c)
-					select {
-					case <-ctx.Done():
-					case <-c.wake:
-					case <-time.After(pause):
-					}
-				}
-			})
+			all.Go(func() { l.keepPolling(ctx, c) })
 		}
 		all.Wait()
 	})
+}
+
+// keepPolling polls a node until ctx ends.
+func (l *leaderTracker) keepPolling(ctx context.Context, c *candidate) {
+	for ctx.Err() == nil {
+		pause := l.poll(c)
+		select {
+		case <-ctx.Done():
+		case <-c.wake:
+		case <-time.After(pause):
+		}
+	}
 }
 
 // stop ends the polling. l may be nil.

@@ -44,7 +44,7 @@ type Machine struct {
 	// assertions counts how often each of the server's assertions was reported, by message.
 	assertions map[string]uint64
 	// operations lists the generated operations that may have taken effect on the node.
-	operations eventList
+	operations []checker.Event
 
 	// powerMu is held from cutPower to settle, and by all that starts a process or changes the disk.
 	// A process that started in between would lose its disk without being marked as killed.
@@ -88,7 +88,7 @@ type Machine struct {
 	reconfigured atomic.Bool
 }
 
-// incarnation is one incarnation of a node's process.
+// incarnation is a node's process, from one start to its exit.
 type incarnation struct {
 	backend.Program
 	// exited is closed when the process has exited, after status is set.
@@ -178,7 +178,7 @@ func (m *Machine) startLocked() error {
 // The exit is recorded before run.exited is closed, so a caller that sees it also sees its
 // incident.
 func (m *Machine) awaitExit(run *incarnation, started world.Time, assertions *assertionsFile) {
-	stop := wait.Background(context.Background(), func(ctx context.Context) { assertions.monitor(ctx) })
+	stop := wait.Background(context.Background(), assertions.monitor)
 	run.status = run.Wait()
 	stop()
 

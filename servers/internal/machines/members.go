@@ -150,7 +150,8 @@ func (c *Members) removeMember(m *Machine) error {
 	m.setCause(&m.removal, "member removal")
 	c.cluster.rollout.noteRemoval(m)
 	if err := c.changeMembers(servers.Members.Remove, m); err != nil {
-		if _, admits := servers.As[servers.Admitter](c.cluster.cfg.Adapter); admits && !errors.Is(err, workloads.ErrNoEffect) {
+		_, admits := servers.As[servers.Admitter](c.cluster.cfg.Adapter)
+		if admits && !errors.Is(err, workloads.ErrNoEffect) {
 			m.member.Leaving.Store(true)
 		}
 		return fmt.Errorf("remove %s: %w", m.Name, err)
@@ -161,7 +162,9 @@ func (c *Members) removeMember(m *Machine) error {
 }
 
 // changeMembers adds or removes m through another store that is serving.
-func (c *Members) changeMembers(change func(servers.Members, context.Context, *servers.Node, *servers.Node) error, m *Machine) error {
+func (c *Members) changeMembers(
+	change func(servers.Members, context.Context, *servers.Node, *servers.Node) error, m *Machine,
+) error {
 	members, _ := servers.As[servers.Members](c.cluster.cfg.Adapter)
 	for _, gateway := range c.cluster.Stores() {
 		if gateway != m && gateway.IsUp() && gateway.CheckServing() == nil {

@@ -43,11 +43,10 @@ func (u *Startup) examinePorts(probeErr error) error {
 	}
 	u.unreadySince.CompareAndSwap(nil, new(time.Now()))
 	waited := time.Since(*u.unreadySince.Load())
-	i := slices.IndexFunc(u.cluster.nodes, func(m *Machine) bool { return !m.served.Load() })
-	if waited < listenGrace || i < 0 {
+	m := u.firstUnserved()
+	if waited < listenGrace || m == nil {
 		return probeErr
 	}
-	m := u.cluster.nodes[i]
 	m.mu.Lock()
 	p := m.runningProgram()
 	args := m.args

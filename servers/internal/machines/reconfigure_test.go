@@ -85,7 +85,7 @@ func TestOnlyPinsPreventChanges(t *testing.T) {
 	require.Empty(t, changes(tuning.PinnedFor(cipherSettings(), pinned)))
 	for _, pin := range []string{servers.Default, "cipher=chacha"} {
 		s := cipherSettings()
-		require.NoError(t, tuning.ApplyPins(s.Tunables, []string{"cipher", "size"}, []string{pin}))
+		require.NoError(t, tuning.ApplyPins(s.Tunables, []string{pin}))
 		require.Empty(t, changes(s), pin)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"ordeal/checker"
@@ -46,8 +45,7 @@ func (r *reporter) diskWarnings() []string {
 	if notes == nil {
 		return nil
 	}
-	slices.Sort(notes)
-	notes = slices.Compact(notes)
+	notes = xslices.SortedSet(notes)
 	if more := len(notes) - diskNotesMax; more > 0 {
 		notes = append(notes[:diskNotesMax], fmt.Sprintf("and %d more", more))
 	}
@@ -205,28 +203,10 @@ func (m *Machine) NoteOperation(request string, took time.Duration, outcome stri
 	text := fmt.Sprintf("%s, sent %v ago: %s", request, took, outcome)
 	m.log.Note("operation " + text)
 	if !rejected {
-		m.operations.add(checker.Event{At: m.log.Now(), Text: text})
+		m.causesMu.Lock()
+		defer m.causesMu.Unlock()
+		m.operations = append(m.operations, checker.Event{At: m.log.Now(), Text: text})
 	}
-}
-
-// eventList is a list of events that is safe for concurrent use.
-type eventList struct {
-	mu     sync.Mutex
-	events []checker.Event
-}
-
-// add appends an event.
-func (l *eventList) add(e checker.Event) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.events = append(l.events, e)
-}
-
-// until returns the events up to a time.
-func (l *eventList) until(end world.Time) []checker.Event {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return xslices.Filter(l.events, func(e checker.Event) bool { return e.At <= end })
 }
 
 // operationsOn returns a line for each generated operation that precedes a failure, and shares the
@@ -241,11 +221,13 @@ func (r *reporter) operationsOn(c *known.Circumstances) (lines []string) {
 	}
 	isObject := func(name string) bool { return objects[name] }
 	for _, m := range r.cluster.nodes {
-		for _, op := range m.operations.until(c.Seen) {
-			if slices.ContainsFunc(namePattern.FindAllString(op.Text, -1), isObject) {
+		m.causesMu.Lock()
+		for _, op := range m.operations {
+			if op.At <= c.Seen && slices.ContainsFunc(namePattern.FindAllString(op.Text, -1), isObject) {
 				lines = append(lines, op.Text)
 			}
 		}
+		m.causesMu.Unlock()
 	}
 	return lines
 }

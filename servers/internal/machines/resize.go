@@ -25,9 +25,6 @@ func present(all []*Machine) []*Machine {
 	return slices.DeleteFunc(slices.Clone(all), (*Machine).IsAbsent)
 }
 
-// foundersOf returns the number of stores with which a cluster of the given size starts.
-func foundersOf(a servers.Adapter, nodes int) int { return nodes - servers.TraitsOf(a).Spares }
-
 // resizer implements target.Resizes. Its changes must not overlap.
 type resizer struct {
 	cluster *Cluster
@@ -76,7 +73,9 @@ func (r *resizer) Spares() []target.Node {
 }
 
 // StoresMin implements target.Resizes. A cluster never becomes smaller than it was at its start.
-func (r *resizer) StoresMin() int { return foundersOf(r.cluster.cfg.Adapter, r.cluster.cfg.Nodes) }
+func (r *resizer) StoresMin() int {
+	return r.cluster.cfg.Nodes - servers.TraitsOf(r.cluster.cfg.Adapter).Spares
+}
 
 // Grow implements target.Resizes.
 func (r *resizer) Grow(id world.NodeID) error {
@@ -190,7 +189,8 @@ func (c *Members) AddSpares() error {
 			return m.CheckServing()
 		})
 		if err != nil {
-			return fmt.Errorf("the spare node %s cannot join without faults: %w%s", m.Name, err, serverlog.Quote(m.LikelyCause()))
+			return fmt.Errorf("the spare node %s cannot join without faults: %w%s",
+				m.Name, err, serverlog.Quote(m.LikelyCause()))
 		}
 	}
 	return nil

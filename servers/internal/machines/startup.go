@@ -1,6 +1,7 @@
 package machines
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/servers"
 	"ordeal/servers/internal/serverlog"
@@ -146,7 +148,8 @@ func (u *Startup) probe(m *Machine) error {
 	}
 	err := try(m)
 	servesInstead := func(other *Machine) bool { return other != m && try(other) == nil }
-	if errors.Is(err, servers.ErrRejected) && u.acceptsRejections.Load() && slices.ContainsFunc(u.cluster.Stores(), servesInstead) {
+	isAcceptable := errors.Is(err, servers.ErrRejected) && u.acceptsRejections.Load()
+	if isAcceptable && slices.ContainsFunc(u.cluster.Stores(), servesInstead) {
 		return nil
 	}
 	return err
@@ -248,7 +251,7 @@ func (u *Startup) startAdvice() (advice string, isMistake bool) {
 	}
 
 	// The nodes ran, so the readiness probe is what failed.
-	m := u.cluster.nodes[max(0, slices.IndexFunc(u.cluster.nodes, func(m *Machine) bool { return !m.served.Load() }))]
+	m := cmp.Or(u.firstUnserved(), u.cluster.nodes[0])
 	advice = serverlog.QuoteErrors(m.Name, serverlog.ErrorLines(m.recentOutput())) +
 		fmt.Sprintf("\nthe command of %s was %q", m.Name, m.args)
 	d := u.ports.Load()
@@ -273,6 +276,11 @@ func (u *Startup) startAdvice() (advice string, isMistake bool) {
 		"\nif the nodes are merely slow, raise start_timeout", false
 }
 
+// firstUnserved returns the first node whose latest process has not served, or nil.
+func (u *Startup) firstUnserved() *Machine {
+	return xslices.Find(u.cluster.nodes, func(m *Machine) bool { return !m.served.Load() })
+}
+
 // firstFailedStart returns a node that has exited and not served since, or nil. It prefers one whose
 // log shows a mistake in the setup, because the others may have failed as a consequence.
 func (u *Startup) firstFailedStart() (first *Machine) {
@@ -288,7 +296,8 @@ func (u *Startup) firstFailedStart() (first *Machine) {
 	return first
 }
 
-// StartFacts shows who may be at fault if the nodes do not become ready.
+// StartFacts helps to decide whether the setup, the server or Ordeal has kept the nodes from
+// becoming ready.
 type StartFacts struct {
 	// Served is set if a store has passed its readiness probe.
 	Served bool `json:"served"`

@@ -69,7 +69,8 @@ func (v *Supervisor) Supervise() (crashLoop bool) {
 // HasCrashLoop reports whether any node is in a crash loop. A suspect node does not count, because
 // it will be repaired.
 func (v *Supervisor) HasCrashLoop() bool {
-	return slices.ContainsFunc(v.cluster.nodes, func(m *Machine) bool { return m.Exits().InCrashLoop() && !m.suspect.Load() })
+	loops := func(m *Machine) bool { return m.Exits().InCrashLoop() && !m.suspect.Load() }
+	return slices.ContainsFunc(v.cluster.nodes, loops)
 }
 
 // CheckStarts checks that each node has served since its last start. The clients need not notice one that

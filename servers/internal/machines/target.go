@@ -282,11 +282,7 @@ type clocks struct{ cluster *Cluster }
 
 // JumpWallClock implements target.WallClocks.
 func (s clocks) JumpWallClock(id world.NodeID, delta time.Duration) error {
-	return jumpClock(s.cluster.node(id), delta)
-}
-
-// jumpClock moves the node's clock.
-func jumpClock(m *Machine, delta time.Duration) error {
+	m := s.cluster.node(id)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.clockOffset += delta

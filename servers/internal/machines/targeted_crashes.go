@@ -182,7 +182,7 @@ func cycleAdminCommands(ctx context.Context, m *Machine, admin servers.Maintenan
 }
 
 // awaitTrapInCommand runs a random admin command, and sets the trap only for its duration.
-func awaitTrapInCommand(ctx context.Context, m *Machine, admin servers.Maintenance, trap simproc.Trap) (location string) {
+func awaitTrapInCommand(ctx context.Context, m *Machine, admin servers.Maintenance, trap simproc.Trap) string {
 	if !wait.Sleep(ctx, adminCommandInterval) {
 		return ""
 	}
@@ -199,7 +199,7 @@ func awaitTrapInCommand(ctx context.Context, m *Machine, admin servers.Maintenan
 	defer stop()
 
 	trap.Odds = 2 << rand.IntN(commandOddsBits)
-	location = awaitNewPoint(ctx, m, trap, servingCrashes)
+	location := awaitNewPoint(ctx, m, trap, servingCrashes)
 	if location != "" {
 		location += " during " + name
 	}

@@ -32,7 +32,7 @@ type links struct {
 }
 
 func newLinks() *links {
-	return &links{faulty: make(map[path]world.Link), interruptions: map[path]*interruption{}, changed: make(chan struct{})}
+	return &links{faulty: map[path]world.Link{}, interruptions: map[path]*interruption{}, changed: make(chan struct{})}
 }
 
 // get returns the link, and a channel that is closed when any link changes.

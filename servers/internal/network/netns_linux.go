@@ -72,10 +72,12 @@ func (ns *netns) bringUp() (err error) {
 	return ns.handle.LinkSetUp(ns.eth)
 }
 
+// subnetMask covers the addresses of all nodes.
+var subnetMask = net.CIDRMask(24, 32)
+
 // assignAddress assigns a node's address to the namespace. It is idempotent.
 func (ns *netns) assignAddress(node int) error {
-	subnet := &net.IPNet{IP: address(node), Mask: net.CIDRMask(24, 32)} // contains all nodes
-	return ns.handle.AddrReplace(ns.eth, &netlink.Addr{IPNet: subnet})
+	return ns.handle.AddrReplace(ns.eth, &netlink.Addr{IPNet: &net.IPNet{IP: address(node), Mask: subnetMask}})
 }
 
 // addDefaultRoute adds a route that leads nowhere. Servers need it to join a multicast group, and
@@ -84,7 +86,7 @@ func (ns *netns) assignAddress(node int) error {
 func (ns *netns) addDefaultRoute() error {
 	const dnsPort = 53
 	nodes := netlink.NewRule()
-	nodes.Dst = &net.IPNet{IP: address(0), Mask: net.CIDRMask(24, 32)}
+	nodes.Dst = &net.IPNet{IP: address(0), Mask: subnetMask}
 	nodes.Table = unix.RT_TABLE_MAIN
 	tcp := netlink.NewRule()
 	tcp.IPProto = unix.IPPROTO_TCP

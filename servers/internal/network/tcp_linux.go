@@ -39,7 +39,7 @@ func resetOf(frame []byte) []byte {
 	ip, tcp := reset[ipOffset:tcpOffset], reset[tcpOffset:]
 	binary.BigEndian.PutUint16(ip[ipLength:], ipHeaderSize+tcpHeaderSize)
 	setChecksum(ip[ipChecksum:], ip)
-	tcp[tcpDataOffset] = tcpHeaderSize / 4 << 4
+	tcp[tcpDataOffset] = tcpHeaderSize / 4 << 4 // the upper four bits count 32-bit words
 	tcp[tcpFlags] = tcpReset
 	setChecksum(tcp[tcpChecksum:], ip[ipAddresses:], []byte{0, ip[ipProtocol], 0, tcpHeaderSize}, tcp)
 	return reset

@@ -499,8 +499,8 @@ func (c *Check) checkLargeValue(ctx context.Context, client servers.Client) erro
 	size := machines.ValueBytesMax(c.params.Adapter)
 	key := c.newKey()
 	value := strings.Repeat("v", size)
-	err := wait.WithTimeout(machines.CommandTimeout, func(ctx context.Context) error { return client.Put(ctx, key, value) })
-	if err != nil {
+	put := func(ctx context.Context) error { return client.Put(ctx, key, value) }
+	if err := wait.WithTimeout(machines.CommandTimeout, put); err != nil {
 		c.warn("a value of %d bytes cannot be written; "+advice+": %v", size, err)
 		return nil
 	}

@@ -171,12 +171,10 @@ func (c *Check) newKeyAfter(prefix string) string {
 	return key
 }
 
-// withClient calls f with a new client of n, and adds the name of n to an error.
-func (c *Check) withClient(ctx context.Context, n *servers.Node, f func(servers.Client) error) error {
-	if err := servers.WithClient(ctx, c.params.Adapter, n, f); err != nil {
-		return fmt.Errorf("client of %s: %w", n.Name, err)
-	}
-	return nil
+// putThrough writes a key through a new client of n.
+func (c *Check) putThrough(ctx context.Context, n *servers.Node, key string) error {
+	put := func(client servers.Client) error { return client.Put(ctx, key, one.Value) }
+	return servers.WithClient(ctx, c.params.Adapter, n, put)
 }
 
 // patience returns the time for which a failed call is repeated once the cluster has formed.
@@ -314,7 +312,7 @@ func (c *Check) report(run *harness.Handle) {
 // HasPassed reports whether the check has ended without blaming the setup.
 func (c *Check) HasPassed() bool { return c.passed.Load() }
 
-// Facts is Summary.Details of a run. It shows who may be at fault if the check fails.
+// Facts is Summary.Details of a run. It helps to find the cause if the check fails.
 type Facts struct {
 	machines.StartFacts
 	// Passed is set if the system became ready, and the check found no error.

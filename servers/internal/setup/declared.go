@@ -188,7 +188,8 @@ func (d *declaredCheck) checkReplacement(admitter servers.Admitter, m *machines.
 	if err != nil {
 		return fmt.Errorf(repeated, err)
 	}
-	if err := d.persist(func(context.Context) error { return d.cluster.Members.ContinueReplacement(admitter, m) }); err != nil {
+	err = d.persist(func(context.Context) error { return d.cluster.Members.ContinueReplacement(admitter, m) })
+	if err != nil {
 		return err
 	}
 	if err := d.persist(func(ctx context.Context) error { return admitter.Admit(ctx, m.Node) }); err != nil {
@@ -210,14 +211,13 @@ func (d *declaredCheck) checkReplacement(admitter servers.Admitter, m *machines.
 
 // checkSameCluster returns an error unless n reads a value that was written through another store.
 func (d *declaredCheck) checkSameCluster(ctx context.Context, n *servers.Node) error {
-	a := d.params.Adapter
 	stores := d.stores()
 	other := stores[n.ID%len(stores)]
 	key := d.newKey()
-	if err := servers.WithClient(ctx, a, other, func(c servers.Client) error { return c.Put(ctx, key, one.Value) }); err != nil {
+	if err := d.putThrough(ctx, other, key); err != nil {
 		return err
 	}
-	return servers.WithClient(ctx, a, n, func(c servers.Client) error {
+	return servers.WithClient(ctx, d.params.Adapter, n, func(c servers.Client) error {
 		if _, err := awaitValue(ctx, c, key, one); err != nil {
 			// The error is not permanent, because n may be catching up.
 			return fmt.Errorf("%s does not see a write through %s: %v", n.Name, other.Name, err)

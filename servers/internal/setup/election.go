@@ -121,16 +121,16 @@ func (c *Check) measureOutage(key string, victim *servers.Node) (outage time.Dur
 
 // awaitWrite writes a key through new clients of all the stores, until one succeeds. It returns the latency
 // of that write, and the time until its end, which is 0 if it was a first attempt.
-func (c *Check) awaitWrite(key string, stores []*servers.Node, timeout time.Duration) (latency, outage time.Duration, _ error) {
+func (c *Check) awaitWrite(
+	key string, stores []*servers.Node, timeout time.Duration,
+) (latency, outage time.Duration, _ error) {
 	type success struct{ latency, outage time.Duration }
 	successes := make(chan success, len(stores))
 	began := time.Now()
 	_ = wait.Each(stores, func(n *servers.Node) error {
 		for attempt := 0; len(successes) == 0 && time.Since(began) < outageMax; attempt++ {
 			invoked := time.Now()
-			err := callWithin(timeout, func(ctx context.Context) error {
-				return c.withClient(ctx, n, func(client servers.Client) error { return client.Put(ctx, key, one.Value) })
-			})
+			err := callWithin(timeout, func(ctx context.Context) error { return c.putThrough(ctx, n, key) })
 			switch {
 			case err != nil:
 				time.Sleep(checkRetryInterval)

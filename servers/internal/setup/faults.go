@@ -326,11 +326,8 @@ func (w *checkWriter) reconnect() error {
 		return err
 	}
 	c := w.check
-	newClientWrites := func() bool {
-		return callWithin(c.callTimeout(), func(ctx context.Context) error {
-			return c.withClient(ctx, w.node, func(client servers.Client) error { return client.Put(ctx, c.newKey(), one.Value) })
-		}) == nil
-	}
+	put := func(ctx context.Context) error { return c.putThrough(ctx, w.node, c.newKey()) }
+	newClientWrites := func() bool { return callWithin(c.callTimeout(), put) == nil }
 	// The store may recover or fail again at any time, so it must serve before and after.
 	if !newClientWrites() {
 		return nil

@@ -103,7 +103,7 @@ func (r *recorder) Delete(ctx context.Context, key string) error {
 
 // replace changes a key from old to next by a compare-and-swap or, if next is absent, by a
 // compare-and-delete, which the client must support.
-func (r *recorder) replace(ctx context.Context, key string, old, next workloads.Value) (swap workloads.Swap, err error) {
+func (r *recorder) replace(ctx context.Context, key string, old, next workloads.Value) (workloads.Swap, error) {
 	op := checker.Op{Kind: checker.CAD, Key: key, Value: next.Value}
 	if next.Found {
 		op.Kind = checker.CAS
@@ -111,7 +111,8 @@ func (r *recorder) replace(ctx context.Context, key string, old, next workloads.
 	if old.Found {
 		op.Expect = &old.Value
 	}
-	err = r.record(ctx, op, func(ctx context.Context, op *checker.Op) error {
+	var swap workloads.Swap
+	err := r.record(ctx, op, func(ctx context.Context, op *checker.Op) (err error) {
 		if next.Found {
 			swap, err = r.CompareAndSwap(ctx, key, old, next.Value)
 		} else {

@@ -184,7 +184,7 @@ func (p *prober) attempt(ctx context.Context, a *attempts, n *servers.Node) erro
 	a.count++
 	a.node = cmp.Or(a.node, n)
 	began := time.Now()
-	err := p.withClient(ctx, n, func(client servers.Client) error {
+	err := servers.WithClient(ctx, p.params.Adapter, n, func(client servers.Client) error {
 		calls := &callCheck{recorder: p.newRecorder(client, n), ctx: ctx, key: key, warn: p.warn}
 		a.run(calls)
 		if !a.isUnrecorded {
@@ -192,10 +192,13 @@ func (p *prober) attempt(ctx context.Context, a *attempts, n *servers.Node) erro
 		}
 		return calls.err
 	})
-	switch {
-	case errors.Is(err, errWrongResult):
+	if err == nil {
+		return nil
+	}
+	err = fmt.Errorf("client of %s: %w", n.Name, err)
+	if errors.Is(err, errWrongResult) {
 		a.wrong = cmp.Or(a.wrong, err)
-	case err != nil && !errors.Is(err, workloads.ErrNoEffect) && time.Since(began) < p.callTimeout():
+	} else if !errors.Is(err, workloads.ErrNoEffect) && time.Since(began) < p.callTimeout() {
 		a.hasOtherErrors = true
 	}
 	return err

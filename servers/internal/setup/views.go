@@ -218,5 +218,6 @@ func (d *declaredCheck) unstableError() error {
 		fmt.Fprintf(&text, "\nview %s needs except: [%s]%s", view, strings.Join(exceptions[view], ", "), evidence[view])
 	}
 	return fmt.Errorf("%w%s\n"+
-		"if such a field must not differ, the server has a bug, which the runs report without this check", errUnstableViews, &text)
+		"if such a field must not differ, the server has a bug, which the runs report without this check",
+		errUnstableViews, &text)
 }

@@ -142,7 +142,7 @@ func (t *changer) checkBounds(c servers.ShardChange) error {
 			}
 		}
 	case servers.MergeShard:
-		other, exists := t.currentShard(func(s servers.Shard) bool { return s.ID == c.Other.ID })
+		other, exists := t.shardByID(c.Other.ID)
 		precedes := func(a, b servers.Shard) bool { return a.End != "" && a.End == b.Start }
 		isAdjacent := t.sharding.Slots > 0 || precedes(c.Shard, other) || precedes(other, c.Shard)
 		if !exists || !isAdjacent {
@@ -230,7 +230,7 @@ func (t *changer) request(c servers.ShardChange) error {
 			return err
 		}
 	}
-	involved := slices.DeleteFunc([]*servers.Node{c.Shard.Leader, c.From, c.To}, func(n *servers.Node) bool { return n == nil })
+	involved := knownNodes(c.Shard.Leader, c.From, c.To)
 	if trigger, ok := shardStates[c.Role]; ok && len(involved) > 0 {
 		t.cluster.Observe(involved[rand.IntN(len(involved))], trigger.State, "" /* kind */)
 	}
@@ -244,7 +244,7 @@ func (t *changer) request(c servers.ShardChange) error {
 func (t *changer) await(p world.Proc, id string, isDone func(servers.Shard) bool) bool {
 	deadline := p.Now().Add(changeElections * t.params.Election)
 	for {
-		now, exists := t.currentShard(func(s servers.Shard) bool { return s.ID == id })
+		now, exists := t.shardByID(id)
 		done := !exists || isDone(now)
 		if done || p.Now() >= deadline {
 			return done

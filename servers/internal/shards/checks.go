@@ -262,8 +262,8 @@ func (t inspector) checkOwnership(best listing) error {
 	for _, l := range t.listings {
 		led := xslices.Filter(l.shards, func(s servers.Shard) bool { return idOf(s.Leader) == idOf(l.node) })
 		for _, s := range led {
-			i := slices.IndexFunc(claims, func(c servers.Shard) bool { return c.ID != s.ID && t.sharding.overlap(c, s) })
-			if i >= 0 {
+			conflicts := func(c servers.Shard) bool { return c.ID != s.ID && t.sharding.overlap(c, s) }
+			if i := slices.IndexFunc(claims, conflicts); i >= 0 {
 				return t.violationLocked(ownershipProperty, s,
 					"%s and %s claim the same keys"+harness.AfterHealing+", as the leaders of shards %s and %s",
 					claims[i].Leader.Name, s.Leader.Name, claims[i].ID, s.ID)
@@ -281,7 +281,8 @@ func (t inspector) checkEpochs(best listing) error {
 	if t.stores[0].Past().Damage || slices.ContainsFunc(t.stores, wasWiped) {
 		return harness.Inapplicable("a fault has destroyed data, which may have held the only copy of an epoch")
 	}
-	if len(best.shards) > 0 && !slices.ContainsFunc(best.shards, func(s servers.Shard) bool { return len(s.Epoch) > 0 }) {
+	hasEpoch := func(s servers.Shard) bool { return len(s.Epoch) > 0 }
+	if len(best.shards) > 0 && !slices.ContainsFunc(best.shards, hasEpoch) {
 		return harness.Inapplicable("the list of shards has no epochs")
 	}
 	for _, s := range best.shards {

@@ -49,7 +49,7 @@ func (t *Tracker) changeOf(region uint64, s servers.Shard) target.Change {
 	if t.sharding.Slots > 0 {
 		return target.Change{Region: region, Holds: func(key string) bool { return t.sharding.holds(s, key) }}
 	}
-	return target.Change{Region: region, Keys: world.KeyRange{Start: s.Start, End: s.End}}
+	return target.Change{Region: region, Keys: rangeOf(s)}
 }
 
 // report completes c with the keys of a listed shard and with nodes, which may be nil, and notifies the
@@ -57,7 +57,7 @@ func (t *Tracker) changeOf(region uint64, s servers.Shard) target.Change {
 func (t *Tracker) report(c target.Change, s servers.Shard, nodes ...*servers.Node) {
 	keys := t.changeOf(t.records[s.ID].region, s)
 	c.Region, c.Keys, c.Holds = keys.Region, keys.Keys, keys.Holds
-	c.Nodes = xslices.Select(nodes, func(n *servers.Node) bool { return n != nil }, idOf)
+	c.Nodes = xslices.Map(knownNodes(nodes...), idOf)
 	if c.Done {
 		c.Replicas = xslices.Map(peersOf(s), func(p target.Peer) world.NodeID { return p.Store })
 	}
@@ -121,13 +121,8 @@ func (t *Tracker) reportVanished(old servers.Shard, next []servers.Shard) {
 
 // partsOf returns the shards of the next list that hold keys or slots of old. t.mu must be held.
 func (t *Tracker) partsOf(old servers.Shard, next []servers.Shard) (parts []target.Part) {
-	wasOwned := func(a servers.SlotRange) bool {
-		return slices.ContainsFunc(old.Slots, func(b servers.SlotRange) bool { return a.First <= b.Last && b.First <= a.Last })
-	}
-	keys := world.KeyRange{Start: old.Start, End: old.End}
 	for _, s := range next {
-		sharesKeys := t.sharding.Slots == 0 && keys.Overlaps(world.KeyRange{Start: s.Start, End: s.End})
-		if sharesKeys || slices.ContainsFunc(s.Slots, wasOwned) {
+		if t.sharding.overlap(old, s) {
 			parts = append(parts, target.Part{Region: t.records[s.ID].region, Start: s.Start})
 		}
 	}

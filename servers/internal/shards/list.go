@@ -29,20 +29,24 @@ func (g scheme) movesInSteps() bool {
 
 // check returns an error if Ordeal could not use one of the roles.
 func (g scheme) check() error {
+	const requires = "shards: the role %s requires the role %s: declare both"
+	hasLearners := g.can(servers.AddLearner)
 	switch {
 	case g.can(servers.AddReplica) != g.can(servers.RemoveReplica):
-		return fmt.Errorf("shards: the roles %s and %s require each other: declare both", servers.AddReplica, servers.RemoveReplica)
+		return fmt.Errorf("shards: the roles %s and %s require each other: declare both",
+			servers.AddReplica, servers.RemoveReplica)
 	case g.can(servers.MergeShard) && !g.can(servers.SplitShard):
-		return fmt.Errorf("shards: the role %s requires the role %s: declare both", servers.MergeShard, servers.SplitShard)
+		return fmt.Errorf(requires, servers.MergeShard, servers.SplitShard)
 	case g.can(servers.SplitShard) && g.Slots > 0 && g.SlotOf == nil:
 		return fmt.Errorf("shards: the role %s requires the function that maps keys to slots", servers.SplitShard)
-	case g.can(servers.AddLearner) != g.can(servers.ChangeVoters), g.can(servers.AddLearner) != g.can(servers.LeaveJoint):
+	case hasLearners != g.can(servers.ChangeVoters), hasLearners != g.can(servers.LeaveJoint):
 		return fmt.Errorf("shards: the roles %s, %s and %s require each other: declare all three",
 			servers.AddLearner, servers.ChangeVoters, servers.LeaveJoint)
-	case g.can(servers.AddLearner) && !g.can(servers.RemoveReplica):
-		return fmt.Errorf("shards: the role %s requires the role %s: declare both", servers.AddLearner, servers.RemoveReplica)
+	case hasLearners && !g.can(servers.RemoveReplica):
+		return fmt.Errorf(requires, servers.AddLearner, servers.RemoveReplica)
 	case g.can(servers.BatchSplitShard) && g.Slots > 0:
-		return fmt.Errorf("shards: the role %s requires ranges of keys, but the system has slots", servers.BatchSplitShard)
+		return fmt.Errorf("shards: the role %s requires ranges of keys, but the system has slots",
+			servers.BatchSplitShard)
 	case len(g.MoveSteps) > 0 && !g.can(servers.MoveShard):
 		return fmt.Errorf("shards: the steps of a move require the role %s", servers.MoveShard)
 	}
@@ -244,6 +248,11 @@ func isJoint(s servers.Shard) bool { return len(s.Promoting)+len(s.Demoting) > 0
 // sameKeys reports whether two normalized shards have the same range and the same slots.
 func sameKeys(s servers.Shard, other servers.Shard) bool {
 	return rangeOf(s) == rangeOf(other) && slices.Equal(s.Slots, other.Slots)
+}
+
+// knownNodes returns the nodes that are not nil.
+func knownNodes(nodes ...*servers.Node) []*servers.Node {
+	return xslices.Filter(nodes, func(n *servers.Node) bool { return n != nil })
 }
 
 // idOf returns the ID of a node, or 0 if n is nil.

@@ -127,7 +127,7 @@ func (s shardMoves) EndMove(p world.Proc) (moved bool) {
 
 // leaderOf returns the current leader of a shard, or nil.
 func (t *changer) leaderOf(s servers.Shard) *servers.Node {
-	now, _ := t.currentShard(func(other servers.Shard) bool { return other.ID == s.ID })
+	now, _ := t.shardByID(s.ID)
 	return now.Leader
 }
 

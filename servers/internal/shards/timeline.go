@@ -51,8 +51,8 @@ func (t *Tracker) recordRoles(next []servers.Shard) {
 		record := t.records[s.ID]
 		l.slots[regionVersion{region: record.region, version: record.keyChanges}] = s.Slots
 		for _, p := range peersOf(s) {
-			role := report.Role{Region: record.region, Node: p.Store, Kind: report.Following, Version: record.keyChanges}
-			role.Keys = world.KeyRange{Start: s.Start, End: s.End}
+			role := report.Role{Region: record.region, Node: p.Store, Kind: report.Following}
+			role.Version, role.Keys = record.keyChanges, rangeOf(s)
 			if p.Store == idOf(s.Leader) {
 				role.Kind = report.Leading
 			} else if p.Learner {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
@@ -65,7 +66,7 @@ type shardRecord struct {
 	mayStayJoint bool
 }
 
-// Cluster is what the shards need from the nodes of their system.
+// Cluster is the part of machines.Cluster that a tracker needs.
 type Cluster interface {
 	// WasReady reports whether the system has become ready.
 	WasReady() bool
@@ -263,19 +264,11 @@ func (t *Tracker) bestListing() (best listing, ok bool) {
 		if l.err != nil {
 			continue
 		}
-		var stale, incomplete, dissenters int
-		for _, s := range l.shards {
-			if t.isStale(s) {
-				stale++
-			}
-		}
+		stale := xslices.Count(l.shards, t.isStale)
+		dissenters := xslices.Count(t.listings, func(other listing) bool { return other.fingerprint != l.fingerprint })
+		incomplete := 0
 		if l.ownersErr != nil {
 			incomplete = 1
-		}
-		for _, other := range t.listings {
-			if other.fingerprint != l.fingerprint {
-				dissenters++
-			}
 		}
 		if costs := []int{stale, incomplete, dissenters}; !ok || slices.Compare(costs, bestCosts) < 0 {
 			best, bestCosts, ok = l, costs, true
@@ -377,6 +370,11 @@ func (t *Tracker) currentShard(match func(servers.Shard) bool) (s servers.Shard,
 		return t.current[i], true
 	}
 	return servers.Shard{}, false
+}
+
+// shardByID returns the current shard with the given ID.
+func (t *Tracker) shardByID(id string) (s servers.Shard, ok bool) {
+	return t.currentShard(func(s servers.Shard) bool { return s.ID == id })
 }
 
 // shardOf returns the current shard of a region.

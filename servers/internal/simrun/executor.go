@@ -88,9 +88,9 @@ const checkTimeout = 10 * time.Minute
 // Run implements harness.Executor. A process can observe the name of its directory, and the
 // resulting allocations affect its memory layout. For determinism, the same plan therefore always
 // runs in the same directory, regardless of the output directory.
-func (s *Executor) Run(ctx context.Context, t harness.Config) (*harness.Summary, error) {
+func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
 	began := time.Now()
-	p := s.plan(t)
+	p := s.plan(c)
 	if err := p.applyPrevention(); err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ func (s *Executor) Run(ctx context.Context, t harness.Config) (*harness.Summary,
 		return nil, err
 	}
 	defer end()
-	if err := writeKnown(dir, t); err != nil {
+	if err := writeKnown(dir, c); err != nil {
 		return nil, err
 	}
 
@@ -109,18 +109,18 @@ func (s *Executor) Run(ctx context.Context, t harness.Config) (*harness.Summary,
 		return nil, err
 	}
 	defer events.Close()
-	in := newInspector(t.Inspection)
+	in := newInspector(c.Inspection)
 	w, err := s.newWorld(p, dir, events, in.tap())
 	if err != nil {
 		return nil, err
 	}
 	defer w.Close()
 
-	host, err := s.newHost(w, p, dir, t)
+	host, err := s.newHost(w, p, dir, c)
 	if err != nil {
 		return nil, err
 	}
-	console, err := s.simulate(ctx, w, host, p, dir, s.guestEnv(t, plan))
+	console, err := s.simulate(ctx, w, host, p, dir, s.guestEnv(c, plan))
 	if usage, ok := strings.CutPrefix(console, usagePrefix); ok && err == nil {
 		return nil, harness.Usagef("%s", usage)
 	}
@@ -128,7 +128,7 @@ func (s *Executor) Run(ctx context.Context, t harness.Config) (*harness.Summary,
 		err = errors.Join(err, errors.New(console))
 	}
 	if err != nil {
-		return nil, errors.Join(err, keepPartialResults(dir, t.Out))
+		return nil, errors.Join(err, keepPartialResults(dir, c.Out))
 	}
 
 	results := filepath.Join(dir, reportDir)
@@ -136,7 +136,7 @@ func (s *Executor) Run(ctx context.Context, t harness.Config) (*harness.Summary,
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(s.addCoverage(dir, r), addResults(host, dir, t.Observe, r)); err != nil {
+	if err := errors.Join(s.addCoverage(dir, r), addResults(host, dir, c.Observe, r)); err != nil {
 		return nil, err
 	}
 	// The guest cannot know these values.
@@ -149,26 +149,27 @@ func (s *Executor) Run(ctx context.Context, t harness.Config) (*harness.Summary,
 	r.WallS = time.Since(began).Seconds()
 	r.ProcessorS = w.ProcessorTime().Seconds()
 	in.warnOfMissingPackets(r)
-	if t.Out == "" || (t.FailedOnly && r.Verdict == checker.OK) {
+	if c.Out == "" || (c.FailedOnly && r.Verdict == checker.OK) {
 		return r, nil
 	}
 	renameErr := os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(results, harness.EventsFile))
-	copyErr := copyResults(results, t, r, func(page *report.Data) error { return in.addTo(page, host, results, r) })
-	keepErr := harness.KeepNodeFiles(t.Out, r, harness.FilesBelow(filepath.Join(dir, dataDir, nodesDir)))
+	copyErr := copyResults(results, c, r, func(page *report.Data) error { return in.addTo(page, host, results, r) })
+	keepErr := harness.KeepNodeFiles(c.Out, r, harness.FilesBelow(filepath.Join(dir, dataDir, nodesDir)))
 	return r, errors.Join(renameErr, copyErr, keepErr)
 }
 
 // guestEnv returns the environment of a run's guest, with the variables to which the system's file and the
 // plan refer. The plan of a case may add secrets to those of this process.
-func (s *Executor) guestEnv(t harness.Config, plan []byte) []string {
+func (s *Executor) guestEnv(c harness.Config, plan []byte) []string {
 	_ = secret.Resolve(string(plan)) // the guest reports a variable that is not set
-	return append(secret.Forward(s.FileText+string(plan)), simulatedSetting(t))
+	return append(secret.Forward(s.FileText+string(plan)), simulated.Variable+"="+simulated.FormatCut(c.CutAt))
 }
 
 // newWorld returns the empty world of a plan. dir is the working directory of the run.
 func (s *Executor) newWorld(p runPlan, dir string, events *nodelog.Writer, tap simproc.Tap) (*simproc.World, error) {
 	logEvent := func(at time.Duration, text string) { events.Add(nodelog.Line{At: world.Time(at), Text: text}) }
-	slowness := min(max(1, cmp.Or(p.Election, machines.ElectionMax(s.Adapter))/machines.DefaultElectionMax), slownessMax)
+	election := cmp.Or(p.Election, machines.ElectionMax(s.Adapter))
+	slowness := min(max(1, election/machines.DefaultElectionMax), slownessMax)
 	latency := latencies[p.seed()%uint64(len(latencies))]
 	return simproc.New(simproc.Config{
 		Seed:      p.worldSeed(),
@@ -193,7 +194,8 @@ func keepPartialResults(dir, out string) error {
 	return os.CopyFS(out, os.DirFS(results))
 }
 
-// addResults sets r.Script, r.Times.Origin and, for an observed run, r.Moments. dir is the working directory of the run.
+// addResults sets r.Script, r.Times.Origin and, for an observed run, r.Moments. dir is the working
+// directory of the run.
 func addResults(host *simulated.Host, dir string, observed bool, r *harness.Summary) error {
 	text, err := os.ReadFile(filepath.Join(dir, resultsFile))
 	if err != nil {
@@ -212,7 +214,7 @@ func addResults(host *simulated.Host, dir string, observed bool, r *harness.Summ
 }
 
 // newHost adds the nodes of a plan to w, and returns their host. dir is the working directory of the run.
-func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, t harness.Config) (*simulated.Host, error) {
+func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, c harness.Config) (*simulated.Host, error) {
 	blocksPath, err := createBlocksFile(dir)
 	if err != nil {
 		return nil, err
@@ -222,18 +224,18 @@ func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, t harness.Co
 		Nodes:      xslices.Map(nodes, func(n *servers.Node) string { return n.Name }),
 		Seed:       p.worldSeed(),
 		Pauses:     p.Pauses,
-		WindowMax:  windowMax(t),
-		Observe:    t.Observe,
-		Inspection: t.Inspection,
+		WindowMax:  windowMax(c),
+		Observe:    c.Observe,
+		Inspection: c.Inspection,
 		Locations:  s.Locations,
 		Server:     s.Settings.Bin,
 		BlocksPath: blocksPath,
 	}), nil
 }
 
-// standstillShare divides the start limit into the processor time that a node may use within one
+// windowDivisor divides the start limit into the processor time that a node may use within one
 // simproc.Window of the setup check. That is 4 s by default.
-const standstillShare = 15
+const windowDivisor = 15
 
 // windowMax returns simproc.Command.WindowMax for a run. Only the setup check has that limit, so that it
 // soon names a loop that polls.
@@ -241,7 +243,7 @@ func windowMax(c harness.Config) time.Duration {
 	if !setup.IsPlanned(c) {
 		return 0
 	}
-	return max(harness.DefaultStartTimeout, c.StartTimeout) / standstillShare
+	return max(harness.DefaultStartTimeout, c.StartTimeout) / windowDivisor
 }
 
 // simulate runs the simulation to completion. If the run has no summary, simulate returns the
@@ -354,13 +356,13 @@ const runDirPollInterval = 100 * time.Millisecond
 
 // copyResults renders the report, whose replay command and trace hash the run could not know, and
 // copies the run's files to the output directory. complete adds to the report.
-func copyResults(dir string, t harness.Config, r *harness.Summary, complete func(*report.Data) error) error {
+func copyResults(dir string, c harness.Config, r *harness.Summary, complete func(*report.Data) error) error {
 	var completeErr error
 	err := harness.UpdateReport(dir, func(page *report.Data) {
 		completeErr = complete(page)
-		page.System = t.Subject.String()
-		page.Replay = t.Replay
-		page.Reproduction = t.Reproduction()
+		page.System = c.Subject.String()
+		page.Replay = c.Replay
+		page.Reproduction = c.Reproduction()
 		page.Events = r.Events
 		page.TraceHash = r.TraceHash
 	})
@@ -371,5 +373,5 @@ func copyResults(dir string, t harness.Config, r *harness.Summary, complete func
 	if err := os.Remove(filepath.Join(dir, harness.SummaryFile)); err != nil {
 		return err
 	}
-	return os.CopyFS(t.Out, os.DirFS(dir))
+	return os.CopyFS(c.Out, os.DirFS(dir))
 }

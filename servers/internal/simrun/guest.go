@@ -87,14 +87,14 @@ func runSimulated(a servers.Adapter) error {
 		Clocks:       true,
 		Network:      func() (network.Network, error) { return host.Network(), nil },
 	}
-	t := p.Config
-	t.System = assembly.New(cfg)
-	t.Wall = true // the clock of this process is the simulated one
-	t.Out = reportDir
-	t.DataDir = filepath.Join(os.TempDir(), nodesDir) // the host keeps or removes it
-	t.LoadKnown = func(c *harness.Config) error { return loadKnown(host, c) }
-	t.DeferReport = true // the replay command names the output directory, which must not affect the guest
-	sum, err := harness.Runner{Executor: guestExecutor{host}}.Run(context.Background(), t)
+	c := p.Config
+	c.System = assembly.New(cfg)
+	c.Wall = true // the clock of this process is the simulated one
+	c.Out = reportDir
+	c.DataDir = filepath.Join(os.TempDir(), nodesDir) // the host keeps or removes it
+	c.LoadKnown = func(c *harness.Config) error { return loadKnown(host, c) }
+	c.DeferReport = true // the replay command names the output directory, which must not affect the guest
+	sum, err := harness.Runner{Executor: guestExecutor{host}}.Run(context.Background(), c)
 	if err != nil {
 		return err
 	}

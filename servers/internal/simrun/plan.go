@@ -12,15 +12,9 @@ import (
 	"ordeal/nemesis"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
-	"ordeal/servers/internal/simulated"
 	"ordeal/servers/internal/tuning"
 	"ordeal/workloads"
 )
-
-// simulatedSetting returns the guest's setting of simulated.Variable.
-func simulatedSetting(t harness.Config) string {
-	return simulated.Variable + "=" + simulated.FormatCut(t.CutAt)
-}
 
 // runPlan is the configuration passed to a simulated run. Equal plans produce identical runs.
 type runPlan struct {
@@ -69,8 +63,8 @@ func (s *Executor) hasBursts(c harness.Config) bool {
 	return harness.WorkloadSeed(c.Seed, c.Workload)%odds != 0 && c.Knobs.Rate == 0 && c.Nemesis != "none"
 }
 
-// DefaultDuration returns the length of a run for which the user has chosen none. A given plan gets a long
-// run only if it needs one, as that of such a run does.
+// DefaultDuration returns the length of a run for which the user has chosen none. A run with a given
+// plan is long only if the plan has late faults, as one that was copied from a long run does.
 func (s *Executor) DefaultDuration(c harness.Config) time.Duration {
 	plan, _ := nemesis.ParsePlan(c.Schedule) // the run reports the error
 	isLate := func(e nemesis.Entry) bool { return e.At > c.Duration }
@@ -83,26 +77,22 @@ func (s *Executor) DefaultDuration(c harness.Config) time.Duration {
 }
 
 // plan returns the guest's configuration for a run.
-func (s *Executor) plan(t harness.Config) runPlan {
-	settings := settingsFor(s.Settings, t)
-	upgrade := s.upgradeOf(t)
-	nodes := s.nodesOf(t)
-	timeout := s.timeoutOf(t)
-	pauses := pausesOf(t)
-	t.Bursts = s.hasBursts(t)
-	t.Settings = nil
-	t.Options = nil   // the other fields hold the parsed values
-	t.CutAt = 0       // see simulated.FormatCut
-	t.Observe = false // only the host observes
-	knownFailures{}.applyTo(&t)
-	return runPlan{
-		Config:   t,
-		Settings: settings,
-		Upgrade:  upgrade,
-		Nodes:    nodes,
-		Timeout:  timeout,
-		Pauses:   pauses,
+func (s *Executor) plan(c harness.Config) runPlan {
+	p := runPlan{
+		Config:   c,
+		Settings: settingsFor(s.Settings, c),
+		Upgrade:  s.upgradeOf(c),
+		Nodes:    s.nodesOf(c),
+		Timeout:  s.timeoutOf(c),
+		Pauses:   pausesOf(c),
 	}
+	p.Bursts = s.hasBursts(c)
+	p.Config.Settings = nil
+	p.Options = nil   // the other fields hold the parsed values
+	p.CutAt = 0       // see simulated.FormatCut
+	p.Observe = false // only the host observes
+	knownFailures{}.applyTo(&p.Config)
+	return p
 }
 
 // applyPrevention applies the flag of a control run, which overrides the user's flags. It returns an
@@ -126,11 +116,7 @@ func (p *runPlan) applyPrevention() (err error) {
 func applyFlag(s *servers.Settings, name, value string) error {
 	switch name {
 	case "-" + tuning.Option:
-		var names []string
-		for _, t := range s.Tunables {
-			names = append(names, t.Name)
-		}
-		return tuning.ApplyPins(s.Tunables, names, tuning.SplitPins(value))
+		return tuning.ApplyPins(s.Tunables, tuning.SplitPins(value))
 	case "-" + ReadModeOption:
 		s.Read = value
 	case "-args":

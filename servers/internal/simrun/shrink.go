@@ -30,9 +30,11 @@ func withSetting(c harness.Config, name, value string) harness.Config {
 
 // ShrinkPasses returns the passes that restore the first choices of settings, and remove nodes.
 func (s *Executor) ShrinkPasses() []harness.ShrinkPass {
+	settings := func(c harness.Config) int { return len(s.variedSettings(c)) }
+	pairs := func(c harness.Config) int { return s.nodesOf(c) / 2 }
 	return []harness.ShrinkPass{
-		{Parts: func(c harness.Config) int { return len(s.variedSettings(c)) }, Smaller: s.withFewerSettings},
-		{Parts: func(c harness.Config) int { return s.nodesOf(c) / 2 }, Smaller: s.withFewerNodes, Small: s.withFewNodes},
+		{Parts: settings, Smaller: s.withFewerSettings},
+		{Parts: pairs, Smaller: s.withFewerNodes, Small: s.withFewNodes},
 	}
 }
 

@@ -163,7 +163,7 @@ func (b *simulatedBackend) SlowDown(part world.SlowPart, limit time.Duration) {
 }
 
 // TakeAffectedCalls implements backend.Backend.
-func (b *simulatedBackend) TakeAffectedCalls() (touched uint64) {
+func (b *simulatedBackend) TakeAffectedCalls() uint64 {
 	resp, _ := b.call(request{Do: doCountCalls, Node: b.id}) // cannot fail
 	return resp.AffectedCalls
 }

@@ -30,13 +30,13 @@ type nodeDelay struct {
 
 // noteDelay keeps a delay if the run is observed, and reports a chosen pause to the harness process.
 func (h *Host) noteDelay(node int, d simproc.Delay) {
-	if h.cfg.Observe && !d.Chosen {
-		if len(h.delays) == harness.MomentsObservedMax {
-			h.delays = slices.Delete(h.delays, 0, len(h.delays)/2)
-		}
-		h.delays = append(h.delays, nodeDelay{Delay: d, node: node})
-	}
 	if !d.Chosen {
+		if h.cfg.Observe {
+			if len(h.delays) == harness.MomentsObservedMax {
+				h.delays = slices.Delete(h.delays, 0, len(h.delays)/2)
+			}
+			h.delays = append(h.delays, nodeDelay{Delay: d, node: node})
+		}
 		return
 	}
 	stack := d.Stack()

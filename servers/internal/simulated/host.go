@@ -141,7 +141,8 @@ func (h *Host) noteExit(path, status string) {
 		place = " in " + frame.String()
 	}
 	h.hung = fmt.Errorf("%s hung%s, so simulated time cannot pass: it polls without blocking, or waits for "+
-		"something that is not simulated; if it merely computes for long, raise start_timeout", filepath.Base(path), place)
+		"something that is not simulated; if it merely computes for long, raise start_timeout",
+		filepath.Base(path), place)
 }
 
 // send sends a response or a notification to the harness process.

@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -75,7 +76,7 @@ const (
 // describeEtcdPost returns the Raft message in a request, and reports whether it has one.
 func describeEtcdPost(req *http.Request, body []byte) (_ report.Message, isRaft bool) {
 	if req.URL.Path == etcdSnapshotPath {
-		body = (&etcdReader{in: strings.NewReader(string(body))}).sized() // the database follows
+		body = (&etcdReader{in: bytes.NewReader(body)}).sized() // the database follows
 	} else if req.URL.Path != etcdPipelinePath {
 		return report.Message{}, false
 	}
@@ -127,7 +128,11 @@ func decodeEtcdStream(path string, body io.Reader, from *streamReader, emit emit
 	for r.err == nil {
 		kind := byte(etcdFullAppend)
 		if strings.HasPrefix(path, etcdAppendsPath) {
-			kind = append(r.bytes(1), 0)[0]
+			b := r.bytes(1)
+			if b == nil {
+				return
+			}
+			kind = b[0]
 		}
 		if kind != etcdContinuation && kind != etcdFullAppend {
 			continue // it only keeps the link alive
@@ -145,7 +150,7 @@ func decodeEtcdStream(path string, body io.Reader, from *streamReader, emit emit
 		} else if fields, _ := parseProto(r.bytes(size)); fields.numbers[fieldTo] != 0 {
 			m = raftMessageOf(fields, etcdTypes)
 		} else {
-			continue // a heartbeat to nobody keeps the link alive
+			continue // a heartbeat without a recipient keeps the link alive
 		}
 		if r.err == nil {
 			emit(sent, report.Message{Text: m.String()})

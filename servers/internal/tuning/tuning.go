@@ -95,7 +95,7 @@ func Tune(a servers.Adapter, s *servers.Settings, set string, warnings io.Writer
 		}
 		return isPin
 	})
-	if err := ApplyPins(all, names, pins); err != nil {
+	if err := ApplyPins(all, pins); err != nil {
 		return err
 	}
 
@@ -128,9 +128,10 @@ func ProtectSecrets(s servers.Settings) error {
 // SplitPins splits the value of -set.
 func SplitPins(list string) []string { return secret.Items(list) }
 
-// ApplyPins restricts the choices of the settings in all, whose names are given in the same order.
+// ApplyPins restricts the choices of the settings in all.
 // A pin is NAME=VALUE, or Default to select the first choice of each setting that no pin names.
-func ApplyPins(all []servers.Tunable, names, pins []string) error {
+func ApplyPins(all []servers.Tunable, pins []string) error {
+	names := xslices.Map(all, func(t servers.Tunable) string { return t.Name })
 	if slices.Contains(pins, servers.Default) {
 		for i := range all {
 			fix(&all[i], all[i].Choices[0])
