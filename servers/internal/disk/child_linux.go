@@ -100,9 +100,12 @@ func receiveListener(socket int) (l listener, data fdRange, err error) {
 
 	// The socket is closed on a successful exec. Before that, the child may send an error.
 	n, _, err = unix.Recvfrom(socket, text, 0)
-	if err != nil || n > 0 {
+	if err == nil && n > 0 {
+		err = errors.New(string(text[:n]))
+	}
+	if err != nil {
 		unix.Close(fds[0])
-		return 0, fdRange{}, errors.Join(err, errors.New(string(text[:n])))
+		return 0, fdRange{}, err
 	}
 	return listener(fds[0]), data, nil
 }

@@ -127,3 +127,15 @@ func must(err error) {
 }
 
 func printLine(line string) { os.Stdout.WriteString(line + "\n") }
+
+func TestFailedReadAfterTheListenerIsAnError(t *testing.T) {
+	t.Parallel()
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_SEQPACKET|syscall.SOCK_CLOEXEC, 0)
+	require.NoError(t, err)
+	defer syscall.Close(pair[0])
+	defer syscall.Close(pair[1])
+	require.NoError(t, syscall.SetNonblock(pair[0], true)) // so that the second read fails
+	require.NoError(t, syscall.Sendmsg(pair[1], make([]byte, 8), syscall.UnixRights(syscall.Stderr), nil, 0))
+	_, _, err = receiveListener(pair[0])
+	require.ErrorIs(t, err, syscall.EAGAIN)
+}
