@@ -193,12 +193,7 @@ func (s *Conn) StartClient(cmd *exec.Cmd, nodes, site int, stderr io.WriteCloser
 	}
 	defer listener.Close()
 
-	id := nodes + 1
-	s.mu.Lock()
-	for s.running[id] != nil {
-		id++
-	}
-	s.mu.Unlock()
+	id := s.idleClientNode(nodes)
 	if id > nodes+simulatedClientsMax {
 		return nil, nil, fmt.Errorf("too many client processes for simulated time (limit %d): lower -clients",
 			simulatedClientsMax)
@@ -210,6 +205,18 @@ func (s *Conn) StartClient(cmd *exec.Cmd, nodes, site int, stderr io.WriteCloser
 	}
 	conn, err := listener.Accept()
 	return p, conn, err
+}
+
+// idleClientNode returns the first ID after those of the system's nodes that runs no process. It skips
+// network.Clients, which the host takes for the node of the harness.
+func (s *Conn) idleClientNode(nodes int) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	id := nodes + 1
+	for s.running[id] != nil || id == network.Clients {
+		id++
+	}
+	return id
 }
 
 // simulatedNetwork implements network.Network in the simulation.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/servers/internal/network"
 	"ordeal/simproc"
 )
 
@@ -21,4 +22,15 @@ func TestOnlyHangAtStartEndsSimulation(t *testing.T) {
 	ready.cfg.WindowMax = 1
 	ready.noteExit("/bin/db", simproc.HungStatus)
 	require.Error(t, ready.hung, "the setup check ends at any hang")
+}
+
+func TestClientProcessNeverGetsTheNodeOfTheHarness(t *testing.T) {
+	t.Parallel()
+	const nodes = 3
+	s := &Conn{running: map[int]*simulatedProgram{}}
+	for range simulatedClientsMax / 2 {
+		id := s.idleClientNode(nodes)
+		require.NotEqual(t, network.Clients, id)
+		s.running[id] = new(simulatedProgram)
+	}
 }
