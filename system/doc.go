@@ -1,7 +1,6 @@
 // Package system is the key-value store that Ordeal tests: a sharded, replicated database with
 // TiKV's design and protocol. This package has no code. Its subdirectories hold the stores and
-// their clients, and packages ordeal/pd and ordeal/raft hold the placement driver and the Raft
-// groups.
+// their clients, and packages pd and raft hold the placement driver and the Raft groups.
 //
 // # The cluster
 //
@@ -32,14 +31,13 @@
 //
 // That put passes through these packages:
 //
-//  1. [ordeal/system/client] is the client for applications. It adds goroutines, contexts and gRPC
-//     to [ordeal/system/kvclient], which finds the leader of the key's region in its cache or at
-//     PD. If the region has changed, the store's error corrects the cache, and the client tries
-//     again.
-//  2. [ordeal/system/server] receives the call, within a budget of memory.
-//     [ordeal/system/tikvrpc] turns it into a request to the store.
-//  3. [ordeal/system/store] proposes the write, and responds once it has applied the committed
-//     entry. It also applies splits (store/split_apply.go), merges and membership changes.
+//  1. client is the client for applications. It adds goroutines, contexts and gRPC to kvclient,
+//     which finds the leader of the key's region in its cache or at PD. If the region has changed,
+//     the store's error corrects the cache, and the client tries again.
+//  2. server receives the call, within a budget of memory. tikvrpc turns it into a request to the
+//     store.
+//  3. store proposes the write, and responds once it has applied the committed entry. It also
+//     applies splits (store/split_apply.go), merges and membership changes.
 //
 // # Guarantees
 //
@@ -50,16 +48,15 @@
 // A cluster serves either this raw API or transactions with snapshot isolation. A client
 // coordinates its own transaction: it locks all the keys, and then commits one of them, which
 // decides the outcome. Any client that meets a remaining lock can finish the transaction from that
-// key, so no coordinator has to survive. [ordeal/system/mvcc] explains the protocol and its
-// records.
+// key, so no coordinator has to survive. Package mvcc explains the protocol and its records.
 //
-// Two packages serve operators. [ordeal/system/backup] copies a range of keys to files and back,
-// and [ordeal/system/recovery] makes the regions that have lost their majority serve again.
+// Two packages serve operators. Package backup copies a range of keys to files and back,
+// and package recovery makes the regions that have lost their majority serve again.
 //
 // # Why it is divided this way
 //
 // A simulated run can find bugs only in the code that it runs. All decisions are therefore made in
 // packages that start no goroutines, and use no clocks or sockets except through package
-// ordeal/world. Only client and server, which carry calls over gRPC, cannot be simulated. Tests run
+// world. Only client and server, which carry calls over gRPC, cannot be simulated. Tests run
 // those as real processes, and the module in interop runs TiKV's own client against them.
 package system

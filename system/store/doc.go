@@ -1,7 +1,7 @@
 // Package store implements a store: a node that holds replicas of many regions. A region is a range
 // of keys with a Raft group of its own, and its replica on a store is a peer. The store runs the
 // groups of all its peers, applies their entries to one storage engine, and serves clients. The
-// placement driver (PD) decides where the peers are. Package ordeal/system shows the whole cluster.
+// placement driver (PD) decides where the peers are. Package system shows the whole cluster.
 //
 // # The event loop
 //

@@ -138,7 +138,7 @@ func (s *Store) writeTombstone(id uint64, epoch *metapb.RegionEpoch, peer *metap
 		Region: &metapb.Region{Id: id, RegionEpoch: epoch},
 		Peer:   peer,
 	}
-	if record := s.merges.merged[id]; record != nil {
+	if record := s.merges.localRecord(id); record != nil {
 		tomb.Merged = &ordealpb.Merged{Regions: []*ordealpb.MergedRegion{record}}
 	}
 	s.putRegionState(tomb)
