@@ -7,6 +7,7 @@ import (
 
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/xslices"
 )
 
 // Range is a range of keys whose region is replaced.
@@ -103,8 +104,7 @@ func (s *survey) divideKeySpace() keySpace {
 	for _, r := range s.descriptors() {
 		bounds = append(bounds, string(r.GetStartKey()), string(r.GetEndKey()))
 	}
-	slices.Sort(bounds)
-	bounds = slices.Compact(bounds)
+	bounds = xslices.SortedSet(bounds)
 	space := make(keySpace, len(bounds))
 	for i, start := range bounds {
 		space[i].start = []byte(start)
@@ -231,7 +231,7 @@ func (s *survey) replace(segments keySpace, load map[uint64]int) component {
 		}
 		r := &c.ranges[len(c.ranges)-1]
 		r.End = seg.end
-		r.CorruptOn = sortedSet(append(r.CorruptOn, seg.corruptOn...))
+		r.CorruptOn = xslices.SortedSet(append(r.CorruptOn, seg.corruptOn...))
 		c.ended = append(c.ended, seg.regions...)
 		c.ended = append(c.ended, seg.uninitialized...)
 	}
@@ -287,10 +287,4 @@ func (r Range) newRegion(id, version uint64) *ordealpb.RecoveredRegion {
 			Peers:       []*metapb.Peer{{Id: id + 1, StoreId: r.Store}},
 		},
 	}
-}
-
-// sortedSet sorts ids and removes duplicates, in place.
-func sortedSet(ids []uint64) []uint64 {
-	slices.Sort(ids)
-	return slices.Compact(ids)
 }

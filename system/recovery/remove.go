@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -170,7 +171,7 @@ func (r *Removal) attempt() (plan *ordealpb.RecoveryPlan, ranges []Range, more b
 		ranges = append(ranges, c.ranges...)
 		plan.EndedRegions = append(plan.EndedRegions, c.ended...)
 	}
-	plan.EndedRegions = sortedSet(plan.GetEndedRegions())
+	plan.EndedRegions = xslices.SortedSet(plan.GetEndedRegions())
 	plan.Regions, err = r.newRegions(ranges, s.newVersion())
 	if err != nil {
 		return nil, nil, false, err
@@ -179,12 +180,7 @@ func (r *Removal) attempt() (plan *ordealpb.RecoveryPlan, ranges []Range, more b
 	return plan, ranges, fitting < len(lost), err
 }
 
-func (r *Removal) messageBytes() int {
-	if r.MessageBytes > 0 {
-		return r.MessageBytes
-	}
-	return MessageBytesDefault
-}
+func (r *Removal) messageBytes() int { return cmp.Or(r.MessageBytes, MessageBytesDefault) }
 
 // countFitting returns the number of components that one plan can hold. The first always fits.
 func (r *Removal) countFitting(lost []component) int {

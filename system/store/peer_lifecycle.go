@@ -109,9 +109,7 @@ func (s *Store) destroyWithData(p *peer, r *metapb.Region, reason string) {
 		s.batch.DeleteRange(dataRange(p.region))
 	}
 	s.destroyPeer(p, r.GetRegionEpoch(), nil)
-	// The overlay does not track this deletion, so commit now to hide the data from later reads in
-	// this turn.
-	s.commit()
+	s.commit() // the overlay does not track the deletion
 	s.evalFailpoint(crashAfterDestroy, p.region.GetId())
 }
 

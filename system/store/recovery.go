@@ -16,6 +16,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
 	"ordeal/raft"
 )
 
@@ -292,9 +293,7 @@ func (s *recovery) report(req *ordealpb.ReportReplicasRequest) (*ordealpb.AdminR
 	// Tombstones are reported too, so the IDs come from both tables.
 	live := slices.Sorted(maps.Keys(s.peers))
 	destroyed := slices.Sorted(maps.Keys(s.tombstones))
-	ids := slices.Concat(live, destroyed)
-	slices.Sort(ids)
-	ids = slices.Compact(ids)
+	ids := xslices.SortedSet(slices.Concat(live, destroyed))
 	first, _ := slices.BinarySearch(ids, req.GetFirstRegionId())
 
 	page := &ordealpb.ReplicaReports{Generation: s.generation()}
