@@ -260,6 +260,28 @@ func randomWipe(g *generator) Fault {
 	return Wipe{Nodes: g.maybeLeader(3, store), Blank: kind == 0, Dead: kind == 1}
 }
 
+var pdWipes = Variant{
+	Name:             "corrupt/pd",
+	About:            "a PD member loses its disk",
+	weight:           lossWeight,
+	storesMin:        1,
+	needs:            []requirement{needPD},
+	generate:         randomPDWipe,
+	lasts:            true,
+	precondition:     hasSparePDMember,
+	preconditionText: sparePDMemberText,
+	forms: []form{
+		{
+			text:      "wipe pd {Nodes:members}",
+			prototype: wipePD{},
+			traits:    changesReplicas,
+			needs:     []requirement{needPDFaults},
+			about:     "wipes the disk of the first of MEMBERS, which must not rejoin the group afterward",
+			step:      "wipes the disk of {Nodes}",
+		},
+	},
+}
+
 // wipePD restarts a PD member with an empty disk. The member has lost its votes, so it must no
 // longer participate in the group. The others continue without it.
 type wipePD struct {
@@ -274,4 +296,8 @@ func (f wipePD) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	why, err := capability[target.Losses](t).WipePD(f.Nodes.narrow(t, nodes[0]))
 	skipFor(why)
 	return Evidence{TookEffect: err == nil, Text: NameOf(t, nodes[0]) + " lost its disk"}, err
+}
+
+func randomPDWipe(g *generator) Fault {
+	return wipePD{Nodes: g.pdMember()}
 }

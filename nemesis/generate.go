@@ -3,7 +3,6 @@ package nemesis
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -232,88 +231,6 @@ func endsProcess(f Fault) bool {
 	return traitsOf(f)&(takesStore|takesStores) != 0
 }
 
-// fewFaults is the number of different unconditional faults below which a schedule must include one that
-// is guaranteed to take effect.
-const fewFaults = 8
-
-// ensureEffect adds a fault halfway through the run if all faults of s might have no effect. Such a
-// run would test nothing.
-func (g *generator) ensureEffect(variants []Variant, s Schedule) Schedule {
-	isEffective := func(f Fault) bool { return traitsOf(f)&alwaysEffective != 0 && !needsHeldGoroutine(f) }
-	different := map[string]bool{}
-	for _, e := range s {
-		if !isConditional(e.Fault) && !needsHeldGoroutine(e.Fault) {
-			different[Text(e.Fault)] = true
-		}
-	}
-	if len(different) < fewFaults {
-		s = g.ensureFault(variants, s, isEffective)
-	}
-	if slices.ContainsFunc(s, func(e Entry) bool { return isConditional(e.Fault) }) {
-		s = g.ensureFault(variants, s, func(f Fault) bool { return !isConditional(f) })
-	}
-	needsNoSpareStore := func(f Fault) bool { return traitsOf(f)&needsSpareStore == 0 }
-	if g.opts.FullyReplicated {
-		s = g.ensureFault(variants, s, needsNoSpareStore)
-	}
-	return s
-}
-
-// mustCrash reports whether the user has chosen the family crash over others, and so expects a crash in every
-// run. The family upgrade is no such choice, because adding it must leave the other faults unchanged.
-func (g *generator) mustCrash() bool {
-	hasAll := slices.Concat(g.selection, Selection{upgrades.Name}).IsAll()
-	return slices.Contains(g.selection, crashFamily) && !hasAll
-}
-
-// ensureCrash adds a power loss of all stores if the run must have a crash. Any other crash may not happen:
-// its event may not occur, or its node may be unknown or already down.
-func (g *generator) ensureCrash(s Schedule) Schedule {
-	if !g.mustCrash() {
-		return s
-	}
-	blackout := g.lastBlackout()
-	if g.opts.supports(needProcesses) {
-		// Faults of processes can take so long that all later ones are skipped, so this one comes first. It
-		// waits by itself until the clients have written something.
-		blackout.At = 0
-		return slices.Insert(s, 0, blackout)
-	}
-	if slices.ContainsFunc(s, func(e Entry) bool { return Text(e.Fault) == Text(blackout.Fault) }) {
-		return s
-	}
-	return append(s, blackout)
-}
-
-// needsHeldGoroutine reports whether f holds a goroutine, or is aimed at the node of one. Neither has an effect
-// if no goroutine reaches the place of the hold.
-func needsHeldGoroutine(f Fault) bool {
-	_, isHold := f.(HoldGoroutine)
-	return isHold || targets(f, heldStore)
-}
-
-// ensureTries is the number of faults of each variant among which ensureFault searches. It is large,
-// because only a rare form of a variant may qualify.
-const ensureTries = 256
-
-// ensureFault adds a fault that satisfies want, unless s has one or the variants yield none that
-// fits.
-func (g *generator) ensureFault(variants []Variant, s Schedule, want func(Fault) bool) Schedule {
-	if slices.ContainsFunc(s, func(e Entry) bool { return want(e.Fault) }) {
-		return s
-	}
-	for range faultTries {
-		f := g.sampleFault(variants, ensureTries*len(variants), want)
-		if f == nil {
-			break
-		}
-		if e, ok := g.entryOf(f, (g.end / 2).Truncate(time.Millisecond), g.randomLength); ok {
-			return append(s, e)
-		}
-	}
-	return s
-}
-
 // Options describes the cluster for which a schedule is generated.
 type Options struct {
 	// target is the system that the schedule is for. Faults that need a capability it lacks are not
@@ -403,89 +320,4 @@ func (o Options) supports(p requirement) bool {
 // hasRole reports whether the target has nodes of a role.
 func (o Options) hasRole(role target.Role) bool {
 	return o.target == nil || len(target.NodesOf(o.target, role)) > 0
-}
-
-// FromBytes reads one fault from every faultBytes bytes: the gap since the previous fault, the
-// duration, the variant, and then the variant's random choices. The size is fixed, so that mutating
-// one fault does not change the meaning of those that follow.
-const (
-	faultBytes = 8
-	// fromBytesMax is the maximum number of faults read.
-	fromBytesMax = 64
-	// timeSteps is the number of time steps in the chaos phase. A gap is up to 255 steps.
-	timeSteps = 512
-)
-
-// FromBytes decodes arbitrary bytes into a schedule, for fuzzing. It gives the same guarantees as
-// [Generate]: all faults end in time, and a majority of stores stays up. Unavailable variants yield
-// no faults, and trailing bytes are ignored.
-func FromBytes(data []byte, selection Selection, duration time.Duration, stores int, opts Options) Schedule {
-	variants := filter(selection.Variants(), Variant.isGenerated)
-	if len(variants) > 0 {
-		variants = append(variants, conditions)
-	}
-	if opts.target == nil {
-		// Variants that simulated systems do not support must not use up byte values.
-		variants = filter(variants, func(v Variant) bool { return v.missingCapability(opts) == "" })
-	}
-	g := newGenerator(nil, selection, duration, stores, opts)
-	var s Schedule
-	at := time.Duration(0)
-	for n := 0; n < min(len(data)/faultBytes, fromBytesMax) && len(variants) > 0; n++ {
-		b := data[n*faultBytes:][:faultBytes]
-		gapByte, lengthByte, familyByte, choiceBytes := b[0], b[1], b[2], b[3:]
-		at += (time.Duration(gapByte) * g.end / timeSteps).Truncate(time.Millisecond)
-		if at >= g.end {
-			break
-		}
-		f := variants[int(familyByte)*len(variants)/(math.MaxUint8+1)]
-		if f.Unavailable(stores, g.opts) != "" {
-			continue
-		}
-		g.rng = RandFromBytes(choiceBytes)
-		// lengthByte places the duration in its range, on a logarithmic scale.
-		length := func(low, high, room time.Duration) time.Duration {
-			long := float64(low) * math.Pow(float64(high)/float64(low), float64(lengthByte)/math.MaxUint8)
-			return max(time.Millisecond, min(time.Duration(long), room).Truncate(time.Millisecond))
-		}
-		if e, ok := g.entry(f, at, length); ok {
-			s = append(s, e)
-		}
-	}
-	return s
-}
-
-// byteRepeater repeats a byte across a uint64, because some of rand's methods use the high bits and
-// others the low bits. Most of them reject an all-zero value, so nonzeroBit is always set.
-const (
-	byteRepeater = 0x0101010101010101
-	nonzeroBit   = 1 << 40
-)
-
-// byteSource implements rand.Source.
-type byteSource struct {
-	// data holds the bytes that have not been consumed yet.
-	data []byte
-	// rest supplies the values once data is exhausted.
-	rest *rand.PCG
-}
-
-// RandFromBytes returns a random generator whose values are determined by data, so that a fuzzer
-// can control random choices. It retains data but does not modify it.
-//
-// Each value consumes one byte, so mutating a byte changes one decision, and coverage feedback
-// guides the fuzzer. When data is exhausted, values come from a fixed-seed generator, because
-// rejection sampling would otherwise never terminate.
-func RandFromBytes(data []byte) *rand.Rand {
-	return rand.New(&byteSource{data: data, rest: rand.NewPCG(0, 0)})
-}
-
-// Uint64 implements rand.Source.
-func (s *byteSource) Uint64() uint64 {
-	if len(s.data) == 0 {
-		return s.rest.Uint64()
-	}
-	b := s.data[0]
-	s.data = s.data[1:]
-	return uint64(b)*byteRepeater | nonzeroBit
 }

@@ -211,3 +211,7 @@ func (g *generator) subset(all []Variant) (in []Variant) {
 	}
 	return in
 }
+
+// hasSimulatedDisks reports whether the target's stores are no processes. Such a store recovers in no
+// time, so that its targeted crashes can overlap any other fault.
+func (g *generator) hasSimulatedDisks() bool { return !g.opts.supports(needProcesses) }

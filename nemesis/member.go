@@ -403,3 +403,9 @@ func (f removePDMembers) apply(p world.Proc, t target.Target) (Evidence, error) 
 	return withEffect("requested the removal of %s from the placement driver; %s removed",
 		who, Plural(uint64(removed), "member")), nil
 }
+
+// hasSparePDMember reports whether PD keeps its quorum without one of its members.
+func hasSparePDMember(o Options) bool { return o.PDs > 2 }
+
+// sparePDMemberText describes that precondition.
+const sparePDMemberText = "3 members of PD or another service"

@@ -1,155 +1,139 @@
 package nemesis
 
 import (
-	"fmt"
-	"slices"
-	"strings"
-	"time"
-
+	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
-// placeSyntax is the part of a form that names a target.Place.
-const placeSyntax = "at {Site} before {Point:" + pointWords + "} [skip({Skip:0..1000000})]"
-
-// pickSyntax is the part of a form that leaves the place to the run.
-var pickSyntax = fmt.Sprintf("pick({Pick:0..%d})", target.HoldPicks-1)
-
-// heldAtPlace is the step of the forms with placeSyntax.
-const heldAtPlace = "holds a goroutine of {Nodes} in {Site}, before this operation: {Point}"
-
-// goroutineHoldForms lists the forms of [HoldGoroutine].
-var goroutineHoldForms = []form{
-	{
-		text:      "hold-goroutine {Nodes} in {Code:rare|busy} code " + pickSyntax,
-		prototype: HoldGoroutine{},
-		about: "holds one goroutine of one of the stores, from its arrival at a place until the fault ends. " +
-			"`pick` selects the place among those that the stores reach. Rare code runs for the first time or " +
-			"seldom, as after an election. Busy code is that of a long-lived loop. The arrival is the state `" +
-			target.GoroutineHeld + "`, and `held-store` then selects the store",
-		step: "holds a goroutine of {Nodes} in {Code} code",
-	},
-	{
-		text:      "hold-goroutine {Nodes} in rare code after a sync " + pickSyntax,
-		prototype: HoldGoroutine{GoroutineHold: target.GoroutineHold{Code: target.RareCode, Synced: true}},
-		written:   true,
-		about:     "the same, among the places that follow a sync on an idle disk, such as that of a vote",
-		step:      "holds a goroutine of {Nodes} in rare code after a sync",
-	},
-	{
-		text:      "hold-goroutine {Nodes} " + placeSyntax,
-		prototype: HoldGoroutine{},
-		written:   true,
-		about: "holds the first goroutine whose FUNCTION is about to perform such an operation, after `skip` " +
-			"others. FUNCTION is a name as for `pause-goroutine`",
-		step: heldAtPlace,
-	},
-	{
-		text:      "hold-goroutine {Nodes} in {Code:rare|busy} code " + placeSyntax,
-		prototype: HoldGoroutine{},
-		written:   true,
-		about:     "the same, but only in that kind of code. Shrunk plans and cases have this form instead of `pick`",
-		step:      heldAtPlace,
+var holds = Variant{
+	Name:      "pause/hold",
+	About:     "a replica applies no entries, or a store's background tasks do not run",
+	storesMin: 1,
+	traits:    outlastsTimeouts,
+	lasts:     true,
+	needs:     []requirement{needRegions, needHeldWork},
+	generate:  randomHold,
+	cause:     causeOfHeldWork,
+	forms: []form{
+		{
+			text:      "hold apply {Nodes} region({Region})",
+			prototype: holdApply{},
+			about: "the stores' replicas of the region apply no committed entries until the fault ends. They " +
+				"still append entries, vote, campaign and install snapshots. The hold outlasts a restart",
+			step: "keeps {Nodes} from applying the committed entries of {Region}",
+		},
+		{
+			text:      "hold apply all everything",
+			prototype: holdApply{Nodes: everyStore, AllRegions: true},
+			traits:    alwaysEffective,
+			about:     "the same for all replicas on all stores",
+			step:      "keeps all nodes from applying any committed entries",
+		},
+		{
+			text:      "hold apply {Nodes} everything",
+			prototype: holdApply{AllRegions: true},
+			about:     "the same for all replicas on the stores",
+			step:      "keeps {Nodes} from applying any committed entries",
+		},
+		{
+			text:      "hold tasks {Nodes}",
+			prototype: holdTasks{},
+			traits:    needsSpareStore,
+			about: "the stores' background tasks, which read and write the data of snapshots, do not run " +
+				"until the fault ends. It has no effect unless they send or receive a snapshot. The hold " +
+				"outlasts a restart",
+			step: "keeps the background tasks of {Nodes} from running",
+		},
 	},
 }
 
-// HoldGoroutine is the fault that stops one goroutine while the others of its node continue. Its wait for
-// that goroutine is a part of its duration, so that a schedule knows the time of the release.
-type HoldGoroutine struct {
+// heldNode is the capability through which the runner passes the node of SelectHeldStore to a
+// fault.
+type heldNode world.NodeID
+
+// holdsWindow reports whether a fault blocks one activity of a node, while the node continues to
+// run.
+func holdsWindow(f Fault) bool {
+	switch f := f.(type) {
+	case HoldGoroutine, holdConnection, holdApply, holdTasks:
+		return true
+	case diskFault:
+		return f.Stalls
+	}
+	return false
+}
+
+// holdApply widens the time between the commit of entries and their application.
+type holdApply struct {
 	Nodes Selector
-	target.GoroutineHold
+	// Region is an index into the list of regions, modulo its length. A store that has no replica
+	// of the region may get one during the fault.
+	Region uint64
+	// AllRegions replaces Region.
+	AllRegions bool
 }
 
-// heldGoroutine is the subject of a hold on a node.
-func heldGoroutine(n world.NodeID) subject {
-	return subject{kind: world.NodeDisturbed, node: n, aspect: HoldGoroutine{}}
-}
-
-const (
-	// holdPoll is the interval at which a waiting hold checks the deadline of the run.
-	holdPoll = 500 * time.Millisecond
-	// heldFramesMax bounds the functions in the evidence of a hold.
-	heldFramesMax = 6
-)
-
-// apply waits until a goroutine is held. No node is impaired until then.
-func (f HoldGoroutine) apply(p world.Proc, t target.Target) (Evidence, error) {
-	w := rowOf(t)
-	end := p.Now().Add(w.For)
-	nodes := f.Nodes.selectNodes(t)
-	hold, err := capability[target.GoroutinePauses](t).HoldGoroutine(nodes, f.GoroutineHold)
-	if err != nil {
-		skipf("%v", err)
+// apply starts the hold, which lasts until it is healed.
+func (f holdApply) apply(_ world.Proc, t target.Target) (Evidence, error) {
+	nodes := f.Nodes.resolveUp(t)
+	id, what := target.AllRegions, phrase.Format("all regions")
+	if !f.AllRegions {
+		id = selectRegion(t, f.Region).ID
+		what = phrase.Format("%s", phrase.Region(id))
 	}
-	cancel := impair(t, "" /* kind */, []world.NodeID{target.AnyNode}, func() Evidence {
-		hold.End()
-		return Evidence{}
-	})
-	for ; p.Now() < end; p.Sleep(0) {
-		held, isHeld := hold.Wait(min(holdPoll, end.Sub(p.Now())))
-		if !isHeld {
-			continue
-		}
-		markBegin(p)
-		f.Nodes.narrow(t, held.Node)
-		w.enter(&effect{subject: heldGoroutine(held.Node)})
-		f.GoroutineHold = target.GoroutineHold{Code: f.Code, Place: held.Place}
-		w.resolved = f
-		hold.Announce(held.Node)
-		stack := slices.Compact(held.Stack) // a closure has the name of its function
-		stack = stack[:min(len(stack), heldFramesMax)]
-		return withEffect("%s held in %s", NameOf(t, held.Node), strings.Join(stack, " < ")), nil
+	for _, n := range nodes {
+		impairNode(t, world.NodeDisturbed, n, unit{"committed command", "waited"}, capability[target.Internals](t).HoldApply(n, id))
 	}
-	cancel()
-	return Evidence{Skipped: "no goroutine reached such a place"}, nil
+	return withoutEffect("entries of %s held on %s", what, formatNodes(t, nodes)), nil
 }
 
-// randomGoroutineHold returns a hold of busy code, or else one of rare code, which may run on any store.
-func randomGoroutineHold(g *generator) Fault {
-	if g.pinned.Kind == 0 && xrand.OneIn(g.rng, 2) {
-		return g.holdIn(target.RareCode, everyStore)
+// holdTasks widens the time between the start of a background task and its end.
+type holdTasks struct{ Nodes Selector }
+
+// apply starts the hold, which lasts until it is healed.
+func (f holdTasks) apply(_ world.Proc, t target.Target) (Evidence, error) {
+	nodes := f.Nodes.resolveUp(t)
+	for _, n := range nodes {
+		impairNode(t, world.NodeDisturbed, n, unit{"task", "waited"}, capability[target.Internals](t).HoldTasks(n))
 	}
-	return g.holdIn(target.BusyCode, g.replicaOf(g.region()))
+	return withoutEffect("tasks held on %s", formatNodes(t, nodes)), nil
 }
 
-// holdIn returns a hold of a random place.
-func (g *generator) holdIn(code target.Code, nodes Selector) HoldGoroutine {
-	hold := target.GoroutineHold{Code: code, Pick: g.rng.Uint64N(target.HoldPicks)}
-	return HoldGoroutine{Nodes: nodes, GoroutineHold: hold}
+// randomHold returns a hold on a replica of a random region.
+func randomHold(g *generator) Fault {
+	region := g.region()
+	nodes := g.replicaOf(region)
+	return xrand.Pick[Fault](g.rng,
+		holdApply{Nodes: nodes, Region: region},
+		holdApply{Nodes: nodes, AllRegions: true},
+		holdApply{Nodes: everyStore, AllRegions: true},
+		holdTasks{Nodes: nodes},
+		holdTasks{Nodes: everyStore}, // includes the tasks of every snapshot
+	)
 }
 
-// causeOfRareCode names a variant that makes stores run rare code, if the fault waits for that.
-func causeOfRareCode(g *generator, f Fault) string {
-	if hold, _ := f.(HoldGoroutine); hold.Code != target.RareCode {
-		return ""
+// One in heldLeaderOdds holds is on the leader of its region, and the others are on a follower.
+const heldLeaderOdds = 3
+
+// replicaOf returns a selector for the store of one of a region's replicas, or for any store if the
+// target cannot identify leaders.
+func (g *generator) replicaOf(region uint64) Selector {
+	switch {
+	case g.pinned.Kind != 0 || !g.opts.supports(needLeader):
+		return g.store()
+	case g.stores == 1 || xrand.OneIn(g.rng, heldLeaderOdds):
+		return leaderSelector(region)
 	}
-	return xrand.Pick(g.rng, leaderTransfers.Name, partitions.Name, adminCommands.Name)
+	return Selector{Kind: SelectFollower, N: region}
 }
 
-// Resolved returns a copy of the plan in which each fault is replaced by the FaultRecord.Resolved that
-// it has in the records of the plan's run.
-func (p Plan) Resolved(records []world.FaultRecord) Plan {
-	p.Schedule = p.Schedule.resolved(records, 0 /* step */)
-	p.Steps = slices.Clone(p.Steps)
-	for i := range p.Steps {
-		p.Steps[i].Schedule = p.Steps[i].Schedule.resolved(records, i+1)
+// causeOfHeldWork names a variant that makes stores run tasks, by sending a snapshot. Clients supply
+// the entries for the other holds.
+func causeOfHeldWork(_ *generator, f Fault) string {
+	if _, ok := f.(holdTasks); ok {
+		return replicaMoves.Name
 	}
-	return p
-}
-
-// resolved implements Plan.Resolved for the schedule of the step at a position.
-func (s Schedule) resolved(records []world.FaultRecord, step int) Schedule {
-	s = slices.Clone(s)
-	for _, r := range records {
-		if r.Resolved == "" || r.Step != step || r.Entry < 0 || r.Entry >= len(s) || Text(s[r.Entry].Fault) != r.Fault {
-			continue
-		}
-		// The text may be that of another build. The entry then makes its choice again.
-		if parsed, err := ParseSchedule("+0s for 1s " + r.Resolved); err == nil {
-			s[r.Entry].Fault = parsed[0].Fault
-		}
-	}
-	return s
+	return ""
 }

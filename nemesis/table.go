@@ -244,15 +244,6 @@ func (tb *Table) endImpairment(i *world.Impairment) {
 	}
 }
 
-// addEvidence adds evidence, and an error that may be nil, to a record.
-func addEvidence(r *world.FaultRecord, e Evidence, err error) {
-	if err != nil {
-		e = e.merge(Evidence{Text: err.Error()})
-	}
-	e = Evidence{TookEffect: r.TookEffect, Text: r.Evidence, Regions: r.Regions, Skipped: r.Skipped}.merge(e)
-	r.TookEffect, r.Evidence, r.Regions, r.Skipped = e.TookEffect, e.Text, e.Regions, e.Skipped
-}
-
 // apply injects the fault, without waiting for its condition, and reports whether it remains active. A
 // fault that has failed halfway does so like any other. known is the evidence of the condition. The fault
 // is interrupted if it still waits at the deadline.

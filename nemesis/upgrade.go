@@ -351,3 +351,6 @@ func switchLeader(p world.Proc, t target.Target, region target.Region, to world.
 	restartErr := bringUp(t, region.Leader)
 	return evidence, joinErrors(err, restartErr)
 }
+
+// randomUpgrade returns the upgrade of a random store. Generated schedules use rollout instead.
+func randomUpgrade(g *generator) Fault { return upgradeFault{Nodes: g.store()} }

@@ -9,7 +9,6 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/xrand"
-	"ordeal/internal/xslices"
 	"ordeal/workloads/internal/keyspace"
 	"ordeal/world"
 )
@@ -255,6 +254,17 @@ func (a *Attention) isUneventful(now world.Time, s *spot) bool {
 	return now.Sub(max(s.since, a.changedAt)) > uneventfulSpans*a.Span
 }
 
+// reserveRatio keeps one in that many clients free for new events. The others may all be waiting for
+// regions that do not respond.
+const reserveRatio = 4
+
+// isShortOfClients reports whether only the reserve of the given number of clients is left.
+func (a *Attention) isShortOfClients(clients int) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return clients >= reserveRatio && clients-a.busy <= clients/reserveRatio
+}
+
 // attend lets the time d pass, and meanwhile takes the turns that are due at any spot. With a d of 0, it
 // takes at most one. It returns early once the client is stopped or suspended or has a probe, or the
 // calm has begun or ended.
@@ -295,17 +305,6 @@ func (c *Ctx) sleepUntilEvent(d time.Duration) {
 	} else {
 		c.Proc.Sleep(d)
 	}
-}
-
-// reserveRatio keeps one in that many clients free for new events. The others may all be waiting for
-// regions that do not respond.
-const reserveRatio = 4
-
-// isShortOfClients reports whether only the reserve of the given number of clients is left.
-func (a *Attention) isShortOfClients(clients int) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return clients >= reserveRatio && clients-a.busy <= clients/reserveRatio
 }
 
 // spotPollsPerSpan is how often a client that cannot be woken looks for new spots.
@@ -374,41 +373,6 @@ func (c *Ctx) newKeysIn(s Spot) []string {
 	return nil
 }
 
-// within returns the used keys of a spot. The result is valid until the client blocks.
-func (s *KeySet) within(at Spot) []string {
-	if at.Holds != nil {
-		return xslices.Filter(s.used[max(0, len(s.used)-hashedKeysMax):], at.Holds)
-	}
-	all := s.ordered()
-	from, _ := slices.BinarySearch(all, at.Keys.Start)
-	all = all[from:]
-	if at.Keys.End != "" {
-		to, _ := slices.BinarySearch(all, at.Keys.End)
-		all = all[:to]
-	}
-	return all
-}
-
-// ordered returns the used keys in ascending order. The result is valid until the client blocks.
-func (s *KeySet) ordered() []string {
-	for _, key := range s.used[len(s.sorted):] {
-		i, _ := slices.BinarySearch(s.sorted, key)
-		s.sorted = slices.Insert(s.sorted, i, key)
-	}
-	return s.sorted
-}
-
-// neighborOf returns the used key that lies distance positions after key, or before it if distance is
-// negative. At either end of the keys, it returns the first or the last one, or key if there is none.
-func (s *KeySet) neighborOf(key string, distance int) string {
-	all := s.ordered()
-	if len(all) == 0 {
-		return key
-	}
-	i, _ := slices.BinarySearch(all, key)
-	return all[min(max(i+distance, 0), len(all)-1)]
-}
-
 // Route tells a client where to send its next call first.
 type Route struct {
 	// Key is a key of the call.
@@ -432,6 +396,24 @@ type Routable interface {
 	// Route applies to the calls that follow. The zero Route restores the client's own choices, but the
 	// client keeps what it has learned meanwhile. No route may change the meaning of a result.
 	Route(Route)
+}
+
+// usualRoute returns the route of the client's ordinary operations. Every other client gives those up after
+// Attention.Span. All clients would otherwise soon wait for the one region that a fault has stopped.
+func (c *Ctx) usualRoute() Route {
+	if c.Attention == nil || c.ID%2 != 0 {
+		return Route{}
+	}
+	return Route{Patience: c.Attention.Span}
+}
+
+// route passes a route to the client, if that can follow it. A route to a node is passed even if it is the
+// current one, because the previous call may have led the client elsewhere.
+func (c *Ctx) route(r Route) {
+	if routable, ok := c.Client.(Routable); ok && (r != c.currentRoute || r.Node != 0) {
+		c.currentRoute = r
+		routable.Route(r)
+	}
 }
 
 // spotCalls holds the calls with which a workload uses a key at a spot. It is zero for a workload that
@@ -556,15 +538,6 @@ func (c *Ctx) patience() time.Duration {
 	return perRequest * time.Duration(max(c.spotCalls.requests, 1))
 }
 
-// usualRoute returns the route of the client's ordinary operations. Every other client gives those up after
-// Attention.Span. All clients would otherwise soon wait for the one region that a fault has stopped.
-func (c *Ctx) usualRoute() Route {
-	if c.Attention == nil || c.ID%2 != 0 {
-		return Route{}
-	}
-	return Route{Patience: c.Attention.Span}
-}
-
 // writeRoute returns the route of a write at a spot.
 func (c *Ctx) writeRoute(s *spot, key string) Route {
 	if s.Patient {
@@ -600,15 +573,6 @@ func (c *Ctx) readRoute(s *spot, key string) Route {
 		r.FollowerRead = true
 	}
 	return r
-}
-
-// route passes a route to the client, if that can follow it. A route to a node is passed even if it is the
-// current one, because the previous call may have led the client elsewhere.
-func (c *Ctx) route(r Route) {
-	if routable, ok := c.Client.(Routable); ok && (r != c.currentRoute || r.Node != 0) {
-		c.currentRoute = r
-		routable.Route(r)
-	}
 }
 
 // useRegistersAtSpots makes the client treat the keys at spots as registers under dir.

@@ -1,7 +1,10 @@
 package workloads
 
 import (
+	"slices"
+
 	"ordeal/checker"
+	"ordeal/internal/xslices"
 	"ordeal/workloads/internal/groups"
 	"ordeal/workloads/internal/keyspace"
 	"ordeal/world"
@@ -171,3 +174,38 @@ func (s *KeySet) advance(i, slots, rotateAfter int) (generation int, rotated boo
 
 // retire makes keys available to Ctx.getRetired.
 func (s *KeySet) retire(keys ...string) { s.retired = append(s.retired, keys...) }
+
+// within returns the used keys of a spot. The result is valid until the client blocks.
+func (s *KeySet) within(at Spot) []string {
+	if at.Holds != nil {
+		return xslices.Filter(s.used[max(0, len(s.used)-hashedKeysMax):], at.Holds)
+	}
+	all := s.ordered()
+	from, _ := slices.BinarySearch(all, at.Keys.Start)
+	all = all[from:]
+	if at.Keys.End != "" {
+		to, _ := slices.BinarySearch(all, at.Keys.End)
+		all = all[:to]
+	}
+	return all
+}
+
+// ordered returns the used keys in ascending order. The result is valid until the client blocks.
+func (s *KeySet) ordered() []string {
+	for _, key := range s.used[len(s.sorted):] {
+		i, _ := slices.BinarySearch(s.sorted, key)
+		s.sorted = slices.Insert(s.sorted, i, key)
+	}
+	return s.sorted
+}
+
+// neighborOf returns the used key that lies distance positions after key, or before it if distance is
+// negative. At either end of the keys, it returns the first or the last one, or key if there is none.
+func (s *KeySet) neighborOf(key string, distance int) string {
+	all := s.ordered()
+	if len(all) == 0 {
+		return key
+	}
+	i, _ := slices.BinarySearch(all, key)
+	return all[min(max(i+distance, 0), len(all)-1)]
+}

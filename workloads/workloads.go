@@ -1,18 +1,3 @@
-// Package workloads implements the client side of a test: workloads whose recorded histories expose
-// a system's bugs.
-//
-// A workload is blocking code that uses a world.Proc, a client and a recorder. The same code runs
-// in the simulated and the real world, against any system whose client implements KV. Five rules
-// determine how much a checker can detect in a history, and how long that takes:
-//
-//   - No value is written twice, so each read identifies its write.
-//   - Most deletes are conditional, because an indeterminate unconditional delete can explain any
-//     later absence.
-//   - Failed conditional writes are recorded with the value that they observed.
-//   - A hot key is retired and replaced after a few hundred operations, because checking time grows
-//     superlinearly with the history of one key.
-//   - Retired keys are read occasionally and at the end, to detect deleted or old values that
-//     reappear.
 package workloads
 
 import (
@@ -309,3 +294,29 @@ func ByName(name string) (Workload, error) {
 	advice := phrase.SuggestOr(name, append(Names(), PD), "valid: "+strings.Join(Names(), ", "))
 	return Workload{}, fmt.Errorf("unknown workload %q %s", name, advice)
 }
+
+// domain is a part of a system's state that a workload needs for itself. Each domain has its own
+// keys, so workloads of different domains can run on one cluster and be checked separately.
+type domain int
+
+const (
+	// The zero value holds the keys of a grid.
+	_ domain = iota
+	// historyDomain holds the past revisions. A compaction affects all keys, and would take away the
+	// revisions that another workload is about to read.
+	historyDomain
+	queueDomain
+	streamDomain
+	lockDomain
+	electionDomain
+	// allDomains is for a workload that reads up to the end of the key space.
+	allDomains
+)
+
+// CanShare reports whether two workloads can run on one cluster at the same time.
+func (w Workload) CanShare(other Workload) bool {
+	return w.domain != other.domain && w.domain != allDomains && other.domain != allDomains
+}
+
+// IsKeyValue reports whether the workload only reads and writes the current values of keys.
+func (w Workload) IsKeyValue() bool { return w.Final == nil && w.HasClients() }

@@ -146,30 +146,3 @@ type NodeVersion struct {
 	// since.
 	Failing bool
 }
-
-// GoroutinePauses is implemented by targets that can pause single goroutines of a node.
-type GoroutinePauses interface {
-	// PauseGoroutines adds a pause to a node. It also applies to the node's later processes.
-	// stop removes the pause, and returns how often it has occurred.
-	PauseGoroutines(n world.NodeID, p world.GoroutinePause) (stop func() (times uint64))
-	// HoldGoroutine requests a hold of one goroutine on any of the nodes, including their later
-	// processes. It returns an error if too many holds have not been ended.
-	HoldGoroutine(nodes []world.NodeID, h GoroutineHold) (PendingHold, error)
-}
-
-// The states of a server on which generated schedules rely.
-const (
-	// Elected is the state that a store reaches when it becomes the leader.
-	Elected = "elected"
-	// Leading is like Elected, but a wait for it ends at once if a store leads already.
-	Leading = "leading"
-	// MemberChange is reached just before a request that adds or removes a member.
-	MemberChange = "member-change"
-	// InstallsSnapshot is reached when a store logs that it receives or restores a snapshot.
-	InstallsSnapshot = "installs-snapshot"
-	// MentionsSnapshot is reached when a store logs a message about a snapshot.
-	MentionsSnapshot = "mentions-snapshot"
-)
-
-// GoroutinePaused is the state that a store reaches when a [world.GoroutinePause] begins.
-const GoroutinePaused = "goroutine-paused"

@@ -6,6 +6,19 @@ import (
 	"ordeal/world"
 )
 
+// GoroutinePauses is implemented by targets that can pause single goroutines of a node.
+type GoroutinePauses interface {
+	// PauseGoroutines adds a pause to a node. It also applies to the node's later processes.
+	// stop removes the pause, and returns how often it has occurred.
+	PauseGoroutines(n world.NodeID, p world.GoroutinePause) (stop func() (times uint64))
+	// HoldGoroutine requests a hold of one goroutine on any of the nodes, including their later
+	// processes. It returns an error if too many holds have not been ended.
+	HoldGoroutine(nodes []world.NodeID, h GoroutineHold) (PendingHold, error)
+}
+
+// GoroutinePaused is the state that a store reaches when a [world.GoroutinePause] begins.
+const GoroutinePaused = "goroutine-paused"
+
 // GoroutineHeld is the state that a store reaches when a [GoroutineHold] catches a goroutine.
 const GoroutineHeld = "goroutine-held"
 

@@ -1,0 +1,183 @@
+package nemesis
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"ordeal/internal/phrase"
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+var pdOperatorBursts = Variant{
+	Name:      "admin/pd-operators",
+	About:     "many operators are requested from PD at once",
+	busy:      200 * time.Millisecond,
+	storesMin: 2,
+	needs:     []requirement{needPDOperators},
+	generate:  randomPDOperatorBurst,
+	traits:    changesReplicas,
+	forms: []form{{
+		text:      fmt.Sprintf("pd-operator-burst orders({Orders:0..%d}) pick({Pick})", burstMax),
+		prototype: pdOperatorBurst{},
+		about: "requests the given number of operators from PD at once; PICK is the seed that selects " +
+			"the operators",
+		step: "requests {Orders} operators from {Service} at once",
+	}, {
+		text:      "pd-operator-burst move region({Region}) {From}->{To}",
+		prototype: pdMove{},
+		written:   true,
+		about: "requests one operator, which moves the replica at index FROM to a spare store. Without such a " +
+			"store, it makes that replica the leader",
+		step: "orders {Service} to move the replica of {Region} on {From}[ to {To}]",
+	}},
+}
+
+// pdOperatorBurst requests many PD operators at once.
+type pdOperatorBurst struct {
+	// Orders is the number of requests, at most burstMax.
+	Orders uint64
+	// Pick seeds the content of the requests, so that injecting the fault needs no randomness.
+	Pick uint64
+}
+
+const (
+	// burstMax is the maximum number of requests in a burst.
+	burstMax = 64
+	// burstTimeoutsMax is the number of timeouts after which a burst is aborted, so that a PD
+	// without a leader does not delay the following faults for long.
+	burstTimeoutsMax = 2
+)
+
+// apply sends the requests. PD rejects those that are unsafe or conflict with others. The fault
+// takes effect if PD starts any operator.
+func (f pdOperatorBurst) apply(p world.Proc, t target.Target) (Evidence, error) {
+	if damages := unrepairedDamages(t); len(damages) > 0 {
+		skipf("the corruption on %s has not been repaired yet", NameOf(t, damages[0].Store))
+	}
+
+	var started uint64
+	var timeouts int
+	var first string // the description of the first operator that started
+	var lastErr error
+	for i := range f.Orders {
+		req := f.requestAt(t, i)
+		sentAt := p.Now()
+		what, err := capability[target.PDOperators](t).Order(p, req)
+		switch {
+		case err == nil && what != "":
+			started++
+			first = cmp.Or(first, what)
+		case err != nil:
+			lastErr = err
+			// A failure that took this long counts as a timeout rather than as a rejection.
+			if p.Now().Sub(sentAt) >= settleInterval*settlePolls {
+				timeouts++
+			}
+		}
+		if timeouts == burstTimeoutsMax {
+			break
+		}
+	}
+
+	if started == 0 {
+		return Evidence{Text: "no operator was started"}, lastErr
+	}
+	return withEffect("%d of %s started (first: %s)", started, Plural(f.Orders, "operator"), first), nil
+}
+
+// requestAt returns the i-th request of the burst. It skips the fault if there can be none.
+func (f pdOperatorBurst) requestAt(t target.Target, i uint64) target.OperatorRequest {
+	regions := regionsOf(t)
+	stores := without(storesOf(t), decommissionedStores(t))
+	if len(regions) == 0 || len(stores) == 0 {
+		skipf("the cluster has no regions or no stores")
+	}
+
+	// The choices depend only on Pick and i. The seed's low byte has room for any i below burstMax.
+	rng := splitMix64{state: f.Pick<<8 + i}
+	at := rng.intN(len(regions))
+	r := regions[at]
+	req := target.OperatorRequest{
+		Kind:   target.OperatorKind(rng.intN(int(target.OperatorKindCount))),
+		Region: r.ID,
+		To:     stores[rng.intN(len(stores))],
+	}
+
+	// Make the request plausible for its kind, so that PD has fewer reasons to reject it.
+	switch req.Kind {
+	case target.OperatorTransferLeader:
+		if len(r.Peers) > 0 {
+			req.To = r.Peers[rng.intN(len(r.Peers))].Store
+		}
+	case target.OperatorMovePeer:
+		if len(r.Peers) > 0 {
+			req.From = r.Peers[rng.intN(len(r.Peers))].Store
+		}
+		if free := without(stores, r.Stores()); len(free) > 0 {
+			req.To = free[rng.intN(len(free))]
+		}
+	case target.OperatorMerge:
+		req.Into = regions[(at+1)%len(regions)].ID
+	}
+	return req
+}
+
+// pdMove requests one operator from PD.
+type pdMove struct {
+	// Region is an index into the list of regions, modulo its length.
+	Region uint64
+	// From is an index into the stores that hold the region, modulo their number.
+	From uint64
+	// To is an index into the running stores that do not, modulo their number.
+	To uint64
+}
+
+// apply sends the request. PD may refuse it for good reasons, such as a store that it considers slow, so a
+// refusal is no error.
+func (f pdMove) apply(p world.Proc, t target.Target) (Evidence, error) {
+	r := selectRegion(t, f.Region)
+	from := chooseNode(t, "From", r.Stores(), f.From)
+	req := target.OperatorRequest{Kind: target.OperatorTransferLeader, Region: r.ID, To: from}
+	if spare := spareStores(t, r); len(spare) > 0 {
+		req = target.OperatorRequest{Kind: target.OperatorMovePeer, Region: r.ID, From: from, To: chooseNode(t, "To", spare, f.To)}
+	}
+	what, err := capability[target.PDOperators](t).Order(p, req)
+	switch {
+	case err != nil:
+		return withoutEffect("no operator was started for %s: %v", phrase.Region(r.ID), err), nil
+	case what == "":
+		return withoutEffect("no operator was started for %s", phrase.Region(r.ID)), nil
+	}
+	return withEffect("started for %s: %s", phrase.Region(r.ID), what), nil
+}
+
+// OrderMove is the Operation.Request that has PD move the victim's replica or, without a spare store, make
+// it the leader.
+func OrderMove(a *Administrator, r target.Region) Injection {
+	return a.Do(aimAtStore(a.target, r, a.Victim, r.Stores(), func(region, store uint64) Fault {
+		return pdMove{Region: region, From: store, To: a.Rand.Uint64N(ordinalLimit)}
+	}))
+}
+
+// splitMix64 is the SplitMix64 generator of Steele, Lea and Flood. It yields well-mixed numbers
+// even from consecutive seeds.
+type splitMix64 struct{ state uint64 }
+
+// intN returns the next number, reduced to [0, n).
+func (s *splitMix64) intN(n int) int {
+	s.state += 0x9e3779b97f4a7c15
+	z := s.state
+	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
+	z = (z ^ z>>27) * 0x94d049bb133111eb
+	z ^= z >> 31
+	return int(z % uint64(n))
+}
+
+// generatedBurstMax is the maximum number of requests in a generated burst.
+const generatedBurstMax = 32
+
+func randomPDOperatorBurst(g *generator) Fault {
+	return pdOperatorBurst{Orders: g.between(1, generatedBurstMax), Pick: uint64(g.rng.Uint32())}
+}

@@ -1,0 +1,129 @@
+package nemesis
+
+import (
+	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+var targetedCrashes = Variant{
+	Name:      "crash/on",
+	About:     "a store crashes repeatedly, each time at a file operation or a leader change",
+	storesMin: 1,
+	traits:    takesStore | outlastsTimeouts,
+	needs:     []requirement{needTargetedCrashes},
+	generate:  randomCrashOn,
+	lasts:     true,
+	forms: []form{{
+		text:      "crash-on {Event:sync|rename|snapshot|new-leader|file-op|admin-command} {Nodes} [process]",
+		prototype: CrashOn{},
+		about: "each of STORES repeatedly loses power at the event and restarts immediately; with " +
+			"`process`, only its process is killed. The simulated built-in store has only the events " +
+			"that are file operations, and renames files only when another fault restarts it. There, a power " +
+			"loss is sometimes preceded by a kill of the process",
+		step: "crashes and restarts {Nodes} each time at this event: {Event}[; only the process is " +
+			"killed{Process}]",
+	}},
+}
+
+// needsOfCrashEvent returns the capabilities required to observe or provoke the event. needsOf calls it.
+func needsOfCrashEvent(e target.CrashEvent) []requirement {
+	switch e {
+	case target.OnNewLeader:
+		return []requirement{needLeader, needProcesses}
+	case target.OnAdminCommand:
+		return []requirement{needAdminCommands, needProcesses}
+	}
+	return nil
+}
+
+// CrashOn crashes a store in the middle of an update to its disk. Crashes at random times
+// rarely hit these windows.
+type CrashOn struct {
+	// Event triggers each crash.
+	Event target.CrashEvent
+	// Nodes selects the stores. Those that are down when the fault starts are left alone.
+	Nodes Selector
+	// Process kills only the process, so that unsynced writes survive.
+	Process bool
+}
+
+// apply starts the crash loop. The evidence is collected when the fault is healed.
+func (f CrashOn) apply(_ world.Proc, t target.Target) (Evidence, error) {
+	up := f.Nodes.resolveUp(t)
+	atRisk := up
+	if len(up) == len(upOnly(t, storesOf(t))) {
+		atRisk = []world.NodeID{target.AnyNode} // a store that joins may get the crashes too
+	}
+	addRisk(t, risk{nodes: atRisk, causes: []target.StopCause{target.StopAtEvent}})
+	stop := capability[target.TargetedCrashes](t).StartTargetedCrashes(up, f.Event, !f.Process)
+	impair(t, world.NodeDisturbed, up, func() Evidence {
+		crashes, last := stop()
+		if crashes == 0 {
+			return withoutEffect("the event did not occur")
+		}
+		return withEffect("crashed %s, most recently %s", Plural(crashes, "time"), last)
+	})
+	return Evidence{}, nil
+}
+
+// randomCrashOn kills only the process in half of the faults. Unless the event is an election, it
+// aims a third of them at a leader.
+func randomCrashOn(g *generator) Fault {
+	if g.hasSimulatedDisks() {
+		return g.randomFileCrashes()
+	}
+	event := choose(g,
+		// These events occur in every server and every run, or the fault causes them.
+		weighted(3, target.OnSync),
+		weighted(3, target.OnFileOp),
+		weighted(3, target.OnAdminCommand),
+		// These may not occur while the fault lasts.
+		weighted(1, target.OnRename),
+		weighted(1, target.OnSnapshot),
+		weighted(1, target.OnNewLeader),
+	)
+	f := CrashOn{Event: event, Process: g.rng.IntN(2) == 0}
+	f.Nodes = g.store()
+	if f.Event == target.OnNewLeader {
+		f.Nodes = everyStore // any store may win the next election
+	} else {
+		f.Nodes = g.maybeLeader(3, f.Nodes)
+	}
+	return f
+}
+
+const (
+	// In one of fileCrashOdds runs of a simulated store, crashes fall at any file operation. In most
+	// others they fall only at the work on snapshots, which is rare.
+	fileCrashOdds = 3
+	// One in noFileCrashOdds of those other runs has no such crashes.
+	noFileCrashOdds = 6
+	// One in processCrashOdds of these faults never cuts the power.
+	processCrashOdds = 8
+)
+
+// fileCrashes generates crashes at file operations for the whole run. They belong to no episode,
+// because the rare operations occur only as a result of other faults.
+func (g *generator) fileCrashes(enabled []Variant) Schedule {
+	f := g.randomFileCrashes()
+	hasManyRegions := len(g.opts.BusyRegions) > 0
+	switch {
+	case hasFewFamilies(enabled):
+		f.Event = target.OnFileOp
+	case g.opts.Light || hasManyRegions:
+		return nil
+	case f.Event == target.OnSnapshot && xrand.OneIn(g.rng, noFileCrashOdds):
+		return nil
+	}
+	return Schedule{{At: 0, For: g.end, Fault: f}}
+}
+
+// randomFileCrashes returns a fault that crashes all stores of a simulated system.
+func (g *generator) randomFileCrashes() CrashOn {
+	f := CrashOn{Event: target.OnSnapshot, Nodes: everyStore, Process: xrand.OneIn(g.rng, processCrashOdds)}
+	if xrand.OneIn(g.rng, fileCrashOdds) {
+		f.Event = target.OnFileOp
+	}
+	return f
+}

@@ -1,0 +1,92 @@
+package nemesis
+
+import (
+	"math"
+	"math/rand/v2"
+	"time"
+)
+
+// FromBytes reads one fault from every faultBytes bytes: the gap since the previous fault, the
+// duration, the variant, and then the variant's random choices. The size is fixed, so that mutating
+// one fault does not change the meaning of those that follow.
+const (
+	faultBytes = 8
+	// fromBytesMax is the maximum number of faults read.
+	fromBytesMax = 64
+	// timeSteps is the number of time steps in the chaos phase. A gap is up to 255 steps.
+	timeSteps = 512
+)
+
+// FromBytes decodes arbitrary bytes into a schedule, for fuzzing. It gives the same guarantees as
+// [Generate]: all faults end in time, and a majority of stores stays up. Unavailable variants yield
+// no faults, and trailing bytes are ignored.
+func FromBytes(data []byte, selection Selection, duration time.Duration, stores int, opts Options) Schedule {
+	variants := filter(selection.Variants(), Variant.isGenerated)
+	if len(variants) > 0 {
+		variants = append(variants, conditions)
+	}
+	if opts.target == nil {
+		// Variants that simulated systems do not support must not use up byte values.
+		variants = filter(variants, func(v Variant) bool { return v.missingCapability(opts) == "" })
+	}
+	g := newGenerator(nil, selection, duration, stores, opts)
+	var s Schedule
+	at := time.Duration(0)
+	for n := 0; n < min(len(data)/faultBytes, fromBytesMax) && len(variants) > 0; n++ {
+		b := data[n*faultBytes:][:faultBytes]
+		gapByte, lengthByte, familyByte, choiceBytes := b[0], b[1], b[2], b[3:]
+		at += (time.Duration(gapByte) * g.end / timeSteps).Truncate(time.Millisecond)
+		if at >= g.end {
+			break
+		}
+		f := variants[int(familyByte)*len(variants)/(math.MaxUint8+1)]
+		if f.Unavailable(stores, g.opts) != "" {
+			continue
+		}
+		g.rng = RandFromBytes(choiceBytes)
+		// lengthByte places the duration in its range, on a logarithmic scale.
+		length := func(low, high, room time.Duration) time.Duration {
+			long := float64(low) * math.Pow(float64(high)/float64(low), float64(lengthByte)/math.MaxUint8)
+			return max(time.Millisecond, min(time.Duration(long), room).Truncate(time.Millisecond))
+		}
+		if e, ok := g.entry(f, at, length); ok {
+			s = append(s, e)
+		}
+	}
+	return s
+}
+
+// byteRepeater repeats a byte across a uint64, because some of rand's methods use the high bits and
+// others the low bits. Most of them reject an all-zero value, so nonzeroBit is always set.
+const (
+	byteRepeater = 0x0101010101010101
+	nonzeroBit   = 1 << 40
+)
+
+// byteSource implements rand.Source.
+type byteSource struct {
+	// data holds the bytes that have not been consumed yet.
+	data []byte
+	// rest supplies the values once data is exhausted.
+	rest *rand.PCG
+}
+
+// RandFromBytes returns a random generator whose values are determined by data, so that a fuzzer
+// can control random choices. It retains data but does not modify it.
+//
+// Each value consumes one byte, so mutating a byte changes one decision, and coverage feedback
+// guides the fuzzer. When data is exhausted, values come from a fixed-seed generator, because
+// rejection sampling would otherwise never terminate.
+func RandFromBytes(data []byte) *rand.Rand {
+	return rand.New(&byteSource{data: data, rest: rand.NewPCG(0, 0)})
+}
+
+// Uint64 implements rand.Source.
+func (s *byteSource) Uint64() uint64 {
+	if len(s.data) == 0 {
+		return s.rest.Uint64()
+	}
+	b := s.data[0]
+	s.data = s.data[1:]
+	return uint64(b)*byteRepeater | nonzeroBit
+}

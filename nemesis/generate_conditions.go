@@ -1,0 +1,193 @@
+package nemesis
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+// conditionsShare bounds the weight of conditions, as a fraction of that of the other variants.
+const conditionsShare = 1.0 / 6
+
+// withConditions adds conditions to the variants of a run's episodes, if some of their faults can wait
+// for a state of the target.
+func (g *generator) withConditions(variants []Variant) []Variant {
+	if conditions.Unavailable(g.stores, g.opts) != "" || g.fault(conditions) == nil {
+		return variants
+	}
+	total := 0.0
+	for _, weight := range weightsOf(variants) {
+		total += weight
+	}
+	scaled := conditions
+	scaled.weight = min(1, total*conditionsShare)
+	return append(slices.Clip(variants), scaled)
+}
+
+// randomWhen returns a random conditional fault. It does not restrict the condition to one region,
+// because a particular region would rarely reach the state in time.
+func randomWhen(g *generator) Fault {
+	if g.opts.supports(needServerStates) {
+		state := g.randomState().State
+		return When{Cond: g.serverCondition(state), Fault: g.serverInterruption()}
+	}
+	f := When{Fault: g.triggeredFault()}
+	points := len(g.opts.CrashPoints)
+	if points > 0 && g.rng.IntN(4) == 0 && !armsFailpoint(f.Fault) {
+		f.Cond = target.Condition{State: g.opts.CrashPoints[g.rng.IntN(points)], AtFailpoint: true}
+		return f
+	}
+	f.Cond = target.Condition{State: g.randomState().State}
+	if strings.HasPrefix(f.Cond.State, pdStatePrefix) && g.rng.IntN(4) > 0 {
+		f.Fault = killFault{g.pdMembers()}
+	}
+	return f
+}
+
+// pdStatePrefix is the prefix of PD's state names. These states involve no store, so their faults
+// mostly target PD.
+const pdStatePrefix = "pd-"
+
+// causeOfState returns the variant that causes the condition a fault waits for.
+func causeOfState(g *generator, fault Fault) string {
+	f := fault.(When)
+	if f.Cond.AtFailpoint {
+		return causeOfFailpoint(f.Cond.State)
+	}
+	if f.Cond.State == target.AnyState {
+		return g.randomState().By
+	}
+	ways := filter(g.opts.States, func(s target.TriggerState) bool { return s.State == f.Cond.State })
+	return ways[g.rng.IntN(len(ways))].By
+}
+
+// triggeredFault generates the fault to inject when a condition becomes true, usually on a store
+// involved in the match.
+func (g *generator) triggeredFault() Fault {
+	near := g.rng.Uint64N(2) // the matched region or the next one, which may be involved
+	kill := func() Fault {
+		if g.downMax() == 0 || g.rng.IntN(8) == 0 {
+			return killFault{everyStore}
+		}
+		return killFault{g.relatedStore()}
+	}
+	partition := func() Fault {
+		f := Partition{First: g.relatedStore(), Second: rest, Clients: SideBoth}
+		f.OneWay = g.rng.IntN(4) == 0
+		f.PD = xrand.Pick(g.rng, SideOut, SideIn, SideBoth)
+		return f
+	}
+	failpoint := func() Fault {
+		if len(g.opts.CrashPoints) == 0 {
+			return killFault{g.relatedStore()}
+		}
+		f := crashAt{Point: xrand.Pick(g.rng, g.opts.CrashPoints...), Nodes: g.relatedStore()}
+		g.chooseAct(&f)
+		return f
+	}
+	return g.chooseSelected(
+		weighted(1, kill),
+		weighted(1, partition),
+		weighted(1, failpoint),
+		weighted(1, func() Fault { return transferLeaderFault{Region: near, To: g.ordinal()} }),
+		weighted(1, func() Fault { return ConfChange{Kind: RemoveReplica, Region: near, From: g.ordinal()} }),
+		weighted(1, func() Fault { return splitFault{Region: near} }),
+		// Unlike after a kill, the store returns before the others have replaced it as leader.
+		weighted(3, func() Fault { return restartFault{Nodes: g.relatedStore(), Times: 1 + g.rng.Uint64N(2)} }),
+		weighted(1, func() Fault { return Merge{Region: 0, Right: g.rng.IntN(2) == 0} }),
+	)
+}
+
+// chooseSelected generates a fault with one of the options. It prefers one that the selection permits.
+func (g *generator) chooseSelected(options ...option[func() Fault]) (f Fault) {
+	for range faultTries {
+		if f = choose(g, options...)(); g.selection.permits(f) {
+			break
+		}
+	}
+	return f
+}
+
+// relatedStore returns a random selector for a store involved in the match. Only a few states
+// involve a second region, without which a fault of its leader is skipped.
+func (g *generator) relatedStore() Selector {
+	kind := choose(g, weighted(3, SelectMatchedStore), weighted(3, SelectItsLeader), weighted(1, SelectOtherLeader))
+	return Selector{Kind: kind}
+}
+
+var needServerStates = processOnly(traitRequirement("state-triggered faults",
+	func(t target.Traits) bool { return t.Triggers != nil }))
+
+const (
+	// One in anyStateOdds conditions begins with AnyState.
+	anyStateOdds = 3
+	// One in pairOdds conditions waits for a second state.
+	pairOdds = 4
+	// One in immediateOdds conditions has no delay. The others have one of up to an election time
+	// divided by triggerDelayDivisor.
+	immediateOdds       = 2
+	triggerDelayDivisor = 16
+)
+
+// serverCondition returns a condition that usually begins with the given state. Each of its states
+// may be AnyState instead, because many particular ones cannot occur with a run's settings.
+//
+// A server's states are observed from the outside, and its vulnerable window follows at an unknown
+// distance. Many conditions therefore have a random delay.
+func (g *generator) serverCondition(state string) target.Condition {
+	c := target.Condition{State: state}
+	if xrand.OneIn(g.rng, anyStateOdds) {
+		c.State = target.AnyState
+	}
+	if xrand.OneIn(g.rng, pairOdds) {
+		c.Then = target.AnyState
+		if xrand.OneIn(g.rng, 2) {
+			c.Then = g.randomState().State
+		}
+	}
+	if !xrand.OneIn(g.rng, immediateOdds) {
+		c.After = g.logUniform(time.Millisecond, g.election()/triggerDelayDivisor)
+	}
+	return c
+}
+
+// randomState returns one of the target's states, of which there must be at least one.
+func (g *generator) randomState() target.TriggerState {
+	return g.opts.States[g.rng.IntN(len(g.opts.States))]
+}
+
+// serverInterruption generates the fault to inject when a server reaches a state. The target need
+// not support it.
+func (g *generator) serverInterruption() Fault {
+	matched := Selector{Kind: SelectMatchedStore}
+	partition := func() Fault {
+		return Partition{First: matched, Second: rest, Clients: SideBoth, OneWay: xrand.OneIn(g.rng, 2)}
+	}
+	diskFailure := func() Fault {
+		failure := xrand.Pick(g.rng, world.DiskFault{Fails: true}, world.DiskFault{Full: true}, world.DiskFault{NoDescriptors: true})
+		return diskFault{Nodes: matched, DiskFault: failure}
+	}
+	command := func() Fault {
+		commands := callOptional(g.opts.target, target.AdminCommands.AdminCommands)
+		if len(commands) == 0 {
+			return pauseFault{Nodes: matched}
+		}
+		return adminCommand{What: nth(commands, g.ordinal()), Nodes: matched}
+	}
+	return g.chooseSelected(
+		// This is more precise than a power loss, which waits for a write.
+		weighted(3, func() Fault { return killProcess{Nodes: matched} }),
+		weighted(1, func() Fault { return killFault{Nodes: matched} }),
+		weighted(1, func() Fault { return stopFault{Nodes: matched} }),
+		weighted(1, func() Fault { return pauseFault{Nodes: matched} }),
+		weighted(1, partition),
+		weighted(1, func() Fault { return diskFault{Nodes: matched, DiskFault: world.DiskFault{Stalls: true}} }),
+		weighted(1, func() Fault { return transferLeaderFault{To: g.ordinal()} }),
+		weighted(1, diskFailure),
+		weighted(1, command),
+	)
+}

@@ -1,0 +1,91 @@
+package nemesis
+
+import (
+	"ordeal/internal/phrase"
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+// The faults in this file hold or drop messages, and leave it to a step to change the region meanwhile.
+// They name the region by its ID, because it may be one that only a lagging store still has.
+
+// MessageDrop is the fault that drops the selected messages.
+type MessageDrop target.DropSelector
+
+// The types of the messages with which a replica catches up.
+const (
+	LogMessages      = "MsgApp"
+	SnapshotMessages = "snapshot-chunk"
+)
+
+// The types of the other messages that steps drop.
+const (
+	logAckMessages       = "MsgAppResp"
+	heartbeatMessages    = "MsgHeartbeat"
+	heartbeatAckMessages = "MsgHeartbeatResp"
+	campaignMessages     = "MsgTimeoutNow"
+	readIndexMessages    = "MsgReadIndexResp"
+	snapshotAckMessages  = "snapshot-acknowledgment"
+	operatorMessages     = "region-heartbeat-response"
+)
+
+// needDroppedMessages is the capability that MessageDrop needs.
+var needDroppedMessages = requirementOf[target.Internals]("dropping messages by their type")
+
+// The forms of MessageDrop and heldMessages.
+var (
+	messageDropForm = form{
+		text:      "drop-messages {Type} [of({Region:0..1000000000})] [to({To:0..1000000})]",
+		prototype: MessageDrop{},
+		written:   true,
+		needs:     []requirement{needDroppedMessages},
+		about: "drops all messages of a type, such as MsgApp; optionally only those of the region, or to " +
+			"the store, with the given ID",
+		step: "drops every {Type}[ of {Region}][ to {To}]",
+	}
+	heldMessagesForm = form{
+		text:      "hold-messages {What:log|snapshot|votes} of({Region:0..1000000000}) [to({To:0..1000000})]",
+		prototype: heldMessages{},
+		written:   true,
+		about: "holds back the log or the next snapshot of the region with the given ID until the fault " +
+			"ends; optionally only the log to the store with the given ID. With votes, it holds that " +
+			"store's vote requests, and drops the region's messages to it",
+		step: "holds back the {What} of {Region}[ from {To}]",
+	}
+)
+
+// apply drops the messages until the fault is healed.
+func (f MessageDrop) apply(_ world.Proc, t target.Target) (Evidence, error) {
+	stop := capability[target.Internals](t).DropMessages(target.DropSelector(f))
+	impairNode(t, world.LinksDegraded, world.NodeID(f.To), droppedMessages, stop)
+	return noteAddressees(t, f.Region, f.To), nil
+}
+
+// heldMessages holds back the log, the next snapshot or the vote requests of a region.
+type heldMessages struct {
+	// What is the kind of the messages.
+	What target.HeldKind
+	// Region is the ID of the region.
+	Region uint64
+	// To is the ID of the store of target.MessageSelector.
+	To uint64
+}
+
+// apply holds the messages until the fault is healed.
+func (f heldMessages) apply(_ world.Proc, t target.Target) (Evidence, error) {
+	holdMessages(t, target.MessageSelector{Kind: f.What, Region: f.Region, Store: world.NodeID(f.To)})
+	return noteAddressees(t, f.Region, f.To), nil
+}
+
+// noteAddressees notes the region and the store with the given IDs, unless they are 0, and returns
+// evidence that mentions the region.
+func noteAddressees(t target.Target, region, store uint64) Evidence {
+	if store != 0 {
+		noteNodes(t, "To", world.NodeID(store))
+	}
+	if region == 0 {
+		return Evidence{}
+	}
+	note(t, regionField, phrase.Format("%s", phrase.Region(region)).String())
+	return withoutEffect("%s", phrase.Region(region))
+}

@@ -1,0 +1,220 @@
+package nemesis
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+// goroutinePauses stops one goroutine instead of a whole node. Generated plans search with
+// holds. Repeated pauses widen a race that is known, so only cases and written plans have those.
+var goroutinePauses = Variant{
+	Name:      "pause/goroutine",
+	About:     "one goroutine of a simulated server is paused",
+	storesMin: 1,
+	traits:    outlastsTimeouts,
+	generate:  randomGoroutineHold,
+	cause:     causeOfRareCode,
+	lasts:     true,
+	needs:     []requirement{needGoroutinePauses},
+	forms: append([]form{{
+		text: "pause-goroutine {Nodes} in {Site} before {Point:" + pointWords + "} by {Length:1ns..1m} " +
+			"[odds({Odds:1..1000000})]",
+		prototype: PauseGoroutine{GoroutinePause: world.GoroutinePause{Odds: 1}},
+		written:   true,
+		about: "pauses a goroutine of a simulated server whenever FUNCTION is about to perform such an " +
+			"operation, or at one in `odds` of them. FUNCTION is a name such as `wal.(*WAL).Save`, to which " +
+			"`under CALLER` may be appended. One goroutine pauses at a time, and each pause is the state `" +
+			target.GoroutinePaused + "`",
+		step: "pauses a goroutine of {Nodes} for {Length} in {Site}, before this operation: {Point}",
+	}}, goroutineHoldForms...),
+}
+
+// pointWords lists the names of the points, in order.
+const pointWords = "allocation|lock|channel|sync|file-change"
+
+// functionPattern matches the name of a function.
+var functionPattern = regexp.MustCompile(`^\S+\.\S*`)
+
+// readSite parses a site such as "main.syncPath under main.snapshot".
+func readSite(s *world.Site, in *scanner) bool {
+	readName := func(to *string) bool {
+		in.skipSpace()
+		*to = in.take(functionPattern)
+		return *to != "" || in.recordExpected(in.pos, "a function such as main.snapshot")
+	}
+	if !readName(&s.Function) {
+		return false
+	}
+	in.skipSpace()
+	return !in.literal("under") || readName(&s.Caller)
+}
+
+var needGoroutinePauses = processOnly(requirementOf[target.GoroutinePauses](
+	"pauses of goroutines, which need a Go server under ordeal test -simulated"))
+
+// PauseGoroutine is the fault that keeps a [world.GoroutinePause] in effect.
+type PauseGoroutine struct {
+	Nodes Selector
+	world.GoroutinePause
+}
+
+// apply adds the pause to the selected nodes, whether or not they are up.
+func (f PauseGoroutine) apply(_ world.Proc, t target.Target) (Evidence, error) {
+	nodes := f.Nodes.resolve(t)
+	f.Nodes.note(t, nodes)
+	for _, n := range nodes {
+		stop := capability[target.GoroutinePauses](t).PauseGoroutines(n, f.GoroutinePause)
+		impairNode(t, world.NodeDisturbed, n, unit{"goroutine", "paused"}, stop)
+	}
+	return Evidence{}, nil
+}
+
+// placeSyntax is the part of a form that names a target.Place.
+const placeSyntax = "at {Site} before {Point:" + pointWords + "} [skip({Skip:0..1000000})]"
+
+// pickSyntax is the part of a form that leaves the place to the run.
+var pickSyntax = fmt.Sprintf("pick({Pick:0..%d})", target.HoldPicks-1)
+
+// heldAtPlace is the step of the forms with placeSyntax.
+const heldAtPlace = "holds a goroutine of {Nodes} in {Site}, before this operation: {Point}"
+
+// goroutineHoldForms lists the forms of [HoldGoroutine].
+var goroutineHoldForms = []form{
+	{
+		text:      "hold-goroutine {Nodes} in {Code:rare|busy} code " + pickSyntax,
+		prototype: HoldGoroutine{},
+		about: "holds one goroutine of one of the stores, from its arrival at a place until the fault ends. " +
+			"`pick` selects the place among those that the stores reach. Rare code runs for the first time or " +
+			"seldom, as after an election. Busy code is that of a long-lived loop. The arrival is the state `" +
+			target.GoroutineHeld + "`, and `held-store` then selects the store",
+		step: "holds a goroutine of {Nodes} in {Code} code",
+	},
+	{
+		text:      "hold-goroutine {Nodes} in rare code after a sync " + pickSyntax,
+		prototype: HoldGoroutine{GoroutineHold: target.GoroutineHold{Code: target.RareCode, Synced: true}},
+		written:   true,
+		about:     "the same, among the places that follow a sync on an idle disk, such as that of a vote",
+		step:      "holds a goroutine of {Nodes} in rare code after a sync",
+	},
+	{
+		text:      "hold-goroutine {Nodes} " + placeSyntax,
+		prototype: HoldGoroutine{},
+		written:   true,
+		about: "holds the first goroutine whose FUNCTION is about to perform such an operation, after `skip` " +
+			"others. FUNCTION is a name as for `pause-goroutine`",
+		step: heldAtPlace,
+	},
+	{
+		text:      "hold-goroutine {Nodes} in {Code:rare|busy} code " + placeSyntax,
+		prototype: HoldGoroutine{},
+		written:   true,
+		about:     "the same, but only in that kind of code. Shrunk plans and cases have this form instead of `pick`",
+		step:      heldAtPlace,
+	},
+}
+
+// HoldGoroutine is the fault that stops one goroutine while the others of its node continue. Its wait for
+// that goroutine is a part of its duration, so that a schedule knows the time of the release.
+type HoldGoroutine struct {
+	Nodes Selector
+	target.GoroutineHold
+}
+
+// heldGoroutine is the subject of a hold on a node.
+func heldGoroutine(n world.NodeID) subject {
+	return subject{kind: world.NodeDisturbed, node: n, aspect: HoldGoroutine{}}
+}
+
+const (
+	// holdPoll is the interval at which a waiting hold checks the deadline of the run.
+	holdPoll = 500 * time.Millisecond
+	// heldFramesMax bounds the functions in the evidence of a hold.
+	heldFramesMax = 6
+)
+
+// apply waits until a goroutine is held. No node is impaired until then.
+func (f HoldGoroutine) apply(p world.Proc, t target.Target) (Evidence, error) {
+	w := rowOf(t)
+	end := p.Now().Add(w.For)
+	nodes := f.Nodes.selectNodes(t)
+	hold, err := capability[target.GoroutinePauses](t).HoldGoroutine(nodes, f.GoroutineHold)
+	if err != nil {
+		skipf("%v", err)
+	}
+	cancel := impair(t, "" /* kind */, []world.NodeID{target.AnyNode}, func() Evidence {
+		hold.End()
+		return Evidence{}
+	})
+	for ; p.Now() < end; p.Sleep(0) {
+		held, isHeld := hold.Wait(min(holdPoll, end.Sub(p.Now())))
+		if !isHeld {
+			continue
+		}
+		markBegin(p)
+		f.Nodes.narrow(t, held.Node)
+		w.enter(&effect{subject: heldGoroutine(held.Node)})
+		f.GoroutineHold = target.GoroutineHold{Code: f.Code, Place: held.Place}
+		w.resolved = f
+		hold.Announce(held.Node)
+		stack := slices.Compact(held.Stack) // a closure has the name of its function
+		stack = stack[:min(len(stack), heldFramesMax)]
+		return withEffect("%s held in %s", NameOf(t, held.Node), strings.Join(stack, " < ")), nil
+	}
+	cancel()
+	return Evidence{Skipped: "no goroutine reached such a place"}, nil
+}
+
+// randomGoroutineHold returns a hold of busy code, or else one of rare code, which may run on any store.
+func randomGoroutineHold(g *generator) Fault {
+	if g.pinned.Kind == 0 && xrand.OneIn(g.rng, 2) {
+		return g.holdIn(target.RareCode, everyStore)
+	}
+	return g.holdIn(target.BusyCode, g.replicaOf(g.region()))
+}
+
+// holdIn returns a hold of a random place.
+func (g *generator) holdIn(code target.Code, nodes Selector) HoldGoroutine {
+	hold := target.GoroutineHold{Code: code, Pick: g.rng.Uint64N(target.HoldPicks)}
+	return HoldGoroutine{Nodes: nodes, GoroutineHold: hold}
+}
+
+// causeOfRareCode names a variant that makes stores run rare code, if the fault waits for that.
+func causeOfRareCode(g *generator, f Fault) string {
+	if hold, _ := f.(HoldGoroutine); hold.Code != target.RareCode {
+		return ""
+	}
+	return xrand.Pick(g.rng, leaderTransfers.Name, partitions.Name, adminCommands.Name)
+}
+
+// Resolved returns a copy of the plan in which each fault is replaced by the FaultRecord.Resolved that
+// it has in the records of the plan's run.
+func (p Plan) Resolved(records []world.FaultRecord) Plan {
+	p.Schedule = p.Schedule.resolved(records, 0 /* step */)
+	p.Steps = slices.Clone(p.Steps)
+	for i := range p.Steps {
+		p.Steps[i].Schedule = p.Steps[i].Schedule.resolved(records, i+1)
+	}
+	return p
+}
+
+// resolved implements Plan.Resolved for the schedule of the step at a position.
+func (s Schedule) resolved(records []world.FaultRecord, step int) Schedule {
+	s = slices.Clone(s)
+	for _, r := range records {
+		if r.Resolved == "" || r.Step != step || r.Entry < 0 || r.Entry >= len(s) || Text(s[r.Entry].Fault) != r.Fault {
+			continue
+		}
+		// The text may be that of another build. The entry then makes its choice again.
+		if parsed, err := ParseSchedule("+0s for 1s " + r.Resolved); err == nil {
+			s[r.Entry].Fault = parsed[0].Fault
+		}
+	}
+	return s
+}
