@@ -216,9 +216,6 @@ func (p *planParser) parseLine(s *scanner) error {
 			return s.errorAt(s.pos, "want a time such as +1.250s, found %q", s.text[s.pos:])
 		}
 		return p.addEntryTo(&p.plan.Start, StartStep, s)
-	case word == "branch":
-		return s.errorAt(start, "branches are no longer supported; delete this line, and move the faults "+
-			"below it into the schedule")
 	case word != duringWord && word != thenWord:
 		return s.errorAt(start, "want a time such as +1.250s, %s or %s, found %q", duringWord, thenWord, s.text[start:])
 	case word == duringWord && p.isPastSchedule():

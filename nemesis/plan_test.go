@@ -49,8 +49,6 @@ func TestPlanIsNormalized(t *testing.T) {
 func TestPlanErrors(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"branch at 1s seed(1)": "line 1, column 1: branches are no longer supported; delete this line, and " +
-			"move the faults below it into the schedule",
 		"later a":                  `line 1, column 1: want a time such as +1.250s, during or then, found "later a"`,
 		"then":                     "column 5: want the name of a step, found the end of the line",
 		"then a sede(1)":           `column 8: want the end of the line, seed, nemesis or only, found "sede(1)"`,

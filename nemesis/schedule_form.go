@@ -247,23 +247,12 @@ func fieldText(v reflect.Value, valid string) string {
 	return fmt.Sprint(v.Interface())
 }
 
-// removedVerbs maps the verbs of earlier builds to their replacements.
-var removedVerbs = map[string]string{"snapshot-crash": `"partition isolate", followed by "crash-at"`}
-
 // fault parses a fault that extends to the end of the text.
 func (s *scanner) fault() (Fault, bool) {
 	s.skipSpace()
 	start := s.pos
-	// The cases of earlier builds must still load. Both spellings have the same length.
-	if rest, isOld := strings.CutPrefix(s.text[start:], "pd-leader-transfer"); isOld {
-		s.text = s.text[:start] + "transfer-leader pd" + rest
-	}
 	verb := s.word()
 	body := s.pos
-	if advice, isRemoved := removedVerbs[verb]; isRemoved {
-		s.faultErr = s.errorAt(start, "the fault %s no longer exists: use %s", verb, advice)
-		return nil, false
-	}
 	for _, m := range allForms {
 		s.pos = body // backtrack
 		if m.parts[0].text != verb {

@@ -403,7 +403,6 @@ func TestMalformedSchedules(t *testing.T) {
 		"+1s for 1s partition isolate(any(1)) pd=left":                         `column 41: want in, out, both or a mask of up to 64 nodes such as 0x15, found "left"`,
 		"+1s for 1s partition isolate(any(1)) clients=in pd=in":                `column 49: want the end of the line, found "pd=in"`,
 		"+1s for 1s crash-at leader(1)":                                        `want store(ID)`,
-		"+1s for 1s snapshot-crash store(1)":                                   `the fault snapshot-crash no longer exists: use "partition isolate"`,
 		"+1s for 1s crash-at (1)":                                              `column 21: want a name or points, found "(1)"`,
 		"+1s for 1s kill pd store(1)":                                          `column 20: want all, leader, any(K) or the end of the line, found "store(1)"`,
 		"+1s for 1s crash-at crashAfterApply pd leader":                        `column 37: want store(ID), any(K), leader(K), follower(K), majority(K), stores(MASK), held-store or all, found "pd leader"`,
@@ -476,11 +475,4 @@ func (s Schedule) Duration() (end time.Duration) {
 		end = max(end, e.end())
 	}
 	return end
-}
-
-func TestEarlierSpellingOfPDTransfersParses(t *testing.T) {
-	t.Parallel()
-	f, err := ParseFault("pd-leader-transfer to(2)")
-	require.NoError(t, err)
-	require.Equal(t, "transfer-leader pd to(2)", Text(f))
 }

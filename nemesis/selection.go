@@ -48,46 +48,10 @@ func ParseSelection(list string) (Selection, error) {
 	return All().filter(named.has), nil
 }
 
-// replacements maps the families of earlier builds to what replaces them.
-var replacements = map[string]string{
-	"admin-command":      "admin/command,admin/background",
-	"batch-split":        "split/batch",
-	"bit-rot":            "corrupt/bit-rot",
-	"clock-strobe":       "clock/strobe",
-	"crash-at":           "crash/at",
-	"crash-on":           "crash/on",
-	"decommission":       "member/decommission",
-	"delay-messages":     "net/delay",
-	"delayed-leader":     "deposed-leader/delayed",
-	"evict-leader":       "transfer-leader/evict",
-	"file-error":         "disk/file-error",
-	"hold":               "pause/hold",
-	"interrupt":          "net/interrupt,net/client",
-	"joint":              "conf-change/joint",
-	"learner":            "conf-change/learner",
-	"move":               "conf-change/move",
-	"other-cluster":      "net/other-cluster",
-	"pd-kill":            "kill/pd,corrupt/pd",
-	"pd-leader-transfer": "transfer-leader/pd,member/pd",
-	"pd-operator-burst":  "admin/pd-operators",
-	"pd-partition":       "partition/pd",
-	"reconfigure":        "restart/reconfigure",
-	"replace":            "conf-change/replace",
-	"replace-member":     "member/replace",
-	"resize":             "member/resize",
-	"snapshot-crash":     "partition/store,crash/at",
-	"when":               "the faults that should wait for a state, such as kill; any of them may get a condition",
-	"wipe":               "corrupt/wipe",
-}
-
 // Check returns an error if an element is neither a family nor a variant.
 func (s Selection) Check() error {
 	for _, name := range s {
-		switch {
-		case All().Includes(name):
-		case replacements[name] != "":
-			return fmt.Errorf("nemesis %q is no longer a family: use %s", name, replacements[name])
-		default:
+		if !All().Includes(name) {
 			return fmt.Errorf("unknown nemesis %q %s", name, suggestNemesis(name))
 		}
 	}

@@ -33,20 +33,13 @@ func TestParseSelection(t *testing.T) {
 		"rot":             "(did you mean corrupt/bit-rot?)",
 		"kill,all":        `nemesis "all" cannot be combined with others in "kill,all"`,
 		"split/fire":      "(valid: split/single, split/batch)",
-		"joint":           `nemesis "joint" is no longer a family: use conf-change/joint`,
-		"when":            "may get a condition",
+		"joint":           "(did you mean conf-change/joint?)",
 		conditionsName:    "unknown nemesis",
 	} {
 		_, err := ParseSelection(list)
 		require.ErrorContains(t, err, want)
 		_, err = ParsePlan("then contention nemesis(" + list + ")")
 		require.ErrorContains(t, err, want)
-	}
-	for old, replacement := range replacements {
-		require.Error(t, Selection{old}.Check())
-		if old != "when" {
-			mustParseSelection(t, replacement)
-		}
 	}
 }
 
