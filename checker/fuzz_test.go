@@ -7,13 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/nemesis"
+	"ordeal/internal/xrand"
 )
 
 // historyFromBytes derives a small linearizable history from data and mutates it. It returns the
 // history and the number of mutations.
 func historyFromBytes(data []byte) (h *History, mutations int) {
-	r := nemesis.RandFromBytes(data)
+	r := xrand.FromBytes(data)
 	s := shape{
 		ops:     1 + r.IntN(12),
 		clients: 1 + r.IntN(5),

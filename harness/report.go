@@ -12,6 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -153,7 +154,7 @@ func plannedStages(c Config, plan nemesis.Plan) []report.Stage {
 // workloadStage returns the stage of the workload, without its times.
 func workloadStage(c Config) report.Stage {
 	names := strings.Join(append([]string{c.Workload}, c.Companions...), "+")
-	clients := nemesis.Plural(uint64(cmp.Or(c.Clients, defaultClients)), "client")
+	clients := phrase.Plural(uint64(cmp.Or(c.Clients, defaultClients)), "client")
 	return report.Stage{
 		Kind:  report.WorkloadStage,
 		Name:  "workload",

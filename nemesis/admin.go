@@ -64,7 +64,7 @@ func (f adminCommandAt) apply(_ world.Proc, t target.Target) (Evidence, error) {
 		if commands == 0 {
 			return withoutEffect("the event did not occur, or the command was rejected")
 		}
-		return withEffect("sent %s, most recently to %s", Plural(commands, "command"), last)
+		return withEffect("sent %s, most recently to %s", phrase.Plural(commands, "command"), last)
 	})
 	return Evidence{}, nil
 }

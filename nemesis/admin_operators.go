@@ -84,7 +84,7 @@ func (f pdOperatorBurst) apply(p world.Proc, t target.Target) (Evidence, error) 
 	if started == 0 {
 		return Evidence{Text: "no operator was started"}, lastErr
 	}
-	return withEffect("%d of %s started (first: %s)", started, Plural(f.Orders, "operator"), first), nil
+	return withEffect("%d of %s started (first: %s)", started, phrase.Plural(f.Orders, "operator"), first), nil
 }
 
 // requestAt returns the i-th request of the burst. It skips the fault if there can be none.

@@ -207,7 +207,7 @@ func unsafeVotersReason(t target.Target, before target.Region, left []world.Node
 	gone := without(before.Voters(), left)
 	left = without(left, before.StoresWhere(func(p target.Peer) bool { return p.Demoting }))
 	if len(left) < replicasMin {
-		return fmt.Sprintf("region %d has only %s", before.ID, Plural(uint64(len(before.Voters())), "replica"))
+		return fmt.Sprintf("region %d has only %s", before.ID, phrase.Plural(len(before.Voters()), "replica"))
 	}
 	if up, quorum := len(upOnly(t, left)), len(left)/2+1; up < quorum {
 		why := fmt.Sprintf("region %d would lose its quorum, with only %d of %d replicas up", before.ID, up, len(left))
@@ -481,7 +481,7 @@ func (f jointFault) planChanges(t target.Target, r target.Region) []target.PeerC
 	}
 	if swaps == 0 {
 		skipf("no running store can take a replica of region %d, which has %s", r.ID,
-			Plural(uint64(len(voters)), "voter"))
+			phrase.Plural(len(voters), "voter"))
 	}
 
 	var changes []target.PeerChange

@@ -259,7 +259,7 @@ func (f corruptLog) apply(p world.Proc, t target.Target) (Evidence, error) {
 	}
 	joined, err := addReplacementStores(p, t)
 	evidence := withEffect("%s: %s; the store, which held %s, refused to start",
-		NameOf(t, on), what, Plural(replicas, "replica"))
+		NameOf(t, on), what, phrase.Plural(replicas, "replica"))
 	return evidence.merge(joined), err
 }
 
@@ -366,7 +366,7 @@ func damageStatus(d target.Damage, t target.Target) string {
 	case d.Lost && len(d.Undetected) == 0:
 		return fmt.Sprintf("%s was lost, and some of its replicas have not been replaced yet", NameOf(t, d.Store))
 	}
-	text := fmt.Sprintf("%s quarantined %s", NameOf(t, d.Store), Plural(uint64(d.Quarantined), "replica"))
+	text := fmt.Sprintf("%s quarantined %s", NameOf(t, d.Store), phrase.Plural(d.Quarantined, "replica"))
 	switch {
 	case len(d.Undetected) > 0:
 		return text + fmt.Sprintf(", and has not detected the corruption of regions %d", d.Undetected)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -88,7 +89,7 @@ func (f Wipe) apply(p world.Proc, t target.Target) (Evidence, error) {
 		return failDiskOn(p, t, on)
 	}
 
-	evidence := withEffect("%s lost its disk with %s", NameOf(t, on), Plural(replicasOn(t, on), "replica"))
+	evidence := withEffect("%s lost its disk with %s", NameOf(t, on), phrase.Plural(replicasOn(t, on), "replica"))
 	if f.Blank {
 		if err := capability[target.Losses](t).WipeAndRestart(on); err != nil {
 			return Evidence{}, fmt.Errorf("start %s with an empty disk: %w", NameOf(t, on), err)
@@ -129,7 +130,7 @@ const (
 // failDiskOn makes a store's disk fail permanently, and then tries to restart the store.
 func failDiskOn(p world.Proc, t target.Target, on world.NodeID) (Evidence, error) {
 	evidence := withEffect("the disk of %s failed permanently (%s)",
-		NameOf(t, on), Plural(replicasOn(t, on), "replica"))
+		NameOf(t, on), phrase.Plural(replicasOn(t, on), "replica"))
 	if err := capability[target.Losses](t).FailDisk(on); err != nil {
 		return Evidence{}, fmt.Errorf("fail the disk of %s: %w", NameOf(t, on), err)
 	}
@@ -232,7 +233,7 @@ func decommissionLost(p world.Proc, t target.Target, within time.Duration) (evid
 					NameOf(t, n), err))
 				continue
 			}
-			held := Plural(replicasOn(t, n), "replica")
+			held := phrase.Plural(replicasOn(t, n), "replica")
 			evidence = evidence.merge(withoutEffect("decommissioning lost store %s with %s", NameOf(t, n), held))
 		}
 		if refused == nil || p.Now() >= end {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -119,7 +120,7 @@ func (f crashAt) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	if f.Points != 0 {
 		points, _ := splitByMask(f.Points, failpointsOf(t))
 		err := f.arm(t, points, n)
-		return withoutEffect("%s armed on %s", Plural(uint64(len(points)), "failpoint"), where), err
+		return withoutEffect("%s armed on %s", phrase.Plural(len(points), "failpoint"), where), err
 	}
 	err := f.arm(t, []string{f.Point}, n)
 	return withoutEffect("failpoint armed on %s", where).onlyIf(err == nil), wrapf(err, "arm %s on %s", f.Point, where)

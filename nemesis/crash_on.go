@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -62,7 +63,7 @@ func (f CrashOn) apply(_ world.Proc, t target.Target) (Evidence, error) {
 		if crashes == 0 {
 			return withoutEffect("the event did not occur")
 		}
-		return withEffect("crashed %s, most recently %s", Plural(crashes, "time"), last)
+		return withEffect("crashed %s, most recently %s", phrase.Plural(crashes, "time"), last)
 	})
 	return Evidence{}, nil
 }

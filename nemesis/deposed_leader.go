@@ -379,7 +379,7 @@ func (f isolatedNewVoter) apply(p world.Proc, t target.Target) (Evidence, error)
 	quorum := len(r.Voters())/2 + 1
 	if len(free) == 0 || r.Joint || len(others) < quorum {
 		skipf("cannot add a voter to region %d (joint: %v): %s running besides the leader, %s available", r.ID, r.Joint,
-			Plural(uint64(len(others)), "voter"), Plural(uint64(len(free)), "store"))
+			phrase.Plural(len(others), "voter"), phrase.Plural(len(free), "store"))
 	}
 	// The voters that stay behind form a quorum once the new voter is added to them.
 	behind := others[:quorum-1]

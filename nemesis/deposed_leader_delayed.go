@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -176,7 +177,7 @@ func holdClients(t target.Target, clients target.Clients, of world.NodeID) {
 			return Evidence{}
 		}
 		reads := clients.Release()
-		return withoutEffect("%s of keys written by other clients", Plural(reads, "read")).onlyIf(reads > 0)
+		return withoutEffect("%s of keys written by other clients", phrase.Plural(reads, "read")).onlyIf(reads > 0)
 	})
 	clients.Hold(of)
 }

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -233,7 +234,7 @@ func (f fileErrorFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
 		if failed == 0 {
 			return withoutEffect("no file operation failed")
 		}
-		return withEffect("%s failed, most recently with %s", Plural(failed, "file operation"), last)
+		return withEffect("%s failed, most recently with %s", phrase.Plural(failed, "file operation"), last)
 	})
 	return Evidence{}, nil
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -212,7 +213,7 @@ func (w *row) talliedEvidence() (all Evidence) {
 	w.table.mu.Lock()
 	defer w.table.mu.Unlock()
 	for _, t := range w.tallies {
-		all = all.merge(Evidence{TookEffect: t.count > 0, Text: Plural(t.count, t.noun) + " " + t.verb})
+		all = all.merge(Evidence{TookEffect: t.count > 0, Text: phrase.Plural(t.count, t.noun) + " " + t.verb})
 	}
 	return all
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -249,7 +250,7 @@ func (f decommissionFault) apply(p world.Proc, t target.Target) (Evidence, error
 	if err != nil {
 		return evidence, fmt.Errorf("decommission %s: %w", NameOf(t, store), err)
 	}
-	return evidence.merge(withEffect("decommissioning %s with %s", NameOf(t, store), Plural(held, "replica"))), nil
+	return evidence.merge(withEffect("decommissioning %s with %s", NameOf(t, store), phrase.Plural(held, "replica"))), nil
 }
 
 // replacedReplicasMax is the maximum number of replicas on a store that is removed permanently. PD
@@ -260,7 +261,7 @@ const replacedReplicasMax = 1000
 func requireReplaceable(t target.Target, store world.NodeID) {
 	if held := replicasOn(t, store); held > replacedReplicasMax {
 		skipf("%s has %s; replacing more than %d would take too long", NameOf(t, store),
-			Plural(held, "replica"), replacedReplicasMax)
+			phrase.Plural(held, "replica"), replacedReplicasMax)
 	}
 
 	freeSlots := capability[target.Losses](t).DiscardOldStores()
@@ -268,7 +269,7 @@ func requireReplaceable(t target.Target, store world.NodeID) {
 	owed := len(departedStores(t)) - joinedCount(t)
 	if freeSlots <= owed {
 		skipf("the cluster has %s and cannot add a replacement for %s",
-			Plural(uint64(len(storesOf(t))), "store"), NameOf(t, store))
+			phrase.Plural(len(storesOf(t)), "store"), NameOf(t, store))
 	}
 }
 
@@ -278,7 +279,7 @@ func replaceLeaving(p world.Proc, t target.Target) (Evidence, error) {
 	evidence, err := addReplacementStores(p, t)
 	stores := storesOf(t)
 	for _, n := range decommissionedStores(t) {
-		left := withoutEffect("%s has %s", NameOf(t, n), Plural(replicasOn(t, n), "replica"))
+		left := withoutEffect("%s has %s", NameOf(t, n), phrase.Plural(replicasOn(t, n), "replica"))
 		evidence = evidence.merge(left.onlyIf(slices.Contains(stores, n)))
 	}
 	return evidence, err
@@ -401,7 +402,7 @@ func (f removePDMembers) apply(p world.Proc, t target.Target) (Evidence, error) 
 		return withoutEffect("removal of %s from the placement driver failed: %s", who, why), nil
 	}
 	return withEffect("requested the removal of %s from the placement driver; %s removed",
-		who, Plural(uint64(removed), "member")), nil
+		who, phrase.Plural(removed, "member")), nil
 }
 
 // hasSparePDMember reports whether PD keeps its quorum without one of its members.

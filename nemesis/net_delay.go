@@ -142,7 +142,7 @@ func (f delayMessages) removeReplica(p world.Proc, t target.Target, r target.Reg
 		return withoutEffect("the replica of %s on %s did not request votes", phrase.Region(r.ID), NameOf(t, on)), nil
 	}
 	evidence := withoutEffect("removed the replica of %s from %s; %s delayed",
-		phrase.Region(r.ID), NameOf(t, on), Plural(caught, "vote request"))
+		phrase.Region(r.ID), NameOf(t, on), phrase.Plural(caught, "vote request"))
 	release := func(world.Proc, target.Match) { hold.Release() }
 	if _, err := capability[target.StateWatch](t).Await(target.Condition{State: removalApplied}, r.ID, release); err != nil {
 		return evidence, err

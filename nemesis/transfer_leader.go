@@ -103,7 +103,7 @@ func (f evictLeader) apply(p world.Proc, t target.Target) (Evidence, error) {
 	if err != nil {
 		return Evidence{}, fmt.Errorf("evict leaders from %s: %w", NameOf(t, store), err)
 	}
-	return withEffect("evicting leaders from %s, which led %s", NameOf(t, store), Plural(led, "region")), nil
+	return withEffect("evicting leaders from %s, which led %s", NameOf(t, store), phrase.Plural(led, "region")), nil
 }
 
 // enterEviction arranges for the eviction of a store to end with the last fault that has requested it.
@@ -228,7 +228,7 @@ func transferWithDroppedRequest(p world.Proc, t target.Target, from, to world.No
 	lost := rowOf(t).count(droppedMessages, 0)
 	return Evidence{TookEffect: err == nil && lost > 0,
 		Text: fmt.Sprintf("%s did not receive the transfer request; %s dropped",
-			NameOf(t, to), Plural(lost, "message"))}, err
+			NameOf(t, to), phrase.Plural(lost, "message"))}, err
 }
 
 // randomTransferPD drops the request in a third of the transfers.

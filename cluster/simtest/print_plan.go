@@ -8,6 +8,7 @@ import (
 
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -61,7 +62,7 @@ func Explain(h harness.Config, w io.Writer) error {
 	r.explainChecks(w)
 	plan := r.Plan
 	fmt.Fprintf(w, "\nplan, %s and %s:\n",
-		nemesis.Plural(uint64(len(plan.Entries())), "fault"), nemesis.Plural(uint64(len(plan.Steps)), "step"))
+		phrase.Plural(len(plan.Entries()), "fault"), phrase.Plural(len(plan.Steps), "step"))
 	for line := range strings.Lines(plan.String()) {
 		fmt.Fprint(w, "  ", line)
 	}

@@ -12,8 +12,8 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
 )
 
 // Outcome is the answer to the question whether a build still has a failure.
@@ -74,10 +74,10 @@ func (a Answer) String() string { return string(a.Outcome) + ": " + a.Reason }
 // DescribePasses returns a phrase such as "20 attempts", and mentions those that did not count.
 func (a Answer) DescribePasses() string {
 	if a.Passes == a.Attempts {
-		return nemesis.Plural(a.Passes, "attempt")
+		return phrase.Plural(a.Passes, "attempt")
 	}
 	return fmt.Sprintf("%s (not counted: %d that tested nothing)",
-		nemesis.Plural(a.Passes, "attempt"), a.Attempts-a.Passes)
+		phrase.Plural(a.Passes, "attempt"), a.Attempts-a.Passes)
 }
 
 // AttemptsMax bounds the number of attempts that a user may request.
@@ -401,7 +401,7 @@ func (v *verification) doubt() string {
 	switch {
 	case v.other != nil:
 		return fmt.Sprintf("the failure did not recur in %s, but one had another: %s (%s)",
-			nemesis.Plural(v.attempts+v.original.attempts, "attempt"), v.other.Cause().Name, v.other.Cause().Status)
+			phrase.Plural(v.attempts+v.original.attempts, "attempt"), v.other.Cause().Name, v.other.Cause().Status)
 	case len(v.changes.Weakened) > 0:
 		return "the failure did not recur, but the test may have become weaker: " +
 			strings.Join(v.changes.Weakened, "; ")
@@ -427,7 +427,7 @@ func (v *verification) describeShortfall() string {
 	switch {
 	case v.whyUnmeasured != nil:
 		return fmt.Sprintf("%s did not fail, but the run has no case, and %v; on that build, "+
-			"`ordeal replay -shrink=10m DIR` searches for one", nemesis.Plural(v.attempts, "attempt"), v.whyUnmeasured)
+			"`ordeal replay -shrink=10m DIR` searches for one", phrase.Plural(v.attempts, "attempt"), v.whyUnmeasured)
 	case 2*v.passes < v.attempts:
 		return fmt.Sprintf("only %d of %d attempts tested the failure: %s", v.passes, v.attempts, v.describeWasted())
 	case v.Rate.Failures == 0:
@@ -441,7 +441,7 @@ func (v *verification) describeShortfall() string {
 
 // describePassed returns a phrase such as "20 attempts passed", and lists those that did not count.
 func (v *verification) describePassed() string {
-	passed := nemesis.Plural(v.passes, "attempt") + " passed"
+	passed := phrase.Plural(v.passes, "attempt") + " passed"
 	if len(v.wasted) > 0 {
 		passed += fmt.Sprintf(" (not counted: %s)", v.describeWasted())
 	}

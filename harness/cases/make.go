@@ -10,6 +10,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 )
@@ -373,7 +374,7 @@ func (m *maker) extend(ctx context.Context, c *contender, observe bool) {
 		}
 	}
 	m.Status(fmt.Sprintf("making a case: %d of %s failed; %v of its %v are left", m.failures,
-		nemesis.Plural(m.attempts, "attempt"), max(0, m.budget-m.spent).Round(time.Second), m.budget))
+		phrase.Plural(m.attempts, "attempt"), max(0, m.budget-m.spent).Round(time.Second), m.budget))
 }
 
 // take adds the result of an attempt to its contender.

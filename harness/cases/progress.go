@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"ordeal/nemesis"
+	"ordeal/internal/phrase"
 )
 
 // progress describes the runs so far, and the time until the answer if no run fails. workers is the
@@ -58,5 +58,5 @@ func describeTimeLeft(left time.Duration) string {
 	if left >= 2*time.Minute {
 		unit, name = time.Minute, "minute"
 	}
-	return "about " + nemesis.Plural(max(1, int(left.Round(unit)/unit)), name) + " left"
+	return "about " + phrase.Plural(max(1, int(left.Round(unit)/unit)), name) + " left"
 }

@@ -11,7 +11,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/results"
 	"ordeal/harness/search/cli"
-	"ordeal/nemesis"
+	"ordeal/internal/phrase"
 )
 
 // staleAfter is the age at which -merge treats a shard's results as stale. It is well below a day
@@ -96,7 +96,7 @@ func (c *command) markOutdated(shards []*results.Shard) {
 
 // describeNightlyRun returns a line such as "nightly run 3: 500 runs".
 func describeNightlyRun(n results.NightlyRun) string {
-	return fmt.Sprintf("nightly run %d: %s", n.Number, nemesis.Plural(uint64(n.Runs), "run"))
+	return fmt.Sprintf("nightly run %d: %s", n.Number, phrase.Plural(n.Runs, "run"))
 }
 
 // print prints a report in the form of any other search. It changes the directories of the examples.

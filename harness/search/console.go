@@ -11,7 +11,6 @@ import (
 	"ordeal/checker"
 	"ordeal/internal/phrase"
 	"ordeal/internal/secret"
-	"ordeal/nemesis"
 )
 
 const (
@@ -144,4 +143,4 @@ func Wrap(text string, width, indent int) string {
 func paragraph(text string) string { return Wrap(text, LineWidth, 2 /* indent */) }
 
 // plural returns a count with its noun, such as "1 run" or "2 runs".
-func plural(n int, noun string) string { return nemesis.Plural(uint64(n), noun) }
+func plural(n int, noun string) string { return phrase.Plural(n, noun) }

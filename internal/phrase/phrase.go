@@ -200,3 +200,11 @@ func Seconds(d time.Duration) string {
 	millis := len(text) - 6
 	return text[:millis] + strings.TrimRight(text[millis:], "0") + "s"
 }
+
+// Plural formats a count with a regular English noun, as in "1 commit" or "2 commits".
+func Plural[N int | uint64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}

@@ -11,7 +11,6 @@ import (
 	"ordeal/harness/search"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
 )
 
 const (
@@ -76,14 +75,14 @@ func (s *suite) Describe(t *search.Tally) []string {
 		tests[worstVerdict(counts)]++
 	}
 	line := fmt.Sprintf("%s: %d passed, %d failed",
-		nemesis.Plural(len(t.Runs), "test"), tests[checker.OK], tests[checker.FAIL])
+		phrase.Plural(len(t.Runs), "test"), tests[checker.OK], tests[checker.FAIL])
 	if n := tests[checker.INCONCLUSIVE]; n > 0 {
 		line += fmt.Sprintf(", %d without a verdict", n)
 	}
 	lines := []string{fmt.Sprintf("%s; %.0f s of simulated time", line, t.VirtualS)}
 
 	if names := s.alwaysSkipped(t); len(names) > 0 {
-		line := fmt.Sprintf("%s skipped: %s", nemesis.Plural(len(names), "test"), strings.Join(names, ", "))
+		line := fmt.Sprintf("%s skipped: %s", phrase.Plural(len(names), "test"), strings.Join(names, ", "))
 		if len(names) == 1 {
 			line += " (" + s.skipped[names[0]].reason + ")"
 		}
@@ -134,7 +133,7 @@ func describeRate(f *search.Finding, t *search.Tally) string {
 	for _, n := range t.Runs[f.Example.Workload] {
 		runs += n
 	}
-	return fmt.Sprintf("%d of %s", f.Runs, nemesis.Plural(max(runs, f.Runs), "run"))
+	return fmt.Sprintf("%d of %s", f.Runs, phrase.Plural(max(runs, f.Runs), "run"))
 }
 
 // AddTestCases implements search.Suite. It adds each test that has always passed, or has always

@@ -9,7 +9,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
-	"ordeal/nemesis"
+	"ordeal/internal/phrase"
 	"ordeal/workloads"
 )
 
@@ -187,8 +187,8 @@ func (s *shrinker) reportProgress() {
 		s.shown = s.best.size
 	}
 	if s.Status != nil {
-		s.Status(fmt.Sprintf("shrinking, %s: %s and %s left", nemesis.Plural(s.Attempts, "run"),
-			nemesis.Plural(s.shown.operations, "operation"), nemesis.Plural(s.shown.faults, "fault")))
+		s.Status(fmt.Sprintf("shrinking, %s: %s and %s left", phrase.Plural(s.Attempts, "run"),
+			phrase.Plural(s.shown.operations, "operation"), phrase.Plural(s.shown.faults, "fault")))
 	}
 }
 

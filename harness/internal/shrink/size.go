@@ -4,8 +4,8 @@ import (
 	"math"
 
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -102,9 +102,9 @@ func Size(s *harness.Summary) string {
 	isAction := func(f world.FaultRecord) bool {
 		return f.Step > 0 && f.Skipped == "" && !f.WasAttempted() && f.From() <= s.FailureTime()
 	}
-	work := nemesis.Plural(s.Ops.All(), "operation")
+	work := phrase.Plural(s.Ops.All(), "operation")
 	if actions := xslices.Count(s.Faults, isAction); s.Ops.All() == 0 && actions > 0 {
-		work = nemesis.Plural(actions, "action") + " of the test"
+		work = phrase.Plural(actions, "action") + " of the test"
 	}
-	return work + " and " + nemesis.Plural(s.Attempted(), "fault")
+	return work + " and " + phrase.Plural(s.Attempted(), "fault")
 }

@@ -13,8 +13,8 @@ import (
 	"regexp"
 	"slices"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
-	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/servers"
 	"ordeal/servers/internal/serverlog"
@@ -194,7 +194,7 @@ func File(
 			to = max(to, at+1)
 			at = from + rng.IntN(len(data)-from)
 		}
-		description = "flipped up to " + nemesis.Plural(uint64(flips), "bit")
+		description = "flipped up to " + phrase.Plural(flips, "bit")
 		err = writeAt(file, damaged[from:to], from)
 	case target.ZeroBlock:
 		from -= from % diskBlock

@@ -13,7 +13,6 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
 	"ordeal/servers"
 	"ordeal/servers/internal/violations"
 	"ordeal/world"
@@ -313,7 +312,7 @@ func (t inspector) checkReplicas(best listing) (unchecked error) {
 		case wanted == 0 || voters == wanted:
 		case voters > wanted || len(s.Replicas) < len(t.members()):
 			return t.violationLocked(replicationProperty, s, "shard %s is on %s"+harness.AfterHealing+", but needs %s",
-				s.ID, replicaNames(s), nemesis.Plural(uint64(wanted), "replica"))
+				s.ID, replicaNames(s), phrase.Plural(wanted, "replica"))
 		}
 	}
 	return unchecked

@@ -4,6 +4,7 @@ import (
 	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/nemesis"
 )
 
@@ -44,7 +45,7 @@ var (
 		holds: func(r *Set) bool { return r.Workload.Transactions },
 	}
 	hasFewRegions = precondition{
-		text:  "at most " + nemesis.Plural(knobs.ManyRegions, "region"),
+		text:  "at most " + phrase.Plural(knobs.ManyRegions, "region"),
 		holds: func(r *Set) bool { return r.Config.Regions <= knobs.ManyRegions },
 	}
 	hasJoiningStores = precondition{
