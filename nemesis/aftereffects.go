@@ -11,7 +11,7 @@ import (
 // changed clock. The table records it for as long as a condition holds.
 type aftereffect struct {
 	subject
-	owner *row
+	owner *faultRow
 	// holds reports whether the subject is impaired now. It may call the target, but must not block.
 	// It may become true again, as when a store finds a corrupted block late. nil means always.
 	holds func() bool

@@ -44,7 +44,7 @@ func transferTo(t target.Target, r target.Region, n world.NodeID) Fault {
 		return nil
 	}
 	return aimAtStore(t, r, n, upOnly(t, r.Followers()), func(region, store uint64) Fault {
-		return transferLeaderFault{Region: region, To: store}
+		return TransferLeader{Region: region, To: store}
 	})
 }
 
@@ -85,7 +85,7 @@ func mergeInto(t target.Target, source, into target.Region) Fault {
 }
 
 // PowerLoss returns the fault that keeps a store or a member of PD down.
-func PowerLoss(t target.Target, n world.NodeID) Fault { return killFault{Nodes: selectorOf(t, n)} }
+func PowerLoss(t target.Target, n world.NodeID) Fault { return Kill{Nodes: selectorOf(t, n)} }
 
 // DiskFaultOn returns the fault that makes the disk of a store misbehave.
 func DiskFaultOn(n world.NodeID, f world.DiskFault) Fault {

@@ -131,7 +131,7 @@ func (c *Clock) start(now world.Time) time.Duration {
 }
 
 // stopClock performs the Await of an entry. It blocks the event loop until the wait is over.
-func (r *runner) stopClock(entry *row, f Await) {
+func (r *runner) stopClock(entry *faultRow, f Await) {
 	cond := target.Condition{State: f.State}
 	if why := UnsupportedCondition(cond, r.t); why != "" {
 		r.skip(entry, why)
@@ -163,7 +163,7 @@ func (r *runner) stopClock(entry *row, f Await) {
 type clockWait struct {
 	*runner
 	await Await
-	row   *row
+	row   *faultRow
 	// cancel makes the target stop watching for the state.
 	cancel func()
 	// over is set once the clock runs again.

@@ -461,7 +461,7 @@ func (f jointFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 	if !led {
 		return evidence.merge(Evidence{Text: "no leader to kill"}), nil
 	}
-	killed, err := attempt(p, t, killFault{Nodes: Store(now.Leader)})
+	killed, err := attempt(p, t, Kill{Nodes: Store(now.Leader)})
 	return evidence.merge(killed), err
 }
 

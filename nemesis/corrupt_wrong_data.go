@@ -37,8 +37,8 @@ var wrongDisks = Variant{
 	},
 }
 
-// outdatingTimeout bounds the wait until the cluster can tell that a copy of a disk is outdated.
-const outdatingTimeout = 2 * time.Second
+// outdatedCopyTimeout bounds the wait until the cluster can tell that a copy of a disk is outdated.
+const outdatedCopyTimeout = 2 * time.Second
 
 // wrongDisk starts a store on a disk that it must refuse, and then on its own disk again.
 type wrongDisk struct {
@@ -68,7 +68,7 @@ func (f wrongDisk) apply(p world.Proc, t target.Target) (Evidence, error) {
 	if err := bringUp(t, owner); err != nil {
 		return Evidence{}, err
 	}
-	isWrong := waitUntil(p, outdatingTimeout, detectionPoll, func() bool { return disk.IsWrongFor(on) })
+	isWrong := waitUntil(p, outdatedCopyTimeout, detectionPoll, func() bool { return disk.IsWrongFor(on) })
 	if !isWrong || !t.Up(on) {
 		return withoutEffect("%s restarted, but the copy of its disk was not used", NameOf(t, owner)), nil
 	}

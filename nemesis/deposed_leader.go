@@ -187,7 +187,7 @@ func (f deposedLeader) apply(p world.Proc, t target.Target) (Evidence, error) {
 	p.Sleep(f.After)
 	cutAll(t, storesOf(t), []world.NodeID{r.Leader})
 	restarted := upOnly(t, others[1:])
-	_, err := crash(laterProc{p}, t, restarted)
+	_, err := crash(undatedProc{p}, t, restarted)
 	restartErr := bringUp(t, restarted...)
 	return withoutEffect("%s is campaigning against %s, the leader of %s; %s restarted",
 		NameOf(t, next), NameOf(t, r.Leader), phrase.Region(r.ID),

@@ -35,7 +35,7 @@ type subject struct {
 // effect is a change of the target that has not been undone.
 type effect struct {
 	subject
-	owner      *row
+	owner      *faultRow
 	impairment *world.Impairment
 	// value is the argument of share.
 	value any
@@ -44,15 +44,15 @@ type effect struct {
 }
 
 // rowOf returns the fault whose apply has received t.
-func rowOf(t target.Target) *row { return capability[*row](t) }
+func rowOf(t target.Target) *faultRow { return capability[*faultRow](t) }
 
 // enter adds an effect to the table.
-func (w *row) enter(e *effect) {
-	w.table.locked(func() {
-		e.owner = w
-		e.impairment = w.beginImpairment(e.subject)
-		w.effects = append(w.effects, e)
-		w.table.shared[e.subject] = append(w.table.shared[e.subject], e)
+func (row *faultRow) enter(e *effect) {
+	row.table.locked(func() {
+		e.owner = row
+		e.impairment = row.beginImpairment(e.subject)
+		row.effects = append(row.effects, e)
+		row.table.shared[e.subject] = append(row.table.shared[e.subject], e)
 	})
 }
 
@@ -74,11 +74,11 @@ func (tb *Table) effectsOn(s subject) []*effect {
 }
 
 // undo undoes the fault's effects on the matching subjects, oldest first.
-func (w *row) undo(match func(subject) bool) (all Evidence, errs error) {
+func (row *faultRow) undo(match func(subject) bool) (all Evidence, errs error) {
 	var effects []*effect
-	w.table.locked(func() { effects = filter(w.effects, func(e *effect) bool { return match(e.subject) }) })
+	row.table.locked(func() { effects = filter(row.effects, func(e *effect) bool { return match(e.subject) }) })
 	for _, e := range effects {
-		evidence, err := w.table.undo(e)
+		evidence, err := row.table.undo(e)
 		all, errs = all.merge(evidence), joinErrors(errs, err)
 	}
 	return all, errs
@@ -107,17 +107,17 @@ func undoKind(t target.Target, kind world.ImpairmentKind) {
 // impair records an effect on some nodes, which may be AnyNode. undo, unless it is nil, is called once
 // when the fault ends, and returns the effect's evidence. The fault may call end to do that earlier.
 func impair(t target.Target, kind world.ImpairmentKind, nodes []world.NodeID, undo func() Evidence) (end func() Evidence) {
-	w := rowOf(t)
+	row := rowOf(t)
 	own := new(int) // no other effect has these subjects
 	for i, n := range nodes {
 		e := &effect{subject: subject{kind: kind, node: n, aspect: own}}
 		if i == 0 && undo != nil {
 			e.undo = func() (Evidence, error) { return undo(), nil }
 		}
-		w.enter(e)
+		row.enter(e)
 	}
 	return func() Evidence {
-		evidence, _ := w.undo(func(s subject) bool { return s.aspect == own })
+		evidence, _ := row.undo(func(s subject) bool { return s.aspect == own })
 		return evidence
 	}
 }
@@ -132,24 +132,24 @@ func impairNode(t target.Target, kind world.ImpairmentKind, n world.NodeID, u un
 
 // afterHeal registers a function that runs when the fault ends, after its effects are undone. Unlike an
 // undo, it may send commands and wait. If it fails, HealAll must be able to repair the cluster.
-func afterHeal(t target.Target, sequel func(world.Proc) (Evidence, error)) {
-	w := rowOf(t)
-	w.sequels = append(w.sequels, sequel)
+func afterHeal(t target.Target, cleanup func(world.Proc) (Evidence, error)) {
+	row := rowOf(t)
+	row.cleanups = append(row.cleanups, cleanup)
 }
 
 // share makes v the fault's contribution to the state of a subject. It calls set with the contributions
 // of all faults, now and when that of this fault ends. done is called after the latter.
 func share[V any](t target.Target, s subject, v V, set func(all []V) error, done func()) error {
-	w := rowOf(t)
-	defer w.table.lock(s)()
+	row := rowOf(t)
+	defer row.table.lock(s)()
 	update := func() error {
-		return set(xslices.Map(w.table.effectsOn(s), func(e *effect) V { return e.value.(V) }))
+		return set(xslices.Map(row.table.effectsOn(s), func(e *effect) V { return e.value.(V) }))
 	}
-	if own := xslices.Find(w.table.effectsOn(s), func(e *effect) bool { return e.owner == w }); own != nil {
+	if own := xslices.Find(row.table.effectsOn(s), func(e *effect) bool { return e.owner == row }); own != nil {
 		own.value = v
 		return update()
 	}
-	w.enter(&effect{subject: s, value: v, undo: func() (Evidence, error) {
+	row.enter(&effect{subject: s, value: v, undo: func() (Evidence, error) {
 		defer done()
 		return Evidence{}, update()
 	}})
@@ -160,13 +160,13 @@ func share[V any](t target.Target, s subject, v V, set func(all []V) error, done
 // fault has impaired the subject. When the fault ends, it calls end, whose argument reports whether the
 // subject must recover.
 func shareSwitch(t target.Target, s subject, begin func() error, end func(isLast bool) Evidence) error {
-	w := rowOf(t)
-	defer w.table.lock(s)()
-	earlier := w.table.effectsOn(s)
-	if slices.ContainsFunc(earlier, func(e *effect) bool { return e.owner == w }) {
+	row := rowOf(t)
+	defer row.table.lock(s)()
+	earlier := row.table.effectsOn(s)
+	if slices.ContainsFunc(earlier, func(e *effect) bool { return e.owner == row }) {
 		return nil
 	}
-	w.enter(&effect{subject: s, undo: func() (Evidence, error) { return end(len(w.table.effectsOn(s)) == 0), nil }})
+	row.enter(&effect{subject: s, undo: func() (Evidence, error) { return end(len(row.table.effectsOn(s)) == 0), nil }})
 	if len(earlier) > 0 {
 		return nil
 	}
@@ -190,16 +190,16 @@ type tally struct {
 }
 
 // count adds n to the fault's tally of a unit, and returns the sum.
-func (w *row) count(u unit, n uint64) uint64 {
-	w.table.mu.Lock()
-	defer w.table.mu.Unlock()
-	i := slices.IndexFunc(w.tallies, func(t tally) bool { return t.unit == u })
+func (row *faultRow) count(u unit, n uint64) uint64 {
+	row.table.mu.Lock()
+	defer row.table.mu.Unlock()
+	i := slices.IndexFunc(row.tallies, func(t tally) bool { return t.unit == u })
 	if i < 0 {
-		i = len(w.tallies)
-		w.tallies = append(w.tallies, tally{unit: u})
+		i = len(row.tallies)
+		row.tallies = append(row.tallies, tally{unit: u})
 	}
-	w.tallies[i].count += n
-	return w.tallies[i].count
+	row.tallies[i].count += n
+	return row.tallies[i].count
 }
 
 // meter reads a counter of the target, and returns a function that adds its growth to the fault's tally.
@@ -209,10 +209,10 @@ func meter(t target.Target, u unit, read func() uint64) (done func()) {
 }
 
 // talliedEvidence describes the tallies. The fault has taken effect if any is positive.
-func (w *row) talliedEvidence() (all Evidence) {
-	w.table.mu.Lock()
-	defer w.table.mu.Unlock()
-	for _, t := range w.tallies {
+func (row *faultRow) talliedEvidence() (all Evidence) {
+	row.table.mu.Lock()
+	defer row.table.mu.Unlock()
+	for _, t := range row.tallies {
 		all = all.merge(Evidence{TookEffect: t.count > 0, Text: phrase.Plural(t.count, t.noun) + " " + t.verb})
 	}
 	return all

@@ -43,7 +43,7 @@ func randomWhen(g *generator) Fault {
 	}
 	f.Cond = target.Condition{State: g.randomState().State}
 	if strings.HasPrefix(f.Cond.State, pdStatePrefix) && g.rng.IntN(4) > 0 {
-		f.Fault = killFault{g.pdMembers()}
+		f.Fault = Kill{g.pdMembers()}
 	}
 	return f
 }
@@ -71,9 +71,9 @@ func (g *generator) triggeredFault() Fault {
 	near := g.rng.Uint64N(2) // the matched region or the next one, which may be involved
 	kill := func() Fault {
 		if g.downMax() == 0 || g.rng.IntN(8) == 0 {
-			return killFault{everyStore}
+			return Kill{everyStore}
 		}
-		return killFault{g.relatedStore()}
+		return Kill{g.relatedStore()}
 	}
 	partition := func() Fault {
 		f := Partition{First: g.relatedStore(), Second: rest, Clients: SideBoth}
@@ -83,7 +83,7 @@ func (g *generator) triggeredFault() Fault {
 	}
 	failpoint := func() Fault {
 		if len(g.opts.CrashPoints) == 0 {
-			return killFault{g.relatedStore()}
+			return Kill{g.relatedStore()}
 		}
 		f := crashAt{Point: xrand.Pick(g.rng, g.opts.CrashPoints...), Nodes: g.relatedStore()}
 		g.chooseAct(&f)
@@ -93,9 +93,9 @@ func (g *generator) triggeredFault() Fault {
 		weighted(1, kill),
 		weighted(1, partition),
 		weighted(1, failpoint),
-		weighted(1, func() Fault { return transferLeaderFault{Region: near, To: g.ordinal()} }),
+		weighted(1, func() Fault { return TransferLeader{Region: near, To: g.ordinal()} }),
 		weighted(1, func() Fault { return ConfChange{Kind: RemoveReplica, Region: near, From: g.ordinal()} }),
-		weighted(1, func() Fault { return splitFault{Region: near} }),
+		weighted(1, func() Fault { return Split{Region: near} }),
 		// Unlike after a kill, the store returns before the others have replaced it as leader.
 		weighted(3, func() Fault { return restartFault{Nodes: g.relatedStore(), Times: 1 + g.rng.Uint64N(2)} }),
 		weighted(1, func() Fault { return Merge{Region: 0, Right: g.rng.IntN(2) == 0} }),
@@ -181,12 +181,12 @@ func (g *generator) serverInterruption() Fault {
 	return g.chooseSelected(
 		// This is more precise than a power loss, which waits for a write.
 		weighted(3, func() Fault { return killProcess{Nodes: matched} }),
-		weighted(1, func() Fault { return killFault{Nodes: matched} }),
+		weighted(1, func() Fault { return Kill{Nodes: matched} }),
 		weighted(1, func() Fault { return stopFault{Nodes: matched} }),
 		weighted(1, func() Fault { return pauseFault{Nodes: matched} }),
 		weighted(1, partition),
 		weighted(1, func() Fault { return diskFault{Nodes: matched, DiskFault: world.DiskFault{Stalls: true}} }),
-		weighted(1, func() Fault { return transferLeaderFault{To: g.ordinal()} }),
+		weighted(1, func() Fault { return TransferLeader{To: g.ordinal()} }),
 		weighted(1, diskFailure),
 		weighted(1, command),
 	)

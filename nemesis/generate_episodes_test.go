@@ -128,7 +128,7 @@ func TestPowerLossFollowsFailedSync(t *testing.T) {
 		system := manyRunsTarget{processTarget: newProcessTarget(1)}
 		s := GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), 10*time.Second, system)
 		last := s[len(s)-1]
-		endsInBlackout := last.Fault == killFault{Nodes: everyStore} && last.At > 8*time.Second
+		endsInBlackout := last.Fault == Kill{Nodes: everyStore} && last.At > 8*time.Second
 		if slices.ContainsFunc(s, func(e Entry) bool { return failsSyncs(e.Fault) }) {
 			withFailedSync++
 			require.True(t, endsInBlackout, "seed %d:\n%s", seed, s)

@@ -200,7 +200,7 @@ func (r *round) overtake(during func(after time.Duration, f Fault) When) {
 		// The held node gains or loses the leadership.
 		func() {
 			for i := range time.Duration(r.between(1, depositionsMax)) {
-				add(i*backlog/2, 0, transferLeaderFault{To: r.ordinal()})
+				add(i*backlog/2, 0, TransferLeader{To: r.ordinal()})
 			}
 			length /= 2
 		},
@@ -260,6 +260,6 @@ func (r *round) rotateLeader() {
 	r.compact(r.length+3*margin, func(f Fault) Fault { return f })
 	for range r.stores - 1 {
 		r.length += 2 * margin
-		r.add(r.length, 0, transferLeaderFault{To: r.ordinal()})
+		r.add(r.length, 0, TransferLeader{To: r.ordinal()})
 	}
 }

@@ -278,7 +278,7 @@ const pdOutageOdds = 4
 func isPDAbsence(f Fault) bool {
 	isOneMember := func(sel Selector) bool { return sel.selectsPD() && sel != everyPDMember }
 	switch f := f.(type) {
-	case killFault:
+	case Kill:
 		return isOneMember(f.Nodes)
 	case Partition:
 		return isOneMember(f.First) && f.PD == SideOut
@@ -375,7 +375,7 @@ func (g *generator) window(all []Variant, w window) Schedule {
 	}
 	s = g.withCause(s[0])
 	if end != endReleased {
-		s = append(s, g.plannedEntry(all, killFault{Nodes: w.node}, w.to+time.Millisecond, faultDurationMin)...)
+		s = append(s, g.plannedEntry(all, Kill{Nodes: w.node}, w.to+time.Millisecond, faultDurationMin)...)
 	}
 	return append(s, g.aimedFaults(all, w)...)
 }

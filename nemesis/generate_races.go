@@ -30,8 +30,8 @@ const (
 	// raceSyncMin and raceSyncMax bound the delay of each sync during a race.
 	raceSyncMin = 15 * time.Millisecond
 	raceSyncMax = 100 * time.Millisecond
-	// One in raceNeglectedOdds races of a simulated store takes place under a neglectedFault.
-	raceNeglectedOdds = 2
+	// One in raceHealthyOdds races of a simulated store takes place under a faultForHealthyCluster.
+	raceHealthyOdds = 2
 	// In one of raceAbsenceOdds of the others, a store is absent and misses the operation.
 	raceAbsenceOdds = 3
 	// In one of raceSlowOdds of the others, all disks are slow. The interruption then falls between a
@@ -110,8 +110,8 @@ func (g *generator) race(all []Variant, region uint64, at time.Duration) (s Sche
 // raceBackground returns the fault under which a race takes place, or nil.
 func (g *generator) raceBackground(all []Variant) Fault {
 	switch {
-	case g.hasSimulatedDisks() && xrand.OneIn(g.rng, raceNeglectedOdds):
-		return g.neglectedFault()
+	case g.hasSimulatedDisks() && xrand.OneIn(g.rng, raceHealthyOdds):
+		return g.faultForHealthyCluster()
 	case xrand.OneIn(g.rng, raceAbsenceOdds):
 		return g.faultOn(all, g.rng.IntN(g.stores), isAbsence)
 	case xrand.OneIn(g.rng, raceSlowOdds):
@@ -123,9 +123,9 @@ func (g *generator) raceBackground(all []Variant) Fault {
 	return nil
 }
 
-// neglectedFault returns one of the faults that seldom reach their goal among the many of a schedule, because
+// faultForHealthyCluster returns one of the faults that seldom reach their goal among the many of a schedule, because
 // they need a cluster that is otherwise healthy. It may return nil.
-func (g *generator) neglectedFault() Fault {
+func (g *generator) faultForHealthyCluster() Fault {
 	lagging := func(held target.HeldKind, during Fault) Fault {
 		return delayMessages{What: held, Region: g.region(), On: g.ordinal(), Fault: during}
 	}

@@ -97,7 +97,7 @@ func GenerateHandover(rng *rand.Rand, selection Selection, region uint64, stores
 	start := at + max(2*lag, (election/2).Truncate(time.Millisecond))
 	end := start + lag + handoverElections*election
 	var successor Schedule
-	if _, isTransfer := cause.(transferLeaderFault); isTransfer && xrand.OneIn(g.rng, lateSuccessorOdds) {
+	if _, isTransfer := cause.(TransferLeader); isTransfer && xrand.OneIn(g.rng, lateSuccessorOdds) {
 		late := slowLinks{From: leaderSelector(region), Nodes: Selector{Kind: SelectFollower, N: region}}
 		late.By = g.logUniform(election+2*lag, successorLagElectionsMax*election+lag)
 		end += late.By
@@ -119,13 +119,13 @@ func (g *generator) overlappingEntry(variants []Variant, f Fault, from, to time.
 // handoverCause returns a fault that takes keys from the leader of a region, or nil.
 func (g *generator) handoverCause(variants []Variant, region uint64) Fault {
 	// The index of the successor is that which the selector of a follower uses.
-	transfer := transferLeaderFault{Region: region, To: region}
+	transfer := TransferLeader{Region: region, To: region}
 	forgetful := deposedLeader{Region: region, Clients: ^uint64(0), After: g.logUniform(g.election(), 2*g.election())}
 	deafness := Partition{First: rest, Second: leaderSelector(region), OneWay: true, PD: SideBoth, Clients: SideBoth}
 	causes := filter([]Fault{
 		transfer, transfer, // GenerateHandover makes two scenarios of it, with and without a late successor
 		Merge{Region: region, Right: xrand.OneIn(g.rng, 2)},
-		splitFault{Region: region},
+		Split{Region: region},
 		deposedLeader{Region: region, Merge: true, Right: xrand.OneIn(g.rng, 2)},
 		forgetful,
 		deafness,

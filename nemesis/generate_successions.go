@@ -220,7 +220,7 @@ func (r *round) absence(store Selector) Fault {
 
 // crash returns a fault that stops stores, or nil.
 func (r *round) crash(stores Selector) Fault {
-	return r.pick(killFault{Nodes: stores}, killProcess{Nodes: stores})
+	return r.pick(Kill{Nodes: stores}, killProcess{Nodes: stores})
 }
 
 // anyFaultOn returns a fault of any variant that is aimed at a store, or nil.
@@ -246,7 +246,7 @@ func (r *round) depose(reign, overlap time.Duration) bool {
 
 // transfer ends the current term with a transfer after reign, and reports whether the round may have one.
 func (r *round) transfer(reign time.Duration) bool {
-	f := transferLeaderFault{To: r.ordinal()}
+	f := TransferLeader{To: r.ordinal()}
 	if !r.can(f) {
 		return false
 	}
@@ -397,7 +397,7 @@ func (r *round) catchUp(returns time.Duration) {
 	r.add(r.length, r.briefly(), When{Cond: snapshot, Fault: r.pick(
 		r.crash(matchedStore),
 		r.absence(leaderSelector(0)),
-		transferLeaderFault{To: r.ordinal()},
+		TransferLeader{To: r.ordinal()},
 		r.anyFaultOn(matchedStore),
 	)})
 	if r.sometimes() { // the followers must recover from their snapshots, and from what remains of their logs
@@ -415,7 +415,7 @@ func (r *round) catchUp(returns time.Duration) {
 // leader misses. A second transfer may compete with it.
 func (r *round) disturbedTransfer() {
 	to := r.follower()
-	transfer := transferLeaderFault{To: to.N}
+	transfer := TransferLeader{To: to.N}
 	if !r.can(transfer) {
 		return
 	}
@@ -432,7 +432,7 @@ func (r *round) disturbedTransfer() {
 	))
 	r.add(0, 0, r.inTerm(request, transfer))
 	if r.sometimes() {
-		r.add(0, 0, r.inTerm(request+r.upTo(lasts), transferLeaderFault{To: other.N}))
+		r.add(0, 0, r.inTerm(request+r.upTo(lasts), TransferLeader{To: other.N}))
 	}
 	r.term++
 	r.disturbTerm()
@@ -458,7 +458,7 @@ func (r *round) disturbedMemberChange() {
 	r.add(0, r.logUniform(r.election()/2, absenceElections*r.election()), When{Cond: request, Fault: r.pick(
 		r.absence(leaderSelector(0)),
 		r.absence(r.follower()),
-		transferLeaderFault{To: r.ordinal()},
+		TransferLeader{To: r.ordinal()},
 	)})
 	if r.sometimes() {
 		r.transfer(0 /* reign */)

@@ -42,7 +42,7 @@ func TestGenerateIsVariedAndBounded(t *testing.T) {
 		for _, e := range s {
 			in[VariantOf(e.Fault)] = true
 			require.LessOrEqual(t, e.end(), 20*time.Second)
-			if e.Fault != (killFault{everyStore}) {
+			if e.Fault != (Kill{everyStore}) {
 				require.LessOrEqual(t, e.end(), 18*time.Second, "the end must be quiet, except for a blackout")
 			}
 			require.Equal(t, hasDuration(e.Fault), e.For > 0)
@@ -146,7 +146,7 @@ func TestGenerateForSmallClusters(t *testing.T) {
 		}
 		for _, e := range generateSeed(seed, 2, "crashA") {
 			require.NotEqual(t, "crash/at", VariantOf(e.Fault))
-			if k, ok := e.Fault.(killFault); ok && !k.Nodes.selectsPD() {
+			if k, ok := e.Fault.(Kill); ok && !k.Nodes.selectsPD() {
 				require.Equal(t, SelectAll, k.Nodes.Kind)
 			}
 		}
@@ -187,7 +187,7 @@ func TestGenerateForSinglePD(t *testing.T) {
 		for seed := range uint64(50) {
 			for _, e := range Generate(rand.New(rand.NewPCG(seed, 1)), families, 20*time.Second, 3, Options{PDs: pds}) {
 				seen[VariantOf(e.Fault)] = true
-				if k, ok := e.Fault.(killFault); ok {
+				if k, ok := e.Fault.(Kill); ok {
 					seen[Text(k)] = true
 				}
 				if p, ok := e.Fault.(Partition); ok {
@@ -213,7 +213,7 @@ func TestGenerateTargetsBusyRegions(t *testing.T) {
 	require.NoError(t, err)
 	for seed := range uint64(50) {
 		for _, e := range Generate(rand.New(rand.NewPCG(seed, 1)), family, 20*time.Second, 3, opts) {
-			switch r := e.Fault.(transferLeaderFault).Region; {
+			switch r := e.Fault.(TransferLeader).Region; {
 			case r == 17 || r == 4711:
 				busy++
 			case r >= opts.Regions:
@@ -276,7 +276,7 @@ func TestShortSchedulesTakeEffect(t *testing.T) {
 	s := Generate(rand.New(rand.NewPCG(1, 3)), Selection{leaderTransfers.Name}, time.Second, 5, Options{})
 	require.NotEmpty(t, s)
 	for _, e := range s {
-		require.IsType(t, transferLeaderFault{}, e.Fault, "only the requested family is used")
+		require.IsType(t, TransferLeader{}, e.Fault, "only the requested family is used")
 	}
 }
 

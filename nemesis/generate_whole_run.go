@@ -38,7 +38,7 @@ func (g *generator) blackout(variants []Variant, earlier Schedule) Schedule {
 
 // lastBlackout returns the power loss of all stores in the quiet period, which overlaps no other fault.
 func (g *generator) lastBlackout() Entry {
-	return Entry{At: g.end + g.quiet/2, For: min(blackoutDuration, g.quiet/2), Fault: killFault{Nodes: everyStore}}
+	return Entry{At: g.end + g.quiet/2, For: min(blackoutDuration, g.quiet/2), Fault: Kill{Nodes: everyStore}}
 }
 
 const (

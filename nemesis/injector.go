@@ -51,7 +51,7 @@ type Injector struct {
 	// mu guards lasting.
 	mu sync.Mutex
 	// lasting holds the faults with a duration that HealAll has not ended yet.
-	lasting []*row
+	lasting []*faultRow
 }
 
 // NewInjector returns an injector whose caller must set Go, Failed and Note. now reads the run's clock.
@@ -66,7 +66,7 @@ type Injection struct {
 	Err error
 
 	// row holds the fault's record. It is nil if nothing was recorded.
-	row *row
+	row *faultRow
 }
 
 // Accepted reports whether the fault was injected, and the system has accepted all of its commands.
@@ -102,12 +102,12 @@ func (in *Injector) Inject(p world.Proc, action int, f Fault) Injection {
 		defer in.changingReplicas.Store(false)
 	}
 
-	w := in.table.add(in.target, untimedEntry(f), NoEntry, action)
-	result, lasts := w.apply(p, in.target, Evidence{}, p.Now().Add(untimedLimit))
+	row := in.table.add(in.target, untimedEntry(f), NoEntry, action)
+	result, lasts := row.apply(p, in.target, Evidence{}, p.Now().Add(untimedLimit))
 	if lasts {
 		in.mu.Lock()
 		defer in.mu.Unlock()
-		in.lasting = append(in.lasting, w)
+		in.lasting = append(in.lasting, row)
 	}
 	return result
 }
@@ -120,12 +120,12 @@ func (in *Injector) RecordStop(r world.FaultRecord, nodes ...world.NodeID) {
 	step, _ := target.As[StepPosition](in.target)
 	r.Kind, r.Step, r.Entry = FamilyOf(r.Variant), int(step), NoEntry
 	r.AtS = tb.now().Seconds()
-	w := &row{table: tb, record: r}
+	row := &faultRow{table: tb, record: r}
 	tb.locked(func() {
-		w.end(Evidence{TookEffect: true}, nil)
-		tb.rows = append(tb.rows, w)
+		row.end(Evidence{TookEffect: true}, nil)
+		tb.rows = append(tb.rows, row)
 		for _, n := range nodes {
-			tb.outages = append(tb.outages, &outage{owner: w, node: n, outlasts: true, announced: true})
+			tb.outages = append(tb.outages, &outage{owner: row, node: n, outlasts: true, announced: true})
 		}
 	})
 	for _, n := range without(nodes, upOnly(in.target, nodes)) {
@@ -139,8 +139,8 @@ func (in *Injector) HealAll(p world.Proc) (err error) {
 	lasting := in.lasting
 	in.lasting = nil
 	in.mu.Unlock()
-	for _, w := range lasting {
-		err = joinErrors(err, w.heal(p))
+	for _, row := range lasting {
+		err = joinErrors(err, row.heal(p))
 	}
 	return err
 }

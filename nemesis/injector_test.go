@@ -92,7 +92,7 @@ func newStepBed(t *testing.T, step Step, parts ...any) *stepBed {
 // records returns the records of the step's faults.
 func (b *stepBed) records() []world.FaultRecord { return recordsOf(b.in.table) }
 
-func recordsOf(tb *Table) []world.FaultRecord { return xslices.Map(tb.begun(), (*row).snapshot) }
+func recordsOf(tb *Table) []world.FaultRecord { return xslices.Map(tb.begun(), (*faultRow).snapshot) }
 
 // perform runs f in a proc, and waits for it.
 func (b *stepBed) perform(t *testing.T, f func(world.Proc)) {
@@ -289,7 +289,7 @@ func TestFormsOfSteps(t *testing.T) {
 func TestEachDropEndsSeparately(t *testing.T) {
 	t.Parallel()
 	b := newStepBed(t, Step{})
-	snapshots := MessageDrop{Type: SnapshotMessages}
+	snapshots := MessageDrop{Type: snapshotMessages}
 	log := b.in.Inject(b.p, 1, MessageDrop{Type: LogMessages})
 	b.in.Inject(b.p, 2, snapshots)
 	log.Heal(b.p)
@@ -317,7 +317,7 @@ func TestStopOfAStepIsNotBlamedOnEarlierDamage(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
 	in := NewInjector(f, Step{}, f.p.Now)
-	damage := &row{table: in.table}
+	damage := &faultRow{table: in.table}
 	repair := risk{nodes: []world.NodeID{2}, causes: []target.StopCause{target.StopForRepair}, outlasts: true}
 	addRisk(target.With(f, damage), repair)
 

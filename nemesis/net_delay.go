@@ -175,7 +175,7 @@ func randomDelayMessages(g *generator) Fault {
 	case target.HeldLog:
 		f.Fault = xrand.Pick[Fault](g.rng,
 			batchSplit{Keys: 2},
-			splitFault{},
+			Split{},
 			Merge{Right: g.rng.IntN(2) == 0},
 			absorbFault{},
 			ConfChange{Kind: AddReplica},

@@ -15,7 +15,7 @@ type MessageDrop target.DropSelector
 // The types of the messages with which a replica catches up.
 const (
 	LogMessages      = "MsgApp"
-	SnapshotMessages = "snapshot-chunk"
+	snapshotMessages = "snapshot-chunk"
 )
 
 // The types of the other messages that steps drop.

@@ -187,7 +187,7 @@ func (g *generator) lateConnections(enabled []Variant, s Schedule) (holds Schedu
 // lostNode returns the selector of the store that a fault takes away as soon as it is due.
 func lostNode(f Fault) (node Selector, ok bool) {
 	switch f := f.(type) {
-	case killFault:
+	case Kill:
 		node = f.Nodes
 	case killProcess:
 		node = f.Nodes

@@ -194,7 +194,7 @@ func (f eventAtCall) apply(p world.Proc, t target.Target) (Evidence, error) {
 	r := regions[i]
 	switch f.event {
 	case eventTransfer:
-		return transferLeaderFault{Region: uint64(i), To: r.Term}.apply(p, t)
+		return TransferLeader{Region: uint64(i), To: r.Term}.apply(p, t)
 	case eventSplit:
 		return splitAt(p, t, r, splitKeyOfCall(p, t, r, call), len(regions))
 	case eventMerge:

@@ -15,7 +15,7 @@ import (
 
 // outage is a period in which a node is down because of a fault.
 type outage struct {
-	owner *row
+	owner *faultRow
 	node  world.NodeID
 	// keepsDown prevents all starts of the node. Otherwise the next start ends the outage.
 	keepsDown bool
@@ -29,7 +29,7 @@ type outage struct {
 
 // risk is a reason for which a fault may stop nodes.
 type risk struct {
-	owner *row
+	owner *faultRow
 	// nodes lists the nodes at risk. It may contain AnyNode.
 	nodes []world.NodeID
 	// causes lists the causes that the fault explains.
@@ -74,11 +74,11 @@ func watchData(t target.Target, n world.NodeID) {
 // takeDown keeps nodes down until the fault ends, or calls bringUp. It calls stop for those that are up,
 // if there are any, and returns its results.
 func takeDown(t target.Target, nodes []world.NodeID, stop func(up []world.NodeID) (Evidence, error)) (e Evidence, err error) {
-	w := rowOf(t)
-	tb := w.table
+	row := rowOf(t)
+	tb := row.table
 	for _, n := range nodes {
 		unlock := tb.lock(subject{kind: world.NodeDown, node: n}) // waits for a start that is in progress
-		tb.locked(func() { tb.outages = append(tb.outages, &outage{owner: w, node: n, keepsDown: true}) })
+		tb.locked(func() { tb.outages = append(tb.outages, &outage{owner: row, node: n, keepsDown: true}) })
 		unlock()
 	}
 	// The target reports no stop of a node that is already down, and some targets report none at all.
@@ -119,17 +119,17 @@ func bringUp(t target.Target, nodes ...world.NodeID) error {
 }
 
 // endOutages ends the risks and the outages of a fault that ends.
-func (w *row) endOutages() (Evidence, error) {
-	tb := w.table
-	tb.locked(func() { tb.risks = filter(tb.risks, func(r *risk) bool { return r.owner != w || r.outlasts }) })
-	return w.release(func(o *outage) bool { return !o.outlasts || !isListed(tb.target, o.node) })
+func (row *faultRow) endOutages() (Evidence, error) {
+	tb := row.table
+	tb.locked(func() { tb.risks = filter(tb.risks, func(r *risk) bool { return r.owner != row || r.outlasts }) })
+	return row.release(func(o *outage) bool { return !o.outlasts || !isListed(tb.target, o.node) })
 }
 
 // release ends the matching outages of the fault, and starts their nodes if it can.
-func (w *row) release(match func(*outage) bool) (Evidence, error) {
-	tb := w.table
+func (row *faultRow) release(match func(*outage) bool) (Evidence, error) {
+	tb := row.table
 	var own []*outage
-	tb.locked(func() { own = filter(tb.outages, func(o *outage) bool { return o.owner == w }) })
+	tb.locked(func() { own = filter(tb.outages, func(o *outage) bool { return o.owner == row }) })
 	if own = filter(own, match); len(own) == 0 {
 		return Evidence{}, nil
 	}

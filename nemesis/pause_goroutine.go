@@ -141,8 +141,8 @@ const (
 
 // apply waits until a goroutine is held. No node is impaired until then.
 func (f HoldGoroutine) apply(p world.Proc, t target.Target) (Evidence, error) {
-	w := rowOf(t)
-	end := p.Now().Add(w.For)
+	row := rowOf(t)
+	end := p.Now().Add(row.For)
 	nodes := f.Nodes.selectNodes(t)
 	hold, err := capability[target.GoroutinePauses](t).HoldGoroutine(nodes, f.GoroutineHold)
 	if err != nil {
@@ -159,9 +159,9 @@ func (f HoldGoroutine) apply(p world.Proc, t target.Target) (Evidence, error) {
 		}
 		markBegin(p)
 		f.Nodes.narrow(t, held.Node)
-		w.enter(&effect{subject: heldGoroutine(held.Node)})
+		row.enter(&effect{subject: heldGoroutine(held.Node)})
 		f.GoroutineHold = target.GoroutineHold{Code: f.Code, Place: held.Place}
-		w.resolved = f
+		row.resolved = f
 		hold.Announce(held.Node)
 		stack := slices.Compact(held.Stack) // a closure has the name of its function
 		stack = stack[:min(len(stack), heldFramesMax)]

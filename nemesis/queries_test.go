@@ -97,7 +97,7 @@ func TestFastElectionsGetTheSameFaults(t *testing.T) {
 			for seed := range uint64(schedules) {
 				s := GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), length, system)
 				last := s[len(s)-1]
-				require.Equal(t, killFault{everyStore}, last.Fault, "seed %d has no final power loss", seed)
+				require.Equal(t, Kill{everyStore}, last.Fault, "seed %d has no final power loss", seed)
 				require.Greater(t, last.At, length-quietMax, "seed %d", seed)
 				require.LessOrEqual(t, s.Duration(), length, "seed %d", seed)
 				for _, e := range s {

@@ -79,9 +79,9 @@ func anyFault(t *rapid.T) Fault {
 		}
 		return f
 	case 1:
-		return killFault{anySelector(t, "nodes")}
+		return Kill{anySelector(t, "nodes")}
 	case 2:
-		return killFault{anyPDSelector(t)}
+		return Kill{anyPDSelector(t)}
 	case 18:
 		return pauseFault{anyNodeSelector(t)}
 	case 19:
@@ -140,7 +140,7 @@ func anyFault(t *rapid.T) Fault {
 		}
 		return f
 	case 4:
-		return transferLeaderFault{Region: n("region"), To: n("to")}
+		return TransferLeader{Region: n("region"), To: n("to")}
 	case 5:
 		f := ConfChange{Kind: ConfChangeKind(rapid.IntRange(1, 4).Draw(t, "kind")), Region: n("region")}
 		if f.Kind == RemoveReplica || f.Kind == ReplaceReplica {
@@ -185,7 +185,7 @@ func anyFault(t *rapid.T) Fault {
 		f := delayMessages{What: target.HeldKind(rapid.IntRange(int(target.HeldLog), int(target.HeldVotes)).Draw(t, "what")), Region: n("region"), On: n("on")}
 		if f.What != target.HeldVotes {
 			f.Renew = f.What == target.HeldSnapshot && rapid.Bool().Draw(t, "replace-member")
-			f.Fault = rapid.SampledFrom([]Fault{splitFault{Region: n("of")}, transferLeaderFault{n("of"), n("to")}, Merge{Region: n("of")}}).Draw(t, "change")
+			f.Fault = rapid.SampledFrom([]Fault{Split{Region: n("of")}, TransferLeader{n("of"), n("to")}, Merge{Region: n("of")}}).Draw(t, "change")
 		}
 		return f
 	case 27:
@@ -203,7 +203,7 @@ func anyFault(t *rapid.T) Fault {
 	case 30:
 		return delayedLeader{late("first"), late("others"), late("heard"), rapid.Uint64Range(1, delayRoundsMax).Draw(t, "times")}
 	default:
-		return splitFault{Region: n("region")}
+		return Split{Region: n("region")}
 	}
 }
 
@@ -243,17 +243,17 @@ func TestFaultText(t *testing.T) {
 		"partition isolate(leader(7))":                                Partition{First: leaderSelector(7), Second: rest, PD: SideBoth, Clients: SideBoth},
 		"partition oneway(leader(2)->rest)":                           Partition{First: leaderSelector(2), Second: rest, OneWay: true, PD: SideBoth, Clients: SideBoth},
 		"partition oneway(rest->any(1)) clients=0x5":                  Partition{First: rest, Second: Selector{SelectAny, 1}, OneWay: true, PD: SideBoth, Clients: Side{In: 5}},
-		"kill store(3)":                                               killFault{Store(3)},
-		"kill all":                                                    killFault{Selector{Kind: SelectAll}},
-		"kill pd":                                                     killFault{everyPDMember},
-		"kill pd leader":                                              killFault{Selector{Kind: SelectPDLeader}},
-		"kill pd any(2)":                                              killFault{pdMemberSelector(2)},
+		"kill store(3)":                                               Kill{Store(3)},
+		"kill all":                                                    Kill{Selector{Kind: SelectAll}},
+		"kill pd":                                                     Kill{everyPDMember},
+		"kill pd leader":                                              Kill{Selector{Kind: SelectPDLeader}},
+		"kill pd any(2)":                                              Kill{pdMemberSelector(2)},
 		"pd-partition leader members":                                 pdPartition(Selector{Kind: SelectPDLeader}, true, 0),
 		"pd-partition any(1) members stores=0x5 oneway":               Partition{First: pdMemberSelector(1), Second: Stores(5), OneWay: true, PD: SideOut, Clients: SideBoth},
 		"pd-partition all stores=0x3":                                 pdPartition(everyPDMember, false, 3),
 		"transfer-leader pd to(2)":                                    transferPDFault{To: 2},
 		"crash-at crashAfterApply leader(4)":                          crashAt{Point: "crashAfterApply", Nodes: leaderSelector(4)},
-		"transfer-leader region(1) to(2)":                             transferLeaderFault{1, 2},
+		"transfer-leader region(1) to(2)":                             TransferLeader{1, 2},
 		"conf-change add region(1) on(2)":                             ConfChange{Kind: AddReplica, Region: 1, To: 2},
 		"conf-change remove region(1) from(2)":                        ConfChange{Kind: RemoveReplica, Region: 1, From: 2},
 		"conf-change shrink region(1)":                                ConfChange{Kind: ShrinkRegion, Region: 1},
@@ -271,9 +271,9 @@ func TestFaultText(t *testing.T) {
 		"deposed-leader newcomer region(3)":                           isolatedNewVoter{3},
 		"deposed-leader tail region(3) clients=0x5 after 0.020s":      divergentLog{3, 5, 20 * time.Millisecond, false},
 		"deposed-leader tail region(3) clients=0x5 after 0.020s asks": divergentLog{3, 5, 20 * time.Millisecond, true},
-		"delay-messages log region(3) on(1): split region(0)":         delayMessages{What: target.HeldLog, Region: 3, On: 1, Fault: splitFault{}},
+		"delay-messages log region(3) on(1): split region(0)":         delayMessages{What: target.HeldLog, Region: 3, On: 1, Fault: Split{}},
 		"delay-messages snapshot region(3) on(1): conf-change add region(0) on(2)": delayMessages{What: target.HeldSnapshot, Region: 3, On: 1, Fault: ConfChange{Kind: AddReplica, To: 2}},
-		"delay-messages snapshot region(3) on(1) renew: split region(0)":           delayMessages{What: target.HeldSnapshot, Region: 3, On: 1, Renew: true, Fault: splitFault{}},
+		"delay-messages snapshot region(3) on(1) renew: split region(0)":           delayMessages{What: target.HeldSnapshot, Region: 3, On: 1, Renew: true, Fault: Split{}},
 		"delay-messages removal region(3) on(1)":                                   delayMessages{What: target.HeldVotes, Region: 3, On: 1},
 		"bit-rot any(3) log(99)":                                                   corruptLog{Nodes: Selector{Kind: SelectAny, N: 3}, Record: 99},
 		"decommission store(2)":                                                    decommissionFault{Store(2)},
@@ -309,7 +309,7 @@ func TestFaultText(t *testing.T) {
 		"crash-on new-leader all":                                                  CrashOn{target.OnNewLeader, Selector{Kind: SelectAll}, false},
 		"replace-member store(2)":                                                  replaceMember{Store(2)},
 		"delayed-leader first(0.900s) others(1.500s) heard(4.000s) times(3)":       delayedLeader{900 * time.Millisecond, 1500 * time.Millisecond, 4 * time.Second, 3},
-		"split region(9)":                                                          splitFault{Region: 9},
+		"split region(9)":                                                          Split{Region: 9},
 		"joint region(1) 2->3 swaps(2)":                                            jointFault{Region: 1, From: 2, To: 3, Swaps: 2},
 		"joint region(1) 2->3 swaps(1) explicit":                                   jointFault{Region: 1, From: 2, To: 3, Swaps: 1, Explicit: true},
 		"joint region(1) 2->3 swaps(1) kill":                                       jointFault{Region: 1, From: 2, To: 3, Swaps: 1, Kill: true},

@@ -170,14 +170,14 @@ func partsOf(f Fault) (parts []Fault) {
 			parts = append(parts, some...)
 		}
 	}
-	powerLoss := killFault{Nodes: everyStore}
+	powerLoss := Kill{Nodes: everyStore}
 	confChange := ConfChange{Kind: AddReplica}
 	switch f := f.(type) {
 	case jointFault:
 		addIf(f.Kill, powerLoss)
 	case Merge:
 		addIf(f.Race == RaceDisk, diskFault{}, powerLoss)
-		addIf(f.Race == RaceSplit, splitFault{})
+		addIf(f.Race == RaceSplit, Split{})
 		addIf(f.Race == RaceSource || f.Race == RaceTarget, confChange)
 	case absorbFault:
 		return []Fault{batchSplit{}}
@@ -186,7 +186,7 @@ func partsOf(f Fault) (parts []Fault) {
 	case isolatedNewVoter, inheritedRemoval:
 		return []Fault{confChange}
 	case bitRotFault:
-		addIf(f.Sent, transferLeaderFault{}, learnerFault{End: learnerStays})
+		addIf(f.Sent, TransferLeader{}, learnerFault{End: learnerStays})
 		addIf(f.Merged, Merge{})
 	case restartFault:
 		addIf(f.Late > 0, netFault{})
@@ -196,8 +196,8 @@ func partsOf(f Fault) (parts []Fault) {
 		addIf(f.What != target.HeldLog, confChange)
 		addIf(f.Fault != nil, f.Fault)
 	case interruptFault:
-		addIf(f.Event == eventTransfer, transferLeaderFault{}, transferPDFault{})
-		addIf(f.Event == eventSplit, splitFault{})
+		addIf(f.Event == eventTransfer, TransferLeader{}, transferPDFault{})
+		addIf(f.Event == eventSplit, Split{})
 		addIf(f.Event == eventMerge, Merge{})
 		addIf(f.Event == eventConfChange, confChange)
 	case upgradeFault:

@@ -117,9 +117,9 @@ func (f slowdown) apply(_ world.Proc, t target.Target) (Evidence, error) {
 			return Evidence{}, err
 		}
 	}
-	w := rowOf(t)
-	w.table.locked(func() {
-		for _, i := range w.impairments {
+	row := rowOf(t)
+	row.table.locked(func() {
+		for _, i := range row.impairments {
 			i.Mild, i.DelayS = isMild, f.By.Seconds()
 		}
 	})

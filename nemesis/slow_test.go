@@ -88,7 +88,7 @@ func TestRecordNamesHeldConnection(t *testing.T) {
 func TestLateConnectionsOutlastTheirNode(t *testing.T) {
 	t.Parallel()
 	opts := OptionsFor(newSlowableTarget(2 * time.Second))
-	loss := Entry{At: 5 * time.Second, For: time.Second, Fault: killFault{Nodes: leaderSelector(0)}}
+	loss := Entry{At: 5 * time.Second, For: time.Second, Fault: Kill{Nodes: leaderSelector(0)}}
 	var holds Schedule
 	for seed := range uint64(20) {
 		g := newGenerator(rand.New(rand.NewPCG(seed, 0)), All(), 20*time.Second, 3, opts)

@@ -141,7 +141,7 @@ func (m *Minority) storeFaults(stores []world.NodeID, syncDelay time.Duration) (
 		isolation.PD = SideOut
 	}
 	bridge := slices.Index(all, xrand.Pick(m.rng, without(all, stores)...))
-	add(1, MinorityDown, stoppage(t, nodes))
+	add(1, MinorityDown, keepDown(t, nodes))
 	add(1, MinorityPaused, pauseFault{Nodes: nodes})
 	add(1, MinorityIsolated, isolation)
 	add(1, MinorityMute, Partition{First: nodes, Second: rest, OneWay: true, PD: SideBoth, Clients: SideBoth})
@@ -185,13 +185,13 @@ func (m *Minority) pdFaults(member world.NodeID, syncDelay time.Duration) []mino
 	return options
 }
 
-// stoppage returns the fault that keeps stores down. It spares the unsynced writes of a process, whose
+// keepDown returns the fault that keeps stores down. It spares the unsynced writes of a process, whose
 // loss is a test of durability and not of availability.
-func stoppage(t target.Target, stores Selector) Fault {
+func keepDown(t target.Target, stores Selector) Fault {
 	if has[target.Processes](t) {
 		return killProcess{Nodes: stores}
 	}
-	return killFault{Nodes: stores}
+	return Kill{Nodes: stores}
 }
 
 // Describe returns a clause such as "n2 was paused".
@@ -259,7 +259,7 @@ func (m *Minority) DisturbQuorum(p world.Proc, action int, d time.Duration) {
 	t := m.in.target
 	victim := Store(xrand.Pick(m.rng, without(storesOf(t), m.Nodes)...))
 	faults := []Fault{
-		stoppage(t, victim),
+		keepDown(t, victim),
 		pauseFault{Nodes: victim},
 		Partition{First: victim, Second: rest, PD: SideBoth, Clients: SideBoth},
 	}
@@ -307,7 +307,7 @@ func (m *Minority) Transfer(
 	p world.Proc, action int, key []byte, limit time.Duration, before func(),
 ) (result TransferResult) {
 	in := m.in
-	if !in.CanInject(transferLeaderFault{}) {
+	if !in.CanInject(TransferLeader{}) {
 		return result
 	}
 	first, isLed := m.awaitLeader(p, key, limit)

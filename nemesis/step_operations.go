@@ -63,7 +63,7 @@ func (a *Administrator) split(r target.Region) Injection {
 	if has[target.BatchSplits](a.target) {
 		return a.splitInto(r, 2)
 	}
-	return a.Do(aimAt(a.target, r, func(region uint64) Fault { return splitFault{Region: region} }))
+	return a.Do(aimAt(a.target, r, func(region uint64) Fault { return Split{Region: region} }))
 }
 
 // splitInto splits a region into up to n parts. Either the first or the last keeps its ID.
@@ -74,7 +74,7 @@ func (a *Administrator) splitInto(r target.Region, n int) Injection {
 		if a.CanInject(batch) {
 			return batch
 		}
-		return splitFault{Region: region}
+		return Split{Region: region}
 	}))
 }
 
@@ -91,11 +91,11 @@ func (a *Administrator) neighbor(r target.Region) (neighbor target.Region, ok bo
 
 // mergeOut merges a region into a neighbor.
 func (a *Administrator) mergeOut(r target.Region) Injection {
-	system, ok := a.neighbor(r)
+	into, ok := a.neighbor(r)
 	if !ok {
 		return a.Do(nil)
 	}
-	return a.Do(mergeInto(a.target, r, system))
+	return a.Do(mergeInto(a.target, r, into))
 }
 
 // mergeIn merges a neighbor into a region.

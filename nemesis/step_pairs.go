@@ -277,7 +277,7 @@ func (r *pairRound) release(rng *rand.Rand, late regionChange) {
 			r.healStates()
 			behind := xrand.Pick(r.Rand, append(r.parts(), r.original)...)
 			r.keep(MessageDrop{Type: LogMessages, Region: behind.ID, To: uint64(r.Victim)})
-			r.keep(MessageDrop{Type: SnapshotMessages, Region: behind.ID, To: uint64(r.Victim)})
+			r.keep(MessageDrop{Type: snapshotMessages, Region: behind.ID, To: uint64(r.Victim)})
 			r.Proc.Sleep(xrand.Between(r.Rand, 0, r.Election))
 			r.change(late, true /* mayStray */)
 		})

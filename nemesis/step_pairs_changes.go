@@ -30,7 +30,7 @@ const refusalOdds = 6
 // regionChanges lists the changes that the step constructs. Each merge begins with a freeze.
 var regionChanges = []regionChange{
 	{
-		name: "a transfer", needsOneOf: []Fault{transferLeaderFault{}},
+		name: "a transfer", needsOneOf: []Fault{TransferLeader{}},
 		perform: (*pairRound).moveLeader, allowsJoint: true, common: true,
 	},
 	{
@@ -52,7 +52,7 @@ var regionChanges = []regionChange{
 		name: "the end of a joint configuration", needsOneOf: []Fault{anyJoint},
 		perform: (*pairRound).endJoint, allowsJoint: true,
 	},
-	{name: "a split", needsOneOf: []Fault{splitFault{}}, perform: (*pairRound).splitInTwo},
+	{name: "a split", needsOneOf: []Fault{Split{}}, perform: (*pairRound).splitInTwo},
 	{
 		name: "a batch split", needsOneOf: []Fault{batchSplit{Keys: batchSplitMin}},
 		perform: (*pairRound).splitInThree,

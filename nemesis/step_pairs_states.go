@@ -35,7 +35,7 @@ type replicaState struct {
 // Examples of faults, for Injector.CanInject.
 var (
 	anyDrop      = MessageDrop{Type: LogMessages}
-	anyKill      = killFault{Nodes: Store(1)}
+	anyKill      = Kill{Nodes: Store(1)}
 	anyIsolation = Partition{First: Store(1), Second: rest, PD: SideBoth, Clients: SideBoth}
 	anyHold      = holdApply{Nodes: Store(1)}
 	anyAddition  = ConfChange{Kind: AddReplica}
@@ -77,7 +77,7 @@ var replicaStates = []replicaState{
 		cause: missing((*pairRound).addMember), needsProgress: true, common: true,
 	},
 	{
-		name: target.ReplicaMissedSplit, needs: []Fault{splitFault{}},
+		name: target.ReplicaMissedSplit, needs: []Fault{Split{}},
 		cause: missing((*pairRound).splitInTwo), needsProgress: true,
 	},
 	{
@@ -108,7 +108,7 @@ var replicaStates = []replicaState{
 		cause: (*pairRound).electHeldLeader, blocksChanges: true,
 	},
 	{
-		name: target.ReplicaTransferring, needs: []Fault{anyDrop, transferLeaderFault{}},
+		name: target.ReplicaTransferring, needs: []Fault{anyDrop, TransferLeader{}},
 		cause: (*pairRound).stallTransfer, ofLeader: true, blocksChanges: true,
 	},
 	{
@@ -237,7 +237,7 @@ func (r *pairRound) addEmptyVictim() {
 	} else {
 		r.request(r.region(), (*Administrator).remove)
 	}
-	r.keep(heldMessages{What: target.HeldSnapshot, Region: r.focus.ID}, r.dropped(SnapshotMessages))
+	r.keep(heldMessages{What: target.HeldSnapshot, Region: r.focus.ID}, r.dropped(snapshotMessages))
 	r.request(r.region(), addition(r.Victim))
 }
 
@@ -295,7 +295,7 @@ func (r *pairRound) missRollback() {
 
 // outrun compacts the entries that the victim lacks, and keeps snapshots from it.
 func (r *pairRound) outrun() {
-	r.keep(r.held(target.HeldVotes), r.dropped(SnapshotMessages))
+	r.keep(r.held(target.HeldVotes), r.dropped(snapshotMessages))
 	r.causeSnapshot()
 }
 

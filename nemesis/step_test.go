@@ -157,7 +157,7 @@ func TestHandoverSlowsTheLeaderFirst(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		return GenerateHandover(rng, mustParseSelection(t, list), region, 5 /* stores */, storeOptions)
 	}
-	transfer := transferLeaderFault{Region: region, To: region}
+	transfer := TransferLeader{Region: region, To: region}
 	lengths := map[int]bool{}
 	for seed := range uint64(50) {
 		require.Empty(t, generate(seed, "net/link,kill/store"), "these families take no keys from a leader")

@@ -29,7 +29,7 @@ type Table struct {
 	// mu guards the fields below, and those of all rows. It is never held during a call of the target.
 	mu sync.Mutex
 	// rows holds the faults in the order in which they came due.
-	rows []*row
+	rows []*faultRow
 	// shared holds the active effects on each subject, oldest first.
 	shared map[subject][]*effect
 	// locks serializes the changes of each subject; see lock.
@@ -84,8 +84,8 @@ const (
 	rowEnded
 )
 
-// A row is one fault in the table. The runner adds it to the fault's target as a capability.
-type row struct {
+// A faultRow is one fault in the table. The runner adds it to the fault's target as a capability.
+type faultRow struct {
 	// Entry, table and id are constant.
 	Entry
 	table *Table
@@ -98,8 +98,8 @@ type row struct {
 	impairments []*world.Impairment
 	// effects holds those that have not been undone, oldest first.
 	effects []*effect
-	// sequels holds the arguments of afterHeal.
-	sequels []func(world.Proc) (Evidence, error)
+	// cleanups holds the arguments of afterHeal.
+	cleanups []func(world.Proc) (Evidence, error)
 	// tallies counts what the undone effects have affected.
 	tallies []tally
 	// resolved, if apply sets it, is the fault with the choice that it has made, and without its condition.
@@ -107,15 +107,15 @@ type row struct {
 }
 
 // hasStoppedNode reports whether the fault has taken any node down so far.
-func (w *row) hasStoppedNode() (stopped bool) {
-	w.table.locked(func() {
-		stopped = slices.ContainsFunc(w.impairments, func(i *world.Impairment) bool { return i.Kind == world.NodeDown })
+func (row *faultRow) hasStoppedNode() (stopped bool) {
+	row.table.locked(func() {
+		stopped = slices.ContainsFunc(row.impairments, func(i *world.Impairment) bool { return i.Kind == world.NodeDown })
 	})
 	return stopped
 }
 
 // markGraceful records that the fault shuts its nodes down, instead of crashing them.
-func (w *row) markGraceful() { w.table.locked(func() { w.record.Graceful = true }) }
+func (row *faultRow) markGraceful() { row.table.locked(func() { row.record.Graceful = true }) }
 
 // notEnded is the end of an impairment that lasts.
 const notEnded = -1
@@ -126,17 +126,17 @@ func newRecord(f Fault, step, entry int) world.FaultRecord {
 }
 
 // add adds a pending fault of the target t. index and action are as in world.FaultRecord.
-func (tb *Table) add(t target.Target, e Entry, index, action int) *row {
+func (tb *Table) add(t target.Target, e Entry, index, action int) *faultRow {
 	step, _ := target.As[StepPosition](t)
-	w := &row{Entry: e, table: tb, record: newRecord(e.Fault, int(step), index)}
-	w.record.Action = action
-	w.record.Named, w.record.Description = Describe(t, e.Fault)
-	w.record.AtS = tb.now().Seconds()
+	row := &faultRow{Entry: e, table: tb, record: newRecord(e.Fault, int(step), index)}
+	row.record.Action = action
+	row.record.Named, row.record.Description = Describe(t, e.Fault)
+	row.record.AtS = tb.now().Seconds()
 	tb.locked(func() {
-		w.id = len(tb.rows)
-		tb.rows = append(tb.rows, w)
+		row.id = len(tb.rows)
+		tb.rows = append(tb.rows, row)
 	})
-	return w
+	return row
 }
 
 // locked calls f with tb.mu held.
@@ -161,8 +161,8 @@ func (tb *Table) lock(s subject) (unlock func()) {
 // All yields each fault that has begun or was skipped, with its record. The fault is nil for a record
 // of [Injector.RecordStop]. tb may be nil.
 func (tb *Table) All(yield func(Fault, world.FaultRecord) bool) {
-	for _, w := range tb.begun() {
-		if !yield(w.Fault, w.snapshot()) {
+	for _, row := range tb.begun() {
+		if !yield(row.Fault, row.snapshot()) {
 			return
 		}
 	}
@@ -179,27 +179,27 @@ func (tb *Table) Progress() (faults int, last string) {
 
 // begun returns the rows of All. A scheduled fault may wait for an opportunity in its apply, so it counts
 // only once it has impaired something.
-func (tb *Table) begun() []*row {
+func (tb *Table) begun() []*faultRow {
 	if tb == nil {
 		return nil
 	}
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
-	return filter(tb.rows, func(w *row) bool {
-		return w.state > rowApplying || len(w.impairments) > 0 || w.record.Entry == NoEntry
+	return filter(tb.rows, func(row *faultRow) bool {
+		return row.state > rowApplying || len(row.impairments) > 0 || row.record.Entry == NoEntry
 	})
 }
 
 // snapshot returns the record of the fault. Whatever still lasts is reported as ending now.
-func (w *row) snapshot() world.FaultRecord {
-	w.table.mu.Lock()
-	defer w.table.mu.Unlock()
-	now := w.table.now().Seconds()
-	r := w.record
-	if r.Active = w.state != rowEnded; r.Active {
+func (row *faultRow) snapshot() world.FaultRecord {
+	row.table.mu.Lock()
+	defer row.table.mu.Unlock()
+	now := row.table.now().Seconds()
+	r := row.record
+	if r.Active = row.state != rowEnded; r.Active {
 		r.HealS = now
 	}
-	for _, own := range w.impairments {
+	for _, own := range row.impairments {
 		i := *own
 		if i.ToS == notEnded {
 			i.ToS, i.Lasting = now, !r.Active
@@ -209,13 +209,13 @@ func (w *row) snapshot() world.FaultRecord {
 	return r
 }
 
-// sameMoment is the time within which a real system changes several links for one purpose.
-const sameMoment = time.Millisecond
+// simultaneousWithin is the time within which a real system changes several links for one purpose.
+const simultaneousWithin = time.Millisecond
 
 // appendImpairment adds i to a list. It joins the links of a node that were impaired together.
 func appendImpairment(all []world.Impairment, i world.Impairment) []world.Impairment {
 	for k, o := range all {
-		together := o.From().Sub(i.From()).Abs() < sameMoment && o.To().Sub(i.To()).Abs() < sameMoment
+		together := o.From().Sub(i.From()).Abs() < simultaneousWithin && o.To().Sub(i.To()).Abs() < simultaneousWithin
 		if together && o.Kind == i.Kind && o.Node == i.Node && len(o.Peers) > 0 && len(i.Peers) > 0 {
 			all[k].Peers = xslices.SortedSet(slices.Concat(o.Peers, i.Peers))
 			return all
@@ -225,14 +225,14 @@ func appendImpairment(all []world.Impairment, i world.Impairment) []world.Impair
 }
 
 // beginImpairment records an impairment from now on, and returns it. Table.mu must be held.
-func (w *row) beginImpairment(s subject) *world.Impairment {
+func (row *faultRow) beginImpairment(s subject) *world.Impairment {
 	i := &world.Impairment{Kind: s.kind, Node: s.node, Client: s.client, Mild: s.mild}
-	i.FromS, i.ToS = w.table.now().Seconds(), notEnded
+	i.FromS, i.ToS = row.table.now().Seconds(), notEnded
 	if s.peer != 0 {
 		i.Peers = []world.NodeID{s.peer}
 	}
 	if s.kind != "" {
-		w.impairments = append(w.impairments, i)
+		row.impairments = append(row.impairments, i)
 	}
 	return i
 }
@@ -247,105 +247,105 @@ func (tb *Table) endImpairment(i *world.Impairment) {
 // apply injects the fault, without waiting for its condition, and reports whether it remains active. A
 // fault that has failed halfway does so like any other. known is the evidence of the condition. The fault
 // is interrupted if it still waits at the deadline.
-func (w *row) apply(p world.Proc, t target.Target, known Evidence, deadline world.Time) (_ Injection, lasts bool) {
+func (row *faultRow) apply(p world.Proc, t target.Target, known Evidence, deadline world.Time) (_ Injection, lasts bool) {
 	called := p.Now()
-	w.table.locked(func() {
-		w.state = rowApplying
-		w.record.AtS = called.Seconds()
+	row.table.locked(func() {
+		row.state = rowApplying
+		row.record.AtS = called.Seconds()
 	})
-	f := unwrapWhen(w.Fault)
+	f := unwrapWhen(row.Fault)
 	bounded := &faultProc{Proc: p, began: called, deadline: deadline}
 	chosen := new(choices)
-	applied, err := bounded.apply(f, target.With(t, w, chosen))
+	applied, err := bounded.apply(f, target.With(t, row, chosen))
 	nodes := disturbedNodes(t, f, applied, chosen)
-	lasts = applied.Skipped == "" && w.For > 0
-	resolved := w.resolvedFault()
+	lasts = applied.Skipped == "" && row.For > 0
+	resolved := row.resolvedFault()
 	named, description := describe(t, resolved, chosen)
 
-	w.table.locked(func() {
-		if applied.Skipped != "" && len(w.impairments) > 0 {
+	row.table.locked(func() {
+		if applied.Skipped != "" && len(row.impairments) > 0 {
 			applied = withoutEffect("abandoned: %s", applied.Skipped)
 		}
-		w.state = rowActive
-		w.record.Named, w.record.Description = named, description
-		w.record.AtS = bounded.began.Seconds()
-		w.record.WaitedS = bounded.began.Sub(called).Seconds()
-		w.record.Nodes = nodes
-		if w.resolved != nil {
-			w.record.Resolved = Text(resolved)
+		row.state = rowActive
+		row.record.Named, row.record.Description = named, description
+		row.record.AtS = bounded.began.Seconds()
+		row.record.WaitedS = bounded.began.Sub(called).Seconds()
+		row.record.Nodes = nodes
+		if row.resolved != nil {
+			row.record.Resolved = Text(resolved)
 		}
-		addEvidence(&w.record, known.merge(applied), err)
+		addEvidence(&row.record, known.merge(applied), err)
 	})
-	w.table.Poll()
+	row.table.Poll()
 	if !lasts {
-		err = joinErrors(err, w.heal(p))
+		err = joinErrors(err, row.heal(p))
 	}
-	return Injection{Evidence: applied, Err: err, row: w}, lasts
+	return Injection{Evidence: applied, Err: err, row: row}, lasts
 }
 
 // resolvedFault returns the fault of the entry, with the choice that it has made.
-func (w *row) resolvedFault() Fault {
-	if w.resolved == nil {
-		return w.Fault
+func (row *faultRow) resolvedFault() Fault {
+	if row.resolved == nil {
+		return row.Fault
 	}
-	if conditional, waits := w.Fault.(When); waits {
-		conditional.Fault = w.resolved
+	if conditional, waits := row.Fault.(When); waits {
+		conditional.Fault = row.resolved
 		return conditional
 	}
-	return w.resolved
+	return row.resolved
 }
 
 // length returns the time from the return of apply until the fault is due to be healed.
-func (w *row) length() time.Duration {
-	if _, isHold := unwrapWhen(w.Fault).(HoldGoroutine); isHold {
-		return max(0, w.For-time.Duration(w.snapshot().WaitedS*float64(time.Second)))
+func (row *faultRow) length() time.Duration {
+	if _, isHold := unwrapWhen(row.Fault).(HoldGoroutine); isHold {
+		return max(0, row.For-time.Duration(row.snapshot().WaitedS*float64(time.Second)))
 	}
-	return w.For
+	return row.For
 }
 
 // heal ends an active fault. It undoes the effects, starts the nodes that no other fault keeps down, and
-// then runs the sequels. It returns their errors, which the record also has. It does nothing if the fault
+// then runs the cleanups. It returns their errors, which the record also has. It does nothing if the fault
 // is not active.
-func (w *row) heal(p world.Proc) (errs error) {
+func (row *faultRow) heal(p world.Proc) (errs error) {
 	var isActive bool
-	w.table.locked(func() {
-		if isActive = w.state == rowActive; isActive {
-			w.state = rowHealing
+	row.table.locked(func() {
+		if isActive = row.state == rowActive; isActive {
+			row.state = rowHealing
 		}
 	})
 	if !isActive {
 		return nil
 	}
-	evidence, errs := w.undoAll()
-	for _, sequel := range w.sequels {
-		e, err := sequel(p)
+	evidence, errs := row.undoAll()
+	for _, cleanup := range row.cleanups {
+		e, err := cleanup(p)
 		evidence, errs = evidence.merge(e), joinErrors(errs, err)
 	}
-	w.table.locked(func() { w.end(evidence, errs) })
+	row.table.locked(func() { row.end(evidence, errs) })
 	return errs
 }
 
 // undoAll undoes the effects of the fault, and ends its outages. It blocks no proc.
-func (w *row) undoAll() (Evidence, error) {
-	w.table.pollNodes()
-	evidence, undoErr := w.undo(func(subject) bool { return true })
-	if w.For > 0 { // the effects of any other fault were only its means
-		evidence = evidence.merge(w.talliedEvidence())
+func (row *faultRow) undoAll() (Evidence, error) {
+	row.table.pollNodes()
+	evidence, undoErr := row.undo(func(subject) bool { return true })
+	if row.For > 0 { // the effects of any other fault were only its means
+		evidence = evidence.merge(row.talliedEvidence())
 	}
-	restarted, restartErr := w.endOutages()
+	restarted, restartErr := row.endOutages()
 	return evidence.merge(restarted), joinErrors(undoErr, restartErr)
 }
 
 // end records the end of the fault. Table.mu must be held.
-func (w *row) end(e Evidence, err error) {
-	w.state = rowEnded
-	w.record.HealS = w.table.now().Seconds()
-	addEvidence(&w.record, e, err)
+func (row *faultRow) end(e Evidence, err error) {
+	row.state = rowEnded
+	row.record.HealS = row.table.now().Seconds()
+	addEvidence(&row.record, e, err)
 }
 
 // conclude ends a pending fault without applying it.
-func (w *row) conclude(e Evidence) {
-	w.table.locked(func() { w.end(e, nil) })
+func (row *faultRow) conclude(e Evidence) {
+	row.table.locked(func() { row.end(e, nil) })
 }
 
 // Timeouts of the steps of healing that need the cluster to respond, and the pause between
@@ -365,9 +365,9 @@ const (
 func HealAll(p world.Proc, t target.Target) (Evidence, error) {
 	tb := tableOf(t, p.Now)
 	// The records have the errors. The repairs below repeat whatever has failed.
-	for _, w := range tb.begun() {
-		_ = w.heal(p)
-		_, _ = w.undoAll() // its apply may not have returned
+	for _, row := range tb.begun() {
+		_ = row.heal(p)
+		_, _ = row.undoAll() // its apply may not have returned
 	}
 	tb.endAftereffects(func(a *aftereffect) bool { return a.untilHealed })
 	if processes, ok := target.As[target.Processes](t); ok {

@@ -21,14 +21,14 @@ var leaderTransfers = Variant{
 	generate:  randomTransferLeader,
 	forms: []form{{
 		text:      "transfer-leader region({Region}) to({To})",
-		prototype: transferLeaderFault{},
+		prototype: TransferLeader{},
 		about:     "transfers leadership to the running follower at index TO",
 		step:      "transfers the leadership[ of {Region}] to {To}",
 	}},
 }
 
-// transferLeaderFault transfers a region's leadership to another of its replicas.
-type transferLeaderFault struct {
+// TransferLeader transfers a region's leadership to another of its replicas.
+type TransferLeader struct {
 	// Region is an index into the list of regions, modulo its length. A region without a known
 	// leader is passed over.
 	Region uint64
@@ -37,7 +37,7 @@ type transferLeaderFault struct {
 }
 
 // apply requests the transfer and waits briefly for the new leader.
-func (f transferLeaderFault) apply(p world.Proc, t target.Target) (Evidence, error) {
+func (f TransferLeader) apply(p world.Proc, t target.Target) (Evidence, error) {
 	before := selectRegionWithLeader(t, f.Region)
 	others := nonEmpty(upOnly(t, before.Followers()),
 		"region %d has no other replica that is up", before.ID)
@@ -68,7 +68,7 @@ func transferLeader(p world.Proc, t target.Target, before target.Region, to worl
 }
 
 func randomTransferLeader(g *generator) Fault {
-	return transferLeaderFault{Region: g.region(), To: g.ordinal()}
+	return TransferLeader{Region: g.region(), To: g.ordinal()}
 }
 
 var evictions = Variant{

@@ -199,8 +199,8 @@ func FinishUpgrade(p world.Proc, t target.Target, timeout time.Duration, firstIn
 	table := tableOf(t, p.Now)
 	index := firstIndex
 	inject := func(f Fault) {
-		w := table.add(t, Entry{Fault: f}, index, 0 /* action */)
-		w.apply(p, t, withoutEffect("after healing"), p.Now().Add(untimedLimit))
+		row := table.add(t, Entry{Fault: f}, index, 0 /* action */)
+		row.apply(p, t, withoutEffect("after healing"), p.Now().Add(untimedLimit))
 		index++
 		injected()
 	}

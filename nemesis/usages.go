@@ -182,7 +182,7 @@ func (g *generator) plainValues(of reflect.Type, p formToken) (values []any) {
 	case of == reflect.TypeFor[endpoint]():
 		return []any{endpoint{Word: "store", N: 1}}
 	case of == reflect.TypeFor[Fault]():
-		return []any{splitFault{}}
+		return []any{Split{}}
 	case of.Kind() == reflect.String:
 		return []any{"name"}
 	}

@@ -58,11 +58,11 @@ func readCondition(c *target.Condition, s *scanner) bool {
 			return false
 		}
 	}
-	return readSequel(c, s)
+	return readConditionTail(c, s)
 }
 
-// readSequel parses the optional end of a condition, such as "then joint after 0.010s".
-func readSequel(c *target.Condition, s *scanner) bool {
+// readConditionTail parses the optional end of a condition, such as "then joint after 0.010s".
+func readConditionTail(c *target.Condition, s *scanner) bool {
 	s.skipSpace()
 	if s.literal("then") {
 		s.skipSpace()

@@ -171,8 +171,8 @@ func (a *Attention) calmPause() time.Duration {
 	return a.calm
 }
 
-// hasUntended reports whether an event has had no turn yet.
-func (a *Attention) hasUntended() bool {
+// hasNewEvent reports whether an event has had no turn yet.
+func (a *Attention) hasNewEvent() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.ContainsFunc(a.events, func(s *spot) bool { return s.turns == 0 })
@@ -324,14 +324,14 @@ const (
 // hotKeyOf returns one of the keys on which a spot concentrates, or "" if the workload can have no key
 // there.
 func (c *Ctx) hotKeyOf(s *spot) string {
-	isWorn := func(key string) bool { return c.Keys.spotWrites[key] >= spotWritesMax }
-	s.keys = slices.DeleteFunc(s.keys, isWorn)
+	isExhausted := func(key string) bool { return c.Keys.spotWrites[key] >= spotWritesMax }
+	s.keys = slices.DeleteFunc(s.keys, isExhausted)
 	if len(s.keys) > 0 {
 		return xrand.Pick(c.Rand, s.keys...)
 	}
 	used := c.Keys.within(s.Spot)
 	for range min(spotKeys, len(used)) {
-		if key := xrand.Pick(c.Rand, used...); !isWorn(key) {
+		if key := xrand.Pick(c.Rand, used...); !isExhausted(key) {
 			s.keys = append(s.keys, key)
 		}
 	}
@@ -342,7 +342,7 @@ func (c *Ctx) hotKeyOf(s *spot) string {
 	case len(s.keys) > 0:
 		return xrand.Pick(c.Rand, s.keys...)
 	case len(used) > 0:
-		return xrand.Pick(c.Rand, used...) // a worn key is better than none
+		return xrand.Pick(c.Rand, used...) // an exhausted key is better than none
 	}
 	return ""
 }
@@ -500,7 +500,7 @@ func (c *Ctx) writeAndRead(s *spot, key string) {
 	mayWrite := !s.readOnly && !s.needsRead && !c.isReadOnly()
 	if s.needsRead {
 		s.needsRead = false
-		if succeeded := c.readPatiently(c.readRoute(s, key), key); !succeeded || c.Attention.hasUntended() {
+		if succeeded := c.readPatiently(c.readRoute(s, key), key); !succeeded || c.Attention.hasNewEvent() {
 			return
 		}
 	}
@@ -519,7 +519,7 @@ func (c *Ctx) writeAndRead(s *spot, key string) {
 			key = xrand.Pick(c.Rand, all...)
 		}
 		isSlow := c.Proc.Now().Sub(sent) > c.Attention.Span/slowReadDivisor
-		if isSlow || c.Pace != nil || c.Attention.hasUntended() || c.Attention.isUneventful(sent, s) {
+		if isSlow || c.Pace != nil || c.Attention.hasNewEvent() || c.Attention.isUneventful(sent, s) {
 			break
 		}
 	}
@@ -551,7 +551,7 @@ func (c *Ctx) writeRoute(s *spot, key string) Route {
 	case !c.percent(cachedWritePct):
 		r.Node = xrand.Pick(c.Rand, s.Nodes...)
 	}
-	if (c.ID+1)%patientOdds == 0 && !c.Keys.isSequel { // a sequel must be able to stop soon
+	if (c.ID+1)%patientOdds == 0 && !c.Keys.isAfterLoss { // those clients must be able to stop soon
 		r.Patience = patientSpans * c.Attention.Span
 	}
 	return r

@@ -267,18 +267,18 @@ func TestSequelUsesNoEarlierKey(t *testing.T) {
 		r.attention.Attract(r.w.Now().Add(10*time.Second), movingKeys, true /* done */)
 		r.start(keys)
 		r.advance(3 * time.Second)
-		r.start(workloads.NewKeySet().Sequel()) // which waits until the first clients have stopped
-		require.Empty(t, r.advance(3*time.Second), "%s: a sequel needs a spot", name)
+		r.start(workloads.NewKeySet().AfterLoss()) // which waits until the first clients have stopped
+		require.Empty(t, r.advance(3*time.Second), "%s: after a loss, clients need a spot", name)
 
-		sequel := keys.Sequel()
-		r.start(sequel)
+		fresh := keys.AfterLoss()
+		r.start(fresh)
 		for _, spot := range []workloads.Spot{movingKeys, {Keys: workloads.KeyRange()}} {
 			r.attention.Visit(r.w.Now(), spot, 50*time.Millisecond, false /* readOnly */)
 		}
 		ops := r.advance(3 * time.Second)
 		require.NotEmpty(t, ops, name)
 		for _, earlier := range keys.Used() {
-			require.NotContains(t, sequel.Used(), earlier, name)
+			require.NotContains(t, fresh.Used(), earlier, name)
 			for _, op := range ops {
 				covers := op.Kind == checker.Scan && world.KeyRange{Start: op.Start, End: op.End}.Contains(earlier)
 				require.False(t, covers || op.Key == earlier, "%s: %v", name, op.Op)

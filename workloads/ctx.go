@@ -102,8 +102,8 @@ func (c *Ctx) isSuspended() bool { return c.Suspended != nil && c.Suspended() }
 // instantPause is the pause after a step that took no time, so that virtual time advances.
 const instantPause = time.Millisecond
 
-// sequelPause is the interval at which a client of a sequel checks Stop.
-const sequelPause = time.Second
+// afterLossPause is the interval at which a client with the keys of KeySet.AfterLoss checks Stop.
+const afterLossPause = time.Second
 
 // suspendedPause is the interval at which a client checks Suspended.
 const suspendedPause = 250 * time.Millisecond
@@ -113,8 +113,8 @@ const suspendedPause = 250 * time.Millisecond
 func (c *Ctx) loop(step func()) {
 	c.route(c.usualRoute())
 	for !c.Stop() {
-		if c.Keys.isSequel {
-			c.attend(sequelPause)
+		if c.Keys.isAfterLoss {
+			c.attend(afterLossPause)
 			continue
 		}
 		c.sharedPause()

@@ -59,8 +59,8 @@ type KeySet struct {
 	// seen holds the same keys as a set. Like all maps below, it is used only for lookups.
 	// Iterating over it would expose Go's random map order and make runs nondeterministic.
 	seen map[string]struct{}
-	// isSequel is set in the result of Sequel.
-	isSequel bool
+	// isAfterLoss is set in the result of AfterLoss.
+	isAfterLoss bool
 	// firstNumber is the number of the first key that the clients invent for a spot.
 	firstNumber int
 	// sorted holds a prefix of used, in ascending order.
@@ -134,13 +134,13 @@ func NewKeySet() *KeySet {
 	}
 }
 
-// Sequel returns the keys for clients that continue a history although its data may have been lost. They
+// AfterLoss returns the keys for clients that continue a history although its data may have been lost. They
 // only follow their Attention, and use no key that s has.
-func (s *KeySet) Sequel() *KeySet {
-	sequel := NewKeySet()
-	sequel.isSequel = true
-	sequel.firstNumber = s.firstNumber + len(s.used)
-	return sequel
+func (s *KeySet) AfterLoss() *KeySet {
+	fresh := NewKeySet()
+	fresh.isAfterLoss = true
+	fresh.firstNumber = s.firstNumber + len(s.used)
+	return fresh
 }
 
 // Used returns all keys that were ever used, in order of first use. The caller must not modify the

@@ -26,9 +26,9 @@ const (
 	// queueLengthMax is the number of outstanding messages at which clients stop enqueuing, so that
 	// the final drain ends within the time limit of the final reads.
 	queueLengthMax = 60
-	// Each client chooses, up to queueHabitPctMax, the percentages of messages that it abandons as
+	// Each client chooses, up to queueDeviationPctMax, the percentages of messages that it abandons as
 	// a crashed worker would, releases, and holds to acknowledge later.
-	queueHabitPctMax = 20
+	queueDeviationPctMax = 20
 	// queueHoldMax is the longest delay of a late acknowledgment, or of the retry of a failed one.
 	queueHoldMax = 5 * RedeliverAfter
 	// queueAckAttemptsMax bounds the attempts to acknowledge one delivery. A receipt may be valid
@@ -101,9 +101,9 @@ func queueSetup(c *Ctx) {
 func queues(c *Ctx) {
 	q := &queueClient{
 		Ctx:        c,
-		abandonPct: c.Rand.IntN(queueHabitPctMax),
-		releasePct: c.Rand.IntN(queueHabitPctMax),
-		holdPct:    c.Rand.IntN(queueHabitPctMax),
+		abandonPct: c.Rand.IntN(queueDeviationPctMax),
+		releasePct: c.Rand.IntN(queueDeviationPctMax),
+		holdPct:    c.Rand.IntN(queueDeviationPctMax),
 		enqueuePct: queueEnqueuePctMin + c.Rand.IntN(100-queueEnqueuePctMin),
 	}
 	c.loop(q.step)

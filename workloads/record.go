@@ -111,7 +111,7 @@ func (c *Ctx) endAs(op *checker.Op, err error) bool {
 	}
 	op.Err = err.Error()
 	op.ErrKind = kindOfError(err)
-	if c.timeout == hastyTimeout && op.ErrKind == "" {
+	if c.timeout == tailWriteTimeout && op.ErrKind == "" {
 		op.ErrKind = checker.Withheld
 	}
 	op.Store = c.boundNode()

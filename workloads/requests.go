@@ -32,20 +32,20 @@ type Request struct {
 	// If holds the conditions of a transaction.
 	If []Entry `json:"if,omitempty"`
 	// Then is never empty.
-	Then []Step `json:"then,omitempty"`
+	Then []RequestStep `json:"then,omitempty"`
 	// Else is empty unless Txn is set.
-	Else []Step `json:"else,omitempty"`
+	Else []RequestStep `json:"else,omitempty"`
 }
 
-// Kinds of steps in addition to checker.Get, Put, Delete and Compact. Grant creates Step.Lease,
+// Kinds of steps in addition to checker.Get, Put, Delete and Compact. Grant creates RequestStep.Lease,
 // which must not expire during the run. Revoke deletes the lease and its keys.
 const (
 	Grant  checker.OpKind = "grant"
 	Revoke checker.OpKind = "revoke"
 )
 
-// Step is one operation of a request. Transactions contain only gets, puts and deletes.
-type Step struct {
+// RequestStep is one operation of a request. Transactions contain only gets, puts and deletes.
+type RequestStep struct {
 	// Kind decides which of the other fields apply.
 	Kind checker.OpKind `json:"kind,omitempty"`
 	// Key is the target or, if End is set, the start of the range [Key, End).
@@ -93,7 +93,7 @@ type Response struct {
 
 // Result is the result of a step.
 type Result struct {
-	// Entries holds the entries that were read or, with Step.Previous, replaced.
+	// Entries holds the entries that were read or, with RequestStep.Previous, replaced.
 	Entries []Entry
 	// Count is the number of keys in the range of a read, ignoring its limit, or the number of keys
 	// deleted.
@@ -101,10 +101,10 @@ type Result struct {
 }
 
 // end returns the end of the step's range, which may hold a single key.
-func (s Step) end() string { return max(s.End, s.Key+"\x00") }
+func (s RequestStep) end() string { return max(s.End, s.Key+"\x00") }
 
 // hasChanged reports whether a put or a delete with the given result has changed a key.
-func (s Step) hasChanged(result Result) bool {
+func (s RequestStep) hasChanged(result Result) bool {
 	return s.Kind == checker.Put || (s.Kind == checker.Delete && result.Count > 0)
 }
 
@@ -119,7 +119,7 @@ type requestRecord struct {
 // execute performs a request and records it. keys must include all existing keys that the request
 // can delete.
 func (c *Ctx) execute(r Request, keys []string) (Response, error) {
-	abbreviated := r.withSteps(func(s *Step) { s.Value = padding.Abbreviate(s.Value) })
+	abbreviated := r.withSteps(func(s *RequestStep) { s.Value = padding.Abbreviate(s.Value) })
 	defer c.endCall(c.beginCall(Call{Kind: callExecute, Request: abbreviated, Keys: slices.Clone(keys)}))
 	rec := requestRecord{Ctx: c, base: checker.Op{Invoke: c.Proc.Now()}}
 	// The branch is unknown until the response, so the writes of both are invoked. steps and writes
@@ -128,7 +128,7 @@ func (c *Ctx) execute(r Request, keys []string) (Response, error) {
 	writes := rec.beginWrites(r.Then, keys)
 	others := rec.beginWrites(r.Else, keys)
 
-	changes := slices.ContainsFunc(slices.Concat(r.Then, r.Else), func(s Step) bool { return s.Kind.Writes() })
+	changes := slices.ContainsFunc(slices.Concat(r.Then, r.Else), func(s RequestStep) bool { return s.Kind.Writes() })
 	resp, err := request(c, access(changes), func(ctx context.Context, kv Requests) (Response, error) {
 		return kv.Execute(ctx, r)
 	})
@@ -186,7 +186,7 @@ func (r requestRecord) addConditions(conditions []Entry, held bool, revision int
 
 // endSteps records the results of the branch that was taken. writes is the result of beginWrites
 // for its steps, and before is the revision of the store before the request.
-func (r requestRecord) endSteps(steps []Step, writes [][]*checker.Op, resp Response, before int64) {
+func (r requestRecord) endSteps(steps []RequestStep, writes [][]*checker.Op, resp Response, before int64) {
 	// Reads that follow a write see the new revision.
 	revision := before
 	for i, s := range steps {
@@ -197,7 +197,7 @@ func (r requestRecord) endSteps(steps []Step, writes [][]*checker.Op, resp Respo
 		}
 		// The count of a delete and the previous entries of a write amount to a read.
 		if s.Kind == checker.Delete || (s.Kind == checker.Put && s.Previous) {
-			r.addRead(Step{Key: s.Key, End: s.End, CountOnly: !s.Previous}, result, before)
+			r.addRead(RequestStep{Key: s.Key, End: s.End, CountOnly: !s.Previous}, result, before)
 		}
 
 		revision = resp.Revision
@@ -215,7 +215,7 @@ func (r requestRecord) endSteps(steps []Step, writes [][]*checker.Op, resp Respo
 
 // beginWrites records the invocation of the changes of each step. A range deletion or a revocation
 // becomes a delete of each of keys that it may remove. The result is indexed like steps.
-func (r requestRecord) beginWrites(steps []Step, keys []string) [][]*checker.Op {
+func (r requestRecord) beginWrites(steps []RequestStep, keys []string) [][]*checker.Op {
 	all := make([][]*checker.Op, len(steps))
 	batch := r.Rec.Len() + 1
 	for i, s := range steps {
@@ -251,9 +251,9 @@ func (r requestRecord) endFailure(req Request, writes []*checker.Op, err error) 
 		r.endAs(op, err)
 	}
 
-	reads := slices.DeleteFunc(slices.Concat(req.Then, req.Else), func(s Step) bool { return s.Kind != checker.Get })
+	reads := slices.DeleteFunc(slices.Concat(req.Then, req.Else), func(s RequestStep) bool { return s.Kind != checker.Get })
 	if len(reads) > 0 {
-		s := slices.MaxFunc(reads, func(a, b Step) int { return int(a.Revision - b.Revision) })
+		s := slices.MaxFunc(reads, func(a, b RequestStep) int { return int(a.Revision - b.Revision) })
 		detail := &checker.Detail{AsOf: s.Revision, Future: future && s.Revision > 0 && !s.Local}
 		op := r.Rec.Begin(checker.Op{Kind: checker.Get, Key: s.Key, Detail: detail}, r.base.Invoke)
 		r.endAs(op, err)
@@ -261,7 +261,7 @@ func (r requestRecord) endFailure(req Request, writes []*checker.Op, err error) 
 }
 
 // addRead records a read that was evaluated when the store had the given revision.
-func (r requestRecord) addRead(s Step, result Result, revision int64) {
+func (r requestRecord) addRead(s RequestStep, result Result, revision int64) {
 	d := &checker.Detail{
 		AsOf:      s.Revision,
 		Local:     s.Local,

@@ -40,7 +40,7 @@ const (
 	// revisionConditionsMax is the maximum number of conditions of a transaction.
 	revisionConditionsMax = 2
 
-	// These are the chances of the fields of Step with the same names.
+	// These are the chances of the fields of RequestStep with the same names.
 	revisionPhysicalPct  = 50
 	revisionPreviousPct  = 30
 	revisionKeysOnlyPct  = 10
@@ -136,7 +136,7 @@ func newRevisionRun(c *Ctx) *revisionRun {
 
 // finalRevision reads a key with its revision and version.
 func finalRevision(c *Ctx, key string) bool {
-	_, err := c.execute(Request{Then: []Step{{Kind: checker.Get, Key: key}}}, nil)
+	_, err := c.execute(Request{Then: []RequestStep{{Kind: checker.Get, Key: key}}}, nil)
 	return err == nil
 }
 
@@ -202,15 +202,15 @@ func (r *revisionClient) observe(req Request, resp Response) {
 
 // generate returns a random request, which changes keys only if mayWrite is set.
 func (r *revisionClient) generate(mayWrite bool) Request {
-	var s Step
+	var s RequestStep
 	switch {
 	case !r.isReadOnly() && r.percent(r.compactPct):
-		s = Step{Kind: checker.Compact, Revision: r.randomRevision(), Physical: r.percent(revisionPhysicalPct)}
+		s = RequestStep{Kind: checker.Compact, Revision: r.randomRevision(), Physical: r.percent(revisionPhysicalPct)}
 	case mayWrite && r.leasePct > 0 && r.lease == 0:
 		// The high bits keep the leases of different clients apart, and the ID from being 0.
-		s = Step{Kind: Grant, Lease: int64(r.ID+1)<<32 + r.Rand.Int64N(1<<32)}
+		s = RequestStep{Kind: Grant, Lease: int64(r.ID+1)<<32 + r.Rand.Int64N(1<<32)}
 	case mayWrite && len(r.leased) > 0 && r.percent(revisionRevokePct):
-		s = Step{Kind: Revoke, Lease: r.lease}
+		s = RequestStep{Kind: Revoke, Lease: r.lease}
 	case r.percent(r.txnPct):
 		return r.transaction(mayWrite)
 	case mayWrite && r.percent(revisionWritePct):
@@ -219,7 +219,7 @@ func (r *revisionClient) generate(mayWrite bool) Request {
 		s = r.randomRead(r.pastPct)
 		s.Local = r.percent(r.localPct)
 	}
-	return Request{Then: []Step{s}}
+	return Request{Then: []RequestStep{s}}
 }
 
 // transaction returns a random transaction, which changes keys only if mayWrite is set.
@@ -242,7 +242,7 @@ func (r *revisionClient) transaction(mayWrite bool) Request {
 
 // branch returns the steps of one branch of a transaction. It is never empty, since etcd evaluates
 // a transaction without steps locally. The adapter's generated calls report that known failure.
-func (r *revisionClient) branch(mayWrite bool) (steps []Step) {
+func (r *revisionClient) branch(mayWrite bool) (steps []RequestStep) {
 	for len(steps) == 0 {
 		// Each write gets its own part of the keys, so that the writes are disjoint.
 		rest := r.keys
@@ -262,9 +262,9 @@ func (r *revisionClient) branch(mayWrite bool) (steps []Step) {
 }
 
 // target returns a step on one of keys, or on a range of them.
-func (r *revisionClient) target(kind checker.OpKind, keys []string) Step {
+func (r *revisionClient) target(kind checker.OpKind, keys []string) RequestStep {
 	keys = keys[r.Rand.IntN(len(keys)):]
-	s := Step{Kind: kind, Key: keys[0]}
+	s := RequestStep{Kind: kind, Key: keys[0]}
 	if kind != checker.Put && r.percent(r.rangePct) {
 		s.End = xrand.Pick(r.Rand, keys...) + "~" // includes that key
 	}
@@ -272,7 +272,7 @@ func (r *revisionClient) target(kind checker.OpKind, keys []string) Step {
 }
 
 // randomWrite returns a put or a delete that changes only the given keys.
-func (r *revisionClient) randomWrite(keys []string) (s Step) {
+func (r *revisionClient) randomWrite(keys []string) (s RequestStep) {
 	if r.percent(r.deletePct) {
 		s = r.target(checker.Delete, keys)
 	} else {
@@ -292,7 +292,7 @@ func (r *revisionClient) randomWrite(keys []string) (s Step) {
 }
 
 // randomRead returns a read, which requests a revision in pastPct percent of the cases.
-func (r *revisionClient) randomRead(pastPct int) Step {
+func (r *revisionClient) randomRead(pastPct int) RequestStep {
 	s := r.target(checker.Get, r.keys)
 	s.KeysOnly = r.percent(revisionKeysOnlyPct)
 	s.CountOnly = r.percent(revisionCountOnlyPct)

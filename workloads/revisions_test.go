@@ -118,7 +118,7 @@ func (c versionedClient) apply(r workloads.Request) (resp workloads.Response, er
 }
 
 // applyStep executes one step of a request, modifying state in place.
-func (c versionedClient) applyStep(step workloads.Step, state map[string]leasedEntry) (result workloads.Result) {
+func (c versionedClient) applyStep(step workloads.RequestStep, state map[string]leasedEntry) (result workloads.Result) {
 	s := c.store
 	from := state
 	if step.Revision != 0 && !c.triggers("reads the present") {

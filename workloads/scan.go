@@ -23,8 +23,8 @@ func (s *scanClient) scanAtSpots() {
 	s.useRegistersAtSpots("/s")
 	get := s.spotCalls.read
 	s.spotCalls.read = func(key string) {
-		// A scan of a sequel would return earlier keys.
-		if hasHashTags(s.Client) || s.Keys.isSequel || !s.percent(scanAtSpotPct) {
+		// After a loss of data, a scan would return earlier keys, whose state is unknown.
+		if hasHashTags(s.Client) || s.Keys.isAfterLoss || !s.percent(scanAtSpotPct) {
 			get(key)
 			return
 		}

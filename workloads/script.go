@@ -249,11 +249,11 @@ func (r *recordedCall) formatRequest() string {
 	case callPipeline, callConcurrently:
 		return string(c.Kind) + " " + formatList(c.Commands, Command.String)
 	case callCompact:
-		return Step{Kind: checker.Compact, Revision: c.Revision}.String()
+		return RequestStep{Kind: checker.Compact, Revision: c.Revision}.String()
 	case callScan, callScanGroup:
-		return Step{Kind: checker.Scan, Key: c.Key, End: c.End, Limit: int64(c.Count), Descend: c.Reverse}.String()
+		return RequestStep{Kind: checker.Scan, Key: c.Key, End: c.End, Limit: int64(c.Count), Descend: c.Reverse}.String()
 	case callDeleteRange, callDeleteGroup:
-		return Step{Kind: checker.Delete, Key: c.Key, End: c.End}.String()
+		return RequestStep{Kind: checker.Delete, Key: c.Key, End: c.End}.String()
 	case callLock:
 		return fmt.Sprintf("acquire %s with a lease of %v, and renew the lease every %v for up to %v",
 			c.Key, lockTTL, lockRenewEvery, c.For.Round(time.Millisecond))
@@ -371,8 +371,8 @@ func (r Request) String() string {
 	}
 	p := phrases{"transaction"}
 	p.addIf(len(r.If) > 0, "if %s then", formatList(r.If, formatCondition))
-	p = append(p, formatList(r.Then, Step.String))
-	p.addIf(len(r.Else) > 0, "else %s", formatList(r.Else, Step.String))
+	p = append(p, formatList(r.Then, RequestStep.String))
+	p.addIf(len(r.Else) > 0, "else %s", formatList(r.Else, RequestStep.String))
 	return strings.Join(p, " ")
 }
 
@@ -388,7 +388,7 @@ func formatCondition(e Entry) string {
 }
 
 // String describes the step: "get [a, c) at revision 7 (keys only)".
-func (s Step) String() string {
+func (s RequestStep) String() string {
 	p := phrases{string(s.Kind)}
 	p.addIf(s.Key != "", "%s", checker.Span{Key: s.Key, End: s.End})
 	p.addIf(s.Kind == checker.Scan && s.End == "", "to the end")
@@ -407,7 +407,7 @@ func (s Step) String() string {
 }
 
 // format describes the response, given the steps of the branch that was taken.
-func (r Response) format(steps []Step) string {
+func (r Response) format(steps []RequestStep) string {
 	formatEntry := func(e Entry) string {
 		return fmt.Sprintf("%s = %q (revision %d, version %d)", e.Key, padding.Abbreviate(e.Value), e.Modified, e.Version)
 	}

@@ -143,13 +143,13 @@ func (c Call) expected() keyState {
 // the script never writes.
 func (p *player) executeRequest(c Call) {
 	keys := slices.DeleteFunc(slices.Clone(c.Keys), func(key string) bool { return !p.Transcript.script.puts(key) })
-	request := c.Request.withSteps(func(s *Step) { s.Value = padding.Expand(s.Value) })
+	request := c.Request.withSteps(func(s *RequestStep) { s.Value = padding.Expand(s.Value) })
 	_, _ = p.execute(*request, keys) // the history has the outcome
 }
 
 // puts reports whether a request of the revisions workload may write key.
 func (s *Script) puts(key string) bool {
-	isPut := func(step Step) bool { return step.Kind == checker.Put && step.Key == key }
+	isPut := func(step RequestStep) bool { return step.Kind == checker.Put && step.Key == key }
 	for i := range s.Lines {
 		r := s.Lines[i].Request
 		if r != nil && (slices.ContainsFunc(r.Then, isPut) || slices.ContainsFunc(r.Else, isPut)) {
@@ -279,7 +279,7 @@ func (c Call) withRevisions(change func(int64) int64) Call {
 		update(&c.Watch.From)
 	}
 	if c.Request != nil {
-		c.Request = c.Request.withSteps(func(s *Step) { update(&s.Revision) })
+		c.Request = c.Request.withSteps(func(s *RequestStep) { update(&s.Revision) })
 		for i := range c.Request.If {
 			update(&c.Request.If[i].Modified)
 		}
@@ -288,11 +288,11 @@ func (c Call) withRevisions(change func(int64) int64) Call {
 }
 
 // withSteps returns a deep copy of r in which change has been applied to each step.
-func (r Request) withSteps(change func(*Step)) *Request {
+func (r Request) withSteps(change func(*RequestStep)) *Request {
 	r.If = slices.Clone(r.If)
 	r.Then = slices.Clone(r.Then)
 	r.Else = slices.Clone(r.Else)
-	for _, branch := range [][]Step{r.Then, r.Else} {
+	for _, branch := range [][]RequestStep{r.Then, r.Else} {
 		for i := range branch {
 			change(&branch[i])
 		}

@@ -64,8 +64,8 @@ func (c Call) Plain() Call {
 		c.Watch.Fragment = false
 	}
 	if c.Request != nil {
-		c.Request = c.Request.withSteps(func(s *Step) {
-			*s = Step{
+		c.Request = c.Request.withSteps(func(s *RequestStep) {
+			*s = RequestStep{
 				Kind:     s.Kind,
 				Key:      s.Key,
 				End:      s.End,
@@ -121,7 +121,7 @@ func (r Request) simpler() (all []Request) {
 }
 
 // simplerBranches returns branches without one step, or without the lease of one put.
-func simplerBranches(steps []Step) [][]Step {
+func simplerBranches(steps []RequestStep) [][]RequestStep {
 	all := eachWithoutOne(steps)
 	for i, s := range steps {
 		if s.Kind == checker.Put && s.Lease != 0 {

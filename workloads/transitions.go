@@ -61,13 +61,13 @@ const (
 	faultSurge    = 6
 	// standbyElections bounds the time for which a client waits for an election, in election times.
 	standbyElections = 2
-	// One in restlessOdds sparse writers does not wait.
-	restlessOdds = 3
+	// One in busyWriterOdds sparse writers does not wait.
+	busyWriterOdds = 3
 	// tailWritesMax bounds the writes that one client sends to a leader that is cut off.
 	tailWritesMax = 24
-	// hastyTimeout is the timeout of these writes. It suffices to connect and to send a request. Their
+	// tailWriteTimeout is the timeout of these writes. It suffices to connect and to send a request. Their
 	// failures are no evidence of an outage.
-	hastyTimeout = 30 * time.Millisecond
+	tailWriteTimeout = 30 * time.Millisecond
 	// successorPollInterval is the interval at which a client of a deposed leader looks for a new write.
 	successorPollInterval = 10 * time.Millisecond
 )
@@ -177,7 +177,7 @@ func (c *Ctx) react() {
 			c.awaitElection()
 		}
 	case t.isCutOff:
-		if c.isReadOnly() || (c.isSparse() && !xrand.OneIn(c.Rand, restlessOdds)) {
+		if c.isReadOnly() || (c.isSparse() && !xrand.OneIn(c.Rand, busyWriterOdds)) {
 			c.awaitElection()
 		}
 	case c.Proc.Now() >= end:
@@ -225,7 +225,7 @@ func (c *Ctx) writeAnyKey() {
 func (c *Ctx) growTail(end world.Time) {
 	usual := c.timeout
 	defer func() { c.timeout = usual }()
-	c.timeout = hastyTimeout
+	c.timeout = tailWriteTimeout
 	for range xrand.LogBetween(c.Rand, 1, tailWritesMax) {
 		if c.Proc.Now() >= end || !c.Transitions.isCutOff {
 			return

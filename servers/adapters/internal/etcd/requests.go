@@ -76,7 +76,7 @@ func executeTxn(ctx context.Context, c *client, r workloads.Request) (resp workl
 
 // requestOps converts gets, puts and deletes. It skips steps of other kinds, which cannot be part
 // of a transaction.
-func requestOps(steps []workloads.Step) (ops []*pb.RequestOp) {
+func requestOps(steps []workloads.RequestStep) (ops []*pb.RequestOp) {
 	for _, s := range steps {
 		switch s.Kind {
 		case checker.Put:
