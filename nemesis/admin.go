@@ -110,11 +110,10 @@ func randomTargetedCommand(g *generator) Fault {
 // randomAdminCommand usually selects a single node, as an operator would.
 func randomAdminCommand(g *generator) Fault {
 	all := capability[target.AdminCommands](g.opts.target).AdminCommands()
-	f := adminCommand{What: all[g.rng.IntN(len(all))], Nodes: g.store()}
+	f := adminCommand{What: xrand.Pick(g.rng, all...), Nodes: g.store()}
 
 	// A quarter of the commands go to all stores, a quarter to a leader, and the rest to any store.
-	choice := g.rng.IntN(4)
-	switch choice {
+	switch g.rng.IntN(4) {
 	case 0:
 		f.Nodes = everyStore
 	case 1:

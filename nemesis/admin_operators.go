@@ -141,7 +141,8 @@ func (f pdMove) apply(p world.Proc, t target.Target) (Evidence, error) {
 	from := chooseNode(t, "From", r.Stores(), f.From)
 	req := target.OperatorRequest{Kind: target.OperatorTransferLeader, Region: r.ID, To: from}
 	if spare := spareStores(t, r); len(spare) > 0 {
-		req = target.OperatorRequest{Kind: target.OperatorMovePeer, Region: r.ID, From: from, To: chooseNode(t, "To", spare, f.To)}
+		to := chooseNode(t, "To", spare, f.To)
+		req = target.OperatorRequest{Kind: target.OperatorMovePeer, Region: r.ID, From: from, To: to}
 	}
 	what, err := capability[target.PDOperators](t).Order(p, req)
 	switch {

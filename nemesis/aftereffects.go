@@ -3,6 +3,7 @@ package nemesis
 import (
 	"slices"
 
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -58,7 +59,7 @@ func (a *aftereffect) set(isImpaired bool) {
 func (tb *Table) endAftereffects(match func(*aftereffect) bool) {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
-	for _, a := range filter(tb.aftereffects, match) {
+	for _, a := range xslices.Filter(tb.aftereffects, match) {
 		a.set(false)
 	}
 	tb.aftereffects = slices.DeleteFunc(tb.aftereffects, match)

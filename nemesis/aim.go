@@ -1,7 +1,6 @@
 package nemesis
 
 import (
-	"bytes"
 	"slices"
 
 	"ordeal/nemesis/target"
@@ -80,7 +79,7 @@ func demoteOn(t target.Target, r target.Region, n world.NodeID) Fault {
 // mergeInto returns the fault that merges a region into its neighbor.
 func mergeInto(t target.Target, source, into target.Region) Fault {
 	return aimAt(t, source, func(region uint64) Fault {
-		return Merge{Region: region, Right: len(source.End) > 0 && bytes.Equal(source.End, into.Start)}
+		return Merge{Region: region, Right: precedes(source, into)}
 	})
 }
 
@@ -103,7 +102,7 @@ func Isolation(t target.Target, n world.NodeID) Partition {
 	if sel := selectorOf(t, n); sel.selectsPD() {
 		return pdPartition(sel, true /* fromOthers */, 0 /* stores */)
 	}
-	return Partition{First: Store(n), Second: rest, PD: SideBoth, Clients: SideBoth}
+	return isolate(Store(n))
 }
 
 // SeparationFromPD returns the fault that cuts some stores off from all members of PD.

@@ -172,7 +172,7 @@ type clockWait struct {
 
 // watch makes the target report the next occurrence of the state.
 func (w *clockWait) watch() (err error) {
-	w.cancel, err = capability[target.StateWatch](w.t).Await(target.Condition{State: w.await.State}, 0 /* region */, w.onState)
+	w.cancel, err = onState(w.t, w.await.State, 0 /* region */, w.onState)
 	return err
 }
 

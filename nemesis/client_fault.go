@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -164,19 +166,19 @@ func (g *generator) clientFaults(enabled []Variant, isCertain bool) (s Schedule)
 	if g.opts.supports(needProcesses) {
 		odds = clientFaultOdds
 	}
-	kinds := filter(clientFaultKinds, func(kind world.ClientFaultKind) bool {
+	kinds := xslices.Filter(clientFaultKinds, func(kind world.ClientFaultKind) bool {
 		f := clientFault{Kind: kind}
 		// A target that can hold its clients at chosen steps has more precise interruptions.
 		isRedundant := VariantOf(f) == clientInterruptions.Name && includes(enabled, interruptions.Name)
 		return g.allows(f) && !isRedundant
 	})
-	if len(kinds) == 0 || (!isCertain && g.opts.Lease == 0 && g.rng.IntN(odds) > 0) {
+	if len(kinds) == 0 || (!isCertain && g.opts.Lease == 0 && !xrand.OneIn(g.rng, odds)) {
 		return nil
 	}
 	certain := g.rng.IntN(len(kinds))
 	for i, kind := range kinds {
 		testsLeases := g.opts.Lease > 0 && (kind == world.ClientCut || kind == world.ClientLateRequest)
-		if i == certain || testsLeases || g.rng.IntN(clientKindOdds) == 0 {
+		if i == certain || testsLeases || xrand.OneIn(g.rng, clientKindOdds) {
 			s = append(s, g.clientFaultsOf(kind)...)
 		}
 	}
@@ -204,13 +206,18 @@ func (g *generator) clientFaultsOf(kind world.ClientFaultKind) (s Schedule) {
 		case isInterruption:
 			clients = g.between(1, disturbedClientsMax)
 			length = g.logUniform(latenessMin, latenessMax)
-		case g.rng.IntN(2) == 0:
+		case xrand.OneIn(g.rng, 2):
 			length = g.logUniform(lease, aboveLease*lease)
 		}
 		length = min(length, g.end-at)
 		for range clients {
 			f := clientFault{Kind: kind, Client: g.ordinal()}
-			f.Holder = g.opts.Lease > 0 && isInterruption == (g.rng.IntN(bystanderOdds) == 0)
+			if g.opts.Lease > 0 {
+				f.Holder = !isInterruption
+				if xrand.OneIn(g.rng, bystanderOdds) {
+					f.Holder = !f.Holder
+				}
+			}
 			if isInterruption {
 				f.Nth = 1 + g.rng.Uint64N(generatedNthMax)
 			}

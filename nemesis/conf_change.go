@@ -95,7 +95,9 @@ func (f ConfChange) apply(p world.Proc, t target.Target) (Evidence, error) {
 
 // request adds the replica on to and removes the one on from, as far as f.Kind includes either. It
 // stops at the first failure, and returns the number of changes that it has requested.
-func (f ConfChange) request(p world.Proc, t target.Target, region uint64, from, to world.NodeID) (steps uint64, err error) {
+func (f ConfChange) request(
+	p world.Proc, t target.Target, region uint64, from, to world.NodeID,
+) (steps uint64, err error) {
 	if f.Kind != RemoveReplica {
 		steps++
 		if err := capability[target.Members](t).AddPeer(p, region, to); err != nil {
@@ -188,7 +190,8 @@ func changePeer(p world.Proc, t target.Target, region uint64, on world.NodeID, k
 					return err
 				}
 			}
-			return capability[target.JointMembers](t).ChangePeers(p, region, []target.PeerChange{{Kind: kind, Store: on}}, false)
+			change := []target.PeerChange{{Kind: kind, Store: on}}
+			return capability[target.JointMembers](t).ChangePeers(p, region, change, false /* explicitLeave */)
 		})
 		if err != nil {
 			return fmt.Errorf("%s of region %d on %s: %w", kind, region, NameOf(t, on), err)
@@ -247,7 +250,8 @@ func checkDemotion(t target.Target, region uint64, on world.NodeID) error {
 // membershipEvidence returns the evidence for a membership change. If wait is set, it waits for
 // conf_ver to increase by steps.
 func membershipEvidence(p world.Proc, t target.Target, before target.Region, steps uint64, wait bool) Evidence {
-	now, _ := awaitRegion(p, t, before.ID, wait, func(r target.Region) bool { return r.ConfVer >= before.ConfVer+steps })
+	isComplete := func(r target.Region) bool { return r.ConfVer >= before.ConfVer+steps }
+	now, _ := awaitRegion(p, t, before.ID, wait, isComplete)
 	if now.ConfVer <= before.ConfVer {
 		return withoutEffect("membership of %s did not change (still at conf_ver %d)",
 			phrase.Region(before.ID), before.ConfVer)
@@ -333,8 +337,8 @@ const (
 	learnerDemoted
 )
 
-// learnerSteps lists the changes of each life cycle.
-var learnerSteps = map[learnerEnd][]target.PeerChangeKind{
+// learnerChanges lists the changes of each life cycle.
+var learnerChanges = map[learnerEnd][]target.PeerChangeKind{
 	learnerStays:    {target.MakeLearner},
 	learnerRemoved:  {target.MakeLearner, target.Drop},
 	learnerPromoted: {target.MakeLearner, target.MakeVoter},
@@ -356,7 +360,7 @@ type learnerFault struct {
 func (f learnerFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 	before := selectRegion(t, f.Region)
 	on := selectSpareStore(t, "On", before, f.On)
-	steps := learnerSteps[f.End]
+	steps := learnerChanges[f.End]
 	err := changePeer(p, t, before.ID, on, steps...)
 	evidence := membershipEvidence(p, t, before, uint64(len(steps)), err == nil)
 	if evidence.TookEffect {
@@ -367,7 +371,7 @@ func (f learnerFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 
 // randomLearner chooses among the life cycles uniformly.
 func randomLearner(g *generator) Fault {
-	end := learnerStays + learnerEnd(g.rng.IntN(len(learnerSteps)))
+	end := xrand.Pick(g.rng, learnerStays, learnerRemoved, learnerPromoted, learnerDemoted)
 	return learnerFault{Region: g.region(), On: g.ordinal(), End: end}
 }
 
@@ -456,9 +460,8 @@ func (f jointFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 		return evidence, err
 	}
 
-	hasLiveLeader := func(r target.Region) bool { return r.Leader != 0 && t.Up(r.Leader) }
-	now, led := awaitRegion(p, t, before.ID, false /* wait */, hasLiveLeader)
-	if !led {
+	now, _ := regionByID(t, before.ID)
+	if !hasLiveLeader(t, now) {
 		return evidence.merge(Evidence{Text: "no leader to kill"}), nil
 	}
 	killed, err := attempt(p, t, Kill{Nodes: Store(now.Leader)})
@@ -590,7 +593,7 @@ func randomJoint(g *generator) Fault {
 		To:     g.ordinal(),
 		Swaps:  1 + g.rng.Uint64N(jointSwapsMax),
 	}
-	f.Explicit = g.rng.IntN(2) == 0
-	f.Kill = g.rng.IntN(3) == 0 && g.downMax() > 0
+	f.Explicit = xrand.OneIn(g.rng, 2)
+	f.Kill = xrand.OneIn(g.rng, 3) && g.downMax() > 0
 	return f
 }

@@ -6,6 +6,7 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -111,7 +112,9 @@ func randomReplace(g *generator) Fault {
 	if xrand.OneIn(g.rng, 4) {
 		return ConfChange{Kind: ReplaceReplica, Region: g.region(), From: g.ordinal(), To: g.ordinal()}
 	}
-	return replaceFault{Region: g.region(), From: g.ordinal(), To: g.ordinal(), Joint: g.rng.IntN(2) == 0}
+	f := replaceFault{Region: g.region(), From: g.ordinal(), To: g.ordinal()}
+	f.Joint = jointSwap(xrand.OneIn(g.rng, 2))
+	return f
 }
 
 var needMoves = processOnly(requirementOf[target.Moves]("moves of slots, or moves in steps"))
@@ -185,7 +188,8 @@ func (f moveFault) apply(p world.Proc, t target.Target) (e Evidence, err error) 
 	if mover.EndMove(p) {
 		return e.merge(withEffect("moved %s", describeMove(m, t))), nil
 	}
-	return e.merge(withoutEffect("requested the move of %s, which the regions do not show yet", describeMove(m, t))), nil
+	pending := withoutEffect("requested the move of %s, which the regions do not show yet", describeMove(m, t))
+	return e.merge(pending), nil
 }
 
 // choose selects the regions and the stores of a new move.
@@ -195,7 +199,7 @@ func (f moveFault) choose(t target.Target) target.Move {
 		from, to := selectReplicaMove(t, r, f.Pick, f.To)
 		return target.Move{Region: r.ID, From: from, To: to}
 	}
-	others := filter(regionsOf(t), func(o target.Region) bool { return o.ID != r.ID && o.Leader != 0 && t.Up(o.Leader) })
+	others := xslices.Filter(regionsOf(t), func(o target.Region) bool { return o.ID != r.ID && hasLiveLeader(t, o) })
 	if len(others) == 0 {
 		skipf("no region other than %d has a running leader", r.ID)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/internal/phrase"
+	"ordeal/internal/xrand"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -54,10 +55,12 @@ var bitRot = Variant{
 		{
 			text:      "bit-rot {Nodes} block({Block}) merged",
 			prototype: bitRotFault{Merged: true},
-			needs:     []requirement{needDiskDamage, needHealth, needRegions, needSplits, needMerges, needStates, needDisks},
-			traits:    takesDisk | needsSpareStore,
-			about:     "a region with data in that block is merged while the store detects the corruption",
-			step:      "corrupts a data block on {Nodes}, and merges a region with data in that block",
+			needs: []requirement{
+				needDiskDamage, needHealth, needRegions, needSplits, needMerges, needStates, needDisks,
+			},
+			traits: takesDisk | needsSpareStore,
+			about:  "a region with data in that block is merged while the store detects the corruption",
+			step:   "corrupts a data block on {Nodes}, and merges a region with data in that block",
 		},
 		{
 			text:      "bit-rot {Nodes} last-block",
@@ -205,7 +208,7 @@ func randomBitRot(g *generator) Fault {
 		return randomFileDamage(g)
 	}
 	end := g.randomExtremity()
-	if g.rng.IntN(4) == 0 {
+	if xrand.OneIn(g.rng, 4) {
 		f := corruptLog{Nodes: g.store(), Last: end == lastEnd}
 		if end != firstEnd {
 			f.Record = g.rng.Uint64N(logRecordOrdinalLimit)
@@ -222,7 +225,7 @@ func randomBitRot(g *generator) Fault {
 	if end == noEnd {
 		f.Block = g.ordinal()
 	}
-	if g.rng.IntN(2) == 0 {
+	if xrand.OneIn(g.rng, 2) {
 		f.Nodes = g.store()
 	}
 	return f
@@ -287,7 +290,7 @@ func mergeCorruptedRegion(p world.Proc, t target.Target) Evidence {
 	if len(hit) == 0 {
 		return Evidence{Text: "no replica uses the corrupted data anymore"}
 	}
-	cancel, err := capability[target.StateWatch](t).Await(target.Condition{State: "merging"}, hit[0], func(world.Proc, target.Match) {
+	cancel, err := onState(t, "merging", hit[0], func(world.Proc, target.Match) {
 		for _, n := range upOnly(t, storesOf(t)) {
 			// on failure the region is just frozen for a shorter time
 			_ = impairDisk(t, n, world.DiskFault{Slow: frozenSyncDelay})

@@ -24,8 +24,9 @@ func needsOfDataFault(f target.DataFault) []requirement {
 
 // The requirements of the forms for real servers, which must opt into them.
 var (
-	needFileDamage = needTolerance("damaged files, unless tolerates in ordeal.yaml lists them", target.FlipBit, target.TruncateFile)
-	needNodeWipes  = needTolerance("member replacement, and tolerates in ordeal.yaml does not allow a wipe",
+	needFileDamage = needTolerance("damaged files, unless tolerates in ordeal.yaml lists them",
+		target.FlipBit, target.TruncateFile)
+	needNodeWipes = needTolerance("member replacement, and tolerates in ordeal.yaml does not allow a wipe",
 		target.WipeInPlace, target.LoseDisk)
 )
 

@@ -107,10 +107,10 @@ func (f Wipe) apply(p world.Proc, t target.Target) (Evidence, error) {
 
 // restartRejected restarts a wiped store as soon as it has been rejected.
 func restartRejected(p world.Proc, t target.Target, on world.NodeID) (Evidence, error) {
-	refused := func() bool {
-		return slices.ContainsFunc(wipedStores(t), func(w target.WipedStore) bool { return w.Store == on && w.Refused != "" })
-	}
-	rejected := waitUntil(p, detectionTimeout, detectionPoll, refused)
+	isRefused := func(w target.WipedStore) bool { return w.Store == on && w.Refused != "" }
+	rejected := waitUntil(p, detectionTimeout, detectionPoll, func() bool {
+		return slices.ContainsFunc(wipedStores(t), isRefused)
+	})
 	if !rejected || !t.Up(on) {
 		return Evidence{}, nil
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"ordeal/internal/phrase"
+	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -134,7 +136,7 @@ func SplitPoints(all []string) (crashes, errors []string) {
 
 // withPrefix returns the names that start with prefix.
 func withPrefix(names []string, prefix string) []string {
-	return filter(names, func(n string) bool { return strings.HasPrefix(n, prefix) })
+	return xslices.Filter(names, func(n string) bool { return strings.HasPrefix(n, prefix) })
 }
 
 // arm arms failpoints until the fault ends. A simulated store that crashes at one stays down until then.
@@ -143,7 +145,8 @@ func (f crashAt) arm(t target.Target, points []string, n world.NodeID) error {
 	if f.Kind == target.ActCrash {
 		keepsDown := !needServerFailpoints.supportedBy(t)
 		for _, point := range points {
-			addRisk(t, risk{nodes: nodes, causes: []target.StopCause{target.StopAtFailpoint(point)}, keepsDown: keepsDown, once: true})
+			causes := []target.StopCause{target.StopAtFailpoint(point)}
+			addRisk(t, risk{nodes: nodes, causes: causes, keepsDown: keepsDown, once: true})
 		}
 	}
 	disarm, err := capability[target.FailpointControl](t).Arm(points, n, f.Act)
@@ -209,11 +212,11 @@ func (g *generator) randomServerPoints() Fault {
 	for range g.rng.IntN(3) { // each round drops about half of the points, but never all
 		f.Points = cmp.Or(f.Points&g.rng.Uint64(), f.Points)
 	}
-	if g.rng.IntN(2) == 0 { // only some store will receive a snapshot, for example
+	if xrand.OneIn(g.rng, 2) { // only some store will receive a snapshot, for example
 		f.Nodes = everyStore
 	}
-	if g.rng.IntN(2) == 0 {
-		f.Process = g.rng.IntN(2) == 0
+	if xrand.OneIn(g.rng, 2) {
+		f.Process = xrand.OneIn(g.rng, 2)
 		f.Rare = g.logUniform(g.election()/4, 2*g.election())
 		return f
 	}
@@ -230,7 +233,7 @@ func randomCrashAt(g *generator) Fault {
 	if g.opts.supports(needServerFailpoints) {
 		return g.randomServerPoints()
 	}
-	f := crashAt{Point: g.opts.CrashPoints[g.rng.IntN(len(g.opts.CrashPoints))], Nodes: g.store()}
+	f := crashAt{Point: xrand.Pick(g.rng, g.opts.CrashPoints...), Nodes: g.store()}
 	g.chooseAct(&f)
 	switch g.rng.IntN(4) {
 	case 0:

@@ -84,7 +84,7 @@ func randomCrashOn(g *generator) Fault {
 		weighted(1, target.OnSnapshot),
 		weighted(1, target.OnNewLeader),
 	)
-	f := CrashOn{Event: event, Process: g.rng.IntN(2) == 0}
+	f := CrashOn{Event: event, Process: xrand.OneIn(g.rng, 2)}
 	f.Nodes = g.store()
 	if f.Event == target.OnNewLeader {
 		f.Nodes = everyStore // any store may win the next election

@@ -212,7 +212,7 @@ func (f deposedLeader) merge(p world.Proc, t target.Target) (Evidence, error) {
 		return prepared, err
 	}
 	source, into, ok := m.colocatedPair(regionsOf(t))
-	if !ok || source.Leader == 0 || !t.Up(source.Leader) {
+	if !ok || !hasLiveLeader(t, source) {
 		skipf("no region with a known leader has its replicas on the same stores as its neighbor on that side")
 	}
 	noteRegion(t, source)
@@ -238,7 +238,9 @@ func (f deposedLeader) merge(p world.Proc, t target.Target) (Evidence, error) {
 
 // mergeWithIsolatedFollower merges a region while a store that leads neither the source nor the
 // target has been isolated for a while.
-func (f deposedLeader) mergeWithIsolatedFollower(p world.Proc, t target.Target, source, into target.Region) (Evidence, error) {
+func (f deposedLeader) mergeWithIsolatedFollower(
+	p world.Proc, t target.Target, source, into target.Region,
+) (Evidence, error) {
 	away := nonEmpty(without(upOnly(t, source.Stores()), []world.NodeID{source.Leader, into.Leader}),
 		"no store is a follower of both region %d and region %d", source.ID, into.ID)
 	cutAll(t, storesOf(t), away[:1])
@@ -280,7 +282,8 @@ const delayRampSteps = 10
 func (f deposedLeader) delayLeaderMessages(p world.Proc, t target.Target, r target.Region) (Evidence, error) {
 	// Applying the whole delay at once would cause a silence long enough to trigger an election.
 	for i := time.Duration(1); i <= delayRampSteps; i++ {
-		if err := degradeLinks(t, []world.NodeID{r.Leader}, world.LinkFault{Delay: f.Late * i / delayRampSteps}); err != nil {
+		delay := world.LinkFault{Delay: f.Late * i / delayRampSteps}
+		if err := degradeLinks(t, []world.NodeID{r.Leader}, delay); err != nil {
 			return Evidence{}, err
 		}
 		p.Sleep(f.After / delayRampSteps)
@@ -330,7 +333,7 @@ func randomDeposedLeader(g *generator) Fault {
 		return f
 	}
 	transfer := func() Fault { return deposedLeader{Region: g.region(), Transfer: true} }
-	merge := func() Fault { return deposedLeader{Region: g.region(), Merge: true, Right: g.rng.IntN(2) == 0} }
+	merge := func() Fault { return deposedLeader{Region: g.region(), Merge: true, Right: xrand.OneIn(g.rng, 2)} }
 	late := func() Fault {
 		delay := g.logUniform(g.scaleRange(deposedLateMin, deposedLateMax))
 		return deposedLeader{Region: g.region(), Late: delay, After: delay, Clients: someOfFirstTwoClients()}
@@ -350,9 +353,9 @@ func randomDeposedLeader(g *generator) Fault {
 		return f
 	}
 	missedMerge := func() Fault {
-		f := deposedLeader{Region: g.region(), Merge: true, Right: g.rng.IntN(2) == 0}
+		f := deposedLeader{Region: g.region(), Merge: true, Right: xrand.OneIn(g.rng, 2)}
 		f.After = g.logUniform(g.scaleRange(followerIsolationMin, followerIsolationMax))
-		f.Long = g.rng.IntN(2) == 0
+		f.Long = xrand.OneIn(g.rng, 2)
 		return f
 	}
 	removal := func() Fault { return inheritedRemoval{Region: g.region(), On: g.ordinal()} }

@@ -134,6 +134,11 @@ func (f diskFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	return Evidence{Text: "disk fault on " + formatNodes(t, nodes)}, nil
 }
 
+// diskStall returns the fault that blocks every fsync of some nodes.
+func diskStall(nodes Selector) Fault {
+	return diskFault{Nodes: nodes, DiskFault: world.DiskFault{Stalls: true}}
+}
+
 // Bounds on the extra latency of a slow fsync.
 const (
 	fsyncMin = time.Millisecond
@@ -251,7 +256,8 @@ const (
 // operations, they belong to no episode.
 func (g *generator) fileErrors(enabled []Variant) Schedule {
 	hasManyRegions := len(g.opts.BusyRegions) > 0
-	if !hasFewFamilies(enabled) && (g.opts.Light || hasManyRegions || g.noExits || !xrand.OneIn(g.rng, fileErrorOdds)) {
+	isUnsuitable := g.opts.Light || hasManyRegions || g.noExits
+	if !hasFewFamilies(enabled) && (isUnsuitable || !xrand.OneIn(g.rng, fileErrorOdds)) {
 		return nil
 	}
 	nodes := everyStore

@@ -76,7 +76,7 @@ func (tb *Table) effectsOn(s subject) []*effect {
 // undo undoes the fault's effects on the matching subjects, oldest first.
 func (row *faultRow) undo(match func(subject) bool) (all Evidence, errs error) {
 	var effects []*effect
-	row.table.locked(func() { effects = filter(row.effects, func(e *effect) bool { return match(e.subject) }) })
+	row.table.locked(func() { effects = xslices.Filter(row.effects, func(e *effect) bool { return match(e.subject) }) })
 	for _, e := range effects {
 		evidence, err := row.table.undo(e)
 		all, errs = all.merge(evidence), joinErrors(errs, err)
@@ -106,7 +106,9 @@ func undoKind(t target.Target, kind world.ImpairmentKind) {
 
 // impair records an effect on some nodes, which may be AnyNode. undo, unless it is nil, is called once
 // when the fault ends, and returns the effect's evidence. The fault may call end to do that earlier.
-func impair(t target.Target, kind world.ImpairmentKind, nodes []world.NodeID, undo func() Evidence) (end func() Evidence) {
+func impair(
+	t target.Target, kind world.ImpairmentKind, nodes []world.NodeID, undo func() Evidence,
+) (end func() Evidence) {
 	row := rowOf(t)
 	own := new(int) // no other effect has these subjects
 	for i, n := range nodes {
@@ -123,7 +125,9 @@ func impair(t target.Target, kind world.ImpairmentKind, nodes []world.NodeID, un
 }
 
 // impairNode is like impair, for one node and an effect whose evidence is the count that stop returns.
-func impairNode(t target.Target, kind world.ImpairmentKind, n world.NodeID, u unit, stop func() uint64) (end func() Evidence) {
+func impairNode(
+	t target.Target, kind world.ImpairmentKind, n world.NodeID, u unit, stop func() uint64,
+) (end func() Evidence) {
 	return impair(t, kind, []world.NodeID{n}, func() Evidence {
 		rowOf(t).count(u, stop())
 		return Evidence{}

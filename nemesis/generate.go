@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 )
 
@@ -106,7 +107,7 @@ func (g *generator) allFaults() (Schedule, []Episode) {
 		return s, []Episode{{Pattern: windowPattern}}
 	}
 	g.slow = g.slowdowns(enabled)
-	s, episodes := g.schedule(filter(enabled, g.isEpisodic))
+	s, episodes := g.schedule(xslices.Filter(enabled, g.isEpisodic))
 	// These variants come last, so that the other faults are the same as without them.
 	if includes(enabled, upgrades.Name) {
 		s = append(s, g.rollout(enabled)...)
@@ -126,7 +127,8 @@ func (g *generator) allFaults() (Schedule, []Episode) {
 	s = append(s, g.lateConnections(enabled, s)...)
 	s = append(g.slow, s...)
 	// A user who names few families expects all their faults, and so does one who has no others.
-	isCertain := len(s) == 0 || (g.opts.supports(needProcesses) && hasFewFamilies(g.selection.Variants()))
+	isChosen := g.opts.supports(needProcesses) && hasFewFamilies(g.selection.Variants())
+	isCertain := isChosen || len(s) == 0
 	ofClients := g.clientFaults(enabled, isCertain)
 	maySpareNodes := g.opts.Lease > 0 && len(ofClients) > 0 && !includes(enabled, upgrades.Name)
 	if maySpareNodes && xrand.OneIn(g.rng, sparedNodesOdds) {
@@ -141,11 +143,13 @@ const sparedNodesOdds = 2
 
 // isEpisodic reports whether a variant's faults take part in episodes and patterns.
 func (g *generator) isEpisodic(v Variant) bool {
-	if v.Name == targetedCrashes.Name {
+	switch v.Name {
+	case targetedCrashes.Name:
 		return !g.hasSimulatedDisks()
+	case upgrades.Name, interruptions.Name, reconfigurations.Name, fileErrors.Name:
+		return false
 	}
-	return v.isGenerated() && v.Name != upgrades.Name && v.Name != interruptions.Name &&
-		v.Name != reconfigurations.Name && v.Name != fileErrors.Name && !v.slowsDown()
+	return v.isGenerated() && !v.slowsDown()
 }
 
 // newGenerator returns a generator for a chaos phase of the given duration. It sorts the crash
@@ -153,7 +157,7 @@ func (g *generator) isEpisodic(v Variant) bool {
 // selected.
 func newGenerator(rng *rand.Rand, selection Selection, duration time.Duration, stores int, opts Options) *generator {
 	opts.CrashPoints = slices.Sorted(slices.Values(opts.CrashPoints))
-	opts.States = filter(opts.States, func(s target.TriggerState) bool {
+	opts.States = xslices.Filter(opts.States, func(s target.TriggerState) bool {
 		cause := causeVariant(s.By)
 		return !includes(allVariants, cause) || selection.Includes(cause)
 	})
@@ -180,7 +184,7 @@ func newGenerator(rng *rand.Rand, selection Selection, duration time.Duration, s
 
 // enabled returns the selected variants that are available, and generate faults of nodes.
 func (g *generator) enabled() []Variant {
-	return filter(g.selection.Variants(), func(v Variant) bool {
+	return xslices.Filter(g.selection.Variants(), func(v Variant) bool {
 		return v.isGenerated() && v.Unavailable(g.stores, g.opts) == ""
 	})
 }
@@ -209,7 +213,7 @@ const noExitOdds = 4
 // closes the clients' streams.
 func (g *generator) omitExits(all []Variant) []Variant {
 	g.noExits = g.opts.supports(needProcesses) && xrand.OneIn(g.rng, noExitOdds) && !g.mustCrash()
-	remaining := filter(all, func(v Variant) bool { return !g.noExits || g.fault(v) != nil })
+	remaining := xslices.Filter(all, func(v Variant) bool { return !g.noExits || g.fault(v) != nil })
 	if len(remaining) > 0 {
 		return remaining
 	}
@@ -290,7 +294,8 @@ func OptionsFor(t target.Target) Options {
 // isFullyReplicated reports whether every store holds every region.
 func isFullyReplicated(t target.Target) bool {
 	stores := storesOf(t)
-	return !slices.ContainsFunc(regionsOf(t), func(r target.Region) bool { return len(without(stores, r.Stores())) > 0 })
+	lacksStore := func(r target.Region) bool { return len(without(stores, r.Stores())) > 0 }
+	return !slices.ContainsFunc(regionsOf(t), lacksStore)
 }
 
 // unsupportedReason describes a capability that f needs and the target lacks, or returns "".
@@ -298,23 +303,23 @@ func (o Options) unsupportedReason(f Fault) string { return o.missingCapability(
 
 // missingCapability describes the first of needs that the target lacks, or returns "".
 func (o Options) missingCapability(needs []requirement) string {
-	for _, p := range needs {
+	for _, need := range needs {
 		switch {
-		case o.target == nil && p.processOnly:
-			return fmt.Sprintf("not available here: simulated systems do not support %v", p)
-		case o.target != nil && !p.supportedBy(o.target):
-			return fmt.Sprintf("not available here: this system does not support %v", p)
+		case o.target == nil && need.processOnly:
+			return fmt.Sprintf("not available here: simulated systems do not support %v", need)
+		case o.target != nil && !need.supportedBy(o.target):
+			return fmt.Sprintf("not available here: this system does not support %v", need)
 		}
 	}
 	return ""
 }
 
 // supports reports whether the target has a capability.
-func (o Options) supports(p requirement) bool {
+func (o Options) supports(need requirement) bool {
 	if o.target == nil {
-		return !p.processOnly
+		return !need.processOnly
 	}
-	return p.supportedBy(o.target)
+	return need.supportedBy(o.target)
 }
 
 // hasRole reports whether the target has nodes of a role.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 )
 
 // FromBytes reads one fault from every faultBytes bytes: the gap since the previous fault, the
@@ -22,26 +23,26 @@ const (
 // [Generate]: all faults end in time, and a majority of stores stays up. Unavailable variants yield
 // no faults, and trailing bytes are ignored.
 func FromBytes(data []byte, selection Selection, duration time.Duration, stores int, opts Options) Schedule {
-	variants := filter(selection.Variants(), Variant.isGenerated)
+	variants := xslices.Filter(selection.Variants(), Variant.isGenerated)
 	if len(variants) > 0 {
 		variants = append(variants, conditions)
 	}
 	if opts.target == nil {
 		// Variants that simulated systems do not support must not use up byte values.
-		variants = filter(variants, func(v Variant) bool { return v.missingCapability(opts) == "" })
+		variants = xslices.Filter(variants, func(v Variant) bool { return v.missingCapability(opts) == "" })
 	}
 	g := newGenerator(nil, selection, duration, stores, opts)
 	var s Schedule
 	at := time.Duration(0)
 	for n := 0; n < min(len(data)/faultBytes, fromBytesMax) && len(variants) > 0; n++ {
 		b := data[n*faultBytes:][:faultBytes]
-		gapByte, lengthByte, familyByte, choiceBytes := b[0], b[1], b[2], b[3:]
+		gapByte, lengthByte, variantByte, choiceBytes := b[0], b[1], b[2], b[3:]
 		at += (time.Duration(gapByte) * g.end / timeSteps).Truncate(time.Millisecond)
 		if at >= g.end {
 			break
 		}
-		f := variants[int(familyByte)*len(variants)/(math.MaxUint8+1)]
-		if f.Unavailable(stores, g.opts) != "" {
+		v := variants[int(variantByte)*len(variants)/(math.MaxUint8+1)]
+		if v.Unavailable(stores, g.opts) != "" {
 			continue
 		}
 		g.rng = xrand.FromBytes(choiceBytes)
@@ -50,7 +51,7 @@ func FromBytes(data []byte, selection Selection, duration time.Duration, stores 
 			long := float64(low) * math.Pow(float64(high)/float64(low), float64(lengthByte)/math.MaxUint8)
 			return max(time.Millisecond, min(time.Duration(long), room).Truncate(time.Millisecond))
 		}
-		if e, ok := g.entry(f, at, length); ok {
+		if e, ok := g.entry(v, at, length); ok {
 			s = append(s, e)
 		}
 	}

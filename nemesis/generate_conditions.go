@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -37,12 +38,12 @@ func randomWhen(g *generator) Fault {
 	}
 	f := When{Fault: g.triggeredFault()}
 	points := len(g.opts.CrashPoints)
-	if points > 0 && g.rng.IntN(4) == 0 && !armsFailpoint(f.Fault) {
+	if points > 0 && xrand.OneIn(g.rng, 4) && !armsFailpoint(f.Fault) {
 		f.Cond = target.Condition{State: g.opts.CrashPoints[g.rng.IntN(points)], AtFailpoint: true}
 		return f
 	}
 	f.Cond = target.Condition{State: g.randomState().State}
-	if strings.HasPrefix(f.Cond.State, pdStatePrefix) && g.rng.IntN(4) > 0 {
+	if strings.HasPrefix(f.Cond.State, pdStatePrefix) && !xrand.OneIn(g.rng, 4) {
 		f.Fault = Kill{g.pdMembers()}
 	}
 	return f
@@ -61,8 +62,8 @@ func causeOfState(g *generator, fault Fault) string {
 	if f.Cond.State == target.AnyState {
 		return g.randomState().By
 	}
-	ways := filter(g.opts.States, func(s target.TriggerState) bool { return s.State == f.Cond.State })
-	return ways[g.rng.IntN(len(ways))].By
+	ways := xslices.Filter(g.opts.States, func(s target.TriggerState) bool { return s.State == f.Cond.State })
+	return xrand.Pick(g.rng, ways...).By
 }
 
 // triggeredFault generates the fault to inject when a condition becomes true, usually on a store
@@ -70,14 +71,14 @@ func causeOfState(g *generator, fault Fault) string {
 func (g *generator) triggeredFault() Fault {
 	near := g.rng.Uint64N(2) // the matched region or the next one, which may be involved
 	kill := func() Fault {
-		if g.downMax() == 0 || g.rng.IntN(8) == 0 {
+		if g.downMax() == 0 || xrand.OneIn(g.rng, 8) {
 			return Kill{everyStore}
 		}
 		return Kill{g.relatedStore()}
 	}
 	partition := func() Fault {
 		f := Partition{First: g.relatedStore(), Second: rest, Clients: SideBoth}
-		f.OneWay = g.rng.IntN(4) == 0
+		f.OneWay = xrand.OneIn(g.rng, 4)
 		f.PD = xrand.Pick(g.rng, SideOut, SideIn, SideBoth)
 		return f
 	}
@@ -98,14 +99,15 @@ func (g *generator) triggeredFault() Fault {
 		weighted(1, func() Fault { return Split{Region: near} }),
 		// Unlike after a kill, the store returns before the others have replaced it as leader.
 		weighted(3, func() Fault { return restartFault{Nodes: g.relatedStore(), Times: 1 + g.rng.Uint64N(2)} }),
-		weighted(1, func() Fault { return Merge{Region: 0, Right: g.rng.IntN(2) == 0} }),
+		weighted(1, func() Fault { return Merge{Region: 0, Right: xrand.OneIn(g.rng, 2)} }),
 	)
 }
 
 // chooseSelected generates a fault with one of the options. It prefers one that the selection permits.
 func (g *generator) chooseSelected(options ...option[func() Fault]) (f Fault) {
 	for range faultTries {
-		if f = choose(g, options...)(); g.selection.permits(f) {
+		f = choose(g, options...)()
+		if g.selection.permits(f) {
 			break
 		}
 	}
@@ -157,35 +159,34 @@ func (g *generator) serverCondition(state string) target.Condition {
 
 // randomState returns one of the target's states, of which there must be at least one.
 func (g *generator) randomState() target.TriggerState {
-	return g.opts.States[g.rng.IntN(len(g.opts.States))]
+	return xrand.Pick(g.rng, g.opts.States...)
 }
 
 // serverInterruption generates the fault to inject when a server reaches a state. The target need
 // not support it.
 func (g *generator) serverInterruption() Fault {
-	matched := Selector{Kind: SelectMatchedStore}
 	partition := func() Fault {
-		return Partition{First: matched, Second: rest, Clients: SideBoth, OneWay: xrand.OneIn(g.rng, 2)}
+		return Partition{First: matchedStore, Second: rest, Clients: SideBoth, OneWay: xrand.OneIn(g.rng, 2)}
 	}
 	diskFailure := func() Fault {
-		failure := xrand.Pick(g.rng, world.DiskFault{Fails: true}, world.DiskFault{Full: true}, world.DiskFault{NoDescriptors: true})
-		return diskFault{Nodes: matched, DiskFault: failure}
+		failures := []world.DiskFault{{Fails: true}, {Full: true}, {NoDescriptors: true}}
+		return diskFault{Nodes: matchedStore, DiskFault: xrand.Pick(g.rng, failures...)}
 	}
 	command := func() Fault {
 		commands := callOptional(g.opts.target, target.AdminCommands.AdminCommands)
 		if len(commands) == 0 {
-			return pauseFault{Nodes: matched}
+			return pauseFault{Nodes: matchedStore}
 		}
-		return adminCommand{What: nth(commands, g.ordinal()), Nodes: matched}
+		return adminCommand{What: nth(commands, g.ordinal()), Nodes: matchedStore}
 	}
 	return g.chooseSelected(
 		// This is more precise than a power loss, which waits for a write.
-		weighted(3, func() Fault { return killProcess{Nodes: matched} }),
-		weighted(1, func() Fault { return Kill{Nodes: matched} }),
-		weighted(1, func() Fault { return stopFault{Nodes: matched} }),
-		weighted(1, func() Fault { return pauseFault{Nodes: matched} }),
+		weighted(3, func() Fault { return killProcess{Nodes: matchedStore} }),
+		weighted(1, func() Fault { return Kill{Nodes: matchedStore} }),
+		weighted(1, func() Fault { return stopFault{Nodes: matchedStore} }),
+		weighted(1, func() Fault { return pauseFault{Nodes: matchedStore} }),
 		weighted(1, partition),
-		weighted(1, func() Fault { return diskFault{Nodes: matched, DiskFault: world.DiskFault{Stalls: true}} }),
+		weighted(1, func() Fault { return diskStall(matchedStore) }),
 		weighted(1, func() Fault { return TransferLeader{To: g.ordinal()} }),
 		weighted(1, diskFailure),
 		weighted(1, command),

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ordeal/internal/xslices"
 )
 
 // The following functions generate single faults and their entries. The patterns combine them.
@@ -152,7 +154,7 @@ func (g *generator) randomShortLength(f Fault) time.Duration {
 func (g *generator) faultOn(variants []Variant, i int, want func(Fault) bool) Fault {
 	g.pinned = g.storeAt(i)
 	defer func() { g.pinned = Selector{} }()
-	lasting := filter(variants, func(v Variant) bool { return v.lasts })
+	lasting := xslices.Filter(variants, func(v Variant) bool { return v.lasts })
 	return g.matchingFault(lasting, func(f Fault) bool {
 		return want(f) && hasDuration(f) && isRepeatable(f) && targets(f, g.pinned)
 	})
@@ -206,7 +208,7 @@ func (g *generator) withCause(e Entry) Schedule {
 // the description is empty, or if no such fault is selected and supported.
 func (g *generator) cause(description string) Fault {
 	name, wanted, _ := strings.Cut(description, " ")
-	variants := filter(g.enabled(), func(v Variant) bool { return v.Name == name })
+	variants := xslices.Filter(g.enabled(), func(v Variant) bool { return v.Name == name })
 	return g.matchingFault(variants, func(f Fault) bool { return strings.HasPrefix(Text(f), verbOf(f)+" "+wanted) })
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 )
 
 // A schedule is a sequence of episodes, each several elections long. A short run is one episode.
@@ -70,7 +71,8 @@ func (g *generator) episodes(all []Variant) (schedule Schedule, episodes []Episo
 		from := (g.end * i / n).Truncate(time.Millisecond)
 		g.episodeEnd = (g.end * (i + 1) / n).Truncate(time.Millisecond)
 		if g.heldUntil > from { // other faults would end the hold, or take its leader away
-			if from = g.heldUntil; from+g.election() > g.episodeEnd {
+			from = g.heldUntil
+			if from+g.election() > g.episodeEnd {
 				continue
 			}
 		}
@@ -109,9 +111,7 @@ func (g *generator) episode(all []Variant, from time.Duration) (Episode, Schedul
 	}
 
 	variants := g.subset(all)
-	for _, f := range variants {
-		episode.Variants = append(episode.Variants, f.Name)
-	}
+	episode.Variants = xslices.Map(variants, func(v Variant) string { return v.Name })
 	faults := g.independent(variants, from)
 	s = append(s, faults...)
 	if episode.Pattern == independentPattern && !g.opts.Light && includes(all, kills.Name) &&

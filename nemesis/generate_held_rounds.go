@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -57,7 +58,7 @@ func (g *generator) heldRun(enabled []Variant) Schedule {
 	if !isPossible || needsOthers || g.opts.Light || g.rng.Float64() >= heldRunShare {
 		return nil
 	}
-	return g.dropLate(g.windows(g.omitExits(filter(enabled, g.isEpisodic)), 0 /* at */))
+	return g.dropLate(g.windows(g.omitExits(xslices.Filter(enabled, g.isEpisodic)), 0 /* at */))
 }
 
 // heldRound generates a round with a hold.
@@ -84,13 +85,13 @@ func (r *round) heldTransition() {
 		xrand.Pick(r.rng,
 			func() { r.transfer(armed) },
 			func() { r.add(armed, r.briefly(), r.matchingFault(r.variants, isRepeatable)) },
-			func() { r.compact(armed, func(f Fault) Fault { return f }) },
+			func() { r.compact(armed) },
 			r.disturbedMemberChange,
 			func() {
 				follower, backlog := r.follower(), r.election()/backlogDivisor
 				r.length = 2 * backlog
-				r.add(0, r.length, separation(follower, rest, false /* oneWay */))
-				r.compact(backlog, func(f Fault) Fault { return f })
+				r.add(0, r.length, isolate(follower))
+				r.compact(backlog)
 				from = r.length - armed // the hold begins when the follower catches up
 				hold.Nodes = r.maybeLeader(heldLeaderOdds, follower)
 			},
@@ -130,7 +131,7 @@ func (r *round) heldLoop() {
 // would end the hold.
 func (r *round) heldLaggard() {
 	hold := r.holdIn(target.BusyCode, r.follower())
-	isolation := separation(heldStore, rest, false /* oneWay */)
+	isolation := isolate(heldStore)
 	if !r.can(hold) || !r.can(isolation) {
 		return
 	}
@@ -138,11 +139,10 @@ func (r *round) heldLaggard() {
 	start := r.queuingTime()
 	absent := backlog + r.logUniform(backlog/4, backlog)
 	r.add(0, absent, r.onceHeld(start, isolation))
-	commands := callOptional(r.opts.target, target.AdminCommands.AdminCommands)
-	for _, k := range r.rng.Perm(len(commands))[:min(len(commands), compactionCommandsMax)] {
-		r.add(0, 0, r.onceHeld(start+backlog, adminCommand{What: commands[k], Nodes: leaderSelector(0)}))
+	for _, command := range r.compactionCommands() {
+		r.add(0, 0, r.onceHeld(start+backlog, adminCommand{What: command, Nodes: leaderSelector(0)}))
 		if xrand.OneIn(r.rng, heldCommandOdds) {
-			r.add(0, 0, r.onceHeld(start+backlog, adminCommand{What: commands[k], Nodes: heldStore}))
+			r.add(0, 0, r.onceHeld(start+backlog, adminCommand{What: command, Nodes: heldStore}))
 		}
 	}
 	// After a timeout, the leader would send another snapshot, which repairs the damage of the first.
@@ -205,7 +205,7 @@ func (r *round) overtake(during func(after time.Duration, f Fault) When) {
 			length /= 2
 		},
 		func() { add(0, length*3/4, r.absence(leaderSelector(0))) },
-		func() { add(0, length*3/4, separation(heldStore, rest, false /* oneWay */)) },
+		func() { add(0, length*3/4, isolate(heldStore)) },
 		func() {
 			add(0, r.briefly(), r.anyFaultOn(heldStore))
 			add(r.upTo(length/2), r.briefly(), r.matchingFault(r.variants, isRepeatable))
@@ -257,7 +257,7 @@ func (r *round) loseLeader() {
 // node's state only if it leads. A snapshot first saves that state from later crashes.
 func (r *round) rotateLeader() {
 	margin := r.election() / soonDivisor
-	r.compact(r.length+3*margin, func(f Fault) Fault { return f })
+	r.compact(r.length + 3*margin)
 	for range r.stores - 1 {
 		r.length += 2 * margin
 		r.add(r.length, 0, TransferLeader{To: r.ordinal()})

@@ -9,7 +9,6 @@ import (
 
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
-	"ordeal/world"
 )
 
 // A pattern arranges faults so that they produce a situation which independent faults rarely do.
@@ -397,8 +396,7 @@ func (g *generator) aimedFaults(all []Variant, w window) (s Schedule) {
 // windowHold returns a fault that holds a window open on a replica of a region, or on PD. node
 // selects the held node in later faults. hold is nil if the target supports no such fault.
 func (g *generator) windowHold(all []Variant, region uint64) (hold Fault, node Selector) {
-	stall := func(node Selector) Fault { return diskFault{Nodes: node, DiskFault: world.DiskFault{Stalls: true}} }
-	holdsDisk := !includes(all, holds.Name) || includes(all, diskFaults.Name) && xrand.OneIn(g.rng, heldDiskOdds)
+	holdsDisk := !includes(all, holds.Name) || (includes(all, diskFaults.Name) && xrand.OneIn(g.rng, heldDiskOdds))
 	switch {
 	case includes(all, goroutinePauses.Name) && !xrand.OneIn(g.rng, heldDeviceOdds):
 		return g.fault(goroutinePauses), heldStore
@@ -406,17 +404,17 @@ func (g *generator) windowHold(all []Variant, region uint64) (hold Fault, node S
 		return g.fault(holds), heldStore
 	case g.opts.PDs > 0 && xrand.OneIn(g.rng, heldPDOdds):
 		node = xrand.Pick(g.rng, Selector{Kind: SelectPDLeader}, pdMemberSelector(g.ordinal()))
-		return stall(node), node
+		return diskStall(node), node
 	}
-	return stall(g.replicaOf(region)), heldStore
+	return diskStall(g.replicaOf(region)), heldStore
 }
 
 // aimedFault returns a fault that affects the node or the region of a window, and does not
 // block the runner for the remaining time. It returns nil if it finds none.
 func (g *generator) aimedFault(all []Variant, w window, remaining time.Duration) Fault {
-	variants := filter(all, func(f Variant) bool {
-		fits := g.pace.scale(f.busy) < remaining
-		return fits && f.needsPD() == w.node.selectsPD()
+	variants := xslices.Filter(all, func(v Variant) bool {
+		fits := g.pace.scale(v.busy) < remaining
+		return fits && v.needsPD() == w.node.selectsPD()
 	})
 	if w.node.selectsPD() {
 		return g.matchingFault(variants, isRepeatable)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 )
 
@@ -66,7 +67,7 @@ func TestWindowsAimAtTheHold(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(100) {
 		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), All(), 5*time.Second, 5, storeOptions)
-		enabled := filter(g.enabled(), g.isEpisodic)
+		enabled := xslices.Filter(g.enabled(), g.isEpisodic)
 		s := g.window(enabled, window{region: 7, to: 2 * time.Second})
 		hold := s[0]
 		require.True(t, holdsWindow(hold.Fault))
@@ -94,7 +95,7 @@ func TestWindowsAimAtTheLastRegion(t *testing.T) {
 	var all strings.Builder
 	for seed := range uint64(100) {
 		g := newGenerator(rand.New(rand.NewPCG(seed, 1)), All(), 5*time.Second, 5, storeOptions)
-		enabled := filter(g.enabled(), g.isEpisodic)
+		enabled := xslices.Filter(g.enabled(), g.isEpisodic)
 		all.WriteString(g.window(enabled, window{region: lastOrdinal, to: 2 * time.Second}).String())
 	}
 	require.Contains(t, all.String(), "split region(last)")
@@ -173,7 +174,7 @@ func TestRacesAimAtOneRegion(t *testing.T) {
 	seen := map[string]bool{}
 	for seed := range uint64(50) {
 		require.Empty(t, generate(seed, "kill/store"), "these families have no operation")
-		unconditional := filter(generate(seed, "conf-change/simple"), func(e Entry) bool { return !isConditional(e.Fault) })
+		unconditional := xslices.Filter(generate(seed, "conf-change/simple"), func(e Entry) bool { return !isConditional(e.Fault) })
 		require.Equal(t, []Entry{operation}, unconditional)
 
 		race := generate(seed, "conf-change/simple,disk/device,restart/store,kill/store")

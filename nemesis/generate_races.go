@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -67,12 +68,13 @@ func (g *generator) races(all []Variant, from time.Duration) (s Schedule) {
 // race generates one race in the region with the given index. It returns nil if the variants have no
 // operation that leads to one of the target's states.
 func (g *generator) race(all []Variant, region uint64, at time.Duration) (s Schedule) {
-	operations := filter(all, func(v Variant) bool { return !v.lasts })
-	states := filter(g.opts.States, func(s target.TriggerState) bool { return includes(operations, causeVariant(s.By)) })
+	operations := xslices.Filter(all, func(v Variant) bool { return !v.lasts })
+	hasOperation := func(s target.TriggerState) bool { return includes(operations, causeVariant(s.By)) }
+	states := xslices.Filter(g.opts.States, hasOperation)
 	if len(states) == 0 {
 		return nil
 	}
-	state := states[g.rng.IntN(len(states))]
+	state := xrand.Pick(g.rng, states...)
 	g.pinnedRegion = &region
 	defer func() { g.pinnedRegion = nil }()
 
@@ -137,7 +139,8 @@ func (g *generator) faultForHealthyCluster() Fault {
 		func() Fault { return lagging(target.HeldSnapshot, batchSplit{Keys: 2}) },
 		func() Fault { return lagging(target.HeldLog, Merge{Right: xrand.OneIn(g.rng, 2)}) },
 		func() Fault {
-			return divergentLog{Region: g.region(), Clients: g.mask(g.opts.Clients), After: deposedTailMax, Campaigns: true}
+			region, clients := g.region(), g.mask(g.opts.Clients)
+			return divergentLog{Region: region, Clients: clients, After: deposedTailMax, Campaigns: true}
 		},
 	)()
 }
@@ -191,6 +194,6 @@ func (g *generator) serverRaces(all []Variant, at time.Duration) (s Schedule) {
 		}
 		at = race.end()
 	}
-	g.timedEntries = append(g.timedEntries, filter(s, func(e Entry) bool { return e.For > 0 })...)
+	g.timedEntries = append(g.timedEntries, xslices.Filter(s, func(e Entry) bool { return e.For > 0 })...)
 	return s
 }

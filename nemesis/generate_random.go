@@ -109,7 +109,7 @@ const (
 
 // randomExtremity returns firstEnd and lastEnd with probability 1/4 each.
 func (g *generator) randomExtremity() extremity {
-	return []extremity{noEnd, noEnd, firstEnd, lastEnd}[g.rng.IntN(4)]
+	return xrand.Pick(g.rng, noEnd, noEnd, firstEnd, lastEnd)
 }
 
 // region returns a random region ordinal.
@@ -117,14 +117,14 @@ func (g *generator) region() uint64 {
 	switch {
 	case g.pinnedRegion != nil:
 		return *g.pinnedRegion
-	case g.focus == firstEnd && g.rng.IntN(unfocusedOdds) > 0:
+	case g.focus == firstEnd && !xrand.OneIn(g.rng, unfocusedOdds):
 		return 0
-	case g.focus == lastEnd && g.rng.IntN(unfocusedOdds) > 0:
+	case g.focus == lastEnd && !xrand.OneIn(g.rng, unfocusedOdds):
 		return lastOrdinal
 	case len(g.opts.BusyRegions) == 0:
 		return g.ordinal()
-	case g.rng.IntN(2) == 0:
-		return g.opts.BusyRegions[g.rng.IntN(len(g.opts.BusyRegions))]
+	case xrand.OneIn(g.rng, 2):
+		return xrand.Pick(g.rng, g.opts.BusyRegions...)
 	default:
 		return g.rng.Uint64N(g.opts.Regions)
 	}
@@ -162,7 +162,7 @@ func (g *generator) leader() Selector {
 // randomNodeSelector selects PD members with a probability of one in pdOdds, and otherwise a
 // region's leader or any store.
 func (g *generator) randomNodeSelector(pdOdds int) Selector {
-	if g.rng.IntN(pdOdds) == 0 {
+	if xrand.OneIn(g.rng, pdOdds) {
 		return g.pdMember()
 	}
 	return g.leaderOrStore(2)
@@ -186,7 +186,7 @@ func (g *generator) pdMembers() Selector {
 
 // leaderOrStore selects a leader with a probability of one in odds, and otherwise any store.
 func (g *generator) leaderOrStore(odds int) Selector {
-	if g.rng.IntN(odds) == 0 {
+	if xrand.OneIn(g.rng, odds) {
 		return g.leader()
 	}
 	return g.store()
@@ -194,7 +194,7 @@ func (g *generator) leaderOrStore(odds int) Selector {
 
 // maybeLeader selects a leader with a probability of one in odds, and otherwise returns other.
 func (g *generator) maybeLeader(odds int, other Selector) Selector {
-	if g.rng.IntN(odds) == 0 {
+	if xrand.OneIn(g.rng, odds) {
 		return g.leader()
 	}
 	return other

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 )
 
@@ -32,7 +33,7 @@ const (
 // enabled variants.
 func (g *generator) rollout(variants []Variant) (s Schedule) {
 	steps := g.rolloutSteps()
-	staysMixed := g.stores > 1 && g.rng.IntN(staysMixedOdds) == 0
+	staysMixed := g.stores > 1 && xrand.OneIn(g.rng, staysMixedOdds)
 	if staysMixed {
 		steps = withoutLastStore(steps)
 	}
@@ -42,11 +43,11 @@ func (g *generator) rollout(variants []Variant) (s Schedule) {
 		jitter := time.Duration(g.rng.Float64() * float64(slot/4))
 		at := (slot*time.Duration(i) + slot/4 + jitter).Truncate(time.Millisecond)
 		crashes := includes(variants, kills.Name)
-		if crashes && g.rng.IntN(hardEndingOdds) == 0 {
+		if crashes && xrand.OneIn(g.rng, hardEndingOdds) {
 			step.How = xrand.Pick(g.rng, endProcess, endPower)
 		}
 		s = append(s, Entry{At: at, Fault: step})
-		if crashes && !step.Nodes.selectsPD() && g.rng.IntN(firstStartCrashOdds) == 0 {
+		if crashes && !step.Nodes.selectsPD() && xrand.OneIn(g.rng, firstStartCrashOdds) {
 			delay := g.logUniform(time.Millisecond, firstStartMax)
 			crash := Entry{At: at + delay, For: faultDurationMin, Fault: Kill{step.Nodes}}
 			if crash.end() <= g.end && g.keepsMajority(crash) {
@@ -78,10 +79,10 @@ func (g *generator) rolloutSteps() (steps []upgradeFault) {
 	g.rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	add := func(nodes []target.NodeVersion, rollback bool) {
 		for _, n := range nodes {
-			steps = append(steps, upgradeFault{Nodes: selectorFor(t, n.Node), Rollback: rollback})
+			steps = append(steps, upgradeFault{Nodes: selectorOf(t, n.ID), Rollback: rollback})
 		}
 	}
-	if !g.opts.supports(needRollbacks) || g.rng.IntN(rollbackOdds) > 0 {
+	if !g.opts.supports(needRollbacks) || !xrand.OneIn(g.rng, rollbackOdds) {
 		add(nodes, false)
 		return steps
 	}
@@ -94,7 +95,7 @@ func (g *generator) rolloutSteps() (steps []upgradeFault) {
 	turn -= xrand.Between(g.rng, 0, turn/2)
 	early, late := nodes[:turn], nodes[turn:]
 	// With RollbackMixed, a node can return only while another of its role has not been upgraded.
-	back := filter(early, func(n target.NodeVersion) bool {
+	back := xslices.Filter(early, func(n target.NodeVersion) bool {
 		return u.Rollbacks() == target.RollbackAlways ||
 			slices.ContainsFunc(late, func(o target.NodeVersion) bool { return o.Role == n.Role })
 	})

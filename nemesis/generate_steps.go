@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 )
 
 // Under load, faults follow each other so closely that a later one often repairs what an earlier one
@@ -36,7 +37,7 @@ func GenerateRace(rng *rand.Rand, selection Selection, region uint64, stores int
 
 // idleVariants returns the available variants that leave every store with its data and its build.
 func (g *generator) idleVariants() []Variant {
-	return filter(g.enabled(), func(v Variant) bool { return v.traits&losesReplicas == 0 && g.isEpisodic(v) })
+	return xslices.Filter(g.enabled(), func(v Variant) bool { return v.traits&losesReplicas == 0 && g.isEpisodic(v) })
 }
 
 // When keys change their owner, the old owner usually learns of it within a millisecond, which is before
@@ -121,8 +122,8 @@ func (g *generator) handoverCause(variants []Variant, region uint64) Fault {
 	// The index of the successor is that which the selector of a follower uses.
 	transfer := TransferLeader{Region: region, To: region}
 	forgetful := deposedLeader{Region: region, Clients: ^uint64(0), After: g.logUniform(g.election(), 2*g.election())}
-	deafness := Partition{First: rest, Second: leaderSelector(region), OneWay: true, PD: SideBoth, Clients: SideBoth}
-	causes := filter([]Fault{
+	deafness := oneWayCut(rest, leaderSelector(region))
+	causes := xslices.Filter([]Fault{
 		transfer, transfer, // GenerateHandover makes two scenarios of it, with and without a late successor
 		Merge{Region: region, Right: xrand.OneIn(g.rng, 2)},
 		Split{Region: region},

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -51,9 +52,6 @@ const (
 	// One in optionOdds rounds or terms has each of the optional faults.
 	optionOdds = 3
 )
-
-// matchedStore selects the store that has reached the state of a condition.
-var matchedStore = Selector{Kind: SelectMatchedStore}
 
 // FollowsLeaders reports whether some faults of the schedule wait for a leader.
 func (s Schedule) FollowsLeaders() bool {
@@ -122,7 +120,8 @@ type round struct {
 
 // finish returns the entries of the round, which it shortens to fit into the run.
 func (r *round) finish() (s Schedule) {
-	if r.length = r.length.Truncate(time.Millisecond); r.length == 0 {
+	r.length = r.length.Truncate(time.Millisecond)
+	if r.length == 0 {
 		return nil
 	}
 	r.length += time.Duration(r.term) * r.termDelayAt(r.from)
@@ -151,7 +150,7 @@ func (r *round) can(f Fault) bool {
 
 // pick returns one of the faults that the round may have, or nil.
 func (r *round) pick(faults ...Fault) Fault {
-	faults = filter(faults, r.can)
+	faults = xslices.Filter(faults, r.can)
 	if len(faults) == 0 {
 		return nil
 	}
@@ -186,33 +185,34 @@ func (r *round) soon() time.Duration { return r.upTo(r.election() / soonDivisor)
 // briefly returns a duration of up to an election time.
 func (r *round) briefly() time.Duration { return r.logUniform(faultDurationMin, r.election()) }
 
-// inTerm returns a fault that follows the election of the current term's leader after a delay.
-func (r *round) inTerm(after time.Duration, f Fault) When {
+// termCondition returns the condition that holds some time after the election of the current term's
+// leader.
+func (r *round) termCondition(after time.Duration) target.Condition {
 	c := target.Condition{State: target.Leading, After: after.Truncate(time.Millisecond)}
 	if r.term > 0 {
 		c.Then, c.Skip = target.Elected, r.term-1
 	}
-	return When{Cond: c, Fault: f}
+	return c
+}
+
+// inTerm makes a fault wait for termCondition.
+func (r *round) inTerm(after time.Duration, f Fault) When {
+	return When{Cond: r.termCondition(after), Fault: f}
 }
 
 // follower returns the selector of a random follower.
 func (r *round) follower() Selector { return Selector{Kind: SelectFollower, N: r.ordinal()} }
 
-// separation returns a partition between stores, all of which the clients still reach.
-func separation(first, second Selector, oneWay bool) Fault {
-	return Partition{First: first, Second: second, OneWay: oneWay, PD: SideBoth, Clients: SideBoth}
-}
-
 // absence returns a fault that keeps a store from taking part, or nil. Half of the absences are
 // isolations, in which the store keeps acting on old knowledge while the others replace it.
 func (r *round) absence(store Selector) Fault {
-	isolation := separation(store, rest, false /* oneWay */)
+	isolation := isolate(store)
 	if r.can(isolation) && xrand.OneIn(r.rng, 2) {
 		return isolation
 	}
 	return r.pick(
-		separation(store, rest, true /* oneWay */),
-		separation(rest, store, true /* oneWay */),
+		oneWayCut(store, rest),
+		oneWayCut(rest, store),
 		pauseFault{Nodes: store},
 		r.crash(store),
 	)
@@ -268,7 +268,7 @@ func (r *round) disturbTerm() {
 			add(faultDurationMin, r.crash(xrand.Pick(r.rng, r.follower(), Selector{Kind: SelectMajority})))
 		},
 		// The leader's entries reach only some followers.
-		func() { add(r.briefly(), separation(matchedStore, r.follower(), true /* oneWay */)) },
+		func() { add(r.briefly(), oneWayCut(matchedStore, r.follower())) },
 		// Its messages, or the responses, arrive in a later term.
 		func() { add(r.briefly(), slowLinks{From: matchedStore, Nodes: r.follower(), By: r.aroundElection()}) },
 		func() { add(r.briefly(), slowLinks{From: r.follower(), Nodes: matchedStore, By: r.aroundElection()}) },
@@ -335,7 +335,8 @@ func (r *round) contestedElection() {
 // unnoticedElection deposes a leader that keeps receiving old responses.
 func (r *round) unnoticedElection() {
 	f := randomDelayedLeader(r.generator).(delayedLeader)
-	if f.Times = 1; r.can(f) {
+	f.Times = 1
+	if r.can(f) {
 		r.add(0, f.round(), f)
 		r.length = f.startDelay() + f.round() + r.election()/2
 	}
@@ -350,14 +351,35 @@ func (r *round) transfers() {
 	r.widen()
 }
 
-// compact runs admin commands on each store, because any of them may truncate the log. wrap returns the
-// fault of an entry.
-func (r *round) compact(at time.Duration, wrap func(Fault) Fault) {
+// compactionCommands returns a few of the target's admin commands, any of which may truncate the log.
+func (r *round) compactionCommands() []string {
 	commands := callOptional(r.opts.target, target.AdminCommands.AdminCommands)
-	for _, k := range r.rng.Perm(len(commands))[:min(len(commands), compactionCommandsMax)] {
-		for i := range r.stores { // one entry for all would wait for the absent store
-			r.add(at, 0, wrap(adminCommand{What: commands[k], Nodes: r.storeAt(i)}))
+	chosen := r.rng.Perm(len(commands))[:min(len(commands), compactionCommandsMax)]
+	return xslices.Map(chosen, func(i int) string { return commands[i] })
+}
+
+// compactions returns the faults that run such commands on each store. One fault for all stores would
+// wait for an absent one.
+func (r *round) compactions() (faults []Fault) {
+	for _, command := range r.compactionCommands() {
+		for i := range r.stores {
+			faults = append(faults, adminCommand{What: command, Nodes: r.storeAt(i)})
 		}
+	}
+	return faults
+}
+
+// compact adds compactions at a time of the round.
+func (r *round) compact(at time.Duration) {
+	for _, f := range r.compactions() {
+		r.add(at, 0, f)
+	}
+}
+
+// compactWhen adds compactions that wait for a condition.
+func (r *round) compactWhen(c target.Condition) {
+	for _, f := range r.compactions() {
+		r.add(0, 0, When{Cond: c, Fault: f})
 	}
 }
 
@@ -370,7 +392,7 @@ func (r *round) laggingFollower() {
 	backlog := r.election() / backlogDivisor
 	r.length = backlog + r.logUniform(backlog/2, 2*backlog)
 	r.add(0, r.length, r.inTerm(0, f))
-	r.compact(0, func(f Fault) Fault { return r.inTerm(backlog, f) })
+	r.compactWhen(r.termCondition(backlog))
 	r.catchUp(r.length)
 }
 
@@ -381,7 +403,7 @@ func (r *round) laggingLeader() {
 	if !r.depose(r.soon(), overlap) {
 		return
 	}
-	r.compact(0, func(f Fault) Fault { return r.inTerm(backlog, f) })
+	r.compactWhen(r.termCondition(backlog))
 	r.length += overlap
 	r.catchUp(overlap)
 }
@@ -426,7 +448,7 @@ func (r *round) disturbedTransfer() {
 	r.add(0, lasts, xrand.Pick(r.rng,
 		r.inTerm(0, slowLinks{From: matchedStore, Nodes: to, By: r.briefly()}),
 		r.inTerm(0, slowLinks{From: everyStore, Nodes: matchedStore, By: r.briefly()}),
-		r.inTerm(0, separation(to, other, true /* oneWay */)),
+		r.inTerm(0, oneWayCut(to, other)),
 		r.inTerm(during, r.absence(matchedStore)),
 		r.inTerm(during, r.absence(to)),
 	))
@@ -465,11 +487,11 @@ func (r *round) disturbedMemberChange() {
 	}
 	r.add(0, 0, r.inTerm(time.Millisecond, change))
 	if r.sometimes() { // the new member then needs a snapshot
-		r.compact(0, func(f Fault) Fault { return f })
+		r.compact(0)
 	}
 	if r.sometimes() { // a snapshot must have the members as of its index
 		request.After += r.soon()
-		r.compact(0, func(f Fault) Fault { return When{Cond: request, Fault: f} })
+		r.compactWhen(request)
 	}
 	r.term++
 	r.disturbTerm()
@@ -484,16 +506,17 @@ func (g *generator) installationFaults(all []Variant, episodes []Episode) (s Sch
 		return nil
 	}
 	for part := range time.Duration(installationParts) {
-		r := &round{generator: g, variants: all, from: g.end * part / installationParts, length: g.end / installationParts}
+		from := g.end * part / installationParts
+		r := &round{generator: g, variants: all, from: from, length: g.end / installationParts}
 		installs := target.Condition{State: target.InstallsSnapshot}
 		if r.sometimes() {
 			installs.After = r.soon()
 			r.add(0, r.briefly(), When{Cond: installs, Fault: r.crash(matchedStore)})
 		} else if !r.sometimes() {
 			lasts := r.logUniform(r.election(), absenceElections*r.election())
-			stall := diskFault{Nodes: matchedStore, DiskFault: world.DiskFault{Stalls: true}}
+			stall := diskStall(matchedStore)
 			r.add(0, lasts, When{Cond: installs, Fault: stall})
-			r.add(0, lasts, When{Cond: installs, Fault: separation(matchedStore, rest, false /* oneWay */)})
+			r.add(0, lasts, When{Cond: installs, Fault: isolate(matchedStore)})
 		}
 		s = append(s, r.finish()...)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/testutil"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 )
 
@@ -114,7 +115,7 @@ func TestIndependentFaultsKeepAMajorityUp(t *testing.T) {
 
 // ofNodes returns a schedule without its faults of single clients.
 func ofNodes(s Schedule) Schedule {
-	return filter(s, func(e Entry) bool {
+	return xslices.Filter(s, func(e Entry) bool {
 		_, ofClient := e.Fault.(clientFault)
 		return !ofClient
 	})

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
-	"ordeal/world"
 )
 
 // blackout returns the power losses of all stores that a run includes whatever its episodes are. All
@@ -60,7 +59,7 @@ func (g *generator) withLeaseFaults(variants []Variant, generated Schedule) (s S
 	}
 	leader := g.leader()
 	faults := slices.DeleteFunc([]Fault{
-		diskFault{Nodes: leader, DiskFault: world.DiskFault{Stalls: true}},
+		diskStall(leader),
 		Partition{First: leader, Second: rest, Clients: SideBoth},
 		pauseFault{Nodes: leader},
 	}, func(f Fault) bool {

@@ -201,8 +201,8 @@ func (in *Injector) RegionAt(key []byte) target.Region {
 // their replicas. It omits the idle ones if there are others.
 func (in *Injector) RegionsWithSpareReplica() []target.Region {
 	hasSpare := func(r target.Region) bool { return r.Leader != 0 && !r.Joint && len(r.Voters()) > replicasMin }
-	regions := filter(in.Regions(), hasSpare)
-	if busy := filter(regions, func(r target.Region) bool { return !r.Idle }); len(busy) > 0 {
+	regions := xslices.Filter(in.Regions(), hasSpare)
+	if busy := xslices.Filter(regions, func(r target.Region) bool { return !r.Idle }); len(busy) > 0 {
 		return busy
 	}
 	return regions
@@ -212,7 +212,7 @@ func (in *Injector) RegionsWithSpareReplica() []target.Region {
 // the key space.
 func (in *Injector) regionsIn(start, end []byte) []target.Region {
 	wanted := world.KeyRange{Start: string(start), End: string(end)}
-	return filter(in.Regions(), func(r target.Region) bool {
+	return xslices.Filter(in.Regions(), func(r target.Region) bool {
 		return wanted.Overlaps(world.KeyRange{Start: string(r.Start), End: string(r.End)})
 	})
 }

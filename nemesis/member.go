@@ -7,6 +7,7 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -250,7 +251,8 @@ func (f decommissionFault) apply(p world.Proc, t target.Target) (Evidence, error
 	if err != nil {
 		return evidence, fmt.Errorf("decommission %s: %w", NameOf(t, store), err)
 	}
-	return evidence.merge(withEffect("decommissioning %s with %s", NameOf(t, store), phrase.Plural(held, "replica"))), nil
+	accepted := withEffect("decommissioning %s with %s", NameOf(t, store), phrase.Plural(held, "replica"))
+	return evidence.merge(accepted), nil
 }
 
 // replacedReplicasMax is the maximum number of replicas on a store that is removed permanently. PD
@@ -306,7 +308,7 @@ func replicasOn(t target.Target, store world.NodeID) uint64 {
 
 // countRegions returns the number of regions that satisfy match.
 func countRegions(t target.Target, match func(target.Region) bool) uint64 {
-	return uint64(len(filter(regionsOf(t), match)))
+	return uint64(xslices.Count(regionsOf(t), match))
 }
 
 // randomDecommission aims a third of the faults at a leader.

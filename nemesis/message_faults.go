@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -120,7 +121,7 @@ func AffectsRandomMessages(f Fault) bool {
 
 // WithoutMessageFaults returns the entries that [Run] performs.
 func (s Schedule) WithoutMessageFaults() Schedule {
-	return filter(s, func(e Entry) bool { return !IsMessageFault(e.Fault) })
+	return xslices.Filter(s, func(e Entry) bool { return !IsMessageFault(e.Fault) })
 }
 
 // LateMessageMax returns the longest time by which a message fault of the plan can make a packet late.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -220,7 +221,7 @@ func (f *messageFault) match(m singleMessage, p *namedPacket, fate *world.Fate) 
 	f.record.AtS = p.At.Seconds()
 	f.end(p.At)
 	f.sender, f.receiver = p.From, p.To
-	f.others = filter(p.types(), func(t string) bool { return t != m.Type && t != string(p.Kind) })
+	f.others = xslices.Filter(p.types(), func(t string) bool { return t != m.Type && t != string(p.Kind) })
 }
 
 // endpointOf returns the name that a node had when it first mattered.

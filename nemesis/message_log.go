@@ -78,7 +78,8 @@ func (l *messageLog) see(p *namedPacket, phase *messagePhase, elapsed time.Durat
 	if l == nil {
 		return
 	}
-	if l.ended = phase.ended; l.ended {
+	l.ended = phase.ended
+	if l.ended {
 		return
 	}
 	const never = time.Duration(-1)

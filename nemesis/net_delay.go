@@ -103,7 +103,9 @@ func (f delayMessages) apply(p world.Proc, t target.Target) (Evidence, error) {
 
 // moveReplica removes a replica and holds the snapshot for the replacement that PD creates, on the
 // same store or another.
-func (f delayMessages) moveReplica(p world.Proc, t target.Target, r target.Region, from world.NodeID) (to world.NodeID, err error) {
+func (f delayMessages) moveReplica(
+	p world.Proc, t target.Target, r target.Region, from world.NodeID,
+) (to world.NodeID, err error) {
 	hold := holdMessages(t, target.MessageSelector{Kind: f.What, Region: r.ID})
 	if err := changePeer(p, t, r.ID, from, target.Drop); err != nil {
 		return 0, err
@@ -133,7 +135,9 @@ const removalApplied = "removal-applied"
 
 // removeReplica removes an isolated replica that is campaigning. Its vote requests are delivered
 // right after another replica has applied the removal, which may not be durable yet.
-func (f delayMessages) removeReplica(p world.Proc, t target.Target, r target.Region, on world.NodeID) (Evidence, error) {
+func (f delayMessages) removeReplica(
+	p world.Proc, t target.Target, r target.Region, on world.NodeID,
+) (Evidence, error) {
 	hold := holdMessages(t, target.MessageSelector{Kind: f.What, Region: r.ID, Store: on})
 	awaitHeld(p, hold)
 	caught, _ := hold.Caught()
@@ -144,7 +148,7 @@ func (f delayMessages) removeReplica(p world.Proc, t target.Target, r target.Reg
 	evidence := withoutEffect("removed the replica of %s from %s; %s delayed",
 		phrase.Region(r.ID), NameOf(t, on), phrase.Plural(caught, "vote request"))
 	release := func(world.Proc, target.Match) { hold.Release() }
-	if _, err := capability[target.StateWatch](t).Await(target.Condition{State: removalApplied}, r.ID, release); err != nil {
+	if _, err := onState(t, removalApplied, r.ID, release); err != nil {
 		return evidence, err
 	}
 	if err := removePeer(p, t, r.ID, on); err != nil {
@@ -176,14 +180,14 @@ func randomDelayMessages(g *generator) Fault {
 		f.Fault = xrand.Pick[Fault](g.rng,
 			batchSplit{Keys: 2},
 			Split{},
-			Merge{Right: g.rng.IntN(2) == 0},
+			Merge{Right: xrand.OneIn(g.rng, 2)},
 			absorbFault{},
 			ConfChange{Kind: AddReplica},
 		)
 	case target.HeldSnapshot:
-		f.Renew = g.rng.IntN(2) == 0
+		f.Renew = xrand.OneIn(g.rng, 2)
 		if f.Renew {
-			f.Fault = batchSplit{Keys: 2, Right: g.rng.IntN(2) == 0}
+			f.Fault = batchSplit{Keys: 2, Right: xrand.OneIn(g.rng, 2)}
 			break
 		}
 		f.Fault = xrand.Pick[Fault](g.rng,

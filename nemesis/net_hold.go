@@ -68,7 +68,8 @@ func holdConnectionOf(t target.Target, from, to world.NodeID, choice world.Inter
 		}
 		return withEffect("held %s:%d -> %s:%d", NameOf(t, from), ports.From, NameOf(t, to), ports.To), nil
 	}
-	rowOf(t).enter(&effect{subject: subject{kind: world.LinksDegraded, node: from, peer: to, aspect: choice}, undo: undo})
+	link := subject{kind: world.LinksDegraded, node: from, peer: to, aspect: choice}
+	rowOf(t).enter(&effect{subject: link, undo: undo})
 	return true
 }
 

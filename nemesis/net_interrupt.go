@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -221,10 +222,10 @@ func splitKeyOfCall(p world.Proc, t target.Target, r target.Region, call target.
 		}
 		// A bound is no candidate. It may be the immediate successor of a key, and a region of that one
 		// key would have no unused key for a probe.
-		keys = filter(capability[target.BatchSplits](t).SplitKeys(p, r.ID, splitChoices), span.Contains)
+		keys = xslices.Filter(capability[target.BatchSplits](t).SplitKeys(p, r.ID, splitChoices), span.Contains)
 		keys = keys[:min(len(keys), rangeSplitChoices)]
 	}
-	keys = filter(keys, func(key []byte) bool { return r.Contains(key) && !bytes.Equal(key, r.Start) })
+	keys = xslices.Filter(keys, func(key []byte) bool { return r.Contains(key) && !bytes.Equal(key, r.Start) })
 	if len(keys) == 0 {
 		skipf("region %d has no split key among the call's keys", r.ID)
 	}
@@ -235,7 +236,7 @@ func splitKeyOfCall(p world.Proc, t target.Target, r target.Region, call target.
 // direction vary with the region's term and version.
 func mergeWithNeighbor(p world.Proc, t target.Target, regions []target.Region, i int) (Evidence, error) {
 	source := regions[i]
-	neighbors := filter(regions[max(i-1, 0):min(i+2, len(regions))], func(r target.Region) bool {
+	neighbors := xslices.Filter(regions[max(i-1, 0):min(i+2, len(regions))], func(r target.Region) bool {
 		return r.ID != source.ID && slices.Equal(r.Stores(), source.Stores())
 	})
 	if len(neighbors) == 0 {
@@ -292,8 +293,8 @@ func randomInterruption(g *generator) Fault {
 	if !g.opts.Light {
 		events = append(events, eventTransfer, eventSplit, eventMerge, eventConfChange)
 	}
-	events = filter(events, func(e clientEvent) bool { return g.selection.permits(interruptFault{Call: f.Call, Event: e}) })
-	f.Event = events[g.rng.IntN(len(events))]
+	isPermitted := func(e clientEvent) bool { return g.selection.permits(interruptFault{Call: f.Call, Event: e}) }
+	f.Event = xrand.Pick(g.rng, xslices.Filter(events, isPermitted)...)
 	if f.Event == noEvent || f.Call == lateRequest || xrand.OneIn(g.rng, interruptionWaitOdds) {
 		f.Wait = g.logUniform(time.Millisecond, interruptionWaitMax)
 	}

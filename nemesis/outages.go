@@ -73,7 +73,9 @@ func watchData(t target.Target, n world.NodeID) {
 
 // takeDown keeps nodes down until the fault ends, or calls bringUp. It calls stop for those that are up,
 // if there are any, and returns its results.
-func takeDown(t target.Target, nodes []world.NodeID, stop func(up []world.NodeID) (Evidence, error)) (e Evidence, err error) {
+func takeDown(
+	t target.Target, nodes []world.NodeID, stop func(up []world.NodeID) (Evidence, error),
+) (e Evidence, err error) {
 	row := rowOf(t)
 	tb := row.table
 	for _, n := range nodes {
@@ -121,7 +123,9 @@ func bringUp(t target.Target, nodes ...world.NodeID) error {
 // endOutages ends the risks and the outages of a fault that ends.
 func (row *faultRow) endOutages() (Evidence, error) {
 	tb := row.table
-	tb.locked(func() { tb.risks = filter(tb.risks, func(r *risk) bool { return r.owner != row || r.outlasts }) })
+	tb.locked(func() {
+		tb.risks = xslices.Filter(tb.risks, func(r *risk) bool { return r.owner != row || r.outlasts })
+	})
 	return row.release(func(o *outage) bool { return !o.outlasts || !isListed(tb.target, o.node) })
 }
 
@@ -129,8 +133,9 @@ func (row *faultRow) endOutages() (Evidence, error) {
 func (row *faultRow) release(match func(*outage) bool) (Evidence, error) {
 	tb := row.table
 	var own []*outage
-	tb.locked(func() { own = filter(tb.outages, func(o *outage) bool { return o.owner == row }) })
-	if own = filter(own, match); len(own) == 0 {
+	tb.locked(func() { own = xslices.Filter(tb.outages, func(o *outage) bool { return o.owner == row }) })
+	own = xslices.Filter(own, match)
+	if len(own) == 0 {
 		return Evidence{}, nil
 	}
 	tb.locked(func() {
@@ -145,7 +150,7 @@ func (row *faultRow) release(match func(*outage) bool) (Evidence, error) {
 
 // dropOutages ends the matching outages. tb.mu must be held.
 func (tb *Table) dropOutages(match func(*outage) bool) {
-	for _, o := range filter(tb.outages, match) {
+	for _, o := range xslices.Filter(tb.outages, match) {
 		tb.endImpairment(o.impairment)
 	}
 	tb.outages = slices.DeleteFunc(tb.outages, match)
@@ -173,7 +178,8 @@ func (tb *Table) start(n world.NodeID) (started bool, err error) {
 	}
 	err = tb.target.Restart(n)
 	tb.locked(func() {
-		if tb.failedStarts = xslices.Without(tb.failedStarts, n); err != nil {
+		tb.failedStarts = xslices.Without(tb.failedStarts, n)
+		if err != nil {
 			tb.failedStarts = append(tb.failedStarts, n)
 		}
 	})
@@ -228,8 +234,8 @@ func (tb *Table) stopped(n world.NodeID, cause target.StopCause) {
 	isExpected := slices.ContainsFunc(tb.outages, func(o *outage) bool {
 		return o.node == n && (o.keepsDown || o.announced)
 	})
-	isExplained := isExpected && (cause == target.StopRequested || cause == target.StopForRepair || cause == stopUnknown)
-	if !isExplained {
+	mayBeRequested := cause == target.StopRequested || cause == target.StopForRepair || cause == stopUnknown
+	if !isExpected || !mayBeRequested {
 		tb.blame(n, cause)
 	}
 	for _, o := range tb.outages {
@@ -242,11 +248,11 @@ func (tb *Table) stopped(n world.NodeID, cause target.StopCause) {
 // blame gives the outage of a node to the newest risk that explains its cause, if there is one. It prefers
 // a risk that keeps the node down. tb.mu must be held.
 func (tb *Table) blame(n world.NodeID, cause target.StopCause) {
-	risks := filter(tb.risks, func(r *risk) bool {
+	risks := xslices.Filter(tb.risks, func(r *risk) bool {
 		isAtRisk := slices.Contains(r.nodes, n) || slices.Contains(r.nodes, target.AnyNode)
 		return isAtRisk && (slices.Contains(r.causes, cause) || (cause == stopUnknown && !r.outlasts))
 	})
-	if keeping := filter(risks, func(r *risk) bool { return r.keepsDown }); len(keeping) > 0 {
+	if keeping := xslices.Filter(risks, func(r *risk) bool { return r.keepsDown }); len(keeping) > 0 {
 		risks = keeping
 	}
 	if len(risks) == 0 {

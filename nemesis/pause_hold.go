@@ -84,7 +84,8 @@ func (f holdApply) apply(_ world.Proc, t target.Target) (Evidence, error) {
 		what = phrase.Format("%s", phrase.Region(id))
 	}
 	for _, n := range nodes {
-		impairNode(t, world.NodeDisturbed, n, unit{"committed command", "waited"}, capability[target.Internals](t).HoldApply(n, id))
+		release := capability[target.Internals](t).HoldApply(n, id)
+		impairNode(t, world.NodeDisturbed, n, unit{"committed command", "waited"}, release)
 	}
 	return withoutEffect("entries of %s held on %s", what, formatNodes(t, nodes)), nil
 }

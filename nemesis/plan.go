@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"ordeal/internal/xslices"
 )
 
 // Plan lists everything that disturbs a system during one run. Its text has the faults of the start
@@ -142,10 +144,10 @@ func (p Plan) Entries() Schedule {
 // Without returns a copy of the plan that has no faults of the omitted variants. It keeps all steps.
 func (p Plan) Without(omitted Selection) Plan {
 	isKept := func(e Entry) bool { return !omitted.Includes(VariantOf(e.Fault)) }
-	less := Plan{Start: filter(p.Start, isKept), Schedule: filter(p.Schedule, isKept)}
+	less := Plan{Start: xslices.Filter(p.Start, isKept), Schedule: xslices.Filter(p.Schedule, isKept)}
 	for _, step := range p.Steps {
 		step.Nemesis = step.selection().filter(func(v Variant) bool { return !omitted.has(v) })
-		step.Schedule = filter(step.Schedule, isKept)
+		step.Schedule = xslices.Filter(step.Schedule, isKept)
 		less.Steps = append(less.Steps, step)
 	}
 	return less

@@ -1,9 +1,11 @@
 package nemesis
 
 import (
+	"bytes"
 	"slices"
 	"time"
 
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -72,7 +74,7 @@ func replacementOf(t target.Target, n world.NodeID) world.NodeID {
 }
 
 // upOnly returns the nodes that are up.
-func upOnly(t target.Target, nodes []world.NodeID) []world.NodeID { return filter(nodes, t.Up) }
+func upOnly(t target.Target, nodes []world.NodeID) []world.NodeID { return xslices.Filter(nodes, t.Up) }
 
 // canLoseStore reports whether a majority of stores stays up if one more goes down.
 func canLoseStore(t target.Target) bool { return len(upOnly(t, storesOf(t)))-1 > len(storesOf(t))/2 }
@@ -127,12 +129,15 @@ func selectRegionWithLeader(t target.Target, k uint64) target.Region {
 // regionWithLeader returns the first of regionsFrom whose leader is known and up.
 func regionWithLeader(t target.Target, k uint64) (target.Region, bool) {
 	for _, r := range regionsFrom(t, k) {
-		if r.Leader != 0 && t.Up(r.Leader) {
+		if hasLiveLeader(t, r) {
 			return r, true
 		}
 	}
 	return target.Region{}, false
 }
+
+// hasLiveLeader reports whether the leader of a region is known and up.
+func hasLiveLeader(t target.Target, r target.Region) bool { return r.Leader != 0 && t.Up(r.Leader) }
 
 // regionByID returns the region with the given ID and whether it exists.
 func regionByID(t target.Target, id uint64) (target.Region, bool) {
@@ -143,6 +148,12 @@ func regionByID(t target.Target, id uint64) (target.Region, bool) {
 	}
 	return target.Region{}, false
 }
+
+// precedes reports whether region a ends where b starts.
+func precedes(a, b target.Region) bool { return len(a.End) > 0 && bytes.Equal(a.End, b.Start) }
+
+// areAdjacent reports whether one of two regions precedes the other.
+func areAdjacent(a, b target.Region) bool { return precedes(a, b) || precedes(b, a) }
 
 // spareStores returns the stores that can take a new replica of r: those that are up, are not being
 // decommissioned, and have none.
@@ -192,7 +203,9 @@ func waitUntil(p world.Proc, limit, every time.Duration, done func() bool) bool 
 // and returns the region's last state. ok is false if the change was not observed. Callers pass
 // wait=false after a failed command. The region is then still checked once, because a failed
 // command may have had an effect.
-func awaitRegion(p world.Proc, t target.Target, id uint64, wait bool, changed func(target.Region) bool) (now target.Region, ok bool) {
+func awaitRegion(
+	p world.Proc, t target.Target, id uint64, wait bool, changed func(target.Region) bool,
+) (now target.Region, ok bool) {
 	every := timeScaleOf(t).scale(settleInterval)
 	polls := settlePolls
 	if target.TraitsOf(t).WatchLeaders != nil { // a poll is free, and the next leader may follow soon
@@ -210,6 +223,14 @@ func awaitRegion(p world.Proc, t target.Target, id uint64, wait bool, changed fu
 		}
 		p.Sleep(every)
 	}
+}
+
+// onState calls then once, in a proc of its own, when a store reaches a state in the region with the
+// given ID, or in any region if that is 0. cancel ends the wait.
+func onState(
+	t target.Target, state string, region uint64, then func(world.Proc, target.Match),
+) (cancel func(), err error) {
+	return capability[target.StateWatch](t).Await(target.Condition{State: state}, region, then)
 }
 
 // servingTimeout is the time to wait for a restarted node to serve, both within a fault and after

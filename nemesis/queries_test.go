@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -44,7 +45,7 @@ func (s slowTarget) SetTraits(traits *target.Traits) { traits.Election = s.elect
 // withoutInterruptions removes the interruptions of calls, which are spread over the whole run. A
 // fakeTarget gets them, but no slow system does.
 func withoutInterruptions(s Schedule) Schedule {
-	return filter(s, func(e Entry) bool { return !IsInterruption(e.Fault) })
+	return xslices.Filter(s, func(e Entry) bool { return !IsInterruption(e.Fault) })
 }
 
 // TestSchedulesScaleWithElectionTime checks that a slow system gets fewer but longer faults, that no

@@ -32,13 +32,13 @@ func traitRequirement(words string, holds func(target.Traits) bool) requirement 
 func isConcurrent(t target.Target) bool { return target.TraitsOf(t).Go != nil }
 
 // processOnly marks a capability as unavailable in simulated systems.
-func processOnly(p requirement) requirement {
-	p.processOnly = true
-	return p
+func processOnly(r requirement) requirement {
+	r.processOnly = true
+	return r
 }
 
 // String returns the capability's description.
-func (c requirement) String() string { return c.description }
+func (r requirement) String() string { return r.description }
 
 // The capabilities that faults can require.
 var (

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/testutil"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -206,7 +207,7 @@ func TestTargetsWithFewCapabilities(t *testing.T) {
 				return c.with(bareTarget{f}, f), f
 			}
 			system, _ := fresh()
-			require.ElementsMatch(t, c.want, filter(availableVariants(system), listed.Includes))
+			require.ElementsMatch(t, c.want, xslices.Filter(availableVariants(system), listed.Includes))
 			took := map[string]bool{}
 			for seed := range testutil.Seeds[uint64](60, 60) {
 				system, f := fresh()

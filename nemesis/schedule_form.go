@@ -351,13 +351,15 @@ func (s *scanner) nestedFault(to *Fault, valid string) (ok bool) {
 		return false
 	}
 
-	if _, isWhen := (*to).(When); isWhen {
-		s.faultErr = s.errorAt(start, "\"when\" faults cannot be nested")
-	} else if _, isAwait := (*to).(Await); isAwait {
-		s.faultErr = s.errorAt(start, "\"await\" cannot be nested")
-	} else if IsMessageFault(*to) {
-		s.faultErr = s.errorAt(start, "this form of \"net\" cannot be nested")
-	} else if valid != "" && hasDuration(*to) {
+	_, isAwait := (*to).(Await)
+	switch {
+	case isConditional(*to):
+		s.faultErr = s.errorAt(start, `"when" faults cannot be nested`)
+	case isAwait:
+		s.faultErr = s.errorAt(start, `"await" cannot be nested`)
+	case IsMessageFault(*to):
+		s.faultErr = s.errorAt(start, `this form of "net" cannot be nested`)
+	case valid != "" && hasDuration(*to):
 		s.faultErr = s.errorAt(start, "%s has a duration: want an instantaneous fault", verbOf(*to))
 	}
 	return s.faultErr == nil

@@ -59,6 +59,7 @@ type Selector struct {
 var (
 	everyStore    = Selector{Kind: SelectAll}
 	everyPDMember = Selector{Kind: SelectAllPD}
+	matchedStore  = Selector{Kind: SelectMatchedStore}
 	heldStore     = Selector{Kind: SelectHeldStore}
 	rest          = Selector{Kind: SelectRest} // the stores outside the other group of a partition
 )

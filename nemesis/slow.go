@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -147,7 +148,7 @@ const (
 // slowdowns divides the run into stretches, and chooses the speed of each part in each of them. A slow
 // system needs longer for the same number of requests and elections, so its stretches are longer.
 func (g *generator) slowdowns(enabled []Variant) (s Schedule) {
-	variants := filter(enabled, Variant.slowsDown)
+	variants := xslices.Filter(enabled, Variant.slowsDown)
 	isCertain := len(variants) == len(enabled) // the run has no other faults
 	if len(variants) == 0 || !isCertain && (g.opts.Light || xrand.OneIn(g.rng, fastRunOdds)) {
 		return nil

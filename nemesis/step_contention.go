@@ -11,6 +11,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -227,9 +228,9 @@ func (c *contention) finish(p world.Proc, interruption int) {
 // The store stays down until the others have completed the change.
 func (c *contention) interruptChange(p world.Proc, action int) {
 	changing := func() []target.Region {
-		return filter(c.regionsIn(c.start, c.end), func(r target.Region) bool { return r.Merging || r.Joint })
+		return xslices.Filter(c.regionsIn(c.start, c.end), func(r target.Region) bool { return r.Merging || r.Joint })
 	}
-	led := filter(changing(), func(r target.Region) bool { return r.Leader != 0 })
+	led := xslices.Filter(changing(), func(r target.Region) bool { return r.Leader != 0 })
 	if len(led) == 0 {
 		return
 	}
@@ -279,7 +280,7 @@ func (c *contention) react(now world.Time, change target.Change) {
 	if rng := c.Step.Rand(number); xrand.OneIn(rng, lagOdds) && c.Step.Performs(number) {
 		c.startAction(number, rng, func(a *Administrator) {
 			isInvolved := func(r target.Region) bool { return slices.Contains(regions, r.ID) }
-			delayLog(a, filter(c.regionsIn(c.start, c.end), isInvolved))
+			delayLog(a, xslices.Filter(c.regionsIn(c.start, c.end), isInvolved))
 		})
 	}
 }
@@ -333,7 +334,9 @@ var periodFaults = []struct {
 	{odds: rareFaultOdds, inject: func(a *Administrator, _ target.Region, n world.NodeID) {
 		a.Do(PowerLoss(a.target, n)).Heal(a.Proc)
 	}},
-	{odds: rareFaultOdds, inject: func(a *Administrator, _ target.Region, n world.NodeID) { a.Do(Isolation(a.target, n)) }},
+	{odds: rareFaultOdds, inject: func(a *Administrator, _ target.Region, n world.NodeID) {
+		a.Do(Isolation(a.target, n))
+	}},
 	{odds: rareFaultOdds, inject: func(a *Administrator, _ target.Region, n world.NodeID) {
 		a.Do(DiskFaultOn(n, world.DiskFault{Slow: contentionSyncDelay}))
 	}},
@@ -362,7 +365,7 @@ func (c *contention) planPeriods(rng *rand.Rand) (plan []plannedAction) {
 // randomReplica returns one of the regions, and the store of one of its replicas. The store is 0 if there
 // is none.
 func randomReplica(rng *rand.Rand, regions []target.Region) (target.Region, world.NodeID) {
-	regions = filter(regions, func(r target.Region) bool { return len(r.Peers) > 0 })
+	regions = xslices.Filter(regions, func(r target.Region) bool { return len(r.Peers) > 0 })
 	if len(regions) == 0 {
 		return target.Region{}, 0
 	}
@@ -426,7 +429,8 @@ func (c *faultContender) Request(a *Administrator, preferred ...uint64) {
 		return
 	}
 	regions := a.regionsIn(c.start, c.end)
-	if some := filter(regions, func(r target.Region) bool { return slices.Contains(preferred, r.ID) }); len(some) > 0 {
+	isPreferred := func(r target.Region) bool { return slices.Contains(preferred, r.ID) }
+	if some := xslices.Filter(regions, isPreferred); len(some) > 0 {
 		regions = some
 	}
 	r, victim := randomReplica(a.Rand, regions)

@@ -88,7 +88,7 @@ func ChooseMinority(p world.Proc, in *Injector, rng *rand.Rand, syncDelay time.D
 // participatingPDs returns the members of PD that can vote.
 func participatingPDs(t target.Target) []world.NodeID {
 	faults, ok := target.As[target.Losses](t)
-	return filter(pdsOf(t), func(n world.NodeID) bool { return !ok || !faults.IsFenced(n) })
+	return xslices.Filter(pdsOf(t), func(n world.NodeID) bool { return !ok || !faults.IsFenced(n) })
 }
 
 // chooseStores returns some stores that all regions can spare together. It usually begins with a leader.
@@ -144,8 +144,8 @@ func (m *Minority) storeFaults(stores []world.NodeID, syncDelay time.Duration) (
 	add(1, MinorityDown, keepDown(t, nodes))
 	add(1, MinorityPaused, pauseFault{Nodes: nodes})
 	add(1, MinorityIsolated, isolation)
-	add(1, MinorityMute, Partition{First: nodes, Second: rest, OneWay: true, PD: SideBoth, Clients: SideBoth})
-	add(1, MinorityDeaf, Partition{First: rest, Second: nodes, OneWay: true, PD: SideBoth, Clients: SideBoth})
+	add(1, MinorityMute, oneWayCut(nodes, rest))
+	add(1, MinorityDeaf, oneWayCut(rest, nodes))
 	add(1, MinorityBridged, shapeFault{Kind: shapeBridge, Mask: maskOf(t, stores), Over: uint64(bridge)})
 	add(1, MinorityRestarting, restartFault{Nodes: nodes, Times: 1})
 	if has[target.Processes](t) {
@@ -261,13 +261,13 @@ func (m *Minority) DisturbQuorum(p world.Proc, action int, d time.Duration) {
 	faults := []Fault{
 		keepDown(t, victim),
 		pauseFault{Nodes: victim},
-		Partition{First: victim, Second: rest, PD: SideBoth, Clients: SideBoth},
+		isolate(victim),
 	}
 	if !has[target.Processes](t) {
 		faults = append(faults, SeparationFromPD(t, storesOf(t)...))
 	}
 	// A fault of another kind than the minority's tests more, and adds no recovery to the limit after a kill.
-	faults = filter(faults, func(f Fault) bool {
+	faults = xslices.Filter(faults, func(f Fault) bool {
 		return m.in.CanInject(f) && (m.fault == nil || FamilyOf(VariantOf(f)) != FamilyOf(VariantOf(m.fault)))
 	})
 	if len(faults) == 0 {
@@ -324,7 +324,8 @@ func (m *Minority) Transfer(
 		if !has[target.RegionMap](in.target) {
 			needed *= len(targets)
 		}
-		switch result.Moved = r.Leader != first.Leader; {
+		result.Moved = r.Leader != first.Leader
+		switch {
 		case result.Moved || r.ID != first.ID || len(targets) == 0 || in.Failed():
 			return result
 		case result.Attempts >= needed && took >= limit:
@@ -338,7 +339,8 @@ func (m *Minority) Transfer(
 			last = attempt
 			result.Attempts++
 		}
-		if result.Moved = attempt.TookEffect || m.awaitSuccessor(p, key, first.Leader); result.Moved {
+		result.Moved = attempt.TookEffect || m.awaitSuccessor(p, key, first.Leader)
+		if result.Moved {
 			return result
 		}
 	}

@@ -1,12 +1,12 @@
 package nemesis
 
 import (
-	"bytes"
 	"math/rand/v2"
 	"slices"
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -80,8 +80,9 @@ func (a *Administrator) splitInto(r target.Region, n int) Injection {
 
 // neighbor returns a random neighbor with which r can merge, if there is one.
 func (a *Administrator) neighbor(r target.Region) (neighbor target.Region, ok bool) {
-	candidates := filter(a.Regions(), func(n target.Region) bool {
-		return areAdjacent(r, n) && !n.Joint && slices.Equal(r.Stores(), n.Stores()) && slices.Equal(r.Voters(), n.Voters())
+	candidates := xslices.Filter(a.Regions(), func(n target.Region) bool {
+		hasSameReplicas := slices.Equal(r.Stores(), n.Stores()) && slices.Equal(r.Voters(), n.Voters())
+		return areAdjacent(r, n) && !n.Joint && hasSameReplicas
 	})
 	if len(candidates) == 0 || r.Joint {
 		return target.Region{}, false
@@ -210,10 +211,4 @@ func (a *Administrator) leaveJoint(r target.Region) Injection {
 	a.Note(a.Action, phrase.Format("ends the joint configuration of %s", phrase.Region(r.ID)))
 	evidence, err := leaveJoints(a.Proc, a.target, r.ID, 0 /* within */)
 	return Injection{Evidence: evidence, Err: err}
-}
-
-// areAdjacent reports whether one of two regions ends where the other starts.
-func areAdjacent(a, b target.Region) bool {
-	precedes := func(x, y target.Region) bool { return len(x.End) > 0 && bytes.Equal(x.End, y.Start) }
-	return precedes(a, b) || precedes(b, a)
 }

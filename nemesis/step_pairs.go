@@ -8,6 +8,7 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -108,8 +109,9 @@ func RunPairs(p world.Proc, in *Injector) (unfit string) {
 	if len(in.RegionsWithSpareReplica()) == 0 {
 		return "no region can continue without one of its replicas"
 	}
-	states := filter(replicaStates, func(s replicaState) bool { return in.canInjectAll(s.needs) })
-	changes := filter(regionChanges, func(c regionChange) bool { return slices.ContainsFunc(c.needsOneOf, in.CanInject) })
+	states := xslices.Filter(replicaStates, func(s replicaState) bool { return in.canInjectAll(s.needs) })
+	isPossible := func(c regionChange) bool { return slices.ContainsFunc(c.needsOneOf, in.CanInject) }
+	changes := xslices.Filter(regionChanges, isPossible)
 	if len(states) == 0 || len(changes) == 0 {
 		return "the possible faults cannot both disturb a replica and change its region"
 	}
@@ -129,7 +131,7 @@ func RunPairs(p world.Proc, in *Injector) (unfit string) {
 
 // canInjectAll reports whether CanInject holds for all of the faults.
 func (in *Injector) canInjectAll(faults []Fault) bool {
-	return len(filter(faults, in.CanInject)) == len(faults)
+	return xslices.Count(faults, in.CanInject) == len(faults)
 }
 
 // isPlanned reports whether the plan has any action of the round.
@@ -142,7 +144,7 @@ func (r *pairRound) isPlanned() bool {
 func (r *pairRound) chooseVictim(rng *rand.Rand) (ok bool) {
 	var candidates []target.Region
 	isFit := func() bool {
-		candidates = filter(r.RegionsWithSpareReplica(), func(c target.Region) bool { return !c.Merging })
+		candidates = xslices.Filter(r.RegionsWithSpareReplica(), func(c target.Region) bool { return !c.Merging })
 		return len(candidates) > 0
 	}
 	if !isFit() {
@@ -269,7 +271,8 @@ func (r *pairRound) change(c regionChange, mayStray bool) {
 func (r *pairRound) release(rng *rand.Rand, late regionChange) {
 	if xrand.OneIn(rng, outrunOdds) && has[target.Internals](r.target) {
 		r.act(outrunAction, "aims for a catch-up by snapshots", func() {
-			r.CompactLogs(filter(r.parts(), func(g target.Region) bool { return g.ID == r.focus.ID || xrand.OneIn(r.Rand, 2) })...)
+			compacts := func(g target.Region) bool { return g.ID == r.focus.ID || xrand.OneIn(r.Rand, 2) }
+			r.CompactLogs(xslices.Filter(r.parts(), compacts)...)
 		})
 	}
 	if xrand.OneIn(rng, partialOdds) && r.CanInject(anyDrop) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -275,7 +276,7 @@ func (r *pairRound) provideNeighbor() (neighbor target.Region, ok bool) {
 	if neighbor, ok := r.neighbor(g); ok {
 		return neighbor, true
 	}
-	candidates := filter(r.Regions(), func(n target.Region) bool {
+	candidates := xslices.Filter(r.Regions(), func(n target.Region) bool {
 		return areAdjacent(g, n) && !n.Idle && slices.Contains(n.Stores(), r.Victim)
 	})
 	if len(candidates) > 0 && slices.Contains(g.Stores(), r.Victim) {

@@ -6,6 +6,7 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -36,7 +37,7 @@ type replicaState struct {
 var (
 	anyDrop      = MessageDrop{Type: LogMessages}
 	anyKill      = Kill{Nodes: Store(1)}
-	anyIsolation = Partition{First: Store(1), Second: rest, PD: SideBoth, Clients: SideBoth}
+	anyIsolation = isolate(Store(1))
 	anyHold      = holdApply{Nodes: Store(1)}
 	anyAddition  = ConfChange{Kind: AddReplica}
 	anyRemoval   = ConfChange{Kind: RemoveReplica}
@@ -148,12 +149,14 @@ func (r *pairRound) enter(s replicaState) {
 // awaitState reports whether a replica is seen in a state within the limit.
 func (r *pairRound) awaitState(store world.NodeID, state target.ReplicaState, limit time.Duration) bool {
 	id := r.region().ID
-	return r.within(limit, func() bool { return r.watch != nil && slices.Contains(r.watch.ReplicaStates(store, id), state) })
+	return r.within(limit, func() bool {
+		return r.watch != nil && slices.Contains(r.watch.ReplicaStates(store, id), state)
+	})
 }
 
 // keep injects a random one of the faults that are possible, if any, until the release.
 func (r *pairRound) keep(alternatives ...Fault) {
-	if possible := filter(alternatives, r.CanInject); len(possible) > 0 {
+	if possible := xslices.Filter(alternatives, r.CanInject); len(possible) > 0 {
 		r.lasting = append(r.lasting, r.Do(xrand.Pick(r.Rand, possible...)))
 	}
 }
@@ -358,7 +361,7 @@ func (r *pairRound) keepAsleep() {
 // depose cuts the leader off while clients write to it. If it is only deaf, the others commit its tail.
 func (r *pairRound) depose() {
 	r.turnToLeader()
-	deafness := Partition{First: rest, Second: Store(r.Victim), OneWay: true, PD: SideBoth, Clients: SideBoth}
+	deafness := oneWayCut(rest, Store(r.Victim))
 	r.keep(Isolation(r.target, r.Victim), deafness, r.held(target.HeldVotes))
 	before := r.focus
 	attractClients(r.target, before)

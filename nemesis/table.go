@@ -107,11 +107,10 @@ type faultRow struct {
 }
 
 // hasStoppedNode reports whether the fault has taken any node down so far.
-func (row *faultRow) hasStoppedNode() (stopped bool) {
-	row.table.locked(func() {
-		stopped = slices.ContainsFunc(row.impairments, func(i *world.Impairment) bool { return i.Kind == world.NodeDown })
-	})
-	return stopped
+func (row *faultRow) hasStoppedNode() bool {
+	row.table.mu.Lock()
+	defer row.table.mu.Unlock()
+	return slices.ContainsFunc(row.impairments, func(i *world.Impairment) bool { return i.Kind == world.NodeDown })
 }
 
 // markGraceful records that the fault shuts its nodes down, instead of crashing them.
@@ -122,7 +121,8 @@ const notEnded = -1
 
 // newRecord returns the record of a fault that has not begun.
 func newRecord(f Fault, step, entry int) world.FaultRecord {
-	return world.FaultRecord{Kind: FamilyOf(VariantOf(f)), Variant: VariantOf(f), Step: step, Entry: entry, Fault: Text(f)}
+	variant := VariantOf(f)
+	return world.FaultRecord{Kind: FamilyOf(variant), Variant: variant, Step: step, Entry: entry, Fault: Text(f)}
 }
 
 // add adds a pending fault of the target t. index and action are as in world.FaultRecord.
@@ -185,7 +185,7 @@ func (tb *Table) begun() []*faultRow {
 	}
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
-	return filter(tb.rows, func(row *faultRow) bool {
+	return xslices.Filter(tb.rows, func(row *faultRow) bool {
 		return row.state > rowApplying || len(row.impairments) > 0 || row.record.Entry == NoEntry
 	})
 }
@@ -196,7 +196,8 @@ func (row *faultRow) snapshot() world.FaultRecord {
 	defer row.table.mu.Unlock()
 	now := row.table.now().Seconds()
 	r := row.record
-	if r.Active = row.state != rowEnded; r.Active {
+	r.Active = row.state != rowEnded
+	if r.Active {
 		r.HealS = now
 	}
 	for _, own := range row.impairments {
@@ -247,7 +248,9 @@ func (tb *Table) endImpairment(i *world.Impairment) {
 // apply injects the fault, without waiting for its condition, and reports whether it remains active. A
 // fault that has failed halfway does so like any other. known is the evidence of the condition. The fault
 // is interrupted if it still waits at the deadline.
-func (row *faultRow) apply(p world.Proc, t target.Target, known Evidence, deadline world.Time) (_ Injection, lasts bool) {
+func (row *faultRow) apply(
+	p world.Proc, t target.Target, known Evidence, deadline world.Time,
+) (_ Injection, lasts bool) {
 	called := p.Now()
 	row.table.locked(func() {
 		row.state = rowApplying
@@ -309,7 +312,8 @@ func (row *faultRow) length() time.Duration {
 func (row *faultRow) heal(p world.Proc) (errs error) {
 	var isActive bool
 	row.table.locked(func() {
-		if isActive = row.state == rowActive; isActive {
+		isActive = row.state == rowActive
+		if isActive {
 			row.state = rowHealing
 		}
 	})

@@ -144,7 +144,7 @@ func allowLeaders(p world.Proc, t target.Target, stores []world.NodeID, within t
 
 // randomEvictLeader usually selects a store that leads a region.
 func randomEvictLeader(g *generator) Fault {
-	if g.rng.IntN(3) == 0 {
+	if xrand.OneIn(g.rng, 3) {
 		return evictLeader{Nodes: g.store()}
 	}
 	return evictLeader{Nodes: g.leader()}
@@ -195,7 +195,7 @@ const transferCutDuration = 400 * time.Millisecond
 func (f transferPDFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 	before := selectPDLeader(t)
 	isPeer := func(n world.NodeID) bool { return n != before && nodeOf(t, n).Service == nodeOf(t, before).Service }
-	others := nonEmpty(upOnly(t, filter(pdsOf(t), isPeer)), "%s has no other running member", pdName(t))
+	others := nonEmpty(upOnly(t, xslices.Filter(pdsOf(t), isPeer)), "%s has no other running member", pdName(t))
 	to := chooseNode(t, "To", others, f.To)
 	if f.DropRequest {
 		return transferWithDroppedRequest(p, t, before, to)

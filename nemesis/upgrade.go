@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -135,7 +136,7 @@ func (f upgradeFault) selectNode(t target.Target, u target.Upgrades) world.NodeI
 	if u.Rollbacks() == target.RollbackAlways {
 		return n.ID
 	}
-	others := filter(all, func(v target.NodeVersion) bool { return v.Role == n.Role && v.ID != n.ID })
+	others := xslices.Filter(all, func(v target.NodeVersion) bool { return v.Role == n.Role && v.ID != n.ID })
 	if slices.ContainsFunc(others, func(v target.NodeVersion) bool { return v.Original }) {
 		return n.ID
 	}
@@ -143,7 +144,7 @@ func (f upgradeFault) selectNode(t target.Target, u target.Upgrades) world.NodeI
 		skipf("no other node has only ever run the old version, so the upgrade may be final")
 	}
 	// The upgrade of the last original node may be final, so other old nodes must precede it.
-	old := filter(others, func(v target.NodeVersion) bool { return !v.New })
+	old := xslices.Filter(others, func(v target.NodeVersion) bool { return !v.New })
 	if n.Original && len(old) > 0 {
 		return old[0].ID
 	}
@@ -210,7 +211,7 @@ func FinishUpgrade(p world.Proc, t target.Target, timeout time.Duration, firstIn
 		if err := awaitUpgradable(p, t, timeout); err != nil {
 			return err
 		}
-		old := filter(u.Versions(), func(v target.NodeVersion) bool { return !v.New })
+		old := xslices.Filter(u.Versions(), func(v target.NodeVersion) bool { return !v.New })
 		if len(old) == 0 {
 			return nil
 		}
@@ -226,7 +227,7 @@ func FinishUpgrade(p world.Proc, t target.Target, timeout time.Duration, firstIn
 		if err := awaitUpgradable(p, t, timeout); err != nil {
 			return err
 		}
-		inject(upgradeFault{Nodes: selectorFor(t, old[0].Node)})
+		inject(upgradeFault{Nodes: selectorOf(t, old[0].ID)})
 	}
 	return errors.New("nodes keep exiting")
 }
@@ -252,15 +253,6 @@ func awaitUpgradable(p world.Proc, t target.Target, timeout time.Duration) (err 
 		return true
 	})
 	return err
-}
-
-// selectorFor returns a selector for exactly the given store or PD member.
-func selectorFor(t target.Target, n target.Node) Selector {
-	if n.Role == target.RolePD {
-		index := slices.Index(pdsOf(t), n.ID)
-		return pdMemberSelector(uint64(index))
-	}
-	return Store(n.ID)
 }
 
 // switchLeaders moves leaders to nodes that run the other version. Each version then has to apply
@@ -292,16 +284,17 @@ func (f switchLeaders) apply(p world.Proc, t target.Target) (evidence Evidence, 
 	}
 
 	// A transfer to a node that cannot take over would stall the clients.
-	serving := filter(slices.Concat(newNodes, oldNodes), func(n world.NodeID) bool { return t.Up(n) && u.Serves(p, n) })
+	isServing := func(n world.NodeID) bool { return t.Up(n) && u.Serves(p, n) }
+	serving := xslices.Filter(slices.Concat(newNodes, oldNodes), isServing)
 	// successors returns the serving candidates whose version differs from that of the leader.
 	successors := func(leader world.NodeID, candidates []world.NodeID) []world.NodeID {
-		return filter(candidates, func(n world.NodeID) bool {
+		return xslices.Filter(candidates, func(n world.NodeID) bool {
 			differs := slices.Contains(newNodes, n) != slices.Contains(newNodes, leader)
 			return differs && slices.Contains(serving, n)
 		})
 	}
 
-	regions := filter(regionsOf(t), func(r target.Region) bool {
+	regions := xslices.Filter(regionsOf(t), func(r target.Region) bool {
 		return slices.Contains(serving, r.Leader) && len(successors(r.Leader, r.Voters())) > 0
 	})
 	for i := range uint64(min(len(regions), switchedRegionsMax)) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -179,7 +180,7 @@ func TestRollout(t *testing.T) {
 			require.LessOrEqual(t, with.Duration(), 20*time.Second)
 			require.True(t, with.HasUpgrade())
 
-			rollout := Schedule(filter(with, func(e Entry) bool { return laneOf(e.Fault) == upgrades.Name }))
+			rollout := Schedule(xslices.Filter(with, func(e Entry) bool { return laneOf(e.Fault) == upgrades.Name }))
 			for _, r := range runOn(t, u.f, rollout.String(), u) {
 				if step, ok := rollout[r.Entry].Fault.(upgradeFault); ok {
 					require.True(t, r.TookEffect, "%v", r)

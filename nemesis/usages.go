@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -113,7 +114,7 @@ func (g *generator) examplesOf(plain Fault, generated []string) (examples []stri
 
 	// Schedules for real servers select failpoints by a mask, but a user may also name one.
 	canCrash := func(name string) bool { return !strings.HasPrefix(name, errorPrefix) }
-	points := filter(failpointsOf(g.opts.target), canCrash)
+	points := xslices.Filter(failpointsOf(g.opts.target), canCrash)
 	if crash.Act.Kind == target.ActError {
 		points = g.opts.ErrorPoints
 	}

@@ -213,7 +213,7 @@ func (sel Selector) resolveMatch(t target.Target) world.NodeID {
 		skipf("the triggering event has no %v", sel)
 	}
 	r, _ := regionByID(t, id)
-	if r.Leader == 0 || !t.Up(r.Leader) {
+	if !hasLiveLeader(t, r) {
 		skipf("region %d has no known leader", id)
 	}
 	return r.Leader

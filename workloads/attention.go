@@ -9,6 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/workloads/internal/keyspace"
 	"ordeal/world"
 )
@@ -110,11 +111,12 @@ func (a *Attention) Attract(now world.Time, s Spot, done bool) {
 	isSame := func(old *spot) bool { return old.Keys == s.Keys && s.Holds == nil }
 	if i := slices.IndexFunc(a.events, isSame); i >= 0 {
 		if len(s.Nodes) < 2 {
-			next.Nodes = slices.Concat(a.events[i].Nodes[:min(len(a.events[i].Nodes), 2)], s.Nodes)
+			earlier := a.events[i].Nodes
+			next.Nodes = slices.Concat(earlier[:min(len(earlier), 2)], s.Nodes)
 		}
 		a.events = slices.Delete(a.events, i, i+1)
 	}
-	a.events = append(a.events[max(0, len(a.events)+1-spotsMax):], next)
+	a.addEvent(next)
 	a.mu.Unlock()
 	a.wake()
 }
@@ -125,10 +127,15 @@ func (a *Attention) Sample(now world.Time, s Spot) {
 	a.mu.Lock()
 	isSame := func(old *spot) bool { return old.isSample && old.Keys == s.Keys && s.Holds == nil }
 	a.events = slices.DeleteFunc(a.events, isSame)
-	next := &spot{Spot: s, due: now, since: now, isSample: true}
-	a.events = append(a.events[max(0, len(a.events)+1-spotsMax):], next)
+	a.addEvent(&spot{Spot: s, due: now, since: now, isSample: true})
 	a.mu.Unlock()
 	a.wake()
+}
+
+// addEvent adds the spot of an event, and drops the oldest if there are too many. a.mu must be held.
+func (a *Attention) addEvent(s *spot) {
+	a.events = append(a.events, s)
+	a.events = a.events[max(0, len(a.events)-spotsMax):]
 }
 
 // Visit sends a client to a spot at the given mean interval, which must be positive, until leave is called.
@@ -141,7 +148,7 @@ func (a *Attention) Visit(now world.Time, s Spot, pause time.Duration, readOnly 
 	return func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		a.visits = slices.DeleteFunc(a.visits, func(v *spot) bool { return v == visit })
+		a.visits = xslices.Without(a.visits, visit)
 	}
 }
 
@@ -201,7 +208,8 @@ func (a *Attention) take(
 	if next != nil {
 		a.busy++
 		next.busy++
-		if next.turns++; next.turns >= firstTurns || next.isSample {
+		next.turns++
+		if next.turns >= firstTurns || next.isSample {
 			age := max(now.Sub(next.since), a.Span/spanDivisor)
 			next.due = now.Add(time.Duration(2 * random() * (spotGrowth - 1) * float64(age)))
 		}
@@ -244,7 +252,7 @@ func (a *Attention) release(s *spot) {
 func (a *Attention) finish(s *spot) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.events = slices.DeleteFunc(a.events, func(other *spot) bool { return other == s })
+	a.events = xslices.Without(a.events, s)
 }
 
 // isUneventful reports whether a visit has lasted for a while, and nothing has changed meanwhile.

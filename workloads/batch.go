@@ -109,7 +109,7 @@ func (b *batchClient) step() {
 	case roll.selects(batchReversePct):
 		limit := 1 + b.Rand.IntN(batchLimitMax)
 		b.scanGroup(g, limit, true /* reverse */)
-	case b.Rand.IntN(2) == 0:
+	case xrand.OneIn(b.Rand, 2):
 		*last = b.get(g.Companion())
 	default:
 		b.get(g.Key(b.Rand.IntN(groups.Size)))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/internal/xslices"
 )
 
 // capability is an optional interface of a client that a workload needs.
@@ -126,8 +127,8 @@ func (w Workload) MissingFeature(kv KV) string {
 	if !w.HasClients() {
 		return fmt.Sprintf("workload %s tests a part of the built-in store; use it with `ordeal run`", w.Name)
 	}
-	missing := slices.DeleteFunc(w.keyValueMethods(kv), func(method string) bool { return Supports(kv, method) })
-	if len(missing) > 0 {
+	isMissing := func(method string) bool { return !Supports(kv, method) }
+	if missing := xslices.Filter(w.keyValueMethods(kv), isMissing); len(missing) > 0 {
 		return fmt.Sprintf("workload %s needs a client with %s", w.Name, strings.Join(missing, " and "))
 	}
 	if w.swaps(kv) && !(CanSwap(kv, Value{}) && CanSwap(kv, Some(""))) {

@@ -98,8 +98,10 @@ func (c *Ctx) lead(name string, hold time.Duration, isFinal bool) (elected bool)
 	isStopped := func() bool { return !isFinal && c.Stop() }
 	giveUp := c.Proc.Now().Add(campaignMax)
 	nextRecord := c.Proc.Now().Add(lockTTL) // an earlier lease may last until then
-	for v.poll(); v.period == "" && c.Proc.Now() < giveUp && !isStopped(); {
-		if v.pollAgain(); isFinal && v.period == "" && v.sent >= nextRecord {
+	v.poll()
+	for v.period == "" && c.Proc.Now() < giveUp && !isStopped() {
+		v.pollAgain()
+		if isFinal && v.period == "" && v.sent >= nextRecord {
 			v.recordDefeat()
 			nextRecord = v.sent.Add(lockRenewEvery)
 		}
@@ -148,7 +150,8 @@ func (v *candidate) recordUntilExcused(continues func() bool) {
 	first := *v
 	var release *checker.Op
 	for more := true; more; more = continues() {
-		if v.pollAgain(); v.period != first.period || v.isExcused {
+		v.pollAgain()
+		if v.period != first.period || v.isExcused {
 			break
 		}
 		if release == nil {

@@ -63,7 +63,8 @@ func FinalReads(c *Ctx, keys []string, progress FinalProgress) (unread []string)
 		if began.Sub(lastSuccess) >= finalYieldAfter {
 			lastSuccess = lastSuccess.Add(c.yieldToFinalReads())
 		}
-		if skips = skips || began.Sub(lastSuccess) > finalPatience; skips {
+		skips = skips || began.Sub(lastSuccess) > finalPatience
+		if skips {
 			skipped := 1 + (len(keys)-1)*finalSkipPercent/100
 			keys = slices.Concat(keys[skipped:], keys[:skipped])
 		}

@@ -141,7 +141,7 @@ func (c *Ctx) chooseExpected(last keyState, mismatchPct int) keyState {
 	switch {
 	case !c.percent(mismatchPct):
 		return last
-	case last.found && c.Rand.IntN(2) == 0:
+	case last.found && xrand.OneIn(c.Rand, 2):
 		return absent
 	default:
 		return present(neverWritten)

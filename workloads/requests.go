@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
+	"ordeal/internal/xslices"
 	"ordeal/workloads/internal/padding"
 )
 
@@ -251,9 +252,9 @@ func (r requestRecord) endFailure(req Request, writes []*checker.Op, err error) 
 		r.endAs(op, err)
 	}
 
-	reads := slices.DeleteFunc(slices.Concat(req.Then, req.Else), func(s RequestStep) bool { return s.Kind != checker.Get })
-	if len(reads) > 0 {
-		s := slices.MaxFunc(reads, func(a, b RequestStep) int { return int(a.Revision - b.Revision) })
+	isRead := func(s RequestStep) bool { return s.Kind == checker.Get }
+	if reads := xslices.Filter(slices.Concat(req.Then, req.Else), isRead); len(reads) > 0 {
+		s := slices.MaxFunc(reads, func(a, b RequestStep) int { return cmp.Compare(a.Revision, b.Revision) })
 		detail := &checker.Detail{AsOf: s.Revision, Future: future && s.Revision > 0 && !s.Local}
 		op := r.Rec.Begin(checker.Op{Kind: checker.Get, Key: s.Key, Detail: detail}, r.base.Invoke)
 		r.endAs(op, err)

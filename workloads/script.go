@@ -251,7 +251,8 @@ func (r *recordedCall) formatRequest() string {
 	case callCompact:
 		return RequestStep{Kind: checker.Compact, Revision: c.Revision}.String()
 	case callScan, callScanGroup:
-		return RequestStep{Kind: checker.Scan, Key: c.Key, End: c.End, Limit: int64(c.Count), Descend: c.Reverse}.String()
+		scan := RequestStep{Kind: checker.Scan, Key: c.Key, End: c.End, Limit: int64(c.Count), Descend: c.Reverse}
+		return scan.String()
 	case callDeleteRange, callDeleteGroup:
 		return RequestStep{Kind: checker.Delete, Key: c.Key, End: c.End}.String()
 	case callLock:
@@ -409,7 +410,8 @@ func (s RequestStep) String() string {
 // format describes the response, given the steps of the branch that was taken.
 func (r Response) format(steps []RequestStep) string {
 	formatEntry := func(e Entry) string {
-		return fmt.Sprintf("%s = %q (revision %d, version %d)", e.Key, padding.Abbreviate(e.Value), e.Modified, e.Version)
+		value := padding.Abbreviate(e.Value)
+		return fmt.Sprintf("%s = %q (revision %d, version %d)", e.Key, value, e.Modified, e.Version)
 	}
 	var p phrases
 	p.addIf(r.TookElse, "else branch")

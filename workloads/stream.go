@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/internal/xrand"
 	"ordeal/workloads/internal/padding"
 	"ordeal/world"
 )
@@ -123,7 +124,7 @@ func (s *streamClient[A]) key(i int) string { return fmt.Sprint(s.prefix, i%stre
 func (s *streamClient[A]) run() {
 	ownStream := s.key(s.ID)
 	sendEvery := time.Second * time.Duration(s.Clients) / streamRate
-	s.slow = s.Rand.IntN(2) == 0
+	s.slow = xrand.OneIn(s.Rand, 2)
 	s.loop(func() {
 		due := min(s.nextSend, s.nextPoll)
 		s.Proc.Sleep(max(0, due.Sub(s.Proc.Now())))

@@ -143,8 +143,10 @@ func (c *Ctx) followTransitions(d time.Duration) {
 
 // mayReact reports whether the client is free to make requests of its own choice.
 func (c *Ctx) mayReact() bool {
-	isSuspended := c.Suspended != nil && c.Suspended()
-	return c.spotCalls.read != nil && c.Pace == nil && !isSuspended && !c.Hold.holds(c.ID) && !c.hasProbe() && !c.Stop()
+	if c.spotCalls.read == nil || c.Pace != nil {
+		return false
+	}
+	return !c.isSuspended() && !c.Hold.holds(c.ID) && !c.hasProbe() && !c.Stop()
 }
 
 // joinSurge reports whether the client takes an operation of the current surge. It leaves them to the others

@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 	"ordeal/workloads/internal/keyspace"
 )
 
@@ -272,13 +273,7 @@ func Select(flag string) []string {
 
 // namesOf returns the names of the workloads that satisfy matches, in the order of allWorkloads.
 func namesOf(matches func(Workload) bool) []string {
-	var names []string
-	for _, w := range allWorkloads() {
-		if matches(w) {
-			names = append(names, w.Name)
-		}
-	}
-	return names
+	return xslices.Select(allWorkloads(), matches, func(w Workload) string { return w.Name })
 }
 
 // ByName returns the named workload, or an error that lists the valid names.

@@ -68,7 +68,9 @@ type TargetedCrashes interface {
 	// crashes hit recovery as well as normal operation. In the meantime the node may be throttled,
 	// or sent admin commands that provoke the event. stop ends that, and returns the number of crashes
 	// and the location of the last one.
-	StartTargetedCrashes(nodes []world.NodeID, on CrashEvent, powerLoss bool) (stop func() (crashes uint64, last string))
+	StartTargetedCrashes(
+		nodes []world.NodeID, on CrashEvent, powerLoss bool,
+	) (stop func() (crashes uint64, last string))
 }
 
 // CrashEvent is an event that triggers a crash.

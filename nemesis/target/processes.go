@@ -48,7 +48,9 @@ type AdminCommands interface {
 
 	// StartTargetedCommands runs a command on a node each time that the event occurs there. stop ends
 	// that. It returns the number of commands that were not rejected at once, and the node of the last.
-	StartTargetedCommands(nodes []world.NodeID, name string, at CommandEvent) (stop func() (commands uint64, last string))
+	StartTargetedCommands(
+		nodes []world.NodeID, name string, at CommandEvent,
+	) (stop func() (commands uint64, last string))
 }
 
 // CommandEvent is an event that triggers an admin command.
