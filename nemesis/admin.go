@@ -86,7 +86,6 @@ type adminCommand struct {
 	Nodes Selector
 }
 
-// apply runs the command on the selected nodes that are up.
 func (f adminCommand) apply(p world.Proc, t target.Target) (Evidence, error) {
 	commands := capability[target.AdminCommands](t)
 	requireAdminCommand(t, f.What)
@@ -112,7 +111,6 @@ func randomAdminCommand(g *generator) Fault {
 	all := capability[target.AdminCommands](g.opts.target).AdminCommands()
 	f := adminCommand{What: xrand.Pick(g.rng, all...), Nodes: g.store()}
 
-	// A quarter of the commands go to all stores, a quarter to a leader, and the rest to any store.
 	switch g.rng.IntN(4) {
 	case 0:
 		f.Nodes = everyStore

@@ -8,7 +8,7 @@ import (
 )
 
 // A schedule is written before the run, so its faults select regions and stores by indexes. A step
-// knows which ones it means. The functions in this file return the fault that selects them now, or nil if
+// knows which ones it means. The following functions return the fault that selects them now, or nil if
 // the region's state rules the fault out. The result must be injected before any time passes.
 
 // indexOf returns the index by which a fault selects a region. ok is false if the region is gone, or is idle

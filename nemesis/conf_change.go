@@ -369,7 +369,6 @@ func (f learnerFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 	return evidence, err
 }
 
-// randomLearner chooses among the life cycles uniformly.
 func randomLearner(g *generator) Fault {
 	end := xrand.Pick(g.rng, learnerStays, learnerRemoved, learnerPromoted, learnerDemoted)
 	return learnerFault{Region: g.region(), On: g.ordinal(), End: end}
@@ -585,7 +584,6 @@ func leaveAllJoints(p world.Proc, t target.Target) (Evidence, error) {
 // jointSwapsMax bounds the generated swaps. A region with three replicas on five stores allows two.
 const jointSwapsMax = 2
 
-// randomJoint makes half of the changes explicit, and kills the leader in a third.
 func randomJoint(g *generator) Fault {
 	f := jointFault{
 		Region: g.region(),

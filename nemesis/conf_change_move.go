@@ -60,7 +60,6 @@ func (j jointSwap) needs() []requirement {
 	return nil
 }
 
-// apply issues the commands in order and stops at the first failure.
 func (f replaceFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 	before := selectRegion(t, f.Region)
 	from, to := selectReplicaMove(t, before, f.From, f.To)
@@ -106,8 +105,6 @@ func (f replaceFault) move(p world.Proc, t target.Target, region uint64, from, t
 	return changePeer(p, t, region, from, target.Drop)
 }
 
-// randomReplace adds the new replica as a voter in a quarter of the moves. Half of the others use a
-// joint configuration.
 func randomReplace(g *generator) Fault {
 	if xrand.OneIn(g.rng, 4) {
 		return ConfChange{Kind: ReplaceReplica, Region: g.region(), From: g.ordinal(), To: g.ordinal()}

@@ -200,9 +200,8 @@ func ordinalOrLast(n uint64, last bool) uint64 {
 	return n
 }
 
-// randomBitRot corrupts a log a quarter of the time, and a data block otherwise. Half of the block
-// corruptions target a leader, whose data is read most often. Half of all corruptions hit the first
-// or last record or block, where code has edge cases.
+// randomBitRot often corrupts a leader, whose data is read most often, and the first or last record or
+// block, where code has edge cases.
 func randomBitRot(g *generator) Fault {
 	if g.opts.supports(needDataFaults) {
 		return randomFileDamage(g)
@@ -217,7 +216,6 @@ func randomBitRot(g *generator) Fault {
 	}
 	f := bitRotFault{Nodes: g.leader(), Last: end == lastEnd}
 	if !f.Last {
-		// A third of these faults each: plain, sent and merged.
 		use := g.rng.IntN(3)
 		f.Sent = use == 1
 		f.Merged = use == 2

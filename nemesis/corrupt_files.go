@@ -93,7 +93,6 @@ func selectNodeToImpair(p world.Proc, t target.Target, sel Selector) world.NodeI
 // choiceLimit is the exclusive upper bound on generated values of damageFile.Choice.
 const choiceLimit = 1 << 20
 
-// randomFileDamage aims half of the faults at a leader.
 func randomFileDamage(g *generator) Fault {
 	return damageFile{
 		Nodes:  g.leaderOrStore(2),

@@ -250,7 +250,6 @@ func departedStores(t target.Target) []world.NodeID {
 	return append(onlyLost, decommissioned...)
 }
 
-// randomWipe returns a wipeNode for a real server, and otherwise one of the three forms of Wipe.
 func randomWipe(g *generator) Fault {
 	if g.opts.supports(needDataFaults) {
 		return wipeNode{Nodes: g.leaderOrStore(2), How: xrand.Pick(g.rng, target.WipeInPlace, target.LoseDisk)}

@@ -68,8 +68,6 @@ func (f CrashOn) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	return Evidence{}, nil
 }
 
-// randomCrashOn kills only the process in half of the faults. Unless the event is an election, it
-// aims a third of them at a leader.
 func randomCrashOn(g *generator) Fault {
 	if g.hasSimulatedDisks() {
 		return g.randomFileCrashes()

@@ -468,7 +468,6 @@ const (
 	campaignTimeout = 2 * time.Second
 )
 
-// apply isolates, reconnects and restarts the leader.
 func (f divergentLog) apply(p world.Proc, t target.Target) (Evidence, error) {
 	r := selectRegionWithLeader(t, f.Region)
 	old := r.Leader

@@ -117,7 +117,6 @@ type diskFault struct {
 	world.DiskFault
 }
 
-// apply injects the fault, which lasts until it is healed.
 func (f diskFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	nodes := f.Nodes.resolveUp(t)
 	for _, n := range nodes {

@@ -26,6 +26,20 @@ func ExampleParseSchedule() {
 	// +2.500s for 1.000s kill majority(0)
 }
 
+// Faults are also plain values. This schedule splits a region during a transfer, and then kills its leader.
+func ExampleSchedule() {
+	leader := nemesis.Selector{Kind: nemesis.SelectLeader, N: 3}
+	fmt.Print(nemesis.Schedule{
+		{At: time.Second, Fault: nemesis.TransferLeader{Region: 3, To: 1}},
+		{At: time.Second, Fault: nemesis.Split{Region: 3}},
+		{At: 2 * time.Second, For: time.Second, Fault: nemesis.Kill{Nodes: leader}},
+	})
+	// Output:
+	// +1.000s transfer-leader region(3) to(1)
+	// +1.000s split region(3)
+	// +2.000s for 1.000s kill leader(3)
+}
+
 // lamps is a Target whose nodes are either on or off. It has no further capability.
 type lamps map[world.NodeID]bool
 

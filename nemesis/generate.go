@@ -12,12 +12,12 @@ import (
 	"ordeal/nemesis/target"
 )
 
-// Every system gets its schedules from this generator. A schedule is built in four steps:
+// Every system gets its schedules from this generator. A schedule is built in four stages:
 //
-//  1. The run is divided into episodes (generate_episodes.go). The faults of an episode follow one
-//     pattern, such as a chain or a repetition (generate_patterns.go).
-//  2. Faults for which the runner would have no time are dropped (generate_entries.go).
-//  3. Power losses of all stores, and faults that outlast leases, are added (generate_whole_run.go).
+//  1. The run is divided into episodes. The faults of an episode follow one pattern, such as a chain or
+//     a repetition.
+//  2. Faults for which the runner would have no time are dropped; see dropLate.
+//  3. Power losses of all stores, and faults that outlast leases, are added.
 //  4. So are the other faults that belong to no episode: a rolling upgrade, interruptions of clients,
 //     crashes at file operations, restarts with other settings, late connections, slowdowns, and faults
 //     of single clients.
@@ -25,8 +25,8 @@ import (
 // The target's capabilities decide which faults are generated. Its election time only stretches
 // durations.
 //
-// Failures are reported by seed, so a seed should yield the same schedule in later builds. Adding,
-// removing or reordering a call of the random generator changes all later faults.
+// Adding, removing or reordering a call of the random generator changes all later faults of every seed,
+// and with them the samples in the manual.
 
 const (
 	// The chaos phase ends with a quiet period, so that recovery is also tested under load. It
@@ -269,7 +269,7 @@ type Options struct {
 	LossyStart bool
 	// FullyReplicated is true if every store holds every region, so that no replica can be added.
 	FullyReplicated bool
-	// PDs is the number of PD members. Zero means one, unless Target has no PD.
+	// PDs is the number of PD members. Zero means one, unless the target has no PD.
 	PDs int
 	// ErrorPoints lists the failpoints at which operations can fail.
 	ErrorPoints []string

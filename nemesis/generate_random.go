@@ -10,8 +10,7 @@ import (
 	"ordeal/world"
 )
 
-// This file holds the random choices that patterns and variants share: times, indexes, regions and
-// stores.
+// Patterns and variants share these random choices of times, indexes, regions and stores.
 
 const (
 	// ordinalLimit is the exclusive upper bound on generated indexes. Indexes wrap around, so any

@@ -7,6 +7,9 @@ import (
 	"ordeal/internal/xrand"
 )
 
+// Episodes are random, so a run may lack the faults without which its checks would prove little. The
+// following functions add those to the finished schedule.
+
 // blackout returns the power losses of all stores that a run includes whatever its episodes are. All
 // stores lose power simultaneously, several times under load and once more after the system has
 // recovered from all other faults. The final reads then detect any write that was acknowledged but not

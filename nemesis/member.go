@@ -77,7 +77,6 @@ func (f replacementAttempt) apply(p world.Proc, t target.Target) (Evidence, erro
 	return evidence, nil
 }
 
-// randomReplaceMember aims half of the faults at a leader.
 func randomReplaceMember(g *generator) Fault {
 	return replaceMember{Nodes: g.leaderOrStore(2)}
 }
@@ -191,8 +190,8 @@ func checkStoresIntact(p world.Proc, t target.Target) error {
 	return nil
 }
 
-// randomResize aims half of the removals at a leader. The others select a store by its position among the
-// running ones, which include those that join during the run.
+// randomResize selects a store by its position among the running ones, because an ID could not select
+// one that joins during the run.
 func randomResize(g *generator) Fault {
 	if xrand.OneIn(g.rng, 2) {
 		return growFault{}
@@ -311,7 +310,6 @@ func countRegions(t target.Target, match func(target.Region) bool) uint64 {
 	return uint64(xslices.Count(regionsOf(t), match))
 }
 
-// randomDecommission aims a third of the faults at a leader.
 func randomDecommission(g *generator) Fault {
 	return decommissionFault{Nodes: g.leaderOrStore(3)}
 }
@@ -347,7 +345,6 @@ var pdMemberChanges = Variant{
 	preconditionText: sparePDMemberText,
 }
 
-// randomPDMemberChange replaces a member twice as often as it removes one.
 func randomPDMemberChange(g *generator) Fault {
 	if xrand.OneIn(g.rng, 3) {
 		members := g.pdMember()

@@ -90,10 +90,8 @@ type singleMessage struct {
 // notByRunner is the result of applying a message fault.
 var notByRunner = Evidence{Skipped: "only a MessageInjector can perform this fault"}
 
-// apply implements Fault.
 func (unreliableNet) apply(world.Proc, target.Target) (Evidence, error) { return notByRunner, nil }
 
-// apply implements Fault.
 func (singleMessage) apply(world.Proc, target.Target) (Evidence, error) { return notByRunner, nil }
 
 // IsMessageFault reports whether a [MessageInjector] performs f, instead of [Run].

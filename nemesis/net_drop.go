@@ -6,7 +6,7 @@ import (
 	"ordeal/world"
 )
 
-// The faults in this file hold or drop messages, and leave it to a step to change the region meanwhile.
+// Unlike delayMessages, these faults only drop or hold messages, and leave it to a step to change the region meanwhile.
 // They name the region by its ID, because it may be one that only a lagging store still has.
 
 // MessageDrop is the fault that drops the selected messages.
@@ -29,7 +29,6 @@ const (
 	operatorMessages     = "region-heartbeat-response"
 )
 
-// needDroppedMessages is the capability that MessageDrop needs.
 var needDroppedMessages = requirementOf[target.Internals]("dropping messages by their type")
 
 // The forms of MessageDrop and heldMessages.
@@ -54,7 +53,6 @@ var (
 	}
 )
 
-// apply drops the messages until the fault is healed.
 func (f MessageDrop) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	stop := capability[target.Internals](t).DropMessages(target.DropSelector(f))
 	impairNode(t, world.LinksDegraded, world.NodeID(f.To), droppedMessages, stop)
@@ -71,7 +69,6 @@ type heldMessages struct {
 	To uint64
 }
 
-// apply holds the messages until the fault is healed.
 func (f heldMessages) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	holdMessages(t, target.MessageSelector{Kind: f.What, Region: f.Region, Store: world.NodeID(f.To)})
 	return noteAddressees(t, f.Region, f.To), nil

@@ -10,7 +10,7 @@ import (
 
 // A fault takes a node down in one of two ways. It stops the node itself, with takeDown. Or it declares a
 // risk, such as an armed failpoint, and the node stops later. The target reports each stop with its cause,
-// so the outage belongs to the right fault from its true moment. Only Table.start starts a node, and never
+// so the outage belongs to the right fault from its true start. Only Table.start starts a node, and never
 // one that a fault keeps down.
 
 // outage is a period in which a node is down because of a fault.

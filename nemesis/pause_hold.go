@@ -75,7 +75,6 @@ type holdApply struct {
 	AllRegions bool
 }
 
-// apply starts the hold, which lasts until it is healed.
 func (f holdApply) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	nodes := f.Nodes.resolveUp(t)
 	id, what := target.AllRegions, phrase.Format("all regions")
@@ -93,7 +92,6 @@ func (f holdApply) apply(_ world.Proc, t target.Target) (Evidence, error) {
 // holdTasks widens the time between the start of a background task and its end.
 type holdTasks struct{ Nodes Selector }
 
-// apply starts the hold, which lasts until it is healed.
 func (f holdTasks) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	nodes := f.Nodes.resolveUp(t)
 	for _, n := range nodes {

@@ -244,7 +244,7 @@ func (p *planParser) addEntry(s *scanner) error {
 	return p.addEntryTo(&p.plan.Schedule, 0 /* step */, s)
 }
 
-// addEntryTo adds an entry to a schedule. step is the entry's Record.Step.
+// addEntryTo adds an entry to a schedule. step is the entry's world.FaultRecord.Step.
 func (p *planParser) addEntryTo(schedule *Schedule, step int, s *scanner) error {
 	start := s.pos
 	e, err := s.entry()

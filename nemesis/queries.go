@@ -10,7 +10,7 @@ import (
 	"ordeal/world"
 )
 
-// The helpers in this file work on any target. If it lacks a capability, they return the result for
+// These queries work on any target. If it lacks a capability, they return the result for
 // a system in which the corresponding faults never happen.
 
 // callOptional calls a capability's method, or returns the zero value if the target lacks the

@@ -16,16 +16,15 @@ type requirement struct {
 	processOnly bool
 }
 
-// requirementOf returns the capability that a target has if it implements the interface P. The
-// argument completes the sentence "this system does not support ...", for example "network
-// partitions".
-func requirementOf[P any](words string) requirement {
-	return requirement{description: words, supportedBy: has[P]}
+// requirementOf returns the requirement that a target implements the interface P.
+func requirementOf[P any](description string) requirement {
+	return requirement{description: description, supportedBy: has[P]}
 }
 
 // traitRequirement is like requirementOf, for a trait.
-func traitRequirement(words string, holds func(target.Traits) bool) requirement {
-	return requirement{description: words, supportedBy: func(t target.Target) bool { return holds(target.TraitsOf(t)) }}
+func traitRequirement(description string, holds func(target.Traits) bool) requirement {
+	supportedBy := func(t target.Target) bool { return holds(target.TraitsOf(t)) }
+	return requirement{description: description, supportedBy: supportedBy}
 }
 
 // isConcurrent reports whether several procs may call a target at once.
@@ -37,7 +36,6 @@ func processOnly(r requirement) requirement {
 	return r
 }
 
-// String returns the capability's description.
 func (r requirement) String() string { return r.description }
 
 // The capabilities that faults can require.

@@ -184,7 +184,7 @@ func (g *generator) stretchOf(f slowdown) time.Duration {
 	return share.scale(stretchElectionsMax * g.election())
 }
 
-// termDelayAt estimates the time that the slowdowns at a moment add to a change of leader. That takes
+// termDelayAt estimates the time that the slowdowns at a given time add to a change of leader. That takes
 // several packets and syncs in a row, whose delays add up to about the longest one of each.
 func (g *generator) termDelayAt(at time.Duration) (delay time.Duration) {
 	for _, e := range g.slow {

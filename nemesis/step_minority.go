@@ -15,7 +15,7 @@ import (
 
 // A system that recovers once all faults are healed may still be down for as long as one node is. The
 // step partial-healing therefore heals only a quorum, as the liveness mode of TigerBeetle's simulator
-// does (https://tigerbeetle.com/blog/2023-07-06-simulation-testing-for-liveness). This file has its
+// does (https://tigerbeetle.com/blog/2023-07-06-simulation-testing-for-liveness). A [Minority] injects its
 // faults, and package harness checks that the clients are served meanwhile.
 
 // MinorityFault is a kind of fault that a minority keeps. Its value completes a sentence about the nodes.

@@ -231,7 +231,6 @@ func transferWithDroppedRequest(p world.Proc, t target.Target, from, to world.No
 			NameOf(t, to), phrase.Plural(lost, "message"))}, err
 }
 
-// randomTransferPD drops the request in a third of the transfers.
 func randomTransferPD(g *generator) Fault {
 	return transferPDFault{To: g.ordinal(), DropRequest: xrand.OneIn(g.rng, 3)}
 }

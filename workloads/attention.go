@@ -161,7 +161,6 @@ func (a *Attention) Calm(pauseMax time.Duration) {
 	a.wake()
 }
 
-// wake calls Wake, if there is one.
 func (a *Attention) wake() {
 	if a.Wake != nil {
 		a.Wake()

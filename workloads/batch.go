@@ -228,9 +228,7 @@ func (b *batchClient) report(tornReads []string) {
 	}
 }
 
-// atomicityOf returns the atomicity tracker of a group. Clients that do not share a KeySet cannot
-// see each other's deletions, so for them the batch workload is unsuitable if regions split and
-// merge again.
+// atomicityOf returns the tracker of a group, through which all clients learn of each other's deletions.
 func (s *KeySet) atomicityOf(g groups.Group) *groups.Tracker {
 	tracker := s.groups[g.Prefix]
 	if tracker == nil {

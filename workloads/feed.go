@@ -12,7 +12,7 @@ import (
 	"ordeal/world"
 )
 
-// This file is the watch workload for a client that implements Feeds. Half of the clients write and
+// If a client implements Feeds, the watch workload has two roles. Half of the clients write and
 // compact. Each of the others keeps a few watches open on one stream. They are separate because a
 // writer blocks while its node is partitioned, whereas a watcher should stay connected to it.
 

@@ -11,7 +11,7 @@ import (
 	"ordeal/workloads/internal/padding"
 )
 
-// This file is the watching half of a feedClient. A watcher records each response as an operation,
+// A watcher records each response as an operation,
 // and remembers the revision at which to resume each watch, as a client library would.
 
 // The choices of a watcher that are the same in all runs.

@@ -45,10 +45,8 @@ func Share(keys []string, id, clients int) []string {
 }
 
 // KeySet holds the key state that the clients of a run share: the hot keys, the retired keys and
-// all keys ever used. It is not safe for concurrent use. In a simulation only one client runs at a
-// time, so all clients share one KeySet. In the real world each client has its own. Clients of
-// similar speed still contend for the same keys, because key names depend only on the workload,
-// slot and generation.
+// all keys ever used. It is not safe for concurrent use, and need not be, because clients run in procs that
+// take turns.
 type KeySet struct {
 	// slots holds the generation of each hot key or window. It grows on first use.
 	slots []slot

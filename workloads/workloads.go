@@ -12,7 +12,7 @@ import (
 	"ordeal/workloads/internal/keyspace"
 )
 
-// Workload is one kind of client traffic.
+// Workload is one kind of client traffic. [ByName] returns each of those that [Names] lists.
 type Workload struct {
 	// Name is the value of -workload that selects the workload.
 	Name string

@@ -10,7 +10,7 @@ import (
 // Target is a system under test: a set of nodes that can be crashed and restarted.
 //
 // Everything else is an optional capability, expressed as a small interface such as [Links],
-// [Pauses], [Disks], [Clocks], [Leaders] or [Members], and discovered with [As]. Faults that need a
+// [Pauses], [Disks], [WallClocks], [Leaders] or [Members], and discovered with [As]. Faults that need a
 // capability which the target lacks are not generated for it; if a schedule contains one, it is
 // skipped and the reason is recorded.
 //
