@@ -43,7 +43,6 @@ type pdOperatorBurst struct {
 }
 
 const (
-	// burstMax is the maximum number of requests in a burst.
 	burstMax = 64
 	// burstTimeoutsMax is the number of timeouts after which a burst is aborted, so that a PD
 	// without a leader does not delay the following faults for long.
@@ -126,11 +125,10 @@ func (f pdOperatorBurst) requestAt(t target.Target, i uint64) target.OperatorReq
 
 // pdMove requests one operator from PD.
 type pdMove struct {
-	// Region is an index into the list of regions, modulo its length.
 	Region uint64
-	// From is an index into the stores that hold the region, modulo their number.
+	// From is an index into the stores that hold the region.
 	From uint64
-	// To is an index into the running stores that do not, modulo their number.
+	// To is an index into the running stores that do not.
 	To uint64
 }
 
@@ -176,7 +174,6 @@ func (s *splitMix64) intN(n int) int {
 	return int(z % uint64(n))
 }
 
-// generatedBurstMax is the maximum number of requests in a generated burst.
 const generatedBurstMax = 32
 
 func randomPDOperatorBurst(g *generator) Fault {

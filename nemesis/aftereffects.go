@@ -55,7 +55,6 @@ func (a *aftereffect) set(isImpaired bool) {
 	}
 }
 
-// endAftereffects ends the matching aftereffects permanently.
 func (tb *Table) endAftereffects(match func(*aftereffect) bool) {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 )
 
 // A schedule is written before the run, so its faults select regions and stores by indexes. A step
-// knows which ones it means. The following functions return the fault that selects them now, or nil if
-// the region's state rules the fault out. The result must be injected before any time passes.
+// knows which ones it means. The following functions return the fault that selects them now, or nil
+// if the region's state rules the fault out. The result must be injected before any time passes.
 
 // indexOf returns the index by which a fault selects a region. ok is false if the region is gone, or is idle
 // and would be passed over.
@@ -114,7 +114,6 @@ func SeparationFromPD(t target.Target, stores ...world.NodeID) Fault {
 	return pdPartition(everyPDMember, false /* fromOthers */, mask)
 }
 
-// maskOf returns the mask that selects some stores.
 func maskOf(t target.Target, stores []world.NodeID) (mask uint64) {
 	for i, n := range storesOf(t) {
 		if slices.Contains(stores, n) {
@@ -124,7 +123,6 @@ func maskOf(t target.Target, stores []world.NodeID) (mask uint64) {
 	return mask
 }
 
-// selectorOfStores returns the selector of one or more stores.
 func selectorOfStores(t target.Target, stores []world.NodeID) Selector {
 	if len(stores) == 1 {
 		return Store(stores[0])
@@ -138,7 +136,6 @@ func SeparationFrom(t target.Target, n, outsider world.NodeID, oneWay bool) Faul
 	return outsiderCut{Nodes: selectorOf(t, n), Node: uint64(outsider), OneWay: oneWay}
 }
 
-// selectorOf returns the selector of a store or a member of PD.
 func selectorOf(t target.Target, n world.NodeID) Selector {
 	if i := slices.Index(pdsOf(t), n); i >= 0 {
 		return pdMemberSelector(uint64(i))

@@ -111,7 +111,6 @@ func (c *Clock) Until(due, now world.Time) time.Duration {
 	return left
 }
 
-// stop stops the clock.
 func (c *Clock) stop(now world.Time, poll time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

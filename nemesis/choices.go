@@ -50,7 +50,6 @@ func storeName(t target.Target, id uint64) string {
 	return NameOf(t, world.NodeID(id))
 }
 
-// formatNodes returns the names of nodes, separated by spaces.
 func formatNodes(t target.Target, nodes []world.NodeID) string {
 	return xslices.Join(nodes, " ", func(id world.NodeID) string { return NameOf(t, id) })
 }
@@ -128,7 +127,6 @@ func noteRegion(t target.Target, r target.Region) {
 	}
 }
 
-// noteNodes notes the nodes that a field has selected.
 func noteNodes(t target.Target, field string, nodes ...world.NodeID) {
 	note(t, field, xslices.Join(nodes, ", ", func(id world.NodeID) string { return NameOf(t, id) }))
 	if c, ok := target.As[*choices](t); ok {

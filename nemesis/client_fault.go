@@ -74,10 +74,9 @@ var (
 // nthMax bounds clientFault.Nth.
 const nthMax = 100
 
-// clientFault disturbs one client.
 type clientFault struct {
 	Kind world.ClientFaultKind
-	// Client is an index into the clients, modulo their number.
+	// Client is an index into the clients.
 	Client uint64
 	// Holder restricts these to the clients that hold a lock. The fault is skipped if there is none.
 	Holder bool
@@ -127,7 +126,6 @@ var clientUnits = map[world.ClientFaultKind]unit{
 	world.ClientLostResponse: {"response", "lost"},
 }
 
-// clientFaultKinds lists all kinds.
 var clientFaultKinds = []world.ClientFaultKind{
 	world.ClientCut, world.ClientPause, world.ClientKill, world.ClientLateRequest, world.ClientLostResponse,
 }

@@ -61,8 +61,7 @@ const replicasMin = 2
 
 // ConfChange changes the replicas of a region.
 type ConfChange struct {
-	Kind ConfChangeKind
-	// Region is an index into the list of regions, modulo its length.
+	Kind   ConfChangeKind
 	Region uint64
 	// From selects the replica to remove or replace. It is an index into the stores that hold the
 	// region, modulo their number.
@@ -296,9 +295,8 @@ var learners = Variant{
 
 // roleChange promotes a learner or demotes a voter.
 type roleChange struct {
-	// Region is an index into the list of regions, modulo its length.
 	Region uint64
-	// On is an index into the stores that hold the region, modulo their number.
+	// On is an index into the stores that hold the region.
 	On uint64
 	// Kind is MakeVoter or MakeLearner.
 	Kind target.PeerChangeKind
@@ -319,7 +317,6 @@ func (f roleChange) apply(p world.Proc, t target.Target) (Evidence, error) {
 	return membershipEvidence(p, t, before, 1 /* steps */, err == nil), err
 }
 
-// learnersOf returns the stores of a region's learners.
 func learnersOf(r target.Region) []world.NodeID { return without(r.Stores(), r.Voters()) }
 
 // learnerEnd is the last step in a learner's life cycle.
@@ -337,7 +334,6 @@ const (
 	learnerDemoted
 )
 
-// learnerChanges lists the changes of each life cycle.
 var learnerChanges = map[learnerEnd][]target.PeerChangeKind{
 	learnerStays:    {target.MakeLearner},
 	learnerRemoved:  {target.MakeLearner, target.Drop},
@@ -347,10 +343,8 @@ var learnerChanges = map[learnerEnd][]target.PeerChangeKind{
 
 // learnerFault adds a non-voting replica to a region.
 type learnerFault struct {
-	// Region is an index into the list of regions, modulo its length.
 	Region uint64
-	// On is an index into the running stores that have no replica of the region, modulo their
-	// number.
+	// On is an index into the running stores that have no replica of the region.
 	On uint64
 	// End selects the learner's life cycle.
 	End learnerEnd
@@ -418,13 +412,12 @@ var jointChanges = Variant{
 // configuration as soon as possible. Demoted voters remain as learners. If no store is available
 // for new voters, the old voters are demoted anyway, as long as two voters remain.
 type jointFault struct {
-	// Region is an index into the list of regions, modulo its length.
 	Region uint64
-	// From is an index into the stores of the region's voters, modulo their number. Each further
-	// swap uses the next index.
+	// From is an index into the stores of the region's voters. Each further swap uses the next
+	// index.
 	From uint64
-	// To is an index into the running stores that have no replica of the region, modulo their
-	// number. Each further swap uses the next index.
+	// To is an index into the running stores that have no replica of the region. Each further swap
+	// uses the next index.
 	To uint64
 	// Swaps is the number of voters to replace or demote.
 	Swaps uint64

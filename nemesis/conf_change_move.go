@@ -38,12 +38,10 @@ var replicaMoves = Variant{
 // replaceFault moves a replica of a region to another store, as PD would: the new replica is a
 // learner until it has caught up, and then replaces the old one.
 type replaceFault struct {
-	// Region is an index into the list of regions, modulo its length.
 	Region uint64
-	// From is an index into the stores of the region's voters, modulo their number.
+	// From is an index into the stores of the region's voters.
 	From uint64
-	// To is an index into the running stores that have no replica of the region, modulo their
-	// number.
+	// To is an index into the running stores that have no replica of the region.
 	To uint64
 	// Joint swaps the two replicas atomically instead of in two steps.
 	Joint jointSwap
@@ -137,7 +135,6 @@ var moves = Variant{
 // moveFault moves a slot or a replica. It stays at each intermediate state for a while, because clients
 // and other faults would otherwise rarely meet that state.
 type moveFault struct {
-	// Region is an index into the list of regions, modulo its length.
 	Region uint64
 	// Pick is an index into the region's slots that clients use, or into its voters.
 	Pick uint64
@@ -204,7 +201,6 @@ func (f moveFault) choose(t target.Target) target.Move {
 	return target.Move{Region: r.ID, Other: other.ID, From: r.Leader, To: other.Leader}
 }
 
-// noteMove records the move for the fault's description.
 func noteMove(m target.Move, t target.Target) {
 	noteRegion(t, target.Region{ID: m.Region})
 	note(t, "Pick", m.Subject)
@@ -215,7 +211,6 @@ func noteMove(m target.Move, t target.Target) {
 	note(t, "To", fmt.Sprintf("region %d", m.Other))
 }
 
-// describeMove names the subject, the source and the destination of the move.
 func describeMove(m target.Move, t target.Target) phrase.Text {
 	if m.Other == 0 {
 		return phrase.Format("the replica of %s from %s to %s",

@@ -96,7 +96,7 @@ var bitRot = Variant{
 type bitRotFault struct {
 	// Nodes selects the store. If it selects several, the first is used.
 	Nodes Selector
-	// Block is an index into the eligible blocks, modulo their number.
+	// Block is an index into the eligible blocks.
 	Block uint64
 	// Last selects the last eligible block instead of Block.
 	Last bool
@@ -200,8 +200,8 @@ func ordinalOrLast(n uint64, last bool) uint64 {
 	return n
 }
 
-// randomBitRot often corrupts a leader, whose data is read most often, and the first or last record or
-// block, where code has edge cases.
+// randomBitRot often corrupts a leader, whose data is read most often, and the first or last record
+// or block, where code has edge cases.
 func randomBitRot(g *generator) Fault {
 	if g.opts.supports(needDataFaults) {
 		return randomFileDamage(g)
@@ -325,7 +325,6 @@ func healBitRot(p world.Proc, t target.Target) (Evidence, error) {
 	return repair(p, t, healTimeout).merge(reported), err
 }
 
-// unrepairedDamages returns the corruptions that have not been repaired.
 func unrepairedDamages(t target.Target) []target.Damage {
 	return slices.DeleteFunc(damagesOf(t), func(d target.Damage) bool { return d.Repaired })
 }
@@ -359,7 +358,6 @@ func repair(p world.Proc, t target.Target, within time.Duration) Evidence {
 	return Evidence{Text: damageStatus(all[len(all)-1], t)}
 }
 
-// damageStatus describes the current state of the corruption.
 func damageStatus(d target.Damage, t target.Target) string {
 	switch {
 	case d.Lost && d.Repaired:

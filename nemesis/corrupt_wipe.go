@@ -196,7 +196,6 @@ func healWipes(p world.Proc, t target.Target) (Evidence, error) {
 	return evidence.merge(reported), joinErrors(err, reportErr)
 }
 
-// destroyWiped destroys the stores that run with an empty disk.
 func destroyWiped(t target.Target) (evidence Evidence, errs error) {
 	for _, w := range wipedStores(t) {
 		if err := capability[target.Losses](t).DestroyStore(w.Store); err != nil {

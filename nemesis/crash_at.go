@@ -134,7 +134,6 @@ func SplitPoints(all []string) (crashes, errors []string) {
 	return withPrefix(all, crashPrefix), withPrefix(all, errorPrefix)
 }
 
-// withPrefix returns the names that start with prefix.
 func withPrefix(names []string, prefix string) []string {
 	return xslices.Filter(names, func(n string) bool { return strings.HasPrefix(n, prefix) })
 }

@@ -121,7 +121,6 @@ var mergeByTransfer = slices.Concat([]requirement{needTransfers}, merges.needs)
 // serves lease reads assumes that the other replicas have not voted for another candidate. Each
 // form of this fault is a way in which that assumption can fail.
 type deposedLeader struct {
-	// Region is an index into the list of regions, modulo its length.
 	Region uint64
 	// If Transfer is set, the fault requests a leadership transfer and cuts the leader off as soon
 	// as the leader has accepted the request.
@@ -274,7 +273,6 @@ func growLog(p world.Proc, t target.Target, region uint64) {
 	}
 }
 
-// delayRampSteps is the number of steps in which the delay is ramped up.
 const delayRampSteps = 10
 
 // delayLeaderMessages delays all of the leader's messages. Clients that are cut off from it write
@@ -368,10 +366,7 @@ func randomDeposedLeader(g *generator) Fault {
 // of a partition as the new voter. On that side only the new voter has all entries, so no other
 // replica can be elected. The others must therefore vote for a peer that is not in their
 // configuration.
-type isolatedNewVoter struct {
-	// Region is an index into the list of regions, modulo its length.
-	Region uint64
-}
+type isolatedNewVoter struct{ Region uint64 }
 
 // apply injects the fault. The former leader's side of the partition is still cut off when apply
 // returns.
@@ -411,9 +406,8 @@ func (f isolatedNewVoter) apply(p world.Proc, t target.Target) (Evidence, error)
 // that entry, so the voter is likely to win the next election. It must then commit its own removal, which
 // a leader never proposes.
 type inheritedRemoval struct {
-	// Region is an index into the list of regions, modulo its length.
 	Region uint64
-	// On is an index into the region's running followers that vote, modulo their number.
+	// On is an index into the region's running followers that vote.
 	On uint64
 }
 
@@ -441,7 +435,6 @@ func (f inheritedRemoval) apply(p world.Proc, t target.Target) (Evidence, error)
 // must truncate more entries than it receives as replacements. It loses power immediately
 // afterward.
 type divergentLog struct {
-	// Region is an index into the list of regions, modulo its length.
 	Region uint64
 	// Clients is a bit mask of the clients that can reach only the old leader. The others reach no
 	// store, so the new leader has little to write.

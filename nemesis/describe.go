@@ -34,7 +34,6 @@ func describe(t target.Target, f Fault, chosen *choices) (title, description str
 	return strings.Join(strings.Fields(title), " "), d.expand(m.step)
 }
 
-// describer describes one fault.
 type describer struct {
 	// target names the nodes, and may be nil.
 	target    target.Target
@@ -67,7 +66,6 @@ func nameOfField(p formToken) string {
 	return name
 }
 
-// collect fills in the fields among parts.
 func (d *describer) collect(parts []formToken) {
 	for _, p := range parts {
 		if p.field != nil {

@@ -111,7 +111,6 @@ var diskFaults = Variant{
 	},
 }
 
-// diskFault injects a fault into the disks of some nodes.
 type diskFault struct {
 	Nodes Selector
 	world.DiskFault

@@ -46,7 +46,6 @@ type effect struct {
 // rowOf returns the fault whose apply has received t.
 func rowOf(t target.Target) *faultRow { return capability[*faultRow](t) }
 
-// enter adds an effect to the table.
 func (row *faultRow) enter(e *effect) {
 	row.table.locked(func() {
 		e.owner = row
@@ -187,7 +186,6 @@ var (
 	diskOperations  = unit{"disk operation", "delayed, stalled or failed"}
 )
 
-// tally is the count of a unit.
 type tally struct {
 	unit
 	count uint64
@@ -222,7 +220,6 @@ func (row *faultRow) talliedEvidence() (all Evidence) {
 	return all
 }
 
-// cutLink cuts the link from one node to another.
 func cutLink(t target.Target, from, to world.NodeID) {
 	links := capability[target.Links](t)
 	done := meter(t, droppedMessages, func() uint64 { return links.MessagesCut(from, to) })
@@ -282,7 +279,6 @@ func degradeLinks(t target.Target, nodes []world.NodeID, f world.LinkFault) erro
 // and the ID of its row.
 type linkOwner string
 
-// variant returns the variant of the fault.
 func (o linkOwner) variant() string {
 	variant, _, _ := strings.Cut(string(o), " ")
 	return variant

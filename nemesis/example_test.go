@@ -26,7 +26,8 @@ func ExampleParseSchedule() {
 	// +2.500s for 1.000s kill majority(0)
 }
 
-// Faults are also plain values. This schedule splits a region during a transfer, and then kills its leader.
+// Faults are also plain values. This schedule splits a region during a transfer, and then kills its
+// leader.
 func ExampleSchedule() {
 	leader := nemesis.Selector{Kind: nemesis.SelectLeader, N: 3}
 	fmt.Print(nemesis.Schedule{

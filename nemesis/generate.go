@@ -14,8 +14,8 @@ import (
 
 // Every system gets its schedules from this generator. A schedule is built in four stages:
 //
-//  1. The run is divided into episodes. The faults of an episode follow one pattern, such as a chain or
-//     a repetition.
+//  1. The run is divided into episodes. The faults of an episode follow one pattern, such as a
+//     chain or a repetition.
 //  2. Faults for which the runner would have no time are dropped; see dropLate.
 //  3. Power losses of all stores, and faults that outlast leases, are added.
 //  4. So are the other faults that belong to no episode: a rolling upgrade, interruptions of clients,
@@ -25,22 +25,19 @@ import (
 // The target's capabilities decide which faults are generated. Its election time only stretches
 // durations.
 //
-// Adding, removing or reordering a call of the random generator changes all later faults of every seed,
-// and with them the samples in the manual.
+// Adding, removing or reordering a call of the random generator changes all later faults of every
+// seed, and with them the samples in the manual.
 
 const (
 	// The chaos phase ends with a quiet period, so that recovery is also tested under load. It
 	// takes 1/quietShare of the phase.
 	quietShare = 5
 	// quietMax bounds the quiet period, at the pace of a simulated system.
-	quietMax = 2 * time.Second
-	// clientsDefault is the default of Options.Clients.
+	quietMax       = 2 * time.Second
 	clientsDefault = 8
 )
 
-// generator holds the state of schedule generation.
 type generator struct {
-	// rng is the source of all choices.
 	rng *rand.Rand
 	// selection bounds the faults; see allows.
 	selection Selection
@@ -222,7 +219,6 @@ func (g *generator) omitExits(all []Variant) []Variant {
 	return all
 }
 
-// endsProcess reports whether a fault makes a store's process exit.
 func endsProcess(f Fault) bool {
 	switch f := unwrapWhen(f).(type) {
 	case crashAt:
@@ -291,7 +287,6 @@ func OptionsFor(t target.Target) Options {
 	return o
 }
 
-// isFullyReplicated reports whether every store holds every region.
 func isFullyReplicated(t target.Target) bool {
 	stores := storesOf(t)
 	lacksStore := func(r target.Region) bool { return len(without(stores, r.Stores())) > 0 }
@@ -314,7 +309,6 @@ func (o Options) missingCapability(needs []requirement) string {
 	return ""
 }
 
-// supports reports whether the target has a capability.
 func (o Options) supports(need requirement) bool {
 	if o.target == nil {
 		return !need.processOnly
@@ -322,7 +316,6 @@ func (o Options) supports(need requirement) bool {
 	return need.supportedBy(o.target)
 }
 
-// hasRole reports whether the target has nodes of a role.
 func (o Options) hasRole(role target.Role) bool {
 	return o.target == nil || len(target.NodesOf(o.target, role)) > 0
 }

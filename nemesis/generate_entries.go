@@ -113,7 +113,6 @@ func (g *generator) allows(f Fault) bool {
 	return !omitted && g.selection.permits(f) && g.opts.unsupportedReason(f) == ""
 }
 
-// durationRange returns the range of durations for a fault.
 func (g *generator) durationRange(f Fault) (low, high time.Duration) {
 	if delayed, ok := f.(delayedLeader); ok {
 		return delayed.round(), delayed.round()

@@ -61,7 +61,6 @@ func (g *generator) heldRun(enabled []Variant) Schedule {
 	return g.dropLate(g.windows(g.omitExits(xslices.Filter(enabled, g.isEpisodic)), 0 /* at */))
 }
 
-// heldRound generates a round with a hold.
 func (r *round) heldRound() {
 	choose(r.generator,
 		// These two construct the sequences above, which other faults hardly ever produce.

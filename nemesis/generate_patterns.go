@@ -35,7 +35,6 @@ const (
 	successionPattern  = "succession"
 )
 
-// patterns returns the patterns that suit the target and the variants.
 func (g *generator) patterns(all []Variant) []pattern {
 	patterns := []pattern{
 		{name: independentPattern, generate: func(*generator, []Variant, time.Duration) Schedule { return nil }},
@@ -54,7 +53,6 @@ func (g *generator) patterns(all []Variant) []pattern {
 	return patterns
 }
 
-// patternWeight returns the relative frequency of a pattern.
 func (g *generator) patternWeight(p pattern, all []Variant) float64 {
 	switch {
 	case p.name == independentPattern && g.isSharded():
@@ -329,7 +327,6 @@ const (
 	endReleasedThenPowerLoss
 )
 
-// window describes one held window.
 type window struct {
 	// hold is the fault that holds the window open.
 	hold Fault

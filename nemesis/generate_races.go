@@ -53,7 +53,6 @@ const (
 	raceLagElections = 3
 )
 
-// races generates one race after another, each in a random region.
 func (g *generator) races(all []Variant, from time.Duration) (s Schedule) {
 	if g.opts.supports(needServerStates) {
 		return g.serverRaces(all, from)
@@ -125,8 +124,8 @@ func (g *generator) raceBackground(all []Variant) Fault {
 	return nil
 }
 
-// faultForHealthyCluster returns one of the faults that seldom reach their goal among the many of a schedule, because
-// they need a cluster that is otherwise healthy. It may return nil.
+// faultForHealthyCluster returns one of the faults that seldom reach their goal among the many of a
+// schedule, because they need a cluster that is otherwise healthy. It may return nil.
 func (g *generator) faultForHealthyCluster() Fault {
 	lagging := func(held target.HeldKind, during Fault) Fault {
 		return delayMessages{What: held, Region: g.region(), On: g.ordinal(), Fault: during}

@@ -37,7 +37,6 @@ func (g *generator) rates(variants []Variant) []float64 {
 	return rates
 }
 
-// weightsOf returns the variants' weights.
 func weightsOf(variants []Variant) []float64 {
 	return xslices.Map(variants, func(v Variant) float64 { return cmp.Or(v.weight, 1) })
 }
@@ -79,7 +78,6 @@ type option[T any] struct {
 	value  T
 }
 
-// weighted returns an option with the given relative frequency.
 func weighted[T any](weight float64, value T) option[T] {
 	return option[T]{weight: weight, value: value}
 }
@@ -111,7 +109,6 @@ func (g *generator) randomExtremity() extremity {
 	return xrand.Pick(g.rng, noEnd, noEnd, firstEnd, lastEnd)
 }
 
-// region returns a random region ordinal.
 func (g *generator) region() uint64 {
 	switch {
 	case g.pinnedRegion != nil:
@@ -129,7 +126,6 @@ func (g *generator) region() uint64 {
 	}
 }
 
-// store returns a selector for a random store.
 func (g *generator) store() Selector {
 	if g.pinned.Kind != 0 {
 		return g.pinned

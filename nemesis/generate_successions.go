@@ -71,7 +71,6 @@ func (g *generator) isLongRun() bool {
 	return g.hasElections() && g.end+g.quiet >= LongRunElections*g.election()
 }
 
-// successions generates the rounds of an episode.
 func (g *generator) successions(all []Variant, at time.Duration) Schedule {
 	return g.rounds(all, at, func(r *round) {
 		choose(g,
@@ -200,7 +199,6 @@ func (r *round) inTerm(after time.Duration, f Fault) When {
 	return When{Cond: r.termCondition(after), Fault: f}
 }
 
-// follower returns the selector of a random follower.
 func (r *round) follower() Selector { return Selector{Kind: SelectFollower, N: r.ordinal()} }
 
 // absence returns a fault that keeps a store from taking part, or nil. Half of the absences are
@@ -351,15 +349,16 @@ func (r *round) transfers() {
 	r.widen()
 }
 
-// compactionCommands returns a few of the target's admin commands, any of which may truncate the log.
+// compactionCommands returns a few of the target's admin commands, any of which may truncate the
+// log.
 func (r *round) compactionCommands() []string {
 	commands := callOptional(r.opts.target, target.AdminCommands.AdminCommands)
 	chosen := r.rng.Perm(len(commands))[:min(len(commands), compactionCommandsMax)]
 	return xslices.Map(chosen, func(i int) string { return commands[i] })
 }
 
-// compactions returns the faults that run such commands on each store. One fault for all stores would
-// wait for an absent one.
+// compactions returns the faults that run such commands on each store. One fault for all stores
+// would wait for an absent one.
 func (r *round) compactions() (faults []Fault) {
 	for _, command := range r.compactionCommands() {
 		for i := range r.stores {

@@ -7,8 +7,8 @@ import (
 	"ordeal/internal/xrand"
 )
 
-// Episodes are random, so a run may lack the faults without which its checks would prove little. The
-// following functions add those to the finished schedule.
+// Episodes are random, so a run may lack the faults without which its checks would prove little.
+// The following functions add those to the finished schedule.
 
 // blackout returns the power losses of all stores that a run includes whatever its episodes are. All
 // stores lose power simultaneously, several times under load and once more after the system has
@@ -44,7 +44,6 @@ func (g *generator) lastBlackout() Entry {
 }
 
 const (
-	// blackoutDuration is the duration of a blackout.
 	blackoutDuration = 500 * time.Millisecond
 	// Runs whose fault phase lasts at least earlyBlackoutsPhaseMin have earlyBlackouts blackouts
 	// before the final one.

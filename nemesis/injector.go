@@ -42,7 +42,6 @@ type Injector struct {
 	// left a record. The text begins with a verb.
 	Note func(action int, what phrase.Text)
 
-	// target receives the faults.
 	target target.Target
 	table  *Table
 	// changingReplicas is set while a fault of the replicasLane is being injected into a concurrent target.

@@ -190,8 +190,8 @@ func checkStoresIntact(p world.Proc, t target.Target) error {
 	return nil
 }
 
-// randomResize selects a store by its position among the running ones, because an ID could not select
-// one that joins during the run.
+// randomResize selects a store by its position among the running ones, because an ID could not
+// select one that joins during the run.
 func randomResize(g *generator) Fault {
 	if xrand.OneIn(g.rng, 2) {
 		return growFault{}
@@ -258,7 +258,6 @@ func (f decommissionFault) apply(p world.Proc, t target.Target) (Evidence, error
 // replaces a few dozen per second, so more would dominate the run.
 const replacedReplicasMax = 1000
 
-// requireReplaceable skips the fault if store cannot be replaced.
 func requireReplaceable(t target.Target, store world.NodeID) {
 	if held := replicasOn(t, store); held > replacedReplicasMax {
 		skipf("%s has %s; replacing more than %d would take too long", NameOf(t, store),
@@ -300,12 +299,10 @@ func addReplacementStores(p world.Proc, t target.Target) (Evidence, error) {
 	return withoutEffect("%s joined", formatNodes(t, joined)).onlyIf(len(joined) > 0), nil
 }
 
-// replicasOn returns the number of regions that have a replica on a store.
 func replicasOn(t target.Target, store world.NodeID) uint64 {
 	return countRegions(t, func(r target.Region) bool { return slices.Contains(r.Stores(), store) })
 }
 
-// countRegions returns the number of regions that satisfy match.
 func countRegions(t target.Target, match func(target.Region) bool) uint64 {
 	return uint64(xslices.Count(regionsOf(t), match))
 }
@@ -407,5 +404,4 @@ func (f removePDMembers) apply(p world.Proc, t target.Target) (Evidence, error) 
 // hasSparePDMember reports whether PD keeps its quorum without one of its members.
 func hasSparePDMember(o Options) bool { return o.PDs > 2 }
 
-// sparePDMemberText describes that precondition.
 const sparePDMemberText = "3 members of PD or another service"

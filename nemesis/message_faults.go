@@ -21,7 +21,6 @@ import (
 
 var needInterception = requirementOf[target.Simulator]("faults of single messages")
 
-// messageForms lists the forms of the message faults.
 var messageForms = []form{
 	{
 		text:      "net unreliable loss({Loss}) duplicate({Duplicate}) reorder({Reorder}) late({Late})",
@@ -48,7 +47,6 @@ var messageForms = []form{
 		"delays the next {Type} from {Sender} to {Receiver} by {Delay}"),
 }
 
-// singleMessageForm returns a form of singleMessage.
 func singleMessageForm(action messageAction, text, about, step string) form {
 	return form{
 		text:      text,
@@ -67,7 +65,6 @@ type unreliableNet struct {
 	Late time.Duration
 }
 
-// messageAction is what a singleMessage does.
 type messageAction uint8
 
 const (
@@ -87,7 +84,6 @@ type singleMessage struct {
 	Delay time.Duration
 }
 
-// notByRunner is the result of applying a message fault.
 var notByRunner = Evidence{Skipped: "only a MessageInjector can perform this fault"}
 
 func (unreliableNet) apply(world.Proc, target.Target) (Evidence, error) { return notByRunner, nil }

@@ -38,7 +38,6 @@ type MessageInjector struct {
 	log *messageLog
 }
 
-// messagePhase holds the message faults of one schedule.
 type messagePhase struct {
 	// upcoming holds the faults that are not due yet, earliest first.
 	upcoming []*messageFault
@@ -50,7 +49,6 @@ type messagePhase struct {
 	ended bool
 }
 
-// messageFault is the state of one entry.
 type messageFault struct {
 	Entry
 	// record lacks its texts. It is Active until the fault has ended.
@@ -63,7 +61,6 @@ type messageFault struct {
 	sender, receiver world.NodeID
 }
 
-// end records the end of the fault.
 func (f *messageFault) end(at world.Time) { f.record.Active, f.record.HealS = false, at.Seconds() }
 
 // NewMessageInjector returns the injector for a plan, and installs it if the plan has message faults and
@@ -86,7 +83,6 @@ func (in *MessageInjector) install() {
 	}
 }
 
-// add adds the message faults of a schedule.
 func (ph *messagePhase) add(step int, s Schedule) {
 	for i, e := range s {
 		if IsMessageFault(e.Fault) {
@@ -286,7 +282,6 @@ func (f *messageFault) impairment(r world.FaultRecord) world.Impairment {
 	return i
 }
 
-// evidence returns the effect of the fault so far.
 func (f *messageFault) evidence(t target.Target) Evidence {
 	switch {
 	case !has[target.Simulator](t):

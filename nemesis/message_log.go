@@ -15,7 +15,8 @@ const DegradedLinks = -1
 
 // AffectedMessage is one thing that a fault with percentages has done to one packet.
 type AffectedMessage struct {
-	// Step and Index identify the fault, as Step and Entry do in its world.FaultRecord. Index may be DegradedLinks.
+	// Step and Index identify the fault, as Step and Entry do in its world.FaultRecord. Index may
+	// be DegradedLinks.
 	Step  int `json:"step,omitempty"`
 	Index int `json:"index"`
 	// At is the time of the packet.

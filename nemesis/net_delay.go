@@ -55,11 +55,10 @@ var delayedMessages = Variant{
 // obsolete state of the region.
 type delayMessages struct {
 	// What is the kind of messages to hold.
-	What target.HeldKind
-	// Region is an index into the list of regions, modulo its length.
+	What   target.HeldKind
 	Region uint64
-	// On is an index into the region's running followers, modulo their number. For HeldSnapshot,
-	// the selected follower's replica is moved.
+	// On is an index into the region's running followers. For HeldSnapshot, the selected follower's
+	// replica is moved.
 	On uint64
 	// Renew replaces the store's replicas of all regions created during the fault.
 	Renew bool
@@ -158,7 +157,6 @@ func (f delayMessages) removeReplica(
 	return evidence, nil
 }
 
-// awaitHeld waits up to holdTimeout for a message to be held.
 func awaitHeld(p world.Proc, hold target.MessageHold) {
 	waitUntil(p, holdTimeout, heldPoll, func() bool {
 		n, _ := hold.Caught()

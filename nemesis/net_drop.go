@@ -6,8 +6,9 @@ import (
 	"ordeal/world"
 )
 
-// Unlike delayMessages, these faults only drop or hold messages, and leave it to a step to change the region meanwhile.
-// They name the region by its ID, because it may be one that only a lagging store still has.
+// Unlike delayMessages, these faults only drop or hold messages, and leave it to a step to change
+// the region meanwhile. They name the region by its ID, because it may be one that only a lagging
+// store still has.
 
 // MessageDrop is the fault that drops the selected messages.
 type MessageDrop target.DropSelector

@@ -95,7 +95,6 @@ func randomConnectionHold(g *generator) Fault {
 	))
 }
 
-// withRandomConnection chooses the connection and the segment of a hold.
 func (g *generator) withRandomConnection(f holdConnection) holdConnection {
 	f.Connection, f.Segment = 1, 1
 	choose(g,

@@ -251,7 +251,6 @@ func mergeWithNeighbor(p world.Proc, t target.Target, regions []target.Region, i
 }
 
 const (
-	// interruptionGapDefault is the default of Options.InterruptionGap.
 	interruptionGapDefault = 500 * time.Millisecond
 	// interruptionSkew is the factor by which a run's mean gap may differ from that option.
 	interruptionSkew = 2

@@ -10,8 +10,8 @@ import (
 
 // A fault takes a node down in one of two ways. It stops the node itself, with takeDown. Or it declares a
 // risk, such as an armed failpoint, and the node stops later. The target reports each stop with its cause,
-// so the outage belongs to the right fault from its true start. Only Table.start starts a node, and never
-// one that a fault keeps down.
+// so the outage belongs to the right fault from its true start. Only Table.start starts a node, and
+// never one that a fault keeps down.
 
 // outage is a period in which a node is down because of a fault.
 type outage struct {
@@ -43,7 +43,6 @@ type risk struct {
 	outlasts bool
 }
 
-// addRisk declares that the fault may stop nodes.
 func addRisk(t target.Target, r risk) {
 	r.owner = rowOf(t)
 	tb := r.owner.table
@@ -108,7 +107,6 @@ func crashNode(t target.Target, n world.NodeID) (lost target.LostWrites, err err
 	return lost, err
 }
 
-// powerCycle cuts the power of a node, and brings it up at once.
 func powerCycle(t target.Target, n world.NodeID) (target.LostWrites, error) {
 	lost, err := crashNode(t, n)
 	return lost, joinErrors(err, bringUp(t, n))
@@ -120,7 +118,6 @@ func bringUp(t target.Target, nodes ...world.NodeID) error {
 	return err
 }
 
-// endOutages ends the risks and the outages of a fault that ends.
 func (row *faultRow) endOutages() (Evidence, error) {
 	tb := row.table
 	tb.locked(func() {
@@ -299,7 +296,6 @@ func (tb *Table) pollNodes() {
 	}
 }
 
-// isListed reports whether a node is still a part of the target.
 func isListed(t target.Target, id world.NodeID) bool {
 	return slices.ContainsFunc(t.Nodes(), func(n target.Node) bool { return n.ID == id })
 }

@@ -39,7 +39,6 @@ var goroutinePauses = Variant{
 // pointWords lists the names of the points, in order.
 const pointWords = "allocation|lock|channel|sync|file-change"
 
-// functionPattern matches the name of a function.
 var functionPattern = regexp.MustCompile(`^\S+\.\S*`)
 
 // readSite parses a site such as "main.syncPath under main.snapshot".
@@ -85,7 +84,6 @@ var pickSyntax = fmt.Sprintf("pick({Pick:0..%d})", target.HoldPicks-1)
 // heldAtPlace is the step of the forms with placeSyntax.
 const heldAtPlace = "holds a goroutine of {Nodes} in {Site}, before this operation: {Point}"
 
-// goroutineHoldForms lists the forms of [HoldGoroutine].
 var goroutineHoldForms = []form{
 	{
 		text:      "hold-goroutine {Nodes} in {Code:rare|busy} code " + pickSyntax,
@@ -179,7 +177,6 @@ func randomGoroutineHold(g *generator) Fault {
 	return g.holdIn(target.BusyCode, g.replicaOf(g.region()))
 }
 
-// holdIn returns a hold of a random place.
 func (g *generator) holdIn(code target.Code, nodes Selector) HoldGoroutine {
 	hold := target.GoroutineHold{Code: code, Pick: g.rng.Uint64N(target.HoldPicks)}
 	return HoldGoroutine{Nodes: nodes, GoroutineHold: hold}

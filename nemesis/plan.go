@@ -154,14 +154,11 @@ func (p Plan) Without(omitted Selection) Plan {
 }
 
 const (
-	// stepsMax is the maximum number of steps in a plan.
 	stepsMax = 1000
 	// onlyMax is the maximum number of actions that one step can list in only(...).
-	onlyMax = 100_000
-	// actionRange is the range of the numbers of actions.
+	onlyMax     = 100_000
 	actionRange = "1..1000000000"
-	// seedRange is the range of the seeds of steps.
-	seedRange = "0..18446744073709551615"
+	seedRange   = "0..18446744073709551615"
 	// noneWord stands for an empty Selection.
 	noneWord = "none"
 	// startWord precedes each entry of Plan.Start.
@@ -195,14 +192,12 @@ func ParsePlan(text string) (Plan, error) {
 	return p.plan, nil
 }
 
-// planParser builds a plan from its lines.
 type planParser struct {
 	plan Plan
 	// entries counts the entries of all schedules of the plan.
 	entries int
 }
 
-// parseLine adds the entry or the step of a line that is not blank.
 func (p *planParser) parseLine(s *scanner) error {
 	s.skipSpace()
 	start := s.pos

@@ -54,7 +54,6 @@ func decommissionedStores(t target.Target) []world.NodeID {
 	return callOptional(t, target.Losses.Decommissioning)
 }
 
-// lostStores returns the stores that lost their disks.
 func lostStores(t target.Target) []world.NodeID {
 	return callOptional(t, target.Losses.DestroyedStores)
 }
@@ -73,7 +72,6 @@ func replacementOf(t target.Target, n world.NodeID) world.NodeID {
 	return callOptional(t, func(r target.Losses) world.NodeID { return r.ReplacementOf(n) })
 }
 
-// upOnly returns the nodes that are up.
 func upOnly(t target.Target, nodes []world.NodeID) []world.NodeID { return xslices.Filter(nodes, t.Up) }
 
 // canLoseStore reports whether a majority of stores stays up if one more goes down.
@@ -136,10 +134,8 @@ func regionWithLeader(t target.Target, k uint64) (target.Region, bool) {
 	return target.Region{}, false
 }
 
-// hasLiveLeader reports whether the leader of a region is known and up.
 func hasLiveLeader(t target.Target, r target.Region) bool { return r.Leader != 0 && t.Up(r.Leader) }
 
-// regionByID returns the region with the given ID and whether it exists.
 func regionByID(t target.Target, id uint64) (target.Region, bool) {
 	for _, r := range regionsOf(t) {
 		if r.ID == id {
@@ -152,7 +148,6 @@ func regionByID(t target.Target, id uint64) (target.Region, bool) {
 // precedes reports whether region a ends where b starts.
 func precedes(a, b target.Region) bool { return len(a.End) > 0 && bytes.Equal(a.End, b.Start) }
 
-// areAdjacent reports whether one of two regions precedes the other.
 func areAdjacent(a, b target.Region) bool { return precedes(a, b) || precedes(b, a) }
 
 // spareStores returns the stores that can take a new replica of r: those that are up, are not being
@@ -225,8 +220,8 @@ func awaitRegion(
 	}
 }
 
-// onState calls then once, in a proc of its own, when a store reaches a state in the region with the
-// given ID, or in any region if that is 0. cancel ends the wait.
+// onState calls then once, in a proc of its own, when a store reaches a state in the region with
+// the given ID, or in any region if that is 0. cancel ends the wait.
 func onState(
 	t target.Target, state string, region uint64, then func(world.Proc, target.Match),
 ) (cancel func(), err error) {

@@ -21,7 +21,6 @@ func requirementOf[P any](description string) requirement {
 	return requirement{description: description, supportedBy: has[P]}
 }
 
-// traitRequirement is like requirementOf, for a trait.
 func traitRequirement(description string, holds func(target.Traits) bool) requirement {
 	supportedBy := func(t target.Target) bool { return holds(target.TraitsOf(t)) }
 	return requirement{description: description, supportedBy: supportedBy}
@@ -119,7 +118,6 @@ func capability[P any](t target.Target) P {
 	return p
 }
 
-// has reports whether t has the capability P.
 func has[P any](t target.Target) bool {
 	_, ok := target.As[P](t)
 	return ok

@@ -172,7 +172,6 @@ func (s *scanner) recordExpected(at int, wants ...string) bool {
 	return false
 }
 
-// parseError returns the error for a failed parse.
 func (s *scanner) parseError() error {
 	if s.faultErr != nil {
 		return s.faultErr
@@ -209,7 +208,6 @@ func (s *scanner) take(pattern *regexp.Regexp) string {
 	return text
 }
 
-// skipSpace skips spaces and tabs.
 func (s *scanner) skipSpace() { s.take(spacePattern) }
 
 // atEnd reports whether only whitespace remains.
@@ -330,5 +328,4 @@ func parseLimit(text string) uint64 {
 	return n
 }
 
-// lastWord is the keyword for lastOrdinal.
 const lastWord = "last"

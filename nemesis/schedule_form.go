@@ -69,7 +69,6 @@ type formToken struct {
 // and 3 the contents of an optional group. A literal has no submatches.
 var tokenPattern = regexp.MustCompile(`\{([\w.]+):?([^}]*)\}|\[([^\]]+)\]|\w+(?:-\w+)*|->| |[^\w\s]`)
 
-// tokenizeForm tokenizes a form's text for faults of the given type.
 func tokenizeForm(text string, of reflect.Type) (parts []formToken) {
 	for _, m := range tokenPattern.FindAllStringSubmatch(text, -1) {
 		fieldName := m[1]

@@ -67,13 +67,11 @@ var (
 // Store returns a selector for the store with the given node ID.
 func Store(id world.NodeID) Selector { return Selector{Kind: SelectStore, N: uint64(id)} }
 
-// leaderSelector returns a selector for the leader of the k-th region.
 func leaderSelector(k uint64) Selector { return Selector{Kind: SelectLeader, N: k} }
 
 // Stores returns a selector for the stores whose ordinals are set in mask.
 func Stores(mask uint64) Selector { return Selector{Kind: SelectStores, N: mask} }
 
-// pdMemberSelector returns a selector for the k-th PD member.
 func pdMemberSelector(k uint64) Selector { return Selector{Kind: SelectPDMember, N: k} }
 
 // selectsPD reports whether the selector selects PD members rather than stores.

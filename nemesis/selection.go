@@ -19,7 +19,6 @@ import (
 // about each fault.
 type Selection []string
 
-// allWord stands for the selection of all families.
 const allWord = "all"
 
 // All returns the selection of all families.
@@ -83,7 +82,6 @@ func (s Selection) String() string {
 	return cmp.Or(strings.Join(s, ","), noneWord)
 }
 
-// has reports whether a variant is selected.
 func (s Selection) has(v Variant) bool {
 	return slices.Contains(s, v.Name) || slices.Contains(s, FamilyOf(v.Name)) || s.borrows(v.Name)
 }

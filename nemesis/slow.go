@@ -43,7 +43,6 @@ var (
 		func(t target.Traits) bool { return t.RandomPauses }))
 )
 
-// slowVariant returns the variant that slows a part down.
 func slowVariant(name, about string, part world.SlowPart, m form) Variant {
 	m.prototype = slowdown{Part: part}
 	return Variant{
@@ -57,7 +56,6 @@ func slowVariant(name, about string, part world.SlowPart, m form) Variant {
 	}
 }
 
-// slowsDown reports whether a variant is a result of slowVariant.
 func (v Variant) slowsDown() bool {
 	return v.Name == slowPackets.Name || v.Name == slowSyncs.Name || v.Name == slowGoroutines.Name
 }
@@ -127,7 +125,6 @@ func (f slowdown) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	return withEffect("%s slowed down", formatNodes(t, nodes)), nil
 }
 
-// randomSlowdown returns a slowdown of all stores.
 func (g *generator) randomSlowdown(part world.SlowPart) slowdown {
 	unit, scale := slowUnit(g.opts.target, part), slowScales[part]
 	return slowdown{Part: part, Nodes: everyStore, By: g.logUniform(unit/scale.fastest, unit/scale.slowest)}
@@ -184,8 +181,8 @@ func (g *generator) stretchOf(f slowdown) time.Duration {
 	return share.scale(stretchElectionsMax * g.election())
 }
 
-// termDelayAt estimates the time that the slowdowns at a given time add to a change of leader. That takes
-// several packets and syncs in a row, whose delays add up to about the longest one of each.
+// termDelayAt estimates the time that the slowdowns at a given time add to a change of leader. That
+// takes several packets and syncs in a row, whose delays add up to about the longest one of each.
 func (g *generator) termDelayAt(at time.Duration) (delay time.Duration) {
 	for _, e := range g.slow {
 		if f := e.Fault.(slowdown); f.Part != world.SlowGoroutines && e.At <= at && at < e.end() {

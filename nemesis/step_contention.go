@@ -72,7 +72,6 @@ type Contender interface {
 // whole step.
 type NewContender func(rng *rand.Rand, start, end []byte) Contender
 
-// contention is the state of one such step.
 type contention struct {
 	*Injector
 	contender Contender
@@ -93,8 +92,7 @@ type contention struct {
 	// events counts the events so far, by their slot and kind.
 	events map[slotEvent]int
 	// ended is set once the step starts no more requests or faults.
-	ended bool
-	// pending counts the actions that have not ended.
+	ended   bool
 	pending int
 }
 
@@ -159,7 +157,6 @@ func (c *contention) planActions(rng *rand.Rand) (plan []plannedAction) {
 	return plan
 }
 
-// randomTime returns a time from the start of the step.
 func (c *contention) randomTime(rng *rand.Rand) time.Duration {
 	return time.Duration(rng.Float64() * float64(c.length))
 }
@@ -301,8 +298,7 @@ const (
 	// different faults is chosen.
 	contentionPeriodScales = 5
 	// rareFaultOdds applies to most faults, which occur in one of that many periods.
-	rareFaultOdds = 6
-	// contentionSyncDelay is the extra latency of a slow disk.
+	rareFaultOdds       = 6
 	contentionSyncDelay = 30 * time.Millisecond
 	// contentionReplayPercent is the share of a store's messages that an old message accompanies.
 	contentionReplayPercent = 30
@@ -373,7 +369,6 @@ func randomReplica(rng *rand.Rand, regions []target.Region) (target.Region, worl
 	return r, xrand.Pick(rng, r.Stores()...)
 }
 
-// delayFollower makes a random follower of the step's regions lag.
 func (c *contention) delayFollower(a *Administrator) {
 	if r, _ := randomReplica(a.Rand, c.regionsIn(c.start, c.end)); len(r.Followers()) > 0 {
 		delayLogTo(a, r, xrand.Pick(a.Rand, r.Followers()...))
@@ -404,7 +399,6 @@ func delayLogTo(a *Administrator, r target.Region, n world.NodeID) {
 	}
 }
 
-// competingOperations lists the requests of a faultContender.
 var competingOperations = []Operation{
 	TransferOperation, SplitOperation, MergeOutOperation, MergeInOperation,
 	addLearnerOperation, RemoveOperation, replaceOperation, DemoteOperation,

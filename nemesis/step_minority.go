@@ -15,8 +15,8 @@ import (
 
 // A system that recovers once all faults are healed may still be down for as long as one node is. The
 // step partial-healing therefore heals only a quorum, as the liveness mode of TigerBeetle's simulator
-// does (https://tigerbeetle.com/blog/2023-07-06-simulation-testing-for-liveness). A [Minority] injects its
-// faults, and package harness checks that the clients are served meanwhile.
+// does (https://tigerbeetle.com/blog/2023-07-06-simulation-testing-for-liveness). A [Minority]
+// injects its faults, and package harness checks that the clients are served meanwhile.
 
 // MinorityFault is a kind of fault that a minority keeps. Its value completes a sentence about the nodes.
 type MinorityFault string
@@ -185,8 +185,8 @@ func (m *Minority) pdFaults(member world.NodeID, syncDelay time.Duration) []mino
 	return options
 }
 
-// keepDown returns the fault that keeps stores down. It spares the unsynced writes of a process, whose
-// loss is a test of durability and not of availability.
+// keepDown returns the fault that keeps stores down. It spares the unsynced writes of a process,
+// whose loss is a test of durability and not of availability.
 func keepDown(t target.Target, stores Selector) Fault {
 	if has[target.Processes](t) {
 		return killProcess{Nodes: stores}

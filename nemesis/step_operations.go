@@ -58,7 +58,6 @@ func (a *Administrator) Perform(op Operation, key []byte) Injection {
 	return op.Request(a, r)
 }
 
-// split splits a region in two.
 func (a *Administrator) split(r target.Region) Injection {
 	if has[target.BatchSplits](a.target) {
 		return a.splitInto(r, 2)
@@ -90,7 +89,6 @@ func (a *Administrator) neighbor(r target.Region) (neighbor target.Region, ok bo
 	return xrand.Pick(a.Rand, candidates...), true
 }
 
-// mergeOut merges a region into a neighbor.
 func (a *Administrator) mergeOut(r target.Region) Injection {
 	into, ok := a.neighbor(r)
 	if !ok {
@@ -99,7 +97,6 @@ func (a *Administrator) mergeOut(r target.Region) Injection {
 	return a.Do(mergeInto(a.target, r, into))
 }
 
-// mergeIn merges a neighbor into a region.
 func (a *Administrator) mergeIn(r target.Region) Injection {
 	source, ok := a.neighbor(r)
 	if !ok {
@@ -141,12 +138,10 @@ func (a *Administrator) addReplica(r target.Region, n world.NodeID) Injection {
 	return a.Do(AddOn(a.target, r, n))
 }
 
-// demote makes the victim a learner.
 func (a *Administrator) demote(r target.Region) Injection {
 	return a.Do(demoteOn(a.target, r, a.Victim))
 }
 
-// remove removes the victim's replica.
 func (a *Administrator) remove(r target.Region) Injection {
 	return a.Do(RemoveFrom(a.target, r, a.Victim))
 }
@@ -198,7 +193,6 @@ func (a *Administrator) CompactLogs(regions ...target.Region) {
 	a.Proc.Sleep(period)
 }
 
-// transferToVictim transfers the leadership to the victim.
 func (a *Administrator) transferToVictim(r target.Region) Injection {
 	return a.Do(transferTo(a.target, r, a.Victim))
 }

@@ -129,7 +129,6 @@ func RunPairs(p world.Proc, in *Injector) (unfit string) {
 	return ""
 }
 
-// canInjectAll reports whether CanInject holds for all of the faults.
 func (in *Injector) canInjectAll(faults []Fault) bool {
 	return xslices.Count(faults, in.CanInject) == len(faults)
 }
@@ -302,7 +301,6 @@ func (r *pairRound) release(rng *rand.Rand, late regionChange) {
 	r.healStates()
 }
 
-// healStates heals the faults that maintain the states.
 func (r *pairRound) healStates() {
 	for _, fault := range r.lasting {
 		fault.Heal(r.Proc)

@@ -9,7 +9,6 @@ import (
 	"ordeal/world"
 )
 
-// regionChange describes how the step pairs changes a region.
 type regionChange struct {
 	// name is a noun with its article.
 	name string
@@ -150,7 +149,6 @@ func (r *pairRound) demoteMember() {
 	r.submitConf(roleRequest(r.provideSurplusVoter(), target.MakeLearner))
 }
 
-// removeMember removes a learner or a voter.
 func (r *pairRound) removeMember() {
 	provide := r.provideSurplusVoter
 	if xrand.OneIn(r.Rand, 3) && r.CanInject(anyLearner) {
@@ -238,7 +236,6 @@ func (r *pairRound) mergeAsSource() {
 	}
 }
 
-// mergeAsTarget merges a neighbor into the region.
 func (r *pairRound) mergeAsTarget() {
 	if source, ok := r.provideNeighbor(); ok {
 		r.submit(func(a *Administrator, g target.Region) Injection { return a.Do(mergeInto(a.target, source, g)) })
@@ -312,7 +309,6 @@ func (r *pairRound) align(n, model target.Region) {
 	}
 }
 
-// compact makes the region compact its log.
 func (r *pairRound) compact() {
 	r.submit(func(a *Administrator, g target.Region) Injection {
 		a.CompactLogs(g)
@@ -320,17 +316,14 @@ func (r *pairRound) compact() {
 	})
 }
 
-// addition returns the request that adds a replica on a store.
 func addition(store world.NodeID) adminRequest {
 	return func(a *Administrator, g target.Region) Injection { return a.addReplica(g, store) }
 }
 
-// removal returns the request that removes the replica from a store.
 func removal(store world.NodeID) adminRequest {
 	return func(a *Administrator, g target.Region) Injection { return a.Do(RemoveFrom(a.target, g, store)) }
 }
 
-// mergeRequest returns the request that merges a region into the given one.
 func mergeRequest(into target.Region) adminRequest {
 	return func(a *Administrator, g target.Region) Injection { return a.Do(mergeInto(a.target, g, into)) }
 }

@@ -11,7 +11,6 @@ import (
 	"ordeal/world"
 )
 
-// replicaState describes how the step pairs brings its victim into a state.
 type replicaState struct {
 	name target.ReplicaState
 	// needs holds an example of each fault without which the state cannot be reached.
@@ -47,7 +46,6 @@ var (
 	anyLowDisk   = DiskFaultOn(1, world.DiskFault{Low: true})
 )
 
-// replicaStates lists the states that the step constructs.
 var replicaStates = []replicaState{
 	{
 		name: target.ReplicaUninitialized, needs: []Fault{anyDrop, anyLearner},
@@ -224,7 +222,6 @@ func (r *pairRound) withholdLog() { r.keep(r.held(target.HeldLog), r.dropped(Log
 func (r *pairRound) cutOff()      { r.keep(r.held(target.HeldVotes), Isolation(r.target, r.Victim)) }
 func (r *pairRound) fillDisk()    { r.keep(DiskFaultOn(r.Victim, world.DiskFault{Low: true})) }
 
-// restart briefly cuts the power of a store.
 func (r *pairRound) restart(store world.NodeID) { r.Do(PowerLoss(r.target, store)).Heal(r.Proc) }
 
 // delaySyncs makes the victim's disk slow, or stalls it.

@@ -72,7 +72,6 @@ func tableOf(t target.Target, now func() world.Time) *Table {
 // StepPosition becomes [world.FaultRecord.Step] of the faults of a target to which [target.With] has added it.
 type StepPosition int
 
-// rowState is the progress of a fault.
 type rowState uint8
 
 const (
@@ -106,7 +105,6 @@ type faultRow struct {
 	resolved Fault
 }
 
-// hasStoppedNode reports whether the fault has taken any node down so far.
 func (row *faultRow) hasStoppedNode() bool {
 	row.table.mu.Lock()
 	defer row.table.mu.Unlock()
@@ -139,7 +137,6 @@ func (tb *Table) add(t target.Target, e Entry, index, action int) *faultRow {
 	return row
 }
 
-// locked calls f with tb.mu held.
 func (tb *Table) locked(f func()) {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
@@ -307,8 +304,8 @@ func (row *faultRow) length() time.Duration {
 }
 
 // heal ends an active fault. It undoes the effects, starts the nodes that no other fault keeps down, and
-// then runs the cleanups. It returns their errors, which the record also has. It does nothing if the fault
-// is not active.
+// then runs the cleanups. It returns their errors, which the record also has. It does nothing if
+// the fault is not active.
 func (row *faultRow) heal(p world.Proc) (errs error) {
 	var isActive bool
 	row.table.locked(func() {

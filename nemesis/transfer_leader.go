@@ -32,7 +32,7 @@ type TransferLeader struct {
 	// Region is an index into the list of regions, modulo its length. A region without a known
 	// leader is passed over.
 	Region uint64
-	// To is an index into the region's running followers, modulo their number.
+	// To is an index into the region's running followers.
 	To uint64
 }
 
@@ -128,7 +128,6 @@ func (tb *Table) everEvicted() []world.NodeID {
 	return slices.Clone(tb.evicted)
 }
 
-// allowLeaders ends the evictions of some stores.
 func allowLeaders(p world.Proc, t target.Target, stores []world.NodeID, within time.Duration) (Evidence, error) {
 	// PD may have no leader yet, so each request is repeated until it succeeds or time runs out.
 	end := p.Now().Add(within)
@@ -178,9 +177,8 @@ var pdTransfers = Variant{
 	preconditionText: "2 members of PD or another service, but there is only 1",
 }
 
-// transferPDFault transfers PD's leadership to another member.
 type transferPDFault struct {
-	// To is an index into the running followers, modulo their number.
+	// To is an index into the running followers.
 	To uint64
 	// DropRequest temporarily drops the leader's messages to the transferee. The transferee never
 	// campaigns, and the leader cannot write until it aborts the transfer.

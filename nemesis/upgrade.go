@@ -65,7 +65,6 @@ var (
 	})
 )
 
-// ending is a way to end a node's process.
 type ending uint8
 
 // The ways to end a process.
@@ -239,7 +238,6 @@ const (
 	finishPause = simElectionTime / 4
 )
 
-// awaitUpgradable waits until all nodes that take part in upgrades serve.
 func awaitUpgradable(p world.Proc, t target.Target, timeout time.Duration) (err error) {
 	u := capability[target.Upgrades](t)
 	waitUntil(p, timeout, servingPoll, func() bool {

@@ -85,7 +85,6 @@ func readConditionTail(c *target.Condition, s *scanner) bool {
 	return true
 }
 
-// needsOfCondition returns the capabilities required to wait for the condition.
 func needsOfCondition(c target.Condition) []requirement {
 	if c.AtFailpoint {
 		return []requirement{needFailpoints}
@@ -130,7 +129,6 @@ type When struct {
 	Fault Fault
 }
 
-// isConditional reports whether a fault waits for a condition.
 func isConditional(f Fault) bool {
 	_, ok := f.(When)
 	return ok

@@ -132,7 +132,8 @@ func (a *Attention) Sample(now world.Time, s Spot) {
 	a.wake()
 }
 
-// addEvent adds the spot of an event, and drops the oldest if there are too many. a.mu must be held.
+// addEvent adds the spot of an event, and drops the oldest if there are too many. a.mu must be
+// held.
 func (a *Attention) addEvent(s *spot) {
 	a.events = append(a.events, s)
 	a.events = a.events[max(0, len(a.events)-spotsMax):]
@@ -177,7 +178,6 @@ func (a *Attention) calmPause() time.Duration {
 	return a.calm
 }
 
-// hasNewEvent reports whether an event has had no turn yet.
 func (a *Attention) hasNewEvent() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -539,13 +539,11 @@ func hasChanged(op *checker.Op) bool { return op.Outcome == checker.Ok && mayHav
 // soon, so that clients stay available while some regions do not respond. Later turns try again.
 var patienceDivisors = []time.Duration{1, 4, 12, 12, 12}
 
-// patience returns a random Route.Patience.
 func (c *Ctx) patience() time.Duration {
 	perRequest := c.Attention.Span / xrand.Pick(c.Rand, patienceDivisors...)
 	return perRequest * time.Duration(max(c.spotCalls.requests, 1))
 }
 
-// writeRoute returns the route of a write at a spot.
 func (c *Ctx) writeRoute(s *spot, key string) Route {
 	if s.Patient {
 		return Route{}
@@ -564,7 +562,6 @@ func (c *Ctx) writeRoute(s *spot, key string) Route {
 	return r
 }
 
-// readRoute returns the route of a read at a spot.
 func (c *Ctx) readRoute(s *spot, key string) Route {
 	if s.Patient {
 		return Route{}

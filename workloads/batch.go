@@ -86,7 +86,6 @@ const (
 	batchLimitMax = 2 * groups.Size
 )
 
-// step performs one operation on a random group.
 func (b *batchClient) step() {
 	key, last := b.useRandom()
 	g := groups.Under(key)
@@ -221,14 +220,14 @@ func (b *batchClient) checkAtomic(g groups.Group, label string, pairs []checker.
 	b.report(violations)
 }
 
-// report fails the run for each torn read.
 func (b *batchClient) report(tornReads []string) {
 	for _, torn := range tornReads {
 		b.Fail(AtomicBatches, "%s", torn)
 	}
 }
 
-// atomicityOf returns the tracker of a group, through which all clients learn of each other's deletions.
+// atomicityOf returns the tracker of a group, through which all clients learn of each other's
+// deletions.
 func (s *KeySet) atomicityOf(g groups.Group) *groups.Tracker {
 	tracker := s.groups[g.Prefix]
 	if tracker == nil {

@@ -16,7 +16,6 @@ import (
 type capability struct {
 	// description completes the sentence "the workload needs a client ...".
 	description string
-	// supportedBy reports whether a client has the capability.
 	supportedBy func(KV) bool
 }
 
@@ -104,13 +103,11 @@ type HashTags interface {
 	HasHashTags() bool
 }
 
-// hasHashTags reports whether the keys of a client should have tags.
 func hasHashTags(kv KV) bool {
 	h, ok := kv.(HashTags)
 	return ok && h.HasHashTags()
 }
 
-// implements reports whether a client implements the interface A.
 func implements[A any](kv KV) bool {
 	_, ok := unwrap(kv).(A)
 	return ok
@@ -179,10 +176,8 @@ func NonIdempotent(kv KV) []string {
 // isNativeTo reports whether kv updates the workload's objects without compare-and-swap.
 func (w Workload) isNativeTo(kv KV) bool { return w.isNative != nil && w.isNative(kv) }
 
-// canAppend reports whether a client supports Appender.
 func canAppend(kv KV) bool { return offers[Appender]("AppendValue")(kv) }
 
-// canIncrement reports whether a client supports Incrementer.
 func canIncrement(kv KV) bool { return offers[Incrementer]("Increment")(kv) }
 
 // In the interfaces below, errors of mutating calls have the same meaning as errors of writes in

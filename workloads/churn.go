@@ -64,7 +64,6 @@ const (
 	churnInitialHotRanges = 4
 )
 
-// churnBuckets returns the buckets of the first hot ranges.
 func churnBuckets(k Knobs) []int {
 	var buckets []int
 	for part := range churnInitialHotRanges {
@@ -125,7 +124,6 @@ const (
 	wavePasses = 3
 )
 
-// waveKeys returns the client's share of the keys.
 func (c *Ctx) waveKeys() (keys []string) {
 	g := keyspace.GridFor(c.Knobs.Regions)
 	for n := 0; n*c.Clients < c.Knobs.WaveKeys; n++ {
@@ -146,7 +144,6 @@ func fillWaveKeys(c *Ctx) {
 	}
 }
 
-// waveClient is a client that changes its keys in waves.
 type waveClient struct {
 	*Ctx
 	keys []string

@@ -93,7 +93,6 @@ const (
 	MachineStall Cause = "machine stall"
 )
 
-// isReadOnly reports whether this client is read-only.
 func (c *Ctx) isReadOnly() bool { return c.ID < c.Knobs.Readers }
 
 // isSuspended reports whether the client must not begin an operation.

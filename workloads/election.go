@@ -28,7 +28,6 @@ const (
 	leadMax = 8 * lockTTL
 )
 
-// electionWorkload returns the workload of elections.
 func electionWorkload() Workload {
 	return Workload{
 		Name:   "election",
@@ -83,7 +82,6 @@ func (v *candidate) poll() {
 		v.Excuse("poll of a leader", v.sent.Add(-lockTTL), ClientPause, ClockFault, MachineStall)
 }
 
-// pollAgain polls after the usual pause.
 func (v *candidate) pollAgain() {
 	v.Proc.Sleep(campaignPollInterval)
 	v.poll()
@@ -123,7 +121,6 @@ func (v *candidate) recordDefeat() {
 	v.endAs(v.Rec.Begin(checker.Op{Kind: checker.Acquire, Key: v.name}, v.sent), errNotElected)
 }
 
-// errNotElected is the error of recordDefeat.
 var errNotElected = NoEffect(errors.New("not elected"))
 
 // follow records the period that the latest poll has returned, until it ends or has lasted for hold.

@@ -45,12 +45,10 @@ const (
 	feedProbeTimeout = 5 * time.Second
 )
 
-// feedRun is the state that the clients of a run share.
 type feedRun struct {
 	// The mix of operations. Each run omits some features, because one operation can mask the bug
 	// of another, and a frequent bug would otherwise fail every run.
 
-	// keys is the number of keys.
 	keys int
 	// valueBytes is the size to which values are padded, or 0.
 	valueBytes int
@@ -106,7 +104,6 @@ func watchSetup(c *Ctx) {
 	c.Keys.feed = run
 }
 
-// feedClient is one client of the workload.
 type feedClient struct {
 	*Ctx
 	*feedRun
@@ -223,7 +220,6 @@ func (f *feedClient) write(interval time.Duration) {
 	}
 }
 
-// randomWrites returns the writes of one commit.
 func (f *feedClient) randomWrites() (writes []checker.Change) {
 	// The writes of a commit must not overlap, so walk the keys in ascending order and then
 	// shuffle.
@@ -256,7 +252,6 @@ func (f *feedClient) maybeCompact() {
 	}
 }
 
-// compact performs and records one compaction.
 func (f *feedClient) compact(revision int64) {
 	defer f.endCall(f.beginCall(Call{Kind: callCompact, Revision: revision}))
 	f.compacted = max(f.compacted, revision)

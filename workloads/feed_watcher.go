@@ -31,7 +31,6 @@ const (
 	watchReplacePct = 70
 )
 
-// randomWatch returns a watch that is not open yet.
 func (f *feedClient) randomWatch() feedWatch {
 	first := f.Rand.IntN(f.keys)
 	filter := f.Rand.IntN(watchFilterOdds)

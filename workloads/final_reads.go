@@ -99,7 +99,6 @@ type directReads struct {
 	last world.Time
 }
 
-// add records that a node has served a key.
 func (d *directReads) add(node uint64, key string, now world.Time) {
 	if d.keys == nil {
 		d.keys = map[string]bool{}

@@ -48,7 +48,6 @@ func (h *Hold) End() (reads uint64) {
 	return reads
 }
 
-// holds reports whether the client is held.
 func (h *Hold) holds(client int) bool { return h != nil && h.isHeld != nil && h.isHeld(client) }
 
 // recordWrite records an acknowledged operation if it is the first tracked write.

@@ -79,7 +79,6 @@ func (h *hotSet) use(i int) (key string, last *keyState) {
 	return h.key(i, generation), &h.slots[i].last
 }
 
-// useRandom calls use for a random slot.
 func (h *hotSet) useRandom() (key string, last *keyState) {
 	i := h.Rand.IntN(len(h.slots))
 	return h.use(i)
@@ -131,7 +130,6 @@ func (c *Ctx) writeOrGet(roll *opRoll, m writeMix, key string, last *keyState) {
 	*last = c.get(key)
 }
 
-// neverWritten is a value that no client writes.
 const neverWritten = "none"
 
 // chooseExpected returns the expected state for a conditional write: the last known state or, in

@@ -45,8 +45,8 @@ func Share(keys []string, id, clients int) []string {
 }
 
 // KeySet holds the key state that the clients of a run share: the hot keys, the retired keys and
-// all keys ever used. It is not safe for concurrent use, and need not be, because clients run in procs that
-// take turns.
+// all keys ever used. It is not safe for concurrent use, and need not be, because clients run in
+// procs that take turns.
 type KeySet struct {
 	// slots holds the generation of each hot key or window. It grows on first use.
 	slots []slot
@@ -132,8 +132,8 @@ func NewKeySet() *KeySet {
 	}
 }
 
-// AfterLoss returns the keys for clients that continue a history although its data may have been lost. They
-// only follow their Attention, and use no key that s has.
+// AfterLoss returns the keys for clients that continue a history although its data may have been
+// lost. They only follow their Attention, and use no key that s has.
 func (s *KeySet) AfterLoss() *KeySet {
 	fresh := NewKeySet()
 	fresh.isAfterLoss = true

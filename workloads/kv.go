@@ -43,7 +43,6 @@ type KV interface {
 // implements KV, and through Partial it declares that these four methods are unsupported.
 type NoKV struct{}
 
-// errNoKV is the result of all calls of NoKV.
 var errNoKV = NoEffect(errors.ErrUnsupported)
 
 // Supports implements Partial.
@@ -188,7 +187,6 @@ func NoEffect(err error) error {
 	return noEffect{err}
 }
 
-// noEffect is the result of NoEffect.
 type noEffect struct{ error }
 
 // Unwrap lets errors.Is and errors.As find the cause.
@@ -206,7 +204,6 @@ func Declined(err error) error {
 	return declined{noEffect{err}}
 }
 
-// declined is the result of Declined.
 type declined struct{ noEffect }
 
 // ErrClientCrashed is the error of a transaction whose client the test has crashed on purpose, so

@@ -87,7 +87,6 @@ func increment(old, _ string) string {
 	return strconv.FormatInt(n+1, 10)
 }
 
-// updates describes the update of each model.
 var updates = map[string]struct {
 	kind checker.OpKind
 	// apply returns the value of an object after the update.
@@ -105,7 +104,6 @@ func (c *Ctx) newObjectSet(dir string) hotSet {
 	return h
 }
 
-// runObjectClient runs a client on a few hot objects under dir.
 func (c *Ctx) runObjectClient(dir string) {
 	h := c.newObjectSet(dir)
 	update := func(key string) {
@@ -130,7 +128,6 @@ func (c *Ctx) runObjectClient(dir string) {
 	})
 }
 
-// update performs and records one update of an object.
 func (c *Ctx) update(key, element string) {
 	defer c.endCall(c.beginCall(Call{Kind: callUpdate, Key: key, Value: element}))
 	u := updates[c.Model]

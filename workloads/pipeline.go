@@ -63,7 +63,6 @@ const (
 	commandAppendPct = 55
 )
 
-// runCommandClient runs a client on a few hot groups of lists under dir.
 func (c *Ctx) runCommandClient(dir string, kind CallKind) {
 	h := c.newObjectSet(dir)
 	h.members = func(key string) []string { return groups.Under(key).Keys() }

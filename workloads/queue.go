@@ -26,8 +26,8 @@ const (
 	// queueLengthMax is the number of outstanding messages at which clients stop enqueuing, so that
 	// the final drain ends within the time limit of the final reads.
 	queueLengthMax = 60
-	// Each client chooses, up to queueDeviationPctMax, the percentages of messages that it abandons as
-	// a crashed worker would, releases, and holds to acknowledge later.
+	// Each client chooses, up to queueDeviationPctMax, the percentages of messages that it abandons
+	// as a crashed worker would, releases, and holds to acknowledge later.
 	queueDeviationPctMax = 20
 	// queueHoldMax is the longest delay of a late acknowledgment, or of the retry of a failed one.
 	queueHoldMax = 5 * RedeliverAfter
@@ -52,7 +52,6 @@ const (
 // delivery is a message that a client has taken and not yet acknowledged.
 type delivery struct {
 	Message
-	// queue is the queue that delivered the message.
 	queue string
 	// due is the time of the client's next action on the message.
 	due world.Time
@@ -60,7 +59,6 @@ type delivery struct {
 	attempts int
 }
 
-// queueClient is a client of the queue workload.
 type queueClient struct {
 	*Ctx
 	// abandonPct is the percentage of messages that the client never acknowledges.
@@ -162,7 +160,6 @@ func (q *queueClient) finish(d delivery) {
 	}
 }
 
-// hold schedules the acknowledgment of a message.
 func (q *queueClient) hold(d delivery) {
 	d.due = q.Proc.Now().Add(q.randomDuration(queueHoldMax))
 	q.held = append(q.held, d)
@@ -253,7 +250,6 @@ func (c *Ctx) release(queue string, m Message) {
 	_ = write(c, func(ctx context.Context, r Releases) error { return r.Release(ctx, queue, m.padded()) })
 }
 
-// dropConnection disconnects the client.
 func (c *Ctx) dropConnection() {
 	defer c.endCall(c.beginCall(Call{Kind: callDisconnect}))
 	Disconnect(c.Client)
@@ -267,7 +263,6 @@ func (c *Ctx) backlog(queue string) (int, error) {
 	return request(c, reading, func(ctx context.Context, b Backlogs) (int, error) { return b.Backlog(ctx, queue) })
 }
 
-// hasBacklog reports whether a client can count the messages of a queue.
 var hasBacklog = offers[Backlogs]("Backlog")
 
 // drainPolls returns the number of empty polls after which the final drain gives up on a message.

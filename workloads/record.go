@@ -23,10 +23,8 @@ type keyState struct {
 // absent is the state of a key that is known not to exist. The zero keyState is the unknown state.
 var absent = keyState{known: true}
 
-// present returns the state of a key that is known to hold value.
 func present(value string) keyState { return keyState{known: true, found: true, value: value} }
 
-// stateOf returns the state of a key that was read as v.
 func stateOf(v Value) keyState { return keyState{known: true, found: v.Found, value: v.Value} }
 
 // positions returns the log positions of the last response, or nil if the client does not report
@@ -118,7 +116,6 @@ func (c *Ctx) endAs(op *checker.Op, err error) bool {
 	return false
 }
 
-// kindOfError returns checker.Op.ErrKind for an error.
 func kindOfError(err error) checker.ErrKind {
 	switch {
 	case errors.Is(err, ErrUnconfirmed):
@@ -183,7 +180,6 @@ func (c *Ctx) delete(key string) keyState {
 	return c.endIn(absent, op, err)
 }
 
-// canDelete reports whether the client supports Delete.
 func (c *Ctx) canDelete() bool { return Supports(c.Client, "Delete") && !c.lacks[callDelete] }
 
 // cas writes value if the key is as expected, or unconditionally if the client cannot compare.
@@ -227,12 +223,10 @@ func (c *Ctx) noteUnsupported(kind CallKind, err error) {
 	c.lacks[kind] = err != nil
 }
 
-// canCompareAndDelete reports whether the client supports CompareAndDeleter.
 func (c *Ctx) canCompareAndDelete() bool {
 	return offers[CompareAndDeleter]("CompareAndDelete")(c.Client) && !c.lacks[callCompareAndDelete]
 }
 
-// compareAndDelete deletes the key if it holds expect.
 func (c *Ctx) compareAndDelete(key, expect string) keyState {
 	defer c.endCall(c.beginCall(Call{Kind: callCompareAndDelete, Key: key, Expect: new(padding.Abbreviate(expect))}))
 	op := c.begin(checker.Op{Kind: checker.CAD, Key: key, Expect: expectedValue(present(expect))})
@@ -296,7 +290,6 @@ func (c *Ctx) scan(start, end string, limit int, reverse bool) (seen []checker.K
 	return pairs, c.wasAtomic(err)
 }
 
-// scanLabel names a scan in the message of a violation.
 func scanLabel(reverse bool) string {
 	if reverse {
 		return "reverse scan"

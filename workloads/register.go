@@ -11,7 +11,6 @@ func register(c *Ctx) {
 	c.loop(r.step)
 }
 
-// registerClient is a client of the register workload.
 type registerClient struct {
 	hotSet
 	// currentSlot is the slot that a reader uses.

@@ -38,8 +38,8 @@ type Request struct {
 	Else []RequestStep `json:"else,omitempty"`
 }
 
-// Kinds of steps in addition to checker.Get, Put, Delete and Compact. Grant creates RequestStep.Lease,
-// which must not expire during the run. Revoke deletes the lease and its keys.
+// Kinds of steps in addition to checker.Get, Put, Delete and Compact. Grant creates
+// RequestStep.Lease, which must not expire during the run. Revoke deletes the lease and its keys.
 const (
 	Grant  checker.OpKind = "grant"
 	Revoke checker.OpKind = "revoke"

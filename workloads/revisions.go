@@ -48,7 +48,6 @@ const (
 	revisionDescendPct   = 20
 )
 
-// revisionRun is the state that the clients of the revisions workload share.
 type revisionRun struct {
 	// The mix of the run. Any feature may be absent, so that a frequent bug does not fail every run
 	// (swarm testing).
@@ -68,8 +67,7 @@ type revisionRun struct {
 	// leasePct is the percentage of puts that attach the client's lease.
 	leasePct int
 	// localPct is the percentage of single reads that are local.
-	localPct int
-	// groupSize is the number of keys in a group.
+	localPct  int
 	groupSize int
 	// idleMax is the longest idle phase, or 0 if there are none.
 	idleMax time.Duration
@@ -86,7 +84,6 @@ type revisionRun struct {
 	seen map[string]checker.Condition
 }
 
-// revisionClient is one client of the revisions workload.
 type revisionClient struct {
 	*Ctx
 	*revisionRun
@@ -96,8 +93,7 @@ type revisionClient struct {
 	lease int64
 	// leased lists the keys that may have that lease.
 	leased []string
-	// puts counts the client's puts.
-	puts int
+	puts   int
 }
 
 // revisions sends requests whose fields are all chosen at random: transactions, reads of ranges at
@@ -112,7 +108,6 @@ func revisions(c *Ctx) {
 	c.loop(r.step)
 }
 
-// newRevisionRun chooses the mix of a run.
 func newRevisionRun(c *Ctx) *revisionRun {
 	// enabled returns 0 in one of odds runs, and otherwise 1. It is a factor that omits a feature.
 	enabled := func(odds int) int { return min(1, c.Rand.IntN(odds)) }

@@ -79,7 +79,6 @@ func (c *Ctx) windows() (windows []window) {
 	return windows
 }
 
-// windowBuckets returns the buckets on both sides of each window.
 func windowBuckets(k Knobs) []int {
 	var buckets []int
 	for _, w := range keyspace.Windows(k.Regions) {
@@ -116,7 +115,6 @@ type scanClient struct {
 	rotateAfter int
 }
 
-// scanWrites is the mix of single-key writes of scan.
 var scanWrites = writeMix{put: 30, cas: 9, compareAndDelete: 9, delete: 1, mismatchPct: 25}
 
 // The rest of scan's operation mix, in percent. The remaining operations read one key.
@@ -145,7 +143,6 @@ const (
 	scanWideBuckets = 512
 )
 
-// step performs one operation on a random window.
 func (s *scanClient) step() {
 	i := s.Rand.IntN(len(s.windows))
 	w := &s.windows[i]

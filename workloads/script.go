@@ -224,7 +224,6 @@ func (c Call) hasArguments() bool {
 	return true
 }
 
-// linesOf returns the lines of one client in one phase.
 func (s *Script) linesOf(workload string, client int, phase Phase) (lines []Line) {
 	for _, l := range s.Lines {
 		if l.Workload == workload && l.Client == client && l.Phase == phase {
@@ -237,7 +236,6 @@ func (s *Script) linesOf(workload string, client int, phase Phase) (lines []Line
 // partsShown is the maximum number of results or entries in the description of a response.
 const partsShown = 12
 
-// formatRequest describes the call.
 func (r *recordedCall) formatRequest() string {
 	c := r.line.Call
 	ops := r.ops()
@@ -276,7 +274,6 @@ func (r *recordedCall) formatRequest() string {
 	return string(c.Kind) + " " + formatList(ops, (*checker.Op).Call)
 }
 
-// formatResponse describes the response or the error.
 func (r *recordedCall) formatResponse() string {
 	ops := r.ops()
 	switch {
@@ -298,7 +295,6 @@ func (r *recordedCall) formatResponse() string {
 	return formatList(results, func(text string) string { return text })
 }
 
-// formatOutcome describes the response to one operation.
 func formatOutcome(op *checker.Op) string {
 	switch {
 	case op.Return == checker.Never:
@@ -335,7 +331,6 @@ func formatList[T any](items []T, format func(T) string) string {
 // phrases builds a description from optional parts.
 type phrases []string
 
-// addIf appends a part if the condition holds.
 func (p *phrases) addIf(condition bool, format string, args ...any) {
 	if condition {
 		*p = append(*p, fmt.Sprintf(format, args...))
@@ -353,7 +348,6 @@ func (c Command) String() string {
 // watchName returns a name such as "watch 7".
 func watchName(w checker.Watch) string { return fmt.Sprint("watch ", w.ID) }
 
-// formatWatch describes a watch with its options.
 func formatWatch(w checker.Watch) string {
 	p := phrases{watchName(w), "of", w.Span.String()}
 	p.addIf(w.From != 0, "from revision %d", w.From)
@@ -377,7 +371,6 @@ func (r Request) String() string {
 	return strings.Join(p, " ")
 }
 
-// formatCondition describes an element of Request.If.
 func formatCondition(e Entry) string {
 	switch {
 	case e.Version != 0:

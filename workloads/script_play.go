@@ -128,10 +128,8 @@ var performers = map[CallKind]func(*player, Call){
 	callReceive:          (*player).useWatchStream,
 }
 
-// group returns the group of a call of the batch workload.
 func (c Call) group() groups.Group { return groups.Group{Prefix: c.Key} }
 
-// expected returns the state that a conditional write expects.
 func (c Call) expected() keyState {
 	if c.Expect == nil {
 		return absent
@@ -202,7 +200,6 @@ func (p *player) useStream(c Call) {
 	}
 }
 
-// perform makes a call of a script.
 func (s *streamClient[A]) perform(c Call) {
 	if c.Kind == callSend {
 		s.produceValue(c.Key, padding.Expand(c.Value))
@@ -220,7 +217,6 @@ func (p *player) commitWrites(c Call) {
 	p.feeds.commit(writes)
 }
 
-// watchIn returns the watch in a slot.
 func (p *player) watchIn(slot int) *feedWatch {
 	for len(p.feeds.watches) <= slot {
 		p.feeds.watches = append(p.feeds.watches, &feedWatch{})
@@ -228,7 +224,6 @@ func (p *player) watchIn(slot int) *feedWatch {
 	return p.feeds.watches[slot]
 }
 
-// startWatch replaces the watch in a slot.
 func (p *player) startWatch(c Call) {
 	w := p.watchIn(c.Slot)
 	p.feeds.cancel(w)
@@ -258,7 +253,6 @@ func (c Call) scope() string {
 	return ""
 }
 
-// timelineOf returns the timeline of a call's revisions.
 func (t *Transcript) timelineOf(c Call) *timeline.Timeline {
 	if t.timelines[c.scope()] == nil {
 		t.timelines[c.scope()] = &timeline.Timeline{}

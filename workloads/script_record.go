@@ -14,8 +14,7 @@ import (
 // A Transcript records the calls of all clients of one workload. They must take turns, as procs do.
 type Transcript struct {
 	// Phase is the phase of the calls that begin from now on.
-	Phase Phase
-	// workload is the name of the workload.
+	Phase    Phase
 	workload string
 	// script is the script that the run follows, or nil.
 	script *Script
@@ -33,8 +32,7 @@ type recordedCall struct {
 	sent world.Time
 	// random is the state for Line.Random, or zero.
 	random rand.PCG
-	// rec is the recorder of the client.
-	rec *checker.Recorder
+	rec    *checker.Recorder
 	// firstOp is the index in rec of the call's first operation.
 	firstOp int
 	// response, if not nil, describes a response that the operations do not show in full.
@@ -84,7 +82,6 @@ func (c *Ctx) beginCall(call Call) *recordedCall {
 	return c.current
 }
 
-// endCall records the end of a call, given the result of beginCall.
 func (c *Ctx) endCall(r *recordedCall) {
 	if r == nil {
 		return
@@ -103,14 +100,12 @@ func (c *Ctx) endCall(r *recordedCall) {
 	}
 }
 
-// describeResponse sets the description of the current call's response.
 func (c *Ctx) describeResponse(describe func() string) {
 	if c.current != nil {
 		c.current.response = describe
 	}
 }
 
-// ops returns the operations of the call.
 func (r *recordedCall) ops() []*checker.Op {
 	ops := r.rec.Since(r.firstOp)
 	if r.line.Result.Open {

@@ -97,7 +97,6 @@ func eachWithoutOne[T any](list []T) (all [][]T) {
 	return all
 }
 
-// simpler implements Call.Simpler for a request.
 func (r Request) simpler() (all []Request) {
 	if len(r.Else) > 0 {
 		all = append(all, Request{Txn: true, Then: r.Then})

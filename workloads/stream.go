@@ -158,7 +158,6 @@ func (s *streamClient[A]) produce(key string) bool {
 	return s.produceValue(key, s.newValue(s.valueBytes, 0))
 }
 
-// produceValue is produce for a given record.
 func (s *streamClient[A]) produceValue(key, value string) bool {
 	defer s.endCall(s.beginCall(Call{Kind: callSend, Key: key, Value: padding.Abbreviate(value)}))
 	op := s.begin(checker.Op{Kind: checker.Send, Key: key, Value: padding.Abbreviate(value)})

@@ -65,8 +65,8 @@ const (
 	busyWriterOdds = 3
 	// tailWritesMax bounds the writes that one client sends to a leader that is cut off.
 	tailWritesMax = 24
-	// tailWriteTimeout is the timeout of these writes. It suffices to connect and to send a request. Their
-	// failures are no evidence of an outage.
+	// tailWriteTimeout is the timeout of these writes. It suffices to connect and to send a
+	// request. Their failures are no evidence of an outage.
 	tailWriteTimeout = 30 * time.Millisecond
 	// successorPollInterval is the interval at which a client of a deposed leader looks for a new write.
 	successorPollInterval = 10 * time.Millisecond
@@ -214,7 +214,6 @@ func (c *Ctx) readLastWrite() {
 	}
 }
 
-// writeAnyKey writes one of the workload's keys.
 func (c *Ctx) writeAnyKey() {
 	if key := c.hotKeyOf(new(spot)); key != "" {
 		c.Keys.spotWrites[key]++

@@ -36,7 +36,6 @@ func (c *Ctx) value() string {
 	return c.newValue(c.Knobs.ValueMin, c.Knobs.ValueMax)
 }
 
-// unpaddedValue returns a unique value without padding.
 func (c *Ctx) unpaddedValue() string { return c.newValue(0 /* sizeMin */, 0 /* sizeMax */) }
 
 // A storage engine has different code for a record that spans pages, for a full bucket of a hash table,

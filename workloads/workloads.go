@@ -161,7 +161,6 @@ const PD = "pd"
 // HasClients reports whether the workload has clients, and thus a history.
 func (w Workload) HasClients() bool { return w.Name != PD }
 
-// watchWorkload is the name of the workload that watches keys.
 const watchWorkload = "watch"
 
 // serviceWorkloads returns the workloads for which IsKeyValue does not hold. Each has an interface of

@@ -10,9 +10,9 @@ import (
 // Target is a system under test: a set of nodes that can be crashed and restarted.
 //
 // Everything else is an optional capability, expressed as a small interface such as [Links],
-// [Pauses], [Disks], [WallClocks], [Leaders] or [Members], and discovered with [As]. Faults that need a
-// capability which the target lacks are not generated for it; if a schedule contains one, it is
-// skipped and the reason is recorded.
+// [Pauses], [Disks], [WallClocks], [Leaders] or [Members], and discovered with [As]. Faults that
+// need a capability which the target lacks are not generated for it; if a schedule contains one, it
+// is skipped and the reason is recorded.
 //
 // Methods that take a Proc may block, up to a timeout chosen by the target. All others return
 // immediately.
