@@ -182,17 +182,15 @@ func (tb *Table) start(n world.NodeID) (started bool, err error) {
 	})
 	tb.pollNodes()
 	if err != nil {
-		return false, StartError{Err: err}
+		return false, StartError{err}
 	}
 	return tb.target.Up(n), nil
 }
 
 // StartError is wrapped by the error of a fault, or of [HealAll], that could not restart a node.
-type StartError struct{ Err error }
+type StartError struct{ error }
 
-func (e StartError) Error() string { return e.Err.Error() }
-
-func (e StartError) Unwrap() error { return e.Err }
+func (e StartError) Unwrap() error { return e.error }
 
 // supervise restarts the nodes that have exited on their own, as an init system would, unless a fault keeps
 // them down. The target must implement Processes.

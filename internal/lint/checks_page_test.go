@@ -208,7 +208,7 @@ func checksSections(s stringSource) []checksSection {
 		{"watches", guarantee, s.collect(calls("report"), "checker/objects")},
 		{"revisions", means, revisionAnomalies(s)},
 		{"runs", guarantee, s.collect(properties, "checker/availability", "harness", "workloads")},
-		{"views", guarantee, s.collect(properties, "servers/...")},
+		{"views", guarantee, s.collect(properties, "servers", "servers/internal/...")},
 		{"etcd", guarantee, s.collect(properties, "servers/adapters/internal/etcd")},
 		{"nats", guarantee, s.collect(properties, "servers/adapters/internal/nats")},
 		{"invariants", guarantee, s.collect(calls("newCheck"), "cluster/invariants")},

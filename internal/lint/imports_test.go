@@ -98,6 +98,7 @@ var sharedPackages = []sharedPackage{
 		imports:   []string{"world", "internal/secret"},
 		why:       "it holds the log lines that reports show",
 	},
+	{pkg: "internal/webstyle", importers: []string{"checker", "harness", "cluster"}, why: "all pages share its style"},
 	{pkg: "internal/secret", why: "each layer that writes output uses it"},
 	{
 		pkg:       "internal/sandbox",
