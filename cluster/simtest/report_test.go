@@ -89,7 +89,7 @@ func checkMessages(t *testing.T, dir string) {
 	require.Regexp(t, `clients>s\d [1-9]\d* put key="k`, all)
 	require.Regexp(t, `s\d>pd\d? [1-9]\d* region_heartbeat`, all)
 	require.Contains(t, all, "|the link is cut")
-	require.NotContains(t, all, "header={ cluster_id", "the headers of PD are omitted")
+	require.NotRegexp(t, `header=\{ cluster_id=\d+ \}`, all, "a header of PD without an error is omitted")
 	put := xslices.Find(messages, func(m report.Message) bool { return strings.HasPrefix(m.Text, "put ") })
 	require.Contains(t, put.Text, fmt.Sprintf("key=%q", put.About))
 }

@@ -105,7 +105,9 @@ func (sc scenario) execute(seed int, s *sabotage) (*harness.Summary, error) {
 	r := assembleRun(cfg)
 	r.tune = func(k *knobs.Knobs) {
 		if !sc.isRealSize {
+			capacity := k.Store.CapacityBytes // without it, PD keeps sending leaders to a full store
 			k.Store, k.PD, k.Client = store.DefaultConfig(), pd.DefaultConfig(), kvclient.Options{}
+			k.Store.CapacityBytes = capacity
 		}
 		k.RPCClients, k.Impatience, k.Cold = 0, 0, false
 		k.PDs, k.Traffic.Rate = 1, 100 // for speed
