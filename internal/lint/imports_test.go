@@ -105,7 +105,12 @@ var sharedPackages = []sharedPackage{
 		importers: []string{"simproc", "servers"},
 		why:       "it confines the processes of servers, in real and in simulated time",
 	},
-	{pkg: "internal/disktest", importers: []string{"simproc"}, why: "it tests both models of power losses"},
+	{
+		pkg:       "internal/disktest",
+		importers: []string{"simproc"},
+		imports:   []string{"world"},
+		why:       "it tests both models of power losses",
+	},
 	{pkg: "internal/secure", why: "it configures TLS for the connections between nodes and for those of clients"},
 	{
 		pkg:       "internal/delve",
