@@ -118,8 +118,8 @@ type Observers struct {
 
 	// ListUsages fills Summary.Usages.
 	ListUsages bool `json:"list_usages,omitempty"`
-	// Observe fills Summary.Moments if a simulated run fails.
-	Observe bool `json:"observe,omitempty"`
+	// ListNodeEvents fills Summary.NodeEvents if a simulated run fails.
+	ListNodeEvents bool `json:"list_node_events,omitempty"`
 	// ListMessages fills Summary.Messages in a simulated world of actors.
 	ListMessages bool `json:"list_messages,omitempty"`
 	// Inspection, if not nil, makes a simulated run collect more evidence.

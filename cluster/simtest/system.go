@@ -155,7 +155,7 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	r := sys.r
 	r.World = testbed.World()
 	r.Observer = state.NewObserver(r.World, r.Config.Regions)
-	r.Observer.KeepsMoments = r.Config.Observe
+	r.Observer.KeepsNodeEvents = r.Config.ListNodeEvents
 	r.CountDecisions()
 	journal, logErr := r.openLog(testbed.Events)
 	bugErr := enableBug(r.Config.Bug)
@@ -222,8 +222,8 @@ func (sys system) AddToSummary(s *harness.Summary) {
 	r := sys.r
 	s.Reached = r.Observer.Reached
 	s.Counts = r.Observer.Counts()
-	if r.Config.Observe && s.Verdict == checker.FAIL {
-		s.SetMoments(slices.Clone(r.Observer.Moments))
+	if r.Config.ListNodeEvents && s.Verdict == checker.FAIL {
+		s.SetNodeEvents(slices.Clone(r.Observer.NodeEvents))
 	}
 	addSituations(s, "client interruptions", r.Cluster.InterruptedSteps())
 	addSituations(s, "crashes at file operations", r.Cluster.FileCrashes())

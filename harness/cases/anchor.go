@@ -11,29 +11,29 @@ import (
 	"ordeal/world"
 )
 
-// A race needs something to happen at a certain moment: a request while a goroutine is between two
-// critical sections, or a crash right after a state. This file guesses that moment from a failed run, and
-// proposes timelines that wait for it instead of hitting it by luck.
+// A race needs something to happen at a certain time: a request while a goroutine is between two
+// critical sections, or a crash right after a state. This file guesses the decisive event from a
+// failed run, and proposes timelines that wait for it instead of hitting it by luck.
 
-// Factors by which a moment is more suspect if something else has happened during it or right after it.
+// Factors by which an event is more suspect if something else has happened during it or right after it.
 const (
 	nearEvidence = 30 // a call that the violation cites
 	nearFault    = 10 // the start or the end of a fault
 	nearFailure  = 10 // the violation itself
 )
 
-// nearby is how long before or after a moment something still counts as near to it. It covers the
+// nearby is how long before or after an event something still counts as near to it. It covers the
 // delivery of a request.
 const nearby = 15 * time.Millisecond
 
-// Of the moments with one state or site, at most occurrencesMax are suspects, and they are at least
+// Of the events with one state or site, at most occurrencesMax are suspects, and they are at least
 // occurrenceGapMin apart.
 const (
 	occurrencesMax   = 4
 	occurrenceGapMin = 100 * time.Millisecond
 )
 
-// A mark is a period of a run that makes the moments near it more suspect, by a factor.
+// A mark is a period of a run that makes the events near it more suspect, by a factor.
 type mark struct {
 	from, to world.Time
 	factor   float64
@@ -60,37 +60,37 @@ func marksOf(s *harness.Summary) []mark {
 	return marks
 }
 
-// suspects returns up to n moments that the failure may depend on, the likeliest first.
-func (w *witness) suspects(n int) (all []harness.Moment) {
+// suspects returns up to n events that the failure may depend on, the likeliest first.
+func (w *witness) suspects(n int) (all []harness.NodeEvent) {
 	s := w.summary
 	marks := marksOf(s)
-	suspicion := map[harness.Moment]float64{}
-	for _, m := range s.Moments {
+	suspicion := map[harness.NodeEvent]float64{}
+	for _, ev := range s.NodeEvents {
 		factor := 1.0
 		for _, mark := range marks {
-			if mark.from <= m.At.Add(m.Length+nearby) && m.At <= mark.to {
+			if mark.from <= ev.At.Add(ev.Length+nearby) && ev.At <= mark.to {
 				factor = max(factor, mark.factor)
 			}
 		}
 		// A state matters only through what the timeline does next.
-		if m.State == "" || (factor > 1 && m.At <= cmp.Or(s.Times.FaultsEnd, s.FailureTime())) {
-			suspicion[m] = factor * m.Weight()
-			all = append(all, m)
+		if ev.State == "" || (factor > 1 && ev.At <= cmp.Or(s.Times.FaultsEnd, s.FailureTime())) {
+			suspicion[ev] = factor * ev.Weight()
+			all = append(all, ev)
 		}
 	}
-	bySuspicion := func(a, b harness.Moment) int { return cmp.Compare(suspicion[b], suspicion[a]) }
+	bySuspicion := func(a, b harness.NodeEvent) int { return cmp.Compare(suspicion[b], suspicion[a]) }
 	slices.SortStableFunc(all, bySuspicion)
 
 	// The first guess at a state or a site may be the wrong occurrence, but other kinds deserve a turn.
-	chosen := map[harness.Moment][]world.Time{}
-	all = slices.DeleteFunc(all, func(m harness.Moment) bool {
-		kind := harness.Moment{State: m.State, Site: m.Site, Point: m.Point}
-		isClose := func(at world.Time) bool { return m.At.Sub(at).Abs() < occurrenceGapMin }
+	chosen := map[harness.NodeEvent][]world.Time{}
+	all = slices.DeleteFunc(all, func(ev harness.NodeEvent) bool {
+		kind := harness.NodeEvent{State: ev.State, Site: ev.Site, Point: ev.Point}
+		isClose := func(at world.Time) bool { return ev.At.Sub(at).Abs() < occurrenceGapMin }
 		if len(chosen[kind]) == occurrencesMax || slices.ContainsFunc(chosen[kind], isClose) {
 			return true
 		}
-		chosen[kind] = append(chosen[kind], m.At)
-		suspicion[m] /= float64(len(chosen[kind]))
+		chosen[kind] = append(chosen[kind], ev.At)
+		suspicion[ev] /= float64(len(chosen[kind]))
 		return false
 	})
 	slices.SortStableFunc(all, bySuspicion)
@@ -131,7 +131,7 @@ const (
 	pauseLengthMin = 60 * time.Millisecond
 	// armingTime is how long before its cause a pause is put into effect.
 	armingTime = 20 * time.Millisecond
-	// causesMax bounds the number of faults and calls before a moment that may belong after it instead.
+	// causesMax bounds the number of faults and calls before an event that may belong after it instead.
 	causesMax = 2
 )
 
@@ -145,17 +145,17 @@ var firstOdds = [...]uint64{
 	world.AtFile:       2,
 }
 
-// dependingOn returns timelines that bring about a moment and wait for it.
-func (w *witness) dependingOn(m harness.Moment) (all []Timeline) {
-	a := anchor{moment: m, at: w.planTime(m.At)}
+// dependingOn returns timelines that bring about an event and wait for it.
+func (w *witness) dependingOn(ev harness.NodeEvent) (all []Timeline) {
+	a := anchor{event: ev, at: w.planTime(ev.At)}
 	t := w.withLateFaultsAfter(a.at)
-	if m.State == "" {
-		length := max(pauseLengthMin, 2*m.Length).Round(time.Millisecond)
-		pause := world.GoroutinePause{Site: m.Site, Point: m.Point, Length: length, Odds: firstOdds[m.Point]}
-		a.pause = nemesis.PauseGoroutine{Nodes: nemesis.Store(m.Node), GoroutinePause: pause}
+	if ev.State == "" {
+		length := max(pauseLengthMin, 2*ev.Length).Round(time.Millisecond)
+		pause := world.GoroutinePause{Site: ev.Site, Point: ev.Point, Length: length, Odds: firstOdds[ev.Point]}
+		a.pause = nemesis.PauseGoroutine{Nodes: nemesis.Store(ev.Node), GoroutinePause: pause}
 	}
 
-	// A call that was sent just before the moment may have caused it, or may have raced with it.
+	// A call that was sent just before the event may have caused it, or may have raced with it.
 	times := t.Times()
 	before, _ := slices.BinarySearch(times, a.at+1)
 	var waiting []Timeline
@@ -167,7 +167,7 @@ func (w *witness) dependingOn(m harness.Moment) (all []Timeline) {
 			break
 		}
 	}
-	if m.State != "" {
+	if ev.State != "" {
 		return waiting
 	}
 
@@ -176,7 +176,7 @@ func (w *witness) dependingOn(m harness.Moment) (all []Timeline) {
 	repeated.Nodes = nemesis.Selector{Kind: nemesis.SelectAll}
 	isSame := func(e nemesis.Entry) bool {
 		p, ok := e.Fault.(nemesis.PauseGoroutine)
-		return ok && p.Site == m.Site && p.Point == m.Point
+		return ok && p.Site == ev.Site && p.Point == ev.Point
 	}
 	if slices.ContainsFunc(t.Plan.Schedule, isSame) {
 		return waiting
@@ -218,12 +218,12 @@ func (w *witness) withLateFaultsAfter(after time.Duration) Timeline {
 	return t
 }
 
-// An anchor is a moment to which the rest of a timeline can be tied.
+// An anchor is an event to which the rest of a timeline can be tied.
 type anchor struct {
-	moment harness.Moment
-	// at is the time of the moment in the timeline.
+	event harness.NodeEvent
+	// at is the time of the event in the timeline.
 	at time.Duration
-	// pause prolongs the moment. It is zero for a state.
+	// pause prolongs the event. It is zero for a state.
 	pause nemesis.PauseGoroutine
 }
 
@@ -235,7 +235,7 @@ const (
 )
 
 // awaitedAfter returns t with a wait for the anchor. earlier holds the times of t that precede the wait.
-// All later ones keep their distance from the start of the moment or, if they have followed the moment,
+// All later ones keep their distance from the start of the event or, if they have followed the event,
 // from its end.
 func (a anchor) awaitedAfter(t Timeline, earlier []time.Duration) Timeline {
 	last := time.Duration(-1) // precedes all times
@@ -254,22 +254,22 @@ func (a anchor) awaitedAfter(t Timeline, earlier []time.Duration) Timeline {
 	// needs time to finish its work.
 	var growth time.Duration
 	if a.pause.Length > 0 {
-		growth = 2*a.pause.Length - a.moment.Length
+		growth = 2*a.pause.Length - a.event.Length
 	}
 	const gapMin = 100 * time.Microsecond // keeps the later times after the wait
 	t = t.Retimed(func(at time.Duration) time.Duration {
 		switch {
 		case at <= last:
 			return armingTime + at
-		case at <= a.at+a.moment.Length:
+		case at <= a.at+a.event.Length:
 			return armingTime + begin + gapMin + max(0, at-a.at)
 		}
 		return armingTime + begin + gapMin + at - a.at + growth
 	})
 
 	// A periodic activity may take as long to recur as it took to occur.
-	within := max(waitMin, 2*time.Duration(a.moment.At)).Round(time.Second)
-	wait := nemesis.Await{State: a.moment.State, Store: uint64(a.moment.Node), Within: within}
+	within := max(waitMin, 2*time.Duration(a.event.At)).Round(time.Second)
+	wait := nemesis.Await{State: a.event.State, Store: uint64(a.event.Node), Within: within}
 	if a.pause.Length > 0 {
 		wait.State = target.GoroutinePaused
 		t = t.With(nemesis.Entry{At: begin, For: armingTime + time.Millisecond, Fault: a.pause})

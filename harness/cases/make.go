@@ -256,10 +256,10 @@ func (m *maker) settleForLoser() {
 	}
 }
 
-// observe repeats a failed run exactly, and returns it with its moments.
+// observe repeats a failed run exactly, and returns it with its events.
 func (m *maker) observe(ctx context.Context, failed *harness.Summary) *witness {
 	c := failed.Config.WithoutFiles()
-	c.Observe = true
+	c.ListNodeEvents = true
 	again, err := m.Runner.Run(ctx, c)
 	if err == nil && m.failure.In(again) {
 		m.spent += again.Cost()
@@ -349,7 +349,7 @@ func (m *maker) keepUpWith(ctx context.Context, challenger *contender) {
 	}
 }
 
-// extend adds a batch of attempts to a contender. observe is Config.Observe.
+// extend adds a batch of attempts to a contender. observe sets Config.ListNodeEvents.
 func (m *maker) extend(ctx context.Context, c *contender, observe bool) {
 	size := attemptsPerBatch
 	if c.Wall {
@@ -359,7 +359,7 @@ func (m *maker) extend(ctx context.Context, c *contender, observe bool) {
 	for range size {
 		m.attempts++
 		attempt := c.Attempt(m.attempts)
-		attempt.Observe = observe
+		attempt.ListNodeEvents = observe
 		attempts = append(attempts, attempt)
 	}
 	results := make([]*harness.Summary, size)

@@ -32,7 +32,7 @@ func timelineOf(s *harness.Summary) (Timeline, error) {
 	t := Timeline{Config: c.WithoutFiles(), Plan: plan}
 	t.Schedule = ""
 	t.SecondSeed = 0
-	t.Observe = false
+	t.ListNodeEvents = false
 	pinChoices(&t.Config, s)
 	if !t.Wall { // only a search could find out that the later stages fail more often
 		t.LastStage = lastStageOf(s)
@@ -99,7 +99,7 @@ type witness struct {
 	summary   *harness.Summary
 }
 
-// suspectsPerRound is the number of moments that each round of the search adds to its suspects.
+// suspectsPerRound is the number of events that each round of the search adds to its suspects.
 const suspectsPerRound = 6
 
 // propose returns the proposals of a round of the search, counting from 0. The likeliest come first.

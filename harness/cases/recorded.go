@@ -41,7 +41,7 @@ func RecordOf(s *harness.Summary) Recorded {
 		c = c.WithSchedule(s.Schedule)
 	}
 	c.Known = nil
-	c.Observe = false
+	c.ListNodeEvents = false
 	c.ListMessages = false
 	pinChoices(&c, s)
 	if c.Script != nil {

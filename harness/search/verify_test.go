@@ -80,8 +80,8 @@ func (b racyBuild) Run(_ context.Context, c harness.Config) (*harness.Summary, e
 		s.Verdict = checker.FAIL
 		s.Kind = "stale read"
 	}
-	if c.Observe && s.Verdict == checker.FAIL {
-		s.SetMoments([]harness.Moment{{At: world.Time(flush), Node: 1, State: "flushing"}, {State: "idle"}})
+	if c.ListNodeEvents && s.Verdict == checker.FAIL {
+		s.SetNodeEvents([]harness.NodeEvent{{At: world.Time(flush), Node: 1, State: "flushing"}, {State: "idle"}})
 	}
 	s.TraceHash = fmt.Sprint(b, flush)
 	return s, nil

@@ -33,9 +33,9 @@ func (cmd *Command) defineInspectFlags(names []string) {
 			return err
 		})
 	all.StringVar(&f.At, "at", "",
-		"`moment` at which to begin: the number of a step of the report, a time such as 11.3s, or "+search.AtFailure)
+		"`point` at which to begin: the number of a step of the report, a time such as 11.3s, or "+search.AtFailure)
 	all.StringVar(&f.Node, "node", "", "`name` of the node to debug; the default is the one that the step concerns")
-	all.StringVar(&f.BreakAt, "break", "", "continue from that moment until the node reaches this `location`, "+
+	all.StringVar(&f.BreakAt, "break", "", "continue from that point until the node reaches this `location`, "+
 		"which is FILE:LINE or a function")
 	all.StringVar(&f.Listen, "listen", "", "wait for an editor at this `address`, such as 127.0.0.1:2345, "+
 		"instead of opening a terminal")

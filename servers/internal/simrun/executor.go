@@ -136,7 +136,7 @@ func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(s.addCoverage(dir, r), addResults(host, dir, c.Observe, r)); err != nil {
+	if err := errors.Join(s.addCoverage(dir, r), addResults(host, dir, c.ListNodeEvents, r)); err != nil {
 		return nil, err
 	}
 	// The guest cannot know these values.
@@ -194,7 +194,7 @@ func keepPartialResults(dir, out string) error {
 	return os.CopyFS(out, os.DirFS(results))
 }
 
-// addResults sets r.Script, r.Times.Origin and, for an observed run, r.Moments. dir is the working
+// addResults sets r.Script, r.Times.Origin and, on request, r.NodeEvents. dir is the working
 // directory of the run.
 func addResults(host *simulated.Host, dir string, observed bool, r *harness.Summary) error {
 	text, err := os.ReadFile(filepath.Join(dir, resultsFile))
@@ -208,7 +208,7 @@ func addResults(host *simulated.Host, dir string, observed bool, r *harness.Summ
 	r.Script = results.Script
 	r.Times.Origin = results.Origin
 	if observed && r.Verdict == checker.FAIL {
-		r.SetMoments(host.Moments(results.Origin))
+		r.SetNodeEvents(host.NodeEvents(results.Origin))
 	}
 	return nil
 }
@@ -221,15 +221,15 @@ func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, c harness.Co
 	}
 	nodes := servers.ExampleNodes(s.Adapter, p.Nodes, s.Settings)
 	return simulated.NewHost(w, simulated.HostConfig{
-		Nodes:      xslices.Map(nodes, func(n *servers.Node) string { return n.Name }),
-		Seed:       p.worldSeed(),
-		Pauses:     p.Pauses,
-		WindowMax:  windowMax(c),
-		Observe:    c.Observe,
-		Inspection: c.Inspection,
-		Locations:  s.Locations,
-		Server:     s.Settings.Bin,
-		BlocksPath: blocksPath,
+		Nodes:          xslices.Map(nodes, func(n *servers.Node) string { return n.Name }),
+		Seed:           p.worldSeed(),
+		Pauses:         p.Pauses,
+		WindowMax:      windowMax(c),
+		ListNodeEvents: c.ListNodeEvents,
+		Inspection:     c.Inspection,
+		Locations:      s.Locations,
+		Server:         s.Settings.Bin,
+		BlocksPath:     blocksPath,
 	}), nil
 }
 

@@ -88,9 +88,9 @@ func (s *Executor) plan(c harness.Config) runPlan {
 	}
 	p.Bursts = s.hasBursts(c)
 	p.Config.Settings = nil
-	p.Options = nil   // the other fields hold the parsed values
-	p.CutAt = 0       // see simulated.FormatCut
-	p.Observe = false // only the host observes
+	p.Options = nil          // the other fields hold the parsed values
+	p.CutAt = 0              // see simulated.FormatCut
+	p.ListNodeEvents = false // only the host observes
 	knownFailures{}.applyTo(&p.Config)
 	return p
 }

@@ -31,8 +31,8 @@ type nodeDelay struct {
 // noteDelay keeps a delay if the run is observed, and reports a chosen pause to the harness process.
 func (h *Host) noteDelay(node int, d simproc.Delay) {
 	if !d.Chosen {
-		if h.cfg.Observe {
-			if len(h.delays) == harness.MomentsObservedMax {
+		if h.cfg.ListNodeEvents {
+			if len(h.delays) == harness.NodeEventsKeptMax {
 				h.delays = slices.Delete(h.delays, 0, len(h.delays)/2)
 			}
 			h.delays = append(h.delays, nodeDelay{Delay: d, node: node})
@@ -49,12 +49,12 @@ func (h *Host) noteDelay(node int, d simproc.Delay) {
 	}
 }
 
-// momentsOf converts delays to moments. origin is the start of the run's clock on that of the world.
+// nodeEventsOf converts delays to events. origin is the start of the run's clock on that of the world.
 //
 // A helper that syncs a file or takes a lock serves many activities, so its name alone would not tell
 // which of them was delayed. The caller of a site is therefore the function on the stack that has been
 // seen least often, if that is rarer than the innermost one.
-func momentsOf(delays []nodeDelay, origin time.Duration) (moments []harness.Moment) {
+func nodeEventsOf(delays []nodeDelay, origin time.Duration) (events []harness.NodeEvent) {
 	seen := map[string]int{}
 	for _, d := range delays {
 		for _, function := range xslices.SortedSet(d.Stack()) {
@@ -70,7 +70,7 @@ func momentsOf(delays []nodeDelay, origin time.Duration) (moments []harness.Mome
 		if rarest := slices.MinFunc(stack, func(a, b string) int { return seen[a] - seen[b] }); rarest != stack[0] {
 			site.Caller = rarest
 		}
-		moments = append(moments, harness.Moment{
+		events = append(events, harness.NodeEvent{
 			At:     world.Time(d.At - origin),
 			Node:   world.NodeID(d.node),
 			Site:   site,
@@ -78,5 +78,5 @@ func momentsOf(delays []nodeDelay, origin time.Duration) (moments []harness.Mome
 			Length: d.Length,
 		})
 	}
-	return moments
+	return events
 }

@@ -29,8 +29,8 @@ type HostConfig struct {
 	Pauses int
 	// WindowMax is simproc.Command.WindowMax for nodes. If it is set, any hang ends the run.
 	WindowMax time.Duration
-	// Observe is the run's harness.Config.Observe.
-	Observe bool
+	// ListNodeEvents is the run's harness.Config.ListNodeEvents.
+	ListNodeEvents bool
 	// Inspection is the run's harness.Config.Inspection.
 	Inspection *harness.Inspection
 	// Locations maps the paths of an earlier build's executables to where they are now.
@@ -54,7 +54,7 @@ type Host struct {
 	sites map[int]*simproc.Node
 	// port is the harness process's port for responses and notifications.
 	port int
-	// delays holds the latest delays of the system's nodes if cfg.Observe is set.
+	// delays holds the latest delays of the system's nodes if cfg.ListNodeEvents is set.
 	delays []nodeDelay
 	// chosenPauses holds the pauses that the harness process has added, by node ID.
 	chosenPauses map[int][]world.GoroutinePause
@@ -124,10 +124,10 @@ func (h *Host) HangDump() string { return h.dump }
 // it has not.
 func (h *Host) Trace() (hash, turns uint64) { return h.traceHash, h.turns }
 
-// Moments returns the latest delays of an observed run. origin is the start of the run's clock on that
+// NodeEvents returns the latest delays of an observed run. origin is the start of the run's clock on that
 // of the world.
-func (h *Host) Moments(origin time.Duration) []harness.Moment {
-	return momentsOf(h.delays, origin)
+func (h *Host) NodeEvents(origin time.Duration) []harness.NodeEvent {
+	return nodeEventsOf(h.delays, origin)
 }
 
 // noteExit ends the run if a process hangs before the system is ready. Such a program cannot be
@@ -273,7 +273,7 @@ func (h *Host) start(n *simproc.Node, r request, resp *response) error {
 		WindowMax:        h.cfg.WindowMax,
 		GoroutinePauses:  h.cfg.Pauses,
 		Output:           outputForwarder{host: h, node: r.Node},
-		ReportsAllDelays: h.cfg.Observe && r.Stdio == "",
+		ReportsAllDelays: h.cfg.ListNodeEvents && r.Stdio == "",
 		OnDelay:          func(d simproc.Delay) { h.noteDelay(r.Node, d) },
 		OnHold:           func(location string) { h.send(response{Node: r.Node, Held: location}) },
 		OnUsage:          func(u simproc.Usage) { h.send(response{Node: r.Node, Usage: &u}) },

@@ -42,8 +42,8 @@ type Config struct {
 	// Schedule is the run's plan, in the format of nemesis.ParsePlan. If it is "", the plan is
 	// generated from the seed.
 	Schedule string
-	// Observe is harness.Config.Observe.
-	Observe bool
+	// ListNodeEvents is harness.Config.ListNodeEvents.
+	ListNodeEvents bool
 
 	// Stores is the number of stores, including those that join. Decode replaces 0 with a number
 	// that it generates from the seed.
@@ -141,15 +141,15 @@ func Decode(h harness.Config) (Config, error) {
 		return Config{}, harness.Usagef("%w", err)
 	}
 	c := Config{
-		Workload:   h.Workload,
-		Seed:       h.Seed,
-		SecondSeed: h.SecondSeed,
-		Duration:   h.Duration,
-		Clients:    h.Clients,
-		Unhealed:   h.Unhealed,
-		Schedule:   h.Schedule,
-		Observe:    h.Observe,
-		Nemesis:    selection,
+		Workload:       h.Workload,
+		Seed:           h.Seed,
+		SecondSeed:     h.SecondSeed,
+		Duration:       h.Duration,
+		Clients:        h.Clients,
+		Unhealed:       h.Unhealed,
+		Schedule:       h.Schedule,
+		ListNodeEvents: h.ListNodeEvents,
+		Nemesis:        selection,
 	}
 
 	// The options are parsed by the same code as the command line.
@@ -187,7 +187,7 @@ func (c Config) Encode() harness.Config {
 		Clients:    c.Clients,
 		Unhealed:   c.Unhealed,
 		Schedule:   c.Schedule,
-		Observers:  harness.Observers{Observe: c.Observe},
+		Observers:  harness.Observers{ListNodeEvents: c.ListNodeEvents},
 		Nemesis:    c.Nemesis.String(),
 		Options: map[string]string{
 			"nodes":    fmt.Sprint(c.Stores),

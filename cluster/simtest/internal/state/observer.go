@@ -43,10 +43,10 @@ type Observer struct {
 	Reached map[string]uint64
 	// counts holds the result of Counts.
 	counts *eventCounts
-	// KeepsMoments is Config.Observe.
-	KeepsMoments bool
-	// Moments holds the latest times at which states were reached, if KeepsMoments is set.
-	Moments []harness.Moment
+	// KeepsNodeEvents is Config.ListNodeEvents.
+	KeepsNodeEvents bool
+	// NodeEvents holds the latest times at which states were reached, if KeepsNodeEvents is set.
+	NodeEvents []harness.NodeEvent
 }
 
 // pdNames holds the names for violations in PD's own Raft group. The invariants see that group as
@@ -162,15 +162,15 @@ func (ob *Observer) ComparePDMembers(c *clustersim.Sim) {
 	ob.Members.CheckHashes(hashes)
 }
 
-// noteReached counts a state, and keeps its moment if the run is observed. store is 0 for a state
+// noteReached counts a state, and keeps its event if the run is observed. store is 0 for a state
 // of PD.
 func (ob *Observer) noteReached(state string, store world.NodeID) {
 	ob.Reached[state]++
-	if !ob.KeepsMoments {
+	if !ob.KeepsNodeEvents {
 		return
 	}
-	if len(ob.Moments) == harness.MomentsObservedMax {
-		ob.Moments = slices.Delete(ob.Moments, 0, len(ob.Moments)/2)
+	if len(ob.NodeEvents) == harness.NodeEventsKeptMax {
+		ob.NodeEvents = slices.Delete(ob.NodeEvents, 0, len(ob.NodeEvents)/2)
 	}
-	ob.Moments = append(ob.Moments, harness.Moment{At: ob.w.Now(), Node: store, State: state})
+	ob.NodeEvents = append(ob.NodeEvents, harness.NodeEvent{At: ob.w.Now(), Node: store, State: state})
 }
