@@ -26,9 +26,10 @@ import (
 const settingsPollInterval = 100 * time.Millisecond
 
 // errVersionNotRaised indicates that the cluster still refuses some requests, such as changes of
-// its settings. Even a new cluster starts at the oldest version, until all nodes have reported to
-// PD.
-var errVersionNotRaised = errors.New("PD has not raised the cluster version yet; see `ordeal ctl version`")
+// its settings. Even a new cluster starts at the oldest version, until it has been bootstrapped and
+// all its nodes have reported to PD.
+var errVersionNotRaised = errors.New("PD has not bootstrapped the cluster or raised its version yet; " +
+	"see `ordeal ctl doctor`")
 
 // Validate returns an error if a node would reject the overrides, or if they need more stores than
 // a local cluster has.
