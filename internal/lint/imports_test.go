@@ -194,8 +194,8 @@ func TestLayout(t *testing.T) {
 
 // rootFiles lists the files in the root of the repository, which every visitor sees first.
 var rootFiles = []string{
-	".gitignore", ".goreleaser.yaml", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "NOTICE", "README.md",
-	"action.yml", "go.mod", "go.sum", "go.work", "go.work.sum", "source.go", "source_test.go",
+	".gitignore", ".goreleaser.yaml", "CHANGELOG.md", "CONTRIBUTING.md", "LICENSE", "Makefile", "NOTICE",
+	"README.md", "SECURITY.md", "action.yml", "go.mod", "go.sum", "go.work", "go.work.sum", "source.go", "source_test.go",
 }
 
 // TestRootFiles rejects stray files in the root. It ignores those that Git does not track, such as
