@@ -7,10 +7,8 @@
 //
 // # Supported packages
 //
-// docs/reference/api.md lists the packages that are meant to be imported. Of some, such as harness
-// and nemesis, only a part is supported. docs/reference/api.txt records each supported name, which
-// changes only with a note in the changelog. Any release may change all other names and packages,
-// including this one.
+// docs/reference/api.md lists the packages that are meant to be imported. Their names change only
+// with a note in the changelog. Any release may change all other packages, including this one.
 package ordeal
 
 import (

@@ -13,6 +13,8 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # tools/apidiff.sh needs the tag of the last release
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"go/ast"
 	"maps"
+	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +15,9 @@ import (
 
 // expectingFields lists the fields in which the rows of table-driven tests name the failure that they expect.
 var expectingFields = []string{"check", "anomaly", "headline", "reason", "want"}
+
+// scriptExpectation matches the line with which a script of the command expects the failure of a run.
+var scriptExpectation = regexp.MustCompile(`(?m)^json \S+ kind '(.+)'$`)
 
 // expectations returns the expressions with which a node of a test states expected results. Those are the
 // expectingFields, the values of a map of cases, and the argument after t of require.Equal or of a helper.
@@ -87,6 +92,13 @@ func expectedFailures(t *testing.T, s stringSource) map[string]bool {
 				for _, e := range expectations(n) {
 					add(f.syntax.Name.Name, e)
 				}
+			}
+		}
+	}
+	for name, text := range load(t).texts {
+		if path.Ext(name) == ".txtar" {
+			for _, match := range scriptExpectation.FindAllSubmatch(text, -1) {
+				expected[string(match[1])] = true
 			}
 		}
 	}

@@ -5,8 +5,6 @@ import (
 	"path"
 	"slices"
 	"testing"
-
-	"github.com/stretchr/testify/require"
 )
 
 // exemptPackages lists the packages that are exempt from the determinism check. A run must be
@@ -93,10 +91,9 @@ func TestSimulatedCodeIsDeterministic(t *testing.T) {
 	usedExemptions := make(map[string]bool)
 	for _, dir := range slices.Sorted(maps.Keys(repo.packages)) {
 		pkg := repo.packages[dir]
-		if isExempt(dir) || repo.built[dir][0].nested {
+		if isExempt(dir) {
 			continue
 		}
-		require.Empty(t, pkg.errs, "cannot check package %s: it does not compile", dir)
 		for _, file := range pkg.files {
 			for _, found := range findViolations(repo.fset, pkg.info, file.syntax) {
 				pattern := exemptionFor(file.path)

@@ -1,10 +1,12 @@
 package lint_test
 
 import (
+	"go/doc"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -64,6 +66,45 @@ func TestGuideQuotesExamples(t *testing.T) {
 	for _, b := range blocks {
 		if !strings.Contains(code.String(), b[1]) {
 			t.Errorf("no example contains this block:\n%s", b[1])
+		}
+	}
+}
+
+// apiPage has the only list of the supported packages.
+const apiPage = "docs/reference/api.md"
+
+// supportedPackage matches a row of that list, and captures the package.
+var supportedPackage = regexp.MustCompile("(?m)^\\| \\[`([a-z/]+)`\\]")
+
+// examplesThatCannotRun lists the supported packages whose examples are only compiled, with the
+// reason.
+var examplesThatCannotRun = map[string]string{
+	"servers/command":              "its Main ends the process",
+	"servers/ordealtest":           "its one function needs a *testing.T, and builds the ordeal command",
+	"servers/adapters/adaptertest": "its one function needs a *testing.T, and an installed server",
+}
+
+// TestAPIHasExamples checks that each supported package has an example that `go test` runs, which
+// requires an output comment.
+func TestAPIHasExamples(t *testing.T) {
+	t.Parallel()
+	repo := load(t)
+	rows := supportedPackage.FindAllStringSubmatch(string(repo.texts[apiPage]), -1)
+	require.NotEmpty(t, rows, "%s lists no packages", apiPage)
+	for _, row := range rows {
+		dir := row[1]
+		var examples []*doc.Example
+		for _, file := range repo.sources {
+			if file.test && file.pkg() == dir {
+				examples = append(examples, doc.Examples(file.syntax)...)
+			}
+		}
+		runs := slices.ContainsFunc(examples, func(e *doc.Example) bool { return e.Output != "" })
+		switch excused := examplesThatCannotRun[dir] != ""; {
+		case len(examples) == 0 || !runs && !excused:
+			t.Errorf("package %s needs an Example function with an Output comment", dir)
+		case runs && excused:
+			t.Errorf("package %s has an example that runs: remove it from examplesThatCannotRun", dir)
 		}
 	}
 }

@@ -92,7 +92,7 @@ func addFields(names map[types.Object]string, prefix string, config types.Type) 
 
 // assignedFields returns the names of the fields that a package assigns, initializes or takes the
 // address of. A write to a part of a field counts for the field.
-func assignedFields(pkg *checkedFiles, fields map[types.Object]string) map[string]bool {
+func assignedFields(pkg *typedPackage, fields map[types.Object]string) map[string]bool {
 	assigned := map[string]bool{}
 	record := func(target ast.Expr) {
 		for node := range ast.Preorder(target) {
@@ -126,7 +126,7 @@ func assignedFields(pkg *checkedFiles, fields map[types.Object]string) map[strin
 }
 
 // procNames returns the names of the procs that a package starts with World.Go.
-func procNames(pkg *checkedFiles) map[string]bool {
+func procNames(pkg *typedPackage) map[string]bool {
 	names := map[string]bool{}
 	for _, file := range pkg.files {
 		for node := range ast.Preorder(file.syntax) {

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/stretchr/testify/require"
 )
 
 // storeComponents maps each component of store.Store to its files, as path.Match patterns. Other
@@ -41,7 +39,6 @@ func TestStoreComponentsOwnTheirFields(t *testing.T) {
 	t.Parallel()
 	repo := loadTypes(t)
 	store := repo.packages["system/store"]
-	require.Empty(t, store.errs, "the store does not compile")
 	info, files := store.info, store.files
 	owner := make(map[types.Object]string) // field to owning component
 	for _, file := range files {

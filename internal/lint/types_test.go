@@ -20,31 +20,25 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/xslices"
 )
 
-// checkedFiles holds files that were type-checked together: a package, its internal tests, or its
-// external tests.
-type checkedFiles struct {
+// typedPackage is a type-checked package, without its tests.
+type typedPackage struct {
 	files []goFile
 	pkg   *types.Package
 	info  *types.Info
-	// errs holds the type errors. The files of a nested module have some, because its dependencies
-	// are not loaded. The rest of info is valid nevertheless.
-	errs []error
 }
 
-// typedRepository is a repository with the types of the Go files that are built on this platform.
+// typedRepository is a repository with the types of the root module's packages on this platform.
 //
-// The module's packages are checked from source, so the position of an object identifies it. All
-// other packages come from the compiler's export data.
+// These packages are checked from source, so an object is the same in all that use it. All other
+// packages come from the compiler's export data.
 type typedRepository struct {
 	repository
-	// packages holds the packages without their tests, by their path relative to the module.
-	packages map[string]*checkedFiles
-	// tests holds the tests of all packages.
-	tests []*checkedFiles
-	// built holds the files that are built on this platform, by package.
-	built     map[string][]goFile
+	// packages holds the packages by their path relative to the module.
+	packages  map[string]*typedPackage
 	libraries types.Importer
 }
 
@@ -63,9 +57,9 @@ func loadTypes(t *testing.T) *typedRepository {
 	return repo
 }
 
-// checkRepository type-checks all packages and their tests, in the long form.
+// checkRepository type-checks all packages. It fails if one does not compile.
 func checkRepository(repo repository) (*typedRepository, error) {
-	r := &typedRepository{repository: repo, packages: map[string]*checkedFiles{}, built: map[string][]goFile{}}
+	r := &typedRepository{repository: repo, packages: map[string]*typedPackage{}}
 	platform := build.Default
 	platform.BuildTags = []string{"long"}
 	platform.OpenFile = func(name string) (io.ReadCloser, error) {
@@ -77,12 +71,15 @@ func checkRepository(repo repository) (*typedRepository, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !built || strings.Contains(file.path, "/_") {
+		if !built || file.test || file.nested || strings.Contains(file.path, "/_") {
 			continue
 		}
-		r.built[file.pkg()] = append(r.built[file.pkg()], file)
+		if r.packages[file.pkg()] == nil {
+			r.packages[file.pkg()] = &typedPackage{}
+		}
+		r.packages[file.pkg()].files = append(r.packages[file.pkg()].files, file)
 		for _, imported := range importPaths(file) {
-			if !file.nested && !matches(module+"/...", imported) {
+			if !matches(module+"/...", imported) {
 				libraries[imported] = true
 			}
 		}
@@ -91,8 +88,10 @@ func checkRepository(repo repository) (*typedRepository, error) {
 	if r.libraries, err = libraryImporter(repo.fset, slices.Sorted(maps.Keys(libraries))); err != nil {
 		return nil, err
 	}
-	for _, dir := range slices.Sorted(maps.Keys(r.built)) {
-		r.checkTests(dir)
+	for _, dir := range slices.Sorted(maps.Keys(r.packages)) {
+		if _, err := r.Import(path.Join(module, dir)); err != nil {
+			return nil, err
+		}
 	}
 	return r, nil
 }
@@ -100,9 +99,6 @@ func checkRepository(repo repository) (*typedRepository, error) {
 // libraryImporter returns an importer of the given packages. It runs `go list`, which compiles
 // those that are not cached.
 func libraryImporter(fset *token.FileSet, libraries []string) (types.Importer, error) {
-	if len(libraries) == 0 { // go list would compile the current directory
-		return importer.Default(), nil
-	}
 	arguments := append([]string{"list", "-e", "-export", "-deps", "-json=ImportPath,Export"}, libraries...)
 	command := exec.Command("go", arguments...)
 	var stderr bytes.Buffer
@@ -127,7 +123,7 @@ func libraryImporter(fset *token.FileSet, libraries []string) (types.Importer, e
 	}), nil
 }
 
-// Import implements types.Importer.
+// Import implements types.Importer. It checks each package of the module once.
 func (r *typedRepository) Import(imported string) (*types.Package, error) {
 	dir, inModule := strings.CutPrefix(imported, module+"/")
 	if imported == module {
@@ -136,75 +132,19 @@ func (r *typedRepository) Import(imported string) (*types.Package, error) {
 	if !inModule {
 		return r.libraries.Import(imported)
 	}
-	if r.built[dir] == nil {
+	p := r.packages[dir]
+	if p == nil {
 		return nil, fmt.Errorf("%s has no Go files", dir)
 	}
-	return r.checkPackage(dir).pkg, nil
-}
-
-// checkPackage type-checks the package in dir without its tests, once.
-func (r *typedRepository) checkPackage(dir string) *checkedFiles {
-	if r.packages[dir] == nil {
-		files := slices.DeleteFunc(slices.Clone(r.built[dir]), func(f goFile) bool { return f.test })
-		r.packages[dir] = r.check(path.Join(module, dir), files)
+	if p.pkg != nil {
+		return p.pkg, nil
 	}
-	return r.packages[dir]
-}
-
-// checkTests type-checks the package in dir and its tests.
-//
-// External tests import the package without its internal tests, as all other packages do. The names
-// that an export_test.go declares are therefore type errors.
-func (r *typedRepository) checkTests(dir string) {
-	plain := r.checkPackage(dir)
-	var internal, external []goFile
-	for _, file := range r.built[dir] {
-		if strings.HasSuffix(file.syntax.Name.Name, "_test") {
-			external = append(external, file)
-		} else if file.test {
-			internal = append(internal, file)
-		}
-	}
-	if len(internal) > 0 {
-		var declarations []*ast.File
-		for _, file := range plain.files {
-			declarations = append(declarations, withoutBodies(file.syntax))
-		}
-		r.tests = append(r.tests, r.check(plain.pkg.Path(), internal, declarations...))
-	}
-	if len(external) > 0 {
-		r.tests = append(r.tests, r.check(plain.pkg.Path()+"_test", external))
-	}
-}
-
-// withoutBodies returns a copy of a file whose functions are empty, and thus quick to check again.
-func withoutBodies(file *ast.File) *ast.File {
-	short := *file
-	short.Decls = slices.Clone(file.Decls)
-	for i, decl := range short.Decls {
-		if function, ok := decl.(*ast.FuncDecl); ok {
-			empty := *function
-			empty.Body = nil
-			short.Decls[i] = &empty
-		}
-	}
-	return &short
-}
-
-// check type-checks files as one package, which also has the declarations of others.
-func (r *typedRepository) check(name string, files []goFile, others ...*ast.File) *checkedFiles {
-	checked := &checkedFiles{files: files, info: newInfo()}
-	for _, file := range files {
-		others = append(others, file.syntax)
-	}
-	// With an error handler, type checking continues after the first error.
-	config := types.Config{
-		Importer:    r,
-		FakeImportC: true,
-		Error:       func(err error) { checked.errs = append(checked.errs, err) },
-	}
-	checked.pkg, _ = config.Check(name, r.fset, others, checked.info)
-	return checked
+	var err error
+	syntax := xslices.Map(p.files, func(file goFile) *ast.File { return file.syntax })
+	config := types.Config{Importer: r, FakeImportC: true}
+	p.info = newInfo()
+	p.pkg, err = config.Check(imported, r.fset, syntax, p.info)
+	return p.pkg, err
 }
 
 func newInfo() *types.Info {
