@@ -1,13 +1,19 @@
+//go:build slow || long
+
 package report
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/browsertest"
+	"ordeal/internal/testutil"
 )
 
 // splitWordsScript is a script that returns the words of up to 24 letters that are split across lines.
@@ -53,4 +59,15 @@ func TestBrowserFitsOtherReports(t *testing.T) {
 		b.requireFits(filepath.Base(filepath.Dir(file)))
 		require.Empty(t, b.consoleErrors())
 	}
+}
+
+// TestBrowserFindsNoOverlapInRandomPictures checks the layout against the browser's measurements.
+func TestBrowserFindsNoOverlapInRandomPictures(t *testing.T) {
+	t.Parallel()
+	page := []string{`<!doctype html><meta charset="utf-8"><style>`, styles, "</style><main>"}
+	for seed := range testutil.Size[uint64](40, 400) {
+		svg := randomFigure(rand.New(rand.NewPCG(seed, 0))).SVG()
+		page = append(page, fmt.Sprintf(`<figure class="drawn">%s</figure>`, svg))
+	}
+	browsertest.RequireLegible(t, openReport(t, strings.Join(page, "")).ctx)
 }

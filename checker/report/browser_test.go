@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package report
 
 import (
@@ -473,6 +475,60 @@ func TestBrowserCorruptTimeline(t *testing.T) {
 var porcupineBlue = color.RGBA{R: 0x42, G: 0xd1, B: 0xf5, A: 0xff}
 
 // countPixels returns the number of pixels of the given color.
+func TestBrowserShowsLogs(t *testing.T) {
+	testutil.OnlyLong(t)
+	t.Parallel()
+	b := openReport(t, render(t, sampleWithLogs(checker.FAIL)))
+	b.waitDrawn()
+	require.Contains(t, b.visibleSections(), "logs")
+	b.do(runScript("document.querySelector('.first .show').click()"))
+	b.await(`document.querySelector('#lines li') && !document.querySelector('#stretch').textContent.startsWith('0')`)
+	from, to := b.visibleRange()
+	b.await(fmt.Sprintf(`[...document.querySelectorAll('#lines time')].map((t) => parseFloat(t.textContent))
+			.every((t) => t >= %g && t <= %g)`, from-.01, to+.01))
+	b.do(selectOption("region", "1003"), selectOption("node", "s2"))
+	b.await(`[...document.querySelectorAll('#lines li')].every((l) => l.textContent.includes('s2region 1003'))`)
+	b.requireFits("report-logs")
+	b.do(selectOption("log-text", "no such line"))
+	b.await(`!document.querySelector('#lines li')`)
+	b.do(selectOption("log-text", "LINE"))
+	b.await(`!!document.querySelector('#lines li')`)
+	b.do(selectOption("level", "error"))
+	b.await(`!document.querySelector('#lines li')`)
+	require.Empty(t, b.consoleErrors())
+}
+
+func TestBrowserDrawsTheMessages(t *testing.T) {
+	t.Parallel()
+	d, _ := twoLeaders()
+	b := openReport(t, render(t, d))
+	// Each arrow is described by the lanes at its ends, as the browser has laid them out.
+	const arrows = `document.querySelector('.failure .diagram summary').click(),
+	[...document.querySelectorAll('.failure .diagram[open] .message')].map((row) => {
+		const lanes = [...row.ownerSVGElement.querySelectorAll('.who')];
+		const middle = (e) => { const box = e.getBoundingClientRect(); return (box.left + box.right) / 2; };
+		const laneAt = (x) => lanes.find((lane) => Math.abs(middle(lane) - x) < 6)?.textContent ?? 'nowhere';
+		const line = row.querySelector('line').getBoundingClientRect(), head = middle(row.querySelector('path'));
+		const tail = Math.abs(line.left - head) > Math.abs(line.right - head) ? line.left : line.right;
+		const text = row.querySelector('.text');
+		const fits = text.getBoundingClientRect().right <= row.ownerSVGElement.getBoundingClientRect().right;
+		return laneAt(tail) + ' to ' + laneAt(head) + ': ' + text.textContent + (fits ? '' : ' (clipped)');
+	})`
+	require.Equal(t, []string{
+		"s1 to s3: region 7: MsgHeartbeat term 5 (2 times, until 0.600 s)",
+		"s2 to nowhere: region 7: MsgVote term 6 index 30 logterm 5 [the link is cut]",
+		"s2 to s3: region 7: MsgVote term 6 index 30 logterm 5",
+		"s2 to s3: region 7: MsgApp term 6",
+	}, evaluate[[]string](b, arrows))
+	require.NotEqual(t, "none",
+		evaluate[string](b, `getComputedStyle(document.querySelector('.failure .lost line')).strokeDasharray`))
+	text := evaluate[string](b, `document.body.innerText`)
+	for _, want := range []string{"campaigned", "debug out/register-7", "story out/register-7"} {
+		require.Contains(t, text, want)
+	}
+	require.Empty(t, b.consoleErrors())
+}
+
 func countPixels(picture image.Image, of color.Color) int {
 	r, g, b, a := of.RGBA()
 	n := 0

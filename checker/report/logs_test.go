@@ -73,26 +73,3 @@ func TestLogsAreBounded(t *testing.T) {
 	require.Less(t, p.Logs.At[0], int64(3e6))
 	require.Greater(t, p.Logs.At[len(p.Logs.At)-1], int64(3e6))
 }
-
-func TestBrowserShowsLogs(t *testing.T) {
-	testutil.OnlyLong(t)
-	t.Parallel()
-	b := openReport(t, render(t, sampleWithLogs(checker.FAIL)))
-	b.waitDrawn()
-	require.Contains(t, b.visibleSections(), "logs")
-	b.do(runScript("document.querySelector('.first .show').click()"))
-	b.await(`document.querySelector('#lines li') && !document.querySelector('#stretch').textContent.startsWith('0')`)
-	from, to := b.visibleRange()
-	b.await(fmt.Sprintf(`[...document.querySelectorAll('#lines time')].map((t) => parseFloat(t.textContent))
-			.every((t) => t >= %g && t <= %g)`, from-.01, to+.01))
-	b.do(selectOption("region", "1003"), selectOption("node", "s2"))
-	b.await(`[...document.querySelectorAll('#lines li')].every((l) => l.textContent.includes('s2region 1003'))`)
-	b.requireFits("report-logs")
-	b.do(selectOption("log-text", "no such line"))
-	b.await(`!document.querySelector('#lines li')`)
-	b.do(selectOption("log-text", "LINE"))
-	b.await(`!!document.querySelector('#lines li')`)
-	b.do(selectOption("level", "error"))
-	b.await(`!document.querySelector('#lines li')`)
-	require.Empty(t, b.consoleErrors())
-}

@@ -189,37 +189,6 @@ func TestOnlyFailuresOfProgressShowGoroutines(t *testing.T) {
 		d.Locations())
 }
 
-func TestBrowserDrawsTheMessages(t *testing.T) {
-	t.Parallel()
-	d, _ := twoLeaders()
-	b := openReport(t, render(t, d))
-	// Each arrow is described by the lanes at its ends, as the browser has laid them out.
-	const arrows = `document.querySelector('.failure .diagram summary').click(),
-	[...document.querySelectorAll('.failure .diagram[open] .message')].map((row) => {
-		const lanes = [...row.ownerSVGElement.querySelectorAll('.who')];
-		const middle = (e) => { const box = e.getBoundingClientRect(); return (box.left + box.right) / 2; };
-		const laneAt = (x) => lanes.find((lane) => Math.abs(middle(lane) - x) < 6)?.textContent ?? 'nowhere';
-		const line = row.querySelector('line').getBoundingClientRect(), head = middle(row.querySelector('path'));
-		const tail = Math.abs(line.left - head) > Math.abs(line.right - head) ? line.left : line.right;
-		const text = row.querySelector('.text');
-		const fits = text.getBoundingClientRect().right <= row.ownerSVGElement.getBoundingClientRect().right;
-		return laneAt(tail) + ' to ' + laneAt(head) + ': ' + text.textContent + (fits ? '' : ' (clipped)');
-	})`
-	require.Equal(t, []string{
-		"s1 to s3: region 7: MsgHeartbeat term 5 (2 times, until 0.600 s)",
-		"s2 to nowhere: region 7: MsgVote term 6 index 30 logterm 5 [the link is cut]",
-		"s2 to s3: region 7: MsgVote term 6 index 30 logterm 5",
-		"s2 to s3: region 7: MsgApp term 6",
-	}, evaluate[[]string](b, arrows))
-	require.NotEqual(t, "none",
-		evaluate[string](b, `getComputedStyle(document.querySelector('.failure .lost line')).strokeDasharray`))
-	text := evaluate[string](b, `document.body.innerText`)
-	for _, want := range []string{"campaigned", "debug out/register-7", "story out/register-7"} {
-		require.Contains(t, text, want)
-	}
-	require.Empty(t, b.consoleErrors())
-}
-
 func TestPositionIsRelativeToTheModule(t *testing.T) {
 	t.Parallel()
 	for want, frame := range map[string]Frame{

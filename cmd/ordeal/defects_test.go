@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package main
 
 import (
@@ -131,7 +133,6 @@ func (d serverDefect) setupNames() []string {
 // which rare defects a search meets. It tolerates no wrong name.
 func TestGeneratedDefects(t *testing.T) {
 	testutil.OnlyLinux(t)
-	testutil.OnlySlow(t)
 	t.Parallel()
 	defects := serverDefects()
 	if !testutil.Long {

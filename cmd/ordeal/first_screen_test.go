@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package main
 
 import (
@@ -14,6 +16,8 @@ import (
 	"ordeal/internal/browsertest"
 	"ordeal/internal/testutil"
 )
+
+func init() { closeBrowser = browsertest.Close }
 
 // requireFirstScreen opens the report of the run in dir, if that has failed, and looks for the wrong
 // request, or else for the name of the violation, in its first screen. It reports whether it has failed.
@@ -59,7 +63,6 @@ func requireFirstScreens(t *testing.T, out string) {
 // default workloads, faults and clusters. The runs are not shrunk, which is the harder case. The tests
 // of shrinking and of the defects of a server also check their first screens.
 func TestBrowserFindsFailuresOfSearches(t *testing.T) {
-	testutil.OnlySlow(t)
 	t.Parallel()
 	searches := []string{
 		"-bug=stale-read -checks=history",

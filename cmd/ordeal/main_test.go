@@ -11,12 +11,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"ordeal/internal/browsertest"
 )
 
 // binary is the path of the ordeal executable that TestMain builds.
 var binary string
+
+// closeBrowser is replaced if the tests that use a browser are built.
+var closeBrowser = func() {}
 
 func TestMain(m *testing.M) {
 	dir, err := os.MkdirTemp("", "ordeal-test-")
@@ -29,7 +30,7 @@ func TestMain(m *testing.M) {
 		panic(string(out))
 	}
 	code := m.Run()
-	browsertest.Close()
+	closeBrowser()
 	if err := os.RemoveAll(dir); err != nil {
 		panic(err)
 	}

@@ -1,3 +1,5 @@
+//go:build slow || long
+
 package main
 
 import (
@@ -11,14 +13,12 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/search/cli"
-	"ordeal/internal/testutil"
 )
 
 // TestShrunkRunLeavesNoGoFile runs the README's failing command. It checks that the printed
 // commands reproduce the failure, and that the output contains no Go file, which `go test ./...`
 // would pick up.
 func TestShrunkRunLeavesNoGoFile(t *testing.T) {
-	testutil.OnlySlow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	code, out, stderr := ordeal(t, dir,

@@ -1,5 +1,10 @@
+//go:build slow || long
+
 // Package browsertest opens pages in a headless browser for tests. It works with any Chromium;
 // tools/browser.sh installs one on Debian.
+//
+// The package and the tests that use it need -tags=slow, so that the quick tests do not compile the
+// browser's protocol.
 package browsertest
 
 import (
@@ -100,12 +105,10 @@ func startBrowser(path string) {
 	sharedBrowser.err = chromedp.Do(ctx)
 }
 
-// Open loads a page on Desktop, in a window that is closed when the test ends. It skips the test
-// without -tags=slow. If no browser is installed, it skips the test too, or fails it if the environment
-// variable CI is "true".
+// Open loads a page on Desktop, in a window that is closed when the test ends. If no browser is
+// installed, it skips the test, or fails it if the environment variable CI is "true".
 func Open(t *testing.T, address string, options ...chromedp.ContextOption) context.Context {
 	t.Helper()
-	testutil.OnlySlow(t)
 	path := findBrowser(t)
 	sharedBrowser.once.Do(func() { startBrowser(path) })
 	require.NoError(t, sharedBrowser.err)
