@@ -256,7 +256,7 @@ func TestInventedKeysStayOutOfRangeDeletions(t *testing.T) {
 	require.True(t, tempted, "some spot must lie in the range of a deletion")
 }
 
-func TestSequelUsesNoEarlierKey(t *testing.T) {
+func TestClientsAfterLossUseNoEarlierKey(t *testing.T) {
 	t.Parallel()
 	for _, name := range workloads.ForStore() {
 		r := newAttendedRun(t, name)
