@@ -14,6 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	_ "ordeal/internal/testutil" // tunes the heap
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )

@@ -23,6 +23,7 @@ import (
 	"ordeal/harness/internal/toytest"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
+	_ "ordeal/internal/testutil" // tunes the heap
 	"ordeal/world"
 )
 

@@ -2,13 +2,13 @@
 
 package testutil
 
-import "runtime/debug"
+import "ordeal/internal/ballast"
 
 // Long reports whether the tests were built with -tags=long.
 const Long = false
 
-// gcPercent trades memory for CPU time. The short tests allocate a lot and retain little; the long
-// tests check memory bounds, so they keep the default.
-const gcPercent = 400
+// ballastBytes trades memory for processor time. The long tests check bounds on memory, and so have
+// no ballast.
+const ballastBytes = 32 << 20
 
-func init() { debug.SetGCPercent(gcPercent) }
+func init() { ballast.Install(ballastBytes) }

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/clustertest"
+	_ "ordeal/internal/testutil" // tunes the heap
 	"ordeal/system/client"
 	"ordeal/system/kvclient"
 	"ordeal/world"

@@ -3,7 +3,6 @@ package runner
 import (
 	"flag"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -36,7 +35,6 @@ var flagsNotInTests = []string{"until-fail", "known", "for", "shrink", "repeat",
 // is then performed.
 func (g *GoTests) Main(m *testing.M, primary string) int {
 	Child()
-	debug.SetGCPercent(400) // simulations allocate much and keep little
 
 	cmd := NewCommand(flag.NewFlagSet("", flag.ContinueOnError))
 	for _, name := range cli.FlagsExcept(cmd.FlagSet, flagsNotInTests...) {

@@ -14,6 +14,7 @@ import (
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
 	"ordeal/harness/search/cli"
+	"ordeal/internal/ballast"
 	"ordeal/workloads"
 )
 
@@ -115,7 +116,8 @@ func serve(in io.Reader, out io.Writer, run executeFunc, onEOF func()) error {
 		}
 	}()
 
-	prepareHeap()
+	runtime.MemProfileRate = 0 // Pebble links the profiler, which otherwise samples allocations
+	ballast.Install(ballastBytes)
 	go watchSteps()
 	enc := json.NewEncoder(out)
 	for j := range jobs {

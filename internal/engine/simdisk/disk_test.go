@@ -14,6 +14,7 @@ import (
 	"ordeal/internal/engine"
 	"ordeal/internal/engine/crashfs"
 	"ordeal/internal/engine/wal"
+	_ "ordeal/internal/testutil" // tunes the heap
 	"ordeal/internal/version"
 )
 

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	_ "ordeal/internal/testutil" // tunes the heap
 )
 
 // smallOptions uses tiny segments, so that the log rolls over often.

@@ -23,6 +23,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	_ "ordeal/internal/testutil" // tunes the heap
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/servers"

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package runner
+package ballast
 
 // adviseHugePages does nothing, because the advice exists only on Linux.
 func adviseHugePages([]byte) {}
