@@ -168,7 +168,8 @@ func awaitHeld(p world.Proc, hold target.MessageHold) {
 // changes the region meanwhile, so that the messages are stale when they arrive. If no such change
 // is selected, a store merely misses the log.
 func randomDelayMessages(g *generator) Fault {
-	if len(g.selection.Intersect(Selection{splits.Name, batchSplits.Name, merges.Name, confChanges.Name})) == 0 {
+	changes := Selection{splits.Name, batchSplits.Name, merges.Name, confChanges.Name}
+	if !slices.ContainsFunc(changes.Variants(), g.selection.has) {
 		return MessageDrop{Type: LogMessages, To: g.storeAt(g.rng.IntN(g.stores)).N}
 	}
 	what := xrand.Pick(g.rng, target.HeldLog, target.HeldSnapshot, target.HeldVotes)
