@@ -1,14 +1,43 @@
-// Package ordeal holds Ordeal's own source code. Simulated time, planted bugs and coverage compile
-// parts of Ordeal again, and must work for an executable that was installed without a checkout.
+// Package ordeal is the root of Ordeal, which tests distributed key-value stores. While clients run,
+// Ordeal injects faults and forces leader transfers, conf changes and splits. It then checks the
+// history for consistency violations. In simulation, a seed determines the whole run, so failures
+// can be replayed and shrunk. Ordeal tests unmodified servers such as etcd, and includes a
+// multi-raft store of its own.
 //
 // The command is in cmd/ordeal. To test a server from `go test`, use package servers/ordealtest. To
-// describe a server in Go, use package servers. To check a history, use package
-// checker/lincheck.
+// describe a server in Go, use package servers. To check a history, use package checker/lincheck.
+//
+// # Directories
+//
+// The harness tests any system:
+//
+//   - harness performs one run, and searches over many.
+//   - workloads generates the clients' requests.
+//   - nemesis injects faults.
+//   - checker judges histories, and writes reports.
+//   - servers runs other people's servers.
+//   - simproc runs unmodified Go programs in simulated time.
+//
+// The built-in store is modeled on TiKV:
+//
+//   - raft drives one Raft group.
+//   - system has the storage node, its server and its clients.
+//   - pd is the placement driver, which spreads the regions over the nodes.
+//   - cluster assembles these parts, and puts them under test.
+//
+// Both halves build on world, which abstracts the clock, the network and the disk, and on the
+// libraries in internal. docs/ARCHITECTURE.md follows the main paths through the code.
 //
 // # Supported packages
 //
 // docs/reference/api.md lists the packages that are meant to be imported. Their names change only
 // with a note in the changelog. Any release may change all other packages, including this one.
+//
+// # Embedded source
+//
+// This package itself only holds a copy of Ordeal's source code; see [SourceDir]. Simulated time,
+// planted bugs and coverage compile parts of Ordeal again, and must work for an executable that was
+// installed without a checkout.
 package ordeal
 
 import (
