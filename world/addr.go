@@ -2,6 +2,7 @@ package world
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 )
@@ -18,7 +19,7 @@ func ParseAddr(s string) (Addr, error) {
 	}
 	a, err := strconv.ParseUint(actor, 10, 16)
 	if err != nil {
-		return Addr{}, fmt.Errorf("parse address %q: actor %q is not a number below 65536", s, actor)
+		return Addr{}, fmt.Errorf("parse address %q: actor %q is not a number below %d", s, actor, math.MaxUint16+1)
 	}
 	return Addr{Node: NodeID(n), Actor: uint16(a)}, nil
 }

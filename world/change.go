@@ -14,7 +14,8 @@ const (
 	KeyMove ChangeKind = "move"
 )
 
-// The kinds that attract clients, but are not counted.
+// The kinds that a run does not count. Like the counted ones, they let clients aim their requests
+// at the affected region.
 const (
 	// Election is a new leader to which its predecessor has not transferred the leadership.
 	Election ChangeKind = "election"

@@ -12,8 +12,9 @@ import (
 type DiskFault struct {
 	// Slow is the additional time that each fsync takes, unless a pattern selects or scales it.
 	Slow time.Duration
-	// Every, if it is positive, delays only one in that many fsyncs, starting with the first. Like the
-	// other patterns, which follow, it is supported only by the simulated world.
+	// Every, if it is positive, delays only one in that many fsyncs, starting with the first.
+	// Every, Burst, Ramp and HeavyTail are the patterns of delay, which only the simulated world
+	// supports.
 	Every uint64
 	// Burst, if it is positive, delays only the fsyncs that start in bursts of that length. The first
 	// burst begins with the fault.
@@ -29,7 +30,8 @@ type DiskFault struct {
 	// Fails makes the next fsync fail with EIO. The data may or may not be durable, so the node
 	// must stop.
 	Fails bool
-	// KeepsFailing extends Fails, which must also be set, to every fsync until the fault ends.
+	// KeepsFailing extends Fails, which must also be set, to every fsync until the fault ends. The
+	// simulated world ignores it, because its nodes stop at the first failure.
 	KeepsFailing bool
 	// Full leaves no free block. A write is cut short where it would need one, and then fails with
 	// ENOSPC.
@@ -115,7 +117,7 @@ func (f LinkFault) With(o LinkFault) LinkFault {
 // overtake those on another connection. id is any number that is constant for the connection.
 func (f LinkFault) ConnectionDelay(id uint64) time.Duration {
 	const goldenRatio = 0x9e3779b97f4a7c15 // spreads consecutive IDs over the top bits
-	// Including Delay makes each fault slow down other connections.
+	// Mixing in Delay makes different faults choose different connections as the slow ones.
 	class := int((id ^ uint64(f.Delay)) * goldenRatio >> 60) // 0 to 15
 	halvings := max(0, class-7)
 	return max(f.Delay>>halvings, min(f.Delay, 1))
@@ -175,7 +177,8 @@ func (p *InterruptionProgress) Count(i Interruption, connection uint64, size int
 	if uint64(len(p.connections)) < i.Connection && !slices.Contains(p.connections, connection) {
 		p.connections = append(p.connections, connection)
 	}
-	if uint64(slices.Index(p.connections, connection)+1) != i.Connection {
+	// If i.Connection is 0, the list stays empty, so every connection has number 0 and counts.
+	if number := slices.Index(p.connections, connection) + 1; uint64(number) != i.Connection {
 		return false
 	}
 	p.segments++
@@ -208,8 +211,8 @@ const (
 // ClientFault is a fault of one client.
 type ClientFault struct {
 	Kind ClientFaultKind
-	// Nth selects the request or response of the last two kinds. It counts from 1, and from the start of the
-	// fault.
+	// Nth selects the request or response of ClientLateRequest or ClientLostResponse. It counts
+	// from 1, and from the start of the fault.
 	Nth uint64
 }
 
@@ -232,7 +235,7 @@ type LinkEffects struct {
 	Late uint64
 	// Interrupted counts the effects of Link.Interruption.
 	Interrupted uint64
-	// LastInterrupted names the connection of the latest such effect. Add ignores it.
+	// LastInterrupted names the connection that was interrupted last. Add ignores it.
 	LastInterrupted Ports `json:",omitzero"`
 }
 
@@ -268,12 +271,13 @@ type FaultRecord struct {
 	// Entry is the index of the fault in that schedule. The faults that complete an upgrade follow
 	// the last entry. It is -1 for a record of no schedule, such as a fault that a step has chosen.
 	Entry int `json:"entry,omitempty"`
-	// Action is the number of the step's action that has caused such a record, or 0.
+	// Action is the number of the step's action that has caused a record outside of any schedule,
+	// or 0.
 	Action int `json:"action,omitempty"`
 	// Fault is the fault's source text, as in a schedule. It is "" unless the nemesis has injected it.
 	Fault string `json:"fault"`
-	// Resolved, if not "", is a source text that names the place which the fault has chosen at run time.
-	// It would choose that place in a similar run too.
+	// Resolved, if not "", is Fault rewritten to name the place that the fault has chosen at run
+	// time. In a schedule, that text selects the same place in a similar run.
 	Resolved string `json:"resolved,omitempty"`
 	// Named is Fault with the names of the nodes and the region that it has chosen, or "" if they are
 	// unknown. It cannot be parsed.
@@ -305,18 +309,20 @@ type FaultRecord struct {
 	Nodes []NodeID `json:"nodes,omitempty"`
 	// Impairments lists what the fault has impaired, and when. It is empty if the fault has only sent
 	// requests, as a split does. A node whose data the fault has damaged stays impaired after
-	// HealS, until its repair. So does a changed clock, and a node may be restarted later because it has
-	// survived errors of its disk.
+	// HealS, until its repair. A changed clock also outlasts its fault, and a node that has
+	// survived errors of its disk may be restarted after HealS.
 	Impairments []Impairment `json:"impairments,omitempty"`
 	// TookEffect reports whether the fault had an effect on the system.
 	TookEffect bool `json:"took_effect"`
-	// Unknown is set instead for a request that may or may not have been executed.
+	// Unknown is set instead of TookEffect for a request that may or may not have been executed.
 	Unknown bool `json:"unknown,omitempty"`
 	// Graceful is set if the fault has shut its nodes down with SIGTERM, which is no crash.
 	Graceful bool `json:"graceful,omitempty"`
-	// Lost is the kind of data that the only one of Nodes has lost, or "" if the record is no such loss.
+	// Lost is the kind of data that a node has lost, or "" if the record describes no loss. If it
+	// is set, Nodes lists only that node.
 	Lost LostData `json:"lost,omitempty"`
-	// Files names the files that have lost it, relative to the node's directory, if they are known.
+	// Files names the files that have lost data, relative to the node's directory, if they are
+	// known.
 	Files []string `json:"files,omitempty"`
 	// Skipped is the reason why the fault could not be injected, or "" if it was attempted.
 	Skipped string `json:"skipped,omitempty"`

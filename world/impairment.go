@@ -50,14 +50,15 @@ type Impairment struct {
 	Mild bool `json:"mild,omitempty"`
 	// DelayS is the longest single delay in seconds, if Kind is NodeSlowed.
 	DelayS float64 `json:"delay_s,omitempty"`
-	// Origin is that of the impairment's FaultRecord.
+	// Origin is the time from which FromS and ToS count. It equals the Origin of the impairment's
+	// FaultRecord.
 	Origin Time `json:"-"`
 	// FromS is when the impairment began, in seconds on the clock of the world.
 	FromS float64 `json:"from_s"`
 	// ToS is when it ended, on the same clock.
 	ToS float64 `json:"to_s"`
-	// Lasting is set if it has outlasted its fault, and still held when the record was taken. ToS is
-	// then that time.
+	// Lasting is set if the impairment has outlasted its fault, and still held when the record was
+	// taken. ToS is then that time.
 	Lasting bool `json:"lasting,omitempty"`
 }
 

@@ -21,8 +21,8 @@ import (
 // Set overwrites the randomized election timeout of rn, in ticks. The library chooses it from
 // [ElectionTick, 2*ElectionTick). Use Hash to derive such a value from a seed.
 func Set(rn *raft.RawNode, ticks int) {
-	r := *(*unsafe.Pointer)(unsafe.Add(unsafe.Pointer(rn), raftOffset))
-	*(*int)(unsafe.Add(r, jitterOffset)) = ticks
+	r := *(*unsafe.Pointer)(unsafe.Add(unsafe.Pointer(rn), raftField.Offset))
+	*(*int)(unsafe.Add(r, timeoutField.Offset)) = ticks
 }
 
 // Hash returns a hash of a seed, a peer ID and a term. The election jitter must depend on nothing
@@ -43,27 +43,17 @@ func Hash(seed, peer, term uint64) uint64 {
 // The fields are looked up by name at startup, so a library release that renames them causes an
 // immediate panic rather than diverging traces.
 var (
-	raftOffset   = fieldOffset(reflect.TypeFor[raft.RawNode](), "raft")
-	jitterOffset = fieldOffset(raftType(), "randomizedElectionTimeout")
+	raftField    = mustFindField(reflect.TypeFor[raft.RawNode](), "raft", reflect.Pointer)
+	timeoutField = mustFindField(raftField.Type.Elem(), "randomizedElectionTimeout", reflect.Int)
 )
 
-// raftType returns the unexported struct type to which RawNode points.
-func raftType() reflect.Type {
-	f, _ := reflect.TypeFor[raft.RawNode]().FieldByName("raft")
-	return f.Type.Elem()
-}
-
-// fieldOffset returns the offset of a field in the struct type t. It panics if the field is
-// missing, or if the timeout is no longer an int, since Set would then corrupt memory.
-func fieldOffset(t reflect.Type, name string) uintptr {
+// mustFindField returns a field of the struct type t. It panics if the field is missing or has
+// another kind, since Set would then corrupt memory.
+func mustFindField(t reflect.Type, name string, kind reflect.Kind) reflect.StructField {
 	f, ok := t.FieldByName(name)
-	if !ok {
-		panic("raftjitter: go.etcd.io/raft/v3 has no field " + t.String() + "." + name +
-			": cannot seed election jitter; use v3.7.0 of the library")
+	if !ok || f.Type.Kind() != kind {
+		panic("raftjitter: " + t.String() + " has no " + kind.String() + " field " + name +
+			": use the version of go.etcd.io/raft/v3 that Ordeal's go.mod requires")
 	}
-	if name == "randomizedElectionTimeout" && f.Type.Kind() != reflect.Int {
-		panic("raftjitter: go.etcd.io/raft/v3 changed the type of " + name + " to " + f.Type.String() +
-			": cannot seed election jitter; use v3.7.0 of the library")
-	}
-	return f.Offset
+	return f
 }

@@ -75,8 +75,10 @@ type frame struct {
 	kind      frameKind
 	fromActor uint16
 	toActor   uint16
-	call      uint64
-	payload   []byte
+	// call is the call ID of a request, a reply or a refusal. The handshake has no calls, and uses
+	// the field as described at probeCall and frameOtherCluster.
+	call    uint64
+	payload []byte
 }
 
 // size returns the encoded size of the frame in bytes.

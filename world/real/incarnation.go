@@ -65,7 +65,7 @@ func startIncarnation(w *World, node world.Node, boots uint64) (*incarnation, er
 	for i := range envs {
 		envs[i] = world.Env{
 			Addr:  world.Addr{Node: node.ID, Actor: uint16(i)},
-			Rand:  newRand(w.cfg.Seed, uint64(node.ID), uint64(i), boots),
+			Rand:  newRand(w.cfg.Seed, node.ID, uint64(i), boots),
 			Nonce: rand.Uint64(),
 		}
 	}
@@ -85,7 +85,7 @@ func startIncarnation(w *World, node world.Node, boots uint64) (*incarnation, er
 	inc.local.timer = time.AfterFunc(math.MaxInt64, inc.local.expire) // idle until the first call
 	for i, impl := range impls {
 		a := &actor{inc: inc, addr: envs[i].Addr, impl: impl, inbox: newMailbox(w.cfg.InboxMax)}
-		a.tasks = newQueue[task](math.MaxInt, math.MaxInt) // and its own tasks
+		a.tasks = newQueue[task](math.MaxInt, math.MaxInt) // each actor bounds its own tasks
 		inc.actors = append(inc.actors, a)
 	}
 	for _, a := range inc.actors {
@@ -212,9 +212,10 @@ func (inc *incarnation) post(actor uint16, e world.Event) bool {
 	return inc.actors[actor].inbox.put(e)
 }
 
-// newRand returns an independent random source for each combination of arguments.
-func newRand(seed, a, b, c uint64) *rand.Rand {
+// newRand returns an independent random source for each combination of arguments. owner identifies
+// an actor or a proc on the node, and generation separates the sources of one owner.
+func newRand(seed uint64, node world.NodeID, owner, generation uint64) *rand.Rand {
 	var key [32]byte
-	_, _ = binary.Encode(key[:], binary.LittleEndian, []uint64{seed, a, b, c}) // the sizes match
+	_, _ = binary.Encode(key[:], binary.LittleEndian, []uint64{seed, uint64(node), owner, generation}) // the sizes match
 	return rand.New(rand.NewChaCha8(key))
 }

@@ -63,7 +63,7 @@ func (w *World) Go(node world.NodeID, name string, f func(world.Proc)) {
 		w:     w,
 		node:  node,
 		links: links,
-		rand:  newRand(w.cfg.Seed, uint64(node), h.Sum64(), procStreams),
+		rand:  newRand(w.cfg.Seed, node, h.Sum64(), procStreams),
 		local: &call{done: make(chan callResult, 1)},
 	}
 	s.wg.Go(func() { f(p) })

@@ -26,7 +26,7 @@ type port struct {
 	bandwidth uint64
 	// sending counts the node's outgoing links that have a backlog.
 	sending uint64
-	// receiving is the same for its incoming links.
+	// receiving counts the node's incoming links that have a backlog.
 	receiving uint64
 }
 

@@ -51,8 +51,8 @@ func (w *World) CrashNode(id world.NodeID) (lost uint64, err error) {
 	return lost, nil
 }
 
-// failpointCrash crashes a node at the request of its own code or of its disk.
-func (w *World) failpointCrash(n *node, c *world.Crash) {
+// selfCrash takes down a node that has stopped by itself, at a failpoint or because of its disk.
+func (w *World) selfCrash(n *node, c *world.Crash) {
 	committed := n.position()
 	if disk, ok := n.disk.(world.FileDisk); ok && disk.FinishCrash() {
 		w.endIncarnation(n, committed-n.position(), false /* torn */)

@@ -42,7 +42,8 @@ func WasExecuting(stack string) bool {
 	return strings.Contains(stack, execute.Name()+"(")
 }
 
-// turns is the result of Turns.
+// turns counts the entries into, and the exits from, the code of nodes in all worlds of the
+// process.
 var turns atomic.Uint64
 
 // Turns returns a counter that is incremented whenever the code of a node begins or ends to run in

@@ -29,8 +29,8 @@ type Inspector interface {
 
 // Journey describes what has become of a packet.
 type Journey struct {
-	// Packet has the time at which the sender handed it to the network, and no Rand. Unlike that of an
-	// interceptor, its payload may be retained.
+	// Packet.At is the time at which the sender handed the packet to the network, and Packet.Rand
+	// is nil. Unlike an interceptor, an inspector may retain the payload.
 	world.Packet
 	// Call identifies the call of a request or a reply, and is 0 for a one-way message.
 	Call world.CallID
@@ -38,8 +38,8 @@ type Journey struct {
 	Took time.Duration
 	// Loss is "" if the packet has arrived, and otherwise the reason why it has not.
 	Loss string
-	// Rest is the part of the payload that the message filter has let pass, if it has removed another. That
-	// part has a journey of its own.
+	// Rest is what remains of the payload if the message filter has removed only a part of it. The
+	// remainder is sent on, and has a journey of its own.
 	Rest []byte
 }
 

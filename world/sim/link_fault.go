@@ -16,7 +16,7 @@ type linkFault struct {
 	node *node
 	// owner is the name given to DegradeLinks.
 	owner string
-	// rng is the linkRand of the node.
+	// rng draws the fault's effects. All faults of one node share it.
 	rng *rand.Rand
 	// effects includes those of the earlier faults that this one has replaced.
 	effects world.LinkEffects
@@ -33,7 +33,7 @@ func (w *World) DegradeLinks(owner string, id world.NodeID, f world.LinkFault) e
 	n := w.node(id)
 	earlier := w.endLinkFault(owner, n)
 	if n.linkRand == nil {
-		n.linkRand = w.newStream("weather", uint64(n.id))
+		n.linkRand = w.newStream("weather", uint64(n.id)) // renaming a stream changes every run
 	}
 	fault := &linkFault{LinkFault: f, node: n, owner: owner, rng: n.linkRand, effects: earlier}
 	w.linkFaults = append(w.linkFaults, fault)

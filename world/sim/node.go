@@ -217,11 +217,11 @@ func (w *World) boot(n *node) error {
 	defer func() { w.unwinding = !returned }()
 	var impls []world.Actor
 	var err error
-	failpoint := w.executeOrCrash(n, func() { impls, err = n.spec.Boot(envs) })
+	crash := w.executeOrCrash(n, func() { impls, err = n.spec.Boot(envs) })
 	w.stepping = nil
 	returned = true
-	if failpoint != nil {
-		w.failpointCrash(n, failpoint)
+	if crash != nil {
+		w.selfCrash(n, crash)
 		return nil
 	}
 	if err == nil && len(impls) != n.spec.Actors {
@@ -290,11 +290,11 @@ func (w *World) runTurn(n *node, actorID uint16) {
 	out := &w.effects
 	w.stepping = n
 	w.steppingActor = actorID
-	failpoint := w.executeOrCrash(n, func() { a.impl.Step(n.clock.read(w.now), a.inbox, out) })
+	crash := w.executeOrCrash(n, func() { a.impl.Step(n.clock.read(w.now), a.inbox, out) })
 	w.stepping = nil
-	if failpoint != nil {
+	if crash != nil {
 		out.Reset()
-		w.failpointCrash(n, failpoint)
+		w.selfCrash(n, crash)
 		return
 	}
 	w.tracer.add(TraceEvent{

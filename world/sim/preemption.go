@@ -19,7 +19,8 @@ type Preemption struct {
 	Ended func() bool
 }
 
-// preemptionMin is the shortest preemption. About one in n lasts at least n times as long.
+// preemptionMin is the shortest preemption. About one preemption in n lasts at least n times
+// preemptionMin.
 const preemptionMin = 50 * time.Microsecond
 
 // SetPreemption changes the preemption of all nodes and procs from now on.

@@ -176,10 +176,8 @@ func (p *proc) Call(to world.Addr, request []byte, timeout time.Duration) ([]byt
 	})
 	p.park()
 
-	reply := p.result
-	err := p.err
-	p.result = nil
-	p.err = nil
+	reply, err := p.result, p.err
+	p.result, p.err = nil, nil
 	return reply, err
 }
 

@@ -70,7 +70,7 @@ func (w *World) runDueTasks(n *node) {
 		t := q.due[0]
 		q.due = slices.Delete(q.due, 0, 1)
 		if failure := w.executeOrCrash(n, t.Run); failure != nil {
-			w.failpointCrash(n, failure)
+			w.selfCrash(n, failure)
 			return
 		}
 		w.post(n, t.actor, world.Event{Kind: world.EventTaskDone}, emptySum)
