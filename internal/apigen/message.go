@@ -19,7 +19,7 @@ type Pool struct {
 	fields *regexp.Regexp
 	// always exempts the fields from being left unset.
 	always bool
-	// draw is described at Optional.
+	// draw returns a value for one of the fields. It may be nil; see Optional.
 	draw func() any
 }
 

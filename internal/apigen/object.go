@@ -34,7 +34,8 @@ type Field struct {
 }
 
 const (
-	// One object in commonUnsetOdds has a Common field only as often as an Occasional one.
+	// A Common field is treated like an Occasional one in one of commonUnsetOdds objects, and is
+	// set in all others.
 	commonUnsetOdds = 3
 	// MutateObject removes one in removalOdds of the fields that it chooses and that are set.
 	removalOdds = 3
@@ -62,7 +63,8 @@ func FillObject(r *rand.Rand, fields []Field) Object {
 }
 
 // MutateObject returns a copy of old in which one to four fields are changed, added or removed. Half
-// of the mutations leave the Occasional fields alone, so fields must include another one.
+// of the mutations leave the Occasional fields alone, so fields must include at least one Common or
+// Required field.
 func MutateObject(r *rand.Rand, old Object, fields []Field) Object {
 	o := maps.Clone(old)
 	if xrand.OneIn(r, 2) {

@@ -48,8 +48,8 @@ type Screen struct {
 // Desktop is the default screen.
 var Desktop = Screen{Name: "1400", Width: 1400, Height: 900}
 
-// screens lists the screens on which every page is checked. Short mode uses every other one, so
-// those must include each width and end with Desktop.
+// screens lists the screens on which every page is checked. Without -tags=long, only the screens at
+// even indexes are used, so those must include each width and end with Desktop.
 var screens = []Screen{
 	{Name: "phone", Width: 390, Height: 844, Touch: true},
 	{Name: "800", Width: 800, Height: 900},
@@ -142,8 +142,8 @@ func emulateScreen(t *testing.T, ctx context.Context, s Screen) {
 
 // OnScreens renders the open page on a phone and at 800 and 1,400 pixels in light and dark mode,
 // ending with Desktop. On each screen the page must fit, follow the color scheme, and pass check,
-// which may be nil. Screenshots are saved to the directory in ORDEAL_SCREENSHOTS, if set. In short
-// mode each width is used once.
+// which may be nil. Screenshots are saved to the directory in ORDEAL_SCREENSHOTS, if set. Without
+// -tags=long, each width is used once.
 func OnScreens(t *testing.T, ctx context.Context, name string, check func(Screen)) {
 	t.Helper()
 	for i := 0; i < len(screens); i += testutil.Size(2, 1) {

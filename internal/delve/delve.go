@@ -43,11 +43,15 @@ func Find() (string, error) {
 // installCommand installs a Delve that knows the newest Go.
 const installCommand = "go install github.com/go-delve/delve/cmd/dlv@latest"
 
-// Process is a process that waits for a debugger. Its fields are those of harness.HeldProcess.
+// Process is a process that waits for a debugger. It mirrors harness.HeldProcess, which this
+// package must not import.
 type Process struct {
-	PID     int
-	Node    string
-	Origin  int64
+	PID int
+	// Node is the name of the process's node, or "" if the process runs all nodes.
+	Node string
+	// Origin, unless it is 0, is stored in the process's variable sim.Origin before its release.
+	Origin int64
+	// Entries lists the functions at which a session stops if the user names no location.
 	Entries []string
 }
 
@@ -72,8 +76,9 @@ const (
 	exitTimeout = 5 * time.Second
 )
 
-// attach starts a server for a process. If listen is not "", that is a TCP address at which the server accepts
-// any number of clients. Otherwise it has only this one. The caller must close the server.
+// attach starts a server for a process. If listen is not "", the server accepts any number of
+// clients at that TCP address. Otherwise its only client is the connection that attach opens. The
+// caller must close the server.
 func attach(dlv string, pid int, listen string) (_ *server, err error) {
 	s := &server{exited: make(chan struct{})}
 	// The path of a socket must be short, which that of TMPDIR need not be.

@@ -23,7 +23,7 @@ type location struct {
 // the same system may have it.
 var errOtherProgram = errors.New("the program has no")
 
-// linesSearched is the distance up to which a line with code is searched.
+// linesSearched is the number of lines, in each direction, that locate searches for one with code.
 const linesSearched = 200
 
 // locate returns the location that the user has named, as FILE:LINE or as a function. FILE is any end of a

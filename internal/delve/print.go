@@ -48,9 +48,10 @@ type Printed struct {
 	// Seconds is the time on the run's clock.
 	Seconds float64
 	Node    string
-	// Location is that of the Print.
+	// Location is Print.Location, as the user has written it.
 	Location string
-	// Expressions lists those of the Print, after its condition if that could not be evaluated.
+	// Expressions lists the printed expressions. If the condition could not be evaluated, it comes
+	// first, so that its error is shown.
 	Expressions []string
 	// Values has the value of each expression.
 	Values []string
@@ -71,14 +72,16 @@ const reachedMax = 10_000
 // statement is a Print with its state in all processes.
 type statement struct {
 	Print
-	// missing is the error of the first program that lacks its location, and found is set if any has it.
+	// missing is the error of the first program that lacks the statement's location. found is set
+	// if any program has that location.
 	missing error
 	found   bool
-	// reached counts its executions, and printed those whose condition has held.
+	// reached counts the executions of the statement, and printed counts those whose condition
+	// held.
 	reached, printed int
-	// last is the time of its last execution.
+	// last is the time of the last execution, in seconds on the run's clock.
 	last float64
-	// valid holds its expressions that have had a value.
+	// valid holds the expressions that have had a value at least once, and so are not misspelled.
 	valid map[string]bool
 }
 
@@ -136,7 +139,8 @@ func (p *Printer) Attach(process Process) error {
 	return nil
 }
 
-// setBreakpoints sets the breakpoints of the statements that a program has, and returns those by their IDs.
+// setBreakpoints sets a breakpoint for each statement whose location the program has. It returns
+// the statements by the ID of their breakpoint.
 func (p *Printer) setBreakpoints(s *server) (map[int][]*statement, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -180,8 +184,8 @@ func (p *Printer) follow(s *server, process Process, byBreakpoint map[int][]*sta
 	}
 }
 
-// performAll performs the statements of the breakpoint at which a thread is. It removes that breakpoint once
-// they have all ended.
+// performAll performs the statements of the breakpoint at which a thread is. It removes the
+// breakpoint once none of its statements may print again.
 func (p *Printer) performAll(s *server, process Process, t thread, statements []*statement) error {
 	seconds, err := s.seconds()
 	if err != nil {

@@ -38,8 +38,9 @@ func (p *proxy) replace(r request) request {
 	defer p.mu.Unlock()
 	switch r.Method {
 	case "RPCServer.AttachedToExistingProcess":
-		// If it is true, quitting asks whether to kill the process, by default with yes.
-		r.Method = "RPCServer.IsMulticlient" // its result lacks the answer, which then is false
+		// If the server answered yes, the terminal would offer to kill the process when the user
+		// quits. The response to this harmless method lacks the answer's field, which reads as no.
+		r.Method = "RPCServer.IsMulticlient"
 	case "RPCServer.Detach":
 		r.Params = json.RawMessage(`[{"Kill": false}]`)
 	case "RPCServer.Command":

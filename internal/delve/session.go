@@ -20,9 +20,11 @@ type Session struct {
 	Delve string
 	// Node is the node in whose code the process stops, if it runs all nodes.
 	Node string
-	// Break is the location at which the process stops, or "" for one of its entries.
+	// Break is the location at which the process stops, or "" for the first of Process.Entries that
+	// it reaches.
 	Break string
-	// Caller, if not "", is a position such as "/src/read.go:41". The terminal selects the frame that is there.
+	// Caller, if not "", is a position such as "/src/read.go:41". The terminal starts in the stack
+	// frame at that position.
 	Caller string
 	// AtCrash makes a process without Break stop only at an unrecovered panic or a fatal error.
 	AtCrash bool
@@ -66,7 +68,8 @@ func (c Session) Start(ctx context.Context, process Process, runEnded <-chan str
 	return func() error { return <-done }, nil
 }
 
-// setBreakpoints sets the breakpoints at one of which the session begins, and returns their IDs.
+// setBreakpoints sets the initial breakpoints, and returns their IDs. The session begins when the
+// process reaches any of them.
 func (c Session) setBreakpoints(s *server, process Process) (ids []int, err error) {
 	condition := ""
 	if process.Node == "" {

@@ -18,13 +18,15 @@ import (
 type variable struct {
 	Name string
 	Kind reflect.Kind
-	// RealType is the name of its type, or of the one that defines it.
+	// RealType is the name of the type, with type definitions resolved.
 	RealType string
 	// Value is set for a value without parts.
 	Value string
-	// Len is the number of bytes, elements or fields, of which Value or Children may have fewer.
+	// Len is the full number of bytes, elements or fields. Value and Children may be truncated; see
+	// loadLimits.
 	Len int
-	// Children holds the elements, the fields, the keys and values in turn, or what is pointed to.
+	// Children holds the elements of a list, the fields of a struct, the alternating keys and
+	// values of a map, or the target of a pointer or an interface.
 	Children []variable
 	Addr     uint64
 	// Base is the address of a channel, or of the code of a function.
@@ -94,7 +96,8 @@ func (v variable) isNil() bool {
 	return target.Addr == 0 && (v.Kind == reflect.Pointer || (v.Kind == reflect.Interface && target.Kind == reflect.Invalid))
 }
 
-// formatParts is String for a value that is neither a string nor a reference. omitted follows the parts.
+// formatParts is String for a value that is neither a string nor a reference. omitted is the
+// ellipsis to print after a truncated value, or "".
 func (v variable) formatParts(omitted string) string {
 	var parts []string
 	switch v.Kind {

@@ -37,8 +37,9 @@ const (
 	NoticeableDelay = 20 * time.Millisecond
 	// SlowFactor is the least ratio between the mean delays of a slow disk and of its peers.
 	SlowFactor = 4
-	// marginFactor is the ratio between the thresholds at which a disk becomes slow and recovers. It is
-	// also the least gain for which the node of a slow disk hands over.
+	// marginFactor is the ratio between the thresholds at which a disk becomes slow and recovers. A
+	// node with a slow disk also hands its leadership only to a peer whose disk is this many times
+	// faster.
 	marginFactor = 2
 	// relapsePeriods is the time after a recovery within which a new verdict counts as a relapse. The
 	// next recovery then takes another window.
@@ -73,8 +74,8 @@ type Monitor struct {
 	// one, and is 0 before the first report.
 	typical time.Duration
 
-	// longest is the duration of the longest operation that has ended since the last tick. hasSynced is
-	// set if a sync has.
+	// longest is the duration of the longest operation that has ended since the last tick.
+	// hasSynced is set if any of those operations was a sync.
 	longest   time.Duration
 	hasSynced bool
 	// isProbing is set from the request of a probe until its sync has ended.
@@ -142,8 +143,8 @@ func (m *Monitor) findPeer(id uint64) *peer {
 	return nil
 }
 
-// Tick must be called at each tick of the node. isBusy rules out a sync, and must be set while one is
-// pending. Tick returns the probes that the node must make in this turn.
+// Tick must be called at each tick of the node. isBusy must be set while a sync is pending, and
+// keeps Tick from requesting another. Tick returns the probes that the node must make in this turn.
 func (m *Monitor) Tick(now world.Time, isBusy bool) Probes {
 	m.window.advance(now)
 	if m.hasSynced || m.longest > 0 {

@@ -10,8 +10,9 @@ const (
 	// hiccupPeriods is the length of a hiccup. The operations that end within that many consecutive
 	// periods never make a disk slow.
 	hiccupPeriods = 3
-	// delayMax bounds the delay of one operation, which also counts for at most hiccupPeriods. A paused
-	// process or a jump of its clock would otherwise outweigh the rest of the window.
+	// delayMax bounds the delay that is recorded for one operation. The time over which that delay
+	// counts is bounded too, by hiccupPeriods. A paused process or a jump of its clock would
+	// otherwise outweigh the rest of the window.
 	delayMax = time.Second
 	// observedPeriodsMin is the time for which a disk must have been observed before its delay is known.
 	observedPeriodsMin = 2
@@ -21,7 +22,7 @@ const (
 type tally struct {
 	// observed is the time during which the disk was in use, with at least a tick for each use.
 	observed time.Duration
-	// integral is the integral of the delay over that time, in units of integrate.
+	// integral is the integral of the delay over that time, in square microseconds.
 	integral int64
 }
 
@@ -43,14 +44,14 @@ type window struct {
 	lastTick world.Time
 	// elapsed is the window's own clock, which advances at each tick and ignores large jumps.
 	elapsed time.Duration
-	// periodStart and recordedAt are its values at the start of the current period, and at the last
-	// observation.
+	// periodStart and recordedAt are the values of elapsed at the start of the current period, and
+	// at the last observation.
 	periodStart time.Duration
 	recordedAt  time.Duration
 
 	// current is the tally of the current period.
 	current tally
-	// past holds those of the completed periods, oldest first.
+	// past holds the tallies of the completed periods, oldest first.
 	past [WindowPeriods]tally
 	// meanDelay is the mean delay in the observed time of those periods, or 0 if it is unknown.
 	meanDelay time.Duration

@@ -62,7 +62,9 @@ func Cases() (cases []*Case) {
 		case "sync-fails":
 			c.SyncFails = true
 		case "fault":
-			c.Fault = faults[value]
+			if c.Fault = faults[value]; c.Fault == (world.DiskFault{}) {
+				panic("disktest: unknown fault: " + value)
+			}
 		case "left":
 			c.Outcomes = append(c.Outcomes, value)
 		case "ext4":
@@ -138,7 +140,9 @@ func describeContent(path string) (string, error) {
 		const seekData = 3 // on Linux
 		dataOffset, err := f.Seek(offset, seekData)
 		if errors.Is(err, syscall.ENXIO) {
-			dataOffset = size
+			dataOffset = size // the rest is a hole
+		} else if err != nil {
+			return "", err
 		}
 		n, err := f.ReadAt(chunk, dataOffset)
 		if err != nil && err != io.EOF {

@@ -97,7 +97,8 @@ func Generate(seed uint64, dir string) (*Sequence, error) {
 			continue
 		}
 		if stepErr := g.perform(words); stepErr != nil {
-			if stepErr == unix.EOPNOTSUPP || g.rand.IntN(failureOdds) != 0 { // support varies
+			// File systems differ in the operations that they support, so such an error is never kept.
+			if stepErr == unix.EOPNOTSUPP || g.rand.IntN(failureOdds) != 0 {
 				continue
 			}
 			words = append([]string{"fails", errorName(stepErr)}, words...)

@@ -124,7 +124,11 @@ func (r *runner) runOnName(s scriptStep) error {
 	path := r.root + s.name
 	switch s.op {
 	case "open":
-		fd, err := unix.Open(path, openFlags[s.arg]|unix.O_CLOEXEC, 0o600)
+		flags, known := openFlags[s.arg]
+		if !known {
+			return fmt.Errorf("unknown flags %q", s.arg)
+		}
+		fd, err := unix.Open(path, flags|unix.O_CLOEXEC, 0o600)
 		if err == nil {
 			r.fds[s.name] = fd
 		}
@@ -218,7 +222,7 @@ func (r *runner) runOnMapping(s scriptStep) (err error) {
 		mapped, err = nil, unix.Munmap(mapped)
 	case "store":
 		copy(mapped[number(s.arg):], expand(s.text))
-	case "load": // the kernel stores the start of a file
+	case "load": // reads the start of the file into the mapping, so that the kernel writes to it
 		n := int(number(s.text))
 		var got int
 		if got, err = unix.Pread(r.fd(s.name), mapped[number(s.arg):][:n], 0); err == nil && got < n {

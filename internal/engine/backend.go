@@ -13,7 +13,8 @@ type Backend interface {
 	// has crashed the node during the activity.
 	Begin(a Activity) (end func())
 	// ForcesFallback reports whether the engine must take a path that is otherwise only for a
-	// damaged disk. Damage and a crash would hardly ever coincide there.
+	// damaged disk. A simulated disk forces that path at random, because real damage is too rare to
+	// test it under crashes.
 	ForcesFallback() bool
 
 	// BeforeCommit is called before a batch is appended to the log.
@@ -23,7 +24,8 @@ type Backend interface {
 	// MakeDurable makes all commits durable, and prepares Pebble for a change of its tables that
 	// bypasses the log. The change is IngestionActivity or ExcisionActivity.
 	MakeDurable(change Activity) error
-	// Settle completes such a change, which has added tables of the given size.
+	// Settle completes the change that MakeDurable has prepared, which has added tables of the
+	// given size.
 	Settle(change Activity, addedBytes uint64) error
 	// Reclaim starts the pass of [Engine.Reclaim]. quiet is set if there were few commits since
 	// the last call.
@@ -56,7 +58,8 @@ type Access int
 const (
 	// CommitAccess is a commit.
 	CommitAccess Access = iota
-	// NewFileAccess is any work that needs new files. Pebble would retry it forever.
+	// NewFileAccess is any work that needs new files. It is refused up front, because Pebble would
+	// retry a failed creation forever.
 	NewFileAccess
 	// OldEntryAccess is a read of a Raft entry that an earlier incarnation has written.
 	OldEntryAccess

@@ -21,7 +21,7 @@ type Batch struct {
 	sources []source
 	// computed holds the offsets in the Pebble batch at which the values of PutComputed end.
 	computed []int
-	// scratch is the buffer of Scratch.
+	// scratch is the buffer that Scratch lends to the caller.
 	scratch []byte
 	// count is the total number of operations.
 	count int
@@ -181,10 +181,7 @@ type BatchVisitor struct {
 // Visit passes the operations of the batch to v, in order.
 func (b *Batch) Visit(v BatchVisitor) {
 	for reader := batchrepr.Read(b.batch.Repr()); len(reader) > 0; {
-		kind, key, value, _, err := reader.Next()
-		if err != nil {
-			panic(fmt.Sprintf("engine: read batch: %v", err))
-		}
+		kind, key, value := nextPebbleOp(&reader)
 		isPut := kind == pebble.InternalKeyKindSet
 		region, isRaftKey := DecodeRaftKey(key)
 		switch {
@@ -204,10 +201,7 @@ func (b *Batch) Visit(v BatchVisitor) {
 // and then putEntry for each Raft entry that it writes.
 func (b *Batch) VisitMetadata(put func(key, value []byte), putEntry func(region, index uint64)) {
 	for reader := batchrepr.Read(b.batch.Repr()); len(reader) > 0; {
-		kind, key, value, _, err := reader.Next()
-		if err != nil {
-			panic(fmt.Sprintf("engine: read batch: %v", err))
-		}
+		kind, key, value := nextPebbleOp(&reader)
 		if kind == pebble.InternalKeyKindSet && key[0] != spaceData {
 			put(key, value)
 		}
@@ -219,4 +213,14 @@ func (b *Batch) VisitMetadata(put func(key, value []byte), putEntry func(region,
 			putEntry(op.from.region, op.from.index)
 		}
 	}
+}
+
+// nextPebbleOp decodes the next operation of a Pebble batch, which must have one. The engine reads
+// only batches that it has built, so it panics on malformed input.
+func nextPebbleOp(reader *batchrepr.Reader) (kind pebble.InternalKeyKind, key, value []byte) {
+	kind, key, value, _, err := reader.Next()
+	if err != nil {
+		panic(fmt.Sprintf("engine: read batch: %v", err))
+	}
+	return kind, key, value
 }

@@ -26,8 +26,8 @@ import (
 const (
 	// futilePause is the time after a repair for which blob files are not rewritten.
 	futilePause = time.Second
-	// failurePause is the same after an error. The caller needs time to excise corrupt values, and
-	// each search for them reads the whole disk.
+	// failurePause replaces futilePause if the work or its repair has failed. The caller needs time
+	// to excise corrupt values, and each search for them reads the whole disk.
 	failurePause = time.Minute
 	// reorderFreeBytes is the free space below which compactions ignore blobDepthMax. They then
 	// write only keys, and so can still remove deleted ones.
@@ -46,7 +46,7 @@ const (
 )
 
 // errRepairing reports that blob files cannot be rewritten now.
-var errRepairing = errors.New("blob files are being repaired; try again in a minute")
+var errRepairing = errors.New("blob files are being repaired; try again later")
 
 // blobKeeper removes garbage from the blob files of a real disk, and repairs them.
 type blobKeeper struct {

@@ -71,7 +71,7 @@ type stuckCompactions struct {
 	blocker error
 	// stalled is set while commits wait.
 	stalled bool
-	// deadline calls fail. It is nil unless both fields above are set.
+	// deadline calls fail after stallMax. It is nil unless there is both a blocker and a stall.
 	deadline *time.Timer
 }
 

@@ -49,17 +49,19 @@ type Cursor struct {
 
 	// upper is the exclusive upper bound of the keys that a reverse cursor has not reached yet.
 	upper []byte
-	// listed holds those keys if Pebble cannot read them in reverse, and is otherwise nil; see listRest.
+	// listed holds the keys that a reverse cursor has yet to reach, if Pebble cannot read them in
+	// reverse. It is otherwise nil; see listRest.
 	listed [][]byte
 }
 
-// uselessRun is the beginning of a possible gap.
+// uselessRun is a sequence of pairs that a cursor has passed without Keep. A long one becomes a
+// gap.
 type uselessRun struct {
-	// bound is its start, or in reverse its end.
+	// bound is the key at which the cursor entered the run: its start, or in reverse its end.
 	bound []byte
 	// firstStep is the cursor's number of steps at that bound.
 	firstStep int
-	// since is as in a gap.
+	// since is the lowest CursorOptions.AsOf for which all pairs of the run are useless.
 	since uint64
 }
 
@@ -119,7 +121,8 @@ func (c *Cursor) Seek(key []byte) bool {
 }
 
 // Find moves to the first pair in [start, end), and reports whether there is one. Calls may have any order,
-// but ascending ones are cheapest. The cursor must be neither reverse nor sparse. The error is that of Close.
+// but ascending ones are cheapest. The cursor must be neither reverse nor sparse. The error is a
+// *CorruptError, which Close returns too.
 func (c *Cursor) Find(start, end []byte) (found bool, err error) {
 	c.started = true
 	c.steps += SeekSteps
@@ -289,7 +292,7 @@ const gapCuts = 8
 // gap is a range without any pair of use. Its bounds are never modified.
 type gap struct {
 	keyRange
-	// since is the lowest CursorOptions.AsOf for which that holds.
+	// since is the lowest CursorOptions.AsOf for which all pairs in the range are useless.
 	since uint64
 	// cuts counts the puts that have cut the gap since it was last used.
 	cuts int
@@ -388,7 +391,7 @@ func (s *gapSet) update(batch []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for r := batchrepr.Read(batch); len(r) > 0 && len(s.sorted) > 0; {
-		kind, key, _, _, _ := r.Next() // Pebble has just applied the batch, so it is valid
+		kind, key, _ := nextPebbleOp(&r)
 		if kind != pebble.InternalKeyKindSet {
 			continue
 		}

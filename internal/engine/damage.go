@@ -15,8 +15,8 @@ import (
 )
 
 // Damage identifies a table with a corrupt block. The block's keys are unknown, but
-// [Engine.Affects] reports whether it prevents reading a given range. A Damage may instead hold the
-// keys of corrupt values in blob files.
+// [Engine.Affects] reports whether the block prevents reading a given range. A Damage may instead
+// hold the keys of corrupt values in blob files.
 type Damage struct {
 	// table is the table's file name, or "" if it is unknown.
 	table string
@@ -140,12 +140,13 @@ func (e *Engine) TakeDamages() []Damage {
 }
 
 // Affects reports whether a corrupt block of d prevents reading [start, end). It reads all of the
-// table's keys in that range. It returns false if the table no longer exists.
+// table's keys in that range. It returns false if the table no longer exists, or if reading it
+// fails for another reason, which the next ordinary read reports.
 func (e *Engine) Affects(d Damage, start, end []byte) bool {
 	if d.keys != nil {
 		return e.hasCorruptValue(d.keys, start, end)
 	}
-	path := e.fs.PathJoin(e.dir, d.table)
+	path := e.path(d.table)
 	if _, err := e.fs.Stat(path); err != nil {
 		return false
 	}
@@ -272,7 +273,7 @@ func tableName(t pebble.SSTableInfo) string { return t.BackingSSTNum.String() + 
 
 // checkSeek runs seek on a table and returns the iterator's error.
 func checkSeek(e *Engine, t pebble.SSTableInfo, seek func(sstable.Iterator)) error {
-	path := e.fs.PathJoin(e.dir, tableName(t))
+	path := e.path(tableName(t))
 	return withTable(e.fs, path, sstable.IterOptions{}, func(_ *sstable.Reader, it sstable.Iterator) error {
 		seek(it)
 		return nil

@@ -342,8 +342,8 @@ type tableCheckFS struct {
 	sizes sync.Map
 }
 
-// watchTables makes the database that is opened with o call fail at such damage. files lists its
-// live files.
+// watchTables makes the database that is opened with o call fail if a table has damage that an
+// excision cannot remove. files lists its live files.
 func watchTables(o *pebble.Options, files []liveFile, fail func(error)) {
 	fs := &tableCheckFS{FS: o.FS, fail: fail}
 	for _, f := range files {

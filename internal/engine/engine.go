@@ -85,7 +85,8 @@ type Engine struct {
 	// claimed holds the [start, end) ranges that have an owner. It is nil unless the engine is
 	// inert; see observe.go.
 	claimed *[]keyRange
-	// beforeCommit is the observer of BeforeCommit, or nil.
+	// beforeCommit is called with each batch before it is committed. It is nil unless an observer
+	// has set it with Engine.BeforeCommit.
 	beforeCommit func(*Batch)
 }
 
@@ -100,7 +101,7 @@ func (e *Engine) start(b Backend) error {
 // NewBatch returns an empty batch for this engine. Commit resets the batch, so it can be reused.
 func (e *Engine) NewBatch() *Batch {
 	b := &Batch{batch: e.db.(*pebble.DB).NewBatch()}
-	if e.claimed == nil {
+	if !e.isInert() {
 		b.writers = e.writers
 	}
 	return b
@@ -113,7 +114,7 @@ func (e *Engine) Commit(b *Batch) {
 	if b.Empty() {
 		return
 	}
-	if e.claimed != nil {
+	if e.isInert() {
 		// An inert engine discards its writes.
 		b.Reset()
 		return
@@ -155,7 +156,7 @@ const (
 // nothing if the disk already has them. Like Commit, it panics with a *FailedError if the disk
 // fails.
 func (e *Engine) UseVersion(v version.Version) {
-	if v < version.V2 || e.claimed != nil || hasFormat2(e.db) {
+	if v < version.V2 || e.isInert() || hasFormat2(e.db) {
 		return
 	}
 	PanicIfFailed(e.backend.Check(NewFileAccess), "raise the format to version %d", v)

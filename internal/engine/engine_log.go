@@ -101,7 +101,7 @@ func (l *engineLog) commit(db database, b *Batch) error {
 		panic(fmt.Sprintf("engine: set marker in a batch of %d bytes: %v", b.Size(), err))
 	}
 	if pieces := l.encodeReferences(b, seq); pieces != nil {
-		l.appendWithFlags(hasReferences, b.entries, pieces)
+		l.appendWithFlags(referencesFlag, b.entries, pieces)
 	} else {
 		l.append(b.entries, b.batch.Repr())
 	}
@@ -172,7 +172,7 @@ func recoverLog(
 			seq:           r.Seq,
 			at:            wal.Addr{Segment: r.At.Segment, Offset: r.At.Offset + uint32(len(ops))},
 			size:          len(batch),
-			hasReferences: binary.LittleEndian.Uint32(r.Body)&hasReferences != 0,
+			hasReferences: binary.LittleEndian.Uint32(r.Body)&referencesFlag != 0,
 		})
 		return nil
 	}
@@ -233,7 +233,7 @@ func (l *engineLog) replay(db database, logged loggedBatch) error {
 
 // splitRecord splits a record into its entry operations and its Pebble batch.
 func splitRecord(body []byte) (ops, batch []byte) {
-	n := opsOffset + int(binary.LittleEndian.Uint32(body)&^hasReferences)
+	n := opsOffset + int(binary.LittleEndian.Uint32(body)&^referencesFlag)
 	return body[opsOffset:n], body[n:]
 }
 

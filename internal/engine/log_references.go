@@ -26,9 +26,9 @@ import (
 // reference is correct whatever the caller declares with [Batch.BeginEntry].
 
 const (
-	// hasReferences is set in a record's length of entry operations if its batch consists of
-	// pieces.
-	hasReferences = 1 << 31
+	// referencesFlag is the top bit of the length field that starts a record. It is set if the
+	// record's batch consists of pieces.
+	referencesFlag = 1 << 31
 	// sourceFactor × LogSizes.ReferenceBytes is the size of the smallest entry that is worth a
 	// read.
 	sourceFactor = 8
@@ -114,10 +114,7 @@ func (l *engineLog) findValues(b *Batch, s source, end int, found func(offset, s
 	var content []byte
 	searched := 0 // values usually have the same order in the entry as in the batch
 	for reader, misses := batchrepr.Reader(ops), 0; len(reader) > 0 && misses < missesMax; {
-		kind, _, value, _, err := reader.Next()
-		if err != nil {
-			panic(fmt.Sprintf("engine: read batch: %v", err))
-		}
+		kind, _, value := nextPebbleOp(&reader)
 		if kind != pebble.InternalKeyKindSet || len(value) < l.sizes.ReferenceBytes {
 			continue
 		}

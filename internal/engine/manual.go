@@ -118,10 +118,11 @@ func (m *Manual) Compact() error {
 	return err
 }
 
-// EvictBlocks empties Pebble's cache.
+// EvictBlocks empties Pebble's cache, by reserving all of its space and releasing it again.
 func (m *Manual) EvictBlocks() { m.blocks.Reserve(simCacheBytes)() }
 
-// Pairs yields all pairs except the Raft entries, up to the first corrupt block.
+// Pairs yields all pairs except the Raft entries, up to the first corrupt block. The corruption is
+// not reported, because callers only estimate sizes.
 func (m *Manual) Pairs(yield func(key, value []byte) bool) { _ = scan(m.engine.db, nil, nil, yield) }
 
 // TableBytes returns the total size of the tables and blob files.

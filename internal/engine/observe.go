@@ -21,6 +21,9 @@ func (e *Engine) Inert() *Engine {
 	return &inert
 }
 
+// isInert reports whether e is a result of Inert.
+func (e *Engine) isInert() bool { return e.claimed != nil }
+
 // Claim records that the keys in [start, end) have an owner. The engine must be inert.
 func (e *Engine) Claim(start, end []byte) {
 	*e.claimed = append(*e.claimed, keyRange{start: start, end: end})
@@ -35,6 +38,7 @@ func (e *Engine) FirstUnclaimed(exempt func(key []byte) bool) (first []byte) {
 	from := firstKey
 	for _, r := range append(*e.claimed, keyRange{start: keysEnd, end: keysEnd}) {
 		if first == nil && bytes.Compare(from, r.start) < 0 {
+			// A corrupt block only ends the search of this gap. Other checks report corruption.
 			_ = e.ReadRange(from, r.start, func(key, _ []byte) bool {
 				if !exempt(key) {
 					first = bytes.Clone(key)
@@ -74,10 +78,7 @@ func (e *Engine) BeforeCommit(f func(*Batch)) { e.beforeCommit = f }
 func (f *Footprint) Measure(b *Batch) {
 	*f = Footprint{Regions: f.Regions[:0]}
 	for reader := batchrepr.Read(b.batch.Repr()); len(reader) > 0; {
-		kind, key, _, _, err := reader.Next()
-		if err != nil {
-			panic(fmt.Sprintf("engine: read batch: %v", err))
-		}
+		kind, key, _ := nextPebbleOp(&reader)
 		switch key[0] {
 		case spaceData:
 		case spaceRaft:
@@ -136,9 +137,9 @@ type writers map[string]*callStack
 // callStack holds the innermost calls of a write. It is zero for a routine write; see record.
 type callStack [writerFrames]uintptr
 
-// record records the callers of Batch.Put. Unwinding the stack is expensive, so it omits them if
-// the write is routine: that of an apply state after the application of log entries. It does nothing
-// if w is nil.
+// record records the callers of Batch.Put. Unwinding the stack is expensive, so it omits them for a
+// routine write, which is the update of an apply state after log entries were applied. It does
+// nothing if w is nil.
 func (w writers) record(key []byte, routine bool) {
 	if w == nil || len(key) == 0 || key[0] == spaceData {
 		return
@@ -198,6 +199,6 @@ func DescribeKey(key []byte) string {
 	if key[0] == spaceRegionState && len(key) == len(RegionStateKey(0)) {
 		return fmt.Sprintf("the state of region %d", binary.BigEndian.Uint64(key[1:]))
 	}
-	kinds := map[byte]string{spacePD: "PD", spaceSpool: "snapshot", spaceData: "user"}
+	kinds := map[byte]string{spaceStore: "node", spacePD: "PD", spaceSpool: "snapshot", spaceData: "user"}
 	return fmt.Sprintf("the %s key %.60q", kinds[key[0]], key[1:])
 }

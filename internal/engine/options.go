@@ -122,7 +122,7 @@ const (
 	dirCompactions = 2
 	// dirL0Compact is the number of overlapping L0 tables that triggers a compaction.
 	dirL0Compact = 16
-	// dirL0Stop is the number of such tables at which commits stall.
+	// dirL0Stop is the number of overlapping L0 tables at which commits stall.
 	dirL0Stop = 100
 )
 

@@ -22,7 +22,7 @@ func (e *Engine) Get(key []byte) (value []byte, ok bool) {
 // Read is like Get, but returns a *CorruptError if the key's block is corrupt. It panics on any
 // other disk error.
 func (e *Engine) Read(key []byte) (value []byte, ok bool, err error) {
-	if e.claimed != nil {
+	if e.isInert() {
 		e.Claim(key, append(slices.Clip(key), 0))
 	}
 	if region, index, ok := DecodeRaftLogKey(key); ok {
@@ -78,7 +78,7 @@ func (e *Engine) Scan(start, end []byte, fn func(key, value []byte) bool) {
 	if err := e.ReadRange(start, end, visit); err != nil {
 		panic(err)
 	}
-	if more && e.claimed != nil {
+	if more && e.isInert() {
 		e.Claim(start, effectiveEnd(start, end))
 	}
 }

@@ -98,7 +98,7 @@ func (c *readCache) update(batch []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for r := batchrepr.Read(batch); len(r) > 0 && c.indexes != nil; {
-		kind, key, value, _, _ := r.Next() // Pebble has just applied the batch, so it is valid
+		kind, key, value := nextPebbleOp(&r)
 		if kind == pebble.InternalKeyKindRangeDelete {
 			// A range deletion is rare, so empty the cache instead of searching it.
 			clear(c.indexes)

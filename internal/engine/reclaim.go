@@ -39,7 +39,7 @@ func (e *Engine) Reclaim(d Demand) {
 	written := e.log.writtenBytes.Load()
 	quiet := written-e.writtenAtReclaim <= quietFactor*e.log.sizes.IdleBytes
 	e.writtenAtReclaim = written
-	if e.claimed == nil { // an inert engine must not change the disk
+	if !e.isInert() { // an inert engine must not change the disk
 		e.backend.Reclaim(d, quiet)
 	}
 }

@@ -32,7 +32,7 @@ const (
 type pass struct {
 	// lowSpace lowers the share of garbage at which tables are compacted.
 	lowSpace bool
-	// busy leaves the log alone, and ignores garbage that is only possible.
+	// busy leaves the log alone, and compacts only garbage that is certain rather than estimated.
 	busy bool
 	// memory also releases memory.
 	memory bool
@@ -79,8 +79,9 @@ type failedPass struct {
 	freeBytes uint64
 }
 
-// request starts a pass in the background. If one is still running, it may be waiting for a long
-// compaction, during which the log must not fill a nearly full disk.
+// request starts a pass in the background. If the previous pass is still running, request starts no
+// other. But that pass may wait for a long compaction, so on a nearly full disk request still
+// shrinks the log.
 func (r *reclaimer) request(p pass) {
 	switch {
 	case r.running.TryLock():

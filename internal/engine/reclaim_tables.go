@@ -36,7 +36,7 @@ type span struct {
 	// garbage is the number of bytes that the upper levels may supersede, or 0 if they do not
 	// overlap the span.
 	garbage float64
-	// rangeDeleted is the part of it that range deletions cover.
+	// rangeDeleted is the part of garbage that range deletions cover.
 	rangeDeleted float64
 }
 
@@ -135,7 +135,8 @@ const (
 type survey struct {
 	// next is the start of the next stretch, or nil between two rounds.
 	next []byte
-	// isThorough is set if the last round has had neither an error nor the tolerance of a busy engine.
+	// isThorough is set if the last round had no error, and no pass of a busy engine, which
+	// tolerates more garbage. A thorough round is repeated only after new writes.
 	isThorough bool
 	// opsAtRound and opsAtPass are engineLog.dataOps at the start of the last round and of the last pass.
 	opsAtRound, opsAtPass int64

@@ -54,7 +54,7 @@ type diskSpace struct {
 	appliedBytes atomic.Uint64
 	// flushingBytes is the value of appliedBytes when the last flush began.
 	flushingBytes atomic.Uint64
-	// flushedBytes is the same for the last flush that has succeeded.
+	// flushedBytes is the value of appliedBytes when the last successful flush began.
 	flushedBytes atomic.Uint64
 }
 

@@ -162,7 +162,7 @@ type ReadExecuted struct {
 type RequestStarted struct {
 	Store   world.NodeID
 	Request *ordealpb.Request
-	// Context is the context of Request.
+	// Context names the region, the epoch and the peer to which Request is addressed.
 	Context *kvrpcpb.Context
 	// Read is true if the request only reads data.
 	Read bool

@@ -130,9 +130,10 @@ type PeerStatus struct {
 	NewLeader bool
 	// Transferring is set while the peer transfers its leadership.
 	Transferring bool
-	// Sending and Receiving are set while the peer has such a stream of a snapshot.
+	// Sending and Receiving are set while the peer sends or receives a snapshot.
 	Sending, Receiving bool
-	// Frozen is like Peer.Merging, and the other two are as in Peer.
+	// Frozen is set while the region is frozen for a merge, Hibernating while the peer receives no
+	// ticks, and ApplyHeld while a fault keeps it from applying committed entries.
 	Frozen, Hibernating, ApplyHeld bool
 	// Reading is set if a read waits for its confirmation or its index.
 	Reading bool

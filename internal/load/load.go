@@ -60,13 +60,15 @@ type Client struct {
 	// Due is the time from which the latency of the current operation counts.
 	Due time.Time
 
-	ctx   context.Context
-	load  *Load
+	ctx  context.Context
+	load *Load
+	// count is the number of operations that this client has started.
 	count int64
 }
 
 // Run calls f for each client, and waits for them. f must perform one operation each time that
-// [Client.Next] returns true. The error is that of [Parallel].
+// [Client.Next] returns true. The first error of f ends the context of the other clients, and is
+// returned.
 func (l *Load) Run(ctx context.Context, f func(context.Context, *Client) error) (Result, error) {
 	l.began = time.Now()
 	err := Parallel(ctx, l.Clients, func(ctx context.Context, i int) error {

@@ -33,9 +33,9 @@ func SuggestOr(name string, valid []string, advice string) string {
 	return "(" + advice + ")"
 }
 
-// Similar returns at most four valid names that the user may have meant by name. It prefers those that
-// begin with it, or differ by a typing error, a plural, their case or the order of their words. If there
-// are none, it returns those that have all words of name.
+// Similar returns the few valid names that the user may have meant by name. It prefers those that
+// begin with it, or differ by a typing error, a plural, their case or the order of their words. If
+// there are none, it returns those that have all words of name.
 func Similar(name string, valid []string) []string {
 	var misspelled, abbreviated []string
 	for _, candidate := range valid {
@@ -50,7 +50,7 @@ func Similar(name string, valid []string) []string {
 	if len(similar) == 0 {
 		similar = abbreviated
 	}
-	slices.SortStableFunc(similar, func(a, b string) int { return EditDistance(name, a) - EditDistance(name, b) })
+	slices.SortStableFunc(similar, byDistanceFrom(name))
 	return similar[:min(len(similar), similarMax)]
 }
 
@@ -92,19 +92,17 @@ func SuggestNearest(name string, valid []string) string {
 
 // Nearest returns the valid name with the least EditDistance from name, and of those the least in
 // lexical order. valid must not be empty.
-func Nearest(name string, valid []string) (nearest string) {
-	least := -1
-	for _, candidate := range slices.Compact(slices.Sorted(slices.Values(valid))) {
-		if distance := EditDistance(name, candidate); least < 0 || distance < least {
-			least = distance
-			nearest = candidate
-		}
-	}
-	return nearest
+func Nearest(name string, valid []string) string {
+	return slices.MinFunc(slices.Sorted(slices.Values(valid)), byDistanceFrom(name))
+}
+
+// byDistanceFrom returns a comparison that orders names by their EditDistance from name.
+func byDistanceFrom(name string) func(a, b string) int {
+	return func(a, b string) int { return EditDistance(name, a) - EditDistance(name, b) }
 }
 
 // EditDistance returns the number of edits that turn a into b. An edit inserts, deletes or replaces
-// a character. A swap of two characters also counts as one edit if it is the only difference.
+// a character. Two edits that only rearrange the characters, as a swap does, count as one.
 func EditDistance(a, b string) int {
 	letters := func(s string) string { return string(slices.Sorted(slices.Values([]rune(s)))) }
 	distance := levenshtein.ComputeDistance(a, b)

@@ -58,11 +58,11 @@ func (c comparer) compare(a, b reflect.Value, tag string) (all []difference) {
 
 // compareStructs compares the fields of two structs that a restart must preserve.
 func (c comparer) compareStructs(a, b reflect.Value, tag string) (all []difference) {
-	lost := strings.TrimPrefix(tag, "volatile=")
+	volatileName, namesField := strings.CutPrefix(tag, "volatile=")
 	fields := fieldsOf(a.Type())
 	for i := range fields {
 		f := &fields[i]
-		if f.tag == "volatile" || f.name == lost {
+		if f.tag == "volatile" || (namesField && f.name == volatileName) {
 			continue
 		}
 		if found := c.compare(a.Field(f.index), b.Field(f.index), cmp.Or(f.tag, tag)); len(found) > 0 {

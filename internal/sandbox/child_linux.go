@@ -22,8 +22,8 @@ const (
 const (
 	// listFD is the list of paths to remove.
 	listFD = 3
-	// frontFD is the supervisor's socket to the front process. Each byte from it is an interrupt,
-	// and its end means that the front process has exited.
+	// frontFD is the supervisor's socket to the front process. Each byte from it is a relayedCtrlC
+	// or a stopRequest, and its end means that the front process has exited.
 	frontFD = 4
 )
 

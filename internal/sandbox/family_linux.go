@@ -67,7 +67,8 @@ func setMark(mark uint64) (previous unix.Rlimit, ok bool) {
 
 // Signal sends a signal to every process of the family, including those forked concurrently.
 //
-// It repeats its search until it finds no new member.
+// It repeats its search until it finds no new member. Errors are ignored, because a member may exit
+// at any time.
 func (f Family) Signal(s syscall.Signal) {
 	if f.leader != 0 { // after a failed start, 0 would select the group of this process
 		unix.Kill(-f.leader, s)

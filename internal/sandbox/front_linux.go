@@ -47,8 +47,7 @@ func Enter() (box *Sandbox, code int, err error) {
 	defer signal.Stop(signals)
 	supervisor, toSupervisor, err := startSupervisor(l, nil /* env */)
 	if err != nil {
-		removeErr := l.remove()
-		return nil, 1, errors.Join(err, removeErr)
+		return nil, 1, errors.Join(err, l.remove())
 	}
 	defer toSupervisor.Close()
 	go forwardSignals(signals, toSupervisor)
@@ -65,17 +64,23 @@ func Enter() (box *Sandbox, code int, err error) {
 	return nil, exitCode(supervisor.ProcessState.Sys().(syscall.WaitStatus)), err
 }
 
-// relayedCtrlC is the byte for a Ctrl-C that does not ask the sandbox to end; see RelayCtrlC.
-const relayedCtrlC = 1
+// The bytes that the front process sends to the supervisor.
+const (
+	// stopRequest asks the sandbox to end.
+	stopRequest = 0
+	// relayedCtrlC is a Ctrl-C that is only passed on to the worker; see RelayCtrlC.
+	relayedCtrlC = 1
+)
 
 // forwardSignals forwards the first two signals to the supervisor. A third terminates the front
-// process, in case the supervisor hangs.
+// process, in case the supervisor hangs. Write errors are ignored, because they only mean that the
+// supervisor has exited.
 func forwardSignals(signals chan os.Signal, supervisor io.Writer) {
 	for range 2 {
 		for <-signals == os.Interrupt && relaysCtrlC() {
 			supervisor.Write([]byte{relayedCtrlC})
 		}
-		supervisor.Write([]byte{0}) // fails only if the supervisor has exited
+		supervisor.Write([]byte{stopRequest})
 	}
 	signal.Reset(os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 }

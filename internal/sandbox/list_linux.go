@@ -98,8 +98,8 @@ func (l *cleanupList) lock() bool {
 // exists reports whether the file's name still refers to the open file.
 func (l *cleanupList) exists() bool {
 	opened, openedErr := l.file.Stat()
-	current, currentErr := os.Stat(l.file.Name())
-	return openedErr == nil && currentErr == nil && os.SameFile(opened, current)
+	named, namedErr := os.Stat(l.file.Name())
+	return openedErr == nil && namedErr == nil && os.SameFile(opened, named)
 }
 
 // mkdirTemp creates a temporary directory, recording its name first.
@@ -186,7 +186,8 @@ func removeDir(dir string) error {
 	if err := os.RemoveAll(dir); err == nil {
 		return nil
 	}
-	// Entries cannot be removed from a read-only directory.
+	// Entries cannot be removed from a read-only directory. If a change of mode fails, the second
+	// removal reports the consequence.
 	filepath.WalkDir(dir, func(path string, entry fs.DirEntry, _ error) error {
 		if entry != nil && entry.IsDir() {
 			os.Chmod(path, 0o700)
@@ -197,7 +198,8 @@ func removeDir(dir string) error {
 }
 
 // unmountBelow unmounts any mounts that the run left under dir. The directory belongs to the run,
-// so it has no other mounts.
+// so it has no other mounts. A mount that remains makes the removal of dir fail, so errors need no
+// report here.
 func unmountBelow(dir string) {
 	text, _ := os.ReadFile("/proc/self/mountinfo") // without it, no mounts are known
 	for line := range strings.Lines(string(text)) {

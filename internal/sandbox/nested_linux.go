@@ -27,6 +27,6 @@ func (s *Sandbox) RunNested(ctx context.Context, env ...string) (code int, err e
 	if err := supervisor.Wait(); supervisor.ProcessState == nil {
 		return 0, fmt.Errorf("wait for nested sandbox: %w", err)
 	}
-	_ = l.remove() // as in supervise
+	_ = l.remove() // the list remains after an error, so the next sandbox tries again
 	return exitCode(supervisor.ProcessState.Sys().(syscall.WaitStatus)), nil
 }

@@ -76,7 +76,7 @@ func LoopbackUp() error {
 }
 
 // followFront forwards an interrupt to the worker, and kills the worker when the front process
-// exits.
+// exits. Errors of the signals are ignored, because they only mean that the worker has exited.
 func followFront(front *os.File, worker int) {
 	request := make([]byte, 1)
 	_, err := front.Read(request)

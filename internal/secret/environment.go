@@ -66,7 +66,7 @@ func ExpandWith(text string, escape func(value string) string) string {
 		if match == "$$" {
 			return match
 		}
-		value, _ := lookup(References(match)[0])
+		value, _ := lookup(References(match)[0]) // Resolve has checked that it is set
 		return escape(value)
 	})
 }
@@ -94,7 +94,8 @@ func TooShort() []string {
 func (s *set) addVariable(name, value string) {
 	mask := "${" + name + "}"
 	for _, own := range []string{mask, "${env " + name + "}"} {
-		s.insert(pattern{text: own, mask: own, distinctive: true}) // masking twice changes nothing
+		// The mask and the reference map to themselves, so that masking a text twice changes nothing.
+		s.insert(pattern{text: own, mask: own, distinctive: true})
 	}
 	value = strings.TrimSpace(value)
 	s.add(value, mask)

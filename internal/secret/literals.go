@@ -84,7 +84,7 @@ func withoutReferences(text string) string {
 func (s *set) addLiterals(text string) {
 	s.addCredentials(text)
 	for line := range strings.Lines(text) {
-		name := -1 // the index of the previous word, if that can be a name
+		nameStart := -1 // the offset of the previous word, if that word can be a name
 		for i, at := range literalWord.FindAllStringIndex(line, -1) {
 			word := line[at[0]:at[1]]
 			isName := flagName.MatchString(word) || assignment.MatchString(line[at[1]:])
@@ -94,13 +94,13 @@ func (s *set) addLiterals(text string) {
 				isLong := len(word) >= longWordMin && !strings.ContainsAny(word, "./")
 				if isDistinctive(word) || (isLong && (!startsLine || word == strings.TrimSpace(line))) {
 					s.add(word, Hidden)
-				} else if name >= 0 {
-					s.addAfter(line[name:at[0]], word)
+				} else if nameStart >= 0 {
+					s.addAfter(line[nameStart:at[0]], word)
 				}
 			}
-			name = -1
+			nameStart = -1
 			if isName || startsLine {
-				name = at[0]
+				nameStart = at[0]
 			}
 		}
 	}

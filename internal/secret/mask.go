@@ -46,14 +46,14 @@ type set struct {
 	starts [256][256]bool
 	// settings holds the secret settings, each as name=value.
 	settings []string
-	// tooShort holds the names for TooShort.
+	// tooShort holds the names of the variables whose values are too short to be masked.
 	tooShort []string
 }
 
 // process holds the secrets of this process.
 var process set
 
-// ordinaryPattern matches words and numbers such as Ordeal's own names consist of.
+// ordinaryPattern matches ordinary words and numbers, which may occur in Ordeal's own output.
 var ordinaryPattern = regexp.MustCompile(`^([A-Z]?[a-z _./:-]+|[A-Z]{1,12}|[\d.:]{1,21}[a-zA-Z]{0,3})$`)
 
 // isDistinctive reports whether a text is unlikely to occur by coincidence.
@@ -148,8 +148,9 @@ func Text(text string) string { return process.mask(text, true /* isFree */) }
 // Bytes is Text for the contents of a text file.
 func Bytes(text []byte) []byte { return []byte(Text(string(text))) }
 
-// mask replaces the secrets in text, including those that overlap. Unless the text is free, it
-// replaces only the distinctive ones.
+// mask replaces the secrets in text, including those that overlap. isFree is set for free text,
+// such as a log line. In any other text, which may be a name that Ordeal reads back, only
+// distinctive secrets are replaced.
 func (s *set) mask(text string, isFree bool) string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

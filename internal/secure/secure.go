@@ -130,7 +130,7 @@ func (i *Identity) reloadIfDue() (*tls.Certificate, *x509.CertPool) {
 	defer i.mu.Unlock()
 	if now := time.Now(); now.Sub(i.lastChecked) >= reloadInterval {
 		i.lastChecked = now
-		_ = i.load()
+		_ = i.load() // the files may be half replaced; the next check tries again
 	}
 	return i.cert, i.pool
 }

@@ -34,7 +34,9 @@ type Stores struct {
 	// RegionSplitKeys is like RegionSplitBytes, for the number of keys. If both are zero, the store
 	// never initiates splits.
 	RegionSplitKeys uint64
-	// ClockDrift is between 0 and 1. A lease lasts for the promise divided by 1+ClockDrift.
+	// ClockDrift is between 0 and 1. It is the largest fraction by which one node's clock may run
+	// faster than another's. A leader's lease lasts for the time that its followers have promised
+	// not to vote, divided by 1+ClockDrift.
 	ClockDrift float64
 }
 

@@ -103,12 +103,12 @@ func (fields Fields) Set(values Values) error {
 	return errors.Join(errs...)
 }
 
-// goName matches a name in camel case, such as LogEntriesMax.
-var goName = regexp.MustCompile(`\b[A-Z][A-Za-z]+\b`)
+// camelCaseWord matches a name in camel case, such as LogEntriesMax.
+var camelCaseWord = regexp.MustCompile(`\b[A-Z][A-Za-z]+\b`)
 
 // Rename replaces the Go names of the fields in a message with the names that operators use.
 func (fields Fields) Rename(message string) string {
-	return goName.ReplaceAllStringFunc(message, func(word string) string {
+	return camelCaseWord.ReplaceAllStringFunc(message, func(word string) string {
 		if i := slices.IndexFunc(fields, func(f Field) bool { return f.goName == word }); i >= 0 {
 			return fields[i].Name
 		}

@@ -15,9 +15,9 @@ import (
 )
 
 // Fields returns the exported fields of v and of its nested structs and arrays, as text by path,
-// such as "Store.Append.MessageBytes". Of a function or a pointer to anything but a struct, the
-// text shows only whether it is nil, and of an interface only its dynamic type. v must have no
-// cycles.
+// such as "Store.Append.MessageBytes". For a function, or a pointer to anything but a struct, the
+// text shows only whether it is nil. For an interface, it shows only the dynamic type. v must have
+// no cycles.
 func Fields(v any) map[string]string {
 	fields := map[string]string{}
 	addFields(fields, "", reflect.ValueOf(v))

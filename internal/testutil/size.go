@@ -15,7 +15,7 @@ func Size[T any](short, long T) T {
 const quickDivisor = 4
 
 // Seeds returns the number of random inputs that a test tries: usual with -tags=slow, as in CI, and long
-// with -tags=long. Without a tag it returns a quarter of usual, rounded up.
+// with -tags=long. Without a tag it returns usual divided by quickDivisor, rounded up.
 func Seeds[T int | uint64](usual, long T) T {
 	if !Slow {
 		return (usual + quickDivisor - 1) / quickDivisor

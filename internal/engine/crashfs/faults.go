@@ -25,7 +25,7 @@ const (
 // mutex of the file system held.
 type CrashPicker interface {
 	// Visit offers a point for the crash. capture returns the files at that point.
-	Visit(kind engine.FileKind, op engine.FileOp, m Timing, capture func() *Image)
+	Visit(kind engine.FileKind, op engine.FileOp, timing Timing, capture func() *Image)
 	// TearAt returns the number of bytes after which a crash interrupts a write of n bytes.
 	TearAt(n int) int
 }
@@ -43,7 +43,7 @@ type ErrorPicker interface {
 func (fs *FS) SetCrashPicker(p CrashPicker) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	fs.picker = p
+	fs.crashPicker = p
 }
 
 // SetErrorPicker sets the picker of errors, which may be nil.
@@ -61,9 +61,9 @@ func (fs *FS) ErrorPicker() ErrorPicker {
 }
 
 // visit offers a crash point to the picker, if there is one. The caller must hold the mutex.
-func (fs *FS) visit(kind engine.FileKind, op engine.FileOp, m Timing) {
-	if fs.picker != nil {
-		fs.picker.Visit(kind, op, m, fs.capture)
+func (fs *FS) visit(kind engine.FileKind, op engine.FileOp, timing Timing) {
+	if fs.crashPicker != nil {
+		fs.crashPicker.Visit(kind, op, timing, fs.capture)
 	}
 }
 

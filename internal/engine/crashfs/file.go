@@ -72,7 +72,7 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 		return written, err
 	}
 	f.fs.perform(engine.OpWriteFile, f.kind, func() {
-		if picker := f.fs.picker; picker != nil && fits > 1 {
+		if picker := f.fs.crashPicker; picker != nil && fits > 1 {
 			f.inode.writeAt(p[:picker.TearAt(fits)], int(off))
 			f.fs.visit(f.kind, engine.OpWriteFile, DuringOp)
 		}
@@ -89,7 +89,7 @@ func (f *file) Sync() (err error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
 	if err := f.fs.pickError(engine.OpSyncFile, f.kind, f.name); err != nil {
-		_ = f.inode.sync(true /* fails */)
+		_ = f.inode.sync(true /* fails */) // marks the pages clean; the picker's error replaces its EIO
 		return err
 	}
 	f.fs.perform(engine.OpSyncFile, f.kind, func() { err = f.inode.sync(f.fs.syncsFail) })
@@ -132,16 +132,13 @@ func (f *file) Prefetch(int64, int64) error { return nil }
 // Fd implements vfs.File.
 func (f *file) Fd() uintptr { return vfs.InvalidFd }
 
-// dir is an open handle to the directory or to its parent. Syncing the parent does nothing.
-type dir struct {
-	file
-	fs   *FS
-	path string
-}
+// dir is an open handle to the directory or to its parent. Its name is the full path, and it has no
+// inode, so it must not be read or written. Syncing the parent does nothing.
+type dir struct{ file }
 
 // Sync implements vfs.File. It makes the current directory entries durable.
 func (d *dir) Sync() error {
-	if d.path != Dir {
+	if d.name != Dir {
 		return nil
 	}
 	return d.fs.syncDir()
@@ -154,7 +151,7 @@ func (d *dir) SyncData() error { return d.Sync() }
 func (d *dir) Close() error { return nil }
 
 // Stat implements vfs.File.
-func (d *dir) Stat() (vfs.FileInfo, error) { return d.fs.Stat(d.path) }
+func (d *dir) Stat() (vfs.FileInfo, error) { return d.fs.Stat(d.name) }
 
 // fileInfo describes a file. It has no timestamps, which would differ between runs.
 type fileInfo struct {

@@ -33,12 +33,13 @@ type FS struct {
 	directory
 	// Rand decides which unsynced changes survive a power loss. If it is nil, none do.
 	Rand *rand.Rand
-	// picker is notified of each file operation. It is nil unless the current activity crashes.
-	picker CrashPicker
+	// crashPicker is notified of each file operation. It is nil unless the current activity
+	// crashes.
+	crashPicker CrashPicker
 	// errorPicker may make an operation fail. It is usually nil.
 	errorPicker ErrorPicker
-	// frozen is set on power loss. Writes are then ignored, including those of a database that is
-	// being closed.
+	// frozen is set from Freeze until the restart. Writes are then ignored, including those of a
+	// database that is being closed.
 	frozen bool
 	// locked is set while a database holds the directory's lock. A crash releases it.
 	locked bool
@@ -58,15 +59,16 @@ func New() *FS {
 	return &FS{directory: directory{names: map[string]*inode{}, durable: map[string]*inode{}}}
 }
 
-// Freeze simulates power loss.
+// Freeze makes the file system ignore all changes, as if its process had died. RestartMachine or
+// RestartProcess must follow.
 func (fs *FS) Freeze() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.frozen = true
 }
 
-// Thaw ends the power loss and resets the directory to its state on disk.
-func (fs *FS) Thaw() {
+// RestartMachine ends a Freeze with a power loss, which resets the files to their state on disk.
+func (fs *FS) RestartMachine() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.losePower(fs.Rand)
@@ -74,9 +76,9 @@ func (fs *FS) Thaw() {
 	fs.locked = false
 }
 
-// Unfreeze simulates a process exit without power loss: the file system keeps the state that it had
+// RestartProcess ends a Freeze without a power loss: the file system keeps the state that it had
 // before Freeze.
-func (fs *FS) Unfreeze() {
+func (fs *FS) RestartProcess() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.frozen = false
@@ -247,7 +249,7 @@ func (fs *FS) OpenDir(p string) (vfs.File, error) {
 	if err := fs.checkOpening(engine.DirectoryFile, p); err != nil {
 		return nil, err
 	}
-	return &dir{fs: fs, path: path.Clean(p)}, nil
+	return &dir{file{fs: fs, name: path.Clean(p)}}, nil
 }
 
 // Remove implements vfs.FS.

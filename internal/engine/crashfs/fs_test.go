@@ -58,7 +58,7 @@ func TestCrashFSKeepsSyncedData(t *testing.T) {
 	write("late", "f", true)
 	require.NoError(t, dir.Sync())
 	require.NoError(t, fs.Remove(Dir+"/kept"))
-	fs.Thaw()
+	fs.RestartMachine()
 	require.Equal(t, "emptied= gone=d kept=a moved=c", show())
 	write("new", "g", false)
 	require.Equal(t, "emptied= gone=d kept=a moved=c new=g", show())
@@ -96,7 +96,7 @@ func TestFailedSyncLosesPages(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "fffffffx", string(shown[:8]))
 	fs.Freeze()
-	fs.Thaw()
+	fs.RestartMachine()
 	_, err = f.ReadAt(shown, 0)
 	require.NoError(t, err)
 	require.Equal(t, "oooooooo", string(shown[:8]), "the page was rewritten but not synced")
@@ -120,7 +120,7 @@ func TestPowerLossKeepsParts(t *testing.T) {
 		require.NoError(t, errors.Join(err, fs.Link(Dir+"/a", Dir+"/b"), fs.Rename(Dir+"/a", Dir+"/c")))
 
 		fs.Freeze()
-		fs.Thaw()
+		fs.RestartMachine()
 		list, err := fs.List(Dir)
 		require.NoError(t, err)
 		data := fs.names[list[0]].data
@@ -151,7 +151,7 @@ func TestPowerLossOftenLosesAllFiles(t *testing.T) {
 		}
 		fs.syncDir()
 		fs.Freeze()
-		fs.Thaw()
+		fs.RestartMachine()
 		survivors := 0
 		for _, n := range fs.names {
 			survivors += n.data.size()
@@ -204,7 +204,7 @@ func TestRemovedFileKeepsReachableData(t *testing.T) {
 	fs = newFS()
 	require.NoError(t, fs.Remove(Dir+"/a"))
 	fs.Freeze()
-	fs.Thaw()
+	fs.RestartMachine()
 	require.NoError(t, fs.syncDir())
 	requireIntact(open(fs, "a"))
 

@@ -87,7 +87,7 @@ func (d *Disk) Open() (*engine.Engine, error) {
 	if err := d.fs.Check(engine.NewFileAccess); err != nil {
 		return nil, &engine.FailedError{Op: "open simulated disk", Cause: err} // recovery needs to write
 	}
-	d.TakeSurvivedError() // the previous incarnation has not survived it
+	d.TakeSurvivedError() // clears the flag, since the incarnation that met the error has ended
 	defer d.beginActivity(recoveryActivity)()
 	e, err := d.open()
 	if isInjected(err) {
@@ -108,7 +108,7 @@ func (d *Disk) open() (*engine.Engine, error) {
 		return nil, err
 	}
 	s := &incarnation{disk: d, db: db, fs: d.fs, shrink: d.Shrink}
-	if err := d.recover(s); err != nil {
+	if err := d.replayLog(s); err != nil {
 		return nil, err
 	}
 	d.current = s
@@ -120,9 +120,9 @@ func (d *Disk) open() (*engine.Engine, error) {
 // file operations may crash or fail. Other incarnations save that work.
 const preallocBytes = 1 << 10
 
-// recover opens the log and replays it into the newly opened database. This may trigger a
+// replayLog opens the log and replays it into the newly opened database. This may trigger a
 // compaction. On failure, such as an unreadable disk, it closes the database.
-func (d *Disk) recover(s *incarnation) (err error) {
+func (d *Disk) replayLog(s *incarnation) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			bad, ok := r.(*engine.FailedError)
@@ -211,7 +211,7 @@ func (d *Disk) Crash(keep uint64, torn bool) (lost uint64) {
 	if keep < position && keep == d.Durable() && !torn {
 		d.fs.Rand = nil // no byte of the log was written back, and neither was any other change
 	}
-	d.abort(d.fs.Thaw)
+	d.abort(d.fs.RestartMachine)
 	d.rollBack(keep, keep)
 	return position - keep
 }
@@ -234,8 +234,8 @@ func (d *Disk) endIncarnation() {
 	d.current = nil
 }
 
-// rollBack forgets the commits that a crash has lost. Of the surviving commits, the first durable ones
-// are on disk, and the others may be only in the page cache.
+// rollBack forgets the commits that a crash has lost. surviving is the number of commits that
+// remain. Those up to number durable are on disk, and the later ones may be only in the page cache.
 func (d *Disk) rollBack(surviving, durable uint64) {
 	d.lastSeq -= d.committed.Load() - surviving
 	d.committed.Store(surviving)
@@ -303,7 +303,7 @@ func (d *Disk) FailSync(durable, upTo uint64) (surviving uint64) {
 
 	// Each commit since the last flush is one log record, starting at nextSeq.
 	surviving = s.flushed + lastSeq + 1 - s.nextSeq
-	d.abort(d.fs.Unfreeze)
+	d.abort(d.fs.RestartProcess)
 	d.rollBack(surviving, durable)
 	return surviving
 }

@@ -145,7 +145,7 @@ func TestCrashAnywhereInARecord(t *testing.T) {
 			// The sync mark would record a later position.
 			require.NoError(t, d.fs.Remove(crashfs.Dir+"/"+wal.MarkName))
 			require.NoError(t, engine.LogDir(d.fs, crashfs.Dir).Sync())
-			d.fs.Thaw()
+			d.fs.RestartMachine()
 			d.lastSeq = uint64(whole)
 			require.NotPanics(t, func() { requireNumbered(t, open(t, d), whole) }, "log truncated at byte %d", at)
 			require.NoError(t, d.Close())
@@ -266,7 +266,7 @@ func TestCrashedDatabaseWritesNothing(t *testing.T) {
 	t.Parallel()
 	// Pebble's own WAL is unused here, but Pebble writes a trailer to it on a clean close.
 	logs := func(d *Disk) (all []byte) {
-		d.fs.Thaw() // leaves only the durable content
+		d.fs.RestartMachine() // leaves only the durable content
 		for name, content := range d.Files {
 			if strings.HasSuffix(name, ".log") {
 				all = append(all, content...)

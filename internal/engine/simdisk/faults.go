@@ -21,7 +21,8 @@ func (d *Disk) SetFreeBytes(n uint64) { d.fs.SetFreeBytes(n) }
 // FailPermanently makes all reads and writes fail with EIO, until Wipe.
 func (d *Disk) FailPermanently() { d.fs.FailPermanently() }
 
-// HasFailingFault reports whether one of these faults can make operations fail.
+// HasFailingFault reports whether a fault of InjectFault or FailPermanently can make operations
+// fail.
 func (d *Disk) HasFailingFault() bool { return d.fs.HasFailingFault() }
 
 // FailedOps returns the number of operations that have failed since the fault began.

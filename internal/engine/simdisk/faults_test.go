@@ -161,7 +161,7 @@ func TestFailedSyncKeepsSyncedCommits(t *testing.T) {
 			left := d.FailSync(uint64(durable), 3)
 			require.GreaterOrEqual(t, left, uint64(durable))
 			d.fs.Freeze()
-			d.fs.Thaw() // power fails before the restart
+			d.fs.RestartMachine() // power fails before the restart
 			d.rollBack(uint64(durable), uint64(durable))
 			requireNumbered(t, open(t, d), durable)
 			require.NoError(t, d.Close())
@@ -185,7 +185,7 @@ func TestPowerLossAfterFailedSync(t *testing.T) {
 	}
 	require.Equal(t, 3, records())
 	d.fs.Freeze()
-	d.fs.Thaw()
+	d.fs.RestartMachine()
 	require.Zero(t, records())
 }
 

@@ -60,10 +60,11 @@ const (
 	processKillOdds = 3
 	// One in newSegmentOdds requested crashes waits until the log has started a new segment.
 	newSegmentOdds = 4
-	// recyclingRoundsMax bounds the rounds of log recycling before such a segment. The first round
-	// releases files, and the second makes them available.
+	// recyclingRoundsMax bounds the rounds of log recycling that precede the new segment. The first
+	// round releases files, and the second makes them available.
 	recyclingRoundsMax = 2
-	// One in fallbackOdds activities that have a fallback use it without need.
+	// One in fallbackOdds ingestions takes the path for a damaged disk; see
+	// engine.Backend.ForcesFallback.
 	fallbackOdds = 5
 )
 
@@ -195,7 +196,7 @@ func (d *Disk) beginActivity(a engine.Activity) (end func()) {
 // enterActivity marks the disk as busy until the returned function is called.
 func (d *Disk) enterActivity() (leave func()) {
 	d.busy = true
-	d.fs.SetErrorPicker(nil) // a read that is still waiting to fail
+	d.fs.SetErrorPicker(nil) // cancels an error that was meant for a read between activities
 	return func() { d.busy = false }
 }
 
@@ -347,7 +348,8 @@ type crashImage struct {
 	files *crashfs.Image
 	// powerLoss is false if only the process has ended, so that the page cache survives.
 	powerLoss bool
-	// committed and lastSeq are the disk's fields of the same names.
+	// committed is the disk's number of commits, and lastSeq the sequence number of its last log
+	// record.
 	committed, lastSeq uint64
 	// durable is the number of commits that the crash must not lose.
 	durable uint64
@@ -410,9 +412,9 @@ func (d *Disk) FinishCrash() bool {
 	resetFS := func() {
 		d.fs.Restore(image.files)
 		if image.powerLoss {
-			d.fs.Thaw()
+			d.fs.RestartMachine()
 		} else {
-			d.fs.Unfreeze()
+			d.fs.RestartProcess()
 		}
 	}
 	if d.current != nil {

@@ -82,8 +82,8 @@ type errorState struct {
 	requested bool
 	// failedRecoveries counts the recoveries that have failed since the last one that completed.
 	failedRecoveries int
-	// hasFailedStaging is set once the staging of a snapshot has failed. Few runs have many of those, so
-	// each may fail until then.
+	// hasFailedStaging is set once the staging of a snapshot has failed. Most runs stage few
+	// snapshots, so until then every staging gets an operation that may fail.
 	hasFailedStaging bool
 	// awaitsPowerLoss is set if the power must fail at the next sync.
 	awaitsPowerLoss bool
@@ -126,9 +126,9 @@ func isInjected(err error) bool {
 const FileError = "file error: "
 
 // StartErrors makes random single file operations fail with EIO or ENOSPC, until StopErrors, and
-// records them in log. Rand must not be nil. If the node stops, it panics with a world.DiskFailure,
-// which FinishCrash must follow.
-func (d *Disk) StartErrors(log *FileErrors) { d.errors = &errorState{FileErrors: log} }
+// records them in injected. Rand must not be nil. If the node stops, it panics with a
+// world.DiskFailure, which FinishCrash must follow.
+func (d *Disk) StartErrors(injected *FileErrors) { d.errors = &errorState{FileErrors: injected} }
 
 // StopErrors ends the errors of StartErrors, if any.
 func (d *Disk) StopErrors() {
@@ -208,7 +208,7 @@ func (d *Disk) beginErrors(a engine.Activity) (end func()) {
 		leave()
 		d.fs.SetErrorPicker(nil)
 		if !picker.done || picker.stopped != nil {
-			picker.state.lengths[a] = picker.length // no error has cut the engine.Activity short
+			picker.state.lengths[a] = picker.length // no error has cut the activity short
 		}
 		if a == engine.StagingActivity && picker.done {
 			picker.state.hasFailedStaging = true

@@ -57,7 +57,8 @@ type incarnation struct {
 	// memTableBytes is the memtable's share: everything except Raft entries, plus one marker per
 	// commit.
 	memTableBytes int
-	// shrink is Disk.Shrink.
+	// shrink is the value of Disk.Shrink when the disk was opened: flushes are due after 2^shrink
+	// times less data.
 	shrink int
 	// reclaimed is set if nothing was committed since Reclaim compacted the tables.
 	reclaimed bool

@@ -10,8 +10,8 @@ import (
 
 // DamagedError reports that a log has lost or corrupted synced records.
 type DamagedError struct {
-	// File names the damaged file. It is empty if records are missing, and no file is known to be
-	// theirs.
+	// File names the damaged file. It is empty if it is unknown which file held the missing
+	// records.
 	File string
 	// At is the offset up to which File is readable.
 	At int64
@@ -80,7 +80,8 @@ func Open(dir Dir, opts Options, fn func(Record) error) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	// This precedes the removal, because the missing records may be in a file with a damaged header.
+	// This check precedes removeUnusedFiles, because the missing records may be in a file with a
+	// damaged header.
 	if last := l.next - 1; last < opts.AppliedSeq {
 		reason := fmt.Sprintf("last record is %d, but the tables contain record %d", last, opts.AppliedSeq)
 		return nil, l.abandon(&DamagedError{Reason: reason, MayLackFile: true})

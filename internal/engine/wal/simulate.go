@@ -13,8 +13,9 @@ const tornHeaderOdds = 3
 // keep, plus a part of the next record if torn is set, and closes the files. It panics if a later
 // record has already been written.
 //
-// Few records start a segment, but any might have, had it been larger. Some torn writes therefore
-// leave half of a new segment's header instead.
+// A torn header is rare by itself, because few records start a segment. Some torn writes therefore
+// pretend that the record did not fit, and leave half of a new segment's header instead. The log
+// has no random source, so keep also selects the kind of tear.
 func (l *Log) SimulateCrash(keep uint64, torn bool) error {
 	tornHeader := torn && len(l.free) > 0 && keep%tornHeaderOdds == 0
 	if remaining := l.truncateTail(keep, torn && !tornHeader); len(remaining) > 0 {

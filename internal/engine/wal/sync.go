@@ -8,7 +8,7 @@ import (
 const (
 	// spareBuffersMax is the number of chunk buffers kept for reuse.
 	spareBuffersMax = 4
-	// spareBufferBytesMax is the maximum size of such a buffer.
+	// spareBufferBytesMax is the size of the largest buffer that is kept.
 	spareBufferBytesMax = 8 << 20
 )
 

@@ -9,8 +9,8 @@ const (
 	MaxValueSize = 1 << 20
 	// BatchKeysMax is the maximum number of keys in a batch get or a batch delete.
 	BatchKeysMax = 1024
-	// BatchPairsMax is the maximum number of pairs in a batch put. TiKV's client fills those up to
-	// 16 KiB, however small the pairs are.
+	// BatchPairsMax is the maximum number of pairs in a batch put. TiKV's client fills a batch put
+	// up to 16 KiB, however small its pairs are.
 	BatchPairsMax = 16 << 10
 	// BatchBytesMax is the maximum total size of the keys and values in a read or write batch.
 	BatchBytesMax = 4 << 20

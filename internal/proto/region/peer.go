@@ -86,7 +86,7 @@ func FormatPeer(p *metapb.Peer) string {
 const formatKeyMax = 64
 
 // FormatKey formats a key for display. It quotes keys that contain anything other than letters,
-// digits and _-./: and truncates keys after 64 bytes, appending the full length.
+// digits and _-./: and truncates keys after formatKeyMax bytes, appending the full length.
 func FormatKey(key []byte) string {
 	shown := key
 	cut := ""

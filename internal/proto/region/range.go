@@ -19,7 +19,7 @@ import (
 
 // InRange reports whether key is in [start, end). An empty end means no upper bound.
 func InRange(key, start, end []byte) bool {
-	return bytes.Compare(key, start) >= 0 && (len(end) == 0 || bytes.Compare(key, end) < 0)
+	return bytes.Compare(key, start) >= 0 && beforeEnd(key, end)
 }
 
 // Contains reports whether r's range contains key.
