@@ -117,10 +117,11 @@ func (v *View) Scan(start, end []byte, fn func(key, value []byte) bool) error {
 		return err
 	}
 	// An excision does not affect a scan that has already started.
+	end = effectiveEnd(start, end)
 	v.views.mu.Lock()
 	defer v.views.mu.Unlock()
 	for _, x := range v.excised {
-		if bytes.Compare(x.start, end) < 0 && bytes.Compare(start, x.end) < 0 {
+		if (end == nil || bytes.Compare(x.start, end) < 0) && bytes.Compare(start, x.end) < 0 {
 			return ErrExcised
 		}
 	}

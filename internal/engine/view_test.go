@@ -42,6 +42,10 @@ func TestViewAfterExcise(t *testing.T) {
 	require.Equal(t, 3, pairs)
 	_, _, err = v.Hash([]byte("000000"), []byte("000004"))
 	require.ErrorIs(t, err, ErrExcised, "a partial result would look complete")
+	for _, start := range [][]byte{nil, []byte("000000")} {
+		_, _, err = v.Hash(start, nil)
+		require.ErrorIs(t, err, ErrExcised, "a range from %q without an end", start)
+	}
 	_, _, err = e.View().Hash([]byte("000000"), []byte("000004"))
 	require.NoError(t, err)
 	require.NoError(t, d.Close())
