@@ -7,6 +7,7 @@ package delve
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -116,7 +117,8 @@ func attach(dlv string, pid int, listen string) (_ *server, err error) {
 	}
 	if err != nil {
 		s.close()
-		return nil, fmt.Errorf("attach Delve: %s%s", strings.TrimSpace(stderr.String()), adviceFor(stderr.String()))
+		reason := cmp.Or(strings.TrimSpace(stderr.String()), err.Error())
+		return nil, fmt.Errorf("attach Delve: %s%s", reason, adviceFor(reason))
 	}
 	return s, nil
 }

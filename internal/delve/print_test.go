@@ -9,6 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+func TestAttachReportsReasonIfDelveIsSilent(t *testing.T) {
+	t.Parallel()
+	_, err := attach("false", 1 /* pid */, "" /* listen */)
+	require.ErrorContains(t, err, "attach Delve: dial unix")
+}
+
 func TestParsePrint(t *testing.T) {
 	t.Parallel()
 	p, err := ParsePrint(`kv.go:7 s.term, len(m["a,b"]) if key == "k3"`)
