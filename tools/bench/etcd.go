@@ -146,7 +146,7 @@ func (e *etcdSide) Close() error {
 	closeConns(e.conns)
 	for _, cmd := range e.processes {
 		_ = cmd.Process.Kill() // the process may have exited already
-		_ = cmd.Wait()
+		_ = cmd.Wait()         // reports the kill
 	}
 	return nil
 }

@@ -90,7 +90,7 @@ func parseOptions() options {
 	flag.StringVar(&o.child, "child", "", "scenario to run in this process (internal)")
 	flag.StringVar(&o.side, "side", "", "side to run with -child (internal)")
 	flag.Usage = func() {
-		fmt.Fprint(os.Stderr, "bench compares this store with Dragonboat in paired runs.\n\n"+
+		fmt.Fprint(os.Stderr, "bench compares this store with Dragonboat and etcd in paired runs.\n\n"+
 			"  go run . -scenarios='write-48-*' -pairs=5\n\n")
 		flag.PrintDefaults()
 	}

@@ -153,7 +153,8 @@ func (s scenario) description() string {
 		return regions + ", all stores restart: time until each region accepts a write"
 	case kindRest:
 		if s.Deletes {
-			return fmt.Sprintf("156 MiB written three times, then deleted: memory and disk after %v", restTime)
+			return fmt.Sprintf("%d MiB written %d times, then deleted: memory and disk after %v",
+				spaceKeys*spaceValueBytes/bytesPerMiB, spaceRounds, restTime)
 		}
 		return fmt.Sprintf("writes over gRPC, %s, %d clients: memory after %v", regions, s.Clients, restTime)
 	}

@@ -13,7 +13,7 @@ import (
 const (
 	// spaceKeys is the number of keys that a space scenario writes.
 	spaceKeys = 40_000
-	// spaceValueBytes is the size of each value, for a total of 156 MiB.
+	// spaceValueBytes is the size of each value.
 	spaceValueBytes = 4 << 10
 	// spaceRounds is the number of times that each key is written.
 	spaceRounds = 3
@@ -73,8 +73,7 @@ func overwriteKeys(sc scenario, s *serverSide) error {
 }
 
 // forEachKey calls op for spaceKeys keys, from the scenario's number of clients, and retries
-// failures. The keys are spread evenly over the regions. Each
-// attempt has a timeout of opTimeout.
+// failures. The keys are spread evenly over the regions. Each attempt has a timeout of opTimeout.
 func forEachKey(sc scenario, op func(ctx context.Context, key []byte) error) error {
 	l := load.Load{Clients: sc.Clients, Operations: spaceKeys}
 	_, err := l.Repeat(context.Background(), func(ctx context.Context, c *load.Client) error {

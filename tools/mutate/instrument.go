@@ -74,7 +74,7 @@ type instrumenter struct {
 	// function is the name of the current function.
 	function string
 	mutants  []mutant
-	// wrapped is the set of the conditions that have their mutants.
+	// wrapped is the set of the conditions for which mutants have already been added.
 	wrapped    map[ast.Expr]bool
 	insertions []insertion
 }
@@ -83,7 +83,9 @@ type instrumenter struct {
 type insertion struct {
 	at   token.Pos
 	text string
-	// order sorts the insertions at one position, so that they nest. No node starts where another ends.
+	// order sorts the insertions at one position so that they nest: an outer node opens first and
+	// closes last. It is the node's length, negated for the opening text. Opening and closing texts
+	// never share a position.
 	order int
 }
 
@@ -141,7 +143,8 @@ func (in *instrumenter) visit(n ast.Node) bool {
 	return true
 }
 
-// onlyReturnsError reports whether a statement merely passes an error on to the caller. That is no rule.
+// onlyReturnsError reports whether a statement merely passes an error on to the caller. Such a
+// statement decides nothing about a verdict, so it gets no mutants.
 func (in *instrumenter) onlyReturnsError(s *ast.IfStmt) bool {
 	if in.text(s.Cond) != "err != nil" || len(s.Body.List) != 1 || s.Else != nil {
 		return false

@@ -156,7 +156,7 @@ func generate(sources []string, descriptors []*descriptorpb.FileDescriptorProto)
 	// The files have no go_package option, which would put the module's name into their
 	// descriptors. An M parameter gives the import path of each file instead. This module is one
 	// directory below the main one.
-	build, _ := debug.ReadBuildInfo()
+	build, _ := debug.ReadBuildInfo() // always present in a program that is built as a module
 	protoPath := path.Join(path.Dir(build.Main.Path), "internal/proto")
 	parameter := "paths=source_relative"
 	for _, source := range sources {

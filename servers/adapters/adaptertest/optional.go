@@ -101,24 +101,20 @@ func checkRedelivery(ctx context.Context, t *testing.T, q countedQueues, name st
 
 // drain acknowledges m, and any message that a failed attempt has left, until the backlog is empty.
 // That shows that an acknowledgment removes a message.
-func drain(ctx context.Context, q countedQueues, name string, m workloads.Message) error {
-	step := func() (left int, err error) {
+func drain(ctx context.Context, q countedQueues, name string, m workloads.Message) (err error) {
+	for {
 		if m.Found {
 			if err := q.Acknowledge(ctx, name, m); err != nil {
-				return 0, err
+				return err
 			}
 		}
 		if m, err = q.Take(ctx, name, workloads.RedeliverAfter); err != nil {
-			return 0, err
-		}
-		return q.Backlog(ctx, name)
-	}
-	for {
-		left, err := step()
-		time.Sleep(pollInterval)
-		if err != nil || left <= 0 {
 			return err
 		}
+		if left, err := q.Backlog(ctx, name); err != nil || left <= 0 {
+			return err
+		}
+		time.Sleep(pollInterval)
 	}
 }
 

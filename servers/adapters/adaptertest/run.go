@@ -33,7 +33,7 @@ const (
 )
 
 // Run tests an adapter against clusters of its system. It skips the test if the system's executable
-// is missing, or on a system other than Linux. It takes six cluster starts plus a few seconds.
+// is missing, or on a system other than Linux.
 func Run(t *testing.T, a servers.Adapter, s servers.Settings) {
 	if err := sandbox.Supported(); err != nil {
 		t.Skip(err)
@@ -58,14 +58,14 @@ func Run(t *testing.T, a servers.Adapter, s servers.Settings) {
 				checkAdminOperations(t, c)
 			}
 			c.run.Play()
-			s, err := c.run.Finish()
+			summary, err := c.run.Finish()
 			require.NoError(t, err)
-			if cfg.Nodes > 1 && s.Verdict == checker.FAIL && s.Stack == "" {
-				t.Skipf("the check has ended at a violation of the system: %s", s.Headline)
+			if cfg.Nodes > 1 && summary.Verdict == checker.FAIL && summary.Stack == "" {
+				t.Skipf("the check has ended at a violation of the system: %s", summary.Headline)
 			}
-			require.NoError(t, s.Err())
-			require.Len(t, s.DescribeChecks(), 1, "all checks pass")
-			require.Empty(t, s.Warnings)
+			require.NoError(t, summary.Err())
+			require.Len(t, summary.DescribeChecks(), 1, "all checks pass")
+			require.Empty(t, summary.Warnings)
 		})
 	}
 }
@@ -88,7 +88,7 @@ type cluster struct {
 	*assembly.System
 	t       *testing.T
 	adapter servers.Adapter
-	// run checks the setup once it is played.
+	// run is the prepared run of the cluster. Its Play method performs the setup check.
 	run *harness.Prepared
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 )
 
 // kind is a kind of operation.
@@ -67,7 +68,7 @@ func parseDeclaration(line []byte) []string {
 
 // Declared runs a program without input, and returns the operations that its first line declares, or
 // nil if it makes no declaration. It returns an error if the declaration is invalid, or if the
-// program fails without one. It waits for at most 20 s.
+// program fails without one. A program that prints no line within lateMax is killed.
 func Declared(cmd *exec.Cmd) ([]string, error) {
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
@@ -103,10 +104,7 @@ func Declared(cmd *exec.Cmd) ([]string, error) {
 
 // checkDeclaration returns an error if an operation is unknown, or useless without another.
 func checkDeclaration(operations []string) error {
-	var valid []string
-	for _, k := range kinds {
-		valid = append(valid, k.name)
-	}
+	valid := xslices.Map(kinds, func(k kind) string { return k.name })
 	if len(operations) == 0 {
 		return fmt.Errorf("client program declares no operation (valid: %s)", strings.Join(valid, ", "))
 	}

@@ -155,19 +155,19 @@ func (c *client) Take(ctx context.Context, queue string, redeliverAfter time.Dur
 	if err != nil || !*r.Found {
 		return workloads.Message{}, err
 	}
-	return workloads.Message{Found: true, Value: string(*r.Read), Receipt: receiptPrefix(c) + r.Receipt}, nil
+	return workloads.Message{Found: true, Value: string(*r.Read), Receipt: processPrefix(c) + r.Receipt}, nil
 }
 
-// receiptPrefix distinguishes the receipts of the current process. Another process may use the same
-// receipt for a different message.
-func receiptPrefix(c *client) string { return fmt.Sprintf("%d/%d ", c.node.ID, c.starts) }
+// processPrefix identifies the current process in its receipts and its periods of leadership, because
+// another process may use the same receipt or number for something else.
+func processPrefix(c *client) string { return fmt.Sprintf("%d/%d ", c.node.ID, c.starts) }
 
 // settle acknowledges or releases a message, provided that the current process has taken it.
 func (c *client) settle(ctx context.Context, kind, queue string, m workloads.Message) (response, error) {
 	if err := c.prepare(ctx); err != nil {
 		return response{}, workloads.NoEffect(err)
 	}
-	receipt, ok := strings.CutPrefix(m.Receipt, receiptPrefix(c))
+	receipt, ok := strings.CutPrefix(m.Receipt, processPrefix(c))
 	if !ok {
 		return response{}, workloads.NoEffect(errors.New("the process that took the message was replaced"))
 	}
@@ -253,7 +253,7 @@ func (c *client) Campaign(ctx context.Context, name string, ttl time.Duration) (
 	if err != nil || *r.Period == 0 {
 		return "", err
 	}
-	return fmt.Sprint(receiptPrefix(c), *r.Period), nil
+	return fmt.Sprint(processPrefix(c), *r.Period), nil
 }
 
 // Resign implements workloads.Elections.

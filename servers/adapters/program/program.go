@@ -95,7 +95,7 @@ func (w *worker) deliver() error {
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {
 		return fmt.Errorf("wrote a line of more than %d bytes", lineMax)
 	}
-	return nil
+	return nil // any other error means that the pipe is closed, and the caller reports the exit
 }
 
 // parseNext parses a line as the response to the pending request, and removes that request.
@@ -164,11 +164,11 @@ type client struct {
 	starts int
 	// probing is set during a readiness probe.
 	probing bool
-	// pinned is set by Pin.
+	// pinned makes all operations stay on the client's own node, as probes do.
 	pinned bool
-	// redirected is the field of that name in the last response.
+	// redirected is set if the last response came from a node other than the client's own.
 	redirected bool
-	// asked is the field of that name in the latest response that has had it.
+	// asked is the address that the program last reported as the one that it tries first, or "".
 	asked string
 }
 

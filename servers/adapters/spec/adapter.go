@@ -41,7 +41,7 @@ type Adapter struct {
 	pool program.Pool
 	// milestones holds the patterns of the key reached.
 	milestones map[string]*regexp.Regexp
-	// clientMilestones holds those of the client program.
+	// clientMilestones holds the patterns of the client program's key reached.
 	clientMilestones map[string]*regexp.Regexp
 	// settings holds the settings of the server and of all services, by name.
 	settings map[string]setting

@@ -129,6 +129,9 @@ var callName = regexp.MustCompile(`^[a-z][a-z0-9_-]*$`)
 
 // parse validates a call that was decoded from node, by expanding it in the scope of an example.
 // receivers lists the values of the key on that the caller resolves, and that are therefore valid.
+//
+// It sets c.kind and c.text. For the first call that runs a command, it also sets the realTimeCall of
+// the adapter.
 func (c *call) parse(name string, node *yaml.Node, example scope, m *mistakes, receivers ...string) {
 	m.require(callName.MatchString(name), node, "invalid name %q: want lower-case letters, digits, - and _", name)
 	kinds := map[string]template{

@@ -31,9 +31,9 @@ type Protocol struct {
 	keys reflect.Type
 	// dial returns a client of address. keys is the client's mapping, with its templates expanded.
 	dial func(address string, keys *yaml.Node) (servers.Client, error)
-	// defaults is the argument of Defaults, or "".
+	// defaults is the YAML text whose keys are added to a file that lacks them, or "".
 	defaults string
-	// variables holds the arguments of Variable.
+	// variables holds the variables that the protocol adds to templates, by name.
 	variables map[string]func(*servers.Node) (string, error)
 }
 
@@ -386,7 +386,7 @@ func forward[I any](a *Adapter, c servers.Client, part I) {
 	}
 }
 
-// Each of these types implements an optional interface of package process by calling the client.
+// Each of these types implements an optional interface of package servers by calling the client.
 type (
 	setup       struct{ a *Adapter }
 	transfer    struct{ a *Adapter }

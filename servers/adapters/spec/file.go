@@ -197,7 +197,7 @@ func Embedded(text string, protocol Protocol) *Adapter {
 // It is used only before Load returns.
 type loader struct{ *Adapter }
 
-// loader returns that part of the adapter.
+// loader returns a loader that fills in a.
 func (a *Adapter) loader() loader { return loader{a} }
 
 // parse decodes and validates a file. The templates and the client are checked only if the keys are

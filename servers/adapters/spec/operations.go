@@ -15,6 +15,7 @@ import (
 	"ordeal/internal/apigen"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/servers"
 	"ordeal/workloads"
 )
@@ -185,12 +186,7 @@ func (a loader) checkParameters(o *operation, node *yaml.Node, m *mistakes) {
 
 // withRole returns the first operation with the given role, or nil.
 func (a *Adapter) withRole(role string) *operation {
-	for _, o := range a.operations {
-		if o.Role == role {
-			return o
-		}
-	}
-	return nil
+	return xslices.Find(a.operations, func(o *operation) bool { return o.Role == role })
 }
 
 // schema returns the parameters of o as fields, whose values are strings that are chosen with r.
@@ -312,14 +308,11 @@ func (d declaredMaintenance) Do(ctx context.Context, n *servers.Node, command st
 
 // generatedOperations returns the choices of a generator. Faults send the admin commands,
 // but only a quiet turn can check that one is valid, or that its rejection changes nothing.
-func (a *Adapter) generatedOperations(quiet bool) (all []*operation) {
-	for _, o := range a.operations {
+func (a *Adapter) generatedOperations(quiet bool) []*operation {
+	return xslices.Filter(a.operations, func(o *operation) bool {
 		makesClaim := o.Valid || o.Rejected.compiled != nil
-		if o.Role == roleNone || (quiet && o.Role == roleMaintenance && makesClaim) {
-			all = append(all, o)
-		}
-	}
-	return all
+		return o.Role == roleNone || (quiet && o.Role == roleMaintenance && makesClaim)
+	})
 }
 
 // declaredGenerated implements servers.Generated.

@@ -40,15 +40,15 @@ func (a loader) parseProbes(root *yaml.Node, m *mistakes) {
 // parse validates a probe that was decoded from node. It does nothing if p is nil.
 func (p *probe) parse(name string, node *yaml.Node, example scope, m *mistakes) {
 	if p != nil {
-		example.expand(p.Contains) // the call reports the mistakes of the scope
+		example.expand(p.Contains) // records mistakes in example, which parsing the request reports
 		p.Request.parseForNode(name, node, example, m)
 	}
 }
 
-// parseForNode is like parse, for a call whose receiver the file cannot choose.
+// parseForNode validates a call whose receiver Ordeal chooses, and which must therefore lack the key on.
 func (c *call) parseForNode(name string, node *yaml.Node, example scope, m *mistakes) {
 	m.require(c.On == "", child(node, "on"), "remove on: Ordeal chooses the node for %s", name)
-	c.parse(name, node, example, m, c.On)
+	c.parse(name, node, example, m, c.On) // c.On is passed as valid so that it is not reported twice
 }
 
 // run returns nil if the probe succeeds on the node of s. Only ctx bounds the call.

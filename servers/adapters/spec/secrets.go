@@ -148,7 +148,8 @@ func protectLiterals(root *yaml.Node) {
 	secret.AddLiterals(strings.Join(args, " "))
 }
 
-// protectValue is protectLiterals for one of the keys that Ordeal defines.
+// protectValue makes secrets of the parts of text that may be credentials. text is the value of a key
+// that Ordeal defines, and the meaning of that key decides which parts those are.
 func protectValue(key, text string) {
 	switch {
 	case slices.Contains([]string{"start", "version", kindRun, kindCall}, key):

@@ -158,7 +158,7 @@ func (a loader) usesVariable(variable string) bool {
 	return slices.ContainsFunc(a.lines, use.MatchString) || use.MatchString(a.protocol.defaults)
 }
 
-// helpTimeout bounds the time that an executable takes to print its help.
+// helpTimeout bounds the time that an executable takes to print its help or its version.
 const helpTimeout = 10 * time.Second
 
 // Tunables implements servers.Tuner. It inspects the executable instead of comparing versions, so
@@ -224,7 +224,7 @@ func (a *Adapter) tunablesOf(service string, settings servers.Settings) (all []s
 // returns nil on errors; the start of a node reports a missing executable. The caller must unmap
 // the result.
 func mapExecutable(bin string) (content []byte) {
-	path, _ := exec.LookPath(bin)
+	path, _ := exec.LookPath(bin) // after an error, the path is "" and Open fails
 	f, err := os.Open(path)
 	if err != nil {
 		return nil

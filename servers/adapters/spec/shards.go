@@ -14,6 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"ordeal/internal/xslices"
 	"ordeal/servers"
 )
 
@@ -73,7 +74,7 @@ func (a loader) parseShards(root *yaml.Node, m *mistakes) {
 	}
 	node := child(root, "shards")
 	example := a.newScope(a.exampleOf(servers.Server))
-	example.expand(l.Node) // the call reports the mistakes of the scope
+	example.expand(l.Node) // records mistakes in example, which parsing the request reports
 	_, err := example.keyEncoding()
 	m.require(err == nil, child(node, "keys"), "%v", err)
 	l.Request.parse("shards", node, example, m, a.file.helperNames()...)
@@ -115,10 +116,7 @@ func (d declaredShards) Sharding() (s servers.Sharding) {
 		}
 	}
 	if move := d.a.withRole(string(servers.MoveShard)); move != nil {
-		s.MoveSteps = nil
-		for _, step := range move.Steps {
-			s.MoveSteps = append(s.MoveSteps, step.Name)
-		}
+		s.MoveSteps = xslices.Map(move.Steps, func(step *moveStep) string { return step.Name })
 	}
 	return s
 }

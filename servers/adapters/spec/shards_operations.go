@@ -15,6 +15,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"go.yaml.in/yaml/v3"
 
+	"ordeal/internal/xslices"
 	"ordeal/servers"
 )
 
@@ -43,14 +44,11 @@ type moveStep struct {
 }
 
 // calls returns the calls of the operation's steps, or else its own.
-func (o *operation) calls() (all []*call) {
-	for _, s := range o.Steps {
-		all = append(all, &s.Request)
-	}
-	if all == nil {
+func (o *operation) calls() []*call {
+	if len(o.Steps) == 0 {
 		return []*call{&o.Request}
 	}
-	return all
+	return xslices.Map(o.Steps, func(s *moveStep) *call { return &s.Request })
 }
 
 // changesShard reports whether o has a role of servers.Shards.

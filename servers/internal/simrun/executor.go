@@ -194,9 +194,9 @@ func keepPartialResults(dir, out string) error {
 	return os.CopyFS(out, os.DirFS(results))
 }
 
-// addResults sets r.Script, r.Times.Origin and, on request, r.NodeEvents. dir is the working
-// directory of the run.
-func addResults(host *simulated.Host, dir string, observed bool, r *harness.Summary) error {
+// addResults sets r.Script and r.Times.Origin, and for a failed run r.NodeEvents if listNodeEvents is
+// set. dir is the working directory of the run.
+func addResults(host *simulated.Host, dir string, listNodeEvents bool, r *harness.Summary) error {
 	text, err := os.ReadFile(filepath.Join(dir, resultsFile))
 	if err != nil {
 		return err
@@ -207,7 +207,7 @@ func addResults(host *simulated.Host, dir string, observed bool, r *harness.Summ
 	}
 	r.Script = results.Script
 	r.Times.Origin = results.Origin
-	if observed && r.Verdict == checker.FAIL {
+	if listNodeEvents && r.Verdict == checker.FAIL {
 		r.SetNodeEvents(host.NodeEvents(results.Origin))
 	}
 	return nil
@@ -233,21 +233,22 @@ func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, c harness.Co
 	}), nil
 }
 
-// windowDivisor divides the start limit into the processor time that a node may use within one
-// simproc.Window of the setup check. That is 4 s by default.
-const windowDivisor = 15
+// busyWindowsPerStart is the number of simproc.Windows over which a node of the setup check must
+// spread as much processor time as the start limit, so a slow system gets more time per window.
+const busyWindowsPerStart = 15
 
-// windowMax returns simproc.Command.WindowMax for a run. Only the setup check has that limit, so that it
-// soon names a loop that polls.
+// windowMax returns the processor time that a node may use within one simproc.Window, or 0 for the
+// generous default. Only the setup check has a tight limit, so that it quickly reports a server that
+// busy-waits.
 func windowMax(c harness.Config) time.Duration {
 	if !setup.IsPlanned(c) {
 		return 0
 	}
-	return max(harness.DefaultStartTimeout, c.StartTimeout) / windowDivisor
+	return max(harness.DefaultStartTimeout, c.StartTimeout) / busyWindowsPerStart
 }
 
-// simulate runs the simulation to completion. If the run has no summary, simulate returns the
-// reason. env is the result of guestEnv.
+// simulate runs the simulation to completion, with env as the guest's environment. If the guest ends
+// without a summary, console holds its output, which explains why.
 func (s *Executor) simulate(
 	ctx context.Context, w *simproc.World, host *simulated.Host, p runPlan, dir string, env []string,
 ) (console string, err error) {

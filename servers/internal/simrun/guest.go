@@ -41,9 +41,9 @@ func Guest(a servers.Adapter) {
 
 // guestResults holds what the guest passes to the host in addition to its summary.
 type guestResults struct {
-	// Script is Summary.Script.
+	// Script holds the calls of a failed run, which the summary's file omits.
 	Script *workloads.Script
-	// Origin is the start of the run's clock on that of the world.
+	// Origin is the time on the world's clock at which the run's own clock started.
 	Origin time.Duration
 }
 
@@ -65,7 +65,7 @@ func runSimulated(a servers.Adapter) error {
 	if err := json.Unmarshal(b, &p); err != nil {
 		return err
 	}
-	if err := tuning.ProtectSecrets(p.Settings); err != nil {
+	if err := tuning.ProtectSecrets(p.ServerSettings); err != nil {
 		return harness.Usagef("%w", err)
 	}
 	host, err := simulated.Join()
@@ -76,7 +76,7 @@ func runSimulated(a servers.Adapter) error {
 
 	cfg := machines.Config{
 		Adapter:      a,
-		Settings:     p.Settings,
+		Settings:     p.ServerSettings,
 		Upgrade:      p.Upgrade,
 		Nodes:        p.Nodes,
 		Timeout:      p.Timeout,

@@ -61,7 +61,7 @@ func (in *inspector) addTo(page *report.Data, host *simulated.Host, dir string, 
 	}
 	dumps := host.Goroutines()
 	if r.Times.Failure != in.FailedAt || len(dumps) == 0 {
-		return nil // they would be those of an arbitrary time
+		return nil // the dumps are useful only if they were taken at the time of the failure
 	}
 	page.Inspected.Waiting = harness.GroupWaiting(dumps)
 	r.Locations = page.Locations()

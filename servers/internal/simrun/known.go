@@ -21,13 +21,6 @@ type knownFailures struct {
 	Subject harness.Subject
 }
 
-// applyTo replaces the fields of c.
-func (k knownFailures) applyTo(c *harness.Config) {
-	c.Known = k.Known
-	c.Refuted = k.Refuted
-	c.Subject = k.Subject
-}
-
 // writeKnown writes the knownFile of a run to its working directory.
 func writeKnown(dir string, c harness.Config) error {
 	k := knownFailures{Known: c.Known, Refuted: c.Refuted, Subject: c.Subject}
@@ -48,6 +41,6 @@ func loadKnown(host *simulated.Conn, c *harness.Config) error {
 	if err := json.Unmarshal(data, &k); err != nil {
 		return err
 	}
-	k.applyTo(c)
+	c.Known, c.Refuted, c.Subject = k.Known, k.Refuted, k.Subject
 	return nil
 }

@@ -16,15 +16,20 @@ import (
 	"ordeal/workloads"
 )
 
-// runPlan is the configuration passed to a simulated run. Equal plans produce identical runs.
+// runPlan is the configuration passed to a simulated run. The JSON text of a plan determines its
+// run, so renaming a key changes all runs.
 type runPlan struct {
 	harness.Config
-	// The next four fields are those of the same name in machines.Config.
-	Settings servers.Settings
-	Upgrade  *machines.Upgrade `json:",omitempty"`
-	Nodes    int
-	Timeout  time.Duration
-	// Pauses is simproc.Command.GoroutinePauses for the nodes.
+	// ServerSettings holds the settings from which the seed chooses. It includes the values that
+	// Config.Settings and the options have fixed.
+	ServerSettings servers.Settings `json:"Settings"`
+	// Upgrade describes the version to which the nodes are upgraded, or is nil.
+	Upgrade *machines.Upgrade `json:",omitempty"`
+	// Nodes is the number of data nodes.
+	Nodes int
+	// Timeout is the time limit of each request.
+	Timeout time.Duration
+	// Pauses is how rarely the goroutines of the nodes are delayed (see pauseOdds), or 0 for never.
 	Pauses int
 }
 
@@ -34,16 +39,18 @@ func (p runPlan) worldSeed() uint64 { return harness.WorldSeed(p.seed(), p.Secon
 // seed returns the seed for the run's faults, load and network latency.
 func (p runPlan) seed() uint64 { return harness.WorkloadSeed(p.Seed, p.Workload) }
 
-// One in steadyOdds seeds has a steady load. The others concentrate it around the faults, which is
-// cheaper and also leaves the system idle at times.
-// If these others are devoted to changes of leader, only one in electingSteadyOdds seeds is steady.
+// The clients of a run send either a steady load, or bursts around the faults with pauses in
+// between. Bursts are cheaper to simulate, and also test a system that is idle at times.
 const (
-	steadyOdds         = 3
+	// One in steadyOdds seeds has a steady load.
+	steadyOdds = 3
+	// electingSteadyOdds replaces steadyOdds where testsElections holds. Runs with bursts are then
+	// made long in order to contain many elections, so more seeds are spent on them.
 	electingSteadyOdds = 6
 )
 
-// electingRunElections is the default length of such a run, in election times. Its clients are mostly idle,
-// so it costs about as much as a short run under full load.
+// electingRunElections is the default length, in election times, of a run that tests elections and
+// has bursts. Its clients are mostly idle, so it costs about as much as a short run under full load.
 const electingRunElections = 2 * nemesis.LongRunElections
 
 // testsElections reports whether a run has a key-value workload on a single group that can replace its leader.
@@ -54,7 +61,8 @@ func (s *Executor) testsElections(c harness.Config) bool {
 	return hasLeader && !isSharded && s.nodesOf(c) >= machines.ReplaceMinNodes && err == nil && load.IsKeyValue()
 }
 
-// hasBursts returns harness.Config.Bursts.
+// hasBursts reports whether the clients of a run send their load in bursts around the faults. The
+// seed decides, but the load is always steady if the user has set a rate or turned the faults off.
 func (s *Executor) hasBursts(c harness.Config) bool {
 	odds := uint64(steadyOdds)
 	if s.testsElections(c) {
@@ -79,19 +87,21 @@ func (s *Executor) DefaultDuration(c harness.Config) time.Duration {
 // plan returns the guest's configuration for a run.
 func (s *Executor) plan(c harness.Config) runPlan {
 	p := runPlan{
-		Config:   c,
-		Settings: settingsFor(s.Settings, c),
-		Upgrade:  s.upgradeOf(c),
-		Nodes:    s.nodesOf(c),
-		Timeout:  s.timeoutOf(c),
-		Pauses:   pausesOf(c),
+		Config:         c,
+		ServerSettings: settingsFor(s.Settings, c),
+		Upgrade:        s.upgradeOf(c),
+		Nodes:          s.nodesOf(c),
+		Timeout:        s.timeoutOf(c),
+		Pauses:         pausesOf(c),
 	}
 	p.Bursts = s.hasBursts(c)
-	p.Config.Settings = nil
-	p.Options = nil          // the other fields hold the parsed values
-	p.CutAt = 0              // see simulated.FormatCut
-	p.ListNodeEvents = false // only the host observes
-	knownFailures{}.applyTo(&p.Config)
+
+	// Clear the fields that must not be part of the plan's text.
+	p.Settings = nil              // ServerSettings holds the values
+	p.Options = nil               // the other fields hold the parsed values
+	p.CutAt = 0                   // see simulated.FormatCut
+	p.ListNodeEvents = false      // only the host observes
+	p.Known, p.Refuted = nil, nil // the guest reads them from knownFile, after the run
 	return p
 }
 
@@ -106,7 +116,7 @@ func (p *runPlan) applyPrevention() (err error) {
 		p.Nodes, err = strconv.Atoi(value)
 		return err
 	}
-	if err := applyFlag(&p.Settings, name, value); err != nil || p.Upgrade == nil {
+	if err := applyFlag(&p.ServerSettings, name, value); err != nil || p.Upgrade == nil {
 		return err
 	}
 	return applyFlag(&p.Upgrade.Settings, name, value)
@@ -127,9 +137,9 @@ func applyFlag(s *servers.Settings, name, value string) error {
 	return nil
 }
 
-// The runs of a simulator may differ in these options, and in tuning.Option. Shrinking changes the nodes and
-// the settings, and each case has its own options. A replay sets the flags from them, which must lead to
-// the same plan.
+// The names of the options that an Executor takes from each run instead of its own configuration,
+// because shrinking changes some of them and each case has its own. A replay turns the options into
+// the flags of the same names, so an option and its flag must lead to the same plan.
 const (
 	NodesOption    = "nodes"
 	TimeoutOption  = "timeout"
@@ -181,7 +191,7 @@ const PausesLayer = "pauses"
 // pauseOdds delays a node's goroutine at one in this many allocations, locks and channel operations.
 const pauseOdds = 60
 
-// pausesOf returns runPlan.Pauses for a run.
+// pausesOf returns pauseOdds, or 0 if the run has turned the random pauses of goroutines off.
 func pausesOf(c harness.Config) int {
 	if slices.Contains(strings.Split(c.Options[WithoutOption], ","), PausesLayer) {
 		return 0

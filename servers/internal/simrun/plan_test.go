@@ -22,9 +22,9 @@ func TestOptionsHoldForBothVersions(t *testing.T) {
 
 	p := s.plan(harness.Config{Options: options, Prevention: "-args=--safe"})
 	require.NoError(t, p.applyPrevention())
-	require.Equal(t, []string{"never"}, p.Settings.Tunables[0].Choices)
-	require.Equal(t, []string{"--safe"}, p.Settings.Args)
-	require.Equal(t, p.Settings, p.Upgrade.Settings)
+	require.Equal(t, []string{"never"}, p.ServerSettings.Tunables[0].Choices)
+	require.Equal(t, []string{"--safe"}, p.ServerSettings.Args)
+	require.Equal(t, p.ServerSettings, p.Upgrade.Settings)
 	require.Equal(t, s.Settings, s.Upgrade.Settings, "other runs must not be affected")
 }
 

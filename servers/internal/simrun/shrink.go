@@ -53,7 +53,8 @@ func (s *Executor) variedSettings(c harness.Config) []servers.Tunable {
 	})
 }
 
-// withFewerSettings returns runs in each of which n more settings have their first choice.
+// withFewerSettings divides the varied settings into groups of n. For each group, it returns a run
+// in which those settings are fixed at their first choice.
 func (s *Executor) withFewerSettings(c harness.Config, n int) (all []harness.Config) {
 	for chunk := range slices.Chunk(s.variedSettings(c), n) {
 		simpler := c

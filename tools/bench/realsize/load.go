@@ -17,11 +17,11 @@ import (
 const (
 	// loadClientsMax is the number of concurrent puts of a load.
 	loadClientsMax = 128
-	// loadBytesMax limits the total size of their values, so that large values have fewer clients.
+	// loadBytesMax limits the total size of the values of those puts, so that large values have fewer clients.
 	loadBytesMax = 4 << 20
 	// steadyClients bounds the concurrent puts of the continuous writes.
 	steadyClients = 64
-	// steadyValueBytes is the size of their values.
+	// steadyValueBytes is the size of the values of the continuous writes.
 	steadyValueBytes = 1 << 10
 	// putTimeout is the longest time for which a put may fail before the scenario does.
 	putTimeout = 2 * time.Minute

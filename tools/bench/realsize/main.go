@@ -30,14 +30,14 @@ const mib = 1 << 20
 
 // options holds the command-line flags, which parseOptions describes.
 type options struct {
-	scenarios, build, baseline, dir      string
-	overloadProgram                      string
-	fillBytes, growBytes, lifecycleBytes byteSize
-	valueBytes                           byteSize
-	sequential, list                     bool
-	linkMbits                            float64
-	writeRate                            int
-	window, deadline                     time.Duration
+	scenarios, build, baseline, parentDir string
+	overloadProgram                       string
+	fillBytes, growBytes, lifecycleBytes  byteSize
+	valueBytes                            byteSize
+	sequential, list                      bool
+	linkMbits                             float64
+	writeRate                             int
+	window, deadline                      time.Duration
 }
 
 // experiment is one run of a scenario with one build.
@@ -88,14 +88,15 @@ func parseOptions() options {
 		"executable or git `revision` to compare with; lifecycle starts on it and upgrades to the build")
 	flag.StringVar(&o.overloadProgram, "overload", "",
 		"`executable` of system/interop/overload, for writers and batch-gets (default the working copy)")
-	flag.StringVar(&o.dir, "dir", "", "`directory` for temporary data, and the logs of failed runs (default $TMPDIR)")
+	flag.StringVar(&o.parentDir, "dir", "",
+		"`directory` for temporary data, and the logs of failed runs (default $TMPDIR)")
 	flag.Var(&o.fillBytes, "fill-size", "`size` of the data in fill")
 	flag.Var(&o.growBytes, "grow-size", "`size` of the data in grow")
 	flag.Var(&o.lifecycleBytes, "lifecycle-size", "`size` of the data in lifecycle")
 	flag.Var(&o.valueBytes, "value-size", "`size` of the values of loads")
 	flag.BoolVar(&o.sequential, "sequential", false, "write ascending keys instead of scattered ones")
 	flag.Float64Var(&o.linkMbits, "link", 100, "bandwidth of the link in fill, in Mbit/s")
-	flag.IntVar(&o.writeRate, "write-rate", 200, "continuous puts of 1 KiB per second, in grow and lifecycle")
+	flag.IntVar(&o.writeRate, "write-rate", 200, "continuous puts per second, in grow and lifecycle")
 	flag.DurationVar(&o.window, "window", 30*time.Second,
 		"duration of a measurement of a rate, and of the loss of a zone")
 	flag.DurationVar(&o.deadline, "deadline", 10*time.Minute,
@@ -120,7 +121,7 @@ func run(ctx context.Context, o options) (err error) {
 	case flag.NArg() > 0:
 		return fmt.Errorf("unexpected arguments %q; see -help", flag.Args())
 	case o.valueBytes > valueBytesMax:
-		return errors.New("-value-size must be at most 1MiB")
+		return fmt.Errorf("-value-size must be at most %v", byteSize(valueBytesMax))
 	case o.linkMbits <= 0 || o.writeRate <= 0 || o.window <= 0 || o.deadline <= 0:
 		return errors.New("-link, -write-rate, -window and -deadline must be positive")
 	case o.list:
@@ -134,7 +135,7 @@ func run(ctx context.Context, o options) (err error) {
 	if err != nil {
 		return err
 	}
-	programs, err := os.MkdirTemp(o.dir, "realsize-programs-")
+	programs, err := os.MkdirTemp(o.parentDir, "realsize-programs-")
 	if err != nil {
 		return err
 	}
@@ -227,7 +228,7 @@ func findProgram(ctx context.Context, name, dir string) (string, error) {
 // runExperiment runs a scenario with a program, and removes the data afterward. It keeps the nodes'
 // logs if the scenario fails.
 func runExperiment(ctx context.Context, o options, s scenario, program string) *result {
-	dir, err := os.MkdirTemp(o.dir, "realsize-"+s.name+"-")
+	dir, err := os.MkdirTemp(o.parentDir, "realsize-"+s.name+"-")
 	if err != nil {
 		return &result{err: err}
 	}

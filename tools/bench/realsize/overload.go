@@ -26,7 +26,7 @@ var overloadMemory = metric{name: "peak memory of a store, MiB", atMost: costRat
 const (
 	// unreadGets is the number of gets whose responses are not read.
 	unreadGets = 1500
-	// unreadInterval is the time between two of them.
+	// unreadInterval is the time between two unread gets.
 	unreadInterval = 25 * time.Millisecond
 )
 
@@ -144,7 +144,7 @@ func (e *experiment) findOverloadProgram(ctx context.Context) (string, error) {
 		return e.overloadProgram, nil
 	}
 	root, rootErr := findRepository(ctx)
-	program, pathErr := filepath.Abs(filepath.Join(e.cluster.dir, "overload"))
+	program, pathErr := filepath.Abs(filepath.Join(e.dir, "overload"))
 	if err := errors.Join(rootErr, pathErr); err != nil {
 		return "", err
 	}

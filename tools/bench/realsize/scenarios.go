@@ -23,16 +23,16 @@ var scenarios = []scenario{
 	{name: "fill", description: "add a fourth store behind a slow link", run: (*experiment).fill},
 	{name: "grow", description: "load data, then grow from 3 to 5 stores under light writes", run: (*experiment).grow},
 	{name: "puts", description: "write new keys as fast as possible", run: (*experiment).largePuts},
-	{name: "small-puts", description: "the same with values of 128 B", run: (*experiment).smallPuts},
+	{name: "small-puts", description: "the same with small values", run: (*experiment).smallPuts},
 	{name: "small-txns", description: "the same in transactions", run: (*experiment).smallPuts, txn: true},
 	{name: "small-gets", description: "read such values as fast as possible", run: (*experiment).smallGets},
-	{name: "unread", description: "get 1,500 values of 1 MiB, and read none", run: (*experiment).unread, txn: true},
-	{name: "writers", description: "commit 400 values of 1 MiB at once", run: (*experiment).largeWriters, txn: true},
-	{name: "batch-gets", description: "read 96 times 16 MiB at once", run: (*experiment).largeBatchGets, txn: true},
+	{name: "unread", description: "get many large values, and read none", run: (*experiment).unread, txn: true},
+	{name: "writers", description: "commit many large values at once", run: (*experiment).largeWriters, txn: true},
+	{name: "batch-gets", description: "read many large batches at once", run: (*experiment).largeBatchGets, txn: true},
 	{name: "space", description: "delete a few large values under continuing writes", run: (*experiment).space},
 	{name: "txn-space", description: "the same with transactions", run: (*experiment).space, txn: true},
 	{name: "txn-load", description: "load transactions of large values", run: (*experiment).txnLoad, txn: true},
-	{name: "txn-queue", description: "scan over 50,000 deleted keys", run: (*experiment).queue, txn: true},
+	{name: "txn-queue", description: "scan over many deleted keys", run: (*experiment).queue, txn: true},
 	{
 		name:        "txn-upgrade",
 		description: "upgrade from the baseline and kill all nodes under transactions, and verify all writes",
@@ -107,7 +107,7 @@ func (e *experiment) grow(ctx context.Context) error {
 	if err := e.bootstrap(ctx, storeOptions{relayed: true}); err != nil {
 		return err
 	}
-	deviceBefore, _ := deviceWrittenBytes(e.cluster.dir)
+	deviceBefore, _ := deviceWrittenBytes(e.dir) // without a device, the figure is omitted below
 	if err := e.load(ctx, e.growBytes); err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (e *experiment) grow(ctx context.Context) error {
 		return err
 	}
 	e.record(diskWrites, loaded.writtenBytes/replicas/e.ledger.sizes().total())
-	if device, known := deviceWrittenBytes(e.cluster.dir); known {
+	if device, known := deviceWrittenBytes(e.dir); known {
 		e.note("the same for the whole device", (device-deviceBefore)/replicas/e.ledger.sizes().total())
 	}
 	e.note("CPU of the load, s", loaded.cpuSeconds)

@@ -14,7 +14,7 @@ const (
 	spaceSmallKeys  = 40_000
 	spaceLargeKeys  = 600
 	spaceLargeBytes = 512 << 10
-	// Meanwhile, they overwrite hotKeys values of hotValueBytes after each hotPause.
+	// Throughout a scenario, a client overwrites hotKeys values of hotValueBytes after each hotPause.
 	hotKeys       = 16
 	hotValueBytes = 4 << 10
 	hotPause      = 50 * time.Millisecond

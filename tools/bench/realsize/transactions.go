@@ -75,7 +75,8 @@ func (c *cluster) scanTxn(ctx context.Context, start, end []byte, limit int) (pa
 // numberedKey returns a key that sorts by n.
 func numberedKey(prefix string, n int) []byte { return fmt.Appendf(nil, "%s%08d", prefix, n) }
 
-// writeRange gives count keys values of a size, or deletes them if that is 0. It does not use the ledger.
+// writeRange writes values of valueBytes bytes to key(0) through key(count-1), or deletes those keys
+// if valueBytes is 0. The ledger does not record the writes.
 func (e *experiment) writeRange(ctx context.Context, key func(int) []byte, count, valueBytes int) error {
 	batch := min(batchKeysMax, batchBytesMax/max(valueBytes, 1))
 	l := load.Load{Clients: clientsFor(batch * valueBytes), Operations: int64((count + batch - 1) / batch)}

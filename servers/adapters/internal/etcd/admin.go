@@ -25,13 +25,15 @@ func dial(n *servers.Node) *client {
 // admin is the part of a client that calls the administrative services of its node.
 type admin struct{ *client }
 
-// admin returns that part of the client.
+// admin returns the administrative calls of c, which share its connection.
 func (c *client) admin() admin { return admin{c} }
 
-// maintenance returns a stub of the Maintenance service. Like that of kv, it must not be kept.
+// maintenance returns a stub of the Maintenance service. The stub must not be kept, because
+// any failed call replaces the connection.
 func (c admin) maintenance() pb.MaintenanceClient { return pb.NewMaintenanceClient(c.connection()) }
 
-// cluster returns a stub of the Cluster service. Like that of kv, it must not be kept.
+// cluster returns a stub of the Cluster service. The stub must not be kept, because
+// any failed call replaces the connection.
 func (c admin) cluster() pb.ClusterClient { return pb.NewClusterClient(c.connection()) }
 
 // Leads reports whether the member considers itself the leader. A deposed leader may do so until it
@@ -181,7 +183,7 @@ func isCorruption(a *pb.AlarmMember) bool {
 // checkAlarms returns a *checker.Violation if etcd has found a corrupt member.
 func checkAlarms(alarms []*pb.AlarmMember) error {
 	if i := slices.IndexFunc(alarms, isCorruption); i >= 0 {
-		return violation(corruptionProperty, "etcd reports member %x as corrupt", alarms[i].MemberID)
+		return corruptionProperty.Violation("etcd reports member %x as corrupt", alarms[i].MemberID)
 	}
 	return nil
 }
@@ -189,7 +191,7 @@ func checkAlarms(alarms []*pb.AlarmMember) error {
 // alarmErrors lists the errors of requests during an alarm.
 var alarmErrors = []string{"etcdserver: mvcc: database space exceeded", "etcdserver: corrupt cluster"}
 
-// alarmPatience is the number of such errors after which a client clears the alarms.
+// alarmPatience is the number of alarmErrors after which a client clears the alarms.
 const alarmPatience = 8
 
 // noteAlarm is called for each error in alarmErrors. An alarm stops all writes until an operator
@@ -219,7 +221,7 @@ func (c admin) clearAlarms(ctx context.Context) error {
 	return errors.Join(failures...)
 }
 
-// freeSpace compacts the history and defragments a member, unless that has been removed.
+// freeSpace compacts the history and defragments a member. It does nothing for a removed member.
 func (c admin) freeSpace(ctx context.Context, id uint64) error {
 	members, err := c.members(ctx, false /* linearizable */)
 	if err != nil {

@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"ordeal/servers"
+	"ordeal/servers/adapters/internal/grpcdial"
 )
 
 // The accounts that Setup creates. Each has a role of the same name. Workloads run as user, whose
@@ -29,7 +31,8 @@ const (
 // password is the password of these accounts.
 const password = "ordeal"
 
-// loginFailed starts the error of a call that was refused, and not repeated for lack of a token.
+// loginFailed starts the error of a call that the member has refused for lack of a valid token, if
+// the login has then failed too. The call has had no effect.
 const loginFailed = "login failed: "
 
 // authDisabled is the error of a login after a generated call has disabled authentication.
@@ -154,5 +157,6 @@ func dialMember(c *client, options ...grpc.DialOption) *grpc.ClientConn {
 	if c.auth {
 		options = append(options, grpc.WithChainUnaryInterceptor(unary), grpc.WithStreamInterceptor(stream))
 	}
-	return newConn(c.addr, options...)
+	options = append(options, grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))
+	return grpcdial.NewConn(c.addr, options...)
 }

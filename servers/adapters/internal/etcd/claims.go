@@ -25,11 +25,6 @@ var (
 	}
 )
 
-// violation returns the error for a violation of p.
-func violation(p checker.Property, format string, args ...any) error {
-	return p.Violation(format, args...)
-}
-
 // claim abbreviates the name of a type that this file uses throughout.
 type claim = servers.Claim
 
@@ -228,7 +223,7 @@ func (g *generator) checkRenewal(c *call, e *servers.LedgerEntry, r *pb.LeaseKee
 	case witness == nil:
 		return nil
 	case seen.Exists:
-		return violation(renewalProperty, "%v renewed a lease that was absent after %s", c, witness.Description)
+		return renewalProperty.Violation("%v renewed a lease that was absent after %s", c, witness.Description)
 	case witness.Term == 0 || e.Term < witness.Term:
 		return nil
 	}
@@ -241,7 +236,7 @@ func (g *generator) checkAccess(c *call, e *servers.LedgerEntry) error {
 		return nil
 	}
 	if c.Parent().Name() == "Auth" && !c.isReadOnly() {
-		return violation(accessProperty, "%v succeeded without the root role", c)
+		return accessProperty.Violation("%v succeeded without the root role", c)
 	}
 	op := operationOf(c.request())
 	keys := keysOf(op)
@@ -250,7 +245,7 @@ func (g *generator) checkAccess(c *call, e *servers.LedgerEntry) error {
 	}
 	mayHave := func(role string) bool { return g.ledger.Refute(e, exists(grantObject, c.account, role)) == nil }
 	if slices.Contains(keys, reservedKey) || !slices.ContainsFunc(rolePool, mayHave) {
-		return violation(accessProperty, "%v succeeded, although no role of the user grants its keys", c)
+		return accessProperty.Violation("%v succeeded, although no role of the user grants its keys", c)
 	}
 	return nil
 }

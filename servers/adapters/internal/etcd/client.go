@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"ordeal/checker"
+	"ordeal/internal/xslices"
 	"ordeal/servers"
 	"ordeal/servers/adapters/spec"
 	"ordeal/workloads"
@@ -317,9 +318,6 @@ func (c *client) BatchPut(ctx context.Context, pairs []checker.KV) error {
 }
 
 // putOps returns the operations that write pairs.
-func putOps(pairs []checker.KV) (ops []*pb.RequestOp) {
-	for _, p := range pairs {
-		ops = append(ops, putOp(p.Key, p.Value))
-	}
-	return ops
+func putOps(pairs []checker.KV) []*pb.RequestOp {
+	return xslices.Map(pairs, func(p checker.KV) *pb.RequestOp { return putOp(p.Key, p.Value) })
 }

@@ -4,41 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"net/url"
 	"slices"
 	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	"ordeal/servers/adapters/internal/grpcdial"
 	"ordeal/workloads"
 )
-
-// newConn returns a connection to addr that is established by its first call.
-//
-// WithDisableRetry leaves gRPC's transparent retries enabled, which resend a request that the
-// server claims not to have processed. That claim comes from the system under test, so the retry
-// buffer is disabled too: gRPC then keeps no copy of a request that it could send again.
-func newConn(addr string, options ...grpc.DialOption) *grpc.ClientConn {
-	target := url.URL{Scheme: "passthrough", Path: "/" + addr}
-	options = append(options,
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithNoProxy(),
-		grpc.WithDisableRetry(),
-		grpc.WithDefaultCallOptions(grpc.MaxRetryRPCBufferSize(0), grpc.MaxCallRecvMsgSize(math.MaxInt32)),
-	)
-	conn, err := grpc.NewClient(target.String(), append(options, grpcdial.Options()...)...)
-	if err != nil {
-		panic(err) // the target is escaped, and the options are constant
-	}
-	return conn
-}
 
 // connection returns the client's connection, and creates one if there is none.
 func (c *client) connection() *grpc.ClientConn {

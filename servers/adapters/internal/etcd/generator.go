@@ -33,8 +33,8 @@ const (
 	// One run in serviceOdds calls a given service during the faults. Leaving some out (swarm testing)
 	// makes the other calls collide, and keeps the idle phases of workloads in some runs.
 	serviceOdds = 2
-	// One such run in rareOdds includes a given disruptive method. It is also the odds of other
-	// choices that would hide bugs if they were frequent.
+	// One in rareOdds is the probability of each choice that would hide bugs if it were frequent,
+	// such as whether a run includes a given disruptive method.
 	rareOdds = 4
 	// One call in guestOdds uses the account of a generated user, if the run has authentication.
 	guestOdds = 3
@@ -58,7 +58,8 @@ type generator struct {
 	auth bool
 	// busy holds the methods of the turns during the faults, by service.
 	busy [][]method
-	// changesMembers is set if the quiet turns concern only the members, provided that they may.
+	// changesMembers restricts the quiet turns to the Cluster service, if their step allows changes
+	// of the members.
 	changesMembers bool
 	// comparesOnly is set if some transactions have comparisons and no operations.
 	comparesOnly bool
@@ -69,7 +70,7 @@ type generator struct {
 
 	// mu guards the fields below. It is never held during I/O.
 	mu sync.Mutex
-	// rand is that of the turn whose call is being generated.
+	// rand is the random source of the turn whose call is being generated.
 	rand *rand.Rand
 	// filler fills requests.
 	filler *apigen.Generator

@@ -83,7 +83,8 @@ func expectPairs(subject string, want, got keyState) error {
 }
 
 // checkKeys returns a *checker.Violation if the response to a call on keys is wrong. floor is a
-// revision that was known before the call. Whatever read cannot return is not checked.
+// revision that was known before the call. read returns the state at a revision. If it fails, as
+// it does after a compaction or during a fault, the checks that need that state are skipped.
 func checkKeys(c *call, response proto.Message, floor int64, read func(revision int64) (keyState, error)) error {
 	op := operationOf(c.request())
 	if op == nil {
@@ -98,7 +99,7 @@ func checkKeys(c *call, response proto.Message, floor int64, read func(revision 
 		if isComparisonOnly(op) {
 			p = comparisonProperty
 		}
-		return violation(p, "revision %d was known, but revision %d was used for %v", floor, revision, c)
+		return p.Violation("revision %d was known, but revision %d was used for %v", floor, revision, c)
 	}
 
 	result := outcomeOf(response)
@@ -114,7 +115,7 @@ func checkKeys(c *call, response proto.Message, floor int64, read func(revision 
 	}
 	e := &evaluation{before: before, current: before, revision: revision, read: read}
 	if err := e.check(op, result, after); err != nil {
-		return violation(resultProperty, "%v, at revision %d, for %v", err, revision, c)
+		return resultProperty.Violation("%v, at revision %d, for %v", err, revision, c)
 	}
 	return nil
 }
@@ -347,7 +348,7 @@ func operationOf(request proto.Message) *pb.RequestOp {
 	return nil
 }
 
-// outcomeOf is operationOf for a response.
+// outcomeOf returns a response as the result of a transaction's operation, or nil if it cannot be one.
 func outcomeOf(response proto.Message) *pb.ResponseOp {
 	switch r := response.(type) {
 	case *pb.RangeResponse:

@@ -61,7 +61,8 @@ func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fenc
 	return r.GetHeader().GetRevision(), nil
 }
 
-// leases returns a stub of the Lease service. Like that of kv, it must not be kept.
+// leases returns a stub of the Lease service. The stub must not be kept, because any failed
+// call replaces the connection.
 func leases(c *client) pb.LeaseClient { return pb.NewLeaseClient(c.connection()) }
 
 // Renew implements workloads.Locks. A successful keep-alive proves nothing: it does not go through

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/servers"
 )
 
@@ -35,22 +36,14 @@ func (c admin) members(ctx context.Context, linearizable bool) ([]*pb.Member, er
 
 // memberWithID returns the member with an ID, or nil.
 func memberWithID(members []*pb.Member, id uint64) *pb.Member {
-	for _, m := range members {
-		if m.ID == id {
-			return m
-		}
-	}
-	return nil
+	return xslices.Find(members, func(m *pb.Member) bool { return m.ID == id })
 }
 
 // memberAt returns a member that has any of the peer addresses, or nil.
 func memberAt(members []*pb.Member, urls ...string) *pb.Member {
-	for _, m := range members {
-		if slices.ContainsFunc(urls, func(url string) bool { return slices.Contains(m.PeerURLs, url) }) {
-			return m
-		}
-	}
-	return nil
+	return xslices.Find(members, func(m *pb.Member) bool {
+		return slices.ContainsFunc(urls, func(url string) bool { return slices.Contains(m.PeerURLs, url) })
+	})
 }
 
 // isPhantom reports whether a generated call has added m.
@@ -81,16 +74,12 @@ func (g *generator) toleratesVoter(members []*pb.Member) bool {
 			running++
 		}
 	}
-	for _, n := range g.stores {
-		if !n.Up() {
-			running--
-		}
-	}
+	running -= xslices.Count(g.stores, func(n *servers.Node) bool { return !n.Up() })
 	return running > voters/2
 }
 
-// constrainMembers is constrain for the calls that name members. It preserves the quorum, and the
-// addresses of the members that nodes run.
+// constrainMembers adjusts a call that names members, so that it preserves the quorum and the
+// addresses of the members that nodes run. It reports whether the call may be made. g.mu must be held.
 func (g *generator) constrainMembers(c *call) bool {
 	switch r := c.request().(type) {
 	case *pb.MemberAddRequest:
@@ -120,7 +109,8 @@ func (g *generator) constrainMembers(c *call) bool {
 	return true
 }
 
-// isValidChange is isValid for the addition, update or removal of a member.
+// isValidChange reports whether the addition, update or removal of a member must succeed in a quiet
+// turn.
 func (g *generator) isValidChange(c *call) bool {
 	switch r := c.request().(type) {
 	case *pb.MemberAddRequest:
@@ -145,7 +135,7 @@ func checkMembers(c *call, response proto.Message) error {
 	if r, ok := c.request().(interface{ GetID() uint64 }); ok {
 		target = memberWithID(want, r.GetID())
 		if target == nil {
-			return violation(membershipProperty, "%v succeeded, although there is no such member", c)
+			return membershipProperty.Violation("%v succeeded, although there is no such member", c)
 		}
 	}
 	switch r := c.request().(type) {
@@ -165,7 +155,7 @@ func checkMembers(c *call, response proto.Message) error {
 	fields := slices.Concat(slices.Sorted(maps.Keys(wanted)), slices.Sorted(maps.Keys(got)))
 	for _, field := range fields {
 		if got[field] != wanted[field] {
-			return violation(membershipProperty, "%s is %q instead of %q after %v", field, got[field], wanted[field], c)
+			return membershipProperty.Violation("%s is %q instead of %q after %v", field, got[field], wanted[field], c)
 		}
 	}
 	return nil

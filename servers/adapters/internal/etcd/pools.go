@@ -179,7 +179,8 @@ func (g *generator) constrainTxn(r *pb.TxnRequest) {
 	r.Failure = g.constrainBranch(r.Failure)
 }
 
-// constrainBranch is constrainTxn for the operations of one branch.
+// constrainBranch returns the first few usable operations of a transaction's branch, and adjusts
+// them so that the server is likely to accept them.
 func (g *generator) constrainBranch(ops []*pb.RequestOp) []*pb.RequestOp {
 	// At its maximum depth, package apigen leaves messages empty.
 	ops = slices.DeleteFunc(ops, func(op *pb.RequestOp) bool { return len(keysOf(op)) == 0 })
@@ -205,7 +206,7 @@ func (g *generator) constrainDowngrade(c *call, r *pb.DowngradeRequest) {
 	mayEnable := c.Quiet && c.status.GetStorageVersion() != "" && !slices.ContainsFunc(g.stores, isDown)
 	enables := r.Action == pb.DowngradeRequest_ENABLE
 	if err != nil || xrand.OneIn(g.rand, rareOdds) || (enables && !mayEnable) {
-		return
+		return // the request keeps its generated version, which the server rejects
 	}
 	r.Version = fmt.Sprintf("%d.%d", major, minor-1)
 	g.leftovers.downgrade = g.leftovers.downgrade || enables

@@ -1,20 +1,42 @@
-// Package grpcdial makes the faults of single clients reach their gRPC connections. The
-// adapters that speak gRPC share it.
+// Package grpcdial opens the gRPC connections of adapters. The connections never send a request
+// twice, and are subject to the network faults that target a single client.
 package grpcdial
 
 import (
 	"context"
 	"net"
+	"net/url"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 
 	"ordeal/servers"
 )
 
-// Options returns the options of one connection, which then dials with servers.DialerOf the context of its
-// first call. gRPC itself dials in the background, with a context of its own.
-func Options() []grpc.DialOption {
+// NewConn returns a connection to address that is established by its first call.
+//
+// WithDisableRetry leaves gRPC's transparent retries enabled, which resend a request that the
+// server claims not to have processed. That claim comes from the system under test, so the retry
+// buffer is disabled too: gRPC then keeps no copy of a request that it could send again.
+func NewConn(address string, options ...grpc.DialOption) *grpc.ClientConn {
+	target := url.URL{Scheme: "passthrough", Path: "/" + address}
+	options = append(options,
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithNoProxy(),
+		grpc.WithDisableRetry(),
+		grpc.WithDefaultCallOptions(grpc.MaxRetryRPCBufferSize(0)),
+	)
+	conn, err := grpc.NewClient(target.String(), append(options, dialerOptions()...)...)
+	if err != nil {
+		panic(err) // the target is escaped, and the options are constant
+	}
+	return conn
+}
+
+// dialerOptions makes one connection use the servers.Dialer in the context of its first call. The
+// dialer must be remembered, because gRPC dials in the background with a context of its own.
+func dialerOptions() []grpc.DialOption {
 	var dialer atomic.Pointer[servers.Dialer]
 	remember := func(ctx context.Context) {
 		if dialer.Load() == nil {

@@ -27,7 +27,8 @@ const (
 
 // client sends requests to one node, and to the nodes to which it is redirected.
 type client struct {
-	// addrs holds the address of the node, and then those to try if it rejects an operation.
+	// addrs holds the address of the client's own node, followed by the fallbacks: the addresses to
+	// try if that node rejects an operation.
 	addrs []string
 	// headers are sent with every request.
 	headers map[string]string
@@ -46,9 +47,9 @@ type client struct {
 	conns map[string]*http.ClientConn
 	// target is the URL of the last request.
 	target string
-	// failing is the set of the further addresses whose latest request has failed without a rejection.
+	// failing is the set of the fallbacks whose latest request has failed without a rejection.
 	failing map[string]bool
-	// asked is the further address that is responsible for the last operation, or "".
+	// asked is the fallback to blame for the failure of the last operation, or "" if there is none.
 	asked string
 }
 
@@ -218,7 +219,7 @@ func hasExpired(ctx context.Context) bool {
 	return ctx.Err() != nil || (ok && !time.Now().Before(deadline))
 }
 
-// noteResult moves a further address to the end of the list if its request has failed without a
+// noteResult moves a fallback to the end of the list if its request has failed without a
 // rejection. It reports whether that failure is the first in a row.
 func (c *client) noteResult(addr string, err error) (isNewFailure bool) {
 	hadFailed := c.failing[addr]

@@ -115,7 +115,8 @@ type operation struct {
 	noEffect *regexp.Regexp
 }
 
-// never is a pattern that matches no response.
+// never is a pattern that matches no response: it requires an empty text, and the text of a response
+// starts with its status code.
 const never = `$`
 
 // matchOK returns the text and the submatches of a successful response, or nil for any other. The

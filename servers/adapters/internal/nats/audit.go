@@ -40,7 +40,7 @@ func (g *generator) audit(ctx context.Context, c *client, s *streamRecord, last 
 		}
 		// A mirror may copy a message to the same sequence again.
 		if s.ledger.deleted[seen.sequence] && !s.had["mirror"] {
-			return violation(deletionProperty, "%s has message %q at sequence %d",
+			return deletionProperty.Violation("%s has message %q at sequence %d",
 				phrase.Key(s.name), seen.id, seen.sequence)
 		}
 		if first, ok := present[seen.id]; ok && seen.id != "" && !s.repeats {

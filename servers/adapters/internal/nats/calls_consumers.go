@@ -37,7 +37,7 @@ var consumerKinds = []kind{
 // hasConsumer reports whether the turn has a consumer.
 func hasConsumer(d *draw) bool { return d.consumer != nil }
 
-// mayDisturbConsumer is like mayDisturb, for a consumer.
+// mayDisturbConsumer reports whether the turn has a consumer that it may leave without a leader.
 func mayDisturbConsumer(d *draw) bool { return hasConsumer(d) && !d.Quiet }
 
 // lacksConsumer reports whether the turn has a stream with too few consumers.
@@ -89,7 +89,8 @@ func rememberConsumer(d *draw) {
 // updateConsumer changes a few fields.
 func updateConsumer(d *draw) call { return updateConsumerFrom(d, d.consumer.config) }
 
-// renewConsumer also chooses new values for all common fields that an update may change.
+// renewConsumer chooses new values for all common fields that an update may change, and then changes
+// a few random fields.
 func renewConsumer(d *draw) call {
 	config := maps.Clone(d.consumer.config)
 	stays := func(f field) bool { return !f.common || f.fixed }

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/workloads"
 )
 
@@ -36,8 +37,8 @@ const (
 	burstBits = 5
 	// messagesPerStore is the number of large messages that reach a server's storage limit.
 	messagesPerStore = 50
-	// sizeMinMax keeps those messages below the servers' limit of 1 MB.
-	sizeMinMax = 500_000
+	// largeMessageBytesMax keeps a large message below the servers' limit of 1 MB.
+	largeMessageBytesMax = 500_000
 )
 
 // headerFields has the headers of a message.
@@ -96,11 +97,9 @@ func (d *draw) messages(odds int) (all []*nats.Msg) {
 
 // describeMessages returns the subjects, headers and sizes of messages.
 func describeMessages(messages []*nats.Msg) string {
-	var all []string
-	for _, m := range messages {
-		all = append(all, fmt.Sprintf("%s %s %dB", m.Subject, encode(m.Header), len(m.Data)))
-	}
-	return strings.Join(all, ", ")
+	return xslices.Join(messages, ", ", func(m *nats.Msg) string {
+		return fmt.Sprintf("%s %s %dB", m.Subject, encode(m.Header), len(m.Data))
+	})
 }
 
 // pubAck is the response to a message.

@@ -103,7 +103,7 @@ func addStream(d *draw) {
 		quiet:    d.Quiet,
 	}
 	if d.storeBytes > 0 && !xrand.OneIn(d.Rand, 3) {
-		s.sizeMin = min(d.storeBytes/messagesPerStore, sizeMinMax)
+		s.sizeMin = min(d.storeBytes/messagesPerStore, largeMessageBytesMax)
 	}
 	s.name = fmt.Sprint(generatedPrefix, s.number)
 	d.stream = s
@@ -175,7 +175,7 @@ func deleteMessage(d *draw) call {
 	deleted := d.stream.ledger.deleted
 	sequence := uint64(sequence(d).(int))
 	if !deleted[sequence] {
-		deleted[sequence] = false
+		deleted[sequence] = false // requested, but not yet acknowledged
 	}
 	request := object{"seq": sequence, "no_erase": xrand.OneIn(d.Rand, 2)}
 	return d.request("STREAM.MSG.DELETE."+d.stream.name, request, func(err error) {

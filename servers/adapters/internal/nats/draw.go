@@ -24,7 +24,7 @@ type draw struct {
 // half of them, so that features which suppress each other also occur alone (swarm testing).
 func (g *generator) uses(name string) bool { return g.swarm.OneIn(2, name) }
 
-// amount returns a number from 1 to 1<<bits; see upTo.
+// amount returns a number from 1 to 1<<bits. Each order of magnitude is about equally likely.
 func (d *draw) amount(bits int) int { return 1 + d.Rand.IntN(2<<d.Rand.IntN(bits)) }
 
 // schema returns the fields that the run uses and the servers know.

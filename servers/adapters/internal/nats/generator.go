@@ -21,7 +21,7 @@ const (
 	generatedPrefix = "GEN"
 	// streamsMax is the number of generated streams in use. With few, operations meet often.
 	streamsMax = 3
-	// quietStreamsMax replaces it for a quiet turn that can use none of them.
+	// quietStreamsMax replaces streamsMax for a quiet turn that can use none of the existing streams.
 	quietStreamsMax = 4 * streamsMax
 	// consumersMax is the number of generated consumers in use on each stream.
 	consumersMax = 2
@@ -94,7 +94,7 @@ type call struct {
 
 // kind is a kind of operation.
 type kind struct {
-	// name is servers.Operation.Name.
+	// name identifies the kind in reports, and in the selection of features for a run.
 	name string
 	// since is the first minor version of NATS 2 that has the call, or 0 for all.
 	since int
@@ -102,7 +102,7 @@ type kind struct {
 	weight int
 	// common is set if all runs use the kind.
 	common bool
-	// variant is servers.Operation.Variant.
+	// variant is the fault variant that the call amounts to, or "" if it is no fault.
 	variant string
 	// applies reports whether the objects that the call needs exist.
 	applies func(d *draw) bool

@@ -39,11 +39,6 @@ var (
 	}
 )
 
-// violation returns a *checker.Violation of p.
-func violation(p checker.Property, format string, args ...any) error {
-	return p.Violation(format, args...)
-}
-
 // sighting is the evidence of one response that a stream held a message.
 type sighting struct {
 	// sequence is the position of the message in the stream.
@@ -103,7 +98,7 @@ func (s *streamRecord) note(now sighting) error {
 	l.last = max(l.last, now.sequence)
 	if old, ok := l.bySequence[now.sequence]; ok {
 		if old.id != now.id {
-			return violation(sequenceProperty, "sequence %d of %s has message %q in %s, but %q in %s",
+			return sequenceProperty.Violation("sequence %d of %s has message %q in %s, but %q in %s",
 				now.sequence, phrase.Key(s.name), old.id, old.by, now.id, now.by)
 		}
 		return nil
@@ -122,7 +117,7 @@ func (s *streamRecord) note(now sighting) error {
 
 // storedTwice returns the violation for two sightings of a message at different sequences.
 func (s *streamRecord) storedTwice(a, b sighting) error {
-	return violation(onceProperty, "message %q has sequence %d of %s in %s, and %d in %s",
+	return onceProperty.Violation("message %q has sequence %d of %s in %s, and %d in %s",
 		a.id, a.sequence, phrase.Key(s.name), a.by, b.sequence, b.by)
 }
 
@@ -131,7 +126,7 @@ func (s *streamRecord) checkGap(from, to uint64) error {
 	for sequence := from; sequence < min(to, s.ledger.last+1) && !s.lossy; sequence++ {
 		old, seen := s.ledger.bySequence[sequence]
 		if _, deleted := s.ledger.deleted[sequence]; seen && !deleted {
-			return violation(retentionProperty, "sequence %d of %s has message %q in %s, but a read skips to %d",
+			return retentionProperty.Violation("sequence %d of %s has message %q in %s, but a read skips to %d",
 				sequence, phrase.Key(s.name), old.id, old.by, to)
 		}
 	}
@@ -176,7 +171,7 @@ func (l *ledger) nextIncrement() string {
 func (s *streamRecord) checkAck(header nats.Header, ack pubAck) error {
 	expected := header.Get(nats.ExpectedLastSeqHdr)
 	if expected != "" && expected != strconv.FormatUint(ack.Sequence-1, 10) {
-		return violation(expectationProperty, "%s stored a message at %d that expected %s",
+		return expectationProperty.Violation("%s stored a message at %d that expected %s",
 			phrase.Key(s.name), ack.Sequence, expected)
 	}
 	increment := header.Get(incrementHeader)
@@ -185,7 +180,7 @@ func (s *streamRecord) checkAck(header nats.Header, ack pubAck) error {
 	}
 	digit := len(ack.Value) - len(increment)
 	if digit < 0 || ack.Value[digit] != '1' || strings.Trim(ack.Value, "01") != "" {
-		return violation(counterProperty, "a counter of %s, whose increments are distinct powers of ten, is %s after +%s",
+		return counterProperty.Violation("a counter of %s, whose increments are distinct powers of ten, is %s after +%s",
 			phrase.Key(s.name), ack.Value, increment)
 	}
 	return nil

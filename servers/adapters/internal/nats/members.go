@@ -70,6 +70,7 @@ func (a *adapter) Remove(ctx context.Context, gateway, n *servers.Node) error {
 	a.replaced[n.ID]++
 	a.mu.Unlock()
 
+	// The first request usually ends unconfirmed, and the caller repeats Add until it succeeds.
 	_ = a.Add(ctx, gateway, n)
 	time.Sleep(pollInterval) // lets the server take part in its removal from the other groups
 	return nil

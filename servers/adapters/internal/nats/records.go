@@ -14,9 +14,9 @@ type streamRecord struct {
 	name string
 	// number orders the streams by age.
 	number int
-	// sizeMin is the size that all messages exceed.
+	// sizeMin is the size in bytes that the payload of every generated message exceeds.
 	sizeMin int
-	// sizeBits is the binary logarithm of the largest excess.
+	// sizeBits bounds the payloads, which have at most sizeMin + 1<<sizeBits bytes.
 	sizeBits int
 	// config is the first configuration, or the last that was acknowledged. It is never modified.
 	config object
@@ -35,7 +35,8 @@ type streamRecord struct {
 	retired bool
 	// unchecked is set once a request has given up the stream's guarantees.
 	unchecked bool
-	// thin is set once the stream or a consumer may have had fewer replicas than the workloads' have.
+	// thin is set once the stream or a consumer may have had fewer replicas than the streams of
+	// the workloads.
 	thin bool
 	// lossy is set once the stream may have removed any message.
 	lossy bool

@@ -15,9 +15,9 @@ import (
 	"ordeal/servers/internal/wait"
 )
 
-// A stream that holds more than one part in shareMax of a server's storage limit is deleted, which
-// leaves room for the workloads.
-const shareMax = 2 * streamsMax
+// storageShares is the number of equal shares into which a server's storage limit is divided. A
+// generated stream that exceeds one share is deleted, which leaves half of the storage to the workloads.
+const storageShares = 2 * streamsMax
 
 // Restore implements servers.Generator. It deletes the streams about which nothing is guaranteed,
 // waits for the others to recover, audits them, and prepares them for the comparison of views.
@@ -56,7 +56,7 @@ func (g *generator) retireLarge(ctx context.Context) error {
 		err := g.withClient(ctx, n, func(ctx context.Context, c *client) error {
 			own, err := ownStreams(ctx, c)
 			for _, s := range g.streams {
-				s.retired = s.retired || own[s.name].State.Bytes > uint64(g.storeBytes/shareMax)
+				s.retired = s.retired || own[s.name].State.Bytes > uint64(g.storeBytes/storageShares)
 			}
 			return err
 		})
@@ -91,7 +91,9 @@ func (g *generator) checkRecovered(ctx context.Context, c *client, n *servers.No
 	ctx, cancel := context.WithTimeout(ctx, metaTimeout)
 	defer cancel()
 	if err := c.Ready(ctx, n); err != nil {
-		return errors.New(err.Error()) // the checks of the workload report it
+		// The error is not wrapped, so that it does not count as a failure of a generated stream. It
+		// concerns the stream of the workload, whose own checks report it.
+		return errors.New(err.Error())
 	}
 	problems, err := c.health(ctx)
 	if err != nil {

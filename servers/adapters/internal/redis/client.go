@@ -11,6 +11,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"ordeal/checker"
+	"ordeal/internal/xslices"
 	"ordeal/servers"
 	"ordeal/servers/adapters/spec"
 	"ordeal/workloads"
@@ -213,13 +214,10 @@ func transact(
 }
 
 // getAll reads the keys atomically with one MGET.
-func getAll(ctx context.Context, l *link, keys []string) (seen []workloads.Value, err error) {
+func getAll(ctx context.Context, l *link, keys []string) ([]workloads.Value, error) {
 	command := redis.Args{"MGET"}.AddFlat(keys)
 	values, err := redis.Values(l.do(ctx, command...))
-	for _, v := range values {
-		seen = append(seen, decodeValue(v))
-	}
-	return seen, err
+	return xslices.Map(values, decodeValue), err
 }
 
 // The lock follows the common Redis pattern: a key that is set if absent, expires by the server's

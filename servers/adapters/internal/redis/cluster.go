@@ -61,9 +61,9 @@ func connect(ctx context.Context, n *servers.Node) (server, error) {
 
 // withServers calls f with a server for each of the nodes, in the same order.
 func withServers(ctx context.Context, nodes []*servers.Node, f func([]server) error) error {
-	var servers []server
+	var all []server
 	defer func() {
-		for _, s := range servers {
+		for _, s := range all {
 			s.close()
 		}
 	}()
@@ -72,9 +72,9 @@ func withServers(ctx context.Context, nodes []*servers.Node, f func([]server) er
 		if err != nil {
 			return err
 		}
-		servers = append(servers, s)
+		all = append(all, s)
 	}
-	return f(servers)
+	return f(all)
 }
 
 // cluster sends a subcommand of CLUSTER, whose reply must be OK.
@@ -88,10 +88,10 @@ var errForming = errors.New("the nodes have not yet agreed on their roles")
 // Setup implements servers.Setup. It forms a cluster from empty nodes, of which the first are masters and
 // the others their replicas in turn. Each call takes the steps that have become possible.
 func (clusterClient) Setup(ctx context.Context, n *servers.Node) error {
-	return withServers(ctx, n.Stores(), func(servers []server) error {
+	return withServers(ctx, n.Stores(), func(all []server) error {
 		var errs []error
-		for i := range servers {
-			errs = append(errs, join(ctx, servers, i))
+		for i := range all {
+			errs = append(errs, join(ctx, all, i))
 		}
 		return cmp.Or(errs...)
 	})
@@ -183,7 +183,7 @@ func (clusterClient) ChangeShard(ctx context.Context, c servers.ShardChange) err
 			return move{slot: c.Slot, source: s[0], target: s[1]}.advance(ctx, c.Step)
 		})
 	case servers.RepairShards:
-		return withServers(ctx, c.From.Stores(), func(servers []server) error { return repair(ctx, servers) })
+		return withServers(ctx, c.From.Stores(), func(all []server) error { return repair(ctx, all) })
 	}
 	return fmt.Errorf("redis: %s: %w", c.Role, errors.ErrUnsupported)
 }

@@ -121,14 +121,14 @@ var errRepairing = errors.New("redis: slots were still open")
 
 // repair completes the moves that have left slots open. It never moves keys back, because clients that
 // run meanwhile would miss them.
-func repair(ctx context.Context, servers []server) error {
+func repair(ctx context.Context, all []server) error {
 	var open []int
-	for _, s := range servers {
+	for _, s := range all {
 		open = slices.AppendSeq(slices.AppendSeq(open, maps.Keys(s.self.migrating)), maps.Keys(s.self.importing))
 	}
 	slices.Sort(open)
 	for _, slot := range slices.Compact(open) {
-		if err := closeSlot(ctx, servers, slot); err != nil {
+		if err := closeSlot(ctx, all, slot); err != nil {
 			return err
 		}
 	}
@@ -139,21 +139,21 @@ func repair(ctx context.Context, servers []server) error {
 }
 
 // closeSlot completes the move of an open slot if there is one, and otherwise clears the slot's marks.
-func closeSlot(ctx context.Context, servers []server, slot int) error {
-	owners := xslices.Filter(servers, func(s server) bool { return s.self.owns(slot) })
+func closeSlot(ctx context.Context, all []server, slot int) error {
+	owners := xslices.Filter(all, func(s server) bool { return s.self.owns(slot) })
 	if len(owners) != 1 {
 		return fmt.Errorf("redis: %d nodes claim slot %d", len(owners), slot)
 	}
 	owner := owners[0]
-	target := slices.IndexFunc(servers, func(s server) bool { return owner.migratesTo(slot, s.self) })
+	target := slices.IndexFunc(all, func(s server) bool { return owner.migratesTo(slot, s.self) })
 	if target < 0 {
 		// The owner has forgotten the move, as a promoted replica does.
-		target = slices.IndexFunc(servers, func(s server) bool { return s.self.importing[slot] != "" })
+		target = slices.IndexFunc(all, func(s server) bool { return s.self.importing[slot] != "" })
 	}
-	if target >= 0 && servers[target].link != owner.link {
-		return move{slot: slot, source: owner, target: servers[target]}.advance(ctx, stepAssign)
+	if target >= 0 && all[target].link != owner.link {
+		return move{slot: slot, source: owner, target: all[target]}.advance(ctx, stepAssign)
 	}
-	for _, s := range servers {
+	for _, s := range all {
 		if s.self.migrating[slot] != "" || s.self.importing[slot] != "" {
 			if err := s.cluster(ctx, "SETSLOT", slot, "STABLE"); err != nil {
 				return err

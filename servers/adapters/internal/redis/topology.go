@@ -9,6 +9,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"ordeal/internal/xslices"
 	"ordeal/servers"
 )
 
@@ -135,10 +136,7 @@ func (m *member) addSlots(field string) error {
 
 // find returns the member with an ID, or the zero value.
 func (t topology) find(id string) member {
-	if i := slices.IndexFunc(t, func(m member) bool { return m.id == id }); i >= 0 {
-		return t[i]
-	}
-	return member{}
+	return xslices.Find(t, func(m member) bool { return m.id == id })
 }
 
 // shards returns a shard for each master with slots. nodes holds the stores by address.

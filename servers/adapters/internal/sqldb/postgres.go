@@ -54,8 +54,8 @@ func (c postgresClient) Leads(ctx context.Context, n *servers.Node) (bool, error
 	if c.local != c.writes {
 		return false, nil // a standby is never promoted
 	}
-	err := c.Ready(ctx, n)
-	return err == nil, nil
+	// A primary that cannot serve is not the leader, whatever the reason.
+	return c.Ready(ctx, n) == nil, nil
 }
 
 // AdminCommands returns the supported maintenance commands.

@@ -24,7 +24,7 @@ const (
 	lookupTimeout = 500 * time.Millisecond
 )
 
-// errNoRegion begins the error for a key whose region the scheduler does not know.
+// errNoRegion is wrapped by the error for a key whose region the scheduler does not know.
 var errNoRegion = errors.New("scheduler: no region holds the key")
 
 // client sends each request to the leader of its key's region. It is not safe for concurrent use.
@@ -73,8 +73,8 @@ func (r *route) correct(f failure) (redirected bool) {
 	if !redirected {
 		r.target = (r.target + 1) % len(r.Peers)
 	}
-	hasNewLeader := f.leader != 0 && !redirected
-	r.outdated = f.misrouted || hasNewLeader || r.failures >= len(r.Peers)
+	namesUnknownLeader := f.leader != 0 && !redirected
+	r.outdated = f.misrouted || namesUnknownLeader || r.failures >= len(r.Peers)
 	return redirected
 }
 
@@ -139,7 +139,7 @@ func (c *client) Ready(ctx context.Context, _ *servers.Node) error {
 	return err
 }
 
-// send makes a call of the leader of the key's region. It repeats a write only while all attempts
+// send calls the leader of the key's region. It repeats a write only while all attempts
 // have had no effect, and its error wraps workloads.ErrNoEffect in that case. The error quotes the
 // earlier responses, since each of them may be the one that wrongly denied an effect.
 func (c *client) send(ctx context.Context, method, key, value string) (_ rawResponse, err error) {

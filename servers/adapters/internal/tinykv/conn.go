@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -13,7 +12,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	grpcpeer "google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
@@ -21,21 +19,9 @@ import (
 	"ordeal/workloads"
 )
 
-// newConn returns a connection to address that is established by its first call. gRPC keeps no copy
-// of a request, so it can never send one twice.
+// newConn returns a connection to address that uses this package's codec.
 func newConn(address string, options ...grpc.DialOption) *grpc.ClientConn {
-	target := url.URL{Scheme: "passthrough", Path: "/" + address}
-	options = append(options,
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithNoProxy(),
-		grpc.WithDisableRetry(),
-		grpc.WithDefaultCallOptions(grpc.MaxRetryRPCBufferSize(0), grpc.ForceCodec(codec{})),
-	)
-	conn, err := grpc.NewClient(target.String(), append(options, grpcdial.Options()...)...)
-	if err != nil {
-		panic(err) // the target is escaped, and the options are constant
-	}
-	return conn
+	return grpcdial.NewConn(address, append(options, grpc.WithDefaultCallOptions(grpc.ForceCodec(codec{})))...)
 }
 
 // connections holds the connections of one client, by address.

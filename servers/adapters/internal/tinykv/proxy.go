@@ -110,7 +110,7 @@ func (p *proxy) Close() {
 // link forwards the calls of one store to one scheduler.
 type link struct {
 	orders *orders
-	// entrances holds all those of the store.
+	// entrances holds the store's entrances to all schedulers, not only to this link's.
 	entrances []entrance
 	server    *grpc.Server
 	scheduler *grpc.ClientConn

@@ -1,6 +1,7 @@
 package tinykv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,10 +58,7 @@ func (s *schedulerClient) findLeader(ctx context.Context) (err error) {
 			return nil
 		}
 	}
-	if err == nil {
-		err = errors.New("no leader")
-	}
-	return err
+	return cmp.Or(err, errors.New("no leader"))
 }
 
 // call makes a call of the leader. key is "" unless the method needs one.

@@ -239,7 +239,7 @@ func (c *client) Transact(
 			body = body.bytes(znodePath(w.Key)).bytes(presentPrefix + w.Value).int32(anyVersion)
 		}
 	}
-	body = body.multiHeader(none, true /* done */)
+	body = body.multiHeader(opError, true /* done */)
 
 	resp, err := c.call(ctx, opMulti, body)
 	if err == badVersion {
@@ -249,7 +249,7 @@ func (c *client) Transact(
 		return nil, err
 	}
 	// If any operation fails, every result has the error type, so the first one suffices.
-	if firstType := resp.int32(); firstType == none {
+	if firstType := resp.int32(); firstType == opError {
 		return nil, errConflict
 	}
 	return seen, resp.err
@@ -258,7 +258,8 @@ func (c *client) Transact(
 // multiHeader appends the header that precedes each operation of a multi: its opcode, a done flag
 // and an error code. A header with the flag set ends the list.
 func (f frame) multiHeader(opcode int32, done bool) frame {
-	return f.int32(opcode).bool(done).int32(none)
+	const noErrorCode = -1 // only the headers of a response have a code
+	return f.int32(opcode).bool(done).int32(noErrorCode)
 }
 
 // readExisting is like read but first creates a missing znode, because a multi cannot check for

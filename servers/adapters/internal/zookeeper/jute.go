@@ -88,13 +88,13 @@ func (d *decoder) int64() (v int64) {
 	return v
 }
 
-// none is the length of a null string, and the opcode or error of a multi header that has none.
-const none = -1
+// nullLength takes the place of the length in a null string.
+const nullLength = -1
 
-// bytes reads a length-prefixed byte string. A length of -1 means null.
+// bytes reads a length-prefixed byte string. It returns "" for a null string.
 func (d *decoder) bytes() string {
 	n := int(d.int32())
-	if n == none {
+	if n == nullLength {
 		return ""
 	}
 	return string(d.take(n))

@@ -20,6 +20,8 @@ const (
 	opMulti        = 14
 	opCreate       = 15
 	opCloseSession = -11
+	// opError marks the end of a multi, and each result of a multi that has failed.
+	opError = -1
 )
 
 // errorCode is an error code returned by the server.

@@ -73,7 +73,7 @@ func findInstallation(bin string) (classes, script string, err error) {
 			return candidate + debianLogs, "", nil
 		}
 		for _, dir := range []string{candidate, filepath.Join(candidate, "lib")} {
-			jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")) // the pattern is valid
+			jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")) // an invalid pattern finds none
 			if len(jars) > 0 {
 				return dir + "/*", "", nil
 			}
