@@ -16,11 +16,11 @@ import (
 )
 
 // storeConn is a connection to a store. It sends one request and returns the response, or an error
-// after a timeout.
+// if the connection has failed or the request has timed out.
 type storeConn func(wire.Call) (proto.Message, error)
 
 // newStoreConn returns a connection over c. If batched is set, all of its requests share one
-// BatchCommands stream, whose goroutines end only if the stream fails.
+// BatchCommands stream, which stays open until c is closed.
 func newStoreConn(c *grpc.ClientConn, batched bool) (storeConn, error) {
 	if !batched {
 		return unaryConn(c), nil
@@ -31,6 +31,7 @@ func newStoreConn(c *grpc.ClientConn, batched bool) (storeConn, error) {
 		return nil, fmt.Errorf("BatchCommands: %w", err)
 	}
 	b := &batcher{stream: stream, calls: make(chan call, batchWaitMax)}
+	b.alive, b.fail = context.WithCancelCause(context.Background())
 	go b.send()
 	go b.receive()
 	return b.roundTrip, nil
@@ -59,6 +60,9 @@ const (
 type batcher struct {
 	// stream is written only by send and read only by receive, as gRPC requires.
 	stream grpc.ClientStream
+	// alive ends when the stream fails, with the error that receive passes to fail as its cause.
+	alive context.Context
+	fail  context.CancelCauseFunc
 	// calls holds the requests that wait to be sent.
 	calls chan call
 	// lastID is the ID of the latest request. IDs start at 1 and are never reused.
@@ -73,10 +77,16 @@ type call struct {
 	req *tikvpb.BatchCommandsRequest_Request
 }
 
-// send writes the waiting requests to the stream. It never waits for more, so batches grow only
-// under load.
+// send writes the waiting requests to the stream until it fails. It never waits to fill a batch, so
+// batches grow only under load.
 func (b *batcher) send() {
-	for first := range b.calls {
+	for {
+		var first call
+		select {
+		case first = <-b.calls:
+		case <-b.alive.Done():
+			return
+		}
 		m := &tikvpb.BatchCommandsRequest{
 			Requests:   []*tikvpb.BatchCommandsRequest_Request{first.req},
 			RequestIds: []uint64{first.id},
@@ -87,7 +97,7 @@ func (b *batcher) send() {
 			m.RequestIds = append(m.RequestIds, next.id)
 		}
 		if err := b.stream.SendMsg(m); err != nil {
-			return // waiting callers time out
+			return // any error ends the stream, and receive learns the cause
 		}
 	}
 }
@@ -98,6 +108,7 @@ func (b *batcher) receive() {
 	for {
 		m := &tikvpb.BatchCommandsResponse{}
 		if err := b.stream.RecvMsg(m); err != nil {
+			b.fail(fmt.Errorf("BatchCommands: %w", err))
 			return
 		}
 		for i, id := range m.GetRequestIds() {
@@ -114,23 +125,24 @@ func (b *batcher) receive() {
 // roundTrip implements storeConn. It is safe for concurrent use. A request that times out is not
 // withdrawn, and may still be sent and take effect.
 func (b *batcher) roundTrip(req wire.Call) (proto.Message, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
+	ctx, cancel := context.WithTimeout(b.alive, opTimeout)
 	defer cancel()
+
 	id := b.lastID.Add(1)
 	respCh := make(chan *tikvpb.BatchCommandsResponse_Response, 1) // a late response must not block receive
 	b.pending.Store(id, respCh)
-
+	defer b.pending.Delete(id)
 	wrapped := wire.Wrap(&tikvpb.BatchCommandsRequest_Request{}, req)
 	select {
 	case b.calls <- call{id: id, req: wrapped}:
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return nil, context.Cause(ctx)
 	}
 	select {
 	case resp := <-respCh:
 		return wire.Inner(resp), nil
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return nil, context.Cause(ctx)
 	}
 }
 
@@ -143,6 +155,7 @@ func dial(addr string, n int) ([]*grpc.ClientConn, error) {
 	for range n {
 		c, err := grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
 		if err != nil {
+			closeConns(conns)
 			return nil, err
 		}
 		conns = append(conns, c)

@@ -94,6 +94,7 @@ func (e *etcdSide) build() (string, error) {
 // connect connects to the leader. It queries each member once, and returns an error if none of them
 // reports that it leads.
 func (e *etcdSide) connect(addrs []string) error {
+	errs := []error{errors.New("no member of etcd reports that it leads")}
 	for _, addr := range addrs {
 		conns, err := dial(addr, connsMax)
 		if err != nil {
@@ -108,8 +109,9 @@ func (e *etcdSide) connect(addrs []string) error {
 			return nil
 		}
 		closeConns(conns)
+		errs = append(errs, err)
 	}
-	return errors.New("etcd has no leader")
+	return errors.Join(errs...)
 }
 
 // start starts a server and writes its output to the file at logPath. The server is killed if this

@@ -132,6 +132,7 @@ func runLoad(o options, sc scenario, s side, r *result) error {
 
 	ended := make(chan error, 1)
 	clients := load.Load{Clients: sc.Clients, FailuresMax: errorsMax}
+	defer clients.Stop() // in case the measurement fails before it starts
 	var outcome load.Result
 	go func() {
 		var err error
@@ -159,7 +160,8 @@ func runLoad(o options, sc scenario, s side, r *result) error {
 		return errors.New("no operation completed within the measurement; increase -window")
 	}
 	if n == 0 {
-		return fmt.Errorf("all %d operations failed; first error: %w", outcome.Failures, outcome.FirstErr)
+		return fmt.Errorf("no operation succeeded within the measurement, and %d failed; first error: %w",
+			outcome.Failures, outcome.FirstErr)
 	}
 	slices.Sort(m.latencies)
 	r.set("ops/s", n/used.elapsed)

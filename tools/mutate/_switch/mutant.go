@@ -10,12 +10,24 @@ import (
 )
 
 var (
+	// enabled is the ID of the selected mutant. Command mutate sets MUTANT either to a number or not at
+	// all, and the error for an unset variable yields 0, which no mutant has.
 	enabled, _ = strconv.Atoi(os.Getenv("MUTANT"))
 	// logFile is nil without MUTANT_LOG.
-	logFile, _ = os.OpenFile(os.Getenv("MUTANT_LOG"), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+	logFile = openLog(os.Getenv("MUTANT_LOG"))
 	// logged is the set of the IDs in logFile.
 	logged sync.Map
 )
+
+// openLog opens the log, or returns nil if path is "". It panics after an error, because the test
+// would otherwise seem to reach no mutant.
+func openLog(path string) *os.File {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+	if err != nil && path != "" {
+		panic(err)
+	}
+	return f
+}
 
 // Keeps reports whether the statement of a mutant is executed.
 func Keeps(id int) bool {
