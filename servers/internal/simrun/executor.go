@@ -90,8 +90,8 @@ const checkTimeout = 10 * time.Minute
 // runs in the same directory, regardless of the output directory.
 func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
 	began := time.Now()
-	p := s.plan(c)
-	if err := p.applyPrevention(); err != nil {
+	p, err := s.plan(c)
+	if err != nil {
 		return nil, err
 	}
 	plan, _ := json.Marshal(p) // cannot fail

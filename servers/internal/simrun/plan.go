@@ -2,6 +2,7 @@ package simrun
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -84,14 +85,20 @@ func (s *Executor) DefaultDuration(c harness.Config) time.Duration {
 	return c.Duration
 }
 
-// plan returns the guest's configuration for a run.
-func (s *Executor) plan(c harness.Config) runPlan {
+// plan returns the guest's configuration for a run. It returns an error if the number of nodes or the
+// timeout in the run's options is malformed, or if the flag of a control run is invalid.
+func (s *Executor) plan(c harness.Config) (runPlan, error) {
+	nodes, nodesErr := parseOption(c, NodesOption, s.Nodes, strconv.Atoi)
+	timeout, timeoutErr := parseOption(c, TimeoutOption, s.Timeout, time.ParseDuration)
+	if err := errors.Join(nodesErr, timeoutErr); err != nil {
+		return runPlan{}, err
+	}
 	p := runPlan{
 		Config:         c,
 		ServerSettings: settingsFor(s.Settings, c),
 		Upgrade:        s.upgradeOf(c),
-		Nodes:          s.nodesOf(c),
-		Timeout:        s.timeoutOf(c),
+		Nodes:          nodes,
+		Timeout:        timeout,
 		Pauses:         pausesOf(c),
 	}
 	p.Bursts = s.hasBursts(c)
@@ -102,7 +109,9 @@ func (s *Executor) plan(c harness.Config) runPlan {
 	p.CutAt = 0                   // see simulated.FormatCut
 	p.ListNodeEvents = false      // only the host observes
 	p.Known, p.Refuted = nil, nil // the guest reads them from knownFile, after the run
-	return p
+
+	err := p.applyPrevention()
+	return p, err
 }
 
 // applyPrevention applies the flag of a control run, which overrides the user's flags. It returns an
@@ -150,12 +159,23 @@ const (
 // RunOptions lists the options in which the runs of one Executor may differ.
 var RunOptions = []string{NodesOption, tuning.Option, TimeoutOption, WithoutOption, ReadModeOption}
 
+// parseOption returns the parsed value of a run's option, or fallback if the run lacks the option.
+func parseOption[T any](c harness.Config, name string, fallback T, parse func(string) (T, error)) (T, error) {
+	text, ok := c.Options[name]
+	if !ok {
+		return fallback, nil
+	}
+	value, err := parse(text)
+	if err != nil {
+		return fallback, fmt.Errorf("option %s: %w", name, err)
+	}
+	return value, nil
+}
+
 // nodesOf returns the number of data nodes in a run.
 func (s *Executor) nodesOf(c harness.Config) int {
-	if n, err := strconv.Atoi(c.Options[NodesOption]); err == nil {
-		return n
-	}
-	return s.Nodes
+	nodes, _ := parseOption(c, NodesOption, s.Nodes, strconv.Atoi) // Run rejects a malformed option
+	return nodes
 }
 
 // settingsFor returns the settings of a version from which the seed of a run chooses.
@@ -175,14 +195,6 @@ func (s *Executor) upgradeOf(c harness.Config) *machines.Upgrade {
 	upgrade := *s.Upgrade
 	upgrade.Settings = settingsFor(upgrade.Settings, c)
 	return &upgrade
-}
-
-// timeoutOf returns the time limit of the requests in a run.
-func (s *Executor) timeoutOf(c harness.Config) time.Duration {
-	if timeout, err := time.ParseDuration(c.Options[TimeoutOption]); err == nil {
-		return timeout
-	}
-	return s.Timeout
 }
 
 // PausesLayer is the name in WithoutOption that turns the random pauses of goroutines off.

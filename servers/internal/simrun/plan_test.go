@@ -20,12 +20,20 @@ func TestOptionsHoldForBothVersions(t *testing.T) {
 	s.Upgrade = &machines.Upgrade{Settings: s.Settings}
 	options := map[string]string{"set": "sync=never", ReadModeOption: "stale"}
 
-	p := s.plan(harness.Config{Options: options, Prevention: "-args=--safe"})
-	require.NoError(t, p.applyPrevention())
+	p, err := s.plan(harness.Config{Options: options, Prevention: "-args=--safe"})
+	require.NoError(t, err)
 	require.Equal(t, []string{"never"}, p.ServerSettings.Tunables[0].Choices)
 	require.Equal(t, []string{"--safe"}, p.ServerSettings.Args)
 	require.Equal(t, p.ServerSettings, p.Upgrade.Settings)
 	require.Equal(t, s.Settings, s.Upgrade.Settings, "other runs must not be affected")
+}
+
+func TestMalformedOptionIsRejected(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{NodesOption, TimeoutOption} {
+		_, err := new(Executor).plan(harness.Config{Options: map[string]string{name: "many"}})
+		require.ErrorContains(t, err, "option "+name)
+	}
 }
 
 func TestLongRunsFollowTheMeasuredElection(t *testing.T) {
