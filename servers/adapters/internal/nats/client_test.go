@@ -91,3 +91,12 @@ var _ interface {
 	workloads.Queues
 	workloads.Releases
 } = (*client)(nil)
+
+func TestMalformedStorageLimitIsRejected(t *testing.T) {
+	t.Parallel()
+	a := New()
+	n := servers.ExampleNodes(a, 1, servers.Settings{})[0]
+	n.Settings.Values = map[string]string{storeSetting: "1MB"}
+	_, err := a.Command(n)
+	require.ErrorContains(t, err, "want a number of bytes")
+}

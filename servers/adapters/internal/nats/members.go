@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os/exec"
+	"strconv"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -34,9 +35,14 @@ func (a *adapter) names(n *servers.Node) (before, after string) {
 }
 
 // Command overrides the file's server name for a replacement, and a storage limit that does not
-// apply.
+// apply. It rejects a malformed limit.
 func (a *adapter) Command(n *servers.Node) (*exec.Cmd, error) {
 	configured := *n
+	if value := n.Settings.Values[storeSetting]; value != "" && value != servers.Default {
+		if _, err := strconv.Atoi(value); err != nil {
+			return nil, fmt.Errorf("nats: %s is %q (want a number of bytes)", storeSetting, value)
+		}
+	}
 	if n.Settings.Values[storeSetting] != "" && storeLimit(n) == 0 {
 		configured.Settings.Values = maps.Clone(n.Settings.Values)
 		configured.Settings.Values[storeSetting] = servers.Default

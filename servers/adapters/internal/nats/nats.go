@@ -61,7 +61,7 @@ func storeLimit(n *servers.Node) int {
 	if n.Workload != "register" && n.Workload != "counter" {
 		return 0
 	}
-	limit, _ := strconv.Atoi(n.Settings.Values[storeSetting]) // 0 for the default
+	limit, _ := strconv.Atoi(n.Settings.Values[storeSetting]) // 0 for the default; Command rejects other text
 	return limit
 }
 
