@@ -2,7 +2,12 @@
 
 package testutil
 
-import "ordeal/internal/ballast"
+import (
+	"os"
+	"slices"
+
+	"ordeal/internal/ballast"
+)
 
 // Long reports whether the tests were built with -tags=long.
 const Long = false
@@ -11,4 +16,10 @@ const Long = false
 // no ballast.
 const ballastBytes = 32 << 20
 
-func init() { ballast.Install(ballastBytes) }
+func init() {
+	// Only `go test` passes this flag. Many tests start their own executable as a short-lived helper,
+	// for which the ballast would cost more than it saves.
+	if slices.Contains(os.Args, "-test.paniconexit0") {
+		ballast.Install(ballastBytes)
+	}
+}
