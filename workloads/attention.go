@@ -47,6 +47,16 @@ const (
 	spanDivisor = 500
 )
 
+// spotRun is what the clients of a run know about the keys at the spots of an Attention.
+type spotRun struct {
+	// firstNumber is the number of the first key that the clients invent for a spot.
+	firstNumber int
+	// writes counts the writes of each key at a spot.
+	writes map[string]int
+	// states holds the last state in which any client has seen each register at a spot.
+	states map[string]keyState
+}
+
 // spot is a Spot with the state of its requests. Attention.mu guards the fields other than keys,
 // needsWrite and needsRead, which only clients use.
 type spot struct {
@@ -331,7 +341,7 @@ const (
 // hotKeyOf returns one of the keys on which a spot concentrates, or "" if the workload can have no key
 // there.
 func (c *Ctx) hotKeyOf(s *spot) string {
-	isExhausted := func(key string) bool { return c.Keys.spotWrites[key] >= spotWritesMax }
+	isExhausted := func(key string) bool { return c.Keys.spots.writes[key] >= spotWritesMax }
 	s.keys = slices.DeleteFunc(s.keys, isExhausted)
 	if len(s.keys) > 0 {
 		return xrand.Pick(c.Rand, s.keys...)
@@ -359,7 +369,7 @@ func (c *Ctx) newKeysIn(s Spot) []string {
 	if s.Holds != nil || hasHashTags(c.Client) {
 		return nil
 	}
-	name := fmt.Sprint("f", c.Keys.firstNumber+len(c.Keys.used))
+	name := fmt.Sprint("f", c.Keys.spots.firstNumber+len(c.Keys.used))
 	if key, ok := keyspace.GridFor(c.Knobs.Regions).KeyIn(s.Keys, c.spotCalls.dir+"/"+name+"/0"); ok {
 		return []string{key}
 	}
@@ -512,7 +522,7 @@ func (c *Ctx) writeAndRead(s *spot, key string) {
 		}
 	}
 	if mayWrite && (s.needsWrite || c.percent(spotWritePct)) {
-		c.Keys.spotWrites[key]++
+		c.Keys.spots.writes[key]++
 		c.route(c.writeRoute(s, key))
 		first := c.Rec.Len()
 		c.spotCalls.write(key)
@@ -583,13 +593,13 @@ func (c *Ctx) readRoute(s *spot, key string) Route {
 func (c *Ctx) useRegistersAtSpots(dir string) {
 	c.spotCalls = spotCalls{
 		dir:  dir,
-		read: func(key string) { c.Keys.spotStates[key] = c.get(key) },
+		read: func(key string) { c.Keys.spots.states[key] = c.get(key) },
 		write: func(key string) {
-			last := c.Keys.spotStates[key]
+			last := c.Keys.spots.states[key]
 			if !c.tryWrite(c.roll(), spotWrites, key, &last) {
 				last = c.put(key, c.value())
 			}
-			c.Keys.spotStates[key] = last
+			c.Keys.spots.states[key] = last
 		},
 	}
 }

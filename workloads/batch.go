@@ -11,6 +11,14 @@ import (
 	"ordeal/workloads/internal/padding"
 )
 
+// batchRun is the state that the clients of the batch workload share.
+type batchRun struct {
+	// trackers holds the tracker of each group of keys, by prefix.
+	trackers map[string]*groups.Tracker
+	// checkedReads counts the reads that checked the atomicity of a group.
+	checkedReads uint64
+}
+
 // batch writes and deletes groups of keys, each with a single call. An atomic read of a group must
 // observe either one batch or no keys at all, and a mixture is reported immediately.
 //
@@ -48,9 +56,9 @@ func (b *batchClient) writeAtSpot(key string) {
 		b.putGroup(g, b.newValue(b.Knobs.ValueMin, b.Knobs.ValueMax))
 		return
 	}
-	last := b.Keys.spotStates[g.Companion()]
+	last := b.Keys.spots.states[g.Companion()]
 	b.writeCompanion(g, &last)
-	b.Keys.spotStates[g.Companion()] = last
+	b.Keys.spots.states[g.Companion()] = last
 }
 
 // readAtSpot reads a key, its group, or the group's companion.
@@ -60,7 +68,7 @@ func (b *batchClient) readAtSpot(key string) {
 		func() { b.get(key) },
 		func() { b.getGroup(g) },
 		func() { b.scanGroup(g, batchLimitMax, xrand.OneIn(b.Rand, 2)) },
-		func() { b.Keys.spotStates[g.Companion()] = b.get(g.Companion()) },
+		func() { b.Keys.spots.states[g.Companion()] = b.get(g.Companion()) },
 	)()
 }
 
@@ -207,7 +215,7 @@ func (b *batchClient) checkAtomic(g groups.Group, label string, pairs []checker.
 	if !isAtomic || len(pairs) == 0 || b.torn {
 		return // the read failed, was not atomic, or returned nothing
 	}
-	b.Keys.batches++
+	b.Keys.batch.checkedReads++
 	if groups.IsWhole(pairs, limit) {
 		return
 	}
@@ -229,10 +237,10 @@ func (b *batchClient) report(tornReads []string) {
 // atomicityOf returns the tracker of a group, through which all clients learn of each other's
 // deletions.
 func (s *KeySet) atomicityOf(g groups.Group) *groups.Tracker {
-	tracker := s.groups[g.Prefix]
+	tracker := s.batch.trackers[g.Prefix]
 	if tracker == nil {
 		tracker = &groups.Tracker{}
-		s.groups[g.Prefix] = tracker
+		s.batch.trackers[g.Prefix] = tracker
 	}
 	return tracker
 }

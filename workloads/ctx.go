@@ -26,7 +26,7 @@ type Ctx struct {
 	Rand *rand.Rand
 	// Stop reports whether the client should return after its current operation.
 	Stop func() bool
-	// Keys holds what the workload knows about its keys, such as those used and those retired.
+	// Keys is the state that all clients of the run share, such as the keys that they have used.
 	Keys *KeySet
 	// Knobs may have zero fields, for which each workload applies the defaults.
 	Knobs Knobs

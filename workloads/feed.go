@@ -45,6 +45,7 @@ const (
 	feedProbeTimeout = 5 * time.Second
 )
 
+// feedRun is the state that the clients of the watch workload share, if they implement Feeds.
 type feedRun struct {
 	// The mix of operations. Each run omits some features, because one operation can mask the bug
 	// of another, and a frequent bug would otherwise fail every run.

@@ -50,7 +50,7 @@ func FinalReads(c *Ctx, keys []string, progress FinalProgress) (unread []string)
 			progress[key] = true
 			keys = keys[1:]
 			lastSuccess = c.Proc.Now()
-			c.Keys.lastFinalRead = lastSuccess
+			c.Keys.finalReads.lastSuccess = lastSuccess
 			continue
 		}
 		if c.Proc.Now().Sub(lastSuccess) >= patience {
@@ -88,6 +88,13 @@ type leaderClient interface {
 	// RedirectedToLeader reports whether the system has no shards, and another node than the client's
 	// own has served the last request.
 	RedirectedToLeader() bool
+}
+
+// finalReadRun is the state that the clients of a run share during their final reads.
+type finalReadRun struct {
+	// lastSuccess is when a final read of any client has last succeeded, or 0.
+	lastSuccess world.Time
+	direct      directReads
 }
 
 // directReads records the final reads that were not redirected.
@@ -133,7 +140,7 @@ func (g *finalGetter) read(c *Ctx, key string) bool {
 		return c.get(key).known
 	}
 	mayOmit := !g.readsAll && g.redirected >= redirectedReadsMin && g.redirected%redirectedSampleGap != 0
-	if mayOmit && c.Keys.directReads.await(c.Proc, key) {
+	if mayOmit && c.Keys.finalReads.direct.await(c.Proc, key) {
 		g.redirected++
 		return true
 	}
@@ -146,7 +153,7 @@ func (g *finalGetter) read(c *Ctx, key string) bool {
 		g.redirected++
 	} else {
 		g.readsAll = true
-		c.Keys.directReads.add(c.boundNode(), key, c.Proc.Now())
+		c.Keys.finalReads.direct.add(c.boundNode(), key, c.Proc.Now())
 	}
 	return true
 }
@@ -155,7 +162,7 @@ func (g *finalGetter) read(c *Ctx, key string) bool {
 // number of their keys bounds that time.
 func (c *Ctx) yieldToFinalReads() time.Duration {
 	began := c.Proc.Now()
-	for c.Proc.Now().Sub(c.Keys.lastFinalRead) < finalIntervalMax {
+	for c.Proc.Now().Sub(c.Keys.finalReads.lastSuccess) < finalIntervalMax {
 		c.Proc.Sleep(finalIntervalMax)
 	}
 	return c.Proc.Now().Sub(began)

@@ -44,73 +44,53 @@ func Share(keys []string, id, clients int) []string {
 	return owned
 }
 
-// KeySet holds the key state that the clients of a run share: the hot keys, the retired keys and
-// all keys ever used. It is not safe for concurrent use, and need not be, because clients run in
-// procs that take turns.
+// KeySet holds all state that the clients of a run share: the keys that they have used, and what
+// each workload must remember across its clients. It is not safe for concurrent use, and need not
+// be, because clients run in procs that take turns.
+//
+// Its maps are used only for lookups. Iterating over one would expose Go's random map order and make
+// runs nondeterministic.
 type KeySet struct {
 	// slots holds the generation of each hot key or window. It grows on first use.
 	slots []slot
 	// retired holds the keys that no client chooses for new writes, oldest first.
 	retired []string
-	// used holds the result of Used.
+	// used holds all keys that were ever used, in order of first use.
 	used []string
-	// seen holds the same keys as a set. Like all maps below, it is used only for lookups.
-	// Iterating over it would expose Go's random map order and make runs nondeterministic.
+	// seen holds the same keys as a set.
 	seen map[string]struct{}
-	// isAfterLoss is set in the result of AfterLoss.
-	isAfterLoss bool
-	// firstNumber is the number of the first key that the clients invent for a spot.
-	firstNumber int
 	// sorted holds a prefix of used, in ascending order.
 	sorted []string
-	// spotWrites counts the writes of each key at the spots of an Attention.
-	spotWrites map[string]int
-	// spotStates holds the last state in which any client has seen a register at such a spot.
-	spotStates map[string]keyState
-	// lastWritten is the key of the latest acknowledged write, which was sent at lastWriteSent.
-	lastWritten   string
-	lastWriteSent world.Time
-	// groups holds the tracker of each group of the batch workload, by prefix.
-	groups map[string]*groups.Tracker
-	// acked has the highest acknowledged offset of each stream, or revision of each watched key.
-	acked map[string]int64
-	// feed is the shared state of the watch workload.
-	feed *feedRun
-	// outstanding has the undelivered or unacknowledged messages of each queue.
-	outstanding map[string]map[string]bool
-	// precedes maps an element that a pipeline has appended to the previous append of that pipeline
-	// to the same list, if both were acknowledged.
-	precedes map[string]*checker.Op
-	// reportedDisorder is set once a pipeline was reported for the order of its commands.
-	reportedDisorder bool
-	// reportedStall is set once a consumer was reported for not making progress.
-	reportedStall bool
-	// revisions is nil until a client of the revisions workload starts.
-	revisions *revisionRun
+	// isAfterLoss is set if the clients continue a history whose data may have been lost.
+	isAfterLoss bool
+
+	// Any workload may use these fields.
+
+	spots      spotRun
+	records    recordRun
+	finalReads finalReadRun
 	// largeBytes is the total size of the values that Knobs.LargeValueMax has caused.
 	largeBytes int64
 	// probeValues counts the values that probes have written.
 	probeValues int
-	// lastFinalRead is when a final read of any client has last succeeded, or 0.
-	lastFinalRead world.Time
-	// directReads records the final reads that nodes have served without a redirect.
-	directReads directReads
-	// batches counts the atomicity checks of groups.
-	batches uint64
-	// partialReads counts the multi-key reads that were served in parts.
-	partialReads uint64
-	// reportedReadSkew is set once such a read was reported for observing two states of one region.
-	reportedReadSkew bool
-	// reportedRejectedDelete is set once a deletion was reported for taking effect despite being
-	// rejected.
-	reportedRejectedDelete bool
+
+	// Each of these fields belongs to one workload, whose file declares its type.
+
+	batch    batchRun
+	pipeline pipelineRun
+	queue    queueRun
+	stream   streamRun
+	// feed is nil until the watch workload has been set up, or a script plays.
+	feed *feedRun
+	// revisions is nil until a client of the revisions workload starts.
+	revisions *revisionRun
 }
 
 // Batches returns the number of reads that checked the atomicity of a group of keys.
-func (s *KeySet) Batches() uint64 { return s.batches }
+func (s *KeySet) Batches() uint64 { return s.batch.checkedReads }
 
 // PartialReads returns the number of multi-key reads that were served in parts.
-func (s *KeySet) PartialReads() uint64 { return s.partialReads }
+func (s *KeySet) PartialReads() uint64 { return s.records.partialReads }
 
 // slot holds one hot key or group of keys, which changes with each generation.
 type slot struct {
@@ -122,13 +102,12 @@ type slot struct {
 // NewKeySet returns an empty KeySet.
 func NewKeySet() *KeySet {
 	return &KeySet{
-		seen:        map[string]struct{}{},
-		spotWrites:  map[string]int{},
-		spotStates:  map[string]keyState{},
-		groups:      map[string]*groups.Tracker{},
-		acked:       map[string]int64{},
-		outstanding: map[string]map[string]bool{},
-		precedes:    map[string]*checker.Op{},
+		seen:     map[string]struct{}{},
+		spots:    spotRun{writes: map[string]int{}, states: map[string]keyState{}},
+		batch:    batchRun{trackers: map[string]*groups.Tracker{}},
+		pipeline: pipelineRun{precedes: map[string]*checker.Op{}},
+		queue:    queueRun{outstanding: map[string]map[string]bool{}},
+		stream:   streamRun{acked: map[string]int64{}},
 	}
 }
 
@@ -137,7 +116,7 @@ func NewKeySet() *KeySet {
 func (s *KeySet) AfterLoss() *KeySet {
 	fresh := NewKeySet()
 	fresh.isAfterLoss = true
-	fresh.firstNumber = s.firstNumber + len(s.used)
+	fresh.spots.firstNumber = s.spots.firstNumber + len(s.used)
 	return fresh
 }
 

@@ -29,6 +29,15 @@ type CommandResult struct {
 	Err error
 }
 
+// pipelineRun is the state that the clients of the pipeline workload share.
+type pipelineRun struct {
+	// precedes maps an element that a pipeline has appended to the previous append of that pipeline
+	// to the same list, if both were acknowledged.
+	precedes map[string]*checker.Op
+	// reportedDisorder is set once a pipeline was reported for the order of its commands.
+	reportedDisorder bool
+}
+
 // Pipelines is required by the pipeline workload.
 type Pipelines interface {
 	// Pipeline sends the commands without waiting for responses in between, and returns a result for
@@ -151,7 +160,7 @@ func (c *Ctx) checkPipeline(ops []*checker.Op) {
 			}
 			switch {
 			case earlier.Kind == checker.Append && later.Kind == checker.Append:
-				c.Keys.precedes[later.Value] = earlier
+				c.Keys.pipeline.precedes[later.Value] = earlier
 			case earlier.Kind == checker.Append && !slices.Contains(later.Items, earlier.Value):
 				c.reportDisorder(earlier, later.Call(), later)
 			case later.Kind == checker.Append && slices.Contains(earlier.Items, later.Value):
@@ -165,12 +174,12 @@ func (c *Ctx) checkPipeline(ops []*checker.Op) {
 
 // checkAppendOrder reports a read of a list in which two appends of a pipeline have changed places.
 func (c *Ctx) checkAppendOrder(read *checker.Op) {
-	if len(c.Keys.precedes) == 0 {
+	if len(c.Keys.pipeline.precedes) == 0 {
 		return
 	}
 	for i, element := range read.Items {
 		// Only the first occurrence counts, because the history shows an append that was repeated.
-		if earlier := c.Keys.precedes[element]; earlier != nil && slices.Index(read.Items, earlier.Value) > i {
+		if earlier := c.Keys.pipeline.precedes[element]; earlier != nil && slices.Index(read.Items, earlier.Value) > i {
 			c.reportDisorder(earlier, fmt.Sprintf("the append of %q", element), read)
 		}
 	}
@@ -179,10 +188,10 @@ func (c *Ctx) checkAppendOrder(read *checker.Op) {
 // reportDisorder reports that the command described by later took effect before earlier, as read
 // shows. At most one violation is reported for all clients.
 func (c *Ctx) reportDisorder(earlier *checker.Op, later string, read *checker.Op) {
-	if !c.Keys.reportedDisorder {
+	if !c.Keys.pipeline.reportedDisorder {
 		call := phrase.Mention(earlier.Call(), phrase.Key(earlier.Key).Objects())
 		c.Fail(pipelineOrder, "the pipeline of client %d at %s had %s before %s, but client %d read %q at %s",
 			earlier.Client, earlier.Invoke, call, later, read.Client, read.Items, c.Proc.Now())
 	}
-	c.Keys.reportedDisorder = true
+	c.Keys.pipeline.reportedDisorder = true
 }

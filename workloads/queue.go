@@ -182,13 +182,19 @@ func (q *queueClient) disconnectIfStuck() {
 	}
 }
 
+// queueRun is the state that the clients of the queue workload share.
+type queueRun struct {
+	// outstanding has the undelivered or unacknowledged messages of each queue.
+	outstanding map[string]map[string]bool
+}
+
 // outstanding returns the set of messages that the queue must still deliver: their enqueue has not
 // failed or timed out, and no acknowledgment can have removed them.
 func (c *Ctx) outstanding(queue string) map[string]bool {
-	if c.Keys.outstanding[queue] == nil {
-		c.Keys.outstanding[queue] = map[string]bool{}
+	if c.Keys.queue.outstanding[queue] == nil {
+		c.Keys.queue.outstanding[queue] = map[string]bool{}
 	}
-	return c.Keys.outstanding[queue]
+	return c.Keys.queue.outstanding[queue]
 }
 
 // enqueue adds a unique message. The message is outstanding before the request, because another

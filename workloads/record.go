@@ -11,6 +11,21 @@ import (
 	"ordeal/world"
 )
 
+// recordRun is what the clients of a run have learned from the operations that they have recorded.
+type recordRun struct {
+	// lastWritten is the key of the latest acknowledged write, which was sent at lastWriteSent.
+	lastWritten   string
+	lastWriteSent world.Time
+	// partialReads counts the multi-key reads that were served in parts.
+	partialReads uint64
+	// reportedReadSkew is set once a multi-key read was reported for observing two states of one
+	// region.
+	reportedReadSkew bool
+	// reportedRejectedDelete is set once a deletion was reported for taking effect despite being
+	// rejected.
+	reportedRejectedDelete bool
+}
+
 // keyState is the last known state of a key.
 type keyState struct {
 	// known is false after an unknown outcome.
@@ -99,7 +114,7 @@ func (c *Ctx) endAs(op *checker.Op, err error) bool {
 		c.Rec.End(op, checker.Ok, c.Proc.Now())
 		c.Hold.recordWrite(c.ID, op)
 		if c.Transitions != nil && !c.isProbing && hasChanged(op) {
-			c.Keys.lastWritten, c.Keys.lastWriteSent = op.Key, op.Invoke
+			c.Keys.records.lastWritten, c.Keys.records.lastWriteSent = op.Key, op.Invoke
 		}
 		return true
 	case mutates && !errors.Is(err, ErrNoEffect):
@@ -305,8 +320,8 @@ func (c *Ctx) deleteRange(start, end string) (done string, err error) {
 	done, err = request(c, writing, func(ctx context.Context, kv Ranges) (string, error) {
 		return kv.DeleteRange(ctx, start, end)
 	})
-	if errors.Is(err, ErrNoEffect) && done > start && !c.Keys.reportedRejectedDelete {
-		c.Keys.reportedRejectedDelete = true
+	if errors.Is(err, ErrNoEffect) && done > start && !c.Keys.records.reportedRejectedDelete {
+		c.Keys.records.reportedRejectedDelete = true
 		deleted := phrase.Range(world.KeyRange{Start: start, End: done})
 		c.Fail(rejectedDeletions,
 			"range deletion by client %d at %s was reported as not executed, but deleted the keys before %q: %v",
@@ -359,11 +374,11 @@ func (c *Ctx) checkSnapshot(label string, err error) {
 	if err != nil || len(parts) < 2 {
 		return
 	}
-	c.Keys.partialReads++
+	c.Keys.records.partialReads++
 	for i, q := range parts {
 		for _, p := range parts[:i] {
-			if p.sameRange(q) && p.Index != q.Index && !c.Keys.reportedReadSkew {
-				c.Keys.reportedReadSkew = true
+			if p.sameRange(q) && p.Index != q.Index && !c.Keys.records.reportedReadSkew {
+				c.Keys.records.reportedReadSkew = true
 				c.Fail(AtomicRegionReads,
 					"%s by client %d at %s observed two states of one region: "+
 						"%s, version %d, was read at index %d and at %d",

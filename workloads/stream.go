@@ -38,6 +38,14 @@ const (
 	catchUpTimeout = 20 * time.Second
 )
 
+// streamRun is the state that the clients of the stream or the watch workload share.
+type streamRun struct {
+	// acked has the highest acknowledged offset of each stream, or revision of each watched key.
+	acked map[string]int64
+	// reportedStall is set once a consumer was reported for not making progress.
+	reportedStall bool
+}
+
 // streamClient produces records for all streams, and consumes one. A is Streams or Watches.
 type streamClient[A any] struct {
 	*Ctx
@@ -113,7 +121,7 @@ func finalWatch(c *Ctx, key string) bool {
 		return finalFeed(c)
 	}
 	s := newWatchClient(c)
-	s.after = c.Keys.acked[key]
+	s.after = c.Keys.stream.acked[key]
 	return s.produce(key) && s.catchUp(key)
 }
 
@@ -167,7 +175,7 @@ func (s *streamClient[A]) produceValue(key, value string) bool {
 	if err == nil {
 		op.Found = true
 		op.Read = fmt.Sprint(offset)
-		s.Keys.acked[key] = max(s.Keys.acked[key], offset)
+		s.Keys.stream.acked[key] = max(s.Keys.stream.acked[key], offset)
 	}
 	return s.end(op, err)
 }
@@ -187,7 +195,7 @@ func (s *streamClient[A]) consume(key string, limit int) bool {
 			s.after = r.Offset
 		}
 	case s.mayCompact && errors.Is(err, ErrCompacted):
-		s.after = max(s.after, s.Keys.acked[key])
+		s.after = max(s.after, s.Keys.stream.acked[key])
 		s.rewindOffset = s.after
 	}
 	return s.end(op, NoEffect(err))
@@ -196,7 +204,7 @@ func (s *streamClient[A]) consume(key string, limit int) bool {
 // catchUp consumes up to the last acknowledged record. It returns false after an error. Receiving
 // neither the record nor an error is a violation.
 func (s *streamClient[A]) catchUp(key string) bool {
-	last := s.Keys.acked[key]
+	last := s.Keys.stream.acked[key]
 	lastProgress := s.Proc.Now()
 	for s.after < last {
 		before := s.after
@@ -217,11 +225,11 @@ func (s *streamClient[A]) catchUp(key string) bool {
 
 // reportStall reports the first consumer of a run that does not catch up.
 func (c *Ctx) reportStall(source string, after, last int64) {
-	if !c.Keys.reportedStall {
+	if !c.Keys.stream.reportedStall {
 		c.Fail(consumerProgress,
 			"c%d received no records from %s after offset %d for %v after all faults were healed, "+
 				"although offset %d was acknowledged",
 			c.ID, source, after, catchUpTimeout, last)
 	}
-	c.Keys.reportedStall = true
+	c.Keys.stream.reportedStall = true
 }

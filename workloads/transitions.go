@@ -202,21 +202,22 @@ func (c *Ctx) awaitElection() {
 // standBy waits for the next event, or for the acknowledgment of a write that was sent after since. It looks
 // at the given interval, until end.
 func (c *Ctx) standBy(end world.Time, interval time.Duration, since world.Time) {
-	for c.seenEvents == c.Transitions.events && c.Keys.lastWriteSent < since && c.Proc.Now() < end && c.mayReact() {
+	for c.seenEvents == c.Transitions.events && c.Keys.records.lastWriteSent < since &&
+		c.Proc.Now() < end && c.mayReact() {
 		c.Transitions.Sleep(c.Proc, interval)
 	}
 }
 
 // readLastWrite reads the key of the latest acknowledged write, if there is one.
 func (c *Ctx) readLastWrite() {
-	if key := c.Keys.lastWritten; key != "" {
+	if key := c.Keys.records.lastWritten; key != "" {
 		c.spotCalls.read(key)
 	}
 }
 
 func (c *Ctx) writeAnyKey() {
 	if key := c.hotKeyOf(new(spot)); key != "" {
-		c.Keys.spotWrites[key]++
+		c.Keys.spots.writes[key]++
 		c.spotCalls.write(key)
 	}
 }
