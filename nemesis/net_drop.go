@@ -40,7 +40,8 @@ var (
 		written:   true,
 		needs:     []requirement{needDroppedMessages},
 		about: "drops all messages of a type, such as MsgApp; optionally only those of the region, or to " +
-			"the store, with the given ID",
+			"the store, with the given ID. Unlike the types of single messages, TYPE has hyphens for " +
+			"underscores, as in region-heartbeat-request",
 		step: "drops every {Type}[ of {Region}][ to {To}]",
 	}
 	heldMessagesForm = form{

@@ -1,6 +1,7 @@
 package invariants
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 )
 
 var checkStaleHibernation = newCheck("peer hibernates although its leader is down",
-	"A hibernating peer wakes up when its leader's store is down.")
+	"A hibernating follower wakes up when its leader's store is down, and a leader when a follower's store is.")
 
 func init() { register(watchStaleHibernation) }
 
@@ -39,11 +40,14 @@ func watchStaleHibernation(ob *Observer) {
 				ob.countCheck(checkStaleHibernation)
 				elapsed := min(downFor, ps.Machine(p.Store).ResponsiveFor)
 				if elapsed > ob.Limits.WakeUp {
+					missing, sleeper := "the leader", "follower"
+					if p.Leader {
+						missing, sleeper = "a follower", "leader"
+					}
 					ob.fail(checkStaleHibernation,
-						eventAt(ob.timeAgo(elapsed), "%s, which hosts the leader or a follower of %s, went down",
-							phrase.Store(required), phrase.Region(p.Region.GetId())),
-						ob.eventNow("the peer on %s is still hibernating and has not started an election",
-							phrase.Store(p.Store)))
+						eventAt(ob.timeAgo(elapsed), "%s, which hosts %s of %s, went down",
+							phrase.Store(required), missing, phrase.Region(p.Region.GetId())),
+						ob.eventNow("the %s on %s is still hibernating", sleeper, phrase.Store(p.Store)))
 				}
 			}
 		}
@@ -72,12 +76,12 @@ func init() { register(watchStaleViews) }
 // Limits.PDView and Limits.StalePeer. Time counts only while the links are healthy and the region
 // that holds the keys now has an available leader that can reach PD.
 func watchStaleViews(ob *Observer) {
-	// staleView identifies a node that still has a merged region or a removed peer. For a removed
-	// peer, the target and region fields are equal.
+	// staleView identifies a node that still has a merged region or a removed peer.
 	type staleView struct {
 		node   world.NodeID
 		region uint64
-		target uint64
+		// mergedInto is the region that has absorbed it, or 0 if the peer was removed.
+		mergedInto uint64
 	}
 	since := durationTracker[staleView]{}
 	event.On(&ob.polled, func(ps *pollState) {
@@ -99,8 +103,8 @@ func watchStaleViews(ob *Observer) {
 			if s.node == pd {
 				node = phrase.Format("PD's leader")
 			}
-			description := phrase.Format("%s was merged into %s", phrase.Region(s.region), phrase.Region(s.target))
-			if s.region == s.target {
+			description := phrase.Format("%s was merged into %s", phrase.Region(s.region), phrase.Region(s.mergedInto))
+			if s.mergedInto == 0 {
 				description = phrase.Format("the peer of %s on %s was removed", phrase.Region(s.region), node)
 			}
 			ob.fail(checkStaleView,
@@ -109,26 +113,26 @@ func watchStaleViews(ob *Observer) {
 		}
 
 		for _, id := range known {
-			if target := ob.lastMergeTarget(id); target != id && isAvailable(ps.group(target)) {
-				check(staleView{node: pd, region: id, target: target}, ob.Limits.PDView)
+			if target := ob.lastMergeTarget(id); target != 0 && isAvailable(ps.group(target)) {
+				check(staleView{node: pd, region: id, mergedInto: target}, ob.Limits.PDView)
 			}
 		}
 		for _, p := range ps.peers {
 			id := p.Region.GetId()
 			target := ob.lastMergeTarget(id)
-			g := ps.group(target)
+			g := ps.group(cmp.Or(target, id))
 			leader, _ := g.leader()
-			obsolete := target != id || region.FindPeerByID(leader.Region, p.Peer) == nil
+			obsolete := target != 0 || region.FindPeerByID(leader.Region, p.Peer) == nil
 			if !obsolete || !isAvailable(g) || !ps.Machine(p.Store).Healthy {
 				continue
 			}
-			if target != id && awaitsSnapshot(g, p.Store) {
+			if target != 0 && awaitsSnapshot(g, p.Store) {
 				continue
 			}
 			// The store may need both PD and the leader to learn what it has missed.
 			reachesPD := ps.canRoundTrip(p.Store, pd, id, event.MessageOther)
 			if reachesPD && ps.canRoundTrip(p.Store, leader.Store, id, event.MessageVote) {
-				check(staleView{node: p.Store, region: id, target: target}, ob.Limits.StalePeer)
+				check(staleView{node: p.Store, region: id, mergedInto: target}, ob.Limits.StalePeer)
 			}
 		}
 	})
@@ -145,13 +149,13 @@ func awaitsSnapshot(g group, store world.NodeID) bool {
 	})
 }
 
-// lastMergeTarget follows a region's merges and returns the final target, or id if the region was
+// lastMergeTarget follows a region's merges and returns the final target, or 0 if the region was
 // not merged.
-func (ob *Observer) lastMergeTarget(id uint64) uint64 {
-	for next := ob.MergeTarget(id); next != 0; next = ob.MergeTarget(id) {
-		id = next
+func (ob *Observer) lastMergeTarget(id uint64) (last uint64) {
+	for next := ob.MergeTarget(id); next != 0; next = ob.MergeTarget(next) {
+		last = next
 	}
-	return id
+	return last
 }
 
 var checkStaleWaiters = newCheck("write still pending after a snapshot",

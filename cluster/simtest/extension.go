@@ -60,7 +60,7 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 func (r *run) quietParts() []harness.Part {
 	bounded := r.Config.Bounded()
 	fewRegions := r.Config.Regions <= knobs.ManyRegions
-	thirdSeed := r.Config.IsEveryThirdSeed()
+	slowChecks := r.Config.HasSlowChecks()
 	hibernates := r.Knobs.Store.HibernateTicks > 0
 	// A store that allows few unsynced steps rejects requests while it waits, and clients retry
 	// them.
@@ -78,7 +78,7 @@ func (r *run) quietParts() []harness.Part {
 		onlyIf(bounded && hibernates, r.check("time-to-hibernate", r.Hibernation.AwaitAllHibernate)),
 		onlyIf(bounded, r.check("idle-costs", r.Costs.MeasureIdle)),
 		r.check("idle-memory", r.Costs.MeasureMemory),
-		onlyIf(bounded && thirdSeed, r.check("idle-heartbeats", r.Hibernation.AwaitIdleReports)),
+		onlyIf(bounded && slowChecks, r.check("idle-heartbeats", r.Hibernation.AwaitIdleReports)),
 		onlyIf(bounded && oneCallPerOp, r.check("small-operations", r.Costs.MeasureSmallOps)),
 		onlyIf(bounded, r.check("timestamp-costs", r.Costs.MeasureTimestamps)),
 		r.check("hibernation", func() { r.Hibernation.AwaitMostHibernate(checks.SampleEnd) }),
@@ -90,7 +90,7 @@ func (r *run) quietParts() []harness.Part {
 		r.check("compare", func() { r.Observer.Invariants.CheckHashes(r.Cluster.Replicas()) }),
 		// These two write values that are too large for the slow snapshots of some runs.
 		onlyIf(bounded, r.check("write-costs", r.Costs.MeasureWrites)),
-		onlyIf(bounded && (reclaimsSoon || thirdSeed), r.check("idle-disks", r.Outage(r.Costs.MeasureIdleDisks))),
+		onlyIf(bounded && (reclaimsSoon || slowChecks), r.check("idle-disks", r.Outage(r.Costs.MeasureIdleDisks))),
 		// These two leave the cluster unfit for the checks above.
 		r.WithoutLoad(steps.RealSize),
 		r.WithoutLoad(steps.Disaster),

@@ -17,7 +17,11 @@ import (
 // MessageType is the type of a message between stores, or between a store and PD. The type of a
 // Raft message has the library's name, such as "MsgApp". That of another message between peers has
 // the name of its field in ordealpb.ExtraMessage, such as "hibernate". See also [PDRequest] and
-// [PDResponse].
+// [PDResponse]. The type of an empty or malformed message is "".
+//
+// Plans spell a type in two ways, which differ if the name of a field has an underscore. The fault
+// drop-messages takes "region-heartbeat-request", as Name returns it. The faults of single messages
+// take "region_heartbeat-request", as Sim.MessageTypesOf returns it. Stored plans have both.
 type MessageType string
 
 // The types of the remaining messages between stores.
@@ -30,16 +34,24 @@ const (
 )
 
 // PDRequest returns the type of a store's request, given its field in ordealpb.PDRequest.
-func PDRequest(field string) MessageType { return MessageType(field + " request") }
+func PDRequest(field string) MessageType { return typeOfBody(field, "request") }
 
 // PDResponse returns the type of PD's response or command, given its field in ordealpb.PDResponse.
-func PDResponse(field string) MessageType { return MessageType(field + " response") }
+func PDResponse(field string) MessageType { return typeOfBody(field, "response") }
 
-// Name returns the type as target.DropSelector names it, such as "snapshot-chunk".
-func (t MessageType) Name() string { return typeNames.Replace(string(t)) }
+// typeOfBody returns the type of a request or a response, given the field of its envelope that is
+// set. It returns "" for an empty envelope, whose field is "".
+func typeOfBody(field, direction string) MessageType {
+	if field == "" {
+		return ""
+	}
+	return MessageType(field + " " + direction)
+}
 
-// typeNames implements MessageType.Name.
-var typeNames = strings.NewReplacer(" ", "-", "_", "-")
+// Name returns the type as target.DropSelector names it, with hyphens for spaces and underscores.
+func (t MessageType) Name() string { return toHyphens.Replace(string(t)) }
+
+var toHyphens = strings.NewReplacer(" ", "-", "_", "-")
 
 // typeOfPeerMessage returns the type of a message between two peers, or "" if it is malformed.
 func typeOfPeerMessage(m *ordealpb.RaftMessage) MessageType {
@@ -57,12 +69,11 @@ func typeOfPeerMessage(m *ordealpb.RaftMessage) MessageType {
 }
 
 // MessageTypesOf implements target.Internals. The names are those of [MessageType], with hyphens
-// instead of spaces. A call to a store is named after its field in ordealpb.Request, as in
-// "put-request" and "put-response".
+// instead of spaces; unlike in Name, underscores remain. A call to a store is named after its field
+// in ordealpb.Request, as in "put-request" and "put-response".
 func (c *Sim) MessageTypesOf(p world.Packet) (names []string) {
 	add := func(t MessageType) {
-		// The name of an empty envelope begins with a space.
-		if t != "" && t[0] != ' ' {
+		if t != "" {
 			names = append(names, strings.ReplaceAll(string(t), " ", "-"))
 		}
 	}
@@ -73,12 +84,12 @@ func (c *Sim) MessageTypesOf(p world.Packet) (names []string) {
 		add(PDResponse(wire.BodyName(decodeOrEmpty(p.Payload, &ordealpb.PDResponse{}))))
 	case isReply && c.store(p.From) != nil:
 		resp := decodeOrEmpty(p.Payload, &ordealpb.Response{})
-		add(MessageType(callName(resp, resp.GetTxn()) + " response"))
+		add(typeOfBody(callName(resp, resp.GetTxn()), "response"))
 	case c.pdDisk(p.To) != nil:
 		addTypesOfPDRequest(decodeOrEmpty(p.Payload, &ordealpb.PDRequest{}), add)
 	case p.Kind == world.PacketRequest && c.store(p.To) != nil:
 		req := decodeOrEmpty(p.Payload, &ordealpb.Request{})
-		add(MessageType(callName(req, req.GetTxn()) + " request"))
+		add(typeOfBody(callName(req, req.GetTxn()), "request"))
 	case c.store(p.To) != nil:
 		packet := decodeOrEmpty(p.Payload, &ordealpb.StorePacket{})
 		dropFromStorePacket(packet, func(t MessageType, _ uint64) bool {

@@ -52,7 +52,10 @@ type Params struct {
 	Clients int
 	// Faults is true if the run has at least one fault family.
 	Faults bool
-	// Defaults lists the Groups that get their simplest values. It may also contain Random.
+	// Defaults lists the Groups that get their simplest values; all other knobs are generated from
+	// the seed. If it also contains Random, the seed gives some of the other knobs their production
+	// values. Without Random, it never does, and optional conditions such as limited bandwidth,
+	// bursts and preemption stay off.
 	Defaults []string
 	// Size is SizeReal or SizeSmall. With any other value, the seed chooses between the two.
 	Size string

@@ -1,6 +1,7 @@
 package knobs
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -26,9 +27,10 @@ const (
 	SizeSmall = "small"
 )
 
-// realSizeEvery is the number of seeds after which a workload has its next real-size run.
-// It has no factor in common with ProductionEvery, so all workloads lose as many to that.
-const realSizeEvery = 19
+// RealSizeEvery is the number of seeds after which a workload has its next real-size run. It has no
+// factor in common with ProductionEvery, so that the production seeds displace equally many
+// real-size runs of each workload.
+const RealSizeEvery = 19
 
 // KeyOrder is the order in which a load writes new keys.
 type KeyOrder string
@@ -102,22 +104,30 @@ func (k *Knobs) realSizeStreams(cfg Params) []knobStream {
 	}}}
 }
 
+// The bounds of a real-size run hold for these numbers of replicas.
+const realSizeReplicasMin, realSizeReplicasMax = 3, 5
+
+// RealSizeRequirements describes the clusters that can have a real-size run.
+var RealSizeRequirements = fmt.Sprintf("%d to %d replicas, at most %d regions, and no joining nodes",
+	realSizeReplicasMin, realSizeReplicasMax, fewRegions)
+
 // IsRealSize reports whether the run is a real-size run.
 func (p Params) IsRealSize() bool {
-	return p.PrefersRealSize() && p.Replicas >= 3 && p.Replicas <= 5
+	return p.PrefersRealSize() && p.Replicas >= realSizeReplicasMin && p.Replicas <= realSizeReplicasMax
 }
 
-// PrefersRealSize reports whether the run is a real-size run if it has 3 to 5 replicas. Such runs
-// are spaced evenly rather than at random, so that even a short search has some. They leave the
-// seeds alone whose knobs all have their production values.
+// PrefersRealSize reports whether the run is a real-size run provided that its number of replicas
+// allows that. Real-size runs are spaced evenly rather than at random, so that even a short search
+// has some. A seed whose knobs all have their production values is not chosen.
 func (p Params) PrefersRealSize() bool {
 	if p.Size == SizeSmall || p.Regions > fewRegions || p.Join > 0 {
 		return false
 	}
 	eligible := p.AllowsProductionValues() && p.Faults && !p.isProductionSeed()
-	// The workloads take turns. The first run of a search is small, because those find most bugs.
+	// The offset gives the workloads their real-size runs at different seeds. The remainder keeps
+	// the first run of a search small, because small runs find most bugs.
 	offset := 4 * uint64(max(0, slices.Index(workloads.Defaults(), p.Workload)))
-	return p.Size == SizeReal || (eligible && (p.Seed+offset)%realSizeEvery == 2)
+	return p.Size == SizeReal || (eligible && (p.Seed+offset)%RealSizeEvery == 2)
 }
 
 // scaleDown divides the limits on amounts of data, and on their rates, by Scale. A few such limits

@@ -61,7 +61,7 @@ func TestRealSizeRunsAreEvenlySpaced(t *testing.T) {
 	t.Parallel()
 	cfg := Params{Stores: 4, Replicas: 3, Clients: 8, Regions: 4, Faults: true, Defaults: []string{Random}}
 	runs, realSize, gap := 0, 0, 0
-	for seed := range uint64(realSizeEvery * ProductionEvery) {
+	for seed := range uint64(RealSizeEvery * ProductionEvery) {
 		for _, w := range workloads.Defaults() {
 			runs++
 			gap++

@@ -42,7 +42,7 @@ type Config struct {
 	// Schedule is the run's plan, in the format of nemesis.ParsePlan. If it is "", the plan is
 	// generated from the seed.
 	Schedule string
-	// ListNodeEvents is harness.Config.ListNodeEvents.
+	// ListNodeEvents makes the summary of a failed run list when its nodes reached coverage states.
 	ListNodeEvents bool
 
 	// Stores is the number of stores, including those that join. Decode replaces 0 with a number
@@ -56,8 +56,8 @@ type Config struct {
 	Join int
 	// Bug is the planted bug to enable, "" for none.
 	Bug string
-	// Defaults lists the groups of knobs, from knobs.Groups, that get their simplest values. If it
-	// contains "random", the seed also gives some other knobs their production values.
+	// Defaults is the value of -set, with "all" and "none" expanded. Its elements are groups of
+	// knobs, which get their simplest values, and knobs.Random; see knobs.Params.Defaults.
 	Defaults []string
 	// Size is knobs.SizeReal or knobs.SizeSmall, or "" to let the seed choose.
 	Size string
@@ -115,15 +115,16 @@ func (c *Config) DefineOptions(fs *flag.FlagSet) {
 	cli.DefineFlag(fs, "bug", "",
 		"`name` of a planted bug to enable, or list to print the names; requires Go", c.setBug)
 
-	defaultsUsage := fmt.Sprintf("comma-separated `groups` of settings that get their simplest values: "+
-		"%s; or all, or none; with %s, each remaining setting keeps its production value in 1 of %d runs, "+
-		"and all settings do so for every %dth seed",
+	defaultsUsage := fmt.Sprintf("comma-separated `groups` of settings that get their simplest values "+
+		"instead of generated ones: %s. If the list includes %s, the other settings have their production "+
+		"values in 1 of %d runs each, and together for every %dth seed; if not, optional conditions such as "+
+		"limited bandwidth stay off. all is every group and %[2]s; none is the empty list",
 		strings.Join(knobs.Groups(), ", "), RandomValue, knobs.ProductionOdds, knobs.ProductionEvery)
 	cli.DefineFlag(fs, "set", RandomValue, defaultsUsage, c.setDefaults)
 
 	sizeUsage := fmt.Sprintf("`size` of the store's limits: %s keeps the production ratios and ends each run under "+
-		"continuous load, %s never does; %s picks %[1]s for about 5%% of the runs with faults",
-		knobs.SizeReal, knobs.SizeSmall, RandomValue)
+		"continuous load, %s never does; %s picks %[1]s for about %[4]d%% of the runs with faults",
+		knobs.SizeReal, knobs.SizeSmall, RandomValue, 100/knobs.RealSizeEvery)
 	cli.DefineFlag(fs, "size", RandomValue, sizeUsage, c.setSize)
 
 	cli.DefineFlag(fs, "checker", checker.Auto, CheckerUsage, func(name string) (err error) {
@@ -172,7 +173,7 @@ func Decode(h harness.Config) (Config, error) {
 	}
 	c.GenerateShape()
 	if c.Size == knobs.SizeReal && !c.KnobParams().IsRealSize() {
-		return c, harness.Usagef("-size=%s: want 3 to 5 replicas, at most 16 regions, and no joining nodes", c.Size)
+		return c, harness.Usagef("-size=%s: want %s", c.Size, knobs.RealSizeRequirements)
 	}
 	return c, nil
 }
@@ -290,9 +291,9 @@ func (c Config) Bounded() bool {
 	return light && usualShape && c.Join == 0
 }
 
-// IsEveryThirdSeed reports whether the run is among the third of all runs that have some slow
-// checks.
-func (c Config) IsEveryThirdSeed() bool { return c.RandSeed()%3 == 0 }
+// HasSlowChecks reports whether the run includes the checks that take too long for every run. The
+// seed selects a third of all runs.
+func (c Config) HasSlowChecks() bool { return c.RandSeed()%3 == 0 }
 
 // RandSeed returns the seed for all random choices of a run.
 // It mixes in the workload's name, so that the workloads of one seed explore different knobs and
