@@ -22,7 +22,8 @@ func watchAudits(ob *Observer) {
 		if m == nil {
 			return
 		}
-		// PD's observer would call any region "PD's group".
+		// Only the observer of the stores names the region, because PD's observer would print any
+		// region as "PD's group".
 		found := ob.eventNow("on %s, %s", phrase.Store(e.Store), m)
 		if m.Subject.Kind == audit.Region && ob.parent == nil {
 			found = ob.eventNow("on %s, for %s, %s", phrase.Store(e.Store), phrase.Region(m.Subject.ID), m.Text)

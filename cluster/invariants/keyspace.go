@@ -54,9 +54,7 @@ func watchKeySpace(ob *Observer) {
 	event.On(&ob.Split, func(e event.Split) {
 		updated := false
 		for _, r := range e.Parts {
-			if isNew := learn(r); isNew {
-				updated = true
-			}
+			updated = learn(r) || updated
 		}
 		if updated { // otherwise this store is just catching up
 			ob.compareKeys(regions)

@@ -93,7 +93,8 @@ func objectToSplit(desc *metapb.Region, c *ordealpb.SplitCommand) string {
 
 // objectToCompaction returns the reason that the leader r must keep the entry at index, or "". A
 // leader may drop an entry that a follower needs only if it keeps half of a log limit, if its
-// store's logs exceed their budget, or if that follower already needs a snapshot.
+// store's logs exceed their budget, or if that follower already needs a snapshot. If a limit
+// justifies the compaction, objectToCompaction records that the followers may have been abandoned.
 func (pc *preconditions) objectToCompaction(r *replica, index uint64) string {
 	if index > r.applied.index {
 		return fmt.Sprintf("entry %d is not applied", index)

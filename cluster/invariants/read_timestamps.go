@@ -63,7 +63,8 @@ type servedRead struct {
 	unverified bool
 	// checkpoint is the store's checkpoint of PD at that time, or nil.
 	checkpoint *ordealpb.PDCheckpoint
-	// byKey, region and term are as in event.TxnRead.
+	// byKey is set if the leader has recorded the read for this key, and not for its whole region.
+	// region and term identify that leader.
 	byKey        bool
 	region, term uint64
 }
@@ -156,7 +157,7 @@ func (w *readWatcher) onWrote(e event.Wrote) {
 
 // onTxnApplied checks a commit timestamp that a leader has chosen. A leader keeps one maximum for
 // its whole region, so the timestamp must exceed the reads of all keys. That exposes a lost maximum
-// even if the transaction writes other keys. The exception are reads that the same leader has
+// even if the transaction writes other keys. The exceptions are reads that the same leader has
 // recorded by key.
 func (w *readWatcher) onTxnApplied(e event.TxnApplied) {
 	req, _ := e.Request.(*kvrpcpb.PrewriteRequest)

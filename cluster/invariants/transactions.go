@@ -98,7 +98,8 @@ type txnWatcher struct {
 	ends boundedMap[txnEnd]
 	// prewritten holds the keys that each recent transaction has tried to prewrite.
 	prewritten boundedMap[map[string]bool]
-	// safePoint is the maximum over all regions, since that of the primary key may be ahead.
+	// safePoint is the highest safe point of any region. The region of a transaction's primary key
+	// may have collected its record while the other regions lag behind.
 	safePoint uint64
 }
 

@@ -72,8 +72,9 @@ func (e violationEvent) asDetail() violationEvent {
 	return violationEvent{at: e.at, text: phrase.Detail("%s", e.text)}
 }
 
-// setEvents sets the events of v, and the objects that they mention. An event has happened on the
-// first node that it mentions. The last one may also refer to the only node of the others.
+// setEvents sets the events of v, and the objects that they mention. Each event is attributed to
+// the first node that it mentions. If the events together mention only one node, the last event is
+// attributed to that node too, since it may just say "the store".
 func setEvents(v *checker.Violation, events ...violationEvent) {
 	v.Concerns = phrase.Join(xslices.Map(events, func(e violationEvent) phrase.Text { return e.text }), "").Objects()
 	plain := xslices.Map(events, func(e violationEvent) checker.Event {

@@ -54,9 +54,9 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 // quietParts returns the parts of the phase Quiet, with nil for each that this run lacks.
 //
 // To add a check, declare its property with state.NewCheck in package checks, write a method of a
-// component there from the primitives of state.Script, and add a row. It may read and write keys as
-// a client does, but injects no fault and requests no change of the cluster. Whatever does is a
-// step.
+// component there from the primitives of state.Script, and add a row. A check may read and write
+// keys as a client does. Code that injects a fault or requests a change of the cluster must be a
+// step instead.
 func (r *run) quietParts() []harness.Part {
 	bounded := r.Config.Bounded()
 	fewRegions := r.Config.Regions <= knobs.ManyRegions
@@ -70,7 +70,8 @@ func (r *run) quietParts() []harness.Part {
 	// are short.
 	reclaimsSoon := r.Knobs.Store.ReclaimTicks < store.DefaultConfig().ReclaimTicks
 	return []harness.Part{
-		// It follows all requests of the workload, whose scans would otherwise find its keys.
+		// The probe follows all requests of the workload, whose scans would otherwise find the
+		// probe's keys.
 		r.check(probeCheck, r.Service.Probe),
 		unnamed(r.checkHistory),
 		r.check("quiescence", r.Quiescence.SettleAndCompare),
@@ -85,7 +86,7 @@ func (r *run) quietParts() []harness.Part {
 		r.check("pd-removed-members", r.PD.CheckRetired),
 		r.WithoutLoad(steps.HealedCalls),
 		r.check("pd-compare", func() { r.Observer.ComparePDMembers(r.Cluster) }),
-		// It loads a copy of each node from its disk, and leaves the node running.
+		// This check loads a copy of each node from its disk, and leaves the node running.
 		onlyIf(fewRegions, r.check("restart", func() { r.Cluster.CompareMemory(true /* all */) })),
 		r.check("compare", func() { r.Observer.Invariants.CheckHashes(r.Cluster.Replicas()) }),
 		// These two write values that are too large for the slow snapshots of some runs.
@@ -103,7 +104,7 @@ func (r *run) check(name string, f func()) harness.Check {
 	return harness.Check{Name: name, Run: func() error { return r.Perform(f) }}
 }
 
-// unnamed returns a check that has no result.
+// unnamed returns a part that only calls f, and that the summary does not list as a check.
 func unnamed(f func()) harness.Check {
 	return harness.Check{Run: func() error {
 		f()

@@ -39,7 +39,7 @@ type pdSystem struct {
 	handle *harness.Handle
 	// log keeps the lines that PD logs.
 	log *nodelog.Writer
-	// earlierLines counts those before the latest step, which concern a disk that is gone.
+	// earlierLines counts the lines from before the latest step, which concern a disk that is gone.
 	earlierLines int
 	// counts lists the properties that the steps have evaluated.
 	counts []checker.CheckCount

@@ -80,7 +80,7 @@ func (r *run) explainChecks(w io.Writer) {
 }
 
 // explainFaults prints the episodes of the run, and the requested families that it omits.
-// unavailable is that of the summary.
+// unavailable holds the reasons why requested faults cannot occur in this run.
 func (r *run) explainFaults(w io.Writer, unavailable []string) {
 	if len(r.episodes) == 0 {
 		fmt.Fprintln(w, "\nno random faults during the workload")

@@ -70,7 +70,7 @@ func (r *run) start() error {
 	return r.Cluster.Start()
 }
 
-// conditions returns harness.Summary.Conditions.
+// conditions lists, for the summary, the adverse conditions that the knobs add to the faults.
 func (r *run) conditions() (all []string) {
 	k := &r.Knobs
 	add := func(applies bool, condition string) {

@@ -38,10 +38,9 @@ func Execute(h harness.Config) (*harness.Summary, error) {
 	}
 	if cfg.Workload == workloads.PD {
 		h.System = &pdSystem{bug: cfg.Bug}
-		return harness.Execute(h)
+	} else {
+		h.System = system{r: assembleRun(cfg)}
 	}
-	r := assembleRun(cfg)
-	h.System = system{r: r}
 	return harness.Execute(h)
 }
 

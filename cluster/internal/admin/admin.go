@@ -95,6 +95,15 @@ func (a *Admin) publishRegion(r *metapb.Region) {
 	}
 }
 
+// publishResult publishes the region that a request has changed, unless the request has failed. It
+// returns err.
+func (a *Admin) publishResult(changed *metapb.Region, err error) error {
+	if err == nil {
+		a.publishRegion(changed)
+	}
+	return err
+}
+
 // TransferPD implements target.PDMembers.
 func (a *Admin) TransferPD(p world.Proc, to world.NodeID) error {
 	return a.AdminClient(p).TransferPDLeader(uint64(to))
@@ -123,12 +132,7 @@ func (a *Admin) AddPeer(p world.Proc, id uint64, storeID world.NodeID) error {
 		return err
 	}
 	peer := &metapb.Peer{Id: peerID, StoreId: uint64(storeID)}
-	changed, err := cl.ChangePeer(r, pdpb.ConfChangeType_AddNode, peer)
-	if err != nil {
-		return err
-	}
-	a.publishRegion(changed)
-	return nil
+	return a.publishResult(cl.ChangePeer(r, pdpb.ConfChangeType_AddNode, peer))
 }
 
 // RemovePeer implements target.Members.
@@ -138,12 +142,7 @@ func (a *Admin) RemovePeer(p world.Proc, id uint64, from world.NodeID) error {
 	if m == nil {
 		return fmt.Errorf("region %d has no peer on s%d", id, from)
 	}
-	changed, err := a.AdminClient(p).ChangePeer(r, pdpb.ConfChangeType_RemoveNode, m)
-	if err != nil {
-		return err
-	}
-	a.publishRegion(changed)
-	return nil
+	return a.publishResult(a.AdminClient(p).ChangePeer(r, pdpb.ConfChangeType_RemoveNode, m))
 }
 
 // ChangePeers implements target.JointMembers. A change for a store without a peer gets a new peer
@@ -170,12 +169,7 @@ func (a *Admin) ChangePeers(p world.Proc, id uint64, changes []target.PeerChange
 	if explicitLeave {
 		a.explicitJoint[id] = true
 	}
-	changed, err := cl.ChangePeers(r, requests, explicitLeave)
-	if err != nil {
-		return err
-	}
-	a.publishRegion(changed)
-	return nil
+	return a.publishResult(cl.ChangePeers(r, requests, explicitLeave))
 }
 
 // changeTypes maps each kind of peer change to its wire type.

@@ -17,6 +17,7 @@ import (
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -123,12 +124,9 @@ func (c *AdminCaller) StuckJoints() (ids []uint64) {
 // MayEnterJoint reports whether a region that was asked to stay in a joint configuration has no
 // leader. Its next leader may commit such a change, even if the request has long timed out.
 func (c *AdminCaller) MayEnterJoint() bool {
-	for _, r := range c.Env.Cluster.Regions() {
-		if r.Leader == 0 && slices.Contains(c.explicit, r.ID) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(c.Env.Cluster.Regions(), func(r target.Region) bool {
+		return r.Leader == 0 && slices.Contains(c.explicit, r.ID)
+	})
 }
 
 // newGenerator returns a generator that lacks only its regions.

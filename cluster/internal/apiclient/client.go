@@ -27,8 +27,9 @@ const (
 	generationTurnsMax = 80
 	// focusTurns is the mean number of consecutive turns with the same focus key.
 	focusTurns = 5
-	// ownCall is a timestamp that no transaction has. It marks the client's calls in
-	// resolved_locks.
+	// ownCall is a timestamp that no transaction has. The client adds it to resolved_locks in each
+	// call, where it has no effect, so that onTxnApplied can tell the client's own commands from
+	// those of others.
 	ownCall = 1
 )
 
@@ -164,7 +165,8 @@ func (c *Client) UseKeys(base string) {
 }
 
 // DeleteKeys ends the current generation, if there is one, and makes one attempt to delete the keys
-// of all generations with its base.
+// of all generations with its base. A failure is harmless, because no later generation uses those
+// keys.
 func (c *Client) DeleteKeys() {
 	if c.prefix != "" {
 		_, _, _ = c.keyValues().DeleteRange([]byte(c.base), []byte(c.prefix+"\xff"))

@@ -156,7 +156,8 @@ func variantOf(req *ordealpb.PDRequest) string {
 	return ""
 }
 
-// send sends a request to a member and checks the response. It has the results of calls.Call.Do.
+// send sends a request to a member and checks the response. It returns the text of the response, or
+// an error as calls.Call.Do specifies.
 func (c *PDCaller) send(p world.Proc, to world.NodeID, req *ordealpb.PDRequest) (fmt.Stringer, error) {
 	// The response is empty if the outcome is unknown.
 	resp, _ := kvclient.ProcCaller(p).CallPD(world.Addr{Node: to}, req, apiCallTimeout)

@@ -254,8 +254,8 @@ func (c *registryCaller) mutateBootstrap(req *pdpb.BootstrapRequest) {
 	}
 }
 
-// act records an action on the member, whose name completes the format. It reports false instead if
-// the action is a fault that the step does not allow.
+// act records an action on the member. The format has one verb, for the member's name. It reports
+// false instead if the action is a fault that the step does not allow.
 func (c *registryCaller) act(number int, variant, format string) bool {
 	if variant != "" && !c.step.Allows(variant) {
 		return false
@@ -274,7 +274,8 @@ func (c *registryCaller) act(number int, variant, format string) bool {
 }
 
 // disturb occasionally pauses, crashes the member, or sends it a message that must have no effect.
-// event describes what is no fault as the end of a sentence about the next call, or is "".
+// A fault is recorded in the step. For any other event, it returns a clause to append to the
+// description of the next call, and otherwise "".
 func (c *registryCaller) disturb(p world.Proc, turn calls.Turn) (event string, err error) {
 	send := func(req *ordealpb.PDRequest) {
 		c.env.World.Forward(world.Addr{Node: cluster.ProbeNode}, world.Addr{Node: cluster.PDNode}, wire.Marshal(req))

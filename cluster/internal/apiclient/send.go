@@ -67,7 +67,7 @@ func (c *Client) splitCall() calls.Call {
 		Describe: func() phrase.Text { return describeStoreCall(split, false /* misaddressed */) },
 		Objects:  world.Objects{Keys: []string{c.focus}},
 		Do: func() (fmt.Stringer, error) {
-			got, _ := c.app.Invoke(world.NodeID(c.leader.GetStoreId()), split, apiCallTimeout)
+			got, _ := c.app.Invoke(world.NodeID(c.leader.GetStoreId()), split, apiCallTimeout) // nil on error
 			if got == nil {
 				return nil, errNoResponse
 			}

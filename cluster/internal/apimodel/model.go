@@ -290,7 +290,7 @@ func (pr *Prediction) SharesKeys(earlier *Prediction) bool {
 
 // Check returns an error if a response differs from the prediction, and reports whether the call
 // was executed. The envelope's error and its flag for a truncated result are passed as rejection
-// and more. Check modifies got, and updates s.Next with the timestamps that the store has chosen.
+// and more. Check modifies got, and updates pr.Next with the timestamps that the store has chosen.
 func (pr *Prediction) Check(got proto.Message, rejection string, more bool) (executed bool, err error) {
 	rejection += wire.Rejection(got)
 	regionErr := got.(interface{ GetRegionError() *errorpb.Error }).GetRegionError()

@@ -95,7 +95,7 @@ func (pr *Prediction) remove(keys ...[]byte) {
 // keyRange validates a range, and returns the keys in it. The range must begin in the region if
 // begins is true, and end in the region if ends is true.
 //
-// The range is recorded in s.scanned. If it is empty, or a bound exceeds the maximum key size, the
+// The range is recorded in pr.scanned. If it is empty, or a bound exceeds the maximum key size, the
 // call is marked as optional.
 func (pr *Prediction) keyRange(start, end []byte, begins, ends bool) (keys [][]byte) {
 	pr.scanned = Span{Start: string(start), End: string(end)}

@@ -65,7 +65,7 @@ type fault struct {
 	// variant is the variant of package nemesis that has the same effect on a real node, or "" for
 	// a state that a node reaches without any fault.
 	variant string
-	// impairs is "" if variant is.
+	// impairs is the effect on the node in the record of faults, or "" if variant is "".
 	impairs world.ImpairmentKind
 	// text describes the fault, and has one verb for the node.
 	text string
@@ -88,8 +88,8 @@ type exercise struct {
 	round int
 	// action is the number of the current action, or 0.
 	action int
-	// rng supplies the random numbers of that action, or else of the round. Omitting an action thus
-	// leaves the choices of the others unchanged.
+	// rng supplies the random numbers of the current action, or of the round between actions.
+	// Omitting an action thus leaves the choices of the others unchanged.
 	rng *rand.Rand
 	// active holds at most one fault of each node.
 	active []activeFault

@@ -81,9 +81,10 @@ type changeRequest struct {
 	*ordealpb.ChangePDMemberRequest
 	// arrivedAt is the step that received the request.
 	arrivedAt int
-	// deadline is the tick at which the request times out. After that, it is the tick until which
-	// retries fail in the same way.
+	// deadline is the tick at which the request times out.
 	deadline int
+	// retriesFailUntil is the tick until which the retries of a request that has timed out fail too.
+	retriesFailUntil int
 	// outcome is the correct response, once the request is not pending.
 	outcome pdpb.ErrorType
 }
@@ -216,7 +217,7 @@ func (g *groupModel) onRequest(call world.CallID, req *ordealpb.ChangePDMemberRe
 	switch {
 	case len(g.pending) >= changesMax:
 		r.outcome = pdpb.ErrorType_UNKNOWN
-	case last != nil && g.ticks < last.deadline && proto.Equal(last.ChangePDMemberRequest, req):
+	case last != nil && g.ticks < last.retriesFailUntil && proto.Equal(last.ChangePDMemberRequest, req):
 		r.outcome = last.outcome
 	default:
 		g.pending = append(g.pending, r)
@@ -287,7 +288,7 @@ func (g *groupModel) decide(r *changeRequest) (ends bool) {
 		if confirmed {
 			r.outcome = pdpb.ErrorType_UNKNOWN
 		}
-		r.deadline = g.ticks + changeTimeoutTicks
+		r.retriesFailUntil = g.ticks + changeTimeoutTicks
 		g.timedOut = r
 	}
 	return true

@@ -143,9 +143,9 @@ func (c *mockCluster) progress(r *mockRegion) {
 	}
 }
 
-// execute executes a command of PD, unless it is stale. A change may overtake the command,
-// so that PD must check the step again. This favors the commands that are rare. action is that of
-// such a change.
+// execute executes a command of PD, unless it is stale. Sometimes it drops the command and makes a
+// random change instead, so that PD must check the step again; rare commands are dropped more
+// often. action identifies that change within the round.
 func (c *mockCluster) execute(cmd *pdpb.RegionHeartbeatResponse, action int) {
 	r := c.find(cmd.GetRegionId(), cmd.GetRegionEpoch())
 	if r == nil {

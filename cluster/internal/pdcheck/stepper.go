@@ -144,7 +144,7 @@ func (st *stepper) traceInputs(events []world.Event) {
 	}
 }
 
-// traceOutputs does so for the packets of the member that reach a mock.
+// traceOutputs adds the member's packets that reach a mock to the run's trace.
 func (st *stepper) traceOutputs(out *world.Effects) {
 	for _, s := range out.Sends {
 		if !st.has(uint64(s.To.Node), unreachable) {

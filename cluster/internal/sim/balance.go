@@ -63,7 +63,7 @@ func PoorlyIsolated(m *pd.Member, labels []string) string {
 				}
 				current := proximity(stores, r.Region, p, p.GetStoreId(), labels)
 				moved := proximity(stores, r.Region, p, s.ID(), labels)
-				if moved < current {
+				if slices.Compare(moved, current) < 0 {
 					return fmt.Sprintf("%s has a peer on s%d that would be better isolated on s%d",
 						r, p.GetStoreId(), s.ID())
 				}
@@ -88,15 +88,15 @@ func canMovePeer(m *pd.Member, stores []core.StoreInfo, hi, lo *core.StoreInfo, 
 		}
 		current := proximity(stores, r.Region, p, hi.ID(), labels)
 		moved := proximity(stores, r.Region, p, lo.ID(), labels)
-		return moved <= current
+		return slices.Compare(moved, current) <= 0
 	})
 }
 
 // proximity scores how close peer p of r would be to the other peers if it were on the given store.
-// Byte i of the result counts the peers that share the first i+1 labels, so a smaller string means
-// better isolation. A missing label matches any value.
-func proximity(stores []core.StoreInfo, r *metapb.Region, p *metapb.Peer, storeID uint64, labels []string) string {
-	shared := make([]byte, len(labels))
+// Element i of the result counts the peers that share the first i+1 labels, so a lexicographically
+// smaller result means better isolation. A missing label matches any value.
+func proximity(stores []core.StoreInfo, r *metapb.Region, p *metapb.Peer, storeID uint64, labels []string) []int {
+	shared := make([]int, len(labels))
 	for _, q := range r.GetPeers() {
 		if q.GetId() == p.GetId() {
 			continue
@@ -110,7 +110,7 @@ func proximity(stores []core.StoreInfo, r *metapb.Region, p *metapb.Peer, storeI
 			shared[i]++
 		}
 	}
-	return string(shared)
+	return shared
 }
 
 // storeInfo returns the store with the given ID, or a zero StoreInfo if there is none.

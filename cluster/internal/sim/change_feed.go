@@ -131,9 +131,9 @@ func (cf *changeFeed) onStarted(e event.Started) {
 
 // onProposed announces the split or the merge that a leader has proposed.
 func (cf *changeFeed) onProposed(e event.Proposed) {
-	system := e.Command.GetPrepareMerge().GetTarget().GetId()
-	cf.reportActivity(nemesis.Proposal, e.Region.GetId(), system)
-	c := target.Change{Other: system, Nodes: []world.NodeID{e.Store}}
+	mergeTarget := e.Command.GetPrepareMerge().GetTarget().GetId()
+	cf.reportActivity(nemesis.Proposal, e.Region.GetId(), mergeTarget)
+	c := target.Change{Other: mergeTarget, Nodes: []world.NodeID{e.Store}}
 	switch e.Command.GetBody().(type) {
 	case *ordealpb.AdminCommand_Split:
 		c.Kind, c.Proposed = world.RegionSplit, true

@@ -34,8 +34,8 @@ type holdingCaller struct {
 	opStart world.Time
 	// positions holds the position of that operation's next call of each type.
 	positions map[protoreflect.FullName]position
-	// lastStoreCall is the latest call to a store, or nil. Its keys stand in for a call without
-	// any.
+	// lastStoreCall is the latest call to a store, or nil. A call to PD that names no key counts as
+	// a call for its keys.
 	lastStoreCall wire.Call
 }
 

@@ -100,7 +100,7 @@ type clientSteps struct {
 	sim *Sim
 	// lastCall holds the time of the latest call of each shape.
 	lastCall map[callShape]world.Time
-	// pairs is the result of InterruptedSteps.
+	// pairs counts each pair of a step and an interruption, by a name such as "commit/split".
 	pairs map[string]uint64
 }
 

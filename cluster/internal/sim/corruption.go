@@ -77,8 +77,7 @@ func (dm *damage) CorruptBlock(n world.NodeID, regions []uint64, block uint64) (
 	if err != nil {
 		return description, err
 	}
-	err = dm.sim.Restart(n)
-	return description, err
+	return description, dm.sim.Restart(n)
 }
 
 // overlapsFragileRegion reports whether a block overlaps a region with fewer than three voters. The

@@ -22,7 +22,8 @@ import (
 // A state is loaded just before the next commit replaces it. It then includes the ingestions and
 // excisions in between, which bypass the log.
 
-// recordChangesPerLoad is the interval of that sample. Runs with short logs compact in most turns.
+// One in recordChangesPerLoad states is loaded for the sample described above. Runs with short logs
+// compact in most turns.
 const recordChangesPerLoad = 16
 
 // crashStates loads the states that a crash of one incarnation of a node could leave.
@@ -67,7 +68,8 @@ func (cs *crashStates) beforeCommit(b *engine.Batch) {
 	cs.lastAt = now
 }
 
-// selects decides whether to load the current state, which a commit replaces at the given time.
+// selects decides whether to load the current state, which a commit replaces at the given time. It
+// counts the states from which the sample is taken.
 func (cs *crashStates) selects(now world.Time) bool {
 	isWithinTurn := cs.hasCommitted && now == cs.lastAt
 	if isWithinTurn || cs.last.Reshapes || cs.last.ChangesNode {

@@ -135,8 +135,7 @@ func (dm *damage) RestartFailed(n world.NodeID) (refused string, err error) {
 		return "", err
 	}
 	dm.markLost(s, causeDiskFailed)
-	wipeErr := s.disk.Wipe()
-	return err.Error(), wipeErr
+	return err.Error(), s.disk.Wipe()
 }
 
 // CorruptLog implements target.Losses. It crashes the store, corrupts its log and restarts it.
@@ -169,8 +168,7 @@ func (dm *damage) CorruptLog(n world.NodeID, record uint64) (description, refuse
 		return description, "", err
 	}
 	dm.markLost(s, description)
-	wipeErr := s.disk.Wipe()
-	return description, err.Error(), wipeErr
+	return description, err.Error(), s.disk.Wipe()
 }
 
 // lossDamages returns a Damage for each lost store.

@@ -39,7 +39,8 @@ type diskCopy struct {
 	packet *world.Event
 }
 
-// CopyDisk implements target.Losses. Only the latest copy collects witnesses.
+// CopyDisk implements target.Losses. Only the latest copy collects witnesses. A copy that cannot be
+// read is no error, since a fault may have damaged the disk; it is wrong for no store.
 func (dm *damage) CopyDisk(n world.NodeID) target.DiskCopy {
 	if dm.lastCopy == nil {
 		bus := dm.sim.cfg.Store.Events

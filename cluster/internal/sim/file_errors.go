@@ -29,7 +29,8 @@ type fileErrors struct {
 	requesting bool
 	// rng chooses the times and disks of the requests. It is nil until the first fault.
 	rng *rand.Rand
-	// log stays without errors of its own. The logs of all faults are copies, which share its Hits.
+	// log is the template for the log of each fault. The copies count their errors separately, but
+	// share the map Hits, which thus covers the whole run.
 	log *simdisk.FileErrors
 }
 

@@ -57,7 +57,7 @@ func lowestSettings() pd.Settings {
 }
 
 // mayChangeFlags reports whether the run changes configurations, and the cluster has its first
-// settings. Before that, flags are meant to have an effect.
+// settings. Until then, flags are meant to have an effect. Once true, the result stays true.
 func (rc *reconfigurations) mayChangeFlags() bool {
 	if rc.sim.cfg.Changes != nil && !rc.settingsStored {
 		stores := rc.sim.allStores()
@@ -75,7 +75,8 @@ func lacksSettings(s *simStore) bool {
 	return !stored
 }
 
-// changeFlags returns the change that gives node n the own values s, which reports call name.
+// changeFlags returns the change that starts node n with flags for the settings s. name stands for
+// those settings in reports.
 func (rc *reconfigurations) changeFlags(n world.NodeID, s pd.Settings, name string) cluster.Change {
 	if rc.sim.store(n) != nil {
 		// A crash may have cost one of the first stores its first copy of the settings.

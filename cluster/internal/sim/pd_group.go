@@ -15,8 +15,8 @@ import (
 )
 
 // pdGroup is the component of [Sim] that creates the PD members and tracks their membership. It
-// keeps Config.PDNodes equal to the current members. Replacements and removals are in
-// pd_replacement.go.
+// keeps Config.PDNodes equal to the current members. Replacements are in pd_replacement.go, and
+// removals in pd_removal.go.
 type pdGroup struct {
 	sim *Sim
 	// pds holds the latest incarnation of every member ever created, including removed ones. The
@@ -114,7 +114,7 @@ func (g *pdGroup) pdDisk(n world.NodeID) *simdisk.Disk {
 	return g.pdDisks[n-cluster.PDNode]
 }
 
-// PDs returns the PD nodes in ascending order.
+// PDs returns the PD nodes in ascending order. It first records the removals that have completed.
 func (g *pdGroup) PDs() []world.NodeID {
 	g.recordCompletedRemovals()
 	return g.sim.cfg.PDIDs()

@@ -24,7 +24,8 @@ const (
 
 // RemovePDMembers implements target.Losses. It awaits only the response for the first member, so
 // that the removals race with each other. left is the number of members that have left PD within
-// pdRemovalTimeout, and reason is the text of the last response for the first member.
+// pdRemovalTimeout, and reason is the text of the last error for the first member, or "<nil>" if PD
+// has accepted that request.
 func (g *pdGroup) RemovePDMembers(p world.Proc, members []world.NodeID) (left int, reason string) {
 	before := len(g.PDs())
 	noWait := kvclient.Options{CallTimeout: noWaitTimeout, OpTimeout: noWaitTimeout}

@@ -35,7 +35,8 @@ type Sim struct {
 	// UsedKeys, if not nil, bounds the keys of the workload. Faults prefer the regions that have
 	// any.
 	UsedKeys *world.KeyRange
-	// OnReadBack is workloadkv.TxnKV.OnReadBack for the clients of the workload.
+	// OnReadBack, if not nil, makes the transactional clients of the workload read back some of
+	// their writes. It is called after each read; missed is set if the read did not see the write.
 	OnReadBack func(key []byte, missed bool)
 	// OnOutdatedAddress, if not nil, is called whenever a client calls a store at a former address.
 	// calls counts such calls since that client last tried to look the store up.
@@ -46,7 +47,7 @@ type Sim struct {
 	// OnWrongDisk, if not nil, is called after a store was started on a copy of the disk of owner,
 	// which it must refuse.
 	OnWrongDisk func(store, owner world.NodeID, refused bool)
-	// watcher is the argument of target.Traits.WatchNodes, or nil.
+	// watcher, if not nil, is told whenever a node starts or stops.
 	watcher *target.NodeWatcher
 
 	// storeSet holds the stores, with their disks and engines.
@@ -65,7 +66,7 @@ type Sim struct {
 	fileErrors
 	// conditions lets a nemesis wait until a node reaches a coverage state.
 	conditions
-	// clientSteps lets it wait until a client makes a certain call.
+	// clientSteps lets a nemesis wait until a client makes a certain call.
 	clientSteps
 	// messageFilter garbles, drops and holds back selected messages.
 	messageFilter

@@ -209,10 +209,8 @@ func (ss *storeSet) recordDiskStall(e event.Load) {
 
 // StoreVersion returns the cluster version that a store's latest incarnation has learned, or 0.
 func (ss *storeSet) StoreVersion(id world.NodeID) version.Version {
-	for _, s := range ss.stores {
-		if s.id == id && s.store != nil {
-			return s.store.ClusterVersion()
-		}
+	if s := ss.store(id); s != nil && s.store != nil {
+		return s.store.ClusterVersion()
 	}
 	return 0
 }

@@ -93,7 +93,7 @@ func Regions(all []Store) []Region {
 // region must stay in a joint configuration until it is explicitly taken out of it.
 func ForNemesis(all []Region, staysJoint func(id uint64) bool) []target.Region {
 	return xslices.Map(all, func(r Region) target.Region {
-		n := target.Region{
+		return target.Region{
 			ID:            r.Region.GetId(),
 			Start:         r.Region.GetStartKey(),
 			End:           r.Region.GetEndKey(),
@@ -104,9 +104,8 @@ func ForNemesis(all []Region, staysJoint func(id uint64) bool) []target.Region {
 			Joint:         region.IsJoint(r.Region),
 			ExplicitLeave: staysJoint(r.Region.GetId()),
 			Merging:       r.Frozen,
+			Peers:         PeersOf(r.Region),
 		}
-		n.Peers = PeersOf(r.Region)
-		return n
 	})
 }
 

@@ -35,7 +35,8 @@ type TxnKV struct {
 	onStats func(kvclient.OpStats)
 	// mayCrash is true if the client may crash.
 	mayCrash bool
-	// released holds the locks of an earlier transaction.
+	// released holds the locks of an earlier transaction, which the next shared release sends
+	// again.
 	released []kvclient.Lock
 	// lateCleanups holds the postponed cleanups that are still to run.
 	lateCleanups []func()
@@ -143,8 +144,8 @@ func (k *TxnKV) release(t *randomTxn) {
 }
 
 // readBack reads a key at the maximum timestamp while a committed write may still be locked, and
-// passes the result to OnReadBack. The history cannot hold such a read,
-// because it is ordered only with the writes of its own key.
+// passes the result to OnReadBack. A read that fails proves nothing, and is ignored. The history
+// cannot hold such a read, because it is ordered only with the writes of its own key.
 func (k *TxnKV) readBack(write *kvrpcpb.Mutation, old workloads.Value) {
 	got, err := k.c.Latest().Get(write.Key)
 	if err != nil {

@@ -65,7 +65,7 @@ func treeAt(root, flag string) (*tree, error) {
 	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		cache = os.TempDir()
+		cache = os.TempDir() // the user has no home directory, and any directory will do
 	}
 	cache = filepath.Join(cache, "ordeal", fmt.Sprintf("%016x", xxhash.Sum64String(root)))
 	if err := os.MkdirAll(cache, 0o755); err != nil {

@@ -65,8 +65,8 @@ func (s *Service) Availability() harness.Availability {
 	}
 }
 
-// limit returns the longest outage of a healthy quorum. One of its voters may need a snapshot
-// first, and some runs send only a few kB per second.
+// limit returns the longest outage of a healthy quorum, and updates snapshotTime. One of its voters
+// may need a snapshot first, and some runs send only a few kB per second.
 func (s *Service) limit() time.Duration {
 	k := &s.Knobs
 	s.snapshotTime = max(s.snapshotTime, s.SnapshotTime())

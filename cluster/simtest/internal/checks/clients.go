@@ -37,7 +37,7 @@ type Clients struct {
 	Cold *target.Region
 	// tooManyAttempts is true once a violation of checkAttempts has been reported.
 	tooManyAttempts bool
-	// keepsAddress is the same for checkAddresses.
+	// keepsAddress is true once a violation of checkAddresses has been reported.
 	keepsAddress bool
 }
 
@@ -103,8 +103,9 @@ var checkAddresses = state.NewCheck("client keeps an outdated address",
 // without trying to look the store up.
 const outdatedCallsMax = 16
 
-// CheckOutdatedCalls is called with the number of such calls, after each of them. Only the first
-// violation is reported.
+// CheckOutdatedCalls is called after each call of a client to a store's former address. calls
+// counts them since the client last tried to look the store up. Only the first violation is
+// reported.
 func (cs *Clients) CheckOutdatedCalls(store world.NodeID, calls int) {
 	cs.CountChecks(checkAddresses, 1)
 	if calls <= outdatedCallsMax || cs.keepsAddress {

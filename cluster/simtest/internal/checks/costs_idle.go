@@ -123,10 +123,7 @@ type linkRate struct {
 }
 
 // link is one direction of the connection between two nodes.
-type link struct {
-	from world.NodeID
-	to   world.NodeID
-}
+type link struct{ from, to world.NodeID }
 
 // meterTraffic returns a meter whose first window starts now.
 func (cm *CostMeter) meterTraffic() *trafficMeter {

@@ -38,7 +38,8 @@ const (
 type Balance struct {
 	// Moves counts the peers moved for balance since the first store joined.
 	Moves int `json:"moves"`
-	// Allowed is the bound on Moves: 110% of Necessary, plus Unfinished, plus Others.
+	// Allowed is the bound on Moves: movesPercent percent of Necessary, plus Unfinished, plus
+	// Others.
 	Allowed int `json:"allowed"`
 	// Necessary is the number of peers that the new stores end up with.
 	Necessary int `json:"necessary"`

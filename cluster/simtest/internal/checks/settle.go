@@ -104,13 +104,7 @@ func (q *Quiescence) repairDamage(limit time.Duration) {
 // awaitScheduling waits until store removals, PD's operators, and splits and merges have ended, in
 // that order. It returns false as soon as one of them has exceeded its time limit.
 func (q *Quiescence) awaitScheduling() bool {
-	if removed := q.awaitRemovedStores(); !removed {
-		return false
-	}
-	if idle := q.awaitPDIdle(); !idle {
-		return false
-	}
-	return q.awaitSizes()
+	return q.awaitRemovedStores() && q.awaitPDIdle() && q.awaitSizes()
 }
 
 // checkNoPendingRequests checks that the stores and PD complete or drop their last requests. All

@@ -34,8 +34,8 @@ var changeableKnobs = map[target.Role][]string{
 }
 
 const (
-	// changeStream is the random stream of a fault's knobs. That of a store's labels adds the
-	// store's ID.
+	// changeStream is the random stream from which a fault generates knobs. The labels of a store
+	// come from the stream changeStream plus the store's ID.
 	changeStream = 0xc4a26e << 32
 	// A fault generates one in changeOdds changeable knobs again, and likewise changes a store's
 	// address and each of its labels.

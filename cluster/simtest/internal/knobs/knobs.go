@@ -75,13 +75,14 @@ type Knobs struct {
 	// Late is the longest time by which the plan's message faults can make a message late. The seed
 	// does not select it, but the liveness limits depend on it.
 	Late time.Duration
-	// Bandwidth is the simulator's sim.Config.Bandwidth.
+	// Bandwidth limits the links, in bytes per second. 0 means no limit.
 	Bandwidth uint64
 	// Disk is the behavior of every disk that has no injected fault.
 	Disk sim.DiskConfig
-	// TurnDelay is the simulator's sim.Config.TurnDelay.
+	// TurnDelay bounds the wait before a node's turn, during which its events accumulate.
 	TurnDelay time.Duration
-	// PreemptionOdds is the simulator's sim.Preemption.Odds while faults are injected.
+	// While faults are injected, one in PreemptionOdds readings of a clock lets time pass. 0 means
+	// none.
 	PreemptionOdds int
 	// Traffic shapes the workload.
 	Traffic workloads.Knobs

@@ -41,9 +41,9 @@ type Observer struct {
 	Timeline *Timeline
 	// Reached counts how often the run reached each coverage state.
 	Reached map[string]uint64
-	// counts holds the result of Counts.
+	// counts holds the number of events and messages of each kind.
 	counts *eventCounts
-	// KeepsNodeEvents is Config.ListNodeEvents.
+	// KeepsNodeEvents makes the observer fill NodeEvents.
 	KeepsNodeEvents bool
 	// NodeEvents holds the latest times at which states were reached, if KeepsNodeEvents is set.
 	NodeEvents []harness.NodeEvent
@@ -162,7 +162,7 @@ func (ob *Observer) ComparePDMembers(c *clustersim.Sim) {
 	ob.Members.CheckHashes(hashes)
 }
 
-// noteReached counts a state, and keeps its event if the run is observed. store is 0 for a state
+// noteReached counts a state, and keeps its event if KeepsNodeEvents is set. store is 0 for a state
 // of PD.
 func (ob *Observer) noteReached(state string, store world.NodeID) {
 	ob.Reached[state]++

@@ -16,12 +16,12 @@ const (
 	RandomStoresMax = 9
 	// randomReplicasMax is the largest generated number of replicas per region.
 	randomReplicasMax = 5
-	// A run with enough stores has that many with probability 1/manyReplicasOdds. The other runs
-	// have DefaultReplicas.
+	// A run with enough stores has randomReplicasMax replicas with probability 1/manyReplicasOdds.
+	// The other runs have DefaultReplicas.
 	manyReplicasOdds = 3
 	// DefaultStores is the number of stores in runs that do not benefit from a random shape.
 	DefaultStores = 5
-	// DefaultReplicas is the number of replicas per region in such runs.
+	// DefaultReplicas is the number of replicas per region in most runs.
 	DefaultReplicas = 3
 	// joinRegionsMin is the number of regions from which seeds let stores join. With fewer, a
 	// single move decides whether the stores are balanced.

@@ -46,7 +46,7 @@ const (
 const (
 	// jumpClocksAction sets the clocks of a PD that is about to be lost ahead.
 	jumpClocksAction = iota + 1
-	// hidePDAction does so again, while the stores cannot reach PD.
+	// hidePDAction sets the same clocks ahead once more, while the stores cannot reach PD.
 	hidePDAction
 	// refusalAction tries to remove stores that have not failed yet.
 	refusalAction
@@ -228,12 +228,7 @@ func (d *disaster) reshape(sc state.Script, p world.Proc) {
 		_ = sc.Request("split/single", what, func() error { return d.Cluster.BatchSplit(p, [][]byte{key}, right) })
 	case 2, 3, 4:
 		races := []nemesis.Race{nemesis.RaceNone, nemesis.RaceNone, nemesis.RaceSplit, nemesis.RaceTarget}
-		merge := nemesis.Merge{
-			Region: uint64(index),
-			Right:  rng.IntN(2) == 0,
-			Race:   races[rng.IntN(len(races))],
-		}
-		inject(merge)
+		inject(nemesis.Merge{Region: uint64(index), Right: rng.IntN(2) == 0, Race: races[rng.IntN(len(races))]})
 	case 5:
 		move := target.OperatorRequest{Kind: target.OperatorMovePeer, Region: g.ID, From: member, To: store}
 		what := phrase.Format("has PD move %s from %s to %s",

@@ -43,7 +43,7 @@ const (
 	// ledgerPauseMax bounds the pause between two writes of a client before the disaster. After it,
 	// pauses are longer by ledgerSlowdown, so that writes continue during the recovery.
 	ledgerPauseMax = 30 * time.Millisecond
-	// ledgerSlowdown is that factor.
+	// ledgerSlowdown is the factor by which the pauses grow after the disaster.
 	ledgerSlowdown = 10
 )
 

@@ -45,7 +45,7 @@ const (
 	interruptAfterMax = 60
 	// spreadVoters is the number of voters that spreadRegion ensures on each side of a disaster.
 	spreadVoters = 2
-	// spreadTime bounds the time for adding them. Repairs pause for twice as long.
+	// spreadTime bounds the time for adding those voters. Repairs pause for twice as long.
 	spreadTime = time.Second
 )
 

@@ -31,7 +31,7 @@ const (
 	// apiSplitsMax is the number of splits that the client may request during the faults. A second
 	// one would leave a region that lies wholly outside of the workload's keys.
 	apiSplitsMax = 1
-	// These are the values of calls.Caller.PauseMax for the raw and the transactional API.
+	// These bound the pause between two calls, for the raw and the transactional API.
 	rawCallPauseMax = 80 * time.Millisecond
 	txnCallPauseMax = 30 * time.Millisecond
 )

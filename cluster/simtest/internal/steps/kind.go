@@ -24,9 +24,10 @@ type Kind struct {
 	faults func(*Set, nemesis.Step, nemesis.Selection) nemesis.Schedule
 	// perform, unless it is nil, replaces StepKind.Run.
 	perform func(*Set, *harness.StepRun) error
-	// run, unless it is nil, does so too. It performs the step, and reports its violations to the
-	// run. After the schedule, it calls Skip if the cluster has no suitable region or store, and
-	// CutShort if it cannot reach a result.
+	// run, unless it is nil, replaces StepKind.Run with a function that returns no error. It
+	// reports its violations to the run. At most one of perform and run is set. After the schedule,
+	// it calls Skip if the cluster has no suitable region or store, and CutShort if it cannot reach
+	// a result.
 	run func(*Set, *harness.StepRun)
 }
 

@@ -24,9 +24,8 @@ import (
 // not seen the reads that other leaders served. A late commit, which is the commit of a transaction
 // that started before those reads, shows whether the leader accounts for them.
 
-// lateCommitAge is the age of a late transaction, as a difference of timestamps: 150 ms.
-// A timestamp holds milliseconds above 18 bits of logical counter.
-const lateCommitAge = 150 << 18
+// lateCommitAge is the age of a late transaction, as a difference of timestamps.
+const lateCommitAge = 150 * timestampsPerMilli
 
 // lateCommitSlot is the length of the intervals whose late commits share the number of an action.
 // Unlike a count of the commits, such a number does not depend on earlier elections.

@@ -17,7 +17,8 @@ import (
 	"ordeal/world"
 )
 
-// CheckHandover is a check that the step partial-healing makes of this store only.
+// CheckHandover is violated by a store that stays leader although it serves badly. The step
+// partial-healing checks this for Ordeal's store, but not for other systems.
 var CheckHandover = state.NewCheck("unhealthy store keeps its leaders",
 	"A store hands its active leaders over if its disk is much slower than the others', or if it alone "+
 		"cannot reach PD.")
@@ -28,8 +29,8 @@ var CheckPDHandover = state.NewCheck("PD's leader stays on a slow disk",
 
 const (
 	// The longest syncs of a slow disk take at least slowDiskTicks, and slowDiskFactor times the
-	// delay at which a disk counts as slow. The mildest pattern has a mean delay of a fifth of
-	// that.
+	// delay at which a disk counts as slow. In the mildest pattern of delays, the mean is a fifth
+	// of the longest.
 	slowDiskTicks  = 4
 	slowDiskFactor = 10
 	// handoverWindows is the number of windows of package diskhealth in which a node must notice
@@ -48,12 +49,12 @@ const (
 const (
 	// One in spreadOdds steps ends with faults of all voters of a region.
 	spreadOdds = 2
-	// These last for noticeElections election timeouts under load, within which a store notices
-	// each of them, and then for idleElections without load.
+	// Those faults last for noticeElections election timeouts under load, within which a store
+	// notices each of them, and then for idleElections without load.
 	noticeElections = 20
 	idleElections   = 8
-	// Either part continues until no reaction has repeated for quietElections, but at most
-	// prolongationsMax times that long.
+	// Each of the two periods is extended by quietElections election timeouts while reactions still
+	// repeat, but at most prolongationsMax times.
 	quietElections   = 10
 	prolongationsMax = 15
 )

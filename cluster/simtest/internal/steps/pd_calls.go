@@ -27,7 +27,7 @@ type PDChecks struct {
 	isCalling bool
 }
 
-// pdCallPauseMax is calls.Caller.PauseMax for the requests to PD.
+// pdCallPauseMax bounds the pause between two requests to PD.
 const pdCallPauseMax = 30 * time.Millisecond
 
 // callPD sends generated requests to PD until the faults have ended.

@@ -120,17 +120,12 @@ func (pc *PDChecks) CheckRetired() {
 	}
 }
 
-// RestoreMembers adds the members that faults have removed from PD. Healing restores only nodes,
-// links and disks.
+// RestoreMembers finishes the PD membership changes that faults have interrupted, and replaces
+// removed members. Healing restores only nodes, links and disks.
 func (pc *PDChecks) RestoreMembers() {
-	if pc.Cluster.NeedsPDRepair() {
-		pc.CompletePD()
+	if !pc.Cluster.NeedsPDRepair() {
+		return
 	}
-}
-
-// CompletePD finishes the PD membership changes that faults interrupted, and replaces removed
-// members.
-func (pc *PDChecks) CompletePD() {
 	why := "no response"
 	pc.Do(pdProc, pdLeaderTimeout+state.DrainTimeout, func(p world.Proc) {
 		why = pc.Cluster.RestorePDMembership(p, pdLeaderTimeout)

@@ -9,6 +9,7 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
 	"ordeal/world"
@@ -203,13 +204,8 @@ func (ts *transfers) neededBy(store world.NodeID, since world.Time) (bytes uint6
 }
 
 // movesTo returns the number of transfers to a store.
-func (ts *transfers) movesTo(store world.NodeID) (n int) {
-	for _, t := range ts.all {
-		if t.Store == store {
-			n++
-		}
-	}
-	return n
+func (ts *transfers) movesTo(store world.NodeID) int {
+	return xslices.Count(ts.all, func(t *transfer) bool { return t.Store == store })
 }
 
 // linkMeter measures the traffic to a store other than snapshots, from the meter's creation.

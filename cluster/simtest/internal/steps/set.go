@@ -26,12 +26,10 @@ type Set struct {
 
 // NewSet returns the steps of a run.
 func NewSet(c *checks.Suite) *Set {
-	sc := c.Script
-	pd := &PDChecks{Script: sc}
 	return &Set{
 		Suite:    c,
-		PD:       pd,
-		RealSize: &RealSizeStep{Script: sc, costs: c.Costs, quiescence: c.Quiescence},
+		PD:       &PDChecks{Script: c.Script},
+		RealSize: &RealSizeStep{Script: c.Script, costs: c.Costs, quiescence: c.Quiescence},
 	}
 }
 
@@ -154,8 +152,8 @@ func (r *Set) AwaitRepairs() {
 	})
 }
 
-// awaitQuiescence waits until the cluster is quiescent, and reports whether it is. It waits in vain
-// only once.
+// awaitQuiescence waits until the cluster is quiescent, and reports whether it is. Once a wait has
+// timed out, later calls no longer wait.
 func (r *Set) awaitQuiescence() bool {
 	isQuiescent := func() bool { return r.Cluster.QuiescenceBlocker() == "" }
 	if !r.isBusy {
