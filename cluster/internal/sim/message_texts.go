@@ -94,7 +94,7 @@ func describeStorePacket(p *ordealpb.StorePacket) (all []report.Message) {
 func describeRaft(encoded []byte) string {
 	m, err := raft.DecodeMessage(encoded)
 	if err != nil {
-		m = &raft.Message{}
+		return "malformed Raft message"
 	}
 	return report.RaftMessage{
 		Type:     m.GetType().String(),
