@@ -85,8 +85,8 @@ func startProcess(path, counters string) (*process, error) {
 	return p, nil
 }
 
-// read forwards the worker's reports to p.reports until its output ends. A line that is not a
-// report becomes an error with an ID that no job has, which fails the current job.
+// read forwards the worker's reports to p.reports until its output ends. A read error, or a line
+// that is not a report, becomes an error with an ID that no job has, which fails the current job.
 func (p *process) read(stdout io.Reader) {
 	defer close(p.reports)
 	lines := bufio.NewScanner(stdout)
@@ -97,6 +97,9 @@ func (p *process) read(stdout io.Reader) {
 			r = report{ID: -1, Err: fmt.Sprintf("invalid report from the worker: %.100q", lines.Bytes())}
 		}
 		p.reports <- r // stop drains the reports that run has not received
+	}
+	if err := lines.Err(); err != nil {
+		p.reports <- report{ID: -1, Err: fmt.Sprintf("read the worker's output: %v", err)}
 	}
 }
 

@@ -1,8 +1,10 @@
 package runner
 
 import (
+	"bufio"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -45,4 +47,12 @@ func TestStuckStep(t *testing.T) {
 		require.False(t, s.observe(7))
 	}
 	require.True(t, s.observe(7))
+}
+
+// TestReadErrorIsReported checks that a failure to read a report is not taken for the worker's exit.
+func TestReadErrorIsReported(t *testing.T) {
+	t.Parallel()
+	p := &process{reports: make(chan report, 1)}
+	p.read(iotest.ErrReader(bufio.ErrTooLong))
+	require.Contains(t, (<-p.reports).Err, bufio.ErrTooLong.Error())
 }
