@@ -1,4 +1,4 @@
-# Shorthands for the commands of CONTRIBUTING.md.
+# Shorthands for the usual commands; see CONTRIBUTING.md.
 
 .PHONY: build test lint check nightly
 
