@@ -119,15 +119,15 @@ func (s stringSource) collect(match matcher, packages ...string) descriptions {
 	return found
 }
 
-// documented returns the string constants of a file, each with the rest of a doc comment of the
-// form "Name is ...".
-func (s stringSource) documented(file string) descriptions {
+// documented returns the string constants of a file whose names have a prefix, each with the rest
+// of a doc comment of the form "Name is ...".
+func (s stringSource) documented(file, prefix string) descriptions {
 	found := descriptions{}
 	f := s.files[slices.IndexFunc(s.files, func(f goFile) bool { return f.path == file })]
 	for _, c := range constantsOf(f) {
 		value := s.text(f.syntax.Name.Name, c.Values[0])
 		description, ok := strings.CutPrefix(c.Doc.Text(), c.Names[0].Name+" is ")
-		if ok && value != "" {
+		if ok && value != "" && strings.HasPrefix(c.Names[0].Name, prefix) {
 			found[strings.ReplaceAll(value, "%s", "revision")] = strings.Join(strings.Fields(description), " ")
 		}
 	}
@@ -203,7 +203,7 @@ var properties = fields("Title", "Text")
 func checksSections(s stringSource) []checksSection {
 	const means, guarantee = "meaning", "guarantee that is violated"
 	return []checksSection{
-		{"keys", means, s.documented("checker/anomaly/anomaly.go")},
+		{"keys", means, s.documented("checker/anomaly/anomaly.go", "")},
 		{"objects", guarantee, s.collect(namedAndBreaks, "checker/objects")},
 		{"watches", guarantee, s.collect(calls("report"), "checker/objects")},
 		{"revisions", means, revisionAnomalies(s)},
@@ -230,14 +230,16 @@ func TestChecksPage(t *testing.T) {
 
 // revisionAnomalies returns the anomalies of a store with revisions.
 func revisionAnomalies(s stringSource) descriptions {
-	found := s.documented("checker/revision/revision.go")
+	found := s.documented("checker/revision/revision.go", "")
 	maps.DeleteFunc(found, func(name, _ string) bool { return !strings.Contains(name, " ") }) // the scopes
 	return found
 }
 
 // runResults returns the names that the harness itself gives to the results of runs.
 func runResults(s stringSource) descriptions {
-	return s.documented("harness/known/kind.go")
+	results := s.documented("harness/known/kind.go", "")
+	maps.Copy(results, s.documented("cmd/internal/stress/verdict.go", "kind"))
+	return results
 }
 
 // TestTransactionAnomaliesAreDocumented checks the one table of the page that is written by hand.
