@@ -123,6 +123,10 @@ func storeQuorums(t target.Target) (all []quorum) {
 		if regions[i].Merging { // it stays frozen until one of its neighbors has decided
 			needed = regions[max(0, i-1):min(len(regions), i+2)]
 		}
+		if awaited := regions[i].Awaits; len(awaited) > 0 { // only their leaders can send the split
+			isAwaited := func(r target.Region) bool { return slices.Contains(awaited, r.ID) }
+			needed = slices.Concat(needed, xslices.Filter(regions, isAwaited))
+		}
 		for _, r := range needed {
 			for _, voters := range r.VoterSets() {
 				all = append(all, quorum{region: &regions[i], voters: voters})

@@ -64,4 +64,11 @@ func TestQuorumsOfRegions(t *testing.T) {
 	require.Equal(t, [][]world.NodeID{{1}}, votersFor(&l, "a", 0))
 	require.Equal(t, [][]world.NodeID{{3, 4}, {3, 5}}, votersFor(&l, "z", 2*second))
 	require.Equal(t, [][]world.NodeID{{1}, {3, 4}, {3, 5}}, votersFor(&l, "a", 2*second), "a merge needs the neighbor")
+
+	regions[1].Awaits = []uint64{1}
+	l.poll(system, 3*second)
+	regions[1].Awaits = nil
+	l.poll(system, 4*second)
+	require.Equal(t, [][]world.NodeID{{3, 4}, {3, 5}, {1}}, votersFor(&l, "z", 3*second), "a split needs the parent")
+	require.Equal(t, [][]world.NodeID{{3, 4}, {3, 5}}, votersFor(&l, "z", 4*second), "until it is applied")
 }

@@ -46,6 +46,9 @@ type Region struct {
 	ExplicitLeave bool
 	// Merging is true if the region is known to be frozen for a merge.
 	Merging bool
+	// Awaits lists the regions from whose logs a running voter has yet to learn of a split. That
+	// voter has no replica of this region until then, and so cannot vote.
+	Awaits []uint64
 	// Idle is true if clients are known not to use the region's keys at present. Faults prefer other
 	// regions.
 	Idle bool

@@ -29,6 +29,8 @@ type Region struct {
 	Term uint64
 	// Frozen is true if the leader has frozen the region for a merge.
 	Frozen bool
+	// Awaits is as in target.Region.
+	Awaits []uint64
 }
 
 // Store is the state of one store's peers.
@@ -82,12 +84,37 @@ func Regions(all []Store) []Region {
 			}
 		}
 	}
+	for _, store := range all {
+		for _, peer := range store.Peers {
+			i, ok := indexOf[peer.Region.GetId()]
+			if ok && store.Up && peer.Initialized && version(peer.Region) < version(out[i].Region) {
+				noteMissedSplits(out, store, peer.Region)
+			}
+		}
+	}
 
 	slices.SortStableFunc(out, func(a, b Region) int {
 		return bytes.Compare(a.Region.GetStartKey(), b.Region.GetStartKey())
 	})
 	return out
 }
+
+// noteMissedSplits adds a region to Awaits of those whose voters cannot be created on a store,
+// because its outdated replica of that region still holds their keys.
+func noteMissedSplits(regions []Region, store Store, outdated *metapb.Region) {
+	for i := range regions {
+		r := regions[i].Region
+		voter := region.FindPeer(r, uint64(store.ID))
+		isCreated := func(p event.Peer) bool { return p.Initialized && p.Region.GetId() == r.GetId() }
+		overlaps := region.Overlaps(r.GetStartKey(), r.GetEndKey(), outdated.GetStartKey(), outdated.GetEndKey())
+		if overlaps && voter != nil && region.IsVoter(voter) && !slices.ContainsFunc(store.Peers, isCreated) {
+			regions[i].Awaits = append(regions[i].Awaits, outdated.GetId())
+		}
+	}
+}
+
+// version returns the number that each split and merge of a region increases.
+func version(r *metapb.Region) uint64 { return r.GetRegionEpoch().GetVersion() }
 
 // ForNemesis converts regions to the form that a nemesis uses. staysJoint reports whether a
 // region must stay in a joint configuration until it is explicitly taken out of it.
@@ -98,13 +125,14 @@ func ForNemesis(all []Region, staysJoint func(id uint64) bool) []target.Region {
 			Start:         r.Region.GetStartKey(),
 			End:           r.Region.GetEndKey(),
 			ConfVer:       r.Region.GetRegionEpoch().GetConfVer(),
-			Version:       r.Region.GetRegionEpoch().GetVersion(),
+			Version:       version(r.Region),
 			Leader:        r.Leader,
 			Term:          r.Term,
 			Joint:         region.IsJoint(r.Region),
 			ExplicitLeave: staysJoint(r.Region.GetId()),
 			Merging:       r.Frozen,
 			Peers:         PeersOf(r.Region),
+			Awaits:        r.Awaits,
 		}
 	})
 }

@@ -5,8 +5,31 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
 	"ordeal/nemesis/target"
 )
+
+func TestRegionAwaitsMissedSplit(t *testing.T) {
+	t.Parallel()
+	replica := func(id, version uint64, start, end string) event.Peer {
+		return event.Peer{Initialized: true, Region: &metapb.Region{
+			Id: id, StartKey: []byte(start), EndKey: []byte(end), RegionEpoch: &metapb.RegionEpoch{Version: version},
+			Peers: []*metapb.Peer{{StoreId: 1}, {StoreId: 2}, {StoreId: 3, Role: metapb.PeerRole_Learner}},
+		}}
+	}
+	unsplit, child, parent := replica(7, 1, "", ""), replica(8, 2, "", "m"), replica(7, 2, "m", "")
+	awaited := func(s Store) []uint64 {
+		regions := Regions([]Store{{ID: 1, Up: true, Peers: []event.Peer{child, parent}}, s})
+		require.Empty(t, regions[1].Awaits)
+		return ForNemesis(regions, func(uint64) bool { return false })[0].Awaits
+	}
+	require.Equal(t, []uint64{7}, awaited(Store{ID: 2, Up: true, Peers: []event.Peer{unsplit}}))
+	require.Empty(t, awaited(Store{ID: 2, Up: true, Peers: []event.Peer{parent}}), "nothing is in the way")
+	require.Empty(t, awaited(Store{ID: 2, Peers: []event.Peer{unsplit}}), "the store is down")
+	require.Empty(t, awaited(Store{ID: 3, Up: true, Peers: []event.Peer{unsplit}}), "a learner")
+	require.Empty(t, awaited(Store{ID: 4, Up: true, Peers: []event.Peer{unsplit}}), "no member")
+}
 
 func TestGapOrOverlap(t *testing.T) {
 	t.Parallel()
