@@ -91,9 +91,6 @@ const (
 
 var clientEventNames = []string{"transfer", "split", "merge", "conf-change", "deadline"}
 
-// InterruptionNames returns the names of all call faults and client events.
-func InterruptionNames() []string { return slices.Concat(callFaultNames, clientEventNames) }
-
 // interruptFault disturbs the call that has triggered a conditional fault.
 type interruptFault struct {
 	// Call is the fate of the call.
@@ -129,14 +126,7 @@ func (f interruptFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 	if event.Skipped != "" {
 		event = withoutEffect("%s", event.Skipped)
 	}
-	outcome := f.finishCall(p, call)
-	if outcome.TookEffect {
-		call.Count(callFaultNames[f.Call-1])
-		if event.TookEffect {
-			call.Count(clientEventNames[f.Event-1])
-		}
-	}
-	return event.merge(outcome), err
+	return event.merge(f.finishCall(p, call)), err
 }
 
 // finishCall releases the client, and delivers its request if that is late.

@@ -9,6 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/internal/figure"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -93,7 +94,7 @@ func (il *illustrator) notes() []string {
 	isUntimed := func(s reportStep) bool { return slices.Contains(il.invented, s.from) }
 	untimed := xslices.Select(il.steps, isUntimed, func(s reportStep) string { return fmt.Sprint("step ", s.Number) })
 	omitted := len(il.v.Ops) - len(il.endpoints)
-	add(omitted > 0, "The counterexample has "+plural(omitted, "more operation")+".")
+	add(omitted > 0, "The counterexample has "+phrase.Plural(omitted, "more operation")+".")
 	add(len(untimed) > 0, "The time of "+strings.Join(untimed, ", ")+" is unknown.")
 	add(il.d.hasSeveralRegions(), "A region is a shard of the keys, with its own leader.")
 	add(slices.ContainsFunc(il.d.Roles, isOfPD), "PD assigns the regions to the nodes.")
@@ -249,7 +250,7 @@ func (il *illustrator) writeOps(c *figure.Card, indexes []int) {
 		write(c, figure.Plain, "note", itemAt(il.v.Notes, i))
 	}
 	if omitted > 0 {
-		write(c, figure.Plain, "note", "and "+plural(omitted, "more operation"))
+		write(c, figure.Plain, "note", "and "+phrase.Plural(omitted, "more operation"))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/internal/phrase"
 )
 
 // explanation explains the first violation of a run. The page and the issue both show it.
@@ -96,9 +97,9 @@ func describeShrinking(d *Data) string {
 		return "The run was not shrunk, so some steps may be irrelevant."
 	case s.TimedOut:
 		return fmt.Sprintf("Shrinking ran out of time after %s, so some steps may be unnecessary.",
-			plural(s.Attempts, "attempt"))
+			phrase.Plural(s.Attempts, "attempt"))
 	default:
-		return fmt.Sprintf("Shrinking removed all that it could, in %s.", plural(s.Attempts, "attempt"))
+		return fmt.Sprintf("Shrinking removed all that it could, in %s.", phrase.Plural(s.Attempts, "attempt"))
 	}
 }
 

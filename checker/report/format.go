@@ -61,14 +61,6 @@ func escapeControls(text string) string {
 	return escaped.String()
 }
 
-// plural formats a count with a regular noun.
-func plural(n int, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return strconv.Itoa(n) + " " + thing + "s"
-}
-
 // head returns the first n items, or all of them if there are fewer.
 func head[T any](items []T, n int) []T { return items[:min(len(items), n)] }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 )
 
@@ -73,7 +74,7 @@ type WaitingGroup struct {
 
 // String describes the group in one line.
 func (g WaitingGroup) String() string {
-	subject := plural(g.Count, "goroutine")
+	subject := phrase.Plural(g.Count, "goroutine")
 	if len(g.Nodes) > 0 {
 		subject += " on " + strings.Join(g.Nodes, ", ")
 	}

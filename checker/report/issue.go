@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/internal/phrase"
 	"ordeal/internal/secret"
 	"ordeal/internal/xslices"
 )
@@ -220,7 +221,7 @@ func (w *issueWriter) writeOutput() {
 	if w.v.Stack != "" {
 		lines := strings.Split(strings.TrimSpace(withoutRecovery(w.v.Stack)), "\n")
 		if more := len(lines) - issueStackLinesMax; more > 0 {
-			lines = append(lines[:issueStackLinesMax], "… and "+plural(more, "more line"))
+			lines = append(lines[:issueStackLinesMax], "… and "+phrase.Plural(more, "more line"))
 		}
 		w.add("## Last output")
 		w.addCode(xslices.Map(lines, shorten)...)

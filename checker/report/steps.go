@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -201,7 +202,7 @@ func overlaps(s reportStep, earlier []reportStep) string {
 // omit records that n things were left out, unless n is not positive.
 func (l *stepList) omit(n int, thing, qualifier string) {
 	if n > 0 {
-		l.omissions = append(l.omissions, strings.TrimSpace(plural(n, thing)+" "+qualifier))
+		l.omissions = append(l.omissions, strings.TrimSpace(phrase.Plural(n, thing)+" "+qualifier))
 	}
 }
 

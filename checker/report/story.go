@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -129,7 +130,7 @@ func WriteStory(w io.Writer, d Data, messages []Message, object string) (err err
 	}
 	if omitted > 0 {
 		fmt.Fprintf(out, "without %s far from the steps; for all lines, name a key, a stream, region=ID or node=NAME\n",
-			plural(omitted, "line"))
+			phrase.Plural(omitted, "line"))
 	}
 	for _, e := range entries {
 		fmt.Fprintf(out, "%13s  %-7s  %-13s  %s\n", e.When(), e.Kind, e.Actor, escapeControls(e.Text))

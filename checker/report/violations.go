@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -198,7 +199,7 @@ func violationContext(d *Data, v *checker.Violation) []string {
 		faults = faultsAround(d, from, to)
 	}
 	if more := len(faults) - contextEventsMax; more > 0 {
-		faults = append(faults[:contextEventsMax], "and "+plural(more, "more fault"))
+		faults = append(faults[:contextEventsMax], "and "+phrase.Plural(more, "more fault"))
 	}
 	return faults
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/internal/phrase"
 	"ordeal/internal/webstyle"
 	"ordeal/world"
 )
@@ -33,7 +34,7 @@ func parseTemplate() *template.Template {
 		"response": responseOf,
 		"isURL":    func(link string) bool { return strings.Contains(link, "://") },
 		"ordinal":  func(i int) int { return i + 1 },
-		"plural":   plural,
+		"plural":   phrase.Plural[int],
 		"isOpen":   func(t world.Time) bool { return t == Open },
 	}).ParseFS(files, "page/*.tmpl"))
 }

@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"maps"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -11,7 +10,6 @@ import (
 
 	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/harness"
 	"ordeal/nemesis"
 )
 
@@ -33,11 +31,7 @@ func TestRunsCountStates(t *testing.T) {
 	}
 	s, err := Execute(cfg.Encode())
 	require.NoError(t, err)
-	states := maps.Clone(s.Reached)
-	maps.DeleteFunc(states, func(name string, _ uint64) bool {
-		return strings.Contains(name, harness.SituationSeparator)
-	})
-	require.Len(t, states, len(clustersim.States()))
+	require.Len(t, s.Reached, len(clustersim.States()))
 	for _, state := range []string{
 		"split",
 		"peer-by-message",

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -224,9 +223,6 @@ func (sys system) AddToSummary(s *harness.Summary) {
 	if r.Config.ListNodeEvents && s.Verdict == checker.FAIL {
 		s.SetNodeEvents(slices.Clone(r.Observer.NodeEvents))
 	}
-	addSituations(s, "client interruptions", r.Cluster.InterruptedSteps())
-	addSituations(s, "crashes at file operations", r.Cluster.FileCrashes())
-	addSituations(s, "errors of file operations", r.Cluster.FileErrors())
 	s.Conditions = r.conditions()
 	details := Details{
 		Stores:      r.Config.Stores,
@@ -237,13 +233,6 @@ func (sys system) AddToSummary(s *harness.Summary) {
 		Costs:       r.Costs.Highest,
 	}
 	s.Details, _ = json.Marshal(details) // plain data cannot fail to encode
-}
-
-// addSituations adds the counts of a group of situations to a summary.
-func addSituations(s *harness.Summary, group string, counts map[string]uint64) {
-	for _, name := range slices.Sorted(maps.Keys(counts)) {
-		s.Reached[group+harness.SituationSeparator+name] = counts[name]
-	}
 }
 
 // enableBug enables the planted bug, if any, which must have been compiled in.

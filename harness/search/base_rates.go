@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 )
 
@@ -107,7 +108,7 @@ func describeDrifts(pairs []countPair, revision string) []string {
 		}
 	}
 	summary := fmt.Sprintf("compared with %s in %d runs, the rates of %d of %s of events and messages have changed",
-		revision, len(pairs), len(drifts), plural(len(kinds), "kind"))
+		revision, len(pairs), len(drifts), phrase.Plural(len(kinds), "kind"))
 	return append([]string{summary}, drifts...)
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 )
 
@@ -73,16 +74,16 @@ func (c checkTally) describe() (lines []string) {
 	}
 	var others []string
 	if len(c.Invariants) > 0 {
-		others = append(others, plural(len(c.Invariants), "invariant")+" of the nodes' state")
+		others = append(others, phrase.Plural(len(c.Invariants), "invariant")+" of the nodes' state")
 	}
 	for _, check := range slices.Sorted(maps.Keys(c.Common)) {
 		if runs := c.Common[check]; runs < c.Runs {
-			check += " (in " + plural(runs, "run") + ")"
+			check += " (in " + phrase.Plural(runs, "run") + ")"
 		}
 		others = append(others, check)
 	}
 	if c.Cases > 0 {
-		others = append(others, plural(c.Cases, "regression test"))
+		others = append(others, phrase.Plural(c.Cases, "regression test"))
 	}
 	if len(others) > 0 {
 		lines = append(lines, label+strings.Join(others, ", "))

@@ -141,6 +141,3 @@ func Wrap(text string, width, indent int) string {
 
 // paragraph wraps text to LineWidth, with a hanging indent.
 func paragraph(text string) string { return Wrap(text, LineWidth, 2 /* indent */) }
-
-// plural returns a count with its noun, such as "1 run" or "2 runs".
-func plural(n int, noun string) string { return phrase.Plural(n, noun) }

@@ -102,7 +102,7 @@ const knownNamedMax = 2
 // describeKnown returns one line for findings that are all known or documented.
 func (all Findings) describeKnown() string {
 	line := "not counted: " + xslices.Join(all[:min(len(all), knownNamedMax)], ", ", func(f *Finding) string {
-		return fmt.Sprintf("%s (%s, %s)", f.Name, f.Status, plural(f.Runs, "run"))
+		return fmt.Sprintf("%s (%s, %s)", f.Name, f.Status, phrase.Plural(f.Runs, "run"))
 	})
 	if more := len(all) - knownNamedMax; more > 0 {
 		line += fmt.Sprintf(", and %d more", more)
@@ -178,7 +178,7 @@ func (f *Finding) print(w io.Writer, steps []string, verbose bool) {
 	e := f.Example
 	where := e.Title
 	if f.Runs > 1 {
-		where += " and " + plural(f.Runs-1, "more run")
+		where += " and " + phrase.Plural(f.Runs-1, "more run")
 	}
 	fmt.Fprintf(w, "\n%s in %s:\n", Colored(w, checker.Verdict(f.Outcome())), where)
 	f.PrintDescription(w, steps, verbose)

@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 )
 
 // JUnit is a test report in the XML format that CI systems read.
@@ -92,7 +93,7 @@ func (j *JUnit) AddFindings(all Findings) {
 		}
 		e := f.Example
 		name := strings.TrimSpace(f.Name + " " + f.Link)
-		reason := fmt.Sprintf("%s, %s, such as %s: %s", f.Label(), plural(f.Runs, "run"), e.Title, e.Reason)
+		reason := fmt.Sprintf("%s, %s, such as %s: %s", f.Label(), phrase.Plural(f.Runs, "run"), e.Title, e.Reason)
 		if f.affectsVerdict() {
 			j.Add("findings", name, 0, f.Verdict, reason, e.Replay)
 			continue

@@ -11,6 +11,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/internal/phrase"
 )
 
 const (
@@ -248,7 +249,7 @@ func (vf verifier) makeAndSaveCase(
 	}
 	if c.Rate.Failures == 0 {
 		err := fmt.Errorf("%w, because the failure did not recur in %s with other timings",
-			errNoCase, plural(c.Rate.Attempts, "attempt"))
+			errNoCase, phrase.Plural(c.Rate.Attempts, "attempt"))
 		return nil, errors.Join(err, noteFruitlessEffort(original.RunDir, budget))
 	}
 	vf.makePortable(c)

@@ -112,7 +112,7 @@ func (s *search) notes() []string {
 		if s.matches[name] == 0 {
 			lines = append(lines, "known failure: "+name+": never matched")
 		} else {
-			lines = append(lines, "known failure: "+name+": "+plural(s.matches[name], "run"))
+			lines = append(lines, "known failure: "+name+": "+phrase.Plural(s.matches[name], "run"))
 		}
 	}
 	return lines

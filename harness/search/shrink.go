@@ -12,6 +12,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/internal/shrink"
+	"ordeal/internal/phrase"
 )
 
 // DefaultShrink is the processor time for shrinking a simulated run. It is doubled for real-time
@@ -91,7 +92,7 @@ func (sr *Searcher) shrinkAndDescribe(ctx context.Context, s *harness.Summary) (
 	case err != nil:
 		fmt.Fprintf(w, "shrinking failed: %v\n", err)
 	case small == s:
-		fmt.Fprintf(w, "found no smaller run with the same failure in %s\n", plural(effort.Attempts, "attempt"))
+		fmt.Fprintf(w, "found no smaller run with the same failure in %s\n", phrase.Plural(effort.Attempts, "attempt"))
 	case small.Ops.All() == s.Ops.All() && len(small.Faults) == len(s.Faults):
 		fmt.Fprintf(w, "shrinking simplified the run, which still has %s\n", shrink.Size(small))
 	default:
@@ -110,7 +111,7 @@ func (sr *Searcher) shrinkAndDescribe(ctx context.Context, s *harness.Summary) (
 	}
 	if err == nil && effort.TimedOut && ctx.Err() == nil {
 		fmt.Fprintf(w, "shrinking ran out of time after %s; add -shrink=%v to the replay command to continue\n",
-			plural(effort.Attempts, "attempt"), retryFactor*sr.ShrinkBudget)
+			phrase.Plural(effort.Attempts, "attempt"), retryFactor*sr.ShrinkBudget)
 	}
 	return small, err == nil
 }

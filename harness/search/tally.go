@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/nemesis"
 )
 
@@ -240,7 +241,7 @@ func (t *Tally) Headline(elapsed time.Duration) string {
 	if n := t.CountKnown(); n > 0 {
 		counts = append(counts, fmt.Sprint(n, " with known failures"))
 	}
-	line := fmt.Sprintf("%s in %v", plural(t.Count(), "run"), elapsed.Round(time.Second))
+	line := fmt.Sprintf("%s in %v", phrase.Plural(t.Count(), "run"), elapsed.Round(time.Second))
 	if len(counts) > 0 {
 		line += ": " + strings.Join(counts, ", ")
 	}

@@ -56,7 +56,7 @@ func (pr printer) describeWarnings(t *Tally) (lines []string) {
 		if isRare := n.Runs*outageOdds < t.Count(); isRare && topic == availability.MostFailed && !pr.Verbose {
 			continue
 		}
-		lines = append(lines, "warning in "+plural(n.Runs, "run")+": "+n.Example)
+		lines = append(lines, "warning in "+phrase.Plural(n.Runs, "run")+": "+n.Example)
 	}
 	return lines
 }
@@ -152,9 +152,6 @@ func (pr printer) printStates(w io.Writer, t *Tally) {
 			}
 			continue
 		}
-		if strings.Contains(name, harness.SituationSeparator) {
-			continue
-		}
 		states = append(states, name)
 		if t.Reached[name] == 0 {
 			unreached = append(unreached, name)
@@ -162,42 +159,17 @@ func (pr printer) printStates(w io.Writer, t *Tally) {
 	}
 
 	if len(pr.States) > 0 || len(states) > statesListedMax {
-		printReached(w, "states", len(states), unreached)
+		line := fmt.Sprintf("states: %d of %d reached", len(states)-len(unreached), len(states))
+		if len(unreached) > 0 {
+			line += "; never: " + strings.Join(unreached, ", ")
+		}
+		fmt.Fprintln(w, phrase.Clip(line, LineWidth))
 	} else {
 		for _, state := range states {
-			fmt.Fprintf(w, "%s: %d of %s\n", state, t.Reached[state], plural(t.Count(), "run"))
+			fmt.Fprintf(w, "%s: %d of %s\n", state, t.Reached[state], phrase.Plural(t.Count(), "run"))
 		}
 	}
-	printSituations(w, t)
 	if failpoints > 0 {
 		fmt.Fprintf(w, "failpoints: %d of %d reached\n", failpointsReached, failpoints)
 	}
-}
-
-// printSituations prints a line for each group of situations, which names those that no run reached.
-func printSituations(w io.Writer, t *Tally) {
-	total := map[string]int{}
-	unreached := map[string][]string{}
-	for _, name := range slices.Sorted(maps.Keys(t.Reached)) {
-		group, situation, ok := strings.Cut(name, harness.SituationSeparator)
-		if !ok {
-			continue
-		}
-		total[group]++
-		if t.Reached[name] == 0 {
-			unreached[group] = append(unreached[group], situation)
-		}
-	}
-	for _, group := range slices.Sorted(maps.Keys(total)) {
-		printReached(w, group, total[group], unreached[group])
-	}
-}
-
-// printReached prints how many members of a group were reached, and names as many others as fit.
-func printReached(w io.Writer, group string, total int, unreached []string) {
-	line := fmt.Sprintf("%s: %d of %d reached", group, total-len(unreached), total)
-	if len(unreached) > 0 {
-		line += "; never: " + strings.Join(unreached, ", ")
-	}
-	fmt.Fprintln(w, phrase.Clip(line, LineWidth))
 }

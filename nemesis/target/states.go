@@ -126,6 +126,4 @@ type HeldCall interface {
 	// Release lets the client continue, and reports whether it was still blocked. If err is nil, the
 	// call proceeds normally. Otherwise it returns err.
 	Release(err error) bool
-	// Count records that one of nemesis.InterruptionNames has happened at this call's step.
-	Count(name string)
 }

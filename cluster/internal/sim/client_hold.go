@@ -94,8 +94,8 @@ func (hc *holdingCaller) step(to world.Addr, request proto.Message, match target
 	}
 
 	w := hc.sim.World
-	held := &heldCall{caller: hc, proc: w.Current(), step: shape.step(), to: to, request: proto.Clone(request)}
-	match.Detail = held.step
+	held := &heldCall{caller: hc, proc: w.Current(), to: to, request: proto.Clone(request)}
+	match.Detail = shape.step()
 	match.Call = held
 	w.Go(cluster.NemesisNode, "when", func(p world.Proc) {
 		waiter.onMatch(p, match)
@@ -118,8 +118,6 @@ type heldCall struct {
 	caller *holdingCaller
 	// proc is the client's proc.
 	proc world.Proc
-	// step is the name of the call's step.
-	step string
 	// to is the callee.
 	to world.Addr
 	// request is a copy of a call to a store, or of the body of a request to PD.
@@ -203,9 +201,6 @@ func (h *heldCall) Release(err error) bool {
 	h.caller.sim.World.Wake(h.proc)
 	return true
 }
-
-// Count implements target.HeldCall.
-func (h *heldCall) Count(name string) { h.caller.sim.countPair(h.step, name, 1) }
 
 // Keys implements target.HeldCall.
 func (h *heldCall) Keys() (keys [][]byte, isRange bool) {

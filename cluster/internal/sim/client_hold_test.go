@@ -16,7 +16,7 @@ import (
 )
 
 // interrupt runs a client under one fault, on a cluster whose two regions meet at "m".
-func interrupt(t *testing.T, fault string, rpc bool, client func(world.Proc, *kvclient.Client)) *clustersim.Sim {
+func interrupt(t *testing.T, fault string, rpc bool, client func(world.Proc, *kvclient.Client)) world.FaultRecord {
 	t.Helper()
 	w := sim.New(sim.Config{Seed: 1})
 	t.Cleanup(func() { _ = w.Close() })
@@ -42,7 +42,7 @@ func interrupt(t *testing.T, fault string, rpc bool, client func(world.Proc, *kv
 	w.RunWhile(func() bool { return true }, w.Now().Add(3*time.Second))
 	require.Len(t, records, 1)
 	require.True(t, records[0].TookEffect, "%v", records[0])
-	return c
+	return records[0]
 }
 
 // TestEventsBetweenParts checks that an event is complete before the second part of a batch is
@@ -54,28 +54,28 @@ func TestEventsBetweenParts(t *testing.T) {
 		rpc   bool
 		parts int
 		err   error
+		// evidence is a part of the text with which the fault reports that the event has happened.
+		evidence string
 	}{
-		{event: "split", parts: 3},
-		{event: "split", rpc: true, parts: 3},
-		{event: "merge", parts: 2},
-		{event: "transfer", parts: 2},
-		{event: "conf-change", parts: 2},
-		{event: "deadline", err: kvclient.ErrNotExecuted},
+		{event: "split", parts: 3, evidence: "split at"},
+		{event: "split", rpc: true, parts: 3, evidence: "split at"},
+		{event: "merge", parts: 2, evidence: "merged into"},
+		{event: "transfer", parts: 2, evidence: "moved from"},
+		{event: "conf-change", parts: 2, evidence: "changed from"},
+		{event: "deadline", err: kvclient.ErrNotExecuted, evidence: "ran out of time"},
 	} {
 		t.Run(tc.event, func(t *testing.T) {
 			var parts int
 			var err error
 			fault := "+0s when client raw-batch-get-next within 1s: interrupt lose-response and " + tc.event
-			c := interrupt(t, fault, tc.rpc, func(_ world.Proc, cl *kvclient.Client) {
+			record := interrupt(t, fault, tc.rpc, func(_ world.Proc, cl *kvclient.Client) {
 				_, positions, getErr := cl.BatchGet([][]byte{[]byte("a"), []byte("x"), []byte("y")})
 				parts = len(positions)
 				err = getErr
 			})
 			require.ErrorIs(t, err, tc.err)
 			require.Equal(t, tc.parts, parts)
-			pairs := c.InterruptedSteps()
-			require.EqualValues(t, 1, pairs["raw-batch-get-next/"+tc.event])
-			require.Len(t, pairs, len(nemesis.InterruptionNames()), "unreached pairs are listed too")
+			require.Contains(t, record.Evidence, tc.evidence)
 		})
 	}
 }

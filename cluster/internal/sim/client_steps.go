@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,7 +11,6 @@ import (
 
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
-	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -100,8 +98,6 @@ type clientSteps struct {
 	sim *Sim
 	// lastCall holds the time of the latest call of each shape.
 	lastCall map[callShape]world.Time
-	// pairs counts each pair of a step and an interruption, by a name such as "commit/split".
-	pairs map[string]uint64
 }
 
 // ClientSteps implements target.Internals.
@@ -126,15 +122,6 @@ func listSteps() []string {
 		}
 	}
 	return names
-}
-
-// InterruptedSteps counts the pairs of step and interruption, by names such as "commit/split". It
-// has all pairs, even with a count of 0, of each step at which a client has been held.
-func (cs *clientSteps) InterruptedSteps() map[string]uint64 { return maps.Clone(cs.pairs) }
-
-// countPair adds n to the count of a pair.
-func (cs *clientSteps) countPair(step, interruption string, n uint64) {
-	cs.pairs[step+"/"+interruption] += n
 }
 
 // takeWaiter records a call of the running proc, and removes and returns the oldest waiter that it
@@ -162,10 +149,6 @@ func (cs *clientSteps) takeWaiter(shape callShape, region uint64) *conditionWait
 	})
 	if i < 0 {
 		return nil
-	}
-	step := shape.step()
-	for _, name := range nemesis.InterruptionNames() {
-		cs.countPair(step, name, 0)
 	}
 	w := cs.sim.waiters[i]
 	cs.sim.removeWaiter(w)

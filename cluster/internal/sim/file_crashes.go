@@ -132,9 +132,6 @@ func (fc *fileCrashes) scheduleCrashRequest() {
 	})
 }
 
-// FileCrashes returns the number of crashes so far, by activity, file operation and kind of file.
-func (fc *fileCrashes) FileCrashes() map[string]uint64 { return fc.hits }
-
 // restartAfterFileCrash restarts node n if it has crashed at a file operation. A store that does
 // not start stays down until a fault is healed, which reports the error if it persists. Unless a
 // fault of the disk explains the error, Sim.OnFailedRestart receives it at once.

@@ -35,14 +35,14 @@ func TestFileCrashes(t *testing.T) {
 	crashes, last := stop()
 	require.Positive(t, crashes)
 	require.Contains(t, last, "process killed")
-	for situation := range c.FileCrashes() {
+	for situation := range c.fileCrashes.hits {
 		require.Contains(t, situation, ", sync of ")
 	}
 	require.Empty(t, c.Down())
 
-	before := maps.Clone(c.FileCrashes())
+	before := maps.Clone(c.fileCrashes.hits)
 	do(t, c, write)
-	require.Equal(t, before, c.FileCrashes())
+	require.Equal(t, before, c.fileCrashes.hits)
 	require.Empty(t, c.WaitQuiescent(time.Minute))
 }
 

@@ -87,10 +87,6 @@ func (fe *fileErrors) scheduleErrorRequest() {
 	})
 }
 
-// FileErrors returns the number of failed operations so far, by activity, operation and kind of
-// file.
-func (fe *fileErrors) FileErrors() map[string]uint64 { return fe.log.Hits }
-
 // restartAfterFileError restarts node n if it has stopped because of a failed file operation. Like
 // restartAfterFileCrash, it reports a node that does not start, unless a fault of its disk explains
 // that.

@@ -40,8 +40,8 @@ func TestFileErrors(t *testing.T) {
 		}
 	}
 
-	before := maps.Clone(c.FileErrors())
+	before := maps.Clone(c.fileErrors.log.Hits)
 	do(t, c, write)
-	require.Equal(t, before, c.FileErrors())
+	require.Equal(t, before, c.fileErrors.log.Hits)
 	require.Empty(t, c.WaitQuiescent(time.Minute))
 }

@@ -117,7 +117,7 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	c.fileCrashes = fileCrashes{sim: c, hits: map[string]uint64{}}
 	c.fileErrors = fileErrors{sim: c, log: simdisk.NewFileErrors()}
 	c.conditions = conditions{sim: c}
-	c.clientSteps = clientSteps{sim: c, lastCall: map[callShape]world.Time{}, pairs: map[string]uint64{}}
+	c.clientSteps = clientSteps{sim: c, lastCall: map[callShape]world.Time{}}
 	c.messageFilter = messageFilter{sim: c}
 	c.confChanges = confChanges{sim: c, inFlight: map[uint64]int{}, expires: map[uint64]world.Time{}}
 	c.comparisons = comparisons{sim: c, compared: map[world.NodeID]comparison{}}

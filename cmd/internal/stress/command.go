@@ -196,10 +196,8 @@ func (c *Command) noTestsError(names []string) error {
 	case c.skip.text != "":
 		return fmt.Errorf("no test in %s matches -run=%q but not -skip=%q", where, c.run.text, c.skip.text)
 	}
-	if nearest := phrase.Nearest(c.run.text, names); nearest != "" {
-		return fmt.Errorf("no test in %s matches -run=%q; did you mean %s?", where, c.run.text, nearest)
-	}
-	return fmt.Errorf("no test in %s matches -run=%q; `go test -list=.` prints their names", where, c.run.text)
+	nearest := phrase.Nearest(c.run.text, names)
+	return fmt.Errorf("no test in %s matches -run=%q; did you mean %s?", where, c.run.text, nearest)
 }
 
 // createIgnored creates a directory that Git ignores, unless the directory exists.

@@ -19,7 +19,7 @@ import (
 // snapshot, so some attempts also restart the node or send it an admin command. The others meet the starts
 // and the snapshots that other faults cause.
 
-// failedOperations is the group of the errors in harness.Summary.Reached.
+// failedOperations is the group of the trapPoints at which operations have failed.
 const failedOperations = "errors of file operations"
 
 const (

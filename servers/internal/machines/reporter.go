@@ -69,7 +69,6 @@ func (r *reporter) AddToSummary(sum *harness.Summary) {
 	}
 	sum.Reached = r.cluster.failpoints.countReached()
 	r.cluster.rollout.addReached(sum.Reached)
-	r.cluster.crashes.points.addReached(sum.Reached)
 	r.cluster.state.Clients.AddReached(sum.Reached)
 	milestones := servers.TraitsOf(r.cluster.cfg.Adapter).Milestones
 	if len(milestones) == 0 {

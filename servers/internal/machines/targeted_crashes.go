@@ -9,7 +9,6 @@ import (
 	"syscall"
 	"time"
 
-	"ordeal/harness"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
@@ -256,11 +255,11 @@ func (c *targetedCrashes) leads(m *Machine) bool {
 }
 
 // A server appends to its log thousands of times for each compaction or backup, so a fault at a random
-// file operation nearly always meets the same few. A run therefore counts the points at which its traps
+// file operation nearly always meets the same few. A run therefore records the points at which its traps
 // have triggered, and later traps skip them for a while. A point is a side of an operation on a kind of
-// file; see simproc.PointOf. A search reports the points that its runs have reached.
+// file; see simproc.PointOf.
 
-// The groups of points in harness.Summary.Reached.
+// The groups of points. A trap skips only the known points of its own group.
 const (
 	servingCrashes  = "crashes at file operations"
 	recoveryCrashes = "crashes during recovery"
@@ -270,26 +269,25 @@ const (
 // pointsMax bounds the points of one group, because a server may give each file a random name.
 const pointsMax = 200
 
-// trapPoints counts how often traps have triggered at each point. It is safe for concurrent use.
+// trapPoints holds the points at which traps have triggered. It is safe for concurrent use.
 type trapPoints struct {
 	mu sync.Mutex
 	// hits is keyed by group, and then by point.
-	hits map[string]map[string]uint64
+	hits map[string]map[string]bool
 }
 
-// add counts the location of a trap in a group.
+// add records the location of a trap in a group.
 func (p *trapPoints) add(group, location string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.hits == nil {
-		p.hits = map[string]map[string]uint64{}
+		p.hits = map[string]map[string]bool{}
 	}
 	if p.hits[group] == nil {
-		p.hits[group] = map[string]uint64{}
+		p.hits[group] = map[string]bool{}
 	}
-	point := simproc.PointOf(location)
-	if hits := p.hits[group]; hits[point] > 0 || len(hits) < pointsMax {
-		hits[point]++
+	if hits := p.hits[group]; len(hits) < pointsMax {
+		hits[simproc.PointOf(location)] = true
 	}
 }
 
@@ -298,17 +296,6 @@ func (p *trapPoints) known(group string) []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Sorted(maps.Keys(p.hits[group]))
-}
-
-// addReached adds the points to harness.Summary.Reached.
-func (p *trapPoints) addReached(reached map[string]uint64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for group, hits := range p.hits {
-		for point, n := range hits {
-			reached[group+harness.SituationSeparator+point] = n
-		}
-	}
 }
 
 // trapPollInterval is the interval at which a fault checks whether another one still uses a node's trap.
