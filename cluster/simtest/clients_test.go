@@ -11,6 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/internal/simrpc"
 	"ordeal/cluster/simtest/internal/knobs"
+	"ordeal/pd"
 )
 
 // TestStreamsBreak checks that broken streams alone cause writes with unknown outcomes, and that
@@ -68,6 +69,7 @@ func TestHabits(t *testing.T) {
 		defer r.Close()
 		r.tune = func(k *knobs.Knobs) {
 			k.Impatience, k.Cold, k.RPCClients, k.Traffic.HotKeys = 4, true, 2, 16
+			k.PD.Merging = pd.Merging{} // no region becomes cold unless there are three
 		}
 		require.NoError(t, r.Prepare())
 		r.Play()
