@@ -38,7 +38,7 @@ func (r Runner) confirmExcuses(ctx context.Context, s *Summary) (*Summary, error
 			}
 			controls[change] = failures
 		}
-		recurs := func(other known.Failure) bool { return other.Symptom == f.Symptom && other.Excuse == nil }
+		recurs := func(other known.Failure) bool { return known.Alike(other.Symptom, f.Symptom) && other.Excuse == nil }
 		if slices.ContainsFunc(controls[change], recurs) {
 			refuted = append(refuted, f.Symptom)
 		}

@@ -75,6 +75,21 @@ func TestResultsOfControlRuns(t *testing.T) {
 	}
 }
 
+func TestAnotherFailureToRecoverRefutesAnExcuse(t *testing.T) {
+	t.Parallel()
+	executor := executorFunc(func(c Config) (*Summary, error) {
+		f := known.Failure{Symptom: known.KindNoRecovery, Excuse: &known.Excuse{Flag: "-quota"}}
+		if c.Prevention != "" {
+			f = known.Failure{Symptom: known.KindNotServing}
+		}
+		return &Summary{Verdict: checker.FAIL, Failures: []known.Failure{f}}, nil
+	})
+	c := Config{Observers: Observers{ConfirmExcuses: true}}.WithDefaults()
+	s, err := Runner{Executor: executor}.Run(t.Context(), c)
+	require.NoError(t, err)
+	require.Equal(t, []string{known.KindNoRecovery}, s.Config.Refuted)
+}
+
 func TestCanceledControlRunConfirmsNothing(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())

@@ -231,7 +231,7 @@ func (v *verification) noteFailure(s *harness.Summary, name string) {
 			return !slices.Contains(v.Untested, f.Name)
 		}
 		// A rule that was added since may explain the very failure of the case.
-		return f.Symptom == v.Failure.Symptom && !slices.Contains(v.Also, f.Name)
+		return known.Alike(f.Symptom, v.Failure.Symptom) && !slices.Contains(v.Also, f.Name)
 	}
 	if v.Failure.In(s) {
 		v.failed, v.failedName, v.isExact = s, name, false

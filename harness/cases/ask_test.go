@@ -122,6 +122,30 @@ func TestFixedNeedsTheCheckAndTheOriginalLoad(t *testing.T) {
 	}
 }
 
+func TestAnotherFailureToRecoverIsNoFix(t *testing.T) {
+	t.Parallel()
+	stall := func(s *harness.Summary) {
+		addFailure(s, known.KindNoRecovery, known.StatusNew)
+		s.Times.Failure = world.Time(5 * time.Second)
+	}
+	original := auditedRun(harness.Config{}.WithDefaults())
+	small := auditedRun(harness.Config{Clients: 1}.WithDefaults())
+	stall(original)
+	stall(small)
+	asked, _, err := testerOf(auditedBuild(stall)).Make(t.Context(), original, small, time.Minute)
+	require.NoError(t, err)
+
+	isLarge := func(c harness.Config) bool { return c.Clients > 1 }
+	ask := func(status known.Status) string {
+		build := auditedBuild(func(s *harness.Summary) { addFailure(s, known.KindFailedStart, status) })
+		a, err := testerOf(build.when(isLarge)).Ask(t.Context(), Question{Case: asked})
+		require.NoError(t, err)
+		return a.String()
+	}
+	require.Regexp(t, `^cannot tell.* failed to start \(known\)`, ask(known.StatusKnown))
+	require.Regexp(t, "^still fails", ask(known.StatusNew))
+}
+
 func TestEditThatMovesAHoldIsNoFix(t *testing.T) {
 	t.Parallel()
 	plan, err := nemesis.ParsePlan("+1s for 2s when leading within 1s: hold-goroutine all at a.b before lock skip(2)")

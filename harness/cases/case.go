@@ -109,7 +109,7 @@ func (f FailureID) In(s *harness.Summary) bool {
 // find returns the failure of a run for which In is true.
 func (f FailureID) find(s *harness.Summary) (_ known.Failure, found bool) {
 	for _, g := range failuresOf(s) {
-		alike := g.Symptom == f.Symptom || (f.Stuck && IDOf(s).Stuck)
+		alike := known.Alike(g.Symptom, f.Symptom) || (f.Stuck && IDOf(s).Stuck)
 		if alike && (g.Status == known.StatusNew || g.Name == f.Known) {
 			return g, true
 		}

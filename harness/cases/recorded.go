@@ -103,7 +103,7 @@ func countUnfinished(s *harness.Summary) int {
 // isOutlastedBy reports whether s has failed only other checks, and has got at least as far as the
 // recorded run. A system with two bugs may fail every run with the original load.
 func (r Recorded) isOutlastedBy(s *harness.Summary) bool {
-	isOwn := func(f known.Failure) bool { return f.Check == r.Check.Property }
+	isOwn := func(f known.Failure) bool { return known.Alike(f.Check, r.Check.Property) }
 	isAsLong := s.VirtualS > r.FailedAtS && countUnfinished(s) <= r.Unfinished
 	return s.Verdict == checker.FAIL && isAsLong && !slices.ContainsFunc(failuresOf(s), isOwn)
 }

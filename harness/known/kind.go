@@ -56,3 +56,7 @@ func isUnrecovered(kind string) bool {
 		KindNoRecovery, KindFailedStart, KindNotServing, KindFailedHealing, KindUnfinishedUpgrade, KindFailedCall,
 	}, kind)
 }
+
+// Alike reports whether two symptoms, or two names of checks, may stand for one failure in
+// different runs. That holds if they are equal, and for any two kinds of failure to recover.
+func Alike(a, b string) bool { return a == b || (isUnrecovered(a) && isUnrecovered(b)) }
