@@ -94,7 +94,7 @@ func runSimulated(a servers.Adapter) error {
 	c.DataDir = filepath.Join(os.TempDir(), nodesDir) // the host keeps or removes it
 	c.LoadKnown = func(c *harness.Config) error { return loadKnown(host, c) }
 	c.DeferReport = true // the replay command names the output directory, which must not affect the guest
-	sum, err := harness.Runner{Executor: guestExecutor{host}}.Run(context.Background(), c)
+	sum, err := harness.Runner{Executor: guestExecutor{}}.Run(context.Background(), c)
 	if err != nil {
 		return err
 	}
@@ -106,10 +106,10 @@ func runSimulated(a servers.Adapter) error {
 
 // guestExecutor performs the run of a guest. It adds the cut only after the Runner has recorded
 // the configuration, so that the cut causes no allocation of its own.
-type guestExecutor struct{ host *simulated.Conn }
+type guestExecutor struct{}
 
 // Run implements harness.Executor.
-func (e guestExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+func (guestExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
 	cutAt, err := simulated.ParseCut(os.Getenv(simulated.Variable))
 	if err != nil {
 		return nil, err
