@@ -51,12 +51,7 @@ func (pc *procClients) HealClient(client int, kind world.ClientFaultKind) (affec
 
 // find returns an active fault of a client, or nil.
 func (pc *procClients) find(client int, kind world.ClientFaultKind) *procFault {
-	for _, f := range pc.faults {
-		if f.client == client && f.Kind == kind {
-			return f
-		}
-	}
-	return nil
+	return xslices.Find(pc.faults, func(f *procFault) bool { return f.client == client && f.Kind == kind })
 }
 
 // faultyProc is the proc of a client, with its faults.

@@ -188,12 +188,7 @@ func (in *Injector) RegionByIndex(index uint64) target.Region { return regionAt(
 // RegionAt returns the region that now contains a boundary. Its ID is 0 if there is none, as between the
 // halves of a split.
 func (in *Injector) RegionAt(key []byte) target.Region {
-	for _, r := range in.Regions() {
-		if r.Contains(key) {
-			return r
-		}
-	}
-	return target.Region{}
+	return xslices.Find(in.Regions(), func(r target.Region) bool { return r.Contains(key) })
 }
 
 // RegionsWithSpareReplica returns the regions that have a leader, and can continue without any one of

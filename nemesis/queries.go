@@ -276,12 +276,7 @@ func awaitWorkload(p world.Proc, t target.Target) {
 // firstNotServing returns the first store that is down or known not to be serving, or 0.
 func firstNotServing(p world.Proc, t target.Target) world.NodeID {
 	s, ok := target.As[target.Processes](t)
-	for _, n := range storesOf(t) {
-		if !t.Up(n) || ok && !s.Serves(p, n) {
-			return n
-		}
-	}
-	return 0
+	return xslices.Find(storesOf(t), func(n world.NodeID) bool { return !t.Up(n) || ok && !s.Serves(p, n) })
 }
 
 // restartPauseMax bounds the pause between the restarts of awaitAllServing, which doubles each time.

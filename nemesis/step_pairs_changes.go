@@ -286,10 +286,7 @@ func (r *pairRound) provideNeighbor() (neighbor target.Region, ok bool) {
 
 // align gives the region n the stores and roles of model. It stops at the first failure.
 func (r *pairRound) align(n, model target.Region) {
-	var requests []adminRequest
-	for _, store := range without(model.Stores(), n.Stores()) {
-		requests = append(requests, addition(store))
-	}
+	requests := xslices.Map(without(model.Stores(), n.Stores()), addition)
 	if r.CanInject(anyLearner) {
 		for _, store := range without(model.Voters(), n.Voters()) {
 			requests = append(requests, roleRequest(store, target.MakeVoter))

@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"ordeal/internal/secret"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/servers/internal/live"
 	"ordeal/servers/internal/network"
@@ -188,12 +189,7 @@ func (n *Node) Removals() int { return int(n.shared().Member.Removals.Load()) }
 
 // Leader returns the leader according to the latest poll of the LeaderReporter, or nil.
 func (n *Node) Leader() *Node {
-	for _, other := range n.All {
-		if other.shared().Member.Leads.Load() {
-			return other
-		}
-	}
-	return nil
+	return xslices.Find(n.All, func(other *Node) bool { return other.shared().Member.Leads.Load() })
 }
 
 // Members returns the stores that belong to the cluster, and n itself if it is a store. These are all of

@@ -7,6 +7,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 	"ordeal/workloads/internal/padding"
 	"ordeal/world"
 )
@@ -391,10 +392,7 @@ func (c *Ctx) checkSnapshot(label string, err error) {
 // checkScanSnapshot calls checkSnapshot for a scan, unless the response is large enough to have
 // been paginated.
 func (c *Ctx) checkScanSnapshot(label string, pairs []checker.KV, err error) {
-	size := 0
-	for _, p := range pairs {
-		size += len(p.Key) + len(p.Value)
-	}
+	size := xslices.Sum(pairs, func(p checker.KV) int { return len(p.Key) + len(p.Value) })
 	if size < c.Knobs.PageBytes {
 		c.checkSnapshot(label, err)
 	}

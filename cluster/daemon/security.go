@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"ordeal/internal/secure"
+	"ordeal/internal/xslices"
 	"ordeal/world/real"
 )
 
@@ -58,11 +59,7 @@ func CheckAllowedHost(name string) error {
 
 // checkAllowedHosts returns an error for each element of -allowed-hosts that could never match.
 func (s *Settings) checkAllowedHosts() error {
-	var errs []error
-	for _, name := range s.AllowedHosts {
-		errs = append(errs, CheckAllowedHost(name))
-	}
-	return errors.Join(errs...)
+	return errors.Join(xslices.Map(s.AllowedHosts, CheckAllowedHost)...)
 }
 
 // hostNames returns the names by which unencrypted HTTP requests may address the node: those in

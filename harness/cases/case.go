@@ -22,6 +22,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -177,12 +178,7 @@ func (c *Case) Lacks(happened []string) string { return firstLacking(c.Needs, ha
 
 // firstLacking returns the first of the needs that has not happened, or "".
 func firstLacking(needs, happened []string) string {
-	for _, need := range needs {
-		if !slices.Contains(happened, need) {
-			return need
-		}
-	}
-	return ""
+	return xslices.Find(needs, func(need string) bool { return !slices.Contains(happened, need) })
 }
 
 // evidenceMin is the number of failures below which the pauses of a case may have been chosen by accident.

@@ -250,10 +250,7 @@ func IsUndiagnosed(v checker.Violation) bool { return v.Workload != "" && len(v.
 
 // AppendDistinct appends each of the candidates that has a failure or a rule of its own.
 func (tr *Triage) AppendDistinct(listed, candidates []checker.Violation) []checker.Violation {
-	var seen []Failure
-	for _, v := range listed {
-		seen = append(seen, tr.classify(v))
-	}
+	seen := xslices.Map(listed, tr.classify)
 	for _, v := range candidates {
 		f := tr.classify(v)
 		covers := func(other Failure) bool { return f.sameAs(other) && slices.Equal(f.Rules, other.Rules) }

@@ -15,6 +15,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/search"
 	"ordeal/internal/webstyle"
+	"ordeal/internal/xslices"
 )
 
 var (
@@ -77,10 +78,7 @@ func (p *Page) Write(w io.Writer) error {
 	found := slices.DeleteFunc(slices.Clone(all), func(r Run) bool { return !r.matches(p.Query) })
 	outsideShards := slices.DeleteFunc(slices.Clone(found), p.isInShard)
 	findings := findingsOf(outsideShards)
-	var filters []filter
-	for _, name := range filterNames {
-		filters = append(filters, newFilter(name, all))
-	}
+	filters := xslices.Map(filterNames, func(name string) filter { return newFilter(name, all) })
 	return pageTemplate.Execute(w, map[string]any{
 		"P":        p,
 		"All":      len(all),

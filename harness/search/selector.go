@@ -139,12 +139,7 @@ func (s *selector) nextSources() []*seedSource {
 
 // firstUntested returns the first source that has seeds left and has had no run, or nil.
 func (s *selector) firstUntested() *seedSource {
-	for _, source := range s.sources {
-		if !source.selected && s.hasSeeds(source) {
-			return source
-		}
-	}
-	return nil
+	return xslices.Find(s.sources, func(source *seedSource) bool { return !source.selected && s.hasSeeds(source) })
 }
 
 // hasSeeds reports whether a source has seeds left to offer.

@@ -1,12 +1,12 @@
 package ctl
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"time"
 
 	"ordeal/cluster/daemon"
+	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 )
 
@@ -40,10 +40,8 @@ func downVoters(v *daemon.View, r daemon.RegionView) []uint64 {
 // compared with region boundaries, so those of a transactional cluster must be encoded.
 func explainLostQuorum(v *daemon.View, from, to []byte) string {
 	lost := xslices.Filter(v.Regions, func(r daemon.RegionView) bool {
-		startsBefore := len(to) == 0 || bytes.Compare(r.Start, to) < 0
-		endsAfter := len(r.End) == 0 || bytes.Compare(from, r.End) < 0
 		noQuorum := 2*len(downVoters(v, r)) >= len(r.Voters)
-		return startsBefore && endsAfter && noQuorum
+		return region.Overlaps(r.Start, r.End, from, to) && noQuorum
 	})
 	if len(lost) == 0 {
 		return ""

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"ordeal/internal/xslices"
 	"ordeal/world"
 
 	"github.com/vishvananda/netlink"
@@ -210,10 +211,7 @@ func (s *faultySwitch) send(packet []byte) {
 // close closes the sockets and waits for their readers.
 func (s *faultySwitch) close() error {
 	s.mu.Lock()
-	var errs []error
-	for _, file := range s.files {
-		errs = append(errs, file.Close())
-	}
+	errs := xslices.Map(s.files, (*os.File).Close)
 	s.mu.Unlock()
 	s.readers.Wait()
 	s.queue.close()
