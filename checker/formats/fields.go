@@ -87,6 +87,9 @@ const (
 // isRevision reports whether f is one of the fields for revisions and versions.
 func (f field) isRevision() bool { return fieldRevision <= f && f <= fieldIfVersion }
 
+// isCondition reports whether f is a revision or a version that an operation requests.
+func (f field) isCondition() bool { return f == fieldAsOf || f == fieldIfVersion }
+
 // fieldRow is a row of fieldTable.
 type fieldRow struct {
 	// name is the meaning as spelled in -fields.

@@ -34,7 +34,7 @@ type converter struct {
 	// markersWritten caches whether any operation writes a value such as "" or :not-found.
 	markersWritten *bool
 	// zeroMayBeAbsent caches whether a result of zero may stand for no value.
-	zeroMayBeAbsent *bool
+	zeroMayBeAbsent map[zeroResult]bool
 	// offsets is set if the sends to a stream return offsets.
 	offsets bool
 	// unnumbered is set if a poll returned a record without an offset.
@@ -62,7 +62,7 @@ func (f *File) history(m *Model) (checker.Operations, error) {
 	if h := f.converted[m]; h != nil {
 		return h, nil
 	}
-	cv := converter{f: f, model: m, values: Plain}
+	cv := converter{f: f, model: m, values: Plain, zeroMayBeAbsent: map[zeroResult]bool{}}
 	build := cv.convertOps
 	if m.Name == streamModel {
 		build = cv.convertStreams

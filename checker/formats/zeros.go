@@ -2,11 +2,9 @@ package formats
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"ordeal/checker"
-	"ordeal/checker/revision"
 	"ordeal/internal/xslices"
 )
 
@@ -27,6 +25,15 @@ func (v *value) isZero() bool {
 		return true
 	}
 	return v.isEmpty() || (v.kind == kindAtom && (v.text == "0" || v.text == "false"))
+}
+
+// isData reports whether the result v cannot be a way of saying that nothing was found.
+func (v *value) isData() bool {
+	if v.isZero() || v.isAbsentMarker() || v.integer() < 0 {
+		return false
+	}
+	isKeyWithoutValue := v.isPair() && v.item(1).isZero()
+	return !isKeyWithoutValue
 }
 
 // paddingReason is the reason why padding is not checked.
@@ -117,7 +124,7 @@ func (r *reader) tallyResults(w *row) {
 		if f == fieldFound && w.kind == checker.Delete && v == nil {
 			v = xslices.Find(w.padding, func(x extraField) bool { return x.meaning == fieldFound }).value
 		}
-		if v == nil || v == falseValue {
+		if v == nil || v == falseValue { // absent, or inferred by the reader
 			continue
 		}
 		at := kindField{kind: w.kind, field: f}
@@ -173,10 +180,7 @@ func (r *reader) restoreDeniedResults() {
 		if usage.nonzero || usage.zeros == 0 {
 			continue
 		}
-		returnsData := func(c *call) bool {
-			return c.kind == kind && c.denied != nil && !c.denied.isZero() && !c.denied.isAbsentMarker() &&
-				c.denied.integer() >= 0 && !(c.denied.isPair() && c.denied.item(1).isZero())
-		}
+		returnsData := func(c *call) bool { return c.kind == kind && c.denied != nil && c.denied.isData() }
 		if !slices.ContainsFunc(r.calls, returnsData) {
 			continue
 		}
@@ -189,6 +193,12 @@ func (r *reader) restoreDeniedResults() {
 	}
 }
 
+// zeroResult is one spelling of zero, such as 0 or false, as the result of one kind of operation.
+type zeroResult struct {
+	kind checker.OpKind
+	text string
+}
+
 // dropUnwrittenZero returns nil for a result of zero that may stand for an empty queue or a deleted
 // key, because no operation writes a zero. It returns any other result unchanged.
 func (cv *converter) dropUnwrittenZero(c *call, out *value) *value {
@@ -198,122 +208,19 @@ func (cv *converter) dropUnwrittenZero(c *call, out *value) *value {
 	if !(isRead || isTake) || c.outcome != checker.Ok || !out.isName() || !out.isZero() || f.exported {
 		return out
 	}
-	if cv.zeroMayBeAbsent == nil {
+	zero := zeroResult{kind: c.kind, text: out.text}
+	mayBeAbsent, isCached := cv.zeroMayBeAbsent[zero]
+	if !isCached {
 		writesZero := func(c *call) bool { return c.needsArgument() && c.lastArgument().text == out.text }
 		deletes := func(c *call) bool { return c.kind == checker.Delete }
 		hasFlag := f.usage[kindField{kind: c.kind, field: fieldFound}].nonzero
 		canBeAbsent := isTake || slices.ContainsFunc(f.calls, deletes)
-		cv.zeroMayBeAbsent = new(canBeAbsent && !hasFlag && !slices.ContainsFunc(f.calls, writesZero))
+		mayBeAbsent = canBeAbsent && !hasFlag && !slices.ContainsFunc(f.calls, writesZero)
+		cv.zeroMayBeAbsent[zero] = mayBeAbsent
 	}
-	if !*cv.zeroMayBeAbsent || f.applyDeclared(c.f+".zero", fieldValue) {
+	if !mayBeAbsent || f.applyDeclared(c.f+".zero", fieldValue) {
 		return out
 	}
 	f.skipPart(c, "zero", Unchecked{Reason: "no operation wrote it, so it is checked as absent", CouldHide: true})
 	return nilValue
-}
-
-// returnsVersionZero reports whether c succeeded with a version of 0.
-func (c *call) returnsVersionZero() bool {
-	n, has := c.responseRevisions[fieldVersion]
-	return has && n == 0 && c.outcome == checker.Ok
-}
-
-// hasNonzeroCondition reports whether c requests a revision or a version other than 0.
-func (c *call) hasNonzeroCondition() bool {
-	numbers := c.mergeRevisions()
-	return numbers[fieldAsOf] > 0 || numbers[fieldIfVersion] > 0
-}
-
-// dropZeroRevisions removes the revisions and versions that are padding, and marks the conditions
-// that may be.
-func (r *reader) dropZeroRevisions() {
-	used := map[kindField]bool{}
-	// padded is set if a read has a condition of zero, or if the conditions belong to the cas.
-	padded := false
-	comparesValues := false
-	writesZero := false
-	// refusesZero is set if a condition of zero has failed, so that it cannot mean "no condition".
-	refusesZero := false
-	for _, c := range r.calls {
-		numbers := c.mergeRevisions()
-		for f := fieldRevision; f <= fieldIfVersion; f++ {
-			n, has := numbers[f]
-			if n > 0 || c.responseRevisions[f] > 0 {
-				used[kindField{kind: c.kind, field: f}] = true
-			}
-			if has && f >= fieldAsOf {
-				padded = padded || (n == 0 && c.kind == checker.Get) || (n > 0 && c.kind == checker.CAS)
-			}
-		}
-		refusesZero = refusesZero || (c.failure.cause == causeMismatch && !c.hasNonzeroCondition())
-		writesZero = writesZero || (c.kind == checker.Put && c.returnsVersionZero())
-		comparesValues = comparesValues || (c.kind == checker.CAS && !c.in.item(0).isZero())
-	}
-
-	writesVersions := used[kindField{kind: checker.Put, field: fieldVersion}]
-	if writesVersions && writesZero { // versions count from 0
-		used[kindField{kind: checker.Get, field: fieldVersion}] = true
-	}
-
-	for _, c := range r.calls {
-		uses := func(f field) bool { return used[kindField{kind: c.kind, field: f}] }
-		if c.returnsVersionZero() && !uses(fieldVersion) {
-			mayBeWrong := writesVersions && c.kind == checker.Get && !c.out.isEmpty()
-			r.skipPart(c, "version", Unchecked{Reason: "always 0, so it is taken for unused", CouldHide: mayBeWrong})
-		}
-		conditional := uses(fieldAsOf) || uses(fieldIfVersion)
-		maps.DeleteFunc(c.responseRevisions, func(f field, n int64) bool {
-			if f >= fieldAsOf {
-				return conditional && !uses(f)
-			}
-			return n == 0 && (!uses(f) || c.outcome != checker.Ok || (c.kind == checker.Get && c.out.isEmpty()))
-		})
-		maps.DeleteFunc(c.requestRevisions, func(f field, n int64) bool {
-			return n == 0 && conditional && !uses(cmp.Or(requestFields[f], f))
-		})
-		// Only some puts may be conditional.
-		optional := c.kind == checker.Put && !refusesZero && !c.hasNonzeroCondition()
-		c.zeroCondition = padded && (!conditional || optional) && (c.kind != checker.CAS || c.in.isPair())
-		if c.zeroCondition && c.kind.Writes() {
-			r.applyDeclared(c.f+".condition", fieldIgnored)
-			c.zeroCondition = !r.applyDeclared(c.f+".condition", fieldIfVersion)
-		}
-		if c.kind == checker.CAS && conditional && !comparesValues && c.key != nil && c.in.isPair() {
-			r.skip(c.line(), Unchecked{Text: c.f + ".expect", Reason: "always zero, so " + paddingReason})
-			if c.out.equal(c.in) {
-				c.out = nilValue
-			}
-			c.in = c.in.item(1)
-			c.observed = nil
-		}
-	}
-}
-
-// checkConditions checks ops. A condition of 0 either requires an absent key or is
-// padding, so a violation that depends on it counts as unchecked input, unless -fields decides.
-// Such conditions may be removed from ops.
-func (f *File) checkConditions(ops []revision.Op, scope revision.Scope, opts checker.Options) checker.Result {
-	r := revision.Check(ops, scope, opts)
-	var doubtful []*call
-	for i := range ops {
-		if f.native != nil || ops[i].If == nil {
-			continue
-		}
-		c := f.calls[ops[i].ID-1]
-		if c.zeroCondition {
-			ops[i].If = nil
-			doubtful = append(doubtful, c)
-		}
-	}
-	if r.Verdict != checker.FAIL || doubtful == nil {
-		return r
-	}
-	for _, c := range doubtful {
-		u := Unchecked{CouldHide: true}
-		if name := c.f + ".condition"; f.declared[name] != fieldIgnored {
-			u.Reason = "it is 0, so it may be unused; to check it: " + f.command("-fields=ifversion="+name)
-		}
-		f.skipPart(c, "condition", u)
-	}
-	return revision.Check(ops, scope, opts)
 }
