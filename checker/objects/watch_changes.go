@@ -103,37 +103,45 @@ func (l *changeLog) observe(o *checker.Op, c checker.Change) {
 	}
 
 	unwritten := writer == nil || writer.Outcome == checker.Failed || writer.Invoke > o.Return
+	if c.Deleted {
+		unwritten = !had.Deleted && !slices.ContainsFunc(l.indeterminate, mayHaveDeleted)
+	}
 	// The revision may be known to have another commit, or the commit to have another revision.
 	otherCreator := creator != nil && creator != writer
 	otherRevision := l.revisions[writer] != 0 && l.revisions[writer] != c.Revision
 
 	switch {
-	case c.Deleted && !had.Deleted && !slices.ContainsFunc(l.indeterminate, mayHaveDeleted),
-		!c.Deleted && unwritten:
+	case unwritten:
 		l.report("event without a write", faithful, o, cmp.Or(writer, creator), "no commit can have caused %s", c)
 	case !c.Deleted && (otherCreator || otherRevision):
 		l.report("event at the wrong revision", faithful, o, creator,
 			"%s was written by %s, which did not create that revision", c, writer)
-	case isKnown && had.Deleted != c.Deleted,
-		had.Version != 0 && (had.Version != c.Version || had.Created != c.Created):
+	case isKnown && had.Deleted != c.Deleted:
+		l.report(wrongVersionName, faithful, o, had.observer, "%s contradicts %s", c, had.Change)
+	case had.Version != 0 && (had.Version != c.Version || had.Created != c.Created):
 		l.report(wrongVersionName, faithful, o, had.observer,
 			"%s has version %d and create revision %d, but had %d and %d in another response",
 			c, c.Version, c.Created, had.Version, had.Created)
 	case isKnown && !c.Deleted && had.Value != c.Value:
 		l.report("event at the wrong revision", faithful, o, had.observer, "%s contradicts %s", c, had.Change)
 	case !isKnown && !c.Deleted && !ambiguous:
-		// The commit took effect, and so did its other puts. Their versions remain unknown.
-		l.commits[c.Revision] = writer
-		l.revisions[writer] = c.Revision
-		for _, w := range writer.Feed.Writes {
-			w.Revision = c.Revision
-			if !w.Deleted {
-				l.changes[idOf(w)] = knownChange{Change: w, observer: o}
-			}
-		}
-		fallthrough
+		l.inferCommit(o, writer, c.Revision)
+		l.changes[idOf(c)] = knownChange{Change: c, observer: o}
 	case !isKnown || (!c.Deleted && had.Version == 0):
 		l.changes[idOf(c)] = knownChange{Change: c, observer: o}
+	}
+}
+
+// inferCommit records that writer, whose outcome was unknown, created a revision, because o has
+// reported one of its puts. Its other puts took effect too, but their versions remain unknown.
+func (l *changeLog) inferCommit(o, writer *checker.Op, revision int64) {
+	l.commits[revision] = writer
+	l.revisions[writer] = revision
+	for _, w := range writer.Feed.Writes {
+		w.Revision = revision
+		if !w.Deleted {
+			l.changes[idOf(w)] = knownChange{Change: w, observer: o}
+		}
 	}
 }
 

@@ -43,8 +43,9 @@ func (cm *CostMeter) MeasureIdle() {
 //
 // The quietest window counts. While that exceeds a bound and PD has operators, the measurement
 // continues, because PD may move a region long after the load has ended, and a snapshot is not idle
-// traffic. If PD never stops scheduling, the windows with operators count anyway. Windows in which
-// a client is still finishing its operation do not.
+// traffic. If PD never stops scheduling, the windows with operators count anyway. A client that is
+// still finishing its operation adds traffic, so such a window can only acquit the cluster: the
+// measurement continues, and records nothing if there was no other window.
 func (cm *CostMeter) MeasureIdleTraffic(situation string, wait func(time.Duration)) {
 	meter := cm.meterTraffic()
 	isClient := func(n target.Node) bool { return n.Role == target.RoleClient }
@@ -83,17 +84,6 @@ func (cm *CostMeter) measureIdleCommits(name string, nodes []world.NodeID) {
 		least = min(least, cm.commits(nodes)-before)
 	}
 	cm.RecordCost(CostIdle, float64(least), name+" without clients")
-}
-
-var checkMemory = state.NewCheck("idle node leaks memory",
-	"An idle node holds only its persistent state, bounded histories, and a few records per peer.")
-
-// MeasureMemory checks the memory that is reachable from each node. Background work may hold more
-// for a while, so only an excess that persists is a leak.
-func (cm *CostMeter) MeasureMemory() {
-	cm.CountChecks(checkMemory, 1)
-	limit := func() time.Duration { return state.SettleTimeout + cm.SnapshotTime() }
-	cm.AwaitResolved(checkMemory, limit, cm.Cluster.FindLeak)
 }
 
 // Some bugs change no result, such as retrying without backoff or responding to a response. They
@@ -248,4 +238,15 @@ func (cm *CostMeter) largestIdleDisk() (largest float64, subject string) {
 		}
 	}
 	return largest, subject
+}
+
+var checkMemory = state.NewCheck("idle node leaks memory",
+	"An idle node holds only its persistent state, bounded histories, and a few records per peer.")
+
+// MeasureMemory checks the memory that is reachable from each node. Background work may hold more
+// for a while, so only an excess that persists is a leak.
+func (cm *CostMeter) MeasureMemory() {
+	cm.CountChecks(checkMemory, 1)
+	limit := func() time.Duration { return state.SettleTimeout + cm.SnapshotTime() }
+	cm.AwaitResolved(checkMemory, limit, cm.Cluster.FindLeak)
 }
