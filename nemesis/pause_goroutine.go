@@ -205,7 +205,8 @@ func (p Plan) Resolved(records []world.FaultRecord) Plan {
 func (s Schedule) resolved(records []world.FaultRecord, step int) Schedule {
 	s = slices.Clone(s)
 	for _, r := range records {
-		if r.Resolved == "" || r.Step != step || r.Entry < 0 || r.Entry >= len(s) || Text(s[r.Entry].Fault) != r.Fault {
+		isOfSchedule := r.Step == step && 0 <= r.Entry && r.Entry < len(s)
+		if r.Resolved == "" || !isOfSchedule || Text(s[r.Entry].Fault) != r.Fault {
 			continue
 		}
 		// The text may be that of another build. The entry then makes its choice again.

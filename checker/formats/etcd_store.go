@@ -160,7 +160,8 @@ func (s *etcdStore) commits() (ops []feedOp) {
 func (s *etcdStore) apply(c *etcdCommit, w etcdWrite) {
 	last, written := s.latest[w.Key]
 	stateIsKnown := precedes(c.Return, s.doubtfulFrom, w.Key) && (written || s.base == etcdEmptyRevision)
-	findsKey := written && !last.Deleted && last.Revision < c.revision && (w.lease == 0 || w.lease == last.lease)
+	exists := written && !last.Deleted && last.Revision < c.revision
+	findsKey := exists && (w.lease == 0 || w.lease == last.lease)
 	c.Feed.Writes = append(c.Feed.Writes, w.Change)
 	switch {
 	case c.revision == 0 || (w.conditional && !stateIsKnown):

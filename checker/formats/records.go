@@ -119,8 +119,10 @@ func (r *reader) completionType(w *row, called eventPos, end *event) (string, er
 	// Other kinds have results too, such as the token of a lock. A zero may be padding.
 	hasResult = hasResult || (w.values[fieldRead] != nil && !w.values[fieldRead].isZero())
 
+	completed := returned && typ != "" && !w.hasError()
+
 	switch {
-	case w.kind == checker.CAS && returned && typ != "" && !w.hasError() && notSwapped:
+	case w.kind == checker.CAS && completed && notSwapped:
 		// Only Ordeal's own format is known to omit "swapped". Elsewhere, "found" may be padding.
 		if w.values[fieldOk] == nil && typ == typeOK && w.fieldNames[fieldCall].name != "invoke_ns" {
 			return r.failureType(w, end, typeFail), nil

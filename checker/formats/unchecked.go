@@ -261,8 +261,9 @@ func (cv *converter) skipUncheckedParts(c *call, kind checker.OpKind, in, out *v
 	}
 
 	// A result that only repeats the argument or confirms success carries no information.
+	isEmpty := out.equal(in) || c.out.equal(c.in) || out.isConfirmation()
 	switch {
-	case c.outcome != checker.Ok || kind == checker.Get || out.equal(in) || c.out.equal(c.in) || out.isConfirmation():
+	case c.outcome != checker.Ok || kind == checker.Get || isEmpty:
 	case namesOtherLock(kind, in, out):
 		cv.f.skipPart(c, "result", skipUnused)
 	case kind == checker.Acquire && out.kind == kindMap, kind == checker.Delete && out.text != "1", c.needsArgument():

@@ -205,7 +205,8 @@ func (cv *converter) dropUnwrittenZero(c *call, out *value) *value {
 	f := cv.f
 	isRead := c.kind == checker.Get && cv.model == Registers && out.kind == kindAtom && f.Initial == ""
 	isTake := c.kind == checker.Dequeue || c.kind == checker.Pop
-	if !(isRead || isTake) || c.outcome != checker.Ok || !out.isName() || !out.isZero() || f.exported {
+	returnsZero := c.outcome == checker.Ok && out.isName() && out.isZero()
+	if !(isRead || isTake) || !returnsZero || f.exported {
 		return out
 	}
 	zero := zeroResult{kind: c.kind, text: out.text}

@@ -198,7 +198,8 @@ func foldRepeats(all []Message) (folded []repeatedMessage) {
 	for _, m := range all {
 		c := channel{from: m.From, to: m.To, region: m.Region}
 		i, found := latest[c]
-		if found && folded[i].Text == m.Text && folded[i].Loss == m.Loss && m.From != Clients && m.To != Clients {
+		isRepeated := found && folded[i].Text == m.Text && folded[i].Loss == m.Loss
+		if isRepeated && m.From != Clients && m.To != Clients {
 			folded[i].count++
 			folded[i].last = m.Sent
 			continue

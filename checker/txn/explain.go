@@ -224,17 +224,23 @@ func (an *analysis) hasDependency(kind edgeKind, a, b use) bool {
 		return kind == writeRead && b.readVersion == a.txn+1
 	}
 	v := an.lists[a.key].versions
-	n := int32(len(v))
+	// writesNext reports whether b appended to the list of length n. An append that no read has
+	// seen follows all the known ones.
+	writesNext := func(n int32) bool {
+		if int(n) < len(v) {
+			return v[n].txn == b.txn
+		}
+		return int(n) == len(v) && b.wrote
+	}
 	switch kind {
 	case writeRead:
 		return b.readVersion > 0 &&
 			slices.ContainsFunc(v[:b.readVersion], func(v version) bool { return v.txn == a.txn })
 	case readWrite:
-		return a.readVersion != none &&
-			((a.readVersion < n && v[a.readVersion].txn == b.txn) || (a.readVersion == n && b.wrote))
+		return a.readVersion != none && writesNext(a.readVersion)
 	}
 	i := slices.IndexFunc(v, func(v version) bool { return v.txn == a.txn })
-	return i >= 0 && ((i+1 < len(v) && v[i+1].txn == b.txn) || (i+1 == len(v) && b.wrote))
+	return i >= 0 && writesNext(int32(i+1))
 }
 
 // shortenCycle removes intermediate appenders from a cycle: a read that misses one append also

@@ -147,7 +147,8 @@ func (rp *Replayer) Perform(ctx context.Context) (checker.Verdict, error) {
 	isFailure := recorded.Verdict == checker.FAIL && !recorded.Edited
 	hasCase := exists(filepath.Join(rp.ReplayPath, harness.CaseFile))
 	// In real time, the system may have changed in a script or a file that its build does not list.
-	if rp.recordedCase != nil || (isFailure && (rp.verifier().hasChanged(recorded) || (rp.Wall && hasCase))) {
+	mayHaveChanged := func() bool { return rp.verifier().hasChanged(recorded) || (rp.Wall && hasCase) }
+	if rp.recordedCase != nil || (isFailure && mayHaveChanged()) {
 		a, err := rp.answerReplay(ctx)
 		if err != nil {
 			return "", err

@@ -213,7 +213,9 @@ func (c *Client) Next(turn calls.Turn) (calls.Call, error) {
 // library specifies whether the turn's call uses package kvclient.
 func (c *Client) continueGeneration(library bool) {
 	resolvedByOthers := c.disturbed && !c.library
-	if c.prefix == "" || c.inaccurate || resolvedByOthers || c.turns == generationTurnsMax || c.library != library {
+	isUnknown := c.inaccurate || resolvedByOthers
+	isOver := c.turns == generationTurnsMax || c.library != library
+	if c.prefix == "" || isUnknown || isOver {
 		c.DeleteKeys()
 		c.prefix = fmt.Sprintf("%s%04d/", c.base, c.generations)
 		c.library = library

@@ -93,6 +93,8 @@ func (*adapter) Documented(c known.Circumstances) *known.Excuse {
 		lost = c.LostElsewhere(known.IsPowerLoss)
 	}
 	isLoss := lostCommits || (c.IsLoss() && !c.IsDivergence())
+	// A loss of data is the better evidence, unless a later read has shown that the write survived.
+	survived := c.Name == anomaly.StaleRead && deposed
 	switch {
 	case c.IsStaleRead() && c.ReadMode == direct:
 		return &known.Excuse{
@@ -100,8 +102,7 @@ func (*adapter) Documented(c known.Circumstances) *known.Excuse {
 			Note: "any replica may serve a direct get (" + manual + ")",
 			Flag: "-read-mode=leader",
 		}
-	// A loss of data is the better evidence, unless a later read has shown that the write survived.
-	case acksUnsynced(c.Settings) && isLoss && lost != "" && !(c.Name == anomaly.StaleRead && deposed):
+	case acksUnsynced(c.Settings) && isLoss && lost != "" && !survived:
 		return &known.Excuse{
 			Name: "unsynced writes lost in a power loss",
 			Note: "NATS acknowledges writes at once and syncs them every two minutes " +
