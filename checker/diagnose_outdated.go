@@ -36,7 +36,7 @@ func (dg *diagnoser) matchOutdatedRead(o *Op) diagnosis {
 	replacedOld := func(r *Op) bool { return r.wrote() && r.Invoke > last.Return && missesLast(r) }
 	d := dg.diagnoseLostWrite(last, o)
 	switch {
-	case d.anomaly == anomaly.IncompleteScan:
+	case d.anomaly == anomaly.IncompleteScan: // more specific than the diagnoses below
 	case dg.newerStateSurvives(last, o):
 		d = diagnoseStaleRead(last, o)
 	case !o.wrote() && !slices.ContainsFunc(dg.readers(old), replacedOld):

@@ -84,7 +84,7 @@ func (r *Result) Fail(reason string) {
 	r.Restated = append(r.Restated, reason)
 }
 
-// AddTotal appends a reason such as "3 violations in total".
+// AddTotal sets the verdict to FAIL, with a reason such as "3 violations in total".
 func (r *Result) AddTotal(n int, plural string) { r.Fail(fmt.Sprintf("%d %s in total", n, plural)) }
 
 // Reword replaces the reason that repeats a violation, if there is one, after its text has changed.
@@ -121,7 +121,8 @@ func (r *Result) failed() bool { return r != nil && len(r.Violations) > 0 }
 const disagreementPrefix = "checkers disagree (this is a bug in one of them): "
 
 // Confirm takes porcupine's result for the counterexample of v. It returns v, unless porcupine
-// found a linearization. In that case it marks r as undecided and returns nil.
+// found a linearization. In that case it marks r as undecided and returns nil. If porcupine timed
+// out, it says so in v's message.
 func (r *Result) Confirm(v *Violation, result porcupine.CheckResult) *Violation {
 	switch result {
 	case porcupine.Ok:

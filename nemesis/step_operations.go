@@ -164,8 +164,8 @@ func (a *Administrator) transfer(r target.Region) Injection {
 	return a.Do(transferTo(a.target, r, xrand.Pick(a.Rand, candidates...)))
 }
 
-// The clients write to a region for an election time divided by compactionDivisor, compactionVisits times,
-// while it compacts its log.
+// While a region compacts its log, the clients write to it for the election time divided by
+// compactionDivisor. Their pauses divide that period into compactionVisits parts.
 const (
 	compactionDivisor = 4
 	compactionVisits  = 4
