@@ -78,7 +78,7 @@ type Scenario struct {
 	Checker checker.Engine
 }
 
-// FromSeed, as Scenario.Nodes or Scenario.Replicas, lets each seed choose the number.
+// FromSeed is a value of Scenario.Nodes or Scenario.Replicas that lets each seed choose the number.
 const FromSeed = 0
 
 // Open returns the command for a scenario and the user's flags. Without any flag, it has a single

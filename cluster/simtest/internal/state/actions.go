@@ -72,7 +72,7 @@ func (sc Script) Choose(action, odds int) (_ Script, _ *rand.Rand, occurs bool) 
 	return sc.Numbered(action), rng, xrand.OneIn(rng, odds) && sc.Step.Performs(action)
 }
 
-// Certain, as the odds of Choose, makes an action occur unless the plan omits it.
+// Certain is the odds with which Choose makes an action occur unless the plan omits it.
 const Certain = 1
 
 // Allows reports whether the current step may perform actions of a fault variant.
