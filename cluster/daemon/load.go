@@ -41,6 +41,9 @@ var replacedFlags = map[Role]map[string]string{
 	},
 }
 
+// removedFlags lists the flags of earlier builds that no tunable has replaced.
+var removedFlags = []string{"check-config", "stop-within"}
+
 // FlagAdvice returns the advice for a flag that earlier builds had for this role, or "".
 func (r Role) FlagAdvice(name string) string {
 	if tunable, found := replacedFlags[r][name]; found {
@@ -71,6 +74,11 @@ func (s *Settings) Load(fs *flag.FlagSet, env func(string) (string, bool)) error
 	for _, name := range slices.Sorted(maps.Keys(replacedFlags[s.Role])) {
 		if _, found := env(envName(name)); found {
 			l.checkReplaced(name, envName(name))
+		}
+	}
+	for _, name := range removedFlags {
+		if _, found := env(envName(name)); found {
+			l.errorf("%s is no longer supported; unset it", envName(name))
 		}
 	}
 	return errors.Join(l.errs...)
