@@ -60,8 +60,8 @@ func TestMalformedConditions(t *testing.T) {
 	for text, want := range map[string]string{
 		"+1s for 1s delay-at crashX all":                          `want by, found the end of the line`,
 		"+1s for 1s delay-at crashX all by 0s":                    `line 1, column 35: want a time in 1ns..10s`,
-		"+1s for 1s kill matched-store":                           `want all, store(ID), any(K), leader(K), follower(K), majority(K), stores(MASK), held-store, pd, client or holder, found "matched-store"`,
-		"+1s for 1s when merging within 2s: kill here":            `want all, matched-store, its-leader, other-leader, store(ID)`,
+		"+1s for 1s kill matched-store":                           `want all, store(ID), any(K), leader(K), follower(K), majority(K), stores(MASK), held-store, healed-store, pd, client or holder, found "matched-store"`,
+		"+1s for 1s when merging within 2s: kill here":            `want all, matched-store, matched-peer, its-leader, other-leader, store(ID)`,
 		"+1s when merging within 2s: kill matched-store":          `line 1, column 5: kill needs a duration`,
 		"+1s for 1s when merging within 2s: split region(0)":      `split is instantaneous and takes no duration`,
 		"+1s when within 2s: split region(0)":                     `line 1, column 10: want a state name, or "at" followed by a failpoint name, found "within`,

@@ -145,6 +145,8 @@ var selectorPhrases = map[SelectorKind]string{
 	SelectLeader:       "the leader",
 	SelectFollower:     "a follower",
 	SelectHeldStore:    "the held node",
+	SelectHealedStore:  "the recovering node",
+	SelectMatchedPeer:  "the node that the request concerns",
 	SelectMajority:     "a majority without the leader",
 	SelectStores:       "some nodes",
 	SelectAll:          "all nodes",

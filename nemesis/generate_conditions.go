@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -33,8 +34,8 @@ func (g *generator) withConditions(variants []Variant) []Variant {
 // because a particular region would rarely reach the state in time.
 func randomWhen(g *generator) Fault {
 	if g.opts.supports(needServerStates) {
-		state := g.randomState().State
-		return When{Cond: g.serverCondition(state), Fault: g.serverInterruption()}
+		c := g.serverCondition(g.randomState().State)
+		return When{Cond: c, Fault: g.serverInterruption(g.roleAt(c))}
 	}
 	f := When{Fault: g.triggeredFault()}
 	points := len(g.opts.CrashPoints)
@@ -162,31 +163,46 @@ func (g *generator) randomState() target.TriggerState {
 	return xrand.Pick(g.rng, g.opts.States...)
 }
 
-// serverInterruption generates the fault to inject when a server reaches a state. The target need
-// not support it.
-func (g *generator) serverInterruption() Fault {
+// roleAt returns a selector for one of the stores that take part in the last state of a condition.
+func (g *generator) roleAt(c target.Condition) Selector {
+	state := cmp.Or(c.Then, c.State)
+	hasPeer := func(s target.TriggerState) bool { return s.State == state && s.HasPeer }
+	// The leader takes part in most activities, but only the other two are certain to.
+	roles := []option[Selector]{weighted(4, matchedStore)}
+	if slices.ContainsFunc(g.opts.States, hasPeer) {
+		roles = append(roles, weighted(4, matchedPeer))
+	}
+	if g.opts.supports(needLeader) {
+		roles = append(roles, weighted(1, leaderSelector(0)))
+	}
+	return choose(g, roles...)
+}
+
+// serverInterruption generates the fault to inject into a store when a server reaches a state. The
+// target need not support it.
+func (g *generator) serverInterruption(store Selector) Fault {
 	partition := func() Fault {
-		return Partition{First: matchedStore, Second: rest, Clients: SideBoth, OneWay: xrand.OneIn(g.rng, 2)}
+		return Partition{First: store, Second: rest, Clients: SideBoth, OneWay: xrand.OneIn(g.rng, 2)}
 	}
 	diskFailure := func() Fault {
 		failures := []world.DiskFault{{Fails: true}, {Full: true}, {NoDescriptors: true}}
-		return diskFault{Nodes: matchedStore, DiskFault: xrand.Pick(g.rng, failures...)}
+		return diskFault{Nodes: store, DiskFault: xrand.Pick(g.rng, failures...)}
 	}
 	command := func() Fault {
 		commands := callOptional(g.opts.target, target.AdminCommands.AdminCommands)
 		if len(commands) == 0 {
-			return pauseFault{Nodes: matchedStore}
+			return pauseFault{Nodes: store}
 		}
-		return adminCommand{What: nth(commands, g.ordinal()), Nodes: matchedStore}
+		return adminCommand{What: nth(commands, g.ordinal()), Nodes: store}
 	}
 	return g.chooseSelected(
 		// This is more precise than a power loss, which waits for a write.
-		weighted(3, func() Fault { return killProcess{Nodes: matchedStore} }),
-		weighted(1, func() Fault { return Kill{Nodes: matchedStore} }),
-		weighted(1, func() Fault { return stopFault{Nodes: matchedStore} }),
-		weighted(1, func() Fault { return pauseFault{Nodes: matchedStore} }),
+		weighted(3, func() Fault { return killProcess{Nodes: store} }),
+		weighted(1, func() Fault { return Kill{Nodes: store} }),
+		weighted(1, func() Fault { return stopFault{Nodes: store} }),
+		weighted(1, func() Fault { return pauseFault{Nodes: store} }),
 		weighted(1, partition),
-		weighted(1, func() Fault { return diskStall(matchedStore) }),
+		weighted(1, func() Fault { return diskStall(store) }),
 		weighted(1, func() Fault { return TransferLeader{To: g.ordinal()} }),
 		weighted(1, diskFailure),
 		weighted(1, command),

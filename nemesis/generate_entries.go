@@ -148,10 +148,10 @@ func (g *generator) randomShortLength(f Fault) time.Duration {
 	return g.logUniform(low, min(high, 4*low))
 }
 
-// faultOn generates a fault with a duration that targets the i-th store, starts at once in any
+// faultOn generates a fault with a duration that targets a store, starts at once in any
 // state, and satisfies want. It returns nil if it finds none.
-func (g *generator) faultOn(variants []Variant, i int, want func(Fault) bool) Fault {
-	g.pinned = g.storeAt(i)
+func (g *generator) faultOn(variants []Variant, store Selector, want func(Fault) bool) Fault {
+	g.pinned = store
 	defer func() { g.pinned = Selector{} }()
 	lasting := xslices.Filter(variants, func(v Variant) bool { return v.lasts })
 	return g.matchingFault(lasting, func(f Fault) bool {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
+	"regexp"
 	"strings"
 	"time"
 
@@ -144,15 +145,23 @@ func (g *generator) recoveryCrashes(faults Schedule) (s Schedule) {
 	return s
 }
 
-// affectedStore returns the index of the store that f names, or of a random store if it names none.
-func (g *generator) affectedStore(f Fault) int {
+// affectedStore returns a selector for the store that recovers after f, or for a random store if f
+// aims at no single one.
+func (g *generator) affectedStore(f Fault) Selector {
 	for i := range g.stores {
 		if targets(f, g.storeAt(i)) {
-			return i
+			return g.storeAt(i)
 		}
 	}
-	return g.rng.IntN(g.stores)
+	random := g.store()
+	if roleSelector.MatchString(Text(f)) {
+		return healedStore // another store may have that role by then
+	}
+	return random
 }
+
+// roleSelector matches the selectors of a single store that is unknown until the fault is injected.
+var roleSelector = regexp.MustCompile(`\b(leader|follower|any)\(|\b(matched|held)-|-leader$`)
 
 // chain attacks the intersection of quorums. A minority of the stores is absent and falls behind.
 // Then it returns, and another minority leaves. The one store that belongs to both quorums must
@@ -169,13 +178,13 @@ func (g *generator) chain(all []Variant, at time.Duration) (s Schedule) {
 	for i := 0; absent > 0 && at+election/2 < g.episodeEnd && len(s) < g.episodeEntriesMax; i += absent {
 		lasts := min(g.logUniform(election/2, 2*election), g.episodeEnd-at)
 		for k := range absent {
-			if f := g.faultOn(all, ring[(i+k)%g.stores], isAbsence); f != nil {
+			if f := g.faultOn(all, g.storeAt(ring[(i+k)%g.stores]), isAbsence); f != nil {
 				s = append(s, Entry{At: at, For: lasts, Fault: f})
 			}
 		}
 		// The next minority leaves shortly before this one returns.
 		at += lasts - g.logUniform(time.Millisecond, lasts/4)
-		crash := g.faultOn(all, ring[(i+2*absent)%g.stores], stopsStore)
+		crash := g.faultOn(all, g.storeAt(ring[(i+2*absent)%g.stores]), stopsStore)
 		if crash != nil && !xrand.OneIn(g.rng, chainCrashOdds) {
 			start := at - g.logUniform(time.Millisecond, lasts/2)
 			s = append(s, Entry{At: start, For: min(g.randomShortLength(crash), g.episodeEnd-start), Fault: crash})
@@ -204,7 +213,7 @@ const anyRepetitionOdds = 3
 // attempts. Most repetitions stop one store, since recovery runs only once per crash. The
 // other stores then keep serving, so there is always something new to recover.
 func (g *generator) repetition(all []Variant, from time.Duration) Schedule {
-	f := g.faultOn(all, g.rng.IntN(g.stores), stopsStore)
+	f := g.faultOn(all, g.store(), stopsStore)
 	if f == nil || xrand.OneIn(g.rng, anyRepetitionOdds) {
 		f = g.matchingFault(all, isRepeatable)
 	}
@@ -258,7 +267,7 @@ func (g *generator) randomAbsence(all []Variant) (f Fault) {
 // or nil. It ignores the variants' weights, because a system detects each kind of absence with a
 // mechanism of its own.
 func (g *generator) randomStoreAbsence(all []Variant) Fault {
-	store := g.rng.IntN(g.stores)
+	store := g.store()
 	isWanted := func(f Fault) bool { return isAbsence(f) || holdsWindow(f) }
 	for _, i := range g.rng.Perm(len(all)) {
 		if f := g.faultOn(all[i:i+1], store, isWanted); f != nil {

@@ -114,7 +114,7 @@ func (g *generator) raceBackground(all []Variant) Fault {
 	case g.hasSimulatedDisks() && xrand.OneIn(g.rng, raceHealthyOdds):
 		return g.faultForHealthyCluster()
 	case xrand.OneIn(g.rng, raceAbsenceOdds):
-		return g.faultOn(all, g.rng.IntN(g.stores), isAbsence)
+		return g.faultOn(all, g.store(), isAbsence)
 	case xrand.OneIn(g.rng, raceSlowOdds):
 		slow := g.logUniform(g.scaleRange(raceSyncMin, raceSyncMax))
 		return diskFault{Nodes: everyStore, DiskFault: world.DiskFault{Slow: slow}}
@@ -181,7 +181,8 @@ func (g *generator) serverRaces(all []Variant, at time.Duration) (s Schedule) {
 		if cause.Fault != nil && hasDuration(cause.Fault) {
 			cause.For = g.logUniform(g.election()/8, g.election())
 		}
-		f := When{Cond: g.serverCondition(state.State), Within: cause.For + reaction, Fault: g.serverInterruption()}
+		c := g.serverCondition(state.State)
+		f := When{Cond: c, Within: cause.For + reaction, Fault: g.serverInterruption(g.roleAt(c))}
 		race := Entry{At: at, For: g.randomShortLength(f.Fault), Fault: f}
 		if !g.allows(f) || race.end() > g.episodeEnd {
 			misses++

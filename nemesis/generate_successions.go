@@ -304,8 +304,9 @@ func (r *round) depositions() {
 		r.length += r.election() / backlogDivisor
 	}
 	// With a bare quorum, each successor needs the vote of the leader before the last.
-	for _, i := range r.rng.Perm(r.stores)[:r.rng.IntN(r.downMax())] {
-		r.add(0, r.length, r.absence(r.storeAt(i)))
+	first := r.ordinal()
+	for i := range r.rng.Uint64N(uint64(r.downMax())) {
+		r.add(0, r.length, r.absence(Selector{Kind: SelectFollower, N: first + i}))
 	}
 }
 
@@ -443,13 +444,13 @@ func (r *round) disturbedTransfer() {
 	other := Selector{Kind: SelectFollower, N: to.N + 1}
 	lasts := r.logUniform(r.election()/backlogDivisor, r.election())
 	request := r.soon() + time.Millisecond
-	during := request + r.soon()
+	sent := target.Condition{State: target.Transfer, After: r.soon()}
 	r.add(0, lasts, xrand.Pick(r.rng,
 		r.inTerm(0, slowLinks{From: matchedStore, Nodes: to, By: r.briefly()}),
 		r.inTerm(0, slowLinks{From: everyStore, Nodes: matchedStore, By: r.briefly()}),
 		r.inTerm(0, oneWayCut(to, other)),
-		r.inTerm(during, r.absence(matchedStore)),
-		r.inTerm(during, r.absence(to)),
+		When{Cond: sent, Fault: r.absence(matchedStore)},
+		When{Cond: sent, Fault: r.absence(matchedPeer)},
 	))
 	r.add(0, 0, r.inTerm(request, transfer))
 	if r.sometimes() {
@@ -457,7 +458,7 @@ func (r *round) disturbedTransfer() {
 	}
 	r.term++
 	r.disturbTerm()
-	r.length = during + lasts + r.election()/backlogDivisor
+	r.length = request + sent.After + lasts + r.election()/backlogDivisor
 }
 
 // disturbedMemberChange changes the members, and disturbs one of the requests. The change is repeated until
@@ -479,6 +480,7 @@ func (r *round) disturbedMemberChange() {
 	r.add(0, r.logUniform(r.election()/2, absenceElections*r.election()), When{Cond: request, Fault: r.pick(
 		r.absence(leaderSelector(0)),
 		r.absence(r.follower()),
+		r.absence(matchedPeer),
 		TransferLeader{To: r.ordinal()},
 	)})
 	if r.sometimes() {

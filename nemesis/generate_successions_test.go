@@ -43,6 +43,7 @@ func TestSuccessionsFitTheRunAndTheSelection(t *testing.T) {
 		"all": {
 			`then elected until elected.*: partition isolate\(matched-store\)`, `then elected.*: admin-command`,
 			`when member-change.*: partition`, `when mentions-snapshot.*: kill`,
+			`when (transfer|member-change).*matched-peer`,
 		},
 	} {
 		selection := mustParseSelection(t, list)

@@ -39,7 +39,7 @@ func (s *serverTarget) Triggers() []target.TriggerState {
 func (s *serverTarget) Await(_ target.Condition, _ uint64, then func(world.Proc, target.Match)) (func(), error) {
 	s.Go(func(p world.Proc) {
 		p.Sleep(time.Second)
-		then(p, target.Match{Store: 2})
+		then(p, target.Match{Store: 2, Peer: 3})
 	})
 	return func() {}, nil
 }
@@ -75,6 +75,16 @@ func requireSpan(t *testing.T, r world.FaultRecord, from, to float64) {
 	t.Helper()
 	require.True(t, r.TookEffect, "%v", r)
 	require.Equal(t, []float64{from, to}, []float64{r.From().Seconds(), r.To().Seconds()}, "%v", r)
+}
+
+func TestFaultsSelectNodesByRole(t *testing.T) {
+	t.Parallel()
+	records := new(serverTarget).run(t, `+0s for 1s kill healed-store
+		+0s for 1s when start within 2s: kill matched-peer
+		+3s for 1s kill healed-store`)
+	require.Contains(t, records[0].Skipped, "no fault of a single node has ended")
+	require.Equal(t, []world.NodeID{3}, records[1].Nodes)
+	require.Equal(t, []world.NodeID{3}, records[2].Nodes)
 }
 
 func TestFaultsBeginAndEndDuringOthers(t *testing.T) {

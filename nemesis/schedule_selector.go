@@ -45,6 +45,10 @@ const (
 	SelectFollower
 	// SelectHeldStore selects the store of the schedule's latest hold or disk stall.
 	SelectHeldStore
+	// SelectMatchedPeer selects the store that the matched request concerns; see target.Match.Peer.
+	SelectMatchedPeer
+	// SelectHealedStore selects the store of the latest fault on a single store that has ended.
+	SelectHealedStore
 )
 
 // Selector selects the nodes that a fault affects: either stores or PD members. It is resolved when
@@ -60,6 +64,8 @@ var (
 	everyStore    = Selector{Kind: SelectAll}
 	everyPDMember = Selector{Kind: SelectAllPD}
 	matchedStore  = Selector{Kind: SelectMatchedStore}
+	matchedPeer   = Selector{Kind: SelectMatchedPeer}
+	healedStore   = Selector{Kind: SelectHealedStore}
 	heldStore     = Selector{Kind: SelectHeldStore}
 	rest          = Selector{Kind: SelectRest} // the stores outside the other group of a partition
 )
@@ -134,6 +140,12 @@ func (sel Selector) selectNodes(t target.Target) []world.NodeID {
 			skipf("no node has been held")
 		}
 		return []world.NodeID{world.NodeID(held)}
+	case SelectHealedStore:
+		healed, _ := target.As[healedNode](t)
+		if !slices.Contains(stores, world.NodeID(healed)) {
+			skipf("no fault of a single node has ended")
+		}
+		return []world.NodeID{world.NodeID(healed)}
 	case SelectMajority:
 		r := selectRegion(t, sel.N)
 		followers := nonEmpty(r.Followers(), "region %d has no replica besides its leader", r.ID)
@@ -145,7 +157,7 @@ func (sel Selector) selectNodes(t target.Target) []world.NodeID {
 	case SelectAll, SelectRest:
 		// It is up to a partition to remove its other group from the rest.
 		return nonEmpty(stores, "there are no stores")
-	case SelectMatchedStore, SelectItsLeader, SelectOtherLeader:
+	case SelectMatchedStore, SelectMatchedPeer, SelectItsLeader, SelectOtherLeader:
 		return []world.NodeID{sel.resolveMatch(t)}
 	case SelectAllPD:
 		return pdsOf(t)
@@ -250,6 +262,8 @@ var selectorWords = [...]struct {
 	SelectPDMember:     {word: "any", valid: ordinalRange},
 	SelectFollower:     {word: "follower", valid: ordinalRange},
 	SelectHeldStore:    {word: "held-store"},
+	SelectMatchedPeer:  {word: "matched-peer"},
+	SelectHealedStore:  {word: "healed-store"},
 }
 
 // selectorGroup is a set of kinds that are valid in the same places.
@@ -264,15 +278,16 @@ var (
 	storeSelectors = selectorGroup{
 		kinds: []SelectorKind{
 			SelectStore, SelectAny, SelectLeader, SelectFollower, SelectMajority, SelectStores, SelectHeldStore,
-			SelectAll,
+			SelectHealedStore, SelectAll,
 		},
 		usage: []string{
-			"store(ID)", "any(K)", "leader(K)", "follower(K)", "majority(K)", "stores(MASK)", "held-store", "all",
+			"store(ID)", "any(K)", "leader(K)", "follower(K)", "majority(K)", "stores(MASK)", "held-store",
+			"healed-store", "all",
 		},
 	}
 	matchSelectors = selectorGroup{
-		kinds: []SelectorKind{SelectMatchedStore, SelectItsLeader, SelectOtherLeader},
-		usage: []string{"matched-store", "its-leader", "other-leader"},
+		kinds: []SelectorKind{SelectMatchedStore, SelectMatchedPeer, SelectItsLeader, SelectOtherLeader},
+		usage: []string{"matched-store", "matched-peer", "its-leader", "other-leader"},
 	}
 	memberSelectors = selectorGroup{
 		kinds: []SelectorKind{SelectAllPD, SelectPDLeader, SelectPDMember},

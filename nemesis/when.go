@@ -108,6 +108,9 @@ func describeMatch(t target.Target, m target.Match) string {
 	if m.Other != 0 {
 		words = append(words, fmt.Sprintf("with region %d", m.Other))
 	}
+	if m.Peer != 0 {
+		words = append(words, "for "+NameOf(t, m.Peer))
+	}
 	if m.Store != 0 {
 		words = append(words, "on "+NameOf(t, m.Store))
 	}
@@ -116,8 +119,8 @@ func describeMatch(t target.Target, m target.Match) string {
 
 // When is a conditional fault. It injects Fault at the moment Cond becomes true, regardless of what
 // else the nemesis is doing, and is skipped if that does not happen in time. Within Fault, the
-// selectors matched-store, its-leader and other-leader refer to the [target.Match], and region ordinals
-// count from the matched region.
+// selectors matched-store, matched-peer, its-leader and other-leader refer to the [target.Match], and
+// region ordinals count from the matched region.
 type When struct {
 	Cond target.Condition
 	// Until, unless it is zero, ends the fault before its duration is over. Its wait begins once the fault
@@ -202,6 +205,12 @@ func (sel Selector) resolveMatch(t target.Target) world.NodeID {
 			skipf("the triggering event has no store")
 		}
 		return s.match.Store
+	}
+	if sel.Kind == SelectMatchedPeer {
+		if !slices.Contains(storesOf(t), s.match.Peer) {
+			skipf("the triggering event concerns no member")
+		}
+		return s.match.Peer
 	}
 	id := s.match.Region
 	if sel.Kind == SelectOtherLeader {

@@ -258,3 +258,18 @@ func DialerOf(ctx context.Context) Dialer {
 func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return DialerOf(ctx)(ctx, network, address)
 }
+
+// PostponeAnnouncement is for a method that does other work before it sends its request, such as a
+// probe, or that may send none. Faults can wait for a transfer, a change of members or shards, an admin
+// command or an operation, and Ordeal assumes that these methods send their request at once.
+//
+// A method that does not must call PostponeAnnouncement with its context before it blocks, and then
+// announce for each request that it sends. announce does not block, and is safe for concurrent use.
+func PostponeAnnouncement(ctx context.Context) (announce func(receiver *Node)) {
+	a := live.AnnouncerOf(ctx)
+	if a == nil {
+		return func(*Node) {}
+	}
+	a.Postponed.Store(true)
+	return func(receiver *Node) { a.Announce(receiver.ID) }
+}

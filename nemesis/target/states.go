@@ -29,7 +29,9 @@ const (
 	Elected = "elected"
 	// Leading is like Elected, but a wait for it ends at once if a store leads already.
 	Leading = "leading"
-	// MemberChange is reached just before a request that adds or removes a member.
+	// Transfer is reached when a request for a leader transfer has been sent.
+	Transfer = "transfer"
+	// MemberChange is reached when a request that adds, promotes or removes a member has been sent.
 	MemberChange = "member-change"
 	// InstallsSnapshot is reached when a store logs that it receives or restores a snapshot.
 	InstallsSnapshot = "installs-snapshot"
@@ -45,6 +47,8 @@ type TriggerState struct {
 	// operation. If only one form of the variant causes it, By continues as the text of that form does
 	// after its verb, as in "conf-change/simple shrink".
 	By string
+	// HasPeer is set if the matches of the state have a Match.Peer.
+	HasPeer bool
 }
 
 // Condition is the trigger of a conditional fault: a state that a store reaches in one of its
@@ -99,6 +103,9 @@ func (c Condition) String() string {
 type Match struct {
 	// Store is the store that reached the state, or 0 if it was not a store.
 	Store world.NodeID
+	// Peer is the store that a request to Store concerns, such as the target of a transfer or the
+	// member to remove, or 0 if there is none.
+	Peer world.NodeID
 	// Region is the ID of the region that reached the state, or 0 if there is none.
 	Region uint64
 	// Other is the ID of a second region involved, such as the target of a merge or the child of a

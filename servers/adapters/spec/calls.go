@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -222,6 +223,19 @@ func decodeJSON(body string) (document any, ok bool) {
 	return document, true
 }
 
+// announcing returns a scope whose calls notify the faults that wait for the request of ctx.
+func (s scope) announcing(ctx context.Context) scope {
+	s.announce = servers.PostponeAnnouncement(ctx)
+	return s
+}
+
+// noteSent announces that a request has been sent to the node of s, if faults can wait for it.
+func (s scope) noteSent() {
+	if s.announce != nil {
+		s.announce(s.node)
+	}
+}
+
 // send performs the call once, on the node of s or on the leader, and follows at most the given
 // number of redirects. The error wraps workloads.ErrNoEffect if the call was certainly not
 // executed.
@@ -325,7 +339,8 @@ var httpTransport = &http.Transport{DisableKeepAlives: true, DisableCompression:
 // redirect, because followers also use 301 and 302 to name the leader. 303 reports a result
 // instead.
 func (c *call) sendHTTP(ctx context.Context, s scope, url string, redirects int) (response, error) {
-	request, err := c.newRequest(ctx, s, url)
+	trace := &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { s.noteSent() }}
+	request, err := c.newRequest(httptrace.WithClientTrace(ctx, trace), s, url)
 	if err != nil {
 		return response{}, workloads.NoEffect(err)
 	}
@@ -342,7 +357,9 @@ func (c *call) sendHTTP(ctx context.Context, s scope, url string, redirects int)
 	isRedirect := strings.HasPrefix(status, "3") && r.StatusCode != http.StatusSeeOther
 	if next, err := r.Location(); err == nil && isRedirect && redirects > 0 {
 		next.User = request.URL.User
-		return c.sendHTTP(ctx, s, next.String(), redirects-1)
+		redirected := s
+		redirected.announce = nil // it is still the same request
+		return c.sendHTTP(ctx, redirected, next.String(), redirects-1)
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, responseMax))
 	return response{status: status, body: string(body), ok: strings.HasPrefix(status, "2")}, err
@@ -369,6 +386,7 @@ func (c *call) runCommand(ctx context.Context, s scope) (response, error) {
 		}
 		return response{}, workloads.NoEffect(err)
 	}
+	s.noteSent()
 	err = cmd.Wait()
 	code := cmd.ProcessState.ExitCode()
 	if code < 0 {
@@ -393,6 +411,7 @@ func (c *call) callProgram(ctx context.Context, s scope) (r response, err error)
 		store = store.All[0]
 	}
 	err = servers.WithClient(ctx, s.Adapter, store, func(client program.Caller) (err error) {
+		s.noteSent()
 		r.body, err = client.Call(ctx, words[0], words[1:])
 		return err
 	})

@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"ordeal/servers"
+	"ordeal/servers/internal/live"
 	"ordeal/servers/internal/wait"
 	"ordeal/workloads"
 )
@@ -117,8 +118,10 @@ type members struct{ a *Adapter }
 // Remove implements servers.Members. Some leaders refuse to remove themselves, so after a failure
 // such a node is asked to step down before the next attempt.
 func (p members) Remove(ctx context.Context, gateway, n *servers.Node) error {
+	servers.PostponeAnnouncement(ctx) // a probe comes first
 	err := p.change(ctx, p.a.withRole(roleRemove), n)
 	if transfer, ok := servers.As[servers.Transfer](p.a); ok && err != nil && n.Leader() == n {
+		ctx = live.WithAnnouncer(ctx, nil)     // a transfer is no change of members
 		_ = transfer.Transfer(ctx, n, gateway) // the next failure repeats it
 	}
 	return err
@@ -127,6 +130,7 @@ func (p members) Remove(ctx context.Context, gateway, n *servers.Node) error {
 // Add implements servers.Members. It leaves the request to Admit unless it must precede the start,
 // because many servers contact the new member before they respond.
 func (p members) Add(ctx context.Context, _, n *servers.Node) error {
+	servers.PostponeAnnouncement(ctx) // there may be no request
 	if add := p.a.withRole(roleAdd); add != nil && add.BeforeStart {
 		return p.change(ctx, add, n)
 	}
@@ -135,6 +139,7 @@ func (p members) Add(ctx context.Context, _, n *servers.Node) error {
 
 // Admit implements servers.Admitter. A node that joins by itself needs neither of the requests.
 func (p members) Admit(ctx context.Context, n *servers.Node) error {
+	servers.PostponeAnnouncement(ctx) // there may be no request
 	for _, role := range []string{roleAdd, rolePromote} {
 		if o := p.a.withRole(role); o != nil && !o.BeforeStart {
 			if err := p.change(ctx, o, n); err != nil {

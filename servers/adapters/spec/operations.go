@@ -217,7 +217,9 @@ func (a *Adapter) newOperation(o *operation, turn servers.Turn, target *servers.
 	s.parameters, values = o.chooseParameters(turn.Rand)
 	described = append(described, values...)
 
-	do := func(ctx context.Context) error { return o.outcome(o.Request.send(ctx, s, redirectsMax)) }
+	do := func(ctx context.Context) error {
+		return o.outcome(o.Request.send(ctx, s.announcing(ctx), redirectsMax))
+	}
 	return servers.Operation{Name: o.name, Parameters: strings.Join(described, " "), Valid: o.Valid, Do: do}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"ordeal/internal/testutil"
 	"ordeal/servers"
+	"ordeal/servers/internal/live"
 	"ordeal/workloads"
 )
 
@@ -141,6 +142,29 @@ operations:
 	require.Equal(t, "POST /init/n1 ", <-requests)
 	require.Equal(t, `POST /add/n1 {"id":2}`, <-requests)
 	require.Equal(t, "POST /promote/n2 ", <-requests)
+}
+
+func TestOnlySentRequestsAreAnnounced(t *testing.T) {
+	t.Parallel()
+	a, _ := loadWithServer(t, `
+env: {JOINS: $JOINS}
+operations:
+  remove: {post: 'URL/${target $NAME}'}
+  add: {post: 'URL/${target $NAME}'}`)
+	a.clientProgram = &clientProgram{Run: template{text: "unused"}} // fails each probe outside of a run
+	nodes := a.exampleNodes()
+	receivers := make(chan int, len(nodes))
+	announcer := &live.Announcer{Announce: func(receiver int) { receivers <- receiver }}
+	ctx := live.WithAnnouncer(t.Context(), announcer)
+
+	require.Error(t, members{a}.Remove(ctx, nodes[1], nodes[0]))
+	require.NoError(t, members{a}.Add(ctx, nodes[1], nodes[0]))
+	require.True(t, announcer.Postponed.Load())
+	require.Empty(t, receivers)
+
+	require.NoError(t, members{a}.Admit(ctx, nodes[0]))
+	require.Equal(t, 2, <-receivers)
+	require.Empty(t, receivers, "a redirect is no further request")
 }
 
 // stockViews stands for the views of a stock client.

@@ -206,7 +206,7 @@ func (a *Adapter) changeShard(ctx context.Context, o *operation, c servers.Shard
 		random = rand.New(rand.NewPCG(xxhash.Sum64String(c.Shard.ID+c.Key), uint64(c.Slot)))
 	}
 	s.parameters, _ = o.chooseParameters(random)
-	s = s.withChange(c)
+	s = s.withChange(c).announcing(ctx)
 
 	for _, request := range requests {
 		if err := o.outcome(request.sendForChange(ctx, s)); err != nil {

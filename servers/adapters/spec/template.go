@@ -82,6 +82,9 @@ type scope struct {
 	listen bool
 	// command protects the values of variables from being split into words.
 	command bool
+	// announce is the result of servers.PostponeAnnouncement for the call of an operation. It is nil
+	// otherwise.
+	announce func(receiver *servers.Node)
 	// errs collects the mistakes in the templates. Copies of a scope share it.
 	errs *error
 }

@@ -15,6 +15,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/calls"
 	"ordeal/internal/phrase"
+	"ordeal/nemesis/target"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
 	"ordeal/servers/internal/wait"
@@ -152,12 +153,14 @@ func (o *operations) callOf(m *machines.Machine, op servers.Operation) calls.Cal
 		return phrase.Format("calls %s on %s", request, phrase.Node(world.NodeID(m.ID), m.Name))
 	}
 	do := func() (response fmt.Stringer, err error) {
-		o.suite.cluster.Observe(m.Node, machines.StateOperation, op.Name)
 		if op.Suspends {
 			o.suite.cluster.NoteSuspension()
 		}
 		sent := time.Now()
-		err = wait.WithTimeout(cmp.Or(op.Timeout, o.suite.params.Election), op.Do)
+		err = wait.WithTimeout(cmp.Or(op.Timeout, o.suite.params.Election), func(ctx context.Context) error {
+			roles := target.Match{Store: world.NodeID(m.ID), Detail: op.Name}
+			return o.suite.cluster.Request(ctx, machines.StateOperation, roles, op.Do)
+		})
 		took := time.Since(sent).Round(time.Microsecond)
 		m.NoteOperation(request, took, calls.Outcome(nil, err), errors.Is(err, workloads.ErrNoEffect))
 		o.count(op.Name, err == nil)

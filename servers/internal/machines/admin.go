@@ -29,8 +29,8 @@ func (s adminCommander) RunAdminCommand(_ world.Proc, n world.NodeID, name strin
 func runAdminCommand(ctx context.Context, m *Machine, admin servers.Maintenance, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, adminCommandTimeout)
 	defer cancel()
-	m.cluster.states.observe(m, commandPrefix+name, "" /* kind */)
-	return admin.Do(ctx, m.Node, name)
+	do := func(ctx context.Context) error { return admin.Do(ctx, m.Node, name) }
+	return m.cluster.Request(ctx, commandPrefix+name, target.Match{Store: world.NodeID(m.ID)}, do)
 }
 
 // commandPollInterval is the interval at which a targeted command is retried until the node

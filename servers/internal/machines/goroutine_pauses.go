@@ -61,7 +61,7 @@ func (g *goroutinePauses) HoldGoroutine(nodes []world.NodeID, h target.Goroutine
 		}
 	}
 	announce := func(n world.NodeID) {
-		g.cluster.states.observe(g.cluster.node(n), target.GoroutineHeld, "" /* kind */)
+		g.cluster.states.observe(g.cluster.node(n), target.GoroutineHeld)
 	}
 	return target.PendingHold{Wait: wait, Announce: announce, End: end}, err
 }
@@ -71,5 +71,5 @@ func (g *goroutinePauses) onPause(node int, p world.GoroutinePause) {
 	g.mu.Lock()
 	g.counts[nodePause{node, p}]++
 	g.mu.Unlock()
-	g.cluster.states.observe(g.cluster.node(world.NodeID(node)), target.GoroutinePaused, "" /* kind */)
+	g.cluster.states.observe(g.cluster.node(world.NodeID(node)), target.GoroutinePaused)
 }

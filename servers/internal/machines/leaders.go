@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"regexp"
 	"slices"
 	"strings"
@@ -277,12 +276,12 @@ func (s leaderTransferer) TransferLeader(_ world.Proc, _ uint64, to world.NodeID
 	if from == 0 {
 		return errors.New("no known leader")
 	}
-	// A fault may aim at either end of the transfer.
-	ends := []world.NodeID{world.NodeID(from), to}
-	s.cluster.states.observe(s.cluster.node(ends[rand.IntN(len(ends))]), StateTransfer, "" /* kind */)
-	timeout := s.cluster.params.Election // a transfer is an election
-	return wait.WithTimeout(timeout, func(ctx context.Context) error {
-		return s.adapter.Transfer(ctx, s.cluster.node(world.NodeID(from)).Node, s.cluster.node(to).Node)
+	leader, transferee := s.cluster.node(world.NodeID(from)), s.cluster.node(to)
+	// A transfer is an election, and gets as much time.
+	ctx, cancel := context.WithTimeout(context.Background(), s.cluster.params.Election)
+	defer cancel()
+	return s.cluster.Request(ctx, StateTransfer, rolesOf(leader, transferee), func(ctx context.Context) error {
+		return s.adapter.Transfer(ctx, leader.Node, transferee.Node)
 	})
 }
 

@@ -168,7 +168,7 @@ func (m *Machine) startLocked() error {
 	go m.awaitExit(run, started, assertions)
 	m.run = run
 	m.cluster.Supervisor.watchers.Go(func() { m.cluster.Supervisor.watch(m, run) })
-	m.cluster.states.observe(m, stateStart, "" /* kind */)
+	m.cluster.states.observe(m, stateStart)
 	return nil
 }
 

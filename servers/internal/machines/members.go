@@ -66,8 +66,7 @@ func (c *Members) ContinueReplacement(admitter servers.Admitter, m *Machine) err
 	case !m.IsUp():
 		return fmt.Errorf("the new member %s is not running", m.Name)
 	}
-	c.cluster.states.observe(m, stateMemberChange, "" /* kind */)
-	err := wait.WithTimeout(memberChangeTimeout, func(ctx context.Context) error { return admitter.Admit(ctx, m.Node) })
+	err := c.request(m, m, func(ctx context.Context) error { return admitter.Admit(ctx, m.Node) })
 	if err != nil {
 		return err
 	}
@@ -168,13 +167,19 @@ func (c *Members) changeMembers(
 	members, _ := servers.As[servers.Members](c.cluster.cfg.Adapter)
 	for _, gateway := range c.cluster.Stores() {
 		if gateway != m && gateway.IsUp() && gateway.CheckServing() == nil {
-			c.cluster.states.observe(gateway, stateMemberChange, "" /* kind */)
-			return wait.WithTimeout(memberChangeTimeout, func(ctx context.Context) error {
+			return c.request(gateway, m, func(ctx context.Context) error {
 				return change(members, ctx, gateway.Node, m.Node)
 			})
 		}
 	}
 	return workloads.NoEffect(errors.New("no other node is serving"))
+}
+
+// request makes one attempt at a change of member, which the adapter is expected to send to gateway.
+func (c *Members) request(gateway, member *Machine, call func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), memberChangeTimeout)
+	defer cancel()
+	return c.cluster.Request(ctx, stateMemberChange, rolesOf(gateway, member), call)
 }
 
 // Remove makes one attempt to remove a node from the cluster, and leaves its process running. A later

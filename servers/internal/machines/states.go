@@ -20,7 +20,7 @@ import (
 
 // Faults can wait for these states of a store:
 //
-//   - The harness begins something there: a process, an operation or a command.
+//   - The harness has started a process there, or has sent it a request; see Cluster.Request.
 //   - The store logs a line that matches a milestone; see servers.Traits.
 //   - The store logs a message that mentions a topic. A milestone usually marks the end of an
 //     activity, when it is too late to interrupt it. The first word of its name is therefore a topic:
@@ -30,7 +30,7 @@ import (
 const (
 	stateStart        = "start"
 	StateOperation    = "operation"
-	StateTransfer     = "transfer"
+	StateTransfer     = target.Transfer
 	stateMemberChange = target.MemberChange
 	// commandPrefix precedes the name of an admin command, and topicPrefix a topic.
 	commandPrefix = "command-"
@@ -52,6 +52,8 @@ type loggedState struct {
 	name string
 	// matches reports whether a line shows the state.
 	matches func(line string) bool
+	// excludesLeader is set if the leader cannot reach the state, although it may log similar lines.
+	excludesLeader bool
 }
 
 // stateWaiter is a wait for one state.
@@ -87,7 +89,11 @@ func newStates(sys *Cluster) *states {
 	s.addLogged(stateElection, mentions("elect", "candidate", "leader", "failover"))
 	s.addLogged(stateSnapshot, mentions("snapshot", "checkpoint", "catchup", "resync"))
 	isOfSnapshot, isOfReceiver := mentions("snapshot"), mentions("install", "restor", "receiv", "apply", "copied")
-	s.addLogged(target.InstallsSnapshot, func(line string) bool { return isOfSnapshot(line) && isOfReceiver(line) })
+	s.logged = append(s.logged, loggedState{
+		name:           target.InstallsSnapshot,
+		matches:        func(line string) bool { return isOfSnapshot(line) && isOfReceiver(line) },
+		excludesLeader: true, // it is the sender that logs "failed to install snapshot"
+	})
 	milestones := servers.TraitsOf(sys.cfg.Adapter).Milestones
 	for _, name := range slices.Sorted(maps.Keys(milestones)) {
 		words := stateWordPattern.FindAllString(strings.ToLower(name), -1)
@@ -132,10 +138,10 @@ func (s *states) Triggers() []target.TriggerState {
 	if s.cluster.shards != nil {
 		all = append(all, s.cluster.shards.Triggers()...)
 	} else if _, ok := servers.As[servers.Transfer](a); ok {
-		all = append(all, target.TriggerState{State: StateTransfer, By: servers.TransferVariant})
+		all = append(all, target.TriggerState{State: StateTransfer, By: servers.TransferVariant, HasPeer: true})
 	}
 	if _, ok := servers.As[servers.Members](a); ok {
-		all = append(all, target.TriggerState{State: stateMemberChange, By: servers.ReplaceVariant})
+		all = append(all, target.TriggerState{State: stateMemberChange, By: servers.ReplaceVariant, HasPeer: true})
 	}
 	if s.hasElections() {
 		all = append(all, target.TriggerState{State: target.Elected, By: "partition/store isolate(leader"})
@@ -243,10 +249,19 @@ func (s *states) watch(w *stateWaiter) (cancel func()) {
 func (s *states) observeLine(m *Machine, line string) {
 	s.leaders.Load().observeLine(m, line)
 	for _, l := range s.logged {
+		if l.excludesLeader && s.isSoleLeader(m) {
+			continue
+		}
 		if s.isAwaited(l.name) && l.matches(line) {
-			s.observe(m, l.name, "" /* kind */)
+			s.observe(m, l.name)
 		}
 	}
+}
+
+// isSoleLeader reports whether the node is known to lead a system that has a single group.
+func (s *states) isSoleLeader(m *Machine) bool {
+	l := s.leaders.Load()
+	return l != nil && s.cluster.shards == nil && l.current.Load() == int64(m.ID)
 }
 
 // hasElections reports whether the system is a single group that reports its leader.
@@ -258,7 +273,7 @@ func (s *states) hasElections() bool {
 // observeElection notifies the faults and the clients of a new leader.
 func (s *states) observeElection(m *Machine) {
 	s.reportLeader(world.NodeID(m.ID))
-	s.observe(m, target.Elected, "" /* kind */)
+	s.observe(m, target.Elected)
 	s.notify(m, target.Leading, target.Match{Store: world.NodeID(m.ID)})
 }
 
@@ -286,37 +301,37 @@ func (s *states) isAwaited(state string) bool {
 	})
 }
 
-// observe notifies the waiters that a node has reached a state. It does not block. kind is the name
-// of an operation, or "". Frequent kinds are mostly passed over, so that they do not hide the others.
-func (s *states) observe(m *Machine, state, kind string) {
-	if m.Role != target.RoleStore {
-		return
+// observe notifies the waiters that a node has reached a state. It does not block.
+func (s *states) observe(m *Machine, state string) {
+	if m.Role == target.RoleStore {
+		s.observeMatch(state, target.Match{Store: world.NodeID(m.ID)})
 	}
+}
+
+// observeMatch is like observe for the store seen.Store. seen.Detail is the name of an
+// operation, or "". Frequent operations are mostly passed over, so that they do not hide the others.
+func (s *states) observeMatch(state string, seen target.Match) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	seen := target.Match{Store: world.NodeID(m.ID), Detail: kind}
-	if kind != "" && !s.sample(state+" "+kind) {
+	detailed := strings.TrimSpace(state + " " + seen.Detail)
+	if seen.Detail != "" && !s.sample(detailed) {
 		return
 	}
 	isRare := s.sample(state)
 	var remaining []*stateWaiter
 	for _, w := range s.waiters {
-		switch onNode := w.node == nil || w.node == m; {
+		switch onNode := w.node == nil || world.NodeID(w.node.ID) == seen.Store; {
 		case onNode && w.state == state:
 			w.notify(seen)
 		case onNode && w.state == target.AnyState && isRare:
-			w.notify(target.Match{Store: seen.Store, Detail: strings.TrimSpace(state + " " + kind)})
+			named := seen
+			named.Detail = detailed
+			w.notify(named)
 		default:
 			remaining = append(remaining, w)
 		}
 	}
 	s.waiters = remaining
-}
-
-// Observe notifies the faults that wait for a state, which a store has reached. kind is the name of an
-// operation, or "". It does not block.
-func (s *Cluster) Observe(n *servers.Node, state, kind string) {
-	s.states.observe(s.nodes[n.ID-1], state, kind)
 }
 
 // sample counts an event, and returns true with probability 1/n for its nth occurrence. s.mu must be

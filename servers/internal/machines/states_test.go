@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -41,7 +42,7 @@ func TestLoggedStates(t *testing.T) {
 			notify := func(target.Match) { got = append(got, state) }
 			s.watch(&stateWaiter{state: state, notify: notify})
 			// Neither a wait for another node nor a canceled one is notified.
-			s.watch(&stateWaiter{state: state, node: new(Machine), notify: notify})
+			s.watch(&stateWaiter{state: state, node: &Machine{Node: &servers.Node{ID: 1}}, notify: notify})
 			cancel := s.watch(&stateWaiter{state: state, notify: notify})
 			cancel()
 		}
@@ -89,5 +90,41 @@ func TestMatchRemovesOtherTraps(t *testing.T) {
 		for _, m := range s.nodes {
 			require.False(t, m.hasTrap.Load(), "node %d", m.ID)
 		}
+	})
+}
+
+// TestRequestIsAnnouncedWhenItIsSent checks that no fault precedes the request for which it waits.
+func TestRequestIsAnnouncedWhenItIsSent(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startInMemory(t, &replaceableAdapter{})
+		var seen target.Match
+		var delay time.Duration
+		request := func(call func(context.Context)) {
+			seen, delay = target.Match{}, 0
+			began := time.Now()
+			notify := func(m target.Match) { seen, delay = m, time.Since(began) }
+			cancel := s.states.watch(&stateWaiter{state: stateMemberChange, notify: notify})
+			defer cancel()
+			require.NoError(t, s.Members.request(s.node(1), s.node(3), func(ctx context.Context) error {
+				call(ctx)
+				return nil
+			}))
+		}
+
+		request(func(context.Context) { time.Sleep(time.Second) })
+		require.Equal(t, target.Match{Store: 1, Peer: 3}, seen)
+		require.Equal(t, postponeTimeout, delay)
+
+		request(func(ctx context.Context) {
+			announce := servers.PostponeAnnouncement(ctx)
+			time.Sleep(time.Second)
+			announce(s.node(2).Node)
+		})
+		require.Equal(t, target.Match{Store: 2, Peer: 3}, seen)
+		require.Equal(t, time.Second, delay)
+
+		request(func(ctx context.Context) { servers.PostponeAnnouncement(ctx) })
+		require.Zero(t, seen, "no request was sent")
 	})
 }

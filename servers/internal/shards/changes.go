@@ -1,10 +1,10 @@
 package shards
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -13,7 +13,6 @@ import (
 	"ordeal/nemesis/target"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
-	"ordeal/servers/internal/wait"
 	"ordeal/world"
 )
 
@@ -33,15 +32,15 @@ const (
 // shardStates maps each role to the state that a store reaches when such a change is requested, and to
 // the fault family that causes the state.
 var shardStates = map[servers.ShardRole]target.TriggerState{
-	servers.TransferShard:   {State: machines.StateTransfer, By: servers.TransferVariant},
-	servers.AddReplica:      {State: "adding-replica", By: "conf-change/simple add"},
-	servers.RemoveReplica:   {State: "removing-replica", By: "conf-change/simple remove"},
-	servers.AddLearner:      {State: "adding-learner", By: "conf-change/learner"},
+	servers.TransferShard:   {State: machines.StateTransfer, By: servers.TransferVariant, HasPeer: true},
+	servers.AddReplica:      {State: "adding-replica", By: "conf-change/simple add", HasPeer: true},
+	servers.RemoveReplica:   {State: "removing-replica", By: "conf-change/simple remove", HasPeer: true},
+	servers.AddLearner:      {State: "adding-learner", By: "conf-change/learner", HasPeer: true},
 	servers.ChangeVoters:    {State: "changing-voters", By: "conf-change/joint"},
 	servers.BatchSplitShard: {State: "batch-splitting", By: "split/batch"},
 	servers.SplitShard:      {State: "splitting", By: "split/single"},
 	servers.MergeShard:      {State: "merging", By: "merge"},
-	servers.MoveShard:       {State: "moving", By: "conf-change/move"},
+	servers.MoveShard:       {State: "moving", By: "conf-change/move", HasPeer: true},
 }
 
 // replicaRoles lists the roles that change the replicas of a shard in one step.
@@ -222,21 +221,37 @@ func (t *changer) setKey(c *servers.ShardChange, key string) {
 	}
 }
 
-// request sends one request for a change. It first notifies the faults that wait for such a change, on
-// one of the nodes that take part.
+// request sends one request for a change, and notifies the faults that wait for such a change.
 func (t *changer) request(c servers.ShardChange) error {
 	if c.Role == servers.RemoveReplica || (c.Role == servers.MoveShard && t.sharding.Slots == 0) {
 		if err := t.cluster.NoteReplicaRemoval(); err != nil {
 			return err
 		}
 	}
-	involved := knownNodes(c.Shard.Leader, c.From, c.To)
-	if trigger, ok := shardStates[c.Role]; ok && len(involved) > 0 {
-		t.cluster.Observe(involved[rand.IntN(len(involved))], trigger.State, "" /* kind */)
-	}
 	t.announce(c)
 	timeout := min(max(t.params.Election, changeTimeoutMin), changeTimeoutMax)
-	return wait.WithTimeout(timeout, func(ctx context.Context) error { return t.adapter.ChangeShard(ctx, c) })
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	change := func(ctx context.Context) error { return t.adapter.ChangeShard(ctx, c) }
+	if trigger, ok := shardStates[c.Role]; ok {
+		return t.cluster.Request(ctx, trigger.State, t.rolesIn(c), change)
+	}
+	return change(ctx)
+}
+
+// rolesIn returns the match of a fault that waits for a change. Its store is the source of a move, or
+// else the leader. Its peer is the node that gains something, or else the one that loses something.
+func (t *changer) rolesIn(c servers.ShardChange) target.Match {
+	roles := target.Match{Store: idOf(cmp.Or(c.Shard.Leader, c.From, c.To)), Peer: idOf(cmp.Or(c.To, c.From))}
+	if c.From != nil && c.To != nil {
+		roles.Store = idOf(c.From)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if record := t.records[c.Shard.ID]; record != nil {
+		roles.Region = record.region
+	}
+	return roles
 }
 
 // await waits until a shard satisfies isDone or has ceased to exist, for at most changeElections. It

@@ -70,8 +70,9 @@ type shardRecord struct {
 type Cluster interface {
 	// WasReady reports whether the system has become ready.
 	WasReady() bool
-	// Observe notifies the faults that wait for a state of a store. kind is "" for the states of shards.
-	Observe(n *servers.Node, state, kind string)
+	// Request runs a call of the adapter, and notifies the faults that wait for state once it has sent its
+	// request.
+	Request(ctx context.Context, state string, roles target.Match, call func(context.Context) error) error
 	// NoteAction adds an action on a node to its log and to the report.
 	NoteAction(n *servers.Node, text string)
 	// NoteReplicaRemoval announces the removal of a replica, or returns an error if none may be removed.

@@ -48,13 +48,15 @@ func (c *client) Leads(ctx context.Context, _ *servers.Node) (bool, error) {
 
 // Transfer moves leadership from the member, which must be the leader, to another one. The target
 // is found by name, so it must have started at least once.
-func (c *client) Transfer(ctx context.Context, _, to *servers.Node) error {
+func (c *client) Transfer(ctx context.Context, from, to *servers.Node) error {
+	announce := servers.PostponeAnnouncement(ctx)
 	current, err := c.admin().cluster().MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {
 		return err
 	}
 	for _, m := range current.Members {
 		if m.Name == to.Name {
+			announce(from)
 			_, err := c.admin().maintenance().MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: m.ID})
 			return err
 		}
@@ -65,6 +67,7 @@ func (c *client) Transfer(ctx context.Context, _, to *servers.Node) error {
 // Remove removes the member with n's peer address. It sends the request to gateway. It can be
 // repeated: if there is no such member, it succeeds.
 func (*adapter) Remove(ctx context.Context, gateway, n *servers.Node) error {
+	announce := servers.PostponeAnnouncement(ctx)
 	c := dial(gateway)
 	defer c.Close()
 	members, err := c.admin().members(ctx, true /* linearizable */)
@@ -72,6 +75,7 @@ func (*adapter) Remove(ctx context.Context, gateway, n *servers.Node) error {
 		return workloads.NoEffect(err)
 	}
 	if m := memberAt(members, peerURL(n)); m != nil {
+		announce(gateway)
 		_, err = c.admin().cluster().MemberRemove(ctx, &pb.MemberRemoveRequest{ID: m.ID})
 	}
 	return err
@@ -80,6 +84,7 @@ func (*adapter) Remove(ctx context.Context, gateway, n *servers.Node) error {
 // Add adds n as a voter or a learner, and records the cluster configuration that n needs at startup.
 // It sends the request to gateway, and can be repeated after an error.
 func (a *adapter) Add(ctx context.Context, gateway, n *servers.Node) error {
+	announce := servers.PostponeAnnouncement(ctx)
 	c := dial(gateway)
 	defer c.Close()
 	members, err := c.admin().members(ctx, true /* linearizable */)
@@ -89,6 +94,7 @@ func (a *adapter) Add(ctx context.Context, gateway, n *servers.Node) error {
 	// An earlier attempt may have succeeded even though its response was lost.
 	if memberAt(members, peerURL(n)) == nil {
 		request := &pb.MemberAddRequest{PeerURLs: []string{peerURL(n)}, IsLearner: joinsAsLearner(n)}
+		announce(gateway)
 		added, err := c.admin().cluster().MemberAdd(ctx, request)
 		if err != nil {
 			return err
@@ -107,17 +113,20 @@ func joinsAsLearner(n *servers.Node) bool { return n.Settings.Values["join_as"] 
 // Admit implements servers.Admitter. It promotes a learner, which fails until that has caught up.
 // Each attempt goes to a random member, since followers forward the request.
 func (*adapter) Admit(ctx context.Context, n *servers.Node) error {
+	announce := servers.PostponeAnnouncement(ctx)
 	if !joinsAsLearner(n) {
 		return nil
 	}
 	others := slices.DeleteFunc(n.Stores(), func(other *servers.Node) bool { return other.ID == n.ID })
-	c := dial(others[rand.IntN(len(others))])
+	gateway := others[rand.IntN(len(others))]
+	c := dial(gateway)
 	defer c.Close()
 	members, err := c.admin().members(ctx, true /* linearizable */)
 	if err != nil {
 		return err
 	}
 	if m := memberAt(members, peerURL(n)); m.GetIsLearner() {
+		announce(gateway)
 		_, err = c.admin().cluster().MemberPromote(ctx, &pb.MemberPromoteRequest{ID: m.ID})
 	}
 	return err
@@ -146,13 +155,18 @@ func (*client) AdminCommands() []string { return []string{"compact", "defragment
 //
 // "compact" discards the history up to the current revision, and waits until it is physically
 // removed. "defragment" rewrites the member's database file, and "snapshot" streams a copy of it.
-func (c *client) Do(ctx context.Context, _ *servers.Node, command string) error {
+func (c *client) Do(ctx context.Context, n *servers.Node, command string) error {
+	if !slices.Contains(c.AdminCommands(), command) {
+		return fmt.Errorf("etcd: unknown admin command %q", command)
+	}
+	announce := servers.PostponeAnnouncement(ctx)
+	// This call connects and logs in, and its response sets c.revision.
+	if _, err := c.admin().maintenance().Status(ctx, &pb.StatusRequest{}); err != nil {
+		return err
+	}
+	announce(n)
 	switch command {
 	case "compact":
-		// The response sets c.revision.
-		if _, err := c.admin().maintenance().Status(ctx, &pb.StatusRequest{}); err != nil {
-			return err
-		}
 		_, err := kv(c).Compact(ctx, &pb.CompactionRequest{Revision: c.revision, Physical: true})
 		if errors.Is(err, workloads.ErrCompacted) {
 			return nil // no writes since the last compaction
@@ -161,12 +175,11 @@ func (c *client) Do(ctx context.Context, _ *servers.Node, command string) error 
 	case "defragment":
 		_, err := c.admin().maintenance().Defragment(ctx, &pb.DefragmentRequest{})
 		return err
-	case "snapshot":
+	default:
 		// The member's work is the purpose, so the snapshot is read and discarded.
 		_, err := c.admin().invoke(ctx, methodNamed("Snapshot"), &pb.SnapshotRequest{})
 		return err
 	}
-	return fmt.Errorf("etcd: unknown admin command %q", command)
 }
 
 // corruptionProperty is violated if etcd's own comparison of its members fails.

@@ -108,7 +108,8 @@ const badRequest = 10003
 
 // Transfer moves the leadership of the workload's stream to another server. Versions before 2.11
 // choose the successor themselves. It returns an error if the target has no replica of the stream.
-func (c *client) Transfer(ctx context.Context, _, to *servers.Node) error {
+func (c *client) Transfer(ctx context.Context, from, to *servers.Node) error {
+	announce := servers.PostponeAnnouncement(ctx)
 	name := storeOf(to).name
 	s, err := c.info(ctx, "STREAM.INFO."+name, nil)
 	if err != nil {
@@ -119,6 +120,7 @@ func (c *client) Transfer(ctx context.Context, _, to *servers.Node) error {
 	}
 
 	request := map[string]any{"placement": map[string]string{"preferred": s.member(to)}}
+	announce(from)
 	err = c.callJSON(ctx, "STREAM.LEADER.STEPDOWN."+name, request, nil)
 	if hasCode(err, badRequest) {
 		return c.callJSON(ctx, "STREAM.LEADER.STEPDOWN."+name, nil, nil)

@@ -62,6 +62,7 @@ func (a *adapter) Command(n *servers.Node) (*exec.Cmd, error) {
 // not fail after that request, which may disable the server even if its outcome is unknown. Add
 // completes the removal.
 func (a *adapter) Remove(ctx context.Context, gateway, n *servers.Node) error {
+	servers.PostponeAnnouncement(ctx) // Add announces the request
 	if n.Up() {
 		err := servers.WithClient(ctx, a, n, func(c *client) error { return handOver(ctx, c, n) })
 		if err != nil {
@@ -123,10 +124,12 @@ const notMember = 10044
 // A removal that this call has only just requested therefore yields an error, and the caller must
 // retry. The new server needs no request, since it joins when it starts.
 func (a *adapter) Add(ctx context.Context, gateway, n *servers.Node) error {
+	announce := servers.PostponeAnnouncement(ctx)
 	ctx, cancel := context.WithTimeout(ctx, metaTimeout)
 	defer cancel()
 	name, _ := a.names(n)
 	err := servers.WithClient(ctx, a, gateway, func(c *client) error {
+		announce(gateway)
 		return c.system.callJSON(ctx, "SERVER.REMOVE", map[string]string{"peer_id": peerID(name)}, nil)
 	})
 	if hasCode(err, notMember) {
