@@ -72,10 +72,11 @@ func newDiagram(d *Data, s reportStep) *diagram {
 		beforeMax, afterMax = farRows, nearRows
 	}
 	later := all[middle:]
+	after := head(foldRepeats(head(later, messagesPerStep)), afterMax)
 	if s.Kind == stepRequest && s.to != Open {
 		later = later[:firstSentFrom(later, s.to)] // what follows the response cannot explain it
+		after = abridgeMessages(foldRepeats(later), afterMax)
 	}
-	after := head(foldRepeats(head(later, messagesPerStep)), afterMax)
 	before := tail(foldRepeats(tail(all[:middle], messagesPerStep)), max(beforeMax, nearRows-len(after)))
 	messages := slices.Concat(before, after)
 	if len(messages) == 0 {
@@ -98,6 +99,27 @@ func newDiagram(d *Data, s reportStep) *diagram {
 		g.addRow(m, y, d.hasSeveralRegions())
 	}
 	return g
+}
+
+// abridgeMessages returns at most n of the messages during a request, in their order. A server may forward
+// a slow request again long after its start. So the messages between servers that name the failed
+// objects come first, then the last ones before the response, and then the earliest.
+func abridgeMessages(all []repeatedMessage, n int) []repeatedMessage {
+	var named, indexes []int
+	for i, m := range all {
+		indexes = append(indexes, i)
+		if m.About != "" && m.From != Clients && m.To != Clients {
+			named = append(named, i)
+		}
+	}
+	var kept []int
+	for _, i := range slices.Concat(head(named, farRows/2), tail(named, farRows/2), tail(indexes, farRows), indexes) {
+		if len(kept) < n && !slices.Contains(kept, i) {
+			kept = append(kept, i)
+		}
+	}
+	slices.Sort(kept)
+	return xslices.Map(kept, func(i int) repeatedMessage { return all[i] })
 }
 
 // laneNames returns the parties of the messages: first the clients, and then the nodes in their

@@ -149,6 +149,9 @@ func SelectMessages(d *Data, all []Message) (kept []Message) {
 		steps, _ := listSteps(page)
 		for _, s := range steps {
 			keepAround(s.from)
+			if s.Kind == stepRequest && s.to != Open {
+				keepAround(s.to)
+			}
 		}
 	}
 	keepAround(subject.end)
