@@ -9,6 +9,7 @@ import (
 	"net"
 	"os/exec"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -127,7 +128,7 @@ func TrickyValues() []string {
 		"\x00", "\r\n$-1\r\n", "\"quoted\"", // contain delimiters of common protocols
 		"a+b",                      // changes in the query of a URL unless it is escaped, as do the large values
 		"\xff\xfe\x80", "später ☃", // invalid and valid UTF-8
-		string(make([]byte, 5000)), // exceeds a buffer of 4 KiB
+		strings.Repeat("v", 5000), // exceeds a buffer of 4 KiB
 	}
 }
 

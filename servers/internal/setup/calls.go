@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"ordeal/checker"
 	"ordeal/harness"
@@ -90,7 +91,11 @@ func (c *Check) probes(valueBytesMax int) []probe {
 	}
 	for _, value := range servers.TrickyValues() {
 		value = value[:min(len(value), valueBytesMax)]
-		all = append(all, probe{run: setting(workloads.Some(value)), isUnrecorded: value == ""})
+		if isText(value) {
+			all = append(all, probe{run: setting(workloads.Some(value)), isUnrecorded: value == ""})
+		} else {
+			all = append(all, probe{run: settingBinary(value), isUnrecorded: true})
+		}
 	}
 	for _, swap := range swaps {
 		all = append(all, conditional(swap.actual, swap.expected, three))
@@ -112,6 +117,23 @@ func setting(values ...workloads.Value) func(*callCheck) {
 	return func(c *callCheck) {
 		for _, v := range values {
 			c.set(v)
+		}
+	}
+}
+
+// isText reports whether a value is valid UTF-8 without NUL bytes, as those of all workloads are.
+func isText(value string) bool { return utf8.ValidString(value) && !strings.Contains(value, "\x00") }
+
+// settingBinary is like setting for a value that is no text. A failure is only a warning, because many
+// APIs take only text.
+func settingBinary(value string) func(*callCheck) {
+	return func(c *callCheck) {
+		if c.set(one); c.err != nil {
+			return // the value is not the cause
+		}
+		if c.set(workloads.Some(value)); c.err != nil && !errors.Is(c.err, errIgnoresDeadline) {
+			c.warn("a value with a NUL byte or invalid UTF-8 is not stored, but no workload writes one: %v", c.err)
+			c.err = nil
 		}
 	}
 }
@@ -292,12 +314,12 @@ func (c *callCheck) checkTransactions() error {
 	keys := []string{c.key + "/a", c.key + "/b"}
 	change := func(old []workloads.Value) []checker.KV {
 		return []checker.KV{
-			{Key: keys[0], Value: old[0].Value + "\x00"},
-			{Key: keys[1], Value: old[1].Value + "\x00"},
+			{Key: keys[0], Value: old[0].Value + "x"},
+			{Key: keys[1], Value: old[1].Value + "x"},
 		}
 	}
 	// Each transaction must read what the previous one has appended to both keys.
-	wants := []workloads.Value{absent, workloads.Some("\x00"), workloads.Some("\x00\x00")}
+	wants := []workloads.Value{absent, workloads.Some("x"), workloads.Some("xx")}
 	for i, want := range wants {
 		if i == len(wants)-1 {
 			change = nil

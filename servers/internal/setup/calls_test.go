@@ -85,6 +85,10 @@ func (c *mapClient) Put(ctx context.Context, key, value string) error {
 		value = strings.ReplaceAll(value, "+", " ")
 	case c.flaw == "omits the key":
 		key = ""
+	case c.flaw == "refuses binary" && !isText(value):
+		return errors.New("invalid byte sequence")
+	case c.flaw == "cuts at NUL":
+		value, _, _ = strings.Cut(value, "\x00")
 	case c.flaw == "short values" && len(value) > 100:
 		return errors.New("too long")
 	}
@@ -145,6 +149,8 @@ func TestCheckCalls(t *testing.T) {
 		{flaw: ""},
 		{flaw: "delays all"},
 		{flaw: "empty is absent", warning: "an empty value was read as no value"},
+		{flaw: "refuses binary", warning: "no workload writes one: put"},
+		{flaw: "cuts at NUL", warning: "no workload writes one: wrong result"},
 		{flaw: "no swap", warning: "compare-and-swap is not tested"},
 		{flaw: "no delete", warning: "deletes are not tested"},
 
