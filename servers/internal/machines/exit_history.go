@@ -41,13 +41,13 @@ type exitHistory struct {
 	hadFileError bool
 	// status is the process's exit status.
 	status string
-	// line is the line of its log that most likely explains the exit.
-	line string
+	// words holds the lines of its log that explain the exit.
+	words serverlog.LastWords
 	// errors holds all lines of its log that report an error.
 	errors []string
 	// startedAt is the time of the process's start.
 	startedAt world.Time
-	// failedAt is the time of line, or that of the exit if line is from one of the server's own log
+	// failedAt is the time of words.Reason, or that of the exit if it is from one of the server's own log
 	// files.
 	failedAt world.Time
 }
@@ -71,19 +71,18 @@ func (m *Machine) recordExit(startedAt world.Time, status string, cause target.S
 	isFailedStart := e.consecutive > 0 && !e.hadServed && !e.hadFileError
 	isFirstPanic := status == goPanicStatus && e.status != goPanicStatus
 	if !isFailedStart || isFirstPanic {
-		output := m.recentOutput()
 		e = exitHistory{
 			recent:       e.recent,
 			hadServed:    m.served.Load(),
 			status:       status,
-			line:         serverlog.LikelyCause(output),
-			errors:       serverlog.ErrorLines(output),
+			words:        m.lastWords(),
+			errors:       serverlog.ErrorLines(m.recentOutput()),
 			startedAt:    startedAt,
 			failedAt:     m.log.Now(),
 			hadFileError: cause == target.StopAtFileError,
 		}
 		for _, l := range m.log.LastLines() {
-			if l.Text == e.line {
+			if l.Text == e.words.Reason {
 				e.failedAt = l.At
 			}
 		}
@@ -92,6 +91,19 @@ func (m *Machine) recordExit(startedAt world.Time, status string, cause target.S
 	e.recent++
 	e.last = time.Now()
 	m.lastExits.Store(&e)
+}
+
+// lastWords returns the lines that explain the exit of the process, which has just occurred. The server's
+// own log files have no times, so they count only if its output gives no reason.
+func (m *Machine) lastWords() serverlog.LastWords {
+	words := serverlog.FindLastWords(m.log.LastLines(), m.log.Now())
+	hasError := len(serverlog.ErrorLines([]string{words.Reason})) > 0
+	if words.Reason == "" || !(hasError || m.served.Load()) {
+		if cause := serverlog.LikelyCause(serverlog.ErrorLines(m.logFileTails())); cause != "" {
+			return serverlog.LastWords{Reason: cause}
+		}
+	}
+	return words
 }
 
 // isRecent reports whether the latest exit was within crashLoopWindow.
@@ -115,5 +127,5 @@ func (e exitHistory) String() string {
 	if e.consecutive > 1 {
 		times = fmt.Sprintf(" %d times in a row, first", e.consecutive)
 	}
-	return fmt.Sprintf("exited%s with %s%s", times, e.status, serverlog.Quote(e.line))
+	return fmt.Sprintf("exited%s with %s%s", times, e.status, e.words.Quote(serverlog.LineBytesMax))
 }

@@ -155,15 +155,9 @@ func (m *Machine) classifyExit(status string, killed bool) {
 	if killed && status != goPanicStatus {
 		return
 	}
-	var output, recent []string
 	now := m.log.Now()
-	for _, l := range m.log.Lines(serverlog.LogLinesMax) { // a dump of all goroutines is long
-		output = append(output, l.Text)
-		if now.Sub(l.At) < lastWordsWindow {
-			recent = append(recent, l.Text)
-		}
-	}
-	in, crashed := describeExit(m.Title(), status, output, recent)
+	output := m.log.Lines(serverlog.LogLinesMax) // a dump of all goroutines is long
+	in, crashed := describeExit(m.Title(), status, serverlog.Texts(output), serverlog.FindLastWords(output, now))
 
 	m.causesMu.Lock()
 	defer m.causesMu.Unlock()
@@ -191,12 +185,8 @@ func (m *Machine) classifyExit(status string, killed bool) {
 	m.recordIncident(in)
 }
 
-const (
-	// lastWordsWindow is how long before an exit a log line can name its reason.
-	lastWordsWindow = 2 * time.Second
-	// stackLinesMax bounds the lines of an incident's stack trace or last output.
-	stackLinesMax = 60
-)
+// stackLinesMax bounds the lines of an incident's stack trace or last output.
+const stackLinesMax = 60
 
 var (
 	// panicPattern matches the first line of a panic or a fatal error of Go, or of a panic of Rust.
@@ -209,9 +199,9 @@ var (
 	filePattern = regexp.MustCompile(`(?m)^\S+\.(go|s):\d+`)
 )
 
-// describeExit returns the incident for a process with the given exit status and output, of which
-// recent is the end. crashed reports whether a panic or a fatal signal ended the process.
-func describeExit(node, status string, output, recent []string) (in incident, crashed bool) {
+// describeExit returns the incident for a process with the given exit status and output.
+// crashed reports whether a panic or a fatal signal ended the process.
+func describeExit(node, status string, output []string, words serverlog.LastWords) (in incident, crashed bool) {
 	crashed = fatalSignalPattern.MatchString(status)
 	stack := panicLines(output)
 	mayHavePanicked := crashed || status == goPanicStatus || status == rustPanicStatus
@@ -219,15 +209,13 @@ func describeExit(node, status string, output, recent []string) (in incident, cr
 		return describePanic(node, stack), true
 	}
 
-	line := serverlog.LikelyCause(serverlog.WithoutUsage(recent))
 	prefix := known.KindExit
 	if crashed {
 		prefix = known.KindPanic
 	}
-	in.Check = strings.TrimSpace(fmt.Sprintf("%s: %s %s", prefix, status, serverlog.PlainWords(line)))
-	quote := serverlog.Quote(phrase.Clip(line, violations.HeadlineMax))
+	in.Check = strings.TrimSpace(fmt.Sprintf("%s: %s %s", prefix, status, serverlog.PlainWords(words.Reason)))
 	in.Heading = fmt.Sprintf("Unexpected exit of %s with %s", node, status)
-	in.Headline = in.Heading + quote
+	in.Headline = in.Heading + words.Quote(violations.HeadlineMax)
 	in.Stack = "last output:\n" + strings.Join(serverlog.LastN(output, stackLinesMax), "\n") + "\n"
 	return in, crashed
 }

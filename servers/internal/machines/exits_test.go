@@ -11,6 +11,7 @@ import (
 	"ordeal/harness/known"
 	"ordeal/internal/testutil"
 	"ordeal/servers/internal/backend"
+	"ordeal/servers/internal/serverlog"
 	"ordeal/simproc"
 	"ordeal/world"
 )
@@ -87,7 +88,7 @@ func TestKindsOfExits(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			lines := strings.Split(c.output, "\n")
-			in, crashed := describeExit("n1", c.status, lines, lines)
+			in, crashed := describeExit("n1", c.status, lines, serverlog.LastWords{Reason: serverlog.LikelyCause(lines)})
 			require.Equal(t, c.kind, in.Check)
 			require.Equal(t, c.crashed, crashed)
 			require.Contains(t, in.Headline, c.headline)

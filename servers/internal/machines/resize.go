@@ -10,7 +10,6 @@ import (
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/servers"
-	"ordeal/servers/internal/serverlog"
 	"ordeal/servers/internal/wait"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -190,7 +189,7 @@ func (c *Members) AddSpares() error {
 		})
 		if err != nil {
 			return fmt.Errorf("the spare node %s cannot join without faults: %w%s",
-				m.Name, err, serverlog.Quote(m.LikelyCause()))
+				m.Name, err, m.QuoteCause())
 		}
 	}
 	return nil

@@ -87,10 +87,10 @@ func (u *Startup) checkAllServing() error {
 		}
 	}
 	if a, ok := servers.As[servers.Setup](u.cluster.cfg.Adapter); ok && !u.isSetUp {
-		first := u.cluster.nodes[0]
+		first, began := u.cluster.nodes[0], time.Now()
 		err := wait.WithTimeout(CommandTimeout, func(ctx context.Context) error { return a.Setup(ctx, first.Node) })
 		if err != nil {
-			return fmt.Errorf("set up %s: %w%s", first.Name, err, serverlog.Quote(first.LikelyCause()))
+			return fmt.Errorf("set up %s: %w%s", first.Name, err, first.QuoteErrorDuring(began, time.Now()))
 		}
 		u.isSetUp = true
 	}
@@ -159,7 +159,7 @@ func (u *Startup) probe(m *Machine) error {
 // because a running node may have logged errors from which it has long recovered.
 func explainNotServing(m *Machine, err error) error {
 	if !m.IsUp() {
-		return fmt.Errorf("%s: %w%s", m.Title(), err, serverlog.Quote(m.LikelyCause()))
+		return fmt.Errorf("%s: %w%s", m.Title(), err, m.QuoteCause())
 	}
 	return fmt.Errorf("%s is running, but is not ready: %w", m.Title(), err)
 }
@@ -191,6 +191,7 @@ func (m *Machine) CheckServing() error {
 	}
 	if m.lastExits.CompareAndSwap(before, &after) {
 		m.served.Store(true)
+		m.servedAt.Store(int64(m.log.Now()))
 		m.reconfigured.Store(false)
 		s.rollout.noteServing(m)
 	}

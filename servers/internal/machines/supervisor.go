@@ -104,7 +104,7 @@ func (v *Supervisor) Diagnose() harness.Diagnosis {
 		e := m.Exits()
 		keepsExiting := e.consecutive > 0 && (e.isRecent() || !m.IsUp())
 		if !keepsExiting {
-			text := phrase.Format("%s is not serving (%v)%s", node, err, serverlog.Quote(m.LikelyCause()))
+			text := phrase.Format("%s is not serving (%v)%s", node, err, m.QuoteCause())
 			others = append(others, text)
 			continue
 		}
@@ -138,31 +138,54 @@ func (v *Supervisor) failingServices() string {
 	var all []string
 	for _, m := range v.cluster.services() {
 		if e := m.Exits(); e.recent > 1 && e.isRecent() {
-			all = append(all, fmt.Sprintf("%s keeps exiting, with %s%s", m.Title(), e.status, serverlog.Quote(e.line)))
+			quote := e.words.Quote(serverlog.LineBytesMax)
+			all = append(all, fmt.Sprintf("%s keeps exiting, with %s%s", m.Title(), e.status, quote))
 		}
 	}
 	return strings.Join(all, "; ")
 }
 
-// LikelyCause returns the node's log line that most likely explains a failure.
-func (m *Machine) LikelyCause() string { return serverlog.LikelyCause(m.recentOutput()) }
-
-// recentOutput returns the last lines of the current or last process, without any usage text. In
-// real time, the ends of the server's own log files precede them.
-func (m *Machine) recentOutput() []string {
-	var lines []string
-	if _, local := m.backend.(*backend.Local); local {
-		logs := serverlog.Files(m.Dir, serverlog.TailBytes)
-		for _, name := range slices.Sorted(maps.Keys(logs)) {
-			tail := strings.Split(serverlog.StripEscapes(logs[name]), "\n")
-			lines = append(lines, tail[1:]...) // the first line may be truncated
+// QuoteCause returns the suffix with which a message quotes the reason why the node does not serve, or "".
+// For a running node, that is an error since it was last seen serving.
+func (m *Machine) QuoteCause() string {
+	if !m.IsUp() {
+		if e := m.Exits(); e.consecutive > 0 {
+			return e.words.Quote(serverlog.LineBytesMax)
 		}
+		return m.lastWords().Quote(serverlog.LineBytesMax)
 	}
+	now := m.log.Now()
+	line := m.log.ErrorDuring(world.Time(m.servedAt.Load()), now)
+	quote := serverlog.Quote(line.Text)
+	if age := now.Sub(line.At); quote != "" && age >= time.Second {
+		quote += fmt.Sprintf(" (%.0f s earlier)", age.Seconds())
+	}
+	return quote
+}
 
-	var output []string
-	for _, l := range m.log.LastLines() {
-		output = append(output, l.Text)
+// QuoteErrorDuring is like QuoteCause for a call that has failed. It quotes only an error that the node has
+// logged meanwhile.
+func (m *Machine) QuoteErrorDuring(began, ended time.Time) string {
+	now := m.log.Now()
+	return serverlog.Quote(m.log.ErrorDuring(now.Add(-time.Since(began)), now.Add(-time.Since(ended))).Text)
+}
+
+// recentOutput returns the last lines of the current or last process, without any usage text. The result of
+// logFileTails precedes them.
+func (m *Machine) recentOutput() []string {
+	output := serverlog.WithoutUsage(serverlog.Texts(m.log.LastLines()))
+	return append(m.logFileTails(), serverlog.LastN(output, serverlog.LastLinesMax)...)
+}
+
+// logFileTails returns the last lines of the server's own log files, or nil in simulated time.
+func (m *Machine) logFileTails() (lines []string) {
+	if _, local := m.backend.(*backend.Local); !local {
+		return nil
 	}
-	output = serverlog.WithoutUsage(output)
-	return append(lines, serverlog.LastN(output, serverlog.LastLinesMax)...)
+	logs := serverlog.Files(m.Dir, serverlog.TailBytes)
+	for _, name := range slices.Sorted(maps.Keys(logs)) {
+		tail := strings.Split(serverlog.StripEscapes(logs[name]), "\n")
+		lines = append(lines, tail[1:]...) // the first line may be truncated
+	}
+	return lines
 }

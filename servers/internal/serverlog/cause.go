@@ -5,8 +5,13 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
+	"ordeal/internal/nodelog"
+	"ordeal/internal/phrase"
 	"ordeal/internal/secret"
+	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
 // Quote returns the suffix with which a message quotes a log line, or "" if there is no line.
@@ -42,7 +47,7 @@ var lineScores = []struct {
 	points  int
 }{
 	// Log levels and exceptions.
-	{points: 3, pattern: regexp.MustCompile(`(?i)\b(panic|fatal?|ftl|assertion)\b`)},
+	{points: 3, pattern: fatalPattern},
 	{points: 2, pattern: regexp.MustCompile(`(?i)\b(error|erro?|severe)\b|(Exception|Error): `)},
 	// A specific cause is worth more than a general failure.
 	{points: 2, pattern: regexp.MustCompile(`(?i)corrupt|\bbad\b|invalid|mismatch|missing|no space|in use|denied|` +
@@ -54,7 +59,7 @@ var lineScores = []struct {
 	{points: -3, pattern: regexp.MustCompile(`(?i)\b(warn|warning|info|note|debug)\b|aborting|exiting|shutting down`)},
 	{
 		points:  stackFramePoints,
-		pattern: regexp.MustCompile(`^at \S+\(|^goroutine \d|\.go:\d+ \+0x|^[\w./*()-]+\(.*\)$`),
+		pattern: regexp.MustCompile(`^at \S+\(|^\.\.\. \d+ |^goroutine \d|\.go:\d+ \+0x|^[\w./*()-]+\(.*\)$`),
 	},
 }
 
@@ -81,6 +86,96 @@ func LikelyCause(lines []string) (best string) {
 		}
 	}
 	return best
+}
+
+const (
+	// lastWordsWindow is how long before an exit a log line can name its reason.
+	lastWordsWindow = 2 * time.Second
+	// burstLength is the time within which a process logs the lines of one failure.
+	burstLength = 100 * time.Millisecond
+)
+
+var (
+	// levelPattern matches a line that has a log level.
+	levelPattern = regexp.MustCompile(
+		`\b(DEBUG|INFO?|Note|WARN(ING)?|WRN|ERR(OR?)?|FATAL)\b|\blevel"?[:=]|\t(debug|info|warn|error|fatal)\t`)
+	// fatalPattern matches a line that announces the end of its process.
+	fatalPattern = regexp.MustCompile(`(?i)\b(panic|fatal?|ftl|assertion)\b`)
+)
+
+// LastWords holds the lines that explain the exit of a process.
+type LastWords struct {
+	// Reason is the line that most likely gives the reason, or "".
+	Reason string
+	// Last is the last line of the process if that came much later than Reason, and otherwise "".
+	Last string
+}
+
+// Quote is like the function Quote, and clips each line to the given length.
+func (w LastWords) Quote(length int) string {
+	quote := Quote(phrase.Clip(w.Reason, length))
+	if w.Last != "" {
+		quote += fmt.Sprintf(", last line: %q", phrase.Clip(w.Last, length))
+	}
+	return quote
+}
+
+// FindLastWords returns the last words in the output of a process that has exited at the given time. A
+// server logs errors from which it recovers, so only fatal lines and its final burst of lines count.
+func FindLastWords(output []nodelog.Line, exited world.Time) LastWords {
+	output = output[:len(WithoutUsage(Texts(output)))]
+	output = xslices.Filter(output, func(l nodelog.Line) bool {
+		return exited.Sub(l.At) < lastWordsWindow && l.Text != "" && scoreLine(l.Text) > stackFramePoints
+	})
+	if len(output) == 0 {
+		return LastWords{}
+	}
+	last := output[len(output)-1]
+	burstEnd := last.At
+	for _, l := range output {
+		if scoreLine(l.Text) >= 0 { // an orderly shutdown may follow
+			burstEnd = l.At
+		}
+	}
+	candidates := Texts(xslices.Filter(output, func(l nodelog.Line) bool {
+		return burstEnd.Sub(l.At) < burstLength || fatalPattern.MatchString(l.Text)
+	}))
+	words := LastWords{Reason: LikelyCause(candidates)}
+	if endsOutsideLogger(candidates) && !fatalPattern.MatchString(words.Reason) {
+		words.Reason = last.Text
+	}
+	if last.At.Sub(burstEnd) >= burstLength && last.Text != words.Reason {
+		words.Last = last.Text
+	}
+	return words
+}
+
+// endsOutsideLogger reports whether the last line lacks a level that the one before it has. Programs
+// mostly print the error of their main function in that way.
+func endsOutsideLogger(lines []string) bool {
+	n := len(lines)
+	return n > 1 && levelPattern.MatchString(lines[n-2]) && !levelPattern.MatchString(lines[n-1]) &&
+		scoreLine(lines[n-1]) >= 0
+}
+
+// Texts returns the texts of lines.
+func Texts(lines []nodelog.Line) []string {
+	return xslices.Map(lines, func(l nodelog.Line) string { return l.Text })
+}
+
+// ErrorDuring returns the likeliest cause among the errors that the current or last process has logged
+// during an interval or just after it, and its time. The text is "" if there is none.
+func (l *Log) ErrorDuring(from, to world.Time) nodelog.Line {
+	lines := xslices.Filter(l.Lines(LastLinesMax), func(line nodelog.Line) bool {
+		return line.At >= from && line.At.Sub(to) < burstLength && scoreLine(line.Text) > 0
+	})
+	cause := LikelyCause(Texts(lines))
+	for _, line := range slices.Backward(lines) {
+		if line.Text == cause {
+			return line
+		}
+	}
+	return nodelog.Line{}
 }
 
 // kindWordsMax bounds the result of PlainWords.

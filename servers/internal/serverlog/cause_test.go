@@ -5,8 +5,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/nodelog"
+	"ordeal/world"
 )
 
 // TestLikelyCause checks that the line marked with > is selected.
@@ -44,6 +48,42 @@ Usage:
 		lines := strings.Split(strings.ReplaceAll(log, ">", ""), "\n")
 		require.Equal(t, want, LikelyCause(WithoutUsage(lines)), name)
 	}
+}
+
+// TestLastWords checks the quotation for an exit at 10 s. Each line starts with its time in milliseconds.
+func TestLastWords(t *testing.T) {
+	t.Parallel()
+	for log, want := range map[string]LastWords{
+		"9000 [ERROR] failed to reach n2\n9999 [ERROR] the log has a gap":    {Reason: "[ERROR] the log has a gap"},
+		"9999 [ERROR] failed to reach n2\n9999 the log has a gap":            {Reason: "the log has a gap"},
+		"9000 FATAL the log has a gap\n9999 bye":                             {Reason: "FATAL the log has a gap"},
+		"9999 [ERROR] bad block\n9999 [ERROR] plugin failed\n9999 INFO done": {Reason: "[ERROR] bad block"},
+		"9000 [ERROR] no peer\n9999 INFO removed":                            {Reason: "[ERROR] no peer", Last: "INFO removed"},
+		"4000 [ERROR] failed to reach n2":                                    {},
+	} {
+		var lines []nodelog.Line
+		for line := range strings.SplitSeq(log, "\n") {
+			milliseconds, text, _ := strings.Cut(line, " ")
+			at, err := time.ParseDuration(milliseconds + "ms")
+			require.NoError(t, err)
+			lines = append(lines, nodelog.Line{At: world.Time(at), Text: text})
+		}
+		require.Equal(t, want, FindLastWords(lines, world.Time(10*time.Second)), log)
+	}
+}
+
+func TestOnlyErrorsDuringACallAreQuoted(t *testing.T) {
+	t.Parallel()
+	now := world.Time(time.Second)
+	l, err := Create(t.TempDir(), "n1", func() world.Time { return now })
+	require.NoError(t, err)
+	defer l.Close()
+	l.Print("error: invalid handshake")
+	now = now.Add(6 * time.Second)
+	l.Print("put received")
+	require.Zero(t, l.ErrorDuring(now, now))
+	l.Print("put failed")
+	require.Equal(t, "put failed", l.ErrorDuring(now, now).Text)
 }
 
 func TestServerLogsAreText(t *testing.T) {

@@ -40,8 +40,8 @@ const (
 	LastLinesMax = 200
 	// usageLinesMax is how many lines of usage text may follow them.
 	usageLinesMax = 1000
-	// lineBytesMax is the length at which a line of output is split.
-	lineBytesMax = 64 << 10
+	// LineBytesMax is the length at which a line of output is split.
+	LineBytesMax = 64 << 10
 )
 
 // hookPrefix starts a report of the failpoint hook on the standard error. A failpoint's name and an
@@ -64,7 +64,7 @@ func Create(dir, node string, now func() world.Time) (*Log, error) {
 // stall on its next write.
 func (l *Log) Read(r io.ReadCloser) {
 	defer r.Close()
-	in := bufio.NewReaderSize(r, lineBytesMax)
+	in := bufio.NewReaderSize(r, LineBytesMax)
 	for {
 		line, err := in.ReadSlice('\n')
 		before, report, hasReport := bytes.Cut(line, []byte(hookPrefix))

@@ -11,7 +11,6 @@ import (
 	"ordeal/harness"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
-	"ordeal/servers/internal/serverlog"
 	"ordeal/servers/internal/wait"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -169,7 +168,7 @@ func (d *declaredCheck) checkMembers() error {
 		d.step.RecordStop(world.FaultRecord{Variant: servers.ReplaceVariant, Description: text, Nodes: ids}, ids...)
 		if err := d.checkReplacement(admitter, m); err != nil {
 			return fmt.Errorf("the replacement of %s fails without faults: %w%s",
-				m.Name, err, serverlog.Quote(m.LikelyCause()))
+				m.Name, err, m.QuoteCause())
 		}
 	}
 	_, err := d.compareViews(viewEvent{change: "differs on a new member"})

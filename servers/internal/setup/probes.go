@@ -12,7 +12,6 @@ import (
 	"ordeal/harness"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
-	"ordeal/servers/internal/serverlog"
 	"ordeal/workloads"
 )
 
@@ -54,9 +53,8 @@ type attempts struct {
 	probe
 	// count is the number of attempts.
 	count int
-	// node is the store of the first one.
-	node *servers.Node
-	ops  []checker.Op
+	// ops holds their calls.
+	ops []checker.Op
 	// wrong is the first wrong result, or nil.
 	wrong error
 	// hasOtherErrors is set if a call has failed without being refused or timing out.
@@ -135,7 +133,10 @@ func (p *prober) diagnose(a *attempts, err error) error {
 		return fmt.Errorf("%w; that happened on each of %d keys, so the client is probably wrong; "+
 			"otherwise the server has a bug, which the runs report without this check", a.wrong, a.count)
 	case a.hasOtherErrors || len(p.controls) == 0:
-		return fmt.Errorf("%w%s", err, serverlog.Quote(p.cluster.Machines()[a.node.ID-1].LikelyCause()))
+		if failed, ok := errors.AsType[*attemptError](err); ok {
+			return fmt.Errorf("%w%s", err, failed.store.QuoteErrorDuring(failed.began, failed.ended))
+		}
+		return err
 	case a.isEssential:
 		return blameServer(err)
 	}
@@ -182,7 +183,6 @@ func isAcknowledgedWrite(op checker.Op) bool { return op.Kind.Writes() && op.Out
 func (p *prober) attempt(ctx context.Context, a *attempts, n *servers.Node) error {
 	key := p.newKeyAfter(keyPrefixes[a.count%len(keyPrefixes)])
 	a.count++
-	a.node = cmp.Or(a.node, n)
 	began := time.Now()
 	err := servers.WithClient(ctx, p.params.Adapter, n, func(client servers.Client) error {
 		calls := &callCheck{recorder: p.newRecorder(client, n), ctx: ctx, key: key, warn: p.warn}
@@ -201,5 +201,14 @@ func (p *prober) attempt(ctx context.Context, a *attempts, n *servers.Node) erro
 	} else if !errors.Is(err, workloads.ErrNoEffect) && time.Since(began) < p.callTimeout() {
 		a.hasOtherErrors = true
 	}
-	return err
+	return &attemptError{error: err, store: p.cluster.Machines()[n.ID-1], began: began, ended: time.Now()}
 }
+
+// attemptError is the error of one attempt at a probe, with its place and time.
+type attemptError struct {
+	error
+	store        *machines.Machine
+	began, ended time.Time
+}
+
+func (e *attemptError) Unwrap() error { return e.error }
