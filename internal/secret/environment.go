@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -108,4 +109,23 @@ func (s *set) addVariable(name, value string) {
 		defer s.mu.Unlock()
 		s.tooShort = append(s.tooShort, name)
 	}
+}
+
+// inherited lists the variables that a program under test takes from Ordeal's environment. A simulated
+// process has the same ones, with fixed values.
+var inherited = []string{"PATH", "HOME", "TMPDIR"}
+
+// Environment returns the environment of a program under test that starts in dir, which may be "". Any
+// other variable of this process may be a secret of which nothing knows, and the program may log it.
+func Environment(dir string) []string {
+	env := []string{"TZ=UTC"}
+	for _, name := range inherited {
+		if value, ok := os.LookupEnv(name); ok {
+			env = append(env, name+"="+value)
+		}
+	}
+	if filepath.IsAbs(dir) {
+		env = append(env, "PWD="+dir)
+	}
+	return env
 }

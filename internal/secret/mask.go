@@ -5,14 +5,18 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
+	"fmt"
 	"html"
 	"io"
+	"maps"
 	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"sync" //tidy:sync the runs of a search, and the readers of their nodes' output
+
+	"ordeal/internal/xslices"
 )
 
 // Hidden stands for a literal that was masked or left out.
@@ -34,6 +38,8 @@ type pattern struct {
 	mask string
 	// distinctive is set if text does not occur by coincidence.
 	distinctive bool
+	// cutMin is the length below which a start of text is too common to be the rest of a secret.
+	cutMin int
 }
 
 // set holds secrets. The zero value is empty.
@@ -48,6 +54,8 @@ type set struct {
 	settings []string
 	// tooShort holds the names of the variables whose values are too short to be masked.
 	tooShort []string
+	// originals maps the texts of AddWithheld to their originals, or to themselves if they have several.
+	originals map[string]string
 }
 
 // process holds the secrets of this process.
@@ -75,6 +83,27 @@ func (s *set) add(value, mask string) {
 	for _, text := range append(base64Forms(value), hex.EncodeToString([]byte(value))) {
 		s.insert(pattern{text: text, mask: mask, distinctive: len(text) >= distinctiveMin})
 	}
+	for _, text := range byteLists(value) {
+		s.insert(pattern{text: text, mask: mask, distinctive: distinctive, cutMin: longWordMin})
+	}
+}
+
+// byteLists returns the forms in which languages print the bytes of a value, without any brackets.
+func byteLists(value string) (forms []string) {
+	for _, f := range []struct{ format, separator string }{
+		{format: "%d", separator: " "},      // Go's %v
+		{format: "%d", separator: ","},      // JSON, JavaScript and Erlang
+		{format: "%d", separator: ", "},     // Rust, Java and Python
+		{format: "0x%02x", separator: ", "}, // Go's %#v
+		{format: "%02x", separator: " "},    // Go's % x, and a buffer of Node.js
+		{format: "%02X", separator: " "},
+		{format: "%02X"},
+		{format: `\x%02x`},
+	} {
+		item := func(b byte) string { return fmt.Sprintf(f.format, b) }
+		forms = append(forms, xslices.Join([]byte(value), f.separator, item))
+	}
+	return forms
 }
 
 // escapings returns a text, and its distinct forms in URLs, JSON, Go and HTML.
@@ -215,6 +244,9 @@ func isAlphanumeric(c byte) bool {
 // cutAt reports whether the first n bytes of p, followed by rest, are what shortening a text has left of
 // the secret. Without an ellipsis, they might also be an ordinary word at the end of a quotation or a line.
 func (p pattern) cutAt(n int, rest string) bool {
+	if n < p.cutMin {
+		return false
+	}
 	if strings.HasPrefix(p.mask, p.text[:LengthMin]) {
 		return false // the pattern begins with a name, which is no secret
 	}
@@ -226,8 +258,35 @@ func (p pattern) cutAt(n int, rest string) bool {
 	return endsHere && (n >= longWordMin || isDistinctive(p.text[:n]))
 }
 
-// Writer returns a writer that masks free text for w. It buffers nothing, so each write must be a
-// whole message.
+// AddWithheld records that a text, which is fit for files, stands for a piece of the user's configuration.
+// A [Writer] shows that original instead, with only its secrets masked.
+func AddWithheld(text, original string) { process.addWithheld(text, original) }
+
+// addWithheld implements AddWithheld.
+func (s *set) addWithheld(text, original string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.originals == nil {
+		s.originals = map[string]string{}
+	}
+	if other, ok := s.originals[text]; ok && other != original {
+		original = text
+	}
+	s.originals[text] = original
+}
+
+// restore replaces the texts of AddWithheld with their originals.
+func (s *set) restore(text string) string {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, withheld := range slices.Sorted(maps.Keys(s.originals)) {
+		text = strings.ReplaceAll(text, withheld, s.originals[withheld])
+	}
+	return text
+}
+
+// Writer returns a writer that masks free text for w, which must be the user's terminal; see
+// [AddWithheld]. It buffers nothing, so each write must be a whole message.
 func Writer(w io.Writer) io.Writer { return writer{w} }
 
 // writer is the result of Writer.
@@ -235,7 +294,7 @@ type writer struct{ w io.Writer }
 
 // Write implements io.Writer.
 func (w writer) Write(text []byte) (int, error) {
-	if _, err := w.w.Write(Bytes(text)); err != nil {
+	if _, err := io.WriteString(w.w, Text(process.restore(string(text)))); err != nil {
 		return 0, err
 	}
 	return len(text), nil

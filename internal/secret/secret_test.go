@@ -29,10 +29,25 @@ func TestEncodingsAreMasked(t *testing.T) {
 		require.Regexp(t, `^(me:|[\\"]*)\$\{TOKEN\}[\\"…]*$`, masked, text)
 		require.Equal(t, masked, s.mask(masked, true /* isFree */))
 	}
+	bytes := []byte(value)
+	for _, format := range []string{"%v", "%#v", "% x", "%X"} {
+		require.Regexp(t, `^(\[|\[\]byte\{)?\$\{TOKEN\}[\]}]?$`, s.mask(fmt.Sprintf(format, bytes), true /* isFree */))
+	}
+	require.Equal(t, "[${TOKEN}]", s.mask(strings.ReplaceAll(fmt.Sprint(bytes), " ", ", "), true /* isFree */))
+	require.Equal(t, "term 90 113", s.mask("term 90 113", true /* isFree */))
 	for _, user := range []string{"a", "ab", "abc"} {
 		header := base64.StdEncoding.EncodeToString([]byte(user + ":" + value))
 		require.Regexp(t, `^.{3,6}\$\{TOKEN\}=*$`, s.mask(header, true /* isFree */))
 	}
+}
+
+func TestOnlyUnambiguousTextsAreRestored(t *testing.T) {
+	t.Parallel()
+	var s set
+	s.addWithheld("ctl *** (a)", "ctl status (a)")
+	s.addWithheld("ctl *** (b)", "ctl one (b)")
+	s.addWithheld("ctl *** (b)", "ctl two (b)")
+	require.Equal(t, "ctl status (a), ctl *** (b)", s.restore("ctl *** (a), ctl *** (b)"))
 }
 
 func TestOverlappingSecretsAndLines(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ordeal/internal/phrase"
+	"ordeal/internal/secret"
 	"ordeal/internal/xslices"
 )
 
@@ -71,6 +72,7 @@ func parseDeclaration(line []byte) []string {
 // program fails without one. A program that prints no line within lateMax is killed.
 func Declared(cmd *exec.Cmd) ([]string, error) {
 	var stderr strings.Builder
+	cmd.Env = append(secret.Environment(cmd.Dir), cmd.Env...) // as in a run
 	cmd.Stderr = &stderr
 	cmd.WaitDelay = time.Second
 	stdout, err := cmd.StdoutPipe()

@@ -240,9 +240,6 @@ func (a *Adapter) render(n *servers.Node) (*exec.Cmd, map[string]string, error) 
 	}
 
 	cmd.Env = in.constants()
-	if len(cmd.Env)+len(s.Env) > 0 && !n.Settings.Simulated { // a simulated process inherits nothing
-		cmd.Env = append(os.Environ(), cmd.Env...)
-	}
 	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
 		cmd.Env = append(cmd.Env, name+"="+in.expand(s.Env[name]))
 	}

@@ -88,6 +88,8 @@ type call struct {
 	kind string
 	// text is the value of that key.
 	text template
+	// withheld is the result of withholdCommand, unless the call is an HTTP request.
+	withheld string
 }
 
 const (
@@ -131,8 +133,8 @@ var callName = regexp.MustCompile(`^[a-z][a-z0-9_-]*$`)
 // parse validates a call that was decoded from node, by expanding it in the scope of an example.
 // receivers lists the values of the key on that the caller resolves, and that are therefore valid.
 //
-// It sets c.kind and c.text. For the first call that runs a command, it also sets the realTimeCall of
-// the adapter.
+// It sets the unexported fields of c. For the first call that runs a command, it also sets the
+// realTimeCall of the adapter.
 func (c *call) parse(name string, node *yaml.Node, example scope, m *mistakes, receivers ...string) {
 	m.require(callName.MatchString(name), node, "invalid name %q: want lower-case letters, digits, - and _", name)
 	kinds := map[string]template{
@@ -170,6 +172,7 @@ func (c *call) parse(name string, node *yaml.Node, example scope, m *mistakes, r
 		_, err = c.newRequest(context.Background(), example, example.expand(c.text))
 	} else {
 		_, err = example.words(c.text)
+		c.withheld = withholdCommand(name, c.text.text)
 	}
 	if err != nil {
 		*m = append(*m, err)
@@ -288,7 +291,7 @@ func (c *call) sendToNode(ctx context.Context, s scope, redirects int) (r respon
 	default:
 		r, err = c.sendHTTP(ctx, s, text, redirects)
 	}
-	r.request = fmt.Sprintf("%s %s on %s", c.kind, c.describe(s, text), s.node.Name)
+	r.request = fmt.Sprintf("%s %s on %s", c.kind, c.describe(text), s.node.Name)
 	if err != nil {
 		return r, fmt.Errorf("%s: %w", r.request, err)
 	}
@@ -298,17 +301,39 @@ func (c *call) sendToNode(ctx context.Context, s scope, redirects int) (r respon
 	return r, nil
 }
 
-// describe returns the expanded text of the call for errors, without the values that may be credentials.
-func (c *call) describe(s scope, text string) string {
+// describe returns the call for errors, without the values that may be credentials. text is the result of
+// its expansion.
+func (c *call) describe(text string) string {
 	if c.isHTTP() {
 		return secret.WithholdURL(text)
 	}
-	words, err := s.words(c.text)
-	if err != nil {
-		return secret.Hidden
-	}
-	return strings.Join(append(words[:1], secret.Withhold(words[1:])...), " ")
+	return c.withheld
 }
+
+// withholdCommand returns the template of a named command without the arguments that may be credentials.
+// The terminal shows the template as the user has written it.
+func withholdCommand(name, template string) string {
+	written := secret.Fields(template)
+	if len(written) == 0 {
+		return name
+	}
+	public := slices.Concat(written[:1], secret.Withhold(written[1:]))
+	for i, word := range written {
+		if onlyVariables.MatchString(word) {
+			public[i] = word
+		}
+	}
+	if slices.Equal(public, written) {
+		return strings.Join(written, " ")
+	}
+	label := " (" + name + ")" // distinguishes the commands of one program
+	withheld := strings.Join(public, " ") + label
+	secret.AddWithheld(withheld, strings.Join(written, " ")+label)
+	return withheld
+}
+
+// onlyVariables matches a word of a template that has no literal other than a port.
+var onlyVariables = regexp.MustCompile(`^(--?[a-z-]+=)?(http://)?\$[A-Z_]+(:\d+)?$`)
 
 // newRequest returns the call's HTTP request to the given URL. A JSON body gets its content type.
 func (c *call) newRequest(ctx context.Context, s scope, url string) (*http.Request, error) {
@@ -375,6 +400,7 @@ func (c *call) runCommand(ctx context.Context, s scope) (response, error) {
 	var stdout, stderr strings.Builder
 	cmd := exec.CommandContext(ctx, s.executable(words[0]), words[1:]...)
 	cmd.Dir = s.dir
+	cmd.Env = secret.Environment(s.dir)
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
 	cmd.WaitDelay = time.Second

@@ -1,9 +1,14 @@
 package spec
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/secret"
+	"ordeal/internal/testutil"
 )
 
 // TestValuesFromTheEnvironment checks that a value arrives unchanged, whatever its characters mean in
@@ -41,4 +46,16 @@ func TestInvalidReferences(t *testing.T) {
 	} {
 		require.ErrorContains(t, new(Adapter).loader().parse("client: {run: client}\n"+line, nil /* protocols */), want)
 	}
+}
+
+// TestCommandsInheritLittle checks the environment of a script, and how an error shows its command.
+func TestCommandsInheritLittle(t *testing.T) {
+	testutil.OnlyLinux(t)
+	t.Setenv("SPEC_UNNAMED", "token")
+	a, _ := loadWithServer(t, `operations: {probe: {run: "printenv SPEC_UNNAMED $NAME sesame"}}`)
+	err := performGenerated(t, a)
+	require.EqualError(t, err, `run printenv *** $NAME *** (probe) on n1: response "1"`)
+	var terminal strings.Builder
+	fmt.Fprint(secret.Writer(&terminal), err)
+	require.Contains(t, terminal.String(), " $NAME sesame (probe)")
 }

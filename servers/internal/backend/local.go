@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ordeal/internal/sandbox"
+	"ordeal/internal/secret"
 	"ordeal/nemesis/target"
 	"ordeal/servers/internal/clock"
 	"ordeal/servers/internal/disk"
@@ -84,8 +85,9 @@ type localProgram struct {
 const drainTimeout = time.Second
 
 // StartPlain starts a command by calling start, without faults of its disk or its clock. It leaves the
-// command's input and output as they are.
+// command's input and output as they are. c.Env is added to secret.Environment.
 func StartPlain(c *exec.Cmd, start func() error) (Program, error) {
+	c.Env = append(secret.Environment(c.Dir), c.Env...)
 	c.WaitDelay = drainTimeout
 	family, err := sandbox.StartFamily(c, start)
 	return &localProgram{Cmd: c, family: family}, err
@@ -124,8 +126,10 @@ func (p *localProgram) Wait() string {
 // normalExitStatus is the status of a process for which exec.Cmd.Wait returns no error.
 const normalExitStatus = "exit code 0"
 
-// Start implements Backend. It replaces the command's standard output and error.
+// Start implements Backend. It replaces the command's standard output and error. c.Env is added
+// to secret.Environment.
 func (b *Local) Start(c *exec.Cmd) (Program, error) {
+	c.Env = append(secret.Environment(c.Dir), c.Env...)
 	if err := ownTempDir(c, b.cfg.Dir); err != nil {
 		return nil, err
 	}
@@ -147,7 +151,6 @@ func (b *Local) Start(c *exec.Cmd) (Program, error) {
 // ownTempDir sets the TMPDIR of a node's command to dir+".tmp", unless the command sets its own.
 // Some servers delete temporary files that could belong to other instances.
 func ownTempDir(c *exec.Cmd, dir string) error {
-	c.Env = c.Environ()
 	inherited := "TMPDIR=" + os.Getenv("TMPDIR")
 	overrides := func(v string) bool { return strings.HasPrefix(v, "TMPDIR=") && v != inherited }
 	if slices.ContainsFunc(c.Env, overrides) {

@@ -86,9 +86,6 @@ type assertionsFile struct {
 func newAssertionsFile(m *Machine, c *exec.Cmd) *assertionsFile {
 	m.starts++
 	f := &assertionsFile{node: m, path: fmt.Sprintf("%s.assertions-%d%s", m.Dir, m.starts, simproc.OutputSuffix)}
-	if m.cluster.cfg.Simulation == nil { // a simulated process inherits nothing
-		c.Env = c.Environ()
-	}
 	c.Env = append(c.Env, assertionsVariable+"="+f.path)
 	return f
 }

@@ -42,7 +42,7 @@ func (a adapter) Command(n *servers.Node) (*exec.Cmd, error) {
 	if script != "" {
 		cmd = exec.Command(script, "start-foreground", filepath.Join(n.Dir, "zoo.cfg"))
 	}
-	cmd.Env = append(cmd.Environ(),
+	cmd.Env = append(cmd.Env,
 		"CLASSPATH="+n.Dir+":"+classes,
 		"JAVA_TOOL_OPTIONS="+strings.Join(n.Settings.Args, " "))
 	return cmd, nil
