@@ -95,9 +95,11 @@ func TestUnfinishedCheckIsInconclusive(t *testing.T) {
 func TestCheckThatDoesNotApplyIsNotDue(t *testing.T) {
 	t.Parallel()
 	const early = "passed: history, availability, healing, audit, final reads, final probes, comparison"
+	const ending = "\nnot exercised: leader-rotation (the system cannot transfer its leadership)" +
+		"\nnot exercised: power-loss (-nemesis does not include kill/store)"
 	for flaw, want := range map[string]string{
-		"none":         early + ", own",
-		"inapplicable": early + "\nnot exercised: own (no spare node)",
+		"none":         early + ", own" + ending,
+		"inapplicable": early + "\nnot exercised: own (no spare node)" + ending,
 		"comparison":   "passed: history, availability", // without healing
 	} {
 		s := runWithFlaw(t, flaw, harness.Config{Unhealed: flaw == "comparison"})

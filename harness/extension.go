@@ -38,8 +38,9 @@ type Extension struct {
 	// Healed begins once all faults have been healed. The clients continue to its end, unless
 	// Handle.StopClients stops them. The final reads and probes follow, and so test its steps.
 	Healed Phase
-	// Quiet follows the final reads. Its checks are skipped once the run has a violation, because
-	// they would mostly find its consequences.
+	// Quiet follows the final reads, and should begin with a comparison of the replicas. Its checks
+	// are skipped once the run has a violation, because they would mostly find its consequences. It
+	// ends with Handle.LeaderRotation and Handle.PowerLoss, unless it lists them elsewhere.
 	Quiet Phase
 	// Stopped follows the stop of the system and the check of the history. Every run reaches it.
 	Stopped []Check
@@ -47,6 +48,10 @@ type Extension struct {
 	// Availability returns what the system promises, and its excuses so far. It must not block, and
 	// is also called after the system has stopped. Without it, the system promises only to recover.
 	Availability func() Availability
+	// CompareRunning compares the replicas that respond, before the healing restarts a process that
+	// has survived errors of its disk. The clients are running, and a replica may rightly lag. Its
+	// result is that of a check.
+	CompareRunning func() error
 	// Monitor checks the system continuously.
 	Monitor Monitor
 	// Revise is called once the plan has been generated or parsed, and may change a generated one.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/internal/xslices"
 	"ordeal/workloads"
 )
 
@@ -17,14 +18,11 @@ const crashLoopWait = 3 * time.Second
 // permanently. A node that only redirects to the leader gets a sample of the keys. The clients must
 // have been drained.
 func (p *player) finalReads() error {
-	p.record.finalReadsStart = p.env.Now()
-	patience := p.judge.outageMax()
-	for _, t := range p.record.traffic {
-		patience += t.Load.FinalWait
-	}
+	p.record.finalReadsStart = cmp.Or(p.record.finalReadsStart, p.env.Now())
+	patience := p.readPatience()
 	var progress []workloads.FinalProgress
 	for _, t := range p.record.traffic {
-		progress = append(progress, p.clients.startFinalReads(t, patience)...)
+		progress = append(progress, p.clients.startReads(t, p.clients.shareAmongAllNodes(t), patience)...)
 	}
 	p.awaitFinalReads(progress, patience)
 
@@ -46,6 +44,15 @@ func (p *player) finalReads() error {
 	return nil
 }
 
+// readPatience returns the time for which the final reads may make no progress.
+func (p *player) readPatience() time.Duration {
+	patience := p.judge.outageMax()
+	for _, t := range p.record.traffic {
+		patience += t.Load.FinalWait
+	}
+	return patience
+}
+
 // unreadError returns the error for a key whose final read has failed. That of a lock is an attempt
 // to take it.
 func (p *player) unreadError(key string) error {
@@ -62,7 +69,7 @@ func (p *player) unreadError(key string) error {
 func (p *player) hasReadEachKey(progress []workloads.FinalProgress) bool {
 	for i, t := range p.record.traffic {
 		own := progress[i*p.cfg.Clients:][:p.cfg.Clients]
-		for _, key := range t.Keys.Used() {
+		for _, key := range p.clients.readableKeys(t) {
 			if !slices.ContainsFunc(own, func(read workloads.FinalProgress) bool { return read[key] }) {
 				return false
 			}
@@ -109,17 +116,34 @@ func countRead(progress []workloads.FinalProgress) (read int, unread []string) {
 	return read, unread
 }
 
-// startFinalReads starts the final reads of a workload, and returns the progress of each client. A
-// client gives up once it has read nothing for patience.
-func (cl *clients) startFinalReads(t *traffic, patience time.Duration) []workloads.FinalProgress {
-	keys := t.Keys.Used()
+// readableKeys returns the keys of a workload whose values follow from its history.
+func (cl *clients) readableKeys(t *traffic) []string {
+	return xslices.Difference(t.Keys.Used(), cl.overwrittenKeys)
+}
+
+// shareAmongAllNodes returns the keys that each client is to read, so that each node serves all.
+// The clients of one node divide the keys among themselves.
+func (cl *clients) shareAmongAllNodes(t *traffic) [][]string {
+	keys := cl.readableKeys(t)
 	nodes := max(1, min(len(cl.record.homes), cl.cfg.Clients))
-	progress := make([]workloads.FinalProgress, cl.cfg.Clients)
-	for i := range progress {
-		progress[i] = workloads.FinalProgress{}
-		// The clients of one node divide the keys among themselves.
+	shares := make([][]string, cl.cfg.Clients)
+	for i := range shares {
 		clientsOfNode := (cl.cfg.Clients - nodeOfClient(i, nodes) + nodes - 1) / nodes
-		share := workloads.Share(keys, i/nodes, clientsOfNode)
+		shares[i] = workloads.Share(keys, i/nodes, clientsOfNode)
+	}
+	return shares
+}
+
+// startReads lets each client of a workload make the final reads of its share of the keys, and
+// returns the progress of each. A client gives up once it has read nothing for patience.
+func (cl *clients) startReads(t *traffic, shares [][]string, patience time.Duration) []workloads.FinalProgress {
+	progress := make([]workloads.FinalProgress, len(shares))
+	t.Keys.ForgetFinalReads()
+	for i, share := range shares {
+		progress[i] = workloads.FinalProgress{}
+		if len(share) == 0 {
+			continue
+		}
 		cl.startClient(t, i, func(c *workloads.Ctx) {
 			pin(c)
 			c.Knobs.FinalWithin = cmp.Or(c.Knobs.FinalWithin, patience)

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"slices"
 	"time"
 
 	"ordeal/checker"
@@ -116,6 +117,22 @@ func (h *Handle) Violate(v *checker.Violation) { h.player.verdict.add(v) }
 // requests are recorded. Those of key-value workloads use new keys, so the system may have lost
 // their data by design. The result is that of a check.
 func (h *Handle) Probe() error { return h.player.judge.probeQuietSystem() }
+
+// LeaderRotation declares the step leader-rotation, for a system that chooses its place in the phase
+// Quiet. It must follow the comparison of the replicas, and precede any restart of a node.
+func (h *Handle) LeaderRotation() StepKind { return h.player.rotationKind() }
+
+// PowerLoss is like LeaderRotation, for the step power-loss. It must follow leader-rotation and the
+// checks of the nodes' memory, and precede any step that loses data by design.
+func (h *Handle) PowerLoss() StepKind { return h.player.powerLossKind() }
+
+// Overwrite declares that a check is about to change a key without recording that in the history.
+// The steps of the ending no longer read the key.
+func (h *Handle) Overwrite(key string) {
+	if cl := h.player.clients; h.Keys().Has(key) && !slices.Contains(cl.overwrittenKeys, key) {
+		cl.overwrittenKeys = append(cl.overwrittenKeys, key)
+	}
+}
 
 // JudgeAvailability checks the availability in the run so far, and reports a violation. It is for a
 // check that repeats the requests of Availability.Histories, and must not be called from a proc.

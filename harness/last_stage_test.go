@@ -30,7 +30,7 @@ func TestStepsAndChecksAfterTheLastStageAreNotExercised(t *testing.T) {
 		require.Equal(t, checker.OK, s.Verdict, last)
 		var omitted []string
 		for _, due := range s.Due {
-			if due.State == checker.NotExercised {
+			if due.State == checker.NotExercised && !harness.IsEndingStep(due.Name) {
 				omitted = append(omitted, due.Name)
 			}
 		}

@@ -78,6 +78,7 @@ func (pl planner) makePlan() (plan, error) {
 			return plan{}, err
 		}
 	}
+	draft.Steps = placeEnding(draft.Steps, pl.kinds)
 	result.whole = draft.Plan
 	result.Plan = nemesis.Plan{Schedule: draft.Schedule.WithoutMessageFaults(), Steps: draft.Steps}
 	return result, checkPlan(draft.Plan, pl.kinds)
@@ -113,6 +114,7 @@ func (pl planner) generate(draft *Draft, result *plan) error {
 	seed := WorkloadSeed(c.Seed, c.Workload)
 	draft.Plan = draft.WithUnreliableNetwork(seed, draft.Nemesis, c.Duration, *opts)
 	draft.Steps = chooseSteps(pl.kinds, draft.Nemesis, seed)
+	draft.Plan = WithEnding(draft.Plan) // the family crash may have added a kill
 	if c.Unhealed {
 		draft.Steps = slices.DeleteFunc(draft.Steps, func(step nemesis.Step) bool { return !step.Concurrent })
 	}

@@ -113,6 +113,7 @@ func (p *player) play() (err error) {
 		load, healed = nil, nil
 	}
 	p.expect(slices.Concat(load, healed, quiet))
+	p.listOmittedEnding(quiet)
 	p.perform(load)
 	if p.judge.hasReported && !p.verdict.muted {
 		p.ended, p.stoppedEarly = true, true // the remaining checks would wait for the same outage
@@ -156,7 +157,7 @@ func (p *player) healed() Phase {
 	)
 }
 
-// quiet returns the phase in which the system has no clients.
+// quiet returns the phase in which the replicas are compared, and the steps of the ending follow.
 func (p *player) quiet() Phase {
 	switch {
 	case p.cfg.Unhealed:
@@ -205,6 +206,7 @@ func (p *player) injectSchedule() error {
 // healBeforeSteps ends the faults of the schedule, and calms the clients.
 func (p *player) healBeforeSteps() error {
 	p.clients.calm(p.injector.election)
+	p.examineSurvivors()
 	return p.injector.healAll(recoveryCheck)
 }
 
@@ -216,6 +218,7 @@ func (p *player) finishUpgrade() error {
 
 // heal ends all faults, and keeps the nodes of a Supervised system running from then on.
 func (p *player) heal() error {
+	p.examineSurvivors()
 	p.clients.healedAt = p.env.Now()
 	err := p.injector.healAll(healingCheck)
 	if system, ok := p.cfg.System.(Supervised); ok {

@@ -395,6 +395,10 @@ func (cl *clients) setProbing(pr *probing) {
 	}
 }
 
+// errClientsActive is the result of a check that needs the clients, whose earlier calls have not
+// returned.
+var errClientsActive = errors.New("the earlier clients have not stopped")
+
 // probeQuietSystem probes a healed system whose final reads have ended. Its result is that of a
 // check.
 func (j *judge) probeQuietSystem() error {
@@ -411,7 +415,7 @@ func (j *judge) probeQuietSystem() error {
 	case cl.cfg.Unprobed:
 		return Inapplicable("shrinking has removed the probes")
 	case cl.activeProcs > 0:
-		return errors.New("the earlier clients have not stopped")
+		return errClientsActive
 	}
 	var since world.Time
 	if cl.probeGeneration > 0 {
@@ -425,10 +429,16 @@ func (j *judge) probeQuietSystem() error {
 	}
 	cl.probeGeneration++
 	pr.repeat(pending, j.env.Now())
+	return j.sendProbes(pr)
+}
+
+// sendProbes starts clients for a probing, and returns its result once they have stopped. No other
+// clients may be running.
+func (j *judge) sendProbes(pr *probing) error {
 	if pr.unsettled() == nil {
 		return nil
 	}
-	stop := cl.startProbers(pr)
+	stop := j.clients.startProbers(pr)
 	defer stop()
 	wait := func() { j.env.waitWhile(func() bool { return true }, probePollInterval) }
 	return j.probeUntilDecided(pr, probingLimits*j.outageMax(), wait, func(f func()) { f() })
@@ -437,7 +447,6 @@ func (j *judge) probeQuietSystem() error {
 // startProbers starts clients that only send probes, until stop is called. One for each node
 // suffices.
 func (cl *clients) startProbers(pr *probing) (stop func()) {
-	cl.record.main().history = nil // it is checked again
 	stopping := false
 	for _, l := range pr.lanes {
 		if l.node != 0 {

@@ -128,13 +128,16 @@ func (rec *record) faults() (all []world.FaultRecord) {
 }
 
 // ineffectiveFaults returns the requested families and variants that the system supports, but of
-// which no fault has taken effect. A given plan requests the families that it contains.
+// which no fault has taken effect before the ending. A given plan requests the families that it
+// contains.
 func (rec *record) ineffectiveFaults() (names []string) {
 	selection, _ := nemesis.ParseSelection(rec.cfg.Nemesis) // Config.check has reported the error
 	faults := rec.faults()
 	for _, v := range rec.plan.variants() {
 		name := selection.NameFor(v.Name)
-		tookEffect := func(f world.FaultRecord) bool { return f.TookEffect && selection.NameFor(f.Variant) == name }
+		tookEffect := func(f world.FaultRecord) bool {
+			return f.TookEffect && !IsEndingStep(f.StepName) && selection.NameFor(f.Variant) == name
+		}
 		if !slices.ContainsFunc(faults, tookEffect) {
 			names = append(names, name)
 		}

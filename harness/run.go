@@ -106,6 +106,7 @@ func (r *Prepared) startAndPlan(params Parameters) error {
 	if system, ok := r.cfg.System.(Extender); ok {
 		r.player.extend(system)
 	}
+	r.player.declareEnding()
 	kinds, err := r.player.extension.kinds()
 	if err != nil {
 		return Usagef("%w", err)

@@ -53,6 +53,15 @@ func (r *StepRun) Perform(f func(world.Proc) (unfit string)) error {
 	})
 }
 
+// call is like Perform, for a function without a result. Even a query of the system may block, as that
+// for the leader of a real server does.
+func (r *StepRun) call(f func(world.Proc)) error {
+	return r.Perform(func(p world.Proc) string {
+		f(p)
+		return ""
+	})
+}
+
 // performWithin is like Perform, for a function that returns the result of the step within limit.
 func (r *StepRun) performWithin(limit time.Duration, f func(world.Proc) error) error {
 	result := noResultWithin(limit)

@@ -134,7 +134,7 @@ func TestStepOfHealedPhasePrecedesTheFinalReads(t *testing.T) {
 	t.Parallel()
 	s, err := runSteps("none", "then prelude\nthen finale")
 	require.NoError(t, err)
-	require.Equal(t, []string{"passed: history, availability, healing, prelude, final reads, final probes, finale"}, s.DescribeChecks())
+	require.Equal(t, "passed: history, availability, healing, prelude, final reads, final probes, finale", s.DescribeChecks()[0])
 
 	_, err = runSteps("none", "then pauses\nthen prelude")
 	require.ErrorContains(t, err, "it cannot follow pauses")

@@ -192,12 +192,6 @@ func randomDelays(rng *rand.Rand, peak, unit time.Duration) world.DiskFault {
 	)
 }
 
-// failsSyncs reports whether a fault makes an fsync fail, at once or when its condition holds.
-func failsSyncs(f Fault) bool {
-	d, ok := unwrapWhen(f).(diskFault)
-	return ok && d.Fails
-}
-
 var fileErrors = Variant{
 	Name:      "disk/file-error",
 	About:     "single file operations fail with EIO or ENOSPC",

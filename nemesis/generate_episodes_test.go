@@ -31,7 +31,7 @@ func TestEpisodesVary(t *testing.T) {
 		require.Len(t, parsed, len(s))
 		require.LessOrEqual(t, s.Duration(), 10*time.Second)
 		families, times := map[string]bool{}, map[string]int{}
-		for _, e := range s[:len(s)-1] { // the last entry is the blackout
+		for _, e := range withoutBlackouts(s) {
 			families[VariantOf(e.Fault)] = true
 			if times[Text(e.Fault)]++; times[Text(e.Fault)] == 8 {
 				repeated++
@@ -47,11 +47,16 @@ func TestEpisodesVary(t *testing.T) {
 	require.Greater(t, len(repeatedFamilies), 2)
 }
 
+// withoutBlackouts returns s without the power losses that every run in real time has.
+func withoutBlackouts(s Schedule) Schedule {
+	return slices.DeleteFunc(slices.Clone(s), func(e Entry) bool { return e == blackoutAt(e.At) })
+}
+
 func TestSomeRunsEndNoProcess(t *testing.T) {
 	t.Parallel()
 	noExits := 0
 	for _, s := range shortSchedules(3) {
-		if !slices.ContainsFunc(s[:len(s)-1], func(e Entry) bool { return endsProcess(e.Fault) }) { // the last is the blackout
+		if !slices.ContainsFunc(withoutBlackouts(s), func(e Entry) bool { return endsProcess(e.Fault) }) {
 			noExits++
 		}
 	}
@@ -121,21 +126,17 @@ func (m manyRunsTarget) SetTraits(traits *target.Traits) {
 	traits.ManyRuns = true
 }
 
-func TestPowerLossFollowsFailedSync(t *testing.T) {
+// TestBlackoutsLeaveTheEndAlone checks that no power loss is planned where it would cure the damage of
+// all other faults.
+func TestBlackoutsLeaveTheEndAlone(t *testing.T) {
 	t.Parallel()
-	var withFailedSync, withoutBlackout int
-	for seed := range uint64(300) {
-		system := manyRunsTarget{processTarget: newProcessTarget(1)}
-		s := GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), 10*time.Second, system)
-		last := s[len(s)-1]
-		endsInBlackout := last.Fault == Kill{Nodes: everyStore} && last.At > 8*time.Second
-		if slices.ContainsFunc(s, func(e Entry) bool { return failsSyncs(e.Fault) }) {
-			withFailedSync++
-			require.True(t, endsInBlackout, "seed %d:\n%s", seed, s)
-		} else if !endsInBlackout {
-			withoutBlackout++
-		}
+	for _, duration := range []time.Duration{10 * time.Second, time.Minute} {
+		g := newGenerator(rand.New(rand.NewPCG(1, 1)), All(), duration, 3, OptionsFor(newProcessTarget(3)))
+		blackouts := g.blackouts(g.enabled())
+		require.NotEmpty(t, blackouts)
+		require.LessOrEqual(t, blackouts[len(blackouts)-1].At, duration/2)
 	}
-	require.Greater(t, withFailedSync, 15)
-	require.Greater(t, withoutBlackout, 75)
+	simulated := OptionsFor(manyRunsTarget{processTarget: newProcessTarget(3)})
+	g := newGenerator(rand.New(rand.NewPCG(1, 1)), All(), time.Minute, 3, simulated)
+	require.Empty(t, g.blackouts(g.enabled()))
 }

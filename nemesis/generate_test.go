@@ -42,10 +42,7 @@ func TestGenerateIsVariedAndBounded(t *testing.T) {
 		in := map[string]bool{}
 		for _, e := range s {
 			in[VariantOf(e.Fault)] = true
-			require.LessOrEqual(t, e.end(), 20*time.Second)
-			if e.Fault != (Kill{everyStore}) {
-				require.LessOrEqual(t, e.end(), 18*time.Second, "the end must be quiet, except for a blackout")
-			}
+			require.LessOrEqual(t, e.end(), 18*time.Second, "the end must be quiet")
 			require.Equal(t, hasDuration(e.Fault), e.For > 0)
 		}
 		for name := range in {

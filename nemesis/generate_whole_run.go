@@ -3,50 +3,40 @@ package nemesis
 import (
 	"slices"
 	"time"
-
-	"ordeal/internal/xrand"
 )
 
 // Episodes are random, so a run may lack the faults without which its checks would prove little.
 // The following functions add those to the finished schedule.
 
-// blackout returns the power losses of all stores that a run includes whatever its episodes are. All
-// stores lose power simultaneously, several times under load and once more after the system has
-// recovered from all other faults. The final reads then detect any write that was acknowledged but not
-// synced. A single blackout could miss it by luck. If the target has ManyRuns, half of the runs have
-// only the last blackout, and the others have none, because it can hide the effects of other faults.
-// It is never omitted after a failed sync of a process, whose loss the page cache hides until then.
-func (g *generator) blackout(variants []Variant, earlier Schedule) Schedule {
-	if !includes(variants, kills.Name) || g.opts.Light {
+// blackouts returns the power losses of all stores that a run in real time includes whatever its
+// episodes are. They reveal a write that was acknowledged but not synced, which the single power loss
+// at the end of a run could miss by luck. They lie in the first half of the schedule, because a
+// restart hides the effects of earlier faults. A search with ManyRuns relies on the number of its runs.
+func (g *generator) blackouts(variants []Variant) (s Schedule) {
+	if !includes(variants, kills.Name) || g.opts.Light || g.opts.supports(needManyRuns) {
 		return nil
 	}
-	many := g.opts.supports(needManyRuns)
-	hidesLoss := g.opts.supports(needProcesses) &&
-		slices.ContainsFunc(earlier, func(e Entry) bool { return failsSyncs(e.Fault) })
-	if many && xrand.OneIn(g.rng, 2) && !hidesLoss {
-		return nil
+	count := time.Duration(1)
+	if g.end >= earlyBlackoutsPhaseMin {
+		count = earlyBlackouts
 	}
-	last := g.lastBlackout()
-	if many || g.end < earlyBlackoutsPhaseMin {
-		return Schedule{last}
+	for i := range count {
+		s = append(s, blackoutAt(g.end/2*(i+1)/count))
 	}
-	var s Schedule
-	for i := range time.Duration(earlyBlackouts) {
-		at := (g.end * (i + 1) / (earlyBlackouts + 1)).Truncate(time.Millisecond)
-		s = append(s, Entry{At: at, For: blackoutDuration, Fault: last.Fault})
-	}
-	return append(s, last)
+	return s
 }
 
-// lastBlackout returns the power loss of all stores in the quiet period, which overlaps no other fault.
-func (g *generator) lastBlackout() Entry {
-	return Entry{At: g.end + g.quiet/2, For: min(blackoutDuration, g.quiet/2), Fault: Kill{Nodes: everyStore}}
+// blackoutAt returns the entry of a power loss of all stores.
+func blackoutAt(at time.Duration) Entry {
+	return Entry{At: at.Truncate(time.Millisecond), For: BlackoutDuration, Fault: Blackout()}
 }
 
+// BlackoutDuration is the time for which all stores stay down after a [Blackout].
+const BlackoutDuration = 500 * time.Millisecond
+
+// A run whose fault phase lasts at least earlyBlackoutsPhaseMin has earlyBlackouts blackouts, and a
+// shorter one has one.
 const (
-	blackoutDuration = 500 * time.Millisecond
-	// Runs whose fault phase lasts at least earlyBlackoutsPhaseMin have earlyBlackouts blackouts
-	// before the final one.
 	earlyBlackouts         = 3
 	earlyBlackoutsPhaseMin = 15 * time.Second
 )
@@ -96,16 +86,16 @@ func (g *generator) ensureCrash(s Schedule) Schedule {
 	if !g.mustCrash() {
 		return s
 	}
-	blackout := g.lastBlackout()
 	if g.opts.supports(needProcesses) {
 		// Faults of processes can take so long that all later ones are skipped, so this one comes first. It
 		// waits by itself until the clients have written something.
-		blackout.At = 0
-		return slices.Insert(s, 0, blackout)
+		return slices.Insert(s, 0, blackoutAt(0))
 	}
-	if slices.ContainsFunc(s, func(e Entry) bool { return Text(e.Fault) == Text(blackout.Fault) }) {
+	if slices.ContainsFunc(s, func(e Entry) bool { return Text(e.Fault) == Text(Blackout()) }) {
 		return s
 	}
+	blackout := blackoutAt(g.end / 2)
+	blackout.For = min(blackout.For, g.end-blackout.At)
 	return append(s, blackout)
 }
 

@@ -59,8 +59,7 @@ func TestSchedulesScaleWithElectionTime(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
 			s := withoutInterruptions(GenerateFor(rng, All(), length, slowTarget{newFake(5), election}))
 			require.NotEmpty(t, s)
-			require.LessOrEqual(t, s.Duration(), length)
-			require.LessOrEqual(t, s[:len(s)-1].Duration(), length-quietMax, "only the final power loss is later")
+			require.LessOrEqual(t, s.Duration(), length-quietMax)
 			for i, e := range s {
 				if VariantOf(e.Fault) == kills.Name {
 					continue // blackouts and the crashes of a chain are short on any system
@@ -97,9 +96,7 @@ func TestFastElectionsGetTheSameFaults(t *testing.T) {
 			withRepetition := 0
 			for seed := range uint64(schedules) {
 				s := GenerateFor(rand.New(rand.NewPCG(seed, 1)), All(), length, system)
-				last := s[len(s)-1]
-				require.Equal(t, Kill{everyStore}, last.Fault, "seed %d has no final power loss", seed)
-				require.Greater(t, last.At, length-quietMax, "seed %d", seed)
+				require.Less(t, len(withoutBlackouts(s)), len(s), "seed %d has no power loss", seed)
 				require.LessOrEqual(t, s.Duration(), length, "seed %d", seed)
 				for _, e := range s {
 					families[VariantOf(e.Fault)] = true

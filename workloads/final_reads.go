@@ -97,6 +97,10 @@ type finalReadRun struct {
 	direct      directReads
 }
 
+// ForgetFinalReads must precede a repetition of the final reads, which otherwise omit keys that a
+// leader has served earlier.
+func (s *KeySet) ForgetFinalReads() { s.finalReads = finalReadRun{} }
+
 // directReads records the final reads that were not redirected.
 type directReads struct {
 	// keys is the set of their keys, and nodes that of the nodes that have served them.

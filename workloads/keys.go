@@ -124,6 +124,12 @@ func (s *KeySet) AfterLoss() *KeySet {
 // result.
 func (s *KeySet) Used() []string { return s.used }
 
+// Has reports whether a key is among those that Used returns.
+func (s *KeySet) Has(key string) bool {
+	_, isUsed := s.seen[key]
+	return isUsed
+}
+
 // use adds a key to the result of Used, unless it is there already.
 func (s *KeySet) use(key string) {
 	if _, ok := s.seen[key]; !ok {

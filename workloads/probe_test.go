@@ -36,11 +36,12 @@ func TestProbesKeepEachHistoryValid(t *testing.T) {
 			System:   system,
 			Workload: c.workload,
 			Duration: 200 * time.Millisecond,
-			Schedule: "then partial-healing nemesis(transfer-leader) only(1003)",
+			Schedule: "then partial-healing nemesis(transfer-leader) only(1003)\nthen power-loss",
 		})
 		require.NoError(t, err)
 		require.Equal(t, checker.OK, s.Verdict, s.Reasons)
-		require.Len(t, s.DescribeChecks(), 1, "all checks have passed")
+		require.Equal(t, []string{"not exercised: leader-rotation (the system cannot transfer its leadership)"},
+			s.DescribeChecks()[1:], "all other checks have passed")
 		if load, _ := workloads.ByName(c.workload); !load.HasFixedKeys() {
 			require.True(t, slices.ContainsFunc(system.run.History().Ops, func(op checker.Op) bool {
 				return op.Kind == load.ProbeKinds()[0] && op.Outcome == checker.Ok && strings.Contains(op.Key, "/served1/")

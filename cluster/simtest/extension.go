@@ -92,6 +92,9 @@ func (r *run) quietParts() []harness.Part {
 		// These two write values that are too large for the slow snapshots of some runs.
 		onlyIf(bounded, r.check("write-costs", r.Costs.MeasureWrites)),
 		onlyIf(bounded && (reclaimsSoon || slowChecks), r.check("idle-disks", r.Outage(r.Costs.MeasureIdleDisks))),
+		// A restart would hide leaks and wrong state in memory from the checks above.
+		r.Ending(r.Handle.LeaderRotation()),
+		r.Ending(r.Handle.PowerLoss()),
 		// These two leave the cluster unfit for the checks above.
 		r.WithoutLoad(steps.RealSize),
 		r.WithoutLoad(steps.Disaster),

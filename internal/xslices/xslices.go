@@ -68,6 +68,11 @@ func Join[E any](s []E, sep string, format func(E) string) string {
 // SortedSet returns a sorted copy of a slice, without duplicates.
 func SortedSet[T cmp.Ordered](all []T) []T { return slices.Compact(slices.Sorted(slices.Values(all))) }
 
+// Difference returns the elements of s that omitted lacks, in their order.
+func Difference[E comparable](s, omitted []E) []E {
+	return Filter(s, func(e E) bool { return !slices.Contains(omitted, e) })
+}
+
 // Without returns a copy of s without the first element that equals e.
 func Without[E comparable](s []E, e E) []E {
 	if i := slices.Index(s, e); i >= 0 {

@@ -15,8 +15,11 @@ type Processes interface {
 	// Exited returns the nodes that exited on their own, for example after a disk failure, in
 	// ascending order. They are restarted no later than the end of the fault that caused the exit.
 	Exited() []world.NodeID
-	// RestartSurvivors restarts each process that has survived errors of its disk, as an operator would.
-	// It is called once all disks are healthy.
+	// Survivors returns the nodes whose running processes have had errors of their disks, in ascending
+	// order.
+	Survivors() []world.NodeID
+	// RestartSurvivors restarts those processes, as an operator would. It is called once all disks are
+	// healthy.
 	RestartSurvivors()
 
 	// Serves probes the node. It blocks until the node responds or the target's own timeout

@@ -316,8 +316,8 @@ func (cmd *Command) setNemesis(list string) (err error) {
 	return err
 }
 
-// readSchedule reads and validates the file that -schedule names. It rejects an empty file, because
-// an empty Schedule would generate the faults from the seed.
+// readSchedule reads and validates the file that -schedule names, and adds the ending of a run to its
+// plan. It rejects an empty file, because an empty Schedule would generate the faults from the seed.
 func (cmd *Command) readSchedule(file string) error {
 	cmd.Schedule = ""
 	if file == "" {
@@ -331,8 +331,14 @@ func (cmd *Command) readSchedule(file string) error {
 	if cmd.Schedule == "" {
 		return errors.New("the file is empty; use -nemesis=none for a run without faults")
 	}
-	_, err = nemesis.ParsePlan(cmd.Schedule)
-	return err
+	plan, err := nemesis.ParsePlan(cmd.Schedule)
+	if err != nil {
+		return err
+	}
+	if complete := harness.WithEnding(plan); len(complete.Steps) > len(plan.Steps) {
+		cmd.Schedule = complete.String()
+	}
+	return nil
 }
 
 // allChecks is the value of -checks that mutes nothing.

@@ -140,12 +140,13 @@ func (s *System) Extend(run *harness.Handle) harness.Extension {
 			sharded.Lists,
 			suite.Progress,
 			sharded.Leaders,
-			harness.Phase{suite.QuietSteps},
+			harness.Phase{harness.Steps{run.LeaderRotation()}, suite.QuietSteps, suite.PowerLoss},
 		),
-		Stopped:      []harness.Check{{Run: s.Supervisor.CheckHangs}},
-		Availability: s.suite.Availability,
-		Revise:       suite.Revise,
-		Hold:         suite.Hold,
+		Stopped:        []harness.Check{{Run: s.Supervisor.CheckHangs}},
+		Availability:   s.suite.Availability,
+		CompareRunning: suite.CompareRunning,
+		Revise:         suite.Revise,
+		Hold:           suite.Hold,
 	}
 }
 

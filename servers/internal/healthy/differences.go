@@ -50,6 +50,8 @@ type difference struct {
 	view string
 	// a and b are the stores.
 	a, b *machines.Machine
+	// stores lists all stores that were compared.
+	stores []*machines.Machine
 	// areCurrent is set if both copies are servers.View.Current.
 	areCurrent bool
 }
@@ -94,7 +96,7 @@ func (s *Suite) explain(d *difference, source servers.Views, timeout time.Durati
 func (s *Suite) observeWrite(
 	d *difference, source servers.Views, timeout time.Duration,
 ) (before, after replicaViews, err error) {
-	stores := s.cluster.Stores()
+	stores := d.stores
 	earlier, err := readReplicas(source, stores, timeout)
 	if err != nil {
 		return nil, nil, err
@@ -160,7 +162,7 @@ func (s *Suite) viewOfWrite(d *difference, before, after replicaViews) (name str
 	}
 	for _, name := range candidates {
 		hasChanged := func(m *machines.Machine) bool { return after.hasChanged(before, m, name) }
-		if slices.ContainsFunc(s.cluster.Stores(), hasChanged) {
+		if slices.ContainsFunc(d.stores, hasChanged) {
 			return name, true
 		}
 	}

@@ -115,6 +115,22 @@ func (qs *quietSteps) perRun(kinds []harness.StepKind) float64 {
 	return 1 / float64(min(max(len(possible), 1), quietStepOdds))
 }
 
+// powerLossKind declares the last step of the ending. All nodes must then start, and agree again.
+func (qs *quietSteps) powerLossKind() harness.StepKind {
+	kind := qs.run.PowerLoss()
+	cutPowerAndRead := kind.Run
+	kind.Run = func(step *harness.StepRun) error {
+		if qs.obstacle != nil {
+			return qs.obstacle
+		}
+		if err := cutPowerAndRead(step); err != nil {
+			return err
+		}
+		return qs.await(step, func() error { return qs.checks.awaitHealthy("the power loss") })
+	}
+	return kind
+}
+
 // upgradeKind declares the step that upgrades the quiet system.
 func (qs *quietSteps) upgradeKind() harness.StepKind {
 	s := qs.checks.suite
@@ -138,7 +154,8 @@ func (qs *quietSteps) revise(draft *harness.Draft) error {
 		draft.Schedule = slices.DeleteFunc(draft.Schedule, isUpgrade)
 	} else if !draft.Schedule.HasUpgrade() {
 		isQuiet := func(step nemesis.Step) bool {
-			return slices.ContainsFunc(qs.kinds(), func(k harness.StepKind) bool { return k.Name == step.Name })
+			isKind := func(k harness.StepKind) bool { return k.Name == step.Name }
+			return slices.ContainsFunc(qs.kinds(), isKind) || harness.IsEndingStep(step.Name)
 		}
 		earlier := xslices.Count(draft.Steps, func(step nemesis.Step) bool { return !isQuiet(step) })
 		draft.Steps = slices.Insert(draft.Steps, earlier, nemesis.Step{Name: upgradeStep})

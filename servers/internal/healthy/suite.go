@@ -58,6 +58,10 @@ type Parts struct {
 	Progress harness.Phase
 	// QuietSteps need a system without clients.
 	QuietSteps harness.Steps
+	// PowerLoss is harness.Handle.PowerLoss, followed by another comparison.
+	PowerLoss harness.Steps
+	// CompareRunning is that field of a harness.Extension.
+	CompareRunning func() error
 	// Revise is that field of a harness.Extension.
 	Revise func(*harness.Draft) error
 	// Hold is that field of a harness.Extension.
@@ -75,6 +79,7 @@ func (s *Suite) Parts(run *harness.Handle) Parts {
 		PartialHealing: harness.Steps{s.quiet.partialHealingKind()},
 		Upgrade:        harness.Steps{s.quiet.upgradeKind()},
 		QuietSteps:     s.quiet.kinds(),
+		PowerLoss:      harness.Steps{s.quiet.powerLossKind()},
 		Revise:         s.quiet.revise,
 		Hold:           o.hold,
 	}
@@ -91,6 +96,9 @@ func (s *Suite) Parts(run *harness.Handle) Parts {
 	if s.hasViews() {
 		compare := func() error { return run.Await("compare", machines.StepTimeout, s.CompareReplicas) }
 		parts.Comparison = harness.Phase{harness.Check{Name: "comparison of replicas", Diagnostic: true, Run: compare}}
+		parts.CompareRunning = func() error {
+			return run.Await("compare", machines.StepTimeout, func(world.Proc) error { return s.compareRunning(run) })
+		}
 	}
 	loads, _ := run.Config().Loads() // the harness has reported the error
 	if slices.ContainsFunc(loads, workloads.Workload.IsKeyValue) {

@@ -52,10 +52,35 @@ func (s *Suite) CompareReplicas(world.Proc) error {
 	return err
 }
 
-// awaitAgreement polls the views of all stores until they agree, because a follower may still be
+// compareRunning implements harness.Extension.CompareRunning. It suspends the clients, and compares the
+// stores that respond. Only a divergence is a violation, because a store may rightly have stopped
+// applying writes.
+func (s *Suite) compareRunning(run *harness.Handle) error {
+	source, _ := servers.As[servers.Views](s.params.Adapter)
+	s.operations.callers.End()
+	defer run.SuspendClients()()
+	time.Sleep(s.params.RequestTimeout) // the requests in progress end
+	responding := xslices.Filter(s.cluster.Stores(), func(m *machines.Machine) bool {
+		_, err := readStore(source, m, viewsTimeout)
+		return err == nil && !m.IsSuspect()
+	})
+	if len(responding) < 2 {
+		return nil
+	}
+	_, err := s.awaitAgreementOf(responding)
+	if v, ok := errors.AsType[*checker.Violation](err); ok && v.Check == agreementProperty.Title {
+		return v
+	}
+	return nil
+}
+
+// awaitAgreement calls awaitAgreementOf for all stores.
+func (s *Suite) awaitAgreement() (viewSet, error) { return s.awaitAgreementOf(s.cluster.Stores()) }
+
+// awaitAgreementOf polls the views of some stores until they agree, because a follower may still be
 // applying the last writes. On a timeout, it returns the last error, which may be a violation.
 // The set is empty if the adapter has no views.
-func (s *Suite) awaitAgreement() (viewSet, error) {
+func (s *Suite) awaitAgreementOf(stores []*machines.Machine) (viewSet, error) {
 	source, ok := servers.As[servers.Views](s.params.Adapter)
 	if !ok {
 		return nil, nil
@@ -64,7 +89,7 @@ func (s *Suite) awaitAgreement() (viewSet, error) {
 	deadline := began.Add(ConvergenceTimeout)
 	timeout := viewsTimeout
 	for pause := viewsPauseMin; ; pause = min(2*pause, viewsPauseMax) {
-		views, err := readViews(source, s.cluster.Stores(), timeout)
+		views, err := readViews(source, stores, timeout)
 		if errors.Is(err, harness.ErrNoResponse) && timeout < s.params.RecoveryLimit {
 			timeout = min(3*timeout, s.params.RecoveryLimit)
 			deadline = time.Now().Add(ConvergenceTimeout)
@@ -106,7 +131,7 @@ func readViews(source servers.Views, nodes []*machines.Machine, timeout time.Dur
 			} else if differ := compareViews(first, v, "on "+holder.Name, "on "+n.Name); differ != nil {
 				differ.Concerns.Nodes = []world.NodeID{world.NodeID(holder.ID), world.NodeID(n.ID)}
 				areCurrent := first.Current && v.Current
-				return nil, &difference{violation: differ, view: v.Name, a: holder, b: n, areCurrent: areCurrent}
+				return nil, &difference{violation: differ, view: v.Name, a: holder, b: n, areCurrent: areCurrent, stores: nodes}
 			}
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -184,9 +183,6 @@ func New(cfg Config) *Cluster {
 	return s
 }
 
-// survivorsStream separates the choice of Supervisor.keepsSurvivors from others of the same seed.
-const survivorsStream = 0x737572
-
 // Prepare creates the network and the machines of a run. It starts no process.
 func (s *Cluster) Prepare(run Run) error {
 	net, err := s.cfg.Network()
@@ -198,7 +194,6 @@ func (s *Cluster) Prepare(run Run) error {
 	s.params.StartTimeout = cmp.Or(run.StartTimeout, harness.DefaultStartTimeout)
 	s.params.RecoveryLimit = cmp.Or(run.RecoveryTimeout, harness.RecoveryTimeout)
 	s.settings = tuning.Choose(s.cfg.Settings, run.Seed, run.Workload)
-	s.Supervisor.keepsSurvivors.Store(rand.New(rand.NewPCG(run.Seed, survivorsStream)).IntN(2) == 0)
 
 	for _, n := range servers.PlanNodes(s.cfg.Adapter, s.cfg.Nodes, s.settings, run.Dir, s.state) {
 		n.Workload = run.Workload

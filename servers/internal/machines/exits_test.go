@@ -263,6 +263,8 @@ func TestSurvivorOfDiskErrorsIsRestarted(t *testing.T) {
 		before := m.run
 		m.injectDiskFault(f)
 		m.injectDiskFault(world.DiskFault{})
+		require.Equal(t, f.Full, len(s.Processes().Survivors()) == 1)
+		s.Processes().RestartSurvivors()
 		require.True(t, m.IsUp())
 		require.Equal(t, f.Full, m.run != before)
 	}
@@ -271,13 +273,12 @@ func TestSurvivorOfDiskErrorsIsRestarted(t *testing.T) {
 	require.Equal(t, map[string]int{"restart (disk error)": 1}, explained)
 }
 
-func TestSurvivorOfDiskErrorsMayKeepRunning(t *testing.T) {
+func TestSurvivorOfDiskErrorsKeepsRunningUntilTheHealing(t *testing.T) {
 	testutil.OnlyLinux(t)
 	s, m := newScriptSystem(t, &scriptAdapter{script: "exec sleep 600"})
 	m.backend = faultyBackend{m.backend}
 	require.NoError(t, m.Start())
 	before := m.run
-	s.Supervisor.keepsSurvivors.Store(true)
 	m.injectDiskFault(world.DiskFault{NoDescriptors: true})
 	m.injectDiskFault(world.DiskFault{})
 	require.Same(t, before, m.run)

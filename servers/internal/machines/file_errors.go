@@ -141,8 +141,8 @@ func noteFileError(m *Machine, description string) {
 	m.noteSurvivor(true /* isSurvivor */)
 }
 
-// followFileError gives the process time to act on an error, and then restarts it. It spares a process that
-// still runs if Supervisor.keepsSurvivors is set, unless the power must fail.
+// followFileError gives the process time to act on an error, and restarts it if it has exited or the power
+// must fail. It otherwise keeps running, with whatever the error has left in its memory.
 func followFileError(ctx context.Context, m *Machine, powerLoss bool) {
 	survival := m.cluster.params.Election
 	if powerLoss { // a later sync could repair the damage
@@ -161,7 +161,7 @@ func followFileError(ctx context.Context, m *Machine, powerLoss bool) {
 		if m.UnexpectedExit() != "" {
 			_ = m.Start() // healing restarts the node and reports any error
 		}
-	} else if isSameProcess && (powerLoss || !m.cluster.Supervisor.keepsSurvivors.Load()) {
+	} else if isSameProcess && powerLoss {
 		restartForFileError(m, powerLoss)
 	}
 }

@@ -376,7 +376,7 @@ func (m *Machine) injectDiskFault(f world.DiskFault) {
 	m.diskCalls += m.backend.TakeAffectedCalls() // a call may have failed at the last moment
 	m.diskFault = f
 	if hadErrors && !f.CausesErrors() {
-		m.restartAfterDiskErrors(m.diskCalls > m.diskCallsHealed, target.StopByItself)
+		m.noteDiskErrors(m.diskCalls > m.diskCallsHealed)
 	}
 }
 
@@ -388,35 +388,40 @@ func (m *Machine) countDiskCalls() {
 	}
 }
 
-// restartSurvivor restarts the process if it has survived errors of its disk, which must be healthy.
+// noteDiskErrors records whether the process has survived errors of its disk, once that is healthy
+// again. touched reports whether the disk's fault has affected any call. m.mu must be held.
+func (m *Machine) noteDiskErrors(touched bool) {
+	m.causesMu.Lock()
+	defer m.causesMu.Unlock()
+	m.survived = m.diskFails && (touched || m.survived) && m.isRunningLocked()
+	m.diskFails = m.survived
+	m.noteSurvivor(m.survived)
+}
+
+// isSurvivor reports whether the node's latest process has had errors of its disk.
+func (m *Machine) isSurvivor() bool {
+	m.causesMu.Lock()
+	defer m.causesMu.Unlock()
+	return m.survived
+}
+
+// restartSurvivor restarts a process that has survived errors of its disk, as an operator would. Such
+// a server may have shut down a part of itself, which a readiness probe need not notice. The disk must
+// be healthy. A paused process is spared, because a restart would end its pause.
 func (m *Machine) restartSurvivor() {
 	m.powerMu.Lock()
 	defer m.powerMu.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.restartAfterDiskErrors(false /* touched */, target.StopOfSurvivor)
-}
-
-// restartAfterDiskErrors restarts a process that has survived errors of its disk, as an operator
-// would. Such a server may have shut down a part of itself, which a readiness probe need not
-// notice. While Supervisor.keepsSurvivors is set, the process keeps running instead, with whatever the errors
-// have left in its buffers. A paused process is spared too, because a restart would end its pause. touched
-// reports whether the disk's fault has affected any call. m.mu must be held.
-func (m *Machine) restartAfterDiskErrors(touched bool, cause target.StopCause) {
-	m.causesMu.Lock()
-	m.survived = m.diskFails && (touched || m.survived) && m.isRunningLocked()
-	restart := m.survived && !m.cluster.Supervisor.keepsSurvivors.Load() && !m.paused.Load()
-	if restart {
-		m.recordIncident(incident{Violation: checker.Violation{Check: "restart", At: m.log.Now()}, cause: m.diskError})
-	}
-	m.diskFails = m.survived
-	m.noteSurvivor(m.survived)
-	m.causesMu.Unlock()
-	if !restart {
+	m.noteDiskErrors(false /* touched */)
+	if !m.isSurvivor() || m.paused.Load() {
 		return
 	}
 
-	m.run.cause.Store(cause)
+	m.causesMu.Lock()
+	m.recordIncident(incident{Violation: checker.Violation{Check: "restart", At: m.log.Now()}, cause: m.diskError})
+	m.causesMu.Unlock()
+	m.run.cause.Store(target.StopOfSurvivor)
 	killErr := m.killLocked()
 	startErr := m.startLocked()
 	if err := cmp.Or(killErr, startErr); err != nil {

@@ -163,7 +163,7 @@ func TestRecordMatchesTrueState(t *testing.T) {
 
 // checkRecord injects random faults.
 func checkRecord(t *testing.T, seed uint64) {
-	runObserved(t, seed%2 == 0, func(system target.Target) nemesis.Schedule {
+	runObserved(t, func(system target.Target) nemesis.Schedule {
 		return nemesistest.Overlapping(rand.New(rand.NewPCG(seed, 0)), system, 10+int(seed%4)*10, 30*time.Second)
 	})
 }
@@ -173,7 +173,7 @@ func runWritten(t *testing.T, text string) (records []world.FaultRecord) {
 	schedule, err := nemesis.ParseSchedule(text)
 	require.NoError(t, err)
 	synctest.Test(t, func(t *testing.T) {
-		records = runObserved(t, false /* keepsSurvivors */, func(target.Target) nemesis.Schedule { return schedule })
+		records = runObserved(t, func(target.Target) nemesis.Schedule { return schedule })
 	})
 	return records
 }
@@ -195,7 +195,7 @@ func TestSecondInterruptionOfAClientIsSkipped(t *testing.T) {
 
 // runObserved injects faults from parallel procs, and compares their record with the true state. It then
 // heals the cluster, and returns the final record.
-func runObserved(t *testing.T, keepsSurvivors bool, plan func(target.Target) nemesis.Schedule) (final []world.FaultRecord) {
+func runObserved(t *testing.T, plan func(target.Target) nemesis.Schedule) (final []world.FaultRecord) {
 	var mu sync.Mutex
 	var samples []nemesistest.Sample
 	add := func(sample nemesistest.Sample) {
@@ -223,7 +223,6 @@ func runObserved(t *testing.T, keepsSurvivors bool, plan func(target.Target) nem
 	s.cfg.Disks = true // only now, so that no real disk is created
 	s.cfg.Clocks = true
 	s.run.GoFault = func(f func(world.Proc)) { go f(&goroutineProc{now: p.now}) }
-	s.Supervisor.keepsSurvivors.Store(keepsSurvivors)
 	s.ready.Store(true)
 	require.NoError(t, s.Start())
 

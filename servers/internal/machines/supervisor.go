@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"ordeal/checker"
@@ -28,9 +27,6 @@ type Supervisor struct {
 	cluster *Cluster
 	// watchers counts the goroutines that run watch.
 	watchers sync.WaitGroup
-	// keepsSurvivors postpones the restart of a process that has survived errors of its disk. In half of
-	// the runs, it is set until the faults end.
-	keepsSurvivors atomic.Bool
 }
 
 // watch follows a process until it serves or exits, so that a later exit is not mistaken for a

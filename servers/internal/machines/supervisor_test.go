@@ -51,7 +51,6 @@ func newScriptSystem(t *testing.T, a *scriptAdapter) (*Cluster, *Machine) {
 	now := func() world.Time { return world.Time(clock.Add(1)) }
 	s := prepare(t, Config{Adapter: a, Nodes: 1, Network: network.NewPlain}, now)
 	s.ready.Store(true)
-	s.Supervisor.keepsSurvivors.Store(false)
 	return s, s.nodes[0]
 }
 

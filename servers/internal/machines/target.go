@@ -251,9 +251,18 @@ func (s *processes) Resume(id world.NodeID) (waiting uint64) {
 	return 1
 }
 
+// Survivors implements target.Processes.
+func (s *processes) Survivors() (ids []world.NodeID) {
+	for _, m := range s.cluster.nodes {
+		if m.isSurvivor() {
+			ids = append(ids, world.NodeID(m.ID))
+		}
+	}
+	return ids
+}
+
 // RestartSurvivors implements target.Processes.
 func (s *processes) RestartSurvivors() {
-	s.cluster.Supervisor.keepsSurvivors.Store(false)
 	for _, m := range s.cluster.nodes {
 		m.restartSurvivor()
 	}

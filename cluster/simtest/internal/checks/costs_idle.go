@@ -214,7 +214,7 @@ func (cm *CostMeter) MeasureIdleDisks() {
 		cm.Do("costs", harness.RecoveryTimeout, func(p world.Proc) {
 			kv := cm.Cluster.KV(p, kvclient.Leader)
 			// If the value stays, it counts as data.
-			_ = kv.Delete(context.Background(), cm.Cluster.FirstKey(regions[0]))
+			_ = kv.Delete(context.Background(), cm.ScratchKey(regions[0]))
 		})
 		cm.Advance(round)
 		if ratio, disk := cm.largestIdleDisk(); ratio < least {

@@ -49,7 +49,7 @@ func (cm *CostMeter) MeasureWrites() {
 	var sent []float64 // the bytes that all nodes have sent during each write
 	cm.Do("costs", backlogPatience+harness.RecoveryTimeout, func(p world.Proc) {
 		kv := cm.Cluster.KV(p, kvclient.Leader)
-		key := cm.Cluster.FirstKey(regions[0])
+		key := cm.ScratchKey(regions[0])
 		nodes := slices.Concat(cm.Cluster.Stores(), cm.Cluster.PDs())
 		put := func() error { return kv.Put(context.Background(), key, fmt.Sprintf("%*d", measuredBytes, p.Now())) }
 		patience := backlogPatience
@@ -97,7 +97,7 @@ func (cm *CostMeter) MeasureSmallOps() {
 		kv := cm.Cluster.KV(p, kvclient.Leader)
 		// The first pass over the regions warms the cache, and is not measured.
 		for i := range len(regions) + smallOps {
-			key := cm.Cluster.FirstKey(regions[i%len(regions)])
+			key := cm.ScratchKey(regions[i%len(regions)])
 			before, _ := cm.trafficFrom(cluster.SetupNode)
 			putAndGet := func() error {
 				if err := kv.Put(context.Background(), key, state.UniqueValue(p)); err != nil {

@@ -56,7 +56,7 @@ type probeOp struct {
 // whether the region has responded correctly.
 func (s *Service) probeRegion(d *Demander, g target.Region) bool {
 	kv := d.KV
-	key := s.Cluster.FirstKey(g)
+	key := s.ScratchKey(g)
 	// Each attempt writes a new value, because an invariant treats a repeated value as a repeated
 	// write.
 	value := ""

@@ -63,6 +63,13 @@ func (sc Script) Settle(c *Check, format string, args ...any) {
 	}
 }
 
+// ScratchKey returns a key of a region that a check may write once the clients have stopped.
+func (sc Script) ScratchKey(r target.Region) string {
+	key := sc.Cluster.FirstKey(r)
+	sc.Handle.Overwrite(key)
+	return key
+}
+
 // OnState runs f in a proc when the region reaches the declared state.
 // Region 0 means any region.
 func (sc Script) OnState(state string, region uint64, f func(world.Proc, target.Match)) (cancel func()) {

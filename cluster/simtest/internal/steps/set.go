@@ -51,6 +51,21 @@ func (r *Set) WithoutLoad(row Kind) harness.Steps {
 	return harness.Steps{r.declare(row, false /* underLoad */)}
 }
 
+// Ending declares a step of the ending that every run has. The cluster must then become quiescent
+// again, and its replicas must still agree.
+func (r *Set) Ending(kind harness.StepKind) harness.Steps {
+	perform := kind.Run
+	kind.Run = func(step *harness.StepRun) error {
+		result := perform(step)
+		r.Settle(checks.Settles, "after the step %s", step.Name)
+		if !r.HasViolation() {
+			r.Observer.Invariants.CheckHashes(r.Cluster.Replicas())
+		}
+		return result
+	}
+	return harness.Steps{kind}
+}
+
 // declare completes a kind for the run. It needs the run's knobs, but not its cluster.
 func (r *Set) declare(row Kind, underLoad bool) harness.StepKind {
 	kind := row.StepKind

@@ -1,0 +1,215 @@
+package harness
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/nemesis"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+// Every run has the same ending. A restart erases whatever a bug has done to a node's memory, and a
+// follower hides its data, so the ending looks at each node before it restarts any:
+//
+//  1. The faults end. The final reads and probes continue until no request is pending; see
+//     player.healed.
+//  2. The system compares its replicas; see Extension.Quiet.
+//  3. Each voter leads, accepts a write and serves the keys; see rotation.go.
+//  4. All stores lose power, and the keys are read again.
+//
+// The last two parts are faults, and therefore steps of the plan. Only a process that has survived
+// errors of its disk needs a restart earlier; see survivors.go.
+
+// The names of the steps of the ending.
+const (
+	RotationStepName  = "leader-rotation"
+	PowerLossStepName = "power-loss"
+)
+
+// endingSteps lists the kinds of those steps in order, without the fields that depend on the run.
+var endingSteps = []StepKind{
+	{
+		Name:   RotationStepName,
+		About:  "each voter becomes the leader, accepts a write, and serves the keys",
+		Needs:  []string{nemesis.TransferVariant},
+		PerRun: 1,
+		Once:   true,
+	},
+	{
+		Name:   PowerLossStepName,
+		About:  "all stores lose power while clients write, and the keys are read again",
+		Needs:  []string{nemesis.PowerLossVariant},
+		PerRun: 1,
+		Once:   true,
+	},
+}
+
+// IsEndingStep reports whether the named kind of step belongs to the ending of every run.
+func IsEndingStep(name string) bool { return kindIndex(name, endingSteps) >= 0 }
+
+// rotationKind declares the step leader-rotation.
+func (p *player) rotationKind() StepKind {
+	kind := endingSteps[kindIndex(RotationStepName, endingSteps)]
+	kind.Run = p.rotateLeaders
+	if nemesis.Missing(nemesis.TransferLeader{}, p.env.target) != "" {
+		kind.Unavailable = "the system cannot transfer its leadership"
+	}
+	return kind
+}
+
+// powerLossKind declares the step power-loss.
+func (p *player) powerLossKind() StepKind {
+	kind := endingSteps[kindIndex(PowerLossStepName, endingSteps)]
+	kind.Run = p.cutPowerAndRead
+	return kind
+}
+
+// declareEnding appends the steps of the ending to the phase Quiet, unless the system has given them
+// other places.
+func (p *player) declareEnding() {
+	if !p.record.main().Load.HasClients() {
+		return
+	}
+	for _, kind := range []StepKind{p.rotationKind(), p.powerLossKind()} {
+		if kindIndex(kind.Name, p.extension.Quiet.kinds()) < 0 {
+			p.extension.Quiet = append(slices.Clip(p.extension.Quiet), Steps{kind})
+		}
+	}
+}
+
+// WithEnding returns a plan that also has those steps of the ending whose faults it contains. For
+// example, a plan that kills a node ends with a power loss. A user who writes a plan thus gets the
+// ending of a generated one, but no kind of fault that the system may not tolerate.
+func WithEnding(plan nemesis.Plan) nemesis.Plan {
+	plan.Steps = slices.Clip(plan.Steps)
+	for _, kind := range endingSteps {
+		isStep := func(step nemesis.Step) bool { return step.Name == kind.Name }
+		isNeeded := func(e nemesis.Entry) bool { return slices.Contains(kind.Needs, nemesis.VariantOf(e.Fault)) }
+		if slices.ContainsFunc(plan.Entries(), isNeeded) && !slices.ContainsFunc(plan.Steps, isStep) {
+			plan.Steps = append(plan.Steps, nemesis.Step{Name: kind.Name})
+		}
+	}
+	return plan
+}
+
+// placeEnding moves the steps of the ending to their places among the others, which depend on the
+// system.
+func placeEnding(steps []nemesis.Step, kinds []StepKind) []nemesis.Step {
+	place := func(step nemesis.Step) int {
+		if i := kindIndex(step.Name, kinds); i >= 0 {
+			return kinds[i].place
+		}
+		return 0 // checkPlan reports the step
+	}
+	placed := slices.DeleteFunc(slices.Clone(steps), func(step nemesis.Step) bool { return IsEndingStep(step.Name) })
+	for _, step := range steps {
+		if !IsEndingStep(step.Name) {
+			continue
+		}
+		i := slices.IndexFunc(placed, func(other nemesis.Step) bool { return place(other) > place(step) })
+		if i < 0 {
+			i = len(placed)
+		}
+		placed = slices.Insert(placed, i, step)
+	}
+	return placed
+}
+
+// listOmittedEnding records the steps of the ending that the plan lacks as not exercised.
+func (p *player) listOmittedEnding(quiet Phase) {
+	for _, kind := range quiet.kinds() {
+		if !IsEndingStep(kind.Name) || len(p.record.stepsOf([]StepKind{kind})) > 0 {
+			continue
+		}
+		reason := fmt.Sprintf("-nemesis does not include %s", kind.Needs[0])
+		if p.record.plan.given {
+			reason = fmt.Sprintf("the plan lacks the line \"then %s\"", kind.Name)
+		}
+		p.verdict.endCheck(kind.Name, Inapplicable(cmp.Or(kind.Unavailable, reason)))
+	}
+}
+
+// checkClientsStopped returns an error if a step of the ending cannot use the clients.
+func (cl *clients) checkClientsStopped() error {
+	if cl.activeProcs > 0 {
+		return errClientsActive
+	}
+	return nil
+}
+
+// cutPowerAndRead performs the step power-loss. The clients write until the power fails, because
+// only recent writes can be unsynced. They use new keys, which overwrite no evidence.
+func (p *player) cutPowerAndRead(step *StepRun) error {
+	if err := p.clients.checkClientsStopped(); err != nil {
+		return err
+	}
+	stopWriters := p.clients.startWriters(p.judge.outageMax())
+	err := step.Perform(func(proc world.Proc) string {
+		blackout := step.Injector().Inject(proc, 0 /* action */, nemesis.Blackout())
+		p.env.Locked(stopWriters)
+		proc.Sleep(nemesis.BlackoutDuration)
+		return blackout.Skipped
+	})
+	stopWriters()
+	if err != nil {
+		return err
+	}
+	if err := p.injector.healAll(step.label); err != nil {
+		return err
+	}
+	p.env.waitWhile(func() bool { return p.clients.activeProcs > 0 }, drainTimeout)
+	if err := p.clients.checkClientsStopped(); err != nil {
+		return err
+	}
+	readErr := p.finalReads()
+	return firstConclusive(p.judge.probeQuietSystem(), readErr)
+}
+
+// firstConclusive returns the first of the results of checks that is neither nil nor Inapplicable.
+func firstConclusive(results ...error) error {
+	for _, result := range results {
+		if _, isInapplicable := result.(Inapplicable); result != nil && !isInapplicable {
+			return result
+		}
+	}
+	return nil
+}
+
+// writerPause is the time between two writes of a client before the power loss.
+const writerPause = 50 * time.Millisecond
+
+// startWriters starts clients that write new keys until stop is called, and waits for at most limit
+// until each has tried its keys once. A workload with leases has none, because their holders would
+// block the final reads.
+func (cl *clients) startWriters(limit time.Duration) (stop func()) {
+	stopping, inFirstRound := false, 0
+	cl.probeGeneration++
+	for _, t := range cl.record.traffic {
+		if t.Load.Lease > 0 || len(t.Load.ProbeKinds()) == 0 || cl.cfg.Unprobed {
+			continue
+		}
+		keys := cl.probeKeys(t, nil /* regions */)
+		for i := range cl.cfg.Clients {
+			own := workloads.Share(keys, i%len(keys), min(len(keys), cl.cfg.Clients))
+			inFirstRound++
+			cl.startClient(t, i, func(c *workloads.Ctx) {
+				writeAll := func() {
+					for _, key := range own {
+						t.Load.SendProbe(c, workloads.Probe{Kind: t.Load.ProbeKinds()[0], Key: key, Stays: true})
+					}
+				}
+				writeAll()
+				inFirstRound--
+				for c.Proc.Sleep(writerPause); !stopping; c.Proc.Sleep(writerPause) {
+					writeAll()
+				}
+			})
+		}
+	}
+	cl.probeGeneration++
+	cl.env.waitWhile(func() bool { return inFirstRound > 0 }, limit)
+	return func() { stopping = true }
+}
