@@ -93,6 +93,9 @@ type probing struct {
 	covers [][]*probe
 	// isBaseline is set if faults follow the probing.
 	isBaseline bool
+	// endsIfServed is set if the check is needed only once a probe has failed. It reads the whole
+	// history, which would be most of the cost of a few probes.
+	endsIfServed bool
 	// closed holds the result of each repeat that has been served, or is impossible.
 	closed map[request]workloads.ProbeResult
 	// faulty lists the nodes whose own clients need not be served.
@@ -272,6 +275,11 @@ func (pr *probing) unsettled() *probe {
 	return xslices.Find(pr.open, func(p *probe) bool { return !p.settled })
 }
 
+// hasServedAll reports whether the latest attempt at each open probe has succeeded.
+func (pr *probing) hasServedAll() bool {
+	return !slices.ContainsFunc(pr.open, func(p *probe) bool { return p.successes == 0 })
+}
+
 // laneOf returns the lane of a client.
 func (pr *probing) laneOf(t *traffic, client int) *lane {
 	return xslices.Find(pr.lanes, func(l *lane) bool { return l.traffic == t && slices.Contains(l.clients, client) })
@@ -353,7 +361,10 @@ func (j *judge) probeUntilDecided(pr *probing, limit time.Duration, wait func(),
 	for done := false; !done; {
 		wait()
 		locked(func() {
-			if now := j.env.Now(); pr.unsettled() == nil || now >= nextRound {
+			if pr.endsIfServed && pr.hasServedAll() {
+				done = true
+			} else if now := j.env.Now(); pr.unsettled() == nil || now >= nextRound {
+				pr.endsIfServed = false
 				nextRound = now.Add(roundLength)
 				done, err = j.playRound(pr, now >= end)
 			}

@@ -131,6 +131,7 @@ func (ro *rotation) demandService(r target.Region) (hasServed bool, err error) {
 func (ro *rotation) write(r target.Region) error {
 	cl := ro.clients
 	pr := cl.newProbing(ro.judge.declared().Promise.Limit, ro.env.Now(), nil /* faulty */)
+	pr.endsIfServed = true
 	for _, t := range ro.record.traffic {
 		keys := xslices.Filter(cl.probeKeys(t, []target.Region{r}), keysOf(ro.env.target, r).Affects)
 		if len(keys) > 0 && len(t.Load.ProbeKinds()) > 0 && !ro.cfg.Unprobed {

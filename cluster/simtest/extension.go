@@ -39,7 +39,14 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 			onlyIf(transactions, r.check("expiry of locks", r.Txns.AwaitLocks)),
 			onlyIf(transactions && r.Knobs.GCFinishes, r.check("garbage collection", r.Txns.FinishGarbage)),
 		),
-		Quiet: phaseOf(r.quietParts()...),
+		Quiet: append(phaseOf(r.quietParts()...),
+			// A restart would hide leaks and wrong state in memory from the checks above.
+			r.Ending(handle.LeaderRotation()),
+			r.Ending(handle.PowerLoss()),
+			// These two leave the cluster unfit for all earlier parts.
+			r.WithoutLoad(steps.RealSize),
+			r.WithoutLoad(steps.Disaster),
+		),
 		Stopped: []harness.Check{
 			unnamed(r.checkHistory),
 			unnamed(r.ReportPlacement),
@@ -51,7 +58,8 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 	}
 }
 
-// quietParts returns the parts of the phase Quiet, with nil for each that this run lacks.
+// quietParts returns the parts of the phase Quiet that precede the ending, with nil for each that
+// this run lacks.
 //
 // To add a check, declare its property with state.NewCheck in package checks, write a method of a
 // component there from the primitives of state.Script, and add a row. A check may read and write
@@ -92,12 +100,6 @@ func (r *run) quietParts() []harness.Part {
 		// These two write values that are too large for the slow snapshots of some runs.
 		onlyIf(bounded, r.check("write-costs", r.Costs.MeasureWrites)),
 		onlyIf(bounded && (reclaimsSoon || slowChecks), r.check("idle-disks", r.Outage(r.Costs.MeasureIdleDisks))),
-		// A restart would hide leaks and wrong state in memory from the checks above.
-		r.Ending(r.Handle.LeaderRotation()),
-		r.Ending(r.Handle.PowerLoss()),
-		// These two leave the cluster unfit for the checks above.
-		r.WithoutLoad(steps.RealSize),
-		r.WithoutLoad(steps.Disaster),
 	}
 }
 

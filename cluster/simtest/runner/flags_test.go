@@ -121,7 +121,7 @@ func TestSearchAndScheduleFlags(t *testing.T) {
 	const schedule = "+1.000s for 0.500s kill all\n"
 	file := filepath.Join(t.TempDir(), harness.ScheduleFile)
 	require.NoError(t, os.WriteFile(file, []byte(schedule), 0o644))
-	require.Equal(t, schedule, decodeArgs(t, "-schedule="+file)[0].Schedule)
+	require.Equal(t, schedule+"then power-loss seed(0)\n", decodeArgs(t, "-schedule="+file)[0].Schedule)
 	for args, seeds := range map[string]int{
 		"-until-fail":                            cli.SeedsMax,
 		"-for=1m":                                cli.SeedsMax,
