@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"errors"
 	"slices"
 
 	"ordeal/internal/phrase"
@@ -90,14 +91,17 @@ func (f adminCommand) apply(p world.Proc, t target.Target) (Evidence, error) {
 	commands := capability[target.AdminCommands](t)
 	requireAdminCommand(t, f.What)
 	nodes := f.Nodes.resolveUp(t)
+	var outcome Evidence
 	run := func(n world.NodeID) error {
 		// A command such as defragment may block its node.
 		end := impair(t, world.NodeDisturbed, []world.NodeID{n}, nil /* undo */)
 		defer end()
-		return commands.RunAdminCommand(p, n, f.What)
+		err := commands.RunAdminCommand(p, n, f.What)
+		outcome.Unknown = outcome.Unknown || (err != nil && !errors.Is(err, target.ErrCommandRejected))
+		return err
 	}
 	done, errs := forEachNode(t, nodes, f.What+" on", run)
-	return withEffect("ran %s on %s", f.What, formatNodes(t, done)).onlyIf(len(done) > 0), errs
+	return withEffect("ran %s on %s", f.What, formatNodes(t, done)).onlyIf(len(done) > 0).merge(outcome), errs
 }
 
 func randomTargetedCommand(g *generator) Fault {

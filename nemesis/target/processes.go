@@ -1,6 +1,8 @@
 package target
 
 import (
+	"errors"
+
 	"ordeal/world"
 )
 
@@ -41,12 +43,16 @@ type Processes interface {
 	RepairStatus() string
 }
 
+// ErrCommandRejected marks the error of a command that has certainly had no effect.
+var ErrCommandRejected = errors.New("rejected")
+
 // AdminCommands is implemented by targets whose nodes accept maintenance commands, such as compact
 // or defragment.
 type AdminCommands interface {
 	// AdminCommands returns the command names, which consist of letters, digits and inner hyphens.
 	AdminCommands() []string
-	// RunAdminCommand runs a command on a node and waits for it to finish.
+	// RunAdminCommand runs a command on a node and waits for it to finish. After an error, the
+	// command may have had an effect, unless the error is ErrCommandRejected.
 	RunAdminCommand(p world.Proc, n world.NodeID, name string) error
 
 	// StartTargetedCommands runs a command on a node each time that the event occurs there. stop ends

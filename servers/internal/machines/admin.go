@@ -2,11 +2,14 @@ package machines
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"ordeal/nemesis/target"
 	"ordeal/servers"
 	"ordeal/servers/internal/wait"
+	"ordeal/workloads"
 	"ordeal/world"
 )
 
@@ -22,7 +25,11 @@ const adminCommandTimeout = 3 * time.Second
 
 // RunAdminCommand implements target.AdminCommands.
 func (s adminCommander) RunAdminCommand(_ world.Proc, n world.NodeID, name string) error {
-	return runAdminCommand(context.Background(), s.cluster.node(n), s, name)
+	err := runAdminCommand(context.Background(), s.cluster.node(n), s, name)
+	if errors.Is(err, workloads.ErrNoEffect) {
+		return fmt.Errorf("%w: %w", target.ErrCommandRejected, err)
+	}
+	return err
 }
 
 // runAdminCommand runs an admin command on the node, for at most adminCommandTimeout.
