@@ -29,8 +29,9 @@ var replayCommand = subcommand{
 will differ. A real-time run that failed is tried up to 5 times to reproduce the failure.
 
 A seed belongs to one build. If the build has changed, the command performs attempts of the
-failure's case, DIR/case.yaml, which it first makes if necessary. Its answer is "still fails" (exit
-code 1), "fixed" (0) or "cannot tell" (3). CASE is a copy of such a file.
+failure's case, DIR/case.yaml, which it first makes if necessary, and then a search with new seeds.
+Its answer is "still fails" (exit code 1), "fixed" (0) or "cannot tell" (3). CASE is a copy of such
+a file.
 
 SYSTEM replaces the system of a run of ` + "`ordeal test`" + `: with another version, or with your copy of its
 ordeal.yaml. Likewise, a flag of the system replaces the recorded value. For a Go test, SYSTEM is a

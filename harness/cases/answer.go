@@ -23,8 +23,8 @@ type Outcome string
 const (
 	// StillFails means that a run on the build has had the failure.
 	StillFails Outcome = "still fails"
-	// Fixed means that so many attempts have passed that a build with the failure would have passed
-	// them with a probability below ErrorMax.
+	// Fixed means that enough attempts have passed for the rate of the case, and that a fresh search
+	// has not found the failure either.
 	Fixed Outcome = "fixed"
 	// CannotTell means that neither has been shown.
 	CannotTell Outcome = "cannot tell"
@@ -50,8 +50,8 @@ type Answer struct {
 	Attempts int `json:"attempts"`
 	// Passes counts those among them that could have had the failure, and have passed its check.
 	Passes int `json:"passes"`
-	// OriginalPasses counts the further runs with the original load and plan that have passed it.
-	OriginalPasses int `json:"original_passes"`
+	// FreshRuns counts the runs of the fresh search that have finished their checks.
+	FreshRuns int `json:"fresh_runs"`
 	// Changed is Changes.Names.
 	Changed []string `json:"changed,omitempty"`
 	// Caveat states what the outcome Fixed does not cover, or is "". Reason includes it.
@@ -95,22 +95,16 @@ const (
 	// An answer gives up if fewer than one in wasteMax attempts counts, after wasteMin attempts.
 	wasteMax = 20
 	wasteMin = 60
-	// The attempts that did not finish their checks may be exactly those that would have failed. The answer
-	// Fixed permits one in unfinishedOdds, and only undecidedMax of a kind that the recorded build did not have.
+	// The attempts that are INCONCLUSIVE or have another new failure may be exactly those that would
+	// have failed. The answer Fixed permits one in unfinishedOdds, and only undecidedMax INCONCLUSIVE
+	// ones of a kind that the recorded build did not have.
 	unfinishedOdds = 4
 	undecidedMax   = 1
 	// serialAttempts is the number of attempts that are performed one at a time, and write their files
 	// in case they fail. For most cases, that is all it takes to show the failure.
 	serialAttempts = 6
 	// firstAnswerAttempt keeps the numbers of the attempts apart from those that made the case.
-	firstAnswerAttempt = 1 << 32
-	// originalPassesMin runs with the original load must pass, or one for each originalOdds passes of the
-	// timeline if that is more. Their rate is unknown, so they add nothing to the confidence of an answer.
-	// They find the failure that a change has only moved to a higher load.
-	originalPassesMin = 3
-	originalOdds      = 40
-	// originalTries bounds the runs with the original load, for each one that must pass.
-	originalTries = 5
+	firstAnswerAttempt = 1<<32 + 1
 	// wasteReasonsMax bounds the reasons that an answer lists for the attempts that did not count.
 	wasteReasonsMax = 3
 )
@@ -169,31 +163,46 @@ type verification struct {
 
 	// tally counts the attempts of the timeline.
 	tally
-	// unfinished counts those among them that were INCONCLUSIVE, other than for a lack of faults.
+	// passesWith counts the passes among them by their Happenings.
+	passesWith map[string]int
+	// unfinished counts those that may hide the failure; see unfinishedOdds.
 	unfinished int
-	// undecided counts the unfinished attempts whose reason the recorded build did not have.
+	// undecided counts the INCONCLUSIVE attempts whose reason the recorded build did not have.
 	undecided int
-	// withoutFaults is the worth, in passes, of the attempts without faults that has not been counted yet.
-	withoutFaults float64
-	// original counts the runs with the original load and plan.
-	original tally
-	// requests holds the results of requestsOf for those runs.
-	requests []string
 
-	// failed is a run with the failure, and other the first with a failure that the recorded build did
-	// not have, or did not have as a known one.
-	failed, other *harness.Summary
-	// failedName names the run in failed, such as "attempt 3".
+	// varied counts the variations of the timeline, and fresh the runs of the fresh search.
+	varied, fresh tally
+	// whyUnsearched is the usage error that has ended that search, or nil.
+	whyUnsearched error
+	// setup is the run of the setup check, or nil.
+	setup *harness.Summary
+
+	// cost is that of all runs.
+	cost time.Duration
+	// requests holds the results of requestsOf for the original seed and the fresh search.
+	requests []string
+	// failed is a run with the failure, and failedName its name, such as "attempt 3".
+	failed     *harness.Summary
 	failedName string
 	// isExact is set if that run has repeated a recorded one.
 	isExact bool
-	// passesWith counts the flawless attempts that have had each of Case.Doubtful.
-	passesWith map[string]int
+	// suspects has the first run with each failure that may be the same bug in another form.
+	suspects []suspect
+	// older names the former suspects that the unfixed build has turned out to have too.
+	older []string
+}
+
+// A suspect is a failure of a run that the case does not list.
+type suspect struct {
+	run     *harness.Summary
+	failure known.Failure
 }
 
 // newVerification returns a verification without runs. attemptsMax is that of a Question.
 func newVerification(c *Case, attemptsMax int) *verification {
-	v := &verification{tally: tally{wasted: map[string]int{}}, original: tally{wasted: map[string]int{}}}
+	v := &verification{passesWith: map[string]int{}}
+	v.wasted = map[string]int{}
+	v.fresh.wasted = map[string]int{}
 	v.setCase(c, attemptsMax)
 	return v
 }
@@ -224,159 +233,135 @@ func (v *verification) costMax() time.Duration {
 	return v.budget
 }
 
-// noteFailure keeps a run that has the failure, or one that may be the same bug in another form.
-func (v *verification) noteFailure(s *harness.Summary, name string) {
-	isSuspect := func(f known.Failure) bool {
-		if f.Status == known.StatusNew {
-			return !slices.Contains(v.Untested, f.Name)
-		}
-		// A rule that was added since may explain the very failure of the case.
-		return known.Alike(f.Symptom, v.Failure.Symptom) && !slices.Contains(v.Also, f.Name)
-	}
+// note records the cost and the failures of any run. name is its name in an answer.
+func (v *verification) note(s *harness.Summary, name string) {
+	v.cost += s.Cost()
 	if v.Failure.In(s) {
 		v.failed, v.failedName, v.isExact = s, name, false
-	} else if v.other == nil && slices.ContainsFunc(failuresOf(s), isSuspect) {
-		v.other = s
+		return
+	}
+	for _, f := range failuresOf(s) {
+		hasName := func(other suspect) bool { return other.failure.Name == f.Name }
+		isListed := slices.ContainsFunc(v.suspects, hasName) || slices.Contains(v.older, f.Name)
+		isConsequence := f.Follows && !s.Cause().Follows && s.HasNewFailure()
+		if v.isSuspect(f) && !isListed && !isConsequence {
+			v.suspects = append(v.suspects, suspect{run: s, failure: f})
+		}
 	}
 }
 
-// flawOf returns the reason why a run's verdict is no evidence of a fix, or "" if it is OK.
+// isSuspect reports whether a failure other than that of the case may be the same bug.
+func (v *verification) isSuspect(f known.Failure) bool {
+	if f.Status == known.StatusNew {
+		return v.isSameAnomaly(f) || !slices.Contains(v.Untested, f.Name)
+	}
+	// A rule that was added since may explain the very failure of the case.
+	return known.Alike(f.Symptom, v.Failure.Symptom) && !slices.Contains(v.Also, f.Name)
+}
+
+// isSameAnomaly reports whether a new failure and that of the case are anomalies of one kind of
+// history. One bug usually causes several, so it is no excuse that the unfixed build had both.
+func (v *verification) isSameAnomaly(f known.Failure) bool {
+	isOfHistory := slices.Contains(v.Check.Due, harness.HistoryChecks)
+	return isOfHistory && f.Status == known.StatusNew && f.Check == v.Check.Property
+}
+
+// flawOf returns the reason why a run's verdict is no evidence of a fix, or "". A run whose faults had
+// no effect has no flaw, because Case.Needs has the faults that matter.
 func flawOf(s *harness.Summary) string {
-	switch s.Verdict {
-	case checker.OK:
-		return ""
-	case checker.FAIL:
+	switch {
+	case s.Verdict == checker.FAIL:
 		return "failed with " + s.Cause().Name
+	case s.Verdict == checker.OK, s.Kind == known.KindNoFaults && countUnfinished(s) == 0:
+		return ""
 	}
 	return fmt.Sprintf("ended %s (%s)", s.Verdict, s.Cause().Name)
 }
 
 // take adds the result of an attempt of the timeline.
 func (v *verification) take(s *harness.Summary) {
-	happened := Happenings(s)
-	lacking := v.Lacks(slices.Concat(happened, v.Doubtful))
-	if lacking != "" {
-		lacking = fmt.Sprintf("lacked %q", lacking)
-	}
-	// The only fault of a small plan often has no effect. That hides nothing if all checks have finished.
-	isOnlyIdle := s.Kind == known.KindNoFaults && countUnfinished(s) == 0
-	missed := cmp.Or(lacking, v.demandOf(s, v.Check).missedBy(s))
-	flaw := cmp.Or(flawOf(s), missed)
-	if isOnlyIdle && missed == "" && v.countWithoutFaults() {
-		flaw = ""
-	}
-	if flaw == "" {
-		flaw = v.countDoubtful(happened)
-	}
+	flaw := cmp.Or(flawOf(s), v.demandOf(s).missedBy(s))
 	v.add(s, flaw)
-	v.noteFailure(s, fmt.Sprint("attempt ", v.attempts))
-	if s.Verdict != checker.INCONCLUSIVE || isOnlyIdle {
-		return
-	}
-	v.unfinished++
-	mayHideFailure := s.Undecided() || v.Lacks(happened) == ""
-	if mayHideFailure && !slices.Contains(v.Also, s.Cause().Name) {
-		v.undecided++
-	}
-}
-
-// countWithoutFaults notes an attempt that has passed its checks although no fault took effect, and reports
-// whether it counts as a pass. The failure may be much rarer without faults, so only a share of such
-// attempts counts: they suffice by themselves once there are as many as Case.RateWithoutFaults needs.
-func (v *verification) countWithoutFaults() bool {
-	if v.RateWithoutFaults.Failures == 0 {
-		return false
-	}
-	v.withoutFaults += float64(v.needed) / float64(v.RateWithoutFaults.PassesNeeded())
-	if v.withoutFaults < 1 {
-		return false
-	}
-	v.withoutFaults--
-	return true
-}
-
-// countDoubtful notes the doubtful needs of an attempt that has passed. It returns a flaw unless the
-// number of passes can grow without exceeding the count of any such need.
-func (v *verification) countDoubtful(happened []string) (flaw string) {
-	if v.passesWith == nil {
-		v.passesWith = map[string]int{}
-	}
-	for _, need := range v.Doubtful {
-		if slices.Contains(happened, need) {
-			v.passesWith[need]++
+	v.note(s, fmt.Sprint("attempt ", v.attempts))
+	switch {
+	case flaw == "":
+		for _, name := range Happenings(s) {
+			v.passesWith[name]++
 		}
-		if v.passesWith[need] <= v.passes {
-			flaw = fmt.Sprintf("lacked %q", need)
+	case s.HasNewFailure():
+		v.unfinished++
+	case s.Verdict == checker.INCONCLUSIVE && flawOf(s) != "":
+		v.unfinished++
+		if !slices.Contains(v.Also, s.Cause().Name) {
+			v.undecided++
 		}
 	}
-	return flaw
 }
 
-// takeOriginal adds the result of a run with the original load and plan. It returns "" if the run is
-// OK and has passed the check, and otherwise a phrase about its result.
-func (v *verification) takeOriginal(s *harness.Summary, name string) (flaw string) {
-	r := v.Recorded[0]
-	check := v.demandOf(s, r.Check)
-	flaw = cmp.Or(flawOf(s), check.missedBy(s))
-	if r.isOutlastedBy(s) && check.commonWith(v.Check).missedBy(s) == "" {
-		v.original.add(s, "" /* flaw */)
-	} else {
-		v.original.add(s, flaw)
+// evidence returns the number of attempts of the unfixed build that the passes are worth. That is less
+// than their number if one of the needs has become rarer, and scarcest then names it.
+func (v *verification) evidence() (passes int, scarcest string) {
+	passes = v.passes
+	for _, need := range slices.Sorted(maps.Keys(v.Needs)) {
+		if worth := v.passesWith[need] * v.Rate.Attempts / max(1, v.Needs[need]); worth < passes {
+			passes, scarcest = worth, need
+		}
 	}
-	v.requests = append(v.requests, requestsOf(s)...)
-	v.noteFailure(s, name)
-	return flaw
-}
-
-// missingRequest returns a request of the original run that no run with its load has had, or "".
-//
-// The attempts of the timeline cannot show that. They may have a single read during a partition, which
-// a fixed system rightly refuses.
-func (v *verification) missingRequest() string {
-	if len(v.Recorded) == 0 {
-		return ""
-	}
-	return xslices.Find(v.Recorded[0].Requests, func(name string) bool { return !slices.Contains(v.requests, name) })
-}
-
-// originalsNeeded returns the number of runs with the original load that must pass.
-func (v *verification) originalsNeeded() int {
-	if len(v.Recorded) == 0 || v.Whole {
-		return 0
-	}
-	return max(originalPassesMin, v.needed/originalOdds)
+	return passes, scarcest
 }
 
 // isOver reports whether further attempts of the timeline are useless or too expensive.
 func (v *verification) isOver() bool {
-	isWasteful := v.attempts >= wasteMin && v.passes*wasteMax < v.attempts
+	passes, _ := v.evidence()
+	isWasteful := v.attempts >= max(wasteMin, min(v.needed, unmeasuredAttempts)) && passes*wasteMax < v.attempts
 	isPointless := v.attempts >= serialAttempts && len(v.changes.Weakened) > 0
 	isSpent := v.attempts >= v.attemptsMax || v.spent >= v.costMax()
-	return v.failed != nil || v.passes >= v.needed || isSpent || isWasteful || isPointless
+	return v.failed != nil || passes >= v.needed || isSpent || isWasteful || isPointless
 }
 
-// needsOriginal reports whether the answer depends on a further run with the original load.
-func (v *verification) needsOriginal() bool {
-	isOpen := v.failed == nil && v.other == nil && v.passes >= v.needed
-	isLacking := v.original.passes < v.originalsNeeded() || v.missingRequest() != ""
-	return isOpen && isLacking && v.original.attempts < originalTries*v.originalsNeeded()
+// progress describes the attempts so far, and estimates the time until the last one if none fails.
+// workers is the number of attempts that are performed at a time.
+func (v *verification) progress(workers int) string {
+	passes, _ := v.evidence()
+	left := float64(v.attemptsMax - v.attempts)
+	text := fmt.Sprintf("%d of %d attempts made", v.attempts, v.attemptsMax)
+	if v.Rate.Failures > 0 {
+		left = min(left, float64(v.needed-passes)*float64(v.attempts+1)/float64(passes+1))
+		text = fmt.Sprintf("%d of %d attempts passed", passes, v.needed)
+	}
+	seconds := min(left*v.wallS/float64(v.attempts), (v.costMax() - v.spent).Seconds())
+	if !v.Wall {
+		seconds /= float64(max(1, workers))
+	}
+	return fmt.Sprintf("%s, %d failed; about %v left", text, v.failures, time.Duration(max(1, seconds))*time.Second)
+}
+
+// hasInvalidSetup reports whether the setup check has rejected the build.
+func (v *verification) hasInvalidSetup() bool {
+	return v.setup != nil && v.setup.Verdict == checker.INCONCLUSIVE
 }
 
 // answer returns the result of the runs so far. No other function decides that a failure is fixed.
 func (v *verification) answer() Answer {
 	a := Answer{
-		Attempts:       v.attempts,
-		Passes:         v.passes,
-		OriginalPasses: v.original.passes,
-		Changed:        v.changes.Names,
-		ProcessorS:     (v.spent + v.original.spent).Seconds(),
-		Run:            cmp.Or(v.failed, v.other),
-		IsExact:        v.isExact,
+		Attempts:   v.attempts,
+		Passes:     v.passes,
+		FreshRuns:  v.fresh.passes,
+		Changed:    v.changes.Names,
+		ProcessorS: v.cost.Seconds(),
+		Run:        v.failed,
+		IsExact:    v.isExact,
 	}
 	switch doubt := v.doubt(); {
 	case v.failed != nil:
 		a.Outcome = StillFails
 		a.Reason = v.failedName + " had the same failure"
+	case len(v.suspects) > 0:
+		other := v.suspects[0]
+		a.Outcome = CannotTell
+		a.Reason = fmt.Sprintf("the failure did not recur, but a run had another: %s (%s)",
+			other.failure.Name, other.failure.Status)
+		a.Run = other.run
 	case doubt != "":
 		a.Outcome = CannotTell
 		a.Reason = doubt
@@ -384,11 +369,7 @@ func (v *verification) answer() Answer {
 		a.Outcome = Fixed
 		a.Untested = v.Untested
 		a.Caveat = v.caveat()
-		a.Reason = fmt.Sprintf("%s; the unfixed build failed %v, and would pass that many with a chance below %g%%",
-			v.describePassed(), v.Rate, 100*ErrorMax)
-		if a.OriginalPasses > 0 && v.originalsNeeded() > 0 {
-			a.Reason += fmt.Sprintf("; %d runs with the original load passed the check too", a.OriginalPasses)
-		}
+		a.Reason = fmt.Sprintf("%s; the unfixed build failed %v%s", v.describePassed(), v.Rate, v.describeSearch())
 		if a.Caveat != "" {
 			a.Reason += "; " + a.Caveat
 		}
@@ -396,40 +377,45 @@ func (v *verification) answer() Answer {
 	return a
 }
 
-// doubt returns the first reason why runs without the failure do not show a fix, or "".
+// doubt returns the first reason why runs without a failure do not show a fix, or "".
 func (v *verification) doubt() string {
-	switch {
-	case v.other != nil:
-		return fmt.Sprintf("the failure did not recur in %s, but one had another: %s (%s)",
-			phrase.Plural(v.attempts+v.original.attempts, "attempt"), v.other.Cause().Name, v.other.Cause().Status)
+	switch passes, _ := v.evidence(); {
 	case len(v.changes.Weakened) > 0:
 		return "the failure did not recur, but the test may have become weaker: " +
 			strings.Join(v.changes.Weakened, "; ")
 	case v.changes.SameSystem:
 		return "the failure did not recur, but the system's executables and settings are unchanged"
+	case v.hasInvalidSetup():
+		return fmt.Sprintf("the failure did not recur, but the setup check failed: %s; -check=false skips it",
+			v.setup.Reason())
 	case v.undecided > undecidedMax || v.unfinished*unfinishedOdds > v.attempts:
 		return fmt.Sprintf("%d of %d attempts did not finish their checks, and may hide the failure: %s",
 			v.unfinished, v.attempts, v.describeWasted())
-	case v.passes < v.needed:
+	case passes < v.needed:
 		return v.describeShortfall()
-	case v.original.passes < v.originalsNeeded():
-		return fmt.Sprintf("%s, but only %d of %d runs with the original load tested the failure: %s",
-			v.describePassed(), v.original.passes, v.original.attempts, v.original.describeWasted())
+	case v.whyUnsearched != nil:
+		return fmt.Sprintf("%s, but a fresh search is impossible: %v", v.describePassed(), v.whyUnsearched)
+	case v.fresh.passes < v.freshRunsNeeded():
+		return fmt.Sprintf("%s, but only %d of %d runs of a fresh search finished their checks: %s",
+			v.describePassed(), v.fresh.passes, v.fresh.attempts, v.fresh.describeWasted())
 	case v.missingRequest() != "":
-		return fmt.Sprintf("%s, but unlike the run that failed, %d runs with its load had no %s",
-			v.describePassed(), v.original.attempts, v.missingRequest())
+		return fmt.Sprintf("%s, but unlike the run that failed, %d runs of a fresh search had no %s",
+			v.describePassed(), v.fresh.attempts, v.missingRequest())
 	}
 	return ""
 }
 
 // describeShortfall explains why too few attempts of the timeline have passed.
 func (v *verification) describeShortfall() string {
-	switch {
+	switch passes, scarcest := v.evidence(); {
 	case v.whyUnmeasured != nil:
 		return fmt.Sprintf("%s did not fail, but the run has no case, and %v; on that build, "+
 			"`ordeal replay -shrink=10m DIR` searches for one", phrase.Plural(v.attempts, "attempt"), v.whyUnmeasured)
 	case 2*v.passes < v.attempts:
 		return fmt.Sprintf("only %d of %d attempts tested the failure: %s", v.passes, v.attempts, v.describeWasted())
+	case 2*passes < v.passes:
+		return fmt.Sprintf("only %d of %d attempts tested the failure: %d lacked %q",
+			v.passesWith[scarcest], v.attempts, v.passes-v.passesWith[scarcest], scarcest)
 	case v.Rate.Failures == 0:
 		return fmt.Sprintf("%s, but the unfixed build also passed all %d; on that build, "+
 			"`ordeal replay -shrink=10m DIR` searches longer for a case that fails",
@@ -448,6 +434,23 @@ func (v *verification) describePassed() string {
 	return passed
 }
 
+// describeSearch returns a clause about the runs that have followed the attempts, or "" without any.
+func (v *verification) describeSearch() string {
+	if v.fresh.attempts == 0 {
+		return ""
+	}
+	var runs []string
+	if v.varied.attempts > 0 {
+		runs = append(runs, phrase.Plural(v.varied.attempts, "variation")+" of the case")
+	}
+	if v.setup != nil {
+		runs = append(runs, "the setup check")
+	}
+	runs = append(runs, fmt.Sprintf("%s with -workload=%s -nemesis=%s",
+		phrase.Plural(v.fresh.passes, "new seed"), v.Workload, v.Search.Nemesis))
+	return "; nor did the failure recur in " + strings.Join(runs, ", ")
+}
+
 // caveat returns Answer.Caveat.
 func (v *verification) caveat() string {
 	var all []string
@@ -456,6 +459,9 @@ func (v *verification) caveat() string {
 		all = append(all, "the case does not describe the build that failed, so it may miss a weaker test")
 	case len(v.changes.Names) == 0:
 		all = append(all, "Ordeal has seen no change, and assumes one in a script or another file")
+	}
+	if len(v.older) > 0 {
+		all = append(all, "both builds have other failures: "+strings.Join(v.older, ", "))
 	}
 	if len(v.Untested) > 0 {
 		all = append(all, "the case does not test the run's other failures: "+strings.Join(v.Untested, ", "))

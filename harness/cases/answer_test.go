@@ -16,7 +16,6 @@ import (
 	"ordeal/harness/known"
 	_ "ordeal/internal/testutil" // tunes the heap
 	"ordeal/internal/xslices"
-	"ordeal/world"
 )
 
 // attemptsOf returns n attempts that have had a successful operation, which the case of newTestVerification needs.
@@ -42,7 +41,7 @@ func idleAttempts(n int, verdict checker.Verdict) []*harness.Summary {
 func newTestVerification(attempts ...[]*harness.Summary) *verification {
 	v := newVerification(&Case{
 		Failure: FailureID{Symptom: "lost write"},
-		Needs:   []string{"a successful operation"},
+		Needs:   map[string]int{anySuccess: 12},
 		Also:    []string{"usual", "old loss"},
 		Rate:    Rate{Failures: 12, Attempts: 12},
 	}, 0 /* attemptsMax */)
@@ -61,7 +60,7 @@ func TestAnswers(t *testing.T) {
 	}{
 		{nil, "fixed: 20 attempts passed; the unfixed build failed 12 of 12 attempts"},
 		{attemptsOf(1, checker.FAIL, "lost write"), "still fails: attempt 21 had the same failure"},
-		{attemptsOf(1, checker.FAIL, "panic"), "cannot tell: the failure did not recur in 21 attempts, but one had another"},
+		{attemptsOf(1, checker.FAIL, "panic"), "cannot tell: the failure did not recur, but a run had another: panic"},
 		{knownAttempts(1, "new rule", "lost write"), "cannot tell: the failure did not recur"},
 		{knownAttempts(1, "old loss", "lost write"), "fixed: 20 attempts passed (not counted: 1 failed with old loss)"},
 		{knownAttempts(9, "old panic", "panic"), "fixed: 20 attempts passed (not counted: 9 failed with old panic)"},
@@ -70,8 +69,8 @@ func TestAnswers(t *testing.T) {
 		{attemptsOf(6, checker.INCONCLUSIVE, "usual"), "fixed: 20 attempts passed (not counted: 6 ended"},
 		{attemptsOf(7, checker.INCONCLUSIVE, "usual"), "cannot tell: 7 of 27 attempts did not finish their checks"},
 		{attemptsOf(80, checker.INCONCLUSIVE, "usual"), "may hide the failure: 80 ended INCONCLUSIVE (usual)"},
-		{attemptsOf(20, checker.INCONCLUSIVE, known.KindNoFaults), "fixed: 20 attempts passed (not counted: 20 ended"},
-		{idleAttempts(2, checker.INCONCLUSIVE), "fixed: 20 attempts passed (not counted: 2 ended"},
+		{attemptsOf(20, checker.INCONCLUSIVE, known.KindNoFaults), "fixed: 40 attempts passed;"},
+		{idleAttempts(2, checker.INCONCLUSIVE), "cannot tell: 2 of 22 attempts did not finish their checks"},
 		{
 			[]*harness.Summary{
 				{Verdict: checker.INCONCLUSIVE, Kind: known.KindInternal},
@@ -81,63 +80,27 @@ func TestAnswers(t *testing.T) {
 		},
 		{
 			slices.Concat(attemptsOf(1, checker.INCONCLUSIVE, "odd"), idleAttempts(30, checker.OK)),
-			`fixed: 20 attempts passed (not counted: 30 lacked "a successful operation", 1 ended INCONCLUSIVE (odd))`,
+			"fixed: 50 attempts passed (not counted: 1 ended INCONCLUSIVE (odd))",
 		},
 		{
 			slices.Concat(attemptsOf(7, checker.INCONCLUSIVE, "usual"), idleAttempts(1, checker.OK)),
-			"fixed: 20 attempts passed (not counted: 7 ended",
+			"fixed: 21 attempts passed (not counted: 7 ended",
 		},
 	} {
 		require.Contains(t, newTestVerification(passes, c.attempts).answer().String(), c.want)
 	}
 }
 
-// TestAttemptsWithoutFaults checks that such attempts count only by the rate at which the unfixed build has
-// failed them.
-func TestAttemptsWithoutFaults(t *testing.T) {
+func TestNeedMustHappenAsOftenAsOnTheUnfixedBuild(t *testing.T) {
 	t.Parallel()
-	rare := Rate{Failures: 4, Attempts: 20}
-	for _, c := range []struct {
-		rate     Rate
-		attempts int
-		want     Outcome
-	}{
-		{Rate{}, 1000, CannotTell},
-		{Rate{Failures: 12, Attempts: 12}, 20, Fixed},
-		{rare, rare.PassesNeeded() - 1, CannotTell},
-		{rare, rare.PassesNeeded() + 1, Fixed},
-	} {
-		v := newTestVerification()
-		v.RateWithoutFaults = c.rate
-		for _, s := range attemptsOf(c.attempts, checker.INCONCLUSIVE, known.KindNoFaults) {
-			v.take(s)
-		}
-		require.Equal(t, c.want, v.answer().Outcome, "%+v", c)
+	outcome := func(had, with, without int) Outcome {
+		v := newTestVerification(attemptsOf(with, checker.OK, ""), idleAttempts(without, checker.OK))
+		v.Needs[anySuccess] = had
+		return v.answer().Outcome
 	}
-}
-
-func TestRateWithoutFaultsOmitsActiveFaults(t *testing.T) {
-	t.Parallel()
-	var m measurement
-	var c Case
-	add := func(verdict checker.Verdict, f world.FaultRecord) {
-		s := attemptsOf(1, verdict, "lost write")[0]
-		s.VirtualS = 1
-		f.Fault = "partition"
-		s.Faults = []world.FaultRecord{f}
-		m.add(s, FailureID{Symptom: "lost write"})
-		m.applyTo(&c)
-	}
-	add(checker.FAIL, world.FaultRecord{TookEffect: true})
-	add(checker.FAIL, world.FaultRecord{Active: true})
-	add(checker.OK, world.FaultRecord{})
-	require.Zero(t, c.RateWithoutFaults)
-	add(checker.FAIL, world.FaultRecord{})
-	require.Equal(t, Rate{Failures: 1, Attempts: 2}, c.RateWithoutFaults)
-
-	read, err := c.toFile().toCase()
-	require.NoError(t, err)
-	require.Equal(t, c.RateWithoutFaults, read.RateWithoutFaults)
+	require.Equal(t, CannotTell, outcome(12, 19, 100))
+	require.Equal(t, Fixed, outcome(6, 10, 10))
+	require.Equal(t, CannotTell, outcome(6, 9, 100))
 }
 
 func TestAnswerWithTooFewPasses(t *testing.T) {
@@ -145,7 +108,6 @@ func TestAnswerWithTooFewPasses(t *testing.T) {
 	v := newTestVerification(attemptsOf(5, checker.OK, ""), idleAttempts(5, checker.OK))
 	require.Contains(t, v.answer().String(),
 		"but the unfixed build failed only 12 of 12 attempts, so 20 must pass; -repeat=40")
-	require.Equal(t, "5 attempts (not counted: 5 that tested nothing)", v.answer().DescribePasses())
 	require.Equal(t, 5.0, v.answer().ProcessorS)
 
 	v.Rate.Failures = 0

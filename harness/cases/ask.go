@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 )
 
 // A Question asks whether the build under test still has the failure of a case.
@@ -17,10 +19,16 @@ type Question struct {
 	Case *Case
 	// Changes compares that build with the one that had the failure.
 	Changes Changes
-	// Improve, if not nil, returns a case of the same runs with a better rate, which may take minutes. It
-	// is called only if the answer depends on the rate. Its error completes a sentence about why there is
-	// no such case.
+	// Improve, if not nil, returns a case of the same runs with a better rate, which may take
+	// minutes. It is called only if the answer depends on the rate. Its error completes a sentence
+	// about why there is no such case.
 	Improve func() (*Case, error)
+	// SetupCheck, if not nil, returns the run that checks the setup for runs like the given one.
+	SetupCheck func(harness.Config) harness.Config
+	// HadBefore, if not nil, reports whether the unfixed build also has a failure of a run.
+	HadBefore func(*harness.Summary, known.Failure) bool
+	// Budget is the cost up to which the variations and the fresh search, together, exceed their minimum.
+	Budget time.Duration
 	// AttemptsMax, if not 0, replaces the usual bounds on the number and the cost of the attempts.
 	AttemptsMax int
 	// Out is the directory for Answer.Run, or "".
@@ -30,40 +38,33 @@ type Question struct {
 // asker performs the runs of a verification.
 type asker struct {
 	Tester
+	Question
 	v *verification
-	// out is Question.Out.
-	out string
-	// written is the latest run that was performed in that directory.
+	// written is the latest run that was performed in the directory Out.
 	written *harness.Summary
 }
 
-// Ask performs runs until they give an answer: first the recorded ones, then attempts of the timeline,
-// and then attempts with the original load. The error is that of a run, or of ctx.
+// Ask performs runs until they give an answer: the recorded ones, attempts of the timeline, the
+// setup check, variations of the timeline and a fresh search. The error is that of a run, or of ctx.
 func (t Tester) Ask(ctx context.Context, question Question) (Answer, error) {
 	v := newVerification(question.Case, question.AttemptsMax)
 	v.changes = question.Changes
-	k := &asker{Tester: t, v: v, out: question.Out}
+	k := &asker{Tester: t, Question: question, v: v}
 	if err := k.repeatRecorded(ctx); err != nil {
 		return Answer{}, err
 	}
-	if question.Improve != nil && v.failed == nil && len(v.changes.Weakened) == 0 {
-		switch better, err := question.Improve(); {
-		case ctx.Err() != nil:
-			return Answer{}, ctx.Err()
-		case err == nil:
-			v.setCase(better, question.AttemptsMax)
-		case v.Rate.Attempts == 0:
-			v.whyUnmeasured = err
+	if v.failed == nil {
+		k.improveCase()
+	}
+	phases := []func(context.Context) error{k.attemptTimeline, k.checkSetup, k.attemptVariations, k.searchAfresh}
+	for _, phase := range phases {
+		if err := cmp.Or(phase(ctx), ctx.Err()); err != nil {
+			return Answer{}, err
 		}
-	}
-	if err := k.attemptTimeline(ctx); err != nil {
-		return Answer{}, err
-	}
-	if err := k.attemptMovedHolds(ctx); err != nil {
-		return Answer{}, err
-	}
-	if err := k.attemptOriginal(ctx); err != nil {
-		return Answer{}, err
+		k.clearSuspects()
+		if v.failed != nil || len(v.suspects) > 0 || v.hasInvalidSetup() || v.isWithoutSearch() {
+			break
+		}
 	}
 	a := v.answer()
 	err := k.saveAttempt(ctx, &a)
@@ -76,10 +77,45 @@ func (k *asker) run(ctx context.Context, c harness.Config) (_ *harness.Summary, 
 	if k.v.failed != nil {
 		return k.Runner.Run(ctx, c)
 	}
-	c.Out = k.out
+	c.Out = k.Out
 	c.FailedOnly = true
 	k.written, err = k.Runner.Run(ctx, c)
 	return k.written, err
+}
+
+// A series is a sequence of runs that ends early if one has the failure.
+type series struct {
+	// config returns run n, counting from 0.
+	config func(n int) harness.Config
+	// take receives each result.
+	take func(*harness.Summary)
+	// isOver reports whether no further run should begin.
+	isOver func() bool
+	// serial is the number of runs that are performed one at a time, and write their files.
+	serial int
+}
+
+// perform performs the runs of a series.
+func (k *asker) perform(ctx context.Context, runs series) error {
+	n := 0
+	continues := func() bool { return k.v.failed == nil && !runs.isOver() && ctx.Err() == nil }
+	// A run in real time cannot be repeated, so each writes its files.
+	for ; continues() && (n < runs.serial || k.v.Wall); n++ {
+		s, err := k.run(ctx, runs.config(n))
+		if err != nil {
+			return err
+		}
+		runs.take(s)
+	}
+	rest := func(yield func(harness.Config) bool) {
+		for continues() && yield(runs.config(n)) {
+			n++
+		}
+	}
+	return k.Runner.Each(ctx, rest, func(_ int, s *harness.Summary) bool {
+		runs.take(s)
+		return k.v.failed == nil // runs that have begun must end: a failure may take longer than a pass
+	})
 }
 
 // repeatRecorded repeats the recorded runs. A shrunk run is repeated even if the original one has
@@ -96,11 +132,12 @@ func (k *asker) repeatRecorded(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if i > 0 {
-			v.spent += s.Cost()
-			v.noteFailure(s, name)
-		} else if flaw := v.takeOriginal(s, name); k.Announce != nil {
-			k.Announce(fmt.Sprintf("the original run, %s, %s", s.Title(), cmp.Or(flaw, "passed")))
+		v.note(s, name)
+		if i == 0 {
+			v.requests = requestsOf(s)
+		}
+		if i == 0 && k.Announce != nil {
+			k.Announce(fmt.Sprintf("the original run, %s, %s", s.Title(), cmp.Or(flawOf(s), "passed")))
 		}
 		if r.isRepeatedBy(s) { // even if a rule now explains its failure
 			v.failed, v.failedName, v.isExact = s, name, true
@@ -109,10 +146,22 @@ func (k *asker) repeatRecorded(ctx context.Context) error {
 	return nil
 }
 
+// improveCase replaces the case with the result of Question.Improve.
+func (k *asker) improveCase() {
+	if k.Improve == nil || len(k.Changes.Weakened) > 0 {
+		return
+	}
+	if better, err := k.Improve(); err == nil {
+		k.v.setCase(better, k.AttemptsMax)
+	} else if k.v.Rate.Attempts == 0 {
+		k.v.whyUnmeasured = err
+	}
+}
+
 // estimateAttempts is the number of attempts after which the time left is announced.
 const estimateAttempts = 2
 
-// attemptTimeline performs the attempts on which the confidence of the answer rests.
+// attemptTimeline performs the attempts that are comparable with those of the case's rate.
 func (k *asker) attemptTimeline(ctx context.Context) error {
 	v := k.v
 	take := func(s *harness.Summary) {
@@ -125,70 +174,39 @@ func (k *asker) attemptTimeline(ctx context.Context) error {
 			show(v.progress(k.Runner.Workers))
 		}
 	}
-	started := uint64(0)
-	next := func() harness.Config {
-		started++
-		return v.Attempt(firstAnswerAttempt + started).Run()
-	}
-
-	// A run in real time cannot be repeated, so each writes its files.
-	for !v.isOver() && (started < serialAttempts || v.Wall) {
-		s, err := k.run(ctx, next())
-		if err != nil {
-			return err
-		}
-		take(s)
-	}
-	rest := func(yield func(harness.Config) bool) {
-		for !v.isOver() && yield(next()) {
-		}
-	}
-	err := k.Runner.Each(ctx, rest, func(_ int, s *harness.Summary) bool {
-		take(s)
-		return v.failed == nil // attempts that have begun must end, because a failure may take longer than a pass
-	})
-	return cmp.Or(err, ctx.Err())
+	attempt := func(n int) harness.Config { return v.Attempt(firstAnswerAttempt + uint64(n)).Run() }
+	return k.perform(ctx, series{config: attempt, take: take, isOver: v.isOver, serial: serialAttempts})
 }
 
-// attemptOriginal performs the attempts with the load and the plan of the original run. They
-// omit what follows the stage of its failure, unless an earlier one has lacked a check or a request. The
-// recorded seed has covered the rest.
-func (k *asker) attemptOriginal(ctx context.Context) error {
+// clearSuspects removes the suspects that the unfixed build has too, up to the first that it lacks.
+func (k *asker) clearSuspects() {
 	v := k.v
-	for v.needsOriginal() {
-		whole, err := v.Recorded[0].timeline()
-		if err != nil {
-			return err
+	for v.failed == nil && len(v.suspects) > 0 && k.HadBefore != nil {
+		first := v.suspects[0]
+		if v.isSameAnomaly(first.failure) || !k.HadBefore(first.run, first.failure) {
+			return
 		}
-		if v.original.passes == v.original.attempts && v.missingRequest() == "" {
-			whole.LastStage = v.Recorded[0].LastStage
-		}
-		k.Status(v.progress(k.Runner.Workers))
-		s, err := k.run(ctx, whole.Attempt(2*firstAnswerAttempt+uint64(v.original.attempts)).Run())
-		if err != nil {
-			return err
-		}
-		v.takeOriginal(s, "an attempt with the original load")
+		v.older = append(v.older, first.failure.Name)
+		v.suspects = v.suspects[1:]
 	}
-	return nil
 }
 
-// saveAttempt makes the directory k.out hold a.Run, or nothing if that is nil.
+// saveAttempt makes the directory Out hold a.Run, or nothing if that is nil.
 func (k *asker) saveAttempt(ctx context.Context, a *Answer) error {
-	if k.out == "" {
+	if k.Out == "" {
 		return nil
 	}
 	if a.Run == nil {
-		return harness.RemoveRun(k.out)
+		return harness.RemoveRun(k.Out)
 	}
 	if a.Run == k.written {
 		return nil
 	}
 	c := a.Run.Config
-	c.Out = k.out
+	c.Out = k.Out
 	c.FailedOnly = false
 	if c.Wall { // a later attempt has replaced the files
-		return errors.Join(harness.RemoveRun(k.out), os.MkdirAll(k.out, 0o755), k.Runner.Record(c, a.Run))
+		return errors.Join(harness.RemoveRun(k.Out), os.MkdirAll(k.Out, 0o755), k.Runner.Record(c, a.Run))
 	}
 	again, err := k.Runner.Run(ctx, c)
 	if err != nil {

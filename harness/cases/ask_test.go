@@ -81,12 +81,18 @@ func auditedCase(t *testing.T) *Case {
 	return c
 }
 
-func TestFixedNeedsTheCheckAndTheOriginalLoad(t *testing.T) {
+func TestFixedNeedsTheCheckAndAFreshSearch(t *testing.T) {
 	t.Parallel()
 	type run = *harness.Summary
 	isLarge := func(c harness.Config) bool { return c.Clients > 1 }
 	isSmall := func(c harness.Config) bool { return c.Clients == 1 }
-	isLargeAttempt := func(c harness.Config) bool { return c.Clients > 1 && c.SecondSeed != 0 }
+	isFresh := func(c harness.Config) bool { return c.Seed > freshSeedOffset }
+	isLong := func(c harness.Config) bool { return isFresh(c) && c.Duration > 2*harness.DefaultDuration }
+	isHeavy := func(c harness.Config) bool { return c.Clients >= fullLoadClients }
+	isAttempt := func(c harness.Config) bool { return c.SecondSeed != 0 }
+	stall := func(s run) {
+		s.Failures = append(s.Failures, known.Failure{Name: "stall", Status: known.StatusNew, Follows: true})
+	}
 	isStrict := func(c harness.Config) bool { return c.Consistency == "serializable" }
 	skip := func(s run) { s.Due[0] = checker.DueCheck{Name: "audit", State: checker.NotExercised, Reason: "why"} }
 	refuse := func(s run) { s.Successes[checker.Delete] = 0 }
@@ -98,28 +104,117 @@ func TestFixedNeedsTheCheckAndTheOriginalLoad(t *testing.T) {
 		when   func(harness.Config) bool
 		want   string
 	}{
-		"fix":               {func(run) {}, isLarge, "^fixed: 20 attempts .* 3 runs with the original load .*: leak$"},
-		"moved threshold":   {lose, isLarge, "^still fails: the recorded seed"},
-		"lucky seed":        {lose, isLargeAttempt, "^still fails: an attempt with the original load"},
-		"weaker isolation":  {lose, isStrict, "^still fails"},
-		"muted property":    {func(s run) { s.Checks = nil }, isSmall, `^cannot.* 60 did not exercise the check "loss"`},
-		"idle property":     {func(s run) { s.Checks[0].Times = 0 }, isSmall, `^cannot.* exercise the check "loss"`},
-		"removed check":     {func(s run) { s.Due = nil }, isSmall, `^cannot.* did not pass the check "audit"`},
-		"skipped check":     {skip, isSmall, `^cannot.* "audit" \(why\)`},
-		"skipped with load": {skip, isLarge, "^cannot.* only 0 of 15 runs with the original load"},
-		"refused request":   {refuse, isLarge, "^cannot.* had no successful delete"},
-		"rightly refused":   {refuse, isSmall, "^fixed"},
-		"lost request":      {func(s run) { delete(s.Successes, checker.Scan) }, isLarge, "^cannot.* had no scan"},
-		"new rule":          {func(s run) { addFailure(s, "loss", known.StatusKnown) }, isLarge, `^cannot.*loss \(known`},
-		"new failure":       {func(s run) { addFailure(s, "gap", known.StatusNew) }, isLarge, "^cannot.* another: gap"},
-		"second bug":        {leak, isLarge, "^fixed"},
-		"early end":         {func(s run) { leak(s); s.VirtualS = 4 }, isLarge, "^cannot.* 15 failed with leak"},
-		"omitted checks":    {func(s run) { leak(s); cutShort(s) }, isLarge, "^cannot.* 15 failed with leak"},
+		"fix":              {func(run) {}, isLarge, "^fixed: 20 attempts .* 4 new seeds .*: leak$"},
+		"moved threshold":  {lose, isLarge, "^still fails: the recorded seed"},
+		"lucky seed":       {lose, isFresh, "^still fails: run 1 of a fresh search"},
+		"higher threshold": {lose, isHeavy, "^still fails: run 2 of a fresh search"},
+		"moved in time":    {lose, isLong, "^still fails: run 4 of a fresh search"},
+		"weaker isolation": {lose, isStrict, "^still fails"},
+		"muted property":   {func(s run) { s.Checks = nil }, isSmall, `^cannot.* 60 did not exercise the check "loss"`},
+		"idle property":    {func(s run) { s.Checks[0].Times = 0 }, isSmall, `^cannot.* exercise the check "loss"`},
+		"removed check":    {func(s run) { s.Due = nil }, isSmall, `^cannot.* did not pass the check "audit"`},
+		"skipped check":    {skip, isSmall, `^cannot.* "audit" \(why\)`},
+		"refused request":  {refuse, isLarge, "^cannot.* had no successful delete"},
+		"rightly refused":  {refuse, isSmall, "^fixed"},
+		"lost request":     {func(s run) { delete(s.Successes, checker.Scan) }, isLarge, "^cannot.* had no scan"},
+		"new rule":         {func(s run) { addFailure(s, "loss", known.StatusKnown) }, isLarge, `^cannot.*loss \(known`},
+		"new failure":      {func(s run) { addFailure(s, "gap", known.StatusNew) }, isLarge, "^cannot.* another: gap"},
+		"second bug":       {leak, isLarge, "^fixed"},
+		"its consequence":  {func(s run) { leak(s); stall(s) }, isLarge, "^fixed"},
+		"third bug":        {func(s run) { leak(s); addFailure(s, "gap", known.StatusNew) }, isLarge, "another: gap"},
+		"omitted checks":   {func(s run) { leak(s); cutShort(s) }, isLarge, "^cannot.* 20 failed with leak"},
+		"other symptom":    {leak, isAttempt, "^cannot.* may hide the failure: 60 failed with leak"},
 	} {
 		a, err := testerOf(c.change.when(c.when)).Ask(t.Context(), Question{Case: asked})
 		require.NoError(t, err, name)
 		require.Regexp(t, c.want, a.String(), name)
 	}
+}
+
+func TestFreshSearchGrowsWithTheOriginalSearchAndItsBudget(t *testing.T) {
+	t.Parallel()
+	freshRuns := func(runsToFind int, budget time.Duration, seconds float64) int {
+		asked := auditedCase(t)
+		asked.Search.RunsToFind = runsToFind
+		build := auditedBuild(func(s *harness.Summary) { s.ProcessorS = seconds })
+		a, err := testerOf(build).Ask(t.Context(), Question{Case: asked, Budget: budget})
+		require.NoError(t, err)
+		require.Equal(t, Fixed, a.Outcome)
+		return a.FreshRuns
+	}
+	require.Equal(t, freshRunsMin, freshRuns(1, 0, 1))
+	require.Equal(t, 30, freshRuns(10, 0, 1))
+	require.Equal(t, 15, freshRuns(1, 30*time.Second, 1))
+	require.Equal(t, cheapRunsMax, freshRuns(1, time.Hour, 1))
+	require.Equal(t, 30, freshRuns(1000, 0, freshCostMax.Seconds()/30))
+}
+
+func TestFreshSearchHasTheFamiliesOfTheShrunkFailure(t *testing.T) {
+	t.Parallel()
+	original := auditedRun(harness.Config{Nemesis: "kill/store,pause,admin,disk"})
+	small := auditedRun(harness.Config{})
+	lose(small)
+	small.Faults = []world.FaultRecord{
+		{Kind: "kill", Fault: "kill all", TookEffect: true},
+		{Kind: "admin", Fault: "admin-command snapshot all", Unknown: true},
+		{Kind: "disk", Fault: "disk-error all", Skipped: "no node is up"},
+		{Kind: "pause", Fault: "pause all", AtS: 6, TookEffect: true},
+	}
+	c := &Case{Search: searchFor(original, small), Recorded: []Recorded{RecordOf(original)}}
+	c.Recorded[0].Config.Schedule = "+1s for 1s kill all"
+	require.Equal(t, "kill/store,admin", c.freshRun(0).Nemesis)
+	require.Empty(t, c.freshRun(0).Schedule)
+	require.NotEqual(t, c.freshRun(0).Seed, c.freshRun(2).Seed)
+}
+
+func TestSetupCheckMustPass(t *testing.T) {
+	t.Parallel()
+	const plan = "then setup"
+	question := Question{Case: auditedCase(t)}
+	question.SetupCheck = func(c harness.Config) harness.Config { return c.WithSchedule(plan) }
+	refuse := auditedBuild(func(s *harness.Summary) { s.Verdict, s.Reasons = checker.INCONCLUSIVE, []string{"404"} })
+	for schedule, want := range map[string]string{plan: "^cannot.* check failed: 404", "-": "^fixed.* setup check"} {
+		build := refuse.when(func(c harness.Config) bool { return c.Schedule == schedule })
+		a, err := testerOf(build).Ask(t.Context(), question)
+		require.NoError(t, err)
+		require.Regexp(t, want, a.String())
+	}
+}
+
+func TestFailureOfBothBuildsIsNoReasonForDoubt(t *testing.T) {
+	t.Parallel()
+	ask := func(name, check string) string {
+		asked := auditedCase(t)
+		asked.Check.Due = []string{harness.HistoryChecks}
+		build := auditedBuild(func(s *harness.Summary) {
+			s.Due = []checker.DueCheck{{Name: harness.HistoryChecks, State: checker.Passed}}
+			if s.Config.Seed > freshSeedOffset {
+				addFailure(s, name, known.StatusNew)
+				s.Failures[0].Check = check
+			}
+		})
+		hadBefore := func(_ *harness.Summary, f known.Failure) bool { return f.Name == "old" }
+		a, err := testerOf(build).Ask(t.Context(), Question{Case: asked, HadBefore: hadBefore})
+		require.NoError(t, err)
+		return a.String()
+	}
+	require.Regexp(t, "^fixed.* both builds have other failures: old", ask("old", "panic"))
+	require.Regexp(t, "^cannot.* another: recent", ask("recent", "panic"))
+	require.Regexp(t, "^cannot.* another: old", ask("old", "loss"), "it is an anomaly of the same history")
+}
+
+func TestVariationsFindAFailureThatComesLater(t *testing.T) {
+	t.Parallel()
+	asked := auditedCase(t)
+	asked.Timeline = asked.With(nemesis.Entry{At: time.Second, Fault: nemesis.Await{State: "idle", Within: time.Second}})
+	isLate := func(c harness.Config) bool {
+		plan, err := nemesis.ParsePlan(c.Schedule)
+		require.NoError(t, err)
+		return len(plan.Schedule) > 0 && plan.Schedule[0].At > 10*time.Second
+	}
+	a, err := testerOf(auditedBuild(lose).when(isLate)).Ask(t.Context(), Question{Case: asked})
+	require.NoError(t, err)
+	require.Equal(t, "still fails: a variation of the case had the same failure", a.String())
 }
 
 func TestAnotherFailureToRecoverIsNoFix(t *testing.T) {
@@ -152,7 +247,7 @@ func TestEditThatMovesAHoldIsNoFix(t *testing.T) {
 	require.NoError(t, err)
 	hold := nemesis.Text(plan.Schedule[0].Fault)
 	asked := auditedCase(t)
-	asked.Plan, asked.Needs = plan, []string{hold}
+	asked.Plan, asked.Needs = plan, map[string]int{hold: asked.Rate.Attempts}
 	for name, c := range map[string]struct {
 		race      string
 		isReached bool
@@ -178,12 +273,12 @@ func TestEditThatMovesAHoldIsNoFix(t *testing.T) {
 func TestOnlyAnOutageUnderAFaultNeedsATestedFailover(t *testing.T) {
 	t.Parallel()
 	s := &harness.Summary{Checks: []checker.CheckCount{{Property: availability.Recovery, Times: 1}}}
-	outage := Check{Property: availability.Majority.Title, Counted: true}
 	c := lossCase()
-	c.Needs = []string{anySuccess}
-	require.Empty(t, c.demandOf(s, outage).missedBy(s))
-	c.Needs = append(c.Needs, "kill store(1)")
-	require.NotEmpty(t, c.demandOf(s, outage).missedBy(s))
+	c.Check = Check{Property: availability.Majority.Title, Counted: true}
+	c.Needs = map[string]int{anySuccess: 1}
+	require.Empty(t, c.demandOf(s).missedBy(s))
+	c.Needs["kill store(1)"] = 1
+	require.NotEmpty(t, c.demandOf(s).missedBy(s))
 }
 
 func TestOriginalSeedIsAnnouncedFirst(t *testing.T) {

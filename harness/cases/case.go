@@ -6,23 +6,21 @@
 // random choices. The case records how often its attempts failed on the build that had the failure.
 // From that [Rate] follows how many attempts must pass before another build may be called fixed.
 //
-// Shrinking leaves just enough load for the failure, so a case also has the original run. An attempt
-// counts only if it has passed the [Check] that failed, and only if no [Changes] have weakened the test.
+// An attempt counts only if it has passed the [Check] that failed, and only if no [Changes] have
+// weakened the test. A change may also have moved the failure beyond the reach of the attempts, so
+// the answer "fixed" ends with a fresh [Search].
 //
 // A [Tester] makes cases and performs their attempts.
 package cases
 
 import (
-	"cmp"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
-	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -31,42 +29,36 @@ import (
 // Case is a family of runs that fail in one way, at a measured rate.
 type Case struct {
 	// Headline describes the failure from which the case was made. It is only a comment in the file.
-	Headline string
+	Headline string `json:"-"`
 	// Program is the command that tests the system, such as "ordeal test etcd", without a version. It is
 	// "" for a user's own system.
-	Program string
+	Program string `json:"program,omitempty"`
 	// Failure identifies the failure.
-	Failure FailureID
+	Failure FailureID `json:"failure"`
 	// Check is the check that the failed attempts have violated.
-	Check Check
-	// Recorded lists runs that have had the failure, beginning with the one that was not shrunk. It is
-	// empty in the result of MeasureWhole, whose timeline is that run itself.
-	Recorded []Recorded
-	// Terms are those of the build that had the failure, or nil if they are unknown.
-	Terms *harness.Terms
-	// Untested names the new failures of the original run that shrinking has lost. They may be
-	// consequences of the failure, or other bugs.
-	Untested []string
+	Check Check `json:"check,omitzero"`
+	// Rate was measured with the attempts that followed the choice of the timeline.
+	Rate Rate `json:"rate"`
+	// Effort is the processor time that was allowed for making the case. More might yield a higher rate.
+	Effort time.Duration `json:"effort_ns"`
 	// Timeline is the run from which the attempts are derived.
-	Timeline
-	// Whole is set if the timeline is the whole original run, so that every attempt has its load.
-	Whole bool
-	// Needs lists what has happened in every failed attempt, as Happenings names it. An attempt that
-	// lacks any of it says nothing about a fix.
-	Needs []string
-	// Doubtful lists those of Needs that the failed attempts may have shared by accident. Rate includes
-	// the attempts without them. An answer needs enough passes with each, but not with all at once.
-	Doubtful []string
+	Timeline `json:"-"`
+	// Needs holds what has happened in every failed attempt, as Happenings names it, with the number of
+	// the attempts of Rate that have had it. If another build has it less often, more must pass.
+	Needs map[string]int `json:"needs,omitempty"`
+	// Search describes the runs with new seeds that follow the attempts.
+	Search Search `json:"search,omitzero"`
 	// Also holds the names of the causes of the attempts that have neither passed nor had a new failure,
 	// and those of the known failures of the original run.
-	Also []string
-	// Rate was measured with the attempts that followed the choice of the timeline.
-	Rate Rate
-	// RateWithoutFaults is the rate among those attempts in which no fault took effect. It is zero if none
-	// of them has failed.
-	RateWithoutFaults Rate
-	// Effort is the processor time that was allowed for making the case. More might yield a higher rate.
-	Effort time.Duration
+	Also []string `json:"also,omitempty"`
+	// Untested names the new failures of the original run that shrinking has lost. They may be
+	// consequences of the failure, or other bugs.
+	Untested []string `json:"untested,omitempty"`
+	// Terms are those of the build that had the failure, or nil if they are unknown.
+	Terms *harness.Terms `json:"terms,omitempty"`
+	// Recorded lists runs that have had the failure, beginning with the one that was not shrunk. It is
+	// empty in the result of MeasureWhole, whose timeline is that run itself.
+	Recorded []Recorded `json:"recorded,omitempty"`
 }
 
 // A Tester makes cases, and performs their attempts, on one build.
@@ -132,7 +124,7 @@ func failuresOf(s *harness.Summary) known.Failures {
 // anySuccess is among the Happenings of a run in which an operation has succeeded.
 const anySuccess = "a successful operation"
 
-// Happenings names the faults that took effect before a run's failure or end, and whether any
+// Happenings names the faults that may have taken effect before a run's failure or end, and whether any
 // operation has succeeded. The names are sorted, and do not say when something has happened.
 func Happenings(s *harness.Summary) (names []string) {
 	inTime := func(seconds float64) bool { return s.Times.Failure == 0 || seconds <= s.Times.Failure.Seconds() }
@@ -154,31 +146,7 @@ func happeningOf(f world.FaultRecord) string {
 	if f.Entry != nemesis.NoEntry {
 		return f.Fault
 	}
-	return f.Kind + inStep + f.StepName
-}
-
-// inStep separates the family from the step in such a name.
-const inStep = " in step "
-
-// checkFaultNames returns an error if the case names a family that no longer exists. No attempt could meet
-// such a need.
-func (c *Case) checkFaultNames() error {
-	var families nemesis.Selection
-	for _, need := range c.Needs {
-		if family, _, ok := strings.Cut(need, inStep); ok {
-			families = append(families, family)
-		}
-	}
-	_, err := nemesis.ParseSelection(cmp.Or(c.Nemesis, harness.DefaultNemesis))
-	return cmp.Or(err, families.Check())
-}
-
-// Lacks returns the first of the case's needs that is not among the Happenings of a run, or "".
-func (c *Case) Lacks(happened []string) string { return firstLacking(c.Needs, happened) }
-
-// firstLacking returns the first of the needs that has not happened, or "".
-func firstLacking(needs, happened []string) string {
-	return xslices.Find(needs, func(need string) bool { return !slices.Contains(happened, need) })
+	return f.Kind + " in step " + f.StepName
 }
 
 // evidenceMin is the number of failures below which the pauses of a case may have been chosen by accident.
@@ -191,7 +159,7 @@ func (c *Case) Pauses() (descriptions []string) {
 		return nil
 	}
 	for _, e := range c.Plan.Schedule {
-		if p, ok := e.Fault.(nemesis.PauseGoroutine); ok && slices.Contains(c.Needs, nemesis.Text(p)) {
+		if p, ok := e.Fault.(nemesis.PauseGoroutine); ok && c.Needs[nemesis.Text(p)] > 0 {
 			descriptions = append(descriptions, p.GoroutinePause.String())
 		}
 	}

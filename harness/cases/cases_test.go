@@ -139,26 +139,6 @@ func TestFailureIsNotConfusedWithAnother(t *testing.T) {
 	require.False(t, IDOf(listed).In(run("stale read", "issue 2", known.StatusKnown)))
 }
 
-func TestRateExceeds(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		rate, other Rate
-		want        bool
-	}{
-		{Rate{6, 6}, Rate{0, 6}, false}, // the probability is 1 in 924
-		{Rate{7, 7}, Rate{0, 7}, true},
-		{Rate{8, 9}, Rate{1, 9}, false}, // 82 in 48,620
-		{Rate{9, 10}, Rate{1, 10}, true},
-		{Rate{1000, 2000}, Rate{333, 999}, false}, // the odds are only twice as high
-		{Rate{1000, 2000}, Rate{332, 999}, true},
-		{Rate{30, 30}, Rate{18, 30}, true},
-		{Rate{0, 50}, Rate{50, 50}, false},
-		{Rate{50, 50}, Rate{}, false},
-	} {
-		require.Equal(t, c.want, c.rate.Exceeds(c.other), "%v and %v", c.rate, c.other)
-	}
-}
-
 func TestLivenessFailuresAreAlike(t *testing.T) {
 	t.Parallel()
 	run := func(kind string, follows bool, status known.Status) *harness.Summary {

@@ -3,6 +3,7 @@ package cases
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"ordeal/checker"
@@ -60,13 +61,14 @@ func timesChecked(s *harness.Summary, title string) (times uint64, isListed bool
 	return times, isListed
 }
 
-// demandOf returns what a run must pass, given the check that has failed in runs like it.
+// demandOf returns what an attempt must pass.
 //
 // In a run with faults, availability.Majority counts only the requests that have tested a failover. An
 // outage that needs no fault is also ruled out by the requests that were served after the faults.
-func (c *Case) demandOf(s *harness.Summary, failed Check) Check {
+func (c *Case) demandOf(s *harness.Summary) Check {
+	failed := c.Check
 	failed.Property = cmp.Or(failed.Property, c.Failure.Symptom) // no failed attempt may have had records
-	needsFault := slices.ContainsFunc(c.Needs, func(need string) bool { return need != anySuccess })
+	needsFault := len(xslices.Without(slices.Sorted(maps.Keys(c.Needs)), anySuccess)) > 0
 	served, _ := timesChecked(s, availability.Recovery.Title)
 	if failed.Property == availability.Majority.Title && !needsFault && c.Rate.Failures > 0 && served > 0 {
 		failed.Property = availability.Recovery.Title

@@ -2,6 +2,7 @@ package cases
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,7 +17,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -24,55 +24,21 @@ import (
 
 // Version is the version of the format of a case's file, and of the meaning of its attempts. Read
 // refuses all others, because their rates were measured with other attempts.
-const Version = 5
+const Version = 6
 
 // file is the content of a case's file. The file is YAML, but the types of calls and knobs have only JSON
 // names, so both directions pass through JSON.
 type file struct {
-	Version           int            `json:"version"`
-	Program           string         `json:"program,omitempty"`
-	RealTime          bool           `json:"real_time,omitempty"`
-	Failure           FailureID      `json:"failure"`
-	Check             Check          `json:"check,omitzero"`
-	Rate              Rate           `json:"rate"`
-	RateWithoutFaults Rate           `json:"rate_without_faults,omitzero"`
-	Effort            duration       `json:"effort"`
-	Run               run            `json:"run"`
-	Whole             bool           `json:"whole,omitempty"`
-	Plan              string         `json:"plan"`
-	Calls             *[]call        `json:"calls,omitempty"`
-	Needs             []string       `json:"needs,omitempty"`
-	Doubtful          []string       `json:"doubtful,omitempty"`
-	Also              []string       `json:"also,omitempty"`
-	Untested          []string       `json:"untested,omitempty"`
-	Terms             *harness.Terms `json:"terms,omitempty"`
-	Recorded          []Recorded     `json:"recorded,omitempty"`
+	Version  int  `json:"version"`
+	RealTime bool `json:"real_time,omitempty"`
+	// Plan, Calls and Run hold the timeline.
+	Plan  string         `json:"plan"`
+	Calls *[]call        `json:"calls,omitempty"`
+	Run   harness.Config `json:"run"`
+	*Case
 	// Checksum covers all other values, but neither comments nor the layout. It protects the rate, which
 	// would be wrong for a case that has been cut off or edited.
 	Checksum string `json:"checksum,omitempty"`
-}
-
-// run holds the fields of a harness.Config that a case has.
-type run struct {
-	Workload     string            `json:"workload"`
-	GoTest       *harness.GoTest   `json:"go_test,omitempty"`
-	Companions   []string          `json:"with,omitempty"`
-	Seed         uint64            `json:"seed"`
-	Nemesis      string            `json:"nemesis"`
-	Duration     duration          `json:"duration"`
-	Clients      int               `json:"clients"`
-	Knobs        workloads.Knobs   `json:"knobs,omitzero"`
-	Bursts       bool              `json:"bursts,omitempty"`
-	Reads        checker.Reads     `json:"reads,omitempty"`
-	Consistency  string            `json:"consistency,omitempty"`
-	Checks       string            `json:"checks,omitempty"`
-	Unhealed     bool              `json:"no_heal,omitempty"`
-	LastStage    string            `json:"last_stage,omitempty"`
-	StartTimeout duration          `json:"start_timeout,omitempty"`
-	Election     duration          `json:"election,omitempty"`
-	Options      map[string]string `json:"options,omitempty"`
-	Settings     map[string]string `json:"settings,omitempty"`
-	Refuted      []string          `json:"refuted,omitempty"`
 }
 
 // call is a line of a script, with readable times.
@@ -219,7 +185,7 @@ func parse(text []byte) (*Case, error) {
 	text, _ = json.Marshal(values) // decodeValues has encoded them
 	dec := json.NewDecoder(bytes.NewReader(text))
 	dec.DisallowUnknownFields()
-	var f file
+	f := file{Case: new(Case)}
 	if err := dec.Decode(&f); err != nil {
 		return nil, fmt.Errorf("%w; it may need a newer Ordeal", err)
 	}
@@ -228,45 +194,10 @@ func parse(text []byte) (*Case, error) {
 
 // toFile returns the content of the case's file, without a checksum.
 func (c *Case) toFile() file {
-	f := file{
-		Version:           Version,
-		Program:           c.Program,
-		RealTime:          c.Wall,
-		Failure:           c.Failure,
-		Rate:              c.Rate,
-		RateWithoutFaults: c.RateWithoutFaults,
-		Effort:            duration(c.Effort),
-		Whole:             c.Whole,
-		Plan:              c.Plan.String(),
-		Needs:             c.Needs,
-		Doubtful:          c.Doubtful,
-		Also:              c.Also,
-		Check:             c.Check,
-		Untested:          c.Untested,
-		Terms:             c.Terms,
-		Recorded:          c.Recorded,
-		Run: run{
-			Workload:     c.Workload,
-			GoTest:       c.GoTest,
-			Companions:   c.Companions,
-			Seed:         c.Seed,
-			Nemesis:      c.Nemesis,
-			Duration:     duration(c.Duration),
-			Clients:      c.Clients,
-			Knobs:        c.Knobs,
-			Bursts:       c.Bursts,
-			Reads:        c.Reads,
-			Consistency:  c.Consistency,
-			Checks:       c.Checks,
-			Unhealed:     c.Unhealed,
-			LastStage:    c.LastStage,
-			StartTimeout: duration(c.StartTimeout),
-			Election:     duration(c.Election),
-			Options:      c.Options,
-			Settings:     c.Settings,
-			Refuted:      c.Refuted,
-		},
-	}
+	f := file{Version: Version, RealTime: c.Wall, Plan: c.Plan.String(), Run: c.Config, Case: c}
+	f.Run.Schedule, f.Run.Script = "", nil
+	f.Run.CutAt, f.Run.Unprobed = 0, false
+	f.Run.Observers = harness.Observers{Refuted: c.Refuted}
 	if c.Script != nil {
 		calls := []call{} // an empty script differs from none
 		for _, l := range c.Script.Lines {
@@ -279,49 +210,20 @@ func (c *Case) toFile() file {
 
 // toCase is the inverse of toFile. It returns an error for an invalid plan, script or rate.
 func (f file) toCase() (c *Case, err error) {
-	c = &Case{Program: f.Program, Failure: f.Failure, Needs: f.Needs, Doubtful: f.Doubtful, Also: f.Also, Rate: f.Rate}
-	c.RateWithoutFaults = f.RateWithoutFaults
-	c.Effort = time.Duration(f.Effort)
-	c.Check = f.Check
-	c.Whole = f.Whole
-	c.Untested = f.Untested
-	c.Terms = f.Terms
-	c.Recorded = f.Recorded
-	c.Config = harness.Config{
-		Wall:         f.RealTime,
-		Workload:     f.Run.Workload,
-		GoTest:       f.Run.GoTest,
-		Companions:   f.Run.Companions,
-		Seed:         f.Run.Seed,
-		Nemesis:      f.Run.Nemesis,
-		Duration:     time.Duration(f.Run.Duration),
-		Clients:      f.Run.Clients,
-		Knobs:        f.Run.Knobs,
-		Bursts:       f.Run.Bursts,
-		Reads:        f.Run.Reads,
-		Consistency:  f.Run.Consistency,
-		Checks:       f.Run.Checks,
-		Unhealed:     f.Run.Unhealed,
-		LastStage:    f.Run.LastStage,
-		StartTimeout: time.Duration(f.Run.StartTimeout),
-		Election:     time.Duration(f.Run.Election),
-		Options:      f.Run.Options,
-		Settings:     f.Run.Settings,
-		Observers:    harness.Observers{Refuted: f.Run.Refuted},
+	c = f.Case
+	c.Config = f.Run
+	c.Wall = f.RealTime
+	if c.Rate.Failures < 0 || c.Rate.Failures > c.Rate.Attempts {
+		return nil, fmt.Errorf("invalid rate %v", c.Rate)
 	}
-	for _, r := range []Rate{c.Rate, c.RateWithoutFaults} {
-		if r.Failures < 0 || r.Failures > r.Attempts {
-			return nil, fmt.Errorf("invalid rate %v", r)
-		}
-	}
-	if err := c.checkFaultNames(); err != nil {
+	if _, err := nemesis.ParseSelection(cmp.Or(c.Search.Nemesis, harness.DefaultNemesis)); err != nil {
 		return nil, fmt.Errorf("%w; an earlier Ordeal has made this case, so make it again", err)
 	}
 	if c.Plan, err = nemesis.ParsePlan(f.Plan); err != nil {
 		return nil, fmt.Errorf("plan: %w", err)
 	}
 	for _, r := range c.Recorded {
-		if _, err := r.timeline(); err != nil {
+		if _, err := nemesis.ParsePlan(r.Config.Schedule); err != nil {
 			return nil, fmt.Errorf("plan of a recorded run: %w", err)
 		}
 	}

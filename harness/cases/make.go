@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"ordeal/harness"
@@ -13,19 +13,20 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // Making a case is a search for a timeline whose attempts fail often, followed by a measurement.
 //
-// The search is a hill climb. It keeps the best timeline so far, and lets proposals challenge it. Each
-// proposal is a guess at what the failure depends on, and is derived from a failed run; see
-// propose.go. A challenge is a sequential probability ratio test (Wald, 1945), so most wrong guesses
-// cost four attempts. Later rounds aim at lower rates, and are more patient.
+// The search keeps a pool of timelines. Each is a guess at what the failure depends on, and is derived
+// from a failed run; see propose.go. The next attempts always go to the timeline that promises the
+// most failures for its cost, so most wrong guesses get only a few. Once all have had some, the
+// latest failed run supplies more.
 //
 // A better timeline only makes the answer "fixed" cheaper. The search therefore ends once its fruitless
-// challenges have cost a part of what even a perfect timeline would save.
+// attempts have cost a part of what even a perfect timeline would save.
 //
-// The winner of many challenges has been lucky, so only its later attempts count for its rate; see
+// The best of many timelines has been lucky, so only its later attempts count for its rate; see
 // measure.go. The first timeline has won nothing, so all of its attempts count.
 
 const (
@@ -33,22 +34,17 @@ const (
 	perfectRate = 0.75
 	// startEvents is added to the events of each attempt, because a start costs time but few events.
 	startEvents = 4000
-	// firstGoal is the rate that a proposal of the first round is expected to have if it is right. Each
-	// round without a gain divides it by goalDivisor.
-	firstGoal   = 0.3
-	goalDivisor = 3
-	// fruitlessGoalsMax is the number of such rounds that ends the search.
-	fruitlessGoalsMax = 3
-	// A challenge ends once the likelihood ratio is above acceptRatio or below rejectRatio, or after
-	// challengeAttemptsMax attempts.
-	acceptRatio          = 10.0
-	rejectRatio          = 1.0 / 3
-	challengeAttemptsMax = 200
-	// gainMin is the factor by which a right proposal is expected to raise the rate at least. A smaller
-	// gain would take more attempts to detect than it saves.
-	gainMin = 3
-	// acceptFailuresMin keeps a single failure, which may be luck, from winning a challenge.
+	// hopedRate is the rate that the search assumes for a timeline without attempts. That assumption
+	// weighs as much as one attempt.
+	hopedRate = 0.3
+	// gainMin is the factor by which a timeline must be cheaper than the best one to replace it, and
+	// acceptFailuresMin keeps a single failure, which may be luck, from doing so.
+	gainMin           = 1.5
 	acceptFailuresMin = 2
+	// roundsMax bounds the number of times that the search adds proposals without a gain.
+	roundsMax = 3
+	// searchAttemptsMax bounds the attempts of the search.
+	searchAttemptsMax = 5000
 	// attemptsPerBatch is the number of attempts that are performed at a time. It does not depend on the
 	// machine, so neither does the case.
 	attemptsPerBatch = 2
@@ -57,12 +53,11 @@ const (
 	answerFailures = 20
 	// stakeShare is the part of the possible saving that the search may spend without a gain.
 	stakeShare = 0.25
-	// searchShare is the part of the budget that the search may use. While the best timeline has never
-	// failed, a measurement would be wasted, so the search may use blindSearchShare.
-	searchShare      = 0.6
-	blindSearchShare = 0.85
-	// overtimeShare bounds the cost of a case whose measurement has had no failure yet, as a multiple of the
-	// budget.
+	// searchShare is the part of the budget that the search may use once a timeline has failed. Until
+	// then, a measurement would be wasted, so the search may use all of it.
+	searchShare = 0.5
+	// overtimeShare bounds the cost of a case, as a multiple of the budget, while its timeline has failed,
+	// but its measurement has fewer than measuredFailuresMin failures.
 	overtimeShare = 2
 	// internalErrorsMax attempts that end with an internal error use up the budget, since they report no cost.
 	internalErrorsMax = 20
@@ -71,9 +66,7 @@ const (
 // A contender is a timeline with the results of some of its attempts.
 type contender struct {
 	Timeline
-	// fingerprint identifies the timeline of a proposal.
-	fingerprint uint64
-	// rate counts all attempts, whether or not they had the needs of the case.
+	// rate counts all attempts.
 	rate Rate
 	// events is the sum of Summary.Events, which measures cost without depending on the machine.
 	events uint64
@@ -83,9 +76,9 @@ type contender struct {
 	measured measurement
 }
 
-// estimate returns the probable rate. It is neither 0 nor 1.
+// estimate returns the probable rate, which is positive.
 func (c *contender) estimate() float64 {
-	return (float64(c.rate.Failures) + 0.5) / (float64(c.rate.Attempts) + 1)
+	return (float64(c.rate.Failures) + hopedRate) / (float64(c.rate.Attempts) + 1)
 }
 
 // cost returns the mean cost of an attempt, which is positive.
@@ -93,10 +86,13 @@ func (c *contender) cost() float64 {
 	return startEvents + float64(c.events)/float64(max(1, c.rate.Attempts))
 }
 
-// answerCost returns the probable cost of a measurement and of the answer "fixed", at a rate.
-func (c *contender) answerCost(rate float64) float64 {
-	return answerFailures / min(rate, perfectRate) * c.cost()
+// answerCost returns the probable cost of a measurement and of the answer "fixed".
+func (c *contender) answerCost() float64 {
+	return answerFailures / min(c.estimate(), perfectRate) * c.cost()
 }
+
+// byAnswerCost compares two contenders by their answerCost.
+func byAnswerCost(a, b *contender) int { return cmp.Compare(a.answerCost(), b.answerCost()) }
 
 // A maker makes the case of one failure.
 type maker struct {
@@ -104,11 +100,10 @@ type maker struct {
 	failure FailureID
 	// best is the best timeline so far.
 	best *contender
-	// challenged holds the fingerprints of the proposals that have had a challenge at the current goal.
-	challenged map[uint64]bool
-	// losers holds the proposals that have lost a challenge. Their attempts count in the next one too.
-	losers []*contender
-	// staked is the cost of the challenges since the latest that was won, in events.
+	// pool holds the timelines of the search in the order of their proposal, and proposed their fingerprints.
+	pool     []*contender
+	proposed map[uint64]bool
+	// staked is the cost of the attempts since the best timeline was chosen, in events.
 	staked float64
 
 	// budget is the total cost of the attempts after which no more are made; see Summary.Cost.
@@ -132,6 +127,7 @@ func Unmeasured(original, small *harness.Summary) (c *Case, err error) {
 		Check:    checkOf(small, IDOf(small)),
 		Recorded: []Recorded{RecordOf(original)},
 		Terms:    original.Build.Terms,
+		Search:   searchFor(original, small),
 	}
 	if script := small.Config.Script; script == nil || len(script.Lines) <= caseCallsMax {
 		c.Include(RecordOf(small))
@@ -145,7 +141,7 @@ func Unmeasured(original, small *harness.Summary) (c *Case, err error) {
 	}
 	c.Untested = slices.Compact(c.Untested)
 	if small.Indivisible {
-		c.Timeline, c.Whole = Timeline{Config: small.Config.WithoutFiles()}, true
+		c.Timeline = Timeline{Config: small.Config.WithoutFiles()}
 		return c, nil
 	}
 	c.Timeline, err = timelineOf(small)
@@ -158,18 +154,19 @@ func (t Tester) Make(
 	ctx context.Context, original, small *harness.Summary, budget time.Duration,
 ) (_ *Case, spent time.Duration, err error) {
 	defer harness.RecoverInternal(&err)
-	m := &maker{Tester: t, failure: IDOf(small), budget: budget, challenged: map[uint64]bool{}}
+	m := &maker{Tester: t, failure: IDOf(small), budget: budget, proposed: map[uint64]bool{}}
 	c, err := Unmeasured(original, small)
 	if err != nil {
 		return nil, 0, err
 	}
 	m.best = &contender{Timeline: c.Timeline}
-	if !c.Wall && !c.Whole {
+	if !c.Wall && !small.Indivisible {
 		starts, err := startingTimelines(original, small)
 		if err != nil {
 			return nil, 0, err
 		}
-		m.search(ctx, small, starts[1:])
+		m.search(ctx, small, starts)
+		m.dropIdleFaults(ctx)
 	}
 
 	m.measure(ctx, c)
@@ -187,7 +184,7 @@ func (t Tester) MeasureWhole(
 	if err != nil {
 		return nil, err
 	}
-	c := &Case{Failure: FailureID{Symptom: f.Symptom}, Whole: true}
+	c := &Case{Failure: FailureID{Symptom: f.Symptom}, Search: searchFor(s, s)}
 	m := &maker{Tester: t, failure: c.Failure, budget: budget}
 	m.best = &contender{Timeline: Timeline{Config: s.Config.WithoutFiles(), Plan: plan}}
 	m.measure(ctx, c)
@@ -199,60 +196,103 @@ func (m *maker) mayContinue(ctx context.Context, share float64) bool {
 	return float64(m.spent) < share*float64(m.budget) && m.err == nil && ctx.Err() == nil
 }
 
-// maySearch reports whether the search has some of its budget left.
+// maySearch reports whether the search has some of its budget left, and would probably save more than
+// it costs.
 func (m *maker) maySearch(ctx context.Context) bool {
-	if m.best.rate.Failures == 0 {
-		return m.mayContinue(ctx, blindSearchShare)
+	if m.failures == 0 {
+		return m.mayContinue(ctx, 1) && m.attempts < searchAttemptsMax
 	}
-	return m.mayContinue(ctx, searchShare)
+	saving := m.best.answerCost() - answerFailures/perfectRate*m.best.cost()
+	stake := m.staked + 2*attemptsPerBatch*m.best.cost() // hardly any gain takes fewer attempts
+	isGoodEnough := m.best.rate.Failures > 0 && stake >= stakeShare*saving
+	return !isGoodEnough && m.mayContinue(ctx, searchShare) && m.attempts < searchAttemptsMax
 }
 
-// isGoodEnough reports whether a further challenge would probably cost more than it saves.
-func (m *maker) isGoodEnough() bool {
-	saving := m.best.answerCost(m.best.estimate()) - m.best.answerCost(perfectRate)
-	// No challenge is won with fewer than two batches.
-	stake := m.staked + 2*attemptsPerBatch*m.best.cost()
-	return m.best.rate.Failures > 0 && stake >= stakeShare*saving
-}
+// search improves m.best, which is the first of the starting timelines.
+func (m *maker) search(ctx context.Context, small *harness.Summary, starts []Timeline) {
+	m.pool = []*contender{m.best}
+	m.proposed[m.best.Run().Fingerprint()] = true
+	for range 2 { // most timelines need no search
+		m.extend(ctx, m.best, true /* observe */)
+	}
+	m.propose(starts)
 
-// search improves m.best. others holds further timelines to start from.
-func (m *maker) search(ctx context.Context, small *harness.Summary, others []Timeline) {
-	goal := firstGoal
-	var first *witness
-	for fruitless := 0; fruitless < fruitlessGoalsMax && m.maySearch(ctx); {
-		m.refine(ctx, goal)
-		if m.isGoodEnough() {
-			return
-		}
-
-		// The original failure is the only one whose timing is known until an attempt fails too.
-		var proposals []Timeline
-		if m.best.failed != nil {
-			proposals = m.best.failed.propose(fruitless)
-		}
-		if m.best.estimate() < firstGoal/goalDivisor {
-			if first == nil {
-				first = m.observe(ctx, small)
-			}
-			proposals = append(interleave(proposals, first.proposeAnchors(fruitless)), first.widened()...)
-		}
-		proposals = interleave(others, proposals)
-		if !slices.ContainsFunc(proposals, func(t Timeline) bool { return m.challenge(ctx, t, goal) }) {
-			fruitless++
-			goal /= goalDivisor
-			clear(m.challenged)
+	// The original failure is the only one whose timing is known until an attempt fails too.
+	first := sync.OnceValue(func() *witness { return m.observe(ctx, small) })
+	for round := 0; m.maySearch(ctx); {
+		next := m.mostPromising()
+		if round < roundsMax && m.isExplored(next, round) {
+			m.propose(m.proposals(round, first))
+			round++
+		} else if m.challenge(ctx, next) {
+			round = 0
 		}
 	}
-	m.settleForLoser()
+	if failed := xslices.Filter(m.pool, hasFailed); !hasFailed(m.best) && len(failed) > 0 {
+		m.best = slices.MinFunc(failed, byAnswerCost)
+	}
 }
 
-// settleForLoser replaces a best timeline that has never failed with the cheapest loser that has.
-func (m *maker) settleForLoser() {
-	failed := xslices.Filter(m.losers, func(c *contender) bool { return c.rate.Failures > 0 })
-	if m.best.rate.Failures == 0 && len(failed) > 0 {
-		m.best = slices.MinFunc(failed, func(a, b *contender) int {
-			return cmp.Compare(a.answerCost(a.estimate()), b.answerCost(b.estimate()))
-		})
+// mostPromising returns the contender with the cheapest answer, if its estimate holds. One without
+// attempts is assumed to cost as much as the best one.
+func (m *maker) mostPromising() *contender {
+	hope := func(c *contender) float64 {
+		if c.rate.Attempts == 0 {
+			return answerFailures / hopedRate * m.best.cost()
+		}
+		return c.answerCost()
+	}
+	return slices.MinFunc(m.pool, func(a, b *contender) int { return cmp.Compare(hope(a), hope(b)) })
+}
+
+// isExplored reports whether a round of proposals is due, because even the most promising contender has
+// had its chance. Later rounds are more patient.
+func (m *maker) isExplored(next *contender, round int) bool {
+	hasHadChance := next.rate.Attempts >= attemptsPerBatch<<(2*round)
+	return hasHadChance && (next == m.best || next.estimate() < hopedRate)
+}
+
+// proposals returns the proposals of a round. first returns the failed run with which the search began.
+func (m *maker) proposals(round int, first func() *witness) (all []Timeline) {
+	if m.best.failed != nil {
+		all = m.best.failed.propose(round)
+	}
+	if m.best.estimate() < hopedRate/2 {
+		all = append(interleave(all, first().proposeAnchors(round)), first().widened()...)
+	}
+	return all
+}
+
+// hasFailed reports whether an attempt of a contender has had the failure.
+func hasFailed(c *contender) bool { return c.rate.Failures > 0 }
+
+// propose adds the timelines to the pool that have not been in it.
+func (m *maker) propose(timelines []Timeline) {
+	for _, t := range timelines {
+		if fingerprint := t.Run().Fingerprint(); !m.proposed[fingerprint] {
+			m.proposed[fingerprint] = true
+			m.pool = append(m.pool, &contender{Timeline: t})
+		}
+	}
+}
+
+// dropIdleFaults removes all faults from the best timeline if none has had an effect on its latest
+// failure, and if it still fails without them.
+func (m *maker) dropIdleFaults(ctx context.Context) {
+	// If a crash ends a run during a partition, for example, the record has no evidence yet.
+	mayMatter := func(f world.FaultRecord) bool { return f.IsFault() && (!f.Inert() || f.Active) }
+	w := m.best.failed
+	hasFaults := w != nil && len(m.best.Plan.Schedule) > 0 && len(w.summary.Faults) > 0
+	if !hasFaults || slices.ContainsFunc(w.summary.Faults, mayMatter) {
+		return
+	}
+	bare := &contender{Timeline: m.best.Timeline}
+	bare.Plan.Schedule = nil
+	for bare.rate.Attempts < m.best.rate.Attempts && m.mayContinue(ctx, 1) {
+		m.extend(ctx, bare, false /* observe */)
+	}
+	if bare.rate.Failures > 0 && margin*bare.estimate() >= m.best.estimate() {
+		m.best = bare
 	}
 }
 
@@ -270,83 +310,23 @@ func (m *maker) observe(ctx context.Context, failed *harness.Summary) *witness {
 	return &witness{timeline: timeline, performed: timeline, summary: failed}
 }
 
-// refine adds attempts to the best timeline, so that its rate can be compared with goal.
-func (m *maker) refine(ctx context.Context, goal float64) {
-	// failuresAtGoal is the mean number of failures in attemptsWanted attempts with the rate goal.
-	const failuresAtGoal = 2.5
-	attemptsWanted := int(failuresAtGoal / goal)
-	for m.best.rate.Failures < measuredFailuresMin && m.best.rate.Attempts < attemptsWanted {
-		if !m.maySearch(ctx) {
-			return
-		}
-		m.extend(ctx, m.best, true /* observe */)
-	}
-}
-
-// challenge reports whether a proposal fails more often for its cost than the best timeline, which it then
-// replaces. goal is the rate that the proposal would have if it were right.
-func (m *maker) challenge(ctx context.Context, proposal Timeline, goal float64) bool {
-	fingerprint := proposal.Run().Fingerprint()
-	isTried := m.challenged[fingerprint] || fingerprint == m.best.fingerprint
-	if isTried || !m.maySearch(ctx) || m.isGoodEnough() {
+// challenge adds a batch of attempts to a contender, and reports whether it has become the best one.
+func (m *maker) challenge(ctx context.Context, c *contender) bool {
+	m.extend(ctx, c, true /* observe */)
+	m.staked += attemptsPerBatch * c.cost()
+	if c == m.best {
 		return false
 	}
-	m.challenged[fingerprint] = true
-
-	challenger := &contender{Timeline: proposal, fingerprint: fingerprint}
-	if i := slices.IndexFunc(m.losers, func(c *contender) bool { return c.fingerprint == fingerprint }); i >= 0 {
-		challenger = m.losers[i]
-		m.losers = slices.Delete(m.losers, i, i+1)
-	}
-	if !m.beatsBest(ctx, challenger, goal) {
-		m.losers = append(m.losers, challenger)
+	if harness.IsUsage(m.err) { // a proposal is a guess, whose plan the system may refuse
+		m.err = nil
+		m.pool = xslices.Without(m.pool, c)
 		return false
 	}
-	m.best = challenger
-	m.staked = 0
+	if c.rate.Failures < acceptFailuresMin || gainMin*c.answerCost() > m.best.answerCost() {
+		return false
+	}
+	m.best, m.staked = c, 0
 	return true
-}
-
-// beatsBest adds attempts to a challenger until it has won or lost, and reports whether it has won.
-func (m *maker) beatsBest(ctx context.Context, challenger *contender, goal float64) bool {
-	for challenger.rate.Attempts < challengeAttemptsMax && m.maySearch(ctx) {
-		m.extend(ctx, challenger, true /* observe */)
-		if harness.IsUsage(m.err) { // a proposal is a guess, whose plan the system may refuse
-			m.err = nil
-			return false
-		}
-		m.staked += attemptsPerBatch * challenger.cost()
-		m.keepUpWith(ctx, challenger)
-		// The proposal is as good as the best timeline at the rate even, and clearly better at the rate
-		// better.
-		even := m.best.estimate() * challenger.cost() / m.best.cost()
-		if m.best.rate.Failures == 0 { // a timeline that never fails is not cheap
-			even = min(even, m.best.estimate())
-		}
-		if even >= perfectRate {
-			return false
-		}
-		better := min(max(gainMin*even, goal), (1+even)/2)
-		failures := challenger.rate.Failures
-		passes := challenger.rate.Attempts - failures
-		ratio := math.Pow(better/even, float64(failures)) * math.Pow((1-better)/(1-even), float64(passes))
-		switch {
-		case ratio < rejectRatio:
-			return false
-		case failures >= acceptFailuresMin && ratio > acceptRatio:
-			return true
-		}
-	}
-	return false
-}
-
-// keepUpWith adds attempts to a best timeline whose rate is vague, until they have cost about as much as
-// those of a challenger. A small timeline may fail seldom, and yet give the quickest answer.
-func (m *maker) keepUpWith(ctx context.Context, challenger *contender) {
-	total := func(c *contender) float64 { return float64(c.rate.Attempts) * c.cost() }
-	for m.best.rate.Failures < acceptFailuresMin && total(m.best) < total(challenger) && m.maySearch(ctx) {
-		m.extend(ctx, m.best, true /* observe */)
-	}
 }
 
 // extend adds a batch of attempts to a contender. observe sets Config.ListNodeEvents.
@@ -398,14 +378,14 @@ func (m *maker) take(c *contender, attempt Timeline, result *harness.Summary) {
 // measure completes the measurement of the best timeline, and makes it that of a case.
 func (m *maker) measure(ctx context.Context, c *Case) {
 	measured := &m.best.measured
-	// A timeline that has failed during the search gets more time to do so again, since it would be lost.
+	// A timeline that has failed gets more time, since a case with a vague rate would be made again.
 	share := func() float64 {
-		if measured.failures == 0 && m.best.rate.Failures > 0 {
+		if measured.Failures < measuredFailuresMin && hasFailed(m.best) {
 			return overtimeShare
 		}
 		return 1
 	}
-	if measured.attempts() == 0 && m.err == nil { // even if the budget is spent
+	if measured.Attempts == 0 && m.err == nil { // even if the budget is spent
 		m.extend(ctx, m.best, false /* observe */)
 	}
 	for !measured.isEnough() && m.mayContinue(ctx, share()) {

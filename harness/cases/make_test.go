@@ -29,8 +29,8 @@ func TestEarlyEndsKeepTheConfidence(t *testing.T) {
 			open[0] *= 1 - p
 			wrongAtBound := 0.0
 			for k := 1; k <= min(attempts, measuredFailuresMax); k++ {
-				m := measurement{failures: k, missed: make([][]string, attempts-k)}
-				passesAll := open[k] * math.Pow(1-p/margin, float64(m.rate().PassesNeeded()))
+				m := measurement{Rate: Rate{Failures: k, Attempts: attempts}}
+				passesAll := open[k] * math.Pow(1-p/margin, float64(m.Rate.PassesNeeded()))
 				if m.isEnough() {
 					wrong += passesAll
 					open[k] = 0
@@ -64,12 +64,9 @@ func TestAccidentalNeedsDoNotRaiseTheRate(t *testing.T) {
 			}
 			m.add(s, FailureID{Symptom: "loss"})
 		}
-		wrong += math.Pow(1-p/margin, float64(m.rate().PassesNeeded()))
+		wrong += math.Pow(1-p/margin, float64(m.Rate.PassesNeeded()))
 	}
 	require.Less(t, wrong/measurements, ErrorMax)
-
-	cause := measurement{failures: 4, recorded: 4, needs: []string{"kill"}, missed: make([][]string, 12)}
-	require.Equal(t, Rate{Failures: 4, Attempts: 4}, cause.rate())
 }
 
 // A load describes the runs of the original or of the shrunk timeline.
@@ -178,20 +175,14 @@ func TestShrunkPlanIsTriedWithTheOriginalLoad(t *testing.T) {
 	require.Equal(t, time.Second, starts[1].Duration)
 }
 
-func TestOnlyAttemptsEndWithTheStageOfTheFailure(t *testing.T) {
+func TestSomeRunsContinueAfterTheStageOfTheFailure(t *testing.T) {
 	t.Parallel()
 	var lastStages []string
 	build := auditedBuild(func(s *harness.Summary) { lastStages = append(lastStages, s.Config.LastStage) })
 	_, err := testerOf(build).Ask(t.Context(), Question{Case: auditedCase(t)})
 	require.NoError(t, err)
 	require.Equal(t, []string{"", "", "audit"}, lastStages[:3])
-	require.NotContains(t, lastStages[2:], "")
-
-	isShortOriginal := func(c harness.Config) bool { return c.Clients > 1 && c.LastStage != "" }
-	idle := auditedBuild(func(s *harness.Summary) { s.Checks[0].Times = 0 })
-	a, err := testerOf(idle.when(isShortOriginal)).Ask(t.Context(), Question{Case: auditedCase(t)})
-	require.NoError(t, err)
-	require.Equal(t, Fixed, a.Outcome, "whole runs replace those that are too short for the check")
+	require.Equal(t, []string{"audit", "", "audit", "audit"}, lastStages[len(lastStages)-freshRunsMin:])
 }
 
 func TestAnswerThatIsHalfDoneExceedsItsBudget(t *testing.T) {
@@ -211,34 +202,48 @@ func TestProgressHasTheFailuresAndTheTimeLeft(t *testing.T) {
 	tester.Announce = func(text string) { announced = append(announced, text) }
 	_, err := tester.Ask(t.Context(), Question{Case: auditedCase(t)})
 	require.NoError(t, err)
-	require.Equal(t, []string{"3 of 23 runs passed, 0 failed; about 40 seconds left"}, announced[1:])
+	require.Equal(t, []string{"2 of 20 attempts passed, 0 failed; about 36s left"}, announced[1:])
 
 	v := newTestVerification(knownAttempts(1, "old panic", "panic"))
 	v.wallS = 60
-	require.Equal(t, "0 of 20 runs passed, 1 failed; about 10 minutes left", v.progress(4 /* workers */))
+	require.Equal(t, "0 of 20 attempts passed, 1 failed; about 3m44s left", v.progress(4 /* workers */))
 }
 
-// A case may lack the true original, as that of another failure during shrinking does.
-func TestTimelineOfAShrunkRecordOmitsNoStage(t *testing.T) {
+func TestFailureThatNeedsNoFaultLosesItsFaults(t *testing.T) {
 	t.Parallel()
-	shrunk := Recorded{Config: harness.Config{CutAt: 1, LastStage: "race", Unprobed: true}}
-	whole, err := shrunk.timeline()
-	require.NoError(t, err)
-	require.Zero(t, whole.Config)
-}
-
-func TestEachDoubtfulNeedIsCountedByItself(t *testing.T) {
-	t.Parallel()
-	passes := func(attempts ...string) int {
-		v := &verification{}
-		v.Case = &Case{Doubtful: []string{"kill", "pause"}}
-		for _, happened := range attempts {
-			if v.countDoubtful([]string{happened}) == "" {
-				v.passes++
-			}
-		}
-		return v.passes
+	faultsLeft := func(fault world.FaultRecord) int {
+		failed := auditedRun(harness.Config{}.WithDefaults())
+		failed.Schedule = "+1s for 1s kill all\n"
+		lose(failed)
+		build := auditedBuild(func(s *harness.Summary) {
+			lose(s)
+			fault.Kind = "kill"
+			s.Faults = []world.FaultRecord{fault}
+		})
+		c, _, err := testerOf(build).Make(t.Context(), failed, failed, time.Minute)
+		require.NoError(t, err)
+		return len(c.Plan.Schedule)
 	}
-	require.Equal(t, 2, passes("kill", "pause", "pause", "kill"))
-	require.Zero(t, passes("kill", "kill", "kill"), "the build may have escaped the cause")
+	require.Zero(t, faultsLeft(world.FaultRecord{}))
+	for _, f := range []world.FaultRecord{{TookEffect: true}, {Unknown: true}, {Active: true}} {
+		require.Equal(t, 1, faultsLeft(f), "%+v", f)
+	}
+}
+
+func TestSearchLeavesTimeForTheMeasurement(t *testing.T) {
+	t.Parallel()
+	failed := auditedRun(harness.Config{}.WithDefaults())
+	failed.Schedule = "+1s for 1s kill all\n"
+	lose(failed)
+	runs := 0
+	build := auditedBuild(func(s *harness.Summary) {
+		s.ProcessorS = 1
+		if runs++; runs > 6 && runs%3 == 0 {
+			lose(s)
+		}
+	})
+	c, spent, err := testerOf(build).Make(t.Context(), failed, failed, 12*time.Second)
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, c.Rate.Failures, measuredFailuresMin)
+	require.LessOrEqual(t, spent, overtimeShare*12*time.Second)
 }

@@ -1,13 +1,11 @@
 package cases
 
 import (
-	"math"
 	"slices"
 
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/internal/xslices"
-	"ordeal/world"
 )
 
 // A vague rate does not make an answer less certain, because Rate.PassesNeeded allows for it. It only
@@ -21,19 +19,15 @@ const (
 	// measuredFailuresMax and measuredAttemptsMax bound a measurement.
 	measuredFailuresMax = 12
 	measuredAttemptsMax = 2000
-	// accidentMax bounds the probability with which a happening is taken for a cause of the failure,
-	// although all failed attempts have had it only by accident.
-	accidentMax = 0.05
 )
 
 // A measurement holds the attempts of a timeline since that timeline was chosen.
 type measurement struct {
-	failures int
-	// missed holds the Happenings of each attempt without the failure. An attempt without a verdict or
-	// with another failure is among them, because it might pass on a changed build.
-	missed [][]string
-	// withoutFaults counts the attempts in which no fault took effect.
-	withoutFaults Rate
+	// Rate includes the attempts without a verdict or with another failure, because they might pass on
+	// a changed build.
+	Rate
+	// happened counts the attempts by their Happenings.
+	happened map[string]int
 	// also is Case.Also.
 	also []string
 
@@ -46,20 +40,20 @@ type measurement struct {
 // add adds an attempt that may have had the given failure.
 func (m *measurement) add(s *harness.Summary, failure FailureID) {
 	happened := Happenings(s)
-	if !slices.ContainsFunc(s.Faults, mayHaveTakenEffect) {
-		m.withoutFaults.Attempts++
-		if failure.In(s) && s.HasRecords() {
-			m.withoutFaults.Failures++
-		}
+	m.Attempts++
+	if m.happened == nil {
+		m.happened = map[string]int{}
+	}
+	for _, name := range happened {
+		m.happened[name]++
 	}
 	if !failure.In(s) {
-		m.missed = append(m.missed, happened)
 		if s.Verdict != checker.OK && !s.HasNewFailure() {
 			m.also = append(m.also, s.Cause().Name)
 		}
 		return
 	}
-	m.failures++
+	m.Failures++
 	if !s.HasRecords() {
 		return
 	}
@@ -72,87 +66,34 @@ func (m *measurement) add(s *harness.Summary, failure FailureID) {
 	m.needs = xslices.Filter(m.needs, func(need string) bool { return slices.Contains(happened, need) })
 }
 
-// mayHaveTakenEffect reports whether f is a fault that may have caused a failure. If a crash ends a run during
-// a partition, for example, the record has no evidence yet.
-func mayHaveTakenEffect(f world.FaultRecord) bool { return f.IsFault() && (!f.Inert() || f.Active) }
-
-// attempts returns the number of all attempts.
-func (m *measurement) attempts() int { return m.failures + len(m.missed) }
-
-// attemptsWith returns the number of attempts that have had all of the given needs.
-func (m *measurement) attemptsWith(needs ...string) int {
-	return m.failures + xslices.Count(m.missed, func(happened []string) bool {
-		return firstLacking(needs, happened) == ""
-	})
-}
-
-// rate returns the rate among the attempts that could have failed.
-func (m *measurement) rate() Rate {
-	return Rate{Failures: m.failures, Attempts: m.attemptsWith(m.causes()...)}
-}
-
-// doubtful returns Case.Doubtful.
-func (m *measurement) doubtful() []string {
-	causes := m.causes()
-	return xslices.Filter(m.needs, func(need string) bool {
-		return m.attemptsWith(need) < m.attempts() && !slices.Contains(causes, need)
-	})
-}
-
-// causes returns the needs that are evidently no accident. A few failures of a plan with many faults
-// always have some faults in common, and hardly any other attempt has exactly those.
-func (m *measurement) causes() []string {
-	occurrences := map[string]int{}
-	for _, happened := range append(slices.Clip(m.missed), m.needs) {
-		for _, name := range happened {
-			occurrences[name]++
-		}
-	}
-	uncertain := 0
-	//tidy:maporder it only counts
-	for _, n := range occurrences {
-		if n <= len(m.missed) {
-			uncertain++
-		}
-	}
-	return xslices.Filter(m.needs, func(need string) bool {
-		accident := math.Exp(logChoose(m.attemptsWith(need), m.recorded) - logChoose(m.attempts(), m.recorded))
-		return float64(uncertain)*accident < accidentMax
-	})
-}
-
 // isEnough reports whether further attempts would cost more than they save.
 func (m *measurement) isEnough() bool {
 	switch {
-	case m.failures >= measuredFailuresMax || m.attempts() >= measuredAttemptsMax:
+	case m.Failures >= measuredFailuresMax || m.Attempts >= measuredAttemptsMax:
 		return true
-	case m.failures < measuredFailuresMin:
+	case m.Failures < measuredFailuresMin:
 		return false
 	}
-	now := m.rate()
+	now := m.Rate
 	next := Rate{Failures: now.Failures + 1, Attempts: now.Attempts + now.Attempts/now.Failures}
 	return now.PassesNeeded()-next.PassesNeeded() <= next.Attempts-now.Attempts
 }
 
-// applyTo sets the rates, Check, Needs, Doubtful and Also of the case whose timeline was measured.
+// applyTo sets Rate, Check, Needs and Also of the case whose timeline was measured.
 func (m *measurement) applyTo(c *Case) {
 	for _, name := range m.also {
 		if !slices.Contains(c.Also, name) {
 			c.Also = append(c.Also, name)
 		}
 	}
-	c.RateWithoutFaults = Rate{}
-	if m.withoutFaults.Failures > 0 {
-		c.RateWithoutFaults = m.withoutFaults
-	}
+	c.Rate = m.Rate
+	needs := awaitedBy(c.Plan) // they are needed even if no failed attempt has shown that
 	if m.recorded > 0 {
-		c.Rate = m.rate()
-		c.Needs = m.needs
-		c.Doubtful = m.doubtful()
+		needs = m.needs
 		c.Check = m.check
-		return
 	}
-	// An event that the plan waits for is needed even if no failed attempt has shown that.
-	c.Needs = slices.Compact(slices.Sorted(slices.Values(awaitedBy(c.Plan))))
-	c.Rate = Rate{Failures: m.failures, Attempts: m.attemptsWith(c.Needs...)}
+	c.Needs = map[string]int{}
+	for _, need := range needs {
+		c.Needs[need] = min(m.Attempts, m.happened[need]+m.Failures-m.recorded)
+	}
 }

@@ -17,7 +17,8 @@ type Rate struct {
 func (r Rate) String() string { return fmt.Sprintf("%d of %d attempts", r.Failures, r.Attempts) }
 
 const (
-	// ErrorMax bounds the probability with which a build that still has the failure is called fixed.
+	// ErrorMax bounds the probability with which a build passes the attempts that PassesNeeded demands,
+	// although they fail as often as before. It does not hold for a failure that a change has moved.
 	ErrorMax = 0.01
 	// margin multiplies the number of attempts, so that ErrorMax also holds if a change has made the
 	// failure that many times rarer.
@@ -49,32 +50,4 @@ func (r Rate) PassesNeeded() int {
 		probability *= 1 - float64(r.Failures)/float64(r.Attempts+passes)
 	}
 	return max(passesMin, margin*passes)
-}
-
-// excessErrorMax bounds the probability with which Exceeds reports a difference between equal rates. It is
-// far below ErrorMax, because a search asks again after each failure.
-const excessErrorMax = 0.001
-
-// Exceeds reports whether a failure is evidently more frequent in r than in other: its odds are more than
-// twice as high, and Fisher's exact test, one-sided, rules out chance.
-func (r Rate) Exceeds(other Rate) bool {
-	if r.Failures*(other.Attempts-other.Failures) <= margin*other.Failures*(r.Attempts-r.Failures) {
-		return false
-	}
-	failures := r.Failures + other.Failures
-	all := logChoose(r.Attempts+other.Attempts, failures)
-	probability := 0.0
-	for n := r.Failures; n <= min(failures, r.Attempts); n++ {
-		probability += math.Exp(logChoose(r.Attempts, n) + logChoose(other.Attempts, failures-n) - all)
-	}
-	return probability < excessErrorMax
-}
-
-// logChoose returns the natural logarithm of the number of ways to choose k of n things.
-func logChoose(n, k int) float64 {
-	logFactorial := func(n int) float64 {
-		result, _ := math.Lgamma(float64(n + 1))
-		return result
-	}
-	return logFactorial(n) - logFactorial(k) - logFactorial(n-k)
 }

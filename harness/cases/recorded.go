@@ -7,9 +7,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/known"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
 	"ordeal/workloads"
 )
 
@@ -18,16 +16,10 @@ import (
 type Recorded struct {
 	// Config has the run's plan and settings, because a seed may generate others on another build.
 	Config harness.Config `json:"config"`
-	// Check is the check that has failed.
-	Check Check `json:"check"`
 	// Requests is the result of requestsOf.
 	Requests []string `json:"requests,omitempty"`
-	// FailedAtS is the time of the failure on the run's clock, in seconds.
-	FailedAtS float64 `json:"failed_at_s,omitempty"`
 	// LastStage is the result of lastStageOf.
 	LastStage string `json:"last_stage,omitempty"`
-	// Unfinished is the number of checks that the failure has prevented.
-	Unfinished int `json:"unfinished,omitempty"`
 	// TraceHash, HistoryHash and Kind are those of the run's summary.
 	TraceHash   string `json:"trace_hash,omitempty"`
 	HistoryHash string `json:"history_hash,omitempty"`
@@ -54,11 +46,8 @@ func RecordOf(s *harness.Summary) Recorded {
 	}
 	return Recorded{
 		Config:      c,
-		Check:       checkOf(s, IDOf(s)),
 		Requests:    requestsOf(s),
-		FailedAtS:   s.FailureTime().Seconds(),
 		LastStage:   lastStageOf(s),
-		Unfinished:  countUnfinished(s),
 		TraceHash:   s.TraceHash,
 		HistoryHash: s.HistoryHash,
 		Kind:        s.Kind,
@@ -100,30 +89,10 @@ func countUnfinished(s *harness.Summary) int {
 	return xslices.Count(s.Due, func(c checker.DueCheck) bool { return c.State == checker.Unfinished })
 }
 
-// isOutlastedBy reports whether s has failed only other checks, and has got at least as far as the
-// recorded run. A system with two bugs may fail every run with the original load.
-func (r Recorded) isOutlastedBy(s *harness.Summary) bool {
-	isOwn := func(f known.Failure) bool { return known.Alike(f.Check, r.Check.Property) }
-	isAsLong := s.VirtualS > r.FailedAtS && countUnfinished(s) <= r.Unfinished
-	return s.Verdict == checker.FAIL && isAsLong && !slices.ContainsFunc(failuresOf(s), isOwn)
-}
-
 // isRepeatedBy reports whether s has taken the same course as the recorded run, and has failed.
 func (r Recorded) isRepeatedBy(s *harness.Summary) bool {
 	recorded := harness.Summary{Verdict: checker.FAIL, TraceHash: r.TraceHash, HistoryHash: r.HistoryHash, Kind: r.Kind}
 	return s.TraceHash != "" && s.Reproduces(&recorded)
-}
-
-// timeline returns the whole run, including what has followed its failure. A change may only have
-// postponed that failure.
-func (r Recorded) timeline() (Timeline, error) {
-	plan, err := nemesis.ParsePlan(r.Config.Schedule)
-	t := Timeline{Config: r.Config, Plan: plan}
-	t.Schedule = ""
-	t.CutAt = 0
-	t.LastStage = ""
-	t.Unprobed = false
-	return t, err
 }
 
 // Include appends a run to c.Recorded, unless it is there.

@@ -8,9 +8,17 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"ordeal/harness"
 	"ordeal/harness/cases"
+)
+
+// The values of cases.Question.Budget. A system in this process has invariants that notice a bug at
+// once, whereas a server needs more runs until a client does.
+const (
+	answerBudget       = 4 * time.Second
+	serverAnswerBudget = 30 * time.Second
 )
 
 // tester returns the tester of cases on the build under test.
@@ -37,6 +45,11 @@ func (vf verifier) answer(ctx context.Context, question cases.Question) (a cases
 		return cannotTell("%v", err), nil
 	}
 	question.Changes = vf.changesSince(c)
+	question.SetupCheck = vf.SetupCheck
+	question.Budget = answerBudget
+	if vf.SimulatesProcesses {
+		question.Budget = serverAnswerBudget
+	}
 	if vf.ReplayPath != "" && vf.RepeatGiven {
 		question.AttemptsMax = vf.Repetitions
 	}

@@ -187,3 +187,24 @@ func TestFilesOfTheCorpus(t *testing.T) {
 	_, err := load(filepath.Join(file, "cases"), "" /* given */)
 	require.ErrorContains(t, err, "not a directory")
 }
+
+func TestRateExceeds(t *testing.T) {
+	t.Parallel()
+	rate := func(failures, attempts int) cases.Rate { return cases.Rate{Failures: failures, Attempts: attempts} }
+	for _, c := range []struct {
+		rate, other cases.Rate
+		want        bool
+	}{
+		{rate(6, 6), rate(0, 6), false}, // the probability is 1 in 924
+		{rate(7, 7), rate(0, 7), true},
+		{rate(8, 9), rate(1, 9), false}, // 82 in 48,620
+		{rate(9, 10), rate(1, 10), true},
+		{rate(1000, 2000), rate(333, 999), false}, // the odds are only twice as high
+		{rate(1000, 2000), rate(332, 999), true},
+		{rate(30, 30), rate(18, 30), true},
+		{rate(0, 50), rate(50, 50), false},
+		{rate(50, 50), rate(0, 0), false},
+	} {
+		require.Equal(t, c.want, exceeds(c.rate, c.other), "%v and %v", c.rate, c.other)
+	}
+}

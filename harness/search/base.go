@@ -3,6 +3,7 @@ package search
 import (
 	"cmp"
 	"context"
+	"math"
 	"path/filepath"
 	"slices"
 	"time"
@@ -116,7 +117,7 @@ type baseQuestion struct {
 func (q *baseQuestion) isOnBase(ctx context.Context, f known.Failure, isMain bool) bool {
 	record := q.count(f)
 	rate := cases.Rate{Failures: record.occurrences, Attempts: q.comparison.runs}
-	if rate.Exceeds(record.onSameSeeds) {
+	if exceeds(rate, record.onSameSeeds) {
 		q.Console.Line("%s: it counts as new, because %d of %d runs had it, but only %d of their seeds do on %s",
 			f.Name, rate.Failures, rate.Attempts, record.onSameSeeds.Failures, q.BaseRevision)
 		return false
@@ -144,6 +145,34 @@ func (q *baseQuestion) isOnBase(ctx context.Context, f known.Failure, isMain boo
 	}
 	record.confirmations = 0
 	return false
+}
+
+// excessErrorMax bounds the probability with which exceeds reports a difference between equal rates. It is
+// low, because a search asks again after each failure.
+const excessErrorMax = 0.001
+
+// exceeds reports whether a failure is evidently more frequent in r than in other: its odds are more than
+// twice as high, and Fisher's exact test, one-sided, rules out chance.
+func exceeds(r, other cases.Rate) bool {
+	if r.Failures*(other.Attempts-other.Failures) <= 2*other.Failures*(r.Attempts-r.Failures) {
+		return false
+	}
+	failures := r.Failures + other.Failures
+	all := logChoose(r.Attempts+other.Attempts, failures)
+	probability := 0.0
+	for n := r.Failures; n <= min(failures, r.Attempts); n++ {
+		probability += math.Exp(logChoose(r.Attempts, n) + logChoose(other.Attempts, failures-n) - all)
+	}
+	return probability < excessErrorMax
+}
+
+// logChoose returns the natural logarithm of the number of ways to choose k of n things.
+func logChoose(n, k int) float64 {
+	logFactorial := func(n int) float64 {
+		result, _ := math.Lgamma(float64(n + 1))
+		return result
+	}
+	return logFactorial(n) - logFactorial(k) - logFactorial(n-k)
 }
 
 // count adds a failure of the run to its record, which it returns.
@@ -191,7 +220,9 @@ func (q *baseQuestion) find(ctx context.Context, f known.Failure, isMain bool) (
 	}
 	c.Options = q.verifier().caseOptions(c.Options)
 	// The twin has already had the original load on the base, so the recorded runs are not repeated. Both
-	// revisions are tested in the same way, so their terms are not compared.
+	// revisions are tested in the same way, so their terms are not compared. A fresh search might find
+	// an old bug that only has the same symptom.
+	c.Search = cases.Search{}
 	c.Recorded = nil
 	c.Terms = nil
 	a, err := q.onBase().verifier().ask(ctx, c, "" /* out */)

@@ -162,6 +162,7 @@ func (vf verifier) inheritOriginal(c *cases.Case, from *harness.Summary) {
 	smallest := c.Recorded[len(c.Recorded)-1]
 	c.Recorded = earlier.Recorded[:1]
 	c.Include(smallest)
+	c.Search.RunsToFind = earlier.Search.RunsToFind
 }
 
 // makeCaseLate shrinks the run in dir on its own build unless that has been done, and makes and saves its
@@ -197,6 +198,7 @@ func (vf verifier) makeCaseLate(
 		}
 		again.Schedule = s.Schedule // a process that has died leaves none
 		again.Build = s.Build
+		again.RunsToFind = s.RunsToFind
 		return again, nil
 	}
 	original, err := repeat(recorded)

@@ -212,6 +212,7 @@ func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 	s.verdicts.Add(&harness.Summary{Verdict: sum.Verdict, Failures: sum.Failures})
 	s.noteUnavailable(sum)
 	f := s.results.Findings.Add(sum)
+	findErr := s.noteRunsToFind(sum, f)
 	if f != nil && f.Runs == 1 {
 		s.SetExample(ctx, f, sum)
 		if s.examples != nil {
@@ -233,7 +234,16 @@ func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 	}
 	printErr := s.printer().printSummary(sum)
 	s.Console.Status(s.progress())
-	return cmp.Or(recordErr, knownErr, printErr, s.countInternalErrors(sum))
+	return cmp.Or(findErr, recordErr, knownErr, printErr, s.countInternalErrors(sum))
+}
+
+// noteRunsToFind sets and saves Summary.RunsToFind of a run that has been counted. f is its finding.
+func (s *search) noteRunsToFind(sum *harness.Summary, f *Finding) error {
+	if !sum.HasNewFailure() || sum.RunDir == "" {
+		return nil
+	}
+	sum.RunsToFind = max(1, s.verdicts.Count()/f.Runs)
+	return harness.WriteSummary(sum.RunDir, sum)
 }
 
 // SetExample makes a run the example of its finding. It first replays a new failure, to check that

@@ -46,6 +46,9 @@ type Searcher struct {
 	// Baseline, if not 0, is the duration of a run without faults that precedes a search, for each
 	// workload. If that run fails, the search ends with it.
 	Baseline time.Duration
+	// SetupCheck, if not nil, returns the run that checks the setup for runs like the given one. The
+	// answer "fixed" includes it.
+	SetupCheck func(harness.Config) harness.Config
 	// Adjust, if not nil, completes the configuration of each run of a seed.
 	Adjust func(*harness.Config)
 	// Optional lists workloads that the user has not asked for, and whose calls the server may lack. The

@@ -2,8 +2,11 @@ package search
 
 import (
 	"context"
+	"errors"
+	"maps"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"ordeal/checker"
 	"ordeal/harness"
@@ -79,6 +82,13 @@ func (vf verifier) answerFor(ctx context.Context, dir string, recorded *harness.
 		return cases.Answer{}, err
 	}
 	question := cases.Question{Case: c, Out: filepath.Join(dir, harness.ReplayDir)}
+	question.HadBefore = func(s *harness.Summary, f known.Failure) bool {
+		had, err := vf.hadBefore(ctx, runs[0], s, f)
+		if err != nil && ctx.Err() == nil {
+			vf.Console.Line("cannot look for %q on the unfixed build: %v", f.Name, err)
+		}
+		return had
+	}
 	if vf.isWorthImproving(c) {
 		question.Improve = func() (*cases.Case, error) {
 			better, err := vf.makeCaseLate(ctx, runs[0].RunDir, runs[0], lateCaseBudget)
@@ -89,4 +99,46 @@ func (vf verifier) answerFor(ctx context.Context, dir string, recorded *harness.
 		}
 	}
 	return vf.answer(ctx, question)
+}
+
+// The search for another failure on the unfixed build ends after olderRunsMax runs, or when it has
+// cost olderBudget.
+const (
+	olderRunsMax = 100
+	olderBudget  = 20 * time.Second
+)
+
+// hadBefore reports whether the build of the recorded run has the failure f too, in runs with the
+// plan of s. Such a failure is no reason to doubt the fix of another.
+func (vf verifier) hadBefore(ctx context.Context, recorded, s *harness.Summary, f known.Failure) (had bool, err error) {
+	old, err := vf.onRecordedBuild(recorded)
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = errors.Join(err, old.Close()) }()
+
+	c := s.Config.WithoutFiles()
+	c.Known = recorded.Config.Known // a rule that was added since must not match
+	c.Subject = old.Subject
+	c.Options = map[string]string{}
+	maps.Copy(c.Options, s.Config.Options)
+	for _, name := range slices.Concat(vf.given, vf.BuildOptions) {
+		delete(c.Options, name)
+		if value, isRecorded := recorded.Config.Options[name]; isRecorded {
+			c.Options[name] = value
+		}
+	}
+	isSame := func(other known.Failure) bool { return other.Name == f.Name && other.Status == f.Status }
+	vf.Console.Status("looking for another failure on the unfixed build: " + f.Name)
+	var spent time.Duration
+	for n := 0; n < olderRunsMax && spent < olderBudget && !had; n++ {
+		again, err := old.Run(ctx, c)
+		if err != nil {
+			return false, err
+		}
+		had = slices.ContainsFunc(again.Failures, isSame)
+		spent += again.Cost()
+		c.SecondSeed++
+	}
+	return had, nil
 }

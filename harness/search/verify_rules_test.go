@@ -190,11 +190,11 @@ func TestWhichRunsShowThatAFailureRemains(t *testing.T) {
 		"shrunk run":                {failsWhen("new", isShrunk, "loss"), "still fails: the recorded seed", 2},
 		"attempt":                   {failsWhen("new", isAttempt, "loss"), "still fails: attempt 1", 3},
 		"whole run":                 {failsWhen("new", isWhole, "loss"), "still fails: the recorded seed", 2},
-		"none":                      {fixedBuild(), "fixed: 20 attempts passed", 24},
+		"none":                      {fixedBuild(), "fixed: 20 attempts passed", 22},
 		"another":                   {failsWhen("new", isShrunk, "panic"), "had another: panic", 23},
 		"another, in the whole run": {failsWhen("new", isWhole, "panic"), "had another: panic", 23},
-		"another, same build":       {failsWhen("old", isAttempt, "panic"), "cannot tell: the failure did not recur in", 0},
-		"same build":                {failsWhen("old", anyRun), "executables and settings are unchanged", 24},
+		"another, same build":       {failsWhen("old", isAttempt, "panic"), "cannot tell: the failure did not recur, but", 0},
+		"same build":                {failsWhen("old", anyRun), "executables and settings are unchanged", 22},
 	} {
 		dir := recordFailure(t, nil, "loss").shrunkTo("old", "loss").withCase(lossCase(40))
 		a := dir.verify(c.build, nil /* old */)
@@ -223,12 +223,12 @@ func TestWhenABuildCountsAsChanged(t *testing.T) {
 	a, err := d.Verify(t.Context(), dir.path)
 	require.NoError(t, err)
 	require.Equal(t, cases.Fixed, a.Outcome)
-	require.Len(t, same.runs, 23, "three runs have the original load")
+	require.Len(t, same.runs, 21)
 
 	same = failsWhen("old", anyRun)
 	wall := recordFailure(t, inRealTime, "loss").shrunkTo("old", "loss").withCase(lossCase(40))
 	require.Regexp(t, "^fixed: .*assumes one in a script", wall.verify(same, nil /* old */).String())
-	require.Len(t, same.runs, 23, "a shrunk seed means little in real time")
+	require.Len(t, same.runs, 21, "a shrunk seed means little in real time")
 	d = wall.searcher(same, nil /* old */)
 	d.Build.Terms = new(harness.Terms) // the system depends on nothing else
 	a, err = d.Verify(t.Context(), wall.path)
@@ -480,7 +480,7 @@ func TestAllPathsGiveOneAnswer(t *testing.T) {
 	require.NoError(t, searcherOf(failsWhen("old", anyRun, "loss")).EnsureCase(t.Context(), shrunk))
 	alone := t.TempDir()
 	require.NoError(t, os.CopyFS(alone, os.DirFS(shrunk)))
-	isLargeAttempt := func(c harness.Config) bool { return isAttempt(c) && c.Clients > 1 }
+	isNewSeed := func(c harness.Config) bool { return c.Seed > 1 && c.Clients > 1 }
 	for _, c := range []struct {
 		build *scriptedBuild
 		// option is overridden, unless it is "".
@@ -490,7 +490,7 @@ func TestAllPathsGiveOneAnswer(t *testing.T) {
 		{fixedBuild(), "", "^fixed"},
 		{failsWhen("new", isWhole, "loss"), "", "^still fails"},
 		{failsWhen("new", isShrunk, "loss"), "", "^still fails"},
-		{failsWhen("new", isLargeAttempt, "loss"), "", "^still fails"},
+		{failsWhen("new", isNewSeed, "loss"), "", "^still fails"},
 		{failsWhen("old", anyRun), "", "^cannot tell.* unchanged"},
 		{failsWhen("old", anyRun), "bin", "^cannot tell.* unchanged"},
 		{failsWhen("old", anyRun), "sync", "^fixed"},
@@ -512,4 +512,19 @@ func TestAllPathsGiveOneAnswer(t *testing.T) {
 			require.True(t, path == alone || ofFile.ProcessorS == a.ProcessorS, "no run is repeated twice")
 		}
 	}
+}
+
+func TestOtherFailureIsSoughtOnTheUnfixedBuild(t *testing.T) {
+	t.Parallel()
+	c := lossCase(40)
+	c.Search.Nemesis = "kill"
+	dir := recordFailure(t, nil, "loss").withCase(c)
+	isOneNewSeed := func(c harness.Config) bool { return c.Seed%1000 == 3 }
+	isRare := func(c harness.Config) bool { return c.Options["bin"] == "old" && c.SecondSeed == 5 }
+	verify := func(old *scriptedBuild) string {
+		return dir.verify(failsWhen("new", isOneNewSeed, "panic"), old).String()
+	}
+	require.Regexp(t, "^fixed: .*both builds have other failures: panic", verify(failsWhen("old", isRare, "panic")))
+	require.Regexp(t, "^cannot tell: .*another: panic", verify(failsWhen("old", anyRun, "loss")))
+	require.Regexp(t, "^cannot tell: .*another: panic", verify(nil /* old */))
 }

@@ -140,6 +140,7 @@ func TestReplayOnChangedBuildGivesOneOfThreeAnswers(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(dir, harness.CaseFile))
 	require.NoError(t, err)
 	require.Contains(t, string(text), "await flushing on store(1)")
+	require.Contains(t, string(text), fmt.Sprint("runs_to_find: ", luckySeed))
 
 	require.Contains(t, p.ordeal("first", cli.ExitFail, "replay", dir), "the replay is identical")
 	require.Contains(t, p.ordeal("logs more", cli.ExitFail, "replay", dir), "still fails: attempt 1 had")

@@ -92,6 +92,16 @@ func (c layerCheck) runOf(plan string, startLimit time.Duration) harness.Config 
 	return run
 }
 
+// runFor returns the run that checks the setup for runs like the given one, which belongs to a case.
+// It leaves the guarantee of reads to those runs.
+func (c layerCheck) runFor(like harness.Config) harness.Config {
+	run := c.runOf(setup.Plan(like), like.StartLimit())
+	run.Options = like.Options
+	run.Settings = like.Settings
+	run.Reads = checker.StaleReads
+	return run
+}
+
 // printWarnings prints the warnings of a check, and why the server has cut it short.
 func (c layerCheck) printWarnings(s *harness.Summary, facts setup.Facts) {
 	if cause := s.Cause(); isServerFailure(s, facts) && (facts.Incomplete || !facts.Passed) {

@@ -111,7 +111,7 @@ func (c *command) checkRead() error {
 // simulated time unless a flag rules that out. prepare falls back to real time if the build or the
 // check fails.
 func (c *command) validate(d *cli.Command) error {
-	if err := cli.RejectFlags(c.flags, d.ReplayPath != "", "to a replay", "cover", "check"); err != nil {
+	if err := cli.RejectFlags(c.flags, d.ReplayPath != "", "to a replay", "cover"); err != nil {
 		return err
 	}
 	// A replay runs in the kind of time that was recorded, and nightly runs have their own default.

@@ -114,8 +114,11 @@ func (c *command) prepareInSandbox(ctx context.Context, d *cli.Command, box *san
 	if !c.simulated {
 		fmt.Fprintln(c.status, c.selectFeatures(box.Features))
 	}
+	check := layerCheck{command: c, searcher: d, box: box}
+	if c.checkSetup {
+		d.SetupCheck = check.runFor
+	}
 	if c.checkSetup && d.ReplayPath == "" && !c.DryRun {
-		check := layerCheck{command: c, searcher: d, box: box}
 		if err := check.run(ctx); err != nil {
 			return harness.Usagef("%w", err)
 		}

@@ -1,0 +1,243 @@
+package cases
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+)
+
+// The attempts of a timeline repeat its times, lengths and load. However many pass, they miss a bug
+// that a change has only moved. An answer therefore ends with runs that depart from the timeline.
+
+// Search describes the fresh search of a case. It is zero if the system's runs have neither faults
+// nor a load, because the attempts then are new seeds already.
+type Search struct {
+	// Nemesis selects the families of the faults that have preceded the shrunk failure.
+	Nemesis string `json:"nemesis"`
+	// RunsToFind is Summary.RunsToFind of the original run.
+	RunsToFind int `json:"runs_to_find,omitempty"`
+}
+
+// searchFor returns the search for the failure of a run, which small has with fewer faults.
+func searchFor(original, small *harness.Summary) Search {
+	if small.Indivisible {
+		return Search{}
+	}
+	var families nemesis.Selection
+	for _, f := range small.Faults {
+		if f.WasAttempted() && f.From() <= small.FailureTime() {
+			families = append(families, f.Kind)
+		}
+	}
+	if !small.HasRecords() {
+		plan, _ := nemesis.ParsePlan(small.Schedule) // the run has parsed it
+		for _, e := range plan.Entries() {
+			families = append(families, nemesis.FamilyOf(nemesis.VariantOf(e.Fault)))
+		}
+	}
+	allowed, _ := nemesis.ParseSelection(original.Config.Nemesis) // likewise
+	if len(allowed) == 0 && original.Config.Schedule != "" {      // as in a check of the setup
+		allowed = nemesis.All()
+	}
+	return Search{Nemesis: allowed.Intersect(families).String(), RunsToFind: original.RunsToFind}
+}
+
+const (
+	// A fresh search must finish searchFactor runs for each that the original search has needed, and
+	// at least freshRunsMin.
+	searchFactor = 3
+	freshRunsMin = 4
+	// freshCostMax is the cost after which the minimum suffices, however long that search was.
+	freshCostMax = 5 * time.Minute
+	// freshTries bounds the runs, for each one that must finish.
+	freshTries = 5
+	// cheapRunsMax bounds the runs of a search, and the variations, for which Question.Budget pays.
+	cheapRunsMax = 200
+	// freshSeedOffset separates the new seeds from those that the original search has tried.
+	freshSeedOffset = 1_000_000
+	// freshDurationMin bounds the length of a run whose original had only steps.
+	freshDurationMin = time.Second
+	// fullLoadClients is the minimum number of clients of a run with the full load.
+	fullLoadClients = 8
+	// lightRate is the number of operations per second with which a long run is still cheap.
+	lightRate = 20
+)
+
+// lengthFactors multiply the duration of the runs with a light load, in turn. Those with the full
+// load get a quarter of that.
+var lengthFactors = []time.Duration{4, 4, 16}
+
+// freshRun returns run n of the fresh search, counting from 0. Every other run has the load and the
+// duration of the original run. The rest take turns in looking for a threshold that a change has
+// raised, with the full load, and for a failure that it has postponed, with a long run.
+func (c *Case) freshRun(n int) harness.Config {
+	run := c.Config
+	if len(c.Recorded) > 0 {
+		run = c.Recorded[0].Config
+		run.LastStage = c.Recorded[0].LastStage
+	}
+	run.Seed += freshSeedOffset + uint64(n)
+	run.Nemesis = c.Search.Nemesis
+	run.Duration = max(run.Duration, freshDurationMin)
+	run.SecondSeed, run.CutAt = 0, 0
+	run.Schedule, run.Script = "", nil
+	run.Unprobed = false
+	if n%2 == 0 {
+		return run
+	}
+
+	run.Duration = max(run.Duration, harness.DefaultDuration)
+	factor := lengthFactors[n/4%len(lengthFactors)]
+	if n%4 == 1 {
+		run.Clients = max(run.Clients, fullLoadClients)
+		run.Knobs.Rate = 0
+		run.LastStage = "" // a change may have moved the failure to a later stage
+		factor /= 4
+	} else {
+		run.Knobs.Rate = lightRate
+	}
+	if !run.Wall {
+		run.Duration = min(factor*run.Duration, harness.DurationMax)
+	}
+	return run
+}
+
+// freshRunsNeeded returns the number of runs of the fresh search that must finish their checks.
+func (v *verification) freshRunsNeeded() int {
+	switch {
+	case v.Search == Search{}:
+		return 0
+	case v.fresh.spent >= freshCostMax:
+		return freshRunsMin
+	}
+	return max(freshRunsMin, searchFactor*v.Search.RunsToFind)
+}
+
+// isWithoutSearch reports whether the answer ends with the attempts of the timeline.
+func (v *verification) isWithoutSearch() bool {
+	return v.Search == Search{} || len(v.changes.Weakened) > 0
+}
+
+// checkSetup performs Question.SetupCheck. It notices a build that refuses a declared request.
+func (k *asker) checkSetup(ctx context.Context) (err error) {
+	if k.SetupCheck == nil {
+		return nil
+	}
+	k.Status("checking the setup")
+	if k.v.setup, err = k.run(ctx, k.SetupCheck(k.v.freshRun(0))); err == nil {
+		k.v.note(k.v.setup, "the setup check")
+	}
+	return err
+}
+
+// searchAfresh performs the fresh search. Another bug may fail all of its runs, so a failed run
+// counts if it has finished its checks.
+func (k *asker) searchAfresh(ctx context.Context) error {
+	v := k.v
+	take := func(s *harness.Summary) {
+		flaw := flawOf(s)
+		if s.Verdict == checker.FAIL && s.HasRecords() && countUnfinished(s) == 0 {
+			flaw = ""
+		}
+		v.fresh.add(s, flaw)
+		v.requests = append(v.requests, requestsOf(s)...)
+		v.note(s, fmt.Sprintf("run %d of a fresh search", v.fresh.attempts))
+		k.Status(fmt.Sprintf("searching with new seeds: %d runs, of at least %d", v.fresh.attempts, v.freshRunsNeeded()))
+	}
+	isOver := func() bool {
+		if v.fresh.passes < v.freshRunsNeeded() || v.missingRequest() != "" {
+			return v.fresh.attempts >= freshTries*v.freshRunsNeeded()
+		}
+		return v.fresh.spent >= k.Budget/2 || v.fresh.attempts >= cheapRunsMax
+	}
+	err := k.perform(ctx, series{config: v.freshRun, take: take, isOver: isOver})
+	if harness.IsUsage(err) { // a given plan may have had faults that cannot be generated
+		v.whyUnsearched = err
+		return nil
+	}
+	return err
+}
+
+// missingRequest returns a request of the original run that the fresh search has not had, or "". The
+// attempts may have a single read during a partition, which a fixed system rightly refuses.
+func (v *verification) missingRequest() string {
+	if len(v.Recorded) == 0 {
+		return ""
+	}
+	return xslices.Find(v.Recorded[0].Requests, func(name string) bool { return !slices.Contains(v.requests, name) })
+}
+
+const (
+	// variationsMin is the number of variations whatever their cost.
+	variationsMin = 10
+	// variationDelayMax and variationStretchMax bound the changes of their times.
+	variationDelayMax   = time.Minute
+	variationStretchMax = 10
+)
+
+// variation returns variation n of the timeline. Every other one begins much later and proceeds more
+// slowly. The rest are further attempts, which find a failure that has become rarer.
+func (c *Case) variation(n int) harness.Config {
+	t := c.Attempt(2*firstAnswerAttempt + uint64(n))
+	if n%2 == 0 {
+		for i, e := range t.Plan.Schedule {
+			t = t.WithFault(i, moveHold(e.Fault, holdShifts[n/2%len(holdShifts)]))
+		}
+		return t.Run()
+	}
+	rng := rand.New(rand.NewPCG(uint64(n), c.Seed))
+	delay := math.Pow(variationDelayMax.Seconds(), rng.Float64()) * float64(time.Second)
+	stretch := math.Pow(variationStretchMax, rng.Float64())
+	if t.Script == nil {
+		t.Knobs.Rate = lightRate
+	}
+	return t.Retimed(func(at time.Duration) time.Duration {
+		return min(time.Duration(delay+stretch*float64(at)), harness.DurationMax)
+	}).Run()
+}
+
+// holdShifts lists the numbers of operations by which an edit is expected to move a hold. A hold
+// names its place by counting the operations of a function, so a new lock moves it out of the race.
+var holdShifts = []int{1, -1, 2, -2, 0}
+
+// moveHold adds to the operations that a fault skips, if it is a hold with a named place.
+func moveHold(f nemesis.Fault, shift int) nemesis.Fault {
+	switch f := f.(type) {
+	case nemesis.When:
+		f.Fault = moveHold(f.Fault, shift)
+		return f
+	case nemesis.HoldGoroutine:
+		if f.Function != "" {
+			f.Skip = uint64(max(0, int(f.Skip)+shift))
+		}
+		return f
+	}
+	return f
+}
+
+// attemptVariations performs variations of the timeline. Only their failures count, because they need
+// not have the case's needs.
+func (k *asker) attemptVariations(ctx context.Context) error {
+	v := k.v
+	if v.Wall {
+		return nil
+	}
+	take := func(s *harness.Summary) {
+		v.varied.add(s, "" /* flaw */)
+		v.note(s, "a variation of the case")
+	}
+	isOver := func() bool {
+		isSpent := v.varied.attempts >= variationsMin && v.varied.spent >= k.Budget/2
+		return isSpent || v.varied.attempts >= cheapRunsMax
+	}
+	k.Status("varying the case")
+	return k.perform(ctx, series{config: v.variation, take: take, isOver: isOver})
+}
