@@ -14,7 +14,7 @@ import (
 type outbox struct {
 	// packets is in order of creation. Only the last packet of a destination accepts messages.
 	packets []outPacket
-	// spare holds empty packet bodies for reuse.
+	// spare holds up to sparePacketsMax empty packet bodies for reuse.
 	spare []*ordealpb.StorePacket
 	// encoded holds the results of encode.
 	encoded []byte
@@ -35,6 +35,10 @@ type outPacket struct {
 // packetMax is the size at which a new packet is started. After an outage, all regions may send a
 // burst to one store, and the transport limits the packet size.
 const packetMax = 4 << 20
+
+// sparePacketsMax is the number of packet bodies that an outbox reuses. A burst allocates the
+// others.
+const sparePacketsMax = 64
 
 // encode returns the encoding of a Raft message. The result is valid until the next take.
 func (o *outbox) encode(msg *raft.Message) []byte {
@@ -126,7 +130,9 @@ func (o *outbox) take(sends []world.Send, header packetHeader) []world.Send {
 		messages := p.body.GetRaft()
 		clear(messages)
 		*p.body = ordealpb.StorePacket{Raft: messages[:0]}
-		o.spare = append(o.spare, p.body)
+		if len(o.spare) < sparePacketsMax {
+			o.spare = append(o.spare, p.body)
+		}
 	}
 	clear(o.packets)
 	o.packets = o.packets[:0]

@@ -40,6 +40,7 @@ func (s *Store) Twin() (t *restart.Twin, err error) {
 		Loaded: loaded,
 		Disk:   eng,
 		Limits: map[string]int{
+			"outbox.spare":     2 * sparePacketsMax, // in sendNow and sendDurable
 			"splits.votes":     s.cfg.PendingVotesMax,
 			"peer.nonMembers":  others,
 			"peer.lastContact": others,
