@@ -21,7 +21,7 @@ import (
 // Availability is what a system contributes to the check of its availability.
 type Availability struct {
 	// Promise holds the system's limits. A zero Limit or Recovery selects the run's time for a
-	// recovery.
+	// recovery, and a zero SyncDelay a millisecond.
 	Promise availability.Promise
 	// Advice tells the user how to declare a failover that is availability.Undeclared.
 	Advice string
@@ -51,6 +51,9 @@ type judge struct {
 	undecided error
 }
 
+// defaultSyncDelay is a delay of syncs with which every system serves.
+const defaultSyncDelay = time.Millisecond
+
 // declared returns the system's declaration with its defaults.
 func (j *judge) declared() Availability {
 	a := Availability{Promise: availability.Promise{Failover: availability.NoFailover}}
@@ -59,6 +62,7 @@ func (j *judge) declared() Availability {
 	}
 	a.Promise.Limit = cmp.Or(a.Promise.Limit, j.record.cfg.recoveryLimit())
 	a.Promise.Recovery = cmp.Or(a.Promise.Recovery, j.record.cfg.recoveryLimit())
+	a.Promise.SyncDelay = cmp.Or(a.Promise.SyncDelay, defaultSyncDelay)
 	return a
 }
 
@@ -166,6 +170,10 @@ func (j *judge) conclude(isComplete bool) {
 	vd.outage = result.Longest
 	if isComplete && (j.record.cfg.Script == nil || vd.worst != checker.FAIL) {
 		vd.warn(result.Warnings...)
+	}
+
+	if result.Doubt != "" && !vd.muted {
+		vd.warn(result.Doubt)
 	}
 
 	err := j.undecided

@@ -25,11 +25,9 @@ import (
 //  5. The leader must be able to hand over to another healthy node, after which they probe once
 //     more.
 
-// PartialHealing adapts the step partial-healing to a system. Its limits are those of
-// Extension.Availability.
+// PartialHealing adapts the step partial-healing to a system. Its limits, and the delay of
+// its slow disks, are those of Extension.Availability.
 type PartialHealing struct {
-	// SyncDelay is the longest delay of a sync of a slow disk. It must be positive.
-	SyncDelay time.Duration
 	// Prolonged lets some steps last for over a hundred election times, to outlast all timeouts,
 	// and lets the minority recover and fail again. It is for a system whose idle time is cheap.
 	Prolonged bool
@@ -146,7 +144,7 @@ func (r *StepRun) HealPartially(options PartialHealing) error {
 // run performs the parts of the step in order.
 func (s *partialHealing) run() error {
 	var unfit string
-	if s.minority, unfit = nemesis.ChooseMinority(s.p, s.in, s.rng, s.options.SyncDelay); unfit != "" {
+	if s.minority, unfit = nemesis.ChooseMinority(s.p, s.in, s.rng, s.declared.Promise.SyncDelay); unfit != "" {
 		return Inapplicable(unfit)
 	}
 	if s.options.Prolonged {
@@ -265,7 +263,7 @@ func (s *partialHealing) disturbQuorum(regions []target.Region) (hold time.Durat
 func (s *partialHealing) checkTransfer(regions []target.Region) (err error) {
 	region := xrand.Pick(s.rng, regions...)
 	slowsDisks := xrand.OneIn(s.rng, 2)
-	syncDelay := min(xrand.Between(s.rng, time.Millisecond, transferSyncDelayMax), s.options.SyncDelay)
+	syncDelay := min(xrand.Between(s.rng, time.Millisecond, transferSyncDelayMax), s.declared.Promise.SyncDelay)
 	// A minority that some nodes reach may take part in the election, and so disturb it.
 	if !s.step.Performs(transferAction) || (s.minority.Fault != "" && !s.minority.IsUnreachable()) {
 		return nil
@@ -276,7 +274,7 @@ func (s *partialHealing) checkTransfer(regions []target.Region) (err error) {
 	}
 	began := s.p.Now()
 	result := s.transferUnderLoad(region)
-	healDisks() // they would excuse an outage
+	healDisks() // they would prolong the limit
 	if result.Attempts > 0 || result.Leaderless {
 		if err := s.probeMajority(regions); err != nil {
 			return err

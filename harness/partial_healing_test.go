@@ -84,10 +84,11 @@ func (s *replicated) Start(testbed *harness.Testbed) error {
 func (s *replicated) Extend(*harness.Handle) harness.Extension {
 	kind := harness.PartialHealingStep
 	kind.Run = func(step *harness.StepRun) error {
-		return step.HealPartially(harness.PartialHealing{SyncDelay: 40 * time.Millisecond})
+		return step.HealPartially(harness.PartialHealing{})
 	}
 	declare := func() harness.Availability {
 		promise := availability.Promise{Limit: 2 * time.Second, Recovery: 3 * time.Second, Failover: s.failover}
+		promise.SyncDelay = 40 * time.Millisecond
 		return harness.Availability{Promise: promise, Advice: "Declare election."}
 	}
 	return harness.Extension{Load: harness.Phase{harness.Steps{kind}}, Availability: declare}

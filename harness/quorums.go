@@ -36,20 +36,30 @@ type quorumLog struct {
 // quorum is a set of nodes of which some requests need a majority now.
 type quorum struct {
 	// region holds the keys of the requests. It is nil for all keys.
-	region    *target.Region
+	region *target.Region
+	// source is the ID of the region that has these voters, or 0.
+	source    uint64
 	voters    []world.NodeID
 	isService bool
+	// leader is 0 if it is unknown.
+	leader world.NodeID
+	// child is as in availability.Group.
+	child *availability.Child
 }
 
 // quorumID is equal for the samples of a quorum whose keys and voters have not changed.
 type quorumID struct {
 	region, version    uint64
 	start, end, voters string
+	source             uint64
 }
 
 // id returns the identity of q.
 func (q quorum) id() quorumID {
-	id := quorumID{voters: fmt.Sprint(q.voters)}
+	id := quorumID{voters: fmt.Sprint(q.voters), source: q.source}
+	if q.child != nil {
+		id.voters += fmt.Sprint(*q.child)
+	}
 	if r := q.region; r != nil {
 		id.region, id.version, id.start, id.end = r.ID, r.Version, string(r.Start), string(r.End)
 	}
@@ -95,23 +105,50 @@ func (l *quorumLog) sample(t target.Target, now world.Time) {
 		i, existed := previous[id]
 		if !existed {
 			i = len(l.all)
-			g := availability.Group{Voters: q.voters, Service: q.isService, From: l.sampledAt}
+			g := availability.Group{Voters: q.voters, Service: q.isService, Child: q.child, From: l.sampledAt}
 			if q.region != nil {
 				g.Holds = keysOf(t, *q.region).Affects
 			}
 			l.all = append(l.all, g)
 		}
 		l.all[i].To = 0
+		l.noteLeader(&l.all[i], q.leader, now)
 		l.indexes[id] = i
 		l.current = append(l.current, i)
 	}
+}
+
+// noteLeader records the leader of a group in a sample. A leader is known only between samples
+// that agree, and after the latest one.
+func (l *quorumLog) noteLeader(g *availability.Group, leader world.NodeID, now world.Time) {
+	if n := len(g.Leaders); n > 0 && g.Leaders[n-1].To == 0 {
+		switch last := &g.Leaders[n-1]; {
+		case last.Node == leader:
+			return
+		case last.From == l.sampledAt:
+			g.Leaders = g.Leaders[:n-1]
+		default:
+			last.To = l.sampledAt
+		}
+	}
+	if leader != 0 {
+		g.Leaders = append(g.Leaders, availability.Leadership{Node: leader, From: now})
+	}
+}
+
+// knownLeader returns the result of target.Traits.KnownLeader, or 0 if the target lacks it.
+func knownLeader(t target.Target, role target.Role) world.NodeID {
+	if known := target.TraitsOf(t).KnownLeader; known != nil {
+		return known(role)
+	}
+	return 0
 }
 
 // storeQuorums returns the quorums of the regions, or of all stores if the system has no regions.
 func storeQuorums(t target.Target) (all []quorum) {
 	sharded, ok := target.As[target.RegionMap](t)
 	if !ok {
-		return []quorum{{voters: target.NodesOf(t, target.RoleStore)}}
+		return []quorum{{voters: target.NodesOf(t, target.RoleStore), leader: knownLeader(t, target.RoleStore)}}
 	}
 	regions := sharded.Regions()
 	if target.TraitsOf(t).LeadersVote {
@@ -123,14 +160,30 @@ func storeQuorums(t target.Target) (all []quorum) {
 		if regions[i].Merging { // it stays frozen until one of its neighbors has decided
 			needed = regions[max(0, i-1):min(len(regions), i+2)]
 		}
-		if awaited := regions[i].Awaits; len(awaited) > 0 { // only their leaders can send the split
-			isAwaited := func(r target.Region) bool { return slices.Contains(awaited, r.ID) }
-			needed = slices.Concat(needed, xslices.Filter(regions, isAwaited))
-		}
 		for _, r := range needed {
-			for _, voters := range r.VoterSets() {
-				all = append(all, quorum{region: &regions[i], voters: voters})
-			}
+			all = append(all, quorumsOf(r, &regions[i], nil /* child */)...)
+		}
+		if len(regions[i].Awaits) > 0 {
+			all = append(all, parentQuorums(&regions[i], regions)...)
+		}
+	}
+	return all
+}
+
+// quorumsOf returns the quorums of the region source, for the keys of the region r.
+func quorumsOf(source target.Region, r *target.Region, child *availability.Child) []quorum {
+	return xslices.Map(source.VoterSets(), func(voters []world.NodeID) quorum {
+		return quorum{region: r, source: source.ID, voters: voters, leader: source.Leader, child: child}
+	})
+}
+
+// parentQuorums returns the quorums of the regions whose splits some voters of r await. Only their
+// leaders can send those splits, which matters if r has no majority without these voters.
+func parentQuorums(r *target.Region, regions []target.Region) (all []quorum) {
+	isAwaited := func(parent target.Region) bool { return slices.Contains(r.Awaits, parent.ID) }
+	for _, parent := range xslices.Filter(regions, isAwaited) {
+		for _, voters := range r.VoterSets() {
+			all = append(all, quorumsOf(parent, r, &availability.Child{Voters: voters, Waiting: r.Waiting})...)
 		}
 	}
 	return all
@@ -140,9 +193,14 @@ func storeQuorums(t target.Target) (all []quorum) {
 func serviceQuorums(t target.Target) []quorum {
 	members := xslices.Filter(t.Nodes(), func(n target.Node) bool { return n.Role == target.RolePD })
 	names := xslices.SortedSet(xslices.Map(members, func(n target.Node) string { return n.Service }))
+	leader := knownLeader(t, target.RolePD)
 	return xslices.Map(names, func(name string) quorum {
 		isMember := func(n target.Node) bool { return n.Service == name }
 		voters := xslices.Select(members, isMember, func(n target.Node) world.NodeID { return n.ID })
-		return quorum{voters: voters, isService: true}
+		q := quorum{voters: voters, isService: true}
+		if slices.Contains(voters, leader) {
+			q.leader = leader
+		}
+		return q
 	})
 }

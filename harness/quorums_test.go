@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/checker/availability"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -49,6 +50,18 @@ func TestQuorumsOfMembers(t *testing.T) {
 	require.Equal(t, [][]world.NodeID{{4, 5}, {6}, {2, 3}}, votersFor(&l, "a", 2*second))
 }
 
+func TestLeaderIsKnownBetweenSamplesThatAgree(t *testing.T) {
+	t.Parallel()
+	regions := listedRegions{{ID: 1, Peers: []target.Peer{{Store: 1}, {Store: 2}, {Store: 3}}}}
+	var l quorumLog
+	for i, leader := range []world.NodeID{1, 1, 0, 2, 3, 3} {
+		regions[0].Leader = leader
+		l.poll(target.With(new(listedNodes), regions), world.Time(i+1)*second)
+	}
+	want := []availability.Leadership{{Node: 1, From: second, To: 2 * second}, {Node: 3, From: 5 * second}}
+	require.Equal(t, want, l.all[0].Leaders)
+}
+
 func TestQuorumsOfRegions(t *testing.T) {
 	t.Parallel()
 	joint := []target.Peer{{Store: 3}, {Store: 4, Demoting: true}, {Store: 5, Promoting: true}}
@@ -65,10 +78,11 @@ func TestQuorumsOfRegions(t *testing.T) {
 	require.Equal(t, [][]world.NodeID{{3, 4}, {3, 5}}, votersFor(&l, "z", 2*second))
 	require.Equal(t, [][]world.NodeID{{1}, {3, 4}, {3, 5}}, votersFor(&l, "a", 2*second), "a merge needs the neighbor")
 
-	regions[1].Awaits = []uint64{1}
+	regions[1].Awaits, regions[1].Waiting = []uint64{1}, []world.NodeID{3}
 	l.poll(system, 3*second)
 	regions[1].Awaits = nil
 	l.poll(system, 4*second)
-	require.Equal(t, [][]world.NodeID{{3, 4}, {3, 5}, {1}}, votersFor(&l, "z", 3*second), "a split needs the parent")
+	require.Equal(t, [][]world.NodeID{{3, 4}, {3, 5}, {1}, {1}}, votersFor(&l, "z", 3*second), "a split needs the parent")
+	require.Equal(t, &availability.Child{Voters: []world.NodeID{3, 5}, Waiting: []world.NodeID{3}}, l.all[len(l.all)-1].Child)
 	require.Equal(t, [][]world.NodeID{{3, 4}, {3, 5}}, votersFor(&l, "z", 4*second), "until it is applied")
 }

@@ -176,6 +176,36 @@ func shareSwitch(t target.Target, s subject, begin func() error, end func(isLast
 	return begin()
 }
 
+// recordSize lets set record the size of the fault's active effect on a subject.
+func recordSize(t target.Target, s subject, set func(*world.Impairment)) {
+	row := rowOf(t)
+	row.table.locked(func() {
+		for _, e := range row.effects {
+			if e.subject == s {
+				set(e.impairment)
+			}
+		}
+	})
+}
+
+// recordDelay records that all impairments of a kind that the fault has had so far only delay or
+// shift their nodes, by at most the given time.
+func recordDelay(t target.Target, kind world.ImpairmentKind, delay time.Duration) {
+	row := rowOf(t)
+	row.table.locked(func() {
+		for _, i := range row.impairments {
+			if i.Kind == kind {
+				growDelay(i, delay)
+			}
+		}
+	})
+}
+
+// growDelay bounds an impairment by a delay, or by a longer one that it has had before.
+func growDelay(i *world.Impairment, delay time.Duration) {
+	i.Bounded, i.DelayS = true, max(i.DelayS, delay.Seconds())
+}
+
 // unit is something that effects count as their evidence, as in "3 messages dropped".
 type unit struct{ noun, verb string }
 
@@ -253,7 +283,9 @@ func delayLink(t target.Target, from, to world.NodeID, late time.Duration) {
 		return nil
 	}
 	done := meter(t, lateMessages, func() uint64 { return links.MessagesDelayed(from, to) })
-	_ = share(t, subject{kind: world.LinksDegraded, node: from, peer: to}, late, set, done)
+	link := subject{kind: world.LinksDegraded, node: from, peer: to}
+	_ = share(t, link, late, set, done)
+	recordSize(t, link, func(i *world.Impairment) { growDelay(i, late) })
 }
 
 // degradeLinks degrades all links of some nodes. It replaces an earlier call for the same nodes, and the
@@ -267,7 +299,12 @@ func degradeLinks(t target.Target, nodes []world.NodeID, f world.LinkFault) erro
 			done.Lost, done.Duplicated, done.Reordered, done.Replayed, done.Delayed).onlyIf(done != world.LinkEffects{})
 	}
 	for _, n := range nodes {
-		_ = shareSwitch(t, subject{kind: world.LinksDegraded, node: n, aspect: owner}, noChange, restore)
+		all := subject{kind: world.LinksDegraded, node: n, aspect: owner}
+		_ = shareSwitch(t, all, noChange, restore)
+		recordSize(t, all, func(i *world.Impairment) {
+			growDelay(i, f.Delay)
+			i.LossPercent = max(i.LossPercent, f.Loss)
+		})
 		if err := links.DegradeLinks(string(owner), n, f); err != nil {
 			return err
 		}
@@ -327,5 +364,12 @@ func impairDisk(t target.Target, n world.NodeID, f world.DiskFault) error {
 		return disks.InjectDiskFault(n, combined)
 	}
 	done := meter(t, diskOperations, func() uint64 { return disks.DiskOperationsAffected(n) })
-	return share(t, subject{kind: world.DiskImpaired, node: n}, f, set, done)
+	disk := subject{kind: world.DiskImpaired, node: n}
+	err := share(t, disk, f, set, done)
+	recordSize(t, disk, func(i *world.Impairment) {
+		growDelay(i, f.Slow)
+		i.Bounded = !f.CausesErrors() && !f.Stalls
+		i.LowSpace = f == world.DiskFault{Low: true}
+	})
+	return err
 }

@@ -119,7 +119,8 @@ func (f slowdown) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	row := rowOf(t)
 	row.table.locked(func() {
 		for _, i := range row.impairments {
-			i.Mild, i.DelayS = isMild, f.By.Seconds()
+			i.Mild = isMild
+			growDelay(i, f.By)
 		}
 	})
 	return withEffect("%s slowed down", formatNodes(t, nodes)), nil

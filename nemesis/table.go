@@ -214,7 +214,8 @@ const simultaneousWithin = time.Millisecond
 func appendImpairment(all []world.Impairment, i world.Impairment) []world.Impairment {
 	for k, o := range all {
 		together := o.From().Sub(i.From()).Abs() < simultaneousWithin && o.To().Sub(i.To()).Abs() < simultaneousWithin
-		if together && o.Kind == i.Kind && o.Node == i.Node && len(o.Peers) > 0 && len(i.Peers) > 0 {
+		isAlike := o.Kind == i.Kind && o.Node == i.Node && o.Bounded == i.Bounded && o.DelayS == i.DelayS
+		if together && isAlike && len(o.Peers) > 0 && len(i.Peers) > 0 {
 			all[k].Peers = xslices.SortedSet(slices.Concat(o.Peers, i.Peers))
 			return all
 		}

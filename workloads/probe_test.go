@@ -23,7 +23,7 @@ func (s *probed) Extend(run *harness.Handle) harness.Extension {
 	s.run = run
 	kind := harness.PartialHealingStep
 	kind.Run = func(step *harness.StepRun) error {
-		return step.HealPartially(harness.PartialHealing{SyncDelay: time.Millisecond})
+		return step.HealPartially(harness.PartialHealing{})
 	}
 	return harness.Extension{Load: harness.Phase{harness.Steps{kind}}, Quiet: harness.Phase{harness.Check{Run: run.Probe}}}
 }

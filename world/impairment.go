@@ -48,8 +48,16 @@ type Impairment struct {
 	// Mild is set if every system must serve in spite of the impairment, which therefore excuses
 	// nothing. An example is the loss of a few percent of all messages.
 	Mild bool `json:"mild,omitempty"`
-	// DelayS is the longest single delay in seconds, if Kind is NodeSlowed.
+	// Bounded is set if DelayS and LossPercent give the whole size of the impairment. Otherwise it
+	// may block or fail any amount of work.
+	Bounded bool `json:"bounded,omitempty"`
+	// DelayS is the longest single delay of a message, a sync or a goroutine, or the jump of a
+	// clock, in seconds.
 	DelayS float64 `json:"delay_s,omitempty"`
+	// LossPercent is the share of the messages that degraded links lose.
+	LossPercent uint64 `json:"loss_percent,omitempty"`
+	// LowSpace is set for a disk that works, but has only its reserve of space left.
+	LowSpace bool `json:"low_space,omitempty"`
 	// Origin is the time from which FromS and ToS count. It equals the Origin of the impairment's
 	// FaultRecord.
 	Origin Time `json:"-"`

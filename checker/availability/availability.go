@@ -30,7 +30,7 @@ type Record struct {
 	Histories []History
 	// Faults excuse failures by their impairments. An impairment whose Node is 0 affects all nodes.
 	// A cut between a node and an ID that is not in Nodes separates that node from the clients.
-	// Mild impairments are ignored.
+	// Mild impairments are ignored. The names of faults and steps never matter.
 	Faults []world.FaultRecord
 	// Nodes lists all nodes that the system has had. If it is empty, any impairment is an excuse.
 	Nodes []Node
@@ -86,6 +86,26 @@ type Group struct {
 	Service bool
 	// From and To bound the period [From, To). To is 0 if the group still exists.
 	From, To world.Time
+	// Leaders lists the periods in which the group's leader is known. An impaired voter may lead
+	// at any other time.
+	Leaders []Leadership
+	// Child, unless it is nil, limits the need for the group to the times at which the child has no
+	// healthy majority without its waiting voters.
+	Child *Child
+}
+
+// Leadership is a period in which no other node than Node can have led a group.
+type Leadership struct {
+	Node world.NodeID
+	// From and To bound the period [From, To). To is 0 if the period has not ended.
+	From, To world.Time
+}
+
+// Child is a group that a split of another group has created.
+type Child struct {
+	Voters []world.NodeID
+	// Waiting lists the voters that cannot vote until the parent has sent them that split.
+	Waiting []world.NodeID
 }
 
 // Excuse is a period in which a system need not serve. It must rest on a measurement of the test's
@@ -110,11 +130,16 @@ type Promise struct {
 	// requests that it does not promise to serve, but must do so within half of that time.
 	Timeout  time.Duration
 	Failover Failover
-	// Tolerates reports whether the other nodes must serve despite an impairment that leaves its
-	// node running and connected, such as a slow disk. By default they need not, because that node
-	// may keep its leadership. A tolerated impairment of all nodes is ignored. Tolerates may be
-	// nil.
-	Tolerates func(world.FaultRecord, world.Impairment) bool
+	// Negligible is the longest delay of syncs or messages, and the largest jump of a clock, that
+	// excuses nothing on any number of nodes. A delay of up to 16 times that prolongs the limit in
+	// proportion, and so does not excuse every outage. The default is a thousandth of Limit.
+	Negligible time.Duration
+	// SyncDelay is the longest delay of the syncs of a minority with which the system still serves,
+	// even if that minority leads.
+	SyncDelay time.Duration
+	// HandsOver is set if a store gives up its leadership when its disk is nearly full, or when it
+	// is cut off from a service. Otherwise it may keep that role without being able to serve.
+	HandsOver bool
 }
 
 // OutageMax returns the longest time after the end of the faults for which a system may fail to
@@ -153,6 +178,9 @@ type Result struct {
 	Unexercised error
 	// Warnings lists the signs of a weak test that do not suffice for Unexercised.
 	Warnings []string
+	// Doubt describes the longest outage beyond the limit during which a quorum was untouched, and
+	// which is excused because an impaired node may have led. It is "" if there is none.
+	Doubt string
 	// Checks counts the requests that have succeeded while each property was enforced, and its
 	// violation. A property without any is omitted.
 	Checks []checker.CheckCount
@@ -200,6 +228,7 @@ type Request struct {
 func Check(record Record, promise Promise) Result {
 	j := newJudge(&record, promise)
 	s := newSuccesses(&record)
+	var trackers []*tracker
 	for i := range record.Histories {
 		h := &record.Histories[i]
 		streaks := newTracker(j, h)
@@ -209,6 +238,9 @@ func Check(record Record, promise Promise) Result {
 				streaks.add(r)
 			}
 		}
+		trackers = append(trackers, streaks)
+	}
+	for _, streaks := range trackers {
 		streaks.finish()
 	}
 
@@ -216,6 +248,6 @@ func Check(record Record, promise Promise) Result {
 	if result.Unexercised == nil {
 		result.Unexercised = s.checkEnough()
 	}
-	result.Warnings = s.warnings()
+	result.Warnings = append(result.Warnings, s.warnings()...)
 	return result
 }

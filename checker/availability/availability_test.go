@@ -220,9 +220,19 @@ func TestDeclarations(t *testing.T) {
 	require.Empty(t, verdictOf(r, testPromise))
 
 	p = testPromise
-	p.Tolerates = func(world.FaultRecord, world.Impairment) bool { return true }
-	r = recordOf(outageDuring(10, 50), impaired(world.DiskImpaired, 1, 10, 50), impaired(world.LinksDegraded, 0, 0, 90))
+	p.SyncDelay = time.Second
+	r = recordOf(outageDuring(10, 50), delayed(world.DiskImpaired, 1, 10, 50, 1))
+	require.Empty(t, verdictOf(r, testPromise))
 	require.Contains(t, verdictOf(r, p), "only n1 had a faulty disk")
+
+	p.HandsOver = true
+	low := world.Impairment{Kind: world.DiskImpaired, Node: 1, LowSpace: true, FromS: 10, ToS: 50}
+	for _, i := range []world.Impairment{low, impaired(world.LinksCut, 1, 10, 50, 9)} {
+		r = recordOf(outageDuring(10, 50), i)
+		r.Nodes = append(r.Nodes, Node{ID: 9, Name: "pd", Service: true})
+		require.Empty(t, verdictOf(r, testPromise))
+		require.NotEmpty(t, verdictOf(r, p))
+	}
 }
 
 func TestOnlyEnforcedPropertiesAreCounted(t *testing.T) {

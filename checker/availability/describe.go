@@ -55,6 +55,20 @@ func (j *judge) violation(outages []outage) *checker.Violation {
 	return v
 }
 
+// describeDoubt returns Result.Doubt for an outage.
+func (j *judge) describeDoubt(o outage) string {
+	return fmt.Sprintf("long outage beside an untouched majority: for %v from %s on, no %s%s succeeded, although the "+
+		"limit is %v; that is no violation only because an impaired node may have led",
+		o.length().Round(time.Millisecond), checker.Clock(o.requests[0].invoked), o.kind, j.describeScope(o.requests),
+		j.limitOf(o.class).Round(time.Millisecond))
+}
+
+// describeRefusals returns the warning for a node that has refused all requests.
+func (j *judge) describeRefusals(n world.NodeID) string {
+	return fmt.Sprintf("a node has never served: %s has refused all requests, although the others serve them; "+
+		"if it serves no clients by design, give the client the addresses of all nodes", j.timeline.node(n).Name)
+}
+
 // witnessesOf returns the last success before an outage, and its first, middle and last failure.
 func witnessesOf(o outage, failures []*request) (witnesses []checker.Op) {
 	shown := slices.Compact([]*request{failures[0], failures[len(failures)/2], failures[len(failures)-1]})

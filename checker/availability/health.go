@@ -4,97 +4,11 @@ import (
 	"cmp"
 	"slices"
 	"sort"
-	"time"
 
 	"ordeal/checker"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
-
-// backoffMax bounds the time that a node gets to notice the end of a cut or a pause. It is Linux's
-// longest interval between two retransmissions of TCP.
-const backoffMax = 2 * time.Minute
-
-// pendingDelays is the number of its longest delays that a node gets to catch up after a slowdown.
-const pendingDelays = 2
-
-// effect is an impairment, or an Excuse, with the time that a system gets to recover from it.
-type effect struct {
-	world.Impairment
-	// reason names the effect as an excuse.
-	reason string
-	// It holds during [from, to), and its aftermath lasts until recovered. The last two are
-	// checker.Never while it is active.
-	from, to, recovered world.Time
-	isTolerated         bool
-	// isInjected is set unless the effect is an Excuse.
-	isInjected bool
-	// healed is to, unless the system has replaced a node that stays impaired. It is then that
-	// time.
-	healed world.Time
-}
-
-// newEffect returns the effect of an impairment of a fault.
-func newEffect(f world.FaultRecord, i world.Impairment, groups []Group, promise Promise) *effect {
-	e := &effect{Impairment: i, reason: cmp.Or(f.Kind, "fault"), from: i.From(), to: i.To(), isInjected: true}
-	e.isTolerated = promise.Tolerates != nil && promise.Tolerates(f, i)
-	e.recovered = e.to.Add(aftermath(i, promise))
-	if i.Lasting || (f.Active && i.ToS >= f.HealS) {
-		e.to, e.recovered = checker.Never, checker.Never
-	}
-	e.healed = e.to
-	if i.Lasting && i.Node != 0 && len(groups) > 0 {
-		e.healed = max(f.To(), votesUntil(groups, i.Node))
-	}
-	return e
-}
-
-// votesUntil returns the time from which a node is in none of the groups, or checker.Never.
-func votesUntil(groups []Group, n world.NodeID) (until world.Time) {
-	for _, g := range groups {
-		if slices.Contains(g.Voters, n) {
-			until = max(until, cmp.Or(g.To, checker.Never))
-		}
-	}
-	return until
-}
-
-// effectsOf returns the effects of a record.
-func effectsOf(record *Record, promise Promise) (effects []*effect) {
-	for _, f := range record.Faults {
-		for _, i := range f.Impairments {
-			if e := newEffect(f, i, record.Groups, promise); !e.Mild && (!e.isTolerated || e.Node != 0) {
-				effects = append(effects, e)
-			}
-		}
-	}
-	for _, x := range record.Excuses {
-		to := cmp.Or(x.To, checker.Never)
-		disturbance := world.Impairment{Kind: world.NodeDisturbed, Node: x.Node}
-		effects = append(effects, &effect{
-			Impairment: disturbance,
-			reason:     x.Reason,
-			from:       x.From,
-			to:         to,
-			recovered:  to,
-		})
-	}
-	return effects
-}
-
-// aftermath returns the time after an impairment until the limit begins.
-func aftermath(i world.Impairment, promise Promise) time.Duration {
-	// With exponential backoff, in TCP or above it, a retry can follow as late as the fault has
-	// lasted.
-	backoff := min(i.To().Sub(i.From()), backoffMax)
-	switch i.Kind {
-	case world.LinksCut, world.LinksDegraded, world.NodePaused, world.ClientImpaired:
-		return backoff
-	case world.NodeSlowed: // nothing was lost, so only the delays that have begun remain
-		return pendingDelays * i.Delay()
-	}
-	return max(backoff, promise.Recovery-promise.Limit) // the node may have to restart
-}
 
 // condition is the health of a node.
 type condition int
@@ -135,18 +49,20 @@ type period struct {
 // timeline divides all time into periods. The last one has only the effects that are still active.
 type timeline struct {
 	nodes   []Node
+	groups  []Group
+	promise Promise
 	periods []period
 	// ofClients holds the effects on each client, which do not divide periods.
 	ofClients map[int][]*effect
 }
 
-// newTimeline returns the timeline of a record.
-func newTimeline(record *Record, promise Promise) *timeline {
-	tl := &timeline{nodes: record.Nodes, ofClients: map[int][]*effect{}}
+// newTimeline returns the timeline of some effects of a record.
+func newTimeline(record *Record, promise Promise, effects []*effect) *timeline {
+	tl := &timeline{nodes: record.Nodes, groups: record.Groups, promise: promise, ofClients: map[int][]*effect{}}
 	var upcoming []*effect
 	clientHealed := checker.Never // a system must also recover from the faults of its clients
 	times := []world.Time{checker.Beginning}
-	for _, e := range effectsOf(record, promise) {
+	for _, e := range effects {
 		if e.Kind == world.ClientImpaired {
 			tl.ofClients[e.Client] = append(tl.ofClients[e.Client], e)
 			clientHealed = min(clientHealed, e.to)
@@ -212,7 +128,7 @@ type link struct{ from, to world.NodeID }
 // assess sets the health of the nodes of a period.
 func (tl *timeline) assess(p *period) {
 	p.nodes = map[world.NodeID]nodeHealth{}
-	cuts := map[link]*effect{}
+	cuts, degraded := map[link]*effect{}, map[link]*effect{}
 	for _, e := range p.effects {
 		isStop := e.Kind == world.NodeDown || e.Kind == world.NodePaused || e.Kind == world.DataDamaged
 		switch {
@@ -224,16 +140,48 @@ func (tl *timeline) assess(p *period) {
 			p.worsen(e.Node, dispensable, e)
 		case tl.node(e.Node).ID == 0: // the links from a client
 			for _, peer := range e.Peers {
-				p.disturb(peer, e)
+				tl.disturb(p, peer, e)
 			}
 		case e.Kind == world.LinksCut && len(e.Peers) > 0:
 			tl.addCuts(p, cuts, e)
+		case e.Kind == world.LinksDegraded && tl.joinsEquals(e):
+			for _, peer := range e.Peers {
+				degraded[link{from: e.Node, to: peer}] = e
+			}
 		default:
-			p.disturb(e.Node, e)
+			tl.disturb(p, e.Node, e)
 		}
+	}
+	if len(degraded) > 0 {
+		tl.blame(p, degraded)
 	}
 	if len(cuts) > 0 {
 		tl.separate(p, cuts)
+	}
+}
+
+// joinsEquals reports whether an effect names its links, and those join only stores or only
+// services.
+func (tl *timeline) joinsEquals(e *effect) bool {
+	differs := func(id world.NodeID) bool {
+		peer := tl.node(id)
+		return peer.ID == 0 || peer.Service != tl.node(e.Node).Service
+	}
+	return len(e.Peers) > 0 && !slices.ContainsFunc(e.Peers, differs)
+}
+
+// blame disturbs one end of each degraded link, so that the healthy nodes have intact links among
+// them. If either end will do, it spares a leader.
+func (tl *timeline) blame(p *period, degraded map[link]*effect) {
+	leads := func(n Node) bool {
+		return slices.ContainsFunc(tl.groups, func(g Group) bool { return g.leaderAt(p.from) == n.ID })
+	}
+	follows := func(n Node) bool { return !leads(n) }
+	nodes := xslices.Filter(tl.nodes, func(n Node) bool { return p.nodes[n.ID].condition < obstructive })
+	nodes = slices.Concat(xslices.Filter(nodes, follows), xslices.Filter(nodes, leads))
+	for n, cause := mostCut(nodes, degraded); cause != nil; n, cause = mostCut(nodes, degraded) {
+		tl.disturb(p, n.ID, cause)
+		nodes = xslices.Without(nodes, n)
 	}
 }
 
@@ -243,7 +191,7 @@ func (tl *timeline) addCuts(p *period, cuts map[link]*effect, e *effect) {
 	for _, peer := range e.Peers {
 		l := link{from: e.Node, to: peer}
 		if tl.node(peer).ID == 0 {
-			p.disturb(e.Node, e)
+			tl.disturb(p, e.Node, e)
 		} else if cuts[l] == nil || cuts[l].to < e.to {
 			cuts[l] = e
 		}
@@ -253,7 +201,7 @@ func (tl *timeline) addCuts(p *period, cuts map[link]*effect, e *effect) {
 // separate takes nodes from the healthy ones until those are all connected. It is greedy, so it may
 // overlook a quorum, which errs in favor of the system.
 func (tl *timeline) separate(p *period, cuts map[link]*effect) {
-	isHealthy := func(n Node) bool { return p.nodes[n.ID].condition == healthy }
+	isHealthy := func(n Node) bool { return p.isHealthy(n.ID) }
 	connected := xslices.Filter(tl.nodes, isHealthy)
 	for {
 		n, cause := mostCut(connected, cuts)
@@ -269,11 +217,12 @@ func (tl *timeline) separate(p *period, cuts map[link]*effect) {
 			continue
 		}
 		isMute := true
+		handsOver := tl.promise.HandsOver && !n.Service
 		for _, other := range connected {
 			out, in := cuts[link{from: n.ID, to: other.ID}], cuts[link{from: other.ID, to: n.ID}]
 			isMute = isMute && out != nil && p.from < out.to
-			if cause := cmp.Or(out, in); cause != nil && n.Service != other.Service {
-				p.disturb(n.ID, cause) // no election separates a store from a service
+			if cause := cmp.Or(out, in); cause != nil && n.Service != other.Service && !handsOver {
+				tl.disturb(p, n.ID, cause) // no election separates a store from a service
 			}
 		}
 		if isMute {
@@ -310,12 +259,34 @@ func (p *period) worsen(n world.NodeID, c condition, cause *effect) {
 }
 
 // disturb notes an effect that leaves a node running.
-func (p *period) disturb(n world.NodeID, cause *effect) {
-	if cause.isTolerated {
+func (tl *timeline) disturb(p *period, n world.NodeID, cause *effect) {
+	if tl.tolerates(n, cause) {
 		p.worsen(n, dispensable, cause)
 	} else {
 		p.worsen(n, obstructive, cause)
 	}
+}
+
+// tolerates reports whether the system must serve in spite of an effect on a node that may lead.
+func (tl *timeline) tolerates(n world.NodeID, e *effect) bool {
+	if e.LowSpace {
+		return tl.promise.HandsOver && !tl.node(n).Service
+	}
+	return e.Kind == world.DiskImpaired && e.Bounded && e.Delay() <= tl.promise.SyncDelay
+}
+
+// isHealthy reports whether a node is healthy.
+func (p *period) isHealthy(n world.NodeID) bool { return p.nodes[n].condition == healthy }
+
+// pace returns the lowest pace of the minor effects, or 1.
+func (p *period) pace() float64 {
+	pace := 1.0
+	for _, e := range p.effects {
+		if e.isMinor {
+			pace = min(pace, e.pace)
+		}
+	}
+	return pace
 }
 
 // property returns the property that an outage in the period violates.

@@ -31,13 +31,20 @@ const (
 
 // judge compares streaks with the record of faults.
 type judge struct {
-	record   *Record
-	promise  Promise
-	timeline *timeline
-	groups   []Group
+	record  *Record
+	promise Promise
+	// timeline has all effects, and major omits the minor ones.
+	timeline, major *timeline
+	groups          []Group
+	// served holds the nodes through which any request has succeeded.
+	served map[world.NodeID]bool
 
 	// outages lists the streaks that have violated the promise.
 	outages []outage
+	// doubtful is the longest outage that only an impaired minority excuses, or nil.
+	doubtful *outage
+	// refusing lists the nodes that would have an outage, if they had ever served.
+	refusing []world.NodeID
 	// excused lists the excused outages by their reasons.
 	excused map[string][]Outage
 	longest Outage
@@ -58,13 +65,23 @@ type outage struct {
 // last returns the request that has completed the evidence.
 func (o outage) last() *request { return o.requests[len(o.requests)-1] }
 
+// length returns the time between the first and the last request.
+func (o outage) length() time.Duration { return o.last().invoked.Sub(o.requests[0].invoked) }
+
 // newJudge returns a judge that has seen no streak.
 func newJudge(record *Record, promise Promise) *judge {
-	tl := newTimeline(record, promise)
+	effects := effectsOf(record, promise)
+	tl := newTimeline(record, promise, effects)
+	major := tl
+	if kept := xslices.Filter(effects, func(e *effect) bool { return !e.isMinor }); len(kept) < len(effects) {
+		major = newTimeline(record, promise, kept)
+	}
 	return &judge{
 		record:    record,
 		promise:   promise,
 		timeline:  tl,
+		major:     major,
+		served:    map[world.NodeID]bool{},
 		groups:    groupsOf(record),
 		excused:   map[string][]Outage{},
 		successes: make([]uint64, len(tl.periods)),
@@ -76,7 +93,13 @@ func (j *judge) limitOf(c class) time.Duration { return j.promise.Limit + c.hist
 
 // isPromised reports whether the system must serve a class, as far as the history shows. It must
 // respond to the requests of any class.
-func (c class) isPromised() bool {
+func (j *judge) isPromised(c class) bool {
+	return c.isServedElsewhere() && (c.node == 0 || j.served[c.node])
+}
+
+// isServedElsewhere is like judge.isPromised, but takes a node that has never served for one like
+// the others.
+func (c class) isServedElsewhere() bool {
 	return (c.hasSucceeded || c.history.Promised) && (c.node == 0 || c.symmetry.holds)
 }
 
@@ -88,38 +111,62 @@ func (j *judge) isUnanswered(r *request) bool {
 
 // examine adds a streak to the outages or to the excused ones, if it has outlasted the limit.
 func (j *judge) examine(st *streak) {
+	j.noteRefusals(st)
 	from, to := st.requests[0].invoked, st.last().invoked+1
 	isOfAll := st.class == class{service: st.service}
 	mayBeLongest := isOfAll && st.hasSucceeded && to.Sub(from) > j.longest.Length()
-	needsExcuse := j.findEvidence(st.class, st.requests, nil /* candidates */) != nil
+	needsExcuse := j.findEvidence(st.class, &stretch{requests: st.requests}) != nil
 	if !needsExcuse && !mayBeLongest {
 		return
 	}
 
 	req := j.requirementOf(st, from)
-	var excuse string
-	rest := st.requests
-	for _, sp := range req.spans(from, to) {
-		excuse = cmp.Or(excuse, sp.excuse, sp.loss)
-		var counted []*request
-		for ; len(rest) > 0 && rest[0].invoked < sp.to; rest = rest[1:] {
-			if reason := cmp.Or(sp.excuse, req.excuseFor(rest[0])); reason == "" {
-				counted = append(counted, rest[0])
-			} else {
-				excuse = cmp.Or(excuse, reason)
-			}
-		}
+	stretches, excuse := req.stretches(st.requests)
+	for _, s := range stretches {
 		if mayBeLongest {
-			j.measure(st.class, counted)
+			j.measure(st.class, s.requests)
 		}
-		if evidence := j.findEvidence(st.class, counted, req.candidates); evidence != nil {
+		if evidence := j.findEvidence(st.class, s); evidence != nil {
 			j.outages = append(j.outages, outage{class: st.class, requests: evidence})
 			needsExcuse = false
 		}
 	}
 	// That a node does not serve while it is impaired itself is no news.
-	if needsExcuse && excuse != "" && st.node == 0 {
+	if !needsExcuse || st.node != 0 {
+		return
+	}
+	if excuse != "" {
 		j.excused[excuse] = append(j.excused[excuse], Outage{From: from, To: to})
+	}
+	if !st.isPartial {
+		j.examineExcused(st, req)
+	}
+}
+
+// noteRefusals adds the node of a streak to the refusing ones if it has never served, although it
+// was healthy and the others serve such requests.
+func (j *judge) noteRefusals(st *streak) {
+	if st.key != nil || j.isPromised(st.class) || !st.isServedElsewhere() {
+		return
+	}
+	stretches, _ := j.requirementOf(st, st.requests[0].invoked).stretches(st.requests)
+	if slices.ContainsFunc(stretches, func(s *stretch) bool { return len(s.requests) >= failuresMin }) {
+		j.refusing = append(j.refusing, st.node)
+	}
+}
+
+// examineExcused notes a streak without a violation as doubtful if a quorum was untouched for
+// longer than the limit.
+func (j *judge) examineExcused(st *streak, req requirement) {
+	req.ignoresMinority = true
+	stretches, _ := req.stretches(st.requests)
+	for _, s := range stretches {
+		for _, part := range j.continuousParts(st.class, s.requests) {
+			o := &outage{class: st.class, requests: part}
+			if (j.doubtful == nil || o.length() > j.doubtful.length()) && j.evidenceIn(st.class, s, part) != nil {
+				j.doubtful = o
+			}
+		}
 	}
 }
 
@@ -135,7 +182,7 @@ func (j *judge) continuousParts(c class, requests []*request) (parts [][]*reques
 			start = i
 		}
 		waitedUntil = max(waitedUntil, r.returned)
-		if (r.succeeded && i == start) || (!c.isPromised() && !j.isUnanswered(r)) {
+		if (r.succeeded && i == start) || (!j.isPromised(c) && !j.isUnanswered(r)) {
 			parts = append(parts, requests[start:i])
 			start = i + 1
 		}
@@ -144,24 +191,34 @@ func (j *judge) continuousParts(c class, requests []*request) (parts [][]*reques
 	return slices.DeleteFunc(parts, func(part []*request) bool { return len(part) < failuresMin })
 }
 
-// findEvidence returns the first sequence of the requests that shows an outage beyond the limit, or
-// nil. candidates returns the nodes that may lead at a time, and may be nil.
-func (j *judge) findEvidence(c class, requests []*request, candidates func(world.Time) []world.NodeID) []*request {
-	limit := j.limitOf(c)
-	if len(requests) < failuresMin || requests[len(requests)-1].invoked.Sub(requests[0].invoked) <= limit {
+// findEvidence returns the first sequence of the requests of a stretch that shows an outage beyond
+// the limit, or nil.
+func (j *judge) findEvidence(c class, s *stretch) []*request {
+	n := len(s.requests)
+	if n < failuresMin || !s.exceeds(j.limitOf(c), s.requests[0].invoked, s.requests[n-1].invoked) {
 		return nil
 	}
-	for _, part := range j.continuousParts(c, requests) {
-		e := evidence{start: part[0].invoked, limit: limit}
-		for i, r := range part {
-			e.add(r)
-			if r.succeeded || !e.suffices(c) {
-				continue
-			}
-			// If any node may serve the class, the refusals of followers alone prove nothing.
-			if c.node != 0 || r.through == 0 || candidates == nil || e.hasTriedAll(candidates(r.invoked)) {
-				return part[:i+1]
-			}
+	for _, part := range j.continuousParts(c, s.requests) {
+		if found := j.evidenceIn(c, s, part); found != nil {
+			return found
+		}
+	}
+	return nil
+}
+
+// evidenceIn is like findEvidence, for one continuous part of the stretch.
+func (j *judge) evidenceIn(c class, s *stretch, part []*request) []*request {
+	e := evidence{limit: j.limitOf(c)}
+	isLate := false
+	for i, r := range part {
+		isLate = isLate || s.exceeds(e.limit, part[0].invoked, r.invoked)
+		e.add(r, isLate)
+		if r.succeeded || !e.suffices(c) {
+			continue
+		}
+		// If any node may serve the class, the refusals of followers alone prove nothing.
+		if c.node != 0 || r.through == 0 || s.candidates == nil || e.hasTriedAll(s.candidates(r.invoked)) {
+			return part[:i+1]
 		}
 	}
 	return nil
@@ -169,7 +226,6 @@ func (j *judge) findEvidence(c class, requests []*request, candidates func(world
 
 // evidence sums up the requests of an outage.
 type evidence struct {
-	start world.Time
 	limit time.Duration
 
 	failures int
@@ -181,9 +237,8 @@ type evidence struct {
 	tried []world.NodeID
 }
 
-// add counts a request.
-func (e *evidence) add(r *request) {
-	isLate := r.invoked.Sub(e.start) > e.limit
+// add counts a request. isLate is set if it was invoked after the limit.
+func (e *evidence) add(r *request, isLate bool) {
 	if r.succeeded {
 		if isLate {
 			e.lateSuccesses++
@@ -214,8 +269,10 @@ func (e *evidence) hasTriedAll(nodes []world.NodeID) bool {
 	return !slices.ContainsFunc(nodes, func(n world.NodeID) bool { return !slices.Contains(e.tried, n) })
 }
 
-// measure updates the longest outage with failures that have no excuse.
+// measure updates the longest outage with failures that have no excuse. It omits those through nodes
+// that have never served.
 func (j *judge) measure(c class, failures []*request) {
+	failures = xslices.Filter(failures, func(r *request) bool { return r.through == 0 || j.served[r.through] })
 	for _, part := range j.continuousParts(c, failures) {
 		o := Outage{From: part[0].invoked, To: part[len(part)-1].invoked, Kind: c.kind}
 		if o.Length() > j.longest.Length() {
@@ -231,14 +288,14 @@ func (j *judge) addPending(st *streak) {
 	if r == nil || (st.key == nil && !st.isPartial) {
 		return
 	}
-	if !st.isPromised() && (st.isPartial || !(j.isUnanswered(r) || j.mayBeWarmingUp(st))) {
+	if !j.isPromised(st.class) && (st.isPartial || !(j.isUnanswered(r) || j.mayBeWarmingUp(st))) {
 		return
 	}
-	if j.requirementOf(st, checker.Never).excuseAt(checker.Never) != "" {
+	if j.requirementOf(st, checker.Never).demandAt(checker.Never) != fullDemand {
 		return
 	}
 	// Clients keep failing at a node that is still absent, which gives no reason to try the others.
-	absences := j.timeline.at(checker.Never).nodes
+	absences := j.major.at(checker.Never).nodes
 	if !slices.ContainsFunc(st.requests, func(r *request) bool { return absences[r.through].condition != absent }) {
 		return
 	}
@@ -265,6 +322,9 @@ func (j *judge) mayBeWarmingUp(st *streak) bool {
 
 // countSuccess counts a successful request for the period that includes it, if one does.
 func (j *judge) countSuccess(r *request) {
+	if r.through != 0 {
+		j.served[r.through] = true
+	}
 	if r.invoked < j.timeline.periods[j.current].from || r.invoked >= j.timeline.endOf(j.current) {
 		j.current = j.timeline.indexAt(r.invoked)
 	}
@@ -280,10 +340,17 @@ func (j *judge) result() Result {
 		result.Excused[reason] = countDisjoint(j.excused[reason])
 	}
 
+	if j.doubtful != nil {
+		result.Doubt = j.describeDoubt(*j.doubtful)
+	}
+	for _, n := range xslices.SortedSet(j.refusing) {
+		result.Warnings = append(result.Warnings, j.describeRefusals(n))
+	}
+
 	slices.SortStableFunc(j.outages, func(a, b outage) int { return cmp.Compare(a.last().invoked, b.last().invoked) })
 	var enforced []outage
 	for _, o := range j.outages {
-		if j.promise.Failover != Undeclared || !j.timeline.at(o.last().invoked).isImpaired {
+		if j.promise.Failover != Undeclared || !j.major.at(o.last().invoked).isImpaired {
 			enforced = append(enforced, o)
 		} else if result.Unexercised == nil {
 			result.Unexercised = fmt.Errorf("%w, and %s", ErrUndeclared, j.violation([]outage{o}).Message)
@@ -309,13 +376,13 @@ func (j *judge) result() Result {
 func (j *judge) countEnforced(property *checker.Property) (times uint64) {
 	periods := j.timeline.periods
 	hadImpairments := periods[len(periods)-1].wasImpaired
-	req := requirement{timeline: j.timeline, failover: j.promise.Failover, groups: j.groups}
+	req := j.newRequirement(class{}, j.groups)
 	for i, successes := range j.successes {
 		switch p := &periods[i]; {
 		case successes == 0 || p.property() != property:
 		case property == &Recovery || !hadImpairments:
 			times += successes
-		case p.isImpaired && j.promise.Failover == Promised && req.excuseAt(p.from) == "":
+		case p.isImpaired && j.promise.Failover == Promised && req.demandAt(p.from) == fullDemand:
 			times += successes
 		}
 	}

@@ -169,6 +169,8 @@ func (f *File) checkAvailability(r *checker.Result, h checker.Operations) {
 		r.Violations = result.Violations
 		r.Fail(result.Violations[0].Message)
 	case r.Verdict != checker.OK:
+	case result.Doubt != "": // the history does not show which node has led
+		r.Lower(checker.INCONCLUSIVE, "%s", result.Doubt)
 	case result.Unexercised == nil:
 		r.Reasons = append(r.Reasons, result.Warnings...)
 	case f.Run != nil && f.Run.Passed:

@@ -49,6 +49,8 @@ type Region struct {
 	// Awaits lists the regions from whose logs a running voter has yet to learn of a split. That
 	// voter has no replica of this region until then, and so cannot vote.
 	Awaits []uint64
+	// Waiting lists the stores of those voters.
+	Waiting []world.NodeID
 	// Idle is true if clients are known not to use the region's keys at present. Faults prefer other
 	// regions.
 	Idle bool

@@ -152,6 +152,10 @@ type Traits struct {
 	// WatchLeaders is set by a concurrent target with a single group that reports its elections. It calls
 	// notify for the current leader and for each later one, in a proc of Go.
 	WatchLeaders func(notify func(leader world.NodeID))
+	// KnownLeader returns the only node of a role that can lead now, or 0 if that is unknown. It
+	// does not apply to the stores of a RegionMap. It is called often, and must neither block nor
+	// affect the system.
+	KnownLeader func(Role) world.NodeID
 	// LeadersVote is set if each region also needs a majority of the leaders of all regions.
 	LeadersVote bool
 	// LacksData is set by a target whose nodes can lose data. It reports whether the damage that a fault

@@ -84,6 +84,7 @@ func (c *Sim) SetTraits(t *target.Traits) {
 	t.DelayPatterns = true
 	t.Disasters = true
 	t.LacksData = c.lacksData
+	t.KnownLeader = func(target.Role) world.NodeID { return c.PDLeader() } // the stores have regions
 	t.KeysBetween = c.KeysBetween
 	t.WatchNodes = func(w *target.NodeWatcher) { c.watcher = w }
 }

@@ -29,8 +29,9 @@ type Region struct {
 	Term uint64
 	// Frozen is true if the leader has frozen the region for a merge.
 	Frozen bool
-	// Awaits is as in target.Region.
-	Awaits []uint64
+	// Awaits and Waiting are as in target.Region.
+	Awaits  []uint64
+	Waiting []world.NodeID
 }
 
 // Store is the state of one store's peers.
@@ -109,6 +110,7 @@ func noteMissedSplits(regions []Region, store Store, outdated *metapb.Region) {
 		overlaps := region.Overlaps(r.GetStartKey(), r.GetEndKey(), outdated.GetStartKey(), outdated.GetEndKey())
 		if overlaps && voter != nil && region.IsVoter(voter) && !slices.ContainsFunc(store.Peers, isCreated) {
 			regions[i].Awaits = append(regions[i].Awaits, outdated.GetId())
+			regions[i].Waiting = append(regions[i].Waiting, store.ID)
 		}
 	}
 }
@@ -133,6 +135,7 @@ func ForNemesis(all []Region, staysJoint func(id uint64) bool) []target.Region {
 			Merging:       r.Frozen,
 			Peers:         PeersOf(r.Region),
 			Awaits:        r.Awaits,
+			Waiting:       r.Waiting,
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,7 +23,9 @@ func TestRegionAwaitsMissedSplit(t *testing.T) {
 	awaited := func(s Store) []uint64 {
 		regions := Regions([]Store{{ID: 1, Up: true, Peers: []event.Peer{child, parent}}, s})
 		require.Empty(t, regions[1].Awaits)
-		return ForNemesis(regions, func(uint64) bool { return false })[0].Awaits
+		child := ForNemesis(regions, func(uint64) bool { return false })[0]
+		require.Equal(t, len(child.Awaits) > 0, slices.Contains(child.Waiting, s.ID))
+		return child.Awaits
 	}
 	require.Equal(t, []uint64{7}, awaited(Store{ID: 2, Up: true, Peers: []event.Peer{unsplit}}))
 	require.Empty(t, awaited(Store{ID: 2, Up: true, Peers: []event.Peer{parent}}), "nothing is in the way")

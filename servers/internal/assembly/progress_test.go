@@ -143,15 +143,23 @@ func TestEachCallMustBeServed(t *testing.T) {
 // rejectingSystem is ready once its client can read.
 type rejectingSystem struct{ servers.Adapter }
 
-func TestOnlyFollowersMayRejectEverything(t *testing.T) {
+func TestOnlyFollowersAndWitnessesMayRejectEverything(t *testing.T) {
 	t.Parallel()
-	for want, rejects := range map[string]func(request) bool{
-		"":           func(r request) bool { return r.node != 2 },
-		"through n2": func(r request) bool { return r.node == 2 },
+	for _, c := range []struct {
+		rejects       func(request) bool
+		servesAtFirst bool
+		want, warning string
+	}{
+		{rejects: func(r request) bool { return r.node != 2 }},
+		{rejects: func(r request) bool { return r.node == 2 }, warning: "never served: n2"},
+		{rejects: func(r request) bool { return r.node == 2 }, servesAtFirst: true, want: "through n2"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			a := &flakySystem{shardedSystem: rangeSystem("none"), fails: rejects, err: workloads.NoEffect(servers.ErrRejected)}
-			requireOutage(t, rejectingSystem{a}, want)
+			a := &flakySystem{shardedSystem: rangeSystem("none"), fails: c.rejects, err: workloads.NoEffect(servers.ErrRejected)}
+			if c.servesAtFirst {
+				a.began = time.Now()
+			}
+			require.Contains(t, fmt.Sprint(requireOutage(t, rejectingSystem{a}, c.want).Warnings), c.warning)
 		})
 	}
 }

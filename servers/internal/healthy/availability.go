@@ -1,10 +1,11 @@
 package healthy
 
 import (
+	"cmp"
+
 	"ordeal/checker/availability"
 	"ordeal/harness"
 	"ordeal/servers"
-	"ordeal/world"
 )
 
 const (
@@ -12,6 +13,11 @@ const (
 	// and failoverRequests timeouts of the requests that wait for the old leader.
 	failoverElections = 4
 	failoverRequests  = 2
+	// syncsPerRequest divides the shorter of the two to give the delay of a slow disk. A leader may
+	// keep its role with such a disk, so requests must still have time to succeed.
+	syncsPerRequest = 16
+	// negligibleDivisor divides it to give a delay that even the requests in a queue survive.
+	negligibleDivisor = 128
 )
 
 // undeclaredElection is the advice for a system that has not failed over, and does not declare that it does.
@@ -31,11 +37,13 @@ func (s *Suite) Availability() harness.Availability {
 // promise returns the claims of the system. Without a declared election time, its only limit is that
 // of a recovery.
 func (s *Suite) promise() availability.Promise {
+	timeout := min(cmp.Or(s.params.RequestTimeout, s.params.Election), s.params.Election)
 	p := availability.Promise{
-		Limit:     failoverElections*s.params.Election + failoverRequests*s.params.RequestTimeout,
-		Recovery:  s.params.RecoveryLimit,
-		Timeout:   s.params.RequestTimeout,
-		Tolerates: isSlightlySlowDisk,
+		Limit:      failoverElections*s.params.Election + failoverRequests*s.params.RequestTimeout,
+		Recovery:   s.params.RecoveryLimit,
+		Timeout:    s.params.RequestTimeout,
+		Negligible: timeout / negligibleDivisor,
+		SyncDelay:  timeout / syncsPerRequest,
 	}
 	traits := servers.TraitsOf(s.params.Adapter)
 	if traits.ElectionMax == 0 {
@@ -46,10 +54,4 @@ func (s *Suite) promise() availability.Promise {
 		p.Failover = availability.NoFailover
 	}
 	return p
-}
-
-// isSlightlySlowDisk reports whether an impairment is a disk of the step partial-healing, whose delays
-// leave requests enough time; see syncsPerRequest.
-func isSlightlySlowDisk(f world.FaultRecord, i world.Impairment) bool {
-	return i.Kind == world.DiskImpaired && f.StepName == harness.PartialHealingStep.Name
 }

@@ -1,7 +1,6 @@
 package healthy
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -18,9 +17,6 @@ import (
 )
 
 const (
-	// syncsPerRequest divides the timeout of a request to give the delay of a slow disk. A leader may keep
-	// its role with such a disk, so requests must still have time to succeed.
-	syncsPerRequest = 16
 	// simulatedPartialHealings is the mean number of steps in a simulated run. A run in real time has one.
 	simulatedPartialHealings = 0.4
 	// degradedOperations is the number of generated operations while a store is down.
@@ -65,9 +61,7 @@ func (qs *quietSteps) healPartially(step *harness.StepRun) error {
 		return harness.Inapplicable(errUnrestored.Error()) // the audit after the healing reports that
 	}
 
-	promise := harness.PartialHealing{
-		SyncDelay: min(cmp.Or(s.params.RequestTimeout, s.params.Election), s.params.Election) / syncsPerRequest,
-	}
+	var promise harness.PartialHealing
 	if s.operations.generator != nil {
 		promise.Meanwhile = func(_ world.Proc, m *nemesis.Minority, _ []target.Region) error {
 			if m.Fault != nemesis.MinorityDown || len(m.Nodes) != 1 {

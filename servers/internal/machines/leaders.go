@@ -47,6 +47,9 @@ type leaderTracker struct {
 	claims int
 	// logsElections is set if the log of its node has announced the latest of them.
 	logsElections bool
+	// undisputed is the latest leader that a poll has confirmed, or 0 if a node has announced its
+	// election since.
+	undisputed world.NodeID
 }
 
 // candidate is a node that a leaderTracker polls.
@@ -152,7 +155,7 @@ func (l *leaderTracker) observeLine(m *Machine, line string) {
 	if c.isAnnounced() {
 		return
 	}
-	c.announcedAt = time.Now()
+	c.announcedAt, l.undisputed = time.Now(), 0
 	l.elected(m)
 	select {
 	case c.wake <- struct{}{}:
@@ -186,6 +189,7 @@ func (l *leaderTracker) poll(c *candidate) time.Duration {
 	case isNew:
 		l.claims++
 		c.claim, c.announcedAt, l.logsElections = l.claims, time.Time{}, wasAnnounced
+		l.undisputed = role.Node
 		role.Kind = report.Leading
 		l.roles.Set(l.now(), role)
 	case responds && !claims:
@@ -253,6 +257,32 @@ func (l *leaderTracker) announced() world.NodeID {
 // likelyLeader returns the node that is known to lead or has just announced so, or 0. It does not wait.
 func (l *leaderTracker) likelyLeader() world.NodeID {
 	return cmp.Or(l.announced(), world.NodeID(l.current.Load()))
+}
+
+// knownLeader implements target.Traits.KnownLeader.
+func (s *Cluster) knownLeader(role target.Role) world.NodeID {
+	if role == target.RolePD {
+		return s.coordinator.known()
+	}
+	return s.leaders.known()
+}
+
+// known returns the only node that can lead, or 0. If no node claims that role, an impaired one
+// may have won an election without being able to respond. Only a log that announces each election
+// rules that out. l may be nil.
+func (l *leaderTracker) known() world.NodeID {
+	if l == nil {
+		return 0
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.logsElections && l.undisputed != 0 && l.current.Load() == 0 {
+		return l.undisputed
+	}
+	if slices.ContainsFunc(l.candidates, (*candidate).isAnnounced) {
+		return 0
+	}
+	return world.NodeID(l.current.Load())
 }
 
 // AwaitLeader returns the ID of the leader, or 0 if the adapter reports none within leaderTimeout.

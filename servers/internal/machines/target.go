@@ -123,6 +123,7 @@ func (s *Cluster) SetTraits(t *target.Traits) {
 	if s.states.hasElections() {
 		t.WatchLeaders = s.states.watchLeaders
 	}
+	t.KnownLeader = s.knownLeader
 	t.LacksData = s.lacksData
 	if shards, ok := servers.As[servers.Shards](s.cfg.Adapter); ok {
 		t.LeadersVote = shards.Sharding().LeadersVote

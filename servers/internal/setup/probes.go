@@ -76,8 +76,8 @@ func (c *Check) checkCalls() error {
 		}
 		if err != nil {
 			c.hasOutage = true
-			c.warn("a node does not serve calls that have worked before: %v; if followers reject requests, give "+
-				"the client all nodes, and mark that response with no_effect, Rejected or errRejected", err)
+			c.warn("a node does not serve calls that another one has served: %v; if followers or witnesses reject "+
+				"requests, give the client all nodes, and mark that response with no_effect, Rejected or errRejected", err)
 		}
 	}
 	return nil

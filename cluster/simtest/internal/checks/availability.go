@@ -10,6 +10,7 @@ import (
 	"ordeal/cluster/invariants"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
+	"ordeal/internal/diskhealth"
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
@@ -28,6 +29,13 @@ const (
 	roundsPerLimit = 4
 	// demandRoundsMax bounds these rounds. It outlasts the recovery from any fault.
 	demandRoundsMax = 100
+	// negligibleDivisor divides a tick to give a delay that excuses nothing.
+	negligibleDivisor = 16
+	// The cluster serves while the longest syncs of a minority take slowDiskTicks, or
+	// SlowDiskFactor times the delay at which a disk counts as slow. In the mildest pattern of
+	// delays, the mean is a fifth of the longest, so a store notices each such disk.
+	slowDiskTicks  = 4
+	SlowDiskFactor = 10
 )
 
 // Service states what the cluster promises its clients, and records the requests of checks as
@@ -57,12 +65,16 @@ func (d *demand) history() availability.History {
 
 // Availability implements harness.Extension.Availability.
 func (s *Service) Availability() harness.Availability {
-	limit := s.limit()
-	return harness.Availability{
+	k, limit := &s.Knobs, s.limit()
+	promise := availability.Promise{
+		Limit: limit,
 		// A simulated node restarts in no time, so a recovery takes no longer than a failover.
-		Promise:   availability.Promise{Limit: limit, Recovery: limit, Tolerates: isTolerated},
-		Histories: xslices.Map(s.demands, (*demand).history),
+		Recovery:   limit,
+		Negligible: min(k.Ticks(1), k.PD.Tick) / negligibleDivisor,
+		SyncDelay:  max(k.Ticks(slowDiskTicks), slowDiskTicks*k.PD.Tick, SlowDiskFactor*s.SlowDiskThreshold()),
+		HandsOver:  true,
 	}
+	return harness.Availability{Promise: promise, Histories: xslices.Map(s.demands, (*demand).history)}
 }
 
 // limit returns the longest outage of a healthy quorum, and updates snapshotTime. One of its voters
@@ -74,16 +86,9 @@ func (s *Service) limit() time.Duration {
 	return failover + clientDelayMax + s.snapshotTime + time.Duration(s.Config.Regions)*state.RecoverTimePerRegion
 }
 
-// SpreadAction is the number of the action with which the step partial-healing gives faults to the
-// majority too.
-const SpreadAction = 1
-
-// isTolerated implements availability.Promise.Tolerates. A store hands its leaders over if its disk
-// is slow or nearly full, or if it alone has lost PD. The step partial-healing makes these faults
-// severe enough for the store to notice them, whereas those of a schedule may have any strength.
-// After its SpreadAction, no healthy store is left to take the leaders.
-func isTolerated(f world.FaultRecord, _ world.Impairment) bool {
-	return f.StepName == harness.PartialHealingStep.Name && f.Action != SpreadAction
+// SlowDiskThreshold returns the delay of syncs from which a disk certainly counts as slow.
+func (s *Service) SlowDiskThreshold() time.Duration {
+	return max(diskhealth.NoticeableDelay, diskhealth.SlowFactor*s.Knobs.Disk.SyncMax)
 }
 
 // Demand runs f in n procs, each with its index and a client. It waits until they have returned or

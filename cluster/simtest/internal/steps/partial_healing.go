@@ -28,11 +28,6 @@ var CheckPDHandover = state.NewCheck("PD's leader stays on a slow disk",
 	"PD's leader hands over if its disk is much slower than those of the other members.")
 
 const (
-	// The longest syncs of a slow disk take at least slowDiskTicks, and slowDiskFactor times the
-	// delay at which a disk counts as slow. In the mildest pattern of delays, the mean is a fifth
-	// of the longest.
-	slowDiskTicks  = 4
-	slowDiskFactor = 10
 	// handoverWindows is the number of windows of package diskhealth in which a node must notice
 	// its slow disk. During the first, its peers may still remember faults of their own.
 	handoverWindows = 2
@@ -47,6 +42,8 @@ const (
 )
 
 const (
+	// spreadFaultsAction is the number of the action that gives faults to the majority too.
+	spreadFaultsAction = 1
 	// One in spreadOdds steps ends with faults of all voters of a region.
 	spreadOdds = 2
 	// Those faults last for noticeElections election timeouts under load, within which a store
@@ -61,9 +58,7 @@ const (
 
 // healPartially performs the step partial-healing.
 func (r *Set) healPartially(step *harness.StepRun) error {
-	k := r.Knobs
 	return step.HealPartially(harness.PartialHealing{
-		SyncDelay: max(k.Ticks(slowDiskTicks), slowDiskTicks*k.PD.Tick, slowDiskFactor*r.slowDiskThreshold()),
 		Prolonged: true,
 		Meanwhile: func(p world.Proc, m *nemesis.Minority, regions []target.Region) error {
 			r.checkHandover(p, m, regions)
@@ -75,11 +70,6 @@ func (r *Set) healPartially(step *harness.StepRun) error {
 		},
 		Finally: r.spreadFaults,
 	})
-}
-
-// slowDiskThreshold returns the delay of syncs from which a disk certainly counts as slow.
-func (r *Set) slowDiskThreshold() time.Duration {
-	return max(diskhealth.NoticeableDelay, diskhealth.SlowFactor*r.Knobs.Disk.SyncMax)
 }
 
 // checkHandover checks that a minority that would be a bad leader gives up the regions that the
@@ -154,15 +144,15 @@ func (r *Set) checkPDHandover(p world.Proc, m *nemesis.Minority) {
 // A store reacts to its own fault by relying on another store. If that one has a fault too, their
 // reactions must still end; see checks.Rest.
 func (r *Set) spreadFaults(p world.Proc, m *nemesis.Minority, regions []target.Region) {
-	in, rng := r.Step.Injector(), r.Step.Rand(checks.SpreadAction)
-	if !xrand.OneIn(rng, spreadOdds) || !r.Step.Performs(checks.SpreadAction) {
+	in, rng := r.Step.Injector(), r.Step.Rand(spreadFaultsAction)
+	if !xrand.OneIn(rng, spreadOdds) || !r.Step.Performs(spreadFaultsAction) {
 		return
 	}
 	injected := false
 	for _, store := range in.RegionAt(regions[0].Start).Voters() {
 		faults := xslices.Filter(r.handicapsOf(rng, store), in.CanInject)
 		if len(faults) > 0 && !slices.Contains(m.Nodes, store) {
-			in.Inject(p, checks.SpreadAction, xrand.Pick(rng, faults...))
+			in.Inject(p, spreadFaultsAction, xrand.Pick(rng, faults...))
 			injected = true
 		}
 	}
@@ -176,7 +166,8 @@ func (r *Set) spreadFaults(p world.Proc, m *nemesis.Minority, regions []target.R
 
 // handicapsOf returns the faults with which a store still runs, but is a bad leader.
 func (r *Set) handicapsOf(rng *rand.Rand, store world.NodeID) []nemesis.Fault {
-	delay := xrand.LogBetween(rng, 2*r.slowDiskThreshold(), slowDiskFactor*r.slowDiskThreshold()/2)
+	threshold := r.Service.SlowDiskThreshold()
+	delay := xrand.LogBetween(rng, 2*threshold, checks.SlowDiskFactor*threshold/2)
 	return []nemesis.Fault{
 		nemesis.DiskFaultOn(store, world.DiskFault{Slow: delay.Round(time.Millisecond)}),
 		nemesis.DiskFaultOn(store, world.DiskFault{Low: true}),
