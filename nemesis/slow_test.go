@@ -49,6 +49,22 @@ func TestSlowdownsOverlap(t *testing.T) {
 	require.True(t, records[1].Impairments[0].Mild)
 }
 
+func TestRecordHasSizes(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]world.Impairment{
+		"+0s for 1s disk store(1) slow(0.002s)": {Bounded: true, DelayS: 0.002},
+		"+0s for 1s disk store(1) stalls":       {},
+		"+0s clock store(1) jump(0.004s)":       {Bounded: true, DelayS: 0.004},
+		"+0s for 1s net store(1) loss(1) duplicate(0) reorder(0) delay(0.003s)": {
+			Bounded: true, DelayS: 0.003, LossPercent: 1,
+		},
+	} {
+		f := newSlowableTarget(2 * time.Second).f
+		i := runOn(t, f, text, f)[0].Impairments[0]
+		require.Equal(t, want, world.Impairment{Bounded: i.Bounded, DelayS: i.DelayS, LossPercent: i.LossPercent}, text)
+	}
+}
+
 func TestSlowdownsFollowElectionAndTimeout(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond

@@ -340,9 +340,6 @@ func (j *judge) result() Result {
 		result.Excused[reason] = countDisjoint(j.excused[reason])
 	}
 
-	if j.doubtful != nil {
-		result.Doubt = j.describeDoubt(*j.doubtful)
-	}
 	for _, n := range xslices.SortedSet(j.refusing) {
 		result.Warnings = append(result.Warnings, j.describeRefusals(n))
 	}
@@ -358,6 +355,8 @@ func (j *judge) result() Result {
 	}
 	if len(enforced) > 0 {
 		result.Violations = []checker.Violation{*j.violation(enforced)}
+	} else if j.doubtful != nil {
+		result.Doubt = j.describeDoubt(*j.doubtful)
 	}
 
 	for _, property := range []*checker.Property{&Majority, &Recovery} {
