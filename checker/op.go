@@ -77,7 +77,7 @@ const (
 	Send OpKind = "send"
 	// Poll returns records in Pairs, each as an offset and a value. Found is set if the poll
 	// continues where the client's previous poll ended. If Value is set, the poll started after
-	// that offset.
+	// that offset, or at [FromBeginning] or [FromCommitted].
 	Poll OpKind = "poll"
 	// Ack permanently removes Value from a queue that redelivers messages until they are
 	// acknowledged.
@@ -90,6 +90,15 @@ const (
 	// Opaque is an operation that only its model can interpret. Value describes the call, and Read
 	// the response. It is not in Kinds, since it never occurs in history files.
 	Opaque OpKind = "operation"
+)
+
+// The starts of a Poll other than an offset.
+const (
+	// FromBeginning is the first record of the stream.
+	FromBeginning = "beginning"
+	// FromCommitted is the offset that the consumers have committed. They commit only records that a
+	// successful poll of the history returns.
+	FromCommitted = "committed"
 )
 
 // Kinds lists all kinds in the order in which tables show them.

@@ -50,6 +50,11 @@ const (
 	fieldOffset
 	// fieldFinal marks a read that was issued after all replicas had time to converge.
 	fieldFinal
+	// fieldRewind is a boolean that lets the streams of an assignment start at their first records.
+	fieldRewind
+	// fieldRebalance lists the changes that the server has made to a consumer's assignment during a
+	// call.
+	fieldRebalance
 	// fieldRevision is the store's revision. Loops rely on the order of the fields from here to
 	// fieldIfVersion.
 	fieldRevision
@@ -113,7 +118,7 @@ var fieldTable = [fieldCount]fieldRow{
 		name: "ignore",
 		aliases: "id opid opindex requestid uuid region zone dc addr address ip port pid " +
 			"run test trace traceid span spanid latency duration elapsed took attempt attempts retry retries " +
-			"message msg logger source debug comment metadata confver applyindex",
+			"message msg logger source debug comment metadata confver applyindex pollms unseen endprocess",
 	},
 	fieldExpiry: {
 		name:    "expiry",
@@ -140,7 +145,9 @@ var fieldTable = [fieldCount]fieldRow{
 		aliases: "position lsn seqnum sequence",
 		opKinds: []checker.OpKind{checker.Send, checker.Poll},
 	},
-	fieldFinal: {name: "final", aliases: "last"},
+	fieldFinal:     {name: "final", aliases: "last"},
+	fieldRewind:    {name: "rewind", aliases: "seektobeginning"},
+	fieldRebalance: {name: "rebalance", aliases: "rebalancelog"},
 	fieldRevision: {
 		name:    "revision",
 		aliases: "rev storerevision headerrevision currentrevision",

@@ -72,6 +72,10 @@ func (w *row) use(f field) field {
 		used = w.values[fieldCall] == nil
 	case fieldFound:
 		used = !slices.Contains(resultlessKinds, w.kind)
+	case fieldRewind:
+		used, otherwise = w.f == assignCall && w.values[f].isBool(), fieldUnknown
+	case fieldRebalance:
+		used, otherwise = w.kind == checker.Send || w.kind == checker.Poll || w.f == txnCall, fieldUnknown
 	case fieldKey:
 		used, otherwise = !w.ofEtcd && w.f != txnCall, fieldUnknown
 	case fieldKind, fieldValue, fieldRead, fieldExpect, fieldNew, fieldObserved, fieldFence, fieldOffset,

@@ -231,6 +231,8 @@ func newCall(e *event) *call {
 		client:           e.client,
 		node:             e.node,
 		final:            e.final,
+		rewinds:          e.rewinds,
+		rebalanced:       e.rebalanced,
 		key:              e.key,
 		in:               e.value,
 		out:              nilValue,
@@ -257,6 +259,8 @@ func (c *call) complete(e *event) {
 	c.returnPos = e.eventPos
 	c.noValue = e.noValue && (c.noValue || c.kind == checker.Get)
 	c.final = c.final || e.final
+	c.rewinds = c.rewinds || e.rewinds
+	c.rebalanced = c.rebalanced || e.rebalanced
 	c.node = cmp.Or(e.node, c.node)
 	c.failure = e.failure
 	c.denied = e.denied

@@ -189,6 +189,8 @@ func (r *reader) parseBody(w *row, e *event) error {
 	}
 
 	e.final = w.hasText(fieldFinal, "true")
+	e.rewinds = w.hasText(fieldRewind, "true")
+	e.rebalanced = !orNilValue(w.values[fieldRebalance]).isZero()
 	e.node = r.nodeOf(w.values[fieldNode], int(w.line))
 	if e.typ == typeInvoke || e.typ == typeOK { // the value of a failure may be an error
 		e.hasUnchecked = r.skipOutside(w.valueLayout(), e.value, int(w.line), w.source) || e.hasUnchecked

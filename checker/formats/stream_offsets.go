@@ -53,6 +53,7 @@ func (cv *converter) assignOffsets(h *checker.History) error {
 		}
 	}
 
+	cv.dropStarts(h)
 	linkRecords(h, records, sent)
 	//tidy:maporder streams are independent
 	for _, all := range sent {
@@ -82,20 +83,35 @@ func (cv *converter) assignOffsets(h *checker.History) error {
 	return nil
 }
 
+// dropStarts lets each poll start anywhere, unless it continues the previous one. The derived offsets
+// do not respect any other start.
+func (cv *converter) dropStarts(h *checker.History) {
+	for i := range h.Ops {
+		if o := &h.Ops[i]; o.Kind == checker.Poll && o.Value != "" {
+			cv.f.skip(cv.f.calls[o.ID-1].line(), Unchecked{
+				Text:      "the starts of polls",
+				Reason:    "the records have no offsets",
+				CouldHide: o.Value == checker.FromBeginning,
+			})
+			o.Value = ""
+		}
+	}
+}
+
 // linkRecords links the records that a consumer received one after the other. records holds the
 // records by stream and value, and sent holds those of each stream in order of invocation.
 //
 // A link that conflicts with an earlier link or with the times of the sends is not made. The
 // records then get offsets that the stream model can reject.
 func linkRecords(h *checker.History, records map[checker.KV]*record, sent map[string][]*record) {
-	type consumer struct {
+	type subscription struct {
 		client int
 		stream string
 	}
-	last := map[consumer]*record{} // the latest record that each consumer received
+	last := map[subscription]*record{} // the latest record that each consumer received
 	for i := range h.Ops {
 		o := &h.Ops[i]
-		reader := consumer{client: o.Client, stream: o.Key}
+		reader := subscription{client: o.Client, stream: o.Key}
 		for n, p := range o.Pairs {
 			before := last[reader]
 			rec := records[checker.KV{Key: o.Key, Value: p.Value}]

@@ -18,13 +18,9 @@ func (v *value) isStreamOps() bool {
 	return v.kind == kindList && len(v.items) > 0 && !slices.ContainsFunc(v.items, other)
 }
 
-// convertStreams converts each call to one operation per stream that it wrote or read. After a
-// control operation such as a seek, a client may poll from any offset. Once clients subscribe,
-// another consumer may take over a stream at any time.
+// convertStreams converts each call to one operation per stream that it wrote or read.
 func (cv *converter) convertStreams() (checker.Operations, error) {
-	// polled holds the streams that each client has polled since its last control operation.
-	polled := map[int][]string{}
-	subscribed := false
+	consumers := newConsumers(cv)
 	h := &checker.History{}
 	// [1 2] may be one record with its offset, or two bare values. The sends decide which: if they
 	// return offsets, so do the polls.
@@ -53,26 +49,13 @@ func (cv *converter) convertStreams() (checker.Operations, error) {
 					"map the operations to enqueue and dequeue",
 			})
 		}
-		if slices.Contains(streamControlOps, c.f) {
-			subscribed = subscribed || c.f == "subscribe"
-			polled[base.Client] = nil
-			cv.f.skip(c.line(), Unchecked{Text: ":" + c.f, Reason: "the client may poll from any offset afterward"})
-		} else if len(ops) == 0 {
+		if len(ops) == 0 && !slices.Contains(streamControlOps, c.f) {
 			cv.f.skip(c.line(), Unchecked{
 				Text:   "polls without records",
 				Reason: "an empty poll is valid because a consumer may lag",
 			})
 		}
-		// For the model, Found means that a poll continues where the client's previous poll of the
-		// stream ended.
-		for n := range ops {
-			if o := &ops[n]; o.Kind == checker.Poll {
-				o.Found = !subscribed && slices.Contains(polled[o.Client], o.Key)
-				if !o.Found && !subscribed {
-					polled[o.Client] = append(polled[o.Client], o.Key)
-				}
-			}
-		}
+		consumers.follow(c, ops)
 		h.Ops = append(h.Ops, ops...)
 	}
 
@@ -142,11 +125,12 @@ func (cv *converter) convertRecords(kind checker.OpKind, key, in, out *value, op
 	switch {
 	case kind == checker.Send:
 		op.Value = cv.f.names.text(in)
+		// A result that only echoes the value is not an offset. In a pair, the two may be equal.
+		isEcho := out.String() == in.String()
 		if out.isPair() {
 			out = &out.items[0]
 		}
-		// A number that only echoes the value is not an offset.
-		if n, isOffset := out.number(); isOffset && op.Outcome == checker.Ok && out.String() != in.String() {
+		if n, isOffset := out.number(); isOffset && op.Outcome == checker.Ok && !isEcho {
 			op.Found = true
 			op.Read = fmt.Sprint(n)
 		}

@@ -67,9 +67,6 @@ var opKindsByName = withTimestampOps(map[string]checker.OpKind{
 // decrementOps are the increments whose argument is subtracted.
 var decrementOps = []string{"decrement", "dec", "decr", "decrby", "subtract", "sub"}
 
-// streamControlOps are the operations that change which records a consumer of a stream polls.
-var streamControlOps = []string{"assign", "subscribe", "crash", "seek", "debug-topic-partitions"}
-
 // outcomeWords maps words for the type of an event or the outcome of an operation to the four
 // types.
 var outcomeWords = map[string]string{

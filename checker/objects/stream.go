@@ -9,9 +9,11 @@ import (
 
 // A stream is an append-only log. Its history is valid if:
 //   - each offset holds one record, which was sent, and each record has one offset;
-//   - offsets increase with time: a record sent after another was acknowledged has a higher offset;
+//   - offsets increase with time: a record sent after another was acknowledged has a higher offset,
+//     as has a later record of the same transaction;
 //   - a consumer receives records in order, resumes after its last record, and skips no known
-//     record.
+//     record;
+//   - the consumers that share a committed offset together skip no known record.
 //
 // Offsets may have gaps. A record that has not been read yet does not count as lost.
 
@@ -46,31 +48,99 @@ func checkStream(k *keyHistory) *violation {
 			": the offset does not exceed that of %s at offset %s, which had been acknowledged by %s",
 			highest, highest.Read, highest.Return).Named("non-increasing offset").Breaks(risingOffsets)
 	}
-	return k.checkConsumers(known)
+	if v := checkTransactions(numbered); v != nil {
+		return v
+	}
+	if v := k.checkConsumers(known); v != nil {
+		return v
+	}
+	return k.checkCommitted(known)
+}
+
+// checkTransactions checks that the offsets increase among the sends of one call, which share an ID.
+func checkTransactions(sends []*checker.Op) *violation {
+	for i := 1; i < len(sends); i++ {
+		before, o := sends[i-1], sends[i]
+		isSameCall := o.ID != 0 && o.ID == before.ID && o.Client == before.Client
+		if isSameCall && parseValidatedInt(o.Read) <= parseValidatedInt(before.Read) {
+			return checker.NewViolation(o, nil,
+				": the offset does not exceed that of %s at offset %s, which came earlier in the same transaction",
+				before, before.Read).Named("non-increasing offset").Breaks(risingOffsets)
+		}
+	}
+	return nil
+}
+
+// hasRecords reports whether o is a poll that has returned records.
+func hasRecords(o *checker.Op) bool {
+	return o.Kind == checker.Poll && o.Outcome == checker.Ok && len(o.Pairs) > 0
+}
+
+// polledRecord returns the record at an index of a poll's result.
+func polledRecord(poll *checker.Op, i int) record {
+	return record{offset: parseValidatedInt(poll.Pairs[i].Key), value: poll.Pairs[i].Value, observer: poll}
 }
 
 // checkConsumers checks that each consumer receives the known records in order, without skipping
 // any. known is sorted by offset.
 func (k *keyHistory) checkConsumers(known []record) *violation {
 	last := map[int]record{} // the last record of each client
-	for _, o := range k.ops {
-		if o.Kind != checker.Poll || o.Outcome != checker.Ok || len(o.Pairs) == 0 {
-			continue
-		}
+	for _, o := range xslices.Filter(k.ops, hasRecords) {
 		// A poll starts after a given offset, continues the previous poll, or starts anywhere.
-		if o.Value != "" {
-			last[o.Client] = record{offset: parseValidatedInt(o.Value), observer: o}
-		} else if !o.Found {
+		switch {
+		case o.Value == checker.FromBeginning:
+			if first := known[0]; first.offset < polledRecord(o, 0).offset {
+				return checker.NewViolation(o, nil, ": the first record was skipped, although %s shows %q at offset %d",
+					first.observer, first.value, first.offset).Named("skipped record").Breaks(orderedRecords)
+			}
 			delete(last, o.Client)
+		case o.Value == checker.FromCommitted, o.Value == "" && !o.Found:
+			delete(last, o.Client)
+		case o.Value != "":
+			last[o.Client] = record{offset: parseValidatedInt(o.Value), observer: o}
 		}
-		for _, pair := range o.Pairs {
-			r := record{offset: parseValidatedInt(pair.Key), value: pair.Value, observer: o}
+		for i := range o.Pairs {
+			r := polledRecord(o, i)
 			if before, continues := last[o.Client]; continues {
 				if v := checkSuccessor(known, before, r); v != nil {
 					return v
 				}
 			}
 			last[o.Client] = r
+		}
+	}
+	return nil
+}
+
+// checkCommitted checks that no poll from the committed offset passes over a known record that no
+// consumer receives. known is sorted by offset.
+//
+// The records before the first received one do not count: they may have expired, and a new group of
+// consumers may start at the end of a stream.
+func (k *keyHistory) checkCommitted(known []record) *violation {
+	polls := xslices.Filter(k.ops, hasRecords)
+	receivedBy := map[int64]*checker.Op{}
+	resumedBy := map[int64]*checker.Op{} // the polls from the committed offset, by their first offset
+	for _, o := range polls {
+		for i := range o.Pairs {
+			receivedBy[polledRecord(o, i).offset] = o
+		}
+		if o.Value == checker.FromCommitted {
+			resumedBy[polledRecord(o, 0).offset] = o
+		}
+	}
+
+	received := -1 // the index in known of the latest record that a consumer has received
+	for i, r := range known {
+		if o := resumedBy[r.offset]; o != nil && received >= 0 && received < i-1 {
+			before, lost := known[received], known[received+1]
+			return checker.NewViolation(o, []*checker.Op{lost.observer},
+				": %q at offset %d reached no consumer, although %s received offset %d",
+				lost.value, lost.offset, receivedBy[before.offset], before.offset).
+				Named("lost record").Breaks(orderedRecords)
+		}
+		if receivedBy[r.offset] != nil {
+			received = i
 		}
 	}
 	return nil
