@@ -15,14 +15,14 @@ import (
 // This file writes the text of violations. For a register, the input is a diagnosis. Other models
 // pass the wrong operation and the facts that contradict it to NewViolation.
 
-// shownMax is the maximum number of operations in a violation from NewViolation.
-const shownMax = 24
+// CounterexampleMax bounds the operations of a violation; see [Violation.Abridge].
+const CounterexampleMax = 1000
 
 // NewViolation returns the violation that the response of wrong contradicts the evidence. The
 // message describes wrong, followed by format with the facts as its arguments. Among the facts, an
 // *Op appears as its client and request and is added to the evidence, and a world.Time appears as
-// in [Clock]. The counterexample holds wrong and the last invoked operations of the evidence, at
-// most shownMax in total.
+// in [Clock]. The counterexample holds wrong and the evidence, which together must fail the check
+// without the rest of the history.
 func NewViolation(wrong *Op, evidence []*Op, format string, facts ...any) *Violation {
 	ops := append(slices.Clone(evidence), wrong)
 	words := slices.Clone(facts)
@@ -43,16 +43,35 @@ func NewViolation(wrong *Op, evidence []*Op, format string, facts ...any) *Viola
 	slices.SortStableFunc(ops, func(a, b *Op) int {
 		return cmp.Or(cmp.Compare(a.Invoke, b.Invoke), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Client, b.Client))
 	})
-	ops = slices.Compact(ops)
-	if len(ops) > shownMax {
-		v.Message += fmt.Sprintf("; the latest %d operations are shown", shownMax)
-		ops = ops[len(ops)-shownMax:]
-		if !slices.Contains(ops, wrong) {
-			ops[0] = wrong
+	v.Ops = xslices.Map(slices.Compact(ops), func(o *Op) Op { return *o })
+	v.Abridge(CounterexampleMax)
+	return v
+}
+
+// Abridge reduces the counterexample to the wrong operation and the last invoked others, at most n in
+// total. The message then states that it is an excerpt. Abridge leaves a violation with arrows unchanged.
+func (v *Violation) Abridge(n int) {
+	cut := len(v.Ops) - n
+	if cut <= 0 || len(v.Arrows) > 0 {
+		return
+	}
+	if i := slices.IndexFunc(v.Ops, func(o Op) bool { return o.ID == v.Wrong }); i >= 0 && i < cut {
+		v.Ops[cut] = v.Ops[i]
+		if len(v.Notes) > cut {
+			v.Notes[cut] = v.Notes[i]
 		}
 	}
-	v.Ops = xslices.Map(ops, func(o *Op) Op { return *o })
-	return v
+	message := strings.Replace(v.Message, v.excerptNote(), "", 1)
+	v.Ops = slices.Clone(v.Ops[cut:])
+	v.Notes = v.Notes[min(cut, len(v.Notes)):]
+	v.Omitted += cut
+	v.Message = message + v.excerptNote()
+}
+
+// excerptNote returns the end of the message of an abridged violation.
+func (v *Violation) excerptNote() string {
+	return fmt.Sprintf("; the counterexample needs %d operations, of which the latest %d are kept",
+		len(v.Ops)+v.Omitted, len(v.Ops))
 }
 
 // NewUnwrittenValue returns the violation that wrong returned a value that had not been written.

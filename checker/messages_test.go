@@ -19,13 +19,18 @@ func TestNewViolation(t *testing.T) {
 	require.Equal(t, []Op{write, wrong}, v.Ops)
 
 	var later []*Op
-	for i := range 2 * shownMax {
-		later = append(later, new(opAt(1, 10+i, put("2"))))
+	for i := range CounterexampleMax {
+		write := opAt(1, 10+i, put("2"))
+		write.ID = wrong.ID + 1 + i
+		later = append(later, &write)
 	}
 	v = NewViolation(&wrong, later, "")
-	require.Len(t, v.Ops, shownMax)
+	require.Len(t, v.Ops, CounterexampleMax)
+	v.Abridge(24)
+	require.Len(t, v.Ops, 24)
 	require.Equal(t, wrong, v.Ops[0])
-	require.Contains(t, v.Message, "the latest 24 operations are shown")
+	require.Equal(t, `c9's get x → "1" at [0.004 s, 0.005 s]`+
+		"; the counterexample needs 1001 operations, of which the latest 24 are kept", v.Message)
 }
 
 // TestNewUnwrittenValue checks that the write of the value determines the anomaly.

@@ -55,8 +55,11 @@ type Violation struct {
 	// Since is the time at which a lasting condition began, such as an outage that was detected at
 	// At. It is 0 for other violations, and if the time is unknown.
 	Since world.Time `json:"-"`
-	// Ops is a minimized set of operations that has no linearization. It is empty for an invariant.
+	// Ops is the counterexample: a set of operations that fails the check by itself, unless Omitted is
+	// set. It is empty for an invariant.
 	Ops []Op `json:"ops,omitempty"`
+	// Omitted is the number of further operations of the counterexample; see [Violation.Abridge].
+	Omitted int `json:"omitted_ops,omitempty"`
 	// Notes has one entry for each operation in Ops. If only part of an operation matters, its
 	// entry describes that part.
 	Notes []string `json:"notes,omitempty"`

@@ -105,6 +105,11 @@ func (hc *historyChecker) check() (checker.Result, error) {
 	return hc.result, hc.err
 }
 
+// citedOpsMax bounds the operations that a run keeps of a counterexample. That of a counter may need
+// every earlier increment, but only the latest ones point to the faults and the nodes involved.
+// `ordeal check` lists all of them.
+const citedOpsMax = 24
+
 // explain attributes the violations in a result to a workload, and diagnoses them.
 func (hc *historyChecker) explain(t *traffic, result *checker.Result) {
 	for i := range result.Violations {
@@ -115,6 +120,7 @@ func (hc *historyChecker) explain(t *traffic, result *checker.Result) {
 		}
 		// Replace the checker's generic reason with the diagnosis.
 		generic := v.Message
+		v.Abridge(citedOpsMax)
 		checker.Explain(v, t.history, checker.Options{NodeName: hc.record.env.nodeName})
 		result.Reword(generic, v.Title())
 	}

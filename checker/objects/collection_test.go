@@ -152,6 +152,7 @@ func TestCollectionsAgreeWithPorcupine(t *testing.T) {
 					m.Name, got.Reasons, formatHistory(h))
 				require.Equal(t, !want, got.Verdict == checker.FAIL, "%s: %q\n%v", m.Name, got.Reasons,
 					formatHistory(h))
+				requireTrueCounterexamples(t, h, got, checkAs(m, ""))
 				if want {
 					legal++
 				}

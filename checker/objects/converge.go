@@ -71,24 +71,24 @@ func isEarlier(a, b *violation) bool {
 // Such a read has an element twice, or one whose addition had not been invoked.
 func (k *keyHistory) checkElementOrigins() *violation {
 	type origin struct {
-		added world.Time
+		add *checker.Op
 		// reader is the latest read that has returned the element.
 		reader *checker.Op
 	}
 	origins := map[string]*origin{}
 	for _, o := range slices.Backward(k.ops) {
 		if o.Kind == checker.Add {
-			origins[o.Value] = &origin{added: o.Invoke}
+			origins[o.Value] = &origin{add: o}
 		}
 	}
 	for _, o := range xslices.Filter(k.ops, isGet) {
 		for _, element := range o.Items {
 			from := origins[element]
 			switch {
-			case from == nil || from.added > o.Return:
+			case from == nil || from.add.Invoke > o.Return:
 				return k.unwritten(o, element)
 			case from.reader == o:
-				v := checker.NewViolation(o, nil, ": a set cannot hold %q twice", element)
+				v := checker.NewViolation(o, []*checker.Op{from.add}, ": a set cannot hold %q twice", element)
 				return v.Named(anomaly.DuplicateWrite)
 			}
 			from.reader = o
@@ -105,7 +105,8 @@ const partialSumsMax = 1 << 10
 // checkSumOrigins returns the first read of a counter that is not the sum of any subset of the
 // increments that were invoked before it returned.
 func (k *keyHistory) checkSumOrigins() *violation {
-	pending := xslices.Filter(k.ops, isIncrement)
+	increments := xslices.Filter(k.ops, isIncrement)
+	pending := increments
 	// The sums omit initial, which no read may miss. divisor is the greatest common divisor of the
 	// others.
 	sums := map[int64]bool{0: true}
@@ -130,12 +131,14 @@ func (k *keyHistory) checkSumOrigins() *violation {
 		}
 		read, valid := counterValue(o)
 		sum := read - initial
+		invoked := increments[:len(increments)-len(pending)]
 		switch {
 		case !valid || sum < low || sum > high:
-			return checker.NewViolation(o, nil, ", although the increments invoked by %s allow only %d to %d",
+			return checker.NewViolation(o, invoked, ", although the increments invoked by %s allow only %d to %d",
 				o.Return, initial+low, initial+high)
 		case (len(sums) <= partialSumsMax && !sums[sum]) || (divisor != 0 && sum%divisor != 0):
-			return checker.NewViolation(o, nil, ", which is no sum of any of the increments invoked by %s", o.Return)
+			return checker.NewViolation(o, invoked, ", which is no sum of any of the increments invoked by %s",
+				o.Return)
 		}
 	}
 	return nil
@@ -187,7 +190,8 @@ func (k *keyHistory) checkFinalCounter() *violation {
 
 	for _, o := range xslices.Filter(k.ops, isGet) {
 		if read, valid := counterValue(o); valid && !sums[read-sure] { // checkSumOrigins reports the others
-			return checker.NewViolation(o, nil, ": the acknowledged increments sum to %d", sure)
+			return checker.NewViolation(o, xslices.Filter(k.ops, isIncrement),
+				": the acknowledged increments sum to %d", sure)
 		}
 	}
 	return nil
@@ -211,8 +215,8 @@ func (k *keyHistory) checkFinalSet() *violation {
 		inFirst := elementSet(reads[0])
 		for _, a := range k.ops {
 			if a.Kind == checker.Remove && !uncertain[a.Value] && present[a.Value] != inFirst[a.Value] {
-				return checker.NewViolation(o, nil, ": the replicas have not converged, since %s differs in %q",
-					reads[0], a.Value)
+				return checker.NewViolation(o, xslices.Filter(k.ops, func(u *checker.Op) bool { return u.Value == a.Value }),
+					": the replicas have not converged, since %s differs in %q", reads[0], a.Value)
 			}
 			required := a.Kind == checker.Add && a.Outcome == checker.Ok && !removed[a.Value]
 			if required && !present[a.Value] {

@@ -288,6 +288,7 @@ func requireAgreement(t *testing.T, object *Object, h *checker.History) bool {
 	require.Equal(t, want, got.Verdict != checker.FAIL && !got.Undecided, "%s: %q\n%v", object.Name,
 		got.Reasons, formatHistory(h))
 	require.Equal(t, !want, got.Verdict == checker.FAIL, "%s: %q\n%v", object.Name, got.Reasons, formatHistory(h))
+	requireTrueCounterexamples(t, h, got, checkAs(object, "2"))
 	return want
 }
 

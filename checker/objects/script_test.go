@@ -169,6 +169,7 @@ func TestScripts(t *testing.T) {
 		}
 		require.Equal(t, checker.FAIL, r.Verdict, "%s: %q", name, r.Reasons)
 		require.Len(t, r.Violations, 1, name)
+		requireTrueCounterexamples(t, &s.h, r, checkAs(m, ""))
 		v := r.Violations[0]
 		for _, w := range s.words {
 			require.Contains(t, v.Message, w, name)

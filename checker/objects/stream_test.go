@@ -85,7 +85,9 @@ func TestStreams(t *testing.T) {
 				known := slices.ContainsFunc(h.Ops,
 					func(s checker.Op) bool { return s.Found && s.Value == whole[1].Value })
 				if known || wrong[1] != whole[2] {
-					require.Equal(t, checker.FAIL, checkKey(h).Verdict, "%d: %v\n%s", o.ID, wrong, formatHistory(h))
+					result := checkKey(h)
+					require.Equal(t, checker.FAIL, result.Verdict, "%d: %v\n%s", o.ID, wrong, formatHistory(h))
+					requireTrueCounterexamples(t, h, result, checkAs(ByName("stream"), ""))
 					corrupted++
 				}
 			}
@@ -148,5 +150,6 @@ func TestOffsetAnomalies(t *testing.T) {
 		}
 		require.Equal(t, checker.FAIL, result.Verdict, c.anomaly)
 		require.Equal(t, c.anomaly, result.Violations[0].Anomaly)
+		requireTrueCounterexamples(t, h, result, checkAs(ByName("stream"), ""))
 	}
 }

@@ -98,7 +98,8 @@ func (l *changeLog) report(name, guarantee string, wrong, other *checker.Op, for
 		l.Violations[i].Count++
 		return
 	}
-	v := checker.NewViolation(wrong, []*checker.Op{cmp.Or(other, wrong)}, ": "+format, facts...).Named(name)
+	evidence := []*checker.Op{cmp.Or(other, wrong), cmp.Or(l.watchStart, wrong)}
+	v := checker.NewViolation(wrong, evidence, ": "+format, facts...).Named(name)
 	v.Check = name
 	v.Guarantee = guarantee
 	v.Count = 1
@@ -120,6 +121,7 @@ func (l *changeLog) checkWatch(ops []*checker.Op) {
 	// from is the first revision that the watch must deliver. A watch without a start revision
 	// starts at the latest after the revision of its first response.
 	from := cmp.Or(w.From, math.MaxInt64)
+	var start *checker.Op // the response that has revealed from
 
 	// event and progress are the highest revisions that events and progress notifications have
 	// reached so far.
@@ -128,6 +130,7 @@ func (l *changeLog) checkWatch(ops []*checker.Op) {
 		n := o.Feed
 		if w.From == 0 && (n.Started || (o == ops[0] && n.IsProgress())) {
 			from = min(from, n.Revision+1)
+			start = cmp.Or(start, o)
 		}
 		switch {
 		case n.Compacted != 0 && n.Compacted <= max(w.From, event.revision+1):
@@ -164,6 +167,7 @@ func (l *changeLog) checkWatch(ops []*checker.Op) {
 			}
 			if w.From == 0 && event.op == nil {
 				from = min(from, e.Revision)
+				start = cmp.Or(start, o)
 			}
 			delivered[idOf(e)] = o
 			if e.Revision > event.revision {
@@ -171,7 +175,9 @@ func (l *changeLog) checkWatch(ops []*checker.Op) {
 			}
 		}
 	}
+	l.watchStart = start
 	l.checkGaps(ops, delivered, from, max(event.revision, progress.revision))
+	l.watchStart = nil
 }
 
 // checkGaps reports the first run of changes between the revisions from and to that a watch never

@@ -41,6 +41,9 @@ type changeLog struct {
 	indeterminate []*checker.Op
 	// pastReads holds the linearizable reads of past revisions.
 	pastReads []*checker.Op
+	// watchStart, if not nil, is the response that shows where the watch under check has started. It
+	// is part of the evidence for a gap.
+	watchStart *checker.Op
 }
 
 // addCommit records the writes of a commit, whatever its outcome, and the changes that its response

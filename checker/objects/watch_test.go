@@ -163,5 +163,6 @@ func TestWatches(t *testing.T) {
 		}
 		require.Len(t, r.Violations, 1, "case %d: %s", i, c.anomaly)
 		require.Equal(t, c.anomaly, r.Violations[0].Check, "case %d: %v", i, r.Reasons)
+		requireTrueCounterexamples(t, h, r, checkAs(For(h), ""))
 	}
 }

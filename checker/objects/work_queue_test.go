@@ -48,5 +48,6 @@ func TestWorkQueues(t *testing.T) {
 		r, err := For(h).Check(h, "", checker.Options{})
 		require.NoError(t, err)
 		require.Equal(t, want, r.Verdict, "%s: %v", text, r.Reasons)
+		requireTrueCounterexamples(t, h, r, checkAs(For(h), ""))
 	}
 }

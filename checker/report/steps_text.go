@@ -40,6 +40,16 @@ func (d *Data) StepLines(width int) (lines []string) {
 	return lines
 }
 
+// UnlistedSteps returns the number of steps of the first violation's counterexample that StepLines
+// omits.
+func (d *Data) UnlistedSteps() int {
+	if len(d.Violations) == 0 || len(d.Violations[0].Ops) == 0 {
+		return 0
+	}
+	l := &stepList{d: d, v: &d.Violations[0]}
+	return max(0, len(l.operationSteps())-citedStepsMax)
+}
+
 // Bounds on the lines of one step. The end of a fault often matters most, as does the caller of a
 // function in which a goroutine is held. The failure matters most.
 const (

@@ -172,11 +172,14 @@ func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 // isWrong reports whether o is the operation of v that has the wrong response.
 func isWrong(v *checker.Violation, o *checker.Op) bool { return o.ID != 0 && o.ID == v.Wrong }
 
-// opRows returns the rows of the first opsMax operations of v, and marks the wrong one.
+// opRows returns the rows of the first opsMax operations of v and of the wrong one, which it marks.
 func opRows(d *Data, v *checker.Violation) []opRow {
 	var rows []opRow
-	for i := range head(v.Ops, opsMax) {
+	for i := range v.Ops {
 		o := &v.Ops[i]
+		if i >= opsMax && !isWrong(v, o) {
+			continue
+		}
 		row := opRow{Op: o, Class: string(o.Outcome)}
 		row.Request = clipTo(itemAt(v.Requests, i), requestMax)
 		if o.Store != 0 {

@@ -57,6 +57,18 @@ const (
 // Check checks ops against the model. It checks that a scan is well formed only if the scan has a
 // [checker.Detail], and leaves the others to [checker.Check].
 func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
+	r := check(ops, scope, opts)
+	for i := range r.Violations {
+		v := &r.Violations[i]
+		message := v.Message
+		completeCounterexample(v, ops, scope)
+		r.Reword(message, v.Message)
+	}
+	return r
+}
+
+// check is like Check, but a violation has only the operations that its message names.
+func check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 	r := checker.Result{Verdict: checker.OK}
 	// Each group shares one sequence of revisions: all operations, or those on one key.
 	groups := map[string][]*Op{}

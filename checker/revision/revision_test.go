@@ -158,6 +158,7 @@ func TestVersionsAgreeWithPorcupine(t *testing.T) {
 		want := porcupine.CheckOperations(model, reference)
 		got := Check(ops, Key, checker.Options{})
 		require.Equal(t, want, got.Verdict == checker.OK, "%v %+v", got.Reasons, history)
+		requireTrueCounterexamples(t, ops, Key, got)
 		if !want {
 			illegal++
 		}
@@ -291,7 +292,8 @@ func TestStore(t *testing.T) {
 		for name, change := range falsify {
 			if wrong := slices.Clone(ops); change(&wrong[i]) {
 				tried[name]++
-				if Check(wrong, Store, checker.Options{}).Verdict == checker.FAIL {
+				if r := Check(wrong, Store, checker.Options{}); r.Verdict == checker.FAIL {
+					requireTrueCounterexamples(t, wrong, Store, r)
 					found[name]++
 				}
 			}

@@ -40,7 +40,7 @@ func (an *analysis) explain(l Level, p *proof) anomaly {
 	if p.missed != nil && !an.h.Lists {
 		d.addOlder(&a, p)
 	}
-	an.addWitnesses(&a)
+	d.addCited(&a)
 	return a
 }
 
@@ -87,26 +87,24 @@ func (an *analysis) explainConflict(l Level, p *proof) anomaly {
 	}
 
 	a.Txns = append(a.Txns, toInts(c.txns)...)
-	an.addWitnesses(&a)
 	d := describer{analysis: an}
 	// Neither alternative involves a read, so these are two concurrent writers of one key.
 	if !c.second.rw {
-		for _, e := range an.edges(p.graph, c.firstPath) {
-			a.Keys = append(a.Keys, e.Key)
-		}
 		a.Name = "write conflict"
 		a.Elle = ""
 		a.Message = d.describeConflict(p)
 		a.Brief = "two transactions wrote " + checker.KeyName(an.keys[c.second.key]) +
 			", although neither can have ended before the other took its snapshot"
+		d.addCited(&a)
 		return a
 	}
 
 	a.Message, a.Brief = d.describeAnomaly(&a), an.summarizeCycle(a.Cycle)
-	if c.first.from != none && a.Name != lostUpdate {
+	if c.first.from != none && !an.replaceOneVersion(&a) {
 		a.Message += d.describeVersions(c.first.key, p.txnOf(c.first.to), p.txnOf(c.first.from),
 			an.edges(p.graph, c.firstPath))
 	}
+	d.addCited(&a)
 	return a
 }
 
@@ -125,20 +123,26 @@ var conflictNames = [levels]struct {
 }
 
 // explainCore minimizes a register history that violates level l, and describes the result. If
-// shrink fails, the anomaly has a generic message and lists at most coreShown transactions.
+// shrink fails, the anomaly has a generic message and lists all transactions.
 func (an *analysis) explainCore(l Level, txns []int32) anomaly {
+	committed, _ := an.byTime()
 	c := an.shrink(l, txns)
+	if c == nil { // the conflict may also rest on orders that other transactions have revealed
+		c = an.shrink(l, committed)
+	}
 	if c == nil {
 		return anomaly{
 			Name:    conflictNames[l].name,
 			Elle:    conflictNames[l].elle,
 			Breaks:  l,
-			Txns:    toInts(txns[:min(len(txns), coreShown)]),
-			Message: fmt.Sprintf("no order of %d transactions is consistent with their reads", len(txns)),
+			Txns:    toInts(committed),
+			Keys:    slices.Clone(an.keys),
+			Message: fmt.Sprintf("no order of %d transactions is consistent with their reads", len(committed)),
 		}
 	}
 	a := c.explain(l, c.proof)
 	a.Txns = toInts(c.original) // includes transactions that only witness a commit of unknown outcome
+	a.Keys = slices.Clone(c.keys)
 	// Translate the indexes of the sub-history to those of the whole history.
 	for i := range a.Cycle {
 		e := &a.Cycle[i]
@@ -293,7 +297,7 @@ func (an *analysis) addWitnesses(a *anomaly) {
 	}
 	// The list grows during the loop, since a witness may need a witness too.
 	for i := 0; i < len(a.Txns); i++ {
-		if an.h.Txns[a.Txns[i]].Outcome != checker.Unknown {
+		if an.h.Txns[a.Txns[i]].Outcome != checker.Unknown || !an.committed[a.Txns[i]] {
 			continue
 		}
 		reader, key := an.witness(a.Txns[i])

@@ -90,6 +90,7 @@ func (an *analysis) tornWriteAnomaly(key, writer, found, own int32) anomaly {
 	l := &an.lists[key]
 	a := anomaly{Breaks: ReadCommitted, Txns: []int{int(writer), int(l.reader)}, Keys: []string{an.keys[key]}}
 	label := an.briefLabels(a.Txns)
+	an.addWitnesses(&a)
 	a.Brief = fmt.Sprintf("%s read %s, where the appends by %s are incomplete, apart or out of order",
 		label(int(l.reader)), an.formatRead(an.keys[key], l.longest), label(int(writer)))
 	text := fmt.Sprintf("%s read %s, but %s appended",
@@ -123,6 +124,16 @@ type describer struct {
 	*analysis
 	// named holds the transactions that have been mentioned.
 	named []int
+	// cited holds the keys that have been mentioned.
+	cited []string
+}
+
+// addCited adds the transactions and keys that have been mentioned to an anomaly, with the witnesses
+// of their commits.
+func (d *describer) addCited(a *anomaly) {
+	a.Txns = append(a.Txns, d.named...)
+	a.Keys = append(a.Keys, d.cited...)
+	d.addWitnesses(a)
 }
 
 // name returns the text for the next mention of a transaction, and records the mention.
@@ -145,6 +156,7 @@ func (d *describer) describeEdge(e edge) string {
 	to := d.name(e.To)
 	first := d.clientName(e.From)
 	second := d.clientName(e.To)
+	d.cited = append(d.cited, e.Key)
 	switch {
 	case e.Kind == realTime && d.h.Txns[e.From].Client == "":
 		return fmt.Sprintf("%s had ended before %s began", first, second)
@@ -153,15 +165,12 @@ func (d *describer) describeEdge(e edge) string {
 			second, checker.Clock(d.h.Txns[e.To].Invoke))
 	case e.Kind == writeRead:
 		return fmt.Sprintf("%s read %s, which includes the %s by %s, so %s came before %s",
-			to, d.formatFirstRead(e.To, e.Key), d.writeLabel(d.lastWrittenValue(e.From, e.Key)), from, first, second)
+			to, d.formatRead(e.Key, d.readOf(e).Saw), d.writeLabel(d.lastWrittenValue(e.From, e.Key)), from, first, second)
 	case e.Kind == writeWrite:
 		text := fmt.Sprintf("the %s to %s by %s came before the %s by %s",
 			d.writeLabel(d.lastWrittenValue(e.From, e.Key)), key, from, d.writeLabel(d.lastWrittenValue(e.To, e.Key)),
 			to)
-		if !d.h.Lists {
-			text += ", whose value was read later" // the read is the evidence for the order
-		}
-		return text
+		return text + d.describeOrderEvidence(e)
 	}
 
 	// The remaining kind is an anti-dependency.
@@ -170,7 +179,45 @@ func (d *describer) describeEdge(e edge) string {
 		lacks = "which predates"
 	}
 	return fmt.Sprintf("%s read %s, %s the %s by %s, so %s came before %s",
-		from, d.formatFirstRead(e.From, e.Key), lacks, d.writeLabel(d.lastWrittenValue(e.To, e.Key)), to, first, second)
+		from, d.formatRead(e.Key, d.readOf(e).Saw), lacks, d.writeLabel(d.lastWrittenValue(e.To, e.Key)), to,
+		first, second)
+}
+
+// describeOrderEvidence returns a clause with the read that shows the order of the writes of a ww
+// edge, or "" if their order follows from the other edges.
+func (d *describer) describeOrderEvidence(e edge) string {
+	if !d.h.Lists {
+		if reader, _ := d.findRead(e.Key, d.lastWrittenValue(e.To, e.Key)); reader >= 0 {
+			return ", whose value was read by " + d.name(reader)
+		}
+		return ""
+	}
+	// An append that was never read follows all that were.
+	for _, writer := range []int{e.To, e.From} {
+		if reader, read := d.findRead(e.Key, d.firstWrittenValue(writer, e.Key)); reader >= 0 {
+			return ", since " + d.name(reader) + " read " + d.formatRead(e.Key, read.Saw)
+		}
+	}
+	return ""
+}
+
+// findRead returns a committed transaction that has read a value in a key, and that read. It
+// prefers a short result, and then a transaction that has been mentioned. reader is -1 if there is
+// none.
+func (d *describer) findRead(key, value string) (reader int, read Op) {
+	reader = -1
+	for t := range d.h.Txns {
+		for _, o := range d.h.Txns[t].Ops {
+			if !d.committed[t] || !o.Known || o.Key != key || (reader >= 0 && len(o.Saw) > len(read.Saw)) {
+				continue
+			}
+			isBetter := reader < 0 || len(o.Saw) < len(read.Saw) || slices.Contains(d.named, t)
+			if isBetter && slices.Contains(o.Saw, value) {
+				reader, read = t, o
+			}
+		}
+	}
+	return reader, read
 }
 
 // describePath describes a path. last is the separator before the final edge.
@@ -185,13 +232,14 @@ func (d *describer) describePath(path []edge, last string) string {
 // describeAnomaly describes a classified cycle, ending with the edge that best shows the
 // contradiction: a real-time edge, or else an anti-dependency.
 func (d *describer) describeAnomaly(a *anomaly) string {
-	if e := a.Cycle[0]; a.Name == lostUpdate {
+	if e := a.Cycle[0]; d.replaceOneVersion(a) {
 		from := d.name(e.From)
 		to := d.name(e.To)
+		read, _ := d.readBeforeWrite(e.From, e.Key)
+		version := d.formatRead(e.Key, read.Saw)
 		return fmt.Sprintf(
 			"%s read %s and then wrote %s, %s read %s and then wrote %s: neither observed the other's write",
-			from, d.formatFirstRead(e.From, e.Key), d.lastWrittenValue(e.From, e.Key),
-			to, d.formatFirstRead(e.To, e.Key), d.lastWrittenValue(e.To, e.Key))
+			from, version, d.lastWrittenValue(e.From, e.Key), to, version, d.lastWrittenValue(e.To, e.Key))
 	}
 	i := slices.IndexFunc(a.Cycle, func(e edge) bool { return e.Kind == realTime })
 	if i < 0 {
@@ -200,6 +248,22 @@ func (d *describer) describeAnomaly(a *anomaly) string {
 	// Rotate the cycle so that edge i comes last. If there is no such edge, i is -1 and the order
 	// is unchanged.
 	return d.describePath(slices.Concat(a.Cycle[i+1:], a.Cycle[:i+1]), "; but ")
+}
+
+// replaceOneVersion reports whether a is a lost update whose transactions have both read the same
+// version before they wrote. Their operations alone then show it.
+func (an *analysis) replaceOneVersion(a *anomaly) bool {
+	e := a.Cycle[0]
+	first, firstHasRead := an.readBeforeWrite(e.From, e.Key)
+	second, secondHasRead := an.readBeforeWrite(e.To, e.Key)
+	return a.Name == lostUpdate && firstHasRead && secondHasRead && slices.Equal(first.Saw, second.Saw)
+}
+
+// readBeforeWrite returns the first access of transaction t to a key, and whether it is a read with a
+// known result.
+func (an *analysis) readBeforeWrite(t int, key string) (_ Op, isRead bool) {
+	o := xslices.Find(an.h.Txns[t].Ops, func(o Op) bool { return o.Key == key })
+	return o, o.Kind == Read && o.Known
 }
 
 // briefLabels returns a function that names each of the transactions by its client, and if
@@ -271,14 +335,26 @@ func (d *describer) describeConflict(p *proof) string {
 		both, d.clientName(a), notA, d.clientName(b), notB)
 }
 
-// formatFirstRead formats a transaction's first read of a key. It returns only the name of the key
-// if t has no read of it with a known result.
-func (an *analysis) formatFirstRead(t int, key string) string {
-	readsKey := func(o Op) bool { return o.Kind == Read && o.Known && o.Key == key }
-	if o := xslices.Find(an.h.Txns[t].Ops, readsKey); o.Known {
-		return an.formatRead(key, o.Saw)
+// readOf returns the read behind a wr or an rw edge. A transaction whose reads are not repeatable has
+// several, of which only some observe or miss the other transaction's write.
+func (an *analysis) readOf(e edge) Op {
+	reader, writer := e.From, e.To
+	if e.Kind == writeRead {
+		reader, writer = e.To, e.From
 	}
-	return checker.KeyName(key)
+	written := an.lastWrittenValue(writer, e.Key)
+	reads := xslices.Filter(an.h.Txns[reader].Ops, func(o Op) bool {
+		return o.Kind == Read && o.Known && o.Key == e.Key && slices.Contains(o.Saw, written) == (e.Kind == writeRead)
+	})
+	if len(reads) == 0 {
+		panic(fmt.Sprintf("no read for the edge %+v", e))
+	}
+	return slices.MinFunc(reads, func(a, b Op) int { return len(a.Saw) - len(b.Saw) })
+}
+
+// firstWrittenValue returns the first value that a transaction wrote to a key.
+func (an *analysis) firstWrittenValue(t int, key string) string {
+	return xslices.Find(an.h.Txns[t].Ops, func(o Op) bool { return o.Kind != Read && o.Key == key }).Value
 }
 
 // lastWrittenValue returns the last value that a transaction wrote to a key.
@@ -346,16 +422,11 @@ func (an *analysis) writeLabel(value string) string {
 // addOlder appends to the anomaly's message an explanation of why the version that was read is
 // older than the write that was missed.
 //
-// It also adds the transactions and keys of the explanation to a. It applies only to registers, and
-// requires that p.missed is set.
+// It applies only to registers, and requires that p.missed is set.
 func (d *describer) addOlder(a *anomaly, p *proof) {
 	for _, u := range d.usesBy(p.missed.from) {
 		if u.key == p.missed.key && u.readVersion > 0 {
 			older := d.edges(p.graph, p.path(u.readVersion-1, p.missed.to))
-			for _, e := range older {
-				a.Txns = append(a.Txns, e.From)
-				a.Keys = append(a.Keys, e.Key)
-			}
 			a.Message += d.describeVersions(u.key, u.readVersion-1, p.missed.to, older)
 		}
 	}

@@ -3,10 +3,10 @@ package txn
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"ordeal/checker"
 	"ordeal/checker/internal/frontier"
-	"ordeal/internal/xslices"
 )
 
 // If values repeat, a read does not identify its writer. The transactions are then checked as
@@ -32,13 +32,12 @@ func (an *analysis) checkRepeatedValues(decisions *decisions) {
 		result, stuck := an.searchSerialOrder(l.RealTime())
 		switch result {
 		case no:
-			keys := xslices.Map(an.h.Txns[stuck].Ops, func(o Op) string { return o.Key })
 			decisions[l] = no
 			an.report(none, anomaly{
 				Name:   "no order",
 				Breaks: l,
-				Txns:   []int{stuck},
-				Keys:   keys,
+				Txns:   an.predecessors(stuck, l.RealTime()),
+				Keys:   slices.Clone(an.keys),
 				Message: fmt.Sprintf("no serial order of the transactions is consistent with the reads of %s",
 					an.txnLabel(stuck)),
 			})
@@ -51,6 +50,17 @@ func (an *analysis) checkRepeatedValues(decisions *decisions) {
 			return
 		}
 	}
+}
+
+// predecessors returns transaction t and those that may precede it in a serial order, which must
+// respect real time if realTime is set.
+func (an *analysis) predecessors(t int, realTime bool) (txns []int) {
+	for other, txn := range an.h.Txns {
+		if txn.Outcome != checker.Failed && (!realTime || txn.Invoke <= an.h.Txns[t].Return) {
+			txns = append(txns, other)
+		}
+	}
+	return txns
 }
 
 // searchSerialOrder searches for a serial order, which must respect real time if realTime is set.

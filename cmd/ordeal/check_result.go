@@ -112,6 +112,9 @@ func (r *checkJSON) printViolations(w io.Writer) {
 	for _, line := range page.StepLines(search.LineWidth - len(indent)) {
 		fmt.Fprintln(w, indent+line)
 	}
+	if n := page.UnlistedSteps(); n > 0 {
+		fmt.Fprintf(w, "%sthe counterexample has %s; see -json\n", indent, phrase.Plural(n, "more step"))
+	}
 	further := r.Violations[1:]
 	for i := range min(len(further), furtherViolationsMax) {
 		fmt.Fprintln(w, phrase.Clip("also: "+describeViolation(&further[i]), search.LineWidth))
