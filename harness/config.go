@@ -106,11 +106,11 @@ type Observers struct {
 	// Known lists known failures. A run with only such failures is still a FAIL, but its cause
 	// has known.StatusKnown.
 	Known []known.Rule `json:"rules,omitempty"`
-	// Refuted names the failures that are not documented, because they have also occurred without
-	// their Excuse.
+	// Refuted lists the symptoms that have also occurred in a control run. No rule that names a fault
+	// applies to them, and no excuse that has a control run.
 	Refuted []string `json:"refuted,omitempty"`
-	// ConfirmExcuses tests each Excuse of a simulated run with a control run. It is not set in
-	// Summary.Config, so replays and shrinking inherit Refuted and perform no control runs.
+	// ConfirmExcuses tests the known and documented failures with control runs; see Runner.Confirm.
+	// It is not set in Summary.Config, so shrinking inherits Refuted and performs no control runs.
 	ConfirmExcuses bool `json:"-"`
 	// LoadKnown, if not nil, is called after the system has stopped, and may set Known, Refuted and
 	// Subject.

@@ -187,6 +187,45 @@ func TestControlRunRefutesAnExcuse(t *testing.T) {
 	}
 }
 
+// killSensitive is a toy that loses data if its plan has a certain fault.
+type killSensitive struct {
+	toy
+	needs string
+}
+
+func (k *killSensitive) Extend(*harness.Handle) harness.Extension {
+	var plan string
+	notePlan := func(draft *harness.Draft) error {
+		plan = draft.String()
+		return nil
+	}
+	findLoss := func() error {
+		if !strings.Contains(plan, k.needs) {
+			return nil
+		}
+		return checker.Property{Title: "loss"}.Violation("n1 is empty")
+	}
+	return harness.Extension{Revise: notePlan, Quiet: harness.Phase{harness.Check{Run: findLoss}}}
+}
+
+func TestRuleAppliesOnlyIfTheFailureNeedsItsFault(t *testing.T) {
+	t.Parallel()
+	for needs, status := range map[string]known.Status{"store(2)": known.StatusKnown, "store(3)": known.StatusNew} {
+		rule := known.Rule{Name: "bug 1", Check: known.List{"loss"}, EarlierFault: `^kill store\(2\)`}
+		config := harness.Config{
+			System:    &killSensitive{needs: needs},
+			Duration:  time.Second / 2,
+			Clients:   1,
+			Observers: harness.Observers{Known: []known.Rule{rule}},
+		}
+		s, err := harness.Run(config.WithSchedule("+0.1s for 0.1s kill store(2)\n+0.3s for 0.1s kill store(3)"))
+		require.NoError(t, err)
+		require.Equal(t, status, s.Cause().Status, needs)
+		const refutation = `not the known failure "bug 1": it also occurs without kill store(2)`
+		require.Equal(t, status == known.StatusNew, slices.Contains(s.Context(), refutation), s.Context())
+	}
+}
+
 func TestExcuseIsConfirmedWithoutADirectory(t *testing.T) {
 	t.Parallel()
 	system := &excusing{needsFault: true}

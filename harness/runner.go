@@ -65,13 +65,13 @@ func (r Runner) Run(ctx context.Context, c Config) (*Summary, error) {
 // runAndConfirm is Run without the handling of internal errors.
 func (r Runner) runAndConfirm(ctx context.Context, c Config) (_ *Summary, err error) {
 	defer RecoverInternal(&err)
-	confirm := c.ConfirmExcuses && !c.Wall
+	confirm := c.ConfirmExcuses
 	c.ConfirmExcuses = false
 	s, err := r.runOnce(ctx, c)
 	if err != nil || s == nil || !confirm {
 		return s, err
 	}
-	return r.confirmExcuses(ctx, s)
+	return r.Confirm(ctx, s)
 }
 
 // runOnce is runAndConfirm without control runs.

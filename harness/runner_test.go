@@ -11,6 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness/known"
+	"ordeal/nemesis"
 )
 
 // executorFunc is an Executor.
@@ -88,6 +89,29 @@ func TestAnotherFailureToRecoverRefutesAnExcuse(t *testing.T) {
 	s, err := Runner{Executor: executor}.Run(t.Context(), c)
 	require.NoError(t, err)
 	require.Equal(t, []string{known.KindNoRecovery}, s.Config.Refuted)
+}
+
+// TestControlRunsInRealTime has a failure that a rule blames on the first fault of any plan.
+func TestControlRunsInRealTime(t *testing.T) {
+	t.Parallel()
+	const plan = "+1s for 1s kill store(1)\n+3s for 1s kill store(2)"
+	var plans []string
+	executor := executorFunc(func(c Config) (*Summary, error) {
+		plans = append(plans, c.Schedule)
+		f := known.Failure{Name: "stale read", Status: known.StatusNew, Symptom: "stale read", InHistory: true}
+		if parsed, _ := nemesis.ParsePlan(c.Schedule); len(parsed.Schedule) > 0 {
+			f = known.Failure{Name: "bug 1", Status: known.StatusKnown, Symptom: "lost write", InHistory: true}
+			f.Rules = []string{f.Name}
+			f.Blame = &known.Excuse{Faults: []string{nemesis.Text(parsed.Schedule[0].Fault)}, Rules: f.Rules}
+		}
+		return &Summary{Verdict: checker.FAIL, Failures: []known.Failure{f}, Schedule: c.Schedule}, nil
+	})
+	c := Config{Wall: true, Schedule: plan, Observers: Observers{ConfirmExcuses: true}}.WithDefaults()
+	s, err := Runner{Executor: executor}.Run(t.Context(), c)
+	require.NoError(t, err)
+	require.True(t, s.HasNewFailure())
+	require.Equal(t, "lost write", s.Cause().Name)
+	require.Len(t, plans, 3, "the run itself is not repeated")
 }
 
 func TestCanceledControlRunConfirmsNothing(t *testing.T) {

@@ -58,7 +58,7 @@ type Circumstances struct {
 
 	// diverged is set if the run has found that replicas have diverged.
 	diverged bool
-	// refuted is set if a control run has had a failure with this Name, which then has no excuse.
+	// refuted is set if a control run has had a failure with this Name, which then has no testable excuse.
 	refuted bool
 	// documented is set once a rule has given an excuse that is not refuted.
 	documented bool

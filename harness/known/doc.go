@@ -12,6 +12,9 @@
 // known in ordeal.yaml or for [ParseRule], or it is the code of a [Documenter], which cites the system's
 // documentation. The [Triage] of a run applies all rules to each violation.
 //
+// A rule of either kind that blames a fault yields an [Excuse], which the harness tests by repeating the
+// run without that fault.
+//
 // A run with known failures is still a FAIL. Each violation is classified by itself, and a single new one
 // makes the run new, even if it may be the consequence of a known one.
 package known

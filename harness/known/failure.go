@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/checker/anomaly"
 	"ordeal/checker/report"
+	"ordeal/internal/xslices"
 )
 
 // Status states whether a failure was understood before the run.
@@ -44,15 +44,20 @@ type Failure struct {
 	AtS float64 `json:"at_s,omitempty"`
 	// Follows is set for a liveness failure, which any other failure may have caused.
 	Follows bool `json:"follows,omitempty"`
+	// InHistory is set for an anomaly of a history. Those of one run are one finding; see Failures.Cause.
+	InHistory bool `json:"in_history,omitempty"`
 	// Rules has the labels of the rules that match any of the violations.
 	Rules []string `json:"rules,omitempty"`
 	// Excuse is nil unless the system documents the failure. A rule may match it too.
 	Excuse *Excuse `json:"excuse,omitempty"`
-	// Refuted is set instead if a control run has refuted the excuse.
+	// Blame is nil unless some of Rules name faults, without which the failure must not occur.
+	Blame *Excuse `json:"blame,omitempty"`
+	// Refuted is set instead of Excuse and Blame if a control run has refuted them.
 	Refuted *Excuse `json:"refuted,omitempty"`
 	// Resembles, unless it is nil, is a rule that would match a new failure in other versions.
 	Resembles *Rule `json:"resembles,omitempty"`
-	// Suggested has narrow rules that together match the violations of a new failure.
+	// Suggested has narrow rules that together match the violations of a new failure. The first new
+	// anomaly of a history has a single rule, which also matches the others.
 	Suggested []Rule `json:"suggested,omitempty"`
 }
 
@@ -60,6 +65,7 @@ type Failure struct {
 // matching rule that has one, or else that of its excuse.
 func Classify(c Circumstances, rules []Rule) Failure {
 	f := Failure{Name: c.defaultName(), Status: StatusNew, Symptom: c.Name, Check: c.Check, AtS: c.Seen.Seconds()}
+	f.InHistory = len(c.Ops) > 0
 	var name string
 	var resembles *Rule
 	for _, r := range rules {
@@ -67,9 +73,9 @@ func Classify(c Circumstances, rules []Rule) Failure {
 		case !matches:
 		case !r.matchesVersion(c):
 			resembles = cmp.Or(resembles, &r)
-		case excuse != nil && c.refuted:
-			f.Refuted = excuse
-		case excuse != nil:
+		case excuse.isTestable() && c.refuted:
+			f.Refuted = f.Refuted.join(excuse)
+		case r.code != nil:
 			c.documented = true
 			f.Status = StatusDocumented
 			f.Name = cmp.Or(excuse.Name, f.Name)
@@ -77,6 +83,7 @@ func Classify(c Circumstances, rules []Rule) Failure {
 		default:
 			f.Status = StatusKnown
 			f.Rules = append(f.Rules, r.Label())
+			f.Blame = f.Blame.join(excuse)
 			if name == "" {
 				name = r.Name
 				f.Link = cmp.Or(r.Link, f.Link)
@@ -100,7 +107,8 @@ type Failures []Failure
 
 // Cause returns the failure under which the run counts: the earliest new one or, if there is none, the
 // earliest one. Later failures are often mere consequences, and differ between the runs with one bug.
-// The result is zero if the list is empty.
+// The anomalies of the histories count as one failure, which the first of them in the list represents,
+// as it does in the run's headline. The result is zero if the list is empty.
 func (all Failures) Cause() Failure {
 	if len(all) == 0 {
 		return Failure{}
@@ -117,17 +125,15 @@ func (all Failures) Cause() Failure {
 		}
 		return 3
 	}
-	return slices.MinFunc(slices.DeleteFunc(slices.Clone(all), all.hasBetterName), func(a, b Failure) int {
+	earliest := slices.MinFunc(all, func(a, b Failure) int {
 		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.AtS, b.AtS))
 	})
-}
-
-// hasBetterName reports whether f is only a contradiction, and its check has also found a more
-// specific anomaly.
-func (all Failures) hasBetterName(f Failure) bool {
-	return f.Symptom == anomaly.Contradiction && slices.ContainsFunc(all, func(other Failure) bool {
-		return other.Check == f.Check && other.Status == f.Status && other.Symptom != f.Symptom
-	})
+	if !earliest.InHistory {
+		return earliest
+	}
+	cause := xslices.Find(all, func(f Failure) bool { return f.InHistory && rank(f) == rank(earliest) })
+	cause.AtS = earliest.AtS
+	return cause
 }
 
 // Rules returns the sorted labels of the rules that match any failure of the run.

@@ -24,6 +24,9 @@ import (
 // Except for EarlierFault, a circumstance counts only if it has preceded the failure on a node of the
 // failure. Those are the nodes that have served its operations or that its message names, the recent
 // leaders, and the services.
+//
+// A rule that names a fault applies only if the run, repeated without that fault, no longer fails in the
+// same way. The fields Fault, EarlierFault, Changed, LogBeforePowerLoss and MajorityLostPower name one.
 type Rule struct {
 	// Name names the bug. Ordeal reports all runs that match rules of one name together.
 	//
@@ -163,14 +166,47 @@ func (r Rule) Matches(c Circumstances) bool {
 	return matches && r.matchesVersion(c)
 }
 
-// match reports whether the rule would match a violation in a suitable version. A rule that is code
-// also returns its excuse.
+// match reports whether the rule would match a violation in a suitable version. A rule that is code,
+// or that names a fault, also returns its excuse.
 func (r Rule) match(c Circumstances) (excuse *Excuse, matches bool) {
 	if r.code != nil {
 		excuse = r.code.Documented(c)
 		return excuse, excuse != nil
 	}
-	return nil, r.matchesSymptom(c) && r.matchesCircumstances(c)
+	if !r.matchesSymptom(c) || !r.matchesCircumstances(c) {
+		return nil, false
+	}
+	var texts []string
+	for _, fault := range c.Faults {
+		if fault.HasSource() && r.names(c, fault) {
+			texts = append(texts, fault.Fault)
+		}
+	}
+	if len(texts) == 0 {
+		return nil, true
+	}
+	return &Excuse{Faults: xslices.SortedSet(texts), Rules: []string{r.Label()}}, true
+}
+
+// reconfigureVariant names the fault that changes settings.
+const reconfigureVariant = "restart/reconfigure"
+
+// names reports whether a fault that has preceded a violation is one that the rule requires.
+func (r Rule) names(c Circumstances, fault world.FaultRecord) bool {
+	isActive := r.Fault != "" && matchesAny(r.Fault, fault.Fault) && slices.Contains(c.activeFaults(), fault.Fault)
+	isEarlier := r.EarlierFault != "" && fault.TookEffect && matchesAny(r.EarlierFault, fault.Fault, fault.Evidence)
+	hasChanged := len(r.Changed) > 0 && fault.Variant == reconfigureVariant
+	needsPowerLoss := r.MajorityLostPower || r.LogBeforePowerLoss != ""
+	return isActive || isEarlier || hasChanged || (needsPowerLoss && c.hasCutPower(fault))
+}
+
+// hasCutPower reports whether a fault was active on a node when a power loss reverted its writes.
+func (c Circumstances) hasCutPower(fault world.FaultRecord) bool {
+	return slices.ContainsFunc(c.Faults, func(loss world.FaultRecord) bool {
+		stopsNode := func(i world.Impairment) bool { return i.Kind == world.NodeDown && i.Node == loss.Nodes[0] }
+		return IsPowerLoss(loss) && fault.During(loss.From(), loss.From().Add(simultaneousWindow)) &&
+			slices.ContainsFunc(fault.Impairments, stopsNode)
+	})
 }
 
 // matchesSymptom checks the fields that describe the failure itself.

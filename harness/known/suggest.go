@@ -10,7 +10,8 @@ import (
 )
 
 // suggest returns a rule that matches a violation, and as few other bugs as
-// is possible without times, keys and nodes, which differ in each run.
+// is possible without times, keys and nodes, which differ in each run. It names neither the
+// workload nor a fault, since one run does not show that the bug needs them.
 func suggest(c Circumstances) Rule {
 	r := Rule{Name: c.defaultName(), Check: List{c.Name}}
 	if _, isRelease := parseRelease(c.testedVersion()); isRelease {
@@ -36,27 +37,20 @@ func suggest(c Circumstances) Rule {
 	default:
 		// Many bugs cause an anomaly such as a stale read.
 		r.Message = wordingPattern(detail, anomalyWordsMax)
-		r.Fault = faultsPattern(c.activeFaults())
-		if c.Workload != "" {
-			r.Workload = List{c.Workload}
-		}
 	}
 	return r
 }
 
-// faultsPattern returns a regular expression for the faults of the same kind as one of faults, or "" if
-// there are none.
-func faultsPattern(faults []string) string {
-	if len(faults) == 0 {
-		return ""
+// widen returns a suggested rule that also matches the anomalies that another one matches.
+func (r Rule) widen(other Rule) Rule {
+	r.Check = sortedUnion(r.Check, other.Check)
+	if r.Message != other.Message {
+		r.Message = ""
 	}
-	var kinds []string
-	for _, fault := range faults {
-		kind, _, _ := strings.Cut(fault, " ")
-		kinds = append(kinds, regexp.QuoteMeta(kind))
+	if r.Error != other.Error {
+		r.Error = ""
 	}
-	slices.Sort(kinds)
-	return "^(" + strings.Join(slices.Compact(kinds), "|") + ")"
+	return r
 }
 
 const (

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/checker/anomaly"
 	"ordeal/checker/report"
 	"ordeal/internal/xslices"
 	"ordeal/world"
@@ -43,7 +44,9 @@ type Triage struct {
 // client-visible anomalies, internal invariant violations in order of occurrence, and liveness
 // failures. Known and documented failures follow all others.
 func (tr *Triage) Sort(all []checker.Violation) {
-	byRank := func(a, b checker.Violation) int { return tr.rank(&a) - tr.rank(&b) }
+	byRank := func(a, b checker.Violation) int {
+		return cmp.Or(tr.rank(&a)-tr.rank(&b), anomalyRank(a)-anomalyRank(b))
+	}
 	var fresh, understood []checker.Violation
 	for _, v := range slices.SortedStableFunc(slices.Values(all), byRank) {
 		if tr.IsNew(v) {
@@ -95,6 +98,23 @@ func (tr *Triage) rank(v *checker.Violation) int {
 	default:
 		return rankInvariant
 	}
+}
+
+// anomalyRank orders the anomalies of histories, the first of which names their finding. A lost write
+// explains most others. The last two leave the cause open.
+func anomalyRank(v checker.Violation) int {
+	if len(v.Ops) == 0 {
+		return 0
+	}
+	switch v.Anomaly {
+	case anomaly.LostWrite:
+		return 0
+	case anomaly.LostOrStale:
+		return 2
+	case anomaly.Contradiction:
+		return 3
+	}
+	return 1
 }
 
 // DetectedBy returns the name of the check that found v. For a panic it includes the function.
@@ -230,6 +250,11 @@ func (tr *Triage) Failures() (all Failures) {
 		group := &all[i]
 		group.AtS = min(group.AtS, f.AtS)
 		group.Rules = sortedUnion(group.Rules, f.Rules)
+		group.Blame = group.Blame.join(f.Blame)
+		if f.Status == StatusNew && f.InHistory {
+			// The list has new failures first, so this one is new too.
+			group = &all[slices.IndexFunc(all, func(other Failure) bool { return other.InHistory || other.sameAs(f) })]
+		}
 		if f.Status == StatusNew {
 			group.addSuggestion(tr.circumstances(v))
 		}
@@ -238,8 +263,13 @@ func (tr *Triage) Failures() (all Failures) {
 }
 
 // addSuggestion adds a rule for a new violation to its failure, unless an earlier suggestion matches it.
+// For the anomalies of histories, it widens the only rule instead.
 func (f *Failure) addSuggestion(c Circumstances) {
-	if !slices.ContainsFunc(f.Suggested, func(r Rule) bool { return r.Matches(c) }) {
+	switch {
+	case slices.ContainsFunc(f.Suggested, func(r Rule) bool { return r.Matches(c) }):
+	case f.InHistory && len(f.Suggested) > 0:
+		f.Suggested[0] = f.Suggested[0].widen(suggest(c))
+	default:
 		f.Suggested = append(f.Suggested, suggest(c))
 	}
 }

@@ -41,8 +41,10 @@ func (sr *Searcher) Verify(ctx context.Context, dir string) (cases.Answer, error
 	isAdded := func(label string) bool {
 		return !slices.ContainsFunc(recorded.Config.Known, func(r known.Rule) bool { return r.Label() == label })
 	}
-	if a.IsExact || slices.ContainsFunc(a.Run.MainFailure().Rules, isAdded) {
-		a.NowKnown = a.Run.Cause().Status
+	if err == nil && (a.IsExact || slices.ContainsFunc(a.Run.MainFailure().Rules, isAdded)) {
+		if a.Run, err = sr.Runner().Confirm(ctx, a.Run); err == nil && !a.Run.HasNewFailure() {
+			a.NowKnown = a.Run.Cause().Status
+		}
 	}
 	return a, err
 }
