@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"regexp"
@@ -72,12 +73,14 @@ func withWriters(part, whole *History) *History {
 			isMissing := hasOp(part, isRead) && !hasOp(part, isWrite) && !hasOp(more, isWrite)
 			if w.Kind != Read && txn.Outcome != checker.Failed && isMissing {
 				client := fmt.Sprint("writer ", len(more.Txns))
-				more.Txns = append(more.Txns,
-					Txn{Client: client, Return: checker.Never, Outcome: checker.Unknown, Ops: []Op{w}})
+				writer := Txn{Client: client, Invoke: txn.Invoke, Return: checker.Never, Outcome: checker.Unknown}
+				writer.Ops = []Op{w}
+				more.Txns = append(more.Txns, writer)
 			}
 		}
 	}
 	more.Txns = append(more.Txns, part.Txns...)
+	slices.SortStableFunc(more.Txns, func(a, b Txn) int { return cmp.Compare(a.Invoke, b.Invoke) })
 	return more
 }
 

@@ -90,7 +90,6 @@ func (an *analysis) tornWriteAnomaly(key, writer, found, own int32) anomaly {
 	l := &an.lists[key]
 	a := anomaly{Breaks: ReadCommitted, Txns: []int{int(writer), int(l.reader)}, Keys: []string{an.keys[key]}}
 	label := an.briefLabels(a.Txns)
-	an.addWitnesses(&a)
 	a.Brief = fmt.Sprintf("%s read %s, where the appends by %s are incomplete, apart or out of order",
 		label(int(l.reader)), an.formatRead(an.keys[key], l.longest), label(int(writer)))
 	text := fmt.Sprintf("%s read %s, but %s appended",
@@ -101,12 +100,15 @@ func (an *analysis) tornWriteAnomaly(key, writer, found, own int32) anomaly {
 		}
 	}
 
+	other := an.writes[found].txn
+	a.Txns = append(a.Txns, int(other))
+	an.addWitnesses(&a)
+
 	// If the expected append was observed at another position and a different transaction took its
 	// place, the writes are interleaved. Otherwise they are incomplete or out of order.
-	if other := an.writes[found].txn; other != writer && an.writes[own].at != 0 {
+	if other != writer && an.writes[own].at != 0 {
 		a.Name = "dirty write"
 		a.Elle = "G0"
-		a.Txns = append(a.Txns, int(other))
 		a.Message = fmt.Sprintf("%s, and %s from %s was interleaved with them",
 			text, an.source(found).Value, an.txnLabel(int(other)))
 		return a
