@@ -80,6 +80,7 @@ func (g *generator) successions(all []Variant, at time.Duration) Schedule {
 			weighted(1, r.laggingFollower),
 			weighted(1, r.laggingLeader),
 			weighted(1, r.disturbedTransfer),
+			weighted(1, r.retriedTransfer),
 			weighted(1, r.lateConnection),
 			weighted(1, r.disturbedMemberChange),
 			weighted(1, r.contestedElection),
@@ -459,6 +460,34 @@ func (r *round) disturbedTransfer() {
 	r.term++
 	r.disturbTerm()
 	r.length = request + sent.After + lasts + r.election()/backlogDivisor
+}
+
+// retriedTransfer requests a transfer to a follower that has fallen behind, and repeats it when it has
+// failed, as an operator would. The second attempt meets whatever the first has left behind. It ends with
+// the loss of the leader, or else with the return of the follower.
+func (r *round) retriedTransfer() {
+	to := r.follower()
+	transfer := TransferLeader{To: to.N}
+	// The target of a transfer must be running.
+	lag := r.pick(isolate(to), oneWayCut(matchedStore, to), pauseFault{Nodes: to}, diskStall(to))
+	if lag == nil || !r.can(transfer) {
+		return
+	}
+	request := xrand.Between(r.rng, r.election()/backlogDivisor, r.election())
+	r.length = request + r.election()
+	r.add(0, r.length, r.inTerm(0, lag))
+	r.add(request, 0, transfer)
+	r.add(request+r.election()/backlogDivisor, 0, transfer) // it waits in its lane for the first one
+	if r.sometimes() {
+		return
+	}
+	r.add(0, absenceElections*r.election(), When{
+		Cond:  target.Condition{State: target.Transfer, Then: target.Transfer, After: r.soon()},
+		Until: target.Condition{State: target.Elected},
+		Fault: r.absence(matchedStore),
+	})
+	r.term++
+	r.length += r.election() / 2
 }
 
 // disturbedMemberChange changes the members, and disturbs one of the requests. The change is repeated until

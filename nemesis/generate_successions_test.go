@@ -43,7 +43,7 @@ func TestSuccessionsFitTheRunAndTheSelection(t *testing.T) {
 		"all": {
 			`then elected until elected.*: partition isolate\(matched-store\)`, `then elected.*: admin-command`,
 			`when member-change.*: partition`, `when mentions-snapshot.*: kill`,
-			`when (transfer|member-change).*matched-peer`,
+			`when (transfer|member-change).*matched-peer`, `when transfer then transfer.* until elected`,
 		},
 	} {
 		selection := mustParseSelection(t, list)
