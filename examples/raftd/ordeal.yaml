@@ -53,3 +53,8 @@ known:
     check: *stuck
     log: Installed remote snapshot
     log_repeats: 8
+  - name: a leader is stuck in an earlier transfer
+    link: https://github.com/hashicorp/raft/issues/696
+    check: *stuck
+    message: leadership transfer in progress
+    earlier_fault: transfer-leader
