@@ -100,8 +100,8 @@ func natsLosses() []ruleCase {
 	interest := divergence("contents of interest stream GEN1", "first_seq")
 	reset := failure("assertion", `Reset clustered state {"err":"last sequence mismatch","stream":"GEN3"}`)
 	reset.Settings = map[string]string{"sync_interval": "default"}
-	resetting := outage(`n2 is not serving (group node unhealthy), log: "[ERR] Error applying ` +
-		`stream entries to '$G > KV_ordeal': last sequence mismatch"`)
+	resetting := outage("n2 is not serving (group node unhealthy)").
+		logging("[ERR] Error applying stream entries to '$G > KV_ordeal': last sequence mismatch")
 	resetting.Settings = reset.Settings
 	const reverted = "ordeal: the power loss reverted unsynced changes of jetstream/"
 	end := divergence("end of stream KV_ordeal", "last_seq")

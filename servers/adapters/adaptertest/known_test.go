@@ -58,7 +58,11 @@ func (o observed) logging(line string) observed {
 }
 
 func (o observed) beforePowerLoss(line string) observed {
-	o.Log = func(world.NodeID, world.Time, world.Time) []string { return []string{line} }
+	lines := []string{line}
+	if o.Log != nil {
+		lines = append(lines, o.Log(0, 0, 0)...)
+	}
+	o.Log = func(world.NodeID, world.Time, world.Time) []string { return lines }
 	return o.afterPowerLossOf(1)
 }
 

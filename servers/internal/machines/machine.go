@@ -84,8 +84,6 @@ type Machine struct {
 	hasErrorTrap atomic.Bool
 	// served is set once the current or last process has been seen serving.
 	served atomic.Bool
-	// servedAt is the world.Time at which the node was last seen serving, or 0.
-	servedAt atomic.Int64
 	// reconfigured is set from a change of the node's settings until the node is next seen serving.
 	reconfigured atomic.Bool
 }

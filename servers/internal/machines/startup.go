@@ -191,7 +191,6 @@ func (m *Machine) CheckServing() error {
 	}
 	if m.lastExits.CompareAndSwap(before, &after) {
 		m.served.Store(true)
-		m.servedAt.Store(int64(m.log.Now()))
 		m.reconfigured.Store(false)
 		s.rollout.noteServing(m)
 	}

@@ -141,8 +141,11 @@ func (v *Supervisor) failingServices() string {
 	return strings.Join(all, "; ")
 }
 
+// currentErrorAge bounds the age of a logged error that explains why a running node does not serve. An
+// older one mostly stems from a fault that has ended.
+const currentErrorAge = 2 * time.Second
+
 // QuoteCause returns the suffix with which a message quotes the reason why the node does not serve, or "".
-// For a running node, that is an error since it was last seen serving.
 func (m *Machine) QuoteCause() string {
 	if !m.IsUp() {
 		if e := m.Exits(); e.consecutive > 0 {
@@ -150,20 +153,14 @@ func (m *Machine) QuoteCause() string {
 		}
 		return m.lastWords().Quote(serverlog.LineBytesMax)
 	}
-	now := m.log.Now()
-	line := m.log.ErrorDuring(world.Time(m.servedAt.Load()), now)
-	quote := serverlog.Quote(line.Text)
-	if age := now.Sub(line.At); quote != "" && age >= time.Second {
-		quote += fmt.Sprintf(" (%.0f s earlier)", age.Seconds())
-	}
-	return quote
+	return m.QuoteErrorDuring(time.Now().Add(-currentErrorAge), time.Now())
 }
 
 // QuoteErrorDuring is like QuoteCause for a call that has failed. It quotes only an error that the node has
 // logged meanwhile.
 func (m *Machine) QuoteErrorDuring(began, ended time.Time) string {
 	now := m.log.Now()
-	return serverlog.Quote(m.log.ErrorDuring(now.Add(-time.Since(began)), now.Add(-time.Since(ended))).Text)
+	return serverlog.Quote(m.log.ErrorDuring(now.Add(-time.Since(began)), now.Add(-time.Since(ended))))
 }
 
 // recentOutput returns the last lines of the current or last process, without any usage text. The result of

@@ -164,18 +164,12 @@ func Texts(lines []nodelog.Line) []string {
 }
 
 // ErrorDuring returns the likeliest cause among the errors that the current or last process has logged
-// during an interval or just after it, and its time. The text is "" if there is none.
-func (l *Log) ErrorDuring(from, to world.Time) nodelog.Line {
+// during an interval or just after it, or "".
+func (l *Log) ErrorDuring(from, to world.Time) string {
 	lines := xslices.Filter(l.Lines(LastLinesMax), func(line nodelog.Line) bool {
 		return line.At >= from && line.At.Sub(to) < burstLength && scoreLine(line.Text) > 0
 	})
-	cause := LikelyCause(Texts(lines))
-	for _, line := range slices.Backward(lines) {
-		if line.Text == cause {
-			return line
-		}
-	}
-	return nodelog.Line{}
+	return LikelyCause(Texts(lines))
 }
 
 // kindWordsMax bounds the result of PlainWords.

@@ -83,7 +83,7 @@ func TestOnlyErrorsDuringACallAreQuoted(t *testing.T) {
 	l.Print("put received")
 	require.Zero(t, l.ErrorDuring(now, now))
 	l.Print("put failed")
-	require.Equal(t, "put failed", l.ErrorDuring(now, now).Text)
+	require.Equal(t, "put failed", l.ErrorDuring(now, now))
 }
 
 func TestServerLogsAreText(t *testing.T) {

@@ -120,7 +120,8 @@ known:
     link: findings/nats-replica-skips-new-messages-after-a-power-loss.sh
     versions: v2.15.3
     check: *unrecovered
-    message: 'group node unhealthy.*Error applying stream entries .*: last sequence mismatch'
+    message: group node unhealthy
+    log: 'Error applying stream entries .*: last sequence mismatch'
     setting: {sync_interval: [default, 2s]}
     log_before_power_loss: reverted unsynced changes of .*/S-R\d\w-\w+/msgs/
   - name: a refused write takes effect
