@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -52,8 +53,10 @@ func transferLeader(p world.Proc, t target.Target, before target.Region, to worl
 		return r.Leader != 0 && r.Leader != before.Leader && r.Term >= before.Term
 	})
 	if !moved {
-		return withoutEffect("leadership of %s did not move from %s",
-			phrase.Region(before.ID), NameOf(t, before.Leader)), err
+		e := withoutEffect("leadership of %s did not move from %s", phrase.Region(before.ID), NameOf(t, before.Leader))
+		// A server may have begun the transfer, and only the simulated store would show that.
+		e.Unknown = has[target.Processes](t) && !errors.Is(err, target.ErrCommandRejected)
+		return e, err
 	}
 	e := withEffect("leadership of %s moved from %s to %s",
 		phrase.Region(before.ID), NameOf(t, before.Leader), NameOf(t, now.Leader))

@@ -81,6 +81,7 @@ type Rule struct {
 	// EarlierFault is a regular expression for a fault that took effect on any node, at any time before the
 	// failure. It is matched against the fault as schedule.txt spells it, and against its effect as the
 	// report shows it, which names the functions of a held goroutine. Use it for damage that appears late.
+	// A transfer or an admin command with an unknown outcome counts too.
 	//
 	// Example: held in .*becomeLeader
 	EarlierFault string `json:"earlier_fault,omitempty" yaml:"earlier_fault"`
@@ -194,7 +195,7 @@ const reconfigureVariant = "restart/reconfigure"
 // names reports whether a fault that has preceded a violation is one that the rule requires.
 func (r Rule) names(c Circumstances, fault world.FaultRecord) bool {
 	isActive := r.Fault != "" && matchesAny(r.Fault, fault.Fault) && slices.Contains(c.activeFaults(), fault.Fault)
-	isEarlier := r.EarlierFault != "" && fault.TookEffect && matchesAny(r.EarlierFault, fault.Fault, fault.Evidence)
+	isEarlier := r.EarlierFault != "" && mayHaveActed(fault) && matchesAny(r.EarlierFault, fault.Fault, fault.Evidence)
 	hasChanged := len(r.Changed) > 0 && fault.Variant == reconfigureVariant
 	needsPowerLoss := r.MajorityLostPower || r.LogBeforePowerLoss != ""
 	return isActive || isEarlier || hasChanged || (needsPowerLoss && c.hasCutPower(fault))
@@ -301,12 +302,15 @@ func (c Circumstances) activeFaults() (texts []string) {
 // seen. Bystanders count, because an earlier leader may have passed its damage on to the other nodes.
 func (c Circumstances) earlierFaults() (texts []string) {
 	for _, fault := range c.Faults {
-		if fault.HasSource() && fault.TookEffect && fault.From() <= c.Seen {
+		if fault.HasSource() && mayHaveActed(fault) && fault.From() <= c.Seen {
 			texts = append(texts, fault.Fault, fault.Evidence)
 		}
 	}
 	return texts
 }
+
+// mayHaveActed reports whether a fault has taken effect, or has sent a request whose outcome is unknown.
+func mayHaveActed(fault world.FaultRecord) bool { return fault.TookEffect || fault.Unknown }
 
 // wasImpairedBy reports whether a fault that was active in [from, to] has then affected a node of the
 // failure. A rolling restart, for example, affects each node only during its turn.

@@ -140,6 +140,10 @@ func TestEarlierFaultMustHaveTakenEffectBefore(t *testing.T) {
 	require.True(t, Rule{EarlierFault: "^hold-goroutine"}.Matches(c))
 	require.False(t, Rule{EarlierFault: `main\.follow`}.Matches(c))
 
+	failed := c
+	failed.Faults = []world.FaultRecord{{Fault: "transfer-leader", AtS: 1, HealS: 1, Unknown: true}}
+	require.True(t, Rule{EarlierFault: "transfer"}.Matches(failed), "a failed request may have done damage")
+
 	elsewhere := c
 	elsewhere.Bystanders = hold.Nodes
 	require.True(t, rule.Matches(elsewhere), "damage spreads")

@@ -25,7 +25,11 @@ const adminCommandTimeout = 3 * time.Second
 
 // RunAdminCommand implements target.AdminCommands.
 func (s adminCommander) RunAdminCommand(_ world.Proc, n world.NodeID, name string) error {
-	err := runAdminCommand(context.Background(), s.cluster.node(n), s, name)
+	return markRejection(runAdminCommand(context.Background(), s.cluster.node(n), s, name))
+}
+
+// markRejection adds target.ErrCommandRejected to the error of a request that has had no effect.
+func markRejection(err error) error {
 	if errors.Is(err, workloads.ErrNoEffect) {
 		return fmt.Errorf("%w: %w", target.ErrCommandRejected, err)
 	}

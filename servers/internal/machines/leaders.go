@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -304,15 +305,14 @@ type leaderTransferer struct {
 func (s leaderTransferer) TransferLeader(_ world.Proc, _ uint64, to world.NodeID) error {
 	from := s.cluster.leaders.current.Load()
 	if from == 0 {
-		return errors.New("no known leader")
+		return fmt.Errorf("%w: no known leader", target.ErrCommandRejected)
 	}
 	leader, transferee := s.cluster.node(world.NodeID(from)), s.cluster.node(to)
 	// A transfer is an election, and gets as much time.
 	ctx, cancel := context.WithTimeout(context.Background(), s.cluster.params.Election)
 	defer cancel()
-	return s.cluster.Request(ctx, StateTransfer, rolesOf(leader, transferee), func(ctx context.Context) error {
-		return s.adapter.Transfer(ctx, leader.Node, transferee.Node)
-	})
+	transfer := func(ctx context.Context) error { return s.adapter.Transfer(ctx, leader.Node, transferee.Node) }
+	return markRejection(s.cluster.Request(ctx, StateTransfer, rolesOf(leader, transferee), transfer))
 }
 
 // watchCoordinator starts polling for the leader of the coordinator, if the adapter can report it.
