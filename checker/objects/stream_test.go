@@ -98,6 +98,39 @@ func TestStreams(t *testing.T) {
 	require.Greater(t, corrupted, 1_000)
 }
 
+// TestPollsFromTheCommittedOffset sends three records, the first of which one consumer receives.
+func TestPollsFromTheCommittedOffset(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ anomaly, resumesAt string }{
+		{resumesAt: "0"},
+		{resumesAt: "1"},
+		{resumesAt: "2", anomaly: "lost record"},
+	} {
+		h := &checker.History{}
+		add := func(o checker.Op) {
+			o.ID, o.Client, o.Outcome = len(h.Ops)+1, len(h.Ops), checker.Ok
+			o.Invoke, o.Return = world.Time(2*o.ID), world.Time(2*o.ID+1)
+			h.Ops = append(h.Ops, o)
+		}
+		for _, offset := range []string{"0", "1", "2"} {
+			add(checker.Op{Kind: checker.Send, Value: offset, Found: true, Read: offset})
+		}
+		for _, offset := range []string{"0", c.resumesAt} {
+			records := []checker.KV{{Key: offset, Value: offset}}
+			add(checker.Op{Kind: checker.Poll, Value: checker.FromCommitted, Pairs: records})
+		}
+		check := checkAs(ByName("stream"), "")
+		result, err := check(h)
+		require.NoError(t, err)
+		if c.anomaly == "" {
+			require.Equal(t, checker.OK, result.Verdict, result.Reasons)
+			continue
+		}
+		require.Equal(t, c.anomaly, result.Violations[0].Anomaly)
+		requireTrueCounterexamples(t, h, result, check)
+	}
+}
+
 // TestIDs checks that a duplicate ID is a violation.
 func TestIDs(t *testing.T) {
 	t.Parallel()
