@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -111,6 +112,59 @@ func TestOverlappingLeadership(t *testing.T) {
 		}
 		require.Equal(t, c.fails, len(kinds) > 0, "%+v: %v", c, kinds)
 		require.Equal(t, c.families == "pause", excused > 0, "%+v", c)
+	}
+}
+
+// skewedService is a leaseService whose wall clock can jump.
+type skewedService struct{ leaseService }
+
+func (*skewedService) Nodes() []target.Node                          { return []target.Node{{ID: 1}} }
+func (*skewedService) Up(world.NodeID) bool                          { return true }
+func (*skewedService) Crash(world.NodeID) (target.LostWrites, error) { return target.LostWrites{}, nil }
+func (*skewedService) Restart(world.NodeID) error                    { return nil }
+
+func (s *skewedService) JumpWallClock(_ world.NodeID, by time.Duration) error {
+	for name, l := range s.leases {
+		s.leases[name] = lease{holder: l.holder, until: l.until.Add(-by)}
+	}
+	return nil
+}
+
+// TestOverlapIsExcusedByTheSizeOfFaults cuts the leaders off, and adds a fault each second.
+func TestOverlapIsExcusedByTheSizeOfFaults(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		faults   []string
+		overstay time.Duration
+		want     checker.Verdict
+	}{
+		{faults: []string{"clock all jump(0.001s)"}, overstay: time.Second, want: checker.FAIL},
+		{faults: []string{"clock all jump(0.09s)"}, want: checker.OK},
+		{faults: []string{"clock all jump(1s)"}, want: checker.OK},
+		{
+			faults:   []string{"for 0.001s pause client(0)", "for 0.001s pause client(1)", "for 0.001s pause client(2)"},
+			overstay: time.Second,
+			want:     checker.FAIL,
+		},
+	} {
+		schedule := ""
+		for second := 1; second < 36; second++ {
+			if second%4 == 1 {
+				schedule += fmt.Sprintf("+%ds for 3.5s partition holder(0)\n", second)
+			}
+			for _, fault := range c.faults {
+				schedule += fmt.Sprintf("+%d.5s %s\n", second, fault)
+			}
+		}
+		s, err := harness.Run(harness.Config{
+			System:   &skewedService{leaseService{overstay: c.overstay}},
+			Workload: "election",
+			Schedule: schedule,
+			Clients:  3,
+			Duration: 40 * time.Second,
+		})
+		require.NoError(t, err)
+		require.Equal(t, c.want, s.Verdict, "%+v: %v", c, s.Reasons)
 	}
 }
 

@@ -3,6 +3,7 @@ package harness
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"ordeal/workloads"
 	"ordeal/world"
@@ -11,9 +12,6 @@ import (
 // A check may pass over misbehavior only with an excuse that cites the record: an injected fault, a
 // measured stall of the machine, or a declaration of the user. A late response or an error is no
 // excuse, because the tested code can produce it. Summary.Excused counts the excuses of a run.
-
-// clientPauseVariant is the only fault that keeps a live client from running.
-const clientPauseVariant = "pause/client"
 
 // excuse counts n excuses. reason has the form "what (cause)", such as "exit (disk error)". It must
 // not contain nodes, keys or times, because a search adds up the counts of its runs.
@@ -33,41 +31,59 @@ type stall struct{ from, to world.Time }
 // stalls returns the measured stalls so far, in order. There are none in simulated time.
 func (rec *record) stalls() []stall { return rec.env.stallMeter.list() }
 
-// shows reports whether the record shows a cause for a client at any moment since a time.
-func (rec *record) shows(cause workloads.Cause, client int, since world.Time) bool {
+// sizeOf returns the sum of the sizes that a cause has had for a client since a time. isKnown is false
+// if the cause has occurred with an unknown size.
+func (rec *record) sizeOf(cause workloads.Cause, client int, since world.Time) (sum time.Duration, isKnown bool) {
 	if cause == workloads.MachineStall {
-		return slices.ContainsFunc(rec.stalls(), func(s stall) bool { return s.to >= since })
+		return 0, !slices.ContainsFunc(rec.stalls(), func(s stall) bool { return s.to >= since })
 	}
 	for _, f := range rec.env.table.All {
-		if f.To() >= since && isCause(f, cause, client) {
-			return true
+		hadNoEffect := f.Inert() && !f.Active // the effect of an active fault may not be known yet
+		if f.To() < since || hadNoEffect {
+			continue
 		}
-	}
-	return false
-}
-
-// isCause reports whether a fault is the given cause for a client.
-func isCause(f world.FaultRecord, cause workloads.Cause, client int) bool {
-	if f.Inert() && !f.Active { // the effect of an active fault may not be known yet
-		return false
-	}
-	return slices.ContainsFunc(f.Impairments, func(i world.Impairment) bool {
-		if cause == workloads.ClockFault {
-			return i.Kind == world.ClockChanged
-		}
-		return f.Variant == clientPauseVariant && i.Client == client
-	})
-}
-
-// excuseFor returns workloads.Ctx.Excuse for a client.
-func (cl *clients) excuseFor(client int) func(string, world.Time, ...workloads.Cause) bool {
-	return func(what string, since world.Time, causes ...workloads.Cause) bool {
-		for _, cause := range causes {
-			if cl.record.shows(cause, client, since) {
-				cl.verdict.excuse(fmt.Sprintf("%s (%s)", what, cause), 1)
-				return true
+		var largest time.Duration // a jump of several clocks counts once
+		for _, i := range f.Impairments {
+			if !isCause(i, cause, client) {
+				continue
 			}
+			size, isKnown := i.Size()
+			if !isKnown {
+				return 0, false
+			}
+			largest = max(largest, size)
 		}
-		return false
+		sum += largest
 	}
+	return sum, true
+}
+
+// isCause reports whether an impairment is the given cause for a client.
+func isCause(i world.Impairment, cause workloads.Cause, client int) bool {
+	if cause == workloads.ClockFault {
+		return i.Kind == world.ClockChanged
+	}
+	return i.Kind == world.ClientImpaired && i.Halts && i.Client == client
+}
+
+// clientExcuses provides the excuses of one client.
+type clientExcuses struct {
+	record  *record
+	verdict *verdict
+	client  int
+}
+
+// excuse implements workloads.Ctx.Excuse. It names the cause that has exceeded the tolerated size.
+func (e clientExcuses) excuse(
+	what string, since world.Time, tolerated time.Duration, causes ...workloads.Cause,
+) (sum time.Duration, isExcused bool) {
+	for _, cause := range causes {
+		size, isKnown := e.record.sizeOf(cause, e.client, since)
+		sum += size
+		if !isKnown || sum > tolerated {
+			e.verdict.excuse(fmt.Sprintf("%s (%s)", what, cause), 1)
+			return sum, true
+		}
+	}
+	return sum, false
 }

@@ -15,7 +15,10 @@ func TestOnlyMeasuredStallsExcuse(t *testing.T) {
 	var now world.Time
 	meter := &stallMeter{now: func() world.Time { return now }}
 	rec := &record{env: &environment{stallMeter: meter}}
-	hasStalled := func(since world.Time) bool { return rec.shows(workloads.MachineStall, 0 /* client */, since) }
+	hasStalled := func(since world.Time) bool {
+		_, isKnown := rec.sizeOf(workloads.MachineStall, 0 /* client */, since)
+		return !isKnown
+	}
 	for range 100 {
 		now = now.Add(stallTick)
 		meter.tick()

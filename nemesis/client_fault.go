@@ -101,7 +101,7 @@ func (f clientFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
 		evidence = withoutEffect("c%d held a lock", client)
 	}
 	note(t, "Client", fmt.Sprintf("c%d", client))
-	s := subject{kind: world.ClientImpaired, client: client, aspect: f.Kind}
+	s := subject{kind: world.ClientImpaired, client: client, halts: f.Kind == world.ClientPause, aspect: f.Kind}
 	if VariantOf(f) == clientInterruptions.Name && len(rowOf(t).table.effectsOn(s)) > 0 {
 		skipf("c%d already has such an interruption", client) // the target counts for only one
 	}

@@ -28,6 +28,8 @@ type subject struct {
 	client     int
 	// mild becomes world.Impairment.Mild.
 	mild bool
+	// halts becomes world.Impairment.Halts.
+	halts bool
 	// aspect, which must be comparable, distinguishes subjects whose other fields are equal.
 	aspect any
 }
@@ -369,6 +371,7 @@ func impairDisk(t target.Target, n world.NodeID, f world.DiskFault) error {
 	recordSize(t, disk, func(i *world.Impairment) {
 		growDelay(i, f.Slow)
 		i.Bounded = !f.CausesErrors() && !f.Stalls
+		i.Halts = f.Stalls && !f.CausesErrors()
 		i.LowSpace = f == world.DiskFault{Low: true}
 	})
 	return err

@@ -127,7 +127,7 @@ type HoldGoroutine struct {
 
 // heldGoroutine is the subject of a hold on a node.
 func heldGoroutine(n world.NodeID) subject {
-	return subject{kind: world.NodeDisturbed, node: n, aspect: HoldGoroutine{}}
+	return subject{kind: world.NodeDisturbed, node: n, halts: true, aspect: HoldGoroutine{}}
 }
 
 const (

@@ -114,6 +114,11 @@ func (row *faultRow) hasStoppedNode() bool {
 // markGraceful records that the fault shuts its nodes down, instead of crashing them.
 func (row *faultRow) markGraceful() { row.table.locked(func() { row.record.Graceful = true }) }
 
+// markVersionChange records that the fault stops its node to start another version.
+func (row *faultRow) markVersionChange() {
+	row.table.locked(func() { row.record.ChangesVersion = true })
+}
+
 // notEnded is the end of an impairment that lasts.
 const notEnded = -1
 
@@ -225,7 +230,7 @@ func appendImpairment(all []world.Impairment, i world.Impairment) []world.Impair
 
 // beginImpairment records an impairment from now on, and returns it. Table.mu must be held.
 func (row *faultRow) beginImpairment(s subject) *world.Impairment {
-	i := &world.Impairment{Kind: s.kind, Node: s.node, Client: s.client, Mild: s.mild}
+	i := &world.Impairment{Kind: s.kind, Node: s.node, Client: s.client, Mild: s.mild, Halts: s.halts}
 	i.FromS, i.ToS = row.table.now().Seconds(), notEnded
 	if s.peer != 0 {
 		i.Peers = []world.NodeID{s.peer}

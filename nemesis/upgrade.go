@@ -114,6 +114,7 @@ func (f upgradeFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 
 	n := f.Nodes.narrow(t, f.selectNode(t, u))
 	markBegin(p)
+	rowOf(t).markVersionChange()
 	return f.replace(t, u, n)
 }
 

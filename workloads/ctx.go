@@ -55,9 +55,12 @@ type Ctx struct {
 	Final func(c *Ctx, key string) bool
 	// Fail reports a violation that the history cannot show.
 	Fail func(p checker.Property, format string, args ...any)
-	// Excuse reports whether the run's record shows one of the causes at any moment since a time. If
-	// so, the summary counts an excuse for what, which names an observation that the caller then ignores.
-	Excuse func(what string, since world.Time, causes ...Cause) bool
+	// Excuse reports whether the run's record shows causes since a time whose sizes add up to more than
+	// tolerated. If so, the summary counts an excuse for what, which names an observation that the caller
+	// then ignores. Otherwise size is that sum, for which the caller must still allow.
+	Excuse func(
+		what string, since world.Time, tolerated time.Duration, causes ...Cause,
+	) (size time.Duration, isExcused bool)
 	// Transcript, if not nil, records the calls.
 	Transcript *Transcript
 
@@ -85,11 +88,12 @@ type Cause string
 
 // The causes that a run records.
 const (
-	// ClockFault is an injected change of any node's clock.
+	// ClockFault is an injected change of any node's clock. Its size is that of the jump.
 	ClockFault Cause = "clock fault"
-	// ClientPause is an injected pause of this client.
+	// ClientPause is an injected pause of this client. Its size is its length.
 	ClientPause Cause = "client pause"
 	// MachineStall is a period in which the machine did not run the harness. It needs real time.
+	// Its size is unknown, because other processes may have stalled for longer.
 	MachineStall Cause = "machine stall"
 )
 

@@ -26,6 +26,8 @@ const (
 	// long ones let a fault outlast the lease.
 	leadMin = 200 * time.Millisecond
 	leadMax = 8 * lockTTL
+	// leadSlackMax is the largest sum of pauses and jumps of clocks during which a leader is still checked.
+	leadSlackMax = lockTTL - lockValidity
 )
 
 func electionWorkload() Workload {
@@ -45,8 +47,9 @@ func electionWorkload() Workload {
 // elections lets three clients campaign for each leadership, with a library that renews its lease of 2 s by
 // itself. A leader resigns after a while. No two periods of leadership may overlap.
 //
-// A client cannot notice that its lease has expired while it is paused, or if a server's clock has jumped. Its
-// leadership is therefore not checked during such a fault, nor for one lease afterward.
+// A client cannot notice that its lease has expired while it is paused, or if a server's clock has jumped. Such
+// faults excuse an overlap of their own size. If they add up to more than 0.2 s, the leadership is not checked
+// while they last, nor for one lease afterward.
 func elections(c *Ctx) {
 	name := fmt.Sprint("election-", c.ID%max(1, c.Clients/candidatesPerElection))
 	c.loop(func() { c.lead(name, xrand.LogBetween(c.Rand, leadMin, leadMax), false /* isFinal */) })
@@ -66,6 +69,8 @@ type candidate struct {
 	// isExcused is set if that poll has found a leader that may have been unable to notice the end of its
 	// lease.
 	isExcused bool
+	// ledUntil is the time until which that leader has certainly led, unless it is excused.
+	ledUntil world.Time
 }
 
 // poll updates the view. A late response excuses nothing, because the elector itself may have blocked.
@@ -78,8 +83,13 @@ func (v *candidate) poll() {
 		period = ""
 	}
 	v.period, v.returned = period, v.Proc.Now()
-	v.isExcused = period != "" &&
-		v.Excuse("poll of a leader", v.sent.Add(-lockTTL), ClientPause, ClockFault, MachineStall)
+	v.isExcused = false
+	if period == "" {
+		return
+	}
+	since := v.sent.Add(-lockTTL)
+	slack, isExcused := v.Excuse("poll of a leader", since, leadSlackMax, ClientPause, ClockFault, MachineStall)
+	v.isExcused, v.ledUntil = isExcused, v.sent.Add(-slack)
 }
 
 func (v *candidate) pollAgain() {
@@ -151,12 +161,15 @@ func (v *candidate) recordUntilExcused(continues func() bool) {
 		if v.period != first.period || v.isExcused {
 			break
 		}
+		if v.ledUntil < first.returned {
+			continue
+		}
 		if release == nil {
 			acquire := v.Rec.Begin(checker.Op{Kind: checker.Acquire, Key: v.name}, first.sent)
 			v.Rec.End(acquire, checker.Ok, first.returned)
-			release = v.Rec.Begin(checker.Op{Kind: checker.Release, Key: v.name}, v.sent)
+			release = v.Rec.Begin(checker.Op{Kind: checker.Release, Key: v.name}, v.ledUntil)
 		}
-		release.Invoke = v.sent // the run may end at any time
+		release.Invoke = max(release.Invoke, v.ledUntil) // the run may end at any time
 	}
 	if release != nil {
 		v.describeResponse(func() string {

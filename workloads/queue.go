@@ -95,7 +95,8 @@ func queueSetup(c *Ctx) {
 // timeout. A queue must deliver a message until it is acknowledged, and never afterward.
 //
 // The queues are drained at the end of a run. If a working queue withholds a message for six
-// redelivery timeouts, the run fails. After a clock fault, such a run is INCONCLUSIVE instead.
+// redelivery timeouts, the run fails. If clocks have jumped by more than one such timeout in all, the
+// run is INCONCLUSIVE instead.
 func queues(c *Ctx) {
 	q := &queueClient{
 		Ctx:        c,
@@ -291,12 +292,19 @@ func finalQueue(c *Ctx, queue string) bool {
 	return drainQueue(c, queue)
 }
 
+// excusesRedelivery reports whether the jumps of clocks explain a missing redelivery. The drain waits
+// long enough for those that add up to one redelivery timeout.
+func (c *Ctx) excusesRedelivery() bool {
+	_, isExcused := c.Excuse("missing redelivery", 0 /* since */, RedeliverAfter, ClockFault)
+	return isExcused
+}
+
 // drainQueue consumes messages until none is left, or until a working queue has delivered none to
 // any client for drainPollsMax polls. It records the result as a drain, for which the checker
 // requires that no message is outstanding. An empty backlog alone does not end the drain, because a
 // replica that is catching up may report one.
 //
-// If a backlog remains after a clock fault, the drain is recorded as failed, which is not a
+// If a backlog remains after a large clock fault, the drain is recorded as failed, which is not a
 // violation: a wall clock that has jumped can delay a redelivery for hours.
 func drainQueue(c *Ctx, queue string) bool {
 	// polls counts the empty polls since the last progress of any client. An error reduces the
@@ -345,7 +353,7 @@ func drainQueue(c *Ctx, queue string) bool {
 		empty := left == 0 && outstanding == 0
 		done := empty || polls >= c.drainPolls()
 		awaitsRedelivery := outstanding > 0 && (left > 0 || !hasBacklog(c.Client))
-		if !done || (awaitsRedelivery && c.Excuse("missing redelivery", 0 /* since */, ClockFault)) {
+		if !done || (awaitsRedelivery && c.excusesRedelivery()) {
 			err = fmt.Errorf("%d messages were never acknowledged, and the client counts %d in the queue",
 				outstanding, left)
 		} else if left > 0 {

@@ -299,18 +299,24 @@ func TestServices(t *testing.T) {
 // JumpWallClock implements target.WallClocks.
 func (*service) JumpWallClock(world.NodeID, time.Duration) error { return nil }
 
-// TestClockFaultExplainsAStuckMessage checks that a clock fault excuses a message that remains in
-// the queue, but not one that is lost.
+// TestClockFaultExplainsAStuckMessage checks that a large clock fault excuses a message that remains
+// in the queue, but not one that is lost.
 func TestClockFaultExplainsAStuckMessage(t *testing.T) {
 	t.Parallel()
-	for bug, want := range map[string]checker.Verdict{
-		"never redelivers": checker.INCONCLUSIVE,
-		"loses messages":   checker.FAIL,
+	for _, c := range []struct {
+		bug, schedule string
+		want          checker.Verdict
+	}{
+		{"never redelivers", "+1s clock all back(60s)", checker.INCONCLUSIVE},
+		{"never redelivers", "+1s clock all back(0.6s)\n+2s clock all back(0.6s)", checker.INCONCLUSIVE},
+		{"never redelivers", "+1s clock all back(0.001s)", checker.FAIL},
+		{"loses messages", "+1s clock all back(60s)", checker.FAIL},
 	} {
-		r, err := harness.Run(harness.Config{System: &service{bug: bug}, Workload: "queue", Duration: 5 * time.Second,
-			Schedule: "+1s clock all back(60s)"})
+		r, err := harness.Run(harness.Config{
+			System: &service{bug: c.bug}, Workload: "queue", Duration: 5 * time.Second, Schedule: c.schedule,
+		})
 		require.NoError(t, err)
-		require.Equal(t, want, r.Verdict, "%s: %v", bug, r.Reasons)
+		require.Equal(t, c.want, r.Verdict, "%+v: %v", c, r.Reasons)
 	}
 }
 

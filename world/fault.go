@@ -260,8 +260,8 @@ func (e *LinkEffects) Add(o LinkEffects) {
 type FaultRecord struct {
 	// Kind is the fault's family, or "" if the record is no fault.
 	Kind string `json:"kind"`
-	// Variant is the full name of the fault's variant, such as "kill/pd". Code that excuses a failure must
-	// compare this name, because a family includes faults of PD and of clients.
+	// Variant is the full name of the fault's variant, such as "kill/pd". It does not show the size
+	// or the place of the fault, so an excuse must follow from Impairments.
 	Variant string `json:"variant,omitempty"`
 	// Step is the position in the run's plan of the step whose schedule has the fault, counting from
 	// 1. It is 0 for the faults during the workload, and -1 for those during the system's start.
@@ -318,6 +318,8 @@ type FaultRecord struct {
 	Unknown bool `json:"unknown,omitempty"`
 	// Graceful is set if the fault has shut its nodes down with SIGTERM, which is no crash.
 	Graceful bool `json:"graceful,omitempty"`
+	// ChangesVersion is set if the fault has stopped its node to start another version.
+	ChangesVersion bool `json:"changes_version,omitempty"`
 	// Lost is the kind of data that a node has lost, or "" if the record describes no loss. If it
 	// is set, Nodes lists only that node.
 	Lost LostData `json:"lost,omitempty"`

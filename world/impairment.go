@@ -56,6 +56,9 @@ type Impairment struct {
 	DelayS float64 `json:"delay_s,omitempty"`
 	// LossPercent is the share of the messages that degraded links lose.
 	LossPercent uint64 `json:"loss_percent,omitempty"`
+	// Halts is set if the impairment keeps a client, a goroutine or the syncs of a disk from running
+	// for as long as it lasts, and does nothing else.
+	Halts bool `json:"halts,omitempty"`
 	// LowSpace is set for a disk that works, but has only its reserve of space left.
 	LowSpace bool `json:"low_space,omitempty"`
 	// Origin is the time from which FromS and ToS count. It equals the Origin of the impairment's
@@ -78,6 +81,21 @@ func (i Impairment) To() Time { return i.Origin + timeOfSeconds(i.ToS) }
 
 // Delay returns DelayS as a duration.
 func (i Impairment) Delay() time.Duration { return timeOfSeconds(i.DelayS).Sub(0) }
+
+// Size returns the longest time by which the impairment has delayed any work, or has shifted a
+// clock. isKnown is false if it may have done more, such as failing an operation or stopping a node.
+func (i Impairment) Size() (size time.Duration, isKnown bool) {
+	if i.Halts || i.Kind == NodePaused || i.Kind == LinksCut {
+		return i.To().Sub(i.From()), true
+	}
+	return i.Delay(), i.Bounded && i.LossPercent == 0
+}
+
+// Exceeds reports whether the impairment may have done more than a delay of the given length.
+func (i Impairment) Exceeds(delay time.Duration) bool {
+	size, isKnown := i.Size()
+	return !isKnown || size > delay
+}
 
 // During reports whether the impairment held at any moment of [from, to].
 func (i Impairment) During(from, to Time) bool { return i.From() <= to && i.To() >= from }

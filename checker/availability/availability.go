@@ -165,7 +165,7 @@ const (
 	Promised Failover = iota
 	// Undeclared makes the result unexercised instead, with an error that wraps ErrUndeclared.
 	Undeclared
-	// NoFailover excuses the outage.
+	// NoFailover excuses the outage, which Result.Doubt then describes.
 	NoFailover
 )
 
@@ -179,8 +179,8 @@ type Result struct {
 	// Warnings lists the signs of a weak test that do not suffice for Unexercised.
 	Warnings []string
 	// Doubt describes the longest outage beyond the limit during which a quorum was untouched, and
-	// which is excused because an impaired node may have led. It is "" if there is none, or if the
-	// check has failed.
+	// which is excused because an impaired node may have led, or by NoFailover. It is "" if there is
+	// none, or if the check has failed.
 	Doubt string
 	// Checks counts the requests that have succeeded while each property was enforced, and its
 	// violation. A property without any is omitted.

@@ -57,10 +57,14 @@ func (j *judge) violation(outages []outage) *checker.Violation {
 
 // describeDoubt returns Result.Doubt for an outage.
 func (j *judge) describeDoubt(o outage) string {
+	excuse := "an impaired node may have led"
+	if j.promise.Failover == NoFailover {
+		excuse = "the system promises no failover"
+	}
 	return fmt.Sprintf("long outage beside an untouched majority: for %v from %s on, no %s%s succeeded, although the "+
-		"limit is %v; that is no violation only because an impaired node may have led",
+		"limit is %v; that is no violation only because %s",
 		o.length().Round(time.Millisecond), checker.Clock(o.requests[0].invoked), o.kind, j.describeScope(o.requests),
-		j.limitOf(o.class).Round(time.Millisecond))
+		j.limitOf(o.class).Round(time.Millisecond), excuse)
 }
 
 // describeRefusals returns the warning for a node that has refused all requests.

@@ -77,14 +77,11 @@ func isSmall(i world.Impairment, promise Promise) bool {
 	return i.Bounded && i.LossPercent <= minorLossMax && i.Delay() <= minorFactor*promise.negligible()
 }
 
-// isBrief reports whether an impairment has only interrupted messages or a process, and for much
-// less than any timeout.
+// isBrief reports whether an impairment has only interrupted messages, syncs or a process, and for
+// much less than any timeout.
 func isBrief(i world.Impairment, promise Promise) bool {
-	switch i.Kind {
-	case world.NodePaused, world.LinksCut, world.LinksDegraded:
-		return i.To().Sub(i.From())+i.Delay() <= minorFactor*promise.negligible()
-	}
-	return false
+	interrupts := i.Halts || i.Kind == world.NodePaused || i.Kind == world.LinksCut || i.Kind == world.LinksDegraded
+	return interrupts && i.To().Sub(i.From())+i.Delay() <= minorFactor*promise.negligible()
 }
 
 // aftermath returns the time after an impairment until the limit begins.

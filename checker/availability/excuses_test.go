@@ -178,3 +178,27 @@ func TestNodeThatHasNeverServedIsNotAccused(t *testing.T) {
 	require.NotEmpty(t, verdictOf(recordOf(func(c call) bool { return c.node == 3 && c.at > 1 }), testPromise))
 	require.Empty(t, Check(recordOf(outageDuring(0, 0), down(3, 0, 100)), testPromise).Warnings)
 }
+
+func TestOutageWithoutFailoverIsDoubtful(t *testing.T) {
+	t.Parallel()
+	promise := testPromise
+	promise.Failover = NoFailover
+	r := recordOf(outageDuring(10, 50), down(1, 10, 50))
+	for _, r := range []Record{r, ledBy(r, 2)} {
+		result := Check(r, promise)
+		require.Empty(t, result.Violations)
+		require.Regexp(t, `^long outage beside an untouched majority: .* promises no failover$`, result.Doubt)
+	}
+	require.Empty(t, Check(with(r, down(2, 10, 50)), promise).Doubt, "there is no quorum")
+	require.Empty(t, Check(recordOf(outageDuring(10, 12), down(1, 10, 50)), promise).Doubt, "the outage is short")
+}
+
+func TestBriefStallsOfDisksExcuseNothing(t *testing.T) {
+	t.Parallel()
+	r := recordOf(outageDuring(10, 50))
+	for at := 10.0; at < 50; at++ {
+		stall := world.Impairment{Kind: world.DiskImpaired, Halts: true, FromS: at, ToS: at + 0.001}
+		r = with(r, stall)
+	}
+	require.NotEmpty(t, verdictOf(r, testPromise))
+}

@@ -152,7 +152,7 @@ func (req requirement) demandOn(g Group, p *period, at world.Time) demand {
 	case !isMajority(g.Voters, p.isHealthy):
 		decisive := impaired[(len(g.Voters)-1)/2] // the group can spare those before it
 		return demand{excuse: p.nodes[decisive].cause.reason, isVoid: true}
-	case req.failover == NoFailover || (req.failover == Undeclared && !p.isImpaired):
+	case (req.failover == NoFailover && !req.ignoresMinority) || (req.failover == Undeclared && !p.isImpaired):
 		return demand{excuse: noFailoverReason, isVoid: true}
 	case req.ignoresMinority || g.hasHealthyLeader(p, at):
 		return fullDemand

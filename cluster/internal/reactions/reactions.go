@@ -114,6 +114,8 @@ type Limits struct {
 	// Retry is the least mean interval at which a correct cluster repeats a reaction. It must be
 	// positive.
 	Retry time.Duration
+	// Negligible is the longest delay that excuses no reaction.
+	Negligible time.Duration
 }
 
 // Series describes the reactions of one kind in one region and period.
@@ -152,7 +154,7 @@ type Result struct {
 
 // Judge compares the reactions of a run, which are sorted by time, with their bounds.
 func Judge(log []Reaction, faults []world.FaultRecord, limits Limits) (result Result) {
-	record := newTimeline(faults)
+	record := newTimeline(faults, limits.Negligible)
 	byKind, bySubject := map[Kind]times{}, map[subject]times{}
 	for _, r := range log {
 		byKind[r.Kind] = append(byKind[r.Kind], r.At)
@@ -213,7 +215,7 @@ type timeline struct {
 }
 
 // newTimeline returns the timeline of a record.
-func newTimeline(faults []world.FaultRecord) (tl timeline) {
+func newTimeline(faults []world.FaultRecord, negligible time.Duration) (tl timeline) {
 	for _, f := range faults {
 		if f.Skipped != "" {
 			continue
@@ -221,6 +223,9 @@ func newTimeline(faults []world.FaultRecord) (tl timeline) {
 		tl.changes = append(tl.changes, f.From(), f.To())
 		for _, i := range f.Impairments {
 			tl.changes = append(tl.changes, i.From(), i.To())
+			if !i.Exceeds(negligible) {
+				continue
+			}
 			if slices.Contains(erraticImpairments, i.Kind) {
 				tl.erratic = append(tl.erratic, i)
 			} else if i.Kind == world.DiskImpaired {

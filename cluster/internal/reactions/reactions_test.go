@@ -83,3 +83,15 @@ func TestNoCycleExcusesItself(t *testing.T) {
 		require.Greater(t, worst.Count, worst.Bound, "%q", cycle)
 	}
 }
+
+func TestOnlyLargeDelaysExcuse(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []world.ImpairmentKind{world.DiskImpaired, world.LinksDegraded} {
+		for delay, excuses := range map[float64]bool{0.001: false, 1: true} {
+			faults := lasting(kind, 200)
+			faults[0].Impairments[0].Bounded, faults[0].Impairments[0].DelayS = true, delay
+			record := newTimeline(faults, 5*time.Millisecond)
+			require.Equal(t, excuses, record.excuses(rules[Election], world.Time(time.Second)), "%s, %v s", kind, delay)
+		}
+	}
+}

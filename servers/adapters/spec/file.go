@@ -79,13 +79,15 @@ type file struct {
 	// its faults by it, so that a slow server has time to elect a leader between them. If you declare it, a
 	// run fails unless a healthy majority serves within four such times and two timeouts of a request.
 	// Otherwise the limit is that of a recovery, and a missed failover makes the run INCONCLUSIVE.
-	// `failover: false` excuses any outage during a fault.
+	// With `failover: false`, an outage during a fault of a minority is only a warning.
 	//
 	// Default: the time that the check measures, or else 2s
 	// Example: 5s
 	Election time.Duration `yaml:"election"`
 	// Failover is false for a server that does not promise to serve while a minority of its nodes is faulty,
-	// such as a primary whose standbys never take over. Runs then omit the step `partial-healing`.
+	// such as a primary whose standbys never take over. Runs then omit the step `partial-healing`. That
+	// also covers a faulty standby, for which a primary may wait. If an outage outlasts the limit although a
+	// majority is untouched, the run passes with a warning.
 	//
 	// Default: true
 	// Example: false

@@ -38,7 +38,7 @@ type exitCauses struct {
 	// later.
 	removal string
 	// clockJump is like orderlyExit, but never ends, because the clock keeps its offset across
-	// restarts.
+	// restarts. It needs an offset of clockOffsetMin.
 	clockJump string
 	// diskError lasts until a process that has only had a healthy disk serves, because the errors
 	// may have left files half written.
@@ -82,9 +82,6 @@ func (c *exitCauses) expectDiskFault(f world.DiskFault) {
 	}
 	if f.Fails {
 		c.failedSync = "failed sync and power loss"
-	}
-	if f.Stalls {
-		c.orderlyExit = "disk stall"
 	}
 }
 
@@ -261,6 +258,10 @@ func panicLines(output []string) []string {
 // in a system with services.
 const recentFaultElections = 2
 
+// clockOffsetMin is the least offset of its clock that explains a node's exit. Synchronized clocks
+// can differ by less.
+const clockOffsetMin = 100 * time.Millisecond
+
 // Incidents implements harness.Supervised.
 func (v *Supervisor) Incidents(faults []world.FaultRecord) (found []checker.Violation, explained map[string]int) {
 	explained = map[string]int{}
@@ -289,8 +290,8 @@ func (v *Supervisor) Assertions() []checker.CheckCount {
 
 // incidentsOfNodes returns the incidents of all nodes. A node that depends on another kind of node
 // may exit when it loses contact, for example because its lease has expired. In a system with
-// services, any recent fault therefore explains an orderly exit. In any system, so does a held goroutine,
-// which a watchdog cannot tell from a stalled disk or a deadlock.
+// services, a recent disturbance of any node therefore explains an orderly exit. In any system, so does
+// a stalled disk or a held goroutine of the node, which its watchdog cannot tell from a deadlock.
 func (v *Supervisor) incidentsOfNodes(faults []world.FaultRecord) (all []incident) {
 	for _, m := range v.cluster.nodes {
 		m.causesMu.Lock()
@@ -298,54 +299,79 @@ func (v *Supervisor) incidentsOfNodes(faults []world.FaultRecord) (all []inciden
 		m.causesMu.Unlock()
 	}
 
-	window := recentFaultElections * v.cluster.params.Election
 	for i, in := range all {
-		recent := func(f world.FaultRecord) bool {
-			return !isStoreRollout(f) && disturbsNodes(f, in.At.Add(-window), in.At)
+		if in.cause != "" || !strings.HasPrefix(in.Check, known.KindExit) {
+			continue
 		}
-		switch {
-		case in.cause != "" || !strings.HasPrefix(in.Check, known.KindExit):
-		case slices.ContainsFunc(faults, in.isDuringHold):
-			all[i].Check = known.KindExit
-			all[i].cause = "held goroutine"
-		case len(v.cluster.services()) > 0 && slices.ContainsFunc(faults, recent):
-			all[i].Check = known.KindExit
-			all[i].cause = "fault in a system with services"
+		if cause := v.cluster.recordedCause(in, faults); cause != "" {
+			all[i].Check, all[i].cause = known.KindExit, cause
 		}
 	}
 	return all
 }
 
+// recordedCause returns the cause of an orderly exit that the record of faults shows, or "".
+func (s *Cluster) recordedCause(in incident, faults []world.FaultRecord) string {
+	isStall := func(i world.Impairment) bool {
+		return i.Kind == world.DiskImpaired && i.Halts && in.follows(i, s.params.RecoveryLimit)
+	}
+	// An exit after the release is not excused, because it may reveal the damage of a race.
+	isHold := func(i world.Impairment) bool {
+		return i.Kind == world.NodeDisturbed && i.Halts && in.follows(i, exitLagMax)
+	}
+	disturbs := func(f world.FaultRecord) bool { return s.disturbsNodes(f, in.At) }
+	switch {
+	case hasImpairment(faults, isStall):
+		return "disk stall"
+	case hasImpairment(faults, isHold):
+		return "held goroutine"
+	case len(s.services()) > 0 && slices.ContainsFunc(faults, disturbs):
+		return "fault in a system with services"
+	}
+	return ""
+}
+
+// hasImpairment reports whether any fault has a matching impairment.
+func hasImpairment(faults []world.FaultRecord, match func(world.Impairment) bool) bool {
+	return slices.ContainsFunc(faults, func(f world.FaultRecord) bool { return slices.ContainsFunc(f.Impairments, match) })
+}
+
 const (
-	// goroutineVariant is the variant of the holds. Unlike its pauses, they have FaultRecord.Resolved.
-	goroutineVariant = "pause/goroutine"
-	// watchdogMin is the time for which a goroutine must have been held before that explains an exit.
-	// Random pauses are as long, and explain nothing.
+	// watchdogMin is the time for which work must have been delayed before that explains an incident.
+	// Random pauses of goroutines are as long, and explain nothing.
 	watchdogMin = 256 * time.Millisecond
 	// exitLagMax bounds the time from the stop of a node, which ends its holds, to its incident.
 	exitLagMax = time.Microsecond
 )
 
-// isDuringHold reports whether a fault was holding a goroutine of the incident's node, and had done so
-// for watchdogMin. An exit after the release is not excused, because it may reveal the damage of a race.
-func (in incident) isDuringHold(f world.FaultRecord) bool {
-	isHold := f.Variant == goroutineVariant && f.Resolved != ""
-	return isHold && slices.ContainsFunc(f.Impairments, func(i world.Impairment) bool {
-		isOfNode := slices.Contains(in.Concerns.Nodes, i.Node)
-		return isOfNode && in.At.Sub(i.From()) >= watchdogMin && in.At.Sub(i.To()) <= exitLagMax
+// follows reports whether an impairment had delayed the incident's node for watchdogMin, and had ended
+// at most lag before the incident.
+func (in incident) follows(i world.Impairment, lag time.Duration) bool {
+	size, _ := i.Size()
+	delay := min(size, in.At.Sub(i.From()))
+	return slices.Contains(in.Concerns.Nodes, i.Node) && delay >= watchdogMin && in.At.Sub(i.To()) <= lag
+}
+
+// negligibleDivisor divides the election time to give a delay that no node notices.
+const negligibleDivisor = 128
+
+// disturbsNodes reports whether a fault may have made a node lose contact shortly before a time.
+func (s *Cluster) disturbsNodes(f world.FaultRecord, at world.Time) bool {
+	election := s.params.Election
+	return slices.ContainsFunc(f.Impairments, func(i world.Impairment) bool {
+		switch {
+		case i.Kind == world.ClientImpaired, i.Mild && i.Bounded, !i.Exceeds(election / negligibleDivisor):
+			return false
+		case f.ChangesVersion && !s.isService(i.Node): // an old node may exit once it hears from a new one
+			return false
+		}
+		return i.During(at.Add(-recentFaultElections*election), at)
 	})
 }
 
-// disturbsNodes reports whether a fault may have disturbed the nodes at any moment of [from, to].
-func disturbsNodes(f world.FaultRecord, from, to world.Time) bool {
-	isHarmless := func(i world.Impairment) bool {
-		return i.Kind == world.ClientImpaired || (i.Kind == world.NodeSlowed && i.Mild)
-	}
-	if f.Skipped != "" || slices.ContainsFunc(f.Impairments, isHarmless) {
-		return false
-	}
-	holds := func(i world.Impairment) bool { return i.During(from, to) }
-	return (f.HasSource() && f.During(from, to)) || slices.ContainsFunc(f.Impairments, holds)
+// isService reports whether a node is one of the services.
+func (s *Cluster) isService(n world.NodeID) bool {
+	return slices.ContainsFunc(s.services(), func(m *Machine) bool { return world.NodeID(m.ID) == n })
 }
 
 // hangCause is the cause of an exit that the watchdog of the simulation has forced.
@@ -365,10 +391,4 @@ func (v *Supervisor) HasCrashed() bool {
 	return slices.ContainsFunc(v.incidentsOfNodes(nil), func(in incident) bool {
 		return in.cause == "" && !strings.HasPrefix(in.Check, known.KindExit)
 	})
-}
-
-// isStoreRollout reports whether a fault is a step of an upgrade that restarts no service. It must
-// not explain an exit, because an old node may exit as soon as it hears from a new one.
-func isStoreRollout(f world.FaultRecord) bool {
-	return f.Variant == UpgradeVariant && !slices.Contains(strings.Fields(f.Fault), "pd")
 }

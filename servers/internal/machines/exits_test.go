@@ -130,15 +130,16 @@ func wipeFiles(t *testing.T, m *Machine)          { require.NoError(t, m.wipe())
 func markNotServed(_ *testing.T, m *Machine)      { m.served.Store(false) }
 func markNotReady(_ *testing.T, m *Machine)       { m.cluster.ready.Store(false) }
 
-func jumpClockWhileDown(t *testing.T, m *Machine) {
-	err := clocks{m.cluster}.JumpWallClock(world.NodeID(m.ID), time.Hour)
-	require.Error(t, err, "no process observes the jump")
+func jumpClockWhileDown(by time.Duration) exitStep {
+	return func(t *testing.T, m *Machine) {
+		err := clocks{m.cluster}.JumpWallClock(world.NodeID(m.ID), by)
+		require.Error(t, err, "no process observes the jump")
+	}
 }
 
 var exitScenarios = []exitScenario{
 	{name: "no fault"},
 	{name: "slow disk", steps: []exitStep{failDisk(world.DiskFault{Slow: time.Second})}},
-	{name: "stalled disk", steps: []exitStep{failDisk(world.DiskFault{Stalls: true})}, orderly: "disk stall"},
 	{
 		name:    "full disk",
 		steps:   []exitStep{failDisk(world.DiskFault{Full: true})},
@@ -160,7 +161,8 @@ var exitScenarios = []exitScenario{
 	},
 	{name: "graceful stop", steps: []exitStep{stopGracefully}, orderly: "stop"},
 	{name: "earlier stop", steps: []exitStep{stopGracefully, startAgain}},
-	{name: "wrong clock", steps: []exitStep{jumpClockWhileDown, startAgain}, orderly: "clock jump"},
+	{name: "wrong clock", steps: []exitStep{jumpClockWhileDown(time.Hour), startAgain}, orderly: "clock jump"},
+	{name: "tiny jump", steps: []exitStep{jumpClockWhileDown(time.Millisecond)}},
 	{name: "damage", steps: []exitStep{damageFiles, startAgain}, orderly: "damage", panic: "damage"},
 	{name: "wiped", steps: []exitStep{damageFiles, wipeFiles}},
 	{name: "starting", steps: []exitStep{markNotServed}, orderly: "failed start"},
@@ -198,49 +200,63 @@ func TestFaultExplainsOrderlyExitWithServices(t *testing.T) {
 	m.served.Store(true)
 	m.classifyExit("exit status 1", false)
 	m.classifyExit("signal: aborted", false)
-	quiet := s.Supervisor.incidentsOfNodes(nil)
-	faulted := s.Supervisor.incidentsOfNodes([]world.FaultRecord{{Fault: "kill store(2)"}})
-	upgraded := s.Supervisor.incidentsOfNodes([]world.FaultRecord{{Variant: UpgradeVariant, Fault: "upgrade store(2)"}})
-	require.Empty(t, upgraded[0].cause)
-	require.Empty(t, quiet[0].cause)
-	require.NotEmpty(t, faulted[0].cause)
-	require.Empty(t, faulted[1].cause)
+	require.Empty(t, s.Supervisor.incidentsOfNodes(nil)[0].cause)
+	require.Empty(t, s.Supervisor.incidentsOfNodes([]world.FaultRecord{{Fault: "split region(1)"}})[0].cause)
 
+	store, service := world.NodeID(m.ID), world.NodeID(s.services()[0].ID)
 	for _, c := range []struct {
-		fault      string
 		impairment world.Impairment
+		upgrades   bool
 		excuses    bool
 	}{
-		{impairment: world.Impairment{Kind: world.NodeDown}, excuses: true}, // by a step
+		{impairment: world.Impairment{Kind: world.NodeDown, Node: store}, excuses: true},
+		{impairment: world.Impairment{Kind: world.NodeDown, Node: store}, upgrades: true},
+		{impairment: world.Impairment{Kind: world.NodeDown, Node: service}, upgrades: true, excuses: true},
 		{impairment: world.Impairment{Kind: world.NodeDown, FromS: -60, ToS: -59}},
-		{fault: "kill client(1)", impairment: world.Impairment{Kind: world.ClientImpaired}},
-		{fault: "slow syncs all by 0.01s", impairment: world.Impairment{Kind: world.NodeSlowed, Mild: true}},
-		{fault: "slow syncs all by 1s", impairment: world.Impairment{Kind: world.NodeSlowed}, excuses: true},
+		{impairment: world.Impairment{Kind: world.ClientImpaired}},
+		{impairment: world.Impairment{Kind: world.NodeSlowed, Bounded: true, DelayS: 0.3, Mild: true}},
+		{impairment: world.Impairment{Kind: world.NodeSlowed, Bounded: true, DelayS: 1}, excuses: true},
+		{impairment: world.Impairment{Kind: world.DiskImpaired, Bounded: true, DelayS: 0.001}},
+		{impairment: world.Impairment{Kind: world.ClockChanged, Bounded: true, DelayS: 0.001}},
+		{impairment: world.Impairment{Kind: world.NodePaused, FromS: -0.001}},
+		{impairment: world.Impairment{Kind: world.NodePaused, FromS: -1}, excuses: true},
 	} {
-		all := s.Supervisor.incidentsOfNodes([]world.FaultRecord{{Fault: c.fault, Impairments: []world.Impairment{c.impairment}}})
+		faults := recordWith(c.impairment)
+		faults[0].ChangesVersion = c.upgrades
+		all := s.Supervisor.incidentsOfNodes(faults)
 		require.Equal(t, c.excuses, all[0].cause != "", "%+v", c)
+		require.Empty(t, all[1].cause, "nothing explains the crash")
 	}
 }
 
-func TestHoldExplainsExitOfWatchdog(t *testing.T) {
+// recordWith returns a record with one impairment.
+func recordWith(i world.Impairment) []world.FaultRecord {
+	return []world.FaultRecord{{Impairments: []world.Impairment{i}}}
+}
+
+func TestHaltedWorkExplainsExitOfWatchdog(t *testing.T) {
 	t.Parallel()
 	s, m := newScriptSystem(t, &scriptAdapter{})
 	m.served.Store(true)
 	m.classifyExit("exit status 1", false /* killed */)
 	m.classifyExit("signal: aborted", false /* killed */)
+	const goroutine, disk = world.NodeDisturbed, world.DiskImpaired
 	for name, c := range map[string]struct {
-		held    world.Impairment
-		excuses bool
+		halted world.Impairment
+		cause  string
 	}{
-		"held":       {held: world.Impairment{Node: 1, FromS: -3}, excuses: true},
-		"other node": {held: world.Impairment{Node: 2, FromS: -3}},
-		"just held":  {held: world.Impairment{Node: 1, FromS: -0.1}},
-		"released":   {held: world.Impairment{Node: 1, FromS: -3, ToS: -0.001}},
+		"held":        {halted: world.Impairment{Kind: goroutine, Node: 1, FromS: -3}, cause: "held goroutine"},
+		"other node":  {halted: world.Impairment{Kind: goroutine, Node: 2, FromS: -3}},
+		"just held":   {halted: world.Impairment{Kind: goroutine, Node: 1, FromS: -0.1}},
+		"released":    {halted: world.Impairment{Kind: goroutine, Node: 1, FromS: -3, ToS: -0.001}},
+		"stall":       {halted: world.Impairment{Kind: disk, Node: 1, FromS: -3, ToS: -1}, cause: "disk stall"},
+		"brief stall": {halted: world.Impairment{Kind: disk, Node: 1, FromS: -1.001, ToS: -1}},
+		"old stall":   {halted: world.Impairment{Kind: disk, Node: 1, FromS: -3600, ToS: -3500}},
+		"later stall": {halted: world.Impairment{Kind: disk, Node: 1, FromS: 1, ToS: 5}},
 	} {
-		c.held.Origin = m.incidents[0].At
-		hold := world.FaultRecord{Variant: goroutineVariant, Resolved: "hold", Impairments: []world.Impairment{c.held}}
-		all := s.Supervisor.incidentsOfNodes([]world.FaultRecord{hold})
-		require.Equal(t, c.excuses, all[0].cause != "", name)
+		c.halted.Origin, c.halted.Halts = m.incidents[0].At, true
+		all := s.Supervisor.incidentsOfNodes(recordWith(c.halted))
+		require.Equal(t, c.cause, all[0].cause, name)
 		require.Empty(t, all[1].cause, name)
 	}
 }

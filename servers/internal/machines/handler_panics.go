@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"ordeal/harness/known"
 	"ordeal/internal/nodelog"
@@ -20,28 +21,41 @@ const handlerPanicText = ": panic serving "
 // handlerPanicPattern matches that line. Its group is the value of the panic.
 var handlerPanicPattern = regexp.MustCompile(`\bhttp2?` + handlerPanicText + `\S+: (.*)`)
 
-// handlerPanics returns the first panic of a handler of each node, if it has had any.
+// handlerPanics returns the panics of the handlers of all nodes. For each node, they end with the first
+// one that no fault explains.
 func (v *Supervisor) handlerPanics(faults []world.FaultRecord) (all []incident) {
 	for _, m := range v.cluster.nodes {
-		in, found := firstHandlerPanic(m.Title(), m.log.Since(0))
-		if !found {
-			continue
-		}
-		node := world.NodeID(m.ID)
-		in.Concerns.Nodes = []world.NodeID{node}
-		if hadBadDisk(faults, node, in.At) || v.cluster.wasSurvivor(node, in.At) {
-			in.Check, in.cause = known.KindPanic, "disk fault"
-		}
-		all = append(all, in)
+		all = append(all, v.handlerPanicsIn(m, m.log.Since(0), faults)...)
 	}
 	return all
 }
 
+// handlerPanicsIn is like handlerPanics, for the log of one node.
+func (v *Supervisor) handlerPanicsIn(m *Machine, lines []nodelog.Line, faults []world.FaultRecord) (all []incident) {
+	node := world.NodeID(m.ID)
+	for {
+		in, found := firstHandlerPanic(m.Title(), lines)
+		if !found {
+			return all
+		}
+		in.Concerns.Nodes = []world.NodeID{node}
+		if !in.followsBadDisk(faults, v.cluster.params.RecoveryLimit) && !v.cluster.wasSurvivor(node, in.At) {
+			return append(all, in)
+		}
+		in.Check, in.cause, in.Stack = known.KindPanic, "disk fault", ""
+		all = append(all, in)
+		lines = lines[slices.IndexFunc(lines, isHandlerPanic)+1:]
+	}
+}
+
+// isHandlerPanic reports whether a line is the first one of the panic of a handler.
+func isHandlerPanic(l nodelog.Line) bool {
+	return strings.Contains(l.Text, handlerPanicText) && handlerPanicPattern.MatchString(l.Text)
+}
+
 // firstHandlerPanic returns the first panic of a handler in the log of the named node.
 func firstHandlerPanic(node string, lines []nodelog.Line) (_ incident, found bool) {
-	start := slices.IndexFunc(lines, func(l nodelog.Line) bool {
-		return strings.Contains(l.Text, handlerPanicText) && handlerPanicPattern.MatchString(l.Text)
-	})
+	start := slices.IndexFunc(lines, isHandlerPanic)
 	if start < 0 {
 		return incident{}, false
 	}
@@ -57,14 +71,16 @@ func firstHandlerPanic(node string, lines []nodelog.Line) (_ incident, found boo
 	return in, true
 }
 
-// hadBadDisk reports whether a fault had impaired the disk or the data of a node by some time.
-func hadBadDisk(faults []world.FaultRecord, node world.NodeID, at world.Time) bool {
-	for _, f := range faults {
-		for _, i := range f.Impairments {
-			if (i.Kind == world.DiskImpaired || i.Kind == world.DataDamaged) && i.Node == node && i.From() <= at {
-				return true
-			}
+// followsBadDisk reports whether the incident's node has had errors of its disk or damaged data, or a
+// long delay of its syncs that had ended at most lag before the incident.
+func (in incident) followsBadDisk(faults []world.FaultRecord, lag time.Duration) bool {
+	return hasImpairment(faults, func(i world.Impairment) bool {
+		if i.Kind != world.DiskImpaired && i.Kind != world.DataDamaged {
+			return false
 		}
-	}
-	return false
+		if _, onlyDelays := i.Size(); onlyDelays {
+			return in.follows(i, lag)
+		}
+		return slices.Contains(in.Concerns.Nodes, i.Node) && i.From() <= in.At
+	})
 }

@@ -44,13 +44,39 @@ func TestPanicOfHandlerIsAnIncident(t *testing.T) {
 	require.False(t, found)
 }
 
-func TestOnlyItsOwnDiskExcusesAHandler(t *testing.T) {
+func TestOnlyItsOwnBadDiskExcusesAHandler(t *testing.T) {
 	t.Parallel()
-	faults := []world.FaultRecord{{Impairments: []world.Impairment{
-		{Kind: world.DiskImpaired, Node: 1, FromS: 2, ToS: 3},
-		{Kind: world.NodePaused, Node: 2, FromS: 2, ToS: 3},
-	}}}
-	require.True(t, hadBadDisk(faults, 1, world.Time(4*time.Second)))
-	require.False(t, hadBadDisk(faults, 1, world.Time(time.Second)))
-	require.False(t, hadBadDisk(faults, 2, world.Time(4*time.Second)))
+	const disk = world.DiskImpaired
+	for name, c := range map[string]struct {
+		impairment world.Impairment
+		excuses    bool
+	}{
+		"errors":        {world.Impairment{Kind: disk, Node: 1, FromS: 2, ToS: 3}, true},
+		"later errors":  {world.Impairment{Kind: disk, Node: 1, FromS: 61, ToS: 62}, false},
+		"other node":    {world.Impairment{Kind: disk, Node: 2, FromS: 2, ToS: 3}, false},
+		"pause":         {world.Impairment{Kind: world.NodePaused, Node: 1, FromS: 50, ToS: 60}, false},
+		"slow":          {world.Impairment{Kind: disk, Node: 1, Bounded: true, DelayS: 1, ToS: 60}, true},
+		"slightly slow": {world.Impairment{Kind: disk, Node: 1, Bounded: true, DelayS: 0.001, ToS: 60}, false},
+		"stall":         {world.Impairment{Kind: disk, Node: 1, Halts: true, FromS: 55, ToS: 59}, true},
+		"brief stall":   {world.Impairment{Kind: disk, Node: 1, Halts: true, FromS: 59, ToS: 59.001}, false},
+		"old stall":     {world.Impairment{Kind: disk, Node: 1, Halts: true, FromS: 2, ToS: 6}, false},
+	} {
+		var in incident
+		in.At, in.Concerns.Nodes = world.Time(time.Minute), []world.NodeID{1}
+		require.Equal(t, c.excuses, in.followsBadDisk(recordWith(c.impairment), 10*time.Second), name)
+	}
+}
+
+func TestExcusedPanicOfHandlerHidesNoLaterOne(t *testing.T) {
+	t.Parallel()
+	s, m := newScriptSystem(t, &scriptAdapter{})
+	lines := []nodelog.Line{
+		{At: world.Time(5 * time.Second), Text: "http: panic serving 10.0.0.1:1: timeout"},
+		{At: world.Time(time.Hour), Text: "http: panic serving 10.0.0.1:2: bug"},
+	}
+	stall := world.Impairment{Kind: world.DiskImpaired, Node: 1, Halts: true, ToS: 6}
+	all := s.Supervisor.handlerPanicsIn(m, lines, recordWith(stall))
+	require.Len(t, all, 2)
+	require.NotEmpty(t, all[0].cause)
+	require.Empty(t, all[1].cause)
 }

@@ -297,7 +297,9 @@ func (s clocks) JumpWallClock(id world.NodeID, delta time.Duration) error {
 	defer m.mu.Unlock()
 	m.clockOffset += delta
 	// Some servers exit if their clock differs from those of their peers.
-	m.setCause(&m.clockJump, "clock jump")
+	if m.clockOffset.Abs() >= clockOffsetMin {
+		m.setCause(&m.clockJump, "clock jump")
+	}
 	return m.backend.SetClock(m.runningProgram(), m.clockOffset)
 }
 

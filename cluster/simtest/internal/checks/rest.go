@@ -92,7 +92,11 @@ func (r *Rest) add(reaction reactions.Reaction) {
 
 // limits returns the bounds that follow from the settings.
 func (r *Rest) limits() reactions.Limits {
-	return reactions.Limits{Replicas: r.Config.Replicas, Retry: r.Knobs.Elections(retryElections)}
+	return reactions.Limits{
+		Replicas:   r.Config.Replicas,
+		Retry:      r.Knobs.Elections(retryElections),
+		Negligible: min(r.Knobs.Ticks(1), r.Knobs.PD.Tick) / negligibleDivisor,
+	}
 }
 
 // Check judges the reactions so far, unless the run has a violation, which may have caused them. No
