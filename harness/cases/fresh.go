@@ -90,6 +90,7 @@ func (c *Case) freshRun(n int) harness.Config {
 	run.SecondSeed, run.CutAt = 0, 0
 	run.Schedule, run.Script = "", nil
 	run.Unprobed = false
+	run.ConfirmExcuses = true // or a rule that names a harmless fault could hide the failure
 	if n%2 == 0 {
 		return run
 	}
