@@ -179,7 +179,7 @@ func (r failedRun) partOfFault(id partID, variant string, f world.FaultRecord) p
 		class:     variant,
 		relevance: r.summary.Focus.RateFault(f),
 		distance:  max(0, r.failedAt.Sub(f.To())),
-		inert:     !f.TookEffect && f.To() < r.failedAt, // an active fault lacks its evidence
+		inert:     f.Inert() && f.To() < r.failedAt, // an active fault lacks its evidence
 	}
 }
 

@@ -103,9 +103,7 @@ func (s *shrinker) shrink(ctx context.Context) {
 	}
 
 	// Faults and steps that did nothing would only puzzle the reader of the plan.
-	if !s.needsSampling() {
-		s.adoptFirstAtAnyCost(ctx, s.best.withoutIdleParts())
-	}
+	s.adoptFirstAtAnyCost(ctx, s.best.withoutIdleParts())
 	if s.best.actsAfterFailure() {
 		s.sampleAndCut(ctx)
 	}

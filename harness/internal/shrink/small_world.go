@@ -25,7 +25,7 @@ var (
 	// worldRates lists the operations per second; 0 leaves them to the workload.
 	worldRates = []int{0, 0, 30, 150}
 	// worldDurations lists the lengths of generated schedules.
-	worldDurations = []time.Duration{500 * time.Millisecond, time.Second, 2 * time.Second}
+	worldDurations = []time.Duration{time.Second, 2 * time.Second}
 	// worldFaults lists the numbers of the faults.
 	worldFaults = []int{1, 2, 3, 4, 5, 8, 16}
 	// worldWindows lists the lengths of the period before the failure from which the faults come.
@@ -38,7 +38,7 @@ var (
 // node, a step that seems unrelated, or what the best run has already lost.
 const exceptionOdds = 4
 
-// sameSeedAttempts is the number of attempts in which all small worlds keep their seed. Half of the later
+// sameSeedAttempts is the number of attempts in which all small worlds keep their seed. Some of the later
 // ones get another. The seed also chooses amounts of data, such as the length of a log, and with large
 // ones, no run with few operations may be able to fail.
 const sameSeedAttempts = 30
@@ -59,7 +59,11 @@ func (s *shrinker) inSmallWorld(excerpt proposer) proposer {
 				}
 			}
 			c.SecondSeed = uint64(s.Attempts)
-			if c.keepsSchedule || (s.Attempts >= sameSeedAttempts && xrand.OneIn(rng, 2)) {
+			odds := 2
+			if c.keepsSchedule { // the seed's settings evidently allow the failure, and the plan varies anyway
+				odds = exceptionOdds
+			}
+			if s.Attempts >= sameSeedAttempts && xrand.OneIn(rng, odds) {
 				c.Seed = 1 + uint64(rng.Uint32())
 				c.Settings = r.summary.Settings // those of a server may change what it promises
 			}
@@ -132,13 +136,16 @@ func (r failedRun) withNewCalls(*rand.Rand) []candidate {
 	return []candidate{c}
 }
 
+// hasGeneratedPlan reports whether the run's seed has chosen a schedule, so that others may replace it.
+func (r failedRun) hasGeneratedPlan() bool {
+	return r.Schedule == "" && r.Script == nil && r.hasClients()
+}
+
 // withNewFaults returns a short run that generates its plan from the kinds of some suspicious faults,
-// or else from all that the user has requested. It returns nil if the user has given the plan.
+// or else from all that the user has requested.
 func (s *shrinker) withNewFaults(r failedRun, rng *rand.Rand) []candidate {
-	if s.original.Schedule != "" || s.original.Script != nil || !r.hasClients() || s.Attempts < sameSeedAttempts {
-		return nil
-	}
 	c := candidate{Config: s.original.Config, keepsSchedule: true}
+	c.Seed = r.Seed
 	c.CutAt = 0
 	c.Duration = min(c.Duration, xrand.Pick(rng, worldDurations...))
 	c.Unhealed = c.Unhealed || r.failsDuringFaults() || r.failingStep() > 0

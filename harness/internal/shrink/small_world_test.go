@@ -146,3 +146,40 @@ func TestProgressNeverGrows(t *testing.T) {
 	const format = "shrinking, 1 run: 9 operations and %d faults left"
 	require.Equal(t, []string{fmt.Sprintf(format, 4), fmt.Sprintf(format, 3)}, slices.Compact(status))
 }
+
+func TestStalledShrinkingGivesHalfOfTheWorkToASearch(t *testing.T) {
+	t.Parallel()
+	var searched, all uint64
+	system := executorFunc(func(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+		isOriginal := c.Schedule == "" && c.Duration == harness.DefaultDuration
+		isSearch := c.Schedule == "" && !isOriginal
+		if c.Schedule == "" {
+			c.Schedule = stormPlan
+		}
+		s, err := luckyFailure("").Run(ctx, c)
+		s.Events = 1000
+		all += s.Events
+		if !isOriginal {
+			s.Verdict = checker.OK
+		}
+		if isSearch {
+			searched += s.Events
+		}
+		return s, err
+	})
+	opts := fakeOptions(nil)
+	opts.Runner = harness.Runner{Executor: system}
+	opts.Budget = 2 * time.Second
+	first, err := opts.Runner.Run(t.Context(), harness.Config{}.WithDefaults())
+	require.NoError(t, err)
+	_, _, err = Run(t.Context(), first, opts)
+	require.NoError(t, err)
+	require.InDelta(t, 0.5, float64(searched)/float64(all), 0.1)
+}
+
+// executorFunc is a harness.Executor.
+type executorFunc func(context.Context, harness.Config) (*harness.Summary, error)
+
+func (f executorFunc) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+	return f(ctx, c)
+}
