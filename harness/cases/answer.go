@@ -85,7 +85,7 @@ const AttemptsMax = 1_000_000
 
 const (
 	// answerBudget bounds the cost of the attempts of one answer, unless -repeat is set; see Summary.Cost.
-	answerBudget = 15 * time.Minute
+	answerBudget = 30 * time.Minute
 	// answerAttemptsMax bounds their number likewise.
 	answerAttemptsMax = 10_000
 	// unmeasuredAttempts is the number of attempts of a case that can never be called fixed.
@@ -157,6 +157,9 @@ type verification struct {
 	whyUnmeasured error
 	// needed is the number of passes after which the failure is fixed.
 	needed int
+	// marginBudget, unless it is 0, is the cost from which needed no longer includes the margin for a
+	// failure that has become rarer.
+	marginBudget time.Duration
 	// attemptsMax and budget end the attempts.
 	attemptsMax int
 	budget      time.Duration
@@ -179,6 +182,8 @@ type verification struct {
 
 	// cost is that of all runs.
 	cost time.Duration
+	// exercised counts the runs without a flaw that have evaluated the property of the check.
+	exercised int
 	// requests holds the results of requestsOf for the original seed and the fresh search.
 	requests []string
 	// failed is a run with the failure, and failedName its name, such as "attempt 3".
@@ -209,7 +214,8 @@ func newVerification(c *Case, attemptsMax int) *verification {
 
 // setCase sets the case, and the bounds that follow from its rate. It must precede the first attempt.
 func (v *verification) setCase(c *Case, attemptsMax int) {
-	v.Case = c
+	v.Case = new(*c)
+	v.Check.Property = cmp.Or(c.Check.Property, c.Failure.Symptom) // no failed attempt may have had records
 	v.needed = c.Rate.PassesNeeded()
 	v.attemptsMax = answerAttemptsMax
 	v.budget = answerBudget
@@ -224,18 +230,12 @@ func (v *verification) setCase(c *Case, attemptsMax int) {
 	}
 }
 
-// costMax returns the cost that ends the attempts. It doubles once half of the needed ones have passed, because
-// a user who asks again would have to repeat all of those.
-func (v *verification) costMax() time.Duration {
-	if v.budget == answerBudget && v.Rate.Failures > 0 && v.passes > v.needed/2 {
-		return 2 * answerBudget
-	}
-	return v.budget
-}
-
 // note records the cost and the failures of any run. name is its name in an answer.
 func (v *verification) note(s *harness.Summary, name string) {
 	v.cost += s.Cost()
+	if flawOf(s) == "" && v.Check.isExercisedBy(s) {
+		v.exercised++
+	}
 	if v.Failure.In(s) {
 		v.failed, v.failedName, v.isExact = s, name, false
 		return
@@ -280,9 +280,12 @@ func flawOf(s *harness.Summary) string {
 
 // take adds the result of an attempt of the timeline.
 func (v *verification) take(s *harness.Summary) {
-	flaw := cmp.Or(flawOf(s), v.demandOf(s).missedBy(s))
+	flaw := cmp.Or(flawOf(s), v.Check.missedBy(s))
 	v.add(s, flaw)
 	v.note(s, fmt.Sprint("attempt ", v.attempts))
+	if v.marginBudget > 0 && v.spent >= v.marginBudget && v.Rate.Failures > 0 {
+		v.needed = max(passesMin, v.Rate.PassesNeeded()/margin)
+	}
 	switch {
 	case flaw == "":
 		for _, name := range Happenings(s) {
@@ -315,7 +318,7 @@ func (v *verification) isOver() bool {
 	passes, _ := v.evidence()
 	isWasteful := v.attempts >= max(wasteMin, min(v.needed, unmeasuredAttempts)) && passes*wasteMax < v.attempts
 	isPointless := v.attempts >= serialAttempts && len(v.changes.Weakened) > 0
-	isSpent := v.attempts >= v.attemptsMax || v.spent >= v.costMax()
+	isSpent := v.attempts >= v.attemptsMax || v.spent >= v.budget
 	return v.failed != nil || passes >= v.needed || isSpent || isWasteful || isPointless
 }
 
@@ -329,7 +332,7 @@ func (v *verification) progress(workers int) string {
 		left = min(left, float64(v.needed-passes)*float64(v.attempts+1)/float64(passes+1))
 		text = fmt.Sprintf("%d of %d attempts passed", passes, v.needed)
 	}
-	seconds := min(left*v.wallS/float64(v.attempts), (v.costMax() - v.spent).Seconds())
+	seconds := min(left*v.wallS/float64(v.attempts), (v.budget - v.spent).Seconds())
 	if !v.Wall {
 		seconds /= float64(max(1, workers))
 	}
@@ -398,6 +401,8 @@ func (v *verification) doubt() string {
 	case v.fresh.passes < v.freshRunsNeeded():
 		return fmt.Sprintf("%s, but only %d of %d runs of a fresh search finished their checks: %s",
 			v.describePassed(), v.fresh.passes, v.fresh.attempts, v.fresh.describeWasted())
+	case v.exercised < passesMin:
+		return fmt.Sprintf("%s, but only %d runs exercised the check %q", v.describePassed(), v.exercised, v.Check.Property)
 	case v.missingRequest() != "":
 		return fmt.Sprintf("%s, but unlike the run that failed, %d runs of a fresh search had no %s",
 			v.describePassed(), v.fresh.attempts, v.missingRequest())

@@ -27,7 +27,8 @@ type Question struct {
 	SetupCheck func(harness.Config) harness.Config
 	// HadBefore, if not nil, reports whether the unfixed build also has a failure of a run.
 	HadBefore func(*harness.Summary, known.Failure) bool
-	// Budget is the cost up to which the variations and the fresh search, together, exceed their minimum.
+	// Budget is the cost up to which the variations and the fresh search, together, exceed their
+	// minimum. The attempts of the timeline do so up to twice that cost.
 	Budget time.Duration
 	// AttemptsMax, if not 0, replaces the usual bounds on the number and the cost of the attempts.
 	AttemptsMax int
@@ -49,6 +50,7 @@ type asker struct {
 func (t Tester) Ask(ctx context.Context, question Question) (Answer, error) {
 	v := newVerification(question.Case, question.AttemptsMax)
 	v.changes = question.Changes
+	v.marginBudget = 2 * question.Budget
 	k := &asker{Tester: t, Question: question, v: v}
 	if err := k.repeatRecorded(ctx); err != nil {
 		return Answer{}, err

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/checker/availability"
 	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/nemesis"
@@ -86,6 +85,7 @@ func TestFixedNeedsTheCheckAndAFreshSearch(t *testing.T) {
 	type run = *harness.Summary
 	isLarge := func(c harness.Config) bool { return c.Clients > 1 }
 	isSmall := func(c harness.Config) bool { return c.Clients == 1 }
+	isAny := func(harness.Config) bool { return true }
 	isFresh := func(c harness.Config) bool { return c.Seed > freshSeedOffset }
 	isLong := func(c harness.Config) bool { return isFresh(c) && c.Duration > 2*harness.DefaultDuration }
 	isHeavy := func(c harness.Config) bool { return c.Clients >= fullLoadClients }
@@ -110,8 +110,9 @@ func TestFixedNeedsTheCheckAndAFreshSearch(t *testing.T) {
 		"higher threshold": {lose, isHeavy, "^still fails: run 2 of a fresh search"},
 		"moved in time":    {lose, isLong, "^still fails: run 4 of a fresh search"},
 		"weaker isolation": {lose, isStrict, "^still fails"},
-		"muted property":   {func(s run) { s.Checks = nil }, isSmall, `^cannot.* 60 did not exercise the check "loss"`},
-		"idle property":    {func(s run) { s.Checks[0].Times = 0 }, isSmall, `^cannot.* exercise the check "loss"`},
+		"muted property":   {func(s run) { s.Checks = nil }, isAny, `^cannot.* only 0 runs exercised the check "loss"`},
+		"idle property":    {func(s run) { s.Checks[0].Times = 0 }, isAny, `^cannot.* exercised the check "loss"`},
+		"idle in attempts": {func(s run) { s.Checks[0].Times = 0 }, isSmall, "^fixed.* 19 new seeds"},
 		"removed check":    {func(s run) { s.Due = nil }, isSmall, `^cannot.* did not pass the check "audit"`},
 		"skipped check":    {skip, isSmall, `^cannot.* "audit" \(why\)`},
 		"refused request":  {refuse, isLarge, "^cannot.* had no successful delete"},
@@ -270,17 +271,6 @@ func TestEditThatMovesAHoldIsNoFix(t *testing.T) {
 	}
 }
 
-func TestOnlyAnOutageUnderAFaultNeedsATestedFailover(t *testing.T) {
-	t.Parallel()
-	s := &harness.Summary{Checks: []checker.CheckCount{{Property: availability.Recovery, Times: 1}}}
-	c := lossCase()
-	c.Check = Check{Property: availability.Majority.Title, Counted: true}
-	c.Needs = map[string]int{anySuccess: 1}
-	require.Empty(t, c.demandOf(s).missedBy(s))
-	c.Needs["kill store(1)"] = 1
-	require.NotEmpty(t, c.demandOf(s).missedBy(s))
-}
-
 func TestOriginalSeedIsAnnouncedFirst(t *testing.T) {
 	t.Parallel()
 	var events []string
@@ -352,5 +342,19 @@ func TestWeakerTestShowsNoFix(t *testing.T) {
 		a, err := testerOf(auditedBuild(func(*harness.Summary) {})).Ask(t.Context(), question)
 		require.NoError(t, err)
 		require.Regexp(t, c.want, a.String())
+	}
+}
+
+func TestOnlyCheapAttemptsHaveAMargin(t *testing.T) {
+	t.Parallel()
+	asked := lossCase()
+	asked.Rate.Failures = 4
+	needed := asked.Rate.PassesNeeded()
+	for seconds, want := range map[float64]int{0.01: needed, 1: needed / margin} {
+		build := auditedBuild(func(s *harness.Summary) { s.ProcessorS = seconds })
+		a, err := testerOf(build).Ask(t.Context(), Question{Case: asked, Budget: 5 * time.Second})
+		require.NoError(t, err)
+		require.Equal(t, Fixed, a.Outcome)
+		require.Equal(t, want, a.Passes)
 	}
 }

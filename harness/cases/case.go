@@ -41,6 +41,8 @@ type Case struct {
 	Rate Rate `json:"rate"`
 	// Effort is the processor time that was allowed for making the case. More might yield a higher rate.
 	Effort time.Duration `json:"effort_ns"`
+	// Settled is set if making the case has ended before that limit, so that more would change nothing.
+	Settled bool `json:"settled,omitempty"`
 	// Timeline is the run from which the attempts are derived.
 	Timeline `json:"-"`
 	// Needs holds what has happened in every failed attempt, as Happenings names it, with the number of

@@ -1,19 +1,16 @@
 package cases
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"ordeal/checker"
-	"ordeal/checker/availability"
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 )
 
-// Check identifies the check that has found a failure. A run without that failure is evidence of a
-// fix only if it has exercised, enforced and passed this check.
+// Check identifies the check that has found a failure. Runs without that failure are evidence of a
+// fix only if they have exercised, enforced and passed this check.
 type Check struct {
 	// Property is the title of the violated property, or known.Failure.Check if there is none.
 	Property string `json:"property,omitempty"`
@@ -61,23 +58,8 @@ func timesChecked(s *harness.Summary, title string) (times uint64, isListed bool
 	return times, isListed
 }
 
-// demandOf returns what an attempt must pass.
-//
-// In a run with faults, availability.Majority counts only the requests that have tested a failover. An
-// outage that needs no fault is also ruled out by the requests that were served after the faults.
-func (c *Case) demandOf(s *harness.Summary) Check {
-	failed := c.Check
-	failed.Property = cmp.Or(failed.Property, c.Failure.Symptom) // no failed attempt may have had records
-	needsFault := len(xslices.Without(slices.Sorted(maps.Keys(c.Needs)), anySuccess)) > 0
-	served, _ := timesChecked(s, availability.Recovery.Title)
-	if failed.Property == availability.Majority.Title && !needsFault && c.Rate.Failures > 0 && served > 0 {
-		failed.Property = availability.Recovery.Title
-	}
-	return failed
-}
-
-// missedBy returns "" if a run has passed the check. Otherwise it returns a phrase that can follow a
-// number of attempts, such as `did not exercise the check "replicas diverged"`.
+// missedBy returns "" if a run has passed the checks of Due. Otherwise it returns a phrase that can
+// follow a number of attempts, such as `did not pass the check "history"`.
 func (c Check) missedBy(s *harness.Summary) string {
 	for _, name := range c.Due {
 		due := xslices.Find(s.Due, func(due checker.DueCheck) bool { return due.Name == name })
@@ -89,8 +71,11 @@ func (c Check) missedBy(s *harness.Summary) string {
 			return fmt.Sprintf("did not pass the check %q", name)
 		}
 	}
-	if times, isListed := timesChecked(s, c.Property); times == 0 && (isListed || c.Counted) {
-		return fmt.Sprintf("did not exercise the check %q", c.Property)
-	}
 	return ""
+}
+
+// isExercisedBy reports whether a run has evaluated Property, or has watched it without a count.
+func (c Check) isExercisedBy(s *harness.Summary) bool {
+	times, isListed := timesChecked(s, c.Property)
+	return times > 0 || !(isListed || c.Counted)
 }

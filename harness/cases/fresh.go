@@ -153,13 +153,22 @@ func (k *asker) searchAfresh(ctx context.Context) error {
 		v.note(s, fmt.Sprintf("run %d of a fresh search", v.fresh.attempts))
 		k.Status(fmt.Sprintf("searching with new seeds: %d runs, of at least %d", v.fresh.attempts, v.freshRunsNeeded()))
 	}
+	// A fix may keep the attempts from reaching the check, so the search must make up for them.
+	unexercised := passesMin - v.exercised
 	isOver := func() bool {
-		if v.fresh.passes < v.freshRunsNeeded() || v.missingRequest() != "" {
-			return v.fresh.attempts >= freshTries*v.freshRunsNeeded()
+		needed := max(v.freshRunsNeeded(), unexercised)
+		if v.fresh.passes < v.freshRunsNeeded() || v.exercised < passesMin || v.missingRequest() != "" {
+			return v.fresh.attempts >= freshTries*needed
 		}
 		return v.fresh.spent >= k.Budget/2 || v.fresh.attempts >= cheapRunsMax
 	}
-	err := k.perform(ctx, series{config: v.freshRun, take: take, isOver: isOver})
+	config := func(n int) harness.Config {
+		if v.fresh.passes >= v.freshRunsNeeded() && v.fresh.spent > k.Budget/2 {
+			return v.freshRun(2 * n) // the cheaper runs suffice for what is still missing
+		}
+		return v.freshRun(n)
+	}
+	err := k.perform(ctx, series{config: config, take: take, isOver: isOver})
 	if harness.IsUsage(err) { // a given plan may have had faults that cannot be generated
 		v.whyUnsearched = err
 		return nil

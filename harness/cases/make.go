@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"ordeal/harness"
@@ -13,7 +12,6 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
-	"ordeal/world"
 )
 
 // Making a case is a search for a timeline whose attempts fail often, followed by a measurement.
@@ -56,8 +54,7 @@ const (
 	// searchShare is the part of the budget that the search may use once a timeline has failed. Until
 	// then, a measurement would be wasted, so the search may use all of it.
 	searchShare = 0.5
-	// overtimeShare bounds the cost of a case, as a multiple of the budget, while its timeline has failed,
-	// but its measurement has fewer than measuredFailuresMin failures.
+	// overtimeShare bounds the cost of a case, as a multiple of the budget; see measurementShare.
 	overtimeShare = 2
 	// internalErrorsMax attempts that end with an internal error use up the budget, since they report no cost.
 	internalErrorsMax = 20
@@ -100,6 +97,8 @@ type maker struct {
 	failure FailureID
 	// best is the best timeline so far.
 	best *contender
+	// first is the shrunk run, once it has been observed. Only its timing is known until an attempt fails.
+	first *witness
 	// pool holds the timelines of the search in the order of their proposal, and proposed their fingerprints.
 	pool     []*contender
 	proposed map[uint64]bool
@@ -110,6 +109,8 @@ type maker struct {
 	budget time.Duration
 	// spent is the cost of the attempts so far.
 	spent time.Duration
+	// timedOut is set if the budget has prevented an attempt.
+	timedOut bool
 	// attempts counts the attempts, and numbers them.
 	attempts uint64
 	// failures counts those that have had the failure.
@@ -166,7 +167,6 @@ func (t Tester) Make(
 			return nil, 0, err
 		}
 		m.search(ctx, small, starts)
-		m.dropIdleFaults(ctx)
 	}
 
 	m.measure(ctx, c)
@@ -193,7 +193,9 @@ func (t Tester) MeasureWhole(
 
 // mayContinue reports whether less than the given part of the budget has been spent.
 func (m *maker) mayContinue(ctx context.Context, share float64) bool {
-	return float64(m.spent) < share*float64(m.budget) && m.err == nil && ctx.Err() == nil
+	isSpent := float64(m.spent) >= share*float64(m.budget)
+	m.timedOut = m.timedOut || isSpent
+	return !isSpent && m.err == nil && ctx.Err() == nil
 }
 
 // maySearch reports whether the search has some of its budget left, and would probably save more than
@@ -216,13 +218,10 @@ func (m *maker) search(ctx context.Context, small *harness.Summary, starts []Tim
 		m.extend(ctx, m.best, true /* observe */)
 	}
 	m.propose(starts)
-
-	// The original failure is the only one whose timing is known until an attempt fails too.
-	first := sync.OnceValue(func() *witness { return m.observe(ctx, small) })
 	for round := 0; m.maySearch(ctx); {
 		next := m.mostPromising()
 		if round < roundsMax && m.isExplored(next, round) {
-			m.propose(m.proposals(round, first))
+			m.propose(m.proposals(ctx, round, small))
 			round++
 		} else if m.challenge(ctx, next) {
 			round = 0
@@ -252,13 +251,16 @@ func (m *maker) isExplored(next *contender, round int) bool {
 	return hasHadChance && (next == m.best || next.estimate() < hopedRate)
 }
 
-// proposals returns the proposals of a round. first returns the failed run with which the search began.
-func (m *maker) proposals(round int, first func() *witness) (all []Timeline) {
+// proposals returns the proposals of a round. small is the failed run with which the search began.
+func (m *maker) proposals(ctx context.Context, round int, small *harness.Summary) (all []Timeline) {
 	if m.best.failed != nil {
 		all = m.best.failed.propose(round)
 	}
 	if m.best.estimate() < hopedRate/2 {
-		all = append(interleave(all, first().proposeAnchors(round)), first().widened()...)
+		if m.first == nil {
+			m.first = m.observe(ctx, small)
+		}
+		all = append(interleave(all, m.first.proposeAnchors(round)), m.first.widened()...)
 	}
 	return all
 }
@@ -273,26 +275,6 @@ func (m *maker) propose(timelines []Timeline) {
 			m.proposed[fingerprint] = true
 			m.pool = append(m.pool, &contender{Timeline: t})
 		}
-	}
-}
-
-// dropIdleFaults removes all faults from the best timeline if none has had an effect on its latest
-// failure, and if it still fails without them.
-func (m *maker) dropIdleFaults(ctx context.Context) {
-	// If a crash ends a run during a partition, for example, the record has no evidence yet.
-	mayMatter := func(f world.FaultRecord) bool { return f.IsFault() && (!f.Inert() || f.Active) }
-	w := m.best.failed
-	hasFaults := w != nil && len(m.best.Plan.Schedule) > 0 && len(w.summary.Faults) > 0
-	if !hasFaults || slices.ContainsFunc(w.summary.Faults, mayMatter) {
-		return
-	}
-	bare := &contender{Timeline: m.best.Timeline}
-	bare.Plan.Schedule = nil
-	for bare.rate.Attempts < m.best.rate.Attempts && m.mayContinue(ctx, 1) {
-		m.extend(ctx, bare, false /* observe */)
-	}
-	if bare.rate.Failures > 0 && margin*bare.estimate() >= m.best.estimate() {
-		m.best = bare
 	}
 }
 
@@ -375,23 +357,30 @@ func (m *maker) take(c *contender, attempt Timeline, result *harness.Summary) {
 	}
 }
 
+// measurementShare returns the part of the budget that the measurement may use. A case without a failure
+// would be lost, and one with a vague rate would be made again, so it gets overtime if that may help.
+func (m *maker) measurementShare() float64 {
+	failures := m.best.measured.Failures
+	attemptsLeft := float64(measuredFailuresMin-failures) / m.best.estimate()
+	cost := float64(m.spent) * (1 + attemptsLeft/float64(max(1, m.attempts)))
+	isWithinReach := attemptsLeft > 0 && cost <= overtimeShare*float64(m.budget)
+	if hasFailed(m.best) && (failures == 0 || isWithinReach) {
+		return overtimeShare
+	}
+	return 1
+}
+
 // measure completes the measurement of the best timeline, and makes it that of a case.
 func (m *maker) measure(ctx context.Context, c *Case) {
 	measured := &m.best.measured
-	// A timeline that has failed gets more time, since a case with a vague rate would be made again.
-	share := func() float64 {
-		if measured.Failures < measuredFailuresMin && hasFailed(m.best) {
-			return overtimeShare
-		}
-		return 1
-	}
 	if measured.Attempts == 0 && m.err == nil { // even if the budget is spent
 		m.extend(ctx, m.best, false /* observe */)
 	}
-	for !measured.isEnough() && m.mayContinue(ctx, share()) {
+	for !measured.isEnough() && m.mayContinue(ctx, m.measurementShare()) {
 		m.extend(ctx, m.best, false /* observe */)
 	}
 	c.Timeline = m.best.Timeline
+	c.Settled = !m.timedOut
 	measured.applyTo(c)
 }
 

@@ -185,7 +185,7 @@ func TestSomeRunsContinueAfterTheStageOfTheFailure(t *testing.T) {
 	require.Equal(t, []string{"audit", "", "audit", "audit"}, lastStages[len(lastStages)-freshRunsMin:])
 }
 
-func TestAnswerThatIsHalfDoneExceedsItsBudget(t *testing.T) {
+func TestAnswerHasABudget(t *testing.T) {
 	t.Parallel()
 	for seconds, want := range map[float64]Outcome{60: Fixed, 200: CannotTell} {
 		tester := testerOf(auditedBuild(func(s *harness.Summary) { s.WallS, s.ProcessorS = seconds, seconds }))
@@ -206,28 +206,7 @@ func TestProgressHasTheFailuresAndTheTimeLeft(t *testing.T) {
 
 	v := newTestVerification(knownAttempts(1, "old panic", "panic"))
 	v.wallS = 60
-	require.Equal(t, "0 of 20 attempts passed, 1 failed; about 3m44s left", v.progress(4 /* workers */))
-}
-
-func TestFailureThatNeedsNoFaultLosesItsFaults(t *testing.T) {
-	t.Parallel()
-	faultsLeft := func(fault world.FaultRecord) int {
-		failed := auditedRun(harness.Config{}.WithDefaults())
-		failed.Schedule = "+1s for 1s kill all\n"
-		lose(failed)
-		build := auditedBuild(func(s *harness.Summary) {
-			lose(s)
-			fault.Kind = "kill"
-			s.Faults = []world.FaultRecord{fault}
-		})
-		c, _, err := testerOf(build).Make(t.Context(), failed, failed, time.Minute)
-		require.NoError(t, err)
-		return len(c.Plan.Schedule)
-	}
-	require.Zero(t, faultsLeft(world.FaultRecord{}))
-	for _, f := range []world.FaultRecord{{TookEffect: true}, {Unknown: true}, {Active: true}} {
-		require.Equal(t, 1, faultsLeft(f), "%+v", f)
-	}
+	require.Equal(t, "0 of 20 attempts passed, 1 failed; about 7m29s left", v.progress(4 /* workers */))
 }
 
 func TestSearchLeavesTimeForTheMeasurement(t *testing.T) {

@@ -83,7 +83,7 @@ func (vf verifier) isWorthImproving(c *cases.Case) bool {
 	case c.Rate.Failures <= vagueFailuresMax:
 		passesMax = usefulVaguePassesMax
 	}
-	return c.Rate.PassesNeeded() > passesMax && c.Effort < lateCaseBudget
+	return c.Rate.PassesNeeded() > passesMax && c.Effort < lateCaseBudget && !c.Settled
 }
 
 // copyCase saves the case in one run's directory to others, if they and the case exist.
