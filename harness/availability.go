@@ -86,6 +86,11 @@ func (j *judge) check() availability.Result {
 		End:     j.env.Now(),
 		Repeats: true,
 	}
+	for _, f := range record.Faults {
+		if changeByVariant[f.Variant] == world.LeaderTransfer && f.WasAttempted() {
+			record.Transfers = append(record.Transfers, f.From())
+		}
+	}
 	for _, t := range j.record.traffic {
 		record.Histories = append(record.Histories, availability.History{
 			Workload:        t.Load.Name,

@@ -38,6 +38,8 @@ type Record struct {
 	// majority of the stores, and a service that is in no group is always needed. While no group
 	// holds a key, its requests need all nodes.
 	Groups []Group
+	// Transfers lists the times at which the test has requested a leader transfer, in ascending order.
+	Transfers []world.Time
 	// Excuses lists the periods without demands for which there is no fault.
 	Excuses []Excuse
 	// NodeOf returns the node to which the client of an operation is bound, or 0. It is nil if

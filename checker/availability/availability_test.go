@@ -404,3 +404,20 @@ func TestOutageCarriesItsRequests(t *testing.T) {
 	require.Equal(t, v.Since, v.Witnesses[1].Invoke)
 	require.Equal(t, v.At, v.Witnesses[3].Return)
 }
+
+func TestTransfersShowNoSymmetry(t *testing.T) {
+	t.Parallel()
+	// Only the leader serves. It is n1 until 90 s, and then each node in turn, without any failure.
+	r := recordOf(func(c call) bool { return c.at < 90 && c.node != 1 })
+	editOps(r, func(o *checker.Op) {
+		if o.Invoke >= seconds(90) {
+			o.Client = 1 + int(o.Invoke.Seconds())%3
+		}
+	})
+	promise := Promise{Limit: 10 * time.Second}
+	require.NotEmpty(t, verdictOf(r, promise), "without transfers, all nodes seem to serve at once")
+	for s := 90.0; s < 100; s++ {
+		r.Transfers = append(r.Transfers, seconds(s))
+	}
+	require.Empty(t, verdictOf(r, promise))
+}

@@ -145,6 +145,7 @@ func extend(open *[]*streak, c class, r *request) {
 func (t *tracker) addSuccess(s *service, r *request) {
 	s.hasSucceeded = true
 	if r.through != 0 && !s.symmetry.holds {
+		s.symmetry.noteTransfers(t.judge.record.Transfers, r)
 		s.symmetry.addSuccess(&s.stateOf(r.key).lastSuccess, r)
 	}
 	t.endStreaks(&s.open, r)
@@ -215,12 +216,14 @@ const switchesMin = 3
 //
 // A switch is a success through one node that follows a success on the same key through another. A
 // change of the leader explains the switches in one direction. Several directions, without any
-// failure in between, show that the nodes serve at the same time.
+// failure or leader transfer in between, show that the nodes serve at the same time.
 type symmetry struct {
 	// holds is set once the history has shown the symmetry.
 	holds bool
 	// failures counts the failed requests.
 	failures int
+	// transfers counts the leader transfers that have begun.
+	transfers int
 	// switches counts the switches since the latest failure.
 	switches int
 	// direction holds the two nodes of the first of them.
@@ -239,7 +242,15 @@ type success struct {
 
 // addFailure discards the evidence so far.
 func (sy *symmetry) addFailure() {
-	*sy = symmetry{holds: sy.holds, failures: sy.failures + 1}
+	*sy = symmetry{holds: sy.holds, failures: sy.failures + 1, transfers: sy.transfers}
+}
+
+// noteTransfers discards the evidence so far if another transfer has begun before r has returned. A
+// transfer moves the service to another node without any failure.
+func (sy *symmetry) noteTransfers(transfers []world.Time, r *request) {
+	for ; sy.transfers < len(transfers) && transfers[sy.transfers] <= r.returned; sy.transfers++ {
+		sy.addFailure()
+	}
 }
 
 // addSuccess compares a success with the previous one on its key, and replaces that one.
