@@ -80,18 +80,22 @@ func (p *player) declareEnding() {
 	}
 }
 
-// WithEnding returns a plan that also has those steps of the ending whose faults it contains. For
-// example, a plan that kills a node ends with a power loss. A user who writes a plan thus gets the
-// ending of a generated one, but no kind of fault that the system may not tolerate.
+// WithEnding returns a plan that also has those steps of the ending whose faults it contains: the
+// rotation if it transfers a leader, and the power loss if it cuts the power of all stores. A user who
+// writes a plan thus gets the ending of a generated one, but no fault that the system may not tolerate.
 func WithEnding(plan nemesis.Plan) nemesis.Plan {
-	plan.Steps = slices.Clip(plan.Steps)
-	for _, kind := range endingSteps {
-		isStep := func(step nemesis.Step) bool { return step.Name == kind.Name }
-		isNeeded := func(e nemesis.Entry) bool { return slices.Contains(kind.Needs, nemesis.VariantOf(e.Fault)) }
-		if slices.ContainsFunc(plan.Entries(), isNeeded) && !slices.ContainsFunc(plan.Steps, isStep) {
-			plan.Steps = append(plan.Steps, nemesis.Step{Name: kind.Name})
+	addIfAny := func(name string, implies func(nemesis.Entry) bool) {
+		isStep := func(step nemesis.Step) bool { return step.Name == name }
+		if slices.ContainsFunc(plan.Entries(), implies) && !slices.ContainsFunc(plan.Steps, isStep) {
+			plan.Steps = append(slices.Clip(plan.Steps), nemesis.Step{Name: name})
 		}
 	}
+	addIfAny(RotationStepName, func(e nemesis.Entry) bool {
+		return nemesis.VariantOf(e.Fault) == nemesis.TransferVariant
+	})
+	addIfAny(PowerLossStepName, func(e nemesis.Entry) bool {
+		return nemesis.Text(e.Fault) == nemesis.Text(nemesis.Blackout())
+	})
 	return plan
 }
 

@@ -176,10 +176,11 @@ func TestNemesisBoundsTheEnding(t *testing.T) {
 func TestWrittenPlanGetsTheEndingOfItsFaults(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string][]string{
-		"+1s for 1s pause store(1)":                 nil,
-		"+1s transfer-leader region(0) to(0)":       {harness.RotationStepName},
-		"+1s for 1s kill store(1)":                  {harness.PowerLossStepName},
-		"+1s for 1s kill store(1)\nthen power-loss": {harness.PowerLossStepName},
+		"+1s for 1s pause store(1)":            nil,
+		"+1s transfer-leader region(0) to(0)":  {harness.RotationStepName},
+		"+1s for 1s kill store(1)":             nil,
+		"+1s for 1s kill all":                  {harness.PowerLossStepName},
+		"+1s for 1s kill all\nthen power-loss": {harness.PowerLossStepName},
 	} {
 		plan, err := nemesis.ParsePlan(text)
 		require.NoError(t, err)

@@ -67,6 +67,8 @@ type probe struct {
 	after *probe
 	// successes counts the latest consecutive successes.
 	successes int
+	// hasFailed is set once any attempt has failed.
+	hasFailed bool
 	// settled is set once the probe needs no further attempt.
 	settled bool
 }
@@ -252,6 +254,7 @@ func (pr *probing) addRepeat(p *probe) {
 
 // note records the result of an attempt.
 func (pr *probing) note(p *probe, result workloads.ProbeResult) {
+	p.hasFailed = p.hasFailed || result == workloads.ProbeFailed
 	if result == workloads.ProbeServed {
 		p.successes++
 	} else {
@@ -275,9 +278,9 @@ func (pr *probing) unsettled() *probe {
 	return xslices.Find(pr.open, func(p *probe) bool { return !p.settled })
 }
 
-// hasServedAll reports whether the latest attempt at each open probe has succeeded.
+// hasServedAll reports whether all open probes have been sent, and none has failed.
 func (pr *probing) hasServedAll() bool {
-	return !slices.ContainsFunc(pr.open, func(p *probe) bool { return p.successes == 0 })
+	return !slices.ContainsFunc(pr.open, func(p *probe) bool { return !p.settled || p.hasFailed })
 }
 
 // laneOf returns the lane of a client.

@@ -16,8 +16,10 @@ import (
 // accepts a write, and serves the region's keys.
 
 const (
-	// rotatedRegionsMax bounds the regions whose leaders rotate.
-	rotatedRegionsMax = 8
+	// rotatedRegionsMax bounds the regions whose leaders rotate. monitoredRegionsMax replaces it for a
+	// system whose Monitor looks at the data of all replicas anyway.
+	rotatedRegionsMax   = 32
+	monitoredRegionsMax = 6
 	// turnsPerVoter bounds the turns that a voter gets. A balancer may take its leadership away
 	// before it has served the keys.
 	turnsPerVoter = 2
@@ -29,6 +31,9 @@ const (
 type rotation struct {
 	*player
 	step *StepRun
+	// sendsAllKinds is set in the first region. The others get only the main kind of write, because
+	// the same code serves all regions.
+	sendsAllKinds bool
 	// unserved describes the first voter that has not served, or is "".
 	unserved string
 }
@@ -46,15 +51,19 @@ func (p *player) rotateLeaders(step *StepRun) error {
 	if err := step.call(func(world.Proc) { regions = step.Injector().Regions() }); err != nil {
 		return err
 	}
-	for _, r := range ro.chooseRegions(regions) {
+	for i, r := range ro.chooseRegions(regions) {
+		ro.sendsAllKinds = i == 0
 		if err := ro.rotateRegion(r.Start); err != nil {
 			return err
 		}
 	}
-	if ro.unserved != "" {
-		return Inapplicable(ro.unserved)
+	if ro.unserved == "" {
+		return nil
 	}
-	return nil
+	if len(regions) == 1 { // with several, a balancer often takes a leadership away
+		p.verdict.warn("the step " + RotationStepName + " is incomplete: " + ro.unserved)
+	}
+	return Inapplicable(ro.unserved)
 }
 
 // rotateRegion gives turns to the voters of the region at a key, which a split or a merge may change
@@ -126,7 +135,7 @@ func (ro *rotation) demandService(r target.Region) (hasServed bool, err error) {
 	return err == nil && hasRead && leader != 0 && leader == r.Leader, err
 }
 
-// write sends a write of each workload to a region, through its leader if that has clients of its
+// write sends the probes of each workload to a region, through its leader if that has clients of its
 // own. It repeats a failed one until the check of availability has decided.
 func (ro *rotation) write(r target.Region) error {
 	cl := ro.clients
@@ -134,9 +143,15 @@ func (ro *rotation) write(r target.Region) error {
 	pr.endsIfServed = true
 	for _, t := range ro.record.traffic {
 		keys := xslices.Filter(cl.probeKeys(t, []target.Region{r}), keysOf(ro.env.target, r).Affects)
-		if len(keys) > 0 && len(t.Load.ProbeKinds()) > 0 && !ro.cfg.Unprobed {
-			write := workloads.Probe{Kind: t.Load.ProbeKinds()[0], Key: keys[0]}
-			pr.add(pr.laneOf(t, cl.clientsOf(r.Leader)[0]), write)
+		kinds := t.Load.ProbeKinds()
+		if len(keys) == 0 || len(kinds) == 0 || ro.cfg.Unprobed {
+			continue
+		}
+		if !ro.sendsAllKinds {
+			kinds = kinds[:1]
+		}
+		for _, kind := range slices.Backward(kinds) { // the main write comes last, for the next leader to read
+			pr.add(pr.laneOf(t, cl.clientsOf(r.Leader)[0]), workloads.Probe{Kind: kind, Key: keys[0]})
 		}
 	}
 	for _, l := range pr.lanes {
@@ -168,7 +183,7 @@ func (ro *rotation) read(r target.Region) (hasRead bool, err error) {
 	return false, ro.judge.sendProbes(pr)
 }
 
-// chooseRegions returns up to rotatedRegionsMax of the regions. It prefers those with keys to read,
+// chooseRegions returns the regions whose leaders rotate. Among many, it prefers those with keys to read,
 // and among those the ones that have changed most often.
 func (ro *rotation) chooseRegions(regions []target.Region) []target.Region {
 	changes := countChangesOfData(ro.record.changeLog.list())
@@ -179,7 +194,11 @@ func (ro *rotation) chooseRegions(regions []target.Region) []target.Region {
 		}
 	}
 	mostChangedFirst := func(a, b target.Region) int { return cmp.Compare(changes[b.ID], changes[a.ID]) }
-	return slices.SortedStableFunc(slices.Values(regions), mostChangedFirst)[:min(len(regions), rotatedRegionsMax)]
+	count := min(len(regions), rotatedRegionsMax)
+	if ro.extension.Monitor != nil {
+		count = min(count, monitoredRegionsMax)
+	}
+	return slices.SortedStableFunc(slices.Values(regions), mostChangedFirst)[:count]
 }
 
 // countChangesOfData counts, by the ID of the region, the changes that copy, move or delete the data

@@ -24,21 +24,34 @@ func (p *player) examineSurvivors() {
 		return
 	}
 	p.runCheck(survivorsCheck, func() error {
-		if compare := p.extension.CompareRunning; compare != nil {
+		compare := p.extension.CompareRunning
+		if compare != nil {
 			if err := compare(); err != nil {
 				return err
 			}
 		}
-		return p.readFromSurvivors(processes.Survivors())
+		hasRead, err := p.readFromSurvivors(processes.Survivors())
+		if err == nil && compare == nil && !hasRead {
+			return Inapplicable("the system has no views, and no survivor has served the keys as the leader")
+		}
+		return err
 	})
 }
 
-// readFromSurvivors makes each survivor lead a region, and lets the clients read its keys once. It
-// does nothing unless the plan has leader transfers.
-func (p *player) readFromSurvivors(survivors []world.NodeID) error {
+// mayTransferLeaders reports whether the plan allows leader transfers.
+func (rec *record) mayTransferLeaders() bool {
 	isTransfer := func(v nemesis.Variant) bool { return v.Name == nemesis.TransferVariant }
-	if !slices.ContainsFunc(p.record.plan.variants(), isTransfer) || !p.record.main().Load.IsKeyValue() {
-		return nil
+	isRotation := func(step *StepRun) bool {
+		return step.Name == RotationStepName && step.Allows(nemesis.TransferVariant)
+	}
+	return slices.ContainsFunc(rec.plan.variants(), isTransfer) || slices.ContainsFunc(rec.steps, isRotation)
+}
+
+// readFromSurvivors makes each survivor lead, and lets the clients read the keys once. It reports
+// whether any has led. The final reads of other than key-value workloads would disturb their clients.
+func (p *player) readFromSurvivors(survivors []world.NodeID) (hasRead bool, err error) {
+	if !p.record.mayTransferLeaders() || !p.record.main().Load.IsKeyValue() {
+		return false, nil
 	}
 	// The transfers belong to no step.
 	transfers := &StepRun{Step: nemesis.Step{Name: survivorsCheck}, log: &p.record.actions, injector: p.injector}
@@ -46,13 +59,14 @@ func (p *player) readFromSurvivors(survivors []world.NodeID) error {
 		var led []target.Region
 		err := transfers.call(func(proc world.Proc) { led = makeLeaderOfSome(proc, transfers.Injector(), survivor) })
 		if err != nil {
-			return err
+			return hasRead, err
 		}
 		for _, r := range led {
 			p.readOnce(r)
+			hasRead = true
 		}
 	}
-	return nil
+	return hasRead, nil
 }
 
 // makeLeaderOfSome tries to make a store the leader of up to rotatedRegionsMax regions, and returns

@@ -52,7 +52,7 @@ func runWithSurvivor(t *testing.T, flawed *copies) *harness.Summary {
 	s, err := harness.Run(harness.Config{
 		System:   system,
 		Duration: time.Second,
-		Schedule: "+0.1s transfer-leader region(0) to(0)",
+		Schedule: "then leader-rotation",
 	})
 	require.NoError(t, err)
 	require.True(t, system.comparedInTime)

@@ -3,6 +3,8 @@ package nemesis
 import (
 	"slices"
 	"time"
+
+	"ordeal/internal/xrand"
 )
 
 // Episodes are random, so a run may lack the faults without which its checks would prove little.
@@ -13,7 +15,13 @@ import (
 // at the end of a run could miss by luck. They lie in the first half of the schedule, because a
 // restart hides the effects of earlier faults. A search with ManyRuns relies on the number of its runs.
 func (g *generator) blackouts(variants []Variant) (s Schedule) {
-	if !includes(variants, kills.Name) || g.opts.Light || g.opts.supports(needManyRuns) {
+	switch hasManyRuns := g.opts.supports(needManyRuns); {
+	case !includes(variants, kills.Name) || g.opts.Light:
+		return nil
+	case g.opts.Lease > 0 && (!hasManyRuns || xrand.OneIn(g.rng, 2)):
+		// No client holds a lease at the end of a run, and withLeaseFaults takes the first half.
+		return Schedule{blackoutAt(max(0, g.end-BlackoutDuration))}
+	case hasManyRuns:
 		return nil
 	}
 	count := time.Duration(1)
