@@ -12,21 +12,26 @@ import (
 	"ordeal/harness/known"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // A failure that is known or documented because of a fault or a setting must not occur without it.
 // A control run repeats the run with that change. It diverges from the run at its first difference,
 // so a pass is no proof of the excuse, which must also rest on evidence from the run itself.
 
-// controlRoundsMax bounds the control runs of one failure. A further one is needed if a rule blames
+// controlRoundsMax bounds the excuses to test for a failure. A further one is needed if a rule blames
 // the failure of a control run on a fault that was harmless in the run before.
 const controlRoundsMax = 3
 
+// controlAttemptsMax bounds the control runs of one excuse. A further one is needed if the omission of a
+// fault has prevented others.
+const controlAttemptsMax = 2
+
 // Confirm performs the control runs for the known and documented failures of the run s. A failure
 // that recurs in one of them becomes new. Confirm returns the final summary, which has a warning if
-// a control run had no result. Run calls it if Config.ConfirmExcuses is set.
+// a control run had no result or skipped a fault. Run calls it if Config.ConfirmExcuses is set.
 func (r Runner) Confirm(ctx context.Context, s *Summary) (*Summary, error) {
-	controls := &controlRuns{runner: r, results: map[controlChange]*Summary{}}
+	controls := &controlRuns{runner: r, results: map[controlChange]controlResult{}}
 	var refuted []string
 	for _, f := range s.Failures {
 		if controls.refutes(ctx, s, f) {
@@ -77,9 +82,8 @@ func (r Runner) reclassify(ctx context.Context, s *Summary, refuted []string) (*
 
 // controlRuns performs the control runs of one run, each at most once.
 type controlRuns struct {
-	runner Runner
-	// results holds nil for a control run without a result.
-	results map[controlChange]*Summary
+	runner  Runner
+	results map[controlChange]controlResult
 	// due and warnings are added to the summary of the run.
 	due      []checker.DueCheck
 	warnings []string
@@ -87,6 +91,12 @@ type controlRuns struct {
 
 // controlChange distinguishes the control runs of one run.
 type controlChange struct{ prevention, schedule string }
+
+// controlResult holds the results of runControl.
+type controlResult struct {
+	summary *Summary
+	err     error
+}
 
 // refutes reports whether the failure f of the run s also occurs without the conditions that excuse
 // it, and has no explanation then.
@@ -96,53 +106,95 @@ func (cr *controlRuns) refutes(ctx context.Context, s *Summary, f known.Failure)
 		if excuse == nil {
 			return false
 		}
-		if s = cr.perform(ctx, s, excuse); s == nil {
+		control, err := cr.test(ctx, s, f)
+		cr.record(dueCheck("control run "+excuse.Control(), err))
+		if !errors.Is(err, ErrViolated) {
 			return false
 		}
-		recurrences := xslices.Filter(s.Failures, f.RecursAs)
+		recurrences := xslices.Filter(control.Failures, f.RecursAs)
 		if slices.ContainsFunc(recurrences, known.Failure.IsUnexplained) {
 			return true
 		}
+		s = control
 		f = xslices.Find(recurrences, func(other known.Failure) bool { return other.Blame != nil })
 	}
 	return false
 }
 
-// perform returns the summary of the run s without the conditions of an excuse, or nil if there is
-// no result. It records the control run as a check.
-func (cr *controlRuns) perform(ctx context.Context, s *Summary, e *known.Excuse) *Summary {
-	c, err := controlConfig(s, e)
-	change := controlChange{prevention: c.Prevention, schedule: c.Schedule}
-	if control, isDone := cr.results[change]; isDone {
-		return control
+// test repeats the run s without the conditions that excuse its failure f. It returns that run and
+// ErrViolated if the failure recurs, and no error if the run supports the excuse. If the run has skipped
+// faults that preceded the failure, a second one injects them at their recorded times.
+func (cr *controlRuns) test(ctx context.Context, s *Summary, f known.Failure) (*Summary, error) {
+	omission, err := omissionOf(s, f.Condition())
+	if err != nil {
+		return nil, err
 	}
-	var control *Summary
-	if err == nil {
-		control, err = cr.runner.runControl(ctx, c)
+	precedesFailure := func(r world.FaultRecord) bool { return f.AtS == 0 || r.AtS <= f.AtS }
+	var missed []world.FaultRecord
+	for range controlAttemptsMax {
+		omission.Pinned = append(omission.Pinned, missed...)
+		control, err := cr.perform(ctx, s, f.Condition().Flag, omission)
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(control.Failures, f.RecursAs) {
+			return control, ErrViolated
+		}
+		missed = omission.Missed(control.Faults)
+		if !slices.ContainsFunc(missed, precedesFailure) {
+			return control, nil
+		}
 	}
-	cr.results[change] = control
-	check := dueCheck("control run "+e.Control(), err)
-	cr.due = append(cr.due, check)
-	if check.State == checker.Unfinished {
-		cr.warnings = append(cr.warnings, fmt.Sprintf("unconfirmed excuse: the run %s: %v", e.Control(), err))
-	}
-	return control
+	return nil, fmt.Errorf("it skipped %q, which preceded the failure", xslices.Find(missed, precedesFailure).Fault)
 }
 
-// controlConfig returns the configuration of the run s without the conditions of an excuse. That
-// run writes no files.
-func controlConfig(s *Summary, e *known.Excuse) (Config, error) {
+// perform returns the summary of the run s with a flag, which may be "", and with an omission, which may
+// be zero. That run writes no files.
+func (cr *controlRuns) perform(ctx context.Context, s *Summary, flag string, o nemesis.Omission) (*Summary, error) {
 	c := s.Config.WithoutFiles()
-	c.Prevention = cmp.Or(e.Flag, c.Prevention)
+	c.Prevention = cmp.Or(flag, c.Prevention)
 	if c.Wall && c.Prevention != "" {
-		return c, Inapplicable("a run in real time cannot change its flags")
+		return nil, Inapplicable("a run in real time cannot change its flags")
 	}
+	if len(o.Variants)+len(o.Faults) > 0 {
+		c = c.WithSchedule(o.Remainder().String())
+	}
+	change := controlChange{prevention: c.Prevention, schedule: c.Schedule}
+	result, isDone := cr.results[change]
+	if !isDone {
+		result.summary, result.err = cr.runner.runControl(ctx, c)
+		cr.results[change] = result
+	}
+	return result.summary, result.err
+}
+
+// record adds the result of a control run for one failure. If several failures share that run, its check
+// has the worst of their results.
+func (cr *controlRuns) record(check checker.DueCheck) {
+	i := slices.IndexFunc(cr.due, func(old checker.DueCheck) bool { return old.Name == check.Name })
+	switch {
+	case i < 0:
+		cr.due = append(cr.due, check)
+	case cr.due[i].State == checker.Passed || check.State == checker.Violated:
+		cr.due[i] = check
+	}
+	if check.State != checker.Unfinished {
+		return
+	}
+	warning := fmt.Sprintf("unconfirmed excuse: the %s: %s", check.Name, check.Reason)
+	if !slices.Contains(cr.warnings, warning) {
+		cr.warnings = append(cr.warnings, warning)
+	}
+}
+
+// omissionOf returns the omission of an excuse's faults from the run s. It is zero if there are none.
+func omissionOf(s *Summary, e *known.Excuse) (nemesis.Omission, error) {
 	if len(e.Without)+len(e.Faults) == 0 {
-		return c, nil
+		return nemesis.Omission{}, nil
 	}
 	plan, err := nemesis.ParsePlan(s.Schedule)
 	if err != nil {
-		return c, err
+		return nemesis.Omission{}, err
 	}
 
 	// A fault that a step has chosen is no entry of the plan, and can only be omitted with its variant.
@@ -153,21 +205,13 @@ func controlConfig(s *Summary, e *known.Excuse) (Config, error) {
 			variants = append(variants, fault.Variant)
 		}
 	}
-	if len(variants) > 0 {
-		plan = plan.Without(variants)
-	}
-	return c.WithSchedule(withoutEntries(plan, e.Faults).String()), nil
-}
-
-// withoutEntries returns the plan without the entries whose faults have one of the texts.
-func withoutEntries(plan nemesis.Plan, texts []string) nemesis.Plan {
-	isKept := func(e nemesis.Entry) bool { return !slices.Contains(texts, nemesis.Text(e.Fault)) }
-	less := nemesis.Plan{Start: xslices.Filter(plan.Start, isKept), Schedule: xslices.Filter(plan.Schedule, isKept)}
-	for _, step := range plan.Steps {
-		step.Schedule = xslices.Filter(step.Schedule, isKept)
-		less.Steps = append(less.Steps, step)
-	}
-	return less
+	return nemesis.Omission{
+		Plan:     plan,
+		Records:  s.Faults,
+		Start:    s.Times.FaultsStart,
+		Variants: variants,
+		Faults:   e.Faults,
+	}, nil
 }
 
 // runControl performs a control run. An INCONCLUSIVE run is an error, unless it merely lacks faults.

@@ -223,6 +223,8 @@ func TestRuleAppliesOnlyIfTheFailureNeedsItsFault(t *testing.T) {
 		require.Equal(t, status, s.Cause().Status, needs)
 		const refutation = `not the known failure "bug 1": it also occurs without kill store(2)`
 		require.Equal(t, status == known.StatusNew, slices.Contains(s.Context(), refutation), s.Context())
+		const failedControl = "failed: control run without kill store(2)"
+		require.Equal(t, status == known.StatusNew, slices.Contains(s.DescribeChecks(), failedControl), s.Due)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,6 +13,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness/known"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // executorFunc is an Executor.
@@ -53,9 +55,9 @@ func TestResultsOfControlRuns(t *testing.T) {
 		state   checker.CheckState
 	}{
 		"passes":          {control: &Summary{Verdict: checker.OK}, state: checker.Passed},
-		"same failure":    {failing(known.Failure{Symptom: "gap"}), []string{"gap"}, checker.Passed},
+		"same failure":    {failing(known.Failure{Symptom: "gap"}), []string{"gap"}, checker.Violated},
 		"another failure": {control: failing(known.Failure{Symptom: "panic"}), state: checker.Passed},
-		"another excuse":  {control: failing(known.Failure{Symptom: "gap", Excuse: new(known.Excuse)}), state: checker.Passed},
+		"another excuse":  {control: failing(known.Failure{Symptom: "gap", Excuse: new(known.Excuse)}), state: checker.Violated},
 		"no result":       {control: Unfinished(checker.INCONCLUSIVE, "too slow"), state: checker.Unfinished},
 	} {
 		s, runs, err := runWithControl(t.Context(), t, func(Config) (*Summary, error) { return c.control, nil })
@@ -112,6 +114,61 @@ func TestControlRunsInRealTime(t *testing.T) {
 	require.True(t, s.HasNewFailure())
 	require.Equal(t, "lost write", s.Cause().Name)
 	require.Len(t, plans, 3, "the run itself is not repeated")
+}
+
+// TestControlRunKeepsDependentFaults has a failure that a rule blames on a pause. A kill waits for a
+// state that only the pause causes.
+func TestControlRunKeepsDependentFaults(t *testing.T) {
+	t.Parallel()
+	const (
+		pause = "pause store(1)"
+		kill  = "when elected within 3.000s: kill matched-store"
+		plan  = "+1s for 2s " + pause + "\n+1s for 1s " + kill
+	)
+	for name, c := range map[string]struct {
+		killed     []world.NodeID
+		killedAtS  float64
+		killIsBug  bool
+		state      checker.CheckState
+		runs       int
+		hasWarning bool
+	}{
+		"another bug":       {killed: []world.NodeID{2}, killedAtS: 2, killIsBug: true, state: checker.Violated, runs: 3},
+		"the known bug":     {killed: []world.NodeID{2}, killedAtS: 2, state: checker.Passed, runs: 3},
+		"unknown node":      {killedAtS: 2, killIsBug: true, state: checker.Unfinished, runs: 2, hasWarning: true},
+		"after the failure": {killed: []world.NodeID{2}, killedAtS: 3.5, state: checker.Passed, runs: 2},
+	} {
+		runs := 0
+		executor := executorFunc(func(config Config) (*Summary, error) {
+			runs++
+			s := &Summary{Verdict: checker.FAIL, Schedule: config.Schedule}
+			switch {
+			case strings.Contains(config.Schedule, pause):
+				rules := []string{"bug 1"}
+				blame := &known.Excuse{Faults: []string{pause}, Rules: rules}
+				s.Failures = known.Failures{{Status: known.StatusKnown, Symptom: "loss", AtS: 3, Rules: rules, Blame: blame}}
+				s.Faults = []world.FaultRecord{
+					{Fault: pause, AtS: 1, TookEffect: true},
+					{Entry: 1, Fault: kill, AtS: c.killedAtS, Nodes: c.killed, TookEffect: true},
+				}
+			case strings.Contains(config.Schedule, kill):
+				s.Verdict, s.Faults = checker.OK, []world.FaultRecord{{Fault: kill, Skipped: "no election"}}
+			case c.killIsBug && strings.Contains(config.Schedule, "+2.000s for 1.000s kill store(2)"):
+				s.Failures = known.Failures{{Status: known.StatusNew, Symptom: "loss"}}
+			default:
+				s.Verdict = checker.OK
+			}
+			return s, nil
+		})
+		config := Config{Wall: true, Schedule: plan, Observers: Observers{ConfirmExcuses: true}}.WithDefaults()
+		s, err := Runner{Executor: executor}.Run(t.Context(), config)
+		require.NoError(t, err)
+		require.Equal(t, c.state == checker.Violated, s.HasNewFailure(), name)
+		require.Len(t, s.Due, 1, name)
+		require.Equal(t, c.state, s.Due[0].State, name)
+		require.Equal(t, c.runs, runs, name)
+		require.Equal(t, c.hasWarning, strings.HasPrefix(strings.Join(s.Warnings, ""), "unconfirmed excuse"), name)
+	}
 }
 
 func TestCanceledControlRunConfirmsNothing(t *testing.T) {
