@@ -177,8 +177,8 @@ func (j *judge) conclude(isComplete bool) {
 		vd.warn(result.Warnings...)
 	}
 
-	if result.Doubt != "" && !vd.muted {
-		vd.warn(result.Doubt)
+	if warning := cmp.Or(result.Doubt, result.Suspicion); warning != "" && !vd.muted {
+		vd.warn(warning)
 	}
 
 	err := j.undecided

@@ -184,6 +184,9 @@ type Result struct {
 	// which is excused because an impaired node may have led, or by NoFailover. It is "" if there is
 	// none, or if the check has failed.
 	Doubt string
+	// Suspicion is like Doubt, for an outage during which a quorum was running and connected, but
+	// may have been impaired in another way. It is "" if Doubt is not.
+	Suspicion string
 	// Checks counts the requests that have succeeded while each property was enforced, and its
 	// violation. A property without any is omitted.
 	Checks []checker.CheckCount

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"ordeal/checker"
@@ -61,8 +62,19 @@ func (j *judge) describeDoubt(o outage) string {
 	if j.promise.Failover == NoFailover {
 		excuse = "the system promises no failover"
 	}
-	return fmt.Sprintf("long outage beside an untouched majority: for %v from %s on, no %s%s succeeded, although the "+
-		"limit is %v; that is no violation only because %s",
+	return "long outage beside an untouched majority: " + j.describeExcused(o, excuse)
+}
+
+// describeSuspicion returns Result.Suspicion for an outage and the reason of its excuse.
+func (j *judge) describeSuspicion(o outage, reason string) string {
+	excuse := fmt.Sprintf("a fault (%s) may have kept those nodes from serving", reason)
+	return "long outage of a running and connected majority: " + j.describeExcused(o, excuse)
+}
+
+// describeExcused describes an outage beyond the limit. excuse is a clause.
+func (j *judge) describeExcused(o outage, excuse string) string {
+	return fmt.Sprintf("for %v from %s on, no %s%s succeeded, although the limit is %v; "+
+		"that is no violation only because %s",
 		o.length().Round(time.Millisecond), checker.Clock(o.requests[0].invoked), o.kind, j.describeScope(o.requests),
 		j.limitOf(o.class).Round(time.Millisecond), excuse)
 }
@@ -143,19 +155,37 @@ func (j *judge) describeHealth(p *period) phrase.Text {
 	if !p.wasImpaired {
 		return phrase.Format("all nodes were healthy")
 	}
-	var clauses []phrase.Text
+	var predicates []string
+	subjects := map[string][]phrase.Text{}
 	for _, n := range j.record.Nodes {
 		if h := p.nodes[n.ID]; h.condition != healthy && p.from < h.cause.to {
-			clauses = append(clauses, phrase.Format("%s %s", phrase.Node(n.ID, n.Name), h.describe()))
+			predicate := h.describe()
+			if subjects[predicate] == nil {
+				predicates = append(predicates, predicate)
+			}
+			subjects[predicate] = append(subjects[predicate], phrase.Node(n.ID, n.Name))
 		}
 	}
+	clauses := xslices.Map(predicates, func(predicate string) phrase.Text {
+		return clauseOf(subjects[predicate], predicate)
+	})
 	switch {
 	case !p.isImpaired:
 		return phrase.Format("all faults were healed")
 	case len(clauses) == 0:
 		return phrase.Format("a majority was healthy")
+	case len(predicates) == 1 && len(subjects[predicates[0]]) == len(j.record.Nodes):
+		return phrase.Format("the faults were minor (%s)", clauses[0])
 	}
 	return phrase.Format("only %s", phrase.Join(clauses, " and "))
+}
+
+// clauseOf returns a clause such as "n1, n2 were paused". predicate is in the singular.
+func clauseOf(nodes []phrase.Text, predicate string) phrase.Text {
+	if rest, ok := strings.CutPrefix(predicate, "was "); ok && len(nodes) > 1 {
+		predicate = "were " + rest
+	}
+	return phrase.Format("%s %s", phrase.Join(nodes, ", "), predicate)
 }
 
 // describe returns a predicate such as "was paused".

@@ -25,6 +25,9 @@ const (
 	minorLossMax = 5
 )
 
+// unnamedReason is the reason of an excuse by a fault of an unknown family.
+const unnamedReason = "fault"
+
 // effect is an impairment, or an Excuse, with the time that a system gets to recover from it.
 type effect struct {
 	world.Impairment
@@ -47,7 +50,7 @@ type effect struct {
 
 // newEffect returns the effect of an impairment of a fault.
 func newEffect(f world.FaultRecord, i world.Impairment, groups []Group, promise Promise) *effect {
-	e := &effect{Impairment: i, reason: cmp.Or(f.Kind, "fault"), from: i.From(), to: i.To(), isInjected: true}
+	e := &effect{Impairment: i, reason: cmp.Or(f.Kind, unnamedReason), from: i.From(), to: i.To(), isInjected: true}
 	e.recovered = e.to.Add(aftermath(i, promise))
 	if i.Lasting || (f.Active && i.ToS >= f.HealS) {
 		e.to, e.recovered = checker.Never, checker.Never
@@ -67,6 +70,15 @@ func newEffect(f world.FaultRecord, i world.Impairment, groups []Group, promise 
 		e.isMinor = true
 	}
 	return e
+}
+
+// stopsOrSeparates reports whether the effect takes a node out of a quorum, or a client away from
+// it. An Excuse counts as such an effect.
+func (e *effect) stopsOrSeparates() bool {
+	kinds := []world.ImpairmentKind{
+		world.NodeDown, world.NodePaused, world.DataDamaged, world.LinksCut, world.ClientImpaired,
+	}
+	return !e.isInjected || (!e.isMinor && slices.Contains(kinds, e.Kind))
 }
 
 // negligible returns Negligible or its default.

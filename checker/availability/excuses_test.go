@@ -100,6 +100,48 @@ func TestOutageBesideAnUntouchedQuorumIsNeverSilent(t *testing.T) {
 	})
 }
 
+// TestOutageOfARunningQuorumIsNeverSilent impairs all nodes in any way that leaves them running and
+// connected, and a single node in any way at all.
+func TestOutageOfARunningQuorumIsNeverSilent(t *testing.T) {
+	t.Parallel()
+	failed := recordOf(outageDuring(50, 62))
+	running := []world.ImpairmentKind{
+		world.NodeDisturbed, world.NodeSlowed, world.LinksDegraded, world.DiskImpaired, world.ClockChanged,
+	}
+	impairments := rapid.Custom(func(t *rapid.T) world.Impairment {
+		i := anyImpairment(t, rapid.SampledFrom([]world.NodeID{0, 1, 2, 3}).Draw(t, "node"), 40, 70)
+		if i.Node != 1 {
+			i.Kind = rapid.SampledFrom(running).Draw(t, "running")
+			i.Bounded, i.DelayS = rapid.Bool().Draw(t, "bounded"), rapid.Float64Range(0, 1).Draw(t, "delay")
+		}
+		return i
+	})
+	rapid.Check(t, func(t *rapid.T) {
+		result := Check(with(failed, rapid.SliceOfN(impairments, 1, 12).Draw(t, "faults")...), testPromise)
+		require.True(t, len(result.Violations) > 0 || result.Doubt != "" || result.Suspicion != "")
+	})
+}
+
+func TestSuspicionNeedsALongOutageAndAQuorum(t *testing.T) {
+	t.Parallel()
+	slow := delayed(world.NodeSlowed, 0, 10, 50, 0.6)
+	r := recordOf(outageDuring(10, 50), slow)
+	require.Regexp(t, `^long outage of a running and connected majority: for 39\.\d+s .* a fault \(slow\)`,
+		Check(r, testPromise).Suspicion)
+	require.Empty(t, Check(with(r, down(1, 10, 50), down(2, 10, 50)), testPromise).Suspicion)
+	require.Empty(t, Check(recordOf(outageDuring(10, 19), slow), testPromise).Suspicion)
+	r.Excuses = []Excuse{{Reason: "stall", From: seconds(10), To: seconds(50)}}
+	require.Empty(t, Check(r, testPromise).Suspicion)
+}
+
+func TestNodesWithOneImpairmentShareAClause(t *testing.T) {
+	t.Parallel()
+	slow := func(n world.NodeID) world.Impairment { return delayed(world.NodeSlowed, n, 0, 99, 0.001) }
+	r := recordOf(outageDuring(10, 50), slow(1), slow(2))
+	require.Contains(t, verdictOf(r, testPromise), "although only n1, n2 were slow and the limit")
+	require.Contains(t, verdictOf(with(r, slow(3)), testPromise), "although the faults were minor (n1, n2, n3 were slow)")
+}
+
 func TestImpairedLeaderIsDoubtful(t *testing.T) {
 	t.Parallel()
 	r := recordOf(outageDuring(10, 50), impaired(world.DiskImpaired, 1, 10, 50))

@@ -35,7 +35,9 @@ type judge struct {
 	promise Promise
 	// timeline has all effects, and major omits the minor ones.
 	timeline, major *timeline
-	groups          []Group
+	// stops has only the effects that stop or separate nodes.
+	stops  *timeline
+	groups []Group
 	// served holds the nodes through which any request has succeeded.
 	served map[world.NodeID]bool
 
@@ -43,6 +45,10 @@ type judge struct {
 	outages []outage
 	// doubtful is the longest outage that only an impaired minority excuses, or nil.
 	doubtful *outage
+	// suspicious is the longest excused outage of a running and connected quorum, or nil.
+	// suspiciousExcuse is the reason of its excuse.
+	suspicious       *outage
+	suspiciousExcuse string
 	// refusing lists the nodes that would have an outage, if they had ever served.
 	refusing []world.NodeID
 	// excused lists the excused outages by their reasons.
@@ -81,6 +87,7 @@ func newJudge(record *Record, promise Promise) *judge {
 		promise:   promise,
 		timeline:  tl,
 		major:     major,
+		stops:     newTimeline(record, promise, xslices.Filter(effects, (*effect).stopsOrSeparates)),
 		served:    map[world.NodeID]bool{},
 		groups:    groupsOf(record),
 		excused:   map[string][]Outage{},
@@ -156,18 +163,33 @@ func (j *judge) noteRefusals(st *streak) {
 }
 
 // examineExcused notes a streak without a violation as doubtful if a quorum was untouched for
-// longer than the limit.
+// longer than the limit, and as suspicious if one was running and connected for that long.
 func (j *judge) examineExcused(st *streak, req requirement) {
-	req.ignoresMinority = true
+	ofUntouched := req
+	ofUntouched.ignoresMinority = true
+	j.doubtful = j.longestOutage(st, ofUntouched, j.doubtful)
+
+	ofRunning := ofUntouched
+	ofRunning.all, ofRunning.major = j.stops, j.stops
+	if o := j.longestOutage(st, ofRunning, j.suspicious); o != j.suspicious {
+		_, excuse := req.stretches(o.requests)
+		j.suspicious, j.suspiciousExcuse = o, cmp.Or(excuse, unnamedReason)
+	}
+}
+
+// longestOutage returns the longest outage of a streak that violates a requirement, or else
+// longest, which may be nil, if none is longer than that.
+func (j *judge) longestOutage(st *streak, req requirement, longest *outage) *outage {
 	stretches, _ := req.stretches(st.requests)
 	for _, s := range stretches {
 		for _, part := range j.continuousParts(st.class, s.requests) {
 			o := &outage{class: st.class, requests: part}
-			if (j.doubtful == nil || o.length() > j.doubtful.length()) && j.evidenceIn(st.class, s, part) != nil {
-				j.doubtful = o
+			if (longest == nil || o.length() > longest.length()) && j.evidenceIn(st.class, s, part) != nil {
+				longest = o
 			}
 		}
 	}
+	return longest
 }
 
 // continuousParts splits requests wherever none has been waiting for a while, and wherever the
@@ -357,6 +379,8 @@ func (j *judge) result() Result {
 		result.Violations = []checker.Violation{*j.violation(enforced)}
 	} else if j.doubtful != nil {
 		result.Doubt = j.describeDoubt(*j.doubtful)
+	} else if j.suspicious != nil {
+		result.Suspicion = j.describeSuspicion(*j.suspicious, j.suspiciousExcuse)
 	}
 
 	for _, property := range []*checker.Property{&Majority, &Recovery} {
