@@ -60,12 +60,12 @@ func (f adminCommandAt) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	requireAdminCommand(t, f.What)
 	nodes := f.Nodes.resolve(t)
 	stop := capability[target.AdminCommands](t).StartTargetedCommands(nodes, f.What, f.Event)
-	impair(t, world.NodeDisturbed, nodes, func() Evidence {
+	armOn(t, nodes, func() (_ Evidence, isUndated bool) {
 		commands, last := stop()
 		if commands == 0 {
-			return withoutEffect("the event did not occur, or the command was rejected")
+			return withoutEffect("the event did not occur, or the command was rejected"), false
 		}
-		return withEffect("sent %s, most recently to %s", phrase.Plural(commands, "command"), last)
+		return withEffect("sent %s, most recently to %s", phrase.Plural(commands, "command"), last), false
 	})
 	return Evidence{}, nil
 }

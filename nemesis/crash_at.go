@@ -152,16 +152,25 @@ func (f crashAt) arm(t target.Target, points []string, n world.NodeID) error {
 	if err != nil {
 		return err
 	}
-	impair(t, world.NodeDisturbed, nodes, func() Evidence {
-		switch fired := disarm(); {
-		case f.Points != 0:
-			return Evidence{TookEffect: len(fired) > 0, Text: "fired: " + cmp.Or(strings.Join(fired, ", "), "none")}
-		case len(fired) > 0:
-			return withEffect("failpoint reached")
-		}
-		return withoutEffect("failpoint not reached")
+	armOn(t, nodes, func() (_ Evidence, isUndated bool) {
+		fired := disarm()
+		return f.evidenceOf(fired), len(fired) > 0 && f.Kind != target.ActCrash
 	})
+	if f.Kind == target.ActDelay {
+		recordDelay(t, world.NodeDisturbed, f.By)
+	}
 	return nil
+}
+
+// evidenceOf describes the failpoints that have fired.
+func (f crashAt) evidenceOf(fired []string) Evidence {
+	switch {
+	case f.Points != 0:
+		return Evidence{TookEffect: len(fired) > 0, Text: "fired: " + cmp.Or(strings.Join(fired, ", "), "none")}
+	case len(fired) > 0:
+		return withEffect("failpoint reached")
+	}
+	return withoutEffect("failpoint not reached")
 }
 
 // causeOfFailpoint returns the variant that drives stores to a failpoint, or "" if they

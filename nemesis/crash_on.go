@@ -58,12 +58,12 @@ func (f CrashOn) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	}
 	addRisk(t, risk{nodes: atRisk, causes: []target.StopCause{target.StopAtEvent}})
 	stop := capability[target.TargetedCrashes](t).StartTargetedCrashes(up, f.Event, !f.Process)
-	impair(t, world.NodeDisturbed, up, func() Evidence {
+	armOn(t, up, func() (_ Evidence, isUndated bool) {
 		crashes, last := stop()
 		if crashes == 0 {
-			return withoutEffect("the event did not occur")
+			return withoutEffect("the event did not occur"), false
 		}
-		return withEffect("crashed %s, most recently %s", phrase.Plural(crashes, "time"), last)
+		return withEffect("crashed %s, most recently %s", phrase.Plural(crashes, "time"), last), false
 	})
 	return Evidence{}, nil
 }

@@ -226,12 +226,13 @@ func (f fileErrorFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
 		addRisk(t, risk{nodes: nodes, causes: causes, outlasts: true})
 	}
 	stop := capability[target.FileErrors](t).StartFileErrors(nodes)
-	impair(t, world.NodeDisturbed, nodes, func() Evidence {
+	armOn(t, nodes, func() (_ Evidence, isUndated bool) {
 		failed, last := stop()
 		if failed == 0 {
-			return withoutEffect("no file operation failed")
+			return withoutEffect("no file operation failed"), false
 		}
-		return withEffect("%s failed, most recently with %s", phrase.Plural(failed, "file operation"), last)
+		// A node that has survived an error may stall at any later time.
+		return withEffect("%s failed, most recently with %s", phrase.Plural(failed, "file operation"), last), true
 	})
 	return Evidence{}, nil
 }

@@ -61,15 +61,17 @@ func holdConnectionOf(t target.Target, from, to world.NodeID, choice world.Inter
 	if release == nil {
 		return false
 	}
-	undo := func() (Evidence, error) {
+	row := rowOf(t)
+	hold := &effect{subject: subject{kind: world.LinksDegraded, node: from, peer: to, aspect: choice}}
+	hold.undo = func() (Evidence, error) {
 		ports, wasHeld := release()
 		if !wasHeld {
+			row.table.locked(func() { hold.impairment.Mild = true })
 			return withoutEffect("no such connection from %s to %s", NameOf(t, from), NameOf(t, to)), nil
 		}
 		return withEffect("held %s:%d -> %s:%d", NameOf(t, from), ports.From, NameOf(t, to), ports.To), nil
 	}
-	link := subject{kind: world.LinksDegraded, node: from, peer: to, aspect: choice}
-	rowOf(t).enter(&effect{subject: link, undo: undo})
+	row.enter(hold)
 	return true
 }
 

@@ -70,8 +70,13 @@ func (f PauseGoroutine) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	f.Nodes.note(t, nodes)
 	for _, n := range nodes {
 		stop := capability[target.GoroutinePauses](t).PauseGoroutines(n, f.GoroutinePause)
-		impairNode(t, world.NodeDisturbed, n, unit{"goroutine", "paused"}, stop)
+		armOn(t, []world.NodeID{n}, func() (_ Evidence, isUndated bool) {
+			pauses := stop()
+			rowOf(t).count(unit{"goroutine", "paused"}, pauses)
+			return Evidence{}, pauses > 0
+		})
 	}
+	recordDelay(t, world.NodeDisturbed, f.Length)
 	return Evidence{}, nil
 }
 

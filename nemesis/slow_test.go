@@ -98,7 +98,11 @@ func TestRecordNamesHeldConnection(t *testing.T) {
 	records := runOn(t, s.f, "+0s for 2s hold-connection from leader(0) to all nth(3)", s)
 	require.Equal(t, []string{"hold 3 of 2->1", "hold 3 of 2->3"}, s.f.calls)
 	require.Equal(t, "held node2:40000 -> node1:80; no such connection from node2 to node3", records[0].Evidence)
-	require.Equal(t, []world.NodeID{1, 3}, records[0].Impairments[0].Peers)
+	held, idle := records[0].Impairments[0], records[0].Impairments[1]
+	require.Equal(t, []world.NodeID{1}, held.Peers)
+	require.False(t, held.Mild)
+	require.Equal(t, []world.NodeID{3}, idle.Peers)
+	require.True(t, idle.Mild)
 }
 
 func TestLateConnectionsOutlastTheirNode(t *testing.T) {

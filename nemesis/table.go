@@ -40,6 +40,8 @@ type Table struct {
 	outages []*outage
 	// aftereffects holds the impairments that may outlast their faults.
 	aftereffects []*aftereffect
+	// disturbances holds the reports of NodeWatcher.Disturbed, oldest first.
+	disturbances []world.Impairment
 	// failedStarts lists the nodes that have not started at the end of their last outage.
 	failedStarts []world.NodeID
 	// evicted lists every store whose eviction was ever requested.
@@ -51,7 +53,12 @@ func NewTable(t target.Target, now func() world.Time) *Table {
 	tb := newUnwatchedTable(t, now)
 	if watch := target.TraitsOf(t).WatchNodes; watch != nil {
 		tb.watched = true
-		watch(&target.NodeWatcher{Started: tb.started, Stopped: tb.stopped, KeptDown: tb.isKeptDown})
+		watch(&target.NodeWatcher{
+			Started:   tb.started,
+			Stopped:   tb.stopped,
+			Disturbed: tb.disturbed,
+			KeptDown:  tb.isKeptDown,
+		})
 	}
 	return tb
 }
@@ -220,7 +227,7 @@ func appendImpairment(all []world.Impairment, i world.Impairment) []world.Impair
 	for k, o := range all {
 		together := o.From().Sub(i.From()).Abs() < simultaneousWithin && o.To().Sub(i.To()).Abs() < simultaneousWithin
 		isAlike := o.Kind == i.Kind && o.Node == i.Node && o.Bounded == i.Bounded && o.DelayS == i.DelayS
-		if together && isAlike && len(o.Peers) > 0 && len(i.Peers) > 0 {
+		if together && isAlike && o.Mild == i.Mild && len(o.Peers) > 0 && len(i.Peers) > 0 {
 			all[k].Peers = xslices.SortedSet(slices.Concat(o.Peers, i.Peers))
 			return all
 		}

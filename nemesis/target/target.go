@@ -199,6 +199,10 @@ type NodeWatcher struct {
 	Started func(n world.NodeID)
 	// Stopped reports that a node has stopped, or has failed to start.
 	Stopped func(n world.NodeID, cause StopCause)
+	// Disturbed reports that a running node has just been disturbed for some time, as by an admin
+	// command that the target has sent for an armed fault. Any other time of waiting for the event
+	// of such a fault excuses nothing.
+	Disturbed func(n world.NodeID, length time.Duration)
 	// KeptDown reports whether a fault keeps a node down. The target must then not start it by itself.
 	KeptDown func(n world.NodeID) bool
 }

@@ -36,12 +36,22 @@ func markRejection(err error) error {
 	return err
 }
 
-// runAdminCommand runs an admin command on the node, for at most adminCommandTimeout.
+// An election time divided by briefCommandDivisor is the longest time for which a command may block
+// its node without a report. The repeated commands of a fault leave the node enough time to serve.
+const briefCommandDivisor = 16
+
+// runAdminCommand runs an admin command on the node, for at most adminCommandTimeout. It reports the
+// node as disturbed unless the command is brief.
 func runAdminCommand(ctx context.Context, m *Machine, admin servers.Maintenance, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, adminCommandTimeout)
 	defer cancel()
 	do := func(ctx context.Context) error { return admin.Do(ctx, m.Node, name) }
-	return m.cluster.Request(ctx, commandPrefix+name, target.Match{Store: world.NodeID(m.ID)}, do)
+	sent := time.Now()
+	err := m.cluster.Request(ctx, commandPrefix+name, target.Match{Store: world.NodeID(m.ID)}, do)
+	if time.Since(sent) > m.cluster.params.Election/briefCommandDivisor {
+		m.reportDisturbance(sent)
+	}
+	return err
 }
 
 // commandPollInterval is the interval at which a targeted command is retried until the node
@@ -83,6 +93,9 @@ func (s adminCommander) sendAt(ctx context.Context, m *Machine, name string, at 
 	for pause := commandPollInterval; ; pause += commandPollInterval {
 		sent := time.Now()
 		err := runAdminCommand(ctx, m, s, name)
+		if !errors.Is(err, workloads.ErrNoEffect) {
+			m.reportDisturbance(sent) // even a brief command may upset the work that it races with
+		}
 		// A command that fails only after a while has probably been running.
 		if err == nil || time.Since(sent) > adminCommandInterval {
 			m.log.Note("sent " + name + " " + time.Since(sent).String() + " ago")

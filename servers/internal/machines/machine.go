@@ -225,6 +225,14 @@ func (m *Machine) reportStop(cause target.StopCause) {
 	}
 }
 
+// reportDisturbance notifies the cluster's watcher, if there is one, that the node has been
+// disturbed from a time until now.
+func (m *Machine) reportDisturbance(since time.Time) {
+	if watcher := m.cluster.watcher.Load(); watcher != nil {
+		watcher.Disturbed(world.NodeID(m.ID), time.Since(since))
+	}
+}
+
 // isRunningLocked reports whether the process is running. m.mu must be held.
 func (m *Machine) isRunningLocked() bool {
 	if m.run == nil {

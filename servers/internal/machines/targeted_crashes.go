@@ -209,6 +209,7 @@ func awaitTrapInCommand(ctx context.Context, m *Machine, admin servers.Maintenan
 // the middle of other work, so a periodic commit or checkpoint observes partial updates. On a fast
 // machine, that happens only once in hundreds of times.
 func throttle(ctx context.Context, m *Machine) {
+	defer m.reportDisturbance(time.Now())
 	for stop := initialThrottleStop; ctx.Err() == nil; stop = throttleStop {
 		signalUnlessPaused(m, syscall.SIGSTOP)
 		wait.Sleep(ctx, stop)
