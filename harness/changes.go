@@ -10,6 +10,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -92,6 +93,32 @@ func (rec *record) changes(log []datedChange) []datedChange {
 		}
 	}
 	return all
+}
+
+// latestChangesSpan is the period before a failure that Summary.LatestChanges covers.
+const latestChangesSpan = 300 * time.Millisecond
+
+// latestChanges returns Summary.LatestChanges, which is nil without such changes.
+func (rec *record) latestChanges(focus report.Focus, failedAt world.Time) nemesis.Selection {
+	kinds := map[world.ChangeKind]bool{}
+	for _, c := range rec.changes(rec.changeLog.list()) {
+		regions := world.Objects{Regions: append(c.otherRegions(), c.Region)}
+		isRecent := c.from <= failedAt && failedAt.Sub(c.to) <= latestChangesSpan
+		if isRecent && focus.Rate(regions, c.from, c.to) != report.Unrelated {
+			kinds[c.Kind] = true
+		}
+	}
+	if kinds[world.RegionMerge] { // merges alone would soon run out of regions
+		kinds[world.RegionSplit] = true
+	}
+	var variants nemesis.Selection
+	for variant, kind := range changeByVariant { //tidy:maporder the variants are sorted below
+		if kinds[kind] {
+			variants = append(variants, variant)
+		}
+	}
+	slices.Sort(variants)
+	return variants
 }
 
 // countChanges returns Summary.Changes and Summary.Unobserved.

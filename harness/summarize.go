@@ -68,6 +68,7 @@ func (res *results) summary() *Summary {
 		sum.Headline = violations[0].Title()
 		sum.Stack = violations[0].Stack
 		sum.Focus = res.focusOf(&violations[0])
+		sum.LatestChanges = res.record.latestChanges(sum.Focus, sum.FailureTime())
 	}
 	if script := res.recordedScript(); script != nil && len(script.Lines) <= scriptLinesMax {
 		sum.Script = script

@@ -15,8 +15,7 @@ import (
 // A large run is expensive, and fails again only with some luck after any change. Going through its
 // parts in order would spend the budget on small gains. The search therefore first samples bold,
 // random reductions. Several strategies take turns, and each gets its share of the work. Work is
-// measured in simulated events, which do not depend on the machine. Once the strategies stall, a plain
-// search in small worlds gets as much work as all of them together.
+// measured in simulated events, which do not depend on the machine.
 
 const (
 	// missesMax is the number of consecutive turns without a gain that ends the sampling.
@@ -32,8 +31,6 @@ const (
 	// gain, the sampling continues from another, which may be up to reserveCostMax times as expensive.
 	restartMisses  = 50
 	reserveCostMax = 5
-	// The strategies have stalled after the work of stallRuns runs like the best one without a clear gain.
-	stallRuns = 2
 	// A strategy keeps its turn if it has multiplied the weight of the best run by at most clearGain.
 	clearGain = 0.85
 )
@@ -61,15 +58,14 @@ func (s *shrinker) strategies() []*strategy {
 	return []*strategy{
 		{share: 2, propose: s.inSmallWorld(failedRun.withLatestFaults)},
 		{share: 2, propose: s.inSmallWorld(failedRun.withLatestStep)},
+		{share: 3, propose: s.inSmallWorld(s.withLatestChanges)},
 		{share: 2, debt: run, thins: true, propose: failedRun.withThinnerPlan},
 		{share: 2, debt: 2 * run, thins: true, propose: failedRun.withThinnerLoad},
 		{share: 0.5, debt: 3 * run, propose: failedRun.withLessTime},
 		{share: 1, debt: 2 * run, propose: s.inSmallWorld(failedRun.withNewCalls)},
+		{share: 1.5, debt: run, propose: s.inSmallWorld(s.withNewFaults)},
 	}
 }
-
-// byDebt compares two strategies by their debts.
-func byDebt(a, b *strategy) int { return cmp.Compare(a.debt, b.debt) }
 
 // sample adopts random reductions until the best run is small, or the gains stop. It does nothing
 // for runs that count no events, such as those in real time.
@@ -80,37 +76,25 @@ func (s *shrinker) sample(ctx context.Context) {
 		s.adoptFirst(ctx, s.best.cutAtFirst(s.best.summary.MainFailure().Symptom))
 	}
 	all := s.strategies()
-	search := &strategy{propose: s.inSmallWorld(s.withNewFaults)}
-	// fruitless is the work of the strategies since the latest clear gain, and searched that of the search.
-	var fruitless, searched uint64
 	smallest := s.best
 	for misses := 0; misses < missesMax && s.needsSampling() && s.mayContinue(ctx); {
-		st := slices.MinFunc(all, byDebt)
-		if s.original.hasGeneratedPlan() && fruitless > searched+stallRuns*s.best.size.events {
-			st = search
-		}
+		st := slices.MinFunc(all, func(a, b *strategy) int { return cmp.Compare(a.debt, b.debt) })
 		before := s.best.size
 		work := s.takeTurn(ctx, st, misses)
-		if s.best.size != before {
+		if misses++; s.best.size != before {
 			misses = 0
-		} else if st != search {
-			misses++
 		}
 		if s.best.size.isBetterThan(smallest.size) {
 			smallest = s.best
 		}
 		switch {
 		case s.best.size.weight() <= clearGain*before.weight():
-			fruitless, searched = 0, 0
 			forgive(all, st, s.best.size.events)
 		case misses >= restartMisses && len(s.reserves) > 0:
 			s.best, s.reserves = s.reserves[0], s.reserves[1:]
 			misses = 0
 			forgive(all, st, s.best.size.events)
-		case st == search:
-			searched += work
 		default:
-			fruitless += work
 			st.debt += float64(work) / st.share
 		}
 	}
@@ -120,7 +104,7 @@ func (s *shrinker) sample(ctx context.Context) {
 // forgive limits the debts after the strategy latest has replaced the best run with one that has the
 // given number of events. That run is likely to have needless parts, so the thinning comes first.
 func forgive(all []*strategy, latest *strategy, events uint64) {
-	least := slices.MinFunc(all, byDebt).debt
+	least := latest.debt
 	for _, st := range all {
 		st.debt = min(st.debt-least, float64(debtRunsMax*events))
 		if st.thins {

@@ -28,6 +28,9 @@ type size struct {
 // sizeOf returns the size of a failed run.
 func sizeOf(s *harness.Summary) size { return sizeUntil(s, s.FailureTime()) }
 
+// EventsUntilFailure estimates the simulation's events up to the failure of a run.
+func EventsUntilFailure(s *harness.Summary) uint64 { return sizeOf(s).events }
+
 // sizeUntil returns the size of a run up to a time.
 func sizeUntil(s *harness.Summary, end world.Time) (z size) {
 	for _, f := range s.Faults {

@@ -141,15 +141,36 @@ func (r failedRun) hasGeneratedPlan() bool {
 	return r.Schedule == "" && r.Script == nil && r.hasClients()
 }
 
-// withNewFaults returns a short run that generates its plan from the kinds of some suspicious faults,
-// or else from all that the user has requested.
-func (s *shrinker) withNewFaults(r failedRun, rng *rand.Rand) []candidate {
+// withNewPlan returns a short run with the seed of r, which generates its plan from all faults that the
+// user has requested.
+func (s *shrinker) withNewPlan(r failedRun, rng *rand.Rand) candidate {
 	c := candidate{Config: s.original.Config, keepsSchedule: true}
 	c.Seed = r.Seed
 	c.CutAt = 0
 	c.Duration = min(c.Duration, xrand.Pick(rng, worldDurations...))
 	c.Unhealed = c.Unhealed || r.failsDuringFaults() || r.failingStep() > 0
+	return c
+}
 
+// withLatestChanges returns a short run whose faults only request changes like those that have preceded
+// the failure, or nil. If the system has made those by itself, no excerpt of the plan would have many.
+func (s *shrinker) withLatestChanges(r failedRun, rng *rand.Rand) []candidate {
+	changes := s.original.summary.Available.Intersect(r.summary.LatestChanges)
+	if !s.original.hasGeneratedPlan() || len(changes) == 0 {
+		return nil
+	}
+	c := s.withNewPlan(r, rng)
+	c.Nemesis = changes.String()
+	return []candidate{c}
+}
+
+// withNewFaults returns a short run that generates its plan from the kinds of some suspicious faults,
+// or else from all that the user has requested. It returns nil if the user has given the plan.
+func (s *shrinker) withNewFaults(r failedRun, rng *rand.Rand) []candidate {
+	if !s.original.hasGeneratedPlan() || s.Attempts < sameSeedAttempts {
+		return nil
+	}
+	c := s.withNewPlan(r, rng)
 	var parts []part
 	for _, f := range r.summary.Faults {
 		if s.original.summary.Available.Includes(f.Variant) && f.During(0, r.failedAt) {

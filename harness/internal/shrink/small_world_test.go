@@ -147,34 +147,33 @@ func TestProgressNeverGrows(t *testing.T) {
 	require.Equal(t, []string{fmt.Sprintf(format, 4), fmt.Sprintf(format, 3)}, slices.Compact(status))
 }
 
-func TestStalledShrinkingGivesHalfOfTheWorkToASearch(t *testing.T) {
+func TestSmallWorldsRequestTheChangesThatPrecededTheFailure(t *testing.T) {
 	t.Parallel()
-	var searched, all uint64
+	var generatedFrom []string
 	system := executorFunc(func(ctx context.Context, c harness.Config) (*harness.Summary, error) {
 		isOriginal := c.Schedule == "" && c.Duration == harness.DefaultDuration
-		isSearch := c.Schedule == "" && !isOriginal
+		generated := c
 		if c.Schedule == "" {
-			c.Schedule = stormPlan
+			generatedFrom = append(generatedFrom, c.Nemesis)
+			generated.Schedule = stormPlan
 		}
-		s, err := luckyFailure("").Run(ctx, c)
+		s, err := luckyFailure("").Run(ctx, generated)
+		s.Config = c
 		s.Events = 1000
-		all += s.Events
+		s.Available = nemesis.Selection{"kill", "merge"}
+		s.LatestChanges = nemesis.Selection{"merge", "split/single"}
 		if !isOriginal {
 			s.Verdict = checker.OK
-		}
-		if isSearch {
-			searched += s.Events
 		}
 		return s, err
 	})
 	opts := fakeOptions(nil)
 	opts.Runner = harness.Runner{Executor: system}
-	opts.Budget = 2 * time.Second
 	first, err := opts.Runner.Run(t.Context(), harness.Config{}.WithDefaults())
 	require.NoError(t, err)
 	_, _, err = Run(t.Context(), first, opts)
 	require.NoError(t, err)
-	require.InDelta(t, 0.5, float64(searched)/float64(all), 0.1)
+	require.Contains(t, generatedFrom, "merge", "the user has not allowed splits")
 }
 
 // executorFunc is a harness.Executor.
