@@ -153,6 +153,8 @@ func (t *tally) describeWasted() string {
 type verification struct {
 	*Case
 	changes Changes
+	// precedesSearch is Question.PrecedesSearch.
+	precedesSearch bool
 	// whyUnmeasured is the reason why the case has no rate, if Question.Improve has given one.
 	whyUnmeasured error
 	// needed is the number of passes after which the failure is fixed.
@@ -175,6 +177,9 @@ type verification struct {
 
 	// varied counts the variations of the timeline, and fresh the runs of the fresh search.
 	varied, fresh tally
+	// affordable is the length of a run like the original one that costs all of Question.Budget. No run
+	// of the fresh search is prolonged beyond it.
+	affordable time.Duration
 	// whyUnsearched is the usage error that has ended that search, or nil.
 	whyUnsearched error
 	// setup is the run of the setup check, or nil.
@@ -205,7 +210,7 @@ type suspect struct {
 
 // newVerification returns a verification without runs. attemptsMax is that of a Question.
 func newVerification(c *Case, attemptsMax int) *verification {
-	v := &verification{passesWith: map[string]int{}}
+	v := &verification{passesWith: map[string]int{}, affordable: harness.DurationMax}
 	v.wasted = map[string]int{}
 	v.fresh.wasted = map[string]int{}
 	v.setCase(c, attemptsMax)

@@ -30,6 +30,9 @@ type Question struct {
 	// Budget is the cost up to which the variations and the fresh search, together, exceed their
 	// minimum. The attempts of the timeline do so up to twice that cost.
 	Budget time.Duration
+	// PrecedesSearch is set for a regression test before a search. That search replaces the setup check,
+	// the delayed variations and the fresh search, unless the attempts leave a check or a request untested.
+	PrecedesSearch bool
 	// AttemptsMax, if not 0, replaces the usual bounds on the number and the cost of the attempts.
 	AttemptsMax int
 	// Out is the directory for Answer.Run, or "".
@@ -50,6 +53,7 @@ type asker struct {
 func (t Tester) Ask(ctx context.Context, question Question) (Answer, error) {
 	v := newVerification(question.Case, question.AttemptsMax)
 	v.changes = question.Changes
+	v.precedesSearch = question.PrecedesSearch
 	v.marginBudget = 2 * question.Budget
 	k := &asker{Tester: t, Question: question, v: v}
 	if err := k.repeatRecorded(ctx); err != nil {
@@ -137,6 +141,10 @@ func (k *asker) repeatRecorded(ctx context.Context) error {
 		v.note(s, name)
 		if i == 0 {
 			v.requests = requestsOf(s)
+		}
+		if i == 0 && s.Cost() > 0 {
+			length := float64(r.Config.Duration) * k.Budget.Seconds() / s.Cost().Seconds()
+			v.affordable = time.Duration(min(length, float64(harness.DurationMax))).Round(time.Second)
 		}
 		if i == 0 && k.Announce != nil {
 			k.Announce(fmt.Sprintf("the original run, %s, %s", s.Title(), cmp.Or(flawOf(s), "passed")))

@@ -152,7 +152,7 @@ func TestFreshSearchGrowsWithTheOriginalSearchAndItsBudget(t *testing.T) {
 
 func TestFreshSearchHasTheFamiliesOfTheShrunkFailure(t *testing.T) {
 	t.Parallel()
-	original := auditedRun(harness.Config{Nemesis: "kill/store,pause,admin,disk"})
+	original := auditedRun(harness.Config{Nemesis: "kill/store,merge,pause,admin,disk"})
 	small := auditedRun(harness.Config{})
 	lose(small)
 	small.Faults = []world.FaultRecord{
@@ -161,9 +161,11 @@ func TestFreshSearchHasTheFamiliesOfTheShrunkFailure(t *testing.T) {
 		{Kind: "disk", Fault: "disk-error all", Skipped: "no node is up"},
 		{Kind: "pause", Fault: "pause all", AtS: 6, TookEffect: true},
 	}
-	c := &Case{Search: searchFor(original, small), Recorded: []Recorded{RecordOf(original)}}
+	original.Available = nemesis.Selection{"kill/store", "merge"}
+	small.LatestChanges = nemesis.Selection{"merge", "split/single"}
+	c := newVerification(&Case{Search: searchFor(original, small), Recorded: []Recorded{RecordOf(original)}}, 0)
 	c.Recorded[0].Config.Schedule = "+1s for 1s kill all"
-	require.Equal(t, "kill/store,admin", c.freshRun(0).Nemesis)
+	require.Equal(t, "kill/store,merge,admin", c.freshRun(0).Nemesis)
 	require.Empty(t, c.freshRun(0).Schedule)
 	require.NotEqual(t, c.freshRun(0).Seed, c.freshRun(2).Seed)
 }
@@ -356,5 +358,54 @@ func TestOnlyCheapAttemptsHaveAMargin(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, Fixed, a.Outcome)
 		require.Equal(t, want, a.Passes)
+	}
+}
+
+func TestVariationsOfAnExpensiveCaseStayNearTheirBudget(t *testing.T) {
+	t.Parallel()
+	asked := auditedCase(t)
+	asked.Duration = time.Second
+	var spent time.Duration
+	build := auditedBuild(func(s *harness.Summary) {
+		s.ProcessorS = s.Config.Duration.Seconds() / 2
+		if s.Config.SecondSeed != 0 && s.Config.Knobs.Rate == lightRate {
+			spent += s.Cost()
+		}
+	})
+	const budget = 4 * time.Second
+	_, err := testerOf(build).Ask(t.Context(), Question{Case: asked, Budget: budget})
+	require.NoError(t, err)
+	require.Greater(t, spent, budget/2)
+	require.Less(t, spent, 2*budget)
+}
+
+func TestRegressionTestLeavesNewSeedsToTheSearch(t *testing.T) {
+	t.Parallel()
+	question := Question{Case: auditedCase(t), Budget: time.Minute, PrecedesSearch: true}
+	runs := 0
+	a, err := testerOf(auditedBuild(func(*harness.Summary) { runs++ })).Ask(t.Context(), question)
+	require.NoError(t, err)
+	require.Equal(t, Fixed, a.Outcome)
+	require.Equal(t, len(question.Case.Recorded)+passesMin, runs)
+
+	idle := auditedBuild(func(s *harness.Summary) { s.Checks[0].Times = 0 })
+	a, err = testerOf(idle).Ask(t.Context(), question)
+	require.NoError(t, err)
+	require.Equal(t, CannotTell, a.Outcome)
+}
+
+func TestFreshRunsAreProlongedOnlyWithinTheBudget(t *testing.T) {
+	t.Parallel()
+	for seconds, want := range map[float64]time.Duration{0.5: 160 * time.Second, 10: 30 * time.Second} {
+		var longest time.Duration
+		build := auditedBuild(func(s *harness.Summary) {
+			if s.Config.Seed > freshSeedOffset {
+				longest = max(longest, s.Config.Duration)
+			}
+			s.ProcessorS = seconds
+		})
+		_, err := testerOf(build).Ask(t.Context(), Question{Case: auditedCase(t), Budget: 30 * time.Second})
+		require.NoError(t, err)
+		require.Equal(t, want, longest)
 	}
 }

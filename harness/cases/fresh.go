@@ -20,7 +20,7 @@ import (
 // Search describes the fresh search of a case. It is zero if the system's runs have neither faults
 // nor a load, because the attempts then are new seeds already.
 type Search struct {
-	// Nemesis selects the families of the faults that have preceded the shrunk failure.
+	// Nemesis selects the families of the faults and the changes that have preceded the shrunk failure.
 	Nemesis string `json:"nemesis"`
 	// RunsToFind is Summary.RunsToFind of the original run.
 	RunsToFind int `json:"runs_to_find,omitempty"`
@@ -31,7 +31,7 @@ func searchFor(original, small *harness.Summary) Search {
 	if small.Indivisible {
 		return Search{}
 	}
-	var families nemesis.Selection
+	families := original.Available.Intersect(small.LatestChanges)
 	for _, f := range small.Faults {
 		if f.WasAttempted() && f.From() <= small.FailureTime() {
 			families = append(families, f.Kind)
@@ -78,14 +78,14 @@ var lengthFactors = []time.Duration{4, 4, 16}
 // freshRun returns run n of the fresh search, counting from 0. Every other run has the load and the
 // duration of the original run. The rest take turns in looking for a threshold that a change has
 // raised, with the full load, and for a failure that it has postponed, with a long run.
-func (c *Case) freshRun(n int) harness.Config {
-	run := c.Config
-	if len(c.Recorded) > 0 {
-		run = c.Recorded[0].Config
-		run.LastStage = c.Recorded[0].LastStage
+func (v *verification) freshRun(n int) harness.Config {
+	run := v.Config
+	if len(v.Recorded) > 0 {
+		run = v.Recorded[0].Config
+		run.LastStage = v.Recorded[0].LastStage
 	}
 	run.Seed += freshSeedOffset + uint64(n)
-	run.Nemesis = c.Search.Nemesis
+	run.Nemesis = v.Search.Nemesis
 	run.Duration = max(run.Duration, freshDurationMin)
 	run.SecondSeed, run.CutAt = 0, 0
 	run.Schedule, run.Script = "", nil
@@ -103,10 +103,11 @@ func (c *Case) freshRun(n int) harness.Config {
 		run.LastStage = "" // a change may have moved the failure to a later stage
 		factor /= 4
 	} else {
+		run.Options = v.Options // the world of the shrunk run is cheaper, and allows the failure
 		run.Knobs.Rate = lightRate
 	}
 	if !run.Wall {
-		run.Duration = min(factor*run.Duration, harness.DurationMax)
+		run.Duration = max(run.Duration, min(factor*run.Duration, v.affordable))
 	}
 	return run
 }
@@ -114,7 +115,7 @@ func (c *Case) freshRun(n int) harness.Config {
 // freshRunsNeeded returns the number of runs of the fresh search that must finish their checks.
 func (v *verification) freshRunsNeeded() int {
 	switch {
-	case v.Search == Search{}:
+	case v.Search == Search{} || v.precedesSearch:
 		return 0
 	case v.fresh.spent >= freshCostMax:
 		return freshRunsMin
@@ -129,7 +130,7 @@ func (v *verification) isWithoutSearch() bool {
 
 // checkSetup performs Question.SetupCheck. It notices a build that refuses a declared request.
 func (k *asker) checkSetup(ctx context.Context) (err error) {
-	if k.SetupCheck == nil {
+	if k.SetupCheck == nil || k.PrecedesSearch {
 		return nil
 	}
 	k.Status("checking the setup")
@@ -156,11 +157,11 @@ func (k *asker) searchAfresh(ctx context.Context) error {
 	// A fix may keep the attempts from reaching the check, so the search must make up for them.
 	unexercised := passesMin - v.exercised
 	isOver := func() bool {
-		needed := max(v.freshRunsNeeded(), unexercised)
+		needed := max(v.freshRunsNeeded(), freshRunsMin, unexercised)
 		if v.fresh.passes < v.freshRunsNeeded() || v.exercised < passesMin || v.missingRequest() != "" {
 			return v.fresh.attempts >= freshTries*needed
 		}
-		return v.fresh.spent >= k.Budget/2 || v.fresh.attempts >= cheapRunsMax
+		return v.precedesSearch || v.fresh.spent >= k.Budget/2 || v.fresh.attempts >= cheapRunsMax
 	}
 	config := func(n int) harness.Config {
 		if v.fresh.passes >= v.freshRunsNeeded() && v.fresh.spent > k.Budget/2 {
@@ -186,26 +187,27 @@ func (v *verification) missingRequest() string {
 }
 
 const (
-	// variationsMin is the number of variations whatever their cost.
-	variationsMin = 10
-	// variationDelayMax and variationStretchMax bound the changes of their times.
+	// variationDelayMax and variationStretchMax bound the changes of the times of a variation.
 	variationDelayMax   = time.Minute
 	variationStretchMax = 10
+	// The first growingVariations approach that delay step by step. A run can cost in proportion to its
+	// length, so one that begins with the longest could exceed the budget tenfold.
+	growingVariations = 4
+	// attemptsPerShift is the number of variations for each of holdShifts.
+	attemptsPerShift = 3
 )
 
-// variation returns variation n of the timeline. Every other one begins much later and proceeds more
-// slowly. The rest are further attempts, which find a failure that has become rarer.
-func (c *Case) variation(n int) harness.Config {
+// delayed returns variation n of the timeline, which begins much later and proceeds more slowly.
+func (c *Case) delayed(n int) harness.Config {
 	t := c.Attempt(2*firstAnswerAttempt + uint64(n))
-	if n%2 == 0 {
-		for i, e := range t.Plan.Schedule {
-			t = t.WithFault(i, moveHold(e.Fault, holdShifts[n/2%len(holdShifts)]))
-		}
-		return t.Run()
-	}
 	rng := rand.New(rand.NewPCG(uint64(n), c.Seed))
-	delay := math.Pow(variationDelayMax.Seconds(), rng.Float64()) * float64(time.Second)
-	stretch := math.Pow(variationStretchMax, rng.Float64())
+	lateness, slowness := rng.Float64(), rng.Float64()
+	if n < growingVariations {
+		lateness = float64(n+1) / growingVariations
+		slowness *= lateness
+	}
+	delay := math.Pow(variationDelayMax.Seconds(), lateness) * float64(time.Second)
+	stretch := math.Pow(variationStretchMax, slowness)
 	if t.Script == nil {
 		t.Knobs.Rate = lightRate
 	}
@@ -216,7 +218,22 @@ func (c *Case) variation(n int) harness.Config {
 
 // holdShifts lists the numbers of operations by which an edit is expected to move a hold. A hold
 // names its place by counting the operations of a function, so a new lock moves it out of the race.
-var holdShifts = []int{1, -1, 2, -2, 0}
+var holdShifts = []int{1, -1, 2, -2}
+
+// withMovedHolds returns the variations of the timeline in which its holds are moved, if it has any.
+func (c *Case) withMovedHolds() (all []harness.Config) {
+	for n := range attemptsPerShift * len(holdShifts) {
+		t := c.Attempt(3*firstAnswerAttempt + uint64(n))
+		unmoved := t.Plan.String()
+		for i, e := range t.Plan.Schedule {
+			t = t.WithFault(i, moveHold(e.Fault, holdShifts[n%len(holdShifts)]))
+		}
+		if t.Plan.String() != unmoved {
+			all = append(all, t.Run())
+		}
+	}
+	return all
+}
 
 // moveHold adds to the operations that a fault skips, if it is a hold with a named place.
 func moveHold(f nemesis.Fault, shift int) nemesis.Fault {
@@ -244,10 +261,17 @@ func (k *asker) attemptVariations(ctx context.Context) error {
 		v.varied.add(s, "" /* flaw */)
 		v.note(s, "a variation of the case")
 	}
+	moved := v.withMovedHolds()
+	config := func(n int) harness.Config {
+		if n < len(moved) {
+			return moved[n]
+		}
+		return v.delayed(n - len(moved))
+	}
 	isOver := func() bool {
-		isSpent := v.varied.attempts >= variationsMin && v.varied.spent >= k.Budget/2
-		return isSpent || v.varied.attempts >= cheapRunsMax
+		isSpent := k.PrecedesSearch || v.varied.spent > k.Budget/2 || v.varied.attempts >= cheapRunsMax
+		return isSpent && v.varied.attempts >= len(moved)
 	}
 	k.Status("varying the case")
-	return k.perform(ctx, series{config: v.variation, take: take, isOver: isOver})
+	return k.perform(ctx, series{config: config, take: take, isOver: isOver, serial: len(moved) + growingVariations})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/harness/internal/shrink"
 	"ordeal/harness/known"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
@@ -39,6 +40,9 @@ const (
 	// acceptFailuresMin keeps a single failure, which may be luck, from doing so.
 	gainMin           = 1.5
 	acceptFailuresMin = 2
+	// A contender waits for the first round of proposals if it costs expensiveFactor times as much as
+	// the best one.
+	expensiveFactor = 3
 	// roundsMax bounds the number of times that the search adds proposals without a gain.
 	roundsMax = 3
 	// searchAttemptsMax bounds the attempts of the search.
@@ -66,6 +70,7 @@ type contender struct {
 	// rate counts all attempts.
 	rate Rate
 	// events is the sum of Summary.Events, which measures cost without depending on the machine.
+	// Before the first attempt, it is an estimate for one, or 0.
 	events uint64
 	// failed is the latest attempt that had the failure, or nil.
 	failed *witness
@@ -102,6 +107,8 @@ type maker struct {
 	// pool holds the timelines of the search in the order of their proposal, and proposed their fingerprints.
 	pool     []*contender
 	proposed map[uint64]bool
+	// whole is the contender of the run that was not shrunk, or nil if that is the first one.
+	whole *contender
 	// staked is the cost of the attempts since the best timeline was chosen, in events.
 	staked float64
 
@@ -166,7 +173,7 @@ func (t Tester) Make(
 		if err != nil {
 			return nil, 0, err
 		}
-		m.search(ctx, small, starts)
+		m.search(ctx, original, small, starts)
 	}
 
 	m.measure(ctx, c)
@@ -211,19 +218,27 @@ func (m *maker) maySearch(ctx context.Context) bool {
 }
 
 // search improves m.best, which is the first of the starting timelines.
-func (m *maker) search(ctx context.Context, small *harness.Summary, starts []Timeline) {
+func (m *maker) search(ctx context.Context, original, small *harness.Summary, starts []Timeline) {
 	m.pool = []*contender{m.best}
 	m.proposed[m.best.Run().Fingerprint()] = true
 	for range 2 { // most timelines need no search
 		m.extend(ctx, m.best, true /* observe */)
 	}
 	m.propose(starts)
+	if last := m.pool[len(m.pool)-1]; last != m.best && small != original {
+		m.whole = last
+		m.whole.events = shrink.EventsUntilFailure(original)
+	}
 	for round := 0; m.maySearch(ctx); {
 		next := m.mostPromising()
-		if round < roundsMax && m.isExplored(next, round) {
+		if m.isWholeDue() {
+			next = m.whole
+		} else if round < roundsMax && m.isExplored(next, round) {
 			m.propose(m.proposals(ctx, round, small))
 			round++
-		} else if m.challenge(ctx, next) {
+			continue
+		}
+		if m.challenge(ctx, next) {
 			round = 0
 		}
 	}
@@ -233,20 +248,32 @@ func (m *maker) search(ctx context.Context, small *harness.Summary, starts []Tim
 }
 
 // mostPromising returns the contender with the cheapest answer, if its estimate holds. One without
-// attempts is assumed to cost as much as the best one.
+// attempts is assumed to cost at least as much as the best one.
 func (m *maker) mostPromising() *contender {
 	hope := func(c *contender) float64 {
 		if c.rate.Attempts == 0 {
-			return answerFailures / hopedRate * m.best.cost()
+			return answerFailures / hopedRate * max(c.cost(), m.best.cost())
 		}
 		return c.answerCost()
 	}
 	return slices.MinFunc(m.pool, func(a, b *contender) int { return cmp.Compare(hope(a), hope(b)) })
 }
 
+// isWholeDue reports whether the whole run should get the next attempts. It gets half of the work until
+// an attempt has failed, because all guesses may be in vain if the shrunk run has only been lucky.
+func (m *maker) isWholeDue() bool {
+	if m.failures > 0 || !slices.Contains(m.pool, m.whole) {
+		return false
+	}
+	return float64(m.whole.rate.Attempts+attemptsPerBatch)*m.whole.cost() <= m.staked/2
+}
+
 // isExplored reports whether a round of proposals is due, because even the most promising contender has
-// had its chance. Later rounds are more patient.
+// had its chance, or is expensive. Later rounds are more patient.
 func (m *maker) isExplored(next *contender, round int) bool {
+	if round == 0 && next.cost() > expensiveFactor*m.best.cost() {
+		return true
+	}
 	hasHadChance := next.rate.Attempts >= attemptsPerBatch<<(2*round)
 	return hasHadChance && (next == m.best || next.estimate() < hopedRate)
 }
@@ -344,6 +371,9 @@ func (m *maker) take(c *contender, attempt Timeline, result *harness.Summary) {
 	m.spent += result.Cost()
 	if result.Kind == known.KindInternal {
 		m.spent += m.budget / internalErrorsMax
+	}
+	if c.rate.Attempts == 0 {
+		c.events = 0 // the estimate is no longer needed
 	}
 	c.rate.Attempts++
 	c.events += result.Events

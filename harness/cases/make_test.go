@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -225,4 +226,44 @@ func TestSearchLeavesTimeForTheMeasurement(t *testing.T) {
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, c.Rate.Failures, measuredFailuresMin)
 	require.LessOrEqual(t, spent, overtimeShare*12*time.Second)
+}
+
+func TestCheapGuessesPrecedeAnExpensiveOriginal(t *testing.T) {
+	t.Parallel()
+	original := auditedRun(harness.Config{Duration: time.Minute}.WithDefaults())
+	small := auditedRun(harness.Config{}.WithDefaults())
+	original.Events, original.Schedule = 100*startEvents, "+1s for 1s pause all\n"
+	small.Schedule = "+1s for 1s kill all\n"
+	lose(original)
+	lose(small)
+	runs := 0
+	build := auditedBuild(func(s *harness.Summary) {
+		require.NotContains(t, s.Config.Schedule, "pause")
+		if runs++; runs > 10 {
+			lose(s)
+		}
+	})
+	c, _, err := testerOf(build).Make(t.Context(), original, small, time.Minute)
+	require.NoError(t, err)
+	require.Positive(t, c.Rate.Failures)
+}
+
+func TestOriginalGetsHalfOfTheWorkWhileNothingFails(t *testing.T) {
+	t.Parallel()
+	original := auditedRun(harness.Config{}.WithDefaults())
+	small := auditedRun(harness.Config{}.WithDefaults())
+	original.Schedule, small.Schedule = "+1s for 1s pause all\n", "+1s for 1s kill all\n"
+	lose(original)
+	lose(small)
+	var runs, wholeRuns float64
+	build := auditedBuild(func(s *harness.Summary) {
+		s.ProcessorS = 0.25
+		runs++
+		if strings.Contains(s.Config.Schedule, "pause") {
+			wholeRuns++
+		}
+	})
+	_, _, err := testerOf(build).Make(t.Context(), original, small, time.Minute)
+	require.NoError(t, err)
+	require.InDelta(t, 0.5, wholeRuns/runs, 0.1)
 }

@@ -112,7 +112,7 @@ func (s *search) runCorpus(ctx context.Context) (ends bool, err error) {
 // runCase performs the attempts of one case. Unless its failure is fixed, it adds one run to the results.
 func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err error) {
 	dir := s.verifier().caseDir(c.path)
-	a, err := s.verifier().ask(ctx, c.Case, dir)
+	a, err := s.verifier().answer(ctx, cases.Question{Case: c.Case, Out: dir, PrecedesSearch: s.Seeds > 0})
 	if err != nil {
 		return false, fmt.Errorf("case %s: %w", c.path, err)
 	}
