@@ -112,7 +112,8 @@ func (rec *record) latestChanges(focus report.Focus, failedAt world.Time) nemesi
 		kinds[world.RegionSplit] = true
 	}
 	var variants nemesis.Selection
-	for variant, kind := range changeByVariant { //tidy:maporder the variants are sorted below
+	//tidy:maporder the variants are sorted below
+	for variant, kind := range changeByVariant {
 		if kinds[kind] {
 			variants = append(variants, variant)
 		}
