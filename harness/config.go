@@ -76,6 +76,9 @@ type Config struct {
 	// Script, if not nil, holds the calls that the clients make instead of generated ones. The plan
 	// is then that of Schedule, even if that is "".
 	Script *workloads.Script `json:"script,omitempty"`
+	// LateFaults confines a generated schedule to the last fifth of Duration. The nodes then run for
+	// long enough to reach a timer or a threshold that each restart would reset.
+	LateFaults bool `json:"late_faults,omitempty"`
 	// Unhealed ends the run after the fault phase, without healing or final reads.
 	Unhealed bool `json:"unhealed,omitempty"`
 	// LastStage, if not "", is the Stage.Name after which the run omits all steps and the checks of
@@ -236,7 +239,7 @@ func (c Config) WithSchedule(text string) Config {
 // isSelectedByArgs reports whether the flags of Args repeat the run. Searches and shrinking also
 // choose values for which there is no flag.
 func (c Config) isSelectedByArgs() bool {
-	return !c.hasGivenPlan() && len(c.Companions) == 0 && c.SecondSeed == 0 && !c.Unhealed
+	return !c.hasGivenPlan() && len(c.Companions) == 0 && c.SecondSeed == 0 && !c.Unhealed && !c.LateFaults
 }
 
 // Args returns the flags of this run, quoted for a shell. The options have their public values; see

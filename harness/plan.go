@@ -15,6 +15,9 @@ import (
 // usageStream separates the random numbers of the examples of faults from others of the same seed.
 const usageStream = 2
 
+// lateDivisor divides the duration to give the part of it that has faults with Config.LateFaults.
+const lateDivisor = 5
+
 // plan is the plan of a run, with the fault families that were considered for it. Once the run has
 // begun, it does not change.
 type plan struct {
@@ -111,6 +114,10 @@ func (pl planner) generate(draft *Draft, result *plan) error {
 	}
 
 	draft.Schedule, draft.Episodes = nemesis.GenerateEpisodes(draft.Rand, draft.Nemesis, c.Duration, stores, *opts)
+	if c.LateFaults {
+		isEarly := func(e nemesis.Entry) bool { return e.At < c.Duration-c.Duration/lateDivisor }
+		draft.Schedule, draft.Episodes = slices.DeleteFunc(draft.Schedule, isEarly), nil
+	}
 	seed := WorkloadSeed(c.Seed, c.Workload)
 	draft.Plan = draft.WithUnreliableNetwork(seed, draft.Nemesis, c.Duration, *opts)
 	draft.Steps = chooseSteps(pl.kinds, draft.Nemesis, seed)

@@ -406,6 +406,8 @@ func (v *verification) doubt() string {
 	case v.fresh.passes < v.freshRunsNeeded():
 		return fmt.Sprintf("%s, but only %d of %d runs of a fresh search finished their checks: %s",
 			v.describePassed(), v.fresh.passes, v.fresh.attempts, v.fresh.describeWasted())
+	case v.exercised == 0:
+		return fmt.Sprintf("%s, but the runs did not exercise the check %q", v.describePassed(), v.Check.Property)
 	case v.exercised < passesMin:
 		return fmt.Sprintf("%s, but only %d runs exercised the check %q", v.describePassed(), v.exercised, v.Check.Property)
 	case v.missingRequest() != "":

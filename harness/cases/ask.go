@@ -143,7 +143,8 @@ func (k *asker) repeatRecorded(ctx context.Context) error {
 			v.requests = requestsOf(s)
 		}
 		if i == 0 && s.Cost() > 0 {
-			length := float64(r.Config.Duration) * k.Budget.Seconds() / s.Cost().Seconds()
+			planned := max(r.Config.Duration, harness.DefaultDuration) // a given plan may have only steps
+			length := float64(planned) * k.Budget.Seconds() / s.Cost().Seconds()
 			v.affordable = time.Duration(min(length, float64(harness.DurationMax))).Round(time.Second)
 		}
 		if i == 0 && k.Announce != nil {

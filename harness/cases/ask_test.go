@@ -88,6 +88,7 @@ func TestFixedNeedsTheCheckAndAFreshSearch(t *testing.T) {
 	isAny := func(harness.Config) bool { return true }
 	isFresh := func(c harness.Config) bool { return c.Seed > freshSeedOffset }
 	isLong := func(c harness.Config) bool { return isFresh(c) && c.Duration > 2*harness.DefaultDuration }
+	isLate := func(c harness.Config) bool { return c.LateFaults }
 	isHeavy := func(c harness.Config) bool { return c.Clients >= fullLoadClients }
 	isAttempt := func(c harness.Config) bool { return c.SecondSeed != 0 }
 	stall := func(s run) {
@@ -104,27 +105,28 @@ func TestFixedNeedsTheCheckAndAFreshSearch(t *testing.T) {
 		when   func(harness.Config) bool
 		want   string
 	}{
-		"fix":              {func(run) {}, isLarge, "^fixed: 20 attempts .* 4 new seeds .*: leak$"},
-		"moved threshold":  {lose, isLarge, "^still fails: the recorded seed"},
-		"lucky seed":       {lose, isFresh, "^still fails: run 1 of a fresh search"},
-		"higher threshold": {lose, isHeavy, "^still fails: run 2 of a fresh search"},
-		"moved in time":    {lose, isLong, "^still fails: run 4 of a fresh search"},
-		"weaker isolation": {lose, isStrict, "^still fails"},
-		"muted property":   {func(s run) { s.Checks = nil }, isAny, `^cannot.* only 0 runs exercised the check "loss"`},
-		"idle property":    {func(s run) { s.Checks[0].Times = 0 }, isAny, `^cannot.* exercised the check "loss"`},
-		"idle in attempts": {func(s run) { s.Checks[0].Times = 0 }, isSmall, "^fixed.* 19 new seeds"},
-		"removed check":    {func(s run) { s.Due = nil }, isSmall, `^cannot.* did not pass the check "audit"`},
-		"skipped check":    {skip, isSmall, `^cannot.* "audit" \(why\)`},
-		"refused request":  {refuse, isLarge, "^cannot.* had no successful delete"},
-		"rightly refused":  {refuse, isSmall, "^fixed"},
-		"lost request":     {func(s run) { delete(s.Successes, checker.Scan) }, isLarge, "^cannot.* had no scan"},
-		"new rule":         {func(s run) { addFailure(s, "loss", known.StatusKnown) }, isLarge, `^cannot.*loss \(known`},
-		"new failure":      {func(s run) { addFailure(s, "gap", known.StatusNew) }, isLarge, "^cannot.* another: gap"},
-		"second bug":       {leak, isLarge, "^fixed"},
-		"its consequence":  {func(s run) { leak(s); stall(s) }, isLarge, "^fixed"},
-		"third bug":        {func(s run) { leak(s); addFailure(s, "gap", known.StatusNew) }, isLarge, "another: gap"},
-		"omitted checks":   {func(s run) { leak(s); cutShort(s) }, isLarge, "^cannot.* 20 failed with leak"},
-		"other symptom":    {leak, isAttempt, "^cannot.* may hide the failure: 60 failed with leak"},
+		"fix":               {func(run) {}, isLarge, "^fixed: 20 attempts .* 4 new seeds .*: leak$"},
+		"moved threshold":   {lose, isLarge, "^still fails: the recorded seed"},
+		"lucky seed":        {lose, isFresh, "^still fails: run 1 of a fresh search"},
+		"higher threshold":  {lose, isHeavy, "^still fails: run 2 of a fresh search"},
+		"moved in time":     {lose, isLong, "^still fails: run 4 of a fresh search"},
+		"needs a calm time": {lose, isLate, "^still fails: run 2 of a fresh search"},
+		"weaker isolation":  {lose, isStrict, "^still fails"},
+		"muted property":    {func(s run) { s.Checks = nil }, isAny, `^cannot.* did not exercise the check "loss"`},
+		"idle property":     {func(s run) { s.Checks[0].Times = 0 }, isAny, `^cannot.* exercise the check "loss"`},
+		"idle in attempts":  {func(s run) { s.Checks[0].Times = 0 }, isSmall, "^fixed.* 19 new seeds"},
+		"removed check":     {func(s run) { s.Due = nil }, isSmall, `^cannot.* did not pass the check "audit"`},
+		"skipped check":     {skip, isSmall, `^cannot.* "audit" \(why\)`},
+		"refused request":   {refuse, isLarge, "^cannot.* had no successful delete"},
+		"rightly refused":   {refuse, isSmall, "^fixed"},
+		"lost request":      {func(s run) { delete(s.Successes, checker.Scan) }, isLarge, "^cannot.* had no scan"},
+		"new rule":          {func(s run) { addFailure(s, "loss", known.StatusKnown) }, isLarge, `^cannot.*loss \(known`},
+		"new failure":       {func(s run) { addFailure(s, "gap", known.StatusNew) }, isLarge, "^cannot.* another: gap"},
+		"second bug":        {leak, isLarge, "^fixed"},
+		"its consequence":   {func(s run) { leak(s); stall(s) }, isLarge, "^fixed"},
+		"third bug":         {func(s run) { leak(s); addFailure(s, "gap", known.StatusNew) }, isLarge, "another: gap"},
+		"omitted checks":    {func(s run) { leak(s); cutShort(s) }, isLarge, "^cannot.* 20 failed with leak"},
+		"other symptom":     {leak, isAttempt, "^cannot.* may hide the failure: 60 failed with leak"},
 	} {
 		a, err := testerOf(c.change.when(c.when)).Ask(t.Context(), Question{Case: asked})
 		require.NoError(t, err, name)

@@ -77,7 +77,8 @@ var lengthFactors = []time.Duration{4, 4, 16}
 
 // freshRun returns run n of the fresh search, counting from 0. Every other run has the load and the
 // duration of the original run. The rest take turns in looking for a threshold that a change has
-// raised, with the full load, and for a failure that it has postponed, with a long run.
+// raised, with the full load, and for a failure that it has postponed, with a long run. Half of those
+// have their faults late, because a restart resets most thresholds and timers.
 func (v *verification) freshRun(n int) harness.Config {
 	run := v.Config
 	if len(v.Recorded) > 0 {
@@ -105,6 +106,10 @@ func (v *verification) freshRun(n int) harness.Config {
 	} else {
 		run.Options = v.Options // the world of the shrunk run is cheaper, and allows the failure
 		run.Knobs.Rate = lightRate
+	}
+	if n/4%2 == 0 {
+		run.LateFaults = true
+		run.LastStage = "" // the faults of the ending may be the only ones
 	}
 	if !run.Wall {
 		run.Duration = max(run.Duration, min(factor*run.Duration, v.affordable))

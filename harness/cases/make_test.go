@@ -183,7 +183,7 @@ func TestSomeRunsContinueAfterTheStageOfTheFailure(t *testing.T) {
 	_, err := testerOf(build).Ask(t.Context(), Question{Case: auditedCase(t)})
 	require.NoError(t, err)
 	require.Equal(t, []string{"", "", "audit"}, lastStages[:3])
-	require.Equal(t, []string{"audit", "", "audit", "audit"}, lastStages[len(lastStages)-freshRunsMin:])
+	require.Equal(t, []string{"audit", "", "audit", ""}, lastStages[len(lastStages)-freshRunsMin:])
 }
 
 func TestAnswerHasABudget(t *testing.T) {
