@@ -54,5 +54,9 @@ func TestDefaultsOfTinyKV(t *testing.T) {
 	code, stdout, stderr = ordeal(t, dir, "test", "-schedule=changes", "-workload=register", "-duration=8s",
 		"-simulated", "-check=false", "-v")
 	require.Equal(t, cli.ExitOK, code, stdout+stderr)
-	require.Contains(t, stdout, "3 of 3 faults took effect")
+	// The ending adds further transfers.
+	for _, family := range []string{`conf-change +1 +1`, `split +1 +1`, `transfer-leader +[1-9]\d* +\d+`} {
+		require.Regexp(t, `(?m)^`+family+` +0 `, stdout)
+	}
+	require.Contains(t, stdout, "changes under load: 1 leader transfer")
 }
