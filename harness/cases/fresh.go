@@ -71,8 +71,7 @@ const (
 	lightRate = 20
 )
 
-// lengthFactors multiply the duration of the runs with a light load, in turn. Those with the full
-// load get a quarter of that.
+// lengthFactors multiply the duration of the long runs, in turn.
 var lengthFactors = []time.Duration{4, 4, 16}
 
 // freshRun returns run n of the fresh search, counting from 0. Every other run has the load and the
@@ -102,7 +101,9 @@ func (v *verification) freshRun(n int) harness.Config {
 		run.Clients = max(run.Clients, fullLoadClients)
 		run.Knobs.Rate = 0
 		run.LastStage = "" // a change may have moved the failure to a later stage
-		factor /= 4
+		if n < freshRunsMin { // the runs that every answer needs stay cheap
+			factor = 1
+		}
 	} else {
 		run.Options = v.Options // the world of the shrunk run is cheaper, and allows the failure
 		run.Knobs.Rate = lightRate
@@ -157,7 +158,7 @@ func (k *asker) searchAfresh(ctx context.Context) error {
 		v.fresh.add(s, flaw)
 		v.requests = append(v.requests, requestsOf(s)...)
 		v.note(s, fmt.Sprintf("run %d of a fresh search", v.fresh.attempts))
-		k.Status(fmt.Sprintf("searching with new seeds: %d runs, of at least %d", v.fresh.attempts, v.freshRunsNeeded()))
+		k.Status(fmt.Sprintf("searching with new seeds: run %d, of at least %d", v.fresh.attempts, v.freshRunsNeeded()))
 	}
 	// A fix may keep the attempts from reaching the check, so the search must make up for them.
 	unexercised := passesMin - v.exercised

@@ -81,9 +81,14 @@ type outcomes struct {
 
 // checkOperations sends each operation to each store, with several choices of parameters.
 func (d *declaredCheck) checkOperations() error {
+	var sent []string
 	byName := map[string]outcomes{}
 	for _, m := range slices.Repeat(d.cluster.Stores(), checkSamples) {
 		for _, op := range d.adapter.DeclaredOperations(d.suite.QuietTurn(m)) {
+			if !slices.Contains(sent, op.Name) {
+				sent = append(sent, op.Name)
+				d.recordIfAdminCommand(op.Name)
+			}
 			if op.Valid {
 				if err := d.persist(op.Do); err != nil {
 					return fmt.Errorf("operation %v is declared valid, but fails without faults: %w; "+
@@ -119,6 +124,18 @@ func (d *declaredCheck) checkOperations() error {
 		}
 	}
 	return nil
+}
+
+// adminVariant is the variant of the faults that run admin commands.
+const adminVariant = "admin/command"
+
+// recordIfAdminCommand records an operation that runs send only as a fault. A failure of the check may
+// depend on it, and the search for that failure must then have such faults.
+func (d *declaredCheck) recordIfAdminCommand(name string) {
+	admin, ok := servers.As[servers.Maintenance](d.params.Adapter)
+	if ok && slices.Contains(admin.AdminCommands(), name) {
+		d.step.Record(world.FaultRecord{Variant: adminVariant, Description: "runs the admin command " + name})
+	}
 }
 
 // checkTransfer moves the leadership to another store.
