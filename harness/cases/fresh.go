@@ -71,7 +71,8 @@ const (
 	lightRate = 20
 )
 
-// lengthFactors multiply the duration of the long runs, in turn.
+// lengthFactors multiply the duration of the runs with a light load, in turn. Those with the full
+// load get a quarter of that.
 var lengthFactors = []time.Duration{4, 4, 16}
 
 // freshRun returns run n of the fresh search, counting from 0. Every other run has the load and the
@@ -101,9 +102,7 @@ func (v *verification) freshRun(n int) harness.Config {
 		run.Clients = max(run.Clients, fullLoadClients)
 		run.Knobs.Rate = 0
 		run.LastStage = "" // a change may have moved the failure to a later stage
-		if n < freshRunsMin { // the runs that every answer needs stay cheap
-			factor = 1
-		}
+		factor /= 4
 	} else {
 		run.Options = v.Options // the world of the shrunk run is cheaper, and allows the failure
 		run.Knobs.Rate = lightRate
