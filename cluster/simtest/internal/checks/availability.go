@@ -34,7 +34,8 @@ const (
 	// The cluster serves while the longest syncs of a minority take slowDiskTicks, or
 	// SlowDiskFactor times the delay at which a disk counts as slow. In the mildest pattern of
 	// delays, the mean is a fifth of the longest, so a store notices each such disk.
-	slowDiskTicks  = 4
+	slowDiskTicks = 4
+	// SlowDiskFactor also bounds the delays of the steps that slow a disk down.
 	SlowDiskFactor = 10
 )
 
