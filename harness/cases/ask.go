@@ -19,6 +19,8 @@ type Question struct {
 	Case *Case
 	// Changes compares that build with the one that had the failure.
 	Changes Changes
+	// Edited lists the functions of a simulated server that differ between the builds, if they are known.
+	Edited []string
 	// Improve, if not nil, returns a case of the same runs with a better rate, which may take
 	// minutes. It is called only if the answer depends on the rate. Its error completes a sentence
 	// about why there is no such case.

@@ -275,6 +275,27 @@ func TestEditThatMovesAHoldIsNoFix(t *testing.T) {
 	}
 }
 
+func TestEditThatNarrowsARaceIsNoFix(t *testing.T) {
+	t.Parallel()
+	build := auditedBuild(lose).when(func(c harness.Config) bool {
+		return strings.Contains(c.Schedule, "pause-goroutine all in main.compact before lock")
+	})
+	for edited, want := range map[string]Outcome{"main.compact": StillFails, "main.other": Fixed} {
+		question := Question{Case: auditedCase(t), Edited: []string{"main.load", edited}}
+		a, err := testerOf(build).Ask(t.Context(), question)
+		require.NoError(t, err)
+		require.Equal(t, want, a.Outcome, "%s: %v", edited, a)
+	}
+}
+
+func TestEditThatWaitsForMoreDataIsNoFix(t *testing.T) {
+	t.Parallel()
+	build := auditedBuild(lose).when(func(c harness.Config) bool { return c.Knobs.ValueMin > 10_000 })
+	a, err := testerOf(build).Ask(t.Context(), Question{Case: auditedCase(t)})
+	require.NoError(t, err)
+	require.Equal(t, StillFails, a.Outcome, "%v", a)
+}
+
 func TestOriginalSeedIsAnnouncedFirst(t *testing.T) {
 	t.Parallel()
 	var events []string

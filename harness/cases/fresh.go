@@ -12,6 +12,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // The attempts of a timeline repeat its times, lengths and load. However many pass, they miss a bug
@@ -69,6 +70,9 @@ const (
 	fullLoadClients = 8
 	// lightRate is the number of operations per second with which a long run is still cheap.
 	lightRate = 20
+	// largeValueBytes is the size of the values with which such a run still accumulates much data. The
+	// system's own limit applies too.
+	largeValueBytes = 32 << 10
 )
 
 // lengthFactors multiply the duration of the runs with a light load, in turn. Those with the full
@@ -106,6 +110,9 @@ func (v *verification) freshRun(n int) harness.Config {
 	} else {
 		run.Options = v.Options // the world of the shrunk run is cheaper, and allows the failure
 		run.Knobs.Rate = lightRate
+		if n/8%2 == 0 {
+			run.Knobs.ValueMin, run.Knobs.ValueMax = largeValueBytes, largeValueBytes
+		}
 	}
 	if n/4%2 == 0 {
 		run.LateFaults = true
@@ -255,6 +262,30 @@ func moveHold(f nemesis.Fault, shift int) nemesis.Fault {
 	return f
 }
 
+// editedMax is the number of edited functions beyond which a change is too large to pause them all.
+const editedMax = 16
+
+// withPausedEdits returns variations that pause the edited functions throughout the run, before each
+// kind of operation in turn. A race that the edit has only narrowed is then wide again.
+func (v *verification) withPausedEdits(edited []string) (all []harness.Config) {
+	if len(edited) == 0 || len(edited) > editedMax {
+		return nil
+	}
+	for n := range attemptsPerShift * int(world.AtFile) {
+		t := v.Attempt(4*firstAnswerAttempt + uint64(n))
+		t.Script, t.Unhealed, t.LastStage = nil, false, ""
+		t.Clients, t.Knobs = v.freshRun(0).Clients, v.freshRun(0).Knobs
+		pause := nemesis.PauseGoroutine{Nodes: nemesis.Selector{Kind: nemesis.SelectAll}}
+		pause.Point = world.AtAllocation + world.Point(n/attemptsPerShift)
+		pause.Length, pause.Odds = pauseLengthMin, firstOdds[pause.Point]
+		for _, pause.Function = range edited {
+			t = t.With(nemesis.Entry{For: t.Duration, Fault: pause})
+		}
+		all = append(all, t.Run())
+	}
+	return all
+}
+
 // attemptVariations performs variations of the timeline. Only their failures count, because they need
 // not have the case's needs.
 func (k *asker) attemptVariations(ctx context.Context) error {
@@ -266,7 +297,7 @@ func (k *asker) attemptVariations(ctx context.Context) error {
 		v.varied.add(s, "" /* flaw */)
 		v.note(s, "a variation of the case")
 	}
-	moved := v.withMovedHolds()
+	moved := append(v.withMovedHolds(), v.withPausedEdits(k.Edited)...)
 	config := func(n int) harness.Config {
 		if n < len(moved) {
 			return moved[n]

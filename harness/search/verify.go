@@ -84,6 +84,9 @@ func (vf verifier) answerFor(ctx context.Context, dir string, recorded *harness.
 		return cases.Answer{}, err
 	}
 	question := cases.Question{Case: c, Out: filepath.Join(dir, harness.ReplayDir)}
+	if question.Edited, err = vf.editedFunctions(runs[0].Build); err != nil {
+		vf.Console.Line("warning: cannot find the edited functions, so a narrowed race may pass: %v", err)
+	}
 	question.HadBefore = func(s *harness.Summary, f known.Failure) bool {
 		had, err := vf.hadBefore(ctx, runs[0], s, f)
 		if err != nil && ctx.Err() == nil {
