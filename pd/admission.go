@@ -184,7 +184,8 @@ func (r *replica) register(disk *ordealpb.PDDisk) *ordealpb.PDDisk {
 	}
 
 	// A founder may have been admitted without a trace: by an older build, or by founders that have
-	// been removed since.
+	// been removed or have lost their disks since. Once the group has grown, those founders may be
+	// a minority, so a founder that is merely late must be refused too.
 	tracksFounders := record.GetDiskId() != 0 && r.members.GetVersion() == originOf(disk)
 	if known != nil || (!disk.GetJoining() && !tracksFounders) {
 		return &ordealpb.PDDisk{DiskId: disk.GetDiskId(), Refused: true}

@@ -100,6 +100,59 @@ func TestMajorityOfFoundersStarts(t *testing.T) {
 	}
 }
 
+// TestLateFounderIsRefusedAfterMemberChange checks that a founder which was down while a majority
+// founded the group is admitted only as long as the members are unchanged. A refused founder can be
+// removed.
+func TestLateFounderIsRefusedAfterMemberChange(t *testing.T) {
+	t.Parallel()
+	const late, added = 2, 3
+	for _, isChanged := range []bool{false, true} {
+		g := newPDGroup(t, 3)
+		t.Cleanup(g.close)
+		g.crash(late)
+		g.awaitLeader(late)
+		if isChanged {
+			g.start(true /* join */)
+			g.mustChangeMembers(addMember(added))
+			g.runFor(admissionTime)
+		}
+
+		g.restart(late)
+		g.runFor(admissionTime)
+		require.Equal(t, isChanged, g.members[late].Fenced())
+		require.Equal(t, isChanged, g.isWaitingFounder(late))
+		g.mustChangeMembers(removeMember(late))
+		require.NotZero(t, g.mustCall(allocID(1)).GetAllocId().GetId())
+	}
+}
+
+// TestWipedFoundersDoNotRejoinGrownGroup shows why a group refuses unknown founders once its members
+// have changed. The late founder has no record of the others' disks. If it registered their new
+// ones, they would vote again, although they are only a minority of the grown group.
+func TestWipedFoundersDoNotRejoinGrownGroup(t *testing.T) {
+	t.Parallel()
+	g := newFounders(t, 3, 2)
+	g.start(false /* join */)
+	g.runFor(admissionTime)
+	for i := 3; i < 5; i++ {
+		g.start(true /* join */)
+		g.mustChangeMembers(addMember(i))
+		g.runFor(admissionTime)
+	}
+	require.Len(t, g.voters(), 5)
+	for _, disk := range g.members[2].rep.admission.record.GetOthers() {
+		require.Greater(t, disk.GetMemberId(), memberID(memberAddr(2)), "the late founder knows another founder")
+	}
+
+	g.crash(3)
+	g.crash(4)
+	g.loseDisk(0)
+	g.loseDisk(1)
+	g.runFor(admissionTime)
+	require.True(t, g.members[0].Fenced())
+	require.True(t, g.members[1].Fenced())
+}
+
 // TestWipedMajorityYieldsToRunningFounder checks that empty founders do not start a second group
 // beside a member of the first.
 func TestWipedMajorityYieldsToRunningFounder(t *testing.T) {
