@@ -2,10 +2,15 @@ package pd
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/pd/internal/pdtest"
 )
 
 // TestLeaderBehindAStoreRefusesRequests checks that a leader stops allocating IDs, but still lists
@@ -41,4 +46,36 @@ func TestRebuildIgnoresCheckpointsOfClients(t *testing.T) {
 	require.Nil(t, h.m.rebuild.newest)
 	h.send(1, req)
 	require.NotNil(t, h.m.rebuild.newest)
+}
+
+// TestRebuildKeepsReportedAddresses checks that the checkpoint does not restore the old addresses of
+// stores that have moved, neither during the rebuild nor after it.
+func TestRebuildKeepsReportedAddresses(t *testing.T) {
+	t.Parallel()
+	const stores = 3
+	lost := newMemberHarness(t)
+	lost.bootstrapCluster(stores)
+	checkpoint := lost.m.readCheckpoint()
+
+	h := newMemberHarness(t, func(c *Config) { c.Rebuild = NextRebuild(lost.m.ClusterID(), 0) })
+	requireMoved := func(n int) {
+		listed := h.call(getAllStores()).GetGetAllStores().GetStores()
+		require.Len(t, listed, stores)
+		for _, s := range listed[:n] {
+			require.Equal(t, "moved", region.Label(s, region.ClientsLabel), "store %d after %d reports", s.GetId(), n)
+		}
+	}
+	for i := range stores {
+		moved := pdtest.Store(uint64(i + 1))
+		moved.Labels = []*metapb.StoreLabel{{Key: region.ClientsLabel, Value: "moved"}}
+		req := putStoreAs(moved)
+		req.Checkpoint = proto.CloneOf(checkpoint)
+		req.Checkpoint.Index += uint64(i) // each report has a newer checkpoint
+		h.send(moved.GetId(), req)
+		requireMoved(i + 1)
+	}
+
+	h.advance(time.Second)
+	require.Nil(t, h.m.rebuild)
+	requireMoved(stores)
 }

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"ordeal/internal/engine"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
@@ -114,8 +116,8 @@ type rebuild struct {
 	newest *ordealpb.PDCheckpoint
 	// stores lists the stores in newest.
 	stores []*metapb.Store
-	// disks holds the disk label of each store that has reported.
-	disks map[uint64]string
+	// reports holds the latest descriptor of each store that has reported.
+	reports map[uint64]*metapb.Store
 	// timestampBound is the highest bound in any report.
 	timestampBound uint64
 	// failed lists the stores that an administrator has declared lost.
@@ -124,11 +126,33 @@ type rebuild struct {
 	written bool
 }
 
+// reportOf returns the descriptor that a store of the checkpoint has reported, or nil. It ignores a
+// store with another disk, which has lost the data that it had under this ID.
+func (r *rebuild) reportOf(s *metapb.Store) *metapb.Store {
+	report := r.reports[s.GetId()]
+	if region.Label(report, region.DiskLabel) != region.Label(s, region.DiskLabel) {
+		return nil
+	}
+	return report
+}
+
+// current returns a store of the checkpoint with the labels that it has reported, if any. These
+// hold its addresses, which may have changed since the checkpoint.
+func (r *rebuild) current(s *metapb.Store) *metapb.Store {
+	report := r.reportOf(s)
+	if report == nil {
+		return s
+	}
+	updated := proto.CloneOf(s)
+	updated.Labels = report.GetLabels()
+	return updated
+}
+
 // loadRebuild starts to collect checkpoints if the state has yet to be rebuilt.
 func (m *Member) loadRebuild() {
 	m.checkpoints.rebuiltAt, _ = m.loadLimit(keyRebuiltAt, "rebuilt ID")
 	if _, ok := m.rep.eng.Get(engine.PDKey(keyRebuilding)); ok {
-		m.rebuild = &rebuild{disks: map[uint64]string{}}
+		m.rebuild = &rebuild{reports: map[uint64]*metapb.Store{}}
 	}
 }
 
@@ -139,9 +163,7 @@ func (m *Member) Rebuilding() (rebuilding bool, awaited []uint64) {
 		return false, nil
 	}
 	for _, s := range m.rebuild.stores {
-		// A store with another disk has lost the data that it had under this ID.
-		disk, reported := m.rebuild.disks[s.GetId()]
-		reported = reported && disk == region.Label(s, region.DiskLabel)
+		reported := m.rebuild.reportOf(s) != nil
 		gone := s.GetState() == metapb.StoreState_Tombstone || slices.Contains(m.rebuild.failed, s.GetId())
 		if !reported && !gone {
 			awaited = append(awaited, s.GetId())
@@ -182,13 +204,13 @@ func (m *Member) collectCheckpoint(from *metapb.Store, c *ordealpb.PDCheckpoint)
 	if c.GetState() == nil || r.written {
 		return // a store without a checkpoint has never been admitted
 	}
-	r.disks[from.GetId()] = region.Label(from, region.DiskLabel)
+	r.reports[from.GetId()] = from
 	r.timestampBound = max(r.timestampBound, c.GetTimestampBound())
 	if wire.IsNewerCheckpoint(c, r.newest) {
 		r.newest = c
 		r.stores = storesIn(c)
 		for _, s := range r.stores {
-			_ = m.cluster.PutStore(s, m.now)
+			_ = m.cluster.PutStore(r.current(s), m.now)
 		}
 	}
 	if s, known := m.cluster.Store(from.GetId(), m.now); !known || s.State != core.StoreTombstone {
@@ -229,6 +251,11 @@ func (m *Member) writeRebuiltState() {
 	m.saveCluster()
 	for _, w := range c.GetState().GetWrites() {
 		m.outbox.put(w.GetKey(), w.GetValue())
+	}
+	for _, s := range m.rebuild.stores {
+		if current := m.rebuild.current(s); !proto.Equal(current, s) {
+			m.saveStore(current)
+		}
 	}
 	idBound := c.GetIdBound() + rebuildIDGap
 	m.saveIDs(idBound)
