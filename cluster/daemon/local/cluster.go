@@ -19,8 +19,10 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
 	"ordeal/cluster/live"
+	"ordeal/internal/proto/metapb"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
+	"ordeal/system/kvclient"
 	"ordeal/world"
 )
 
@@ -46,6 +48,8 @@ const (
 	stopTimeout = 10 * time.Second
 	// progressInterval is the interval between progress messages while waiting for a cluster.
 	progressInterval = 5 * time.Second
+	// pollInterval is the pause between two requests to PD while waiting for a cluster.
+	pollInterval = 100 * time.Millisecond
 )
 
 // Options configures a Cluster.
@@ -218,9 +222,9 @@ func (c *Cluster) Connect() *live.Remote {
 // ready. Such a cluster should keep running, because only a running cluster can be recovered.
 var ErrDegraded = errors.New("the cluster is running, but not ready")
 
-// Ready waits until PD has stored the cluster's settings, and every region has all its replicas. It
-// gives up after readyTimeout, when ctx is done, or when a node exits, unless that node is a
-// removed PD member.
+// Ready waits until PD has stored the cluster's settings and the stores' addresses, and every region
+// has all its replicas. It gives up after readyTimeout, when ctx is done, or when a node exits,
+// unless that node is a removed PD member.
 func (c *Cluster) Ready(ctx context.Context) error {
 	if c.degraded {
 		c.reportUnapplied(c.options.clusterSettings())
@@ -255,13 +259,59 @@ func (c *Cluster) Ready(ctx context.Context) error {
 	}
 }
 
-// settle waits up to readyTimeout for the cluster to have its settings and to become quiescent.
+// settle waits up to readyTimeout for the cluster to have its settings and addresses, and to become
+// quiescent.
 func (c *Cluster) settle(ctx context.Context) error {
 	deadline := time.Now().Add(readyTimeout)
 	if err := c.retry(ctx, deadline, c.applySettings); err != nil {
 		return err
 	}
+	if err := c.retry(ctx, deadline, c.awaitAddresses); err != nil {
+		return err
+	}
 	return c.retry(ctx, deadline, func(remote *live.Remote) error { return remote.WaitQuiescent(progressInterval) })
+}
+
+// awaitAddresses waits up to progressInterval until PD lists no outdated address of a store. A
+// resumed cluster may have new ports, and clients use the old ones until the store has registered.
+func (c *Cluster) awaitAddresses(remote *live.Remote) error {
+	return poll(remote, "await addresses", func(client *kvclient.Client) error {
+		listed, err := client.Stores()
+		if err != nil {
+			return err
+		}
+		return checkAddresses(c.Topology.Stores, listed)
+	})
+}
+
+// checkAddresses returns an error if PD lists one of the started stores at another client address.
+// It ignores tombstones, which cannot register again.
+func checkAddresses(started []daemon.NodeAddrs, listed []*metapb.Store) error {
+	for _, s := range listed {
+		known := daemon.StoreAddrs(s)
+		hasMoved := slices.ContainsFunc(started, func(at daemon.NodeAddrs) bool {
+			return at.ID == known.ID && at.Clients != known.Clients
+		})
+		if hasMoved && s.GetState() != metapb.StoreState_Tombstone {
+			return fmt.Errorf("PD still lists %s at %s", daemon.RoleStore.NodeName(known.ID), known.Clients)
+		}
+	}
+	return nil
+}
+
+// poll calls attempt with a client until it succeeds or progressInterval has passed, and returns its
+// last result.
+func poll(remote *live.Remote, name string, attempt func(*kvclient.Client) error) error {
+	return remote.Do(cluster.SetupNode, name, func(p world.Proc) error {
+		deadline := p.Now().Add(progressInterval)
+		for {
+			err := attempt(remote.Client(p))
+			if err == nil || p.Now() >= deadline {
+				return err
+			}
+			p.Sleep(pollInterval)
+		}
+	})
 }
 
 // retry repeats attempt until it succeeds, the deadline passes or ctx is done. It reports each

@@ -8,22 +8,16 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"time"
 
 	"github.com/pelletier/go-toml/v2"
 
-	"ordeal/cluster"
 	"ordeal/cluster/daemon"
 	"ordeal/cluster/live"
 	"ordeal/internal/setting"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/system/kvclient"
-	"ordeal/world"
 )
-
-// settingsPollInterval is the pause between two attempts to apply the settings.
-const settingsPollInterval = 100 * time.Millisecond
 
 // errVersionNotRaised indicates that the cluster still refuses some requests, such as changes of
 // its settings. Even a new cluster starts at the oldest version, until it has been bootstrapped and
@@ -113,16 +107,7 @@ func (c *Cluster) overrides(role daemon.Role) daemon.Overrides {
 // tries for progressInterval, because PD may have no leader yet, or may be about to raise the
 // cluster version.
 func (c *Cluster) applySettings(remote *live.Remote) error {
-	return remote.Do(cluster.SetupNode, "apply settings", func(p world.Proc) error {
-		deadline := p.Now().Add(progressInterval)
-		for {
-			err := c.changeSettings(remote.Client(p))
-			if err == nil || p.Now() >= deadline {
-				return err
-			}
-			p.Sleep(settingsPollInterval)
-		}
-	})
+	return poll(remote, "apply settings", c.changeSettings)
 }
 
 // changeSettings makes one attempt for applySettings, and reports each setting that it changes.
