@@ -177,6 +177,11 @@ func (j *judge) conclude(isComplete bool) {
 		vd.warn(result.Warnings...)
 	}
 
+	if !isComplete && vd.worst == checker.FAIL {
+		// The record omits the exits that no fault has caused, so the majority may not have been
+		// running. The failure that has ended the run is the better explanation.
+		result.Suspicion = ""
+	}
 	if warning := cmp.Or(result.Doubt, result.Suspicion); warning != "" && !vd.muted {
 		vd.warn(warning)
 	}

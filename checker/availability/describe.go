@@ -68,6 +68,9 @@ func (j *judge) describeDoubt(o outage) string {
 // describeSuspicion returns Result.Suspicion for an outage and the reason of its excuse.
 func (j *judge) describeSuspicion(o outage, reason string) string {
 	excuse := fmt.Sprintf("a fault (%s) may have kept those nodes from serving", reason)
+	if reason == noFailoverReason {
+		excuse = "the system declares no failover"
+	}
 	return "long outage of a running and connected majority: " + j.describeExcused(o, excuse)
 }
 
