@@ -126,9 +126,9 @@ func TestLateFounderIsRefusedAfterMemberChange(t *testing.T) {
 	}
 }
 
-// TestWipedFoundersDoNotRejoinGrownGroup shows why a group refuses unknown founders once its members
-// have changed. The late founder has no record of the others' disks. If it registered their new
-// ones, they would vote again, although they are only a minority of the grown group.
+// TestWipedFoundersDoNotRejoinGrownGroup shows why a group refuses unknown founders once its
+// members have changed. The late founder has no record of the others' disks. If it registered their
+// new ones, they would vote again, although they are only a minority of the grown group.
 func TestWipedFoundersDoNotRejoinGrownGroup(t *testing.T) {
 	t.Parallel()
 	g := newFounders(t, 3, 2)

@@ -48,8 +48,8 @@ func TestRebuildIgnoresCheckpointsOfClients(t *testing.T) {
 	require.NotNil(t, h.m.rebuild.newest)
 }
 
-// TestRebuildKeepsReportedAddresses checks that the checkpoint does not restore the old addresses of
-// stores that have moved, neither during the rebuild nor after it.
+// TestRebuildKeepsReportedAddresses checks that the checkpoint does not restore the old addresses
+// of stores that have moved, neither during the rebuild nor after it.
 func TestRebuildKeepsReportedAddresses(t *testing.T) {
 	t.Parallel()
 	const stores = 3

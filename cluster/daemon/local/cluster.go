@@ -222,9 +222,9 @@ func (c *Cluster) Connect() *live.Remote {
 // ready. Such a cluster should keep running, because only a running cluster can be recovered.
 var ErrDegraded = errors.New("the cluster is running, but not ready")
 
-// Ready waits until PD has stored the cluster's settings and the stores' addresses, and every region
-// has all its replicas. It gives up after readyTimeout, when ctx is done, or when a node exits,
-// unless that node is a removed PD member.
+// Ready waits until PD has stored the cluster's settings and the stores' addresses, and every
+// region has all its replicas. It gives up after readyTimeout, when ctx is done, or when a node
+// exits, unless that node is a removed PD member.
 func (c *Cluster) Ready(ctx context.Context) error {
 	if c.degraded {
 		c.reportUnapplied(c.options.clusterSettings())
@@ -299,8 +299,8 @@ func checkAddresses(started []daemon.NodeAddrs, listed []*metapb.Store) error {
 	return nil
 }
 
-// poll calls attempt with a client until it succeeds or progressInterval has passed, and returns its
-// last result.
+// poll calls attempt with a client until it succeeds or progressInterval has passed, and returns
+// its last result.
 func poll(remote *live.Remote, name string, attempt func(*kvclient.Client) error) error {
 	return remote.Do(cluster.SetupNode, name, func(p world.Proc) error {
 		deadline := p.Now().Add(progressInterval)

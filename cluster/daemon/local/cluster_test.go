@@ -21,5 +21,5 @@ func TestCheckAddresses(t *testing.T) {
 		"PD still lists store2 at old:1")
 	require.NoError(t, checkAddresses(started, listed(2, "new:1", metapb.StoreState_Up)))
 	require.NoError(t, checkAddresses(started, listed(2, "old:1", metapb.StoreState_Tombstone)))
-	require.NoError(t, checkAddresses(started, listed(4, "old:1", metapb.StoreState_Up)), "a store that a user has added")
+	require.NoError(t, checkAddresses(started, listed(4, "old:1", metapb.StoreState_Up)), "a user's own store")
 }
