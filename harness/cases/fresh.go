@@ -262,24 +262,31 @@ func moveHold(f nemesis.Fault, shift int) nemesis.Fault {
 	return f
 }
 
-// editedMax is the number of edited functions beyond which a change is too large to pause them all.
-const editedMax = 16
+const (
+	// editedMax is the number of edited functions beyond which a change is too large to pause them all.
+	editedMax = 16
+	// editVariations is the number of runs that pause them. Each pauses at one in editOdds operations,
+	// and so hits the second of two with a probability of a quarter.
+	editVariations = 16
+	editOdds       = 2
+)
 
-// withPausedEdits returns variations that pause the edited functions throughout the run, before each
-// kind of operation in turn. A race that the edit has only narrowed is then wide again.
+// withPausedEdits returns variations that pause the edited functions throughout the run, before every
+// kind of operation. A race that the edit has only narrowed is then wide again.
 func (v *verification) withPausedEdits(edited []string) (all []harness.Config) {
 	if len(edited) == 0 || len(edited) > editedMax {
 		return nil
 	}
-	for n := range attemptsPerShift * int(world.AtFile) {
-		t := v.Attempt(4*firstAnswerAttempt + uint64(n))
+	for n := range uint64(editVariations) {
+		t := v.Attempt(4*firstAnswerAttempt + n)
 		t.Script, t.Unhealed, t.LastStage = nil, false, ""
 		t.Clients, t.Knobs = v.freshRun(0).Clients, v.freshRun(0).Knobs
 		pause := nemesis.PauseGoroutine{Nodes: nemesis.Selector{Kind: nemesis.SelectAll}}
-		pause.Point = world.AtAllocation + world.Point(n/attemptsPerShift)
-		pause.Length, pause.Odds = pauseLengthMin, firstOdds[pause.Point]
+		pause.Length, pause.Odds = pauseLengthMin, editOdds
 		for _, pause.Function = range edited {
-			t = t.With(nemesis.Entry{For: t.Duration, Fault: pause})
+			for pause.Point = world.AtAllocation; pause.Point <= world.AtFile; pause.Point++ {
+				t = t.With(nemesis.Entry{For: t.Duration, Fault: pause})
+			}
 		}
 		all = append(all, t.Run())
 	}
