@@ -597,7 +597,7 @@ func (c *Ctx) useRegistersAtSpots(dir string) {
 		write: func(key string) {
 			last := c.Keys.spots.states[key]
 			if !c.tryWrite(c.roll(), spotWrites, key, &last) {
-				last = c.put(key, c.value())
+				last = c.replace(key, last)
 			}
 			c.Keys.spots.states[key] = last
 		},

@@ -161,6 +161,11 @@ func TestTurnWritesAtTheNewOwnerAndReadsAtBoth(t *testing.T) {
 				continue
 			}
 			read := ops[i+1]
+			if isWrite(read) { // the write of a chained key may take two calls
+				require.Equal(t, checker.CAS, op.Kind)
+				require.Equal(t, op.route, read.route)
+				read = ops[i+2]
+			}
 			require.True(t, isWrite(op))
 			require.Equal(t, checker.Get, read.Kind)
 			require.Equal(t, op.Key, read.Key)

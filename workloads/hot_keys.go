@@ -108,13 +108,13 @@ type writeMix struct {
 func (c *Ctx) tryWrite(roll *opRoll, m writeMix, key string, last *keyState) bool {
 	switch {
 	case roll.selects(m.put):
-		*last = c.put(key, c.value())
+		*last = c.replace(key, *last)
 	case roll.selects(m.cas):
 		expect := c.chooseExpected(*last, m.mismatchPct)
 		*last = c.cas(key, expect, c.value())
 	case roll.selects(m.compareAndDelete) && last.found && c.canCompareAndDelete():
-		*last = c.compareAndDelete(key, last.value)
-	case roll.selects(m.delete):
+		*last = c.remove(key, last.value)
+	case roll.selects(m.delete) && !c.isChained(key):
 		*last = c.delete(key)
 	default:
 		return false
