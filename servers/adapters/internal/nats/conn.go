@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -106,8 +107,17 @@ func (c *conn) handshake() (err error) {
 		nats.NoReconnect(),
 		nats.ReconnectBufSize(-1), // no buffer
 		nats.UserInfo(user, password),
+		nats.ErrorHandler(printAsyncError),
 	)
 	return err
+}
+
+// printAsyncError prints an error of the library's goroutines, as the library does by default. It
+// omits errors of the socket, which are normal under faults, and also fail the pending request.
+func printAsyncError(_ *nats.Conn, _ *nats.Subscription, err error) {
+	if _, isOfSocket := errors.AsType[*net.OpError](err); !isOfSocket {
+		fmt.Fprintln(os.Stderr, "nats client:", err)
+	}
 }
 
 // leaderlessPause delays the error of a request that found no leader. An election takes seconds,
