@@ -177,9 +177,9 @@ func (j *judge) conclude(isComplete bool) {
 		vd.warn(result.Warnings...)
 	}
 
-	if !isComplete && vd.worst == checker.FAIL {
-		// The record omits the exits that no fault has caused, so the majority may not have been
-		// running. The failure that has ended the run is the better explanation.
+	// The record counts a node that cannot start as running, which the warning would then claim.
+	isFailedStart := func(v checker.Violation) bool { return v.Check == known.KindFailedStart }
+	if slices.ContainsFunc(vd.violations(), isFailedStart) {
 		result.Suspicion = ""
 	}
 	if warning := cmp.Or(result.Doubt, result.Suspicion); warning != "" && !vd.muted {

@@ -69,7 +69,7 @@ func (j *judge) describeDoubt(o outage) string {
 func (j *judge) describeSuspicion(o outage, reason string) string {
 	excuse := fmt.Sprintf("a fault (%s) may have kept those nodes from serving", reason)
 	if reason == noFailoverReason {
-		excuse = "the system declares no failover"
+		excuse = "the system has not declared that it fails over"
 	}
 	return "long outage of a running and connected majority: " + j.describeExcused(o, excuse)
 }
