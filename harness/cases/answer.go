@@ -458,7 +458,7 @@ func (v *verification) describeSearch() string {
 	if v.setup != nil {
 		runs = append(runs, "the setup check")
 	}
-	runs = append(runs, fmt.Sprintf("%s with -workload=%s -nemesis=%s",
+	runs = append(runs, fmt.Sprintf("%s with -workload=%s, mostly with -nemesis=%s",
 		phrase.Plural(v.fresh.passes, "new seed"), v.Workload, v.Search.Nemesis))
 	return "; nor did the failure recur in " + strings.Join(runs, ", ")
 }

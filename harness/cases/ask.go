@@ -64,7 +64,9 @@ func (t Tester) Ask(ctx context.Context, question Question) (Answer, error) {
 	if v.failed == nil {
 		k.improveCase()
 	}
-	phases := []func(context.Context) error{k.attemptTimeline, k.checkSetup, k.attemptVariations, k.searchAfresh}
+	phases := []func(context.Context) error{
+		k.attemptTimeline, k.checkSetup, k.attemptVariations, k.attemptEdits, k.searchAfresh,
+	}
 	for _, phase := range phases {
 		if err := cmp.Or(phase(ctx), ctx.Err()); err != nil {
 			return Answer{}, err

@@ -281,10 +281,25 @@ func TestEditThatNarrowsARaceIsNoFix(t *testing.T) {
 		return strings.Contains(c.Schedule, "pause-goroutine all in main.compact before lock")
 	})
 	for edited, want := range map[string]Outcome{"main.compact": StillFails, "main.other": Fixed} {
-		question := Question{Case: auditedCase(t), Edited: []string{"main.load", edited}}
+		question := Question{Case: auditedCase(t), Edited: []string{"main.load", edited}, Budget: time.Minute}
 		a, err := testerOf(build).Ask(t.Context(), question)
 		require.NoError(t, err)
 		require.Equal(t, want, a.Outcome, "%s: %v", edited, a)
+	}
+}
+
+func TestEditedFunctionsGetCrashesOnlyIfTheSearchAllowedThem(t *testing.T) {
+	t.Parallel()
+	build := auditedBuild(lose).when(func(c harness.Config) bool {
+		_, err := nemesis.ParsePlan(c.Schedule)
+		return err == nil && strings.Contains(c.Schedule, "when goroutine-paused")
+	})
+	for allowed, want := range map[string]Outcome{"all": StillFails, "kill": StillFails, "disk": Fixed} {
+		question := Question{Case: auditedCase(t), Edited: []string{"main.compact"}, Budget: time.Minute}
+		question.Case.Recorded[0].Config.Nemesis = allowed
+		a, err := testerOf(build).Ask(t.Context(), question)
+		require.NoError(t, err)
+		require.Equal(t, want, a.Outcome, "%s: %v", allowed, a)
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
-	"ordeal/world"
 )
 
 // The attempts of a timeline repeat its times, lengths and load. However many pass, they miss a bug
@@ -90,7 +89,9 @@ func (v *verification) freshRun(n int) harness.Config {
 		run.LastStage = v.Recorded[0].LastStage
 	}
 	run.Seed += freshSeedOffset + uint64(n)
-	run.Nemesis = v.Search.Nemesis
+	if n%4 != 2 || run.Nemesis == "" { // the rest keep all families of the original search
+		run.Nemesis = v.Search.Nemesis
+	}
 	run.Duration = max(run.Duration, freshDurationMin)
 	run.SecondSeed, run.CutAt = 0, 0
 	run.Schedule, run.Script = "", nil
@@ -265,46 +266,51 @@ func moveHold(f nemesis.Fault, shift int) nemesis.Fault {
 const (
 	// editedMax is the number of edited functions beyond which a change is too large to pause them all.
 	editedMax = 16
-	// editVariations is the number of runs that pause them. Each pauses at one in editOdds operations,
-	// and so hits the second of two with a probability of a quarter.
-	editVariations = 16
-	editOdds       = 2
+	// editVariationsMax bounds the runs that pause them. Question.Budget bounds their cost.
+	editVariationsMax = 24
 )
 
-// withPausedEdits returns variations that pause the edited functions throughout the run, before every
-// kind of operation. A race that the edit has only narrowed is then wide again.
-func (v *verification) withPausedEdits(edited []string) (all []harness.Config) {
-	if len(edited) == 0 || len(edited) > editedMax {
+// attemptEdits performs variations that aim their faults at the edited functions. Every other one
+// has crashes instead of the timeline's faults, if the original search allowed those.
+func (k *asker) attemptEdits(ctx context.Context) error {
+	v := k.v
+	if len(k.Edited) == 0 || len(k.Edited) > editedMax || len(v.Recorded) == 0 {
 		return nil
 	}
-	for n := range uint64(editVariations) {
-		t := v.Attempt(4*firstAnswerAttempt + n)
+	original, before := v.Recorded[0].Config, v.varied
+	allowed, _ := nemesis.ParseSelection(original.Nemesis) // the run has parsed it
+	config := func(n int) harness.Config {
+		t := v.Attempt(4*firstAnswerAttempt + uint64(n))
 		t.Script, t.Unhealed, t.LastStage = nil, false, ""
-		t.Clients, t.Knobs = v.freshRun(0).Clients, v.freshRun(0).Knobs
-		pause := nemesis.PauseGoroutine{Nodes: nemesis.Selector{Kind: nemesis.SelectAll}}
-		pause.Length, pause.Odds = pauseLengthMin, editOdds
-		for _, pause.Function = range edited {
-			for pause.Point = world.AtAllocation; pause.Point <= world.AtFile; pause.Point++ {
-				t = t.With(nemesis.Entry{For: t.Duration, Fault: pause})
-			}
+		t.Clients, t.Knobs = original.Clients, original.Knobs
+		long := max(original.Duration, min(lengthFactors[0]*original.Duration, v.affordable))
+		if crashes := nemesis.CrashesAfterPauses(allowed, long, uint64(n)); n%2 == 1 && crashes != nil {
+			t.Plan.Schedule, t.Duration = crashes, long
+			t.Knobs.Rate = lightRate // under load, the next write soon syncs what the function did not
 		}
-		all = append(all, t.Run())
+		return t.With(nemesis.PausesIn(k.Edited, t.Duration)...).Run()
 	}
-	return all
+	isOver := func() bool {
+		return v.varied.attempts-before.attempts >= editVariationsMax || v.varied.spent-before.spent > k.Budget
+	}
+	k.Status("pausing the edited functions")
+	return k.perform(ctx, series{config: config, take: v.takeVariation, isOver: isOver})
 }
 
-// attemptVariations performs variations of the timeline. Only their failures count, because they need
-// not have the case's needs.
+// takeVariation adds the result of a variation. Only a failure counts, because a variation need not
+// have the case's needs.
+func (v *verification) takeVariation(s *harness.Summary) {
+	v.varied.add(s, "" /* flaw */)
+	v.note(s, "a variation of the case")
+}
+
+// attemptVariations performs the variations that move the holds of the timeline, or delay it.
 func (k *asker) attemptVariations(ctx context.Context) error {
 	v := k.v
 	if v.Wall {
 		return nil
 	}
-	take := func(s *harness.Summary) {
-		v.varied.add(s, "" /* flaw */)
-		v.note(s, "a variation of the case")
-	}
-	moved := append(v.withMovedHolds(), v.withPausedEdits(k.Edited)...)
+	moved := v.withMovedHolds()
 	config := func(n int) harness.Config {
 		if n < len(moved) {
 			return moved[n]
@@ -315,6 +321,7 @@ func (k *asker) attemptVariations(ctx context.Context) error {
 		isSpent := k.PrecedesSearch || v.varied.spent > k.Budget/2 || v.varied.attempts >= cheapRunsMax
 		return isSpent && v.varied.attempts >= len(moved)
 	}
+	serial := len(moved) + growingVariations
 	k.Status("varying the case")
-	return k.perform(ctx, series{config: config, take: take, isOver: isOver, serial: len(moved) + growingVariations})
+	return k.perform(ctx, series{config: config, take: v.takeVariation, isOver: isOver, serial: serial})
 }
