@@ -82,6 +82,7 @@ func (r *run) quietParts() []harness.Part {
 		// probe's keys.
 		r.check(probeCheck, r.Service.Probe),
 		unnamed(r.checkHistory),
+		onlyIf(r.Config.Join > 0, unnamed(r.Joining.AwaitFastStores)),
 		r.check("quiescence", r.Quiescence.SettleAndCompare),
 		onlyIf(r.Config.Join > 0, r.check("balance", r.Joining.CheckPlacement)),
 		onlyIf(bounded && hibernates, r.check("time-to-hibernate", r.Hibernation.AwaitAllHibernate)),

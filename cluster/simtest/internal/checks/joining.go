@@ -9,10 +9,12 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
+	"ordeal/internal/diskhealth"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
+	"ordeal/pd/core"
 	"ordeal/world"
 )
 
@@ -32,6 +34,10 @@ const (
 	// movesPercent bounds the number of balancing moves, as a percentage of the necessary moves.
 	// Peers move one at a time to the emptiest store, so few peers move twice.
 	movesPercent = 110
+	// slowVerdictElections bounds the time for which a healed disk counts as slow, in election
+	// timeouts. It covers the window of the measurement, the probation after a relapse, and the
+	// reports to PD.
+	slowVerdictElections = 3 * diskhealth.WindowPeriods
 )
 
 // Balance summarizes the peer moves of a run in which stores joined.
@@ -84,6 +90,16 @@ func (j *Joining) PDFaults(rng *rand.Rand, selection nemesis.Selection) nemesis.
 	own := selection.Intersect(nemesis.Selection{"kill/pd", "corrupt/pd", "transfer-leader/pd", "member/pd"})
 	opts := nemesis.Options{PDs: j.Knobs.PDs}
 	return nemesis.Generate(rng, own, j.Config.Duration, j.Config.Stores, opts)
+}
+
+// AwaitFastStores waits until PD considers no store slow. A slow store receives neither peers nor
+// leaders, and the verdict on its disk outlasts the fault. If the verdict never ends,
+// CheckPlacement reports the imbalance.
+func (j *Joining) AwaitFastStores() {
+	isSlow := func(s core.StoreInfo) bool { return s.State == core.StoreUp && s.SlowScore >= core.SlowScoreThreshold }
+	j.Poll(j.Knobs.Elections(slowVerdictElections), state.IdlePollInterval, func() bool {
+		return !slices.ContainsFunc(j.Cluster.PD().Stores(), isSlow)
+	})
 }
 
 // CheckPlacement checks how PD balanced a cluster in which stores joined. The cluster must be
