@@ -103,21 +103,19 @@ func TestViolationThatEndsAStepUnderLoadBelongsToIt(t *testing.T) {
 	require.Equal(t, 1, s.FailedIn.Step)
 }
 
-// undirected is a changing toy whose clients do not follow its changes.
-type undirected struct{ *changing }
+// slowlyElecting is a changing toy whose calm clients pause for much longer than a run lasts.
+type slowlyElecting struct{ *changing }
 
-func (undirected) Configure(p *harness.Parameters) {
-	p.Undirected = true
+func (slowlyElecting) Configure(p *harness.Parameters) {
 	p.FaultOptions = &nemesis.Options{Election: time.Hour}
 }
 
-func TestUndirectedClientsAreCalmToo(t *testing.T) {
+func TestClientsAreCalmDuringSteps(t *testing.T) {
 	t.Parallel()
 	var began, ended world.Time
-	system := undirected{&changing{step: func(s *changing, p world.Proc, _ *nemesis.Injector) {
+	system := slowlyElecting{&changing{step: func(_ *changing, p world.Proc, _ *nemesis.Injector) {
 		p.Sleep(time.Second)
 		began = p.Now()
-		s.notify(target.Change{Kind: world.LeaderTransfer, Done: true})
 		p.Sleep(time.Second)
 		ended = p.Now()
 	}}}

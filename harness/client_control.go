@@ -47,7 +47,7 @@ func (c clientControl) Attract(change target.Change) {
 // Visit implements target.Clients.
 func (c clientControl) Visit(visit target.Visit) (leave func()) {
 	v := c.injector.clients.visitors
-	if v == nil || v.undirected {
+	if v == nil {
 		return func() {}
 	}
 	spot := spotOf(visit.Change)

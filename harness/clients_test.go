@@ -31,7 +31,7 @@ func TestClientsLeaveAStormOfChanges(t *testing.T) {
 	t.Parallel()
 	w := sim.New(sim.Config{})
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
-	v := newVisitors(&environment{scheduler: simScheduler{w}}, false /* undirected */)
+	v := newVisitors(&environment{scheduler: simScheduler{w}})
 	samples := 0
 	// spotsOf returns the number of the spots that n changes create, apart from samples.
 	spotsOf := func(n int, kind world.ChangeKind, report func(target.Change)) (spots int) {

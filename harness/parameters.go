@@ -30,9 +30,6 @@ type Parameters struct {
 	Knobs workloads.Knobs
 	// Burst, if not nil, slows clients down between faults.
 	Burst *workloads.Burst
-	// Undirected keeps the clients from following the changes of regions. They are still calm
-	// during the steps under load.
-	Undirected bool
 	// WithoutClients is set if the system can run a workload that has no clients. Such a run has no
 	// schedule, and skips the phases Load and Healed.
 	WithoutClients bool

@@ -66,13 +66,12 @@ func newPlayer(c Config, params Parameters, env *environment, rec *record, vd *v
 	p := &player{cfg: c, env: env, record: rec, verdict: vd}
 	p.supervisor = &supervisor{env: env, verdict: vd}
 	p.clients = &clients{
-		cfg:        c,
-		env:        env,
-		record:     rec,
-		verdict:    vd,
-		knobs:      params.Knobs,
-		burst:      params.Burst,
-		undirected: params.Undirected,
+		cfg:     c,
+		env:     env,
+		record:  rec,
+		verdict: vd,
+		knobs:   params.Knobs,
+		burst:   params.Burst,
 	}
 	p.injector = &injector{cfg: c, env: env, record: rec, verdict: vd, clients: p.clients, supervisor: p.supervisor}
 	p.judge = &judge{env: env, record: rec, verdict: vd, clients: p.clients, supervisor: p.supervisor}

@@ -29,9 +29,6 @@ const (
 type visitors struct {
 	env       *environment
 	attention *workloads.Attention
-	// undirected is Parameters.Undirected. The attention then gets no spots, and only calms the
-	// clients.
-	undirected bool
 	// parked holds the clients of a simulated world that sleep until there is something to do.
 	parked []world.Proc
 	// reports counts the reports of changes since the latest step began.
@@ -39,8 +36,8 @@ type visitors struct {
 }
 
 // newVisitors returns visitors without any spot. The system must have started.
-func newVisitors(env *environment, undirected bool) *visitors {
-	v := &visitors{env: env, attention: &workloads.Attention{Span: spanOf(env.target)}, undirected: undirected}
+func newVisitors(env *environment) *visitors {
+	v := &visitors{env: env, attention: &workloads.Attention{Span: spanOf(env.target)}}
 	if env.sim != nil {
 		v.attention.Sleep = v.park
 		v.attention.Wake = v.wake
@@ -77,7 +74,7 @@ func spotOf(c target.Change) workloads.Spot {
 
 // attract makes the clients use the keys of a change.
 func (v *visitors) attract(c target.Change) {
-	if c.Kind != world.Activity && !v.undirected {
+	if c.Kind != world.Activity {
 		v.attention.Attract(v.env.Now(), spotOf(c), c.Done)
 	}
 }
@@ -90,7 +87,7 @@ func (v *visitors) follow(c target.Change) {
 	}
 	if isFollowed(v.reports.Add(1)) {
 		v.attract(c)
-	} else if !v.undirected {
+	} else {
 		v.attention.Sample(v.env.Now(), spotOf(c))
 	}
 }
@@ -111,7 +108,7 @@ func (cl *clients) followChanges() {
 	if !ok {
 		return
 	}
-	cl.visitors = newVisitors(cl.env, cl.undirected)
+	cl.visitors = newVisitors(cl.env)
 	cl.record.changeLog.since = cl.env.Now()
 	feed.WatchChanges(func(c target.Change) {
 		cl.record.changeLog.add(cl.env.Now(), c)

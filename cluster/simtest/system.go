@@ -102,8 +102,6 @@ func (sys system) Configure(p *harness.Parameters) {
 	k.Traffic.Readers = cmp.Or(p.Knobs.Readers, k.Traffic.Readers)
 	p.Knobs = k.Traffic
 	p.Engine = cfg.Checker
-	// Among thousands of regions, some always change.
-	p.Undirected = cfg.Regions > knobs.ManyRegions
 	p.Stores = cfg.Stores
 	p.NodeIDs = harness.NodeIDs{
 		FirstClient: cluster.FirstClient,
