@@ -21,9 +21,10 @@ import (
 func TestNemesis(t *testing.T) {
 	search := storeTests.Open(t, runner.Scenario{
 		// The cluster has a placement driver (PD) and 3 to 9 stores, with 3 or 5 replicas per region.
+		// Most seeds begin with 4 regions.
 		Nodes:    runner.FromSeed,
 		Replicas: runner.FromSeed,
-		Regions:  4,
+		Regions:  runner.FromSeed,
 
 		// The clients record each operation in a history. The workload pd tests PD alone.
 		Workloads: []string{"register", "pd", "txn", "scan", "churn", "batch"},

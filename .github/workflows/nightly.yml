@@ -26,8 +26,9 @@ jobs:
       - uses: actions/cache/restore@v4
         with:
           path: out/nightly/shard-${{ matrix.shard }}
-          key: state1-${{ matrix.shard }}-${{ github.run_id }}-${{ github.run_attempt }}
-          restore-keys: state1-${{ matrix.shard }}-
+          key: state2-${{ matrix.shard }}-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: state2-${{ matrix.shard }}-
+      # The seeds also choose the cluster: some add stores, and some have 1,000 regions.
       # Checking the failures of earlier nights takes up to a quarter of -for in addition.
       - run: go run -buildvcs=true ./cmd/ordeal nightly -cover -for=4h20m -shard=${{ matrix.shard }}/10 -id=$GITHUB_RUN_ID
       # The plain cache action would not save the state of a night with a failure.
@@ -35,7 +36,7 @@ jobs:
         if: always()
         with:
           path: out/nightly/shard-${{ matrix.shard }}
-          key: state1-${{ matrix.shard }}-${{ github.run_id }}-${{ github.run_attempt }}
+          key: state2-${{ matrix.shard }}-${{ github.run_id }}-${{ github.run_attempt }}
       - uses: actions/upload-artifact@v4
         if: always()
         with:

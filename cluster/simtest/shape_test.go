@@ -10,6 +10,7 @@ import (
 
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
+	"ordeal/workloads"
 )
 
 func TestRandomShape(t *testing.T) {
@@ -45,6 +46,48 @@ func TestRandomShape(t *testing.T) {
 	require.Greater(t, replicas[5], 50)
 	require.Greater(t, replicas[3], 250)
 	require.Len(t, replicas, 2)
+}
+
+// TestSeedsChooseRegions checks that a short search adds stores but stays cheap, and that each shard
+// of a long one has runs with many regions.
+func TestSeedsChooseRegions(t *testing.T) {
+	t.Parallel()
+	count := func(first, seeds, stride uint64, options map[string]string) (joining, large int) {
+		for i := range seeds {
+			for _, workload := range workloads.Defaults() {
+				c, err := state.Decode(harness.Config{
+					Workload: workload,
+					Seed:     first + i*stride,
+					Nemesis:  "all",
+					Options:  options,
+				})
+				require.NoError(t, err)
+				again, err := state.Decode(c.Encode())
+				require.NoError(t, err)
+				require.Equal(t, c, again)
+				if c.Join > 0 {
+					joining++
+				}
+				if c.Regions >= 1000 {
+					large++
+				}
+			}
+		}
+		return joining, large
+	}
+
+	joining, large := count(1, 5, 1, nil)
+	require.Positive(t, joining)
+	require.Zero(t, large)
+	const shards = 10
+	for shard := range uint64(shards) {
+		_, large := count(2027010300000000+shard, 61, shards, nil)
+		require.Positive(t, large, "shard %d", shard)
+	}
+	for _, options := range []map[string]string{{"regions": "4"}, {"size": "real"}, {"set": "none"}} {
+		joining, large := count(1, 61, 1, options)
+		require.Zero(t, joining+large, options)
+	}
 }
 
 func TestExplain(t *testing.T) {

@@ -202,7 +202,7 @@ func TestRunsReachEveryCheck(t *testing.T) {
 		}
 		return xslices.Filter(slices.Sorted(maps.Keys(evaluations)), func(name string) bool { return evaluations[name] == 0 })
 	}
-	// The checks of balancing need stores that join, which seeds choose only with many regions.
+	// The checks of balancing need stores that join, which few seeds choose by themselves.
 	unreached := add(searchReach(t, "-workload=register", "-regions=20", "-seeds=5"))
 	const pdSeeds = 40
 	for i := 0; len(unreached) > 0 && runs < reachRunsMax; i++ {

@@ -78,7 +78,8 @@ type Scenario struct {
 	Checker checker.Engine
 }
 
-// FromSeed is a value of Scenario.Nodes or Scenario.Replicas that lets each seed choose the number.
+// FromSeed is a value of Scenario.Nodes, Scenario.Replicas or Scenario.Regions that lets each seed
+// choose the number.
 const FromSeed = 0
 
 // Open returns the command for a scenario and the user's flags. Without any flag, it has a single

@@ -67,6 +67,14 @@ func (p Params) Rand(stream uint64) *rand.Rand {
 	return rand.New(rand.NewPCG(harness.WorkloadSeed(p.Seed, p.Workload), stream))
 }
 
+// IsPeriodicSeed selects one seed in each period. Special runs are spaced evenly rather than at
+// random, so that a search of a given length has a known number of them. The first workload gets
+// the seeds with the given remainder, and each further one gets earlier seeds of the same parity.
+func (p Params) IsPeriodicSeed(period, remainder uint64) bool {
+	offset := 4 * uint64(max(0, slices.Index(workloads.Defaults(), p.Workload)))
+	return (p.Seed+offset)%period == remainder
+}
+
 // Knobs holds the settings that a seed selects in addition to the fault schedule. The table in
 // table.go describes each of them; most rows point directly into the cluster's configuration.
 type Knobs struct {

@@ -3,10 +3,7 @@ package knobs
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
-
-	"ordeal/workloads"
 )
 
 // Most runs choose each limit independently, so they cannot tell whether the production values fit
@@ -117,17 +114,14 @@ func (p Params) IsRealSize() bool {
 }
 
 // PrefersRealSize reports whether the run is a real-size run provided that its number of replicas
-// allows that. Real-size runs are spaced evenly rather than at random, so that even a short search
-// has some. A seed whose knobs all have their production values is not chosen.
+// allows that. A seed whose knobs all have their production values is not chosen.
 func (p Params) PrefersRealSize() bool {
 	if p.Size == SizeSmall || p.Regions > fewRegions || p.Join > 0 {
 		return false
 	}
 	eligible := p.AllowsProductionValues() && p.Faults && !p.isProductionSeed()
-	// The offset gives the workloads their real-size runs at different seeds. The remainder keeps
-	// the first run of a search small, because small runs find most bugs.
-	offset := 4 * uint64(max(0, slices.Index(workloads.Defaults(), p.Workload)))
-	return p.Size == SizeReal || (eligible && (p.Seed+offset)%RealSizeEvery == 2)
+	// The remainder keeps the first run of a search small, because small runs find most bugs.
+	return p.Size == SizeReal || (eligible && p.IsPeriodicSeed(RealSizeEvery, 2 /* remainder */))
 }
 
 // scaleDown divides the limits on amounts of data, and on their rates, by Scale. A few such limits

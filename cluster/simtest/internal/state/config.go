@@ -50,7 +50,7 @@ type Config struct {
 	Stores int
 	// Replicas is the number of replicas per region. Decode replaces 0 as it does for Stores.
 	Replicas int
-	// Regions is the initial number of regions.
+	// Regions is the initial number of regions. Decode replaces 0 as it does for Stores.
 	Regions int
 	// Join is the number of stores that join while clients are running. GenerateShape sets it.
 	Join int
@@ -81,9 +81,6 @@ const (
 	boundedDuration = 10 * time.Second
 )
 
-// defaultRegions is the default of -regions.
-const defaultRegions = 4
-
 // CheckerUsage is the help text of the -checker flag.
 const CheckerUsage = "`name` of the linearizability checker: auto (fast, falling back to frontier), " +
 	"porcupine, frontier or fast"
@@ -109,9 +106,10 @@ func (c *Config) DefineOptions(fs *flag.FlagSet) {
 		ReplicasMax, RandomValue, DefaultReplicas, randomReplicasMax)
 	cli.DefineFlag(fs, "replicas", RandomValue, replicasUsage, numberOrRandom(&c.Replicas, ReplicasMax))
 
-	regionsUsage := fmt.Sprintf("initial `number` of regions; with %d to %d, odd seeds start up to %d spare nodes "+
-		"empty, and check how PD fills them", joinRegionsMin, knobs.ManyRegions, joinMax)
-	cli.DefineFlag(fs, "regions", defaultRegions, regionsUsage, cli.Number(&c.Regions, 1, workloads.RegionsMax))
+	regionsUsage := fmt.Sprintf("initial `number` of regions; %s picks %d, but %d for one seed in %d, and %d for "+
+		"one in %d. With %[3]d to %[7]d, odd seeds start up to %d spare nodes empty, and check how PD fills them",
+		RandomValue, defaultRegions, joinRegionsMin, joinEvery, largeRegions, largeEvery, knobs.ManyRegions, joinMax)
+	cli.DefineFlag(fs, "regions", RandomValue, regionsUsage, numberOrRandom(&c.Regions, workloads.RegionsMax))
 	cli.DefineFlag(fs, "bug", "",
 		"`name` of a planted bug to enable, or list to print the names; requires Go", c.setBug)
 
@@ -133,8 +131,8 @@ func (c *Config) DefineOptions(fs *flag.FlagSet) {
 	})
 }
 
-// Decode parses and checks the options of a run, and generates the numbers of stores and replicas
-// if they are not given. Every error is a usage error.
+// Decode parses and checks the options of a run, and generates the numbers of regions, stores and
+// replicas if they are not given. Every error is a usage error.
 // An option that h omits has the default value of its flag.
 func Decode(h harness.Config) (Config, error) {
 	selection, err := nemesis.ParseSelection(h.Nemesis)

@@ -23,6 +23,16 @@ const (
 	DefaultStores = 5
 	// DefaultReplicas is the number of replicas per region in most runs.
 	DefaultReplicas = 3
+	// defaultRegions is the initial number of regions in most runs.
+	defaultRegions = 4
+	// One seed in joinEvery has joinRegionsMin regions, and lets stores join. The period is even,
+	// because stores join only for odd seeds.
+	joinEvery = 14
+	// One seed in largeEvery has largeRegions regions. Such a run costs ten ordinary ones, so it
+	// is the last of its period, and only a long search such as the nightly run reaches it. The
+	// period is a prime, so that every shard of a nightly run has such seeds.
+	largeEvery   = 61
+	largeRegions = 1000
 	// joinRegionsMin is the number of regions from which seeds let stores join. With fewer, a
 	// single move decides whether the stores are balanced.
 	joinRegionsMin = 20
@@ -35,8 +45,11 @@ const (
 // JoinStep is the name of the step in which the stores of Config.Join join the cluster.
 const JoinStep = "join"
 
-// GenerateShape generates the numbers of stores and replicas if they are 0, and sets Join.
+// GenerateShape generates the numbers of regions, stores and replicas if they are 0, and sets Join.
 func (c *Config) GenerateShape() {
+	if c.Regions == 0 {
+		c.Regions = c.generateRegions()
+	}
 	joins := c.startsSpareStoresEmpty()
 	if c.Stores == 0 || c.Replicas == 0 {
 		c.generateNumbers(joins)
@@ -45,6 +58,21 @@ func (c *Config) GenerateShape() {
 	if joins {
 		c.Join = min(c.Stores-c.Replicas, joinMax)
 	}
+}
+
+// generateRegions returns the initial number of regions for the seed. It ignores a given plan, so
+// that the plan of a run meets the same regions again.
+func (c Config) generateRegions() int {
+	params := c.KnobParams()
+	switch {
+	case !params.AllowsProductionValues() || params.PrefersRealSize():
+		return defaultRegions
+	case params.IsPeriodicSeed(largeEvery, largeEvery-1):
+		return largeRegions
+	case params.IsPeriodicSeed(joinEvery, joinEvery/2):
+		return joinRegionsMin
+	}
+	return defaultRegions
 }
 
 // startsSpareStoresEmpty reports whether the stores that the replicas do not need join during the
