@@ -1,15 +1,17 @@
 package raft
 
 import (
+	"slices"
+
 	etcd "go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// CanHibernate reports whether this leader's group is idle: every peer is recently active and has
-// the whole log, the log is committed and applied locally, and no transfer, conf change, snapshot
-// or read is in progress. An idle group needs no ticks, provided that the leader's store is
-// monitored by other means.
-func (g *Group) CanHibernate() bool {
+// CanHibernate reports whether this leader's group is idle: every peer but the absent ones is
+// recently active and has the whole log, the log is committed and applied locally, and no transfer,
+// conf change, snapshot or read is in progress. An idle group needs no ticks, provided that the
+// stores of its peers are monitored by other means.
+func (g *Group) CanHibernate(absent []uint64) bool {
 	last := g.log.lastIndex()
 	if g.applied.Index != last || !g.hasAppliedCurrentTerm() {
 		return false
@@ -26,7 +28,8 @@ func (g *Group) CanHibernate() bool {
 	caughtUp := true
 	g.rn.WithProgress(func(id uint64, _ etcd.ProgressType, pr tracker.Progress) {
 		active := id == g.cfg.Peer || pr.RecentActive
-		if !active || pr.Match != last {
+		isNeeded := !slices.Contains(absent, id) || pr.State == tracker.StateSnapshot
+		if isNeeded && (!active || pr.Match != last) {
 			caughtUp = false
 		}
 	})
@@ -73,4 +76,10 @@ func (g *Group) LeaderSilent() {
 		}
 	}
 	g.resetElectionTimeout()
+}
+
+// ForgetLeader lets a follower whose election timer is paused grant votes, as if the timer had
+// expired. It does not make the follower campaign, and a lease promise still holds.
+func (g *Group) ForgetLeader() {
+	_ = g.rn.ForgetLeader() // other roles ignore it
 }

@@ -30,6 +30,8 @@ type Limits struct {
 	Isolated uint64
 	// WakeUp is how long a peer may keep hibernating while a store that it relies on is down.
 	WakeUp time.Duration
+	// Hibernation is how long an idle leader may stay awake, or 0 if regions never hibernate.
+	Hibernation time.Duration
 	// PDView is how long PD may list a region that no longer exists.
 	PDView time.Duration
 	// StalePeer is how long a store may keep a peer for such a region.
@@ -185,7 +187,7 @@ func (ps *pollState) wouldWin(p event.Peer, all []event.Peer, canVote func(event
 
 // mayVote reports whether peer p, described by m, is awake and not bound by a promise to a leader.
 func (ps *pollState) mayVote(p event.Peer, m *metapb.Peer) bool {
-	awake := p.Initialized && !p.Hibernating
+	awake := p.Initialized && !p.Hibernating && !p.Paced
 	return awake && !ps.Machine(p.Store).Blocked && ps.CanVote(p.Region.GetId(), m)
 }
 

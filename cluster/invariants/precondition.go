@@ -130,6 +130,8 @@ type replica struct {
 type contact struct {
 	// tick is the time of the peer's last message, or of the last change of its role.
 	tick uint64
+	// raftTick is the time at which the replica last accepted a Raft message from the peer, or 0.
+	raftTick uint64
 	// quarantined is true if the peer has reported its quarantine.
 	quarantined bool
 	// stream is the index of the snapshot that is being sent to the peer, and the sender's term.

@@ -117,6 +117,7 @@ func (pc *preconditions) onMessageAccepted(e event.PeerMessage) {
 	pc.verifyMessage(e, "accepted it", pc.objectToAccepting(e, msg))
 	if r := pc.replica(e.Store, e.Envelope.GetRegionId()); r != nil {
 		r.lastMessage = r.store.ticks
+		getOrCreate(r.contacts, e.Envelope.GetFromPeer().GetId()).raftTick = r.store.ticks
 	}
 	if raft.KindOf(msg) != raft.KindVote {
 		return

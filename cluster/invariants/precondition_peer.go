@@ -15,7 +15,8 @@ var checkDestruction = newCheck("needed peer destroyed",
 	"A peer is destroyed only if it was removed, or if its region was merged and no local peer must still absorb it.")
 
 var checkHibernation = newCheck("busy peer hibernated",
-	"A peer hibernates only if its log is applied and replicated, and no merge or membership change is in progress.")
+	"A peer hibernates only if its log is applied, no merge or membership change is in progress, and "+
+		"every replica that lacks an entry is silent.")
 
 var checkReadable = newCheck("read served by an unfit replica",
 	"A replica serves a read only if it is a member, is not frozen, and has the requested version.")
@@ -120,8 +121,10 @@ func (pc *preconditions) objectToHibernation(r *replica, leader bool) string {
 		return "it has just proposed an entry"
 	}
 	for _, m := range r.region.GetPeers() {
-		if pc.extentOf(r.region.GetId(), m).last < r.applied.index {
-			return fmt.Sprintf("peer %d lacks entry %d", m.GetId(), r.applied.index)
+		silence := r.store.ticks - getOrCreate(r.contacts, m.GetId()).raftTick
+		if pc.extentOf(r.region.GetId(), m).last < r.applied.index && silence < r.store.ElectionTicks {
+			return fmt.Sprintf("peer %d lacks entry %d, and was heard from %d ticks ago",
+				m.GetId(), r.applied.index, silence)
 		}
 	}
 	return pc.objectToNewLeader(r)

@@ -7,19 +7,19 @@ import (
 
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
 var checkStaleHibernation = newCheck("peer hibernates although its leader is down",
-	"A hibernating follower wakes up when its leader's store is down, and a leader when a follower's store is.")
+	"A hibernating follower wakes up when its leader's store is down, and a leader when its majority is.")
 
 func init() { register(watchStaleHibernation) }
 
-// watchStaleHibernation checks that a peer does not keep hibernating while a store on which it
-// depends is down. Only the time for which the peer's own store was responsive counts.
+// watchStaleHibernation checks that a peer does not keep hibernating while the stores on which it
+// depends are down. Only the time for which the peer's own store was responsive counts. A peer that
+// waits for the pacer has noticed the failure.
 func watchStaleHibernation(ob *Observer) {
 	var peers []event.Peer // reused
 	event.On(&ob.anyPolled, func(ps *pollState) {
@@ -29,39 +29,49 @@ func watchStaleHibernation(ob *Observer) {
 		}
 		peers = ps.Peers(peers[:0])
 		for _, p := range peers {
-			if !p.Hibernating {
+			if !p.Hibernating || p.Paced {
 				continue
 			}
-			for _, required := range requiredStores(p) {
-				downFor, isDown := down[required]
-				if !isDown {
-					continue
-				}
-				ob.countCheck(checkStaleHibernation)
-				elapsed := min(downFor, ps.Machine(p.Store).ResponsiveFor)
-				if elapsed > ob.Limits.WakeUp {
-					missing, sleeper := "the leader", "follower"
-					if p.Leader {
-						missing, sleeper = "a follower", "leader"
-					}
-					ob.fail(checkStaleHibernation,
-						eventAt(ob.timeAgo(elapsed), "%s, which hosts %s of %s, went down",
-							phrase.Store(required), missing, phrase.Region(p.Region.GetId())),
-						ob.eventNow("the %s on %s is still hibernating", sleeper, phrase.Store(p.Store)))
-				}
+			required, isDown := lastRequiredStore(p, down)
+			if !isDown {
+				continue
 			}
+			ob.countCheck(checkStaleHibernation)
+			elapsed := min(down[required], ps.Machine(p.Store).ResponsiveFor)
+			if elapsed <= ob.Limits.WakeUp {
+				continue
+			}
+			missing, sleeper := "the leader", "follower"
+			if p.Leader {
+				missing, sleeper = "the last voter of a majority", "leader"
+			}
+			ob.fail(checkStaleHibernation,
+				eventAt(ob.timeAgo(elapsed), "%s, which hosts %s of %s, went down",
+					phrase.Store(required), missing, phrase.Region(p.Region.GetId())),
+				ob.eventNow("the %s on %s is still hibernating", sleeper, phrase.Store(p.Store)))
 		}
 	})
 }
 
-// requiredStores returns the stores that a hibernating peer depends on: the leader's store for a
-// follower, and the followers' stores for a leader.
-func requiredStores(p event.Peer) []world.NodeID {
+// lastRequiredStore returns the store whose failure must wake a hibernating peer, if there is one:
+// that of a follower's leader, or the one with which a leader has lost its majority. down holds the
+// time for which each store has been down.
+func lastRequiredStore(p event.Peer, down map[world.NodeID]time.Duration) (_ world.NodeID, isDown bool) {
 	if !p.Leader {
-		return []world.NodeID{p.LeaderStore}
+		_, isDown = down[p.LeaderStore]
+		return p.LeaderStore, isDown
 	}
-	followers := xslices.Filter(p.Region.GetPeers(), func(m *metapb.Peer) bool { return m.GetId() != p.Peer })
-	return storesOf(followers)
+	voters := storesOf(xslices.Filter(p.Region.GetPeers(), region.IsVoter))
+	failed := xslices.Filter(voters, func(store world.NodeID) bool {
+		_, isDown := down[store]
+		return isDown
+	})
+	tolerated := (len(voters) - 1) / 2
+	if len(failed) <= tolerated {
+		return 0, false
+	}
+	slices.SortStableFunc(failed, func(a, b world.NodeID) int { return cmp.Compare(down[b], down[a]) })
+	return failed[tolerated], true
 }
 
 var checkStaleView = newCheck("store missed a merge or removal",

@@ -107,6 +107,8 @@ type Peer struct {
 	TicksSinceQuorum uint64
 	// Hibernating is true if the peer hibernates and receives no ticks.
 	Hibernating bool
+	// Paced is true if the peer waits for its store's permission to wake, campaign or report.
+	Paced bool
 	// LeaderStore is the store that the peer considers to be the leader.
 	LeaderStore world.NodeID
 	// PendingWrites is the number of client writes pending at the peer.
@@ -114,6 +116,9 @@ type Peer struct {
 	// SizeCheckPending is true if the peer leads a region whose size has yet to be checked, or that
 	// awaits a size-based split or merge.
 	SizeCheckPending bool
+	// AwaitsFollower is true if the peer is an awake leader that cannot do without a silent follower
+	// yet, because it sends that follower a snapshot or retains more than its allowance of the log.
+	AwaitsFollower bool
 }
 
 // PeerStatus describes what a peer and its store are doing, so that a step can wait for a state.

@@ -21,6 +21,7 @@ var storeComponents = map[string][]string{
 	"membership":  {"confchange*.go", "transfer.go"},
 	"merges":      {"merge*.go"},
 	"operations":  {"request.go", "read.go", "flow_control.go", "reclaim.go"},
+	"pacer":       {"pacing.go"},
 	"pdClient":    {"pd_*.go", "region_heartbeat.go"},
 	"quarantines": {"quarantine.go"},
 	"recovery":    {"recovery*.go"},

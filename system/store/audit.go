@@ -346,10 +346,12 @@ func (p *peer) eachRequest(visit func(*request)) {
 	}
 }
 
-// auditHibernation checks that the peer is ticked unless it hibernates, and is idle if it does.
+// auditHibernation checks that the peer is ticked or queued unless it hibernates, and is idle if it
+// does.
 func (p *peer) auditHibernation(r *audit.Report) {
 	if !p.hibernation.isHibernating() {
-		audit.Zero(r, "the number of peers that are not ticked", countIf(!p.hibernation.ticked), "outside hibernation")
+		isForgotten := !p.hibernation.ticked && !p.pacing.queued
+		audit.Zero(r, "the number of peers that are neither ticked nor queued", countIf(isForgotten), "outside hibernation")
 		return
 	}
 	audit.Equal(r, "the applied index of the hibernating peer", p.applied.Index, "its last index", p.group.LastIndex())

@@ -70,7 +70,11 @@ var (
 	stateHandedOverWithoutPD = states.Declare("handed-over-without-pd",
 		"a leader that cannot reach PD began to hand over to a healthier follower")
 	stateHibernating = states.Declare("hibernating",
-		"a leader hibernated after all of its followers had hibernated")
+		"a leader hibernated after its followers had hibernated")
+	stateHibernatingWithMajority = states.Declare("hibernating-with-majority",
+		"a leader hibernated without a follower whose store was silent")
+	statePaced = states.Declare("paced",
+		"a peer had to wait for its turn to wake, campaign or report")
 	stateWokenByStoreTimeout = states.Declare("woken-by-store-timeout",
 		"hibernating peers woke because a store stopped sending heartbeats")
 	stateWokenByRestart = states.Declare("woken-by-restart",

@@ -112,7 +112,7 @@ func (s *health) wakeLeaders() {
 			return region.IsVoter(m) && s.isHealthier(m) && s.space.canAppend(p, m)
 		}
 		if slices.ContainsFunc(p.region.GetPeers(), canLead) {
-			s.markReady(p)
+			s.hibernator.wakeLater(p)
 		}
 	}
 }

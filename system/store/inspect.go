@@ -104,10 +104,16 @@ func (s *Store) peerInfo(p *peer) event.Peer {
 		Merging:          p.isMerging(),
 		MergeTarget:      p.merge.prepared.GetTarget().GetId(),
 		Hibernating:      p.hibernation.isHibernating(),
+		Paced:            p.pacing.queued,
 		LeaderStore:      world.NodeID(p.leader().GetStoreId()),
 		TicksSinceQuorum: s.quorumSilence(p),
 	}
 	v.SizeCheckPending = v.Leader && p.size.hasPendingWork(&s.cfg)
+	if v.Leader && !v.Hibernating {
+		isSnapshotting := func(f raft.PeerProgress) bool { return f.Snapshotting }
+		v.AwaitsFollower = p.snapshots.source != nil || s.logs.awaitsGrace(p) ||
+			slices.ContainsFunc(p.group.Followers(), isSnapshotting)
+	}
 	numOps := func(pr proposal) int { return len(pr.ops) }
 	v.PendingWrites = len(p.ops) + xslices.Sum(p.unindexed, numOps) + xslices.Sum(p.pending, numOps)
 	v.Merged = xslices.Map(p.merge.history.GetRegions(), (*ordealpb.MergedRegion).GetId)

@@ -277,7 +277,11 @@ func (s *recovery) resume(executed *ordealpb.RecoveryPlan) {
 	s.state.Plan = nil
 	s.saveDurably()
 	for _, p := range s.sortedPeers {
-		s.markReady(p) // hibernating peers have missed the messages that would have woken them
+		if p.hibernation.isHibernating() {
+			s.hibernator.wakeLater(p) // it has missed the messages that would have woken it
+		} else {
+			s.markReady(p)
+		}
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 
 // heartbeatRegion sends a region heartbeat to PD if p is the leader.
 func (s *pdClient) heartbeatRegion(p *peer) {
+	p.pacing.reportDue = false
 	if !p.isMember() || !p.group.IsLeader() {
 		return
 	}
@@ -43,6 +44,7 @@ func (s *pdClient) heartbeatRegion(p *peer) {
 			hb.DownPeers = append(hb.DownPeers, down)
 		}
 	}
+	p.reportedDown = len(hb.DownPeers) > 0
 
 	req := &ordealpb.PDRequest{
 		Body:           &ordealpb.PDRequest_RegionHeartbeat{RegionHeartbeat: hb},
@@ -55,10 +57,10 @@ func (s *pdClient) heartbeatRegion(p *peer) {
 // checkDown returns the report of a follower that has been silent for DownPeerTicks, or nil. If the
 // follower has not responded to this leader yet, its silence counts from the first call.
 func (s *pdClient) checkDown(p *peer, m *metapb.Peer) *pdpb.PeerStats {
-	if p.hibernation.isHibernating() {
-		return nil // the follower's store is alive, or this peer would have woken
-	}
 	last, ok := p.lastContact[m.GetId()]
+	if p.hibernation.isHibernating() {
+		last, ok = s.hibernator.lastAlive(m.GetStoreId()), true
+	}
 	if !ok {
 		p.recordContact(m.GetId(), s.ticks)
 		return nil
@@ -160,7 +162,9 @@ func (s *pdClient) confirmLater(p *peer) {
 func (s *pdClient) reportAllRegions() {
 	for _, p := range s.sortedPeers {
 		p.versionAtPD = 0
-		s.heartbeatRegion(p)
+		if p.group.IsLeader() {
+			s.pacer.reportLater(p)
+		}
 		s.confirmLater(p)
 	}
 }

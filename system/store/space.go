@@ -218,7 +218,10 @@ func (s *space) canAppend(p *peer, m *metapb.Peer) bool {
 		return !s.isLow()
 	}
 	last, known := p.lastContact[m.GetId()]
-	silent := known && s.ticks-last >= uint64(s.cfg.ElectionTicks) && !p.hibernation.isHibernating()
+	silent := known && s.ticks-last >= uint64(s.cfg.ElectionTicks)
+	if p.hibernation.isHibernating() {
+		silent = s.hibernator.isSilent(m.GetStoreId())
+	}
 	return !silent && !s.isReportedLow(m.GetStoreId())
 }
 

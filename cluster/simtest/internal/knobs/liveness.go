@@ -28,6 +28,9 @@ const (
 	// measured on the leader's own clock. A leader checks once per timeout for messages received
 	// since its last check.
 	isolatedMax = 3
+	// hibernationMax is the number of election timeouts that an idle leader may need to find a
+	// follower silent, then its store, and to repeat a request for consent.
+	hibernationMax = 4
 	// ReportsMax is the number of consecutive reports that may be lost or come from a deposed
 	// leader.
 	ReportsMax = 3
@@ -50,9 +53,10 @@ func (k *Knobs) LivenessLimits() invariants.Limits {
 	report := s.RegionHeartbeatTicks
 	if s.HibernateTicks > 0 {
 		// A leader does not count ticks while it waits for its followers to agree to hibernate.
-		counted := uint64(s.HibernateTicks)
-		uncounted := uint64(s.HeartbeatTicks)
+		counted := uint64(max(s.HibernateTicks, s.ConsentTicks()))
+		uncounted := uint64(s.ConsentTicks())
 		limits.Isolated = limits.Isolated*(counted+uncounted)/counted + uncounted
+		limits.Hibernation = limits.Late + k.Ticks(s.HibernateTicks) + k.Elections(hibernationMax)
 		report = max(report, s.HibernateReportTicks) // a hibernating region reports rarely
 	}
 	// PD learns of a change once the region has a leader again and that leader has reported.

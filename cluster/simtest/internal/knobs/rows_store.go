@@ -379,6 +379,17 @@ func (k *Knobs) hibernationStreams() []knobStream {
 				group: "hibernate",
 				knob:  newKnob(&t.PauseEvery, ifSet(&t.PauseFor, k.randomPauseInterval)),
 			},
+			// A run has few regions, so only low limits make its peers wait for the pacer.
+			{
+				name:  "hibernate.wakes-per-tick",
+				group: "hibernate",
+				knob:  newKnob(&s.WakesPerTick, oneOf(2, 4, 32)),
+			},
+			{
+				name:  "hibernate.awake-max",
+				group: "hibernate",
+				knob:  newKnob(&s.AwakeMax, oneOf(8, 1024, 1024)),
+			},
 		}},
 	}
 }
