@@ -85,9 +85,9 @@ func TestReportAppliesLimits(t *testing.T) {
 		{with(fillTime, 1.4, nil), &result{err: unfinished}, true},
 		{with(fillTime, 1.6, nil), &result{}, false},
 		{with(fillTime, 1.4, unfinished), &result{}, false},
-		{with(diskWrites, 5, nil), with(diskWrites, 10, nil), true},
-		{with(diskWrites, 7, nil), with(diskWrites, 10, nil), false},
-		{with(diskWrites, 7, nil), &result{}, true},
+		{with(diskWrites, 14, nil), with(diskWrites, 10, nil), true},
+		{with(diskWrites, 16, nil), with(diskWrites, 10, nil), false},
+		{with(diskWrites, 16, nil), &result{}, true},
 		{with(putRate, 90, nil), with(putRate, 100, nil), false},
 	} {
 		if report(io.Discard, "test", c.build, c.baseline) != c.ok {
