@@ -39,7 +39,7 @@ const (
 
 // cluster is a local cluster with default settings.
 type cluster struct {
-	// local is nil until bootstrap.
+	// local is nil until launch.
 	local *local.Cluster
 	// adding describes the stores that are being started.
 	adding storeOptions
@@ -80,7 +80,21 @@ type storeOptions struct {
 }
 
 // bootstrap starts PD and three stores, and waits until the first region has all its replicas.
-func (c *cluster) bootstrap(ctx context.Context, o storeOptions) (err error) {
+func (c *cluster) bootstrap(ctx context.Context, o storeOptions) error {
+	if err := c.launch(ctx, o); err != nil {
+		return err
+	}
+	return poll(ctx, startTimeout, "start the cluster", func() error {
+		v, err := c.view(ctx)
+		if err != nil {
+			return err
+		}
+		return v.checkReplicated()
+	})
+}
+
+// launch starts PD and three stores, and does not wait for them.
+func (c *cluster) launch(ctx context.Context, o storeOptions) (err error) {
 	c.adding = o
 	c.local, err = local.Start(local.Options{
 		Dir:       c.dir,
@@ -101,16 +115,7 @@ func (c *cluster) bootstrap(ctx context.Context, o storeOptions) (err error) {
 		}
 	}()
 	c.client, err = client.New(c.pdAddresses(), client.Options{})
-	if err != nil {
-		return err
-	}
-	return poll(ctx, startTimeout, "start the cluster", func() error {
-		v, err := c.view(ctx)
-		if err != nil {
-			return err
-		}
-		return v.checkReplicated()
-	})
+	return err
 }
 
 // configure implements local.Options.Configure, and adds the node to c.pds or c.stores.
@@ -260,6 +265,11 @@ var errNotFinished = errors.New("not finished")
 // poll calls check until it returns nil. After the timeout, it returns an error that wraps
 // errNotFinished and includes the last error of check.
 func poll(ctx context.Context, timeout time.Duration, step string, check func() error) error {
+	return pollEvery(ctx, pollInterval, timeout, step, check)
+}
+
+// pollEvery is like poll, with the given pause between two calls.
+func pollEvery(ctx context.Context, interval, timeout time.Duration, step string, check func() error) error {
 	begin := time.Now()
 	reported := begin
 	for {
@@ -275,7 +285,7 @@ func poll(ctx context.Context, timeout time.Duration, step string, check func() 
 			reported = time.Now()
 			progress("%s: %v", step, err)
 		}
-		time.Sleep(pollInterval)
+		time.Sleep(interval)
 	}
 }
 

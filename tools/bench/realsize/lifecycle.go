@@ -105,13 +105,18 @@ func (e *experiment) watchRegionSizes(ctx context.Context, largest *atomic.Int64
 	}
 }
 
-// upgrade loads some data, and replaces the baseline by the given build as the documentation
-// describes. While the version is held, it also rolls one store back. The baseline's leaders keep
-// short logs, so these restarts may need snapshots.
+// upgrade loads some data, and calls rollOut. The baseline's leaders keep short logs, so the
+// restarts may need snapshots.
 func (e *experiment) upgrade(ctx context.Context, build string) error {
 	if err := e.load(ctx, min(upgradeBytes, e.lifecycleBytes/2)); err != nil {
 		return err
 	}
+	return e.rollOut(ctx, build)
+}
+
+// rollOut replaces the baseline by the given build as the documentation describes. While the
+// version is held, it also rolls one store back.
+func (e *experiment) rollOut(ctx context.Context, build string) error {
 	if err := e.ctl(ctx, "version", "hold"); err != nil {
 		return err
 	}

@@ -102,7 +102,7 @@ type steadyWriter struct {
 	puts []timedPut
 }
 
-// timedPut is an acknowledged put.
+// timedPut is a put that has ended.
 type timedPut struct {
 	due     time.Time
 	latency time.Duration
@@ -138,17 +138,22 @@ func (e *experiment) writeSteadily(ctx context.Context) *steadyWriter {
 func (w *steadyWriter) latencies(from, to time.Time) (p99, longest time.Duration, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	var all []time.Duration
-	for _, p := range w.puts {
+	all := sortedLatencies(w.puts, from, to)
+	if len(all) == 0 {
+		return 0, 0, errors.New("no put was acknowledged")
+	}
+	return load.Percentile(all, 99), all[len(all)-1], nil
+}
+
+// sortedLatencies returns the latencies of the puts that were due in [from, to), lowest first.
+func sortedLatencies(puts []timedPut, from, to time.Time) (all []time.Duration) {
+	for _, p := range puts {
 		if !p.due.Before(from) && p.due.Before(to) {
 			all = append(all, p.latency)
 		}
 	}
-	if len(all) == 0 {
-		return 0, 0, errors.New("no put was acknowledged")
-	}
 	slices.Sort(all)
-	return load.Percentile(all, 99), all[len(all)-1], nil
+	return all
 }
 
 const (

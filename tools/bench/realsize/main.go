@@ -13,6 +13,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -24,6 +25,9 @@ import (
 	"syscall"
 	"text/tabwriter"
 	"time"
+
+	"ordeal/cluster/daemon"
+	"ordeal/cluster/daemon/local"
 )
 
 const mib = 1 << 20
@@ -31,6 +35,8 @@ const mib = 1 << 20
 // options holds the command-line flags, which parseOptions describes.
 type options struct {
 	scenarios, build, baseline, parentDir string
+	phases, keepDir                       string
+	regions, overloads                    int
 	overloadProgram                       string
 	fillBytes, growBytes, lifecycleBytes  byteSize
 	valueBytes                            byteSize
@@ -81,7 +87,7 @@ func (s *byteSize) Set(text string) error {
 func parseOptions() options {
 	o := options{fillBytes: 280 * mib, growBytes: 1536 * mib, lifecycleBytes: 10 << 30, valueBytes: 4 << 10}
 	flag.StringVar(&o.scenarios, "scenarios", "",
-		"comma-separated `names` of the scenarios (default all but lifecycle and txn-upgrade)")
+		"comma-separated `names` of the scenarios (default all but lifecycle, regions and the upgrades)")
 	flag.BoolVar(&o.list, "list", false, "list the scenarios and exit")
 	flag.StringVar(&o.build, "build", "", "executable or git `revision` to measure (default the working copy)")
 	flag.StringVar(&o.baseline, "baseline", "",
@@ -90,13 +96,20 @@ func parseOptions() options {
 		"`executable` of system/interop/overload, for writers and batch-gets (default the working copy)")
 	flag.StringVar(&o.parentDir, "dir", "",
 		"`directory` for temporary data, and the logs of failed runs (default $TMPDIR)")
+	flag.StringVar(&o.keepDir, "keep", "",
+		"`directory` that keeps the clusters of the scenario regions, from which a later run starts")
+	flag.IntVar(&o.regions, "regions", 1000, "number of regions in the scenario regions")
+	flag.StringVar(&o.phases, "phases", "idle,kill,dead,restart",
+		"comma-separated `names` of the phases of the scenario regions that follow the splits")
+	flag.IntVar(&o.overloads, "overloads", 0, "number of overloads at the end of the scenario regions")
 	flag.Var(&o.fillBytes, "fill-size", "`size` of the data in fill")
 	flag.Var(&o.growBytes, "grow-size", "`size` of the data in grow")
 	flag.Var(&o.lifecycleBytes, "lifecycle-size", "`size` of the data in lifecycle")
 	flag.Var(&o.valueBytes, "value-size", "`size` of the values of loads")
 	flag.BoolVar(&o.sequential, "sequential", false, "write ascending keys instead of scattered ones")
 	flag.Float64Var(&o.linkMbits, "link", 100, "bandwidth of the link in fill, in Mbit/s")
-	flag.IntVar(&o.writeRate, "write-rate", 200, "continuous puts per second, in grow and lifecycle")
+	flag.IntVar(&o.writeRate, "write-rate", 200,
+		"continuous puts per second in grow and lifecycle, and checked operations in regions")
 	flag.DurationVar(&o.window, "window", 30*time.Second,
 		"duration of a measurement of a rate, and of the loss of a zone")
 	flag.DurationVar(&o.deadline, "deadline", 10*time.Minute,
@@ -124,6 +137,8 @@ func run(ctx context.Context, o options) (err error) {
 		return fmt.Errorf("-value-size must be at most %v", byteSize(valueBytesMax))
 	case o.linkMbits <= 0 || o.writeRate <= 0 || o.window <= 0 || o.deadline <= 0:
 		return errors.New("-link, -write-rate, -window and -deadline must be positive")
+	case o.regions < regionsStores || o.overloads < 0:
+		return fmt.Errorf("-regions must be at least %d, and -overloads at least 0", regionsStores)
 	case o.list:
 		table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 		for _, s := range scenarios {
@@ -134,6 +149,9 @@ func run(ctx context.Context, o options) (err error) {
 	chosen, err := selectScenarios(o.scenarios)
 	if err != nil {
 		return err
+	}
+	if o.keepDir != "" && slices.ContainsFunc(chosen, func(s scenario) bool { return !s.resumes }) {
+		return errors.New("-keep supports only the scenarios regions and regions-upgrade")
 	}
 	programs, err := os.MkdirTemp(o.parentDir, "realsize-programs-")
 	if err != nil {
@@ -152,10 +170,10 @@ func run(ctx context.Context, o options) (err error) {
 	var failed []string
 	for _, s := range chosen {
 		progress("%s: build", s.name)
-		build, baseline := runExperiment(ctx, o, s, o.build), &result{}
-		if o.baseline != "" && !s.optional && ctx.Err() == nil {
+		build, baseline := runExperiment(ctx, o, s, "build", o.build), &result{}
+		if o.baseline != "" && !s.upgrades && ctx.Err() == nil {
 			progress("%s: baseline", s.name)
-			baseline = runExperiment(ctx, o, s, o.baseline)
+			baseline = runExperiment(ctx, o, s, "baseline", o.baseline)
 		}
 		if !report(os.Stdout, s.name, build, baseline) {
 			failed = append(failed, s.name)
@@ -225,15 +243,41 @@ func findProgram(ctx context.Context, name, dir string) (string, error) {
 	return program, nil
 }
 
-// runExperiment runs a scenario with a program, and removes the data afterward. It keeps the nodes'
-// logs if the scenario fails.
-func runExperiment(ctx context.Context, o options, s scenario, program string) *result {
-	dir, err := os.MkdirTemp(o.parentDir, "realsize-"+s.name+"-")
+// makeClusterDir returns the directory of a cluster, which is new unless -keep names it. side is
+// "build" or "baseline".
+func makeClusterDir(o options, s scenario, side string) (string, error) {
+	if o.keepDir == "" {
+		return os.MkdirTemp(o.parentDir, "realsize-"+s.name+"-")
+	}
+	dir := filepath.Join(o.keepDir, side)
+	return dir, os.MkdirAll(dir, 0o755)
+}
+
+// chooseHost returns the loopback address of the earlier cluster in dir, or else a random one.
+func chooseHost(dir string) (string, error) {
+	earlier, err := daemon.ReadTopology(filepath.Join(dir, local.TopologyFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return fmt.Sprintf("127.%d.%d.1", 1+rand.IntN(250), rand.IntN(250)), nil
+	}
+	if err != nil {
+		return "", err
+	}
+	host, _, err := net.SplitHostPort(earlier.PD[0].Clients)
+	return host, err
+}
+
+// runExperiment runs a scenario with the program of one side, and removes the data afterward unless
+// -keep is set. It keeps the nodes' logs if the scenario fails.
+func runExperiment(ctx context.Context, o options, s scenario, side, program string) *result {
+	dir, err := makeClusterDir(o, s, side)
+	if err != nil {
+		return &result{err: err}
+	}
+	host, err := chooseHost(dir)
 	if err != nil {
 		return &result{err: err}
 	}
 	ctx, fail := context.WithCancelCause(ctx)
-	host := fmt.Sprintf("127.%d.%d.1", 1+rand.IntN(250), rand.IntN(250))
 	c := &cluster{program: program, txn: s.txn, dir: dir, host: host, fail: fail}
 	e := &experiment{options: o, cluster: c, ledger: &ledger{sequential: o.sequential}}
 	e.err = s.run(e, ctx)
@@ -250,6 +294,9 @@ func runExperiment(ctx context.Context, o options, s scenario, program string) *
 		for _, n := range slices.Concat(c.pds, c.stores) {
 			garbage = append(garbage, n.Dir)
 		}
+	}
+	if o.keepDir != "" {
+		garbage = nil
 	}
 	for _, path := range garbage {
 		e.err = errors.Join(e.err, os.RemoveAll(path))

@@ -60,6 +60,8 @@ func (r *result) format(m metric) string {
 		return "-"
 	case figure >= 100:
 		return fmt.Sprintf("%.0f", figure)
+	case figure > 0 && figure < 1:
+		return fmt.Sprintf("%.3f", figure)
 	}
 	return fmt.Sprintf("%.2f", figure)
 }

@@ -15,8 +15,12 @@ type scenario struct {
 	run func(*experiment, context.Context) error
 	// txn gives the cluster the transactional API.
 	txn bool
-	// optional excludes the scenario unless -scenarios names it. The baseline does not run it.
+	// optional excludes the scenario unless -scenarios names it.
 	optional bool
+	// upgrades marks a scenario that starts on the baseline, which therefore has no run of its own.
+	upgrades bool
+	// resumes marks a scenario that can start from the data of an earlier run.
+	resumes bool
 }
 
 var scenarios = []scenario{
@@ -39,12 +43,29 @@ var scenarios = []scenario{
 		run:         (*experiment).txnUpgrade,
 		txn:         true,
 		optional:    true,
+		upgrades:    true,
 	},
 	{
 		name:        "lifecycle",
 		description: "load, grow, restart, lose a zone and shrink, and verify all writes",
 		run:         (*experiment).lifecycle,
 		optional:    true,
+		upgrades:    true,
+	},
+	{
+		name:        "regions",
+		description: "split into many regions, kill a store and restart it, under a checked workload",
+		run:         (*experiment).manyRegions,
+		optional:    true,
+		resumes:     true,
+	},
+	{
+		name:        "regions-upgrade",
+		description: "upgrade such a cluster from the baseline, under that workload",
+		run:         (*experiment).regionsUpgrade,
+		optional:    true,
+		upgrades:    true,
+		resumes:     true,
 	},
 }
 

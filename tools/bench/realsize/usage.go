@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
@@ -19,6 +21,8 @@ type usage struct {
 	writtenBytes float64
 	// peakBytes is the highest resident memory that any of the processes has had.
 	peakBytes float64
+	// anonymousBytes is the total resident memory that no file backs, at present.
+	anonymousBytes float64
 }
 
 // usageOf returns the usage of running nodes.
@@ -37,8 +41,50 @@ func usageOf(nodes []*node) (u usage, err error) {
 		u.cpuSeconds += stat.CPUTime()
 		u.writtenBytes += float64(counts.WriteBytes)
 		u.peakBytes = max(u.peakBytes, float64(status.VmHWM))
+		u.anonymousBytes += float64(status.RssAnon)
 	}
 	return u, nil
+}
+
+// cost holds the wall time and the processor times of a period, in seconds.
+type cost struct{ seconds, storesCPU, pdCPU float64 }
+
+// stopwatch measures the cost of a period.
+type stopwatch struct {
+	run   *regionsRun
+	begin time.Time
+	// before holds the processor time of each process at begin, in seconds, by process ID.
+	before map[int]float64
+}
+
+// startStopwatch begins a period.
+func (r *regionsRun) startStopwatch() (stopwatch, error) {
+	w := stopwatch{run: r, begin: time.Now(), before: map[int]float64{}}
+	for _, n := range slices.Concat(r.pds, r.liveStores()) {
+		used, err := usageOf([]*node{n})
+		if err != nil {
+			return w, err
+		}
+		w.before[n.PID()] = used.cpuSeconds
+	}
+	return w, nil
+}
+
+// read returns the cost so far. It omits the processes that have exited meanwhile.
+func (w stopwatch) read() (cost, error) {
+	storesCPU, storesErr := w.cpuSecondsOf(w.run.liveStores())
+	pdCPU, pdErr := w.cpuSecondsOf(w.run.pds)
+	spent := cost{seconds: time.Since(w.begin).Seconds(), storesCPU: storesCPU, pdCPU: pdCPU}
+	return spent, errors.Join(storesErr, pdErr)
+}
+
+// cpuSecondsOf returns the processor time that running nodes have used in the period.
+func (w stopwatch) cpuSecondsOf(nodes []*node) (float64, error) {
+	used, err := usageOf(nodes)
+	for _, n := range nodes {
+		used.cpuSeconds -= w.before[n.PID()]
+	}
+	return used.cpuSeconds, err
 }
 
 // deviceWrittenBytes returns the total that all programs have written to the block device of a
