@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
@@ -27,6 +28,13 @@ const (
 	keepaliveInterval = 10 * time.Second
 	// keepaliveTimeout is how long it waits for the response before it closes the connection.
 	keepaliveTimeout = 3 * time.Second
+	// reconnectDelayMin and reconnectDelayMax bound the pause between two attempts to connect to a
+	// node. Calls to the node fail during the pause, and a restarted store leads regions within
+	// about a second, so gRPC's default of up to two minutes would make those regions unavailable.
+	reconnectDelayMin = 100 * time.Millisecond
+	reconnectDelayMax = 500 * time.Millisecond
+	// connectTimeout limits one such attempt. It is gRPC's default.
+	connectTimeout = 20 * time.Second
 	// firstPDNode is the first node ID assigned to PD addresses. Store IDs start at 1.
 	firstPDNode world.NodeID = 1 << 62
 )
@@ -66,6 +74,8 @@ func New(pdMembers []string, clusterID uint64, secure *tls.Config) *Network {
 	if secure != nil {
 		creds = credentials.NewTLS(secure)
 	}
+	delays := backoff.DefaultConfig
+	delays.BaseDelay, delays.MaxDelay = reconnectDelayMin, reconnectDelayMax
 	n := &Network{
 		startTime:  time.Now(),
 		done:       make(chan struct{}),
@@ -76,6 +86,7 @@ func New(pdMembers []string, clusterID uint64, secure *tls.Config) *Network {
 		options: []grpc.DialOption{
 			// Only package kvclient may retry, since it knows which calls are safe to repeat.
 			grpc.WithDisableRetry(),
+			grpc.WithConnectParams(grpc.ConnectParams{Backoff: delays, MinConnectTimeout: connectTimeout}),
 			grpc.WithTransportCredentials(creds),
 			grpc.WithStatsHandler(sentHandler{}),
 			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(region.ResponseMessageBytesMax)),
