@@ -60,7 +60,10 @@ func TestHibernationOnStalledStore(t *testing.T) {
 	require.NoError(t, w.InjectDiskFault(stalled, world.DiskFault{}))
 	w.Run(w.Now().Add(500 * time.Millisecond))
 	require.NotContains(t, orphans(), stalled, "the end of a long stall wakes all peers")
-	require.InDelta(t, 500, c.Machine(stalled).ResponsiveFor.Milliseconds(), 10, "time since the stall ended")
+	// The first tick wakes the peers, whose sync takes the only barrier and so stalls the store again.
+	responsiveFor := c.Machine(stalled).ResponsiveFor
+	require.LessOrEqual(t, responsiveFor, 500*time.Millisecond, "time since the stall ended")
+	require.GreaterOrEqual(t, responsiveFor, 490*time.Millisecond-cfg.Store.TickInterval)
 	w.Run(w.Now().Add(2 * time.Second))
 	require.Empty(t, orphans())
 	require.NoError(t, w.Close())
