@@ -146,6 +146,9 @@ const (
 	ProbersMax = 64
 	// fewRegions is the number of regions up to which a run may have tiny per-store limits.
 	fewRegions = 16
+	// pacedRegionsMax is the number of regions that can take turns at the lowest rate of a store's
+	// pacer, and still elect their leaders within the limits of the checks.
+	pacedRegionsMax = 64
 	// productionClockOrigin is a present-day time, as a duration since 1970.
 	productionClockOrigin = 56 * 365 * 24 * time.Hour
 	// capacityBytes is the capacity that stores report. No run comes near it.
@@ -301,6 +304,10 @@ func (k *Knobs) limitForSize(cfg Params) {
 		// a missing replica.
 		s.BarriersMax = def.Store.BarriersMax
 		k.PD.RegionsPerTick = def.PD.RegionsPerTick
+	}
+	if cfg.Regions > pacedRegionsMax {
+		s.WakesPerTick = def.Store.WakesPerTick
+		s.AwakeMax = def.Store.AwakeMax
 	}
 	if cfg.Regions > ManyRegions {
 		// Each tick costs time for each awake region.
