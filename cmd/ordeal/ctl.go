@@ -35,7 +35,7 @@ const (
 type clusterFlags struct {
 	// dir is the data directory of a cluster that `ordeal up` has started.
 	dir string
-	// at is the client address of any node. If it is not "", it is used instead of dir.
+	// at lists client addresses of nodes, separated by commas. If it is not "", it replaces dir.
 	at string
 	// certificates holds the paths of the client's TLS files.
 	certificates daemon.Certificates
@@ -45,13 +45,14 @@ type clusterFlags struct {
 func (f *clusterFlags) register(fs *flag.FlagSet) {
 	fs.StringVar(&f.dir, "data", localDir, "data `directory` of a cluster started by \"ordeal up\"")
 	fs.StringVar(&f.at, "at", "",
-		"client `address` of any node, such as 127.0.0.1:7401, for clusters not started by \"ordeal up\"")
+		"comma-separated client `addresses` of any nodes, such as 127.0.0.1:7401, for clusters not started by "+
+			"\"ordeal up\"")
 	f.certificates.Register(fs)
 }
 
 // find returns the cluster's topology and the client's TLS identity. The topology comes from the
-// node at -at if that is set, and otherwise from the file that `ordeal up` has written. The
-// identity is nil without TLS.
+// first responding node of -at if that is set, and otherwise from the file that `ordeal up` has
+// written. The identity is nil without TLS.
 func (f *clusterFlags) find(ctx context.Context) (topology daemon.Topology, id *secure.Identity, err error) {
 	id, err = f.certificates.Identity()
 	if err != nil {
@@ -59,7 +60,8 @@ func (f *clusterFlags) find(ctx context.Context) (topology daemon.Topology, id *
 	}
 
 	if f.at != "" {
-		if err := daemon.NewStatusClient(id).GetJSON(ctx, f.at, daemon.TopologyPath, &topology); err != nil {
+		topology, err = daemon.NewStatusClient(id).Topology(ctx, strings.Split(f.at, ","))
+		if err != nil {
 			return topology, id, asFailure(fmt.Errorf("no node responded at -at=%s: %w", f.at, err))
 		}
 		return topology, id, nil

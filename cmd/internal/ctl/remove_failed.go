@@ -1,8 +1,10 @@
 package ctl
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"ordeal/internal/xslices"
@@ -93,19 +95,50 @@ func (inv *invocation) printRemoval(plan *recovery.Plan) {
 	}
 }
 
-// printRanges prints the ranges under a heading, unless there are none.
+// printRanges prints the ranges under a heading, unless there are none. Adjacent ranges share a
+// line.
 func (inv *invocation) printRanges(heading string, ranges []recovery.Range) {
 	if len(ranges) > 0 {
 		fmt.Fprintln(inv.Out, heading)
 	}
-	for _, r := range ranges {
-		source := fmt.Sprintf("the replica of region %d on store %d", r.SourceRegion, r.Store)
-		if r.SourceRegion == 0 {
-			source = fmt.Sprintf("an empty region on store %d", r.Store)
+	for len(ranges) > 0 {
+		n := 1
+		for n < len(ranges) && continues(ranges[n-1], ranges[n]) {
+			n++
 		}
-		if len(r.CorruptOn) > 0 {
-			source += fmt.Sprintf("; corrupt replicas are deleted (stores: %s)", formatStoreList(r.CorruptOn))
-		}
-		fmt.Fprintf(inv.Out, "  %s: served by %s\n", formatRange(r.Start, r.End), source)
+		keys := formatRange(ranges[0].Start, ranges[n-1].End)
+		fmt.Fprintf(inv.Out, "  %s: served by %s\n", keys, formatSource(ranges[:n]))
+		ranges = ranges[n:]
 	}
+}
+
+// continues reports whether next begins where r ends, and has its corrupt replicas on the same
+// stores.
+func continues(r, next recovery.Range) bool {
+	return bytes.Equal(r.End, next.Start) && slices.Equal(r.CorruptOn, next.CorruptOn)
+}
+
+// formatSource describes the replicas that will serve adjacent ranges. Either all of them have a
+// source region, or none.
+func formatSource(ranges []recovery.Range) string {
+	first := ranges[0]
+	stores := xslices.Map(ranges, func(r recovery.Range) uint64 { return r.Store })
+	slices.Sort(stores)
+	storeList := formatStoreList(slices.Compact(stores))
+
+	var source string
+	switch isEmpty := first.SourceRegion == 0; {
+	case len(ranges) == 1 && isEmpty:
+		source = fmt.Sprintf("an empty region on store %d", first.Store)
+	case len(ranges) == 1:
+		source = fmt.Sprintf("the replica of region %d on store %d", first.SourceRegion, first.Store)
+	case isEmpty:
+		source = fmt.Sprintf("%d empty regions (stores: %s)", len(ranges), storeList)
+	default:
+		source = fmt.Sprintf("the replicas of %d regions (stores: %s)", len(ranges), storeList)
+	}
+	if len(first.CorruptOn) > 0 {
+		source += fmt.Sprintf("; corrupt replicas are deleted (stores: %s)", formatStoreList(first.CorruptOn))
+	}
+	return source
 }
