@@ -1,6 +1,7 @@
 package pd
 
 import (
+	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/raft/watermark"
@@ -21,12 +22,32 @@ func (r *replica) checkWatermarks(from world.NodeID, p *ordealpb.PDPacket) {
 	if r.version != 0 {
 		wire.Stop(r.watermarks.Check(p.GetReceiverWatermark()))
 	}
-	r.watermarks.Learn(from, p.GetSenderWatermark())
+	r.learnWatermark(from, p.GetSenderWatermark())
 	for _, w := range p.GetWatermarks() {
 		if w.GetNode() != r.self {
-			r.watermarks.Learn(world.NodeID(w.GetNode()), w.GetWatermark())
+			r.learnWatermark(world.NodeID(w.GetNode()), w.GetWatermark())
 		}
 	}
+}
+
+// learnWatermark records the watermark of another node. If the table is full, the removed stores
+// make room first. The table's own choice would be arbitrary, because the members repeat all
+// watermarks to each other.
+func (r *replica) learnWatermark(node world.NodeID, mark uint64) {
+	if mark > 0 && r.watermarks.LacksRoomFor(node) {
+		r.watermarks.Forget(r.isRemovedStore)
+	}
+	r.watermarks.Learn(node, mark)
+}
+
+// isRemovedStore reports whether a node is that of a tombstone, as of the applied index.
+func (r *replica) isRemovedStore(node world.NodeID) bool {
+	id := wire.StoreIDOfNode(uint64(node))
+	if wire.StoreNodeID(id) != uint64(node) {
+		return false // the node is a member of PD
+	}
+	raw, _ := r.eng.Get(numberedKey(prefixStore, id)) // a missing key decodes as a store that is up
+	return wire.MustDecode[metapb.Store](raw).GetState() == metapb.StoreState_Tombstone
 }
 
 // addWatermarks sets the watermarks in a packet to another member. The whole table accompanies one

@@ -28,7 +28,8 @@ import (
 const (
 	// SaveTicks is the minimum number of ticks between two writes of a node's watermarks.
 	SaveTicks = 10
-	// nodesMax bounds the number of other nodes in a table. It exceeds the number of valid IDs.
+	// nodesMax bounds the number of other nodes in a table. A cluster reaches it only after many
+	// nodes have come and gone; see Table.Learn.
 	nodesMax = 1024
 	// overrideStep is the amount that Override adds. A watermark takes years to rise that much.
 	overrideStep = 1 << 28
@@ -44,6 +45,10 @@ type Table struct {
 	floor uint64 `restart:"volatile"`
 	// others is sorted by node. It is ahead of the disk while hasLearned is set.
 	others []*ordealpb.NodeWatermark `restart:"volatile"`
+	// learnedAt holds, for each element of others, the value of learnings at its last Learn, or 0.
+	learnedAt []uint64 `restart:"volatile"`
+	// learnings counts the calls of Learn.
+	learnings uint64 `restart:"volatile"`
 	// hasLearned is set if others has changed since the last save.
 	hasLearned bool `restart:"volatile"`
 	// hasWritten is set if the node has written Raft state since its watermark last rose.
@@ -59,7 +64,12 @@ type Table struct {
 func Load(eng *engine.Engine) Table {
 	raw, _ := eng.Get(engine.WatermarksKey()) // a missing key decodes as the empty table
 	saved := wire.MustDecode[ordealpb.Watermarks](raw)
-	return Table{own: saved.GetOwn(), durable: saved.GetOwn(), others: saved.GetOthers()}
+	return Table{
+		own:       saved.GetOwn(),
+		durable:   saved.GetOwn(),
+		others:    saved.GetOthers(),
+		learnedAt: make([]uint64, len(saved.GetOthers())),
+	}
 }
 
 // Override raises the watermark on a disk above any that other nodes know, so that they accept the
@@ -104,17 +114,46 @@ func (t *Table) search(node world.NodeID) (i int, found bool) {
 	return slices.BinarySearchFunc(t.others, uint64(node), byNode)
 }
 
-// Learn records a watermark that another node has announced.
+// Learn records a watermark that another node has announced. If the table is full, a new node
+// replaces the one that has been silent for the longest time.
 func (t *Table) Learn(node world.NodeID, watermark uint64) {
-	switch i, found := t.search(node); {
-	case found && watermark > t.others[i].GetWatermark():
+	if watermark == 0 {
+		return
+	}
+	if t.LacksRoomFor(node) {
+		t.remove(slices.Index(t.learnedAt, slices.Min(t.learnedAt)))
+	}
+	i, found := t.search(node)
+	if !found {
+		t.others = slices.Insert(t.others, i, &ordealpb.NodeWatermark{Node: uint64(node)})
+		t.learnedAt = slices.Insert(t.learnedAt, i, 0)
+	}
+	t.learnings++
+	t.learnedAt[i] = t.learnings
+	if watermark > t.others[i].GetWatermark() {
 		t.others[i].Watermark = watermark
 		t.hasLearned = true
-	case !found && watermark > 0 && len(t.others) < nodesMax:
-		first := &ordealpb.NodeWatermark{Node: uint64(node), Watermark: watermark}
-		t.others = slices.Insert(t.others, i, first)
-		t.hasLearned = true
 	}
+}
+
+// LacksRoomFor reports whether the table is full, and has no watermark of the node.
+func (t *Table) LacksRoomFor(node world.NodeID) bool {
+	return len(t.others) >= nodesMax && t.Of(node) == 0
+}
+
+// Forget removes the watermarks of the nodes for which isGone returns true.
+func (t *Table) Forget(isGone func(world.NodeID) bool) {
+	for i := len(t.others) - 1; i >= 0; i-- {
+		if isGone(world.NodeID(t.others[i].GetNode())) {
+			t.remove(i)
+		}
+	}
+}
+
+// remove removes the element of t.others at a position.
+func (t *Table) remove(i int) {
+	t.others = slices.Delete(t.others, i, i+1)
+	t.learnedAt = slices.Delete(t.learnedAt, i, i+1)
 }
 
 // Check returns an error that wraps [raft.ErrEntriesLost] if the disk has not reached a watermark

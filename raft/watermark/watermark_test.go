@@ -9,6 +9,7 @@ import (
 	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/version"
 	"ordeal/raft"
+	"ordeal/world"
 )
 
 func openEngine(t *testing.T) *engine.Engine {
@@ -52,4 +53,23 @@ func TestPredecessorsAreIgnored(t *testing.T) {
 	table.OnReady(&raft.Ready{HardStateWritten: true})
 	require.True(t, table.SaveIfDue(openEngine(t).NewBatch(), 0, version.V5))
 	require.EqualValues(t, 101, table.Written())
+}
+
+// TestTableOutlastsManyNodes checks that a table stays bounded while nodes come and go, and that it
+// keeps both the newest node and the one that stays.
+func TestTableOutlastsManyNodes(t *testing.T) {
+	t.Parallel()
+	table := Load(openEngine(t))
+	const staying = 1
+	for node := world.NodeID(2); node < 3*nodesMax; node++ {
+		table.Learn(staying, 7)
+		table.Learn(node, 3)
+		require.EqualValues(t, 3, table.Of(node))
+		require.EqualValues(t, 7, table.Of(staying))
+	}
+	require.Len(t, table.Others(), nodesMax)
+
+	table.Forget(func(node world.NodeID) bool { return node != staying })
+	require.Len(t, table.Others(), 1)
+	require.EqualValues(t, 7, table.Of(staying))
 }

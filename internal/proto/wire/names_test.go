@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/version"
 )
 
 func TestPDMemberNames(t *testing.T) {
@@ -15,5 +17,20 @@ func TestPDMemberNames(t *testing.T) {
 	for _, name := range []string{"", "pd", "pd0", "pd-100", "pd1x", "1"} {
 		_, ok := ParsePDMemberName(name)
 		require.False(t, ok, name)
+	}
+}
+
+func TestStoreNodeIDs(t *testing.T) {
+	t.Parallel()
+	// Existing clusters have these node IDs on their disks.
+	for _, store := range []uint64{1, 99, LastReservedNodeID + 1, 5_000_000_000, StoreIDMax} {
+		require.Equal(t, store, StoreNodeID(store))
+		require.Equal(t, store, StoreIDOfNode(store))
+		require.Equal(t, version.V1, OldestVersionForStore(store))
+	}
+	for _, store := range []uint64{100, 101, 1000, 1001, 2003, LastReservedNodeID} {
+		require.Greater(t, StoreNodeID(store), uint64(StoreIDMax))
+		require.Equal(t, store, StoreIDOfNode(StoreNodeID(store)))
+		require.Equal(t, version.V5, OldestVersionForStore(store))
 	}
 }

@@ -1,0 +1,36 @@
+package pd
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/wire"
+	"ordeal/world"
+)
+
+// TestRemovedStoresMakeRoomForWatermarks checks that a full table loses a removed store, instead of
+// a store that is down, or the member whose node ID is the removed store's ID.
+func TestRemovedStoresMakeRoomForWatermarks(t *testing.T) {
+	t.Parallel()
+	r := newMemberHarness(t).m.rep
+	const down, removed, newest = 1, 101, 5_000_000_000
+	b := r.eng.NewBatch()
+	tombstone := &metapb.Store{Id: removed, State: metapb.StoreState_Tombstone}
+	b.Put(numberedKey(prefixStore, removed), wire.Marshal(tombstone))
+	r.eng.Commit(b)
+
+	member, removedNode := world.NodeID(removed), world.NodeID(wire.StoreNodeID(removed))
+	for _, node := range []world.NodeID{down, member, removedNode} {
+		r.learnWatermark(node, 7)
+	}
+	for node := world.NodeID(wire.LastReservedNodeID + 1); !r.watermarks.LacksRoomFor(newest); node++ {
+		r.learnWatermark(node, 7)
+	}
+	r.learnWatermark(newest, 7)
+	require.Zero(t, r.watermarks.Of(removedNode))
+	for _, node := range []world.NodeID{down, member, newest} {
+		require.EqualValues(t, 7, r.watermarks.Of(node), "node %d", node)
+	}
+}
