@@ -9,9 +9,9 @@ import (
 	"ordeal/world"
 )
 
-// Node IDs follow a convention. Stores use 1 to 99 and then continue from 10001, PD members start
-// at 100, clients at 1001, and control nodes (nemesis, setup, probes) at 2001. IDs are never
-// reused.
+// Node IDs follow a convention. PD members start at 100, clients at 1001, and control nodes
+// (nemesis, setup, probes) at 2001. Stores have the IDs below 100 and above 10000; see [StoreNode].
+// A simulated cluster creates only stores whose store ID is their node ID. IDs are never reused.
 const (
 	// PDNode is the first PD member.
 	PDNode world.NodeID = wire.FirstPDMemberID
@@ -23,16 +23,23 @@ const (
 	SetupNode world.NodeID = 2002
 	// ProbeNode runs the procs that query the cluster's state.
 	ProbeNode world.NodeID = 2003
-	// FirstOverflowStore is the ID of the store that is created after store 99.
-	FirstOverflowStore world.NodeID = 10001
-	// StoresMax bounds the number of stores that exist at one time.
+	// FirstOverflowStore is the ID of the simulated store that is created after store 99.
+	FirstOverflowStore world.NodeID = wire.LastReservedNodeID + 1
+	// StoresMax bounds the number of stores that a test, or `ordeal up`, runs at one time. It does
+	// not bound a cluster whose nodes are started separately.
 	StoresMax = 99
 	// PDsMax bounds the number of PD members that exist at one time.
 	PDsMax = 7
 )
 
+// StoreNode returns the node of the store with the given ID.
+func StoreNode(id uint64) world.NodeID { return world.NodeID(wire.StoreNodeID(id)) }
+
+// StoreID returns the ID of the store on the given node.
+func StoreID(node world.NodeID) uint64 { return wire.StoreIDOfNode(uint64(node)) }
+
 // StoreName returns the name of a store's node and data directory.
-func StoreName(id world.NodeID) string { return "s" + strconv.FormatUint(uint64(id), 10) }
+func StoreName(id world.NodeID) string { return "s" + strconv.FormatUint(StoreID(id), 10) }
 
 // PDName returns the name of a PD member's node and data directory: pd1, pd2 and so on.
 func PDName(id world.NodeID) string { return wire.PDMemberName(uint64(id)) }

@@ -27,7 +27,7 @@ import (
 const (
 	// joinPause is the time between two attempts to join.
 	joinPause = time.Second
-	// admissionLogInterval is the time between two warnings of a member that is not admitted yet.
+	// admissionLogInterval is the time between two warnings of a node that is not admitted yet.
 	admissionLogInterval = 5 * time.Second
 )
 
@@ -144,6 +144,7 @@ func (n *node) checkSameAPI(c *kvclient.Client) error {
 // PD has its report, so that doctor can show the refusal.
 func (n *node) awaitAdmission(p world.Proc) {
 	c := n.client(p, kvclient.Options{CallTimeout: discoveryInterval, OpTimeout: discoveryTimeout})
+	nextWarning := p.Now().Add(admissionLogInterval)
 	for ; n.instance.World.ClusterID() == 0; p.Sleep(discoveryInterval) {
 		if err := n.checkIDUnused(c); err != nil {
 			n.stopIncompatible(err)
@@ -156,6 +157,15 @@ func (n *node) awaitAdmission(p world.Proc) {
 		if err := errors.Join(checkClusterVersion(versions), n.checkSameAPI(c)); err != nil {
 			n.stopIncompatible(err)
 			return
+		}
+		mayRise, err := checkStoreID(n.ID, versions)
+		if !mayRise {
+			n.stopIncompatible(err)
+			return
+		}
+		if err != nil && p.Now() >= nextWarning {
+			n.log.Warn("not admitted; will retry", "reason", err)
+			nextWarning = p.Now().Add(admissionLogInterval)
 		}
 	}
 }

@@ -36,7 +36,7 @@ type callers struct {
 // add records a call. It ignores clients, and nodes that have not joined a cluster.
 func (c *callers) add(peer world.NodeID, clusterID uint64) {
 	// The background work of a node calls as cluster.ProbeNode.
-	isNode := peer < cluster.FirstClient || peer == cluster.ProbeNode
+	isNode := cluster.IsServer(peer) || peer == cluster.ProbeNode
 	if !isNode || !isFullClusterID(clusterID) {
 		return
 	}

@@ -42,6 +42,8 @@ type NodeVersions struct {
 	Knows version.Version `json:"knows"`
 	// Refused is true if the node cannot run at the cluster version.
 	Refused bool `json:"refused"`
+	// IDTooNew is true if the node is a store whose ID needs a higher cluster version.
+	IDTooNew bool `json:"id_too_new,omitempty"`
 }
 
 // Build formats the versions that the node's build supports.
@@ -70,11 +72,14 @@ func (n *node) versionsOf(m *pd.Member) VersionsView {
 	}
 	for _, s := range m.Stores() {
 		if s.State != core.StoreTombstone {
-			nodes[StoreNode(s.ID())] = nil
+			nodes[cluster.StoreNode(s.ID())] = nil
 		}
 	}
-	for _, r := range slices.Concat(reports.GetMembers(), reports.GetStores()) {
+	for _, r := range reports.GetMembers() {
 		nodes[world.NodeID(r.GetId())] = r.GetVersions()
+	}
+	for _, r := range reports.GetStores() {
+		nodes[cluster.StoreNode(r.GetId())] = r.GetVersions()
 	}
 	for _, id := range n.unversioned.recent() {
 		nodes[id] = &ordealpb.NodeVersions{}
@@ -87,6 +92,7 @@ func (n *node) versionsOf(m *pd.Member) VersionsView {
 			Supports: supports,
 			Knows:    version.Version(nodes[id].GetCluster()),
 			Refused:  nodes[id] != nil && !supports.Contains(v.Cluster),
+			IDTooNew: !cluster.IsPD(id) && wire.OldestVersionForStore(cluster.StoreID(id)) > v.Cluster,
 		})
 	}
 	return v
@@ -94,10 +100,10 @@ func (n *node) versionsOf(m *pd.Member) VersionsView {
 
 // nameOfNode returns the name of a store or a PD member.
 func nameOfNode(id world.NodeID) string {
-	if id >= cluster.PDNode {
+	if cluster.IsPD(id) {
 		return RolePD.NodeName(PDMemberID(uint64(id)))
 	}
-	return RoleStore.NodeName(uint64(id))
+	return RoleStore.NodeName(cluster.StoreID(id))
 }
 
 // problems describes the refused nodes, and an upgrade that is not complete.
@@ -107,6 +113,9 @@ func (v VersionsView) problems() (found []string) {
 		switch {
 		case !node.Refused:
 			newest = max(newest, node.Supports.Newest)
+		case node.IDTooNew:
+			found = append(found, fmt.Sprintf("Node %s was refused: its ID needs cluster version %d, but the "+
+				"cluster has version %d. Finish the upgrade first.", node.Name, node.Supports.Oldest, v.Cluster))
 		case node.Supports.Oldest > v.Cluster:
 			found = append(found, v.describeRefusal(node, "new"))
 		default:
@@ -186,4 +195,21 @@ func (n *node) onVersionAdopted(e event.VersionAdopted) {
 // checkClusterVersion returns an error unless this build supports the cluster version.
 func checkClusterVersion(versions *ordealpb.VersionsResponse) error {
 	return version.Supported().Check("the cluster", version.Version(versions.GetCluster().GetVersion()))
+}
+
+// checkStoreID returns an error if the cluster version is too low for a store with the given ID.
+// mayRise is false if that will last until an administrator acts, because the version is held, or
+// because another node has an older build.
+func checkStoreID(id uint64, versions *ordealpb.VersionsResponse) (mayRise bool, err error) {
+	needed := wire.OldestVersionForStore(id)
+	current := version.Version(versions.GetCluster().GetVersion())
+	if needed == version.Oldest || current >= needed {
+		return true, nil
+	}
+	isOlder := func(r *ordealpb.VersionReport) bool { return wire.SupportedVersions(r.GetVersions()).Newest < needed }
+	hasOlder := slices.ContainsFunc(slices.Concat(versions.GetMembers(), versions.GetStores()), isOlder)
+	mayRise = !hasOlder && !versions.GetCluster().GetHeld()
+	return mayRise, fmt.Errorf("%w: store ID %d needs cluster version %d, but the cluster has version %d: "+
+		"upgrade and start all other nodes first (see `ordeal ctl version`), or use an ID below %d or above %d",
+		version.ErrIncompatible, id, needed, current, wire.FirstPDMemberID, wire.LastReservedNodeID)
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/internal/version"
 )
 
@@ -46,6 +48,12 @@ func TestVersionProblems(t *testing.T) {
 			want:  "store1 was refused as too new: the cluster has version 2, but its build supports version 3-4",
 		},
 		{
+			name:  "ID too new",
+			pd:    current,
+			store: NodeVersions{Supports: version.Range{Oldest: 5, Newest: 5}, Refused: true, IDTooNew: true},
+			want:  "store1 was refused: its ID needs cluster version 5, but the cluster has version 2",
+		},
+		{
 			name:  "version 0",
 			pd:    current,
 			store: NodeVersions{Refused: true},
@@ -63,5 +71,33 @@ func TestVersionProblems(t *testing.T) {
 			require.Len(t, v.problems(), 1)
 			require.Contains(t, v.problems()[0], tc.want)
 		})
+	}
+}
+
+func TestCheckStoreID(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name string
+		id   uint64
+		// cluster is the cluster version, and member the newest version of PD's build.
+		cluster, member version.Version
+		held            bool
+		mayRise         bool
+		refused         bool
+	}{
+		{name: "small ID", id: 99, cluster: 4, member: 4, mayRise: true},
+		{name: "large ID", id: 10001, cluster: 4, member: 4, mayRise: true},
+		{name: "upgraded", id: 100, cluster: 5, member: 5, mayRise: true},
+		{name: "new cluster", id: 100, cluster: 1, member: 5, mayRise: true, refused: true},
+		{name: "older build", id: 100, cluster: 4, member: 4, refused: true},
+		{name: "held", id: 100, cluster: 4, member: 5, held: true, refused: true},
+	} {
+		report := wire.ReportVersions(version.Range{Oldest: 1, Newest: tc.member}, tc.cluster)
+		mayRise, err := checkStoreID(tc.id, &ordealpb.VersionsResponse{
+			Cluster: &ordealpb.ClusterVersion{Version: uint32(tc.cluster), Held: tc.held},
+			Members: []*ordealpb.VersionReport{{Id: wire.FirstPDMemberID, Versions: report}},
+		})
+		require.Equal(t, tc.mayRise, mayRise, tc.name)
+		require.Equal(t, tc.refused, err != nil, tc.name)
 	}
 }

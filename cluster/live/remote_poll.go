@@ -62,7 +62,7 @@ func queryPeers(p world.Proc, cl *kvclient.Client, regions []*pdpb.Region, store
 		r := info.GetRegion()
 		for _, peer := range r.GetPeers() {
 			storeID := peer.GetStoreId()
-			i := slices.IndexFunc(stores, func(s view.Store) bool { return uint64(s.ID) == storeID })
+			i := slices.IndexFunc(stores, func(s view.Store) bool { return cluster.StoreID(s.ID) == storeID })
 			if i < 0 {
 				return fmt.Errorf("%s has a peer on store %d, which is not part of this cluster",
 					region.Format(r), storeID)

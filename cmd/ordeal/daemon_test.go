@@ -108,3 +108,34 @@ func TestReusedStoreID(t *testing.T) {
 	}, upTimeout, 50*time.Millisecond, "%s", second)
 	require.Error(t, second.cmd.Wait())
 }
+
+// TestStoreIDs runs stores whose IDs equal the node IDs of a PD member and of clients, or exceed 32
+// bits. Each region needs all of them.
+func TestStoreIDs(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	pdPeers, pdClients := freeAddr(t), freeAddr(t)
+	start := func(args ...string) *cluster {
+		return startDaemon(t, dir, append(args, "-pd="+pdPeers, "-pd-clients="+pdClients)...)
+	}
+	nodes := []*cluster{start("pd", "-set=pd.tick=20ms", "-listen="+pdPeers, "-clients="+pdClients)}
+	ids := []string{"100", "2003", "5000000000"}
+	for _, id := range ids {
+		nodes = append(nodes, start("store", "-set=store.tick-interval=20ms", "-id="+id, "-data="+id,
+			"-listen="+freeAddr(t), "-clients="+freeAddr(t)))
+	}
+	// Nothing listens at the first address.
+	at := "-at=" + freeAddr(t) + "," + pdClients
+	await := func(want string, args ...string) {
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			_, out, errs := ordeal(t, dir, append([]string{"ctl", "-timeout=2s", at}, args...)...)
+			require.Contains(c, out, want, errs)
+		}, upTimeout, 50*time.Millisecond, "%s", nodes)
+	}
+	await("healthy: 1 regions on 3 stores", "doctor")
+	for _, id := range ids {
+		await("OK", "transfer-leader", "1", id)
+		await("OK", "put", "a", id)
+		await("store"+id, "version")
+	}
+}

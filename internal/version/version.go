@@ -46,6 +46,7 @@ const (
 	//     pd.Settings.
 	//   - Nodes keep watermarks, which reveal an older copy of a disk; see package watermark.
 	//   - A transactional range deletion keeps locks and outcomes; see mvcc.DeleteRange.
+	//   - Stores may have the IDs from 100 to 10000; see wire.StoreNodeID.
 	V5 Version = 5
 )
 

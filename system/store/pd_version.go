@@ -49,15 +49,23 @@ func (s *pdClient) adoptVersion(pkt *ordealpb.StorePacket) {
 }
 
 // stopIfIncompatible stops the store if PD has refused its registration because of its versions.
+// A new store whose ID needs a later version tries again instead, since even a new cluster begins
+// at the oldest version.
 func (s *pdClient) stopIfIncompatible(refusal *pdpb.Error) {
-	if refusal.GetType() == pdpb.ErrorType_INCOMPATIBLE_VERSION {
+	awaitsVersion := !s.isAdmitted() && wire.OldestVersionForStore(s.cfg.StoreID) > version.Oldest
+	if refusal.GetType() == pdpb.ErrorType_INCOMPATIBLE_VERSION && !awaitsVersion {
 		wire.Stop(version.Refusal(refusal.GetMessage()))
 	}
 }
 
 // versionReport returns the store's report for PD.
+//
+// The report omits the versions at which other nodes cannot address this store, so that every build
+// of PD refuses the store at those.
 func (s *pdClient) versionReport() *ordealpb.NodeVersions {
-	report := wire.ReportVersions(s.cfg.Versions, s.ClusterVersion())
+	supported := s.cfg.Versions
+	supported.Oldest = max(supported.Oldest, wire.OldestVersionForStore(s.cfg.StoreID))
+	report := wire.ReportVersions(supported, s.ClusterVersion())
 	report.ProposedSettings = s.proposedSettings()
 	return report
 }

@@ -57,7 +57,7 @@ func (s *Store) StartBatched(ctx context.Context, one *tikvpb.BatchCommandsReque
 // best score; a slow store rejects calls as busy or loses its leaders instead.
 func (s *Store) health() *kvrpcpb.GetHealthFeedbackResponse {
 	return &kvrpcpb.GetHealthFeedbackResponse{HealthFeedback: &kvrpcpb.HealthFeedback{
-		StoreId:       uint64(s.Node),
+		StoreId:       wire.StoreIDOfNode(uint64(s.Node)),
 		FeedbackSeqNo: uint64(s.Host.Now().UnixMicro()),
 		SlowScore:     bestSlowScore,
 	}}

@@ -64,7 +64,7 @@ type Reserve func(bytes int) *errorpb.Error
 type Store struct {
 	// Host provides time, concurrency and the connection to the actor, either real or simulated.
 	Host Host
-	// Node is the node that runs the store. It equals the store's ID.
+	// Node is the node that runs the store. It determines the store's ID.
 	Node world.NodeID
 	// Observe, if not nil, is called when a call starts. Its result is called with the response.
 	Observe func(wire.Call) func(proto.Message)

@@ -213,7 +213,7 @@ func (c *Cluster) Connect() *live.Remote {
 	cfg.Replicas = int(c.replicas.Load())
 	cfg.PDNodes = c.Topology.PDNodes()
 	for _, at := range c.Topology.Stores {
-		cfg.StoreNodes = append(cfg.StoreNodes, daemon.StoreNode(at.ID))
+		cfg.StoreNodes = append(cfg.StoreNodes, cluster.StoreNode(at.ID))
 	}
 	return live.NewRemote(cfg, c.Topology.Listen(), func(world.NodeID) bool { return true })
 }

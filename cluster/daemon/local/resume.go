@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/cluster"
 	"ordeal/cluster/daemon"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
@@ -126,9 +125,6 @@ func (c *Cluster) resumeStore(at *daemon.NodeAddrs, id uint64) error {
 	}
 	if problem != "" {
 		id += replacementStep
-		if id > cluster.StoresMax {
-			return fmt.Errorf("%s %s, and no ID is left for a replacement: start the nodes separately", name, problem)
-		}
 		fmt.Fprintf(o.Out, "%s %s; starting %s in its place\n", name, problem, daemon.RoleStore.NodeName(id))
 	}
 	if id == at.ID {

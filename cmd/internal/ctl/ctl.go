@@ -189,7 +189,7 @@ func (o Options) discoverStores(w *real.World) func(world.Proc) {
 			}
 			for _, s := range all {
 				at := daemon.StoreAddrs(s)
-				node := daemon.StoreNode(at.ID)
+				node := cluster.StoreNode(at.ID)
 				if at.Peers != "" && w.Addr(node) != at.Peers {
 					w.SetAddr(node, at.Peers)
 				}
