@@ -80,7 +80,9 @@ type Options struct {
 type Client struct {
 	net     *transport.Network
 	timeout time.Duration
-	// idle holds unused sessions, whose region caches later calls reuse.
+	// routes is the region cache of all sessions.
+	routes *kvclient.Routes
+	// idle holds unused sessions, which later calls reuse.
 	idle chan *session
 	// slots is a semaphore with one element per call in progress.
 	slots chan struct{}
@@ -92,7 +94,7 @@ type Client struct {
 	queuedLocks map[uint64][]kvclient.Lock
 }
 
-// session runs one call at a time and has its own region cache.
+// session runs one call at a time.
 type session struct {
 	kv     *kvclient.Client
 	caller *transport.Caller
@@ -115,6 +117,7 @@ func New(pdMembers []string, o Options) (*Client, error) {
 	return &Client{
 		net:         transport.New(pdMembers, o.ClusterID, o.TLS),
 		timeout:     o.Timeout,
+		routes:      kvclient.NewRoutes(),
 		idle:        make(chan *session, min(o.CallsMax, idleSessionsMax)),
 		slots:       make(chan struct{}, o.CallsMax),
 		queuedLocks: map[uint64][]kvclient.Lock{},
@@ -165,7 +168,8 @@ func (c *Client) withSession(ctx context.Context, f func(*kvclient.Client) error
 		s = &session{caller: c.net.NewCaller(), membersVersion: version}
 		// A write waits for its response until the context ends, since giving up only makes its
 		// outcome unknown.
-		s.kv = kvclient.NewCaller(s.caller, pdMembers, kvclient.Options{WriteTimeout: transport.Forever})
+		options := kvclient.Options{WriteTimeout: transport.Forever, Routes: c.routes}
+		s.kv = kvclient.NewCaller(s.caller, pdMembers, options)
 	}
 	if version != s.membersVersion {
 		s.kv.UsePD(pdMembers)

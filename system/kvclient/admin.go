@@ -170,7 +170,7 @@ func (c *Client) changeRegionVia(
 		return nil, fmt.Errorf("%s: %w: the region has no peers", label, ErrInvalid)
 	}
 	leader := region.FindPeerByID(r, first.GetId())
-	if known := c.cache.find(r.GetStartKey()); known != nil && known.region.GetId() == r.GetId() {
+	if known := c.routes.find(r.GetStartKey()); known != nil && known.region.GetId() == r.GetId() {
 		leader = known.leader
 	}
 	e := newEntry(r, leader)

@@ -10,7 +10,8 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// entry is a cached region. The region is never modified.
+// entry is a region with the route to its leader. The region is never modified. An attempt works on
+// a copy of the cached entry; see [Routes.update].
 type entry struct {
 	region *metapb.Region
 	// leader is the peer to which requests are sent.
@@ -19,6 +20,11 @@ type entry struct {
 	failedPeers int
 	// busyErrors counts the current peer's consecutive busy errors, across all operations.
 	busyErrors int
+
+	// cached is the entry of which this one is a copy, or nil.
+	cached *entry
+	// cachedLeader is the leader that the cached entry had when the two last agreed.
+	cachedLeader *metapb.Peer
 }
 
 // newEntry returns an entry with the given leader, or with the region's first peer if that is
@@ -28,6 +34,14 @@ func newEntry(r *metapb.Region, leader *metapb.Peer) *entry {
 		leader = r.GetPeers()[0]
 	}
 	return &entry{region: r, leader: leader}
+}
+
+// checkOut returns a copy of a cached entry.
+func (e *entry) checkOut() *entry {
+	own := *e
+	own.cached = e
+	own.cachedLeader = e.leader
+	return &own
 }
 
 // context returns the request context with the region's ID, epoch and leader.
@@ -100,7 +114,8 @@ func isNewerRegion(r, old *metapb.Region) bool {
 
 // remove removes e if it is still cached.
 func (c *cache) remove(e *entry) {
-	if i := slices.Index(c.entries, e); i >= 0 {
+	byStart := func(other *entry, key []byte) int { return bytes.Compare(other.region.GetStartKey(), key) }
+	if i, found := slices.BinarySearchFunc(c.entries, e.region.GetStartKey(), byStart); found && c.entries[i] == e {
 		c.entries = slices.Delete(c.entries, i, i+1)
 	}
 }

@@ -16,7 +16,7 @@
 //   - Any other error ([ErrNotExecuted], [ErrInvalid]): the operation had no effect and never will.
 //
 // A Client must be used only from the function that runs its Proc; it is not safe for concurrent
-// use.
+// use. Concurrent clients may share their [Routes].
 package kvclient
 
 import (
@@ -74,6 +74,9 @@ type Options struct {
 	ImmediateRetriesMax int
 	// ReadFrom selects the peers that serve reads. The default is Leader.
 	ReadFrom ReadFrom
+	// Routes, if not nil, replaces the client's own cache of regions and addresses. The clients
+	// that share it must have the same cluster, and Callers that accept the same addresses.
+	Routes *Routes
 	// PDChanged, if not nil, is called with a new PD member list before the client contacts any
 	// member on it. Transports use it to register the members' addresses.
 	PDChanged func(*ordealpb.PDMembers)
@@ -135,9 +138,8 @@ type Client struct {
 	// clusterID is the cluster ID in PD's last response.
 	clusterID uint64
 
-	cache cache
-	// stores caches the addresses of stores, by ID.
-	stores map[uint64]storeAddr
+	// routes caches the regions and the addresses of stores.
+	routes *Routes
 	// servedBy is the store that sent the last successful response.
 	servedBy uint64
 	// contacts is the result of the next TakeContacts.
@@ -152,6 +154,10 @@ type Client struct {
 	last *op
 	// locksResolvedBefore is the timestamp before which CollectGarbage has resolved all locks.
 	locksResolvedBefore uint64
+	// collectedRegion is the ID of the last region that CollectGarbage has visited.
+	collectedRegion uint64
+	// nextCollection is the earliest time at which CollectGarbage continues after the next region.
+	nextCollection world.Time
 }
 
 // New returns a client that runs on p and uses the given PD members. It panics if pd is empty.
@@ -164,7 +170,11 @@ func NewCaller(p Caller, pd []world.Addr, opts Options) *Client {
 	if len(pd) == 0 {
 		panic("client: missing placement driver address")
 	}
-	return &Client{p: p, opts: opts.withDefaults(), pd: pdleader.New(pd), stores: map[uint64]storeAddr{}}
+	routes := opts.Routes
+	if routes == nil {
+		routes = newPrivateRoutes()
+	}
+	return &Client{p: p, opts: opts.withDefaults(), pd: pdleader.New(pd), routes: routes}
 }
 
 // ServedBy returns the ID of the store that sent the last successful response, or 0 if there was
@@ -224,10 +234,7 @@ func (c *Client) attemptMin() time.Duration {
 // request for them goes to the peer on the given store. A wrong assumption is corrected like any
 // outdated route.
 func (c *Client) Assume(r *metapb.Region, store uint64) {
-	c.cache.entries = slices.DeleteFunc(c.cache.entries, func(e *entry) bool {
-		return region.Overlaps(e.region.GetStartKey(), e.region.GetEndKey(), r.GetStartKey(), r.GetEndKey())
-	})
-	c.cache.insert(newEntry(r, region.FindPeer(r, store)))
+	c.routes.replace(r, region.FindPeer(r, store))
 }
 
 // ReadFromFollower lets the given store serve the reads that are sent to it, even if it does not

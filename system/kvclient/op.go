@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"time"
 
 	"ordeal/internal/proto/errorpb"
@@ -46,6 +45,8 @@ type op struct {
 	attempts int
 	// parts counts the calls of run, such as one for each page of a scan.
 	parts int
+	// isRetry is set once an attempt of the current part has failed.
+	isRetry bool
 	// immediateRetries counts the current part's retries without backoff.
 	immediateRetries int
 	// notFound counts the current part's RegionNotFound errors.
@@ -126,6 +127,7 @@ func (o *op) run(attempt func() *failure) error {
 		if f == nil {
 			// The next part of the operation, if there is one, goes to another region and starts
 			// without a backoff.
+			o.isRetry = false
 			o.immediateRetries = 0
 			o.replicas = 0
 			o.notFound = 0
@@ -134,6 +136,7 @@ func (o *op) run(attempt func() *failure) error {
 		}
 
 		last = f
+		o.isRetry = true
 		act := f.cause.actions[o.class]
 		if f.cause == regionNotFound {
 			o.notFound++
@@ -165,12 +168,7 @@ func (o *op) run(attempt func() *failure) error {
 
 // countBusy switches to another peer after too many consecutive busy errors.
 func (o *op) countBusy(f *failure) {
-	if f.cause != serverIsBusy {
-		f.entry.busyErrors = 0
-		return
-	}
-	f.entry.busyErrors++
-	if f.entry.busyErrors == busyTriesMax {
+	if o.c.routes.countBusy(f.entry, f.cause == serverIsBusy) == busyTriesMax {
 		o.updateRoute(nextPeer, f.entry)
 	}
 }
@@ -182,16 +180,10 @@ func (o *op) updateRoute(act retryAction, e *entry) {
 	}
 	switch act {
 	case refresh:
-		o.c.cache.remove(e)
+		o.c.routes.evict(e)
 	case nextPeer, unknown:
 		// Even if this operation ends here, the next one should avoid the unresponsive store.
-		if !e.switchPeer() {
-			o.c.cache.remove(e)
-			e.failedPeers = 0
-			// Look up unresponsive stores again along with the region, since they may have
-			// restarted at another address.
-			maps.DeleteFunc(o.c.stores, func(_ uint64, a storeAddr) bool { return a.unanswered > 0 })
-		}
+		o.c.routes.switchPeer(e)
 	}
 }
 
@@ -292,7 +284,7 @@ func (o *op) receive(e *entry, storeID uint64, done StoreCall) (*ordealpb.Respon
 		return nil, &failure{cause: c, err: err, entry: e}
 	}
 	contact := o.c.addContact(e.region, storeID)
-	o.c.recordResponse(storeID, err == nil)
+	o.c.routes.recordResponse(storeID, err == nil)
 	if err != nil {
 		return fail(transportCause(err), err)
 	}
@@ -311,8 +303,7 @@ func (o *op) receive(e *entry, storeID uint64, done StoreCall) (*ordealpb.Respon
 	}
 
 	if o.replica == nil {
-		e.failedPeers = 0
-		e.busyErrors = 0
+		o.c.routes.recordServed(e)
 	}
 	o.c.servedBy = storeID
 	contact.Served = true
@@ -323,22 +314,24 @@ func (o *op) receive(e *entry, storeID uint64, done StoreCall) (*ordealpb.Respon
 // storeID. It reports whether the next attempt will use another peer or epoch.
 func (c *Client) applyRegionError(e *entry, storeID uint64, regionErr *errorpb.Error) bool {
 	if hint := regionErr.GetNotLeader().GetLeader(); hint.GetStoreId() != 0 && hint.GetId() != e.leader.GetId() {
-		e.leader = hint
-		e.busyErrors = 0
+		c.routes.setLeader(e, hint)
 		return true
 	}
 	if regionErr.GetStoreNotMatch() != nil {
 		// Another store has taken over the cached address.
-		delete(c.stores, storeID)
+		c.routes.forgetStore(storeID)
 	}
-	return c.cacheRegions(regionErr.GetEpochNotMatch().GetCurrentRegions(), e.leader.GetStoreId())
+	current := regionErr.GetEpochNotMatch().GetCurrentRegions()
+	inserted := c.cacheRegions(current, e.leader.GetStoreId())
+	// Another client that shares the routes may have cached the same regions first.
+	return inserted || (len(current) > 0 && c.routes.isSuperseded(e))
 }
 
 // cacheRegions caches regions returned by their leader on storeID. It reports whether any was new.
 func (c *Client) cacheRegions(regions []*metapb.Region, storeID uint64) bool {
 	inserted := false
 	for _, r := range regions {
-		if c.cache.insert(newEntry(r, region.FindPeer(r, storeID))) {
+		if _, isNew := c.routes.insert(r, region.FindPeer(r, storeID)); isNew {
 			inserted = true
 		}
 	}

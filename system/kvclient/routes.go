@@ -8,20 +8,23 @@ import (
 	"ordeal/world"
 )
 
-// locate returns the entry of the region that contains key, from the cache or else from PD.
+// locate returns an entry for the region that contains key, from the cache or else from PD.
 func (o *op) locate(key []byte) (*entry, *failure) {
-	if e := o.c.cache.find(key); e != nil {
-		return e, nil
+	e := o.c.routes.find(key)
+	if e == nil {
+		got, f := o.getRegion(key)
+		if f != nil {
+			return nil, f
+		}
+		// The cache may reject the region because it has a newer one for part of the range. Use the
+		// region for key anyway: if it is stale, the store rejects the request and returns the
+		// current regions.
+		e, _ = o.c.routes.insert(got.GetRegion(), got.GetLeader())
 	}
-	got, f := o.getRegion(key)
-	if f != nil {
-		return nil, f
+	// A retry follows the cache, since the silent store may be the leader after all.
+	if !o.isRetry {
+		o.c.routes.avoidSilent(e)
 	}
-	// The cache may reject the entry because it has a newer region for part of the range. Use the
-	// entry for key anyway: if it is stale, the store rejects the request and returns the current
-	// regions.
-	e := newEntry(got.GetRegion(), got.GetLeader())
-	o.c.cache.insert(e)
 	return e, nil
 }
 
@@ -41,42 +44,21 @@ func (o *op) getRegion(key []byte) (*pdpb.GetRegionResponse, *failure) {
 	return got, nil
 }
 
-// storeAddr is the cached address of a store.
-type storeAddr struct {
-	addr world.Addr
-	// unanswered counts the consecutive requests to this address that got no response.
-	unanswered int
-}
-
 // unansweredMax is the number of consecutive requests without a response after which a store is
 // looked up again. Operations may keep succeeding on other stores, as reads from any replica do,
 // and would then never notice that the store has restarted at another address.
 const unansweredMax = 8
 
-// recordResponse records whether a store responded at its cached address.
-func (c *Client) recordResponse(storeID uint64, responded bool) {
-	a := c.stores[storeID]
-	switch {
-	case !responded:
-		a.unanswered++
-	case a.unanswered == 0:
-		return
-	default:
-		a.unanswered = 0
-	}
-	c.stores[storeID] = a
-}
-
 // address returns the address of a store.
 func (o *op) address(storeID uint64) (world.Addr, *failure) {
-	cached, ok := o.c.stores[storeID]
+	cached, ok := o.c.routes.store(storeID)
 	if ok && cached.unanswered < unansweredMax {
 		return cached.addr, nil
 	}
 	addr, f := o.lookUpStore(storeID)
 	if ok && f != nil && f.cause != outOfTime {
 		// The store may return at the same address while PD is unavailable.
-		o.c.stores[storeID] = storeAddr{addr: cached.addr, unanswered: 1}
+		o.c.routes.setStore(storeID, storeAddr{addr: cached.addr, unanswered: 1})
 		return cached.addr, nil
 	}
 	return addr, f
@@ -96,6 +78,6 @@ func (o *op) lookUpStore(storeID uint64) (world.Addr, *failure) {
 	if err != nil {
 		return world.Addr{}, &failure{cause: storeUnknown, err: fmt.Errorf("store %d: %w", storeID, err)}
 	}
-	o.c.stores[storeID] = storeAddr{addr: addr}
+	o.c.routes.setStore(storeID, storeAddr{addr: addr})
 	return addr, nil
 }

@@ -120,7 +120,7 @@ type Lock struct {
 func (t *Txn) Locks() []Lock {
 	return xslices.Map(t.uncommitted, func(key []byte) Lock {
 		l := Lock{key: key, start: t.startTS, commit: t.commitTS}
-		if e := t.o.c.cache.find(mvcc.Encode(key)); e != nil {
+		if e := t.o.c.routes.find(mvcc.Encode(key)); e != nil {
 			l.Region = e.region.GetId()
 		}
 		return l
