@@ -3,9 +3,13 @@ package kvclient
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
@@ -39,7 +43,8 @@ func (c *Client) CollectExpired() error {
 }
 
 // CollectGarbage removes, one region at a time, the versions that no transaction at or after PD's
-// GC safe point can read.
+// GC safe point can read. It visits at most gcRegionsPerSecondMax regions per second, and does not
+// wake those that hibernate and have nothing to collect.
 //
 // If the retention period is positive, CollectGarbage also advances the safe points to the current
 // time minus that period. The new safe points take effect in the next run. Advancing them ends all
@@ -83,6 +88,10 @@ func (c *Client) CollectGarbage(keep time.Duration) error {
 	return err
 }
 
+// gcRegionsPerSecondMax bounds the rate at which garbage collection visits regions, and thus wakes
+// them. A pass over 10,000 regions takes at least 40 seconds.
+const gcRegionsPerSecondMax = 250
+
 // collectAll removes the garbage at safePoint from all regions, and resolves the locks of the
 // transactions that started up to locksUntil.
 func (c *Client) collectAll(safePoint, locksUntil uint64) (err error) {
@@ -93,10 +102,23 @@ func (c *Client) collectAll(safePoint, locksUntil uint64) (err error) {
 	return err
 }
 
-// collectPart is like collectAll for part of a region, starting at the encoded key from. next is
-// the key at which to continue if more is set.
-func (c *Client) collectPart(from []byte, safePoint, locksUntil uint64) (next []byte, more bool, err error) {
-	req := &ordealpb.CollectGarbageRequest{SafePoint: safePoint, LocksUntil: locksUntil, StartKey: from}
+// paceCollection waits until garbage collection may leave the region with the given ID. It returns
+// at once for a further part of the same region.
+func (c *Client) paceCollection(id uint64) {
+	if id == c.collectedRegion {
+		return
+	}
+	if wait := c.nextCollection.Sub(c.p.Now()); wait > 0 {
+		c.p.Sleep(wait)
+	}
+	c.collectedRegion = id
+	c.nextCollection = c.p.Now().Add(time.Second / gcRegionsPerSecondMax)
+}
+
+// requestCollection sends a request to the leader of the region that contains its start key. It
+// sends the request again, and wakes the region, if a hibernating leader cannot be confirmed.
+func (c *Client) requestCollection(req *ordealpb.CollectGarbageRequest) (*ordealpb.AdminResponse, error) {
+	from := req.GetStartKey()
 	resp, err := c.newOp(readOp, "collect garbage from", from).sendToKey(from, func(e *entry) wire.Call {
 		return &ordealpb.AdminRequest{
 			Context: e.context(),
@@ -104,9 +126,59 @@ func (c *Client) collectPart(from []byte, safePoint, locksUntil uint64) (next []
 		}
 	})
 	if err != nil {
+		return nil, err
+	}
+	c.paceCollection(firstRegion(resp).GetId())
+	status := resp.GetAdmin().GetStatus()
+	if !req.GetKeepHibernating() || status == nil || c.confirmLeader(firstRegion(resp), status) {
+		return resp.GetAdmin(), nil
+	}
+	waking := proto.CloneOf(req)
+	waking.KeepHibernating = false
+	return c.requestCollection(waking)
+}
+
+// confirmLeader reports whether a majority of r's voters still has the term of the leader that has
+// sent status. As with a read index, no later leader can then have committed a write before the
+// status was sent. Requests for a status wake no peer.
+func (c *Client) confirmLeader(r *metapb.Region, status *ordealpb.RegionStatus) bool {
+	var responsive, silent []*metapb.Peer
+	missing := region.CountVoters(r)/2 + 1
+	for _, p := range r.GetPeers() {
+		switch {
+		case !region.IsVoter(p):
+		case p.GetId() == status.GetLeader().GetId():
+			missing--
+		case c.routes.isSilent(p):
+			silent = append(silent, p)
+		default:
+			responsive = append(responsive, p)
+		}
+	}
+	// Silent stores come last, so that a dead one does not cost a timeout in each region.
+	for _, p := range slices.Concat(responsive, silent) {
+		if missing == 0 {
+			break
+		}
+		if other, _, err := c.Status(r, p); err == nil && other.GetTerm() == status.GetTerm() {
+			missing--
+		}
+	}
+	return missing == 0
+}
+
+// collectPart is like collectAll for part of a region, starting at the encoded key from. next is
+// the key at which to continue if more is set.
+func (c *Client) collectPart(from []byte, safePoint, locksUntil uint64) (next []byte, more bool, err error) {
+	got, err := c.requestCollection(&ordealpb.CollectGarbageRequest{
+		SafePoint:       safePoint,
+		LocksUntil:      locksUntil,
+		StartKey:        from,
+		KeepHibernating: true,
+	})
+	if err != nil {
 		return nil, false, err
 	}
-	got := resp.GetAdmin()
 	if err := c.resolveAll(got.GetLocks()); err != nil {
 		return nil, false, err
 	}

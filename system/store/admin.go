@@ -24,7 +24,9 @@ func (s *operations) onAdmin(p *peer, req request, a *ordealpb.AdminRequest) {
 	}
 	s.publishRequest(p, &req, a.GetContext())
 	p.hibernation.noteActivity(s.ticks)
-	s.markReady(p)
+	if !keepsHibernating(p, a.GetCollectGarbage()) {
+		s.markReady(p)
+	}
 	err := s.startAdmin(p, &req, a)
 	switch err := err.(type) {
 	case nil: // startAdmin has responded, or the response follows when the command is applied

@@ -43,6 +43,10 @@ func (g *garbageState) isClean() bool { return g.scannedClean && g.lastWriteTurn
 // committing it proves that the scan missed no lock that was acknowledged before the request. Locks
 // that were acquired later belong to uncommitted transactions. The outcome records of those
 // transactions are kept until another scan has found their locks.
+//
+// The exception is a hibernating leader that finds nothing, if the caller has offered to obtain
+// that proof itself. The region's safe point then stays behind, which is harmless: it protects only
+// the records that the region has deleted.
 func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGarbageRequest) error {
 	if !s.cfg.Txn {
 		return errors.New("collect garbage: cluster is not transactional")
@@ -78,11 +82,24 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 		Locks:   found.Locks,
 	})
 
+	resp := &ordealpb.AdminResponse{Regions: []*metapb.Region{p.region}, Locks: found.Locks, NextKey: next}
+	if keepsHibernating(p, c) && len(found.Ops) == 0 && len(found.Locks) == 0 {
+		resp.Status = p.status()
+		s.replyAdmin(req, p, resp)
+		return nil
+	}
+
+	s.markReady(p)
 	collect := &ordealpb.CollectGarbageCommand{SafePoint: c.GetSafePoint(), Ops: found.Ops}
 	cmd := adminCommand(p.region.GetRegionEpoch(), collect)
-	resp := &ordealpb.AdminResponse{Regions: []*metapb.Region{p.region}, Locks: found.Locks, NextKey: next}
 	regionErr := s.propose(p, wire.Marshal(cmd), proposal{admin: req, response: resp})
 	return asError(regionErr)
+}
+
+// keepsHibernating reports whether the leader p handles a request, which may be nil, without
+// waking. In a joint configuration, one majority would not confirm the leader.
+func keepsHibernating(p *peer, c *ordealpb.CollectGarbageRequest) bool {
+	return c.GetKeepHibernating() && p.hibernation.isHibernating() && !region.IsJoint(p.region)
 }
 
 // findGarbage scans part of the region, unless an earlier scan showed that the region is clean.

@@ -73,3 +73,59 @@ func TestOldVersionsAreCollected(t *testing.T) {
 		require.Len(t, left, 9*2, "want one state and one version per key on store %d", store)
 	}
 }
+
+// TestCollectionWakesOnlyRegionsWithGarbage checks that collections leave the other regions
+// hibernating.
+func TestCollectionWakesOnlyRegionsWithGarbage(t *testing.T) {
+	t.Parallel()
+	net := worldsim.DefaultNet()
+	net.Loss = 0
+	w := worldsim.New(worldsim.Config{Seed: 1, Net: net})
+	defer w.Close()
+	cfg := cluster.DefaultConfig()
+	cfg.Stores = 3
+	cfg.Store.Txn = true
+	cfg.PD.Schedulers = nil
+	const regions = 10
+	key := func(i int) []byte { return fmt.Appendf(nil, "k%d", i) }
+	for i := 1; i < regions; i++ {
+		cfg.SplitKeys = append(cfg.SplitKeys, mvcc.Encode(key(i)))
+	}
+	woken, collected := map[uint64]bool{}, map[uint64]bool{}
+	cfg.Store.Events = &event.Bus{}
+	event.On(&cfg.Store.Events.Woke, func(e event.Hibernation) { woken[e.Region] = true })
+	event.On(&cfg.Store.Events.GarbageRemoved, func(e event.GarbageRemoved) { collected[e.Region] = true })
+	c, err := New(w, cfg)
+	require.NoError(t, err)
+	require.NoError(t, c.Start())
+
+	done := false
+	w.Go(cluster.FirstClient, "c0", func(p world.Proc) {
+		defer func() { done = true }()
+		client := kvclient.New(p, cfg.PDAddrs(), kvclient.Options{})
+		for i := range regions {
+			_, err := client.Txn().Put(key(i), []byte("kept"))
+			require.NoError(t, err)
+		}
+		collect := func() {
+			p.Sleep(3 * time.Second) // the regions hibernate
+			clear(woken)
+			clear(collected)
+			for range 2 { // advance the safe point, and collect
+				require.NoError(t, client.CollectGarbage(time.Second))
+			}
+		}
+		collect()
+		collect()
+		require.Empty(t, woken)
+
+		_, err := client.Txn().Put(key(3), []byte("replaced"))
+		require.NoError(t, err)
+		r, _, err := client.LocateRegion(mvcc.Encode(key(3)))
+		require.NoError(t, err)
+		collect()
+		require.Equal(t, map[uint64]bool{r.GetId(): true}, woken)
+		require.Equal(t, woken, collected)
+	})
+	require.True(t, w.RunWhile(func() bool { return !done }, w.Now().Add(time.Minute)))
+}

@@ -2720,9 +2720,13 @@ type CollectGarbageRequest struct {
 	// The response includes the locks of transactions that started at or before this timestamp.
 	LocksUntil uint64 `protobuf:"varint,2,opt,name=locks_until,json=locksUntil,proto3" json:"locks_until,omitempty"`
 	// An encoded key, as stored in the region.
-	StartKey      []byte `protobuf:"bytes,3,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	StartKey []byte `protobuf:"bytes,3,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
+	// If set, a hibernating leader that finds neither garbage nor locks responds without waking, and
+	// includes its status. That response is valid only if a majority of the voters afterward has the
+	// same term, which the caller must verify. Earlier builds ignore this field.
+	KeepHibernating bool `protobuf:"varint,4,opt,name=keep_hibernating,json=keepHibernating,proto3" json:"keep_hibernating,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CollectGarbageRequest) Reset() {
@@ -2774,6 +2778,13 @@ func (x *CollectGarbageRequest) GetStartKey() []byte {
 		return x.StartKey
 	}
 	return nil
+}
+
+func (x *CollectGarbageRequest) GetKeepHibernating() bool {
+	if x != nil {
+		return x.KeepHibernating
+	}
+	return false
 }
 
 // ChangePeerRequest adds or removes one peer.
@@ -9117,13 +9128,14 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x0eexplicit_leave\x18\x02 \x01(\bR\rexplicitLeave\"=\n" +
 	"\fMergeRequest\x12-\n" +
 	"\x06target\x18\x01 \x01(\v2\x15.ordeal.metapb.RegionR\x06target\"\x19\n" +
-	"\x17ConsistencyCheckRequest\"t\n" +
+	"\x17ConsistencyCheckRequest\"\x9f\x01\n" +
 	"\x15CollectGarbageRequest\x12\x1d\n" +
 	"\n" +
 	"safe_point\x18\x01 \x01(\x04R\tsafePoint\x12\x1f\n" +
 	"\vlocks_until\x18\x02 \x01(\x04R\n" +
 	"locksUntil\x12\x1b\n" +
-	"\tstart_key\x18\x03 \x01(\fR\bstartKey\"z\n" +
+	"\tstart_key\x18\x03 \x01(\fR\bstartKey\x12)\n" +
+	"\x10keep_hibernating\x18\x04 \x01(\bR\x0fkeepHibernating\"z\n" +
 	"\x11ChangePeerRequest\x12<\n" +
 	"\vchange_type\x18\x01 \x01(\x0e2\x1b.ordeal.pdpb.ConfChangeTypeR\n" +
 	"changeType\x12'\n" +

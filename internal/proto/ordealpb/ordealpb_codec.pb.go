@@ -2427,6 +2427,9 @@ func (m *CollectGarbageRequest) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if m.KeepHibernating {
+		n += codec.SizeNumber(4<<3|codec.Varint, codec.Bool(m.KeepHibernating))
+	}
 	if len(m.StartKey) > 0 {
 		n += codec.SizeDelimited(3<<3|codec.Delimited, len(m.StartKey))
 	}
@@ -2446,6 +2449,9 @@ func (m *CollectGarbageRequest) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.KeepHibernating {
+		b = codec.PrependNumber(b, 4<<3|codec.Varint, codec.Bool(m.KeepHibernating))
 	}
 	if len(m.StartKey) > 0 {
 		b = codec.PrependBytes(b, 3<<3|codec.Delimited, m.StartKey)
@@ -2471,6 +2477,8 @@ func (m *CollectGarbageRequest) DecodeKnown(data []byte) bool {
 			m.LocksUntil = d.Number()
 		case 3<<3 | codec.Delimited:
 			m.StartKey = d.Bytes()
+		case 4<<3 | codec.Varint:
+			m.KeepHibernating = d.Number() != 0
 		default:
 			return false
 		}
