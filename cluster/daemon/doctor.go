@@ -18,8 +18,9 @@ var ErrNotProbed = errors.New("not probed")
 
 // Diagnose returns the problems of a cluster, most severe first, and PD's view, which is nil if PD
 // has no leader. The view can be several seconds old, so Diagnose also queries each node. If probe
-// is not nil, it must read from each region and return the errors by region ID.
-// Each problem is a text for the user that includes the remedy. A healthy cluster has none.
+// is not nil, it must read from each of the given regions, in order, and return the errors by
+// region ID. It is not called for most regions that hibernate; see replicaStates.readRegions. Each
+// problem is a text for the user that includes the remedy. A healthy cluster has none.
 func (c *StatusClient) Diagnose(
 	ctx context.Context, nodes Topology, probe func([]RegionView) map[uint64]error,
 ) ([]string, *View) {
@@ -46,7 +47,9 @@ func (c *StatusClient) Diagnose(
 	seen.splitBytes = c.splitSizes(ctx, reachable)
 	seen.now = time.Now()
 	if probe != nil {
-		seen.readErrors = probe(v.Regions)
+		replicas := c.replicaStates(ctx, reachable)
+		replicas.dropCaughtUp(v.Regions)
+		seen.readErrors = replicas.readRegions(v.Regions, probe)
 	}
 	seen.brokenKeys = c.brokenKeys(ctx, reachable)
 	return diagnose(v, seen), v

@@ -185,6 +185,7 @@ func (n *node) httpHandler() http.Handler {
 	if n.Role == RoleStore {
 		mux.HandleFunc("POST "+compactPath, n.serveCompact)
 		mux.HandleFunc("GET "+brokenKeysPath, n.serveBrokenKeys)
+		mux.HandleFunc("GET "+replicasPath, n.serveReplicas)
 	}
 	mux.HandleFunc("GET /{$}", servePage)
 	return mux

@@ -68,8 +68,13 @@ func (inv *invocation) hasPDLeader() bool {
 	return err == nil
 }
 
-// probesMax is the number of regions that are probed concurrently.
-const probesMax = 64
+const (
+	// probesMax is the number of regions that are probed concurrently.
+	probesMax = 64
+	// probesPerSecondMax bounds the rate of probes, each of which wakes its region or keeps it
+	// awake.
+	probesPerSecondMax = 500
+)
 
 // probe reads from each region and returns the errors by region ID. A proc stops at its first
 // error, which has used up the whole timeout. Regions that no proc reached are mapped to
@@ -79,18 +84,25 @@ func (inv *invocation) probe(regions []daemon.RegionView) map[uint64]error {
 	errs := slices.Repeat([]error{daemon.ErrNotProbed}, len(regions))
 	// next is the index of the next region. Only the proc that takes an index writes its error.
 	var next atomic.Int64
+	pace := time.NewTicker(time.Second / probesPerSecondMax)
+	defer pace.Stop()
+	options := kvclient.Options{
+		CallTimeout: min(callTimeout, inv.Timeout),
+		OpTimeout:   inv.Timeout,
+		Routes:      kvclient.NewRoutes(),
+	}
 	var probes sync.WaitGroup
 	for range min(probesMax, len(regions)) {
 		probes.Add(1)
 		inv.world.Go(cluster.FirstClient, "probe", func(p world.Proc) {
 			defer probes.Done()
-			options := kvclient.Options{CallTimeout: min(callTimeout, inv.Timeout), OpTimeout: inv.Timeout}
 			c := kvclient.New(p, inv.Topology.PDs(), options)
 			for {
 				i := int(next.Add(1)) - 1
 				if i >= len(regions) {
 					return
 				}
+				<-pace.C
 				errs[i] = c.Probe(regions[i].Start, txn)
 				if errs[i] != nil {
 					return
