@@ -18,8 +18,9 @@ const (
 	tolerancePercent = 10
 	// toleranceMin is the least such difference. PD does not even out smaller ones.
 	toleranceMin = 2
-	// awakeNoisePercent is the share of all replicas by which the number of awake ones must fall to
-	// count as progress.
+	// awakeNoisePercent is the share of all replicas that may be awake in a quiescent cluster. The
+	// consistency checks wake each changed region once per hour, so with thousands of regions, a few
+	// are always awake.
 	awakeNoisePercent = 1
 )
 
@@ -71,6 +72,9 @@ func (r *regionsRun) await(ctx context.Context, timeout time.Duration, step stri
 	return errors.Join(fmt.Errorf("%w (%d replicas are awake)", err, awake), countErr)
 }
 
+// awakeNoise returns the number of replicas that may be awake in a quiescent cluster.
+func (r *regionsRun) awakeNoise() int { return r.regions * replicas * awakeNoisePercent / 100 }
+
 // tolerance returns the accepted difference between a store's count and the given share.
 func tolerance(share int) int { return max(toleranceMin, share*tolerancePercent/100) }
 
@@ -121,15 +125,16 @@ func (v view) orphans(store uint64) (found []regionView) {
 	return found
 }
 
-// awaitQuiescence waits until the cluster is balanced and all replicas hibernate, at every poll for
-// settleTime. It records the time from begin until the first of those polls.
+// awaitQuiescence waits until the cluster is balanced and asleep at every poll for settleTime. It
+// records the time from begin until the first of those polls, and the awake replicas at the last.
 func (r *regionsRun) awaitQuiescence(ctx context.Context, phase string, begin time.Time) error {
-	check := func() error {
-		awake, err := r.countAwake(ctx)
+	var awake int
+	check := func() (err error) {
+		awake, err = r.countAwake(ctx)
 		if err != nil {
 			return err
 		}
-		if awake > 0 {
+		if awake > r.awakeNoise() {
 			return fmt.Errorf("%d replicas are awake", awake)
 		}
 		return r.checkSpread(ctx, r.regions)
@@ -150,14 +155,14 @@ func (r *regionsRun) awaitQuiescence(ctx context.Context, phase string, begin ti
 	})
 	if err == nil {
 		r.note(phase+": time until balanced and asleep, s", since.Sub(begin).Seconds())
+		r.note(phase+": awake replicas at the end", float64(awake))
 	}
 	return err
 }
 
 // awaitSteadyState waits until, for settleTime, no operator has run and the number of awake
-// replicas has not fallen. Unlike awaitQuiescence, it accepts replicas that stay awake.
+// replicas has not fallen by more than the noise. Any number of replicas may stay awake.
 func (r *regionsRun) awaitSteadyState(ctx context.Context) error {
-	noise := r.regions * replicas * awakeNoisePercent / 100
 	fewest, changed := math.MaxInt, time.Now()
 	return r.await(ctx, failoverTimeout, "settle", func() error {
 		awake, countErr := r.countAwake(ctx)
@@ -165,7 +170,7 @@ func (r *regionsRun) awaitSteadyState(ctx context.Context) error {
 		if err := errors.Join(countErr, viewErr); err != nil {
 			return err
 		}
-		if awake < fewest-noise {
+		if awake < fewest-r.awakeNoise() {
 			fewest, changed = awake, time.Now()
 		}
 		if len(v.Operators) > 0 {
