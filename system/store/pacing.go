@@ -87,6 +87,7 @@ func (s *pacer) serve(p *peer) bool {
 	}
 	reports := p.pacing.reportDue
 	if reports {
+		p.pacing.reportDue = false
 		s.pd.heartbeatRegion(p)
 	}
 	if p.hibernation.isHibernating() {

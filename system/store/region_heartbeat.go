@@ -18,7 +18,6 @@ import (
 
 // heartbeatRegion sends a region heartbeat to PD if p is the leader.
 func (s *pdClient) heartbeatRegion(p *peer) {
-	p.pacing.reportDue = false
 	if !p.isMember() || !p.group.IsLeader() {
 		return
 	}
