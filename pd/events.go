@@ -34,6 +34,8 @@ type Events struct {
 	RegionHandled event.Topic[RegionHandled]
 	// Dispatched is published when the leader has chosen the response to a region heartbeat.
 	Dispatched event.Topic[Dispatched]
+	// Scheduled is published on each tick, when the leader has started all operators that it can.
+	Scheduled event.Topic[Scheduled]
 	// OperatorStarted is published when the leader accepts an operator.
 	OperatorStarted event.Topic[OperatorStarted]
 	// OperatorEnded is published with an operator's outcome, but not for the operators that a
@@ -112,6 +114,17 @@ type Dispatched struct {
 	Command *pdpb.RegionHeartbeatResponse
 	// RepairPaused is true if the policy holds a pause of the replica checker, even an expired one.
 	RepairPaused bool
+}
+
+// Scheduled reports that the leader has no further operator to start.
+type Scheduled struct {
+	Source
+	// Stores holds the states of the stores on which the decisions were based.
+	Stores []core.StoreInfo
+	// Rules are the placement rules in effect.
+	Rules schedule.Rules
+	// BalancesRegions is true if balance-region is enabled and not paused.
+	BalancesRegions bool
 }
 
 // OperatorStarted is published when an operator is accepted.

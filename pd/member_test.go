@@ -318,6 +318,7 @@ func TestTicksCheckRegionsRoundRobin(t *testing.T) {
 	t.Parallel()
 	h := newMemberHarness(t, func(c *Config) { c.RegionsPerTick, c.Schedulers = 2, nil })
 	h.bootstrapCluster(3)
+	h.advance(h.cfg.ScheduleEvery, 1, 2, 3) // PD checks all regions when it finds new stores
 	// Insert the regions directly, bypassing heartbeat handling, so that only ticks find the
 	// missing replicas.
 	for _, line := range []string{

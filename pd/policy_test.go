@@ -10,6 +10,7 @@ import (
 	"ordeal/internal/engine"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
+	"ordeal/pd/schedule"
 )
 
 func policyRequest(req *ordealpb.PolicyRequest) *ordealpb.PDRequest {
@@ -62,7 +63,7 @@ func TestPolicyChangesArePersisted(t *testing.T) {
 		Pauses:     []*ordealpb.SchedulerPause{{Name: "balance-region", Milliseconds: 60_000}},
 	}
 	require.True(t, proto.Equal(want, got), "%v", got)
-	require.Equal(t, []uint64{3}, h.m.schedulers.EvictLeaderStores())
+	require.Equal(t, []uint64{3}, h.m.schedulers.Stores(schedule.KindEvictLeader))
 
 	// Restart partway through the pause, which then lasts another full minute.
 	h.now = h.now.Add(40 * time.Second)

@@ -48,6 +48,16 @@ func (m *Member) publishDispatched(snap *core.Snapshot, region uint64, cmd *pdpb
 	})
 }
 
+// publishScheduled publishes the end of a tick's scheduling decisions.
+func (m *Member) publishScheduled(snap *core.Snapshot) {
+	event.Publish(&m.cfg.Events.Scheduled, Scheduled{
+		Source:          m.source(),
+		Stores:          snap.Stores(),
+		Rules:           m.cfg.Rules,
+		BalancesRegions: m.schedulers.Runs(string(schedule.KindBalanceRegion), m.now),
+	})
+}
+
 // id returns the node ID that identifies the member in events.
 func (r *replica) id() world.NodeID { return world.NodeID(r.self) }
 

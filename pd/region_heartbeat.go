@@ -2,11 +2,13 @@ package pd
 
 import (
 	"errors"
+	"slices"
 
 	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/pd/core"
+	"ordeal/pd/schedule"
 	"ordeal/world"
 )
 
@@ -71,12 +73,25 @@ func (m *Member) respondToHeartbeats() {
 		return
 	}
 	snap := m.cluster.View(m.now)
+	round := m.newRound(snap)
+	// A heartbeat has no effect on operators if a newer one arrived in the same step.
+	isLatest := func(hb *pendingHeartbeat) bool { return snap.Region(hb.r.ID()) == hb.r }
+
+	// All operators end before any starts, so that the most urgent work gets their slots.
+	for i := range m.pendingHeartbeats {
+		if hb := &m.pendingHeartbeats[i]; isLatest(hb) {
+			_, end := m.ctl.Dispatch(snap, hb.r)
+			m.onOperatorEnded(end)
+			m.planner.Inspect(round, hb.r)
+		}
+	}
+	m.planner.Refill(round)
+
 	for i := range m.pendingHeartbeats {
 		hb := &m.pendingHeartbeats[i]
 		resp := &ordealpb.PDResponse{Id: hb.id}
-		// A heartbeat gets no command if a newer one arrived in the same step.
-		if snap.Region(hb.r.ID()) == hb.r {
-			if cmd := m.nextCommand(snap, hb.r); cmd != nil {
+		if isLatest(hb) {
+			if cmd := m.nextCommand(round, hb.r); cmd != nil {
 				resp.Body = &ordealpb.PDResponse_RegionHeartbeat{RegionHeartbeat: cmd}
 			}
 			m.publishDispatched(snap, hb.r.ID(), resp.GetRegionHeartbeat())
@@ -90,21 +105,12 @@ func (m *Member) respondToHeartbeats() {
 	m.pendingHeartbeats = m.pendingHeartbeats[:0]
 }
 
-// nextCommand advances the operator of r and returns its command. If there is none, it runs the
-// checkers on r, so that a repair need not wait for a tick. It returns nil if there is nothing to
-// send.
-func (m *Member) nextCommand(snap *core.Snapshot, r *core.RegionInfo) *pdpb.RegionHeartbeatResponse {
-	cmd, end := m.ctl.Dispatch(snap, r)
-	m.onOperatorEnded(end)
-	if cmd != nil {
-		return cmd
-	}
-
-	o := m.schedulers.Check(m.scheduleInput(snap), r)
-	if !m.tryAddOperator(o) {
-		return nil
-	}
-	cmd, end = m.ctl.Dispatch(snap, r)
+// nextCommand returns the command of the operator that r has or can get now, or nil if there is
+// nothing to send.
+func (m *Member) nextCommand(round *schedule.Round, r *core.RegionInfo) *pdpb.RegionHeartbeatResponse {
+	m.planner.StartFor(round, r)
+	m.awaitedRegions = slices.DeleteFunc(m.awaitedRegions, func(id uint64) bool { return id == r.ID() })
+	cmd, end := m.ctl.Dispatch(round.Snapshot, r)
 	m.onOperatorEnded(end)
 	return cmd
 }

@@ -21,66 +21,59 @@ func (m *Member) scheduleTick() {
 	m.counters.ScheduleTicks++
 	m.tombstoneEmptyStores()
 
-	// Ended operators free their share of the limits, and repairs get that share before balancing.
 	snap := m.cluster.View(m.now)
+	round := m.newRound(snap)
 	for _, end := range m.ctl.Sweep(snap) {
 		m.onOperatorEnded(end)
+		if r := snap.Region(end.Operator.Region); r != nil {
+			m.planner.Inspect(round, r)
+		}
 	}
-	checked := m.patrolRegions(snap)
-	m.runSchedulers(snap)
+	checked := m.patrolRegions(round)
+	m.planner.Tick(round)
+	m.publishScheduled(snap)
 
 	m.requestHeartbeats(snap, checked)
 	m.announceMembers(snap.Stores())
 }
 
 // patrolRegions runs the checkers on the next batch of regions, and returns that batch. They also
-// run at each heartbeat, but a hibernating region seldom sends one.
-func (m *Member) patrolRegions(snap *core.Snapshot) []*core.RegionInfo {
+// run at each heartbeat and when a store's condition changes, but the mere passing of time can give
+// a hibernating region work, such as a merge.
+func (m *Member) patrolRegions(round *schedule.Round) []*core.RegionInfo {
 	// A short batch has reached the last region, so the next tick starts over.
-	regions := snap.Scan(m.cursor, nil, m.cfg.RegionsPerTick)
+	regions := round.Snapshot.Scan(m.cursor, nil, m.cfg.RegionsPerTick)
 	m.cursor = nil
 	if n := len(regions); n == m.cfg.RegionsPerTick {
 		m.cursor = regions[n-1].Region.GetEndKey()
 	}
 	for _, r := range regions {
-		o := m.schedulers.Check(m.scheduleInput(snap), r)
-		m.tryAddOperator(o)
+		m.planner.Inspect(round, r)
 	}
 	return regions
 }
 
-// runSchedulers starts the operators of the schedulers that are not paused.
-func (m *Member) runSchedulers(snap *core.Snapshot) {
-	for _, s := range m.schedulers.Running(m.now) {
-		for range m.cfg.SchedulerOperatorsPerTick {
-			o := s.Schedule(m.scheduleInput(snap))
-			if !m.tryAddOperator(o) {
-				break
-			}
-		}
-	}
+// newRound returns a round of scheduling decisions on snap.
+func (m *Member) newRound(snap *core.Snapshot) *schedule.Round {
+	start := func(o *schedule.Operator) bool { return m.addOperator(o) == "" }
+	return &schedule.Round{Input: m.scheduleInput(snap), Schedulers: m.schedulers, Start: start}
 }
 
-// scheduleInput returns the input of one scheduling decision. It must be rebuilt after an operator
-// is added, since it includes the running operators.
+// scheduleInput returns the input of the scheduling decisions on snap.
 func (m *Member) scheduleInput(snap *core.Snapshot) schedule.Input {
 	rules := m.cfg.Merging.addTo(m.cfg.Rules, m.cfg.Stores)
 	rules.LocationLabels = schedule.LabelsInUse(rules.LocationLabels, snap)
-	rules.EvictLeaderStores = append(m.schedulers.EvictLeaderStores(), rules.EvictLeaderStores...)
+	rules.EvictLeaderStores = append(m.schedulers.Stores(schedule.KindEvictLeader), rules.EvictLeaderStores...)
 	return schedule.Input{
-		Snapshot: snap,
-		Running:  m.ctl.Running(snap),
-		Rand:     m.env.Rand,
-		NextID:   func() uint64 { return m.ids.allocate(1, m.saveIDs) },
-		Replicas: m.cfg.Replicas,
-		Timeout:  m.cfg.OperatorTimeout,
-		Rules:    rules,
+		Snapshot:          snap,
+		Running:           m.ctl.Running(snap),
+		Rand:              m.env.Rand,
+		NextID:            func() uint64 { return m.ids.allocate(1, m.saveIDs) },
+		Replicas:          m.cfg.Replicas,
+		Timeout:           m.cfg.OperatorTimeout,
+		Rules:             rules,
+		GrantLeaderStores: m.schedulers.Stores(schedule.KindGrantLeader),
 	}
-}
-
-// tryAddOperator starts o, which may be nil, and reports whether it was accepted.
-func (m *Member) tryAddOperator(o *schedule.Operator) bool {
-	return o != nil && m.addOperator(o) == ""
 }
 
 // addOperator starts an operator. It returns "" on success, or the reason for the rejection.
@@ -90,6 +83,7 @@ func (m *Member) addOperator(o *schedule.Operator) (reason string) {
 		return reason
 	}
 	m.counters.OperatorsStarted++
+	m.awaitHeartbeat(o.Region)
 	if event.HasSubscribers(&m.cfg.Events.OperatorStarted) {
 		event.Publish(&m.cfg.Events.OperatorStarted, OperatorStarted{
 			Member:   m.rep.id(),
@@ -100,12 +94,13 @@ func (m *Member) addOperator(o *schedule.Operator) (reason string) {
 	return ""
 }
 
-// onOperatorEnded counts and publishes an operator's outcome. A zero record means that no operator
-// has ended, and is ignored.
+// onOperatorEnded counts and publishes an operator's outcome, and offers its slot to the next one.
+// A zero record means that no operator has ended, and is ignored.
 func (m *Member) onOperatorEnded(e schedule.OperatorRecord) {
 	if e.Operator == nil {
 		return
 	}
+	m.planner.OnEnded(e.Operator)
 	switch e.Outcome {
 	case schedule.OutcomeFinished:
 		m.counters.OperatorsFinished++

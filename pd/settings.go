@@ -40,8 +40,6 @@ type Settings struct {
 	OperatorTimeout time.Duration
 	// Limits restricts the operators that run concurrently.
 	schedule.Limits
-	// SchedulerOperatorsPerTick limits the operators that each scheduler starts in one tick.
-	SchedulerOperatorsPerTick int
 	// Schedulers names the enabled checkers and schedulers; see schedule.Schedulers. The
 	// replica checker is always enabled.
 	Schedulers []string
@@ -69,7 +67,6 @@ func DefaultSettings() Settings {
 			LeaderTransfersMax:         16,
 			LeaderTransfersPerStoreMax: 4,
 		},
-		SchedulerOperatorsPerTick: 4,
 		Schedulers: []string{
 			string(schedule.KindIsolation),
 			string(schedule.KindBalanceRegion),
@@ -124,7 +121,6 @@ func (s Settings) validate() error {
 	check("OperatorsPerStoreMax", s.OperatorsPerStoreMax > 0, "positive")
 	check("LeaderTransfersMax", s.LeaderTransfersMax > 0, "positive")
 	check("LeaderTransfersPerStoreMax", s.LeaderTransfersPerStoreMax > 0, "positive")
-	check("SchedulerOperatorsPerTick", s.SchedulerOperatorsPerTick > 0, "positive")
 	check("TolerancePercent", s.Rules.TolerancePercent >= 0 && s.Rules.TolerancePercent <= 100, "between 0 and 100")
 	check("LocationLabels", len(s.Rules.LocationLabels) <= schedule.LocationLevels,
 		fmt.Sprintf("at most %d labels", schedule.LocationLevels))

@@ -38,7 +38,7 @@ func TestNamesOfSettingsAreFrozen(t *testing.T) {
 		"pd.rules.hot-bytes", "pd.rules.location-labels", "pd.rules.merge-bytes", "pd.rules.merge-keys",
 		"pd.rules.merge-load-max", "pd.rules.split-bytes", "pd.rules.split-keys",
 		"pd.rules.split-merge-interval", "pd.rules.tolerance-percent",
-		"pd.scheduler-operators-per-tick", "pd.schedulers", "pd.store-disconnect-after",
+		"pd.schedulers", "pd.store-disconnect-after",
 		"pd.store-down-after", "store.clock-drift", "store.region-split-bytes", "store.region-split-keys",
 	}, DefaultSettings().Values().Names())
 }
@@ -48,7 +48,9 @@ func TestRetiredSettingsAreReadable(t *testing.T) {
 	t.Parallel()
 	h := newMemberHarness(t)
 	h.bootstrapCluster(5)
-	record := &ordealpb.PlacementPolicy{Settings: "pd.replicas=5\nstore.region-merge-bytes=1024"}
+	record := &ordealpb.PlacementPolicy{
+		Settings: "pd.replicas=5\npd.scheduler-operators-per-tick=4\nstore.region-merge-bytes=1024",
+	}
 	h.m.outbox.put(engine.PDKey(keyPolicy), wire.Marshal(record))
 	h.m.provisional = nil
 	h.raiseTo(version.V5)

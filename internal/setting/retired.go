@@ -7,7 +7,10 @@ import (
 
 // retired lists the settings that earlier builds had. PD's log and the operators' files may still
 // contain them, so they must not keep a node from starting. Their names must not be used again.
-var retired = []string{"store.merge-rest-ticks", "store.region-merge-bytes", "store.region-merge-keys"}
+var retired = []string{
+	"pd.scheduler-operators-per-tick",
+	"store.merge-rest-ticks", "store.region-merge-bytes", "store.region-merge-keys",
+}
 
 // IsRetired reports whether name is a setting of an earlier build that no longer has an effect.
 func IsRetired(name string) bool { return slices.Contains(retired, name) }

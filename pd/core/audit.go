@@ -92,6 +92,9 @@ func (c *Counts) recount(r *RegionInfo, p *metapb.Peer) {
 	if r.Unmeasured || r.Leader == nil {
 		c.Unmeasured++
 	}
+	if r.Leader == nil {
+		c.Leaderless++
+	}
 	if r.IsPending(p.GetId()) {
 		c.Pending++
 	}

@@ -62,6 +62,7 @@ func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (HeartbeatResult, error) {
 		c.evicted.add(o)
 	}
 	c.accept(old, r)
+	c.trackMoves(old, r)
 	c.put(old, r)
 	return HeartbeatResult{Old: old, New: r, Evicted: evicted}, nil
 }

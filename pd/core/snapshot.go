@@ -2,8 +2,7 @@ package core
 
 import (
 	"bytes"
-	"cmp"
-	"slices"
+	"sort"
 
 	"ordeal/world"
 )
@@ -55,9 +54,9 @@ func (s *Snapshot) rolesOf(id uint64) *roleTrees {
 
 // find returns the index of a store in s.stores.
 func (s *Snapshot) find(id uint64) (i int, found bool) {
-	return slices.BinarySearchFunc(s.stores, id, func(info StoreInfo, id uint64) int {
-		return cmp.Compare(info.ID(), id)
-	})
+	// slices.BinarySearchFunc would copy each StoreInfo that it compares.
+	i = sort.Search(len(s.stores), func(i int) bool { return s.stores[i].ID() >= id })
+	return i, i < len(s.stores) && s.stores[i].ID() == id
 }
 
 // AscendByRole calls fn for each region in which the store has a peer with the given role, until fn

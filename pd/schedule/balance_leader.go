@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
 	"ordeal/pd/core"
 )
 
@@ -13,7 +15,7 @@ import (
 func BalanceLeader(in Input) *Operator {
 	count := func(s *core.StoreInfo) int64 { return int64(in.leaderCount(s)) }
 	targets := in.rankStores(count, leaderFilters...)
-	sources := in.rankStores(count, filterNotUp, filterTransferLimit)
+	sources := in.rankStores(count, filterNotUp, filterTransferLimit, filterGranted)
 	slices.Reverse(sources)
 	if len(targets) == 0 {
 		return nil
@@ -23,56 +25,93 @@ func BalanceLeader(in Input) *Operator {
 		if !in.isImbalanced(count(from)-count(targets[0]), 1, slack) {
 			break // the remaining sources have even fewer leaders
 		}
-		candidates := in.candidates(from.ID(), core.RoleLeader, func(r *core.RegionInfo) bool {
-			return allHealthy(in.Snapshot, r)
-		})
-		for _, to := range targets {
-			diff := count(from) - count(to)
-			if !in.isImbalanced(diff, 1, slack) {
-				break
+		for _, to := range targets[:min(len(targets), targetsMax)] {
+			if !in.isWorthTransferring(from, to, slack) {
+				continue
 			}
-			reason := fmt.Sprintf("s%d has %d more leaders than s%d", from.ID(), diff, to.ID())
-			for _, r := range candidates {
-				if in.transferConcentratesLoad(r, from, to) {
-					continue
-				}
-				if op := in.planTransfer(r, KindBalanceLeader, from.ID(), to.ID(), reason); op != nil {
+			follows := func(r *core.RegionInfo) bool {
+				return region.FindPeer(r.Region, to.ID()) != nil && allHealthy(in.Snapshot, r)
+			}
+			for _, r := range in.candidates(from.ID(), core.RoleLeader, follows) {
+				if op := in.planBalancingTransfer(r, from, to); op != nil {
 					return op
 				}
 			}
 		}
 	}
-	return in.transferToLightestStore(sources, targets, slack)
+	return in.transferToLightestStore(sources, targets[0], slack)
 }
 
 // transferToLightestStore returns an operator that transfers a leader to a follower on the store
 // with the fewest leaders, or nil.
-func (in Input) transferToLightestStore(sources, targets []*core.StoreInfo, slack int64) *Operator {
-	to := targets[0]
+func (in Input) transferToLightestStore(sources []*core.StoreInfo, to *core.StoreInfo, slack int64) *Operator {
+	sources = xslices.Filter(sources, func(from *core.StoreInfo) bool { return in.isWorthTransferring(from, to, slack) })
+	if len(sources) == 0 {
+		return nil
+	}
 	healthy := func(r *core.RegionInfo) bool { return allHealthy(in.Snapshot, r) }
 	for _, r := range in.candidates(to.ID(), core.RoleFollower, healthy) {
-		i := slices.IndexFunc(sources, func(s *core.StoreInfo) bool { return s.ID() == r.LeaderStore() })
-		if i < 0 {
+		from := xslices.Find(sources, func(s *core.StoreInfo) bool { return s.ID() == r.LeaderStore() })
+		if from == nil {
 			continue
 		}
-		diff := int64(in.leaderCount(sources[i]) - in.leaderCount(to))
-		if !in.isImbalanced(diff, 1, slack) || in.transferConcentratesLoad(r, sources[i], to) {
-			continue
-		}
-		reason := fmt.Sprintf("s%d has %d more leaders than s%d", sources[i].ID(), diff, to.ID())
-		if op := in.planTransfer(r, KindBalanceLeader, sources[i].ID(), to.ID(), reason); op != nil {
+		if op := in.planBalancingTransfer(r, from, to); op != nil {
 			return op
 		}
 	}
 	return nil
 }
 
+// planBalancingTransfer plans to transfer the leader of r between two stores. It returns nil if the
+// region does not allow that, or if the transfer would concentrate the load.
+func (in Input) planBalancingTransfer(r *core.RegionInfo, from, to *core.StoreInfo) *Operator {
+	if in.transferConcentratesLoad(r, from, to) {
+		return nil
+	}
+	reason := fmt.Sprintf("s%d has %d more leaders than s%d", from.ID(), in.leaderCount(from)-in.leaderCount(to), to.ID())
+	return in.planTransfer(r, KindBalanceLeader, from.ID(), to.ID(), reason)
+}
+
+// isWorthTransferring reports whether a leader should move between two stores now. A new PD leader
+// does not know the leaders of all regions yet, and assumes that the target leads the others.
+func (in Input) isWorthTransferring(from, to *core.StoreInfo, slack int64) bool {
+	diff := in.leaderCount(from) - in.leaderCount(to) - to.Counts.Leaderless
+	return in.isImbalanced(int64(diff), 1, slack) && !in.isPrematureTransfer(from, to)
+}
+
+// isPrematureTransfer is like isPrematureMove for leaders. It reports whether the transfer would
+// take either store past the mean while a store that suits better is only at its limit.
+func (in Input) isPrematureTransfer(from, to *core.StoreInfo) bool {
+	// The mean is sum/n, over the stores that could hold leaders.
+	var sum, n int
+	var lighterBusy, heavierBusy bool
+	stores := in.Snapshot.Stores()
+	for i := range stores {
+		s := &stores[i]
+		if s != from && rejectReason(in.dryRun(), s, leaderFilters...) != "" {
+			continue
+		}
+		sum += in.leaderCount(s)
+		n++
+		if !in.hasSlot(s.ID(), groupTransfers) {
+			lighterBusy = lighterBusy || in.leaderCount(s) < in.leaderCount(to)
+			heavierBusy = heavierBusy || in.leaderCount(s) > in.leaderCount(from)
+		}
+	}
+	overfills := (in.leaderCount(to)+1)*n > sum
+	overdrains := (in.leaderCount(from)-1)*n < sum
+	return (lighterBusy && (overfills || overdrains)) || (heavierBusy && overdrains)
+}
+
 // EvictLeader returns an operator that transfers one leader off a store, or nil.
 // Rules.EvictLeaderStores prevents other leaders from moving there.
 func EvictLeader(in Input, store uint64) *Operator {
+	if !in.hasSlot(store, groupTransfers) {
+		return nil
+	}
 	for _, r := range in.candidates(store, core.RoleLeader, func(*core.RegionInfo) bool { return true }) {
 		to := in.bestFollower(r)
-		if to == 0 || in.isEvicting(in.Snapshot.Store(to)) {
+		if to == 0 || in.isEvicting(in.Snapshot.Store(to)) || !in.hasSlot(to, groupTransfers) {
 			continue
 		}
 		reason := fmt.Sprintf("s%d is evicting leaders", store)
@@ -90,7 +129,10 @@ func GrantLeader(in Input, store uint64) *Operator {
 	if s == nil || rejectReason(in, s, filterNotUp, filterTransferLimit, filterEvicting) != "" {
 		return nil
 	}
-	for _, r := range in.candidates(store, core.RoleFollower, in.hasLiveLeader) {
+	mayLeave := func(r *core.RegionInfo) bool {
+		return in.hasLiveLeader(r) && filterGranted(in, in.Snapshot.Store(r.LeaderStore())) == ""
+	}
+	for _, r := range in.candidates(store, core.RoleFollower, mayLeave) {
 		reason := fmt.Sprintf("s%d is granted leaders", store)
 		if op := in.planTransfer(r, KindGrantLeader, r.LeaderStore(), store, reason); op != nil {
 			return op

@@ -3,6 +3,7 @@ package schedule
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -30,24 +31,38 @@ func BalanceRegion(in Input) *Operator {
 		if !in.isImbalanced(in.storeWeight(from)-in.storeWeight(targets[0]), 1, slack) {
 			break // the remaining sources are even lighter
 		}
-		candidates := in.movableRegions(from)
+		candidates := in.movableRegions(from, func(*core.RegionInfo) bool { return true })
 		for _, to := range targets[:min(len(targets), targetsMax)] {
-			diff := in.storeWeight(from) - in.storeWeight(to)
-			reason := fmt.Sprintf("s%d has weight %d more than s%d", from.ID(), diff, to.ID())
-			for _, r := range candidates {
-				if !in.isImbalanced(diff, weight(r), slack+in.sizeUncertainty(r, to)) {
-					continue
-				}
-				if !in.canMovePeer(r, from.ID(), to.ID()) || in.isPrematureMove(r, from, to) {
-					continue
-				}
-				if in.moveConcentratesLoad(r, from, to) {
-					continue
-				}
-				if op := in.planMove(r, KindBalanceRegion, reason, from.ID(), to.ID()); op != nil {
-					return op
-				}
+			if op := in.planBalancingMove(candidates, from, to, slack); op != nil {
+				return op
 			}
+		}
+	}
+	return nil
+}
+
+// planBalancingMove plans to move the first suitable candidate between two stores, or returns nil.
+func (in Input) planBalancingMove(candidates []*core.RegionInfo, from, to *core.StoreInfo, slack int64) *Operator {
+	diff := in.storeWeight(from) - in.storeWeight(to)
+	// If it is too early to move one region, the heavier ones can wait too.
+	prematureWeight := int64(math.MaxInt64)
+	for _, r := range candidates {
+		if weight(r) >= prematureWeight || !in.isImbalanced(diff, weight(r), slack+in.sizeUncertainty(r, to)) {
+			continue
+		}
+		if !in.canMovePeer(r, from.ID(), to.ID()) || in.moveConcentratesLoad(r, from, to) {
+			continue
+		}
+		if in.isPrematureMove(r, from, to) {
+			prematureWeight = weight(r)
+			continue
+		}
+		if in.hasJustLeft(r, to) {
+			continue // another region should go there instead
+		}
+		reason := fmt.Sprintf("s%d has weight %d more than s%d", from.ID(), diff, to.ID())
+		if op := in.planMove(r, KindBalanceRegion, reason, from.ID(), to.ID()); op != nil {
+			return op
 		}
 	}
 	return nil
@@ -64,12 +79,13 @@ func (in Input) sizeUncertainty(r *core.RegionInfo, to *core.StoreInfo) int64 {
 	return regions * (core.Weight(in.Rules.SplitBytes) - 1)
 }
 
-// movableRegions returns regions whose peer on the source store may be moved, in order of
-// preference. Those with many writes come last, since their new peer has more to catch up on.
-func (in Input) movableRegions(from *core.StoreInfo) []*core.RegionInfo {
+// movableRegions returns regions that satisfy want and whose peer on the source store may be moved,
+// in order of preference. Those with many writes come last, since their new peer has more to catch
+// up on.
+func (in Input) movableRegions(from *core.StoreInfo, want func(*core.RegionInfo) bool) []*core.RegionInfo {
 	var out []*core.RegionInfo
 	for _, role := range []core.Role{core.RolePending, core.RoleFollower, core.RoleLeader} {
-		movable := func(r *core.RegionInfo) bool { return in.isMovable(r, from, role) }
+		movable := func(r *core.RegionInfo) bool { return in.isMovable(r, from, role) && want(r) }
 		out = append(out, in.candidates(from.ID(), role, movable)...)
 	}
 	isHot := func(r *core.RegionInfo) uint64 { return boolToInt(in.isHot(r.Load.Writes())) }
@@ -93,9 +109,10 @@ func (in Input) isMovable(r *core.RegionInfo, from *core.StoreInfo, role core.Ro
 }
 
 // canMovePeer reports whether r's peer can move from the source store to the target store without
-// reducing the region's isolation.
+// reducing the region's isolation, and without making the target low on space.
 func (in Input) canMovePeer(r *core.RegionInfo, from, to uint64) bool {
-	return region.FindPeer(r.Region, to) == nil && in.keepsIsolation(r, from, to)
+	isFree := region.FindPeer(r.Region, to) == nil
+	return isFree && in.keepsIsolation(r, from, to) && in.hasSpaceFor(r, in.Snapshot.Store(to))
 }
 
 // keepsIsolation reports whether the target store is at least as isolated from r's other peers as
@@ -104,25 +121,19 @@ func (in Input) keepsIsolation(r *core.RegionInfo, from, to uint64) bool {
 	return in.isolationGain(r, from, to) >= 0
 }
 
-// isPrematureMove reports whether a move should be deferred. There are three reasons:
-//   - Balancing recently moved the region off the target store, so another region should go there
-//     instead.
+// isPrematureMove reports whether a move should be deferred. There are two reasons:
 //   - The move would take either store past the mean, and a lighter target is only temporarily
 //     busy. A peer would later have to move again.
 //   - The move would take the source below the mean, and a heavier store is only temporarily busy.
 //     The source would later have to be refilled from that store.
 func (in Input) isPrematureMove(r *core.RegionInfo, from, to *core.StoreInfo) bool {
-	if in.hasJustLeft(r, to) {
-		return true
-	}
-
 	// The mean is sum/n, over the stores that could hold the peer.
 	var sum, n int64
 	var lighterBusy, heavierBusy bool
 	stores := in.Snapshot.Stores()
 	for i := range stores {
 		s := &stores[i]
-		usable := s.State == core.StoreUp && rejectReason(in, s, filterLowSpace, filterSlow) == ""
+		usable := s.State == core.StoreUp && filterSlow(in, s) == "" && (s == from || in.hasSpaceFor(r, s))
 		if !usable || !in.keepsIsolation(r, from.ID(), s.ID()) {
 			continue
 		}
@@ -146,6 +157,5 @@ const moveBackCooldown = time.Minute
 
 // hasJustLeft reports whether balancing has moved r off a store within the moveBackCooldown.
 func (in Input) hasJustLeft(r *core.RegionInfo, s *core.StoreInfo) bool {
-	h := in.Running.history
-	return h != nil && h.hasMovedOff(r.ID(), s.ID(), in.Snapshot.Now().Add(-moveBackCooldown))
+	return in.Running.history().hasMovedOff(r.ID(), s.ID(), in.Snapshot.Now().Add(-moveBackCooldown))
 }

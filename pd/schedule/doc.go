@@ -5,6 +5,8 @@
 // repairs it, splits it or merges it. A scheduler compares the stores, and evens out their data,
 // their leaders or their load. [Schedulers] lists both kinds.
 //
+// The [Planner] calls them whenever a slot is free, most urgent work first.
+//
 // An Operator is a plan for one region: a few steps, each of which can detect its own completion.
 // The [Controller] executes operators by comparing each region heartbeat with the region's operator
 // and sending the next step in the response.

@@ -42,12 +42,12 @@ func relieves(from, to int64, moved uint64) bool {
 
 // leaderLoad returns the load of a store's leaders once the running operators finish.
 func (in Input) leaderLoad(s *core.StoreInfo) int64 {
-	return int64(s.Counts.LeaderLoad) + in.Running.stores[s.ID()].leaderLoad
+	return int64(s.Counts.LeaderLoad) + in.Running.influenceOn(s.ID()).leaderLoad
 }
 
 // writeLoad returns the write load of a store's peers once the running operators finish.
 func (in Input) writeLoad(s *core.StoreInfo) int64 {
-	return int64(s.Counts.WriteLoad) + in.Running.stores[s.ID()].writeLoad
+	return int64(s.Counts.WriteLoad) + in.Running.influenceOn(s.ID()).writeLoad
 }
 
 // transferConcentratesLoad reports whether r is hot, and transferring its leader between two stores
@@ -98,8 +98,8 @@ func (in Input) busiestStores(load func(*core.StoreInfo) int64, filters ...filte
 // balanceLeaderLoad transfers the hottest leader that it can from a busy store to the least loaded
 // eligible store. It returns nil if no transfer relieves a store.
 func (in Input) balanceLeaderLoad() *Operator {
-	targets := in.rankStores(in.leaderLoad, leaderFilters...)
-	for _, from := range in.busiestStores(in.leaderLoad, filterNotUp, filterTransferLimit) {
+	targets := in.rankStores(in.leaderLoad, slices.Concat(leaderFilters, []filter{filterLeaderless})...)
+	for _, from := range in.busiestStores(in.leaderLoad, filterNotUp, filterTransferLimit, filterGranted) {
 		for _, r := range in.hotRegions(from.ID(), core.Load.Total, core.RoleLeader) {
 			for _, to := range targets {
 				if !relieves(in.leaderLoad(from), in.leaderLoad(to), r.Load.Total()) {

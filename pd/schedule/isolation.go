@@ -22,6 +22,9 @@ const LocationLevels = 8
 // any value.
 func (in Input) isolationScore(r *core.RegionInfo, store, ignoredStore uint64) int {
 	labels := in.Rules.LocationLabels
+	if len(labels) == 0 {
+		return 0
+	}
 	s := in.Snapshot.Store(store)
 	sum := 0
 	for _, p := range r.Region.GetPeers() {
@@ -97,7 +100,7 @@ func (in Input) bestTargetFor(r *core.RegionInfo, replaced uint64) uint64 {
 // one zone, and copy the region twice. A busy store is always worth the wait. A disconnected store,
 // which may be restarting, is worth it only while the replaced peer is alive.
 func (in Input) isWorthAwaiting(r *core.RegionInfo, s *core.StoreInfo, replaced uint64) bool {
-	if region.FindPeer(r.Region, s.ID()) != nil || s.IsLowSpace() {
+	if region.FindPeer(r.Region, s.ID()) != nil || !in.hasSpaceFor(r, s) {
 		return false
 	}
 	source := in.Snapshot.Store(replaced)
@@ -129,6 +132,7 @@ func CheckIsolation(in Input, r *core.RegionInfo) *Operator {
 	}
 
 	// Find the move that improves the isolation most.
+	in.priority = PriorityPlacement
 	var from, to uint64
 	gain := 0
 	for _, p := range r.Region.GetPeers() {

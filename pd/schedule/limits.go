@@ -1,6 +1,7 @@
 package schedule
 
-// Limits restricts the operators that run concurrently.
+// Limits restricts the operators that run concurrently. A quarter of OperatorsMax and of
+// OperatorsPerStoreMax is reserved for repairs and for the administrator.
 type Limits struct {
 	// OperatorsMax is the maximum number of operators in total. Operators that only transfer
 	// leadership do not count.
@@ -44,12 +45,22 @@ func (g limitGroup) String() string {
 	return "operators"
 }
 
-// forGroup returns the operator limits of a group, in total and per store.
-func (l Limits) forGroup(group limitGroup) (all, perStore int) {
+// repairReserveDivisor reserves 1/repairReserveDivisor of the slots for moves, rounded down, for
+// repairs. A move may take minutes, and canceling it would waste its snapshot.
+const repairReserveDivisor = 4
+
+// forGroup returns the limits for a new operator of a group and a priority, in total and per store.
+// The running operators count toward them whatever their priority.
+func (l Limits) forGroup(group limitGroup, priority Priority) (all, perStore int) {
 	if group == groupTransfers {
 		return l.LeaderTransfersMax, l.LeaderTransfersPerStoreMax
 	}
-	return l.OperatorsMax, l.OperatorsPerStoreMax
+	all, perStore = l.OperatorsMax, l.OperatorsPerStoreMax
+	if priority < PriorityRepair {
+		all -= all / repairReserveDivisor
+		perStore -= perStore / repairReserveDivisor
+	}
+	return all, perStore
 }
 
 // groupCounts counts the operators of a limit group, in total and per store.

@@ -22,9 +22,13 @@ const (
 	catchUpTicks = 3
 	// operatorsPerStore is the per-store limit for operators and, separately, for leader transfers.
 	operatorsPerStore = 32
-	// operatorsPerTick is the number of operators that a scheduler may start per tick.
-	operatorsPerTick = 64
-	operatorTimeout  = time.Minute
+	operatorTimeout   = time.Minute
+	// downTicks is the number of ticks after which a dead store is down.
+	downTicks = 4
+	// reportLagTicks is the interval at which the used space of a store follows its regions.
+	reportLagTicks = 25
+	// compression is the factor by which a region's size exceeds the space that it uses.
+	compression = 2
 	// regionMiBMax is the maximum region size, at which stores would split it.
 	regionMiBMax = 96
 )
@@ -62,6 +66,17 @@ type model struct {
 	transfers        int
 	// movedBytes is the total size of the moved regions.
 	movedBytes uint64
+	planner    schedule.Planner
+	// started lists all operators in the order of their starts.
+	started []*schedule.Operator
+	// replicas is the desired number of peers per region.
+	replicas int
+	// dead is the set of stores that send no heartbeats.
+	dead map[uint64]bool
+	// capacity holds the capacities of the stores that report one, in bytes.
+	capacity map[uint64]uint64
+	// used holds the bytes that each store reports as used. They are updated every reportLagTicks.
+	used map[uint64]uint64
 }
 
 // newModel places regions of 1 to regionMiBMax MiB on all stores except the empty ones. The first
@@ -70,12 +85,16 @@ func newModel(o scale) (*model, error) {
 	m := &model{
 		scale:    o,
 		rng:      rand.New(rand.NewPCG(o.seed, 5)),
-		cluster:  core.NewCluster(core.Liveness{DisconnectAfter: 3 * time.Second, DownAfter: time.Hour}),
+		cluster:  core.NewCluster(core.Liveness{DisconnectAfter: 3 * time.Second, DownAfter: downTicks * time.Second}),
 		ctl:      schedule.NewController(limits(o.stores)),
 		stores:   uint64(o.stores),
 		lastID:   uint64((1 + replicas) * o.regions),
 		catchUp:  map[uint64]int{},
 		movedOff: map[[2]uint64]bool{},
+		replicas: replicas,
+		dead:     map[uint64]bool{},
+		capacity: map[uint64]uint64{},
+		used:     map[uint64]uint64{},
 	}
 	var err error
 	m.schedulers, err = schedule.NewSchedulerSet(string(schedule.KindReplica), string(schedule.KindBalanceRegion),
@@ -149,12 +168,33 @@ func (m *model) report(r *core.RegionInfo) error {
 }
 
 func (m *model) heartbeats() error {
-	for id := uint64(1); id <= m.stores; id++ {
-		if err := m.cluster.HeartbeatStore(&pdpb.StoreStats{StoreId: id}, m.now); err != nil {
+	for _, s := range m.cluster.Stores(m.now) {
+		id := s.ID()
+		if m.dead[id] {
+			continue
+		}
+		if m.ticks%reportLagTicks == 1 {
+			m.used[id] = s.Counts.Size / compression
+		}
+		capacity, used := m.capacity[id], m.used[id]
+		stats := &pdpb.StoreStats{StoreId: id, Capacity: capacity, UsedSize: used, Available: capacity - min(capacity, used)}
+		if err := m.cluster.HeartbeatStore(stats, m.now); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// round returns a round of the planner, which is valid until the next heartbeat.
+func (m *model) round() *schedule.Round {
+	start := func(o *schedule.Operator) bool {
+		if m.ctl.Add(o) != "" {
+			return false
+		}
+		m.started = append(m.started, o)
+		return true
+	}
+	return &schedule.Round{Input: m.input(), Schedulers: m.schedulers, Start: start}
 }
 
 func (m *model) input() schedule.Input {
@@ -167,7 +207,7 @@ func (m *model) input() schedule.Input {
 		Snapshot: view,
 		Running:  m.ctl.Running(view),
 		Rand:     m.rng,
-		Replicas: replicas,
+		Replicas: m.replicas,
 		Timeout:  operatorTimeout,
 		NextID: func() uint64 {
 			m.lastID++
@@ -179,6 +219,7 @@ func (m *model) input() schedule.Input {
 
 // tick advances time by one second and returns the number of operators started.
 func (m *model) tick() (started int, err error) {
+	before := len(m.started)
 	m.ticks++
 	m.now = m.now.Add(time.Second)
 	if err := m.heartbeats(); err != nil {
@@ -189,21 +230,8 @@ func (m *model) tick() (started int, err error) {
 			return 0, err
 		}
 	}
-	for i := 0; m.scale.production && i < m.cluster.RegionCount(); i++ {
-		if o := m.schedulers.Check(m.input(), m.cluster.At(i)); o != nil && m.ctl.Add(o) == "" {
-			started++
-		}
-	}
-	for _, scheduler := range m.schedulers.Running(m.now) {
-		for range operatorsPerTick {
-			o := scheduler.Schedule(m.input())
-			if o == nil || m.ctl.Add(o) != "" {
-				break
-			}
-			started++
-		}
-	}
-	return started, nil
+	m.planner.Tick(m.round())
+	return len(m.started) - before, nil
 }
 
 // advance sends a heartbeat for a region that has an operator, and executes the resulting command.
@@ -216,7 +244,13 @@ func (m *model) advance(id uint64) error {
 			return err
 		}
 	}
-	cmd, _ := m.ctl.Dispatch(m.cluster.View(m.now), r)
+	round := m.round()
+	cmd, end := m.ctl.Dispatch(round.Snapshot, r)
+	if end.Operator != nil {
+		m.planner.OnEnded(end.Operator)
+	}
+	m.planner.Inspect(round, r)
+	m.planner.Refill(round)
 	if cmd == nil {
 		return nil
 	}

@@ -17,7 +17,7 @@ func TestSchedulerSetChanges(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"joint-state", "replica", "evict-leader-3", "balance-region", "balance-leader"},
 		p.Names(), "names must be in execution order")
-	require.Equal(t, []uint64{3}, p.EvictLeaderStores())
+	require.Equal(t, []uint64{3}, p.Stores(KindEvictLeader))
 	running := func(now world.Time) (names []string) {
 		for _, s := range p.Running(now) {
 			names = append(names, s.Name)
@@ -36,7 +36,7 @@ func TestSchedulerSetChanges(t *testing.T) {
 	p.InheritPauses(old)
 	require.Equal(t, []string{"grant-leader-2", "balance-region"}, running(0))
 	require.NoError(t, p.Pause("balance-leader", 0))
-	require.Empty(t, p.EvictLeaderStores())
+	require.Empty(t, p.Stores(KindEvictLeader))
 	require.Equal(t, []string{"grant-leader-2", "balance-region", "balance-leader"}, running(0))
 	add := func(name string) error {
 		_, err := NewSchedulerSet(append(p.Names(), name)...)

@@ -50,7 +50,7 @@ func CheckMerge(in Input, r *core.RegionInfo) *Operator {
 	if !enabled || !in.isSmall(r) || !in.canMergeNow(r) {
 		return nil
 	}
-	if in.Running.history.mergeRolledBack(r, in.Snapshot.Now().Add(-in.Timeout)) {
+	if in.Running.history().mergeRolledBack(r, in.Snapshot.Now().Add(-in.Timeout)) {
 		return nil // the cause of the rollback may persist, and a frozen region serves no requests
 	}
 
@@ -92,7 +92,7 @@ func (in Input) planColocation(r, target *core.RegionInfo, reason string) *Opera
 	from := storesWithout(r.Region, target.Region)
 	to := storesWithout(target.Region, r.Region)
 	for _, store := range to {
-		if rejectReason(in, in.Snapshot.Store(store), targetFilters...) != "" {
+		if in.targetRejectReason(r, in.Snapshot.Store(store)) != "" {
 			return nil
 		}
 	}

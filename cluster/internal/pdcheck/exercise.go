@@ -217,6 +217,7 @@ func Exercise(env Env) error {
 	Watch(e.Events, e.report)
 	event.On(&e.Events.RegionHandled, func(pd.RegionHandled) { e.Checked(View, Repair) })
 	event.On(&e.Events.OperatorStarted, func(pd.OperatorStarted) { e.Checked(Operator) })
+	event.On(&e.Events.Scheduled, func(pd.Scheduled) { e.Checked(Space) })
 	event.On(&e.Events.StoreChanged, func(pd.StoreChanged) { e.Checked(StoreRemoval) })
 	mock := newMockCluster(e, st.cfg.Replicas)
 	e.act(changeAction, func() { e.inject(unreliable, memberNode, rounds+1) })

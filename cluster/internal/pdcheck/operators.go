@@ -13,6 +13,9 @@ import (
 	"ordeal/pd/schedule"
 )
 
+// reserveDivisor reserves 1/reserveDivisor of the limits on moves for repairs.
+const reserveDivisor = 4
+
 // operator is the record of an operator, with the combined effect of its steps.
 type operator struct {
 	*schedule.Operator
@@ -85,11 +88,14 @@ func replaced(r *regionState, removed []uint64, added []*metapb.Peer) []*metapb.
 	return append(xslices.Filter(r.GetPeers(), stays), added...)
 }
 
-// urgency ranks the operator: repair precedes placement, which precedes balancing.
+// urgency ranks the operator: repair precedes the relief of a store that is low on space, which
+// precedes placement, which precedes balancing.
 func (o *operator) urgency() schedule.Priority {
 	switch {
 	case o.is(schedule.KindReplica, schedule.KindJointState):
 		return schedule.PriorityRepair
+	case o.is(schedule.KindLowSpace):
+		return schedule.PrioritySpace
 	case o.is(schedule.KindBalanceRegion, schedule.KindBalanceLeader, schedule.KindHotRegion, schedule.KindScatter):
 		return schedule.PriorityBalance
 	}
@@ -175,8 +181,8 @@ func (l *leader) admissionProblem(o *operator) string {
 			group = append(group, other)
 		}
 	}
-	total := l.cfg.Limits.OperatorsMax
-	perStore := l.cfg.Limits.OperatorsPerStoreMax
+	isRepair := o.is(schedule.KindReplica) && l.risk(o.origin) > riskNone
+	total, perStore := l.moveLimits(isRepair || o.is(schedule.KindJointState, schedule.KindAdmin))
 	if o.onlyTransfers() {
 		total = l.cfg.Limits.LeaderTransfersMax
 		perStore = l.cfg.Limits.LeaderTransfersPerStoreMax
@@ -190,6 +196,16 @@ func (l *leader) admissionProblem(o *operator) string {
 		}
 	}
 	return ""
+}
+
+// moveLimits returns the limits for a new move, in total and per store. A quarter of each is
+// reserved for urgent moves.
+func (l *leader) moveLimits(isUrgent bool) (total, perStore int) {
+	total, perStore = l.cfg.Limits.OperatorsMax, l.cfg.Limits.OperatorsPerStoreMax
+	if isUrgent {
+		return total, perStore
+	}
+	return total - total/reserveDivisor, perStore - perStore/reserveDivisor
 }
 
 // moves returns the running operators that do more than transfer leadership.

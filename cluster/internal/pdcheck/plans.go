@@ -26,6 +26,7 @@ func (l *leader) planProblem(o *operator) string {
 		l.mergePlanProblem(o),
 		l.saferAlternative(o),
 		l.balanceProblem(o),
+		l.reliefProblem(o),
 		l.repetitionProblem(o),
 	)
 }
@@ -93,7 +94,8 @@ func (l *leader) optionalMoveProblem(o *operator) string {
 		return ""
 	}
 	for _, p := range r.GetPeers() {
-		mayLag := o.is(schedule.KindBalanceRegion) && isVoter(p) && slices.Contains(o.removed, p.GetStoreId())
+		mayLag := isVoter(p) && slices.Contains(o.removed, p.GetStoreId()) &&
+			o.is(schedule.KindBalanceRegion, schedule.KindLowSpace)
 		if !mayLag && !l.isHealthy(r, p) {
 			return fmt.Sprintf("it moves a region whose peer %s is not healthy", region.FormatPeer(p))
 		}
@@ -103,7 +105,7 @@ func (l *leader) optionalMoveProblem(o *operator) string {
 	}
 	gain := l.compareIsolation(o.rules, o.result(), r.GetPeers())
 	switch {
-	case gain < 0 && o.urgency() == schedule.PriorityBalance:
+	case gain < 0 && (o.urgency() == schedule.PriorityBalance || o.is(schedule.KindLowSpace)):
 		return "it reduces the isolation"
 	case gain <= 0 && o.is(schedule.KindIsolation):
 		return "it does not improve the isolation"

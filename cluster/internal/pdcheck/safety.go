@@ -117,7 +117,7 @@ func (l *leader) saferRemoval(o *operator) string {
 func (l *leader) saferTarget(o *operator) string {
 	for i := range l.view {
 		store := l.view[i].ID()
-		if len(o.added) != 1 || !l.isUp(store) || o.origin.peerOn(store) != nil || l.info(store).IsLowSpace() {
+		if len(o.added) != 1 || !l.isUp(store) || o.origin.peerOn(store) != nil || !l.hasAmpleSpace(store, o.origin) {
 			continue
 		}
 		other := replaced(o.origin, o.removed, []*metapb.Peer{{StoreId: store}})
@@ -128,12 +128,13 @@ func (l *leader) saferTarget(o *operator) string {
 	return ""
 }
 
-// targets returns the stores that can receive a peer of r now.
+// targets returns the stores that can certainly receive a peer of r now.
 func (l *leader) targets(r *regionState) (stores []uint64) {
 	moves := l.moves()
+	_, limit := l.moveLimits(l.risk(r) > riskNone)
 	for i := range l.view {
 		store := l.view[i].ID()
-		if l.targetProblem(r, store) == "" && countOn(moves, store) < l.cfg.Limits.OperatorsPerStoreMax {
+		if l.targetProblem(r, store) == "" && l.hasAmpleSpace(store, r) && countOn(moves, store) < limit {
 			stores = append(stores, store)
 		}
 	}
@@ -170,6 +171,8 @@ func (l *leader) omittedRepair(r *regionState) string {
 	}
 	hasTarget := len(l.targets(r)) > 0 && !l.mayAwaitTarget(r)
 	switch {
+	case l.mayYield(r):
+		return ""
 	case misplaced != nil && len(peers) <= l.cfg.Replicas && hasTarget:
 		return fmt.Sprintf("the peer %s can be replaced", region.FormatPeer(misplaced))
 	case misplaced != nil:
@@ -182,6 +185,37 @@ func (l *leader) omittedRepair(r *regionState) string {
 		return "a peer can be removed"
 	}
 	return ""
+}
+
+// The results of risk, from lowest to highest.
+const (
+	riskNone   = iota // the region has enough voters that work or may soon return
+	riskShort         // it has too few
+	riskQuorum        // it has too few, and survives no further failure
+)
+
+// risk ranks r by the urgency of its repair.
+func (l *leader) risk(r *regionState) int {
+	works := func(p *metapb.Peer) bool {
+		return isVoter(p) && (l.info(p.GetStoreId()).Alive || l.keepsPeers(p.GetStoreId()))
+	}
+	switch {
+	case xslices.Count(r.GetPeers(), works) >= l.cfg.Replicas:
+		return riskNone
+	case l.tolerance(r, r.GetPeers()) > 0:
+		return riskShort
+	}
+	return riskQuorum
+}
+
+// mayYield reports whether the repair of r may have to wait, because a more urgent region waits for
+// a running move to end.
+func (l *leader) mayYield(r *regionState) bool {
+	own := l.risk(r)
+	isMoreUrgent := func(other *regionState) bool {
+		return l.risk(other) > own || (region.IsJoint(other.Region) && own == riskNone)
+	}
+	return len(l.moves()) > 0 && slices.ContainsFunc(l.byStart.Values(), isMoreUrgent)
 }
 
 // mayAwaitTarget reports whether PD may be waiting for a store that cannot receive a peer of r now,
@@ -212,10 +246,9 @@ func (l *leader) mayAwaitTarget(r *regionState) bool {
 // canRepair reports whether r can change its members, and no operator or limit is in the way.
 func (l *leader) canRepair(r *regionState) bool {
 	moves := l.moves()
-	isAtLimit := func(p *metapb.Peer) bool {
-		return countOn(moves, p.GetStoreId()) >= l.cfg.Limits.OperatorsPerStoreMax
-	}
-	isLimited := len(moves) >= l.cfg.Limits.OperatorsMax || slices.ContainsFunc(r.GetPeers(), isAtLimit)
+	total, perStore := l.moveLimits(l.risk(r) > riskNone)
+	isAtLimit := func(p *metapb.Peer) bool { return countOn(moves, p.GetStoreId()) >= perStore }
+	isLimited := len(moves) >= total || slices.ContainsFunc(r.GetPeers(), isAtLimit)
 	if l.operatorOn(r.GetId()) != nil || isLimited || region.IsJoint(r.Region) {
 		return false
 	}

@@ -122,17 +122,15 @@ func (l *leader) keepsPeers(store uint64) bool {
 // targetProblem returns the reason why a store must not be chosen for a new peer of r, or "".
 func (l *leader) targetProblem(r *regionState, store uint64) string {
 	s := l.store(store)
-	free := s.stats.GetAvailable()
-	used := s.stats.GetUsedSize()
-	othersFillDisk := s.peers < newStorePeers || (used > 0 && free >= (used+free)/100*freePercentMin)
-	hasSpace := free >= s.stats.GetCapacity()/100*freePercentMin || (othersFillDisk && free > newStoreBytes)
 	switch {
 	case r.peerOn(store) != nil:
 		return "already has a peer"
 	case !l.isUp(store):
 		return "is not up"
-	case !hasSpace:
+	case s.isLow(0 /* growth */):
 		return "is low on space"
+	case s.isLow(int64(r.size)):
+		return "would be low on space"
 	case s.stats.GetIsBusy() || s.stats.GetReceivingSnapCount() >= snapshotsMax:
 		return "is overloaded"
 	}

@@ -37,6 +37,11 @@ var (
 		Title: "PD omits a repair",
 		Text:  "PD starts to repair a region as soon as it can.",
 	}
+	// Space covers the decision to leave the peers on a store that is low on space.
+	Space = checker.Property{
+		Title: "PD leaves replicas on a full store",
+		Text:  "PD moves replicas off a store that is low on space, if another store has space for them.",
+	}
 	// StoreRemoval covers the administrative states of stores.
 	StoreRemoval = checker.Property{
 		Title: "store with peers becomes a tombstone",
@@ -150,6 +155,7 @@ func Watch(events *pd.Events, report func(*checker.Violation)) {
 		leaderAt(e.Member, e.Input.Snapshot.Now()).onStarted(e)
 	})
 	event.On(&events.Dispatched, func(e pd.Dispatched) { leaderAt(e.Member, e.Now).onDispatched(e) })
+	event.On(&events.Scheduled, func(e pd.Scheduled) { leaderAt(e.Member, e.Now).onScheduled(e) })
 	event.On(&events.OperatorEnded, func(e pd.OperatorEnded) { leaderAt(e.Member, e.At).onEnded(e.OperatorRecord) })
 }
 

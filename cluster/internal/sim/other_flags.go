@@ -50,7 +50,6 @@ func lowestSettings() pd.Settings {
 		"pd.operators-per-store-max":        "1",
 		"pd.leader-transfers-max":           "1",
 		"pd.leader-transfers-per-store-max": "1",
-		"pd.scheduler-operators-per-tick":   "1",
 	})
 	wire.Must(err, "choose the lowest settings")
 	return lowest

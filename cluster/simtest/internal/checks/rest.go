@@ -56,6 +56,7 @@ var reactionOfOperator = map[schedule.Kind]reactions.Kind{
 	schedule.KindReplica:       reactions.Repair,
 	schedule.KindIsolation:     reactions.Repair,
 	schedule.KindJointState:    reactions.Repair,
+	schedule.KindLowSpace:      reactions.Repair,
 	schedule.KindSplit:         reactions.Rebalancing,
 	schedule.KindMerge:         reactions.Rebalancing,
 	schedule.KindBalanceRegion: reactions.Rebalancing,

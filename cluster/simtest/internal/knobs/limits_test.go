@@ -22,7 +22,6 @@ var fixedLimits = map[string]string{
 	"PD.Settings.Limits.OperatorsPerStoreMax":       "the recovery time limits assume it",
 	"PD.Settings.Limits.LeaderTransfersMax":         "the recovery time limits assume it",
 	"PD.Settings.Limits.LeaderTransfersPerStoreMax": "the recovery time limits assume it",
-	"PD.Settings.SchedulerOperatorsPerTick":         "the recovery time limits assume it",
 }
 
 var limitField = regexp.MustCompile(`Max$|Bytes|Keys|Batch|Window|PerTick|^Store\.Append\.`)

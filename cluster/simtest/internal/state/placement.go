@@ -34,6 +34,7 @@ var (
 var (
 	checkOperators  = DecisionCheck(pdcheck.Operator)
 	checkRepairs    = DecisionCheck(pdcheck.Repair)
+	checkSpace      = DecisionCheck(pdcheck.Space)
 	checkHeartbeats = DecisionCheck(pdcheck.View)
 	checkSettings   = DecisionCheck(pdcheck.Settings)
 	checkTombstones = DecisionCheck(pdcheck.StoreRemoval)
@@ -49,6 +50,7 @@ func (rs *Run) CountDecisions() {
 	event.On(&events.SettingsChanged, func(pd.SettingsChanged) { rs.CountChecks(checkSettings, 1) })
 	event.On(&events.RegionHandled, func(pd.RegionHandled) { rs.CountChecks(checkHeartbeats, 1) })
 	event.On(&events.Dispatched, func(pd.Dispatched) { rs.CountChecks(checkRepairs, 1) })
+	event.On(&events.Scheduled, func(pd.Scheduled) { rs.CountChecks(checkSpace, 1) })
 	event.On(&events.StoreChanged, func(pd.StoreChanged) { rs.CountChecks(checkTombstones, 1) })
 	event.On(&events.OperatorStarted, func(e pd.OperatorStarted) {
 		rs.CountChecks(checkOperators, 1)
