@@ -23,10 +23,12 @@ const replicasPath = "/replicas.json"
 type replicaState struct {
 	Region uint64 `json:"region"`
 	// Leader is the ID of the leader's store, or 0 if the replica knows no leader.
-	Leader      uint64 `json:"leader"`
-	Term        uint64 `json:"term"`
-	Applied     uint64 `json:"applied"`
-	Hibernating bool   `json:"hibernating"`
+	Leader  uint64 `json:"leader"`
+	Term    uint64 `json:"term"`
+	Applied uint64 `json:"applied"`
+	// Hibernating is false as soon as the replica waits for its turn to wake, since it may have
+	// lost its leader or its majority.
+	Hibernating bool `json:"hibernating"`
 }
 
 // serveReplicas serves replicasPath.
@@ -42,7 +44,7 @@ func (n *node) serveReplicas(w http.ResponseWriter, r *http.Request) {
 			Leader:      uint64(p.LeaderStore),
 			Term:        p.Term,
 			Applied:     p.Applied,
-			Hibernating: p.Hibernating,
+			Hibernating: p.Hibernating && !p.Paced,
 		}
 	}))
 }
