@@ -45,6 +45,26 @@ func TestHeartbeatRequestedFromHibernatingRegion(t *testing.T) {
 	require.Equal(t, "r1 v1 c3 to s1:2: AddLearnerNode s4:1001", pdtest.FormatCommand(h.sendRegionHeartbeat(line)))
 }
 
+func TestHeartbeatRequestedFromSuccessorOfDeadLeader(t *testing.T) {
+	t.Parallel()
+	h := newMemberHarness(t)
+	h.bootstrapCluster(3)
+	require.Nil(t, h.sendRegionHeartbeat("r1 [,) v1 c3 {s1:2,s2:3,s3:4} leader=1 term=5"))
+	h.advance(h.cfg.StoreDisconnectAfter, 2, 3)
+	require.Len(t, h.requestedHeartbeats(2, 3), 2)
+}
+
+func TestHeartbeatRequestedBeforeStoreIsRemoved(t *testing.T) {
+	t.Parallel()
+	h := newMemberHarness(t)
+	h.bootstrapCluster(4)
+	require.Nil(t, h.sendRegionHeartbeat("r1 [,) v1 c3 {s1:2,s2:3,s3:4} leader=1 term=5"))
+	h.advance(time.Second, 1, 2, 3, 4)
+	require.NoError(t, h.m.removeStore(&ordealpb.RemoveStoreRequest{StoreId: 4}))
+	h.advance(h.cfg.ScheduleEvery, 1, 2, 3, 4)
+	require.Equal(t, map[uint64][]uint64{1: {1}}, h.requestedHeartbeats(1, 2, 3, 4))
+}
+
 func TestHeartbeatRequestedAfterRestart(t *testing.T) {
 	t.Parallel()
 	h := newMemberHarness(t)
