@@ -216,6 +216,10 @@ func hasLaggingReplica(r RegionView, isMoving bool) bool {
 	})
 }
 
+// lowSpaceAdvice ends the finding about a store that is low on space, or full.
+const lowSpaceAdvice = "PD moves its replicas to stores that have ample space and keep them as well isolated. " +
+	"If this persists, delete data, free some space, or add such a store."
+
 // diagnose describes the problems of the regions and stores in v, most severe first.
 func diagnose(v *View, seen findings) (found []string) {
 	failed := failedStores(v, seen)
@@ -270,11 +274,10 @@ func diagnose(v *View, seen findings) (found []string) {
 		switch {
 		case s.Capacity > 0 && s.Available == 0:
 			found = append(found, fmt.Sprintf("Store %d is full. It serves reads and deletes, but its regions accept "+
-				"new data only while a majority of their stores have space. Delete data, free some space, "+
-				"or add a store.", s.ID))
+				"new data only while a majority of their stores have space. %s", s.ID, lowSpaceAdvice))
 		case s.LowSpace:
-			found = append(found, fmt.Sprintf("Store %d is low on space and receives no new regions. "+
-				"Free some space, or add a store.", s.ID))
+			found = append(found, fmt.Sprintf("Store %d is low on space and receives no new regions. %s",
+				s.ID, lowSpaceAdvice))
 		}
 	}
 	return found

@@ -18,7 +18,7 @@ const LowSpacePercent = 20
 
 // spaceLagPeriod bounds the time for which a move may be missing from a store's reports. PD waits
 // for one to two such periods, and then trusts the reports again.
-const spaceLagPeriod = 30 * time.Second
+const spaceLagPeriod = 15 * time.Second
 
 // KeepsFree reports whether the given percentage of the store's capacity would be free if its data
 // grew by growth bytes, which may be negative. It returns true for a store that does not report its

@@ -26,7 +26,7 @@ const (
 	// downTicks is the number of ticks after which a dead store is down.
 	downTicks = 4
 	// reportLagTicks is the interval at which the used space of a store follows its regions.
-	reportLagTicks = 25
+	reportLagTicks = 14
 	// compression is the factor by which a region's size exceeds the space that it uses.
 	compression = 2
 	// regionMiBMax is the maximum region size, at which stores would split it.
