@@ -22,7 +22,9 @@
 //
 // # Time for computing
 //
-// Code takes no time to run, unless SetPreemption makes it lose the processor when it reads a clock.
+// Code takes no time to run, unless SetPreemption makes it lose the processor when it reads a clock,
+// or SetWorkCost makes the turns of a node take time in proportion to their work. Such a node can be
+// overloaded.
 //
 // # Data loss in a crash
 //

@@ -28,11 +28,11 @@ func TestPause(t *testing.T) {
 
 func TestPausedInboxIsBounded(t *testing.T) {
 	t.Parallel()
-	_, got := sendNumbered(t, fixedLatency(), 2*pausedInboxMax, 100*time.Microsecond, func(w *World) {
+	_, got := sendNumbered(t, fixedLatency(), 2*inboxMax, 100*time.Microsecond, func(w *World) {
 		require.NoError(t, w.Pause(2))
-		w.After(time.Minute, func() { require.EqualValues(t, pausedInboxMax, w.Resume(2)) })
+		w.After(time.Minute, func() { require.EqualValues(t, inboxMax, w.Resume(2)) })
 	})
-	require.Len(t, got, pausedInboxMax)
+	require.Len(t, got, inboxMax)
 }
 
 // TestPauseHoldsBarriers checks that a paused node does not send the messages of completed

@@ -43,6 +43,8 @@ type node struct {
 	paused bool
 	// actors is indexed by actor number. It is nil while the node is down.
 	actors []actor
+	// processor makes turns take time.
+	processor processor
 	// stall is the extra duration of the current turn.
 	stall time.Duration
 	// stalledUntil is the earliest time of the node's next turn.
@@ -195,6 +197,7 @@ func (w *World) Incarnation(id world.NodeID) uint64 {
 func (w *World) boot(n *node) error {
 	n.incarnation++
 	n.stall = 0
+	n.processor.remaining = 0
 	n.stalledUntil = 0
 	envs := make([]world.Env, n.spec.Actors)
 	for i := range envs {
@@ -287,6 +290,7 @@ func (w *World) scheduleTurn(n *node, to uint16) {
 func (w *World) runTurn(n *node, actorID uint16) {
 	a := &n.actors[actorID]
 	a.queued = false
+	n.processor.beginTurn(len(a.inbox))
 	out := &w.effects
 	w.stepping = n
 	w.steppingActor = actorID
@@ -313,6 +317,7 @@ func (w *World) runTurn(n *node, actorID uint16) {
 	a.sums = a.sums[:0]
 
 	n.stall += w.samplePreemption(n, w.preemption.ActorMax)
+	n.stall += n.processor.takeSlice()
 	if n.stall > 0 {
 		w.delayEffects(n, actorID, out)
 	} else {

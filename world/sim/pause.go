@@ -8,14 +8,14 @@ import (
 	"ordeal/world"
 )
 
-// pausedInboxMax bounds the messages queued for an actor of a paused node, like a socket buffer.
-// Further messages are dropped.
-const pausedInboxMax = 4096
+// inboxMax bounds the messages queued for an actor of a paused or overloaded node, like a socket
+// buffer. Further messages are dropped.
+const inboxMax = 4096
 
-// isInboxFull reports whether a message to an actor must be dropped. Only a paused node limits its
-// inboxes.
+// isInboxFull reports whether a message to an actor must be dropped. Only a node that is paused or
+// has a work cost limits its inboxes.
 func (n *node) isInboxFull(actorID uint16) bool {
-	return n.paused && len(n.actors[actorID].inbox) >= pausedInboxMax
+	return (n.paused || n.processor.cost > 0) && len(n.actors[actorID].inbox) >= inboxMax
 }
 
 // Pause suspends a node, like SIGSTOP or a hypervisor. The node keeps its memory and its clock
@@ -80,8 +80,8 @@ func (w *World) RunAfterStep(f func()) {
 	w.queue.push(w.now, &event{kind: KindCallback, fn: f})
 }
 
-// delayEffects delays the effects of a stalled turn until the stall, and any pause in force at that
-// time, has ended. An earlier crash drops them.
+// delayEffects delays the effects of a stalled turn until the stall, the turn's work, and any pause
+// in force at that time have ended. An earlier crash drops them.
 func (w *World) delayEffects(n *node, actorID uint16, out *world.Effects) {
 	// As in the real world, timers count from the turn's reading of the clock.
 	w.applyEffects(n, actorID, &world.Effects{Timers: out.Timers})
@@ -96,10 +96,14 @@ func (w *World) delayEffects(n *node, actorID uint16, out *world.Effects) {
 	n.stall = 0
 	incarnation := n.incarnation
 	apply := func() { w.applyEffects(n, actorID, &late) }
-	endStall := func() {
+	var endStall func()
+	endStall = func() {
 		switch {
 		case !n.isRunning(incarnation):
 		// The effects are lost with the incarnation.
+		case n.processor.remaining > 0:
+			n.stalledUntil = w.timeAfter(n.processor.takeSlice())
+			w.queue.push(n.stalledUntil, &event{kind: KindCallback, fn: endStall})
 		case n.paused:
 			n.deferred = append(n.deferred, apply)
 		default:
