@@ -85,7 +85,7 @@ func serverNeeds() map[string]string {
 		needClocks, needHeldMessages, needDecommissions, needHealth,
 		needDiskDamage, needPDFaults, needPDOperators, needOtherClusters, needClientCalls, needDisasters,
 		needDelayPatterns,
-		needHeldWork,
+		needHeldWork, needWorkCosts,
 		needInterception, needDroppedMessages, needGarbledMessages,
 	} {
 		needs[c.String()] = storeOnly

@@ -121,6 +121,7 @@ func (b *stepBed) Visit(v target.Visit) (leave func()) {
 
 func (*fakeTarget) HoldApply(world.NodeID, uint64) func() uint64 { return func() uint64 { return 1 } }
 func (*fakeTarget) HoldTasks(world.NodeID) func() uint64         { return func() uint64 { return 1 } }
+func (*fakeTarget) Throttle(world.NodeID, time.Duration) uint64  { return 0 }
 func (*fakeTarget) StartFileErrors([]world.NodeID) func() (uint64, string) {
 	return func() (uint64, string) { return 1, "a sync" }
 }

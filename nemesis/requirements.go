@@ -52,6 +52,7 @@ var (
 	needStates        = requirementOf[target.StateWatch]("state-triggered faults")
 	needHeldMessages  = requirementOf[target.Internals]("holding individual messages")
 	needHeldWork      = requirementOf[target.Internals]("holding the work of a store")
+	needWorkCosts     = requirementOf[target.Internals]("a cost for the work of a store")
 	needRegions       = requirementOf[target.RegionMap]("region lookup")
 	needTransfers     = requirementOf[target.Transfers]("leader transfers")
 	needMembers       = requirementOf[target.Members]("membership changes")

@@ -14,7 +14,7 @@ const readsPerKeyMax = 32
 
 func init() { register(watchTurnWork) }
 
-// watchTurnWork checks the work of each turn's reads. Simulated computation takes no time, so
+// watchTurnWork checks the work of each turn's reads. Simulated reads take no time, so
 // clients would never notice a long turn.
 func watchTurnWork(ob *Observer) {
 	reads := map[world.NodeID]int{} // of each store's current turn

@@ -197,6 +197,25 @@ func TestCheckOfBalance(t *testing.T) {
 	})
 }
 
+func TestChecksOfOverload(t *testing.T) {
+	const step = "overload"
+	sc := scenario{regions: 20, plan: "then " + step + " seed(SEED)", tune: func(k *knobs.Knobs) {
+		k.Store.WakesPerTick = 2
+	}}
+	runSabotages(t, sc, []sabotage{
+		{check: "overload does not end", before: step, do: func(r saboteur) {
+			r.dropType("hibernate")
+		}},
+		{check: "store reacts at an unbounded rate", before: step, do: func(r saboteur) {
+			event.On(&r.Observer.Stores.Ticked, func(e event.Ticked) {
+				for range 10 {
+					event.Publish(&r.Observer.Stores.RegionReported, event.RegionReported{Store: e.Store})
+				}
+			})
+		}},
+	})
+}
+
 func TestChecksOfPDLeaders(t *testing.T) {
 	const step = "pd-rotation"
 	runSabotages(t, scenario{stores: 4, plan: "then " + step, tune: func(k *knobs.Knobs) { k.PDs = 3 }}, []sabotage{

@@ -39,9 +39,10 @@ type sabotage struct {
 
 // scenario describes a short run of a small cluster with the production settings.
 type scenario struct {
-	// workload defaults to "register", stores to 3, and duration to 200 ms.
+	// workload defaults to "register", stores to 3, regions to 3, and duration to 200 ms.
 	workload string
 	stores   int
+	regions  int
 	duration time.Duration
 	// join is the number of the stores that join later.
 	join int
@@ -96,7 +97,7 @@ func (sc scenario) execute(seed int, s *sabotage) (*harness.Summary, error) {
 		Stores:   cmp.Or(sc.stores, 3),
 		Join:     sc.join,
 		Replicas: 3,
-		Regions:  3,
+		Regions:  cmp.Or(sc.regions, 3),
 		Clients:  2,
 	}
 	if sc.isRealSize {

@@ -27,7 +27,7 @@ import (
 func TestEveryStepIsChosen(t *testing.T) {
 	t.Parallel()
 	missing := map[string]bool{}
-	quiet := []steps.Kind{steps.HealedCalls, steps.RealSize, steps.Disaster}
+	quiet := []steps.Kind{steps.HealedCalls, steps.Overload, steps.RealSize, steps.Disaster}
 	for _, k := range slices.Concat(steps.DuringSchedule, steps.AfterSchedule, quiet) {
 		require.False(t, missing[k.Name], "duplicate kind %s", k.Name)
 		require.NoError(t, nemesis.Selection(slices.Concat(k.Needs, k.Uses)).Check(), k.Name)
@@ -35,10 +35,7 @@ func TestEveryStepIsChosen(t *testing.T) {
 	}
 	for seed := uint64(0); len(missing) > 0; seed++ {
 		require.Less(t, seed, uint64(300), "never chosen: %v", slices.Sorted(maps.Keys(missing)))
-		cfg := state.Config{Clients: 8, Regions: 4, Duration: time.Second, Nemesis: nemesisNames(), Defaults: []string{state.RandomValue}}
-		if seed == 1 {
-			cfg.Regions = 20 // stores join
-		}
+		cfg := state.Config{Clients: 8, Duration: time.Second, Nemesis: nemesisNames(), Defaults: []string{state.RandomValue}}
 		r := assembleRun(configFor(cfg, []string{"register", "txn"}[seed%2], seed))
 		prepared, err := r.prepare(r.Config.Encode())
 		require.NoError(t, err)

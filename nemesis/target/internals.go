@@ -2,6 +2,7 @@ package target
 
 import (
 	"math/rand/v2"
+	"time"
 
 	"ordeal/world"
 )
@@ -14,6 +15,10 @@ type Internals interface {
 	HoldApply(store world.NodeID, region uint64) (release func() (entries uint64))
 	// HoldTasks is like HoldApply, and keeps a store's background tasks from running.
 	HoldTasks(store world.NodeID) (release func() (tasks uint64))
+	// Throttle sets the time that one unit of a store's work takes, which outlasts restarts. A cost of
+	// 0 restores the normal speed. It returns the number of the store's turns that any cost has slowed
+	// down so far.
+	Throttle(store world.NodeID, cost time.Duration) (slowTurns uint64)
 
 	// ForceCompaction makes the leader of a region drop its applied entries soon.
 	ForceCompaction(region uint64) error

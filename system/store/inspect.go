@@ -16,6 +16,10 @@ import (
 // while the node is stopped.
 func (s *Store) Peers() []event.Peer { return s.AppendPeers(nil) }
 
+// ActivePeers returns the number of peers that the next tick visits. It includes those that have
+// hibernated since the last one.
+func (s *Store) ActivePeers() int { return len(s.activePeers) }
+
 // AppendPeers appends the store's peers to a slice and returns it; see Peers.
 func (s *Store) AppendPeers(all []event.Peer) []event.Peer {
 	all = slices.Grow(all, len(s.sortedPeers))

@@ -16,7 +16,7 @@ type machineFaults struct {
 	faults map[world.NodeID]faultState
 	// anyFault is the union of faults.
 	anyFault faultState
-	// resumedAt is when a node was last resumed.
+	// resumedAt is when a node was last resumed, or ceased to be throttled.
 	resumedAt world.Time
 	// linkDelays holds the positive arguments of Delay, by sender and receiver.
 	linkDelays map[[2]world.NodeID]time.Duration
@@ -27,8 +27,8 @@ type machineFaults struct {
 // healthyAfter is how long the effects of a fault can last after it has ended.
 const healthyAfter = time.Second
 
-// Healthy reports whether the cluster has been free of pauses, holds, disk faults, degraded links
-// and clock jumps for at least one second.
+// Healthy reports whether the cluster has been free of pauses, holds, throttles, disk faults,
+// degraded links and clock jumps for at least one second.
 func (mf *machineFaults) Healthy() bool { return mf.anyFault.isOver(mf.sim.World.Now()) }
 
 // faultKind is a set of faults that make a cluster unhealthy.
@@ -47,6 +47,8 @@ const (
 	faultDelays
 	// faultHold is active while a store's entries or tasks are held.
 	faultHold
+	// faultThrottle is active while the work of a store takes time.
+	faultThrottle
 )
 
 // faultState describes the faults of one machine, of the links, or of the whole cluster.
@@ -110,6 +112,19 @@ func (mf *machineFaults) endPause(n world.NodeID) {
 		mf.resumedAt = mf.sim.World.Now()
 	}
 	mf.setFault(n, faultPause, false)
+}
+
+// setThrottled records whether the work of a store takes time.
+func (mf *machineFaults) setThrottled(n world.NodeID, isThrottled bool) {
+	if mf.isThrottled(n) && !isThrottled {
+		mf.resumedAt = mf.sim.World.Now()
+	}
+	mf.setFault(n, faultThrottle, isThrottled)
+}
+
+// isThrottled reports whether the work of a store takes time. Its ticks may then be arbitrarily late.
+func (mf *machineFaults) isThrottled(n world.NodeID) bool {
+	return mf.faults[n].active&faultThrottle != 0
 }
 
 // InjectDiskFault implements target.Disks.

@@ -74,6 +74,8 @@ type Sim struct {
 	changeFeed
 	// heldWork holds back the application of entries, and background tasks.
 	heldWork
+	// workCosts makes the work of stores take time.
+	workCosts
 	// confChanges tracks the membership changes that may still take effect.
 	confChanges
 	// comparisons checks each node's memory against what it would load from its disk.
@@ -107,6 +109,7 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	c.reconfigurations = reconfigurations{sim: c, changes: map[world.NodeID][]cluster.Change{}}
 	c.damage = damage{sim: c}
 	c.heldWork = heldWork{sim: c, holdCounts: map[world.NodeID]int{}}
+	c.workCosts = workCosts{sim: c}
 	c.machineFaults = machineFaults{
 		sim:        c,
 		faults:     map[world.NodeID]faultState{},

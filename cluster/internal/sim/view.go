@@ -39,7 +39,7 @@ func (c *Sim) Machine(node world.NodeID) event.Machine {
 		Blocked: s.diskStalled,
 		DiskLow: s.diskFault.Low,
 	}
-	if !m.Blocked && !c.World.Paused(node) {
+	if !m.Blocked && !c.World.Paused(node) && !c.isThrottled(node) {
 		m.ResponsiveFor = now.Sub(max(c.resumedAt, s.responsiveSince))
 	}
 	return m

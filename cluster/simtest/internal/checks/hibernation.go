@@ -58,17 +58,19 @@ func (h *Hibernation) SampleHibernation(when string) {
 	h.Samples = append(h.Samples, HibernationSample{When: when, Hibernating: hibernating, Peers: peers})
 }
 
+// MostHibernate reports whether at least HibernatePercent of the peers hibernate.
+func (h *Hibernation) MostHibernate() bool {
+	hibernating, peers := h.Cluster.CountHibernating()
+	return hibernating*100 >= peers*HibernatePercent
+}
+
 // AwaitMostHibernate waits until most regions hibernate, if the cluster has too many regions to
 // keep them all awake. In such a cluster, hibernation is as essential as correctness.
 func (h *Hibernation) AwaitMostHibernate(when string) {
 	if h.Config.Regions > knobs.ManyRegions {
-		var hibernating, peers int
-		enough := func() bool {
-			hibernating, peers = h.Cluster.CountHibernating()
-			return hibernating*100 >= peers*HibernatePercent
-		}
 		h.CountChecks(checkHibernation, 1)
-		if ok := h.Poll(hibernateTimeout, state.ProgressInterval, enough); !ok {
+		if ok := h.Poll(hibernateTimeout, state.ProgressInterval, h.MostHibernate); !ok {
+			hibernating, peers := h.Cluster.CountHibernating()
 			h.Violate(checkHibernation, "only %d of %d peers hibernate after %v of idleness (%s)",
 				hibernating, peers, hibernateTimeout, when)
 		}

@@ -34,10 +34,10 @@ const (
 	// movesPercent bounds the number of balancing moves, as a percentage of the necessary moves.
 	// Peers move one at a time to the emptiest store, so few peers move twice.
 	movesPercent = 110
-	// slowVerdictElections bounds the time for which a healed disk counts as slow, in election
+	// SlowVerdictElections bounds the time for which a healed disk counts as slow, in election
 	// timeouts. It covers the window of the measurement, the probation after a relapse, and the
 	// reports to PD.
-	slowVerdictElections = 3 * diskhealth.WindowPeriods
+	SlowVerdictElections = 3 * diskhealth.WindowPeriods
 )
 
 // Balance summarizes the peer moves of a run in which stores joined.
@@ -97,7 +97,7 @@ func (j *Joining) PDFaults(rng *rand.Rand, selection nemesis.Selection) nemesis.
 // CheckPlacement reports the imbalance.
 func (j *Joining) AwaitFastStores() {
 	isSlow := func(s core.StoreInfo) bool { return s.State == core.StoreUp && s.SlowScore >= core.SlowScoreThreshold }
-	j.Poll(j.Knobs.Elections(slowVerdictElections), state.IdlePollInterval, func() bool {
+	j.Poll(j.Knobs.Elections(SlowVerdictElections), state.IdlePollInterval, func() bool {
 		return !slices.ContainsFunc(j.Cluster.PD().Stores(), isSlow)
 	})
 }

@@ -49,6 +49,14 @@ var (
 		text:  "at most " + phrase.Plural(knobs.ManyRegions, "region"),
 		holds: func(r *Set) bool { return r.Config.Regions <= knobs.ManyRegions },
 	}
+	hasRegionsToOverload = precondition{
+		text:  "at least " + phrase.Plural(overloadRegionsMin, "region"),
+		holds: func(r *Set) bool { return r.Config.Regions >= overloadRegionsMin },
+	}
+	hibernates = precondition{
+		text:  "settings with which idle regions hibernate",
+		holds: func(r *Set) bool { return r.Knobs.Store.HibernateTicks > 0 },
+	}
 	hasJoiningStores = precondition{
 		text:  "spare stores that start empty; see `-regions`",
 		holds: func(r *Set) bool { return r.Config.Join > 0 },

@@ -19,7 +19,7 @@ func TestStepsPage(t *testing.T) {
 		return xslices.Join(names, ", ", func(name string) string { return "`" + name + "`" })
 	}
 	var text strings.Builder
-	for i, k := range slices.Concat(DuringSchedule, AfterSchedule, []Kind{HealedCalls, RealSize, Disaster}) {
+	for i, k := range slices.Concat(DuringSchedule, AfterSchedule, []Kind{HealedCalls, Overload, RealSize, Disaster}) {
 		step := nemesis.Step{Concurrent: i < len(DuringSchedule)}
 		isQuiet := i >= len(DuringSchedule)+len(AfterSchedule)
 		fmt.Fprintf(&text, "### %s\n\n%s\n", k.Name, testutil.Wrap(testutil.Sentence(k.About), ""))

@@ -194,6 +194,21 @@ var (
 		},
 		run: func(r *Set, _ *harness.StepRun) { callHealedAPI(r.Script) },
 	}
+	// Overload needs an idle cluster.
+	Overload = Kind{
+		StepKind: harness.StepKind{
+			Name:      "overload",
+			About:     "slow stores are overloaded for a while, and must then hibernate again by themselves",
+			Once:      true,
+			PerRun:    1,
+			Needs:     []string{throttleVariant},
+			Uses:      []string{"kill/store"},
+			Selective: true,
+		},
+		requires:     []precondition{hibernates, hasRegionsToOverload},
+		takesReplica: true,
+		run:          (*Set).runOverload,
+	}
 	// RealSize leaves slow links behind.
 	RealSize = Kind{
 		StepKind: harness.StepKind{

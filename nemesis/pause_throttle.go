@@ -1,0 +1,71 @@
+package nemesis
+
+import (
+	"slices"
+	"time"
+
+	"ordeal/internal/xrand"
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+var throttles = Variant{
+	Name:      "pause/throttle",
+	About:     "stores are short of processor time",
+	storesMin: 1,
+	traits:    outlastsTimeouts,
+	lasts:     true,
+	needs:     []requirement{needWorkCosts},
+	generate:  randomThrottle,
+	forms: []form{{
+		text:      "throttle {Nodes} cost({Cost:1ns..1s})",
+		prototype: Throttle{},
+		about: "makes each unit of the stores' work take TIME, during which their further events queue up. A " +
+			"turn or an event is one unit, and a message or the tick of a replica is four. On a real machine, " +
+			"a unit takes about 1 µs. The cost outlasts a restart",
+		step: "makes each unit of work take {Cost} on {Nodes}",
+	}},
+}
+
+// Throttle makes the work of stores take time, as on a machine that gets a small share of a core.
+// Unlike a pause, it delays a store in proportion to its work, so the reactions to a delay can cause
+// further delays.
+type Throttle struct {
+	// Nodes selects the stores, whether or not they are up.
+	Nodes Selector
+	// Cost is the duration of one unit of work.
+	Cost time.Duration
+}
+
+// slowTurns is the evidence of a throttle.
+var slowTurns = unit{"turn", "slowed down"}
+
+// apply throttles the stores until the fault is healed. The highest cost of all faults applies.
+func (f Throttle) apply(_ world.Proc, t target.Target) (Evidence, error) {
+	nodes := f.Nodes.resolve(t)
+	for _, n := range nodes {
+		var turns uint64
+		set := func(all []time.Duration) error {
+			turns = capability[target.Internals](t).Throttle(n, slices.Max(append(all, 0)))
+			return nil
+		}
+		var turnsBefore uint64
+		done := func() { rowOf(t).count(slowTurns, turns-turnsBefore) }
+		s := subject{kind: world.NodeDisturbed, node: n, aspect: slowTurns}
+		if err := share(t, s, f.Cost, set, done); err != nil {
+			return Evidence{}, err
+		}
+		turnsBefore = turns
+	}
+	return withoutEffect("%s throttled", formatNodes(t, nodes)), nil
+}
+
+// The bounds of a generated cost, for a cluster with few regions. At the lower one, only the requests
+// of clients overload a store. At the upper one, its heartbeats do.
+const throttleCostMin, throttleCostMax = 20 * time.Microsecond, 5 * time.Millisecond
+
+// randomThrottle throttles one store or all of them, with equal probability.
+func randomThrottle(g *generator) Fault {
+	cost := xrand.LogBetween(g.rng, throttleCostMin, throttleCostMax).Truncate(time.Microsecond)
+	return Throttle{Nodes: xrand.Pick(g.rng, g.leaderOrStore(2), everyStore), Cost: cost}
+}
