@@ -10,7 +10,8 @@ import "math/bits"
 //
 //   - to leave its hibernation because of another store,
 //   - to continue for each election timeout that it spends without a leader, and so to campaign or
-//     to query PD, and
+//     to query PD,
+//   - to wake for a consistency check, and
 //   - to repeat a report that PD has lost.
 //
 // A queued peer is not ticked, and costs nothing. The store serves Config.WakesPerTick peers in each
@@ -45,6 +46,9 @@ type pacing struct {
 	mayCampaign bool
 	// reportDue is set if the leader must send a region heartbeat when it is served.
 	reportDue bool
+	// checkDue is set if the leader must start a consistency check when it is served, unless it has
+	// woken by then.
+	checkDue bool
 }
 
 // tick renews the budget, and spends it on the oldest peers.
@@ -90,12 +94,17 @@ func (s *pacer) serve(p *peer) bool {
 		p.pacing.reportDue = false
 		s.pd.heartbeatRegion(p)
 	}
+	checks := p.pacing.checkDue && p.hibernation.isHibernating() && p.group.IsLeader()
+	p.pacing.checkDue = false
+	if checks {
+		_ = s.hashes.proposeCheck(p, nil) // on failure, the next check retries
+	}
 	if p.hibernation.isHibernating() {
 		return s.hibernator.reconsider(p) || reports
 	}
 	s.startTicks(p)
 	p.pacing.mayCampaign = s.isElectionDue(p)
-	return p.pacing.mayCampaign || reports
+	return p.pacing.mayCampaign || reports || checks
 }
 
 // isElectionDue reports whether the next tick of the awake peer p completes an election timeout
@@ -148,6 +157,12 @@ func (s *pacer) onVoteRequest(p *peer) {
 // reportLater makes the leader p send a region heartbeat when it is served.
 func (s *pacer) reportLater(p *peer) {
 	p.pacing.reportDue = true
+	s.add(p)
+}
+
+// checkLater makes the hibernating leader p start a consistency check when it is served.
+func (s *pacer) checkLater(p *peer) {
+	p.pacing.checkDue = true
 	s.add(p)
 }
 
