@@ -51,6 +51,9 @@ func PositionQuery(snapshot *Message) *Message {
 // IsVoteGranted reports whether m grants a vote (not a pre-vote).
 func IsVoteGranted(m *Message) bool { return m.GetType() == raftpb.MsgVoteResp && !m.GetReject() }
 
+// IsPreVote reports whether m requests a pre-vote.
+func IsPreVote(m *Message) bool { return m.GetType() == raftpb.MsgPreVote }
+
 // IsPreVoteGranted reports whether m grants a pre-vote.
 func IsPreVoteGranted(m *Message) bool {
 	return m.GetType() == raftpb.MsgPreVoteResp && !m.GetReject()

@@ -32,7 +32,8 @@ var nodeTunables = map[string][]string{
 		"store.stale-check-ticks", "store.down-peer-ticks", "store.hibernate-ticks",
 		"store.hibernate-report-ticks", "store.log-grace-ticks",
 		"store.measure-sizes", "store.reclaim-ticks", "store.traffic-interval",
-		"store.consistency-check-ticks", "pd.tick", "pd.schedule-every",
+		"store.consistency-check-ticks", "store.wakes-per-tick", "store.awake-max", "pd.tick",
+		"pd.schedule-every",
 	},
 	"limits the node's own memory, disk, bandwidth or work": {
 		"store.log-compact-entries", "store.log-compact-bytes", "store.log-retain-bytes",

@@ -17,6 +17,8 @@ import (
 func TestHeldReplicaMissesSplit(t *testing.T) {
 	t.Parallel()
 	c := newLoadedCluster(t)
+	// PD first spreads the two leaders. It could otherwise make the held replica lead.
+	c.World.Run(c.World.Now().Add(time.Second))
 	s, err := nemesis.ParseSchedule(`
 		+0s for 6s hold apply follower(0) region(0)
 		+0.5s split region(0)

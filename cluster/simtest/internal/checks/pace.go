@@ -1,8 +1,6 @@
 package checks
 
 import (
-	"go.etcd.io/raft/v3/raftpb"
-
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
@@ -16,7 +14,7 @@ var checkPace = state.NewCheck("store reacts at an unbounded rate",
 
 const (
 	// unpacedWakesMax is the number of wake-ups in one tick that may bypass the store's pacer, such as
-	// those for a consistency check or for the budget of the logs.
+	// those for the budget of the logs.
 	unpacedWakesMax = 2
 	// campaignElections is the number of election timeouts whose admissions by the pacer can result in
 	// campaigns during a single one. An election timer runs for up to two of them.
@@ -64,7 +62,7 @@ func WatchPace(sc state.Script) (stop func()) {
 
 	// A campaign begins with requests for pre-votes, unless a transfer has prompted it.
 	event.On(&bus.MessageSent, func(e event.PeerMessage) {
-		if msg, _ := e.Raft.(*raft.Message); msg.GetType() == raftpb.MsgPreVote {
+		if msg, _ := e.Raft.(*raft.Message); raft.IsPreVote(msg) {
 			m.of(e.Store).preVotes++
 		}
 	})

@@ -383,11 +383,13 @@ func (k *Knobs) hibernationStreams() []knobStream {
 			{
 				name:  "hibernate.wakes-per-tick",
 				group: "hibernate",
+				set:   "hibernate",
 				knob:  newKnob(&s.WakesPerTick, oneOf(2, 4, 32)),
 			},
 			{
 				name:  "hibernate.awake-max",
 				group: "hibernate",
+				set:   "hibernate",
 				knob:  newKnob(&s.AwakeMax, oneOf(8, 1024, 1024)),
 			},
 		}},
