@@ -55,6 +55,7 @@ func (g *Group) hasPendingWork() bool {
 func (g *Group) Hibernate() {
 	g.proposed = nil
 	g.snapshotTicks = nil
+	g.postponed = postponedCampaign{}
 	// Keep the sequence number, so that a late response cannot confirm a new round.
 	g.reads = readQueue{seq: g.reads.seq}
 	g.ReleaseCache()

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	etcd "go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 )
 
 // A leader transfer hands leadership to a chosen voter without waiting for an election timeout. The
@@ -37,3 +39,50 @@ func (g *Group) TransferLeader(peer uint64) error {
 
 // Transferring reports whether this leader is transferring leadership.
 func (g *Group) Transferring() bool { return g.rn.BasicStatus().LeadTransferee != etcd.None }
+
+// postponedCampaign holds a MsgTimeoutNow that has not made its receiver campaign.
+//
+// The library (v3.7.0) drops that message while the receiver has yet to apply a conf change, such as
+// its own promotion. PD transfers leadership right after such changes, and the leader would then block
+// writes until the transfer times out. The receiver therefore steps the message again once it has
+// applied more entries. To Raft and to leases, that is only a message that arrives late.
+type postponedCampaign struct {
+	// request is the message, or nil.
+	request *raftpb.Message
+	// ticksLeft is the number of ticks until the request is dropped.
+	ticksLeft int
+}
+
+// tick drops the request once it has expired.
+func (p *postponedCampaign) tick() {
+	if p.ticksLeft--; p.ticksLeft <= 0 {
+		*p = postponedCampaign{}
+	}
+}
+
+// postponeCampaign keeps m, which was just stepped, if it is a MsgTimeoutNow without effect. It expires
+// after half an election timeout, so that the campaign begins before the leader gives up.
+func (g *Group) postponeCampaign(m *raftpb.Message) {
+	if m.GetType() == raftpb.MsgTimeoutNow && g.followsIn(m.GetTerm()) {
+		g.postponed = postponedCampaign{request: proto.CloneOf(m), ticksLeft: g.cfg.ElectionTicks / 2}
+	}
+}
+
+// resumeCampaign steps a postponed request again.
+func (g *Group) resumeCampaign() {
+	request := g.postponed.request
+	if request == nil {
+		return
+	}
+	_ = g.rn.Step(request) // the library ignores it in a later term
+	g.resetElectionTimeout()
+	if !g.followsIn(request.GetTerm()) {
+		g.postponed = postponedCampaign{}
+	}
+}
+
+// followsIn reports whether the peer is a follower in the given term.
+func (g *Group) followsIn(term uint64) bool {
+	status := g.rn.BasicStatus()
+	return status.RaftState == etcd.StateFollower && status.HardState.GetTerm() == term
+}
