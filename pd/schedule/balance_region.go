@@ -121,18 +121,23 @@ func (in Input) keepsIsolation(r *core.RegionInfo, from, to uint64) bool {
 	return in.isolationGain(r, from, to) >= 0
 }
 
-// isPrematureMove reports whether a move should be deferred. There are two reasons:
+// isPrematureMove reports whether a move should be deferred. There are three reasons:
 //   - The move would take either store past the mean, and a lighter target is only temporarily
 //     busy. A peer would later have to move again.
 //   - The move would take the source below the mean, and a heavier store is only temporarily busy.
 //     The source would later have to be refilled from that store.
+//   - The move would take the source below the mean that results if the silent stores never return.
+//     Their repair would then refill the source.
 func (in Input) isPrematureMove(r *core.RegionInfo, from, to *core.StoreInfo) bool {
 	// The mean is sum/n, over the stores that could hold the peer.
-	var sum, n int64
+	var sum, n, silentWeight int64
 	var lighterBusy, heavierBusy bool
 	stores := in.Snapshot.Stores()
 	for i := range stores {
 		s := &stores[i]
+		if s.State == core.StoreDisconnected && in.keepsIsolation(r, from.ID(), s.ID()) {
+			silentWeight += in.storeWeight(s)
+		}
 		usable := s.State == core.StoreUp && filterSlow(in, s) == "" && (s == from || in.hasSpaceFor(r, s))
 		if !usable || !in.keepsIsolation(r, from.ID(), s.ID()) {
 			continue
@@ -148,7 +153,8 @@ func (in Input) isPrematureMove(r *core.RegionInfo, from, to *core.StoreInfo) bo
 	}
 	overfills := (in.storeWeight(to)+weight(r))*n > sum
 	overdrains := (in.storeWeight(from)-weight(r))*n < sum
-	return (lighterBusy && (overfills || overdrains)) || (heavierBusy && overdrains)
+	awaitsRepair := silentWeight > 0 && (in.storeWeight(from)-weight(r))*n < sum+silentWeight
+	return (lighterBusy && (overfills || overdrains)) || (heavierBusy && overdrains) || awaitsRepair
 }
 
 // moveBackCooldown is how long balancing avoids moving a region back to a store that it left, since

@@ -3,6 +3,7 @@ package schedule_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -105,6 +106,21 @@ func TestRegionsNearLossOfQuorumComeFirst(t *testing.T) {
 		require.Equal(t, schedule.PriorityQuorum, o.Priority, "%s", o)
 	}
 	require.Equal(t, schedule.PriorityRepair, moves[endangered].Priority)
+}
+
+// TestReplacingALostStoreCopiesOnlyItsReplicas adds an empty store while another one is silent.
+func TestReplacingALostStoreCopiesOnlyItsReplicas(t *testing.T) {
+	t.Parallel()
+	m := newProductionModel(t, 6, 1, 200)
+	m.cluster.SetLiveness(core.Liveness{DisconnectAfter: 3 * time.Second, DownAfter: 5 * time.Minute})
+	m.kill(t, 1)
+	m.now = m.now.Add(4 * time.Second) // store 1 is silent, but not down
+	lost := m.store(1).Counts.Regions
+	moves := m.run(t, 600)
+	require.Zero(t, m.store(1).Counts.Regions)
+	// The stores begin with slightly different weights.
+	balances := func(o *schedule.Operator) bool { return o.Kind == schedule.KindBalanceRegion }
+	require.Less(t, xslices.Count(moves, balances), lost/10)
 }
 
 func TestRepairsFindFreeSlots(t *testing.T) {
