@@ -217,8 +217,8 @@ func hasLaggingReplica(r RegionView, isMoving bool) bool {
 }
 
 // lowSpaceAdvice ends the finding about a store that is low on space, or full.
-const lowSpaceAdvice = "PD moves its replicas to stores that have ample space and keep them as well isolated. " +
-	"If this persists, delete data, free some space, or add such a store."
+const lowSpaceAdvice = "Unless balance-region is paused, PD moves its replicas to any store that has ample space " +
+	"and keeps them as well isolated. If this persists, delete data, free some space, or add such a store."
 
 // diagnose describes the problems of the regions and stores in v, most severe first.
 func diagnose(v *View, seen findings) (found []string) {
@@ -232,10 +232,12 @@ func diagnose(v *View, seen findings) (found []string) {
 
 	add(p.lost, "unavailable because at least half of the replicas are on stores that are down. Start those stores. "+
 		"If they are lost permanently, "+adviseRemoval(failed))
+	// Unreachable nodes come before unreadable regions, which a PD without a quorum also causes.
+	found = append(found, seen.down...)
 	if len(p.unreadable) > 0 {
 		firstErr := seen.readErrors[p.unreadable[0]]
 		add(p.unreadable, fmt.Sprintf("unreadable although a majority of the replicas are on stores that are up. "+
-			"Check the stores' logs and the network between them. First error: %v", firstErr))
+			"Check that PD has a leader, and then the stores' logs and the network between them. First error: %v", firstErr))
 	}
 	add(p.unprobed, "not checked because too many other regions are unreadable.")
 	if problem := diagnoseGaps(v, seen.downStores); problem != "" {
@@ -248,7 +250,6 @@ func diagnose(v *View, seen findings) (found []string) {
 			"because a rebuild of PD discards them, and %s", v.OtherCluster, v.Cluster, adviseRebuild(pd.Rebuild{})))
 	}
 	found = append(found, xslices.Map(seen.brokenKeys, brokenKey.problem)...)
-	found = append(found, seen.down...)
 	found = append(found, v.Versions.problems()...)
 
 	add(p.degraded, "available, with a replica on a store that is down. "+
@@ -272,6 +273,9 @@ func diagnose(v *View, seen findings) (found []string) {
 			found = append(found, describeSlowDisk(fmt.Sprintf("Store %d", s.ID)))
 		}
 		switch {
+		case s.Capacity > 0 && s.Used >= s.Capacity:
+			found = append(found, fmt.Sprintf("Store %d exceeds its -capacity. It receives no new regions, but "+
+				"accepts writes until its disk is full. %s", s.ID, lowSpaceAdvice))
 		case s.Capacity > 0 && s.Available == 0:
 			found = append(found, fmt.Sprintf("Store %d is full. It serves reads and deletes, but its regions accept "+
 				"new data only while a majority of their stores have space. %s", s.ID, lowSpaceAdvice))

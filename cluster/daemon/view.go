@@ -115,6 +115,8 @@ type StoreView struct {
 	Size uint64 `json:"size"`
 	// Capacity is the size of the disk, or the store's configured capacity.
 	Capacity uint64 `json:"capacity"`
+	// Used is the size of the store's files. It may exceed a configured capacity.
+	Used uint64 `json:"used"`
 	// Available is the part of the capacity that is free.
 	Available uint64 `json:"available"`
 	// LowSpace is true if the store is too full to receive new replicas.
@@ -193,6 +195,7 @@ func (n *node) viewOf(m *pd.Member) *View {
 			Replicas:  s.Counts.Regions,
 			Size:      s.Counts.Size,
 			Capacity:  s.Stats.GetCapacity(),
+			Used:      s.Stats.GetUsedSize(),
 			Available: s.Stats.GetAvailable(),
 			LowSpace:  s.IsLowSpace(),
 			SlowDisk:  s.Alive && s.Stats.GetSlowScore() >= core.SlowScoreThreshold,
