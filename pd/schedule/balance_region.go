@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
 	"ordeal/pd/core"
 )
 
@@ -32,7 +33,11 @@ func BalanceRegion(in Input) *Operator {
 			break // the remaining sources are even lighter
 		}
 		candidates := in.movableRegions(from, func(*core.RegionInfo) bool { return true })
-		for _, to := range targets[:min(len(targets), targetsMax)] {
+		// Small stores stay the lightest once they are filled, and must not use up the attempts.
+		withSpace := xslices.Filter(targets, func(to *core.StoreInfo) bool {
+			return slices.ContainsFunc(candidates, func(r *core.RegionInfo) bool { return in.hasSpaceFor(r, to) })
+		})
+		for _, to := range withSpace[:min(len(withSpace), targetsMax)] {
 			if op := in.planBalancingMove(candidates, from, to, slack); op != nil {
 				return op
 			}

@@ -244,3 +244,21 @@ func TestLowSpace(t *testing.T) {
 		})
 	}
 }
+
+// TestSmallStoresDoNotHideLargeOne has more small stores than one decision tries as targets. They
+// are the lightest, and are neither low on space nor able to receive a peer.
+func TestSmallStoresDoNotHideLargeOne(t *testing.T) {
+	t.Parallel()
+	const small, large = 8, 5
+	m := newProductionModel(t, small+large, 0, 200)
+	require.NoError(t, m.schedulers.Pause(string(schedule.KindHotRegion), m.now.Add(1000*operatorTimeout)))
+	for id := range uint64(small) {
+		m.setUsedPercent(id+1, 200)
+	}
+	m.run(t, 400)
+
+	m.stores++
+	require.NoError(t, m.putStore(m.stores, metapb.StoreState_Up))
+	m.run(t, 600)
+	require.InEpsilon(t, m.store(small+1).Counts.Size, m.store(m.stores).Counts.Size, 0.1)
+}
