@@ -262,3 +262,18 @@ func TestSmallStoresDoNotHideLargeOne(t *testing.T) {
 	m.run(t, 600)
 	require.InEpsilon(t, m.store(small+1).Counts.Size, m.store(m.stores).Counts.Size, 0.1)
 }
+
+func TestSurplusPeersLeaveLowStoreFirst(t *testing.T) {
+	t.Parallel()
+	m := newProductionModel(t, 7, 0, 100)
+	m.replicas = 5
+	m.setUsedPercent(1, 100)
+	m.run(t, 300)
+
+	// Store 1 is the lightest, and becomes low on space just as each region has two peers too many.
+	m.setUsedPercent(1, 120)
+	m.replicas = 3
+	isRelief := func(o *schedule.Operator) bool { return o.Kind == schedule.KindLowSpace }
+	require.Zero(t, xslices.Count(m.run(t, 200), isRelief), "the removals suffice")
+	require.False(t, m.store(1).IsLowSpace())
+}
