@@ -64,9 +64,9 @@ func LabelsInUse(labels []string, s *core.Snapshot) []string {
 }
 
 // bestTargetFor returns the best store for a new peer of r that replaces the peer on the given
-// store, if any. It picks the candidate most isolated from the other peers, breaking ties by lowest
-// weight and then by lowest ID. It returns 0 if there is no candidate, or if a more isolated store
-// is worth waiting for.
+// store, if any. It picks the candidate most isolated from the other peers, breaking ties with
+// isBetterForPeer and then by lowest ID. It returns 0 if there is no candidate, or if a more
+// isolated store is worth waiting for.
 func (in Input) bestTargetFor(r *core.RegionInfo, replaced uint64) uint64 {
 	var best *core.StoreInfo
 	bestScore := 0
@@ -77,7 +77,7 @@ func (in Input) bestTargetFor(r *core.RegionInfo, replaced uint64) uint64 {
 			continue
 		}
 		score := in.isolationScore(r, s.ID(), replaced)
-		winsTie := best != nil && score == bestScore && in.storeWeight(s) < in.storeWeight(best)
+		winsTie := best != nil && score == bestScore && in.isBetterForPeer(r, s, best)
 		if best == nil || score > bestScore || winsTie {
 			best = s
 			bestScore = score
@@ -93,6 +93,16 @@ func (in Input) bestTargetFor(r *core.RegionInfo, replaced uint64) uint64 {
 		}
 	}
 	return best.ID()
+}
+
+// isBetterForPeer reports whether a should receive a peer of r rather than b. A store that
+// balancing would not fill further is the last resort, because a little growth would make it shed
+// the peer again. Otherwise the lighter store wins.
+func (in Input) isBetterForPeer(r *core.RegionInfo, a, b *core.StoreInfo) bool {
+	if isAmple := in.keepsFree(balanceFreePercent, r, a); isAmple != in.keepsFree(balanceFreePercent, r, b) {
+		return isAmple
+	}
+	return in.storeWeight(a) < in.storeWeight(b)
 }
 
 // isWorthAwaiting reports whether s will probably soon be able to receive a peer of r that replaces

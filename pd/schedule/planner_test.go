@@ -277,3 +277,16 @@ func TestSurplusPeersLeaveLowStoreFirst(t *testing.T) {
 	require.Zero(t, xslices.Count(m.run(t, 200), isRelief), "the removals suffice")
 	require.False(t, m.store(1).IsLowSpace())
 }
+
+func TestRepairsPreferStoresWithAmpleSpace(t *testing.T) {
+	t.Parallel()
+	m := newProductionModel(t, 7, 1, 200)
+	const small = 7
+	m.capacity[small] = m.store(1).Counts.Size / compression / 2
+	m.run(t, 400)
+
+	require.NoError(t, m.putStore(1, metapb.StoreState_Offline))
+	m.run(t, 400)
+	require.Zero(t, m.store(1).Counts.Regions)
+	require.True(t, m.store(small).KeepsFree(30, 0 /* growth */), "%s", m.store(small))
+}

@@ -31,6 +31,11 @@ func (in Input) hasSpaceFor(r *core.RegionInfo, s *core.StoreInfo) bool {
 	case in.priority > PriorityBalance:
 		percent = placementFreePercent
 	}
+	return in.keepsFree(percent, r, s)
+}
+
+// keepsFree is like hasSpaceFor, for the given percentage of the store's capacity.
+func (in Input) keepsFree(percent int64, r *core.RegionInfo, s *core.StoreInfo) bool {
 	growth := s.Arriving + in.Running.influenceOn(s.ID()).incoming + r.ApproximateSize
 	return !s.IsLowSpace() && s.KeepsFree(percent, int64(growth))
 }
