@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"ordeal/cluster"
 	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/internal/event"
@@ -195,6 +197,18 @@ func TestCheckOfBalance(t *testing.T) {
 			_, _ = r.Cluster.AddEmptyStore()
 		}},
 	})
+}
+
+// TestStoresMayJoinOneAfterAnother gives PD the time to fill the first new store before the second
+// joins, so that some peers must move twice.
+func TestStoresMayJoinOneAfterAnother(t *testing.T) {
+	t.Parallel()
+	sc := scenario{stores: 5, join: 2, regions: 20, duration: 12 * time.Second, plan: "during join seed(SEED)"}
+	for seed := range 3 {
+		summary, err := sc.execute(seed, nil)
+		require.NoError(t, err)
+		require.NoError(t, summary.Err(), "seed %d", seed)
+	}
 }
 
 func TestChecksOfOverload(t *testing.T) {

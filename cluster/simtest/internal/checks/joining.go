@@ -10,11 +10,14 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/internal/diskhealth"
+	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
+	"ordeal/pd"
 	"ordeal/pd/core"
+	"ordeal/pd/schedule"
 	"ordeal/world"
 )
 
@@ -47,7 +50,8 @@ type Balance struct {
 	// Allowed is the bound on Moves: movesPercent percent of Necessary, plus Unfinished, plus
 	// Others.
 	Allowed int `json:"allowed"`
-	// Necessary is the number of peers that the new stores end up with.
+	// Necessary is the number of peers that the new stores end up with, or that one of them rightly
+	// held before the last had joined, if that is more.
 	Necessary int `json:"necessary"`
 	// Unfinished is the number of balancing operators that did not finish.
 	Unfinished int `json:"unfinished"`
@@ -65,12 +69,16 @@ type Joining struct {
 	state.Script
 	// Balance is the result for the summary. It is nil until CheckPlacement has run.
 	Balance *Balance
+	// earlyMoves counts, by target store, the balancing moves that PD started before all new stores
+	// were up.
+	earlyMoves map[uint64]int
 }
 
 // JoinStores schedules each new store to join at a random time.
 func (j *Joining) JoinStores(step *harness.StepRun) {
 	rng := step.Rand(0)
 	j.Observer.Placement.StartCounting()
+	j.countEarlyMoves()
 	for range j.Config.Join {
 		wait := time.Duration(rng.Int64N(int64(j.Config.Duration) / joinShare))
 		j.World.Go(cluster.SetupNode, "join", func(p world.Proc) {
@@ -83,6 +91,24 @@ func (j *Joining) JoinStores(step *harness.StepRun) {
 			}
 		})
 	}
+}
+
+// countEarlyMoves maintains earlyMoves. PD cannot foresee a store, so it may fill the first new
+// store beyond its final share before the next one joins.
+func (j *Joining) countEarlyMoves() {
+	j.earlyMoves = map[uint64]int{}
+	joined := map[uint64]bool{}
+	event.On(&j.Observer.PDs.OperatorStarted, func(e pd.OperatorStarted) {
+		for _, s := range e.Input.Snapshot.Stores() {
+			if s.State == core.StoreUp && s.ID() > uint64(j.Config.Stores-j.Config.Join) {
+				joined[s.ID()] = true
+			}
+		}
+		add, isMove := e.Operator.Steps[0].(schedule.AddPeer)
+		if isMove && e.Operator.Kind == schedule.KindBalanceRegion && len(joined) < j.Config.Join {
+			j.earlyMoves[add.Store]++
+		}
+	})
 }
 
 // PDFaults returns PD-only faults for a light schedule, because PD is busy throughout such a run.
@@ -115,7 +141,9 @@ func (j *Joining) CheckPlacement() {
 	b := &Balance{Moves: p.Moves, Unfinished: p.Unfinished, Others: p.Others}
 	b.Peers, b.Leaders = countPeers(regions, int(slices.Max(stores)))
 	// The stores that joined have the highest IDs.
-	b.Necessary = total(b.Peers[j.Config.Stores-j.Config.Join:])
+	for i := j.Config.Stores - j.Config.Join; i < len(b.Peers); i++ {
+		b.Necessary += max(b.Peers[i], j.earlyMoves[uint64(i+1)])
+	}
 	b.Allowed = b.Necessary*movesPercent/100 + b.Unfinished + b.Others
 	j.Balance = b
 	j.CountChecks(checkBalance, 1)
