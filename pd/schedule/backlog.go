@@ -19,7 +19,8 @@ type backlog struct {
 // comparison with that store's limit covers them all.
 type queueKey struct {
 	priority Priority
-	// source is the store that the regions must leave, or 0.
+	// source is the store that the regions must leave, or 0. If that store is dead, it is the store
+	// of their leaders instead.
 	source uint64
 }
 

@@ -92,7 +92,36 @@ func (in Input) bestTargetFor(r *core.RegionInfo, replaced uint64) uint64 {
 			return 0
 		}
 	}
+	if replaced != 0 && in.isDead(replaced) && in.isPrematureRepair(r, replaced, best) {
+		return 0
+	}
 	return best.ID()
+}
+
+// isPrematureRepair reports whether replacing the peer of r on a dead store would take the target past
+// the mean weight after the whole repair, while a lighter store that suits as well is only at its limit.
+// Balancing would then copy a replica once more.
+func (in Input) isPrematureRepair(r *core.RegionInfo, dead uint64, to *core.StoreInfo) bool {
+	// The mean is sum/n, over the stores that could hold the peer.
+	var sum, n int64
+	var lighterBusy bool
+	score := in.isolationScore(r, to.ID(), dead)
+	stores := in.Snapshot.Stores()
+	for i := range stores {
+		s := &stores[i]
+		hasPeer := region.FindPeer(r.Region, s.ID()) != nil
+		switch {
+		case in.isDead(s.ID()):
+			sum += in.storeWeight(s)
+		case s.State == core.StoreUp && in.keepsFree(balanceFreePercent, r, s):
+			sum += in.storeWeight(s)
+			n++
+			suitsAsWell := !hasPeer && in.isolationScore(r, s.ID(), dead) >= score
+			isLighter := in.storeWeight(s) < in.storeWeight(to)
+			lighterBusy = lighterBusy || (suitsAsWell && isLighter && !in.hasSlot(s.ID(), groupMoves))
+		}
+	}
+	return lighterBusy && (in.storeWeight(to)+weight(r))*n > sum
 }
 
 // isBetterForPeer reports whether a should receive a peer of r rather than b. A store that

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"slices"
 
 	"ordeal/pd/core"
@@ -62,7 +63,7 @@ func (p *Planner) Inspect(round *Round, r *core.RegionInfo) {
 		p.backlog.remove(r.ID())
 		return
 	}
-	p.backlog.put(r.ID(), queueKey{priority: o.Priority, source: o.source()})
+	p.backlog.put(r.ID(), queueKey{priority: o.Priority, source: cmp.Or(o.sender, o.source())})
 	p.hasNews = true
 }
 

@@ -10,6 +10,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
+	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 )
@@ -121,6 +122,33 @@ func TestReplacingALostStoreCopiesOnlyItsReplicas(t *testing.T) {
 	// The stores begin with slightly different weights.
 	balances := func(o *schedule.Operator) bool { return o.Kind == schedule.KindBalanceRegion }
 	require.Less(t, xslices.Count(moves, balances), lost/10)
+}
+
+func TestDeadStoreDoesNotLimitItsRepair(t *testing.T) {
+	t.Parallel()
+	m := newProductionModel(t, 20, 0, 2000)
+	m.settle(t, func() {})
+	m.kill(t, 1)
+	m.now = m.now.Add(operatorTimeout)
+	lost := m.store(1).Counts.Regions
+	moves := m.run(t, 1)
+	require.Greater(t, len(moves), 4*pd.DefaultSettings().OperatorsPerStoreMax)
+
+	moves = append(moves, m.run(t, 300)...)
+	require.Zero(t, m.store(1).Counts.Regions)
+	require.LessOrEqual(t, len(moves), lost*110/100)
+}
+
+func TestDeadExtraVoterIsRemovedFirst(t *testing.T) {
+	t.Parallel()
+	m := newProductionModel(t, 5, 0, 10)
+	m.replicas = 4
+	m.settle(t, func() {})
+	m.replicas = 3
+	m.kill(t, 1)
+	m.now = m.now.Add(operatorTimeout)
+	first := m.run(t, 1)[0]
+	require.Equal(t, schedule.PriorityQuorum, first.Priority, "%s", first)
 }
 
 func TestRepairsFindFreeSlots(t *testing.T) {

@@ -156,6 +156,10 @@ func (l *leader) onStarted(e pd.OperatorStarted) {
 		return
 	}
 	o := newOperator(e.Operator, r, e.Input.Rules)
+	// The leader's store does the work of a repair whose source is dead.
+	if o.is(schedule.KindReplica) && len(o.removed) > 0 && l.isDead(o.removed[0]) {
+		o.stores[slices.Index(o.stores, o.removed[0])] = r.leaderStore()
+	}
 	if problem := l.planProblem(o); problem != "" {
 		decision := phrase.Format("operator %s, for %s", o, r).Briefly("PD should not have started the operator %s", o)
 		l.verify(Operator, problem, "%s", decision)

@@ -8,6 +8,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
+	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 )
 
@@ -191,7 +192,7 @@ func (l *leader) omittedRepair(r *regionState) string {
 const (
 	riskNone   = iota // the region has enough voters that work or may soon return
 	riskShort         // it has too few
-	riskQuorum        // it has too few, and survives no further failure
+	riskQuorum        // it has too few or a dead one, and survives no further failure
 )
 
 // risk ranks r by the urgency of its repair.
@@ -199,10 +200,12 @@ func (l *leader) risk(r *regionState) int {
 	works := func(p *metapb.Peer) bool {
 		return isVoter(p) && (l.info(p.GetStoreId()).Alive || l.keepsPeers(p.GetStoreId()))
 	}
+	working := xslices.Count(r.GetPeers(), works)
+	survivesFailure := l.tolerance(r, r.GetPeers()) > 0
 	switch {
-	case xslices.Count(r.GetPeers(), works) >= l.cfg.Replicas:
+	case working >= l.cfg.Replicas && (survivesFailure || working == region.CountVoters(r.Region)):
 		return riskNone
-	case l.tolerance(r, r.GetPeers()) > 0:
+	case survivesFailure:
 		return riskShort
 	}
 	return riskQuorum
@@ -219,7 +222,8 @@ func (l *leader) mayYield(r *regionState) bool {
 }
 
 // mayAwaitTarget reports whether PD may be waiting for a store that cannot receive a peer of r now,
-// because that store would isolate the peer better than all that can.
+// because that store would isolate the peer better than all that can. The replacement of a dead peer
+// may also wait for a busy store that is lighter than one of those.
 func (l *leader) mayAwaitTarget(r *regionState) bool {
 	// The new peer may replace any peer that must leave, and otherwise replaces none.
 	choices := xslices.Select(r.GetPeers(), func(p *metapb.Peer) bool { return !l.keepsPeers(p.GetStoreId()) },
@@ -229,6 +233,9 @@ func (l *leader) mayAwaitTarget(r *regionState) bool {
 	}
 	targets := l.targets(r)
 	for _, removed := range choices {
+		if removed != 0 && l.isDead(removed) && l.hasLighterBusyStore(r, targets) {
+			return true
+		}
 		with := func(store uint64) []*metapb.Peer {
 			return replaced(r, []uint64{removed}, []*metapb.Peer{{StoreId: store}})
 		}
@@ -241,6 +248,25 @@ func (l *leader) mayAwaitTarget(r *regionState) bool {
 		}
 	}
 	return false
+}
+
+// hasLighterBusyStore reports whether a store without a peer of r is at its limit, and may end up
+// lighter than one of the targets.
+func (l *leader) hasLighterBusyStore(r *regionState, targets []uint64) bool {
+	moves := l.moves()
+	_, limit := l.moveLimits(l.risk(r) > riskNone)
+	// The running moves may add up to this weight to a store, or take it away.
+	inFlight := xslices.Sum(moves, func(o *operator) int64 {
+		if moved := l.regions[o.Region]; moved != nil {
+			return core.Weight(moved.size)
+		}
+		return 0
+	})
+	return slices.ContainsFunc(l.view, func(s core.StoreInfo) bool {
+		isHeavier := func(target uint64) bool { return s.Counts.Weight-inFlight < l.info(target).Counts.Weight+inFlight }
+		isBusy := r.peerOn(s.ID()) == nil && countOn(moves, s.ID()) >= limit
+		return isBusy && slices.ContainsFunc(targets, isHeavier)
+	})
 }
 
 // canRepair reports whether r can change its members, and no operator or limit is in the way.

@@ -114,6 +114,9 @@ func (l *leader) info(store uint64) *core.StoreInfo {
 // isUp reports whether a store sends heartbeats and stays in the cluster.
 func (l *leader) isUp(store uint64) bool { return l.info(store).State == core.StoreUp }
 
+// isDead reports whether a store is silent, and has to lose its peers.
+func (l *leader) isDead(store uint64) bool { return !l.keepsPeers(store) && !l.info(store).Alive }
+
 // keepsPeers reports whether the peers on a store may stay there.
 func (l *leader) keepsPeers(store uint64) bool {
 	return l.isUp(store) || l.info(store).State == core.StoreDisconnected
