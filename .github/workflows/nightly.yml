@@ -121,6 +121,16 @@ jobs:
           path: |
             out/bug-bench
             !out/bug-bench/**/private.json
+  # Many mutants are harmless, so a miss does not fail the job. Its log lists them for reading.
+  mutants:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: go -C tools run ./mutate -draw="$(date +%Y%m%d)"
   # The artifact is the page with the new table, to be committed. The runs are not uploaded, because
   # some of them crash the server.
   real-bugs:

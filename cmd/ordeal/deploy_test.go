@@ -132,7 +132,7 @@ func TestKubernetesManifest(t *testing.T) {
 }
 
 // TestWorkflows checks that the workflows' ordeal commands are valid for all shards, and that the
-// scripts and go test targets they refer to exist.
+// scripts, tools and go test targets they refer to exist.
 func TestWorkflows(t *testing.T) {
 	t.Parallel()
 	w := readWorkflow(t, workflows, "nightly.yml")
@@ -144,6 +144,10 @@ func TestWorkflows(t *testing.T) {
 			if m := script.FindStringSubmatch(step.Run); m != nil {
 				scripts++
 				require.FileExists(t, filepath.Join("..", "..", m[1]))
+				continue
+			}
+			if tool, ok := strings.CutPrefix(step.Run, "go -C tools run "); ok {
+				require.FileExists(t, filepath.Join("..", "..", "tools", strings.Fields(tool)[0], "main.go"))
 				continue
 			}
 			line, ok := strings.CutPrefix(step.Run, "go run -buildvcs=true ./cmd/ordeal ")

@@ -29,41 +29,69 @@ type mutant struct {
 	file     string
 	line     int
 	function string
-	// change is "true", "false" or "omit".
+	// change is one of the constants below.
 	change string
 	// code is the condition or the statement.
 	code string
 }
+
+// The changes that a mutant makes.
+const (
+	changeTrue  = "true"  // a condition is always true
+	changeFalse = "false" // a condition is always false
+	changeOmit  = "omit"  // a statement is omitted
+	changeBound = "bound" // a comparison has the opposite result for equal operands
+)
 
 // description identifies the mutant, apart from its line.
 func (m mutant) description() string { return fmt.Sprintf("%s: %s: %s", m.function, m.change, m.code) }
 
 func (m mutant) String() string { return fmt.Sprintf("%s:%d: %s", m.file, m.line, m.description()) }
 
-// instrumentAll writes copies of the files with all their mutants to the directory work. It returns the
-// mutants, and the path of a file for `go build -overlay`.
-func instrumentAll(files []string, work string) (all []mutant, overlay string, err error) {
-	sources := map[string][]byte{switchPackage + "/mutant.go": switchSource}
+// listMutants returns all mutants of the files.
+func listMutants(files []string) ([]mutant, error) {
+	_, all, err := instrumentFiles(files, nil /* selected */)
+	return all, err
+}
+
+// instrumentFiles returns all mutants of the files, and the source of each file with the selected ones.
+func instrumentFiles(files []string, selected []mutant) (sources map[string][]byte, all []mutant, err error) {
+	isSelected := map[int]bool{}
+	for _, m := range selected {
+		isSelected[m.id] = true
+	}
+	sources = map[string][]byte{}
 	for _, file := range files {
 		source, err := os.ReadFile(filepath.Join(*root, file))
 		if err != nil {
-			return nil, "", err
+			return nil, nil, err
 		}
-		if sources[file], all, err = instrument(file, source, all); err != nil {
-			return nil, "", err
+		if sources[file], all, err = instrument(file, source, all, isSelected); err != nil {
+			return nil, nil, err
 		}
 	}
+	return sources, all, nil
+}
+
+// writeOverlay writes copies of the files with the selected mutants to the directory work, and returns
+// the path of a file for `go build -overlay`. The mutants must come from listMutants(files).
+func writeOverlay(files []string, selected []mutant, work string) (overlay string, err error) {
+	sources, _, err := instrumentFiles(files, selected)
+	if err != nil {
+		return "", err
+	}
+	sources[switchPackage+"/mutant.go"] = switchSource
 	replaced := map[string]string{}
 	for file, source := range sources {
 		path := filepath.Join(work, strings.ReplaceAll(file, "/", "-"))
 		replaced[filepath.Join(*root, file)] = path
 		if err := os.WriteFile(path, source, 0o644); err != nil {
-			return nil, "", err
+			return "", err
 		}
 	}
 	text, _ := json.Marshal(map[string]any{"Replace": replaced}) // cannot fail
 	overlay = filepath.Join(work, "overlay.json")
-	return all, overlay, os.WriteFile(overlay, text, 0o644)
+	return overlay, os.WriteFile(overlay, text, 0o644)
 }
 
 // instrumenter collects the insertions into one file. They add no lines, so stack traces stay true.
@@ -74,6 +102,8 @@ type instrumenter struct {
 	// function is the name of the current function.
 	function string
 	mutants  []mutant
+	// isSelected is the set of the IDs of the mutants that need insertions.
+	isSelected map[int]bool
 	// wrapped is the set of the conditions for which mutants have already been added.
 	wrapped    map[ast.Expr]bool
 	insertions []insertion
@@ -83,16 +113,26 @@ type instrumenter struct {
 type insertion struct {
 	at   token.Pos
 	text string
+	// replaces is the number of bytes that text replaces.
+	replaces int
 	// order sorts the insertions at one position so that they nest: an outer node opens first and
 	// closes last. It is the node's length, negated for the opening text. Opening and closing texts
 	// never share a position.
 	order int
 }
 
-// instrument returns the source of a file with all its mutants, which it appends to earlier.
-func instrument(file string, source []byte, earlier []mutant) (_ []byte, all []mutant, err error) {
-	in := &instrumenter{file: file, source: source, fileSet: token.NewFileSet(), mutants: earlier}
-	in.wrapped = map[ast.Expr]bool{}
+// instrument appends all mutants of a file to earlier, and returns its source with the selected ones.
+func instrument(
+	file string, source []byte, earlier []mutant, isSelected map[int]bool,
+) (_ []byte, all []mutant, err error) {
+	in := &instrumenter{
+		file:       file,
+		source:     source,
+		fileSet:    token.NewFileSet(),
+		mutants:    earlier,
+		isSelected: isSelected,
+		wrapped:    map[ast.Expr]bool{},
+	}
 	syntax, err := parser.ParseFile(in.fileSet, file, source, parser.SkipObjectResolution)
 	if err != nil {
 		return nil, nil, err
@@ -107,10 +147,11 @@ func instrument(file string, source []byte, earlier []mutant) (_ []byte, all []m
 		text := `; import "ordeal/` + switchPackage + `"`
 		in.insertions = append(in.insertions, insertion{at: syntax.Name.End(), text: text})
 	}
-	slices.SortFunc(in.insertions, func(a, b insertion) int { return cmp.Or(int(a.at-b.at), a.order-b.order) })
+	slices.SortStableFunc(in.insertions, func(a, b insertion) int { return cmp.Or(int(a.at-b.at), a.order-b.order) })
 	source = slices.Clone(source)
 	for _, i := range slices.Backward(in.insertions) {
-		source = slices.Insert(source, in.fileSet.Position(i.at).Offset, []byte(i.text)...)
+		offset := in.fileSet.Position(i.at).Offset
+		source = slices.Replace(source, offset, offset+i.replaces, []byte(i.text)...)
 	}
 	return source, in.mutants, nil
 }
@@ -119,7 +160,7 @@ func instrument(file string, source []byte, earlier []mutant) (_ []byte, all []m
 func (in *instrumenter) visit(n ast.Node) bool {
 	switch n := n.(type) {
 	case *ast.IfStmt:
-		if in.onlyReturnsError(n) {
+		if in.onlyReturnsError(n) || in.isAssertion(n) {
 			return false
 		}
 		in.mutateCondition(n.Cond)
@@ -135,6 +176,7 @@ func (in *instrumenter) visit(n ast.Node) bool {
 		if n.Op.Precedence() <= token.EQL.Precedence() { // a comparison, && or ||
 			in.mutateCondition(n)
 		}
+		in.mutateBound(n)
 	case *ast.BlockStmt:
 		in.mutateStatements(n.List)
 	case *ast.CaseClause:
@@ -153,6 +195,13 @@ func (in *instrumenter) onlyReturnsError(s *ast.IfStmt) bool {
 	return returns && strings.HasSuffix(strings.TrimSuffix(in.text(result), ")"), " err")
 }
 
+// isAssertion reports whether a statement does nothing but panic under a condition. Correct code cannot
+// notice that it is gone, so it gets no mutants.
+func (in *instrumenter) isAssertion(s *ast.IfStmt) bool {
+	return len(s.Body.List) == 1 && s.Init == nil && s.Else == nil &&
+		strings.HasPrefix(in.text(s.Body.List[0]), "panic(")
+}
+
 // mutateCondition adds two mutants for each operand of the condition's logical operators.
 func (in *instrumenter) mutateCondition(e ast.Expr) {
 	switch e := ast.Unparen(e).(type) {
@@ -168,9 +217,27 @@ func (in *instrumenter) mutateCondition(e ast.Expr) {
 			return
 		}
 	}
-	if e = ast.Unparen(e); !in.wrapped[e] {
-		in.wrapped[e] = true
-		in.wrap(e, fmt.Sprintf("mutant.Condition(%d, %d, ", in.add(e, "true"), in.add(e, "false")), ")")
+	if e = ast.Unparen(e); in.wrapped[e] {
+		return
+	}
+	in.wrapped[e] = true
+	alwaysTrue, alwaysFalse := in.add(e, changeTrue), in.add(e, changeFalse)
+	if in.isSelected[alwaysTrue] || in.isSelected[alwaysFalse] {
+		in.wrap(e, fmt.Sprintf("mutant.Condition(%d, %d, ", alwaysTrue, alwaysFalse), ")")
+	}
+}
+
+// mutateBound adds a mutant if e compares the order of its operands. It must follow mutateCondition,
+// so that its call is the inner one.
+func (in *instrumenter) mutateBound(e *ast.BinaryExpr) {
+	if !slices.Contains([]token.Token{token.LSS, token.LEQ, token.GTR, token.GEQ}, e.Op) {
+		return
+	}
+	if id := in.add(e, changeBound); in.isSelected[id] {
+		in.wrap(e, fmt.Sprintf("mutant.Compare(%d, ", id), ")")
+		operator := e.Op.String()
+		in.insertions = append(in.insertions,
+			insertion{at: e.OpPos, text: fmt.Sprintf(", %q,", operator), replaces: len(operator)})
 	}
 }
 
@@ -190,7 +257,9 @@ func (in *instrumenter) mutateStatements(list []ast.Stmt) {
 		default:
 			continue
 		}
-		in.wrap(s, fmt.Sprintf("if mutant.Keeps(%d) { ", in.add(s, "omit")), " }")
+		if id := in.add(s, changeOmit); in.isSelected[id] {
+			in.wrap(s, fmt.Sprintf("if mutant.Keeps(%d) { ", id), " }")
+		}
 	}
 }
 

@@ -1,21 +1,29 @@
-// Mutate measures whether tests would notice the removal of a rule from the code that decides verdicts. It is
-// a tool for contributors; see docs/TESTING.md.
+// Mutate measures which small random bugs the tests would notice. It is a tool for contributors; see
+// docs/TESTING.md.
 //
 // Usage:
 //
 //	go -C tools run ./mutate [-survivors=FILE] [FILE...]
+//	go -C tools run ./mutate -draw=SEED [-count=N] [-list] [-survivors=FILE]
 //
-// A mutant makes one condition always true or always false, or omits one statement. It is killed if a test
-// fails. Mutate prints the surviving mutants, and exits with 1 if fewer than 95% were killed. Each FILE is a
-// path in the repository; the default is the list in targets.txt.
+// A mutant makes one condition always true or always false, or omits one statement. In the second form,
+// it may also move the bound of a comparison by one.
+//
+// The first form tries all mutants of the code that decides verdicts. A mutant is killed if a test fails.
+// Mutate prints the surviving mutants, and exits with 1 if fewer than 95% were killed. Each FILE is a path
+// in the repository; the default is the list in targets.txt.
+//
+// The second form draws mutants of the store, raft and PD at random, and prints for each whether the
+// README's search finds it. Many mutants are harmless, so the exit code does not depend on that.
 //
 // General tools compile each mutant by itself, which would take hours here. Mutate instead compiles all of
-// them into each test binary, where an environment variable enables one (Untch, Offutt and Harrold,
-// "Mutation analysis using mutant schemata", 1993). It runs only the tests that the mutant can affect.
+// them into each binary, where an environment variable enables one (Untch, Offutt and Harrold, "Mutation
+// analysis using mutant schemata", 1993). It runs only the tests that the mutant can affect.
 package main
 
 import (
 	_ "embed"
+	"errors"
 	"flag"
 	"fmt"
 	"log"
@@ -39,53 +47,76 @@ const scoreMin = 0.95
 var (
 	root          = flag.String("root", "..", "`directory` of the repository")
 	survivorsFile = flag.String("survivors", "", "try only the mutants in this `file`, which holds an earlier output")
-	budget        = flag.Duration("budget", 3*time.Second, "total `duration` of the tests that each mutant gets")
+	budget        = flag.Duration("budget", 3*time.Second, "total `duration` of the unit tests that each mutant gets")
+	drawSeed      = flag.Uint64("draw", 0, "`seed` from which to draw mutants of the store, raft and PD")
+	count         = flag.Int("count", 40, "`number` of mutants to draw")
+	onlyList      = flag.Bool("list", false, "print the drawn mutants without trying them")
 )
 
 func main() {
 	log.SetFlags(0)
 	flag.Parse()
-	passed, err := run()
-	if err != nil {
+	if err := run(); err != nil {
 		log.Fatal("mutate: ", err)
-	}
-	if !passed {
-		os.Exit(1)
 	}
 }
 
-// run tries the mutants, and reports whether enough were killed.
-func run() (passed bool, err error) {
+// run checks the flags, and runs the selected form of the command.
+func run() (err error) {
+	isSet := map[string]bool{}
+	flag.Visit(func(f *flag.Flag) { isSet[f.Name] = true })
+	switch {
+	case isSet["draw"] && flag.NArg() > 0:
+		return errors.New("-draw takes no files")
+	case !isSet["draw"] && (isSet["count"] || isSet["list"]):
+		return errors.New("-count and -list need -draw")
+	case *count < 1:
+		return fmt.Errorf("invalid -count %d: must be positive", *count)
+	}
+	if *root, err = filepath.Abs(*root); err != nil {
+		return err
+	}
+	work, err := os.MkdirTemp("", "mutate")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(work)
+	if isSet["draw"] {
+		return tryDraw(work)
+	}
+	return tryVerdicts(work)
+}
+
+// tryVerdicts tries the mutants of the code that decides verdicts. It returns an error unless enough
+// were killed.
+func tryVerdicts(work string) error {
 	fileList, packageList, _ := strings.Cut(targets, "tests:")
 	files := strings.Fields(fileList)
 	if flag.NArg() > 0 {
 		files = flag.Args()
 	}
-	if *root, err = filepath.Abs(*root); err != nil {
-		return false, err
-	}
-	work, err := os.MkdirTemp("", "mutate")
+	all, err := listMutants(files)
 	if err != nil {
-		return false, err
+		return err
 	}
-	defer os.RemoveAll(work)
-
-	all, overlay, err := instrumentAll(files, work)
-	if err != nil {
-		return false, err
-	}
+	// This code mostly compares times, for which either bound is right.
+	all = slices.DeleteFunc(all, func(m mutant) bool { return m.change == changeBound })
 	selected, err := selectMutants(all)
 	if err != nil {
-		return false, err
+		return err
 	}
-	tests, err := findTests(strings.Fields(packageList), overlay, work)
+	b, err := newBuilder(files, selected, work)
 	if err != nil {
-		return false, err
+		return err
+	}
+	tests, err := b.unitTests(strings.Fields(packageList))
+	if err != nil {
+		return err
 	}
 	log.Printf("trying %d of %d mutants with %d tests", len(selected), len(all), len(tests))
 
 	killed := make([]bool, len(selected))
-	inParallel(len(selected), func(i int) { killed[i] = isKilled(selected[i], tests) })
+	inParallel(len(selected), func(i int) { killed[i] = findKiller(selected[i], tests) != nil })
 	survivors := 0
 	for i, m := range selected {
 		if !killed[i] {
@@ -95,7 +126,10 @@ func run() (passed bool, err error) {
 	}
 	score := 1 - float64(survivors)/float64(len(all))
 	fmt.Printf("%d of %d mutants are killed (%.1f%%)\n", len(all)-survivors, len(all), 100*score)
-	return score >= scoreMin, nil
+	if score < scoreMin {
+		return fmt.Errorf("the tests kill less than %v%% of the mutants", 100*scoreMin)
+	}
+	return nil
 }
 
 // selectMutants returns the mutants that -survivors selects. It ignores their lines, which may have moved.

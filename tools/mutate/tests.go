@@ -17,48 +17,98 @@ import (
 )
 
 const (
-	// testDurationMax is the duration beyond which a test is not used. Such tests mostly start real processes.
-	testDurationMax = 1500 * time.Millisecond
 	// A mutant hangs, and is thereby killed, if a test takes hangFactor times as long with it, plus hangMargin.
 	hangFactor = 5
 	hangMargin = 2 * time.Second
+	// runHangMargin is that margin for a run, which may have to wait for long before it reports a stall.
+	runHangMargin = 2 * time.Minute
 )
 
-// test is a top-level test.
+// test is a command that exits with 0 unless a mutant is enabled: a top-level test of a package, or one
+// run of a search.
 type test struct {
-	// pkg is the directory of its package in the repository, and binary the package's test binary.
-	pkg, binary string
-	// dir is the working directory of the test.
-	dir  string
+	// pkg is the directory of its package in the repository, or "" for a run.
+	pkg  string
 	name string
+	// binary is the executable, and args are its arguments.
+	binary string
+	args   []string
+	// dir is the working directory of the test, or "" for an empty one.
+	dir string
 	// duration is its duration without a mutant.
 	duration time.Duration
 	// affectedBy is the set of the IDs of the mutants that change its execution.
 	affectedBy map[int]bool
 }
 
-// findTests builds the tests of the packages, runs each without a mutant, and returns those that pass in time.
-func findTests(packages []string, overlay, work string) (tests []*test, err error) {
-	checkout := filepath.Join(work, "checkout")
-	if err := copyCheckout(checkout); err != nil {
+// outcome describes one execution of a test.
+type outcome struct {
+	// code is the exit code, or -1 if the test was killed or did not start.
+	code int
+	// timedOut is true if the test exceeded its limit.
+	timedOut bool
+	stdout   []byte
+}
+
+// builder builds binaries that contain mutants.
+type builder struct {
+	// work is the directory of the binaries.
+	work string
+	// overlay is the path of the file for `go build -overlay`.
+	overlay string
+	// checkout is the copy of the repository in which the binaries run.
+	checkout string
+}
+
+// newBuilder returns a builder for the selected mutants of the files.
+func newBuilder(files []string, selected []mutant, work string) (*builder, error) {
+	overlay, err := writeOverlay(files, selected, work)
+	if err != nil {
 		return nil, err
 	}
+	b := &builder{work: work, overlay: overlay, checkout: filepath.Join(work, "checkout")}
+	return b, copyCheckout(b.checkout)
+}
+
+// build runs the go command with the given first arguments on a package, and returns the path of the binary.
+func (b *builder) build(pkg string, args ...string) (binary string, err error) {
+	binary = filepath.Join(b.work, strings.ReplaceAll(pkg, "/", "-")+".bin")
+	build := exec.Command("go", append(args, "-overlay="+b.overlay, "-o="+binary, "./"+pkg)...)
+	build.Dir = *root
+	if output, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build %s: %w\n%s", pkg, err, output)
+	}
+	return binary, nil
+}
+
+// unitTests builds the tests of the packages, and runs each without a mutant. It returns those that reach
+// a mutant, and pass within half of -budget. Slower ones mostly start real processes.
+func (b *builder) unitTests(packages []string) (tests []*test, err error) {
 	for _, pkg := range packages {
-		binary := filepath.Join(work, strings.ReplaceAll(pkg, "/", "-")+".test")
-		build := exec.Command("go", "test", "-c", "-vet=off", "-overlay="+overlay, "-o="+binary, "./"+pkg)
-		build.Dir = *root
-		if output, err := build.CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("build the tests of %s: %w\n%s", pkg, err, output)
+		binary, err := b.build(pkg, "test", "-c", "-vet=off")
+		if err != nil {
+			return nil, err
 		}
 		names, err := exec.Command(binary, "-test.list=^Test").Output()
 		if err != nil {
 			return nil, fmt.Errorf("list the tests of %s: %w", pkg, err)
 		}
 		for name := range strings.FieldsSeq(string(names)) {
-			tests = append(tests, &test{pkg: pkg, binary: binary, dir: filepath.Join(checkout, pkg), name: name})
+			tests = append(tests, &test{
+				pkg:    pkg,
+				name:   name,
+				binary: binary,
+				args:   []string{"-test.failfast", "-test.run=^" + name + "$"},
+				dir:    filepath.Join(b.checkout, pkg),
+			})
 		}
 	}
-	inParallel(len(tests), func(i int) { tests[i].measure(filepath.Join(work, fmt.Sprint("log-", i))) })
+	inParallel(len(tests), func(i int) {
+		t := tests[i]
+		if o := t.measure(*budget / 2); o.code != 0 && !o.timedOut {
+			log.Printf("%s of %s fails without a mutant", t.name, t.pkg)
+		}
+	})
 	return slices.DeleteFunc(tests, func(t *test) bool { return len(t.affectedBy) == 0 }), nil
 }
 
@@ -75,46 +125,67 @@ func copyCheckout(to string) error {
 	return nil
 }
 
-// measure sets the duration of the test and, if it passes in time, the mutants that affect it.
-func (t *test) measure(logPath string) {
+// measure runs the test without a mutant. It sets the duration of the test and, if it passes within
+// limit, the mutants that affect it.
+func (t *test) measure(limit time.Duration) outcome {
+	logPath := filepath.Join(t.makeTemp(), "mutants")
 	began := time.Now()
-	passed := t.run("MUTANT_LOG="+logPath, testDurationMax)
+	o := t.run("MUTANT_LOG="+logPath, limit)
 	t.duration = time.Since(began)
-	if !passed {
-		if t.duration < testDurationMax {
-			log.Printf("%s of %s fails without a mutant", t.name, t.pkg)
-		}
-		return
+	if o.code != 0 {
+		return o
 	}
-	ids, _ := os.ReadFile(logPath) // missing if the package has no mutants
+	ids, _ := os.ReadFile(logPath) // missing if the binary has no mutants
 	t.affectedBy = map[int]bool{}
 	for text := range strings.FieldsSeq(string(ids)) {
 		id, _ := strconv.Atoi(text) // package mutant writes only numbers
 		t.affectedBy[id] = true
 	}
+	return o
 }
 
-// run runs the test with an additional environment variable, and reports whether it passes within limit.
-func (t *test) run(variable string, limit time.Duration) bool {
+// try runs the test with a mutant.
+func (t *test) try(m mutant) outcome {
+	margin := hangMargin
+	if t.pkg == "" {
+		margin = runHangMargin
+	}
+	return t.run(fmt.Sprint("MUTANT=", m.id), hangFactor*t.duration+margin)
+}
+
+// makeTemp creates a directory beside the binary.
+func (t *test) makeTemp() string {
 	temp, err := os.MkdirTemp(filepath.Dir(t.binary), "temp")
 	if err != nil {
 		log.Fatal("mutate: ", err)
 	}
+	return temp
+}
+
+// run runs the test with an additional environment variable, for at most limit.
+func (t *test) run(variable string, limit time.Duration) outcome {
+	temp := t.makeTemp()
 	defer os.RemoveAll(temp)
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	command := exec.CommandContext(ctx, t.binary, "-test.failfast", "-test.run=^"+t.name+"$")
-	command.Dir = t.dir
+	command := exec.CommandContext(ctx, t.binary, t.args...)
+	command.Dir = cmp.Or(t.dir, temp)
 	command.Env = append(os.Environ(), variable, "TMPDIR="+temp)
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	command.Cancel = func() error { return syscall.Kill(-command.Process.Pid, syscall.SIGKILL) }
-	return command.Run() == nil
+	stdout, _ := command.Output() // the exit code tells the rest
+	return outcome{code: command.ProcessState.ExitCode(), timedOut: ctx.Err() != nil, stdout: stdout}
 }
 
-// isKilled reports whether one of the tests fails with a mutant. It tries those of the mutant's own package
-// first, and among them the fastest, until -budget is spent.
-func isKilled(m mutant, tests []*test) bool {
-	affected := slices.DeleteFunc(slices.Clone(tests), func(t *test) bool { return !t.affectedBy[m.id] })
+// affectedTests returns the tests whose execution a mutant changes.
+func affectedTests(m mutant, tests []*test) []*test {
+	return slices.DeleteFunc(slices.Clone(tests), func(t *test) bool { return !t.affectedBy[m.id] })
+}
+
+// findKiller returns a unit test that fails with a mutant, or nil. It tries those of the mutant's own
+// package first, and among them the fastest, until -budget is spent.
+func findKiller(m mutant, tests []*test) *test {
+	affected := affectedTests(m, tests)
 	distance := func(t *test) int {
 		if t.pkg == path.Dir(m.file) {
 			return 0
@@ -129,9 +200,9 @@ func isKilled(m mutant, tests []*test) bool {
 		if left -= t.duration; left < 0 {
 			break
 		}
-		if !t.run(fmt.Sprint("MUTANT=", m.id), hangFactor*t.duration+hangMargin) {
-			return true
+		if t.try(m).code != 0 {
+			return t
 		}
 	}
-	return false
+	return nil
 }

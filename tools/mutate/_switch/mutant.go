@@ -3,6 +3,7 @@
 package mutant
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strconv"
@@ -46,4 +47,17 @@ func Condition(alwaysTrue, alwaysFalse int, value bool) bool {
 		return Keeps(alwaysFalse)
 	}
 	return !Keeps(alwaysTrue)
+}
+
+// Compare returns the result of a comparison, whose operator is "<", "<=", ">" or ">=". If its mutant
+// is enabled, the result for equal operands is the opposite.
+func Compare[T cmp.Ordered](id int, a T, operator string, b T) bool {
+	if a == b {
+		includesBound := operator == "<=" || operator == ">="
+		return includesBound == Keeps(id)
+	}
+	if operator == "<" || operator == "<=" {
+		return a < b
+	}
+	return a > b
 }
