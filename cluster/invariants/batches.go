@@ -13,6 +13,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 	"ordeal/world"
 )
 
@@ -77,7 +78,7 @@ func (disk storedReplicas) findTorn(e event.BatchCommitted) (*storedReplica, str
 		case st.GetState() == ordealpb.PeerState_TOMBSTONE && !disposesOfData:
 			return r, "destroys the replica, but neither deletes its data nor gives it to another region"
 		case !slices.Contains(changeable, r) && !proto.Equal(st.GetRegion(), r.region):
-			return r, "changes the region to " + names.Describe(st.GetRegion()) + " at the same applied index"
+			return r, "changes the region at the same applied index: " + wire.Difference(st.GetRegion(), r.region)
 		}
 	}
 

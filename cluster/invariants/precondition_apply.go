@@ -6,7 +6,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/cluster/internal/names"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
@@ -130,7 +129,7 @@ func (pc *preconditions) watchEntries() {
 	event.On(&pc.GarbageRemoved, func(e event.GarbageRemoved) { onEffect(e.Store, e.Region) })
 	event.On(&pc.EntryFinished, func(e event.EntryFinished) {
 		if r := pc.replica(e.Store, e.Region.GetId()); r != nil {
-			pc.verify(checkEntryEffect, r, "reached that state", r.objectToOutcome(e))
+			pc.verify(checkEntryEffect, r, "applied the entry", r.objectToOutcome(e))
 			r.prediction = prediction{}
 			r.truncate(e.Truncated)
 		}
@@ -142,13 +141,15 @@ func (r *replica) objectToOutcome(e event.EntryFinished) string {
 	want := r.prediction
 	switch {
 	case e.Truncated != r.truncated:
-		return fmt.Sprintf("the log must be compacted up to index %d, not %d", r.truncated, e.Truncated)
+		return fmt.Sprintf("the result of entry %d is wrong: the truncated index is %d, want %d",
+			r.applied.index, e.Truncated, r.truncated)
 	case e.Region == want.region || proto.Equal(e.Region, want.region):
 		return ""
 	case want.void != "":
-		return "the entry must have no effect: " + want.void
+		return fmt.Sprintf("entry %d must have no effect, because %s: %s",
+			r.applied.index, want.void, wire.Difference(e.Region, want.region))
 	}
-	return "the entry must result in " + names.Describe(want.region)
+	return fmt.Sprintf("the result of entry %d is wrong: %s", r.applied.index, wire.Difference(e.Region, want.region))
 }
 
 // predict applies an entry to the model, before the store applies it.

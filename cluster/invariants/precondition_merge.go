@@ -84,8 +84,10 @@ func (pc *preconditions) objectToPrepare(r *replica, c *ordealpb.PrepareMergeCom
 	target := c.GetTarget()
 	local := r.store.replicas[target.GetId()]
 	switch {
-	case local == nil || !proto.Equal(local.region, target):
+	case local == nil:
 		return "it has no replica of the target " + names.Describe(target)
+	case !proto.Equal(local.region, target):
+		return "its replica of the target differs from the command: " + wire.Difference(local.region, target)
 	case r.store.staleTarget != nil:
 		return "the request was for the target " + names.Describe(r.store.staleTarget)
 	case local.frozen() != nil:
@@ -148,10 +150,13 @@ func (pc *preconditions) objectToUninitialized(desc *metapb.Region) string {
 func (pc *preconditions) objectToCommit(r *replica, c *ordealpb.CommitMergeCommand) string {
 	f := getOrCreate(pc.lineages, c.GetSource().GetId()).freezeAt(c.GetCommitIndex())
 	switch {
-	case f == nil || !proto.Equal(f.source, c.GetSource()):
+	case f == nil:
 		return fmt.Sprintf("entry %d did not freeze %s", c.GetCommitIndex(), names.Describe(c.GetSource()))
+	case !proto.Equal(f.source, c.GetSource()):
+		return fmt.Sprintf("the source differs from the one that entry %d froze: %s",
+			c.GetCommitIndex(), wire.Difference(c.GetSource(), f.source))
 	case !proto.Equal(f.target, r.region):
-		return "the merge was prepared for " + names.Describe(f.target)
+		return "the merge was prepared for another state of the region: " + wire.Difference(r.region, f.target)
 	}
 	index := f.index - uint64(len(c.GetEntries()))
 	size := uint64(0)
@@ -238,8 +243,8 @@ func (pc *preconditions) objectToMergeOutcome(a *ordealpb.MergeAnswer) string {
 			return "no merge has committed"
 		}
 		if want := source.merged.record(); !proto.Equal(a.GetEnd(), want) {
-			return fmt.Sprintf("its record differs from the merge of version %d into %s",
-				want.GetSourceVersion(), names.Describe(source.merged.target))
+			return fmt.Sprintf("its record differs from the merge into %s: %s",
+				names.Describe(source.merged.target), wire.Difference(a.GetEnd(), want))
 		}
 	}
 	return ""

@@ -350,9 +350,9 @@ func TestEntryEffects(t *testing.T) {
 	}
 	writes := func(f fixture) { event.Publish(&f.Wrote, event.Wrote{Store: 1, Region: leftID}) }
 	expectObjection(t, nil, "", advances, writes, finishesUnchanged)
-	expectObjection(t, checkEntryEffect, "must result in", begins, finishesUnchanged)
+	expectObjection(t, checkEntryEffect, "region_epoch.version is 1, want 2", begins, finishesUnchanged)
 	expectObjection(t, checkEntryEffect, "must have no effect", beginsStale, finishesUnchanged)
-	expectObjection(t, checkEntryEffect, "must be compacted", applies(leftID, compactTo(6)), finishesUnchanged)
+	expectObjection(t, checkEntryEffect, "truncated index is 5, want 6", applies(leftID, compactTo(6)), finishesUnchanged)
 	expectObjection(t, checkEntryEffect, "is for version 1", beginsStale, writes)
 	expectObjection(t, checkEntryEffect, "frozen", freezes, begins, writes)
 	expectObjection(t, checkEntryEffect, "was removed", applies(leftID, changeOf(removePeer, 11)), begins, writes)

@@ -10,6 +10,7 @@ package audit
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 )
 
 // Kind is the kind of a [Subject].
@@ -66,6 +67,18 @@ func (r *Report) Visit(n int) { r.Work += n }
 // Differ reports two copies that the caller has found to differ. Each name is a noun phrase.
 func (r *Report) Differ(name string, value any, otherName string, other any) {
 	r.failf("%s is %v, but %s is %v", name, value, otherName, other)
+}
+
+// DifferInField is like Report.Differ for two structs, and names the first field that differs. The
+// fields must be comparable.
+func DifferInField[T comparable](r *Report, name string, value T, otherName string, other T) {
+	a, b := reflect.ValueOf(value), reflect.ValueOf(other)
+	for f := range a.Type().Fields() {
+		if x, y := a.FieldByIndex(f.Index), b.FieldByIndex(f.Index); !x.Equal(y) {
+			r.Differ(name+" "+f.Name, x, otherName, y)
+			return
+		}
+	}
 }
 
 // failf records a mismatch unless there already is one.

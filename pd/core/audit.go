@@ -70,7 +70,7 @@ func (c *Cluster) auditStoreStats(r *audit.Report) {
 	for _, store := range stores {
 		r.About(audit.Store, store)
 		if counts, sum := c.storeCounts(store), *sums[store]; counts != sum {
-			r.Differ("the statistic", fmt.Sprintf("%+v", counts), "the sum of its regions", fmt.Sprintf("%+v", sum))
+			audit.DifferInField(r, "the statistic", counts, "the sum of its regions", sum)
 			return
 		}
 		c.auditRoleTrees(r, store, *sums[store])

@@ -185,9 +185,16 @@ func (m *pdModel) checkPolicy(req *ordealpb.PolicyRequest, now *ordealpb.Placeme
 	wrongRules := wire.Size(req.GetRules()) > 0 && !proto.Equal(req.GetRules(), now.GetRules())
 	switch {
 	case !m.policyUnknown && !proto.Equal(untouchedPolicy(before, req), untouchedPolicy(now, req)):
-		return fmt.Sprintf("the policy changed from {%v}", before)
-	case notAdded || notRemoved || wrongPause || wrongRules:
-		return "the policy lacks the change"
+		return "another part of the policy changed: " +
+			wire.Difference(untouchedPolicy(now, req), untouchedPolicy(before, req))
+	case notAdded:
+		return fmt.Sprintf("the schedulers are %v, want %s among them", now.Schedulers, req.GetAdd())
+	case notRemoved:
+		return fmt.Sprintf("the schedulers are %v, want them without %s", now.Schedulers, req.GetRemove())
+	case wrongPause:
+		return fmt.Sprintf("the pause is %d ms, want %d ms", pause.GetMilliseconds(), req.GetPause().GetMilliseconds())
+	case wrongRules:
+		return "the rules lack the change: " + wire.Difference(now.GetRules(), req.GetRules())
 	}
 	return ""
 }

@@ -42,7 +42,7 @@ func TestPDModel(t *testing.T) {
 		"change has a side effect": {calls: []string{`policy {remove: "split"}`, with}, problem: "policy changed"},
 		"redirected change":        {calls: []string{add, `not_leader {}`, read, with}, problem: "policy changed"},
 		"change by deposed leader": {calls: []string{add, `not_leader {deposed: true}`, read, with}, problem: ""},
-		"change is ignored":        {calls: []string{add, without}, problem: "lacks"},
+		"change is ignored":        {calls: []string{add, without}, problem: "want scatter among them"},
 		"late change":              {calls: []string{add, ``, read, without, read, with}, problem: ""},
 		"barrier expires": {
 			calls: []string{

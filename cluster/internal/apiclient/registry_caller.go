@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -344,9 +343,9 @@ func (c *registryCaller) check(p world.Proc, req proto.Message) (*ordealpb.PDRes
 	if err != nil {
 		return nil, err
 	}
-	got := list.GetGetAllStores().GetStores()
-	if !slices.EqualFunc(got, c.stores, func(a, b *metapb.Store) bool { return proto.Equal(a, b) }) {
-		return nil, fmt.Errorf("wrong stores after %T {%v}: got %v, want %v", req, req, got, c.stores)
+	got := &pdpb.GetAllStoresResponse{Stores: list.GetGetAllStores().GetStores()}
+	if difference := wire.Difference(got, &pdpb.GetAllStoresResponse{Stores: c.stores}); difference != "" {
+		return nil, fmt.Errorf("wrong stores after %T {%v}: %s", req, req, difference)
 	}
 	return resp, nil
 }

@@ -309,8 +309,8 @@ func (pr *Prediction) Check(got proto.Message, rejection string, more bool) (exe
 	}
 	pr.adoptChoices(got)
 	pr.normalize(got, more)
-	if !proto.Equal(got, pr.want) {
-		return true, fmt.Errorf("got {%.400v}, want {%.400v}", got, pr.want)
+	if difference := wire.Difference(got, pr.want); difference != "" {
+		return true, fmt.Errorf("%s: got {%.400v}, want {%.400v}", difference, got, pr.want)
 	}
 	return true, nil
 }

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 
 	"ordeal/cluster/internal/names"
@@ -70,8 +69,11 @@ func (c *Sim) storesDiff() phrase.Text {
 			return phrase.Format("PD has the labels %v of %s, want %v", got, phrase.Store(s.id), s.labels)
 		}
 		if applied, _ := s.store.Settings(); applied != c.PD().Settings().Stores {
-			return phrase.Format("%s uses the settings %s, but the cluster has %s",
-				phrase.Store(s.id), fmt.Sprintf("%+v", applied), fmt.Sprintf("%+v", c.PD().Settings().Stores))
+			cluster, own := c.PD().Settings(), c.PD().Settings()
+			own.Stores = applied
+			name := own.Values().Differing(cluster.Values()).Names()[0]
+			return phrase.Format("%s has the setting %s=%s, want %s",
+				phrase.Store(s.id), name, own.Values()[name], cluster.Values()[name])
 		}
 	}
 	return phrase.Text{}

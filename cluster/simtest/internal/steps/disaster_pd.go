@@ -15,6 +15,7 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
@@ -190,13 +191,13 @@ func (l *pdLoss) compare(cl *kvclient.Client) (problem string, err error) {
 	case timestamp <= l.timestamp:
 		return fmt.Sprintf("PD allocated timestamp %d after timestamp %d", timestamp, l.timestamp), nil
 	case !proto.Equal(policy, l.policy):
-		return fmt.Sprintf("PD has the policy {%v}, want {%v}", policy, l.policy), nil
+		return "PD has another policy: " + wire.Difference(policy, l.policy), nil
 	}
 	for _, want := range l.stores {
 		got := xslices.Find(stores, func(s *metapb.Store) bool { return s.GetId() == want.GetId() })
-		if !proto.Equal(l.stablePart(got), l.stablePart(want)) &&
-			!slices.Contains(l.failed, world.NodeID(want.GetId())) {
-			return fmt.Sprintf("PD has the store {%v}, want {%v}", got, want), nil
+		difference := wire.Difference(l.stablePart(got), l.stablePart(want))
+		if difference != "" && !slices.Contains(l.failed, world.NodeID(want.GetId())) {
+			return fmt.Sprintf("PD has another record of store %d: %s", want.GetId(), difference), nil
 		}
 	}
 	return "", nil
