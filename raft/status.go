@@ -18,6 +18,12 @@ func (g *Group) IsCandidate() bool {
 // IsLeader reports whether this peer is in the leader state.
 func (g *Group) IsLeader() bool { return g.role == etcd.StateLeader }
 
+// StillLeads is like IsLeader, but returns false as soon as the peer steps down, even before the next
+// Ready. From then on, Followers no longer describes the followers' logs.
+func (g *Group) StillLeads() bool {
+	return g.IsLeader() && g.rn.BasicStatus().RaftState == etcd.StateLeader
+}
+
 // HardState returns the term, vote and commit index. The term and vote are the last values written;
 // the commit index may be higher than the value on disk.
 func (g *Group) HardState() HardState { return hardStateOf(g.log.hardState) }

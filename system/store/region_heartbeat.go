@@ -18,7 +18,7 @@ import (
 
 // heartbeatRegion sends a region heartbeat to PD if p is the leader.
 func (s *pdClient) heartbeatRegion(p *peer) {
-	if !p.isMember() || !p.group.IsLeader() {
+	if !p.isMember() || !p.group.StillLeads() {
 		return
 	}
 	hb := &pdpb.RegionHeartbeatRequest{Header: s.header(), Region: p.region, Leader: p.meta, Term: p.group.Term()}
