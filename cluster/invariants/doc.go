@@ -26,6 +26,7 @@
 //   - Membership changes: precondition_members.go, confchange.go, promotion.go and tombstone.go.
 //   - Merges: precondition_merge.go, merge.go and keyspace.go.
 //   - Snapshots and restarts: region_data.go, batches.go and memory_diff.go.
+//   - Heartbeats: precondition_report.go and reporter.go.
 //   - Transactions: transactions.go, read_timestamps.go and garbage.go.
 //
 // docs/reference/checks.md lists all invariants by the names of their violations.

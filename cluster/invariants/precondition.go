@@ -56,6 +56,8 @@ type storeModel struct {
 	removed bool
 	// checkpointTick is the store's own clock when it adopted its latest checkpoint.
 	checkpointTick uint64
+	// hasResumed is true if the store has been suspended, during which it published no ticks.
+	hasResumed bool
 }
 
 // lineage is the committed history of a region.
@@ -124,6 +126,8 @@ type replica struct {
 	transfer transfer
 	// choices lists the unapplied entries in which the replica, as leader, chose commit timestamps.
 	choices []timestampChoice
+	// reporting is what the replica's heartbeats must reflect.
+	reporting reporting
 }
 
 // contact is the knowledge that a replica has of another peer.
@@ -132,6 +136,8 @@ type contact struct {
 	tick uint64
 	// raftTick is the time at which the replica last accepted a Raft message from the peer, or 0.
 	raftTick uint64
+	// acknowledged is the index in the peer's last acknowledgment of entries, and the leader's term.
+	acknowledged logPosition
 	// quarantined is true if the peer has reported its quarantine.
 	quarantined bool
 	// stream is the index of the snapshot that is being sent to the peer, and the sender's term.
@@ -172,6 +178,7 @@ func newPreconditions(ob *Observer) *preconditions {
 	pc.watchMessages()
 	pc.watchGarbageScans()
 	pc.watchRecoverySteps()
+	pc.watchReports()
 	return pc
 }
 

@@ -55,7 +55,11 @@ func (pc *preconditions) watchMessages() {
 		}
 	})
 	// A suspended store publishes no ticks, so the model no longer knows when its promises end.
-	event.On(&pc.Resumed, func(e event.Resumed) { pc.stores[e.Store].LeaseReads = false })
+	event.On(&pc.Resumed, func(e event.Resumed) {
+		s := pc.stores[e.Store]
+		s.LeaseReads = false
+		s.hasResumed = true
+	})
 	// The child of a split may replace an uninitialized peer with its ID, and has its own
 	// allowance.
 	event.On(&pc.Split, func(e event.Split) {

@@ -2,6 +2,7 @@ package invariants
 
 import (
 	"testing"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/stretchr/testify/require"
@@ -38,6 +39,10 @@ func newFixture() fixture {
 		event.Publish(&f.Configured, event.Configured{
 			Store:              s,
 			ElectionTicks:      10,
+			TickInterval:       time.Second,
+			DownPeerTicks:      20,
+			CapacityBytes:      100,
+			MeasuresSizes:      true,
 			LogEntriesMax:      4,
 			LogRetainBytes:     1 << 20,
 			MergeBytesMax:      1 << 20,

@@ -35,6 +35,8 @@ var checkLiveData = newCheck("data changed without a write",
 type pair struct {
 	// hash is the result of hashPair.
 	hash uint64
+	// size is the length of the key and the value, in bytes.
+	size int
 	// value is empty unless the pair is such a record.
 	value string
 }
@@ -190,7 +192,7 @@ func (ob *Observer) onWrote(e event.Wrote) {
 	if first := ob.countEffect(e.Store, e.Region, e.Index); !first {
 		return
 	}
-	written := pair{hash: hashPair(e.Key, e.Value)}
+	written := pair{hash: hashPair(e.Key, e.Value), size: len(e.Key) + len(e.Value)}
 	if mvcc.IsRecord(e.Key) {
 		written.value = string(e.Value)
 	}

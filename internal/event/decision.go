@@ -1,6 +1,8 @@
 package event
 
 import (
+	"time"
+
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/errorpb"
@@ -45,6 +47,14 @@ type Configured struct {
 	Store world.NodeID
 	// ElectionTicks is the election timeout.
 	ElectionTicks uint64
+	// TickInterval is the time between two ticks.
+	TickInterval time.Duration
+	// DownPeerTicks is the silence after which a leader reports a follower as down.
+	DownPeerTicks uint64
+	// CapacityBytes is the capacity that the store reports, or 0.
+	CapacityBytes uint64
+	// MeasuresSizes is true if leaders scan their regions even if they need no split.
+	MeasuresSizes bool
 	// LogEntriesMax is the number of entries that a follower may lack before they are dropped.
 	LogEntriesMax uint64
 	// LogRetainBytes is the size of the entries that a follower may always lack, unless the store's

@@ -3,23 +3,26 @@ package event
 import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
 	"ordeal/world"
 )
 
 // RegionTopics groups the topics about region metadata.
 type RegionTopics struct {
-	RegionChanged     Topic[RegionChanged]
-	RegionState       Topic[RegionState]
-	SplitIDsRequested Topic[SplitIDsRequested]
-	Proposed          Topic[Proposed]
-	Split             Topic[Split]
-	MergePrepared     Topic[MergePrepared]
-	MergeRolledBack   Topic[MergeRolledBack]
-	MergeCommitted    Topic[MergeCommitted]
-	MergeHistory      Topic[MergeHistory]
-	AdminReplied      Topic[AdminReplied]
-	RegionReported    Topic[RegionReported]
-	PDMembersLearned  Topic[PDMembersLearned]
+	RegionChanged        Topic[RegionChanged]
+	RegionState          Topic[RegionState]
+	SplitIDsRequested    Topic[SplitIDsRequested]
+	Proposed             Topic[Proposed]
+	Split                Topic[Split]
+	MergePrepared        Topic[MergePrepared]
+	MergeRolledBack      Topic[MergeRolledBack]
+	MergeCommitted       Topic[MergeCommitted]
+	MergeHistory         Topic[MergeHistory]
+	AdminReplied         Topic[AdminReplied]
+	RegionHeartbeatBuilt Topic[RegionHeartbeatBuilt]
+	StoreHeartbeatBuilt  Topic[StoreHeartbeatBuilt]
+	RegionReported       Topic[RegionReported]
+	PDMembersLearned     Topic[PDMembersLearned]
 }
 
 // RegionChanged reports that the range, epoch or membership of a peer's region changed.
@@ -95,6 +98,18 @@ type MergeHistory struct {
 // AdminReplied reports that the requester of a region change was sent a success response with the
 // resulting region.
 type AdminReplied struct{ Region *metapb.Region }
+
+// RegionHeartbeatBuilt reports that a leader has built a heartbeat for PD. Subscribers may retain it.
+type RegionHeartbeatBuilt struct {
+	Store     world.NodeID
+	Heartbeat *pdpb.RegionHeartbeatRequest
+}
+
+// StoreHeartbeatBuilt reports that a store has built a heartbeat for PD.
+type StoreHeartbeatBuilt struct {
+	Store world.NodeID
+	Stats *pdpb.StoreStats
+}
 
 // RegionReported reports that PD received a region heartbeat, whether or not PD accepts it.
 type RegionReported struct {

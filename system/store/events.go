@@ -250,6 +250,10 @@ func (s *Store) publishConfig() {
 	event.Publish(&s.cfg.Events.Configured, event.Configured{
 		Store:              s.id(),
 		ElectionTicks:      uint64(s.cfg.ElectionTicks),
+		TickInterval:       s.cfg.TickInterval,
+		DownPeerTicks:      uint64(s.cfg.DownPeerTicks),
+		CapacityBytes:      s.cfg.CapacityBytes,
+		MeasuresSizes:      s.cfg.MeasureSizes,
 		LogEntriesMax:      s.cfg.LogEntriesMax,
 		LogRetainBytes:     s.cfg.LogRetainBytes,
 		MergeBytesMax:      uint64(s.cfg.MergeBytesMax),

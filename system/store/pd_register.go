@@ -168,11 +168,13 @@ func (s *pdClient) heartbeatStore() {
 		s.notifyPD(wire.Wrap(&ordealpb.PDRequest{SenderVersions: s.versionReport()}, registration))
 	}
 
+	stats := s.storeStats()
+	event.Publish(&s.cfg.Events.StoreHeartbeatBuilt, event.StoreHeartbeatBuilt{Store: s.id(), Stats: stats})
 	s.notifyPD(&ordealpb.PDRequest{
 		SenderVersions:  s.versionReport(),
 		SenderWatermark: s.watermarks.Durable(),
 		Body: &ordealpb.PDRequest_StoreHeartbeat{
-			StoreHeartbeat: &pdpb.StoreHeartbeatRequest{Header: s.header(), Stats: s.storeStats()},
+			StoreHeartbeat: &pdpb.StoreHeartbeatRequest{Header: s.header(), Stats: stats},
 		},
 	})
 }

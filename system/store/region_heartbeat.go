@@ -3,6 +3,7 @@ package store
 import (
 	"slices"
 
+	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -44,6 +45,7 @@ func (s *pdClient) heartbeatRegion(p *peer) {
 		}
 	}
 	p.reportedDown = len(hb.DownPeers) > 0
+	event.Publish(&s.cfg.Events.RegionHeartbeatBuilt, event.RegionHeartbeatBuilt{Store: s.id(), Heartbeat: hb})
 
 	req := &ordealpb.PDRequest{
 		Body:           &ordealpb.PDRequest_RegionHeartbeat{RegionHeartbeat: hb},
