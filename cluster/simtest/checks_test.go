@@ -211,6 +211,15 @@ func TestStoresMayJoinOneAfterAnother(t *testing.T) {
 	}
 }
 
+func TestCheckOfHealthyRequests(t *testing.T) {
+	const step = "healthy-requests"
+	runSabotages(t, scenario{stores: 4, plan: "then " + step + " seed(SEED)"}, []sabotage{
+		{check: "valid request has no effect", before: step, do: func(r saboteur) {
+			r.dropType("MsgTimeoutNow")
+		}},
+	})
+}
+
 func TestChecksOfOverload(t *testing.T) {
 	const step = "overload"
 	sc := scenario{regions: 20, plan: "then " + step + " seed(SEED)", tune: func(k *knobs.Knobs) {

@@ -40,6 +40,7 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 			onlyIf(transactions && r.Knobs.GCFinishes, r.check("garbage collection", r.Txns.FinishGarbage)),
 		),
 		Quiet: append(phaseOf(r.quietParts()...),
+			r.WithoutLoad(steps.HealthyRequests),
 			r.WithoutLoad(steps.Overload),
 			// A restart would hide leaks and wrong state in memory from the checks above.
 			r.Ending(handle.LeaderRotation()),

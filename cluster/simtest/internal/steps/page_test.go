@@ -18,8 +18,9 @@ func TestStepsPage(t *testing.T) {
 	quoted := func(names []string) string {
 		return xslices.Join(names, ", ", func(name string) string { return "`" + name + "`" })
 	}
+	quiet := []Kind{HealedCalls, HealthyRequests, Overload, RealSize, Disaster}
 	var text strings.Builder
-	for i, k := range slices.Concat(DuringSchedule, AfterSchedule, []Kind{HealedCalls, Overload, RealSize, Disaster}) {
+	for i, k := range slices.Concat(DuringSchedule, AfterSchedule, quiet) {
 		step := nemesis.Step{Concurrent: i < len(DuringSchedule)}
 		isQuiet := i >= len(DuringSchedule)+len(AfterSchedule)
 		fmt.Fprintf(&text, "### %s\n\n%s\n", k.Name, testutil.Wrap(testutil.Sentence(k.About), ""))

@@ -3,6 +3,7 @@ package steps
 import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
+	"ordeal/nemesis"
 )
 
 // This file lists everything that disturbs the cluster, apart from the schedule and the workload.
@@ -193,6 +194,19 @@ var (
 			Once:      true,
 		},
 		run: func(r *Set, _ *harness.StepRun) { callHealedAPI(r.Script) },
+	}
+	// HealthyRequests needs a cluster that nothing else changes.
+	HealthyRequests = Kind{
+		StepKind: harness.StepKind{
+			Name:      "healthy-requests",
+			About:     "a quiescent cluster gets valid transfers, conf changes, splits and merges, and must perform them",
+			PerRun:    1,
+			Uses:      nemesis.RequestVariants,
+			Selective: true,
+			Once:      true,
+		},
+		requires: []precondition{hasFewRegions},
+		run:      (*Set).runHealthyRequests,
 	}
 	// Overload needs an idle cluster.
 	Overload = Kind{
