@@ -164,6 +164,7 @@ func (s *script) handlePDRequest(from world.NodeID, payload []byte) {
 //	lose-all=KIND  drop all responses of that kind
 //	lose-none      stop dropping responses
 //	ids=(ID,...)   allocate these IDs next
+//	rebuilt        notify the stores that PD was rebuilt, so that they report all regions
 //	knows          print the regions known to PD
 //	sizes          print the region sizes reported to PD
 //
@@ -181,6 +182,11 @@ func (s *script) pdCommand(d *datadriven.TestData) {
 				id, err := strconv.ParseUint(v, 10, 64)
 				s.must(err)
 				s.pd.forcedIDs = append(s.pd.forcedIDs, id)
+			}
+		case "rebuilt":
+			checkpoint := &ordealpb.PDCheckpoint{RebuiltAt: s.pd.allocID()}
+			for _, m := range s.machines {
+				s.deliver(pdNode, m.id, &ordealpb.StorePacket{Pd: &ordealpb.PDResponse{Checkpoint: checkpoint}})
 			}
 		case "sizes":
 			for id := range s.pd.next {
