@@ -30,7 +30,8 @@ var constantLimits = map[string]string{
 		brokenKeysMax heldMax changesMax waitEdgesMax EvictionsMax snapshotBytesMax versionReportsMax`,
 	"an estimate, threshold or retry count that divides no work into parts": `
 		envelopeBytes scanCost rescanBytes missedRenewalsMax promoteLagMax tsoBatchMS HistoryMax
-		weightUnit newStoreBytes receivingSnapshotsMax TimeoutFactorMax gcIntervalMax gcDelayMax`,
+		weightUnit newStoreBytes receivingSnapshotsMax TimeoutFactorMax gcIntervalMax gcDelayMax
+		failedTransfersMax`,
 	"the initial capacity of a buffer, which changes no result": `envelopesMax sparePacketsMax typicalBytes`,
 	"bounds a random sample, which no later step resumes":       `regionsScannedMax candidatesMax sourcesMax targetsMax`,
 }

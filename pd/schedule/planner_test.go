@@ -209,6 +209,29 @@ func TestReturningStoreCostsNoNeedlessTransfer(t *testing.T) {
 	require.Less(t, deviation, float64(balancedPercent))
 }
 
+func TestFailingTransfersAreNotRepeatedAtOnce(t *testing.T) {
+	t.Parallel()
+	const regions, ticks = 6, 60
+	m := newProductionModel(t, 3, 0, regions)
+	m.kill(t, 1)
+	m.dead[1] = false
+	attempts := map[uint64]int{}
+	for range ticks {
+		_, err := m.tick()
+		require.NoError(t, err)
+		for _, o := range m.ctl.Operators() {
+			if o.Kind == schedule.KindBalanceLeader {
+				attempts[o.Region]++
+			}
+			m.ctl.Cancel(o.Region, "it fails", m.now)
+		}
+	}
+	require.NotEmpty(t, attempts)
+	for id, n := range attempts {
+		require.Less(t, n, ticks/4, "region %d", id)
+	}
+}
+
 func TestUnknownLeadersCauseNoTransfer(t *testing.T) {
 	t.Parallel()
 	m := newProductionModel(t, 3, 0, 90)
