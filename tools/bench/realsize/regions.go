@@ -40,7 +40,8 @@ var (
 	failoverCPU   = costMetric("kill: CPU of the stores until all regions serve, s")
 	outageCores   = costMetric("dead: idle stores, cores")
 	regainTime    = costMetric("restart: time until its share of the leaders, s")
-	regainLatency = costMetric("restart: p99 of the puts during -window, ms")
+	regainLatency = costMetric("restart: p99 of the puts until then, ms")
+	windowLatency = costMetric("restart: p99 of the puts during -window, ms")
 )
 
 // costMetric returns a metric that may be at most costRatioMax times that of the baseline.
@@ -389,7 +390,7 @@ func (r *regionsRun) restartStore(ctx context.Context) error {
 	}
 	r.note("restart: time until balanced, s", time.Since(begin).Seconds())
 
-	// Two builds are compared over the same period. A faster one does the same work in less time, so
+	// Two builds are also compared over the same period. A faster one does the same work in less time, so
 	// the puts of its rebalancing alone are few, and all of them coincide with the store's start.
 	windowEnd := begin.Add(r.window)
 	if err := sleep(ctx, time.Until(windowEnd)); err != nil {
@@ -401,12 +402,12 @@ func (r *regionsRun) restartStore(ctx context.Context) error {
 	latencies := workload.putLatencies(begin, regained)
 	r.note("restart: puts until its share of the leaders", float64(len(latencies)))
 	if len(latencies) > 0 {
-		r.note("restart: p99 of those puts, ms", load.Percentile(latencies, 99).Seconds()*1e3)
+		r.record(regainLatency, load.Percentile(latencies, 99).Seconds()*1e3)
 		r.note("restart: median of those puts, ms", load.Percentile(latencies, 50).Seconds()*1e3)
 		r.note("restart: slowest of those puts, ms", slices.Max(latencies).Seconds()*1e3)
 	}
 	if latencies = workload.putLatencies(begin, windowEnd); len(latencies) > 0 {
-		r.record(regainLatency, load.Percentile(latencies, 99).Seconds()*1e3)
+		r.record(windowLatency, load.Percentile(latencies, 99).Seconds()*1e3)
 	}
 	return r.awaitQuiescence(ctx, "restart, after the last client", time.Now())
 }
