@@ -31,7 +31,7 @@ var constantLimits = map[string]string{
 	"an estimate, threshold or retry count that divides no work into parts": `
 		envelopeBytes scanCost rescanBytes missedRenewalsMax promoteLagMax tsoBatchMS HistoryMax
 		weightUnit newStoreBytes receivingSnapshotsMax TimeoutFactorMax gcIntervalMax gcDelayMax
-		failedTransfersMax`,
+		failuresMax`,
 	"the initial capacity of a buffer, which changes no result": `envelopesMax sparePacketsMax typicalBytes`,
 	"bounds a random sample, which no later step resumes":       `regionsScannedMax candidatesMax sourcesMax targetsMax`,
 }

@@ -3,7 +3,6 @@ package schedule
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
@@ -63,22 +62,9 @@ func (in Input) transferToLightestStore(sources []*core.StoreInfo, to *core.Stor
 	return nil
 }
 
-// After failedTransfersMax failures in a row, balancing leaves a region's leader alone for
-// transferCooldown. Behind a one-way partition, a follower alternates between healthy and down in the
-// reports of a leader that wakes and hibernates.
-const (
-	failedTransfersMax = 3
-	transferCooldown   = 5 * time.Second
-)
-
 // planBalancingTransfer plans to transfer the leader of r between two stores. It returns nil if the
-// region does not allow that, if its transfers keep failing, or if the transfer would concentrate the
-// load.
+// region does not allow that, or if the transfer would concentrate the load.
 func (in Input) planBalancingTransfer(r *core.RegionInfo, from, to *core.StoreInfo) *Operator {
-	since := in.Snapshot.Now().Add(-transferCooldown)
-	if in.Running.history().keepsFailing(r.ID(), KindBalanceLeader, failedTransfersMax, since) {
-		return nil
-	}
 	if in.transferConcentratesLoad(r, from, to) {
 		return nil
 	}

@@ -38,6 +38,11 @@ func (rn Running) operatorOn(regionID uint64) *Operator {
 // history returns the operators that have ended most recently.
 func (rn Running) history() *history { return &rn.ctl.history }
 
+// isBackingOff reports whether the operators of a kind on r have failed too often to try another now.
+func (in Input) isBackingOff(r *core.RegionInfo, kind Kind) bool {
+	return in.Running.history().isBackingOff(r.ID(), kind, in.Snapshot.Now())
+}
+
 // countOn returns the number of a group's operators that involve a store.
 func (rn Running) countOn(store uint64, group limitGroup) int {
 	return rn.ctl.perGroup[group].perStore[store]
