@@ -172,11 +172,11 @@ func TestPDMemberListIsUpdated(t *testing.T) {
 	require.Equal(t, []world.NodeID{100, 104}, m.called, "a removed member must redirect to the leader")
 	require.Equal(t, uint64(4), c.LatestPDMembers().GetVersion())
 
-	// The client tries the new members in order, skipping the learner.
+	// The learner is promoted, and the other members fail before the client hears of that.
 	m.called = nil
-	m.down = map[world.NodeID]bool{104: true}
-	m.leader = 102
+	m.down = map[world.NodeID]bool{102: true, 104: true}
+	m.leader = 105
 	_, err = c.AllocID()
 	require.NoError(t, err)
-	require.Equal(t, []world.NodeID{104, 102}, m.called)
+	require.Equal(t, []world.NodeID{104, 105}, m.called)
 }

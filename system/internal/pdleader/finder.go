@@ -28,7 +28,7 @@ func New(members []world.Addr) Finder { return Finder{members: members} }
 // Leader returns the member to call next.
 func (f *Finder) Leader() world.Addr { return f.members[f.leaderIndex] }
 
-// Members returns the members that can be the leader, in the order in which they are tried.
+// Members returns the members, in the order in which they are tried.
 func (f *Finder) Members() []world.Addr { return f.members }
 
 // LatestMembers returns the newest member list from any response, or nil if the membership never
@@ -42,14 +42,16 @@ func (f *Finder) SetMembers(members []world.Addr) {
 }
 
 // UpdateMembers adopts the member list from a response if it is newer, and reports whether it was.
-// Learners are skipped, since they cannot be the leader.
+// Learners come last. They cannot be the leader now, but may be the only members left by the time
+// of the next call.
 func (f *Finder) UpdateMembers(list *ordealpb.PDMembers) bool {
 	if list.GetVersion() <= f.latest.GetVersion() {
 		return false
 	}
 	f.latest = list
 	voters := xslices.Filter(list.GetMembers(), func(m *ordealpb.PDMember) bool { return !m.GetLearner() })
-	f.SetMembers(xslices.Map(voters, func(m *ordealpb.PDMember) world.Addr {
+	learners := xslices.Filter(list.GetMembers(), (*ordealpb.PDMember).GetLearner)
+	f.SetMembers(xslices.Map(slices.Concat(voters, learners), func(m *ordealpb.PDMember) world.Addr {
 		return world.Addr{Node: world.NodeID(m.GetId())}
 	}))
 	return true

@@ -62,5 +62,5 @@ func TestFinderTriesEveryNewMember(t *testing.T) {
 		Members: []*ordealpb.PDMember{{Id: 5, Learner: true}, {Id: 3}, {Id: 4}},
 	}))
 	f.Next(called)
-	require.Equal(t, []world.NodeID{3, 4, 3}, search(&f, 3, nil))
+	require.Equal(t, []world.NodeID{3, 4, 5, 3}, search(&f, 4, nil), "the learner must come last")
 }
