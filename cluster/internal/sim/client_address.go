@@ -1,12 +1,14 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )
@@ -15,6 +17,10 @@ import (
 // which it advertises in a label, and which a client's transport learns whenever the client looks
 // the store up. addressCaller models that transport, so that a store's change of address matters to
 // clients.
+//
+// A client learns PD's members only from their responses. If all members that it knows are lost while
+// it is idle, no system can serve it, and its operator must configure the new ones. addressCaller
+// does that too, but only then.
 
 // refusalTime is how long a call to an address that no store listens on takes to fail.
 const refusalTime = 500 * time.Microsecond
@@ -23,6 +29,10 @@ const refusalTime = 500 * time.Microsecond
 type addressCaller struct {
 	kvclient.Caller
 	sim *Sim
+	// client is the client that makes its calls through this caller.
+	client *kvclient.Client
+	// configured lists the members of PD with which the client was created.
+	configured *ordealpb.PDMembers
 	// learned holds the address of each store, from PD's latest response.
 	learned map[world.NodeID]string
 	// refusals counts the refused calls to each store since the client last tried to look it up.
@@ -31,13 +41,23 @@ type addressCaller struct {
 
 // newAddressCaller returns the transport of a new client, whose other calls go to next.
 func newAddressCaller(c *Sim, next kvclient.Caller) *addressCaller {
-	return &addressCaller{Caller: next, sim: c, learned: map[world.NodeID]string{}, refusals: map[world.NodeID]int{}}
+	member := func(n world.NodeID) *ordealpb.PDMember { return &ordealpb.PDMember{Id: uint64(n)} }
+	return &addressCaller{
+		Caller:     next,
+		sim:        c,
+		configured: &ordealpb.PDMembers{Members: xslices.Map(c.PDs(), member)},
+		learned:    map[world.NodeID]string{},
+		refusals:   map[world.NodeID]int{},
+	}
 }
 
 // CallPD implements kvclient.Caller.
 func (a *addressCaller) CallPD(
 	to world.Addr, req *ordealpb.PDRequest, timeout time.Duration,
 ) (*ordealpb.PDResponse, error) {
+	if a.sim.isDeadEnd(cmp.Or(a.client.LatestPDMembers(), a.configured)) {
+		a.client.UsePD(a.sim.cfg.PDAddrs())
+	}
 	delete(a.refusals, world.NodeID(req.GetGetStore().GetStoreId()))
 	resp, err := a.Caller.CallPD(to, req, timeout)
 	if s := resp.GetGetStore().GetStore(); err == nil && s != nil {

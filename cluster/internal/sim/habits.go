@@ -37,7 +37,9 @@ type Habits struct {
 func (c *Sim) ClientWith(caller kvclient.Caller, opts kvclient.Options, habits Habits) *kvclient.Client {
 	steps := &holdingCaller{Caller: caller, sim: c, positions: map[protoreflect.FullName]position{}}
 	h := &habitCaller{Caller: steps, Habits: habits, admin: c.Admin}
-	h.client = kvclient.NewCaller(parallelCaller{Caller: newAddressCaller(c, h), sim: c}, c.cfg.PDAddrs(), opts)
+	addresses := newAddressCaller(c, h)
+	h.client = kvclient.NewCaller(parallelCaller{Caller: addresses, sim: c}, c.cfg.PDAddrs(), opts)
+	addresses.client = h.client
 	steps.client = h.client
 	return h.client
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/world"
@@ -112,12 +113,13 @@ func (g *pdGroup) Retired() []*pd.Member {
 	return xslices.Map(running, g.PDMember)
 }
 
-// IsStranded reports whether the retired member m has no way to find PD. To find PD, m must know
+// IsStranded reports whether the retired member m has no way to find PD.
+func (g *pdGroup) IsStranded(m *pd.Member) bool { return g.isDeadEnd(m.Contacts()) }
+
+// isDeadEnd reports whether PD cannot be found from a member list. To lead to PD, the list must name
 // either a current member that has kept its disk, or a removed member that is still running and has
-// a newer member list. A member can become stranded because removed members do not start again
-// after a crash.
-func (g *pdGroup) IsStranded(m *pd.Member) bool {
-	known := m.Contacts()
+// a newer list. Removed members do not start again after a crash.
+func (g *pdGroup) isDeadEnd(known *ordealpb.PDMembers) bool {
 	for _, one := range known.GetMembers() {
 		n := world.NodeID(one.GetId())
 		if slices.Contains(g.PDs(), n) && !g.IsFenced(n) {

@@ -91,3 +91,31 @@ func TestStrandedPDMember(t *testing.T) {
 	require.True(t, c.IsStranded(late))
 	require.NoError(t, w.Close())
 }
+
+// TestStrandedClientIsReconfigured checks that a workload's client is served again after all members
+// of PD that it knows have been replaced and stopped.
+func TestStrandedClientIsReconfigured(t *testing.T) {
+	t.Parallel()
+	cfg := cluster.DefaultConfig()
+	cfg.Stores = 3
+	cfg.PDs = 3
+	w := worldsim.New(worldsim.Config{Seed: 1, Net: worldsim.DefaultNet(), Disk: worldsim.DefaultDisk()})
+	c, err := New(w, cfg)
+	require.NoError(t, err)
+	require.NoError(t, c.Start())
+	do(t, c, func(p world.Proc) {
+		plain, ofWorkload := c.Client(p), c.InterruptibleClient(p)
+		for _, old := range slices.Clone(c.PDs()) {
+			_, _, err := c.ReplacePDMember(p, old)
+			require.NoError(t, err)
+			require.Empty(t, c.FinishPDReplacement(p, 20*time.Second))
+			_, err = c.Crash(old)
+			require.NoError(t, err)
+		}
+		_, err = plain.AllocID()
+		require.Error(t, err, "a client cannot find the new members by itself")
+		_, err = ofWorkload.AllocID()
+		require.NoError(t, err)
+	})
+	require.NoError(t, w.Close())
+}
