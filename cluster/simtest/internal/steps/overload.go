@@ -3,6 +3,7 @@ package steps
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"ordeal/cluster"
@@ -14,6 +15,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis"
+	"ordeal/pd/core"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )
@@ -136,11 +138,30 @@ func (r *Set) awaitEndOfOverload(replicas int) {
 	limit += r.SnapshotTime()             // PD may have begun to move replicas
 	limit = limit * overloadPercent / 100 // the ticks of an overloaded store are that much longer
 
+	// A seed may set pd.store-down-after to less than one turn of these stores. PD is then told to
+	// replace their replicas again and again, which is a lasting cause of work.
+	halfTime := r.World.Now().Add(limit / 2)
+	isStillRepairing := false
+	isOver := func() bool {
+		isStillRepairing = isStillRepairing || (r.World.Now() > halfTime && r.isRunningStoreDown())
+		return r.HasViolation() || r.Hibernation.MostHibernate()
+	}
+	hasEnded := r.Poll(limit, k.Elections(1), isOver)
+	if !hasEnded && isStillRepairing {
+		r.Skip("the heartbeats of the slow stores take longer than pd.store-down-after")
+		return
+	}
 	r.CountChecks(checkOverloadEnds, 1)
-	isOver := func() bool { return r.HasViolation() || r.Hibernation.MostHibernate() }
-	if ok := r.Poll(limit, k.Elections(1), isOver); !ok {
+	if !hasEnded {
 		hibernating, peers := r.Cluster.CountHibernating()
 		r.Violate(checkOverloadEnds, "%d of %d peers are still awake %v after the last disturbance, without any client",
 			peers-hibernating, peers, limit.Round(time.Second))
 	}
+}
+
+// isRunningStoreDown reports whether PD considers a store down that is running.
+func (r *Set) isRunningStoreDown() bool {
+	return r.Cluster.PDLeader() != 0 && slices.ContainsFunc(r.Cluster.PD().Stores(), func(s core.StoreInfo) bool {
+		return s.State == core.StoreDown && r.World.Up(world.NodeID(s.ID()))
+	})
 }
