@@ -119,7 +119,8 @@ func (s *membership) transferRecentlyFailed(p *peer, id uint64) bool {
 	}
 	backoff := uint64(transferBackoffElections * s.cfg.ElectionTicks)
 	if reelected := p.electedTick > p.transferee.at; reelected {
-		return s.ticks-p.electedTick < backoff
+		// A third peer may have led for hours since, so only a prompt election counts.
+		return p.electedTick-p.transferee.at < backoff && s.ticks-p.electedTick < backoff
 	}
 	// A removed leader accepts no writes anyway, so it gains nothing by waiting.
 	timedOut := p.group.IsLeader() && !p.group.Transferring() && p.isMember()
