@@ -71,6 +71,15 @@ type Injection struct {
 // Accepted reports whether the fault was injected, and the system has accepted all of its commands.
 func (i Injection) Accepted() bool { return i.Skipped == "" && i.Err == nil }
 
+// Description describes the fault as a predicate, such as "splits region 7". It returns "" if the fault
+// was not recorded.
+func (i Injection) Description() (text string) {
+	if i.row != nil {
+		i.row.table.locked(func() { text = i.row.record.Description })
+	}
+	return text
+}
+
 // Heal ends the fault. It does nothing if the fault has
 // no duration, was skipped, or has ended. The error, such as that of a restart, is also recorded. A step
 // may ignore it if the run heals the system later.

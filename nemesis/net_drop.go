@@ -13,6 +13,9 @@ import (
 // MessageDrop is the fault that drops the selected messages.
 type MessageDrop target.DropSelector
 
+// DropNthMax is the highest value of MessageDrop.Nth.
+const DropNthMax = 1000
+
 // The types of the messages with which a replica catches up.
 const (
 	LogMessages      = "MsgApp"
@@ -35,14 +38,14 @@ var needDroppedMessages = requirementOf[target.Internals]("dropping messages by 
 // The forms of MessageDrop and heldMessages.
 var (
 	messageDropForm = form{
-		text:      "drop-messages {Type} [of({Region:0..1000000000})] [to({To:0..1000000})]",
+		text:      "drop-messages {Type} [of({Region:0..1000000000})] [to({To:0..1000000})] [nth({Nth:0..1000})]",
 		prototype: MessageDrop{},
 		written:   true,
 		needs:     []requirement{needDroppedMessages},
 		about: "drops all messages of a type, such as MsgApp; optionally only those of the region, or to " +
-			"the store, with the given ID. Unlike the types of single messages, TYPE has hyphens for " +
-			"underscores, as in region-heartbeat-request",
-		step: "drops every {Type}[ of {Region}][ to {To}]",
+			"the store, with the given ID, or only the NTH of them. Unlike the types of single messages, " +
+			"TYPE has hyphens for underscores, as in region-heartbeat-request",
+		step: "drops messages of the type {Type}[ of {Region}][ to {To}][, but only number {Nth}]",
 	}
 	heldMessagesForm = form{
 		text:      "hold-messages {What:log|snapshot|votes} of({Region:0..1000000000}) [to({To:0..1000000})]",

@@ -61,6 +61,22 @@ func (m *Member) publishScheduled(snap *core.Snapshot) {
 // id returns the node ID that identifies the member in events.
 func (r *replica) id() world.NodeID { return world.NodeID(r.self) }
 
+// publishMeasured publishes the value of a bounded quantity.
+func (r *replica) publishMeasured(limit *event.Limit, value, bound uint64) {
+	event.Publish(&r.cfg.Events.Measured, event.Measured{Store: r.id(), Limit: limit, Value: value, Bound: bound})
+}
+
+// measureLog publishes the size of a log whose committed entries have just been applied.
+func (r *replica) measureLog() {
+	if !event.HasSubscribers(&r.cfg.Events.Measured) {
+		return
+	}
+	r.publishMeasured(event.LimitPDLogEntries, r.applied.Index-r.group.Truncated().Index, r.cfg.LogEntriesMax)
+	r.publishMeasured(event.LimitPDLogBytes, r.group.LogBytes()-r.group.LogBytesAfter(r.applied.Index), r.cfg.LogBytesMax)
+	// The cache is trimmed once it has doubled.
+	r.publishMeasured(event.LimitPDLogCache, r.group.ReleasableBytes(), 2*r.cfg.LogCacheBytes)
+}
+
 // groupRegion represents the Raft group with the given members as a region, so that the invariants
 // of the stores' groups can check PD's group too.
 func groupRegion(list *ordealpb.PDMembers) *metapb.Region {

@@ -30,6 +30,7 @@ func (m *Member) scheduleTick() {
 		}
 	}
 	checked := m.patrolRegions(round)
+	m.rep.publishMeasured(event.LimitPDCheckedRegions, uint64(len(checked)), uint64(m.cfg.RegionsPerTick))
 	m.planner.Tick(round)
 	m.publishScheduled(snap)
 

@@ -171,3 +171,14 @@ func sumSizes(r *audit.Report, sizes []uint32) (sum uint64) {
 	}
 	return sum
 }
+
+// ReleasableBytes returns the size of the cached entries that are durable and applied.
+func (g *Group) ReleasableBytes() uint64 {
+	c := &g.log.cache
+	needed := g.log.lastIndex() - max(min(g.applied.Index, c.stable), c.firstIndex(g.log)-1)
+	bytes := c.bytes
+	for _, size := range g.log.sizes[uint64(len(g.log.sizes))-needed:] {
+		bytes -= uint64(size)
+	}
+	return bytes
+}

@@ -50,7 +50,7 @@ var nodeTunables = map[string][]string{
 		"store.snapshot-bytes-per-tick", "store.snapshot-busy-bytes-per-tick",
 		"store.snapshots-sending-max", "store.snapshots-receiving-max", "pd.log-entries-max",
 		"pd.log-bytes-max", "pd.log-cache-bytes", "pd.region-flush-max", "pd.regions-per-tick",
-		"pd.id-batch",
+		"pd.id-batch", "store.pd-calls-max", "store.hashes-max",
 	},
 }
 

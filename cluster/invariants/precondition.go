@@ -120,6 +120,8 @@ type replica struct {
 	contacts map[uint64]*contact
 	// leaderTerm is the last term in which the replica was elected, or 0.
 	leaderTerm uint64
+	// deposedTerm is the last of those terms in which it has stepped down, or 0.
+	deposedTerm uint64
 	// hibernating is true while the replica hibernates.
 	hibernating bool
 	// transfer is the leader transfer that the replica started last.
@@ -153,7 +155,7 @@ type contact struct {
 func init() { register(watchPreconditions) }
 
 // watchPreconditions checks the decisions of the stores.
-func watchPreconditions(ob *Observer) { newPreconditions(ob) }
+func watchPreconditions(ob *Observer) { newPreconditions(ob).watchDueReports() }
 
 // newPreconditions returns an empty model that subscribes to the events of ob.
 func newPreconditions(ob *Observer) *preconditions {

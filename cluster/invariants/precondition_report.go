@@ -25,6 +25,14 @@ var checkReport = newCheck("heartbeat differs from the truth",
 	"A store reports the members, lagging and silent followers, size and traffic of its regions to PD "+
 		"as they are.")
 
+// A region's final size may be reported as up to sizeErrorFactor times the truth, plus sizeErrorBytes. A
+// leader scans again once the writes equal the scanned size, or a few kilobytes, or once short values may
+// have replaced the large ones. A value counts as short below an eighth of those.
+const (
+	sizeErrorFactor = 16
+	sizeErrorBytes  = 16 << 10
+)
+
 // reporting is the state of a leader that its heartbeats must reflect.
 type reporting struct {
 	// last is the latest heartbeat, or nil.
@@ -250,6 +258,10 @@ func (pc *preconditions) objectToFinalSize(r *replica) string {
 	})
 	if hb.GetApproximateSize() < size {
 		return fmt.Sprintf("its last approximate_size is %d, want at least %d", hb.GetApproximateSize(), size)
+	}
+	if most := sizeErrorFactor*size + sizeErrorBytes; hb.GetApproximateSize() > most {
+		return fmt.Sprintf("its last approximate_size is %d for %d bytes of data, want at most %d",
+			hb.GetApproximateSize(), size, most)
 	}
 	// In a transactional store, a key has several pairs. No count is reported if it is uncertain.
 	if got := hb.GetApproximateKeys(); !r.store.Txn && got != 0 && got < uint64(len(keys)) {

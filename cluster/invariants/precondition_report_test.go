@@ -110,6 +110,7 @@ func TestReportedSize(t *testing.T) {
 		}
 	}
 	expectObjection(t, checkReport, "approximate_size is 9", holdsTwoPairs, hibernatesWith(10, 2), hibernatesWith(9, 2))
+	expectObjection(t, checkReport, "want at most 16544", holdsTwoPairs, hibernatesWith(16544, 2), hibernatesWith(16545, 2))
 	expectObjection(t, checkReport, "approximate_keys is 1", holdsTwoPairs, hibernatesWith(10, 0), hibernatesWith(10, 1))
 }
 

@@ -211,11 +211,44 @@ func TestStoresMayJoinOneAfterAnother(t *testing.T) {
 	}
 }
 
+func TestCheckOfIdleWakes(t *testing.T) {
+	sc := scenario{tune: func(k *knobs.Knobs) { k.Store.HibernateReportTicks = 20 }}
+	runSabotages(t, sc, []sabotage{
+		{check: "idle region keeps waking", before: "idle-wakes", do: func(r saboteur) {
+			r.every(r.Knobs.Elections(4), func(p world.Proc) { r.put(p, "", 1) })
+		}},
+	})
+}
+
+func TestCheckOfReadiness(t *testing.T) {
+	sc := scenario{tune: func(k *knobs.Knobs) { k.Store.HibernateTicks = 0 }}
+	runSabotages(t, sc, []sabotage{
+		{check: "store does not report that it is ready", before: "quiescence", do: func(r saboteur) {
+			deaf := r.Cluster.Stores()[0]
+			r.drop(func(p world.Packet) bool {
+				return p.To == deaf && slices.Contains(r.Cluster.MessageTypesOf(p), "MsgHeartbeat")
+			})
+			r.Advance(r.Knobs.Elections(10))
+		}},
+	})
+}
+
 func TestCheckOfHealthyRequests(t *testing.T) {
 	const step = "healthy-requests"
 	runSabotages(t, scenario{stores: 4, plan: "then " + step + " seed(SEED)"}, []sabotage{
 		{check: "valid request has no effect", before: step, do: func(r saboteur) {
 			r.dropType("MsgTimeoutNow")
+		}},
+		{check: "valid request has no effect", before: step, do: func(r saboteur) {
+			r.dropType("MsgReadIndexResp")
+		}},
+		{check: "request needs a timeout", before: step, do: func(r saboteur) {
+			// The regions that a split creates lose their first campaign.
+			var until world.Time
+			event.On(&r.Observer.Stores.Split, func(event.Split) { until = r.World.Now().Add(r.Knobs.Ticks(1)) })
+			r.drop(func(p world.Packet) bool {
+				return r.World.Now() < until && slices.Contains(r.Cluster.MessageTypesOf(p), "MsgPreVoteResp")
+			})
 		}},
 	})
 }

@@ -79,15 +79,18 @@ func (r *run) quietParts() []harness.Part {
 	// The check of idle disks waits for several periods of reclaiming, so it is slow unless those
 	// are short.
 	reclaimsSoon := r.Knobs.Store.ReclaimTicks < store.DefaultConfig().ReclaimTicks
+	// Likewise, the check of wake-ups waits for several renewals of a hibernation.
+	renewsSoon := r.Knobs.Store.HibernateReportTicks < store.DefaultConfig().HibernateReportTicks
 	return []harness.Part{
 		// The probe follows all requests of the workload, whose scans would otherwise find the
 		// probe's keys.
 		r.check(probeCheck, r.Service.Probe),
 		unnamed(r.checkHistory),
-		onlyIf(r.Config.Join > 0, unnamed(r.Joining.AwaitFastStores)),
+		onlyIf(r.Config.Join > 0, unnamed(r.Joining.AwaitCalm)),
 		r.check("quiescence", r.Quiescence.SettleAndCompare),
 		onlyIf(r.Config.Join > 0, r.check("balance", r.Joining.CheckPlacement)),
 		onlyIf(bounded && hibernates, r.check("time-to-hibernate", r.Hibernation.AwaitAllHibernate)),
+		onlyIf(bounded && hibernates && renewsSoon, r.check("idle-wakes", r.Hibernation.CheckStaysAsleep)),
 		onlyIf(bounded, r.check("idle-costs", r.Costs.MeasureIdle)),
 		r.check("idle-memory", r.Costs.MeasureMemory),
 		onlyIf(bounded && slowChecks, r.check("idle-heartbeats", r.Hibernation.AwaitIdleReports)),

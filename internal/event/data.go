@@ -23,7 +23,6 @@ type DataTopics struct {
 	SnapshotBuilt       Topic[Data] // of the new snapshot
 	SnapshotDataApplied Topic[Data] // of a peer that has just applied a snapshot
 	SnapshotApplied     Topic[SnapshotApplied]
-	Scanned             Topic[Scanned]
 	SnapshotFailed      Topic[SnapshotFailed]
 	StateHash           Topic[StateHash]
 	HashAgreed          Topic[HashAgreed]
@@ -214,16 +213,4 @@ type Audited struct {
 	Store world.NodeID
 	// Mismatch is the first fact whose copies differ, or nil.
 	Mismatch *audit.Mismatch
-}
-
-// Scanned reports that a store has served a scan or a batch get, or one part of it.
-type Scanned struct {
-	Store  world.NodeID
-	Region uint64
-	// Reads is the number of records that the request has read or tried to read.
-	Reads int
-	// Budget is the store's limit on such work per turn.
-	Budget int
-	// Resumable is set if the request can stop at any key. A raw read cannot, because it is atomic.
-	Resumable bool
 }

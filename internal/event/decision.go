@@ -176,10 +176,6 @@ type RequestStarted struct {
 	Context *kvrpcpb.Context
 	// Read is true if the request only reads data.
 	Read bool
-	// Pending counts the region's requests that await a response, including this one.
-	Pending uint64
-	// PendingMax is the limit of Pending.
-	PendingMax uint64
 }
 
 // RequestFailed reports that a store responded to a request with a region error.

@@ -24,6 +24,8 @@ type StoreTopics struct {
 	PlanPrepared        Topic[PlanPrepared]
 	Resumed             Topic[Resumed]
 	Load                Topic[Load]
+	Measured            Topic[Measured]
+	TimedOut            Topic[TimedOut]
 	Reached             Topic[Reached]
 	PDRequestSent       Topic[PDRequestSent]
 }
@@ -134,30 +136,15 @@ type Resumed struct {
 	Plan *ordealpb.RecoveryPlan
 }
 
-// Load reports a store's queue lengths at the end of an event loop iteration. Each field whose name
-// ends in Max is the limit of the field before it.
+// Load reports a store's pending work at the end of an event loop iteration.
 type Load struct {
 	Store world.NodeID
 	// Requests counts the client requests that await a response.
-	Requests    uint64
-	RequestsMax uint64
+	Requests uint64
 	// Bytes is the total size of those requests.
-	Bytes    uint64
-	BytesMax uint64
-	// Barriers counts the loop iterations that await a disk sync.
-	Barriers    uint64
-	BarriersMax uint64
+	Bytes uint64
 	// DiskStalled is true if the store handles only sync completions.
 	DiskStalled bool
-	// PDCalls counts the calls to PD that await a response.
-	PDCalls    uint64
-	PDCallsMax uint64
-	// Votes counts the buffered vote requests for regions that do not exist yet.
-	Votes    uint64
-	VotesMax uint64
-	// Snapshots counts the snapshots that the store is receiving.
-	Snapshots    uint64
-	SnapshotsMax uint64
 }
 
 // Reached reports that a node reached one of its coverage states.

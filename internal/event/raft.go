@@ -140,10 +140,6 @@ type ReadReceived struct {
 	Region uint64
 	// Token identifies the read. Tokens increase monotonically until the store restarts.
 	Token uint64
-	// Waiting is the number of the peer's reads that await confirmation, including this one.
-	Waiting uint64
-	// WaitingMax is the limit of Waiting.
-	WaitingMax uint64
 }
 
 // ReadConfirmed reports that the read with this token will be served once the peer has applied its

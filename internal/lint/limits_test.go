@@ -22,16 +22,16 @@ var constantLimits = map[string]string{
 		KeySizeMax keysMax requestSizeMax shortValueMax groupSize MaxMerged logicalMax
 		peersMax membersMax allocCountMax tsoCountMax SlowScoreMax`,
 	"validates a setting or a request": `
-		SnapshotsSendingMax SnapshotWindowMax SnapshotChunkBytesMax messageBytesMax ReplicasMax labelsMax
+		HashesMax SnapshotsSendingMax SnapshotWindowMax SnapshotChunkBytesMax messageBytesMax ReplicasMax labelsMax
 		pauseMax policyMax gcBarriersMax lockTTLMax aheadMax`,
 	"bounds a message for the real transport": `packetMax scanRegionsMax scanBytesMax detailBytesMax`,
 	"protects memory by dropping work, so a tiny value breaks liveness by design": `
-		MaxPDCalls confirmationsMax MaxNonMembers batchedSnapshotBytesMax maxHashing readiesMax
+		MaxNonMembers batchedSnapshotBytesMax readiesMax
 		brokenKeysMax heldMax changesMax waitEdgesMax EvictionsMax snapshotBytesMax versionReportsMax`,
 	"an estimate, threshold or retry count that divides no work into parts": `
 		envelopeBytes scanCost rescanBytes missedRenewalsMax promoteLagMax tsoBatchMS HistoryMax
 		weightUnit newStoreBytes receivingSnapshotsMax TimeoutFactorMax gcIntervalMax gcDelayMax
-		failuresMax`,
+		failuresMax readsPerKeyMax recordBytesMin`,
 	"the initial capacity of a buffer, which changes no result": `envelopesMax sparePacketsMax typicalBytes`,
 	"bounds a random sample, which no later step resumes":       `regionsScannedMax candidatesMax sourcesMax targetsMax`,
 }

@@ -20,6 +20,7 @@ var storeComponents = map[string][]string{
 	"logs":        {"compact.go"},
 	"membership":  {"confchange*.go", "transfer.go"},
 	"merges":      {"merge*.go"},
+	"meter":       {"meter.go"},
 	"operations":  {"request.go", "read.go", "flow_control.go", "reclaim.go"},
 	"pacer":       {"pacing.go"},
 	"pdClient":    {"pd_*.go", "region_heartbeat.go"},
@@ -34,8 +35,8 @@ var storeComponents = map[string][]string{
 }
 
 // TestStoreComponentsOwnTheirFields checks that a component's fields are used only in the files
-// listed in storeComponents. A composite literal may initialize the fields anywhere, and the audit
-// compares the fields of different components.
+// listed in storeComponents. A composite literal may initialize the fields anywhere. The audit and
+// the meter read the fields of all components.
 func TestStoreComponentsOwnTheirFields(t *testing.T) {
 	t.Parallel()
 	repo := loadTypes(t)
@@ -58,7 +59,7 @@ func TestStoreComponentsOwnTheirFields(t *testing.T) {
 		})
 	}
 	for _, file := range files {
-		if strings.HasPrefix(file.path, "system/store/audit") {
+		if strings.HasPrefix(file.path, "system/store/audit") || file.path == "system/store/meter.go" {
 			continue
 		}
 		literalKeys := make(map[ast.Node]bool)

@@ -93,4 +93,6 @@ type DropSelector struct {
 	Region uint64
 	// To restricts the drop to the receiver with that ID, unless it is 0.
 	To uint64
+	// Nth restricts the drop to one of the selected messages, counted from 1, unless it is 0.
+	Nth uint64
 }

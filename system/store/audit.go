@@ -308,7 +308,7 @@ func auditDescriptor(r *audit.Report, name string, a *metapb.Region, otherName s
 
 // auditRequests compares the peer's queues of requests with those of its Raft group.
 func (p *peer) auditRequests(r *audit.Report) {
-	unconfirmed, _ := p.group.WaitingReads()
+	unconfirmed := p.group.WaitingReads()
 	if !p.ready {
 		audit.Equal(r, "the number of pending reads", len(p.pendingReads),
 			"the number of reads that wait for a read index or for entries", unconfirmed+len(p.confirmed))

@@ -39,13 +39,14 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	}
 	// m is nil if the change removes this peer.
 	m := region.FindPeerByID(r, p.meta.GetId())
-	if m == nil && p.meta.GetRole() == metapb.PeerRole_Voter && region.CountVoters(p.region) == 2 {
+	if m == nil && isOneOfTwoVoters(p.region, p.meta) {
 		s.recordPeerState(p, stateSecondVoterRemoved)
 		s.lingerAfterRemoval(p, r)
 		return
 	}
 
 	s.recordChange(p, c, cc, m == nil)
+	lingering := p.lingeringAfter(r)
 	conf := p.group.ApplyConfChange(cc)
 	if m == nil {
 		s.destroyWithData(p, r, "peer was removed from its region")
@@ -66,6 +67,34 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	}
 	s.applier.replyToProposal(p, pr, &ordealpb.AdminResponse{Regions: []*metapb.Region{r}})
 	s.pd.heartbeatRegion(p)
+	for _, removed := range lingering {
+		s.transport.notifyOfRemoval(p, removed)
+	}
+}
+
+// lingeringAfter returns the peers that the entry being applied removes, and that will not destroy
+// themselves. after is the region with the change. Such a peer has not acknowledged the entry and gets
+// no further ones, or is one of two voters; see lingerAfterRemoval. Without a notice from the leader p,
+// it would keep its data until a timeout made it campaign or query PD.
+func (p *peer) lingeringAfter(after *metapb.Region) (lingering []*metapb.Peer) {
+	if !p.group.IsLeader() {
+		return nil
+	}
+	for _, f := range p.group.Followers() {
+		m := region.FindPeerByID(p.region, f.Peer)
+		if m == nil || region.FindPeerByID(after, f.Peer) != nil {
+			continue
+		}
+		if f.Match < p.applied.Index || isOneOfTwoVoters(p.region, m) {
+			lingering = append(lingering, m)
+		}
+	}
+	return lingering
+}
+
+// isOneOfTwoVoters reports whether m is a voter of r, which has exactly one other.
+func isOneOfTwoVoters(r *metapb.Region, m *metapb.Peer) bool {
+	return m.GetRole() == metapb.PeerRole_Voter && region.CountVoters(r) == 2
 }
 
 // recordChange records the coverage states of a membership change that is about to be applied.

@@ -26,10 +26,6 @@ import (
 // that index quarantines itself, even if it is the leader. If no hash has a majority, the correct
 // replica cannot be determined, and the hashes are only published as events.
 
-// maxHashing limits the number of hashes that a store computes concurrently. It skips further
-// checks.
-const maxHashing = 16
-
 // hashes runs consistency checks between replicas.
 type hashes struct {
 	*Store
@@ -87,7 +83,7 @@ func (s *hashes) applyComputeHash(p *peer, pr *proposal) {
 	p.lastCheckIndex = p.applied.Index + 1
 	p.size.expire()
 	s.stop(p)
-	if len(s.hashing) >= maxHashing {
+	if len(s.hashing) >= s.cfg.HashesMax {
 		return
 	}
 	// The view must include the earlier entries of this turn.
@@ -134,6 +130,7 @@ func (s *hashes) tick() {
 			}
 			left -= len(k) + len(v)
 			t.hasher.Add(k, v)
+			s.meter.onHashed(len(k) + len(v))
 			return true
 		})
 		if err == nil && more {

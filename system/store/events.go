@@ -333,12 +333,10 @@ func (s *Store) messageEvent(p *peer, m *ordealpb.RaftMessage, msg proto.Message
 func (s *Store) publishRequest(p *peer, req *request, ctx *kvrpcpb.Context) {
 	if event.HasSubscribers(&s.cfg.Events.RequestStarted) {
 		event.Publish(&s.cfg.Events.RequestStarted, event.RequestStarted{
-			Store:      s.id(),
-			Request:    req.body,
-			Context:    ctx,
-			Read:       isRead(req.body),
-			Pending:    uint64(p.load.requests),
-			PendingMax: uint64(s.cfg.regionWaitingMax()),
+			Store:   s.id(),
+			Request: req.body,
+			Context: ctx,
+			Read:    isRead(req.body),
 		})
 	}
 }

@@ -63,6 +63,7 @@ func (s *operations) admit(p *peer, req *request) *errorpb.Error {
 		l.requests++
 		l.bytes += cost
 	}
+	s.meter.onAdmitted(p)
 	return nil
 }
 
@@ -116,23 +117,13 @@ func (s *operations) rejectWhileStalled(ev *world.Event) {
 	}
 }
 
-// publishLoad publishes the store's queue lengths and their limits.
+// publishLoad publishes the store's pending requests.
 func (s *operations) publishLoad() {
 	event.Publish(&s.cfg.Events.Load, event.Load{
-		Store:        s.id(),
-		Requests:     uint64(s.load.requests),
-		RequestsMax:  uint64(s.cfg.WaitingMax),
-		Bytes:        s.load.bytes,
-		BytesMax:     s.cfg.WaitingBytesMax,
-		Barriers:     s.turn.numPendingBarriers(),
-		BarriersMax:  uint64(s.cfg.BarriersMax),
-		DiskStalled:  s.turn.diskStalled(),
-		PDCalls:      s.pd.numPendingCalls(),
-		PDCallsMax:   MaxPDCalls,
-		Votes:        s.splits.numBufferedVotes(),
-		VotesMax:     uint64(s.cfg.PendingVotesMax),
-		Snapshots:    s.snapshots.numReceiving(),
-		SnapshotsMax: uint64(s.cfg.SnapshotsReceivingMax),
+		Store:       s.id(),
+		Requests:    uint64(s.load.requests),
+		Bytes:       s.load.bytes,
+		DiskStalled: s.turn.diskStalled(),
 	})
 }
 

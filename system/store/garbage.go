@@ -133,6 +133,7 @@ func (s *operations) findGarbage(
 		return found, next, err
 	}
 
+	s.meter.onGarbageScanned(p, reader)
 	for _, broken := range found.Broken {
 		s.recordBrokenKey(p, broken)
 	}

@@ -146,3 +146,6 @@ func (s *Store) CanVote(id, peer uint64) bool {
 func (s *Store) HasLongLogs() bool {
 	return slices.ContainsFunc(s.sortedPeers, func(p *peer) bool { return p.group.LogBytes() >= s.cfg.LogIdleBytes })
 }
+
+// UsesLeases reports whether the store's leaders serve reads under their leases.
+func (s *Store) UsesLeases() bool { return s.cfg.LeaseReads && !s.cfg.QuorumReads }

@@ -162,7 +162,7 @@ func TestRegistrationRetry(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
 	n.boot()
 	s := n.s
-	for i := range uint64(MaxPDCalls) {
+	for i := range uint64(s.cfg.PDCallsMax) {
 		s.pd.calls = append(s.pd.calls, pdCall{id: 1<<40 + i})
 	}
 	s.out = &world.Effects{}

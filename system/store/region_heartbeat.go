@@ -144,9 +144,9 @@ func toChangePeerRequest(list []*pdpb.ChangePeer) *ordealpb.ChangePeerV2Request 
 // that hibernates with a new version therefore looks its region up in PD, and repeats the report
 // until PD has that version.
 
-// confirmationsMax limits concurrent confirmation requests, leaving capacity in MaxPDCalls for
-// splits.
-const confirmationsMax = MaxPDCalls / 4
+// confirmationShare limits the concurrent confirmations to 1/confirmationShare of Config.PDCallsMax,
+// which leaves capacity for splits.
+const confirmationShare = 4
 
 // isStaleAtPD reports whether PD is not known to have the current version of p's region.
 func (p *peer) isStaleAtPD() bool { return p.versionAtPD < p.region.GetRegionEpoch().GetVersion() }
@@ -178,7 +178,7 @@ func (s *pdClient) confirmRegions() {
 		p.confirming = hibernatingLeader && p.isStaleAtPD()
 		return !p.confirming
 	})
-	for _, p := range s.unconfirmed[:min(len(s.unconfirmed), confirmationsMax)] {
+	for _, p := range s.unconfirmed[:min(len(s.unconfirmed), s.cfg.PDCallsMax/confirmationShare)] {
 		req := &pdpb.GetRegionByIDRequest{RegionId: p.region.GetId()}
 		s.call(p.region.GetId(), req, func(resp *ordealpb.PDResponse) {
 			p.versionAtPD = resp.GetGetRegionById().GetRegion().GetRegionEpoch().GetVersion()

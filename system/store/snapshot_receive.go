@@ -85,9 +85,6 @@ func (s *snapshots) findIncoming(region uint64) *incomingSnapshot {
 	return xslices.Find(s.receiving, func(in *incomingSnapshot) bool { return in.region == region })
 }
 
-// numReceiving returns the number of incoming snapshots.
-func (s *snapshots) numReceiving() uint64 { return uint64(len(s.receiving)) }
-
 // onChunk handles a chunk or a probe. A chunk that arrives in order is acknowledged once it is
 // stored, so that a slow disk slows the sender down. Any other is acknowledged at once.
 func (s *snapshots) onChunk(c *ordealpb.SnapshotChunk) {
@@ -377,7 +374,11 @@ func (s *snapshots) dropIncoming(region uint64) {
 // from the log.
 func (s *snapshots) tickReceiving() {
 	for _, in := range slices.Clone(s.receiving) {
-		if p := s.receiver(in); p == nil || s.isSilentSince(in.lastChunk) || p.applied.Index >= in.at.Index {
+		switch p := s.receiver(in); {
+		case p == nil || p.applied.Index >= in.at.Index:
+			s.dropIncoming(in.region)
+		case s.isSilentSince(in.lastChunk):
+			s.meter.onTimeout(event.TimeoutSnapshotReceiver, p)
 			s.dropIncoming(in.region)
 		}
 	}

@@ -274,6 +274,7 @@ func (s *snapshots) sendNext(o *outgoingSnapshot, c *ordealpb.SnapshotChunk) {
 		c.StreamChecksum = o.sum.sum()
 	}
 	o.window.add(c, s.now)
+	s.meter.onChunkSent(o, c.GetData())
 	s.sendChunk(o, c)
 }
 
@@ -349,6 +350,7 @@ func (s *snapshots) tickSending() {
 			s.endSending(o)
 			continue
 		case s.isSilentSince(o.lastAck) || stalled || tooOld:
+			s.meter.onTimeout(event.TimeoutSnapshotSender, o.p)
 			s.finishSending(o, raft.SnapshotFailure)
 			continue
 		case silence > 0 && silence%snapshotProbeTicks == 0:

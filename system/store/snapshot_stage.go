@@ -36,6 +36,7 @@ func (s *snapshots) stage(in *incomingSnapshot) {
 
 // onStored acknowledges the first count chunks of a stream, or finishes the stream if they are all.
 func (s *snapshots) onStored(in *incomingSnapshot, count uint32, all bool) {
+	s.meter.onChunksStored(in)
 	if all {
 		s.finishReceiving(in)
 		return

@@ -114,6 +114,7 @@ func (s *splits) scanSize(p *peer) bool {
 			done = false
 			return false
 		}
+		s.meter.onSizeScanned(p, len(k)+readBytes)
 		*budget -= len(k) + readBytes + scanOverhead
 		scan.add(s.cfg.splitKeyFor(engine.UserKey(k)), len(engine.UserKey(k))+valueBytes)
 		return true

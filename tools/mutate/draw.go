@@ -40,10 +40,12 @@ var (
 	// code would not be a bug of the store.
 	observingFiles = []string{
 		"audit.go", "coverage.go", "events.go", "failpoints.go", "held_apply.go", "inspect.go", "logger.go",
-		"mock_follower.go", "publish.go", "summary.go", "twin.go",
+		"meter.go", "mock_follower.go", "publish.go", "summary.go", "twin.go",
 	}
 	// observingCalls are the calls in the other files that do the same.
-	observingCalls = []string{"event.Publish(", "event.HasSubscribers(", ".recordPeerState("}
+	observingCalls = []string{
+		"event.Publish(", "event.HasSubscribers(", ".recordPeerState(", ".meter.", ".publishMeasured(", ".measureLog(",
+	}
 	// searchArgs are the arguments of the README's command. Its failures are not shrunk, and the cases
 	// that it would run first are left out.
 	searchArgs = []string{"run", "-nemesis=all", "-json", "-shrink=0", "-keep=0", "-cases="}

@@ -14,6 +14,8 @@ import (
 // activeDrop is a drop that is in effect.
 type activeDrop struct {
 	target.DropSelector
+	// seen counts the selected messages, whether or not they were dropped.
+	seen uint64
 	// count is the number of messages that it has dropped.
 	count uint64
 }
@@ -51,7 +53,10 @@ func (mf *messageFilter) dropFromPacket(from, to world.NodeID, payload []byte) [
 	dropped := false
 	shouldDrop := func(t MessageType, region uint64) bool {
 		for _, d := range mf.drops {
-			if d.covers(to, region) && d.Type == t.Name() {
+			if !d.covers(to, region) || d.Type != t.Name() {
+				continue
+			}
+			if d.seen++; d.Nth == 0 || d.seen == d.Nth {
 				d.count++
 				dropped = true
 				return true

@@ -174,6 +174,22 @@ func (c *Sim) ExplainQuiescence() phrase.Text {
 	return view.QuiescenceBlocker(c.storeViews(), c.cfg.Replicas)
 }
 
+// UsesLeases reports whether the leaders of a running store serve reads under their leases.
+func (c *Sim) UsesLeases(n world.NodeID) bool { return c.store(n).store.UsesLeases() }
+
+// UnreadyStore describes a running store that would fail its readiness probe, or returns "".
+func (c *Sim) UnreadyStore() phrase.Text {
+	for _, s := range c.allStores() {
+		if s.lost || !c.World.Up(s.id) {
+			continue
+		}
+		if err := s.store.CheckCaughtUp(); err != nil {
+			return phrase.Format("%s is not ready: %v", phrase.Store(s.id), err)
+		}
+	}
+	return phrase.Text{}
+}
+
 // Describe returns a one-line summary of a region's state on each store, for diagnosing stalls.
 func (c *Sim) Describe(id uint64) string {
 	var lines []string

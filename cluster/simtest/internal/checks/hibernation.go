@@ -16,6 +16,9 @@ var checkIdleReports = state.NewCheck("idle region sends no heartbeats to PD",
 
 var checkHibernation = state.NewCheck("idle regions do not hibernate", "An idle region needs no ticks.")
 
+var checkStaysAsleep = state.NewCheck("idle region keeps waking",
+	"In a healthy cluster without clients, no timeout wakes a hibernating region.")
+
 // HibernationSample counts the hibernating peers on running stores at one point of a run.
 type HibernationSample struct {
 	// When is SampleStart, SampleChaos or SampleEnd.
@@ -42,6 +45,12 @@ const (
 	HibernatePercent = 90
 	// idleTicksMax is the number of ticks that a run waits for all peers to hibernate.
 	idleTicksMax = 1000
+	// sleepReports is the length of a window in which no peer should wake, in intervals between the reports
+	// of a hibernating leader. It exceeds the time for which that leader does without renewals.
+	sleepReports = 4
+	// sleepWindows is the number of windows in a row in which a region must wake for a violation. A single
+	// wake-up may be for a last consistency check, an operator or a lost message.
+	sleepWindows = 5
 )
 
 // Hibernation checks that idle regions hibernate, and that they still report to PD.
@@ -91,6 +100,26 @@ func (h *Hibernation) AwaitAllHibernate() {
 		h.Violate(checkHibernation, "%s is awake after %d idle ticks",
 			phrase.Region(awake[0].Region.GetId()), idleTicksMax)
 	}
+}
+
+// CheckStaysAsleep checks that each region has a window in which none of its peers wakes. All peers must
+// hibernate.
+func (h *Hibernation) CheckStaysAsleep() {
+	woken := map[uint64]bool{}
+	event.On(&h.Observer.Stores.Woke, func(e event.Hibernation) { woken[e.Region] = true })
+	window := h.Knobs.Ticks(sleepReports * h.Knobs.Store.HibernateReportTicks)
+	restless := h.Cluster.Regions()
+	h.CountChecks(checkStaysAsleep, len(restless))
+	for range sleepWindows {
+		clear(woken)
+		h.Advance(window)
+		restless = slices.DeleteFunc(restless, func(g target.Region) bool { return !woken[g.ID] })
+		if len(restless) == 0 || h.HasViolation() {
+			return
+		}
+	}
+	h.Violate(checkStaysAsleep, "%s has woken in each of %d periods of %v without any client",
+		phrase.Region(restless[0].ID), sleepWindows, window)
 }
 
 // AwaitIdleReports waits until each region has sent a heartbeat to PD.

@@ -118,13 +118,20 @@ func (j *Joining) PDFaults(rng *rand.Rand, selection nemesis.Selection) nemesis.
 	return nemesis.Generate(rng, own, j.Config.Duration, j.Config.Stores, opts)
 }
 
-// AwaitFastStores waits until PD considers no store slow. A slow store receives neither peers nor
-// leaders, and the verdict on its disk outlasts the fault. If the verdict never ends,
-// CheckPlacement reports the imbalance.
-func (j *Joining) AwaitFastStores() {
+// AwaitCalm waits until PD considers no store slow and no region hot. A slow store receives neither
+// peers nor leaders, and PD places hot regions by their load instead of their number. Both verdicts
+// outlast their causes. If one never ends, CheckPlacement reports the imbalance.
+func (j *Joining) AwaitCalm() {
 	isSlow := func(s core.StoreInfo) bool { return s.State == core.StoreUp && s.SlowScore >= core.SlowScoreThreshold }
-	j.Poll(j.Knobs.Elections(SlowVerdictElections), state.IdlePollInterval, func() bool {
-		return !slices.ContainsFunc(j.Cluster.PD().Stores(), isSlow)
+	isHot := func(r *core.RegionInfo) bool {
+		hotBytes := j.Cluster.PD().Settings().Rules.HotBytes
+		return hotBytes > 0 && r.Load.Total() >= hotBytes
+	}
+	// The load of the last request is reported at the end of its interval, and replaced one interval later.
+	limit := j.Knobs.Elections(SlowVerdictElections) + 2*j.Knobs.Store.TrafficInterval
+	j.Poll(limit, state.IdlePollInterval, func() bool {
+		m := j.Cluster.PD()
+		return !slices.ContainsFunc(m.Stores(), isSlow) && !slices.ContainsFunc(m.Regions(), isHot)
 	})
 }
 

@@ -30,6 +30,9 @@ var (
 var checkPDIdle = state.LivenessCheck("PD does not become idle",
 	"After all faults have healed, PD's view is correct and PD stops scheduling.")
 
+var checkReady = state.LivenessCheck("store does not report that it is ready",
+	"Each store of a quiescent cluster passes the readiness probe, on which a rolling restart waits.")
+
 var checkStoreRemoval = state.LivenessCheck("store removal does not finish",
 	"A store stays offline until its peers have moved, and then becomes a tombstone.")
 
@@ -73,6 +76,9 @@ func (q *Quiescence) SettleAndCompare() {
 	if q.Cluster.WaitQuiescent(left) != "" {
 		q.Violate(Settles, "the cluster is not quiescent %v"+harness.AfterHealing+": %s",
 			limit, q.Cluster.ExplainQuiescence())
+	} else {
+		q.CountChecks(checkReady, 1)
+		q.AwaitResolved(checkReady, func() time.Duration { return limit }, q.Cluster.UnreadyStore)
 	}
 
 	q.Observer.Invariants.CheckHashes(q.Cluster.Replicas())

@@ -3,10 +3,14 @@ package knobs
 import (
 	"reflect"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cluster"
+	"ordeal/internal/event"
 	"ordeal/workloads"
 )
 
@@ -22,6 +26,26 @@ var fixedLimits = map[string]string{
 	"PD.Settings.Limits.OperatorsPerStoreMax":       "the recovery time limits assume it",
 	"PD.Settings.Limits.LeaderTransfersMax":         "the recovery time limits assume it",
 	"PD.Settings.Limits.LeaderTransfersPerStoreMax": "the recovery time limits assume it",
+}
+
+// unmeasuredLimits lists the limits that have no row in event.Limits, by what covers them instead.
+var unmeasuredLimits = map[string]string{
+	"the precondition of each decision that they affect": `
+		Store.LogEntriesMax Store.LogRetainBytes Store.MergeBytesMax Store.MessagesPerTurnMax
+		Store.PromoteLagMax Store.CapacityBytes Store.ReserveBytes PD.Settings.Rules.MergeBytes
+		PD.Settings.Rules.MergeKeys PD.Settings.Rules.MergeLoadMax PD.Settings.Rules.SplitBytes
+		PD.Settings.Rules.SplitKeys PD.Settings.Rules.HotBytes PD.Settings.Merging.RegionBytesMax
+		PD.Settings.Merging.RegionKeysMax PD.Settings.Merging.LoadMax PD.Settings.Limits.OperatorsMax
+		PD.Settings.Limits.OperatorsPerStoreMax PD.Settings.Limits.LeaderTransfersMax
+		PD.Settings.Limits.LeaderTransfersPerStoreMax`,
+	"the checks of sizes, of the pace and of idle disks": `
+		Store.Stores.RegionSplitBytes Store.Stores.RegionSplitKeys Store.WakesPerTick Store.LogIdleBytes`,
+	"etcd's raft, which enforces them": `
+		Store.Append.InflightBytes Store.Append.InflightMessages Store.Append.UncommittedBytes`,
+	"nothing, because they select a behavior and bound no quantity": `
+		Store.TxnInlineBytes Store.LoadSplitBytes Store.AwakeMax PD.IDBatch`,
+	"only the tests of their packages": `
+		Store.LogCompactBytes Store.LogStoreBytesMax Store.SnapshotTableBytes Store.SnapshotBusyBytesPerTick`,
 }
 
 var limitField = regexp.MustCompile(`Max$|Bytes|Keys|Batch|Window|PerTick|^Store\.Append\.`)
@@ -65,5 +89,27 @@ func TestSeedsVaryEveryLimit(t *testing.T) {
 	}
 	for path := range fixedLimits {
 		require.Contains(t, varied, path)
+	}
+}
+
+// TestRunsMeasureEveryLimit verifies that a run would notice if a limit of stores or PD stopped working.
+func TestRunsMeasureEveryLimit(t *testing.T) {
+	t.Parallel()
+	var paths, covered []string
+	visit := func(path string, _ any) { paths = append(paths, path) }
+	cfg := cluster.DefaultConfig()
+	visitLimits("Store", reflect.ValueOf(cfg.Store), visit)
+	visitLimits("PD", reflect.ValueOf(cfg.PD), visit)
+	for _, list := range unmeasuredLimits {
+		covered = append(covered, strings.Fields(list)...)
+	}
+	require.Subset(t, paths, covered)
+	for _, limit := range event.Limits {
+		covered = append(covered, limit.Setting)
+	}
+	for _, path := range paths {
+		if !slices.Contains(covered, path) {
+			t.Errorf("%s needs either a row in event.Limits or an entry in unmeasuredLimits", path)
+		}
 	}
 }

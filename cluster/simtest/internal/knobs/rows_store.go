@@ -186,6 +186,22 @@ func (k *Knobs) bufferStreams() []knobStream {
 			{name: "sizes.scan-keys", set: "sizes", knob: newKnob(&s.ScanKeysPerTurn, maybe(2, doubled(8, 6)))},
 			{name: "sizes.inline-bytes", set: "sizes", knob: newKnob(&s.TxnInlineBytes, oneOf(0, 1, 16, 255))},
 		}},
+		{id: 0xca115, rows: []row{
+			// Lookups, splits and timestamps compete for the calls.
+			{
+				name:  "buffers.pd-calls",
+				group: "buffers",
+				set:   "buffers",
+				knob:  newKnob(&s.PDCallsMax, maybe(3, doubled(8, 2))),
+			},
+			// A replica skips a check while its store hashes other regions.
+			{
+				name:  "buffers.hashes",
+				group: "buffers",
+				set:   "buffers",
+				knob:  newKnob(&s.HashesMax, maybe(4, between(1, 3))),
+			},
+		}},
 		{id: 0x10ad5917, rows: k.loadSplitRows()},
 		{id: 0x106e7a1, rows: k.logRetentionRows()},
 		// With short periods, stores reclaim space between the faults of a run.

@@ -199,9 +199,9 @@ var (
 	HealthyRequests = Kind{
 		StepKind: harness.StepKind{
 			Name:      "healthy-requests",
-			About:     "a quiescent cluster gets valid transfers, conf changes, splits and merges, and must perform them",
+			About:     "a quiescent cluster must perform valid changes of regions without a timeout, and survive one lost message",
 			PerRun:    1,
-			Uses:      nemesis.RequestVariants,
+			Uses:      append([]string{messageLossVariant}, nemesis.RequestVariants...),
 			Selective: true,
 			Once:      true,
 		},

@@ -1,0 +1,261 @@
+package store
+
+import (
+	"ordeal/internal/event"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/version"
+	"ordeal/internal/xslices"
+	"ordeal/raft"
+	"ordeal/world"
+)
+
+// Simulated work takes no time, and simulated memory never runs out, so no client of a run would
+// notice that a limit has stopped working. The store therefore publishes each bounded quantity with
+// its bound; see event.Limits. It also publishes its timeouts, which can hide a broken fast path. Like
+// an audit, the meter may read the fields of all components, and must change none.
+
+const (
+	// readsPerKeyMax bounds the records that a read needs to finish a key and to find the next one.
+	readsPerKeyMax = 32
+	// recordBytesMin is the least that a garbage scan charges for a record.
+	recordBytesMin = 64
+	// ratePeriodTicks is the period over which the rate of snapshots is measured.
+	ratePeriodTicks = 10
+)
+
+// meter measures the quantities that the store's settings bound.
+type meter struct {
+	*Store
+	// turnWork and tickWork hold the work of the current turn and tick.
+	turnWork turnWork `restart:"volatile"`
+	tickWork tickWork `restart:"volatile"`
+	// snapshotBytes counts the bytes of the new chunks since periodStart.
+	snapshotBytes int        `restart:"volatile"`
+	periodStart   world.Time `restart:"volatile"`
+}
+
+// turnWork holds the work of the reads in one turn.
+type turnWork struct{ scanRecords, scanBytes, getBytes tally }
+
+// tickWork holds the background work in one tick.
+type tickWork struct{ hashedBytes, measuredBytes tally }
+
+// tally sums the sizes of items of work.
+type tally struct {
+	// beforeLast excludes the last item, which may exceed a limit.
+	beforeLast int
+	last       int
+}
+
+// add adds an item.
+func (t *tally) add(size int) {
+	t.beforeLast += t.last
+	t.last = size
+}
+
+// isOn reports whether the measurements have a subscriber.
+func (s *meter) isOn() bool { return event.HasSubscribers(&s.cfg.Events.Measured) }
+
+// report publishes a measurement about a peer, or about the store if p is nil. A value of zero is
+// within every bound, and is omitted.
+func (s *meter) report(limit *event.Limit, p *peer, value, bound int) {
+	if value == 0 {
+		return
+	}
+	e := event.Measured{Store: s.id(), Limit: limit, Value: uint64(value), Bound: uint64(bound)}
+	if p != nil {
+		e.Region = p.region.GetId()
+	}
+	event.Publish(&s.cfg.Events.Measured, e)
+}
+
+// endTurn measures the store's queues, and the reads of the turn.
+func (s *meter) endTurn() {
+	work := s.turnWork
+	s.turnWork = turnWork{}
+	if !s.isOn() {
+		return
+	}
+	cfg := &s.cfg
+	s.report(event.LimitRequests, nil, s.ops.load.requests, cfg.WaitingMax)
+	s.report(event.LimitRequestBytes, nil, int(s.ops.load.bytes), int(cfg.WaitingBytesMax))
+	s.report(event.LimitBarriers, nil, len(s.turn.barriers), cfg.BarriersMax)
+	s.report(event.LimitPDCalls, nil, len(s.pd.calls), cfg.PDCallsMax)
+	s.report(event.LimitHashes, nil, len(s.hashes.hashing), cfg.HashesMax)
+	s.report(event.LimitSnapshotsSending, nil, len(s.snapshots.sending), cfg.SnapshotsSendingMax)
+	s.report(event.LimitSnapshotsReceiving, nil, len(s.snapshots.receiving), cfg.SnapshotsReceivingMax)
+
+	s.report(event.LimitTurnScanRecords, nil, work.scanRecords.beforeLast, cfg.ScanKeysPerTurn-1)
+	s.report(event.LimitTurnScanBytes, nil, work.scanBytes.beforeLast, cfg.ScanBytesMax)
+	// New and postponed gets have a budget each, and the last of the postponed ones may exceed theirs.
+	s.report(event.LimitTurnGetBytes, nil, work.getBytes.beforeLast, 3*cfg.ScanBytesMax)
+}
+
+// tick measures the background work of the previous tick.
+func (s *meter) tick() {
+	s.report(event.LimitHashBytes, nil, s.tickWork.hashedBytes.beforeLast, s.cfg.HashBytesPerTick)
+	s.report(event.LimitSizeScanBytes, nil, s.tickWork.measuredBytes.beforeLast, s.cfg.SplitCheckBytesPerTick)
+	s.tickWork = tickWork{}
+}
+
+// endTick measures the waits that the tick has not ended.
+func (s *meter) endTick() {
+	timeout := snapshotSilenceElections * s.cfg.ElectionTicks
+	for _, in := range s.snapshots.receiving {
+		s.report(event.LimitSenderSilence, s.peers[in.region], int(s.ticks-in.lastChunk), timeout)
+	}
+	for _, o := range s.snapshots.sending {
+		s.report(event.LimitReceiverSilence, o.p, int(s.ticks-o.lastAck), timeout)
+	}
+}
+
+// onTimeout publishes a timeout of a peer, or of the store if p is nil.
+func (s *meter) onTimeout(timeout *event.Timeout, p *peer) {
+	e := event.TimedOut{Store: s.id(), Timeout: timeout}
+	if p != nil {
+		e.Region = p.region.GetId()
+	}
+	event.Publish(&s.cfg.Events.TimedOut, e)
+}
+
+// beforeTick publishes the timeouts of p's Raft group that the next tick completes.
+func (s *meter) beforeTick(p *peer) {
+	if !event.HasSubscribers(&s.cfg.Events.TimedOut) {
+		return
+	}
+	election := uint64(s.cfg.ElectionTicks)
+	switch {
+	case !p.group.IsLeader() && p.leaderlessTicks+1 == election:
+		s.onTimeout(event.TimeoutLeader, p)
+	case p.group.IsLeader() && s.ticks-p.transferee.at == election && p.group.Transferring():
+		s.onTimeout(event.TimeoutTransfer, p)
+	}
+}
+
+// onHashed counts a pair that a consistency check has read.
+func (s *meter) onHashed(bytes int) { s.tickWork.hashedBytes.add(bytes) }
+
+// onSizeScanned counts a pair that a size scan is about to add, unless writes have paid for it.
+func (s *meter) onSizeScanned(p *peer, bytes int) {
+	if p.size.scan.credit <= 0 {
+		s.tickWork.measuredBytes.add(bytes)
+	}
+	s.report(event.LimitSplitCandidates, p, len(p.size.scan.splitCandidates), s.cfg.SplitCandidatesMax)
+}
+
+// onAdmitted measures the requests of a peer that has accepted one.
+func (s *meter) onAdmitted(p *peer) {
+	s.report(event.LimitRegionRequests, p, p.load.requests, s.cfg.regionWaitingMax())
+}
+
+// onReadStarted measures the reads of a peer whose group has accepted one.
+func (s *meter) onReadStarted(p *peer) {
+	s.report(event.LimitReads, p, p.group.WaitingReads(), s.cfg.Append.WaitingReads)
+}
+
+// onVoteBuffered measures the buffer of vote requests, which the same turn may empty again.
+func (s *meter) onVoteBuffered() {
+	s.report(event.LimitVotes, nil, len(s.splits.votes), s.cfg.PendingVotesMax)
+}
+
+// onProposed measures an entry with writes that p has proposed.
+func (s *meter) onProposed(p *peer, ops []*ordealpb.Op) {
+	if !s.isOn() {
+		return
+	}
+	s.report(event.LimitEntryOps, p, len(ops), s.cfg.OpsPerEntryMax)
+	if len(ops) > 1 {
+		size := func(op *ordealpb.Op) int {
+			pair := func(kv *ordealpb.KeyValue) int { return len(kv.GetKey()) + len(kv.GetValue()) }
+			return len(op.GetKey()) + len(op.GetValue()) + xslices.Sum(op.GetPairs(), pair)
+		}
+		s.report(event.LimitEntryBytes, p, xslices.Sum(ops, size), s.cfg.OpsBytesPerEntryMax)
+	}
+	hasWrites := func(pr proposal) bool { return pr.ops != nil }
+	inFlight := xslices.Count(p.unindexed, hasWrites) + xslices.Count(p.pending, hasWrites)
+	s.report(event.LimitEntriesInFlight, p, inFlight, s.cfg.EntriesInFlightMax)
+}
+
+// pairSize returns the size of a pair's key and value.
+func pairSize(kv *kvrpcpb.KvPair) int { return len(kv.GetKey()) + len(kv.GetValue()) }
+
+// sumBeforeLast returns the total size of all items but the last.
+func sumBeforeLast[T any](items []T, size func(T) int) int {
+	return xslices.Sum(items[:max(0, len(items)-1)], size)
+}
+
+// onReady measures a Ready that p has handled.
+func (s *meter) onReady(p *peer, rd *raft.Ready) {
+	if !s.isOn() {
+		return
+	}
+	size := func(e *raft.Entry) int { return len(e.GetData()) }
+	for _, m := range rd.Send {
+		s.report(event.LimitMessageBytes, p, sumBeforeLast(m.GetEntries(), size), int(s.cfg.Append.MessageBytes))
+	}
+	if len(rd.Committed) > 0 && !p.destroyed {
+		s.report(event.LimitApplyBytes, p, sumBeforeLast(rd.Committed, size), int(s.cfg.Append.ApplyBytes))
+		// The cache is trimmed once it has doubled.
+		s.report(event.LimitLogCache, p, int(p.group.ReleasableBytes()), int(2*s.cfg.LogCacheBytes))
+	}
+}
+
+// onScanned counts the records that a scan or a batch get has read. A transactional one can stop at
+// any key. A raw one cannot, because it is atomic.
+func (s *meter) onScanned(p *peer, reader *regionReader) {
+	records := reader.moves + reader.pointReads
+	s.turnWork.scanRecords.add(records)
+	if s.cfg.Txn {
+		s.report(event.LimitScanRecords, p, records, s.cfg.ScanKeysPerTurn+readsPerKeyMax)
+	}
+}
+
+// onRead measures the response to a read.
+func (s *meter) onRead(p *peer, resp *ordealpb.Response) {
+	if !s.isOn() {
+		return
+	}
+	txn := resp.GetTxn()
+	for _, pairs := range [...][]*kvrpcpb.KvPair{resp.GetScan().GetKvs(), txn.GetScan().GetPairs()} {
+		if len(pairs) > 0 {
+			s.report(event.LimitScanBytes, p, sumBeforeLast(pairs, pairSize), s.cfg.ScanBytesMax)
+			s.turnWork.scanBytes.add(xslices.Sum(pairs, pairSize))
+		}
+	}
+	if size := len(resp.GetGet().GetValue()) + len(txn.GetGet().GetValue()); size > 0 {
+		s.turnWork.getBytes.add(min(size, s.cfg.ScanBytesMax))
+	}
+}
+
+// onGarbageScanned measures a scan for garbage. It may read a key once more, to resume in its middle.
+func (s *meter) onGarbageScanned(p *peer, reader *regionReader) {
+	s.report(event.LimitGarbageRecords, p, reader.moves, s.cfg.GarbageBytesMax/recordBytesMin+readsPerKeyMax)
+}
+
+// onChunkSent measures a new chunk of a stream.
+func (s *meter) onChunkSent(o *outgoingSnapshot, data []byte) {
+	if !s.isOn() {
+		return
+	}
+	var pairs tally
+	eachPair(data, func(key, value []byte) { pairs.add(len(key) + len(value)) })
+	s.report(event.LimitChunkBytes, o.p, pairs.beforeLast, s.cfg.SnapshotChunkBytes)
+	s.report(event.LimitSnapshotWindow, o.p, len(o.window.chunks), s.cfg.SnapshotWindow)
+
+	// The budget forgives a part of a large chunk. A period may also begin with a full budget and with
+	// chunks that were read earlier, and end in debt, which together are less than the rate again.
+	if s.now.Sub(s.periodStart) >= ratePeriodTicks*s.cfg.TickInterval {
+		s.periodStart = s.now
+		s.snapshotBytes = 0
+	}
+	s.snapshotBytes += min(len(data), s.cfg.SnapshotChunkBytes, s.cfg.SnapshotBytesPerTick)
+	s.report(event.LimitSnapshotRate, nil, s.snapshotBytes, 2*ratePeriodTicks*s.cfg.SnapshotBytesPerTick)
+}
+
+// onChunksStored measures an incoming snapshot whose chunks are about to be acknowledged.
+func (s *meter) onChunksStored(in *incomingSnapshot) {
+	if in.tables == nil && s.ClusterVersion() >= version.V2 {
+		s.report(event.LimitSnapshotMemory, s.peers[in.region], in.bytes, s.cfg.SnapshotIngestBytes)
+	}
+}
