@@ -46,6 +46,8 @@ func (sr SplitRegion) CheckInProgress(_ *core.Snapshot, r *core.RegionInfo) stri
 	}
 	hasThreshold := sr.BytesMin+sr.KeysMin > 0
 	isLarge := reachesThreshold(r.ApproximateSize, sr.BytesMin) || reachesThreshold(r.ApproximateKeys, sr.KeysMin)
+	// The check for an unknown size (0) is redundant: core.Cluster retains the last known size and
+	// key count until the range changes, and the step is then done.
 	if hasThreshold && r.ApproximateSize > 0 && (!isLarge || isIndivisible(r)) {
 		return fmt.Sprintf("the region has only %d B and %d keys", r.ApproximateSize, r.ApproximateKeys)
 	}

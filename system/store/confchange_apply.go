@@ -19,7 +19,8 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	if e.GetTerm() < p.group.Term() && p.group.IsLeader() {
 		s.recordPeerState(p, stateConfChangeInherited)
 	}
-	// This check is redundant with the next one, because freezing increments conf_ver.
+	// Either of the next two checks would suffice. Freezing increments conf_ver, and nothing else can do
+	// that before this entry, because only one change is pending at a time.
 	if !p.acceptsConfChanges() {
 		s.ops.failProposal(p, pr, region.ProposalInMergingMode(p.region.GetId()))
 		return

@@ -137,6 +137,8 @@ func validateChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool)
 func (s *membership) confChangeDelayReason(p *peer, c *ordealpb.ChangePeerV2Request) string {
 	after := regionAfterChange(p.region, c)
 	self := region.FindPeerByID(after, p.meta.GetId())
+	// The check that p is a voter is redundant: a learner does not lead, and a demoting leader can
+	// only leave its joint configuration, which finishesDemotion covers.
 	losesVote := region.IsVoter(p.meta) && (self == nil || !region.IsVoter(self))
 	finishesDemotion := len(c.GetChanges()) == 0 && p.meta.GetRole() == metapb.PeerRole_DemotingVoter
 	if losesVote || finishesDemotion {

@@ -116,6 +116,7 @@ func (s *pdClient) onCommand(hb *pdpb.RegionHeartbeatResponse) {
 		_ = s.merges.prepareMerge(p, hb.GetMerge().GetTarget(), nil)
 	case hb.GetSplitRegion() != nil:
 		s.splits.splitByPDCommand(p, hb.GetSplitRegion().GetKeys())
+	// This check is redundant: hasOperator leaves no other command.
 	case hb.GetTransferLeader() != nil:
 		s.membership.transferForPD(p, hb.GetTransferLeader().GetPeer())
 	}

@@ -321,6 +321,7 @@ func (s *snapshots) finishReceiving(in *incomingSnapshot) {
 	in.advance(snapshotReceived)
 	s.commit() // restore checks whether the engine has keys in the snapshot's range
 	s.transport.onRaft(in.header)
+	// The first check only selects the response. No leader waits for a peer that has been destroyed.
 	if p.destroyed || p.applied.Index < in.at.Index {
 		s.refuse(in)
 		return
@@ -336,6 +337,8 @@ func (s *snapshots) finishReceiving(in *incomingSnapshot) {
 // if a recovery has taken place, which may have ended the snapshot's region.
 func (s *snapshots) receiver(in *incomingSnapshot) *peer {
 	p := s.peers[in.region]
+	// The first two checks are redundant: a stream ends when its peer is destroyed or quarantined,
+	// and a split replaces an uninitialized peer only with one of the same ID.
 	if p == nil || p.meta.GetId() != in.header.GetToPeer().GetId() || in.generation != s.recovery.generation() {
 		return nil
 	}

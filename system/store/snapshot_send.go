@@ -132,6 +132,8 @@ func (s *snapshots) describeProgress(p *peer, f raft.PeerProgress, isPending boo
 	case open:
 		report.Phase = ordealpb.PeerProgress_SNAPSHOT
 		report.SnapshotBytes = acked
+	// The second check is redundant: only a learner is described without being pending, and it is
+	// pending until it has reached the truncated index, which is at least raft.InitialIndex.
 	case !isPending && f.Match > 0:
 		report.Phase = ordealpb.PeerProgress_LOG
 		report.EntriesBehind = p.group.LastIndex() - min(f.Match, p.group.LastIndex())
@@ -161,6 +163,7 @@ func (s *snapshots) stop(p *peer) {
 // finishSending removes a stream and reports its outcome to the group.
 func (s *snapshots) finishSending(o *outgoingSnapshot, status raft.SnapshotStatus) {
 	s.endSending(o)
+	// This check is redundant: the group of a destroyed peer is never processed again.
 	if !o.p.destroyed {
 		o.p.group.ReportSnapshot(o.to.GetId(), status)
 		s.markReady(o.p)
@@ -250,10 +253,11 @@ func (r *chunkRead) run() {
 // onRead sends the chunks that a task has read.
 func (s *snapshots) onRead(o *outgoingSnapshot, r *chunkRead) {
 	if r.err != nil {
-		// The next attempt reads from a new view.
+		// This check is redundant: quarantines.add ignores a destroyed peer.
 		if !o.p.destroyed {
 			s.quarantines.handleReadError(o.p, r.err)
 		}
+		// The next attempt reads from a new view.
 		s.finishSending(o, raft.SnapshotFailure)
 		return
 	}
@@ -353,6 +357,7 @@ func (s *snapshots) tickSending() {
 			s.meter.onTimeout(event.TimeoutSnapshotSender, o.p)
 			s.finishSending(o, raft.SnapshotFailure)
 			continue
+		// The first check is redundant: onTick increments s.ticks before it calls tickSending.
 		case silence > 0 && silence%snapshotProbeTicks == 0:
 			s.sendProbe(o)
 		}

@@ -106,6 +106,7 @@ func requestKey(body *ordealpb.Request, random uint64) []byte {
 		}
 		return mvcc.Encode(startKeyOf(inner))
 	}
+	// The checks for empty batches are redundant: validateRequest rejects them.
 	switch r := wire.Inner(body).(type) {
 	case interface{ GetKey() []byte }:
 		return r.GetKey()

@@ -45,6 +45,7 @@ func (s *splits) splitBySize(p *peer) {
 	}
 	keys := xslices.Map(p.size.cuts, func(c splitCandidate) []byte { return c.key })
 	err := s.requestSplit(p, keys, s.cfg.RightDerive, nil)
+	// This check is redundant: a split, a merge and a snapshot all discard the keys.
 	if err.GetKeyNotInRegion() != nil {
 		// The range has changed since the scan, so the keys and the estimate are obsolete.
 		p.size = sizeState{}
@@ -84,6 +85,7 @@ func (s *splits) needsScanNow(size *sizeState) bool {
 func (s *splits) endTurn() {
 	for _, p := range s.growing {
 		p.size.queued = false
+		// The check of membership is redundant with the one in onSplitIDs. It saves a scan.
 		leads := !p.destroyed && p.group.IsLeader() && p.isMember() && !p.isMerging()
 		if !leads || !s.needsScanNow(&p.size) {
 			continue

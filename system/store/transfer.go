@@ -123,6 +123,7 @@ func (s *membership) transferRecentlyFailed(p *peer, id uint64) bool {
 		return p.electedTick-p.transferee.at < backoff && s.ticks-p.electedTick < backoff
 	}
 	// A removed leader accepts no writes anyway, so it gains nothing by waiting.
+	// The check of leadership is redundant: the group refuses a transfer by a follower.
 	timedOut := p.group.IsLeader() && !p.group.Transferring() && p.isMember()
 	return timedOut && s.ticks-p.transferee.at < backoff
 }
