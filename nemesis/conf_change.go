@@ -130,6 +130,9 @@ func shrink(p world.Proc, t target.Target, before target.Region) (Evidence, erro
 	}
 	skipFor(corruptedStoreReason(t, before.ID, before.Stores()))
 	followers := before.Followers()
+	if len(followers) == 0 {
+		skipf("region %d has only 1 replica", before.ID)
+	}
 	var err error
 	for _, from := range followers {
 		err = retryChange(p, func() error {
@@ -354,6 +357,9 @@ type learnerFault struct {
 func (f learnerFault) apply(p world.Proc, t target.Target) (Evidence, error) {
 	before := selectRegion(t, f.Region)
 	on := selectSpareStore(t, "On", before, f.On)
+	if f.End == learnerDemoted && len(before.Voters()) < replicasMin {
+		skipf("region %d has only 1 replica, and would need the new one as a voter", before.ID)
+	}
 	steps := learnerChanges[f.End]
 	err := changePeer(p, t, before.ID, on, steps...)
 	evidence := membershipEvidence(p, t, before, uint64(len(steps)), err == nil)
@@ -468,7 +474,8 @@ func (f jointFault) planChanges(t target.Target, r target.Region) []target.PeerC
 	if f.Learners {
 		spare = learnersOf(r)
 	}
-	swaps := min(f.Swaps, uint64(len(voters)), uint64(len(spare)))
+	// One voter stays, because a leader cannot demote itself and needs a voter to hand over to.
+	swaps := min(f.Swaps, uint64(max(len(voters)-1, 1)), uint64(len(spare)))
 	if len(spare) == 0 {
 		// Voters are only demoted, down to the minimum.
 		surplus := max(len(voters)-replicasMin, 0)
