@@ -86,6 +86,13 @@ func (a *attempt) unexcusedTimeouts(lostMessage bool) []event.TimedOut {
 	return xslices.Filter(a.timeouts, func(e event.TimedOut) bool { return !e.Timeout.IsRetry || !allowsRetries })
 }
 
+// wasSlowedBySnapshot reports whether the attempt had to wait for a snapshot that was slow, but never stalled.
+func (a *attempt) wasSlowedBySnapshot() bool {
+	return a.awaitedSnapshot && !slices.ContainsFunc(a.timeouts, func(e event.TimedOut) bool {
+		return e.Timeout == event.TimeoutSnapshotSender || e.Timeout == event.TimeoutSnapshotReceiver
+	})
+}
+
 // runHealthyRequests performs the step healthy-requests. The number of an action is the position of its
 // request, and the reads come last.
 func (r *Set) runHealthyRequests(step *harness.StepRun) {
@@ -149,7 +156,7 @@ func (rq *requester) demandEffect(sc state.Script, request nemesis.Fault) (messa
 		succeeded := a.TookEffect && a.Err == nil
 		timeouts := a.unexcusedTimeouts(false /* lostMessage */)
 		isPrompt := succeeded && len(timeouts) == 0
-		if sc.HasViolation() || a.Skipped != "" || (a.awaitedSnapshot && !isPrompt) {
+		if sc.HasViolation() || a.Skipped != "" || (a.wasSlowedBySnapshot() && !isPrompt) {
 			return nil
 		}
 		sc.CountChecks(checkRequestHasEffect, 1)

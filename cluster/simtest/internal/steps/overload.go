@@ -15,6 +15,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis"
+	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/system/kvclient"
 	"ordeal/world"
@@ -139,7 +140,8 @@ func (r *Set) awaitEndOfOverload(replicas int) {
 	limit = limit * overloadPercent / 100 // the ticks of an overloaded store are that much longer
 
 	// A seed may set pd.store-down-after to less than one turn of these stores. PD is then told to
-	// replace their replicas again and again, which is a lasting cause of work.
+	// replace their replicas again and again, which is a lasting cause of work. The default excuses nothing.
+	isImpatient := k.PD.StoreDownAfter < pd.DefaultConfig().StoreDownAfter
 	halfTime := r.World.Now().Add(limit / 2)
 	isStillRepairing := false
 	isOver := func() bool {
@@ -147,7 +149,7 @@ func (r *Set) awaitEndOfOverload(replicas int) {
 		return r.HasViolation() || r.Hibernation.MostHibernate()
 	}
 	hasEnded := r.Poll(limit, k.Elections(1), isOver)
-	if !hasEnded && isStillRepairing {
+	if !hasEnded && isImpatient && isStillRepairing {
 		r.Skip("the heartbeats of the slow stores take longer than pd.store-down-after")
 		return
 	}
