@@ -6,8 +6,12 @@ import (
 	"ordeal/world"
 )
 
-var checkLimits = newCheck("limit exceeded",
-	"Every queue, batch and rate of a node stays within the setting that bounds it.").markSecondary()
+var (
+	checkLimits = newCheck("limit exceeded",
+		"Every queue, batch and rate of a node stays within the setting that bounds it.")
+	checkQueues = newCheck("queue exceeds its bound",
+		"Raft logs are compacted, and no request stays pending in a quiescent cluster.").markSecondary()
+)
 
 func init() { register(watchLimits) }
 
@@ -31,9 +35,9 @@ func watchLimits(ob *Observer) {
 // CheckQueue checks the length n of a node's queue, which only an observer can measure, against a
 // bound. name is a plural noun phrase for its elements.
 func (ob *Observer) CheckQueue(store world.NodeID, name string, n, bound uint64) {
-	ob.countCheck(checkLimits)
+	ob.countCheck(checkQueues)
 	if n > bound {
-		ob.fail(checkLimits,
+		ob.fail(checkQueues,
 			untimedEvent("a queue of %s grew", phrase.Store(store)).asDetail(),
 			ob.eventNow("%s has %d %s, but the bound is %d", phrase.Store(store), n, name, bound))
 	}

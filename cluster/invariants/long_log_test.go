@@ -17,7 +17,7 @@ func TestLongLogs(t *testing.T) {
 	}
 	fast := func(s int) uint64 { return uint64(100 * (s + 1)) }
 	runScenarios(t, []scenario{
-		{name: "a log grows and is not compacted", check: checkLimits, do: grow(fast, func(int) uint64 { return 5 })},
+		{name: "a log grows and is not compacted", check: checkQueues, do: grow(fast, func(int) uint64 { return 5 })},
 		{name: "a log grows and is compacted", check: nil, do: grow(fast, func(s int) uint64 { return fast(s) - 90 })},
 		{
 			name:  "a long log does not grow",
