@@ -162,11 +162,11 @@ func (in Input) isPrematureMove(r *core.RegionInfo, from, to *core.StoreInfo) bo
 	return (lighterBusy && (overfills || overdrains)) || (heavierBusy && overdrains) || awaitsRepair
 }
 
-// moveBackCooldown is how long balancing avoids moving a region back to a store that it left, since
+// MoveBackCooldown is how long balancing avoids moving a region back to a store that it left, since
 // another region can be moved instead.
-const moveBackCooldown = time.Minute
+const MoveBackCooldown = time.Minute
 
-// hasJustLeft reports whether balancing has moved r off a store within the moveBackCooldown.
+// hasJustLeft reports whether balancing has moved r off a store within the MoveBackCooldown.
 func (in Input) hasJustLeft(r *core.RegionInfo, s *core.StoreInfo) bool {
-	return in.Running.history().hasMovedOff(r.ID(), s.ID(), in.Snapshot.Now().Add(-moveBackCooldown))
+	return in.Running.history().hasMovedOff(r.ID(), s.ID(), in.Snapshot.Now().Add(-MoveBackCooldown))
 }

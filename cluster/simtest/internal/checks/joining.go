@@ -121,6 +121,9 @@ func (j *Joining) PDFaults(rng *rand.Rand, selection nemesis.Selection) nemesis.
 // AwaitCalm waits until PD considers no store slow and no region hot. A slow store receives neither
 // peers nor leaders, and PD places hot regions by their load instead of their number. Both verdicts
 // outlast their causes. If one never ends, CheckPlacement reports the imbalance.
+//
+// PD also moves no region back to a store that it has just left, and in a small cluster that can apply
+// to every region that a store lacks. AwaitCalm therefore lets an imbalance outlast that cooldown.
 func (j *Joining) AwaitCalm() {
 	isSlow := func(s core.StoreInfo) bool { return s.State == core.StoreUp && s.SlowScore >= core.SlowScoreThreshold }
 	isHot := func(r *core.RegionInfo) bool {
@@ -132,6 +135,10 @@ func (j *Joining) AwaitCalm() {
 	j.Poll(limit, state.IdlePollInterval, func() bool {
 		m := j.Cluster.PD()
 		return !slices.ContainsFunc(m.Stores(), isSlow) && !slices.ContainsFunc(m.Regions(), isHot)
+	})
+	j.Poll(schedule.MoveBackCooldown, state.IdlePollInterval, func() bool {
+		peers, _ := countPeers(j.Cluster.Regions(), int(slices.Max(j.Cluster.Stores())))
+		return describeImbalance(peers, j.Cluster.Decommissioning()) == ""
 	})
 }
 
