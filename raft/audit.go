@@ -104,6 +104,13 @@ func (g *Group) auditStatus(r *audit.Report) {
 func (l *log) audit(r *audit.Report) {
 	audit.Equal(r, "the size of the log", l.bytes, "the sum of its entries' sizes", sumSizes(r, l.sizes))
 
+	// The queries of sizes add up the shorter part of the log, so try one position in each half.
+	for _, n := range [...]int{len(l.sizes) / 3, len(l.sizes) - len(l.sizes)/3} {
+		index, bytes := l.truncated.Index+uint64(n), sumSizes(r, l.sizes[n:])
+		audit.Equal(r, "the size of a suffix of the log", l.bytesAfter(index), "the sum of its entries' sizes", bytes)
+		audit.Equal(r, "the index before a suffix of a given size", l.firstIndexWithin(bytes), "its true index", index)
+	}
+
 	count, first, last := l.eng.EntrySpan(l.region)
 	audit.Equal(r, "the length of the log", len(l.sizes), "the number of its entries in the engine", count)
 	if count == 0 {

@@ -9,8 +9,8 @@ import (
 var (
 	checkLimits = newCheck("limit exceeded",
 		"Every queue, batch and rate of a node stays within the setting that bounds it.")
-	checkQueues = newCheck("queue exceeds its bound",
-		"Raft logs are compacted, and no request stays pending in a quiescent cluster.").markSecondary()
+	checkPending = newCheck("request stays pending",
+		"Once its clients have left, a quiescent cluster completes or drops all of their requests.").markSecondary()
 )
 
 func init() { register(watchLimits) }
@@ -32,13 +32,12 @@ func watchLimits(ob *Observer) {
 	})
 }
 
-// CheckQueue checks the length n of a node's queue, which only an observer can measure, against a
-// bound. name is a plural noun phrase for its elements.
-func (ob *Observer) CheckQueue(store world.NodeID, name string, n, bound uint64) {
-	ob.countCheck(checkQueues)
-	if n > bound {
-		ob.fail(checkQueues,
-			untimedEvent("a queue of %s grew", phrase.Store(store)).asDetail(),
-			ob.eventNow("%s has %d %s, but the bound is %d", phrase.Store(store), n, name, bound))
+// CheckPending checks the number of requests that a node of a quiescent cluster still holds.
+func (ob *Observer) CheckPending(node world.NodeID, requests uint64) {
+	ob.countCheck(checkPending)
+	if requests > 0 {
+		ob.fail(checkPending,
+			untimedEvent("all clients have finished").asDetail(),
+			ob.eventNow("%s has %s without a response, want 0", phrase.Store(node), phrase.Plural(requests, "request")))
 	}
 }

@@ -14,8 +14,8 @@ func TestLimits(t *testing.T) {
 		}
 	}
 	runScenarios(t, []scenario{
-		{name: "queue over its bound", check: checkQueues, do: func(v *Observer) { v.CheckQueue(1, "requests", 5, 4) }},
-		{name: "a full queue", check: nil, do: func(v *Observer) { v.CheckQueue(1, "requests", 4, 4) }},
+		{name: "a pending request", check: checkPending, do: func(v *Observer) { v.CheckPending(1, 1) }},
+		{name: "no pending request", check: nil, do: func(v *Observer) { v.CheckPending(1, 0) }},
 		{name: "too many reads", check: checkLimits, do: measure(5)},
 		{name: "reads at their limit", check: nil, do: measure(4)},
 	})

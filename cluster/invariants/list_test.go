@@ -104,7 +104,7 @@ func pollView(v *Observer, see func(second int) fakeView) {
 	now := world.Time(0)
 	v.now = func() world.Time { return now }
 	v.Limits = Limits{Election: 200 * time.Millisecond, Isolated: 20, WakeUp: time.Second, PDView: time.Second,
-		StalePeer: time.Second, LogEntries: 10}
+		StalePeer: time.Second}
 	for s := 0; s < 10 && v.Count() == 0; s++ {
 		now = world.Time(0).Add(time.Duration(s+1) * time.Second)
 		v.View = see(s)

@@ -36,8 +36,6 @@ type Limits struct {
 	PDView time.Duration
 	// StalePeer is how long a store may keep a peer for such a region.
 	StalePeer time.Duration
-	// LogEntries is the configured maximum number of entries in a log.
-	LogEntries uint64
 }
 
 // pollState is the state of the cluster at one poll. Subscribers must not retain it.

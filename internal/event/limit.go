@@ -50,6 +50,12 @@ var (
 	LimitReads           = declareLimit("Store.Append.WaitingReads", "unconfirmed reads")
 	LimitLogCache        = declareLimit("Store.LogCacheBytes", "bytes of applied entries in memory")
 
+	LimitUnneededEntries = declareLimit("Store.LogCompactEntries", "log entries that no follower needs")
+	LimitUnneededBytes   = declareLimit("Store.LogCompactBytes", "bytes of log entries that no follower needs")
+	LimitRetainedEntries = declareLimit("Store.LogEntriesMax", "applied entries in the log")
+	LimitRetainedBytes   = declareLimit("Store.LogRetainBytes", "bytes of log entries for followers without progress")
+	LimitLogBudget       = declareLimit("Store.LogStoreBytesMax", "bytes of logs, including a charge for each entry")
+
 	LimitScanBytes       = declareLimit("Store.ScanBytesMax", "bytes in the response to a scan")
 	LimitTurnScanBytes   = declareLimit("Store.ScanBytesMax", "bytes that the scans of one turn return")
 	LimitTurnGetBytes    = declareLimit("Store.ScanBytesMax", "bytes that the gets of one turn return")

@@ -39,7 +39,11 @@ type meter struct {
 type turnWork struct{ scanRecords, scanBytes, getBytes tally }
 
 // tickWork holds the background work in one tick.
-type tickWork struct{ hashedBytes, measuredBytes tally }
+type tickWork struct {
+	hashedBytes, measuredBytes tally
+	// compacting is the last leader that has tried to compact its log, or nil.
+	compacting *peer
+}
 
 // tally sums the sizes of items of work.
 type tally struct {

@@ -126,10 +126,10 @@ func (q *Quiescence) checkNoPendingRequests() {
 	q.Handle.WaitWhile(func() bool { return storeHasPending() || pdHasPending() }, state.ResponseTimeout)
 
 	for _, n := range slices.Sorted(maps.Keys(q.Observer.Waiting)) {
-		q.Observer.Invariants.CheckQueue(n, "client requests that never complete", q.Observer.Waiting[n], 0)
+		q.Observer.Invariants.CheckPending(n, q.Observer.Waiting[n])
 	}
 	for _, n := range q.Cluster.PDs() {
-		q.Observer.Invariants.CheckQueue(n, "unanswered requests to PD", uint64(q.World.PendingRequests(n)), 0)
+		q.Observer.Invariants.CheckPending(n, uint64(q.World.PendingRequests(n)))
 	}
 }
 

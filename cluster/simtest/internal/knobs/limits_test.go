@@ -31,7 +31,7 @@ var fixedLimits = map[string]string{
 // unmeasuredLimits lists the limits that have no row in event.Limits, by what covers them instead.
 var unmeasuredLimits = map[string]string{
 	"the precondition of each decision that they affect": `
-		Store.LogEntriesMax Store.LogRetainBytes Store.MergeBytesMax Store.MessagesPerTurnMax
+		Store.MergeBytesMax Store.MessagesPerTurnMax
 		Store.PromoteLagMax Store.CapacityBytes Store.ReserveBytes PD.Settings.Rules.MergeBytes
 		PD.Settings.Rules.MergeKeys PD.Settings.Rules.MergeLoadMax PD.Settings.Rules.SplitBytes
 		PD.Settings.Rules.SplitKeys PD.Settings.Rules.HotBytes PD.Settings.Merging.RegionBytesMax
@@ -45,7 +45,7 @@ var unmeasuredLimits = map[string]string{
 	"nothing, because they select a behavior and bound no quantity": `
 		Store.TxnInlineBytes Store.LoadSplitBytes Store.AwakeMax PD.IDBatch`,
 	"only the tests of their packages": `
-		Store.LogCompactBytes Store.LogStoreBytesMax Store.SnapshotTableBytes Store.SnapshotBusyBytesPerTick`,
+		Store.SnapshotTableBytes Store.SnapshotBusyBytesPerTick`,
 }
 
 var limitField = regexp.MustCompile(`Max$|Bytes|Keys|Batch|Window|PerTick|^Store\.Append\.`)

@@ -42,11 +42,10 @@ const (
 func (k *Knobs) LivenessLimits() invariants.Limits {
 	s := k.Store
 	limits := invariants.Limits{
-		Election:   k.Elections(1),
-		Isolated:   uint64(isolatedMax * s.ElectionTicks),
-		WakeUp:     k.WakeUpMax(),
-		LogEntries: s.LogEntriesMax,
-		Late:       k.Late,
+		Election: k.Elections(1),
+		Isolated: uint64(isolatedMax * s.ElectionTicks),
+		WakeUp:   k.WakeUpMax(),
+		Late:     k.Late,
 	}
 	// The first tick of a promise may follow at once, and the others come from the fastest clock.
 	limits.Lease = time.Duration(float64(k.Ticks(s.ElectionTicks-1)) / (1 + s.ClockDrift))
