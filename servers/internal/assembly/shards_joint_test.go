@@ -35,9 +35,9 @@ func newJointSystem() *jointSystem {
 
 func isJoint(s servers.Shard) bool { return len(s.Demoting) > 0 }
 
-// except returns the nodes that are not excluded.
-func except(nodes []*servers.Node, excluded ...*servers.Node) []*servers.Node {
-	return xslices.Filter(nodes, func(n *servers.Node) bool { return !slices.Contains(excluded, n) })
+// except returns the items that are not excluded.
+func except[T comparable](items []T, excluded ...T) []T {
+	return xslices.Filter(items, func(item T) bool { return !slices.Contains(excluded, item) })
 }
 
 func (s *jointSystem) ListShards(ctx context.Context, n *servers.Node) ([]servers.Shard, error) {
@@ -79,6 +79,9 @@ func (s *jointSystem) ChangeShard(_ context.Context, c servers.ShardChange) erro
 		}
 		shard.Learners = slices.Concat(shard.Learners, shard.Demoting)
 		shard.Promoting, shard.Demoting = nil, nil
+	default:
+		s.apply(i, c)
+		return nil
 	}
 	shard.Epoch = []uint64{shard.Epoch[0] + 1, shard.Epoch[1]}
 	return nil

@@ -188,6 +188,24 @@ func (s *shardedSystem) ChangeShard(_ context.Context, c servers.ShardChange) er
 	if (c.Step == 1 && failsCopy) || (c.Role == servers.RepairShards && s.quirk == "cannot be repaired") {
 		return errors.New("timeout")
 	}
+	switch s.quirk {
+	case "refuses " + string(c.Role):
+		return errors.New("another change is pending")
+	case "ignores " + string(c.Role):
+		return nil
+	case "has at most three replicas":
+		if c.Role == servers.AddReplica && len(c.Shard.Replicas) == 3 {
+			return errors.New("too many replicas")
+		}
+	case "changes only one shard":
+		if c.Shard.Start != "" {
+			return errors.New("the shard is pinned")
+		}
+	case "is busy for long":
+		if age < faultsTime+20*time.Second {
+			return errors.New("busy")
+		}
+	}
 	if s.isOutdated(c.Shard) || s.isOutdated(c.Other) {
 		return errors.New("stale epoch")
 	}
@@ -392,6 +410,43 @@ func TestChecksOfShards(t *testing.T) {
 		require.Equal(t, ownershipKind, s.Kind)
 		require.Contains(t, s.Reason(), "n1 and n3 claim the same keys")
 	})
+}
+
+func TestHealedSystemMustChangeItsShards(t *testing.T) {
+	t.Parallel()
+	const plan = "then healthy-requests seed(1)"
+	for _, a := range []servers.Adapter{
+		rangeSystem("none"),
+		rangeSystem("has no balancer"),
+		rangeSystem("has at most three replicas"),
+		rangeSystem("changes only one shard"),
+		rangeSystem("is busy for long"),
+		slotSystem("none", servers.TransferShard),
+		newJointSystem(),
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := shardedConfig(a, plan)
+			s := execute(t, cfg)
+			require.Equal(t, checker.OK, s.Verdict, s.Reasons)
+			require.Equal(t, checker.Passed, dueStates(s)["healthy-requests"])
+			roles := except(a.(servers.Shards).Sharding().Roles, servers.LeaveJoint)
+			require.Len(t, roles, int(countsOf(cfg.System.(inMemorySystem).findings)["change of shards keeps failing"]))
+		})
+	}
+
+	broken := map[*shardedSystem]string{slotSystem("ignores move"): `role move had no effect .* was accepted`}
+	for _, role := range rangeSystem("none").sharding.Roles {
+		broken[rangeSystem("refuses "+string(role))] = fmt.Sprintf("role %s had no effect .* change is pending", role)
+		broken[rangeSystem("ignores "+string(role))] = fmt.Sprintf("role %s had no effect .* was accepted", role)
+	}
+	for a, reason := range broken {
+		synctest.Test(t, func(t *testing.T) {
+			a.sharding.Replicas = 0 // without a balancer, only the requests change the shards
+			s := execute(t, shardedConfig(a, plan))
+			require.Equal(t, "change of shards keeps failing", s.Kind, a.quirk)
+			require.Regexp(t, reason, s.Reason())
+		})
+	}
 }
 
 func TestMalformedShardsAreASetupError(t *testing.T) {

@@ -140,7 +140,7 @@ func (s *System) Extend(run *harness.Handle) harness.Extension {
 			sharded.Lists,
 			suite.Progress,
 			sharded.Leaders,
-			harness.Phase{harness.Steps{run.LeaderRotation()}, suite.QuietSteps, suite.PowerLoss},
+			harness.Phase{sharded.Demands, harness.Steps{run.LeaderRotation()}, suite.QuietSteps, suite.PowerLoss},
 		),
 		Stopped:        []harness.Check{{Run: s.Supervisor.CheckHangs}},
 		Availability:   s.suite.Availability,

@@ -103,12 +103,14 @@ type changer struct {
 	reserved map[string]bool
 	// move is the move in progress, or nil.
 	move *shardMove
+	// ledger is nil except during the step healthy-requests.
+	ledger *ledger
 }
 
-// change performs a change of a region, and returns once isDone holds for the region's shard. If isDone
-// is nil, it returns as soon as the system has accepted the request, so that a fault can interrupt the
-// change. The caller sets the fields of c that depend on its role.
-func (t *changer) change(p world.Proc, region uint64, c servers.ShardChange, isDone func(servers.Shard) bool) error {
+// change performs a change of a region, and returns once the list shows its result. For a merge, it
+// returns as soon as the system has accepted the request, so that a fault can interrupt the change. The
+// caller sets the fields of c that depend on its role.
+func (t *changer) change(p world.Proc, region uint64, c servers.ShardChange) error {
 	if err := t.reserve(p, region, &c); err != nil {
 		return err
 	}
@@ -116,18 +118,38 @@ func (t *changer) change(p world.Proc, region uint64, c servers.ShardChange, isD
 	if err := t.checkBounds(c); err != nil {
 		return err
 	}
-	if err := t.request(c); err != nil || isDone == nil {
+	if err := t.request(c); err != nil || c.Role == servers.MergeShard {
 		return err
 	}
-	// A balancer may undo a change of the replicas between two polls. The epoch then counts both changes.
-	wasUndone := func(now servers.Shard) bool {
-		return slices.Contains(replicaRoles, c.Role) && hasChangeCounters(now) && hasChangeCounters(c.Shard) &&
-			now.Epoch[replicaCounter] >= c.Shard.Epoch[replicaCounter]+2
-	}
-	if !t.await(p, c.Shard.ID, func(now servers.Shard) bool { return isDone(now) || wasUndone(now) }) {
+	if !t.await(p, c.Shard.ID, func(now servers.Shard) bool { return showsResult(c, now) }) {
 		return t.errNotListed()
 	}
+	t.withLedger(func(l *ledger) { l.succeeded[c.Role] = true })
 	return nil
+}
+
+// showsResult reports whether the shard of a change shows that the change has taken effect.
+func showsResult(c servers.ShardChange, now servers.Shard) bool {
+	// A balancer may undo a change of the replicas between two polls. The epoch then counts both changes.
+	if slices.Contains(replicaRoles, c.Role) && hasChangeCounters(now) && hasChangeCounters(c.Shard) &&
+		now.Epoch[replicaCounter] >= c.Shard.Epoch[replicaCounter]+2 {
+		return true
+	}
+	switch c.Role {
+	case servers.TransferShard:
+		return idOf(now.Leader) == idOf(c.To)
+	case servers.AddReplica, servers.AddLearner:
+		return hasReplica(now, c.To)
+	case servers.RemoveReplica:
+		return !hasReplica(now, c.From)
+	case servers.ChangeVoters:
+		return hasChangedVoters(c, now)
+	case servers.MoveShard:
+		return hasMoved(c, now)
+	case servers.SplitShard, servers.BatchSplitShard, servers.MergeShard:
+		return !sameKeys(now, c.Shard)
+	}
+	return false
 }
 
 // checkBounds returns an error if a split or a merge no longer fits the keys of its shards, because another
@@ -222,13 +244,14 @@ func (t *changer) setKey(c *servers.ShardChange, key string) {
 }
 
 // request sends one request for a change, and notifies the faults that wait for such a change.
-func (t *changer) request(c servers.ShardChange) error {
+func (t *changer) request(c servers.ShardChange) (err error) {
 	if c.Role == servers.RemoveReplica || (c.Role == servers.MoveShard && t.sharding.Slots == 0) {
 		if err := t.cluster.NoteReplicaRemoval(); err != nil {
 			return err
 		}
 	}
 	t.announce(c)
+	defer t.withLedger(func(l *ledger) { l.requests = append(l.requests, sentRequest{change: c, err: err}) })
 	timeout := min(max(t.params.Election, changeTimeoutMin), changeTimeoutMax)
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
@@ -292,13 +315,13 @@ type shardMembers struct{ changer *changer }
 // AddPeer implements target.Members.
 func (s shardMembers) AddPeer(p world.Proc, region uint64, on world.NodeID) error {
 	c := servers.ShardChange{Role: servers.AddReplica, To: s.changer.node(on)}
-	return s.changer.change(p, region, c, func(now servers.Shard) bool { return hasReplica(now, c.To) })
+	return s.changer.change(p, region, c)
 }
 
 // RemovePeer implements target.Members.
 func (s shardMembers) RemovePeer(p world.Proc, region uint64, from world.NodeID) error {
 	c := servers.ShardChange{Role: servers.RemoveReplica, From: s.changer.node(from)}
-	return s.changer.change(p, region, c, func(now servers.Shard) bool { return !hasReplica(now, c.From) })
+	return s.changer.change(p, region, c)
 }
 
 // replicaMoves provides the role MoveShard for a replica that moves in one call.
@@ -307,7 +330,7 @@ type replicaMoves struct{ changer *changer }
 // MoveReplica implements target.ReplicaMoves.
 func (s replicaMoves) MoveReplica(p world.Proc, region uint64, from, to world.NodeID) error {
 	c := servers.ShardChange{Role: servers.MoveShard, From: s.changer.node(from), To: s.changer.node(to)}
-	return s.changer.change(p, region, c, func(now servers.Shard) bool { return hasMoved(c, now) })
+	return s.changer.change(p, region, c)
 }
 
 // shardSplits provides the role SplitShard.
@@ -335,7 +358,7 @@ func (s shardSplits) Split(p world.Proc, key []byte) error {
 // split performs a split of the shard that holds key, which becomes c.Key.
 func (t *changer) split(p world.Proc, key string, c servers.ShardChange) error {
 	var region uint64
-	before, ok := t.currentShard(func(shard servers.Shard) bool {
+	_, ok := t.currentShard(func(shard servers.Shard) bool {
 		region = t.records[shard.ID].region
 		return t.sharding.holds(shard, key)
 	})
@@ -343,7 +366,7 @@ func (t *changer) split(p world.Proc, key string, c servers.ShardChange) error {
 		return errors.New("no shard has the key")
 	}
 	t.setKey(&c, key)
-	return t.change(p, region, c, func(now servers.Shard) bool { return !sameKeys(now, before) })
+	return t.change(p, region, c)
 }
 
 // batchSplits provides the role BatchSplitShard.
@@ -374,5 +397,5 @@ func (s shardMerges) Merge(p world.Proc, source, target uint64) error {
 	if err != nil {
 		return err
 	}
-	return s.changer.change(p, source, servers.ShardChange{Role: servers.MergeShard, Other: other}, nil /* isDone */)
+	return s.changer.change(p, source, servers.ShardChange{Role: servers.MergeShard, Other: other})
 }

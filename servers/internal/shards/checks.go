@@ -88,6 +88,8 @@ type Parts struct {
 	Lists harness.Phase
 	// Leaders checks the leaders of the shards.
 	Leaders harness.Phase
+	// Demands changes the shards of a system that has passed those checks.
+	Demands harness.Steps
 }
 
 // Parts returns the steps, the repair and the checks of the shards.
@@ -100,6 +102,7 @@ func (t *Tracker) Parts(run *harness.Handle) Parts {
 		FollowKeys: harness.Phase{harness.Check{Run: followKeys}},
 		Steps:      run.RegionSteps(),
 		Leaders:    harness.Phase{t.leadersCheck(run)},
+		Demands:    harness.Steps{t.demandsKind(run)},
 	}
 	if t.sharding.can(servers.RepairShards) || len(t.sharding.MoveSteps) > 1 {
 		parts.Repair = append(parts.Repair, harness.Check{Name: "repair of shards", Run: func() error {

@@ -3,5 +3,5 @@
 //
 // A [Tracker] derives one list from those of all stores (tracker.go). Faults change the shards in
 // that list (changes.go and moves.go), and checks examine it after the faults (checks.go and
-// leaders.go).
+// leaders.go). The healed system must then perform each kind of change (demands.go).
 package shards

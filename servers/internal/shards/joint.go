@@ -44,7 +44,7 @@ func (j jointMembers) ChangePeers(p world.Proc, region uint64, changes []target.
 		t.records[shard.ID].mayStayJoint = true
 		t.mu.Unlock()
 	}
-	return t.change(p, region, c, func(now servers.Shard) bool { return hasChangedVoters(c, now) })
+	return t.change(p, region, c)
 }
 
 // addOrRemove removes a replica, or adds one on a store that has none.
@@ -57,7 +57,7 @@ func (j jointMembers) addOrRemove(p world.Proc, region uint64, change target.Pee
 	}
 	t := j.members.changer
 	c := servers.ShardChange{Role: servers.AddLearner, To: t.node(change.Store)}
-	return t.change(p, region, c, func(now servers.Shard) bool { return hasReplica(now, c.To) })
+	return t.change(p, region, c)
 }
 
 // hasChangedVoters reports whether a shard shows the result of c, or the joint configuration that leads to
