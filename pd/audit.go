@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ordeal/internal/audit"
+	"ordeal/internal/xslices"
 )
 
 // afterStep is the situation in which a member is audited.
@@ -80,12 +81,7 @@ func (m *Member) auditLeaderState(r *audit.Report) {
 		audit.AtMost(r, "the last allocated millisecond", m.oracle.physical, "the last reserved one", m.oracle.bound)
 	}
 
-	edges := 0
-	//tidy:maporder a sum does not depend on the order
-	for _, waits := range m.waits.edges {
-		edges += len(waits)
-	}
-	audit.Equal(r, "the count of wait-for edges", m.waits.count, "their number", edges)
+	m.waits.audit(r)
 
 	if len(m.pauses) == 0 {
 		return // audits are frequent, and sorting allocates
@@ -95,4 +91,23 @@ func (m *Member) auditLeaderState(r *audit.Report) {
 			r.Differ("a paused scheduler", name, "the list of schedulers", m.schedulers.Names())
 		}
 	}
+}
+
+// audit compares the edges with their count, and with the time of the last sweep. Edges that are
+// never swept would fill the graph, after which it detects no deadlock.
+func (w *waitForGraph) audit(r *audit.Report) {
+	var edges, unswept, idle int
+	//tidy:maporder a sum does not depend on the order
+	for _, waits := range w.edges {
+		edges += len(waits)
+		unswept += xslices.Count(waits, func(e waitEdge) bool {
+			return e.expiresAt <= w.lastSweep || e.expiresAt >= w.lastSweep.Add(2*waitEdgeTTL)
+		})
+		if len(waits) == 0 {
+			idle++
+		}
+	}
+	audit.Equal(r, "the count of wait-for edges", w.count, "their number", edges)
+	audit.Zero(r, "the number of wait-for edges that have missed a sweep", unswept, afterStep)
+	audit.Zero(r, "the number of waiting transactions without an edge", idle, afterStep)
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"math"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -189,11 +190,32 @@ func (s *Store) auditPDCalls(r *audit.Report) {
 		"the number of outstanding ones", len(s.pd.calls))
 	for _, rounds := range [...]*timestampRounds{&s.pd.rounds, &s.pd.verifier.rounds} {
 		audit.AtMost(r, "the last completed timestamp request", rounds.done, "the last one sent", rounds.sent)
+		isOutstanding := slices.ContainsFunc(s.pd.calls, func(c pdCall) bool { return c.id == rounds.call })
+		audit.Equal(r, "the flag of a pending timestamp request", rounds.pending,
+			"its presence among the outstanding ones", isOutstanding)
 	}
-	for i := range s.pd.verifier.held {
-		audit.AtMost(r, "the timestamp request that a client waits for", s.pd.verifier.held[i].round,
-			"the last one wanted", s.pd.verifier.rounds.wanted)
+	s.pd.verifier.audit(r)
+}
+
+// audit compares the work that waits for a timestamp with the last one from PD. A later tick would
+// release forgotten work, so clients would notice only a delay.
+func (v *verifier) audit(r *audit.Report) {
+	for i := range v.held {
+		const name = "the timestamp request that a client waits for"
+		audit.AtMost(r, name, v.held[i].round, "the last one wanted", v.rounds.wanted)
+		audit.AtMost(r, "the timestamp request after the last completed one", v.rounds.done+1, name, v.held[i].round)
+		audit.Zero(r, "the flag unreachable", v.unreachable, "while a client waits")
 	}
+	for i := range v.withheld {
+		audit.AtMost(r, "the timestamp after PD's last", v.rounds.ts+1,
+			"the one that a response waits for", v.withheld[i].ts)
+	}
+	oldest := uint64(math.MaxUint64)
+	//tidy:maporder a minimum does not depend on the order
+	for _, ts := range v.reads {
+		oldest = min(oldest, ts)
+	}
+	audit.AtMost(r, "the timestamp after PD's last", v.rounds.ts+1, "that of the oldest presumed read", oldest)
 }
 
 // auditSnapshots compares the counters of the snapshot streams with their chunks, and the open
