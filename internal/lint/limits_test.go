@@ -11,7 +11,7 @@ import (
 
 // limitedPackages lists the packages whose limits must be configurable. Runs hold only kilobytes,
 // so the code that resumes work after a constant limit would never run.
-var limitedPackages = []string{"system/store", "system/mvcc", "raft", "pd/..."}
+var limitedPackages = []string{"system/store", "system/mvcc", "raft/...", "pd/..."}
 
 // limitName matches the names of sizes and limits.
 var limitName = regexp.MustCompile(`(?i)max|limit|batch|bytes|size`)
@@ -27,11 +27,12 @@ var constantLimits = map[string]string{
 	"bounds a message for the real transport": `packetMax scanRegionsMax scanBytesMax detailBytesMax`,
 	"protects memory by dropping work, so a tiny value breaks liveness by design": `
 		MaxNonMembers batchedSnapshotBytesMax readiesMax
-		brokenKeysMax heldMax changesMax waitEdgesMax EvictionsMax snapshotBytesMax versionReportsMax`,
+		brokenKeysMax heldMax waitEdgesMax EvictionsMax snapshotBytesMax versionReportsMax nodesMax`,
+	"small enough for the step pd-mock-members to reach it": `changesMax`,
 	"an estimate, threshold or retry count that divides no work into parts": `
 		envelopeBytes scanCost rescanBytes missedRenewalsMax promoteLagMax tsoBatchMS HistoryMax
 		weightUnit newStoreBytes receivingSnapshotsMax TimeoutFactorMax gcIntervalMax gcDelayMax
-		failuresMax readsPerKeyMax recordBytesMin`,
+		failuresMax readsPerKeyMax recordBytesMin overrideStep`,
 	"the initial capacity of a buffer, which changes no result": `envelopesMax sparePacketsMax typicalBytes`,
 	"bounds a random sample, which no later step resumes":       `regionsScannedMax candidatesMax sourcesMax targetsMax`,
 }
