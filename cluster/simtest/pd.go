@@ -29,8 +29,8 @@ import (
 // pdStepTimeout bounds a step of the workload pd, on the run's clock.
 const pdStepTimeout = time.Hour
 
-// pdSystem is the system of the workload pd: one member of PD, without stores or clients. The steps
-// start that member, and play all other nodes.
+// pdSystem is the system of the workload pd: PD without stores or clients. The steps start its
+// members, and play all other nodes.
 type pdSystem struct {
 	describer
 	// bug is the planted bug, or "".
@@ -185,7 +185,7 @@ func explainPD(h harness.Config, w io.Writer) error {
 		return err
 	}
 	defer prepared.Close()
-	fmt.Fprintf(w, "%s seed %d: one member of PD, without stores or clients\n\nplan:\n", h.Workload, h.Seed)
+	fmt.Fprintf(w, "%s seed %d: PD without stores or clients\n\nplan:\n", h.Workload, h.Seed)
 	for line := range strings.Lines(prepared.Summary().Schedule) {
 		fmt.Fprint(w, "  ", line)
 	}

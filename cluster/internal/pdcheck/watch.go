@@ -7,7 +7,8 @@
 //
 // A cluster of real stores reaches few of the states that those preconditions are about. [Exercise]
 // therefore runs a PD against mock stores, which report arbitrary states at almost no cost.
-// [ExerciseGroup] does the same with mock members of PD's own group.
+// [ExerciseGroup] does the same with mock members of PD's own group. [ExerciseRealGroup] runs a whole
+// group of real members, and demands the effect of each call and the recovery from each fault.
 package pdcheck
 
 import (

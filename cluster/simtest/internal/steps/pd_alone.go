@@ -42,6 +42,16 @@ var PDAlone = []PDKind{
 	},
 	{
 		StepKind: harness.StepKind{
+			Name:      "pd-real-members",
+			About:     "a healthy group of real PD members must perform each kind of call, and survive each fault, in time",
+			PerRun:    3,
+			Uses:      pdcheck.RealGroupVariants,
+			Selective: true,
+		},
+		Perform: pdcheck.ExerciseRealGroup,
+	},
+	{
+		StepKind: harness.StepKind{
 			Name:      "pd-registry",
 			About:     "PD receives the generated calls that would damage a real cluster",
 			PerRun:    3,
