@@ -28,6 +28,9 @@ type Events struct {
 	StoreChanged event.Topic[StoreChanged]
 	// StoreHeartbeat is published when the leader accepts a store heartbeat.
 	StoreHeartbeat event.Topic[StoreHeartbeat]
+	// LivenessReset is published when a store registers for the first time, and when a member
+	// restarts the heartbeat timeouts of all stores.
+	LivenessReset event.Topic[LivenessReset]
 	// Paused is published when a member notices that it did not run for a while.
 	Paused event.Topic[Paused]
 	// RegionHandled is published when the leader has accepted or rejected the state of a region.
@@ -41,6 +44,8 @@ type Events struct {
 	// OperatorEnded is published with an operator's outcome, but not for the operators that a
 	// deposed leader drops.
 	OperatorEnded event.Topic[OperatorEnded]
+	// OperatorRequested is published when the leader has handled a request about an operator.
+	OperatorRequested event.Topic[OperatorRequested]
 }
 
 // Source identifies the member that publishes an event, and its state.
@@ -59,6 +64,8 @@ type TookOver struct {
 	Config Config
 	// Version is the cluster version, or 0 during a rebuild.
 	Version version.Version
+	// Pauses holds the durations of the stored pauses, by scheduler. It must not be modified.
+	Pauses map[string]time.Duration
 }
 
 // SettingsChanged reports the settings of the cluster that a leader uses from now on.
@@ -85,6 +92,13 @@ type StoreHeartbeat struct {
 	Stats *pdpb.StoreStats
 }
 
+// LivenessReset reports that the silence of a store counts from now on.
+type LivenessReset struct {
+	Source
+	// Store is the store that has registered, or 0 for all stores.
+	Store uint64
+}
+
 // Paused reports a time that does not count toward the heartbeat timeouts of stores.
 type Paused struct {
 	Source
@@ -108,12 +122,8 @@ type Dispatched struct {
 	Region uint64
 	// Stores holds the states of the stores on which the response is based.
 	Stores []core.StoreInfo
-	// Rules are the placement rules in effect.
-	Rules schedule.Rules
 	// Command is the command for the region's leader, or nil.
 	Command *pdpb.RegionHeartbeatResponse
-	// RepairPaused is true if the policy holds a pause of the replica checker, even an expired one.
-	RepairPaused bool
 }
 
 // Scheduled reports that the leader has no further operator to start.
@@ -121,10 +131,6 @@ type Scheduled struct {
 	Source
 	// Stores holds the states of the stores on which the decisions were based.
 	Stores []core.StoreInfo
-	// Rules are the placement rules in effect.
-	Rules schedule.Rules
-	// BalancesRegions is true if balance-region is enabled and not paused.
-	BalancesRegions bool
 }
 
 // OperatorStarted is published when an operator is accepted.
@@ -140,4 +146,16 @@ type OperatorStarted struct {
 type OperatorEnded struct {
 	Member world.NodeID
 	schedule.OperatorRecord
+	// Cluster is the member's view, as in Source.
+	Cluster *core.Cluster
+}
+
+// OperatorRequested reports an administrator's request to start, cancel or show an operator.
+type OperatorRequested struct {
+	Source
+	Request *ordealpb.OperatorRequest
+	// Response is nil if the request has failed.
+	Response *ordealpb.OperatorResponse
+	// Err is the reason for the failure, or nil.
+	Err error
 }

@@ -10,7 +10,6 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/pd/core"
-	"ordeal/pd/schedule"
 	"ordeal/raft"
 	"ordeal/world"
 )
@@ -39,23 +38,16 @@ func (m *Member) publishSettings(req *ordealpb.PolicyRequest) {
 // publishDispatched publishes the command for a region, which may be nil.
 func (m *Member) publishDispatched(snap *core.Snapshot, region uint64, cmd *pdpb.RegionHeartbeatResponse) {
 	event.Publish(&m.cfg.Events.Dispatched, Dispatched{
-		Source:       m.source(),
-		Region:       region,
-		Stores:       snap.Stores(),
-		Rules:        m.cfg.Rules,
-		Command:      cmd,
-		RepairPaused: m.pauses[string(schedule.KindReplica)] > 0,
+		Source:  m.source(),
+		Region:  region,
+		Stores:  snap.Stores(),
+		Command: cmd,
 	})
 }
 
 // publishScheduled publishes the end of a tick's scheduling decisions.
 func (m *Member) publishScheduled(snap *core.Snapshot) {
-	event.Publish(&m.cfg.Events.Scheduled, Scheduled{
-		Source:          m.source(),
-		Stores:          snap.Stores(),
-		Rules:           m.cfg.Rules,
-		BalancesRegions: m.schedulers.Runs(string(schedule.KindBalanceRegion), m.now),
-	})
+	event.Publish(&m.cfg.Events.Scheduled, Scheduled{Source: m.source(), Stores: snap.Stores()})
 }
 
 // id returns the node ID that identifies the member in events.

@@ -111,5 +111,5 @@ func (m *Member) onOperatorEnded(e schedule.OperatorRecord) {
 	case schedule.OutcomeExpired:
 		m.counters.OperatorsExpired++
 	}
-	event.Publish(&m.cfg.Events.OperatorEnded, OperatorEnded{Member: m.rep.id(), OperatorRecord: e})
+	event.Publish(&m.cfg.Events.OperatorEnded, OperatorEnded{Member: m.rep.id(), OperatorRecord: e, Cluster: m.cluster})
 }

@@ -1,6 +1,7 @@
 package pdcheck
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -66,6 +67,15 @@ func (o *operator) balancedMeasure() (m measure, balances bool) {
 	return writes, o.is(schedule.KindHotRegion)
 }
 
+// ends returns the stores between which o moves its leader or, unless it only transfers that, its
+// single peer.
+func (o *operator) ends() (from, to uint64) {
+	if o.onlyTransfers() {
+		return o.origin.leaderStore(), o.newLeader
+	}
+	return o.removed[0], o.added[0].GetStoreId()
+}
+
 // balanceProblem checks that a balancing operator will not have to be undone. Once all running
 // operators finish, including this one, the source store must still exceed the target store by the
 // tolerance. A scheduler that ignores running operators repeats the same moves until their effect
@@ -78,14 +88,12 @@ func (l *leader) balanceProblem(o *operator) string {
 	if !balances {
 		return ""
 	}
-	from := o.origin.leaderStore()
-	to := o.newLeader
-	if !m.followsLeader() {
-		if len(o.removed) != 1 || len(o.added) != 1 {
-			return "it does not move exactly one peer"
-		}
-		from = o.removed[0]
-		to = o.added[0].GetStoreId()
+	if !m.followsLeader() && (len(o.removed) != 1 || len(o.added) != 1) {
+		return "it does not move exactly one peer"
+	}
+	from, to := o.ends()
+	if !l.isUp(from) {
+		return fmt.Sprintf("s%d is not up", from)
 	}
 	moved := o.origin.load(m)
 	if o.is(schedule.KindHotRegion) {
@@ -95,13 +103,26 @@ func (l *leader) balanceProblem(o *operator) string {
 		return problem
 	}
 	source := l.plannedLoad(from, m) - moved
-	target := l.plannedLoad(to, m) + moved
+	target := l.plannedLoad(to, m) + moved + l.uncertainty(o.origin, to, m)
 	tolerance := l.meanLoad(m) * int64(o.rules.TolerancePercent) / 100
 	if source-target >= tolerance {
 		return ""
 	}
 	return fmt.Sprintf("after all running operators finish, s%d would have a load of %d and s%d of %d, "+
 		"with a tolerance of %d", from, source, to, target, tolerance)
+}
+
+// uncertainty returns the amount by which unknown leaders or sizes may overstate the case for
+// moving r to a store. A region of unknown size may be as large as the split threshold.
+func (l *leader) uncertainty(r *regionState, to uint64, m measure) int64 {
+	if m == leaders {
+		return int64(l.info(to).Counts.Leaderless)
+	}
+	unsized := int64(l.info(to).Counts.Unsized)
+	if r.size == 0 {
+		unsized += 2 // r counts on both stores
+	}
+	return unsized * (max(int64(l.rules.SplitBytes/mebibyte), 1) - 1)
 }
 
 // hotProblem checks an operator that moves the load m of a hot region between two stores. The
@@ -112,8 +133,17 @@ func (l *leader) hotProblem(o *operator, from, to uint64, m measure) string {
 		return fmt.Sprintf("a region with %d B/s is not hot", moved)
 	}
 	source := l.plannedLoad(from, m)
-	if target := l.plannedLoad(to, m) + moved; target > source-source/5 {
+	if target := l.plannedLoad(to, m) + moved; 5*target > 4*source {
 		return fmt.Sprintf("s%d would have a load of %d, and s%d had only %d", to, target, from, source)
+	}
+	counts := l.info(to).Counts
+	switch {
+	case len(o.origin.GetPeers()) != l.cfg.Replicas:
+		return "the region needs repair"
+	case counts.Leaderless > 0 || (m == writes && counts.Unmeasured > 0):
+		return fmt.Sprintf("the load of s%d is not fully known", to)
+	case m == writes && countOn(l.moves(), from)+countOn(l.moves(), to) > 0:
+		return "one of its stores takes part in another move"
 	}
 	return ""
 }
@@ -125,13 +155,76 @@ func (l *leader) concentrationProblem(o *operator, from, to uint64) string {
 		moved := o.origin.load(m)
 		return reaches(uint64(moved), o.rules.HotBytes) && l.plannedLoad(to, m)+moved > l.plannedLoad(from, m)
 	}
-	if !o.onlyTransfers() && l.info(from).IsLowSpace() {
+	if !o.onlyTransfers() && l.store(from).isLow(0 /* growth */) {
 		return ""
 	}
 	if (!o.onlyTransfers() && concentrates(writes, to)) || (o.newLeader != 0 && concentrates(requests, o.newLeader)) {
 		return "it moves a hot region to a store that would then be busier than its old one"
 	}
 	return ""
+}
+
+// prematureProblem checks that o does not take a store past the mean while a store that suits
+// better is only busy or silent. A later operator would have to move the same load again. It covers
+// the balancing of sizes and leaders, and the replacement of a dead peer.
+func (l *leader) prematureProblem(o *operator) string {
+	isRepair := o.is(schedule.KindReplica) && len(o.added) == 1 && len(o.removed) == 1 && l.isDead(o.removed[0])
+	if !isRepair && !o.is(schedule.KindBalanceRegion, schedule.KindBalanceLeader) {
+		return ""
+	}
+	m := weight
+	if o.onlyTransfers() {
+		m = leaders
+	}
+	from, to := o.ends()
+	source, target, moved := l.plannedLoad(from, m), l.plannedLoad(to, m), o.origin.load(m)
+	group := l.group(o.onlyTransfers())
+	_, limit := l.limits(o.onlyTransfers(), o.share())
+
+	var sum, stores, silent int64 // the mean is sum/stores
+	var lighter, heavier uint64   // busy stores, or 0
+	for i := range l.view {
+		store := l.view[i].ID()
+		load := l.plannedLoad(store, m)
+		switch {
+		case l.sharesLoad(o, store):
+			sum += load
+			stores++
+			isAtLimit := countOn(group, store) >= limit
+			isBusy := isAtLimit || (o.is(schedule.KindBalanceRegion) && l.isOverloaded(store))
+			suits := !isRepair || (o.origin.peerOn(store) == nil && l.compareMoves(o.origin, from, store, to) >= 0)
+			if isBusy && suits && load < target {
+				lighter = store
+			}
+			if isAtLimit && load > source {
+				heavier = store
+			}
+		case isRepair && l.isDead(store):
+			sum += load
+		case o.is(schedule.KindBalanceRegion) && l.view[i].State == core.StoreDisconnected &&
+			l.compareMoves(o.origin, from, store, from) >= 0:
+			silent += load
+		}
+	}
+	switch {
+	case lighter != 0 && (target+moved)*stores > sum:
+		return fmt.Sprintf("it fills s%d beyond the mean, and the lighter s%d is only busy", to, lighter)
+	case !isRepair && cmp.Or(lighter, heavier) != 0 && (source-moved)*stores < sum:
+		return fmt.Sprintf("it drains s%d below the mean, and s%d is only busy", from, cmp.Or(lighter, heavier))
+	case silent > 0 && (source-moved)*stores < sum+silent:
+		return fmt.Sprintf("it drains s%d below the mean that results if the silent stores never return", from)
+	}
+	return ""
+}
+
+// sharesLoad reports whether a store could hold the load that o moves, once it is not busy.
+func (l *leader) sharesLoad(o *operator, store uint64) bool {
+	from, _ := o.ends()
+	if o.onlyTransfers() {
+		return store == from || l.leaderHandicap(store) == ""
+	}
+	fits := l.isUp(store) && (store == from || l.hasSpace(store, o.origin, schedule.PriorityBalance))
+	return fits && (o.is(schedule.KindReplica) || l.voluntaryTarget(o.origin, from, []uint64{store}) != 0)
 }
 
 // meanLoad returns the mean planned load of the stores that are up.

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/apigen"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
@@ -18,21 +21,53 @@ import (
 // runs, so the preconditions of a step must hold each time that its command is sent.
 func (l *leader) onDispatched(e pd.Dispatched) {
 	l.adoptStores(e.Stores)
-	l.rules = e.Rules
 	r := l.regions[e.Region]
-	o := l.operatorOn(e.Region)
-	switch {
-	case r == nil:
+	if r == nil {
 		l.verify(View, "the region was superseded", "PD scheduled %s", phrase.Region(e.Region))
-	case e.Command != nil && o == nil:
-		l.verify(Operator, "no operator is running", "PD sent a command to %s", r)
-	case e.Command != nil:
-		l.verify(Operator, l.commandProblem(o, r, e.Command), "operator %s sent a command to %s", o, r)
-	case o != nil && o.Region == e.Region && o.isRolledBack(r):
-		l.verify(Operator, "the merge was rolled back", "operator %s still occupies %s", o, r)
-	case !e.RepairPaused:
-		l.verify(Repair, l.omittedRepair(r), "PD started no operator for %s", r)
+		return
 	}
+	r.isUnanswered = false
+	if o := l.operatorOn(e.Region); o != nil && o.Region == e.Region {
+		l.checkStep(o, r, e.Command)
+	} else if e.Command != nil {
+		l.verify(Operator, "no operator is running", "PD sent a command to %s", r)
+	}
+	l.verify(Repair, l.omittedRepair(r), "PD started no operator for %s", r)
+}
+
+// checkStep checks that o may continue after a heartbeat of r, and sends the command that is due.
+// cmd is the command that PD has chosen, or nil.
+func (l *leader) checkStep(o *operator, r *regionState, cmd *pdpb.RegionHeartbeatResponse) {
+	o.advance(r)
+	if r.confVer() > o.confVer {
+		o.confVer = r.confVer()
+		o.progressed = l.now
+	}
+	l.observeCatchUp(o, r)
+	if cmd != nil {
+		l.verify(Operator, l.commandProblem(o, r, cmd), "operator %s sent a command to %s", o, r)
+	}
+	problem := cmp.Or(l.endReason(o, r), l.overdueReason(o))
+	l.verify(Operator, problem, "operator %s still occupies %s", o, r)
+	if problem != "" {
+		return
+	}
+	due, waits := o.nextCommand(r)
+	if waits {
+		due = nil
+	}
+	if !proto.Equal(cmd, due) {
+		l.verify(Work, fmt.Sprintf("the command is %s instead of %s", formatCommand(cmd), formatCommand(due)),
+			"operator %s did not continue with %s", o, r)
+	}
+}
+
+// formatCommand describes a command, which may be nil.
+func formatCommand(cmd *pdpb.RegionHeartbeatResponse) string {
+	if cmd == nil {
+		return "none"
+	}
+	return fmt.Sprint(apigen.Text{Message: cmd})
 }
 
 // commandProblem returns the first reason why o must not send cmd to r, or "".
@@ -41,7 +76,7 @@ func (l *leader) commandProblem(o *operator, r *regionState, cmd *pdpb.RegionHea
 	switch {
 	case !isCurrent || cmd.GetTargetPeer().GetStoreId() != r.leaderStore():
 		return "the command is for another epoch or leader"
-	case l.now.Sub(max(o.Start, o.progress.possible)) >= o.Timeout:
+	case l.now.Sub(o.progressed) >= o.Timeout:
 		return "the operator has timed out"
 	case r.version() != o.origin.version():
 		return "the range has changed since the operator started"

@@ -214,10 +214,11 @@ func Exercise(env Env) error {
 		e.Checked(Traffic)
 		link.receive(out)
 	}
-	Watch(e.Events, e.report)
+	requests := watchHeartbeatRequests(e.Events, watchLeaders(e.Events, e.report))
 	event.On(&e.Events.RegionHandled, func(pd.RegionHandled) { e.Checked(View, Repair) })
 	event.On(&e.Events.OperatorStarted, func(pd.OperatorStarted) { e.Checked(Operator) })
-	event.On(&e.Events.Scheduled, func(pd.Scheduled) { e.Checked(Space) })
+	event.On(&e.Events.Scheduled, func(pd.Scheduled) { e.Checked(Space, Work) })
+	event.On(&e.Events.OperatorRequested, func(pd.OperatorRequested) { e.Checked(Responses) })
 	event.On(&e.Events.StoreChanged, func(pd.StoreChanged) { e.Checked(StoreRemoval) })
 	mock := newMockCluster(e, st.cfg.Replicas)
 	e.act(changeAction, func() { e.inject(unreliable, memberNode, rounds+1) })
@@ -226,6 +227,7 @@ func Exercise(env Env) error {
 			return harness.NodesStart.Violation("PD: the only member was not elected")
 		}
 		st.deliver(link.beginRound(e.round-1, mock.nextRound()))
+		requests.compare(link.requests)
 		for i, cmd := range link.commands {
 			mock.execute(cmd, overtakeAction+i)
 		}
@@ -252,13 +254,24 @@ func randomConfig(rng *rand.Rand) pd.Config {
 	cfg.Rules = schedule.Rules{
 		LocationLabels:     mockLabels[:xrand.Pick(rng, 0, 0, 1, 2)],
 		TolerancePercent:   xrand.Pick(rng, 0, 0, 20),
-		SplitBytes:         xrand.Pick[uint64](rng, 0, 24*mebibyte),
-		SplitKeys:          xrand.Pick[uint64](rng, 0, 24),
+		SplitBytes:         xrand.Pick[uint64](rng, 0, 16, 32) * mebibyte,
+		SplitKeys:          xrand.Pick[uint64](rng, 0, 16, 32),
 		MergeBytes:         xrand.Pick[uint64](rng, 0, 4*mebibyte),
 		MergeKeys:          xrand.Pick[uint64](rng, 0, 4),
 		SplitMergeInterval: xrand.Pick(rng, 0, 5*roundTime),
 		MergeLoadMax:       xrand.Pick[uint64](rng, 0, 16),
 		HotBytes:           xrand.Pick[uint64](rng, 0, 4, 16) * core.KeyCost,
+	}
+	if xrand.OneIn(rng, 2) {
+		// These settings supply the thresholds that the rules leave at zero.
+		cfg.Merging = pd.Merging{
+			RegionBytesMax: 2 * mebibyte,
+			RegionKeysMax:  8,
+			SplitInterval:  5 * roundTime,
+			LoadMax:        32,
+		}
+		cfg.Stores.RegionSplitBytes = 24 * mebibyte
+		cfg.Stores.RegionSplitKeys = 24
 	}
 	cfg.Schedulers = nil
 	for _, s := range schedule.Schedulers() {

@@ -24,7 +24,8 @@ type fixture struct {
 	*leader
 	t       *testing.T
 	cluster *core.Cluster
-	rules   schedule.Rules
+	// rules take effect with the next heartbeats.
+	rules schedule.Rules
 	// left is the next heartbeat of region 1, on which decisions are made.
 	left *mockRegion
 	// right is the next heartbeat of region 2.
@@ -62,6 +63,7 @@ func runScenarios(t *testing.T, p checker.Property, scenarios []scenario) {
 func newFixture(t *testing.T) *fixture {
 	cfg := pd.DefaultConfig()
 	cfg.OperatorTimeout = time.Minute
+	cfg.Schedulers = append(cfg.Schedulers, "joint-state", "split", "merge")
 	liveness := core.Liveness{DisconnectAfter: cfg.StoreDisconnectAfter, DownAfter: cfg.StoreDownAfter}
 	f := &fixture{
 		t:       t,
@@ -108,6 +110,8 @@ func transfer(to uint64) schedule.Step { return schedule.TransferLeader{From: 1,
 func (f *fixture) source() pd.Source { return pd.Source{Now: f.now, Cluster: f.cluster} }
 
 func (f *fixture) sendHeartbeats() {
+	f.cfg.Rules = f.rules
+	f.adoptPolicy(nil /* pause */)
 	for _, stats := range f.stats {
 		require.NoError(f.t, f.cluster.HeartbeatStore(stats, f.now))
 		f.onStoreHeartbeat(stats)
@@ -117,7 +121,9 @@ func (f *fixture) sendHeartbeats() {
 }
 
 func (f *fixture) sendHeartbeat(r *mockRegion) {
-	_, err := f.cluster.ProcessHeartbeat(core.FromHeartbeat(proto.CloneOf(r)))
+	info := core.FromHeartbeat(proto.CloneOf(r))
+	info.Reported = f.now
+	_, err := f.cluster.ProcessHeartbeat(info)
 	f.claim(r, err)
 }
 
@@ -161,7 +167,12 @@ func (f *fixture) startOperator(o *schedule.Operator) {
 	f.sendHeartbeats()
 	o.Start = f.now
 	o.Timeout = time.Minute
-	f.onStarted(pd.OperatorStarted{Operator: o, Input: schedule.Input{Snapshot: f.cluster.View(f.now), Rules: f.rules}})
+	snapshot := f.cluster.View(f.now)
+	if r := f.regions[o.Region]; r != nil && o.Priority == 0 {
+		f.view = snapshot.Stores()
+		o.Priority = f.newOperator(o, r).priority
+	}
+	f.onStarted(pd.OperatorStarted{Operator: o, Input: schedule.Input{Snapshot: snapshot}})
 }
 
 func (f *fixture) start(kind schedule.Kind, steps ...schedule.Step) {
@@ -181,6 +192,7 @@ func (f *fixture) startMerge() {
 func (f *fixture) respond(cmd *pdpb.RegionHeartbeatResponse) {
 	f.sendHeartbeats()
 	if cmd != nil {
+		cmd.RegionId = 1
 		cmd.RegionEpoch = f.left.Region.RegionEpoch
 		cmd.TargetPeer = peer(1)
 	}
@@ -193,6 +205,20 @@ func (f *fixture) change(kind pdpb.ConfChangeType, store uint64) {
 
 func (f *fixture) end(outcome schedule.Outcome) {
 	f.onEnded(schedule.OperatorRecord{Operator: f.running[0].Operator, Outcome: outcome})
+}
+
+func (f *fixture) cancelOnRequest() {
+	o := f.running[0].Operator
+	f.onEnded(schedule.OperatorRecord{Operator: o, Outcome: schedule.OutcomeCanceled, Reason: pd.CanceledOnRequest})
+}
+
+// tick ends a tick, in which PD has started nothing, with only the given schedulers enabled.
+func (f *fixture) tick(schedulers ...string) {
+	f.cfg.Schedulers = schedulers
+	f.patrolsAll = true
+	f.now++
+	f.sendHeartbeats()
+	f.onScheduled(pd.Scheduled{Stores: f.cluster.Stores(f.now)})
 }
 
 // setState publishes the state of a store without changing PD's view.

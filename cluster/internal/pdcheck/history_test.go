@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/internal/proto/metapb"
+	"ordeal/pd"
 	"ordeal/pd/schedule"
 )
 
@@ -19,12 +20,14 @@ func TestRepetitions(t *testing.T) {
 		{want: "rolled back only", do: func(f *fixture) {
 			f.startMerge()
 			f.left.Region.RegionEpoch.Version += 2
+			f.sendHeartbeats()
 			f.end(schedule.OutcomeCanceled)
 			f.startMerge()
 		}},
 		{want: "is not running", do: func(f *fixture) {
 			f.startMerge()
 			end := schedule.OperatorRecord{Operator: f.running[0].Operator, Outcome: schedule.OutcomeCanceled}
+			end.Reason = pd.CanceledOnRequest
 			f.onEnded(end)
 			f.onEnded(end)
 		}},
@@ -33,6 +36,12 @@ func TestRepetitions(t *testing.T) {
 			f.now = f.now.Add(time.Minute)
 			f.end(schedule.OutcomeExpired)
 			f.start(schedule.KindAdmin, add(5), remove(3))
+		}},
+		{want: "3 such operators have failed in a row", do: func(f *fixture) {
+			for range failuresMax + 1 {
+				f.start(schedule.KindBalanceLeader, transfer(2))
+				f.cancelOnRequest()
+			}
 		}},
 		{want: "reverses a move", do: func(f *fixture) {
 			f.start(schedule.KindBalanceRegion, add(5), remove(3))

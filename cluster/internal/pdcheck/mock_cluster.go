@@ -14,7 +14,9 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
 	"ordeal/internal/xrand"
+	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 	"ordeal/world"
 )
@@ -26,8 +28,12 @@ const (
 	mockStoresMax = 10
 	// domainsPerLabel is the number of values of a location label.
 	domainsPerLabel = 3
-	// mockCapacity is the capacity of a store, in bytes.
-	mockCapacity = 100 << 30
+	// largeCapacity is the capacity of a store that only a fault can fill, in bytes.
+	largeCapacity = 100 << 30
+	// smallCapacity is that of a store that a few regions fill.
+	smallCapacity = 100 * mebibyte
+	// One in unlabeledOdds location labels is missing.
+	unlabeledOdds = 10
 	// faultRoundsMax bounds the duration of a store's fault, and of a region's hibernation.
 	faultRoundsMax = 16
 	// flapRounds is the interval between the heartbeats of a slow store.
@@ -49,6 +55,11 @@ type mockCluster struct {
 	*exercise
 	// changesMax bounds the number of random changes in a round.
 	changesMax int
+	// One in progressOdds rounds lets the peers of a region catch up, and ends its joint
+	// configuration.
+	progressOdds int
+	// capacity is the capacity of each store, in bytes.
+	capacity uint64
 	// stores holds the IDs of the stores, which count from 1.
 	stores []uint64
 	// regions holds the regions in key order.
@@ -92,11 +103,13 @@ var StoreVariants = []string{restartVariant, unreliable.variant, full.variant}
 func newMockCluster(e *exercise, replicas int) *mockCluster {
 	rng := e.rng
 	c := &mockCluster{
-		exercise:   e,
-		changesMax: xrand.Pick(rng, 1, 2, changesPerRoundMax),
-		quietUntil: map[uint64]int{},
-		lastID:     firstMockID,
-		later:      map[int][]proto.Message{},
+		exercise:     e,
+		changesMax:   xrand.Pick(rng, 1, 2, changesPerRoundMax),
+		progressOdds: xrand.Pick(rng, 2, 2, 6),
+		capacity:     xrand.Pick[uint64](rng, largeCapacity, largeCapacity, smallCapacity),
+		quietUntil:   map[uint64]int{},
+		lastID:       firstMockID,
+		later:        map[int][]proto.Message{},
 	}
 	firstStore := c.addStore()
 	for range replicas + rng.IntN(spareStoresMax) {
@@ -118,7 +131,10 @@ func (c *mockCluster) addStore() *metapb.Store {
 	id := uint64(len(c.stores) + 1)
 	meta := &metapb.Store{Id: id, Address: fmt.Sprintf("%d/0", id)}
 	for _, key := range mockLabels {
-		meta.Labels = append(meta.Labels, &metapb.StoreLabel{Key: key, Value: fmt.Sprint(c.rng.IntN(domainsPerLabel))})
+		if !xrand.OneIn(c.rng, unlabeledOdds) {
+			domain := fmt.Sprint(c.rng.IntN(domainsPerLabel))
+			meta.Labels = append(meta.Labels, &metapb.StoreLabel{Key: key, Value: domain})
+		}
 	}
 	c.stores = append(c.stores, id)
 	c.send(&pdpb.PutStoreRequest{Store: meta})
@@ -189,9 +205,20 @@ func (c *mockCluster) sendStoreHeartbeat(store uint64) {
 	if has(silent) || (has(slow) && c.round%flapRounds != 0) {
 		return
 	}
-	stats := &pdpb.StoreStats{StoreId: store, Capacity: mockCapacity, Available: mockCapacity, IsBusy: has(busy)}
+	stats := &pdpb.StoreStats{StoreId: store, Capacity: c.capacity, IsBusy: has(busy)}
+	for _, r := range c.regions {
+		if region.FindPeer(r.Region, store) != nil {
+			stats.UsedSize += r.ApproximateSize
+		}
+	}
+	stats.Available = c.capacity - min(stats.UsedSize, c.capacity)
 	if has(full) {
-		stats.Available = c.rng.Uint64N(2 * newStoreBytes)
+		// The additional data belongs to the store or to another program.
+		stats.Available = min(stats.Available, xrand.Between(c.rng, 0, c.capacity/3))
+		stats.UsedSize = xrand.Pick(c.rng, stats.UsedSize, c.capacity-stats.Available)
+	}
+	if has(slowDisk) {
+		stats.SlowScore = xrand.Pick[uint64](c.rng, core.SlowScoreThreshold, core.SlowScoreMax)
 	}
 	if has(receiving) {
 		stats.ReceivingSnapCount = c.rng.Uint32N(2 * snapshotsMax)
@@ -225,18 +252,21 @@ func (c *mockCluster) changeStore(r *mockRegion) {
 		c.later[end] = append(c.later[end], &ordealpb.PolicyRequest{Change: remove})
 	case 3:
 		// Without repairs, the other schedulers see regions with too few or too many peers.
-		c.note("pauses the repairs of %s for %v", mention(cluster.PDNode), duration)
-		c.send(pauseRepairs(duration))
-		c.later[end] = append(c.later[end], pauseRepairs(0))
+		name := xrand.Pick(c.rng, string(schedule.KindReplica), xrand.Pick(c.rng, schedule.Schedulers()...).Name)
+		c.note("pauses the scheduler %s of %s for %v", name, mention(cluster.PDNode), duration)
+		c.send(pauseRequest(name, duration))
+		if xrand.OneIn(c.rng, 2) {
+			c.later[end] = append(c.later[end], pauseRequest(name, 0))
+		}
 	default:
-		f := xrand.Pick(c.rng, silent, silent, silent, slow, slow, full, busy, receiving)
+		f := xrand.Pick(c.rng, silent, silent, silent, slow, slowDisk, slowDisk, full, full, busy, receiving)
 		c.inject(f, world.NodeID(store), end)
 	}
 }
 
-// pauseRepairs returns a request that pauses the replica checker. A duration of 0 resumes it.
-func pauseRepairs(d time.Duration) *ordealpb.PolicyRequest {
-	pause := &ordealpb.SchedulerPause{Name: string(schedule.KindReplica), Milliseconds: uint64(d.Milliseconds())}
+// pauseRequest returns a request that pauses a checker or scheduler. A duration of 0 resumes it.
+func pauseRequest(name string, d time.Duration) *ordealpb.PolicyRequest {
+	pause := &ordealpb.SchedulerPause{Name: name, Milliseconds: uint64(d.Milliseconds())}
 	return &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}}
 }
 
@@ -244,7 +274,7 @@ func pauseRepairs(d time.Duration) *ordealpb.PolicyRequest {
 func (c *mockCluster) orderOperator(r *mockRegion) {
 	index := slices.Index(c.regions, r)
 	req := &ordealpb.OperatorRequest{RegionId: r.Region.GetId()}
-	switch c.rng.IntN(11) {
+	switch c.rng.IntN(12) {
 	case 0, 1:
 		req.What = &ordealpb.OperatorRequest_LeadFrom{LeadFrom: xrand.Pick(c.rng, c.storeFor(r), c.focusStore)}
 	case 2, 3:
@@ -257,6 +287,8 @@ func (c *mockCluster) orderOperator(r *mockRegion) {
 		req.What = &ordealpb.OperatorRequest_MergeInto{MergeInto: c.regions[target].Region.GetId()}
 	case 8, 9:
 		req.What = &ordealpb.OperatorRequest_Scatter{Scatter: true}
+	case 10:
+		req.What = &ordealpb.OperatorRequest_Show{Show: true}
 	default:
 		req.What = &ordealpb.OperatorRequest_Cancel{Cancel: true}
 	}

@@ -23,9 +23,6 @@ const (
 	firstMockID = 1_000_000
 	// amountBits bounds sizes in MiB, key counts and loads, which are powers of 2.
 	amountBits = 6
-	// One in progressOdds rounds lets the peers of a region catch up, and ends its joint
-	// configuration.
-	progressOdds = 2
 	// One in overtakeOdds commands is lost while its region or a store changes.
 	overtakeOdds = 10
 	// One in rollbackOdds merges is rolled back.
@@ -132,7 +129,7 @@ func (c *mockCluster) resize(r *mockRegion) {
 
 // progress lets r recover by itself at random. A leader never reports itself as lagging.
 func (c *mockCluster) progress(r *mockRegion) {
-	recovers := c.rng.IntN(progressOdds) == 0
+	recovers := c.rng.IntN(c.progressOdds) == 0
 	isCurrent := func(p *metapb.Peer) bool {
 		return recovers || p.GetId() == r.Leader.GetId() || region.FindPeerByID(r.Region, p.GetId()) == nil
 	}

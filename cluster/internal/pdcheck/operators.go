@@ -1,6 +1,7 @@
 package pdcheck
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -11,6 +12,7 @@ import (
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
+	"ordeal/world"
 )
 
 // reserveDivisor reserves 1/reserveDivisor of the limits on moves for repairs.
@@ -33,18 +35,22 @@ type operator struct {
 	newLeader uint64
 	// stores lists the stores whose limits the operator counts against.
 	stores []uint64
-	// done is the number of steps whose effect heartbeats have shown, in order.
+	// priority is the priority that the operator must have.
+	priority schedule.Priority
+	// done is the number of steps whose effect the answered heartbeats have shown, in order.
 	done int
-	// progress bounds the time of the operator's last progress.
-	progress progressBounds
+	// confVer is the conf_ver in the last of those heartbeats, or else in origin.
+	confVer uint64
+	// progressed is the time of the last progress, or else of the start.
+	progressed world.Time
 }
 
 // Mention implements phrase.Mentioner.
 func (o *operator) Mention() phrase.Text { return names.Operator(o.Operator) }
 
 // newOperator returns the record of an operator that starts on r.
-func newOperator(planned *schedule.Operator, r *regionState, rules schedule.Rules) *operator {
-	o := &operator{Operator: planned, origin: r, rules: rules}
+func (l *leader) newOperator(planned *schedule.Operator, r *regionState) *operator {
+	o := &operator{Operator: planned, origin: r, rules: l.rules, confVer: r.confVer(), progressed: l.now}
 	for _, step := range o.Steps {
 		switch s := step.(type) {
 		case schedule.AddPeer:
@@ -59,7 +65,14 @@ func newOperator(planned *schedule.Operator, r *regionState, rules schedule.Rule
 			o.stores = append(o.stores, s.From, s.To)
 		}
 	}
-	o.advance(r)
+	o.priority = o.urgency()
+	if o.is(schedule.KindReplica) {
+		o.priority = l.repairPriority(r)
+		// The leader's store does the work of a repair whose source is dead.
+		if len(o.removed) > 0 && l.isDead(o.removed[0]) {
+			o.stores[slices.Index(o.stores, o.removed[0])] = r.leaderStore()
+		}
+	}
 	return o
 }
 
@@ -102,6 +115,18 @@ func (o *operator) urgency() schedule.Priority {
 	return schedule.PriorityPlacement
 }
 
+// share returns the priority whose part of the limits, and of a target's space, the operator may
+// use.
+func (o *operator) share() schedule.Priority {
+	switch {
+	case o.is(schedule.KindAdmin):
+		return schedule.PriorityRepair
+	case o.is(schedule.KindMerge):
+		return schedule.PriorityBalance
+	}
+	return o.priority
+}
+
 // occupies reports whether the operator excludes others from a region.
 func (o *operator) occupies(id uint64) bool {
 	return o.Region == id || slices.Contains(o.OtherRegions, id)
@@ -112,7 +137,7 @@ func (o *operator) conflictsWith(other *operator) bool {
 	return other.occupies(o.Region) || slices.ContainsFunc(o.OtherRegions, other.occupies)
 }
 
-// advance counts the steps whose effect r shows. PD skips some heartbeats, so it may be behind.
+// advance counts the steps whose effect r shows.
 func (o *operator) advance(r *regionState) {
 	for o.done < len(o.Steps) && o.showsEffect(r, o.Steps[o.done]) {
 		o.done++
@@ -124,7 +149,8 @@ func (o *operator) showsEffect(r *regionState, step schedule.Step) bool {
 	votes := func(p schedule.PeerRef) bool { return isVoter(r.peer(p.PeerID)) }
 	switch s := step.(type) {
 	case schedule.AddPeer:
-		return isVoter(r.peer(s.PeerID)) && !r.lags(r.peer(s.PeerID))
+		p := r.peer(s.PeerID)
+		return p != nil && p.GetRole() == metapb.PeerRole_Voter && !r.lags(p)
 	case schedule.AddLearner:
 		return r.peer(s.PeerID) != nil && !r.lags(r.peer(s.PeerID))
 	case schedule.Swap:
@@ -155,14 +181,13 @@ func (l *leader) onStarted(e pd.OperatorStarted) {
 		l.verify(Operator, "unknown region", "operator %s", names.Operator(e.Operator))
 		return
 	}
-	o := newOperator(e.Operator, r, e.Input.Rules)
-	// The leader's store does the work of a repair whose source is dead.
-	if o.is(schedule.KindReplica) && len(o.removed) > 0 && l.isDead(o.removed[0]) {
-		o.stores[slices.Index(o.stores, o.removed[0])] = r.leaderStore()
-	}
-	if problem := l.planProblem(o); problem != "" {
+	o := l.newOperator(e.Operator, r)
+	if problem := cmp.Or(l.planProblem(o), l.choiceProblem(o)); problem != "" {
 		decision := phrase.Format("operator %s, for %s", o, r).Briefly("PD should not have started the operator %s", o)
 		l.verify(Operator, problem, "%s", decision)
+	}
+	if o.is(schedule.KindScatter) {
+		l.onScattered(r, len(o.added) > 0)
 	}
 	for _, preempted := range xslices.Filter(l.running, o.conflictsWith) {
 		l.recordEnd(preempted, schedule.OutcomeCanceled)
@@ -173,9 +198,9 @@ func (l *leader) onStarted(e pd.OperatorStarted) {
 
 // admissionProblem returns the reason why o must not run alongside the running operators, or "".
 func (l *leader) admissionProblem(o *operator) string {
-	mayPreempt := o.is(schedule.KindAdmin) || (o.is(schedule.KindReplica) && l.misplacedPeer(o.origin) != nil)
 	var group []*operator // the operators that continue, and share their limits with o
 	for _, other := range l.running {
+		mayPreempt := o.is(schedule.KindAdmin) || (o.is(schedule.KindReplica) && l.delaysRepair(other))
 		switch {
 		case o.conflictsWith(other) && other.urgency() >= o.urgency():
 			return fmt.Sprintf("it is no more urgent than the running operator %s", other)
@@ -185,12 +210,7 @@ func (l *leader) admissionProblem(o *operator) string {
 			group = append(group, other)
 		}
 	}
-	isRepair := o.is(schedule.KindReplica) && l.risk(o.origin) > riskNone
-	total, perStore := l.moveLimits(isRepair || o.is(schedule.KindJointState, schedule.KindAdmin))
-	if o.onlyTransfers() {
-		total = l.cfg.Limits.LeaderTransfersMax
-		perStore = l.cfg.Limits.LeaderTransfersPerStoreMax
-	}
+	total, perStore := l.limits(o.onlyTransfers(), o.share())
 	if len(group) >= total {
 		return fmt.Sprintf("it exceeds the total limit of %d", total)
 	}
@@ -202,20 +222,33 @@ func (l *leader) admissionProblem(o *operator) string {
 	return ""
 }
 
-// moveLimits returns the limits for a new move, in total and per store. A quarter of each is
-// reserved for urgent moves.
-func (l *leader) moveLimits(isUrgent bool) (total, perStore int) {
+// delaysRepair reports whether the region of the running operator o has a peer that must leave its
+// store, and that o does not remove.
+func (l *leader) delaysRepair(o *operator) bool {
+	r := l.regions[o.Region]
+	return r != nil && len(xslices.Difference(l.misplacedStores(r), o.removed)) > 0
+}
+
+// limits returns the limits for a new leader transfer or move, in total and per store. A quarter of
+// those for moves is reserved for repairs.
+func (l *leader) limits(onlyTransfers bool, share schedule.Priority) (total, perStore int) {
 	total, perStore = l.cfg.Limits.OperatorsMax, l.cfg.Limits.OperatorsPerStoreMax
-	if isUrgent {
+	switch {
+	case onlyTransfers:
+		return l.cfg.Limits.LeaderTransfersMax, l.cfg.Limits.LeaderTransfersPerStoreMax
+	case share >= schedule.PriorityRepair:
 		return total, perStore
 	}
 	return total - total/reserveDivisor, perStore - perStore/reserveDivisor
 }
 
-// moves returns the running operators that do more than transfer leadership.
-func (l *leader) moves() []*operator {
-	return xslices.Filter(l.running, func(o *operator) bool { return !o.onlyTransfers() })
+// group returns the running operators that only transfer leadership, or else all others.
+func (l *leader) group(onlyTransfers bool) []*operator {
+	return xslices.Filter(l.running, func(o *operator) bool { return o.onlyTransfers() == onlyTransfers })
 }
+
+// moves returns the running operators that do more than transfer leadership.
+func (l *leader) moves() []*operator { return l.group(false /* onlyTransfers */) }
 
 // countOn returns the number of the operators that involve a store.
 func countOn(operators []*operator, store uint64) int {
@@ -234,27 +267,36 @@ func (l *leader) onEnded(e schedule.OperatorRecord) {
 		l.verify(Operator, "it is not running", "operator %s has ended", names.Operator(e.Operator))
 		return
 	}
-	l.verify(Operator, l.outcomeProblem(l.running[i], e.Outcome),
-		"operator %s has %s", names.Operator(e.Operator), e.Outcome)
-	l.recordEnd(l.running[i], e.Outcome)
+	o := l.running[i]
+	if r := l.regions[o.Region]; r != nil {
+		o.advance(r)
+		l.observeCatchUp(o, r)
+	}
+	l.verify(Operator, l.outcomeProblem(o, e.Outcome), "operator %s has %s", o, e.Outcome)
+	l.hasCanceled = e.Reason == pd.CanceledOnRequest
+	if e.Outcome == schedule.OutcomeCanceled && !l.hasCanceled && !l.mayCancel(o) {
+		l.verify(Work, "nothing keeps it from finishing", "PD canceled the operator %s (%s)", o, e.Reason)
+	}
+	l.recordEnd(o, e.Outcome)
 	l.running = slices.Delete(l.running, i, i+1)
 }
 
 // outcomeProblem returns the reason why o must not end with an outcome, or "". A cancellation is
 // always safe.
 func (l *leader) outcomeProblem(o *operator, outcome schedule.Outcome) string {
-	stalled := l.now.Sub(max(o.Start, o.progress.certain))
-	if outcome == schedule.OutcomeExpired && stalled < max(o.Timeout, l.cfg.OperatorTimeout) {
+	stalled := l.now.Sub(o.progressed)
+	switch {
+	case outcome == schedule.OutcomeExpired && stalled < o.Timeout:
 		return fmt.Sprintf("it has run for only %v without progress", stalled)
+	case outcome == schedule.OutcomeFinished && o.done < len(o.Steps) && !l.isMerged(o):
+		return fmt.Sprintf("no heartbeat has shown the effect of %q", o.Steps[o.done])
 	}
-	if outcome != schedule.OutcomeFinished || o.done == len(o.Steps) {
-		return ""
-	}
-	if merge, ok := o.Steps[o.done].(schedule.MergeInto); ok && l.regions[o.Region] == nil {
-		target := l.regions[merge.Target.GetId()]
-		if target != nil && region.Contains(target.Region, o.origin.GetStartKey()) {
-			return ""
-		}
-	}
-	return fmt.Sprintf("no heartbeat has shown the effect of %q", o.Steps[o.done])
+	return ""
+}
+
+// isMerged reports whether o is a merge whose target has taken over the keys of its source.
+func (l *leader) isMerged(o *operator) bool {
+	merge, ok := o.Steps[0].(schedule.MergeInto)
+	target := l.regions[merge.Target.GetId()]
+	return ok && l.regions[o.Region] == nil && target != nil && region.Contains(target.Region, o.origin.GetStartKey())
 }

@@ -8,27 +8,33 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
-	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 )
 
 // planProblem returns the first reason why o must not start, or "". Each of the functions that it
 // calls does the same for one group of preconditions.
 func (l *leader) planProblem(o *operator) string {
-	return cmp.Or(
-		l.regionProblem(o),
-		l.admissionProblem(o),
-		l.newPeerProblem(o),
-		l.membershipProblem(o),
-		l.optionalMoveProblem(o),
-		l.newLeaderProblem(o),
-		splitProblem(o, o.origin),
-		l.mergePlanProblem(o),
-		l.saferAlternative(o),
-		l.balanceProblem(o),
-		l.reliefProblem(o),
-		l.repetitionProblem(o),
-	)
+	for _, check := range []func(*operator) string{
+		l.schedulerProblem,
+		l.regionProblem,
+		l.admissionProblem,
+		l.newPeerProblem,
+		l.membershipProblem,
+		l.optionalMoveProblem,
+		l.newLeaderProblem,
+		func(o *operator) string { return splitProblem(o, o.origin) },
+		l.mergePlanProblem,
+		l.saferAlternative,
+		l.balanceProblem,
+		l.reliefProblem,
+		l.repetitionProblem,
+		l.prematureProblem,
+	} {
+		if problem := check(o); problem != "" {
+			return problem
+		}
+	}
+	return ""
 }
 
 // regionProblem checks that the region can execute an operator.
@@ -53,7 +59,10 @@ func (l *leader) newPeerProblem(o *operator) string {
 		if problem := l.targetProblem(o.origin, store); problem != "" {
 			return fmt.Sprintf("s%d %s", store, problem)
 		}
-		if o.urgency() == schedule.PriorityBalance && l.info(store).SlowScore >= core.SlowScoreThreshold {
+		if !l.hasSpace(store, o.origin, o.share()) {
+			return fmt.Sprintf("s%d would have less than %d%% of its space free", store, freePercent(o.share()))
+		}
+		if (o.urgency() == schedule.PriorityBalance || o.is(schedule.KindLowSpace)) && l.isSlow(store) {
 			return fmt.Sprintf("it moves a peer to the slow s%d", store)
 		}
 		if slices.Contains(chosen, store) {
@@ -119,9 +128,8 @@ func (l *leader) newLeaderProblem(o *operator) string {
 	if o.newLeader == 0 {
 		return ""
 	}
-	evicts := func(store uint64) bool { return slices.Contains(o.rules.EvictLeaderStores, store) }
 	couldLead := func(p *metapb.Peer) bool {
-		return l.isHealthy(r, p) && l.isUp(p.GetStoreId()) && !evicts(p.GetStoreId())
+		return l.isHealthy(r, p) && l.isUp(p.GetStoreId()) && !l.evicts(p.GetStoreId())
 	}
 	hasChoice := o.onlyTransfers() || slices.ContainsFunc(replaced(r, o.removed, nil), couldLead)
 	isOrdered := o.onlyTransfers() && o.is(schedule.KindAdmin)
@@ -133,23 +141,39 @@ func (l *leader) newLeaderProblem(o *operator) string {
 		return "the new leader's store is not up"
 	case r.peerOn(o.newLeader) != nil && !l.isHealthy(r, r.peerOn(o.newLeader)):
 		return "the new leader is not a healthy voter"
-	case evicts(o.newLeader) && hasChoice && !isOrdered:
+	case l.evicts(o.newLeader) && hasChoice && !isOrdered:
 		return "the new leader's store evicts leaders"
-	case balances && l.info(o.newLeader).SlowScore >= core.SlowScoreThreshold:
-		return "the new leader's store is slow"
-	case balances && l.store(o.newLeader).stats.GetIsBusy():
-		return "the new leader's store is busy"
+	case (balances || o.is(schedule.KindGrantLeader)) && l.isGranted(r.leaderStore()):
+		return "the old leader's store is granted leaders"
+	case balances && l.leaderHandicap(o.newLeader) != "":
+		return "the new leader's store " + l.leaderHandicap(o.newLeader)
 	case balances && !l.allHealthy(r):
 		return "it balances the leader of an unhealthy region"
 	}
 	return ""
 }
 
-// splitProblem checks that r, which PD splits for its size, is not known to be small or to have a
-// single key.
+// leaderHandicap returns the reason why balancing must not give a store more leaders, or "".
+func (l *leader) leaderHandicap(store uint64) string {
+	stats := l.store(store).stats
+	switch {
+	case !l.isUp(store) || l.evicts(store):
+		return "accepts no leaders"
+	case l.isSlow(store):
+		return "is slow"
+	case stats.GetIsBusy():
+		return "is busy"
+	case stats.GetCapacity() > 0 && stats.GetAvailable() == 0:
+		return "is full"
+	}
+	return ""
+}
+
+// splitProblem checks that r, which PD splits for its size, is not known to be small, to have a
+// single key, or to be empty, in which case it reports one byte.
 func splitProblem(o *operator, r *regionState) string {
 	isLarge := reaches(r.size, o.rules.SplitBytes) || reaches(r.keys, o.rules.SplitKeys)
-	if o.is(schedule.KindSplit) && r.size > 0 && (!isLarge || r.keys == 1) {
+	if o.is(schedule.KindSplit) && r.size > 0 && (!isLarge || r.keys == 1 || r.size == 1) {
 		return fmt.Sprintf("%d B and %d keys are too little to split", r.size, r.keys)
 	}
 	return ""
@@ -177,11 +201,15 @@ func (l *leader) mergePlanProblem(o *operator) string {
 	if problem != "" || o.is(schedule.KindAdmin) {
 		return problem
 	}
-	return cmp.Or(
-		mergedSizeProblem(o.rules, o.origin, target),
-		l.mergePartProblem(o.rules, o.origin),
-		l.mergePartProblem(o.rules, target),
-	)
+	return l.mergePairProblem(o.origin, target)
+}
+
+// mergePairProblem checks two regions that PD has chosen to merge.
+func (l *leader) mergePairProblem(source, target *regionState) string {
+	if problem := mergedSizeProblem(l.rules, source, target); problem != "" {
+		return problem
+	}
+	return cmp.Or(l.mergePartProblem(l.rules, source), l.mergePartProblem(l.rules, target))
 }
 
 // mergeProblem checks that source, once it has the given peers, can merge into target.

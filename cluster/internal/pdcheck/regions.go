@@ -2,6 +2,7 @@ package pdcheck
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,7 +10,6 @@ import (
 	"ordeal/cluster/internal/names"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
@@ -25,8 +25,10 @@ type regionState struct {
 	heartbeat *pdpb.RegionHeartbeatRequest
 	// traffic is the last heartbeat that measured the traffic of this range, or nil.
 	traffic *pdpb.RegionHeartbeatRequest
-	// progress holds the reports that accompanied the heartbeat.
-	progress []*ordealpb.PeerProgress
+	// catchUps holds the record of each peer whose progress the heartbeat reports, by ID.
+	catchUps map[uint64]catchUp
+	// isUnanswered is true until PD responds to the heartbeat, at the end of the same step.
+	isUnanswered bool
 	// at is the arrival time of the heartbeat.
 	at world.Time
 	// splitAt is the latest time at which the region may have been split.
@@ -63,9 +65,13 @@ func (r *regionState) peerOn(store uint64) *metapb.Peer { return region.FindPeer
 // lags reports whether the leader has reported p as pending or down.
 func (r *regionState) lags(p *metapb.Peer) bool {
 	isPeer := func(q *metapb.Peer) bool { return q.GetId() == p.GetId() }
-	isDown := func(s *pdpb.PeerStats) bool { return isPeer(s.GetPeer()) }
-	return slices.ContainsFunc(r.heartbeat.GetPendingPeers(), isPeer) ||
-		slices.ContainsFunc(r.heartbeat.GetDownPeers(), isDown)
+	return slices.ContainsFunc(r.heartbeat.GetPendingPeers(), isPeer) || r.isDown(p)
+}
+
+// isDown reports whether the leader has reported p as down.
+func (r *regionState) isDown(p *metapb.Peer) bool {
+	isPeer := func(s *pdpb.PeerStats) bool { return s.GetPeer().GetId() == p.GetId() }
+	return slices.ContainsFunc(r.heartbeat.GetDownPeers(), isPeer)
 }
 
 // covers reports whether r has all keys of other.
@@ -82,18 +88,19 @@ func (r *regionState) precedes(other *regionState) bool {
 // accepted one. The model of PD's API checks the rejection of malformed heartbeats.
 func (l *leader) onRegionHandled(e pd.RegionHandled) {
 	r := &regionState{
-		Region:    e.Heartbeat.GetRegion(),
-		heartbeat: e.Heartbeat,
-		traffic:   e.Heartbeat,
-		progress:  e.Progress,
-		at:        e.Now,
-		splitAt:   e.Now,
-		size:      e.Heartbeat.GetApproximateSize(),
-		keys:      e.Heartbeat.GetApproximateKeys(),
+		Region:       e.Heartbeat.GetRegion(),
+		heartbeat:    e.Heartbeat,
+		traffic:      e.Heartbeat,
+		at:           e.Now,
+		splitAt:      e.Now,
+		size:         e.Heartbeat.GetApproximateSize(),
+		keys:         e.Heartbeat.GetApproximateKeys(),
+		isUnanswered: e.Heartbeat.GetLeader() != nil,
 	}
 	switch {
 	case e.Err == nil:
 		l.verify(View, l.staleReason(r), "PD accepted %s", r)
+		l.recordProgress(r, e.Progress)
 		l.accept(r)
 		l.verify(View, l.viewProblem(r, e.Cluster), "PD accepted %s", r)
 	case errors.Is(e.Err, core.ErrStale) && l.staleReason(r) == "" && !l.mayBeSuperseded(r):
@@ -168,10 +175,6 @@ func (l *leader) accept(r *regionState) {
 		l.remove(old)
 	}
 	l.insert(r)
-	if o := l.operatorOn(r.GetId()); o != nil && o.Region == r.GetId() {
-		o.advance(r)
-		o.observeProgress(r)
-	}
 }
 
 func (l *leader) insert(r *regionState) {
@@ -217,5 +220,11 @@ func (l *leader) viewProblem(r *regionState, view *core.Cluster) string {
 	if !sameEpoch || !sameLeader || !sameSize || !sameHealth {
 		return fmt.Sprintf("its view shows %s", got)
 	}
-	return ""
+	if r.leaderStore() == 0 {
+		return ""
+	}
+	return cmp.Or(
+		difference("unmeasured", got.Unmeasured, r.traffic.GetInterval() == nil),
+		difference("the time of the last split", got.LastSplit, r.splitAt),
+	)
 }

@@ -33,6 +33,15 @@ func TestHeartbeats(t *testing.T) {
 			f.lag(2)
 			f.claim(f.left, nil)
 		}},
+		{want: "the time of the last split", do: func(f *fixture) {
+			f.regions[1].splitAt++
+			f.sendHeartbeats()
+		}},
+		{want: "unmeasured is false", do: func(f *fixture) {
+			f.left.Interval = nil
+			f.regions[1].traffic = nil
+			f.sendHeartbeats()
+		}},
 		{want: "PD scheduled region 1", do: func(f *fixture) {
 			f.sendHeartbeat(newRegion(3, "c", "d"))
 			f.respond(nil)

@@ -8,7 +8,6 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
-	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 )
 
@@ -57,6 +56,17 @@ func (l *leader) hasEnoughVoters(r *regionState, peers []*metapb.Peer) bool {
 // those in b, and a negative number if they share more. A wider domain outweighs all narrower ones.
 func (l *leader) compareIsolation(rules schedule.Rules, a, b []*metapb.Peer) int {
 	return slices.Compare(l.sharedDomains(rules.LocationLabels, b), l.sharedDomains(rules.LocationLabels, a))
+}
+
+// moved returns the peers of r with a new peer on one store in place of that on another, if any.
+func moved(r *regionState, from, to uint64) []*metapb.Peer {
+	return replaced(r, []uint64{from}, []*metapb.Peer{{StoreId: to}})
+}
+
+// compareMoves is like compareIsolation for two stores that could receive r's peer on the store
+// from.
+func (l *leader) compareMoves(r *regionState, from, a, b uint64) int {
+	return l.compareIsolation(l.rules, moved(r, from, a), moved(r, from, b))
 }
 
 // sharedDomains counts, for each label, the pairs of peers that may share its failure domain.
@@ -113,33 +123,47 @@ func (l *leader) saferRemoval(o *operator) string {
 	return ""
 }
 
-// saferTarget describes a store that should receive o's new peer instead, or returns "". A store
-// that is only busy counts too, since PD must wait for it.
+// saferTarget describes a store that should receive o's new peer instead, or returns "".
 func (l *leader) saferTarget(o *operator) string {
-	for i := range l.view {
-		store := l.view[i].ID()
-		if len(o.added) != 1 || !l.isUp(store) || o.origin.peerOn(store) != nil || !l.hasAmpleSpace(store, o.origin) {
-			continue
-		}
-		other := replaced(o.origin, o.removed, []*metapb.Peer{{StoreId: store}})
-		if l.compareIsolation(o.rules, other, o.result()) > 0 {
+	if len(o.added) != 1 {
+		return ""
+	}
+	from := cmp.Or(o.removed...)
+	for _, store := range l.possibleTargets(o.origin, from, o.share()) {
+		if l.compareMoves(o.origin, from, store, o.added[0].GetStoreId()) > 0 {
 			return fmt.Sprintf("the new peer would be better isolated on s%d", store)
 		}
 	}
 	return ""
 }
 
-// targets returns the stores that can certainly receive a peer of r now.
-func (l *leader) targets(r *regionState) (stores []uint64) {
-	moves := l.moves()
-	_, limit := l.moveLimits(l.risk(r) > riskNone)
+// possibleTargets returns the stores for which PD must wait if they isolate the replacement of r's
+// peer on the store from, if any, best. They may be busy, or disconnected while that peer is alive.
+func (l *leader) possibleTargets(r *regionState, from uint64, share schedule.Priority) (stores []uint64) {
 	for i := range l.view {
 		store := l.view[i].ID()
-		if l.targetProblem(r, store) == "" && l.hasAmpleSpace(store, r) && countOn(moves, store) < limit {
+		isAvailable := l.isUp(store) || (l.keepsPeers(store) && l.info(from).Alive)
+		if isAvailable && r.peerOn(store) == nil && l.hasSpace(store, r, share) {
 			stores = append(stores, store)
 		}
 	}
 	return stores
+}
+
+// targets returns the stores that can receive a peer of r now.
+func (l *leader) targets(r *regionState, share schedule.Priority) []uint64 {
+	moves := l.moves()
+	_, limit := l.limits(false /* onlyTransfers */, share)
+	return xslices.Filter(l.possibleTargets(r, 0 /* from */, share), func(store uint64) bool {
+		return l.targetProblem(r, store) == "" && countOn(moves, store) < limit
+	})
+}
+
+// voluntaryTarget returns one of the targets that is not slow, and isolates r's peer on the store
+// from no worse. It returns 0 if there is none.
+func (l *leader) voluntaryTarget(r *regionState, from uint64, targets []uint64) uint64 {
+	accepts := func(to uint64) bool { return !l.isSlow(to) && l.compareMoves(r, from, to, from) >= 0 }
+	return xslices.Find(targets, accepts)
 }
 
 // saferPromotion describes a learner that o should promote instead, or returns "".
@@ -155,9 +179,10 @@ func (l *leader) saferPromotion(o *operator) string {
 	return ""
 }
 
-// misplacedPeer returns a peer of r that must leave its store, or nil.
-func (l *leader) misplacedPeer(r *regionState) *metapb.Peer {
-	return xslices.Find(r.GetPeers(), func(p *metapb.Peer) bool { return !l.keepsPeers(p.GetStoreId()) })
+// misplacedStores returns the stores that the peers of r must leave.
+func (l *leader) misplacedStores(r *regionState) []uint64 {
+	mustLeave := func(p *metapb.Peer) bool { return !l.keepsPeers(p.GetStoreId()) }
+	return xslices.Select(r.GetPeers(), mustLeave, (*metapb.Peer).GetStoreId)
 }
 
 // omittedRepair describes a repair of r that nothing prevents, or returns "". It compares doing
@@ -165,22 +190,27 @@ func (l *leader) misplacedPeer(r *regionState) *metapb.Peer {
 func (l *leader) omittedRepair(r *regionState) string {
 	peers := r.GetPeers()
 	voters := xslices.Count(peers, isVoter)
-	misplaced := l.misplacedPeer(r)
-	isIntact := misplaced == nil && voters == l.cfg.Replicas && voters == len(peers)
-	if isIntact || !l.canRepair(r) {
+	misplaced := l.misplacedStores(r)
+	isIntact := len(misplaced) == 0 && voters == l.cfg.Replicas && voters == len(peers)
+	if isIntact || !l.canRepair(r) || l.mayYield(r) {
 		return ""
 	}
-	hasTarget := len(l.targets(r)) > 0 && !l.mayAwaitTarget(r)
+	// PD may begin with any of the misplaced peers.
+	lacksTarget := func(from uint64) bool { return !l.hasTarget(r, from) }
+	isNeeded := func(store uint64) bool {
+		return store == r.leaderStore() || l.tolerance(r, replaced(r, []uint64{store}, nil)) < 0
+	}
+	isPromotable := func(p *metapb.Peer) bool { return !isVoter(p) && l.keepsPeers(p.GetStoreId()) }
 	switch {
-	case l.mayYield(r):
-		return ""
-	case misplaced != nil && len(peers) <= l.cfg.Replicas && hasTarget:
-		return fmt.Sprintf("the peer %s can be replaced", region.FormatPeer(misplaced))
-	case misplaced != nil:
-		return ""
-	case voters < min(len(peers), l.cfg.Replicas):
+	case len(misplaced) > 0 && len(peers) <= l.cfg.Replicas && !slices.ContainsFunc(misplaced, lacksTarget):
+		return fmt.Sprintf("the peer on s%d can be replaced", misplaced[0])
+	case len(misplaced) > 0 && len(peers) > l.cfg.Replicas && !slices.ContainsFunc(misplaced, isNeeded):
+		return fmt.Sprintf("the peer on s%d needs no replacement", misplaced[0])
+	case (len(misplaced) > 0 || voters < l.cfg.Replicas) && slices.ContainsFunc(peers, isPromotable):
 		return "a learner can be promoted"
-	case len(peers) < l.cfg.Replicas && hasTarget:
+	case len(misplaced) > 0:
+		return ""
+	case len(peers) < l.cfg.Replicas && l.hasTarget(r, 0 /* from */):
 		return "a peer can be added"
 	case len(peers) > l.cfg.Replicas:
 		return "a peer can be removed"
@@ -211,6 +241,15 @@ func (l *leader) risk(r *regionState) int {
 	return riskQuorum
 }
 
+// repairPriority returns the priority of an operator that repairs r.
+func (l *leader) repairPriority(r *regionState) schedule.Priority {
+	return [...]schedule.Priority{
+		riskNone:   schedule.PriorityRemoval,
+		riskShort:  schedule.PriorityRepair,
+		riskQuorum: schedule.PriorityQuorum,
+	}[l.risk(r)]
+}
+
 // mayYield reports whether the repair of r may have to wait, because a more urgent region waits for
 // a running move to end.
 func (l *leader) mayYield(r *regionState) bool {
@@ -221,61 +260,33 @@ func (l *leader) mayYield(r *regionState) bool {
 	return len(l.moves()) > 0 && slices.ContainsFunc(l.byStart.Values(), isMoreUrgent)
 }
 
-// mayAwaitTarget reports whether PD may be waiting for a store that cannot receive a peer of r now,
-// because that store would isolate the peer better than all that can. The replacement of a dead peer
-// may also wait for a busy store that is lighter than one of those.
-func (l *leader) mayAwaitTarget(r *regionState) bool {
-	// The new peer may replace any peer that must leave, and otherwise replaces none.
-	choices := xslices.Select(r.GetPeers(), func(p *metapb.Peer) bool { return !l.keepsPeers(p.GetStoreId()) },
-		(*metapb.Peer).GetStoreId)
-	if len(choices) == 0 {
-		choices = []uint64{0}
+// hasTarget reports whether a store can receive the peer that replaces r's peer on the store from,
+// if any, and PD has no reason to wait for another.
+func (l *leader) hasTarget(r *regionState, from uint64) bool {
+	to := l.bestTarget(r, from, l.repairPriority(r))
+	if to == 0 {
+		return false
 	}
-	targets := l.targets(r)
-	for _, removed := range choices {
-		if removed != 0 && l.isDead(removed) && l.hasLighterBusyStore(r, targets) {
-			return true
-		}
-		with := func(store uint64) []*metapb.Peer {
-			return replaced(r, []uint64{removed}, []*metapb.Peer{{StoreId: store}})
-		}
-		for i := range l.view {
-			store := l.view[i].ID()
-			isAsGood := func(target uint64) bool { return l.compareIsolation(l.rules, with(target), with(store)) >= 0 }
-			if l.keepsPeers(store) && r.peerOn(store) == nil && !slices.ContainsFunc(targets, isAsGood) {
-				return true
-			}
-		}
-	}
-	return false
+	o := l.planMove(schedule.KindReplica, r, xslices.Without([]uint64{from}, 0), []uint64{to})
+	return l.saferTarget(o) == "" && l.prematureProblem(o) == ""
 }
 
-// hasLighterBusyStore reports whether a store without a peer of r is at its limit, and may end up
-// lighter than one of the targets.
-func (l *leader) hasLighterBusyStore(r *regionState, targets []uint64) bool {
-	moves := l.moves()
-	_, limit := l.moveLimits(l.risk(r) > riskNone)
-	// The running moves may add up to this weight to a store, or take it away.
-	inFlight := xslices.Sum(moves, func(o *operator) int64 {
-		if moved := l.regions[o.Region]; moved != nil {
-			return core.Weight(moved.size)
-		}
-		return 0
-	})
-	return slices.ContainsFunc(l.view, func(s core.StoreInfo) bool {
-		isHeavier := func(target uint64) bool { return s.Counts.Weight-inFlight < l.info(target).Counts.Weight+inFlight }
-		isBusy := r.peerOn(s.ID()) == nil && countOn(moves, s.ID()) >= limit
-		return isBusy && slices.ContainsFunc(targets, isHeavier)
-	})
-}
-
-// canRepair reports whether r can change its members, and no operator or limit is in the way.
+// canRepair reports whether r can change its members, and no operator, limit or pause is in the
+// way. A repair preempts a less urgent operator that would leave all misplaced peers where they
+// are.
 func (l *leader) canRepair(r *regionState) bool {
+	if o := l.operatorOn(r.GetId()); o != nil {
+		misplaced := l.misplacedStores(r)
+		isUseless := len(misplaced) > 0 && len(xslices.Difference(misplaced, o.removed)) == len(misplaced)
+		if o.Region != r.GetId() || o.urgency() >= schedule.PriorityRemoval || !isUseless {
+			return false
+		}
+	}
 	moves := l.moves()
-	total, perStore := l.moveLimits(l.risk(r) > riskNone)
+	total, perStore := l.limits(false /* onlyTransfers */, l.repairPriority(r))
 	isAtLimit := func(p *metapb.Peer) bool { return countOn(moves, p.GetStoreId()) >= perStore }
 	isLimited := len(moves) >= total || slices.ContainsFunc(r.GetPeers(), isAtLimit)
-	if l.operatorOn(r.GetId()) != nil || isLimited || region.IsJoint(r.Region) {
+	if isLimited || region.IsJoint(r.Region) || !l.runs(schedule.KindReplica, 0 /* store */) {
 		return false
 	}
 	return l.isHealthy(r, r.peerOn(r.leaderStore())) && l.tolerance(r, r.GetPeers()) >= 0

@@ -59,6 +59,16 @@ func TestOmittedRepairs(t *testing.T) {
 			f.drop(3)
 			f.respond(nil)
 		}},
+		{want: "needs no replacement", do: func(f *fixture) {
+			f.setRole(5, metapb.PeerRole_Voter)
+			f.fail(3)
+			f.tick()
+		}},
+		{want: "on s3 can be replaced", do: func(f *fixture) {
+			f.start(schedule.KindAdmin, transfer(2))
+			f.fail(3)
+			f.tick()
+		}},
 		{want: "can be removed", do: func(f *fixture) {
 			f.setRole(5, metapb.PeerRole_Voter)
 			f.respond(nil)

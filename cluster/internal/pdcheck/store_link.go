@@ -25,11 +25,13 @@ type storeLink struct {
 	checkpoint uint64
 	// commands holds the commands that PD has sent in this round.
 	commands []*pdpb.RegionHeartbeatResponse
+	// requests holds its requests for heartbeats in this round.
+	requests []heartbeatRequest
 }
 
 // beginRound returns the messages that carry the requests of a round.
 func (l *storeLink) beginRound(round int, requests []proto.Message) (messages []world.Event) {
-	l.commands = nil
+	l.commands, l.requests = nil, nil
 	for i, body := range requests {
 		req := wire.Wrap(&ordealpb.PDRequest{}, body)
 		req.PeerProgress = mockProgress(req.GetRegionHeartbeat(), round)
@@ -47,15 +49,15 @@ func (l *storeLink) beginRound(round int, requests []proto.Message) (messages []
 }
 
 // mockProgress returns the reports that accompany a mock heartbeat, which may be nil. Depending on
-// its ID, a pending peer has no report, as with an old store, or a snapshot that is queued, stuck,
-// advancing or starting over.
+// its ID, a pending peer has no report, as with an old store, a snapshot that is queued, stuck,
+// advancing or starting over, or a lag in the log that shrinks and grows again.
 func mockProgress(hb *pdpb.RegionHeartbeatRequest, round int) (reports []*ordealpb.PeerProgress) {
 	for _, p := range hb.GetPendingPeers() {
 		if slices.ContainsFunc(reports, func(r *ordealpb.PeerProgress) bool { return r.GetPeerId() == p.GetId() }) {
 			continue
 		}
 		report := &ordealpb.PeerProgress{PeerId: p.GetId(), Phase: ordealpb.PeerProgress_SNAPSHOT}
-		switch p.GetId() % 5 {
+		switch p.GetId() % 7 {
 		case 0:
 			continue
 		case 1:
@@ -64,8 +66,13 @@ func mockProgress(hb *pdpb.RegionHeartbeatRequest, round int) (reports []*ordeal
 			report.SnapshotBytes = 1
 		case 3:
 			report.SnapshotBytes = uint64(round)
-		default:
+		case 4:
 			report.SnapshotBytes = uint64(1 + round%2)
+		case 5:
+			report.SnapshotBytes = uint64(round % 3)
+		default:
+			report.Phase = ordealpb.PeerProgress_LOG
+			report.EntriesBehind = uint64(3 - round%8/2)
 		}
 		reports = append(reports, report)
 	}
@@ -75,7 +82,12 @@ func mockProgress(hb *pdpb.RegionHeartbeatRequest, round int) (reports []*ordeal
 // receive checks and records the outputs of a step of PD.
 func (l *storeLink) receive(out *world.Effects) {
 	for _, send := range out.Sends {
-		l.onResponse(wire.MustDecode[ordealpb.StorePacket](send.Payload).GetPd())
+		resp := wire.MustDecode[ordealpb.StorePacket](send.Payload).GetPd()
+		l.onResponse(resp)
+		// A message that names a region but no peer requests a heartbeat.
+		if cmd := resp.GetRegionHeartbeat(); cmd.GetRegionId() != 0 && cmd.GetTargetPeer() == nil {
+			l.requests = append(l.requests, heartbeatRequest{region: cmd.GetRegionId(), store: uint64(send.To.Node)})
+		}
 	}
 }
 
@@ -88,7 +100,6 @@ func (l *storeLink) onResponse(resp *ordealpb.PDResponse) {
 		l.checkpoint = c.GetIndex()
 	}
 
-	// A message that names a region but no peer requests a heartbeat.
 	cmd := resp.GetRegionHeartbeat()
 	switch {
 	case cmd.GetTargetPeer() != nil:

@@ -2,6 +2,7 @@ package pdcheck
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -28,16 +29,29 @@ const (
 	snapshotsMax = 4
 )
 
+// A heartbeat that arrives after its store was disconnected raises the store's slow score by
+// latePenalty, and any other lowers it by timelyCredit.
+const latePenalty, timelyCredit = 20, 2
+
 // storeState records what a PD leader was told about a store.
 type storeState struct {
+	// isRegistered is false for a store that only regions have named.
+	isRegistered bool
 	// admin is the administrative state.
 	admin metapb.StoreState
 	// adminSince is the time at which this leader changed that state, or 0.
 	adminSince world.Time
 	// stats is the content of the last heartbeat, or nil.
 	stats *pdpb.StoreStats
-	// silentSince is the time of that heartbeat, or else of the election, plus PD's later pauses.
+	// silentSince is the time of that heartbeat, or of a later reset, plus PD's later pauses. The
+	// election and the registration are such resets.
 	silentSince world.Time
+	// hasReported is true if a heartbeat has arrived since the last reset.
+	hasReported bool
+	// lateness is the part of the slow score that late heartbeats cause.
+	lateness int
+	// sentAt and receivedAt are the last times at which a snapshot from or to the store advanced.
+	sentAt, receivedAt world.Time
 	// peers counts the store's peers.
 	peers int
 	// load holds the totals of those peers.
@@ -54,8 +68,26 @@ func (l *leader) store(id uint64) *storeState {
 
 func (l *leader) onStoreHeartbeat(stats *pdpb.StoreStats) {
 	s := l.store(stats.GetStoreId())
+	if s.hasReported && l.now.Sub(s.silentSince) >= l.cfg.StoreDisconnectAfter {
+		s.lateness = min(s.lateness+latePenalty, core.SlowScoreMax)
+	} else if s.hasReported {
+		s.lateness = max(s.lateness-timelyCredit, 0)
+	}
 	s.stats = stats
 	s.silentSince = l.now
+	s.hasReported = true
+}
+
+func (l *leader) onLivenessReset(e pd.LivenessReset) {
+	stores := slices.Sorted(maps.Keys(l.stores))
+	if e.Store != 0 {
+		stores = []uint64{e.Store}
+		l.store(e.Store).isRegistered = true
+	}
+	for _, id := range stores {
+		l.store(id).silentSince = e.Now
+		l.store(id).hasReported = false
+	}
 }
 
 func (l *leader) onPaused(d time.Duration) {
@@ -65,8 +97,7 @@ func (l *leader) onPaused(d time.Duration) {
 }
 
 // adoptStores checks the states that PD has derived for the stores, and makes them the basis of the
-// current decision. The record only bounds those states: after a disk stall, PD rightly considers
-// every store neither alive nor down.
+// current decision.
 func (l *leader) adoptStores(view []core.StoreInfo) {
 	l.view = view
 	for i := range view {
@@ -98,7 +129,16 @@ func (l *leader) storeProblem(got *core.StoreInfo) string {
 	case got.Counts.Regions != s.peers || load != s.load:
 		return fmt.Sprintf("the heartbeats add up to %d peers and the loads %v, not %v", s.peers, s.load, load)
 	}
-	return ""
+	isAlive := s.hasReported && silence < l.cfg.StoreDisconnectAfter && s.admin != metapb.StoreState_Tombstone
+	diskScore := int(min(s.stats.GetSlowScore(), core.SlowScoreMax))
+	snapshots := core.SnapshotActivity{Sent: s.sentAt, Received: s.receivedAt}
+	return cmp.Or(
+		difference("alive", got.Alive, isAlive),
+		difference("up", got.State == core.StoreUp, isAlive && !isRemoved),
+		difference("down", got.State == core.StoreDown, silence >= l.cfg.StoreDownAfter && !isRemoved),
+		difference("the slow score", got.SlowScore, max(s.lateness, diskScore)),
+		difference("the progress of snapshots", got.Snapshots, snapshots),
+	)
 }
 
 // info returns the state of a store. An unknown store counts as down.
@@ -113,6 +153,15 @@ func (l *leader) info(store uint64) *core.StoreInfo {
 
 // isUp reports whether a store sends heartbeats and stays in the cluster.
 func (l *leader) isUp(store uint64) bool { return l.info(store).State == core.StoreUp }
+
+// isSlow reports whether a store has a slow disk, or heartbeats that are often late.
+func (l *leader) isSlow(store uint64) bool { return l.info(store).SlowScore >= core.SlowScoreThreshold }
+
+// isOverloaded reports whether a store is busy, or receives too many snapshots for another.
+func (l *leader) isOverloaded(store uint64) bool {
+	stats := l.store(store).stats
+	return stats.GetIsBusy() || stats.GetReceivingSnapCount() >= snapshotsMax
+}
 
 // isDead reports whether a store is silent, and has to lose its peers.
 func (l *leader) isDead(store uint64) bool { return !l.keepsPeers(store) && !l.info(store).Alive }
@@ -134,7 +183,7 @@ func (l *leader) targetProblem(r *regionState, store uint64) string {
 		return "is low on space"
 	case s.isLow(int64(r.size)):
 		return "would be low on space"
-	case s.stats.GetIsBusy() || s.stats.GetReceivingSnapCount() >= snapshotsMax:
+	case l.isOverloaded(store):
 		return "is overloaded"
 	}
 	return ""
@@ -175,6 +224,18 @@ func (l *leader) transitionProblem(id uint64, next metapb.StoreState, failed boo
 		return fmt.Sprintf("no region has reported key %q to this leader since the store went offline", key)
 	}
 	return ""
+}
+
+// omittedTombstone returns the reason why a store must be a tombstone by now, or "".
+func (l *leader) omittedTombstone(id uint64) string {
+	s := l.store(id)
+	if s.admin != metapb.StoreState_Offline || s.peers > 0 {
+		return ""
+	}
+	if _, found := l.firstUnreported(s.adminSince); found {
+		return ""
+	}
+	return "all regions have reported since it went offline, and none has a peer on it"
 }
 
 // firstUnreported returns the first key whose region has sent no heartbeat after the given time.

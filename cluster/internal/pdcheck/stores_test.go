@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/pd"
 )
 
 func TestStoreStates(t *testing.T) {
@@ -19,6 +21,28 @@ func TestStoreStates(t *testing.T) {
 			f.adoptStores(f.cluster.Stores(0))
 		}},
 		{want: "silent for only", do: func(f *fixture) { f.adoptStores(f.cluster.Stores(f.now.Add(time.Hour))) }},
+		{want: "alive is false instead of true", do: func(f *fixture) {
+			f.adoptStores(f.cluster.Stores(f.now.Add(f.cfg.StoreDisconnectAfter)))
+		}},
+		{want: "down is false instead of true", do: func(f *fixture) {
+			stores := f.cluster.Stores(f.now.Add(f.cfg.StoreDisconnectAfter))
+			f.now = f.now.Add(f.cfg.StoreDownAfter)
+			f.adoptStores(stores)
+		}},
+		{want: "", do: func(f *fixture) {
+			f.now = f.now.Add(f.cfg.StoreDownAfter)
+			f.cluster.RestartLiveness(f.now)
+			f.onLivenessReset(pd.LivenessReset{Source: f.source()})
+			f.adoptStores(f.cluster.Stores(f.now))
+		}},
+		{want: "slow score is 0 instead of 70", do: func(f *fixture) {
+			f.onStoreHeartbeat(&pdpb.StoreStats{StoreId: 1, SlowScore: 70})
+			f.adoptStores(f.cluster.Stores(f.now))
+		}},
+		{want: "progress of snapshots", do: func(f *fixture) {
+			f.store(1).sentAt = f.now
+			f.respond(nil)
+		}},
 		{want: "add up to 3 peers", do: func(f *fixture) {
 			f.store(1).peers++
 			f.respond(nil)

@@ -5,6 +5,9 @@
 // the preconditions of a decision on that record. It calls none of PD's predicates, so a bug in one
 // of them cannot hide itself.
 //
+// The preconditions apply in both directions. PD must start no operator that violates one, and must
+// neither omit nor refuse an operator that meets them all; see due.go.
+//
 // A cluster of real stores reaches few of the states that those preconditions are about. [Exercise]
 // therefore runs a PD against mock stores, which report arbitrary states at almost no cost.
 // [ExerciseGroup] does the same with mock members of PD's own group. [ExerciseRealGroup] runs a whole
@@ -12,6 +15,10 @@
 package pdcheck
 
 import (
+	"fmt"
+	"maps"
+	"slices"
+
 	"ordeal/checker"
 	"ordeal/internal/event"
 	"ordeal/internal/ordered"
@@ -43,6 +50,16 @@ var (
 		Title: "PD leaves replicas on a full store",
 		Text:  "PD moves replicas off a store that is low on space, if another store has space for them.",
 	}
+	// Work covers all other decisions to do nothing.
+	Work = checker.Property{
+		Title: "PD omits work that is due",
+		Text:  "PD starts every operator that is due or validly requested, and pursues it while it can finish.",
+	}
+	// Responses covers the responses to an administrator's requests about operators.
+	Responses = checker.Property{
+		Title: "PD misreports an operator",
+		Text:  "PD's responses name the operator that it has started, canceled or last run, and its status.",
+	}
 	// StoreRemoval covers the administrative states of stores.
 	StoreRemoval = checker.Property{
 		Title: "store with peers becomes a tombstone",
@@ -61,7 +78,7 @@ var (
 	// Traffic covers the decision to send a message to a store.
 	Traffic = checker.Property{
 		Title: "PD sends a needless message",
-		Text:  "PD sends stores neither empty commands nor checkpoints that they have.",
+		Text:  "PD sends stores no empty commands, checkpoints that they have, or needless requests for heartbeats.",
 	}
 	// Allocation covers the IDs that clients receive.
 	Allocation = checker.Property{
@@ -76,8 +93,12 @@ type leader struct {
 	cfg    pd.Config
 	// report receives the violations.
 	report func(*checker.Violation)
-	// rules are the placement rules at the last response to a region heartbeat.
+	// rules are the placement rules that follow from cfg; see policy.go.
 	rules schedule.Rules
+	// schedulers lists the checkers and schedulers that cfg enables.
+	schedulers []scheduler
+	// pausedUntil maps the name of each of those that was paused to the end of its pause.
+	pausedUntil map[string]world.Time
 	// now is the time of the current decision, on the member's clock.
 	now world.Time
 
@@ -89,6 +110,9 @@ type leader struct {
 	superseded map[uint64]uint64
 	// loadedVersion is the highest version among the regions that the leader loaded from disk.
 	loadedVersion uint64
+	// patrolsAll is true if the last tick could check all regions, so that the next one starts
+	// over.
+	patrolsAll bool
 
 	// stores holds the record of each store, by ID.
 	stores map[uint64]*storeState
@@ -103,20 +127,29 @@ type leader struct {
 	preempted []*operator
 	// ended lists the operators that ended last, oldest first; see history.go.
 	ended []endedOperator
+	// scatterMisses counts the peers that scatters could have moved, since one last moved any.
+	scatterMisses int
+	// hasCanceled is true if the request that PD is handling has canceled an operator.
+	hasCanceled bool
 }
 
 // newLeader returns the record of a leader that knows only the regions on its disk.
 func newLeader(e pd.TookOver, report func(*checker.Violation)) *leader {
 	l := &leader{
-		member:     e.Member,
-		cfg:        e.Config,
-		report:     report,
-		regions:    map[uint64]*regionState{},
-		byStart:    ordered.NewMap[string, *regionState](),
-		superseded: map[uint64]uint64{},
-		stores:     map[uint64]*storeState{},
-		electedAt:  e.Now,
+		member:      e.Member,
+		cfg:         e.Config,
+		report:      report,
+		regions:     map[uint64]*regionState{},
+		byStart:     ordered.NewMap[string, *regionState](),
+		superseded:  map[uint64]uint64{},
+		stores:      map[uint64]*storeState{},
+		electedAt:   e.Now,
+		pausedUntil: map[string]world.Time{},
 	}
+	for _, name := range slices.Sorted(maps.Keys(e.Pauses)) {
+		l.pausedUntil[name] = e.Now.Add(e.Pauses[name])
+	}
+	l.adoptPolicy(nil /* pause */)
 	for _, r := range e.Cluster.Scan(nil, nil, 0) {
 		loaded := &regionState{Region: r.Region}
 		l.insert(loaded)
@@ -124,13 +157,17 @@ func newLeader(e pd.TookOver, report func(*checker.Violation)) *leader {
 	}
 	for _, s := range e.Cluster.Stores(e.Now) {
 		l.store(s.ID()).admin = s.Meta.GetState()
+		l.store(s.ID()).isRegistered = true
 	}
 	return l
 }
 
 // Watch checks the decisions that are published on events, and calls report for each wrong one. It
 // must be called before any member starts.
-func Watch(events *pd.Events, report func(*checker.Violation)) {
+func Watch(events *pd.Events, report func(*checker.Violation)) { watchLeaders(events, report) }
+
+// watchLeaders is like Watch. It returns the map in which it keeps the record of each member.
+func watchLeaders(events *pd.Events, report func(*checker.Violation)) map[world.NodeID]*leader {
 	// A deposed leader continues to decide until it learns of its successor.
 	byMember := map[world.NodeID]*leader{}
 	leaderAt := func(member world.NodeID, now world.Time) *leader {
@@ -144,6 +181,14 @@ func Watch(events *pd.Events, report func(*checker.Violation)) {
 		history.onTookOver(byMember[e.Member], e)
 	})
 	event.On(&events.SettingsChanged, func(e pd.SettingsChanged) { history.onChanged(leaderAt(e.Member, e.Now), e) })
+	event.On(&events.SettingsChanged, func(e pd.SettingsChanged) {
+		byMember[e.Member].adoptPolicy(e.Request.GetPause())
+	})
+	event.On(&events.LivenessReset, func(e pd.LivenessReset) {
+		if l := byMember[e.Member]; l != nil {
+			l.onLivenessReset(e)
+		}
+	})
 	event.On(&events.Paused, func(e pd.Paused) {
 		if l := byMember[e.Member]; l != nil {
 			l.onPaused(e.Duration)
@@ -157,7 +202,13 @@ func Watch(events *pd.Events, report func(*checker.Violation)) {
 	})
 	event.On(&events.Dispatched, func(e pd.Dispatched) { leaderAt(e.Member, e.Now).onDispatched(e) })
 	event.On(&events.Scheduled, func(e pd.Scheduled) { leaderAt(e.Member, e.Now).onScheduled(e) })
-	event.On(&events.OperatorEnded, func(e pd.OperatorEnded) { leaderAt(e.Member, e.At).onEnded(e.OperatorRecord) })
+	event.On(&events.OperatorEnded, func(e pd.OperatorEnded) {
+		l := leaderAt(e.Member, e.At)
+		l.view = e.Cluster.Stores(e.At)
+		l.onEnded(e.OperatorRecord)
+	})
+	event.On(&events.OperatorRequested, func(e pd.OperatorRequested) { leaderAt(e.Member, e.Now).onRequested(e) })
+	return byMember
 }
 
 // verify reports a violation unless problem is empty. The format describes the decision.
@@ -167,4 +218,12 @@ func (l *leader) verify(p checker.Property, problem, format string, args ...any)
 		v.Concerns = mention(l.member).Objects().Union(v.Concerns)
 		l.report(v)
 	}
+}
+
+// difference describes a field whose value is not the expected one, or returns "".
+func difference[T comparable](field string, got, want T) string {
+	if got == want {
+		return ""
+	}
+	return fmt.Sprintf("%s is %v instead of %v", field, got, want)
 }

@@ -24,7 +24,7 @@ var PDAlone = []PDKind{
 		StepKind: harness.StepKind{
 			Name:      "pd-mock-stores",
 			About:     "mock stores report rare states to PD",
-			PerRun:    5,
+			PerRun:    8,
 			Uses:      pdcheck.StoreVariants,
 			Selective: true,
 		},
