@@ -209,6 +209,9 @@ func (s *Staging) Add(userKey, value []byte) error {
 	return nil
 }
 
+// Len returns the number of tables.
+func (s *Staging) Len() int { return len(s.names) }
+
 // startTable creates the next table.
 func (s *Staging) startTable() error {
 	e := s.eng

@@ -73,10 +73,13 @@ var (
 	LimitSnapshotWindow     = declareLimit("Store.SnapshotWindow", "unacknowledged chunks of a snapshot")
 	LimitChunkBytes         = declareLimit("Store.SnapshotChunkBytes", "bytes in a chunk of a snapshot")
 	LimitSnapshotMemory     = declareLimit("Store.SnapshotIngestBytes", "bytes of a snapshot that stays in memory")
-	LimitSnapshotRate       = declareLimit("Store.SnapshotBytesPerTick", "bytes of snapshots sent in ten ticks")
+	LimitTableBytes         = declareLimit("Store.SnapshotTableBytes", "bytes in the average table of a snapshot")
+	LimitSnapshotRate       = declareLimit("Store.SnapshotBytesPerTick", "bytes of snapshots sent ahead of the rate")
+	LimitBusyRate           = declareLimit("Store.SnapshotBusyBytesPerTick", "bytes ingested ahead of the rate")
 
 	LimitSenderSilence   = declareLimit("Store.ElectionTicks", "ticks of waiting for the sender of a snapshot")
 	LimitReceiverSilence = declareLimit("Store.ElectionTicks", "ticks of waiting for the receiver of a snapshot")
+	LimitReadWait        = declareLimit("Store.ElectionTicks", "ticks of waiting for the index of a read")
 
 	LimitPDLogEntries     = declareLimit("PD.LogEntriesMax", "applied entries in the log")
 	LimitPDLogBytes       = declareLimit("PD.LogBytesMax", "bytes of applied entries in the log")

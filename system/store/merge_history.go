@@ -13,6 +13,10 @@ import (
 // have been split since. Every region therefore records the regions that were merged into it or
 // into its ancestors. This history is replicated state: all peers have the same history at the same
 // index, snapshots carry it, and split children inherit it.
+//
+// MaxMerged is no setting. It decides the effect of a CommitMerge, so it must be the same on all stores
+// and in all builds. A low value would also leave a peer that has missed its merge without any proof of
+// it, and a peer is never destroyed without proof.
 
 // findMerged returns the merge record of region id in m, or nil.
 func findMerged(m *ordealpb.Merged, id uint64) *ordealpb.MergedRegion {

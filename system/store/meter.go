@@ -1,6 +1,9 @@
 package store
 
 import (
+	"math"
+	"time"
+
 	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
@@ -20,8 +23,6 @@ const (
 	readsPerKeyMax = 32
 	// recordBytesMin is the least that a garbage scan charges for a record.
 	recordBytesMin = 64
-	// ratePeriodTicks is the period over which the rate of snapshots is measured.
-	ratePeriodTicks = 10
 )
 
 // meter measures the quantities that the store's settings bound.
@@ -30,9 +31,29 @@ type meter struct {
 	// turnWork and tickWork hold the work of the current turn and tick.
 	turnWork turnWork `restart:"volatile"`
 	tickWork tickWork `restart:"volatile"`
-	// snapshotBytes counts the bytes of the new chunks since periodStart.
-	snapshotBytes int        `restart:"volatile"`
-	periodStart   world.Time `restart:"volatile"`
+	// sent measures the rate of outgoing snapshots, and ingested that of the snapshots of busy senders.
+	sent     leakyBucket `restart:"volatile"`
+	ingested leakyBucket `restart:"volatile"`
+}
+
+// leakyBucket measures how far some work is ahead of a rate.
+type leakyBucket struct {
+	// bytes is the work that the rate had not covered at drainedAt.
+	bytes     int
+	drainedAt world.Time
+}
+
+// drain subtracts the bytes that the rate has covered until now, rounded up, and returns the rest.
+func (b *leakyBucket) drain(now world.Time, tick time.Duration, perTick int) int {
+	covered := math.Ceil(float64(now.Sub(b.drainedAt)) / float64(tick) * float64(perTick))
+	b.bytes -= int(min(covered, float64(b.bytes)))
+	b.drainedAt = now
+	return b.bytes
+}
+
+// fill adds work. Like a byteBudget, it forgives what exceeds the largest debt.
+func (b *leakyBucket) fill(bytes, perTick int) {
+	b.bytes = min(b.bytes+bytes, (1+snapshotDebtTicks)*perTick)
 }
 
 // turnWork holds the work of the reads in one turn.
@@ -134,6 +155,13 @@ func (s *meter) beforeTick(p *peer) {
 		s.onTimeout(event.TimeoutLeader, p)
 	case p.group.IsLeader() && s.ticks-p.transferee.at == election && p.group.Transferring():
 		s.onTimeout(event.TimeoutTransfer, p)
+	}
+}
+
+// afterTick measures the wait of the oldest confirmed read that p's tick has not ended.
+func (s *meter) afterTick(p *peer) {
+	if len(p.confirmed) > 0 {
+		s.report(event.LimitReadWait, p, int(s.ticks-p.confirmed[0].since), s.cfg.ElectionTicks-1)
 	}
 }
 
@@ -246,15 +274,41 @@ func (s *meter) onChunkSent(o *outgoingSnapshot, data []byte) {
 	eachPair(data, func(key, value []byte) { pairs.add(len(key) + len(value)) })
 	s.report(event.LimitChunkBytes, o.p, pairs.beforeLast, s.cfg.SnapshotChunkBytes)
 	s.report(event.LimitSnapshotWindow, o.p, len(o.window.chunks), s.cfg.SnapshotWindow)
+	s.sent.fill(len(data), s.cfg.SnapshotBytesPerTick)
+}
 
-	// The budget forgives a part of a large chunk. A period may also begin with a full budget and with
-	// chunks that were read earlier, and end in debt, which together are less than the rate again.
-	if s.now.Sub(s.periodStart) >= ratePeriodTicks*s.cfg.TickInterval {
-		s.periodStart = s.now
-		s.snapshotBytes = 0
+// sentAhead returns the bytes by which the outgoing snapshots are ahead of their rate.
+func (s *meter) sentAhead() int {
+	return s.sent.drain(s.now, s.cfg.TickInterval, s.cfg.SnapshotBytesPerTick)
+}
+
+// onChunksRead measures the chunks of one task. ahead is the result of sentAhead at its start.
+func (s *meter) onChunksRead(ahead int, chunks [][]byte) {
+	size := func(data []byte) int { return len(data) }
+	s.report(event.LimitSnapshotRate, nil, ahead+sumBeforeLast(chunks, size), s.cfg.SnapshotBytesPerTick)
+}
+
+// onChunksWriting measures the buffered chunks of a stream, which are about to be written to tables.
+func (s *meter) onChunksWriting(in *incomingSnapshot) {
+	if !s.isOn() {
+		return
 	}
-	s.snapshotBytes += min(len(data), s.cfg.SnapshotChunkBytes, s.cfg.SnapshotBytesPerTick)
-	s.report(event.LimitSnapshotRate, nil, s.snapshotBytes, 2*ratePeriodTicks*s.cfg.SnapshotBytesPerTick)
+	perTick := s.cfg.SnapshotBusyBytesPerTick
+	if in.senderBusy {
+		s.report(event.LimitBusyRate, nil, s.ingested.drain(s.now, s.cfg.TickInterval, perTick), perTick)
+		s.ingested.fill(xslices.Sum(in.buffered, func(data []byte) int { return len(data) }), perTick)
+	}
+	for _, data := range in.buffered {
+		eachPair(data, func(key, value []byte) {
+			in.pairBytes += len(key) + len(value)
+			in.largestPair = max(in.largestPair, len(key)+len(value))
+		})
+	}
+}
+
+// onIngested measures the tables of a complete snapshot, each of which may exceed its size by one pair.
+func (s *meter) onIngested(p *peer, in *incomingSnapshot) {
+	s.report(event.LimitTableBytes, p, in.pairBytes/max(1, in.tables.Len()), s.cfg.SnapshotTableBytes+in.largestPair)
 }
 
 // onChunksStored measures an incoming snapshot whose chunks are about to be acknowledged.

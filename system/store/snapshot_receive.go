@@ -70,6 +70,8 @@ type incomingSnapshot struct {
 	writing bool
 	// stored is the number of chunks that may be acknowledged.
 	stored uint32
+	// pairBytes and largestPair are the meter's sizes of the pairs that were passed to tables.
+	pairBytes, largestPair int
 }
 
 // advance moves the snapshot to the next phase. It panics if to is any other phase.

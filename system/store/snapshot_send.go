@@ -196,6 +196,7 @@ func (s *snapshots) startReading(o *outgoingSnapshot, budget int) {
 	}
 	r.lo, r.hi = engine.DataRange(o.cursor, o.src.data.GetRegion().GetEndKey())
 	bytes := min(r.count*r.chunkBytes, budget)
+	ahead := s.meter.sentAhead()
 	o.reading = true
 	o.src.users++ // the task may outlive the stream
 	s.readingBytes += bytes
@@ -203,6 +204,7 @@ func (s *snapshots) startReading(o *outgoingSnapshot, budget int) {
 		o.reading = false
 		s.releaseSource(o.src)
 		s.readingBytes -= bytes
+		s.meter.onChunksRead(ahead, r.chunks)
 		if slices.Contains(s.sending, o) {
 			s.onRead(o, r)
 		}

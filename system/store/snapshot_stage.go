@@ -63,6 +63,7 @@ func (s *snapshots) writeBuffered() {
 
 // startWriting starts a task that adds the buffered chunks to the tables.
 func (s *snapshots) startWriting(in *incomingSnapshot) {
+	s.meter.onChunksWriting(in)
 	w := &chunkWrite{tables: in.tables, chunks: in.buffered, last: in.complete}
 	count := in.next
 	in.buffered = nil
@@ -119,6 +120,7 @@ func (w *chunkWrite) run() {
 // addStaged adds the pairs of a complete snapshot to the batch. It panics if a chunk is malformed.
 func (s *snapshots) addStaged(p *peer, in *incomingSnapshot) {
 	if in.tables != nil {
+		s.meter.onIngested(p, in)
 		s.batch.Ingest(in.tables)
 		return
 	}

@@ -45,7 +45,6 @@ var unmeasuredLimits = map[string]string{
 	"nothing, because they select a behavior and bound no quantity": `
 		Store.TxnInlineBytes Store.LoadSplitBytes Store.AwakeMax PD.IDBatch`,
 	"only the tests of their packages": `
-		Store.SnapshotTableBytes Store.SnapshotBusyBytesPerTick`,
 }
 
 var limitField = regexp.MustCompile(`Max$|Bytes|Keys|Batch|Window|PerTick|^Store\.Append\.`)
