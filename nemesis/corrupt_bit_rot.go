@@ -17,7 +17,7 @@ import (
 // has quarantined the affected replicas. PD then replaces them.
 
 var bitRot = Variant{
-	Name:      "corrupt/bit-rot",
+	Name:      CorruptionVariant,
 	About:     "a file, a data block or the write-ahead log of a store is corrupted",
 	weight:    lossWeight,
 	busy:      900 * time.Millisecond,

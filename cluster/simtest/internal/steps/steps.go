@@ -4,6 +4,7 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // This file lists everything that disturbs the cluster, apart from the schedule and the workload.
@@ -149,6 +150,19 @@ var AfterSchedule = []Kind{
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
 		perform:      (*Set).healPartially,
+	},
+	{
+		StepKind: harness.StepKind{
+			Name:   "corruption",
+			About:  "a data block of one store is corrupted, and the cluster must replace the replicas in it",
+			PerRun: 0.25,
+			Needs:  []string{nemesis.CorruptionVariant},
+		},
+		requires:     []precondition{hasFewRegions},
+		takesReplica: true,
+		perform: func(_ *Set, step *harness.StepRun) error {
+			return step.Perform(func(p world.Proc) string { return nemesis.RunCorruption(p, step.Injector()) })
+		},
 	},
 	{
 		StepKind: harness.StepKind{
