@@ -24,7 +24,7 @@ func (g *Group) isVoter() bool {
 
 // addCommitHint adds the hint to an outgoing message that needs one.
 func (g *Group) addCommitHint(m *raftpb.Message) {
-	if isVoteRequest(m) || (isVoteRefusal(m) && !g.isVoter()) {
+	if isVoteRequest(m) || (IsVoteRefusal(m) && !g.isVoter()) {
 		m.Commit, m.RejectHint = new(g.applied.Index), new(g.applied.Term)
 	}
 }
@@ -33,7 +33,7 @@ func (g *Group) addCommitHint(m *raftpb.Message) {
 // share an entry also share all earlier ones.
 func (g *Group) takeCommitHint(m *raftpb.Message) {
 	isBlocking := isVoteRequest(m) && !g.isVoter()
-	isBlocked := isVoteRefusal(m) && g.IsCandidate()
+	isBlocked := IsVoteRefusal(m) && g.IsCandidate()
 	needsHint := isBlocking || isBlocked
 	if !needsHint || m.GetCommit() <= g.CommitIndex() {
 		return

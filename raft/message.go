@@ -75,7 +75,7 @@ func isVoteRequest(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgVote || m.GetType() == raftpb.MsgPreVote
 }
 
-// isVoteRefusal reports whether m refuses a vote or a pre-vote.
-func isVoteRefusal(m *raftpb.Message) bool {
+// IsVoteRefusal reports whether m refuses a vote or a pre-vote.
+func IsVoteRefusal(m *Message) bool {
 	return m.GetReject() && (m.GetType() == raftpb.MsgVoteResp || m.GetType() == raftpb.MsgPreVoteResp)
 }

@@ -1,10 +1,13 @@
 package invariants
 
 import (
+	"cmp"
+
 	"ordeal/cluster/internal/names"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/raft"
 	"ordeal/world"
@@ -58,6 +61,20 @@ type storeModel struct {
 	checkpointTick uint64
 	// hasResumed is true if the store has been suspended, during which it published no ticks.
 	hasResumed bool
+	// current holds the demands and the output of the current turn.
+	current turnLog
+	// streams holds the snapshots that the store sends and receives.
+	streams streams
+	// absorbed holds the regions that the store has merged into their targets.
+	absorbed map[uint64]bool
+	// hasForgotten is true once a merge history on the store lacks old merges, and so may prove nothing.
+	hasForgotten bool
+	// frozenLeaders lists the replicas that may lead a frozen region.
+	frozenLeaders []*replica
+	// reads holds the tick at which each pending read was accepted.
+	reads map[*ordealpb.Request]uint64
+	// rehearsal describes the next entry that the store applies. Its Report is nil if there is none.
+	rehearsal event.RecoveryRehearsed
 }
 
 // lineage is the committed history of a region.
@@ -94,6 +111,10 @@ type replica struct {
 	extent *extent
 	// region is the descriptor at the applied index.
 	region *metapb.Region
+	// changedTick is the tick at which the descriptor last changed.
+	changedTick uint64
+	// peer is the ID of the peer, or 0 if it was removed before its store started.
+	peer uint64
 	// applied is the last applied entry. Its term is 0 until the replica applies an entry.
 	applied logPosition
 	// last is the index of the entry that was appended last, or 0 if it is unknown.
@@ -122,6 +143,10 @@ type replica struct {
 	leaderTerm uint64
 	// deposedTerm is the last of those terms in which it has stepped down, or 0.
 	deposedTerm uint64
+	// follows is the ID of the other peer that the replica knows to lead, or 0.
+	follows uint64
+	// merging describes the replica's last steps in merges.
+	merging mergeSteps
 	// hibernating is true while the replica hibernates.
 	hibernating bool
 	// transfer is the leader transfer that the replica started last.
@@ -140,6 +165,8 @@ type contact struct {
 	raftTick uint64
 	// acknowledged is the index in the peer's last acknowledgment of entries, and the leader's term.
 	acknowledged logPosition
+	// matched is the highest of the acknowledgments in the latest term.
+	matched logPosition
 	// quarantined is true if the peer has reported its quarantine.
 	quarantined bool
 	// stream is the index of the snapshot that is being sent to the peer, and the sender's term.
@@ -171,6 +198,11 @@ func newPreconditions(ob *Observer) *preconditions {
 	pc.trackLogs()
 	pc.trackContacts()
 	pc.trackRecoveries()
+	pc.watchDemands()
+	pc.watchRemovalDemands()
+	pc.watchMergeDemands()
+	pc.watchStreams()
+	pc.watchRefusals()
 	pc.watchProposals()
 	pc.watchEntries()
 	pc.watchMergeMessages()
@@ -243,6 +275,12 @@ func (pc *preconditions) mayLead(r *replica) bool {
 	return r.leaderTerm != 0 && r.leaderTerm == pc.term(r)
 }
 
+// leads reports whether r was the leader when its store last looked at the Raft group.
+func (r *replica) leads() bool { return r.leaderTerm != r.deposedTerm }
+
+// isCurrent reports whether r is still in service.
+func (r *replica) isCurrent() bool { return r.store.replicas[r.region.GetId()] == r }
+
 // self returns r's entry in its descriptor, or nil if r was removed from the region.
 func (r *replica) self() *metapb.Peer { return region.FindPeer(r.region, uint64(r.store.Store)) }
 
@@ -281,6 +319,8 @@ func (pc *preconditions) adopt(store world.NodeID, desc *metapb.Region) *replica
 		s.replicas[id] = r
 	}
 	r.region = desc
+	r.changedTick = s.ticks
+	r.peer = cmp.Or(r.self().GetId(), r.peer)
 	r.lineage.advance(desc)
 	r.extent.peer = max(r.extent.peer, r.self().GetId())
 	return r
@@ -294,6 +334,8 @@ func (pc *preconditions) trackReplicas() {
 			replicas:     map[uint64]*replica{},
 			endpoints:    map[uint64]*endpoint{},
 			corruptPeers: map[uint64]uint64{},
+			absorbed:     map[uint64]bool{},
+			reads:        map[*ordealpb.Request]uint64{},
 		}
 	})
 	event.On(&pc.Ticked, func(e event.Ticked) { pc.stores[e.Store].ticks++ })
@@ -308,6 +350,16 @@ func (pc *preconditions) trackReplicas() {
 		if r := pc.replica(e.Store, e.Region); r != nil {
 			r.leaderTerm = e.Term
 			r.choices = nil
+			r.follows = 0
+		}
+	})
+	event.On(&pc.LeaderChanged, func(e event.LeaderChanged) {
+		if r := pc.replica(e.Store, e.Region); r != nil {
+			r.deposedTerm = r.leaderTerm
+			r.follows = e.Leader
+			if e.Leader == r.transfer.to {
+				r.transfer = transfer{} // it has succeeded
+			}
 		}
 	})
 	event.On(&pc.PeerSuspected, func(e event.PeerSuspected) { pc.stores[e.Store].corruptPeers[e.Region] = e.Peer })
@@ -356,9 +408,12 @@ func (pc *preconditions) trackLogs() {
 		if r == nil || !raft.IsAppendAck(m) {
 			return
 		}
-		if c := r.contacts[m.GetFrom()]; c != nil && m.GetTerm() == c.abandoned.term &&
-			m.GetIndex() >= c.abandoned.index {
+		c := getOrCreate(r.contacts, m.GetFrom())
+		if m.GetTerm() == c.abandoned.term && m.GetIndex() >= c.abandoned.index {
 			c.abandoned = logPosition{}
+		}
+		if cmp.Or(cmp.Compare(m.GetTerm(), c.matched.term), cmp.Compare(m.GetIndex(), c.matched.index)) > 0 {
+			c.matched = logPosition{index: m.GetIndex(), term: m.GetTerm()}
 		}
 	})
 	event.On(&pc.StreamOpened, func(e event.SnapshotStream) {
@@ -419,4 +474,19 @@ func (r *replica) silence(m *metapb.Peer) uint64 {
 		return 0
 	}
 	return r.store.ticks - max(r.activeSince, getOrCreate(r.contacts, m.GetId()).tick)
+}
+
+// matchOf returns the highest index that a peer has acknowledged in r's last term as the leader, or 0.
+func (r *replica) matchOf(peer uint64) uint64 {
+	if matched := getOrCreate(r.contacts, peer).matched; matched.term == r.leaderTerm {
+		return matched.index
+	}
+	return 0
+}
+
+// knowsLogOf reports whether the leader r certainly knows that the member m has the entry at index. It
+// forgets the log of a peer that is removed, even if the same ID is added again.
+func (pc *preconditions) knowsLogOf(r *replica, m *metapb.Peer, index uint64) bool {
+	wasRemoved := pc.extentOf(r.region.GetId(), m).removed >= m.GetId()
+	return m.GetId() == r.peer || (!wasRemoved && r.matchOf(m.GetId()) >= index)
 }

@@ -118,6 +118,7 @@ func (r *replica) objectToCommand(c *command) string {
 // a comparison of replicas, this finds a mistake that all replicas make.
 func (pc *preconditions) watchEntries() {
 	event.On(&pc.Applied, pc.predict)
+	pc.watchRehearsals()
 	onEffect := func(store world.NodeID, id uint64) {
 		if r := pc.replica(store, id); r != nil {
 			pc.verify(checkEntryEffect, r, "executed the entry", r.prediction.void)

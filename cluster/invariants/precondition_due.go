@@ -24,11 +24,6 @@ func (pc *preconditions) watchDueReports() {
 	}
 	event.On(&pc.Elected, func(e event.Elected) { note(e.Store, e.Region) })
 	event.On(&pc.RegionChanged, func(e event.RegionChanged) { note(e.Store, e.Region.GetId()) })
-	event.On(&pc.LeaderChanged, func(e event.LeaderChanged) {
-		if r := pc.replica(e.Store, e.Region); r != nil {
-			r.deposedTerm = r.leaderTerm
-		}
-	})
 	event.On(&pc.Load, func(e event.Load) {
 		for _, r := range changed[e.Store] {
 			// The replica may have been destroyed since, or have been lost in a crash during the turn.

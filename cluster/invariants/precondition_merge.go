@@ -207,7 +207,7 @@ func (pc *preconditions) watchMergeMessages() {
 	})
 	event.On(&pc.PacketReceived, func(e event.PacketReceived) {
 		for _, q := range e.Packet.GetMergeQueries() {
-			verify(e.Store, q.GetSourceId(), "a query without a CommitMerge", pc.objectToQuery(q))
+			verify(e.Store, q.GetSourceId(), "a query", pc.objectToQuery(q))
 		}
 		for _, a := range e.Packet.GetMergeAnswers() {
 			verify(e.Store, a.GetSourceId(), a.GetOutcome().String(), pc.objectToMergeOutcome(a))
@@ -223,11 +223,20 @@ func ownQueries(store world.NodeID, in *world.Event) []*ordealpb.MergeQuery {
 	return wire.MustDecode[ordealpb.StorePacket](in.Payload).GetMergeQueries()
 }
 
-// objectToQuery objects if a frozen leader withholds a CommitMerge that it could build.
+// objectToQuery objects if a frozen leader misstates its merge, or withholds a CommitMerge that it could
+// build.
 func (pc *preconditions) objectToQuery(q *ordealpb.MergeQuery) string {
 	f := getOrCreate(pc.lineages, q.GetSourceId()).freezeAt(q.GetCommitIndex())
-	if f != nil && q.GetCommit() == nil && pc.extentOf(q.GetSourceId(), q.GetFromPeer()).truncated <= f.minIndex {
-		return fmt.Sprintf("it has all entries after index %d, which every peer has reached", f.minIndex)
+	switch {
+	case q.GetCommit() != nil && q.GetCommit().GetCommitIndex() != q.GetCommitIndex():
+		return fmt.Sprintf("its commit_index is %d, want %d", q.GetCommitIndex(), q.GetCommit().GetCommitIndex())
+	case f == nil:
+	case q.GetCommit() == nil && pc.extentOf(q.GetSourceId(), q.GetFromPeer()).truncated <= f.minIndex:
+		return fmt.Sprintf("the CommitMerge is missing, and the sender has all entries after index %d", f.minIndex)
+	case q.GetSourceVersion() != epochOf(f.source).Version:
+		return fmt.Sprintf("its source_version is %d, want %d", q.GetSourceVersion(), epochOf(f.source).Version)
+	case !proto.Equal(q.GetTarget(), f.target):
+		return "its target is wrong: " + wire.Difference(q.GetTarget(), f.target)
 	}
 	return ""
 }

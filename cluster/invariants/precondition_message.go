@@ -8,9 +8,8 @@ import (
 	"ordeal/cluster/internal/names"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
 	"ordeal/raft"
 )
 
@@ -78,9 +77,6 @@ func (pc *preconditions) watchMessages() {
 	})
 	event.On(&pc.MessageAccepted, pc.onMessageAccepted)
 	event.On(&pc.MessageSent, pc.onMessageSent)
-	event.On(&pc.StreamAccepted, func(e event.StreamAccepted) {
-		pc.verifyStore(checkMessage, pc.stores[e.Store], "started to receive a snapshot", objectToStream(e.Chunk))
-	})
 }
 
 // verifyMessage counts a check of a message, and records a violation if the objection is not empty.
@@ -100,17 +96,6 @@ func (pc *preconditions) verifyMessage(e event.PeerMessage, decision, objection 
 func objectToCreation(msg *raft.Message) string {
 	if kind := raft.KindOf(msg); kind != raft.KindVote && kind != raft.KindHeartbeat {
 		return "such a message lacks the region's range"
-	}
-	return ""
-}
-
-// objectToStream returns the reason that a chunk must not start a stream, or "".
-func objectToStream(c *ordealpb.SnapshotChunk) string {
-	header := wire.MustDecode[ordealpb.RaftMessage](c.GetHeader())
-	msg := wire.MustDecode[raft.Message](header.GetMessage())
-	data := wire.MustDecode[ordealpb.SnapshotData](msg.GetSnapshot().GetData())
-	if data.GetId() != c.GetId() {
-		return fmt.Sprintf("the first chunk of stream %d describes snapshot %d", c.GetId(), data.GetId())
 	}
 	return ""
 }
@@ -188,8 +173,19 @@ func (pc *preconditions) onMessageSent(e event.PeerMessage) {
 		objection = "the sender hibernates"
 	case raft.KindOf(msg) == raft.KindSnapshot && len(msg.GetSnapshot().GetData()) == 0:
 		objection = "no snapshot was built"
+	case r != nil && r.owesCommitHint(msg) && msg.GetCommit() < r.applied.index:
+		objection = fmt.Sprintf("its commit hint is index %d, want %d", msg.GetCommit(), r.applied.index)
 	case p.sent > s.MessagesPerTurnMax:
 		objection = fmt.Sprintf("the sender has reached its limit of %d messages per turn", s.MessagesPerTurnMax)
 	}
 	pc.verifyMessage(e, "sent it", objection)
+}
+
+// owesCommitHint reports whether a message of r must name its last applied entry. Otherwise a candidate
+// and a learner that disagree about a membership change could block each other forever.
+func (r *replica) owesCommitHint(msg *raft.Message) bool {
+	if r.changedTick == r.store.ticks {
+		return false // the message may precede a snapshot that r has just applied
+	}
+	return raft.KindOf(msg) == raft.KindVote || (raft.IsVoteRefusal(msg) && r.self().GetRole() == metapb.PeerRole_Learner)
 }

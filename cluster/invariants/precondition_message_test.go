@@ -80,12 +80,3 @@ func TestMessagePreconditions(t *testing.T) {
 		event.Publish(&f.MessageSent, unaddressed)
 	})
 }
-
-func TestStreamPreconditions(t *testing.T) {
-	t.Parallel()
-	accepts := func(id uint64) action {
-		e := event.StreamAccepted{Store: 1, Chunk: &ordealpb.SnapshotChunk{Id: id}}
-		return func(f fixture) { event.Publish(&f.StreamAccepted, e) }
-	}
-	expectObjection(t, checkMessage, "describes snapshot 0", accepts(0), accepts(1))
-}

@@ -1,18 +1,27 @@
 package invariants
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"ordeal/cluster/internal/names"
 	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
 )
 
 var checkRecoveryStep = newCheck("store ignores the state of a recovery",
 	"A store works only in its own generation, pauses while suspended or removed, "+
 		"and recovers only data that it holds.")
+
+var checkRehearsal = newCheck("recovery would misread a log",
+	"A recovery reports a replica as it is, and gives an unapplied entry the effect that it has when applied.")
 
 // trackRecoveries maintains each store's generation, suspension and removal.
 func (pc *preconditions) trackRecoveries() {
@@ -84,6 +93,70 @@ func objectToSalvage(e event.EntrySalvaged) string {
 		return "its peer was removed from " + names.Describe(e.Region)
 	case !holdsRange:
 		return fmt.Sprintf("entry %d is for %s, and it holds only %s", e.Index, keysOf(e.Projected), keysOf(e.Region))
+	}
+	return ""
+}
+
+// watchRehearsals compares what a recovery would make of an entry with the model's prediction.
+func (pc *preconditions) watchRehearsals() {
+	event.On(&pc.RecoveryRehearsed, func(e event.RecoveryRehearsed) {
+		if pc.replica(e.Store, e.Report.GetRegion().GetId()) != nil {
+			pc.stores[e.Store].rehearsal = e
+		}
+	})
+	event.On(&pc.Applied, func(e event.Applied) {
+		r := pc.replica(e.Store, e.Region)
+		if r == nil || r.store.rehearsal.Report == nil {
+			return
+		}
+		c := pc.decode(e.Payload, e.Hash)
+		objection := cmp.Or(r.objectToProjection(c), r.objectToReplicaReport(c))
+		pc.verify(checkRehearsal, r, "rehearsed a recovery", objection)
+		r.store.rehearsal = event.RecoveryRehearsed{}
+	})
+}
+
+// objectToProjection returns the way in which a recovery misjudges c, which r is applying, or "".
+func (r *replica) objectToProjection(c *command) string {
+	got := r.store.rehearsal
+	_, isFrozen := r.lineage.freezes.find(epochOf(r.prediction.region).Version)
+	writes := c.epoch != nil && (c.admin == nil || c.admin.GetCollectGarbage() != nil)
+	switch isValid := r.prediction.void == ""; {
+	case !proto.Equal(got.Projected, r.prediction.region):
+		return "the projected region is wrong: " + wire.Difference(got.Projected, r.prediction.region)
+	case got.IsFrozen != isFrozen:
+		return fmt.Sprintf("the projection's frozen is %t, want %t", got.IsFrozen, isFrozen)
+	case writes && got.HasEffect != isValid:
+		return fmt.Sprintf("the effect of the entry's writes is %t, want %t", got.HasEffect, isValid)
+	}
+	return ""
+}
+
+// objectToReplicaReport returns a wrong field in the report from before r began to apply c, or "".
+func (r *replica) objectToReplicaReport(c *command) string {
+	got := r.store.rehearsal.Report
+	merges := r.prediction.void == "" && (c.admin.GetPrepareMerge() != nil || c.admin.GetCommitMerge() != nil)
+	want := &ordealpb.ReplicaReport{
+		Region:          r.region,
+		PeerId:          r.peer,
+		DestroyedPeerId: got.GetDestroyedPeerId(),
+		Applied:         &ordealpb.LogPosition{Index: r.applied.index - 1, Term: got.GetApplied().GetTerm()},
+		Unapplied:       []*ordealpb.LogPosition{{Index: r.applied.index, Term: r.applied.term}},
+		Merging:         merges || r.frozen() != nil,
+	}
+	if c.admin.GetChangePeerV2() != nil {
+		want.PendingConfigurations = []*metapb.Region{r.prediction.region}
+	}
+	// The model knows only the first unapplied entry, and the terms of the others are ordered.
+	if r.last != r.applied.index {
+		terms := xslices.Map(got.GetUnapplied(), (*ordealpb.LogPosition).GetTerm)
+		if !slices.Equal(terms, xslices.SortedSet(append(slices.Clone(terms), r.applied.term))) {
+			return fmt.Sprintf("its unapplied terms are %d, want each once from %d on", terms, r.applied.term)
+		}
+		return ""
+	}
+	if difference := wire.Difference(got, want); difference != "" {
+		return "its report is wrong: " + difference
 	}
 	return ""
 }

@@ -19,10 +19,15 @@ type DecisionTopics struct {
 	Ticked             Topic[Ticked]
 	TurnEnded          Topic[TurnEnded]
 	PacketReceived     Topic[PacketReceived]
+	MessageReceived    Topic[MessageReceived]
+	PacketSent         Topic[PacketSent]
+	RegionLookedUp     Topic[RegionLookedUp]
+	OperationDropped   Topic[OperationDropped]
 	EntryProposed      Topic[EntryProposed]
 	EntryFinished      Topic[EntryFinished]
 	StreamOpened       Topic[SnapshotStream]
 	StreamClosed       Topic[SnapshotStream]
+	StreamDropped      Topic[StreamDropped]
 	TombstoneWritten   Topic[TombstoneWritten]
 	BatchCommitted     Topic[BatchCommitted]
 	Hibernated         Topic[Hibernation]
@@ -40,6 +45,7 @@ type DecisionTopics struct {
 	CheckpointAdopted  Topic[CheckpointAdopted]
 	Bootstrapped       Topic[Bootstrapped]
 	EntrySalvaged      Topic[EntrySalvaged]
+	RecoveryRehearsed  Topic[RecoveryRehearsed]
 }
 
 // Configured reports the settings of a starting store, before it loads its peers.
@@ -47,6 +53,8 @@ type Configured struct {
 	Store world.NodeID
 	// ElectionTicks is the election timeout.
 	ElectionTicks uint64
+	// HeartbeatTicks is the interval of a leader's heartbeats.
+	HeartbeatTicks uint64
 	// TickInterval is the time between two ticks.
 	TickInterval time.Duration
 	// DownPeerTicks is the silence after which a leader reports a follower as down.
@@ -68,6 +76,10 @@ type Configured struct {
 	RequestTicksMax uint64
 	// LeaseReads is true if peers withhold their votes to protect leases.
 	LeaseReads bool
+	// QuorumReads is true if the store's own leaders use no leases.
+	QuorumReads bool
+	// SnapshotsReceivingMax limits the snapshots that the store receives at once.
+	SnapshotsReceivingMax int
 	// Txn is true if the store serves the transactional API.
 	Txn bool
 	// Generation is the recovery generation on the store's disk.
@@ -92,6 +104,30 @@ type TurnEnded struct {
 type PacketReceived struct {
 	Store  world.NodeID
 	Packet *ordealpb.StorePacket
+}
+
+// MessageReceived reports that a store is about to handle one message of a packet.
+type MessageReceived struct {
+	Store world.NodeID
+	// Message is a RaftMessage, SnapshotChunk, SnapshotAck, MergeQuery or MergeAnswer.
+	Message proto.Message
+}
+
+// PacketSent reports the messages of a turn for another store. They may still wait for a sync.
+// Subscribers may retain all but the messages of Raft until the end of the turn.
+type PacketSent PacketReceived
+
+// RegionLookedUp reports that a store is about to handle PD's response to a lookup for one of its peers.
+type RegionLookedUp struct {
+	Store    world.NodeID
+	Region   uint64
+	Response *ordealpb.PDResponse
+}
+
+// OperationDropped reports that a Raft group or a failpoint has refused an operation of a store.
+type OperationDropped struct {
+	Store  world.NodeID
+	Region uint64
 }
 
 // Payload is the content of a log entry.
@@ -125,7 +161,12 @@ type SnapshotStream struct {
 	Index  uint64
 	// To is the ID of the receiving peer.
 	To uint64
+	// ID identifies the snapshot in its chunks.
+	ID uint64
 }
+
+// StreamDropped reports that a store no longer receives a snapshot of a region.
+type StreamDropped OperationDropped
 
 // TombstoneWritten reports that a store is destroying a peer. PeerDestroyed follows once that is
 // durable.
@@ -248,4 +289,17 @@ type EntrySalvaged struct {
 	Index  uint64
 	// Projected is the descriptor that Region would have had after the entry.
 	Projected *metapb.Region
+}
+
+// RecoveryRehearsed reports what a recovery would make of the entry that a peer applies next.
+type RecoveryRehearsed struct {
+	Store world.NodeID
+	// Report describes the replica before the entry.
+	Report *ordealpb.ReplicaReport
+	// Projected is the descriptor after the entry.
+	Projected *metapb.Region
+	// IsFrozen is true if the region is then frozen for a merge.
+	IsFrozen bool
+	// HasEffect is true if the recovery would apply the entry's writes, if any.
+	HasEffect bool
 }

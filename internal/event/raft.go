@@ -40,7 +40,13 @@ type Elected Campaigned
 
 // LeaderChanged reports that a peer has lost its leader, which may have been itself, or has learned of
 // a new one. The peer does not lead.
-type LeaderChanged Campaigned
+type LeaderChanged struct {
+	Store  world.NodeID
+	Region uint64
+	Term   uint64
+	// Leader is the ID of the new leader, or 0. PD's members do not set it.
+	Leader uint64
+}
 
 // LastEntryAtElection reports the last entry from an earlier term in a newly elected leader's log.
 type LastEntryAtElection struct {

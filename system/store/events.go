@@ -9,6 +9,7 @@ import (
 
 	"ordeal/internal/engine"
 	"ordeal/internal/event"
+	"ordeal/internal/proto/codec"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
@@ -31,7 +32,12 @@ func (s *Store) publishPersisting(p *peer, rd *raft.Ready) {
 	id := p.region.GetId()
 	bus := s.cfg.Events
 	if rd.LeaderChanged && !p.group.IsLeader() {
-		event.Publish(&bus.LeaderChanged, event.LeaderChanged{Store: s.id(), Region: id, Term: p.group.Term()})
+		event.Publish(&bus.LeaderChanged, event.LeaderChanged{
+			Store:  s.id(),
+			Region: id,
+			Term:   p.group.Term(),
+			Leader: p.group.Leader(),
+		})
 	}
 	if event.HasSubscribers(&bus.Appended) {
 		for _, e := range rd.Appended {
@@ -148,6 +154,39 @@ func (s *Store) publishApplied(p *peer, e *raft.Entry) {
 	}
 }
 
+// Few runs have a disaster, and few of those find unapplied entries. A store therefore rehearses its part
+// in a recovery before each change of a region, and before one in rehearsalInterval other entries.
+const rehearsalInterval = 32
+
+// adminField is the number of the field that holds an admin command.
+var adminField = uint64((&ordealpb.Command{}).ProtoReflect().Descriptor().Fields().ByName("admin").Number())
+
+// publishRehearsal publishes what a recovery would make of e, which p applies next.
+func (s *Store) publishRehearsal(p *peer, e *raft.Entry) {
+	// The entries that a CommitMerge carries for its source are not in the log.
+	if !event.HasSubscribers(&s.cfg.Events.RecoveryRehearsed) || p.merge.record != nil || !p.isMember() {
+		return
+	}
+	isChange := raft.IsConfChange(e) || codec.FindField(e.GetData(), adminField).Content != nil
+	if !isChange && e.GetIndex()%rehearsalInterval != 0 {
+		return
+	}
+	// A long backlog would be expensive, and a read from the disk would change the run.
+	applied := p.applied.Index
+	if p.group.LastIndex() > applied+rehearsalInterval || p.group.LogBytesAfter(applied) > p.group.CachedBytes() {
+		return
+	}
+	future := s.project(p)
+	hasEffect := future.advance(e) != nil
+	event.Publish(&s.cfg.Events.RecoveryRehearsed, event.RecoveryRehearsed{
+		Store:     s.id(),
+		Report:    s.recovery.reportReplica(p.region.GetId()),
+		Projected: future.region,
+		IsFrozen:  future.prepareIndex != 0,
+		HasEffect: hasEffect,
+	})
+}
+
 // publishWrites publishes the writes and deletions of an operation. Deletions are half-open ranges:
 // a single key ends at its successor, and a range is clipped to the region. It does not evaluate
 // the condition of a compare-and-swap.
@@ -250,6 +289,7 @@ func (s *Store) publishConfig() {
 	event.Publish(&s.cfg.Events.Configured, event.Configured{
 		Store:              s.id(),
 		ElectionTicks:      uint64(s.cfg.ElectionTicks),
+		HeartbeatTicks:     uint64(s.cfg.HeartbeatTicks),
 		TickInterval:       s.cfg.TickInterval,
 		DownPeerTicks:      uint64(s.cfg.DownPeerTicks),
 		CapacityBytes:      s.cfg.CapacityBytes,
@@ -263,6 +303,9 @@ func (s *Store) publishConfig() {
 		Txn:                s.cfg.Txn,
 		Generation:         s.recovery.generation(),
 		Attempt:            s.recovery.attempt(),
+
+		QuorumReads:           s.cfg.QuorumReads,
+		SnapshotsReceivingMax: s.cfg.SnapshotsReceivingMax,
 	})
 }
 
@@ -311,7 +354,30 @@ func (s *Store) publishFinished(p *peer) {
 
 // streamEvent returns the event that describes o.
 func (s *Store) streamEvent(o *outgoingSnapshot) event.SnapshotStream {
-	return event.SnapshotStream{Store: s.id(), Region: o.p.region.GetId(), Index: o.src.at.Index, To: o.to.GetId()}
+	return event.SnapshotStream{
+		Store:  s.id(),
+		Region: o.p.region.GetId(),
+		Index:  o.src.at.Index,
+		To:     o.to.GetId(),
+		ID:     o.src.data.GetId(),
+	}
+}
+
+// publishReceived publishes a message that is about to be handled.
+func (s *Store) publishReceived(m proto.Message) {
+	event.Publish(&s.cfg.Events.MessageReceived, event.MessageReceived{Store: s.id(), Message: m})
+}
+
+// publishPackets publishes the packets that are about to be taken from box.
+func (s *Store) publishPackets(box *outbox) {
+	for _, p := range box.packets {
+		event.Publish(&s.cfg.Events.PacketSent, event.PacketSent{Store: s.id(), Packet: p.body})
+	}
+}
+
+// publishDropped publishes that a Raft group or a failpoint has refused an operation.
+func (s *Store) publishDropped(region uint64) {
+	event.Publish(&s.cfg.Events.OperationDropped, event.OperationDropped{Store: s.id(), Region: region})
 }
 
 // hibernationEvent returns the event for the start or the end of p's hibernation.

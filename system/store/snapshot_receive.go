@@ -93,6 +93,7 @@ func (s *snapshots) onChunk(c *ordealpb.SnapshotChunk) {
 	if s.evalFailpoint(errorSnapshotChunk, c.GetRegionId()) {
 		return
 	}
+	s.publishReceived(c)
 	if c.GetToPeer().GetStoreId() != s.cfg.StoreID || c.GetChecksum() != chunkChecksum(c) {
 		return // misaddressed or corrupt; treat as lost
 	}
@@ -368,6 +369,7 @@ func (s *snapshots) dropIncoming(region uint64) {
 	if i < 0 {
 		return
 	}
+	event.Publish(&s.cfg.Events.StreamDropped, event.StreamDropped{Store: s.id(), Region: region})
 	in := s.receiving[i]
 	s.receiving = slices.Delete(s.receiving, i, i+1)
 	if in.phase != snapshotApplied {

@@ -44,7 +44,6 @@ var unmeasuredLimits = map[string]string{
 		Store.Append.InflightBytes Store.Append.InflightMessages Store.Append.UncommittedBytes`,
 	"nothing, because they select a behavior and bound no quantity": `
 		Store.TxnInlineBytes Store.LoadSplitBytes Store.AwakeMax PD.IDBatch`,
-	"only the tests of their packages": `
 }
 
 var limitField = regexp.MustCompile(`Max$|Bytes|Keys|Batch|Window|PerTick|^Store\.Append\.`)
