@@ -34,6 +34,9 @@ func RunCorruption(p world.Proc, in *Injector) (unfit string) {
 	use := rng.IntN(3)
 	fault := bitRotFault{Nodes: Store(store), Block: rng.Uint64N(ordinalLimit), Sent: use == 1, Merged: use == 2}
 	if !in.CanInject(fault) {
+		fault.Sent, fault.Merged = false, false // these need faults of other families
+	}
+	if !in.CanInject(fault) {
 		return "blocks cannot be corrupted"
 	}
 	for attempt := 1; attempt <= corruptionAttempts; attempt++ {
