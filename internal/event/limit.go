@@ -58,7 +58,7 @@ var (
 
 	LimitScanBytes       = declareLimit("Store.ScanBytesMax", "bytes in the response to a scan")
 	LimitTurnScanBytes   = declareLimit("Store.ScanBytesMax", "bytes that the scans of one turn return")
-	LimitTurnGetBytes    = declareLimit("Store.ScanBytesMax", "bytes that the gets of one turn return")
+	LimitTurnGetBytes    = declareLimit("Store.ScanBytesMax", "bytes that the new or the postponed gets of one turn return")
 	LimitScanRecords     = declareLimit("Store.ScanKeysPerTurn", "records that one transactional scan reads")
 	LimitTurnScanRecords = declareLimit("Store.ScanKeysPerTurn", "records that the scans of one turn read")
 

@@ -79,6 +79,14 @@ func (t *tally) add(size int) {
 	t.last = size
 }
 
+// tallyOf returns the tally of some items.
+func tallyOf[T any](items []T, size func(T) int) (t tally) {
+	for _, item := range items {
+		t.add(size(item))
+	}
+	return t
+}
+
 // isOn reports whether the measurements have a subscriber.
 func (s *meter) isOn() bool { return event.HasSubscribers(&s.cfg.Events.Measured) }
 
@@ -97,6 +105,7 @@ func (s *meter) report(limit *event.Limit, p *peer, value, bound int) {
 
 // endTurn measures the store's queues, and the reads of the turn.
 func (s *meter) endTurn() {
+	s.endGets()
 	work := s.turnWork
 	s.turnWork = turnWork{}
 	if !s.isOn() {
@@ -113,8 +122,12 @@ func (s *meter) endTurn() {
 
 	s.report(event.LimitTurnScanRecords, nil, work.scanRecords.beforeLast, cfg.ScanKeysPerTurn-1)
 	s.report(event.LimitTurnScanBytes, nil, work.scanBytes.beforeLast, cfg.ScanBytesMax)
-	// New and postponed gets have a budget each, and the last of the postponed ones may exceed theirs.
-	s.report(event.LimitTurnGetBytes, nil, work.getBytes.beforeLast, 3*cfg.ScanBytesMax)
+}
+
+// endGets measures the postponed or the new gets of a turn, which have a budget each.
+func (s *meter) endGets() {
+	s.report(event.LimitTurnGetBytes, nil, s.turnWork.getBytes.beforeLast, s.cfg.ScanBytesMax)
+	s.turnWork.getBytes = tally{}
 }
 
 // tick measures the background work of the previous tick.
@@ -212,11 +225,6 @@ func (s *meter) onProposed(p *peer, ops []*ordealpb.Op) {
 // pairSize returns the size of a pair's key and value.
 func pairSize(kv *kvrpcpb.KvPair) int { return len(kv.GetKey()) + len(kv.GetValue()) }
 
-// sumBeforeLast returns the total size of all items but the last.
-func sumBeforeLast[T any](items []T, size func(T) int) int {
-	return xslices.Sum(items[:max(0, len(items)-1)], size)
-}
-
 // onReady measures a Ready that p has handled.
 func (s *meter) onReady(p *peer, rd *raft.Ready) {
 	if !s.isOn() {
@@ -224,10 +232,10 @@ func (s *meter) onReady(p *peer, rd *raft.Ready) {
 	}
 	size := func(e *raft.Entry) int { return len(e.GetData()) }
 	for _, m := range rd.Send {
-		s.report(event.LimitMessageBytes, p, sumBeforeLast(m.GetEntries(), size), int(s.cfg.Append.MessageBytes))
+		s.report(event.LimitMessageBytes, p, tallyOf(m.GetEntries(), size).beforeLast, int(s.cfg.Append.MessageBytes))
 	}
 	if len(rd.Committed) > 0 && !p.destroyed {
-		s.report(event.LimitApplyBytes, p, sumBeforeLast(rd.Committed, size), int(s.cfg.Append.ApplyBytes))
+		s.report(event.LimitApplyBytes, p, tallyOf(rd.Committed, size).beforeLast, int(s.cfg.Append.ApplyBytes))
 		// The cache is trimmed once it has doubled.
 		s.report(event.LimitLogCache, p, int(p.group.ReleasableBytes()), int(2*s.cfg.LogCacheBytes))
 	}
@@ -251,12 +259,13 @@ func (s *meter) onRead(p *peer, resp *ordealpb.Response) {
 	txn := resp.GetTxn()
 	for _, pairs := range [...][]*kvrpcpb.KvPair{resp.GetScan().GetKvs(), txn.GetScan().GetPairs()} {
 		if len(pairs) > 0 {
-			s.report(event.LimitScanBytes, p, sumBeforeLast(pairs, pairSize), s.cfg.ScanBytesMax)
-			s.turnWork.scanBytes.add(xslices.Sum(pairs, pairSize))
+			sizes := tallyOf(pairs, pairSize)
+			s.report(event.LimitScanBytes, p, sizes.beforeLast, s.cfg.ScanBytesMax)
+			s.turnWork.scanBytes.add(sizes.beforeLast + sizes.last)
 		}
 	}
 	if size := len(resp.GetGet().GetValue()) + len(txn.GetGet().GetValue()); size > 0 {
-		s.turnWork.getBytes.add(min(size, s.cfg.ScanBytesMax))
+		s.turnWork.getBytes.add(size)
 	}
 }
 
