@@ -100,6 +100,8 @@ type diskFault struct {
 	permanent bool
 	// acceptsCommits is set while a full disk has not yet cut a write of the log short.
 	acceptsCommits bool
+	// freeBytes is the free space that a disk reports while it is low on space.
+	freeBytes uint64
 	// failedOps counts failed operations and reports of no free space.
 	failedOps uint64
 }
@@ -108,7 +110,7 @@ type diskFault struct {
 //
 //   - Full makes everything fail that needs a new file. Commits fail either at once or, as rng
 //     decides, after a write of the log has filled the last page of its file.
-//   - Low makes the disk report little space.
+//   - Low makes the disk report little space. rng decides how little.
 //   - Unreadable fails reads of uncached table blocks and of Raft entries written by earlier
 //     incarnations.
 //   - NoDescriptors makes everything fail that opens or creates a file.
@@ -117,6 +119,10 @@ func (fs *FS) InjectFault(f world.DiskFault, rng *rand.Rand) {
 	defer fs.mu.Unlock()
 	fs.fault.DiskFault = f
 	fs.fault.acceptsCommits = f.Full && rng != nil && xrand.OneIn(rng, 2)
+	fs.fault.freeBytes = lowBytes
+	if f.Low && rng != nil {
+		fs.fault.freeBytes = xrand.Pick[uint64](rng, lowBytes, fullBytes, exhaustedBytes)
+	}
 }
 
 // SetFreeBytes makes the disk report the given free space, regardless of its content. Zero restores

@@ -364,9 +364,13 @@ func (fs *FS) PathDir(p string) string { return path.Dir(p) }
 // capacityBytes is the size that a simulated disk reports. No run comes close to filling it.
 const capacityBytes = 1 << 40
 
-// lowBytes is the free space of a simulated disk that is low on space. It is slightly less than
-// the default reserve of a store.
-const lowBytes = 56 << 20
+// A simulated disk that is low on space has one of these amounts free. With its default reserve, a
+// store then counts as low, full or exhausted.
+const (
+	lowBytes       = 56 << 20
+	fullBytes      = 32 << 20
+	exhaustedBytes = 7 << 20
+)
 
 // GetDiskUsage implements vfs.FS. It reports ample free space unless the disk has a fault.
 func (fs *FS) GetDiskUsage(string) (vfs.DiskUsage, error) {
@@ -375,7 +379,7 @@ func (fs *FS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	u := vfs.DiskUsage{AvailBytes: capacityBytes, TotalBytes: capacityBytes}
 	if fs.fault.OutOfSpace() {
 		fs.fault.failedOps++
-		u.AvailBytes = lowBytes
+		u.AvailBytes = fs.fault.freeBytes
 	}
 	if fs.fault.Full {
 		u.AvailBytes = 0
