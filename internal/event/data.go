@@ -90,6 +90,8 @@ type Deleted struct {
 	Start  []byte
 	// End is empty if the range has no upper bound.
 	End []byte
+	// IsRange is false if the operation has named a single key.
+	IsRange bool
 }
 
 // WriteReplied reports that the region's peer responded to a client's write.

@@ -53,8 +53,6 @@ type Configured struct {
 	Store world.NodeID
 	// ElectionTicks is the election timeout.
 	ElectionTicks uint64
-	// HeartbeatTicks is the interval of a leader's heartbeats.
-	HeartbeatTicks uint64
 	// TickInterval is the time between two ticks.
 	TickInterval time.Duration
 	// DownPeerTicks is the silence after which a leader reports a follower as down.
@@ -86,6 +84,11 @@ type Configured struct {
 	Generation uint64
 	// Attempt is the recovery attempt for which the store is still suspended, or 0.
 	Attempt uint64
+	// Nonce identifies the incarnation.
+	Nonce uint64
+	// SplitLimits holds until CheckpointAdopted reports other limits.
+	SplitLimits SplitLimits
+	Background
 }
 
 // Ticked reports that a store's logical clock advanced by one tick.
@@ -276,6 +279,8 @@ type CheckpointAdopted struct {
 	Checkpoint *ordealpb.PDCheckpoint
 	// Tick is the store's logical clock.
 	Tick uint64
+	// SplitLimits holds the limits that apply from now on.
+	SplitLimits SplitLimits
 }
 
 // Bootstrapped reports that a store is creating the cluster's first region.

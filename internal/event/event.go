@@ -53,6 +53,7 @@ type Bus struct {
 	DataTopics
 	RegionTopics
 	DecisionTopics
+	BackgroundTopics
 	MachineTopics
 }
 

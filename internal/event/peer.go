@@ -145,6 +145,8 @@ type Load struct {
 	Bytes uint64
 	// DiskStalled is true if the store handles only sync completions.
 	DiskStalled bool
+	// Paced counts the peers that wait for the store's permission to wake, campaign or report.
+	Paced int
 }
 
 // Reached reports that a node reached one of its coverage states.

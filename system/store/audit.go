@@ -56,7 +56,7 @@ func (s *Store) auditTurn(r *audit.Report) {
 func (s *Store) auditPeerTables(r *audit.Report) {
 	r.AboutNode()
 	audit.Equal(r, "the length of the list of peers", len(s.sortedPeers), "the size of their map", len(s.peers))
-	ticked, ready, confirming := 0, 0, 0
+	ticked, ready, confirming, queued := 0, 0, 0, 0
 	for i, p := range s.sortedPeers {
 		id := p.region.GetId()
 		r.About(audit.Region, id)
@@ -70,6 +70,7 @@ func (s *Store) auditPeerTables(r *audit.Report) {
 		ticked += countIf(p.hibernation.ticked)
 		ready += countIf(p.ready)
 		confirming += countIf(p.confirming)
+		queued += countIf(p.pacing.queued)
 	}
 
 	// The lists drop destroyed peers lazily.
@@ -81,6 +82,11 @@ func (s *Store) auditPeerTables(r *audit.Report) {
 		"the number of ready peers", xslices.Count(s.turn.ready, exists))
 	audit.Equal(r, "the number of peers marked as awaiting PD's confirmation", confirming,
 		"the length of their list", xslices.Count(s.pd.unconfirmed, exists))
+	audit.Equal(r, "the number of peers marked as waiting for the pacer", queued,
+		"the length of its queue", xslices.Count(s.pacer.queue, exists))
+	if len(s.pacer.queue) > 0 {
+		audit.Zero(r, "the pacer's budget", s.pacer.budget, "while peers wait")
+	}
 }
 
 // describePeer formats a peer, which may be nil.

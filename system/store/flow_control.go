@@ -124,6 +124,7 @@ func (s *operations) publishLoad() {
 		Requests:    uint64(s.load.requests),
 		Bytes:       s.load.bytes,
 		DiskStalled: s.turn.diskStalled(),
+		Paced:       s.pacer.numQueued(),
 	})
 }
 

@@ -294,7 +294,7 @@ func (s *meter) sentAhead() int {
 // onChunksRead measures the chunks of one task. ahead is the result of sentAhead at its start.
 func (s *meter) onChunksRead(ahead int, chunks [][]byte) {
 	size := func(data []byte) int { return len(data) }
-	s.report(event.LimitSnapshotRate, nil, ahead+sumBeforeLast(chunks, size), s.cfg.SnapshotBytesPerTick)
+	s.report(event.LimitSnapshotRate, nil, ahead+tallyOf(chunks, size).beforeLast, s.cfg.SnapshotBytesPerTick)
 }
 
 // onChunksWriting measures the buffered chunks of a stream, which are about to be written to tables.

@@ -71,6 +71,9 @@ func (s *pacer) tick() {
 	}
 }
 
+// numQueued returns the number of waiting peers.
+func (s *pacer) numQueued() int { return len(s.queue) }
+
 // add serves p at once if the budget allows that, and otherwise queues it.
 func (s *pacer) add(p *peer) {
 	switch {

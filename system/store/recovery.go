@@ -142,7 +142,12 @@ func (s *recovery) onCheckpoint(c *ordealpb.PDCheckpoint) {
 	}
 	s.state.Checkpoint = c
 	s.adoptSettings(c, old)
-	event.Publish(&s.cfg.Events.CheckpointAdopted, event.CheckpointAdopted{Store: s.id(), Checkpoint: c, Tick: s.ticks})
+	event.Publish(&s.cfg.Events.CheckpointAdopted, event.CheckpointAdopted{
+		Store:       s.id(),
+		Checkpoint:  c,
+		Tick:        s.ticks,
+		SplitLimits: s.cfg.splitLimits(),
+	})
 	switch {
 	case s.isRemovedIn(c):
 		s.removed = true

@@ -45,7 +45,11 @@ func (s *pdClient) heartbeatRegion(p *peer) {
 		}
 	}
 	p.reportedDown = len(hb.DownPeers) > 0
-	event.Publish(&s.cfg.Events.RegionHeartbeatBuilt, event.RegionHeartbeatBuilt{Store: s.id(), Heartbeat: hb})
+	event.Publish(&s.cfg.Events.RegionHeartbeatBuilt, event.RegionHeartbeatBuilt{
+		Store:     s.id(),
+		Heartbeat: hb,
+		Progress:  progress,
+	})
 
 	req := &ordealpb.PDRequest{
 		Body:           &ordealpb.PDRequest_RegionHeartbeat{RegionHeartbeat: hb},

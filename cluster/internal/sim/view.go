@@ -45,6 +45,12 @@ func (c *Sim) Machine(node world.NodeID) event.Machine {
 	return m
 }
 
+// DiskUsage implements event.View.
+func (c *Sim) DiskUsage(node world.NodeID) (used, free uint64) {
+	e := c.store(node).engine
+	return e.UsedBytes(), e.FreeBytes()
+}
+
 // Down implements event.View.
 func (c *Sim) Down() map[world.NodeID]time.Duration {
 	down := map[world.NodeID]time.Duration{}
