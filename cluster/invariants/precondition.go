@@ -75,6 +75,14 @@ type storeModel struct {
 	reads map[*ordealpb.Request]uint64
 	// rehearsal describes the next entry that the store applies. Its Report is nil if there is none.
 	rehearsal event.RecoveryRehearsed
+	// health is what the store's heartbeats and messages must reflect.
+	health health
+	// links holds the store's knowledge of other stores, by ID.
+	links map[uint64]*link
+	// upkeep is the state of the store's background work.
+	upkeep upkeep
+	// hot is the region that the store may split because of its load.
+	hot hotRegion
 }
 
 // lineage is the committed history of a region.
@@ -155,6 +163,14 @@ type replica struct {
 	choices []timestampChoice
 	// reporting is what the replica's heartbeats must reflect.
 	reporting reporting
+	// sizing is what the replica has measured of its region's size.
+	sizing sizing
+	// load is the replica's load in its store's current window.
+	load windowLoad
+	// sleep is the state of the replica's latest hibernation.
+	sleep sleep
+	// schedule is the state of the replica's periodic work.
+	schedule schedule
 }
 
 // contact is the knowledge that a replica has of another peer.
@@ -182,7 +198,15 @@ type contact struct {
 func init() { register(watchPreconditions) }
 
 // watchPreconditions checks the decisions of the stores.
-func watchPreconditions(ob *Observer) { newPreconditions(ob).watchDueReports() }
+func watchPreconditions(ob *Observer) {
+	pc := newPreconditions(ob)
+	pc.watchDueReports()
+	pc.watchSizes()
+	pc.watchLoad()
+	pc.watchHealth()
+	pc.watchHibernation()
+	pc.watchDuties()
+}
 
 // newPreconditions returns an empty model that subscribes to the events of ob.
 func newPreconditions(ob *Observer) *preconditions {
@@ -281,6 +305,28 @@ func (r *replica) leads() bool { return r.leaderTerm != r.deposedTerm }
 // isCurrent reports whether r is still in service.
 func (r *replica) isCurrent() bool { return r.store.replicas[r.region.GetId()] == r }
 
+// isActingLeader reports whether r leads, has not seen a later term, and is still a member. Only such a
+// replica does the periodic work of a leader.
+func (pc *preconditions) isActingLeader(r *replica) bool {
+	return r.leads() && pc.mayLead(r) && r.self() != nil
+}
+
+// hasExactClock reports whether ticks equals the store's own clock, which also runs during a
+// suspension.
+func (s *storeModel) hasExactClock() bool { return !s.hasResumed && s.Attempt == 0 && !s.removed }
+
+// onAction calls f for each action of a replica.
+func (pc *preconditions) onAction(topic *event.Topic[event.PeerAction], f func(*replica)) {
+	event.On(topic, func(e event.PeerAction) { pc.withReplica(e.Store, e.Region, f) })
+}
+
+// withReplica calls f with a region's replica on a store, if there is one.
+func (pc *preconditions) withReplica(store world.NodeID, id uint64, f func(*replica)) {
+	if r := pc.replica(store, id); r != nil {
+		f(r)
+	}
+}
+
 // self returns r's entry in its descriptor, or nil if r was removed from the region.
 func (r *replica) self() *metapb.Peer { return region.FindPeer(r.region, uint64(r.store.Store)) }
 
@@ -336,6 +382,7 @@ func (pc *preconditions) trackReplicas() {
 			corruptPeers: map[uint64]uint64{},
 			absorbed:     map[uint64]bool{},
 			reads:        map[*ordealpb.Request]uint64{},
+			links:        map[uint64]*link{},
 		}
 	})
 	event.On(&pc.Ticked, func(e event.Ticked) { pc.stores[e.Store].ticks++ })

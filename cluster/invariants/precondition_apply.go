@@ -28,6 +28,8 @@ type command struct {
 	epoch *metapb.RegionEpoch
 	// admin is nil for data operations.
 	admin *ordealpb.AdminCommand
+	// ops is the number of data operations.
+	ops int
 	// autoLeave is true for the entry with which the Raft library leaves a joint configuration.
 	autoLeave bool
 	// deletesRange is true if an operation deletes a range.
@@ -42,6 +44,8 @@ type prediction struct {
 	void string
 	// region is the descriptor after the entry.
 	region *metapb.Region
+	// command is the entry's command, or nil if the entry is empty or void.
+	command *command
 }
 
 // decode returns the command in a payload with the given hash.
@@ -63,7 +67,7 @@ func (pc *preconditions) decode(p event.Payload, hash uint64) *command {
 	// The store, which is about to decode the same bytes, fails in the same way if they are
 	// invalid.
 	decoded := wire.MustDecode[ordealpb.Command](data)
-	c := &command{epoch: decoded.GetEpoch(), admin: decoded.GetAdmin()}
+	c := &command{epoch: decoded.GetEpoch(), admin: decoded.GetAdmin(), ops: len(decoded.GetOps())}
 	c.deletesRange = slices.ContainsFunc(decoded.GetOps(), func(op *ordealpb.Op) bool {
 		return op.GetKind() == ordealpb.Op_DELETE_RANGE
 	})
@@ -172,6 +176,9 @@ func (pc *preconditions) predict(e event.Applied) {
 		r.lastComplex = e.Index
 	}
 	r.prediction.void = r.objectToCommand(c)
+	if r.prediction.void == "" {
+		r.prediction.command = c
+	}
 	if r.prediction.void == "" && c.admin != nil {
 		r.prediction.region = pc.execute(r, c.admin)
 		r.lineage.advance(r.prediction.region)

@@ -44,13 +44,16 @@ func (s *storeModel) demand(c *check, region uint64, cause string, objection fun
 	s.current.demands = append(s.current.demands, demand{check: c, region: region, cause: cause, objection: objection})
 }
 
-// unless returns the objection if a condition does not hold, and "" otherwise.
-func unless(holds bool, objection string) string {
-	if holds {
-		return ""
+// when returns text if a condition holds, and "" otherwise.
+func when(condition bool, text string) string {
+	if condition {
+		return text
 	}
-	return objection
+	return ""
 }
+
+// unless returns text if a condition does not hold, and "" otherwise.
+func unless(condition bool, text string) string { return when(!condition, text) }
 
 // watchDemands collects the output of each turn, and checks its demands.
 func (pc *preconditions) watchDemands() {

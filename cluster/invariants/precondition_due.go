@@ -27,8 +27,7 @@ func (pc *preconditions) watchDueReports() {
 	event.On(&pc.Load, func(e event.Load) {
 		for _, r := range changed[e.Store] {
 			// The replica may have been destroyed since, or have been lost in a crash during the turn.
-			isCurrent := pc.replica(e.Store, r.region.GetId()) == r && r.self() != nil
-			if isCurrent && pc.mayLead(r) && r.deposedTerm != r.leaderTerm {
+			if pc.replica(e.Store, r.region.GetId()) == r && pc.isActingLeader(r) {
 				pc.verify(checkReportIsPrompt, r, "ended its turn", r.objectToLastReport())
 			}
 		}

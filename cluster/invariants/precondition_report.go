@@ -3,10 +3,10 @@ package invariants
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"ordeal/internal/event"
-	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -17,17 +17,81 @@ import (
 	"ordeal/world"
 )
 
-// PD's decisions are checked against the heartbeats that PD has received, so a wrong heartbeat would
-// excuse a wrong decision. This file compares each heartbeat with the model, field by field. Where a
-// field is an estimate, or depends on what a leader can know, the model gives its bounds.
+// PD's decisions are checked against the heartbeats that PD has received, so a wrong heartbeat
+// would excuse a wrong decision. This file compares each region heartbeat with the model, field by
+// field, and precondition_report_store.go does the same for the reports about a whole store. Where
+// a field is an estimate, or depends on what a leader can know, the model gives its bounds.
 
 var checkReport = newCheck("heartbeat differs from the truth",
-	"A store reports the members, lagging and silent followers, size and traffic of its regions to PD "+
-		"as they are.")
+	"A store reports its own health and space, and the members, lagging and silent followers, size and traffic "+
+		"of its regions, as they are.")
 
-// A region's final size may be reported as up to sizeErrorFactor times the truth, plus sizeErrorBytes. A
-// leader scans again once the writes equal the scanned size, or a few kilobytes, or once short values may
-// have replaced the large ones. A value counts as short below an eighth of those.
+// comparison covers some fields of a report of type R. A test fails if a field has none. Exactly
+// one of objectTo and exempt is set.
+type comparison[R any] struct {
+	// fields lists the names of the fields, separated by spaces.
+	fields string
+	// objectTo returns a field that is wrong, with its value and the expected one, or "".
+	objectTo func(R) string
+	// exempt explains why the fields are not compared.
+	exempt string
+}
+
+// objectToReport returns the first objection of a table of comparisons, or "".
+func objectToReport[R any](table []comparison[R], report R) string {
+	for i := range table {
+		if objectTo := table[i].objectTo; objectTo != nil {
+			if objection := objectTo(report); objection != "" {
+				return objection
+			}
+		}
+	}
+	return ""
+}
+
+// objectToField objects if a field does not have the expected value.
+func objectToField[T comparable](field string, got, want T) string {
+	if got == want {
+		return ""
+	}
+	return fmt.Sprintf("%s is %v, want %v", field, got, want)
+}
+
+// objectToRange objects if a field is outside its bounds.
+func objectToRange[T cmp.Ordered](field string, got, least, most T) string {
+	switch {
+	case least == most:
+		return objectToField(field, got, least)
+	case got < least:
+		return fmt.Sprintf("%s is %v, want at least %v", field, got, least)
+	case got > most:
+		return fmt.Sprintf("%s is %v, want at most %v", field, got, most)
+	}
+	return ""
+}
+
+// regionReport is a region heartbeat with its sender.
+type regionReport struct {
+	pc       *preconditions
+	r        *replica
+	hb       *pdpb.RegionHeartbeatRequest
+	progress []*ordealpb.PeerProgress
+}
+
+// regionHeartbeatFields covers pdpb.RegionHeartbeatRequest, and the ordealpb.PeerProgress that
+// accompanies it.
+var regionHeartbeatFields = []comparison[regionReport]{
+	{fields: "header region leader term", objectTo: regionReport.objectToIdentity},
+	{fields: "down_peers pending_peers", objectTo: regionReport.objectToFollowers},
+	{fields: "peer_id phase snapshot_bytes entries_behind", objectTo: regionReport.objectToProgress},
+	{fields: "approximate_size approximate_keys", objectTo: regionReport.objectToSize},
+	{fields: "interval bytes_written bytes_read keys_written keys_read", objectTo: regionReport.objectToTraffic},
+}
+
+// Overwrites with shorter values make even a correct estimate too high. A region's final size may
+// therefore be reported as up to sizeErrorFactor times the truth, plus sizeErrorBytes: the writes
+// since the last scan may double the estimate, and a value counts as short only below an eighth of
+// the large ones.
 const (
 	sizeErrorFactor = 16
 	sizeErrorBytes  = 16 << 10
@@ -45,24 +109,34 @@ type reporting struct {
 
 // operationCounts counts the operations of a replica.
 type operationCounts struct {
-	// writes counts the written pairs and the deletions, and writtenBytes the keys and values of the
-	// former.
-	writes, writtenBytes uint64
-	// reads counts the executed reads, and gets is at most the number of raw gets that have succeeded.
-	reads, gets uint64
+	// written counts the written pairs and the deletions. read is the sum of amountRead.
+	written, read amount
+	// otherBytes bounds the bytes of those writes that are not stored, such as expected values.
+	otherBytes uint64
 }
 
-// recordRead counts a read that is being executed.
-func (c *operationCounts) recordRead(req *ordealpb.Request) {
-	c.reads++
-	if req.GetGet() != nil {
-		c.gets++
+// amountRead returns the data in the response to a read. The response to a transactional read
+// counts as a whole, and that to a get as one key.
+func amountRead(resp *ordealpb.Response) amount {
+	if txn := resp.GetTxn(); txn != nil {
+		pairs := len(txn.GetScan().GetPairs()) + len(txn.GetBatchGet().GetPairs())
+		return amount{bytes: uint64(wire.Size(txn)), keys: uint64(max(pairs, 1))}
 	}
+	if get := resp.GetGet(); get != nil {
+		return amount{bytes: uint64(len(get.GetValue())), keys: 1}
+	}
+	var read amount
+	for _, kv := range slices.Concat(resp.GetScan().GetKvs(), resp.GetBatchGet().GetPairs()) {
+		read = read.plus(amount{bytes: uint64(len(kv.GetKey()) + len(kv.GetValue())), keys: 1})
+	}
+	return read
 }
 
-// watchReports checks the heartbeats of regions and stores.
+// watchReports checks the heartbeats of regions, and the reports of stores.
 func (pc *preconditions) watchReports() {
 	pc.trackTraffic()
+	pc.trackHealth()
+	pc.watchStoreReports()
 	event.On(&pc.MessageAccepted, func(e event.PeerMessage) {
 		r := pc.replica(e.Store, e.Envelope.GetRegionId())
 		if m, _ := e.Raft.(*raft.Message); r != nil && raft.IsAppendAck(m) {
@@ -71,26 +145,14 @@ func (pc *preconditions) watchReports() {
 	})
 	event.On(&pc.RegionHeartbeatBuilt, func(e event.RegionHeartbeatBuilt) {
 		if r := pc.replica(e.Store, e.Heartbeat.GetRegion().GetId()); r != nil {
-			pc.verify(checkReport, r, "sent PD a heartbeat", pc.objectToHeartbeat(r, e.Heartbeat))
+			report := regionReport{pc: pc, r: r, hb: e.Heartbeat, progress: e.Progress}
+			pc.verify(checkReport, r, "sent PD a heartbeat", objectToReport(regionHeartbeatFields, report))
 			r.reporting.record(e.Heartbeat)
 		}
 	})
 	event.On(&pc.Hibernated, func(e event.Hibernation) {
 		if r := pc.replica(e.Store, e.Region); r != nil && e.Leader {
-			pc.verify(checkReport, r, "hibernated", pc.objectToFinalSize(r))
-		}
-	})
-
-	// A quarantine outlasts restarts, and no event reports its end.
-	quarantines := map[world.NodeID]int{}
-	event.On(&pc.Quarantined, func(e event.Quarantined) { quarantines[e.Store]++ })
-	event.On(&pc.StoreHeartbeatBuilt, func(e event.StoreHeartbeatBuilt) {
-		s := pc.stores[e.Store]
-		pc.countCheck(checkReport)
-		if objection := s.objectToStats(e.Stats, quarantines[e.Store]); objection != "" {
-			pc.fail(checkReport,
-				untimedEvent("%s had %s", phrase.Store(e.Store), phrase.Plural(len(s.replicas), "replica")),
-				pc.eventNow("%s sent PD a heartbeat whose %s", phrase.Store(e.Store), objection))
+			pc.verify(checkReport, r, "hibernated", cmp.Or(objectToIdleTraffic(r.reporting.last), pc.objectToFinalSize(r)))
 		}
 	})
 }
@@ -106,17 +168,17 @@ func (pc *preconditions) trackTraffic() {
 	}
 	event.On(&pc.Wrote, func(e event.Wrote) {
 		counts := countsOf(e.Store, e.Region)
-		counts.writes++
-		counts.writtenBytes += uint64(len(e.Key) + len(e.Value))
+		counts.written = counts.written.plus(amount{bytes: uint64(len(e.Key) + len(e.Value)), keys: 1})
 	})
-	event.On(&pc.Deleted, func(e event.Deleted) { countsOf(e.Store, e.Region).writes++ })
-	event.On(&pc.ReadExecuted, func(e event.ReadExecuted) { countsOf(e.Store, e.Region).recordRead(e.Request) })
-	// A get that meets a corrupt block fails after its execution has begun.
-	event.On(&pc.RequestFailed, func(e event.RequestFailed) {
-		if get := e.Request.GetGet(); get != nil {
-			counts := countsOf(e.Store, get.GetContext().GetRegionId())
-			counts.gets -= min(counts.gets, 1)
-		}
+	event.On(&pc.Deleted, func(e event.Deleted) {
+		counts := countsOf(e.Store, e.Region)
+		counts.written = counts.written.plus(amount{bytes: uint64(len(e.Start)), keys: 1})
+		counts.otherBytes += uint64(len(e.End))
+	})
+	event.On(&pc.Applied, func(e event.Applied) { countsOf(e.Store, e.Region).otherBytes += uint64(len(e.Payload.Data)) })
+	event.On(&pc.ReadServed, func(e event.ReadServed) {
+		counts := countsOf(e.Store, e.Region)
+		counts.read = counts.read.plus(amountRead(e.Response))
 	})
 }
 
@@ -135,31 +197,38 @@ func (rp *reporting) record(hb *pdpb.RegionHeartbeatRequest) {
 	rp.last = hb
 }
 
-// objectToHeartbeat returns a field of a heartbeat of r that is wrong, or "".
-func (pc *preconditions) objectToHeartbeat(r *replica, hb *pdpb.RegionHeartbeatRequest) string {
+// objectToIdentity returns a field about the sender and its region that is wrong, or "".
+func (x regionReport) objectToIdentity() string {
+	r, hb := x.r, x.hb
 	if hb.GetRegion() != r.region {
 		if difference := wire.Difference(hb.GetRegion(), r.region); difference != "" {
 			return "its region is wrong: " + difference
 		}
 	}
+	id := r.store.health.clusterID
 	switch {
 	case hb.GetLeader().GetId() != r.self().GetId():
 		return fmt.Sprintf("its leader is peer %d, want %d", hb.GetLeader().GetId(), r.self().GetId())
-	case hb.GetTerm() != r.leaderTerm:
-		return fmt.Sprintf("its term is %d, want %d", hb.GetTerm(), r.leaderTerm)
+	case id != 0 && hb.GetHeader().GetClusterId() != id:
+		return fmt.Sprintf("its cluster_id is %d, want %d", hb.GetHeader().GetClusterId(), id)
 	}
-	for _, m := range r.region.GetPeers() {
-		if objection := cmp.Or(r.objectToDownPeer(hb, m), pc.objectToPendingPeer(r, hb, m)); objection != "" {
+	return objectToField("its term", hb.GetTerm(), r.leaderTerm)
+}
+
+// objectToFollowers returns a member that is wrongly listed or omitted as down or pending, or "".
+func (x regionReport) objectToFollowers() string {
+	for _, m := range x.r.region.GetPeers() {
+		if objection := cmp.Or(x.r.objectToDownPeer(x.hb, m), x.pc.objectToPendingPeer(x.r, x.hb, m)); objection != "" {
 			return objection
 		}
 	}
-	return r.objectToTraffic(hb)
+	return ""
 }
 
 // objectToDownPeer returns the reason that hb must or must not list the member m as down, or "". A
-// hibernating leader judges its followers by their stores, which is not modeled.
+// hibernating leader judges its followers by their stores.
 func (r *replica) objectToDownPeer(hb *pdpb.RegionHeartbeatRequest, m *metapb.Peer) string {
-	if r.hibernating || r.store.hasResumed {
+	if !r.store.hasExactClock() {
 		return ""
 	}
 	down := xslices.Find(hb.GetDownPeers(), func(s *pdpb.PeerStats) bool { return s.GetPeer().GetId() == m.GetId() })
@@ -169,6 +238,10 @@ func (r *replica) objectToDownPeer(hb *pdpb.RegionHeartbeatRequest, m *metapb.Pe
 	silenceMax := r.store.ticks
 	if accepted := getOrCreate(r.contacts, m.GetId()).raftTick; accepted > r.activeSince {
 		silenceMax -= accepted
+	}
+	if l := r.store.link(m.GetStoreId()); r.hibernating && m.GetId() != r.self().GetId() {
+		silenceMin = r.store.ticks - max(l.provenAt, r.sleep.since)
+		silenceMax = r.store.ticks - l.provenAt
 	}
 	switch limit := r.store.DownPeerTicks; {
 	case down == nil && silenceMin > limit:
@@ -198,7 +271,7 @@ func (s *storeModel) seconds(ticks uint64) uint64 {
 // objectToPendingPeer returns the reason that hb must or must not list the member m as pending, or "".
 // Between needing a snapshot and having the whole log, a follower may be either.
 func (pc *preconditions) objectToPendingPeer(r *replica, hb *pdpb.RegionHeartbeatRequest, m *metapb.Peer) string {
-	isListed := xslices.Find(hb.GetPendingPeers(), func(p *metapb.Peer) bool { return p.GetId() == m.GetId() }) != nil
+	isListed := isListedAsPending(hb, m)
 	if m.GetId() == r.self().GetId() {
 		if isListed {
 			return "pending_peers includes the leader"
@@ -211,36 +284,112 @@ func (pc *preconditions) objectToPendingPeer(r *replica, hb *pdpb.RegionHeartbea
 		return fmt.Sprintf("pending_peers lacks peer %d, whose log ends at index %d; the leader's starts after %d",
 			m.GetId(), last, r.truncated)
 	}
-	hasWholeLog := getOrCreate(r.contacts, m.GetId()).acknowledged == logPosition{index: r.last, term: r.leaderTerm}
-	if isListed && hasWholeLog {
+	if isListed && r.isCaughtUp(m) {
 		return fmt.Sprintf("pending_peers includes peer %d, which has acknowledged the last entry, %d", m.GetId(), r.last)
 	}
 	return ""
 }
 
-// objectToTraffic returns a field of hb about the region's traffic that is wrong, or "".
-func (r *replica) objectToTraffic(hb *pdpb.RegionHeartbeatRequest) string {
-	rp := &r.reporting
-	from, to := hb.GetInterval().GetStartTimestamp(), hb.GetInterval().GetEndTimestamp()
-	if !rp.isCounting || !rp.isNewInterval(hb) || to <= 1 || r.store.hasResumed {
-		return ""
-	}
-	switch want := rp.traffic; {
-	case from != rp.last.GetInterval().GetEndTimestamp() || to != r.store.seconds(r.store.ticks):
-		return fmt.Sprintf("its interval is %d s to %d s, want %d s to %d s",
-			from, to, rp.last.GetInterval().GetEndTimestamp(), r.store.seconds(r.store.ticks))
-	case hb.GetKeysWritten() != want.writes:
-		return fmt.Sprintf("keys_written is %d, want %d", hb.GetKeysWritten(), want.writes)
-	case hb.GetBytesWritten() < want.writtenBytes:
-		return fmt.Sprintf("bytes_written is %d, want at least %d", hb.GetBytesWritten(), want.writtenBytes)
-	case want.writes == 0 && hb.GetBytesWritten() > 0:
-		return fmt.Sprintf("bytes_written is %d, want 0", hb.GetBytesWritten())
-	case want.reads == 0 && hb.GetKeysRead()+hb.GetBytesRead() > 0:
-		return fmt.Sprintf("keys_read is %d and bytes_read is %d, want 0", hb.GetKeysRead(), hb.GetBytesRead())
-	case hb.GetKeysRead() < want.gets:
-		return fmt.Sprintf("keys_read is %d, want at least %d", hb.GetKeysRead(), want.gets)
+// isListedAsPending reports whether hb lists the member m as pending.
+func isListedAsPending(hb *pdpb.RegionHeartbeatRequest, m *metapb.Peer) bool {
+	return slices.ContainsFunc(hb.GetPendingPeers(), func(p *metapb.Peer) bool { return p.GetId() == m.GetId() })
+}
+
+// isCaughtUp reports whether the member m has acknowledged the last entry of the leader r.
+func (r *replica) isCaughtUp(m *metapb.Peer) bool {
+	return getOrCreate(r.contacts, m.GetId()).acknowledged == logPosition{index: r.last, term: r.leaderTerm}
+}
+
+// objectToProgress returns a field about the progress of a pending peer or a learner that is wrong,
+// or "".
+func (x regionReport) objectToProgress() string {
+	r := x.r
+	for _, m := range r.region.GetPeers() {
+		p := xslices.Find(x.progress, func(p *ordealpb.PeerProgress) bool { return p.GetPeerId() == m.GetId() })
+		isPending := isListedAsPending(x.hb, m)
+		isLearner := m.GetRole() == metapb.PeerRole_Learner && m.GetId() != r.self().GetId()
+		c := getOrCreate(r.contacts, m.GetId())
+		isStreaming := p.GetPhase() == ordealpb.PeerProgress_SNAPSHOT
+		switch isInLog := p.GetPhase() == ordealpb.PeerProgress_LOG; {
+		case (p != nil) != (isPending || isLearner):
+			return objectToField(fmt.Sprintf("the presence of peer %d's progress", m.GetId()), p != nil, p == nil)
+		case p == nil:
+		case isStreaming && c.streamNeeded == 0:
+			return fmt.Sprintf("the phase of peer %d is %v, but it was never sent a snapshot", m.GetId(), p.GetPhase())
+		case !isStreaming && (isInLog == isPending || p.GetSnapshotBytes() > 0):
+			return fmt.Sprintf("the progress of peer %d is {%v}, although its being pending is %t", m.GetId(), p, isPending)
+		case isInLog && c.acknowledged.term == r.leaderTerm:
+			least := r.last - min(r.last, x.pc.extentOf(r.region.GetId(), m).last)
+			most := r.last - min(r.last, c.acknowledged.index)
+			if objection := objectToRange("entries_behind", p.GetEntriesBehind(), least, most); objection != "" {
+				return fmt.Sprintf("for peer %d, %s", m.GetId(), objection)
+			}
+		}
 	}
 	return ""
+}
+
+// objectToSize returns a field about the region's size that is wrong, or "". After a scan, the size
+// is the result of the scan plus all later writes.
+func (x regionReport) objectToSize() string {
+	z, size, keys := &x.r.sizing, x.hb.GetApproximateSize(), x.hb.GetApproximateKeys()
+	if z.isPartial && x.r.store.tracksSizes() {
+		return cmp.Or(objectToField("approximate_size", size, 0), objectToField("approximate_keys", keys, 0))
+	}
+	if z.basis != basisScan {
+		return ""
+	}
+	want := z.scanned.plus(z.later.amount)
+	// PD does not split a region with one key, however often that key is overwritten.
+	if z.scanned.keys == 1 && want.keys > 1 {
+		_, total, isKnown := x.pc.dataOf(x.r)
+		mayBeSole := keys == 1 && (!isKnown || total.keys <= 1)
+		if mayBeSole || (isKnown && total.keys == 1 && z.isQuiet && z.later.deletions == 0) {
+			want.keys = 1
+		}
+	}
+	return cmp.Or(
+		objectToField("approximate_size", size, max(want.bytes, 1)),
+		objectToField("approximate_keys", keys, want.keys))
+}
+
+// objectToIdleTraffic objects if the heartbeat of a hibernating leader, which may be nil, has any
+// traffic.
+func objectToIdleTraffic(hb *pdpb.RegionHeartbeatRequest) string {
+	total := hb.GetBytesWritten() + hb.GetBytesRead() + hb.GetKeysWritten() + hb.GetKeysRead()
+	return objectToField("the traffic in its last heartbeat", total, 0)
+}
+
+// objectToTraffic returns a field about the region's traffic that is wrong, or "".
+func (x regionReport) objectToTraffic() string {
+	r, hb, rp := x.r, x.hb, &x.r.reporting
+	from, to := hb.GetInterval().GetStartTimestamp(), hb.GetInterval().GetEndTimestamp()
+	now, length := r.store.seconds(r.store.ticks), uint64(r.store.TrafficInterval/time.Second)
+	// The first interval starts with the first heartbeat after an election or a split.
+	counted := max(r.activeSince, r.changedTick)
+	switch {
+	case !r.store.hasExactClock():
+		return ""
+	case r.hibernating:
+		return objectToIdleTraffic(hb)
+	case to == 0 && counted > 0 && now-r.store.seconds(counted) > length:
+		return fmt.Sprintf("it has no interval after %d s, want one of %d s", now-r.store.seconds(counted), length)
+	case !rp.isCounting || to <= 1:
+		return ""
+	case !rp.isNewInterval(hb) && now-to >= length:
+		return fmt.Sprintf("its interval still ends at %d s, want %d s", to, now)
+	case !rp.isNewInterval(hb):
+		return ""
+	case from != rp.last.GetInterval().GetEndTimestamp() || to != now || to-from < length:
+		return fmt.Sprintf("its interval is %d s to %d s, want %d s to %d s, and at least %d s",
+			from, to, rp.last.GetInterval().GetEndTimestamp(), now, length)
+	}
+	want := rp.traffic
+	return cmp.Or(
+		objectToField("keys_written", hb.GetKeysWritten(), want.written.keys),
+		objectToRange("bytes_written", hb.GetBytesWritten(), want.written.bytes, want.written.bytes+want.otherBytes),
+		objectToField("keys_read", hb.GetKeysRead(), want.read.keys),
+		objectToField("bytes_read", hb.GetBytesRead(), want.read.bytes))
 }
 
 // objectToFinalSize returns the reason that the leader r must not leave PD with its latest report of the
@@ -248,14 +397,14 @@ func (r *replica) objectToTraffic(hb *pdpb.RegionHeartbeatRequest) string {
 // is the result of a scan plus all later writes, and so an upper bound.
 func (pc *preconditions) objectToFinalSize(r *replica) string {
 	hb := r.reporting.last
-	if hb.GetApproximateSize() == 0 || !r.store.MeasuresSizes || !pc.tracksDataAt(r.region, r.applied.index) {
+	if hb.GetApproximateSize() == 0 || !r.store.MeasuresSizes {
 		return ""
 	}
-	keys, _ := pc.pairsIn(keysOf(r.region))
-	size := xslices.Sum(keys, func(key string) uint64 {
-		p, _ := pc.pairs.Get(key)
-		return uint64(p.size)
-	})
+	_, total, isKnown := pc.dataOf(r)
+	if !isKnown {
+		return ""
+	}
+	size := total.bytes
 	if hb.GetApproximateSize() < size {
 		return fmt.Sprintf("its last approximate_size is %d, want at least %d", hb.GetApproximateSize(), size)
 	}
@@ -263,27 +412,9 @@ func (pc *preconditions) objectToFinalSize(r *replica) string {
 		return fmt.Sprintf("its last approximate_size is %d for %d bytes of data, want at most %d",
 			hb.GetApproximateSize(), size, most)
 	}
-	// In a transactional store, a key has several pairs. No count is reported if it is uncertain.
-	if got := hb.GetApproximateKeys(); !r.store.Txn && got != 0 && got < uint64(len(keys)) {
-		return fmt.Sprintf("its last approximate_keys is %d, want at least %d", got, len(keys))
-	}
-	return ""
-}
-
-// objectToStats returns a field of a heartbeat of the store that is wrong, or "". Up to
-// quarantines further replicas may occupy their ranges without being in service.
-func (s *storeModel) objectToStats(stats *pdpb.StoreStats, quarantines int) string {
-	least, most := len(s.replicas), len(s.replicas)+quarantines
-	switch count := int(stats.GetRegionCount()); {
-	case stats.GetStoreId() != uint64(s.Store):
-		return fmt.Sprintf("store_id is %d, want %d", stats.GetStoreId(), s.Store)
-	case count < least || count > most:
-		return fmt.Sprintf("region_count is %d, want %d to %d", count, least, most)
-	case stats.GetCapacity() != s.CapacityBytes:
-		return fmt.Sprintf("capacity is %d, want %d", stats.GetCapacity(), s.CapacityBytes)
-	}
-	if left := s.CapacityBytes - min(s.CapacityBytes, stats.GetUsedSize()); stats.GetAvailable() > left {
-		return fmt.Sprintf("available is %d, want at most the unused capacity of %d", stats.GetAvailable(), left)
+	// No count is reported if it is uncertain.
+	if got := hb.GetApproximateKeys(); got != 0 && got < total.keys {
+		return fmt.Sprintf("its last approximate_keys is %d, want at least %d", got, total.keys)
 	}
 	return ""
 }

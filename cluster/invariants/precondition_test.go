@@ -49,6 +49,7 @@ func newFixture() fixture {
 			MessagesPerTurnMax: 2,
 			LeaseReads:         true,
 			Txn:                true,
+			Background:         event.Background{TrafficInterval: 2 * time.Second},
 		})
 		for id := uint64(leftID); id <= rightID; id++ {
 			members := []*metapb.Peer{peerOn(1, 10*id+1), peerOn(2, 10*id+2), peerOn(3, 10*id+3)}
