@@ -44,7 +44,7 @@ var (
 	}
 	// observingCalls are the calls in the other files that do the same.
 	observingCalls = []string{
-		"event.Publish(", "event.HasSubscribers(", ".recordPeerState(", ".meter.", ".publishMeasured(", ".measureLog(",
+		"event.Publish(", "event.HasSubscribers(", ".publish", ".recordPeerState(", ".meter.", ".measureLog(",
 	}
 	// searchArgs are the arguments of the README's command. Its failures are not shrunk, and the cases
 	// that it would run first are left out.
