@@ -66,6 +66,8 @@ var (
 	LimitHashes          = declareLimit("Store.HashesMax", "hashes in progress")
 	LimitHashBytes       = declareLimit("Store.HashBytesPerTick", "bytes hashed in one tick")
 	LimitSizeScanBytes   = declareLimit("Store.SplitCheckBytesPerTick", "bytes read in one tick to measure regions")
+	LimitRegionBytes     = declareLimit("Store.Stores.RegionSplitBytes", "bytes in a region that accepts new data")
+	LimitRegionKeys      = declareLimit("Store.Stores.RegionSplitKeys", "keys in a region that accepts new data")
 	LimitSplitCandidates = declareLimit("Store.SplitCandidatesMax", "candidates for split keys")
 
 	LimitSnapshotsSending   = declareLimit("Store.SnapshotsSendingMax", "outgoing snapshots")
@@ -80,6 +82,7 @@ var (
 	LimitSenderSilence   = declareLimit("Store.ElectionTicks", "ticks of waiting for the sender of a snapshot")
 	LimitReceiverSilence = declareLimit("Store.ElectionTicks", "ticks of waiting for the receiver of a snapshot")
 	LimitReadWait        = declareLimit("Store.ElectionTicks", "ticks of waiting for the index of a read")
+	LimitWriteWait       = declareLimit("Store.ElectionTicks", "ticks of waiting for the result of a write")
 
 	LimitPDLogEntries     = declareLimit("PD.LogEntriesMax", "applied entries in the log")
 	LimitPDLogBytes       = declareLimit("PD.LogBytesMax", "bytes of applied entries in the log")

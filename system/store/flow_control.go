@@ -63,7 +63,7 @@ func (s *operations) admit(p *peer, req *request) *errorpb.Error {
 		l.requests++
 		l.bytes += cost
 	}
-	s.meter.onAdmitted(p)
+	s.meter.onAdmitted(p, req)
 	return nil
 }
 

@@ -2,11 +2,13 @@ package store
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
 	"ordeal/internal/version"
 	"ordeal/internal/xslices"
 	"ordeal/raft"
@@ -171,10 +173,19 @@ func (s *meter) beforeTick(p *peer) {
 	}
 }
 
-// afterTick measures the wait of the oldest confirmed read that p's tick has not ended.
+// afterTick measures the waits of the oldest requests that p's tick has not ended.
 func (s *meter) afterTick(p *peer) {
 	if len(p.confirmed) > 0 {
 		s.report(event.LimitReadWait, p, int(s.ticks-p.confirmed[0].since), s.cfg.ElectionTicks-1)
+	}
+	waited := func(req *request) {
+		s.report(event.LimitWriteWait, p, int(s.ticks-req.admittedTick), writeElections*s.cfg.ElectionTicks-1)
+	}
+	if len(p.ops) > 0 {
+		waited(&p.ops[0].req)
+	}
+	if len(p.pending) > 0 && len(p.pending[0].ops) > 0 {
+		waited(&p.pending[0].ops[0].req)
 	}
 }
 
@@ -189,9 +200,22 @@ func (s *meter) onSizeScanned(p *peer, bytes int) {
 	s.report(event.LimitSplitCandidates, p, len(p.size.scan.splitCandidates), s.cfg.SplitCandidatesMax)
 }
 
-// onAdmitted measures the requests of a peer that has accepted one.
-func (s *meter) onAdmitted(p *peer) {
+// onAdmitted measures the requests and the size of a peer that has accepted a request.
+func (s *meter) onAdmitted(p *peer, req *request) {
 	s.report(event.LimitRegionRequests, p, p.load.requests, s.cfg.regionWaitingMax())
+
+	// A region may grow to one and a half times a limit while its split is possible, and under way.
+	patience := uint64(backpressureElections * s.cfg.ElectionTicks)
+	isSplitting := len(p.size.cuts) > 0 && s.ticks-p.size.cutsTick < patience && s.pd.ticksSinceResponse() < patience
+	if !isSplitting || region.IsJoint(p.region) || !addsData(req.body) {
+		return
+	}
+	if limit := int(s.cfg.RegionSplitBytes); limit > 0 {
+		s.report(event.LimitRegionBytes, p, int(p.size.bytes), limit+limit/2)
+	}
+	if limit := int(s.cfg.RegionSplitKeys); limit > 0 {
+		s.report(event.LimitRegionKeys, p, int(p.size.keys), limit+limit/2)
+	}
 }
 
 // onReadStarted measures the reads of a peer whose group has accepted one.
@@ -324,5 +348,66 @@ func (s *meter) onIngested(p *peer, in *incomingSnapshot) {
 func (s *meter) onChunksStored(in *incomingSnapshot) {
 	if in.tables == nil && s.ClusterVersion() >= version.V2 {
 		s.report(event.LimitSnapshotMemory, s.peers[in.region], in.bytes, s.cfg.SnapshotIngestBytes)
+	}
+}
+
+// A log may exceed its limits while its compaction is in flight, or cannot be proposed. The meter
+// therefore measures a log only at the ticks at which its leader decides to leave it as it is.
+
+// onCompacting records that a leader tries to compact its log in this tick.
+func (s *meter) onCompacting(p *peer) { s.tickWork.compacting = p }
+
+// onLogChecked measures the log of a leader that has just checked whether to compact it.
+func (s *meter) onLogChecked(p *peer) {
+	if !s.isOn() || s.tickWork.compacting == p {
+		return
+	}
+	cfg := &s.cfg
+	applied, truncated := p.applied.Index, p.group.Truncated().Index
+	// Every follower that is not abandoned has the entries up to acknowledged. Those that still make
+	// progress have the entries up to advancing.
+	acknowledged, advancing := applied, applied
+	factor := uint64(1)
+	for _, f := range p.retention.followers {
+		if max(f.match, f.snapshot) < f.abandonedAt {
+			continue
+		}
+		has := max(f.match, f.snapshot, truncated)
+		acknowledged = min(acknowledged, has)
+		if s.ticks-f.progressTick < uint64(cfg.LogGraceTicks) {
+			advancing = min(advancing, has)
+		}
+		if f.snapshot > f.match {
+			factor = snapshotGrace
+		}
+	}
+	bytesThrough := func(index uint64) int { return int(p.group.LogBytes() - p.group.LogBytesAfter(index)) }
+	s.report(event.LimitUnneededEntries, p, int(acknowledged-truncated), int(cfg.LogCompactEntries))
+	s.report(event.LimitUnneededBytes, p, bytesThrough(acknowledged), int(cfg.LogCompactBytes))
+
+	// A leader does not compact for a small gain, so each bound has that much slack.
+	entriesMax := factor*cfg.LogEntriesMax + cfg.LogEntriesMax/compactDivisor
+	s.report(event.LimitRetainedEntries, p, int(applied-truncated), int(entriesMax))
+	if slack := min(cfg.LogCompactBytes, cfg.LogRetainBytes) / compactDivisor; bytesThrough(advancing) > int(slack) {
+		allowance := max(cfg.LogRetainBytes, p.size.bytes+p.retention.splitBytes)
+		s.report(event.LimitRetainedBytes, p, int(p.group.LogBytes()), int(factor*allowance+slack))
+	}
+}
+
+// onVictimSelected measures the cost of the peers' logs, if the store leaves them as they are
+// although it could shorten the largest.
+func (s *meter) onVictimSelected(peers []*peer) {
+	if !s.isOn() || s.logs.victim != 0 || len(peers) == 0 {
+		return
+	}
+	cost := func(p *peer) int {
+		if p.destroyed {
+			return 0
+		}
+		return int(p.group.LogBytes() + (p.group.LastIndex()-p.group.Truncated().Index)*entryCharge)
+	}
+	largest := slices.MaxFunc(peers, func(a, b *peer) int { return cost(a) - cost(b) })
+	if !largest.destroyed && s.logs.canShorten(largest) {
+		s.report(event.LimitLogBudget, nil, xslices.Sum(peers, cost), int(s.cfg.LogStoreBytesMax))
 	}
 }

@@ -40,7 +40,7 @@ var (
 	// code would not be a bug of the store.
 	observingFiles = []string{
 		"audit.go", "coverage.go", "events.go", "failpoints.go", "held_apply.go", "inspect.go", "logger.go",
-		"meter.go", "meter_log.go", "mock_follower.go", "publish.go", "summary.go", "twin.go",
+		"meter.go", "mock_follower.go", "publish.go", "summary.go", "twin.go",
 	}
 	// observingCalls are the calls in the other files that do the same.
 	observingCalls = []string{

@@ -38,8 +38,8 @@ var unmeasuredLimits = map[string]string{
 		PD.Settings.Merging.RegionKeysMax PD.Settings.Merging.LoadMax PD.Settings.Limits.OperatorsMax
 		PD.Settings.Limits.OperatorsPerStoreMax PD.Settings.Limits.LeaderTransfersMax
 		PD.Settings.Limits.LeaderTransfersPerStoreMax`,
-	"the checks of sizes, of the pace and of idle disks": `
-		Store.Stores.RegionSplitBytes Store.Stores.RegionSplitKeys Store.WakesPerTick Store.LogIdleBytes`,
+	"the checks of wake-ups and of idle disks": `
+		Store.WakesPerTick Store.LogIdleBytes`,
 	"etcd's raft, which enforces them": `
 		Store.Append.InflightBytes Store.Append.InflightMessages Store.Append.UncommittedBytes`,
 	"nothing, because they select a behavior and bound no quantity": `
