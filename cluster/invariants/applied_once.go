@@ -37,7 +37,7 @@ func watchAppliedOnce(ob *Observer) {
 	transactional := false              // transactional commands may be retried
 	event.On(&ob.TxnApplied, func(event.TxnApplied) { transactional = true })
 	event.On(&ob.Wrote, func(e event.Wrote) {
-		if len(e.Value) == 0 || transactional {
+		if len(e.Value) == 0 || transactional || ob.ValuesRepeat {
 			return // such values can be written more than once
 		}
 		location := writeLocation{region: e.Region, index: e.Index}

@@ -27,6 +27,8 @@ type Observer struct {
 	View event.View
 	// Limits holds the bounds for the liveness checks.
 	Limits Limits
+	// ValuesRepeat must be set if clients may write the same value to a key twice.
+	ValuesRepeat bool
 
 	// now returns the timestamp for violations. It may be nil.
 	now func() world.Time

@@ -13,7 +13,6 @@ import (
 	"ordeal/cluster"
 	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/internal/event"
 	"ordeal/internal/testutil"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
@@ -165,12 +164,7 @@ func runParity(t *testing.T, row parityScenario, seed uint64) {
 	watch := state.NewObserver(w, 1)
 	cfg := row.config()
 	cfg.Store.Events = watch.Stores
-	// clients retry writes, so values repeat
-	watch.Stores.Wrote = event.Topic[event.Wrote]{}
-	// without Wrote events, the expected data is unknown
-	watch.Stores.SnapshotBuilt = event.Topic[event.Data]{}
-	watch.Stores.SnapshotDataApplied = event.Topic[event.Data]{}
-	watch.Stores.Recovered = event.Topic[event.Data]{}
+	watch.Invariants.ValuesRepeat = true // clients retry writes
 	c, err := clustersim.New(w, cfg)
 	require.NoError(t, err)
 	r := &parityRun{t: t, row: row, w: w, c: c, watch: watch}
