@@ -64,6 +64,8 @@ type requester struct {
 	injector *nemesis.Injector
 	// lastSnapshot is the time at which a store last applied a snapshot.
 	lastSnapshot world.Time
+	// lastRedirect is the time at which a store last reached a member of PD that does not lead.
+	lastRedirect world.Time
 	// current collects the events of the attempt in progress. It is nil between attempts.
 	current *attempt
 }
@@ -116,6 +118,11 @@ func (r *Set) runHealthyRequests(step *harness.StepRun) {
 func (rq *requester) watch(sc state.Script) {
 	stores := sc.Observer.Stores
 	event.On(&stores.SnapshotApplied, func(event.SnapshotApplied) { rq.lastSnapshot = sc.World.Now() })
+	event.On(&stores.PacketReceived, func(e event.PacketReceived) {
+		if e.Packet.GetPd().GetNotLeader() != nil {
+			rq.lastRedirect = sc.World.Now()
+		}
+	})
 	onTimeout := func(e event.TimedOut) {
 		if rq.current != nil {
 			rq.current.timeouts = append(rq.current.timeouts, e)
@@ -221,6 +228,11 @@ func describeTimeout(sc state.Script, e event.TimedOut) phrase.Text {
 
 // makeAttempt makes a request once, and waits until the cluster is quiescent.
 func (rq *requester) makeAttempt(sc state.Script, request nemesis.Fault) *attempt {
+	// After one lost heartbeat, a store tries the other members of PD, each for two heartbeats.
+	search := sc.Knobs.Ticks(2 * sc.Knobs.Store.StoreHeartbeatTicks)
+	sc.Poll(time.Duration(sc.Knobs.PDs+1)*search, search/4, func() bool {
+		return rq.lastRedirect == 0 || sc.World.Now().Sub(rq.lastRedirect) > search
+	})
 	a := &attempt{messages: map[string]uint64{}}
 	rq.current = a
 	const limit = 2 * state.DrainTimeout
