@@ -171,6 +171,8 @@ type replica struct {
 	sleep sleep
 	// schedule is the state of the replica's periodic work.
 	schedule schedule
+	// following describes how the replica keeps up with its leader.
+	following following
 }
 
 // contact is the knowledge that a replica has of another peer.
@@ -206,6 +208,7 @@ func watchPreconditions(ob *Observer) {
 	pc.watchHealth()
 	pc.watchHibernation()
 	pc.watchDuties()
+	pc.watchFollowers()
 }
 
 // newPreconditions returns an empty model that subscribes to the events of ob.

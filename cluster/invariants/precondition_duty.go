@@ -149,6 +149,8 @@ type upkeep struct {
 	heartbeatAt, measuredAt, lookedUpAt uint64
 	// pdBlockedAt is the last time at which the store may have been unable to call PD.
 	pdBlockedAt uint64
+	// pacedAt is the last time at which a peer waited for the pacer.
+	pacedAt uint64
 	// reshapedAt is the last time at which a peer was created or destroyed, which shifts the turns
 	// of the hibernating peers.
 	reshapedAt uint64

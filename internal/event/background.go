@@ -27,7 +27,7 @@ type Background struct {
 	HeartbeatTicks, StoreHeartbeatTicks, RegionHeartbeatTicks uint64
 	HibernateTicks, HibernateReportTicks, WakesPerTick        uint64
 	SplitCheckTicks, SplitCandidatesMax                       uint64
-	ConsistencyCheckTicks, PDCallTicks                        uint64
+	ConsistencyCheckTicks, PDCallTicks, StaleCheckTicks       uint64
 	LoadSplitRequests, LoadSplitBytes                         uint64
 	LoadSplitPercent, LoadSplitTicks                          uint64
 	TrafficInterval                                           time.Duration

@@ -329,6 +329,7 @@ func (c *Config) background() event.Background {
 		SplitCheckTicks:       uint64(c.SplitCheckTicks),
 		SplitCandidatesMax:    uint64(c.SplitCandidatesMax),
 		ConsistencyCheckTicks: uint64(c.ConsistencyCheckTicks),
+		StaleCheckTicks:       uint64(c.StaleCheckTicks),
 		PDCallTicks:           pdCallTicks,
 		LoadSplitRequests:     c.LoadSplitRequests,
 		LoadSplitBytes:        c.LoadSplitBytes,

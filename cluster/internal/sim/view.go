@@ -51,6 +51,9 @@ func (c *Sim) DiskUsage(node world.NodeID) (used, free uint64) {
 	return e.UsedBytes(), e.FreeBytes()
 }
 
+// IsReady implements event.View.
+func (c *Sim) IsReady(node world.NodeID) bool { return c.store(node).store.CheckCaughtUp() == nil }
+
 // Down implements event.View.
 func (c *Sim) Down() map[world.NodeID]time.Duration {
 	down := map[world.NodeID]time.Duration{}
