@@ -45,7 +45,8 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 			// A restart would hide leaks and wrong state in memory from the checks above.
 			r.Ending(handle.LeaderRotation()),
 			r.Ending(handle.PowerLoss()),
-			// These two leave the cluster unfit for all earlier parts.
+			// These leave the cluster unfit for all earlier parts.
+			r.WithoutLoad(steps.SplitLimits),
 			r.WithoutLoad(steps.RealSize),
 			r.WithoutLoad(steps.Disaster),
 		),

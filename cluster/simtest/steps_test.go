@@ -27,7 +27,9 @@ import (
 func TestEveryStepIsChosen(t *testing.T) {
 	t.Parallel()
 	missing := map[string]bool{}
-	quiet := []steps.Kind{steps.HealedCalls, steps.HealthyRequests, steps.Overload, steps.RealSize, steps.Disaster}
+	quiet := []steps.Kind{
+		steps.HealedCalls, steps.HealthyRequests, steps.Overload, steps.SplitLimits, steps.RealSize, steps.Disaster,
+	}
 	for _, k := range slices.Concat(steps.DuringSchedule, steps.AfterSchedule, quiet) {
 		require.False(t, missing[k.Name], "duplicate kind %s", k.Name)
 		require.NoError(t, nemesis.Selection(slices.Concat(k.Needs, k.Uses)).Check(), k.Name)

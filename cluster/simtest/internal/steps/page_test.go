@@ -18,7 +18,7 @@ func TestStepsPage(t *testing.T) {
 	quoted := func(names []string) string {
 		return xslices.Join(names, ", ", func(name string) string { return "`" + name + "`" })
 	}
-	quiet := []Kind{HealedCalls, HealthyRequests, Overload, RealSize, Disaster}
+	quiet := []Kind{HealedCalls, HealthyRequests, Overload, SplitLimits, RealSize, Disaster}
 	var text strings.Builder
 	for i, k := range slices.Concat(DuringSchedule, AfterSchedule, quiet) {
 		step := nemesis.Step{Concurrent: i < len(DuringSchedule)}

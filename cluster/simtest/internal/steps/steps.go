@@ -237,6 +237,19 @@ var (
 		takesReplica: true,
 		run:          (*Set).runOverload,
 	}
+	// SplitLimits leaves more regions behind, which would make the other steps slower.
+	SplitLimits = Kind{
+		StepKind: harness.StepKind{
+			Name:   "split-limits",
+			About:  "the limit on the keys of a region drops far below the size of a region that is being written",
+			Once:   true,
+			PerRun: 0.25,
+			Needs:  []string{"split/single"},
+		},
+		requires: []precondition{hasFewRegions},
+		never:    hasRealSize.holds,
+		run:      (*Set).lowerSplitLimit,
+	}
 	// RealSize leaves slow links behind.
 	RealSize = Kind{
 		StepKind: harness.StepKind{
@@ -256,7 +269,7 @@ var (
 			Name:   DisasterVariant,
 			About:  "any number of stores, PD's data, or both are lost under load, and an operator recovers",
 			Once:   true,
-			PerRun: 0.27,
+			PerRun: 0.18,
 			Needs:  []string{DisasterVariant},
 			Uses: []string{
 				"partition/store", "conf-change/simple", "conf-change/replace", "split/single", "merge",
