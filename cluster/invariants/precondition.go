@@ -246,15 +246,19 @@ func newPreconditions(ob *Observer) *preconditions {
 // verify counts a check of r's decision, and records a violation if the objection is not empty.
 func (pc *preconditions) verify(c *check, r *replica, decision, objection string) {
 	pc.countCheck(c)
-	if objection == "" {
-		return
+	if objection != "" {
+		pc.accuse(c, r, decision+", although "+objection)
 	}
+}
+
+// accuse records a violation by r. The predicate completes the sentence "the store ...".
+func (pc *preconditions) accuse(c *check, r *replica, predicate string) {
 	actor := phrase.Format("the store").Briefly("in %s, %s",
 		phrase.Region(r.region.GetId()), phrase.Store(r.store.Store))
 	pc.fail(c,
 		untimedEvent("%s had %s at applied index %d", phrase.Store(r.store.Store),
 			names.Describe(r.region), r.applied.index).asDetail(),
-		pc.eventNow("%s %s, although %s", actor, decision, objection))
+		pc.eventNow("%s %s", actor, predicate))
 }
 
 // verifyStore is like verify, for a decision that needs no initialized replica.

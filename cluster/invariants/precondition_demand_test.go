@@ -189,7 +189,7 @@ func TestOutgoingStreams(t *testing.T) {
 	loses := func(round uint32) action {
 		return isTold(&ordealpb.SnapshotAck{Next: 1, Gap: &ordealpb.SnapshotGap{From: 1, To: 2, Round: round}})
 	}
-	expectObjection(t, checkStream, "not repeated the chunks [1]", opens, sends(0, 1, 2),
+	expectObjection(t, checkStream, "not repeated chunk 1", opens, sends(0, 1, 2),
 		loses(1), sends(1), finishesTurn, loses(1), finishesTurn, loses(2), finishesTurn)
 	expectObjection(t, checkStream, "chunk 1 was sent before", opens, sends(0, 1, 2), sends(1))
 	expectObjection(t, checkStream, "truncated_index is 5, want 6", applies(leftID, compactTo(6)), opens, sends(0))

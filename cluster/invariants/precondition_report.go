@@ -146,7 +146,10 @@ func (pc *preconditions) watchReports() {
 	event.On(&pc.RegionHeartbeatBuilt, func(e event.RegionHeartbeatBuilt) {
 		if r := pc.replica(e.Store, e.Heartbeat.GetRegion().GetId()); r != nil {
 			report := regionReport{pc: pc, r: r, hb: e.Heartbeat, progress: e.Progress}
-			pc.verify(checkReport, r, "sent PD a heartbeat", objectToReport(regionHeartbeatFields, report))
+			pc.countCheck(checkReport)
+			if objection := objectToReport(regionHeartbeatFields, report); objection != "" {
+				pc.accuse(checkReport, r, "sent PD a wrong heartbeat: "+objection)
+			}
 			r.reporting.record(e.Heartbeat)
 		}
 	})

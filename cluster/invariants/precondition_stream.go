@@ -188,8 +188,9 @@ func (o *outgoingStream) onAck(a *ordealpb.SnapshotAck) {
 		for seq := max(gap.GetFrom(), o.acked); seq < min(gap.GetTo(), o.sent); seq++ {
 			o.lost = append(o.lost, seq)
 		}
-		s.demand(checkStream, o.Region, "learned that chunks of its snapshot were lost", func() string {
-			return unless(!o.isOpen() || len(o.lost) == 0, fmt.Sprintf("it has not repeated the chunks %d", o.lost))
+		cause := fmt.Sprintf("learned that peer %d lacks chunks of its snapshot", o.To)
+		s.demand(checkStream, o.Region, cause, func() string {
+			return when(o.isOpen() && len(o.lost) > 0, fmt.Sprintf("it has not repeated chunk %d", cmp.Or(o.lost...)))
 		})
 	}
 }

@@ -72,10 +72,22 @@ func (l *leader) checkRest() {
 		}
 		for _, o := range slices.Concat(l.proposeForRegion(r), l.proposeTransfers(r), l.proposeMoves(r)) {
 			if l.planProblem(o) == "" {
-				l.verify(Work, "nothing prevents it", "PD started no operator for %s, such as %s", r, o)
+				l.verify(Work, l.describeDue(o), "PD started no %s operator for %s", o.Kind, r)
 			}
 		}
 	}
+}
+
+// describeDue describes the steps of an operator that is due, and the loads that call for it.
+func (l *leader) describeDue(o *operator) string {
+	steps := xslices.Join(o.Steps, ", then ", func(step schedule.Step) string { return fmt.Sprint(step) })
+	text := fmt.Sprintf("%q meets all preconditions", steps)
+	if m, balances := o.balancedMeasure(); balances {
+		from, to := o.ends()
+		text += fmt.Sprintf("; s%d has a load of %d, s%d of %d, and the region of %d",
+			from, l.plannedLoad(from, m), to, l.plannedLoad(to, m), o.origin.load(m))
+	}
+	return text
 }
 
 // isLimited reports whether any limit for the least urgent operators is reached.
