@@ -34,7 +34,8 @@ func TestStepsPage(t *testing.T) {
 		item(isQuiet, "It runs in the quiet phase.")
 		item(len(k.requires) > 0, "It needs %s.",
 			xslices.Join(k.requires, " and ", func(p precondition) string { return p.text }))
-		item(len(k.Needs) > 0, "It needs one of these faults: %s.", quoted(k.Needs))
+		item(len(k.Needs) == 1, "It needs the fault %s.", quoted(k.Needs))
+		item(len(k.Needs) > 1, "It needs one of these faults: %s.", quoted(k.Needs))
 		item(len(k.Uses) > 0, "It also uses %s, as far as they are allowed.", quoted(k.Uses))
 		item(k.faults != nil, "Its faults follow its line, and come from the run's families.")
 		item(k.Once, "A plan has at most one.")

@@ -43,7 +43,7 @@ var PDAlone = []PDKind{
 	{
 		StepKind: harness.StepKind{
 			Name:      "pd-real-members",
-			About:     "a healthy group of real PD members must perform each kind of call, and survive each fault, in time",
+			About:     "a whole group of PD members gets one call or fault at a time, and must react by a deadline",
 			PerRun:    3,
 			Uses:      pdcheck.RealGroupVariants,
 			Selective: true,

@@ -154,7 +154,7 @@ var AfterSchedule = []Kind{
 	{
 		StepKind: harness.StepKind{
 			Name:   "corruption",
-			About:  "a data block of one store is corrupted, and the cluster must replace the replicas in it",
+			About:  "a data block of one store is corrupted, and the cluster must replace each replica with data in it",
 			PerRun: 0.25,
 			Needs:  []string{nemesis.CorruptionVariant},
 		},
@@ -241,7 +241,7 @@ var (
 	SplitLimits = Kind{
 		StepKind: harness.StepKind{
 			Name:   "split-limits",
-			About:  "the limit on the keys of a region drops far below the size of a region that is being written",
+			About:  "the split limit drops far below the size of a busy region, which must split and refuse writes meanwhile",
 			Once:   true,
 			PerRun: 0.25,
 			Needs:  []string{"split/single"},
