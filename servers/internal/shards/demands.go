@@ -25,7 +25,8 @@ import (
 // declared kind of change from the healed system.
 //
 // A correct system may refuse a particular change, such as the removal of a leader. The attempts
-// therefore vary the shard and the nodes, and one success of each kind suffices.
+// therefore vary the shard and the nodes, and one success of each kind suffices. An attempt does not count
+// against the system if the shard shows a common reason to refuse it.
 
 var changeProperty = checker.Property{
 	Title: "change of shards keeps failing",
@@ -92,6 +93,38 @@ type ledger struct {
 	succeeded map[servers.ShardRole]bool
 }
 
+// voterRange holds the lowest and the highest number of voters among the shards before the step. A system
+// may allow no other numbers.
+type voterRange struct{ least, most int }
+
+// excuses reports whether a correct system may always refuse a request like c. wasBlocked is true if the
+// system has also failed to make room for c, by a change in the opposite direction.
+func (r voterRange) excuses(c servers.ShardChange, wasBlocked bool) bool {
+	switch c.Role {
+	case servers.TransferShard:
+		return hasNode(c.Shard.Learners, c.To)
+	case servers.AddReplica:
+		return !wasBlocked && len(votersOf(c.Shard)) >= r.most
+	case servers.RemoveReplica:
+		return !wasBlocked && len(votersOf(c.Shard)) <= r.least
+	case servers.AddLearner:
+		return len(c.Shard.Learners) > 0
+	case servers.MergeShard:
+		return replicaNames(c.Shard) != replicaNames(c.Other)
+	}
+	return false
+}
+
+// currentVoterRange returns the range of the current shards.
+func (t *changer) currentVoterRange() voterRange {
+	r := voterRange{least: len(t.stores)}
+	for _, region := range t.Regions() {
+		voters := len(region.Voters())
+		r = voterRange{least: min(r.least, voters), most: max(r.most, voters)}
+	}
+	return r
+}
+
 // sentRequest is a request and the error of its response. Even a request that has failed may take effect.
 type sentRequest struct {
 	change servers.ShardChange
@@ -149,6 +182,7 @@ func (t *changer) demandChanges(run *harness.Handle, step *harness.StepRun) erro
 	t.setLedger(&ledger{succeeded: map[servers.ShardRole]bool{}})
 	defer t.setLedger(nil)
 	checked := map[servers.ShardRole]bool{}
+	usual := t.currentVoterRange()
 	for i, d := range demands {
 		if !t.sharding.can(d.role) || checked[d.role] || !step.Performs(i+1) {
 			continue
@@ -157,7 +191,7 @@ func (t *changer) demandChanges(run *harness.Handle, step *harness.StepRun) erro
 		err := run.Await("requests", t.awaitLimit(), func(p world.Proc) (err error) {
 			stopSupervising := step.Injector().Supervise()
 			defer stopSupervising()
-			isChecked, err = t.demandChange(p, step, i+1, d)
+			isChecked, err = t.demandChange(p, step, i+1, d, usual)
 			return err
 		})
 		if err != nil {
@@ -184,12 +218,14 @@ func (t *changer) demandChanges(run *harness.Handle, step *harness.StepRun) erro
 
 // demandChange makes attempts until a request with the demand's role has taken effect. isChecked is false
 // if the shards have allowed too few attempts, for example because they have no keys to split at.
-func (t *changer) demandChange(p world.Proc, step *harness.StepRun, action int, d demand) (isChecked bool, _ error) {
+func (t *changer) demandChange(
+	p world.Proc, step *harness.StepRun, action int, d demand, usual voterRange,
+) (isChecked bool, _ error) {
 	if slices.Contains(replicaRoles, d.role) && !t.hasSpareStore() {
 		return false, nil
 	}
 	in, rng, began := step.Injector(), step.Rand(action), p.Now()
-	attempts, skipped := 0, 0
+	attempts, excused, skipped := 0, 0, 0
 	for region := rng.IntN(ordinalMax); ; region++ {
 		sent, succeeded := t.requestsOf(d.role)
 		switch elapsed := p.Now().Sub(began); {
@@ -201,6 +237,8 @@ func (t *changer) demandChange(p world.Proc, step *harness.StepRun, action int, 
 		case attempts >= demandAttemptsMin && elapsed >= t.patience():
 			t.findings.Count(changeProperty, 1)
 			return true, t.refusal(sent, began, elapsed)
+		case excused >= demandAttemptsMin && (attempts == 0 || elapsed >= t.patience()):
+			return false, nil
 		}
 
 		faults := d.generate(rng, region)
@@ -208,7 +246,9 @@ func (t *changer) demandChange(p world.Proc, step *harness.StepRun, action int, 
 			return false, nil
 		}
 		var last nemesis.Injection
-		for _, f := range faults {
+		wasBlocked := false
+		for i, f := range faults {
+			wasBlocked = i > 0 && last.Skipped == "" && !last.TookEffect
 			last = in.Inject(p, action, f)
 			_ = last.Heal(p) // the record of the fault has the error
 		}
@@ -217,7 +257,12 @@ func (t *changer) demandChange(p world.Proc, step *harness.StepRun, action int, 
 			skipped++
 			continue
 		}
-		attempts++
+		isOwed := func(r sentRequest) bool { return !usual.excuses(r.change, wasBlocked) }
+		if slices.ContainsFunc(now[len(sent):], isOwed) {
+			attempts++
+		} else {
+			excused++
+		}
 		for end := p.Now().Add(t.params.Election); !succeeded && p.Now() < end; {
 			p.Sleep(t.pollInterval())
 			_, succeeded = t.requestsOf(d.role)
