@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -15,13 +16,18 @@ import (
 	"ordeal/servers"
 )
 
-// strictSystem is a correct system that refuses some requests. Its lists have no epochs.
+// strictSystem is a correct system that refuses some requests, or performs them late. Its lists have no
+// epochs.
 type strictSystem struct {
 	*jointSystem
 	// voters and learners are the initial numbers of each shard's replicas.
 	voters, learners int
 	// refuses, if not nil, selects the requests to refuse.
 	refuses func(servers.ShardChange) bool
+	// delay is the time after which a request takes effect.
+	delay time.Duration
+	// undoDelay, if not 0, is the time after which a balancer restores the initial shards.
+	undoDelay time.Duration
 }
 
 func (s *strictSystem) ListShards(ctx context.Context, n *servers.Node) ([]servers.Shard, error) {
@@ -48,7 +54,18 @@ func (s *strictSystem) ChangeShard(ctx context.Context, c servers.ShardChange) e
 	if s.refuses != nil && s.refuses(c) {
 		return errors.New("not allowed")
 	}
-	return s.jointSystem.ChangeShard(ctx, c)
+	if s.undoDelay > 0 {
+		time.AfterFunc(s.delay+s.undoDelay, func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.shards = slices.Clone(s.initial)
+		})
+	}
+	if s.delay == 0 {
+		return s.jointSystem.ChangeShard(ctx, c)
+	}
+	time.AfterFunc(s.delay, func() { _ = s.jointSystem.ChangeShard(ctx, c) })
+	return nil
 }
 
 // withRoles returns a copy of s that has the given roles, and declares no number of replicas.
@@ -84,6 +101,18 @@ func TestCorrectSystemMayRefuseChanges(t *testing.T) {
 					require.Equal(t, checker.OK, s.Verdict, s.Reasons)
 				})
 			}
+		})
+	}
+}
+
+func TestBalancerMayUndoALateChange(t *testing.T) {
+	t.Parallel()
+	for _, role := range []servers.ShardRole{servers.SplitShard, servers.MoveShard} {
+		synctest.Test(t, func(t *testing.T) {
+			// Each change comes and goes while the step waits for the result of its next request.
+			a := strictSystem{voters: 3, delay: 7 * time.Second, undoDelay: 300 * time.Millisecond}
+			s := execute(t, shardedConfig(a.withRoles(role), "then healthy-requests seed(1)"))
+			require.Equal(t, checker.OK, s.Verdict, s.Reasons)
 		})
 	}
 }

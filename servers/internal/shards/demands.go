@@ -150,14 +150,25 @@ func (t *changer) setLedger(l *ledger) {
 // requestsOf returns the step's requests with a role, and reports whether one of them has taken effect by
 // now.
 func (t *changer) requestsOf(role servers.ShardRole) (sent []sentRequest, succeeded bool) {
+	t.creditRequests()
 	t.withLedger(func(l *ledger) {
 		sent = xslices.Filter(l.requests, func(r sentRequest) bool { return r.change.Role == role })
 		succeeded = l.succeeded[role]
 	})
-	return sent, succeeded || slices.ContainsFunc(sent, func(r sentRequest) bool {
+	return sent, succeeded
+}
+
+// creditRequests records the roles of the step's requests whose effects the current list shows. It must
+// see every list, because a balancer may undo a late change while the step waits for its next request.
+func (t *changer) creditRequests() {
+	var sent []sentRequest
+	t.withLedger(func(l *ledger) { sent = l.requests })
+	for _, r := range sent {
 		now, exists := t.shardByID(r.change.Shard.ID)
-		return !errors.Is(r.err, workloads.ErrNoEffect) && (!exists || showsResult(r.change, now))
-	})
+		if !errors.Is(r.err, workloads.ErrNoEffect) && (!exists || showsResult(r.change, now)) {
+			t.withLedger(func(l *ledger) { l.succeeded[r.change.Role] = true })
+		}
+	}
 }
 
 // demandsKind declares the step healthy-requests.

@@ -200,6 +200,7 @@ func (t *Tracker) poll(ctx context.Context, n *servers.Node) {
 		n.Abort(fmt.Errorf("list the shards through %s: %w", n.Name, l.err))
 	}
 	t.update(l)
+	t.changer.creditRequests()
 }
 
 // update records the result of a poll.
