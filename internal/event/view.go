@@ -119,7 +119,7 @@ type Peer struct {
 	// PendingWrites is the number of client writes pending at the peer.
 	PendingWrites int
 	// SizeCheckPending is true if the peer leads a region whose size has yet to be checked, or that
-	// awaits a size-based split or merge.
+	// awaits a size-based split or merge. A hibernating leader owes no check because of new limits.
 	SizeCheckPending bool
 	// AwaitsFollower is true if the peer is an awake leader that cannot do without a silent follower
 	// yet, because it sends that follower a snapshot or retains more than its allowance of the log.

@@ -112,7 +112,8 @@ func (s *Store) peerInfo(p *peer) event.Peer {
 		LeaderStore:      world.NodeID(p.leader().GetStoreId()),
 		TicksSinceQuorum: s.quorumSilence(p),
 	}
-	v.SizeCheckPending = v.Leader && p.size.hasPendingWork(&s.cfg)
+	isPostponed := v.Hibernating && p.hibernation.hasNewLimits
+	v.SizeCheckPending = v.Leader && !isPostponed && p.size.hasPendingWork(&s.cfg)
 	if v.Leader && !v.Hibernating {
 		isSnapshotting := func(f raft.PeerProgress) bool { return f.Snapshotting }
 		v.AwaitsFollower = p.snapshots.source != nil || s.logs.awaitsGrace(p) ||

@@ -49,6 +49,7 @@ func (s *Store) adoptSettings(c, old *ordealpb.PDCheckpoint) {
 	}
 	for _, p := range s.sortedPeers {
 		p.size.onLimitsChanged(&s.cfg)
+		p.hibernation.hasNewLimits = true
 	}
 }
 

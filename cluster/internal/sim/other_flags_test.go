@@ -65,3 +65,33 @@ func TestSettingsOutliveFlags(t *testing.T) {
 	c.runFor(2 * upgradeTime)
 	require.Equal(t, want.Values(), c.PD().Settings().Values())
 }
+
+// TestHibernatingRegionOwesNoScan lowers the split limit below the size of a hibernating region.
+func TestHibernatingRegionOwesNoScan(t *testing.T) {
+	t.Parallel()
+	c := newMixedCluster(t)
+	c.roll(version.Supported(), c.nodes()...)
+	put := func(key byte) {
+		c.call(func(client *kvclient.Client) error {
+			_, err := client.Put([]byte{key}, []byte("v"))
+			return err
+		})
+	}
+	for key := range byte(10) {
+		put('a' + key)
+	}
+	c.runFor(2 * upgradeTime)
+	c.call(func(client *kvclient.Client) error {
+		_, _, err := client.Settings(setting.Values{"store.region-split-keys": "4"})
+		return err
+	})
+	c.runFor(upgradeTime)
+	hibernating, all := c.CountHibernating()
+	require.Equal(t, all, hibernating)
+	require.Len(t, c.Regions(), 1)
+	require.Zero(t, c.UnfinishedSizeChecks())
+
+	put('a')
+	c.runFor(upgradeTime)
+	require.Greater(t, len(c.Regions()), 1, "the region must split once it wakes")
+}
