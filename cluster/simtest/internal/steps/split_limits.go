@@ -10,6 +10,7 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/version"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
@@ -33,6 +34,10 @@ const (
 
 // lowerSplitLimit performs the step split-limits.
 func (r *Set) lowerSplitLimit(*harness.StepRun) {
+	if r.Cluster.PD().ClusterVersion() < version.V5 {
+		r.Skip("the cluster is held at a version whose settings cannot be changed")
+		return
+	}
 	largest := slices.MaxFunc(r.Cluster.Replicas(), func(a, b invariants.ReplicaHash) int {
 		return int(a.Pairs) - int(b.Pairs)
 	})
