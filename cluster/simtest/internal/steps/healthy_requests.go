@@ -45,6 +45,9 @@ const (
 	healthyRequests = 6
 	// requestAttempts is the number of attempts at one demand.
 	requestAttempts = 3
+	// backoffElections is the pause after a missed demand, in election timeouts. A leader refuses to
+	// repeat a failed transfer for ten, so earlier attempts would not be independent.
+	backoffElections = 11
 	// promptSnapshotTime is the time within which a new replica must get its snapshot for an attempt to
 	// count. A request gives up after about three times as long, whatever the speed of the links.
 	promptSnapshotTime = 500 * time.Millisecond
@@ -172,6 +175,7 @@ func (rq *requester) demandEffect(sc state.Script, request nemesis.Fault) (messa
 		case isPrompt:
 			return a.messages
 		case count < requestAttempts:
+			sc.Advance(sc.Knobs.Elections(backoffElections))
 		case succeeded:
 			sc.Violate(checkRequestIsPrompt, "%s, when a request that %s was made %d times on a quiescent cluster",
 				describeTimeout(sc, timeouts[0]), a.Description(), count)
