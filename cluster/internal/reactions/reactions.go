@@ -114,6 +114,8 @@ type Limits struct {
 	// Retry is the least mean interval at which a correct cluster repeats a reaction. It must be
 	// positive.
 	Retry time.Duration
+	// OperatorRetry, unless it is 0, replaces Retry for a LeaderOperator, which PD repeats after its own pause.
+	OperatorRetry time.Duration
 	// Negligible is the longest delay that excuses no reaction.
 	Negligible time.Duration
 }
@@ -174,7 +176,11 @@ func Judge(log []Reaction, faults []world.FaultRecord, limits Limits) (result Re
 		for _, cause := range rule.causes {
 			causes += byKind[cause].countAfter(s.Since)
 		}
-		retries := int(r.At.Sub(s.Since) / limits.Retry)
+		retry := limits.Retry
+		if r.Kind == LeaderOperator && limits.OperatorRetry > 0 {
+			retry = limits.OperatorRetry
+		}
+		retries := int(r.At.Sub(s.Since) / retry)
 		s.Bound = reactionsPerReplica*limits.Replicas + reactionsPerCause*causes + retries
 
 		if s.Count >= repetitionsMin+causes {

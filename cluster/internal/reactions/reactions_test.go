@@ -11,7 +11,7 @@ import (
 	"ordeal/world"
 )
 
-var limits = Limits{Replicas: 3, Retry: 10 * time.Second}
+var limits = Limits{Replicas: 3, Retry: 10 * time.Second, OperatorRetry: 3 * time.Second}
 
 // repeat returns 150 rounds of reactions of region 7, one round per second. edit may be nil.
 func repeat(edit func(*Reaction), kinds ...Kind) (log []Reaction) {
@@ -55,6 +55,9 @@ func TestJudge(t *testing.T) {
 		{name: "lossy links", log: transfers, faults: lasting(world.LinksDegraded, 200)},
 		{name: "after lossy links", log: transfers, faults: lasting(world.LinksDegraded, 50), fails: true},
 		{name: "retries", log: repeat(func(r *Reaction) { r.At *= 10 }, Transfer)},
+		{name: "PD's retries", log: repeat(func(r *Reaction) { r.At *= 3 }, LeaderOperator)},
+		{name: "operators without a pause", log: repeat(nil, LeaderOperator), fails: true},
+		{name: "transfers at the pace of PD's retries", log: repeat(func(r *Reaction) { r.At *= 3 }, Transfer), fails: true},
 		{name: "different regions", log: repeat(newRegions, Transfer)},
 		{name: "requested transfers", log: repeat(nil, Request, Transfer)},
 		{name: "transfers under load", log: repeat(underLoad, Transfer), fails: true},

@@ -22,6 +22,9 @@ var checkRest = state.NewCheck("reactions do not come to rest",
 // changes its verdict on a disk.
 const retryElections = 10
 
+// operatorBackoff is PD's pause before it repeats an operator that keeps failing, on its own clock.
+const operatorBackoff = 5 * time.Second
+
 // Rest records the cluster's reactions, and checks that they end; see package reactions.
 type Rest struct {
 	state.Script
@@ -93,10 +96,12 @@ func (r *Rest) add(reaction reactions.Reaction) {
 
 // limits returns the bounds that follow from the settings.
 func (r *Rest) limits() reactions.Limits {
+	fastestBackoff := time.Duration(float64(operatorBackoff) / (1 + r.Knobs.Store.ClockDrift))
 	return reactions.Limits{
-		Replicas:   r.Config.Replicas,
-		Retry:      r.Knobs.Elections(retryElections),
-		Negligible: min(r.Knobs.Ticks(1), r.Knobs.PD.Tick) / negligibleDivisor,
+		OperatorRetry: min(fastestBackoff, r.Knobs.Elections(retryElections)),
+		Replicas:      r.Config.Replicas,
+		Retry:         r.Knobs.Elections(retryElections),
+		Negligible:    min(r.Knobs.Ticks(1), r.Knobs.PD.Tick) / negligibleDivisor,
 	}
 }
 
