@@ -114,7 +114,8 @@ type Limits struct {
 	// Retry is the least mean interval at which a correct cluster repeats a reaction. It must be
 	// positive.
 	Retry time.Duration
-	// OperatorRetry, unless it is 0, replaces Retry for a LeaderOperator, which PD repeats after its own pause.
+	// OperatorRetry replaces Retry for a LeaderOperator, which PD repeats after its own pause. It must be
+	// positive.
 	OperatorRetry time.Duration
 	// Negligible is the longest delay that excuses no reaction.
 	Negligible time.Duration
@@ -177,7 +178,7 @@ func Judge(log []Reaction, faults []world.FaultRecord, limits Limits) (result Re
 			causes += byKind[cause].countAfter(s.Since)
 		}
 		retry := limits.Retry
-		if r.Kind == LeaderOperator && limits.OperatorRetry > 0 {
+		if r.Kind == LeaderOperator {
 			retry = limits.OperatorRetry
 		}
 		retries := int(r.At.Sub(s.Since) / retry)
