@@ -111,7 +111,9 @@ func (pc *preconditions) trackEstimates() {
 		})
 	})
 	event.On(&pc.SnapshotApplied, func(e event.SnapshotApplied) {
-		pc.withReplica(e.Store, e.Region.GetId(), func(r *replica) { r.sizing = sizing{keys: keysOf(r.region)} })
+		pc.withReplica(e.Store, e.Region.GetId(), func(r *replica) {
+			r.sizing = sizing{keys: keysOf(r.region), isPartial: true}
+		})
 	})
 	event.On(&pc.RegionChanged, func(e event.RegionChanged) {
 		if r := pc.replica(e.Store, e.Region.GetId()); r != nil && r.sizing.keys != keysOf(r.region) {

@@ -19,7 +19,8 @@ type sizeState struct {
 	// known is set if the region has been scanned since its range last changed.
 	known bool
 	// partial is set if the estimate must not be reported before the next scan. After a restart it
-	// covers only later writes; see also onElected.
+	// covers only later writes. After a snapshot it lacks the number of keys, so PD would take the
+	// region for small enough to merge. See also onElected.
 	partial bool
 	// scannedBytes is the size that the last scan found.
 	scannedBytes uint64
