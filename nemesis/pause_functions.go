@@ -25,7 +25,7 @@ const (
 // before every kind of operation, for the given time. The names are those of [world.Site].
 func PausesIn(functions []string, duration time.Duration) (s Schedule) {
 	for _, function := range functions {
-		for point := world.AtAllocation; point <= world.AtFile; point++ {
+		for point := world.AtAllocation; point <= world.AtWake; point++ {
 			pause := world.GoroutinePause{
 				Site:   world.Site{Function: function},
 				Point:  point,

@@ -37,7 +37,7 @@ var goroutinePauses = Variant{
 }
 
 // pointWords lists the names of the points, in order.
-const pointWords = "allocation|lock|channel|sync|file-change"
+const pointWords = "allocation|lock|channel|sync|file-change|atomic|wake"
 
 var functionPattern = regexp.MustCompile(`^\S+\.\S*`)
 

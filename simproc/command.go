@@ -37,10 +37,8 @@ type Command struct {
 	// hung. It detects a loop that polls even if pauses let the clock creep. The default is five
 	// minutes, or the limit of a turn if that is longer.
 	WindowMax time.Duration
-	// GoroutinePauses, if not 0, delays a goroutine at one in this many allocations, lock
-	// acquisitions and channel operations, which exposes races within the process. Most delays are
-	// below 2 ms. The longest, in code that runs rarely, are 256 ms.
-	GoroutinePauses int
+	// Policy specifies how the process schedules its goroutines.
+	Policy Policy
 	// OnDelay, if not nil, is called for each pause that Node.SetPauses has caused, before the end of
 	// its turn.
 	OnDelay func(Delay)
@@ -58,7 +56,7 @@ type Command struct {
 	// Attach, if not nil, makes Start hold the process before any of its packages is initialized; see
 	// Node.Hold.
 	Attach Attacher
-	// Standalone, if not nil, gives the process the timing of an idle machine. It requires GoroutinePauses.
+	// Standalone, if not nil, makes the computations of the process take time. It requires a Policy.
 	Standalone *Standalone
 }
 
@@ -88,11 +86,11 @@ func (n *Node) environment(c Command) []string {
 	}
 	defaults := []string{"TZ=UTC", "HOME=" + tempDir(n), "TMPDIR=" + tempDir(n), "PATH=/usr/bin:/bin"}
 	settings := []string{
-		"GOMAXPROCS=1",
 		"GOGC=off",
 		"GOMEMLIMIT=off",
 		"PWD=" + c.Dir,
-		fmt.Sprint("SIM=", seed, " ", n.w.now, " ", c.GoroutinePauses, " ", notes, " ", observes),
+		fmt.Sprint("SIM=", seed, " ", n.w.now, " ", c.Policy.PreemptOdds, " ", notes, " ", observes),
+		c.Policy.setting(),
 		"SIM_IP=" + n.IP(),
 		fmt.Sprint("SIM_LIFE=", n.incarnations),
 		fmt.Sprint("SIM_AHEAD=", int64(n.clockOffset)),

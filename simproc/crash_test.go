@@ -16,7 +16,7 @@ func runWithPauses(t *testing.T, program string, seed uint64, args ...string) (*
 	t.Helper()
 	n := newNode(t, seed)
 	var out bytes.Buffer
-	require.NoError(t, n.Start(Command{Path: program, Args: args, Output: &out, GoroutinePauses: 20}))
+	require.NoError(t, n.Start(Command{Path: program, Args: args, Output: &out, Policy: Policy{PreemptOdds: 20}}))
 	_, err := n.w.RunWhile(func() bool { return n.Up() && out.String() != "done\n" }, scriptTimeMax)
 	return n, out.String(), err
 }

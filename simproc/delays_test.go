@@ -25,7 +25,7 @@ func checkDelays(t *testing.T, program string) {
 		require.NoError(t, n.Start(Command{
 			Path:             program,
 			Args:             []string{"sites"},
-			GoroutinePauses:  5,
+			Policy:           Policy{PreemptOdds: 5},
 			ReportsAllDelays: observes,
 			OnDelay:          func(d Delay) { delays = append(delays, d) },
 		}))

@@ -31,7 +31,7 @@ func checkInspection(t *testing.T, program string) {
 		w, err := New(Config{Seed: 3, Dir: dir, Tap: tap})
 		require.NoError(t, err)
 		server, client := w.AddNode("server"), w.AddNode("client")
-		require.NoError(t, server.Start(Command{Path: program, GoroutinePauses: 60}))
+		require.NoError(t, server.Start(Command{Path: program, Policy: Policy{PreemptOdds: 60}}))
 		require.NoError(t, client.Start(Command{Path: program, Args: []string{"http://server"}}))
 		for at := time.Duration(0); at < 3*time.Second; at += 100 * time.Millisecond {
 			w.Before(at, func() { inspect(server) })

@@ -187,6 +187,9 @@ func (n *Node) Start(c Command) error {
 	}
 	// A new process runs its first turn without being asked to.
 	n.finishTurn()
+	if c.Standalone != nil && c.Standalone.Stalls != nil {
+		n.post(kindStalls, encodeStalls(c.Standalone.Stalls)...)
+	}
 	if n.trap.Ops != 0 {
 		n.SetTrap(n.trap)
 	}

@@ -44,6 +44,7 @@ const (
 	kindTrap     = 'A' // data: see Node.SetTrap
 	kindPauses   = 'G' // data: see Node.SetPauses
 	kindWatch    = 'B' // data: see Node.SetWatch
+	kindStalls   = 's' // data: see encodeStalls
 	kindEndHold  = 'b' // data: [8] ID of the hold
 	kindAffected = 'E' // the disk's fault has delayed or failed a call
 	kindTrapped  = 'Y' // the trap has triggered; data: a description

@@ -7,20 +7,50 @@ import (
 )
 
 // Standalone configures a process that is alone in its world and that judges its own timing, as a Go
-// test does. Such a process has the timing of an idle machine:
+// test does. Apart from the stalls of its Policy, it has the timing of an idle machine:
 //
 //   - Allocations, synchronizations, system calls and readings of the clock take simulated time.
 //     The clock of the process may therefore be ahead of World.Now. They take four times as long
 //     under a load that has lasted for over 0.1 s.
 //   - Timers fire up to 0.1 ms late, and a sync takes 0.4 to 1 ms.
-//   - The pauses of Command.GoroutinePauses last at most 1 ms. Together they take at most a quarter
-//     of any period, plus 3 ms. With odds above 1,000, a pause only lets the other goroutines run.
 type Standalone struct {
 	// Confined ends the process, with the notice SharedFile, before it changes a file outside of
 	// Config.Dir. It does not affect the process until then.
 	Confined bool
 	// OnNotice is called for each notice, before the end of its turn. It is required.
 	OnNotice func(Notice)
+	// Stalls, if not nil, replaces the random stalls of the Policy. Its elements come from the notices of an
+	// earlier process with the same seed, and may have other lengths. With all of them, the run is the same.
+	Stalls []Stall
+}
+
+// StallsMax is the number of stalls after which a standalone process has no more.
+const StallsMax = 1000
+
+// A Stall is a period in which one goroutine of a standalone process does not run.
+type Stall struct {
+	// ID identifies a site of the executable, and one of its visits.
+	ID     uint64
+	Length time.Duration
+	// At and Stack are those of the notice.
+	At    time.Duration
+	Stack string
+}
+
+// Stall returns the stall that a notice of the kind Stalled describes.
+func (n Notice) Stall() Stall {
+	word := func(i int) uint64 { return binary.LittleEndian.Uint64([]byte(n.Text[8*i:])) }
+	return Stall{ID: word(0), Length: time.Duration(word(1)), At: n.At, Stack: n.Stack}
+}
+
+// encodeStalls returns the data of a packet. Like the text of a notice, each stall is:
+//
+//	[8] ID [8] length in ns
+func encodeStalls(stalls []Stall) (data []byte) {
+	for _, s := range stalls {
+		data = append(data, encodeWords(s.ID, uint64(s.Length))...)
+	}
+	return data
 }
 
 // NoticeKind is the kind of a Notice.
@@ -34,17 +64,22 @@ const (
 	// Exiting precedes an exit, a fatal panic or a fatal error of the runtime.
 	Exiting
 	// Lacking is a request for a feature that the simulated machine lacks, which is the subject. The
-	// request fails, and the process continues.
+	// request fails with an error that contains the text, and the process continues.
 	Lacking
 	// SharedFile ends a confined process. The subject is the path.
 	SharedFile
 	// Unsupported is the use of a feature that no real machine lacks, which is the subject. The process
-	// ends, unless that use can return an error.
+	// ends, unless that use can return an error. The text names the test or subtest whose goroutines have
+	// used the feature, or is "".
 	Unsupported
 	// TestStarted and TestSkipped are made for each test and subtest, whose name is the subject. The text of
-	// the latter is as for TestFailed.
+	// the latter is as for TestFailed. A parallel test starts a second time, when it continues.
 	TestStarted
 	TestSkipped
+	// Stalled precedes a stall; see Notice.Stall.
+	Stalled
+	// Hung precedes the dump of a hung process. The subject names the test of the running goroutine, or is "".
+	Hung
 )
 
 // FailureFunction is the function that a process calls after the notices TestFailed and Exiting.
@@ -57,7 +92,7 @@ type Notice struct {
 	At time.Duration
 	// Subject and Text depend on the kind. Text has at most 64 KiB.
 	Subject, Text string
-	// Stack has the frames of the goroutine, in the format of a panic.
+	// Stack has the frames of the goroutine, in the format of a panic. It is "" for TestStarted and Hung.
 	Stack string
 }
 

@@ -19,7 +19,7 @@ func checkVisits(t *testing.T, program string) {
 	require.NoError(t, err)
 	defer w.Close()
 	n := w.AddNode("server")
-	require.NoError(t, n.Start(Command{Path: program, Args: []string{"sites"}, GoroutinePauses: 60}))
+	require.NoError(t, n.Start(Command{Path: program, Args: []string{"sites"}, Policy: Policy{PreemptOdds: 60}}))
 	require.NoError(t, w.Run(time.Second))
 
 	// watch returns the visits of one place within a second.

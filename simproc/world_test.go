@@ -87,7 +87,7 @@ func runKills(t *testing.T, program, dir string, seed uint64) (string, uint64) {
 	require.NoError(t, err)
 	var out, log bytes.Buffer
 	server := w.AddNode("server")
-	serve := Command{Path: program, Output: &log, GoroutinePauses: 60}
+	serve := Command{Path: program, Output: &log, Policy: Policy{PreemptOdds: 60}}
 	require.NoError(t, server.Start(serve))
 	require.NoError(t, w.Run(time.Second))
 	for _, name := range []string{"a", "b", "c"} {
@@ -147,10 +147,10 @@ func checkLongPauses(t *testing.T, program string) {
 		var out bytes.Buffer
 		n := w.AddNode("server")
 		require.NoError(t, n.Start(Command{
-			Path:            program,
-			Args:            []string{"allocate"},
-			Output:          &out,
-			GoroutinePauses: 10,
+			Path:   program,
+			Args:   []string{"allocate"},
+			Output: &out,
+			Policy: Policy{PreemptOdds: 10},
 		}))
 		_, _ = w.RunWhile(n.Up, time.Hour)
 		require.NoError(t, w.Close())

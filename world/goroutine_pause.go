@@ -24,6 +24,8 @@ func (p GoroutinePause) String() string {
 		AtChannel:    "a channel operation",
 		AtSync:       "a sync",
 		AtFile:       "changing a file",
+		AtAtomic:     "an atomic operation",
+		AtWake:       "continuing after waking a goroutine",
 	}
 	place := p.Function
 	if p.Caller != "" {
@@ -65,4 +67,8 @@ const (
 	AtSync
 	// AtFile is any other change of a file or a directory.
 	AtFile
+	// AtAtomic is an operation of package sync/atomic, or one that is built on it, such as WaitGroup.Add.
+	AtAtomic
+	// AtWake is the return from an operation that has started or woken another goroutine.
+	AtWake
 )

@@ -143,6 +143,8 @@ var firstOdds = [...]uint64{
 	world.AtChannel:    2,
 	world.AtSync:       1,
 	world.AtFile:       2,
+	world.AtAtomic:     2,
+	world.AtWake:       1,
 }
 
 // dependingOn returns timelines that bring about an event and wait for it.

@@ -76,6 +76,8 @@ type builder struct {
 	ctx context.Context
 	// goroot is "" until the module's Go installation has been determined.
 	goroot string
+	// moduleCache is set together with goroot.
+	moduleCache string
 }
 
 // Flags returns the flags for `go build`. PGO profiles and VCS stamps are disabled, because they
@@ -161,7 +163,7 @@ func (b *builder) overlay() (string, error) {
 	if err := installation.linkOutsideModuleCache(); err != nil {
 		return "", err
 	}
-	b.goroot = installation.GOROOT
+	b.goroot, b.moduleCache = installation.GOROOT, installation.GOMODCACHE
 	b.Env = append(slices.Clone(b.Env), "GOEXPERIMENT="+installation.experiments())
 	return installation.writeOverlay()
 }
@@ -188,10 +190,20 @@ func (b *builder) build() error {
 	// Only the resolver that is written in Go is simulated.
 	b.Tags = append([]string{simulatedTag, "netgo"}, b.Tags...)
 
-	ldflags, err := b.linkerFlags()
+	packages, err := b.listWithDependencies()
 	if err != nil {
 		return err
 	}
+	ldflags, err := b.linkerFlags(packages)
+	if err != nil {
+		return err
+	}
+	remove, err := b.addRedirections(packages)
+	if err != nil {
+		return err
+	}
+	defer remove()
+
 	args := []string{"build"}
 	if b.Test {
 		args = []string{"test", "-c", "-vet=off"}
@@ -223,32 +235,51 @@ func awaitFirstBuild(ctx context.Context, dir string) (finish func()) {
 	}
 }
 
-// linkerFlags returns the value of -ldflags. It returns an error unless b.Package is a program that
-// can be simulated.
-func (b builder) linkerFlags() (string, error) {
-	args := []string{"list", "-json=Name,Deps,DefaultGODEBUG"}
+// listWithDependencies returns all packages of the program. The main package comes last.
+func (b builder) listWithDependencies() (all []Package, err error) {
+	args := []string{"list", "-deps", "-json=Name,ImportPath,Dir,Standard,GoFiles,CgoFiles,Imports,DefaultGODEBUG"}
 	if b.Test {
 		args = append(args, "-test", "-e") // the build reports errors as `go test` does
 	}
 	text, err := b.goCommand(slices.Concat(args, b.Flags(), []string{b.Package})...)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	var p struct {
-		Name           string
-		Deps           []string
-		DefaultGODEBUG string
+	return decodePackages(text)
+}
+
+// addRedirections extends b.Overlay with the result of redirectProgram. remove deletes the new files.
+func (b *builder) addRedirections(packages []Package) (remove func(), err error) {
+	isCached := func(p Package) bool { return strings.HasPrefix(p.Dir, b.moduleCache+string(filepath.Separator)) }
+	files, err := redirectProgram(slices.DeleteFunc(slices.Clone(packages), isCached), b.Overlay)
+	if err != nil {
+		return nil, err
 	}
-	// With -test, the generated main package is one of several, and has the last default.
-	for decoder := json.NewDecoder(bytes.NewReader(text)); decoder.More(); {
-		if err := decoder.Decode(&p); err != nil {
-			return "", err
-		}
+	dir, err := os.MkdirTemp("", "overlay")
+	if err != nil {
+		return nil, err
 	}
+	if err = WriteOverlay(dir, dir, "" /* root */, files); err == nil {
+		b.Overlay, err = mergeOverlays(b.Overlay, filepath.Join(dir, OverlayFile))
+	}
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	return func() { _ = errors.Join(os.Remove(b.Overlay), os.RemoveAll(dir)) }, nil
+}
+
+// linkerFlags returns the value of -ldflags for a result of listWithDependencies. It returns an error unless
+// that is a program that can be simulated.
+func (b builder) linkerFlags(packages []Package) (string, error) {
+	if len(packages) == 0 {
+		return "", errors.New("no package matches")
+	}
+	p := packages[len(packages)-1]
 	if p.Name != "main" && !b.Test {
 		return "", errors.New("the package must be a main package")
 	}
-	if slices.Contains(p.Deps, "runtime/race") && !b.Test {
+	isRace := func(p Package) bool { return p.ImportPath == "runtime/race" }
+	if slices.ContainsFunc(packages, isRace) && !b.Test {
 		return "", errors.New("the race detector is not supported: build without -race")
 	}
 

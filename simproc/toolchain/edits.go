@@ -18,16 +18,34 @@ var edits = []edit{
 		code:   "if simOn { *seed = [32]byte{1} }",
 		effect: "addresses",
 	},
-	// A second processor would run goroutines in parallel.
-	{file: "runtime/debug.go", decl: "GOMAXPROCS", at: entry, code: "if simOn { return 1 }", effect: "processors"},
-	{file: "runtime/debug.go", decl: "SetDefaultGOMAXPROCS", at: entry, code: "if simOn { return }", effect: "processors"},
+	// A second processor would run goroutines in parallel, so the program is only told of others.
+	{
+		file: "runtime/proc.go", decl: "schedinit", at: before, anchor: "procresize throw",
+		code:   "if simOn { if sched.customGOMAXPROCS { simMaxProcs = int(procs) }; procs = 1 }",
+		effect: "processors",
+	},
+	{file: "runtime/debug.go", decl: "NumCPU", at: entry, code: "if simOn { return simProcessors }", effect: "processors"},
+	{
+		file: "runtime/debug.go", decl: "GOMAXPROCS", at: entry, code: "if simOn { return simSetMaxProcs(n) }",
+		effect: "processors",
+	},
+	{
+		file: "runtime/debug.go", decl: "SetDefaultGOMAXPROCS", at: entry,
+		code:   "if simOn { simMaxProcs = simProcessors; return }",
+		effect: "processors",
+	},
 	// The collector occasionally starts a thread, which must not consume randomness.
 	{
 		file: "runtime/rand.go", decl: "mrandinit", at: after, anchor: "chacha8 Init64", code: "if simOn { return }",
 		effect: "addresses",
 	},
 	{
-		file: "runtime/rand.go", decl: "rand", at: entry, code: "if simOn && getg().bubble != nil { return simDraw() }",
+		file: "runtime/rand.go", decl: "rand", at: entry, code: "if simOn && getg().bubble != nil { return simDrawOwn() }",
+		effect: "randomness",
+	},
+	{file: "runtime/runtime2.go", decl: "g", at: field, code: "sim simGoroutine", effect: "randomness"},
+	{
+		file: "runtime/proc.go", decl: "newproc1", at: after, anchor: "gopc callerpc", code: "simInherit(newg, callergp)",
 		effect: "randomness",
 	},
 	{file: "runtime/select.go", decl: "selectgo", at: entry, code: "cheaprandn := simRandn", effect: "select"},
@@ -67,8 +85,12 @@ var edits = []edit{
 	// The global queue has priority on every 61st tick, but ticks outside the bubble count too.
 	{file: "runtime/proc.go", decl: "findRunnable", at: instead, anchor: "schedtick runq", effect: "global-queue"},
 	{
-		file: "runtime/proc.go", decl: "runqput", at: entry, code: "if next && simShuffle(gp) { next = false }",
+		file: "runtime/proc.go", decl: "runqput", at: entry, code: "if next && simMustQueue(gp) { next = false }",
 		effect: "shuffle",
+	},
+	{
+		file: "runtime/proc.go", decl: "runqget", at: entry, code: "if simPolicy.priorityOdds != 0 { simPromote(pp) }",
+		effect: "priorities",
 	},
 	{
 		file: "runtime/runtime2.go", decl: "waitReason.isIdleInSynctest", at: entry,
@@ -197,7 +219,7 @@ var edits = []edit{
 	},
 	{
 		file: "runtime/malloc.go", decl: "mallocgc", at: before, anchor: "gcBlackenEnabled deductAssistCredit",
-		code:   "if simArgs.pause != 0 || simHasFaults { simPause() }",
+		code:   "if simPreempts { simPreempt(simAtAllocation) }",
 		effect: "allocation-pauses",
 	},
 	{
@@ -206,21 +228,32 @@ var edits = []edit{
 		effect: "notes",
 	},
 
-	// Goroutines pause before they synchronize. RWMutex.Lock begins with Mutex.Lock.
-	{file: "sync/mutex.go", decl: "Mutex.Lock", at: entry, code: "simPauseAtSync(simAtLock)", effect: "sync-pauses"},
+	// A goroutine can be preempted before it synchronizes; see also atomics.go. The other methods of package sync
+	// begin with one of these, or with an atomic operation.
+	pointBefore("sync/mutex.go", "Mutex.Lock", "simAtLock"),
+	pointBefore("sync/mutex.go", "Mutex.TryLock", "simAtLock"),
+	pointBefore("sync/rwmutex.go", "RWMutex.RLock", "simAtLock"),
+	pointBefore("runtime/chan.go", "chansend", "simAtChannel"),
+	pointBefore("runtime/chan.go", "chanrecv", "simAtChannel"),
+	pointBefore("runtime/chan.go", "closechan", "simAtChannel"),
+	pointBefore("runtime/chan.go", "chanlen", "simAtAtomic"),
+	pointBefore("runtime/select.go", "selectgo", "simAtChannel"),
+	pointBefore("runtime/sema.go", "notifyListAdd", "simAtAtomic"),
+	pointBefore("runtime/sema.go", "notifyListNotifyOne", "simAtAtomic"),
+	pointBefore("runtime/sema.go", "notifyListNotifyAll", "simAtAtomic"),
+	// A goroutine that it has started or woken can also run before its next statement.
+	pointAfter("runtime/proc.go", "newproc", "systemstack"),
+	pointAfter("runtime/chan.go", "send", "goready"),
+	pointAfter("runtime/chan.go", "recv", "goready"),
+	pointAfter("runtime/chan.go", "closechan", "empty goready"),
+	pointAfter("runtime/sema.go", "sync_runtime_Semrelease", "semrelease1"),
+	pointAfter("runtime/sema.go", "internal_sync_runtime_Semrelease", "semrelease1"),
+	pointAfter("runtime/sema.go", "notifyListNotifyOne", "readyWithTime"),
+	pointAfter("runtime/sema.go", "notifyListNotifyAll", "next readyWithTime"),
+	// Time does not pass while another goroutine waits for the locks that the caller of this function holds.
 	{
-		file: "sync/rwmutex.go", decl: "RWMutex.RLock", at: entry, code: "simPauseAtSync(simAtLock)",
-		effect: "sync-pauses",
-	},
-	{file: "runtime/chan.go", decl: "chansend", at: entry, code: "simPauseAtSync(simAtChannel)", effect: "sync-pauses"},
-	{file: "runtime/chan.go", decl: "chanrecv", at: entry, code: "simPauseAtSync(simAtChannel)", effect: "sync-pauses"},
-	{
-		file: "runtime/chan.go", decl: "closechan", at: entry, code: "simPauseAtSync(simAtChannel)",
-		effect: "sync-pauses",
-	},
-	{
-		file: "runtime/select.go", decl: "selectgo", at: entry, code: "simPauseAtSync(simAtChannel)",
-		effect: "sync-pauses",
+		file: "runtime/mgc.go", decl: "gcBgMarkStartWorkers", at: entry, code: "simHold(true); defer simHold(false)",
+		effect: "gc-settings",
 	},
 
 	// A crash in the overlay is reported as such; see also fatalthrow.
@@ -317,6 +350,16 @@ var edits = []edit{
 	},
 }
 
+// pointBefore returns the edit that lets a goroutine be preempted at the start of a function.
+func pointBefore(file, decl, point string) edit {
+	return edit{file: file, decl: decl, at: entry, code: "simPreempt(" + point + ")", effect: "sync-pauses"}
+}
+
+// pointAfter returns the edit that lets a goroutine be preempted after a statement that wakes another.
+func pointAfter(file, decl, anchor string) edit {
+	return edit{file: file, decl: decl, at: after, anchor: anchor, code: "simPreempt(simAtWake)", effect: "wake-ups"}
+}
+
 // testEdits lists the patches that only Go tests need. The tests of package stress notice their effects.
 var testEdits = []edit{
 	// The clock advances during computations, so timers may be overdue. They must not keep a turn from ending.
@@ -332,32 +375,38 @@ var testEdits = []edit{
 
 	// A test may count its goroutines and its allocations.
 	{file: "runtime/traceback.go", decl: "tracebacksomeothers", at: before, anchor: "showf", code: "if simHides(gp) { return }"},
+	{
+		file: "runtime/traceback.go", decl: "goroutineheader", at: after, anchor: "status waitreason String",
+		code: "if simOn { status = simStatusOf(gp, status) }",
+	},
+	{file: "runtime/traceback.go", decl: "goroutineheader", at: instead, anchor: "bubble isIdleInSynctest"},
+	{file: "runtime/traceback.go", decl: "goroutineheader", at: instead, anchor: "bubble id"},
 	{file: "testing/allocs.go", decl: "AllocsPerRun", at: entry, code: "simHold(true); defer simHold(false)"},
 
 	// The output cannot tell which tests have run, because TestMain may redirect it.
 	{file: "testing/testing.go", decl: "tRunner", at: after, anchor: "resetRaces", code: "simTestStarts(t.name)"},
+	{file: "testing/testing.go", decl: "T.Parallel", at: after, anchor: "waitParallel", code: "simTestStarts(t.name)"},
 	{file: "testing/fuzz.go", decl: "fRunner", at: entry, code: "simTestStarts(f.name)"},
 	{file: "testing/run_example.go", decl: "runExample", at: entry, code: "simTestStarts(eg.Name)"},
 	{file: "testing/testing.go", decl: "common.SkipNow", at: entry, code: "simTestSkips(c.name)"},
 
 	// The first failure is reported with its message and its stack.
-	{file: "runtime/runtime2.go", decl: "g", at: field, code: "simLogged string"},
 	{file: "testing/testing.go", decl: "common.log", at: after, anchor: "callSite", code: "simTestLogs(s)"},
 	{file: "testing/testing.go", decl: "common.Fail", at: entry, code: "simTestFails(c.name)"},
+	{file: "runtime/signal_unix.go", decl: "fatalsignal", at: entry, code: "if sig == _SIGQUIT { simTestHangs() }"},
 
-	// So is the use of what the simulation lacks. The search for a program may fail before it is started.
+	// So is the use of what the simulation lacks.
 	{
 		file: "runtime/synctest.go", decl: "synctestRun", at: entry,
 		code: `if simBubble != nil { simFatal("testing/synctest") }`,
 	},
 	{
 		file: "net/sock_posix.go", decl: "socket", at: entry,
-		code: `if family == syscall.AF_INET6 { syscall.SimLacks("IPv6") }`,
+		code: `if family == syscall.AF_INET6 { syscall.SimLacks("IPv6", syscall.EAFNOSUPPORT.Error()) }`,
 	},
-	{
-		file: "os/exec/exec.go", decl: "Cmd.Start", at: entry,
-		code: `syscall.SimLacks("starting another program (os/exec)")`,
-	},
+	{file: "os/exec/exec.go", decl: "Cmd.Start", at: entry, code: "syscall.SimStartsProgram()"},
+	{file: "os/file_unix.go", decl: "openFileNolog", at: entry, code: "syscall.SimOpens(name)"},
+	{file: "os/file_unix.go", decl: "openDirNolog", at: entry, code: "syscall.SimOpens(name)"},
 
 	// With the race detector, the scheduler would shuffle its queues with numbers that are not seeded.
 	{file: "runtime/proc.go", decl: "runqput", at: entry, code: keepQueues},

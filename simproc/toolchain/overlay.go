@@ -120,6 +120,14 @@ func (g goInstallation) patchedSources() (map[string][]byte, error) {
 			return nil, fmt.Errorf("patch the standard library of %s: %w", g.GOVERSION, err)
 		}
 	}
+	for _, file := range atomicCallers {
+		text, err := os.ReadFile(filepath.Join(g.GOROOT, "src", file))
+		if err != nil {
+			return nil, fmt.Errorf("patch the standard library of %s: %w", g.GOVERSION, err)
+		}
+		sources[file] = redirectAtomics(text, strings.HasPrefix(file, atomicPackage))
+	}
+	sources[atomicPackage+"/wrappers.go"] = atomicWrappers()
 
 	err := fs.WalkDir(overlayFiles, addedRoot, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {

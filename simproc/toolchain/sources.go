@@ -31,6 +31,10 @@ type Package struct {
 	CgoFiles []string
 	// EmbedFiles lists the files that the package embeds.
 	EmbedFiles []string
+	// Imports lists the paths that the package imports. List does not set it.
+	Imports []string
+	// DefaultGODEBUG holds the default settings of a main package. List does not set it.
+	DefaultGODEBUG string
 	// Module is the module that contains the package.
 	Module Module
 }
@@ -63,17 +67,19 @@ func List(o Options) (all []Package, err error) {
 	if err != nil {
 		return nil, err
 	}
+	all, err = decodePackages(text)
+	return slices.DeleteFunc(all, func(p Package) bool { return p.Standard }), err
+}
 
-	// The output is a sequence of JSON objects, and not an array.
+// decodePackages parses the output of `go list -json`, which is a sequence of objects, and not an array.
+func decodePackages(text []byte) (all []Package, err error) {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	for decoder.More() {
 		var p Package
 		if err := decoder.Decode(&p); err != nil {
 			return nil, err
 		}
-		if !p.Standard {
-			all = append(all, p)
-		}
+		all = append(all, p)
 	}
 	return all, nil
 }

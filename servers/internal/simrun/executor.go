@@ -223,7 +223,7 @@ func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, c harness.Co
 	return simulated.NewHost(w, simulated.HostConfig{
 		Nodes:          xslices.Map(nodes, func(n *servers.Node) string { return n.Name }),
 		Seed:           p.worldSeed(),
-		Pauses:         p.Pauses,
+		Pauses:         p.RandomPauses,
 		WindowMax:      windowMax(c),
 		ListNodeEvents: c.ListNodeEvents,
 		Inspection:     c.Inspection,

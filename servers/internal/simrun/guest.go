@@ -81,7 +81,7 @@ func runSimulated(a servers.Adapter) error {
 		Nodes:        p.Nodes,
 		Timeout:      p.Timeout,
 		Election:     p.Election,
-		RandomPauses: p.Pauses > 0,
+		RandomPauses: p.RandomPauses,
 		Simulation:   host,
 		Disks:        true,
 		Clocks:       true,

@@ -30,8 +30,8 @@ type runPlan struct {
 	Nodes int
 	// Timeout is the time limit of each request.
 	Timeout time.Duration
-	// Pauses is how rarely the goroutines of the nodes are delayed (see pauseOdds), or 0 for never.
-	Pauses int
+	// RandomPauses is set if the goroutines of the nodes are preempted and stalled at random.
+	RandomPauses bool
 }
 
 // worldSeed returns the seed for all randomness except the fault schedule.
@@ -99,7 +99,7 @@ func (s *Executor) plan(c harness.Config) (runPlan, error) {
 		Upgrade:        s.upgradeOf(c),
 		Nodes:          nodes,
 		Timeout:        timeout,
-		Pauses:         pausesOf(c),
+		RandomPauses:   hasPauses(c),
 	}
 	p.Bursts = s.hasBursts(c)
 
@@ -200,13 +200,7 @@ func (s *Executor) upgradeOf(c harness.Config) *machines.Upgrade {
 // PausesLayer is the name in WithoutOption that turns the random pauses of goroutines off.
 const PausesLayer = "pauses"
 
-// pauseOdds delays a node's goroutine at one in this many allocations, locks and channel operations.
-const pauseOdds = 60
-
-// pausesOf returns pauseOdds, or 0 if the run has turned the random pauses of goroutines off.
-func pausesOf(c harness.Config) int {
-	if slices.Contains(strings.Split(c.Options[WithoutOption], ","), PausesLayer) {
-		return 0
-	}
-	return pauseOdds
+// hasPauses reports whether a run has left the random pauses of goroutines on.
+func hasPauses(c harness.Config) bool {
+	return !slices.Contains(strings.Split(c.Options[WithoutOption], ","), PausesLayer)
 }

@@ -1,6 +1,7 @@
 package simulated
 
 import (
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -9,6 +10,19 @@ import (
 	"ordeal/simproc"
 	"ordeal/world"
 )
+
+// stallMax bounds the random stalls of a node's goroutines. It outlasts a round trip, a sync and most tickers.
+const stallMax = 256 * time.Millisecond
+
+// nextPolicy returns the policy for the next process of a node. It does not depend on the restarts of other
+// nodes, so that shrinking can remove those.
+func (h *Host) nextPolicy(node int) simproc.Policy {
+	if !h.cfg.Pauses {
+		return simproc.Policy{}
+	}
+	h.starts[node]++
+	return simproc.RandomPolicy(rand.New(rand.NewPCG(h.cfg.Seed, uint64(node)<<32|h.starts[node])), stallMax)
+}
 
 // addPause performs doAddPause.
 func (h *Host) addPause(node int, p world.GoroutinePause) {

@@ -23,10 +23,10 @@ import (
 type HostConfig struct {
 	// Nodes lists the names of the system's nodes, in the order of their IDs.
 	Nodes []string
-	// Seed seeds the harness process's random numbers.
+	// Seed seeds the harness process's random numbers, and the policies of the nodes' processes.
 	Seed uint64
-	// Pauses is simproc.Command.GoroutinePauses for nodes.
-	Pauses int
+	// Pauses gives each process of a node a random simproc.Policy.
+	Pauses bool
 	// WindowMax is simproc.Command.WindowMax for nodes. If it is set, any hang ends the run.
 	WindowMax time.Duration
 	// ListNodeEvents is the run's harness.Config.ListNodeEvents.
@@ -56,6 +56,8 @@ type Host struct {
 	port int
 	// delays holds the latest delays of the system's nodes if cfg.ListNodeEvents is set.
 	delays []nodeDelay
+	// starts counts the processes of each node, by its ID.
+	starts map[int]uint64
 	// chosenPauses holds the pauses that the harness process has added, by node ID.
 	chosenPauses map[int][]world.GoroutinePause
 	// holds lists the holds of goroutines that have not been ended, oldest first.
@@ -85,6 +87,7 @@ type Host struct {
 func NewHost(w *simproc.World, cfg HostConfig) *Host {
 	h := &Host{cfg: cfg, world: w, sites: map[int]*simproc.Node{}, chosenPauses: map[int][]world.GoroutinePause{}}
 	h.packages = concurrentPackages{}
+	h.starts = map[int]uint64{}
 	h.startedAt = map[int]time.Duration{}
 	for _, name := range cfg.Nodes {
 		h.nodes = append(h.nodes, w.AddNode(name))
@@ -271,7 +274,7 @@ func (h *Host) start(n *simproc.Node, r request, resp *response) error {
 		Dir:              r.Dir,
 		Stdio:            r.Stdio,
 		WindowMax:        h.cfg.WindowMax,
-		GoroutinePauses:  h.cfg.Pauses,
+		Policy:           h.nextPolicy(r.Node),
 		Output:           outputForwarder{host: h, node: r.Node},
 		ReportsAllDelays: h.cfg.ListNodeEvents && r.Stdio == "",
 		OnDelay:          func(d simproc.Delay) { h.noteDelay(r.Node, d) },

@@ -17,13 +17,13 @@ import (
 // simOn is set at startup and never changes.
 var simOn bool
 
-// simArgs holds the values of the environment variable SIM="SEED TIME PAUSE NOTES OBSERVES".
+// simArgs holds the values of the environment variable SIM="SEED TIME PREEMPT NOTES OBSERVES".
 var simArgs struct {
 	seed uint64
 	// time is the start time in Unix nanoseconds.
 	time uint64
-	// pause delays a goroutine at one in this many allocations and synchronizations; 0 disables it.
-	pause uint64
+	// preemptOdds is simproc.Policy.PreemptOdds.
+	preemptOdds uint64
 	// notes, if not 0, logs each random draw and allocation to file descriptor 5.
 	notes uint64
 	// observes is a sum of simObservesDelays, which reports each delay to the scheduler, and
@@ -44,9 +44,17 @@ var (
 // simStarted returns simOn to the other patched packages.
 func simStarted() bool { return simOn }
 
-// simReadEnvironment parses SIM. It runs before the runtime has initialized its environment.
+// simReadEnvironment parses SIM and SIM_POLICY. It runs before the runtime has initialized its environment.
 func simReadEnvironment() {
-	const prefix = "SIM="
+	simOn = simReadNumbers("SIM=", &simArgs.seed, &simArgs.time, &simArgs.preemptOdds, &simArgs.notes, &simArgs.observes)
+	if simOn {
+		simReadNumbers("SIM_POLICY=", &simPolicy.priorityOdds, &simPolicy.stallOdds, &simPolicy.stallMax)
+	}
+	simPreempts = simArgs.preemptOdds != 0
+}
+
+// simReadNumbers parses the environment variable with a prefix, and reports whether it exists.
+func simReadNumbers(prefix string, numbers ...*uint64) bool {
 	// The environment follows the arguments and their terminating nil.
 	for i := argc + 1; argv_index(argv, i) != nil; i++ {
 		p := argv_index(argv, i)
@@ -54,28 +62,51 @@ func simReadEnvironment() {
 		if !stringslite.HasPrefix(s, prefix) {
 			continue
 		}
-		simOn = true
-		args := [...]*uint64{&simArgs.seed, &simArgs.time, &simArgs.pause, &simArgs.notes, &simArgs.observes}
 		field := 0
 		for _, c := range []byte(s[len(prefix):]) {
 			if c == ' ' {
 				field++
 			} else {
-				*args[field] = *args[field]*10 + uint64(c-'0')
+				*numbers[field] = *numbers[field]*10 + uint64(c-'0')
 			}
 		}
+		return true
 	}
+	return false
 }
 
-// simDraw returns the next random number, using splitmix64.
+// simDraw returns the next random number of the process.
 //
 //go:nosplit
 func simDraw() uint64 {
 	if simArgs.notes != 0 {
 		simNote(0)
 	}
-	simRandState += 0x9e3779b97f4a7c15
-	z := simRandState
+	return simSplitMix(&simRandState)
+}
+
+// simDrawOwn returns the next random number of the calling goroutine. The program's own choices, such as its
+// election timeouts, then seldom change if a stall of another goroutine is removed.
+//
+//go:nosplit
+func simDrawOwn() uint64 {
+	shared := simDraw() // the trace hash counts all draws
+	gp := getg()
+	if gp != gp.m.curg {
+		return shared
+	}
+	if gp.sim.random == 0 {
+		gp.sim.random = shared
+	}
+	return simSplitMix(&gp.sim.random)
+}
+
+// simSplitMix advances the state of a splitmix64 generator, and returns its next number.
+//
+//go:nosplit
+func simSplitMix(state *uint64) uint64 {
+	*state += 0x9e3779b97f4a7c15
+	z := *state
 	z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9
 	z = (z ^ (z >> 27)) * 0x94d049bb133111eb
 	return z ^ (z >> 31)
@@ -84,7 +115,7 @@ func simDraw() uint64 {
 // simRandn replaces cheaprandn where the program can observe the result.
 func simRandn(n uint32) uint32 {
 	if simOn && getg().bubble != nil {
-		return uint32(uint64(uint32(simDraw())) * uint64(n) >> 32)
+		return uint32(uint64(uint32(simDrawOwn())) * uint64(n) >> 32)
 	}
 	return cheaprandn(n)
 }
@@ -99,12 +130,6 @@ func simCheaprand() uint32 {
 	}
 	simCaches++
 	return simCaches * 0x9e3779b1 >> 9
-}
-
-// simShuffle reports whether a goroutine that would run next must queue instead. This happens at
-// random, and only for odd seeds.
-func simShuffle(gp *g) bool {
-	return simOn && simArgs.seed&1 == 1 && gp.bubble != nil && simDraw()&1 == 0
 }
 
 // simIdle reports whether time may advance while a goroutine waits for w. The holder of a lock may
@@ -142,8 +167,11 @@ var simAhead int64
 // simSetAhead sets the offset of the wall clock, in nanoseconds.
 func simSetAhead(ns int64) { simAhead = ns }
 
-// simSetSeed restarts the random sequence, so that the run continues differently from here on.
-func simSetSeed(state uint64) { simRandState = state }
+// simSetSeed restarts all random sequences, so that the run continues differently from here on.
+func simSetSeed(state uint64) {
+	simRandState, simStallRandom = state, ^state
+	forEachGRace(func(gp *g) { gp.sim.random = 0 })
+}
 
 // simWallNow returns the simulated wall time in Unix nanoseconds.
 //
@@ -231,7 +259,7 @@ const simExitUnsupported = 97
 // simFatal exits because the program used an unsupported feature. The scheduler recognizes the exit
 // code.
 func simFatal(feature string) {
-	simNotice(simNoticeUnsupported, feature, "")
+	simNotice(simNoticeUnsupported, feature, getg().sim.test)
 	print("simproc: ", feature, " is not simulated. It was called from:\n")
 	pc := sys.GetCallerPC()
 	sp := sys.GetCallerSP()
@@ -271,65 +299,6 @@ func simHold(held bool) {
 	}
 }
 
-// simPause occasionally delays the calling goroutine so that others run first. It is called on
-// allocation, where the garbage collector could also delay it.
-func simPause() {
-	if !simMayPause() {
-		return
-	}
-	if simStandalone {
-		simSpend(simAllocationCost)
-		simPreempt(simAtAllocation)
-		return
-	}
-	simPauseIfChosen(simAtAllocation)
-	site := simHashCallers(sys.GetCallerPC(), sys.GetCallerSP(), simSiteFrames)
-	simReach(simAtAllocation, site, simSiteFrames)
-	odds := simPauseOdds()
-	if odds == 0 {
-		return
-	}
-	// Bit 1 of the seed selects the processes that have long pauses.
-	cold := (simArgs.seed&2 != 0 || simPauseMax > 0) && simVisit(site) > simColdMs
-	if simDraw()%odds != 0 {
-		return
-	}
-	if now := simNow(); cold && now >= simNextLongPause {
-		long := int64(2e6) << (simDraw() % 8) // 2 to 256 ms
-		if simPauseMax > 0 {
-			long = simDelayUpTo(simPauseMax)
-		}
-		simNextLongPause = now + simLongPauseShare*long
-		simDelay(simAtAllocation, long)
-		return
-	}
-	if simArgs.pause != 0 {
-		simDelay(simAtAllocation, 1000<<(simDraw()%12)) // 1 µs to 2 ms
-	}
-}
-
-// Code that runs rarely, such as the installation of a snapshot, needs pauses that outlast a round
-// trip or a timer before another goroutine can overtake it. In half of the processes, a pause at a
-// cold allocation site therefore lasts 2 to 256 ms. Frequent code keeps its short pauses, so
-// throughput does not suffer.
-const (
-	// A site is cold if it has not allocated for simColdMs milliseconds.
-	simColdMs = 200
-	// Long pauses take at most one in simLongPauseShare parts of the time.
-	simLongPauseShare = 4
-	// simSiteFrames is the number of return addresses that identify a site. The first two are in
-	// the allocator.
-	simSiteFrames = 4
-)
-
-var (
-	// simSites holds the time of each site's last visit, in milliseconds since the start of
-	// the process, by the site's hash. No site is cold at first, so that the start is not slow.
-	simSites [1 << 15]uint32
-	// simNextLongPause is the earliest time of the next long pause.
-	simNextLongPause int64
-)
-
 // simHashCallers returns a hash of the return addresses of some frames, of which the innermost is at
 // pc and sp.
 //
@@ -349,16 +318,6 @@ func simHashCallers(pc, sp uintptr, frames int) uint64 {
 
 // simUptimeMs returns the milliseconds since the start of the process.
 func simUptimeMs() uint32 { return uint32((simNow() - int64(simArgs.time)) / 1e6) }
-
-// simVisit records a visit to the site with a hash, and returns the milliseconds since the previous
-// one.
-func simVisit(site uint64) uint32 {
-	last := &simSites[site>>49]
-	now := simUptimeMs()
-	idle := now - *last
-	*last = now
-	return idle
-}
 
 // simEnter moves the main goroutine into a new bubble before any package is initialized.
 func simEnter() {
@@ -383,7 +342,7 @@ var simMainGoroutine *g
 //
 //go:linkname simRoot sim.root
 func simRoot() {
-	simRandState = simArgs.seed
+	simSetSeed(simArgs.seed)
 	simBubble = getg().bubble
 	simBubble.now = int64(simArgs.time)
 	lock(&simBubble.mu)

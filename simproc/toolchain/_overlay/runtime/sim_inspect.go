@@ -42,7 +42,7 @@ var simReleased bool
 func simNoteRun(gp *g) {
 	simNoteBirth(gp)
 	gp.simRanAt = simNow()
-	simHasWoken = true
+	simHasWoken = !gp.sim.isPreempted
 	simSeconds = float64(gp.simRanAt-simOrigin) / 1e9
 }
 

@@ -59,7 +59,7 @@ var (
 
 // simSetWatch begins a new round of reports, or ends the reports.
 func simSetWatch(isOn bool, idleMin int64) {
-	simHasFaults = true
+	simPreempts = true
 	simWatch.isOn = isOn
 	simWatch.round++
 	simWatch.idleMinMs = uint32(idleMin / 1e6)

@@ -14,13 +14,15 @@ import (
 // that the scheduler has chosen. Reports neither allocate, draw nor grow a goroutine's stack, so they
 // do not change the run.
 
-// The operations before which a goroutine can pause, in the order of the values of world.Point.
+// The operations at which a goroutine can pause, in the order of the values of world.Point.
 const (
 	simAtAllocation = iota + 1
 	simAtLock
 	simAtChannel
 	simAtSync
 	simAtFile
+	simAtAtomic
+	simAtWake
 )
 
 // simTimerDelay marks the report of a delay, which precedes the report that ends the turn.
@@ -47,7 +49,7 @@ var simFunctions [1 << simFunctionBits]simFunction
 
 // simPrimitives holds the prefixes of the names of functions that are primitive wherever their files are.
 // In a build with -trimpath, no others are recognized.
-var simPrimitives = [...]string{"runtime.", "internal/", "sync.", "syscall.", "os.", "golang.org/x/sys/"}
+var simPrimitives = [...]string{"runtime.", "internal/", "sync.", "sync/", "syscall.", "os.", "golang.org/x/sys/"}
 
 // simFunctionAt returns the function of an address. The result is valid until the next call. It must
 // run on the system stack.
@@ -118,7 +120,7 @@ func simAddPause(point int, function, caller string, odds uint64, length int64) 
 	pause := simChosenPause{point: point, function: function, caller: caller, odds: odds, length: length}
 	simChosen = append(simChosen, pause)
 	simChosenPoints |= 1 << point
-	simHasFaults = true
+	simPreempts = true
 }
 
 // simRemovePauses empties simChosen. Pauses that have begun last their full length.
@@ -221,7 +223,7 @@ func simReportDelay(point int, length int64, chosen bool) {
 // simDelay reports a delay, and sleeps for it.
 func simDelay(point int, length int64) {
 	simReportDelay(point, length, false /* chosen */)
-	simSleep(length)
+	simSuspend(length)
 }
 
 // simBeforeSync is called before the sync of a file or a directory.

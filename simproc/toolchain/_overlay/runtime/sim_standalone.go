@@ -2,12 +2,12 @@ package runtime
 
 import (
 	"internal/runtime/sys"
+	"internal/stringslite"
 	"unsafe"
 )
 
-// A standalone process judges its own timing, as a Go test does. It must therefore see the timing of
-// an idle machine, and not the instant computations and long pauses that a server gets. See
-// simproc.Standalone.
+// A standalone process judges its own timing, as a Go test does. Unlike those of a server, its computations
+// must therefore take time. See simproc.Standalone.
 
 // simStandalone is set during the initialization of package syscall, and then never changes.
 var simStandalone bool
@@ -20,9 +20,39 @@ func simSetStandalone() { simStandalone = true }
 const (
 	simAllocationCost = 100
 	simSyncCost       = 30
+	simAtomicCost     = 5
 	simClockCost      = 40
 	simYieldCost      = 200
 )
+
+// A goroutine that has passed simSpinsMax points without a wait or an allocation is probably polling. Each
+// further point takes simSpinCost, so that an endless loop reaches the test's timeout within seconds.
+const (
+	simSpinsMax = 1 << 27
+	simSpinCost = 500
+)
+
+// simIsSpinning reports whether the calling goroutine is such a one.
+func simIsSpinning() bool { return getg().sim.spins > simSpinsMax }
+
+// simSpendAt spends the time of the operation at a point.
+func simSpendAt(point int, hasWoken bool) {
+	state := &getg().sim
+	state.spins++
+	if hasWoken || point == simAtAllocation {
+		state.spins = 0
+	}
+	switch {
+	case simIsSpinning():
+		simSpend(simSpinCost)
+	case point == simAtAllocation:
+		simSpend(simAllocationCost)
+	case point == simAtAtomic:
+		simSpend(simAtomicCost)
+	default:
+		simSpend(simSyncCost)
+	}
+}
 
 // simSpend advances the clock of a standalone process while the caller keeps running. Timers that
 // become due fire once all goroutines have blocked or yielded.
@@ -60,14 +90,12 @@ var simRestedAt int64
 //go:nosplit
 func simIsLoaded() bool { return simRestedAt-simBubble.now > simLoadShare*simLoadBurst }
 
-// simReadClock is called whenever the program reads the clock, so that no two readings are equal.
+// simReadClock is called whenever the program reads the clock, so that no two readings are equal. For the order
+// of events, a reading is an atomic load.
 func simReadClock() {
-	if !simStandalone {
-		return
-	}
-	simSpend(simClockCost)
-	if simMayPause() {
-		simPreempt(simAtAllocation)
+	if simStandalone {
+		simSpend(simClockCost)
+		simPreempt(simAtAtomic)
 	}
 }
 
@@ -78,8 +106,14 @@ func simYieldsStandalone() bool {
 	if !simStandalone || !simMayPause() {
 		return false
 	}
+	// A yield costs as much processor time as this many points.
+	const points = 64
+	getg().sim.spins += points
+	if simIsSpinning() {
+		simSpend(points * simSpinCost)
+	}
 	simSpend(simYieldCost)
-	timeSleep(1)
+	simSuspend(1)
 	return true
 }
 
@@ -100,91 +134,18 @@ func simWakeTime(timer int64) int64 {
 	return timer + int64(simDraw()%simWakeMax)
 }
 
-const (
-	// simStallMax bounds the time for which a preempted goroutine loses its processor.
-	simStallMax = 1_000_000
-	// The periods in which any goroutine is stalled take one in simStallShare parts of the time, and at most
-	// simStallBurst more. No computation is therefore delayed by much more than that burst.
-	simStallShare = 4
-	simStallBurst = 3_000_000
-	// simStallColdMs is the time for which a site must not have been preempted before it can stall.
-	// Otherwise the busiest code would use up all stalls.
-	simStallColdMs = 10
-	// A synchronization is preempted simSyncPreference times as often as an allocation. Only there does the
-	// order of the goroutines matter to a program without data races.
-	simSyncPreference = 4
-)
-
-var (
-	// simStalledUntil is the latest end of any stall.
-	simStalledUntil int64
-	// simStallsPaidAt is the time from which on the earlier stalls no longer limit the next ones.
-	simStallsPaidAt int64
-)
-
-// simHasWoken is set from the moment at which a goroutine is scheduled until its next call of simPreempt.
-var simHasWoken bool
-
-const (
-	// One in simLaggardOdds goroutines is often late when it is woken, as if its processor were busy. Independent
-	// delays would seldom let the others get several steps ahead of it.
-	simLaggardOdds = 6
-	// Goroutines stall only if simArgs.pause is at most simStallOddsMax.
-	simStallOddsMax = 1000
-)
-
-// simIsLaggard reports whether the calling goroutine is such a one.
-func simIsLaggard() bool {
-	hash := (getg().goid + simArgs.seed) * 0x9e3779b97f4a7c15
-	hash = (hash ^ hash>>32) * 0xbf58476d1ce4e5b9
-	return (hash>>32)%simLaggardOdds == 0
-}
-
-// simPreempt occasionally lets the other goroutines of a standalone process run first, as they would on
-// other processors. simMayPause must be true.
-func simPreempt(point int) {
-	odds := simArgs.pause
-	if simIsLoaded() {
-		odds = max(odds, simLoadOdds)
-	}
-	if point != simAtAllocation {
-		odds /= simSyncPreference
-	}
-	switch {
-	case simHasWoken && simIsLaggard():
-		simStall(point)
-	case simRandn(uint32(odds)) == 0:
-		// The site has one more frame, because this function has the usual callers of simHashCallers.
-		idleMs := simVisit(simHashCallers(sys.GetCallerPC(), sys.GetCallerSP(), simSiteFrames+1))
-		isCold := idleMs >= simStallColdMs || idleMs == simUptimeMs()
-		if !isCold || !simStall(point) {
-			timeSleep(1)
-		}
-	}
-	simHasWoken = false
-}
-
-// simStall delays the calling goroutine unless the stalls have had their share, and reports whether it did.
-func simStall(point int) bool {
-	stall := int64(simStallMax) >> (simDraw() % 3)
-	stall -= int64(simDraw() % uint64(stall))
-	now := simNow()
-	extension := max(0, now+stall-max(simStalledUntil, now))
-	paidAt := max(simStallsPaidAt, now) + simStallShare*extension
-	if simArgs.pause > simStallOddsMax || paidAt > now+simStallShare*simStallBurst {
-		return false
-	}
-	simStallsPaidAt = paidAt
-	simStalledUntil = max(simStalledUntil, now+stall)
-	simHasWoken = false // the first sleep of a goroutine allocates its timer
-	simDelay(point, stall)
-	return true
-}
-
 // simHides reports whether a goroutine belongs to the simulation, so that a test which looks for
 // leaked goroutines must not see it.
 func simHides(gp *g) bool {
 	return simStandalone && (gp == simDriver || gp == simBubble.main || gp == simBubble.root)
+}
+
+// simStatusOf returns the status that a dump shows for a goroutine, given that in a bubble. Tests parse it.
+func simStatusOf(gp *g, status string) string {
+	if gp.sim.isPreempted && gp != getg().m.curg {
+		return "runnable"
+	}
+	return stringslite.TrimSuffix(status, " (durable)")
 }
 
 // simIgnoresRaces reports whether the simulated kernel may be running. It needs no locks, so the race
@@ -205,6 +166,8 @@ const (
 	simNoticeUnsupported
 	simNoticeTestStarted
 	simNoticeTestSkipped
+	simNoticeStalled
+	simNoticeHung
 )
 
 // simNoticeTextMax bounds the text of a notice, in bytes.
@@ -224,7 +187,9 @@ func simNotice(kind int, subject, text string) {
 		g0 := getg()
 		g0.writebuf = simResponse.text[:unsafe.Sizeof(*header)]
 		print(subject, text)
-		traceback(pc, sp, 0, gp)
+		if kind != simNoticeTestStarted && kind != simNoticeHung {
+			traceback(pc, sp, 0, gp)
+		}
 		size := len(g0.writebuf)
 		g0.writebuf = nil
 		simRespond(simTimerNotice, size)
@@ -242,23 +207,20 @@ func simFailedHere() {}
 // simTestHasStarted is set once simTestStarts has seen a test.
 var simTestHasStarted bool
 
-// simTestStarts reports a test or a subtest. The first one gets the stalls that package testing has used up.
+// simTestStarts reports a test or a subtest that starts, or that continues in parallel with others.
 func simTestStarts(name string) {
-	if name == "" {
-		return
-	}
-	simNotice(simNoticeTestStarted, name, "")
-	if !simTestHasStarted {
+	if name != "" {
+		getg().sim.test = name
 		simTestHasStarted = true
-		simStallsPaidAt = 0
+		simNotice(simNoticeTestStarted, name, "")
 	}
 }
 
 // simTestSkips reports that a test or a subtest skips itself.
-func simTestSkips(name string) { simNotice(simNoticeTestSkipped, name, getg().simLogged) }
+func simTestSkips(name string) { simNotice(simNoticeTestSkipped, name, getg().sim.logged) }
 
 // simTestLogs records a line that the calling goroutine logs through package testing.
-func simTestLogs(line string) { getg().simLogged = line }
+func simTestLogs(line string) { getg().sim.logged = line }
 
 // simTestHasFailed is set once simTestFails has made its notice.
 var simTestHasFailed bool
@@ -267,12 +229,23 @@ var simTestHasFailed bool
 func simTestFails(name string) {
 	if name != "" && !simTestHasFailed {
 		simTestHasFailed = true
-		simNotice(simNoticeTestFailed, name, getg().simLogged)
+		simNotice(simNoticeTestFailed, name, getg().sim.logged)
 	}
 }
 
-// simLacks reports that the program has asked for a feature that the simulated machine lacks.
-func simLacks(feature string) { simNotice(simNoticeLacks, feature, "") }
+// simTestHangs reports the test that the watchdog has interrupted. It runs in the signal handler, after which the
+// process exits.
+//
+//go:yeswritebarrierrec
+func simTestHangs() {
+	if gp := getg().m.curg; gp != nil {
+		simNotice(simNoticeHung, gp.sim.test, "")
+	}
+}
+
+// simLacks reports that the program has asked for a feature that the simulated machine lacks. symptom is a
+// part of the error that the program gets.
+func simLacks(feature, symptom string) { simNotice(simNoticeLacks, feature, symptom) }
 
 // simRefuse is simFatal for a feature whose use can return an error. A test continues, so that it removes
 // its files.
@@ -280,7 +253,7 @@ func simRefuse(feature string) {
 	if !simStandalone {
 		simFatal(feature)
 	}
-	simNotice(simNoticeUnsupported, feature, "")
+	simNotice(simNoticeUnsupported, feature, getg().sim.test)
 }
 
 // simRefuseSharedFile ends a process that is about to change a file outside of its own directory.

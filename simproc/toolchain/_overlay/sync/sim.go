@@ -1,5 +1,4 @@
-// Package sync is patched to delay a goroutine occasionally before it acquires a lock. The
-// runtime chooses the delays.
+// Package sync is patched so that a goroutine can be preempted before it acquires a lock.
 package sync
 
 import _ "unsafe" // for go:linkname
@@ -7,5 +6,5 @@ import _ "unsafe" // for go:linkname
 // simAtLock is the constant of the same name in the overlay of package runtime.
 const simAtLock = 2
 
-//go:linkname simPauseAtSync runtime.simPauseAtSync
-func simPauseAtSync(point int)
+//go:linkname simPreempt runtime.simPreempt
+func simPreempt(point int)

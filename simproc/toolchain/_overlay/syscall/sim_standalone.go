@@ -11,7 +11,10 @@ func simSetStandalone()
 func simSpend(ns int64)
 
 //go:linkname simLacks runtime.simLacks
-func simLacks(feature string)
+func simLacks(feature, symptom string)
+
+//go:linkname simListStalls runtime.simListStalls
+func simListStalls(data []byte)
 
 //go:linkname simRefuse runtime.simRefuse
 func simRefuse(feature string)
@@ -20,7 +23,22 @@ func simRefuse(feature string)
 func simRefuseSharedFile(path string)
 
 // SimLacks is simLacks for other packages.
-func SimLacks(feature string) { simLacks(feature) }
+func SimLacks(feature, symptom string) { simLacks(feature, symptom) }
+
+// SimStartsProgram is called before a program is started. The search for that program may already have failed,
+// in which case no system call follows.
+func SimStartsProgram() {
+	if simStandalone {
+		simRefuse("starting another program (os/exec)")
+	}
+}
+
+// SimOpens is called before a file is opened.
+func SimOpens(path string) {
+	if simStandalone && simHidden(path) {
+		simLacks(path, path)
+	}
+}
 
 var (
 	// simStandalone is set for a process with a simproc.Standalone.

@@ -66,6 +66,7 @@ const (
 
 	simWatchIs    = 'B' // data: [8] minimum idle time in ns, [1] whether visits are reported
 	simHoldEnds   = 'b' // data: [8] ID of the hold
+	simStallsAre  = 's' // data: see simproc.encodeStalls
 	simSlownessIs = 'V' // data: [8] simSyncDelayMax, [8] longest pause of a goroutine in ns, or 0
 )
 
@@ -336,6 +337,8 @@ func simArrive(p simPacket) {
 		simSetPauses(p.data())
 	case simWatchIs:
 		simSetWatch(p.data()[8] != 0, int64(simGet64(p.data())))
+	case simStallsAre:
+		simListStalls(p.data())
 	case simHoldEnds:
 		simEndHold(simGet64(p.data()))
 	case simSlownessIs:
