@@ -7,10 +7,10 @@ type GoTest struct {
 	Package string `json:"package"`
 	// Dir is the directory that the package had when the run was first performed.
 	Dir string `json:"dir"`
-	// Name is the name of the function, such as "TestSplit".
+	// Name is the name of the function, such as "TestSplit". It is "" for a run of several tests together.
 	Name string `json:"name"`
-	// Run and Skip are the values of -test.run and -test.skip. They select this test, or some of
-	// its subtests.
+	// Run and Skip are the values of -test.run and -test.skip. They select the tests, or some of
+	// their subtests.
 	Run  string `json:"run"`
 	Skip string `json:"skip,omitempty"`
 }

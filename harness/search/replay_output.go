@@ -29,6 +29,10 @@ type Comparison struct {
 
 // reportReplay prints how the run s compares with the recorded one, and shrinks s if -shrink is set.
 func (rp *Replayer) reportReplay(ctx context.Context, s *harness.Summary) (checker.Verdict, error) {
+	if s.HasNewFailure() {
+		rp.explain(ctx, s)
+		rp.Console.Done()
+	}
 	result, verdict := rp.compare(s)
 	if result.Agree && !rp.Wall && !exists(filepath.Join(rp.ReplayPath, harness.MessagesFile)) {
 		if err := harness.AdoptInspection(s, rp.ReplayPath, s.RunDir); err != nil {

@@ -156,6 +156,9 @@ func (s *search) runSeeds(ctx context.Context) error {
 	var addErr, preserveErr error
 	configs := func(yield func(harness.Config) bool) {
 		for c := range selector.configs {
+			if !s.applyScreening(selector, c.Workload, s.suite().Select(c)) {
+				continue
+			}
 			// Save an earlier failure before the new run replaces its directory.
 			preserveErr = preserveFailure(s.Searcher, c.Out)
 			if preserveErr != nil || !yield(c) {
@@ -191,15 +194,22 @@ func (s *search) runSeeds(ctx context.Context) error {
 // screen applies Suite.Screen to the run of a seed, and reports whether the run counts.
 func (s *search) screen(selector *selector, sum *harness.Summary) (counts bool, err error) {
 	screening, err := s.suite().Screen(sum, &s.results.Tally)
-	if screening.Retire {
-		s.planned -= selector.retire(sum.Workload)
-	}
-	if !screening.Omit {
+	if s.applyScreening(selector, sum.Workload, screening) {
 		return err == nil, err
 	}
-	s.planned--
 	removeErr := discardDir(sum)
 	return false, cmp.Or(err, removeErr, s.printer().printSummary(sum))
+}
+
+// applyScreening updates the planned runs, and reports whether the screened run counts.
+func (s *search) applyScreening(selector *selector, workload string, screening Screening) (counts bool) {
+	if screening.Retire {
+		s.planned -= selector.retire(workload)
+	}
+	if screening.Omit {
+		s.planned--
+	}
+	return !screening.Omit
 }
 
 // add counts, records and prints a finished run. It does all of that even after an
@@ -250,11 +260,19 @@ func (s *search) noteRunsToFind(sum *harness.Summary, f *Finding) error {
 // the failure repeats. An error is printed instead of returned, so that it does not end a search.
 func (sr *Searcher) SetExample(ctx context.Context, f *Finding, sum *harness.Summary) {
 	if sum.HasNewFailure() {
+		sr.explain(ctx, sum)
 		if err := sr.checkReplay(ctx, sum); err != nil {
 			sr.Console.Line("ordeal: replay %s: %v", sum.Title(), err)
 		}
 	}
 	f.Example = exampleOf(sum)
+}
+
+// explain calls Suite.Explain for a failed run, and prints any error.
+func (sr *Searcher) explain(ctx context.Context, sum *harness.Summary) {
+	if err := sr.suite().Explain(ctx, sum); err != nil && ctx.Err() == nil {
+		sr.Console.Line("ordeal: explain %s: %v", sum.Title(), err)
+	}
 }
 
 // countInternalErrors returns an error if sum is the last of internalErrorsMax consecutive runs that

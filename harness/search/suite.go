@@ -1,6 +1,7 @@
 package search
 
 import (
+	"context"
 	"maps"
 	"slices"
 
@@ -12,9 +13,13 @@ import (
 // workloads, whose runs have operations and faults. A project's Go tests have another. The methods
 // are never called concurrently.
 type Suite interface {
+	// Select examines the run of a seed before it begins. An omitted one is not performed.
+	Select(c harness.Config) Screening
 	// Screen examines the finished run of a seed. t holds the runs that were counted before it. An
 	// error ends the search.
 	Screen(s *harness.Summary, t *Tally) (Screening, error)
+	// Explain adds what only further runs can show to the summary of a failure that the user will see.
+	Explain(ctx context.Context, s *harness.Summary) error
 	// Describe returns the lines that state what the runs have tested.
 	Describe(t *Tally) []string
 	// PrintFindings prints the part of the findings that precedes the verdict. It returns the finding
@@ -24,7 +29,7 @@ type Suite interface {
 	AddTestCases(j *JUnit, t *Tally)
 }
 
-// Screening is the result of Suite.Screen. The zero value counts the run and continues.
+// Screening is the result of Suite.Select and Suite.Screen. The zero value counts the run and continues.
 type Screening struct {
 	// Omit is set if the run has tested nothing. It is not counted, and leaves no directory.
 	Omit bool
@@ -42,6 +47,12 @@ func (sr *Searcher) suite() Suite {
 
 // workloadSuite is the default Suite.
 type workloadSuite struct{ printer }
+
+// Select implements Suite. Every run is performed.
+func (workloadSuite) Select(harness.Config) Screening { return Screening{} }
+
+// Explain implements Suite. The search itself shrinks such runs.
+func (workloadSuite) Explain(context.Context, *harness.Summary) error { return nil }
 
 // Screen implements Suite. Every run counts.
 func (workloadSuite) Screen(*harness.Summary, *Tally) (Screening, error) { return Screening{}, nil }

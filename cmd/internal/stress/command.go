@@ -36,7 +36,7 @@ const (
 
 // searchFlags lists the flags of a search.
 var searchFlags = []cli.FlagGroup{
-	{Title: "Tests", Names: []string{"run", "skip", "race", "tags", "timeout", "short", "env"}},
+	{Title: "Tests", Names: []string{"run", "skip", "race", "tags", "timeout", "stall", "short", "env"}},
 	{Title: "Runs", Names: []string{"seed", "seeds", "for", "until-fail"}},
 	{Title: "Output", Names: []string{"out", "keep", "v", "json", "junit"}},
 }
@@ -78,8 +78,14 @@ func NewCommand() *Command {
 	c.SetDefault("keep", 0)
 	c.SetDefault("cases", "")
 	c.SetDefault("shrink", time.Duration(0)) // the first replay on another build makes the case
-	c.TestOptions = []string{"race", "tags", "timeout", "short", "env"}
-	c.suite = &suite{searcher: c.Searcher, skipped: map[string]skipRecord{}, empty: map[string]bool{}}
+	c.TestOptions = []string{"race", "tags", "timeout", "stall", "short", "env"}
+	c.suite = &suite{
+		searcher: c.Searcher,
+		executor: c.executor,
+		skipped:  map[string]skipRecord{},
+		empty:    map[string]bool{},
+		unsound:  map[string][]string{},
+	}
 	c.Suite = c.suite
 	c.KeptPerFinding = keptPerFinding
 	c.Validate = c.validate
@@ -89,7 +95,7 @@ func NewCommand() *Command {
 
 // SearchFlags returns the flags that a search accepts.
 func (c *Command) SearchFlags() cli.FlagList {
-	short := []string{"run", "skip", "race", "tags", "timeout", "seed", "seeds", "for", "until-fail", "json", "junit"}
+	short := []string{"run", "skip", "race", "tags", "timeout", "stall", "seed", "seeds", "for", "until-fail", "json", "junit"}
 	return cli.FlagList{FlagSet: c.FlagSet, Groups: searchFlags, Short: short}
 }
 
@@ -118,7 +124,7 @@ func (c *Command) prepare(ctx context.Context) (err error) {
 		return harness.Usagef("%w", err)
 	}
 	e := c.executor
-	e.status = func(text string) { c.Console.Line("%s", text) }
+	e.status = c.Console.Status
 	if c.ReplayPath != "" {
 		err = c.prepareReplay(ctx)
 	} else {
@@ -163,7 +169,7 @@ func (c *Command) prepareSearch(ctx context.Context) error {
 	}
 	c.suite.tests = labelTests(tests)
 	c.Workload = strings.Join(slices.Sorted(maps.Keys(c.suite.tests)), ",")
-	c.Adjust = func(run *harness.Config) { run.GoTest = new(c.suite.tests[run.Workload]) }
+	c.Adjust = func(run *harness.Config) { run.GoTest = c.suite.testFor(run.Workload) }
 	c.BuildOf = func(run harness.Config) harness.Build { return c.executor.programs[run.GoTest.Package].build() }
 	return createIgnored(c.Out)
 }
@@ -244,20 +250,22 @@ func (c *Command) prepareReplay(ctx context.Context) error {
 	if p.Dir != test.Dir {
 		c.Console.Line("using the source in %s, instead of %s", p.Dir, test.Dir)
 	}
-	if names, err := p.testNames(); err == nil && !slices.Contains(names, test.Name) {
+	if names, err := p.testNames(); err == nil && !isTogether(*test) && !slices.Contains(names, test.Name) {
 		return fmt.Errorf("%s no longer has the test %s", p.Dir, test.Name)
 	}
 	if err := c.compile(ctx, dir, p); err != nil {
 		return err
 	}
-	c.executor.trustsFailures = recorded.Verdict == checker.FAIL
+	c.executor.isReplay = recorded.Verdict == checker.FAIL
+	c.executor.spinsFail = recorded.Kind == kindSpin
 	c.Build = c.executor.programs[test.Package].build()
 	c.OpenBuild = func(b harness.Build, paths map[string]string) (harness.Executor, error) {
 		old := program{file: paths[b.Files[0].Path], dir: test.Dir}
 		if _, err := os.Stat(old.dir); err != nil {
 			old.dir = p.Dir
 		}
-		return &executor{programs: map[string]program{test.Package: old}, trustsFailures: true, turnMax: spinMax}, nil
+		programs := map[string]program{test.Package: old}
+		return &executor{programs: programs, isReplay: true, spinsFail: c.executor.spinsFail, turnMax: spinMax}, nil
 	}
 	return nil
 }

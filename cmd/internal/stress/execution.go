@@ -16,7 +16,6 @@ import (
 	"github.com/gofrs/flock"
 
 	"ordeal/harness"
-	"ordeal/internal/xrand"
 	"ordeal/simproc"
 	"ordeal/simproc/toolchain"
 )
@@ -36,72 +35,39 @@ const (
 	clockOffsetMax = time.Hour
 )
 
-// pauseOdds lists the values of simproc.Command.GoroutinePauses among which a seed chooses. Frequent pauses find
-// the races of short tests, and rare ones let a goroutine get far ahead of the others.
-var pauseOdds = []int{8, 30, 60, 120, 500}
-
-// calmOdds replaces them in a run that should resemble a plain `go test`.
-const calmOdds = 20_000
-
 // An execution is one simulated process that runs a test.
 type execution struct {
 	harness.Config
 	options
 	program
-	// calm makes pauses rare and instant.
-	calm bool
+	// omitted holds the tests and subtests that are skipped because they are unsupported.
+	omitted []omission
+	// stalls is simproc.Standalone.Stalls.
+	stalls []simproc.Stall
 	// confined is simproc.Standalone.Confined.
 	confined bool
 	// turnMax is simproc.Config.TurnMax, without the race detector.
 	turnMax time.Duration
 }
 
-// A record holds all that is known about an execution.
-type record struct {
-	// status is the exit status. It is "" if the process was still running at its time limit.
-	status string
-	// notices holds the first notice of each kind.
-	notices map[simproc.NoticeKind]simproc.Notice
-	// started names the tests and subtests that have started. skipped has the messages of those that have
-	// then skipped themselves.
-	started []string
-	skipped map[string]string
-	output  output
-	// goroutines holds the stacks of a process that has not ended by itself.
-	goroutines string
-	// elapsed is the simulated time of the execution.
-	elapsed       time.Duration
-	processorTime time.Duration
-	turns         uint64
-	traceHash     uint64
+// nameHash returns a hash of the test's name, so that one seed gives each test other choices.
+func (x execution) nameHash() uint64 {
+	return xxhash.Sum64String(x.GoTest.Package + "." + x.GoTest.Name)
 }
 
-// has reports whether the process has made a notice of some kind.
-func (r *record) has(kind simproc.NoticeKind) bool { return r.notices[kind].Kind == kind }
-
-// add records a notice.
-func (r *record) add(notice simproc.Notice) {
-	switch {
-	case r.has(simproc.Unsupported): // all that follows may be its consequence
-	case notice.Kind == simproc.TestStarted:
-		r.started = append(r.started, notice.Subject)
-	case notice.Kind == simproc.TestSkipped:
-		r.skipped[notice.Subject] = notice.Text
-	case !r.has(notice.Kind):
-		r.notices[notice.Kind] = notice
+// policy returns the policy of the process. The attempts of a case differ only in their second seeds. Half of them
+// keep the policy that has found the failure, and the others notice a change that has merely moved it to another.
+func (x execution) policy() simproc.Policy {
+	seed := x.Seed
+	if x.SecondSeed%2 == 1 {
+		seed = harness.WorldSeed(x.Seed, x.SecondSeed)
 	}
-}
-
-// hasSkipped reports whether a test or a subtest has skipped itself.
-func (r *record) hasSkipped(test string) bool {
-	_, found := r.skipped[test]
-	return found
+	return simproc.RandomPolicy(rand.New(rand.NewPCG(x.nameHash(), seed)), x.stall)
 }
 
 // perform runs the test to its end. The error is that of ctx, of a debugger or of the simulation itself.
 func (x execution) perform(ctx context.Context) (_ *record, err error) {
-	nameHash := xxhash.Sum64String(x.GoTest.Package + "." + x.GoTest.Name)
-	seed := rand.NewPCG(harness.WorldSeed(x.Seed, x.SecondSeed), nameHash).Uint64()
+	seed := rand.NewPCG(harness.WorldSeed(x.Seed, x.SecondSeed), x.nameHash()).Uint64()
 	dir, release, err := acquireDir(ctx, seed)
 	if err != nil {
 		return nil, err
@@ -120,11 +86,6 @@ func (x execution) perform(ctx context.Context) (_ *record, err error) {
 		output:  output{now: w.Now},
 	}
 	command := x.command(r)
-	// The attempts of a case keep the odds, because they differ only in their second seeds.
-	command.GoroutinePauses = xrand.Pick(rand.New(rand.NewPCG(x.Seed, nameHash)), pauseOdds...)
-	if x.calm {
-		command.GoroutinePauses = calmOdds
-	}
 	command.Attach = x.scheduleHold(w, n)
 	if err = n.Start(command); err == nil {
 		err = x.await(ctx, w, n, r)
@@ -151,13 +112,14 @@ func (x execution) command(r *record) simproc.Command {
 	return simproc.Command{
 		Path:       "/" + filepath.Base(x.file), // the test must not see where its executable is
 		File:       x.file,
-		Args:       x.args(x.GoTest),
+		Args:       x.args(x.GoTest, x.omitted),
 		Env:        x.environment(),
 		Dir:        x.dir,
 		Output:     &r.output,
 		TurnMax:    slowdown * x.turnMax,
 		WindowMax:  slowdown * creepMax,
-		Standalone: &simproc.Standalone{Confined: x.confined, OnNotice: r.add},
+		Policy:     x.policy(),
+		Standalone: &simproc.Standalone{Confined: x.confined, OnNotice: r.add, Stalls: x.stalls},
 	}
 }
 
@@ -168,8 +130,11 @@ func (x execution) await(ctx context.Context, w *simproc.World, n *simproc.Node,
 		isOver := decisive.Kind != 0 && w.Now() > decisive.At+aftermathMax
 		return n.Up() && ctx.Err() == nil && !isOver
 	}
-	if _, err := w.RunWhile(continues, x.timeout); err != nil {
-		return err
+	timeLeft := func() time.Duration { return r.testStartedAt + x.timeout - w.Now() } // each test gets the whole timeout
+	for continues() && timeLeft() > 0 {
+		if _, err := w.RunWhile(continues, timeLeft()); err != nil {
+			return err
+		}
 	}
 	// The clock of an idle process lags, so its goroutines would not seem to have waited. Resuming it updates that clock.
 	n.Pause()

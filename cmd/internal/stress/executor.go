@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,14 +23,16 @@ type executor struct {
 	programs map[string]program
 	// ownsPrograms makes Close remove them.
 	ownsPrograms bool
-	// trustsFailures omits the control runs, because the search that has found the failure has performed them.
-	trustsFailures bool
+	// isReplay lets a run pass although some of its subtests are unsupported, since only one failure matters.
+	isReplay bool
+	// spinsFail is set if the search has already shown that the replayed test spins only with some seeds.
+	spinsFail bool
 	// turnMax is execution.turnMax.
 	turnMax time.Duration
-	// status receives the progress of control runs.
+	// status receives the progress of explain.
 	status func(text string)
 
-	// tests maps each harness.GoTest to its *testState.
+	// tests maps the package and the name of each test to its *testState.
 	tests sync.Map
 	// files is locked by a test that changes files outside of its temporary directory. All others hold it for
 	// reading, because `go test` would not have run them at the same time.
@@ -41,15 +44,18 @@ type testState struct {
 	// sharesFiles is set if the test needs executor.files for itself.
 	sharesFiles atomic.Bool
 
-	// mu guards controls, and is held during the control runs.
+	// hasPassed is set once a run has passed.
+	hasPassed atomic.Bool
+
+	// mu guards endsQuickly, and is held during the runs that fill it.
 	mu sync.Mutex
-	// controls holds their results, by the verdict that they have examined.
-	controls map[checker.Verdict]controlResult
+	// endsQuickly holds the results of executor.endsQuickly, by the names of the test and its subtests.
+	endsQuickly map[string]bool
 }
 
 // stateOf returns the state of a test.
 func (e *executor) stateOf(test *harness.GoTest) *testState {
-	state, _ := e.tests.LoadOrStore(*test, &testState{controls: map[checker.Verdict]controlResult{}})
+	state, _ := e.tests.LoadOrStore(test.Package+"."+test.Name, &testState{endsQuickly: map[string]bool{}})
 	return state.(*testState)
 }
 
@@ -59,20 +65,26 @@ func (e *executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	if plan, _ := nemesis.ParsePlan(c.Schedule); len(plan.Schedule)+len(plan.Steps) > 0 { // the Runner has checked it
 		return nil, harness.Usagef("a Go test cannot have faults; remove %s", harness.ScheduleFile)
 	}
-	o, err := optionsOf(c)
+	x, err := e.executionOf(c)
 	if err != nil {
 		return nil, err
 	}
-	x := execution{Config: c, options: o, program: e.programs[c.GoTest.Package], turnMax: e.turnMax}
-	r, s, err := e.simulate(ctx, x)
+	x, r, err := e.simulate(ctx, x)
+	if err == nil && isDebugged(c) { // a debugger cannot start again, so it gets only the last execution
+		x.Inspection = c.Inspection
+		r, err = e.perform(ctx, x)
+	}
 	if err != nil {
 		return nil, err
 	}
-	if needsControls(s) && !e.trustsFailures {
-		if err := e.confirm(ctx, x, r, s); err != nil {
-			return nil, err
-		}
+	e.noteQuickEnd(x, r)
+
+	s := x.summarize(r)
+	if s.Verdict == checker.OK {
+		e.stateOf(c.GoTest).hasPassed.Store(true)
 	}
+	// A run of several tests need not repeat what their own runs report.
+	x.describeOmissions(s, e.isReplay || isTogether(*c.GoTest))
 	s.WallS = time.Since(began).Seconds()
 	if c.Out == "" || (c.FailedOnly && s.Verdict == checker.OK) {
 		return s, nil
@@ -80,23 +92,77 @@ func (e *executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	return s, r.write(c.Out)
 }
 
-// simulate performs and summarizes an execution. If the test turns out to need shared files, it starts again
-// once no other test runs.
-func (e *executor) simulate(ctx context.Context, x execution) (*record, *harness.Summary, error) {
+// isDebugged reports whether a debugger attaches to a run.
+func isDebugged(c harness.Config) bool { return c.Inspection != nil && c.Inspection.Hold != nil }
+
+// executionOf returns the first execution of a run, without its inspection.
+func (e *executor) executionOf(c harness.Config) (execution, error) {
+	o, err := optionsOf(c)
+	c.Inspection = nil
+	return execution{Config: c, options: o, program: e.programs[c.GoTest.Package], turnMax: e.turnMax}, err
+}
+
+const (
+	// A test is unsupported as a whole if its run has started again restartsMax times, or would have to omit
+	// more than omissionsMax subtests.
+	restartsMax  = 32
+	omissionsMax = 500
+)
+
+// simulate performs an execution, and repeats it without the subtests that turn out to be unsupported. It returns
+// the last execution, with all omissions.
+func (e *executor) simulate(ctx context.Context, x execution) (execution, *record, error) {
+	for restarts := 0; ; restarts++ {
+		r, err := e.perform(ctx, x)
+		if err != nil {
+			return x, nil, err
+		}
+		found, err := e.findUnsupported(ctx, x, r)
+		if len(found) == 0 {
+			return x, r, err
+		}
+		x.omitted = slices.Concat(x.omitted, found)
+		if restarts == restartsMax || len(x.omitted) > omissionsMax {
+			x.omitted = []omission{{reason: found[0].reason}}
+		}
+		if slices.ContainsFunc(x.omitted, x.isWhole) {
+			return x, r, nil
+		}
+	}
+}
+
+// perform performs an execution. If the test turns out to need shared files, it starts again once no other
+// test runs.
+func (e *executor) perform(ctx context.Context, x execution) (*record, error) {
 	state := e.stateOf(x.GoTest)
-	isDebugged := x.Inspection != nil && x.Inspection.Hold != nil // a debugger cannot start again
-	x.confined = !state.sharesFiles.Load() && !isDebugged
+	x.confined = !state.sharesFiles.Load()
 	unlock := e.lockFiles(!x.confined)
 	r, err := x.perform(ctx)
 	unlock()
-	if err != nil {
-		return nil, nil, err
-	}
-	if r.has(simproc.SharedFile) {
+	if err == nil && r.has(simproc.SharedFile) {
 		state.sharesFiles.Store(true)
-		return e.simulate(ctx, x)
+		return e.perform(ctx, x)
 	}
-	return r, x.summarize(r), nil
+	return r, err
+}
+
+// explain adds the delay that a failure needs to its summary. If it needs none, and the test has never passed,
+// explain also adds the result of the test in real time.
+func (e *executor) explain(ctx context.Context, s *harness.Summary) error {
+	x, err := e.executionOf(s.Config)
+	if err != nil || s.Kind == kindRace { // the detector does not depend on the timing
+		return err
+	}
+	stalls, isComplete, err := e.findDelays(ctx, x, s)
+	if err != nil {
+		return err
+	}
+	notes := []string{describeDelays(stalls, isComplete)}
+	if len(stalls) == 0 && !e.isReplay && !e.stateOf(x.GoTest).hasPassed.Load() {
+		notes = append(notes, e.describeRealTime(ctx, x, s))
+	}
+	s.Locations = append(s.Locations, notes...)
+	return nil
 }
 
 // lockFiles locks e.files.

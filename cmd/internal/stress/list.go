@@ -2,6 +2,7 @@ package stress
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -153,7 +154,8 @@ func splitOutsideGroups(text string, separator byte) (parts []string) {
 	return append(parts, text[start:])
 }
 
-// selectTests returns those of the named tests of a package that -run and -skip select.
+// selectTests returns those of the named tests of a package that -run and -skip select. If there are several, a last
+// element stands for all of them together.
 func selectTests(p testPackage, names []string, run, skip *pattern) (tests []harness.GoTest) {
 	for _, name := range names {
 		subtests := run.subtestsOf(name)
@@ -170,7 +172,22 @@ func selectTests(p testPackage, names []string, run, skip *pattern) (tests []har
 		test.Skip = xslices.Join(skip.subtestsOf(name), "|", anchored)
 		tests = append(tests, test)
 	}
+	if len(tests) > 1 {
+		tests = append(tests, harness.GoTest{Package: p.ImportPath, Dir: p.Dir, Run: run.text, Skip: skip.text})
+	}
 	return tests
+}
+
+// skipAlso extends a value of -test.skip by the tests and subtests with the given names.
+func skipAlso(skip string, names []string) string {
+	// Package testing takes the first alternative that matches even in part, so a parent must precede its subtests.
+	alternatives := xslices.Map(slices.Sorted(slices.Values(names)), func(name string) string {
+		return "^" + strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^") + "$"
+	})
+	if skip != "" {
+		alternatives = append(alternatives, skip)
+	}
+	return strings.Join(alternatives, "|")
 }
 
 // labelTests returns the tests by the names of their runs. If they belong to several packages, each name begins
@@ -186,7 +203,7 @@ func labelTests(tests []harness.GoTest) map[string]harness.GoTest {
 		} else if xslices.Count(packages, isAlike) > 1 {
 			prefix = strings.ReplaceAll(test.Package, "/", "+") + "." // it is a part of a directory's name
 		}
-		labeled[prefix+test.Name] = test
+		labeled[prefix+cmp.Or(test.Name, togetherLabel)] = test
 	}
 	return labeled
 }

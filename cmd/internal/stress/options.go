@@ -10,13 +10,18 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/search/cli"
+	"ordeal/internal/xslices"
 )
 
 // defaultTimeout is that of `go test`.
 const defaultTimeout = 10 * time.Minute
 
-// parallelMax is the value of -test.parallel. Its default would be the one processor of the simulated machine.
-const parallelMax = 8
+// defaultStall is about as long as a thread waits for a processor on a busy machine. Much longer stalls fail many
+// tests that seldom fail in CI.
+const defaultStall = 32 * time.Millisecond
+
+// stallMax bounds the value of -stall.
+const stallMax = time.Minute
 
 // options holds the flags that are recorded with each run.
 type options struct {
@@ -24,6 +29,8 @@ type options struct {
 	tags        string
 	// timeout is positive.
 	timeout time.Duration
+	// stall is simproc.Policy.StallMax.
+	stall time.Duration
 	// env holds variables of the form NAME=value.
 	env []string
 }
@@ -35,6 +42,8 @@ func (o *options) define(fs *flag.FlagSet) {
 	fs.StringVar(&o.tags, "tags", "", "comma-separated build `tags`")
 	cli.DefineFlag(fs, "timeout", defaultTimeout,
 		"simulated `duration` after which a test fails; 0 means 24h", o.setTimeout)
+	cli.DefineFlag(fs, "stall", defaultStall,
+		"longest `duration` for which a goroutine is late, as on a busy machine; 0 means an idle one", o.setStall)
 	cli.DefineFlag(fs, "env", "",
 		"space-separated `variables` for the tests, each as NAME=value; they inherit none", o.setEnv)
 }
@@ -63,6 +72,15 @@ func (o *options) setTimeout(text string) (err error) {
 	return nil
 }
 
+// setStall parses the value of -stall.
+func (o *options) setStall(text string) (err error) {
+	o.stall, err = time.ParseDuration(text)
+	if err != nil || o.stall < 0 || o.stall > stallMax {
+		return fmt.Errorf("want a duration from 0 to %v, such as 5ms or 250ms", stallMax)
+	}
+	return nil
+}
+
 // setEnv parses a value of -env.
 func (o *options) setEnv(text string) error {
 	if len(o.env) > 0 {
@@ -85,15 +103,18 @@ func (o options) buildTags() []string { return strings.Fields(strings.ReplaceAll
 const alarmDelay = time.Second
 
 // args returns the arguments of the process that runs a test.
-func (o options) args(test *harness.GoTest) []string {
+func (o options) args(test *harness.GoTest, omitted []omission) []string {
+	alarm := o.timeout + alarmDelay
+	if isTogether(*test) {
+		alarm = harness.DurationMax
+	}
 	return []string{
 		"-test.v",
 		"-test.paniconexit0",
 		"-test.run=" + test.Run,
-		"-test.skip=" + test.Skip,
+		"-test.skip=" + skipAlso(test.Skip, xslices.Map(omitted, omission.name)),
 		"-test.short=" + strconv.FormatBool(o.short),
-		"-test.parallel=" + strconv.Itoa(parallelMax),
-		"-test.timeout=" + (o.timeout + alarmDelay).String(),
+		"-test.timeout=" + alarm.String(),
 	}
 }
 

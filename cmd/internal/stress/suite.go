@@ -1,6 +1,8 @@
 package stress
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -25,16 +27,18 @@ const (
 )
 
 // suite implements search.Suite for Go tests, each of which is a workload of the search. A test may
-// turn out not to run at all, and a failure is listed with its rate, because there is nothing to
-// shrink.
+// turn out not to run at all, and a failure is listed with its rate.
 type suite struct {
 	searcher *search.Searcher
+	executor *executor
 	// tests is keyed by the names of the workloads. It is nil in a replay.
 	tests map[string]harness.GoTest
 	// skipped holds the tests that have skipped themselves at least once.
 	skipped map[string]skipRecord
 	// empty holds the tests of which the patterns select no subtest.
 	empty map[string]bool
+	// unsound names the tests that have failed alone, are unsupported or have been retired, by their packages.
+	unsound map[string][]string
 }
 
 // skipRecord describes the runs in which a test has skipped itself.
@@ -45,7 +49,21 @@ type skipRecord struct {
 
 // Screen implements search.Suite. It omits the runs that have tested nothing for a reason that
 // `go test` accepts, and retires a test whose first results show that it can never have a verdict.
-func (s *suite) Screen(run *harness.Summary, t *search.Tally) (screening search.Screening, err error) {
+func (s *suite) Screen(run *harness.Summary, t *search.Tally) (search.Screening, error) {
+	test := s.tests[run.Workload]
+	if isTogether(test) {
+		return s.screenTogether(run), nil
+	}
+	screening, err := s.screenAlone(run, t)
+	isUnsound := screening.Retire || (!screening.Omit && run.Verdict != checker.OK)
+	if isUnsound && !slices.Contains(s.unsound[test.Package], test.Name) {
+		s.unsound[test.Package] = append(s.unsound[test.Package], test.Name)
+	}
+	return screening, err
+}
+
+// screenAlone is Screen for the run of one test.
+func (s *suite) screenAlone(run *harness.Summary, t *search.Tally) (screening search.Screening, err error) {
 	name := run.Workload
 	counts := t.Runs[name]
 	hasVerdict := counts[checker.OK]+counts[checker.FAIL] > 0
@@ -58,11 +76,17 @@ func (s *suite) Screen(run *harness.Summary, t *search.Tally) (screening search.
 	case kindNoSubtests:
 		screening = search.Screening{Omit: true, Retire: !hasVerdict}
 		s.empty[name] = true
-		if len(s.empty) == len(s.tests) && t.Count()+len(s.skipped) == 0 {
+		packages := xslices.Count(slices.Collect(maps.Values(s.tests)), isTogether)
+		if len(s.empty)+packages == len(s.tests) && t.Count()+len(s.skipped) == 0 {
 			err = harness.Usagef("no subtest matches -run and -skip; `go test -v` prints their names")
 		}
 	}
 	return screening, err
+}
+
+// Explain implements search.Suite.
+func (s *suite) Explain(ctx context.Context, run *harness.Summary) error {
+	return s.executor.explain(ctx, run)
 }
 
 // Describe implements search.Suite. It counts the tests by their worst verdicts.
@@ -71,15 +95,20 @@ func (s *suite) Describe(t *search.Tally) []string {
 		return nil // a replay prints its one run itself
 	}
 	tests := map[checker.Verdict]int{}
-	for _, counts := range t.Runs {
-		tests[worstVerdict(counts)]++
+	total := 0
+	for name, counts := range t.Runs {
+		if !isTogether(s.tests[name]) {
+			tests[worstVerdict(counts)]++
+			total++
+		}
 	}
 	line := fmt.Sprintf("%s: %d passed, %d failed",
-		phrase.Plural(len(t.Runs), "test"), tests[checker.OK], tests[checker.FAIL])
+		phrase.Plural(total, "test"), tests[checker.OK], tests[checker.FAIL])
 	if n := tests[checker.INCONCLUSIVE]; n > 0 {
 		line += fmt.Sprintf(", %d without a verdict", n)
 	}
 	lines := []string{fmt.Sprintf("%s; %.0f s of simulated time", line, t.VirtualS)}
+	lines = append(lines, s.describeTogether(t)...)
 
 	if names := s.alwaysSkipped(t); len(names) > 0 {
 		line := fmt.Sprintf("%s skipped: %s", phrase.Plural(len(names), "test"), strings.Join(names, ", "))
@@ -106,9 +135,15 @@ func (s *suite) alwaysSkipped(t *search.Tally) []string {
 // with its log and its replay command. The most frequent failure comes last, next to the verdict.
 func (s *suite) PrintFindings(r *search.Results) (last *search.Finding) {
 	w := s.searcher.Stdout
-	isUnsupported := func(f *search.Finding) bool { return f.Example.Kind == kindUnsupported }
+	isUnsupported := func(f *search.Finding) bool {
+		return f.Example.Kind == kindUnsupported || f.Example.Kind == kindPartlyUnsupported
+	}
 	for _, f := range xslices.Filter(r.Findings, isUnsupported) {
 		line := fmt.Sprintf("unsupported: %s: %s", f.Example.Workload, f.Example.Reason)
+		if f.Example.Kind == kindPartlyUnsupported { // the reason begins with the name of the subtest
+			prefix := strings.TrimSuffix(f.Example.Workload, s.tests[f.Example.Workload].Name)
+			line = "unsupported: " + prefix + f.Example.Reason
+		}
 		if len(r.Tally.Runs[f.Example.Workload]) > 1 {
 			line += fmt.Sprintf(" (in %s, such as seed %d)", describeRate(f, &r.Tally), f.Example.Seed)
 		}
@@ -141,7 +176,7 @@ func describeRate(f *search.Finding, t *search.Tally) string {
 func (s *suite) AddTestCases(j *search.JUnit, t *search.Tally) {
 	for _, name := range slices.Sorted(maps.Keys(t.Runs)) {
 		if test := s.tests[name]; worstVerdict(t.Runs[name]) == checker.OK {
-			j.Add(test.Package, test.Name, 0, checker.OK, "", "")
+			j.Add(test.Package, cmp.Or(test.Name, togetherLabel), 0, checker.OK, "", "")
 		}
 	}
 	for _, name := range s.alwaysSkipped(t) {

@@ -28,12 +28,15 @@ const (
 	kindRace      = "data race"
 	kindExit      = "exit"
 	kindTimeout   = "timeout"
+	kindSpin      = "endless loop"
 )
 
 // The reasons for which a run has no verdict. They are values of harness.Summary.Kind too.
 const (
 	// kindUnsupported is a test that needs something that the simulation lacks.
 	kindUnsupported = "unsupported"
+	// kindPartlyUnsupported is a test that has passed without such subtests.
+	kindPartlyUnsupported = "unsupported subtest"
 	// kindSkipped is a test that has skipped itself.
 	kindSkipped = "skipped"
 	// kindNoSubtests is a test of which the patterns select no subtest.
@@ -70,7 +73,7 @@ type failure struct {
 	stop string
 }
 
-// summarize returns the summary of an execution.
+// summarize returns the summary of an execution, regardless of what is unsupported.
 func (x execution) summarize(r *record) *harness.Summary {
 	s := &harness.Summary{
 		Verdict:     checker.OK,
@@ -82,31 +85,26 @@ func (x execution) summarize(r *record) *harness.Summary {
 		Indivisible: true,
 		Breakpoint:  harness.Breakpoint{Node: harness.TestNode},
 	}
-	passed := slices.DeleteFunc(slices.Clone(r.started), r.hasSkipped)
-	hasFailed := r.has(simproc.TestFailed) && r.status != passedStatus
+	passed := r.unskipped()
 	switch {
-	case hasFailed:
+	case r.hasFailedTest():
 		x.describe(x.failureOf(r), s)
-	case r.has(simproc.Unsupported):
-		x.markInconclusive(s, kindUnsupported, describeFeature(r.notices[simproc.Unsupported]))
-	case r.status == simproc.HungStatus:
-		x.markInconclusive(s, kindUnsupported, "a spinning loop, a long computation or a call of C code keeps "+
-			"simulated time from passing"+describePlace(r.goroutines))
 	case r.status == "signal: killed":
 		x.markInconclusive(s, known.KindUnfinished, "the process was killed, perhaps for lack of memory")
 	case r.status != passedStatus:
 		x.describe(x.failureOf(r), s)
-	case len(r.skipped) > 0 && r.has(simproc.Lacking):
-		x.markInconclusive(s, kindUnsupported, describeFeature(r.notices[simproc.Lacking]))
 	case r.hasSkipped(x.GoTest.Name):
 		message := strings.TrimSpace(r.skipped[x.GoTest.Name])
 		x.markInconclusive(s, kindSkipped, cmp.Or(message, "the test has skipped itself"))
-	case !slices.Contains(passed, x.GoTest.Name):
+	case len(passed) == 0:
 		x.markInconclusive(s, kindSkipped, "TestMain has not run the test")
 	case bytes.Contains(r.output.text, []byte("testing: warning: no tests to run")):
 		x.markInconclusive(s, kindNoSubtests, "the patterns select none of its subtests")
 	}
 	if s.Verdict == checker.OK {
+		if isTogether(*x.GoTest) {
+			passed = append(passed, togetherLabel)
+		}
 		// A case demands the subtest that has failed, so skipping that one is no fix.
 		s.Checks = xslices.Map(passed, checkOf)
 	}
@@ -121,22 +119,8 @@ func checkOf(test string) checker.CheckCount {
 // markInconclusive replaces the verdict of a run. Each test gets a finding of its own.
 func (x execution) markInconclusive(s *harness.Summary, kind, reason string) {
 	s.Verdict, s.Kind, s.Reasons = checker.INCONCLUSIVE, kind, []string{reason}
-	s.Headline, s.Checks = "", nil
+	s.Headline, s.Checks, s.Locations, s.Background = "", nil, nil, nil
 	s.Failures = known.Failures{{Name: x.Workload + ", " + kind, Status: known.StatusNew}}
-}
-
-// describeFeature returns the reason why a test that has made a notice is unsupported.
-func describeFeature(notice simproc.Notice) string {
-	return notice.Subject + " is not simulated" + describePlace(notice.Stack)
-}
-
-// describePlace returns a phrase such as ", at split_test.go:41" for the first line of the tested code on a stack,
-// or "".
-func describePlace(stack string) string {
-	if frame, found := harness.BlamedFrame(stack); found {
-		return ", at " + position(frame)
-	}
-	return ""
 }
 
 // position returns the line of a frame as package testing prints it.
@@ -152,6 +136,9 @@ func (x execution) failureOf(r *record) failure {
 	}
 	if r.status == "" && !r.has(simproc.TestFailed) {
 		return x.timeoutOf(r)
+	}
+	if r.status == simproc.HungStatus && !r.has(simproc.TestFailed) {
+		return spinOf(r)
 	}
 
 	f := failure{test: notice.Subject, at: cmp.Or(notice.At, r.elapsed), stop: simproc.FailureFunction}
@@ -169,10 +156,12 @@ func (x execution) failureOf(r *record) failure {
 		f.kind, f.message = kindAssertion, "the test has failed without a message"
 		if notice.Text != "" {
 			f.message += "; it last logged " + notice.Text
+		} else if f.details = lastOwnLines(lines); len(f.details) > 0 {
+			f.message += "; its last output was:" // Ginkgo prints its failures itself
 		}
 	default:
 		f.kind, f.message = kindExit, "the process has ended with "+r.status+"; its last output was:"
-		f.details = lines[max(0, len(lines)-lastLinesShown):]
+		f.details = lastOwnLines(lines)
 	}
 	return f
 }
@@ -198,8 +187,21 @@ func (f *failure) readMessage(line string) {
 // lastLines returns the lines at the end of the output that are not empty, without their times.
 func (r *record) lastLines() []string {
 	tail := r.output.text[max(0, len(r.output.text)-tailMax):]
+	tail = colorCode.ReplaceAll(tail, nil)
 	hasText := func(l nodelog.Line) bool { return l.Text != "" }
 	return xslices.Select(nodelog.Parse(harness.TestNode, string(tail)), hasText, nodelog.Line.Message)
+}
+
+// colorCode matches the escape sequences with which a program colors its output.
+var colorCode = regexp.MustCompile(`\x1b\[[\d;]*m`)
+
+// progressLine matches the lines with which package testing reports the start and the result of a test.
+var progressLine = regexp.MustCompile(`^\s*(=== [A-Z]+ |--- [A-Z]+: |(PASS|FAIL)$)`)
+
+// lastOwnLines returns the last few lines, apart from those.
+func lastOwnLines(lines []string) []string {
+	lines = slices.DeleteFunc(slices.Clone(lines), progressLine.MatchString)
+	return lines[max(0, len(lines)-lastLinesShown):]
 }
 
 // crashLine matches the first line that the runtime prints for a crash, and captures its message.
@@ -248,7 +250,7 @@ func raceOf(r *record) (_ failure, found bool) {
 
 // timeoutOf returns the failure of a test that has not ended. Its line is that at which the test itself waits.
 func (x execution) timeoutOf(r *record) failure {
-	f := failure{kind: kindTimeout, at: x.timeout}
+	f := failure{kind: kindTimeout, at: r.testStartedAt + x.timeout}
 	f.message = fmt.Sprintf("the test has not ended after %v of simulated time", x.timeout)
 	for stack := range strings.SplitSeq(r.goroutines, "\n\n") {
 		runsTest := strings.Contains(stack, "\ntesting.tRunner(") && !strings.Contains(stack, "\ntesting.(*T).Run(")
@@ -271,12 +273,25 @@ func (x execution) timeoutOf(r *record) failure {
 	return f
 }
 
+// spinOf returns the failure of a test whose process has hung. It has no line, because the watchdog interrupts
+// the loop at any of its lines.
+func spinOf(r *record) failure {
+	return failure{
+		kind:    kindSpin,
+		test:    r.notices[simproc.Hung].Subject,
+		at:      r.elapsed,
+		message: "a goroutine spins without end, although the test passes quickly with other seeds",
+		details: []string{"it was interrupted" + describePlace(r.goroutines)},
+	}
+}
+
 // closureNumber matches the end of the name of a closure, which an unrelated edit may change.
 var closureNumber = regexp.MustCompile(`[.-](func|range|gowrap|deferwrap)\d.*$`)
 
 // describe makes s the summary of a run with the failure f.
 func (x execution) describe(f failure, s *harness.Summary) {
-	test := cmp.Or(f.test, x.GoTest.Name)
+	whole := cmp.Or(x.GoTest.Name, togetherLabel)
+	test := cmp.Or(f.test, whole)
 	// The name groups the runs of one build. The symptom must survive an edit, so it has no line.
 	name, symptom := x.Workload, f.kind
 	if f.kind != kindAssertion {
@@ -294,8 +309,8 @@ func (x execution) describe(f failure, s *harness.Summary) {
 		}
 	}
 	s.Verdict, s.Kind = checker.FAIL, f.kind
-	s.Headline = phrase.Clip(strings.Join(strings.Fields(f.message), " "), messageMax)
-	if test != x.GoTest.Name {
+	s.Headline = phrase.Clip(strings.Join(strings.Fields(colorCode.ReplaceAllString(f.message, "")), " "), messageMax)
+	if test != whole {
 		s.Headline = test + ": " + s.Headline
 	}
 	s.Reasons = append([]string{s.Headline}, f.details...)

@@ -1,0 +1,145 @@
+package stress
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
+	"ordeal/simproc"
+)
+
+// A test is unsupported only for a cause that its run has shown. All that follows such a cause may be its
+// consequence, and some causes end the process. The run therefore starts again without that subtest, so that
+// the others still get their verdicts.
+
+// An omission is a test or a subtest that cannot be simulated.
+type omission struct {
+	// test is "" if the cause has preceded all tests.
+	test   string
+	reason string
+}
+
+// name returns o.test.
+func (o omission) name() string { return o.test }
+
+// String returns the name and the reason.
+func (o omission) String() string { return o.test + ": " + o.reason }
+
+// omissionFor returns the omission of a test for a notice of the kind Unsupported or Lacking.
+func omissionFor(test string, notice simproc.Notice) omission {
+	return omission{test: test, reason: notice.Subject + " is not simulated" + describePlace(notice.Stack)}
+}
+
+// describePlace returns a phrase such as ", at split_test.go:41" for the first line of the tested code on a stack,
+// or "".
+func describePlace(stack string) string {
+	if frame, found := harness.BlamedFrame(stack); found {
+		return ", at " + position(frame)
+	}
+	return ""
+}
+
+// isWhole reports whether an omission leaves nothing of the execution's test.
+func (x execution) isWhole(o omission) bool { return o.test == "" || o.test == x.GoTest.Name }
+
+// describeOmissions adds x.omitted to the summary of the execution. Unless mayPass is set, a run that has omitted
+// anything does not pass.
+func (x execution) describeOmissions(s *harness.Summary, mayPass bool) {
+	if len(x.omitted) == 0 {
+		return
+	}
+	list := x.omitted[0].String()
+	if others := x.omitted[1:]; len(others) > 0 {
+		list += "; also " + phrase.Clip(xslices.Join(others, ", ", omission.name), skippedLineMax)
+	}
+	switch i := slices.IndexFunc(x.omitted, x.isWhole); {
+	case i >= 0:
+		x.markInconclusive(s, kindUnsupported, x.omitted[i].reason)
+	case s.Verdict == checker.FAIL:
+		s.Locations = append(s.Locations, "unsupported, and omitted from the run: "+list)
+	case !mayPass:
+		x.markInconclusive(s, kindPartlyUnsupported, list)
+	}
+}
+
+// findUnsupported returns the tests that keep an execution from having a verdict.
+func (e *executor) findUnsupported(ctx context.Context, x execution, r *record) ([]omission, error) {
+	switch {
+	case r.hasFailedTest():
+		return x.excuse(r), nil
+	case len(r.unsupported) > 0 || r.status == passedStatus:
+		return r.unsupported, nil
+	case r.status != simproc.HungStatus:
+		return x.excuse(r), nil
+	}
+
+	test := cmp.Or(r.notices[simproc.Hung].Subject, r.latestTest())
+	if ends, err := e.endsQuickly(ctx, x, test); ends || err != nil {
+		return nil, err
+	}
+	reason := "a spinning loop, a long computation or a call of C code keeps simulated time from passing"
+	return []omission{{test: test, reason: reason + describePlace(r.goroutines)}}, nil
+}
+
+// excuse returns the test that has failed in an execution, if its message quotes the error for something that the
+// simulated machine lacks. The mere request is no excuse, because many programs do without.
+func (x execution) excuse(r *record) []omission {
+	f := x.failureOf(r)
+	message := f.message + strings.Join(f.details, "\n")
+	for _, notice := range r.lacking {
+		if strings.Contains(message, notice.Text) {
+			return []omission{omissionFor(cmp.Or(f.test, r.latestTest()), notice)}
+		}
+	}
+	return nil
+}
+
+const (
+	// spinSeeds is the number of other seeds with which a test must hang too, if it is to be unsupported.
+	spinSeeds = 6
+	// A test ends quickly within this part of execution.turnMax. A computation that takes about as long as
+	// that limit is thus never mistaken for a loop.
+	quickDivisor = 5
+)
+
+// endsQuickly reports whether a test or a subtest that has hung passes quickly with some other seed. Only that
+// distinguishes an endless loop from a long computation.
+func (e *executor) endsQuickly(ctx context.Context, x execution, test string) (bool, error) {
+	state := e.stateOf(x.GoTest)
+	state.mu.Lock()
+	defer state.mu.Unlock()
+	if ends, isKnown := state.endsQuickly[test]; isKnown || e.spinsFail {
+		return ends || e.spinsFail, nil
+	}
+
+	x.SecondSeed = 0
+	x.turnMax /= quickDivisor
+	ends := false
+	for x.Seed = 1; x.Seed <= spinSeeds && !ends; x.Seed++ {
+		r, err := e.perform(ctx, x)
+		if err != nil {
+			return false, err
+		}
+		ends = r.hasPassed(test)
+	}
+	state.endsQuickly[test] = ends
+	return ends, nil
+}
+
+// noteQuickEnd records the tests of an execution that has passed, for endsQuickly.
+func (e *executor) noteQuickEnd(x execution, r *record) {
+	if r.status != passedStatus || r.processorTime > x.turnMax/quickDivisor {
+		return
+	}
+	state := e.stateOf(x.GoTest)
+	state.mu.Lock()
+	defer state.mu.Unlock()
+	for _, test := range r.unskipped() {
+		state.endsQuickly[test] = true
+	}
+}
