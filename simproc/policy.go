@@ -21,42 +21,49 @@ type Policy struct {
 	// StallOdds, if not 0, stalls a goroutine at one in this many points that are seldom reached. Frequent
 	// points have a smaller chance.
 	StallOdds int
-	// StallMax bounds the length of a stall. All stalls together take at most a quarter of any period, plus
-	// twice that bound.
+	// TimerOdds, if not 0, chooses one in this many of the timers that a Go test seldom sets, and adds stalls
+	// while such a timer is pending. It requires StallOdds.
+	TimerOdds int
+	// StallMax bounds the length of a stall. Consecutive stalls last at most three times as long, and in the
+	// long run, they take at most a quarter of the time.
 	StallMax time.Duration
 }
 
 const (
-	// The values of Policy.PreemptOdds, for a calm policy and for all others.
+	// LastingPreemptOdds is the value to which a lower Policy.PreemptOdds grows within 4,000 preemptions.
+	LastingPreemptOdds = 60
+	// calmPreemptOdds is that of a calm policy.
 	calmPreemptOdds = 500
-	busyPreemptOdds = 60
 )
 
 // RandomPolicy returns a policy whose stalls last at most stallMax, which may be 0. No single policy finds most
 // bugs, so it is one of three kinds:
 //
-//   - Calm, in one of eight cases. The order of the goroutines is close to that of an idle machine.
-//   - Random priorities, in three. They find the bugs that need an unlikely order.
-//   - Stalls, in four. They find the bugs that need a goroutine to be later than a timer or a message.
+//   - Calm, in one of ten cases. The order of the goroutines is close to that of an idle machine.
+//   - Random priorities, in two. They find the bugs that need an unlikely order.
+//   - Stalls, in seven. They find the bugs that need a goroutine to be later than a timer or a message.
+//     Most of these policies have priorities too.
 func RandomPolicy(rng *rand.Rand, stallMax time.Duration) Policy {
-	priorityOdds := xrand.Pick(rng, 1, 1, 2, 8)
-	switch kind := rng.IntN(8); {
+	p := Policy{PreemptOdds: xrand.Pick(rng, 3, 8, LastingPreemptOdds), PriorityOdds: xrand.Pick(rng, 1, 1, 2, 8)}
+	switch kind := rng.IntN(10); {
 	case kind == 0:
 		return Policy{PreemptOdds: calmPreemptOdds}
-	case kind < 4 || stallMax == 0:
-		return Policy{PreemptOdds: busyPreemptOdds, PriorityOdds: priorityOdds}
+	case kind < 3 || stallMax == 0:
+		return p
+	case kind < 6: // the best odds are about the number of the program's rare points, which is unknown
+		p.StallOdds = xrand.Pick(rng, 4, 16, 64, 256)
+	default:
+		p.StallOdds, p.TimerOdds = 512, xrand.Pick(rng, 1, 2, 4)
 	}
-	return Policy{
-		PreemptOdds:  busyPreemptOdds,
-		PriorityOdds: xrand.Pick(rng, 0, priorityOdds),
-		// The best odds are about the number of the program's rare points, which is unknown.
-		StallOdds: xrand.Pick(rng, 4, 16, 64, 256),
-		StallMax:  stallMax,
+	p.StallMax = stallMax
+	if xrand.OneIn(rng, 3) {
+		p.PriorityOdds = 0
 	}
+	return p
 }
 
 // setting returns the environment variable with all fields except PreemptOdds. That one is a part of the
 // variable SIM, where the executables of earlier builds expect it.
 func (p Policy) setting() string {
-	return fmt.Sprint("SIM_POLICY=", p.PriorityOdds, " ", p.StallOdds, " ", int64(p.StallMax))
+	return fmt.Sprint("SIM_POLICY=", p.PriorityOdds, " ", p.StallOdds, " ", p.TimerOdds, " ", int64(p.StallMax))
 }

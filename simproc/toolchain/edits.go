@@ -370,6 +370,7 @@ var testEdits = []edit{
 	},
 	{file: "runtime/time.go", decl: "time_runtimeNano", at: entry, code: "simSpend(simClockCost)"},
 	{file: "runtime/proc.go", decl: "Gosched", at: entry, code: "if simYieldsStandalone() { return }"},
+	{file: "runtime/time.go", decl: "timer.modify", at: entry, code: "if period == 0 { simSetsTimer(when) }"},
 	// Only one thread runs at a time. Switching to a locked one took a third of the time of tests with Badger.
 	{file: "runtime/proc.go", decl: "LockOSThread", at: entry, code: "if simStandalone { return }"},
 

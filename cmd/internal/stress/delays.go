@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
@@ -147,7 +148,9 @@ func describeDelays(stalls []simproc.Stall, isComplete bool) string {
 func describeStall(stall simproc.Stall) string {
 	goroutine := "a goroutine of the standard library"
 	if frames := slices.DeleteFunc(harness.BlamedFrames(stall.Stack), isGenerated); len(frames) > 0 {
-		goroutine = "the goroutine at " + position(frames[0])
+		// The directory of a downloaded module has its version. The user knows the callers of such code better.
+		own := slices.IndexFunc(frames, func(f report.Frame) bool { return !strings.Contains(f.File, "@v") })
+		goroutine = "the goroutine at " + position(frames[max(0, own)])
 	} else if _, creator, found := strings.Cut(stall.Stack, "created by "); found {
 		goroutine = "a goroutine of " + strings.Fields(creator)[0]
 	}

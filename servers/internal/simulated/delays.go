@@ -21,7 +21,10 @@ func (h *Host) nextPolicy(node int) simproc.Policy {
 		return simproc.Policy{}
 	}
 	h.starts[node]++
-	return simproc.RandomPolicy(rand.New(rand.NewPCG(h.cfg.Seed, uint64(node)<<32|h.starts[node])), stallMax)
+	policy := simproc.RandomPolicy(rand.New(rand.NewPCG(h.cfg.Seed, uint64(node)<<32|h.starts[node])), stallMax)
+	// The preemptions of a server take time, so more of them would only make its start slow.
+	policy.PreemptOdds = max(policy.PreemptOdds, simproc.LastingPreemptOdds)
+	return policy
 }
 
 // addPause performs doAddPause.

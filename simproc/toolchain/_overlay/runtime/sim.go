@@ -48,7 +48,8 @@ func simStarted() bool { return simOn }
 func simReadEnvironment() {
 	simOn = simReadNumbers("SIM=", &simArgs.seed, &simArgs.time, &simArgs.preemptOdds, &simArgs.notes, &simArgs.observes)
 	if simOn {
-		simReadNumbers("SIM_POLICY=", &simPolicy.priorityOdds, &simPolicy.stallOdds, &simPolicy.stallMax)
+		p := &simPolicy
+		simReadNumbers("SIM_POLICY=", &p.priorityOdds, &p.stallOdds, &p.timerOdds, &p.stallMax)
 	}
 	simPreempts = simArgs.preemptOdds != 0
 }

@@ -5,9 +5,9 @@ import "internal/runtime/sys"
 // One thread runs all goroutines, and switches between them only where this file decides to. It has three
 // means, which simproc.Policy describes: preemptions, priorities, and the stalls of sim_stall.go.
 
-// simPolicy holds the values of the environment variable SIM_POLICY="PRIORITY STALL STALLMAX". They are the
+// simPolicy holds the values of the environment variable SIM_POLICY="PRIORITY STALL TIMER MAX". They are the
 // fields of simproc.Policy other than simArgs.preemptOdds.
-var simPolicy struct{ priorityOdds, stallOdds, stallMax uint64 }
+var simPolicy struct{ priorityOdds, stallOdds, timerOdds, stallMax uint64 }
 
 // simPreempts is set if the process has a policy, or once the scheduler has requested pauses or watched
 // places. Until then, all points are skipped.
@@ -83,12 +83,24 @@ func simPreempt(point int) {
 	}
 }
 
-// simPointsLeft is the number of points until the next preemption.
-var simPointsLeft int64
+var (
+	// simPointsLeft is the number of points until the next preemption.
+	simPointsLeft int64
+	// simSlices counts the preemptions.
+	simSlices uint64
+)
+
+// Frequent preemptions find the races of short programs, but cost too much in long ones. After each
+// simSlicesPerOdds of them, their odds therefore grow by one, up to simLastingOdds.
+const (
+	simSlicesPerOdds = 64
+	simLastingOdds   = 60
+)
 
 // simEndSlice preempts the calling goroutine until all others have blocked.
 func simEndSlice(point int) {
-	odds := simArgs.preemptOdds
+	simSlices++
+	odds := max(simArgs.preemptOdds, min(simSlices/simSlicesPerOdds, simLastingOdds))
 	if simIsLoaded() {
 		odds = max(odds, simLoadOdds)
 	}

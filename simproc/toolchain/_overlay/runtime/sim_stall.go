@@ -20,6 +20,8 @@ const (
 	// The periods in which any goroutine is stalled take at most one in simStallShare parts of the time,
 	// apart from a burst.
 	simStallShare = 4
+	// In a standalone process, a burst lasts at most simStallBurst times as long as the longest stall.
+	simStallBurst = 3
 	// A stall at a site of a server that is not cold is simBusyDivisor times shorter.
 	simBusyDivisor = 4
 	// simStallsMax bounds the stalls of a standalone process. It must match simproc.StallsMax.
@@ -35,6 +37,21 @@ type simSite struct {
 	visits    uint32
 	// isNearProgram is false for a site that is deep within the standard library.
 	isNearProgram bool
+	// isInTest is the result of simIsInTest, for the site of a timer.
+	isInTest bool
+}
+
+// simFamiliarityMax bounds the familiarity of a site.
+const simFamiliarityMax = 1 << 20
+
+// visit records a visit, and returns the nanoseconds since the previous one. familiarity is 1 for the first
+// visit. It grows with each further one, and is small again after a long absence.
+func (s *simSite) visit() (idle int64, familiarity uint64) {
+	uptime := simNow() - int64(simArgs.time)
+	idle = uptime - s.visitedAt
+	s.visitedAt = uptime
+	s.visits++
+	return idle, max(1, min(uint64(s.visits), uint64(uptime/max(idle, 1)), simFamiliarityMax))
 }
 
 // simListedStall is the part of a simproc.Stall that the process and the scheduler exchange.
@@ -99,11 +116,9 @@ func simStall(point int, hash uint64, hasWoken bool) bool {
 		const ownFrames = 2
 		site.isNearProgram = simIsNearProgram(ownFrames + simSiteFrames + 1)
 	}
-	uptime := simNow() - int64(simArgs.time)
-	idle := uptime - site.visitedAt
-	site.visitedAt = uptime
-	site.visits++
+	idle, familiarity := site.visit()
 
+	gp := getg()
 	stall := simListedStall{id: hash&^(1<<32-1) | uint64(site.visits)}
 	// The three ways need different amounts of stack, whose growth would change the layout of the heap.
 	systemstack(func() {
@@ -113,7 +128,7 @@ func simStall(point int, hash uint64, hasWoken bool) bool {
 		case !simStandalone:
 			stall.length = simChooseServerStall(point, idle)
 		case site.isNearProgram || hasWoken:
-			stall.length = simChooseTestStall(min(uint64(site.visits), uint64(uptime/max(idle, 1))))
+			stall.length = simChooseTestStall(gp, familiarity, hasWoken)
 		}
 	})
 	if stall.length == 0 {
@@ -147,41 +162,50 @@ func simChooseServerStall(point int, idle int64) int64 {
 		odds, limit = simSlowOdds, simPauseMax
 	}
 	switch {
-	case !simOneIn(simSplitMix(&simStallRandom), odds):
+	case !simStallOneIn(odds):
 		return 0
 	case isCold:
-		return simAdmitStall(simDelayUpTo(limit), limit/simBusyDivisor)
+		return simAdmitStall(simDelayUpTo(limit), limit+limit/simBusyDivisor)
 	}
-	return simAdmitStall(simDelayUpTo(limit/simBusyDivisor), 0 /* burst */)
+	length := simDelayUpTo(limit / simBusyDivisor)
+	return simAdmitStall(length, length) // leaves the burst to cold sites
 }
 
-// simChooseTestStall returns the length of a stall of a standalone process, or 0. familiarity is 1 for the
-// first visit of a site. It grows with each further one, and is small again after a long absence.
-//
-// A test fails once a margin is exceeded, so its stalls are close to their limit.
-func simChooseTestStall(familiarity uint64) int64 {
-	const familiarityMax = 1 << 16
-	mayStall := simTestHasStarted && simStalls < simStallsMax && familiarity < familiarityMax
-	if !mayStall || !simOneIn(simSplitMix(&simStallRandom), simPolicy.stallOdds*max(familiarity, 1)) {
+// simChooseTestStall returns the length of a stall of a goroutine in a standalone process, or 0. A test fails
+// once some margin is exceeded, so its stalls are close to their limit.
+func simChooseTestStall(gp *g, familiarity uint64, hasWoken bool) int64 {
+	if !simTestHasStarted || simStalls == simStallsMax {
 		return 0
 	}
-	limit := simPolicy.stallMax
-	length := simAdmitStall(int64(limit-simSplitMix(&simStallRandom)%(limit/4+1)), int64(limit))
-	if length != 0 {
-		simStalls++
+	limit := int64(simPolicy.stallMax)
+	needed := simChooseBusyStall(gp, familiarity, hasWoken)
+	if needed == 0 && simStallOneIn(simPolicy.stallOdds*familiarity) {
+		needed = limit
 	}
+	if needed == 0 {
+		return 0
+	}
+	length := min(needed, limit-int64(simSplitMix(&simStallRandom)%uint64(limit/4+1)))
+	if simAdmitStall(length, simStallBurst*limit) == 0 {
+		return 0
+	}
+	simStalls++
 	return length
 }
 
-// simAdmitStall returns length, or 0 if the earlier stalls have exceeded their share by more than a burst.
+// simStallOneIn reports true for one in odds calls.
+func simStallOneIn(odds uint64) bool { return simOneIn(simSplitMix(&simStallRandom), odds) }
+
+// simAdmitStall returns length, or 0 if the stalls would then exceed their share by more than one uninterrupted
+// stall of the length burst does.
 func simAdmitStall(length, burst int64) int64 {
 	now := simNow()
-	if simStallsPaidAt > now+simStallShare*burst {
+	end := max(simStalledUntil, now+length)
+	paidAt := max(simStallsPaidAt, now) + simStallShare*(end-max(simStalledUntil, now))
+	if paidAt-end > (simStallShare-1)*burst {
 		return 0
 	}
-	extension := max(0, now+length-max(simStalledUntil, now))
-	simStallsPaidAt = max(simStallsPaidAt, now) + simStallShare*extension
-	simStalledUntil = max(simStalledUntil, now+length)
+	simStalledUntil, simStallsPaidAt = end, paidAt
 	return length
 }
 
