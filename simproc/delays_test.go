@@ -44,7 +44,8 @@ func checkDelays(t *testing.T, program string) {
 			seen[d.Point] = true
 		}
 	}
-	require.Equal(t, map[world.Point]bool{world.AtAllocation: true, world.AtLock: true, world.AtSync: true}, seen)
+	want := map[world.Point]bool{world.AtAllocation: true, world.AtLock: true, world.AtSync: true, world.AtAtomic: true}
+	require.Equal(t, want, seen)
 
 	for point := range seen {
 		site := world.Site{Function: "main.flush", Caller: "main.checkpoint"}

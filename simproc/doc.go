@@ -16,7 +16,7 @@
 //
 // A server has global variables, calls os.Exit, and depends on libraries that start goroutines. So
 // instead of rewriting its source, package toolchain builds it with a modified Go runtime, and each
-// node remains a process of its own. That runtime chooses the next goroutine by the seed, reads a
+// node remains a process of its own. That runtime chooses the next goroutine by a [Policy], reads a
 // simulated clock, and passes packets to the World instead of to the kernel. The documentation of
 // package toolchain lists what it does not simulate.
 //

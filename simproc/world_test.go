@@ -4,6 +4,7 @@ package simproc
 
 import (
 	"bytes"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -140,8 +141,12 @@ func checkCutsReset(t *testing.T, program string) {
 // checkLongPauses checks that only code that runs rarely is paused for long, and that
 // time passes while a goroutine yields in a loop or waits for the lock of a socket.
 func checkLongPauses(t *testing.T, program string) {
-	all := ""
 	for seed := range uint64(6) {
+		policy := Policy{PreemptOdds: 10, StallMax: 256 * time.Millisecond}
+		stalls := seed > 0
+		if stalls {
+			policy.StallOdds = 10
+		}
 		w, err := New(Config{Seed: seed, Dir: t.TempDir()})
 		require.NoError(t, err)
 		var out bytes.Buffer
@@ -150,16 +155,13 @@ func checkLongPauses(t *testing.T, program string) {
 			Path:   program,
 			Args:   []string{"allocate"},
 			Output: &out,
-			Policy: Policy{PreemptOdds: 10},
+			Policy: policy,
 		}))
 		_, _ = w.RunWhile(n.Up, time.Hour)
 		require.NoError(t, w.Close())
-		require.Contains(t, out.String(), "often: false")
-		require.Contains(t, out.String(), "overtaken at a lock: true at a channel: true")
-		all += out.String()
+		require.Contains(t, out.String(), fmt.Sprint("often: false rarely: ", stalls))
+		require.Contains(t, out.String(), fmt.Sprintf("overtaken at a lock: %t at a channel: %[1]t", stalls))
 	}
-	require.Contains(t, all, "rarely: true")
-	require.Contains(t, all, "rarely: false")
 }
 
 // checkHang checks that the watchdog ends a process that never ends its turn, even if the garbage

@@ -110,7 +110,7 @@ dial tcp 127.0.0.1:81: connect: connection refused
 true 1
 all: 0.0.0.0:83 listen tcp [::1]:83: socket: address family not supported by protocol
 without delay: connection reset by peer
-clock: true processors: 1
+clock: true processors: 4
 calls of C: [c] 1 1h0m0s
 garbage is collected early: true
 `, p.out.String())
@@ -207,7 +207,7 @@ func start(t *testing.T, program string, seed int, args ...string) *process {
 	p.command.ExtraFiles = []*os.File{turnsOut, reportsIn, p.notes}
 	hosts := filepath.Join(t.TempDir(), "hosts")
 	require.NoError(t, os.WriteFile(hosts, []byte("127.0.0.1 localhost\n10.0.0.2 other\n"), 0o600))
-	p.command.Env = []string{"SIM_HOSTS=" + hosts, "GOMAXPROCS=1", "GOGC=off", "SIM_IP=10.0.0.1", "SIM_LIFE=1",
+	p.command.Env = []string{"SIM_HOSTS=" + hosts, "GOMAXPROCS=3", "GOGC=off", "SIM_IP=10.0.0.1", "SIM_LIFE=1",
 		fmt.Sprintf("SIM=%d %d %d 1", seed, p.now, goroutinePauses)}
 	require.NoError(t, p.command.Start())
 	t.Cleanup(func() { _ = p.turns.Close() }) // makes the process exit

@@ -55,7 +55,8 @@ var effects = map[string]effect{
 	"overlay-panic":     {output: "fatal error: .*nil", blamesOverlay: true},
 	"overlay-signal":    {output: "SIGSEGV", blamesOverlay: true},
 	"preemption":        {output: "preempted: false\n$"},
-	"processors":        {output: "processors: 1\nafter a request: 1\nby default: 1\n$"},
+	"processors":        {output: "processors: 4\nfrom the environment: 3\nafter a request: 7\nby default: 4\nused: 1\n$"},
+	"priorities":        {output: "orders: 6\n$"},
 	"randomness":        {output: `random: \d+ \w+\n$`, random: true},
 	"run-times":         {output: "seconds: 90\n$"},
 	"scavenger":         {output: "released: false\n$"},
@@ -66,10 +67,11 @@ var effects = map[string]effect{
 	},
 	"sockets":      {output: `real waiters: false\nreceived: \[7\]\nforgotten: true\nepoll: false\n$`},
 	"spinning":     {output: "time has passed:\n$"},
-	"sync-pauses":  {output: "lock: true\nread lock: true\nsend: true\nreceive: true\nclose: true\nselect: true\n$"},
+	"sync-pauses":  {output: `([a-z ]+: true\n){14}$`},
 	"system-calls": {output: "process: 1 1 1 1\n$"},
 	"timers":       {output: `order: \[[\d ]+\]\n$`, random: true},
 	"type-caches":  {output: `(updates: \[\d[\d ]*\]\n){2}$`},
+	"wake-ups":     {output: `([a-z ]+: true\n){8}$`},
 }
 
 func TestEveryEditHasAnEffect(t *testing.T) {

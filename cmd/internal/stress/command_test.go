@@ -70,7 +70,11 @@ func (p *project) replay(wantCode int, run string, args ...string) string {
 
 // findLostIncrement returns the directory of a failed run of TestCounter.
 func (p *project) findLostIncrement() string {
-	text := p.stress(cli.ExitFail, "./faulty", "-run=Counter", "-until-fail", "-seeds=500")
+	return runIn(p.stress(cli.ExitFail, "./faulty", "-run=Counter", "-until-fail", "-seeds=500"))
+}
+
+// runIn returns the directory of the first failed run in the output of a search.
+func runIn(text string) string {
 	return regexp.MustCompile(`log: (\S+)/test.log`).FindStringSubmatch(text)[1]
 }
 
@@ -91,7 +95,8 @@ func TestSoundTestsPass(t *testing.T) {
 func checkSoundTests(t *testing.T, flags ...string) {
 	p := newProject(t)
 	junit := filepath.Join(p.dir, "junit.xml")
-	flags = append(flags, "-json", "-junit="+junit, "-out="+t.TempDir(), "-seeds="+testutil.Size("4", "30"))
+	p.stress(cli.ExitOK, "./sound", append(flags, "-run=Idle", "-stall=1ms", "-seeds="+testutil.Size("4", "30"))...)
+	flags = append(flags, "-skip=Idle", "-json", "-junit="+junit, "-out="+t.TempDir(), "-seeds="+testutil.Size("4", "30"))
 	traces := func() map[string]string {
 		results, _ := p.execute(cli.ExitOK, []string{"./sound"}, flags...)
 		all := map[string]string{}
@@ -148,20 +153,61 @@ func checkUnsupported(t *testing.T) {
 	p.turnMax = time.Second / 2
 	text := p.stress(cli.ExitInconclusive, "./unsupported", "-seeds=1")
 	for _, want := range []string{
-		"0 passed, 0 failed, 9 without a verdict",
-		"unsupported: TestOptionalProc: it skips itself only in the simulation: unsupported_test.go:54: no status",
-		"unsupported: TestBubble: testing/synctest is not simulated, at unsupported_test.go:33",
+		"0 passed, 0 failed, 10 without a verdict",
+		"unsupported: TestOptionalProc: /proc/self/status is not simulated, at unsupported_test.go:46",
+		"unsupported: TestBubble: testing/synctest is not simulated, at unsupported_test.go:32",
 		"unsupported: TestChild: starting another program",
 		"unsupported: TestChildOutsidePath: starting another program",
 		"unsupported: TestIPv6: IPv6 is not simulated",
 		"unsupported: TestOptionalIPv6: IPv6 is not simulated",
 		"unsupported: TestSpin: a spinning loop",
-		"unsupported: TestProc: it passes in real time",
+		"unsupported: TestProc: /proc/self/status is not simulated",
+		"unsupported: TestSomeSubtests/child_(1): starting another program",
+		"also TestSomeSubtests/bubble, TestSomeSubtests/IPv6",
 	} {
 		require.Contains(t, text, want)
 	}
 	require.NoDirExists(t, filepath.Join(p.dir, "unsupported", "scratch"))
 	p.stress(cli.ExitInconclusive, "./unsupported", "-run=Bubble", "-until-fail") // it must end
+	text = p.stress(cli.ExitFail, "./unsupported", "-run=SomeSubtests", "-env=BROKEN=1", "-seeds=1")
+	require.Regexp(t, "TestSomeSubtests/last: broken .* omitted from the run: TestSomeSubtests/child", text)
+}
+
+func TestFailuresNameTheirDelays(t *testing.T) {
+	t.Parallel()
+	p := newProject(t)
+	text := p.stress(cli.ExitFail, "./flaky", "-run=Late", "-seeds=80")
+	require.Contains(t, text, "3 tests: 1 passed, 2 failed")
+	require.Contains(t, text, "fails if the goroutine at flaky_test.go:15 is 12 ms late")
+	require.Contains(t, text, "fails if the goroutine at flaky_test.go:26 is 20 ms late")
+
+	text = p.stress(cli.ExitFail, "./flaky", "-run=VeryLate", "-stall=300ms", "-until-fail", "-seeds=500")
+	require.Regexp(t, "the traces agree.* flaky_test.go:26 is 200 ms late", p.replay(cli.ExitFail, runIn(text)))
+
+	text = p.stress(cli.ExitFail, "./flaky", "-run=Order", "-stall=0", "-until-fail", "-seeds=500")
+	require.Regexp(t, "several owners .* fails even if no goroutine is late", text)
+}
+
+func TestTestsAlsoRunTogether(t *testing.T) {
+	t.Parallel()
+	p := newProject(t)
+	text := p.stress(cli.ExitFail, "./flaky", "-run=Sharing", "-seeds=1")
+	require.Regexp(t, `2 passed, 0 failed.* together at flaky_test.go:54 TestSharing\w+: in use`, text)
+	require.Contains(t, p.replay(cli.ExitFail, runIn(text)), "the traces agree")
+	p.edit("flaky/flaky_test.go", "t.Parallel()", "")
+	require.Contains(t, p.replay(cli.ExitOK, runIn(text)), "fixed: ")
+
+	require.Regexp(t, "together at flaky_test.go:62 .*too late", p.stress(cli.ExitFail, "./flaky", "-run=Outliving", "-seeds=1"))
+	p.stress(cli.ExitOK, "./flaky", "-run=Sharing", "-seeds=1", "-timeout=1500ms") // it applies to each test
+}
+
+func TestSpinningWithSomeSeedsFails(t *testing.T) {
+	t.Parallel()
+	p := newProject(t)
+	p.turnMax = time.Second / 2
+	text := p.stress(cli.ExitFail, "./flaky", "-run=Spins", "-until-fail", "-seeds=50", "-stall=0")
+	require.Contains(t, text, "TestSpinsSometimes, endless loop")
+	require.NotContains(t, text, "diverged")
 }
 
 func TestOnlyAFixIsCalledFixed(t *testing.T) {

@@ -26,6 +26,10 @@ func TestSelectTests(t *testing.T) {
 		require.NoError(t, run.Set(c.run))
 		require.NoError(t, skip.Set(c.skip))
 		tests := selectTests(testPackage{}, []string{"TestA", "TestAB", "TestC"}, &run, &skip)
+		if last := len(tests) - 1; last > 0 {
+			require.Equal(t, harness.GoTest{Run: c.run, Skip: c.skip}, tests[last], "all together")
+			tests = tests[:last]
+		}
 		describe := func(test harness.GoTest) string { return strings.TrimSpace(test.Run + " " + test.Skip) }
 		require.Equal(t, c.want, xslices.Join(tests, "; ", describe), "%+v", c)
 	}

@@ -184,14 +184,16 @@ func simNotice(kind int, subject, text string) {
 		text = text[:min(len(text), simNoticeTextMax)]
 		header := (*[4]int64)(unsafe.Pointer(&simResponse.text))
 		*header = [4]int64{int64(kind), simNow(), int64(len(subject)), int64(len(text))}
-		g0 := getg()
-		g0.writebuf = simResponse.text[:unsafe.Sizeof(*header)]
-		print(subject, text)
+		size := int(unsafe.Sizeof(*header))
+		size += copy(simResponse.text[size:], subject)
+		size += copy(simResponse.text[size:], text)
 		if kind != simNoticeTestStarted && kind != simNoticeHung {
+			g0 := getg()
+			g0.writebuf = simResponse.text[:size]
 			traceback(pc, sp, 0, gp)
+			size = len(g0.writebuf)
+			g0.writebuf = nil
 		}
-		size := len(g0.writebuf)
-		g0.writebuf = nil
 		simRespond(simTimerNotice, size)
 	})
 	if kind == simNoticeTestFailed || kind == simNoticeExit {

@@ -1,4 +1,5 @@
-// Package sync is patched so that a goroutine can be preempted before it acquires a lock.
+// Package sync is patched so that a goroutine can be preempted before it acquires a lock. The runtime
+// decides whether it is.
 package sync
 
 import _ "unsafe" // for go:linkname

@@ -33,6 +33,7 @@ var probes = map[string]func(){
 	"overlay-panic":     overlayPanic,
 	"overlay-signal":    overlaySignal,
 	"preemption":        preemption,
+	"priorities":        priorities,
 	"processors":        processors,
 	"randomness":        randomness,
 	"run-times":         runTimes,
@@ -46,6 +47,7 @@ var probes = map[string]func(){
 	"system-calls":      systemCalls,
 	"timers":            timers,
 	"type-caches":       typeCaches,
+	"wake-ups":          wakeUps,
 }
 
 func main() { probes[os.Args[1]]() }

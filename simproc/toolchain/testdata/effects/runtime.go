@@ -51,3 +51,6 @@ func systemstack(f func())
 
 //go:linkname simRandomBytes syscall.simRandomBytes
 func simRandomBytes(p unsafe.Pointer, n int) uintptr
+
+//go:linkname simPolicy runtime.simPolicy
+var simPolicy struct{ priorityOdds, stallOdds, timerOdds, stallMax uint64 }

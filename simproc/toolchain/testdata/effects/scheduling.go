@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime"
+	"runtime/metrics"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,10 +24,13 @@ func mainThread() { show("locked", strings.Contains(stackDuringInit, "locked to 
 
 func processors() {
 	show("processors", runtime.NumCPU())
-	runtime.GOMAXPROCS(4)
+	show("from the environment", runtime.GOMAXPROCS(7))
 	show("after a request", runtime.GOMAXPROCS(0))
 	runtime.SetDefaultGOMAXPROCS()
 	show("by default", runtime.GOMAXPROCS(0))
+	used := []metrics.Sample{{Name: "/sched/gomaxprocs:threads"}}
+	metrics.Read(used)
+	show("used", used[0].Value.Uint64())
 }
 
 func clocks() {
@@ -121,6 +125,74 @@ func shuffle() {
 	show("orders", len(firsts))
 }
 
+// priorities counts the orders in which three new goroutines run.
+func priorities() {
+	simHold(true)
+	simPolicy.priorityOdds = 1
+	orders := map[[3]int]bool{}
+	for range 200 {
+		order := make(chan int, 3)
+		for i := range 3 {
+			go func() { order <- i }()
+		}
+		orders[[3]int{<-order, <-order, <-order}] = true
+	}
+	show("orders", len(orders))
+}
+
+// overtakes reports whether a goroutine that calls wait sometimes continues before wake has returned. prepare
+// returns both functions.
+func overtakes(prepare func() (wait, wake func())) (hasOvertaken bool) {
+	for range 10_000 {
+		wait, wake := prepare()
+		hasReturned := false
+		go func() {
+			wait()
+			hasOvertaken = hasOvertaken || !hasReturned
+		}()
+		time.Sleep(100 * time.Millisecond)
+		wake()
+		hasReturned = true
+		if hasOvertaken {
+			break
+		}
+	}
+	return hasOvertaken
+}
+
+func wakeUps() {
+	onChannel := func(wait, wake func(chan int)) bool {
+		return overtakes(func() (func(), func()) {
+			c := make(chan int)
+			return func() { wait(c) }, func() { wake(c) }
+		})
+	}
+	send, receive := func(c chan int) { c <- 1 }, func(c chan int) { <-c }
+	show("go", onChannel(receive, func(c chan int) { go send(c) }))
+	show("send", onChannel(receive, send))
+	show("receive", onChannel(send, receive))
+	show("close", onChannel(receive, func(c chan int) { close(c) }))
+	show("unlock", overtakes(func() (func(), func()) {
+		var mu sync.Mutex
+		mu.Lock()
+		return mu.Lock, mu.Unlock
+	}))
+	show("done", overtakes(func() (func(), func()) {
+		var wg sync.WaitGroup
+		wg.Add(1)
+		return wg.Wait, wg.Done
+	}))
+	cond := sync.NewCond(noLock{})
+	show("signal", overtakes(func() (func(), func()) { return cond.Wait, cond.Signal }))
+	show("broadcast", overtakes(func() (func(), func()) { return cond.Wait, cond.Broadcast }))
+}
+
+// noLock is a sync.Locker that does nothing.
+type noLock struct{}
+
+func (noLock) Lock()   {}
+func (noLock) Unlock() {}
+
 func idleLocks() {
 	var mu sync.Mutex
 	mu.Lock()
@@ -186,6 +258,19 @@ func syncPauses() {
 	simHold(false)
 	show("lock", pausesIn(func() { mu.Lock(); mu.Unlock() }))
 	show("read lock", pausesIn(func() { rw.RLock(); rw.RUnlock() }))
+	show("try lock", pausesIn(func() { mu.TryLock() }))
+	var number int64
+	var flag atomic.Bool
+	var value atomic.Value
+	var wg sync.WaitGroup
+	cond := sync.NewCond(&mu)
+	show("atomic function", pausesIn(func() { atomic.AddInt64(&number, 1) }))
+	show("atomic method", pausesIn(func() { flag.Load() }))
+	show("atomic value", pausesIn(func() { value.Load() }))
+	show("wait group", pausesIn(func() { wg.Add(1) }))
+	show("signal", pausesIn(cond.Signal))
+	show("broadcast", pausesIn(cond.Broadcast))
+	show("length", pausesIn(func() { number = int64(len(buffered)) }))
 	show("send", pausesIn(func() { buffered <- 1 }))
 	show("receive", pausesIn(func() { <-buffered }))
 	show("close", pausesIn(func() { close(open[0]); open = open[1:] }))

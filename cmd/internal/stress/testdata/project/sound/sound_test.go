@@ -1,7 +1,9 @@
-// Package sound has tests that pass on any idle machine, but that a naive simulation would fail.
+// Package sound has tests that pass on a real machine, but that a naive simulation would fail. Those whose
+// names begin with TestIdle need an idle one.
 package sound
 
 import (
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -34,7 +36,7 @@ func takes(t *testing.T, least, most time.Duration, f func()) {
 	}
 }
 
-func TestAllocationsTakeLittleTime(t *testing.T) {
+func TestIdleAllocationsTakeLittleTime(t *testing.T) {
 	takes(t, time.Millisecond, 50*time.Millisecond, func() {
 		for range 100_000 {
 			sink = new([64]byte)
@@ -42,7 +44,7 @@ func TestAllocationsTakeLittleTime(t *testing.T) {
 	})
 }
 
-func TestYieldsTakeLittleTime(t *testing.T) {
+func TestIdleYieldsTakeLittleTime(t *testing.T) {
 	takes(t, 0, 20*time.Millisecond, func() {
 		for range 30_000 {
 			runtime.Gosched()
@@ -50,7 +52,7 @@ func TestYieldsTakeLittleTime(t *testing.T) {
 	})
 }
 
-func TestSyncsTakeLittleTime(t *testing.T) {
+func TestIdleSyncsTakeLittleTime(t *testing.T) {
 	f, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	check(t, err)
 	defer f.Close()
@@ -61,7 +63,7 @@ func TestSyncsTakeLittleTime(t *testing.T) {
 	})
 }
 
-func TestSleepIsNotExact(t *testing.T) {
+func TestIdleSleepIsNotExact(t *testing.T) {
 	takes(t, 5*time.Minute, 5*time.Minute+10*time.Millisecond, func() { time.Sleep(5 * time.Minute) })
 }
 
@@ -81,6 +83,36 @@ func TestPollingLoops(t *testing.T) {
 	}
 }
 
+func TestSpinOnAtomics(t *testing.T) {
+	var started, done atomic.Bool
+	go func() {
+		for !started.Load() {
+		}
+		done.Store(true)
+	}()
+	for started.Store(true); !done.Load(); {
+	}
+}
+
+func TestStallsAreBounded(t *testing.T) {
+	takes(t, 0, 100*time.Millisecond, func() {
+		for range 100 {
+			done := make(chan bool)
+			time.AfterFunc(time.Microsecond, func() { close(done) })
+			<-done
+		}
+	})
+}
+
+// Ginkgo refuses to run with this flag.
+func TestNoFlagForParallelism(t *testing.T) {
+	flag.Visit(func(f *flag.Flag) {
+		if f.Name == "test.parallel" {
+			t.Fatal(f.Value)
+		}
+	})
+}
+
 func TestNoAllocations(t *testing.T) {
 	var mu sync.Mutex
 	lockOften := func() {
@@ -96,9 +128,13 @@ func TestNoAllocations(t *testing.T) {
 }
 
 func TestNoLeakedGoroutines(t *testing.T) {
+	time.Sleep(time.Second) // the goroutines of earlier tests end
 	stacks := make([]byte, 1<<16)
 	stacks = stacks[:runtime.Stack(stacks, true)]
 	if others := strings.Count(string(stacks), "\n\ngoroutine "); others != 1 {
+		t.Fatalf("%s", stacks)
+	}
+	if !strings.Contains(string(stacks), " [running]:") || !strings.Contains(string(stacks), " [chan receive]:") {
 		t.Fatalf("%s", stacks)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 )
@@ -33,13 +32,7 @@ func TestOptionalIPv6(t *testing.T) {
 func TestBubble(t *testing.T) { synctest.Test(t, func(*testing.T) {}) }
 
 func TestSpin(t *testing.T) {
-	var started, done atomic.Bool
-	go func() {
-		for !started.Load() {
-		}
-		done.Store(true)
-	}()
-	for started.Store(true); !done.Load(); {
+	for range 1 << 40 {
 	}
 }
 
@@ -61,4 +54,16 @@ func TestChildWithFiles(t *testing.T) {
 	if err := exec.Command("/bin/true").Run(); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func TestSomeSubtests(t *testing.T) {
+	t.Run("child (1)", TestChildOutsidePath)
+	t.Run("bubble", TestBubble)
+	t.Run("IPv6", TestIPv6)
+	t.Run("last", func(t *testing.T) {
+		_, _ = net.Listen("tcp6", ":0") // no excuse
+		if os.Getenv("BROKEN") != "" {
+			t.Fatal("broken")
+		}
+	})
 }
