@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -40,7 +39,7 @@ type Node struct {
 	timer int64
 	// inbox holds the packets for the process's next turn.
 	inbox [][]byte
-	// paused is set while the process is not scheduled.
+	// paused is set from Pause until Resume.
 	paused bool
 	// poweredOff is set from a power loss until the next Start.
 	poweredOff bool
@@ -353,17 +352,21 @@ func (n *Node) TakeLostFiles() (files []string) {
 	return xslices.SortedSet(files)
 }
 
-// Pause stops the process as SIGSTOP does.
-func (n *Node) Pause() { n.paused = n.run != nil }
+// Pause stops the process as SIGSTOP does. Its kernel still completes handshakes, refuses
+// connections to closed ports, and receives data until its buffers are full.
+func (n *Node) Pause() {
+	if !n.paused {
+		n.paused = true
+		n.post(kindStop)
+	}
+}
 
 // Resume continues a paused process. Its clock jumps forward to the current time.
 func (n *Node) Resume() {
-	if !n.paused {
-		return
+	if n.paused {
+		n.paused = false
+		n.post(kindJump)
 	}
-	n.paused = false
-	// The jump precedes the packets that have arrived during the pause.
-	n.inbox = slices.Insert(n.inbox, 0, newPacket(kindJump, n.w.now, n.ip))
 }
 
 // diskFlags encodes the boolean faults of the node's disk for the simulated runtime.

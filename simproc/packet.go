@@ -36,7 +36,8 @@ const (
 	kindLost     = 'L' // response to a power cut; data: [8] lost writes, and paths that each end with NUL
 	kindError    = 'O' // data: see ErrorTrap.encode
 	kindFailed   = 'M' // that trap has made an operation fail; data: a description
-	kindJump     = 'J' // advance the clock to the packet's time after a pause
+	kindStop     = 'j' // stop the program, but keep serving the network
+	kindJump     = 'J' // continue the program, and advance its clock to the packet's time
 	kindClock    = 'C' // data: [8] wall clock offset in ns
 	kindDisk     = 'I' // data: [8] extra sync latency in ns, [1] flags
 	kindSlowness = 'V' // data: [8] longest extra delay of a sync, [8] longest pause, both in ns

@@ -169,7 +169,7 @@ func (n *Node) forwardOutput() {
 // runLastTurn makes the process exit. A paused process first gets the current time.
 func (n *Node) runLastTurn(kind byte) {
 	n.inbox = nil
-	n.Resume()
+	n.post(kindJump)
 	n.post(kind)
 	n.startTurn(n.w.now)
 	n.finishTurn()

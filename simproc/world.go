@@ -190,9 +190,6 @@ func (w *World) step(limit int64) {
 	// Advance to the earliest timer or packet.
 	next := limit
 	for _, n := range w.nodes {
-		if n.paused {
-			continue
-		}
 		next = min(next, n.timer)
 		if len(n.inbox) > 0 {
 			next = w.now
@@ -216,9 +213,8 @@ func (w *World) step(limit int64) {
 	}
 	var busy []*Node
 	for _, n := range w.nodes {
-		runnable := n.run != nil && !n.paused
 		hasWork := len(n.inbox) > 0 || n.timer <= until
-		if runnable && hasWork {
+		if n.run != nil && hasWork {
 			n.startTurn(until)
 			busy = append(busy, n)
 		}

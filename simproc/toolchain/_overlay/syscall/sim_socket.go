@@ -81,6 +81,10 @@ func (s *simSocket) describe(fd int) {
 
 // ready wakes the goroutines that wait to read ('r') or write ('w').
 func (s *simSocket) ready(mode int32) {
+	if simStop.active {
+		simStop.deferred = append(simStop.deferred, func() { s.ready(mode) })
+		return
+	}
 	for _, fd := range s.fds {
 		simReady(fd, mode)
 	}

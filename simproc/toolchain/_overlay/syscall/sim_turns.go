@@ -53,7 +53,8 @@ const (
 	simErrorIs   = 'O' // data: see simproc.ErrorTrap.encode
 	simFailed    = 'M' // that trap has made an operation fail; data: a description
 	simSignaled  = 'T' // port: a signal
-	simJumps     = 'J' // the process was paused until now
+	simStops     = 'j' // stop the program, as SIGSTOP does
+	simJumps     = 'J' // continue the program, whose clock jumps to now
 	simAhead     = 'C' // data: [8] wall clock offset
 	simDiskIs    = 'I' // data: [8] extra sync latency in ns, [1] flags
 	simSeedIs    = 'X' // data: [8] new random seed
@@ -141,7 +142,7 @@ func simSend(kind, side byte, id uint64, to simAddress, from int, data []byte) {
 	h[0], h[1], h[2], h[3] = byte(n), byte(n>>8), byte(n>>16), byte(n>>24)
 	h[simOffsetKind] = kind
 	h[simOffsetSide] = side
-	simPut64(h[simOffsetTime:], uint64(simNow()))
+	simPut64(h[simOffsetTime:], uint64(max(simNow(), simStop.now)))
 	simPut64(h[simOffsetID:], id)
 	copy(h[simOffsetIP:], to.ip[:])
 	h[simOffsetPort], h[simOffsetPort+1] = byte(to.port), byte(to.port>>8)
@@ -242,10 +243,14 @@ func simDrive() {
 	simDrives()
 	in := make([]byte, 1<<14)
 	for {
-		simWait()
-		simCollect()
-		simWatchMapped()
-		simReport(simNext())
+		if simStop.active {
+			simReport(simNoTimer)
+		} else {
+			simWait()
+			simCollect()
+			simWatchMapped()
+			simReport(simNext())
+		}
 		in = simReceive(in)
 		until := int64(simGet64(in))
 		for until <= simInspectionsMax {
@@ -257,18 +262,50 @@ func simDrive() {
 			// Each packet starts with its length.
 			p := simPacket(b[:*(*uint32)(unsafe.Pointer(&b[0]))])
 			if p[simOffsetKind] == simJumps {
-				simJump(p.time())
+				simContinue(p.time())
 			}
-			simSleep(p.time() - simNow())
+			simAdvance(p.time())
 			simArrive(p)
 			b = b[len(p):]
 		}
+		simAdvance(until)
+	}
+}
+
+// simNoTimer is the next timer in the report of a process that only waits for packets.
+const simNoTimer = 0
+
+// simStop is the state of a stopped process. Its kernel still serves the network, so the driver
+// still executes turns. The program does not run, because the driver never yields to it.
+var simStop struct {
+	active bool
+	// now is the time of the kernel, while the clock of the program stands still.
+	now int64
+	// deferred holds the effects on the program, in the order of their arrival.
+	deferred []func()
+}
+
+// simAdvance lets time pass until a moment.
+func simAdvance(until int64) {
+	if simStop.active {
+		simStop.now = until
+	} else {
 		simSleep(until - simNow())
 	}
 }
 
+// simContinue ends a stop, if there is one, at the given time.
+func simContinue(now int64) {
+	simStop.active = false
+	simJump(now)
+	for _, effect := range simStop.deferred {
+		effect()
+	}
+	simStop.deferred = nil
+}
+
 // simReport ends a turn by writing simOut to the scheduler's pipe. next is the time
-// of the next timer, or simEnds.
+// of the next timer, simNoTimer or simEnds.
 func simReport(next int64) {
 	simPut64(simOut, uint64(next))
 	simPut64(simOut[8:], uint64(len(simOut)-simReportHeader))
@@ -312,10 +349,36 @@ func simReceive(b []byte) []byte {
 	return nil
 }
 
-// simArrive handles one packet of a turn at the packet's time. It does not return after a power
-// loss or a kill.
+// simArrive handles one packet of a turn at the packet's time.
 func simArrive(p simPacket) {
 	switch p[simOffsetKind] {
+	case simGone:
+		for _, s := range simOpenConnections() {
+			if s.peer.ip == p.address().ip {
+				s.fail(ECONNRESET)
+			}
+		}
+	case simGram:
+		simGramArrives(p)
+	case simSyn, simAck, simReset, simData, simWindow, simFin:
+		simStreamArrives(p)
+	default:
+		simControl(p)
+	}
+}
+
+// simControl handles a packet from the scheduler itself. It does not return after a power loss or a
+// kill.
+func simControl(p simPacket) {
+	if simStop.active {
+		kept := append(simPacket(nil), p...) // the next turn overwrites p
+		simStop.deferred = append(simStop.deferred, func() { simControl(kept) })
+		return
+	}
+	switch p[simOffsetKind] {
+	case simStops:
+		simWait() // an inspection expects all goroutines to be blocked
+		simStop.active = true
 	case simPower:
 		simCrash()
 	case simKilled:
@@ -346,15 +409,5 @@ func simArrive(p simPacket) {
 		simSetPauseMax(int64(simGet64(p.data()[8:])))
 	case simUsage:
 		simReportUsage()
-	case simGone:
-		for _, s := range simOpenConnections() {
-			if s.peer.ip == p.address().ip {
-				s.fail(ECONNRESET)
-			}
-		}
-	case simGram:
-		simGramArrives(p)
-	case simSyn, simAck, simReset, simData, simWindow, simFin:
-		simStreamArrives(p)
 	}
 }
