@@ -149,7 +149,7 @@ type Tap interface {
 // tapSent passes a packet that was sent at the given time to Config.Tap, if its kind is a PacketKind.
 func (w *World) tapSent(p packet, at int64) {
 	kind := PacketKind(p.kind())
-	if kind != Data && kind != Datagram {
+	if kind != Data && (kind != Datagram || p.b[offsetSide] == datagramRefusal) {
 		return
 	}
 	const listenerSide = 1

@@ -210,8 +210,16 @@ func (w *World) portsOf(s streamID) world.Ports {
 	return ports
 }
 
-// refuse resets the connection of a packet at its sender.
+// refuse resets the connection of a packet at its sender, or reports that a datagram's port is closed.
 func (w *World) refuse(p packet) {
+	if p.kind() == kindDatagram {
+		refusal := newPacket(kindDatagram, w.now, p.from.ip)
+		refusal[offsetSide] = datagramRefusal
+		copy(refusal[offsetPort:], p.b[offsetSourcePort:headerSize])
+		copy(refusal[offsetSourcePort:], p.b[offsetPort:offsetSourcePort])
+		w.send(p.to, refusal)
+		return
+	}
 	// The reset names the same connection, and is addressed to its other side.
 	refusal := newPacket(kindReset, w.now, p.from.ip)
 	refusal[offsetSide] = p.b[offsetSide] ^ 1
@@ -296,7 +304,7 @@ func (w *World) deliver(p packet) {
 		if p.kind() == kindConnect { // the dialer retries until the node has power
 			to.pendingConnects = append(to.pendingConnects, p)
 		}
-	case p.from.run != nil && p.provokesReset():
+	case p.from.run != nil && p.provokesRefusal():
 		w.refuse(p) // the machine is up without a process, so its kernel does that
 	}
 }

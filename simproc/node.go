@@ -240,9 +240,9 @@ func (n *Node) close() error {
 	return errors.Join(errs...)
 }
 
-// stop kills the process if it is still running. Its peers' connections are reset unless the
-// machine has lost power. reason, unless it is "", replaces the exit status that the kernel
-// reports.
+// stop kills the process if it is still running. The connections that it has not closed at its exit
+// are reset, unless the machine has lost power. reason, unless it is "", replaces the exit status that
+// the kernel reports.
 func (n *Node) stop(reason string) {
 	p := n.run
 	if p == nil {

@@ -26,9 +26,10 @@ const (
 // inspecting them.
 const (
 	kindConnect  = 'S'
+	kindAccept   = 'K'
 	kindData     = 'D'
 	kindReset    = 'R'
-	kindGone     = 'Z' // all connections with the address are reset
+	kindGone     = 'Z' // the address has lost all of its connections
 	kindDatagram = 'U'
 	kindSignal   = 'T' // port is the signal
 	kindPowerCut = 'P'
@@ -51,6 +52,14 @@ const (
 	kindTrapped  = 'Y' // the trap has triggered; data: a description
 	kindHeld     = 'H' // the trap holds a goroutine; data: a description
 	kindUsage    = 'N' // a request for a Usage, or its response; see Node.noteUsage
+)
+
+// The types of datagrams, which take the place of the side. The overlay shares these values.
+const (
+	// datagramConnected comes from a connected socket. No other would notice a refusal.
+	datagramConnected = 1
+	// datagramRefusal stands for ICMP's "port unreachable".
+	datagramRefusal = 2
 )
 
 // packet is an encoded packet on its way through the network.
@@ -82,11 +91,13 @@ func (p packet) stream() streamID {
 	return streamID{connection: binary.LittleEndian.Uint64(p.b[offsetConn:]), side: p.b[offsetSide]}
 }
 
-// provokesReset reports whether a machine without a process responds to p with a reset. Responding
-// to a reset would start an endless exchange, and a datagram has no connection.
-func (p packet) provokesReset() bool {
+// provokesRefusal reports whether a machine without a process responds to p.
+func (p packet) provokesRefusal() bool {
 	kind := p.kind()
-	return kind != kindReset && kind != kindGone && kind != kindDatagram
+	if kind == kindDatagram {
+		return p.b[offsetSide] == datagramConnected
+	}
+	return kind == kindConnect || kind == kindAccept || kind == kindData
 }
 
 // encodeWords returns the data of a packet that consists of 64-bit integers.

@@ -18,6 +18,7 @@ func simEnd() {
 	simHold(true)
 	simCollectStores()
 	simKeepUnsynced()
+	simCloseConnections()
 	simReport(simEnds)
 }
 

@@ -30,9 +30,12 @@ type simSocket struct {
 	// bound is set once the socket is in simBound.
 	bound     bool
 	listening bool
-	accepted  []*simSocket // connections waiting for accept
-	failure   Errno        // pending error for the next call
-	blocks    bool         // blocking mode
+	// queue holds the connections that wait for accept, oldest first. The first backlog+1 of them are
+	// established, and the others have got no response yet.
+	queue   []*simSocket
+	backlog int
+	failure Errno // pending error for the next call
+	blocks  bool  // blocking mode
 	simStream
 	// grams holds the received datagrams, oldest first.
 	grams []simDatagram
@@ -90,12 +93,11 @@ func (s *simSocket) ready(mode int32) {
 	}
 }
 
-// fail breaks the connection and wakes all waiters. err is returned once, by a later call.
-func (s *simSocket) fail(err Errno) {
-	s.failure = err
-	s.broken = true
-	s.ready('r')
-	s.ready('w')
+// takeFailure returns the pending error or 0, and clears it.
+func (s *simSocket) takeFailure() Errno {
+	err := s.failure
+	s.failure = 0
+	return err
 }
 
 // simClose implements close, for sockets and files.
@@ -104,12 +106,7 @@ func simClose(fd int) (uintptr, Errno) {
 		simHold(true)
 		simFDs[fd] = nil
 		simPollable(fd, false)
-		for i := range s.fds {
-			if s.fds[i] == fd {
-				s.fds = append(s.fds[:i], s.fds[i+1:]...)
-				break
-			}
-		}
+		s.fds = simWithout(s.fds, fd)
 		if len(s.fds) == 0 {
 			s.close()
 		}
@@ -123,16 +120,22 @@ func simClose(fd int) (uintptr, Errno) {
 // close releases the socket's address, resets the connections that were never accepted, and ends
 // its stream.
 func (s *simSocket) close() {
-	for i := range simBound {
-		if simBound[i] == s {
-			simBound = append(simBound[:i], simBound[i+1:]...)
-			break
+	simBound = simWithout(simBound, s)
+	for _, queued := range s.queue {
+		queued.closeStream(true /* aborts */)
+	}
+	s.closeStream(false /* aborts */)
+}
+
+// simWithout removes x from a list, in place. It avoids copy, whose writes the race detector sees.
+func simWithout[T comparable](list []T, x T) []T {
+	kept := list[:0]
+	for _, element := range list {
+		if element != x {
+			kept = append(kept, element)
 		}
 	}
-	for _, a := range s.accepted {
-		a.abort()
-	}
-	s.closeStream()
+	return kept
 }
 
 // simSocketCall handles the system calls that create or use sockets.
@@ -161,7 +164,7 @@ func simSocketCall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Er
 		case SYS_BIND:
 			err = simBind(fd, unsafe.Pointer(p2), int(a3))
 		case SYS_LISTEN:
-			simSocketOf(fd).listening = true
+			simSocketOf(fd).listen(int(a2))
 		case SYS_CONNECT:
 			err = simConnect(fd, unsafe.Pointer(p2), int(a3))
 		case SYS_ACCEPT, SYS_ACCEPT4:
@@ -313,6 +316,36 @@ func simBoundTo(kind int, to simAddress) *simSocket {
 	return nil
 }
 
+// simBacklogMax is Linux's default for net.core.somaxconn.
+const simBacklogMax = 4096
+
+// listen implements listen. Package net cannot read the limit from /proc, and passes the outdated
+// SOMAXCONN for it.
+func (s *simSocket) listen(backlog int) {
+	if backlog == SOMAXCONN || uint(backlog) > simBacklogMax {
+		backlog = simBacklogMax
+	}
+	s.listening = true
+	if len(s.queue) == 0 { // otherwise it determines which connections are established
+		s.backlog = backlog
+	}
+}
+
+// isFull reports whether a listener has no room for another connection. Linux admits one more than
+// the backlog.
+func (s *simSocket) isFull() bool { return len(s.queue) > s.backlog }
+
+// enqueue adds the accepting end of a new connection to a listener. Linux ignores the request while
+// the listener is full, and the dialer repeats it. Here, it waits instead.
+func (s *simSocket) enqueue(end *simSocket) {
+	end.listener = s
+	if !s.isFull() {
+		end.establish()
+	}
+	s.queue = append(s.queue, end)
+	s.ready('r')
+}
+
 // simAccept implements accept4. A connection is established when its request arrives, and may
 // already hold data, so this only gives it a descriptor.
 func simAccept(fd int, p unsafe.Pointer, size *uint32, flags uintptr) (uintptr, Errno) {
@@ -320,7 +353,7 @@ func simAccept(fd int, p unsafe.Pointer, size *uint32, flags uintptr) (uintptr, 
 	if !s.listening {
 		return 0, EINVAL
 	}
-	if err := s.await('r', func() bool { return len(s.accepted) > 0 }); err != 0 {
+	if err := s.await('r', func() bool { return len(s.queue) > 0 }); err != 0 {
 		return 0, err
 	}
 	own, _, err := simKernel(SYS_SOCKET, uintptr(s.domain), SOCK_STREAM|flags, 0, 0, 0, 0)
@@ -329,8 +362,11 @@ func simAccept(fd int, p unsafe.Pointer, size *uint32, flags uintptr) (uintptr, 
 	}
 	simHold(true)
 	defer simHold(false)
-	a := s.accepted[0]
-	s.accepted = append(s.accepted[:0], s.accepted[1:]...)
+	a := s.queue[0]
+	s.queue = simWithout(s.queue, a)
+	if s.isFull() {
+		s.queue[s.backlog].establish()
+	}
 	a.describe(int(own))
 	a.blocks = flags&SOCK_NONBLOCK == 0
 	simWriteAddress(a.domain, a.peer, p, size)
@@ -343,7 +379,7 @@ func simName(fd int, p unsafe.Pointer, size *uint32, peer bool) Errno {
 	at := s.self
 	if peer {
 		at = s.peer
-		if !s.up {
+		if !s.isConnected() {
 			return ENOTCONN
 		}
 	}

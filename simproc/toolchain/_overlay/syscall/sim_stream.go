@@ -7,7 +7,9 @@ import "unsafe"
 // The scheduler delivers the packets of a stream reliably and in order, so there are no sequence
 // numbers and no retransmissions. The client sends simSyn, and the server responds with simAck or
 // simReset. Each side then sends simData, grants more of the window with simWindow, and ends with
-// simFin or simReset.
+// simClosed or simReset. simFin ends only one direction.
+//
+// Linux specifies the results of all calls. TestSocketsMatchLinux compares them.
 type simStream struct {
 	id uint64 // connection ID; 0 if local
 	// side is 0 for the end that connected and 1 for the end that accepted. A packet carries the
@@ -15,16 +17,18 @@ type simStream struct {
 	side byte
 	// mate is the other end of a local connection or pipe, or nil.
 	mate *simSocket
-	in   []byte // received data
-	read int    // read offset within in
-	up   bool   // connected
-	// broken is set once the connection has failed or the local peer has closed it. Writes then
-	// fail.
-	broken bool
-	inDone bool // the peer has finished writing
-	// outDone is set once this end has shut down writing.
-	outDone bool
-	resets  bool // close sends a reset
+	// listener is the socket that has received the request for this end, or nil.
+	listener *simSocket
+	in       []byte // received data
+	read     int    // read offset within in
+	up       bool   // the connection has been established
+	// broken is set once the connection has been reset, or this end has been closed.
+	broken     bool
+	inDone     bool // the peer has finished writing
+	peerClosed bool // the peer has also closed its socket
+	// readsDone and outDone are set once this end has shut down reading and writing.
+	readsDone, outDone bool
+	resets             bool // SO_LINGER is 0
 
 	// The byte counts of flow control. sent-confirmed is at most simWindowSize.
 	sent      uint64 // written by this end
@@ -46,6 +50,13 @@ var (
 // key identifies this end of a connection in simConnected.
 func (s *simSocket) key() uint64 { return s.id<<1 | uint64(s.side) }
 
+// unregister removes this end from simConnected.
+func (s *simSocket) unregister() {
+	if s.id != 0 {
+		delete(simConnected, s.key())
+	}
+}
+
 // simOpenConnections returns the connections to other machines, in descriptor order.
 func simOpenConnections() []*simSocket {
 	var all []*simSocket
@@ -56,7 +67,7 @@ func simOpenConnections() []*simSocket {
 		}
 		// A connection that waits for accept has no descriptor yet.
 		if s != nil && s.fds[0] == fd {
-			for _, a := range s.accepted {
+			for _, a := range s.queue {
 				if a.id != 0 {
 					all = append(all, a)
 				}
@@ -64,6 +75,56 @@ func simOpenConnections() []*simSocket {
 		}
 	}
 	return all
+}
+
+// simCloseConnections closes the connections to other machines, as Linux does when a process ends.
+func simCloseConnections() {
+	for _, s := range simOpenConnections() {
+		isQueued := len(s.fds) == 0
+		s.closeStream(isQueued)
+	}
+}
+
+// simPeerIsGone resets the connections to a machine, except those that it has closed in order after
+// reading all data.
+func simPeerIsGone(ip [4]byte) {
+	for _, s := range simOpenConnections() {
+		if s.peer.ip == ip && !(s.peerClosed && s.confirmed == s.sent) {
+			s.receive(simReset, nil)
+		}
+	}
+}
+
+// isTCP distinguishes TCP from Unix sockets and pipes, whose ends know each other's state.
+func (s *simSocket) isTCP() bool { return s.domain == AF_INET && s.kind == SOCK_STREAM }
+
+// hasEnded reports whether TCP has forgotten the connection, although its data may be unread.
+func (s *simSocket) hasEnded() bool { return s.isTCP() && (s.broken || (s.inDone && s.outDone)) }
+
+// isConnected reports whether the socket has a peer.
+func (s *simSocket) isConnected() bool { return s.up && !s.hasEnded() }
+
+// send passes a segment to the other end, if there is one. The caller has called simHold.
+func (s *simSocket) send(kind byte, data []byte) {
+	if s.mate != nil {
+		s.mate.receive(kind, data)
+	} else if s.id != 0 {
+		simSend(kind, s.side^1, s.id, s.peer, 0, data)
+	}
+}
+
+// sendTaken sends a segment with the number of bytes that this end has read.
+func (s *simSocket) sendTaken(kind byte) {
+	var data [8]byte
+	simPut64(data[:], s.taken)
+	s.reported = s.taken
+	s.send(kind, data[:])
+}
+
+// establish completes the handshake at the accepting end.
+func (s *simSocket) establish() {
+	s.up = true
+	s.send(simAck, nil)
 }
 
 // simPair returns a pair of connected sockets.
@@ -77,12 +138,24 @@ func simPair(domain int) (a, b *simSocket) {
 	return a, b
 }
 
-// simConnect implements connect. A datagram socket only records its peer, and a local stream is
-// connected or refused before the call returns. For a stream to another machine, the call returns
-// EINPROGRESS, even in blocking mode, and the socket becomes writable when the response arrives.
+// simConnect implements connect. If a nonblocking socket must wait for the response, the call
+// returns EINPROGRESS, and the socket becomes writable when the response arrives.
 func simConnect(fd int, p unsafe.Pointer, size int) Errno {
 	s := simSocketOf(fd)
-	to := simReadAddress(p, size)
+	if err := s.dial(simReadAddress(p, size)); err != 0 {
+		return err
+	}
+	if s.await('w', func() bool { return s.up || s.broken }) != 0 {
+		return EINPROGRESS
+	}
+	if !s.up {
+		return s.takeFailure()
+	}
+	return 0
+}
+
+// dial requests a connection. A datagram socket only records its peer.
+func (s *simSocket) dial(to simAddress) Errno {
 	if s.up {
 		return EISCONN
 	}
@@ -117,7 +190,7 @@ func simConnect(fd int, p unsafe.Pointer, size int) Errno {
 	s.id = uint64(SimIP[3])<<48 | simConnections
 	simConnected[s.key()] = s
 	simSend(simSyn, 1, s.id, to, s.self.port, nil)
-	return EINPROGRESS
+	return 0
 }
 
 // connectLocally connects s to a listener on this machine. The caller has called simHold, which is
@@ -126,17 +199,20 @@ func (s *simSocket) connectLocally(to simAddress) Errno {
 	simHold(false)
 	simSleep(simLocalDelay)
 	simHold(true)
+	if isFile := to.path != "" && to.path[0] != 0; isFile && !simExists(to.path) {
+		return ENOENT
+	}
 	listener := simBoundTo(SOCK_STREAM, to)
 	if listener == nil || !listener.listening {
 		return ECONNREFUSED
 	}
+	if listener.isFull() && !s.isTCP() && !s.blocks {
+		return EAGAIN
+	}
 	other := &simSocket{domain: s.domain, kind: SOCK_STREAM, self: to, peer: s.self}
 	other.mate = s
 	s.mate = other
-	other.up = true
-	s.up = true
-	listener.accepted = append(listener.accepted, other)
-	listener.ready('r')
+	listener.enqueue(other)
 	return 0
 }
 
@@ -154,7 +230,7 @@ func simRead(fd int, p unsafe.Pointer, n int) (uintptr, Errno) {
 	}
 	switch s.kind {
 	case SOCK_DGRAM:
-		return s.readGram(p, n, nil, nil)
+		return s.readGram(p, n, 0, nil, nil)
 	case simRandomDevice:
 		return simRandomBytes(p, n), 0
 	}
@@ -167,14 +243,14 @@ func (s *simSocket) readStream(p unsafe.Pointer, n int, peek bool) (uintptr, Err
 	if !s.up && !s.broken {
 		return 0, ENOTCONN
 	}
-	if err := s.await('r', func() bool { return s.read < len(s.in) || s.inDone || s.broken }); err != 0 {
+	isReadable := func() bool { return s.read < len(s.in) || s.inDone || s.readsDone || s.broken }
+	if err := s.await('r', isReadable); err != 0 {
 		return 0, err
 	}
 	got := copy(unsafe.Slice((*byte)(p), n), s.in[s.read:])
-	if got == 0 && s.failure != 0 && n > 0 {
-		err := s.failure
-		s.failure = 0
-		return 0, err
+	// Once TCP has received the end of the stream, only a write reports a reset.
+	if got == 0 && n > 0 && !(s.isTCP() && s.inDone) {
+		return 0, s.takeFailure()
 	}
 	if peek || got == 0 {
 		return uintptr(got), 0
@@ -187,24 +263,11 @@ func (s *simSocket) readStream(p unsafe.Pointer, n int, peek bool) (uintptr, Err
 	s.taken += uint64(got)
 	// Reporting a quarter of the window at a time keeps the number of packets low.
 	if s.taken-s.reported >= simWindowSize/4 {
-		s.reported = s.taken
 		simHold(true)
-		if s.mate != nil {
-			s.mate.confirm(s.taken)
-		} else if s.id != 0 {
-			var data [8]byte
-			simPut64(data[:], s.taken)
-			simSend(simWindow, s.side^1, s.id, s.peer, 0, data[:])
-		}
+		s.sendTaken(simWindow)
 		simHold(false)
 	}
 	return uintptr(got), 0
-}
-
-// confirm records that the peer has read taken bytes in total, which may unblock a writer.
-func (s *simSocket) confirm(taken uint64) {
-	s.confirmed = taken
-	s.ready('w')
 }
 
 // simWrite implements write, for sockets and files.
@@ -222,139 +285,144 @@ func simWrite(fd int, p unsafe.Pointer, n int) (uintptr, Errno) {
 // writeStream writes as many of the n bytes as the window has room for, and waits only if it is
 // full. As in TCP, success does not mean that the peer will receive the data.
 func (s *simSocket) writeStream(p unsafe.Pointer, n int) (uintptr, Errno) {
-	if s.failure != 0 {
-		err := s.failure
-		s.failure = 0
-		return 0, err
-	}
-	if s.outDone || s.broken {
-		return 0, EPIPE
-	}
-	if !s.up {
+	if !s.up && !s.broken {
 		return 0, ENOTCONN
 	}
-	if err := s.await('w', func() bool { return s.sent-s.confirmed < simWindowSize || s.broken }); err != 0 {
+	isWritable := func() bool { return s.sent-s.confirmed < simWindowSize || s.refusesWrites() }
+	if err := s.await('w', isWritable); err != 0 {
 		return 0, err
 	}
+	switch {
+	case s.isTCP() && s.failure != 0:
+		return 0, s.takeFailure()
+	case s.refusesWrites():
+		return 0, EPIPE
+	case n == 0:
+		return 0, 0
+	}
+	simHold(true)
 	n = min(n, int(simWindowSize-(s.sent-s.confirmed)))
 	s.sent += uint64(n)
-	data := unsafe.Slice((*byte)(p), n)
-	simHold(true)
-	if s.mate != nil {
-		s.mate.in = append(s.mate.in, data...)
-		s.mate.ready('r')
-		simHold(false)
-		// Time passes for a standalone process anyway, so its reader need not always come first.
-		if !simStandalone || simDraw()%2 == 0 {
-			simSleep(simLocalDelay)
-		}
-		return uintptr(n), 0
-	}
-	simSend(simData, s.side^1, s.id, s.peer, 0, data)
+	s.send(simData, unsafe.Slice((*byte)(p), n))
 	simHold(false)
+	// Time passes for a standalone process anyway, so its reader need not always come first.
+	if s.mate != nil && (!simStandalone || simDraw()%2 == 0) {
+		simSleep(simLocalDelay)
+	}
 	return uintptr(n), 0
+}
+
+// refusesWrites reports whether a write fails. TCP learns that its peer no longer reads only from the
+// reset that a write provokes, so that write succeeds.
+func (s *simSocket) refusesWrites() bool {
+	return s.outDone || s.broken || (!s.isTCP() && (s.peerClosed || s.mate.readsDone))
 }
 
 // shutdown ends the directions that how selects. The peer sees the end of the stream after all data
 // that was written before.
 func (s *simSocket) shutdown(how int) Errno {
-	if !s.up {
+	if !s.isConnected() {
 		return ENOTCONN
 	}
 	simHold(true)
 	defer simHold(false)
-	if how != SHUT_RD && !s.outDone && !s.broken {
+	if how != SHUT_RD && !s.outDone {
 		s.outDone = true
-		if s.mate != nil {
-			s.mate.inDone = true
-			s.mate.ready('r')
-		} else if s.id != 0 {
-			simSend(simFin, s.side^1, s.id, s.peer, 0, nil)
-		}
+		s.send(simFin, nil)
+		s.ready('w')
 	}
 	if how != SHUT_WR {
-		s.inDone = true
+		s.readsDone = true
 		s.ready('r')
+		if s.mate != nil {
+			s.mate.ready('w')
+		}
 	}
 	return 0
 }
 
-// closeStream closes a stream. As in TCP, it resets the connection if data is unread or SO_LINGER
-// requests it.
-func (s *simSocket) closeStream() {
-	if s.id != 0 {
-		delete(simConnected, s.key())
+// closeStream closes a stream. It resets the connection if aborts is set, the handshake is incomplete,
+// data is unread, or SO_LINGER requests it.
+func (s *simSocket) closeStream(aborts bool) {
+	s.unregister()
+	switch {
+	case s.hasEnded():
+	case aborts || !s.up || s.read < len(s.in) || (s.resets && s.isTCP()):
+		s.send(simReset, nil)
+	default:
+		s.sendTaken(simClosed)
 	}
-	if s.read < len(s.in) || s.resets {
-		s.abort()
+	s.broken = true
+}
+
+// simProvokesReset reports whether a segment for a connection that does not exist gets a reset.
+func simProvokesReset(kind byte) bool { return kind == simAck || kind == simData }
+
+// receive handles a segment from the other end.
+func (s *simSocket) receive(kind byte, data []byte) {
+	if kind == simData && s.readsDone && s.outDone {
+		s.receive(simReset, nil) // TCP treats this end as closed
+	}
+	if s.broken || s.hasEnded() {
+		if simProvokesReset(kind) {
+			s.send(simReset, nil)
+		}
 		return
 	}
-	s.shutdown(SHUT_WR)
-	if s.mate != nil {
-		s.mate.broken = true // writes get EPIPE, but buffered data stays readable
-		s.mate.ready('w')
+	switch kind {
+	case simAck:
+		s.up = true
+		s.ready('w')
+	case simReset:
+		s.noteReset()
+	case simData:
+		s.in = append(s.in, data...)
+		s.ready('r')
+	case simWindow:
+		s.confirmed = simGet64(data)
+		s.ready('w')
+	case simFin:
+		s.inDone = true
+		s.ready('r')
+	case simClosed:
+		s.peerClosed = true
+		s.receive(simWindow, data)
+		s.receive(simFin, nil)
 	}
 }
 
-// abort resets the connection, unless it is already broken. The peer gets ECONNRESET.
-func (s *simSocket) abort() {
-	if s.id != 0 {
-		delete(simConnected, s.key())
-	}
-	if s.broken {
-		return
+// noteReset breaks the connection and wakes all waiters. A later call returns the error, once.
+func (s *simSocket) noteReset() {
+	switch {
+	case !s.up && s.listener != nil: // the dialer has given up
+		s.listener.queue = simWithout(s.listener.queue, s)
+		s.unregister()
+	case !s.up:
+		s.failure = ECONNREFUSED
+	case s.isTCP() && s.inDone:
+		s.failure = EPIPE
+	default:
+		s.failure = ECONNRESET
 	}
 	s.broken = true
-	if s.mate != nil {
-		s.mate.fail(ECONNRESET)
-	} else if s.id != 0 {
-		simSend(simReset, s.side^1, s.id, s.peer, 0, nil)
-	}
+	s.ready('r')
+	s.ready('w')
 }
 
 // simStreamArrives handles a packet of a connection to another machine.
 func simStreamArrives(p simPacket) {
-	side, id := p[simOffsetSide], p.id()
-	if p[simOffsetKind] == simSyn {
+	kind, side, id := p[simOffsetKind], p[simOffsetSide], p.id()
+	switch s := simConnected[id<<1|uint64(side)]; {
+	case kind == simSyn:
 		simSynArrives(p)
-		return
-	}
-	s := simConnected[id<<1|uint64(side)]
-	if s == nil {
-		// The connection is closed, or belonged to an earlier process. A reset is never answered,
-		// which would start an endless exchange.
-		if p[simOffsetKind] != simReset && p[simOffsetKind] != simFin && p[simOffsetKind] != simWindow {
-			simSend(simReset, side^1, id, p.address(), 0, nil)
-		}
-		return
-	}
-	switch p[simOffsetKind] {
-	case simAck:
-		if s.broken { // reset when the peer's previous process exited
-			simSend(simReset, side^1, id, p.address(), 0, nil)
-			return
-		}
-		s.up = true
-		s.ready('w')
-	case simReset:
-		if s.up {
-			s.fail(ECONNRESET)
-		} else {
-			s.fail(ECONNREFUSED)
-		}
-	case simData:
-		s.in = append(s.in, p.data()...)
-		s.ready('r')
-	case simWindow:
-		s.confirm(simGet64(p.data()))
-	case simFin:
-		s.inDone = true
-		s.ready('r')
+	case s != nil:
+		s.receive(kind, p.data())
+	case simProvokesReset(kind): // the connection is closed, or belonged to an earlier process
+		simSend(simReset, side^1, id, p.address(), 0, nil)
 	}
 }
 
-// simSynArrives accepts a connection request on behalf of the listener, or refuses it if there is
-// none. The backlog has no limit.
+// simSynArrives passes a connection request to the listener, or refuses it if there is none.
 func simSynArrives(p simPacket) {
 	from := p.address()
 	self := simAddress{ip: SimIP, port: p.port()}
@@ -366,16 +434,32 @@ func simSynArrives(p simPacket) {
 	s := &simSocket{domain: AF_INET, kind: SOCK_STREAM, self: self, peer: from}
 	s.id = p.id()
 	s.side = 1
-	s.up = true
 	simConnected[s.key()] = s
-	listener.accepted = append(listener.accepted, s)
-	listener.ready('r')
-	simSend(simAck, 0, s.id, from, 0, nil)
+	listener.enqueue(s)
 }
 
-// simVector implements readv and writev. It makes one call for each part, and stops at the first
+// simGather concatenates the parts of a write, up to the size of the window.
+func simGather(parts []Iovec) []byte {
+	size := 0
+	for _, part := range parts {
+		size += int(part.Len)
+	}
+	data := make([]byte, min(size, simWindowSize))
+	rest := data
+	for _, part := range parts {
+		rest = rest[copy(rest, unsafe.Slice(part.Base, part.Len)):]
+	}
+	return data
+}
+
+// simVector implements readv and writev. A socket gets a single write, since the peer's reaction to
+// one part must not fail the next. Otherwise it makes one call for each part, and stops at the first
 // short one. An error is returned only if nothing was transferred.
 func simVector(fd int, p unsafe.Pointer, parts int, write bool) (uintptr, Errno) {
+	if write && simSocketOf(fd) != nil {
+		data := simGather(unsafe.Slice((*Iovec)(p), parts))
+		return simWrite(fd, unsafe.Pointer(unsafe.SliceData(data)), len(data))
+	}
 	total := uintptr(0)
 	for _, part := range unsafe.Slice((*Iovec)(p), parts) {
 		if part.Len == 0 {

@@ -45,8 +45,9 @@ const (
 	simData      = 'D'
 	simWindow    = 'W' // data: [8] total bytes read
 	simFin       = 'F' // end of stream
-	simGone      = 'Z' // all connections with this address are reset
-	simGram      = 'U' // datagram; port: destination, port2: source
+	simClosed    = 'f' // end of stream, and of the sender's socket; data: as for simWindow
+	simGone      = 'Z' // this address has lost all of its connections
+	simGram      = 'U' // datagram; side: see simGramPlain, port: destination, port2: source
 	simPower     = 'P' // power loss
 	simKilled    = 'Q' // exit as on SIGKILL
 	simLost      = 'L' // response to a power loss; data: [8] lost writes
@@ -353,14 +354,10 @@ func simReceive(b []byte) []byte {
 func simArrive(p simPacket) {
 	switch p[simOffsetKind] {
 	case simGone:
-		for _, s := range simOpenConnections() {
-			if s.peer.ip == p.address().ip {
-				s.fail(ECONNRESET)
-			}
-		}
+		simPeerIsGone(p.address().ip)
 	case simGram:
 		simGramArrives(p)
-	case simSyn, simAck, simReset, simData, simWindow, simFin:
+	case simSyn, simAck, simReset, simData, simWindow, simFin, simClosed:
 		simStreamArrives(p)
 	default:
 		simControl(p)
