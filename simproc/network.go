@@ -133,6 +133,9 @@ func (w *World) send(from *Node, b []byte) {
 	case kindAffected:
 		from.affectedCalls++
 		return
+	case kindSyncsOK:
+		from.disk.Fails = from.disk.KeepsFailing
+		return
 	case kindTrapped:
 		from.trapped = string(data)
 		return

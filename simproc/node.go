@@ -384,7 +384,7 @@ func diskFlags(n *Node) (all byte) {
 // disk takes 0.1 to 13 ms.
 func (n *Node) SetDisk(d world.DiskFault) {
 	n.disk = d
-	n.sendSettings()
+	n.post(kindDisk, append(encodeWords(uint64(d.Slow)), diskFlags(n))...)
 }
 
 // TakeAffectedCalls returns the number of system calls that faults of the disk have delayed or
@@ -419,17 +419,11 @@ func (n *Node) sendSlowness() {
 // ones.
 func (n *Node) SetClock(ahead time.Duration) {
 	n.clockOffset = ahead
-	n.sendSettings()
+	n.post(kindClock, encodeWords(uint64(ahead))...)
 }
 
 // Reseed resets all randomness of the process from seed.
 func (n *Node) Reseed(seed uint64) { n.post(kindSeed, encodeWords(seed)...) }
-
-// sendSettings sends the disk and clock settings to the process.
-func (n *Node) sendSettings() {
-	n.post(kindClock, encodeWords(uint64(n.clockOffset))...)
-	n.post(kindDisk, append(encodeWords(uint64(n.disk.Slow)), diskFlags(n))...)
-}
 
 // post adds a packet from the world to the next turn of the node's process, if there is one.
 func (n *Node) post(kind byte, data ...byte) {

@@ -49,6 +49,7 @@ const (
 	kindStalls   = 's' // data: see encodeStalls
 	kindEndHold  = 'b' // data: [8] ID of the hold
 	kindAffected = 'E' // the disk's fault has delayed or failed a call
+	kindSyncsOK  = 'e' // the one sync that had to fail has failed
 	kindTrapped  = 'Y' // the trap has triggered; data: a description
 	kindHeld     = 'H' // the trap holds a goroutine; data: a description
 	kindUsage    = 'N' // a request for a Usage, or its response; see Node.noteUsage

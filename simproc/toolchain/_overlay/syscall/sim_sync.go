@@ -79,6 +79,9 @@ func simDiskSyncs() Errno {
 	if simDisk.faults&simSyncFails != 0 {
 		if simDisk.faults&simSyncsKeepFailing == 0 {
 			simDisk.faults &^= simSyncFails
+			simHold(true)
+			simSend(simSyncsWork, 0, 0, simAddress{ip: SimIP}, 0, nil)
+			simHold(false)
 		}
 		affect()
 		return EIO

@@ -62,6 +62,7 @@ const (
 	simTrapIs    = 'A' // data: see simproc.Node.SetTrap
 	simPausesAre = 'G' // data: see simproc.Node.SetPauses
 	simAffected  = 'E' // the disk's fault has delayed or failed a call
+	simSyncsWork = 'e' // the one sync that had to fail has failed
 	simTrapped   = 'Y' // the trap has triggered; data: a description
 	simTrapHolds = 'H' // the trap holds a goroutine; data: a description
 	simUsage     = 'N' // a request for the resources in use, or its response; see simReportUsage
