@@ -46,8 +46,18 @@ var (
 	// simBound holds the sockets that own an address, in the order in which they were bound.
 	simBound []*simSocket
 	// simLastPort is the last ephemeral port that was assigned.
-	simLastPort = 32768
+	simLastPort int
 )
+
+// Linux's default range of ephemeral ports.
+const simPortMin, simPortMax = 32768, 60999
+
+// simStartPorts selects the ephemeral ports of a node's nth process. With those of its predecessor, it
+// would receive the responses to that one's datagrams, which Linux's random ports make unlikely.
+func simStartPorts(n int) {
+	const stride = 10_007 // a prime, so that all processes start at different ports
+	simLastPort = simPortMin + max(n-1, 0)*stride%(simPortMax-simPortMin)
+}
 
 // simLocalDelay is the latency of local connections in ns. It must be positive so that polling
 // loops advance time.
@@ -283,16 +293,12 @@ func simBind(fd int, p unsafe.Pointer, size int) Errno {
 	return 0
 }
 
-// simFreePort returns the next port in Linux's default ephemeral range to which no socket is bound.
+// simFreePort returns the next ephemeral port to which no socket is bound.
 func simFreePort() int {
-	const (
-		first = 32768
-		last  = 60999
-	)
 	for {
 		simLastPort++
-		if simLastPort > last {
-			simLastPort = first
+		if simLastPort > simPortMax {
+			simLastPort = simPortMin
 		}
 		used := false
 		for _, s := range simBound {

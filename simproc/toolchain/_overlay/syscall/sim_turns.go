@@ -167,6 +167,7 @@ func init() {
 	SimIP = simParseAddress(ip).Addr
 	life, _ := Getenv("SIM_LIFE")
 	simConnections = uint64(simAtoi(life)) << 32 // unique across incarnations
+	simStartPorts(int(simAtoi(life)))
 	simHosts, _ = Getenv("SIM_HOSTS")
 	ahead, _ := Getenv("SIM_AHEAD")
 	simSetAhead(simAtoi(ahead))
