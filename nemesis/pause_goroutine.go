@@ -36,8 +36,11 @@ var goroutinePauses = Variant{
 	}}, goroutineHoldForms...),
 }
 
-// pointWords lists the names of the points, in order.
-const pointWords = "allocation|lock|channel|sync|file-change|atomic|wake"
+// pointWords lists the names of the points, in order. A goroutine can be held only at those of placeWords.
+const (
+	placeWords = "allocation|lock|channel|sync|file-change"
+	pointWords = placeWords + "|atomic|wake"
+)
 
 var functionPattern = regexp.MustCompile(`^\S+\.\S*`)
 
@@ -81,7 +84,7 @@ func (f PauseGoroutine) apply(_ world.Proc, t target.Target) (Evidence, error) {
 }
 
 // placeSyntax is the part of a form that names a target.Place.
-const placeSyntax = "at {Site} before {Point:" + pointWords + "} [skip({Skip:0..1000000})]"
+const placeSyntax = "at {Site} before {Point:" + placeWords + "} [skip({Skip:0..1000000})]"
 
 // pickSyntax is the part of a form that leaves the place to the run.
 var pickSyntax = fmt.Sprintf("pick({Pick:0..%d})", target.HoldPicks-1)

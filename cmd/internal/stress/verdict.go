@@ -35,7 +35,7 @@ const (
 const (
 	// kindUnsupported is a test that needs something that the simulation lacks.
 	kindUnsupported = "unsupported"
-	// kindPartlyUnsupported is a test that has passed without such subtests.
+	// kindPartlyUnsupported is a test that has passed, apart from subtests that are unsupported.
 	kindPartlyUnsupported = "unsupported subtest"
 	// kindSkipped is a test that has skipped itself.
 	kindSkipped = "skipped"
