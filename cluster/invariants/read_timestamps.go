@@ -69,14 +69,6 @@ type servedRead struct {
 	region, term uint64
 }
 
-// isLostInRebuild reports whether PD has been rebuilt since the read, and need not know its
-// timestamp. That happens if PD's clock jumped ahead while the store could not reach PD. The store
-// cannot tell such a timestamp from an invented one, so it must not pass it on to the new PD.
-func (r servedRead) isLostInRebuild(rebuiltAt uint64) bool {
-	isCovered := r.ts <= r.checkpoint.GetTimestampBound()<<logicalBits+rebuildGap
-	return r.unverified && rebuiltAt > r.checkpoint.GetRebuiltAt() && !isCovered
-}
-
 // readWatcher is the state of watchReadTimestamps.
 type readWatcher struct {
 	*Observer
@@ -90,6 +82,8 @@ type readWatcher struct {
 	checkpoints map[world.NodeID]*ordealpb.PDCheckpoint
 	// rebuiltAt identifies the last rebuild of PD of which any store knows, or is 0.
 	rebuiltAt uint64
+	// allocatedAtRebuild is the highest timestamp that any PD had sent when the first store learned of it.
+	allocatedAtRebuild uint64
 	// term is the term of the entry that is being applied.
 	term uint64
 }
@@ -104,12 +98,25 @@ func watchReadTimestamps(ob *Observer) {
 	}
 	event.On(&ob.CheckpointAdopted, func(e event.CheckpointAdopted) {
 		w.checkpoints[e.Store] = e.Checkpoint
-		w.rebuiltAt = max(w.rebuiltAt, e.Checkpoint.GetRebuiltAt())
+		if at := e.Checkpoint.GetRebuiltAt(); at > w.rebuiltAt {
+			w.rebuiltAt, w.allocatedAtRebuild = at, w.allocated
+		}
 	})
 	event.On(&ob.Applied, func(e event.Applied) { w.term = e.Term })
 	event.On(&ob.TxnRead, w.onTxnRead)
 	event.On(&ob.Wrote, w.onWrote)
 	event.On(&ob.TxnApplied, w.onTxnApplied)
+}
+
+// isLostInRebuild reports whether a read's timestamp is from a lost PD, and the rebuilt one need not know
+// it. That happens if PD's clock jumped ahead while the store could not reach PD. The store cannot tell
+// such a timestamp from an invented one, so it must not pass it on to the new PD.
+//
+// The read itself may follow the rebuild, until the store has its first timestamp from the new PD.
+func (w *readWatcher) isLostInRebuild(r servedRead) bool {
+	isFromLostPD := w.rebuiltAt > r.checkpoint.GetRebuiltAt() || r.ts <= w.allocatedAtRebuild
+	isCovered := r.ts <= r.checkpoint.GetTimestampBound()<<logicalBits+rebuildGap
+	return r.unverified && isFromLostPD && !isCovered
 }
 
 // onTxnRead remembers the keys of a read.
@@ -186,7 +193,7 @@ func (w *readWatcher) onTxnApplied(e event.TxnApplied) {
 func (w *readWatcher) checkAboveReads(region, index uint64, binds func(servedRead) bool, ts uint64, action string) {
 	w.countCheck(checkCommitAboveReads)
 	conflicts := func(r servedRead) bool {
-		return r.ts >= ts && binds(r) && !r.isLostInRebuild(w.rebuiltAt)
+		return r.ts >= ts && binds(r) && !w.isLostInRebuild(r)
 	}
 	i := slices.IndexFunc(w.recent[:], conflicts)
 	if i < 0 {

@@ -33,6 +33,7 @@ func TestCommitAboveReads(t *testing.T) {
 	}
 	readUnverified := func(v *Observer, ts uint64) {
 		event.Publish(&v.TxnRead, event.TxnRead{
+			Store:      1,
 			Request:    &kvrpcpb.GetRequest{Key: key, Version: ts},
 			Response:   &kvrpcpb.GetResponse{},
 			Unverified: true,
@@ -67,6 +68,26 @@ func TestCommitAboveReads(t *testing.T) {
 			do: func(v *Observer) {
 				readUnverified(v, rebuildGap+1)
 				rebuild(v)
+				commit(v, 8)
+			},
+		},
+		{
+			name:  "commit below an unverified read after a rebuild, at such a timestamp of the lost PD",
+			check: nil,
+			do: func(v *Observer) {
+				v.allocated = rebuildGap + 1
+				rebuild(v)
+				readUnverified(v, rebuildGap+1)
+				commit(v, 8)
+			},
+		},
+		{
+			name:  "commit below an unverified read after a rebuild, at such a timestamp of the new PD",
+			check: checkCommitAboveReads,
+			do: func(v *Observer) {
+				rebuild(v)
+				v.allocated = rebuildGap + 1
+				readUnverified(v, rebuildGap+1)
 				commit(v, 8)
 			},
 		},
