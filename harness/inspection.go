@@ -59,6 +59,9 @@ type HeldProcess struct {
 	Origin int64
 	// Entries lists the functions in one of which a node continues, as locations of Delve.
 	Entries []string
+	// SourceDirs maps the prefixes of the names of source files to their directories, if the executable
+	// was built with -trimpath. The prefix of the standard library is "".
+	SourceDirs map[string]string
 }
 
 // MessagesMax bounds the messages that an inspection keeps. They are the last ones before the

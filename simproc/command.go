@@ -1,7 +1,6 @@
 package simproc
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -15,8 +14,6 @@ import (
 type Command struct {
 	// Path is an executable built by package toolchain.
 	Path string
-	// File, if not "", is executed in place of Path, which remains the name of the program.
-	File string
 	Args []string
 	// Env is added to the minimal default environment, in which HOME and TMPDIR name a directory
 	// that belongs to the node.
@@ -60,16 +57,15 @@ type Command struct {
 	Standalone *Standalone
 }
 
-// resolveExecutable makes c.Path absolute and sets c.File. It returns an error unless that file was
-// built for simulation.
-func resolveExecutable(c *Command) error {
-	path, err := filepath.Abs(c.Path)
-	if err != nil {
-		return err
+// resolveExecutable makes c.Path absolute. It returns an error unless that file was built for
+// simulation.
+func resolveExecutable(c *Command, mounts Mounts) (err error) {
+	if !filepath.IsAbs(c.Path) { // a virtual path must not be cleaned; see JoinPath
+		if c.Path, err = filepath.Abs(c.Path); err != nil {
+			return err
+		}
 	}
-	c.Path = path
-	c.File = cmp.Or(c.File, path)
-	return toolchain.Check(c.File)
+	return toolchain.Check(mounts.Real(c.Path))
 }
 
 // environment returns the environment of a new process, and draws its seed. The command's variables
@@ -84,7 +80,9 @@ func (n *Node) environment(c Command) []string {
 	if c.Attach != nil {
 		observes += observesStart
 	}
-	defaults := []string{"TZ=UTC", "HOME=" + tempDir(n), "TMPDIR=" + tempDir(n), "PATH=/usr/bin:/bin"}
+	mounts := n.w.cfg.Mounts
+	home := mounts.Virtual(tempDir(n))
+	defaults := []string{"TZ=UTC", "HOME=" + home, "TMPDIR=" + home, "PATH=/usr/bin:/bin"}
 	settings := []string{
 		"GOGC=off",
 		"GOMEMLIMIT=off",
@@ -96,13 +94,15 @@ func (n *Node) environment(c Command) []string {
 		fmt.Sprint("SIM_AHEAD=", int64(n.clockOffset)),
 		fmt.Sprint("SIM_DISK=", int64(n.disk.Slow), " ", diskFlags(n)),
 		// The name has the version of the file's format, so that an older program ignores the file.
-		"SIM_KEPT_V2=" + keptPath(n),
+		"SIM_KEPT_V2=" + mounts.Virtual(keptPath(n)),
 		fmt.Sprintf("SIM_ERROR_TRAP=%x", n.errorTrap),
-		"SIM_HOSTS=" + n.w.hostsPath(),
+		"SIM_HOSTS=" + mounts.Virtual(n.w.hostsPath()),
+		fmt.Sprint("SIM_MOUNTS=", len(mounts)),
+		"SIM_EXECUTABLE=" + c.Path,
 		"SIM_STDIO=" + c.Stdio,
 	}
 	if c.Standalone != nil {
-		settings = append(settings, c.Standalone.setting(n.w.cfg.Dir))
+		settings = append(settings, c.Standalone.setting(n.w.cfg.Dir, mounts))
 	}
 	return slices.Concat(defaults, c.Env, settings)
 }

@@ -50,8 +50,8 @@ func (w *World) runDueCalls(until int64) {
 // Name returns the argument of World.AddNode.
 func (n *Node) Name() string { return n.name }
 
-// Executable returns the file of the node's latest process.
-func (n *Node) Executable() string { return n.command.File }
+// Executable returns the real path of the program of the node's latest process.
+func (n *Node) Executable() string { return n.w.cfg.Mounts.Real(n.command.Path) }
 
 // CanInspect reports whether the node has a process that is not about to exit.
 func (n *Node) CanInspect() bool { return n.run != nil && n.timer != timerExiting }

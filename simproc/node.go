@@ -142,8 +142,8 @@ func (n *Node) Start(c Command) error {
 	if n.run != nil {
 		return fmt.Errorf("start %s: already running", n.name)
 	}
-	c.Dir = cmp.Or(c.Dir, n.dir)
-	if err := resolveExecutable(&c); err != nil {
+	c.Dir = cmp.Or(c.Dir, n.w.cfg.Mounts.Virtual(n.dir))
+	if err := resolveExecutable(&c, n.w.cfg.Mounts); err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
 	if err := prepareFiles(n); err != nil {
@@ -153,7 +153,7 @@ func (n *Node) Start(c Command) error {
 	w := n.w
 	n.incarnations++
 	c.Env = n.environment(c)
-	run, err := startProcess(c, n.out, &w.core)
+	run, err := startProcess(c, w.cfg.Mounts, n.out, &w.core)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
@@ -346,7 +346,7 @@ func (n *Node) CutPower() (lost int) {
 // relative to it.
 func (n *Node) TakeLostFiles() (files []string) {
 	for _, path := range splitNames(n.lostPaths) {
-		files = append(files, strings.TrimPrefix(path, n.dir+"/"))
+		files = append(files, strings.TrimPrefix(path, n.w.cfg.Mounts.Virtual(n.dir)+"/"))
 	}
 	n.lostPaths = ""
 	return xslices.SortedSet(files)

@@ -76,7 +76,14 @@ func newPipe() (r, w *os.File, err error) {
 const readerBytes = 1 << 16
 
 // startProcess starts a program whose output goes to out. It is killed when this process exits.
-func startProcess(c Command, out *os.File, cpu *core) (*process, error) {
+func startProcess(c Command, mounts Mounts, out *os.File, cpu *core) (*process, error) {
+	mounted, err := mounts.open()
+	for _, dir := range mounted {
+		defer dir.Close()
+	}
+	if err != nil {
+		return nil, err
+	}
 	childIn, toChild, err := newPipe()
 	if err != nil {
 		return nil, err
@@ -89,13 +96,13 @@ func startProcess(c Command, out *os.File, cpu *core) (*process, error) {
 	}
 	defer childOut.Close()
 
-	p := &process{cmd: exec.Command(c.File, c.Args...), to: toChild, fromFile: fromChild}
+	p := &process{cmd: exec.Command(mounts.Real(c.Path), c.Args...), to: toChild, fromFile: fromChild}
 	p.cmd.Args[0] = c.Path
-	p.cmd.Dir = c.Dir
+	p.cmd.Dir = mounts.Real(c.Dir)
 	p.cmd.Env = c.Env
 	p.cmd.Stdout = out
 	p.cmd.Stderr = out
-	p.cmd.ExtraFiles = []*os.File{childIn, childOut}
+	p.cmd.ExtraFiles = append([]*os.File{childIn, childOut, nil /* notes */}, mounted...)
 	// Use a new process group so that Ctrl-C does not reach the child.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 

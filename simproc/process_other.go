@@ -31,7 +31,7 @@ func (*core) release() {}
 
 func (*core) enter() func() { return func() {} }
 
-func startProcess(Command, *os.File, *core) (*process, error) { return nil, errLinux }
+func startProcess(Command, Mounts, *os.File, *core) (*process, error) { return nil, errLinux }
 
 func (*process) end() string { return "" }
 

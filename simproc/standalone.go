@@ -98,8 +98,10 @@ type Notice struct {
 
 // setting returns the environment variable for a process in a world with the given directory. Its size does
 // not depend on s, so neither does the layout of the heap.
-func (s *Standalone) setting(dir string) string {
-	if resolved, err := filepath.EvalSymlinks(dir); err == nil { // the process sees resolved paths
+func (s *Standalone) setting(dir string, mounts Mounts) string {
+	if virtual := mounts.Virtual(dir); virtual != dir {
+		dir = virtual
+	} else if resolved, err := filepath.EvalSymlinks(dir); err == nil { // the process sees resolved paths
 		dir = resolved
 	}
 	confined := "0"

@@ -32,6 +32,9 @@ type Config struct {
 	Seed uint64
 	// Dir is the parent of the nodes' directories, which are removed by Close. It is required.
 	Dir string
+	// Mounts lists at most 64 directories whose real paths the processes do not see. The first should
+	// contain Dir. Commands and traps must use the virtual paths.
+	Mounts Mounts
 	// Events, if not nil, is called with a description of each node or link event and its simulated
 	// time.
 	Events func(at time.Duration, text string)
@@ -102,6 +105,9 @@ func New(cfg Config) (*World, error) {
 	if cfg.Latency < 0 {
 		return nil, fmt.Errorf("invalid config: negative Latency %v", cfg.Latency)
 	}
+	if len(cfg.Mounts) > mountsMax {
+		return nil, fmt.Errorf("invalid config: %d Mounts (limit %d)", len(cfg.Mounts), mountsMax)
+	}
 	if err := Supported(); err != nil {
 		return nil, err
 	}
@@ -129,6 +135,9 @@ func New(cfg Config) (*World, error) {
 
 // Now returns the simulated time since the start.
 func (w *World) Now() time.Duration { return time.Duration(w.now - epoch) }
+
+// Mounts returns Config.Mounts.
+func (w *World) Mounts() Mounts { return w.cfg.Mounts }
 
 // TraceHash returns a hash of all packets with their times, and of the processes' random state.
 func (w *World) TraceHash() uint64 { return w.trace.Sum64() }

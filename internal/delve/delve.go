@@ -54,11 +54,15 @@ type Process struct {
 	Origin int64
 	// Entries lists the functions at which a session stops if the user names no location.
 	Entries []string
+	// SourceDirs maps the prefixes of the names of source files to their directories, if the executable
+	// was built with -trimpath. The prefix of the standard library is "".
+	SourceDirs map[string]string
 }
 
 // server is a headless Delve that is attached to a process, and the first connection to it.
 type server struct {
-	cmd *exec.Cmd
+	process Process
+	cmd     *exec.Cmd
 	// exited is closed when the server has exited.
 	exited chan struct{}
 	// address is where it listens.
@@ -80,14 +84,14 @@ const (
 // attach starts a server for a process. If listen is not "", the server accepts any number of
 // clients at that TCP address. Otherwise its only client is the connection that attach opens. The
 // caller must close the server.
-func attach(dlv string, pid int, listen string) (_ *server, err error) {
-	s := &server{exited: make(chan struct{})}
+func attach(dlv string, process Process, listen string) (_ *server, err error) {
+	s := &server{process: process, exited: make(chan struct{})}
 	// The path of a socket must be short, which that of TMPDIR need not be.
 	if s.dir, err = os.MkdirTemp("/tmp", "ordeal-dlv-"); err != nil {
 		return nil, err
 	}
 	network := "unix"
-	args := []string{"attach", strconv.Itoa(pid), "--headless", "--listen=unix:" + filepath.Join(s.dir, "server")}
+	args := []string{"attach", strconv.Itoa(process.PID), "--headless", "--listen=unix:" + filepath.Join(s.dir, "server")}
 	if listen != "" {
 		network = "tcp"
 		args = append(args[:3], "--listen="+listen, "--accept-multiclient")

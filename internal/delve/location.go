@@ -68,18 +68,20 @@ func (s *server) find(text string) (location, error) {
 // choicesListedMax bounds the files that an error lists.
 const choicesListedMax = 6
 
-// resolveFile returns the path of the only source file of the program that ends with the given elements.
+// resolveFile returns the name of the only source file whose name or path ends with the given elements.
 func (s *server) resolveFile(end string) (string, error) {
 	var result struct{ Sources []string }
 	if err := s.call("ListSources", object{}, &result); err != nil {
 		return "", err
 	}
-	if local, err := filepath.Abs(end); err == nil && slices.Contains(result.Sources, local) {
-		return local, nil
+	local, _ := filepath.Abs(end) // no file has an empty path
+	isLocal := func(name string) bool { return s.process.sourcePath(name) == local }
+	if name := xslices.Find(result.Sources, isLocal); name != "" {
+		return name, nil
 	}
 	end = strings.TrimPrefix(end, "./")
-	matches := xslices.Filter(result.Sources, func(path string) bool {
-		return path == end || strings.HasSuffix(path, "/"+end)
+	matches := xslices.Filter(result.Sources, func(name string) bool {
+		return strings.HasSuffix("/"+name, "/"+end) || strings.HasSuffix(s.process.sourcePath(name), "/"+end)
 	})
 	elements := strings.Count(end, "/") + 1
 	switch {

@@ -115,7 +115,7 @@ func NewPrinter(dlv string, prints []Print, until float64, abort func()) *Printe
 
 // Attach releases a process, and prints in the background until it exits.
 func (p *Printer) Attach(process Process) error {
-	s, err := attach(p.dlv, process.PID, "" /* listen */)
+	s, err := attach(p.dlv, process, "" /* listen */)
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 
 func TestAttachReportsReasonIfDelveIsSilent(t *testing.T) {
 	t.Parallel()
-	_, err := attach("false", 1 /* pid */, "" /* listen */)
+	_, err := attach("false", Process{PID: 1}, "" /* listen */)
 	require.ErrorContains(t, err, "attach Delve: dial unix")
 }
 

@@ -45,7 +45,7 @@ var ErrNotReached = errors.New("its process never got there; choose another node
 // Start releases a process, and performs the session in the background. It ends when the user quits or ctx
 // ends. With Listen, it also ends when runEnded is closed. wait returns its result.
 func (c Session) Start(ctx context.Context, process Process, runEnded <-chan struct{}) (wait func() error, err error) {
-	s, err := attach(c.Delve, process.PID, c.Listen)
+	s, err := attach(c.Delve, process, c.Listen)
 	if err != nil {
 		return nil, err
 	}
@@ -168,15 +168,18 @@ func (c Session) runTerminal(ctx context.Context, s *server) error {
 		}
 	}()
 
-	args := []string{"connect", "unix:" + socket}
-	if showsSource := c.Break != "" || c.Node != ""; showsSource {
-		script := filepath.Join(s.dir, "init")
-		if err := os.WriteFile(script, []byte(firstCommand+"\n"), 0o600); err != nil {
-			return err
-		}
-		args = append(args, "--init="+script)
+	var commands []byte
+	for _, prefix := range s.process.sourcePrefixes() {
+		commands = fmt.Appendf(commands, "config substitute-path %q %q\n", prefix, s.process.SourceDirs[prefix])
 	}
-	client := exec.CommandContext(ctx, c.Delve, args...)
+	if showsSource := c.Break != "" || c.Node != ""; showsSource {
+		commands = fmt.Appendln(commands, firstCommand)
+	}
+	script := filepath.Join(s.dir, "init")
+	if err := os.WriteFile(script, commands, 0o600); err != nil {
+		return err
+	}
+	client := exec.CommandContext(ctx, c.Delve, "connect", "unix:"+socket, "--init="+script)
 	client.Cancel = func() error { return client.Process.Signal(syscall.SIGTERM) }
 	client.WaitDelay = exitTimeout
 	if !isTerminal(c.Stdout) {

@@ -109,7 +109,6 @@ func (c *command) openBuild(box *sandbox.Sandbox, b harness.Build, paths map[str
 	old.Timeout = setup.Timeout
 	old.blocks = nil
 	if c.simulated {
-		// A run is exact only if its processes see the recorded paths.
 		executor := old.newSimulator(box)
 		executor.Locations = paths
 		return executor, nil

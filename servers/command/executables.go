@@ -238,7 +238,9 @@ func (c *command) buildForSimulation() (err error) {
 // buildGuest builds the guest and returns its path.
 func (c *command) buildGuest() (string, error) {
 	locate := c.invocation.GuestDir
-	env := []string{"GOFLAGS=", "GOWORK="} // the user's settings are meant for another module
+	// The user's settings are meant for another module. Neither a checkout's workspace nor a C compiler
+	// may change the guest, or its runs would differ between machines.
+	env := []string{"GOFLAGS=", "GOWORK=off", "CGO_ENABLED=0"}
 	if locate == nil {
 		env = nil
 		locate = build.MainDir

@@ -145,7 +145,7 @@ func atomicQualifiers(file *ast.File) (names []string) {
 
 // redirectProgram returns the files of some packages that redirectAtomics changes, by their absolute paths. It
 // reads them through an overlay file.
-func redirectProgram(packages []Package, overlayFile string) (map[string][]byte, error) {
+func redirectProgram(packages []Package, overlayFile, moduleCache string) (map[string][]byte, error) {
 	text, err := os.ReadFile(overlayFile)
 	if err != nil {
 		return nil, err
@@ -162,7 +162,7 @@ func redirectProgram(packages []Package, overlayFile string) (map[string][]byte,
 		}
 		for _, name := range slices.Concat(p.GoFiles, p.CgoFiles) {
 			path := filepath.Join(p.Dir, name)
-			source, err := os.ReadFile(cmp.Or(overlay.Replace[path], path))
+			source, err := os.ReadFile(cmp.Or(overlay.Replace[path], withoutAlias(path, moduleCache)))
 			if err != nil {
 				return nil, err
 			}

@@ -53,7 +53,8 @@ type Options struct {
 }
 
 // Build writes an executable that runs as a simulated process if the environment variable SIM is
-// set, and normally otherwise. It leaves an up-to-date executable unchanged.
+// set, and normally otherwise. It leaves an up-to-date executable unchanged. The executable contains no
+// path of this machine; see [Roots] and [SourceDirs].
 //
 // It returns an error for an unsupported Go version or platform, and for a server with the race
 // detector. If the go command fails, the error wraps a [GoError].
@@ -128,6 +129,10 @@ func (b builder) goCommand(args ...string) ([]byte, error) {
 	command := exec.CommandContext(b.ctx, program, args...)
 	command.Dir = b.Dir
 	command.Env = env
+	if cache, err := os.Open(b.moduleCache); err == nil {
+		defer cache.Close()
+		command.ExtraFiles = []*os.File{cache} // see ModuleCacheAlias
+	}
 	var out, errs bytes.Buffer
 	command.Stdout = &out
 	command.Stderr = &errs
@@ -163,7 +168,7 @@ func (b *builder) overlay() (string, error) {
 	if err := installation.linkOutsideModuleCache(); err != nil {
 		return "", err
 	}
-	b.goroot, b.moduleCache = installation.GOROOT, installation.GOMODCACHE
+	b.goroot, b.moduleCache = installation.GOROOT, filepath.Clean(installation.GOMODCACHE)
 	b.Env = append(slices.Clone(b.Env), "GOEXPERIMENT="+installation.experiments())
 	return installation.writeOverlay()
 }
@@ -187,8 +192,9 @@ func (b *builder) build() error {
 		defer os.Remove(overlay)
 	}
 	b.Overlay = overlay
-	// Only the resolver that is written in Go is simulated.
-	b.Tags = append([]string{simulatedTag, "netgo"}, b.Tags...)
+	// Only the resolver that is written in Go is simulated. C code would also make the executable depend
+	// on the machine's compiler.
+	b.Tags = append([]string{simulatedTag, "netgo", "osusergo"}, b.Tags...)
 
 	packages, err := b.listWithDependencies()
 	if err != nil {
@@ -208,9 +214,14 @@ func (b *builder) build() error {
 	if b.Test {
 		args = []string{"test", "-c", "-vet=off"}
 	}
-	args = append(args, "-ldflags="+ldflags, "-o", b.Out)
-	_, err = b.goCommand(slices.Concat(args, b.Flags(), []string{b.Package})...)
-	return err
+	args = append(args, "-trimpath", "-ldflags="+ldflags, "-o", b.Out)
+	if _, err := b.goCommand(slices.Concat(args, b.Flags(), []string{b.Package})...); err != nil {
+		return err
+	}
+	dirs := moduleDirs(packages, b.moduleCache)
+	dirs[""] = filepath.Join(b.goroot, "src")
+	saveSourceDirs(b.Out, dirs)
+	return nil
 }
 
 // firstBuildPollInterval is the interval at which a build checks whether the first one has ended.
@@ -237,7 +248,7 @@ func awaitFirstBuild(ctx context.Context, dir string) (finish func()) {
 
 // listWithDependencies returns all packages of the program. The main package comes last.
 func (b builder) listWithDependencies() (all []Package, err error) {
-	args := []string{"list", "-deps", "-json=Name,ImportPath,Dir,Standard,GoFiles,CgoFiles,Imports,DefaultGODEBUG"}
+	args := []string{"list", "-deps", "-json=Name,ImportPath,Dir,Standard,GoFiles,CgoFiles,Imports,Module,DefaultGODEBUG"}
 	if b.Test {
 		args = append(args, "-test", "-e") // the build reports errors as `go test` does
 	}
@@ -251,7 +262,7 @@ func (b builder) listWithDependencies() (all []Package, err error) {
 // addRedirections extends b.Overlay with the result of redirectProgram. remove deletes the new files.
 func (b *builder) addRedirections(packages []Package) (remove func(), err error) {
 	isCached := func(p Package) bool { return strings.HasPrefix(p.Dir, b.moduleCache+string(filepath.Separator)) }
-	files, err := redirectProgram(slices.DeleteFunc(slices.Clone(packages), isCached), b.Overlay)
+	files, err := redirectProgram(slices.DeleteFunc(slices.Clone(packages), isCached), b.Overlay, b.moduleCache)
 	if err != nil {
 		return nil, err
 	}
@@ -283,6 +294,11 @@ func (b builder) linkerFlags(packages []Package) (string, error) {
 		return "", errors.New("the race detector is not supported: build without -race")
 	}
 
+	checkout := "" // a server may be built from a copy in any directory
+	if b.Test {
+		checkout = CheckoutRoot(p.Dir)
+	}
+	modules := moduleTable(moduleDirs(packages, b.moduleCache), checkout, b.moduleCache)
 	// A module for Go 1.22 or older has asynchronous timer channels, with which a synctest bubble
 	// cannot start.
 	godebug := strings.Replace(p.DefaultGODEBUG, "asynctimerchan=1", "asynctimerchan=0", 1)
@@ -292,7 +308,8 @@ func (b builder) linkerFlags(packages []Package) (string, error) {
 		debugInformation = "-w"
 	}
 	// The overlay uses linknames that the linker rejects by default.
-	return debugInformation + " -checklinkname=0 -X=runtime.godebugDefault=" + godebug, nil
+	return debugInformation + " -checklinkname=0 -X=runtime.godebugDefault=" + godebug +
+		` "-X=runtime.simModules=` + modules + `"`, nil
 }
 
 // Check returns nil if a program was built for simulation, and otherwise an error with the reason.

@@ -339,6 +339,8 @@ var edits = []edit{
 		code:   "if simOn { return simAddresses(ifi), nil }",
 		effect: "interfaces",
 	},
+	// Hide the name of the real user.
+	{file: "os/user/lookup.go", decl: "Current", at: entry, code: "if simStarted() { cache.Do(simSetCurrent) }", effect: "user"},
 	// Resolve names from /etc/hosts only.
 	{
 		file: "net/conf.go", decl: "conf.hostLookupOrder", at: entry, code: "if simOn { return hostLookupFiles, nil }",
@@ -383,6 +385,10 @@ var testEdits = []edit{
 	{file: "runtime/traceback.go", decl: "goroutineheader", at: instead, anchor: "bubble isIdleInSynctest"},
 	{file: "runtime/traceback.go", decl: "goroutineheader", at: instead, anchor: "bubble id"},
 	{file: "testing/allocs.go", decl: "AllocsPerRun", at: entry, code: "simHold(true); defer simHold(false)"},
+
+	// A test may look for its data next to its source.
+	{file: "runtime/symtab.go", decl: "Frames.Next", at: after, anchor: "funcline1", code: "file = simSourcePath(file)"},
+	{file: "runtime/symtab.go", decl: "Func.FileLine", at: entry, code: "defer func() { file = simSourcePath(file) }()"},
 
 	// The output cannot tell which tests have run, because TestMain may redirect it.
 	{file: "testing/testing.go", decl: "tRunner", at: after, anchor: "resetRaces", code: "simTestStarts(t.name)"},

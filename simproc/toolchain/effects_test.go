@@ -72,6 +72,7 @@ var effects = map[string]effect{
 	"timers":       {output: `order: \[[\d ]+\]\n$`, random: true},
 	"type-caches":  {output: `(updates: \[\d[\d ]*\]\n){2}$`},
 	"wake-ups":     {output: `([a-z ]+: true\n){8}$`},
+	"user":         {output: "user: nobody true\n$"},
 }
 
 func TestEveryEditHasAnEffect(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"ordeal/harness"
+	"ordeal/simproc"
 	"ordeal/simproc/toolchain"
 )
 
@@ -22,6 +23,19 @@ type program struct {
 	file string
 	// dir is the directory of the package, in which its tests run.
 	dir string
+	// roots holds the directories of its sources.
+	roots toolchain.Roots
+}
+
+// mount returns the mounts of a world in worldDir, and the program with the paths that it sees there.
+func (p program) mount(worldDir string) (mounts simproc.Mounts, virtual program) {
+	mounts.Add(worldDir)
+	virtual.roots.Checkout = mounts.Add(p.roots.Checkout)
+	virtual.roots.GOMODCACHE = mounts.Add(p.roots.GOMODCACHE)
+	virtual.roots.GOROOT = mounts.Add(p.roots.GOROOT)
+	virtual.file = mounts.AddFile(p.file)
+	virtual.dir = mounts.Virtual(p.dir)
+	return mounts, virtual
 }
 
 // build describes the program, so that the searcher keeps it after a failure.
@@ -56,11 +70,15 @@ func (o options) compile(ctx context.Context, dir string, p testPackage) (progra
 	if err := toolchain.Build(ctx, build); err != nil {
 		return program{}, err
 	}
+	roots, err := toolchain.FindRoots(ctx, dir, p.Dir)
+	if err != nil {
+		return program{}, err
+	}
 	own := filepath.Join(cache, fmt.Sprintf("%016x", rand.Uint64()), name)
 	if err := os.Mkdir(filepath.Dir(own), 0o755); err != nil {
 		return program{}, err
 	}
-	return program{file: own, dir: p.Dir}, os.Link(latest, own)
+	return program{file: own, dir: p.Dir, roots: roots}, os.Link(latest, own)
 }
 
 // unusedMax is the time after which the executable of a package leaves the cache. No search lasts as long.

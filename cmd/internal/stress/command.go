@@ -260,9 +260,10 @@ func (c *Command) prepareReplay(ctx context.Context) error {
 	c.executor.spinsFail = recorded.Kind == kindSpin
 	c.Build = c.executor.programs[test.Package].build()
 	c.OpenBuild = func(b harness.Build, paths map[string]string) (harness.Executor, error) {
-		old := program{file: paths[b.Files[0].Path], dir: test.Dir}
-		if _, err := os.Stat(old.dir); err != nil {
-			old.dir = p.Dir
+		old := c.executor.programs[test.Package]
+		old.file = paths[b.Files[0].Path]
+		if _, err := os.Stat(test.Dir); err == nil {
+			old.dir, old.roots.Checkout = test.Dir, toolchain.CheckoutRoot(test.Dir)
 		}
 		programs := map[string]program{test.Package: old}
 		return &executor{programs: programs, isReplay: true, spinsFail: c.executor.spinsFail, turnMax: spinMax}, nil

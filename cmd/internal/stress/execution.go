@@ -73,7 +73,8 @@ func (x execution) perform(ctx context.Context) (_ *record, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, release()) }()
-	w, err := simproc.New(simproc.Config{Seed: seed, Dir: dir, Latency: turnLength})
+	mounts, virtual := x.mount(dir)
+	w, err := simproc.New(simproc.Config{Seed: seed, Dir: dir, Mounts: mounts, Latency: turnLength})
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +86,7 @@ func (x execution) perform(ctx context.Context) (_ *record, err error) {
 		skipped: map[string]string{},
 		output:  output{now: w.Now},
 	}
-	command := x.command(r)
+	command := x.command(virtual, r)
 	command.Attach = x.scheduleHold(w, n)
 	if err = n.Start(command); err == nil {
 		err = x.await(ctx, w, n, r)
@@ -104,17 +105,16 @@ func (x execution) perform(ctx context.Context) (_ *record, err error) {
 }
 
 // command returns the command of the process, which writes to r.
-func (x execution) command(r *record) simproc.Command {
+func (x execution) command(virtual program, r *record) simproc.Command {
 	slowdown := time.Duration(1)
 	if x.race {
 		slowdown = raceSlowdown
 	}
 	return simproc.Command{
-		Path:       "/" + filepath.Base(x.file), // the test must not see where its executable is
-		File:       x.file,
+		Path:       virtual.file,
 		Args:       x.args(x.GoTest, x.omitted),
-		Env:        x.environment(),
-		Dir:        x.dir,
+		Env:        append(virtual.roots.Environment(), x.environment()...),
+		Dir:        virtual.dir,
 		Output:     &r.output,
 		TurnMax:    slowdown * x.turnMax,
 		WindowMax:  slowdown * creepMax,
@@ -160,10 +160,11 @@ func (x execution) scheduleHold(w *simproc.World, n *simproc.Node) simproc.Attac
 	}
 	attach := func(pid int) error {
 		return in.Attach(harness.HeldProcess{
-			PID:     pid,
-			Node:    n.Name(),
-			Origin:  simproc.Origin(in.Origin),
-			Entries: []string{simproc.HeldFunction},
+			PID:        pid,
+			Node:       n.Name(),
+			Origin:     simproc.Origin(in.Origin),
+			Entries:    []string{simproc.HeldFunction},
+			SourceDirs: toolchain.SourceDirs(x.file),
 		})
 	}
 	if in.Hold.At == 0 {
@@ -178,15 +179,14 @@ func (x execution) scheduleHold(w *simproc.World, n *simproc.Node) simproc.Attac
 }
 
 const (
-	// dirsMax is the number of directories among which the seed of an execution chooses. Their names are short,
-	// because the path of a Unix socket has at most 107 bytes.
+	// dirsMax is the number of directories among which the seed of an execution chooses.
 	dirsMax = 1 << 12
 	// dirPollInterval is the polling interval while another execution has the directory.
 	dirPollInterval = 10 * time.Millisecond
 )
 
-// acquireDir returns an empty directory for the world with a seed, and a function that removes it. A test can see
-// that path, so a replay must get the same.
+// acquireDir returns an empty directory for the world with a seed, and a function that removes it. The names are
+// reused, so the files of killed searches do not accumulate.
 func acquireDir(ctx context.Context, seed uint64) (dir string, release func() error, err error) {
 	parent, err := toolchain.CacheDir("tmp")
 	if err != nil {

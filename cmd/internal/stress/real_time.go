@@ -63,7 +63,7 @@ func (e *executor) runInRealTime(ctx context.Context, x execution, limit time.Du
 		defer cancel()
 		command := exec.CommandContext(ctx, x.file, x.args(x.GoTest, nil /* omitted */)...)
 		command.Dir = x.dir
-		command.Env = slices.Concat(command.Environ(), []string{"TMPDIR=" + temporary}, x.environment())
+		command.Env = slices.Concat(command.Environ(), []string{"TMPDIR=" + temporary}, x.roots.Environment(), x.environment())
 		return errors.Join(command.Run(), ctx.Err())
 	}
 	for began := time.Now(); err == nil && runs < realRunsMax && time.Since(began) < realRunsBudget; runs++ {

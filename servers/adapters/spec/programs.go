@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"ordeal/servers"
+	"ordeal/simproc"
 )
 
 // build describes how to build a Go program.
@@ -68,13 +69,14 @@ func (a loader) addProgram(name, bin string, b build, line int) error {
 	case b.Module == "":
 		p.Dir = a.path(b.Dir)
 		p.Name = filepath.Base(filepath.Join(p.Dir, p.Package))
+		p.NameIsDefault = bin == ""
 		if _, err := os.Stat(p.Dir); err != nil {
 			return errorAt(line, "build: %v", err)
 		}
 		if !strings.HasPrefix(p.Package, ".") {
 			break // an import path
 		}
-		packagePath := filepath.Join(p.Dir, p.Package)
+		packagePath := a.path(filepath.Join(b.Dir, p.Package))
 		info, err := os.Stat(packagePath)
 		if err != nil {
 			return errorAt(line, "build: %v", err)
@@ -115,7 +117,7 @@ func (a *Adapter) path(name string) string {
 	if filepath.IsAbs(name) {
 		return name
 	}
-	return filepath.Join(a.dir, name)
+	return simproc.JoinPath(a.dir, name)
 }
 
 // bin returns the value of $BIN. In order of precedence, that is the executable that was built or

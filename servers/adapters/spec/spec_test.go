@@ -241,7 +241,7 @@ func TestPackageIsBuiltInItsDirectory(t *testing.T) {
 	require.NoError(t, os.MkdirAll(dir, 0o755))
 	a, err := load(t, fmt.Sprintf("build: {dir: %q, package: ./cmd/db}\nstart: $BIN\n%s", root, validClient))
 	require.NoError(t, err)
-	require.Equal(t, servers.GoProgram{Name: "db", Dir: dir, Package: "."}, a.programs[servers.Server])
+	require.Equal(t, servers.GoProgram{Name: "db", NameIsDefault: true, Dir: dir, Package: "."}, a.programs[servers.Server])
 }
 
 func TestOptionalInterfaces(t *testing.T) {

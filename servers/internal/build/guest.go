@@ -20,12 +20,12 @@ import (
 // That takes a minute the first time, and seconds if the source has changed since.
 // env is added to the environment of the go command.
 func Guest(dir string, env []string, status io.Writer) (string, error) {
-	programs, cacheErr := toolchain.CacheDir("simulated")
+	programs, cacheErr := toolchain.CacheDir("guests")
 	id, idErr := toolchainID()
 	if err := cmp.Or(cacheErr, idErr); err != nil {
 		return "", err
 	}
-	path := filepath.Join(programs, guestName(dir, id))
+	path := filepath.Join(programs, guestName(dir, id), "guest") // the process sees this name
 	o := toolchain.Options{Dir: dir, Package: ".", Out: path, Env: env, Stripped: true}
 	err := toolchain.IfChanged(o, id, func() error {
 		fmt.Fprintln(status, "building the harness for simulated time (takes a minute the first time)")
@@ -34,8 +34,8 @@ func Guest(dir string, env []string, status io.Writer) (string, error) {
 	return path, err
 }
 
-// guestName returns the file name of a guest, given the ID of its toolchain. Each checkout and each
-// version of Go gets its own file, because a search in progress executes the file for every run.
+// guestName returns the name of a guest's directory, given the ID of its toolchain. Each checkout and
+// each version of Go gets its own, because a search in progress executes the file for every run.
 func guestName(dir, id string) string {
 	goVersion, _, _ := strings.Cut(id, "-")
 	return fmt.Sprintf("%s-%x-%s", filepath.Base(dir), xxhash.Sum64String(dir), goVersion)

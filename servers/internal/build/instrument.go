@@ -50,6 +50,8 @@ type instrumentation struct {
 	constants []Constant
 	// coverTool is the path of Go's cover tool, or "" if the program does not record its blocks.
 	coverTool string
+	// moduleCache is GOMODCACHE in a build for simulated time, and otherwise "".
+	moduleCache string
 
 	// files holds, by path, the files that the build must replace or add.
 	files map[string][]byte
@@ -64,12 +66,19 @@ type instrumentation struct {
 // instrument returns the changes that make the program's failpoints call the hook, make its
 // constants adjustable, and record its blocks. If they affect a downloaded module, the files
 // include a go.mod or go.work file with replace directives.
-func (p Program) instrument(o toolchain.Options) (*instrumentation, error) {
+func (p Program) instrument(o toolchain.Options, simulated bool) (*instrumentation, error) {
 	packages, err := toolchain.List(o)
 	if err != nil {
 		return nil, err
 	}
 	in := &instrumentation{constants: p.Constants, files: map[string][]byte{}}
+	if simulated {
+		cache, err := goOutput(o, "env", "GOMODCACHE")
+		if err != nil {
+			return nil, err
+		}
+		in.moduleCache = strings.TrimSpace(string(cache))
+	}
 	if p.RecordsBlocks {
 		in.coverTool, err = findCoverTool(o)
 		if err != nil {
@@ -150,7 +159,7 @@ func (in *instrumentation) addFiles(p toolchain.Package, files map[string][]byte
 	dir := p.Dir
 	if len(files) > 0 && p.Downloaded() {
 		m := p.Module
-		link, err := linkModule(m)
+		link, err := in.linkModule(m)
 		if err != nil {
 			return err
 		}
@@ -207,8 +216,12 @@ func insertHooks(path string, source []byte) (text []byte, names []string, err e
 
 // linkModule returns a symbolic link to a downloaded module, because an overlay cannot replace
 // files in the module cache. The link's path is stable, since it is part of the executable and of
-// the keys of Go's build cache.
-func linkModule(m toolchain.Module) (string, error) {
+// the keys of Go's build cache. For simulated time, it is even the same on all machines.
+func (in *instrumentation) linkModule(m toolchain.Module) (string, error) {
+	if in.moduleCache != "" {
+		within, err := filepath.Rel(in.moduleCache, m.Dir)
+		return filepath.Join(toolchain.ModuleCacheAlias, within), err
+	}
 	checksum := fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(m.Dir)))
 	dir, err := toolchain.CacheDir("modules", checksum, path.Dir(m.Path))
 	if err != nil {

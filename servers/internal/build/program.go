@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"ordeal/harness"
@@ -23,6 +24,8 @@ import (
 type Program struct {
 	// Name is the system's name, such as etcd.
 	Name string
+	// NameIsDefault is set if Name is only that of the package's directory.
+	NameIsDefault bool
 	// Module is the path of the module to fetch, such as go.etcd.io/etcd/server/v3.
 	Module string
 	// Version is a release such as v3.5.4, a commit, a branch, or the absolute path of another
@@ -68,7 +71,7 @@ func (p Program) Build(dir string, simulated bool, status io.Writer) (string, er
 	o := toolchain.Options{
 		Dir:     p.Dir,
 		Package: p.Package,
-		Out:     filepath.Join(dir, p.Name),
+		Out:     filepath.Join(dir, p.fileName(simulated)),
 		Tags:    tags,
 		// The build is for this machine, even if the user cross-compiles. chooseCgo may enable cgo.
 		Env: []string{"CGO_ENABLED=0", "GOOS=", "GOARCH="},
@@ -81,6 +84,21 @@ func (p Program) Build(dir string, simulated bool, status io.Writer) (string, er
 	}
 	return o.Out, toolchain.IfChanged(o, fmt.Sprint(simulated, p.Cgo, p.Constants, p.RecordsBlocks), build)
 }
+
+// fileName returns the name of the executable. A simulated process sees it, so it must not be the name
+// that a user has given to a checkout.
+func (p Program) fileName(simulated bool) string {
+	if simulated && p.NameIsDefault {
+		goMod, _ := os.ReadFile(filepath.Join(p.Dir, p.Package, "go.mod")) // only the top of a module has one
+		if match := moduleName.FindSubmatch(goMod); match != nil {
+			return path.Base(string(match[1]))
+		}
+	}
+	return p.Name
+}
+
+// moduleName captures the path in a go.mod file, without its major version.
+var moduleName = regexp.MustCompile(`(?m)^module\s+"?(\S+?)(/v\d+)?"?(\s|$)`)
 
 // title returns the program's name and version for messages, such as "etcd v3.5.4".
 func (p Program) title() string { return strings.TrimSpace(p.Name + " " + VersionName(p.Version)) }
@@ -154,7 +172,7 @@ func (p Program) compileWithFallback(o toolchain.Options, simulated bool, status
 
 // compile instruments and compiles the program.
 func (p Program) compile(o toolchain.Options, simulated bool) (*instrumentation, error) {
-	in, err := p.instrument(o)
+	in, err := p.instrument(o, simulated)
 	if err != nil {
 		return nil, err
 	}

@@ -12,8 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
-
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
@@ -85,22 +83,21 @@ const startsMax = 6
 // checks the history.
 const checkTimeout = 10 * time.Minute
 
-// Run implements harness.Executor. A process can observe the name of its directory, and the
-// resulting allocations affect its memory layout. For determinism, the same plan therefore always
-// runs in the same directory, regardless of the output directory.
+// Run implements harness.Executor.
 func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
 	began := time.Now()
 	p, err := s.plan(c)
 	if err != nil {
 		return nil, err
 	}
-	plan, _ := json.Marshal(p) // cannot fail
-	dir, end, err := s.createRunDir(ctx, plan)
+	dir, end, err := s.createRunDir()
 	if err != nil {
 		return nil, err
 	}
 	defer end()
-	if err := writeKnown(dir, c); err != nil {
+	paths := s.mount(dir, &p)
+	plan, _ := json.Marshal(p) // cannot fail
+	if err := cmp.Or(s.fillRunDir(dir, plan), writeKnown(dir, c)); err != nil {
 		return nil, err
 	}
 
@@ -110,7 +107,7 @@ func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	}
 	defer events.Close()
 	in := newInspector(c.Inspection)
-	w, err := s.newWorld(p, dir, events, in.tap())
+	w, err := s.newWorld(p, dir, paths.mounts, events, in.tap())
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +117,7 @@ func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	if err != nil {
 		return nil, err
 	}
-	console, err := s.simulate(ctx, w, host, p, dir, s.guestEnv(c, plan))
+	console, err := s.simulate(ctx, w, host, p, paths, s.guestEnv(c, plan))
 	if usage, ok := strings.CutPrefix(console, usagePrefix); ok && err == nil {
 		return nil, harness.Usagef("%s", usage)
 	}
@@ -166,7 +163,9 @@ func (s *Executor) guestEnv(c harness.Config, plan []byte) []string {
 }
 
 // newWorld returns the empty world of a plan. dir is the working directory of the run.
-func (s *Executor) newWorld(p runPlan, dir string, events *nodelog.Writer, tap simproc.Tap) (*simproc.World, error) {
+func (s *Executor) newWorld(
+	p runPlan, dir string, mounts simproc.Mounts, events *nodelog.Writer, tap simproc.Tap,
+) (*simproc.World, error) {
 	logEvent := func(at time.Duration, text string) { events.Add(nodelog.Line{At: world.Time(at), Text: text}) }
 	election := cmp.Or(p.Election, machines.ElectionMax(s.Adapter))
 	slowness := min(max(1, election/machines.DefaultElectionMax), slownessMax)
@@ -174,6 +173,7 @@ func (s *Executor) newWorld(p runPlan, dir string, events *nodelog.Writer, tap s
 	return simproc.New(simproc.Config{
 		Seed:      p.worldSeed(),
 		Dir:       filepath.Join(dir, "nodes"),
+		Mounts:    mounts,
 		Events:    logEvent,
 		Latency:   latency * slowness,
 		CutsReset: p.seed()%2 == 1,
@@ -227,9 +227,8 @@ func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, c harness.Co
 		WindowMax:      windowMax(c),
 		ListNodeEvents: c.ListNodeEvents,
 		Inspection:     c.Inspection,
-		Locations:      s.Locations,
-		Server:         s.Settings.Bin,
-		BlocksPath:     blocksPath,
+		Server:         p.ServerSettings.Bin,
+		BlocksPath:     w.Mounts().Virtual(blocksPath),
 	}), nil
 }
 
@@ -250,17 +249,16 @@ func windowMax(c harness.Config) time.Duration {
 // simulate runs the simulation to completion, with env as the guest's environment. If the guest ends
 // without a summary, console holds its output, which explains why.
 func (s *Executor) simulate(
-	ctx context.Context, w *simproc.World, host *simulated.Host, p runPlan, dir string, env []string,
+	ctx context.Context, w *simproc.World, host *simulated.Host, p runPlan, paths layout, env []string,
 ) (console string, err error) {
 	var out bytes.Buffer
 	err = host.Guest().Start(simproc.Command{
-		Path:    s.Program,
-		File:    s.Locations[s.Program],
-		Args:    s.Args,
-		Dir:     dir,
+		Path:    paths.guest,
+		Args:    paths.args,
+		Dir:     paths.dir,
 		Output:  &out,
 		TurnMax: checkTimeout,
-		Env:     append(env, "TMPDIR="+filepath.Join(dir, dataDir)),
+		Env:     append(env, "TMPDIR="+filepath.Join(paths.dir, dataDir)),
 	})
 	if err != nil {
 		return "", err
@@ -286,7 +284,7 @@ func (s *Executor) simulate(
 		if console = strings.TrimSpace(console); console == "" && err == nil {
 			console = "simulated run exited without a result: " + host.Guest().ExitStatus()
 		}
-		return console, err
+		return paths.mounts.Real(console), err
 	}
 	return "", err
 }
@@ -307,22 +305,13 @@ func saveDump(runDir, dump string) string {
 	return "all goroutines are in " + path
 }
 
-// createRunDir creates the run's directory and writes the plan to it. The directory is in the
-// user's cache and never under the output directory, because a process can query its real path. If
-// an identical run is in progress, createRunDir waits for it. Directories of killed runs were
-// removed when the sandbox started.
-func (s *Executor) createRunDir(ctx context.Context, plan []byte) (dir string, end func(), err error) {
+// createRunDir creates the run's directory in the user's cache, and returns a function that removes it.
+func (s *Executor) createRunDir() (dir string, end func(), err error) {
 	runs, err := toolchain.CacheDir("runs")
 	if err != nil {
 		return "", nil, err
 	}
-	dir = filepath.Join(runs, fmt.Sprintf("%016x", xxhash.Sum64(plan)))
-	// The directory doubles as the lock on its plan.
-	err = os.Mkdir(dir, 0o755)
-	for errors.Is(err, os.ErrExist) && ctx.Err() == nil {
-		time.Sleep(runDirPollInterval)
-		err = os.Mkdir(dir, 0o755)
-	}
+	dir, err = os.MkdirTemp(runs, "")
 	if err != nil {
 		return "", nil, err
 	}
@@ -333,8 +322,8 @@ func (s *Executor) createRunDir(ctx context.Context, plan []byte) (dir string, e
 		}
 		_ = s.Sandbox.CancelRemoval(dir) // so that another sandbox can reuse the path
 	}
-	if err := s.fillRunDir(dir, plan); err != nil {
-		end() // or the next run with this plan would wait forever
+	if err := s.Sandbox.RemoveOnExit(dir); err != nil {
+		end()
 		return "", nil, err
 	}
 	return dir, end, nil
@@ -342,18 +331,12 @@ func (s *Executor) createRunDir(ctx context.Context, plan []byte) (dir string, e
 
 // fillRunDir writes the files that the guest needs.
 func (s *Executor) fillRunDir(dir string, plan []byte) error {
-	if err := s.Sandbox.RemoveOnExit(dir); err != nil {
-		return err
-	}
 	return errors.Join(
 		os.WriteFile(filepath.Join(dir, planFile), plan, 0o644),
 		os.WriteFile(filepath.Join(dir, simulated.SystemFile), []byte(s.FileText), 0o600),
 		os.Mkdir(filepath.Join(dir, dataDir), 0o755),
 	)
 }
-
-// runDirPollInterval is the polling interval while an identical run is in progress.
-const runDirPollInterval = 100 * time.Millisecond
 
 // copyResults renders the report, whose replay command and trace hash the run could not know, and
 // copies the run's files to the output directory. complete adds to the report.

@@ -33,10 +33,8 @@ type HostConfig struct {
 	ListNodeEvents bool
 	// Inspection is the run's harness.Config.Inspection.
 	Inspection *harness.Inspection
-	// Locations maps the paths of an earlier build's executables to where they are now.
-	Locations map[string]string
-	// Server is the path of the executable whose processes record the blocks that they enter, and
-	// BlocksPath that of the file in which they do so.
+	// Server is the virtual path of the executable whose processes record the blocks that they enter,
+	// and BlocksPath that of the file in which they do so.
 	Server, BlocksPath string
 }
 
@@ -192,9 +190,9 @@ func (h *Host) do(r request, resp *response) error {
 		h.endHold(r.Hold.ID)
 		return nil
 	case doReplaceFile:
-		return os.WriteFile(r.Path, []byte(r.Args[0]), 0o644)
+		return os.WriteFile(h.world.Mounts().Real(r.Path), []byte(r.Args[0]), 0o644)
 	case doReadFile:
-		resp.Output = serverlog.ReadPart(r.Path, r.Offset, io.SeekStart, ReadMax)
+		resp.Output = serverlog.ReadPart(h.world.Mounts().Real(r.Path), r.Offset, io.SeekStart, ReadMax)
 		return nil
 	case doEndTrace:
 		h.traceHash = h.world.TraceHash()
@@ -254,7 +252,7 @@ func (h *Host) doOnNode(r request, resp *response) error {
 
 // start performs the request doStart.
 func (h *Host) start(n *simproc.Node, r request, resp *response) error {
-	if err := toolchain.Check(cmp.Or(h.cfg.Locations[r.Path], r.Path)); err != nil {
+	if err := toolchain.Check(h.world.Mounts().Real(r.Path)); err != nil {
 		resp.Unsupported = true
 		return fmt.Errorf("%w: test it in real time, with -simulated=false", err)
 	}
@@ -268,7 +266,6 @@ func (h *Host) start(n *simproc.Node, r request, resp *response) error {
 	}
 	return n.Start(simproc.Command{
 		Path:             r.Path,
-		File:             h.cfg.Locations[r.Path],
 		Args:             r.Args,
 		Env:              r.Env,
 		Dir:              r.Dir,

@@ -8,6 +8,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/simproc"
+	"ordeal/simproc/toolchain"
 )
 
 // inspect makes the world perform the parts of an inspection that need its processes.
@@ -48,10 +49,11 @@ func (h *Host) nextAttacher(n *simproc.Node) simproc.Attacher {
 	h.holding = in.Hold.Node == ""
 	return func(pid int) error {
 		return in.Attach(harness.HeldProcess{
-			PID:     pid,
-			Node:    n.Name(),
-			Origin:  simproc.Origin(in.Origin),
-			Entries: []string{simproc.HeldFunction},
+			PID:        pid,
+			Node:       n.Name(),
+			Origin:     simproc.Origin(in.Origin),
+			Entries:    []string{simproc.HeldFunction},
+			SourceDirs: toolchain.SourceDirs(n.Executable()),
 		})
 	}
 }

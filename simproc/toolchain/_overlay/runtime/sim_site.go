@@ -1,7 +1,6 @@
 package runtime
 
 import (
-	"internal/abi"
 	"internal/runtime/sys"
 	"internal/stringslite"
 	"unsafe"
@@ -48,7 +47,6 @@ const simFunctionBits = 12
 var simFunctions [1 << simFunctionBits]simFunction
 
 // simPrimitives holds the prefixes of the names of functions that are primitive wherever their files are.
-// In a build with -trimpath, no others are recognized.
 var simPrimitives = [...]string{"runtime.", "internal/", "sync.", "sync/", "syscall.", "os.", "golang.org/x/sys/"}
 
 // simFunctionAt returns the function of an address. The result is valid until the next call. It must
@@ -67,13 +65,11 @@ func simFunctionAt(pc uintptr) *simFunction {
 	return cached
 }
 
-// simIsStandard reports whether a function's file is in the same tree as those of the runtime.
+// simIsStandard reports whether a function's file belongs to the standard library.
 func simIsStandard(f funcInfo) bool {
-	own := findfunc(abi.FuncPCABIInternal(simShortName))
-	ownFile, _ := funcline1(own, own.entry(), false)
-	root, inRuntime := stringslite.CutSuffix(ownFile, "runtime/sim_site.go")
 	file, _ := funcline1(f, f.entry(), false)
-	return inRuntime && root != "" && stringslite.HasPrefix(file, root)
+	location, _ := simLocate(file)
+	return location == simGoSources
 }
 
 // simShortName removes the parts of a function's name that an unrelated change may alter: type

@@ -32,6 +32,8 @@ func simOpen(dir int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
 	case simDisk.faults&simOpensFail != 0 && !simIsOutput(name):
 		simCountAffected()
 		return 0, EMFILE
+	case simLeadsToMount(name):
+		flags &^= O_NOFOLLOW
 	case name == "/etc/hosts" && simHosts != "":
 		own, _ := BytePtrFromString(simHosts)
 		path = own
@@ -130,8 +132,8 @@ func simKnown(key [2]uint64) **simFile {
 // simStart is the simulated wall time at which this incarnation started.
 var simStart = simWallNow()
 
-// simDate replaces the real timestamps of a file. A file that this incarnation has not written gets
-// the incarnation's start time.
+// simDate replaces the real timestamps of a file, and the sizes that depend on the real file system. A
+// file that this incarnation has not written gets the incarnation's start time.
 func simDate(st *Stat_t) {
 	at := simStart
 	key := [2]uint64{st.Dev, st.Ino}
@@ -141,6 +143,10 @@ func simDate(st *Stat_t) {
 	st.Mtim = Timespec{Sec: at / 1e9, Nsec: at % 1e9}
 	st.Atim = st.Mtim
 	st.Ctim = st.Mtim
+	st.Blksize = simPage
+	if st.Mode&S_IFMT == S_IFDIR {
+		st.Size = simPage
+	}
 	// The real allocation is not deterministic, so report whole pages, in blocks of 512 bytes.
 	st.Blocks = (st.Size + simPage - 1) / simPage * (simPage / 512)
 }
@@ -148,7 +154,9 @@ func simDate(st *Stat_t) {
 // simStat returns a file's status, unless it would reveal the real machine. For example, the size
 // of /proc/1/fd is the number of open files.
 func simStat(dir int, path *byte, st *Stat_t, flags uintptr) Errno {
-	if simHidden(unsafe.String(path, simLength(path))) {
+	if name := unsafe.String(path, simLength(path)); simLeadsToMount(name) {
+		flags &^= _AT_SYMLINK_NOFOLLOW
+	} else if simHidden(name) {
 		return ENOENT
 	}
 	_, _, err := simKernel(simFstatat, uintptr(dir), uintptr(unsafe.Pointer(path)),
@@ -184,7 +192,7 @@ func simCopyDescriptor(from, to int) {
 // simHidden reports whether a file would reveal the real machine.
 func simHidden(name string) bool {
 	in := func(dir string) bool { return len(name) > len(dir) && name[:len(dir)] == dir }
-	return (in("/proc/") && !in("/proc/self/fd/")) || in("/sys/") ||
+	return (in("/proc/") && !in(simMountsDir+"/")) || in("/sys/") ||
 		name == "/etc/resolv.conf" || name == "/etc/nsswitch.conf"
 }
 
@@ -208,7 +216,7 @@ func simRemember(fd int) *simFile {
 	known := simKnown([2]uint64{st.Dev, st.Ino})
 	f := *known
 	if f == nil || f.fd < 0 {
-		copied, err := simPathCall(simLegacyOpen, simDescriptorPath(fd), O_RDWR|O_CLOEXEC, 0)
+		copied, err := simOpenPrivately(simDescriptorPath(fd), O_RDWR, st.Mode)
 		if err != 0 {
 			return nil
 		}
@@ -225,6 +233,7 @@ func simRemember(fd int) *simFile {
 
 // simForget is called when a descriptor is closed.
 func simForget(fd int) {
+	simForgetListing(fd)
 	if simDescribed(fd).file == nil {
 		return
 	}
@@ -283,6 +292,7 @@ var simNoDescriptor simDescriptor
 
 // simMoved invalidates a descriptor's cached offset.
 func simMoved(fd int) {
+	simForgetListing(fd)
 	if d := simDescribed(fd); d.file != nil {
 		d.offset = -1
 	}

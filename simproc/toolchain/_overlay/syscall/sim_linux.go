@@ -102,13 +102,8 @@ func simSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno
 		r1, err = simTruncatePath((*byte)(unsafe.Pointer(p1)), int64(a2))
 	case SYS_FALLOCATE:
 		r1, err = simAllocate(int(a1), a2, int64(a3), int64(a4))
-	case SYS_FSTAT, simLegacyStat, simLegacyLstat:
-		if r1, _, err = simKernel(trap, a1, a2, a3, a4, a5, a6); err == 0 {
-			simDate((*Stat_t)(unsafe.Pointer(p2)))
-		}
-	case simFstatat:
-		p3 := a3
-		err = simStat(int(a1), (*byte)(unsafe.Pointer(p2)), (*Stat_t)(unsafe.Pointer(p3)), a4)
+	case SYS_FSTAT, simFstatat, SYS_GETDENTS64, SYS_GETCWD, SYS_READLINKAT:
+		r1, err = simQueryFile(trap, a1, a2, a3, a4)
 	case SYS_MMAP:
 		r1, err = simMap(a1, a2, a3, a4, int(a5), int64(a6))
 	case SYS_MUNMAP, SYS_MPROTECT:
@@ -124,6 +119,29 @@ func simSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno
 		r1 = ^uintptr(0)
 	}
 	return r1, simSecondResult(a2, a3), err
+}
+
+// simQueryFile handles the system calls that describe files, whose real results depend on the machine.
+//
+//go:nosplit
+//go:norace
+func simQueryFile(trap, a1, a2, a3, a4 uintptr) (r1 uintptr, err Errno) {
+	p1, p2, p3 := a1, a2, a3
+	switch trap {
+	case SYS_FSTAT:
+		if r1, _, err = simKernel(trap, a1, a2, 0, 0, 0, 0); err == 0 {
+			simDate((*Stat_t)(unsafe.Pointer(p2)))
+		}
+	case simFstatat:
+		err = simStat(int(a1), (*byte)(unsafe.Pointer(p2)), (*Stat_t)(unsafe.Pointer(p3)), a4)
+	case SYS_GETDENTS64:
+		r1, err = simReadDirectory(int(a1), (*byte)(unsafe.Pointer(p2)), int(a3))
+	case SYS_GETCWD:
+		r1, err = simGetwd((*byte)(unsafe.Pointer(p1)), int(a2))
+	case SYS_READLINKAT:
+		r1, err = simReadLinkAt(int(a1), (*byte)(unsafe.Pointer(p2)), (*byte)(unsafe.Pointer(p3)), int(a4))
+	}
+	return r1, err
 }
 
 // simNewForm converts the legacy file system calls of C to the forms that Go uses. C code
@@ -155,6 +173,12 @@ func simNewForm(trap, a1, a2, a3, a4, a5 uintptr) (newTrap, b1, b2, b3, b4, b5 u
 		return SYS_LINKAT, cwd, a1, cwd, a2, 0
 	case simLegacySymlink:
 		return SYS_SYMLINKAT, a1, cwd, a2, 0, 0
+	case simLegacyStat:
+		return simFstatat, cwd, a1, a2, 0, 0
+	case simLegacyLstat:
+		return simFstatat, cwd, a1, a2, _AT_SYMLINK_NOFOLLOW, 0
+	case simLegacyReadlink:
+		return SYS_READLINKAT, cwd, a1, a2, a3, 0
 	}
 	return trap, a1, a2, a3, a4, a5
 }
@@ -176,7 +200,7 @@ func simKernel(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno)
 }
 
 // simWithoutLegacy converts a legacy call of the overlay for a kernel that lacks it. It extends simNewForm by
-// the calls that change no name.
+// the calls that are not simulated.
 //
 //go:nosplit
 //go:norace
@@ -188,10 +212,6 @@ func simWithoutLegacy(trap, a1, a2, a3, a4, a5 uintptr) (newTrap, b1, b2, b3, b4
 		return SYS_FACCESSAT, cwd, a1, a2, 0, 0
 	case simLegacyChmod:
 		return SYS_FCHMODAT, cwd, a1, a2, 0, 0
-	case simLegacyLstat:
-		return simFstatat, cwd, a1, a2, _AT_SYMLINK_NOFOLLOW, 0
-	case simLegacyReadlink:
-		return SYS_READLINKAT, cwd, a1, a2, a3, 0
 	}
 	return simNewForm(trap, a1, a2, a3, a4, a5)
 }
@@ -201,6 +221,9 @@ const (
 	simCurrentDir = -100  // AT_FDCWD
 	simRemoveDir  = 0x200 // AT_REMOVEDIR
 )
+
+// simUmask replaces the umask of the real user.
+const simUmask = 0o022
 
 // simRandomDevice is the descriptor kind of /dev/urandom.
 const simRandomDevice = -1
@@ -282,6 +305,8 @@ func simDescribeMachine(trap, a1, a2 uintptr) {
 	switch trap {
 	case SYS_STATFS, SYS_FSTATFS:
 		s := (*Statfs_t)(unsafe.Pointer(a2))
+		const ext4 = 0xef53 // EXT4_SUPER_MAGIC
+		s.Type, s.Frsize = ext4, simPage
 		// The disk has 100 GiB, of which 80 are free.
 		s.Bsize, s.Blocks, s.Bfree, s.Bavail, s.Files, s.Ffree = 4096, 25<<20, 20<<20, 20<<20, 6<<20, 6<<20
 	case SYS_SYSINFO:
@@ -304,6 +329,7 @@ func simDescribeMachine(trap, a1, a2 uintptr) {
 		// The host name is "node" and the last byte of the address in three digits, such as
 		// node001.
 		u.Nodename = [65]int8{'n', 'o', 'd', 'e', int8('0' + n/100), int8('0' + n/10%10), int8('0' + n%10)}
+		u.Release, u.Version, u.Domainname = [65]int8{'6', '.', '1', '.', '0'}, [65]int8{'#', '1'}, [65]int8{}
 	}
 }
 

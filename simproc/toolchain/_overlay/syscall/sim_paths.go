@@ -5,27 +5,32 @@ import "unsafe"
 // simCString returns a path as a C string.
 func simCString(path string) *byte { return &append([]byte(path), 0)[0] }
 
-// simPathOf returns the path of an open file or directory. It returns "" if the kernel knows none.
+// simPathOf returns the virtual path of an open file or directory, or "" if the kernel knows none.
 func simPathOf(fd int) string {
 	if fd == simCurrentDir {
-		return simReadLink("/proc/self/cwd")
+		return simVirtualTarget("/proc/self/cwd")
 	}
-	return simReadLink(simDescriptorPath(fd))
+	return simVirtualTarget(simDescriptorPath(fd))
 }
 
 // simDescriptorPath returns the link in /proc through which an open file can be reached.
-func simDescriptorPath(fd int) string { return "/proc/self/fd/" + simItoa(fd) }
+func simDescriptorPath(fd int) string { return simMountsDir + "/" + simItoa(fd) }
 
 // simReadLink returns the target of a symbolic link, or "".
 func simReadLink(path string) string {
-	var target [4096]byte
+	var target [simPathMax]byte
+	return string(target[:simReadLinkTo(&target, path)])
+}
+
+// simReadLinkTo stores the target of a symbolic link, and returns its size or 0.
+func simReadLinkTo(target *[simPathMax]byte, path string) int {
 	link := simCString(path)
-	n, _, err := simKernel(simLegacyReadlink, uintptr(unsafe.Pointer(link)), uintptr(unsafe.Pointer(&target)),
-		uintptr(len(target)), 0, 0, 0)
+	n, _, err := simKernel(simLegacyReadlink, uintptr(unsafe.Pointer(link)), uintptr(unsafe.Pointer(target)),
+		simPathMax, 0, 0, 0)
 	if err != 0 {
-		return ""
+		return 0
 	}
-	return string(target[:n])
+	return int(n)
 }
 
 // simResolve returns the absolute path of a name that is relative to dir, or "" if its parent does
@@ -64,6 +69,20 @@ func simPathCall(trap uintptr, path string, a2, a3 uintptr) (uintptr, Errno) {
 	return n, err
 }
 
+// simOpenPrivately opens a file with the given mode for the simulated disk. It overrides the permissions
+// if it can, because the disk must behave the same for root and for other users.
+func simOpenPrivately(path string, flags uintptr, mode uint32) (uintptr, Errno) {
+	p := simCString(path)
+	fd, _, err := simKernel(simLegacyOpen, uintptr(unsafe.Pointer(p)), flags|O_CLOEXEC, 0, 0, 0, 0)
+	if err == EACCES {
+		permissions := uintptr(mode & simPermissions)
+		simKernel(simLegacyChmod, uintptr(unsafe.Pointer(p)), permissions|S_IRUSR|S_IWUSR, 0, 0, 0, 0)
+		fd, _, err = simKernel(simLegacyOpen, uintptr(unsafe.Pointer(p)), flags|O_CLOEXEC, 0, 0, 0, 0)
+		simKernel(simLegacyChmod, uintptr(unsafe.Pointer(p)), permissions, 0, 0, 0, 0)
+	}
+	return fd, err
+}
+
 // simExists reports whether a file exists. It follows symbolic links.
 func simExists(path string) bool {
 	_, err := simPathCall(simLegacyAccess, path, 0, 0)
@@ -97,7 +116,7 @@ func simKeepEntry(path string) simEntry {
 	e := simEntry{mode: st.Mode, key: [2]uint64{st.Dev, st.Ino}, fd: -1}
 	switch st.Mode & S_IFMT {
 	case S_IFREG:
-		if fd, err := simPathCall(simLegacyOpen, path, O_RDONLY|O_CLOEXEC, 0); err == 0 {
+		if fd, err := simOpenPrivately(path, O_RDONLY, st.Mode); err == 0 {
 			e.fd = int(fd)
 		}
 	case S_IFLNK:

@@ -77,12 +77,8 @@ func (f *simFile) currentPath() string {
 	return ""
 }
 
-const (
-	simFirstDescriptor = 6 // lower ones are for the scheduler and for output
-	// simDescriptorsMax bounds the descriptors that are closed at the start and inspected at a
-	// power loss.
-	simDescriptorsMax = 1 << 10
-)
+// simDescriptorsMax bounds the descriptors that are closed at the start and inspected at a power loss.
+const simDescriptorsMax = 1 << 10
 
 // simUnknownFile returns the path of a writable file that was opened outside the simulation, or "".
 func simUnknownFile() string {

@@ -158,6 +158,8 @@ func init() {
 	if !simOn {
 		return
 	}
+	simLoadMounts()
+	simKernel(SYS_UMASK, simUmask, 0, 0, 0, 0, 0)
 	// Close any descriptors that the scheduler has leaked.
 	for fd := simFirstDescriptor; fd < simDescriptorsMax; fd++ {
 		simKernel(SYS_CLOSE, uintptr(fd), 0, 0, 0, 0, 0)

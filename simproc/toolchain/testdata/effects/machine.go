@@ -5,6 +5,8 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"os/user"
+	"strconv"
 	"syscall"
 	"time"
 	"unsafe"
@@ -83,6 +85,12 @@ func systemCalls() {
 	long, _, _ := syscall.Syscall6(getpid, 0, 0, 0, 0, 0, 0)
 	raw, _, _ := syscall.RawSyscall(getpid, 0, 0, 0)
 	show("process", plain, long, raw, os.Getpid())
+}
+
+func currentUser() {
+	u, err := user.Current()
+	check(err)
+	show("user", u.Username, u.Uid == strconv.Itoa(os.Getuid()))
 }
 
 func execute() { _ = exec.Command("/bin/true").Run() }

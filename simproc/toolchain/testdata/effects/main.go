@@ -48,6 +48,7 @@ var probes = map[string]func(){
 	"timers":            timers,
 	"type-caches":       typeCaches,
 	"wake-ups":          wakeUps,
+	"user":              currentUser,
 }
 
 func main() { probes[os.Args[1]]() }

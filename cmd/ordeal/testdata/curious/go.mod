@@ -1,0 +1,3 @@
+module example.com/curious
+
+go 1.26
