@@ -137,6 +137,22 @@ func (rp *Replayer) printComparison(c Comparison) error {
 	return nil
 }
 
+// explainDivergence returns a sentence about what is known to differ from the recorded run.
+func (rp *Replayer) explainDivergence() string {
+	switch {
+	case rp.recorded.Edited:
+		return "The schedule has been edited."
+	case len(rp.overrides) > 0:
+		return "These flags differ from the recorded ones: -" + strings.Join(rp.overrides, ", -") + "."
+	case len(rp.recorded.Build.Files) == 0:
+		return "The run has not recorded its build. The code, Ordeal or Go may have changed since."
+	case rp.verifier().hasChanged(rp.recorded):
+		return "The build differs from the recorded one, in its source, Ordeal, the compilers or their settings."
+	}
+	return "The build is the same, so the run depends on something else, such as a file outside of its " +
+		"directory, the user's permissions, the processor or the version of Ordeal."
+}
+
 // printAgreement prints whether a replay agrees with the recorded run, and otherwise their first difference.
 func (rp *Replayer) printAgreement(c Comparison) {
 	w := rp.Stdout
@@ -156,9 +172,8 @@ func (rp *Replayer) printAgreement(c Comparison) {
 		if rp.inspect.Debugs {
 			fmt.Fprintln(w, "a session that kills the process or changes a variable makes the replay diverge")
 		}
-		fmt.Fprintf(w, "replay diverged: the recorded run had verdict %s and trace %s\n"+
-			"The code, Go version or schedule has changed, or the simulation is not deterministic.\n",
-			recorded.Verdict, recorded.TraceHash)
+		fmt.Fprintf(w, "replay diverged: the recorded run had verdict %s and trace %s\n%s\n",
+			recorded.Verdict, recorded.TraceHash, paragraph(rp.explainDivergence()))
 		if err := printDifference(w, os.DirFS(rp.ReplayPath), os.DirFS(s.RunDir)); err != nil {
 			fmt.Fprintf(w, "cannot find the first difference: %v\n", err)
 		}
