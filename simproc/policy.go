@@ -50,10 +50,10 @@ func RandomPolicy(rng *rand.Rand, stallMax time.Duration) Policy {
 		return Policy{PreemptOdds: calmPreemptOdds}
 	case kind < 3 || stallMax == 0:
 		return p
-	case kind < 6: // the best odds are about the number of the program's rare points, which is unknown
-		p.StallOdds = xrand.Pick(rng, 4, 16, 64, 256)
+	case kind < 5: // the best odds are about the number of the program's rare points, which is unknown
+		p.StallOdds = xrand.Pick(rng, 8, 32, 128)
 	default:
-		p.StallOdds, p.TimerOdds = 512, xrand.Pick(rng, 1, 2, 4)
+		p.StallOdds, p.TimerOdds = 256, xrand.Pick(rng, 1, 1, 2, 4)
 	}
 	p.StallMax = stallMax
 	if xrand.OneIn(rng, 3) {

@@ -109,6 +109,9 @@ func (s *suite) Describe(t *search.Tally) []string {
 	}
 	lines := []string{fmt.Sprintf("%s; %.0f s of simulated time", line, t.VirtualS)}
 	lines = append(lines, s.describeTogether(t)...)
+	if _, isSet := s.searcher.Options["stall"]; !isSet && tests[checker.OK] > 0 && tests[checker.FAIL] == 0 {
+		lines = append(lines, fmt.Sprintf("goroutines were up to %v late; for a busier machine, try -stall=250ms", defaultStall))
+	}
 
 	if names := s.alwaysSkipped(t); len(names) > 0 {
 		line := fmt.Sprintf("%s skipped: %s", phrase.Plural(len(names), "test"), strings.Join(names, ", "))

@@ -65,6 +65,15 @@ func simSetsTimer(deadline int64) {
 	}
 }
 
+// simAheadOdds is the number of a test's points of which simRunsAhead lets only one count.
+const simAheadOdds = 64
+
+// simRunsAhead reports whether the caller must not be preempted. A test starts some work and then sets its
+// timer. If it were often preempted in between, that work would be done before any busy period.
+func simRunsAhead() bool {
+	return simPolicy.timerOdds != 0 && getg().sim.isTest && !simOneIn(simDraw(), simAheadOdds)
+}
+
 // simIsInTest reports whether a file of Go tests is on the stack.
 //
 //go:nosplit

@@ -28,6 +28,8 @@ type simGoroutine struct {
 	spins uint64
 	// test names the Go test that runs in the goroutine, or has started it.
 	test string
+	// isTest is set in the first case.
+	isTest bool
 	// logged is the last line that the goroutine has logged through package testing.
 	logged string
 }
@@ -75,6 +77,9 @@ func simPreempt(point int) {
 		}
 	}
 
+	if simRunsAhead() {
+		return
+	}
 	simPointsLeft--
 	if simPointsLeft < 0 && simArgs.preemptOdds != 0 {
 		simEndSlice(point)

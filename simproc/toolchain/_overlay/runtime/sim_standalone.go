@@ -212,7 +212,8 @@ var simTestHasStarted bool
 // simTestStarts reports a test or a subtest that starts, or that continues in parallel with others.
 func simTestStarts(name string) {
 	if name != "" {
-		getg().sim.test = name
+		state := &getg().sim
+		state.test, state.isTest = name, true
 		simTestHasStarted = true
 		simNotice(simNoticeTestStarted, name, "")
 	}
