@@ -120,7 +120,7 @@ func (rp *Replayer) observedBuild(ctx context.Context) (*Searcher, error) {
 		rp.Console.Line("warning: the run may differ from the recorded one, because %v", err)
 		return rp.Searcher, nil
 	}
-	rp.Console.Line("Ordeal or the server has changed since the run, so its recorded executables are used; " +
+	rp.Console.Line("Ordeal or the tested code has changed since the run, so its recorded executables are used; " +
 		"line numbers are those of that time")
 	return old, nil
 }

@@ -29,10 +29,7 @@ type Comparison struct {
 
 // reportReplay prints how the run s compares with the recorded one, and shrinks s if -shrink is set.
 func (rp *Replayer) reportReplay(ctx context.Context, s *harness.Summary) (checker.Verdict, error) {
-	if s.HasNewFailure() {
-		rp.explain(ctx, s)
-		rp.Console.Done()
-	}
+	rp.explain(ctx, s)
 	result, verdict := rp.compare(s)
 	if result.Agree && !rp.Wall && !exists(filepath.Join(rp.ReplayPath, harness.MessagesFile)) {
 		if err := harness.AdoptInspection(s, rp.ReplayPath, s.RunDir); err != nil {
@@ -88,9 +85,13 @@ func (rp *Replayer) reportAnswer(ctx context.Context, a cases.Answer) (checker.V
 		fmt.Fprintln(rp.Stdout, paragraph("changed since the failure: "+strings.Join(a.Changed, ", ")))
 	}
 	fmt.Fprintln(rp.Stdout, paragraph(a.String()))
+	if verdict == checker.OK && rp.FixedNote != "" {
+		fmt.Fprintln(rp.Stdout, paragraph(rp.FixedNote))
+	}
 	if a.Run == nil {
 		return verdict, nil
 	}
+	rp.explain(ctx, a.Run)
 	if err := rp.printLogs(a.Run); err != nil {
 		return "", err
 	}

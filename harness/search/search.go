@@ -259,8 +259,8 @@ func (s *search) noteRunsToFind(sum *harness.Summary, f *Finding) error {
 // SetExample makes a run the example of its finding. It first replays a new failure, to check that
 // the failure repeats. An error is printed instead of returned, so that it does not end a search.
 func (sr *Searcher) SetExample(ctx context.Context, f *Finding, sum *harness.Summary) {
+	sr.explain(ctx, sum)
 	if sum.HasNewFailure() {
-		sr.explain(ctx, sum)
 		if err := sr.checkReplay(ctx, sum); err != nil {
 			sr.Console.Line("ordeal: replay %s: %v", sum.Title(), err)
 		}
@@ -268,8 +268,12 @@ func (sr *Searcher) SetExample(ctx context.Context, f *Finding, sum *harness.Sum
 	f.Example = exampleOf(sum)
 }
 
-// explain calls Suite.Explain for a failed run, and prints any error.
+// explain calls Suite.Explain if a run has a new failure, and prints any error.
 func (sr *Searcher) explain(ctx context.Context, sum *harness.Summary) {
+	if !sum.HasNewFailure() {
+		return
+	}
+	defer sr.Console.Done()
 	if err := sr.suite().Explain(ctx, sum); err != nil && ctx.Err() == nil {
 		sr.Console.Line("ordeal: explain %s: %v", sum.Title(), err)
 	}

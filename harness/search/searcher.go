@@ -97,6 +97,8 @@ type Searcher struct {
 	// TestOptions names the system's options that change only how hard it is tested, such as a timeout.
 	// A replay that overrides one cannot show a fix.
 	TestOptions []string
+	// FixedNote, if not "", follows the answer "fixed", and states a limit of the attempts.
+	FixedNote string
 	// RunOptions names the system's options that the Executor takes from each run's Config.Options. The
 	// others are fixed before the first run.
 	RunOptions []string

@@ -3,6 +3,7 @@ package delve
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -83,6 +84,12 @@ func (s *server) resolveFile(end string) (string, error) {
 	matches := xslices.Filter(result.Sources, func(name string) bool {
 		return strings.HasSuffix("/"+name, "/"+end) || strings.HasSuffix(s.process.sourcePath(name), "/"+end)
 	})
+	// A user who names cache.go does not mean that of crypto/tls.
+	workDir, _ := os.Getwd()
+	isOwn := func(name string) bool { return strings.HasPrefix(s.process.sourcePath(name), workDir+"/") }
+	if own := xslices.Filter(matches, isOwn); len(own) > 0 {
+		matches = own
+	}
 	elements := strings.Count(end, "/") + 1
 	switch {
 	case len(matches) == 1:

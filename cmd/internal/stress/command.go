@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -82,6 +83,7 @@ func NewCommand() *Command {
 	c.suite = &suite{
 		searcher: c.Searcher,
 		executor: c.executor,
+		options:  &c.options,
 		skipped:  map[string]skipRecord{},
 		empty:    map[string]bool{},
 		unsound:  map[string][]string{},
@@ -126,8 +128,10 @@ func (c *Command) prepare(ctx context.Context) (err error) {
 	e := c.executor
 	e.status = c.Console.Status
 	if c.ReplayPath != "" {
+		e.shrinkLeft = shrinkBudget
 		err = c.prepareReplay(ctx)
 	} else {
+		e.shrinkLeft = shrinkPerSeed * time.Duration(min(c.Seeds, math.MaxInt32))
 		err = c.prepareSearch(ctx)
 	}
 	if goErr, ok := errors.AsType[*toolchain.GoError](err); ok && goErr.Output != "" {
@@ -257,6 +261,7 @@ func (c *Command) prepareReplay(ctx context.Context) error {
 		return err
 	}
 	c.executor.isReplay = recorded.Verdict == checker.FAIL
+	c.FixedNote = describeLateness(c.options.stall)
 	c.executor.spinsFail = recorded.Kind == kindSpin
 	c.Build = c.executor.programs[test.Package].build()
 	c.OpenBuild = func(b harness.Build, paths map[string]string) (harness.Executor, error) {

@@ -3,6 +3,7 @@ package stress
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +23,11 @@ const (
 	// Shrinking ends after shrinkAttemptsMax attempts, or once they have used shrinkBudget of processor time.
 	shrinkAttemptsMax = 200
 	shrinkBudget      = 15 * time.Second
+	// All failures of a search share shrinkPerSeed for each of its seeds. Otherwise a single pass of a suite
+	// with a few flaky tests would cost three times as much.
+	shrinkPerSeed = time.Second
+	// An attempt has passed once it has lasted horizonFactor times as long as the original took to fail.
+	horizonFactor = 2
 	// stallPrecision is the unit of a shrunk stall.
 	stallPrecision = time.Millisecond
 	// stallsShownMax bounds the stalls that a failure names.
@@ -38,9 +44,12 @@ type stallShrinker struct {
 	needed []simproc.Stall
 }
 
-// shrink reduces s.needed.
+// shrink reduces s.needed. If more stalls remain than a failure names, their exact lengths would tell little.
 func (s *stallShrinker) shrink() {
 	s.remove()
+	if len(s.needed) > stallsShownMax {
+		return
+	}
 	for _, stall := range slices.Clone(s.needed) {
 		s.shorten(stall)
 	}
@@ -107,9 +116,16 @@ func (e *executor) findDelays(
 		return nil, false, err
 	}
 
+	if failed.Kind != kindTimeout { // an attempt that is cut short would look like one
+		x.horizon = time.Duration(failed.Times.Failure)*horizonFactor + x.stall
+	}
 	attempts, spent := 0, time.Duration(0)
 	s := stallShrinker{needed: original.stalls}
-	s.isSpent = func() bool { return err != nil || attempts >= shrinkAttemptsMax || spent >= shrinkBudget }
+	defer func() { e.shrinkLeft -= spent }()
+	s.isSpent = func() bool {
+		// The first attempt has no stalls, and is always worth its cost.
+		return err != nil || attempts >= shrinkAttemptsMax || (attempts > 0 && spent >= min(shrinkBudget, e.shrinkLeft))
+	}
 	s.attempt = func(stalls []simproc.Stall) ([]simproc.Stall, bool) {
 		x.stalls = append([]simproc.Stall{}, stalls...) // nil would select random ones
 		var r *record
@@ -139,21 +155,34 @@ func describeDelays(stalls []simproc.Stall, isComplete bool) string {
 		line += ", with " + phrase.Plural(rest, "more delay")
 	}
 	if !isComplete {
-		line += "; shrinking ran out of time, so less may suffice"
+		line += "; less may suffice"
 	}
 	return line
 }
 
+// creatorLine captures the position of the go statement at the end of a stack.
+var creatorLine = regexp.MustCompile(`created by .*\n.*/(.*:\d+)`)
+
 // describeStall returns a clause such as "the goroutine at x.go:41 is 23 ms late (after 0.150 s)".
 func describeStall(stall simproc.Stall) string {
-	goroutine := "a goroutine of the standard library"
+	goroutine := "the main goroutine"
 	if frames := slices.DeleteFunc(harness.BlamedFrames(stall.Stack), isGenerated); len(frames) > 0 {
 		// The directory of a downloaded module has its version. The user knows the callers of such code better.
 		own := slices.IndexFunc(frames, func(f report.Frame) bool { return !strings.Contains(f.File, "@v") })
 		goroutine = "the goroutine at " + position(frames[max(0, own)])
-	} else if _, creator, found := strings.Cut(stall.Stack, "created by "); found {
-		goroutine = "a goroutine of " + strings.Fields(creator)[0]
+	} else if creator := creatorLine.FindStringSubmatch(stall.Stack); creator != nil {
+		goroutine = "the goroutine that was started at " + creator[1]
 	}
 	milliseconds := roundUp(stall.Length).Milliseconds()
 	return fmt.Sprintf("%s is %d ms late (after %.3f s)", goroutine, milliseconds, stall.At.Seconds())
+}
+
+// describeLateness returns the line that qualifies a passing result, given the value of -stall.
+func describeLateness(stall time.Duration) string {
+	const busier = 250 * time.Millisecond
+	line := fmt.Sprintf("goroutines were up to %v late", stall)
+	if stall < busier {
+		line += fmt.Sprintf("; for a busier machine, search with -stall=%v", busier)
+	}
+	return line
 }

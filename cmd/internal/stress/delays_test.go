@@ -18,7 +18,7 @@ func TestShrinkingFindsTheNeededStalls(t *testing.T) {
 		want := map[uint64]time.Duration{}
 		for id := range rapid.Uint64Range(0, 40).Draw(t, "stalls") {
 			s.needed = append(s.needed, simproc.Stall{ID: id, Length: defaultStall})
-			if least := rapid.IntRange(-100, 32).Draw(t, "milliseconds"); least > 0 {
+			if least := rapid.IntRange(-100, 32).Draw(t, "milliseconds"); least > 0 && len(want) < stallsShownMax {
 				want[id] = time.Duration(least) * time.Millisecond
 			}
 		}

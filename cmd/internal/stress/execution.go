@@ -44,6 +44,9 @@ type execution struct {
 	omitted []omission
 	// stalls is simproc.Standalone.Stalls.
 	stalls []simproc.Stall
+	// horizon, if not 0, is the time by which a failure is expected. The execution then ends at that time or at
+	// its first failure, unless it may have to remove shared files.
+	horizon time.Duration
 	// confined is simproc.Standalone.Confined.
 	confined bool
 	// turnMax is simproc.Config.TurnMax, without the race detector.
@@ -128,6 +131,9 @@ func (x execution) await(ctx context.Context, w *simproc.World, n *simproc.Node,
 	continues := func() bool {
 		decisive := cmp.Or(r.notices[simproc.TestFailed], r.notices[simproc.Unsupported])
 		isOver := decisive.Kind != 0 && w.Now() > decisive.At+aftermathMax
+		if x.horizon != 0 && x.confined {
+			isOver = w.Now() > x.horizon || loggedFailure.MatchString(decisive.Stack)
+		}
 		return n.Up() && ctx.Err() == nil && !isOver
 	}
 	timeLeft := func() time.Duration { return r.testStartedAt + x.timeout - w.Now() } // each test gets the whole timeout

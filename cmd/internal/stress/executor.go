@@ -29,6 +29,8 @@ type executor struct {
 	spinsFail bool
 	// turnMax is execution.turnMax.
 	turnMax time.Duration
+	// shrinkLeft is the processor time that remains for findDelays, whose calls do not overlap.
+	shrinkLeft time.Duration
 	// status receives the progress of explain.
 	status func(text string)
 
@@ -158,6 +160,9 @@ func (e *executor) explain(ctx context.Context, s *harness.Summary) error {
 		return err
 	}
 	notes := []string{describeDelays(stalls, isComplete)}
+	if len(stalls) > 0 && !isComplete && !e.isReplay {
+		notes[0] += ", which the replay finds out"
+	}
 	if len(stalls) == 0 && !e.isReplay && !e.stateOf(x.GoTest).hasPassed.Load() {
 		notes = append(notes, e.describeRealTime(ctx, x, s))
 	}

@@ -38,8 +38,7 @@ func (e *executor) describeRealTime(ctx context.Context, x execution, s *harness
 
 	switch runs, err := e.runInRealTime(ctx, x, limit); {
 	case err == nil:
-		return fmt.Sprintf("in real time, it passed %s; if every seed fails, it may need the real machine or "+
-			"a variable of -env", phrase.Plural(runs, "run"))
+		return "it passed " + phrase.Plural(runs, "run") + " in real time"
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Sprintf("in real time, it had not ended after %v", limit)
 	case errors.As(err, new(*exec.ExitError)) && ctx.Err() == nil:

@@ -31,6 +31,7 @@ const (
 type suite struct {
 	searcher *search.Searcher
 	executor *executor
+	options  *options
 	// tests is keyed by the names of the workloads. It is nil in a replay.
 	tests map[string]harness.GoTest
 	// skipped holds the tests that have skipped themselves at least once.
@@ -109,8 +110,8 @@ func (s *suite) Describe(t *search.Tally) []string {
 	}
 	lines := []string{fmt.Sprintf("%s; %.0f s of simulated time", line, t.VirtualS)}
 	lines = append(lines, s.describeTogether(t)...)
-	if _, isSet := s.searcher.Options["stall"]; !isSet && tests[checker.OK] > 0 && tests[checker.FAIL] == 0 {
-		lines = append(lines, fmt.Sprintf("goroutines were up to %v late; for a busier machine, try -stall=250ms", defaultStall))
+	if tests[checker.OK] > 0 && tests[checker.FAIL] == 0 {
+		lines = append(lines, describeLateness(s.options.stall))
 	}
 
 	if names := s.alwaysSkipped(t); len(names) > 0 {
@@ -153,6 +154,9 @@ func (s *suite) PrintFindings(r *search.Results) (last *search.Finding) {
 		fmt.Fprintln(w, search.Wrap(line, search.LineWidth, 2 /* indent */))
 	}
 	for _, f := range slices.Backward(slices.DeleteFunc(r.Findings.Sorted(), isUnsupported)) {
+		if s.alsoFailsAlone(f, r.Findings) {
+			continue
+		}
 		fmt.Fprintf(w, "\n%s in %s: %s\n", search.Colored(w, f.Verdict), describeRate(f, &r.Tally), f.Name)
 		f.PrintDescription(w, nil /* steps */, s.searcher.Verbose)
 		fmt.Fprintln(w, f.Example.DescribePage())

@@ -62,6 +62,17 @@ func (s *suite) screenTogether(run *harness.Summary) search.Screening {
 	return search.Screening{}
 }
 
+// alsoFailsAlone reports whether f is a finding of several tests, of which one has later failed in the same way by
+// itself. That run is easier to follow.
+func (s *suite) alsoFailsAlone(f *search.Finding, all search.Findings) bool {
+	way := func(f *search.Finding) string { return strings.TrimPrefix(f.Name, f.Example.Workload) }
+	together := s.tests[f.Example.Workload]
+	return isTogether(together) && slices.ContainsFunc(all, func(other *search.Finding) bool {
+		alone := s.tests[other.Example.Workload]
+		return !isTogether(alone) && alone.Package == together.Package && way(other) == way(f)
+	})
+}
+
 // soundTests returns the number of a package's selected tests that are not in s.unsound.
 func (s *suite) soundTests(pkg string) (count int) {
 	for _, test := range s.tests {

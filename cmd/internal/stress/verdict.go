@@ -162,6 +162,10 @@ func (x execution) failureOf(r *record) failure {
 	default:
 		f.kind, f.message = kindExit, "the process has ended with "+r.status+"; its last output was:"
 		f.details = lastOwnLines(lines)
+		if i := slices.Index(lines, "PASS"); i >= 0 && i+1 < len(lines) { // TestMain has objected, as goleak does
+			f.message = "the tests have passed, but the process has then ended with " + r.status + ":"
+			f.details = lines[i+1 : min(len(lines), i+1+lastLinesShown)]
+		}
 	}
 	return f
 }
@@ -172,8 +176,8 @@ func isGenerated(f report.Frame) bool { return filepath.Base(f.File) == "_testma
 // loggedFailure matches a stack on which a test fails with a message.
 var loggedFailure = regexp.MustCompile(`(?m)^testing\.\(\*common\)\.(Error|Fatal)f?\(`)
 
-// errorTrace matches the stack with which testify begins its messages.
-var errorTrace = regexp.MustCompile(`(?s)^\s*Error Trace:.*?\n\s*Error:`)
+// errorTrace matches the stack with which testify begins its messages, and the parts that only repeat others.
+var errorTrace = regexp.MustCompile(`(?s)^\s*Error Trace:.*?\n\s*Error:|(\n\s*Diff:\n.*?)?\n\s*Test: +\t\S+`)
 
 // readMessage takes the message from a line that package testing has logged. That line names a position outside
 // of the test's helpers, at which f.frames then begins.
