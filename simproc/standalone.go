@@ -61,7 +61,8 @@ const (
 	// TestFailed is the first failure of a Go test. The subject is the name of the test or subtest,
 	// and the text is the last line that the goroutine has logged through package testing.
 	TestFailed NoticeKind = iota + 1
-	// Exiting precedes an exit, a fatal panic or a fatal error of the runtime.
+	// Exiting precedes an exit, a fatal panic or a fatal error of the runtime. The subject names the test of
+	// the goroutine, or is "".
 	Exiting
 	// Lacking is a request for a feature that the simulated machine lacks, which is the subject. The
 	// request fails with an error that contains the text, and the process continues.

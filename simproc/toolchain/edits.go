@@ -45,7 +45,8 @@ var edits = []edit{
 	},
 	{file: "runtime/runtime2.go", decl: "g", at: field, code: "sim simGoroutine", effect: "randomness"},
 	{
-		file: "runtime/proc.go", decl: "newproc1", at: after, anchor: "gopc callerpc", code: "simInherit(newg, callergp)",
+		file: "runtime/proc.go", decl: "newproc1", at: instead, anchor: "gostartcallfn",
+		code:   "gostartcallfn(&newg.sched, simInherit(newg, callergp, fn))",
 		effect: "randomness",
 	},
 	{file: "runtime/select.go", decl: "selectgo", at: entry, code: "cheaprandn := simRandn", effect: "select"},
@@ -250,11 +251,6 @@ var edits = []edit{
 	pointAfter("runtime/sema.go", "internal_sync_runtime_Semrelease", "semrelease1"),
 	pointAfter("runtime/sema.go", "notifyListNotifyOne", "readyWithTime"),
 	pointAfter("runtime/sema.go", "notifyListNotifyAll", "next readyWithTime"),
-	// Time does not pass while another goroutine waits for the locks that the caller of this function holds.
-	{
-		file: "runtime/mgc.go", decl: "gcBgMarkStartWorkers", at: entry, code: "simHold(true); defer simHold(false)",
-		effect: "gc-settings",
-	},
 
 	// A crash in the overlay is reported as such; see also fatalthrow.
 	{
@@ -373,6 +369,9 @@ var testEdits = []edit{
 	{file: "runtime/time.go", decl: "time_runtimeNano", at: entry, code: "simSpend(simClockCost)"},
 	{file: "runtime/proc.go", decl: "Gosched", at: entry, code: "if simYieldsStandalone() { return }"},
 	{file: "runtime/time.go", decl: "timer.modify", at: entry, code: "if period == 0 { simSetsTimer(when) }"},
+	{file: "runtime/time.go", decl: "timeSleep", at: after, anchor: "isFake gopark", code: "simResumes()"},
+	{file: "runtime/chan.go", decl: "chanrecv", at: after, anchor: "releaseSudog", code: "simResumes()"},
+	{file: "runtime/select.go", decl: "selectgo", at: after, anchor: "caseReleaseTime retc", code: "simResumes()"},
 	// Only one thread runs at a time. Switching to a locked one took a third of the time of tests with Badger.
 	{file: "runtime/proc.go", decl: "LockOSThread", at: entry, code: "if simStandalone { return }"},
 
@@ -411,6 +410,11 @@ var testEdits = []edit{
 		file: "net/sock_posix.go", decl: "socket", at: entry,
 		code: `if family == syscall.AF_INET6 { syscall.SimLacks("IPv6", syscall.EAFNOSUPPORT.Error()) }`,
 	},
+	{
+		file: "runtime/cpuprof.go", decl: "SetCPUProfileRate", at: entry,
+		code: `if simStandalone { simFatal("CPU profiling") }`,
+	},
+	{file: "runtime/trace.go", decl: "StartTrace", at: entry, code: `if simStandalone { simFatal("runtime/trace") }`},
 	{file: "os/exec/exec.go", decl: "Cmd.Start", at: entry, code: "syscall.SimStartsProgram()"},
 	{file: "os/file_unix.go", decl: "openFileNolog", at: entry, code: "syscall.SimOpens(name)"},
 	{file: "os/file_unix.go", decl: "openDirNolog", at: entry, code: "syscall.SimOpens(name)"},

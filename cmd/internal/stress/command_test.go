@@ -201,6 +201,14 @@ func TestTestsAlsoRunTogether(t *testing.T) {
 	p.stress(cli.ExitOK, "./flaky", "-run=Sharing", "-seeds=1", "-timeout=1500ms") // it applies to each test
 }
 
+func TestSkippingAHungSubtestIsNoFix(t *testing.T) {
+	t.Parallel()
+	p := newProject(t)
+	run := runIn(p.stress(cli.ExitFail, "./flaky", "-run=Hangs", "-seeds=1", "-timeout=200ms"))
+	p.edit("flaky/flaky_test.go", "select {}", "t.Skip()")
+	require.Contains(t, p.replay(cli.ExitInconclusive, run), `did not exercise the check "TestHangs/inner"`)
+}
+
 func TestSpinningWithSomeSeedsFails(t *testing.T) {
 	t.Parallel()
 	p := newProject(t)

@@ -85,12 +85,14 @@ func (r *record) addUnsupported(test string, cause simproc.Notice) {
 // has reports whether r.notices has a notice of some kind.
 func (r *record) has(kind simproc.NoticeKind) bool { return r.notices[kind].Kind == kind }
 
-// latestTest returns the test or subtest that has started last, or "".
+// latestTest returns the test or subtest that has started last and has not skipped itself, or "".
 func (r *record) latestTest() string {
-	if len(r.started) == 0 {
-		return ""
+	for _, test := range slices.Backward(r.started) {
+		if !r.hasSkipped(test) {
+			return test
+		}
 	}
-	return r.started[len(r.started)-1]
+	return ""
 }
 
 // hasFailedTest reports whether a test has failed, and TestMain has not ignored that.

@@ -88,11 +88,11 @@ func (x execution) summarize(r *record) *harness.Summary {
 	passed := r.unskipped()
 	switch {
 	case r.hasFailedTest():
-		x.describe(x.failureOf(r), s)
+		x.describe(r, s)
 	case r.status == "signal: killed":
 		x.markInconclusive(s, known.KindUnfinished, "the process was killed, perhaps for lack of memory")
 	case r.status != passedStatus:
-		x.describe(x.failureOf(r), s)
+		x.describe(r, s)
 	case r.hasSkipped(x.GoTest.Name):
 		message := strings.TrimSpace(r.skipped[x.GoTest.Name])
 		x.markInconclusive(s, kindSkipped, cmp.Or(message, "the test has skipped itself"))
@@ -292,10 +292,11 @@ func spinOf(r *record) failure {
 // closureNumber matches the end of the name of a closure, which an unrelated edit may change.
 var closureNumber = regexp.MustCompile(`[.-](func|range|gowrap|deferwrap)\d.*$`)
 
-// describe makes s the summary of a run with the failure f.
-func (x execution) describe(f failure, s *harness.Summary) {
-	whole := cmp.Or(x.GoTest.Name, togetherLabel)
-	test := cmp.Or(f.test, whole)
+// describe makes s the summary of an execution that has failed.
+func (x execution) describe(r *record, s *harness.Summary) {
+	f := x.failureOf(r)
+	// If the test is unknown, as for a timeout, a case demands the latest one.
+	test := cmp.Or(f.test, r.latestTest(), x.GoTest.Name, togetherLabel)
 	// The name groups the runs of one build. The symptom must survive an edit, so it has no line.
 	name, symptom := x.Workload, f.kind
 	if f.kind != kindAssertion {
@@ -314,7 +315,7 @@ func (x execution) describe(f failure, s *harness.Summary) {
 	}
 	s.Verdict, s.Kind = checker.FAIL, f.kind
 	s.Headline = phrase.Clip(strings.Join(strings.Fields(colorCode.ReplaceAllString(f.message, "")), " "), messageMax)
-	if test != whole {
+	if f.test != "" && f.test != x.GoTest.Name {
 		s.Headline = test + ": " + s.Headline
 	}
 	s.Reasons = append([]string{s.Headline}, f.details...)

@@ -282,7 +282,7 @@ func simEnd() {
 	gp := getg()
 	if f := simEnding; f != nil && !simCrashed && gp == gp.m.curg && gp.m.mallocing == 0 {
 		simEnding = nil
-		simNotice(simNoticeExit, "", "")
+		simNotice(simNoticeExit, gp.sim.test, "")
 		f()
 	}
 }

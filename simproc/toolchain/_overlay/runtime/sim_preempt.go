@@ -1,6 +1,9 @@
 package runtime
 
-import "internal/runtime/sys"
+import (
+	"internal/runtime/sys"
+	"unsafe"
+)
 
 // One thread runs all goroutines, and switches between them only where this file decides to. It has three
 // means, which simproc.Policy describes: preemptions, priorities, and the stalls of sim_stall.go.
@@ -24,6 +27,8 @@ type simGoroutine struct {
 	priority uint64
 	// isPreempted is set while only the simulation keeps the goroutine from running.
 	isPreempted bool
+	// start is the function that simStart must call.
+	start *funcval
 	// spins counts the points since the goroutine last waited or allocated.
 	spins uint64
 	// test names the Go test that runs in the goroutine, or has started it.
@@ -34,11 +39,34 @@ type simGoroutine struct {
 	logged string
 }
 
-// simInherit initializes the state of a new goroutine.
-func simInherit(child, parent *g) {
+// simInherit initializes the state of a new goroutine, and returns the function with which it starts.
+func simInherit(child, parent *g, start *funcval) *funcval {
 	child.sim = simGoroutine{test: parent.sim.test}
 	if parent.sim.random != 0 {
 		child.sim.random = simSplitMix(&parent.sim.random)
+	}
+	if !simStandalone || simPolicy.stallOdds == 0 || parent.bubble == nil {
+		return start
+	}
+	child.sim.start = start
+	wrapper := simStart
+	return *(**funcval)(unsafe.Pointer(&wrapper))
+}
+
+// simStart lets a new goroutine be late before its first statement.
+func simStart() {
+	state := &getg().sim
+	start := *(*func())(unsafe.Pointer(&state.start))
+	state.start = nil
+	simResumes()
+	start()
+}
+
+// simResumes is called after an operation that may have waited. The goroutine of a test can then be late even
+// if it only sets a variable, and reaches no other point.
+func simResumes() {
+	if simStandalone && simHasWoken {
+		simPreempt(simAtWake)
 	}
 }
 
@@ -47,7 +75,10 @@ func simInherit(child, parent *g) {
 func simMayPause() bool {
 	gp := getg()
 	inProgram := gp.bubble != nil && gp != simDriver && !gp.simIsGuest && gp == gp.m.curg
-	return inProgram && simHeld <= 0 && gp.m.locks == 0 && gp.m.preemptoff == "" && !gp.sim.isPreempted
+	// No time passes while a goroutine waits for a semaphore of the runtime, so its holder would never wake.
+	holdsSemaphore := gcsema == 0 || metricsSema == 0 || goroutineProfile.sema == 0
+	isPinned := simHeld > 0 || gp.m.locks != 0 || gp.m.preemptoff != "" || holdsSemaphore
+	return inProgram && !isPinned && !gp.sim.isPreempted
 }
 
 // simPreempt is called at each point where the calling goroutine may lose its processor.

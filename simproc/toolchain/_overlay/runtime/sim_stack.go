@@ -90,6 +90,9 @@ func simInOverlay(frame simFrame) bool {
 			return false
 		}
 		name := funcname(f)
+		if name == "runtime.simStart" { // the program may have started a function of the runtime
+			return false
+		}
 		in := func(prefix string) bool { return stringslite.HasPrefix(name, prefix) }
 		forwards := in("runtime.") || in("syscall.") || in("internal/runtime/") || in("internal/bytealg.")
 		// Assembly functions such as memeqbody have no package.

@@ -107,9 +107,10 @@ func simMayStall(point int, hasWoken bool) bool {
 //
 //go:noinline
 func simStall(point int, hash uint64, hasWoken bool) bool {
+	gp := getg()
 	if simStandalone {
-		// The height of the stack distinguishes most callers of a helper, without a walk.
-		hash = (hash + uint64(getg().stack.hi-sys.GetCallerSP())) * 0x9e3779b97f4a7c15
+		// The goroutine's function and the height of its stack distinguish most callers, without a walk.
+		hash = (hash + uint64(gp.startpc)<<16 + uint64(gp.stack.hi-sys.GetCallerSP())) * 0x9e3779b97f4a7c15
 	}
 	site := &simSites[hash>>(64-simSiteBits)]
 	if site.visits == 0 {
@@ -118,7 +119,6 @@ func simStall(point int, hash uint64, hasWoken bool) bool {
 	}
 	idle, familiarity := site.visit()
 
-	gp := getg()
 	stall := simListedStall{id: hash&^(1<<32-1) | uint64(site.visits)}
 	// The three ways need different amounts of stack, whose growth would change the layout of the heap.
 	systemstack(func() {

@@ -191,6 +191,9 @@ func simNotice(kind int, subject, text string) {
 			g0 := getg()
 			g0.writebuf = simResponse.text[:size]
 			traceback(pc, sp, 0, gp)
+			if kind == simNoticeStalled {
+				simPrintStart(gp)
+			}
 			size = len(g0.writebuf)
 			g0.writebuf = nil
 		}
@@ -199,6 +202,13 @@ func simNotice(kind int, subject, text string) {
 	if kind == simNoticeTestFailed || kind == simNoticeExit {
 		simFailedHere()
 	}
+}
+
+// simPrintStart prints the function of a goroutine as a frame, since it may not have been called yet.
+func simPrintStart(gp *g) {
+	f := findfunc(gp.startpc)
+	file, line := funcline(f, gp.startpc)
+	print(funcname(f), "()\n\t", file, ":", line, "\n")
 }
 
 // simFailedHere is where a debugger stops a test that fails or exits.
@@ -211,9 +221,10 @@ var simTestHasStarted bool
 
 // simTestStarts reports a test or a subtest that starts, or that continues in parallel with others.
 func simTestStarts(name string) {
-	if name != "" {
+	if name != "" && simStandalone {
 		state := &getg().sim
 		state.test, state.isTest = name, true
+		simSuspend(1) // allocates the goroutine's timer, before the test can count its allocations
 		simTestHasStarted = true
 		simNotice(simNoticeTestStarted, name, "")
 	}
@@ -249,6 +260,14 @@ func simTestHangs() {
 // simLacks reports that the program has asked for a feature that the simulated machine lacks. symptom is a
 // part of the error that the program gets.
 func simLacks(feature, symptom string) { simNotice(simNoticeLacks, feature, symptom) }
+
+// simLacksFile is simLacks for a file. It ignores the standard library's own attempts, which have fallbacks.
+func simLacksFile(path string) {
+	const frames = 6 // up to the caller of os.ReadFile
+	if simIsNearProgram(frames) {
+		simLacks(path, path+": ")
+	}
+}
 
 // simRefuse is simFatal for a feature whose use can return an error. A test continues, so that it removes
 // its files.

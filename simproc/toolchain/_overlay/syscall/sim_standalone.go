@@ -13,6 +13,9 @@ func simSpend(ns int64)
 //go:linkname simLacks runtime.simLacks
 func simLacks(feature, symptom string)
 
+//go:linkname simLacksFile runtime.simLacksFile
+func simLacksFile(path string)
+
 //go:linkname simListStalls runtime.simListStalls
 func simListStalls(data []byte)
 
@@ -36,7 +39,7 @@ func SimStartsProgram() {
 // SimOpens is called before a file is opened.
 func SimOpens(path string) {
 	if simStandalone && simHidden(path) {
-		simLacks(path, path)
+		simLacksFile(path)
 	}
 }
 

@@ -22,9 +22,9 @@ func TestLateWorker(t *testing.T) { awaitWorker(t, 19500*time.Microsecond) }
 func TestVeryLateWorker(t *testing.T) { awaitWorker(t, 199500*time.Microsecond) }
 
 func awaitWorker(t *testing.T, patience time.Duration) {
-	var done atomic.Bool
-	go func() { done.Store(true) }()
-	if time.Sleep(patience); !done.Load() {
+	done := false
+	go func() { done = true }() // it has no point at which it could be preempted
+	if time.Sleep(patience); !done {
 		t.Fatal("not done")
 	}
 }
@@ -66,3 +66,5 @@ func TestSpinsSometimes(t *testing.T) {
 	for spins := rand.N(3) == 0; spins; {
 	}
 }
+
+func TestHangs(t *testing.T) { t.Run("inner", func(t *testing.T) { select {} }) }

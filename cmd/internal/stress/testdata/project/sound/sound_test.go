@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/metrics"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -173,7 +174,20 @@ func TestFixedDirectory(t *testing.T) {
 
 func TestMockFails(t *testing.T) { new(testing.T).Fail() }
 
-func TestSkipsItself(t *testing.T) { t.Skip("not today") }
+func TestSkipsItself(t *testing.T) {
+	listener, err := net.Listen("tcp", "localhost:0") // package net looks for a file in /proc
+	check(t, err)
+	listener.Close()
+	t.Skip("not today")
+}
+
+func TestConcurrentMetrics(t *testing.T) {
+	var wg sync.WaitGroup
+	for range 4 {
+		wg.Go(func() { metrics.Read([]metrics.Sample{{Name: "/sched/latencies:seconds"}}) })
+	}
+	wg.Wait()
+}
 
 func Example() {
 	fmt.Println("hello")
