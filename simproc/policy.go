@@ -44,7 +44,7 @@ const (
 //   - Stalls, in seven. They find the bugs that need a goroutine to be later than a timer or a message.
 //     Most of these policies have priorities too.
 func RandomPolicy(rng *rand.Rand, stallMax time.Duration) Policy {
-	p := Policy{PreemptOdds: xrand.Pick(rng, 3, 8, LastingPreemptOdds), PriorityOdds: xrand.Pick(rng, 1, 1, 2, 8)}
+	p := Policy{PreemptOdds: xrand.Pick(rng, 3, 5, 12), PriorityOdds: xrand.Pick(rng, 1, 1, 2, 8)}
 	switch kind := rng.IntN(10); {
 	case kind == 0:
 		return Policy{PreemptOdds: calmPreemptOdds}
