@@ -98,6 +98,8 @@ func (x execution) perform(ctx context.Context) (_ *record, err error) {
 	r.elapsed = max(w.Now(), r.notices[simproc.Exiting].At, time.Nanosecond)
 	_ = w.Close() // release removes the files that it cannot
 	r.processorTime, r.turns, r.traceHash = w.ProcessorTime(), w.Turns(), w.TraceHash()
+	// A short test ends within one turn, of which the world sees only the number of random draws.
+	r.traceHash ^= uint64(r.notices[simproc.Exiting].At)
 	if r.has(simproc.Unsupported) {
 		err = nil
 	}
