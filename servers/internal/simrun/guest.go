@@ -94,12 +94,12 @@ func runSimulated(a servers.Adapter) error {
 	c.DataDir = filepath.Join(os.TempDir(), nodesDir) // the host keeps or removes it
 	c.LoadKnown = func(c *harness.Config) error { return loadKnown(host, c) }
 	c.DeferReport = true // the replay command names the output directory, which must not affect the guest
+	// No simulated time passes before the run starts its clock.
+	origin := simproc.Time(time.Now())
 	sum, err := harness.Runner{Executor: guestExecutor{}}.Run(context.Background(), c)
 	if err != nil {
 		return err
 	}
-	// No simulated time has passed since the summary was made.
-	origin := simproc.Time(time.Now()) - time.Duration(sum.VirtualS*float64(time.Second))
 	results, _ := json.Marshal(guestResults{Script: sum.Script, Origin: origin}) // cannot fail
 	return os.WriteFile(resultsFile, results, 0o644)
 }
