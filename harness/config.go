@@ -87,6 +87,7 @@ type Config struct {
 	LastStage string `json:"last_stage,omitempty"`
 	// CutAt, if not 0, ends the run at that time of its clock, and changes nothing before it. The
 	// history is still checked. Later checks stay unfinished, so a run that passes is INCONCLUSIVE.
+	// See also CutAtFailure.
 	CutAt world.Time `json:"cut_at_ns,omitempty"`
 	// Unprobed omits the probes of the healed system, whose check then counts as not exercised.
 	Unprobed bool `json:"unprobed,omitempty"`

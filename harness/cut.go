@@ -7,7 +7,7 @@ import "ordeal/world"
 // phase, and the limits of checks allow for the longest delay of the plan. Simulated processes even
 // depend on the length of the plan's text, which shifts their garbage collections.
 //
-// A cut avoids all of that. The run keeps its whole configuration, and only this file acts on
+// A cut avoids all of that. The run keeps its whole configuration, and only this file ends it at
 // Config.CutAt. Up to that time, the run therefore has exactly the events of the uncut one.
 
 // cutReached is the value of the panic with which stopIfCut ends Play.

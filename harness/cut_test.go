@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -82,4 +83,42 @@ func TestWorkAfterViolationIsBounded(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, s.Verdict)
 	require.Less(t, s.VirtualS, 1.0)
+}
+
+func TestRunChoosesItsCut(t *testing.T) {
+	t.Parallel()
+	c := harness.Config{System: toy{}, Seed: 2, Schedule: "+1s for 0.1s kill all", Duration: 10 * time.Second}
+	c.CutAt = harness.CutAtFailure
+	cut, trace := runWithTrace(t, c)
+	require.Equal(t, checker.FAIL, cut.Verdict)
+	require.Less(t, cut.VirtualS, 5.0)
+	require.Greater(t, cut.Config.CutAt, cut.Times.Failure)
+
+	replayed, replayedTrace := runWithTrace(t, cut.Config)
+	require.True(t, replayed.Reproduces(cut))
+	require.Equal(t, trace, replayedTrace)
+}
+
+func TestRunIsNotCutWithoutANewFailure(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]harness.Config{
+		"no violation":       {System: toy{}, Nemesis: "none"},
+		"documented failure": {System: forgetful{}, Schedule: "+1s for 0.1s kill all"},
+		"end of the load":    {System: toy{}, Schedule: "+2.5s for 0.1s kill all"},
+	} {
+		c.Seed, c.Duration = 2, 3500*time.Millisecond
+		whole, wholeTrace := runWithTrace(t, c)
+		c.CutAt = harness.CutAtFailure
+		s, trace := runWithTrace(t, c)
+		require.Equal(t, whole.Verdict, s.Verdict, name)
+		require.Zero(t, s.Config.CutAt, name)
+		require.True(t, wholeTrace == trace, name)
+	}
+}
+
+// forgetful is a toy that documents all of its failures.
+type forgetful struct{ toy }
+
+func (forgetful) Documented(known.Circumstances) *known.Excuse {
+	return &known.Excuse{Name: "data is only in memory"}
 }

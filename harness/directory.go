@@ -192,7 +192,8 @@ func (s *Summary) readSchedule(file string) error {
 		s.Schedule = schedule
 	}
 	if s.Edited {
-		s.Config.LastStage = "" // it would omit the steps that the user has appended
+		// Both would omit what the user has appended.
+		s.Config.LastStage, s.Config.CutAt = "", 0
 	}
 	return nil
 }

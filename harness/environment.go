@@ -41,7 +41,7 @@ type environment struct {
 	stallMeter *stallMeter
 	// inspector is nil unless a simulated world performs Config.Inspection.
 	inspector *actorInspector
-	// cutAt is Config.CutAt.
+	// cutAt is Config.CutAt, or the time that the run has chosen for CutAtFailure.
 	cutAt world.Time
 	// aftermath is zero until a Monitor has reported a violation.
 	aftermath workLimit

@@ -105,6 +105,20 @@ func (hc *historyChecker) check() (checker.Result, error) {
 	return hc.result, hc.err
 }
 
+// checkSoFar returns the violations in the histories while the clients are running, and reports whether
+// all checks have reached a result. Pending operations have an unknown outcome. Nothing is cached.
+func (hc *historyChecker) checkSoFar() (violations []checker.Violation, isDecided bool) {
+	isDecided = true
+	for _, t := range hc.record.traffic {
+		prefix := &traffic{Load: t.Load, history: checker.Merge(t.recs...)}
+		result, err := hc.checkTraffic(prefix, checker.Options{Engine: hc.engine})
+		hc.explain(prefix, &result)
+		violations = append(violations, result.Violations...)
+		isDecided = isDecided && err == nil && !result.Undecided // check reports the error
+	}
+	return violations, isDecided
+}
+
 // citedOpsMax bounds the operations that a run keeps of a counterexample. That of a counter may need
 // every earlier increment, but only the latest ones point to the faults and the nodes involved.
 // `ordeal check` lists all of them.

@@ -48,6 +48,8 @@ type player struct {
 	// extension is zero unless the system is an Extender.
 	extension Extension
 
+	// early schedules the checks that may cut the run; see early_cut.go.
+	early earlyChecks
 	// journal is nil if the history is only written at the end.
 	journal *journal
 	// violatedAt is when a poll first noticed a violation, or 0. It stays 0 without a Monitor.
@@ -113,7 +115,9 @@ func (p *player) play() (err error) {
 	}
 	p.expect(slices.Concat(load, healed, quiet))
 	p.listOmittedEnding(quiet)
+	p.beginEarlyChecks()
 	p.perform(load)
+	p.endEarlyChecks()
 	if p.judge.hasReported && !p.verdict.muted {
 		p.ended, p.stoppedEarly = true, true // the remaining checks would wait for the same outage
 	}
@@ -250,11 +254,12 @@ func (p *player) setupError() error {
 	return nil
 }
 
-// poll updates the record, reports the progress, and polls the Monitor.
+// poll updates the record, reports the progress, and looks for violations.
 func (p *player) poll() {
 	p.env.table.Poll()
 	p.record.quorums.poll(p.env.target, p.env.Now())
 	p.reportProgress()
+	p.checkEarly()
 	if p.extension.Monitor == nil {
 		return
 	}

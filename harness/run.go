@@ -171,7 +171,7 @@ func (r *Prepared) Finish() (*Summary, error) {
 		return nil, fmt.Errorf("check history: %w", err)
 	}
 
-	res := r.results()
+	res := r.player.results()
 	if r.cfg.LoadKnown != nil {
 		if err := r.cfg.LoadKnown(&res.loaded); err != nil {
 			return nil, fmt.Errorf("load known failures: %w", err)
@@ -223,17 +223,17 @@ func (r *Prepared) check() error {
 
 // Summary returns the outcome of the run so far. Before Finish, the verdict omits the history and
 // the Monitor.
-func (r *Prepared) Summary() *Summary { return r.results().summary() }
+func (r *Prepared) Summary() *Summary { return r.player.results().summary() }
 
 // results returns the writer of the run's results.
-func (r *Prepared) results() *results {
+func (p *player) results() *results {
 	return &results{
-		cfg:       r.cfg,
-		env:       r.env,
-		record:    r.record,
-		verdict:   r.verdict,
-		loaded:    r.cfg,
-		supported: r.player.clients.supported,
+		cfg:       p.cfg,
+		env:       p.env,
+		record:    p.record,
+		verdict:   p.verdict,
+		loaded:    p.cfg,
+		supported: p.clients.supported,
 	}
 }
 

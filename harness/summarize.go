@@ -84,11 +84,15 @@ func (res *results) summary() *Summary {
 
 // times returns Summary.Times.
 func (res *results) times() Times {
-	return Times{
+	times := Times{
 		FaultsStart: res.record.faultsStart,
 		FaultsEnd:   res.record.faultsEnd,
 		Failure:     res.triage.FailureTime(),
 	}
+	if res.env.cutAt != res.cfg.CutAt {
+		times.Cut = res.env.cutAt
+	}
+	return times
 }
 
 // newTriage returns the triage of the run so far, before its violations are sorted.

@@ -250,8 +250,11 @@ func (r Rule) matchesCircumstances(c Circumstances) bool {
 }
 
 // matchesVersion reports whether the rule covers the version that has failed.
-func (r Rule) matchesVersion(c Circumstances) bool {
-	return r.Versions.allows(func(item string) bool { return includesVersion(item, c.testedVersion()) })
+func (r Rule) matchesVersion(c Circumstances) bool { return r.AppliesTo(c.testedVersion()) }
+
+// AppliesTo reports whether the rule can match failures of the given version of the system.
+func (r Rule) AppliesTo(version string) bool {
+	return r.Versions.allows(func(item string) bool { return includesVersion(item, version) })
 }
 
 // testedVersion returns the version to which a failure is attributed. During an upgrade that is the

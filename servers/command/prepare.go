@@ -5,10 +5,12 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/sandbox"
@@ -166,8 +168,8 @@ func (c *command) setDefaults(d *cli.Command) {
 	}
 	switch {
 	case c.simulated:
-		if executor, ok := d.Executor.(*simrun.Executor); ok && !cli.IsSet(c.flags, "duration") {
-			d.Adjust = func(run *harness.Config) { run.Duration = executor.DefaultDuration(*run) }
+		if executor, ok := d.Executor.(*simrun.Executor); ok {
+			d.Adjust = func(run *harness.Config) { c.adjustSimulated(run, executor) }
 		}
 		d.SetDefault("duration", c.scaleDuration(simulatedDuration))
 	case d.SearchesByDefault() || c.traits.Check:
@@ -185,6 +187,19 @@ func (c *command) setDefaults(d *cli.Command) {
 	if undeclared := c.undeclaredFaults(); d.IsOpenEnded() && d.Nemesis == harness.DefaultNemesis && len(undeclared) > 0 {
 		line := "faults that need a declaration in the file: " + strings.Join(undeclared, ", ")
 		fmt.Fprintln(c.status, search.Wrap(line, declarationsWidth, 2 /* indent */))
+	}
+}
+
+// adjustSimulated completes the configuration of a seed's run in simulated time.
+func (c *command) adjustSimulated(run *harness.Config, executor *simrun.Executor) {
+	if !cli.IsSet(c.flags, "duration") {
+		run.Duration = executor.DefaultDuration(*run)
+	}
+	// A failure must not end the run if it may prove to be known, or to exist on the base too. Another
+	// failure could hide behind it. During an upgrade, the rules of either version can apply.
+	applies := func(r known.Rule) bool { return c.Upgrade != nil || r.AppliesTo(c.subject.Version) }
+	if c.base == nil && !slices.ContainsFunc(run.Known, applies) {
+		run.CutAt = harness.CutAtFailure
 	}
 }
 

@@ -1,0 +1,103 @@
+package harness
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness/known"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+// Most systems have no Monitor, and their violations are only found in the history. Most of the time
+// of a failed run would then pass after its failure. A run therefore checks its history so far a few
+// times during the load, and can cut itself soon after a violation.
+//
+// These early checks decide no verdict. They only choose the time of the cut, after which the run is
+// checked like any other that was cut.
+
+// CutAtFailure is the value of Config.CutAt that lets the run choose the time. It is cut shortly after
+// a violation under load that the system does not document, and otherwise not at all. The Runner
+// replaces the value by the chosen time, or by 0.
+//
+// The run does not consult Config.Known, whose rules may need evidence from the end of a run. A run to
+// which a rule can apply must therefore not have this value.
+const CutAtFailure world.Time = math.MaxInt64
+
+// The time between two early checks is the time of the load so far divided by earlyCheckDivisor, but at
+// least earlyCheckIntervalMin. Together, they then cost at most about four checks of the whole history.
+const (
+	earlyCheckDivisor     = 3
+	earlyCheckIntervalMin = time.Second
+)
+
+// earlyChecks holds the schedule of a run's early checks. The zero value has none.
+type earlyChecks struct {
+	// began is the start of the load.
+	began world.Time
+	// next is the time of the next check, or 0 if there will be none.
+	next world.Time
+}
+
+// scheduleAfter sets the time of the check that follows one at the time now.
+func (ec *earlyChecks) scheduleAfter(now world.Time) {
+	ec.next = now.Add(max(earlyCheckIntervalMin, now.Sub(ec.began)/earlyCheckDivisor))
+}
+
+// beginEarlyChecks schedules the first early check, if the run has any. A simulated process has them
+// with any Config.CutAt, because their allocations are part of its trace. Scripted and unhealed runs are
+// already short.
+func (p *player) beginEarlyChecks() {
+	isSimulatedProcess := p.cfg.Wall && target.TraitsOf(p.env.target).ManyRuns
+	isShort := p.cfg.Script != nil || p.cfg.Unhealed
+	if (isSimulatedProcess || p.cfg.CutAt == CutAtFailure) && !isShort {
+		p.early.began = p.env.Now()
+		p.early.scheduleAfter(p.early.began)
+	}
+}
+
+// endEarlyChecks cancels the remaining early checks, and any cut that they have chosen. It is called
+// after the load, because a history with only some of its final reads could seem to have lost data.
+func (p *player) endEarlyChecks() {
+	p.early.next = 0
+	p.env.cutAt = p.cfg.CutAt
+}
+
+// checkEarly performs an early check if one is due.
+func (p *player) checkEarly() {
+	now := p.env.Now()
+	if p.early.next == 0 || now < p.early.next {
+		return
+	}
+	p.early.scheduleAfter(now)
+	violations, isDecided := p.violationsSoFar()
+	if !isDecided {
+		p.early.next = 0 // each further check would use up the checker's budget again
+	}
+
+	triage := p.results().newTriage()
+	justifiesCut := func(v checker.Violation) bool { return known.IsDiagnosed(v) && triage.IsNew(v) }
+	if !slices.ContainsFunc(violations, justifiesCut) {
+		return
+	}
+	p.early.next = 0
+	if p.env.cutAt == CutAtFailure {
+		p.env.cutAt = now.Add(postViolationPeriod)
+	}
+}
+
+// violationsSoFar returns the violations that the rest of the run cannot excuse, without changing the
+// verdict. isDecided is false if a history could not be checked.
+func (p *player) violationsSoFar() (violations []checker.Violation, isDecided bool) {
+	violations, isDecided = p.verdict.histories.checkSoFar()
+	if system, ok := p.cfg.System.(Supervised); ok {
+		// An orderly exit is not among them, since a fault that is still in progress may explain it.
+		incidents, _ := system.Incidents(p.record.faults())
+		isCrash := func(v checker.Violation) bool { return v.Stack != "" }
+		violations = append(violations, xslices.Filter(incidents, isCrash)...)
+	}
+	return append(violations, p.verdict.recorded...), isDecided
+}
