@@ -3,11 +3,11 @@ package harness
 import (
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/harness/known"
-	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -94,10 +94,10 @@ func (p *player) checkEarly() {
 func (p *player) violationsSoFar() (violations []checker.Violation, isDecided bool) {
 	violations, isDecided = p.verdict.histories.checkSoFar()
 	if system, ok := p.cfg.System.(Supervised); ok {
-		// An orderly exit is not among them, since a fault that is still in progress may explain it.
+		// A fault that is still in progress may explain an orderly exit.
+		isExit := func(v checker.Violation) bool { return strings.HasPrefix(v.Check, known.KindExit) }
 		incidents, _ := system.Incidents(p.record.faults())
-		isCrash := func(v checker.Violation) bool { return v.Stack != "" }
-		violations = append(violations, xslices.Filter(incidents, isCrash)...)
+		violations = append(violations, slices.DeleteFunc(incidents, isExit)...)
 	}
 	return append(violations, p.verdict.recorded...), isDecided
 }
