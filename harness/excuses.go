@@ -25,9 +25,6 @@ func (vd *verdict) excuse(reason string, n int) {
 	vd.excused[reason] += n
 }
 
-// stall is a period in which the machine did not run the harness.
-type stall struct{ from, to world.Time }
-
 // stalls returns the measured stalls so far, in order. There are none in simulated time.
 func (rec *record) stalls() []stall { return rec.env.stallMeter.list() }
 

@@ -13,7 +13,7 @@ import (
 func TestOnlyMeasuredStallsExcuse(t *testing.T) {
 	t.Parallel()
 	var now world.Time
-	meter := &stallMeter{now: func() world.Time { return now }}
+	meter := &stallMeter{now: func() world.Time { return now }, load: func() int { return overloadMin - 1 }}
 	rec := &record{env: &environment{stallMeter: meter}}
 	hasStalled := func(since world.Time) bool {
 		_, isKnown := rec.sizeOf(workloads.MachineStall, 0 /* client */, since)
@@ -28,4 +28,18 @@ func TestOnlyMeasuredStallsExcuse(t *testing.T) {
 	now = now.Add(time.Second)
 	require.True(t, hasStalled(now), "the stall counts before the next tick")
 	require.False(t, hasStalled(now+1))
+}
+
+func TestOnlyLastingOverloadIsAStall(t *testing.T) {
+	t.Parallel()
+	var now world.Time
+	var load int
+	meter := &stallMeter{now: func() world.Time { return now }, load: func() int { return load }}
+	for _, load = range []int{overloadMin, 1, overloadMin, overloadMin, 1} {
+		for range loadInterval / stallTick {
+			now = now.Add(stallTick)
+			meter.tick()
+		}
+	}
+	require.Equal(t, []stall{{from: world.Time(3 * loadInterval), to: world.Time(4 * loadInterval)}}, meter.list())
 }
