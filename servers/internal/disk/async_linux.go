@@ -37,13 +37,14 @@ const (
 )
 
 // aioNote describes the limits of handleAIO.
-const aioNote = "a process uses kernel AIO, whose requests are never delayed or failed; a power loss undoes " +
-	"unsynced AIO writes, but no writes to a file that AIO has written with O_DSYNC or RWF_DSYNC"
+const aioNote = "a process uses kernel AIO, whose requests never fail, and are durable as soon as a sync of " +
+	"their file is submitted"
 
 // handleAIO records the requests of io_submit. Their completion is not intercepted, so a sync takes
-// effect when it is submitted.
+// effect when it is submitted. A slow disk delays that submission instead.
 func (s *supervisor) handleAIO(c *call) verdict {
 	const pointerSize = 8
+	v := passThrough
 	for i := range int64(c.args[1]) {
 		var address uint64
 		var r aioRequest
@@ -66,14 +67,20 @@ func (s *supervisor) handleAIO(c *call) verdict {
 		if syncs {
 			s.d.undo.recordSync(inodeOf(&st))
 		} else {
-			s.recordAIOWrite(c, &r, &st)
+			syncs = s.recordAIOWrite(c, &r, &st)
+		}
+		if syncs && r.Flags&unix.RWF_NOWAIT != 0 && s.d.delaysSyncs() {
+			return emulated(unix.EAGAIN) // the program repeats the request in a thread that may block
+		}
+		if syncs {
+			v = verdict{kind: actionDelayThenContinue}
 		}
 	}
-	return passThrough
+	return v
 }
 
-// recordAIOWrite records a write to the data file st.
-func (s *supervisor) recordAIOWrite(c *call, r *aioRequest, st *unix.Stat_t) {
+// recordAIOWrite records a write to the data file st, and reports whether it is synchronous.
+func (s *supervisor) recordAIOWrite(c *call, r *aioRequest, st *unix.Stat_t) (isSynchronous bool) {
 	d := s.d
 	length := int64(r.Count)
 	if r.Opcode == aioWritev {
@@ -85,10 +92,11 @@ func (s *supervisor) recordAIOWrite(c *call, r *aioRequest, st *unix.Stat_t) {
 		// The write may complete at any time, so content that is saved later may still lack it.
 		d.undo.untrack(inodeOf(st))
 		d.undo.commitJournal()
-		return
+		return e.durable
 	}
 	f := d.track(st, fdFile(c.tid, r.FD), e)
 	d.saveExtent(f, st, e)
+	return false
 }
 
 // Constants of linux/io_uring.h.

@@ -157,6 +157,18 @@ var fileCases = []callCase{
 		memory := checked(unix.Mmap(-1, 0, pageSize, unix.PROT_READ, unix.MAP_SHARED|unix.MAP_ANONYMOUS))
 		show(unix.Msync(memory, unix.MS_SYNC))
 	}},
+	{name: "brief mapping", left: "f=old", do: func() {
+		f := createUnsynced("f", "old")
+		must(unix.Munmap(checked(unix.Mmap(fdOf(f), 0, 3, unix.PROT_WRITE, unix.MAP_SHARED))))
+		must(f.Sync())
+		write(f, "lost")
+	}},
+	{name: "lasting mapping", left: "f=oldkept", note: "mmap", do: func() {
+		f := createUnsynced("f", "old")
+		checked(unix.Mmap(fdOf(f), 0, 3, unix.PROT_WRITE, unix.MAP_SHARED))
+		must(f.Sync())
+		write(f, "kept")
+	}},
 	{name: "execution of a new file", do: func() {
 		must(os.WriteFile("f", []byte("#!/bin/sh\n"), 0o700))
 		// A concurrent fork in the test can hold the supervisor's descriptor briefly.

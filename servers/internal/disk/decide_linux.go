@@ -3,13 +3,9 @@
 package disk
 
 import (
-	"fmt"
 	"os"
-	"strings"
 
 	"golang.org/x/sys/unix"
-
-	"ordeal/internal/sandbox"
 )
 
 // passThrough is the verdict for a call that the kernel executes unchanged.
@@ -117,6 +113,7 @@ func (s *supervisor) handleSync(c *call, fd uint32) verdict {
 	if isRegular(&st) && !s.fds.intercepts(fd) {
 		s.untrackCallerFD(c, fd) // if it is writable, it may have arrived over a socket
 	}
+	s.reconsiderMapping(c, inodeOf(&st))
 	if err := s.injectErrorOnDescriptor(c, fd, trapSync); err != nil {
 		return emulated(err)
 	}
@@ -126,54 +123,11 @@ func (s *supervisor) handleSync(c *call, fd uint32) verdict {
 	return s.hangIfPoweredOff(verdict{kind: actionSync, sync: inodeOf(&st)})
 }
 
-// mapsDataFile reports whether a range of a thread's memory overlaps a shared mapping of a data
-// file. It returns true if the mappings are unreadable, because a missed sync would lose durable
-// data.
-func (s *supervisor) mapsDataFile(tid uint32, address, size uint64) bool {
-	text, err := os.ReadFile(sandbox.ProcPath(int(tid), "maps"))
-	if err != nil {
-		return true
-	}
-	for line := range strings.SplitSeq(string(text), "\n") {
-		var start, end, offset, ino uint64
-		var major, minor uint32
-		var mode string
-		_, err := fmt.Sscanf(line, "%x-%x %s %x %x:%x %d", &start, &end, &mode, &offset, &major, &minor, &ino)
-		if err != nil || end <= address || start >= address+size || !strings.HasSuffix(mode, "s") {
-			continue
-		}
-		// The path is needed too, because some file systems report another device here than in stat.
-		id := inode{dev: unix.Mkdev(major, minor), ino: ino}
-		_, path, _ := strings.Cut(line, "/")
-		if s.d.undo.mapped[id] || s.d.undo.untracked[id] || s.d.containsPath("/"+path) {
-			return true
-		}
-	}
-	return false
-}
-
 // handleLock closes the copies of a file that is about to be locked. They would hold the lock after
 // the process has exited.
 func (s *supervisor) handleLock(c *call, fd uint32) {
 	s.fds.drop(fd)
 	if st, ok := s.statDataFile(c, fd); ok {
 		s.fds.dropFile(inodeOf(&st))
-	}
-}
-
-// handleMmap records a shared mapping. Writes through it cannot be intercepted.
-func (s *supervisor) handleMmap(c *call, fd uint32) {
-	if c.args[3]&unix.MAP_ANONYMOUS != 0 {
-		return
-	}
-	st, ok := s.statDataFile(c, fd)
-	id := inodeOf(&st)
-	switch {
-	case ok && c.args[2]&unix.PROT_WRITE != 0:
-		s.d.untrackFile(id, currentName(fdFile(c.tid, fd)), "is written through a memory mapping (mmap)")
-	case ok:
-		s.d.undo.mapped[id] = true
-	case c.args[5] == ringRequestsOffset:
-		s.ringSizes[id] = max(s.ringSizes[id], int(c.args[1]))
 	}
 }

@@ -75,9 +75,14 @@ func New(dir string) (*Disk, error) {
 		return nil, err
 	}
 	d := &Disk{
-		dir:           dir,
-		realDir:       realDir,
-		undo:          undoLog{files: map[inode]*file{}, mapped: map[inode]bool{}, untracked: map[inode]bool{}},
+		dir:     dir,
+		realDir: realDir,
+		undo: undoLog{
+			files:       map[inode]*file{},
+			mapped:      map[inode]bool{},
+			untracked:   map[inode]bool{},
+			newlyMapped: map[inode]string{},
+		},
 		durableWrites: map[uint32]durableWrite{},
 	}
 	d.changed.L = &d.mu
@@ -215,5 +220,6 @@ func (d *Disk) Close() error {
 func (d *Disk) Notes() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.noteMappings()
 	return slices.Clone(d.notes)
 }

@@ -16,9 +16,11 @@
 //
 //   - A file keeps all writes once it has a writable shared mapping, or a descriptor that the
 //     filter does not intercept. Such a descriptor results from dup2 to a number above 2, from a
-//     lowered open-file limit, or from more than 4096 open data files.
-//   - Kernel AIO is tracked, but is never delayed, failed or trapped. A file keeps all writes once
-//     AIO has written it synchronously.
+//     lowered open-file limit, or from more than 4096 open data files. A mapping does not count if
+//     it is gone at the next sync of its file.
+//   - Kernel AIO is tracked, but is never failed or trapped. A slow disk delays the submission of its
+//     syncs, or refuses it if it must not block. A file keeps all writes once AIO has written it
+//     synchronously.
 //   - All changes are kept once io_uring may change or sync a file, a descriptor with O_DSYNC is
 //     not intercepted, or a process cannot be inspected. A ring without a polling thread has no
 //     effect while it is idle, or only reads files and serves sockets.

@@ -43,6 +43,10 @@ func init() {
 				err = unix.Fallocate(int(f.Fd()), 0, 0, 4*pageSize)
 			case "sync":
 				err = f.Sync()
+			case "aio":
+				runAIO(f, aioRequest{Opcode: aioWrite, Flags: unix.RWF_DSYNC}, text)
+			case "aio-nowait":
+				err = submitAIO(newAIOContext(), f, aioRequest{Opcode: aioWrite, Flags: unix.RWF_DSYNC | unix.RWF_NOWAIT})
 			}
 			var e unix.Errno
 			errors.As(err, &e)
@@ -82,6 +86,20 @@ func (p *process) expect(command string, e unix.Errno) (took time.Duration) {
 	require.Equal(p.t, command, done)
 	require.Equal(p.t, e, unix.Errno(got), command)
 	return took
+}
+
+func TestSlowDiskDelaysAIO(t *testing.T) {
+	t.Parallel()
+	skipIfUnavailable(t, unix.SYS_IO_SETUP)
+	d, _ := newDisk(t)
+	p := startOnDisk(t, d, "obeys")
+	p.awaitLine("ready")
+	d.Inject(world.DiskFault{Slow: syncDelay})
+	p.send("aio", "D")
+	require.GreaterOrEqual(t, p.expect("aio", 0), syncDelay)
+	p.send("aio-nowait", "-")
+	p.expect("aio-nowait", unix.EAGAIN)
+	require.EqualValues(t, 1, heal(d))
 }
 
 func TestSlowSyncs(t *testing.T) {

@@ -146,7 +146,7 @@ func TestSharedCases(t *testing.T) {
 			require.Equal(t, c.Outcomes[0], describe(t, dir))
 			if strings.Contains(c.Scripts[0], "mmap f") {
 				require.Len(t, d.Notes(), 1)
-				require.Regexp(t, "^f is written through a memory mapping", d.Notes()[0])
+				require.Regexp(t, "^f has a writable memory mapping", d.Notes()[0])
 			} else {
 				require.Empty(t, d.Notes())
 			}

@@ -89,6 +89,8 @@ const (
 	actionSync
 	// actionSyncThenContinue lets the kernel execute the call after a simulated sync.
 	actionSyncThenContinue
+	// actionDelayThenContinue lets the kernel execute the call after as long as a sync would take.
+	actionDelayThenContinue
 )
 
 // handle decides a call and responds to it. A delayed sync gets its own goroutine, so that it does
@@ -100,12 +102,11 @@ func (s *supervisor) handle(c call) {
 		d.wait(time.Until(d.heldUntil))
 	}
 	v := s.decide(&c)
-	if v.kind == actionSync || v.kind == actionSyncThenContinue {
-		isFaulty := d.fault.Slow > 0 || d.fault.Stalls
-		if isFaulty {
+	if v.kind == actionSync || v.kind == actionSyncThenContinue || v.kind == actionDelayThenContinue {
+		if d.fault.Slow > 0 || d.fault.Stalls {
 			d.affectedCalls++
 		}
-		if isFaulty || d.slowness > 0 {
+		if d.delaysSyncs() {
 			go s.delaySync(c, v)
 			v.kind = actionResponded
 		} else {
@@ -115,6 +116,9 @@ func (s *supervisor) handle(c call) {
 	d.mu.Unlock()
 	s.send(&c, v)
 }
+
+// delaysSyncs reports whether a sync takes any time. d.mu must be held.
+func (d *Disk) delaysSyncs() bool { return d.fault.Slow > 0 || d.fault.Stalls || d.slowness > 0 }
 
 // send sends the response of a verdict, if it has one.
 func (s *supervisor) send(c *call, v verdict) {
@@ -160,6 +164,9 @@ func (s *supervisor) delaySync(c call, v verdict) {
 // error once, and a retry succeeds without writing the lost pages. d.mu must be held.
 func (s *supervisor) sync(v verdict) verdict {
 	d := s.d
+	if v.kind == actionDelayThenContinue {
+		return passThrough
+	}
 	if d.fault.Fails {
 		d.fault.Fails = d.fault.KeepsFailing
 		d.affectedCalls++

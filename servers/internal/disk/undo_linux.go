@@ -49,6 +49,9 @@ type undoLog struct {
 	mapped map[inode]bool
 	// untracked is the set of files whose content is always considered durable.
 	untracked map[inode]bool
+	// newlyMapped holds the paths of those untracked files whose only reason is a writable mapping, until
+	// their next sync.
+	newlyMapped map[inode]string
 	// copies holds the files that restoreFile has copied, by their old inodes, during a revert.
 	copies map[inode]*os.File
 	// suspended is set while all changes are considered durable.
@@ -241,6 +244,7 @@ func (f *file) recordPartialPage(end int64) {
 func (u *undoLog) untrack(id inode) {
 	u.forget(id)
 	u.untracked[id] = true
+	delete(u.newlyMapped, id)
 }
 
 // forget makes the current content and size of a file durable, including pages whose sync failed.
@@ -338,6 +342,7 @@ func (u *undoLog) dropIfUnlinked(s undoStep) {
 	id := s.removedInode
 	delete(u.mapped, id)
 	delete(u.untracked, id)
+	delete(u.newlyMapped, id)
 	if f := u.files[id]; f != nil {
 		u.drop(id, f)
 	}

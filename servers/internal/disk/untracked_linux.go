@@ -27,10 +27,16 @@ func (d *Disk) addNote(text string) {
 // untrackFile makes the past and future content of a file durable. reason follows the file's path
 // in the note.
 func (d *Disk) untrackFile(id inode, path, reason string) {
-	if d.undo.untracked[id] || d.undo.suspended {
+	_, isTentative := d.undo.newlyMapped[id]
+	if (d.undo.untracked[id] && !isTentative) || d.undo.suspended {
 		return
 	}
 	d.undo.untrack(id)
+	d.noteUntracked(path, reason)
+}
+
+// noteUntracked adds the note for a file that is not tracked.
+func (d *Disk) noteUntracked(path, reason string) {
 	if len(d.notes) >= notesMax {
 		d.addNote("a power loss cannot undo writes to further files, which are not listed")
 	} else if path != "" {
@@ -48,7 +54,9 @@ func (d *Disk) untrackAll(reason string) {
 // resumeTracking tracks all files again. The processes must have exited, which has destroyed their
 // descriptors, mappings and rings.
 func (d *Disk) resumeTracking() {
+	d.noteMappings()
 	d.undo.suspended = false
+	clear(d.undo.newlyMapped)
 	clear(d.undo.untracked)
 	clear(d.undo.mapped)
 	clear(d.durableWrites)

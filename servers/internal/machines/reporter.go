@@ -34,7 +34,7 @@ func describeOwnIDs(nodes []*Machine) string {
 	return "IDs in the system's own logs: " + xslices.Join(known, ", ", describe)
 }
 
-// diskWarnings returns a warning if the power losses of a run could not undo some writes.
+// diskWarnings returns a warning if power losses or other faults of the disks could not affect some writes.
 func (r *reporter) diskWarnings() []string {
 	var notes []string
 	for _, m := range r.cluster.nodes {
@@ -49,7 +49,7 @@ func (r *reporter) diskWarnings() []string {
 	if more := len(notes) - diskNotesMax; more > 0 {
 		notes = append(notes[:diskNotesMax], fmt.Sprintf("and %d more", more))
 	}
-	return []string{"a power loss cannot undo some writes: " + strings.Join(notes, "; ")}
+	return []string{"disk faults do not reach some writes: " + strings.Join(notes, "; ")}
 }
 
 // diskNotesMax bounds the notes in that warning. The nodes' logs have all of them.
