@@ -52,15 +52,17 @@ func transferLeader(p world.Proc, t target.Target, before target.Region, to worl
 	now, moved := awaitRegion(p, t, before.ID, err == nil, func(r target.Region) bool {
 		return r.Leader != 0 && r.Leader != before.Leader && r.Term >= before.Term
 	})
+	isRejected := errors.Is(err, target.ErrCommandRejected)
 	if !moved {
 		e := withoutEffect("leadership of %s did not move from %s", phrase.Region(before.ID), NameOf(t, before.Leader))
 		// A server may have begun the transfer, and only the simulated store would show that.
-		e.Unknown = has[target.Processes](t) && !errors.Is(err, target.ErrCommandRejected)
+		e.Unknown = has[target.Processes](t) && !isRejected
 		return e, err
 	}
 	e := withEffect("leadership of %s moved from %s to %s",
 		phrase.Region(before.ID), NameOf(t, before.Leader), NameOf(t, now.Leader))
-	if now.Leader != to { // an election has moved it, whether or not the transfer has caused that
+	e.TookEffect = !isRejected // another request, or an election, may have moved it
+	if now.Leader != to {      // an election has moved it, whether or not the transfer has caused that
 		e.TookEffect = false
 		e.Text += fmt.Sprintf(" instead of %s", NameOf(t, to))
 	}

@@ -299,12 +299,12 @@ func (s shardTransfers) TransferLeader(p world.Proc, region uint64, to world.Nod
 	t := s.changer
 	c := servers.ShardChange{Role: servers.TransferShard, To: t.node(to)}
 	if err := t.reserve(p, region, &c); err != nil {
-		return err
+		return fmt.Errorf("%w by Ordeal: %w", target.ErrCommandRejected, err)
 	}
 	defer t.release(c)
 	c.From = c.Shard.Leader
 	if c.From == nil || c.From.ID == c.To.ID || !hasReplica(c.Shard, c.To) {
-		return fmt.Errorf("%s does not follow a known leader", c.To.Name)
+		return fmt.Errorf("%w by Ordeal: %s does not follow a known leader", target.ErrCommandRejected, c.To.Name)
 	}
 	return t.request(c)
 }

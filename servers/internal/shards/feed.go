@@ -140,8 +140,8 @@ func (t *Tracker) reportLeader(s servers.Shard, previous *servers.Node) {
 	kind := world.Election
 	if idOf(s.Leader) == record.transferee && t.findings.Now() <= record.transferDeadline {
 		kind = world.LeaderTransfer
+		record.transferee = 0 // other leaders may precede it, if the system cannot name a successor
 	}
-	record.transferee = 0
 	t.report(target.Change{Kind: kind, Done: true}, s, previous, s.Leader)
 }
 

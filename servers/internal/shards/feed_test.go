@@ -108,6 +108,16 @@ func TestFeedTellsTransfersFromElections(t *testing.T) {
 		"the transfer failed long ago")
 }
 
+func TestTransferMayPassThroughAnotherLeader(t *testing.T) {
+	t.Parallel()
+	w := watchTracker(t, scheme{})
+	first := w.shard("1", "", "", 1, 2, 3)
+	w.list(first)
+	w.announce(servers.ShardChange{Role: servers.TransferShard, Shard: first, From: w.node(1), To: w.node(2)})
+	require.Equal(t, world.Election, w.list(w.shard("1", "", "", 3, 1, 2))[1].Kind)
+	require.Equal(t, world.LeaderTransfer, w.list(w.shard("1", "", "", 2, 1, 3))[0].Kind)
+}
+
 func TestFeedSelectsTheKeysOfSlots(t *testing.T) {
 	t.Parallel()
 	w := watchTracker(t, scheme{Slots: 10, SlotOf: func(key string) int {
