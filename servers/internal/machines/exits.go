@@ -206,11 +206,15 @@ func describeExit(node, status string, output []string, words serverlog.LastWord
 		return describePanic(node, stack), true
 	}
 
-	prefix := known.KindExit
+	prefix, reason := known.KindExit, words.Reason
 	if crashed {
 		prefix = known.KindPanic
+		// A signal interrupts a program anywhere. An ordinary last line would split one bug into many findings.
+		if len(serverlog.ErrorLines([]string{reason})) == 0 {
+			reason = ""
+		}
 	}
-	in.Check = strings.TrimSpace(fmt.Sprintf("%s: %s %s", prefix, status, serverlog.PlainWords(words.Reason)))
+	in.Check = strings.TrimSpace(fmt.Sprintf("%s: %s %s", prefix, status, serverlog.PlainWords(reason)))
 	in.Heading = fmt.Sprintf("Unexpected exit of %s with %s", node, status)
 	in.Headline = in.Heading + words.Quote(violations.HeadlineMax)
 	in.Stack = "last output:\n" + strings.Join(serverlog.LastN(output, stackLinesMax), "\n") + "\n"

@@ -72,6 +72,14 @@ func TestKindsOfExits(t *testing.T) {
 			crashed:  true,
 		},
 		{
+			name:     "fatal signal after an ordinary line",
+			status:   "signal: segmentation fault",
+			output:   "serving on port 7000",
+			kind:     "panic: signal: segmentation fault",
+			headline: "serving on port 7000",
+			crashed:  true,
+		},
+		{
 			name:     "fatal error of the server",
 			status:   "exit status 1",
 			output:   "fatal error: no peers",
