@@ -40,7 +40,9 @@ const (
 // most one client may hold a lock, and each holder's fencing token must exceed all earlier ones.
 //
 // A lease lasts 2 s. A client relies on its lock for 1.8 s from the start of its last successful
-// renewal, so a renewal must succeed only if it has extended the lease.
+// renewal, so a renewal must succeed only if it has extended the lease. A few holders never unlock, as
+// if they had crashed. Their leases must expire, so a client must not renew them by itself. The history
+// shows the end of such a lease as a release.
 func locks(c *Ctx) {
 	c.loop(func() {
 		lock := c.Rand.IntN(max(locksMin, c.Clients/lockClients))

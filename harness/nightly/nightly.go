@@ -148,4 +148,6 @@ func (c *command) defineFlags(now time.Time) {
 	c.SetDefault("out", filepath.Join(harness.DefaultOut, "nightly"))
 	c.SetDefault("keep", 0)
 	c.SetDefault("shrink", time.Duration(0))
+	fs.Lookup("shrink").Usage = "maximum processor `time` for shrinking the example of each new finding at once, or " +
+		"elapsed time if it ran in real time; with 0, it is shrunk when its case is made, after the runs"
 }

@@ -71,22 +71,27 @@ func (a loader) checkMembership(root *yaml.Node, m *mistakes) {
 		}
 		if o.Role == roleRemove {
 			// The setup check can miss this mistake, if the leader reaches the empty node first.
-			m.require(usesJoins || !a.foundsCluster(), child(root, "start"),
-				"a replaced node would found a second cluster: in start, use ${if $JOINS ...}, "+
-					"and bootstrap: first in place of $IS_FIRST")
+			advice := a.adviceOnJoining()
+			m.require(usesJoins || advice == "", child(root, "start"), "%s", advice)
 		}
 		m.require(!first || !o.BeforeStart, child(node, "before_start"),
 			"before_start needs bootstrap: all, because all nodes start before the first request")
 	}
 }
 
-// foundsCluster reports whether the start command evidently founds a cluster: it singles out the
-// first store, or later members must be added although no request founds the cluster.
-func (a *Adapter) foundsCluster() bool {
-	if refersTo("IS_FIRST", a.file.Server.templates()) {
-		return true
+// adviceOnJoining returns the error for a file that does not use $JOINS, or "" if a new node would not found
+// a cluster. It would if start singles out the first store. It may if later members must be added although
+// no request founds the cluster.
+func (a *Adapter) adviceOnJoining() string {
+	switch {
+	case refersTo("IS_FIRST", a.file.Server.templates()):
+		return "a replaced node would found a second cluster: in start, use ${if $JOINS ...}, " +
+			"and bootstrap: first in place of $IS_FIRST"
+	case a.withRole(roleAdd) != nil && a.withRole(roleInit) == nil:
+		return "a replaced node may found a second cluster: in start, use ${if $JOINS ...}; " +
+			"if a new node needs no flag, confirm that with env: {JOINS: $JOINS}"
 	}
-	return a.withRole(roleAdd) != nil && a.withRole(roleInit) == nil
+	return ""
 }
 
 // clusterParts returns the implementations of the interfaces that clusterRoles enable.

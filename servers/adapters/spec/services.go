@@ -166,7 +166,8 @@ func (a loader) parseService(name string, s service, node *yaml.Node, m *mistake
 	if engine := s.containerEngine(); engine != "" {
 		m.require(false, child(node, "start"), noContainers, engine)
 	} else if s.hasExecutable() {
-		m.require(strings.Contains(s.Start.text, "BIN"), child(node, "start"), "start does not use $BIN")
+		m.require(strings.Contains(s.Start.text, "BIN"), child(node, "start"),
+			"start does not use $BIN, so -bin and upgrades would have no effect; pass it to any script")
 	}
 	for _, candidate := range s.Bin {
 		_, err := filepath.Match(candidate, "")

@@ -208,9 +208,11 @@ func (a *Adapter) tunablesOf(service string, settings servers.Settings) (all []s
 		case i >= 0:
 			t.Flag = s.Flag[i]
 		case s.Constant != "" && !bytes.Contains(content, []byte(constantVariable(name))):
-			t.Missing = bin + " was not built by Ordeal from source that declares " + s.Constant
+			t.Missing = bin + " lacks an adjustable constant " + s.Constant +
+				"; Ordeal must build it from source that declares the constant, and can use a variable in its place"
 		case s.Constant == "" && s.Flag != nil:
-			t.Missing = "the output of " + bin + " --help does not mention " + strings.Join(s.Flag, " or ")
+			t.Missing = "the output of " + bin + " --help does not mention " + strings.Join(s.Flag, " or ") +
+				"; to pass it anyway, omit flag and use $" + strings.ToUpper(name) + " in start"
 		}
 		if s.Needs != "" && !bytes.Contains(content, []byte(s.Needs)) {
 			t.Missing = bin + " does not contain " + s.Needs

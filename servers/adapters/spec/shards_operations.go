@@ -51,6 +51,14 @@ func (o *operation) calls() []*call {
 	return xslices.Map(o.Steps, func(s *moveStep) *call { return &s.Request })
 }
 
+// uses reports whether a call of the operation refers to the named variable.
+func (o *operation) uses(variable string) bool {
+	return slices.ContainsFunc(o.calls(), func(c *call) bool {
+		parts := []template{c.Get, c.Post, c.Put, c.Patch, c.Delete, c.Run, c.Call, c.Body}
+		return refersTo(variable, slices.AppendSeq(parts, maps.Values(c.Headers)))
+	})
+}
+
 // changesShard reports whether o has a role of servers.Shards.
 func (a *Adapter) changesShard(o *operation) bool {
 	return slices.Contains(shardRoles, o.Role) || (o.Role == roleTransfer && a.isSharded())
@@ -71,6 +79,10 @@ func (a loader) parseShardOperation(o *operation, node *yaml.Node, example scope
 		_, isService := a.file.Services[lower]
 		m.require(!isParameter && !isSetting && !isService, node,
 			"rename the parameter, setting or service %s: the role %s has the variable $%s", lower, o.Role, name)
+	}
+	if change.Role == servers.MoveShard && (declaredShards{a.Adapter}).Sharding().Slots > 0 {
+		m.require(o.uses("SLOT") || o.uses("KEY"), node, "%s must use $SLOT or $KEY, because with slots the role "+
+			"move moves one slot; to move a replica, declare add-replica and remove-replica", o.name)
 	}
 	example = example.withChange(change)
 	receivers := append([]string{onLeader}, a.file.helperNames()...)

@@ -218,6 +218,8 @@ func TestMistakesInShards(t *testing.T) {
 		"shards: {run: x, node: $X}":           ":3: $X: unknown variable",
 		"operations:\n split: {run: x}":        ":4: the role split needs the key shards",
 
+		"shards: {run: x, slots: 8}\noperations:\n move: {run: x $SHARD}": ":5: move must use $SLOT or $KEY",
+
 		operation + "split: {run: x $SLOT}":                      ":5: $SLOT: unknown variable",
 		operation + "split: {run: 'x ${target $ID}'}":            ":5: ${target: only operations that apply",
 		operation + "split: {run: 'x ${keys $KEY}'}":             ":5: ${keys: only the role batch-split",

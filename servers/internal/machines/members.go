@@ -165,15 +165,24 @@ func (c *Members) changeMembers(
 	change func(servers.Members, context.Context, *servers.Node, *servers.Node) error, m *Machine,
 ) error {
 	members, _ := servers.As[servers.Members](c.cluster.cfg.Adapter)
+	failure := ErrNoGateway
 	for _, gateway := range c.cluster.Stores() {
-		if gateway != m && gateway.IsUp() && gateway.CheckServing() == nil {
-			return c.request(gateway, m, func(ctx context.Context) error {
-				return change(members, ctx, gateway.Node, m.Node)
-			})
+		if gateway == m || !gateway.IsUp() {
+			continue
 		}
+		if err := gateway.CheckServing(); err != nil {
+			failure = fmt.Errorf("%w (%s: %v)", ErrNoGateway, gateway.Name, err)
+			continue
+		}
+		return c.request(gateway, m, func(ctx context.Context) error {
+			return change(members, ctx, gateway.Node, m.Node)
+		})
 	}
-	return workloads.NoEffect(errors.New("no other node is serving"))
+	return workloads.NoEffect(failure)
 }
+
+// ErrNoGateway is wrapped by the error of a change of a member that could not be requested.
+var ErrNoGateway = errors.New("no other node is serving")
 
 // request makes one attempt at a change of member, which the adapter is expected to send to gateway.
 func (c *Members) request(gateway, member *Machine, call func(context.Context) error) error {

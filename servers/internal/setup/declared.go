@@ -201,7 +201,9 @@ func (d *declaredCheck) checkReplacement(admitter servers.Admitter, m *machines.
 	}
 	removals := m.Removals()
 	err := d.persist(func(context.Context) error { return d.cluster.Members.ReplaceOnce(m, removals) })
-	if err != nil {
+	if errors.Is(err, machines.ErrNoGateway) {
+		return fmt.Errorf("its removal was acknowledged, but then: %w", err)
+	} else if err != nil {
 		return fmt.Errorf(repeated, err)
 	}
 	err = d.persist(func(context.Context) error { return d.cluster.Members.ContinueReplacement(admitter, m) })
