@@ -84,15 +84,28 @@ func (c *chain) check() *violation {
 
 	// latest is the operation with the latest invocation among those that precede o.
 	var latest *checker.Op
-	for _, o := range c.opsByRank() {
+	ranked := c.opsByRank()
+	for i, o := range ranked {
 		switch {
 		case latest != nil && o.Outcome == checker.Ok && o.Return < latest.Invoke:
-			return c.orderViolation(latest, o)
+			return c.orderViolation(earliestWitness(ranked[:i], latest, o), o)
 		case latest == nil || o.Invoke > latest.Invoke:
 			latest = o
 		}
 	}
 	return nil
+}
+
+// earliestWitness returns the read that first shows the violation which witness shows: it is among the
+// operations that precede o, but was invoked after o had returned. A report then cites the faults of that
+// time, and not those before the final reads. A witness that is a write is returned as it is.
+func earliestWitness(preceding []*checker.Op, witness, o *checker.Op) *checker.Op {
+	for _, other := range preceding {
+		if isGet(witness) && isGet(other) && o.Return < other.Invoke && other.Return < witness.Return {
+			witness = other
+		}
+	}
+	return witness
 }
 
 // writers returns the writes of the elements. An element that no operation wrote yields nil.
