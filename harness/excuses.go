@@ -28,6 +28,13 @@ func (vd *verdict) excuse(reason string, n int) {
 // stalls returns the measured stalls so far, in order. There are none in simulated time.
 func (rec *record) stalls() []stall { return rec.env.stallMeter.list() }
 
+// hasStalledRecently reports whether stalls would excuse an outage within the latest limit for a recovery.
+func (rec *record) hasStalledRecently() bool {
+	limit := rec.cfg.recoveryLimit()
+	excuses := excusesOf(rec.stalls(), limit)
+	return len(excuses) > 0 && rec.env.Now().Sub(excuses[len(excuses)-1].To) < limit
+}
+
 // sizeOf returns the sum of the sizes that a cause has had for a client since a time. isKnown is false
 // if the cause has occurred with an unknown size.
 func (rec *record) sizeOf(cause workloads.Cause, client int, since world.Time) (sum time.Duration, isKnown bool) {

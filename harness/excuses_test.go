@@ -30,6 +30,20 @@ func TestOnlyMeasuredStallsExcuse(t *testing.T) {
 	require.False(t, hasStalled(now+1))
 }
 
+func TestMissedLimitAfterAStallIsNoViolation(t *testing.T) {
+	t.Parallel()
+	for stalledFor, want := range map[time.Duration]error{stallMin: ErrViolated, RecoveryTimeout: ErrNoResponse} {
+		env, err := openEnvironment(Config{}, Parameters{}, workloads.Workload{})
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, env.close()) })
+		env.waitWhile(func() bool { return true }, stalledFor)
+		env.stallMeter = &stallMeter{now: env.Now, load: func() int { return 0 }}
+
+		p := newPlayer(Config{}, Parameters{}, env, &record{env: env}, newVerdict(env, new(historyChecker)))
+		require.ErrorIs(t, p.recordViolation(ErrNoResponse), want, stalledFor)
+	}
+}
+
 func TestOnlyLastingOverloadIsAStall(t *testing.T) {
 	t.Parallel()
 	var now world.Time

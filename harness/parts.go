@@ -161,6 +161,8 @@ func (p *player) recordViolation(result error) error {
 		p.verdict.violate(ObjectsExist, "%v", result)
 	case p.verdict.worst == checker.FAIL:
 		return result // it may be a consequence of the earlier failure
+	case isMissedLimit(result) && p.supervisor.crashLoopDuration == 0 && p.record.hasStalledRecently():
+		return fmt.Errorf("%w; the machine was stalled or overloaded, so repeat the run on an idle one", result)
 	case errors.Is(result, ErrCatchingUp):
 		p.supervisor.fail(NodesServe, "replication is incomplete"+AfterHealing+" (%v)", result)
 	case errors.Is(result, ErrNoResponse):
@@ -172,6 +174,12 @@ func (p *player) recordViolation(result error) error {
 		return result
 	}
 	return ErrViolated
+}
+
+// isMissedLimit reports whether the result of a check or a step shows only that the system took too long.
+func isMissedLimit(result error) bool {
+	isLate := errors.Is(result, ErrCatchingUp) || errors.Is(result, ErrNoResponse) || errors.Is(result, ErrNotStarted)
+	return isLate && !IsPermanent(result)
 }
 
 // isUnfinished reports whether the result of a check or a step makes the run INCONCLUSIVE.

@@ -59,10 +59,10 @@ type Supervised interface {
 	Supervise() (crashLoop bool)
 	// Diagnose describes the nodes that are not serving. Its result is zero if all are serving.
 	Diagnose() Diagnosis
-	// Incidents is called after Stop, with the faults of the run. It returns the crashes, exits and
-	// failed assertions that no fault explains, and the violations that the system's checks have
-	// found. Each has a time, and a headline of one line. explained counts the other incidents, by
-	// names such as "exit (disk error)".
+	// Incidents returns the crashes, exits and failed assertions that none of the faults explains,
+	// and the violations that the system's checks have found. Each has a time, and a headline of one
+	// line. explained counts the other incidents, by names such as "exit (disk error)". It is called
+	// after Stop and, in simulated time, also while the system runs.
 	Incidents(faults []world.FaultRecord) (violations []checker.Violation, explained map[string]int)
 	// Assertions lists the assertions that the nodes have declared or reached, and the properties
 	// that the system has checked. It is called after Stop.
