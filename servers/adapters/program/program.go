@@ -129,6 +129,8 @@ type Pool struct {
 	mu sync.Mutex
 	// idle holds the workers of closed clients. They may still have an operation in progress.
 	idle []*worker
+	// hasResponded is set once any worker has responded to an operation.
+	hasResponded atomic.Bool
 }
 
 // Client returns a client of n that runs the given command, and starts it on first use. All calls
@@ -198,7 +200,7 @@ func (c *client) prepare(ctx context.Context) error {
 		if w.due.IsZero() {
 			return nil
 		}
-		_, err := w.await(ctx)
+		_, err := c.await(ctx)
 		stillWaiting := ctx.Err() != nil && !w.due.IsZero()
 		if !stillWaiting || time.Since(w.due) < lateMax {
 			return err
@@ -207,8 +209,8 @@ func (c *client) prepare(ctx context.Context) error {
 		w.replaced.Store(true)
 		_, stderr := w.Stop()
 		c.worker = nil
-		if w.lastID == 1 {
-			// The program has never responded, so a new process would not either.
+		if !c.pool.hasResponded.Load() {
+			// No process of the program has ever responded, so a new one would not either.
 			err := fmt.Errorf("client program did not respond to its first operation within %v after the timeout: "+
 				"it must start in that time, respect timeout_ms and flush stdout\nits stderr: %s",
 				lateMax, cmp.Or(stderr, "(empty)"))
@@ -217,6 +219,15 @@ func (c *client) prepare(ctx context.Context) error {
 		}
 	}
 	return c.startWorker(ctx)
+}
+
+// await waits for the response of c.worker.
+func (c *client) await(ctx context.Context) (response, error) {
+	r, err := c.worker.await(ctx)
+	if err == nil {
+		c.pool.hasResponded.Store(true)
+	}
+	return r, err
 }
 
 // startWorker starts a process of the program and sets c.worker. An error aborts the run.
@@ -262,7 +273,7 @@ func (c *client) do(ctx context.Context, op request) (response, error) {
 	// The write blocks if the program does not read. If it fails, read reports the exit.
 	go func() { _ = json.NewEncoder(w.Stdin).Encode(op) }()
 
-	r, err := w.await(ctx)
+	r, err := c.await(ctx)
 	c.redirected = r.Redirected
 	c.asked = cmp.Or(r.Asked, c.asked)
 	if err != nil {

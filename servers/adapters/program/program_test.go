@@ -199,6 +199,18 @@ func TestProcessThatNeverRespondsIsAnError(t *testing.T) {
 	require.ErrorContains(t, c.Put(expiringAt(t, past), "x", "b"), "did not respond to its first operation")
 }
 
+func TestSilentProcessOfAWorkingProgramIsReplaced(t *testing.T) {
+	testutil.OnlyLinux(t)
+	t.Parallel()
+	pool := new(program.Pool)
+	working := pool.Client(newNode(), shell(`read op; echo '{"id":1,"outcome":"ok"}'`))
+	require.NoError(t, working.Put(within(t, time.Minute), "x", "first"))
+	c := pool.Client(newNode(), shell(""))
+	past := time.Now().Add(-time.Hour)
+	require.ErrorContains(t, c.Put(expiringAt(t, past), "x", "a"), "no response")
+	require.NotContains(t, c.Put(expiringAt(t, past), "x", "b").Error(), "first operation")
+}
+
 // TestInvalidDeclarations is not parallel, because its processes could join the family of another
 // test's client; see sandbox.StartFamily.
 func TestInvalidDeclarations(t *testing.T) {
