@@ -80,6 +80,14 @@ func TestKindsOfExits(t *testing.T) {
 			crashed:  true,
 		},
 		{
+			name:     "failed assertion",
+			status:   "signal: aborted",
+			output:   "log.c:71: assertion failed in log_append()",
+			kind:     "panic: signal: aborted assertion failed in log_append()",
+			headline: "log.c:71",
+			crashed:  true,
+		},
+		{
 			name:     "fatal error of the server",
 			status:   "exit status 1",
 			output:   "fatal error: no peers",

@@ -178,8 +178,9 @@ const kindWordsMax = 10
 var (
 	// messagePattern captures the message of a structured log line.
 	messagePattern = regexp.MustCompile(`\bmsg"?[:=]"([^"]+)"`)
-	// wordPattern matches a plain word, as opposed to a number, a path, an address or an ID.
-	wordPattern = regexp.MustCompile(`^[A-Za-z']+[:,.]?$`)
+	// wordPattern matches a plain word or the name of a function, as opposed to a number, a path, an address
+	// or an ID. The failed assertions of a program in C often differ in nothing else.
+	wordPattern = regexp.MustCompile(`^[A-Za-z'_]+(\(\))?[:,.]?$`)
 )
 
 // PlainWords returns the part of a log line that is likely to be the same in each run.
