@@ -2,6 +2,7 @@ package harness
 
 import (
 	"encoding/json"
+	"path/filepath"
 	"slices"
 	"time"
 )
@@ -48,6 +49,16 @@ type BuildFile struct {
 	Needed bool `json:"needed,omitempty"`
 	// OfTest is set if the file is no executable of the system under test, such as Ordeal's own.
 	OfTest bool `json:"of_test,omitempty"`
+}
+
+// ChangedSince returns the base names of the files whose contents an earlier build does not have.
+func (b Build) ChangedSince(earlier Build) (names []string) {
+	for _, f := range b.Files {
+		if !slices.ContainsFunc(earlier.Files, func(old BuildFile) bool { return old.Hash == f.Hash }) {
+			names = append(names, filepath.Base(f.Path))
+		}
+	}
+	return names
 }
 
 // SameAs reports whether two builds are known, and have files with the same contents.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"ordeal/checker/report"
@@ -179,6 +180,9 @@ func (vf verifier) makeCaseLate(
 			return nil, err
 		}
 		defer func() { err = errors.Join(err, old.Close()) }()
+		if changed := vf.identifyBuild().ChangedSince(recorded.Build); len(changed) > 0 {
+			vf.Console.Line("changed since the failure: %s", strings.Join(changed, ", "))
+		}
 	}
 	vf.Console.Line("making a case of %s on the build that failed; this is done once, and may take minutes",
 		recorded.Title())

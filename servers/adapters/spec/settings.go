@@ -211,8 +211,7 @@ func (a *Adapter) tunablesOf(service string, settings servers.Settings) (all []s
 			t.Missing = bin + " lacks an adjustable constant " + s.Constant +
 				"; Ordeal must build it from source that declares the constant, and can use a variable in its place"
 		case s.Constant == "" && s.Flag != nil:
-			t.Missing = "the output of " + bin + " --help does not mention " + strings.Join(s.Flag, " or ") +
-				"; to pass it anyway, omit flag and use $" + strings.ToUpper(name) + " in start"
+			t.Missing = "the output of " + bin + " --help does not mention " + strings.Join(s.Flag, " or ")
 		}
 		if s.Needs != "" && !bytes.Contains(content, []byte(s.Needs)) {
 			t.Missing = bin + " does not contain " + s.Needs
