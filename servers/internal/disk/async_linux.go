@@ -41,7 +41,8 @@ const aioNote = "a process uses kernel AIO, whose requests never fail, and are d
 	"their file is submitted"
 
 // handleAIO records the requests of io_submit. Their completion is not intercepted, so a sync takes
-// effect when it is submitted. A slow disk delays that submission instead.
+// effect when it is submitted. A slow disk delays that submission instead. It does so despite
+// RWF_NOWAIT, because Linux refuses such a request only in its completion.
 func (s *supervisor) handleAIO(c *call) verdict {
 	const pointerSize = 8
 	v := passThrough
@@ -68,9 +69,6 @@ func (s *supervisor) handleAIO(c *call) verdict {
 			s.d.undo.recordSync(inodeOf(&st))
 		} else {
 			syncs = s.recordAIOWrite(c, &r, &st)
-		}
-		if syncs && r.Flags&unix.RWF_NOWAIT != 0 && s.d.delaysSyncs() {
-			return emulated(unix.EAGAIN) // the program repeats the request in a thread that may block
 		}
 		if syncs {
 			v = verdict{kind: actionDelayThenContinue}

@@ -52,36 +52,19 @@ func skipIfUnavailable(t *testing.T, nr uintptr) {
 	}
 }
 
-// newAIOContext returns a context for one request.
-func newAIOContext() (context uintptr) {
-	mustCall(unix.SYS_IO_SETUP, 1, uintptr(unsafe.Pointer(&context)))
-	return context
-}
-
-// submitAIO submits a request on f.
-func submitAIO(context uintptr, f *os.File, r aioRequest) error {
-	r.FD = uint32(f.Fd())
-	requests := []*aioRequest{&r}
-	for {
-		_, _, errno := unix.Syscall(unix.SYS_IO_SUBMIT, context, 1, uintptr(unsafe.Pointer(&requests[0])))
-		if errno == 0 {
-			return nil
-		} else if errno != unix.EINTR {
-			return errno
-		}
-	}
-}
-
 // runAIO performs an AIO request on f with text in an aligned buffer, and returns its result.
 func runAIO(f *os.File, r aioRequest, text string) int64 {
+	r.FD = uint32(f.Fd())
 	if text != "" {
 		buffer := checked(unix.Mmap(-1, 0, len(text), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON))
 		copy(buffer, text)
 		r.Buffer = uint64(uintptr(unsafe.Pointer(&buffer[0])))
 		r.Count = uint64(len(text))
 	}
-	context := newAIOContext()
-	must(submitAIO(context, f, r))
+	var context uintptr
+	mustCall(unix.SYS_IO_SETUP, 1, uintptr(unsafe.Pointer(&context)))
+	requests := []*aioRequest{&r}
+	mustCall(unix.SYS_IO_SUBMIT, context, 1, uintptr(unsafe.Pointer(&requests[0])))
 	var event [4]int64 // struct io_event
 	mustCall(unix.SYS_IO_GETEVENTS, context, 1, 1, uintptr(unsafe.Pointer(&event)))
 	runtime.KeepAlive(f)

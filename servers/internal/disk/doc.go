@@ -19,8 +19,7 @@
 //     lowered open-file limit, or from more than 4096 open data files. A mapping does not count if
 //     it is gone at the next sync of its file.
 //   - Kernel AIO is tracked, but is never failed or trapped. A slow disk delays the submission of its
-//     syncs, or refuses it if it must not block. A file keeps all writes once AIO has written it
-//     synchronously.
+//     syncs. A file keeps all writes once AIO has written it synchronously.
 //   - All changes are kept once io_uring may change or sync a file, a descriptor with O_DSYNC is
 //     not intercepted, or a process cannot be inspected. A ring without a polling thread has no
 //     effect while it is idle, or only reads files and serves sockets.

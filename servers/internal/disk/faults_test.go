@@ -45,8 +45,6 @@ func init() {
 				err = f.Sync()
 			case "aio":
 				runAIO(f, aioRequest{Opcode: aioWrite, Flags: unix.RWF_DSYNC}, text)
-			case "aio-nowait":
-				err = submitAIO(newAIOContext(), f, aioRequest{Opcode: aioWrite, Flags: unix.RWF_DSYNC | unix.RWF_NOWAIT})
 			}
 			var e unix.Errno
 			errors.As(err, &e)
@@ -97,8 +95,6 @@ func TestSlowDiskDelaysAIO(t *testing.T) {
 	d.Inject(world.DiskFault{Slow: syncDelay})
 	p.send("aio", "D")
 	require.GreaterOrEqual(t, p.expect("aio", 0), syncDelay)
-	p.send("aio-nowait", "-")
-	p.expect("aio-nowait", unix.EAGAIN)
 	require.EqualValues(t, 1, heal(d))
 }
 

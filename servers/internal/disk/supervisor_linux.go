@@ -103,10 +103,11 @@ func (s *supervisor) handle(c call) {
 	}
 	v := s.decide(&c)
 	if v.kind == actionSync || v.kind == actionSyncThenContinue || v.kind == actionDelayThenContinue {
-		if d.fault.Slow > 0 || d.fault.Stalls {
+		isFaulty := d.fault.Slow > 0 || d.fault.Stalls
+		if isFaulty {
 			d.affectedCalls++
 		}
-		if d.delaysSyncs() {
+		if isFaulty || d.slowness > 0 {
 			go s.delaySync(c, v)
 			v.kind = actionResponded
 		} else {
@@ -116,9 +117,6 @@ func (s *supervisor) handle(c call) {
 	d.mu.Unlock()
 	s.send(&c, v)
 }
-
-// delaysSyncs reports whether a sync takes any time. d.mu must be held.
-func (d *Disk) delaysSyncs() bool { return d.fault.Slow > 0 || d.fault.Stalls || d.slowness > 0 }
 
 // send sends the response of a verdict, if it has one.
 func (s *supervisor) send(c *call, v verdict) {
