@@ -69,7 +69,9 @@ func (s scope) printedVersion() (string, error) {
 	cmd.WaitDelay = time.Second
 	out, err := cmd.CombinedOutput()
 	first, _, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
-	if err != nil {
+	if ctx.Err() != nil {
+		return "", fmt.Errorf("the command of the key version did not finish within %v", helpTimeout)
+	} else if err != nil {
 		return "", fmt.Errorf("the key version needs a command that prints the version: %w: %s", err, first)
 	}
 	return cmp.Or(string(versionPattern.Find(out)), first), nil

@@ -105,7 +105,7 @@ func (d declaredShards) Sharding() (s servers.Sharding) {
 		s.Replicas = l.Replicas
 		s.SlotOf = nil
 		if hash := hashes[l.Hash]; hash != nil {
-			s.SlotOf = func(key string) int { return int(hash(key) % uint32(l.Slots)) }
+			s.SlotOf = func(key string) int { return int(hash(d.a.protocol.serverKey(key)) % uint32(l.Slots)) }
 		}
 	}
 
@@ -218,7 +218,8 @@ var keyEncodings = map[string]keyEncoding{
 	"memcomparable-hex": {encode: encodeMemcomparable, decode: decodeMemcomparable},
 }
 
-// keyEncoding returns the encoding that the key keys selects for the run of the scope's node.
+// keyEncoding returns the encoding that the key keys selects for the run of the scope's node. It
+// includes the escapes of the client.
 func (s scope) keyEncoding() (keyEncoding, error) {
 	name := "text"
 	if s.file.Shards != nil {
@@ -228,7 +229,13 @@ func (s scope) keyEncoding() (keyEncoding, error) {
 	if !ok {
 		return encoding, fmt.Errorf("keys: unknown encoding %q %s", name, suggestKey(name, keyEncodings))
 	}
-	return encoding, nil
+	return keyEncoding{
+		encode: func(key []byte) string { return encoding.encode([]byte(s.protocol.serverKey(string(key)))) },
+		decode: func(text string) ([]byte, error) {
+			key, err := encoding.decode(text)
+			return []byte(s.protocol.workloadKey(string(key))), err
+		},
+	}, nil
 }
 
 // The memcomparable encoding divides a key into groups, and pads the last with at least one zero. A marker

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -53,6 +54,23 @@ func TestFieldsOfShards(t *testing.T) {
 		{"id": 1, "from": "6b", "peers": [{"store": "s0"}, {"store": "s1"}], "leader": null, "e": {"c": 4, "v": 5}}]}}`)
 	require.NoError(t, err)
 	require.Equal(t, []servers.Shard{{ID: "1", Start: "k", Replicas: nodes, Epoch: []uint64{4, 5}}}, all)
+}
+
+func TestShardsHaveTheKeysThatTheServerSees(t *testing.T) {
+	t.Parallel()
+	a, err := load(t, minimalFile+"shards: {run: x, slots: 1000, hash: crc32}")
+	require.NoError(t, err)
+	shards, _ := servers.As[servers.Shards](a)
+	want := shards.Sharding().SlotOf("KEY")
+	a.protocol = a.protocol.Escaping(strings.ToUpper, strings.ToLower)
+	require.Equal(t, want, shards.Sharding().SlotOf("key"))
+
+	encoding, err := a.newScope(a.exampleOf(servers.Server)).keyEncoding()
+	require.NoError(t, err)
+	require.Equal(t, "KEY", encoding.encode([]byte("key")))
+	bound, err := encoding.decode("KEY")
+	require.NoError(t, err)
+	require.Equal(t, "key", string(bound))
 }
 
 func TestMalformedListOfShards(t *testing.T) {
