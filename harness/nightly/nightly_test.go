@@ -202,6 +202,16 @@ func TestOneRunOfEachKindIsKept(t *testing.T) {
 	}
 }
 
+func TestFailuresInRealTimeKeepTheirRuns(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, map[uint64]string{101: "stale read", 104: "stale read"})
+	s.wall = true
+	s.main(cli.ExitFail, "-seeds=8")
+	kept, err := fs.Glob(os.DirFS(s.dir), "shard-0/runs/*")
+	require.NoError(t, err)
+	require.Equal(t, []string{"shard-0/runs/register-101", "shard-0/runs/register-104"}, kept)
+}
+
 func TestSearchFlagsApply(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{102: "stale read"})
