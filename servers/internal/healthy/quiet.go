@@ -35,7 +35,7 @@ var (
 	validityProperty = checker.Property{
 		Title:  "valid operation failed",
 		Stalls: true,
-		Text:   "An operation that is declared valid succeeds while a quorum is healthy.",
+		Text:   "A replacement of a member, or an operation that is declared valid, succeeds while a quorum is healthy.",
 	}
 )
 

@@ -80,6 +80,14 @@ func TestKindsOfExits(t *testing.T) {
 			crashed:  true,
 		},
 		{
+			name:     "backtrace of the C library",
+			status:   "signal: segmentation fault",
+			output:   "serving on port 7000\ndb(+0x2ae1) [0x56336ae1]",
+			kind:     "panic: signal: segmentation fault",
+			headline: "serving on port 7000",
+			crashed:  true,
+		},
+		{
 			name:     "failed assertion",
 			status:   "signal: aborted",
 			output:   "log.c:71: assertion failed in log_append()",

@@ -58,8 +58,9 @@ var lineScores = []struct {
 	// Warnings, shutdown messages and stack frames do not name a cause.
 	{points: -3, pattern: regexp.MustCompile(`(?i)\b(warn|warning|info|note|debug)\b|aborting|exiting|shutting down`)},
 	{
-		points:  stackFramePoints,
-		pattern: regexp.MustCompile(`^at \S+\(|^\.\.\. \d+ |^goroutine \d|\.go:\d+ \+0x|^[\w./*()-]+\(.*\)$`),
+		points: stackFramePoints,
+		pattern: regexp.MustCompile(`^at \S+\(|^\.\.\. \d+ |^goroutine \d|\.go:\d+ \+0x|^[\w./*()-]+\(.*\)$|` +
+			`\) ?\[0x[0-9a-f]+\]$`),
 	},
 }
 
