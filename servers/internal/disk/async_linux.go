@@ -65,6 +65,7 @@ func (s *supervisor) handleAIO(c *call) verdict {
 			return verdict{kind: actionHang}
 		}
 		s.d.addNote(aioNote)
+		s.reconsiderMapping(c, inodeOf(&st))
 		if syncs {
 			s.d.undo.recordSync(inodeOf(&st))
 		} else {

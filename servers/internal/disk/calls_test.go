@@ -159,8 +159,8 @@ var fileCases = []callCase{
 	}},
 	{name: "brief mapping", left: "f=old", do: func() {
 		f := createUnsynced("f", "old")
-		must(unix.Munmap(checked(unix.Mmap(fdOf(f), 0, 3, unix.PROT_WRITE, unix.MAP_SHARED))))
 		must(f.Sync())
+		must(unix.Munmap(checked(unix.Mmap(fdOf(f), 0, 3, unix.PROT_WRITE, unix.MAP_SHARED))))
 		write(f, "lost")
 	}},
 	{name: "lasting mapping", left: "f=oldkept", note: "mmap", do: func() {

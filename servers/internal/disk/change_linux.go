@@ -54,6 +54,7 @@ func (s *supervisor) handleWrite(c *call, fd uint32) verdict {
 		s.checkAccess(c)
 		return passThrough // the kernel will reject it
 	}
+	s.reconsiderMapping(c, inodeOf(&st))
 	if d.fault.Unreadable { // reads are not intercepted, so writes fail instead
 		d.affectedCalls++
 		return emulated(unix.EIO)

@@ -17,7 +17,7 @@
 //   - A file keeps all writes once it has a writable shared mapping, or a descriptor that the
 //     filter does not intercept. Such a descriptor results from dup2 to a number above 2, from a
 //     lowered open-file limit, or from more than 4096 open data files. A mapping does not count if
-//     it is gone at the next sync of its file.
+//     it is gone at the next write or sync of its file.
 //   - Kernel AIO is tracked, but is never failed or trapped. A slow disk delays the submission of its
 //     syncs. A file keeps all writes once AIO has written it synchronously.
 //   - All changes are kept once io_uring may change or sync a file, a descriptor with O_DSYNC is

@@ -14,8 +14,8 @@ import (
 )
 
 // Writes through a shared mapping cannot be intercepted, so a file is not tracked while it has a writable
-// one. Some libraries map a file only for a moment, to learn what kind of device holds it. The next sync of
-// the file therefore decides whether it stays untracked. The functions in this file require d.mu.
+// one. Some libraries map a file only for a moment, to learn what kind of device holds it. The next write or
+// sync of the file therefore decides whether it stays untracked. The functions in this file require d.mu.
 
 // handleMmap records a shared mapping.
 func (s *supervisor) handleMmap(c *call, fd uint32) {
@@ -38,8 +38,8 @@ func (s *supervisor) handleMmap(c *call, fd uint32) {
 	}
 }
 
-// reconsiderMapping is called at each sync of a file. If the file has been mapped since its last sync, and
-// the caller has no such mapping anymore, it is tracked again.
+// reconsiderMapping is called before each write and sync of a file. If the file has been mapped since the last
+// of those, and the caller has no such mapping anymore, it is tracked again.
 func (s *supervisor) reconsiderMapping(c *call, id inode) {
 	undo := &s.d.undo
 	path, isNew := undo.newlyMapped[id]
@@ -59,7 +59,7 @@ func (s *supervisor) reconsiderMapping(c *call, id inode) {
 // mappedReason is the reason for which a mapped file is not tracked.
 const mappedReason = "has a writable memory mapping (mmap)"
 
-// noteMappings adds the notes for the mapped files that have not been synced since.
+// noteMappings adds the notes for the mapped files that have had no write or sync since.
 func (d *Disk) noteMappings() {
 	for _, path := range d.undo.newlyMapped {
 		d.noteUntracked(path, mappedReason)

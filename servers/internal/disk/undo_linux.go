@@ -50,7 +50,7 @@ type undoLog struct {
 	// untracked is the set of files whose content is always considered durable.
 	untracked map[inode]bool
 	// newlyMapped holds the paths of those untracked files whose only reason is a writable mapping, until
-	// their next sync.
+	// their next write or sync.
 	newlyMapped map[inode]string
 	// copies holds the files that restoreFile has copied, by their old inodes, during a revert.
 	copies map[inode]*os.File
