@@ -2,6 +2,7 @@ package harness
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"ordeal/internal/xslices"
@@ -36,6 +37,8 @@ type rotation struct {
 	sendsAllKinds bool
 	// unserved describes the first voter that has not served, or is "".
 	unserved string
+	// refused describes the first voter that has not even been seen to lead, or is "".
+	refused string
 }
 
 // rotateLeaders performs the step leader-rotation. A correct system may refuse to let a node lead, as
@@ -60,8 +63,12 @@ func (p *player) rotateLeaders(step *StepRun) error {
 	if ro.unserved == "" {
 		return nil
 	}
-	if len(regions) == 1 { // with several, a balancer often takes a leadership away
-		p.verdict.warn("the step " + RotationStepName + " is incomplete: " + ro.unserved)
+	const incomplete = "the step " + RotationStepName + " is incomplete: "
+	switch {
+	case len(regions) == 1: // with several, a balancer often takes a leadership away
+		p.verdict.warn(incomplete + ro.unserved)
+	case ro.refused != "" && p.extension.Monitor == nil: // a Monitor checks each transfer itself
+		p.verdict.warn(incomplete + ro.refused)
 	}
 	return Inapplicable(ro.unserved)
 }
@@ -70,11 +77,11 @@ func (p *player) rotateLeaders(step *StepRun) error {
 // meanwhile.
 func (ro *rotation) rotateRegion(key []byte) error {
 	in := ro.step.Injector()
-	var served, missing []world.NodeID
+	var led, served, missing []world.NodeID
+	var region target.Region
 	turns := map[world.NodeID]int{}
 	for range turnsPerRegion {
 		var voter world.NodeID
-		var region target.Region
 		err := ro.step.call(func(p world.Proc) {
 			region = in.RegionAt(key)
 			missing = xslices.Difference(in.RunningVoters(region), served)
@@ -89,6 +96,7 @@ func (ro *rotation) rotateRegion(key []byte) error {
 			break
 		}
 		turns[voter]++
+		led = append(led, region.Leader)
 		// The requests follow even a failed transfer, because a broken leader may be its cause.
 		hasServed, err := ro.demandService(region)
 		if err != nil {
@@ -100,6 +108,10 @@ func (ro *rotation) rotateRegion(key []byte) error {
 	}
 	if len(missing) > 0 && ro.unserved == "" {
 		ro.unserved = nemesis.NameOf(ro.env.target, missing[0]) + " has not led for long enough to serve the keys"
+	}
+	if neverLed := xslices.Difference(missing, led); len(neverLed) > 0 && ro.refused == "" {
+		name := nemesis.NameOf(ro.env.target, neverLed[0])
+		ro.refused = fmt.Sprintf("no transfer has made %s the leader of region %d", name, region.ID)
 	}
 	return nil
 }
