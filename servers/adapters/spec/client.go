@@ -35,8 +35,8 @@ type Protocol struct {
 	defaults string
 	// variables holds the variables that the protocol adds to templates, by name.
 	variables map[string]func(*servers.Node) (string, error)
-	// escape and unescape are the arguments of Escaping, or nil.
-	escape, unescape func(key string) string
+	// escape is the argument of Escaping, or nil.
+	escape func(key string) string
 }
 
 // NewProtocol returns the protocol with the given name and constructor, which must not perform I/O.
@@ -79,28 +79,19 @@ func (p Protocol) Verbatim(keys ...string) Protocol {
 	return p
 }
 
-// Escaping returns p for a client that sends each key as escape returns it. unescape reverses that. The
-// slots, the bounds and the split keys of shards then refer to the keys that the server sees.
-func (p Protocol) Escaping(escape, unescape func(key string) string) Protocol {
-	p.escape, p.unescape = escape, unescape
+// Escaping returns p for a client that sends each key as escape returns it. The slot of a key is then that
+// of its escaped form. The bounds of ranges are not converted, because escapes may change their order.
+func (p Protocol) Escaping(escape func(key string) string) Protocol {
+	p.escape = escape
 	return p
 }
 
-// serverKey returns a workload's key as the server receives it. The empty key, which is a bound of the key
-// space, stays empty.
+// serverKey returns a workload's key as the server receives it. "" stands for no key, and stays empty.
 func (p Protocol) serverKey(key string) string {
 	if p.escape == nil || key == "" {
 		return key
 	}
 	return p.escape(key)
-}
-
-// workloadKey reverses serverKey.
-func (p Protocol) workloadKey(key string) string {
-	if p.unescape == nil {
-		return key
-	}
-	return p.unescape(key)
 }
 
 // Uses reports whether the file selects the given protocol.

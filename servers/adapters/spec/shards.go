@@ -218,8 +218,7 @@ var keyEncodings = map[string]keyEncoding{
 	"memcomparable-hex": {encode: encodeMemcomparable, decode: decodeMemcomparable},
 }
 
-// keyEncoding returns the encoding that the key keys selects for the run of the scope's node. It
-// includes the escapes of the client.
+// keyEncoding returns the encoding that the key keys selects for the run of the scope's node.
 func (s scope) keyEncoding() (keyEncoding, error) {
 	name := "text"
 	if s.file.Shards != nil {
@@ -229,13 +228,7 @@ func (s scope) keyEncoding() (keyEncoding, error) {
 	if !ok {
 		return encoding, fmt.Errorf("keys: unknown encoding %q %s", name, suggestKey(name, keyEncodings))
 	}
-	return keyEncoding{
-		encode: func(key []byte) string { return encoding.encode([]byte(s.protocol.serverKey(string(key)))) },
-		decode: func(text string) ([]byte, error) {
-			key, err := encoding.decode(text)
-			return []byte(s.protocol.workloadKey(string(key))), err
-		},
-	}, nil
+	return encoding, nil
 }
 
 // The memcomparable encoding divides a key into groups, and pads the last with at least one zero. A marker

@@ -133,11 +133,14 @@ func (s scope) changeVariables(c servers.ShardChange) map[string]string {
 	if c.Role == servers.RepairShards {
 		return nil
 	}
+	hasSlots := declaredShards{s.Adapter}.Sharding().Slots > 0
+	if hasSlots {
+		c.Key = s.protocol.serverKey(c.Key) // so that the server finds it in c.Slot
+	}
 	all := map[string]string{"SHARD": c.Shard.ID, "KEY": c.Key}
 	if encoding, err := s.keyEncoding(); err == nil { // ListShards reports the error
 		all["KEY"] = encoding.encode([]byte(c.Key))
 	}
-	hasSlots := declaredShards{s.Adapter}.Sharding().Slots > 0
 	if hasSlots {
 		all["SLOT"] = strconv.Itoa(c.Slot)
 	}

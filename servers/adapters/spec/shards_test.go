@@ -56,21 +56,17 @@ func TestFieldsOfShards(t *testing.T) {
 	require.Equal(t, []servers.Shard{{ID: "1", Start: "k", Replicas: nodes, Epoch: []uint64{4, 5}}}, all)
 }
 
-func TestShardsHaveTheKeysThatTheServerSees(t *testing.T) {
+func TestSlotsHaveTheKeysThatTheServerSees(t *testing.T) {
 	t.Parallel()
 	a, err := load(t, minimalFile+"shards: {run: x, slots: 1000, hash: crc32}")
 	require.NoError(t, err)
 	shards, _ := servers.As[servers.Shards](a)
 	want := shards.Sharding().SlotOf("KEY")
-	a.protocol = a.protocol.Escaping(strings.ToUpper, strings.ToLower)
+	a.protocol = a.protocol.Escaping(strings.ToUpper)
 	require.Equal(t, want, shards.Sharding().SlotOf("key"))
 
-	encoding, err := a.newScope(a.exampleOf(servers.Server)).keyEncoding()
-	require.NoError(t, err)
-	require.Equal(t, "KEY", encoding.encode([]byte("key")))
-	bound, err := encoding.decode("KEY")
-	require.NoError(t, err)
-	require.Equal(t, "key", string(bound))
+	change := servers.ShardChange{Role: servers.SplitShard, Key: "key"}
+	require.Equal(t, "KEY", a.newScope(a.exampleOf(servers.Server)).changeVariables(change)["KEY"])
 }
 
 func TestMalformedListOfShards(t *testing.T) {

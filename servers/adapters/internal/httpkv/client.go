@@ -54,7 +54,7 @@ type client struct {
 }
 
 // Protocol is the client of [NewClient] for an ordeal.yaml, whose keys are those of [Templates].
-var Protocol = spec.NewProtocol("http", NewClient).Verbatim().Escaping(encode, decode)
+var Protocol = spec.NewProtocol("http", NewClient).Verbatim().Escaping(encode)
 
 // NewClient returns a client of the server at addr (host:port), which must not require TLS. The
 // client connects on its first call and after any failure. It is not safe for concurrent use.
