@@ -153,6 +153,9 @@ func (cr *controlRuns) test(ctx context.Context, s *Summary, f known.Failure) (*
 func (cr *controlRuns) perform(ctx context.Context, s *Summary, flag string, o nemesis.Omission) (*Summary, error) {
 	c := s.Config.WithoutFiles()
 	c.Prevention = cmp.Or(flag, c.Prevention)
+	if c.CutAt == CutAtFailure {
+		c.CutAt = 0 // another failure must not end the run before this one can recur
+	}
 	if c.Wall && c.Prevention != "" {
 		return nil, Inapplicable("a run in real time cannot change its flags")
 	}

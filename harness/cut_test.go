@@ -1,6 +1,7 @@
 package harness_test
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -85,40 +86,64 @@ func TestWorkAfterViolationIsBounded(t *testing.T) {
 	require.Less(t, s.VirtualS, 1.0)
 }
 
-func TestRunChoosesItsCut(t *testing.T) {
-	t.Parallel()
-	c := harness.Config{System: toy{}, Seed: 2, Schedule: "+1s for 0.1s kill all", Duration: 10 * time.Second}
-	c.CutAt = harness.CutAtFailure
-	cut, trace := runWithTrace(t, c)
-	require.Equal(t, checker.FAIL, cut.Verdict)
-	require.Less(t, cut.VirtualS, 5.0)
-	require.Greater(t, cut.Config.CutAt, cut.Times.Failure)
-
-	replayed, replayedTrace := runWithTrace(t, cut.Config)
-	require.True(t, replayed.Reproduces(cut))
-	require.Equal(t, trace, replayedTrace)
+// inventing is a toy whose reads return a value that no client has written, from a given time on.
+type inventing struct {
+	toy
+	from time.Duration
 }
 
-func TestRunIsNotCutWithoutANewFailure(t *testing.T) {
+func (s inventing) Client(p world.Proc, i int) workloads.KV {
+	return inventingClient{KV: s.toy.Client(p, i), proc: p, from: world.Time(s.from)}
+}
+
+type inventingClient struct {
+	workloads.KV
+	proc world.Proc
+	from world.Time
+}
+
+func (c inventingClient) Get(ctx context.Context, key string) (workloads.Value, error) {
+	value, err := c.KV.Get(ctx, key)
+	if c.proc.Now() >= c.from {
+		value = workloads.Some("invented")
+	}
+	return value, err
+}
+
+// confessing is an inventing toy that documents all of its failures.
+type confessing struct{ inventing }
+
+func (confessing) Documented(known.Circumstances) *known.Excuse {
+	return &known.Excuse{Name: "values are invented"}
+}
+
+func TestRunChoosesItsCut(t *testing.T) {
+	t.Parallel()
+	c := harness.Config{System: inventing{from: time.Second}, Nemesis: "none", CutAt: harness.CutAtFailure}
+	cut, trace := runWithTrace(t, c)
+	require.Equal(t, checker.FAIL, cut.Verdict)
+	require.Less(t, cut.VirtualS, harness.DefaultDuration.Seconds()/2)
+
+	_, replayedTrace := runWithTrace(t, cut.Config)
+	require.True(t, trace == replayedTrace)
+
+	cut.Config.System, cut.Config.Duration = toy{}, 4*time.Second
+	fixed, _ := runWithTrace(t, cut.Config)
+	require.Equal(t, checker.OK, fixed.Verdict)
+}
+
+func TestRunIsCutOnlyForACertainNewFailure(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]harness.Config{
-		"no violation":       {System: toy{}, Nemesis: "none"},
-		"documented failure": {System: forgetful{}, Schedule: "+1s for 0.1s kill all"},
-		"end of the load":    {System: toy{}, Schedule: "+2.5s for 0.1s kill all"},
+		"documented failure": {System: confessing{inventing{from: time.Second}}, Nemesis: "none"},
+		"end of the load":    {System: inventing{from: 2500 * time.Millisecond}, Nemesis: "none"},
+		"lost write":         {System: toy{}, Workload: "append", Schedule: "+1s for 0.1s kill all"},
 	} {
 		c.Seed, c.Duration = 2, 3500*time.Millisecond
 		whole, wholeTrace := runWithTrace(t, c)
+		require.Equal(t, checker.FAIL, whole.Verdict, name)
 		c.CutAt = harness.CutAtFailure
-		s, trace := runWithTrace(t, c)
-		require.Equal(t, whole.Verdict, s.Verdict, name)
-		require.Zero(t, s.Config.CutAt, name)
+		_, trace := runWithTrace(t, c)
 		require.True(t, wholeTrace == trace, name)
 	}
-}
-
-// forgetful is a toy that documents all of its failures.
-type forgetful struct{ toy }
-
-func (forgetful) Documented(known.Circumstances) *known.Excuse {
-	return &known.Excuse{Name: "data is only in memory"}
 }

@@ -1,7 +1,6 @@
 package harness
 
 import (
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -20,12 +19,13 @@ import (
 // checked like any other that was cut.
 
 // CutAtFailure is the value of Config.CutAt that lets the run choose the time. It is cut shortly after
-// a violation under load that the system does not document, and otherwise not at all. The Runner
-// replaces the value by the chosen time, or by 0.
+// a violation under load that the system does not document, and otherwise not at all. A replay chooses the
+// same time, and a build without the bug completes the run. The value is a time that no run reaches, and that
+// JSON does not round.
 //
 // The run does not consult Config.Known, whose rules may need evidence from the end of a run. A run to
 // which a rule can apply must therefore not have this value.
-const CutAtFailure world.Time = math.MaxInt64
+const CutAtFailure world.Time = 1 << 53
 
 // The time between two early checks is the time of the load so far divided by earlyCheckDivisor, but at
 // least earlyCheckIntervalMin. Together, they then cost at most about four checks of the whole history.
@@ -79,7 +79,7 @@ func (p *player) checkEarly() {
 	}
 
 	triage := p.results().newTriage()
-	justifiesCut := func(v checker.Violation) bool { return known.IsDiagnosed(v) && triage.IsNew(v) }
+	justifiesCut := func(v checker.Violation) bool { return known.HasFinalName(v) && triage.IsNew(v) }
 	if !slices.ContainsFunc(violations, justifiesCut) {
 		return
 	}

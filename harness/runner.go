@@ -141,9 +141,6 @@ func (r Runner) execute(ctx context.Context, c Config) (*Summary, error) {
 // c.Out unless that is "". Run calls it for every run.
 func (r Runner) Record(c Config, s *Summary) error {
 	s.Config = c
-	if c.CutAt == CutAtFailure {
-		s.Config.CutAt = s.Times.Cut
-	}
 	s.Config.Inspection = nil // runs that are derived from this one must not repeat it
 	s.System = c.Subject
 	s.Workload = c.Workload

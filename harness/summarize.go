@@ -84,15 +84,11 @@ func (res *results) summary() *Summary {
 
 // times returns Summary.Times.
 func (res *results) times() Times {
-	times := Times{
+	return Times{
 		FaultsStart: res.record.faultsStart,
 		FaultsEnd:   res.record.faultsEnd,
 		Failure:     res.triage.FailureTime(),
 	}
-	if res.env.cutAt != res.cfg.CutAt {
-		times.Cut = res.env.cutAt
-	}
-	return times
 }
 
 // newTriage returns the triage of the run so far, before its violations are sorted.

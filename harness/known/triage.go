@@ -278,10 +278,10 @@ func (f *Failure) addSuggestion(c Circumstances) {
 // counterexample. Neither a rule nor an excuse can identify its anomaly.
 func IsUndiagnosed(v checker.Violation) bool { return v.Workload != "" && len(v.Ops) == 0 }
 
-// IsDiagnosed reports whether the name of v is final. Later reads can still show whether an anomaly
-// with an open cause is a lost write.
-func IsDiagnosed(v checker.Violation) bool {
-	return !IsUndiagnosed(v) && v.Anomaly != anomaly.LostOrStale
+// HasFinalName reports whether the rest of a run cannot change the name of v. Only the final reads
+// distinguish a lost write from a stale read.
+func HasFinalName(v checker.Violation) bool {
+	return !IsUndiagnosed(v) && v.Anomaly != anomaly.LostWrite && v.Anomaly != anomaly.LostOrStale
 }
 
 // AppendDistinct appends each of the candidates that has a failure or a rule of its own.
