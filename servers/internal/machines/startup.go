@@ -139,10 +139,10 @@ func (u *Startup) noteRejection() {
 	u.acceptsRejections.Store(time.Since(u.partlyReadyAt) >= u.cluster.params.StartTimeout/2)
 }
 
-// probe returns nil if a node is ready.
-func (u *Startup) probe(m *Machine) error {
+// probe returns nil if a node is ready. timeout applies to each request.
+func (u *Startup) probe(m *Machine, timeout time.Duration) error {
 	try := func(m *Machine) error {
-		return wait.WithTimeout(u.probeTimeout(), func(ctx context.Context) error {
+		return wait.WithTimeout(timeout, func(ctx context.Context) error {
 			return probeReady(ctx, u.cluster.cfg.Adapter, m.Node)
 		})
 	}
@@ -180,7 +180,7 @@ func (m *Machine) CheckServing() error {
 	after := m.Exits()
 	after.consecutive = 0
 	began := time.Now()
-	if err := s.Startup.probe(m); err != nil {
+	if err := s.Startup.probe(m, s.Startup.probeTimeout()); err != nil {
 		return err
 	}
 	if !s.ready.Load() && time.Since(began) > queryTimeout {
@@ -195,6 +195,18 @@ func (m *Machine) CheckServing() error {
 		s.rollout.noteServing(m)
 	}
 	return nil
+}
+
+// servesUnderLoad reports whether the node is ready. A server may respond more slowly to a probe while its
+// clients are running, so one that has timed out is repeated with the timeout of a request.
+func (m *Machine) servesUnderLoad() bool {
+	u, timeout := m.cluster.Startup, m.cluster.cfg.Timeout
+	began := time.Now()
+	if m.CheckServing() == nil {
+		return true
+	}
+	wasImpatient := time.Since(began) >= u.probeTimeout() && u.probeTimeout() < timeout
+	return wasImpatient && u.probe(m, timeout) == nil
 }
 
 // probeTimeout returns the timeout of a readiness probe. It is that of a request if the server may be

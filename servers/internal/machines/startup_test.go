@@ -111,3 +111,31 @@ func TestStartAdvice(t *testing.T) {
 		"\nthe server rejects its options; correct them in start, files or -args", advice)
 	require.True(t, isMistake)
 }
+
+// slowSystem is a system whose probes take a given time.
+type slowSystem struct {
+	fake.Counter
+	delay time.Duration
+}
+
+func (s *slowSystem) Ready(ctx context.Context, _ *servers.Node) error {
+	select {
+	case <-time.After(s.delay):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func TestNodeServesIfItRespondsWithinTheTimeoutOfARequest(t *testing.T) {
+	t.Parallel()
+	for delay, want := range map[time.Duration]bool{2 * queryTimeout: true, 5 * queryTimeout: false} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := Config{Adapter: &slowSystem{delay: delay}, Nodes: 1, Timeout: 4 * queryTimeout, WrapBackend: fake.Idle}
+			s := prepare(t, cfg, fake.Clock())
+			s.ready.Store(true)
+			require.NoError(t, s.Start())
+			require.Equal(t, want, s.processes.Serves(nil, 1), delay)
+		})
+	}
+}

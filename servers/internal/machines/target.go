@@ -228,7 +228,7 @@ func (s *processes) Exited() (ids []world.NodeID) {
 
 // Serves implements target.Processes.
 func (s *processes) Serves(_ world.Proc, id world.NodeID) bool {
-	return s.cluster.node(id).CheckServing() == nil
+	return s.cluster.node(id).servesUnderLoad()
 }
 
 // Pause implements target.Pauses.
