@@ -127,7 +127,7 @@ func (e *environment) start(system System) error {
 		e.procClients = &procClients{spawn: spawn}
 		e.target = target.With(e.target, e.procClients)
 	} else if isSimulated := target.TraitsOf(e.target).ManyRuns; !isSimulated {
-		e.measureStalls()
+		e.measureStalls(system)
 	}
 	e.table = nemesis.NewTable(e.target, e.Now)
 	e.table.Go = spawn

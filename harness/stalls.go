@@ -49,9 +49,18 @@ type stallMeter struct {
 	stalls []stall
 }
 
+// processRunner is implemented by a System whose nodes may be processes of this machine.
+type processRunner interface {
+	// RunsProcesses reports whether they are. Only then does the machine's load excuse them.
+	RunsProcesses() bool
+}
+
 // measureStalls starts the environment's stallMeter, which runs until the environment is closed.
-func (e *environment) measureStalls() {
-	meter := &stallMeter{now: e.Now, load: machineLoad, last: e.Now()}
+func (e *environment) measureStalls(system System) {
+	meter := &stallMeter{now: e.Now, load: func() int { return 0 }, last: e.Now()}
+	if runner, ok := system.(processRunner); ok && runner.RunsProcesses() {
+		meter.load = machineLoad
+	}
 	e.stallMeter = meter
 	e.GoBlocking(e.nodes.Helper, "stalls", func(p world.Proc) {
 		for {

@@ -109,6 +109,9 @@ func (s *Cluster) adapterCapabilities() (parts []any) {
 	return parts
 }
 
+// RunsProcesses reports whether the nodes are real processes, which compete for the machine's processors.
+func (s *Cluster) RunsProcesses() bool { return s.cfg.Simulation == nil && s.cfg.WrapBackend == nil }
+
 // SetTraits implements target.Described.
 func (s *Cluster) SetTraits(t *target.Traits) {
 	t.Election = s.cfg.ElectionTime()
