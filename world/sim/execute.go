@@ -26,7 +26,11 @@ func (w *World) Execute(id world.NodeID, f func()) {
 // executeOrCrash is like Execute, and returns the crash if a failpoint or its disk stops the node.
 func (w *World) executeOrCrash(n *node, f func()) (crash *world.Crash) {
 	w.Execute(n.id, func() {
-		defer func() { crash = n.crashFromPanic(recover()) }()
+		defer func() {
+			w.unwinding = true // remains set if crashFromPanic panics again
+			crash = n.crashFromPanic(recover())
+			w.unwinding = false
+		}()
 		f()
 	})
 	return crash

@@ -215,14 +215,10 @@ func (w *World) boot(n *node) error {
 	}
 	w.stepping = n
 	w.steppingActor = 0
-	// If Boot panics, w.stepping stays set for DumpState; see World.unwinding.
-	returned := false
-	defer func() { w.unwinding = !returned }()
 	var impls []world.Actor
 	var err error
 	crash := w.executeOrCrash(n, func() { impls, err = n.spec.Boot(envs) })
 	w.stepping = nil
-	returned = true
 	if crash != nil {
 		w.selfCrash(n, crash)
 		return nil

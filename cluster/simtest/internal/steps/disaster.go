@@ -127,7 +127,6 @@ func (r *Set) runDisaster(step *harness.StepRun) {
 	loss := &pdLoss{disaster: d}
 	var awaitLoad func()
 	stopClients := func() {}
-	defer func() { stopClients() }()
 	sc.UntilViolated(
 		func() { sc.Settle(checks.Settles, "before a disaster") },
 		d.checkRefusesLiveStores,
@@ -156,6 +155,7 @@ func (r *Set) runDisaster(step *harness.StepRun) {
 		func() { d.ledger.readAll(r.Service) },
 	)
 	d.stopped = true
+	stopClients() // not deferred, because it runs the world, which a panic has left inconsistent
 }
 
 // storesInService returns the stores that are neither lost nor decommissioned.
