@@ -132,11 +132,23 @@ func TestRunChoosesItsCut(t *testing.T) {
 	require.Equal(t, checker.OK, fixed.Verdict)
 }
 
+// TestCutPrecedesTheFinalReads checks that a violation at the end of the load shortens the aftermath.
+func TestCutPrecedesTheFinalReads(t *testing.T) {
+	t.Parallel()
+	for _, from := range []time.Duration{2500 * time.Millisecond, 3400 * time.Millisecond} {
+		c := harness.Config{System: inventing{from: from}, Nemesis: "none", CutAt: harness.CutAtFailure}
+		c.Duration = 3500 * time.Millisecond
+		cut, _ := runWithTrace(t, c)
+		require.Equal(t, checker.FAIL, cut.Verdict)
+		require.Equal(t, "faults", cut.Stages[len(cut.Stages)-1].Name)
+	}
+}
+
 func TestRunIsCutOnlyForACertainNewFailure(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]harness.Config{
 		"documented failure": {System: confessing{inventing{from: time.Second}}, Nemesis: "none"},
-		"end of the load":    {System: inventing{from: 2500 * time.Millisecond}, Nemesis: "none"},
+		"after the load":     {System: inventing{from: 3500*time.Millisecond + 1}, Nemesis: "none"},
 		"lost write":         {System: toy{}, Workload: "append", Schedule: "+1s for 0.1s kill all"},
 	} {
 		c.Seed, c.Duration = 2, 3500*time.Millisecond

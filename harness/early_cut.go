@@ -28,9 +28,9 @@ import (
 const CutAtFailure world.Time = 1 << 53
 
 // The time between two early checks is the time of the load so far divided by earlyCheckDivisor, but at
-// least earlyCheckIntervalMin. Together, they then cost at most about four checks of the whole history.
+// least earlyCheckIntervalMin. Together, they then cost at most about seven checks of the whole history.
 const (
-	earlyCheckDivisor     = 3
+	earlyCheckDivisor     = 5
 	earlyCheckIntervalMin = time.Second
 )
 
@@ -59,11 +59,17 @@ func (p *player) beginEarlyChecks() {
 	}
 }
 
-// endEarlyChecks cancels the remaining early checks, and any cut that they have chosen. It is called
-// after the load, because a history with only some of its final reads could seem to have lost data.
+// endEarlyChecks performs the last early check, after the load. It does not return if any of them has
+// chosen a cut. That cut must not wait, because a history with only some of its final reads could seem
+// to have lost data.
 func (p *player) endEarlyChecks() {
+	p.early.next = min(p.early.next, p.env.Now())
+	p.checkEarly()
 	p.early.next = 0
-	p.env.cutAt = p.cfg.CutAt
+	if p.env.cutAt != p.cfg.CutAt {
+		p.env.cutAt = p.env.Now()
+		p.env.stopIfCut()
+	}
 }
 
 // checkEarly performs an early check if one is due.
