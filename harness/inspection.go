@@ -76,6 +76,10 @@ func (in *Inspection) KeepsMessagesAt(t world.Time) bool {
 	return in.FailedAt == 0 || t <= in.FailedAt.Add(messagesAfterFailure)
 }
 
+// OnlyInspects reports whether the run only adds its observations to the directory of a recorded one, which
+// already has the files of the nodes; see AdoptInspection.
+func (c Config) OnlyInspects() bool { return c.Inspection != nil && c.DeferReport }
+
 // NewInspection returns the inspection for a replay of a recorded run.
 func NewInspection(recorded *Summary) *Inspection {
 	in := &Inspection{Origin: recorded.Times.Origin}

@@ -149,8 +149,8 @@ func copySparsely(path string, content io.Reader, limit int) (used int, err erro
 // keepNodeFiles calls KeepNodeFiles with the files of the run's system, unless the caller of the
 // run owns them.
 func (res *results) keepNodeFiles(sum *Summary) error {
-	if res.cfg.Inspection != nil && res.cfg.DeferReport {
-		return nil // the run only adds to the directory of a recorded one, which has the files
+	if res.cfg.OnlyInspects() {
+		return nil
 	}
 	if owner, ok := res.cfg.System.(FileOwner); ok {
 		return KeepNodeFiles(res.cfg.Out, sum, owner.NodeFiles())

@@ -48,6 +48,16 @@ func writeReportData(dir string, d report.Data) error {
 // Earlier updates are kept. It does nothing if dir has no ReportDataFile, because the run was OK
 // or unfinished.
 func UpdateReport(dir string, update func(*report.Data)) error {
+	return rewriteReport(dir, update, writeReport)
+}
+
+// UpdateReportData is like UpdateReport, but renders nothing; see Files.DeferReport.
+func UpdateReportData(dir string, update func(*report.Data)) error {
+	return rewriteReport(dir, update, func(dir string, d report.Data) error { return writeReportData(dir, maskReport(d)) })
+}
+
+// rewriteReport applies update to the data of the report in dir, if there is any, and passes the result to write.
+func rewriteReport(dir string, update func(*report.Data), write func(dir string, d report.Data) error) error {
 	d, err := ReadReportData(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -55,7 +65,7 @@ func UpdateReport(dir string, update func(*report.Data)) error {
 		return err
 	}
 	update(&d)
-	return writeReport(dir, d)
+	return write(dir, d)
 }
 
 // ReadReportData reads the ReportDataFile in dir. The error wraps fs.ErrNotExist if the run was OK

@@ -159,7 +159,7 @@ func runJob(j job, run executeFunc, enc *json.Encoder) report {
 	if summary == nil {
 		return report{ID: j.ID, Err: "no summary returned"}
 	}
-	if j.Inspection != nil && c.DeferReport {
+	if c.OnlyInspects() {
 		summary.Script = nil // the searcher has that of the recorded run
 	}
 	return report{ID: j.ID, Summary: summary, Script: summary.Script}

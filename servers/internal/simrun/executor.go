@@ -151,6 +151,9 @@ func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	}
 	renameErr := os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(results, harness.EventsFile))
 	copyErr := copyResults(results, c, r, func(page *report.Data) error { return in.addTo(page, host, results, r) })
+	if c.OnlyInspects() {
+		return r, errors.Join(renameErr, copyErr)
+	}
 	keepErr := harness.KeepNodeFiles(c.Out, r, harness.FilesBelow(filepath.Join(dir, dataDir, nodesDir)))
 	return r, errors.Join(renameErr, copyErr, keepErr)
 }
@@ -338,11 +341,15 @@ func (s *Executor) fillRunDir(dir string, plan []byte) error {
 	)
 }
 
-// copyResults renders the report, whose replay command and trace hash the run could not know, and
+// copyResults completes the report, whose replay command and trace hash the run could not know, and
 // copies the run's files to the output directory. complete adds to the report.
 func copyResults(dir string, c harness.Config, r *harness.Summary, complete func(*report.Data) error) error {
 	var completeErr error
-	err := harness.UpdateReport(dir, func(page *report.Data) {
+	update := harness.UpdateReport
+	if c.DeferReport {
+		update = harness.UpdateReportData
+	}
+	err := update(dir, func(page *report.Data) {
 		completeErr = complete(page)
 		page.System = c.Subject.String()
 		page.Replay = c.Replay
