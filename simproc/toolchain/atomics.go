@@ -102,7 +102,7 @@ func redirectAtomics(source []byte, isInPackage bool) []byte {
 		return source
 	}
 	// The parser resolves each name that the file declares, such as a variable that hides the package.
-	//lint:ignore SA1019 a type check would need the sources of all imports
+	// A type check would be more exact, but would need the sources of all imports.
 	isExternal := func(name *ast.Ident) bool { return name.Obj == nil }
 	qualifiers := atomicQualifiers(file)
 	var offsets []int
