@@ -313,6 +313,17 @@ func (dg *diagnoser) matchBlindRefusal(o *Op) diagnosis {
 	return diagnosis{anomaly: anomaly.WrongRefusal, guarantee: atomicCompare, wrong: o}
 }
 
+// hasDroppedCondition reports whether o is a swap of the counterexample whose condition the shrinker has
+// dropped.
+func (dg *diagnoser) hasDroppedCondition(o *Op) bool {
+	for i, note := range dg.Notes {
+		if dg.Ops[i].ID == o.ID {
+			return note == droppedConditionNote
+		}
+	}
+	return false
+}
+
 // weakenedOps returns the operations of a shrunk counterexample without the conditions and
 // responses that the shrinker has dropped. The counterexample may lack the writes that explained
 // those.

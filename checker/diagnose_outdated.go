@@ -21,7 +21,8 @@ func (dg *diagnoser) matchOutdatedRead(o *Op) diagnosis {
 	old := dg.observedContent(o)
 	writers := xslices.Filter(dg.writers(old), func(w *Op) bool { return w.Invoke <= o.Return })
 	last := dg.lastNewerOp(o, xslices.Filter(dg.keyOps, (*Op).wrote), writers)
-	if dg.shrunk {
+	// The counterexample lacks the source of an irrelevant condition, however recent that is.
+	if dg.shrunk && !dg.hasDroppedCondition(o) {
 		writers = xslices.Filter(writers, dg.containsOp)
 	}
 

@@ -2,6 +2,7 @@ package checker
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -480,4 +481,23 @@ func TestBlindRefusalIsNamed(t *testing.T) {
 		}
 		require.Equal(t, c.want, Check(&History{Ops: c.ops}, Options{}).Violations[0].Anomaly, name)
 	}
+}
+
+// TestIrrelevantConditionIsNotBlamed checks that a correct swap is not blamed because the counterexample
+// omits the write of its expected value.
+func TestIrrelevantConditionIsNotBlamed(t *testing.T) {
+	t.Parallel()
+	ops := []Op{opAt(1, 0, put("0"))}
+	for i := range 2 * shrinkWholeMax {
+		ops = append(ops, opAt(2, 2*i+2, casOp(strconv.Itoa(i), strconv.Itoa(i+1))))
+	}
+	ops = append(ops, opAt(9, 2*len(ops), getOp("0")))
+	for i := range ops {
+		ops[i].ID = i + 1
+	}
+	result := Check(&History{Ops: ops}, Options{})
+	require.Len(t, result.Violations, 1)
+	v := result.Violations[0]
+	require.Contains(t, v.Notes, droppedConditionNote)
+	require.Equal(t, ops[len(ops)-1].ID, v.Wrong)
 }
