@@ -8,7 +8,10 @@ import (
 
 // Repeater repeats faults in the background and counts them. Its zero value is ready for use.
 type Repeater struct {
-	// mu guards stops.
+	// endMu is held during End, so that a concurrent call waits for the repetitions too.
+	endMu sync.Mutex
+	// mu guards stops. It is not held while End waits, because a repetition may need a lock whose holder
+	// calls Repeat.
 	mu sync.Mutex
 	// stops has a function for each repetition, which cancels it and waits for it.
 	stops []func()
@@ -43,15 +46,25 @@ func (r *Repeater) Group() *Repeater {
 	return group
 }
 
-// End stops all repetitions. It returns the number of faults and the description of the last one.
+// End stops all repetitions, including those that begin while it waits. It returns the number of faults
+// and the description of the last one.
 func (r *Repeater) End() (count uint64, last string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, stop := range r.stops {
+	r.endMu.Lock()
+	defer r.endMu.Unlock()
+	for stop := r.takeStop(); stop != nil; stop = r.takeStop() {
 		stop()
 	}
-	r.stops = nil
 	return r.Take()
+}
+
+// takeStop removes and returns the oldest element of r.stops, or nil if there is none.
+func (r *Repeater) takeStop() (stop func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.stops) > 0 {
+		stop, r.stops = r.stops[0], r.stops[1:]
+	}
+	return stop
 }
 
 // Take returns the number of faults since the previous call, and the description of the last fault,
