@@ -154,10 +154,14 @@ func TestRunsKeepToTheirFamily(t *testing.T) {
 		if family == "upgrade" { // the simulated store has only one version
 			continue
 		}
+		allowed := []string{state.NoVariant, family}
+		if family == "crash" { // see nemesis.Selection
+			allowed = append(allowed, "kill")
+		}
 		for seed := range testutil.Size[uint64](1, 2) {
 			s, faults := executeTraced(t, shortConfig(family, seed+1))
 			for _, f := range s.Faults {
-				require.Contains(t, []string{"", family}, f.Kind, "seed %d: %s", s.Seed, f.Title())
+				require.Contains(t, allowed, f.Kind, "seed %d: %s", s.Seed, f.Title())
 			}
 			for _, e := range faults {
 				if kinds, isListed := traced[family]; isListed {
