@@ -149,13 +149,20 @@ func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	if c.Out == "" || (c.FailedOnly && r.Verdict == checker.OK) {
 		return r, nil
 	}
+	return r, keepResults(dir, c, r, func(page *report.Data) error { return in.addTo(page, host, results, r) })
+}
+
+// keepResults copies the results of a run and the files of its nodes from its working directory to the
+// output directory. complete adds to the report.
+func keepResults(dir string, c harness.Config, r *harness.Summary, complete func(*report.Data) error) error {
+	results := filepath.Join(dir, reportDir)
 	renameErr := os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(results, harness.EventsFile))
-	copyErr := copyResults(results, c, r, func(page *report.Data) error { return in.addTo(page, host, results, r) })
+	copyErr := copyResults(results, c, r, complete)
 	if c.OnlyInspects() {
-		return r, errors.Join(renameErr, copyErr)
+		return errors.Join(renameErr, copyErr)
 	}
 	keepErr := harness.KeepNodeFiles(c.Out, r, harness.FilesBelow(filepath.Join(dir, dataDir, nodesDir)))
-	return r, errors.Join(renameErr, copyErr, keepErr)
+	return errors.Join(renameErr, copyErr, keepErr)
 }
 
 // guestEnv returns the environment of a run's guest, with the variables to which the system's file and the
