@@ -22,8 +22,9 @@ import (
 //   - The witnesses of a founder, which is one of the initial members, are the other founders. It
 //     needs all of them, so any one that knows an earlier disk stops it.
 //   - A majority of the founders suffices if all of those are waiting too, so that a new group can
-//     start while a machine is down. An existing group looks the same only if most of its members
-//     have no data, in which case it must be rebuilt anyway.
+//     start while a machine is down. An existing group looks the same if most of its founders start
+//     without data, even if they have been removed. They then form a second group, which the stores
+//     refuse because of its cluster ID.
 //   - A sole founder has no witnesses. It listens for a while instead, because members that have
 //     joined it would send it Raft messages.
 //   - The witnesses of a joining member are the voters in its first snapshot, and it needs a

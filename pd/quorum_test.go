@@ -218,10 +218,10 @@ func (s *quorumScript) possibleLists() []*ordealpb.PDMembers {
 }
 
 // wipe erases a member's disk, provided that the remaining disks form a majority of every list that
-// may be in effect.
+// may be in effect, and that the founders do not look like a new group.
 func (s *quorumScript) wipe(i int) {
 	id := memberID(memberAddr(i))
-	if s.lostDisk[id] || time.Duration(s.w.Now()) < s.inDoubtUntil {
+	if s.lostDisk[id] || time.Duration(s.w.Now()) < s.inDoubtUntil || s.wouldFoundGroup(i) {
 		return
 	}
 	for _, list := range s.possibleLists() {
@@ -242,6 +242,18 @@ func (s *quorumScript) wipe(i int) {
 	}
 	require.NoError(s.t, s.disks[i].Wipe())
 	s.boot(i)
+}
+
+// wouldFoundGroup reports whether a majority of the founders would be waiting with empty disks if the
+// given member lost its own. They would admit each other, even those that have been removed.
+func (s *quorumScript) wouldFoundGroup(wiped int) bool {
+	founders, waiting := len(s.cfg.Members), 0
+	for i := range founders {
+		if i == wiped || (s.lostDisk[memberID(memberAddr(i))] && !s.members[i].Fenced()) {
+			waiting++
+		}
+	}
+	return waiting > founders/2
 }
 
 // boot restarts a crashed member, unless its machine was shut down.
