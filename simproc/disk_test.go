@@ -83,6 +83,11 @@ func TestPowerLoss(t *testing.T) {
 			Scripts:  []string{"open f" + OutputSuffix + "; write f" + OutputSuffix + " new"},
 			Outcomes: []string{"f" + OutputSuffix + "=new"},
 		},
+		{
+			Name:     "sync of a removed file that was created for reading",
+			Scripts:  []string{"create f old; remove f; open l lock; remove l; fdatasync l"},
+			Outcomes: []string{""},
+		},
 		{Name: "panic", Scripts: []string{"panic", ""}, Outcomes: []string{"f=old", "f=oldnew"}},
 		{Name: "fatal error", Scripts: []string{"fatal", ""}, Outcomes: []string{"f=old", "f=oldnew"}},
 	}...) {

@@ -223,6 +223,10 @@ func simRemember(fd int) *simFile {
 		if f == nil {
 			f = &simFile{key: [2]uint64{st.Dev, st.Ino}}
 			*known = f
+			if st.Nlink == 0 {
+				// simRemoved has dropped the number of the file's creation, which its sync must commit.
+				f.names = simNamesGone + len(simNames)
+			}
 		}
 		f.fd = int(copied)
 		f.size = st.Size
