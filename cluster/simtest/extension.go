@@ -89,6 +89,7 @@ func (r *run) quietParts() []harness.Part {
 		unnamed(r.checkHistory),
 		onlyIf(r.Config.Join > 0, unnamed(r.Joining.AwaitCalm)),
 		r.check("quiescence", r.Quiescence.SettleAndCompare),
+		onlyIf(r.Config.Join > 0, unnamed(func() { r.Joining.AwaitLateVerdicts(r.Quiescence.SettleAndCompare) })),
 		onlyIf(r.Config.Join > 0, r.check("balance", r.Joining.CheckPlacement)),
 		onlyIf(bounded && hibernates, r.check("time-to-hibernate", r.Hibernation.AwaitAllHibernate)),
 		onlyIf(bounded && hibernates && renewsSoon, r.check("idle-wakes", r.Hibernation.CheckStaysAsleep)),

@@ -125,7 +125,6 @@ func (j *Joining) PDFaults(rng *rand.Rand, selection nemesis.Selection) nemesis.
 // PD also moves no region back to a store that it has just left, and in a small cluster that can apply
 // to every region that a store lacks. AwaitCalm therefore lets an imbalance outlast that cooldown.
 func (j *Joining) AwaitCalm() {
-	isSlow := func(s core.StoreInfo) bool { return s.State == core.StoreUp && s.SlowScore >= core.SlowScoreThreshold }
 	isHot := func(r *core.RegionInfo) bool {
 		hotBytes := j.Cluster.PD().Settings().Rules.HotBytes
 		return hotBytes > 0 && r.Load.Total() >= hotBytes
@@ -133,12 +132,28 @@ func (j *Joining) AwaitCalm() {
 	// The load of the last request is reported at the end of its interval, and replaced one interval later.
 	limit := j.Knobs.Elections(SlowVerdictElections) + 2*j.Knobs.Store.TrafficInterval
 	j.Poll(limit, state.IdlePollInterval, func() bool {
-		m := j.Cluster.PD()
-		return !slices.ContainsFunc(m.Stores(), isSlow) && !slices.ContainsFunc(m.Regions(), isHot)
+		return !j.hasSlowStore() && !slices.ContainsFunc(j.Cluster.PD().Regions(), isHot)
 	})
 	j.Poll(schedule.MoveBackCooldown, state.IdlePollInterval, func() bool {
 		peers, _ := countPeers(j.Cluster.Regions(), int(slices.Max(j.Cluster.Stores())))
 		return describeImbalance(peers, j.Cluster.Decommissioning()) == ""
+	})
+}
+
+// AwaitLateVerdicts repeats AwaitCalm and settle if a store has come to count as slow since AwaitCalm
+// returned. That can happen after its disk was healed: disks that were all slow keep those delays in their
+// windows, and stand out only once a fast store is back.
+func (j *Joining) AwaitLateVerdicts(settle func()) {
+	if j.hasSlowStore() {
+		j.AwaitCalm()
+		settle()
+	}
+}
+
+// hasSlowStore reports whether PD considers a store slow.
+func (j *Joining) hasSlowStore() bool {
+	return slices.ContainsFunc(j.Cluster.PD().Stores(), func(s core.StoreInfo) bool {
+		return s.State == core.StoreUp && s.SlowScore >= core.SlowScoreThreshold
 	})
 }
 
