@@ -155,7 +155,6 @@ func TestDelveOnTheStore(t *testing.T) {
 	code, stdout, stderr := ordeal(t, "", "run", "-bug=stale-read", "-workload=register", "-until-fail", "-shrink=0",
 		"-cases=", "-out="+out)
 	require.Equal(t, cli.ExitFail, code, stdout+stderr)
-	require.Regexp(t, `store/\w+\.go:\d+ in`, stdout)
 	_, report, _ := strings.Cut(stdout, "report: ")
 	dir := filepath.Dir(strings.TrimSpace(report))
 	require.Regexp(t, `(?s)stopped (s\d+) at.*\(dlv\) "s\d+".*Step`, debugWith(t, "print sim.Node\nbt\n", dir, "-at=failure"))

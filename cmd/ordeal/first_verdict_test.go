@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
+	"ordeal/harness/cases"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/failpoint"
@@ -113,7 +114,7 @@ func TestTwoNodes(t *testing.T) { ordealtest.Run(t, "../ordeal.yaml", 1, "-nodes
 	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, source, failpoint.ModuleName), 0o644))
 	damaged := filepath.Join(dir, search.CasesDir, "damaged.yaml")
 	require.NoError(t, os.MkdirAll(filepath.Dir(damaged), 0o755))
-	require.NoError(t, os.WriteFile(damaged, []byte("version: 1\n"), 0o644))
+	require.NoError(t, os.WriteFile(damaged, fmt.Appendf(nil, "version: %d\n", cases.Version), 0o644))
 	cmd := exec.Command("go", "-C", filepath.Dir(file), "test", "-vet=off", "-v")
 	cmd.Env = append(cmd.Environ(), ordealtest.BinVariable+"="+binary)
 	out, _ := cmd.CombinedOutput() // the case and the second test fail
