@@ -113,9 +113,10 @@ func writeIssue(dir, text string) error {
 }
 
 // writeMissingIssue writes the issue of a failed run whose process died before it wrote a report.
-// It keeps the data, so that shrinking can update the issue.
+// It keeps the data, so that shrinking can update the issue. It does nothing for a run that has recorded its
+// stages: such a run has finished, even if its files were not kept.
 func writeMissingIssue(c Config, s *Summary) error {
-	if s.Verdict != checker.FAIL {
+	if s.Verdict != checker.FAIL || len(s.Stages) > 0 {
 		return nil
 	}
 	if _, err := os.Stat(filepath.Join(c.Out, ReportDataFile)); !errors.Is(err, fs.ErrNotExist) {

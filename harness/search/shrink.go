@@ -45,7 +45,7 @@ const retryFactor = 4
 
 // ShrinkAndPrint shrinks a failed run with the budget of -shrink, and prints the size of
 // the result. It then makes the case of the failure, with the same budget again. It returns
-// the smaller run, or else s.
+// the smaller run if that has a report, or else s.
 //
 // It does nothing if that budget is 0 or the run has not failed. Errors are printed instead of
 // returned, so that they do not hide the verdict.
@@ -53,19 +53,30 @@ func (sr *Searcher) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *har
 	if sr.ShrinkBudget == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
 		return s
 	}
-	w := sr.Stdout
-	fmt.Fprintln(w)
+	fmt.Fprintln(sr.Stdout)
 	sr.printer().printPage(exampleOf(s)) // the user can read it meanwhile
-	small := s
-	if !s.Indivisible {
-		var ok bool
-		if small, ok = sr.shrinkAndDescribe(ctx, s); !ok {
-			return s
-		}
+	if s.Indivisible {
+		sr.makeCaseAndPrint(ctx, s, s)
+		return s
 	}
+	small, effort, ok := sr.shrinkAndDescribe(ctx, s)
+	if !ok {
+		return s
+	}
+	sr.makeCaseAndPrint(ctx, s, small)
+	if effort.Unconfirmed {
+		return s
+	}
+	return small
+}
+
+// makeCaseAndPrint makes the case of a failed run from its smallest form, and prints the result. It does
+// nothing if the run has no directory.
+func (sr *Searcher) makeCaseAndPrint(ctx context.Context, s, small *harness.Summary) {
 	if s.RunDir == "" || ctx.Err() != nil {
-		return small
+		return
 	}
+	w := sr.Stdout
 	switch _, err := sr.verifier().makeAndSaveCase(ctx, s, small, sr.ShrinkBudget); {
 	case err == nil:
 		fmt.Fprintln(w, "case:", filepath.Join(s.RunDir, harness.CaseFile))
@@ -74,11 +85,12 @@ func (sr *Searcher) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *har
 	case ctx.Err() == nil:
 		fmt.Fprintf(w, "making a case failed: %v\n", err)
 	}
-	return small
 }
 
 // shrinkAndDescribe shrinks a failed run, and prints the result. ok is false after an error.
-func (sr *Searcher) shrinkAndDescribe(ctx context.Context, s *harness.Summary) (small *harness.Summary, ok bool) {
+func (sr *Searcher) shrinkAndDescribe(
+	ctx context.Context, s *harness.Summary,
+) (small *harness.Summary, effort shrink.Effort, ok bool) {
 	w := sr.Stdout
 	limit := fmt.Sprintf("%v of processor time", sr.ShrinkBudget)
 	if s.Config.Wall {
@@ -102,6 +114,10 @@ func (sr *Searcher) shrinkAndDescribe(ctx context.Context, s *harness.Summary) (
 			fmt.Fprintln(w, paragraph(note))
 		}
 	}
+	if err == nil && effort.Unconfirmed {
+		fmt.Fprintf(w, "the smaller run did not fail again, so the report shows the original one\n  to try it: %s\n",
+			small.Replay)
+	}
 	if other := effort.Other; other != nil {
 		line := "separate finding: an attempt failed another check: " + other.Cause().Name
 		fmt.Fprintf(w, "%s\n  to see it: %s\n", paragraph(line), other.Replay)
@@ -113,7 +129,7 @@ func (sr *Searcher) shrinkAndDescribe(ctx context.Context, s *harness.Summary) (
 		fmt.Fprintf(w, "shrinking ran out of time after %s; add -shrink=%v to the replay command to continue\n",
 			phrase.Plural(effort.Attempts, "attempt"), retryFactor*sr.ShrinkBudget)
 	}
-	return small, err == nil
+	return small, effort, err == nil
 }
 
 // shrinkExample shrinks s, which is the example of f, and returns a copy of f that describes the result.

@@ -152,6 +152,31 @@ func TestShrinkReportsTimeout(t *testing.T) {
 	require.Regexp(t, `shrinking ran out of time after \d+ attempt`, text)
 }
 
+// TestUnconfirmedShrinkingKeepsTheReport checks that the original run explains the failure if the
+// smallest one, in real time, does not fail again and so has no report.
+func TestUnconfirmedShrinkingKeepsTheReport(t *testing.T) {
+	t.Parallel()
+	out := t.TempDir()
+	d, text := newSearcher(harness.Config{Wall: true, Schedule: dataLoss, Files: harness.Files{Out: out}})
+	d.Executor = fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
+		s.Schedule = c.Schedule
+		s.Stages = []harness.Stage{{Name: "faults"}}
+		if filepath.Base(c.Out) != harness.ShrunkDir {
+			s.Verdict = checker.FAIL
+		}
+		return nil
+	})
+	require.Equal(t, cli.ExitFail, d.Main([]string{"-seeds=1", "-duration=3s", "-shrink=1h"}), text.String())
+	require.Contains(t, text.String(), "the smaller run did not fail again")
+
+	dir := filepath.Join(out, "register-1")
+	require.FileExists(t, filepath.Join(dir, harness.ShrunkDir, harness.SummaryFile))
+	require.NoFileExists(t, filepath.Join(dir, harness.ShrunkDir, harness.IssueFile), "no process has died")
+	_, ending, _ := strings.Cut(text.String(), "verdict: FAIL")
+	require.Contains(t, ending, dir+"\n")
+	require.NotContains(t, ending, filepath.Join(dir, harness.ShrunkDir))
+}
+
 // pessimist is a toy whose clients believe that a put without a reply has had no effect. One lost reply
 // suffices for a failure.
 type pessimist struct{ toy }

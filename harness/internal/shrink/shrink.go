@@ -62,6 +62,9 @@ type Effort struct {
 	Attempts int
 	// TimedOut is set if the budget has prevented an attempt.
 	TimedOut bool
+	// Unconfirmed is set if the smallest run, in real time, has not failed again. Its directory then has no
+	// report, and the report of the original run is unchanged.
+	Unconfirmed bool
 	// InternalError is the reason of the latest attempt that has ended with an internal error, or "".
 	InternalError string
 	// Other is the smallest attempt that has failed a check which the original run has not, or nil. It
@@ -128,7 +131,7 @@ func (s *shrinker) run(ctx context.Context, original *harness.Summary) (_ *harne
 		c.FailedOnly = true
 	}
 	small, err := s.confirm(ctx, c)
-	if err != nil || original.RunDir == "" {
+	if err != nil || original.RunDir == "" || s.Unconfirmed {
 		return small, err
 	}
 	if s.Inspect != nil {
@@ -172,6 +175,7 @@ func (s *shrinker) confirm(ctx context.Context, c harness.Config) (*harness.Summ
 		}
 		s.spent += result.Cost()
 	}
+	s.Unconfirmed = true
 	best := s.best.summary
 	if c.Out == "" {
 		return best, nil
