@@ -1,4 +1,5 @@
 # t4 speaks etcd's protocol, and keeps its log and its leader lock in S3. Run `ordeal test` here.
+# Some runs fail, because a node of this version may not recover; see docs/systems/README.md.
 build: {module: github.com/t4db/t4@v1.1.16, package: ./cmd/t4}
 start: >
   $BIN run --node-id $NAME --data-dir $DIR --listen $HOST:3379
@@ -13,3 +14,14 @@ services:
 client: {protocol: etcd, port: 3379}
 leader: {get: "http://$HOST:9090/metrics", contains: 't4_role{role="leader"} 1'}
 election: 8s
+known:
+  - name: t4 ignores the filters of watches, and prev_kv in transactions
+    link: ../../findings/t4-ignores-the-filters-of-a-watch.sh
+    versions: v1.1.16
+    workload: watch
+    check: [event that does not match the watch, event with the wrong version, event without a write]
+  - name: t4's transactions and deletions of ranges are not atomic
+    link: ../../findings/t4-commits-a-transaction-that-returns-an-error.sh
+    versions: v1.1.16
+    workload: revisions
+    check: [aborted read, revision reused]
