@@ -22,7 +22,7 @@ import (
 //  3. The state ends. The victim may need a snapshot by then, may lose power, or may catch up in some
 //     regions before others.
 //  4. The victim becomes the leader, and the parts of the region merge again, so that any wrong state
-//     of its replicas has an effect.
+//     of its replicas has an effect. Sometimes a merge is obstructed for so long that it must be given up.
 //
 // The clients use the region throughout, and send some of their requests to the victim. The step does
 // not know which pairs a system refuses, because the refusals need tests too.
@@ -60,6 +60,7 @@ const (
 	partialOdds     = 6  // one region catches up after the others
 	hibernationOdds = 4  // the victim is a hibernating replica, if there is one
 	crashOdds       = 5  // the victim loses power at the release
+	obstructionOdds = 16 // a merge is obstructed after the release
 )
 
 // The actions of a round have fixed numbers, to which each later round adds roundActions.
@@ -77,6 +78,7 @@ const (
 	crashAction
 	leadAction
 	reuniteAction
+	obstructAction
 	roundActions = 20
 )
 
@@ -205,7 +207,7 @@ func (r *pairRound) run(rng *rand.Rand, states []replicaState, possible []region
 		}
 	}
 	r.release(rng, xrand.Pick(rng, possible...))
-	r.finish()
+	r.finish(rng)
 }
 
 // sample returns up to n different elements in a random order. It often passes over the common ones.
@@ -309,11 +311,14 @@ func (r *pairRound) healStates() {
 }
 
 // finish uses the recovered replica, and heals all faults. Its merges also keep the regions few.
-func (r *pairRound) finish() {
+func (r *pairRound) finish(rng *rand.Rand) {
 	drain := func() { r.within(pairDrainElections*r.Election, func() bool { return r.requests.Load() == 0 }) }
 	r.act(leadAction, "uses the recovered replica", r.makeVictimLead)
 	drain()
 	r.HealAll(r.Proc)
+	if xrand.OneIn(rng, obstructionOdds) && r.canInjectAll([]Fault{anyDrop, TransferLeader{}, Merge{}}) {
+		r.act(obstructAction, "aims for a merge that its target cannot complete", r.obstructMerge)
+	}
 	if parts := r.parts(); len(parts) > 1 && r.CanInject(Merge{}) {
 		r.act(reuniteAction, "merges the parts of the region", func() {
 			for _, part := range parts[1:] {

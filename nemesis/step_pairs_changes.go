@@ -266,6 +266,31 @@ func (r *pairRound) rollBackMerge() {
 	r.within(r.Election, func() bool { return !r.region().Merging })
 }
 
+// obstructMerge merges a neighbor into the region, whose new leader gets no answer to its entries from one
+// replica. That leader cannot know whether the replica is able to absorb the neighbor. The fault lasts until
+// the region has absorbed the neighbor or declined to, which both change its version.
+func (r *pairRound) obstructMerge() {
+	if _, ok := r.neighbor(r.region()); !ok && r.request(r.region(), (*Administrator).split) {
+		r.awaitLeaders()
+	}
+	source, ok := r.neighbor(r.region())
+	if !ok || source.Leader == 0 {
+		return
+	}
+	// The source's leader must not lead the target too, or it would see the obstacle and refuse to freeze.
+	r.turnTo(source.Leader)
+	defer r.Do(r.dropped(LogMessages)).Heal(r.Proc)
+	if !r.request(r.region(), (*Administrator).transfer) {
+		return
+	}
+	into := r.region()
+	result := r.start(source, mergeRequest(into))
+	r.within(pairWaitElections*r.Election, func() bool {
+		isRefused := result.Load() != nil && !result.Load().TookEffect
+		return isRefused || r.region().Version > into.Version
+	})
+}
+
 // provideNeighbor returns a neighbor with which the region can merge. It adapts the replicas of one that
 // has a replica on the victim's store, which a new neighbor could not get, and otherwise splits the region.
 func (r *pairRound) provideNeighbor() (neighbor target.Region, ok bool) {
