@@ -88,8 +88,7 @@ func (r *run) quietParts() []harness.Part {
 		r.check(probeCheck, r.Service.Probe),
 		unnamed(r.checkHistory),
 		onlyIf(r.Config.Join > 0, unnamed(r.Joining.AwaitCalm)),
-		r.check("quiescence", r.Quiescence.SettleAndCompare),
-		onlyIf(r.Config.Join > 0, unnamed(func() { r.Joining.AwaitLateVerdicts(r.Quiescence.SettleAndCompare) })),
+		r.check("quiescence", r.settle),
 		onlyIf(r.Config.Join > 0, r.check("balance", r.Joining.CheckPlacement)),
 		onlyIf(bounded && hibernates, r.check("time-to-hibernate", r.Hibernation.AwaitAllHibernate)),
 		onlyIf(bounded && hibernates && renewsSoon, r.check("idle-wakes", r.Hibernation.CheckStaysAsleep)),
@@ -108,6 +107,15 @@ func (r *run) quietParts() []harness.Part {
 		// These two write values that are too large for the slow snapshots of some runs.
 		onlyIf(bounded, r.check("write-costs", r.Costs.MeasureWrites)),
 		onlyIf(bounded && (reclaimsSoon || slowChecks), r.check("idle-disks", r.Outage(r.Costs.MeasureIdleDisks))),
+	}
+}
+
+// settle lets the cluster come to rest, and compares its replicas. If stores have joined, it may have to
+// do so twice before their balance can be judged.
+func (r *run) settle() {
+	r.Quiescence.SettleAndCompare()
+	if r.Config.Join > 0 && !r.Handle.Violated() {
+		r.Joining.AwaitLateVerdicts(r.Quiescence.SettleAndCompare)
 	}
 }
 
