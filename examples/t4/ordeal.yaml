@@ -14,6 +14,7 @@ services:
 client: {protocol: etcd, port: 3379}
 leader: {get: "http://$HOST:9090/metrics", contains: 't4_role{role="leader"} 1'}
 election: 8s
+# These rules match by workload and check, so they would also cover another bug with the same symptom.
 known:
   - name: t4 ignores the filters of watches, and prev_kv in transactions
     link: ../../findings/t4-ignores-the-filters-of-a-watch.sh

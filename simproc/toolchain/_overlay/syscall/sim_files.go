@@ -225,6 +225,7 @@ func simRemember(fd int) *simFile {
 			*known = f
 			if st.Nlink == 0 {
 				// simRemoved has dropped the number of the file's creation, which its sync must commit.
+				// The latest number is an upper bound, which may also commit later changes of directories.
 				f.names = simNamesGone + len(simNames)
 			}
 		}
