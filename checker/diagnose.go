@@ -42,6 +42,8 @@ type diagnoser struct {
 	keyOps []*Op
 	// rejectedWrites holds the writes to the key that failed or did not swap.
 	rejectedWrites []*Op
+	// failedReads holds the gets of the key that returned no result.
+	failedReads []*Op
 	// otherKeyWrites holds the writes to other keys of a value in responses.
 	otherKeyWrites []*Op
 	// laterInLog holds, for each response, an operation that had returned from a later log position
@@ -89,6 +91,8 @@ func newDiagnoser(v *Violation, h Operations, opts Options) *diagnoser {
 			}
 		case o.Outcome == Ok || o.mayWrite():
 			dg.keyOps = append(dg.keyOps, h.At(i, nil))
+		case o.Kind == Get:
+			dg.failedReads = append(dg.failedReads, h.At(i, nil))
 		}
 		if o.Key == dg.Key && o.Kind.Writes() && !o.mayWrite() {
 			dg.rejectedWrites = append(dg.rejectedWrites, h.At(i, nil))

@@ -70,11 +70,14 @@ func (dg *diagnoser) missedElement(o *Op) (earlier *Op, element string) {
 // been invoked.
 //
 // If the last reads lack increments too, those are lost. That is the more serious anomaly, so the
-// diagnosis then describes the first of those reads, even if the wrong read was merely stale.
+// diagnosis then describes the first of those reads, even if the wrong read was merely stale. This
+// presumes that the history ends with final reads. If the last attempts have failed instead, the last
+// response is as likely to be stale as any other.
 func (dg *diagnoser) matchStaleCount(o, wrong *Op) diagnosis {
 	c := counterHistory{
-		increments: xslices.Filter(dg.keyOps, func(w *Op) bool { return w.Kind == Increment }),
-		reads:      xslices.Filter(dg.keyOps, (*Op).observes),
+		increments:  xslices.Filter(dg.keyOps, func(w *Op) bool { return w.Kind == Increment }),
+		reads:       xslices.Filter(dg.keyOps, (*Op).observes),
+		failedReads: dg.failedReads,
 	}
 	onlyGrows := !slices.ContainsFunc(c.increments, func(w *Op) bool { return parseCount(w.Value) < 0 })
 	if o != wrong || o.Kind != Get || !onlyGrows || parseCount(o.Read) < 0 {
@@ -86,7 +89,7 @@ func (dg *diagnoser) matchStaleCount(o, wrong *Op) diagnosis {
 	}
 
 	later := xslices.Filter(c.reads, func(r *Op) bool { return r.Return > o.Return })
-	if r := c.firstOfLastShortReads(); r != nil && len(later) > 0 {
+	if r := c.firstOfLastShortReads(); r != nil && len(later) > 0 && !c.endsWithFailedRead() {
 		return diagnosis{anomaly: anomaly.LostWrite, guarantee: durability, other: c.missedBy(r), wrong: r}
 	}
 	if slices.ContainsFunc(later, c.isComplete) {
@@ -99,8 +102,18 @@ func (dg *diagnoser) matchStaleCount(o, wrong *Op) diagnosis {
 
 // counterHistory holds the operations on a counter that only grows.
 type counterHistory struct {
-	increments []*Op
-	reads      []*Op
+	increments  []*Op
+	reads       []*Op
+	failedReads []*Op
+}
+
+// endsWithFailedRead reports whether a read failed that was invoked after every successful one.
+func (c counterHistory) endsWithFailedRead() bool {
+	last := Beginning
+	for _, r := range c.reads {
+		last = max(last, r.Invoke)
+	}
+	return slices.ContainsFunc(c.failedReads, func(r *Op) bool { return r.Invoke > last })
 }
 
 // missedBy returns an earlier operation whose increments the read r lacks, or nil.

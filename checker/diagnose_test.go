@@ -300,15 +300,22 @@ func TestMissingIncrement(t *testing.T) {
 	read := func(value string) Op { return Op{Kind: Get, Found: true, Read: value} }
 	unknown := opAt(2, 4, increment)
 	unknown.Outcome = Unknown
+	failedRead := func(at int) Op {
+		o := opAt(4, at, Op{Kind: Get})
+		o.Outcome = Failed
+		return o
+	}
 	for name, c := range map[string]struct {
 		later []Op
 		want  string
 	}{
-		"counted later":   {later: []Op{opAt(3, 4, read("1"))}, want: "Stale read"},
-		"never read":      {want: "Lost write or stale read"},
-		"lost":            {later: []Op{opAt(2, 4, increment), opAt(3, 6, read("1"))}, want: "Lost write: .*absent"},
-		"perhaps lost":    {later: []Op{unknown, opAt(3, 6, read("1"))}, want: "Lost write or stale read"},
-		"lost afterwards": {later: []Op{opAt(2, 4, read("1")), opAt(3, 6, read("0"))}, want: `Lost write: .*"0".* at least 1$`},
+		"counted later":      {later: []Op{opAt(3, 4, read("1"))}, want: "Stale read"},
+		"never read":         {want: "Lost write or stale read"},
+		"lost":               {later: []Op{opAt(2, 4, increment), opAt(3, 6, read("1"))}, want: "Lost write: .*absent"},
+		"perhaps lost":       {later: []Op{unknown, opAt(3, 6, read("1"))}, want: "Lost write or stale read"},
+		"lost afterwards":    {later: []Op{opAt(2, 4, read("1")), opAt(3, 6, read("0"))}, want: `Lost write: .*"0".* at least 1$`},
+		"no final read":      {later: []Op{opAt(2, 4, read("1")), opAt(3, 6, read("0")), failedRead(8)}, want: "Stale read"},
+		"final read retried": {later: []Op{opAt(2, 4, read("1")), failedRead(6), opAt(3, 8, read("0"))}, want: "Lost write: "},
 	} {
 		h := &History{Ops: append([]Op{opAt(1, 0, increment), opAt(9, 2, Op{Kind: Get})}, c.later...)}
 		for i := range h.Ops {
