@@ -110,8 +110,8 @@ func (r *run) quietParts() []harness.Part {
 	}
 }
 
-// settle lets the cluster come to rest, and compares its replicas. If stores have joined, it may have to
-// do so twice before their balance can be judged.
+// settle waits until the cluster is quiescent, and compares its replicas. If stores have joined and one
+// then counts as slow, it does so again, because the check of the balance requires that none is slow.
 func (r *run) settle() {
 	r.Quiescence.SettleAndCompare()
 	if r.Config.Join > 0 && !r.Handle.Violated() {
