@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -84,6 +85,27 @@ func (f Family) Signal(s syscall.Signal) {
 			}
 		}
 	}
+}
+
+// stopTimeout bounds the wait of AwaitStopped. A thread that waits for its disk does not stop before the
+// disk has responded.
+const stopTimeout = 250 * time.Millisecond
+
+// AwaitStopped waits until the family has obeyed a SIGSTOP, for at most stopTimeout. The kernel gives the
+// signal to one thread of each process, and the others keep running until that thread gets a processor.
+func (f Family) AwaitStopped() {
+	deadline := time.Now().Add(stopTimeout)
+	for _, pid := range f.Members() {
+		for isAlive(pid) && !isStopped(pid) && time.Now().Before(deadline) {
+			time.Sleep(exitPollInterval)
+		}
+	}
+}
+
+// isStopped reports whether a signal or a tracer has stopped the main thread of a process.
+func isStopped(pid int) bool {
+	status, _ := os.ReadFile(ProcPath(pid, "status")) // empty if the process has exited
+	return strings.Contains(ProcField(status, "State:"), "stop")
 }
 
 // End kills the family and returns once its ports and files are released. It cannot wait for that

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"io"
 	"os/exec"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,4 +39,23 @@ func TestFamilyEndsOrphans(t *testing.T) {
 	_, err := io.ReadAll(out) // returns once the orphan has exited
 	require.NoError(t, err)
 	require.Len(t, other.Members(), 1)
+}
+
+// TestAwaitStopped is not parallel, for the same reason.
+func TestAwaitStopped(t *testing.T) {
+	if isForeignProcfs() {
+		t.Skip("requires a /proc for this PID namespace")
+	}
+	cmd := exec.Command("sleep", "600")
+	f, err := StartFamily(cmd, cmd.Start)
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		f.End()
+		_ = cmd.Wait() // reports the kill
+	})
+	require.False(t, isStopped(cmd.Process.Pid))
+
+	f.Signal(syscall.SIGSTOP)
+	f.AwaitStopped()
+	require.True(t, isStopped(cmd.Process.Pid))
 }

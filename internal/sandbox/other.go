@@ -49,6 +49,9 @@ func StartFamily(*exec.Cmd, func() error) (Family, error) { return Family{}, err
 // Signal does nothing on this platform.
 func (Family) Signal(syscall.Signal) {}
 
+// AwaitStopped does nothing on this platform.
+func (Family) AwaitStopped() {}
+
 // End does nothing on this platform.
 func (Family) End() {}
 

@@ -10,7 +10,7 @@ const (
 	// Grace is the time that the worker has to shut down and write its report after the first
 	// Ctrl-C. A second Ctrl-C kills it immediately.
 	Grace = 5 * time.Second
-	// exitPollInterval is the interval for polling for remaining processes.
+	// exitPollInterval is the interval for polling for processes that have yet to exit or stop.
 	exitPollInterval = time.Millisecond
 )
 

@@ -93,6 +93,14 @@ func StartPlain(c *exec.Cmd, start func() error) (Program, error) {
 	return &localProgram{Cmd: c, family: family}, err
 }
 
+// Pause stops a program with SIGSTOP. For a local program, it also waits until the signal has taken effect.
+func Pause(p Program) {
+	p.Signal(syscall.SIGSTOP)
+	if local, ok := p.(*localProgram); ok {
+		local.family.AwaitStopped()
+	}
+}
+
 // PIDs returns the IDs of a local program's processes. ok is false for any other program, and for nil.
 func PIDs(p Program) (pids []int, ok bool) {
 	local, ok := p.(*localProgram)

@@ -12,6 +12,7 @@ import (
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/servers"
+	"ordeal/servers/internal/backend"
 	"ordeal/servers/internal/network"
 	"ordeal/servers/internal/wait"
 	"ordeal/world"
@@ -241,7 +242,7 @@ func (s *processes) Pause(id world.NodeID) error {
 	defer m.mu.Unlock()
 	if m.isRunningLocked() {
 		m.paused.Store(true)
-		m.run.Signal(syscall.SIGSTOP)
+		backend.Pause(m.run)
 	}
 	return nil
 }
