@@ -27,7 +27,7 @@ var networks = map[string]func() (network.Network, error){
 }
 
 // selectFeatures enables the fault injection features that this machine supports, and returns a
-// one-line summary.
+// summary for the user.
 //
 // A network type that the user has named is selected even if it is unavailable, so that the run
 // fails instead of silently testing less. Each field of obstacles is the reason why a feature is
@@ -69,6 +69,9 @@ func (c *command) selectFeatures(obstacles sandbox.Features) string {
 	text := "available on this machine: " + strings.Join(features, ", ")
 	if len(lacks) > 0 {
 		text += "; unavailable: " + strings.Join(lacks, ", ")
+	}
+	if !c.Disks {
+		text += "\nwithout the disk layer, a power loss only kills the processes, and loses no unsynced writes"
 	}
 	return text
 }
