@@ -193,7 +193,11 @@ func (s *search) progress() string {
 	share := min(1, float64(s.verdicts.Count())/float64(s.planned))
 	if s.For > 0 {
 		// The search ends with its runs or its time, whichever is used up first.
-		share = min(1, max(share, elapsed.Seconds()/s.For.Seconds()))
+		timeShare := elapsed.Seconds() / s.For.Seconds()
+		if s.TestsEachWorkload {
+			timeShare = min(timeShare, float64(s.verdicts.Count())/float64(len(s.Workloads())))
+		}
+		share = min(1, max(share, timeShare))
 	} else if s.UntilFail && !s.SeedsGiven {
 		return headline
 	}

@@ -181,8 +181,9 @@ func (c *command) setDefaults(d *cli.Command) {
 		if c.simulated {
 			clock = "simulated"
 		}
-		fmt.Fprintf(c.status, "testing %s in %s time for %v, or until a run fails (-for=10m searches longer)\n",
+		fmt.Fprintf(c.status, "testing %s in %s time until a run fails, or every workload has run and %v has passed\n",
 			c.subject, clock, d.For)
+		fmt.Fprintln(c.status, "to search longer, pass -until-fail -for=30m")
 	}
 	if undeclared := c.undeclaredFaults(); d.IsOpenEnded() && d.Nemesis == harness.DefaultNemesis && len(undeclared) > 0 {
 		line := "faults that need a declaration in the file: " + strings.Join(undeclared, ", ")
