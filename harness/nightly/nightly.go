@@ -1,5 +1,5 @@
-// Package nightly runs fresh seeds for hours, on one machine or on many, and keeps the fastest run
-// of each finding. A nightly run is an ordinary search, with sharded seeds and a saved state.
+// Package nightly runs fresh seeds for hours, on one machine or on many, and keeps a few runs of
+// each finding. A nightly run is an ordinary search, with sharded seeds and a saved state.
 //
 // Shard i of n takes every n-th seed and writes only to the directory shard-i under -out, where it
 // holds a lock and saves its state. An interrupted shard resumes from that state. A finished one

@@ -179,19 +179,13 @@ func TestDefaultSeedIsTheDate(t *testing.T) {
 	require.Less(t, d.Seed, uint64(1)<<53, "JavaScript would read another seed")
 }
 
-func TestOneRunOfEachKindIsKept(t *testing.T) {
+func TestFastestRunOfEachKindIsShown(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{101: "stale read", 102: "panic", 104: "stale read"})
 	text := s.main(cli.ExitFail, "-seeds=8")
 	require.Contains(t, text, ": 5 OK, 3 FAIL\n")
 	require.Contains(t, text,
 		"verdict: FAIL\n\nFAIL in register seed 104 and 1 more run:\n  stale read of k1\n\nFAIL in register seed 102")
-	kept, err := fs.Glob(os.DirFS(s.dir), "shard-0/runs/*")
-	require.NoError(t, err)
-	require.Equal(t, []string{
-		"shard-0/runs/register-102",
-		"shard-0/runs/register-104",
-	}, kept, "the fastest of each kind")
 	for _, want := range []string{
 		"stale read of k1",
 		`href="shard-0/runs/register-104/report.html"`,
@@ -202,14 +196,24 @@ func TestOneRunOfEachKindIsKept(t *testing.T) {
 	}
 }
 
-func TestFailuresInRealTimeKeepTheirRuns(t *testing.T) {
+// TestKeptRunsAreBounded uses runs that get faster, so that each replaces the example.
+func TestKeptRunsAreBounded(t *testing.T) {
 	t.Parallel()
-	s := newFixture(t, map[uint64]string{101: "stale read", 104: "stale read"})
-	s.wall = true
-	s.main(cli.ExitFail, "-seeds=8")
-	kept, err := fs.Glob(os.DirFS(s.dir), "shard-0/runs/*")
-	require.NoError(t, err)
-	require.Equal(t, []string{"shard-0/runs/register-101", "shard-0/runs/register-104"}, kept)
+	for _, wall := range []bool{false, true} {
+		s := newFixture(t, map[uint64]string{})
+		s.wall = wall
+		var want []string
+		for seed := uint64(101); seed <= 113; seed++ {
+			s.kinds[seed] = "stale read"
+			if seed < 100+failedRunsKept || seed == 113 {
+				want = append(want, fmt.Sprintf("shard-0/runs/register-%d", seed))
+			}
+		}
+		s.main(cli.ExitFail, "-seeds=14")
+		kept, err := fs.Glob(os.DirFS(s.dir), "shard-0/runs/*")
+		require.NoError(t, err)
+		require.Equal(t, want, kept, "the first runs and the fastest")
+	}
 }
 
 func TestSearchFlagsApply(t *testing.T) {

@@ -20,9 +20,9 @@ const (
 	// internalRunsKept is the number of runs with an internal error that keep their directories, per
 	// nightly run. They share one finding, but may have different causes.
 	internalRunsKept = 20
-	// realTimeRunsKept is the number of a new finding's first runs that keep their directories in real time.
-	// They cannot be replayed, and one symptom may have several causes.
-	realTimeRunsKept = 10
+	// failedRunsKept is the number of runs that a new finding must have before any of their directories
+	// is removed. One symptom may have several causes.
+	failedRunsKept = 10
 	// signalDelayMax is the time that a scheduler may take to signal all processes of a job.
 	signalDelayMax = 50 * time.Millisecond
 )
@@ -92,6 +92,9 @@ func (s *shard) Record(ctx context.Context, sum *harness.Summary, f *search.Find
 	}
 	if f != nil {
 		obsolete = s.chooseExample(ctx, sum, f)
+		if sum.HasNewFailure() && f.Runs <= failedRunsKept {
+			obsolete = ""
+		}
 		s.addOccurrence(sum, f)
 	}
 	s.countRun(sum)
@@ -139,8 +142,6 @@ func (s *shard) chooseExample(ctx context.Context, sum *harness.Summary, f *sear
 	case f.Example.Dir == dir: // a resumed search has repeated its check
 		s.c.SetExample(ctx, f, sum)
 	case sum.Kind == known.KindInternal && !f.IsFixed() && occurrences < internalRunsKept:
-		return ""
-	case s.c.Wall && sum.HasNewFailure() && !f.IsFixed() && f.Runs <= realTimeRunsKept:
 		return ""
 	case f.IsFixed() || (replaceable && sum.WallS < f.Example.WallS):
 		obsolete = s.path(f.Example.Dir)
