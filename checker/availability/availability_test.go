@@ -421,3 +421,13 @@ func TestTransfersShowNoSymmetry(t *testing.T) {
 	}
 	require.Empty(t, verdictOf(r, promise))
 }
+
+func TestFailuresThroughOneNodeAreNoOutageOfTheMajority(t *testing.T) {
+	t.Parallel()
+	r := editOps(recordOf(outageDuring(40, 45)), func(o *checker.Op) {
+		if o.Outcome == checker.Failed {
+			o.Client = 3
+		}
+	})
+	require.Zero(t, Check(r, testPromise).Longest.Length())
+}

@@ -85,7 +85,8 @@ func (j *judge) describeExcused(o outage, excuse string) string {
 // describeRefusals returns the warning for a node that has refused all requests.
 func (j *judge) describeRefusals(n world.NodeID) string {
 	return fmt.Sprintf("a node has never served: %s has refused all requests, although the others serve them; "+
-		"if it serves no clients by design, give the client the addresses of all nodes", j.timeline.node(n).Name)
+		"it may be stuck, so read its log; if it serves no clients by design, give the client the addresses of all nodes",
+		j.timeline.node(n).Name)
 }
 
 // witnessesOf returns the last success before an outage, and its first, middle and last failure.

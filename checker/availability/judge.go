@@ -131,7 +131,7 @@ func (j *judge) examine(st *streak) {
 	stretches, excuse := req.stretches(st.requests)
 	for _, s := range stretches {
 		if mayBeLongest {
-			j.measure(st.class, s.requests)
+			j.measure(st.class, s)
 		}
 		if evidence := j.findEvidence(st.class, s); evidence != nil {
 			j.outages = append(j.outages, outage{class: st.class, requests: evidence})
@@ -293,14 +293,24 @@ func (e *evidence) hasTriedAll(nodes []world.NodeID) bool {
 
 // measure updates the longest outage with failures that have no excuse. It omits those through nodes
 // that have never served.
-func (j *judge) measure(c class, failures []*request) {
-	failures = xslices.Filter(failures, func(r *request) bool { return r.through == 0 || j.served[r.through] })
+func (j *judge) measure(c class, s *stretch) {
+	failures := xslices.Filter(s.requests, func(r *request) bool { return r.through == 0 || j.served[r.through] })
 	for _, part := range j.continuousParts(c, failures) {
 		o := Outage{From: part[0].invoked, To: part[len(part)-1].invoked, Kind: c.kind}
-		if o.Length() > j.longest.Length() {
+		if o.Length() > j.longest.Length() && !triesOneOfSeveral(s, part) {
 			j.longest = o
 		}
 	}
+}
+
+// triesOneOfSeveral reports whether a part of a stretch has reached only one node, although others may have
+// served it. Its failures then show no outage of the majority.
+func triesOneOfSeveral(s *stretch, part []*request) bool {
+	first := part[0]
+	if first.through == 0 || s.candidates == nil || len(s.candidates(first.invoked)) <= 1 {
+		return false
+	}
+	return !slices.ContainsFunc(part, func(r *request) bool { return r.through != first.through })
 }
 
 // addPending lists the request of an open streak if it has to succeed eventually. A streak on all
