@@ -95,7 +95,8 @@ type logCandidate struct {
 	entry logEntry
 	// relevance is a sum of the weights below.
 	relevance int
-	// distance is the time between the line and the end of the violation's onset.
+	// distance is the time between the line and the end of the violation's onset. A line that follows the
+	// violation counts as farther than those before it.
 	distance time.Duration
 }
 
@@ -154,6 +155,9 @@ func logCandidates(d *Data, v *checker.Violation) (all []logCandidate) {
 			continue
 		}
 		c := logCandidate{line: l, entry: parseLogLine(l), distance: target.distance(instant(l.At))}
+		if l.At > span(v).to { // the end of a failed run fills the logs with errors of its own
+			c.distance += logAround
+		}
 		switch c.entry.Level {
 		case levelHarness:
 			continue

@@ -46,8 +46,8 @@ func TestLogsAroundAViolation(t *testing.T) {
 
 	broken := checker.Violation{Check: "two leaders in one term", At: 7 * second}
 	rows = logsAround(&d, &broken)
-	require.Equal(t, "line 6994", rows[0].Text)
-	require.Equal(t, "line 7005", rows[len(rows)-1].Text)
+	require.Equal(t, "line 6989", rows[0].Text)
+	require.Equal(t, "line 7000", rows[len(rows)-1].Text, "the lines before a violation have priority")
 	broken.At = 0
 	require.Empty(t, logsAround(&d, &broken), "the violation has no time")
 }
