@@ -25,7 +25,7 @@ func (res *results) clockWarnings(v *checker.Violation, faults []world.FaultReco
 	for _, n := range v.Objects().Nodes {
 		if hasWrongClock(faults, n) {
 			warnings = append(warnings, fmt.Sprintf("the clock of %s has jumped, and healing does not correct it; "+
-				"if the system requires synchronized clocks, declare a known failure with `fault: clock`",
+				"if the system requires synchronized clocks, declare a known failure with `earlier_fault: clock`",
 				nemesis.NameOf(res.env.target, n)))
 		}
 	}
