@@ -150,3 +150,14 @@ func TestFeedSelectsTheKeysOfSlots(t *testing.T) {
 	flickering[0].Replicas = append(flickering[0].Replicas, w.node(3))
 	require.Empty(t, w.list(flickering...), "the system has no conf changes")
 }
+
+func TestShardsWithDataAreNotIdleAfterTheLoad(t *testing.T) {
+	t.Parallel()
+	w := watchTracker(t, scheme{})
+	w.list(w.shard("1", "", "b", 1), w.shard("2", "b", "c", 1), w.shard("3", "c", "", 1))
+	w.keys = append([]string{"a"}, slices.Repeat([]string{"b1"}, hotKeysMax)...)
+	idle := func() []bool { return xslices.Map(w.Regions(), func(r target.Region) bool { return r.Idle }) }
+	require.Equal(t, []bool{true, false, true}, idle())
+	w.loadEnded = true
+	require.Equal(t, []bool{false, false, true}, idle())
+}

@@ -107,8 +107,10 @@ type Tracker struct {
 	// regionIDs is the set of the records' regions.
 	regionIDs map[uint64]bool
 	// keys holds the keys that clients have used, the newest last.
-	keys     []string
-	timeline shardTimeline
+	keys []string
+	// loadEnded is set once the clients have stopped.
+	loadEnded bool
+	timeline  shardTimeline
 	// watchers holds the arguments of WatchChanges.
 	watchers []*func(target.Change)
 	// listsLeaders is set if the system transfers leaders, or once any list has named one.
@@ -330,7 +332,7 @@ func (t *Tracker) regionsLocked() (regions []target.Region) {
 			Version: record.keyChanges,
 			Leader:  idOf(s.Leader),
 			Joint:   isJoint(s),
-			Idle:    len(t.keysIn(s, hotKeysMax)) == 0,
+			Idle:    t.isIdle(s),
 		}
 		r.ExplicitLeave = t.awaitsLeave(s)
 		if hasChangeCounters(s) {
