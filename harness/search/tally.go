@@ -80,7 +80,7 @@ func (o LongestOutage) longer(other LongestOutage) LongestOutage {
 type WarningCount struct {
 	// Runs is the number of runs.
 	Runs int `json:"runs"`
-	// Example is the warning of the first such run.
+	// Example is the warning of the first such run, followed by the title of that run.
 	Example string `json:"example"`
 }
 
@@ -89,7 +89,7 @@ func (t *Tally) Add(s *harness.Summary) {
 	warnings := map[string]WarningCount{}
 	for _, text := range s.Warnings {
 		topic, _, _ := strings.Cut(text, ":")
-		warnings[topic] = WarningCount{Runs: 1, Example: text}
+		warnings[topic] = WarningCount{Runs: 1, Example: text + " (" + s.Title() + ")"}
 	}
 	t.Merge(Tally{
 		System:    s.System,

@@ -110,6 +110,9 @@ func Report(c *search.Console, err error) int {
 	if errors.As(err, &code) {
 		return int(code)
 	}
+	if err == context.Canceled { // an error that wraps it has a message of its own
+		err = errors.New("interrupted")
+	}
 	c.Line("ordeal: %v", err)
 	if errors.Is(err, harness.ErrInternal) {
 		c.Line("%s", search.Wrap(harness.InternalAdvice, search.LineWidth, 0))
