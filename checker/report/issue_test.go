@@ -112,6 +112,9 @@ func TestParseLogLine(t *testing.T) {
 		`{"msg":"m","a":"cut`:                {Text: "m", Fields: `rest="a":"cut`},
 		`time=1 level=ERROR msg="a b" n=1`:   {Level: "error", Text: "a b", Fields: "n=1"},
 		`[1] 2027/01/15 08:00:44.2 [INF] up`: {Level: "info", Text: "up"},
+		`ERROR:root:failed tick`:             {Level: "error", Text: "root:failed tick"},
+		`E0115 08:00:44.2 7 a.go:1] down`:    {Level: "error", Text: "E0115 08:00:44.2 7 a.go:1] down"},
+		`W[2027-01-15|08:00] slow`:           {Level: "warn", Text: "W[2027-01-15|08:00] slow"},
 		`a=1 is plain`:                       {Text: "a=1 is plain"},
 	} {
 		require.Equal(t, want, parseLogLine(&nodelog.Line{Text: text}))

@@ -30,11 +30,16 @@ var levelNames = map[string]string{
 	"panic": levelError, "dpanic": levelError, "critical": levelError,
 }
 
+// levelLetters maps the letters of letterPrefix to levels.
+var levelLetters = map[string]string{"D": levelDebug, "I": levelInfo, "W": levelWarn, "E": levelError, "F": levelError}
+
 var (
 	// pairPattern matches the first pair of a line in the format logfmt.
 	pairPattern = regexp.MustCompile(`^([\w.@-]+)=("(?:[^"\\]|\\.)*"|\S*)\s*`)
 	// levelPrefix matches a timestamp and a process ID, and captures the word after them.
-	levelPrefix = regexp.MustCompile(`^(?:[\d\s\[\]/:.,+-]|\d[TZ]|UTC)*(?:\[(\w+)\]|([A-Z]+):?)\s+`)
+	levelPrefix = regexp.MustCompile(`^(?:[\d\s\[\]/:.,+-]|\d[TZ]|UTC)*(?:\[(\w+)\]\s+|([A-Z]+)(?::\s*|\s+))`)
+	// letterPrefix captures a level of one letter that precedes the date, as in glog's "E0115 08:00:44".
+	letterPrefix = regexp.MustCompile(`^([DIWEF])(?:\d{4} |\[\d{4}-)`)
 )
 
 // levelPrefixMax bounds a match of levelPrefix, in bytes.
@@ -50,8 +55,8 @@ type logEntry struct {
 	Fields string
 }
 
-// parseLogLine splits a line that is a JSON object, is in the format logfmt, or has a level after
-// its timestamp. Any other line is all message. Text and Fields have about logLineMax bytes in
+// parseLogLine splits a line that is a JSON object, is in the format logfmt, or has a level next
+// to its timestamp. Any other line is all message. Text and Fields have about logLineMax bytes in
 // total.
 func parseLogLine(l *nodelog.Line) logEntry {
 	e := logEntry{Text: l.Message()}
@@ -77,6 +82,9 @@ func splitLogText(text string) logEntry {
 		if level := levelNames[strings.ToLower(m[1]+m[2])]; level != "" {
 			return logEntry{Level: level, Text: text[len(m[0]):]}
 		}
+	}
+	if m := letterPrefix.FindStringSubmatch(text); m != nil {
+		return logEntry{Level: levelLetters[m[1]], Text: text}
 	}
 	return logEntry{Text: text}
 }
