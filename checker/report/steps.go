@@ -68,6 +68,8 @@ type reportStep struct {
 	annotation string
 	// excerpt replaces annotation for a scan. It is the part of the response that matters.
 	excerpt string
+	// isUnknown is set for a request with an unknown outcome.
+	isUnknown bool
 
 	// Number counts from 1.
 	Number int
@@ -396,6 +398,7 @@ func (l *stepList) operationSteps() []reportStep {
 			s.Result = clipTo(responseOf(o), requestMax)
 		}
 		s.Wrong = s.Wrong || isWrong(l.v, o)
+		s.isUnknown = o.Outcome == checker.Unknown
 		if s.node == 0 {
 			l.setReceiver(s, world.NodeID(o.Store))
 		}

@@ -303,6 +303,10 @@ func TestLongRequestLineKeepsWhatMatters(t *testing.T) {
 	s.Result = "failed: " + strings.Repeat("retried; ", 20) + "no leader"
 	require.Regexp(t, `"new" → failed.*….*no leader \(line 7\)$`, s.line(80))
 	require.Len(t, []rune(s.line(80)), 80)
+
+	s = reportStep{Kind: stepRequest, Actor: "c1 to n2", Code: `cas kb0/r/11/0 from absent to "c1-17"`, isUnknown: true}
+	s.Result = "unknown: context deadline exceeded"
+	require.Equal(t, `c1 to n2: cas kb0/r/11/0 from absent to "c1-17" → unknown: context de…`, s.line(70))
 }
 
 func TestSwapIsInertUnlessItMayHaveHappened(t *testing.T) {

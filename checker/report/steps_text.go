@@ -99,7 +99,11 @@ func (s reportStep) line(width int) string {
 	return phrase.Clip(printable(text), width)
 }
 
-// requestLine is like line, for a request. A long call leaves half of the width to the response.
+// unknownResponseMin is the width that a long call leaves to an unknown outcome. The value that such a call
+// may have written matters more than its error.
+const unknownResponseMin = 20
+
+// requestLine is like line, for a request. A long call leaves half of the width to a known response.
 // An annotation that is longer than shortAnnotationMax appears only if it displaces neither of
 // them.
 func (s reportStep) requestLine(width int) string {
@@ -119,7 +123,12 @@ func (s reportStep) requestLine(width int) string {
 	if s.essence != "" && utf8.RuneCountInString(call+response) > width {
 		return phrase.Clip(printable(s.Actor+": … "+s.essence), width) + mark
 	}
-	call = phrase.Clip(call, max(width/2, width-utf8.RuneCountInString(response)))
+	callMax := max(width/2, width-utf8.RuneCountInString(response))
+	if s.isUnknown && utf8.RuneCountInString(call) > callMax {
+		call = phrase.Clip(call, max(callMax, width-unknownResponseMin))
+		return call + phrase.Clip(response, width-utf8.RuneCountInString(call)) + mark
+	}
+	call = phrase.Clip(call, callMax)
 	return call + clipMiddle(response, width-utf8.RuneCountInString(call)) + mark
 }
 
