@@ -16,6 +16,7 @@ var nightlyCommand = searchCommand{
 		details: `Without SYSTEM, the command tests the simulated store, like ` + "`ordeal run`" +
 			`. SYSTEM is any system of
 ` + "`ordeal test`" + `, such as etcd, or . for ./ordeal.yaml. A Go server runs in simulated time by default.
+The flags and their defaults depend on the system: ` + "`ordeal help nightly SYSTEM`" + ` lists its own.
 
 Each shard writes to its own subdirectory of -out. If the shards do not share -out, copy their
 subdirectories into one directory before using -merge. Repeating the command resumes an interrupted

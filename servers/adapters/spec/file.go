@@ -38,7 +38,8 @@ type file struct {
 	// Example: mydb
 	Name string `yaml:"name"`
 	// Version is a command that prints the server's version. Reports show the first version number
-	// in its output, and the rules of `known` compare it.
+	// in its output, and the rules of `known` compare it. Set it for a script, whose default checksum
+	// is only that of its interpreter.
 	//
 	// Default: the version of the source, or a checksum of the executable
 	// Example: $BIN --version

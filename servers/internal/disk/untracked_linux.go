@@ -40,7 +40,7 @@ func (d *Disk) noteUntracked(path, reason string) {
 	if len(d.notes) >= notesMax {
 		d.addNote("a power loss cannot undo writes to further files, which are not listed")
 	} else if path != "" {
-		d.addNote(d.relative(path) + " " + reason + "; a power loss cannot undo writes to this file")
+		d.addNote(d.relative(path) + " " + reason + "; a power loss cannot undo writes to this file, only its creation")
 	}
 }
 
