@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"time"
 
 	"ordeal/checker/anomaly"
 	"ordeal/internal/xslices"
@@ -70,9 +71,8 @@ func (dg *diagnoser) missedElement(o *Op) (earlier *Op, element string) {
 // been invoked.
 //
 // If the last reads lack increments too, those are lost. That is the more serious anomaly, so the
-// diagnosis then describes the first of those reads, even if the wrong read was merely stale. This
-// presumes that the history ends with final reads. If the last attempts have failed instead, the last
-// response is as likely to be stale as any other.
+// diagnosis then describes the first of those reads, even if the wrong read was merely stale; but
+// see endsDuringLag.
 func (dg *diagnoser) matchStaleCount(o, wrong *Op) diagnosis {
 	c := counterHistory{
 		increments:  xslices.Filter(dg.keyOps, func(w *Op) bool { return w.Kind == Increment }),
@@ -89,7 +89,7 @@ func (dg *diagnoser) matchStaleCount(o, wrong *Op) diagnosis {
 	}
 
 	later := xslices.Filter(c.reads, func(r *Op) bool { return r.Return > o.Return })
-	if r := c.firstOfLastShortReads(); r != nil && len(later) > 0 && !c.endsWithFailedRead() {
+	if r := c.firstOfLastShortReads(); r != nil && len(later) > 0 && !c.endsDuringLag(r) {
 		return diagnosis{anomaly: anomaly.LostWrite, guarantee: durability, other: c.missedBy(r), wrong: r}
 	}
 	if slices.ContainsFunc(later, c.isComplete) {
@@ -107,13 +107,19 @@ type counterHistory struct {
 	failedReads []*Op
 }
 
-// endsWithFailedRead reports whether a read failed that was invoked after every successful one.
-func (c counterHistory) endsWithFailedRead() bool {
+// ordinaryLagMax is the longest time for which the last reads of a counter may lack increments without
+// showing a loss.
+const ordinaryLagMax = time.Second
+
+// endsDuringLag reports whether the counter became unreadable right after the short read first. Its last
+// responses are then no final reads, and are as likely to be stale as any others.
+func (c counterHistory) endsDuringLag(first *Op) bool {
 	last := Beginning
 	for _, r := range c.reads {
 		last = max(last, r.Invoke)
 	}
-	return slices.ContainsFunc(c.failedReads, func(r *Op) bool { return r.Invoke > last })
+	endsWithFailure := slices.ContainsFunc(c.failedReads, func(r *Op) bool { return r.Invoke > last })
+	return endsWithFailure && last.Sub(c.missedBy(first).Return) <= ordinaryLagMax
 }
 
 // missedBy returns an earlier operation whose increments the read r lacks, or nil.

@@ -315,6 +315,7 @@ func TestMissingIncrement(t *testing.T) {
 		"perhaps lost":       {later: []Op{unknown, opAt(3, 6, read("1"))}, want: "Lost write or stale read"},
 		"lost afterwards":    {later: []Op{opAt(2, 4, read("1")), opAt(3, 6, read("0"))}, want: `Lost write: .*"0".* at least 1$`},
 		"no final read":      {later: []Op{opAt(2, 4, read("1")), opAt(3, 6, read("0")), failedRead(8)}, want: "Stale read"},
+		"one node is down":   {later: []Op{opAt(2, 4, read("1")), opAt(3, 5000, read("0")), failedRead(5002)}, want: "Lost write: "},
 		"final read retried": {later: []Op{opAt(2, 4, read("1")), failedRead(6), opAt(3, 8, read("0"))}, want: "Lost write: "},
 	} {
 		h := &History{Ops: append([]Op{opAt(1, 0, increment), opAt(9, 2, Op{Kind: Get})}, c.later...)}

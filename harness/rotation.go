@@ -196,12 +196,8 @@ func (ro *rotation) read(r target.Region) (hasRead bool, err error) {
 }
 
 // chooseRegions returns the regions whose leaders rotate. Among many, it prefers those with keys to read,
-// and among those the ones that have changed most often. It omits the idle ones if there are others, because
-// no fault can select them.
+// and among those the ones that have changed most often.
 func (ro *rotation) chooseRegions(regions []target.Region) []target.Region {
-	if busy := xslices.Filter(regions, func(r target.Region) bool { return !r.Idle }); len(busy) > 0 {
-		regions = busy
-	}
 	changes := countChangesOfData(ro.record.changeLog.list())
 	used := slices.Sorted(slices.Values(ro.record.main().Keys.Used()))
 	for _, r := range regions {
