@@ -20,8 +20,8 @@ const (
 	// internalRunsKept is the number of runs with an internal error that keep their directories, per
 	// nightly run. They share one finding, but may have different causes.
 	internalRunsKept = 20
-	// failedRunsKept is the number of runs that a new finding must have before any of their directories
-	// is removed. One symptom may have several causes.
+	// failedRunsKept is the number of a failure's runs that keep their directories, in the nightly run in
+	// which it appears or returns. One symptom may have several causes.
 	failedRunsKept = 10
 	// signalDelayMax is the time that a scheduler may take to signal all processes of a job.
 	signalDelayMax = 50 * time.Millisecond
@@ -92,10 +92,11 @@ func (s *shard) Record(ctx context.Context, sum *harness.Summary, f *search.Find
 	}
 	if f != nil {
 		obsolete = s.chooseExample(ctx, sum, f)
-		if sum.HasNewFailure() && f.Runs <= failedRunsKept {
+		s.addOccurrence(sum, f)
+		h, night := f.History, s.Latest().Number
+		if sum.HasNewFailure() && h.NightlyRun == night && h.ByNightlyRun[night] <= failedRunsKept {
 			obsolete = ""
 		}
-		s.addOccurrence(sum, f)
 	}
 	s.countRun(sum)
 	s.expireFindings()
