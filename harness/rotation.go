@@ -109,7 +109,8 @@ func (ro *rotation) rotateRegion(key []byte) error {
 	if len(missing) > 0 && ro.unserved == "" {
 		ro.unserved = nemesis.NameOf(ro.env.target, missing[0]) + " has not led for long enough to serve the keys"
 	}
-	if neverLed := xslices.Difference(missing, led); len(neverLed) > 0 && ro.refused == "" {
+	// No fault can select an idle region, so it has had no transfers to refuse.
+	if neverLed := xslices.Difference(missing, led); len(neverLed) > 0 && ro.refused == "" && !region.Idle {
 		name := nemesis.NameOf(ro.env.target, neverLed[0])
 		ro.refused = fmt.Sprintf("no transfer has made %s the leader of region %d", name, region.ID)
 	}

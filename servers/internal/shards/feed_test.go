@@ -158,6 +158,6 @@ func TestShardsWithDataAreNotIdleAfterTheLoad(t *testing.T) {
 	w.keys = append([]string{"a"}, slices.Repeat([]string{"b1"}, hotKeysMax)...)
 	idle := func() []bool { return xslices.Map(w.Regions(), func(r target.Region) bool { return r.Idle }) }
 	require.Equal(t, []bool{true, false, true}, idle())
-	w.loadEnded = true
+	w.finalKeys = w.keys
 	require.Equal(t, []bool{false, false, true}, idle())
 }

@@ -72,19 +72,18 @@ func (t *Tracker) followKeys(run *harness.Handle) {
 			t.keys = append(t.keys[:0], used[max(0, len(used)-usedKeysMax):]...)
 			t.mu.Unlock()
 		}
+		used := run.Keys().Used()
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.loadEnded = true
+		t.finalKeys = slices.Clone(used)
 	})
 }
 
 // isIdle reports whether faults should pass over a shard. Under load, they prefer the shards with keys in
-// use. The steps after the load must reach all shards with data. t.mu must be held.
+// use. The steps after the load must reach each shard that the main workload has used. t.mu must be held.
 func (t *Tracker) isIdle(s servers.Shard) bool {
-	if t.loadEnded {
-		return len(t.keysIn(s, usedKeysMax)) == 0
-	}
-	return len(t.keysIn(s, hotKeysMax)) == 0
+	holds := func(key string) bool { return t.sharding.holds(s, key) }
+	return len(t.keysIn(s, hotKeysMax)) == 0 && !slices.ContainsFunc(t.finalKeys, holds)
 }
 
 // keysIn returns the keys of a shard among the n newest, the newest first. t.mu must be held.

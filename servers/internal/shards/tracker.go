@@ -108,8 +108,8 @@ type Tracker struct {
 	regionIDs map[uint64]bool
 	// keys holds the keys that clients have used, the newest last.
 	keys []string
-	// loadEnded is set once the clients have stopped.
-	loadEnded bool
+	// finalKeys holds all keys of the main workload once its clients have stopped, and is nil until then.
+	finalKeys []string
 	timeline  shardTimeline
 	// watchers holds the arguments of WatchChanges.
 	watchers []*func(target.Change)
