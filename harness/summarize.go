@@ -69,7 +69,7 @@ func (res *results) summary() *Summary {
 		sum.Stack = violations[0].Stack
 		sum.Focus = res.focusOf(&violations[0])
 		sum.LatestChanges = res.record.latestChanges(sum.Focus, sum.FailureTime())
-		sum.Warnings = append(sum.Warnings, res.clockWarnings(&violations[0], sum.Faults)...)
+		sum.Warnings = append(sum.Warnings, res.clockWarnings(&violations[0], sum)...)
 	}
 	if script := res.recordedScript(); script != nil && len(script.Lines) <= scriptLinesMax {
 		sum.Script = script

@@ -18,13 +18,13 @@ import (
 const notableJump = 100 * time.Millisecond
 
 // clockWarnings returns a warning for each node of a failure of progress whose wall clock has jumped.
-func (res *results) clockWarnings(v *checker.Violation, faults []world.FaultRecord) (warnings []string) {
+func (res *results) clockWarnings(v *checker.Violation, sum *Summary) (warnings []string) {
 	if _, hasWallClocks := target.As[target.WallClocks](res.env.target); !hasWallClocks || !v.ConcernsProgress() {
 		return nil
 	}
 	for _, n := range v.Objects().Nodes {
-		if hasWrongClock(faults, n) {
-			warnings = append(warnings, fmt.Sprintf("the clock of %s has jumped, and healing does not correct it; "+
+		if hasClockJumped(sum.Faults, n, sum.FailureTime()) {
+			warnings = append(warnings, fmt.Sprintf("a clock has jumped: healing does not correct that of %s; "+
 				"if the system requires synchronized clocks, declare a known failure with `earlier_fault: clock`",
 				nemesis.NameOf(res.env.target, n)))
 		}
@@ -32,12 +32,12 @@ func (res *results) clockWarnings(v *checker.Violation, faults []world.FaultReco
 	return warnings
 }
 
-// hasWrongClock reports whether a node's clock has had a lasting jump of at least notableJump.
-func hasWrongClock(faults []world.FaultRecord, n world.NodeID) bool {
+// hasClockJumped reports whether a node's clock has had a lasting jump of at least notableJump by a time.
+func hasClockJumped(faults []world.FaultRecord, n world.NodeID, by world.Time) bool {
 	isJump := func(i world.Impairment) bool {
 		return i.Kind == world.ClockChanged && i.Node == n && i.Lasting && i.Delay() >= notableJump
 	}
 	return slices.ContainsFunc(faults, func(f world.FaultRecord) bool {
-		return f.TookEffect && slices.ContainsFunc(f.Impairments, isJump)
+		return f.TookEffect && f.From() <= by && slices.ContainsFunc(f.Impairments, isJump)
 	})
 }

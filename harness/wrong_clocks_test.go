@@ -40,7 +40,7 @@ func TestFailureOfProgressMentionsWrongClock(t *testing.T) {
 		require.Equal(t, checker.FAIL, s.Verdict)
 		return strings.Join(s.Warnings, "\n")
 	}
-	require.Contains(t, warnings(true, "clock store(2) back(120s)"), "has jumped, and healing does not correct it")
+	require.Contains(t, warnings(true, "clock store(2) back(120s)"), "a clock has jumped: healing does not correct")
 	require.NotContains(t, warnings(true, "clock store(3) back(120s)"), "clock")
 	require.NotContains(t, warnings(true, "clock store(2) back(0.01s)"), "clock")
 	require.NotContains(t, warnings(true, "clock-strobe store(2) by 120s times(2)"), "clock")
