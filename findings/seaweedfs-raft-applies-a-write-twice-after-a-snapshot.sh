@@ -3,7 +3,7 @@
 # that later loads that snapshot.
 #
 # TakeSnapshot reads the commit index, and then calls StateMachine.Save, while the event loop keeps applying
-# entries; a TODO in that function mentions the missing lock. The snapshot can thus contain entries beyond its
+# entries; a comment in that function mentions the missing lock. The snapshot can thus contain entries beyond its
 # index, which are applied again on top of it. The library's automatic snapshots take the same path. A lock in
 # the state machine does not help, and Save is not told the index.
 #
