@@ -34,8 +34,8 @@ from Go source, SYSTEM@VERSION selects a release, a commit, a branch or the path
 checkout. The flags depend on the system: ` + "`ordeal help test SYSTEM`" + ` lists those of a system.
 
 Without -seed, -seeds, -duration, -schedule, -repeat, -for or -until-fail, the command starts new
-runs for a minute, and until every workload has had one. In real time, that takes several minutes.
-It stops at the first failure.`,
+runs for a minute, and until every workload has had one. In real time, a run takes about a minute
+itself. The command stops at the first failure.`,
 		examples: `  ordeal test -until-fail
   ordeal test etcd@v3.5.4 -nodes=1
   ordeal test etcd@v3.6.17 -upgrade-to=v3.7.4 -simulated
