@@ -112,7 +112,8 @@ func (ro *rotation) rotateRegion(key []byte) error {
 	// No fault can select an idle region, so it has had no transfers to refuse.
 	if neverLed := xslices.Difference(missing, led); len(neverLed) > 0 && ro.refused == "" && !region.Idle {
 		name := nemesis.NameOf(ro.env.target, neverLed[0])
-		ro.refused = fmt.Sprintf("no transfer has made %s the leader of region %d", name, region.ID)
+		ro.refused = fmt.Sprintf("no transfer has made %s the leader of region %d, unless a balancer undid it at once",
+			name, region.ID)
 	}
 	return nil
 }
