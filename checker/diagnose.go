@@ -34,6 +34,8 @@ type diagnoser struct {
 	*Violation
 	// nodeName is Options.NodeName.
 	nodeName func(world.NodeID) string
+	// finalReadsStart is Options.FinalReadsStart.
+	finalReadsStart world.Time
 	// shown points to the operations of the violation, in the order of their returns.
 	shown []*Op
 	// responses holds the operations in shown that observed the key.
@@ -42,8 +44,6 @@ type diagnoser struct {
 	keyOps []*Op
 	// rejectedWrites holds the writes to the key that failed or did not swap.
 	rejectedWrites []*Op
-	// failedReads holds the gets of the key that returned no result.
-	failedReads []*Op
 	// otherKeyWrites holds the writes to other keys of a value in responses.
 	otherKeyWrites []*Op
 	// laterInLog holds, for each response, an operation that had returned from a later log position
@@ -61,7 +61,7 @@ type diagnoser struct {
 // newDiagnoser collects the evidence for v in one pass over h. The counterexample alone is not
 // enough: it omits the later reads that distinguish a lost write from a stale read.
 func newDiagnoser(v *Violation, h Operations, opts Options) *diagnoser {
-	dg := &diagnoser{Violation: v, nodeName: opts.NodeName}
+	dg := &diagnoser{Violation: v, nodeName: opts.NodeName, finalReadsStart: opts.FinalReadsStart}
 	for _, o := range v.Ops {
 		dg.shown = append(dg.shown, &o)
 		dg.hasLogPositions = dg.hasLogPositions || o.Region != 0
@@ -91,8 +91,6 @@ func newDiagnoser(v *Violation, h Operations, opts Options) *diagnoser {
 			}
 		case o.Outcome == Ok || o.mayWrite():
 			dg.keyOps = append(dg.keyOps, h.At(i, nil))
-		case o.Kind == Get:
-			dg.failedReads = append(dg.failedReads, h.At(i, nil))
 		}
 		if o.Key == dg.Key && o.Kind.Writes() && !o.mayWrite() {
 			dg.rejectedWrites = append(dg.rejectedWrites, h.At(i, nil))

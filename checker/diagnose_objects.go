@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
-	"time"
 
 	"ordeal/checker/anomaly"
 	"ordeal/internal/xslices"
@@ -70,14 +69,13 @@ func (dg *diagnoser) missedElement(o *Op) (earlier *Op, element string) {
 // lost one. So the read is certainly stale only if a later read counts every increment that had
 // been invoked.
 //
-// If the last reads lack increments too, those are lost. That is the more serious anomaly, so the
-// diagnosis then describes the first of those reads, even if the wrong read was merely stale; but
-// see endsDuringLag.
+// If the final reads lack increments too, those are lost. That is the more serious anomaly, so the
+// diagnosis then describes the first of the last short reads, even if the wrong read was merely stale.
+// If no final read has succeeded, the last response is as likely to be stale as any other.
 func (dg *diagnoser) matchStaleCount(o, wrong *Op) diagnosis {
 	c := counterHistory{
-		increments:  xslices.Filter(dg.keyOps, func(w *Op) bool { return w.Kind == Increment }),
-		reads:       xslices.Filter(dg.keyOps, (*Op).observes),
-		failedReads: dg.failedReads,
+		increments: xslices.Filter(dg.keyOps, func(w *Op) bool { return w.Kind == Increment }),
+		reads:      xslices.Filter(dg.keyOps, func(r *Op) bool { return r.observes() && parseCount(r.Read) >= 0 }),
 	}
 	onlyGrows := !slices.ContainsFunc(c.increments, func(w *Op) bool { return parseCount(w.Value) < 0 })
 	if o != wrong || o.Kind != Get || !onlyGrows || parseCount(o.Read) < 0 {
@@ -89,7 +87,8 @@ func (dg *diagnoser) matchStaleCount(o, wrong *Op) diagnosis {
 	}
 
 	later := xslices.Filter(c.reads, func(r *Op) bool { return r.Return > o.Return })
-	if r := c.firstOfLastShortReads(); r != nil && len(later) > 0 && !c.endsDuringLag(r) {
+	hasFinalRead := slices.ContainsFunc(later, func(r *Op) bool { return r.Invoke >= dg.finalReadsStart })
+	if r := c.firstOfLastShortReads(); r != nil && hasFinalRead {
 		return diagnosis{anomaly: anomaly.LostWrite, guarantee: durability, other: c.missedBy(r), wrong: r}
 	}
 	if slices.ContainsFunc(later, c.isComplete) {
@@ -102,24 +101,9 @@ func (dg *diagnoser) matchStaleCount(o, wrong *Op) diagnosis {
 
 // counterHistory holds the operations on a counter that only grows.
 type counterHistory struct {
-	increments  []*Op
-	reads       []*Op
-	failedReads []*Op
-}
-
-// ordinaryLagMax is the longest time for which the last reads of a counter may lack increments without
-// showing a loss.
-const ordinaryLagMax = time.Second
-
-// endsDuringLag reports whether the counter became unreadable right after the short read first. Its last
-// responses are then no final reads, and are as likely to be stale as any others.
-func (c counterHistory) endsDuringLag(first *Op) bool {
-	last := Beginning
-	for _, r := range c.reads {
-		last = max(last, r.Invoke)
-	}
-	endsWithFailure := slices.ContainsFunc(c.failedReads, func(r *Op) bool { return r.Invoke > last })
-	return endsWithFailure && last.Sub(c.missedBy(first).Return) <= ordinaryLagMax
+	increments []*Op
+	// reads holds the responses with a valid count.
+	reads []*Op
 }
 
 // missedBy returns an earlier operation whose increments the read r lacks, or nil.

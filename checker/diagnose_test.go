@@ -305,8 +305,11 @@ func TestMissingIncrement(t *testing.T) {
 		o.Outcome = Failed
 		return o
 	}
+	const healed = 60_000
+	finalReads := Options{FinalReadsStart: opAt(1, healed, increment).Invoke}
 	for name, c := range map[string]struct {
 		later []Op
+		opts  Options
 		want  string
 	}{
 		"counted later":      {later: []Op{opAt(3, 4, read("1"))}, want: "Stale read"},
@@ -314,18 +317,54 @@ func TestMissingIncrement(t *testing.T) {
 		"lost":               {later: []Op{opAt(2, 4, increment), opAt(3, 6, read("1"))}, want: "Lost write: .*absent"},
 		"perhaps lost":       {later: []Op{unknown, opAt(3, 6, read("1"))}, want: "Lost write or stale read"},
 		"lost afterwards":    {later: []Op{opAt(2, 4, read("1")), opAt(3, 6, read("0"))}, want: `Lost write: .*"0".* at least 1$`},
-		"no final read":      {later: []Op{opAt(2, 4, read("1")), opAt(3, 6, read("0")), failedRead(8)}, want: "Stale read"},
-		"one node is down":   {later: []Op{opAt(2, 4, read("1")), opAt(3, 5000, read("0")), failedRead(5002)}, want: "Lost write: "},
 		"final read retried": {later: []Op{opAt(2, 4, read("1")), failedRead(6), opAt(3, 8, read("0"))}, want: "Lost write: "},
+		"no final read": {
+			later: []Op{opAt(2, 4, read("1")), opAt(3, 6, read("0"))},
+			opts:  Options{FinalReadsStart: Never},
+			want:  "Stale read",
+		},
+		"long lag before a permanent outage": {
+			later: []Op{opAt(2, 4, read("1")), opAt(3, 5000, read("0")), failedRead(healed)},
+			opts:  finalReads,
+			want:  "Stale read",
+		},
+		"one node is down": {
+			later: []Op{opAt(2, 4, read("1")), opAt(3, healed, read("0")), failedRead(healed + 2)},
+			opts:  finalReads,
+			want:  "Lost write: ",
+		},
+		"increment just before the final reads": {
+			later: []Op{opAt(2, 4, read("1")), opAt(2, healed-2, increment), opAt(3, healed, read("1")), failedRead(healed + 2)},
+			opts:  finalReads,
+			want:  "Lost write: ",
+		},
 	} {
 		h := &History{Ops: append([]Op{opAt(1, 0, increment), opAt(9, 2, Op{Kind: Get})}, c.later...)}
 		for i := range h.Ops {
 			h.Ops[i].ID = i + 1
 		}
 		v := Violation{Key: "x", Ops: slices.Clone(h.Ops[:2])}
-		Explain(&v, h, Options{})
+		Explain(&v, h, c.opts)
 		require.Regexp(t, "^"+c.want, v.Headline, name)
 	}
+}
+
+// TestShortReadBeforeInvalidCount checks that a later response that is no number is not taken for a count.
+func TestShortReadBeforeInvalidCount(t *testing.T) {
+	t.Parallel()
+	h := &History{Ops: []Op{
+		opAt(1, 0, Op{Kind: Increment, Value: "1"}),
+		opAt(2, 2, Op{Kind: Get, Found: true, Read: "1"}),
+		opAt(3, 4, Op{Kind: Get, Found: true, Read: "0"}),
+		opAt(3, 6, Op{Kind: Get, Found: true, Read: "many"}),
+	}}
+	h.Ops[0].Outcome = Unknown
+	for i := range h.Ops {
+		h.Ops[i].ID = i + 1
+	}
+	v := Violation{Key: "x", Ops: slices.Clone(h.Ops[:3])}
+	Explain(&v, h, Options{})
+	require.Regexp(t, "^Lost write or stale read", v.Headline)
 }
 
 // TestMissingIncrementAfterUnknownOne checks a read that equals the sum of the acknowledged

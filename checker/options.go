@@ -30,6 +30,10 @@ type Options struct {
 	// NodeName returns the name by which messages call the node of an Op.Store. If it is nil, node
 	// 2 is called s2.
 	NodeName func(world.NodeID) string
+	// FinalReadsStart is the time at which the final reads began, after all faults had ended, or Never
+	// if they did not. Only a final read shows that a counter has lost increments. If it is 0, the
+	// last reads count as final. It affects the name of an anomaly, but not the verdict.
+	FinalReadsStart world.Time
 	// Parallel runs the tasks 0 to n-1, in any order and possibly concurrently. Each goroutine must
 	// call worker once and run its tasks with the returned function. If Parallel is nil, the tasks
 	// run sequentially.

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -135,7 +136,10 @@ func (hc *historyChecker) explain(t *traffic, result *checker.Result) {
 		// Replace the checker's generic reason with the diagnosis.
 		generic := v.Message
 		v.Abridge(citedOpsMax)
-		checker.Explain(v, t.history, checker.Options{NodeName: hc.record.env.nodeName})
+		checker.Explain(v, t.history, checker.Options{
+			NodeName:        hc.record.env.nodeName,
+			FinalReadsStart: cmp.Or(hc.record.finalReadsStart, checker.Never),
+		})
 		result.Reword(generic, v.Title())
 	}
 }
