@@ -148,7 +148,10 @@ func TestFailedCheckBecomesFinding(t *testing.T) {
 	require.Regexp(t, `2  FAIL +seen before +check-1 +panic at the first start`, text)
 	kept, err := filepath.Glob(filepath.Join(s.dir, "shard-1/runs/*", harness.SummaryFile))
 	require.NoError(t, err)
-	require.Equal(t, []string{filepath.Join(s.dir, "shard-1/runs/check-1", harness.SummaryFile)}, kept)
+	require.Equal(t, []string{
+		filepath.Join(s.dir, "shard-1/runs/check-1", harness.SummaryFile),
+		filepath.Join(s.dir, "shard-1/runs/check-2", harness.SummaryFile),
+	}, kept)
 	require.EqualValues(t, 101, s.report().Shards[1].First)
 }
 

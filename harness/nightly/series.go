@@ -20,8 +20,8 @@ const (
 	// internalRunsKept is the number of runs with an internal error that keep their directories, per
 	// nightly run. They share one finding, but may have different causes.
 	internalRunsKept = 20
-	// failedRunsKept is the number of a failure's runs that keep their directories, in the nightly run in
-	// which it appears or returns. One symptom may have several causes.
+	// failedRunsKept is the number of a failure's runs that keep their directories: the first ones ever,
+	// and the first ones of a nightly run in which it returns. One symptom may have several causes.
 	failedRunsKept = 10
 	// signalDelayMax is the time that a scheduler may take to signal all processes of a job.
 	signalDelayMax = 50 * time.Millisecond
@@ -94,7 +94,8 @@ func (s *shard) Record(ctx context.Context, sum *harness.Summary, f *search.Find
 		obsolete = s.chooseExample(ctx, sum, f)
 		s.addOccurrence(sum, f)
 		h, night := f.History, s.Latest().Number
-		if sum.HasNewFailure() && h.NightlyRun == night && h.ByNightlyRun[night] <= failedRunsKept {
+		isAmongFirst := f.Runs <= failedRunsKept || (h.NightlyRun == night && h.ByNightlyRun[night] <= failedRunsKept)
+		if sum.HasNewFailure() && isAmongFirst {
 			obsolete = ""
 		}
 	}
