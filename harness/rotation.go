@@ -109,7 +109,7 @@ func (ro *rotation) rotateRegion(key []byte) error {
 	if len(missing) > 0 && ro.unserved == "" {
 		ro.unserved = nemesis.NameOf(ro.env.target, missing[0]) + " has not led for long enough to serve the keys"
 	}
-	// No fault can select an idle region, so it has had no transfers to refuse.
+	// Faults select an idle region only if there is no other, so it may have had no transfers to refuse.
 	if neverLed := xslices.Difference(missing, led); len(neverLed) > 0 && ro.refused == "" && !region.Idle {
 		name := nemesis.NameOf(ro.env.target, neverLed[0])
 		ro.refused = fmt.Sprintf("no transfer has made %s the leader of region %d, unless a balancer undid it at once",
