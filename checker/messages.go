@@ -101,7 +101,7 @@ func (v *Violation) Named(name string) *Violation {
 
 // Explain sets the anomaly, headline, events and guarantee of a violation in the history h, and
 // leaves its message unchanged. It does nothing if v has no operations or already has a headline,
-// as the violations from [Check] do. Of the options, it uses only NodeName.
+// as the violations from [Check] do. Of the options, it uses only NodeName and FinalReadsStart.
 func Explain(v *Violation, h Operations, opts Options) {
 	if len(v.Ops) > 0 && v.Headline == "" {
 		dg := newDiagnoser(v, h, opts)

@@ -11,6 +11,7 @@ import (
 	"ordeal/checker/revision"
 	"ordeal/checker/txn"
 	"ordeal/workloads"
+	"ordeal/world"
 )
 
 // historyChecker checks the histories of a run's workloads.
@@ -138,10 +139,19 @@ func (hc *historyChecker) explain(t *traffic, result *checker.Result) {
 		v.Abridge(citedOpsMax)
 		checker.Explain(v, t.history, checker.Options{
 			NodeName:        hc.record.env.nodeName,
-			FinalReadsStart: cmp.Or(hc.record.finalReadsStart, checker.Never),
+			FinalReadsStart: hc.finalReadsStart(),
 		})
 		result.Reword(generic, v.Title())
 	}
+}
+
+// finalReadsStart returns checker.Options.FinalReadsStart. The last reads of a run without healing count
+// as final, because a shrunk run or a case must be able to repeat the anomaly of the whole run.
+func (hc *historyChecker) finalReadsStart() world.Time {
+	if hc.record.cfg.Unhealed {
+		return 0
+	}
+	return cmp.Or(hc.record.finalReadsStart, checker.Never)
 }
 
 // checkTraffic passes a workload's history to the checker that it requires: that of transactions,
