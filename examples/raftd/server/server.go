@@ -215,7 +215,7 @@ func Main(args []string) {
 	disk := must(raftboltdb.NewBoltStore(filepath.Join(*dir, "raft.db")))
 	snapshots := must(raft.NewFileSnapshotStore(*dir, snapshotsKept, os.Stderr))
 	transport := must(raft.NewTCPTransport(*peer, advertise, connectionsPerPeer, transportTimeout, os.Stderr))
-	s.raft = must(raft.NewRaft(conf, s.store, disk, disk, snapshots, transport))
+	s.raft = must(raft.NewRaft(conf, s.store, disk, disk, snapshots, safeTransport{transport}))
 	if !*join {
 		if err := s.raft.BootstrapCluster(all).Error(); err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 			log.Fatal(err) // ErrCantBootstrap is expected after a restart
