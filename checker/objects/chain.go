@@ -89,6 +89,7 @@ func (c *chain) check() *violation {
 		switch {
 		case latest != nil && o.Outcome == checker.Ok && o.Return < latest.Invoke:
 			return c.orderViolation(earliestWitness(ranked[:i], latest, o), o)
+		case c.allowsStaleReads && isGet(o): // its state may be older than its invocation
 		case latest == nil || o.Invoke > latest.Invoke:
 			latest = o
 		}

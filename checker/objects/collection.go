@@ -32,6 +32,10 @@ func (k *keyHistory) checkElements(m Model[string], isList bool) *violation {
 // element no read observed. Had such an insertion happened, a later read would have observed the
 // element unless the element was removed first, in which case the insertion makes no difference.
 func (k *keyHistory) searchCollection(m Model[string]) *violation {
+	if k.allowsStaleReads {
+		k.MarkUndecided("stale reads cannot be checked if elements are repeated or removed")
+		return nil
+	}
 	seen := elementSet(k.ops...)
 	ops := xslices.Filter(k.ops, func(o *checker.Op) bool {
 		return o.Outcome == checker.Ok || !isPut(o) || seen[o.Value]
@@ -60,13 +64,19 @@ const incrementMax = 1 << 40
 // checkCounter checks a counter. If it only grows, a read must be at least the sum of the
 // increments acknowledged before its invocation, and at most the sum of those invoked before its
 // return. These bounds need no search and yield a simple message, but do not imply linearizability.
+// If stale reads are allowed, a read needs only to be the sum of some increments that had been invoked.
 func checkCounter(k *keyHistory) *violation {
 	m := counterModel()
+	checkFully := func() *violation { return k.searchCollection(m) }
+	if k.allowsStaleReads {
+		checkFully = k.checkSumOrigins
+	}
+
 	begun := xslices.Filter(k.ops, isIncrement)
 	// The conversion to uint64 makes a negative amount exceed the limit too.
 	outOfRange := func(o *checker.Op) bool { return uint64(parseValidatedInt(o.Value)) > incrementMax }
 	if slices.ContainsFunc(begun, outOfRange) {
-		return k.searchCollection(m)
+		return checkFully()
 	}
 
 	acknowledged := completed(begun)
@@ -80,8 +90,8 @@ func checkCounter(k *keyHistory) *violation {
 		done := sort.Search(len(acknowledged), func(i int) bool { return acknowledged[i].Return >= o.Invoke })
 		tried := sort.Search(len(begun), func(i int) bool { return begun[i].Invoke > o.Return })
 		switch {
-		case !valid: // the search reports the value
-		case n < lower[done]:
+		case !valid: // checkFully reports the value
+		case n < lower[done] && !k.allowsStaleReads:
 			v := checker.NewViolation(o, acknowledged[:done],
 				", although increments totaling %d had been acknowledged before %s", lower[done], o.Invoke)
 			return m.confirm(k, v, append(slices.Clone(acknowledged[:done]), o))
@@ -91,7 +101,7 @@ func checkCounter(k *keyHistory) *violation {
 			return m.confirm(k, v.Named(anomaly.Overcount), append(slices.Clone(begun[:tried]), o))
 		}
 	}
-	return k.searchCollection(m)
+	return checkFully()
 }
 
 // counterValue returns the number that a read of a counter returned. An absent counter reads as 0.

@@ -164,6 +164,45 @@ func TestCollectionsAgreeWithPorcupine(t *testing.T) {
 	}
 }
 
+// TestStaleReadsAgreeWithPorcupine compares the level checker.StaleReads with porcupine's verdict on the
+// same history if every read had been invoked at its start. The check of a counter ignores the order of
+// the increments, so it may miss a violation.
+func TestStaleReadsAgreeWithPorcupine(t *testing.T) {
+	t.Parallel()
+	for i, m := range collections() {
+		r := rand.New(rand.NewPCG(*historiesSeed, uint64(i)))
+		failed := 0
+		for range *histories {
+			h := randomCollection(r, m.Name, true /* unique */)
+			ops := porcupineOps(h.Ops)
+			for n := range ops {
+				if ops[n].Input.(checker.Op).Kind == checker.Get {
+					ops[n].Call = 0
+				}
+			}
+			isLegal := porcupine.CheckOperations(referenceModel(m.Name), ops)
+			got, err := m.Check(h, "", checker.Options{Reads: checker.StaleReads})
+			require.NoError(t, err)
+			require.False(t, got.Undecided, "%s: %q", m.Name, got.Reasons)
+			if isLegal || m.Name != "counter" {
+				require.Equal(t, isLegal, got.Verdict != checker.FAIL, "%s: %q\n%v", m.Name, got.Reasons, formatHistory(h))
+			}
+			if got.Verdict == checker.FAIL {
+				failed++
+			}
+		}
+		require.Positive(t, failed, m.Name)
+	}
+}
+
+func TestUnsupportedReadLevels(t *testing.T) {
+	t.Parallel()
+	_, err := ByName("queue").Check(&checker.History{}, "", checker.Options{Reads: checker.StaleReads})
+	require.EqualError(t, err, `unsupported read level "stale" for model queue`)
+	_, err = ByName("set").Check(&checker.History{}, "", checker.Options{Reads: checker.MonotonicReads})
+	require.EqualError(t, err, `unsupported read level "monotonic" for model set`)
+}
+
 func porcupineOps(ops []checker.Op) []porcupine.Operation {
 	var all []porcupine.Operation
 	for _, o := range ops {
