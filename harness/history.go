@@ -155,20 +155,17 @@ func (hc *historyChecker) finalReadsStart() world.Time {
 }
 
 // checkTraffic passes a workload's history to the checker that it requires: that of transactions,
-// of an object model, or of registers.
+// of an object model, or of registers. If opts.Reads is set, it replaces the run's level of reads.
 func (hc *historyChecker) checkTraffic(t *traffic, opts checker.Options) (checker.Result, error) {
 	opts.NodeName = hc.record.env.nodeName
+	opts.Reads = cmp.Or(opts.Reads, hc.reads)
 	if t.Load.Transactions {
 		txns := txn.FromOperations(t.history)
 		return txn.Check(txns, txn.Options{Level: hc.level, Rewrites: true}).Result, nil
 	}
-	if m := objects.ByName(t.Load.Model); m != nil {
-		if used := objects.For(t.history); used != nil && !slices.Contains(m.Kinds, used.Kinds[0]) {
-			m = used // the workload chose other operations for this client
-		}
+	if m := t.model(); m != nil {
 		return m.Check(t.history, "", opts)
 	}
-	opts.Reads = hc.reads
 	// A history with revisions is first checked as plain registers, unless it has requests that
 	// only package revision understands.
 	ops := revision.FromHistory(t.history)
@@ -176,10 +173,28 @@ func (hc *historyChecker) checkTraffic(t *traffic, opts checker.Options) (checke
 	if !revision.Detailed(ops) {
 		result = checker.Check(t.history, opts)
 	}
-	if ops != nil && hc.reads == "" && result.Verdict == checker.OK {
+	if ops != nil && opts.Reads == "" && result.Verdict == checker.OK {
 		result = revision.Check(ops, revision.Store, opts)
 	}
 	return result, nil
+}
+
+// model returns the object whose operations the history holds, or nil for registers and transactions.
+func (t *traffic) model() *objects.Object {
+	m := objects.ByName(t.Load.Model)
+	if m == nil {
+		return nil
+	}
+	if used := objects.For(t.history); used != nil && !slices.Contains(m.Kinds, used.Kinds[0]) {
+		return used // the workload chose other operations for this client
+	}
+	return m
+}
+
+// supportsStaleReads reports whether the history can be checked at the level checker.StaleReads.
+func (t *traffic) supportsStaleReads() bool {
+	m := t.model()
+	return !t.Load.Transactions && (m == nil || m.IsCollection())
 }
 
 // Isolated is implemented by a System whose transactions guarantee less than strict

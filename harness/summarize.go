@@ -9,6 +9,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness/known"
 	"ordeal/internal/cputime"
+	"ordeal/internal/xslices"
 )
 
 // summary returns the outcome of the run so far.
@@ -120,9 +121,9 @@ func (res *results) sortViolations() {
 // revealHidden adds the omitted violations whose failures differ from those of the listed ones. The
 // known failures must have been loaded.
 //
-// Checks abridge their results: they describe the first incident of each kind, and the first few
-// failing keys. That suffices to show that a run has failed, but not that all of its failures are
-// known.
+// Checks abridge their results: they describe the first incident of each kind, the first few failing
+// keys, and one violation per key. That suffices to show that a run has failed, but not that all of
+// its failures are known.
 func (res *results) revealHidden() error {
 	if res.verdict.worst != checker.FAIL {
 		return nil
@@ -130,6 +131,9 @@ func (res *results) revealHidden() error {
 	triage := res.newTriage()
 	for _, t := range res.record.traffic {
 		if err := res.diagnoseAllKeys(t, triage); err != nil {
+			return err
+		}
+		if err := res.checkBeyondStaleReads(t, triage); err != nil {
 			return err
 		}
 	}
@@ -157,6 +161,31 @@ func (res *results) diagnoseAllKeys(t *traffic, triage *known.Triage) error {
 		return isOwn(v) && known.IsUndiagnosed(v)
 	})
 	histories.result.Violations = triage.AppendDistinct(diagnosed, result.Violations)
+	return nil
+}
+
+// checkBeyondStaleReads checks a history again with stale reads allowed, if it has a stale read and no
+// new violation. A system that is known to serve stale reads soon has one on every key, which would hide
+// all other anomalies of that key.
+func (res *results) checkBeyondStaleReads(t *traffic, triage *known.Triage) error {
+	histories := res.verdict.histories
+	isOwn := func(v checker.Violation) bool { return v.Workload == t.Load.Name }
+	mayBeStale := func(v checker.Violation) bool { return known.MayBeStaleRead(v.Anomaly) }
+	own := xslices.Filter(histories.result.Violations, isOwn)
+	if !slices.ContainsFunc(own, mayBeStale) || slices.ContainsFunc(own, triage.IsNew) || !t.supportsStaleReads() {
+		return nil
+	}
+	opts := checker.Options{Engine: histories.engine, AllKeys: true, Reads: checker.StaleReads}
+	result, err := histories.checkTraffic(t, opts)
+	if err != nil {
+		return err
+	}
+	if result.Undecided {
+		res.verdict.warn("known stale reads may hide other anomalies: " + strings.Join(result.Notes(), "; "))
+	}
+	histories.explain(t, &result)
+	t.addRequests(result.Violations)
+	histories.result.Violations = triage.AppendDistinct(histories.result.Violations, result.Violations)
 	return nil
 }
 

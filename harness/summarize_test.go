@@ -1,17 +1,21 @@
 package harness
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
 	"ordeal/checker/anomaly"
 	"ordeal/harness/known"
 	"ordeal/internal/xslices"
+	"ordeal/workloads"
 	"ordeal/world"
 )
 
@@ -74,13 +78,38 @@ func TestRunCountsUnderItsFirstViolation(t *testing.T) {
 	require.Empty(t, s.Advice())
 }
 
+// checkWithKnownStaleReads returns the summary of a run of the workload whose stale reads are known. Its
+// only client has performed the operations successfully, one after another.
+func checkWithKnownStaleReads(t *testing.T, workload string, ops []checker.Op) *Summary {
+	s := failedRun(t, known.Rule{Check: known.List{anomaly.StaleRead}})
+	main := s.record.main()
+	load, err := workloads.ByName(workload)
+	require.NoError(t, err)
+	main.Load = load
+	main.history = &checker.History{}
+	for i, op := range ops {
+		op.ID = i + 1
+		op.Client = 1
+		op.Key = cmp.Or(op.Key, "k")
+		op.Invoke = world.Time(2 * op.ID)
+		op.Return = op.Invoke + 1
+		op.Outcome = checker.Ok
+		main.history.Ops = append(main.history.Ops, op)
+	}
+	histories := s.verdict.histories
+	histories.result, err = histories.checkTraffic(main, checker.Options{})
+	require.NoError(t, err)
+	histories.explain(main, &histories.result)
+	main.abridged = histories.result.Abridged
+	require.NoError(t, s.revealHidden())
+	return s.summary()
+}
+
 // checkFailingKeys checks a history in which many keys have a stale read, and returns the summary.
 // If lastIsWorse is set, the last key returns a value that was never written instead.
 func checkFailingKeys(t *testing.T, lastIsWorse bool) *Summary {
 	const keys = 30
-	s := failedRun(t, known.Rule{Check: known.List{anomaly.StaleRead}})
-	main := s.record.main()
-	main.history = &checker.History{}
+	var all []checker.Op
 	for key := range keys {
 		ops := []checker.Op{
 			{Kind: checker.Put, Value: "1"}, {Kind: checker.Put, Value: "2"},
@@ -90,20 +119,65 @@ func checkFailingKeys(t *testing.T, lastIsWorse bool) *Summary {
 			ops[2].Read = "3"
 		}
 		for _, op := range ops {
-			op.ID = len(main.history.Ops) + 1
-			op.Client = 1
 			op.Key = fmt.Sprintf("k%02d", key)
-			op.Invoke = world.Time(2 * op.ID)
-			op.Return = op.Invoke + 1
-			op.Outcome = checker.Ok
-			main.history.Ops = append(main.history.Ops, op)
+			all = append(all, op)
 		}
 	}
-	s.verdict.histories.result = checker.Check(main.history, checker.Options{})
-	s.verdict.histories.explain(main, &s.verdict.histories.result)
-	main.abridged = s.verdict.histories.result.Abridged
-	require.NoError(t, s.revealHidden())
-	return &Summary{Verdict: checker.FAIL, Failures: s.summary().Failures}
+	return checkWithKnownStaleReads(t, DefaultWorkload, all)
+}
+
+// TestKnownStaleReadHidesNoLaterAnomaly checks that the rest of a key's history is checked too, and that
+// further stale reads in it remain known.
+func TestKnownStaleReadHidesNoLaterAnomaly(t *testing.T) {
+	t.Parallel()
+	type ops = []checker.Op
+	write := func(kind checker.OpKind, value string) checker.Op { return checker.Op{Kind: kind, Value: value} }
+	read := func(value string) checker.Op { return checker.Op{Kind: checker.Get, Found: true, Read: value} }
+	items := func(items ...string) checker.Op { return checker.Op{Kind: checker.Get, Found: true, Items: items} }
+	swap := func(old, value string) checker.Op {
+		return checker.Op{Kind: checker.CAS, Expect: &old, Value: value, Swapped: true}
+	}
+	increment := write(checker.Increment, "1")
+	// Each of these histories ends with a stale read, and a read that is up to date.
+	starts := map[string]ops{
+		"register": {write(checker.Put, "a"), write(checker.Put, "b"), read("a"), read("b")},
+		"append":   {write(checker.Append, "a"), items(), items("a")},
+		"set":      {write(checker.Add, "a"), items(), items("a")},
+		"counter":  {increment, read("0"), read("1")},
+	}
+	for _, c := range []struct {
+		workload string
+		later    ops
+		// want is the new failure, or "" if there is none.
+		want string
+	}{
+		{workload: "register", later: ops{swap("b", "c"), read("a"), read("c")}},
+		{workload: "register", later: ops{read("z")}, want: anomaly.FromNowhere},
+		{workload: "register", later: ops{swap("b", "c"), swap("b", "d")}, want: anomaly.LostUpdate},
+		{workload: "register", later: ops{write(checker.Put, "c"), swap("b", "d")}, want: anomaly.LostWrite},
+		{workload: "append", later: ops{write(checker.Append, "b"), items("a"), items("a", "b")}},
+		{
+			workload: "append",
+			later:    ops{write(checker.Append, "b"), write(checker.Append, "c"), items("a", "c")},
+			want:     anomaly.LostWrite,
+		},
+		{workload: "set", later: ops{write(checker.Add, "b"), items("a"), items("b", "a")}},
+		{
+			workload: "set",
+			later:    ops{write(checker.Add, "b"), write(checker.Add, "c"), items("c", "a")},
+			want:     anomaly.LostWrite,
+		},
+		{workload: "counter", later: ops{increment, read("1"), read("2")}},
+		{workload: "counter", later: ops{read("7")}, want: anomaly.Overcount},
+		{workload: "counter", later: ops{read("many")}, want: anomaly.Contradiction},
+	} {
+		want := known.Failure{Name: c.want, Status: known.StatusNew}
+		if c.want == "" {
+			want = known.Failure{Name: anomaly.StaleRead, Status: known.StatusKnown}
+		}
+		s := checkWithKnownStaleReads(t, c.workload, slices.Concat(starts[c.workload], c.later))
+		assert.Equal(t, want, identityOf(s), "%s: %v", c.workload, c.later)
+	}
 }
 
 // TestAllFailingKeysAreClassified checks that the keys beyond the checker's limits neither make a

@@ -163,8 +163,11 @@ func (c Circumstances) LeaderChanged(window time.Duration) bool {
 }
 
 // IsStaleRead reports whether stale reads can explain the failure.
-func (c Circumstances) IsStaleRead() bool {
-	return c.Name == anomaly.StaleRead || c.Name == anomaly.LostOrStale
+func (c Circumstances) IsStaleRead() bool { return MayBeStaleRead(c.Name) }
+
+// MayBeStaleRead reports whether stale reads can explain the anomaly with the given name.
+func MayBeStaleRead(name string) bool {
+	return name == anomaly.StaleRead || name == anomaly.LostOrStale
 }
 
 // isCrash reports whether the failure is a panic, an exit or a failed assertion of a server.
