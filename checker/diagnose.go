@@ -56,6 +56,8 @@ type diagnoser struct {
 	// shrunk reports that the operations come from the shrinker, and therefore include every write
 	// that could explain one of the responses.
 	shrunk bool
+	// excludesLag reports that the violation was found although reads were allowed to be stale.
+	excludesLag bool
 }
 
 // newDiagnoser collects the evidence for v in one pass over h. The counterexample alone is not

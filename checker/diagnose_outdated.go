@@ -38,6 +38,7 @@ func (dg *diagnoser) matchOutdatedRead(o *Op) diagnosis {
 	d := dg.diagnoseLostWrite(last, o)
 	switch {
 	case d.anomaly == anomaly.IncompleteScan: // more specific than the diagnoses below
+	case dg.excludesLag && o.wrote(): // a later read of the newer state may itself be stale
 	case dg.newerStateSurvives(last, o):
 		d = diagnoseStaleRead(last, o)
 	case !o.wrote() && !slices.ContainsFunc(dg.readers(old), replacedOld):

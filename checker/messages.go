@@ -110,10 +110,14 @@ func Explain(v *Violation, h Operations, opts Options) {
 }
 
 // describeViolation sets the message of a violation that Check found with the given options. The
-// names of anomalies presume linearizable reads, so they are not set at a weaker level.
+// names of anomalies presume linearizable reads, so a weaker level has them only on request.
 func describeViolation(v *Violation, h Operations, opts Options) {
+	if opts.NameAnomalies && v.Check != ScanForm {
+		v.Check = checkLinear
+	}
 	dg := newDiagnoser(v, h, opts)
 	dg.shrunk = true
+	dg.excludesLag = opts.NameAnomalies && opts.Reads == StaleReads
 	diagnose := dg.diagnose
 	if v.Check != checkLinear && v.Check != ScanForm {
 		diagnose = dg.diagnoseSession
@@ -123,7 +127,7 @@ func describeViolation(v *Violation, h Operations, opts Options) {
 	message := dg.formatMessage(d, true /* detailed */)
 	v.Brief = dg.formatMessage(d, false /* detailed */)
 	v.Message = message
-	if opts.Reads == linearizableReads {
+	if opts.Reads == linearizableReads || opts.NameAnomalies {
 		dg.annotate(d)
 	}
 }

@@ -24,6 +24,9 @@ type Options struct {
 	// Reads is the consistency level required of reads; "" means linearizable. Engine is ignored at
 	// weaker levels.
 	Reads Reads
+	// NameAnomalies reports a violation of a weaker level as one of linearizability, which it is too, and
+	// names its anomaly. It serves a caller that requires linearizability, but looks past stale reads.
+	NameAnomalies bool
 	// AllKeys lists and diagnoses up to a thousand failing keys instead of a few, and completes the
 	// search of each key even if another has failed.
 	AllKeys bool

@@ -175,7 +175,7 @@ func (res *results) checkBeyondStaleReads(t *traffic, triage *known.Triage) erro
 	if !slices.ContainsFunc(own, mayBeStale) || slices.ContainsFunc(own, triage.IsNew) || !t.supportsStaleReads() {
 		return nil
 	}
-	opts := checker.Options{Engine: histories.engine, AllKeys: true, Reads: checker.StaleReads}
+	opts := checker.Options{Engine: histories.engine, AllKeys: true, Reads: checker.StaleReads, NameAnomalies: true}
 	result, err := histories.checkTraffic(t, opts)
 	if err != nil {
 		return err

@@ -137,6 +137,7 @@ func TestKnownStaleReadHidesNoLaterAnomaly(t *testing.T) {
 	swap := func(old, value string) checker.Op {
 		return checker.Op{Kind: checker.CAS, Expect: &old, Value: value, Swapped: true}
 	}
+	blindRefusal := checker.Op{Kind: checker.CAS, Expect: new("b"), Value: "c", ReadUnknown: true}
 	increment := write(checker.Increment, "1")
 	// Each of these histories ends with a stale read, and a read that is up to date.
 	starts := map[string]ops{
@@ -155,6 +156,12 @@ func TestKnownStaleReadHidesNoLaterAnomaly(t *testing.T) {
 		{workload: "register", later: ops{read("z")}, want: anomaly.FromNowhere},
 		{workload: "register", later: ops{swap("b", "c"), swap("b", "d")}, want: anomaly.LostUpdate},
 		{workload: "register", later: ops{write(checker.Put, "c"), swap("b", "d")}, want: anomaly.LostWrite},
+		{
+			workload: "register",
+			later:    ops{write(checker.Put, "c"), swap("b", "d"), read("c"), read("d")},
+			want:     anomaly.LostWrite,
+		},
+		{workload: "register", later: ops{blindRefusal}, want: anomaly.WrongRefusal},
 		{workload: "append", later: ops{write(checker.Append, "b"), items("a"), items("a", "b")}},
 		{
 			workload: "append",
@@ -177,6 +184,7 @@ func TestKnownStaleReadHidesNoLaterAnomaly(t *testing.T) {
 		}
 		s := checkWithKnownStaleReads(t, c.workload, slices.Concat(starts[c.workload], c.later))
 		assert.Equal(t, want, identityOf(s), "%s: %v", c.workload, c.later)
+		assert.Equal(t, "linearizability", s.Kind, "the shrinker must be able to remove the stale read")
 	}
 }
 
