@@ -154,3 +154,27 @@ func (dg *diagnoser) lastNewerOp(o *Op, ops, writers []*Op) (last *Op) {
 	}
 	return last
 }
+
+// matchStaleLevel matches the last read of a counterexample that satisfies the level StaleReads. It
+// covers the cases in which no single operation proves a read outdated, such as overlapping writes
+// that only the conditions of swaps put in order.
+func (dg *diagnoser) matchStaleLevel(o *Op) diagnosis {
+	isLaterRead := func(r *Op) bool { return isRead(r) && r.Invoke > o.Invoke }
+	if !dg.shrunk || !isRead(o) || slices.ContainsFunc(dg.responses, isLaterRead) {
+		return diagnosis{}
+	}
+	own := dg.observedContent(o)
+	missed := xslices.Filter(dg.shown, func(n *Op) bool {
+		return n.Outcome == Ok && !n.ReadUnknown && n.Return < o.Invoke && dg.contentAfter(n) != own
+	})
+	if len(missed) == 0 {
+		return diagnosis{}
+	}
+	if Check(&History{Ops: dg.weakenedOps()}, Options{Repeats: true, Reads: StaleReads}).Verdict != OK {
+		return diagnosis{}
+	}
+	last := missed[len(missed)-1]
+	rewrites := xslices.Filter(dg.writers(own), func(w *Op) bool { return w.Invoke > o.Return })
+	misses := xslices.Filter(dg.readers(own), func(r *Op) bool { return !anyWriteBetween(rewrites, o, r) })
+	return diagnoseLostOrStale(last, o, misses)
+}

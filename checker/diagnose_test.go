@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"testing"
@@ -439,6 +440,63 @@ func TestReadsThatDisagreeOnConcurrentWrites(t *testing.T) {
 	v = Violation{Key: "x", Ops: slices.Clone(h.Ops[:4])}
 	Explain(&v, h, Options{})
 	require.Equal(t, anomaly.Contradiction, v.Anomaly)
+}
+
+// TestStaleReadsAreNeverContradictory checks random histories of a register whose writes overlap and
+// are linearizable, and whose reads lag. A rule for stale reads must be able to explain them.
+func TestStaleReadsAreNeverContradictory(t *testing.T) {
+	t.Parallel()
+	const (
+		histories = 300
+		length    = 30
+		lagMax    = 6  // in operations
+		spacing   = 10 // milliseconds between the effects of two operations
+		delayMax  = 25 // milliseconds of a request or a response in transit
+	)
+	failed := 0
+	for seed := range uint64(histories) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		states := []string{""}
+		var h History
+		for i := 1; i <= length; i++ {
+			current := states[len(states)-1]
+			o := getOp(states[max(0, len(states)-1-random.IntN(lagMax))])
+			if random.IntN(2) == 0 {
+				o = put(strconv.Itoa(i))
+				if current != "" && random.IntN(2) == 0 {
+					o = casOp(current, o.Value)
+				}
+				current = o.Value
+			}
+			states = append(states, current)
+
+			effect := delayMax + i*spacing
+			o = opAt(i, effect-random.IntN(delayMax), o)
+			o.Return = ms(effect + 1 + random.IntN(delayMax))
+			o.ID = i
+			h.Ops = append(h.Ops, o)
+		}
+		for _, v := range Check(&h, Options{}).Violations {
+			failed++
+			require.Contains(t, []string{anomaly.StaleRead, anomaly.LostOrStale}, v.Anomaly, "seed %d: %s", seed, v.Message)
+		}
+	}
+	require.Greater(t, failed, histories/2)
+}
+
+// TestImpossibleSwapsAreNotStaleReads checks that a lagging replica does not explain swaps that have
+// no order, even if only reads show that they took effect.
+func TestImpossibleSwapsAreNotStaleReads(t *testing.T) {
+	t.Parallel()
+	timedOut := func(from, to string) Op { return Op{Kind: CAS, Expect: &from, Value: to, Outcome: Unknown} }
+	h := &History{Ops: []Op{
+		opAt(1, 0, put("1")), opAt(2, 2, timedOut("1", "2")), opAt(3, 2, timedOut("1", "3")),
+		opAt(4, 6, getOp("2")), opAt(5, 8, getOp("3")),
+	}}
+	for i := range h.Ops {
+		h.Ops[i].ID = i + 1
+	}
+	require.Equal(t, anomaly.Contradiction, Check(h, Options{}).Violations[0].Anomaly)
 }
 
 // TestReadsThatMissAWriteAfterATimeout checks histories in which only reads show when a write with an
