@@ -183,7 +183,7 @@ var swaps = []struct{ actual, expected workloads.Value }{
 
 // staleWarning is not an error, because the selected read mode may allow stale reads.
 const staleWarning = "a read returned a stale value, even without faults; " +
-	"if the server allows that, pass -consistency=stale"
+	"only a weaker level, such as -consistency=stale, allows that"
 
 // expect checks that a key has the given value.
 func (c *callCheck) expect(key string, want workloads.Value) {
