@@ -202,7 +202,7 @@ func (dg *diagnoser) diagnose() diagnosis {
 			// These come last, because real time is weaker evidence than a log position.
 			dg.matchOutdatedRead,
 			dg.matchUnorderedStates,
-			dg.matchStaleLevel,
+			dg.matchLateRead,
 		}
 	}
 

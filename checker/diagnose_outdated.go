@@ -43,6 +43,11 @@ func (dg *diagnoser) matchOutdatedRead(o *Op) diagnosis {
 		d = diagnoseStaleRead(last, o)
 	case !o.wrote() && !slices.ContainsFunc(dg.readers(old), replacedOld):
 		d = diagnoseLostOrStale(last, o, xslices.Filter(dg.readers(old), missesLast))
+	case isRead(last):
+		// A read that may itself be stale does not prove that a newer state was lost.
+		if late := dg.matchLateRead(last); late.anomaly != "" {
+			return late
+		}
 	}
 
 	// A resurrection must be illustrated by an operation that left the key absent.
@@ -155,26 +160,39 @@ func (dg *diagnoser) lastNewerOp(o *Op, ops, writers []*Op) (last *Op) {
 	return last
 }
 
-// matchStaleLevel matches the last read of a counterexample that satisfies the level StaleReads. It
-// covers the cases in which no single operation proves a read outdated, such as overlapping writes
-// that only the conditions of swaps put in order.
-func (dg *diagnoser) matchStaleLevel(o *Op) diagnosis {
-	isLaterRead := func(r *Op) bool { return isRead(r) && r.Invoke > o.Invoke }
-	if !dg.shrunk || !isRead(o) || slices.ContainsFunc(dg.responses, isLaterRead) {
+// matchLateRead matches a read that would be correct if it had been invoked earlier. It covers the
+// cases in which no single operation proves a read outdated, such as overlapping writes that only the
+// conditions of swaps put in order.
+func (dg *diagnoser) matchLateRead(o *Op) diagnosis {
+	if !dg.shrunk || !isRead(o) || !dg.isLinearizableIfInvokedAt(o, Beginning) {
 		return diagnosis{}
 	}
-	own := dg.observedContent(o)
-	missed := xslices.Filter(dg.shown, func(n *Op) bool {
-		return n.Outcome == Ok && !n.ReadUnknown && n.Return < o.Invoke && dg.contentAfter(n) != own
-	})
-	if len(missed) == 0 {
-		return diagnosis{}
+	// The read has missed the last operation that it would have to overlap.
+	for _, missed := range slices.Backward(dg.shown) {
+		precedes := missed.Outcome == Ok && !missed.ReadUnknown && missed.Return < o.Invoke
+		if !precedes || !dg.isLinearizableIfInvokedAt(o, missed.Return) {
+			continue
+		}
+		own := dg.observedContent(o)
+		rewrites := xslices.Filter(dg.writers(own), func(w *Op) bool { return w.Invoke > o.Return })
+		misses := xslices.Filter(dg.readers(own), func(r *Op) bool { return !anyWriteBetween(rewrites, o, r) })
+		return diagnoseLostOrStale(missed, o, misses)
 	}
-	if Check(&History{Ops: dg.weakenedOps()}, Options{Repeats: true, Reads: StaleReads}).Verdict != OK {
-		return diagnosis{}
+	return diagnosis{}
+}
+
+// isLinearizableIfInvokedAt reports whether the counterexample would be linearizable if the given read
+// had been invoked at another time.
+func (dg *diagnoser) isLinearizableIfInvokedAt(read *Op, invoke world.Time) bool {
+	ops := dg.weakenedOps()
+	for i := range ops {
+		o := &ops[i]
+		if o.Kind == Scan {
+			*o = dg.observing(o, dg.observedContent(o))
+		}
+		if o.ID == read.ID {
+			o.Invoke = invoke
+		}
 	}
-	last := missed[len(missed)-1]
-	rewrites := xslices.Filter(dg.writers(own), func(w *Op) bool { return w.Invoke > o.Return })
-	misses := xslices.Filter(dg.readers(own), func(r *Op) bool { return !anyWriteBetween(rewrites, o, r) })
-	return diagnoseLostOrStale(last, o, misses)
+	return checkRegister(ops) == keyLinearizable
 }

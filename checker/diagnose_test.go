@@ -442,9 +442,9 @@ func TestReadsThatDisagreeOnConcurrentWrites(t *testing.T) {
 	require.Equal(t, anomaly.Contradiction, v.Anomaly)
 }
 
-// TestStaleReadsAreNeverContradictory checks random histories of a register whose writes overlap and
+// TestLaggingReadsAreNamedStale checks random histories of a register whose writes overlap and
 // are linearizable, and whose reads lag. A rule for stale reads must be able to explain them.
-func TestStaleReadsAreNeverContradictory(t *testing.T) {
+func TestLaggingReadsAreNamedStale(t *testing.T) {
 	t.Parallel()
 	const (
 		histories = 300
@@ -482,6 +482,50 @@ func TestStaleReadsAreNeverContradictory(t *testing.T) {
 		}
 	}
 	require.Greater(t, failed, histories/2)
+}
+
+// TestLateReadIsBlamed checks which read is blamed, and for missing which write, if only the conditions of
+// swaps put the writes in order.
+func TestLateReadIsBlamed(t *testing.T) {
+	t.Parallel()
+	during := func(from, to int, o Op) Op {
+		o = opAt(0, from, o)
+		o.Return = ms(to)
+		return o
+	}
+	for headline, ops := range map[string][]Op{
+		`a get found x = "2", although put x = "1" had already been acknowledged`: {
+			during(0, 4, put("2")), during(0, 5, put("1")), during(6, 20, casOp("1", "3")),
+			during(7, 8, getOp("2")), during(10, 11, getOp("3")),
+		},
+		`a get found x = "3", although put x = "4" had already been acknowledged`: {
+			during(0, 1, put("1")), during(2, 10, casOp("1", "2")), during(2, 8, casOp("2", "3")),
+			during(2, 6, put("4")), during(12, 13, getOp("3")),
+		},
+	} {
+		for i := range ops {
+			ops[i].ID = i + 1
+			ops[i].Client = i + 1
+		}
+		require.Equal(t, "Lost write or stale read: "+headline, Check(&History{Ops: ops}, Options{}).Violations[0].Headline)
+	}
+}
+
+// TestStaleReadDoesNotProveALoss checks a swap that builds on another value than a read has returned. That
+// shows a lost write only if the value of the read is certainly the newer one.
+func TestStaleReadDoesNotProveALoss(t *testing.T) {
+	t.Parallel()
+	timedOut := Op{Kind: Put, Value: "2", Outcome: Unknown}
+	for want, second := range map[string]Op{
+		anomaly.LostOrStale: opAt(2, 0, timedOut),
+		anomaly.LostWrite:   opAt(2, 2, timedOut),
+	} {
+		h := &History{Ops: []Op{opAt(1, 0, put("1")), second, opAt(3, 4, getOp("2")), opAt(4, 6, casOp("1", "3"))}}
+		for i := range h.Ops {
+			h.Ops[i].ID = i + 1
+		}
+		require.Equal(t, want, Check(h, Options{}).Violations[0].Anomaly)
+	}
 }
 
 // TestImpossibleSwapsAreNotStaleReads checks that a lagging replica does not explain swaps that have
