@@ -151,7 +151,8 @@ func (c Circumstances) LeaderChanged(window time.Duration) bool {
 	for _, l := range c.Leaders {
 		old := previous[l.Region]
 		isTransfer := func(fault world.FaultRecord) bool {
-			return fault.Variant == transferVariant && fault.TookEffect && fault.During(l.From, l.From)
+			coincides := fault.Variant == transferVariant && fault.TookEffect && fault.During(l.From, l.From)
+			return coincides && !c.wasUnreachable(old, l.Store, fault.From(), l.From)
 		}
 		changed := old != 0 && l.Store != 0 && l.Store != old && !slices.ContainsFunc(c.Faults, isTransfer)
 		if changed && l.From >= from && l.From <= to {
@@ -160,6 +161,16 @@ func (c Circumstances) LeaderChanged(window time.Duration) bool {
 		previous[l.Region] = cmp.Or(l.Store, old)
 	}
 	return false
+}
+
+// wasUnreachable reports whether a fault has kept one node from sending to another during all of
+// [from, to]. Such a leader cannot have handed over, so its successor was elected without it.
+func (c Circumstances) wasUnreachable(sender, receiver world.NodeID, from, to world.Time) bool {
+	return slices.ContainsFunc(world.ImpairedAt(c.Faults, from), func(i world.Impairment) bool {
+		isCut := i.Kind == world.LinksCut && slices.Contains(i.Peers, receiver)
+		isStopped := i.Kind == world.NodeDown || i.Kind == world.NodePaused
+		return i.Node == sender && (isCut || isStopped) && i.To() >= to
+	})
 }
 
 // IsStaleRead reports whether stale reads can explain the failure.

@@ -26,3 +26,33 @@ func TestLeaderChanged(t *testing.T) {
 		require.Equal(t, want, f.LeaderChanged(time.Minute), "at minute %d", seen)
 	}
 }
+
+// TestFailoverDuringTransfer checks that a transfer explains a change of the leader unless the old leader
+// could not take part in it.
+func TestFailoverDuringTransfer(t *testing.T) {
+	t.Parallel()
+	transfer := world.FaultRecord{Variant: transferVariant, TookEffect: true, AtS: 10, HealS: 12}
+	cut := func(peer world.NodeID, toS float64) world.Impairment {
+		return world.Impairment{Kind: world.LinksCut, Node: 1, Peers: []world.NodeID{peer}, FromS: 9, ToS: toS}
+	}
+	down := func(node world.NodeID) world.Impairment {
+		return world.Impairment{Kind: world.NodeDown, Node: node, FromS: 9, ToS: 15}
+	}
+	for name, test := range map[string]struct {
+		impairment world.Impairment
+		isFailover bool
+	}{
+		"cut off from its successor": {impairment: cut(2, 15), isFailover: true},
+		"cut off from another node":  {impairment: cut(3, 15)},
+		"reconnected in time":        {impairment: cut(2, 11)},
+		"down":                       {impairment: down(1), isFailover: true},
+		"another node down":          {impairment: down(3)},
+	} {
+		c := Circumstances{
+			Seen:    transfer.To(),
+			Leaders: []report.Leader{{Region: 1, Store: 1}, {Region: 1, Store: 2, From: transfer.To()}},
+			Faults:  []world.FaultRecord{transfer, {Impairments: []world.Impairment{test.impairment}}},
+		}
+		require.Equal(t, test.isFailover, c.LeaderChanged(time.Minute), name)
+	}
+}
