@@ -19,69 +19,80 @@ import (
 )
 
 // Planted bugs are written by someone who knows the checks, so searches find nearly all of them. A
-// random draw of mutants has no such bias, and measures how much the README's search would miss.
+// random draw of mutants has no such bias, and measures how much the unit tests and the README's
+// search together would miss.
 //
 // The search is deterministic. A run in which a mutant changes no decision is therefore the same with
 // that mutant, and need not be repeated. See docs/TESTING.md.
 
 const (
-	// runDurationMax limits a run without a mutant.
-	runDurationMax = 5 * time.Minute
+	// durationMax limits a run or a unit test without a mutant.
+	durationMax = 5 * time.Minute
+	// testHangMargin is long enough that a busy machine does not make a unit test seem to hang.
+	testHangMargin = 15 * time.Second
+	// runHangMargin is longer, since a run may have to wait for long before it reports a stall.
+	runHangMargin = 2 * time.Minute
 	// reasonLengthMax is the length at which the reason for a failure is cut off, in characters.
 	reasonLengthMax = 160
-	// exitInconclusive is the exit code of a search that has neither failed nor passed.
-	exitInconclusive = 3
 )
 
 var (
-	// storePackages are the packages from which mutants are drawn.
-	storePackages = []string{"system/store", "raft", "raft/watermark", "pd", "pd/core", "pd/schedule"}
+	// storePackages are the packages from which mutants are drawn, and whose unit tests may find them.
+	storePackages = []string{
+		"system/store", "system/mvcc", "system/kvclient", "system/client", "internal/engine", "internal/engine/wal",
+		"raft", "raft/watermark", "pd", "pd/core", "pd/schedule",
+	}
 	// observingFiles are the names of their files that only serve the checks and tests. A mutant of such
 	// code would not be a bug of the store.
 	observingFiles = []string{
 		"audit.go", "coverage.go", "events.go", "failpoints.go", "held_apply.go", "inspect.go", "logger.go",
-		"meter.go", "mock_follower.go", "publish.go", "summary.go", "twin.go",
+		"meter.go", "mock_follower.go", "observe.go", "publish.go", "simulate.go", "summary.go", "twin.go",
 	}
 	// observingCalls are the calls in the other files that do the same.
 	observingCalls = []string{
 		"event.Publish(", "event.HasSubscribers(", ".publish", ".recordPeerState(", ".meter.", ".measureLog(",
 	}
-	// searchArgs are the arguments of the README's command. Its failures are not shrunk, and the cases
-	// that it would run first are left out.
-	searchArgs = []string{"run", "-nemesis=all", "-json", "-shrink=0", "-keep=0", "-cases="}
+	// searchArgs are the arguments of the search, apart from -run. Its failures are not shrunk, and the
+	// cases that it would run first are left out.
+	searchArgs = []string{"run", "-json", "-shrink=0", "-keep=0", "-cases="}
 )
 
-// The results of a drawn mutant, from best to worst.
+// The results of a drawn mutant. Only the first two count toward the score.
 const (
-	// found means that a run fails, crashes or hangs.
+	// killed means that a unit test fails or hangs.
+	killed = "killed"
+	// found means that a run has the verdict FAIL.
 	found = "found"
-	// reached means that the mutant changes a decision in some runs, but none of them fails.
-	reached = "reached"
+	// noVerdict means that no run fails, but some are inconclusive, crash or do not end.
+	noVerdict = "no verdict"
+	// missed means that the mutant changes the traces of some runs, which pass.
+	missed = "missed"
+	// noEffect means that it changes a decision in some runs, but none of their traces.
+	noEffect = "no effect"
 	// notReached means that it changes no decision in any run.
 	notReached = "not reached"
 )
 
 // result is the outcome of trying a drawn mutant.
 type result struct {
-	// status is found, reached or notReached.
+	// status is one of the constants above.
 	status string
-	// details holds the lines that explain the status.
-	details []string
-	// isKilled is true if the search has not found the mutant, but a unit test fails with it.
-	isKilled bool
+	// detail explains the status.
+	detail string
 }
 
 // summary holds the fields of the summary of a run that are needed here.
 type summary struct {
 	Workload  string   `json:"workload"`
 	Seed      uint64   `json:"seed"`
+	Verdict   string   `json:"verdict"`
 	Reasons   []string `json:"reasons"`
 	TraceHash string   `json:"trace_hash"`
 }
 
-// tryDraw draws mutants, and prints the result of each as soon as it is known.
-func tryDraw(work string) error {
-	files, err := storeFiles()
+// tryDraw draws mutants from the paths, and prints the result of each as soon as it is known.
+func tryDraw(paths []string, work string) error {
+	files, err := sourceFiles(paths)
 	if err != nil {
 		return err
 	}
@@ -90,9 +101,11 @@ func tryDraw(work string) error {
 		return err
 	}
 	all = slices.DeleteFunc(all, onlyObserves)
-	drawn, err := selectMutants(draw(all, *drawSeed, *count))
-	if err != nil {
-		return err
+	drawn := draw(all, *drawSeed, *count)
+	if *survivorsFile != "" {
+		if drawn, err = readSurvivors(*survivorsFile, all); err != nil {
+			return err
+		}
 	}
 	if *onlyList {
 		for _, m := range drawn {
@@ -100,54 +113,107 @@ func tryDraw(work string) error {
 		}
 		return nil
 	}
-
 	b, err := newBuilder(files, drawn, work)
 	if err != nil {
 		return err
 	}
-	runs, err := b.searchRuns()
-	if err != nil {
-		return err
-	}
-	tests, err := b.unitTests(storePackages)
-	if err != nil {
-		return err
-	}
-	log.Printf("trying %d of %d mutants with %d runs and %d tests", len(drawn), len(all), len(runs), len(tests))
+	return b.score(drawn)
+}
 
-	var mu sync.Mutex // guards the output and the counts
+// score tries the unit tests on each mutant, and then the search on those that survive, which costs far more.
+func (b *builder) score(drawn []mutant) error {
+	var mu sync.Mutex // guards the output and the following variables
+	var survivors []mutant
 	counts := map[string]int{}
-	killed := 0
+	report := func(m mutant, r result) {
+		fmt.Printf("%s: %s\n\t%s\n", r.status, m, r.detail)
+		counts[r.status]++
+	}
+
+	packages, err := packagesUsing(drawn)
+	if err != nil {
+		return err
+	}
+	tests, err := b.unitTests(packages, durationMax, testHangMargin)
+	if err != nil {
+		return err
+	}
+	log.Printf("trying %d mutants with %d unit tests", len(drawn), len(tests))
 	inParallel(len(drawn), func(i int) {
-		r := tryMutant(drawn[i], runs, tests)
+		killer := findKiller(drawn[i], tests, durationMax)
 		mu.Lock()
 		defer mu.Unlock()
-		fmt.Printf("%s: %s\n\t%s\n", r.status, drawn[i], strings.Join(r.details, "\n\t"))
-		counts[r.status]++
-		if r.isKilled {
-			killed++
+		if killer == nil {
+			survivors = append(survivors, drawn[i])
+			return
 		}
+		report(drawn[i], result{killed, fmt.Sprintf("%s of %s fails", killer.name, killer.pkg)})
 	})
-	fmt.Printf("draw %d: %d found, %d reached, %d not reached; unit tests kill %d of the %d that were not found\n",
-		*drawSeed, counts[found], counts[reached], counts[notReached], killed, len(drawn)-counts[found])
+
+	if len(survivors) > 0 {
+		runs, err := b.searchRuns()
+		if err != nil {
+			return err
+		}
+		log.Printf("trying %d survivors with %d runs", len(survivors), len(runs))
+		inParallel(len(survivors), func(i int) {
+			r := search(affectedTests(survivors[i], runs), func(run *test) outcome { return run.try(survivors[i]) })
+			mu.Lock()
+			defer mu.Unlock()
+			report(survivors[i], r)
+		})
+	}
+
+	var parts []string
+	for _, status := range []string{killed, found, noVerdict, missed, noEffect, notReached} {
+		parts = append(parts, fmt.Sprint(counts[status], " ", status))
+	}
+	fmt.Printf("score %d of %d: %s\n", counts[killed]+counts[found], len(drawn), strings.Join(parts, ", "))
 	return nil
 }
 
-// storeFiles returns the paths of the files from which mutants are drawn.
-func storeFiles() (files []string, err error) {
+// packagesUsing returns those of storePackages that contain one of the mutants, or import it.
+func packagesUsing(mutants []mutant) (packages []string, err error) {
 	for _, pkg := range storePackages {
-		entries, err := os.ReadDir(filepath.Join(*root, pkg))
+		list := exec.Command("go", "list", "-deps", "-test", "./"+pkg)
+		list.Dir = *root
+		output, err := list.Output()
+		if err != nil {
+			return nil, fmt.Errorf("list the imports of %s: %w", pkg, err)
+		}
+		imports := strings.Fields(string(output))
+		isImported := func(m mutant) bool { return slices.Contains(imports, "ordeal/"+path.Dir(m.file)) }
+		if slices.ContainsFunc(mutants, isImported) {
+			packages = append(packages, pkg)
+		}
+	}
+	return packages, nil
+}
+
+// sourceFiles returns the files from which mutants are drawn. Each path is a file or a package in the
+// repository. Without any, they are storePackages.
+func sourceFiles(paths []string) (files []string, err error) {
+	if len(paths) == 0 {
+		paths = storePackages
+	}
+	for _, p := range paths {
+		if strings.HasSuffix(p, ".go") {
+			files = append(files, path.Clean(p))
+			continue
+		}
+		entries, err := os.ReadDir(filepath.Join(*root, p))
 		if err != nil {
 			return nil, err
 		}
 		for _, e := range entries {
 			isSource := strings.HasSuffix(e.Name(), ".go") && !strings.HasSuffix(e.Name(), "_test.go")
 			if isSource && !slices.Contains(observingFiles, e.Name()) {
-				files = append(files, path.Join(pkg, e.Name()))
+				files = append(files, path.Join(p, e.Name()))
 			}
 		}
 	}
-	return files, nil
+	slices.Sort(files)
+	return slices.Compact(files), nil
 }
 
 // onlyObserves reports whether the code of a mutant is one of observingCalls.
@@ -172,18 +238,19 @@ func draw(all []mutant, seed uint64, n int) (drawn []mutant) {
 	return drawn
 }
 
-// searchRuns builds the command, and returns the runs of the README's search. It returns an error unless
+// searchRuns builds the command, and returns the runs of the search. It returns an error unless
 // each of them passes by itself, with the trace that it has in that search.
 func (b *builder) searchRuns() (runs []*test, err error) {
 	binary, err := b.build("cmd/ordeal", "build")
 	if err != nil {
 		return nil, err
 	}
-	search := exec.Command(binary, searchArgs...)
-	search.Dir = b.work
-	output, err := search.Output()
+	args := slices.Concat(searchArgs, strings.Fields(*runFlags))
+	whole := exec.Command(binary, args...)
+	whole.Dir = b.work
+	output, err := whole.Output()
 	if err != nil {
-		return nil, fmt.Errorf("the search does not pass without a mutant: %w; see `ordeal run -nemesis=all`", err)
+		return nil, fmt.Errorf("the search does not pass without a mutant: %w; see `ordeal run %s`", err, *runFlags)
 	}
 	summaries := parseSummaries(output)
 	if len(summaries) == 0 {
@@ -192,16 +259,18 @@ func (b *builder) searchRuns() (runs []*test, err error) {
 	for _, s := range summaries {
 		selection := []string{"-workload=" + s.Workload, fmt.Sprint("-seed=", s.Seed), "-seeds=1"}
 		runs = append(runs, &test{
-			name:   fmt.Sprintf("%s seed %d", s.Workload, s.Seed),
-			binary: binary,
-			args:   slices.Concat(searchArgs, selection),
+			name:      fmt.Sprintf("%s seed %d", s.Workload, s.Seed),
+			binary:    binary,
+			args:      slices.Concat(args, selection),
+			margin:    runHangMargin,
+			traceHash: s.TraceHash,
 		})
 	}
 	errs := make([]error, len(runs))
 	inParallel(len(runs), func(i int) {
-		o := runs[i].measure(runDurationMax)
+		o := runs[i].measure(durationMax)
 		again := parseSummaries(o.stdout)
-		if o.code != 0 || len(again) != 1 || again[0].TraceHash != summaries[i].TraceHash {
+		if o.code != 0 || len(again) != 1 || again[0].TraceHash != runs[i].traceHash {
 			errs[i] = fmt.Errorf("%s differs when it runs by itself (exit code %d)", runs[i].name, o.code)
 		}
 	})
@@ -220,46 +289,39 @@ func parseSummaries(output []byte) (summaries []summary) {
 	}
 }
 
-// tryMutant repeats the runs that a mutant affects until one fails. If none does, it tries the unit tests.
-func tryMutant(m mutant, runs, tests []*test) result {
-	affected := affectedTests(m, runs)
-	r := result{
-		status:  reached,
-		details: []string{fmt.Sprintf("changes a decision in %d of %d runs", len(affected), len(runs))},
-	}
-	if len(affected) == 0 {
-		r.status = notReached
-	}
-	inconclusive := 0
-	for i, run := range affected {
-		switch o := run.try(m); {
-		case o.code == exitInconclusive:
-			inconclusive++
-		case o.code != 0:
-			r.status = found
-			r.details = append(r.details, fmt.Sprintf("number %d of them, %s, %s", i+1, run.name, describeFailure(o)))
-			return r
+// search tries the runs in which a mutant changes a decision, until one of them fails.
+func search(affected []*test, try func(*test) outcome) result {
+	changed, undecided := 0, ""
+	for _, run := range affected {
+		o := try(run)
+		summaries := parseSummaries(o.stdout)
+		switch {
+		case o.timedOut:
+			return result{noVerdict, run.name + " does not end"} // further runs would take as long
+		case len(summaries) == 0:
+			undecided = fmt.Sprintf("%s exits with %d", run.name, o.code)
+		case summaries[0].Verdict == "FAIL":
+			return result{found, fmt.Sprintf("%s fails: %s", run.name, summaries[0].reason())}
+		case summaries[0].Verdict != "OK":
+			undecided = fmt.Sprintf("%s is %s: %s", run.name, summaries[0].Verdict, summaries[0].reason())
+		case summaries[0].TraceHash != run.traceHash:
+			changed++
 		}
 	}
-	if inconclusive > 0 {
-		r.details = append(r.details, fmt.Sprintf("%d of them are inconclusive", inconclusive))
+	detail := fmt.Sprintf("changes a decision in %d runs, and the trace of %d", len(affected), changed)
+	switch {
+	case undecided != "":
+		return result{noVerdict, undecided}
+	case changed > 0:
+		return result{missed, detail}
+	case len(affected) > 0:
+		return result{noEffect, detail}
 	}
-	if killer := findKiller(m, tests); killer != nil {
-		r.isKilled = true
-		r.details = append(r.details, fmt.Sprintf("%s of %s fails", killer.name, killer.pkg))
-	}
-	return r
+	return result{notReached, detail}
 }
 
-// describeFailure describes the outcome of a run that has not passed, as a predicate.
-func describeFailure(o outcome) string {
-	summaries := parseSummaries(o.stdout)
-	switch {
-	case o.timedOut:
-		return "does not end"
-	case len(summaries) == 0 || len(summaries[0].Reasons) == 0:
-		return fmt.Sprintf("exits with %d", o.code)
-	}
-	reason, _, _ := strings.Cut(summaries[0].Reasons[0], "\n")
-	return fmt.Sprintf("fails: %.*s", reasonLengthMax, reason)
+// reason returns the beginning of the first reason for the verdict.
+func (s summary) reason() string {
+	line, _, _ := strings.Cut(strings.Join(s.Reasons, "\n"), "\n")
+	return fmt.Sprintf("%.*s", reasonLengthMax, line)
 }

@@ -28,6 +28,7 @@ type mutant struct {
 	id       int
 	file     string
 	line     int
+	column   int
 	function string
 	// change is one of the constants below.
 	change string
@@ -43,10 +44,12 @@ const (
 	changeBound = "bound" // a comparison has the opposite result for equal operands
 )
 
-// description identifies the mutant, apart from its line.
+// description describes the mutant without its position.
 func (m mutant) description() string { return fmt.Sprintf("%s: %s: %s", m.function, m.change, m.code) }
 
-func (m mutant) String() string { return fmt.Sprintf("%s:%d: %s", m.file, m.line, m.description()) }
+func (m mutant) String() string {
+	return fmt.Sprintf("%s:%d:%d: %s", m.file, m.line, m.column, m.description())
+}
 
 // listMutants returns all mutants of the files.
 func listMutants(files []string) ([]mutant, error) {
@@ -265,10 +268,12 @@ func (in *instrumenter) mutateStatements(list []ast.Stmt) {
 
 // add records a mutant of a node, and returns its ID.
 func (in *instrumenter) add(n ast.Node, change string) int {
+	position := in.fileSet.Position(n.Pos())
 	m := mutant{
 		id:       len(in.mutants) + 1,
 		file:     in.file,
-		line:     in.fileSet.Position(n.Pos()).Line,
+		line:     position.Line,
+		column:   position.Column,
 		function: in.function,
 		change:   change,
 		code:     in.text(n),

@@ -4,7 +4,7 @@
 // Usage:
 //
 //	go -C tools run ./mutate [-survivors=FILE] [FILE...]
-//	go -C tools run ./mutate -draw=SEED [-count=N] [-list] [-survivors=FILE]
+//	go -C tools run ./mutate -draw=SEED [-count=N] [-list] [-survivors=FILE] [-run=FLAGS] [PATH...]
 //
 // A mutant makes one condition always true or always false, or omits one statement. In the second form,
 // it may also move the bound of a comparison by one.
@@ -13,8 +13,9 @@
 // Mutate prints the surviving mutants, and exits with 1 if fewer than 95% were killed. Each FILE is a path
 // in the repository; the default is the list in targets.txt.
 //
-// The second form draws mutants of the store, raft and PD at random, and prints for each whether the
-// README's search finds it. Many mutants are harmless, so the exit code does not depend on that.
+// The second form draws mutants of the store at random, and prints for each whether a unit test or the
+// README's search finds it. Each PATH is a file or a directory to draw from; the default is all packages
+// of the store. Many mutants are harmless, so the exit code does not depend on the results.
 //
 // General tools compile each mutant by itself, which would take hours here. Mutate instead compiles all of
 // them into each binary, where an environment variable enables one (Untch, Offutt and Harrold, "Mutation
@@ -47,10 +48,11 @@ const scoreMin = 0.95
 var (
 	root          = flag.String("root", "..", "`directory` of the repository")
 	survivorsFile = flag.String("survivors", "", "try only the mutants in this `file`, which holds an earlier output")
-	budget        = flag.Duration("budget", 3*time.Second, "total `duration` of the unit tests that each mutant gets")
-	drawSeed      = flag.Uint64("draw", 0, "`seed` from which to draw mutants of the store, raft and PD")
+	budget        = flag.Duration("budget", 3*time.Second, "total `duration` of each mutant's unit tests, without -draw")
+	drawSeed      = flag.Uint64("draw", 0, "`seed` from which to draw mutants of the store")
 	count         = flag.Int("count", 40, "`number` of mutants to draw")
 	onlyList      = flag.Bool("list", false, "print the drawn mutants without trying them")
+	runFlags      = flag.String("run", "-nemesis=all", "`flags` of the search for drawn mutants")
 )
 
 func main() {
@@ -66,10 +68,10 @@ func run() (err error) {
 	isSet := map[string]bool{}
 	flag.Visit(func(f *flag.Flag) { isSet[f.Name] = true })
 	switch {
-	case isSet["draw"] && flag.NArg() > 0:
-		return errors.New("-draw takes no files")
-	case !isSet["draw"] && (isSet["count"] || isSet["list"]):
-		return errors.New("-count and -list need -draw")
+	case isSet["draw"] && isSet["budget"]:
+		return errors.New("-draw runs all unit tests, and takes no -budget")
+	case !isSet["draw"] && (isSet["count"] || isSet["list"] || isSet["run"]):
+		return errors.New("-count, -list and -run need -draw")
 	case *count < 1:
 		return fmt.Errorf("invalid -count %d: must be positive", *count)
 	}
@@ -82,7 +84,7 @@ func run() (err error) {
 	}
 	defer os.RemoveAll(work)
 	if isSet["draw"] {
-		return tryDraw(work)
+		return tryDraw(flag.Args(), work)
 	}
 	return tryVerdicts(work)
 }
@@ -101,22 +103,24 @@ func tryVerdicts(work string) error {
 	}
 	// This code mostly compares times, for which either bound is right.
 	all = slices.DeleteFunc(all, func(m mutant) bool { return m.change == changeBound })
-	selected, err := selectMutants(all)
-	if err != nil {
-		return err
+	selected := all
+	if *survivorsFile != "" {
+		if selected, err = readSurvivors(*survivorsFile, all); err != nil {
+			return err
+		}
 	}
 	b, err := newBuilder(files, selected, work)
 	if err != nil {
 		return err
 	}
-	tests, err := b.unitTests(strings.Fields(packageList))
+	tests, err := b.unitTests(strings.Fields(packageList), *budget/2, hangMargin)
 	if err != nil {
 		return err
 	}
 	log.Printf("trying %d of %d mutants with %d tests", len(selected), len(all), len(tests))
 
 	killed := make([]bool, len(selected))
-	inParallel(len(selected), func(i int) { killed[i] = findKiller(selected[i], tests) != nil })
+	inParallel(len(selected), func(i int) { killed[i] = findKiller(selected[i], tests, *budget) != nil })
 	survivors := 0
 	for i, m := range selected {
 		if !killed[i] {
@@ -130,19 +134,6 @@ func tryVerdicts(work string) error {
 		return fmt.Errorf("the tests kill less than %v%% of the mutants", 100*scoreMin)
 	}
 	return nil
-}
-
-// selectMutants returns the mutants that -survivors selects. It ignores their lines, which may have moved.
-func selectMutants(all []mutant) ([]mutant, error) {
-	if *survivorsFile == "" {
-		return all, nil
-	}
-	earlier, err := os.ReadFile(*survivorsFile)
-	if err != nil {
-		return nil, err
-	}
-	wasKilled := func(m mutant) bool { return !strings.Contains(string(earlier), m.description()+"\n") }
-	return slices.DeleteFunc(slices.Clone(all), wasKilled), nil
 }
 
 // inParallel calls f with 0 to n-1, on all processors.

@@ -17,11 +17,10 @@ import (
 )
 
 const (
-	// A mutant hangs, and is thereby killed, if a test takes hangFactor times as long with it, plus hangMargin.
+	// A test hangs if it takes hangFactor times as long with a mutant, plus its margin.
 	hangFactor = 5
+	// hangMargin is the margin of the tests of verdicts, many of whose mutants hang.
 	hangMargin = 2 * time.Second
-	// runHangMargin is that margin for a run, which may have to wait for long before it reports a stall.
-	runHangMargin = 2 * time.Minute
 )
 
 // test is a command that exits with 0 unless a mutant is enabled: a top-level test of a package, or one
@@ -37,6 +36,10 @@ type test struct {
 	dir string
 	// duration is its duration without a mutant.
 	duration time.Duration
+	// margin is the constant part of the time after which the test hangs.
+	margin time.Duration
+	// traceHash is the trace hash of a run without a mutant.
+	traceHash string
 	// affectedBy is the set of the IDs of the mutants that change its execution.
 	affectedBy map[int]bool
 }
@@ -82,8 +85,8 @@ func (b *builder) build(pkg string, args ...string) (binary string, err error) {
 }
 
 // unitTests builds the tests of the packages, and runs each without a mutant. It returns those that reach
-// a mutant, and pass within half of -budget. Slower ones mostly start real processes.
-func (b *builder) unitTests(packages []string) (tests []*test, err error) {
+// a mutant, and pass within limit.
+func (b *builder) unitTests(packages []string, limit, margin time.Duration) (tests []*test, err error) {
 	for _, pkg := range packages {
 		binary, err := b.build(pkg, "test", "-c", "-vet=off")
 		if err != nil {
@@ -100,12 +103,13 @@ func (b *builder) unitTests(packages []string) (tests []*test, err error) {
 				binary: binary,
 				args:   []string{"-test.failfast", "-test.run=^" + name + "$"},
 				dir:    filepath.Join(b.checkout, pkg),
+				margin: margin,
 			})
 		}
 	}
 	inParallel(len(tests), func(i int) {
 		t := tests[i]
-		if o := t.measure(*budget / 2); o.code != 0 && !o.timedOut {
+		if o := t.measure(limit); o.code != 0 && !o.timedOut {
 			log.Printf("%s of %s fails without a mutant", t.name, t.pkg)
 		}
 	})
@@ -146,11 +150,7 @@ func (t *test) measure(limit time.Duration) outcome {
 
 // try runs the test with a mutant.
 func (t *test) try(m mutant) outcome {
-	margin := hangMargin
-	if t.pkg == "" {
-		margin = runHangMargin
-	}
-	return t.run(fmt.Sprint("MUTANT=", m.id), hangFactor*t.duration+margin)
+	return t.run(fmt.Sprint("MUTANT=", m.id), hangFactor*t.duration+t.margin)
 }
 
 // makeTemp creates a directory beside the binary.
@@ -183,8 +183,8 @@ func affectedTests(m mutant, tests []*test) []*test {
 }
 
 // findKiller returns a unit test that fails with a mutant, or nil. It tries those of the mutant's own
-// package first, and among them the fastest, until -budget is spent.
-func findKiller(m mutant, tests []*test) *test {
+// package first, and among them the fastest, until they have used the budget.
+func findKiller(m mutant, tests []*test, budget time.Duration) *test {
 	affected := affectedTests(m, tests)
 	distance := func(t *test) int {
 		if t.pkg == path.Dir(m.file) {
@@ -195,9 +195,8 @@ func findKiller(m mutant, tests []*test) *test {
 	slices.SortFunc(affected, func(a, b *test) int {
 		return cmp.Or(distance(a)-distance(b), cmp.Compare(a.duration, b.duration))
 	})
-	left := *budget
 	for _, t := range affected {
-		if left -= t.duration; left < 0 {
+		if budget -= t.duration; budget < 0 {
 			break
 		}
 		if t.try(m).code != 0 {
