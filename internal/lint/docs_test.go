@@ -185,10 +185,7 @@ func TestCitedPagesExist(t *testing.T) {
 	}
 }
 
-var (
-	codeReference = regexp.MustCompile("`([a-z_]+/[\\w/]+\\.go)(?::(\\w+))?`")
-	directModule  = regexp.MustCompile(`(?m)^\t(\S+) v\S+$`)
-)
+var codeReference = regexp.MustCompile("`([a-z_]+/[\\w/]+\\.go)(?::(\\w+))?`")
 
 // TestCodeReferencesExist checks references of the form `system/store/turn.go:Step` in docs: the
 // file exists and declares the function.
@@ -205,19 +202,5 @@ func TestCodeReferencesExist(t *testing.T) {
 				t.Errorf("%s names the function %s, which %s does not declare", page, ref[2], ref[1])
 			}
 		}
-	}
-}
-
-// TestDependenciesAreDocumented checks that ARCHITECTURE.md names each direct dependency.
-func TestDependenciesAreDocumented(t *testing.T) {
-	t.Parallel()
-	text, err := os.ReadFile("docs/ARCHITECTURE.md")
-	require.NoError(t, err)
-	modules, err := os.ReadFile("go.mod")
-	require.NoError(t, err)
-	direct := directModule.FindAllStringSubmatch(string(modules), -1)
-	require.NotEmpty(t, direct)
-	for _, m := range direct {
-		require.Contains(t, string(text), "`"+m[1]+"`", "add the module to the table of dependencies")
 	}
 }

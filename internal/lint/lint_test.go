@@ -6,7 +6,6 @@ package lint_test
 import (
 	"bytes"
 	"go/ast"
-	"go/format"
 	"go/parser"
 	"go/token"
 	"io/fs"
@@ -140,17 +139,6 @@ func TestOutputIsNotLinted(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.Equal(t, []string{"README.md"}, slices.Collect(maps.Keys(repo.texts)))
-}
-
-func TestGofmt(t *testing.T) {
-	t.Parallel()
-	for _, file := range load(t).sources {
-		formatted, err := format.Source(file.source)
-		require.NoError(t, err, file.path)
-		if !bytes.Equal(formatted, file.source) {
-			t.Errorf("%s is not formatted: run gofmt -w on it", file.path)
-		}
-	}
 }
 
 // sentenceEnd matches the end of a sentence.
