@@ -1,6 +1,6 @@
 # Shorthands for the usual commands; see CONTRIBUTING.md.
 
-.PHONY: build test lint check nightly
+.PHONY: build test lint docs check nightly
 
 # Builds ./ordeal.
 build:
@@ -14,6 +14,12 @@ test:
 lint:
 	go vet ./...
 	go test ./internal/lint
+
+# Rewrites the generated parts of the manual, and the schema of ordeal.yaml.
+docs:
+	go test -vet=off -run='Page$$|^TestGenerated(Reference|Schema)$$' \
+		./cluster/invariants ./cluster/simtest ./cluster/simtest/internal/steps ./cmd/ordeal \
+		./internal/lint ./nemesis ./servers/adapters/spec ./workloads -rewrite
 
 # Runs everything that CI runs for a change.
 check:

@@ -6,7 +6,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -19,6 +18,7 @@ import (
 
 	"ordeal/cluster/ordealkv"
 	"ordeal/harness/known"
+	"ordeal/internal/testutil"
 	"ordeal/servers/adapters/internal/etcd"
 	"ordeal/servers/adapters/internal/httpkv"
 	"ordeal/servers/adapters/internal/nats"
@@ -53,13 +53,7 @@ var stockClients = []spec.Protocol{
 // requireGenerated checks that a file of the repository has the given text, or rewrites it.
 func requireGenerated(t *testing.T, name, want string) {
 	t.Helper()
-	if *rewrite {
-		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(root, name)), 0o755))
-		require.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(want), 0o644))
-	}
-	text, err := os.ReadFile(filepath.Join(root, name))
-	require.NoError(t, err)
-	require.Equal(t, want, string(text), "run go test ./servers/adapters/spec -run=TestGenerated -rewrite")
+	testutil.CheckFile(t, filepath.Join(root, name), want, *rewrite)
 }
 
 func TestGeneratedSchema(t *testing.T) {
