@@ -26,7 +26,7 @@
 //   - Membership changes: precondition_members.go, confchange.go, promotion.go and tombstone.go.
 //   - Merges: precondition_merge.go, merge.go and keyspace.go.
 //   - Snapshots and restarts: region_data.go, batches.go and memory_diff.go.
-//   - Heartbeats: precondition_report.go and reporter.go.
+//   - Heartbeats: reporter.go.
 //   - Transactions: transactions.go, read_timestamps.go and garbage.go.
 //
 // docs/reference/checks.md lists all invariants by the names of their violations.
@@ -40,6 +40,9 @@
 //
 // The simulator also publishes each write to a disk, and each message that leaves a node. disks.go
 // derives the durable state from the former, and messages.go compares the latter with that state.
+//
+// An invariant must stay true if a period, a threshold or a heuristic of the store changes. A bound
+// on a duration therefore only distinguishes "late" from "never", and leaves a wide margin.
 //
 // An invariant remembers a bounded history. It skips what it no longer remembers, so a bound can
 // hide a violation but must not cause a false one.

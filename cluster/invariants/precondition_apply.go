@@ -28,8 +28,6 @@ type command struct {
 	epoch *metapb.RegionEpoch
 	// admin is nil for data operations.
 	admin *ordealpb.AdminCommand
-	// ops is the number of data operations.
-	ops int
 	// autoLeave is true for the entry with which the Raft library leaves a joint configuration.
 	autoLeave bool
 	// deletesRange is true if an operation deletes a range.
@@ -67,7 +65,7 @@ func (pc *preconditions) decode(p event.Payload, hash uint64) *command {
 	// The store, which is about to decode the same bytes, fails in the same way if they are
 	// invalid.
 	decoded := wire.MustDecode[ordealpb.Command](data)
-	c := &command{epoch: decoded.GetEpoch(), admin: decoded.GetAdmin(), ops: len(decoded.GetOps())}
+	c := &command{epoch: decoded.GetEpoch(), admin: decoded.GetAdmin()}
 	c.deletesRange = slices.ContainsFunc(decoded.GetOps(), func(op *ordealpb.Op) bool {
 		return op.GetKind() == ordealpb.Op_DELETE_RANGE
 	})
@@ -192,7 +190,6 @@ func (pc *preconditions) execute(r *replica, admin *ordealpb.AdminCommand) *meta
 		r.truncate(max(r.truncated, b.CompactLog.GetCompactIndex()))
 	case *ordealpb.AdminCommand_ChangePeerV2:
 		for _, change := range b.ChangePeerV2.GetChanges() {
-			getOrCreate(r.contacts, change.GetPeer().GetId()).tick = r.store.ticks
 			if change.GetChangeType() == pdpb.ConfChangeType_RemoveNode {
 				e := pc.extentOf(r.region.GetId(), change.GetPeer())
 				e.removed = max(e.removed, change.GetPeer().GetId())

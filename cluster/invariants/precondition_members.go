@@ -133,13 +133,12 @@ func (pc *preconditions) objectToVoters(r *replica, next *metapb.Region) string 
 	mayBeHealthy := func(m *metapb.Peer) bool {
 		e := pc.extentOf(next.GetId(), m)
 		followsLog := e.peer >= m.GetId() && e.last >= r.truncated
-		return followsLog && r.silence(m) <= r.store.ElectionTicks && !getOrCreate(r.contacts, m.GetId()).quarantined
+		return followsLog && !r.quarantined[m.GetId()]
 	}
 	for _, m := range next.GetPeers() {
 		wasLearner := region.FindPeerByID(r.region, m.GetId()).GetRole() == metapb.PeerRole_Learner
-		recent := r.silence(m) <= r.store.ElectionTicks/2+1
-		if wasLearner && region.IsVoter(m) && (!recent || !mayBeHealthy(m)) {
-			return fmt.Sprintf("learner %d is silent, quarantined or in need of a snapshot", m.GetId())
+		if wasLearner && region.IsVoter(m) && !mayBeHealthy(m) {
+			return fmt.Sprintf("learner %d is quarantined or in need of a snapshot", m.GetId())
 		}
 	}
 	// A sole voter may add a second one, which cannot have any data yet.

@@ -107,7 +107,7 @@ func (pc *preconditions) objectToPrepare(r *replica, c *ordealpb.PrepareMergeCom
 		if other := region.FindPeer(target, m.GetStoreId()); other == nil || other.GetRole() != m.GetRole() {
 			return fmt.Sprintf("peer %d has no counterpart with its role in %s", m.GetId(), names.Describe(target))
 		}
-		if getOrCreate(r.contacts, m.GetId()).quarantined {
+		if r.quarantined[m.GetId()] {
 			return fmt.Sprintf("peer %d has reported its quarantine", m.GetId())
 		}
 	}

@@ -55,9 +55,7 @@ func (pc *preconditions) watchMessages() {
 	})
 	// A suspended store publishes no ticks, so the model no longer knows when its promises end.
 	event.On(&pc.Resumed, func(e event.Resumed) {
-		s := pc.stores[e.Store]
-		s.LeaseReads = false
-		s.hasResumed = true
+		pc.stores[e.Store].LeaseReads = false
 	})
 	// The child of a split may replace an uninitialized peer with its ID, and has its own
 	// allowance.
@@ -104,10 +102,6 @@ func objectToCreation(msg *raft.Message) string {
 func (pc *preconditions) onMessageAccepted(e event.PeerMessage) {
 	msg := e.Raft.(*raft.Message)
 	pc.verifyMessage(e, "accepted it", pc.objectToAccepting(e, msg))
-	if r := pc.replica(e.Store, e.Envelope.GetRegionId()); r != nil {
-		r.lastMessage = r.store.ticks
-		getOrCreate(r.contacts, e.Envelope.GetFromPeer().GetId()).raftTick = r.store.ticks
-	}
 	if raft.KindOf(msg) != raft.KindVote {
 		return
 	}

@@ -59,12 +59,9 @@ func TestMessagePreconditions(t *testing.T) {
 		event.Publish(&f.MessageSent, event.PeerMessage{Store: 1, Peer: 11, Envelope: m})
 	}
 	expectObjection(t, checkMessage, "sender hibernates", hibernates, grants)
-	expectObjection(t, checkHibernation, "lacks entry", requestsHibernation, advances, requestsHibernation)
 	compacts := proposes(leftID, compactTo(5))
 	expectObjection(t, checkHibernation, "just proposed",
 		compacts, endsTurn, requestsHibernation, compacts, requestsHibernation)
-	expectObjection(t, checkHibernation, "silent for 12", waits(12), hibernates)
-	expectObjection(t, nil, "", waits(12), accepts(12, 11, "type: MsgApp"), waits(11), hibernates)
 	abandonsClient := func(f fixture) {
 		event.Publish(&f.Hibernated, event.Hibernation{Store: 1, Region: leftID, Pending: 1})
 	}

@@ -15,8 +15,7 @@ var checkDestruction = newCheck("needed peer destroyed",
 	"A peer is destroyed only if it was removed, or if its region was merged and no local peer must still absorb it.")
 
 var checkHibernation = newCheck("busy peer hibernated",
-	"A peer hibernates only if its log is applied, no merge or membership change is in progress, and "+
-		"every replica that lacks an entry is silent.")
+	"A peer hibernates only if its log is applied, and no request, merge or membership change is in progress.")
 
 var checkReadable = newCheck("read served by an unfit replica",
 	"A replica serves a read only if it is a member, is not frozen, and has the requested version.")
@@ -73,7 +72,6 @@ func (pc *preconditions) watchService() {
 	event.On(&pc.LeaderTransferStarted, func(e event.LeaderTransferStarted) {
 		if r := pc.replica(e.Store, e.Region); r != nil {
 			pc.verify(checkTransfer, r, "started a leader transfer", pc.objectToTransfer(r, e.Peer))
-			r.transfer = transfer{to: e.Peer, term: e.Term, tick: r.store.ticks}
 		}
 	})
 	event.On(&pc.Hibernated, func(e event.Hibernation) {
@@ -121,27 +119,9 @@ func (pc *preconditions) objectToHibernation(r *replica, leader bool) string {
 	case region.IsJoint(r.region):
 		return "the region is in a joint configuration"
 	case !leader:
-		return r.objectToSilentLeader()
+		return ""
 	case r.store.turn < r.proposingUntil:
 		return "it has just proposed an entry"
 	}
-	for _, m := range r.region.GetPeers() {
-		silence := r.store.ticks - getOrCreate(r.contacts, m.GetId()).raftTick
-		if pc.extentOf(r.region.GetId(), m).last < r.applied.index && silence < r.store.ElectionTicks {
-			return fmt.Sprintf("peer %d lacks entry %d, and was heard from %d ticks ago",
-				m.GetId(), r.applied.index, silence)
-		}
-	}
 	return pc.objectToNewLeader(r)
-}
-
-// objectToSilentLeader objects if the follower r has been awake without a Raft message for more
-// than an election timeout. A request to hibernate may then be from a leader that has since failed.
-func (r *replica) objectToSilentLeader() string {
-	silence := r.store.ticks - max(r.activeSince, r.lastMessage)
-	// The peer may not count a tick in the same turn as the message or the wake-up.
-	if silence > r.store.ElectionTicks+1 {
-		return fmt.Sprintf("its leader has been silent for %d ticks", silence)
-	}
-	return ""
 }

@@ -10,18 +10,10 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
-	"ordeal/world"
 )
 
 var checkProposal = newCheck("command proposed without its precondition",
 	"A leader proposes a write, split, merge, membership change or compaction only if its preconditions hold.")
-
-const (
-	// snapshotRetention multiplies the log limits for a peer that is receiving a snapshot.
-	snapshotRetention = 4
-	// entryOverheadMax bounds the bytes that an encoded entry needs in addition to its payload.
-	entryOverheadMax = 32
-)
 
 // watchProposals checks each proposal that a Raft group accepts.
 func (pc *preconditions) watchProposals() {
@@ -45,7 +37,7 @@ func (pc *preconditions) objectToProposal(r *replica, c *command) (decision, obj
 	case *ordealpb.AdminCommand_ChangePeerV2:
 		return "proposed a membership change", pc.objectToConfChange(r, b.ChangePeerV2)
 	case *ordealpb.AdminCommand_CompactLog:
-		return "proposed a log compaction", pc.objectToCompaction(r, b.CompactLog.GetCompactIndex())
+		return "proposed a log compaction", r.objectToCompaction(b.CompactLog.GetCompactIndex())
 	case *ordealpb.AdminCommand_PrepareMerge:
 		return "proposed a PrepareMerge", pc.objectToPrepare(r, b.PrepareMerge)
 	case *ordealpb.AdminCommand_CommitMerge:
@@ -91,59 +83,10 @@ func objectToSplit(desc *metapb.Region, c *ordealpb.SplitCommand) string {
 	return ""
 }
 
-// objectToCompaction returns the reason that the leader r must keep the entry at index, or "". A
-// leader may drop an entry that a follower needs only if it keeps half of a log limit, if its
-// store's logs exceed their budget, or if that follower already needs a snapshot. If a limit
-// justifies the compaction, objectToCompaction records that the followers may have been abandoned.
-func (pc *preconditions) objectToCompaction(r *replica, index uint64) string {
+// objectToCompaction objects if the leader r would drop an entry that it has not applied.
+func (r *replica) objectToCompaction(index uint64) string {
 	if index > r.applied.index {
 		return fmt.Sprintf("entry %d is not applied", index)
 	}
-	if index <= r.truncated {
-		return ""
-	}
-	for _, m := range r.region.GetPeers() {
-		last := pc.extentOf(r.region.GetId(), m).last
-		c := getOrCreate(r.contacts, m.GetId())
-		// A stream may outlast the term in which it was opened, but a leader knows only those of
-		// its term.
-		isStreaming := c.stream.term == pc.term(r)
-		abandoned := c.abandoned.term == pc.term(r) && (!isStreaming || c.abandoned.index > c.stream.index)
-		// A follower that is full may need a snapshot to learn of deletes.
-		if abandoned || pc.wasFull[world.NodeID(m.GetStoreId())] {
-			continue
-		}
-		receiving := isStreaming && last < c.streamNeeded
-		if receiving && index > c.stream.index && !pc.retainsEnough(r, index, snapshotRetention) {
-			return fmt.Sprintf("peer %d needs entry %d after its snapshot at index %d",
-				m.GetId(), index, c.stream.index)
-		}
-		if index > max(last, r.snapshot) && !pc.retainsEnough(r, index, 1) {
-			return fmt.Sprintf("peer %d lacks entry %d, which is recent", m.GetId(), index)
-		}
-	}
-	if pc.retainsEnough(r, index, 1) {
-		for _, m := range r.region.GetPeers() {
-			r.contacts[m.GetId()].abandoned = logPosition{index: index, term: pc.term(r)}
-		}
-	}
 	return ""
-}
-
-// retainsEnough reports whether r's log from index on may reach half of a log limit that is
-// multiplied by factor, or is all that the store's budget allows.
-func (pc *preconditions) retainsEnough(r *replica, index, factor uint64) bool {
-	if index == r.overBudget || r.applied.index-index >= factor*r.store.LogEntriesMax/2 {
-		return true
-	}
-	log := &pc.region(r.region.GetId()).log
-	size := uint64(0)
-	for i := index; i <= r.last; i++ {
-		slot := log.peek(i)
-		if slot == nil {
-			return true // the size is no longer known
-		}
-		size += uint64(slot.size) + entryOverheadMax
-	}
-	return size >= factor*r.store.LogRetainBytes/2
 }

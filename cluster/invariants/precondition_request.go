@@ -21,9 +21,6 @@ var checkRetryable = newCheck("futile retry requested",
 func (pc *preconditions) watchRequests() {
 	event.On(&pc.DiskMeasured, func(e event.DiskMeasured) {
 		pc.stores[e.Store].diskLow = e.FreeBytes < e.ReserveBytes
-		if e.FreeBytes < e.ReserveBytes/4*3 {
-			pc.wasFull[e.Store] = true
-		}
 	})
 	event.On(&pc.RequestStarted, func(e event.RequestStarted) {
 		if r := pc.replica(e.Store, e.Context.GetRegionId()); r != nil {

@@ -2,7 +2,6 @@ package invariants
 
 import (
 	"testing"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/stretchr/testify/require"
@@ -39,17 +38,10 @@ func newFixture() fixture {
 		event.Publish(&f.Configured, event.Configured{
 			Store:              s,
 			ElectionTicks:      10,
-			TickInterval:       time.Second,
-			DownPeerTicks:      20,
-			CapacityBytes:      100,
-			MeasuresSizes:      true,
-			LogEntriesMax:      4,
-			LogRetainBytes:     1 << 20,
 			MergeBytesMax:      1 << 20,
 			MessagesPerTurnMax: 2,
 			LeaseReads:         true,
 			Txn:                true,
-			Background:         event.Background{TrafficInterval: 2 * time.Second},
 		})
 		for id := uint64(leftID); id <= rightID; id++ {
 			members := []*metapb.Peer{peerOn(1, 10*id+1), peerOn(2, 10*id+2), peerOn(3, 10*id+3)}
@@ -258,8 +250,7 @@ func TestConfChangePreconditions(t *testing.T) {
 		change := event.Payload{ConfChange: true}
 		event.Publish(&f.Appended, event.Appended{Store: 1, Region: leftID, Index: 7, Term: 6, Payload: change})
 	}
-	expectObjection(t, nil, "", waits(10), remove)
-	expectObjection(t, checkProposal, "no healthy quorum", waits(11), remove)
+	expectObjection(t, nil, "", remove)
 	expectObjection(t, checkProposal, "no healthy quorum", learnsOfQuarantine, remove)
 	expectObjection(t, checkProposal, "no healthy quorum", advances, applies(leftID, compactTo(7)), remove)
 	expectObjection(t, checkProposal, "empty change", becomesJoint, remove)
@@ -276,24 +267,17 @@ func TestConfChangePreconditions(t *testing.T) {
 
 	demoted := applies(leftID, changeOf(addLearner, 13))
 	promote := proposes(leftID, changeOf(addVoter, 13))
-	expectObjection(t, nil, "", demoted, waits(6), promote)
-	expectObjection(t, checkProposal, "learner 13 is silent", demoted, waits(7), promote)
+	expectObjection(t, nil, "", demoted, promote)
+	expectObjection(t, checkProposal, "learner 13 is quarantined or in need of a snapshot",
+		demoted, advances, applies(leftID, compactTo(8)), promote)
 
 	transfer := func(f fixture) {
 		event.Publish(&f.LeaderTransferStarted, event.LeaderTransferStarted{Store: 1, Region: leftID, Term: 6, Peer: 13})
 	}
 	expectObjection(t, nil, "", transfer)
 	expectObjection(t, checkTransfer, "not a voter", demoted, transfer)
-	expectObjection(t, checkTransfer, "lost contact", waits(11), transfer)
-	hibernates := func(f fixture) {
-		event.Publish(&f.Hibernated, event.Hibernation{Store: 1, Region: leftID, Leader: true})
-	}
-	expectObjection(t, nil, "", hibernates, waits(11), transfer)
 	expectObjection(t, checkTransfer, "no entry of its term", isReelected, transfer)
 	expectObjection(t, checkTransfer, "not the leader", follows, transfer)
-	hasContact := receives(&ordealpb.StorePacket{Raft: []*ordealpb.RaftMessage{envelope(12, 11)}})
-	expectObjection(t, checkTransfer, "just timed out", transfer, waits(10), transfer, waits(11), hasContact, transfer)
-	expectObjection(t, nil, "", transfer, waits(50), hasContact, transfer)
 }
 
 func TestSplitAndCompactionPreconditions(t *testing.T) {
@@ -310,35 +294,9 @@ func TestSplitAndCompactionPreconditions(t *testing.T) {
 	expectObjection(t, checkProposal, "no entry of its term",
 		isReelected, proposes(leftID, &ordealpb.CollectGarbageCommand{}))
 
-	compacted := applies(leftID, compactTo(7))
-	compact := proposes(leftID, compactTo(8))
-	sends := func(f fixture) {
-		event.Publish(&f.StreamOpened, event.SnapshotStream{Store: 1, Region: leftID, Index: 7, To: 12})
-	}
+	compact := proposes(leftID, compactTo(7))
 	expectObjection(t, checkProposal, "not applied", compact)
-	expectObjection(t, checkProposal, "which is recent", advances, compacted, compact)
-	expectObjection(t, nil, "", advances, compacted, advances, advances, compact)
-	expectObjection(t, checkProposal, "after its snapshot", advances, compacted, sends, advances, advances, compact)
-
-	overBudget := func(f fixture) {
-		event.Publish(&f.LogOverBudget, event.LogOverBudget{Store: 1, Region: leftID, Index: 8})
-	}
-	expectObjection(t, nil, "", advances, compacted, overBudget, compact)
-	abandons := func(f fixture) {
-		for _, act := range []action{advances, compacted, advances, advances, compact} {
-			act(f)
-		}
-	}
-	compactAll := proposes(leftID, compactTo(10))
-	expectObjection(t, nil, "", abandons, compactAll)
-	expectObjection(t, checkProposal, "which is recent", abandons, isReelected, compactAll)
-
-	// A later snapshot ends the abandonment, unless it is left over from an earlier term.
-	sendsLater := func(f fixture) {
-		event.Publish(&f.StreamOpened, event.SnapshotStream{Store: 1, Region: leftID, Index: 9, To: 12})
-	}
-	expectObjection(t, checkProposal, "peer 12", abandons, sendsLater, compactAll)
-	expectObjection(t, nil, "", sendsLater, isReelected, abandons, compactAll)
+	expectObjection(t, nil, "", advances, compact)
 }
 
 func TestEntryEffects(t *testing.T) {
@@ -378,7 +336,6 @@ func TestPeerPreconditions(t *testing.T) {
 	expectObjection(t, checkHibernation, "frozen", hibernates, freezes, hibernates)
 	expectObjection(t, checkHibernation, "not applied", appends, hibernates)
 	expectObjection(t, checkHibernation, "joint", becomesJoint, hibernates)
-	expectObjection(t, checkHibernation, "lacks entry", advances, hibernates)
 	expectObjection(t, checkHibernation, "no entry of its term", isReelected, hibernates)
 
 	reads := func(f fixture) {

@@ -1,8 +1,6 @@
 package event
 
 import (
-	"time"
-
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/errorpb"
@@ -19,29 +17,21 @@ type DecisionTopics struct {
 	Ticked             Topic[Ticked]
 	TurnEnded          Topic[TurnEnded]
 	PacketReceived     Topic[PacketReceived]
-	MessageReceived    Topic[MessageReceived]
-	PacketSent         Topic[PacketSent]
-	RegionLookedUp     Topic[RegionLookedUp]
-	OperationDropped   Topic[OperationDropped]
 	EntryProposed      Topic[EntryProposed]
 	EntryFinished      Topic[EntryFinished]
-	StreamOpened       Topic[SnapshotStream]
-	StreamClosed       Topic[SnapshotStream]
-	StreamDropped      Topic[StreamDropped]
 	TombstoneWritten   Topic[TombstoneWritten]
 	BatchCommitted     Topic[BatchCommitted]
 	Hibernated         Topic[Hibernation]
 	Woke               Topic[Hibernation]
 	ReadExecuted       Topic[ReadExecuted]
+	ReadServed         Topic[ReadServed]
 	RequestStarted     Topic[RequestStarted]
 	RequestFailed      Topic[RequestFailed]
 	MessageCreatedPeer Topic[PeerMessage]
 	MessageAccepted    Topic[PeerMessage]
 	MessageSent        Topic[PeerMessage]
-	StreamAccepted     Topic[StreamAccepted]
 	PeerSuspected      Topic[PeerSuspected]
 	DiskMeasured       Topic[DiskMeasured]
-	LogOverBudget      Topic[LogOverBudget]
 	CheckpointAdopted  Topic[CheckpointAdopted]
 	Bootstrapped       Topic[Bootstrapped]
 	EntrySalvaged      Topic[EntrySalvaged]
@@ -53,19 +43,6 @@ type Configured struct {
 	Store world.NodeID
 	// ElectionTicks is the election timeout.
 	ElectionTicks uint64
-	// TickInterval is the time between two ticks.
-	TickInterval time.Duration
-	// DownPeerTicks is the silence after which a leader reports a follower as down.
-	DownPeerTicks uint64
-	// CapacityBytes is the capacity that the store reports, or 0.
-	CapacityBytes uint64
-	// MeasuresSizes is true if leaders scan their regions even if they need no split.
-	MeasuresSizes bool
-	// LogEntriesMax is the number of entries that a follower may lack before they are dropped.
-	LogEntriesMax uint64
-	// LogRetainBytes is the size of the entries that a follower may always lack, unless the store's
-	// logs exceed their budget.
-	LogRetainBytes uint64
 	// MergeBytesMax limits the size of the entries that a CommitMerge may have to carry.
 	MergeBytesMax uint64
 	// MessagesPerTurnMax limits the Raft messages that a peer sends in one turn.
@@ -76,19 +53,12 @@ type Configured struct {
 	LeaseReads bool
 	// QuorumReads is true if the store's own leaders use no leases.
 	QuorumReads bool
-	// SnapshotsReceivingMax limits the snapshots that the store receives at once.
-	SnapshotsReceivingMax int
 	// Txn is true if the store serves the transactional API.
 	Txn bool
 	// Generation is the recovery generation on the store's disk.
 	Generation uint64
 	// Attempt is the recovery attempt for which the store is still suspended, or 0.
 	Attempt uint64
-	// Nonce identifies the incarnation.
-	Nonce uint64
-	// SplitLimits holds until CheckpointAdopted reports other limits.
-	SplitLimits SplitLimits
-	Background
 }
 
 // Ticked reports that a store's logical clock advanced by one tick.
@@ -107,30 +77,6 @@ type TurnEnded struct {
 type PacketReceived struct {
 	Store  world.NodeID
 	Packet *ordealpb.StorePacket
-}
-
-// MessageReceived reports that a store is about to handle one message of a packet.
-type MessageReceived struct {
-	Store world.NodeID
-	// Message is a RaftMessage, SnapshotChunk, SnapshotAck, MergeQuery or MergeAnswer.
-	Message proto.Message
-}
-
-// PacketSent reports the messages of a turn for another store. They may still wait for a sync.
-// Subscribers may retain all but the messages of Raft until the end of the turn.
-type PacketSent PacketReceived
-
-// RegionLookedUp reports that a store is about to handle PD's response to a lookup for one of its peers.
-type RegionLookedUp struct {
-	Store    world.NodeID
-	Region   uint64
-	Response *ordealpb.PDResponse
-}
-
-// OperationDropped reports that a Raft group or a failpoint has refused an operation of a store.
-type OperationDropped struct {
-	Store  world.NodeID
-	Region uint64
 }
 
 // Payload is the content of a log entry.
@@ -156,20 +102,6 @@ type EntryFinished struct {
 	// Truncated is the index of the last compacted entry.
 	Truncated uint64
 }
-
-// SnapshotStream reports that a leader started or stopped sending its snapshot at Index.
-type SnapshotStream struct {
-	Store  world.NodeID
-	Region uint64
-	Index  uint64
-	// To is the ID of the receiving peer.
-	To uint64
-	// ID identifies the snapshot in its chunks.
-	ID uint64
-}
-
-// StreamDropped reports that a store no longer receives a snapshot of a region.
-type StreamDropped OperationDropped
 
 // TombstoneWritten reports that a store is destroying a peer. PeerDestroyed follows once that is
 // durable.
@@ -212,6 +144,13 @@ type ReadExecuted struct {
 	Request *ordealpb.Request
 }
 
+// ReadServed reports that a peer is responding to a read with data.
+type ReadServed struct {
+	Store    world.NodeID
+	Region   uint64
+	Response *ordealpb.Response
+}
+
 // RequestStarted reports that a peer has accepted a client's request, other than for its status.
 type RequestStarted struct {
 	Store   world.NodeID
@@ -244,13 +183,6 @@ type PeerMessage struct {
 	Raft proto.Message
 }
 
-// StreamAccepted reports that a store started to receive a snapshot.
-type StreamAccepted struct {
-	Store world.NodeID
-	// Chunk is the first chunk of the stream.
-	Chunk *ordealpb.SnapshotChunk
-}
-
 // PeerSuspected reports that a store found a peer's data to be corrupt, and will quarantine it.
 type PeerSuspected PeerCreated
 
@@ -263,15 +195,6 @@ type DiskMeasured struct {
 	ReserveBytes uint64
 }
 
-// LogOverBudget reports that a leader is about to compact its log regardless of lagging followers,
-// because the logs of its store exceed their budget.
-type LogOverBudget struct {
-	Store  world.NodeID
-	Region uint64
-	// Index is the last entry to be dropped.
-	Index uint64
-}
-
 // CheckpointAdopted reports that a store is about to act on a newer checkpoint from PD.
 type CheckpointAdopted struct {
 	Store world.NodeID
@@ -279,8 +202,6 @@ type CheckpointAdopted struct {
 	Checkpoint *ordealpb.PDCheckpoint
 	// Tick is the store's logical clock.
 	Tick uint64
-	// SplitLimits holds the limits that apply from now on.
-	SplitLimits SplitLimits
 }
 
 // Bootstrapped reports that a store is creating the cluster's first region.

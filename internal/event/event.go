@@ -53,7 +53,6 @@ type Bus struct {
 	DataTopics
 	RegionTopics
 	DecisionTopics
-	BackgroundTopics
 	MachineTopics
 }
 

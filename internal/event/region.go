@@ -103,8 +103,6 @@ type AdminReplied struct{ Region *metapb.Region }
 type RegionHeartbeatBuilt struct {
 	Store     world.NodeID
 	Heartbeat *pdpb.RegionHeartbeatRequest
-	// Progress accompanies the heartbeat.
-	Progress []*ordealpb.PeerProgress
 }
 
 // StoreHeartbeatBuilt reports that a store has built a heartbeat for PD.

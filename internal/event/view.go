@@ -14,11 +14,6 @@ type View interface {
 	Peers(all []Peer) []Peer
 	// Machine returns the state of a running store's machine.
 	Machine(store world.NodeID) Machine
-	// DiskUsage returns the bytes that a running store's data occupies, and the free bytes of its
-	// disk.
-	DiskUsage(store world.NodeID) (used, free uint64)
-	// IsReady reports whether a running store passes the readiness probe.
-	IsReady(store world.NodeID) bool
 	// Down returns the stores that are down and how long each has been down.
 	Down() map[world.NodeID]time.Duration
 	// PDRegions returns PD's leader and the regions known to it. leader is 0 if PD has no healthy

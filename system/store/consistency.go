@@ -72,9 +72,6 @@ type hashReport struct {
 
 // proposeCheck starts a consistency check. p must be the leader.
 func (s *hashes) proposeCheck(p *peer, req *request) *errorpb.Error {
-	if req == nil {
-		s.publishAction(&s.cfg.Events.CheckScheduled, p)
-	}
 	cmd := adminCommand(nil, &ordealpb.ComputeHashCommand{})
 	return s.ops.propose(p, wire.Marshal(cmd), proposal{admin: req})
 }

@@ -14,7 +14,6 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
-	"ordeal/internal/xslices"
 	"ordeal/raft"
 	"ordeal/world"
 )
@@ -289,69 +288,16 @@ func payloadOf(e *raft.Entry) event.Payload {
 // publishConfig publishes the settings on which the store's decisions depend.
 func (s *Store) publishConfig() {
 	event.Publish(&s.cfg.Events.Configured, event.Configured{
-		Store:                 s.id(),
-		ElectionTicks:         uint64(s.cfg.ElectionTicks),
-		TickInterval:          s.cfg.TickInterval,
-		DownPeerTicks:         uint64(s.cfg.DownPeerTicks),
-		CapacityBytes:         s.cfg.CapacityBytes,
-		MeasuresSizes:         s.cfg.MeasureSizes,
-		LogEntriesMax:         s.cfg.LogEntriesMax,
-		LogRetainBytes:        s.cfg.LogRetainBytes,
-		MergeBytesMax:         uint64(s.cfg.MergeBytesMax),
-		MessagesPerTurnMax:    uint64(s.cfg.MessagesPerTurnMax),
-		RequestTicksMax:       uint64(max(writeElections*s.cfg.ElectionTicks, pdCallTicks)),
-		LeaseReads:            s.cfg.LeaseReads,
-		Txn:                   s.cfg.Txn,
-		Generation:            s.recovery.generation(),
-		Attempt:               s.recovery.attempt(),
-		QuorumReads:           s.cfg.QuorumReads,
-		SnapshotsReceivingMax: s.cfg.SnapshotsReceivingMax,
-		Nonce:                 s.env.Nonce,
-		SplitLimits:           s.cfg.splitLimits(),
-		Background:            s.cfg.background(),
-	})
-}
-
-// splitLimits returns the limits on the size of a region.
-func (c *Config) splitLimits() event.SplitLimits {
-	return event.SplitLimits{Bytes: c.RegionSplitBytes, Keys: c.RegionSplitKeys}
-}
-
-// background returns the settings of the background work.
-func (c *Config) background() event.Background {
-	return event.Background{
-		HeartbeatTicks:        uint64(c.HeartbeatTicks),
-		StoreHeartbeatTicks:   uint64(c.StoreHeartbeatTicks),
-		RegionHeartbeatTicks:  uint64(c.RegionHeartbeatTicks),
-		HibernateTicks:        uint64(c.HibernateTicks),
-		HibernateReportTicks:  uint64(c.HibernateReportTicks),
-		WakesPerTick:          uint64(c.WakesPerTick),
-		SplitCheckTicks:       uint64(c.SplitCheckTicks),
-		SplitCandidatesMax:    uint64(c.SplitCandidatesMax),
-		ConsistencyCheckTicks: uint64(c.ConsistencyCheckTicks),
-		StaleCheckTicks:       uint64(c.StaleCheckTicks),
-		PDCallTicks:           pdCallTicks,
-		LoadSplitRequests:     c.LoadSplitRequests,
-		LoadSplitBytes:        c.LoadSplitBytes,
-		LoadSplitPercent:      c.LoadSplitPercent,
-		LoadSplitTicks:        uint64(c.LoadSplitTicks),
-		TrafficInterval:       c.TrafficInterval,
-	}
-}
-
-// publishAction publishes an action of p.
-func (s *Store) publishAction(topic *event.Topic[event.PeerAction], p *peer) {
-	event.Publish(topic, event.PeerAction{Store: s.id(), Region: p.region.GetId()})
-}
-
-// publishScan publishes the result of the size scan that p has just finished.
-func (s *Store) publishScan(p *peer) {
-	event.Publish(&s.cfg.Events.SizeScanned, event.SizeScanned{
-		Store:     s.id(),
-		Region:    p.region.GetId(),
-		Bytes:     p.size.scannedBytes,
-		Keys:      p.size.scannedKeys,
-		SplitKeys: xslices.Map(p.size.cuts, func(c splitCandidate) string { return string(c.key) }),
+		Store:              s.id(),
+		ElectionTicks:      uint64(s.cfg.ElectionTicks),
+		MergeBytesMax:      uint64(s.cfg.MergeBytesMax),
+		MessagesPerTurnMax: uint64(s.cfg.MessagesPerTurnMax),
+		RequestTicksMax:    uint64(max(writeElections*s.cfg.ElectionTicks, pdCallTicks)),
+		LeaseReads:         s.cfg.LeaseReads,
+		Txn:                s.cfg.Txn,
+		Generation:         s.recovery.generation(),
+		Attempt:            s.recovery.attempt(),
+		QuorumReads:        s.cfg.QuorumReads,
 	})
 }
 
@@ -396,34 +342,6 @@ func (s *Store) publishFinished(p *peer) {
 		Region:    p.region,
 		Truncated: p.group.Truncated().Index,
 	})
-}
-
-// streamEvent returns the event that describes o.
-func (s *Store) streamEvent(o *outgoingSnapshot) event.SnapshotStream {
-	return event.SnapshotStream{
-		Store:  s.id(),
-		Region: o.p.region.GetId(),
-		Index:  o.src.at.Index,
-		To:     o.to.GetId(),
-		ID:     o.src.data.GetId(),
-	}
-}
-
-// publishReceived publishes a message that is about to be handled.
-func (s *Store) publishReceived(m proto.Message) {
-	event.Publish(&s.cfg.Events.MessageReceived, event.MessageReceived{Store: s.id(), Message: m})
-}
-
-// publishPackets publishes the packets that are about to be taken from box.
-func (s *Store) publishPackets(box *outbox) {
-	for _, p := range box.packets {
-		event.Publish(&s.cfg.Events.PacketSent, event.PacketSent{Store: s.id(), Packet: p.body})
-	}
-}
-
-// publishDropped publishes that a Raft group or a failpoint has refused an operation.
-func (s *Store) publishDropped(region uint64) {
-	event.Publish(&s.cfg.Events.OperationDropped, event.OperationDropped{Store: s.id(), Region: region})
 }
 
 // hibernationEvent returns the event for the start or the end of p's hibernation.

@@ -65,8 +65,5 @@ func (s *Store) evalFailpoint(point failpoint, region uint64) (fail bool) {
 	if _, err := point.gate.Acquire(); err != nil {
 		return false // the failpoint is disabled
 	}
-	if fail = s.cfg.Failpoint(point.name, region); fail {
-		s.publishDropped(region)
-	}
-	return fail
+	return s.cfg.Failpoint(point.name, region)
 }

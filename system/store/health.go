@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"ordeal/internal/diskhealth"
-	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
@@ -92,8 +91,6 @@ func (s *health) measureDisk() {
 	// A probe that took the only barrier would stall the store.
 	isBusy := s.turn.numPendingBarriers() > 0 || s.cfg.BarriersMax == 1
 	probes := s.disk.Tick(s.now, isBusy)
-	syncMillis, verdict := s.disk.Report()
-	event.Publish(&s.cfg.Events.DiskJudged, event.DiskJudged{Store: s.id(), SyncMillis: syncMillis, Health: verdict})
 	if probes.Read {
 		s.eng.ProbeRead()
 	}
@@ -201,7 +198,6 @@ func (s *health) tickLeader(p *peer) {
 	if started := s.membership.handOver(p, s.isHealthier); !started {
 		return
 	}
-	s.publishAction(&s.cfg.Events.HandedOver, p)
 	if s.lacksPD() {
 		s.recordPeerState(p, stateHandedOverWithoutPD)
 	} else {

@@ -23,8 +23,8 @@ import (
 const (
 	// readsPerKeyMax bounds the records that a read needs to finish a key and to find the next one.
 	readsPerKeyMax = 32
-	// recordBytesMin is the least that a garbage scan charges for a record.
-	recordBytesMin = 64
+	// recordBytesMin is the least that a garbage scan can charge for a record: the size of its key.
+	recordBytesMin = 10
 )
 
 // meter measures the quantities that the store's settings bound.
@@ -176,7 +176,7 @@ func (s *meter) beforeTick(p *peer) {
 // afterTick measures the waits of the oldest requests that p's tick has not ended.
 func (s *meter) afterTick(p *peer) {
 	if len(p.confirmed) > 0 {
-		s.report(event.LimitReadWait, p, int(s.ticks-p.confirmed[0].since), s.cfg.ElectionTicks-1)
+		s.report(event.LimitReadWait, p, int(s.ticks-p.confirmed[0].since), readElections*s.cfg.ElectionTicks-1)
 	}
 	waited := func(req *request) {
 		s.report(event.LimitWriteWait, p, int(s.ticks-req.admittedTick), writeElections*s.cfg.ElectionTicks-1)
@@ -204,17 +204,17 @@ func (s *meter) onSizeScanned(p *peer, bytes int) {
 func (s *meter) onAdmitted(p *peer, req *request) {
 	s.report(event.LimitRegionRequests, p, p.load.requests, s.cfg.regionWaitingMax())
 
-	// A region may grow to one and a half times a limit while its split is possible, and under way.
+	// A region may grow only so far beyond a limit while its split is possible, and under way.
 	patience := uint64(backpressureElections * s.cfg.ElectionTicks)
 	isSplitting := len(p.size.cuts) > 0 && s.ticks-p.size.cutsTick < patience && s.pd.ticksSinceResponse() < patience
 	if !isSplitting || region.IsJoint(p.region) || !addsData(req.body) {
 		return
 	}
-	if limit := int(s.cfg.RegionSplitBytes); limit > 0 {
-		s.report(event.LimitRegionBytes, p, int(p.size.bytes), limit+limit/2)
+	if limit := s.cfg.RegionSplitBytes; limit > 0 {
+		s.report(event.LimitRegionBytes, p, int(p.size.bytes), int(overgrownAt(limit)))
 	}
-	if limit := int(s.cfg.RegionSplitKeys); limit > 0 {
-		s.report(event.LimitRegionKeys, p, int(p.size.keys), limit+limit/2)
+	if limit := s.cfg.RegionSplitKeys; limit > 0 {
+		s.report(event.LimitRegionKeys, p, int(p.size.keys), int(overgrownAt(limit)))
 	}
 }
 

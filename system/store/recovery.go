@@ -143,10 +143,9 @@ func (s *recovery) onCheckpoint(c *ordealpb.PDCheckpoint) {
 	s.state.Checkpoint = c
 	s.adoptSettings(c, old)
 	event.Publish(&s.cfg.Events.CheckpointAdopted, event.CheckpointAdopted{
-		Store:       s.id(),
-		Checkpoint:  c,
-		Tick:        s.ticks,
-		SplitLimits: s.cfg.splitLimits(),
+		Store:      s.id(),
+		Checkpoint: c,
+		Tick:       s.ticks,
 	})
 	switch {
 	case s.isRemovedIn(c):

@@ -45,11 +45,7 @@ func (s *pdClient) heartbeatRegion(p *peer) {
 		}
 	}
 	p.reportedDown = len(hb.DownPeers) > 0
-	event.Publish(&s.cfg.Events.RegionHeartbeatBuilt, event.RegionHeartbeatBuilt{
-		Store:     s.id(),
-		Heartbeat: hb,
-		Progress:  progress,
-	})
+	event.Publish(&s.cfg.Events.RegionHeartbeatBuilt, event.RegionHeartbeatBuilt{Store: s.id(), Heartbeat: hb})
 
 	req := &ordealpb.PDRequest{
 		Body:           &ordealpb.PDRequest_RegionHeartbeat{RegionHeartbeat: hb},

@@ -93,7 +93,6 @@ func (s *snapshots) onChunk(c *ordealpb.SnapshotChunk) {
 	if s.evalFailpoint(errorSnapshotChunk, c.GetRegionId()) {
 		return
 	}
-	s.publishReceived(c)
 	if c.GetToPeer().GetStoreId() != s.cfg.StoreID || c.GetChecksum() != chunkChecksum(c) {
 		return // misaddressed or corrupt; treat as lost
 	}
@@ -270,7 +269,6 @@ func (s *snapshots) startReceiving(p *peer, c *ordealpb.SnapshotChunk, ack *orde
 
 	s.dropIncoming(in.region) // the old stream, if any
 	s.receiving = append(s.receiving, in)
-	event.Publish(&s.cfg.Events.StreamAccepted, event.StreamAccepted{Store: s.id(), Chunk: c})
 	s.recordPeerState(p, stateSnapshotReceiving)
 	return in
 }
@@ -369,7 +367,6 @@ func (s *snapshots) dropIncoming(region uint64) {
 	if i < 0 {
 		return
 	}
-	event.Publish(&s.cfg.Events.StreamDropped, event.StreamDropped{Store: s.id(), Region: region})
 	in := s.receiving[i]
 	s.receiving = slices.Delete(s.receiving, i, i+1)
 	if in.phase != snapshotApplied {

@@ -86,7 +86,6 @@ func (s *snapshots) startSending(p *peer, to *metapb.Peer, m *ordealpb.RaftMessa
 		lastProgress: s.ticks,
 	}
 	s.sending = append(s.sending, o)
-	event.Publish(&s.cfg.Events.StreamOpened, s.streamEvent(o))
 	s.recordPeerState(p, stateSnapshotSending)
 	offer := &ordealpb.SnapshotChunk{Header: wire.Marshal(m), ApproximateBytes: p.size.bytes}
 	truncated := p.group.Truncated().Index
@@ -144,7 +143,6 @@ func (s *snapshots) describeProgress(p *peer, f raft.PeerProgress, isPending boo
 // endSending removes a stream. It reports nothing to the group; see finishSending. o must be in
 // s.sending.
 func (s *snapshots) endSending(o *outgoingSnapshot) {
-	event.Publish(&s.cfg.Events.StreamClosed, s.streamEvent(o))
 	i := slices.Index(s.sending, o)
 	s.sending = slices.Delete(s.sending, i, i+1)
 	s.releaseSource(o.src)

@@ -254,7 +254,6 @@ func (s *space) rejectsData(p *peer) bool { return s.isLow() || s.lacksQuorum(p)
 // reject returns the error for a write that p rejects for lack of space, and tries to end that
 // condition before the client retries.
 func (s *space) reject(p *peer) *errorpb.Error {
-	s.publishAction(&s.cfg.Events.SpaceLacked, p)
 	if !s.lacksQuorum(p) {
 		s.membership.handOver(p, func(*metapb.Peer) bool { return true })
 		return region.BusyWithBackoff("disk is nearly full", regionBackoff)

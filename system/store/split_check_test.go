@@ -7,7 +7,6 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
 )
 
@@ -33,8 +32,6 @@ func TestSizeScansAreFair(t *testing.T) {
 		do("put s1 m%02d %s", i, value)
 	}
 	s.machine(1).node.cfg.RegionSplitBytes = 1000
-	limits := event.CheckpointAdopted{Store: 1, SplitLimits: event.SplitLimits{Bytes: 1000}}
-	event.Publish(&s.cfg.Events.CheckpointAdopted, limits)
 	start := s.machine(1).node.ranges.len()
 	for tick := range 1000 {
 		do("put s1 a%02d %s", tick%18, value)

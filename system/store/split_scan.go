@@ -100,7 +100,6 @@ func (s *splits) scanSize(p *peer) bool {
 			scan.spacingBytes = min(scan.spacingBytes, candidateSpacing(p.size.bytes))
 		}
 		p.size.scan = scan
-		s.publishAction(&s.cfg.Events.SizeScanStarted, p)
 	}
 
 	lo, hi := engine.DataRange(scan.next, p.region.GetEndKey())
@@ -127,7 +126,6 @@ func (s *splits) scanSize(p *peer) bool {
 	}
 	if done {
 		s.finishScan(&p.size)
-		s.publishScan(p)
 	}
 	return done
 }

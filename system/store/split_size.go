@@ -112,7 +112,10 @@ func (s *splits) isOvergrown(p *peer, cost uint64) bool {
 		return false
 	}
 	// The pending requests may all be writes.
-	exceeds := func(n, limit uint64) bool { return reachesLimit(n, limit+limit/2) }
+	exceeds := func(n, limit uint64) bool { return reachesLimit(n, overgrownAt(limit)) }
 	return exceeds(size.bytes+p.load.bytes+cost, s.cfg.RegionSplitBytes) ||
 		exceeds(size.keys+uint64(p.load.requests), s.cfg.RegionSplitKeys)
 }
+
+// overgrownAt returns the amount of data at which a region with the given split limit is overgrown.
+func overgrownAt(limit uint64) uint64 { return limit + limit/2 }

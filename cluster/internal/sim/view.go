@@ -45,14 +45,11 @@ func (c *Sim) Machine(node world.NodeID) event.Machine {
 	return m
 }
 
-// DiskUsage implements event.View.
+// DiskUsage returns the bytes that a running store's data occupies, and the free bytes of its disk.
 func (c *Sim) DiskUsage(node world.NodeID) (used, free uint64) {
 	e := c.store(node).engine
 	return e.UsedBytes(), e.FreeBytes()
 }
-
-// IsReady implements event.View.
-func (c *Sim) IsReady(node world.NodeID) bool { return c.store(node).store.CheckCaughtUp() == nil }
 
 // Down implements event.View.
 func (c *Sim) Down() map[world.NodeID]time.Duration {
