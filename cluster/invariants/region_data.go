@@ -150,6 +150,23 @@ func (ob *Observer) tracksDataAt(r *metapb.Region, index uint64) bool {
 	return known && sum == want
 }
 
+// DataOf returns the size of a region's data at an index, and the number of its keys. If isTxn is set, all
+// records of a transactional key count as one. isKnown is false if any store has applied later writes.
+func (ob *Observer) DataOf(r *metapb.Region, index uint64, isTxn bool) (bytes, keys uint64, isKnown bool) {
+	if !ob.tracksDataAt(r, index) {
+		return 0, 0, false
+	}
+	found, _ := ob.pairsIn(keysOf(r))
+	for i, key := range found {
+		p, _ := ob.pairs.Get(key)
+		bytes += uint64(p.size)
+		if isTxn {
+			found[i] = key[:len(mvcc.EncodedPrefix([]byte(key)))]
+		}
+	}
+	return bytes, uint64(len(slices.Compact(found))), true
+}
+
 // advanceData records that a peer is applying the entry at index. At that point, the region's data
 // for the previous index is complete.
 func (r *regionModel) advanceData(p *peerState, index uint64) {

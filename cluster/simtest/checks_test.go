@@ -59,6 +59,28 @@ func TestChecksOfRecovery(t *testing.T) {
 	})
 }
 
+func TestChecksOfReports(t *testing.T) {
+	type heartbeat = *pdpb.RegionHeartbeatRequest
+	var all []sabotage
+	for _, edit := range []func(heartbeat){
+		func(hb heartbeat) { hb.ApproximateSize = 1 },
+		func(hb heartbeat) { hb.ApproximateKeys <<= 20 },
+		func(hb heartbeat) { hb.KeysRead = 0 },
+		func(hb heartbeat) { hb.BytesWritten = 0 },
+	} {
+		all = append(all, sabotage{check: "wrong report to PD", do: func(r saboteur) {
+			event.On(&r.Observer.Stores.RegionHeartbeatBuilt, func(e event.RegionHeartbeatBuilt) { edit(e.Heartbeat) })
+		}})
+	}
+	all = append(all, sabotage{check: "wrong report to PD", do: func(r saboteur) {
+		event.On(&r.Observer.Stores.StoreHeartbeatBuilt, func(e event.StoreHeartbeatBuilt) { e.Stats.UsedSize = 0 })
+	}})
+	tune := func(k *knobs.Knobs) {
+		k.Store.TrafficInterval, k.Store.HibernateReportTicks, k.Traffic.Rate = time.Second, 20, 500
+	}
+	runSabotages(t, scenario{duration: 5 * time.Second, regions: 1, tune: tune}, all)
+}
+
 func TestChecksOfIdleClusters(t *testing.T) {
 	keepWriting := func(r saboteur) {
 		r.every(r.Knobs.Ticks(8), func(p world.Proc) { r.put(p, "", 1) })
@@ -133,7 +155,7 @@ func TestChecksOfCosts(t *testing.T) {
 			r.rejectPuts(12)
 		}},
 		{check: "client keeps an outdated address", before: "quiescence", do: func(r saboteur) {
-			for calls := range 20 {
+			for calls := range 100 {
 				r.Cluster.OnOutdatedAddress(1, calls)
 			}
 		}},

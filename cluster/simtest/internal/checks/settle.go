@@ -21,7 +21,8 @@ import (
 var (
 	// Settles is violated by a cluster that keeps changing, or stays incomplete, after the faults.
 	Settles = state.LivenessCheck("cluster does not become quiescent",
-		"After all faults have healed, every region has a leader and all of its replicas, and the replicas catch up.")
+		"After all faults have healed, every merge ends, every region has a leader and all of its replicas, "+
+			"those catch up, and no removed or quarantined replica remains.")
 	// Starts is violated by a new cluster that does not become ready.
 	Starts = state.NewCheck("cluster does not start",
 		"A cluster bootstraps even if responses are lost.")
@@ -56,13 +57,16 @@ const (
 
 // Quiescence checks that a healed cluster comes to rest: that repairs, removals, splits, merges and
 // PD's operators all end, and that the replicas then agree. Most checks assume such a cluster.
-type Quiescence struct{ state.Script }
+type Quiescence struct {
+	state.Script
+	reports *Reports
+}
 
 // SettleAndCompare waits until the cluster is quiescent and compares its replicas.
 //
-// The comparison covers the data of the regions and of PD's members, each node's memory against its
-// disk, and the repair of damaged disks. Finally, no request may remain pending in a store or in
-// PD. Steps that disturb the cluster for long call SettleAndCompare again.
+// The comparison covers the stores' reports, the data of the regions and of PD's members, each node's
+// memory against its disk, and the repair of damaged disks. Finally, no request may remain pending
+// in a store or in PD. Steps that disturb the cluster for long call SettleAndCompare again.
 func (q *Quiescence) SettleAndCompare() {
 	q.Handle.ReportProgress()
 	limit := state.SettleTimeout + q.SnapshotTime()
@@ -79,6 +83,7 @@ func (q *Quiescence) SettleAndCompare() {
 	} else {
 		q.CountChecks(checkReady, 1)
 		q.AwaitResolved(checkReady, func() time.Duration { return limit }, q.Cluster.UnreadyStore)
+		q.UntilViolated(q.reports.AwaitTrue)
 	}
 
 	q.Observer.Invariants.CheckHashes(q.Cluster.Replicas())

@@ -17,6 +17,8 @@ type Suite struct {
 	Service *Service
 	// Quiescence waits for background work to end, and compares the replicas.
 	Quiescence *Quiescence
+	// Reports compares the heartbeats with the truth.
+	Reports *Reports
 	// Hibernation checks that idle regions hibernate.
 	Hibernation *Hibernation
 	// Costs measures the use of disks, network and memory.
@@ -32,11 +34,12 @@ func NewSuite(sc state.Script) *Suite {
 		Clients:     &Clients{Script: sc},
 		Joining:     &Joining{Script: sc},
 		Service:     &Service{Script: sc},
-		Quiescence:  &Quiescence{Script: sc},
+		Reports:     &Reports{Script: sc},
 		Hibernation: &Hibernation{Script: sc},
 		Costs:       &CostMeter{Script: sc, Highest: map[string]float64{}},
 		Rest:        &Rest{Script: sc},
 	}
 	c.Txns = &Transactions{Script: sc, clients: c.Clients}
+	c.Quiescence = &Quiescence{Script: sc, reports: c.Reports}
 	return c
 }
