@@ -13,11 +13,15 @@ import (
 	"ordeal/workloads"
 )
 
+// nightlySeed is the first seed of a nightly run.
+const nightlySeed = 2027010300000000
+
 func TestRandomShape(t *testing.T) {
 	t.Parallel()
 	stores := map[int]int{}
 	replicas := map[int]int{}
-	for seed := range uint64(500) {
+	for i := range uint64(500) {
+		seed := nightlySeed + i
 		c := state.Config{Seed: seed}
 		c.GenerateShape()
 		require.GreaterOrEqual(t, c.Stores, c.Replicas)
@@ -46,6 +50,24 @@ func TestRandomShape(t *testing.T) {
 	require.Greater(t, replicas[5], 50)
 	require.Greater(t, replicas[3], 250)
 	require.Len(t, replicas, 2)
+}
+
+func TestLargeClustersAreRarerOutsideNightlyRuns(t *testing.T) {
+	t.Parallel()
+	share := func(first uint64) float64 {
+		const seeds = 2000
+		large := 0
+		for i := range uint64(seeds) {
+			c := state.Config{Seed: first + i}
+			c.GenerateShape()
+			if c.Stores > state.DefaultStores {
+				large++
+			}
+		}
+		return float64(large) / seeds
+	}
+	require.InDelta(t, 0.40, share(nightlySeed), 0.05)
+	require.InDelta(t, 0.13, share(1), 0.03)
 }
 
 // TestSeedsChooseRegions checks that a short search adds stores but stays cheap, and that each shard
@@ -81,7 +103,7 @@ func TestSeedsChooseRegions(t *testing.T) {
 	require.Zero(t, large)
 	const shards = 10
 	for shard := range uint64(shards) {
-		_, large := count(2027010300000000+shard, 61, shards, nil)
+		_, large := count(nightlySeed+shard, 61, shards, nil)
 		require.Positive(t, large, "shard %d", shard)
 	}
 	for _, options := range []map[string]string{{"regions": "4"}, {"size": "real"}, {"set": "none"}} {
