@@ -100,8 +100,8 @@ var checkAddresses = state.NewCheck("client keeps an outdated address",
 	"A client whose calls to a store keep failing asks PD for the store's address again.")
 
 // outdatedCallsMax is the number of calls that a client may send to a former address of a store
-// without trying to look the store up.
-const outdatedCallsMax = 16
+// without trying to look the store up. It is far more than a client needs to notice.
+const outdatedCallsMax = 64
 
 // CheckOutdatedCalls is called after each call of a client to a store's former address. calls
 // counts them since the client last tried to look the store up. Only the first violation is

@@ -19,9 +19,6 @@ const (
 	// campaignElections is the number of election timeouts whose admissions by the pacer can result in
 	// campaigns during a single one. An election timer runs for up to two of them.
 	campaignElections = 3
-	// periodicReportsPerTickMax bounds the periodic reports of a store's awake leaders in one tick, on
-	// average.
-	periodicReportsPerTickMax = 128
 )
 
 // paceMeter counts the reactions of stores in a cluster whose regions neither split nor merge. It
@@ -118,7 +115,7 @@ func (m *paceMeter) onTick(e event.Ticked) {
 	// Each leader reports once per interval. The window may include both ends of one, and reports
 	// that were delayed by as much as the window lasts.
 	regions := len(m.Cluster.PD().Regions())
-	awake := min(regions*(s.ticks/cfg.RegionHeartbeatTicks+1), s.ticks*periodicReportsPerTickMax)
+	awake := regions * (s.ticks/cfg.RegionHeartbeatTicks + 1)
 	hibernating := regions * 2 * s.ticks / cfg.HibernateReportTicks
 	m.verify(e.Store, s.reports, paced+awake+hibernating, "sent %d reports to PD in one election timeout")
 	*s = storePace{}

@@ -17,13 +17,13 @@ var checkRest = state.NewCheck("reactions do not come to rest",
 	"While the faults stay the same, transfers, elections, moves of replicas, splits, merges, snapshots "+
 		"and operators end.")
 
-// retryElections is the least mean interval at which a reaction may repeat, in election timeouts.
-// A store waits that long before it repeats a failed transfer, and three times as long before it
-// changes its verdict on a disk.
-const retryElections = 10
-
-// operatorBackoff is PD's pause before it repeats an operator that keeps failing, on its own clock.
-const operatorBackoff = 5 * time.Second
+// A correct node pauses before it repeats what has failed. The pause is its own choice, so a reaction
+// counts as restless only if it repeats faster than any sensible pause: retryElections election
+// timeouts for a store, and retryPauseMin for PD.
+const (
+	retryElections = 3
+	retryPauseMin  = time.Second
+)
 
 // Rest records the cluster's reactions, and checks that they end; see package reactions.
 type Rest struct {
@@ -96,9 +96,8 @@ func (r *Rest) add(reaction reactions.Reaction) {
 
 // limits returns the bounds that follow from the settings.
 func (r *Rest) limits() reactions.Limits {
-	fastestBackoff := time.Duration(float64(operatorBackoff) / (1 + r.Knobs.Store.ClockDrift))
 	return reactions.Limits{
-		OperatorRetry: min(fastestBackoff, r.Knobs.Elections(retryElections)),
+		OperatorRetry: min(retryPauseMin, r.Knobs.Elections(retryElections)),
 		Replicas:      r.Config.Replicas,
 		Retry:         r.Knobs.Elections(retryElections),
 		Negligible:    min(r.Knobs.Ticks(1), r.Knobs.PD.Tick) / negligibleDivisor,

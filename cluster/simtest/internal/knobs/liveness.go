@@ -8,6 +8,9 @@ import (
 
 // This file derives time limits from the knobs. A fixed limit would either accuse a correct cluster
 // with a slow tick or overlook a stuck cluster with a fast one.
+//
+// The store derives its own periods from the same knobs, by factors that are free to change. Each
+// limit is therefore several times what the store needs.
 
 // Ticks returns the duration of n ticks of a store.
 func (k *Knobs) Ticks(n int) time.Duration { return time.Duration(n) * k.Store.TickInterval }
@@ -28,12 +31,12 @@ const (
 	// measured on the leader's own clock. A leader checks once per timeout for messages received
 	// since its last check.
 	isolatedMax = 3
-	// hibernationMax is the number of election timeouts that an idle leader may need to find a
-	// follower silent, then its store, and to repeat a request for consent.
-	hibernationMax = 4
-	// ReportsMax is the number of consecutive reports that may be lost or come from a deposed
-	// leader.
-	ReportsMax = 3
+	// noticeMax is the number of election timeouts that a store may need to conclude that another
+	// is down, and to act on that.
+	noticeMax = 10
+	// ReportsMax is the number of intervals within which a report must arrive. Reports may be lost or
+	// come from a deposed leader, and a busy store may stretch the interval.
+	ReportsMax = 10
 	// wakeUpSlack covers the delays of messages and steps, which do not depend on the tick.
 	wakeUpSlack = 100 * time.Millisecond
 )
@@ -44,7 +47,7 @@ func (k *Knobs) LivenessLimits() invariants.Limits {
 	limits := invariants.Limits{
 		Election: k.Elections(1),
 		Isolated: uint64(isolatedMax * s.ElectionTicks),
-		WakeUp:   k.WakeUpMax(),
+		WakeUp:   k.WakeUpMax() + k.Elections(noticeMax),
 		Late:     k.Late,
 	}
 	// The first tick of a promise may follow at once, and the others come from the fastest clock.
@@ -55,7 +58,7 @@ func (k *Knobs) LivenessLimits() invariants.Limits {
 		counted := uint64(max(s.HibernateTicks, s.ConsentTicks()))
 		uncounted := uint64(s.ConsentTicks())
 		limits.Isolated = limits.Isolated*(counted+uncounted)/counted + uncounted
-		limits.Hibernation = limits.Late + k.Ticks(s.HibernateTicks) + k.Elections(hibernationMax)
+		limits.Hibernation = limits.Late + k.Ticks(s.HibernateTicks) + k.Elections(noticeMax)
 		report = max(report, s.HibernateReportTicks) // a hibernating region reports rarely
 	}
 	// PD learns of a change once the region has a leader again and that leader has reported.

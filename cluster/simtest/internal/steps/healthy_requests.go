@@ -44,10 +44,11 @@ const (
 	// healthyRequests is the number of requests in the step.
 	healthyRequests = 6
 	// requestAttempts is the number of attempts at one demand.
-	requestAttempts = 3
-	// backoffElections is the pause after a missed demand, in election timeouts. A leader refuses to
-	// repeat a failed transfer for ten, so earlier attempts would not be independent.
-	backoffElections = 11
+	requestAttempts = 4
+	// backoffElections is the first pause after a missed demand, in election timeouts. A leader refuses
+	// to repeat a failed transfer for a while, so each further pause is backoffFactor times as long.
+	backoffElections = 8
+	backoffFactor    = 3
 	// promptSnapshotTime is the time within which a new replica must get its snapshot for an attempt to
 	// count. A request gives up after about three times as long, whatever the speed of the links.
 	promptSnapshotTime = 500 * time.Millisecond
@@ -161,6 +162,7 @@ func (rq *requester) watch(sc state.Script) {
 // quiescent. It returns the messages of that attempt. It checks nothing, and returns nil, if the request
 // does not apply, or has to wait for a slow snapshot.
 func (rq *requester) demandEffect(sc state.Script, request nemesis.Fault) (messages map[string]uint64) {
+	pause := sc.Knobs.Elections(backoffElections)
 	for count := 1; ; count++ {
 		a := rq.makeAttempt(sc, request)
 		succeeded := a.TookEffect && a.Err == nil
@@ -175,7 +177,8 @@ func (rq *requester) demandEffect(sc state.Script, request nemesis.Fault) (messa
 		case isPrompt:
 			return a.messages
 		case count < requestAttempts:
-			sc.Advance(sc.Knobs.Elections(backoffElections))
+			sc.Advance(pause)
+			pause *= backoffFactor
 		case succeeded:
 			sc.Violate(checkRequestIsPrompt, "%s, when a request that %s was made %d times on a quiescent cluster",
 				describeTimeout(sc, timeouts[0]), a.Description(), count)

@@ -29,16 +29,16 @@ var CheckPDHandover = state.NewCheck("PD's leader stays on a slow disk",
 
 const (
 	// handoverWindows is the number of windows of package diskhealth in which a node must notice
-	// its slow disk. During the first, its peers may still remember faults of their own.
-	handoverWindows = 2
+	// its slow disk. At first, its peers may still remember faults of their own.
+	handoverWindows = 4
 	// pdWritesMax is the number of writes within which PD's leader must meet a delay of its disk,
 	// and hand over.
 	pdWritesMax = 30
 	// pdElectionTicks is the election timeout of PD.
 	pdElectionTicks = 10
 	// handoverHeartbeats is the number of store heartbeats in which a store must notice that it
-	// alone has lost PD. It waits for four of its own, and for four of a follower.
-	handoverHeartbeats = 12
+	// alone has lost PD. That is several times what a store waits for.
+	handoverHeartbeats = 32
 )
 
 const (
@@ -93,14 +93,15 @@ func (r *Set) checkHandover(p world.Proc, m *nemesis.Minority, regions []target.
 		r.CountChecks(CheckHandover, 1)
 		// Only a store that writes can know that its disk is slow, and only an active leader hands
 		// over.
-		applied, busy := r.appliedIndex(region.ID), time.Duration(0)
-		for end := p.Now().Add(2 * limit); p.Now() < end && !r.HasViolation(); p.Sleep(in.Election) {
+		applied, busy, idle := r.appliedIndex(region.ID), time.Duration(0), 0
+		for ; idle < checks.FailoverElections && !r.HasViolation(); p.Sleep(in.Election) {
 			now := in.RegionAt(region.Start)
 			if now.ID != region.ID || !slices.Contains(m.Nodes, now.Leader) {
 				break
 			}
+			idle++
 			if next := r.appliedIndex(region.ID); next > applied {
-				applied = next
+				applied, idle = next, 0
 				busy += in.Election
 			}
 			if busy > limit {

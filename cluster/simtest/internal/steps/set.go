@@ -137,7 +137,7 @@ func (r *Set) fromQuiescence(run func()) func() {
 	return func() {
 		// A delayed message can keep a follower from noticing that its leader is gone.
 		limits := &r.Observer.Invariants.Limits
-		limits.WakeUp = max(limits.WakeUp, r.Knobs.WakeUpMax()+r.Step.Schedule.MessageDelayMax())
+		limits.WakeUp = max(limits.WakeUp, r.Knobs.LivenessLimits().WakeUp+r.Step.Schedule.MessageDelayMax())
 		if !r.awaitQuiescence() {
 			r.Skip("the cluster is still busy with earlier faults")
 			return
