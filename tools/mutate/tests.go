@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -23,8 +24,8 @@ const (
 	hangMargin = 2 * time.Second
 )
 
-// test is a command that exits with 0 unless a mutant is enabled: a top-level test of a package, or one
-// run of a search.
+// test is a command that exits with 0 unless a mutant is enabled: a top-level test of a package, one of
+// its scripts, or one run of a search.
 type test struct {
 	// pkg is the directory of its package in the repository, or "" for a run.
 	pkg  string
@@ -42,6 +43,8 @@ type test struct {
 	traceHash string
 	// affectedBy is the set of the IDs of the mutants that change its execution.
 	affectedBy map[int]bool
+	// killsIn is the set of the files of the mutants that it has killed.
+	killsIn sync.Map
 }
 
 // outcome describes one execution of a test.
@@ -96,13 +99,14 @@ func (b *builder) unitTests(packages []string, limit, margin time.Duration) (tes
 		if err != nil {
 			return nil, fmt.Errorf("list the tests of %s: %w", pkg, err)
 		}
-		for name := range strings.FieldsSeq(string(names)) {
+		dir := filepath.Join(b.checkout, pkg)
+		for _, name := range separateScripts(strings.Fields(string(names)), binary, dir) {
 			tests = append(tests, &test{
 				pkg:    pkg,
 				name:   name,
 				binary: binary,
-				args:   []string{"-test.failfast", "-test.run=^" + name + "$"},
-				dir:    filepath.Join(b.checkout, pkg),
+				args:   []string{"-test.failfast", "-test.run=^" + strings.ReplaceAll(name, "/", "$/^") + "$"},
+				dir:    dir,
 				margin: margin,
 			})
 		}
@@ -114,6 +118,27 @@ func (b *builder) unitTests(packages []string, limit, margin time.Duration) (tes
 		}
 	})
 	return slices.DeleteFunc(tests, func(t *test) bool { return len(t.affectedBy) == 0 }), nil
+}
+
+// scriptsTest is the test that runs each script of a package as a subtest.
+const scriptsTest = "TestScripts"
+
+// separateScripts replaces scriptsTest among the names of a binary's tests by its innermost subtests, so
+// that a mutant needs only the scripts that it affects.
+func separateScripts(names []string, binary, dir string) []string {
+	if !slices.Contains(names, scriptsTest) {
+		return names
+	}
+	list := exec.Command(binary, "-test.v", "-test.run=^"+scriptsTest+"$")
+	list.Dir = dir
+	output, _ := list.Output() // a script that fails is reported when it is measured
+	started := func(prefix string) bool { return strings.Contains(string(output), "=== RUN   "+prefix) }
+	for line := range strings.Lines(string(output)) {
+		if name, ok := strings.CutPrefix(strings.TrimSpace(line), "=== RUN   "); ok && !started(name+"/") {
+			names = append(names, name)
+		}
+	}
+	return slices.Delete(names, slices.Index(names, scriptsTest), slices.Index(names, scriptsTest)+1)
 }
 
 // copyCheckout copies the files of the repository that Git does not ignore. The tests run in the copy, because
@@ -182,24 +207,30 @@ func affectedTests(m mutant, tests []*test) []*test {
 	return slices.DeleteFunc(slices.Clone(tests), func(t *test) bool { return !t.affectedBy[m.id] })
 }
 
-// findKiller returns a unit test that fails with a mutant, or nil. It tries those of the mutant's own
-// package first, and among them the fastest, until they have used the budget.
+// findKiller returns a unit test that fails with a mutant, or nil. It tries first those that have killed
+// mutants of the same file, and then those of the same package. Among equals it begins with the fastest,
+// and it omits those that would exceed the budget.
 func findKiller(m mutant, tests []*test, budget time.Duration) *test {
 	affected := affectedTests(m, tests)
-	distance := func(t *test) int {
-		if t.pkg == path.Dir(m.file) {
-			return 0
+	distance := map[*test]int{}
+	for _, t := range affected {
+		if _, hasKilled := t.killsIn.Load(m.file); !hasKilled {
+			distance[t]++
 		}
-		return 1
+		if t.pkg != path.Dir(m.file) {
+			distance[t]++
+		}
 	}
 	slices.SortFunc(affected, func(a, b *test) int {
-		return cmp.Or(distance(a)-distance(b), cmp.Compare(a.duration, b.duration))
+		return cmp.Or(distance[a]-distance[b], cmp.Compare(a.duration, b.duration))
 	})
 	for _, t := range affected {
-		if budget -= t.duration; budget < 0 {
-			break
+		if t.duration > budget {
+			continue
 		}
+		budget -= t.duration
 		if t.try(m).code != 0 {
+			t.killsIn.Store(m.file, true)
 			return t
 		}
 	}
