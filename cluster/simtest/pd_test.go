@@ -23,7 +23,7 @@ func TestPDPassesAndRepeats(t *testing.T) {
 	t.Parallel()
 	s := runPD(t, "all", "")
 	require.NoError(t, s.Err())
-	require.Len(t, s.Checks, 16)
+	require.Len(t, s.Checks, 12)
 	require.Empty(t, s.Ineffective)
 	require.Equal(t, s.TraceHash, runPD(t, "all", s.Schedule).TraceHash)
 	require.NotEqual(t, runPD(t, "all", "then pd-mock-members seed(1)").TraceHash,

@@ -85,6 +85,7 @@ var (
 	silent    = &fault{variant: "net/link", impairs: world.LinksDegraded, text: "loses the store heartbeats of %s"}
 	slow      = &fault{variant: "net/link", impairs: world.LinksDegraded, text: "loses most store heartbeats of %s"}
 	full      = &fault{variant: "disk/device", impairs: world.DiskImpaired, text: "fills the disk of %s"}
+	slowDisk  = &fault{variant: "disk/device", impairs: world.DiskImpaired, text: "slows the disk of %s down"}
 	busy      = &fault{text: "makes %s busy"}
 	receiving = &fault{text: "makes %s receive snapshots"}
 )

@@ -10,8 +10,7 @@
 //
 // A cluster of real stores reaches few of the states that those preconditions are about. [Exercise]
 // therefore runs a PD against mock stores, which report arbitrary states at almost no cost.
-// [ExerciseGroup] does the same with mock members of PD's own group. [ExerciseRealGroup] runs a whole
-// group of real members, and demands the effect of each call and the recovery from each fault.
+// [ExerciseGroup] does the same with mock members of PD's own group.
 package pdcheck
 
 import (

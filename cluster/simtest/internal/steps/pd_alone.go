@@ -42,16 +42,6 @@ var PDAlone = []PDKind{
 	},
 	{
 		StepKind: harness.StepKind{
-			Name:      "pd-real-members",
-			About:     "a whole group of PD members gets one call or fault at a time, and must react by a deadline",
-			PerRun:    3,
-			Uses:      pdcheck.RealGroupVariants,
-			Selective: true,
-		},
-		Perform: pdcheck.ExerciseRealGroup,
-	},
-	{
-		StepKind: harness.StepKind{
 			Name:      "pd-registry",
 			About:     "PD receives the generated calls that would damage a real cluster",
 			PerRun:    3,
