@@ -214,7 +214,7 @@ func TestChecksOfPD(t *testing.T) {
 }
 
 func TestCheckOfBalance(t *testing.T) {
-	runSabotages(t, scenario{stores: 4, join: 1, plan: "during join"}, []sabotage{
+	runSabotages(t, scenario{stores: 4, regions: 12, join: 1, plan: "during join"}, []sabotage{
 		{check: "PD does not balance new stores", before: "balance", do: func(r saboteur) {
 			_, _ = r.Cluster.AddEmptyStore()
 		}},

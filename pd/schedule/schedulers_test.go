@@ -52,7 +52,10 @@ func TestSchedulerSetChanges(t *testing.T) {
 	} {
 		require.ErrorIs(t, err, ErrScheduler)
 	}
-	require.EqualError(t, add("balance"),
-		`scheduler: unknown name "balance" (valid: joint-state, replica, isolation, split, `+
-			`merge, balance-region, balance-leader, hot-region, scatter, evict-leader-STORE, grant-leader-STORE)`)
+	unknown := add("balance")
+	require.ErrorContains(t, unknown, `scheduler: unknown name "balance" (valid: `)
+	require.ErrorContains(t, unknown, ", evict-leader-STORE")
+	for _, s := range Schedulers() {
+		require.ErrorContains(t, unknown, s.Name)
+	}
 }

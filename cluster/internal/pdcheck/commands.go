@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
-	"ordeal/internal/apigen"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
@@ -26,48 +23,25 @@ func (l *leader) onDispatched(e pd.Dispatched) {
 		l.verify(View, "the region was superseded", "PD scheduled %s", phrase.Region(e.Region))
 		return
 	}
-	r.isUnanswered = false
 	if o := l.operatorOn(e.Region); o != nil && o.Region == e.Region {
 		l.checkStep(o, r, e.Command)
 	} else if e.Command != nil {
 		l.verify(Operator, "no operator is running", "PD sent a command to %s", r)
 	}
-	l.verify(Repair, l.omittedRepair(r), "PD started no operator for %s", r)
 }
 
-// checkStep checks that o may continue after a heartbeat of r, and sends the command that is due.
-// cmd is the command that PD has chosen, or nil.
+// checkStep records the progress that a heartbeat of r shows for o, and checks cmd, which is the
+// command that PD has chosen, or nil.
 func (l *leader) checkStep(o *operator, r *regionState, cmd *pdpb.RegionHeartbeatResponse) {
 	o.advance(r)
-	if r.confVer() > o.confVer {
+	hasAdvanced := func(p *metapb.Peer) bool { return slices.Contains(r.advancedSnapshots, p.GetId()) }
+	if r.confVer() > o.confVer || slices.ContainsFunc(o.added, hasAdvanced) {
 		o.confVer = r.confVer()
 		o.progressed = l.now
 	}
-	l.observeCatchUp(o, r)
 	if cmd != nil {
 		l.verify(Operator, l.commandProblem(o, r, cmd), "operator %s sent a command to %s", o, r)
 	}
-	problem := cmp.Or(l.endReason(o, r), l.overdueReason(o))
-	l.verify(Operator, problem, "operator %s still occupies %s", o, r)
-	if problem != "" {
-		return
-	}
-	due, waits := o.nextCommand(r)
-	if waits {
-		due = nil
-	}
-	if !proto.Equal(cmd, due) {
-		l.verify(Work, fmt.Sprintf("the command is %s instead of %s", formatCommand(cmd), formatCommand(due)),
-			"operator %s did not continue with %s", o, r)
-	}
-}
-
-// formatCommand describes a command, which may be nil.
-func formatCommand(cmd *pdpb.RegionHeartbeatResponse) string {
-	if cmd == nil {
-		return "none"
-	}
-	return fmt.Sprint(apigen.Text{Message: cmd})
 }
 
 // commandProblem returns the first reason why o must not send cmd to r, or "".
@@ -76,8 +50,6 @@ func (l *leader) commandProblem(o *operator, r *regionState, cmd *pdpb.RegionHea
 	switch {
 	case !isCurrent || cmd.GetTargetPeer().GetStoreId() != r.leaderStore():
 		return "the command is for another epoch or leader"
-	case l.now.Sub(o.progressed) >= o.Timeout:
-		return "the operator has timed out"
 	case r.version() != o.origin.version():
 		return "the range has changed since the operator started"
 	case o.hasForeignChange(r):

@@ -2,7 +2,6 @@ package pdcheck
 
 import (
 	"testing"
-	"time"
 
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
@@ -16,11 +15,6 @@ func TestCommands(t *testing.T) {
 		{want: "another epoch or leader", do: func(f *fixture) {
 			f.start(schedule.KindAdmin, add(5), remove(3))
 			f.left.Leader = peer(2)
-			f.change(pdpb.ConfChangeType_AddLearnerNode, 5)
-		}},
-		{want: "timed out", do: func(f *fixture) {
-			f.start(schedule.KindAdmin, add(5), remove(3))
-			f.now = f.now.Add(time.Minute)
 			f.change(pdpb.ConfChangeType_AddLearnerNode, 5)
 		}},
 		{want: "range has changed", do: func(f *fixture) {
@@ -99,6 +93,12 @@ func TestOutcomes(t *testing.T) {
 		{want: "has run for only", do: func(f *fixture) {
 			f.start(schedule.KindAdmin, add(5), remove(3))
 			f.end(schedule.OutcomeExpired)
+		}},
+		{want: "is not running", do: func(f *fixture) {
+			f.startMerge()
+			end := schedule.OperatorRecord{Operator: f.running[0].Operator, Outcome: schedule.OutcomeCanceled}
+			f.onEnded(end)
+			f.onEnded(end)
 		}},
 		{want: "no heartbeat has shown", do: func(f *fixture) {
 			f.startMerge()

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// rounds is the length of an exercise. In each round, the mock cluster changes, sends its
-	// heartbeats, and executes PD's commands.
+	// rounds is the length of an exercise before its calm. In each round, the mock cluster changes,
+	// sends its heartbeats, and executes PD's commands.
 	rounds = 120
 	// roundTime is the time between two rounds on PD's clock.
 	roundTime = 200 * time.Millisecond
@@ -109,12 +109,12 @@ func newExercise(env Env) *exercise {
 // report records a wrong decision.
 func (e *exercise) report(v *checker.Violation) { e.violation = cmp.Or(e.violation, v) }
 
-// run starts the member, and calls play in each round until the first wrong decision, which it
-// returns.
-func (e *exercise) run(st *stepper, rounds int, play func() error) (err error) {
+// run starts the member, and calls play in each round until play is done, or until the first wrong
+// decision, which it returns.
+func (e *exercise) run(st *stepper, play func() (done bool, err error)) (err error) {
 	defer func() { err = cmp.Or(err, st.disk.Close()) }()
 	defer e.endFaults(func(activeFault) bool { return true })
-	for e.round < rounds {
+	for done := false; !done; {
 		e.Proc.Sleep(roundTime)
 		e.round++
 		e.rng = e.Step.Rand(-e.round)
@@ -122,7 +122,7 @@ func (e *exercise) run(st *stepper, rounds int, play func() error) (err error) {
 		if err := st.nextRound(); err != nil {
 			return harness.NodesStart.Violation("PD: %v", err)
 		}
-		if err := play(); err != nil {
+		if done, err = play(); err != nil {
 			return err
 		}
 		if e.violation != nil {
@@ -214,26 +214,36 @@ func Exercise(env Env) error {
 		e.Checked(Traffic)
 		link.receive(out)
 	}
-	requests := watchHeartbeatRequests(e.Events, watchLeaders(e.Events, e.report))
-	event.On(&e.Events.RegionHandled, func(pd.RegionHandled) { e.Checked(View, Repair) })
+	leaders := watchLeaders(e.Events, e.report)
+	event.On(&e.Events.RegionHandled, func(pd.RegionHandled) { e.Checked(View) })
 	event.On(&e.Events.OperatorStarted, func(pd.OperatorStarted) { e.Checked(Operator) })
-	event.On(&e.Events.Scheduled, func(pd.Scheduled) { e.Checked(Space, Work) })
 	event.On(&e.Events.OperatorRequested, func(pd.OperatorRequested) { e.Checked(Responses) })
 	event.On(&e.Events.StoreChanged, func(pd.StoreChanged) { e.Checked(StoreRemoval) })
 	mock := newMockCluster(e, st.cfg.Replicas)
 	e.act(changeAction, func() { e.inject(unreliable, memberNode, rounds+1) })
-	return e.run(st, rounds, func() error {
+	var outcome outcomeCheck
+	return e.run(st, func() (done bool, err error) {
 		if st.member.Term() == 0 {
-			return harness.NodesStart.Violation("PD: the only member was not elected")
+			return false, harness.NodesStart.Violation("PD: the only member was not elected")
 		}
-		st.deliver(link.beginRound(e.round-1, mock.nextRound()))
-		requests.compare(link.requests)
+		l := leaders[memberNode]
+		if e.isCalm() {
+			st.deliver(link.beginRound(e.round-1, mock.nextCalmRound(l)))
+		} else {
+			st.deliver(link.beginRound(e.round-1, mock.nextRound()))
+		}
 		for i, cmd := range link.commands {
 			mock.execute(cmd, overtakeAction+i)
 		}
-		return nil
+		if done = e.isCalm() && outcome.isFinal(l); done {
+			e.Checked(Repair, Space, Convergence)
+		}
+		return done, nil
 	})
 }
+
+// isCalm reports whether the mocks have stopped changing at random, and PD is no longer restarted.
+func (e *exercise) isCalm() bool { return e.round > rounds }
 
 // randomConfig returns a configuration whose timeouts last a few rounds, and whose limits are
 // within reach of a few regions.

@@ -138,14 +138,6 @@ func (f *fixture) fail(store uint64) {
 	f.now = f.now.Add(f.cfg.StoreDownAfter)
 }
 
-// slowDown makes all stores slow.
-func (f *fixture) slowDown() {
-	for range 4 {
-		f.now = f.now.Add(f.cfg.StoreDisconnectAfter)
-		f.sendHeartbeats()
-	}
-}
-
 func (f *fixture) lag(stores ...uint64) {
 	for _, store := range stores {
 		f.left.PendingPeers = append(f.left.PendingPeers, peer(store))
@@ -168,10 +160,6 @@ func (f *fixture) startOperator(o *schedule.Operator) {
 	o.Start = f.now
 	o.Timeout = time.Minute
 	snapshot := f.cluster.View(f.now)
-	if r := f.regions[o.Region]; r != nil && o.Priority == 0 {
-		f.view = snapshot.Stores()
-		o.Priority = f.newOperator(o, r).priority
-	}
 	f.onStarted(pd.OperatorStarted{Operator: o, Input: schedule.Input{Snapshot: snapshot}})
 }
 
@@ -210,15 +198,6 @@ func (f *fixture) end(outcome schedule.Outcome) {
 func (f *fixture) cancelOnRequest() {
 	o := f.running[0].Operator
 	f.onEnded(schedule.OperatorRecord{Operator: o, Outcome: schedule.OutcomeCanceled, Reason: pd.CanceledOnRequest})
-}
-
-// tick ends a tick, in which PD has started nothing, with only the given schedulers enabled.
-func (f *fixture) tick(schedulers ...string) {
-	f.cfg.Schedulers = schedulers
-	f.patrolsAll = true
-	f.now++
-	f.sendHeartbeats()
-	f.onScheduled(pd.Scheduled{Stores: f.cluster.Stores(f.now)})
 }
 
 // setState publishes the state of a store without changing PD's view.

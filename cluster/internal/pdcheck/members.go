@@ -18,21 +18,10 @@ import (
 	"ordeal/world"
 )
 
-// The limits of PD's group. They repeat those in package pd, so that a change there is noticed.
-const (
-	// membersMax is the maximum number of members.
-	membersMax = 7
-	// changesMax is the maximum number of pending requests for a membership change.
-	changesMax = 16
-	// changeTimeoutTicks is how long such a request waits, and how long its retries then fail.
-	changeTimeoutTicks = 5
-	// singleMemberTicks is the number of ticks per timer of a member that is alone.
-	singleMemberTicks = 5
-)
-
 // groupModel checks the membership changes of the PD member on memberNode. It knows the member
 // lists that the member applies, and all of its inputs and outputs. It assumes that packets arrive
-// in order, and that the member's disk syncs before its next step.
+// in order, and that the member's disk syncs before its next step. PD may refuse any request, since
+// its limits and timeouts are a matter of policy.
 type groupModel struct {
 	// report receives the violations.
 	report func(*checker.Violation)
@@ -44,20 +33,12 @@ type groupModel struct {
 	allocated uint64
 	// step counts the member's steps.
 	step int
-	// ticks counts the member's Raft ticks.
-	ticks int
 	// queriedAt maps the number of a quorum query to the step that sent it.
 	queriedAt map[uint64]int
 	// contacts holds the record of each other member, by ID.
 	contacts map[uint64]*contact
-	// requests holds the requests that have no response yet.
-	requests map[world.CallID]*changeRequest
-	// pending lists those whose outcome is still open, oldest first.
-	pending []*changeRequest
-	// open lists the requests that were pending at any time in this step.
-	open []*changeRequest
-	// timedOut is the last request that timed out, or nil.
-	timedOut *changeRequest
+	// requests lists the requests that have no response yet, oldest first.
+	requests []*changeRequest
 }
 
 // contact records what another member has sent. A step of 0 means never.
@@ -81,12 +62,10 @@ type changeRequest struct {
 	*ordealpb.ChangePDMemberRequest
 	// arrivedAt is the step that received the request.
 	arrivedAt int
-	// deadline is the tick at which the request times out.
-	deadline int
-	// retriesFailUntil is the tick until which the retries of a request that has timed out fail too.
-	retriesFailUntil int
-	// outcome is the correct response, once the request is not pending.
-	outcome pdpb.ErrorType
+	// call identifies the request.
+	call world.CallID
+	// isDone is set once a majority has confirmed a member list with the requested change.
+	isDone bool
 }
 
 func newGroupModel(report func(*checker.Violation)) *groupModel {
@@ -94,7 +73,6 @@ func newGroupModel(report func(*checker.Violation)) *groupModel {
 		report:    report,
 		queriedAt: map[uint64]int{},
 		contacts:  map[uint64]*contact{},
-		requests:  map[world.CallID]*changeRequest{},
 	}
 }
 
@@ -124,14 +102,6 @@ func (g *groupModel) contact(id uint64) *contact {
 // version returns the version of the member list.
 func (g *groupModel) version() uint64 { return max(g.list.GetRegionEpoch().GetConfVer(), 1) - 1 }
 
-// ticksPerTimer returns the number of ticks that the member's next timer counts.
-func (g *groupModel) ticksPerTimer() int {
-	if len(g.list.GetPeers()) == 1 {
-		return singleMemberTicks
-	}
-	return 1
-}
-
 // onApplied records a new member list.
 func (g *groupModel) onApplied(e event.RegionChanged) {
 	for _, p := range g.list.GetPeers() {
@@ -145,14 +115,12 @@ func (g *groupModel) onApplied(e event.RegionChanged) {
 	}
 }
 
-// beforeStep records the inputs of a step, and determines the outcomes that follow from them.
+// beforeStep records the inputs of a step, and the requests that they complete.
 func (g *groupModel) beforeStep(events []world.Event, isLeader bool) {
 	g.step++
 	for _, ev := range events {
 		req := wire.MustDecode[ordealpb.PDRequest](ev.Payload)
 		switch {
-		case ev.Kind == world.EventTimer:
-			g.ticks += g.ticksPerTimer()
 		case req.GetPdPacket() != nil:
 			g.onReceived(uint64(ev.From.Node), req.GetPdPacket())
 		case req.GetChangePdMember() != nil:
@@ -160,12 +128,12 @@ func (g *groupModel) beforeStep(events []world.Event, isLeader bool) {
 		}
 	}
 	if !isLeader {
-		clear(g.requests)
-		g.pending = nil
-		g.timedOut = nil
+		g.requests = nil
 	}
-	g.open = slices.Clone(g.pending)
-	g.pending = slices.DeleteFunc(g.pending, g.decide)
+	for _, r := range g.requests {
+		result := g.resultOf(r)
+		r.isDone = r.isDone || (slices.Equal(result, g.list.GetPeers()) && g.isConfirmed(result, r.arrivedAt))
+	}
 }
 
 // onReceived records a packet from another member.
@@ -209,50 +177,35 @@ func (g *groupModel) onSent(to uint64, p *ordealpb.PDPacket) {
 
 // onRequest records a request for a membership change.
 func (g *groupModel) onRequest(call world.CallID, req *ordealpb.ChangePDMemberRequest) {
-	// All ticks of the next timer but one may have passed before the request arrived.
-	latestArrival := g.ticks + g.ticksPerTimer() - 1
-	r := &changeRequest{ChangePDMemberRequest: req, arrivedAt: g.step, deadline: latestArrival + changeTimeoutTicks}
-	g.requests[call] = r
-	last := g.timedOut
-	switch {
-	case len(g.pending) >= changesMax:
-		r.outcome = pdpb.ErrorType_UNKNOWN
-	case last != nil && g.ticks < last.retriesFailUntil && proto.Equal(last.ChangePDMemberRequest, req):
-		r.outcome = last.outcome
-	default:
-		g.pending = append(g.pending, r)
-	}
+	g.requests = append(g.requests, &changeRequest{ChangePDMemberRequest: req, arrivedAt: g.step, call: call})
 }
 
-// resultOf returns the members after a request, or the error with which PD must reject it.
-func (g *groupModel) resultOf(r *changeRequest) ([]*metapb.Peer, pdpb.ErrorType) {
+// resultOf returns the members after a request, or nil if PD must reject it. IDs are never reused,
+// and while a member is joining, only that one may be removed.
+func (g *groupModel) resultOf(r *changeRequest) []*metapb.Peer {
 	members := g.list.GetPeers()
 	learner := xslices.Find(members, func(p *metapb.Peer) bool { return !isVoter(p) })
 	if add := r.GetAdd(); add != nil {
 		switch {
 		case region.FindPeerByID(g.list, add.GetId()) != nil:
-			return members, pdpb.ErrorType_OK
-		case add.GetId() <= g.lastID || len(members) >= membersMax:
-			return nil, pdpb.ErrorType_INVALID_VALUE
-		case learner != nil:
-			return nil, pdpb.ErrorType_UNKNOWN
+			return members
+		case add.GetId() <= g.lastID || learner != nil:
+			return nil
 		}
 		added := &metapb.Peer{Id: add.GetId(), StoreId: add.GetId(), Role: metapb.PeerRole_Learner}
-		return append(slices.Clone(members), added), pdpb.ErrorType_OK
+		return append(slices.Clone(members), added)
 	}
 
 	removed := region.FindPeerByID(g.list, r.GetRemove())
 	switch {
 	case r.GetRemove() > g.lastID:
-		return nil, pdpb.ErrorType_ENTRY_NOT_FOUND
+		return nil
 	case removed == nil:
-		return members, pdpb.ErrorType_OK
-	case learner != nil && learner != removed:
-		return nil, pdpb.ErrorType_UNKNOWN
-	case len(members) == 1:
-		return nil, pdpb.ErrorType_INVALID_VALUE
+		return members
+	case learner != nil && learner != removed, len(members) == 1:
+		return nil
 	}
-	return xslices.Filter(members, func(p *metapb.Peer) bool { return p != removed }), pdpb.ErrorType_OK
+	return xslices.Filter(members, func(p *metapb.Peer) bool { return p != removed })
 }
 
 // isConfirmed reports whether a majority of the current voters, and one of the resulting voters,
@@ -269,42 +222,15 @@ func (g *groupModel) isConfirmed(result []*metapb.Peer, since int) bool {
 	return hasMajority(g.list.GetPeers()) && hasMajority(result)
 }
 
-// decide reports whether a pending request ends in this step, and sets its outcome if so.
-func (g *groupModel) decide(r *changeRequest) (ends bool) {
-	result, rejection := g.resultOf(r)
-	confirmed := g.isConfirmed(result, r.arrivedAt)
-	switch {
-	case rejection != pdpb.ErrorType_OK:
-		r.outcome = rejection
-	case confirmed && slices.Equal(result, g.list.GetPeers()):
-		r.outcome = pdpb.ErrorType_OK
-	case confirmed && r.GetRemove() == memberNode:
-		r.outcome = pdpb.ErrorType_UNKNOWN // the client must retry with the next leader
-	case g.ticks < r.deadline:
-		return false
-	default:
-		// Clients retry after UNKNOWN, which is worthwhile only with a majority.
-		r.outcome = pdpb.ErrorType_INVALID_VALUE
-		if confirmed {
-			r.outcome = pdpb.ErrorType_UNKNOWN
-		}
-		r.retriesFailUntil = g.ticks + changeTimeoutTicks
-		g.timedOut = r
-	}
-	return true
-}
-
 // onResponse checks the response to a request for a membership change.
 func (g *groupModel) onResponse(call world.CallID, got pdpb.ErrorType) {
-	r := g.requests[call]
-	delete(g.requests, call)
+	r := xslices.Find(g.requests, func(r *changeRequest) bool { return r.call == call })
+	g.requests = xslices.Without(g.requests, r)
 	switch {
 	case r == nil:
 		g.fail("PD responded %s to a request that its current leader does not hold", got)
-	case slices.Contains(g.pending, r):
+	case got == pdpb.ErrorType_OK && !r.isDone:
 		g.fail("PD responded %s to the request to %s before a majority had confirmed the result", got, r)
-	case got != r.outcome:
-		g.fail("PD responded %s to the request to %s, want %s", got, r, r.outcome)
 	}
 }
 
@@ -360,9 +286,8 @@ func (g *groupModel) proposalProblem(e event.ConfChangeProposed) string {
 		return ""
 	}
 
-	// PD may propose a change in the step in which its request times out.
-	for _, r := range g.open {
-		result, _ := g.resultOf(r)
+	for _, r := range g.requests {
+		result := g.resultOf(r)
 		isRequested := slices.EqualFunc(result, proposed, func(a, b *metapb.Peer) bool { return proto.Equal(a, b) })
 		if isRequested && g.isConfirmed(proposed, r.arrivedAt) {
 			return ""

@@ -75,8 +75,13 @@ func TestMemberChanges(t *testing.T) {
 			g.apply(100, 101)
 			g.onResponse(1, pdpb.ErrorType_OK)
 		})},
-		{want: "want ENTRY_NOT_FOUND", do: inGroup(func(g groupFixture) {
+		{want: "responded OK to the request to remove", do: inGroup(func(g groupFixture) {
 			g.requestRemoval(103)
+			g.confirm(101)
+			g.onResponse(1, pdpb.ErrorType_OK)
+		})},
+		{want: "", do: inGroup(func(g groupFixture) {
+			g.requestRemoval(102)
 			g.onResponse(1, pdpb.ErrorType_INVALID_VALUE)
 		})},
 		{want: "does not hold", do: inGroup(func(g groupFixture) { g.onResponse(1, pdpb.ErrorType_OK) })},

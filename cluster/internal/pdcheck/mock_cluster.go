@@ -2,6 +2,7 @@ package pdcheck
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -16,12 +17,17 @@ import (
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 	"ordeal/world"
 )
 
 const (
+	// mebibyte is the unit of the sizes of regions.
+	mebibyte = 1 << 20
+	// snapshotsMax bounds the number of snapshots that a store receives at once.
+	snapshotsMax = 8
 	// spareStoresMax bounds the number of initial stores beyond the number of replicas.
 	spareStoresMax = 4
 	// mockStoresMax bounds the number of stores, including removed ones.
@@ -85,6 +91,7 @@ var (
 	silent    = &fault{variant: "net/link", impairs: world.LinksDegraded, text: "loses the store heartbeats of %s"}
 	slow      = &fault{variant: "net/link", impairs: world.LinksDegraded, text: "loses most store heartbeats of %s"}
 	full      = &fault{variant: "disk/device", impairs: world.DiskImpaired, text: "fills the disk of %s"}
+	exhausted = &fault{variant: "disk/device", impairs: world.DiskImpaired, text: "leaves no space on the disk of %s"}
 	slowDisk  = &fault{variant: "disk/device", impairs: world.DiskImpaired, text: "slows the disk of %s down"}
 	busy      = &fault{text: "makes %s busy"}
 	receiving = &fault{text: "makes %s receive snapshots"}
@@ -200,6 +207,65 @@ func (c *mockCluster) nextRound() []proto.Message {
 	return messages
 }
 
+// nextCalmRound is like nextRound, for a cluster that changes only at PD's command. l is the record
+// of PD's leader. No heartbeat is lost, all sizes are known, and only the peers on the stores that l
+// knows to be silent or removed lag.
+func (c *mockCluster) nextCalmRound(l *leader) []proto.Message {
+	if c.round == rounds+1 {
+		c.beginCalm()
+	}
+	for _, s := range c.stores {
+		c.sendStoreHeartbeat(s)
+	}
+	isDead := func(p *metapb.Peer) bool { return !l.info(p.GetStoreId()).Alive || c.has(p.GetStoreId(), silent) }
+	for _, r := range c.regions {
+		c.leaveJoint(r)
+		canLead := func(p *metapb.Peer) bool { return isVoter(p) && !isDead(p) }
+		if successor := xslices.Find(r.Region.Peers, canLead); successor != nil && isDead(r.Leader) {
+			r.Leader = successor
+			r.Term++
+		}
+		r.PendingPeers, r.DownPeers = xslices.Filter(r.Region.Peers, isDead), nil
+		r.ApproximateSize = max(r.ApproximateSize, mebibyte)
+		r.Interval = oneSecond()
+		if !isDead(r.Leader) {
+			c.send(r)
+		}
+	}
+	messages := c.outbox
+	c.outbox = nil
+	return messages
+}
+
+// beginCalm ends all temporary faults and measures, and pauses the schedulers that need not
+// converge. It then leaves PD some work: wrong peers, and a store that is lost, full or removed.
+func (c *mockCluster) beginCalm() {
+	c.endFaults(func(activeFault) bool { return true })
+	for round := c.round; round <= c.round+faultRoundsMax; round++ {
+		c.outbox = append(c.outbox, c.later[round]...)
+	}
+	for _, s := range schedule.Schedulers() {
+		if !slices.Contains(convergingKinds, schedule.Kind(s.Name)) {
+			c.send(pauseRequest(s.Name, 2*calmMax))
+		}
+	}
+	c.act(changeAction, func() {
+		c.note("changes a peer of each region, and then stops changing the regions")
+		for _, r := range c.regions {
+			changePeers(r, c.randomChange(r))
+		}
+	})
+	c.act(changeAction+1, func() {
+		store := xrand.Pick(c.rng, c.stores...)
+		if f := xrand.Pick(c.rng, silent, exhausted, nil); f != nil {
+			c.inject(f, world.NodeID(store), math.MaxInt)
+			return
+		}
+		c.note("requests the removal of %s", mention(store))
+		c.send(&ordealpb.RemoveStoreRequest{StoreId: store})
+	})
+}
+
 // sendStoreHeartbeat sends the heartbeat that the store's fault, if any, calls for.
 func (c *mockCluster) sendStoreHeartbeat(store uint64) {
 	has := func(f *fault) bool { return c.has(store, f) }
@@ -218,11 +284,14 @@ func (c *mockCluster) sendStoreHeartbeat(store uint64) {
 		stats.Available = min(stats.Available, xrand.Between(c.rng, 0, c.capacity/3))
 		stats.UsedSize = xrand.Pick(c.rng, stats.UsedSize, c.capacity-stats.Available)
 	}
+	if has(exhausted) {
+		stats.Available = 0
+	}
 	if has(slowDisk) {
 		stats.SlowScore = xrand.Pick[uint64](c.rng, core.SlowScoreThreshold, core.SlowScoreMax)
 	}
 	if has(receiving) {
-		stats.ReceivingSnapCount = c.rng.Uint32N(2 * snapshotsMax)
+		stats.ReceivingSnapCount = c.rng.Uint32N(snapshotsMax)
 	}
 	c.send(&pdpb.StoreHeartbeatRequest{Stats: stats})
 }

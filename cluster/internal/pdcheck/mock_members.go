@@ -24,10 +24,13 @@ const (
 	joinOdds = 20
 	// One in requestOdds rounds requests a membership change.
 	requestOdds = 3
-	// One in burstOdds requests is repeated more often than PD can hold.
-	burstOdds = 30
+	// One in burstOdds requests is repeated burstRepeats times.
+	burstOdds    = 30
+	burstRepeats = 20
 	// One in memberFaultOdds rounds starts a fault of a mock member.
 	memberFaultOdds = 3
+	// memberFaultRoundsMax bounds the duration of such a fault.
+	memberFaultRoundsMax = 10
 )
 
 // The faults of a mock member.
@@ -81,7 +84,7 @@ func ExerciseGroup(env Env) error {
 	st := newStepper(e, g.configure())
 	st.beforeStep = func(events []world.Event) { g.model.beforeStep(events, st.member.Term() != 0) }
 	st.afterStep = func(out *world.Effects) { g.receive(st.member, out) }
-	return e.run(st, groupRounds, func() error {
+	return e.run(st, func() (done bool, err error) {
 		g.disturb()
 		events := g.takePackets()
 		e.act(requestAction, func() { events = append(events, g.nextRequests()...) })
@@ -89,7 +92,7 @@ func ExerciseGroup(env Env) error {
 		for range exchangesPerRound - 1 {
 			st.deliver(append(g.takePackets(), g.newCall(&pdpb.AllocIDRequest{})))
 		}
-		return nil
+		return e.round == groupRounds, nil
 	})
 }
 
@@ -97,12 +100,11 @@ func ExerciseGroup(env Env) error {
 func (g *mockGroup) configure() pd.Config {
 	cfg := pd.DefaultConfig()
 	cfg.Tick = roundTime
-	cfg.ScheduleEvery = 2 * groupRounds * roundTime // the model takes every timer for a Raft tick
 	cfg.Jitter = func(_, _ uint64) int { return 0 }
 	cfg.IDBatch = xrand.Pick(g.rng, 1, 4, cfg.IDBatch)
 	cfg.Join = g.rng.IntN(joinOdds) == 0
 	cfg.Members = []world.Addr{{Node: memberNode}}
-	for i := range xrand.Pick[uint64](g.rng, 1, 2, 2, 3, 4, membersMax-1) {
+	for i := range xrand.Pick[uint64](g.rng, 1, 2, 2, 3, 4, 6) {
 		m := g.member(memberNode + 1 + i)
 		m.LastIndex = raft.InitialIndex
 		cfg.Members = append(cfg.Members, world.Addr{Node: world.NodeID(m.ID)})
@@ -127,7 +129,7 @@ func (g *mockGroup) disturb() {
 	m.send(xrand.Pick(g.rng, campaign, query))
 	g.act(changeAction, func() {
 		if g.rng.IntN(memberFaultOdds) == 0 {
-			until := g.round + 1 + g.rng.IntN(2*changeTimeoutTicks)
+			until := g.round + 1 + g.rng.IntN(memberFaultRoundsMax)
 			g.inject(xrand.Pick(g.rng, unreachable, delaying, unsynced), world.NodeID(m.ID), until)
 		}
 	})
@@ -153,8 +155,8 @@ func (g *mockGroup) nextRequests() (calls []world.Event) {
 	}
 	copies := 1
 	if g.rng.IntN(burstOdds) == 0 {
-		copies = changesMax + 1
-		g.note("repeats that request %d times", changesMax)
+		copies += burstRepeats
+		g.note("repeats that request %d times", burstRepeats)
 	}
 	for range copies {
 		calls = append(calls, g.newCall(g.request))

@@ -151,7 +151,7 @@ func (c *mockCluster) execute(cmd *pdpb.RegionHeartbeatResponse, action int) {
 	isRare := cmd.GetChangePeerV2() != nil || cmd.GetMerge() != nil
 	isOvertaken := false
 	c.act(action, func() {
-		if c.rng.IntN(overtakeOdds) == 0 || (isRare && c.rng.IntN(2) == 0) {
+		if !c.isCalm() && (c.rng.IntN(overtakeOdds) == 0 || (isRare && c.rng.IntN(2) == 0)) {
 			target := cmd.GetMerge().GetTarget()
 			other := cmp.Or(c.find(target.GetId(), target.GetRegionEpoch()), r)
 			isOvertaken = true

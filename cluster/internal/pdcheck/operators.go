@@ -1,7 +1,6 @@
 package pdcheck
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -14,9 +13,6 @@ import (
 	"ordeal/pd/schedule"
 	"ordeal/world"
 )
-
-// reserveDivisor reserves 1/reserveDivisor of the limits on moves for repairs.
-const reserveDivisor = 4
 
 // operator is the record of an operator, with the combined effect of its steps.
 type operator struct {
@@ -33,15 +29,12 @@ type operator struct {
 	removed []uint64
 	// newLeader is the store to which leadership is transferred, or 0.
 	newLeader uint64
-	// stores lists the stores whose limits the operator counts against.
-	stores []uint64
-	// priority is the priority that the operator must have.
-	priority schedule.Priority
 	// done is the number of steps whose effect the answered heartbeats have shown, in order.
 	done int
 	// confVer is the conf_ver in the last of those heartbeats, or else in origin.
 	confVer uint64
-	// progressed is the time of the last progress, or else of the start.
+	// progressed is the time of the last certain progress, or else of the start. PD may count more
+	// as progress.
 	progressed world.Time
 }
 
@@ -59,18 +52,8 @@ func (l *leader) newOperator(planned *schedule.Operator, r *regionState) *operat
 			o.addVoter(schedule.PeerRef(s))
 		case schedule.RemovePeer:
 			o.removed = append(o.removed, s.Store)
-			o.stores = append(o.stores, s.Store)
 		case schedule.TransferLeader:
 			o.newLeader = s.To
-			o.stores = append(o.stores, s.From, s.To)
-		}
-	}
-	o.priority = o.urgency()
-	if o.is(schedule.KindReplica) {
-		o.priority = l.repairPriority(r)
-		// The leader's store does the work of a repair whose source is dead.
-		if len(o.removed) > 0 && l.isDead(o.removed[0]) {
-			o.stores[slices.Index(o.stores, o.removed[0])] = r.leaderStore()
 		}
 	}
 	return o
@@ -78,7 +61,6 @@ func (l *leader) newOperator(planned *schedule.Operator, r *regionState) *operat
 
 // addVoter records a peer that will be a voter when the operator finishes.
 func (o *operator) addVoter(p schedule.PeerRef) {
-	o.stores = append(o.stores, p.Store)
 	if existing := o.origin.peer(p.PeerID); existing != nil {
 		o.promoted = existing
 		return
@@ -99,32 +81,6 @@ func (o *operator) result() []*metapb.Peer { return replaced(o.origin, o.removed
 func replaced(r *regionState, removed []uint64, added []*metapb.Peer) []*metapb.Peer {
 	stays := func(p *metapb.Peer) bool { return !slices.Contains(removed, p.GetStoreId()) }
 	return append(xslices.Filter(r.GetPeers(), stays), added...)
-}
-
-// urgency ranks the operator: repair precedes the relief of a store that is low on space, which
-// precedes placement, which precedes balancing.
-func (o *operator) urgency() schedule.Priority {
-	switch {
-	case o.is(schedule.KindReplica, schedule.KindJointState):
-		return schedule.PriorityRepair
-	case o.is(schedule.KindLowSpace):
-		return schedule.PrioritySpace
-	case o.is(schedule.KindBalanceRegion, schedule.KindBalanceLeader, schedule.KindHotRegion, schedule.KindScatter):
-		return schedule.PriorityBalance
-	}
-	return schedule.PriorityPlacement
-}
-
-// share returns the priority whose part of the limits, and of a target's space, the operator may
-// use.
-func (o *operator) share() schedule.Priority {
-	switch {
-	case o.is(schedule.KindAdmin):
-		return schedule.PriorityRepair
-	case o.is(schedule.KindMerge):
-		return schedule.PriorityBalance
-	}
-	return o.priority
 }
 
 // occupies reports whether the operator excludes others from a region.
@@ -182,12 +138,9 @@ func (l *leader) onStarted(e pd.OperatorStarted) {
 		return
 	}
 	o := l.newOperator(e.Operator, r)
-	if problem := cmp.Or(l.planProblem(o), l.choiceProblem(o)); problem != "" {
+	if problem := l.planProblem(o); problem != "" {
 		decision := phrase.Format("operator %s, for %s", o, r).Briefly("PD should not have started the operator %s", o)
 		l.verify(Operator, problem, "%s", decision)
-	}
-	if o.is(schedule.KindScatter) {
-		l.onScattered(r, len(o.added) > 0)
 	}
 	for _, preempted := range xslices.Filter(l.running, o.conflictsWith) {
 		l.recordEnd(preempted, schedule.OutcomeCanceled)
@@ -196,63 +149,34 @@ func (l *leader) onStarted(e pd.OperatorStarted) {
 	l.running = append(slices.DeleteFunc(l.running, o.conflictsWith), o)
 }
 
-// admissionProblem returns the reason why o must not run alongside the running operators, or "".
-func (l *leader) admissionProblem(o *operator) string {
-	var group []*operator // the operators that continue, and share their limits with o
-	for _, other := range l.running {
-		mayPreempt := o.is(schedule.KindAdmin) || (o.is(schedule.KindReplica) && l.delaysRepair(other))
-		switch {
-		case o.conflictsWith(other) && other.urgency() >= o.urgency():
-			return fmt.Sprintf("it is no more urgent than the running operator %s", other)
-		case o.conflictsWith(other) && !mayPreempt:
-			return fmt.Sprintf("it could wait for the running operator %s", other)
-		case !o.conflictsWith(other) && other.onlyTransfers() == o.onlyTransfers():
-			group = append(group, other)
-		}
+// limitProblem returns the configured limit that o exceeds together with the operators that it does
+// not preempt, or "".
+func (l *leader) limitProblem(o *operator) string {
+	group := xslices.Filter(l.running, func(other *operator) bool {
+		return !o.conflictsWith(other) && other.onlyTransfers() == o.onlyTransfers()
+	})
+	total, perStore := l.cfg.Limits.OperatorsMax, l.cfg.Limits.OperatorsPerStoreMax
+	if o.onlyTransfers() {
+		total, perStore = l.cfg.Limits.LeaderTransfersMax, l.cfg.Limits.LeaderTransfersPerStoreMax
 	}
-	total, perStore := l.limits(o.onlyTransfers(), o.share())
 	if len(group) >= total {
 		return fmt.Sprintf("it exceeds the total limit of %d", total)
 	}
-	for _, store := range o.stores {
-		if countOn(group, store) >= perStore {
+	for _, store := range o.receivers() {
+		sharesStore := func(other *operator) bool { return slices.Contains(other.receivers(), store) }
+		if xslices.Count(group, sharesStore) >= perStore {
 			return fmt.Sprintf("it exceeds the limit of %d on s%d", perStore, store)
 		}
 	}
 	return ""
 }
 
-// delaysRepair reports whether the region of the running operator o has a peer that must leave its
-// store, and that o does not remove.
-func (l *leader) delaysRepair(o *operator) bool {
-	r := l.regions[o.Region]
-	return r != nil && len(xslices.Difference(l.misplacedStores(r), o.removed)) > 0
-}
-
-// limits returns the limits for a new leader transfer or move, in total and per store. A quarter of
-// those for moves is reserved for repairs.
-func (l *leader) limits(onlyTransfers bool, share schedule.Priority) (total, perStore int) {
-	total, perStore = l.cfg.Limits.OperatorsMax, l.cfg.Limits.OperatorsPerStoreMax
-	switch {
-	case onlyTransfers:
-		return l.cfg.Limits.LeaderTransfersMax, l.cfg.Limits.LeaderTransfersPerStoreMax
-	case share >= schedule.PriorityRepair:
-		return total, perStore
+// receivers returns the stores that receive a peer from o, or the leader if o only transfers that.
+func (o *operator) receivers() []uint64 {
+	if o.onlyTransfers() {
+		return []uint64{o.newLeader}
 	}
-	return total - total/reserveDivisor, perStore - perStore/reserveDivisor
-}
-
-// group returns the running operators that only transfer leadership, or else all others.
-func (l *leader) group(onlyTransfers bool) []*operator {
-	return xslices.Filter(l.running, func(o *operator) bool { return o.onlyTransfers() == onlyTransfers })
-}
-
-// moves returns the running operators that do more than transfer leadership.
-func (l *leader) moves() []*operator { return l.group(false /* onlyTransfers */) }
-
-// countOn returns the number of the operators that involve a store.
-func countOn(operators []*operator, store uint64) int {
-	return xslices.Count(operators, func(o *operator) bool { return slices.Contains(o.stores, store) })
+	return xslices.Map(o.added, (*metapb.Peer).GetStoreId)
 }
 
 // onEnded checks the outcome of an operator, and forgets the operator.
@@ -260,7 +184,7 @@ func (l *leader) onEnded(e schedule.OperatorRecord) {
 	hasEnded := func(o *operator) bool { return o.Operator == e.Operator }
 	if slices.ContainsFunc(l.preempted, hasEnded) {
 		l.preempted = slices.DeleteFunc(l.preempted, hasEnded)
-		return // onStarted has checked the preemption
+		return // onStarted has recorded its end
 	}
 	i := slices.IndexFunc(l.running, hasEnded)
 	if i < 0 {
@@ -270,13 +194,9 @@ func (l *leader) onEnded(e schedule.OperatorRecord) {
 	o := l.running[i]
 	if r := l.regions[o.Region]; r != nil {
 		o.advance(r)
-		l.observeCatchUp(o, r)
 	}
 	l.verify(Operator, l.outcomeProblem(o, e.Outcome), "operator %s has %s", o, e.Outcome)
 	l.hasCanceled = e.Reason == pd.CanceledOnRequest
-	if e.Outcome == schedule.OutcomeCanceled && !l.hasCanceled && !l.mayCancel(o) {
-		l.verify(Work, "nothing keeps it from finishing", "PD canceled the operator %s (%s)", o, e.Reason)
-	}
 	l.recordEnd(o, e.Outcome)
 	l.running = slices.Delete(l.running, i, i+1)
 }

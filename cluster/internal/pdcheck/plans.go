@@ -17,18 +17,14 @@ func (l *leader) planProblem(o *operator) string {
 	for _, check := range []func(*operator) string{
 		l.schedulerProblem,
 		l.regionProblem,
-		l.admissionProblem,
+		l.limitProblem,
 		l.newPeerProblem,
 		l.membershipProblem,
 		l.optionalMoveProblem,
 		l.newLeaderProblem,
 		func(o *operator) string { return splitProblem(o, o.origin) },
 		l.mergePlanProblem,
-		l.saferAlternative,
 		l.balanceProblem,
-		l.reliefProblem,
-		l.repetitionProblem,
-		l.prematureProblem,
 	} {
 		if problem := check(o); problem != "" {
 			return problem
@@ -43,6 +39,8 @@ func (l *leader) regionProblem(o *operator) string {
 	switch {
 	case !l.info(r.leaderStore()).Alive && !o.is(schedule.KindEvictLeader):
 		return "the region has no live leader"
+	case o.onlyTransfers():
+		return "" // it is safe in any configuration
 	case region.IsJoint(r.Region) != o.is(schedule.KindJointState):
 		return "a joint configuration must be left first, and no other can be left"
 	case r.peerOn(r.leaderStore()).GetRole() == metapb.PeerRole_DemotingVoter:
@@ -58,12 +56,6 @@ func (l *leader) newPeerProblem(o *operator) string {
 		store := p.GetStoreId()
 		if problem := l.targetProblem(o.origin, store); problem != "" {
 			return fmt.Sprintf("s%d %s", store, problem)
-		}
-		if !l.hasSpace(store, o.origin, o.share()) {
-			return fmt.Sprintf("s%d would have less than %d%% of its space free", store, freePercent(o.share()))
-		}
-		if (o.urgency() == schedule.PriorityBalance || o.is(schedule.KindLowSpace)) && l.isSlow(store) {
-			return fmt.Sprintf("it moves a peer to the slow s%d", store)
 		}
 		if slices.Contains(chosen, store) {
 			return fmt.Sprintf("s%d receives two peers", store)
@@ -103,18 +95,13 @@ func (l *leader) optionalMoveProblem(o *operator) string {
 		return ""
 	}
 	for _, p := range r.GetPeers() {
-		mayLag := isVoter(p) && slices.Contains(o.removed, p.GetStoreId()) &&
-			o.is(schedule.KindBalanceRegion, schedule.KindLowSpace)
-		if !mayLag && !l.isHealthy(r, p) {
+		isReplaced := isVoter(p) && slices.Contains(o.removed, p.GetStoreId())
+		if !isReplaced && !l.isHealthy(r, p) {
 			return fmt.Sprintf("it moves a region whose peer %s is not healthy", region.FormatPeer(p))
 		}
 	}
-	if !o.is(schedule.KindAdmin) && len(r.GetPeers()) != l.cfg.Replicas {
-		return "it moves a region that needs repair"
-	}
-	gain := l.compareIsolation(o.rules, o.result(), r.GetPeers())
-	switch {
-	case gain < 0 && (o.urgency() == schedule.PriorityBalance || o.is(schedule.KindLowSpace)):
+	switch gain := l.isolationGain(r, o.result()); {
+	case gain < 0 && !o.is(schedule.KindAdmin, schedule.KindMerge):
 		return "it reduces the isolation"
 	case gain <= 0 && o.is(schedule.KindIsolation):
 		return "it does not improve the isolation"
@@ -145,26 +132,6 @@ func (l *leader) newLeaderProblem(o *operator) string {
 		return "the new leader's store evicts leaders"
 	case (balances || o.is(schedule.KindGrantLeader)) && l.isGranted(r.leaderStore()):
 		return "the old leader's store is granted leaders"
-	case balances && l.leaderHandicap(o.newLeader) != "":
-		return "the new leader's store " + l.leaderHandicap(o.newLeader)
-	case balances && !l.allHealthy(r):
-		return "it balances the leader of an unhealthy region"
-	}
-	return ""
-}
-
-// leaderHandicap returns the reason why balancing must not give a store more leaders, or "".
-func (l *leader) leaderHandicap(store uint64) string {
-	stats := l.store(store).stats
-	switch {
-	case !l.isUp(store) || l.evicts(store):
-		return "accepts no leaders"
-	case l.isSlow(store):
-		return "is slow"
-	case stats.GetIsBusy():
-		return "is busy"
-	case stats.GetCapacity() > 0 && stats.GetAvailable() == 0:
-		return "is full"
 	}
 	return ""
 }
@@ -235,8 +202,8 @@ func mergedSizeProblem(rules schedule.Rules, source, target *regionState) string
 		return "a size is unknown"
 	case exceeds(source.size, rules.MergeBytes) || exceeds(source.keys, rules.MergeKeys):
 		return "the source is too large"
-	case reaches(2*(source.size+target.size), rules.SplitBytes), reaches(2*(source.keys+target.keys), rules.SplitKeys):
-		return "the result would reach half of the split threshold"
+	case reaches(source.size+target.size, rules.SplitBytes), reaches(source.keys+target.keys, rules.SplitKeys):
+		return "the result would be split again"
 	}
 	return ""
 }
@@ -245,12 +212,8 @@ func mergedSizeProblem(rules schedule.Rules, source, target *regionState) string
 func (l *leader) mergePartProblem(rules schedule.Rules, r *regionState) string {
 	load := r.perSecond(r.traffic.GetKeysRead()) + r.perSecond(r.traffic.GetKeysWritten())
 	switch {
-	case len(r.GetPeers()) != l.cfg.Replicas:
-		return fmt.Sprintf("region %d needs repair", r.GetId())
 	case l.now.Sub(r.splitAt) < rules.SplitMergeInterval:
 		return fmt.Sprintf("region %d may have been split only %v ago", r.GetId(), l.now.Sub(r.splitAt))
-	case reaches(uint64(r.load(requests)), rules.HotBytes):
-		return fmt.Sprintf("region %d is hot", r.GetId())
 	case rules.MergeLoadMax > 0 && r.traffic.GetInterval() == nil:
 		return fmt.Sprintf("the load of region %d is unknown", r.GetId())
 	case exceeds(load, rules.MergeLoadMax):

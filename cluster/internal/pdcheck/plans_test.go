@@ -20,24 +20,25 @@ func TestAdmission(t *testing.T) {
 		}},
 		{want: "must be left first", do: func(f *fixture) {
 			f.setRole(3, metapb.PeerRole_IncomingVoter)
-			f.start(schedule.KindAdmin, transfer(2))
+			f.start(schedule.KindAdmin, add(5), remove(2))
 		}},
 		{want: "being demoted", do: func(f *fixture) {
 			f.setRole(1, metapb.PeerRole_DemotingVoter)
 			f.start(schedule.KindJointState, schedule.LeaveJoint{})
 		}},
-		{want: "no more urgent", do: func(f *fixture) {
-			f.startRight(schedule.KindAdmin, transfer(2))
-			f.startMerge()
-		}},
 		{want: "", do: func(f *fixture) {
 			f.start(schedule.KindScatter, transfer(2))
 			f.start(schedule.KindAdmin, add(5), remove(3))
 		}},
-		{want: "could wait", do: func(f *fixture) {
-			f.start(schedule.KindScatter, transfer(2))
+		{want: "disabled or paused", do: func(f *fixture) {
+			f.adoptPolicy(&ordealpb.SchedulerPause{Name: "merge", Milliseconds: 1})
 			f.startMerge()
 		}},
+		{want: "disabled or paused", do: func(f *fixture) {
+			f.cfg.Schedulers = []string{"evict-leader-2"}
+			f.start(schedule.KindEvictLeader, transfer(3))
+		}},
+		{want: "", do: func(f *fixture) { f.start("new-kind", transfer(2)) }},
 		{want: "total limit", do: func(f *fixture) {
 			f.cfg.Limits.LeaderTransfersMax = 1
 			f.startRight(schedule.KindAdmin, transfer(2))
@@ -61,17 +62,9 @@ func TestNewPeers(t *testing.T) {
 			f.fail(5)
 			f.start(schedule.KindAdmin, add(5), remove(3))
 		}},
-		{want: "low on space", do: func(f *fixture) {
+		{want: "has only 0 B free", do: func(f *fixture) {
 			f.stats[5].Capacity = 1000
 			f.start(schedule.KindAdmin, add(5), remove(3))
-		}},
-		{want: "overloaded", do: func(f *fixture) {
-			f.stats[5].IsBusy = true
-			f.start(schedule.KindAdmin, add(5), remove(3))
-		}},
-		{want: "the slow s5", do: func(f *fixture) {
-			f.slowDown()
-			f.start(schedule.KindScatter, add(5), remove(3))
 		}},
 		{want: "receives two peers", do: func(f *fixture) { f.start(schedule.KindScatter, add(5), add(5)) }},
 	})
@@ -105,10 +98,6 @@ func TestMembership(t *testing.T) {
 			f.lag(3)
 			f.start(schedule.KindBalanceRegion, add(5), remove(3))
 		}},
-		{want: "moves a region that needs repair", do: func(f *fixture) {
-			f.drop(2)
-			f.start(schedule.KindScatter, add(5), remove(3))
-		}},
 		{want: "reduces the isolation", do: func(f *fixture) { f.start(schedule.KindScatter, add(4), remove(3)) }},
 		{want: "does not improve", do: func(f *fixture) { f.start(schedule.KindIsolation, add(5), remove(3)) }},
 	})
@@ -137,14 +126,6 @@ func TestNewLeader(t *testing.T) {
 		{want: "", do: func(f *fixture) {
 			f.rules.EvictLeaderStores = []uint64{2, 3}
 			f.start(schedule.KindAdmin, add(5), transfer(2), remove(1))
-		}},
-		{want: "is slow", do: func(f *fixture) {
-			f.slowDown()
-			f.start(schedule.KindBalanceLeader, transfer(2))
-		}},
-		{want: "of an unhealthy region", do: func(f *fixture) {
-			f.lag(3)
-			f.start(schedule.KindBalanceLeader, transfer(2))
 		}},
 	})
 }
@@ -197,12 +178,8 @@ func TestSplitsAndMerges(t *testing.T) {
 			f.left.ApproximateSize = 11
 			f.startMerge()
 		}},
-		{want: "half of the split threshold", do: func(f *fixture) {
-			f.right.ApproximateSize = 49
-			f.startMerge()
-		}},
-		{want: "region 1 needs repair", do: func(f *fixture) {
-			f.cfg.Replicas = 5
+		{want: "would be split again", do: func(f *fixture) {
+			f.right.ApproximateSize = 99
 			f.startMerge()
 		}},
 		{want: "may have been split", do: func(f *fixture) {
@@ -220,23 +197,11 @@ func TestSplitsAndMerges(t *testing.T) {
 func TestBalance(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, Operator, []scenario{
-		{want: "exactly one peer", do: func(f *fixture) { f.start(schedule.KindBalanceRegion, transfer(2)) }},
-		{want: "s1 had only 100", do: func(f *fixture) {
-			f.rules.HotBytes = 100
-			f.left.BytesRead = 100
-			f.start(schedule.KindHotRegion, transfer(2))
-		}},
-		{want: "busier than its old one", do: func(f *fixture) {
-			f.rules.HotBytes = 100
-			f.left.BytesWritten = 100
-			f.right.BytesWritten = 100
-			f.right.Region.Peers[2] = peer(5)
-			f.start(schedule.KindBalanceRegion, add(5), remove(3))
-		}},
 		{want: "only 59s without progress", do: func(f *fixture) {
 			f.start(schedule.KindAdmin, add(5), remove(3))
-			f.now = f.now.Add(time.Hour)
 			f.setRole(5, metapb.PeerRole_Learner)
+			f.respond(nil)
+			f.now = f.now.Add(time.Hour)
 			f.sendHeartbeats()
 			sent := &ordealpb.PeerProgress{PeerId: 5, Phase: ordealpb.PeerProgress_SNAPSHOT, SnapshotBytes: 1}
 			f.onRegionHandled(pd.RegionHandled{
@@ -244,25 +209,17 @@ func TestBalance(t *testing.T) {
 				Heartbeat: f.left,
 				Progress:  []*ordealpb.PeerProgress{sent},
 			})
+			f.checkStep(f.running[0], f.regions[1], nil)
 			f.now = f.now.Add(59 * time.Second)
 			f.end(schedule.OutcomeExpired)
 		}},
-		{want: "leader's store is busy", do: func(f *fixture) {
-			f.stats[2].IsBusy = true
-			f.start(schedule.KindBalanceLeader, transfer(2))
-		}},
-		{want: "not hot", do: func(f *fixture) { f.start(schedule.KindHotRegion, transfer(2)) }},
 		{want: "", do: func(f *fixture) { f.start(schedule.KindBalanceLeader, transfer(2)) }},
-		{want: "s1 would have a load of 0 and s2 of 2", do: func(f *fixture) {
+		{want: "s1 has 1 regions of 1 B and weight 1, and s2 has 1", do: func(f *fixture) {
 			f.startRight(schedule.KindBalanceLeader, transfer(2))
 			f.start(schedule.KindBalanceLeader, transfer(2))
 		}},
-		{want: "s3 would have a load of 0 and s5 of 2", do: func(f *fixture) {
+		{want: "s3 has 1 regions of 1 B and weight 1, and s5 has 1", do: func(f *fixture) {
 			f.startRight(schedule.KindBalanceRegion, add(5), remove(3))
-			f.start(schedule.KindBalanceRegion, add(5), remove(3))
-		}},
-		{want: "tolerance of 1", do: func(f *fixture) {
-			f.rules.TolerancePercent = 100
 			f.start(schedule.KindBalanceRegion, add(5), remove(3))
 		}},
 	})

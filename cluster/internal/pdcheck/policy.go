@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/xslices"
 	"ordeal/pd/schedule"
 	"ordeal/world"
 )
@@ -53,12 +54,14 @@ func (l *leader) isEnabled(kind schedule.Kind, store uint64) bool {
 	return slices.ContainsFunc(l.schedulers, func(s scheduler) bool { return s.kind == kind && s.store == store })
 }
 
-// runs reports whether a checker or scheduler is enabled and not paused.
-func (l *leader) runs(kind schedule.Kind, store uint64) bool {
-	return slices.ContainsFunc(l.schedulers, func(s scheduler) bool {
-		return s.kind == kind && s.store == store && l.now >= l.pausedUntil[s.name]
-	})
+// runningStores returns the field store of each scheduler of a kind that is enabled and not paused.
+func (l *leader) runningStores(kind schedule.Kind) []uint64 {
+	isRunning := func(s scheduler) bool { return s.kind == kind && l.now >= l.pausedUntil[s.name] }
+	return xslices.Select(l.schedulers, isRunning, func(s scheduler) uint64 { return s.store })
 }
+
+// runs reports whether a checker or scheduler of a kind is enabled and not paused.
+func (l *leader) runs(kind schedule.Kind) bool { return len(l.runningStores(kind)) > 0 }
 
 // evicts reports whether leaders must leave a store.
 func (l *leader) evicts(store uint64) bool {
@@ -68,20 +71,16 @@ func (l *leader) evicts(store uint64) bool {
 // isGranted reports whether leaders must move to a store.
 func (l *leader) isGranted(store uint64) bool { return l.isEnabled(schedule.KindGrantLeader, store) }
 
-// schedulerProblem checks that the checker or scheduler that creates operators like o is running.
+// schedulerProblem checks that the checker or scheduler after which o's kind is named is running.
 func (l *leader) schedulerProblem(o *operator) string {
-	kind, store := o.Kind, uint64(0)
-	switch o.Kind {
-	case schedule.KindAdmin, schedule.KindScatter:
-		return "" // an administrator may request either
-	case schedule.KindLowSpace:
-		kind = schedule.KindBalanceRegion
-	case schedule.KindEvictLeader:
-		store = o.origin.leaderStore()
-	case schedule.KindGrantLeader:
-		store = o.newLeader
+	isNamesake := func(s schedule.Scheduler) bool { return s.Name == string(o.Kind) }
+	if o.is(schedule.KindScatter) || !slices.ContainsFunc(schedule.Schedulers(), isNamesake) {
+		return "" // an administrator may request a scatter
 	}
-	if !l.runs(kind, store) {
+	switch stores := l.runningStores(o.Kind); {
+	case len(stores) == 0,
+		o.is(schedule.KindEvictLeader) && !slices.Contains(stores, o.origin.leaderStore()),
+		o.is(schedule.KindGrantLeader) && !slices.Contains(stores, o.newLeader):
 		return "its scheduler is disabled or paused"
 	}
 	return ""

@@ -10,6 +10,7 @@ import (
 	"ordeal/cluster/internal/names"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
@@ -25,10 +26,10 @@ type regionState struct {
 	heartbeat *pdpb.RegionHeartbeatRequest
 	// traffic is the last heartbeat that measured the traffic of this range, or nil.
 	traffic *pdpb.RegionHeartbeatRequest
-	// catchUps holds the record of each peer whose progress the heartbeat reports, by ID.
-	catchUps map[uint64]catchUp
-	// isUnanswered is true until PD responds to the heartbeat, at the end of the same step.
-	isUnanswered bool
+	// snapshotBytes holds, by peer ID, the most bytes of a snapshot that any heartbeat has reported.
+	snapshotBytes map[uint64]uint64
+	// advancedSnapshots lists the peers for which this heartbeat has raised that number.
+	advancedSnapshots []uint64
 	// at is the arrival time of the heartbeat.
 	at world.Time
 	// splitAt is the latest time at which the region may have been split.
@@ -88,14 +89,13 @@ func (r *regionState) precedes(other *regionState) bool {
 // accepted one. The model of PD's API checks the rejection of malformed heartbeats.
 func (l *leader) onRegionHandled(e pd.RegionHandled) {
 	r := &regionState{
-		Region:       e.Heartbeat.GetRegion(),
-		heartbeat:    e.Heartbeat,
-		traffic:      e.Heartbeat,
-		at:           e.Now,
-		splitAt:      e.Now,
-		size:         e.Heartbeat.GetApproximateSize(),
-		keys:         e.Heartbeat.GetApproximateKeys(),
-		isUnanswered: e.Heartbeat.GetLeader() != nil,
+		Region:    e.Heartbeat.GetRegion(),
+		heartbeat: e.Heartbeat,
+		traffic:   e.Heartbeat,
+		at:        e.Now,
+		splitAt:   e.Now,
+		size:      e.Heartbeat.GetApproximateSize(),
+		keys:      e.Heartbeat.GetApproximateKeys(),
 	}
 	switch {
 	case e.Err == nil:
@@ -106,6 +106,32 @@ func (l *leader) onRegionHandled(e pd.RegionHandled) {
 	case errors.Is(e.Err, core.ErrStale) && l.staleReason(r) == "" && !l.mayBeSuperseded(r):
 		l.verify(View, "it knows of no newer state", "PD rejected %s", r)
 	}
+}
+
+// recordProgress records the reports that accompany the heartbeat r, before r is accepted.
+func (l *leader) recordProgress(r *regionState, reports []*ordealpb.PeerProgress) {
+	r.snapshotBytes = cmp.Or(l.regions[r.GetId()], r).snapshotBytes
+	for _, p := range r.GetPeers() {
+		id := p.GetId()
+		report := xslices.Find(reports, func(report *ordealpb.PeerProgress) bool { return report.GetPeerId() == id })
+		if report.GetPhase() == ordealpb.PeerProgress_LOG || report.GetSnapshotBytes() <= r.snapshotBytes[id] {
+			continue
+		}
+		if r.snapshotBytes == nil {
+			r.snapshotBytes = map[uint64]uint64{}
+		}
+		r.snapshotBytes[id] = report.GetSnapshotBytes()
+		r.advancedSnapshots = append(r.advancedSnapshots, id)
+	}
+}
+
+// perSecond converts a count in r.traffic to a rate. It returns 0 if there is no interval.
+func (r *regionState) perSecond(count uint64) uint64 {
+	interval := r.traffic.GetInterval()
+	if interval.GetEndTimestamp() <= interval.GetStartTimestamp() {
+		return 0
+	}
+	return count / (interval.GetEndTimestamp() - interval.GetStartTimestamp())
 }
 
 // staleReason describes the newer state that contradicts r, or returns "".
@@ -190,14 +216,12 @@ func (l *leader) remove(r *regionState) {
 }
 
 // countPeers adds r to the totals of its stores if sign is 1, and subtracts it if sign is -1.
-func (l *leader) countPeers(r *regionState, sign int) {
+func (l *leader) countPeers(r *regionState, sign int64) {
 	for _, p := range r.GetPeers() {
 		s := l.store(p.GetStoreId())
-		s.peers += sign
-		for m := range measureCount {
-			if !m.followsLeader() || p.GetStoreId() == r.leaderStore() {
-				s.load[m] += int64(sign) * r.load(m)
-			}
+		s.peers.add(r, sign)
+		if p.GetStoreId() == r.leaderStore() {
+			s.leaders.add(r, sign)
 		}
 	}
 }

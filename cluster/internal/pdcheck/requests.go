@@ -2,7 +2,6 @@ package pdcheck
 
 import (
 	"cmp"
-	"slices"
 	"strconv"
 
 	"ordeal/internal/apigen"
@@ -29,11 +28,6 @@ func (l *leader) onRequested(e pd.OperatorRequested) {
 		l.verify(Responses, "the region is unknown", "PD accepted the request %v", request)
 	case e.Err == nil:
 		l.verify(Responses, l.responseProblem(e.Request, e.Response), "PD responded to the request %v", request)
-		if e.Request.GetScatter() && e.Response.GetOperator() == "" {
-			l.onScattered(r, false /* hasMoved */)
-		}
-	case r != nil && l.isValid(e.Request, r):
-		l.verify(Work, e.Err.Error(), "PD refused the valid request %v", request)
 	}
 	l.hasCanceled = false
 }
@@ -64,7 +58,7 @@ func (l *leader) responseProblem(req *ordealpb.OperatorRequest, resp *ordealpb.O
 			return "" // there was nothing to cancel
 		}
 	case *ordealpb.OperatorRequest_Scatter:
-		if resp.GetOperator() == "" && l.canScatter(l.regions[req.GetRegionId()]) {
+		if resp.GetOperator() == "" {
 			return "" // the random placement is the current one
 		}
 	}
@@ -75,37 +69,4 @@ func (l *leader) responseProblem(req *ordealpb.OperatorRequest, resp *ordealpb.O
 		difference("the operator", strconv.Quote(resp.GetOperator()), strconv.Quote(o.String())),
 		difference("the status", want, status),
 	)
-}
-
-// canScatter reports whether r is intact and has no operator.
-func (l *leader) canScatter(r *regionState) bool {
-	isIntact := len(r.GetPeers()) == l.cfg.Replicas && l.allHealthy(r) && r.leaderStore() != 0
-	return isIntact && l.operatorOn(r.GetId()) == nil
-}
-
-// isValid reports whether PD must accept a request about r.
-func (l *leader) isValid(req *ordealpb.OperatorRequest, r *regionState) bool {
-	isAllowed := func(o *operator) bool { return l.planProblem(o) == "" }
-	switch what := req.GetWhat().(type) {
-	case *ordealpb.OperatorRequest_Show:
-		o, _ := l.latestOperator(r.GetId())
-		return o != nil
-	case *ordealpb.OperatorRequest_Cancel:
-		return true
-	case *ordealpb.OperatorRequest_Scatter:
-		return l.canScatter(r) && !l.isLimited()
-	case *ordealpb.OperatorRequest_Split:
-		return isAllowed(l.plan(schedule.KindAdmin, r, schedule.SplitRegion{}))
-	case *ordealpb.OperatorRequest_LeadFrom:
-		transfer := schedule.TransferLeader{From: r.leaderStore(), To: what.LeadFrom}
-		return r.peerOn(transfer.To) != nil && isAllowed(l.plan(schedule.KindAdmin, r, transfer))
-	case *ordealpb.OperatorRequest_Move:
-		from, to := what.Move.GetFromStore(), what.Move.GetToStore()
-		return r.peerOn(from) != nil && slices.Contains(l.targets(r, schedule.PriorityRepair), to) &&
-			isAllowed(l.planMove(schedule.KindAdmin, r, []uint64{from}, []uint64{to}))
-	case *ordealpb.OperatorRequest_MergeInto:
-		target := l.regions[what.MergeInto]
-		return target != nil && isAllowed(l.planMerge(schedule.KindAdmin, r, target))
-	}
-	return false
 }

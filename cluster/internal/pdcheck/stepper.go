@@ -60,7 +60,7 @@ func (st *stepper) nextRound() (err error) {
 		return st.restart()
 	}
 	st.act(restartAction, func() {
-		if st.rng.IntN(restartOdds) == 0 && st.Step.Allows(restartVariant) {
+		if !st.isCalm() && st.rng.IntN(restartOdds) == 0 && st.Step.Allows(restartVariant) {
 			st.Step.Record(st.describe(restartVariant, "kills %s, and restarts it at once", mention(cluster.PDNode)))
 			err = st.restart()
 		}

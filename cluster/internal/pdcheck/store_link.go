@@ -25,13 +25,11 @@ type storeLink struct {
 	checkpoint uint64
 	// commands holds the commands that PD has sent in this round.
 	commands []*pdpb.RegionHeartbeatResponse
-	// requests holds its requests for heartbeats in this round.
-	requests []heartbeatRequest
 }
 
 // beginRound returns the messages that carry the requests of a round.
 func (l *storeLink) beginRound(round int, requests []proto.Message) (messages []world.Event) {
-	l.commands, l.requests = nil, nil
+	l.commands = nil
 	for i, body := range requests {
 		req := wire.Wrap(&ordealpb.PDRequest{}, body)
 		req.PeerProgress = mockProgress(req.GetRegionHeartbeat(), round)
@@ -82,12 +80,7 @@ func mockProgress(hb *pdpb.RegionHeartbeatRequest, round int) (reports []*ordeal
 // receive checks and records the outputs of a step of PD.
 func (l *storeLink) receive(out *world.Effects) {
 	for _, send := range out.Sends {
-		resp := wire.MustDecode[ordealpb.StorePacket](send.Payload).GetPd()
-		l.onResponse(resp)
-		// A message that names a region but no peer requests a heartbeat.
-		if cmd := resp.GetRegionHeartbeat(); cmd.GetRegionId() != 0 && cmd.GetTargetPeer() == nil {
-			l.requests = append(l.requests, heartbeatRequest{region: cmd.GetRegionId(), store: uint64(send.To.Node)})
-		}
+		l.onResponse(wire.MustDecode[ordealpb.StorePacket](send.Payload).GetPd())
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/pdpb"
 	"ordeal/pd"
 )
 
@@ -35,16 +34,8 @@ func TestStoreStates(t *testing.T) {
 			f.onLivenessReset(pd.LivenessReset{Source: f.source()})
 			f.adoptStores(f.cluster.Stores(f.now))
 		}},
-		{want: "slow score is 0 instead of 70", do: func(f *fixture) {
-			f.onStoreHeartbeat(&pdpb.StoreStats{StoreId: 1, SlowScore: 70})
-			f.adoptStores(f.cluster.Stores(f.now))
-		}},
-		{want: "progress of snapshots", do: func(f *fixture) {
-			f.store(1).sentAt = f.now
-			f.respond(nil)
-		}},
 		{want: "add up to 3 peers", do: func(f *fixture) {
-			f.store(1).peers++
+			f.store(1).peers.count++
 			f.respond(nil)
 		}},
 	})

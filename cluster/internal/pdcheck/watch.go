@@ -5,12 +5,14 @@
 // the preconditions of a decision on that record. It calls none of PD's predicates, so a bug in one
 // of them cannot hide itself.
 //
-// The preconditions apply in both directions. PD must start no operator that violates one, and must
-// neither omit nor refuse an operator that meets them all; see due.go.
+// A precondition must stay true if a period, a threshold or a ranking of PD changes, or if PD gains
+// a scheduler. It may therefore use the settings of the cluster, but no constant of PD. The scripts
+// in pd/schedule/testdata test which of the safe operators PD chooses, and when.
 //
 // A cluster of real stores reaches few of the states that those preconditions are about. [Exercise]
-// therefore runs a PD against mock stores, which report arbitrary states at almost no cost.
-// [ExerciseGroup] does the same with mock members of PD's own group.
+// therefore runs a PD against mock stores, which report arbitrary states at almost no cost. It
+// then lets them calm down, and checks the outcome; see outcome.go. [ExerciseGroup] runs a PD member
+// among mock members of its own group.
 package pdcheck
 
 import (
@@ -37,22 +39,22 @@ var (
 	// Operator covers the start of an operator, its commands and its end.
 	Operator = checker.Property{
 		Title: "unsafe PD operator",
-		Text:  "An operator and each of its commands meet their preconditions, and no alternative is safer.",
+		Text:  "An operator and each of its commands meet their preconditions.",
 	}
-	// Repair covers the decision to leave a region as it is.
+	// Repair covers the regions and the removed stores of a calm cluster.
 	Repair = checker.Property{
 		Title: "PD omits a repair",
-		Text:  "PD starts to repair a region as soon as it can.",
+		Text:  "In a calm cluster, PD repairs and isolates each region that has a quorum, and removes empty stores.",
 	}
-	// Space covers the decision to leave the peers on a store that is low on space.
+	// Space covers the full stores of a calm cluster.
 	Space = checker.Property{
 		Title: "PD leaves replicas on a full store",
-		Text:  "PD moves replicas off a store that is low on space, if another store has space for them.",
+		Text:  "In a calm cluster, PD moves the replicas off a full store, if other stores have ample space.",
 	}
-	// Work covers all other decisions to do nothing.
-	Work = checker.Property{
-		Title: "PD omits work that is due",
-		Text:  "PD starts every operator that is due or validly requested, and pursues it while it can finish.",
+	// Convergence covers the operators of a calm cluster.
+	Convergence = checker.Property{
+		Title: "PD's scheduling does not converge",
+		Text:  "In a calm cluster, PD's operators end, and its checkers and balancers run out of work.",
 	}
 	// Responses covers the responses to an administrator's requests about operators.
 	Responses = checker.Property{
@@ -77,7 +79,7 @@ var (
 	// Traffic covers the decision to send a message to a store.
 	Traffic = checker.Property{
 		Title: "PD sends a needless message",
-		Text:  "PD sends stores no empty commands, checkpoints that they have, or needless requests for heartbeats.",
+		Text:  "PD sends stores no empty commands, and no checkpoints that they have.",
 	}
 	// Allocation covers the IDs that clients receive.
 	Allocation = checker.Property{
@@ -109,9 +111,6 @@ type leader struct {
 	superseded map[uint64]uint64
 	// loadedVersion is the highest version among the regions that the leader loaded from disk.
 	loadedVersion uint64
-	// patrolsAll is true if the last tick could check all regions, so that the next one starts
-	// over.
-	patrolsAll bool
 
 	// stores holds the record of each store, by ID.
 	stores map[uint64]*storeState
@@ -126,8 +125,6 @@ type leader struct {
 	preempted []*operator
 	// ended lists the operators that ended last, oldest first; see history.go.
 	ended []endedOperator
-	// scatterMisses counts the peers that scatters could have moved, since one last moved any.
-	scatterMisses int
 	// hasCanceled is true if the request that PD is handling has canceled an operator.
 	hasCanceled bool
 }
@@ -156,7 +153,6 @@ func newLeader(e pd.TookOver, report func(*checker.Violation)) *leader {
 	}
 	for _, s := range e.Cluster.Stores(e.Now) {
 		l.store(s.ID()).admin = s.Meta.GetState()
-		l.store(s.ID()).isRegistered = true
 	}
 	return l
 }
@@ -200,7 +196,7 @@ func watchLeaders(events *pd.Events, report func(*checker.Violation)) map[world.
 		leaderAt(e.Member, e.Input.Snapshot.Now()).onStarted(e)
 	})
 	event.On(&events.Dispatched, func(e pd.Dispatched) { leaderAt(e.Member, e.Now).onDispatched(e) })
-	event.On(&events.Scheduled, func(e pd.Scheduled) { leaderAt(e.Member, e.Now).onScheduled(e) })
+	event.On(&events.Scheduled, func(e pd.Scheduled) { leaderAt(e.Member, e.Now).adoptStores(e.Stores) })
 	event.On(&events.OperatorEnded, func(e pd.OperatorEnded) {
 		l := leaderAt(e.Member, e.At)
 		l.view = e.Cluster.Stores(e.At)

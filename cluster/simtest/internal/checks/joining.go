@@ -22,7 +22,7 @@ import (
 )
 
 var checkBalance = state.NewCheck("PD does not balance new stores",
-	"PD balances the stores with close to the minimum number of moves.")
+	"PD balances the stores roughly, with at most twice the necessary moves.")
 
 // In some runs, empty stores join a loaded cluster while clients are running. This tests PD's
 // balancing: the stores must become balanced with few moves, and no peer may move back and forth.
@@ -31,12 +31,12 @@ const (
 	// Stores join within the first 1/joinShare of the fault period.
 	joinShare = 4
 	// balancePercent is how far a store's final peer and leader counts may differ from the mean.
-	balancePercent = 10
+	// The bounds are loose, since the tests of pd/schedule check how evenly PD balances.
+	balancePercent = 25
 	// balanceSlackMin is the difference that is allowed even if it exceeds balancePercent.
-	balanceSlackMin = 1
+	balanceSlackMin = 3
 	// movesPercent bounds the number of balancing moves, as a percentage of the necessary moves.
-	// Peers move one at a time to the emptiest store, so few peers move twice.
-	movesPercent = 110
+	movesPercent = 200
 	// SlowVerdictElections bounds the time for which a healed disk counts as slow, in election
 	// timeouts. It covers the window of the measurement, the probation after a relapse, and the
 	// reports to PD.

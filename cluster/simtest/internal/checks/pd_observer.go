@@ -46,9 +46,9 @@ const (
 	observeIDs = 3
 	// observeTimestamps is the number of timestamps that it requests at once.
 	observeTimestamps = 50
-	// overdueMax is how far an operator may exceed its timeout, since PD checks timeouts once per
-	// tick.
-	overdueMax = time.Second
+	// overdueTicks is the number of scheduling ticks by which an operator may exceed its timeout,
+	// since PD checks timeouts only on ticks.
+	overdueTicks = 4
 	// aheadMax exceeds the total clock offset that the faults of a run can cause.
 	aheadMax = 365 * 24 * time.Hour
 )
@@ -116,7 +116,7 @@ func (po *pdObserver) observe(p world.Proc) *checker.Violation {
 	// A member that is down, was stalled or had a clock jump may not have checked its timeouts yet.
 	if po.Cluster.PDLeader() != 0 && po.Cluster.Healthy() {
 		po.CountChecks(checkOperatorEnds, 1)
-		return overdueOperator(po.Cluster.PD(), po.Knobs.PD.OperatorTimeout)
+		return overdueOperator(po.Cluster.PD(), po.Knobs.PD.OperatorTimeout, po.Knobs.PD.ScheduleEvery)
 	}
 	return nil
 }
@@ -199,9 +199,9 @@ func callMember(p world.Proc, member world.NodeID, req proto.Message) *ordealpb.
 
 // overdueOperator returns a violation for an operator that has exceeded its timeout or whose
 // timeout is too long. usual is PD's configured timeout, which an operator may exceed by
-// schedule.TimeoutFactorMax.
-func overdueOperator(m *pd.Member, usual time.Duration) *checker.Violation {
-	if o, by := m.Overdue(); by > overdueMax {
+// schedule.TimeoutFactorMax. tick is the interval between PD's scheduling ticks.
+func overdueOperator(m *pd.Member, usual, tick time.Duration) *checker.Violation {
+	if o, by := m.Overdue(); by > max(overdueTicks*tick, time.Second) {
 		return checkOperatorEnds.Violation("an operator has exceeded its timeout by %v: %s", by, names.Operator(o))
 	}
 	limit := schedule.TimeoutFactorMax * usual

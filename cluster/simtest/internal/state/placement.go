@@ -33,9 +33,6 @@ var (
 // checks.
 var (
 	checkOperators  = DecisionCheck(pdcheck.Operator)
-	checkRepairs    = DecisionCheck(pdcheck.Repair)
-	checkSpace      = DecisionCheck(pdcheck.Space)
-	checkWork       = DecisionCheck(pdcheck.Work)
 	checkResponses  = DecisionCheck(pdcheck.Responses)
 	checkHeartbeats = DecisionCheck(pdcheck.View)
 	checkSettings   = DecisionCheck(pdcheck.Settings)
@@ -51,11 +48,6 @@ func (rs *Run) CountDecisions() {
 	})
 	event.On(&events.SettingsChanged, func(pd.SettingsChanged) { rs.CountChecks(checkSettings, 1) })
 	event.On(&events.RegionHandled, func(pd.RegionHandled) { rs.CountChecks(checkHeartbeats, 1) })
-	event.On(&events.Dispatched, func(pd.Dispatched) { rs.CountChecks(checkRepairs, 1) })
-	event.On(&events.Scheduled, func(pd.Scheduled) {
-		rs.CountChecks(checkSpace, 1)
-		rs.CountChecks(checkWork, 1)
-	})
 	event.On(&events.OperatorRequested, func(pd.OperatorRequested) { rs.CountChecks(checkResponses, 1) })
 	event.On(&events.StoreChanged, func(pd.StoreChanged) { rs.CountChecks(checkTombstones, 1) })
 	event.On(&events.OperatorStarted, func(e pd.OperatorStarted) {

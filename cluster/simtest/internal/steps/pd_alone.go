@@ -23,7 +23,7 @@ var PDAlone = []PDKind{
 	{
 		StepKind: harness.StepKind{
 			Name:      "pd-mock-stores",
-			About:     "mock stores report rare states to PD",
+			About:     "mock stores report rare states to PD, and then calm down until PD has finished its work",
 			PerRun:    8,
 			Uses:      pdcheck.StoreVariants,
 			Selective: true,
