@@ -60,14 +60,8 @@ func (n *node) serveTunables(w http.ResponseWriter, r *http.Request) {
 }
 
 // watchSettings logs each value of the cluster that replaces one of the node's own. The record is a
-// warning unless the node's value is the default. It also warns about retired settings.
+// warning unless the node's value is the default.
 func (n *node) watchSettings(p world.Proc) {
-	for _, name := range setting.Values(n.Overrides).Names() {
-		if setting.IsRetired(name) {
-			n.log.Warn("ignoring a setting that no longer exists; remove it", "setting", name)
-		}
-	}
-
 	own := Tunables(n.ClusterConfig(), n.Role)
 	defaults := pd.DefaultSettings().Values()
 	last := maps.Clone(own)

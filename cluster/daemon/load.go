@@ -6,55 +6,63 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
 
 	"ordeal/internal/phrase"
-	"ordeal/internal/setting"
 	"ordeal/internal/xslices"
 )
 
-// replacedFlags maps the flags of earlier builds to the tunables that have replaced them.
-// Operators' files and environments may still have those flags, and ignoring one could cost
-// replicas, history or the freshness of reads.
-var replacedFlags = map[Role]map[string]string{
-	RolePD: {
-		"bootstrap-delay":       "pd.bootstrap-delay",
-		"down-after":            "pd.store-down-after",
-		"gc-life-time":          setting.GCLifeTime,
-		"max-merge-region-keys": "pd.merging.region-keys-max",
-		"max-merge-region-size": "pd.merging.region-bytes-max",
-		"moves-per-store":       "pd.operators-per-store-max",
-		"replicas":              setting.Replicas,
-		"split-merge-interval":  "pd.merging.split-interval",
-		"tick":                  RolePD.TickTunable(),
-	},
-	RoleStore: {
-		"lease-reads":         "store.quorum-reads",
-		"snapshot-busy-rate":  "store.snapshot-busy-bytes-per-tick",
-		"snapshot-rate":       "store.snapshot-bytes-per-tick",
-		"snapshots-receiving": "store.snapshots-receiving-max",
-		"snapshots-sending":   "store.snapshots-sending-max",
-		"tick":                RoleStore.TickTunable(),
-	},
-}
+const (
+	// envPrefix starts the names of a node's environment variables.
+	envPrefix = "ORDEAL_"
+	// ignoreVariable lists the variables that [CheckEnvironment] must accept in addition.
+	ignoreVariable = envPrefix + "IGNORE"
+)
 
-// removedFlags lists the flags of earlier builds that no tunable has replaced.
-var removedFlags = []string{"check-config", "stop-within"}
+// foreignVariable matches the variables with envPrefix that a node may inherit, but that are meant
+// for other programs.
+var foreignVariable = regexp.MustCompile(
+	// Kubernetes and Docker set these for each service or link whose name starts with "ordeal".
+	`_(PORT|SERVICE|ENV)(_|$)|_NAME$|` +
+		// These belong to Ordeal's harness, tools and tests.
+		`_SETTING$|^ORDEAL_(BENCH_PROFILE|BIN|BLOCKS|BUG_POINTS|BUILT|CELL|COMMAND|ETCD|FAILPOINTS|FLAGS|JOB|` +
+		`PLANTED_MISTAKE|RELAYS_CTRL_C|(SAMPLE_)?REPORTS|SCREENSHOTS|SHARED_NETWORK|SIMULATED|TEST_\w+|WORKER)$`)
 
-// FlagAdvice returns the advice for a flag that earlier builds had for this role, or "".
-func (r Role) FlagAdvice(name string) string {
-	if tunable, found := replacedFlags[r][name]; found {
-		return fmt.Sprintf("use -%s %s=VALUE", setFlag, tunable)
+// CheckEnvironment returns an error for each variable that looks like that of a node's flag, but
+// that no node reads. environ has the form of [os.Environ]. The flags of both roles count, so that
+// stores and PD members can share an environment.
+func CheckEnvironment(environ []string) error {
+	var known, found []string
+	for _, role := range []Role{RoleStore, RolePD} {
+		fs := flag.NewFlagSet("", flag.ContinueOnError)
+		new(Settings).Register(fs, role)
+		fs.VisitAll(func(f *flag.Flag) { known = append(known, envName(f.Name)) })
 	}
-	return ""
+	for _, variable := range environ {
+		name, value, _ := strings.Cut(variable, "=")
+		if name == ignoreVariable {
+			known = append(known, strings.Fields(strings.ReplaceAll(value, ",", " "))...)
+		} else if strings.HasPrefix(name, envPrefix) && !foreignVariable.MatchString(name) {
+			found = append(found, name)
+		}
+	}
+	var errs []error
+	for _, name := range xslices.SortedSet(found) {
+		if !slices.Contains(known, name) {
+			errs = append(errs, fmt.Errorf("unknown environment variable %s: no flag of a node has this name; pass "+
+				"settings in %s, and list the variables of other programs in %s", name, envName(setFlag), ignoreVariable))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // envName returns the environment variable for a flag, such as ORDEAL_LOG_FORMAT for -log-format.
 func envName(flag string) string {
-	return "ORDEAL_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+	return envPrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
 // Load sets the flags of fs from the environment and from the TOML file of -config, and returns all
@@ -70,16 +78,6 @@ func (s *Settings) Load(fs *flag.FlagSet, env func(string) (string, bool)) error
 	l.loadEnvironment(env)
 	if s.Config != "" {
 		l.loadFile()
-	}
-	for _, name := range slices.Sorted(maps.Keys(replacedFlags[s.Role])) {
-		if _, found := env(envName(name)); found {
-			l.checkReplaced(name, envName(name))
-		}
-	}
-	for _, name := range removedFlags {
-		if _, found := env(envName(name)); found {
-			l.errorf("%s is no longer supported; unset it", envName(name))
-		}
 	}
 	return errors.Join(l.errs...)
 }
@@ -131,34 +129,18 @@ func (l *loader) loadFile() {
 		l.errs = append(l.errs, err)
 		return
 	}
-	var known, replaced []string
+	var known []string
 	l.flags.VisitAll(func(f *flag.Flag) {
 		if f.Name != configFlag && f.Name != printFlag {
 			known = append(known, f.Name)
 		}
 	})
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		switch {
-		case replacedFlags[l.Role][name] != "":
-			replaced = append(replaced, name)
-		case !slices.Contains(known, name):
+		if !slices.Contains(known, name) {
 			l.errorf("%s: unknown key %q %s", l.Config, name, phrase.Suggest(name, known))
-		default:
-			if err := l.setDefault(name, flagValue(values[name])); err != nil {
-				l.errorf("%s: %s: %w", l.Config, name, err)
-			}
+		} else if err := l.setDefault(name, flagValue(values[name])); err != nil {
+			l.errorf("%s: %s: %w", l.Config, name, err)
 		}
-	}
-	for _, name := range replaced { // all tunables are known by now
-		l.checkReplaced(name, l.Config+": "+name)
-	}
-}
-
-// checkReplaced records an error for one of the replacedFlags, which source has set. There is no
-// error if its tunable is set too, so that one configuration can suit both builds of an upgrade.
-func (l *loader) checkReplaced(name, source string) {
-	if _, found := l.Overrides[replacedFlags[l.Role][name]]; !found {
-		l.errorf("%s is no longer supported; %s", source, l.Role.FlagAdvice(name))
 	}
 }
 

@@ -137,18 +137,12 @@ func (o Overrides) addDefaults(text string) error {
 	return err
 }
 
-// ForRole returns the overrides that a node with the given role accepts. Every node accepts
-// retired settings, and warns about them.
+// ForRole returns the overrides that a node with the given role accepts.
 func (o Overrides) ForRole(role Role) Overrides {
 	accepted := Overrides{}
 	for _, t := range tunablesOf(&cluster.Config{}, role) {
 		if value, found := o[t.Name]; found {
 			accepted[t.Name] = value
-		}
-	}
-	for name, value := range o {
-		if setting.IsRetired(name) {
-			accepted[name] = value
 		}
 	}
 	return accepted

@@ -84,7 +84,6 @@ pd.id-batch = 1
 pd.regions-per-tick = 1
 pd.rules.location-labels = ["region", "zone"]
 "store.region-split-bytes" = "256MiB"
-store.region-merge-bytes = "1MiB" # retired
 `
 	env := map[string]string{"ORDEAL_SET": "pd.id-batch=2 pd.regions-per-tick=2"}
 	s, err := parseSettings(t, RolePD, file, env, "-set=pd.id-batch=3", "-set=pd.merging.region-bytes-max=100MiB")

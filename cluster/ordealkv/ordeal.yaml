@@ -8,9 +8,10 @@ start: >
   $BIN store -id=$ID -data=$DIR -insecure ${if $IS_TXN -api=txn}
   -listen=$HOST:7451 -advertise=$ADDR:7451 -clients=$HOST:7401 -advertise-clients=$ADDR:7401
   -pd=${pd $ADDR:7451} -pd-clients=${pd $ADDR:7401} -stores=${each $ID=$ADDR:7451}
-# An upgrade also starts older builds, which ignore the variables that they do not know, whereas they
-# would reject a flag. The oldest ones lack ORDEAL_SET, and read ORDEAL_TICK and ORDEAL_DOWN_AFTER.
+# An upgrade also starts older builds. The oldest ones lack ORDEAL_SET, and read ORDEAL_TICK and
+# ORDEAL_DOWN_AFTER, which this build must be told to ignore.
 env:
+  ORDEAL_IGNORE: ORDEAL_TICK
   # This gives an election timeout of 0.2 s to 0.4 s.
   ORDEAL_TICK: 20ms
   ORDEAL_SET: >
@@ -35,6 +36,7 @@ services:
       -listen=$HOST:7451 -advertise=$ADDR:7451 -clients=$HOST:7401 -advertise-clients=$ADDR:7401
       -pd=${pd $ADDR:7451} -pd-clients=${pd $ADDR:7401} -stores=${each $ID=$ADDR:7451}
     env:
+      ORDEAL_IGNORE: ORDEAL_TICK ORDEAL_DOWN_AFTER
       ORDEAL_TICK: 20ms
       # This is short enough for a store's replicas to be replaced within a run.
       ORDEAL_DOWN_AFTER: 10s

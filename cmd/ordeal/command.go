@@ -51,8 +51,6 @@ type subcommand struct {
 	shortFlags []string
 	// hiddenFlags names the flags that only contributors need, and that the help therefore omits.
 	hiddenFlags []string
-	// flagAdvice is cli.FlagList.Advice.
-	flagAdvice func(name string) string
 	// load takes the place of flags if they depend on the first argument or are costly to define.
 	// It returns the command that parses the remaining arguments. forHelp is set if it will not
 	// run.
@@ -99,7 +97,6 @@ func (c subcommand) build() *urfave.Command {
 // flags of list.FlagSet, so that run can explain why one that is not listed does not apply.
 func (c subcommand) bind(list cli.FlagList, run action) *urfave.Command {
 	list.Hidden = c.hiddenFlags
-	list.Advice = c.flagAdvice
 	p := &page{subcommand: c, list: list, helpFlags: flag.NewFlagSet("", flag.ContinueOnError)}
 	p.helpFlags.Bool("h", false, "")
 	p.helpFlags.Bool("help", false, "")

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// retired lists the settings that earlier builds had. PD's log and the operators' files may still
-// contain them, so they must not keep a node from starting. Their names must not be used again.
+// retired lists the settings that earlier builds had. PD's log may still contain them, so they must
+// not keep a node from starting. Their names must not be used again.
 var retired = []string{
 	"pd.scheduler-operators-per-tick",
 	"store.merge-rest-ticks", "store.region-merge-bytes", "store.region-merge-keys",

@@ -51,16 +51,12 @@ func (o Options) clusterSettings() setting.Values {
 // have one, it is that of the last start, because PD may not have stored the cluster's settings
 // yet.
 func (c *Cluster) firstReplicas() int64 {
-	var earlier struct {
-		Set daemon.Overrides
-		// Replicas is the key that earlier builds have written.
-		Replicas int64
-	}
+	var earlier struct{ Set daemon.Overrides }
 	// Errors are ignored: a new cluster has no such file, and the file is about to be replaced.
 	text, _ := os.ReadFile(filepath.Join(c.options.Dir, daemon.RolePD.NodeName(c.Topology.PD[0].ID)+".toml"))
 	_ = toml.Unmarshal(text, &earlier)
 	given, _ := strconv.ParseInt(cmp.Or(c.options.Overrides[setting.Replicas], earlier.Set[setting.Replicas]), 10, 64)
-	return cmp.Or(given, earlier.Replicas, nodeCount)
+	return cmp.Or(given, nodeCount)
 }
 
 // settings returns the content of the settings file of one node.

@@ -2,7 +2,6 @@ package local
 
 import (
 	"flag"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -45,9 +44,7 @@ func TestOverridesReplaceLocalDefaults(t *testing.T) {
 func TestRestartKeepsReplicas(t *testing.T) {
 	t.Parallel()
 	o := Options{Dir: t.TempDir()}
-	const earlierBuild = "replicas = 1\ntick = '50ms'\n"
-	require.NoError(t, os.WriteFile(filepath.Join(o.Dir, "pd1.toml"), []byte(earlierBuild), 0o644))
-	require.Equal(t, 1, firstMember(t, o).Replicas)
+	require.Equal(t, nodeCount, firstMember(t, o).Replicas)
 	require.Equal(t, 2, firstMember(t, Options{Dir: o.Dir, Overrides: daemon.Overrides{"pd.replicas": "2"}}).Replicas)
 	require.Equal(t, 2, firstMember(t, o).Replicas)
 }

@@ -35,8 +35,6 @@ type FlagList struct {
 	Short []string
 	// Hidden names those of them that no help shows, and that are never suggested.
 	Hidden []string
-	// Advice, if not nil, returns what to use in place of an unknown flag, or "".
-	Advice func(name string) string
 }
 
 // Names returns the accepted flags, in the order of the full help.
@@ -119,11 +117,6 @@ func (l FlagList) UsageError(err error) error {
 	name, isUnknown := strings.CutPrefix(err.Error(), undefinedFlag)
 	if !isUnknown {
 		return harness.Usagef("%w", errors.New(invalidValue.ReplaceAllString(err.Error(), "-$2=$1: ")))
-	}
-	if l.Advice != nil {
-		if advice := l.Advice(strings.TrimLeft(name, "-")); advice != "" {
-			return harness.Usagef("unknown flag %s; %s", name, advice)
-		}
 	}
 	valid := []string{"-h"}
 	for _, known := range l.Visible().Names() {
