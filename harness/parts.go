@@ -14,7 +14,8 @@ import (
 const unnamedCheck = "a check of the system"
 
 // expect declares the named parts of a phase, and the checks of the phase Stopped, as due. In an
-// unhealed run, it reports the steps that would follow the schedule as omitted.
+// unhealed run, it reports the steps that would follow the schedule as omitted. It does so for
+// retired steps in any run.
 func (p *player) expect(phase Phase) {
 	for _, part := range phase {
 		part.expect(p)
@@ -26,7 +27,10 @@ func (p *player) expect(phase Phase) {
 		p.verdict.expect(incidentsCheck)
 	}
 	for _, step := range p.record.steps {
-		if p.cfg.Unhealed && !step.Concurrent {
+		if step.isRetired {
+			p.verdict.endCheck(step.label, p.omitStep(step, "it no longer exists, so its checks did not run; "+
+				"remove its line"))
+		} else if p.cfg.Unhealed && !step.Concurrent {
 			p.verdict.endCheck(step.label, p.omitStep(step, "the run ends without healing"))
 		}
 	}

@@ -16,8 +16,10 @@ type StepRun struct {
 	// position is the step's position in the plan, counting from 1.
 	position int
 
-	// kind is the step's declaration.
+	// kind is the step's declaration, or zero if isRetired is set.
 	kind StepKind
+	// isRetired is set if the system no longer has the step.
+	isRetired bool
 	// label is the step's name among the due checks and the stages. It has a number if an earlier
 	// step has the same name.
 	label string
@@ -83,10 +85,15 @@ func StageOfLast(name string, steps []nemesis.Step) string {
 	return name
 }
 
-// newStepRuns returns the runs of steps that fit the kinds.
+// newStepRuns returns the runs of steps that checkPlan has accepted.
 func newStepRuns(steps []nemesis.Step, kinds []StepKind, log *actionLog) (runs []*StepRun) {
 	for i, step := range steps {
-		run := &StepRun{Step: step, position: i + 1, kind: kinds[kindIndex(step.Name, kinds)], log: log}
+		run := &StepRun{Step: step, position: i + 1, log: log}
+		if k := kindIndex(step.Name, kinds); k >= 0 {
+			run.kind = kinds[k]
+		} else {
+			run.isRetired = true
+		}
 		run.label = StageOfLast(step.Name, steps[:i+1])
 		runs = append(runs, run)
 	}

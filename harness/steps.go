@@ -9,6 +9,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"ordeal/harness/internal/retired"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -157,11 +158,15 @@ func kindIndex(name string, kinds []StepKind) int {
 	return slices.IndexFunc(kinds, func(k StepKind) bool { return k.Name == name })
 }
 
-// checkPlan returns an error if the steps of a plan do not fit the system's kinds.
+// checkPlan returns an error if the steps of a plan do not fit the system's kinds. It accepts
+// retired steps, which a run omits.
 func checkPlan(p nemesis.Plan, kinds []StepKind) error {
 	previous := -1 // the kind of the latest step that is not concurrent
 	for position, step := range p.Steps {
 		i := kindIndex(step.Name, kinds)
+		if i < 0 && retired.IsStep(step.Name) {
+			continue
+		}
 		if i < 0 {
 			valid := xslices.Map(kinds, func(k StepKind) string { return k.Name })
 			return fmt.Errorf("schedule: unknown step %q %s", step.Name, phrase.Suggest(step.Name, valid))

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/internal/retired"
 	"ordeal/harness/known"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
@@ -369,6 +370,9 @@ func (v *verification) answer() Answer {
 		a.Outcome = CannotTell
 		a.Reason = fmt.Sprintf("the failure did not recur, but a run had another: %s (%s)",
 			other.failure.Name, other.failure.Status)
+		if reason := v.whyUntestable(); reason != "" {
+			a.Reason = fmt.Sprintf("a run had another failure: %s (%s); %s", other.failure.Name, other.failure.Status, reason)
+		}
 		a.Run = other.run
 	case doubt != "":
 		a.Outcome = CannotTell
@@ -385,9 +389,36 @@ func (v *verification) answer() Answer {
 	return a
 }
 
+// hasRetiredCheck reports whether the check that has found the failure no longer exists.
+func (v *verification) hasRetiredCheck() bool {
+	return retired.IsCheck(v.Subject.Name, v.Check.Property)
+}
+
+// whyUntestable names the check and the steps of the case that no longer exist, and advises the
+// user. It returns "" if there are none.
+func (v *verification) whyUntestable() string {
+	var missing []string
+	for _, step := range v.Plan.Steps {
+		if retired.IsStep(step.Name) {
+			missing = append(missing, "the step "+step.Name)
+		}
+	}
+	if v.hasRetiredCheck() {
+		missing = append(missing, fmt.Sprintf("the check %q", v.Check.Property))
+	}
+	if len(missing) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Ordeal no longer has %s, so it cannot test this case; search again to see whether the bug "+
+		"shows in another way, and move the case's file out of your regression tests",
+		strings.Join(xslices.SortedSet(missing), " or "))
+}
+
 // doubt returns the first reason why runs without a failure do not show a fix, or "".
 func (v *verification) doubt() string {
 	switch passes, _ := v.evidence(); {
+	case v.whyUntestable() != "":
+		return v.whyUntestable()
 	case len(v.changes.Weakened) > 0:
 		return "the failure did not recur, but the test may have become weaker: " +
 			strings.Join(v.changes.Weakened, "; ")

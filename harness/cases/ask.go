@@ -67,6 +67,9 @@ func (t Tester) Ask(ctx context.Context, question Question) (Answer, error) {
 	phases := []func(context.Context) error{
 		k.attemptTimeline, k.checkSetup, k.attemptVariations, k.attemptEdits, k.searchAfresh,
 	}
+	if v.whyUntestable() != "" { // the recorded runs have shown whether another check finds the bug
+		phases = nil
+	}
 	for _, phase := range phases {
 		if err := cmp.Or(phase(ctx), ctx.Err()); err != nil {
 			return Answer{}, err
@@ -151,7 +154,7 @@ func (k *asker) repeatRecorded(ctx context.Context) error {
 			length := float64(planned) * k.Budget.Seconds() / s.Cost().Seconds()
 			v.affordable = time.Duration(min(length, float64(harness.DurationMax))).Round(time.Second)
 		}
-		if i == 0 && k.Announce != nil {
+		if i == 0 && k.Announce != nil && v.whyUntestable() == "" {
 			k.Announce(fmt.Sprintf("the original run, %s, %s", s.Title(), cmp.Or(flawOf(s), "passed")))
 		}
 		if r.isRepeatedBy(s) { // even if a rule now explains its failure
@@ -163,7 +166,7 @@ func (k *asker) repeatRecorded(ctx context.Context) error {
 
 // improveCase replaces the case with the result of Question.Improve.
 func (k *asker) improveCase() {
-	if k.Improve == nil || len(k.Changes.Weakened) > 0 {
+	if k.Improve == nil || len(k.Changes.Weakened) > 0 || k.v.hasRetiredCheck() {
 		return
 	}
 	if better, err := k.Improve(); err == nil {

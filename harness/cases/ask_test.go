@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/internal/retired"
 	"ordeal/harness/known"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -132,6 +133,30 @@ func TestFixedNeedsTheCheckAndAFreshSearch(t *testing.T) {
 		require.NoError(t, err, name)
 		require.Regexp(t, c.want, a.String(), name)
 	}
+}
+
+func TestRetiredStepOrCheckIsNeverFixed(t *testing.T) {
+	t.Parallel()
+	const title = "region measured wrongly"
+	ask := func(build auditedBuild, change func(*Case)) string {
+		c := auditedCase(t)
+		c.Subject.Name = retired.System
+		change(c)
+		a, err := testerOf(build).Ask(t.Context(), Question{Case: c})
+		require.NoError(t, err)
+		return a.String()
+	}
+	pass := func(*harness.Summary) {}
+	// The runs of some systems list only the checks that they have evaluated.
+	withCheck := func(c *Case) { c.Check = Check{Property: title} }
+	withStep := func(c *Case) { c.Plan.Steps = []nemesis.Step{{Name: "pd-real-members"}} }
+
+	require.Regexp(t, `^cannot tell: Ordeal no longer has the check "`+title, ask(pass, withCheck))
+	require.Regexp(t, "^cannot tell: Ordeal no longer has the step pd-real-members,", ask(pass, withStep))
+	require.Regexp(t, "^still fails", ask(lose, withStep))
+	require.Regexp(t, "^cannot tell: a run had another failure: gap.* no longer has the check",
+		ask(func(s *harness.Summary) { addFailure(s, "gap", known.StatusNew) }, withCheck))
+	require.Regexp(t, "^fixed", ask(pass, func(c *Case) { withCheck(c); c.Subject.Name = "mine" }))
 }
 
 func TestFreshSearchGrowsWithTheOriginalSearchAndItsBudget(t *testing.T) {

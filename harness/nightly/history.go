@@ -11,6 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/internal/retired"
 	"ordeal/harness/known"
 	"ordeal/harness/results"
 	"ordeal/harness/search"
@@ -18,8 +19,9 @@ import (
 
 // A finding is new in the nightly run in which it first occurs, and seen before in later ones. It
 // is marked fixed when its case no longer fails (verifyExamples), and closed when it has not occurred
-// for long enough (expireFindings). One replay that passes shows nothing, because any change of the
-// code can make a seed miss its bug. A fixed failure that occurs again is a regression.
+// for long enough (expireFindings) or its check no longer exists. One replay that passes shows
+// nothing, because any change of the code can make a seed miss its bug. A fixed failure that occurs
+// again is a regression.
 
 const (
 	// verifiedMax bounds the number of examples that are checked when a nightly run starts.
@@ -139,6 +141,11 @@ func (s *shard) applyAnswer(f *search.Finding, a cases.Answer) {
 		}
 		h.Confirmed = s.Latest().Number
 	case f.IsFixed():
+	case retired.IsCheck(s.c.Subject.Name, f.Name) && a.Run == nil:
+		// No later run can confirm the finding, or show that it is gone.
+		h.Fixed = fmt.Sprintf("Ordeal no longer has the check %q, so it cannot tell whether the bug remains", f.Name)
+		h.Unproven = true
+		s.c.Console.Line("warning: closed a finding without a fix: %s", h.Fixed)
 	case a.Outcome == cases.Fixed:
 		h.Fixed = a.Reason
 		h.Unproven = false

@@ -93,7 +93,8 @@ type History struct {
 	Gap int `json:"gap"`
 	// Fixed is the reason why the finding counts as fixed, or "" if it does not.
 	Fixed string `json:"fixed,omitempty"`
-	// Unproven is set if that reason is not the answer of a case, but a new rule or a long absence.
+	// Unproven is set if that reason is not the answer of a case, but a new rule, a long absence or
+	// the removal of a check.
 	Unproven bool `json:"unproven,omitempty"`
 	// Unsure is the reason why the latest nightly run could not tell whether the finding is fixed, or "".
 	Unsure string `json:"unsure,omitempty"`

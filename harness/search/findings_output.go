@@ -88,6 +88,9 @@ func (pr printer) printOverview(all Findings) (open Findings) {
 	}
 	if len(open) < len(findings) {
 		excused := "known, documented and fixed failures"
+		if slices.ContainsFunc(findings, func(f *Finding) bool { return f.Label() == labelClosed }) {
+			excused = "known, documented, closed and fixed failures"
+		}
 		if pr.BaseRevision != "" {
 			excused = "known and documented failures, and those that " + pr.BaseRevision + " has too,"
 		}

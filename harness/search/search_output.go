@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/internal/retired"
 	"ordeal/harness/known"
 	"ordeal/internal/phrase"
 )
@@ -113,6 +114,14 @@ func (s *search) notes() []string {
 			lines = append(lines, "known failure: "+name+": never matched")
 		} else {
 			lines = append(lines, "known failure: "+name+": "+phrase.Plural(s.matches[name], "run"))
+		}
+	}
+	for _, rule := range s.Known {
+		for _, name := range append([]string{rule.Pattern}, rule.Check...) {
+			if retired.IsCheck(s.Subject.Name, name) {
+				lines = append(lines, fmt.Sprintf("warning: Ordeal no longer has the check %q; remove it from the "+
+					"known failures", name))
+			}
 		}
 	}
 	return lines

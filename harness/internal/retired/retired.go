@@ -1,0 +1,47 @@
+// Package retired names the steps and checks that earlier builds had for the built-in store. Stored
+// plans, cases, runs and rules may still contain those names, and must load. What they name has not
+// run, and so has not passed.
+package retired
+
+import (
+	"slices"
+	"strings"
+)
+
+// System is the harness.Subject.Name of the built-in store. The checks of another system may have
+// the same titles.
+const System = "ordeal"
+
+// The store must not use these names again.
+var (
+	steps  = []string{"pd-real-members"}
+	checks = []string{
+		"background work off schedule",
+		"change not reported at once",
+		"health of a store misjudged",
+		"heartbeat differs from the truth",
+		"hot region handled wrongly",
+		"lagging follower is ignored",
+		"peer wakes or is woken wrongly",
+		"region measured wrongly",
+		"removal not passed on at once",
+		"request refused without cause",
+		"snapshot stream breaks its protocol",
+		"step of a merge omitted",
+
+		"call of PD has no prompt effect",
+		"PD does not recover in time",
+		"PD founds or upgrades a cluster wrongly",
+		"PD member runs on a wrong disk",
+		"PD omits work that is due",
+	}
+)
+
+// IsStep reports whether name is a step that no longer exists.
+func IsStep(name string) bool { return slices.Contains(steps, name) }
+
+// IsCheck reports whether name is the title of a check that the system no longer has. Like a rule
+// of known failures, it ignores case.
+func IsCheck(system, name string) bool {
+	return system == System && slices.ContainsFunc(checks, func(title string) bool { return strings.EqualFold(title, name) })
+}
