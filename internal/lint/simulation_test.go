@@ -1,6 +1,7 @@
 package lint_test
 
 import (
+	"cmp"
 	"go/ast"
 	"go/token"
 	"go/types"
@@ -12,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/testutil"
+	"ordeal/internal/xslices"
 )
 
 const knobsPackage = "cluster/simtest/internal/knobs"
@@ -68,6 +70,36 @@ func TestClustersUseNewNode(t *testing.T) {
 	// The last two run a single member among mocks.
 	require.ElementsMatch(t, []string{"cluster", "cluster/internal/apiclient", "cluster/internal/pdcheck"},
 		slices.Compact(callers))
+}
+
+// steppers lists the packages and files that may call an actor's Step. Any other would be a further
+// simulator, with a network, timers and faults of its own.
+var steppers = []string{
+	"world/sim", "world/real",
+	"cluster/internal/pdcheck/stepper.go", // mock stores reach states that no cluster does
+	"cluster/internal/sim/disk_copy.go",   // delivers one packet to a node on a copy of a disk
+}
+
+// TestOnlyWorldsStepActors exempts tests, and the Step of an actor that wraps another.
+func TestOnlyWorldsStepActors(t *testing.T) {
+	t.Parallel()
+	repo := loadTypes(t)
+	step, _, _ := types.LookupFieldOrMethod(repo.packages["world"].pkg.Scope().Lookup("Actor").Type(), false, nil, "Step")
+	callers := map[string]bool{}
+	for path, pkg := range repo.packages {
+		for _, file := range pkg.files {
+			ast.Inspect(file.syntax, func(node ast.Node) bool {
+				if name, ok := node.(*ast.Ident); ok && name.Name == "Step" {
+					if used := pkg.info.Uses[name]; used != nil && types.Identical(used.Type(), step.Type()) {
+						callers[cmp.Or(xslices.Find(steppers, func(s string) bool { return s == path }), file.path)] = true
+					}
+				}
+				function, ok := node.(*ast.FuncDecl)
+				return !ok || function.Name.Name != "Step"
+			})
+		}
+	}
+	require.ElementsMatch(t, steppers, slices.Collect(maps.Keys(callers)), "run actors on world/sim")
 }
 
 // nodeFields returns the fields of the configurations of nodes, with names such as "pd.Join".
