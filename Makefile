@@ -10,9 +10,10 @@ build:
 test:
 	go test ./...
 
-# Checks the rules of this repository and the links of the manual.
+# Runs staticcheck and vet, and checks the rules of this repository and the links of the manual.
 lint:
-	go vet ./...
+	go -C tools build -o ../out/bin/ ./analyze
+	out/bin/analyze ./...
 	go test ./internal/lint
 
 # Rewrites the generated parts of the manual, and the schema of ordeal.yaml.

@@ -9,6 +9,9 @@
 #
 # SEED is the first seed (default 1), and SEEDS the maximum number of seeds (2000). Exit codes: 0 if
 # all files are right, 1 if not, 2 for an unknown bug.
+#
+# With IN_TREE=false, the bugs are planted in the copy of the source that the executable embeds. That is
+# faster if the slow tests of cmd/ordeal have compiled that copy already.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bugs=cluster/simtest/bugs
@@ -16,6 +19,11 @@ bugs=cluster/simtest/bugs
 other_failures_max=50
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+
+# ordeal runs the executable, which plants bugs in the source tree that contains its working directory.
+ordeal() {
+	if ${IN_TREE:-true}; then "$work/ordeal" "$@"; else (cd "$work" && ./ordeal "$@"); fi
+}
 
 # field prints the values of a key in the file of the current bug.
 field() { sed -n "s/^$1: //p" "$bugs/$bug.txt"; }
@@ -30,9 +38,9 @@ search() {
 	: >"$work/failed"
 	while [[ -z $dir ]] && ((runs < seeds && others < other_failures_max)); do
 		code=0
-		"$work/ordeal" run -bug="$bug" -workload="$(field workload)" -nemesis="$(field nemesis)" -nodes=5 \
+		ordeal run -bug="$bug" -workload="$(field workload)" -nemesis="$(field nemesis)" -nodes=5 \
 			-replicas=3 -seed=$((first + runs)) -seeds=$((seeds - runs)) -until-fail -cases= -shrink=0 -keep=0 \
-			-out=out/bug-bench -json >"$work/runs" 2>"$work/progress" || code=$?
+			-out="$PWD/out/bug-bench" -json >"$work/runs" 2>"$work/progress" || code=$?
 		if ((code == 2)) || [[ ! -s $work/runs ]]; then
 			cat "$work/progress" >&2
 			exit 2
@@ -48,7 +56,7 @@ search() {
 		return 1
 	fi
 	code=0
-	"$work/ordeal" replay -json "$dir" >/dev/null 2>&1 || code=$?
+	ordeal replay -json "$dir" >/dev/null 2>&1 || code=$?
 	if ((code != 1)); then # 1 means that it failed again, with the same trace
 		echo "$bug: found in $runs runs, but the replay diverged: $dir"
 		return 1
@@ -73,7 +81,8 @@ for bug in "$@"; do
 		exit 2
 	fi
 done
-go build -o "$work/ordeal" ./cmd/ordeal
+go build -o out/bin/ordeal ./cmd/ordeal # which links nothing if the file is up to date
+cp out/bin/ordeal "$work"
 status=0
 for bug in "${@:-${all[@]}}"; do
 	if [[ -n $(field missed) ]]; then

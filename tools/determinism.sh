@@ -11,7 +11,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-go build -o "$work/ordeal" ./cmd/ordeal
+go build -o out/bin/ordeal ./cmd/ordeal # which links nothing if the file is up to date
+cp out/bin/ordeal "$work"
 
 # The settings vary garbage collection and the number of threads, which must not affect a run.
 first() { GOGC=400 GOMAXPROCS=1 "$work/ordeal" hashes "$@"; }
