@@ -63,10 +63,13 @@ func (c *entryCache) dropThrough(l *log, index uint64) {
 	c.entries = append([]*raftpb.Entry(nil), c.entries[index-first+1:]...)
 }
 
-// trim shrinks the cache to maxBytes once it exceeds twice that size, which amortizes the cost.
+// CacheGrowth is the multiple of Config.CacheBytes above which a cache is trimmed.
+const CacheGrowth = 2
+
+// trim shrinks the cache to maxBytes once it has grown by CacheGrowth, which amortizes the cost.
 // applied is the applied index.
 func (c *entryCache) trim(l *log, applied uint64) {
-	if c.bytes > 2*c.maxBytes {
+	if c.bytes > CacheGrowth*c.maxBytes {
 		c.release(l, applied, c.maxBytes)
 	}
 }

@@ -48,3 +48,28 @@ func TestRecoveryPreconditions(t *testing.T) {
 	expectObjection(t, checkRecoveryStep, "holds only", salvages(1, keyA), salvages(1, keyB), salvages(1, nil))
 	expectObjection(t, checkRecoveryStep, "peer was removed", salvages(2, keyB))
 }
+
+func TestRehearsals(t *testing.T) {
+	t.Parallel()
+	// rehearses applies a command without an effect on the descriptor, after changing a correct rehearsal.
+	rehearses := func(change func(*event.RecoveryRehearsed)) action {
+		return func(f fixture) {
+			desc := f.replica(1, leftID).region
+			e := event.RecoveryRehearsed{Store: 1, Projected: desc, HasEffect: true, Report: &ordealpb.ReplicaReport{
+				Region:    desc,
+				PeerId:    11,
+				Applied:   &ordealpb.LogPosition{Index: 6, Term: 6},
+				Unapplied: []*ordealpb.LogPosition{{Index: 7, Term: 6}},
+			}}
+			change(&e)
+			event.Publish(&f.RecoveryRehearsed, e)
+			applies(leftID, &ordealpb.CollectGarbageCommand{})(f)
+		}
+	}
+	expectObjection(t, nil, "", rehearses(func(*event.RecoveryRehearsed) {}))
+	expectObjection(t, checkRehearsal, "projected region is wrong",
+		rehearses(func(e *event.RecoveryRehearsed) { e.Projected = regionOf(leftID) }))
+	expectObjection(t, checkRehearsal, "frozen is true", rehearses(func(e *event.RecoveryRehearsed) { e.IsFrozen = true }))
+	expectObjection(t, checkRehearsal, "writes is false", rehearses(func(e *event.RecoveryRehearsed) { e.HasEffect = false }))
+	expectObjection(t, checkRehearsal, "merging", rehearses(func(e *event.RecoveryRehearsed) { e.Report.Merging = true }))
+}

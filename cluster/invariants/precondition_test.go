@@ -236,6 +236,15 @@ func TestMergeOutcomePreconditions(t *testing.T) {
 	queries := []*ordealpb.MergeQuery{{SourceId: leftID, CommitIndex: 7, FromPeer: peerOn(1, 11)}}
 	expectObjection(t, checkMergeMessage, "has all entries",
 		freezes, receives(&ordealpb.StorePacket{MergeQueries: queries}))
+	misstates := func(q *ordealpb.MergeQuery) action {
+		q.SourceId, q.Commit = leftID, &ordealpb.CommitMergeCommand{CommitIndex: 7}
+		return receives(&ordealpb.StorePacket{MergeQueries: []*ordealpb.MergeQuery{q}})
+	}
+	expectObjection(t, checkMergeMessage, "commit_index is 0, want 7", freezes, misstates(&ordealpb.MergeQuery{}))
+	expectObjection(t, checkMergeMessage, "source_version is 0, want 2",
+		freezes, misstates(&ordealpb.MergeQuery{CommitIndex: 7}))
+	expectObjection(t, checkMergeMessage, "target is wrong",
+		freezes, misstates(&ordealpb.MergeQuery{CommitIndex: 7, SourceVersion: 2}))
 	expectObjection(t, checkMergeMessage, "itself a query", func(f fixture) {
 		payload := wire.Marshal(&ordealpb.StorePacket{MergeQueries: queries})
 		in := world.Event{Kind: world.EventMessage, From: world.Addr{Node: 1}, Payload: payload}

@@ -77,6 +77,7 @@ func TestChecksOfReports(t *testing.T) {
 	}})
 	tune := func(k *knobs.Knobs) {
 		k.Store.TrafficInterval, k.Store.HibernateReportTicks, k.Traffic.Rate = time.Second, 20, 500
+		k.Store.MeasureSizes = true
 	}
 	runSabotages(t, scenario{duration: 5 * time.Second, regions: 1, tune: tune}, all)
 }

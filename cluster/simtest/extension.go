@@ -21,7 +21,7 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 	r.Handle = handle
 	transactions := r.Workload.Transactions
 	return harness.Extension{
-		Start: harness.Phase{unnamed(r.Reports.Watch), unnamed(r.bootstrap)},
+		Start: harness.Phase{unnamed(r.bootstrap)},
 		Load: harness.Phase{
 			unnamed(r.Rest.Watch),
 			unnamed(func() { checks.ObservePD(r.Run) }),

@@ -32,7 +32,7 @@ func runRealSizeStep(t *testing.T, tune func(*knobs.Knobs)) *testRun {
 func TestDefaultsMeetRealSizeBounds(t *testing.T) {
 	t.Parallel()
 	r := runRealSizeStep(t, nil)
-	require.False(t, r.HasViolation(), "%v", r.Observer.Invariants.Violations())
+	require.False(t, r.HasViolation(), "%v", r.Summary().Reasons)
 	for _, c := range []*state.Check{steps.CheckRegionSize, steps.CheckCatchesUp, steps.CheckFillsStore, steps.CheckMoveBytes} {
 		require.Positive(t, r.CheckCounts[c], c.Title)
 	}

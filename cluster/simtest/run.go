@@ -67,6 +67,7 @@ const snapshotRefusalsMax = 12
 // start bootstraps the cluster, under the faults of the plan's start.
 func (r *run) start() error {
 	defer r.Handle.EndStartFaults()
+	r.Reports.Watch()
 	return r.Cluster.Start()
 }
 

@@ -260,8 +260,7 @@ func (s *meter) onReady(p *peer, rd *raft.Ready) {
 	}
 	if len(rd.Committed) > 0 && !p.destroyed {
 		s.report(event.LimitApplyBytes, p, tallyOf(rd.Committed, size).beforeLast, int(s.cfg.Append.ApplyBytes))
-		// The cache is trimmed once it has doubled.
-		s.report(event.LimitLogCache, p, int(p.group.ReleasableBytes()), int(2*s.cfg.LogCacheBytes))
+		s.report(event.LimitLogCache, p, int(p.group.ReleasableBytes()), int(raft.CacheGrowth*s.cfg.LogCacheBytes))
 	}
 }
 
