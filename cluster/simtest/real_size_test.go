@@ -20,7 +20,7 @@ func runRealSizeStep(t *testing.T, tune func(*knobs.Knobs)) *testRun {
 		Duration: time.Second,
 		Stores:   3,
 		Replicas: 3,
-		Regions:  1,
+		Regions:  6,
 		Clients:  1,
 		Size:     knobs.SizeReal,
 	})

@@ -12,13 +12,20 @@ import (
 	"ordeal/world"
 )
 
-// Unbalanced describes two stores whose region weights differ by more than twice the heaviest
-// region plus tolerancePercent of the mean weight. It returns "" if there are none. Stores that are
+// How evenly PD balances is its policy, which scripts test. Two stores count as unbalanced only if
+// their weights differ by more than any sensible policy accepts: toleratedMoves times the heaviest
+// region, plus tolerancePercent of the mean weight.
+const (
+	toleratedMoves   = 5
+	tolerancePercent = 25
+)
+
+// Unbalanced describes two stores whose region weights differ too much, or returns "". Stores that are
 // being removed are ignored. If labels is not empty, a pair counts only if a peer could move
 // between the two stores without reducing its region's isolation.
-func Unbalanced(m *pd.Member, tolerancePercent int64, labels []string) string {
+func Unbalanced(m *pd.Member, labels []string) string {
 	stores := activeStores(m)
-	allowed := allowedDifference(m, stores, tolerancePercent)
+	allowed := allowedDifference(m, stores)
 	for _, hi := range stores {
 		for _, lo := range stores {
 			if hi.Counts.Weight-lo.Counts.Weight > allowed && canMovePeer(m, stores, &hi, &lo, labels) {
@@ -31,24 +38,24 @@ func Unbalanced(m *pd.Member, tolerancePercent int64, labels []string) string {
 
 // IsUnderfilled reports whether PD does not know a store yet, or whether that store is the lighter
 // one of a pair that Unbalanced would describe, without labels.
-func IsUnderfilled(m *pd.Member, store world.NodeID, tolerancePercent int64) bool {
+func IsUnderfilled(m *pd.Member, store world.NodeID) bool {
 	stores := activeStores(m)
 	lo := storeInfo(stores, uint64(store))
-	allowed := allowedDifference(m, stores, tolerancePercent)
+	allowed := allowedDifference(m, stores)
 	return lo.Meta == nil || slices.ContainsFunc(stores, func(hi core.StoreInfo) bool {
 		return hi.Counts.Weight-lo.Counts.Weight > allowed && canMovePeer(m, stores, &hi, lo, nil)
 	})
 }
 
 // allowedDifference returns the difference in weight up to which two of the stores are balanced.
-func allowedDifference(m *pd.Member, stores []core.StoreInfo, tolerancePercent int64) int64 {
+func allowedDifference(m *pd.Member, stores []core.StoreInfo) int64 {
 	heaviest := int64(1)
 	for _, r := range m.Regions() {
 		heaviest = max(heaviest, core.Weight(r.ApproximateSize))
 	}
 	sum := xslices.Sum(stores, func(s core.StoreInfo) int64 { return s.Counts.Weight })
 	mean := sum / int64(max(len(stores), 1))
-	return 2*heaviest + mean*tolerancePercent/100
+	return toleratedMoves*heaviest + mean*tolerancePercent/100
 }
 
 // PoorlyIsolated describes a region with a peer that would be better isolated on another store,

@@ -50,9 +50,6 @@ const (
 	idleFor = 3 * time.Second
 	// idleMax bounds the wait for such a period, excluding the time for snapshots.
 	idleMax = 180 * time.Second
-	// BalanceTolerancePercent is the allowed difference between stores, as a percentage of the
-	// mean, in addition to the effect of one move.
-	BalanceTolerancePercent = 10
 )
 
 // Quiescence checks that a healed cluster comes to rest: that repairs, removals, splits, merges and
@@ -230,7 +227,7 @@ func (q *Quiescence) remainingPDWork(m *pd.Member) phrase.Text {
 	if why := clustersim.PoorlyIsolated(m, labels); why != "" {
 		return phrase.Format("%s", why)
 	}
-	if uneven := clustersim.Unbalanced(m, BalanceTolerancePercent, labels); uneven != "" {
+	if uneven := clustersim.Unbalanced(m, labels); uneven != "" {
 		return phrase.Format("stores are unbalanced: %s", uneven)
 	}
 	return phrase.Text{}

@@ -333,7 +333,7 @@ func (rs *RealSizeStep) describeUnfilled(store world.NodeID) string {
 			}
 		}
 	}
-	if clustersim.IsUnderfilled(rs.Cluster.PD(), store, checks.BalanceTolerancePercent) {
+	if clustersim.IsUnderfilled(rs.Cluster.PD(), store) {
 		return fmt.Sprintf("it has %d of the cluster's %d replicas", voters, all)
 	}
 	return ""
