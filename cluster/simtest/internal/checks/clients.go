@@ -101,7 +101,7 @@ var checkAddresses = state.NewCheck("client keeps an outdated address",
 
 // outdatedCallsMax is the number of calls that a client may send to a former address of a store
 // without trying to look the store up. It is far more than a client needs to notice.
-const outdatedCallsMax = 64
+const outdatedCallsMax = 32
 
 // CheckOutdatedCalls is called after each call of a client to a store's former address. calls
 // counts them since the client last tried to look the store up. Only the first violation is

@@ -47,7 +47,7 @@ func (k *Knobs) LivenessLimits() invariants.Limits {
 	limits := invariants.Limits{
 		Election: k.Elections(1),
 		Isolated: uint64(isolatedMax * s.ElectionTicks),
-		WakeUp:   k.WakeUpMax() + k.Elections(noticeMax),
+		WakeUp:   k.WakeUpMax() + k.Elections(1), // hibernation may delay a failover, but not by much
 		Late:     k.Late,
 	}
 	// The first tick of a promise may follow at once, and the others come from the fastest clock.
