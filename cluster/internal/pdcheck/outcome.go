@@ -87,10 +87,11 @@ func (l *leader) roomyStores() []uint64 {
 	return xslices.Select(l.view, isRoomy, func(s core.StoreInfo) uint64 { return s.ID() })
 }
 
-// missingRepair describes a defect of r, or returns "". A region without a healthy quorum, or in a
-// cluster with too few roomy stores, may keep its defects.
+// missingRepair describes a defect of r, or returns "". A region without a live leader and a healthy
+// quorum, or in a cluster with too few roomy stores, may keep its defects.
 func (l *leader) missingRepair(r *regionState, roomy []uint64) string {
-	if l.tolerance(r, r.GetPeers()) < 0 || len(roomy) < l.cfg.Replicas {
+	hasLeader := l.info(r.heartbeat.GetLeader().GetStoreId()).Alive
+	if !hasLeader || l.tolerance(r, r.GetPeers()) < 0 || len(roomy) < l.cfg.Replicas {
 		return ""
 	}
 	for _, p := range r.GetPeers() {
