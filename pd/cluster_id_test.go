@@ -1,6 +1,7 @@
 package pd
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -65,6 +66,8 @@ func TestNoBootstrapWhileAnotherClusterCalls(t *testing.T) {
 	h.send(4, putStore(4))
 	h.send(4, bootstrap(4))
 	require.False(t, isCreated())
+	isRedirection := func(r *ordealpb.PDResponse) bool { return r.GetNotLeader() != nil }
+	require.True(t, slices.ContainsFunc(h.messages[storeAddr(4)], isRedirection), "after an error, it would give up")
 
 	other = 7
 	h.advance(2 * time.Minute)

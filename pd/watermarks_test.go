@@ -2,6 +2,7 @@ package pd
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -32,5 +33,20 @@ func TestRemovedStoresMakeRoomForWatermarks(t *testing.T) {
 	require.Zero(t, r.watermarks.Of(removedNode))
 	for _, node := range []world.NodeID{down, member, newest} {
 		require.EqualValues(t, 7, r.watermarks.Of(node), "node %d", node)
+	}
+}
+
+func TestMembersLearnEachOthersWatermarks(t *testing.T) {
+	t.Parallel()
+	g := newPDGroup(t, 3, func(c *Config) { c.Versions.Oldest = c.Versions.Newest })
+	defer g.close()
+	g.mustCall(allocID(1))
+	g.runFor(10 * time.Second)
+	for i, m := range g.members {
+		other := memberAddr((i + 1) % len(g.members)).Node
+		require.NotZero(t, m.rep.watermarks.Durable())
+		if m.rep.group.IsLeader() {
+			require.NotZero(t, m.rep.watermarks.Of(other))
+		}
 	}
 }
