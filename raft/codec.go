@@ -112,6 +112,11 @@ func appendOptionalBytes(b []byte, tag codec.Tag, v []byte) []byte {
 // DecodeMessage returns the message that data encodes, or an error if data is malformed. The
 // message does not refer to data.
 func DecodeMessage(data []byte) (*Message, error) {
+	if len(data) > entriesMax {
+		if err := wire.CheckElements(data, &Message{}, entriesMax); err != nil {
+			return nil, err
+		}
+	}
 	if m := decodeCommonMessage(data); m != nil {
 		return m, nil
 	}
@@ -212,3 +217,6 @@ func readInto(d *codec.Decoder, v *uint64) *uint64 {
 	*v = d.Number()
 	return v
 }
+
+// entriesMax limits the entries of a message. The smallest has a term, an index, a tag and a length.
+const entriesMax = messageBytesMax / 4

@@ -116,6 +116,8 @@ func (r *batchReader) serveMessage(ctx context.Context, size int) error {
 	return r.startAll(ctx, encoded)
 }
 
+var errTooManyCalls = status.Errorf(codes.ResourceExhausted, "batch exceeds %d calls; divide it", batchCallsMax)
+
 // readLong reads a message, and starts its large writes as they arrive. It returns the message with
 // empty calls in their positions, for which it resizes memory.
 //
@@ -124,7 +126,11 @@ func (r *batchReader) serveMessage(ctx context.Context, size int) error {
 func (r *batchReader) readLong(ctx context.Context, memory *claim) (kept []byte, err error) {
 	r.early = map[int]*batchedCall{}
 	in := bufio.NewReaderSize(r.stream, readAheadBytes)
-	for position := 0; in.Buffered()+r.stream.unread > 0; {
+	for position, fields := 0, 0; in.Buffered()+r.stream.unread > 0; fields++ {
+		// A call has at most one further field, for its ID.
+		if position > batchCallsMax || fields > 2*batchCallsMax {
+			return nil, errTooManyCalls
+		}
 		left := in.Buffered() + r.stream.unread
 		prefix, err := in.Peek(min(left, fieldPrefixBytesMax))
 		if err != nil {
@@ -235,7 +241,15 @@ func (r *batchReader) startAll(ctx context.Context, message []byte) error {
 // start decodes and starts an admitted call. It skips the call if the stream is ending.
 func (r *batchReader) start(c *batchedCall, encoded []byte) error {
 	req := &tikvpb.BatchCommandsRequest_Request{}
-	if err := wire.Unmarshal(encoded, req); err != nil {
+	if refusal := r.refuseUndecoded(c.memory, encoded); refusal != nil {
+		if r.responses.begin() {
+			r.responses.setResponse(c, refusal)
+		} else {
+			c.memory.release()
+		}
+		return nil
+	}
+	if err := wire.UnmarshalLimited(encoded, req, wire.CallElementsMax); err != nil { // it may have two kinds
 		c.memory.release()
 		return malformed(err)
 	}
@@ -249,6 +263,32 @@ func (r *batchReader) start(c *batchedCall, encoded []byte) error {
 	}
 	r.store.StartBatched(c.memory, req, r.starter, func(resp proto.Message) { r.responses.setResponse(c, resp) })
 	return nil
+}
+
+// refuseUndecoded returns the response to a large call that has too many elements or needs a higher role,
+// and nil for any other.
+func (r *batchReader) refuseUndecoded(ctx context.Context, encoded []byte) proto.Message {
+	if len(encoded) <= streamWindowBytes {
+		return nil
+	}
+	req := &tikvpb.BatchCommandsRequest_Request{}
+	number, _, _ := protowire.ConsumeTag(encoded)
+	kind := req.ProtoReflect().Descriptor().Fields().ByNumber(number)
+	if kind == nil || kind.Message() == nil {
+		return nil
+	}
+	call, isCall := req.ProtoReflect().NewField(kind).Message().Interface().(wire.Call)
+	if !isCall {
+		return nil
+	}
+	err := authorize(ctx, requiredRole(call))
+	if err == nil {
+		err = wire.CheckElements(encoded, req, wire.CallElementsMax)
+	}
+	if err == nil {
+		return nil
+	}
+	return wire.Reject(call, nil, status.Convert(err).Message())
 }
 
 // appendRequestIDs appends the IDs in an encoded message to an empty slice. It returns an error
@@ -270,7 +310,7 @@ func appendRequestIDs(ids []uint64, message []byte) ([]uint64, error) {
 				return nil, malformed(protowire.ParseError(n))
 			}
 			if len(ids) == batchCallsMax {
-				return nil, status.Errorf(codes.ResourceExhausted, "batch exceeds %d calls; divide it", batchCallsMax)
+				return nil, errTooManyCalls
 			}
 			ids = append(ids, id)
 			value = value[n:]

@@ -15,10 +15,10 @@ import (
 // PD: the member list, the transaction safe point, and stored settings, which are always empty
 // here.
 func (svc *pdService) registerEtcd(r grpc.ServiceRegistrar) {
-	registerService(r, "etcdserverpb.Cluster", []grpc.MethodDesc{unary("MemberList", requireReadRole(svc.memberList))})
+	registerService(r, "etcdserverpb.Cluster", []grpc.MethodDesc{unary("MemberList", svc.memberList)})
 	registerService(r, "etcdserverpb.KV", []grpc.MethodDesc{unary("Range", svc.etcdRange), unary("Put", svc.etcdPut)})
 	registerService(r, "meta_storagepb.MetaStorage", []grpc.MethodDesc{
-		unary("Get", requireReadRole(svc.metaStorageGet)),
+		unary("Get", svc.metaStorageGet),
 	})
 }
 

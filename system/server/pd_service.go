@@ -30,24 +30,24 @@ type pdService struct {
 
 func newPDService(cfg Config) *pdService { return &pdService{cfg: cfg, pd: newPDClient(cfg)} }
 
-// register registers pdpb.PD and the etcd services. A handler without requireReadRole checks the
-// caller's role itself.
+// register registers pdpb.PD and the etcd services. A handler that needs more than the read role checks
+// that itself.
 func (svc *pdService) register(r grpc.ServiceRegistrar) {
 	tso := forwardingHandler[*pdpb.TsoRequest, *pdpb.TsoResponse](svc)
 	methods := []grpc.MethodDesc{
-		unary("GetMembers", requireReadRole(svc.getMembers)),
+		unary("GetMembers", svc.getMembers),
 		unary("IsBootstrapped",
-			requireReadRole(forwardingHandler[*pdpb.IsBootstrappedRequest, *pdpb.IsBootstrappedResponse](svc))),
-		unary("AllocID", requireReadRole(forwardingHandler[*pdpb.AllocIDRequest, *pdpb.AllocIDResponse](svc))),
-		unary("GetStore", requireReadRole(svc.getStore)),
-		unary("GetAllStores", requireReadRole(svc.getAllStores)),
-		unary("GetRegion", requireReadRole(svc.getRegion)),
-		unary("GetPrevRegion", requireReadRole(svc.getPrevRegion)),
-		unary("GetRegionByID", requireReadRole(svc.getRegionByID)),
-		unary("ScanRegions", requireReadRole(svc.scanRegions)),
+			forwardingHandler[*pdpb.IsBootstrappedRequest, *pdpb.IsBootstrappedResponse](svc)),
+		unary("AllocID", forwardingHandler[*pdpb.AllocIDRequest, *pdpb.AllocIDResponse](svc)),
+		unary("GetStore", svc.getStore),
+		unary("GetAllStores", svc.getAllStores),
+		unary("GetRegion", svc.getRegion),
+		unary("GetPrevRegion", svc.getPrevRegion),
+		unary("GetRegionByID", svc.getRegionByID),
+		unary("ScanRegions", svc.scanRegions),
 		unary("SplitRegions", svc.splitRegions),
 		unary("ScatterRegion", svc.scatterRegion),
-		unary("GetOperator", requireReadRole(svc.getOperator)),
+		unary("GetOperator", svc.getOperator),
 		unary("GetGCState", svc.getGCState),
 		unary("AdvanceTxnSafePoint", svc.advanceTxnSafePoint),
 		unary("UpdateGCSafePoint", svc.updateGCSafePoint),

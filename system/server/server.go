@@ -38,8 +38,10 @@ const (
 	// callWorkers is the number of goroutines that are reused across calls to keep their grown
 	// stacks. Further calls each get a new goroutine.
 	callWorkers = 128
-	// messageBytesMax is the maximum size of a request. See also batchMessageBytesMax.
+	// messageBytesMax is the maximum size of a request to a store. See also batchMessageBytesMax.
 	messageBytesMax = 64 << 20
+	// pdMessageBytesMax is that of a request to PD, which carries no values and has no budget.
+	pdMessageBytesMax = 1 << 20
 	// headerBytesMax is the maximum size of the headers of a call or HTTP request.
 	headerBytesMax = 16 << 10
 	// protocolDetectTimeout is how long a new connection may take to identify its protocol.
@@ -135,7 +137,7 @@ func New(cfg Config) (*Server, error) {
 		creds = handshakeDoneCreds{TransportCredentials: creds}
 	}
 	// A store reads its calls itself, so gRPC's limit applies only to its health checks.
-	receivedBytesMax := messageBytesMax
+	receivedBytesMax := pdMessageBytesMax
 	if cfg.IsStore {
 		receivedBytesMax = streamWindowBytes
 	}

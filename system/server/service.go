@@ -10,27 +10,21 @@ import (
 	"ordeal/internal/secure"
 )
 
-// unary describes a unary gRPC method. The server has no interceptors, so the handler ignores them.
+// unary describes a unary gRPC method, which requires at least the read role. The server has no
+// interceptors, so the handler ignores them.
 func unary[Q, R any](name string, serve func(context.Context, *Q) (R, error)) grpc.MethodDesc {
 	return grpc.MethodDesc{
 		MethodName: name,
 		Handler: func(_ any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
+			if err := authorize(ctx, secure.Read); err != nil {
+				return nil, err
+			}
 			req := new(Q)
 			if err := decode(req); err != nil {
 				return nil, err
 			}
 			return serve(ctx, req)
 		},
-	}
-}
-
-// requireReadRole wraps a handler so that it requires the read role.
-func requireReadRole[Q, R any](serve func(context.Context, *Q) (R, error)) func(context.Context, *Q) (R, error) {
-	return func(ctx context.Context, req *Q) (none R, err error) {
-		if err := authorize(ctx, secure.Read); err != nil {
-			return none, err
-		}
-		return serve(ctx, req)
 	}
 }
 

@@ -10,6 +10,9 @@ import (
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/wire"
 )
 
 const (
@@ -140,7 +143,7 @@ func (*outgoing) Get(n int) *[]byte { return new(make([]byte, n)) }
 // Put implements mem.BufferPool. gRPC calls it after sending or dropping the message.
 func (m *outgoing) Put(*[]byte) { m.transfers.end(&m.transfer) }
 
-// codec extends gRPC's protobuf codec to outgoing messages.
+// codec extends gRPC's protobuf codec to outgoing messages, and limits the elements of incoming ones.
 type codec struct{ encoding.CodecV2 }
 
 // Marshal implements encoding.CodecV2.
@@ -149,4 +152,9 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 		return mem.BufferSlice{mem.NewBuffer(&m.encoded, m)}, nil
 	}
 	return c.CodecV2.Marshal(v)
+}
+
+// Unmarshal implements encoding.CodecV2.
+func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
+	return wire.UnmarshalLimited(data.Materialize(), v.(proto.Message), wire.CallElementsMax)
 }
