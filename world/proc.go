@@ -35,6 +35,12 @@ type Proc interface {
 	Call(to Addr, request []byte, timeout time.Duration) ([]byte, error)
 }
 
+// Forker is a Proc that can wait for several things at once.
+type Forker interface {
+	// Fork calls f with each number below n, each in a proc of its own, and blocks until all have returned.
+	Fork(n int, f func(i int, p Proc))
+}
+
 // World runs nodes and procs. world/sim and world/real implement it.
 type World interface {
 	// AddNode boots a node and makes its address reachable.

@@ -133,6 +133,19 @@ func (p *proc) Call(to world.Addr, request []byte, timeout time.Duration) ([]byt
 	}
 }
 
+// Fork implements world.Forker.
+func (p *proc) Fork(n int, f func(i int, p world.Proc)) {
+	var wg sync.WaitGroup
+	for i := range n {
+		child := *p
+		child.rand = newRand(p.rand.Uint64(), p.node, 0, 0)
+		child.local = &call{done: make(chan callResult, 1)}
+		wg.Go(func() { f(i, &child) })
+	}
+	wg.Wait()
+	p.exitIfShutDown()
+}
+
 // exitIfShutDown exits the proc's goroutine if the world is shut down.
 func (p *proc) exitIfShutDown() {
 	if p.w.procs.ctx.Err() != nil {

@@ -20,8 +20,29 @@ func (w *World) JumpClock(id world.NodeID, delta time.Duration) error {
 		return fmt.Errorf("jump clock of node %d by %v: clocks cannot go back", id, delta)
 	}
 	n.clock.offset += delta
+	n.clock.stoppedAt = n.clock.stoppedAt.Add(delta)
 	w.tracer.add(TraceEvent{Time: w.now, Kind: KindClock, Node: id, Ref: uint64(delta)})
 	return nil
+}
+
+// StopClock stops the clock of a paused node until the pause ends, as the suspension of its machine does.
+// A timer that is due by then fires at once. StopClock does nothing if the node is not paused.
+func (w *World) StopClock(id world.NodeID) {
+	w.mustNotStep("StopClock")
+	if n := w.node(id); n.paused && !n.clock.isStopped {
+		n.clock.isStopped = true
+		n.clock.stoppedAt = n.clock.read(w.now)
+		w.tracer.add(TraceEvent{Time: w.now, Kind: KindClock, Node: id})
+	}
+}
+
+// endPause marks a node as running, and lets a stopped clock continue from its last reading.
+func (n *node) endPause(now world.Time) {
+	n.paused = false
+	if n.clock.isStopped {
+		n.clock.isStopped = false
+		n.clock.offset += n.clock.stoppedAt.Sub(n.clock.read(now))
+	}
 }
 
 // ClockAhead returns how far a node's clock is ahead of the world's.
@@ -59,6 +80,9 @@ type nodeClock struct {
 	offset time.Duration
 	// driftPPM is the clock's drift relative to the world's clock, in parts per million.
 	driftPPM int64
+	// isStopped is set from StopClock until the end of the pause. stoppedAt is the reading meanwhile.
+	isStopped bool
+	stoppedAt world.Time
 }
 
 // newNodeClock returns a random clock that runs up to drift faster than the world's. Most clocks

@@ -101,7 +101,7 @@ func (w *World) crash(n *node) (lost uint64) {
 // received are reset. Messages already in flight are still delivered.
 func (w *World) endIncarnation(n *node, lost uint64, torn bool) {
 	n.up = false
-	n.paused = false
+	n.endPause(w.now)
 	n.actors = nil
 	n.deferred = nil
 	n.tasks.due = nil

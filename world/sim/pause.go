@@ -44,7 +44,7 @@ func (w *World) Resume(id world.NodeID) (waiting uint64) {
 	if !n.paused {
 		return 0
 	}
-	n.paused = false
+	n.endPause(w.now)
 	// The effects of stalled turns precede those of any new turn.
 	for _, apply := range n.deferred {
 		apply()

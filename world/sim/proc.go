@@ -210,6 +210,11 @@ func (w *World) Wake(parked world.Proc) {
 	}
 }
 
+// Fork implements world.Forker.
+func (p *proc) Fork(n int, f func(i int, p world.Proc)) {
+	p.w.Parallel(n, func(i int) { f(i, p) })
+}
+
 // Parallel calls f with each number below n, in new procs on the node of the running proc, and blocks until
 // all calls have returned. They may use that proc as if it were their own.
 func (w *World) Parallel(n int, f func(i int)) {
