@@ -118,10 +118,10 @@ var errTooLarge = errors.New("file too large to keep")
 // copySparsely writes a file with holes in the place of blocks of zeros, and returns the size of
 // its other blocks. If that would exceed limit, it returns 0 and errTooLarge.
 func copySparsely(path string, content io.Reader, limit int) (used int, err error) {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil { // files may hold secrets
 		return 0, err
 	}
-	f, err := os.Create(path)
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return 0, err
 	}

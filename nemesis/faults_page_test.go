@@ -82,7 +82,7 @@ func serverNeeds() map[string]string {
 		needs[c.String()] = always
 	}
 	for _, c := range []requirement{
-		needClocks, needHeldMessages, needDecommissions, needHealth,
+		needClocks, needStoppedClocks, needHeldMessages, needDecommissions, needHealth,
 		needDiskDamage, needPDFaults, needPDOperators, needOtherClusters, needClientCalls, needDisasters,
 		needDelayPatterns,
 		needHeldWork, needWorkCosts,

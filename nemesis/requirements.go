@@ -48,6 +48,7 @@ var (
 	needDelayPatterns = traitRequirement("patterns of disk delays",
 		func(t target.Traits) bool { return t.DelayPatterns })
 	needClocks        = requirementOf[target.Simulator]("clock rate changes")
+	needStoppedClocks = requirementOf[target.StoppedClocks]("clocks that stop")
 	needFailpoints    = requirementOf[target.FailpointControl]("failpoints")
 	needStates        = requirementOf[target.StateWatch]("state-triggered faults")
 	needHeldMessages  = requirementOf[target.Internals]("holding individual messages")

@@ -362,7 +362,7 @@ func TestConfig(t *testing.T) {
 		change func(*Config)
 		want   string
 	}{
-		{change: func(c *Config) { c.Replicas = 9 }, want: "Replicas must be between 1 and 8"},
+		{change: func(c *Config) { c.Replicas = 9 }, want: "Replicas must be 1 to 7"},
 		{
 			change: func(c *Config) { c.StoreDownAfter = time.Second },
 			want:   "StoreDownAfter must be at least StoreDisconnectAfter",

@@ -113,7 +113,8 @@ func (s Settings) validate() error {
 			err = fmt.Errorf("%s must be %s", name, want)
 		}
 	}
-	check("Replicas", s.Replicas > 0 && s.Replicas < peersMax, fmt.Sprintf("between 1 and %d", peersMax-1))
+	// Earlier builds accepted one more than ReplicasMax, which a cluster may keep.
+	check("Replicas", s.Replicas > 0 && s.Replicas < peersMax, fmt.Sprintf("1 to %d", ReplicasMax))
 	check("StoreDisconnectAfter", s.StoreDisconnectAfter > 0, "positive")
 	check("StoreDownAfter", s.StoreDownAfter >= s.StoreDisconnectAfter, "at least StoreDisconnectAfter")
 	check("OperatorTimeout", s.OperatorTimeout > 0, "positive")

@@ -41,6 +41,9 @@ type Config struct {
 	Reached func(state string)
 	// Accepted, if not nil, is called with each proposal that the group accepts.
 	Accepted func(e *Entry)
+	// Diverged, if not nil, is called if a leader's log contradicts a committed entry. The owner must
+	// then stop using the group. Without it, the group does not compare entries.
+	Diverged func(leader uint64, evidence error)
 	// HoldsApply, if not nil, is called with the number of committed entries that are ready to be
 	// applied. Ready does not return them while it returns true. It is meant for fault injection.
 	HoldsApply func(entries int) bool

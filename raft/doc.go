@@ -47,7 +47,7 @@
 //
 // Raft is unsafe if a disk loses what it has synced. A peer that notices such a loss panics with
 // [ErrEntriesLost]. Package watermark detects further cases, such as a disk that was restored from
-// a backup.
+// a backup. A loss that goes unnoticed makes logs differ, which [Config.Diverged] reports.
 //
 // # Reads
 //

@@ -237,6 +237,10 @@ func (s *script) start(m *member) {
 		Truncated:      m.truncated,
 		Snapshot:       func() []byte { return []byte(strings.Join(m.data, " ")) },
 		HoldsApply:     func(int) bool { return m.held },
+		Diverged: func(leader uint64, evidence error) {
+			s.printf("%d has diverged from %d: %v", m.id, leader, evidence)
+			s.isolated[m.id] = true
+		},
 	}, m.eng)
 	if err != nil {
 		panic(err)

@@ -100,3 +100,14 @@ func (c *StatusClient) OverriddenSettings(ctx context.Context, nodes Topology, i
 	}
 	return notes
 }
+
+// CheckWithStores returns an error for each reachable store whose own settings do not work with the given
+// ones of the cluster.
+func (c *StatusClient) CheckWithStores(ctx context.Context, stores []NodeAddrs, shared setting.Values) (errs []error) {
+	for i, own := range fetchFromEach[setting.Values](ctx, c, stores, tunablesPath+"?"+ownParameter) {
+		if err := CheckTogether(own, shared); own != nil && err != nil {
+			errs = append(errs, fmt.Errorf("the settings do not suit store %d: %w", stores[i].ID, err))
+		}
+	}
+	return errs
+}

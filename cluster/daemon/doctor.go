@@ -52,7 +52,7 @@ func (c *StatusClient) Diagnose(
 		seen.readErrors = replicas.readRegions(v.Regions, probe)
 	}
 	seen.brokenKeys = c.brokenKeys(ctx, reachable)
-	return diagnose(v, seen), v
+	return append(c.divergedReplicas(ctx, reachable), diagnose(v, seen)...), v
 }
 
 // preferOwnCluster returns a view of nodes.Cluster if any member has one, and otherwise v. A member
@@ -317,4 +317,25 @@ func adviseRemoval(stores []uint64) string {
 func formatIDs(ids []uint64) string {
 	sorted := slices.Sorted(slices.Values(ids))
 	return xslices.Join(sorted, " ", func(id uint64) string { return fmt.Sprint(id) })
+}
+
+// StoreConditions returns a word for each store in v that is not healthy: down, disconnected (from PD),
+// full or low-space. It asks the stores, since PD notices a failure only after seconds.
+func (c *StatusClient) StoreConditions(ctx context.Context, v *View) map[uint64]string {
+	stores := xslices.Map(v.Stores, func(s StoreView) NodeAddrs { return NodeAddrs{ID: s.ID, Clients: s.Clients} })
+	down := c.checkNodes(ctx, Topology{Stores: stores}).downStores
+	conditions := map[uint64]string{}
+	for _, s := range v.Stores {
+		switch {
+		case slices.Contains(down, s.ID):
+			conditions[s.ID] = "down"
+		case !s.Alive:
+			conditions[s.ID] = "disconnected"
+		case s.Capacity > 0 && s.Available == 0:
+			conditions[s.ID] = "full"
+		case s.LowSpace:
+			conditions[s.ID] = "low-space"
+		}
+	}
+	return conditions
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/gofrs/flock"
@@ -55,21 +56,21 @@ func writeAtomic(path string, v any) error {
 // lockRetryInterval is the retry interval for a lock that another process holds.
 const lockRetryInterval = 20 * time.Millisecond
 
-// Lock creates dir if necessary and locks it exclusively until the result is closed or the
+// Lock creates dir if necessary, for its user alone, and locks it exclusively until the result is closed or the
 // process exits. If another process holds the lock, Lock waits up to timeout.
 // The lock is advisory, and the kernel releases it, so a crash leaves no stale lock.
 func Lock(dir string, timeout time.Duration) (io.Closer, error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create data directory: %w", err)
 	}
-	lock := flock.New(filepath.Join(dir, "lock"), flock.SetFlag(os.O_RDWR|os.O_CREATE), flock.SetPermissions(0o644))
+	lock := flock.New(filepath.Join(dir, "lock"), flock.SetFlag(os.O_RDWR|os.O_CREATE), flock.SetPermissions(0o600))
 	for deadline := time.Now().Add(timeout); ; time.Sleep(lockRetryInterval) {
 		switch locked, err := lock.TryLock(); {
 		case err != nil:
 			return nil, fmt.Errorf("lock data directory %s: %w", dir, err)
 		case locked:
 			// The process ID is only used in error messages, so write errors are ignored.
-			_ = os.WriteFile(lock.Path(), fmt.Appendf(nil, "%d\n", os.Getpid()), 0o644)
+			_ = os.WriteFile(lock.Path(), fmt.Appendf(nil, "%d\n", os.Getpid()), 0o600)
 			return lock, nil
 		case time.Now().After(deadline):
 			holder, _ := os.ReadFile(lock.Path())
@@ -78,3 +79,7 @@ func Lock(dir string, timeout time.Duration) (io.Closer, error) {
 		}
 	}
 }
+
+// KeepFilesPrivate makes the process create files and directories that only its user can read. Other users
+// could otherwise bypass certificates and roles.
+func KeepFilesPrivate() { syscall.Umask(syscall.Umask(0) | 0o077) }

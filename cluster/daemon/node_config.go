@@ -63,7 +63,8 @@ func (s *Settings) defaultConfig() cluster.Config {
 	c.Store.ReserveBytes = reserveBytes(size)
 	c.Store.MeasureSizes = true
 	c.Store.Txn = s.API == region.APITxn
-	// A store keeps the promise on which the leases of others depend, even if it has QuorumReads.
+	// A store keeps the promise on which the leases of others depend, although it uses none by default.
+	c.Store.QuorumReads = true
 	c.Store.LeaseReads = true
 	c.Store.LeasePromise = leasePromise
 
@@ -100,6 +101,8 @@ func (n *node) config() cluster.Config {
 	event.On(&stores.PDMembersLearned, func(e event.PDMembersLearned) { n.receivedMembers.Store(e.Members) })
 	event.On(&stores.VersionAdopted, n.onVersionAdopted)
 	event.On(&pds.VersionAdopted, n.onVersionAdopted)
+	event.On(&stores.Diverged, n.onDiverged)
+	c.Store.KeepsPeer = n.keepsDiverged
 	c.OnIncompatible = func(_ world.NodeID, err error) { n.stopIncompatible(err) }
 	c.StopIfOutdated = true
 	event.On(&stores.Load, func(e event.Load) { n.counts.load = e })

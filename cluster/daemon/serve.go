@@ -31,6 +31,7 @@ import (
 //	GET  /doctor.json       the problems of the cluster
 //	GET  /settings.json     the values of the node's tunables
 //	GET  /broken-keys.json  the transactional keys with malformed records (stores only)
+//	GET  /diverged.json     the replicas that differ from their leaders (stores only)
 //	POST /compact           compacts the disk (stores only)
 //
 // Any node serves the PD leader's data, by fetching it if necessary. The listener of -monitor
@@ -185,6 +186,7 @@ func (n *node) httpHandler() http.Handler {
 	if n.Role == RoleStore {
 		mux.HandleFunc("POST "+compactPath, n.serveCompact)
 		mux.HandleFunc("GET "+brokenKeysPath, n.serveBrokenKeys)
+		mux.HandleFunc("GET "+divergedPath, n.serveDiverged)
 		mux.HandleFunc("GET "+replicasPath, n.serveReplicas)
 	}
 	mux.HandleFunc("GET /{$}", servePage)

@@ -201,7 +201,7 @@ func (o Overrides) CheckAll() error {
 			return err
 		}
 	}
-	return nil
+	return CheckTogether(setting.Values(o), nil)
 }
 
 // checkConfig returns an error if an override is invalid, or if the node would reject the
@@ -211,8 +211,8 @@ func (s *Settings) checkConfig() error {
 	if err := errors.Join(s.Overrides.checkNames(s.Role), s.Overrides.apply(&c, s.Role)); err != nil {
 		return err
 	}
-	if c.Replicas > pd.ReplicasMax {
-		return fmt.Errorf("%s = %d: want 1 to %d", setting.Replicas, c.Replicas, pd.ReplicasMax)
+	if err := errors.Join(CheckRanges(setting.Values(s.Overrides)), s.checkReserve()); err != nil {
+		return err
 	}
 	validate := c.ValidatePD
 	if s.Role == RoleStore {

@@ -19,10 +19,10 @@ import (
 // otherValues returns values in the syntax of the given one, of which at least one should be valid.
 func otherValues(value string) []string {
 	if n, err := strconv.ParseUint(value, 10, 64); err == nil {
-		return []string{fmt.Sprint(n + 1), fmt.Sprint(n - 1)}
+		return []string{fmt.Sprint(n + 1), fmt.Sprint(n - 1), "65536"}
 	}
 	if d, err := time.ParseDuration(value); err == nil {
-		return []string{fmt.Sprint(d + time.Second)}
+		return []string{fmt.Sprint(d + time.Second), fmt.Sprint(2 * d)}
 	}
 	if b, err := strconv.ParseBool(value); err == nil {
 		return []string{fmt.Sprint(!b)}
@@ -81,27 +81,27 @@ func TestTunablePrecedence(t *testing.T) {
 	t.Parallel()
 	const file = `[set]
 pd.id-batch = 1
-pd.regions-per-tick = 1
+pd.regions-per-tick = 10
 pd.rules.location-labels = ["region", "zone"]
 "store.region-split-bytes" = "256MiB"
 `
-	env := map[string]string{"ORDEAL_SET": "pd.id-batch=2 pd.regions-per-tick=2"}
+	env := map[string]string{"ORDEAL_SET": "pd.id-batch=2 pd.regions-per-tick=20"}
 	s, err := parseSettings(t, RolePD, file, env, "-set=pd.id-batch=3", "-set=pd.merging.region-bytes-max=100MiB")
 	require.NoError(t, err)
 	c := s.ClusterConfig().PD
 	require.EqualValues(t, 3, c.IDBatch, "the command line overrides the environment")
-	require.Equal(t, 2, c.RegionsPerTick, "the environment overrides the file")
+	require.Equal(t, 20, c.RegionsPerTick, "the environment overrides the file")
 	require.Equal(t, []string{"region", "zone"}, c.Rules.LocationLabels)
 	require.EqualValues(t, 256<<20, s.ClusterConfig().Store.RegionSplitBytes)
 }
 
 func TestSnapshotRatesDoNotDependOnTheTick(t *testing.T) {
 	t.Parallel()
-	s, err := parseSettings(t, RoleStore, "", nil, "-set=store.tick-interval=50ms store.snapshot-busy-bytes-per-tick=7")
+	s, err := parseSettings(t, RoleStore, "", nil, "-set=store.tick-interval=50ms store.snapshot-busy-bytes-per-tick=7000")
 	require.NoError(t, err)
 	c := s.ClusterConfig().Store
 	require.Equal(t, store.DefaultConfig().SnapshotBytesPerTick/2, c.SnapshotBytesPerTick)
-	require.Equal(t, 7, c.SnapshotBusyBytesPerTick, "unless they are set")
+	require.Equal(t, 7000, c.SnapshotBusyBytesPerTick, "unless they are set")
 }
 
 func TestInvalidTunables(t *testing.T) {
@@ -125,17 +125,17 @@ func TestInvalidTunables(t *testing.T) {
 		{role: RoleStore, set: "store.right-derive=maybe", want: "want true or false"},
 		{role: RolePD, set: "pd.operator-timeout=15", want: "want a duration"},
 		{
-			role: RoleStore, set: "store.election-ticks=3",
+			role: RoleStore, set: "store.election-ticks=6 store.heartbeat-ticks=3",
 			want: "store.election-ticks must be more than twice store.heartbeat-ticks",
 		},
-		{role: RolePD, set: "pd.rules.tolerance-percent=101", want: "pd.rules.tolerance-percent must be between"},
+		{role: RolePD, set: "pd.rules.tolerance-percent=101", want: "pd.rules.tolerance-percent = 101: want 0 to 100"},
 		{role: RolePD, set: "pd.schedulers=shuffle", want: `unknown name "shuffle"`},
 	} {
 		_, err := parseSettings(t, c.role, "", nil, "-set", c.set)
 		require.ErrorContains(t, err, c.want)
 	}
 	require.NoError(t, Overrides{"store.election-ticks": "15", "pd.id-batch": "5"}.CheckAll())
-	require.ErrorContains(t, Overrides{"pd.id-batch": "0"}.CheckAll(), "pd.id-batch must be positive")
+	require.ErrorContains(t, Overrides{"pd.id-batch": "0"}.CheckAll(), "pd.id-batch = 0: want 1 to")
 
 	large := Overrides{"pd.merging.region-bytes-max": "100MiB"}
 	require.ErrorContains(t, large.CheckAll(), "half the size at which regions split")

@@ -152,9 +152,15 @@ var responseRules = newMessageTable(&ordealpb.Response{}, []messageRule{
 // adminRules covers the successful responses to admin calls, by the kind of their request.
 var adminRules = newMessageTable(&ordealpb.AdminRequest{}, []messageRule{
 	{
-		kinds:   []string{"split", "change_peer", "change_peer_v2", "merge", "consistency_check", "collect_garbage"},
+		kinds: []string{
+			"split", "change_peer", "change_peer_v2", "merge", "consistency_check", "collect_garbage", "put_missing",
+		},
 		restsOn: "the log on a majority up to the index in `served_at`",
 		check:   checkServed,
+	},
+	{
+		kinds:  []string{"cut"},
+		exempt: "it shows committed entries, and views that end with the process",
 	},
 	{
 		kinds:   []string{"report_replicas"},

@@ -78,7 +78,7 @@ func TestMessagePreconditions(t *testing.T) {
 	})
 }
 
-func TestCommitHintsAndQuorumReads(t *testing.T) {
+func TestCommitHints(t *testing.T) {
 	t.Parallel()
 	campaigns := func(text string) action {
 		e := event.PeerMessage{Store: 1, Peer: 11, Envelope: envelope(11, 12), Raft: &raft.Message{}}
@@ -87,7 +87,4 @@ func TestCommitHintsAndQuorumReads(t *testing.T) {
 	}
 	expectObjection(t, checkMessage, "commit hint is index 0, want 6",
 		waits(1), campaigns("type: MsgPreVote commit: 6"), campaigns("type: MsgPreVote"))
-
-	usesLease := func(f fixture) { event.Publish(&f.LeaseRead, event.LeaseRead{Store: 1, Region: regionOf(leftID)}) }
-	expectObjection(t, checkPromise, "with a quorum", usesLease, func(f fixture) { f.stores[1].QuorumReads = true }, usesLease)
 }

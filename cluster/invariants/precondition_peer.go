@@ -89,11 +89,6 @@ func (pc *preconditions) watchService() {
 			r.hibernating = false
 		}
 	})
-	event.On(&pc.LeaseRead, func(e event.LeaseRead) {
-		if r := pc.replica(e.Store, e.Region.GetId()); r != nil && r.store.QuorumReads {
-			pc.verify(checkPromise, r, "served reads under a lease", "it is set to confirm them with a quorum")
-		}
-	})
 	event.On(&pc.ReadExecuted, func(e event.ReadExecuted) {
 		r := pc.replica(e.Store, e.Region)
 		if r == nil {

@@ -117,7 +117,7 @@ func (a *ctlArgs) subcommand(d ctl.Subcommand) *urfave.Command {
 	switch {
 	case d.Name == benchCommand:
 		own.Names = benchFlags
-	case d.Name == ctl.RemoveFailedCommand:
+	case d.MayDestroy:
 		own.Names = append(own.Names, "yes")
 	case d.IsOffline():
 		own.Names = []string{"json"}
@@ -160,7 +160,7 @@ func (a *ctlArgs) register(fs *flag.FlagSet) {
 		"expected cluster `ID`, as printed by doctor; the command fails if the ID differs")
 	fs.DurationVar(&a.opts.Timeout, "timeout", ctlTimeout, "timeout of an operation, including retries")
 	fs.BoolVar(&a.opts.JSON, "json", false, "print JSON, with keys and values in base64")
-	fs.BoolVar(&a.opts.Yes, "yes", false, "execute the plan instead of printing it")
+	fs.BoolVar(&a.opts.Yes, "yes", false, "destroy what the command would otherwise only describe")
 }
 
 // run finds the cluster and runs a subcommand.

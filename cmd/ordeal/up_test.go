@@ -73,11 +73,17 @@ func (c *cluster) stop(t *testing.T, sig syscall.Signal) int {
 // kill sends SIGKILL to the named node.
 func (c *cluster) kill(t *testing.T, name string) {
 	t.Helper()
+	c.signal(t, name, syscall.SIGKILL)
+}
+
+// signal sends a signal to the named node.
+func (c *cluster) signal(t *testing.T, name string, sig syscall.Signal) {
+	t.Helper()
 	found := regexp.MustCompile(`(?m)^  ` + name + ` +process (\d+)`).FindStringSubmatch(c.String())
 	require.NotNil(t, found, "%s in\n%s", name, c)
 	pid, err := strconv.Atoi(found[1])
 	require.NoError(t, err)
-	require.NoError(t, syscall.Kill(pid, syscall.SIGKILL))
+	require.NoError(t, syscall.Kill(pid, sig))
 }
 
 // TestUpWaitsForClusterVersion delays PD's ticks, which raise the version, until the only region has
@@ -166,7 +172,7 @@ func TestUp(t *testing.T) {
 	code, _, errs = ordeal(t, dir, "ctl", "restore", "saved")
 	require.Equal(t, cli.ExitInconclusive, code)
 	require.Contains(t, errs, "such as key a")
-	ctl("restore", "saved", "replace")
+	ctl("restore", "saved", "replace", "-yes")
 	require.Equal(t, "2", ctl("get", "a"))
 	code, out, errs = ordeal(t, dir, "ctl", "compact")
 	require.Equal(t, cli.ExitInconclusive, code)

@@ -104,7 +104,7 @@ func (d *DirDisk) Open() (*Engine, error) {
 
 // acquire locks and opens the directory. If it fails, the caller must call release.
 func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
-	if err := vfs.Default.MkdirAll(d.path, 0o755); err != nil {
+	if err := vfs.Default.MkdirAll(d.path, 0o700); err != nil {
 		return err
 	}
 	d.lock, err = pebble.LockDirectory(d.path, vfs.Default)

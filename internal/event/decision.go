@@ -51,8 +51,6 @@ type Configured struct {
 	RequestTicksMax uint64
 	// LeaseReads is true if peers withhold their votes to protect leases.
 	LeaseReads bool
-	// QuorumReads is true if the store's own leaders use no leases.
-	QuorumReads bool
 	// Txn is true if the store serves the transactional API.
 	Txn bool
 	// Generation is the recovery generation on the store's disk.

@@ -15,6 +15,7 @@ type StoreTopics struct {
 	PeerCreated         Topic[PeerCreated]
 	PeerDestroyed       Topic[PeerDestroyed]
 	PeerRemoved         Topic[PeerRemoved]
+	Diverged            Topic[Diverged]
 	Quarantined         Topic[Quarantined]
 	KeyBroken           Topic[KeyBroken]
 	RegistrationRefused Topic[RegistrationRefused]
@@ -75,6 +76,16 @@ type PeerRemoved struct {
 	Store   world.NodeID
 	Region  uint64
 	ConfVer uint64
+}
+
+// Diverged reports that a peer has committed other entries than its leader has. It is quarantined next.
+type Diverged struct {
+	Store  world.NodeID
+	Region uint64
+	Peer   uint64
+	// LeaderStore is the ID of the leader's store.
+	LeaderStore uint64
+	Reason      string
 }
 
 // Quarantined reports that a peer is permanently out of service. Region's range includes any data

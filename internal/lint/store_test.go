@@ -14,6 +14,7 @@ import (
 // one place.
 var storeComponents = map[string][]string{
 	"applier":     {"apply.go", "overlay.go"},
+	"cuts":        {"cut.go"},
 	"hashes":      {"consistency.go"},
 	"health":      {"health.go"},
 	"hibernator":  {"liveness.go"},
@@ -26,6 +27,7 @@ var storeComponents = map[string][]string{
 	"pdClient":    {"pd_*.go", "region_heartbeat.go"},
 	"quarantines": {"quarantine.go"},
 	"recovery":    {"recovery*.go"},
+	"rejoin":      {"rejoin.go"},
 	"snapshots":   {"snapshot*.go"},
 	"space":       {"space.go"},
 	"splits":      {"split*.go"},

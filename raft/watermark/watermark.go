@@ -167,6 +167,9 @@ func (t *Table) Check(known uint64) error {
 	return nil
 }
 
+// OnStarted makes the watermark rise at the next save, so that it tells this start from earlier ones.
+func (t *Table) OnStarted() { t.hasWritten = true }
+
 // OnReady records whether a Raft group has written state that the node must not forget.
 func (t *Table) OnReady(rd *raft.Ready) {
 	if rd.HardStateWritten || len(rd.Appended) > 0 {

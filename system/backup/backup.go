@@ -19,11 +19,11 @@ import (
 	"ordeal/world"
 )
 
-// Backup writes the key-value pairs in [from, to) to j.Dir, which must be empty or missing. If
-// j.Dir holds an interrupted backup of the same range and cluster, Backup resumes it.
+// Backup writes the key-value pairs in [from, to), as of one instant, to j.Dir, which must be empty or
+// missing, or hold an interrupted backup of the same range and cluster.
 //
-// If j.Client is a *kvclient.TxnClient, the backup is one snapshot. Backup resumes at the
-// manifest's timestamp, and fails if there is none or garbage collection has passed it.
+// If j.Client is a *kvclient.TxnClient, Backup resumes such a backup at the manifest's timestamp, and
+// fails if there is none or garbage collection has passed it. Otherwise it starts over.
 func (j *Job) Backup(ctx context.Context, from, to []byte) (Manifest, error) {
 	if err := region.CheckRange(from, to); err != nil {
 		return Manifest{}, err
@@ -35,7 +35,7 @@ func (j *Job) Backup(ctx context.Context, from, to []byte) (Manifest, error) {
 
 	txn, isTxn := j.Client.(*kvclient.TxnClient)
 	if !isTxn {
-		return j.writeFiles(ctx, m)
+		return j.backUpRaw(ctx, m)
 	}
 	snapshot, err := j.openSnapshot(txn, m)
 	if err != nil {
@@ -49,6 +49,50 @@ func (j *Job) Backup(ctx context.Context, from, to []byte) (Manifest, error) {
 	}
 	_ = snapshot.setBarrier(0) // if this fails, the barrier expires
 	return m, nil
+}
+
+// cutsMax is the number of cuts that a backup may lose before it fails.
+const cutsMax = 20
+
+// backUpRaw replaces the files of the unfinished backup m by those of a new cut.
+func (j *Job) backUpRaw(ctx context.Context, m Manifest) (_ Manifest, err error) {
+	client, ok := j.Client.(*kvclient.Client)
+	if !ok {
+		return m, fmt.Errorf("cannot back up through a %T", j.Client)
+	}
+	for range cutsMax {
+		if m, err = j.startOver(m); err != nil {
+			return m, err
+		}
+		var c *cut
+		err = j.retry(ctx, m.From, m.To, func() (err error) {
+			m.Began = j.Now().UTC()
+			c, err = newCut(j.Proc, client, m.From, m.To)
+			return err
+		})
+		if err != nil {
+			return m, err
+		}
+		pinned := *j
+		pinned.Client = c
+		m, err = pinned.writeFiles(ctx, m)
+		j.lastProgress = pinned.lastProgress
+		c.close()
+		if !errors.Is(err, errCutLost) {
+			break
+		}
+	}
+	return m, err
+}
+
+// startOver removes the files of the unfinished raw backup m, and returns its new manifest.
+func (j *Job) startOver(m Manifest) (Manifest, error) {
+	m.Version, m.Consistency = version, rawConsistency
+	m.Files, m.Total, m.Next = nil, Total{}, m.From
+	if err := m.write(j.Dir); err != nil {
+		return m, err
+	}
+	return m, removeFiles(j.Dir, dataSuffix)
 }
 
 // writeFiles writes the files that m lacks, and returns the updated manifest.
@@ -80,7 +124,7 @@ func (j *Job) begin(from, to []byte) (Manifest, error) {
 		Next:        from,
 		Cluster:     j.Cluster,
 	}
-	if err := os.MkdirAll(j.Dir, 0o755); err != nil {
+	if err := os.MkdirAll(j.Dir, 0o700); err != nil {
 		return fresh, err
 	}
 
@@ -97,6 +141,7 @@ func (j *Job) begin(from, to []byte) (Manifest, error) {
 			return fresh, fmt.Errorf("%s is not empty (it contains %s); use an empty or new directory",
 				j.Dir, found[0].Name())
 		}
+		_ = os.Chmod(j.Dir, 0o700) // it may be a mount point; the files are private in any case
 		if txn, ok := j.Client.(*kvclient.TxnClient); ok {
 			fresh.Consistency = txnConsistency
 			fresh.Timestamp, err = txn.Client().Timestamp()
@@ -117,7 +162,7 @@ func (j *Job) begin(from, to []byte) (Manifest, error) {
 		return m, fmt.Errorf("%s contains an unfinished backup of another range, %s; "+
 			"specify that range or use another directory", j.Dir, formatRange(m.From, m.To))
 	}
-	return m, removeTempFiles(j.Dir)
+	return m, removeFiles(j.Dir, tempSuffix)
 }
 
 // isOtherCluster reports whether m describes a backup of a cluster other than the job's.
@@ -126,11 +171,11 @@ func (j *Job) isOtherCluster(m Manifest) bool { return m.Cluster != 0 && m.Clust
 // tempSuffix ends the name of a file until it is complete.
 const tempSuffix = ".new"
 
-// removeTempFiles removes the temporary files of an interrupted backup.
-func removeTempFiles(dir string) error {
+// removeFiles removes those files of an interrupted backup whose names have a suffix.
+func removeFiles(dir, suffix string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), tempSuffix) {
+		if strings.HasSuffix(e.Name(), suffix) {
 			err = errors.Join(err, os.Remove(filepath.Join(dir, e.Name())))
 		}
 	}

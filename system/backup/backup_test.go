@@ -40,6 +40,7 @@ func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *clu
 	cfg := cluster.DefaultConfig()
 	cfg.Stores = stores
 	cfg.SplitKeys = splitKeys
+	cfg.Store.ScanBytesMax = 4 << 10 // a backup needs several pages
 	c, err := clustertest.Simulate(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())
@@ -266,29 +267,39 @@ func TestOtherCluster(t *testing.T) {
 	})
 }
 
-// TestRestoreChecksItsLastWrite deletes a key before each comparison. A restore writes at most five
-// times, and fails only if the key is still missing afterward.
-func TestRestoreChecksItsLastWrite(t *testing.T) {
+// TestRestoreKeepsConcurrentChanges lets another client write or delete a key of the backup.
+func TestRestoreKeepsConcurrentChanges(t *testing.T) {
 	t.Parallel()
 	runJob(t, newCluster(t, 1, 3), func(j *backup.Job) {
 		all := fill(t, j)
+		client := j.Client.(*kvclient.Client)
 		_, err := j.Backup(t.Context(), nil, nil)
 		require.NoError(t, err)
-		deletions := 0
+
 		j.OnPhase = func(phase backup.Phase, _ backup.Total) {
-			if phase == backup.PhaseCompare && deletions > 0 {
-				deletions--
-				_, _, err := j.Client.DeleteRange(key(keys-1), nil)
+			if phase == backup.PhaseWrite {
+				_, err := client.Put(key(7), []byte("concurrent"))
 				require.NoError(t, err)
 			}
 		}
+		_, err = j.Restore(t.Context(), true /* replace */)
+		require.ErrorContains(t, err, "contains other data")
+		require.Equal(t, "concurrent", contents(t, j)[string(key(7))])
 
-		deletions = 6
-		_, err = j.Restore(t.Context(), false)
-		require.ErrorContains(t, err, "keep disappearing")
+		hasWritten := false
+		j.OnPhase = func(phase backup.Phase, _ backup.Total) {
+			hasWritten = hasWritten || phase == backup.PhaseWrite
+			if phase == backup.PhaseCompare && hasWritten {
+				_, err := client.Delete(key(keys - 1))
+				require.NoError(t, err)
+			}
+		}
+		_, err = j.Restore(t.Context(), true /* replace */)
+		require.ErrorContains(t, err, "another client has deleted restored keys")
+		require.NotContains(t, contents(t, j), string(key(keys-1)))
 
-		deletions = 5
-		_, err = j.Restore(t.Context(), false)
+		j.OnPhase = nil
+		_, err = j.Restore(t.Context(), false /* replace */)
 		require.NoError(t, err)
 		require.Equal(t, all, contents(t, j))
 	})

@@ -6,16 +6,12 @@
 //
 // # Backup consistency
 //
-// The range is read in pages of up to 4 MiB. Each page is a linearizable read of one region, so the
-// backup reflects every write acknowledged before it began. Other clients may write between two
-// pages. A backup is therefore exact if there are no concurrent writes; otherwise, each pair
-// existed at some time between the start and the end of the backup.
-//
-// The backup of a transactional cluster is one snapshot, even if it was interrupted: all pages are
-// read at the timestamp in the manifest.
+// A backup shows its range as of one instant, and so reflects every write acknowledged before it began.
+// A transactional cluster is read at the timestamp in the manifest, even after an interruption. A raw
+// one is read from views that its stores open together; see cut.go.
 //
 // # Restore guarantees
 //
-// All files are verified before anything is written. Running an interrupted restore again resumes
-// it.
+// All files are verified before anything is written, and only absent keys are written. Running an
+// interrupted restore again resumes it.
 package backup

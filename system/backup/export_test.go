@@ -24,7 +24,10 @@ func ValueIn(t *testing.T, dir string, key []byte) (value []byte) {
 }
 
 // Empty runs the deletion phase of a restore with replace.
-func (j *Job) Empty(ctx context.Context) error { return j.clearRange(ctx, Manifest{}) }
+func (j *Job) Empty(ctx context.Context) error {
+	_, err := j.clearRange(ctx, Manifest{})
+	return err
+}
 
 // DowngradeManifest rewrites the manifest in dir in version 2, which has no timestamp.
 func DowngradeManifest(t *testing.T, dir string) {

@@ -58,7 +58,7 @@ type fileWriter struct {
 func newFileWriter(dir string, number int) (*fileWriter, error) {
 	w := &fileWriter{dir: dir, file: File{Name: fileName(number)}, sum: sha256.New()}
 	var err error
-	w.f, err = os.Create(filepath.Join(dir, w.file.Name+tempSuffix))
+	w.f, err = createPrivate(filepath.Join(dir, w.file.Name+tempSuffix))
 	if err != nil {
 		return nil, err
 	}

@@ -123,7 +123,7 @@ func (j *Job) beginPhase(phase Phase, total Total) {
 	}
 }
 
-// retry calls f until it succeeds, fails with ErrInvalid, ctx is done, OnRetry returns an error, or
+// retry calls f until it succeeds, fails for good, ctx is done, OnRetry returns an error, or
 // the retry timeout expires. f must be idempotent. The keys are Stall.From and Stall.To.
 func (j *Job) retry(ctx context.Context, from, to []byte, f func() error) error {
 	began := j.Proc.Now()
@@ -132,7 +132,7 @@ func (j *Job) retry(ctx context.Context, from, to []byte, f func() error) error 
 			return ctx.Err()
 		}
 		err := f()
-		if err == nil || errors.Is(err, kvclient.ErrInvalid) {
+		if err == nil || errors.Is(err, kvclient.ErrInvalid) || errors.Is(err, errCutLost) {
 			return err
 		}
 		if j.OnRetry != nil {

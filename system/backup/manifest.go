@@ -26,9 +26,9 @@ const (
 	manifestBytesMax = 4 << 20
 	// txnConsistency describes the backup of a transactional cluster in its manifest.
 	txnConsistency = "All pairs are from one snapshot, at the timestamp."
-	// rawConsistency describes the backup of a raw cluster.
-	rawConsistency = "Each page of up to 4 MiB is a snapshot of one region, taken between began and ended. " +
-		"Writes may occur between two pages."
+	// rawConsistency describes the backup of a raw cluster. Earlier builds read its pages at different
+	// times, and wrote another text.
+	rawConsistency = "All pairs are from one instant, shortly after began."
 )
 
 // Manifest describes the contents of a backup.
@@ -37,7 +37,7 @@ type Manifest struct {
 	Kind string `json:"kind"`
 	// Version is the version of the format. Read accepts all versions from 1 to the current one.
 	Version int `json:"version"`
-	// Consistency explains the backup's guarantees to a human reader. It is not interpreted.
+	// Consistency explains the backup's guarantees to a human reader.
 	Consistency string `json:"consistency"`
 	// Cluster is the ID of the source cluster. It is 0 in version 1.
 	Cluster uint64 `json:"cluster_id,omitempty,string"`
@@ -63,6 +63,9 @@ type Manifest struct {
 	// Sum is the SHA-256 of the manifest without this field.
 	Sum string `json:"sum,omitempty"`
 }
+
+// IsCut reports whether the backup is from a raw cluster, and shows it as of one instant.
+func (m Manifest) IsCut() bool { return m.Consistency == rawConsistency }
 
 // MayBreakTransactions reports whether the backup may hold a part of a transaction. Older programs
 // resumed at a new timestamp, and recorded neither that nor the cluster's API. They never resumed
@@ -96,7 +99,15 @@ type File struct {
 }
 
 // fileName returns the name of a backup's i-th data file.
-func fileName(i int) string { return fmt.Sprintf("%06d.jsonl.zst", i+1) }
+func fileName(i int) string { return fmt.Sprintf("%06d%s", i+1, dataSuffix) }
+
+// dataSuffix ends the name of a data file.
+const dataSuffix = ".jsonl.zst"
+
+// createPrivate is like os.Create, but only the user can read the file.
+func createPrivate(path string) (*os.File, error) {
+	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+}
 
 // sum returns the checksum of the manifest.
 func (m Manifest) sum() string {
@@ -109,7 +120,7 @@ func (m Manifest) sum() string {
 // write atomically replaces the manifest in dir.
 func (m Manifest) write(dir string) error {
 	m.Sum = m.sum()
-	f, err := os.Create(filepath.Join(dir, manifestFile+tempSuffix))
+	f, err := createPrivate(filepath.Join(dir, manifestFile+tempSuffix))
 	if err != nil {
 		return err
 	}

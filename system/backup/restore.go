@@ -89,8 +89,7 @@ const restoreRoundsMax = 5
 // written by an interrupted restore are skipped. Finally, Restore reads the range back, since a
 // deletion whose response was lost may take effect late.
 //
-// Restore fails if it finds another client's write in the range. In a raw cluster, it may instead
-// overwrite a concurrent write of a key that is in the backup.
+// Restore overwrites nothing, and fails if it finds another client's write in the range.
 func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 	m, err := Read(j.Dir)
 	if err != nil {
@@ -109,12 +108,13 @@ func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 		return m, err
 	}
 
+	mayDeleteLate := false
 	if replace {
 		if j.isOtherCluster(m) && !j.ClusterNamed {
 			return m, fmt.Errorf("the backup is from cluster %d, and replace would delete data in cluster %d; "+
 				"to confirm, add -cluster=%[2]d", m.Cluster, j.Cluster)
 		}
-		if err := j.clearRange(ctx, m); err != nil {
+		if mayDeleteLate, err = j.clearRange(ctx, m); err != nil {
 			return m, err
 		}
 	}
@@ -125,8 +125,9 @@ func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 		if err != nil || restored == m.Pairs {
 			return m, err
 		}
-		if writes == restoreRoundsMax {
-			return m, errors.New("restored keys keep disappearing; stop the client that deletes keys in this range")
+		// Writing again would undo another client's deletion.
+		if writes == restoreRoundsMax || (writes > 0 && !mayDeleteLate) {
+			return m, errors.New("another client has deleted restored keys; stop it, and repeat the restore")
 		}
 		if err := j.write(ctx, m, restored); err != nil {
 			return m, err
@@ -173,8 +174,13 @@ func (j *Job) write(ctx context.Context, m Manifest, skip int64) error {
 	return j.writeBatch(ctx, batch, m.To, seen)
 }
 
-// writeBatch writes pairs, and then reports the total as progress. Retries are safe because the
-// write is idempotent. The backup's range ends at the key to.
+// rawClient is the Client of a raw cluster.
+type rawClient interface {
+	PutMissingPart(pairs []*kvrpcpb.KvPair) (done int, err error)
+}
+
+// writeBatch writes those pairs whose keys are absent, and then reports the total as progress. Retries
+// are safe because the write is idempotent. The backup's range ends at the key to.
 func (j *Job) writeBatch(ctx context.Context, pairs []*kvrpcpb.KvPair, to []byte, total Total) error {
 	if len(pairs) == 0 {
 		return nil
@@ -185,7 +191,7 @@ func (j *Job) writeBatch(ctx context.Context, pairs []*kvrpcpb.KvPair, to []byte
 				rest = nil
 				return txn.PutMissing(pairs) // the next comparison reports another client's value
 			}
-			n, err := j.Client.BatchPutPart(rest)
+			n, err := j.Client.(rawClient).PutMissingPart(rest)
 			rest = rest[n:]
 			return err
 		})
@@ -197,12 +203,15 @@ func (j *Job) writeBatch(ctx context.Context, pairs []*kvrpcpb.KvPair, to []byte
 	return nil
 }
 
-// clearRange deletes all keys in the backup's range. Any progress resets the retry timeout.
-func (j *Job) clearRange(ctx context.Context, m Manifest) error {
+// clearRange deletes all keys in the backup's range. Any progress resets the retry timeout. mayDeleteLate
+// is set if an attempt may still take effect.
+func (j *Job) clearRange(ctx context.Context, m Manifest) (mayDeleteLate bool, err error) {
 	j.beginPhase(PhaseDelete, Total{})
 	for next, progressed := m.From, true; progressed; {
 		err := j.retry(ctx, next, m.To, func() error {
 			done, _, err := j.Client.DeleteRange(next, m.To)
+			_, isTxn := j.Client.(*kvclient.TxnClient) // which repeats lost calls by itself
+			mayDeleteLate = mayDeleteLate || err != nil || isTxn
 			// After a partial deletion, start a new retry loop for the rest of the range.
 			progressed = err != nil && bytes.Compare(done, next) > 0
 			if progressed {
@@ -212,10 +221,10 @@ func (j *Job) clearRange(ctx context.Context, m Manifest) error {
 			return err
 		})
 		if err != nil {
-			return err
+			return mayDeleteLate, err
 		}
 	}
-	return nil
+	return mayDeleteLate, nil
 }
 
 // restoredPrefix returns how many of the backup's leading pairs the cluster already contains. It

@@ -44,7 +44,8 @@ var (
 	// ErrNotDone indicates that a call had no effect and never will, or that a read got no
 	// response. The message includes the cause.
 	ErrNotDone = kvclient.ErrNotExecuted
-	// ErrInvalid indicates an invalid key, value or range.
+	// ErrInvalid indicates that a call can never succeed, because a key, a value or a range is invalid, or
+	// because the cluster serves the other API.
 	ErrInvalid = kvclient.ErrInvalid
 	// ErrConflict indicates that a transaction had no effect because it conflicted with another.
 	ErrConflict = kvclient.ErrConflict

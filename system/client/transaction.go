@@ -27,6 +27,9 @@ func (c *Client) Transact(ctx context.Context, keys [][]byte, change func([]Valu
 	if change == nil {
 		return errNilFunction
 	}
+	if err := kvclient.CheckTxnKeys(keys); err != nil {
+		return err
+	}
 	return c.Do(ctx, func(kv *kvclient.Client) error {
 		t, err := kv.Begin(kvclient.TxnOptions{})
 		if err != nil {

@@ -96,7 +96,7 @@ func TestCtlOnTransactionalCluster(t *testing.T) {
 	ctl("backup", data+".backup")
 	ctl("delete", "b")
 	ctl("cas", "a", "1", "3")
-	ctl("restore", data+".backup", "replace")
+	ctl("restore", data+".backup", "replace", "-yes")
 	require.Equal(t, "a\t1\nb\t2\n", ctl("scan"))
 
 	ctl("put", "a", "4")

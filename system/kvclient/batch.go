@@ -10,6 +10,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
 )
 
 // ErrSpansRegions indicates that a batch cannot be written atomically because its keys span several
@@ -107,10 +108,7 @@ func (c *Client) BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error) {
 	}
 	o := c.newOp(writeOp, "batch put from", pairs[0].GetKey())
 	_, err = o.sendToKey(pairs[0].GetKey(), func(e *entry) wire.Call {
-		done = slices.IndexFunc(pairs, func(p *kvrpcpb.KvPair) bool { return !region.Contains(e.region, p.GetKey()) })
-		if done < 0 {
-			done = len(pairs)
-		}
+		done = prefixIn(e, pairs)
 		return &kvrpcpb.RawBatchPutRequest{Context: e.context(), Pairs: pairs[:done]}
 	})
 	if err != nil {
@@ -154,4 +152,38 @@ func (c *Client) DeleteRange(start, end []byte) (done []byte, positions []*ordea
 		}
 	}
 	return done, positions, nil
+}
+
+// PutMissingPart is like BatchPutPart, but leaves the keys that exist as they are. It needs the port
+// for nodes.
+func (c *Client) PutMissingPart(pairs []*kvrpcpb.KvPair) (done int, err error) {
+	if err := wrapInvalid(region.CheckBatchPut(pairs)); err != nil {
+		return 0, fmt.Errorf("put missing: %w", err)
+	}
+	o := c.newOp(writeOp, "put missing from", pairs[0].GetKey())
+	_, err = o.sendToKey(pairs[0].GetKey(), func(e *entry) wire.Call {
+		done = prefixIn(e, pairs)
+		put := &ordealpb.PutMissingRequest{Pairs: xslices.Map(pairs[:done], func(p *kvrpcpb.KvPair) *ordealpb.KeyValue {
+			return &ordealpb.KeyValue{Key: p.GetKey(), Value: p.GetValue()}
+		})}
+		return wire.Wrap(&ordealpb.AdminRequest{Context: e.context()}, put)
+	})
+	if _, isRejected := errors.AsType[rejection](err); isRejected {
+		// A store with an older build lacks the request, but can swap one key at a time.
+		done = 1
+		_, _, _, _, err = c.CompareAndSwap(pairs[0].GetKey(), nil, true /* expectAbsent */, pairs[0].GetValue())
+	}
+	if err != nil {
+		return 0, err
+	}
+	return done, nil
+}
+
+// prefixIn returns the length of the longest prefix of pairs that lies in the region of e.
+func prefixIn(e *entry, pairs []*kvrpcpb.KvPair) int {
+	isOutside := func(p *kvrpcpb.KvPair) bool { return !region.Contains(e.region, p.GetKey()) }
+	if i := slices.IndexFunc(pairs, isOutside); i >= 0 {
+		return i
+	}
+	return len(pairs)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"ordeal/internal/proto/errorpb"
@@ -26,9 +27,27 @@ type failure struct {
 	// deposed is set if a PD member lost its leadership during the request, so the outcome is
 	// unknown.
 	deposed bool
+	// refusal is the message of PD's error, or "".
+	refusal string
 	// notFound is set if PD does not know the store or member.
 	notFound bool
 }
+
+// rejection is the reason for which a store has called a request invalid.
+type rejection string
+
+func (r rejection) Error() string { return "rejected: " + string(r) }
+
+// Is makes a call of the API that the cluster lacks an ErrInvalid. Other rejections may depend on the data.
+func (r rejection) Is(target error) bool {
+	return target == ErrInvalid && strings.Contains(string(r), region.OtherAPI)
+}
+
+// refusal is PD's reason for refusing a request, which had no effect.
+type refusal string
+
+func (r refusal) Error() string { return "refused: " + string(r) }
+func (r refusal) Unwrap() error { return ErrNotExecuted }
 
 // op is one operation with all its attempts.
 type op struct {
@@ -223,6 +242,9 @@ func (o *op) finalError(sentinel error, last *failure) error {
 	if o.indeterminate {
 		sentinel = ErrOutcomeUnknown
 	}
+	if last.cause == pdRejected && last.refusal != "" && !o.indeterminate {
+		return fmt.Errorf("%s: %w", label, refusal(last.refusal))
+	}
 	if last.cause == pdRejected {
 		return fmt.Errorf("%s: %w: %w", label, sentinel, last.err)
 	}
@@ -293,13 +315,15 @@ func (o *op) receive(e *entry, storeID uint64, done StoreCall) (*ordealpb.Respon
 	switch {
 	case !ok:
 		return fail(malformed, fmt.Errorf("unexpected response %T to request %T", wire.Inner(resp), call))
+	case regionErr.GetRaftEntryTooLarge() != nil: // see region.Invalid
+		return fail(raftEntryTooLarge, rejection(regionErr.GetMessage()))
 	case regionErr != nil:
 		learned := o.c.applyRegionError(e, storeID, regionErr)
 		_, f := fail(regionCause(regionErr, learned), regionErrorToError(regionErr))
 		f.waitMin = time.Duration(regionErr.GetServerIsBusy().GetBackoffMs()) * time.Millisecond
 		return nil, f
 	case reason != "":
-		return fail(rejected, fmt.Errorf("rejected: %s", reason))
+		return fail(rejected, rejection(reason))
 	}
 
 	if o.replica == nil {

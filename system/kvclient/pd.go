@@ -214,6 +214,7 @@ func attemptPDRequest[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 			resp.GetBody(), req.GetBody()))
 	case e != nil && e.GetType() != pdpb.ErrorType_OK:
 		f = fail(pdCause(e), fmt.Errorf("rejected: %s: %s", e.GetType(), e.GetMessage()))
+		f.refusal = e.GetMessage()
 		f.notFound = e.GetType() == pdpb.ErrorType_ENTRY_NOT_FOUND || e.GetType() == pdpb.ErrorType_STORE_TOMBSTONE
 		return none, f
 	}

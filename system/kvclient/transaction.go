@@ -2,6 +2,7 @@ package kvclient
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -15,6 +16,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
 )
 
@@ -40,6 +42,12 @@ type Txn struct {
 	bypassed []uint64
 	// visible are the transactions whose locks hold values that were committed up to readTS.
 	visible []uint64
+	// outcomes holds the commit timestamps, or 0, of the ended transactions whose locks this one has met.
+	outcomes map[lockGroup]uint64
+	// writes holds the mutations of a commit by key.
+	writes map[string]*kvrpcpb.Mutation
+	// callKeysMax, if positive, limits the keys of one call once many locks are in the way.
+	callKeysMax int
 	// holdsLocks is set once the transaction has locked a key.
 	holdsLocks bool
 	// unanswered is set once an attempt of a command has had an unknown outcome.
@@ -183,13 +191,17 @@ func (t *Txn) send(keys [][]byte, command bool, build callBuilder) (p regionCall
 
 // divideKeys returns the keys for one call to a region and the other keys, in their order.
 func (t *Txn) divideKeys(keys [][]byte, r *metapb.Region) (inside, outside [][]byte) {
+	keysMax := min(cmp.Or(t.opts.BatchKeysMax, mvcc.KeysMax), cmp.Or(t.callKeysMax, mvcc.KeysMax))
+	room := region.BatchBytesMax
 	for _, k := range keys {
-		isFull := t.opts.BatchKeysMax > 0 && len(inside) == t.opts.BatchKeysMax
-		if !isFull && region.Contains(r, mvcc.Encode(k)) {
-			inside = append(inside, k)
-		} else {
-			outside = append(outside, k)
+		if len(inside) < keysMax && room >= 0 && region.Contains(r, mvcc.Encode(k)) {
+			room -= len(k) + len(t.writes[string(k)].GetValue())
+			if room >= 0 {
+				inside = append(inside, k)
+				continue
+			}
 		}
+		outside = append(outside, k)
 	}
 	return inside, outside
 }
@@ -241,6 +253,9 @@ func txnError(e *kvrpcpb.KeyError) error {
 
 // Get returns the values of keys in the transaction's snapshot, in the same order.
 func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
+	if err := CheckTxnKeys(keys); err != nil {
+		return nil, err
+	}
 	found := map[string][]byte{}
 	// The keys must be distinct, because a truncated response names the key at which to resume.
 	rest := slices.SortedFunc(slices.Values(keys), bytes.Compare)
@@ -272,13 +287,13 @@ func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 		for _, pair := range pairs {
 			if pair.GetError() == nil {
 				found[string(pair.GetKey())] = pair.GetValue()
-				continue
+			} else {
+				// Read the key again, once its lock is resolved, bypassed or older.
+				rest = append(rest, pair.GetError().GetLocked().GetKey())
 			}
-			if err := t.handleReadLock(pair.GetError()); err != nil {
-				return nil, err
-			}
-			// Read the key again, now that its lock is resolved, bypassed or older.
-			rest = append(rest, pair.GetError().GetLocked().GetKey())
+		}
+		if err := t.handleReadLocks(errorsOf(pairs)); err != nil {
+			return nil, err
 		}
 	}
 
@@ -290,6 +305,34 @@ func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 		}
 	}
 	return values, nil
+}
+
+// hasError reports whether a read has failed for a key.
+func hasError(pair *kvrpcpb.KvPair) bool { return pair.GetError() != nil }
+
+// errorsOf returns the errors among the results of a read.
+func errorsOf(pairs []*kvrpcpb.KvPair) []*kvrpcpb.KeyError {
+	return xslices.Select(pairs, hasError, (*kvrpcpb.KvPair).GetError)
+}
+
+// CheckTxnKeys returns ErrInvalid if a transaction cannot use one of the keys.
+func CheckTxnKeys(keys [][]byte) error {
+	for _, key := range keys {
+		if err := mvcc.CheckKey(key); err != nil {
+			return wrapInvalid(err)
+		}
+	}
+	return nil
+}
+
+// checkWrites returns ErrInvalid if a transaction cannot make one of the writes.
+func checkWrites(writes []*kvrpcpb.Mutation) error {
+	for _, m := range writes {
+		if err := wrapInvalid(mvcc.CheckKey(m.GetKey()), region.CheckValue(m.GetValue())); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Scan returns up to limit pairs in [start, end) from the transaction's snapshot.
@@ -324,12 +367,10 @@ func (t *Txn) scanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, n
 	}
 
 	pairs = p.GetTxn().GetScan().GetPairs()
-	hasError := func(pair *kvrpcpb.KvPair) bool { return pair.GetError() != nil }
 	if i := slices.IndexFunc(pairs, hasError); i >= 0 {
 		// Return the pairs before the lock, and resume at the locked key.
-		keyErr := pairs[i].GetError()
-		err := t.handleReadLock(keyErr)
-		return pairs[:i], keyErr.GetLocked().GetKey(), false, err
+		err := t.handleReadLocks(errorsOf(pairs))
+		return pairs[:i], pairs[i].GetError().GetLocked().GetKey(), false, err
 	}
 	if p.GetMore() {
 		next = slices.Clone(p.GetNextKey())

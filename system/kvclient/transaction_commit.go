@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"ordeal/internal/proto/kvrpcpb"
@@ -35,9 +36,14 @@ type lockingCommand struct {
 	noWait bool
 }
 
+// lockedCallKeysMax limits the keys of a call once a command has met more locks than one response names.
+// Each response would otherwise cost a repetition of the whole call.
+const lockedCallKeysMax = 512
+
 // write sends a command that locks keys, waiting for other transactions' locks. It returns the keys
 // that may not be locked.
 func (t *Txn) write(keys [][]byte, cmd lockingCommand) ([][]byte, error) {
+	hasResolved := false
 	for tries := 0; len(keys) > 0; {
 		p, rest, err := t.send(keys, true /* command */, cmd.build)
 		if err != nil {
@@ -57,24 +63,28 @@ func (t *Txn) write(keys [][]byte, cmd lockingCommand) ([][]byte, error) {
 		if t.holdsLocks || t.forUpdateTS != 0 {
 			tries++
 		}
-		if t.yieldsTo(keyErrs[0].GetLocked(), tries) {
-			return keys, fmt.Errorf("%w: %w", txnError(keyErrs[0]), ErrConflict)
-		}
-		if tries == lockTriesMax {
-			return keys, txnError(keyErrs[0])
-		}
-		switch {
-		case keyErrs[0].GetLocked() != nil:
-			resolved, _, err := t.resolve(keyErrs[0].GetLocked(), 0)
+		lock := keyErrs[0].GetLocked()
+		if lock != nil && !t.yieldsTo(lock, 0) {
+			resolved, err := t.resolveForWrite(keyErrs, p.keys)
 			if err != nil {
 				return keys, err
 			}
-			if !resolved && cmd.noWait {
-				return keys, fmt.Errorf("%w: %w", txnError(keyErrs[0]), ErrConflict)
+			if resolved {
+				tries = 0
+				if hasResolved && len(keyErrs) > 1 {
+					t.callKeysMax = lockedCallKeysMax // a response names only some of the locks
+				}
+				hasResolved = true
+				continue
 			}
-			if !resolved {
-				t.o.c.p.Sleep(lockPollInterval)
-			}
+		}
+		switch {
+		case t.yieldsTo(lock, tries) || (lock != nil && cmd.noWait):
+			return keys, fmt.Errorf("%w: %w", txnError(keyErrs[0]), ErrConflict)
+		case tries == lockTriesMax:
+			return keys, txnError(keyErrs[0])
+		case lock != nil:
+			t.o.c.p.Sleep(lockPollInterval)
 		case keyErrs[0].GetConflict() != nil && cmd.onConflict != nil && !cmd.noWait:
 			if err := cmd.onConflict(); err != nil {
 				return keys, err
@@ -172,6 +182,10 @@ func (t *Txn) Release(limit time.Duration) {
 // Decide is like Commit, but returns as soon as the outcome is certain. The caller should then call
 // Release, or pass the result of Locks to Client.Release.
 func (t *Txn) Decide(writes []*kvrpcpb.Mutation) error {
+	if err := checkWrites(writes); err != nil {
+		t.Unlock()
+		return err
+	}
 	if t.readTS < t.forUpdateTS {
 		// A lock of that call may remain, and would hide the writes since the snapshot.
 		t.Unlock()
@@ -182,6 +196,7 @@ func (t *Txn) Decide(writes []*kvrpcpb.Mutation) error {
 		return nil
 	}
 
+	t.writes = byKey
 	all := slices.Concat(keys, checks)
 	t.primary = all[0]
 	// TiKV's clients lock in any order, so the protocol must work even if the primary is last.
@@ -189,6 +204,7 @@ func (t *Txn) Decide(writes []*kvrpcpb.Mutation) error {
 	// A check leaves no lock, so other clients could complete an async commit although it has
 	// failed.
 	found, err := t.prewrite(all, byKey, t.opts.Protocol == TwoPhase || len(checks) > 0)
+	t.writes = nil // the later calls carry no values
 	slices.Reverse(keys)
 	switch {
 	case len(keys) == 0:
@@ -402,7 +418,10 @@ func notCommitted(err error) error {
 	if errors.Is(err, ErrNotExecuted) || errors.Is(err, ErrClientCrashed) {
 		return err
 	}
-	return fmt.Errorf("%w: %s", ErrNotExecuted, err.Error())
+	if errors.Is(err, ErrInvalid) {
+		return err
+	}
+	return fmt.Errorf("%w: %s", ErrNotExecuted, strings.Replace(err.Error(), ErrOutcomeUnknown.Error(), "no response", 1))
 }
 
 // concurrentCallsMax bounds the regions that a transaction prewrites at a time.

@@ -79,6 +79,9 @@ func (t *Txn) Lock(keys ...[]byte) error { return t.LockWith(LockOptions{}, keys
 
 // LockWith is like Lock, with options.
 func (t *Txn) LockWith(opts LockOptions, keys ...[]byte) error {
+	if err := CheckTxnKeys(keys); err != nil {
+		return err
+	}
 	keys = xslices.Filter(keys, func(key []byte) bool { return !t.holds(key) })
 	if len(keys) == 0 {
 		return nil

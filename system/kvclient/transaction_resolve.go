@@ -8,43 +8,81 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// handleReadLock handles a lock that blocks a read, by resolving it, bypassing it or waiting.
-func (t *Txn) handleReadLock(e *kvrpcpb.KeyError) error {
-	lock := e.GetLocked()
-	if lock == nil {
-		return txnError(e)
+// handleReadLocks handles the errors of a read, which must be locks, by resolving them, bypassing them or
+// waiting.
+func (t *Txn) handleReadLocks(keyErrs []*kvrpcpb.KeyError) error {
+	if i := slices.IndexFunc(keyErrs, func(e *kvrpcpb.KeyError) bool { return e.GetLocked() == nil }); i >= 0 {
+		return txnError(keyErrs[i])
 	}
-	resolved, bypass, err := t.resolve(lock, t.readTS)
-	if bypass {
-		t.bypassed = append(t.bypassed, lock.GetLockVersion())
-	} else if !resolved {
+	mustWait := false
+	for _, group := range groupLocks(xslices.Map(keyErrs, (*kvrpcpb.KeyError).GetLocked)) {
+		resolved, bypass, err := t.resolve(group, nil, t.readTS)
+		if err != nil {
+			return err
+		}
+		if bypass {
+			t.bypassed = append(t.bypassed, group[0].GetLockVersion())
+		}
+		mustWait = mustWait || (!resolved && !bypass)
+	}
+	if mustWait {
 		t.o.c.p.Sleep(lockPollInterval)
 	}
-	return err
+	return nil
 }
 
-// resolve determines the status of the lock's transaction from its primary key, and resolves the
-// lock if that transaction has ended. The result bypass reports whether a read at the timestamp
-// reader may ignore a lock that remains. Writers pass 0 for that timestamp.
-func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (resolved, bypass bool, err error) {
-	now, err := t.timestamp()
-	if err != nil {
-		return false, false, err
+// resolveForWrite resolves the locks in the errors of a command for keys, until it meets a running
+// transaction. It reports whether it has resolved any.
+func (t *Txn) resolveForWrite(keyErrs []*kvrpcpb.KeyError, keys [][]byte) (resolved bool, err error) {
+	isLock := func(e *kvrpcpb.KeyError) bool { return e.GetLocked() != nil }
+	groups := groupLocks(xslices.Select(keyErrs, isLock, (*kvrpcpb.KeyError).GetLocked))
+	if len(groups) > 1 || len(keyErrs) == 1 {
+		keys = nil // only a transaction that has filled the response may hold further keys
 	}
-	if l.GetLockTtl() == 0 {
-		now = latestTS // a pessimistic transaction's prewrite gets that TTL, because it must not wait
+	for i, group := range groups {
+		if resolved, _, err := t.resolve(group, keys, 0); err != nil || !resolved {
+			return i > 0, err
+		}
 	}
-	status, err := t.checkTxnStatus(l, reader, now)
-	stillLocked := status.GetLockInfo() != nil && status.GetAction() == kvrpcpb.Action_NoAction
-	running := status.GetLockTtl() > 0 || stillLocked
-	if err != nil || running || status.GetError() != nil {
-		return false, status.GetAction() == kvrpcpb.Action_MinCommitTSPushed, err
+	return true, nil
+}
+
+// resolve determines the status of a transaction from its primary key, and resolves its locks, which
+// form one lockGroup, if it has ended. It resolves them on the given keys, or else on their own. The
+// result bypass reports whether a read at the timestamp reader may ignore the locks that remain. Writers
+// pass 0 for that timestamp.
+func (t *Txn) resolve(locks []*kvrpcpb.LockInfo, keys [][]byte, reader uint64) (resolved, bypass bool, err error) {
+	l := locks[0]
+	if keys == nil {
+		keys = xslices.Map(locks, (*kvrpcpb.LockInfo).GetKey)
+	}
+	commit, hasEnded := t.outcomes[groupOf(l)]
+	if !hasEnded {
+		now, err := t.timestamp()
+		if err != nil {
+			return false, false, err
+		}
+		if l.GetLockTtl() == 0 {
+			now = latestTS // a pessimistic transaction's prewrite gets that TTL, because it must not wait
+		}
+		status, err := t.checkTxnStatus(l, reader, now)
+		stillLocked := status.GetLockInfo() != nil && status.GetAction() == kvrpcpb.Action_NoAction
+		running := status.GetLockTtl() > 0 || stillLocked
+		if err != nil || running || status.GetError() != nil {
+			return false, status.GetAction() == kvrpcpb.Action_MinCommitTSPushed, err
+		}
+		commit = status.GetCommitVersion()
 	}
 
-	start, commit, keys := l.GetLockVersion(), status.GetCommitVersion(), [][]byte{l.GetKey()}
+	start := l.GetLockVersion()
 	if isPessimistic(l) {
-		return true, false, t.removePessimisticLocks(start, l.GetLockForUpdateTs(), keys)
+		latest := slices.Max(xslices.Map(locks, (*kvrpcpb.LockInfo).GetLockForUpdateTs))
+		return true, false, t.removePessimisticLocks(start, latest, keys)
 	}
+	if t.outcomes == nil {
+		t.outcomes = map[lockGroup]uint64{}
+	}
+	t.outcomes[groupOf(l)] = commit
 	finish := func(t *Txn) error { return t.resolveLocks(start, commit, keys) }
 	if reader == 0 || !t.postpone(finish) {
 		return true, false, finish(t)
@@ -237,12 +275,9 @@ func (t *Txn) resolveLocks(start, commit uint64, keys [][]byte) error {
 func (c *Client) PassLocks(locks []*kvrpcpb.LockInfo, readTS uint64) (bypassed []uint64, err error) {
 	mustWait := false
 	for _, group := range groupLocks(locks) {
-		first, rest := group[0], group[1:]
+		first := group[0]
 		t := &Txn{o: c.newOp(readOp, "pass lock on", first.GetKey())}
-		resolved, bypass, err := t.resolve(first, readTS)
-		if err == nil && resolved {
-			err = c.resolveAll(rest) // the transaction has ended
-		}
+		resolved, bypass, err := t.resolve(group, nil, readTS)
 		if err != nil {
 			return nil, err
 		}

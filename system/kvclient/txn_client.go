@@ -10,6 +10,7 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
@@ -140,6 +141,9 @@ func (t *TxnClient) retryOnConflict(do func(*Txn) error) error {
 func (t *TxnClient) CompareAndSwap(key, expect []byte, expectAbsent bool, value []byte) (
 	swapped bool, seen []byte, seenFound bool, position *ordealpb.ServedAt, err error,
 ) {
+	if err := wrapInvalid(region.CheckValue(expect), region.CheckValue(value)); err != nil {
+		return false, nil, false, nil, fmt.Errorf("compare-and-swap: %w", err)
+	}
 	err = t.retryOnConflict(func(txn *Txn) error {
 		got, err := txn.Get(key)
 		if err != nil {
@@ -172,6 +176,9 @@ func (t *TxnClient) beginScan(start []byte) (txn *Txn, err error) {
 func (t *TxnClient) Scan(
 	start, end []byte, limit int,
 ) (pairs []*kvrpcpb.KvPair, positions []*ordealpb.ServedAt, err error) {
+	if err := checkScan(start, end, limit); err != nil {
+		return nil, nil, fmt.Errorf("scan: %w", err)
+	}
 	txn, err := t.beginScan(start)
 	if err != nil {
 		return nil, nil, err
@@ -207,6 +214,9 @@ func (t *TxnClient) ScanPart(
 // the keys from done on. The deletion changes the outcome of no transaction; see
 // [mvcc.DeleteRange].
 func (t *TxnClient) DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error) {
+	if err := wrapInvalid(region.CheckRange(start, end)); err != nil {
+		return start, nil, fmt.Errorf("delete range: %w", err)
+	}
 	txn := &Txn{o: t.c.newOp(readOp, "delete range from", start)}
 	for last := false; !last; {
 		var to []byte

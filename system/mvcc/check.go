@@ -42,9 +42,9 @@ func Keys(req proto.Message) [][]byte {
 }
 
 const (
-	// keysMax is the maximum number of keys in a request. TiKV's client fills batches up to 16 KiB,
+	// KeysMax is the maximum number of keys in a request. TiKV's client fills batches up to 16 KiB,
 	// however small the keys are.
-	keysMax = 16 << 10
+	KeysMax = 16 << 10
 	// requestSizeMax is the maximum request size in bytes. It leaves space in a log entry for a
 	// copy of the first key.
 	requestSizeMax = region.RaftEntrySizeMax - 2*region.MaxKeySize
@@ -73,12 +73,20 @@ func Check(req proto.Message) error {
 	return cmp.Or(checkContents(req), checkLockTTL(req), CheckTimestamps(req), checkIsolationLevel(req))
 }
 
+// CheckKey returns an error unless key has 1 to KeySizeMax bytes.
+func CheckKey(key []byte) error {
+	if len(key) == 0 || len(key) > KeySizeMax {
+		return fmt.Errorf("invalid key size %d B (want 1 to %d B)", len(key), KeySizeMax)
+	}
+	return nil
+}
+
 // checkContents validates the type of a request, and its keys and mutations.
 func checkContents(req proto.Message) error {
 	keys := Keys(req)
-	if n := wire.Size(req); len(keys) > keysMax || n > requestSizeMax {
+	if n := wire.Size(req); len(keys) > KeysMax || n > requestSizeMax {
 		return fmt.Errorf("request too large: %d keys and %d B (limit: %d keys and %d B)",
-			len(keys), n, keysMax, requestSizeMax)
+			len(keys), n, KeysMax, requestSizeMax)
 	}
 	if r, ok := req.(interface{ GetPrimaryLock() []byte }); ok && len(r.GetPrimaryLock()) > KeySizeMax {
 		return fmt.Errorf("primary key too large: %d B (limit: %d B)", len(r.GetPrimaryLock()), KeySizeMax)
@@ -86,8 +94,8 @@ func checkContents(req proto.Message) error {
 
 	size := 0 // of the keys and values, in bytes
 	for _, key := range keys {
-		if len(key) == 0 || len(key) > KeySizeMax {
-			return fmt.Errorf("invalid key size %d B (want 1 to %d B)", len(key), KeySizeMax)
+		if err := CheckKey(key); err != nil {
+			return err
 		}
 		size += len(key)
 	}

@@ -34,7 +34,7 @@ func TestCheck(t *testing.T) {
 			PrimaryLock: make([]byte, 5000),
 			Mutations:   []*kvrpcpb.Mutation{{Key: key[0]}},
 		},
-		"request too large: 16385 keys": &kvrpcpb.CommitRequest{Keys: slices.Repeat(key, keysMax+1)},
+		"request too large: 16385 keys": &kvrpcpb.CommitRequest{Keys: slices.Repeat(key, KeysMax+1)},
 		"request too large: 1 keys and 9437": &kvrpcpb.PrewriteRequest{
 			Mutations: []*kvrpcpb.Mutation{{Key: key[0], Value: make([]byte, 9<<20)}},
 		},

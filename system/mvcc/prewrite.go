@@ -266,7 +266,7 @@ func (c *command) hasConflict(
 func (r record) writeConflictError(
 	start uint64, primary []byte, reason kvrpcpb.WriteConflict_Reason,
 ) *kvrpcpb.KeyError {
-	return &kvrpcpb.KeyError{Conflict: &kvrpcpb.WriteConflict{
+	return &kvrpcpb.KeyError{Retryable: "write conflict", Conflict: &kvrpcpb.WriteConflict{
 		StartTs:          start,
 		ConflictTs:       r.StartTs,
 		ConflictCommitTs: r.CommitTs,

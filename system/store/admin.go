@@ -54,6 +54,10 @@ func asError(err *errorpb.Error) error {
 // startAdmin starts an admin request on the leader. The response is sent when the command is
 // applied. If it returns an error, nothing was proposed.
 func (s *operations) startAdmin(p *peer, req *request, a *ordealpb.AdminRequest) error {
+	if s.cuts.holds(p) {
+		return regionError{err: region.ServerIsBusy("a backup is starting")}
+	}
+
 	// Parts of the request are copied to the log, where anything unknown would stop every replica.
 	a = proto.CloneOf(a)
 	if err := wire.DropUnknown(a); err != nil {
@@ -63,7 +67,7 @@ func (s *operations) startAdmin(p *peer, req *request, a *ordealpb.AdminRequest)
 	// Check only the parts of the epoch that the command depends on.
 	reshapes := a.GetSplit() != nil || a.GetMerge() != nil
 	needsPeers := reshapes || a.GetChangePeer() != nil || a.GetChangePeerV2() != nil
-	needsRange := reshapes || a.GetCollectGarbage() != nil
+	needsRange := reshapes || a.GetCollectGarbage() != nil || a.GetPutMissing() != nil
 	if !region.CheckEpoch(a.GetContext().GetRegionEpoch(), p.region.GetRegionEpoch(), needsPeers, needsRange) {
 		return regionError{err: region.EpochNotMatch(p.region)}
 	}
@@ -82,6 +86,8 @@ func (s *operations) startAdmin(p *peer, req *request, a *ordealpb.AdminRequest)
 		return asError(s.hashes.proposeCheck(p, req))
 	case *ordealpb.AdminRequest_CollectGarbage:
 		return s.collectGarbage(p, req, b.CollectGarbage)
+	case *ordealpb.AdminRequest_PutMissing:
+		return s.putMissing(p, req, b.PutMissing.GetPairs())
 	case *ordealpb.AdminRequest_TransferLeader:
 		if err := s.membership.transferLeader(p, b.TransferLeader.GetPeer()); err != nil {
 			return err

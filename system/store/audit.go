@@ -313,8 +313,9 @@ func (s *Store) auditPeer(r *audit.Report, p *peer) {
 	}
 
 	p.group.Audit(r, p.applied, confState(p.region, p.meta, p.group.AutoLeave()))
-	// A peer that was loaded from disk is first processed in a tick, which a suspended store skips.
-	if !p.ready && s.ticks > 0 && !s.recovery.isSuspended() {
+	// A peer that was loaded from disk is first processed in a tick, which a suspended or rejoining
+	// store skips.
+	if !p.ready && s.ticks > 0 && !s.recovery.isSuspended() && !s.IsRejoining() {
 		audit.Zero(r, "the Raft group's flag for pending output", p.group.HasOutput(), "for a peer that is not ready")
 	}
 	audit.AtMost(r, "the highest applied compaction", p.compactIndex, "the truncated index", p.group.Truncated().Index)

@@ -297,7 +297,6 @@ func (s *Store) publishConfig() {
 		Txn:                s.cfg.Txn,
 		Generation:         s.recovery.generation(),
 		Attempt:            s.recovery.attempt(),
-		QuorumReads:        s.cfg.QuorumReads,
 	})
 }
 

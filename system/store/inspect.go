@@ -140,7 +140,7 @@ func (s *Store) ChangePending(id uint64) bool {
 // lease. It returns false before the store's first turn.
 func (s *Store) CanVote(id, peer uint64) bool {
 	p := s.peers[id]
-	return s.started && p != nil && p.meta.GetId() == peer && !p.group.WithholdsVotes()
+	return s.started && !s.IsRejoining() && p != nil && p.meta.GetId() == peer && !p.group.WithholdsVotes()
 }
 
 // HasLongLogs reports whether any peer has a larger Raft log than an idle region keeps.

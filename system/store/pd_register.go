@@ -82,6 +82,9 @@ func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse, checkpoint *ordealp
 		s.retryRegistration = true
 		s.permanentlyRejected = refusal.GetType() == pdpb.ErrorType_STORE_TOMBSTONE ||
 			refusal.GetType() == pdpb.ErrorType_DUPLICATED_ENTRY
+		if refusal.GetType() == pdpb.ErrorType_STORE_TOMBSTONE {
+			s.rejoin.confirm() // no region counts on it, and it must remove the peers that are left
+		}
 		if !s.isAdmitted() {
 			event.Publish(&s.cfg.Events.RegistrationRefused, event.RegistrationRefused{
 				Store:  s.id(),
@@ -105,6 +108,7 @@ func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse, checkpoint *ordealp
 		}
 		s.saveIdent(id)
 	}
+	s.rejoin.confirm()
 	s.register()
 }
 

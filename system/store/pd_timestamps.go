@@ -110,8 +110,8 @@ func (s *pdClient) maxTimestamp(p *peer) uint64 {
 func (s *pdClient) highestTimestamp(p *peer) uint64 { return max(p.reads.max, s.rounds.ts) }
 
 // expectsTimestamp reports whether p lacks its maximum timestamp but should have it shortly.
-// Clients then retry. If PD takes longer, they fall back to two phases, which keeps the region
-// available.
+// Clients then retry. If PD takes longer, those with a max_commit_ts fall back to two phases, which
+// keeps the region available.
 func (s *pdClient) expectsTimestamp(p *peer) bool {
 	return s.rounds.done < p.reads.round && s.ticks < p.reads.staleSince+uint64(s.cfg.HeartbeatTicks)
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 
 	"ordeal/internal/proto/metapb"
@@ -92,6 +93,10 @@ func (s *Store) tickCatchUp(p *peer) {
 // After a start, every replica must first be in contact with a leader. Learners and removed peers
 // are not waited for. Outside a simulation, CheckCaughtUp may be called only between two steps.
 func (s *Store) CheckCaughtUp() error {
+	if s.IsRejoining() {
+		return errors.New("the store waits for PD, or for all stores that share its regions, " +
+			"to confirm that its data is no older copy")
+	}
 	var first *peer
 	behind := 0
 	for _, p := range s.sortedPeers {

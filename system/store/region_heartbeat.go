@@ -96,7 +96,7 @@ func (s *pdClient) pendingPeersCaughtUp(p *peer) bool {
 // command requests a heartbeat.
 func (s *pdClient) onCommand(hb *pdpb.RegionHeartbeatResponse) {
 	p := s.peers[hb.GetRegionId()]
-	if s.recovery.isSuspended() || p == nil || !p.isMember() || !p.group.IsLeader() {
+	if s.recovery.isSuspended() || p == nil || !p.isMember() || !p.group.IsLeader() || s.cuts.holds(p) {
 		return
 	}
 	if !hasOperator(hb) || !p.matchesEpoch(hb.GetRegionEpoch()) {

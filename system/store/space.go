@@ -256,15 +256,15 @@ func (s *space) rejectsData(p *peer) bool { return s.isLow() || s.lacksQuorum(p)
 func (s *space) reject(p *peer) *errorpb.Error {
 	if !s.lacksQuorum(p) {
 		s.membership.handOver(p, func(*metapb.Peer) bool { return true })
-		return region.BusyWithBackoff("disk is nearly full", regionBackoff)
+		return region.DiskFull("disk is nearly full")
 	}
 	// A hibernating leader would not learn that its followers have space again.
 	p.hibernation.noteActivity(s.ticks)
 	s.markReady(p)
 	if s.isLow() {
-		return region.BusyWithBackoff("disk is nearly full", regionBackoff)
+		return region.DiskFull("disk is nearly full")
 	}
-	return region.BusyWithBackoff("a follower's disk is nearly full, and the others are no majority", regionBackoff)
+	return region.DiskFull("a follower's disk is nearly full, and the others are no majority")
 }
 
 // isNeeded reports whether the leader p asks a follower to accept an append although it is full.
@@ -320,7 +320,8 @@ func entryAddsData(e *raft.Entry) bool {
 // addsData reports whether a request adds data. It agrees with entryAddsData.
 func addsData(body *ordealpb.Request) bool {
 	swaps := body.GetCas() != nil && !body.GetCas().GetDelete()
-	return body.GetPut() != nil || body.GetBatchPut() != nil || swaps || prewriteAddsData(body.GetTxn().GetPrewrite())
+	puts := body.GetPut() != nil || body.GetBatchPut() != nil || body.GetAdmin().GetPutMissing() != nil
+	return puts || swaps || prewriteAddsData(body.GetTxn().GetPrewrite())
 }
 
 // prewriteAddsData reports whether a prewrite, which may be nil, writes a value. A transaction that

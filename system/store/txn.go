@@ -28,8 +28,7 @@ func apiName(txn bool) string {
 // transactional clients cannot decode.
 func (c *Config) checkAPI(body *ordealpb.Request) error {
 	if txn := body.GetTxn() != nil; txn != c.Txn {
-		return fmt.Errorf("cluster was started with -api=%s, but the request requires -api=%s",
-			apiName(c.Txn), apiName(txn))
+		return fmt.Errorf("cluster was started with -api=%s, %s%s", apiName(c.Txn), region.OtherAPI, apiName(txn))
 	}
 	return nil
 }

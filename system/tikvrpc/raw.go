@@ -3,12 +3,15 @@ package tikvrpc
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"hash/crc64"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
@@ -70,24 +73,38 @@ func scanBounds(req *kvrpcpb.RawScanRequest) (start, end []byte) {
 	return req.GetStartKey(), req.GetEndKey()
 }
 
-// batchGet reads a batch, and splits it in half recursively if its pairs do not fit into one store
-// response.
+// checkBatchSize returns an error if a batch get or a batch delete has too many keys. TiKV's Rust client
+// limits only their bytes.
+func checkBatchSize(keys [][]byte) error {
+	if len(keys) > region.BatchPairsMax {
+		return fmt.Errorf("batch has %d keys, want 1 to %d", len(keys), region.BatchPairsMax)
+	}
+	return nil
+}
+
+// batchGet reads a batch, and splits it in half recursively if it does not fit into one request or
+// response of the store.
 func (s *Store) batchGet(
 	ctx context.Context, req *kvrpcpb.RawBatchGetRequest, reserve Reserve,
 ) *kvrpcpb.RawBatchGetResponse {
 	if len(req.GetKeys()) == 0 {
 		return &kvrpcpb.RawBatchGetResponse{}
 	}
-	resp := s.sendAndWait(ctx, req)
-	if resp.GetError() == "" {
-		return resp.GetBatchGet()
+	invalid := func(reason string) *kvrpcpb.RawBatchGetResponse {
+		return &kvrpcpb.RawBatchGetResponse{RegionError: region.Invalid(req.GetContext().GetRegionId(), reason)}
 	}
-
-	// If the batch itself is valid, the error means that the response was too large.
+	if err := checkBatchSize(req.GetKeys()); err != nil {
+		return invalid(err.Error())
+	}
 	half := len(req.GetKeys()) / 2
-	if half == 0 || region.CheckBatchGet(req.GetKeys()) != nil {
-		return &kvrpcpb.RawBatchGetResponse{
-			RegionError: region.Invalid(req.GetContext().GetRegionId(), resp.GetError()),
+	if len(req.GetKeys()) <= region.BatchKeysMax {
+		resp := s.sendAndWait(ctx, req)
+		if resp.GetError() == "" {
+			return resp.GetBatchGet()
+		}
+		// If the batch itself is valid, the error means that the response was too large.
+		if half == 0 || region.CheckBatchGet(req.GetKeys()) != nil {
+			return invalid(resp.GetError())
 		}
 	}
 	part := func(keys [][]byte, bytesBefore int) *kvrpcpb.RawBatchGetResponse {
@@ -112,14 +129,18 @@ func (s *Store) batchGet(
 // batchDelete deletes the keys individually and concurrently. After an error, some of them may have
 // been deleted.
 func (s *Store) batchDelete(ctx context.Context, req *kvrpcpb.RawBatchDeleteRequest) *kvrpcpb.RawBatchDeleteResponse {
-	if n := len(req.GetKeys()); n > region.BatchKeysMax {
-		return &kvrpcpb.RawBatchDeleteResponse{Error: region.CheckBatchGet(req.GetKeys()).Error()}
+	if err := checkBatchSize(req.GetKeys()); err != nil {
+		return &kvrpcpb.RawBatchDeleteResponse{Error: err.Error()}
 	}
 	each := xslices.Map(req.GetKeys(), func(k []byte) wire.Call {
 		return &kvrpcpb.RawDeleteRequest{Context: req.GetContext(), Key: k, Cf: req.GetCf()}
 	})
 	all := &kvrpcpb.RawBatchDeleteResponse{}
-	for _, resp := range s.sendAllAndWait(ctx, each...) {
+	var responses []*ordealpb.Response
+	for part := range slices.Chunk(each, region.BatchKeysMax) {
+		responses = append(responses, s.sendAllAndWait(ctx, part...)...)
+	}
+	for _, resp := range responses {
 		one := resp.GetDelete()
 		// If the outcome for any key is unknown, so is the outcome of the batch.
 		if e := one.GetRegionError(); e != nil && (all.RegionError == nil || e.GetUndeterminedResult() != nil) {

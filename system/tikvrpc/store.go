@@ -113,6 +113,11 @@ func (s *Store) Start(ctx context.Context, req wire.Call, callback func(proto.Me
 			r.Ttls = nil // TiKV's client sends a 0 for each pair that does not expire
 		}
 		s.send(ctx, r, func(resp *ordealpb.Response) { callback(wire.Inner(resp)) })
+	case *kvrpcpb.PrewriteRequest:
+		if !r.GetUseAsyncCommit() {
+			r.Secondaries = nil // TiKV's Rust client lists all keys of the transaction in any case
+		}
+		s.send(ctx, r, func(resp *ordealpb.Response) { callback(wire.Inner(resp)) })
 	case *kvrpcpb.ResolveLockRequest, *kvrpcpb.SplitRegionRequest, *kvrpcpb.PessimisticLockRequest,
 		*kvrpcpb.PessimisticRollbackRequest, *kvrpcpb.DeleteRangeRequest:
 		s.Host.Go(func() { callback(s.executeInParts(ctx, req)) })

@@ -1,6 +1,6 @@
 // Package zstd is a stub that replaces github.com/DataDog/zstd, whose 58,000 lines of C take a
 // large part of a first build. Pebble calls it only if Zstandard is configured, and the engine
-// stores its blocks uncompressed.
+// uses Snappy on real disks, and no compression on simulated ones.
 package zstd
 
 // Ctx is the compression context that Pebble expects.

@@ -65,6 +65,8 @@ type Options struct {
 	// Overrides changes tunables of the stores and of PD. [Cluster.Ready] also applies those that
 	// are settings of the cluster to an existing cluster.
 	Overrides daemon.Overrides
+	// Yes lets Overrides remove copies or history from an existing cluster.
+	Yes bool
 	// Rebuild, if not zero, replaces the data of PD with that of a PD rebuilt from the stores.
 	Rebuild pd.Rebuild
 	// Program is the path of the binary to run, normally the current one.

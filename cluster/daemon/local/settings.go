@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 
 	"github.com/pelletier/go-toml/v2"
 
@@ -128,6 +129,12 @@ func (c *Cluster) changeSettings(client *kvclient.Client) error {
 		replicas, err := strconv.ParseInt(before[setting.Replicas], 10, 64)
 		c.replicas.Store(replicas)
 		return err
+	}
+	if losses := daemon.Losses(before, changes); len(losses) > 0 && !c.options.Yes {
+		fmt.Fprintf(c.options.Out, "%s\nNo setting of the cluster was changed. Add -yes to do this.\n",
+			strings.Join(losses, "\n"))
+		changes = nil
+		wanted.Replicas, _ = strconv.Atoi(before[setting.Replicas])
 	}
 	if _, _, err := client.Settings(changes); err != nil {
 		return err

@@ -126,6 +126,7 @@ func setWrongOp(m *kvrpcpb.Mutation) {
 func (c *Client) oversize(r *kvrpcpb.PrewriteRequest) {
 	key := []byte(c.focus)
 	if xrand.OneIn(c.rand, 2) {
+		r.UseAsyncCommit = true
 		r.Secondaries = slices.Repeat([][]byte{key}, apimodel.KeysMax+1)
 		return
 	}

@@ -80,7 +80,11 @@ func (pr *Prediction) validatePrewrite(r *kv.PrewriteRequest) {
 	pr.require(pr.isValidKey(r.PrimaryLock) && r.StartVersion != 0)
 	// A pessimistic transaction has an action for each mutation.
 	pr.require(r.ForUpdateTs == 0 || len(r.PessimisticActions) == len(r.Mutations))
-	for _, key := range r.Secondaries {
+	var secondaries [][]byte // only an async commit has any
+	if r.UseAsyncCommit {
+		secondaries = r.Secondaries
+	}
+	for _, key := range secondaries {
 		pr.require(pr.isValidKey(key))
 		pr.forbidIf(!strings.HasPrefix(string(key), pr.before.prefix))
 	}
@@ -91,7 +95,7 @@ func (pr *Prediction) validatePrewrite(r *kv.PrewriteRequest) {
 		_, knownOp := kv.Op_name[int32(m.Op)]
 		pr.require(knownOp && m.Op != kv.Op_PessimisticLock)
 	}
-	pr.require(size <= region.BatchBytesMax && len(r.Secondaries) <= KeysMax)
+	pr.require(size <= region.BatchBytesMax && len(secondaries) <= KeysMax)
 }
 
 // assertionHolds reports whether a mutation's assertion agrees with the existence of its key.

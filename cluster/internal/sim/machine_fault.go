@@ -100,6 +100,15 @@ func (mf *machineFaults) Pause(n world.NodeID) error {
 	return mf.sim.World.Pause(n)
 }
 
+// StopClock implements target.StoppedClocks. Leases and PD's timestamps rely on clocks.
+func (mf *machineFaults) StopClock(n world.NodeID) bool {
+	if mf.sim.store(n) == nil || !mf.sim.World.Paused(n) || mf.sim.UsesLeases(n) {
+		return false
+	}
+	mf.sim.World.StopClock(n)
+	return true
+}
+
 // Resume implements target.Pauses.
 func (mf *machineFaults) Resume(n world.NodeID) (waiting uint64) {
 	mf.endPause(n)

@@ -35,7 +35,7 @@ func (c *Sim) Machine(node world.NodeID) event.Machine {
 	now := c.World.Now()
 	m := event.Machine{
 		Uptime:  now.Sub(s.upSince),
-		Healthy: c.isHealthy(node) && !c.hasErrorFailpoint(node),
+		Healthy: c.isHealthy(node) && !c.hasErrorFailpoint(node) && !c.isRejoining(node),
 		Blocked: s.diskStalled,
 		DiskLow: s.diskFault.Low,
 	}
@@ -43,6 +43,11 @@ func (c *Sim) Machine(node world.NodeID) event.Machine {
 		m.ResponsiveFor = now.Sub(max(c.resumedAt, s.responsiveSince))
 	}
 	return m
+}
+
+// isRejoining reports whether a restarted store still waits for PD or for its peers.
+func (c *Sim) isRejoining(node world.NodeID) bool {
+	return c.World.Up(node) && c.store(node).store.IsRejoining()
 }
 
 // DiskUsage returns the bytes that a running store's data occupies, and the free bytes of its disk.

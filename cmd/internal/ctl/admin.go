@@ -103,6 +103,9 @@ func removePeer(inv *invocation, r *metapb.Region, store uint64, _ []string) err
 	if peer == nil {
 		return negativef("region %d has no replica on store %d", r.GetId(), store)
 	}
+	if err := inv.confirmPeerRemoval(r, peer); err != nil {
+		return err
+	}
 	return inv.changePeer(r, pdpb.ConfChangeType_RemoveNode, peer)
 }
 

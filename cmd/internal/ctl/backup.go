@@ -96,7 +96,10 @@ func formatTime(m backup.Manifest) string {
 	if m.Timestamp != 0 {
 		return fmt.Sprintf("one snapshot of %s (timestamp %d)", m.Began.Format(time.DateTime), m.Timestamp)
 	}
-	return fmt.Sprintf("taken between %s and %s", m.Began.Format(time.DateTime), m.Ended.Format(time.TimeOnly))
+	if m.IsCut() {
+		return "one snapshot of " + m.Began.Format(time.DateTime)
+	}
+	return fmt.Sprintf("no snapshot: taken between %s and %s", m.Began.Format(time.DateTime), m.Ended.Format(time.TimeOnly))
 }
 
 // formatTotal returns a text such as "keys: 1,200, size: 3.4 MiB".
@@ -153,6 +156,11 @@ func restore(inv *invocation, args []string) error {
 	// Warn before anything is changed. Restore reports an unreadable manifest.
 	if m, err := backup.Read(args[0]); err == nil {
 		inv.warnOfBrokenTransactions(m)
+		if replace {
+			if err := inv.confirmReplacement(j, m); err != nil {
+				return err
+			}
+		}
 	}
 	m, err := j.Restore(inv.ctx, replace)
 	report.erase()
@@ -160,6 +168,23 @@ func restore(inv *invocation, args []string) error {
 		return withResumeHint(err)
 	}
 	return inv.print(m, func() { fmt.Fprintf(inv.Out, "restored: %s\n", formatTotal(m.Total)) })
+}
+
+// confirmReplacement requires -yes if the range of a backup has any key.
+func (inv *invocation) confirmReplacement(j *backup.Job, m backup.Manifest) error {
+	for next, last := m.From, inv.Yes; !last; {
+		pairs, after, isLast, err := j.Client.ScanPart(next, m.To, 1)
+		if err != nil {
+			return fmt.Errorf("%w; %s", err, doctorHint)
+		}
+		if len(pairs) > 0 {
+			from, to := formatBounds(m.From, m.To)
+			return inv.requireYes(fmt.Sprintf("This deletes all keys from %s to %s in cluster %d, such as %s, and then "+
+				"writes the backup (%s).", from, to, j.Cluster, formatBytes(pairs[0].GetKey()), formatTotal(m.Total)))
+		}
+		next, last = after, isLast
+	}
+	return nil
 }
 
 // verify checks the files of the backup in the directory args[0]. It must not use the cluster.

@@ -98,6 +98,9 @@ func purge(inv *invocation, args []string) error {
 	if err := inv.checkMayDeleteRange(); err != nil {
 		return err
 	}
+	if err := inv.requireYes(fmt.Sprintf("This erases all versions of key %s.", formatBytes(key))); err != nil {
+		return err
+	}
 	_, _, err = inv.kv.Txn().DeleteRange(key, append(slices.Clip(key), 0))
 	return inv.confirm(err)
 }

@@ -110,8 +110,8 @@ func regionOf(inv *invocation, args []string) error {
 type storeView struct {
 	// ID is the store's ID.
 	ID uint64 `json:"id"`
-	// State is the state that PD has persisted: up, offline or tombstone. It does not show whether
-	// the store is reachable.
+	// State is up, offline or tombstone. A result of daemon.StatusClient.StoreConditions replaces up, and
+	// follows offline.
 	State string `json:"state"`
 	// Leaders is the number of regions that the store leads, according to PD.
 	Leaders int `json:"leaders"`
@@ -136,13 +136,19 @@ func stores(inv *invocation, _ []string) error {
 		return err
 	}
 
+	view, err := inv.status.View(inv.ctx, inv.Topology.PD, "")
+	if err != nil {
+		return err
+	}
+	conditions := inv.status.StoreConditions(inv.ctx, view)
+
 	views := make([]storeView, len(all))
 	for i, st := range all {
 		leads := func(r *pdpb.Region) bool { return r.GetLeader().GetStoreId() == st.GetId() }
 		hosts := func(r *pdpb.Region) bool { return region.FindPeer(r.GetRegion(), st.GetId()) != nil }
 		views[i] = storeView{
 			ID:       st.GetId(),
-			State:    strings.ToLower(st.GetState().String()),
+			State:    describeState(st, conditions[st.GetId()]),
 			Leaders:  xslices.Count(allRegions, leads),
 			Replicas: xslices.Count(allRegions, hosts),
 			Versions: wire.ReportedVersions(versions.GetStores(), st.GetId()),
@@ -150,6 +156,18 @@ func stores(inv *invocation, _ []string) error {
 	}
 	return printTable(inv, views, []any{"store", "state", "leaders", "replicas", "versions"},
 		func(v storeView) []any { return []any{v.ID, v.State, v.Leaders, v.Replicas, v.Versions} })
+}
+
+// describeState returns the state of a store that PD has persisted, and the store's condition, if any.
+func describeState(s *metapb.Store, condition string) string {
+	state := strings.ToLower(s.GetState().String())
+	switch {
+	case condition == "":
+		return state
+	case s.GetState() == metapb.StoreState_Up:
+		return condition
+	}
+	return state + "," + condition
 }
 
 // operators prints PD's running operators, and then those that have recently ended.

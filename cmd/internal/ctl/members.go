@@ -85,6 +85,9 @@ func removeMember(inv *invocation, args []string) error {
 	if !slices.Contains(all, node) {
 		return negativef("member %s not found", daemon.RolePD.NodeName(id))
 	}
+	if err := inv.confirmMemberRemoval(id); err != nil {
+		return err
+	}
 	err = inv.kv.RemovePDMember(node)
 	return inv.confirm(err)
 }

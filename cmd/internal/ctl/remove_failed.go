@@ -95,13 +95,21 @@ func (inv *invocation) printRemoval(plan *recovery.Plan) {
 	}
 }
 
+// rangeLinesMax is the number of lines after which printRanges sums up the remaining ranges.
+const rangeLinesMax = 10
+
 // printRanges prints the ranges under a heading, unless there are none. Adjacent ranges share a
 // line.
 func (inv *invocation) printRanges(heading string, ranges []recovery.Range) {
 	if len(ranges) > 0 {
 		fmt.Fprintln(inv.Out, heading)
 	}
-	for len(ranges) > 0 {
+	for lines := 0; len(ranges) > 0; lines++ {
+		if lines == rangeLinesMax && len(ranges) > 1 {
+			keys := formatRange(ranges[0].Start, ranges[len(ranges)-1].End)
+			fmt.Fprintf(inv.Out, "  %d more, scattered %s; -json lists them\n", len(ranges), keys)
+			return
+		}
 		n := 1
 		for n < len(ranges) && continues(ranges[n-1], ranges[n]) {
 			n++

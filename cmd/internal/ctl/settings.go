@@ -37,6 +37,9 @@ func settings(inv *invocation, args []string) error {
 		}
 		changes[name] = value
 	}
+	if err := inv.checkChanges(changes); err != nil {
+		return err
+	}
 	shown, provisional, err := inv.kv.Settings(changes)
 	if err != nil {
 		return err
@@ -51,6 +54,36 @@ func settings(inv *invocation, args []string) error {
 		maps.DeleteFunc(shown, isUnusedRule)
 	}
 	return inv.print(shown, func() { fmt.Fprintln(inv.Out, shown.Encode()) })
+}
+
+// checkChanges returns an error if changes of settings would harm the cluster, or destroy something that
+// the user has not confirmed.
+func (inv *invocation) checkChanges(changes setting.Values) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	if err := daemon.CheckRanges(changes); err != nil {
+		return harness.Usagef("%v", err)
+	}
+	before, _, err := inv.kv.Settings(nil)
+	if err != nil {
+		return err
+	}
+	stores, err := inv.kv.Stores()
+	if err != nil {
+		return err
+	}
+	after := maps.Clone(before)
+	maps.Copy(after, changes)
+	// A change is refused only for the conflicts that it adds.
+	at := xslices.Map(stores, daemon.StoreAddrs)
+	known := xslices.Map(inv.status.CheckWithStores(inv.ctx, at, before), error.Error)
+	for _, err := range inv.status.CheckWithStores(inv.ctx, at, after) {
+		if !slices.Contains(known, err.Error()) {
+			return harness.Usagef("%v", err)
+		}
+	}
+	return inv.requireYes(daemon.Losses(before, changes)...)
 }
 
 // isUnusedRule reports whether a setting of the cluster is reserved, and has its default value.
@@ -91,6 +124,9 @@ func (inv *invocation) settingNotes(v *daemon.View) []string {
 	nodes.Stores = xslices.Select(v.Stores, func(s daemon.StoreView) bool { return s.Alive },
 		func(s daemon.StoreView) daemon.NodeAddrs { return daemon.NodeAddrs{ID: s.ID, Clients: s.Clients} })
 	notes := inv.status.OverriddenSettings(inv.ctx, nodes, inEffect)
+	for _, err := range inv.status.CheckWithStores(inv.ctx, nodes.Stores, inEffect) {
+		notes = append(notes, err.Error())
+	}
 	if inEffect[setting.GCLifeTime] == "0s" {
 		notes = append(notes, setting.GCLifeTime+" is 0, so old versions remain until a client advances the safe point.")
 	}

@@ -16,6 +16,8 @@ type Subcommand struct {
 	Args string
 	// Summary is a clause that begins with a verb in lower case.
 	Summary string
+	// MayDestroy is set if the subcommand accepts Options.Yes.
+	MayDestroy bool
 	// run is called in a proc, with a number of arguments that Args allows.
 	run func(*invocation, []string) error
 }
@@ -41,10 +43,11 @@ var Subcommands = []Subcommand{
 		run:     withKVClient(remove),
 	},
 	{
-		Name:    "purge",
-		Args:    "HEX",
-		Summary: "erase all versions and the lock of a transactional key that doctor reports as broken",
-		run:     purge,
+		Name:       "purge",
+		Args:       "HEX",
+		Summary:    "erase all versions and the lock of a transactional key that doctor reports as broken",
+		MayDestroy: true,
+		run:        purge,
 	},
 	{
 		Name:    "scan",
@@ -65,10 +68,11 @@ var Subcommands = []Subcommand{
 		run:     backUp,
 	},
 	{
-		Name:    "restore",
-		Args:    "DIR [replace]",
-		Summary: "restore a backup; with replace, first delete all keys in its range",
-		run:     restore,
+		Name:       "restore",
+		Args:       "DIR [replace]",
+		Summary:    "restore a backup; with replace, first delete all keys in its range",
+		MayDestroy: true,
+		run:        restore,
 	},
 	{
 		Name:    verifyCommand,
@@ -114,10 +118,11 @@ var Subcommands = []Subcommand{
 		run:     members,
 	},
 	{
-		Name:    "remove-member",
-		Args:    "MEMBER",
-		Summary: "permanently remove a member of the placement driver",
-		run:     removeMember,
+		Name:       "remove-member",
+		Args:       "MEMBER",
+		Summary:    "permanently remove a member of the placement driver",
+		MayDestroy: true,
+		run:        removeMember,
 	},
 	{
 		Name:    "split",
@@ -144,10 +149,11 @@ var Subcommands = []Subcommand{
 		run:     withRegionAndStore(addPeer),
 	},
 	{
-		Name:    "remove-peer",
-		Args:    "REGION STORE",
-		Summary: "remove the replica on STORE; PD later replaces missing replicas",
-		run:     withRegionAndStore(removePeer),
+		Name:       "remove-peer",
+		Args:       "REGION STORE",
+		Summary:    "remove the replica on STORE; PD later replaces missing replicas",
+		MayDestroy: true,
+		run:        withRegionAndStore(removePeer),
 	},
 	{
 		Name:    "move-peer",
@@ -174,10 +180,11 @@ var Subcommands = []Subcommand{
 		run:     compact,
 	},
 	{
-		Name:    RemoveFailedCommand,
-		Args:    "STORE...",
-		Summary: "recover from the permanent loss of stores; needs -yes, or only prints the plan",
-		run:     removeFailedStores,
+		Name:       RemoveFailedCommand,
+		Args:       "STORE...",
+		Summary:    "recover from the permanent loss of stores; needs -yes, or only prints the plan",
+		MayDestroy: true,
+		run:        removeFailedStores,
 	},
 	{
 		Name:    "schedulers",
@@ -186,10 +193,11 @@ var Subcommands = []Subcommand{
 		run:     schedulers,
 	},
 	{
-		Name:    "settings",
-		Args:    "[NAME[=VALUE]...]",
-		Summary: "show or change the settings of the cluster, such as its replicas and its GC life time",
-		run:     settings,
+		Name:       "settings",
+		Args:       "[NAME[=VALUE]...]",
+		Summary:    "show or change the settings of the cluster, such as its replicas and its GC life time",
+		MayDestroy: true,
+		run:        settings,
 	},
 }
 

@@ -241,6 +241,70 @@ func (MergeAnswer_Outcome) EnumDescriptor() ([]byte, []int) {
 	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{10, 0}
 }
 
+type CutRequest_Step int32
+
+const (
+	// Lists the replicas as they are now, and keeps the view open.
+	CutRequest_PROBE CutRequest_Step = 0
+	// Makes the store's leaders hold the writes of the range for a short time.
+	CutRequest_HOLD CutRequest_Step = 1
+	// Opens a view of the store's data, in place of an earlier one, and lists the replicas in it.
+	CutRequest_OPEN CutRequest_Step = 2
+	// Ends the hold.
+	CutRequest_RELEASE CutRequest_Step = 3
+	// Returns the first pairs of the range from the view.
+	CutRequest_READ CutRequest_Step = 4
+	// Ends the hold, and closes the view.
+	CutRequest_CLOSE CutRequest_Step = 5
+)
+
+// Enum value maps for CutRequest_Step.
+var (
+	CutRequest_Step_name = map[int32]string{
+		0: "PROBE",
+		1: "HOLD",
+		2: "OPEN",
+		3: "RELEASE",
+		4: "READ",
+		5: "CLOSE",
+	}
+	CutRequest_Step_value = map[string]int32{
+		"PROBE":   0,
+		"HOLD":    1,
+		"OPEN":    2,
+		"RELEASE": 3,
+		"READ":    4,
+		"CLOSE":   5,
+	}
+)
+
+func (x CutRequest_Step) Enum() *CutRequest_Step {
+	p := new(CutRequest_Step)
+	*p = x
+	return p
+}
+
+func (x CutRequest_Step) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (CutRequest_Step) Descriptor() protoreflect.EnumDescriptor {
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[4].Descriptor()
+}
+
+func (CutRequest_Step) Type() protoreflect.EnumType {
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[4]
+}
+
+func (x CutRequest_Step) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use CutRequest_Step.Descriptor instead.
+func (CutRequest_Step) EnumDescriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{20, 0}
+}
+
 type PeerProgress_Phase int32
 
 const (
@@ -281,11 +345,11 @@ func (x PeerProgress_Phase) String() string {
 }
 
 func (PeerProgress_Phase) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[4].Descriptor()
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[5].Descriptor()
 }
 
 func (PeerProgress_Phase) Type() protoreflect.EnumType {
-	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[4]
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[5]
 }
 
 func (x PeerProgress_Phase) Number() protoreflect.EnumNumber {
@@ -294,7 +358,7 @@ func (x PeerProgress_Phase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PeerProgress_Phase.Descriptor instead.
 func (PeerProgress_Phase) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{30, 0}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{33, 0}
 }
 
 type Op_Kind int32
@@ -345,11 +409,11 @@ func (x Op_Kind) String() string {
 }
 
 func (Op_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[5].Descriptor()
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[6].Descriptor()
 }
 
 func (Op_Kind) Type() protoreflect.EnumType {
-	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[5]
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[6]
 }
 
 func (x Op_Kind) Number() protoreflect.EnumNumber {
@@ -358,7 +422,7 @@ func (x Op_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Op_Kind.Descriptor instead.
 func (Op_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{64, 0}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{67, 0}
 }
 
 // RaftMessage is a message from one peer of a Raft group to another.
@@ -2311,8 +2375,10 @@ type AdminRequest struct {
 	//	*AdminRequest_Merge
 	//	*AdminRequest_ConsistencyCheck
 	//	*AdminRequest_CollectGarbage
+	//	*AdminRequest_PutMissing
 	//	*AdminRequest_ReportReplicas
 	//	*AdminRequest_PrepareRecovery
+	//	*AdminRequest_Cut
 	Body          isAdminRequest_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2434,6 +2500,15 @@ func (x *AdminRequest) GetCollectGarbage() *CollectGarbageRequest {
 	return nil
 }
 
+func (x *AdminRequest) GetPutMissing() *PutMissingRequest {
+	if x != nil {
+		if x, ok := x.Body.(*AdminRequest_PutMissing); ok {
+			return x.PutMissing
+		}
+	}
+	return nil
+}
+
 func (x *AdminRequest) GetReportReplicas() *ReportReplicasRequest {
 	if x != nil {
 		if x, ok := x.Body.(*AdminRequest_ReportReplicas); ok {
@@ -2447,6 +2522,15 @@ func (x *AdminRequest) GetPrepareRecovery() *RecoveryPlan {
 	if x != nil {
 		if x, ok := x.Body.(*AdminRequest_PrepareRecovery); ok {
 			return x.PrepareRecovery
+		}
+	}
+	return nil
+}
+
+func (x *AdminRequest) GetCut() *CutRequest {
+	if x != nil {
+		if x, ok := x.Body.(*AdminRequest_Cut); ok {
+			return x.Cut
 		}
 	}
 	return nil
@@ -2488,13 +2572,21 @@ type AdminRequest_CollectGarbage struct {
 	CollectGarbage *CollectGarbageRequest `protobuf:"bytes,9,opt,name=collect_garbage,json=collectGarbage,proto3,oneof"`
 }
 
+type AdminRequest_PutMissing struct {
+	PutMissing *PutMissingRequest `protobuf:"bytes,10,opt,name=put_missing,json=putMissing,proto3,oneof"`
+}
+
 type AdminRequest_ReportReplicas struct {
-	// These two address the whole store, so the context needs only the store's ID.
+	// These address the whole store, so the context needs only the store's ID.
 	ReportReplicas *ReportReplicasRequest `protobuf:"bytes,20,opt,name=report_replicas,json=reportReplicas,proto3,oneof"`
 }
 
 type AdminRequest_PrepareRecovery struct {
 	PrepareRecovery *RecoveryPlan `protobuf:"bytes,21,opt,name=prepare_recovery,json=prepareRecovery,proto3,oneof"`
+}
+
+type AdminRequest_Cut struct {
+	Cut *CutRequest `protobuf:"bytes,22,opt,name=cut,proto3,oneof"`
 }
 
 func (*AdminRequest_Split) isAdminRequest_Body() {}
@@ -2513,9 +2605,200 @@ func (*AdminRequest_ConsistencyCheck) isAdminRequest_Body() {}
 
 func (*AdminRequest_CollectGarbage) isAdminRequest_Body() {}
 
+func (*AdminRequest_PutMissing) isAdminRequest_Body() {}
+
 func (*AdminRequest_ReportReplicas) isAdminRequest_Body() {}
 
 func (*AdminRequest_PrepareRecovery) isAdminRequest_Body() {}
+
+func (*AdminRequest_Cut) isAdminRequest_Body() {}
+
+// PutMissingRequest writes, in one log entry, those pairs of a raw region whose keys do not exist.
+type PutMissingRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pairs         []*KeyValue            `protobuf:"bytes,1,rep,name=pairs,proto3" json:"pairs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PutMissingRequest) Reset() {
+	*x = PutMissingRequest{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PutMissingRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PutMissingRequest) ProtoMessage() {}
+
+func (x *PutMissingRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PutMissingRequest.ProtoReflect.Descriptor instead.
+func (*PutMissingRequest) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *PutMissingRequest) GetPairs() []*KeyValue {
+	if x != nil {
+		return x.Pairs
+	}
+	return nil
+}
+
+// CutRequest is a step in reading a range of a raw cluster as of one instant; see
+// system/store/cut.go.
+type CutRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Step  CutRequest_Step        `protobuf:"varint,1,opt,name=step,proto3,enum=ordeal.ordealpb.CutRequest_Step" json:"step,omitempty"`
+	// Identifies the cut. It is not 0.
+	Id       uint64 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	StartKey []byte `protobuf:"bytes,3,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
+	EndKey   []byte `protobuf:"bytes,4,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
+	// For OPEN and READ: counts the views of the cut, so that a delayed OPEN cannot replace a later one.
+	Attempt       uint64 `protobuf:"varint,5,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CutRequest) Reset() {
+	*x = CutRequest{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CutRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CutRequest) ProtoMessage() {}
+
+func (x *CutRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CutRequest.ProtoReflect.Descriptor instead.
+func (*CutRequest) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *CutRequest) GetStep() CutRequest_Step {
+	if x != nil {
+		return x.Step
+	}
+	return CutRequest_PROBE
+}
+
+func (x *CutRequest) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *CutRequest) GetStartKey() []byte {
+	if x != nil {
+		return x.StartKey
+	}
+	return nil
+}
+
+func (x *CutRequest) GetEndKey() []byte {
+	if x != nil {
+		return x.EndKey
+	}
+	return nil
+}
+
+func (x *CutRequest) GetAttempt() uint64 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
+// CutResponse is the response to a CutRequest.
+type CutResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Replicas []*CutResponse_Replica `protobuf:"bytes,1,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	Pairs    []*KeyValue            `protobuf:"bytes,2,rep,name=pairs,proto3" json:"pairs,omitempty"`
+	// Set if the range may have further pairs.
+	More          bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CutResponse) Reset() {
+	*x = CutResponse{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CutResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CutResponse) ProtoMessage() {}
+
+func (x *CutResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CutResponse.ProtoReflect.Descriptor instead.
+func (*CutResponse) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *CutResponse) GetReplicas() []*CutResponse_Replica {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
+func (x *CutResponse) GetPairs() []*KeyValue {
+	if x != nil {
+		return x.Pairs
+	}
+	return nil
+}
+
+func (x *CutResponse) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
 
 // SplitRequest asks the leader to split its region at the given keys. The store gets the new IDs
 // from PD.
@@ -2531,7 +2814,7 @@ type SplitRequest struct {
 
 func (x *SplitRequest) Reset() {
 	*x = SplitRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[19]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2543,7 +2826,7 @@ func (x *SplitRequest) String() string {
 func (*SplitRequest) ProtoMessage() {}
 
 func (x *SplitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[19]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2556,7 +2839,7 @@ func (x *SplitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRequest.ProtoReflect.Descriptor instead.
 func (*SplitRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{19}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SplitRequest) GetSplitKeys() [][]byte {
@@ -2586,7 +2869,7 @@ type ChangePeerV2Request struct {
 
 func (x *ChangePeerV2Request) Reset() {
 	*x = ChangePeerV2Request{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[20]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2598,7 +2881,7 @@ func (x *ChangePeerV2Request) String() string {
 func (*ChangePeerV2Request) ProtoMessage() {}
 
 func (x *ChangePeerV2Request) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[20]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2611,7 +2894,7 @@ func (x *ChangePeerV2Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePeerV2Request.ProtoReflect.Descriptor instead.
 func (*ChangePeerV2Request) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{20}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ChangePeerV2Request) GetChanges() []*ChangePeerRequest {
@@ -2639,7 +2922,7 @@ type MergeRequest struct {
 
 func (x *MergeRequest) Reset() {
 	*x = MergeRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[21]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2651,7 +2934,7 @@ func (x *MergeRequest) String() string {
 func (*MergeRequest) ProtoMessage() {}
 
 func (x *MergeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[21]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2664,7 +2947,7 @@ func (x *MergeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeRequest.ProtoReflect.Descriptor instead.
 func (*MergeRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{21}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MergeRequest) GetTarget() *metapb.Region {
@@ -2683,7 +2966,7 @@ type ConsistencyCheckRequest struct {
 
 func (x *ConsistencyCheckRequest) Reset() {
 	*x = ConsistencyCheckRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[22]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2695,7 +2978,7 @@ func (x *ConsistencyCheckRequest) String() string {
 func (*ConsistencyCheckRequest) ProtoMessage() {}
 
 func (x *ConsistencyCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[22]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2708,7 +2991,7 @@ func (x *ConsistencyCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsistencyCheckRequest.ProtoReflect.Descriptor instead.
 func (*ConsistencyCheckRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{22}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{25}
 }
 
 // CollectGarbageRequest removes the versions that only transactions before safe_point could read,
@@ -2731,7 +3014,7 @@ type CollectGarbageRequest struct {
 
 func (x *CollectGarbageRequest) Reset() {
 	*x = CollectGarbageRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[23]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2743,7 +3026,7 @@ func (x *CollectGarbageRequest) String() string {
 func (*CollectGarbageRequest) ProtoMessage() {}
 
 func (x *CollectGarbageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[23]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2756,7 +3039,7 @@ func (x *CollectGarbageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectGarbageRequest.ProtoReflect.Descriptor instead.
 func (*CollectGarbageRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{23}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CollectGarbageRequest) GetSafePoint() uint64 {
@@ -2798,7 +3081,7 @@ type ChangePeerRequest struct {
 
 func (x *ChangePeerRequest) Reset() {
 	*x = ChangePeerRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[24]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2810,7 +3093,7 @@ func (x *ChangePeerRequest) String() string {
 func (*ChangePeerRequest) ProtoMessage() {}
 
 func (x *ChangePeerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[24]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2823,7 +3106,7 @@ func (x *ChangePeerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePeerRequest.ProtoReflect.Descriptor instead.
 func (*ChangePeerRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{24}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ChangePeerRequest) GetChangeType() pdpb.ConfChangeType {
@@ -2849,7 +3132,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[25]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2861,7 +3144,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[25]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2874,7 +3157,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{25}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *TransferLeaderRequest) GetPeer() *metapb.Peer {
@@ -2894,7 +3177,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[26]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2906,7 +3189,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[26]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2919,7 +3202,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{26}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{29}
 }
 
 type AdminResponse struct {
@@ -2936,13 +3219,15 @@ type AdminResponse struct {
 	NextKey []byte              `protobuf:"bytes,6,opt,name=next_key,json=nextKey,proto3" json:"next_key,omitempty"`
 	// For ReportReplicasRequest.
 	ReplicaReports *ReplicaReports `protobuf:"bytes,20,opt,name=replica_reports,json=replicaReports,proto3" json:"replica_reports,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// For CutRequest.
+	Cut           *CutResponse `protobuf:"bytes,21,opt,name=cut,proto3" json:"cut,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AdminResponse) Reset() {
 	*x = AdminResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2954,7 +3239,7 @@ func (x *AdminResponse) String() string {
 func (*AdminResponse) ProtoMessage() {}
 
 func (x *AdminResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2967,7 +3252,7 @@ func (x *AdminResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminResponse.ProtoReflect.Descriptor instead.
 func (*AdminResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{27}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AdminResponse) GetRegionError() *errorpb.Error {
@@ -3019,6 +3304,13 @@ func (x *AdminResponse) GetReplicaReports() *ReplicaReports {
 	return nil
 }
 
+func (x *AdminResponse) GetCut() *CutResponse {
+	if x != nil {
+		return x.Cut
+	}
+	return nil
+}
+
 type RegionStatus struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Leader          *metapb.Peer           `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"`
@@ -3033,7 +3325,7 @@ type RegionStatus struct {
 
 func (x *RegionStatus) Reset() {
 	*x = RegionStatus{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3045,7 +3337,7 @@ func (x *RegionStatus) String() string {
 func (*RegionStatus) ProtoMessage() {}
 
 func (x *RegionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3058,7 +3350,7 @@ func (x *RegionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionStatus.ProtoReflect.Descriptor instead.
 func (*RegionStatus) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{28}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RegionStatus) GetLeader() *metapb.Peer {
@@ -3154,7 +3446,7 @@ type PDRequest struct {
 
 func (x *PDRequest) Reset() {
 	*x = PDRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3166,7 +3458,7 @@ func (x *PDRequest) String() string {
 func (*PDRequest) ProtoMessage() {}
 
 func (x *PDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3179,7 +3471,7 @@ func (x *PDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDRequest.ProtoReflect.Descriptor instead.
 func (*PDRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{29}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *PDRequest) GetId() uint64 {
@@ -3603,7 +3895,7 @@ type PeerProgress struct {
 
 func (x *PeerProgress) Reset() {
 	*x = PeerProgress{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3615,7 +3907,7 @@ func (x *PeerProgress) String() string {
 func (*PeerProgress) ProtoMessage() {}
 
 func (x *PeerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3628,7 +3920,7 @@ func (x *PeerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerProgress.ProtoReflect.Descriptor instead.
 func (*PeerProgress) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{30}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PeerProgress) GetPeerId() uint64 {
@@ -3676,7 +3968,7 @@ type NodeVersions struct {
 
 func (x *NodeVersions) Reset() {
 	*x = NodeVersions{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3688,7 +3980,7 @@ func (x *NodeVersions) String() string {
 func (*NodeVersions) ProtoMessage() {}
 
 func (x *NodeVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3701,7 +3993,7 @@ func (x *NodeVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeVersions.ProtoReflect.Descriptor instead.
 func (*NodeVersions) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{31}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *NodeVersions) GetOldest() uint32 {
@@ -3746,7 +4038,7 @@ type ClusterVersion struct {
 
 func (x *ClusterVersion) Reset() {
 	*x = ClusterVersion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3758,7 +4050,7 @@ func (x *ClusterVersion) String() string {
 func (*ClusterVersion) ProtoMessage() {}
 
 func (x *ClusterVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3771,7 +4063,7 @@ func (x *ClusterVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterVersion.ProtoReflect.Descriptor instead.
 func (*ClusterVersion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{32}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ClusterVersion) GetVersion() uint32 {
@@ -3802,7 +4094,7 @@ type VersionsRequest struct {
 
 func (x *VersionsRequest) Reset() {
 	*x = VersionsRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3814,7 +4106,7 @@ func (x *VersionsRequest) String() string {
 func (*VersionsRequest) ProtoMessage() {}
 
 func (x *VersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3827,7 +4119,7 @@ func (x *VersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsRequest.ProtoReflect.Descriptor instead.
 func (*VersionsRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{33}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *VersionsRequest) GetHeader() *pdpb.RequestHeader {
@@ -3877,7 +4169,7 @@ type VersionsResponse struct {
 
 func (x *VersionsResponse) Reset() {
 	*x = VersionsResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3889,7 +4181,7 @@ func (x *VersionsResponse) String() string {
 func (*VersionsResponse) ProtoMessage() {}
 
 func (x *VersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3902,7 +4194,7 @@ func (x *VersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsResponse.ProtoReflect.Descriptor instead.
 func (*VersionsResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{34}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *VersionsResponse) GetHeader() *pdpb.ResponseHeader {
@@ -3944,7 +4236,7 @@ type VersionReport struct {
 
 func (x *VersionReport) Reset() {
 	*x = VersionReport{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3956,7 +4248,7 @@ func (x *VersionReport) String() string {
 func (*VersionReport) ProtoMessage() {}
 
 func (x *VersionReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3969,7 +4261,7 @@ func (x *VersionReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionReport.ProtoReflect.Descriptor instead.
 func (*VersionReport) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{35}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *VersionReport) GetId() uint64 {
@@ -4019,7 +4311,7 @@ type PDPacket struct {
 
 func (x *PDPacket) Reset() {
 	*x = PDPacket{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4031,7 +4323,7 @@ func (x *PDPacket) String() string {
 func (*PDPacket) ProtoMessage() {}
 
 func (x *PDPacket) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4044,7 +4336,7 @@ func (x *PDPacket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDPacket.ProtoReflect.Descriptor instead.
 func (*PDPacket) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{36}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *PDPacket) GetClusterId() uint64 {
@@ -4158,7 +4450,7 @@ type PDDisk struct {
 
 func (x *PDDisk) Reset() {
 	*x = PDDisk{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4170,7 +4462,7 @@ func (x *PDDisk) String() string {
 func (*PDDisk) ProtoMessage() {}
 
 func (x *PDDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4183,7 +4475,7 @@ func (x *PDDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDDisk.ProtoReflect.Descriptor instead.
 func (*PDDisk) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{37}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PDDisk) GetMemberId() uint64 {
@@ -4245,7 +4537,7 @@ type PDAdmission struct {
 
 func (x *PDAdmission) Reset() {
 	*x = PDAdmission{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4257,7 +4549,7 @@ func (x *PDAdmission) String() string {
 func (*PDAdmission) ProtoMessage() {}
 
 func (x *PDAdmission) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4270,7 +4562,7 @@ func (x *PDAdmission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDAdmission.ProtoReflect.Descriptor instead.
 func (*PDAdmission) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{38}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PDAdmission) GetDiskId() uint64 {
@@ -4317,7 +4609,7 @@ type PDMember struct {
 
 func (x *PDMember) Reset() {
 	*x = PDMember{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4329,7 +4621,7 @@ func (x *PDMember) String() string {
 func (*PDMember) ProtoMessage() {}
 
 func (x *PDMember) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4342,7 +4634,7 @@ func (x *PDMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDMember.ProtoReflect.Descriptor instead.
 func (*PDMember) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{39}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PDMember) GetId() uint64 {
@@ -4388,7 +4680,7 @@ type PDMembers struct {
 
 func (x *PDMembers) Reset() {
 	*x = PDMembers{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4400,7 +4692,7 @@ func (x *PDMembers) String() string {
 func (*PDMembers) ProtoMessage() {}
 
 func (x *PDMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4413,7 +4705,7 @@ func (x *PDMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDMembers.ProtoReflect.Descriptor instead.
 func (*PDMembers) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{40}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *PDMembers) GetMembers() []*PDMember {
@@ -4452,7 +4744,7 @@ type ChangePDMemberRequest struct {
 
 func (x *ChangePDMemberRequest) Reset() {
 	*x = ChangePDMemberRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4464,7 +4756,7 @@ func (x *ChangePDMemberRequest) String() string {
 func (*ChangePDMemberRequest) ProtoMessage() {}
 
 func (x *ChangePDMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4477,7 +4769,7 @@ func (x *ChangePDMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePDMemberRequest.ProtoReflect.Descriptor instead.
 func (*ChangePDMemberRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{41}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ChangePDMemberRequest) GetHeader() *pdpb.RequestHeader {
@@ -4540,7 +4832,7 @@ type ChangePDMemberResponse struct {
 
 func (x *ChangePDMemberResponse) Reset() {
 	*x = ChangePDMemberResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4552,7 +4844,7 @@ func (x *ChangePDMemberResponse) String() string {
 func (*ChangePDMemberResponse) ProtoMessage() {}
 
 func (x *ChangePDMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4565,7 +4857,7 @@ func (x *ChangePDMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePDMemberResponse.ProtoReflect.Descriptor instead.
 func (*ChangePDMemberResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{42}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ChangePDMemberResponse) GetHeader() *pdpb.ResponseHeader {
@@ -4587,7 +4879,7 @@ type TransferPDLeaderRequest struct {
 
 func (x *TransferPDLeaderRequest) Reset() {
 	*x = TransferPDLeaderRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4599,7 +4891,7 @@ func (x *TransferPDLeaderRequest) String() string {
 func (*TransferPDLeaderRequest) ProtoMessage() {}
 
 func (x *TransferPDLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4612,7 +4904,7 @@ func (x *TransferPDLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferPDLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferPDLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{43}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TransferPDLeaderRequest) GetHeader() *pdpb.RequestHeader {
@@ -4639,7 +4931,7 @@ type TransferPDLeaderResponse struct {
 
 func (x *TransferPDLeaderResponse) Reset() {
 	*x = TransferPDLeaderResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4651,7 +4943,7 @@ func (x *TransferPDLeaderResponse) String() string {
 func (*TransferPDLeaderResponse) ProtoMessage() {}
 
 func (x *TransferPDLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4664,7 +4956,7 @@ func (x *TransferPDLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferPDLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferPDLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{44}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TransferPDLeaderResponse) GetHeader() *pdpb.ResponseHeader {
@@ -4688,7 +4980,7 @@ type RemoveStoreRequest struct {
 
 func (x *RemoveStoreRequest) Reset() {
 	*x = RemoveStoreRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4700,7 +4992,7 @@ func (x *RemoveStoreRequest) String() string {
 func (*RemoveStoreRequest) ProtoMessage() {}
 
 func (x *RemoveStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4713,7 +5005,7 @@ func (x *RemoveStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveStoreRequest.ProtoReflect.Descriptor instead.
 func (*RemoveStoreRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{45}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RemoveStoreRequest) GetHeader() *pdpb.RequestHeader {
@@ -4746,7 +5038,7 @@ type RemoveStoreResponse struct {
 
 func (x *RemoveStoreResponse) Reset() {
 	*x = RemoveStoreResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4758,7 +5050,7 @@ func (x *RemoveStoreResponse) String() string {
 func (*RemoveStoreResponse) ProtoMessage() {}
 
 func (x *RemoveStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4771,7 +5063,7 @@ func (x *RemoveStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveStoreResponse.ProtoReflect.Descriptor instead.
 func (*RemoveStoreResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{46}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RemoveStoreResponse) GetHeader() *pdpb.ResponseHeader {
@@ -4823,7 +5115,7 @@ type PDResponse struct {
 
 func (x *PDResponse) Reset() {
 	*x = PDResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4835,7 +5127,7 @@ func (x *PDResponse) String() string {
 func (*PDResponse) ProtoMessage() {}
 
 func (x *PDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4848,7 +5140,7 @@ func (x *PDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDResponse.ProtoReflect.Descriptor instead.
 func (*PDResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{47}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *PDResponse) GetId() uint64 {
@@ -5249,7 +5541,7 @@ type NotPDLeader struct {
 
 func (x *NotPDLeader) Reset() {
 	*x = NotPDLeader{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5261,7 +5553,7 @@ func (x *NotPDLeader) String() string {
 func (*NotPDLeader) ProtoMessage() {}
 
 func (x *NotPDLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5274,7 +5566,7 @@ func (x *NotPDLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotPDLeader.ProtoReflect.Descriptor instead.
 func (*NotPDLeader) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{48}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *NotPDLeader) GetLeader() string {
@@ -5301,7 +5593,7 @@ type PDWrites struct {
 
 func (x *PDWrites) Reset() {
 	*x = PDWrites{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5313,7 +5605,7 @@ func (x *PDWrites) String() string {
 func (*PDWrites) ProtoMessage() {}
 
 func (x *PDWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5326,7 +5618,7 @@ func (x *PDWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDWrites.ProtoReflect.Descriptor instead.
 func (*PDWrites) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{49}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *PDWrites) GetWrites() []*PDWrite {
@@ -5348,7 +5640,7 @@ type PDWrite struct {
 
 func (x *PDWrite) Reset() {
 	*x = PDWrite{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5360,7 +5652,7 @@ func (x *PDWrite) String() string {
 func (*PDWrite) ProtoMessage() {}
 
 func (x *PDWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5373,7 +5665,7 @@ func (x *PDWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDWrite.ProtoReflect.Descriptor instead.
 func (*PDWrite) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{50}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PDWrite) GetKey() []byte {
@@ -5412,7 +5704,7 @@ type PDIdentity struct {
 
 func (x *PDIdentity) Reset() {
 	*x = PDIdentity{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5424,7 +5716,7 @@ func (x *PDIdentity) String() string {
 func (*PDIdentity) ProtoMessage() {}
 
 func (x *PDIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5437,7 +5729,7 @@ func (x *PDIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDIdentity.ProtoReflect.Descriptor instead.
 func (*PDIdentity) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{51}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *PDIdentity) GetClusterId() uint64 {
@@ -5482,7 +5774,7 @@ type SafePointsRequest struct {
 
 func (x *SafePointsRequest) Reset() {
 	*x = SafePointsRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5494,7 +5786,7 @@ func (x *SafePointsRequest) String() string {
 func (*SafePointsRequest) ProtoMessage() {}
 
 func (x *SafePointsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5507,7 +5799,7 @@ func (x *SafePointsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafePointsRequest.ProtoReflect.Descriptor instead.
 func (*SafePointsRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{52}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SafePointsRequest) GetHeader() *pdpb.RequestHeader {
@@ -5543,7 +5835,7 @@ type WaitForRequest struct {
 
 func (x *WaitForRequest) Reset() {
 	*x = WaitForRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5555,7 +5847,7 @@ func (x *WaitForRequest) String() string {
 func (*WaitForRequest) ProtoMessage() {}
 
 func (x *WaitForRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5568,7 +5860,7 @@ func (x *WaitForRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForRequest.ProtoReflect.Descriptor instead.
 func (*WaitForRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{53}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *WaitForRequest) GetHeader() *pdpb.RequestHeader {
@@ -5604,7 +5896,7 @@ type WaitForResponse struct {
 
 func (x *WaitForResponse) Reset() {
 	*x = WaitForResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5616,7 +5908,7 @@ func (x *WaitForResponse) String() string {
 func (*WaitForResponse) ProtoMessage() {}
 
 func (x *WaitForResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5629,7 +5921,7 @@ func (x *WaitForResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForResponse.ProtoReflect.Descriptor instead.
 func (*WaitForResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{54}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *WaitForResponse) GetHeader() *pdpb.ResponseHeader {
@@ -5665,7 +5957,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5677,7 +5969,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5690,7 +5982,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{55}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *PolicyRequest) GetHeader() *pdpb.RequestHeader {
@@ -5805,7 +6097,7 @@ type PolicyResponse struct {
 
 func (x *PolicyResponse) Reset() {
 	*x = PolicyResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5817,7 +6109,7 @@ func (x *PolicyResponse) String() string {
 func (*PolicyResponse) ProtoMessage() {}
 
 func (x *PolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5830,7 +6122,7 @@ func (x *PolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyResponse.ProtoReflect.Descriptor instead.
 func (*PolicyResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{56}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *PolicyResponse) GetHeader() *pdpb.ResponseHeader {
@@ -5872,7 +6164,7 @@ type SchedulerPause struct {
 
 func (x *SchedulerPause) Reset() {
 	*x = SchedulerPause{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5884,7 +6176,7 @@ func (x *SchedulerPause) String() string {
 func (*SchedulerPause) ProtoMessage() {}
 
 func (x *SchedulerPause) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5897,7 +6189,7 @@ func (x *SchedulerPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchedulerPause.ProtoReflect.Descriptor instead.
 func (*SchedulerPause) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{57}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SchedulerPause) GetName() string {
@@ -5930,7 +6222,7 @@ type PlacementPolicy struct {
 
 func (x *PlacementPolicy) Reset() {
 	*x = PlacementPolicy{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5942,7 +6234,7 @@ func (x *PlacementPolicy) String() string {
 func (*PlacementPolicy) ProtoMessage() {}
 
 func (x *PlacementPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5955,7 +6247,7 @@ func (x *PlacementPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementPolicy.ProtoReflect.Descriptor instead.
 func (*PlacementPolicy) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{58}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *PlacementPolicy) GetSchedulers() []string {
@@ -6004,7 +6296,7 @@ type PlacementRules struct {
 
 func (x *PlacementRules) Reset() {
 	*x = PlacementRules{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6016,7 +6308,7 @@ func (x *PlacementRules) String() string {
 func (*PlacementRules) ProtoMessage() {}
 
 func (x *PlacementRules) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6029,7 +6321,7 @@ func (x *PlacementRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementRules.ProtoReflect.Descriptor instead.
 func (*PlacementRules) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{59}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *PlacementRules) GetLocationLabels() []string {
@@ -6102,7 +6394,7 @@ type OperatorRequest struct {
 
 func (x *OperatorRequest) Reset() {
 	*x = OperatorRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6114,7 +6406,7 @@ func (x *OperatorRequest) String() string {
 func (*OperatorRequest) ProtoMessage() {}
 
 func (x *OperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6127,7 +6419,7 @@ func (x *OperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorRequest.ProtoReflect.Descriptor instead.
 func (*OperatorRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{60}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *OperatorRequest) GetHeader() *pdpb.RequestHeader {
@@ -6280,7 +6572,7 @@ type OperatorResponse struct {
 
 func (x *OperatorResponse) Reset() {
 	*x = OperatorResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6292,7 +6584,7 @@ func (x *OperatorResponse) String() string {
 func (*OperatorResponse) ProtoMessage() {}
 
 func (x *OperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6305,7 +6597,7 @@ func (x *OperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse.ProtoReflect.Descriptor instead.
 func (*OperatorResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{61}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *OperatorResponse) GetHeader() *pdpb.ResponseHeader {
@@ -6347,7 +6639,7 @@ type PeerMove struct {
 
 func (x *PeerMove) Reset() {
 	*x = PeerMove{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6359,7 +6651,7 @@ func (x *PeerMove) String() string {
 func (*PeerMove) ProtoMessage() {}
 
 func (x *PeerMove) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6372,7 +6664,7 @@ func (x *PeerMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerMove.ProtoReflect.Descriptor instead.
 func (*PeerMove) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{62}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *PeerMove) GetFromStore() uint64 {
@@ -6403,7 +6695,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6415,7 +6707,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6428,7 +6720,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{63}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Command) GetEpoch() *metapb.RegionEpoch {
@@ -6477,7 +6769,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6489,7 +6781,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6502,7 +6794,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{64}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Op) GetKind() Op_Kind {
@@ -6596,7 +6888,7 @@ type AdminCommand struct {
 
 func (x *AdminCommand) Reset() {
 	*x = AdminCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6608,7 +6900,7 @@ func (x *AdminCommand) String() string {
 func (*AdminCommand) ProtoMessage() {}
 
 func (x *AdminCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6621,7 +6913,7 @@ func (x *AdminCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminCommand.ProtoReflect.Descriptor instead.
 func (*AdminCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{65}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *AdminCommand) GetBody() isAdminCommand_Body {
@@ -6797,7 +7089,7 @@ type CollectGarbageCommand struct {
 
 func (x *CollectGarbageCommand) Reset() {
 	*x = CollectGarbageCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6809,7 +7101,7 @@ func (x *CollectGarbageCommand) String() string {
 func (*CollectGarbageCommand) ProtoMessage() {}
 
 func (x *CollectGarbageCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6822,7 +7114,7 @@ func (x *CollectGarbageCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectGarbageCommand.ProtoReflect.Descriptor instead.
 func (*CollectGarbageCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{66}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *CollectGarbageCommand) GetSafePoint() uint64 {
@@ -6851,7 +7143,7 @@ type SplitCommand struct {
 
 func (x *SplitCommand) Reset() {
 	*x = SplitCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6863,7 +7155,7 @@ func (x *SplitCommand) String() string {
 func (*SplitCommand) ProtoMessage() {}
 
 func (x *SplitCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6876,7 +7168,7 @@ func (x *SplitCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitCommand.ProtoReflect.Descriptor instead.
 func (*SplitCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{67}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SplitCommand) GetRegions() []*NewRegion {
@@ -6906,7 +7198,7 @@ type NewRegion struct {
 
 func (x *NewRegion) Reset() {
 	*x = NewRegion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6918,7 +7210,7 @@ func (x *NewRegion) String() string {
 func (*NewRegion) ProtoMessage() {}
 
 func (x *NewRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6931,7 +7223,7 @@ func (x *NewRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewRegion.ProtoReflect.Descriptor instead.
 func (*NewRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{68}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *NewRegion) GetSplitKey() []byte {
@@ -6967,7 +7259,7 @@ type PrepareMergeCommand struct {
 
 func (x *PrepareMergeCommand) Reset() {
 	*x = PrepareMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6979,7 +7271,7 @@ func (x *PrepareMergeCommand) String() string {
 func (*PrepareMergeCommand) ProtoMessage() {}
 
 func (x *PrepareMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6992,7 +7284,7 @@ func (x *PrepareMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareMergeCommand.ProtoReflect.Descriptor instead.
 func (*PrepareMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{69}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *PrepareMergeCommand) GetMinIndex() uint64 {
@@ -7025,7 +7317,7 @@ type CommitMergeCommand struct {
 
 func (x *CommitMergeCommand) Reset() {
 	*x = CommitMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7037,7 +7329,7 @@ func (x *CommitMergeCommand) String() string {
 func (*CommitMergeCommand) ProtoMessage() {}
 
 func (x *CommitMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7050,7 +7342,7 @@ func (x *CommitMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitMergeCommand.ProtoReflect.Descriptor instead.
 func (*CommitMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{70}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *CommitMergeCommand) GetSource() *metapb.Region {
@@ -7092,7 +7384,7 @@ type RollbackMergeCommand struct {
 
 func (x *RollbackMergeCommand) Reset() {
 	*x = RollbackMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7104,7 +7396,7 @@ func (x *RollbackMergeCommand) String() string {
 func (*RollbackMergeCommand) ProtoMessage() {}
 
 func (x *RollbackMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7117,7 +7409,7 @@ func (x *RollbackMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackMergeCommand.ProtoReflect.Descriptor instead.
 func (*RollbackMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{71}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RollbackMergeCommand) GetCommitIndex() uint64 {
@@ -7139,7 +7431,7 @@ type RefuseMergeCommand struct {
 
 func (x *RefuseMergeCommand) Reset() {
 	*x = RefuseMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7151,7 +7443,7 @@ func (x *RefuseMergeCommand) String() string {
 func (*RefuseMergeCommand) ProtoMessage() {}
 
 func (x *RefuseMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7164,7 +7456,7 @@ func (x *RefuseMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefuseMergeCommand.ProtoReflect.Descriptor instead.
 func (*RefuseMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{72}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RefuseMergeCommand) GetSourceId() uint64 {
@@ -7183,7 +7475,7 @@ type ComputeHashCommand struct {
 
 func (x *ComputeHashCommand) Reset() {
 	*x = ComputeHashCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7195,7 +7487,7 @@ func (x *ComputeHashCommand) String() string {
 func (*ComputeHashCommand) ProtoMessage() {}
 
 func (x *ComputeHashCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7208,7 +7500,7 @@ func (x *ComputeHashCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComputeHashCommand.ProtoReflect.Descriptor instead.
 func (*ComputeHashCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{73}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{76}
 }
 
 // VerifyHashCommand gives every replica the hash that a majority of voters computed for the
@@ -7223,7 +7515,7 @@ type VerifyHashCommand struct {
 
 func (x *VerifyHashCommand) Reset() {
 	*x = VerifyHashCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7235,7 +7527,7 @@ func (x *VerifyHashCommand) String() string {
 func (*VerifyHashCommand) ProtoMessage() {}
 
 func (x *VerifyHashCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7248,7 +7540,7 @@ func (x *VerifyHashCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyHashCommand.ProtoReflect.Descriptor instead.
 func (*VerifyHashCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{74}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *VerifyHashCommand) GetIndex() uint64 {
@@ -7275,7 +7567,7 @@ type CompactLogCommand struct {
 
 func (x *CompactLogCommand) Reset() {
 	*x = CompactLogCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7287,7 +7579,7 @@ func (x *CompactLogCommand) String() string {
 func (*CompactLogCommand) ProtoMessage() {}
 
 func (x *CompactLogCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7300,7 +7592,7 @@ func (x *CompactLogCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactLogCommand.ProtoReflect.Descriptor instead.
 func (*CompactLogCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{75}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *CompactLogCommand) GetCompactIndex() uint64 {
@@ -7334,7 +7626,7 @@ type TxnKey struct {
 
 func (x *TxnKey) Reset() {
 	*x = TxnKey{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7346,7 +7638,7 @@ func (x *TxnKey) String() string {
 func (*TxnKey) ProtoMessage() {}
 
 func (x *TxnKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7359,7 +7651,7 @@ func (x *TxnKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnKey.ProtoReflect.Descriptor instead.
 func (*TxnKey) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{76}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *TxnKey) GetLock() *kvrpcpb.LockInfo {
@@ -7439,7 +7731,7 @@ type StoreIdent struct {
 
 func (x *StoreIdent) Reset() {
 	*x = StoreIdent{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7451,7 +7743,7 @@ func (x *StoreIdent) String() string {
 func (*StoreIdent) ProtoMessage() {}
 
 func (x *StoreIdent) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7464,7 +7756,7 @@ func (x *StoreIdent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreIdent.ProtoReflect.Descriptor instead.
 func (*StoreIdent) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{77}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *StoreIdent) GetClusterId() uint64 {
@@ -7524,7 +7816,7 @@ type MergeState struct {
 
 func (x *MergeState) Reset() {
 	*x = MergeState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7536,7 +7828,7 @@ func (x *MergeState) String() string {
 func (*MergeState) ProtoMessage() {}
 
 func (x *MergeState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7549,7 +7841,7 @@ func (x *MergeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeState.ProtoReflect.Descriptor instead.
 func (*MergeState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{78}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *MergeState) GetMinIndex() uint64 {
@@ -7594,7 +7886,7 @@ type Merged struct {
 
 func (x *Merged) Reset() {
 	*x = Merged{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7606,7 +7898,7 @@ func (x *Merged) String() string {
 func (*Merged) ProtoMessage() {}
 
 func (x *Merged) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7619,7 +7911,7 @@ func (x *Merged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Merged.ProtoReflect.Descriptor instead.
 func (*Merged) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{79}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Merged) GetRegions() []*MergedRegion {
@@ -7652,7 +7944,7 @@ type MergedRegion struct {
 
 func (x *MergedRegion) Reset() {
 	*x = MergedRegion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7664,7 +7956,7 @@ func (x *MergedRegion) String() string {
 func (*MergedRegion) ProtoMessage() {}
 
 func (x *MergedRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7677,7 +7969,7 @@ func (x *MergedRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedRegion.ProtoReflect.Descriptor instead.
 func (*MergedRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{80}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *MergedRegion) GetId() uint64 {
@@ -7735,7 +8027,7 @@ type RegionLocalState struct {
 
 func (x *RegionLocalState) Reset() {
 	*x = RegionLocalState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7747,7 +8039,7 @@ func (x *RegionLocalState) String() string {
 func (*RegionLocalState) ProtoMessage() {}
 
 func (x *RegionLocalState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7760,7 +8052,7 @@ func (x *RegionLocalState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionLocalState.ProtoReflect.Descriptor instead.
 func (*RegionLocalState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{81}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RegionLocalState) GetState() PeerState {
@@ -7821,7 +8113,7 @@ type ApplyState struct {
 
 func (x *ApplyState) Reset() {
 	*x = ApplyState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7833,7 +8125,7 @@ func (x *ApplyState) String() string {
 func (*ApplyState) ProtoMessage() {}
 
 func (x *ApplyState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7846,7 +8138,7 @@ func (x *ApplyState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyState.ProtoReflect.Descriptor instead.
 func (*ApplyState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{82}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ApplyState) GetAppliedIndex() uint64 {
@@ -7894,7 +8186,7 @@ type KeyValue struct {
 
 func (x *KeyValue) Reset() {
 	*x = KeyValue{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7906,7 +8198,7 @@ func (x *KeyValue) String() string {
 func (*KeyValue) ProtoMessage() {}
 
 func (x *KeyValue) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7919,7 +8211,7 @@ func (x *KeyValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyValue.ProtoReflect.Descriptor instead.
 func (*KeyValue) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{83}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *KeyValue) GetKey() []byte {
@@ -7953,7 +8245,7 @@ type SnapshotData struct {
 
 func (x *SnapshotData) Reset() {
 	*x = SnapshotData{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7965,7 +8257,7 @@ func (x *SnapshotData) String() string {
 func (*SnapshotData) ProtoMessage() {}
 
 func (x *SnapshotData) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7978,7 +8270,7 @@ func (x *SnapshotData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotData.ProtoReflect.Descriptor instead.
 func (*SnapshotData) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{84}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SnapshotData) GetRegion() *metapb.Region {
@@ -8034,7 +8326,7 @@ type RecoveryRequest struct {
 
 func (x *RecoveryRequest) Reset() {
 	*x = RecoveryRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8046,7 +8338,7 @@ func (x *RecoveryRequest) String() string {
 func (*RecoveryRequest) ProtoMessage() {}
 
 func (x *RecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8059,7 +8351,7 @@ func (x *RecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryRequest.ProtoReflect.Descriptor instead.
 func (*RecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{85}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RecoveryRequest) GetHeader() *pdpb.RequestHeader {
@@ -8152,7 +8444,7 @@ type StoreIDs struct {
 
 func (x *StoreIDs) Reset() {
 	*x = StoreIDs{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8164,7 +8456,7 @@ func (x *StoreIDs) String() string {
 func (*StoreIDs) ProtoMessage() {}
 
 func (x *StoreIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8177,7 +8469,7 @@ func (x *StoreIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreIDs.ProtoReflect.Descriptor instead.
 func (*StoreIDs) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{86}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *StoreIDs) GetIds() []uint64 {
@@ -8199,7 +8491,7 @@ type RecoveryCommit struct {
 
 func (x *RecoveryCommit) Reset() {
 	*x = RecoveryCommit{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8211,7 +8503,7 @@ func (x *RecoveryCommit) String() string {
 func (*RecoveryCommit) ProtoMessage() {}
 
 func (x *RecoveryCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8224,7 +8516,7 @@ func (x *RecoveryCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryCommit.ProtoReflect.Descriptor instead.
 func (*RecoveryCommit) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{87}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RecoveryCommit) GetAttempt() uint64 {
@@ -8255,7 +8547,7 @@ type RecoveryResponse struct {
 
 func (x *RecoveryResponse) Reset() {
 	*x = RecoveryResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8267,7 +8559,7 @@ func (x *RecoveryResponse) String() string {
 func (*RecoveryResponse) ProtoMessage() {}
 
 func (x *RecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8280,7 +8572,7 @@ func (x *RecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryResponse.ProtoReflect.Descriptor instead.
 func (*RecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{88}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RecoveryResponse) GetHeader() *pdpb.ResponseHeader {
@@ -8324,7 +8616,7 @@ type RecoveryRecord struct {
 
 func (x *RecoveryRecord) Reset() {
 	*x = RecoveryRecord{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8336,7 +8628,7 @@ func (x *RecoveryRecord) String() string {
 func (*RecoveryRecord) ProtoMessage() {}
 
 func (x *RecoveryRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8349,7 +8641,7 @@ func (x *RecoveryRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryRecord.ProtoReflect.Descriptor instead.
 func (*RecoveryRecord) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{89}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RecoveryRecord) GetGeneration() uint64 {
@@ -8380,7 +8672,7 @@ type ReportReplicasRequest struct {
 
 func (x *ReportReplicasRequest) Reset() {
 	*x = ReportReplicasRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8392,7 +8684,7 @@ func (x *ReportReplicasRequest) String() string {
 func (*ReportReplicasRequest) ProtoMessage() {}
 
 func (x *ReportReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8405,7 +8697,7 @@ func (x *ReportReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportReplicasRequest.ProtoReflect.Descriptor instead.
 func (*ReportReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{90}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ReportReplicasRequest) GetAttempt() uint64 {
@@ -8443,7 +8735,7 @@ type ReplicaReports struct {
 
 func (x *ReplicaReports) Reset() {
 	*x = ReplicaReports{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8455,7 +8747,7 @@ func (x *ReplicaReports) String() string {
 func (*ReplicaReports) ProtoMessage() {}
 
 func (x *ReplicaReports) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8468,7 +8760,7 @@ func (x *ReplicaReports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReports.ProtoReflect.Descriptor instead.
 func (*ReplicaReports) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{91}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ReplicaReports) GetGeneration() uint64 {
@@ -8517,7 +8809,7 @@ type ReplicaReport struct {
 
 func (x *ReplicaReport) Reset() {
 	*x = ReplicaReport{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8529,7 +8821,7 @@ func (x *ReplicaReport) String() string {
 func (*ReplicaReport) ProtoMessage() {}
 
 func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8542,7 +8834,7 @@ func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReport.ProtoReflect.Descriptor instead.
 func (*ReplicaReport) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{92}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ReplicaReport) GetRegion() *metapb.Region {
@@ -8611,7 +8903,7 @@ type LogPosition struct {
 
 func (x *LogPosition) Reset() {
 	*x = LogPosition{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[93]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8623,7 +8915,7 @@ func (x *LogPosition) String() string {
 func (*LogPosition) ProtoMessage() {}
 
 func (x *LogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[93]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8636,7 +8928,7 @@ func (x *LogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
 func (*LogPosition) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{93}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *LogPosition) GetIndex() uint64 {
@@ -8667,7 +8959,7 @@ type RecoveryPlan struct {
 
 func (x *RecoveryPlan) Reset() {
 	*x = RecoveryPlan{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[94]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8679,7 +8971,7 @@ func (x *RecoveryPlan) String() string {
 func (*RecoveryPlan) ProtoMessage() {}
 
 func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[94]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8692,7 +8984,7 @@ func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPlan.ProtoReflect.Descriptor instead.
 func (*RecoveryPlan) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{94}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *RecoveryPlan) GetAttempt() uint64 {
@@ -8727,7 +9019,7 @@ type RecoveredRegion struct {
 
 func (x *RecoveredRegion) Reset() {
 	*x = RecoveredRegion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[95]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8739,7 +9031,7 @@ func (x *RecoveredRegion) String() string {
 func (*RecoveredRegion) ProtoMessage() {}
 
 func (x *RecoveredRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[95]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8752,7 +9044,7 @@ func (x *RecoveredRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveredRegion.ProtoReflect.Descriptor instead.
 func (*RecoveredRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{95}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *RecoveredRegion) GetRegion() *metapb.Region {
@@ -8789,7 +9081,7 @@ type PDCheckpoint struct {
 
 func (x *PDCheckpoint) Reset() {
 	*x = PDCheckpoint{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[96]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8801,7 +9093,7 @@ func (x *PDCheckpoint) String() string {
 func (*PDCheckpoint) ProtoMessage() {}
 
 func (x *PDCheckpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[96]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8814,7 +9106,7 @@ func (x *PDCheckpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDCheckpoint.ProtoReflect.Descriptor instead.
 func (*PDCheckpoint) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{96}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *PDCheckpoint) GetIndex() uint64 {
@@ -8875,7 +9167,7 @@ type StoreRecoveryState struct {
 
 func (x *StoreRecoveryState) Reset() {
 	*x = StoreRecoveryState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[97]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8887,7 +9179,7 @@ func (x *StoreRecoveryState) String() string {
 func (*StoreRecoveryState) ProtoMessage() {}
 
 func (x *StoreRecoveryState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[97]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8900,7 +9192,7 @@ func (x *StoreRecoveryState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreRecoveryState.ProtoReflect.Descriptor instead.
 func (*StoreRecoveryState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{97}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *StoreRecoveryState) GetCheckpoint() *PDCheckpoint {
@@ -8929,6 +9221,84 @@ func (x *StoreRecoveryState) GetPlan() *RecoveryPlan {
 		return x.Plan
 	}
 	return nil
+}
+
+// Replica describes a replica that overlaps the range.
+type CutResponse_Replica struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Region       *metapb.Region         `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	PeerId       uint64                 `protobuf:"varint,2,opt,name=peer_id,json=peerId,proto3" json:"peer_id,omitempty"`
+	AppliedIndex uint64                 `protobuf:"varint,3,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
+	LastIndex    uint64                 `protobuf:"varint,4,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
+	// Set if the region is frozen for a merge.
+	Frozen        bool `protobuf:"varint,5,opt,name=frozen,proto3" json:"frozen,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CutResponse_Replica) Reset() {
+	*x = CutResponse_Replica{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[101]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CutResponse_Replica) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CutResponse_Replica) ProtoMessage() {}
+
+func (x *CutResponse_Replica) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[101]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CutResponse_Replica.ProtoReflect.Descriptor instead.
+func (*CutResponse_Replica) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{21, 0}
+}
+
+func (x *CutResponse_Replica) GetRegion() *metapb.Region {
+	if x != nil {
+		return x.Region
+	}
+	return nil
+}
+
+func (x *CutResponse_Replica) GetPeerId() uint64 {
+	if x != nil {
+		return x.PeerId
+	}
+	return 0
+}
+
+func (x *CutResponse_Replica) GetAppliedIndex() uint64 {
+	if x != nil {
+		return x.AppliedIndex
+	}
+	return 0
+}
+
+func (x *CutResponse_Replica) GetLastIndex() uint64 {
+	if x != nil {
+		return x.LastIndex
+	}
+	return 0
+}
+
+func (x *CutResponse_Replica) GetFrozen() bool {
+	if x != nil {
+		return x.Frozen
+	}
+	return false
 }
 
 var File_ordeal_ordealpb_ordealpb_proto protoreflect.FileDescriptor
@@ -9104,7 +9474,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x1f\n" +
 	"\vapply_index\x18\x04 \x01(\x04R\n" +
 	"applyIndex\x12\x19\n" +
-	"\bstore_id\x18\x05 \x01(\x04R\astoreId\"\xa4\x06\n" +
+	"\bstore_id\x18\x05 \x01(\x04R\astoreId\"\x9c\a\n" +
 	"\fAdminRequest\x121\n" +
 	"\acontext\x18\x01 \x01(\v2\x17.ordeal.kvrpcpb.ContextR\acontext\x125\n" +
 	"\x05split\x18\x02 \x01(\v2\x1d.ordeal.ordealpb.SplitRequestH\x00R\x05split\x12E\n" +
@@ -9115,10 +9485,41 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x0echange_peer_v2\x18\x06 \x01(\v2$.ordeal.ordealpb.ChangePeerV2RequestH\x00R\fchangePeerV2\x125\n" +
 	"\x05merge\x18\a \x01(\v2\x1d.ordeal.ordealpb.MergeRequestH\x00R\x05merge\x12W\n" +
 	"\x11consistency_check\x18\b \x01(\v2(.ordeal.ordealpb.ConsistencyCheckRequestH\x00R\x10consistencyCheck\x12Q\n" +
-	"\x0fcollect_garbage\x18\t \x01(\v2&.ordeal.ordealpb.CollectGarbageRequestH\x00R\x0ecollectGarbage\x12Q\n" +
+	"\x0fcollect_garbage\x18\t \x01(\v2&.ordeal.ordealpb.CollectGarbageRequestH\x00R\x0ecollectGarbage\x12E\n" +
+	"\vput_missing\x18\n" +
+	" \x01(\v2\".ordeal.ordealpb.PutMissingRequestH\x00R\n" +
+	"putMissing\x12Q\n" +
 	"\x0freport_replicas\x18\x14 \x01(\v2&.ordeal.ordealpb.ReportReplicasRequestH\x00R\x0ereportReplicas\x12J\n" +
-	"\x10prepare_recovery\x18\x15 \x01(\v2\x1d.ordeal.ordealpb.RecoveryPlanH\x00R\x0fprepareRecoveryB\x06\n" +
-	"\x04body\"a\n" +
+	"\x10prepare_recovery\x18\x15 \x01(\v2\x1d.ordeal.ordealpb.RecoveryPlanH\x00R\x0fprepareRecovery\x12/\n" +
+	"\x03cut\x18\x16 \x01(\v2\x1b.ordeal.ordealpb.CutRequestH\x00R\x03cutB\x06\n" +
+	"\x04body\"D\n" +
+	"\x11PutMissingRequest\x12/\n" +
+	"\x05pairs\x18\x01 \x03(\v2\x19.ordeal.ordealpb.KeyValueR\x05pairs\"\xeb\x01\n" +
+	"\n" +
+	"CutRequest\x124\n" +
+	"\x04step\x18\x01 \x01(\x0e2 .ordeal.ordealpb.CutRequest.StepR\x04step\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1b\n" +
+	"\tstart_key\x18\x03 \x01(\fR\bstartKey\x12\x17\n" +
+	"\aend_key\x18\x04 \x01(\fR\x06endKey\x12\x18\n" +
+	"\aattempt\x18\x05 \x01(\x04R\aattempt\"G\n" +
+	"\x04Step\x12\t\n" +
+	"\x05PROBE\x10\x00\x12\b\n" +
+	"\x04HOLD\x10\x01\x12\b\n" +
+	"\x04OPEN\x10\x02\x12\v\n" +
+	"\aRELEASE\x10\x03\x12\b\n" +
+	"\x04READ\x10\x04\x12\t\n" +
+	"\x05CLOSE\x10\x05\"\xc4\x02\n" +
+	"\vCutResponse\x12@\n" +
+	"\breplicas\x18\x01 \x03(\v2$.ordeal.ordealpb.CutResponse.ReplicaR\breplicas\x12/\n" +
+	"\x05pairs\x18\x02 \x03(\v2\x19.ordeal.ordealpb.KeyValueR\x05pairs\x12\x12\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\x1a\xad\x01\n" +
+	"\aReplica\x12-\n" +
+	"\x06region\x18\x01 \x01(\v2\x15.ordeal.metapb.RegionR\x06region\x12\x17\n" +
+	"\apeer_id\x18\x02 \x01(\x04R\x06peerId\x12#\n" +
+	"\rapplied_index\x18\x03 \x01(\x04R\fappliedIndex\x12\x1d\n" +
+	"\n" +
+	"last_index\x18\x04 \x01(\x04R\tlastIndex\x12\x16\n" +
+	"\x06frozen\x18\x05 \x01(\bR\x06frozen\"a\n" +
 	"\fSplitRequest\x12\x1d\n" +
 	"\n" +
 	"split_keys\x18\x02 \x03(\fR\tsplitKeys\x12!\n" +
@@ -9142,7 +9543,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x04peer\x18\x02 \x01(\v2\x13.ordeal.metapb.PeerR\x04peer\"@\n" +
 	"\x15TransferLeaderRequest\x12'\n" +
 	"\x04peer\x18\x01 \x01(\v2\x13.ordeal.metapb.PeerR\x04peer\"\x0f\n" +
-	"\rStatusRequest\"\xdc\x02\n" +
+	"\rStatusRequest\"\x8c\x03\n" +
 	"\rAdminResponse\x128\n" +
 	"\fregion_error\x18\x01 \x01(\v2\x15.ordeal.errorpb.ErrorR\vregionError\x12/\n" +
 	"\aregions\x18\x02 \x03(\v2\x15.ordeal.metapb.RegionR\aregions\x125\n" +
@@ -9150,7 +9551,8 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12.\n" +
 	"\x05locks\x18\x05 \x03(\v2\x18.ordeal.kvrpcpb.LockInfoR\x05locks\x12\x19\n" +
 	"\bnext_key\x18\x06 \x01(\fR\anextKey\x12H\n" +
-	"\x0freplica_reports\x18\x14 \x01(\v2\x1f.ordeal.ordealpb.ReplicaReportsR\x0ereplicaReports\"\xeb\x01\n" +
+	"\x0freplica_reports\x18\x14 \x01(\v2\x1f.ordeal.ordealpb.ReplicaReportsR\x0ereplicaReports\x12.\n" +
+	"\x03cut\x18\x15 \x01(\v2\x1c.ordeal.ordealpb.CutResponseR\x03cut\"\xeb\x01\n" +
 	"\fRegionStatus\x12+\n" +
 	"\x06leader\x18\x01 \x01(\v2\x13.ordeal.metapb.PeerR\x06leader\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12#\n" +
@@ -9639,395 +10041,408 @@ func file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP() []byte {
 	return file_ordeal_ordealpb_ordealpb_proto_rawDescData
 }
 
-var file_ordeal_ordealpb_ordealpb_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_ordeal_ordealpb_ordealpb_proto_msgTypes = make([]protoimpl.MessageInfo, 98)
+var file_ordeal_ordealpb_ordealpb_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
+var file_ordeal_ordealpb_ordealpb_proto_msgTypes = make([]protoimpl.MessageInfo, 102)
 var file_ordeal_ordealpb_ordealpb_proto_goTypes = []any{
 	(DiskHealth)(0),                               // 0: ordeal.ordealpb.DiskHealth
 	(DiskState)(0),                                // 1: ordeal.ordealpb.DiskState
 	(PeerState)(0),                                // 2: ordeal.ordealpb.PeerState
 	(MergeAnswer_Outcome)(0),                      // 3: ordeal.ordealpb.MergeAnswer.Outcome
-	(PeerProgress_Phase)(0),                       // 4: ordeal.ordealpb.PeerProgress.Phase
-	(Op_Kind)(0),                                  // 5: ordeal.ordealpb.Op.Kind
-	(*RaftMessage)(nil),                           // 6: ordeal.ordealpb.RaftMessage
-	(*ExtraMessage)(nil),                          // 7: ordeal.ordealpb.ExtraMessage
-	(*Hibernate)(nil),                             // 8: ordeal.ordealpb.Hibernate
-	(*Wake)(nil),                                  // 9: ordeal.ordealpb.Wake
-	(*Quarantined)(nil),                           // 10: ordeal.ordealpb.Quarantined
-	(*HashReport)(nil),                            // 11: ordeal.ordealpb.HashReport
-	(*SnapshotChunk)(nil),                         // 12: ordeal.ordealpb.SnapshotChunk
-	(*SnapshotAck)(nil),                           // 13: ordeal.ordealpb.SnapshotAck
-	(*SnapshotGap)(nil),                           // 14: ordeal.ordealpb.SnapshotGap
-	(*MergeQuery)(nil),                            // 15: ordeal.ordealpb.MergeQuery
-	(*MergeAnswer)(nil),                           // 16: ordeal.ordealpb.MergeAnswer
-	(*StorePacket)(nil),                           // 17: ordeal.ordealpb.StorePacket
-	(*Watermarks)(nil),                            // 18: ordeal.ordealpb.Watermarks
-	(*NodeWatermark)(nil),                         // 19: ordeal.ordealpb.NodeWatermark
-	(*StoreAlive)(nil),                            // 20: ordeal.ordealpb.StoreAlive
-	(*Request)(nil),                               // 21: ordeal.ordealpb.Request
-	(*Response)(nil),                              // 22: ordeal.ordealpb.Response
-	(*ServedAt)(nil),                              // 23: ordeal.ordealpb.ServedAt
-	(*AdminRequest)(nil),                          // 24: ordeal.ordealpb.AdminRequest
-	(*SplitRequest)(nil),                          // 25: ordeal.ordealpb.SplitRequest
-	(*ChangePeerV2Request)(nil),                   // 26: ordeal.ordealpb.ChangePeerV2Request
-	(*MergeRequest)(nil),                          // 27: ordeal.ordealpb.MergeRequest
-	(*ConsistencyCheckRequest)(nil),               // 28: ordeal.ordealpb.ConsistencyCheckRequest
-	(*CollectGarbageRequest)(nil),                 // 29: ordeal.ordealpb.CollectGarbageRequest
-	(*ChangePeerRequest)(nil),                     // 30: ordeal.ordealpb.ChangePeerRequest
-	(*TransferLeaderRequest)(nil),                 // 31: ordeal.ordealpb.TransferLeaderRequest
-	(*StatusRequest)(nil),                         // 32: ordeal.ordealpb.StatusRequest
-	(*AdminResponse)(nil),                         // 33: ordeal.ordealpb.AdminResponse
-	(*RegionStatus)(nil),                          // 34: ordeal.ordealpb.RegionStatus
-	(*PDRequest)(nil),                             // 35: ordeal.ordealpb.PDRequest
-	(*PeerProgress)(nil),                          // 36: ordeal.ordealpb.PeerProgress
-	(*NodeVersions)(nil),                          // 37: ordeal.ordealpb.NodeVersions
-	(*ClusterVersion)(nil),                        // 38: ordeal.ordealpb.ClusterVersion
-	(*VersionsRequest)(nil),                       // 39: ordeal.ordealpb.VersionsRequest
-	(*VersionsResponse)(nil),                      // 40: ordeal.ordealpb.VersionsResponse
-	(*VersionReport)(nil),                         // 41: ordeal.ordealpb.VersionReport
-	(*PDPacket)(nil),                              // 42: ordeal.ordealpb.PDPacket
-	(*PDDisk)(nil),                                // 43: ordeal.ordealpb.PDDisk
-	(*PDAdmission)(nil),                           // 44: ordeal.ordealpb.PDAdmission
-	(*PDMember)(nil),                              // 45: ordeal.ordealpb.PDMember
-	(*PDMembers)(nil),                             // 46: ordeal.ordealpb.PDMembers
-	(*ChangePDMemberRequest)(nil),                 // 47: ordeal.ordealpb.ChangePDMemberRequest
-	(*ChangePDMemberResponse)(nil),                // 48: ordeal.ordealpb.ChangePDMemberResponse
-	(*TransferPDLeaderRequest)(nil),               // 49: ordeal.ordealpb.TransferPDLeaderRequest
-	(*TransferPDLeaderResponse)(nil),              // 50: ordeal.ordealpb.TransferPDLeaderResponse
-	(*RemoveStoreRequest)(nil),                    // 51: ordeal.ordealpb.RemoveStoreRequest
-	(*RemoveStoreResponse)(nil),                   // 52: ordeal.ordealpb.RemoveStoreResponse
-	(*PDResponse)(nil),                            // 53: ordeal.ordealpb.PDResponse
-	(*NotPDLeader)(nil),                           // 54: ordeal.ordealpb.NotPDLeader
-	(*PDWrites)(nil),                              // 55: ordeal.ordealpb.PDWrites
-	(*PDWrite)(nil),                               // 56: ordeal.ordealpb.PDWrite
-	(*PDIdentity)(nil),                            // 57: ordeal.ordealpb.PDIdentity
-	(*SafePointsRequest)(nil),                     // 58: ordeal.ordealpb.SafePointsRequest
-	(*WaitForRequest)(nil),                        // 59: ordeal.ordealpb.WaitForRequest
-	(*WaitForResponse)(nil),                       // 60: ordeal.ordealpb.WaitForResponse
-	(*PolicyRequest)(nil),                         // 61: ordeal.ordealpb.PolicyRequest
-	(*PolicyResponse)(nil),                        // 62: ordeal.ordealpb.PolicyResponse
-	(*SchedulerPause)(nil),                        // 63: ordeal.ordealpb.SchedulerPause
-	(*PlacementPolicy)(nil),                       // 64: ordeal.ordealpb.PlacementPolicy
-	(*PlacementRules)(nil),                        // 65: ordeal.ordealpb.PlacementRules
-	(*OperatorRequest)(nil),                       // 66: ordeal.ordealpb.OperatorRequest
-	(*OperatorResponse)(nil),                      // 67: ordeal.ordealpb.OperatorResponse
-	(*PeerMove)(nil),                              // 68: ordeal.ordealpb.PeerMove
-	(*Command)(nil),                               // 69: ordeal.ordealpb.Command
-	(*Op)(nil),                                    // 70: ordeal.ordealpb.Op
-	(*AdminCommand)(nil),                          // 71: ordeal.ordealpb.AdminCommand
-	(*CollectGarbageCommand)(nil),                 // 72: ordeal.ordealpb.CollectGarbageCommand
-	(*SplitCommand)(nil),                          // 73: ordeal.ordealpb.SplitCommand
-	(*NewRegion)(nil),                             // 74: ordeal.ordealpb.NewRegion
-	(*PrepareMergeCommand)(nil),                   // 75: ordeal.ordealpb.PrepareMergeCommand
-	(*CommitMergeCommand)(nil),                    // 76: ordeal.ordealpb.CommitMergeCommand
-	(*RollbackMergeCommand)(nil),                  // 77: ordeal.ordealpb.RollbackMergeCommand
-	(*RefuseMergeCommand)(nil),                    // 78: ordeal.ordealpb.RefuseMergeCommand
-	(*ComputeHashCommand)(nil),                    // 79: ordeal.ordealpb.ComputeHashCommand
-	(*VerifyHashCommand)(nil),                     // 80: ordeal.ordealpb.VerifyHashCommand
-	(*CompactLogCommand)(nil),                     // 81: ordeal.ordealpb.CompactLogCommand
-	(*TxnKey)(nil),                                // 82: ordeal.ordealpb.TxnKey
-	(*StoreIdent)(nil),                            // 83: ordeal.ordealpb.StoreIdent
-	(*MergeState)(nil),                            // 84: ordeal.ordealpb.MergeState
-	(*Merged)(nil),                                // 85: ordeal.ordealpb.Merged
-	(*MergedRegion)(nil),                          // 86: ordeal.ordealpb.MergedRegion
-	(*RegionLocalState)(nil),                      // 87: ordeal.ordealpb.RegionLocalState
-	(*ApplyState)(nil),                            // 88: ordeal.ordealpb.ApplyState
-	(*KeyValue)(nil),                              // 89: ordeal.ordealpb.KeyValue
-	(*SnapshotData)(nil),                          // 90: ordeal.ordealpb.SnapshotData
-	(*RecoveryRequest)(nil),                       // 91: ordeal.ordealpb.RecoveryRequest
-	(*StoreIDs)(nil),                              // 92: ordeal.ordealpb.StoreIDs
-	(*RecoveryCommit)(nil),                        // 93: ordeal.ordealpb.RecoveryCommit
-	(*RecoveryResponse)(nil),                      // 94: ordeal.ordealpb.RecoveryResponse
-	(*RecoveryRecord)(nil),                        // 95: ordeal.ordealpb.RecoveryRecord
-	(*ReportReplicasRequest)(nil),                 // 96: ordeal.ordealpb.ReportReplicasRequest
-	(*ReplicaReports)(nil),                        // 97: ordeal.ordealpb.ReplicaReports
-	(*ReplicaReport)(nil),                         // 98: ordeal.ordealpb.ReplicaReport
-	(*LogPosition)(nil),                           // 99: ordeal.ordealpb.LogPosition
-	(*RecoveryPlan)(nil),                          // 100: ordeal.ordealpb.RecoveryPlan
-	(*RecoveredRegion)(nil),                       // 101: ordeal.ordealpb.RecoveredRegion
-	(*PDCheckpoint)(nil),                          // 102: ordeal.ordealpb.PDCheckpoint
-	(*StoreRecoveryState)(nil),                    // 103: ordeal.ordealpb.StoreRecoveryState
-	(*metapb.Peer)(nil),                           // 104: ordeal.metapb.Peer
-	(*metapb.RegionEpoch)(nil),                    // 105: ordeal.metapb.RegionEpoch
-	(*metapb.Region)(nil),                         // 106: ordeal.metapb.Region
-	(*kvrpcpb.RawGetRequest)(nil),                 // 107: ordeal.kvrpcpb.RawGetRequest
-	(*kvrpcpb.RawPutRequest)(nil),                 // 108: ordeal.kvrpcpb.RawPutRequest
-	(*kvrpcpb.RawDeleteRequest)(nil),              // 109: ordeal.kvrpcpb.RawDeleteRequest
-	(*kvrpcpb.RawCASRequest)(nil),                 // 110: ordeal.kvrpcpb.RawCASRequest
-	(*kvrpcpb.RawScanRequest)(nil),                // 111: ordeal.kvrpcpb.RawScanRequest
-	(*kvrpcpb.RawBatchGetRequest)(nil),            // 112: ordeal.kvrpcpb.RawBatchGetRequest
-	(*kvrpcpb.RawBatchPutRequest)(nil),            // 113: ordeal.kvrpcpb.RawBatchPutRequest
-	(*kvrpcpb.RawDeleteRangeRequest)(nil),         // 114: ordeal.kvrpcpb.RawDeleteRangeRequest
-	(*tikvpb.BatchCommandsRequest_Request)(nil),   // 115: ordeal.tikvpb.BatchCommandsRequest.Request
-	(*kvrpcpb.RawGetResponse)(nil),                // 116: ordeal.kvrpcpb.RawGetResponse
-	(*kvrpcpb.RawPutResponse)(nil),                // 117: ordeal.kvrpcpb.RawPutResponse
-	(*kvrpcpb.RawDeleteResponse)(nil),             // 118: ordeal.kvrpcpb.RawDeleteResponse
-	(*kvrpcpb.RawCASResponse)(nil),                // 119: ordeal.kvrpcpb.RawCASResponse
-	(*kvrpcpb.RawScanResponse)(nil),               // 120: ordeal.kvrpcpb.RawScanResponse
-	(*kvrpcpb.RawBatchGetResponse)(nil),           // 121: ordeal.kvrpcpb.RawBatchGetResponse
-	(*kvrpcpb.RawBatchPutResponse)(nil),           // 122: ordeal.kvrpcpb.RawBatchPutResponse
-	(*kvrpcpb.RawDeleteRangeResponse)(nil),        // 123: ordeal.kvrpcpb.RawDeleteRangeResponse
-	(*tikvpb.BatchCommandsResponse_Response)(nil), // 124: ordeal.tikvpb.BatchCommandsResponse.Response
-	(*kvrpcpb.Context)(nil),                       // 125: ordeal.kvrpcpb.Context
-	(pdpb.ConfChangeType)(0),                      // 126: ordeal.pdpb.ConfChangeType
-	(*errorpb.Error)(nil),                         // 127: ordeal.errorpb.Error
-	(*kvrpcpb.LockInfo)(nil),                      // 128: ordeal.kvrpcpb.LockInfo
-	(*pdpb.BootstrapRequest)(nil),                 // 129: ordeal.pdpb.BootstrapRequest
-	(*pdpb.IsBootstrappedRequest)(nil),            // 130: ordeal.pdpb.IsBootstrappedRequest
-	(*pdpb.AllocIDRequest)(nil),                   // 131: ordeal.pdpb.AllocIDRequest
-	(*pdpb.PutStoreRequest)(nil),                  // 132: ordeal.pdpb.PutStoreRequest
-	(*pdpb.StoreHeartbeatRequest)(nil),            // 133: ordeal.pdpb.StoreHeartbeatRequest
-	(*pdpb.RegionHeartbeatRequest)(nil),           // 134: ordeal.pdpb.RegionHeartbeatRequest
-	(*pdpb.GetRegionRequest)(nil),                 // 135: ordeal.pdpb.GetRegionRequest
-	(*pdpb.GetRegionByIDRequest)(nil),             // 136: ordeal.pdpb.GetRegionByIDRequest
-	(*pdpb.GetStoreRequest)(nil),                  // 137: ordeal.pdpb.GetStoreRequest
-	(*pdpb.GetAllStoresRequest)(nil),              // 138: ordeal.pdpb.GetAllStoresRequest
-	(*pdpb.AskBatchSplitRequest)(nil),             // 139: ordeal.pdpb.AskBatchSplitRequest
-	(*pdpb.ScanRegionsRequest)(nil),               // 140: ordeal.pdpb.ScanRegionsRequest
-	(*pdpb.TsoRequest)(nil),                       // 141: ordeal.pdpb.TsoRequest
-	(*pdpb.GetMembersRequest)(nil),                // 142: ordeal.pdpb.GetMembersRequest
-	(*pdpb.RequestHeader)(nil),                    // 143: ordeal.pdpb.RequestHeader
-	(*pdpb.ResponseHeader)(nil),                   // 144: ordeal.pdpb.ResponseHeader
-	(*pdpb.BootstrapResponse)(nil),                // 145: ordeal.pdpb.BootstrapResponse
-	(*pdpb.IsBootstrappedResponse)(nil),           // 146: ordeal.pdpb.IsBootstrappedResponse
-	(*pdpb.AllocIDResponse)(nil),                  // 147: ordeal.pdpb.AllocIDResponse
-	(*pdpb.PutStoreResponse)(nil),                 // 148: ordeal.pdpb.PutStoreResponse
-	(*pdpb.StoreHeartbeatResponse)(nil),           // 149: ordeal.pdpb.StoreHeartbeatResponse
-	(*pdpb.RegionHeartbeatResponse)(nil),          // 150: ordeal.pdpb.RegionHeartbeatResponse
-	(*pdpb.GetRegionResponse)(nil),                // 151: ordeal.pdpb.GetRegionResponse
-	(*pdpb.GetStoreResponse)(nil),                 // 152: ordeal.pdpb.GetStoreResponse
-	(*pdpb.GetAllStoresResponse)(nil),             // 153: ordeal.pdpb.GetAllStoresResponse
-	(*pdpb.AskBatchSplitResponse)(nil),            // 154: ordeal.pdpb.AskBatchSplitResponse
-	(*pdpb.ScanRegionsResponse)(nil),              // 155: ordeal.pdpb.ScanRegionsResponse
-	(*pdpb.TsoResponse)(nil),                      // 156: ordeal.pdpb.TsoResponse
-	(*pdpb.GetMembersResponse)(nil),               // 157: ordeal.pdpb.GetMembersResponse
-	(*pdpb.GetGCStateResponse)(nil),               // 158: ordeal.pdpb.GetGCStateResponse
-	(*pdpb.GCState)(nil),                          // 159: ordeal.pdpb.GCState
-	(*pdpb.GCBarrierInfo)(nil),                    // 160: ordeal.pdpb.GCBarrierInfo
-	(*kvrpcpb.WaitForEntry)(nil),                  // 161: ordeal.kvrpcpb.WaitForEntry
-	(pdpb.OperatorStatus)(0),                      // 162: ordeal.pdpb.OperatorStatus
+	(CutRequest_Step)(0),                          // 4: ordeal.ordealpb.CutRequest.Step
+	(PeerProgress_Phase)(0),                       // 5: ordeal.ordealpb.PeerProgress.Phase
+	(Op_Kind)(0),                                  // 6: ordeal.ordealpb.Op.Kind
+	(*RaftMessage)(nil),                           // 7: ordeal.ordealpb.RaftMessage
+	(*ExtraMessage)(nil),                          // 8: ordeal.ordealpb.ExtraMessage
+	(*Hibernate)(nil),                             // 9: ordeal.ordealpb.Hibernate
+	(*Wake)(nil),                                  // 10: ordeal.ordealpb.Wake
+	(*Quarantined)(nil),                           // 11: ordeal.ordealpb.Quarantined
+	(*HashReport)(nil),                            // 12: ordeal.ordealpb.HashReport
+	(*SnapshotChunk)(nil),                         // 13: ordeal.ordealpb.SnapshotChunk
+	(*SnapshotAck)(nil),                           // 14: ordeal.ordealpb.SnapshotAck
+	(*SnapshotGap)(nil),                           // 15: ordeal.ordealpb.SnapshotGap
+	(*MergeQuery)(nil),                            // 16: ordeal.ordealpb.MergeQuery
+	(*MergeAnswer)(nil),                           // 17: ordeal.ordealpb.MergeAnswer
+	(*StorePacket)(nil),                           // 18: ordeal.ordealpb.StorePacket
+	(*Watermarks)(nil),                            // 19: ordeal.ordealpb.Watermarks
+	(*NodeWatermark)(nil),                         // 20: ordeal.ordealpb.NodeWatermark
+	(*StoreAlive)(nil),                            // 21: ordeal.ordealpb.StoreAlive
+	(*Request)(nil),                               // 22: ordeal.ordealpb.Request
+	(*Response)(nil),                              // 23: ordeal.ordealpb.Response
+	(*ServedAt)(nil),                              // 24: ordeal.ordealpb.ServedAt
+	(*AdminRequest)(nil),                          // 25: ordeal.ordealpb.AdminRequest
+	(*PutMissingRequest)(nil),                     // 26: ordeal.ordealpb.PutMissingRequest
+	(*CutRequest)(nil),                            // 27: ordeal.ordealpb.CutRequest
+	(*CutResponse)(nil),                           // 28: ordeal.ordealpb.CutResponse
+	(*SplitRequest)(nil),                          // 29: ordeal.ordealpb.SplitRequest
+	(*ChangePeerV2Request)(nil),                   // 30: ordeal.ordealpb.ChangePeerV2Request
+	(*MergeRequest)(nil),                          // 31: ordeal.ordealpb.MergeRequest
+	(*ConsistencyCheckRequest)(nil),               // 32: ordeal.ordealpb.ConsistencyCheckRequest
+	(*CollectGarbageRequest)(nil),                 // 33: ordeal.ordealpb.CollectGarbageRequest
+	(*ChangePeerRequest)(nil),                     // 34: ordeal.ordealpb.ChangePeerRequest
+	(*TransferLeaderRequest)(nil),                 // 35: ordeal.ordealpb.TransferLeaderRequest
+	(*StatusRequest)(nil),                         // 36: ordeal.ordealpb.StatusRequest
+	(*AdminResponse)(nil),                         // 37: ordeal.ordealpb.AdminResponse
+	(*RegionStatus)(nil),                          // 38: ordeal.ordealpb.RegionStatus
+	(*PDRequest)(nil),                             // 39: ordeal.ordealpb.PDRequest
+	(*PeerProgress)(nil),                          // 40: ordeal.ordealpb.PeerProgress
+	(*NodeVersions)(nil),                          // 41: ordeal.ordealpb.NodeVersions
+	(*ClusterVersion)(nil),                        // 42: ordeal.ordealpb.ClusterVersion
+	(*VersionsRequest)(nil),                       // 43: ordeal.ordealpb.VersionsRequest
+	(*VersionsResponse)(nil),                      // 44: ordeal.ordealpb.VersionsResponse
+	(*VersionReport)(nil),                         // 45: ordeal.ordealpb.VersionReport
+	(*PDPacket)(nil),                              // 46: ordeal.ordealpb.PDPacket
+	(*PDDisk)(nil),                                // 47: ordeal.ordealpb.PDDisk
+	(*PDAdmission)(nil),                           // 48: ordeal.ordealpb.PDAdmission
+	(*PDMember)(nil),                              // 49: ordeal.ordealpb.PDMember
+	(*PDMembers)(nil),                             // 50: ordeal.ordealpb.PDMembers
+	(*ChangePDMemberRequest)(nil),                 // 51: ordeal.ordealpb.ChangePDMemberRequest
+	(*ChangePDMemberResponse)(nil),                // 52: ordeal.ordealpb.ChangePDMemberResponse
+	(*TransferPDLeaderRequest)(nil),               // 53: ordeal.ordealpb.TransferPDLeaderRequest
+	(*TransferPDLeaderResponse)(nil),              // 54: ordeal.ordealpb.TransferPDLeaderResponse
+	(*RemoveStoreRequest)(nil),                    // 55: ordeal.ordealpb.RemoveStoreRequest
+	(*RemoveStoreResponse)(nil),                   // 56: ordeal.ordealpb.RemoveStoreResponse
+	(*PDResponse)(nil),                            // 57: ordeal.ordealpb.PDResponse
+	(*NotPDLeader)(nil),                           // 58: ordeal.ordealpb.NotPDLeader
+	(*PDWrites)(nil),                              // 59: ordeal.ordealpb.PDWrites
+	(*PDWrite)(nil),                               // 60: ordeal.ordealpb.PDWrite
+	(*PDIdentity)(nil),                            // 61: ordeal.ordealpb.PDIdentity
+	(*SafePointsRequest)(nil),                     // 62: ordeal.ordealpb.SafePointsRequest
+	(*WaitForRequest)(nil),                        // 63: ordeal.ordealpb.WaitForRequest
+	(*WaitForResponse)(nil),                       // 64: ordeal.ordealpb.WaitForResponse
+	(*PolicyRequest)(nil),                         // 65: ordeal.ordealpb.PolicyRequest
+	(*PolicyResponse)(nil),                        // 66: ordeal.ordealpb.PolicyResponse
+	(*SchedulerPause)(nil),                        // 67: ordeal.ordealpb.SchedulerPause
+	(*PlacementPolicy)(nil),                       // 68: ordeal.ordealpb.PlacementPolicy
+	(*PlacementRules)(nil),                        // 69: ordeal.ordealpb.PlacementRules
+	(*OperatorRequest)(nil),                       // 70: ordeal.ordealpb.OperatorRequest
+	(*OperatorResponse)(nil),                      // 71: ordeal.ordealpb.OperatorResponse
+	(*PeerMove)(nil),                              // 72: ordeal.ordealpb.PeerMove
+	(*Command)(nil),                               // 73: ordeal.ordealpb.Command
+	(*Op)(nil),                                    // 74: ordeal.ordealpb.Op
+	(*AdminCommand)(nil),                          // 75: ordeal.ordealpb.AdminCommand
+	(*CollectGarbageCommand)(nil),                 // 76: ordeal.ordealpb.CollectGarbageCommand
+	(*SplitCommand)(nil),                          // 77: ordeal.ordealpb.SplitCommand
+	(*NewRegion)(nil),                             // 78: ordeal.ordealpb.NewRegion
+	(*PrepareMergeCommand)(nil),                   // 79: ordeal.ordealpb.PrepareMergeCommand
+	(*CommitMergeCommand)(nil),                    // 80: ordeal.ordealpb.CommitMergeCommand
+	(*RollbackMergeCommand)(nil),                  // 81: ordeal.ordealpb.RollbackMergeCommand
+	(*RefuseMergeCommand)(nil),                    // 82: ordeal.ordealpb.RefuseMergeCommand
+	(*ComputeHashCommand)(nil),                    // 83: ordeal.ordealpb.ComputeHashCommand
+	(*VerifyHashCommand)(nil),                     // 84: ordeal.ordealpb.VerifyHashCommand
+	(*CompactLogCommand)(nil),                     // 85: ordeal.ordealpb.CompactLogCommand
+	(*TxnKey)(nil),                                // 86: ordeal.ordealpb.TxnKey
+	(*StoreIdent)(nil),                            // 87: ordeal.ordealpb.StoreIdent
+	(*MergeState)(nil),                            // 88: ordeal.ordealpb.MergeState
+	(*Merged)(nil),                                // 89: ordeal.ordealpb.Merged
+	(*MergedRegion)(nil),                          // 90: ordeal.ordealpb.MergedRegion
+	(*RegionLocalState)(nil),                      // 91: ordeal.ordealpb.RegionLocalState
+	(*ApplyState)(nil),                            // 92: ordeal.ordealpb.ApplyState
+	(*KeyValue)(nil),                              // 93: ordeal.ordealpb.KeyValue
+	(*SnapshotData)(nil),                          // 94: ordeal.ordealpb.SnapshotData
+	(*RecoveryRequest)(nil),                       // 95: ordeal.ordealpb.RecoveryRequest
+	(*StoreIDs)(nil),                              // 96: ordeal.ordealpb.StoreIDs
+	(*RecoveryCommit)(nil),                        // 97: ordeal.ordealpb.RecoveryCommit
+	(*RecoveryResponse)(nil),                      // 98: ordeal.ordealpb.RecoveryResponse
+	(*RecoveryRecord)(nil),                        // 99: ordeal.ordealpb.RecoveryRecord
+	(*ReportReplicasRequest)(nil),                 // 100: ordeal.ordealpb.ReportReplicasRequest
+	(*ReplicaReports)(nil),                        // 101: ordeal.ordealpb.ReplicaReports
+	(*ReplicaReport)(nil),                         // 102: ordeal.ordealpb.ReplicaReport
+	(*LogPosition)(nil),                           // 103: ordeal.ordealpb.LogPosition
+	(*RecoveryPlan)(nil),                          // 104: ordeal.ordealpb.RecoveryPlan
+	(*RecoveredRegion)(nil),                       // 105: ordeal.ordealpb.RecoveredRegion
+	(*PDCheckpoint)(nil),                          // 106: ordeal.ordealpb.PDCheckpoint
+	(*StoreRecoveryState)(nil),                    // 107: ordeal.ordealpb.StoreRecoveryState
+	(*CutResponse_Replica)(nil),                   // 108: ordeal.ordealpb.CutResponse.Replica
+	(*metapb.Peer)(nil),                           // 109: ordeal.metapb.Peer
+	(*metapb.RegionEpoch)(nil),                    // 110: ordeal.metapb.RegionEpoch
+	(*metapb.Region)(nil),                         // 111: ordeal.metapb.Region
+	(*kvrpcpb.RawGetRequest)(nil),                 // 112: ordeal.kvrpcpb.RawGetRequest
+	(*kvrpcpb.RawPutRequest)(nil),                 // 113: ordeal.kvrpcpb.RawPutRequest
+	(*kvrpcpb.RawDeleteRequest)(nil),              // 114: ordeal.kvrpcpb.RawDeleteRequest
+	(*kvrpcpb.RawCASRequest)(nil),                 // 115: ordeal.kvrpcpb.RawCASRequest
+	(*kvrpcpb.RawScanRequest)(nil),                // 116: ordeal.kvrpcpb.RawScanRequest
+	(*kvrpcpb.RawBatchGetRequest)(nil),            // 117: ordeal.kvrpcpb.RawBatchGetRequest
+	(*kvrpcpb.RawBatchPutRequest)(nil),            // 118: ordeal.kvrpcpb.RawBatchPutRequest
+	(*kvrpcpb.RawDeleteRangeRequest)(nil),         // 119: ordeal.kvrpcpb.RawDeleteRangeRequest
+	(*tikvpb.BatchCommandsRequest_Request)(nil),   // 120: ordeal.tikvpb.BatchCommandsRequest.Request
+	(*kvrpcpb.RawGetResponse)(nil),                // 121: ordeal.kvrpcpb.RawGetResponse
+	(*kvrpcpb.RawPutResponse)(nil),                // 122: ordeal.kvrpcpb.RawPutResponse
+	(*kvrpcpb.RawDeleteResponse)(nil),             // 123: ordeal.kvrpcpb.RawDeleteResponse
+	(*kvrpcpb.RawCASResponse)(nil),                // 124: ordeal.kvrpcpb.RawCASResponse
+	(*kvrpcpb.RawScanResponse)(nil),               // 125: ordeal.kvrpcpb.RawScanResponse
+	(*kvrpcpb.RawBatchGetResponse)(nil),           // 126: ordeal.kvrpcpb.RawBatchGetResponse
+	(*kvrpcpb.RawBatchPutResponse)(nil),           // 127: ordeal.kvrpcpb.RawBatchPutResponse
+	(*kvrpcpb.RawDeleteRangeResponse)(nil),        // 128: ordeal.kvrpcpb.RawDeleteRangeResponse
+	(*tikvpb.BatchCommandsResponse_Response)(nil), // 129: ordeal.tikvpb.BatchCommandsResponse.Response
+	(*kvrpcpb.Context)(nil),                       // 130: ordeal.kvrpcpb.Context
+	(pdpb.ConfChangeType)(0),                      // 131: ordeal.pdpb.ConfChangeType
+	(*errorpb.Error)(nil),                         // 132: ordeal.errorpb.Error
+	(*kvrpcpb.LockInfo)(nil),                      // 133: ordeal.kvrpcpb.LockInfo
+	(*pdpb.BootstrapRequest)(nil),                 // 134: ordeal.pdpb.BootstrapRequest
+	(*pdpb.IsBootstrappedRequest)(nil),            // 135: ordeal.pdpb.IsBootstrappedRequest
+	(*pdpb.AllocIDRequest)(nil),                   // 136: ordeal.pdpb.AllocIDRequest
+	(*pdpb.PutStoreRequest)(nil),                  // 137: ordeal.pdpb.PutStoreRequest
+	(*pdpb.StoreHeartbeatRequest)(nil),            // 138: ordeal.pdpb.StoreHeartbeatRequest
+	(*pdpb.RegionHeartbeatRequest)(nil),           // 139: ordeal.pdpb.RegionHeartbeatRequest
+	(*pdpb.GetRegionRequest)(nil),                 // 140: ordeal.pdpb.GetRegionRequest
+	(*pdpb.GetRegionByIDRequest)(nil),             // 141: ordeal.pdpb.GetRegionByIDRequest
+	(*pdpb.GetStoreRequest)(nil),                  // 142: ordeal.pdpb.GetStoreRequest
+	(*pdpb.GetAllStoresRequest)(nil),              // 143: ordeal.pdpb.GetAllStoresRequest
+	(*pdpb.AskBatchSplitRequest)(nil),             // 144: ordeal.pdpb.AskBatchSplitRequest
+	(*pdpb.ScanRegionsRequest)(nil),               // 145: ordeal.pdpb.ScanRegionsRequest
+	(*pdpb.TsoRequest)(nil),                       // 146: ordeal.pdpb.TsoRequest
+	(*pdpb.GetMembersRequest)(nil),                // 147: ordeal.pdpb.GetMembersRequest
+	(*pdpb.RequestHeader)(nil),                    // 148: ordeal.pdpb.RequestHeader
+	(*pdpb.ResponseHeader)(nil),                   // 149: ordeal.pdpb.ResponseHeader
+	(*pdpb.BootstrapResponse)(nil),                // 150: ordeal.pdpb.BootstrapResponse
+	(*pdpb.IsBootstrappedResponse)(nil),           // 151: ordeal.pdpb.IsBootstrappedResponse
+	(*pdpb.AllocIDResponse)(nil),                  // 152: ordeal.pdpb.AllocIDResponse
+	(*pdpb.PutStoreResponse)(nil),                 // 153: ordeal.pdpb.PutStoreResponse
+	(*pdpb.StoreHeartbeatResponse)(nil),           // 154: ordeal.pdpb.StoreHeartbeatResponse
+	(*pdpb.RegionHeartbeatResponse)(nil),          // 155: ordeal.pdpb.RegionHeartbeatResponse
+	(*pdpb.GetRegionResponse)(nil),                // 156: ordeal.pdpb.GetRegionResponse
+	(*pdpb.GetStoreResponse)(nil),                 // 157: ordeal.pdpb.GetStoreResponse
+	(*pdpb.GetAllStoresResponse)(nil),             // 158: ordeal.pdpb.GetAllStoresResponse
+	(*pdpb.AskBatchSplitResponse)(nil),            // 159: ordeal.pdpb.AskBatchSplitResponse
+	(*pdpb.ScanRegionsResponse)(nil),              // 160: ordeal.pdpb.ScanRegionsResponse
+	(*pdpb.TsoResponse)(nil),                      // 161: ordeal.pdpb.TsoResponse
+	(*pdpb.GetMembersResponse)(nil),               // 162: ordeal.pdpb.GetMembersResponse
+	(*pdpb.GetGCStateResponse)(nil),               // 163: ordeal.pdpb.GetGCStateResponse
+	(*pdpb.GCState)(nil),                          // 164: ordeal.pdpb.GCState
+	(*pdpb.GCBarrierInfo)(nil),                    // 165: ordeal.pdpb.GCBarrierInfo
+	(*kvrpcpb.WaitForEntry)(nil),                  // 166: ordeal.kvrpcpb.WaitForEntry
+	(pdpb.OperatorStatus)(0),                      // 167: ordeal.pdpb.OperatorStatus
 }
 var file_ordeal_ordealpb_ordealpb_proto_depIdxs = []int32{
-	104, // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
-	104, // 1: ordeal.ordealpb.RaftMessage.to_peer:type_name -> ordeal.metapb.Peer
-	105, // 2: ordeal.ordealpb.RaftMessage.region_epoch:type_name -> ordeal.metapb.RegionEpoch
-	7,   // 3: ordeal.ordealpb.RaftMessage.extra:type_name -> ordeal.ordealpb.ExtraMessage
+	109, // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
+	109, // 1: ordeal.ordealpb.RaftMessage.to_peer:type_name -> ordeal.metapb.Peer
+	110, // 2: ordeal.ordealpb.RaftMessage.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	8,   // 3: ordeal.ordealpb.RaftMessage.extra:type_name -> ordeal.ordealpb.ExtraMessage
 	1,   // 4: ordeal.ordealpb.RaftMessage.disk:type_name -> ordeal.ordealpb.DiskState
 	0,   // 5: ordeal.ordealpb.RaftMessage.disk_health:type_name -> ordeal.ordealpb.DiskHealth
-	8,   // 6: ordeal.ordealpb.ExtraMessage.hibernate:type_name -> ordeal.ordealpb.Hibernate
-	9,   // 7: ordeal.ordealpb.ExtraMessage.wake:type_name -> ordeal.ordealpb.Wake
-	10,  // 8: ordeal.ordealpb.ExtraMessage.quarantined:type_name -> ordeal.ordealpb.Quarantined
-	11,  // 9: ordeal.ordealpb.ExtraMessage.hash_report:type_name -> ordeal.ordealpb.HashReport
-	104, // 10: ordeal.ordealpb.SnapshotChunk.from_peer:type_name -> ordeal.metapb.Peer
-	104, // 11: ordeal.ordealpb.SnapshotChunk.to_peer:type_name -> ordeal.metapb.Peer
-	104, // 12: ordeal.ordealpb.SnapshotAck.from_peer:type_name -> ordeal.metapb.Peer
-	104, // 13: ordeal.ordealpb.SnapshotAck.to_peer:type_name -> ordeal.metapb.Peer
-	14,  // 14: ordeal.ordealpb.SnapshotAck.gap:type_name -> ordeal.ordealpb.SnapshotGap
-	104, // 15: ordeal.ordealpb.MergeQuery.to_peer:type_name -> ordeal.metapb.Peer
-	104, // 16: ordeal.ordealpb.MergeQuery.from_peer:type_name -> ordeal.metapb.Peer
-	106, // 17: ordeal.ordealpb.MergeQuery.target:type_name -> ordeal.metapb.Region
-	76,  // 18: ordeal.ordealpb.MergeQuery.commit:type_name -> ordeal.ordealpb.CommitMergeCommand
-	104, // 19: ordeal.ordealpb.MergeAnswer.to_peer:type_name -> ordeal.metapb.Peer
+	9,   // 6: ordeal.ordealpb.ExtraMessage.hibernate:type_name -> ordeal.ordealpb.Hibernate
+	10,  // 7: ordeal.ordealpb.ExtraMessage.wake:type_name -> ordeal.ordealpb.Wake
+	11,  // 8: ordeal.ordealpb.ExtraMessage.quarantined:type_name -> ordeal.ordealpb.Quarantined
+	12,  // 9: ordeal.ordealpb.ExtraMessage.hash_report:type_name -> ordeal.ordealpb.HashReport
+	109, // 10: ordeal.ordealpb.SnapshotChunk.from_peer:type_name -> ordeal.metapb.Peer
+	109, // 11: ordeal.ordealpb.SnapshotChunk.to_peer:type_name -> ordeal.metapb.Peer
+	109, // 12: ordeal.ordealpb.SnapshotAck.from_peer:type_name -> ordeal.metapb.Peer
+	109, // 13: ordeal.ordealpb.SnapshotAck.to_peer:type_name -> ordeal.metapb.Peer
+	15,  // 14: ordeal.ordealpb.SnapshotAck.gap:type_name -> ordeal.ordealpb.SnapshotGap
+	109, // 15: ordeal.ordealpb.MergeQuery.to_peer:type_name -> ordeal.metapb.Peer
+	109, // 16: ordeal.ordealpb.MergeQuery.from_peer:type_name -> ordeal.metapb.Peer
+	111, // 17: ordeal.ordealpb.MergeQuery.target:type_name -> ordeal.metapb.Region
+	80,  // 18: ordeal.ordealpb.MergeQuery.commit:type_name -> ordeal.ordealpb.CommitMergeCommand
+	109, // 19: ordeal.ordealpb.MergeAnswer.to_peer:type_name -> ordeal.metapb.Peer
 	3,   // 20: ordeal.ordealpb.MergeAnswer.outcome:type_name -> ordeal.ordealpb.MergeAnswer.Outcome
-	106, // 21: ordeal.ordealpb.MergeAnswer.region:type_name -> ordeal.metapb.Region
-	86,  // 22: ordeal.ordealpb.MergeAnswer.end:type_name -> ordeal.ordealpb.MergedRegion
-	6,   // 23: ordeal.ordealpb.StorePacket.raft:type_name -> ordeal.ordealpb.RaftMessage
-	53,  // 24: ordeal.ordealpb.StorePacket.pd:type_name -> ordeal.ordealpb.PDResponse
-	12,  // 25: ordeal.ordealpb.StorePacket.snapshot_chunks:type_name -> ordeal.ordealpb.SnapshotChunk
-	13,  // 26: ordeal.ordealpb.StorePacket.snapshot_acks:type_name -> ordeal.ordealpb.SnapshotAck
-	15,  // 27: ordeal.ordealpb.StorePacket.merge_queries:type_name -> ordeal.ordealpb.MergeQuery
-	16,  // 28: ordeal.ordealpb.StorePacket.merge_answers:type_name -> ordeal.ordealpb.MergeAnswer
-	20,  // 29: ordeal.ordealpb.StorePacket.alive:type_name -> ordeal.ordealpb.StoreAlive
-	19,  // 30: ordeal.ordealpb.Watermarks.others:type_name -> ordeal.ordealpb.NodeWatermark
+	111, // 21: ordeal.ordealpb.MergeAnswer.region:type_name -> ordeal.metapb.Region
+	90,  // 22: ordeal.ordealpb.MergeAnswer.end:type_name -> ordeal.ordealpb.MergedRegion
+	7,   // 23: ordeal.ordealpb.StorePacket.raft:type_name -> ordeal.ordealpb.RaftMessage
+	57,  // 24: ordeal.ordealpb.StorePacket.pd:type_name -> ordeal.ordealpb.PDResponse
+	13,  // 25: ordeal.ordealpb.StorePacket.snapshot_chunks:type_name -> ordeal.ordealpb.SnapshotChunk
+	14,  // 26: ordeal.ordealpb.StorePacket.snapshot_acks:type_name -> ordeal.ordealpb.SnapshotAck
+	16,  // 27: ordeal.ordealpb.StorePacket.merge_queries:type_name -> ordeal.ordealpb.MergeQuery
+	17,  // 28: ordeal.ordealpb.StorePacket.merge_answers:type_name -> ordeal.ordealpb.MergeAnswer
+	21,  // 29: ordeal.ordealpb.StorePacket.alive:type_name -> ordeal.ordealpb.StoreAlive
+	20,  // 30: ordeal.ordealpb.Watermarks.others:type_name -> ordeal.ordealpb.NodeWatermark
 	0,   // 31: ordeal.ordealpb.StoreAlive.disk_health:type_name -> ordeal.ordealpb.DiskHealth
-	107, // 32: ordeal.ordealpb.Request.get:type_name -> ordeal.kvrpcpb.RawGetRequest
-	108, // 33: ordeal.ordealpb.Request.put:type_name -> ordeal.kvrpcpb.RawPutRequest
-	109, // 34: ordeal.ordealpb.Request.delete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
-	110, // 35: ordeal.ordealpb.Request.cas:type_name -> ordeal.kvrpcpb.RawCASRequest
-	111, // 36: ordeal.ordealpb.Request.scan:type_name -> ordeal.kvrpcpb.RawScanRequest
-	24,  // 37: ordeal.ordealpb.Request.admin:type_name -> ordeal.ordealpb.AdminRequest
-	112, // 38: ordeal.ordealpb.Request.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
-	113, // 39: ordeal.ordealpb.Request.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
-	114, // 40: ordeal.ordealpb.Request.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
-	115, // 41: ordeal.ordealpb.Request.txn:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
-	116, // 42: ordeal.ordealpb.Response.get:type_name -> ordeal.kvrpcpb.RawGetResponse
-	117, // 43: ordeal.ordealpb.Response.put:type_name -> ordeal.kvrpcpb.RawPutResponse
-	118, // 44: ordeal.ordealpb.Response.delete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
-	119, // 45: ordeal.ordealpb.Response.cas:type_name -> ordeal.kvrpcpb.RawCASResponse
-	120, // 46: ordeal.ordealpb.Response.scan:type_name -> ordeal.kvrpcpb.RawScanResponse
-	33,  // 47: ordeal.ordealpb.Response.admin:type_name -> ordeal.ordealpb.AdminResponse
-	121, // 48: ordeal.ordealpb.Response.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
-	122, // 49: ordeal.ordealpb.Response.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
-	123, // 50: ordeal.ordealpb.Response.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
-	124, // 51: ordeal.ordealpb.Response.txn:type_name -> ordeal.tikvpb.BatchCommandsResponse.Response
-	23,  // 52: ordeal.ordealpb.Response.served_at:type_name -> ordeal.ordealpb.ServedAt
-	105, // 53: ordeal.ordealpb.ServedAt.region_epoch:type_name -> ordeal.metapb.RegionEpoch
-	125, // 54: ordeal.ordealpb.AdminRequest.context:type_name -> ordeal.kvrpcpb.Context
-	25,  // 55: ordeal.ordealpb.AdminRequest.split:type_name -> ordeal.ordealpb.SplitRequest
-	30,  // 56: ordeal.ordealpb.AdminRequest.change_peer:type_name -> ordeal.ordealpb.ChangePeerRequest
-	31,  // 57: ordeal.ordealpb.AdminRequest.transfer_leader:type_name -> ordeal.ordealpb.TransferLeaderRequest
-	32,  // 58: ordeal.ordealpb.AdminRequest.status:type_name -> ordeal.ordealpb.StatusRequest
-	26,  // 59: ordeal.ordealpb.AdminRequest.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
-	27,  // 60: ordeal.ordealpb.AdminRequest.merge:type_name -> ordeal.ordealpb.MergeRequest
-	28,  // 61: ordeal.ordealpb.AdminRequest.consistency_check:type_name -> ordeal.ordealpb.ConsistencyCheckRequest
-	29,  // 62: ordeal.ordealpb.AdminRequest.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageRequest
-	96,  // 63: ordeal.ordealpb.AdminRequest.report_replicas:type_name -> ordeal.ordealpb.ReportReplicasRequest
-	100, // 64: ordeal.ordealpb.AdminRequest.prepare_recovery:type_name -> ordeal.ordealpb.RecoveryPlan
-	30,  // 65: ordeal.ordealpb.ChangePeerV2Request.changes:type_name -> ordeal.ordealpb.ChangePeerRequest
-	106, // 66: ordeal.ordealpb.MergeRequest.target:type_name -> ordeal.metapb.Region
-	126, // 67: ordeal.ordealpb.ChangePeerRequest.change_type:type_name -> ordeal.pdpb.ConfChangeType
-	104, // 68: ordeal.ordealpb.ChangePeerRequest.peer:type_name -> ordeal.metapb.Peer
-	104, // 69: ordeal.ordealpb.TransferLeaderRequest.peer:type_name -> ordeal.metapb.Peer
-	127, // 70: ordeal.ordealpb.AdminResponse.region_error:type_name -> ordeal.errorpb.Error
-	106, // 71: ordeal.ordealpb.AdminResponse.regions:type_name -> ordeal.metapb.Region
-	34,  // 72: ordeal.ordealpb.AdminResponse.status:type_name -> ordeal.ordealpb.RegionStatus
-	128, // 73: ordeal.ordealpb.AdminResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
-	97,  // 74: ordeal.ordealpb.AdminResponse.replica_reports:type_name -> ordeal.ordealpb.ReplicaReports
-	104, // 75: ordeal.ordealpb.RegionStatus.leader:type_name -> ordeal.metapb.Peer
-	129, // 76: ordeal.ordealpb.PDRequest.bootstrap:type_name -> ordeal.pdpb.BootstrapRequest
-	130, // 77: ordeal.ordealpb.PDRequest.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedRequest
-	131, // 78: ordeal.ordealpb.PDRequest.alloc_id:type_name -> ordeal.pdpb.AllocIDRequest
-	132, // 79: ordeal.ordealpb.PDRequest.put_store:type_name -> ordeal.pdpb.PutStoreRequest
-	133, // 80: ordeal.ordealpb.PDRequest.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatRequest
-	134, // 81: ordeal.ordealpb.PDRequest.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatRequest
-	135, // 82: ordeal.ordealpb.PDRequest.get_region:type_name -> ordeal.pdpb.GetRegionRequest
-	136, // 83: ordeal.ordealpb.PDRequest.get_region_by_id:type_name -> ordeal.pdpb.GetRegionByIDRequest
-	137, // 84: ordeal.ordealpb.PDRequest.get_store:type_name -> ordeal.pdpb.GetStoreRequest
-	138, // 85: ordeal.ordealpb.PDRequest.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresRequest
-	139, // 86: ordeal.ordealpb.PDRequest.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitRequest
-	140, // 87: ordeal.ordealpb.PDRequest.scan_regions:type_name -> ordeal.pdpb.ScanRegionsRequest
-	141, // 88: ordeal.ordealpb.PDRequest.tso:type_name -> ordeal.pdpb.TsoRequest
-	51,  // 89: ordeal.ordealpb.PDRequest.remove_store:type_name -> ordeal.ordealpb.RemoveStoreRequest
-	142, // 90: ordeal.ordealpb.PDRequest.get_members:type_name -> ordeal.pdpb.GetMembersRequest
-	49,  // 91: ordeal.ordealpb.PDRequest.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderRequest
-	61,  // 92: ordeal.ordealpb.PDRequest.policy:type_name -> ordeal.ordealpb.PolicyRequest
-	66,  // 93: ordeal.ordealpb.PDRequest.operator:type_name -> ordeal.ordealpb.OperatorRequest
-	47,  // 94: ordeal.ordealpb.PDRequest.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberRequest
-	58,  // 95: ordeal.ordealpb.PDRequest.safe_points:type_name -> ordeal.ordealpb.SafePointsRequest
-	59,  // 96: ordeal.ordealpb.PDRequest.wait_for:type_name -> ordeal.ordealpb.WaitForRequest
-	39,  // 97: ordeal.ordealpb.PDRequest.versions:type_name -> ordeal.ordealpb.VersionsRequest
-	91,  // 98: ordeal.ordealpb.PDRequest.recovery:type_name -> ordeal.ordealpb.RecoveryRequest
-	42,  // 99: ordeal.ordealpb.PDRequest.pd_packet:type_name -> ordeal.ordealpb.PDPacket
-	37,  // 100: ordeal.ordealpb.PDRequest.sender_versions:type_name -> ordeal.ordealpb.NodeVersions
-	102, // 101: ordeal.ordealpb.PDRequest.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	36,  // 102: ordeal.ordealpb.PDRequest.peer_progress:type_name -> ordeal.ordealpb.PeerProgress
-	4,   // 103: ordeal.ordealpb.PeerProgress.phase:type_name -> ordeal.ordealpb.PeerProgress.Phase
-	143, // 104: ordeal.ordealpb.VersionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	144, // 105: ordeal.ordealpb.VersionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	38,  // 106: ordeal.ordealpb.VersionsResponse.cluster:type_name -> ordeal.ordealpb.ClusterVersion
-	41,  // 107: ordeal.ordealpb.VersionsResponse.stores:type_name -> ordeal.ordealpb.VersionReport
-	41,  // 108: ordeal.ordealpb.VersionsResponse.members:type_name -> ordeal.ordealpb.VersionReport
-	37,  // 109: ordeal.ordealpb.VersionReport.versions:type_name -> ordeal.ordealpb.NodeVersions
-	46,  // 110: ordeal.ordealpb.PDPacket.members:type_name -> ordeal.ordealpb.PDMembers
-	19,  // 111: ordeal.ordealpb.PDPacket.watermarks:type_name -> ordeal.ordealpb.NodeWatermark
-	0,   // 112: ordeal.ordealpb.PDPacket.disk_health:type_name -> ordeal.ordealpb.DiskHealth
-	43,  // 113: ordeal.ordealpb.PDPacket.register_disk:type_name -> ordeal.ordealpb.PDDisk
-	43,  // 114: ordeal.ordealpb.PDPacket.disk_registered:type_name -> ordeal.ordealpb.PDDisk
-	43,  // 115: ordeal.ordealpb.PDAdmission.others:type_name -> ordeal.ordealpb.PDDisk
-	45,  // 116: ordeal.ordealpb.PDMembers.members:type_name -> ordeal.ordealpb.PDMember
-	143, // 117: ordeal.ordealpb.ChangePDMemberRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	45,  // 118: ordeal.ordealpb.ChangePDMemberRequest.add:type_name -> ordeal.ordealpb.PDMember
-	144, // 119: ordeal.ordealpb.ChangePDMemberResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	143, // 120: ordeal.ordealpb.TransferPDLeaderRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	144, // 121: ordeal.ordealpb.TransferPDLeaderResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	143, // 122: ordeal.ordealpb.RemoveStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	144, // 123: ordeal.ordealpb.RemoveStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	145, // 124: ordeal.ordealpb.PDResponse.bootstrap:type_name -> ordeal.pdpb.BootstrapResponse
-	146, // 125: ordeal.ordealpb.PDResponse.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedResponse
-	147, // 126: ordeal.ordealpb.PDResponse.alloc_id:type_name -> ordeal.pdpb.AllocIDResponse
-	148, // 127: ordeal.ordealpb.PDResponse.put_store:type_name -> ordeal.pdpb.PutStoreResponse
-	149, // 128: ordeal.ordealpb.PDResponse.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatResponse
-	150, // 129: ordeal.ordealpb.PDResponse.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatResponse
-	151, // 130: ordeal.ordealpb.PDResponse.get_region:type_name -> ordeal.pdpb.GetRegionResponse
-	151, // 131: ordeal.ordealpb.PDResponse.get_region_by_id:type_name -> ordeal.pdpb.GetRegionResponse
-	152, // 132: ordeal.ordealpb.PDResponse.get_store:type_name -> ordeal.pdpb.GetStoreResponse
-	153, // 133: ordeal.ordealpb.PDResponse.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresResponse
-	154, // 134: ordeal.ordealpb.PDResponse.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitResponse
-	155, // 135: ordeal.ordealpb.PDResponse.scan_regions:type_name -> ordeal.pdpb.ScanRegionsResponse
-	156, // 136: ordeal.ordealpb.PDResponse.tso:type_name -> ordeal.pdpb.TsoResponse
-	52,  // 137: ordeal.ordealpb.PDResponse.remove_store:type_name -> ordeal.ordealpb.RemoveStoreResponse
-	157, // 138: ordeal.ordealpb.PDResponse.get_members:type_name -> ordeal.pdpb.GetMembersResponse
-	50,  // 139: ordeal.ordealpb.PDResponse.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderResponse
-	62,  // 140: ordeal.ordealpb.PDResponse.policy:type_name -> ordeal.ordealpb.PolicyResponse
-	67,  // 141: ordeal.ordealpb.PDResponse.operator:type_name -> ordeal.ordealpb.OperatorResponse
-	48,  // 142: ordeal.ordealpb.PDResponse.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberResponse
-	158, // 143: ordeal.ordealpb.PDResponse.safe_points:type_name -> ordeal.pdpb.GetGCStateResponse
-	60,  // 144: ordeal.ordealpb.PDResponse.wait_for:type_name -> ordeal.ordealpb.WaitForResponse
-	40,  // 145: ordeal.ordealpb.PDResponse.versions:type_name -> ordeal.ordealpb.VersionsResponse
-	94,  // 146: ordeal.ordealpb.PDResponse.recovery:type_name -> ordeal.ordealpb.RecoveryResponse
-	54,  // 147: ordeal.ordealpb.PDResponse.not_leader:type_name -> ordeal.ordealpb.NotPDLeader
-	46,  // 148: ordeal.ordealpb.PDResponse.pd_members:type_name -> ordeal.ordealpb.PDMembers
-	102, // 149: ordeal.ordealpb.PDResponse.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	56,  // 150: ordeal.ordealpb.PDWrites.writes:type_name -> ordeal.ordealpb.PDWrite
-	143, // 151: ordeal.ordealpb.SafePointsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	159, // 152: ordeal.ordealpb.SafePointsRequest.raise:type_name -> ordeal.pdpb.GCState
-	160, // 153: ordeal.ordealpb.SafePointsRequest.barrier:type_name -> ordeal.pdpb.GCBarrierInfo
-	143, // 154: ordeal.ordealpb.WaitForRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	161, // 155: ordeal.ordealpb.WaitForRequest.entry:type_name -> ordeal.kvrpcpb.WaitForEntry
-	144, // 156: ordeal.ordealpb.WaitForResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	161, // 157: ordeal.ordealpb.WaitForResponse.chain:type_name -> ordeal.kvrpcpb.WaitForEntry
-	143, // 158: ordeal.ordealpb.PolicyRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	63,  // 159: ordeal.ordealpb.PolicyRequest.pause:type_name -> ordeal.ordealpb.SchedulerPause
-	65,  // 160: ordeal.ordealpb.PolicyRequest.rules:type_name -> ordeal.ordealpb.PlacementRules
-	144, // 161: ordeal.ordealpb.PolicyResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	64,  // 162: ordeal.ordealpb.PolicyResponse.policy:type_name -> ordeal.ordealpb.PlacementPolicy
-	63,  // 163: ordeal.ordealpb.PlacementPolicy.pauses:type_name -> ordeal.ordealpb.SchedulerPause
-	65,  // 164: ordeal.ordealpb.PlacementPolicy.rules:type_name -> ordeal.ordealpb.PlacementRules
-	143, // 165: ordeal.ordealpb.OperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	68,  // 166: ordeal.ordealpb.OperatorRequest.move:type_name -> ordeal.ordealpb.PeerMove
-	144, // 167: ordeal.ordealpb.OperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	162, // 168: ordeal.ordealpb.OperatorResponse.status:type_name -> ordeal.pdpb.OperatorStatus
-	105, // 169: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
-	70,  // 170: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
-	71,  // 171: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
-	5,   // 172: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
-	89,  // 173: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
-	73,  // 174: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
-	81,  // 175: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
-	26,  // 176: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
-	75,  // 177: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
-	76,  // 178: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
-	77,  // 179: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
-	79,  // 180: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
-	80,  // 181: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
-	78,  // 182: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
-	72,  // 183: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
-	70,  // 184: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
-	74,  // 185: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
-	106, // 186: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
-	106, // 187: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
-	128, // 188: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
-	106, // 189: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
-	86,  // 190: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
-	2,   // 191: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
-	106, // 192: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
-	104, // 193: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
-	84,  // 194: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
-	85,  // 195: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
-	106, // 196: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
-	84,  // 197: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
-	85,  // 198: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
-	143, // 199: ordeal.ordealpb.RecoveryRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	92,  // 200: ordeal.ordealpb.RecoveryRequest.check:type_name -> ordeal.ordealpb.StoreIDs
-	92,  // 201: ordeal.ordealpb.RecoveryRequest.begin:type_name -> ordeal.ordealpb.StoreIDs
-	93,  // 202: ordeal.ordealpb.RecoveryRequest.commit:type_name -> ordeal.ordealpb.RecoveryCommit
-	144, // 203: ordeal.ordealpb.RecoveryResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	95,  // 204: ordeal.ordealpb.RecoveryResponse.record:type_name -> ordeal.ordealpb.RecoveryRecord
-	98,  // 205: ordeal.ordealpb.ReplicaReports.replicas:type_name -> ordeal.ordealpb.ReplicaReport
-	106, // 206: ordeal.ordealpb.ReplicaReport.region:type_name -> ordeal.metapb.Region
-	99,  // 207: ordeal.ordealpb.ReplicaReport.applied:type_name -> ordeal.ordealpb.LogPosition
-	99,  // 208: ordeal.ordealpb.ReplicaReport.unapplied:type_name -> ordeal.ordealpb.LogPosition
-	106, // 209: ordeal.ordealpb.ReplicaReport.pending_configurations:type_name -> ordeal.metapb.Region
-	101, // 210: ordeal.ordealpb.RecoveryPlan.regions:type_name -> ordeal.ordealpb.RecoveredRegion
-	106, // 211: ordeal.ordealpb.RecoveredRegion.region:type_name -> ordeal.metapb.Region
-	55,  // 212: ordeal.ordealpb.PDCheckpoint.state:type_name -> ordeal.ordealpb.PDWrites
-	95,  // 213: ordeal.ordealpb.PDCheckpoint.recovery:type_name -> ordeal.ordealpb.RecoveryRecord
-	102, // 214: ordeal.ordealpb.StoreRecoveryState.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	100, // 215: ordeal.ordealpb.StoreRecoveryState.plan:type_name -> ordeal.ordealpb.RecoveryPlan
-	216, // [216:216] is the sub-list for method output_type
-	216, // [216:216] is the sub-list for method input_type
-	216, // [216:216] is the sub-list for extension type_name
-	216, // [216:216] is the sub-list for extension extendee
-	0,   // [0:216] is the sub-list for field type_name
+	112, // 32: ordeal.ordealpb.Request.get:type_name -> ordeal.kvrpcpb.RawGetRequest
+	113, // 33: ordeal.ordealpb.Request.put:type_name -> ordeal.kvrpcpb.RawPutRequest
+	114, // 34: ordeal.ordealpb.Request.delete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
+	115, // 35: ordeal.ordealpb.Request.cas:type_name -> ordeal.kvrpcpb.RawCASRequest
+	116, // 36: ordeal.ordealpb.Request.scan:type_name -> ordeal.kvrpcpb.RawScanRequest
+	25,  // 37: ordeal.ordealpb.Request.admin:type_name -> ordeal.ordealpb.AdminRequest
+	117, // 38: ordeal.ordealpb.Request.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
+	118, // 39: ordeal.ordealpb.Request.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
+	119, // 40: ordeal.ordealpb.Request.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
+	120, // 41: ordeal.ordealpb.Request.txn:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
+	121, // 42: ordeal.ordealpb.Response.get:type_name -> ordeal.kvrpcpb.RawGetResponse
+	122, // 43: ordeal.ordealpb.Response.put:type_name -> ordeal.kvrpcpb.RawPutResponse
+	123, // 44: ordeal.ordealpb.Response.delete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
+	124, // 45: ordeal.ordealpb.Response.cas:type_name -> ordeal.kvrpcpb.RawCASResponse
+	125, // 46: ordeal.ordealpb.Response.scan:type_name -> ordeal.kvrpcpb.RawScanResponse
+	37,  // 47: ordeal.ordealpb.Response.admin:type_name -> ordeal.ordealpb.AdminResponse
+	126, // 48: ordeal.ordealpb.Response.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
+	127, // 49: ordeal.ordealpb.Response.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
+	128, // 50: ordeal.ordealpb.Response.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
+	129, // 51: ordeal.ordealpb.Response.txn:type_name -> ordeal.tikvpb.BatchCommandsResponse.Response
+	24,  // 52: ordeal.ordealpb.Response.served_at:type_name -> ordeal.ordealpb.ServedAt
+	110, // 53: ordeal.ordealpb.ServedAt.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	130, // 54: ordeal.ordealpb.AdminRequest.context:type_name -> ordeal.kvrpcpb.Context
+	29,  // 55: ordeal.ordealpb.AdminRequest.split:type_name -> ordeal.ordealpb.SplitRequest
+	34,  // 56: ordeal.ordealpb.AdminRequest.change_peer:type_name -> ordeal.ordealpb.ChangePeerRequest
+	35,  // 57: ordeal.ordealpb.AdminRequest.transfer_leader:type_name -> ordeal.ordealpb.TransferLeaderRequest
+	36,  // 58: ordeal.ordealpb.AdminRequest.status:type_name -> ordeal.ordealpb.StatusRequest
+	30,  // 59: ordeal.ordealpb.AdminRequest.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
+	31,  // 60: ordeal.ordealpb.AdminRequest.merge:type_name -> ordeal.ordealpb.MergeRequest
+	32,  // 61: ordeal.ordealpb.AdminRequest.consistency_check:type_name -> ordeal.ordealpb.ConsistencyCheckRequest
+	33,  // 62: ordeal.ordealpb.AdminRequest.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageRequest
+	26,  // 63: ordeal.ordealpb.AdminRequest.put_missing:type_name -> ordeal.ordealpb.PutMissingRequest
+	100, // 64: ordeal.ordealpb.AdminRequest.report_replicas:type_name -> ordeal.ordealpb.ReportReplicasRequest
+	104, // 65: ordeal.ordealpb.AdminRequest.prepare_recovery:type_name -> ordeal.ordealpb.RecoveryPlan
+	27,  // 66: ordeal.ordealpb.AdminRequest.cut:type_name -> ordeal.ordealpb.CutRequest
+	93,  // 67: ordeal.ordealpb.PutMissingRequest.pairs:type_name -> ordeal.ordealpb.KeyValue
+	4,   // 68: ordeal.ordealpb.CutRequest.step:type_name -> ordeal.ordealpb.CutRequest.Step
+	108, // 69: ordeal.ordealpb.CutResponse.replicas:type_name -> ordeal.ordealpb.CutResponse.Replica
+	93,  // 70: ordeal.ordealpb.CutResponse.pairs:type_name -> ordeal.ordealpb.KeyValue
+	34,  // 71: ordeal.ordealpb.ChangePeerV2Request.changes:type_name -> ordeal.ordealpb.ChangePeerRequest
+	111, // 72: ordeal.ordealpb.MergeRequest.target:type_name -> ordeal.metapb.Region
+	131, // 73: ordeal.ordealpb.ChangePeerRequest.change_type:type_name -> ordeal.pdpb.ConfChangeType
+	109, // 74: ordeal.ordealpb.ChangePeerRequest.peer:type_name -> ordeal.metapb.Peer
+	109, // 75: ordeal.ordealpb.TransferLeaderRequest.peer:type_name -> ordeal.metapb.Peer
+	132, // 76: ordeal.ordealpb.AdminResponse.region_error:type_name -> ordeal.errorpb.Error
+	111, // 77: ordeal.ordealpb.AdminResponse.regions:type_name -> ordeal.metapb.Region
+	38,  // 78: ordeal.ordealpb.AdminResponse.status:type_name -> ordeal.ordealpb.RegionStatus
+	133, // 79: ordeal.ordealpb.AdminResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
+	101, // 80: ordeal.ordealpb.AdminResponse.replica_reports:type_name -> ordeal.ordealpb.ReplicaReports
+	28,  // 81: ordeal.ordealpb.AdminResponse.cut:type_name -> ordeal.ordealpb.CutResponse
+	109, // 82: ordeal.ordealpb.RegionStatus.leader:type_name -> ordeal.metapb.Peer
+	134, // 83: ordeal.ordealpb.PDRequest.bootstrap:type_name -> ordeal.pdpb.BootstrapRequest
+	135, // 84: ordeal.ordealpb.PDRequest.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedRequest
+	136, // 85: ordeal.ordealpb.PDRequest.alloc_id:type_name -> ordeal.pdpb.AllocIDRequest
+	137, // 86: ordeal.ordealpb.PDRequest.put_store:type_name -> ordeal.pdpb.PutStoreRequest
+	138, // 87: ordeal.ordealpb.PDRequest.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatRequest
+	139, // 88: ordeal.ordealpb.PDRequest.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatRequest
+	140, // 89: ordeal.ordealpb.PDRequest.get_region:type_name -> ordeal.pdpb.GetRegionRequest
+	141, // 90: ordeal.ordealpb.PDRequest.get_region_by_id:type_name -> ordeal.pdpb.GetRegionByIDRequest
+	142, // 91: ordeal.ordealpb.PDRequest.get_store:type_name -> ordeal.pdpb.GetStoreRequest
+	143, // 92: ordeal.ordealpb.PDRequest.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresRequest
+	144, // 93: ordeal.ordealpb.PDRequest.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitRequest
+	145, // 94: ordeal.ordealpb.PDRequest.scan_regions:type_name -> ordeal.pdpb.ScanRegionsRequest
+	146, // 95: ordeal.ordealpb.PDRequest.tso:type_name -> ordeal.pdpb.TsoRequest
+	55,  // 96: ordeal.ordealpb.PDRequest.remove_store:type_name -> ordeal.ordealpb.RemoveStoreRequest
+	147, // 97: ordeal.ordealpb.PDRequest.get_members:type_name -> ordeal.pdpb.GetMembersRequest
+	53,  // 98: ordeal.ordealpb.PDRequest.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderRequest
+	65,  // 99: ordeal.ordealpb.PDRequest.policy:type_name -> ordeal.ordealpb.PolicyRequest
+	70,  // 100: ordeal.ordealpb.PDRequest.operator:type_name -> ordeal.ordealpb.OperatorRequest
+	51,  // 101: ordeal.ordealpb.PDRequest.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberRequest
+	62,  // 102: ordeal.ordealpb.PDRequest.safe_points:type_name -> ordeal.ordealpb.SafePointsRequest
+	63,  // 103: ordeal.ordealpb.PDRequest.wait_for:type_name -> ordeal.ordealpb.WaitForRequest
+	43,  // 104: ordeal.ordealpb.PDRequest.versions:type_name -> ordeal.ordealpb.VersionsRequest
+	95,  // 105: ordeal.ordealpb.PDRequest.recovery:type_name -> ordeal.ordealpb.RecoveryRequest
+	46,  // 106: ordeal.ordealpb.PDRequest.pd_packet:type_name -> ordeal.ordealpb.PDPacket
+	41,  // 107: ordeal.ordealpb.PDRequest.sender_versions:type_name -> ordeal.ordealpb.NodeVersions
+	106, // 108: ordeal.ordealpb.PDRequest.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	40,  // 109: ordeal.ordealpb.PDRequest.peer_progress:type_name -> ordeal.ordealpb.PeerProgress
+	5,   // 110: ordeal.ordealpb.PeerProgress.phase:type_name -> ordeal.ordealpb.PeerProgress.Phase
+	148, // 111: ordeal.ordealpb.VersionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	149, // 112: ordeal.ordealpb.VersionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	42,  // 113: ordeal.ordealpb.VersionsResponse.cluster:type_name -> ordeal.ordealpb.ClusterVersion
+	45,  // 114: ordeal.ordealpb.VersionsResponse.stores:type_name -> ordeal.ordealpb.VersionReport
+	45,  // 115: ordeal.ordealpb.VersionsResponse.members:type_name -> ordeal.ordealpb.VersionReport
+	41,  // 116: ordeal.ordealpb.VersionReport.versions:type_name -> ordeal.ordealpb.NodeVersions
+	50,  // 117: ordeal.ordealpb.PDPacket.members:type_name -> ordeal.ordealpb.PDMembers
+	20,  // 118: ordeal.ordealpb.PDPacket.watermarks:type_name -> ordeal.ordealpb.NodeWatermark
+	0,   // 119: ordeal.ordealpb.PDPacket.disk_health:type_name -> ordeal.ordealpb.DiskHealth
+	47,  // 120: ordeal.ordealpb.PDPacket.register_disk:type_name -> ordeal.ordealpb.PDDisk
+	47,  // 121: ordeal.ordealpb.PDPacket.disk_registered:type_name -> ordeal.ordealpb.PDDisk
+	47,  // 122: ordeal.ordealpb.PDAdmission.others:type_name -> ordeal.ordealpb.PDDisk
+	49,  // 123: ordeal.ordealpb.PDMembers.members:type_name -> ordeal.ordealpb.PDMember
+	148, // 124: ordeal.ordealpb.ChangePDMemberRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	49,  // 125: ordeal.ordealpb.ChangePDMemberRequest.add:type_name -> ordeal.ordealpb.PDMember
+	149, // 126: ordeal.ordealpb.ChangePDMemberResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	148, // 127: ordeal.ordealpb.TransferPDLeaderRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	149, // 128: ordeal.ordealpb.TransferPDLeaderResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	148, // 129: ordeal.ordealpb.RemoveStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	149, // 130: ordeal.ordealpb.RemoveStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	150, // 131: ordeal.ordealpb.PDResponse.bootstrap:type_name -> ordeal.pdpb.BootstrapResponse
+	151, // 132: ordeal.ordealpb.PDResponse.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedResponse
+	152, // 133: ordeal.ordealpb.PDResponse.alloc_id:type_name -> ordeal.pdpb.AllocIDResponse
+	153, // 134: ordeal.ordealpb.PDResponse.put_store:type_name -> ordeal.pdpb.PutStoreResponse
+	154, // 135: ordeal.ordealpb.PDResponse.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatResponse
+	155, // 136: ordeal.ordealpb.PDResponse.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatResponse
+	156, // 137: ordeal.ordealpb.PDResponse.get_region:type_name -> ordeal.pdpb.GetRegionResponse
+	156, // 138: ordeal.ordealpb.PDResponse.get_region_by_id:type_name -> ordeal.pdpb.GetRegionResponse
+	157, // 139: ordeal.ordealpb.PDResponse.get_store:type_name -> ordeal.pdpb.GetStoreResponse
+	158, // 140: ordeal.ordealpb.PDResponse.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresResponse
+	159, // 141: ordeal.ordealpb.PDResponse.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitResponse
+	160, // 142: ordeal.ordealpb.PDResponse.scan_regions:type_name -> ordeal.pdpb.ScanRegionsResponse
+	161, // 143: ordeal.ordealpb.PDResponse.tso:type_name -> ordeal.pdpb.TsoResponse
+	56,  // 144: ordeal.ordealpb.PDResponse.remove_store:type_name -> ordeal.ordealpb.RemoveStoreResponse
+	162, // 145: ordeal.ordealpb.PDResponse.get_members:type_name -> ordeal.pdpb.GetMembersResponse
+	54,  // 146: ordeal.ordealpb.PDResponse.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderResponse
+	66,  // 147: ordeal.ordealpb.PDResponse.policy:type_name -> ordeal.ordealpb.PolicyResponse
+	71,  // 148: ordeal.ordealpb.PDResponse.operator:type_name -> ordeal.ordealpb.OperatorResponse
+	52,  // 149: ordeal.ordealpb.PDResponse.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberResponse
+	163, // 150: ordeal.ordealpb.PDResponse.safe_points:type_name -> ordeal.pdpb.GetGCStateResponse
+	64,  // 151: ordeal.ordealpb.PDResponse.wait_for:type_name -> ordeal.ordealpb.WaitForResponse
+	44,  // 152: ordeal.ordealpb.PDResponse.versions:type_name -> ordeal.ordealpb.VersionsResponse
+	98,  // 153: ordeal.ordealpb.PDResponse.recovery:type_name -> ordeal.ordealpb.RecoveryResponse
+	58,  // 154: ordeal.ordealpb.PDResponse.not_leader:type_name -> ordeal.ordealpb.NotPDLeader
+	50,  // 155: ordeal.ordealpb.PDResponse.pd_members:type_name -> ordeal.ordealpb.PDMembers
+	106, // 156: ordeal.ordealpb.PDResponse.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	60,  // 157: ordeal.ordealpb.PDWrites.writes:type_name -> ordeal.ordealpb.PDWrite
+	148, // 158: ordeal.ordealpb.SafePointsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	164, // 159: ordeal.ordealpb.SafePointsRequest.raise:type_name -> ordeal.pdpb.GCState
+	165, // 160: ordeal.ordealpb.SafePointsRequest.barrier:type_name -> ordeal.pdpb.GCBarrierInfo
+	148, // 161: ordeal.ordealpb.WaitForRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	166, // 162: ordeal.ordealpb.WaitForRequest.entry:type_name -> ordeal.kvrpcpb.WaitForEntry
+	149, // 163: ordeal.ordealpb.WaitForResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	166, // 164: ordeal.ordealpb.WaitForResponse.chain:type_name -> ordeal.kvrpcpb.WaitForEntry
+	148, // 165: ordeal.ordealpb.PolicyRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	67,  // 166: ordeal.ordealpb.PolicyRequest.pause:type_name -> ordeal.ordealpb.SchedulerPause
+	69,  // 167: ordeal.ordealpb.PolicyRequest.rules:type_name -> ordeal.ordealpb.PlacementRules
+	149, // 168: ordeal.ordealpb.PolicyResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	68,  // 169: ordeal.ordealpb.PolicyResponse.policy:type_name -> ordeal.ordealpb.PlacementPolicy
+	67,  // 170: ordeal.ordealpb.PlacementPolicy.pauses:type_name -> ordeal.ordealpb.SchedulerPause
+	69,  // 171: ordeal.ordealpb.PlacementPolicy.rules:type_name -> ordeal.ordealpb.PlacementRules
+	148, // 172: ordeal.ordealpb.OperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	72,  // 173: ordeal.ordealpb.OperatorRequest.move:type_name -> ordeal.ordealpb.PeerMove
+	149, // 174: ordeal.ordealpb.OperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	167, // 175: ordeal.ordealpb.OperatorResponse.status:type_name -> ordeal.pdpb.OperatorStatus
+	110, // 176: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
+	74,  // 177: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
+	75,  // 178: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
+	6,   // 179: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
+	93,  // 180: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
+	77,  // 181: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
+	85,  // 182: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
+	30,  // 183: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
+	79,  // 184: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
+	80,  // 185: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
+	81,  // 186: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
+	83,  // 187: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
+	84,  // 188: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
+	82,  // 189: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
+	76,  // 190: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
+	74,  // 191: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
+	78,  // 192: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
+	111, // 193: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
+	111, // 194: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
+	133, // 195: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
+	111, // 196: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
+	90,  // 197: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
+	2,   // 198: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
+	111, // 199: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
+	109, // 200: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
+	88,  // 201: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
+	89,  // 202: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
+	111, // 203: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
+	88,  // 204: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
+	89,  // 205: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
+	148, // 206: ordeal.ordealpb.RecoveryRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	96,  // 207: ordeal.ordealpb.RecoveryRequest.check:type_name -> ordeal.ordealpb.StoreIDs
+	96,  // 208: ordeal.ordealpb.RecoveryRequest.begin:type_name -> ordeal.ordealpb.StoreIDs
+	97,  // 209: ordeal.ordealpb.RecoveryRequest.commit:type_name -> ordeal.ordealpb.RecoveryCommit
+	149, // 210: ordeal.ordealpb.RecoveryResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	99,  // 211: ordeal.ordealpb.RecoveryResponse.record:type_name -> ordeal.ordealpb.RecoveryRecord
+	102, // 212: ordeal.ordealpb.ReplicaReports.replicas:type_name -> ordeal.ordealpb.ReplicaReport
+	111, // 213: ordeal.ordealpb.ReplicaReport.region:type_name -> ordeal.metapb.Region
+	103, // 214: ordeal.ordealpb.ReplicaReport.applied:type_name -> ordeal.ordealpb.LogPosition
+	103, // 215: ordeal.ordealpb.ReplicaReport.unapplied:type_name -> ordeal.ordealpb.LogPosition
+	111, // 216: ordeal.ordealpb.ReplicaReport.pending_configurations:type_name -> ordeal.metapb.Region
+	105, // 217: ordeal.ordealpb.RecoveryPlan.regions:type_name -> ordeal.ordealpb.RecoveredRegion
+	111, // 218: ordeal.ordealpb.RecoveredRegion.region:type_name -> ordeal.metapb.Region
+	59,  // 219: ordeal.ordealpb.PDCheckpoint.state:type_name -> ordeal.ordealpb.PDWrites
+	99,  // 220: ordeal.ordealpb.PDCheckpoint.recovery:type_name -> ordeal.ordealpb.RecoveryRecord
+	106, // 221: ordeal.ordealpb.StoreRecoveryState.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	104, // 222: ordeal.ordealpb.StoreRecoveryState.plan:type_name -> ordeal.ordealpb.RecoveryPlan
+	111, // 223: ordeal.ordealpb.CutResponse.Replica.region:type_name -> ordeal.metapb.Region
+	224, // [224:224] is the sub-list for method output_type
+	224, // [224:224] is the sub-list for method input_type
+	224, // [224:224] is the sub-list for extension type_name
+	224, // [224:224] is the sub-list for extension extendee
+	0,   // [0:224] is the sub-list for field type_name
 }
 
 func init() { file_ordeal_ordealpb_ordealpb_proto_init() }
@@ -10074,10 +10489,12 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*AdminRequest_Merge)(nil),
 		(*AdminRequest_ConsistencyCheck)(nil),
 		(*AdminRequest_CollectGarbage)(nil),
+		(*AdminRequest_PutMissing)(nil),
 		(*AdminRequest_ReportReplicas)(nil),
 		(*AdminRequest_PrepareRecovery)(nil),
+		(*AdminRequest_Cut)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[29].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[32].OneofWrappers = []any{
 		(*PDRequest_Bootstrap)(nil),
 		(*PDRequest_IsBootstrapped)(nil),
 		(*PDRequest_AllocId)(nil),
@@ -10102,14 +10519,14 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*PDRequest_Versions)(nil),
 		(*PDRequest_Recovery)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[33].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[36].OneofWrappers = []any{
 		(*VersionsRequest_Hold)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[41].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[44].OneofWrappers = []any{
 		(*ChangePDMemberRequest_Add)(nil),
 		(*ChangePDMemberRequest_Remove)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[47].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[50].OneofWrappers = []any{
 		(*PDResponse_Bootstrap)(nil),
 		(*PDResponse_IsBootstrapped)(nil),
 		(*PDResponse_AllocId)(nil),
@@ -10134,14 +10551,14 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*PDResponse_Versions)(nil),
 		(*PDResponse_Recovery)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[55].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[58].OneofWrappers = []any{
 		(*PolicyRequest_Add)(nil),
 		(*PolicyRequest_Remove)(nil),
 		(*PolicyRequest_Pause)(nil),
 		(*PolicyRequest_Rules)(nil),
 		(*PolicyRequest_Set)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[60].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[63].OneofWrappers = []any{
 		(*OperatorRequest_LeadFrom)(nil),
 		(*OperatorRequest_Move)(nil),
 		(*OperatorRequest_Split)(nil),
@@ -10150,7 +10567,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*OperatorRequest_Cancel)(nil),
 		(*OperatorRequest_Show)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[65].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[68].OneofWrappers = []any{
 		(*AdminCommand_Split)(nil),
 		(*AdminCommand_CompactLog)(nil),
 		(*AdminCommand_ChangePeerV2)(nil),
@@ -10162,7 +10579,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*AdminCommand_RefuseMerge)(nil),
 		(*AdminCommand_CollectGarbage)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[85].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[88].OneofWrappers = []any{
 		(*RecoveryRequest_Check)(nil),
 		(*RecoveryRequest_Begin)(nil),
 		(*RecoveryRequest_Commit)(nil),
@@ -10173,8 +10590,8 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_ordealpb_ordealpb_proto_rawDesc), len(file_ordeal_ordealpb_ordealpb_proto_rawDesc)),
-			NumEnums:      6,
-			NumMessages:   98,
+			NumEnums:      7,
+			NumMessages:   102,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

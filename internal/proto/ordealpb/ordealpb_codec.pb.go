@@ -2038,10 +2038,14 @@ func (m *AdminRequest) EncodedSize() int {
 		n += codec.SizeDelimited(8<<3|codec.Delimited, v.ConsistencyCheck.EncodedSize())
 	case *AdminRequest_CollectGarbage:
 		n += codec.SizeDelimited(9<<3|codec.Delimited, v.CollectGarbage.EncodedSize())
+	case *AdminRequest_PutMissing:
+		n += codec.SizeDelimited(10<<3|codec.Delimited, v.PutMissing.EncodedSize())
 	case *AdminRequest_ReportReplicas:
 		n += codec.SizeDelimited(20<<3|codec.Delimited, v.ReportReplicas.EncodedSize())
 	case *AdminRequest_PrepareRecovery:
 		n += codec.SizeDelimited(21<<3|codec.Delimited, v.PrepareRecovery.EncodedSize())
+	case *AdminRequest_Cut:
+		n += codec.SizeDelimited(22<<3|codec.Delimited, v.Cut.EncodedSize())
 	}
 	if m.Context != nil {
 		n += codec.SizeDelimited(1<<3|codec.Delimited, m.Context.EncodedSize())
@@ -2074,10 +2078,14 @@ func (m *AdminRequest) PrependTo(b []byte) []byte {
 		b = codec.PrependHeader(v.ConsistencyCheck.PrependTo(b), b, 8<<3|codec.Delimited)
 	case *AdminRequest_CollectGarbage:
 		b = codec.PrependHeader(v.CollectGarbage.PrependTo(b), b, 9<<3|codec.Delimited)
+	case *AdminRequest_PutMissing:
+		b = codec.PrependHeader(v.PutMissing.PrependTo(b), b, 10<<3|codec.Delimited)
 	case *AdminRequest_ReportReplicas:
 		b = codec.PrependHeader(v.ReportReplicas.PrependTo(b), b, 20<<3|codec.Delimited)
 	case *AdminRequest_PrepareRecovery:
 		b = codec.PrependHeader(v.PrepareRecovery.PrependTo(b), b, 21<<3|codec.Delimited)
+	case *AdminRequest_Cut:
+		b = codec.PrependHeader(v.Cut.PrependTo(b), b, 22<<3|codec.Delimited)
 	}
 	if m.Context != nil {
 		b = codec.PrependHeader(m.Context.PrependTo(b), b, 1<<3|codec.Delimited)
@@ -2127,6 +2135,10 @@ func (m *AdminRequest) DecodeKnown(data []byte) bool {
 			v := &CollectGarbageRequest{}
 			d.Require(m.Body == nil && v.DecodeKnown(d.Delimited()))
 			m.Body = &AdminRequest_CollectGarbage{v}
+		case 10<<3 | codec.Delimited:
+			v := &PutMissingRequest{}
+			d.Require(m.Body == nil && v.DecodeKnown(d.Delimited()))
+			m.Body = &AdminRequest_PutMissing{v}
 		case 20<<3 | codec.Delimited:
 			v := &ReportReplicasRequest{}
 			d.Require(m.Body == nil && v.DecodeKnown(d.Delimited()))
@@ -2135,6 +2147,10 @@ func (m *AdminRequest) DecodeKnown(data []byte) bool {
 			v := &RecoveryPlan{}
 			d.Require(m.Body == nil && v.DecodeKnown(d.Delimited()))
 			m.Body = &AdminRequest_PrepareRecovery{v}
+		case 22<<3 | codec.Delimited:
+			v := &CutRequest{}
+			d.Require(m.Body == nil && v.DecodeKnown(d.Delimited()))
+			m.Body = &AdminRequest_Cut{v}
 		default:
 			return false
 		}
@@ -2175,10 +2191,14 @@ func (m *AdminRequest) Content() any {
 		return v.ConsistencyCheck
 	case *AdminRequest_CollectGarbage:
 		return v.CollectGarbage
+	case *AdminRequest_PutMissing:
+		return v.PutMissing
 	case *AdminRequest_ReportReplicas:
 		return v.ReportReplicas
 	case *AdminRequest_PrepareRecovery:
 		return v.PrepareRecovery
+	case *AdminRequest_Cut:
+		return v.Cut
 	}
 	return nil
 }
@@ -2202,14 +2222,323 @@ func (m *AdminRequest) SetContent(content any) bool {
 		m.Body = &AdminRequest_ConsistencyCheck{v}
 	case *CollectGarbageRequest:
 		m.Body = &AdminRequest_CollectGarbage{v}
+	case *PutMissingRequest:
+		m.Body = &AdminRequest_PutMissing{v}
 	case *ReportReplicasRequest:
 		m.Body = &AdminRequest_ReportReplicas{v}
 	case *RecoveryPlan:
 		m.Body = &AdminRequest_PrepareRecovery{v}
+	case *CutRequest:
+		m.Body = &AdminRequest_Cut{v}
 	default:
 		return false
 	}
 	return true
+}
+
+// EncodedSize implements codec.Message.
+func (m *PutMissingRequest) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	for i := len(m.Pairs) - 1; i >= 0; i-- {
+		n += codec.SizeDelimited(1<<3|codec.Delimited, m.Pairs[i].EncodedSize())
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *PutMissingRequest) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	for i := len(m.Pairs) - 1; i >= 0; i-- {
+		b = codec.PrependHeader(m.Pairs[i].PrependTo(b), b, 1<<3|codec.Delimited)
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *PutMissingRequest) DecodeKnown(data []byte) bool {
+	*m = PutMissingRequest{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Delimited:
+			v := &KeyValue{}
+			d.Require(v.DecodeKnown(d.Delimited()))
+			m.Pairs = append(m.Pairs, v)
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *PutMissingRequest) IsKnown() bool {
+	if m == nil {
+		return true
+	}
+	for _, v := range m.Pairs {
+		if !v.IsKnown() {
+			return false
+		}
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
+func (m *CutRequest) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	if m.Attempt != 0 {
+		n += codec.SizeNumber(5<<3|codec.Varint, m.Attempt)
+	}
+	if len(m.EndKey) > 0 {
+		n += codec.SizeDelimited(4<<3|codec.Delimited, len(m.EndKey))
+	}
+	if len(m.StartKey) > 0 {
+		n += codec.SizeDelimited(3<<3|codec.Delimited, len(m.StartKey))
+	}
+	if m.Id != 0 {
+		n += codec.SizeNumber(2<<3|codec.Varint, m.Id)
+	}
+	if m.Step != 0 {
+		n += codec.SizeNumber(1<<3|codec.Varint, uint64(m.Step))
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *CutRequest) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.Attempt != 0 {
+		b = codec.PrependNumber(b, 5<<3|codec.Varint, m.Attempt)
+	}
+	if len(m.EndKey) > 0 {
+		b = codec.PrependBytes(b, 4<<3|codec.Delimited, m.EndKey)
+	}
+	if len(m.StartKey) > 0 {
+		b = codec.PrependBytes(b, 3<<3|codec.Delimited, m.StartKey)
+	}
+	if m.Id != 0 {
+		b = codec.PrependNumber(b, 2<<3|codec.Varint, m.Id)
+	}
+	if m.Step != 0 {
+		b = codec.PrependNumber(b, 1<<3|codec.Varint, uint64(m.Step))
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *CutRequest) DecodeKnown(data []byte) bool {
+	*m = CutRequest{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Varint:
+			m.Step = CutRequest_Step(d.Enum(0b111111))
+		case 2<<3 | codec.Varint:
+			m.Id = d.Number()
+		case 3<<3 | codec.Delimited:
+			m.StartKey = d.Bytes()
+		case 4<<3 | codec.Delimited:
+			m.EndKey = d.Bytes()
+		case 5<<3 | codec.Varint:
+			m.Attempt = d.Number()
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *CutRequest) IsKnown() bool {
+	if m == nil {
+		return true
+	}
+	if !codec.IsDeclared(0b111111, uint64(m.GetStep())) {
+		return false
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
+func (m *CutResponse) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	if m.More {
+		n += codec.SizeNumber(3<<3|codec.Varint, codec.Bool(m.More))
+	}
+	for i := len(m.Pairs) - 1; i >= 0; i-- {
+		n += codec.SizeDelimited(2<<3|codec.Delimited, m.Pairs[i].EncodedSize())
+	}
+	for i := len(m.Replicas) - 1; i >= 0; i-- {
+		n += codec.SizeDelimited(1<<3|codec.Delimited, m.Replicas[i].EncodedSize())
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *CutResponse) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.More {
+		b = codec.PrependNumber(b, 3<<3|codec.Varint, codec.Bool(m.More))
+	}
+	for i := len(m.Pairs) - 1; i >= 0; i-- {
+		b = codec.PrependHeader(m.Pairs[i].PrependTo(b), b, 2<<3|codec.Delimited)
+	}
+	for i := len(m.Replicas) - 1; i >= 0; i-- {
+		b = codec.PrependHeader(m.Replicas[i].PrependTo(b), b, 1<<3|codec.Delimited)
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *CutResponse) DecodeKnown(data []byte) bool {
+	*m = CutResponse{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Delimited:
+			v := &CutResponse_Replica{}
+			d.Require(v.DecodeKnown(d.Delimited()))
+			m.Replicas = append(m.Replicas, v)
+		case 2<<3 | codec.Delimited:
+			v := &KeyValue{}
+			d.Require(v.DecodeKnown(d.Delimited()))
+			m.Pairs = append(m.Pairs, v)
+		case 3<<3 | codec.Varint:
+			m.More = d.Number() != 0
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *CutResponse) IsKnown() bool {
+	if m == nil {
+		return true
+	}
+	for _, v := range m.Replicas {
+		if !v.IsKnown() {
+			return false
+		}
+	}
+	for _, v := range m.Pairs {
+		if !v.IsKnown() {
+			return false
+		}
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
+func (m *CutResponse_Replica) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	if m.Frozen {
+		n += codec.SizeNumber(5<<3|codec.Varint, codec.Bool(m.Frozen))
+	}
+	if m.LastIndex != 0 {
+		n += codec.SizeNumber(4<<3|codec.Varint, m.LastIndex)
+	}
+	if m.AppliedIndex != 0 {
+		n += codec.SizeNumber(3<<3|codec.Varint, m.AppliedIndex)
+	}
+	if m.PeerId != 0 {
+		n += codec.SizeNumber(2<<3|codec.Varint, m.PeerId)
+	}
+	if m.Region != nil {
+		n += codec.SizeDelimited(1<<3|codec.Delimited, m.Region.EncodedSize())
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *CutResponse_Replica) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.Frozen {
+		b = codec.PrependNumber(b, 5<<3|codec.Varint, codec.Bool(m.Frozen))
+	}
+	if m.LastIndex != 0 {
+		b = codec.PrependNumber(b, 4<<3|codec.Varint, m.LastIndex)
+	}
+	if m.AppliedIndex != 0 {
+		b = codec.PrependNumber(b, 3<<3|codec.Varint, m.AppliedIndex)
+	}
+	if m.PeerId != 0 {
+		b = codec.PrependNumber(b, 2<<3|codec.Varint, m.PeerId)
+	}
+	if m.Region != nil {
+		b = codec.PrependHeader(m.Region.PrependTo(b), b, 1<<3|codec.Delimited)
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *CutResponse_Replica) DecodeKnown(data []byte) bool {
+	*m = CutResponse_Replica{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Delimited:
+			v := &metapb.Region{}
+			d.Require(m.Region == nil && v.DecodeKnown(d.Delimited()))
+			m.Region = v
+		case 2<<3 | codec.Varint:
+			m.PeerId = d.Number()
+		case 3<<3 | codec.Varint:
+			m.AppliedIndex = d.Number()
+		case 4<<3 | codec.Varint:
+			m.LastIndex = d.Number()
+		case 5<<3 | codec.Varint:
+			m.Frozen = d.Number() != 0
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *CutResponse_Replica) IsKnown() bool {
+	if m == nil {
+		return true
+	}
+	if !m.Region.IsKnown() {
+		return false
+	}
+	return len(m.unknownFields) == 0
 }
 
 // EncodedSize implements codec.Message.
@@ -2653,6 +2982,9 @@ func (m *AdminResponse) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if m.Cut != nil {
+		n += codec.SizeDelimited(21<<3|codec.Delimited, m.Cut.EncodedSize())
+	}
 	if m.ReplicaReports != nil {
 		n += codec.SizeDelimited(20<<3|codec.Delimited, m.ReplicaReports.EncodedSize())
 	}
@@ -2684,6 +3016,9 @@ func (m *AdminResponse) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.Cut != nil {
+		b = codec.PrependHeader(m.Cut.PrependTo(b), b, 21<<3|codec.Delimited)
 	}
 	if m.ReplicaReports != nil {
 		b = codec.PrependHeader(m.ReplicaReports.PrependTo(b), b, 20<<3|codec.Delimited)
@@ -2739,6 +3074,10 @@ func (m *AdminResponse) DecodeKnown(data []byte) bool {
 			v := &ReplicaReports{}
 			d.Require(m.ReplicaReports == nil && v.DecodeKnown(d.Delimited()))
 			m.ReplicaReports = v
+		case 21<<3 | codec.Delimited:
+			v := &CutResponse{}
+			d.Require(m.Cut == nil && v.DecodeKnown(d.Delimited()))
+			m.Cut = v
 		default:
 			return false
 		}
@@ -2768,6 +3107,9 @@ func (m *AdminResponse) IsKnown() bool {
 		}
 	}
 	if !m.ReplicaReports.IsKnown() {
+		return false
+	}
+	if !m.Cut.IsKnown() {
 		return false
 	}
 	return len(m.unknownFields) == 0

@@ -12,6 +12,9 @@ import (
 	"ordeal/internal/xslices"
 )
 
+// OtherAPI is a part of the reason for rejecting a raw call in a transactional cluster, or the reverse.
+const OtherAPI = "but the request requires -api="
+
 // IsDefinite reports whether e guarantees that the request had no effect and never will, so that it
 // is safe to retry. This holds for every reason except UndeterminedResult. It returns false for a
 // nil error and for an error with no known reason.
@@ -78,6 +81,11 @@ func ServerIsBusy(reason string) *errorpb.Error {
 		Message:      "store is busy: " + reason,
 		ServerIsBusy: &errorpb.ServerIsBusy{Reason: reason},
 	}
+}
+
+// DiskFull returns the error for a write that was rejected for lack of disk space.
+func DiskFull(reason string) *errorpb.Error {
+	return &errorpb.Error{Message: reason, DiskFull: &errorpb.DiskFull{Reason: reason}}
 }
 
 // ProposalInMergingMode returns the error for a request to a region that is frozen for a merge. Its

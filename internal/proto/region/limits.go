@@ -7,10 +7,10 @@ const (
 	MaxKeySize = 4 << 10
 	// MaxValueSize is the maximum value length in bytes.
 	MaxValueSize = 1 << 20
-	// BatchKeysMax is the maximum number of keys in a batch get or a batch delete.
+	// BatchKeysMax is the maximum number of keys that a store reads atomically.
 	BatchKeysMax = 1024
-	// BatchPairsMax is the maximum number of pairs in a batch put. TiKV's client fills a batch put
-	// up to 16 KiB, however small its pairs are.
+	// BatchPairsMax is the maximum number of keys in a raw batch. TiKV's clients fill a batch up to
+	// 16 KiB, however small its keys are.
 	BatchPairsMax = 16 << 10
 	// BatchBytesMax is the maximum total size of the keys and values in a read or write batch.
 	BatchBytesMax = 4 << 20

@@ -61,7 +61,7 @@ services:
     settings:
       # A merge needs both regions on the same stores, which is rare while PD balances the replicas.
       schedulers: {values: [default, balance-leader], changeable: true}
-      gc_life_time: [1s, 300ms..3s]
+      gc_life_time: [1s, 1s..3s]
     ready: {get: "http://$HOST:7401/readyz"}
     leader: {get: "http://$HOST:7401/pd/api/v1/leader", contains: '"name":"$NAME"'}
     transfer: {post: "http://$HOST:7401/pd/api/v1/leader/transfer/${target $NAME}"}

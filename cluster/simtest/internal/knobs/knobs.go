@@ -181,6 +181,7 @@ func productionKnobs(cfg Params) Knobs {
 	k.Clients = cfg.Clients
 	k.PDs = 3
 	k.Store.LeaseReads = true
+	k.Store.QuorumReads = true
 	k.Store.LeasePromise = productionLeasePromise
 	k.Store.MeasureSizes = true
 	k.Store.CapacityBytes = capacityBytes

@@ -123,7 +123,7 @@ func (k *Knobs) readRows(cfg Params) []row {
 			name:  "reads.quorum",
 			group: "reads",
 			set:   "leases",
-			knob:  newKnob(&s.QuorumReads, oneOf(true, false, false)).withSimplest(true),
+			knob:  newKnob(&s.QuorumReads, oneOf(true, false)).withSimplest(true),
 		},
 		// Real clocks drift much less, but a large drift exposes an incorrect lease sooner.
 		{

@@ -130,6 +130,11 @@ func isRejection(err error) bool {
 
 // CallStore implements kvclient.Caller.
 func (c *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
+	if isUnrepeatable(call) {
+		if err := c.awaitLiveness(to.Node, timeout); err != nil {
+			return &ordealpb.Response{}, err
+		}
+	}
 	if !multiplex.IsUnary(call) {
 		if !new(tikvpb.BatchCommandsRequest_Request).SetContent(call) {
 			return nil, unsupportedError(call)

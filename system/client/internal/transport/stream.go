@@ -26,9 +26,13 @@ type stream struct {
 	// notify signals the sender that calls are queued. Its capacity is 1.
 	notify chan struct{}
 
-	// mu guards calls.
+	// mu guards the following fields.
 	mu    sync.Mutex
 	calls multiplex.Calls
+	// lastResponse is the time of the store's last message.
+	lastResponse time.Time
+	// probe is the latest probe, or nil.
+	probe *probe
 }
 
 // responseChan is the channel on which a caller waits. It buffers the single response.
@@ -147,17 +151,25 @@ func (s *stream) add(call wire.Call, respCh responseChan) (id uint64, err error)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	id, err = s.calls.Add(call, respCh)
+	s.wakeSender()
+	return id, err
+}
+
+// wakeSender tells the sender that calls are queued.
+func (s *stream) wakeSender() {
 	select {
 	case s.notify <- struct{}{}:
 	default:
 	}
-	return id, err
 }
 
 // isOpen reports whether the stream has opened or failed.
-func (s *stream) isOpen() bool {
+func (s *stream) isOpen() bool { return isClosed(s.opened) }
+
+// isClosed reports whether a channel, which carries no values, is closed.
+func isClosed(ch <-chan struct{}) bool {
 	select {
-	case <-s.opened:
+	case <-ch:
 		return true
 	default:
 		return false
@@ -193,6 +205,7 @@ func (s *stream) run(conn *grpc.ClientConn) {
 			return
 		}
 		s.mu.Lock()
+		s.lastResponse = time.Now()
 		s.calls.Receive(batch)
 		s.mu.Unlock()
 	}

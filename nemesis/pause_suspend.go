@@ -1,0 +1,41 @@
+package nemesis
+
+import (
+	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+var suspensions = Variant{
+	Name:      "pause/suspend",
+	About:     "a store is paused together with its clocks",
+	storesMin: 1,
+	traits:    alwaysEffective | outlastsTimeouts,
+	lasts:     true,
+	needs:     []requirement{needPauses, needLinks, needStoppedClocks},
+	generate:  func(g *generator) Fault { return suspendFault{Nodes: g.leaderOrStore(2)} },
+	forms: []form{{
+		text:      "suspend {Nodes:nodes}",
+		prototype: suspendFault{},
+		about: "pauses the nodes, cuts them off from the other stores, and stops their clocks, unless they " +
+			"are set to rely on those",
+		step: "suspends {Nodes}, for which no time passes",
+	}},
+}
+
+// suspendFault stops machines as a hypervisor or a closed lid does. When they resume, nothing tells them
+// that time has passed: their clocks have stood still, and their peers' messages were lost.
+type suspendFault struct{ Nodes Selector }
+
+func (f suspendFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
+	nodes := f.Nodes.resolveUp(t)
+	if _, err := forEachNode(t, nodes, "suspend", func(n world.NodeID) error { return pause(t, n) }); err != nil {
+		return Evidence{}, err
+	}
+	cutAll(t, nodes, everyStore.resolve(t))
+	stopped := xslices.Filter(nodes, capability[target.StoppedClocks](t).StopClock)
+	if len(stopped) == 0 {
+		return withoutEffect("%s paused, with running clocks", formatNodes(t, nodes)), nil
+	}
+	return withoutEffect("%s paused, and the clock of %s stopped", formatNodes(t, nodes), formatNodes(t, stopped)), nil
+}

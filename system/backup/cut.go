@@ -1,0 +1,315 @@
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+)
+
+// The backup of a raw cluster reads from a cut, which takes three rounds of calls to the stores:
+//
+//  1. Their leaders hold the writes of the range.
+//  2. Each store opens a view of its data, and names the applied index of each replica in it.
+//  3. Each store names the last index of each replica's log. Then the writes continue.
+//
+// Let T be an instant between the last two rounds. An entry that was applied in a view was committed
+// before T. If the logs of a majority still end there after T, no later entry was. The views therefore
+// show each such region as it was at T. That needs no clock and no leader, and wakes no region.
+
+const (
+	// stepTries is the number of times that a step is sent to a store that does not respond.
+	stepTries = 3
+	// timeoutMin is the least timeout of a round.
+	timeoutMin = 200 * time.Millisecond
+	// openPause is the time between two repetitions of the second round.
+	openPause = 5 * time.Millisecond
+	// probeTimeout is the time after which a store is left out.
+	probeTimeout = time.Second
+	// cutPause is the time for which writes run freely after a failed attempt.
+	cutPause = time.Second
+)
+
+// errCutLost indicates that no store can serve a part of a cut any more.
+var errCutLost = errors.New("the stores that held a part of the backup have restarted, or do not respond")
+
+// replica describes a replica in a store's view or log.
+type replica = ordealpb.CutResponse_Replica
+
+// cutPart is a region in a cut.
+type cutPart struct {
+	*replica
+	// sources lists the stores whose views have the region at the applied index.
+	sources []uint64
+}
+
+// cut is a Client that scans a raw cluster as of one instant.
+type cut struct {
+	*kvclient.Client
+	proc     world.Proc
+	id       uint64
+	from, to []byte
+	// stores lists the stores that take part.
+	stores []uint64
+	// timeout is that of a round. It follows the stores' latency, because writes wait meanwhile.
+	timeout time.Duration
+	// parts covers the range, in order.
+	parts []cutPart
+	// attempt identifies the views that the parts describe.
+	attempt uint64
+	// kept is the time of the last call of all stores.
+	kept world.Time
+}
+
+// newCut makes one attempt at a cut of [from, to), which the caller must close if it succeeds.
+func newCut(p world.Proc, client *kvclient.Client, from, to []byte) (_ *cut, err error) {
+	c := &cut{Client: client, proc: p, id: p.Rand().Uint64() | 1, from: from, to: to, kept: p.Now()}
+	if err := c.findStores(); err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			c.close()
+			p.Sleep(cutPause)
+		}
+	}()
+
+	c.callAll(ordealpb.CutRequest_HOLD)
+	// The replicas may have yet to apply their last entries.
+	for held := p.Now(); p.Now().Sub(held) < c.timeout; {
+		c.attempt++
+		views := c.callAll(ordealpb.CutRequest_OPEN)
+		c.parts, err = c.chooseParts(views)
+		if err == nil && c.checkUnchanged(views) == nil && c.hasSpareSources(views) {
+			break
+		}
+		p.Sleep(openPause)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := c.checkUnchanged(c.callAll(ordealpb.CutRequest_PROBE)); err != nil {
+		return nil, err
+	}
+	c.callAll(ordealpb.CutRequest_RELEASE)
+	return c, nil
+}
+
+// findStores selects the stores that respond, so that no write waits for one that does not.
+func (c *cut) findStores() error {
+	all, err := c.Stores()
+	if err != nil {
+		return err
+	}
+	var older error
+	for _, s := range all {
+		if s.GetState() == metapb.StoreState_Tombstone {
+			continue
+		}
+		err := c.probe(s.GetId())
+		if err == nil {
+			c.stores = append(c.stores, s.GetId())
+		} else if errors.Is(err, kvclient.ErrOlderBuild) {
+			older = fmt.Errorf("%w: store %d cannot take part in a consistent backup; upgrade it, "+
+				"or use the ordeal ctl of its build: %w", kvclient.ErrInvalid, s.GetId(), err)
+		}
+	}
+	if len(c.stores) == 0 {
+		return cmp.Or(older, errors.New("no store responds"))
+	}
+	return nil
+}
+
+// probe returns nil if a store responds, and adapts the timeout of a round to its latency.
+func (c *cut) probe(store uint64) (err error) {
+	for range stepTries {
+		began := c.proc.Now()
+		err = c.Cut([]uint64{store}, c.request(ordealpb.CutRequest_PROBE, c.from, c.to), probeTimeout)[0].Err
+		if err == nil {
+			c.timeout = max(c.timeout, 2*c.proc.Now().Sub(began)+timeoutMin)
+		}
+		if !errors.Is(err, world.ErrTimeout) {
+			break
+		}
+	}
+	return err
+}
+
+// callAll performs a step on each store, and returns their replicas by store. A store that fails
+// has none.
+func (c *cut) callAll(step ordealpb.CutRequest_Step) map[uint64][]*replica {
+	replicas := map[uint64][]*replica{}
+	left := c.stores
+	for range stepTries {
+		var silent []uint64
+		for i, result := range c.Cut(left, c.request(step, c.from, c.to), c.timeout) {
+			replicas[left[i]] = result.GetReplicas()
+			if errors.Is(result.Err, world.ErrTimeout) {
+				silent = append(silent, left[i])
+			}
+		}
+		left = silent
+	}
+	return replicas
+}
+
+// request returns the request for a step in a range.
+func (c *cut) request(step ordealpb.CutRequest_Step, start, end []byte) *ordealpb.CutRequest {
+	return &ordealpb.CutRequest{Step: step, Id: c.id, Attempt: c.attempt, StartKey: start, EndKey: end}
+}
+
+// close lets the stores drop their views. A store that misses the call does so later by itself.
+func (c *cut) close() { c.callAll(ordealpb.CutRequest_CLOSE) }
+
+// chooseParts returns the most advanced replicas in the views that cover the range.
+func (c *cut) chooseParts(views map[uint64][]*replica) ([]cutPart, error) {
+	latest := map[uint64]*cutPart{}
+	var all []*cutPart
+	for _, store := range c.stores {
+		for _, r := range views[store] {
+			part := latest[r.GetRegion().GetId()]
+			if part == nil {
+				part = &cutPart{}
+				latest[r.GetRegion().GetId()] = part
+				all = append(all, part)
+			}
+			if r.GetAppliedIndex() > part.GetAppliedIndex() {
+				*part = cutPart{replica: r}
+			}
+			if r.GetAppliedIndex() == part.GetAppliedIndex() {
+				part.sources = append(part.sources, store)
+			}
+		}
+	}
+
+	// Of two regions that overlap, the one with the higher version is the later.
+	version := func(p *cutPart) uint64 { return p.GetRegion().GetRegionEpoch().GetVersion() }
+	slices.SortStableFunc(all, func(a, b *cutPart) int {
+		return bytes.Compare(a.GetRegion().GetStartKey(), b.GetRegion().GetStartKey())
+	})
+	var parts []cutPart
+	for next := c.from; ; {
+		var best *cutPart
+		for ; len(all) > 0 && bytes.Compare(all[0].GetRegion().GetStartKey(), next) <= 0; all = all[1:] {
+			if region.Contains(all[0].GetRegion(), next) && (best == nil || version(all[0]) > version(best)) {
+				best = all[0]
+			}
+		}
+		// The keys of a frozen region may already take writes in another one.
+		if best == nil || best.GetFrozen() {
+			return nil, fmt.Errorf("no store has a settled replica of key %s", region.FormatKey(next))
+		}
+		parts = append(parts, *best)
+		if region.EndsIn(best.GetRegion(), c.to) {
+			return parts, nil
+		}
+		next = best.GetRegion().GetEndKey()
+	}
+}
+
+// checkUnchanged returns an error unless, for each part, the logs of a majority end at its applied index
+// or before. A joint configuration needs both majorities.
+func (c *cut) checkUnchanged(logs map[uint64][]*replica) error {
+	lastIndexes := map[uint64]uint64{} // by peer
+	for _, store := range c.stores {
+		for _, r := range logs[store] {
+			lastIndexes[r.GetPeerId()] = r.GetLastIndex()
+		}
+	}
+	for _, part := range c.parts {
+		isUnchanged := func(p *metapb.Peer) bool {
+			last, found := lastIndexes[p.GetId()]
+			return found && last <= part.GetAppliedIndex()
+		}
+		for _, role := range []metapb.PeerRole{metapb.PeerRole_IncomingVoter, metapb.PeerRole_DemotingVoter} {
+			votes := func(p *metapb.Peer) bool { return p.GetRole() == metapb.PeerRole_Voter || p.GetRole() == role }
+			voters := xslices.Filter(part.GetRegion().GetPeers(), votes)
+			if 2*xslices.Count(voters, isUnchanged) <= len(voters) {
+				return fmt.Errorf("region %d has no majority that stood still", part.GetRegion().GetId())
+			}
+		}
+	}
+	return nil
+}
+
+// hasSpareSources reports whether each part can lose a source, if it has another replica at all.
+func (c *cut) hasSpareSources(views map[uint64][]*replica) bool {
+	return !slices.ContainsFunc(c.parts, func(part cutPart) bool {
+		responds := func(p *metapb.Peer) bool { return len(views[p.GetStoreId()]) > 0 }
+		return len(part.sources) < min(2, xslices.Count(part.GetRegion().GetPeers(), responds))
+	})
+}
+
+// ScanPart implements Client, for ascending ranges. A page has as many pairs as its store chooses.
+func (c *cut) ScanPart(start, _ []byte, _ int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
+	for !region.Contains(c.parts[0].GetRegion(), start) {
+		c.parts = c.parts[1:]
+	}
+	page, count, err := c.readFromAny(start)
+	if err != nil {
+		return nil, nil, false, err
+	}
+	next, last = c.endOf(count), count == len(c.parts)
+	pairs = xslices.Map(page.GetPairs(), func(kv *ordealpb.KeyValue) *kvrpcpb.KvPair {
+		return &kvrpcpb.KvPair{Key: kv.GetKey(), Value: kv.GetValue()}
+	})
+	if page.GetMore() {
+		after := append(bytes.Clone(pairs[len(pairs)-1].GetKey()), 0)
+		if len(next) == 0 || bytes.Compare(after, next) < 0 {
+			return pairs, after, false, nil
+		}
+	}
+	return pairs, next, last, nil
+}
+
+// readTries is the number of times that each source of a part is asked for a page.
+const readTries = 3
+
+// endOf returns the key at which the given number of parts end.
+func (c *cut) endOf(count int) []byte {
+	if count == len(c.parts) {
+		return c.to
+	}
+	return c.parts[count-1].GetRegion().GetEndKey()
+}
+
+// readFromAny reads a page from a source of the first part, and from as many further parts as that store
+// has. It returns their number. A source that fails is asked last from then on.
+func (c *cut) readFromAny(start []byte) (page *ordealpb.CutResponse, count int, err error) {
+	c.keepViews()
+	sources := c.parts[0].sources
+	for range readTries * len(sources) {
+		store := xslices.Find(c.stores, func(s uint64) bool { return slices.Contains(sources, s) })
+		count = 1
+		for count < len(c.parts) && slices.Contains(c.parts[count].sources, store) {
+			count++
+		}
+		result := c.Cut([]uint64{store}, c.request(ordealpb.CutRequest_READ, start, c.endOf(count)), 0)[0]
+		if err = result.Err; err == nil {
+			return result.CutResponse, count, nil
+		}
+		c.stores = append(xslices.Without(c.stores, store), store)
+	}
+	return nil, 0, fmt.Errorf("%w: %w", errCutLost, err)
+}
+
+// keepInterval is the interval at which a backup shows the stores that it still needs their views.
+const keepInterval = 30 * time.Second
+
+// keepViews keeps the stores from closing views that will be read only later.
+func (c *cut) keepViews() {
+	if c.proc.Now().Sub(c.kept) > keepInterval {
+		c.callAll(ordealpb.CutRequest_PROBE)
+		c.kept = c.proc.Now()
+	}
+}
