@@ -144,6 +144,7 @@ func checkEditor(t *testing.T, dir, line string) {
 	call("continue", `{"threadId":1}`)
 	for out.Scan() {
 	}
+	require.NoError(t, out.Err())
 	require.NoError(t, cmd.Wait())
 	requireSameTrace(t, dir)
 }

@@ -65,8 +65,5 @@ func TestDefaultsAreSafe(t *testing.T) {
 		return code == cli.ExitOK
 	}, upTimeout, 100*time.Millisecond)
 	require.NoError(t, c.Put(t.Context(), []byte("a"), []byte("5")))
-	require.Eventually(t, func() bool {
-		_, out, _ := ordeal(t, dir, "ctl", "stores")
-		return strings.Contains(out, "disconnected")
-	}, upTimeout, 500*time.Millisecond)
+	require.Regexp(t, `(?m)^`+frozen+` +down `, ctl(cli.ExitOK, "stores"))
 }

@@ -22,7 +22,8 @@ import (
 func startServer(t *testing.T, replies map[string]string) fakeserver.Server {
 	replies["HELLO"], replies["PING"] = "-ERR unknown command", "+PONG"
 	return fakeserver.Start(t, func(conn net.Conn, record func(string)) {
-		for lines := bufio.NewScanner(conn); lines.Scan(); {
+		lines := bufio.NewScanner(conn)
+		for lines.Scan() {
 			var n int
 			_, _ = fmt.Sscanf(lines.Text(), "*%d", &n)
 			var args []string
@@ -39,6 +40,7 @@ func startServer(t *testing.T, replies map[string]string) fakeserver.Server {
 			}
 			_, _ = io.WriteString(conn, replies[command]+"\r\n")
 		}
+		_ = lines.Err() // the client may reset its connection
 	})
 }
 
