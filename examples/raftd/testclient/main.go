@@ -24,7 +24,7 @@ type operation struct {
 	// Expect is the value that a cas expects, or nil if the key must be absent.
 	Expect *string
 	// TimeoutMS is the time until the operation's deadline, in milliseconds.
-	TimeoutMS time.Duration `json:"timeout_ms"`
+	TimeoutMS int64 `json:"timeout_ms"`
 }
 
 func main() {
@@ -51,7 +51,7 @@ func perform(url string, op operation) map[string]any {
 	}
 	body, _ := json.Marshal(request) // these types cannot fail
 
-	client := http.Client{Timeout: op.TimeoutMS * time.Millisecond}
+	client := http.Client{Timeout: time.Duration(op.TimeoutMS) * time.Millisecond}
 	resp, err := client.Post(url, "application/json", bytes.NewReader(body))
 	if netErr, ok := errors.AsType[*net.OpError](err); ok && netErr.Op == "dial" {
 		return map[string]any{"outcome": "failed", "err": err.Error()} // the request was not sent
