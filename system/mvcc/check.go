@@ -109,7 +109,7 @@ func checkContents(req proto.Message) error {
 		if n := len(r.GetPessimisticActions()); r.GetForUpdateTs() != 0 && n != len(keys) {
 			return fmt.Errorf("prewrite: %d pessimistic_actions for %d mutations (want one per mutation)", n, len(keys))
 		}
-		if len(r.GetSecondaries()) > 0 { // otherwise the lock could never be resolved
+		if r.GetUseAsyncCommit() && len(r.GetSecondaries()) > 0 { // otherwise the lock could never be resolved
 			if err := Check(&kvrpcpb.CheckSecondaryLocksRequest{Keys: r.GetSecondaries()}); err != nil {
 				return fmt.Errorf("prewrite: secondaries: %w", err)
 			}

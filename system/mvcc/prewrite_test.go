@@ -117,8 +117,9 @@ func TestOnePhaseCommitWritesARepeatedKeyOnce(t *testing.T) {
 func TestSecondariesAreValidated(t *testing.T) {
 	t.Parallel()
 	require.ErrorContains(t, Check(&kvrpcpb.PrewriteRequest{
-		PrimaryLock: []byte("a"),
-		Secondaries: [][]byte{{}},
-		Mutations:   []*kvrpcpb.Mutation{{Key: []byte("a")}},
+		PrimaryLock:    []byte("a"),
+		UseAsyncCommit: true,
+		Secondaries:    [][]byte{{}},
+		Mutations:      []*kvrpcpb.Mutation{{Key: []byte("a")}},
 	}), "secondaries: invalid key size")
 }
