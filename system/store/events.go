@@ -180,7 +180,7 @@ func (s *Store) publishRehearsal(p *peer, e *raft.Entry) {
 	hasEffect := future.advance(e) != nil
 	event.Publish(&s.cfg.Events.RecoveryRehearsed, event.RecoveryRehearsed{
 		Store:     s.id(),
-		Report:    s.recovery.reportReplica(p.region.GetId()),
+		Report:    s.recovery.reportReplica(p.region.GetId(), nil /* carried */),
 		Projected: future.region,
 		IsFrozen:  future.prepareIndex != 0,
 		HasEffect: hasEffect,

@@ -305,21 +305,23 @@ func (s *recovery) report(req *ordealpb.ReportReplicasRequest) (*ordealpb.AdminR
 	first, _ := slices.BinarySearch(ids, req.GetFirstRegionId())
 
 	page := &ordealpb.ReplicaReports{Generation: s.generation()}
+	carried := s.carriedEntries(live)
 	size := uint64(0)
 	for _, id := range ids[first:] {
 		if size > min(req.GetBytesMax(), packetMax) {
 			page.NextRegionId = id
 			break
 		}
-		replica := s.reportReplica(id)
+		replica := s.reportReplica(id, carried[id])
 		page.Replicas = append(page.Replicas, replica)
 		size += uint64(wire.Size(replica))
 	}
 	return &ordealpb.AdminResponse{ReplicaReports: page}, nil
 }
 
-// reportReplica describes the local replica of a region, or the tombstone that it has left.
-func (s *recovery) reportReplica(id uint64) *ordealpb.ReplicaReport {
+// reportReplica describes the local replica of a region, or the tombstone that it has left. Its
+// log includes the carried entries, which the replica would apply as the source of a new region.
+func (s *recovery) reportReplica(id uint64, carried []*raft.Entry) *ordealpb.ReplicaReport {
 	r := &ordealpb.ReplicaReport{Region: &metapb.Region{Id: id}, DestroyedPeerId: s.tombstones[id]}
 	if q := s.quarantines.find(id); q != nil {
 		r.Region = q.region
@@ -339,7 +341,7 @@ func (s *recovery) reportReplica(id uint64) *ordealpb.ReplicaReport {
 
 	// Unapplied holds the last position of each term among the unapplied entries.
 	future := s.project(p)
-	for _, e := range p.unappliedEntries() {
+	for _, e := range extendLog(p.applied.Index, p.unappliedEntries(), carried) {
 		if n := len(r.Unapplied); n == 0 || r.Unapplied[n-1].GetTerm() != e.GetTerm() {
 			r.Unapplied = append(r.Unapplied, &ordealpb.LogPosition{Term: e.GetTerm()})
 		}

@@ -2,7 +2,10 @@ package store
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
+
+	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
@@ -45,4 +48,18 @@ func (s *script) recoverOnto(m *machine) {
 		Recovery: &ordealpb.RecoveryRecord{Generation: plan.GetAttempt()},
 	}
 	s.deliver(pdNode, m.id, &ordealpb.StorePacket{Pd: &ordealpb.PDResponse{Checkpoint: commit}})
+}
+
+// reportLogs implements "report sN". It prints the ends of the logs that the store reports to a
+// recovery, which chooses the source of each range by them.
+func (s *script) reportLogs(m *machine) {
+	resp, err := m.node.recovery.report(&ordealpb.ReportReplicasRequest{BytesMax: packetMax})
+	require.NoError(s.t, err)
+	for _, r := range resp.GetReplicaReports().GetReplicas() {
+		last := r.GetApplied()
+		if unapplied := r.GetUnapplied(); len(unapplied) > 0 {
+			last = unapplied[len(unapplied)-1]
+		}
+		fmt.Fprintf(&s.out, "s%d reports r%d up to %d\n", m.id, r.GetRegion().GetId(), last.GetIndex())
+	}
 }
