@@ -303,12 +303,12 @@ func TestDownStoreIsReplaced(t *testing.T) {
 	require.Len(t, h.m.Operators(), 1, "a tick must create the operator without a region heartbeat")
 	require.Equal(t, "r1 v1 c3 to s1:2: AddLearnerNode s4:1001", pdtest.FormatCommand(h.sendRegionHeartbeat(line)))
 	cmd := h.sendRegionHeartbeat("r1 [,) v1 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
-	require.Equal(t, "r1 v1 c5 to s1:2: RemoveNode s3:4", pdtest.FormatCommand(cmd))
+	require.Equal(t, "r1 v1 c5 to s1:2: AddLearnerNode s3:4", pdtest.FormatCommand(cmd))
 
 	h.advance(16*time.Second, 1, 2, 4)
 	require.Equal(t, uint64(1), h.m.Counters().OperatorsExpired)
 	cmd = h.sendRegionHeartbeat("r1 [,) v1 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
-	require.Equal(t, "r1 v1 c5 to s1:2: RemoveNode s3:4", pdtest.FormatCommand(cmd),
+	require.Equal(t, "r1 v1 c5 to s1:2: AddLearnerNode s3:4", pdtest.FormatCommand(cmd),
 		"a new operator must replace the expired one")
 	h.sendRegionHeartbeat("r1 [m,) v2 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
 	require.Equal(t, uint64(1), h.m.Counters().OperatorsCanceled)

@@ -269,6 +269,10 @@ func (m *model) execute(old *core.RegionInfo, cmd *pdpb.RegionHeartbeatResponse)
 	r.Region.RegionEpoch.ConfVer++
 	switch cmd.GetChangePeer().GetChangeType() {
 	case pdpb.ConfChangeType_AddLearnerNode:
+		if on := region.FindPeerByID(r.Region, p.GetId()); on != nil {
+			on.Role = metapb.PeerRole_Learner
+			break
+		}
 		p = &metapb.Peer{Id: p.GetId(), StoreId: p.GetStoreId(), Role: metapb.PeerRole_Learner}
 		r.Region.Peers = append(r.Region.Peers, p)
 		r.Pending = []*metapb.Peer{p}

@@ -68,6 +68,19 @@ func (c *Client) ChangePeer(r *metapb.Region, change pdpb.ConfChangeType, peer *
 	return c.changeRegion(r, label, &ordealpb.AdminRequest{Body: body})
 }
 
+// RemovePeer removes a peer of r like [Client.ChangePeer], after demoting it if
+// [region.NeedsDemotion].
+func (c *Client) RemovePeer(r *metapb.Region, peer *metapb.Peer) (*metapb.Region, error) {
+	if region.NeedsDemotion(r, peer) {
+		demoted, err := c.ChangePeer(r, pdpb.ConfChangeType_AddLearnerNode, peer)
+		if err != nil {
+			return nil, err
+		}
+		r = demoted
+	}
+	return c.ChangePeer(r, pdpb.ConfChangeType_RemoveNode, peer)
+}
+
 // Merge merges source into target, which must be adjacent and have its peers on the same stores.
 // Both must still be at the given epochs. A nil error means that source is frozen for the merge. If
 // target changes first, the merge is rolled back. PD's regions show the final outcome.

@@ -246,14 +246,14 @@ func (svc *pdService) changePeer(ctx context.Context, o operatorRequest, change 
 		return nil, err
 	}
 	return svc.sendPeerChange(ctx, func(c *kvclient.Client) (*metapb.Region, error) {
-		if peer == nil {
-			id, err := c.AllocID()
-			if err != nil {
-				return nil, err
-			}
-			peer = &metapb.Peer{Id: id, StoreId: o.Store}
+		if peer != nil {
+			return c.RemovePeer(r, peer)
 		}
-		return c.ChangePeer(r, change, peer)
+		id, err := c.AllocID()
+		if err != nil {
+			return nil, err
+		}
+		return c.ChangePeer(r, change, &metapb.Peer{Id: id, StoreId: o.Store})
 	})
 }
 
