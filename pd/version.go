@@ -23,6 +23,9 @@ import (
 // leader raises the cluster version once all of them have recently reported a higher one. A node
 // that is down therefore holds the version back until it returns or is removed.
 //
+// A rise ends the option of a rollback, so only a new cluster makes one by itself. Each rise holds
+// the version, and an administrator must release it for the next.
+//
 // The entry that raises the version precedes all entries that depend on it, and a snapshot includes
 // it. A member that does not support the version stops there, at the latest.
 
@@ -121,11 +124,15 @@ func (m *Member) saveVersion(v version.Version, held bool) {
 	m.outbox.put(engine.PDKey(keyVersion), wire.Marshal(m.version))
 }
 
-// initVersion runs on a new leader. It sets the version of a new cluster. A PD that is being
-// rebuilt gets the version from the stores instead.
+// initVersion runs on a new leader. It sets the version of a new cluster, and holds that of any
+// other, which earlier builds have left released. A PD that is being rebuilt gets the version from
+// the stores instead.
 func (m *Member) initVersion() {
-	if m.leaderVersion() == 0 && m.rebuild == nil {
+	switch v := m.leaderVersion(); {
+	case v == 0 && m.rebuild == nil:
 		m.saveVersion(m.cfg.Versions.Oldest, false /* held */)
+	case v > m.cfg.Versions.Oldest && !m.version.GetHeld():
+		m.saveVersion(v, true /* held */)
 	}
 }
 
@@ -171,13 +178,13 @@ func (m *Member) routeFromStore(req *ordealpb.PDRequest) (proto.Message, error) 
 		return nil, err
 	}
 	if v > m.leaderVersion() {
-		m.saveVersion(v, m.version.GetHeld())
+		m.saveVersion(v, true /* held */)
 	}
 	return result, nil
 }
 
 // raiseVersion raises the cluster version to the highest one that all members and all stores other
-// than tombstones support, unless an administrator holds it.
+// than tombstones support, unless it is held.
 func (m *Member) raiseVersion() {
 	target := m.cfg.Versions.Newest
 	if m.version.GetHeld() || target <= m.leaderVersion() {
@@ -194,7 +201,7 @@ func (m *Member) raiseVersion() {
 		}
 	}
 	if target > m.leaderVersion() {
-		m.saveVersion(target, false /* held */)
+		m.saveVersion(target, true /* held */)
 	}
 }
 

@@ -25,7 +25,7 @@ import (
 type VersionsView struct {
 	// Cluster is the version at which the cluster runs.
 	Cluster version.Version `json:"cluster"`
-	// Held is true if an administrator has suspended raising the cluster version.
+	// Held is true if the cluster version does not rise until an administrator releases it.
 	Held bool `json:"held"`
 	// Nodes lists the PD members, the stores other than tombstones, and recently refused nodes.
 	Nodes []NodeVersions `json:"nodes"`

@@ -63,7 +63,9 @@ func checkStoredData(t *testing.T, archive, api string) {
 	}
 	require.Equal(t, want.Acknowledged, got)
 
-	code, _, errs := ordeal(t, dir, "ctl", "-timeout=1m", "restore", "backup", "replace", "-yes")
+	code, _, errs := ordeal(t, dir, "ctl", "version", "release")
+	require.Equal(t, cli.ExitOK, code, errs)
+	code, _, errs = ordeal(t, dir, "ctl", "-timeout=1m", "restore", "backup", "replace", "-yes")
 	require.Equal(t, cli.ExitOK, code, errs)
 	require.Equal(t, want.Backup, allPairs(t, c, api))
 }

@@ -146,7 +146,7 @@ func (c *Cluster) changeSettings(client *kvclient.Client) error {
 	return nil
 }
 
-// isVersionHeld reports whether an administrator holds the cluster version. It returns false if PD
+// isVersionHeld reports whether the cluster version is held. It returns false if PD
 // does not respond.
 func isVersionHeld(client *kvclient.Client) bool {
 	versions, _ := client.Versions()

@@ -168,6 +168,8 @@ func TestVersionWaitsForEveryNode(t *testing.T) {
 			}
 			c.requireVersion(2, c.nodes()...)
 			c.roll(nextBuild, c.nodes()...)
+			c.requireVersion(2, c.nodes()...)
+			c.hold(false)
 			c.requireVersion(3, c.nodes()...)
 		})
 	}
@@ -188,6 +190,19 @@ func TestHeldVersionAllowsRollback(t *testing.T) {
 	c.hold(false)
 	c.requireVersion(1, c.nodes()...)
 	c.roll(newBuild, 1)
+	c.requireVersion(2, c.nodes()...)
+}
+
+// TestUpgradeHoldsVersion checks that an upgrade keeps the option of a rollback, although the earlier
+// build has left the version released.
+func TestUpgradeHoldsVersion(t *testing.T) {
+	t.Parallel()
+	c := newMixedCluster(t)
+	c.roll(newBuild, c.nodes()...)
+	c.hold(false)
+	c.roll(version.Range{Oldest: 1, Newest: 3}, c.nodes()...)
+	c.requireVersion(2, c.nodes()...)
+	c.roll(newBuild, c.nodes()...)
 	c.requireVersion(2, c.nodes()...)
 }
 

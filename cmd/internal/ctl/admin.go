@@ -94,7 +94,8 @@ func addPeer(inv *invocation, r *metapb.Region, store uint64, _ []string) error 
 	if err != nil {
 		return err
 	}
-	return inv.changePeer(r, pdpb.ConfChangeType_AddNode, &metapb.Peer{Id: id, StoreId: store})
+	_, err = inv.kv.ChangePeer(r, pdpb.ConfChangeType_AddNode, &metapb.Peer{Id: id, StoreId: store})
+	return inv.confirm(err)
 }
 
 // removePeer removes the replica of r on the store. The result is negative if there is none.
@@ -106,12 +107,7 @@ func removePeer(inv *invocation, r *metapb.Region, store uint64, _ []string) err
 	if err := inv.confirmPeerRemoval(r, peer); err != nil {
 		return err
 	}
-	return inv.changePeer(r, pdpb.ConfChangeType_RemoveNode, peer)
-}
-
-// changePeer sends a membership change directly to the region, without an operator of PD.
-func (inv *invocation) changePeer(r *metapb.Region, change pdpb.ConfChangeType, peer *metapb.Peer) error {
-	_, err := inv.kv.ChangePeer(r, change, peer)
+	_, err := inv.kv.RemovePeer(r, peer)
 	return inv.confirm(err)
 }
 
@@ -214,9 +210,10 @@ func clusterVersion(inv *invocation, args []string) error {
 	})
 }
 
-// formatVersion formats the cluster version and its hold.
+// formatVersion formats the cluster version, and its hold if a node supports a higher one.
 func formatVersion(v daemon.VersionsView) string {
-	if v.Held {
+	isNewer := func(n daemon.NodeVersions) bool { return n.Supports.Newest > v.Cluster }
+	if v.Held && slices.ContainsFunc(v.Nodes, isNewer) {
 		return fmt.Sprintf("version %d (held)", v.Cluster)
 	}
 	return fmt.Sprintf("version %d", v.Cluster)

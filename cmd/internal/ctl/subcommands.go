@@ -109,7 +109,7 @@ var Subcommands = []Subcommand{
 	{
 		Name:    "version",
 		Args:    "[hold|release]",
-		Summary: "show the cluster version, or hold it during an upgrade",
+		Summary: "show the cluster version, or release it after an upgrade",
 		run:     clusterVersion,
 	},
 	{
