@@ -71,7 +71,7 @@ func (c *Client) ChangePeer(r *metapb.Region, change pdpb.ConfChangeType, peer *
 // RemovePeer removes a peer of r like [Client.ChangePeer], after demoting it if
 // [region.NeedsDemotion].
 func (c *Client) RemovePeer(r *metapb.Region, peer *metapb.Peer) (*metapb.Region, error) {
-	if region.NeedsDemotion(r, peer) {
+	if region.IsVoter(peer) && region.NeedsDemotion(region.CountVoters(r)) {
 		demoted, err := c.ChangePeer(r, pdpb.ConfChangeType_AddLearnerNode, peer)
 		if err != nil {
 			return nil, err

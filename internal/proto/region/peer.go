@@ -51,14 +51,11 @@ func CountVoters(r *metapb.Region) int {
 	return xslices.Count(r.GetPeers(), IsVoter)
 }
 
-// NeedsDemotion reports whether p must become a learner before it is removed from r. A removed peer
-// destroys itself, perhaps before the other followers know that the removal is committed. If the
-// leader then fails, an even number of voters has lost half of its votes. A learner still votes, and
-// so does the removed one of two voters.
-func NeedsDemotion(r *metapb.Region, p *metapb.Peer) bool {
-	voters := CountVoters(r)
-	return p != nil && IsVoter(p) && voters > 2 && voters%2 == 0
-}
+// NeedsDemotion reports whether one of so many voters must become a learner before it is removed. A
+// removed peer destroys itself, perhaps before the other followers know that the removal is committed.
+// If the leader then fails, four voters have lost half of their votes. A learner still votes, and so
+// does the removed one of two voters.
+func NeedsDemotion(voters int) bool { return voters > 2 && voters%2 == 0 }
 
 // Clone returns a deep copy of r, or nil if r is nil.
 func Clone(r *metapb.Region) *metapb.Region { return proto.CloneOf(r) }
