@@ -106,6 +106,7 @@ func TestPowerLoss(t *testing.T) {
 func runPowerLossCase(t *testing.T, program string, seed uint64, c *disktest.Case) string {
 	t.Helper()
 	n := newNode(t, seed)
+	n.w.cfg.StrictDisks = c.Strict
 	n.SetDisk(world.DiskFault{Fails: c.SyncFails})
 	scripts := c.Scripts
 	if last := len(scripts) - 1; c.Fault.CausesErrors() {
@@ -120,7 +121,8 @@ func runPowerLossCase(t *testing.T, program string, seed uint64, c *disktest.Cas
 	require.NoError(t, n.w.Run(0))
 	left, err := disktest.Describe(n.Dir())
 	require.NoError(t, err)
-	files := n.TakeLostFiles()
+	files, unforgiven := n.TakeLostFiles()
+	require.Equal(t, c.Unforgiven(left), unforgiven, left)
 	if lost == 0 {
 		require.Empty(t, files)
 	}
@@ -170,6 +172,7 @@ func checkRandomSequences(t *testing.T, program string) {
 			require.NoError(t, err)
 			t.Log(s)
 			n := newNode(t, seed)
+			n.w.cfg.StrictDisks = seed%2 == 1
 			runScripts(t, n, program, s.Scripts)
 			require.NoError(t, s.CheckComplete(n.Dir()))
 			lost := n.CutPower()

@@ -53,7 +53,8 @@ type Node struct {
 	clockOffset time.Duration
 	// lost is the number of writes lost in the last power cut, until CutPower returns it.
 	lost int
-	// lostPaths holds the paths that the last power cut reverted, each followed by NUL.
+	// lostPaths holds the paths that the last power cut reverted, each followed by NUL. An empty one
+	// precedes the second result of TakeLostFiles.
 	lostPaths string
 	// pendingConnects holds the connection attempts that wait for power to return.
 	pendingConnects []packet
@@ -343,13 +344,17 @@ func (n *Node) CutPower() (lost int) {
 
 // TakeLostFiles returns the sorted paths whose contents or names were reverted by the latest power
 // loss, including that of a trap, and forgets them. Those in the working directory or in Dir are
-// relative to it.
-func (n *Node) TakeLostFiles() (files []string) {
-	for _, path := range splitNames(n.lostPaths) {
-		files = append(files, strings.TrimPrefix(path, n.w.cfg.Mounts.Virtual(n.dir)+"/"))
+// relative to it. unforgiven lists the files that have lost content only because of Config.StrictDisks.
+func (n *Node) TakeLostFiles() (files, unforgiven []string) {
+	list := func(paths string) (files []string) {
+		for _, path := range splitNames(paths) {
+			files = append(files, strings.TrimPrefix(path, n.w.cfg.Mounts.Virtual(n.dir)+"/"))
+		}
+		return xslices.SortedSet(files)
 	}
+	first, second, _ := strings.Cut(n.lostPaths, "\x00\x00")
 	n.lostPaths = ""
-	return xslices.SortedSet(files)
+	return list(first), list(second)
 }
 
 // Pause stops the process as SIGSTOP does. Its kernel still completes handshakes, refuses
@@ -372,7 +377,9 @@ func (n *Node) Resume() {
 // diskFlags encodes the boolean faults of the node's disk for the simulated runtime.
 func diskFlags(n *Node) (all byte) {
 	d := n.disk
-	for i, active := range []bool{d.Stalls, d.Fails, d.OutOfSpace(), d.Unreadable, d.NoDescriptors, d.KeepsFailing} {
+	for i, active := range []bool{
+		d.Stalls, d.Fails, d.OutOfSpace(), d.Unreadable, d.NoDescriptors, d.KeepsFailing, n.w.cfg.StrictDisks,
+	} {
 		if active {
 			all |= 1 << i
 		}

@@ -34,7 +34,7 @@ const (
 	kindSignal   = 'T' // port is the signal
 	kindPowerCut = 'P'
 	kindKill     = 'Q' // exit immediately and save the unsynced state
-	kindLost     = 'L' // response to a power cut; data: [8] lost writes, and paths that each end with NUL
+	kindLost     = 'L' // response to a power cut; data: [8] lost writes, and Node.lostPaths
 	kindError    = 'O' // data: see ErrorTrap.encode
 	kindFailed   = 'M' // that trap has made an operation fail; data: a description
 	kindStop     = 'j' // stop the program, but keep serving the network

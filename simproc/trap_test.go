@@ -150,7 +150,8 @@ func runTrap(t *testing.T, program, scenario string, seed uint64, trap Trap) str
 	left, err := disktest.Describe(n.Dir())
 	require.NoError(t, err)
 	if !n.Up() {
-		require.Equal(t, len(n.TakeLostFiles()) > 0, n.CutPower() > 0, "the trap's lost writes are counted")
+		files, _ := n.TakeLostFiles()
+		require.Equal(t, len(files) > 0, n.CutPower() > 0, "the trap's lost writes are counted")
 		require.Zero(t, n.CutPower(), "they are counted once")
 	}
 	return strings.NewReplacer(TrapStatus, "", n.Dir()+"/", "").Replace(n.ExitStatus()) + ": " + left

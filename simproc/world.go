@@ -48,6 +48,9 @@ type Config struct {
 	// CutsReset resets the connections of a link when its cut ends, as if they had timed out.
 	// Otherwise they deliver all data that was sent in the meantime.
 	CutsReset bool
+	// StrictDisks makes the disks like ext4 with the option noauto_da_alloc: a rename over another file, or
+	// a truncation to zero, can become durable before the file's unsynced content.
+	StrictDisks bool
 	// Tap, if not nil, observes the packets.
 	Tap Tap
 }

@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -35,6 +36,18 @@ type Case struct {
 	Outcomes []string
 	// Ext4 lists further outcomes that only real ext4 produces.
 	Ext4 []string
+	// Strict selects a disk that does not write content before a rename or a truncation.
+	Strict bool
+	// onlyStrict lists the outcomes in which only such a disk could have lost the content of the file f.
+	onlyStrict []string
+}
+
+// Unforgiven returns the files whose loss a model must attribute to its strictness, given the outcome.
+func (c *Case) Unforgiven(outcome string) []string {
+	if slices.Contains(c.onlyStrict, outcome) {
+		return []string{"f"}
+	}
+	return nil
 }
 
 //go:embed cases.txt
@@ -67,6 +80,11 @@ func Cases() (cases []*Case) {
 			}
 		case "left":
 			c.Outcomes = append(c.Outcomes, value)
+		case "strict":
+			c.Strict = true
+		case "unforgiven":
+			c.Outcomes = append(c.Outcomes, value)
+			c.onlyStrict = append(c.onlyStrict, value)
 		case "ext4":
 			c.Ext4 = append(c.Ext4, value)
 		default:

@@ -229,7 +229,11 @@ func (r *runner) runOnMapping(s scriptStep) (err error) {
 			err = errors.New("short read")
 		}
 	case "msync":
-		err = unix.Msync(mapped, unix.MS_SYNC)
+		if s.arg == "" {
+			err = unix.Msync(mapped, unix.MS_SYNC)
+		} else { // an offset and a length
+			err = unix.Msync(mapped[number(s.arg):][:number(s.text)], unix.MS_SYNC)
+		}
 	default:
 		err = errUnknownStep
 	}

@@ -45,6 +45,8 @@ type LocalConfig struct {
 	Log *serverlog.Log
 	// Disks enables disk faults and the loss of unsynced writes. It requires seccomp.
 	Disks bool
+	// StrictDisk is the argument of disk.New.
+	StrictDisk bool
 	// Clocks enables clock jumps. It requires ptrace.
 	Clocks bool
 }
@@ -53,7 +55,7 @@ type LocalConfig struct {
 func NewLocal(cfg LocalConfig) (_ *Local, err error) {
 	b := &Local{cfg: cfg}
 	if cfg.Disks {
-		b.disk, err = disk.New(cfg.Dir) // the error names the directory
+		b.disk, err = disk.New(cfg.Dir, cfg.StrictDisk) // the error names the directory
 	}
 	return b, err
 }
@@ -235,7 +237,7 @@ func (b *Local) CutPower(p Program, f world.DiskFault, acked func() time.Time) {
 	if b.disk != nil {
 		b.disk.CutPower()
 		if rand.IntN(2) == 0 {
-			b.disk.KeepPartOfAppends()
+			b.disk.KeepPart()
 		}
 	}
 }
@@ -288,7 +290,7 @@ func (b *Local) Settle(f world.DiskFault) (target.LostWrites, error) {
 	for _, note := range b.disk.Notes() {
 		b.cfg.Log.Note("this power loss may lose less than a real one: " + note)
 	}
-	b.cfg.Log.NotePowerLoss(uint64(lost.Count()), lost.Files)
+	b.cfg.Log.NotePowerLoss(uint64(lost.Count()), lost.Files, lost.Unforgiven)
 	b.disk.Inject(f)
 	return target.LostWrites{Count: uint64(lost.Count()), Unit: "write"}, err
 }

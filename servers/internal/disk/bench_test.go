@@ -50,7 +50,7 @@ func BenchmarkCalls(b *testing.B) {
 	for _, call := range []string{"write", "sync", "pipe"} {
 		b.Run(call, func(b *testing.B) {
 			dir := b.TempDir()
-			d, err := New(dir)
+			d, err := New(dir, false /* strict */)
 			require.NoError(b, err)
 			p := startOnDisk(b, d, "measures")
 			p.awaitLine("ready")

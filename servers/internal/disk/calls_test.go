@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -43,6 +42,22 @@ func showOpen(fd int, err error) {
 	}
 }
 
+// checked returns v, and aborts a test program if err is not nil.
+func checked[T any](v T, err error) T {
+	must(err)
+	return v
+}
+
+// fdOf returns the descriptor of f.
+func fdOf(f *os.File) int { return int(f.Fd()) }
+
+// skipIfUnavailable skips a test if the machine refuses a system call, whatever its arguments.
+func skipIfUnavailable(t *testing.T, nr uintptr) {
+	if _, _, errno := unix.Syscall6(nr, 0, 0, 0, 0, 0, 0); errno == unix.ENOSYS || errno == unix.EPERM {
+		t.Skipf("system call %d: %v", nr, errno)
+	}
+}
+
 // createUnsynced creates a file without syncing it.
 func createUnsynced(name, content string) *os.File {
 	f := checked(os.Create(name))
@@ -50,7 +65,7 @@ func createUnsynced(name, content string) *os.File {
 	return f
 }
 
-// fileCases are the call cases of synchronous calls.
+// fileCases are the call cases.
 var fileCases = []callCase{
 	{name: "copy_file_range", left: "f=a{8192} g=new", do: func() {
 		f := create("f", strings.Repeat("a", 2*pageSize))
@@ -88,17 +103,17 @@ var fileCases = []callCase{
 			}
 		}
 	}},
-	{name: "lowered limit", left: "f=old g=new", note: "^g was opened", do: func() {
+	{name: "lowered limit", left: "f=old g=new", do: func() {
 		f := create("f", "old")
 		must(unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 64, Max: 64}))
-		create("g", "new")
+		write(create("g", "new"), "lost")
 		write(f, "lost")
 	}},
 	{name: "lowered limit and O_DSYNC", left: "f=new", note: "any of the node's writes", do: func() {
 		must(unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 64, Max: 64}))
 		showOpen(unix.Open("f", unix.O_RDWR|unix.O_CREAT|unix.O_DSYNC, 0o600))
 	}},
-	{name: "many open files", left: "f=old", note: "^f was opened", do: func() {
+	{name: "many open files", left: "f=old", do: func() {
 		create("f", "old")
 		var limit unix.Rlimit
 		must(unix.Getrlimit(unix.RLIMIT_NOFILE, &limit))
@@ -118,6 +133,12 @@ var fileCases = []callCase{
 		f := create("f", "old")
 		must(unix.Dup3(fdOf(create("g", "old")), fdOf(f), 0))
 		showOpen(unix.Dup(fdOf(f)))
+	}},
+	{name: "dup2", left: "f=oldnew", do: func() {
+		must(unix.Dup3(fdOf(create("f", "old")), 100, 0))
+		showOpen(100, nil)
+		must(unix.Fsync(100))
+		showOpen(100, nil)
 	}},
 	{name: "dup2 and O_DSYNC", left: "f=new", note: "any of the node's writes", do: func() {
 		createUnsynced("f", "old")
@@ -143,6 +164,7 @@ var fileCases = []callCase{
 		must(unix.Mprotect(memory, unix.PROT_READ|unix.PROT_WRITE))
 		copy(memory, "new")
 		show(unix.Msync(memory, unix.MS_SYNC))
+		copy(memory, "not")
 	}},
 	{name: "asynchronous msync", do: func() {
 		memory := checked(unix.Mmap(fdOf(createUnsynced("f", "old")), 0, 3, unix.PROT_READ, unix.MAP_SHARED))
@@ -163,11 +185,36 @@ var fileCases = []callCase{
 		must(unix.Munmap(checked(unix.Mmap(fdOf(f), 0, 3, unix.PROT_WRITE, unix.MAP_SHARED))))
 		write(f, "lost")
 	}},
-	{name: "lasting mapping", left: "f=oldkept", note: "mmap", do: func() {
+	{name: "lasting mapping", left: "f=old", do: func() {
 		f := createUnsynced("f", "old")
 		checked(unix.Mmap(fdOf(f), 0, 3, unix.PROT_WRITE, unix.MAP_SHARED))
 		must(f.Sync())
-		write(f, "kept")
+		write(f, "lost")
+	}},
+	{name: "synchronous write to a mapped file", left: "f=newa{8189}", do: func() {
+		f := create("f", strings.Repeat("a", 2*pageSize))
+		memory := checked(unix.Mmap(fdOf(f), 0, 2*pageSize, unix.PROT_WRITE, unix.MAP_SHARED))
+		copy(memory[pageSize:], "lost")
+		showOpen(unix.Open("f", unix.O_RDWR|unix.O_DSYNC, 0))
+	}},
+	{name: "msync of a mapping with an offset", left: "f=.{65536}new", do: func() {
+		const offset = 1 << 16 // a multiple of each size of a page of memory
+		f := create("f", "")
+		must(f.Truncate(offset + 3))
+		first := checked(unix.Mmap(fdOf(f), 0, offset, unix.PROT_WRITE, unix.MAP_SHARED))
+		second := checked(unix.Mmap(fdOf(f), offset, 3, unix.PROT_WRITE, unix.MAP_SHARED))
+		must(f.Close())
+		copy(first, "lost")
+		copy(second, "new")
+		show(unix.Msync(second, unix.MS_SYNC))
+	}},
+	{name: "too many mapped files", note: "^f is one of too many", do: func() {
+		for range imagesMax {
+			f := checked(os.OpenFile(".", os.O_RDWR|unix.O_TMPFILE, 0o600))
+			checked(unix.Mmap(fdOf(f), 0, 1, unix.PROT_WRITE, unix.MAP_SHARED))
+			must(f.Close())
+		}
+		checked(unix.Mmap(fdOf(createUnsynced("f", "")), 0, 1, unix.PROT_WRITE, unix.MAP_SHARED))
 	}},
 	{name: "execution of a new file", do: func() {
 		must(os.WriteFile("f", []byte("#!/bin/sh\n"), 0o700))
@@ -215,7 +262,14 @@ var fileCases = []callCase{
 }
 
 func init() {
-	for _, c := range slices.Concat(fileCases, asyncCases) {
+	testPrograms["asynchronous"] = func() {
+		for _, nr := range []uintptr{unix.SYS_IO_SETUP, unix.SYS_IO_URING_SETUP} {
+			_, _, errno := unix.Syscall(nr, 1, 0, 0)
+			show(unix.ErrnoName(errno))
+		}
+		printLine("done")
+	}
+	for _, c := range fileCases {
 		testPrograms[c.name] = func() {
 			c.do()
 			printLine("done")
@@ -236,7 +290,7 @@ func (p *process) results() (lines []string) {
 // Disk, and then checks the outcome of a power loss.
 func TestCallsMatchPlainSystem(t *testing.T) {
 	t.Parallel()
-	for _, c := range slices.Concat(fileCases, asyncCases) {
+	for _, c := range fileCases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			if c.needs != 0 {
@@ -261,6 +315,12 @@ func TestCallsMatchPlainSystem(t *testing.T) {
 			require.Equal(t, notes, d.Notes())
 		})
 	}
+}
+
+func TestAsynchronousIOIsRefused(t *testing.T) {
+	t.Parallel()
+	d, _ := newDisk(t)
+	require.Equal(t, []string{"ENOSYS", "ENOSYS"}, startOnDisk(t, d, "asynchronous").results())
 }
 
 // TestOpenFileLimitIsNotLowered checks that the limit changes only to include the data descriptors.
@@ -309,7 +369,7 @@ func TestWriteDuringSynchronousWrite(t *testing.T) {
 	defer f.Close()
 	var st unix.Stat_t
 	require.NoError(t, unix.Fstat(fdOf(f), &st))
-	d.beginDurableWrite(uint32(os.Getpid()), durableWrite{extent: extent{end: 1}, id: inodeOf(&st), fd: uint32(f.Fd())})
+	d.beginDurableWrite(uint32(os.Getpid()), durableWrite{span: span{id: inodeOf(&st), end: 1}, fd: uint32(f.Fd())})
 	require.Nil(t, d.track(&st, f.Name(), extent{at: 1, end: 2}))
 	require.NotNil(t, d.track(&st, f.Name(), extent{at: pageSize, end: pageSize + 1}))
 }

@@ -3,7 +3,6 @@
 package disk
 
 import (
-	"maps"
 	"math"
 
 	"golang.org/x/sys/unix"
@@ -21,10 +20,8 @@ type extent struct {
 
 // durableWrite is a synchronous write that was passed to the kernel.
 type durableWrite struct {
-	// extent is the range of the write.
-	extent
-	// id is the file.
-	id inode
+	// span is the range of the write.
+	span
 	// fd is the descriptor in the process.
 	fd uint32
 }
@@ -54,7 +51,6 @@ func (s *supervisor) handleWrite(c *call, fd uint32) verdict {
 		s.checkAccess(c)
 		return passThrough // the kernel will reject it
 	}
-	s.reconsiderMapping(c, inodeOf(&st))
 	if d.fault.Unreadable { // reads are not intercepted, so writes fail instead
 		d.affectedCalls++
 		return emulated(unix.EIO)
@@ -96,8 +92,9 @@ func (s *supervisor) handleWrite(c *call, fd uint32) verdict {
 		}
 	}
 	if e.durable {
-		d.beginDurableWrite(c.tid, durableWrite{extent: e, id: inodeOf(&st), fd: fd})
-		return verdict{kind: actionSyncThenContinue, sync: inodeOf(&st)}
+		w := durableWrite{span: span{id: inodeOf(&st), at: e.at, end: e.end}, fd: fd}
+		d.beginDurableWrite(c.tid, w)
+		return verdict{kind: actionSyncThenContinue, syncs: []span{w.span}}
 	}
 	d.saveExtent(f, &st, e)
 	return passThrough
@@ -106,9 +103,21 @@ func (s *supervisor) handleWrite(c *call, fd uint32) verdict {
 // beginDurableWrite records that thread tid is about to perform a synchronous write.
 func (d *Disk) beginDurableWrite(tid uint32, w durableWrite) {
 	if len(d.durableWrites) >= durableWritesSweep {
-		maps.DeleteFunc(d.durableWrites, func(tid uint32, w durableWrite) bool { return !isOpen(tid, w.fd) })
+		for tid, w := range d.durableWrites {
+			if !isOpen(tid, w.fd) {
+				d.endDurableWrite(tid)
+			}
+		}
 	}
 	d.durableWrites[tid] = w
+}
+
+// endDurableWrite records that thread tid has finished its synchronous write, if it had begun one.
+func (d *Disk) endDurableWrite(tid uint32) {
+	if w, ok := d.durableWrites[tid]; ok && d.undo.hasImage(w.id) {
+		d.undo.recordSync(w.span)
+	}
+	delete(d.durableWrites, tid)
 }
 
 // track returns the undo state of a file whose range e is about to change, or nil if the change is
@@ -118,7 +127,7 @@ func (d *Disk) track(st *unix.Stat_t, path string, e extent) *file {
 	// A size or a page that is saved now may lack the synchronous write of another thread.
 	for tid, w := range d.durableWrites {
 		sharesPage := w.at/pageSize < pageCount(e.end) && e.at/pageSize < pageCount(w.end)
-		if !e.durable && w.id == id && (sharesPage || w.end > st.Size) && isOpen(tid, w.fd) {
+		if !e.durable && w.id == id && !d.undo.hasImage(id) && (sharesPage || w.end > st.Size) && isOpen(tid, w.fd) {
 			d.undo.forget(id)
 			return nil
 		}
@@ -143,7 +152,7 @@ func (d *Disk) saveExtent(f *file, st *unix.Stat_t, e extent) {
 		return
 	}
 	if err := d.undo.savePages(f, e.at, e.end); err != nil {
-		d.untrackFile(inodeOf(st), currentName(ownFDFile(int(f.handle.Fd()))), "cannot be read ("+err.Error()+")")
+		d.untrackFile(inodeOf(st), f.name(), "cannot be read ("+err.Error()+")")
 		return
 	}
 	if e.at > st.Size {

@@ -26,7 +26,7 @@ func emulated(err error) verdict {
 //
 // It applies the call's effects on the undo log, but leaves syncs and the response to handle.
 func (s *supervisor) decide(c *call) verdict {
-	delete(s.d.durableWrites, c.tid)
+	s.d.endDurableWrite(c.tid)
 	fd := uint32(c.args[0])
 	switch c.nr {
 	case unix.SYS_WRITE, unix.SYS_PWRITE64, unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_PWRITEV2,
@@ -34,20 +34,12 @@ func (s *supervisor) decide(c *call) verdict {
 		return s.handleWrite(c, fd)
 	case unix.SYS_COPY_FILE_RANGE, unix.SYS_SPLICE:
 		return s.handleWrite(c, uint32(c.args[2]))
-	case unix.SYS_IO_SUBMIT:
-		return s.handleAIO(c)
-	case unix.SYS_IO_URING_SETUP:
-		return s.handleRingSetup(c)
-	case unix.SYS_IO_URING_ENTER:
-		return s.handleRingEnter(c, fd)
 	case unix.SYS_FSYNC, unix.SYS_FDATASYNC:
 		return s.handleSync(c, fd)
 	case unix.SYS_SYNC, unix.SYS_SYNCFS:
-		return s.hangIfPoweredOff(verdict{kind: actionSync, sync: allFiles})
+		return s.hangIfPoweredOff(verdict{kind: actionSync, syncs: []span{whole(allFiles)}})
 	case unix.SYS_MSYNC:
-		if s.mapsDataFile(c.tid, c.args[0], c.args[1]) {
-			return s.hangIfPoweredOff(verdict{kind: actionSyncThenContinue, sync: allMappings})
-		}
+		return s.handleMsync(c)
 	case unix.SYS_OPENAT:
 		return s.handleOpen(c, int(int32(c.args[2])), uint32(c.args[3]))
 	case unix.SYS_OPENAT2:
@@ -69,6 +61,8 @@ func (s *supervisor) decide(c *call) verdict {
 		s.handleDupTo(c, fd, uint32(c.args[1]))
 	case unix.SYS_MMAP:
 		s.handleMmap(c, uint32(c.args[4]))
+	case unix.SYS_MPROTECT:
+		s.handleMprotect(c)
 	default:
 		return s.handleDirChange(c)
 	}
@@ -111,16 +105,15 @@ func (s *supervisor) handleSync(c *call, fd uint32) verdict {
 		return passThrough
 	}
 	if isRegular(&st) && !s.fds.intercepts(fd) {
-		s.untrackCallerFD(c, fd) // if it is writable, it may have arrived over a socket
+		s.followCallerFD(c, fd) // if it is writable, it may have arrived over a socket
 	}
-	s.reconsiderMapping(c, inodeOf(&st))
 	if err := s.injectErrorOnDescriptor(c, fd, trapSync); err != nil {
 		return emulated(err)
 	}
 	if s.fireTrapOnDescriptor(c, fd, trapSync) {
 		return verdict{kind: actionHang}
 	}
-	return s.hangIfPoweredOff(verdict{kind: actionSync, sync: inodeOf(&st)})
+	return s.hangIfPoweredOff(verdict{kind: actionSync, syncs: []span{whole(inodeOf(&st))}})
 }
 
 // handleLock closes the copies of a file that is about to be locked. They would hold the lock after

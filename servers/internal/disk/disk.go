@@ -41,6 +41,8 @@ type Loss struct {
 	// Files lists the files and directories whose content or name was reverted. The paths are
 	// relative to the data directory and sorted. Only the first 20 are listed.
 	Files []string
+	// Unforgiven lists in the same way the files that have lost content only because the disk is strict.
+	Unforgiven []string
 	// Pages is the number of lost 4 KiB pages.
 	Pages int
 	// Names is the number of reverted creations, renames and removals of files and directories.

@@ -40,8 +40,8 @@ type Disk struct {
 	errorTrap *errorTrap
 	// heldUntil is the end of the latest Trap.Hold.
 	heldUntil time.Time
-	// keepsPartOfAppends is set from KeepPartOfAppends until Settle.
-	keepsPartOfAppends bool
+	// keepsPart is set from KeepPart until Settle.
+	keepsPart bool
 	// poweredOff is set from a power cut until Settle.
 	poweredOff bool
 	// changed is broadcast when the power state or the fault changes, or processes exit.
@@ -65,7 +65,10 @@ const (
 
 // New returns a disk for the files under dir, which must exist. The current contents are considered
 // durable.
-func New(dir string) (*Disk, error) {
+//
+// A strict disk is like ext4 with the option noauto_da_alloc: a rename over another file, or a truncation to
+// zero, can become durable before the file's unsynced content.
+func New(dir string, strict bool) (*Disk, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
@@ -75,16 +78,12 @@ func New(dir string) (*Disk, error) {
 		return nil, err
 	}
 	d := &Disk{
-		dir:     dir,
-		realDir: realDir,
-		undo: undoLog{
-			files:       map[inode]*file{},
-			mapped:      map[inode]bool{},
-			untracked:   map[inode]bool{},
-			newlyMapped: map[inode]string{},
-		},
+		dir:           dir,
+		realDir:       realDir,
+		undo:          undoLog{files: map[inode]*file{}, untracked: map[inode]bool{}, strict: strict},
 		durableWrites: map[uint32]durableWrite{},
 	}
+	d.undo.giveUp = d.untrackFile
 	d.changed.L = &d.mu
 	return d, nil
 }
@@ -97,6 +96,7 @@ func (d *Disk) Inject(f world.DiskFault) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.fault = f
+	d.undo.refreshImages()
 	d.changed.Broadcast()
 }
 
@@ -152,12 +152,13 @@ func (d *Disk) cutPower() {
 	d.changed.Broadcast()
 }
 
-// KeepPartOfAppends makes the next power loss lose less than it could. A file that has grown since its last
-// sync then keeps its new content up to a random page boundary, which usually tears a record.
-func (d *Disk) KeepPartOfAppends() {
+// KeepPart makes the next power loss lose less than it could. A random subset of the overwritten pages
+// survives. A file that has grown since its last sync keeps its new content up to a random page boundary,
+// which usually tears a record.
+func (d *Disk) KeepPart() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.keepsPartOfAppends = true
+	d.keepsPart = true
 }
 
 // Settle reverts the changes that were unsynced when the power was cut. All processes must have
@@ -172,22 +173,28 @@ func (d *Disk) Settle() (Loss, error) {
 	if err := d.awaitExit(); err != nil {
 		return Loss{}, err
 	}
-	if d.keepsPartOfAppends {
-		d.keepsPartOfAppends = false
+	if d.keepsPart {
+		d.keepsPart = false
 		d.undo.writeBackPart()
 	}
 	l, err := d.undo.revert()
-	for i, path := range l.Files {
-		l.Files[i] = d.relative(path)
-	}
-	slices.Sort(l.Files)
-	l.Files = slices.Compact(l.Files)
-	l.Files = l.Files[:min(len(l.Files), lossFilesMax)]
+	l.Files = d.listFiles(l.Files)
+	l.Unforgiven = d.listFiles(l.Unforgiven)
 	d.poweredOff = false
 	if err != nil {
 		return l, fmt.Errorf("revert unsynced changes in %s: %w", d.dir, err)
 	}
 	return l, nil
+}
+
+// listFiles converts absolute paths to the form of Loss.Files, in place.
+func (d *Disk) listFiles(paths []string) []string {
+	for i, path := range paths {
+		paths[i] = d.relative(path)
+	}
+	slices.Sort(paths)
+	paths = slices.Compact(paths)
+	return paths[:min(len(paths), lossFilesMax)]
 }
 
 // awaitExit waits for the processes to exit. d.mu must be held; it is released while waiting.
@@ -214,12 +221,11 @@ func (d *Disk) Close() error {
 	return nil
 }
 
-// Notes returns warnings about behavior that the disk could not model, such as writes through mmap.
+// Notes returns the reasons for which a power loss could not undo some writes, or nil if it could undo all.
 // They are distinct, and their paths are relative to the data directory. Notes may be called at any
 // time, including after Close.
 func (d *Disk) Notes() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.noteMappings()
 	return slices.Clone(d.notes)
 }

@@ -19,7 +19,7 @@ type Disk struct{}
 var errOther = fmt.Errorf("disk fault injection requires Linux on amd64 or arm64: %w", errors.ErrUnsupported)
 
 // New returns an error that wraps errors.ErrUnsupported.
-func New(string) (*Disk, error) { return nil, errOther }
+func New(string, bool) (*Disk, error) { return nil, errOther }
 
 // Wrap is unsupported on this platform.
 func (*Disk) Wrap(*exec.Cmd) (func() error, error) { return nil, errOther }
@@ -45,8 +45,8 @@ func (*Disk) SyncsDelayedSince() time.Time { return time.Time{} }
 // CutPower does nothing on this platform.
 func (*Disk) CutPower() {}
 
-// KeepPartOfAppends does nothing on this platform.
-func (*Disk) KeepPartOfAppends() {}
+// KeepPart does nothing on this platform.
+func (*Disk) KeepPart() {}
 
 // Settle is unsupported on this platform.
 func (*Disk) Settle() (Loss, error) { return Loss{}, errOther }

@@ -44,7 +44,7 @@ type process struct {
 func newDisk(t *testing.T) (d *Disk, dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	d, err := New(dir)
+	d, err := New(dir, false /* strict */)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, d.Close()) })
 	return d, dir

@@ -7,28 +7,27 @@
 // down.
 //
 // After a power loss, the files are as ext4 would leave them if it wrote nothing earlier than
-// required; see undoLog. [Disk.KeepPartOfAppends] selects another outcome. Syncs do not reach the
+// required; see undoLog. [Disk.KeepPart] selects another outcome. Syncs do not reach the
 // real disk and are instantaneous unless a fault delays them. Slow syncs expose more bugs.
 //
-// No system call is refused unless a fault requires it. If the package cannot follow a change, it
-// considers the change durable, so a power loss never reverts data that the program has synced.
-// [Disk.Notes] reports these cases, which last until the processes exit:
+// Stores to a mapping are not intercepted. Neither are writes through a descriptor that results from dup2
+// to a number above 2, from a lowered open-file limit, or from more than 4096 open data files. They never
+// fail, but a power loss undoes them too; see image_linux.go.
 //
-//   - A file keeps all writes once it has a writable shared mapping, or a descriptor that the
-//     filter does not intercept. Such a descriptor results from dup2 to a number above 2, from a
-//     lowered open-file limit, or from more than 4096 open data files. A mapping does not count if
-//     it is gone at the next write or sync of its file.
-//   - Kernel AIO is tracked, but is never failed or trapped. A slow disk delays the submission of its
-//     syncs. A file keeps all writes once AIO has written it synchronously.
-//   - All changes are kept once io_uring may change or sync a file, a descriptor with O_DSYNC is
-//     not intercepted, or a process cannot be inspected. A ring without a polling thread has no
-//     effect while it is idle, or only reads files and serves sockets.
+// If the package cannot follow a change, it considers the change durable, so a power loss never reverts
+// data that the program has synced. [Disk.Notes] reports these cases, which last until the processes exit:
+//
+//   - A file keeps all writes if it cannot be read, or if the files whose writes are not intercepted
+//     exceed 512, or 256 MiB of data.
+//   - All changes are kept once a descriptor with O_DSYNC is not intercepted, or a process cannot be
+//     inspected.
 //
 // Files outside the data directory are not tracked, even if a symbolic link in it leads to them.
 // Neither are the calls of 32-bit programs.
 //
 // A program can still observe these differences:
 //
+//   - io_uring and kernel AIO are missing, as in some kernels: their setup fails with ENOSYS.
 //   - Data files that are open for writing have high descriptors, which select(2) does not support.
 //     The soft open-file limit is raised to include them.
 //   - An intercepted call can fail with EINTR if a signal without SA_RESTART arrives before the

@@ -151,9 +151,9 @@ func TestCasesMatchExt4(t *testing.T) {
 		return
 	}
 	for _, c := range disktest.Cases() {
-		if c.SyncFails || c.Fault.Fails || c.Fault.NoDescriptors || c.Name == "sync" {
+		if c.SyncFails || c.Fault.Fails || c.Fault.NoDescriptors || c.Name == "sync" || c.Strict {
 			// A loop device does not fail on demand, descriptors do not depend on the file system, and sync
-			// would flush the whole machine.
+			// would flush the whole machine. The mount has the default options.
 			continue
 		}
 		e.wipe()

@@ -43,8 +43,6 @@ func init() {
 				err = unix.Fallocate(int(f.Fd()), 0, 0, 4*pageSize)
 			case "sync":
 				err = f.Sync()
-			case "aio":
-				runAIO(f, aioRequest{Opcode: aioWrite, Flags: unix.RWF_DSYNC}, text)
 			}
 			var e unix.Errno
 			errors.As(err, &e)
@@ -84,18 +82,6 @@ func (p *process) expect(command string, e unix.Errno) (took time.Duration) {
 	require.Equal(p.t, command, done)
 	require.Equal(p.t, e, unix.Errno(got), command)
 	return took
-}
-
-func TestSlowDiskDelaysAIO(t *testing.T) {
-	t.Parallel()
-	skipIfUnavailable(t, unix.SYS_IO_SETUP)
-	d, _ := newDisk(t)
-	p := startOnDisk(t, d, "obeys")
-	p.awaitLine("ready")
-	d.Inject(world.DiskFault{Slow: syncDelay})
-	p.send("aio", "D")
-	require.GreaterOrEqual(t, p.expect("aio", 0), syncDelay)
-	require.EqualValues(t, 1, heal(d))
 }
 
 func TestSlowSyncs(t *testing.T) {

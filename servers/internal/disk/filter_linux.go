@@ -3,7 +3,6 @@
 package disk
 
 import (
-	"math"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -14,12 +13,14 @@ import (
 // data files at base and above, while sockets stay below.
 
 // rule passes some system calls to the supervisor if all conditions hold. Otherwise the calls are
-// allowed. The filter never makes a call fail.
+// allowed.
 type rule struct {
 	// calls holds system call numbers. Each may appear in only one rule.
 	calls []uint32
 	// conditions must all hold. Without any, the rule always applies.
 	conditions []condition
+	// refuses makes the calls fail instead, as in a kernel that lacks them.
+	refuses bool
 }
 
 // condition is BPF code that allows the call if the condition does not hold.
@@ -30,6 +31,8 @@ const (
 	allow = 0x7fff0000
 	// notify is SECCOMP_RET_USER_NOTIF: the call waits for the supervisor.
 	notify = 0x7fc00000
+	// refuse makes the call fail with ENOSYS.
+	refuse = unix.SECCOMP_RET_ERRNO | uint32(unix.ENOSYS)
 )
 
 // modifyingOpenFlags holds the open flags that can modify a file.
@@ -65,6 +68,7 @@ func rules(base uint32) []rule {
 		{calls: []uint32{unix.SYS_CLOSE, unix.SYS_DUP, unix.SYS_FLOCK}, conditions: []condition{data}},
 		{calls: []uint32{unix.SYS_DUP3}},
 		{calls: []uint32{unix.SYS_MMAP}, conditions: []condition{hasBit(3, unix.MAP_SHARED)}},
+		{calls: []uint32{unix.SYS_MPROTECT}, conditions: []condition{hasBit(2, unix.PROT_WRITE)}},
 		{
 			calls: []uint32{unix.SYS_FCNTL},
 			conditions: []condition{
@@ -80,10 +84,10 @@ func rules(base uint32) []rule {
 		{calls: []uint32{
 			unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_SYNC, unix.SYS_SYNCFS, unix.SYS_TRUNCATE,
 			unix.SYS_RENAMEAT, unix.SYS_RENAMEAT2, unix.SYS_UNLINKAT, unix.SYS_MKDIRAT, unix.SYS_LINKAT,
-			unix.SYS_SYMLINKAT, unix.SYS_OPENAT2, unix.SYS_IO_SUBMIT, unix.SYS_IO_URING_SETUP,
+			unix.SYS_SYMLINKAT, unix.SYS_OPENAT2,
 		}},
-		// The argument is the number of requests. A call that only waits is not intercepted.
-		{calls: []uint32{unix.SYS_IO_URING_ENTER}, conditions: []condition{hasBit(1, math.MaxUint32)}},
+		// Asynchronous requests complete without a system call, so a sync could neither be delayed nor fail.
+		{calls: []uint32{unix.SYS_IO_SETUP, unix.SYS_IO_URING_SETUP}, refuses: true},
 	}, legacyRules()...)
 }
 
@@ -100,7 +104,11 @@ func filter(base uint32) []unix.SockFilter {
 		load(offsetNumber),
 	}
 	for _, r := range rules(base) {
-		body := append(slices.Concat(r.conditions...), ret(notify))
+		action := uint32(notify)
+		if r.refuses {
+			action = refuse
+		}
+		body := append(slices.Concat(r.conditions...), ret(action))
 		for _, nr := range r.calls {
 			code = append(code, jump(unix.BPF_JEQ, nr, 0, uint8(len(body))))
 			code = append(code, body...)

@@ -48,7 +48,7 @@ func (s *supervisor) writePart(c *call, st *unix.Stat_t, f *file, e extent) verd
 		return emulated(unix.ENOSPC)
 	}
 	if e.durable {
-		s.d.undo.recordSync(inodeOf(st))
+		s.d.undo.recordSync(span{id: inodeOf(st), at: e.at, end: e.end})
 	}
 	return verdict{kind: actionReturn, value: int64(n)}
 }

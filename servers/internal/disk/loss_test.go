@@ -3,11 +3,13 @@
 package disk
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
@@ -136,20 +138,17 @@ func TestSharedCases(t *testing.T) {
 		t.Run(c.Name, func(t *testing.T) {
 			t.Parallel()
 			d, dir := newDisk(t)
+			d.undo.strict = c.Strict
 			d.Inject(world.DiskFault{Fails: c.SyncFails})
-			runScripts(c.Scripts, func(script string) *process {
+			loss := runScripts(c.Scripts, func(script string) *process {
 				if c.Fault.CausesErrors() && script == c.Scripts[len(c.Scripts)-1] {
 					d.Inject(c.Fault)
 				}
 				return startOnDisk(t, d, "script", script)
 			}).losePower()
 			require.Equal(t, c.Outcomes[0], describe(t, dir))
-			if strings.Contains(c.Scripts[0], "mmap f") {
-				require.Len(t, d.Notes(), 1)
-				require.Regexp(t, "^f has a writable memory mapping", d.Notes()[0])
-			} else {
-				require.Empty(t, d.Notes())
-			}
+			require.Equal(t, c.Unforgiven(c.Outcomes[0]), loss.Unforgiven)
+			require.Empty(t, d.Notes())
 		})
 	}
 }
@@ -159,9 +158,65 @@ func TestPowerLossKeepsPartOfAnAppend(t *testing.T) {
 	d, dir := newDisk(t)
 	p := startOnDisk(t, d, "script", "create f old; create g old; write f a{8192}; write g new")
 	p.awaitLine("done")
-	d.KeepPartOfAppends()
+	d.KeepPart()
 	p.losePower()
 	require.Contains(t, []string{"f=olda{4093} g=old", "f=olda{8189} g=old"}, describe(t, dir))
+}
+
+func TestPowerLossKeepsAnySubsetOfPages(t *testing.T) {
+	t.Parallel()
+	const pages = 64
+	for _, overwrite := range []string{"pwrite f 0", "mmap f 262144; store f 0"} {
+		d, dir := newDisk(t)
+		p := startOnDisk(t, d, "script", "create f a{262144}; "+overwrite+" b{262144}")
+		p.awaitLine("done")
+		d.KeepPart()
+		loss := p.losePower()
+		left := readFiles(t, dir)["f"]
+		require.Len(t, left, pages*pageSize)
+		require.Equal(t, loss.Pages*pageSize, strings.Count(left, "a"))
+		require.True(t, strings.Contains(left, "ab") && strings.Contains(left, "ba"), "the pages are in no order")
+	}
+}
+
+func TestStrictPowerLossKeepsRenameWithoutContent(t *testing.T) {
+	t.Parallel()
+	d, dir := newDisk(t)
+	d.undo.strict = true
+	p := startOnDisk(t, d, "script", "create f old; open tmp; write tmp new; rename tmp f")
+	p.awaitLine("done")
+	d.KeepPart()
+	require.Equal(t, []string{"f"}, p.losePower().Unforgiven)
+	require.Equal(t, "f=", describe(t, dir))
+}
+
+// TestDeferredComparison checks that a sync of a large mapping holds although it has not updated the image,
+// and that later stores can be lost again.
+func TestDeferredComparison(t *testing.T) {
+	t.Parallel()
+	for _, refreshes := range []bool{false, true} {
+		d, dir := newDisk(t)
+		const size = 2 * cheapPages * pageSize
+		f := create(filepath.Join(dir, "f"), strings.Repeat("a", size))
+		defer f.Close()
+		var st unix.Stat_t
+		require.NoError(t, unix.Fstat(fdOf(f), &st))
+		d.keepImage(&st, f.Name())
+		tracked := d.undo.files[inodeOf(&st)]
+		require.NotZero(t, tracked.restsUntil)
+		tracked.restsUntil = time.Now().Add(time.Hour)
+		checked(f.WriteAt([]byte("synced"), 0))
+		d.recordSync(whole(inodeOf(&st)))
+		require.True(t, tracked.isStale)
+		if refreshes {
+			d.Inject(world.DiskFault{Slow: time.Second})
+			checked(f.WriteAt([]byte("lost"), 0))
+		}
+		d.resumeTracking()
+		d.CutPower()
+		checked(d.Settle())
+		require.Equal(t, fmt.Sprintf("f=synceda{%d}", size-len("synced")), describe(t, dir))
+	}
 }
 
 func TestPowerLossWithoutTornAppendLosesNames(t *testing.T) {
@@ -169,7 +224,7 @@ func TestPowerLossWithoutTornAppendLosesNames(t *testing.T) {
 	d, dir := newDisk(t)
 	p := startOnDisk(t, d, "script", "create f old; open g; write g new")
 	p.awaitLine("done")
-	d.KeepPartOfAppends()
+	d.KeepPart()
 	p.losePower()
 	require.Equal(t, "f=old", describe(t, dir))
 }

@@ -5,7 +5,6 @@ package disk
 import (
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -13,93 +12,108 @@ import (
 	"ordeal/internal/sandbox"
 )
 
-// Writes through a shared mapping cannot be intercepted, so a file is not tracked while it has a writable
-// one. Some libraries map a file only for a moment, to learn what kind of device holds it. The next write or
-// sync of the file therefore decides whether it stays untracked. The functions in this file require d.mu.
+// Stores to a shared mapping cannot be intercepted, so a file gets an image before any of its mappings
+// becomes writable; see image_linux.go. The functions in this file require d.mu.
 
-// handleMmap records a shared mapping.
+// handleMmap prepares for the stores to a shared mapping.
 func (s *supervisor) handleMmap(c *call, fd uint32) {
 	if c.args[3]&unix.MAP_ANONYMOUS != 0 {
 		return
 	}
 	st, ok := s.statDataFile(c, fd)
-	id := inodeOf(&st)
-	undo := &s.d.undo
-	switch {
-	case ok && c.args[2]&unix.PROT_WRITE != 0:
-		if !undo.untracked[id] && !undo.suspended {
-			undo.untrack(id)
-			undo.newlyMapped[id] = currentName(fdFile(c.tid, fd))
+	if !ok || !isRegular(&st) {
+		return
+	}
+	if c.args[2]&unix.PROT_WRITE != 0 {
+		s.d.keepImage(&st, fdFile(c.tid, fd))
+	} else if _, flags, err := s.fds.position(c.tid, fd, inodeOf(&st)); err != nil || isWritable(flags) {
+		s.mayUnprotect = true
+	}
+}
+
+// handleMprotect prepares for the stores to mappings that become writable.
+func (s *supervisor) handleMprotect(c *call) {
+	if !s.mayUnprotect {
+		return
+	}
+	all, err := s.dataMappings(c)
+	if err != nil {
+		s.checkAccess(c)
+	}
+	for _, m := range all {
+		var st unix.Stat_t
+		if s.d.containsPath(m.path) && unix.Stat(m.path, &st) == nil {
+			s.d.keepImage(&st, m.path)
 		}
-	case ok:
-		undo.mapped[id] = true
-	case c.args[5] == ringRequestsOffset:
-		s.ringSizes[id] = max(s.ringSizes[id], int(c.args[1]))
 	}
 }
 
-// reconsiderMapping is called before each write and sync of a file. If the file has been mapped since the last
-// of those, and the caller has no such mapping anymore, it is tracked again.
-func (s *supervisor) reconsiderMapping(c *call, id inode) {
-	undo := &s.d.undo
-	path, isNew := undo.newlyMapped[id]
-	if !isNew {
-		return
+// handleMsync syncs the parts of data files that are mapped in a range of memory.
+func (s *supervisor) handleMsync(c *call) verdict {
+	all, err := s.dataMappings(c)
+	if err != nil { // a missed sync would lose durable data
+		return s.hangIfPoweredOff(verdict{kind: actionSyncThenContinue, syncs: []span{whole(allFiles)}})
 	}
-	delete(undo.newlyMapped, id)
-	all, err := sharedMappings(c.tid)
-	if err != nil || slices.ContainsFunc(all, func(m mapping) bool { return m.id.ino == id.ino }) {
-		s.d.noteUntracked(path, mappedReason)
-		return
+	if len(all) == 0 {
+		return passThrough
 	}
-	delete(undo.untracked, id)
-	undo.mapped[id] = true // another process may still have the mapping, and call msync
+	if err := s.d.injectError(trapSync, all[0].path); err != nil {
+		return emulated(err)
+	}
+	if s.d.fireTrap(beforeCall, trapSync, all[0].path) {
+		return verdict{kind: actionHang}
+	}
+	v := verdict{kind: actionSyncThenContinue}
+	for _, m := range all {
+		v.syncs = append(v.syncs, m.span)
+	}
+	return s.hangIfPoweredOff(v)
 }
 
-// mappedReason is the reason for which a mapped file is not tracked.
-const mappedReason = "has a writable memory mapping (mmap)"
-
-// noteMappings adds the notes for the mapped files that have had no write or sync since.
-func (d *Disk) noteMappings() {
-	for _, path := range d.undo.newlyMapped {
-		d.noteUntracked(path, mappedReason)
-	}
-}
-
-// mapsDataFile reports whether a range of a thread's memory overlaps a shared mapping of a data
-// file. It returns true if the mappings are unreadable, because a missed sync would lose durable
-// data.
-func (s *supervisor) mapsDataFile(tid uint32, address, size uint64) bool {
-	all, err := sharedMappings(tid)
-	return err != nil || slices.ContainsFunc(all, func(m mapping) bool {
-		isDataFile := s.d.undo.mapped[m.id] || s.d.undo.untracked[m.id] || s.d.containsPath(m.path)
-		return isDataFile && m.end > address && m.start < address+size
-	})
-}
-
-// mapping is a line of /proc/PID/maps.
+// mapping is a part of a file that a process has mapped.
 type mapping struct {
-	// start and end bound its addresses.
-	start, end uint64
-	// id is the mapped file. Some file systems report another device here than in stat.
-	id   inode
+	span
 	path string
 }
 
-// sharedMappings returns the shared mappings of a thread.
-func sharedMappings(tid uint32) (all []mapping, err error) {
-	text, err := os.ReadFile(sandbox.ProcPath(int(tid), "maps"))
+// dataMappings returns the shared mappings of data files within the memory that the first two arguments of a
+// call specify.
+func (s *supervisor) dataMappings(c *call) (all []mapping, err error) {
+	memoryPage := uint64(os.Getpagesize())
+	from := c.args[0]
+	to := from + (c.args[1]+memoryPage-1)/memoryPage*memoryPage
+	text, err := os.ReadFile(sandbox.ProcPath(int(c.tid), "maps"))
 	for line := range strings.SplitSeq(string(text), "\n") {
+		if !strings.Contains(line, "s ") { // parsing all lines would be slow
+			continue
+		}
 		var start, end, offset, ino uint64
-		var major, minor uint32
-		var mode string
-		_, err := fmt.Sscanf(line, "%x-%x %s %x %x:%x %d", &start, &end, &mode, &offset, &major, &minor, &ino)
-		if err != nil || !strings.HasSuffix(mode, "s") {
+		var mode, device string
+		_, err := fmt.Sscanf(line, "%x-%x %s %x %s %d", &start, &end, &mode, &offset, &device, &ino)
+		if err != nil || !strings.HasSuffix(mode, "s") || max(start, from) >= min(end, to) {
 			continue
 		}
 		_, path, _ := strings.Cut(line, "/")
-		id := inode{dev: unix.Mkdev(major, minor), ino: ino}
-		all = append(all, mapping{start: start, end: end, id: id, path: "/" + path})
+		if id, ok := s.d.mappedFile("/"+path, ino); ok {
+			part := span{id: id, at: int64(offset + max(start, from) - start)}
+			part.end = int64(offset + min(end, to) - start)
+			all = append(all, mapping{span: part, path: "/" + path})
+		}
 	}
 	return all, err
+}
+
+// mappedFile identifies the file of a line of /proc/PID/maps, and reports whether it is a data file. Some file
+// systems report another device there than in stat.
+func (d *Disk) mappedFile(path string, ino uint64) (id inode, ok bool) {
+	var st unix.Stat_t
+	if d.containsPath(path) && unix.Stat(path, &st) == nil {
+		return inodeOf(&st), true
+	}
+	for id := range d.undo.files { // the name by which it was mapped may be gone
+		if id.ino == ino {
+			return id, true
+		}
+	}
+	return inode{ino: ino}, d.containsPath(path)
 }

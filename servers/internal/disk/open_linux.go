@@ -67,7 +67,7 @@ func (s *supervisor) handleOpen(c *call, flags int, mode uint32) verdict {
 	if errno := s.l.addFD(c, fd, lowestFD, closeOnExec); errno != 0 {
 		return emulated(errno)
 	}
-	s.untrackDescriptor(ownFDFile(fd), flags, "was opened with too many open files or a lowered open-file limit")
+	s.followDescriptor(ownFDFile(fd), flags, "was opened with too many open files or a lowered open-file limit")
 	return verdict{kind: actionResponded}
 }
 
@@ -195,7 +195,7 @@ func (s *supervisor) handleDup(c *call, fd uint32, closeOnExec bool) verdict {
 			return verdict{kind: actionResponded}
 		}
 	}
-	s.untrackCallerFD(c, fd)
+	s.followCallerFD(c, fd)
 	return passThrough
 }
 
@@ -206,7 +206,7 @@ func (s *supervisor) handleDupTo(c *call, from, to uint32) {
 		return
 	}
 	if _, ok := s.statDataFile(c, from); ok {
-		s.untrackCallerFD(c, from)
+		s.followCallerFD(c, from)
 	}
 }
 

@@ -135,6 +135,10 @@ func TestRandomSequences(t *testing.T) {
 			require.NoError(t, err)
 			t.Log(s)
 			d, dir := newDisk(t)
+			d.undo.strict = seed%2 == 1
+			if seed%3 == 1 {
+				d.KeepPart()
+			}
 			p := runScripts(s.Scripts, func(script string) *process { return startOnDisk(t, d, "script", script) })
 			require.NoError(t, s.CheckComplete(dir))
 			loss := p.losePower()

@@ -22,8 +22,11 @@ func (u *undoLog) revert() (Loss, error) {
 		n, err := f.revert()
 		errs = append(errs, err)
 		if n > 0 {
-			l.Files = append(l.Files, currentName(ownFDFile(int(f.handle.Fd()))))
+			l.Files = append(l.Files, f.name())
 			l.Pages += n
+			if f.unforgiven {
+				l.Unforgiven = append(l.Unforgiven, f.name())
+			}
 		}
 	}
 	// Names follow content, because a removed file is restored from a copy of its content.
@@ -40,20 +43,37 @@ func (u *undoLog) revert() (Loss, error) {
 	return l, errors.Join(errs...)
 }
 
-// writeBackPart makes the start of each unsynced append durable, up to a random page boundary. ext4 raises
-// the size on the disk whenever it has written some pages back, regardless of where a write ends.
+// writeBackPart makes a random part of the unsynced changes durable, as the kernel may have done.
 func (u *undoLog) writeBackPart() {
-	canTear := false
+	rng := rand.New(rand.NewPCG(rand.Uint64(), 0))
+	u.writeBackAppends(rng)
+	for _, f := range u.files {
+		for p := range f.old {
+			// A page that a pending truncation has cut cannot be written before the journal.
+			isCut := f.minSize < f.size && (p+1)*pageSize > f.minSize
+			if !isCut && rng.IntN(2) == 0 {
+				delete(f.old, p)
+				u.pages--
+			}
+		}
+	}
+}
+
+// writeBackAppends makes the start of each unsynced append durable, up to a random page boundary. ext4 raises
+// the size on the disk whenever it has written some pages back, regardless of where a write ends.
+//
+// A strict log also commits the journal if that puts a rename or a truncation before the file's content.
+func (u *undoLog) writeBackAppends(rng *rand.Rand) {
+	commits := false
 	for _, f := range u.files {
 		first, last := f.appendedBoundaries()
-		canTear = canTear || first <= last
+		commits = commits || first <= last || (u.strict && f.ordered)
 	}
-	if !canTear {
+	if !commits {
 		return
 	}
 
 	u.commitJournal() // the journal has the new sizes, so it also has all earlier changes
-	rng := rand.New(rand.NewPCG(rand.Uint64(), 0))
 	for _, f := range u.files {
 		first, last := f.appendedBoundaries()
 		if first > last {

@@ -21,8 +21,8 @@ type supervisor struct {
 	l listener
 	// fds holds the data descriptors that the processes were given.
 	fds fdTable
-	// ringSizes holds the size in bytes of the request array of each io_uring instance.
-	ringSizes map[inode]int
+	// mayUnprotect is set once a data file has a read-only mapping that mprotect could make writable.
+	mayUnprotect bool
 	// exited is set when all of the processes have exited.
 	exited bool
 }
@@ -30,12 +30,7 @@ type supervisor struct {
 // startSupervisor handles the calls that arrive at l in a new goroutine, until all of their
 // processes have exited. It takes ownership of l.
 func (d *Disk) startSupervisor(l listener, data fdRange) {
-	s := &supervisor{
-		d:         d,
-		l:         l,
-		fds:       fdTable{data: data, next: data.from, copies: map[uint32]fdCopy{}},
-		ringSizes: map[inode]int{},
-	}
+	s := &supervisor{d: d, l: l, fds: fdTable{data: data, next: data.from, copies: map[uint32]fdCopy{}}}
 	l.enableSyncWakeup()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -69,8 +64,8 @@ type verdict struct {
 	errno unix.Errno
 	// value is the result of a successful actionReturn.
 	value int64
-	// sync identifies the files that must be made durable first.
-	sync inode
+	// syncs holds what must be made durable first.
+	syncs []span
 }
 
 // action is the next step for an intercepted call.
@@ -89,8 +84,6 @@ const (
 	actionSync
 	// actionSyncThenContinue lets the kernel execute the call after a simulated sync.
 	actionSyncThenContinue
-	// actionDelayThenContinue lets the kernel execute the call after as long as a sync would take.
-	actionDelayThenContinue
 )
 
 // handle decides a call and responds to it. A delayed sync gets its own goroutine, so that it does
@@ -102,7 +95,7 @@ func (s *supervisor) handle(c call) {
 		d.wait(time.Until(d.heldUntil))
 	}
 	v := s.decide(&c)
-	if v.kind == actionSync || v.kind == actionSyncThenContinue || v.kind == actionDelayThenContinue {
+	if v.kind == actionSync || v.kind == actionSyncThenContinue {
 		isFaulty := d.fault.Slow > 0 || d.fault.Stalls
 		if isFaulty {
 			d.affectedCalls++
@@ -162,20 +155,22 @@ func (s *supervisor) delaySync(c call, v verdict) {
 // error once, and a retry succeeds without writing the lost pages. d.mu must be held.
 func (s *supervisor) sync(v verdict) verdict {
 	d := s.d
-	if v.kind == actionDelayThenContinue {
-		return passThrough
-	}
 	if d.fault.Fails {
 		d.fault.Fails = d.fault.KeepsFailing
 		d.affectedCalls++
-		d.undo.recordFailedSync(v.sync)
+		for _, part := range v.syncs {
+			d.undo.recordFailedSync(part.id)
+		}
 		return verdict{kind: actionReturn, errno: unix.EIO}
 	}
-	d.undo.recordSync(v.sync)
-	if v.kind == actionSyncThenContinue {
-		// The write may replace pages that a failed sync has lost, or extend their file.
-		d.undo.forget(v.sync)
-		return passThrough
+	for _, part := range v.syncs {
+		d.recordSync(part)
 	}
-	return verdict{kind: actionReturn}
+	if v.kind == actionSync {
+		return verdict{kind: actionReturn}
+	}
+	for _, part := range v.syncs {
+		d.undo.forget(part.id) // a write may replace pages that a failed sync has lost, or extend their file
+	}
+	return passThrough
 }

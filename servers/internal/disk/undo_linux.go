@@ -6,8 +6,10 @@ import (
 	"bytes"
 	"errors"
 	"maps"
+	"math"
 	"os"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -29,7 +31,8 @@ const (
 //   - A sync makes the file's content durable, along with all earlier changes to names and sizes of
 //     any file, because they share one journal.
 //   - Data written to other files can still be lost, unless ext4 writes it before the journal. It
-//     does so for a file that replaced another by rename or was truncated to zero.
+//     does so for a file that replaced another by rename or was truncated to zero, unless the log
+//     is strict.
 //   - After a failed sync, pages are marked clean although they were not written. They become
 //     durable only if they are rewritten.
 //
@@ -45,13 +48,12 @@ type undoLog struct {
 	steps []undoStep
 	// pages is the total number of saved pages of all files.
 	pages int
-	// mapped holds the files with a shared mapping that was read-only at first. msync syncs them.
-	mapped map[inode]bool
 	// untracked is the set of files whose content is always considered durable.
 	untracked map[inode]bool
-	// newlyMapped holds the paths of those untracked files whose only reason is a writable mapping, until
-	// their next write or sync.
-	newlyMapped map[inode]string
+	// giveUp stops tracking a file, and reports the reason.
+	giveUp func(id inode, path, reason string)
+	// strict is the argument of New.
+	strict bool
 	// copies holds the files that restoreFile has copied, by their old inodes, during a revert.
 	copies map[inode]*os.File
 	// suspended is set while all changes are considered durable.
@@ -66,11 +68,17 @@ func inodeOf(st *unix.Stat_t) inode { return inode{dev: uint64(st.Dev), ino: st.
 // isRegular reports whether st describes a regular file.
 func isRegular(st *unix.Stat_t) bool { return st.Mode&unix.S_IFMT == unix.S_IFREG }
 
-// Sentinels for calls that sync all files, or all memory-mapped files, instead of one.
-var (
-	allFiles    = inode{}
-	allMappings = inode{dev: 1<<64 - 1}
-)
+// allFiles stands for a file in calls that sync all of them.
+var allFiles = inode{}
+
+// span is the byte range [at, end) of a file.
+type span struct {
+	id      inode
+	at, end int64
+}
+
+// whole returns the span of a whole file.
+func whole(id inode) span { return span{id: id, end: math.MaxInt64} }
 
 // file is a file with changes that are not durable.
 type file struct {
@@ -83,16 +91,27 @@ type file struct {
 	old map[int64][]byte
 	// lost is like old, for pages whose sync failed.
 	lost map[int64][]byte
+	// image, if not nil, holds all durable pages, and replaces old and lost. A missing page is one of zeros.
+	image map[int64][]byte
+	// isStale is set if the image lacks a sync. All content then counts as durable.
+	isStale bool
+	// restsUntil is the end of the pause after a long comparison with the image.
+	restsUntil time.Time
 	// minSize is the smallest size since the last journal commit. Size changes reach the journal
 	// before the content does: the file shrinks to minSize and then grows to nextSize.
 	minSize int64
 	// nextSize is the size that the next journal commit makes durable.
 	nextSize int64
-	// ordered is set if the content is written before the journal.
+	// ordered is set if ext4 writes the content before the journal.
 	ordered bool
 	// orderedPages lists individual pages for which that is true.
 	orderedPages []int64
+	// unforgiven is set if a strict log has committed the journal without that content.
+	unforgiven bool
 }
+
+// name returns the latest path of the file.
+func (f *file) name() string { return currentName(ownFDFile(int(f.handle.Fd()))) }
 
 // undoStep undoes one directory change.
 type undoStep struct {
@@ -135,7 +154,7 @@ func (u *undoLog) track(st *unix.Stat_t, path string) (*file, error) {
 //
 // A caller that cannot save a range makes everything durable instead.
 func (f *file) canSave(off, end int64) bool {
-	return pageCount(min(end, max(f.size, f.nextSize))-off) <= pagesMax
+	return f.image != nil || pageCount(min(end, max(f.size, f.nextSize))-off) <= pagesMax
 }
 
 // savePages saves the pages of [off, end) before they are modified.
@@ -143,6 +162,9 @@ func (f *file) canSave(off, end int64) bool {
 // A page is saved only before its first change. Pages beyond the durable and the journaled size
 // need no copy, because revert truncates the file.
 func (u *undoLog) savePages(f *file, off, end int64) error {
+	if f.image != nil {
+		return nil
+	}
 	end = min(end, max(f.size, f.nextSize))
 	for p := off / pageSize; p*pageSize < end; p++ {
 		if _, ok := f.old[p]; ok {
@@ -220,6 +242,9 @@ func (u *undoLog) recordResize(f *file, before, size int64) {
 // saveZeros adds a page of zeros to pages for each missing page of f that starts in [off, end) and
 // is not a hole. A page that it misses, beyond pagesMax or after an error, is durable.
 func (u *undoLog) saveZeros(f *file, pages map[int64][]byte, off, end int64) {
+	if f.image != nil {
+		return
+	}
 	_ = eachExtent(f.handle, pageCount(off)*pageSize, end, func(off, end int64) error {
 		for p := off / pageSize; p < pageCount(end) && u.pages < pagesMax; p++ {
 			if _, ok := pages[p]; !ok {
@@ -242,15 +267,18 @@ func (f *file) recordPartialPage(end int64) {
 
 // untrack stops tracking a file.
 func (u *undoLog) untrack(id inode) {
+	if f := u.files[id]; f != nil {
+		f.image = nil
+	}
 	u.forget(id)
 	u.untracked[id] = true
-	delete(u.newlyMapped, id)
 }
 
-// forget makes the current content and size of a file durable, including pages whose sync failed.
+// forget makes the current content and size of a file durable, including pages whose sync failed. It spares
+// a file with an image, whose changes can be undone without having been seen.
 func (u *undoLog) forget(id inode) {
 	f := u.files[id]
-	if f == nil {
+	if f == nil || f.image != nil {
 		return
 	}
 	u.drop(id, f)
@@ -266,15 +294,19 @@ func (u *undoLog) drop(id inode, f *file) {
 	f.handle.Close()
 }
 
-// recordSync records a successful sync.
-//
-// id is a file, or one of the sentinels. Any sync also commits the journal.
-func (u *undoLog) recordSync(id inode) {
-	for other, f := range u.files {
-		if id == allFiles || id == other {
-			u.markDurable(other, f)
-		} else if id == allMappings && u.mapped[other] {
-			u.drop(other, f)
+// recordSync records a successful sync, which also commits the journal. Only a file with an image keeps its
+// unsynced changes outside the span.
+func (u *undoLog) recordSync(s span) {
+	if u.hasImage(s.id) && s != whole(s.id) {
+		u.commitJournal()
+		if f := u.files[s.id]; f != nil {
+			u.syncImage(f, s)
+		}
+		return
+	}
+	for id, f := range u.files {
+		if s.id == allFiles || s.id == id {
+			u.markDurable(id, f)
 		}
 	}
 	u.commitJournal()
@@ -282,6 +314,10 @@ func (u *undoLog) recordSync(id inode) {
 
 // markDurable marks a file as durable, except for pages lost by a failed sync.
 func (u *undoLog) markDurable(id inode, f *file) {
+	if f.image != nil {
+		u.syncImage(f, whole(id))
+		return
+	}
 	u.pages -= len(f.old)
 	clear(f.old)
 	if len(f.lost) == 0 {
@@ -291,8 +327,14 @@ func (u *undoLog) markDurable(id inode, f *file) {
 	if st, err := f.handle.Stat(); err == nil {
 		f.setDurableSize(st.Size())
 	}
+	f.clearOrder()
+}
+
+// clearOrder records that no content waits for the journal.
+func (f *file) clearOrder() {
 	f.ordered = false
 	f.orderedPages = nil
+	f.unforgiven = false
 }
 
 // setDurableSize records that the file has the given size on disk, with no size change pending.
@@ -304,8 +346,8 @@ func (f *file) setDurableSize(size int64) {
 
 // commitJournal makes names and sizes durable.
 //
-// The content of an ordered file becomes durable too. Any other file gets its new size but keeps
-// its saved pages, so a power loss can leave it with old data or zeros.
+// The content of an ordered file becomes durable too, unless the log is strict. Any other file gets its
+// new size but keeps its saved pages, so a power loss can leave it with old data or zeros.
 func (u *undoLog) commitJournal() {
 	for _, s := range u.steps {
 		u.dropIfUnlinked(s)
@@ -317,20 +359,41 @@ func (u *undoLog) commitJournal() {
 	for id, f := range u.files {
 		resized := f.minSize < f.size || f.nextSize != f.size
 		switch {
-		case f.ordered:
+		case f.ordered && !u.strict:
 			u.markDurable(id, f)
 		case resized || len(f.orderedPages) > 0:
 			u.pages -= len(f.old) + len(f.lost)
 			truncatePages(f.old, f.minSize, f.nextSize)
 			truncatePages(f.lost, f.minSize, f.nextSize)
+			truncatePages(f.image, f.minSize, f.nextSize)
 			for _, p := range f.orderedPages {
 				delete(f.old, p)
+				if f.image != nil {
+					u.updateImage(f, span{id: id, at: p * pageSize, end: (p + 1) * pageSize})
+				}
 			}
 			u.pages += len(f.old) + len(f.lost)
 			f.setDurableSize(f.nextSize)
 			f.orderedPages = nil
 		}
+		if f.ordered && u.strict {
+			f.ordered = false
+			f.unforgiven = f.isDirty()
+		}
 	}
+}
+
+// isDirty reports whether a file has unsynced content.
+func (f *file) isDirty() bool {
+	st, err := f.handle.Stat()
+	dirty := err == nil && (st.Size() != f.size || len(f.old) > 0)
+	if f.image != nil && !dirty {
+		_ = f.eachChange(span{end: f.size}, func(int64, []byte) error { // releaseImages reports an error
+			dirty = true
+			return nil
+		})
+	}
+	return dirty
 }
 
 // dropIfUnlinked drops the state of the file that a step has removed, if it has no links left.
@@ -340,9 +403,7 @@ func (u *undoLog) dropIfUnlinked(s undoStep) {
 		return
 	}
 	id := s.removedInode
-	delete(u.mapped, id)
 	delete(u.untracked, id)
-	delete(u.newlyMapped, id)
 	if f := u.files[id]; f != nil {
 		u.drop(id, f)
 	}
@@ -364,9 +425,11 @@ func truncatePages(pages map[int64][]byte, size, next int64) {
 }
 
 // recordFailedSync records a failed sync. The dirty pages are lost unless they are rewritten.
+//
+// Those of a file with an image stay dirty, because rewriting the same bytes could not be detected.
 func (u *undoLog) recordFailedSync(id inode) {
 	for other, f := range u.files {
-		if id == allFiles || id == other {
+		if f.image == nil && (id == allFiles || id == other) {
 			maps.Copy(f.lost, f.old)
 			clear(f.old)
 			// The file keeps its new size, and appended data reads as zeros.
@@ -381,9 +444,11 @@ func (u *undoLog) recordFailedSync(id inode) {
 // markAllDurable marks everything as durable.
 func (u *undoLog) markAllDurable() {
 	for id, f := range u.files {
-		u.drop(id, f)
+		if f.image == nil {
+			u.drop(id, f)
+		}
 	}
-	u.commitJournal()
+	u.recordSync(whole(allFiles))
 }
 
 // pageCount returns the number of pages that size bytes occupy.

@@ -11,8 +11,8 @@ import (
 	"ordeal/internal/sandbox"
 )
 
-// A call that the undo log cannot follow is never refused. The log instead stops tracking all that
-// the call may affect, until the processes have exited. The functions in this file require d.mu.
+// If the undo log cannot follow a call, it stops tracking all that the call may affect, until the
+// processes have exited. The functions in this file require d.mu.
 
 // notesMax bounds the warnings about individual files.
 const notesMax = 20
@@ -27,16 +27,10 @@ func (d *Disk) addNote(text string) {
 // untrackFile makes the past and future content of a file durable. reason follows the file's path
 // in the note.
 func (d *Disk) untrackFile(id inode, path, reason string) {
-	_, isTentative := d.undo.newlyMapped[id]
-	if (d.undo.untracked[id] && !isTentative) || d.undo.suspended {
+	if d.undo.untracked[id] || d.undo.suspended {
 		return
 	}
 	d.undo.untrack(id)
-	d.noteUntracked(path, reason)
-}
-
-// noteUntracked adds the note for a file that is not tracked.
-func (d *Disk) noteUntracked(path, reason string) {
 	if len(d.notes) >= notesMax {
 		d.addNote("a power loss cannot undo writes to further files, which are not listed")
 	} else if path != "" {
@@ -46,25 +40,28 @@ func (d *Disk) noteUntracked(path, reason string) {
 
 // untrackAll makes all past and future changes durable. reason starts the note.
 func (d *Disk) untrackAll(reason string) {
-	d.undo.markAllDurable()
+	for id := range d.undo.files {
+		d.undo.untrack(id)
+	}
+	d.undo.commitJournal()
 	d.undo.suspended = true
 	d.addNote(reason + "; a power loss cannot undo any of the node's writes")
 }
 
 // resumeTracking tracks all files again. The processes must have exited, which has destroyed their
-// descriptors, mappings and rings.
+// descriptors and mappings.
 func (d *Disk) resumeTracking() {
-	d.noteMappings()
+	for tid := range d.durableWrites {
+		d.endDurableWrite(tid)
+	}
+	d.undo.releaseImages()
 	d.undo.suspended = false
-	clear(d.undo.newlyMapped)
 	clear(d.undo.untracked)
-	clear(d.undo.mapped)
-	clear(d.durableWrites)
 }
 
-// untrackDescriptor records that a process has a descriptor of a data file that the filter does not
+// followDescriptor records that a process has a descriptor of a data file that the filter does not
 // intercept. link is the /proc path of any descriptor of the file, and flags are the open flags.
-func (s *supervisor) untrackDescriptor(link string, flags int, reason string) {
+func (s *supervisor) followDescriptor(link string, flags int, reason string) {
 	var st unix.Stat_t
 	if unix.Stat(link, &st) != nil {
 		return
@@ -75,18 +72,18 @@ func (s *supervisor) untrackDescriptor(link string, flags int, reason string) {
 	case flags&unix.O_DSYNC != 0: // each write also commits the journal
 		s.d.untrackAll("a file with synchronous writes " + reason)
 	default:
-		s.d.untrackFile(inodeOf(&st), currentName(link), reason)
+		s.d.keepImage(&st, link)
 	}
 }
 
-// untrackCallerFD is untrackDescriptor for a descriptor of the calling thread, or its duplicate.
-func (s *supervisor) untrackCallerFD(c *call, fd uint32) {
+// followCallerFD is followDescriptor for a descriptor of the calling thread, or its duplicate.
+func (s *supervisor) followCallerFD(c *call, fd uint32) {
 	_, flags, err := fdPosition(c.tid, fd)
 	if err != nil {
 		s.checkAccess(c)
 		return
 	}
-	s.untrackDescriptor(fdFile(c.tid, fd), flags, "has a descriptor that is not intercepted")
+	s.followDescriptor(fdFile(c.tid, fd), flags, "has a descriptor that is not intercepted")
 }
 
 // checkAccess is called after a failure to inspect a call. It stops all tracking unless the cause

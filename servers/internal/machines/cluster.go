@@ -212,6 +212,10 @@ func (s *Cluster) Prepare(run Run) error {
 	return nil
 }
 
+// HasStrictDisks reports whether the disks of a seed's runs are strict; see disk.New. That holds for half of
+// the even seeds and half of the odd ones, because other choices depend on the parity.
+func HasStrictDisks(seed uint64) bool { return seed%4 == 1 || seed%4 == 2 }
+
 // newMachine creates a node's data directory, its log and its backend.
 func (s *Cluster) newMachine(n *servers.Node) (*Machine, error) {
 	if err := os.MkdirAll(n.Dir, 0o755); err != nil {
@@ -239,12 +243,13 @@ func (s *Cluster) newMachine(n *servers.Node) (*Machine, error) {
 		return m, nil
 	}
 	m.backend, err = backend.NewLocal(backend.LocalConfig{
-		ID:     n.ID,
-		Dir:    n.Dir,
-		Net:    s.state.Net,
-		Log:    log,
-		Disks:  s.cfg.Disks,
-		Clocks: s.cfg.Clocks,
+		ID:         n.ID,
+		Dir:        n.Dir,
+		Net:        s.state.Net,
+		Log:        log,
+		Disks:      s.cfg.Disks,
+		StrictDisk: HasStrictDisks(s.run.Seed),
+		Clocks:     s.cfg.Clocks,
 	})
 	if err != nil {
 		return nil, err

@@ -25,6 +25,8 @@ type Log struct {
 	Now func() world.Time
 	// started is how many lines were logged before the node's current or last process started.
 	started atomic.Int64
+	// unforgiven holds the result of Unforgiven, if there is one.
+	unforgiven atomic.Pointer[string]
 	// OnHook, if not nil, receives the reports of the failpoint hook, which are not logged.
 	OnHook func(report string)
 	// OnLine, if not nil, receives each other line of output. It must not block.
@@ -108,11 +110,28 @@ func (l *Log) NoteLoss(lost world.LostData, text string, files ...string) {
 }
 
 // NotePowerLoss records that a power loss has reverted n changes of the given files, unless n is 0.
-func (l *Log) NotePowerLoss(n uint64, files []string) {
-	if n > 0 {
-		names := cmp.Or(strings.Join(files, ", "), "its files")
-		l.NoteLoss(world.UnsyncedWrites, "the power loss reverted unsynced changes of "+names, files...)
+// unforgiven lists the files that have lost content only because the disk is strict.
+func (l *Log) NotePowerLoss(n uint64, files, unforgiven []string) {
+	if n == 0 {
+		return
 	}
+	names := cmp.Or(strings.Join(files, ", "), "its files")
+	l.NoteLoss(world.UnsyncedWrites, "the power loss reverted unsynced changes of "+names, files...)
+	if len(unforgiven) > 0 {
+		text := "this seed models a stricter file system than ext4, as POSIX allows: " + l.node +
+			" replaced " + strings.Join(unforgiven, ", ") + " without an fsync of the new content, and a power " +
+			"loss kept the rename or truncation but not that content"
+		l.Note(text)
+		l.unforgiven.Store(&text)
+	}
+}
+
+// Unforgiven describes the latest power loss that has lost content only because the disk is strict.
+func (l *Log) Unforgiven() (text string, ok bool) {
+	if text := l.unforgiven.Load(); text != nil {
+		return *text, true
+	}
+	return "", false
 }
 
 // record logs a note, and passes it to OnRecord as the description of f.

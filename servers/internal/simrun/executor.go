@@ -181,13 +181,14 @@ func (s *Executor) newWorld(
 	slowness := min(max(1, election/machines.DefaultElectionMax), slownessMax)
 	latency := latencies[p.seed()%uint64(len(latencies))]
 	return simproc.New(simproc.Config{
-		Seed:      p.worldSeed(),
-		Dir:       filepath.Join(dir, "nodes"),
-		Mounts:    mounts,
-		Events:    logEvent,
-		Latency:   latency * slowness,
-		CutsReset: p.seed()%2 == 1,
-		Tap:       tap,
+		Seed:        p.worldSeed(),
+		Dir:         filepath.Join(dir, "nodes"),
+		Mounts:      mounts,
+		Events:      logEvent,
+		Latency:     latency * slowness,
+		CutsReset:   p.seed()%2 == 1,
+		StrictDisks: machines.HasStrictDisks(p.Seed),
+		Tap:         tap,
 	})
 }
 

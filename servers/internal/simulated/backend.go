@@ -31,6 +31,8 @@ type simulatedBackend struct {
 	lost int
 	// lostFiles names the files of those writes.
 	lostFiles []string
+	// unforgiven names those that only a strict disk could lose.
+	unforgiven []string
 }
 
 // Backend returns the backend of the node with the given ID and data directory.
@@ -108,10 +110,14 @@ func (b *simulatedBackend) CutPower(p backend.Program, f world.DiskFault, acked 
 	}
 	resp, _ := b.call(request{Do: doCutPower, Node: b.id}) // cannot fail
 	b.lost = resp.Lost
-	for i, file := range resp.LostFiles {
-		resp.LostFiles[i] = strings.TrimPrefix(file, b.dir+"/")
+	relative := func(files []string) []string {
+		for i, file := range files {
+			files[i] = strings.TrimPrefix(file, b.dir+"/")
+		}
+		return files
 	}
-	b.lostFiles = resp.LostFiles
+	b.lostFiles = relative(resp.LostFiles)
+	b.unforgiven = relative(resp.Unforgiven)
 }
 
 // AwaitTrap implements backend.Backend. The path in its result is relative to the node's directory.
@@ -148,7 +154,7 @@ func (b *simulatedBackend) SetErrorTrap(t simproc.ErrorTrap, onError func(locati
 func (b *simulatedBackend) Settle(f world.DiskFault) (target.LostWrites, error) {
 	lost := uint64(b.lost)
 	b.lost = 0
-	b.log.NotePowerLoss(lost, b.lostFiles)
+	b.log.NotePowerLoss(lost, b.lostFiles, b.unforgiven)
 	b.InjectDiskFault(f)
 	return target.LostWrites{Count: lost, Unit: "write"}, nil
 }

@@ -214,7 +214,7 @@ func (h *Host) doOnNode(r request, resp *response) error {
 		return h.start(n, r, resp)
 	case doCutPower:
 		resp.Lost = n.CutPower()
-		resp.LostFiles = n.TakeLostFiles()
+		resp.LostFiles, resp.Unforgiven = n.TakeLostFiles()
 	case doErrorTrap:
 		n.SetErrorTrap(r.ErrorTrap)
 	case doTrap:

@@ -113,6 +113,8 @@ type response struct {
 	Lost int `json:",omitempty"`
 	// LostFiles lists the files that the power cut has reverted.
 	LostFiles []string `json:",omitempty"`
+	// Unforgiven lists those of them that only a strict disk could lose.
+	Unforgiven []string `json:",omitempty"`
 	// AffectedCalls is the result of doCountCalls.
 	AffectedCalls uint64 `json:",omitempty"`
 	// Node is the subject of a notification.

@@ -20,6 +20,7 @@ const (
 	simWritesFail
 	simOpensFail
 	simSyncsKeepFailing // simSyncFails remains set
+	simStrict           // see simproc.Config.StrictDisks
 )
 
 // simCountAffected reports to the scheduler that the disk's fault has delayed or failed a call.
@@ -76,6 +77,8 @@ type simChange struct {
 	cut  bool  // the file was truncated
 	// erases is set if the range was removed or zeroed without dirtying its pages.
 	erases bool
+	// unforgiven is set if the change would be durable on a disk that is not strict.
+	unforgiven bool
 }
 
 // simLostPage is a page whose sync failed. The kernel marks it clean, so it becomes durable only if
@@ -218,6 +221,25 @@ func (f *simFile) drop(n int) {
 	f.changes = f.changes[:left]
 	f.resized = f.resized && left > 0
 	f.synced += n
+}
+
+// dropRange discards those of the first n changes that are within [from, to), which are durable.
+func (f *simFile) dropRange(n int, from, to int64) {
+	prefix := 0
+	for i := range n {
+		c := &f.changes[i]
+		isInside := c.offset == c.end || (from <= c.offset && c.end <= to)
+		isOutside := c.end <= from || to <= c.offset
+		switch {
+		case c.size >= 0 || c.erases || (!isInside && !isOutside) || (isInside && i == prefix):
+			prefix = i + 1 // only overwrites of separate pages can become durable in any order
+		case isInside:
+			// An empty change takes its place, because running syncs have counted the changes.
+			f.rewritten(c)
+			*c = simChange{at: c.at, size: -1}
+		}
+	}
+	f.drop(prefix)
 }
 
 // simTruncate implements ftruncate. Shrinking saves the removed bytes, as an overwrite does, and

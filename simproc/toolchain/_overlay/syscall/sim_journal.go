@@ -178,10 +178,10 @@ func simWriteNames(n int) {
 }
 
 // written releases what was kept to undo c. If c replaced a file, the writes that preceded the
-// rename become durable.
+// rename are written first.
 func (c *simNameChange) written() {
 	if c.replaced != nil {
-		c.replaced.drop(min(c.upto-c.replaced.synced, len(c.replaced.changes)))
+		c.replaced.writeOrdered(min(c.upto-c.replaced.synced, len(c.replaced.changes)))
 	}
 	c.old.release()
 }

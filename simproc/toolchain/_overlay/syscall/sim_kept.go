@@ -81,7 +81,11 @@ func (c *simChange) keep(out []byte) []byte {
 	if c.erases {
 		erases = 1
 	}
-	out = simAppend(out, "", c.at, c.offset, c.end, c.size, cut, erases, int64(len(c.old)))
+	mark := ""
+	if c.unforgiven {
+		mark = "unforgiven"
+	}
+	out = simAppend(out, mark, c.at, c.offset, c.end, c.size, cut, erases, int64(len(c.old)))
 	for _, p := range c.old {
 		out = simAppend(out, string(p.data), p.offset)
 	}
@@ -91,7 +95,8 @@ func (c *simChange) keep(out []byte) []byte {
 // load is the inverse of keep.
 func (c *simChange) load(in *[]byte) {
 	var cut, erases, pieces int64
-	simTake(in, &c.at, &c.offset, &c.end, &c.size, &cut, &erases, &pieces)
+	mark := simTake(in, &c.at, &c.offset, &c.end, &c.size, &cut, &erases, &pieces)
+	c.unforgiven = len(mark) > 0
 	c.cut = cut != 0
 	c.erases = erases != 0
 	c.old = make([]simPiece, pieces)

@@ -61,18 +61,25 @@ func simMap(address, size, protection, flags uintptr, fd int, offset int64) (uin
 	if f == nil || flags&MAP_SHARED == 0 || flags&MAP_ANONYMOUS != 0 || err != 0 {
 		return at, err
 	}
-	m := simMapping{address: at, size: simWholePages(size), offset: offset, file: f, protection: protection}
-	if protection&PROT_WRITE != 0 {
-		buffer, _, err := simKernel(SYS_MMAP, 0, unsafe.Sizeof(*m.dirty), PROT_READ|PROT_WRITE,
-			MAP_PRIVATE|MAP_ANONYMOUS|MAP_NORESERVE, ^uintptr(0), 0)
-		simMust("allocate memory", err)
-		simKernel(SYS_MADVISE, buffer, unsafe.Sizeof(*m.dirty), MADV_NOHUGEPAGE, 0, 0, 0)
-		m.dirty = (*[simDirtyMax]simDirtyPage)(unsafe.Pointer(buffer))
-		m.protect(0, m.size)
-	}
+	m := simMapping{address: at, size: simWholePages(size), offset: offset, file: f}
+	m.watch(protection)
 	f.uses++
 	simMappings = append(simMappings, m)
 	return at, 0
+}
+
+// watch begins to see the stores to a mapping, which has just received the given protection.
+func (m *simMapping) watch(protection uintptr) {
+	m.protection = protection
+	if protection&PROT_WRITE == 0 {
+		return
+	}
+	buffer, _, err := simKernel(SYS_MMAP, 0, unsafe.Sizeof(*m.dirty), PROT_READ|PROT_WRITE,
+		MAP_PRIVATE|MAP_ANONYMOUS|MAP_NORESERVE, ^uintptr(0), 0)
+	simMust("allocate memory", err)
+	simKernel(SYS_MADVISE, buffer, unsafe.Sizeof(*m.dirty), MADV_NOHUGEPAGE, 0, 0, 0)
+	m.dirty = (*[simDirtyMax]simDirtyPage)(unsafe.Pointer(buffer))
+	m.protect(0, m.size)
 }
 
 // simWholePages rounds a size up to a multiple of simMemoryPage.
@@ -260,6 +267,10 @@ func simChangeMapping(trap, address, size, protection uintptr) (uintptr, Errno) 
 		simReleaseRange(address, size, trap == SYS_MUNMAP)
 	}
 	n, _, err := simKernel(trap, address, size, protection, 0, 0, 0)
+	m := simMappingAt(address)
+	if trap == SYS_MPROTECT && err == 0 && m != nil && m.address == address && m.size == simWholePages(size) {
+		m.watch(protection)
+	}
 	return n, err
 }
 
@@ -283,11 +294,22 @@ func simRemap(address, oldSize, size, flags, to uintptr) (uintptr, Errno) {
 	return at, err
 }
 
-// simSyncMapped implements msync. With MS_SYNC it syncs the data of the whole file, and not only
-// the given range.
+// simSyncMapped implements msync.
 func simSyncMapped(address, size, flags uintptr) (uintptr, Errno) {
-	if m := simMappingAt(address); m != nil && flags&MS_SYNC != 0 {
-		return 0, m.file.sync(true)
+	end := address + simWholePages(size)
+	var overlapping []simMapping // a copy, because other goroutines run during a sync
+	for _, m := range simMappings {
+		if max(m.address, address) < min(m.address+m.size, end) {
+			overlapping = append(overlapping, m)
+		}
+	}
+	if len(overlapping) > 0 && flags&MS_SYNC != 0 && address%simMemoryPage == 0 {
+		var err Errno
+		for _, m := range overlapping {
+			from := m.offset + int64(max(m.address, address)-m.address)
+			err = max(err, m.file.syncRange(true, from, m.offset+int64(min(m.size, end-m.address))))
+		}
+		return 0, err
 	}
 	n, _, err := simKernel(SYS_MSYNC, address, size, flags, 0, 0, 0)
 	return n, err

@@ -34,20 +34,28 @@ func simCrash() {
 		simFatal("a power loss while C code writes " + path + " (try building with CGO_ENABLED=0)")
 	}
 	simCollectStores()
-	var paths []byte
+	var paths, unforgivenPaths []byte
 	all := simDraw()%simTotalLossOdds == 0
 	lost, journal := simLoseNames(all)
 	for _, f := range simWritten {
 		f.drop(max(f.writtenBack(), f.journaled(journal)))
-		if reverted := f.crash(all); reverted > 0 {
+		reverted, unforgiven := f.crash(all)
+		if reverted > 0 {
 			lost += reverted
 			paths = simAppendPath(paths, f.currentPath())
+		}
+		if unforgiven {
+			unforgivenPaths = simAppendPath(unforgivenPaths, f.currentPath())
 		}
 	}
 	for i := len(simNames) - 1; i >= 0; i-- {
 		simNames[i].undo()
 		paths = simAppendPath(paths, simNames[i].path)
 		paths = simAppendPath(paths, simNames[i].new)
+	}
+
+	if len(unforgivenPaths) > 0 {
+		paths = append(append(paths, 0), unforgivenPaths...)
 	}
 
 	var data [8]byte
@@ -110,8 +118,8 @@ func (f *simFile) writtenBack() int {
 // crash undoes all changes, or else a random part, newest first. A file grows in write order,
 // because ext4 never exposes allocated but unwritten blocks. If the size is unchanged, pages may be
 // written in any order, each in some past state. It returns the number of changes and pages that
-// were lost.
-func (f *simFile) crash(all bool) (lost int) {
+// were lost, and whether only a strict disk could lose one of them.
+func (f *simFile) crash(all bool) (lost int, unforgiven bool) {
 	// Either the first inOrder changes are kept or, in one of four crashes, pages are written in
 	// any order.
 	choices := uint64(len(f.changes) + 1)
@@ -121,12 +129,15 @@ func (f *simFile) crash(all bool) (lost int) {
 		anyOrder = simDraw()%4 == 0
 	}
 	salt := simDraw()
+	emptied := false
 	for i := range f.changes {
 		anyOrder = anyOrder && f.changes[i].size < 0
 		// If a truncation to zero is kept, so are the writes after it; see journaled.
-		if i < inOrder && f.changes[i].empties() {
-			inOrder = len(f.changes)
-		}
+		emptied = emptied || (i < inOrder && f.changes[i].empties())
+		f.changes[i].unforgiven = f.changes[i].unforgiven || emptied
+	}
+	if emptied && simDisk.faults&simStrict == 0 {
+		inOrder = len(f.changes)
 	}
 
 	if !all && !anyOrder && inOrder < len(f.changes) {
@@ -154,9 +165,10 @@ func (f *simFile) crash(all bool) (lost int) {
 		undone := f.undo(&f.changes[i], func(page int64) bool { return kept(i, page) })
 		if undone {
 			lost++
+			unforgiven = unforgiven || f.changes[i].unforgiven
 		}
 	}
-	return lost + f.loseLost()
+	return lost + f.loseLost(), unforgiven
 }
 
 // tear usually makes the start of an append durable, up to a page boundary that the random number choice
@@ -171,7 +183,7 @@ func (f *simFile) tear(c *simChange, choice uint64) {
 	}
 	boundary := (first + int64(simUpTo(choice/wholeOdds, int(last-first)))) * simPage
 	f.rewritten(&simChange{offset: c.offset, end: boundary})
-	*c = simChange{at: c.at, offset: boundary, end: c.end, size: boundary}
+	*c = simChange{at: c.at, offset: boundary, end: c.end, size: boundary, unforgiven: c.unforgiven}
 }
 
 // undo reverts a change, except on the pages where it is kept. The file's size is kept or reverted

@@ -92,7 +92,10 @@ func simDiskSyncs() Errno {
 // sync makes the changes durable that precede the call. Other goroutines run while it waits for the
 // disk, and their writes are not covered. If the sync fails, the pages of its changes are lost; see
 // simLostPage.
-func (f *simFile) sync(onlyData bool) Errno {
+func (f *simFile) sync(onlyData bool) Errno { return f.syncRange(onlyData, 0, 1<<63-1) }
+
+// syncRange is sync for the pages in [from, to).
+func (f *simFile) syncRange(onlyData bool, from, to int64) Errno {
 	defer simAfter(simBefore(simOpSync, f.path))
 	simHold(true)
 	f.collectStores()
@@ -109,7 +112,7 @@ func (f *simFile) sync(onlyData bool) Errno {
 	defer simHold(false)
 	if err == 0 {
 		simCommit(names)
-		f.drop(upto - f.synced)
+		f.dropRange(upto-f.synced, from, to)
 	} else {
 		f.collectStores() // the stores during the wait are not durable either
 		f.lose(upto - f.synced)
@@ -134,7 +137,7 @@ func simCommit(names int) {
 // journaled returns the number of changes that are durable if the journal was committed at the
 // given time: all up to the last truncation, and any leading ones that only extend the file. Writes
 // after a truncation to zero precede the commit, so that a file that is replaced this way is not
-// found empty.
+// found empty. A strict disk only marks them.
 func (f *simFile) journaled(at int64) (n int) {
 	if !f.resized {
 		return 0
@@ -146,11 +149,25 @@ func (f *simFile) journaled(at int64) (n int) {
 			break
 		}
 		emptied = emptied || c.empties()
-		if emptied || c.cut || (i == n && c.grows()) {
+		if (emptied && simDisk.faults&simStrict == 0) || c.cut || (i == n && c.grows()) {
 			n = i + 1
+		} else if emptied {
+			c.unforgiven = true
 		}
 	}
 	return n
+}
+
+// writeOrdered makes the first n changes durable, which ext4 writes before its journal. A strict disk
+// only marks them.
+func (f *simFile) writeOrdered(n int) {
+	if simDisk.faults&simStrict == 0 {
+		f.drop(n)
+		return
+	}
+	for i := range n {
+		f.changes[i].unforgiven = true
+	}
 }
 
 // empties reports whether the change truncated the file to zero.
