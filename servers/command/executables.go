@@ -18,6 +18,7 @@ import (
 	"ordeal/servers"
 	"ordeal/servers/internal/build"
 	"ordeal/servers/internal/tuning"
+	"ordeal/simproc/toolchain"
 )
 
 // source selects the server's executable. The zero value selects the adapter's default.
@@ -240,7 +241,7 @@ func (c *command) buildGuest() (string, error) {
 	locate := c.invocation.GuestDir
 	// The user's settings are meant for another module. Neither a checkout's workspace nor a C compiler
 	// may change the guest, or its runs would differ between machines.
-	env := []string{"GOFLAGS=", "GOWORK=off", "CGO_ENABLED=0"}
+	env := []string{toolchain.OwnGoFlags(), "GOWORK=off", "CGO_ENABLED=0"}
 	if locate == nil {
 		env = nil
 		locate = build.MainDir

@@ -180,7 +180,8 @@ var executable = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	bin := filepath.Join(cache, "ordeal", "bin", fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(source))), "ordeal")
-	o := toolchain.Options{Dir: source, Package: "./cmd/ordeal", Out: bin, Env: []string{"GOFLAGS=", "GOWORK="}}
+	o := toolchain.Options{Dir: source, Package: "./cmd/ordeal", Out: bin}
+	o.Env = []string{toolchain.OwnGoFlags(), "GOWORK="}
 	err := toolchain.IfChanged(o, "", func() error {
 		build := exec.Command("go", "-C", o.Dir, "build", "-buildvcs=false", "-ldflags=-w", "-o", bin, o.Package)
 		build.Env = append(os.Environ(), o.Env...)

@@ -3,7 +3,6 @@ package toolchain
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -18,9 +17,6 @@ import (
 // The compiler replaces a call such as atomic.AddInt64 with an instruction, so no edit of that function has
 // any effect. Package sync/atomic therefore gets a wrapper for each of its functions, in which a goroutine can
 // be preempted, and the overlay redirects the callers to those wrappers.
-//
-// The go command refuses to replace files in the module cache. Downloaded modules can thus be preempted only at
-// the methods of types such as atomic.Int64.
 
 const (
 	atomicPackage = "sync/atomic"
@@ -143,36 +139,31 @@ func atomicQualifiers(file *ast.File) (names []string) {
 	return names
 }
 
-// redirectProgram returns the files of some packages that redirectAtomics changes, by their absolute paths. It
-// reads them through an overlay file.
-func redirectProgram(packages []Package, overlayFile, moduleCache string) (map[string][]byte, error) {
-	text, err := os.ReadFile(overlayFile)
-	if err != nil {
-		return nil, err
-	}
-	var overlay struct{ Replace map[string]string }
-	if err := json.Unmarshal(text, &overlay); err != nil {
-		return nil, fmt.Errorf("%s: %w", overlayFile, err)
-	}
-
-	changed := map[string][]byte{}
+// redirectProgram adds the files of some packages that redirectAtomics changes to c.
+func redirectProgram(packages []Package, c *Changes) error {
+	embedded := Embedded(packages)
 	for _, p := range packages {
-		if p.Standard || !slices.Contains(p.Imports, atomicPackage) {
+		// An overlay reaches the module cache only through a replace directive.
+		isCached := strings.HasPrefix(p.Dir, c.moduleCache+string(filepath.Separator))
+		isFixed := isCached && (!p.Downloaded() || embedded[c.moduleFile])
+		if p.Standard || isFixed || !slices.Contains(p.Imports, atomicPackage) {
 			continue
 		}
 		for _, name := range slices.Concat(p.GoFiles, p.CgoFiles) {
 			path := filepath.Join(p.Dir, name)
-			source, err := os.ReadFile(cmp.Or(overlay.Replace[path], withoutAlias(path, moduleCache)))
+			source, err := os.ReadFile(c.Source(path))
 			if err != nil {
-				return nil, err
+				return err
 			}
-			if !bytes.Contains(source, []byte(atomicPackage)) {
+			if embedded[path] || !bytes.Contains(source, []byte(atomicPackage)) {
 				continue
 			}
 			if redirected := redirectAtomics(source, false /* isInPackage */); len(redirected) != len(source) {
-				changed[path] = redirected
+				if err := c.Replace(p, name, redirected); err != nil {
+					return err
+				}
 			}
 		}
 	}
-	return changed, nil
+	return nil
 }

@@ -37,9 +37,10 @@ type Options struct {
 	Package string
 	// Out is the path of the executable to write.
 	Out string
-	// Tags holds build tags.
+	// Tags holds build tags. Except with Test, those of GOFLAGS are added.
 	Tags []string
-	// Overlay, if not "", is a file for `go build -overlay` that replaces sources of the program.
+	// Overlay, if not "", is a file for `go build -overlay` that replaces sources of the program. It takes
+	// the place of that in GOFLAGS, which [Changes] therefore includes.
 	Overlay string
 	// Env is added to the environment of `go build`. For example, "CGO_ENABLED=0" makes the program
 	// start faster.
@@ -81,20 +82,6 @@ type builder struct {
 	moduleCache string
 }
 
-// Flags returns the flags for `go build`. PGO profiles and VCS stamps are disabled, because they
-// would change the executable without a source change.
-func (o Options) Flags() []string {
-	flags := []string{"-pgo=off", "-buildvcs=false", "-overlay=" + o.Overlay}
-	if len(o.Tags) > 0 {
-		flags = append(flags, "-tags="+strings.Join(o.Tags, ","))
-	}
-	if o.Race {
-		// The simulated kernel has no locks, so the detector must not see its memory.
-		flags = append(flags, "-race", "-gcflags=syscall=-race=false")
-	}
-	return flags
-}
-
 // GoError is the failure of a go command.
 type GoError struct {
 	// Command is its first argument, such as "build".
@@ -120,7 +107,7 @@ func Go(ctx context.Context, dir string, args ...string) ([]byte, error) {
 // standard error.
 func (b builder) goCommand(args ...string) ([]byte, error) {
 	program := "go"
-	env := slices.Concat(os.Environ(), b.Env)
+	env := slices.Clone(b.Env)
 	if b.goroot != "" {
 		program = filepath.Join(b.goroot, "bin", "go")
 		// Prevent the go command from switching to a toolchain that the overlay was not made for.
@@ -128,10 +115,10 @@ func (b builder) goCommand(args ...string) ([]byte, error) {
 	}
 	command := exec.CommandContext(b.ctx, program, args...)
 	command.Dir = b.Dir
-	command.Env = env
+	command.Env = append(command.Environ(), env...)
 	if cache, err := os.Open(b.moduleCache); err == nil {
 		defer cache.Close()
-		command.ExtraFiles = []*os.File{cache} // see ModuleCacheAlias
+		command.ExtraFiles = []*os.File{cache} // see moduleCacheAlias
 	}
 	var out, errs bytes.Buffer
 	command.Stdout = &out
@@ -184,14 +171,21 @@ func (b *builder) build() error {
 	}
 	finish := awaitFirstBuild(b.ctx, filepath.Dir(overlay))
 	defer finish()
-	if b.Overlay != "" {
-		overlay, err = mergeOverlays(overlay, b.Overlay)
-		if err != nil {
-			return err
-		}
-		defer os.Remove(overlay)
+	work, err := os.MkdirTemp("", "overlay")
+	if err != nil {
+		return err
 	}
-	b.Overlay = overlay
+	defer os.RemoveAll(work)
+	changes, err := NewChanges(b.ctx, b.Options, true /* simulated */)
+	if err != nil {
+		return err
+	}
+	if err := changes.addOverlay("" /* dir */, overlay); err != nil {
+		return err
+	}
+	if b.Overlay, err = changes.Write(work); err != nil {
+		return err
+	}
 	// Only the resolver that is written in Go is simulated. C code would also make the executable depend
 	// on the machine's compiler.
 	b.Tags = append([]string{simulatedTag, "netgo", "osusergo"}, b.Tags...)
@@ -204,18 +198,18 @@ func (b *builder) build() error {
 	if err != nil {
 		return err
 	}
-	remove, err := b.addRedirections(packages)
-	if err != nil {
+	if err := redirectProgram(packages, changes); err != nil {
 		return err
 	}
-	defer remove()
+	if b.Overlay, err = changes.Write(work); err != nil {
+		return err
+	}
 
 	args := []string{"build"}
 	if b.Test {
 		args = []string{"test", "-c", "-vet=off"}
 	}
-	args = append(args, "-trimpath", "-ldflags="+ldflags, "-o", b.Out)
-	if _, err := b.goCommand(slices.Concat(args, b.Flags(), []string{b.Package})...); err != nil {
+	if _, err := b.onPackage(ldflags, append(args, "-json=false", "-trimpath", "-o", b.Out)...); err != nil {
 		return err
 	}
 	dirs := moduleDirs(packages, b.moduleCache)
@@ -248,35 +242,25 @@ func awaitFirstBuild(ctx context.Context, dir string) (finish func()) {
 
 // listWithDependencies returns all packages of the program. The main package comes last.
 func (b builder) listWithDependencies() (all []Package, err error) {
-	args := []string{"list", "-deps", "-json=Name,ImportPath,Dir,Standard,GoFiles,CgoFiles,Imports,Module,DefaultGODEBUG"}
+	args := []string{"list", "-deps", "-json=Imports,DefaultGODEBUG," + listedFields}
 	if b.Test {
-		args = append(args, "-test", "-e") // the build reports errors as `go test` does
+		// With -e, the build reports errors as `go test` does.
+		args = append(args, "-test", "-e", "-json=TestEmbedFiles,XTestEmbedFiles")
 	}
-	text, err := b.goCommand(slices.Concat(args, b.Flags(), []string{b.Package})...)
+	text, err := b.onPackage("" /* linkerFlags */, args...)
 	if err != nil {
 		return nil, err
 	}
 	return decodePackages(text)
 }
 
-// addRedirections extends b.Overlay with the result of redirectProgram. remove deletes the new files.
-func (b *builder) addRedirections(packages []Package) (remove func(), err error) {
-	isCached := func(p Package) bool { return strings.HasPrefix(p.Dir, b.moduleCache+string(filepath.Separator)) }
-	files, err := redirectProgram(slices.DeleteFunc(slices.Clone(packages), isCached), b.Overlay, b.moduleCache)
+// onPackage is goCommand with the flags and the package of the build after args.
+func (b builder) onPackage(linkerFlags string, args ...string) ([]byte, error) {
+	flags, err := b.Flags(b.ctx, linkerFlags)
 	if err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp("", "overlay")
-	if err != nil {
-		return nil, err
-	}
-	if err = WriteOverlay(dir, dir, "" /* root */, files); err == nil {
-		b.Overlay, err = mergeOverlays(b.Overlay, filepath.Join(dir, OverlayFile))
-	}
-	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
-	}
-	return func() { _ = errors.Join(os.Remove(b.Overlay), os.RemoveAll(dir)) }, nil
+	return b.goCommand(slices.Concat(args, flags, []string{b.Package})...)
 }
 
 // linkerFlags returns the value of -ldflags for a result of listWithDependencies. It returns an error unless
@@ -303,12 +287,12 @@ func (b builder) linkerFlags(packages []Package) (string, error) {
 	// cannot start.
 	godebug := strings.Replace(p.DefaultGODEBUG, "asynctimerchan=1", "asynctimerchan=0", 1)
 	// Compression would slow down both the linker and the start of a debugger.
-	debugInformation := "-compressdwarf=false"
+	debugInformation := "-w=false -compressdwarf=false"
 	if b.Stripped {
 		debugInformation = "-w"
 	}
-	// The overlay uses linknames that the linker rejects by default.
-	return debugInformation + " -checklinkname=0 -X=runtime.godebugDefault=" + godebug +
+	// The symbols are needed even if GOFLAGS has -s. The overlay uses linknames that the linker rejects by default.
+	return debugInformation + " -s=false -checklinkname=0 -X=runtime.godebugDefault=" + godebug +
 		` "-X=runtime.simModules=` + modules + `"`, nil
 }
 

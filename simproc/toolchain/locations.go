@@ -71,13 +71,13 @@ func CheckoutRoot(dir string) string {
 	return root
 }
 
-// ModuleCacheAlias is another path of the module cache during Build. An overlay can replace files
+// moduleCacheAlias is another path of the module cache during Build. An overlay can replace files
 // below it. It is the same on all machines, since an executable lists its replace directives.
-const ModuleCacheAlias = "/proc/self/fd/3"
+const moduleCacheAlias = "/proc/self/fd/3"
 
 // withoutAlias returns a path of the go command as one that this process can open.
 func withoutAlias(path, moduleCache string) string {
-	return strings.Replace(path, ModuleCacheAlias, moduleCache, 1)
+	return strings.Replace(path, moduleCacheAlias, moduleCache, 1)
 }
 
 // moduleDirs returns the directories of the packages' modules, by the names that -trimpath gives them.

@@ -1,6 +1,7 @@
 package toolchain
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"embed"
 	"encoding/json"
@@ -140,14 +141,15 @@ func (g goInstallation) patchedSources() (map[string][]byte, error) {
 	return sources, err
 }
 
-// OverlayFile is the file that WriteOverlay creates for `go build -overlay`.
-const OverlayFile = "overlay.json"
+// overlayName is the file that writeOverlayTo creates for `go build -overlay`.
+const overlayName = "overlay.json"
 
-// WriteOverlay writes OverlayFile and the contents of files to dir, which must have the path final
-// when the overlay is used. The keys of files are the paths to replace, relative to root.
+// writeOverlayTo writes overlayName and the contents of files to dir, which must have the path final
+// when the overlay is used. The keys of files are the paths to replace, relative to root. others holds
+// the replacements that already exist as files.
 //
 // Separating dir from final lets the caller write to a temporary directory and rename it.
-func WriteOverlay(dir, final, root string, files map[string][]byte) error {
+func writeOverlayTo(dir, final, root string, files map[string][]byte, others map[string]string) error {
 	replace := map[string]string{}
 	for path, text := range files {
 		name := fmt.Sprint(len(replace), ".overlay")
@@ -156,30 +158,11 @@ func WriteOverlay(dir, final, root string, files map[string][]byte) error {
 			return err
 		}
 	}
+	for path, replacement := range others {
+		replace[path] = cmp.Or(replace[path], replacement)
+	}
 	text, _ := json.Marshal(map[string]any{"Replace": replace}) // cannot fail
-	return os.WriteFile(filepath.Join(dir, OverlayFile), text, 0o644)
-}
-
-// mergeOverlays writes a temporary file with the replacements of several overlay files, because the
-// go command accepts only one. The caller must remove the file.
-func mergeOverlays(files ...string) (path string, err error) {
-	var merged struct{ Replace map[string]string }
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return "", err
-		}
-		if err := json.Unmarshal(text, &merged); err != nil { // adds to the map
-			return "", fmt.Errorf("%s: %w", file, err)
-		}
-	}
-	f, err := os.CreateTemp("", "overlay")
-	if err != nil {
-		return "", err
-	}
-	writeErr := json.NewEncoder(f).Encode(merged)
-	closeErr := f.Close()
-	return f.Name(), errors.Join(writeErr, closeErr)
+	return os.WriteFile(filepath.Join(dir, overlayName), text, 0o644)
 }
 
 // writeOverlay returns the file for `go build -overlay`. It is in a content-addressed cache
@@ -201,7 +184,7 @@ func (g goInstallation) writeOverlay() (string, error) {
 		return "", err
 	}
 	dir := filepath.Join(cache, fmt.Sprintf("%s-%x", g.version(), hash.Sum(nil)[:8]))
-	overlay := filepath.Join(dir, OverlayFile)
+	overlay := filepath.Join(dir, overlayName)
 	if _, err := os.Stat(overlay); err == nil {
 		return overlay, nil
 	}
@@ -212,7 +195,7 @@ func (g goInstallation) writeOverlay() (string, error) {
 		return "", err
 	}
 	defer os.RemoveAll(temporary)
-	if err := WriteOverlay(temporary, dir, filepath.Join(g.GOROOT, "src"), sources); err != nil {
+	if err := writeOverlayTo(temporary, dir, filepath.Join(g.GOROOT, "src"), sources, nil /* others */); err != nil {
 		return "", err
 	}
 	// ErrExist means that another process has written the same overlay first.

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,6 +32,8 @@ type Package struct {
 	CgoFiles []string
 	// EmbedFiles lists the files that the package embeds.
 	EmbedFiles []string
+	// TestEmbedFiles and XTestEmbedFiles list those that its tests embed. List does not set them.
+	TestEmbedFiles, XTestEmbedFiles []string
 	// Imports lists the paths that the package imports. List does not set it.
 	Imports []string
 	// DefaultGODEBUG holds the default settings of a main package. List does not set it.
@@ -59,11 +62,13 @@ func (p Package) Downloaded() bool {
 	return m.Version != "" && m.Dir != "" && (m.Replace == nil || m.Replace.Version != "")
 }
 
+// listedFields names the fields of Package that List sets.
+const listedFields = "Name,ImportPath,Dir,Standard,GoFiles,CgoFiles,EmbedFiles,Module"
+
 // List returns the packages of a program, except for those of the standard library.
 func List(o Options) (all []Package, err error) {
 	b := builder{ctx: context.Background(), Options: o}
-	args := []string{"list", "-deps", "-json=Name,ImportPath,Dir,Standard,GoFiles,CgoFiles,EmbedFiles,Module"}
-	text, err := b.goCommand(slices.Concat(args, b.Flags(), []string{o.Package})...)
+	text, err := b.onPackage("" /* linkerFlags */, "list", "-deps", "-json="+listedFields)
 	if err != nil {
 		return nil, err
 	}
@@ -127,8 +132,11 @@ func IfChanged(o Options, key string, build func() error) error {
 	if err != nil {
 		return err
 	}
-	workFile, _, _ := strings.Cut(string(env), "\n") // GOWORK is the first line
-	dirs := sourceDirs(packages, workFile)
+	changes, err := NewChanges(context.Background(), o, false /* simulated */)
+	if err != nil {
+		return err
+	}
+	dirs := sourceDirs(packages, changes)
 	output, _ := describeFile(o.Out)
 	inputs, newest := hashInputs(settings, dirs)
 	if newest.After(began.Add(-timestampLag)) {
@@ -172,11 +180,13 @@ func isUpToDate(executable, stampFile, settings string) bool {
 // timestampLag bounds the time by which a modification time precedes the modification.
 const timestampLag = 2 * time.Second
 
-// sourceDirs returns the directories of a program's source files, go.mod files and go.work file,
-// except for those in the module cache.
-func sourceDirs(packages []Package, workFile string) (dirs []string) {
-	if filepath.IsAbs(workFile) {
-		dirs = append(dirs, filepath.Dir(workFile))
+// sourceDirs returns the directories of a program's source files, go.mod files, go.work file and
+// overlay, except for those in the module cache.
+func sourceDirs(packages []Package, c *Changes) (dirs []string) {
+	for _, file := range slices.Concat([]string{c.moduleFile}, c.overlayFiles, slices.Collect(maps.Values(c.overlay))) {
+		if filepath.IsAbs(file) && file != os.DevNull { // that is GOMOD outside of a module
+			dirs = append(dirs, filepath.Dir(file))
+		}
 	}
 	for _, p := range slices.DeleteFunc(packages, Package.Downloaded) {
 		dirs = append(dirs, p.Dir, p.Module.Dir)

@@ -84,7 +84,7 @@ func buildWithBugs(ctx context.Context, console *search.Console) (string, error)
 	}
 	// The bug files are embedded, so they count as source files.
 	o := toolchain.Options{Dir: t.root, Package: workerPackage, Out: filepath.Join(t.cache, workerName)}
-	o.Env = ownModule
+	o.Env = ownModule()
 	err = toolchain.IfChanged(o, "", func() error {
 		overlay, _, err := failpoint.Build(t.root, t.cache)
 		if err != nil {
@@ -125,8 +125,8 @@ func newBasePool(ctx context.Context, console *search.Console, revision string) 
 	return newPoolOf(worker), nil
 }
 
-// ownModule clears the settings of the go command that the user may have made for another module.
-var ownModule = []string{"GOFLAGS=", "GOWORK="}
+// ownModule returns the variables that clear the settings of the go command which the user has made for another module.
+func ownModule() []string { return []string{toolchain.OwnGoFlags(), "GOWORK="} }
 
 // workerPackage is the main package of a worker.
 const workerPackage = "./cmd/internal/worker"
@@ -160,7 +160,7 @@ func (t *tree) buildAs(ctx context.Context, console *search.Console, worker, fea
 	args = append(args, workerPackage)
 	cmd := exec.CommandContext(ctx, t.goCommand, args...)
 	cmd.Dir = t.root
-	cmd.Env = append(cmd.Environ(), ownModule...)
+	cmd.Env = append(cmd.Environ(), ownModule()...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("build the worker (%s): %w\n%s", cmd, err, strings.TrimSpace(string(out)))

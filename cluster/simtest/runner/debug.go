@@ -23,7 +23,7 @@ func newDebugPool(ctx context.Context, console *search.Console, bugs bool) (harn
 	if err != nil {
 		return nil, err
 	}
-	o := toolchain.Options{Dir: t.root, Package: workerPackage, Env: ownModule}
+	o := toolchain.Options{Dir: t.root, Package: workerPackage, Env: ownModule()}
 	o.Out = filepath.Join(t.cache, workerName+"-debug")
 	flags := []string{"-ldflags=-compressdwarf=false"}
 	// A debugger must see all lines and variables of these packages. The machine code does not

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -81,15 +80,15 @@ var (
 )
 
 // markBlocks returns the text of a package's file with a statement at the start of each block that
-// records it, and those blocks. first is the number of blocks in the package's earlier files. Line
-// numbers do not change. A generated file is returned as it is.
-func markBlocks(tool string, p toolchain.Package, file string, text []byte, first int) (
+// records it, and those blocks. source is the path from which the text was read. first is the number of
+// blocks in the package's earlier files. Line numbers do not change. A generated file is returned as it is.
+func markBlocks(tool string, p toolchain.Package, file, source string, text []byte, first int) (
 	marked []byte, blocks []harness.Block, err error,
 ) {
 	if generatedPattern.Match(text) {
 		return text, nil, nil
 	}
-	out, err := exec.Command(tool, "-mode=set", "-var=ordealBlocks", filepath.Join(p.Dir, file)).CombinedOutput()
+	out, err := exec.Command(tool, "-mode=set", "-var=ordealBlocks", source).CombinedOutput()
 	if err != nil {
 		return nil, nil, fmt.Errorf("go tool cover: %w: %s", err, out)
 	}

@@ -99,7 +99,8 @@ var toolchainID = sync.OnceValues(func() (string, error) { return toolchain.ID(c
 // Its name is the version and a checksum of everything else that affects the executable, such as
 // programs/etcd/v3.5.4-1a2b3c4d. That of a simulated build also has the ID of the toolchain.
 func (p Program) cacheDir(simulated bool) (string, error) {
-	checksum := crc32.ChecksumIEEE(fmt.Appendf(nil, "%#v %d %s %s", p, buildRevision, hookSource, blocksHookSource))
+	inputs := fmt.Appendf(nil, "%#v %d %s %s %q", p, buildRevision, hookSource, blocksHookSource, p.fetchedFlags())
+	checksum := crc32.ChecksumIEEE(inputs)
 	name := fmt.Sprintf("%s-%08x", filepath.Base(cmp.Or(p.Version, "dir")), checksum)
 	if simulated {
 		id, err := toolchainID()

@@ -2,9 +2,11 @@ package build
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -17,12 +19,19 @@ import (
 // cgoStubs lists the packages that compile without cgo, but then fail on every call.
 var cgoStubs = []string{"github.com/mattn/go-sqlite3"}
 
+// cgoFlag matches a setting of GOFLAGS that requires cgo.
+var cgoFlag = regexp.MustCompile(`^-(race|msan|asan)=[1tT]|^-ldflags=.*-linkmode[= ]+external`)
+
 // chooseCgo returns the options of a build with cgo enabled, if the program requests or needs it.
 // It returns an error if there is then no C compiler. The source must have been fetched.
 func (p Program) chooseCgo(o toolchain.Options, status io.Writer) (toolchain.Options, error) {
+	flags, err := toolchain.ReadGoFlags(context.Background(), o)
+	if err != nil {
+		return o, err
+	}
 	reason := "its build asks for cgo"
 	cgoPackage := ""
-	if !p.Cgo {
+	if !p.Cgo && !slices.ContainsFunc(flags, cgoFlag.MatchString) {
 		cgoPackage = packageThatNeedsCgo(o)
 		if cgoPackage == "" {
 			return o, nil
@@ -62,8 +71,9 @@ func packageThatNeedsCgo(o toolchain.Options) string {
 	}
 	// With -e, the list includes the packages that have no files left.
 	args := []string{"list", "-e", "-deps", "-f={{.ImportPath}}{{range .GoFiles}} {{.}}{{end}}"}
-	out, err := goOutput(o, slices.Concat(args, o.Flags(), []string{o.Package})...)
-	if err != nil {
+	flags, flagsErr := o.Flags(context.Background(), "" /* linkerFlags */)
+	out, err := goOutput(o, slices.Concat(args, flags, []string{o.Package})...)
+	if flagsErr != nil || err != nil {
 		return ""
 	}
 	without := map[string][]string{} // the files of each package

@@ -62,7 +62,7 @@ func toolchainFor(required string) string {
 func newestPatch(required string) string {
 	series := version.Lang(required)
 	var newest toolchain.Module
-	o := toolchain.Options{Dir: "/", Env: []string{"GOWORK=off", "GOFLAGS="}}
+	o := toolchain.Options{Dir: "/", Env: []string{"GOWORK=off", toolchain.OwnGoFlags()}}
 	err := goCommand(o, &newest, "list", "-m", "-json", "go@"+strings.TrimPrefix(series, "go"))
 	if err == nil && version.Compare("go"+newest.Version, required) > 0 {
 		return "go" + newest.Version

@@ -2,15 +2,12 @@ package build
 
 import (
 	"bytes"
+	"context"
 	_ "embed" // for hookSource
-	"errors"
 	"fmt"
 	"go/parser"
 	"go/token"
-	"hash/crc32"
-	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -50,13 +47,11 @@ type instrumentation struct {
 	constants []Constant
 	// coverTool is the path of Go's cover tool, or "" if the program does not record its blocks.
 	coverTool string
-	// moduleCache is GOMODCACHE in a build for simulated time, and otherwise "".
-	moduleCache string
+	// embedded holds the paths of the files that must stay as they are.
+	embedded map[string]bool
 
-	// files holds, by path, the files that the build must replace or add.
-	files map[string][]byte
-	// replaces holds the directives that replace downloaded modules by links; see linkModule.
-	replaces []string
+	// changes holds the files that the build must replace or add.
+	changes *toolchain.Changes
 	// failpoints holds the names of the failpoints.
 	failpoints []string
 	// blocks lists the blocks that the program records.
@@ -64,20 +59,16 @@ type instrumentation struct {
 }
 
 // instrument returns the changes that make the program's failpoints call the hook, make its
-// constants adjustable, and record its blocks. If they affect a downloaded module, the files
-// include a go.mod or go.work file with replace directives.
+// constants adjustable, and record its blocks.
 func (p Program) instrument(o toolchain.Options, simulated bool) (*instrumentation, error) {
 	packages, err := toolchain.List(o)
 	if err != nil {
 		return nil, err
 	}
-	in := &instrumentation{constants: p.Constants, files: map[string][]byte{}}
-	if simulated {
-		cache, err := goOutput(o, "env", "GOMODCACHE")
-		if err != nil {
-			return nil, err
-		}
-		in.moduleCache = strings.TrimSpace(string(cache))
+	in := &instrumentation{constants: p.Constants, embedded: toolchain.Embedded(packages)}
+	in.changes, err = toolchain.NewChanges(context.Background(), o, simulated)
+	if err != nil {
+		return nil, err
 	}
 	if p.RecordsBlocks {
 		in.coverTool, err = findCoverTool(o)
@@ -91,18 +82,17 @@ func (p Program) instrument(o toolchain.Options, simulated bool) (*instrumentati
 		if err != nil {
 			return nil, err
 		}
-		if err := in.addFiles(pkg, files); err != nil {
-			return nil, err
+		for name, text := range files {
+			if err := in.changes.Replace(pkg, name, text); err != nil {
+				return nil, err
+			}
 		}
 	}
 	if len(in.blocks) > BlocksMax {
 		return nil, fmt.Errorf("too many blocks: %d (limit %d)", len(in.blocks), BlocksMax)
 	}
-	if len(in.replaces) > 0 {
-		err = addDirectives(o, in.files, strings.Join(xslices.SortedSet(in.replaces), ""))
-	}
 	in.failpoints = xslices.SortedSet(in.failpoints)
-	return in, err
+	return in, nil
 }
 
 // rewrite collects the failpoints and blocks of a package, and returns its changed and added files
@@ -111,7 +101,11 @@ func (in *instrumentation) rewrite(p toolchain.Package, recordsBlocks bool) (map
 	files := map[string][]byte{}
 	first := len(in.blocks)
 	for _, file := range slices.Concat(p.GoFiles, p.CgoFiles) {
-		original, err := os.ReadFile(filepath.Join(p.Dir, file))
+		if in.embedded[filepath.Join(p.Dir, file)] {
+			continue
+		}
+		source := in.changes.Source(filepath.Join(p.Dir, file))
+		original, err := os.ReadFile(source)
 		if err != nil {
 			return nil, err
 		}
@@ -119,7 +113,7 @@ func (in *instrumentation) rewrite(p toolchain.Package, recordsBlocks bool) (map
 		// Blocks come first, so that their positions are those of the original.
 		if recordsBlocks && !slices.Contains(p.CgoFiles, file) {
 			var blocks []harness.Block
-			text, blocks, err = markBlocks(in.coverTool, p, file, text, len(in.blocks)-first)
+			text, blocks, err = markBlocks(in.coverTool, p, file, source, text, len(in.blocks)-first)
 			if err != nil {
 				return nil, err
 			}
@@ -152,30 +146,6 @@ func (in *instrumentation) rewrite(p toolchain.Package, recordsBlocks bool) (map
 // hookFor returns a file of package hook as a file of p.
 func hookFor(p toolchain.Package, source string) []byte {
 	return []byte(strings.Replace(source, "\npackage hook", "\npackage "+p.Name, 1))
-}
-
-// addFiles adds the result of rewrite to in.files.
-func (in *instrumentation) addFiles(p toolchain.Package, files map[string][]byte) error {
-	dir := p.Dir
-	if len(files) > 0 && p.Downloaded() {
-		m := p.Module
-		link, err := in.linkModule(m)
-		if err != nil {
-			return err
-		}
-		// A module that predates go.mod files has one only in the download cache.
-		goMod, err := os.ReadFile(m.GoMod)
-		if err != nil {
-			return err
-		}
-		in.files[filepath.Join(link, "go.mod")] = goMod
-		dir = link + strings.TrimPrefix(dir, m.Dir)
-		in.replaces = append(in.replaces, fmt.Sprintf("\nreplace %s %s => %q\n", m.Path, m.Version, link))
-	}
-	for name, text := range files {
-		in.files[filepath.Join(dir, name)] = text
-	}
-	return nil
 }
 
 // insertHooks returns a source file with a call to the hook before each failpoint's comment, and
@@ -212,43 +182,4 @@ func insertHooks(path string, source []byte) (text []byte, names []string, err e
 		text = slices.Insert(text, commentStart, call...)
 	}
 	return text, names, nil
-}
-
-// linkModule returns a symbolic link to a downloaded module, because an overlay cannot replace
-// files in the module cache. The link's path is stable, since it is part of the executable and of
-// the keys of Go's build cache. For simulated time, it is even the same on all machines.
-func (in *instrumentation) linkModule(m toolchain.Module) (string, error) {
-	if in.moduleCache != "" {
-		within, err := filepath.Rel(in.moduleCache, m.Dir)
-		return filepath.Join(toolchain.ModuleCacheAlias, within), err
-	}
-	checksum := fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(m.Dir)))
-	dir, err := toolchain.CacheDir("modules", checksum, path.Dir(m.Path))
-	if err != nil {
-		return "", err
-	}
-	link := filepath.Join(dir, filepath.Base(m.Dir))
-	if err := os.Symlink(m.Dir, link); !errors.Is(err, fs.ErrExist) {
-		return link, err
-	}
-	return link, nil
-}
-
-// addDirectives adds the program's go.work file, or else its go.mod file, to files, with directives
-// appended.
-func addDirectives(o toolchain.Options, files map[string][]byte, directives string) error {
-	var env struct{ GOWORK, GOMOD string }
-	if err := goCommand(o, &env, "env", "-json", "GOWORK", "GOMOD"); err != nil {
-		return err
-	}
-	file := env.GOMOD
-	if filepath.IsAbs(env.GOWORK) { // otherwise it is "" or "off"
-		file = env.GOWORK
-	}
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	files[file] = append(text, directives...)
-	return nil
 }

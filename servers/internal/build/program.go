@@ -12,6 +12,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"ordeal/harness"
@@ -36,7 +37,7 @@ type Program struct {
 	// Dir, if not "", is a directory to build Package in, as `go build` would, instead of fetching
 	// Module. Its go.work file and replace directives apply.
 	Dir string
-	// Tags holds build tags.
+	// Tags holds build tags, in addition to those of GOFLAGS.
 	Tags []string
 	// Cgo enables cgo, which requires a C compiler. Otherwise cgo is enabled only if a package cannot
 	// do without it.
@@ -117,7 +118,7 @@ func (p Program) build(o toolchain.Options, simulated bool, status io.Writer) er
 	if p.Dir == "" {
 		o.Dir = work
 		o.Package = path.Join(p.Module, p.Package)
-		o.Env = append(o.Env, "GOWORK=off", "GOFLAGS=-mod=mod")
+		o.Env = append(o.Env, "GOWORK=off", append(p.fetchedFlags(), "-mod=mod").Variable())
 		note = " (takes a minute or two; the result is cached)"
 		fmt.Fprintf(status, "%s: fetching source\n", p.title())
 		if err := p.download(o); err != nil {
@@ -176,20 +177,30 @@ func (p Program) compile(o toolchain.Options, simulated bool) (*instrumentation,
 	if err != nil {
 		return nil, err
 	}
-	if len(in.files) > 0 {
-		dir := filepath.Dir(o.Out)
-		if err := toolchain.WriteOverlay(dir, dir, "", in.files); err != nil {
-			return nil, err
-		}
-		o.Overlay = filepath.Join(dir, toolchain.OverlayFile)
+	if o.Overlay, err = in.changes.Write(filepath.Dir(o.Out)); err != nil {
+		return nil, err
 	}
 	if simulated {
 		return in, toolchain.Build(context.Background(), o)
 	}
-	args := []string{"build", "-ldflags=-s -w", "-o", o.Out}
-	args = append(args, o.Flags()...)
-	args = append(args, o.Package)
-	return in, goCommand(o, nil, args...)
+	flags, err := o.Flags(context.Background(), "-s -w")
+	if err != nil {
+		return nil, err
+	}
+	return in, goCommand(o, nil, slices.Concat([]string{"build", "-o", o.Out}, flags, []string{o.Package})...)
+}
+
+// moduleFlag matches a setting of GOFLAGS that concerns the files of the user's own module.
+var moduleFlag = regexp.MustCompile(`^-(mod|modfile|overlay|pgo)=`)
+
+// fetchedFlags returns the GOFLAGS with which a fetched program is built. It returns nil for a directory, which
+// gets all of them.
+func (p Program) fetchedFlags() toolchain.GoFlags {
+	if p.Dir != "" {
+		return nil
+	}
+	flags, _ := toolchain.ReadGoFlags(context.Background(), toolchain.Options{Dir: "/"}) // the build reports it
+	return slices.DeleteFunc(flags, moduleFlag.MatchString)
 }
 
 // goCommand runs the go command in the directory and environment of a build. It decodes the output
@@ -207,7 +218,7 @@ func goOutput(o toolchain.Options, args ...string) ([]byte, error) {
 	var stderr strings.Builder
 	cmd := exec.Command("go", args...)
 	cmd.Dir = o.Dir
-	cmd.Env = append(os.Environ(), o.Env...)
+	cmd.Env = append(cmd.Environ(), o.Env...)
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {

@@ -39,7 +39,7 @@ func Pin(p Program, status io.Writer) (Program, error) {
 		return p, nil
 	}
 	var m toolchain.Module
-	o := toolchain.Options{Dir: os.TempDir(), Env: []string{"GOWORK=off", "GOFLAGS="}}
+	o := toolchain.Options{Dir: os.TempDir(), Env: []string{"GOWORK=off", toolchain.OwnGoFlags()}}
 	if err := goCommand(o, &m, "list", "-m", "-json", p.Module+"@"+p.Version); err != nil {
 		return p, fmt.Errorf("look up %s (want a release, a commit or a branch): %w", p.title(), err)
 	}
