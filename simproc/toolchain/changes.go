@@ -146,10 +146,13 @@ func (c *Changes) withDirectives() ([]byte, error) {
 	if strings.HasSuffix(c.moduleFile, ".mod") {
 		args[0] = "mod"
 	}
+	var directives []byte // `go work edit -replace` would take a part of a link for a version
 	for _, module := range slices.Sorted(maps.Keys(c.links)) {
-		args = append(args, "-replace="+module+"="+c.links[module])
+		args = append(args, "-dropreplace="+module)
+		directives = fmt.Appendf(directives, "replace %s => %q\n", strings.Replace(module, "@", " ", 1), c.links[module])
 	}
-	return c.builder.goCommand(append(args, c.Source(c.moduleFile))...)
+	text, err := c.builder.goCommand(append(args, c.Source(c.moduleFile))...)
+	return append(text, directives...), err
 }
 
 // Embedded returns the paths of the files that some packages embed. They must not be replaced, since the program
