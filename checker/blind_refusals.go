@@ -14,7 +14,8 @@ import (
 // the expected value. Package linear does not support these steps, so it runs without them. If the
 // other steps have no linearization, neither does the whole history. If they do have one, each
 // blind refusal must fit into it at an instant at which the key held a value other than the
-// expected one.
+// expected one. A read that reports only that its key exists is the same step: it excludes the
+// absence of a value.
 
 // anyBlindRefusal reports whether any step is a failed CAS that did not return the current value.
 func anyBlindRefusal(steps []step) bool {

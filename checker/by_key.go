@@ -14,6 +14,7 @@ import (
 // kinds of register operations to three kinds of steps:
 //
 //	get, scan              Read
+//	exists, true           Read, of any value but absent
 //	put, delete            Write
 //	cas or cad, swapped    Swap
 //	cas or cad, refused    Read, of a value other than the expected one
@@ -201,6 +202,9 @@ func pointStep(o *Op, index int32, intern func(string) value) (st step, ok bool)
 		// A conditional write that did not swap is a read of the value that made it fail.
 		st.Kind = register.Read
 		switch {
+		case o.FoundOnly():
+			st.Value = anything
+			st.Expect = absent
 		case o.ReadUnknown:
 			st.Value = anything
 		case o.Found:

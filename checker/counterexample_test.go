@@ -72,3 +72,10 @@ func withWriters(shown []Op, h *History, key string) []Op {
 	}
 	return ops
 }
+
+// TestPictureEscapesStates checks that a value does not become HTML in porcupine's tooltips.
+func TestPictureEscapesStates(t *testing.T) {
+	t.Parallel()
+	r := Check(&History{Ops: []Op{opAt(0, 1, Op{Kind: Put, Value: "<b>"}), opAt(1, 3, Op{Kind: Get})}}, Options{})
+	require.Contains(t, string(r.Violations[0].Picture), `"StateDescription":"\u0026#34;\u0026lt;b\u0026gt;`)
+}

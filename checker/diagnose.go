@@ -147,7 +147,7 @@ func (dg *diagnoser) observedContent(o *Op) content {
 	case o.isConditional() && o.Swapped:
 		return o.expectedContent()
 	case o.Found:
-		return content{found: true, value: o.Read}
+		return content{found: true, value: o.Read, unknown: o.ReadUnknown}
 	}
 	return content{}
 }
@@ -219,8 +219,8 @@ func (dg *diagnoser) diagnose() diagnosis {
 // matchUnwrittenValue matches a response with a value that had not been written to the key.
 func (dg *diagnoser) matchUnwrittenValue(o *Op) diagnosis {
 	v := dg.observedContent(o)
-	writers := dg.writers(v)
-	wroteIt := func(w *Op) bool { return w.writtenContent() == v }
+	wroteIt := func(w *Op) bool { return w.writtenContent() == v || (v.unknown && w.writtenContent().found) }
+	writers := xslices.Filter(dg.keyOps, func(w *Op) bool { return w.mayWrite() && wroteIt(w) })
 	failed := xslices.Find(dg.rejectedWrites, wroteIt)
 	switch {
 	case !v.found || slices.ContainsFunc(writers, func(w *Op) bool { return w.Invoke <= o.Return }):
@@ -304,7 +304,7 @@ func (dg *diagnoser) matchWrongRefusal(o *Op) diagnosis {
 // counterexample and the other operations are linearizable. In each of their orders, its condition
 // held.
 func (dg *diagnoser) matchBlindRefusal(o *Op) diagnosis {
-	if !dg.shrunk || !o.ReadUnknown {
+	if !dg.shrunk || !o.ReadUnknown || !o.Refused() {
 		return diagnosis{}
 	}
 	others := xslices.Filter(dg.weakenedOps(), func(other Op) bool { return !other.ReadUnknown })

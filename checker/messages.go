@@ -213,6 +213,9 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 		return cmp.Or(dg.Brief, dg.Message)
 	case anomaly.FromNowhere:
 		reason = "but that value was never written to the key"
+		if d.wrong.FoundOnly() {
+			reason = "but the key was never written"
+		}
 		if d.other != nil {
 			reason += fmt.Sprintf(": %s wrote it to %s", d.other.ClientName(), KeyName(d.other.Key))
 		}
@@ -239,7 +242,7 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 		reason = "which is older than the same client's earlier write: " + describe(d.other)
 	default:
 		reason = "although " + describe(d.other)
-		if !dg.hasLogPositions && dg.observedContent(d.wrong).found && !d.other.wrote() {
+		if !dg.hasLogPositions && dg.observedContent(d.wrong).found && !d.wrong.ReadUnknown && !d.other.wrote() {
 			reason += fmt.Sprintf(", after %s had been written", quote(dg.observedContent(d.wrong).value))
 		}
 	}
@@ -304,7 +307,7 @@ func (dg *diagnoser) formatRequest(o *Op) string {
 // formatFinding describes the content that o observed: `a get at s4 found x = "7"`. The adverb
 // precedes the verb.
 func (dg *diagnoser) formatFinding(o *Op, adverb string) string {
-	if dg.isObject || o.ReadUnknown {
+	if dg.isObject || (o.ReadUnknown && o.Refused()) {
 		return fmt.Sprintf("%s %sreturned %s for %s", dg.formatRequest(o), adverb, o.Response(), objectName(dg.Key))
 	}
 	return fmt.Sprintf("%s %sfound %s", dg.formatRequest(o), adverb, dg.formatContent(dg.observedContent(o)))
@@ -327,7 +330,7 @@ func (dg *diagnoser) formatEvent(o *Op) string {
 		return o.label() + " failed"
 	case o.observes() && (dg.isObject || !o.covers(dg.Key)):
 		return o.label() + " returned " + o.Response()
-	case o.ReadUnknown:
+	case o.ReadUnknown && o.Refused():
 		return o.label() + " was refused"
 	case o.observes() && !o.wrote():
 		return fmt.Sprintf("%s's %s found %s", o.ClientName(), o.Kind, dg.formatContent(dg.observedContent(o)))
@@ -337,8 +340,11 @@ func (dg *diagnoser) formatEvent(o *Op) string {
 
 func (dg *diagnoser) formatContent(v content) string { return v.format(dg.Key) }
 
-// format returns `x = "7"` or `x absent`.
+// format returns `x = "7"`, `x present` or `x absent`.
 func (v content) format(key string) string {
+	if v.unknown {
+		return objectName(key) + " present"
+	}
 	if v.found {
 		return objectName(key) + " = " + quote(v.value)
 	}

@@ -42,6 +42,9 @@ const (
 	// Compare evaluates a condition on the revision or version of a key, and sets Op.Swapped if
 	// the condition holds.
 	Compare OpKind = "compare"
+	// Exists reports only whether a key has a value. It occurs only in history files; see
+	// [Op.ResolveExists].
+	Exists OpKind = "exists"
 
 	// The following kinds apply to objects other than registers, which package checker/objects
 	// checks. Get also reads some of these objects.
@@ -215,7 +218,8 @@ type Op struct {
 	// Read is the observed value; for a counter, it is a decimal number.
 	Read string
 	// ReadUnknown is set for a failed cas or cad whose response did not include the current value.
-	// All that is known about that value is that it differs from Expect.
+	// All that is known about that value is that it differs from Expect. It is also set, with Found,
+	// for a get that has reported only that the key exists.
 	ReadUnknown bool
 	// Items holds the elements that a get observed in a list (in order) or a set, or that a drain
 	// removed from a queue.
@@ -322,6 +326,17 @@ func (o *Op) Refused() bool {
 	return o.isConditional() && o.Outcome == Ok && !o.Swapped
 }
 
+// FoundOnly reports whether o is a get that has found its key, but has not returned the value.
+func (o *Op) FoundOnly() bool { return o.Kind == Get && o.ReadUnknown }
+
+// ResolveExists turns an operation of the kind Exists into the equivalent get.
+func (o *Op) ResolveExists() {
+	if o.Kind == Exists {
+		o.Kind = Get
+		o.ReadUnknown = o.Found
+	}
+}
+
 // observes reports whether the response of o depends on the state of a key.
 func (o *Op) observes() bool { return o.Outcome == Ok && (isRead(o) || o.isConditional()) }
 
@@ -345,6 +360,8 @@ func (o *Op) covers(key string) bool {
 type content struct {
 	found bool
 	value string
+	// unknown is set if a read has found a value without returning it.
+	unknown bool
 }
 
 // expectedContent returns the content that the conditional write o requires in order to swap.

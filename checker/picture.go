@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"html"
 	"slices"
 	"time"
 
@@ -44,9 +45,10 @@ func confirmAndVisualize(
 		}
 		return label
 	}
+	// Porcupine shows an operation as text, but a state as HTML.
 	model.DescribeState = func(state any) string {
 		v := state.(value)
-		return formatRead(v != absent, k.values[v])
+		return html.EscapeString(formatRead(v != absent, k.values[v]))
 	}
 
 	result, info := porcupine.CheckOperationsVerbose(model, ops, timeout)

@@ -77,9 +77,15 @@ func (cv *converter) parseTransfer(v *value) ([]checker.KV, error) {
 	}, nil
 }
 
-// parseBalances parses {account n, account n}. The map must not be empty. The amounts are not
-// validated here.
+// parseBalances parses {account n, account n}, [[account n] [account n]] or [n n]. There must be at
+// least one account. The amounts are not validated here.
 func (cv *converter) parseBalances(v *value) ([]checker.KV, error) {
+	if v.kind == kindList {
+		var err error
+		if v, err = cv.nameAccounts(v); err != nil {
+			return nil, err
+		}
+	}
 	if v.kind != kindMap || len(v.items) == 0 {
 		return nil, fmt.Errorf("invalid result %.60s: want the balances of all accounts, {account n, account n}", v)
 	}
@@ -88,4 +94,52 @@ func (cv *converter) parseBalances(v *value) ([]checker.KV, error) {
 		all = append(all, checker.KV{Key: cv.f.names.text(&v.items[i]), Value: cv.f.names.text(&v.items[i+1])})
 	}
 	return all, nil
+}
+
+// nameAccounts converts a list of balances to a map.
+func (cv *converter) nameAccounts(list *value) (*value, error) {
+	named := mapOf()
+	for i := range list.items {
+		item := &list.items[i]
+		if item.isPair() {
+			named.items = append(named.items, item.items...)
+			continue
+		}
+		if cv.accounts == nil {
+			cv.accounts = cv.f.numberedAccounts()
+		}
+		if len(item.items) > 0 || i >= len(cv.accounts) {
+			return nil, fmt.Errorf("invalid result %.60s: want {account n, account n}, "+
+				"or a list of the balances of accounts that are numbered from 0 or 1", list)
+		}
+		named.items = append(named.items, value{kind: kindAtom, text: cv.accounts[i]}, *item)
+	}
+	return named, nil
+}
+
+// numberedAccounts returns the account at each position of a list of balances. The numbers start at
+// 0, as in Jepsen, unless only a start at 1 fits the successful transfers. The result is nil if neither does.
+func (f *File) numberedAccounts() (accounts []string) {
+	var count, highest int64
+	lowest := int64(1)
+	for _, c := range f.calls {
+		if c.kind == checker.Get && c.out.kind == kindList {
+			count = max(count, int64(len(c.out.items)))
+		}
+		if c.kind != checker.Transfer || c.outcome != checker.Ok {
+			continue
+		}
+		for _, name := range []string{"from", "to"} {
+			n, isNumber := c.in.at(name).number()
+			if !isNumber {
+				return nil
+			}
+			lowest, highest = min(lowest, n), max(highest, n)
+		}
+	}
+	first := max(0, highest+1-count)
+	for i := int64(0); first <= lowest && i < count; i++ {
+		accounts = append(accounts, fmt.Sprint(first+i))
+	}
+	return accounts
 }

@@ -198,8 +198,9 @@ func (f *File) skipOutages(h checker.Operations, result availability.Result) {
 	switch {
 	case f.Limit > 0 && h.Len() > 0 && f.invoked.Sub(h.At(0, nil).Invoke) <= f.Limit:
 		f.skip(0, Unchecked{
-			Text:   text,
-			Reason: "the history is shorter than -max-outage, if its times are nanoseconds",
+			Text:      text,
+			Reason:    "the history is shorter than -max-outage, if its times are nanoseconds",
+			CouldHide: true,
 		})
 	case f.Limit == 0 && f.Run == nil && f.hasRealTimes() && (f.faults != nil || result.Unexercised != nil):
 		f.skip(0, Unchecked{Text: text, Reason: "no limit is declared; see -max-outage"})

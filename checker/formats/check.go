@@ -14,8 +14,8 @@ import (
 
 // Check checks f against model m. It returns an error for an operation that the model does not
 // support, or for an unknown field that could explain an apparent violation. A broken file is
-// checked up to the error. Its verdict is at best INCONCLUSIVE, unless only its last line is
-// truncated.
+// checked up to the error. Its verdict is at best INCONCLUSIVE, unless it merely ends early and no
+// result is cut off.
 func Check(f *File, m *Model, opts checker.Options) (checker.Result, error) {
 	// Eventual reads apply to counters and sets. The other weak levels apply to registers.
 	eventual := opts.Reads == checker.EventualReads
@@ -37,13 +37,18 @@ func Check(f *File, m *Model, opts checker.Options) (checker.Result, error) {
 	if err != nil {
 		return checker.Result{}, err
 	}
-	result, err := f.check(m, f.intactPrefix(h), opts)
+	result, err := f.check(m, h, opts)
 	if err != nil {
 		return result, err
 	}
 
-	if result.Verdict != checker.FAIL {
+	if result.Verdict == checker.FAIL {
+		f.requireProof(&result, m, h, opts)
+	} else {
 		f.checkSuspects(m, h, opts)
+	}
+	if m.Name == streamModel && f.Run == nil { // a run drains its streams, and fails if it cannot
+		f.skipUndelivered(h)
 	}
 	locate(&result, f.position)
 	if err := f.checkWatches(&result, opts); err != nil {
@@ -82,6 +87,14 @@ func (f *File) check(m *Model, h checker.Operations, opts checker.Options) (chec
 	return f.checkStrings(h, opts), nil
 }
 
+// checkAside is like check, but keeps the notes of the check out of f.
+func (f *File) checkAside(m *Model, h checker.Operations, opts checker.Options) (checker.Result, error) {
+	scratch := *f
+	scratch.unchecked = nil
+	scratch.Try = nil
+	return scratch.check(m, h, opts)
+}
+
 // lacksValue reports whether an operation has no field for its argument or result. The value may
 // have been nil, or it may not have been recorded.
 func (c *call) lacksValue() bool {
@@ -103,7 +116,7 @@ func (f *File) countUnconstrained(h checker.Operations) (hasResult bool) {
 		case o.Outcome == checker.Unknown && !o.Kind.Writes():
 			f.skip(0, Unchecked{Text: "reads without a result", Reason: "they had no effect"})
 		case o.Outcome == checker.Ok && !hasResult:
-			hasResult = !slices.Contains(resultlessKinds, o.Kind)
+			hasResult = o.Found || !slices.Contains(resultlessKinds, o.Kind)
 		}
 	}
 	return hasResult
@@ -139,7 +152,7 @@ func (f *File) checkRegisters(h checker.Operations, opts checker.Options) checke
 	f.applied[mapping{flag: "initial"}] = true
 	if ops == nil && f.native == nil && f.initialText() == "" {
 		// Most histories pass without initial values, which are expensive to find.
-		if r := checker.Check(h, opts); r.Verdict != checker.FAIL {
+		if r := f.checkValues(h, opts); r.Verdict != checker.FAIL {
 			return r
 		}
 	}
@@ -157,7 +170,7 @@ func (f *File) checkRegisters(h checker.Operations, opts checker.Options) checke
 	}
 
 	// Prefer a violation that does not depend on the meaning of the revisions.
-	r := checker.Check(h, opts)
+	r := f.checkValues(h, opts)
 	if r.Verdict != checker.FAIL && ops != nil {
 		return f.checkRevisions(ops, scope, opts)
 	}
@@ -324,26 +337,4 @@ func (f *File) checkConvergence(h checker.Operations, opts checker.Options) (che
 		return last[o.Client] == o.Invoke && o.Invoke > written
 	}
 	return objects.Converged(h, isFinal, marked, opts)
-}
-
-// intactPrefix returns the part of a broken file's history that the unread operations cannot have
-// affected. In a file of events, the unread events come after all others. In a sorted file of whole
-// operations, the unread ones may overlap any operation that had not returned at the last
-// invocation, so these are treated as open.
-func (f *File) intactPrefix(h checker.Operations) checker.Operations {
-	ofEvents := f.native == nil && !f.wholeOps
-	if f.Broken == nil || f.unsorted || ofEvents {
-		return h
-	}
-	var cut checker.Packer
-	for i := range h.Len() {
-		o := *h.At(i, nil)
-		if o.Return >= f.invoked && o.Outcome == checker.Ok {
-			f.skip(0, Unchecked{Text: "results", Reason: "the operations may overlap the rest of the file"})
-			o.Outcome = checker.Unknown
-			o.Return = checker.Never
-		}
-		cut.Add(&o)
-	}
-	return cut.Packed()
 }

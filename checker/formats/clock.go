@@ -28,6 +28,8 @@ func (r *reader) clock(order Order) func(eventPos) world.Time {
 		return r.nanoseconds
 	case order == ByIndex:
 		positional = func(pos eventPos) world.Time { return checker.AtNumber(int(pos.index)) }
+	case r.sharesLines:
+		positional = func(pos eventPos) world.Time { return checker.AtNumber(int(pos.ordinal)) }
 	}
 	needsDurations := r.nemesis != nil || r.Limit > 0
 	if needsDurations && r.times.isComplete() && r.timesDiffer {

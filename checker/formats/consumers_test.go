@@ -43,6 +43,7 @@ func TestPositionsOfConsumers(t *testing.T) {
 		refusal   = exchange("poll", "[[:poll]]", "fail [[:poll]]")
 		debug     = exchange("debug-topic-partitions", `["a"]`, `ok {:node "n1" :partitions {}}`)
 		rebalance = exchange("poll", "[[:poll]]", `ok [[:poll {}]] :rebalance-log [{:keys ["a"]}]`)
+		drain     = strings.ReplaceAll(poll("3"), ":process 0", ":process 2")
 		inverted  = exchange("send", `[[:send "b" 7] [:send "b" 8]]`, `ok [[:send "b" [1 7]] [:send "b" [0 8]]]`)
 	)
 	const skipped, lost, repeated = "was skipped", "reached no consumer", "came after"
@@ -75,7 +76,7 @@ func TestPositionsOfConsumers(t *testing.T) {
 		"rebalance":                  {poll("01") + rebalance + poll("0"), ""},
 		"order in a transaction":     {inverted, "earlier in the same transaction"},
 	} {
-		verdict, output := judgeText(t, "" /* args */, sends+c.calls)
+		verdict, output := judgeText(t, "" /* args */, sends+c.calls+drain)
 		if c.violation == "" {
 			require.Equal(t, checker.OK, verdict, "%s: %s", name, output)
 			continue
@@ -83,4 +84,11 @@ func TestPositionsOfConsumers(t *testing.T) {
 		require.Equal(t, checker.FAIL, verdict, "%s: %s", name, output)
 		require.Contains(t, output, c.violation, name)
 	}
+
+	undrained := sends + assign + poll("012") + poll("") + poll("")
+	verdict, output := judgeText(t, "" /* args */, undrained)
+	require.Equal(t, checker.INCONCLUSIVE, verdict, output)
+	require.Contains(t, output, "-fields=ignore=send.delivery")
+	verdict, output = judgeText(t, "-fields=ignore=send.delivery", undrained)
+	require.Equal(t, checker.OK, verdict, output)
 }

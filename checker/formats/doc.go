@@ -9,7 +9,7 @@
 //     outcomes. The flags -fields and -ops add rows. rows.go applies the tables to a map, which is
 //     an event (row_events.go) or a whole operation (records.go). log.go turns each line of a log
 //     into such a map. native.go, etcd.go and sessions.go read the formats with a fixed layout.
-//  3. pairing.go pairs the events, and order.go orders them by index, else by time, else by line.
+//  3. pairing.go pairs the events, and order.go orders them by index, else by time, else as read.
 //  4. shape.go splits values into keys and versions, based on the form of the invocations.
 //  5. operations.go, streams.go and transactions.go build the history for a Model or for package
 //     txn. etcd_watch.go builds a second one for the watches in a report of etcd's tests.
@@ -28,7 +28,7 @@
 // and agreement.go the completions that do not answer their invocations.
 //
 // A malformed file is read up to the error (see Broken), and the rest is reported as unchecked. A
-// truncated last line, as left by a crashed writer, does not prevent OK.
+// truncated last record, as left by a crashed writer, prevents OK if it has a result (incomplete.go).
 //
 // # Events and whole operations
 //

@@ -70,8 +70,8 @@ func (e *ednReader) each(take func(v *value, source string, line int) error) *Br
 		case errors.Is(err, io.EOF):
 			return nil
 		case errors.Is(err, errTruncated):
-			// A value that began before the last line may have swallowed complete lines.
-			return &Broken{Line: e.start, Truncated: e.start == e.last, Err: err}
+			// A value with a closing brace may have swallowed complete events.
+			return &Broken{Line: e.start, Truncated: !strings.Contains(e.source, "}"), Err: err}
 		case err != nil:
 			return &Broken{Line: e.line, Err: err}
 		case listed && !closed && closing == end:

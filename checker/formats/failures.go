@@ -306,7 +306,9 @@ func (r *reader) failedOperation(c *call) *word {
 
 // isRefusedWrite reports whether applyMeaning has marked o as a write whose condition on a revision
 // or version did not hold.
-func isRefusedWrite(o *checker.Op) bool { return o.ReadUnknown && !slices.Contains(swapKinds, o.Kind) }
+func isRefusedWrite(o *checker.Op) bool {
+	return o.ReadUnknown && !o.FoundOnly() && !slices.Contains(swapKinds, o.Kind)
+}
 
 // errorName returns the first scalar of an error, by which -ops can map it, or "" if there is none.
 func errorName(v *value) string {
@@ -361,11 +363,7 @@ func (f *File) checkSuspects(m *Model, h checker.Operations, opts checker.Option
 		packer.Add(&o)
 	}
 
-	// The copy keeps the notes of the second check out of the result.
-	scratch := *f
-	scratch.unchecked = nil
-	scratch.Try = nil
-	r, err := scratch.check(m, scratch.intactPrefix(packer.Packed()), opts)
+	r, err := f.checkAside(m, packer.Packed(), opts)
 	if err != nil || r.Verdict == checker.FAIL || r.Undecided {
 		f.skipSuspects()
 	}

@@ -134,7 +134,7 @@ var fieldTable = [fieldCount]fieldRow{
 	fieldExpect:   {name: "expect", aliases: "expected old from", opKinds: swapKinds},
 	fieldNew:      {name: "new", aliases: "to", opKinds: swapKinds},
 	fieldObserved: {name: "saw", opKinds: swapKinds},
-	fieldFound:    {name: "found", aliases: "exists"},
+	fieldFound:    {name: "found", aliases: "exists exist existed present"},
 	fieldFence: {
 		name:    "fence",
 		aliases: "token fencingtoken fencetoken",

@@ -36,7 +36,8 @@ const (
 type Broken struct {
 	// Line counts from 1.
 	Line int
-	// Truncated is true if only the last line is incomplete, as after a crash of the writer.
+	// Truncated is true if the file ends early, as after a crash of the writer, and its incomplete
+	// part has no result.
 	Truncated bool
 	// Err describes the problem, without the line number.
 	Err error
@@ -126,6 +127,12 @@ type File struct {
 	initialInferred bool
 	// initialOps is the number of operations that the last check added to set initial values.
 	initialOps int
+	// deletesReport is set if deletes report whether their keys existed.
+	deletesReport bool
+	// omitsReads is set if a get in Ordeal's own format may have found a value without recording it.
+	omitsReads bool
+	// unterminated is the last line of a log if it has no line break, and 0 otherwise.
+	unterminated int32
 	// hasRevisions is set if a call may have revisions.
 	hasRevisions bool
 	// versioned is set if the operations carry per-key versions but no store-wide revisions.

@@ -142,7 +142,7 @@ func TestMalformedFiles(t *testing.T) {
 		what string
 	}{
 		{text: good + "{:process 0 :type :inv", line: 3, cut: true, what: "truncated"},
-		{text: good + "{:process 0 :value \"a", line: 3, cut: true, what: "truncated"},
+		{text: good + "{:process 0 :value \"a", line: 3, cut: false, what: "truncated"},
 		{text: good + "#tag", line: 3, cut: true, what: "truncated"},
 		{text: "[" + good, line: 2, cut: true, what: "not closed"},
 		{text: good + "{:process 0 :type :inv\n\n", line: 3, cut: true, what: "truncated"},
@@ -393,8 +393,8 @@ func TestNumbersEqualStrings(t *testing.T) {
 	}
 }
 
-// TestTruncatedFiles checks that a read of a write that is missing from a truncated file is not
-// a violation, but that a contradiction that no missing line can explain is.
+// TestTruncatedFiles checks that a read of a write that is missing from a truncated file is neither
+// a violation nor valid, but that a contradiction that no missing line can explain is.
 func TestTruncatedFiles(t *testing.T) {
 	t.Parallel()
 	history := func(read string) string {
@@ -441,11 +441,15 @@ func TestTruncatedFiles(t *testing.T) {
 
 	f, r := checkText(t, cutIn(history("v2"), 4))
 	require.Equal(t, 3, f.Len())
-	require.Equal(t, checker.OK, r.Verdict, "the write of v2 is missing: %v", r.Reasons)
+	require.Equal(t, checker.INCONCLUSIVE, r.Verdict, "the write of v2 is missing: %v", r.Reasons)
 	require.Contains(t, r.Reasons[0],
 		"line 4: the file is truncated in the middle of a value; the 3 operations before it were checked")
 	_, r = checkText(t, cutIn(history("v3"), 5))
-	require.Equal(t, checker.OK, r.Verdict, "a missing operation may have written v3")
+	require.Equal(t, checker.INCONCLUSIVE, r.Verdict, "a missing operation may have written v3")
+	_, r = checkText(t, cutIn(history("v2"), 5))
+	require.Equal(t, checker.OK, r.Verdict, "all complete lines are valid")
+	_, r = checkText(t, strings.TrimSuffix(history("v2"), "}\n"))
+	require.Equal(t, checker.INCONCLUSIVE, r.Verdict, "a result is cut off")
 	late := strings.Replace(history("v3"), `"invoke_ns":11,"return_ns":12`, `"invoke_ns":13,"return_ns":14`, 1)
 	_, r = checkText(t, late+late[:30])
 	require.Equal(t, checker.FAIL, r.Verdict, "no missing write was invoked before the read of v3 returned")
@@ -454,4 +458,12 @@ func TestTruncatedFiles(t *testing.T) {
 	all[0], all[3] = all[3], all[0]
 	_, r = checkText(t, strings.Join(all, "")+late[:30])
 	require.Equal(t, checker.INCONCLUSIVE, r.Verdict, "in an unsorted file, any write may be missing")
+
+	// The last line of a log counts without its line break, but its number may be incomplete.
+	log := lines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :write 23", "0 :ok :write 23")
+	verdicts := map[string]checker.Verdict{"23": checker.OK, "2": checker.INCONCLUSIVE, "1": checker.FAIL}
+	for result, want := range verdicts {
+		_, r = checkText(t, log+"0 :invoke :read nil\n0 :ok :read "+result)
+		require.Equal(t, want, r.Verdict, result)
+	}
 }

@@ -71,7 +71,7 @@ func (w *row) use(f field) field {
 	case fieldTime, fieldIndex:
 		used = w.values[fieldCall] == nil
 	case fieldFound:
-		used = !slices.Contains(resultlessKinds, w.kind)
+		used = w.kind == checker.Delete || !slices.Contains(resultlessKinds, w.kind)
 	case fieldRewind:
 		used, otherwise = w.f == assignCall && w.values[f].isBool(), fieldUnknown
 	case fieldRebalance:
@@ -129,6 +129,10 @@ func unusedNativeField(o *checker.Op) string {
 		return "end"
 	case o.Read != "" && o.Read != o.Value && isResultless():
 		return "read"
+	case o.Read != "" && o.Kind == checker.Exists:
+		return "read"
+	case o.Found && o.Kind == checker.Delete && o.Revision == 0 && o.Detail == nil:
+		return "found"
 	case len(o.Items) > 0 && o.Kind != checker.Get && o.Kind != checker.Drain:
 		return "items"
 	case len(o.Pairs) > 0 && o.Kind != checker.Transfer && isResultless():

@@ -248,6 +248,9 @@ func (r *reader) readMaps(e *ednReader, take func(v *value, source string, line 
 	e.skipText = r.skipText
 	e.skipValue = r.skipMetadata
 	broken := e.each(take)
+	if broken != nil && r.mayHaveResult(e.open) {
+		broken.Truncated = false
+	}
 	isLast := int(r.file) == len(r.files)-1
 	if broken != nil || !isLast || len(r.headers) == 0 || r.rows+r.count > 0 {
 		return broken

@@ -102,6 +102,10 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 		o.Found = true // or the result would be ignored
 	}
 	o.ReadUnknown = o.Refused() && v.at("found").kind == kindNil
+	if o.Kind == checker.Get && o.Found && !hasResult && v.get("read") == nil && v.get("id") == nil {
+		r.omitsReads = true // Ordeal itself numbers its lines, and omits only the empty value
+	}
+	o.ResolveExists()
 	if err := o.Validate(); err != nil {
 		return err
 	}

@@ -125,7 +125,7 @@ func (r *reader) readNemesis(v *value, w *row) {
 // the line has. A line without a time or an index inherits that of the preceding event.
 func (r *reader) nemesisPos(w *row, times ...field) eventPos {
 	pos := r.previous
-	pos.line, pos.file = w.line, w.file
+	pos.line, pos.ordinal, pos.file = w.line, w.ordinal, w.file
 	for _, f := range times {
 		var at eventPos
 		if v := w.values[f]; v != nil && at.parseTime(v, w.fieldNames[f].unit) == nil && at.time >= 0 {

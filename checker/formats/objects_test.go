@@ -225,7 +225,7 @@ func TestTruncatedCollections(t *testing.T) {
 		{
 			name:  "the truncated line may be the missing append",
 			text:  first + second + third[:40],
-			want:  checker.OK,
+			want:  checker.INCONCLUSIVE,
 			words: "line 3",
 		},
 	} {

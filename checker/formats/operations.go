@@ -35,12 +35,16 @@ type converter struct {
 	markersWritten *bool
 	// zeroMayBeAbsent caches whether a result of zero may stand for no value.
 	zeroMayBeAbsent map[zeroResult]bool
+	// zeroWritten is set if some operation writes a zero, which a recorder may omit from a result.
+	zeroWritten bool
 	// offsets is set if the sends to a stream return offsets.
 	offsets bool
 	// unnumbered is set if a poll returned a record without an offset.
 	unnumbered bool
 	// storedKinds records the kinds of values written to registers.
 	storedKinds [kindMap + 1]bool
+	// accounts holds the accounts of a bank in the order of a list of balances, once one was parsed.
+	accounts []string
 	// firstRead holds the first read that returned each kind of value.
 	firstRead [kindMap + 1]*call
 }
@@ -94,6 +98,8 @@ func (cv *converter) convertOps() (h checker.Operations, err error) {
 	if err := f.txns.checkKeyTypes(); err != nil {
 		return nil, err
 	}
+
+	cv.noteExistenceResults()
 
 	var packer checker.Packer
 	var op checker.Op
@@ -191,6 +197,9 @@ func (cv *converter) convertOp(c *call, op *checker.Op) error {
 		if op.Kind == checker.CAS {
 			c.observed = cmp.Or(c.observed, somethingElse)
 		}
+	}
+	if cv.reportsExistence(c, op, out) {
+		return cv.parseExistence(c, in, out, op)
 	}
 	cv.skipUncheckedParts(c, op.Kind, in, out)
 	out = cv.dropUnwrittenZero(c, out)

@@ -263,6 +263,7 @@ func (c *call) complete(e *event) {
 	c.rebalanced = c.rebalanced || e.rebalanced
 	c.node = cmp.Or(e.node, c.node)
 	c.failure = e.failure
+	c.found = e.found
 	c.denied = e.denied
 	c.key = cmp.Or(c.key, e.key)
 	c.out = e.value

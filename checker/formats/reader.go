@@ -47,6 +47,10 @@ type reader struct {
 	hasUnknownOps bool
 	// row is the current map.
 	row row
+	// nextOrdinal is the ordinal of the next map.
+	nextOrdinal int32
+	// sharesLines is set if two maps begin in the same line.
+	sharesLines bool
 	// scalarCache clones the values that outlive the current map.
 	scalarCache
 	// etcd holds the requests of all files, since one client may depend on another's writes.

@@ -175,9 +175,10 @@ func (r *reader) parseBody(w *row, e *event) error {
 		e.noValue = false
 	}
 	if e.typ == typeOK {
+		e.found = r.intern(w.values[fieldFound])
 		r.tallyResults(w)
 	}
-	canBeAbsent := w.kind != checker.CAS && w.kind != checker.Generate && !e.value.isMicroOps()
+	canBeAbsent := w.kind != checker.CAS && w.kind != checker.Generate && !e.value.isMicroOps() && !w.asksExistence
 	if w.hasText(fieldFound, "false") && canBeAbsent && e.typ != typeInvoke {
 		if e.typ == typeOK && w.values[fieldFound] != falseValue {
 			e.denied = r.intern(e.value)
@@ -199,6 +200,9 @@ func (r *reader) parseBody(w *row, e *event) error {
 	// The values point into the input buffer, so those that the event keeps are cloned.
 	err := r.parseMicroOps(e)
 	e.key = r.intern(w.values[fieldKey])
+	if e.typ == typeInvoke && w.asksExistence && e.key == nil && e.value.isName() {
+		e.value = pairOf(e.value, nilValue) // its only argument is the key
+	}
 	e.value = r.intern(e.value)
 	e.errValue = r.intern(w.values[fieldError])
 	e.observed = r.intern(cmp.Or(w.values[fieldObserved], w.values[fieldFence]))

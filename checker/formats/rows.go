@@ -37,7 +37,7 @@ type row struct {
 	inRequest bool
 	// source is the text that the row was parsed from.
 	source string
-	// eventPos has the file and the line. It has no time or index, which are parsed into the event.
+	// eventPos has the place in the file. It has no time or index, which are parsed into the event.
 	eventPos
 }
 
@@ -69,13 +69,15 @@ func (w *row) hasText(f field, text string) bool {
 // result is valid until the next call.
 func (r *reader) readRow(v *value, source string, line int) *row {
 	w := &r.row
+	r.sharesLines = r.sharesLines || (w.line == int32(line) && w.file == r.file)
 	*w = row{
 		word:     noWord,
 		source:   source,
 		extra:    w.extra[:0],
 		padding:  w.padding[:0],
-		eventPos: eventPos{time: none, line: int32(line), index: none, file: r.file},
+		eventPos: eventPos{time: none, line: int32(line), ordinal: r.nextOrdinal, index: none, file: r.file},
 	}
+	r.nextOrdinal++
 
 	r.addFields(w, v)
 	w.values[fieldClient] = cmp.Or(w.values[fieldClient], w.values[fieldThread])
@@ -105,6 +107,7 @@ func (r *reader) readRow(v *value, source string, line int) *row {
 	}
 
 	r.readOutput(w)
+	w.readExistence()
 	hasOnlyKey := w.values[fieldKey] != nil && orNilValue(w.values[fieldValue]).isEmpty()
 	if w.kind == checker.Remove && w.values[fieldCall] != nil && hasOnlyKey {
 		w.word = deleteWord // it removes a key, not an element

@@ -120,7 +120,7 @@ func (r *reader) readSessions(v *value, source string, line int) error {
 				access := cmp.Or(e.get("Read"), e.get("Write"), &e)
 				key := access.get("variable")
 				val := cmp.Or(access.get("version"), access.get("value"))
-				if key == nil || val == nil {
+				if !orNilValue(key).isName() || val == nil {
 					return fmt.Errorf(
 						`invalid event %.80s: want {"Read":{"variable":0,"version":1}} or the same with "Write"`, &e)
 				}

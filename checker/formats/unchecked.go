@@ -169,7 +169,7 @@ func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 	case failed:
 		r.Verdict = checker.INCONCLUSIVE
 		r.Violations = nil
-		r.Reasons = nil
+		r.Reasons = f.brokenReasons()
 		r.MarkUndecided("the history seems to have a violation, but unchecked input could explain it: %s",
 			strings.Join(causes, ", "))
 	default:
@@ -222,6 +222,18 @@ func (f *File) unknownFieldError(u *Unchecked, flags []string) error {
 		u.unknown, u.Line, u.text, name, f.command(mapped...), f.command(flags...), fieldNames())
 }
 
+// brokenReasons returns the reason that says where reading has stopped, or nil if the file is intact.
+func (f *File) brokenReasons() []string {
+	if f.Broken == nil {
+		return nil
+	}
+	text := "%v; only the %d operations before it were checked"
+	if f.Broken.Truncated {
+		text = "%v; the %d operations before it were checked, treating incomplete ones as indeterminate"
+	}
+	return []string{fmt.Sprintf(text, f.Broken, f.Len())}
+}
+
 // skipRest counts the part of a broken file that was not read. earlier is set if that part may hold
 // operations that precede those that were read.
 func (f *File) skipRest(r *checker.Result, earlier bool) {
@@ -229,11 +241,7 @@ func (f *File) skipRest(r *checker.Result, earlier bool) {
 	if b == nil {
 		return
 	}
-	text := "%v; only the %d operations before it were checked"
-	if b.Truncated {
-		text = "%v; the %d operations before it were checked, treating incomplete ones as indeterminate"
-	}
-	r.Reasons = append(r.Reasons, fmt.Sprintf(text, b, f.Len()))
+	r.Reasons = append(r.Reasons, f.brokenReasons()...)
 	f.skip(b.Line, Unchecked{
 		Text:         "the rest of the file",
 		Reason:       "it could not be read",

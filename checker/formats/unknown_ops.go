@@ -81,6 +81,8 @@ func (f *File) proposeKind(name string, hasResults bool) checker.OpKind {
 	appends := false
 	// advances is set if a client's results begin with different items.
 	advances := false
+	// answersYesOrNo is set if some result is a truth value that no earlier operation has written.
+	answersYesOrNo := false
 	written := map[string]bool{}
 	heads := map[*client]*value{}
 	for _, c := range f.calls {
@@ -91,6 +93,7 @@ func (f *File) proposeKind(name string, hasResults bool) checker.OpKind {
 			arg = cmp.Or(arg, c.in)
 		}
 		written[c.in.text] = true
+		answersYesOrNo = answersYesOrNo || (c.f == name && c.out.isBool() && !written[c.out.text])
 		if !c.in.isEmpty() || c.out.isEmpty() {
 			continue
 		}
@@ -116,6 +119,8 @@ func (f *File) proposeKind(name string, hasResults bool) checker.OpKind {
 		return checker.Send
 	case hasCounter && (arg != nil || !hasResults):
 		return checker.Increment
+	case arg == nil && answersYesOrNo:
+		return checker.Exists
 	case arg == nil:
 		return checker.Get
 	case arg.isPair():

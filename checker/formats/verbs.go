@@ -13,7 +13,7 @@ import (
 
 // opKindsByName maps operation names, in lower case and without _ and -, to their kinds. Add is
 // used by both sets and counters.
-var opKindsByName = withTimestampOps(map[string]checker.OpKind{
+var opKindsByName = withExistenceOps(withTimestampOps(map[string]checker.OpKind{
 	"read":           checker.Get,
 	"get":            checker.Get,
 	"r":              checker.Get,
@@ -62,7 +62,7 @@ var opKindsByName = withTimestampOps(map[string]checker.OpKind{
 	"poll":           checker.Poll,
 	"consume":        checker.Poll,
 	"fetch":          checker.Poll,
-})
+}))
 
 // decrementOps are the increments whose argument is subtracted.
 var decrementOps = []string{"decrement", "dec", "decr", "decrby", "subtract", "sub"}
@@ -160,12 +160,19 @@ type word struct {
 	kind checker.OpKind
 	// eventType is its meaning in outcomeWords, or "".
 	eventType string
+	// asksExistence is set for a read that reports only whether its key exists.
+	asksExistence bool
 }
 
 // newWord returns the word for a name, which must be in the form that the tables use. Unlike
 // reader.wordOf, it does not apply -ops.
 func newWord(name string) *word {
-	return &word{f: name, kind: opKindsByName[name], eventType: outcomeWords[name]}
+	return &word{
+		f:             name,
+		kind:          opKindsByName[name],
+		eventType:     outcomeWords[name],
+		asksExistence: slices.Contains(existenceOps, name),
+	}
 }
 
 // Words that readers assign.
@@ -177,6 +184,7 @@ var (
 	writeWord  = newWord("write")
 	casWord    = newWord("cas")
 	deleteWord = newWord("delete")
+	existsWord = newWord(string(checker.Exists))
 )
 
 // needsArgument reports whether the operation is meaningless without an argument.
@@ -280,6 +288,9 @@ func (r *reader) wordOf(v *value) *word {
 		if from, means := r.renaming(v); means != "" {
 			r.applied[mapping{flag: "ops", name: from}] = true
 			name = means
+			if plain == existsWord.f && opKindsByName[means] == checker.Get {
+				name = plain // its results are still no values
+			}
 		} else if opKindsByName[plain] != "" || outcomeWords[plain] != "" || plain == txnCall {
 			name = plain
 		}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"ordeal/checker"
-	"ordeal/internal/xslices"
 )
 
 // A recorder that serializes one struct for all operations writes 0, "", false or null in the
@@ -69,7 +68,7 @@ func (w *row) dropPadding() {
 	}
 	w.dropSwapped()
 	resultless := slices.Contains(resultlessKinds, w.kind) || w.kind == checker.Release
-	if resultless || w.kind == checker.Send || w.kind == checker.Acquire {
+	if (resultless && w.kind != checker.Delete) || w.kind == checker.Send || w.kind == checker.Acquire {
 		w.dropZero(fieldFound)
 	}
 	// A bare result of 0 may be a count or a refusal, unlike the value among the fields of a
@@ -121,10 +120,7 @@ type fieldUsage struct {
 func (r *reader) tallyResults(w *row) {
 	for _, f := range [...]field{fieldFound, fieldFence, fieldOffset} {
 		v := w.values[f]
-		if f == fieldFound && w.kind == checker.Delete && v == nil {
-			v = xslices.Find(w.padding, func(x extraField) bool { return x.meaning == fieldFound }).value
-		}
-		if v == nil || v == falseValue { // absent, or inferred by the reader
+		if v == nil || v == falseValue || w.asksExistence { // absent, inferred by the reader, or no padding
 			continue
 		}
 		at := kindField{kind: w.kind, field: f}
@@ -146,11 +142,7 @@ func (r *reader) resolveZeroResults() {
 		return
 	}
 	r.restoreDeniedResults()
-	deletes := r.usage[kindField{kind: checker.Delete, field: fieldFound}]
 	for _, c := range r.calls {
-		if c.kind == checker.Delete && deletes.nonzero && deletes.zeros > 0 { // it varies, so it is a result
-			r.skipPart(c, deletes.name, Unchecked{Reason: skipUnused.Reason, CouldHide: true})
-		}
 		f := fieldOffset
 		if c.kind == checker.Acquire {
 			f = fieldFence

@@ -114,8 +114,8 @@ func (k *key) step(s state, i int) (state, bool) {
 	if o.writes() {
 		possible := k.write(&s, o)
 		ok = ok && possible && k.matchesResponse(&s, o)
-	} else if o.Kind != checker.Compare && !o.ReadUnknown {
-		sameValue := s.found == o.Found && (!s.found || o.KeysOnly || s.value == o.Read)
+	} else if o.Kind != checker.Compare && (!o.ReadUnknown || o.FoundOnly()) {
+		sameValue := s.found == o.Found && (!s.found || o.KeysOnly || o.FoundOnly() || s.value == o.Read)
 		ok = sameValue && k.matchesResponse(&s, o)
 	}
 

@@ -86,7 +86,7 @@ func (o *oracle) assignWeakReads(i int, floors map[int]int) bool {
 		return o.assignWeakReads(i+1, floors)
 	}
 	for v, value := range o.values {
-		if value != st.Value || o.since[v] > st.Ret || o.level >= Monotonic && v < floor {
+		if ok, _ := st.Apply(value); !ok || o.since[v] > st.Ret || o.level >= Monotonic && v < floor {
 			continue
 		}
 		floors[st.Client] = v
@@ -134,6 +134,9 @@ func randomSteps(r *rand.Rand) []SessionStep {
 			st.WeakRead = true
 			st.Kind = register.Read
 			st.Value = value()
+			if n == 0 { // it reports only that the key exists
+				st.Value, st.Expect = register.Anything, register.Absent
+			}
 		case n < 8:
 			st.Value = value()
 		case n == 8:

@@ -45,7 +45,7 @@ func (s *search) assignWriters() bool {
 		if !st.needsWriter() {
 			continue
 		}
-		if st.WeakRead && len(s.writers[st.Value]) > 1 {
+		if st.WeakRead && (st.ValueUnknown() || len(s.writers[st.Value]) > 1) {
 			// Defer enumerating the candidates: there may be many, and usually one of them fits.
 			s.guessed[i] = true
 			continue
@@ -138,6 +138,9 @@ func (s *search) replay() int32 {
 			now = max(now, s.steps[w].Call)
 			position[w] = int32(len(since))
 			versions[s.steps[w].Value] = append(versions[s.steps[w].Value], position[w])
+			if s.steps[w].Value != register.Absent { // for the weak reads that report only existence
+				versions[register.Anything] = append(versions[register.Anything], position[w])
+			}
 			since = append(since, now)
 			now = max(now, s.called[w])
 		}
