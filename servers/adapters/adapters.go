@@ -50,10 +50,10 @@ func SplitVersion(argument string) (system, version string) {
 }
 
 // File returns the YAML file that the argument of `ordeal test` selects, or "". That is the
-// argument itself if it ends in .yaml or .yml, or FileName in the directory that it names. A bare
-// name such as etcd is always a built-in system, even if such a directory exists.
+// argument itself if it ends in .yaml or .yml in any case, or FileName in the directory that it names.
+// A bare name such as etcd is always a built-in system, even if such a directory exists.
 func File(system string) string {
-	if ext := filepath.Ext(system); ext == ".yaml" || ext == ".yml" {
+	if ext := strings.ToLower(filepath.Ext(system)); ext == ".yaml" || ext == ".yml" {
 		return system
 	}
 	if !IsDirectory(system) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"reflect"
 	"regexp"
@@ -38,8 +39,32 @@ func (m *mistakes) require(ok bool, node *yaml.Node, format string, args ...any)
 // yaml adds.
 func withPath(path string, err error) error {
 	text := strings.NewReplacer("yaml: unmarshal errors:\n", "", "yaml: ", "").Replace(err.Error())
+	if !linePrefix.MatchString(text) { // package yaml omits line 1
+		return fmt.Errorf("%s: %s", path, text)
+	}
 	replacement := strings.ReplaceAll(path, "$", "$$") + ":$1:"
 	return errors.New(linePrefix.ReplaceAllString(text, replacement))
+}
+
+// parseDocument returns the root of the only document in text that is not empty.
+func parseDocument(text string) (root *yaml.Node, err error) {
+	decoder := yaml.NewDecoder(strings.NewReader(text))
+	for {
+		var document yaml.Node
+		switch err := decoder.Decode(&document); {
+		case errors.Is(err, io.EOF) && root == nil:
+			return nil, errorAt(1, "the file is empty; `ordeal init` writes a template")
+		case errors.Is(err, io.EOF):
+			return root, nil
+		case err != nil:
+			return nil, explainSyntax(text, err)
+		case document.Content[0].ShortTag() == "!!null":
+		case root != nil:
+			return nil, errorAt(document.Line, "a second document begins here; want one, so remove the ---")
+		default:
+			root = document.Content[0]
+		}
+	}
 }
 
 // child returns the value of a key in a mapping. If the key is missing, it returns the mapping,

@@ -206,15 +206,11 @@ func (a *Adapter) loader() loader { return loader{a} }
 // parse decodes and validates a file. The templates and the client are checked only if the keys are
 // valid, because expansion relies on them.
 func (a loader) parse(text string, protocols []Protocol) error {
-	var document yaml.Node
-	if err := yaml.Unmarshal([]byte(text), &document); err != nil {
-		return explainSyntax(text, err)
-	}
-	if len(document.Content) == 0 {
-		return errorAt(1, "the file is empty; `ordeal init` writes a template")
+	root, err := parseDocument(text)
+	if err != nil {
+		return err
 	}
 	a.lines = strings.Split(text, "\n")
-	root := document.Content[0]
 	if isComposeFile(root) {
 		return errorAt(1, "this is a Compose file, and Ordeal does not run containers; "+
 			"`ordeal init` writes a template, into which you can copy the server's command")

@@ -59,6 +59,7 @@ func TestMistakesHaveLines(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                            ":1: the file is empty",
 		"start: a\n b: c\n":           ":2: mapping values",
+		start + "---\nnodes: 5\n":     ":2: a second document",
 		"- a\n":                       ":1: want keys and values",
 		start:                         ":1: missing key client",
 		validClient:                   ":1: missing start",
