@@ -70,8 +70,9 @@ func (e *ednReader) each(take func(v *value, source string, line int) error) *Br
 		case errors.Is(err, io.EOF):
 			return nil
 		case errors.Is(err, errTruncated):
-			// A value with a closing brace may have swallowed complete events.
-			return &Broken{Line: e.start, Truncated: !strings.Contains(e.source, "}"), Err: err}
+			// A value that contains a whole map may have swallowed complete events.
+			containsMap := strings.Count(e.source, "{") > 1 && strings.Contains(e.source, "}")
+			return &Broken{Line: e.start, Truncated: !containsMap, Err: err}
 		case err != nil:
 			return &Broken{Line: e.line, Err: err}
 		case listed && !closed && closing == end:
