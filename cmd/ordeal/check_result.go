@@ -74,6 +74,7 @@ func (r *checkJSON) print(w io.Writer) {
 		counts += fmt.Sprintf("; %s, checked as %s", r.Format, cmp.Or(r.Consistency, r.Model))
 	}
 	fmt.Fprintf(w, "verdict: %s (%s)\n", search.Colored(w, r.Verdict), counts)
+	w = phrase.PrintableWriter(w) // the rest has text from the history
 
 	// A note that repeats the message of a violation is printed only with that violation.
 	for _, note := range slices.Concat(r.caveats(), r.Reasons) {
