@@ -21,15 +21,17 @@ inputs:
 runs:
   using: composite
   steps:
-    - uses: actions/setup-go@v5
+    - uses: actions/setup-go@v7
       with:
         go-version: ${{ inputs.go-version }}
+        check-latest: true
     - name: Build Ordeal
       shell: bash
       run: go -C "$GITHUB_ACTION_PATH" build -buildvcs=false -o "$RUNNER_TEMP/ordeal" ./cmd/ordeal
     - name: Test
       shell: bash
       env:
+        GOTOOLCHAIN: auto # setup-go sets it to local, but the server may need a newer Go
         SYSTEM: ${{ inputs.system }}
         ARGS: ${{ inputs.args }}
         BASE: ${{ inputs.base }}
@@ -57,7 +59,7 @@ runs:
         fi
         set -f # ARGS is split into words, but not expanded
         "$RUNNER_TEMP/ordeal" test "$SYSTEM" -out="$OUT" -junit="$OUT/junit.xml" "${base[@]}" $ARGS
-    - uses: actions/upload-artifact@v4
+    - uses: actions/upload-artifact@v7
       if: ${{ !cancelled() }}
       with:
         name: ${{ inputs.artifact }}

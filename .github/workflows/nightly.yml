@@ -18,12 +18,13 @@ jobs:
       matrix:
         shard: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
       # Raise the number after "state" in all three keys when the command's flags or their defaults change.
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v5
         with:
           path: out/nightly/shard-${{ matrix.shard }}
           key: state2-${{ matrix.shard }}-${{ github.run_id }}-${{ github.run_attempt }}
@@ -32,12 +33,12 @@ jobs:
       # Checking the failures of earlier nights takes up to a quarter of -for in addition.
       - run: go run -buildvcs=true ./cmd/ordeal nightly -cover -for=4h20m -shard=${{ matrix.shard }}/10 -id=$GITHUB_RUN_ID
       # The plain cache action would not save the state of a night with a failure.
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v5
         if: always()
         with:
           path: out/nightly/shard-${{ matrix.shard }}
           key: state2-${{ matrix.shard }}-${{ github.run_id }}-${{ github.run_attempt }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: shard-${{ matrix.shard }}
@@ -48,16 +49,17 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
-      - uses: actions/download-artifact@v4
+          go-version: "1.26"
+          check-latest: true
+      - uses: actions/download-artifact@v8
         with:
           pattern: shard-*
           path: out/nightly
       - run: go run -buildvcs=true ./cmd/ordeal nightly -merge -id=$GITHUB_RUN_ID
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: nightly
@@ -66,31 +68,34 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 350
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
       - run: bash .ci/run long
   slurm:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
       - run: sudo env "PATH=$PATH" bash tools/slurm-check.sh
   # Correct servers on common storage engines; see docs/TESTING.md.
   engines:
     runs-on: ubuntu-latest
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
       - run: go test -C servers/testdata/engines -timeout=170m -v -seed=$(date +%Y%m%d)00000
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: engines
@@ -100,21 +105,23 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 240
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
       - run: bash tools/fault-usages.sh
   bugs:
     runs-on: ubuntu-latest
     timeout-minutes: 350
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
       - run: SEED=$(date +%Y%m%d)00000 bash tools/bug-bench.sh
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: bug-bench
@@ -126,10 +133,11 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
       - run: go -C tools run ./mutate -draw="$(date +%Y%m%d)"
   # The artifact is the page with the new table, to be committed. The runs are not uploaded, because
   # some of them crash the server.
@@ -137,12 +145,13 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 350
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
       - run: SEED=$((RANDOM * 100000 + 1)) bash tools/real-bugs.sh
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: real-bugs
@@ -153,16 +162,17 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
       - run: bash tools/upgrade-oldest.sh -simulated -workload=register,txn -seed=$(date +%Y%m%d)00000 -for=1h -keep=0 -out=out/upgrade/simulated
       - run: bash tools/upgrade-oldest.sh -workload=register,txn -seed=$(date +%Y%m%d)00000 -keep=0 -out=out/upgrade/real
       - run: bash tools/upgrade-check.sh
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: upgrade
@@ -178,12 +188,13 @@ jobs:
       matrix:
         simulated: [true, false]
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
       - run: bash tools/client-go.sh -simulated=${{ matrix.simulated }} -for=1h -keep=0 -v
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: client-go-${{ strategy.job-index }}
@@ -202,14 +213,15 @@ jobs:
           # Each byte takes about five on the disk, and a hosted runner promises only 14 GB.
           - -scenarios=lifecycle -lifecycle-size=2GiB -value-size=32KiB
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
       - run: bash tools/real-size.sh ${{ matrix.flags }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: real-size-${{ strategy.job-index }}
@@ -240,18 +252,19 @@ jobs:
           - {package: ./cluster/simtest, target: FuzzSchedule}
           - {package: ./cluster/simtest, target: FuzzSummary}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
           cache: false
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: ~/.cache/go-build/fuzz
           key: fuzz-${{ matrix.package }}-${{ matrix.target }}-${{ github.run_id }}
           restore-keys: fuzz-${{ matrix.package }}-${{ matrix.target }}-
       - run: go test ${{ matrix.package }} -run=^$ -fuzz=^${{ matrix.target }}$ -fuzztime=1h -fuzzminimizetime=10x
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: fuzz-${{ matrix.target }}-${{ strategy.job-index }}

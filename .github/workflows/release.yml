@@ -10,12 +10,13 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
+          go-version: "1.26"
+          check-latest: true
       - name: Check that the module can be installed
         run: |
           if [[ $(go list -m) != *.* ]]; then
@@ -29,9 +30,10 @@ jobs:
             echo "::error::CHANGELOG.md has no section for $GITHUB_REF_NAME"
             exit 1
           fi
+      - run: go run golang.org/x/vuln/cmd/govulncheck@latest ./...
       - run: bash .ci/run
       - run: go test -tags=long -timeout=20m -run=TestPublishedModule ./internal/lint
-      - uses: goreleaser/goreleaser-action@v6
+      - uses: goreleaser/goreleaser-action@v7
         with:
           version: "~> v2"
           args: release --clean --release-notes=${{ runner.temp }}/notes.md
