@@ -149,7 +149,8 @@ func (c *Changes) withDirectives() ([]byte, error) {
 	var directives []byte // `go work edit -replace` would take a part of a link for a version
 	for _, module := range slices.Sorted(maps.Keys(c.links)) {
 		args = append(args, "-dropreplace="+module)
-		directives = fmt.Appendf(directives, "replace %s => %q\n", strings.Replace(module, "@", " ", 1), c.links[module])
+		path, version, _ := strings.Cut(module, "@")
+		directives = fmt.Appendf(directives, "replace %s %s => %q\n", path, version, c.links[module])
 	}
 	text, err := c.builder.goCommand(append(args, c.Source(c.moduleFile))...)
 	return append(text, directives...), err

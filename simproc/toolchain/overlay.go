@@ -152,7 +152,7 @@ const overlayName = "overlay.json"
 func writeOverlayTo(dir, final, root string, files map[string][]byte, others map[string]string) error {
 	replace := map[string]string{}
 	for path, text := range files {
-		name := fmt.Sprint(len(replace), ".overlay")
+		name := fmt.Sprint(len(replace), ".overlay", filepath.Ext(path)) // cgo accepts only Go files
 		replace[filepath.Join(root, path)] = filepath.Join(final, name)
 		if err := os.WriteFile(filepath.Join(dir, name), text, 0o644); err != nil {
 			return err
