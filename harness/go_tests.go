@@ -13,6 +13,22 @@ type GoTest struct {
 	// their subtests.
 	Run  string `json:"run"`
 	Skip string `json:"skip,omitempty"`
+	// Flags holds further flags of package testing, which GOFLAGS has set.
+	Flags []string `json:"flags,omitempty"`
+
+	// The executor sets the remaining fields, so that the run can be repeated.
+
+	// Needs names the other tests without which this one fails. Run selects them too.
+	Needs []string `json:"needs,omitempty"`
+	// RealPaths is set if the test fails unless it sees the real paths of its directories.
+	RealPaths bool `json:"real_paths,omitempty"`
+	// Failure is a checksum of the name of the test, subtest or spec whose failure the run reports, or "".
+	Failure string `json:"failure,omitempty"`
+	// Variables lists the environment variables that the test has used, as NAME=value, or as NAME if one was not
+	// set. A value that may be secret is replaced with as many asterisks.
+	Variables []string `json:"variables,omitempty"`
+	// Withheld holds those variables with their values, except for credentials. Only PrivateFile has it.
+	Withheld []string `json:"-" secret:"-"`
 }
 
 const (

@@ -28,6 +28,8 @@ const (
 	argumentsOption = "args"
 	// settingsOption holds pairs of the form name=value.
 	settingsOption = "set"
+	// variablesOption holds the environment variables of a Go test.
+	variablesOption = "env"
 )
 
 // privateVersion is the version of the format of PrivateFile.
@@ -40,6 +42,8 @@ type private struct {
 	Build Build `json:"build,omitzero"`
 	// Options holds the options that the other files do not have in full.
 	Options []privateOption `json:"options,omitempty"`
+	// Variables is GoTest.Withheld.
+	Variables []string `json:"variables,omitempty"`
 }
 
 // privateOption is an option with its real value, and the result of PublicOption.
@@ -55,7 +59,7 @@ func PublicOption(name, value string) string {
 	switch {
 	case secret.IsSetting(name, value):
 		return secret.Hidden
-	case name == argumentsOption:
+	case name == argumentsOption || name == variablesOption:
 		args := secret.Fields(value)
 		if public := secret.Withhold(args); !slices.Equal(public, args) {
 			return strings.Join(public, " ")
@@ -114,7 +118,10 @@ func writePrivate(dir string, s *Summary) error {
 			p.Options = append(p.Options, privateOption{Name: name, Value: value, Public: public})
 		}
 	}
-	if len(p.Build.Setup) == 0 && len(p.Options) == 0 {
+	if test := s.Config.GoTest; test != nil {
+		p.Variables = test.Withheld
+	}
+	if len(p.Build.Setup) == 0 && len(p.Options) == 0 && len(p.Variables) == 0 {
 		return nil
 	}
 	return replaceFile(filepath.Join(dir, PrivateFile), 0o600, func(w io.Writer) error { return WriteJSON(w, p) })
@@ -159,10 +166,19 @@ func RestoreOptions(dir string, all ...map[string]string) error {
 	return err
 }
 
+// ReadWithheld returns GoTest.Withheld of the run in dir. Every error is a usage error.
+func ReadWithheld(dir string) ([]string, error) {
+	p, err := readPrivate(dir)
+	return p.Variables, err
+}
+
 // restorePrivate completes a summary from the PrivateFile in dir, if there is one.
 func (s *Summary) restorePrivate(dir string) error {
 	p, err := readPrivate(dir)
 	p.restoreOptions(s.Config.Options)
+	if test := s.Config.GoTest; test != nil {
+		test.Withheld = p.Variables
+	}
 	if p.Build.SameAs(s.Build) {
 		s.Build.Files = p.Build.Files
 		s.Build.Setup = p.Build.Setup

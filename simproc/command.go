@@ -102,6 +102,8 @@ func (n *Node) environment(c Command) []string {
 		"SIM_STDIO=" + c.Stdio,
 	}
 	if c.Standalone != nil {
+		// Of several variables with one name, package exec keeps the last.
+		defaults = slices.Concat(c.Standalone.Inherited, []string{ownMarker, "HOME=" + home, "TMPDIR=" + home})
 		settings = append(settings, c.Standalone.setting(n.w.cfg.Dir, mounts))
 	}
 	return slices.Concat(defaults, c.Env, settings)

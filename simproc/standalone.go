@@ -3,6 +3,7 @@ package simproc
 import (
 	"encoding/binary"
 	"path/filepath"
+	"strings"
 	"time"
 )
 
@@ -22,7 +23,20 @@ type Standalone struct {
 	// Stalls, if not nil, replaces the random stalls of the Policy. Its elements come from the notices of an
 	// earlier process with the same seed, and may have other lengths. With all of them, the run is the same.
 	Stalls []Stall
+	// Inherited holds further variables, as NAME=value. Those of Command.Env and the node's directories take
+	// precedence. Unlike these, one affects the run only after the notice LookedUp, and the runtime ignores it. The
+	// process has no default for PATH and TZ.
+	Inherited []string
 }
+
+// ownMarker follows the inherited variables in the environment. The runtime's overlay shares it.
+const ownMarker = "SIM_OWN="
+
+// AllVariables is the subject of the notice LookedUp if a process lists or clears its environment.
+const AllVariables = "="
+
+// OmitTests returns the variable with which package testing omits the tests and subtests with exactly these names.
+func OmitTests(names []string) string { return "SIM_OMITTED= " + strings.Join(names, " ") + " " }
 
 // StallsMax is the number of stalls after which a standalone process has no more.
 const StallsMax = 1000
@@ -58,8 +72,8 @@ type NoticeKind int
 
 // The kinds of notices. The runtime's overlay shares these values.
 const (
-	// TestFailed is the first failure of a Go test. The subject is the name of the test or subtest,
-	// and the text is the last line that the goroutine has logged through package testing.
+	// TestFailed is made for at least the first failure of each Go test or subtest, whose name is the subject. The
+	// text is the last line that the goroutine has logged through package testing.
 	TestFailed NoticeKind = iota + 1
 	// Exiting precedes an exit, a fatal panic or a fatal error of the runtime. The subject names the test of
 	// the goroutine, or is "".
@@ -81,6 +95,10 @@ const (
 	Stalled
 	// Hung precedes the dump of a hung process. The subject names the test of the running goroutine, or is "".
 	Hung
+	// LookedUp precedes the first use of a variable that is inherited or not set. The subject is its name.
+	LookedUp
+	// LockedThread is the first call of runtime.LockOSThread, which has no effect.
+	LockedThread
 )
 
 // FailureFunction is the function that a process calls after the notices TestFailed and Exiting.
@@ -93,7 +111,7 @@ type Notice struct {
 	At time.Duration
 	// Subject and Text depend on the kind. Text has at most 64 KiB.
 	Subject, Text string
-	// Stack has the frames of the goroutine, in the format of a panic. It is "" for TestStarted and Hung.
+	// Stack has the frames of the goroutine, in the format of a panic. It is "" for TestStarted, Hung and LookedUp.
 	Stack string
 }
 

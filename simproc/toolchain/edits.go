@@ -373,7 +373,15 @@ var testEdits = []edit{
 	{file: "runtime/chan.go", decl: "chanrecv", at: after, anchor: "releaseSudog", code: "simResumes()"},
 	{file: "runtime/select.go", decl: "selectgo", at: after, anchor: "caseReleaseTime retc", code: "simResumes()"},
 	// Only one thread runs at a time. Switching to a locked one took a third of the time of tests with Badger.
-	{file: "runtime/proc.go", decl: "LockOSThread", at: entry, code: "if simStandalone { return }"},
+	{file: "runtime/proc.go", decl: "LockOSThread", at: entry, code: "if simStandalone { simLocksThread(); return }"},
+
+	// A test inherits a variable when it first uses its name.
+	{file: "runtime/runtime1.go", decl: "goenvs_unix", at: entry, code: "argc := argc + simCountInherited()"},
+	{file: "syscall/env_unix.go", decl: "Getenv", at: entry, code: "simInherit(key)"},
+	{file: "syscall/env_unix.go", decl: "Setenv", at: entry, code: "simInherit(key)"},
+	{file: "syscall/env_unix.go", decl: "Unsetenv", at: entry, code: "simInherit(key)"},
+	{file: "syscall/env_unix.go", decl: "Environ", at: entry, code: "simInherit(simAllNames)"},
+	{file: "syscall/env_unix.go", decl: "Clearenv", at: entry, code: "simInherit(simAllNames)"},
 
 	// A test may count its goroutines and its allocations.
 	{file: "runtime/traceback.go", decl: "tracebacksomeothers", at: before, anchor: "showf", code: "if simHides(gp) { return }"},
@@ -396,7 +404,13 @@ var testEdits = []edit{
 	{file: "testing/run_example.go", decl: "runExample", at: entry, code: "simTestStarts(eg.Name)"},
 	{file: "testing/testing.go", decl: "common.SkipNow", at: entry, code: "simTestSkips(c.name)"},
 
-	// The first failure is reported with its message and its stack.
+	// A run starts again without the subtests that are unsupported.
+	{
+		file: "testing/match.go", decl: "matcher.fullName", at: before, anchor: "matchMutex Lock",
+		code: "if simOmits(name) { return name, false, false }",
+	},
+
+	// The first failure of each test is reported with its message and its stack.
 	{file: "testing/testing.go", decl: "common.log", at: after, anchor: "callSite", code: "simTestLogs(s)"},
 	{file: "testing/testing.go", decl: "common.Fail", at: entry, code: "simTestFails(c.name)"},
 	{file: "runtime/signal_unix.go", decl: "fatalsignal", at: entry, code: "if sig == _SIGQUIT { simTestHangs() }"},

@@ -25,15 +25,23 @@ type program struct {
 	dir string
 	// roots holds the directories of its sources.
 	roots toolchain.Roots
+	// home is the user's home directory.
+	home string
 }
 
-// mount returns the mounts of a world in worldDir, and the program with the paths that it sees there.
-func (p program) mount(worldDir string) (mounts simproc.Mounts, virtual program) {
+// mount returns the mounts of a world in worldDir, and the program with the paths that it sees there. With
+// realPaths, only that of its executable is virtual.
+func (p program) mount(worldDir string, realPaths bool) (mounts simproc.Mounts, virtual program) {
+	if realPaths {
+		p.file = mounts.AddFile(p.file)
+		return mounts, p
+	}
 	mounts.Add(worldDir)
 	virtual.roots.Checkout = mounts.Add(p.roots.Checkout)
 	virtual.roots.GOMODCACHE = mounts.Add(p.roots.GOMODCACHE)
 	virtual.roots.GOROOT = mounts.Add(p.roots.GOROOT)
 	virtual.file = mounts.AddFile(p.file)
+	virtual.home = mounts.Add(p.home)
 	virtual.dir = mounts.Virtual(p.dir)
 	return mounts, virtual
 }
@@ -78,7 +86,7 @@ func (o options) compile(ctx context.Context, dir string, p testPackage) (progra
 	if err := os.Mkdir(filepath.Dir(own), 0o755); err != nil {
 		return program{}, err
 	}
-	return program{file: own, dir: p.Dir, roots: roots}, os.Link(latest, own)
+	return program{file: own, dir: p.Dir, roots: roots, home: os.Getenv("HOME")}, os.Link(latest, own)
 }
 
 // unusedMax is the time after which the executable of a package leaves the cache. No search lasts as long.

@@ -61,8 +61,12 @@ type Command struct {
 
 	options   options
 	run, skip pattern
-	executor  *executor
-	suite     *suite
+	// testFlags is harness.GoTest.Flags.
+	testFlags []string
+	// isBuildChecked spares checkBuild, which links each package once more.
+	isBuildChecked bool
+	executor       *executor
+	suite          *suite
 }
 
 // NewCommand returns the command, with flags that have not been parsed.
@@ -154,16 +158,23 @@ func (c *Command) prepareSearch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	overlay, err := toolchain.NewChanges(ctx, toolchain.Options{Dir: c.Dir}, true /* simulated */)
+	if err != nil {
+		return err
+	}
+	if err := c.checkBuild(ctx); err != nil {
+		return err
+	}
 	var tests []harness.GoTest
 	var allNames []string
 	for _, p := range packages {
-		names, syntaxErr := p.testNames()
+		names, err := p.testNames(overlay)
 		allNames = append(allNames, names...)
 		selected := selectTests(p, names, &c.run, &c.skip)
-		if len(selected) == 0 && syntaxErr == nil {
-			continue
+		if len(selected) > 0 {
+			err = c.compile(ctx, c.Dir, p)
 		}
-		if err := cmp.Or(c.compile(ctx, c.Dir, p), syntaxErr); err != nil {
+		if err != nil {
 			return err
 		}
 		tests = append(tests, selected...)
@@ -171,6 +182,10 @@ func (c *Command) prepareSearch(ctx context.Context) error {
 	if len(tests) == 0 {
 		return c.noTestsError(allNames)
 	}
+	for i := range tests {
+		tests[i].Flags = c.testFlags
+	}
+	c.executor.selected = tests
 	c.suite.tests = labelTests(tests)
 	c.Workload = strings.Join(slices.Sorted(maps.Keys(c.suite.tests)), ",")
 	c.Adjust = func(run *harness.Config) { run.GoTest = c.suite.testFor(run.Workload) }
@@ -178,23 +193,27 @@ func (c *Command) prepareSearch(ctx context.Context) error {
 	return createIgnored(c.Out)
 }
 
-// adoptGoFlags takes -race and -tags from GOFLAGS unless the user has given them, so that the runs record them.
+// adoptGoFlags takes the flags of `go test` from GOFLAGS unless the user has given them, so that the runs record them.
 func (c *Command) adoptGoFlags(ctx context.Context) error {
-	text, err := toolchain.Go(ctx, c.Dir, "env", "GOFLAGS")
-	if err != nil {
-		return err
-	}
-	for setting := range strings.FieldsSeq(string(text)) {
-		name, value, hasValue := strings.Cut(strings.TrimLeft(setting, "-"), "=")
-		if !hasValue {
-			value = "true"
+	settings, err := toolchain.ReadGoFlags(ctx, toolchain.Options{Dir: c.Dir})
+	for _, setting := range settings {
+		name, value, _ := strings.Cut(strings.TrimPrefix(setting[1:], "test."), "=")
+		switch name {
+		case "cpu", "parallel", "shuffle", "failfast":
+			c.testFlags = append(c.testFlags, "-test."+name+"="+value)
+		case "race", "tags", "short", "timeout", "run", "skip":
+			if cli.IsSet(c.FlagSet, name) {
+				continue
+			}
+			if err := c.FlagSet.Lookup(name).Value.Set(value); err != nil {
+				return fmt.Errorf("%s in GOFLAGS: %w", setting, err)
+			}
+			if slices.Contains(c.TestOptions, name) {
+				c.Options[name] = value
+			}
 		}
-		if (name == "race" || name == "tags") && !cli.IsSet(c.FlagSet, name) {
-			c.SetDefault(name, value)
-			c.Options[name] = value
-		}
 	}
-	return nil
+	return err
 }
 
 // noTestsError returns the error for a search that selects none of the named tests.
@@ -221,6 +240,19 @@ func createIgnored(dir string) error {
 	return os.WriteFile(filepath.Join(dir, ".gitignore"), []byte("*\n"), 0o644)
 }
 
+// checkBuild returns the error with which `go test` would refuse to run the packages. That command also compiles the
+// ones without selected tests, and applies a part of `go vet`.
+func (c *Command) checkBuild(ctx context.Context) error {
+	if c.isBuildChecked {
+		return nil
+	}
+	notice := time.AfterFunc(buildNoticeDelay, func() { c.Console.Line("building the packages as go test would") })
+	defer notice.Stop()
+	args := []string{"test", "-c", "-json=false", "-o=" + os.DevNull}
+	_, err := toolchain.Go(ctx, c.Dir, slices.Concat(args, c.options.goFlags(), c.Packages)...)
+	return err
+}
+
 // compile adds the program of a package to the executor. dir is the directory of the go command.
 func (c *Command) compile(ctx context.Context, dir string, p testPackage) error {
 	notice := time.AfterFunc(buildNoticeDelay, func() {
@@ -239,8 +271,15 @@ func (c *Command) compile(ctx context.Context, dir string, p testPackage) error 
 
 // prepareReplay builds the current source of the recorded test.
 func (c *Command) prepareReplay(ctx context.Context) error {
-	recorded, _, err := search.ReadRecorded(c.ReplayPath)
+	recorded, recordedCase, err := search.ReadRecorded(c.ReplayPath)
 	if err != nil {
+		return err
+	}
+	runDir := c.ReplayPath
+	if recordedCase != nil {
+		runDir = filepath.Dir(runDir)
+	}
+	if c.executor.withheld, err = harness.ReadWithheld(runDir); err != nil {
 		return err
 	}
 	test := c.GoTest
@@ -254,14 +293,17 @@ func (c *Command) prepareReplay(ctx context.Context) error {
 	if p.Dir != test.Dir {
 		c.Console.Line("using the source in %s, instead of %s", p.Dir, test.Dir)
 	}
-	if names, err := p.testNames(); err == nil && !isTogether(*test) && !slices.Contains(names, test.Name) {
+	overlay, err := toolchain.NewChanges(ctx, toolchain.Options{Dir: dir}, true /* simulated */)
+	if err != nil {
+		return err
+	}
+	if names, err := p.testNames(overlay); err == nil && !isTogether(*test) && !slices.Contains(names, test.Name) {
 		return fmt.Errorf("%s no longer has the test %s", p.Dir, test.Name)
 	}
 	if err := c.compile(ctx, dir, p); err != nil {
 		return err
 	}
 	c.executor.isReplay = recorded.Verdict == checker.FAIL
-	c.FixedNote = describeLateness(c.options.stall)
 	c.executor.spinsFail = recorded.Kind == kindSpin
 	c.Build = c.executor.programs[test.Package].build()
 	c.OpenBuild = func(b harness.Build, paths map[string]string) (harness.Executor, error) {
@@ -270,8 +312,13 @@ func (c *Command) prepareReplay(ctx context.Context) error {
 		if _, err := os.Stat(test.Dir); err == nil {
 			old.dir, old.roots.Checkout = test.Dir, toolchain.CheckoutRoot(test.Dir)
 		}
-		programs := map[string]program{test.Package: old}
-		return &executor{programs: programs, isReplay: true, spinsFail: c.executor.spinsFail, turnMax: spinMax}, nil
+		return &executor{
+			programs:  map[string]program{test.Package: old},
+			isReplay:  true,
+			spinsFail: c.executor.spinsFail,
+			withheld:  c.executor.withheld,
+			turnMax:   spinMax,
+		}, nil
 	}
 	return nil
 }

@@ -27,6 +27,8 @@ type project struct {
 	dir string
 	// turnMax, if not 0, replaces spinMax.
 	turnMax time.Duration
+	// mayNotBuild is set if the test breaks the source.
+	mayNotBuild bool
 }
 
 func newProject(t *testing.T) *project {
@@ -45,7 +47,7 @@ func (p *project) execute(wantCode int, packages []string, args ...string) (resu
 	p.t.Helper()
 	var stdout, stderr bytes.Buffer
 	c := NewCommand()
-	c.Dir, c.Packages = p.dir, packages
+	c.Dir, c.Packages, c.isBuildChecked = p.dir, packages, !p.mayNotBuild
 	c.Stdout, c.Console = &stdout, search.NewConsole(&stderr)
 	if p.turnMax != 0 {
 		c.executor.turnMax = p.turnMax
@@ -127,7 +129,9 @@ func checkFailures(t *testing.T) {
 	p := newProject(t)
 	text := p.stress(cli.ExitFail, "./faulty", "-seeds=20", "-skip=Counter|Race")
 	for _, want := range []string{
-		`7 tests: 0 passed, 7 failed`,
+		`8 tests: 0 passed, 8 failed`,
+		`FAIL in 20 of 20 runs: TestSuite/first at faulty_test.go:89`,
+		`FAIL in 20 of 20 runs: TestSuite/second at faulty_test.go:89`,
 		`FAIL in \d+ of 20 runs: TestWithSkippedSubtest`,
 		`FAIL in \d+ of 20 runs: TestPanic, panic at faulty_test.go:38 panic: on purpose after`,
 		`TestPanicInBackground, panic at faulty_test.go:44 panic: in the background`,
@@ -153,9 +157,9 @@ func checkUnsupported(t *testing.T) {
 	p.turnMax = time.Second / 2
 	text := p.stress(cli.ExitInconclusive, "./unsupported", "-seeds=1")
 	for _, want := range []string{
-		"0 passed, 0 failed, 10 without a verdict",
-		"unsupported: TestOptionalProc: /proc/self/status is not simulated, at unsupported_test.go:46",
-		"unsupported: TestBubble: testing/synctest is not simulated, at unsupported_test.go:32",
+		"0 passed, 0 failed, 13 without a verdict",
+		"unsupported: TestOptionalProc: /proc/self/status is not simulated, at unsupported_test.go:48",
+		"unsupported: TestBubble: testing/synctest is not simulated, at unsupported_test.go:34",
 		"unsupported: TestChild: starting another program",
 		"unsupported: TestChildOutsidePath: starting another program",
 		"unsupported: TestIPv6: IPv6 is not simulated",
@@ -164,13 +168,17 @@ func checkUnsupported(t *testing.T) {
 		"unsupported: TestProc: /proc/self/status is not simulated",
 		"unsupported: TestSomeSubtests/child_(1): starting another program",
 		"also TestSomeSubtests/bubble, TestSomeSubtests/IPv6",
+		"unsupported: TestThreads: runtime.LockOSThread is not simulated, at unsupported_test.go:74",
+		"unsupported: TestSkipsOnlyHere: it runs in real time, but skips itself",
+		"also TestSiblings/c",
 	} {
 		require.Contains(t, text, want)
 	}
 	require.NoDirExists(t, filepath.Join(p.dir, "unsupported", "scratch"))
 	p.stress(cli.ExitInconclusive, "./unsupported", "-run=Bubble", "-until-fail") // it must end
-	text = p.stress(cli.ExitFail, "./unsupported", "-run=SomeSubtests", "-env=BROKEN=1", "-seeds=1")
+	text = p.stress(cli.ExitFail, "./unsupported", "-run=SomeSubtests|Siblings", "-env=BROKEN=1", "-seeds=1")
 	require.Regexp(t, "TestSomeSubtests/last: broken .* omitted from the run: TestSomeSubtests/child", text)
+	require.Contains(t, text, "TestSiblings/a/b: broken")
 }
 
 func TestFailuresNameTheirDelays(t *testing.T) {
@@ -183,6 +191,8 @@ func TestFailuresNameTheirDelays(t *testing.T) {
 
 	text = p.stress(cli.ExitFail, "./flaky", "-run=VeryLate", "-stall=300ms", "-until-fail", "-seeds=500")
 	require.Regexp(t, "the traces agree.* flaky_test.go:26 is 200 ms late", p.replay(cli.ExitFail, runIn(text)))
+	p.edit("flaky/flaky_test.go", "199500", "2999500")
+	require.Contains(t, p.replay(cli.ExitFail, runIn(text)), "still fails if a goroutine is 3000 ms late, instead of 200 ms")
 
 	text = p.stress(cli.ExitFail, "./flaky", "-run=Order", "-stall=0", "-until-fail", "-seeds=500")
 	require.Regexp(t, "several owners .* fails even if no goroutine is late", text)
@@ -192,13 +202,22 @@ func TestTestsAlsoRunTogether(t *testing.T) {
 	t.Parallel()
 	p := newProject(t)
 	text := p.stress(cli.ExitFail, "./flaky", "-run=Sharing", "-seeds=1")
-	require.Regexp(t, `2 passed, 0 failed.* together at flaky_test.go:54 TestSharing\w+: in use`, text)
+	require.Regexp(t, `2 passed, 0 failed.* together, TestSharing\w+ at flaky_test.go:54 TestSharing\w+: in use`, text)
 	require.Contains(t, p.replay(cli.ExitFail, runIn(text)), "the traces agree")
 	p.edit("flaky/flaky_test.go", "t.Parallel()", "")
 	require.Contains(t, p.replay(cli.ExitOK, runIn(text)), "fixed: ")
 
-	require.Regexp(t, "together at flaky_test.go:62 .*too late", p.stress(cli.ExitFail, "./flaky", "-run=Outliving", "-seeds=1"))
+	text = p.stress(cli.ExitFail, "./flaky", "-run=Outliving", "-seeds=1")
+	require.Regexp(t, "together, TestOutlivingFirst at flaky_test.go:62 .*too late", text)
 	p.stress(cli.ExitOK, "./flaky", "-run=Sharing", "-seeds=1", "-timeout=1500ms") // it applies to each test
+}
+
+func TestTestsGetWhatTheyNeed(t *testing.T) {
+	t.Parallel()
+	text := newProject(t).stress(cli.ExitOK, "./needy", "-seeds=2")
+	require.Contains(t, text, "6 tests: 6 passed")
+	require.Contains(t, text, "TestFinish fails alone, so it runs with TestPrepare, TestUse TestRelativePath needs")
+	require.Regexp(t, "TestUse fails alone, so it runs with TestPrepare 1 run .* together: 1 passed", text)
 }
 
 func TestSkippingAHungSubtestIsNoFix(t *testing.T) {
@@ -244,9 +263,15 @@ func TestUsageErrors(t *testing.T) {
 	require.Contains(t, p.stress(cli.ExitUsage, "./faulty", "-run=Counter/nothing"), "no subtest matches")
 	require.Contains(t, p.stress(cli.ExitUsage, "./faulty", "-nemesis=all"), "-nemesis does not apply to Go tests")
 	require.Contains(t, p.stress(cli.ExitUsage, "./missing"), "directory not found")
+	p.stress(cli.ExitFail, "./onlymain", "-seeds=1", "-env=BROKEN=1")
+	p.mayNotBuild = true
+	p.edit("faulty/faulty_test.go", "got %d, want %d", "got %d")
+	require.Contains(t, p.stress(cli.ExitUsage, "./faulty"), "Errorf call needs 1 arg")
+
+	require.NoError(t, os.Remove(filepath.Join(p.dir, "faulty/faulty_test.go")))
 	p.edit("faulty/counter.go", "return c.n", "return missing")
-	require.Contains(t, p.stress(cli.ExitUsage, "./faulty"),
-		"faulty/counter.go:14:9: undefined: missing FAIL example.com/project/faulty [build failed]")
+	_, messages := p.execute(cli.ExitUsage, []string{"./onlymain", "./faulty"})
+	require.Contains(t, messages, "faulty/counter.go:14:9: undefined: missing")
 }
 
 func TestRaceDetector(t *testing.T) {

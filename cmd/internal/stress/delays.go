@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
@@ -116,6 +115,7 @@ func (e *executor) findDelays(
 		return nil, false, err
 	}
 
+	wanted, _ := x.failureOf(original)
 	if failed.Kind != kindTimeout { // an attempt that is cut short would look like one
 		x.horizon = time.Duration(failed.Times.Failure)*horizonFactor + x.stall
 	}
@@ -134,8 +134,7 @@ func (e *executor) findDelays(
 		}
 		attempts++
 		spent += r.processorTime
-		again := x.summarize(r)
-		return r.stalls, again.Verdict == checker.FAIL && again.Failures[0].Name == failed.Failures[0].Name
+		return r.stalls, x.hasFailure(r, wanted)
 	}
 	s.shrink()
 	return s.needed, !s.isSpent(), err

@@ -6,7 +6,9 @@
 //
 //   - list.go finds the tests that the patterns select, and build.go compiles their packages.
 //   - execution.go performs one run, and record.go holds what has happened.
-//   - verdict.go judges that record, except for the tests that unsupported.go excuses.
+//   - environment.go passes the user's variables on, and needs.go gives a test what else it has with `go test`.
+//   - failure.go and specs.go find the failures in that record.
+//   - verdict.go judges it, except for the tests that unsupported.go excuses.
 //   - delays.go finds the delay that a failure needs, and real_time.go compares it with the real machine.
 //   - together.go adds runs of all tests of a package.
 //   - suite.go tells the search which runs count, and prints its findings.

@@ -10,12 +10,14 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/gofrs/flock"
 
 	"ordeal/harness"
+	"ordeal/internal/xslices"
 	"ordeal/simproc"
 	"ordeal/simproc/toolchain"
 )
@@ -29,7 +31,7 @@ const (
 	creepMax = 2 * time.Minute
 	// raceSlowdown multiplies both with the race detector.
 	raceSlowdown = 4
-	// aftermathMax is the simulated time for which a test may continue once its verdict is certain.
+	// aftermathMax is the simulated time for which a test or a subtest may continue once its verdict is certain.
 	aftermathMax = time.Minute
 	// clockOffsetMax bounds the random offset of the wall clock, which would otherwise start at a full second.
 	clockOffsetMax = time.Hour
@@ -40,12 +42,15 @@ type execution struct {
 	harness.Config
 	options
 	program
+	// inherited and unknown are the results of inheritedBy.
+	inherited variables
+	unknown   []string
 	// omitted holds the tests and subtests that are skipped because they are unsupported.
 	omitted []omission
 	// stalls is simproc.Standalone.Stalls.
 	stalls []simproc.Stall
 	// horizon, if not 0, is the time by which a failure is expected. The execution then ends at that time or at
-	// its first failure, unless it may have to remove shared files.
+	// its decisive failure, unless it may have to remove shared files.
 	horizon time.Duration
 	// confined is simproc.Standalone.Confined.
 	confined bool
@@ -76,7 +81,7 @@ func (x execution) perform(ctx context.Context) (_ *record, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, release()) }()
-	mounts, virtual := x.mount(dir)
+	mounts, virtual := x.mount(dir, x.GoTest.RealPaths)
 	w, err := simproc.New(simproc.Config{Seed: seed, Dir: dir, Mounts: mounts, Latency: turnLength})
 	if err != nil {
 		return nil, err
@@ -86,6 +91,7 @@ func (x execution) perform(ctx context.Context) (_ *record, err error) {
 
 	r := &record{
 		notices: map[simproc.NoticeKind]simproc.Notice{},
+		wanted:  x.GoTest.Failure,
 		skipped: map[string]string{},
 		output:  output{now: w.Now},
 	}
@@ -115,26 +121,33 @@ func (x execution) command(virtual program, r *record) simproc.Command {
 	if x.race {
 		slowdown = raceSlowdown
 	}
+	own := []string{"HOME=" + virtual.home, simproc.OmitTests(xslices.Map(x.omitted, omission.name))}
+	standalone := simproc.Standalone{
+		Confined: x.confined, OnNotice: r.add, Stalls: x.stalls, Inherited: x.inherited.list(),
+	}
 	return simproc.Command{
 		Path:       virtual.file,
-		Args:       x.args(x.GoTest, x.omitted),
-		Env:        append(virtual.roots.Environment(), x.environment()...),
+		Args:       x.args(x.GoTest),
+		Env:        slices.Concat(own, virtual.roots.Environment(), x.environment()),
 		Dir:        virtual.dir,
 		Output:     &r.output,
 		TurnMax:    slowdown * x.turnMax,
 		WindowMax:  slowdown * creepMax,
 		Policy:     x.policy(),
-		Standalone: &simproc.Standalone{Confined: x.confined, OnNotice: r.add, Stalls: x.stalls},
+		Standalone: &standalone,
 	}
 }
 
 // await advances the world until the process has ended or has had its time, and sets r.goroutines.
 func (x execution) await(ctx context.Context, w *simproc.World, n *simproc.Node, r *record) (err error) {
 	continues := func() bool {
-		decisive := cmp.Or(r.notices[simproc.TestFailed], r.notices[simproc.Unsupported])
-		isOver := decisive.Kind != 0 && w.Now() > decisive.At+aftermathMax
+		latest := r.notices[simproc.Unsupported]
+		if latest.Kind == 0 && len(r.failures) > 0 && !r.hasMovedOn {
+			latest = r.failures[len(r.failures)-1]
+		}
+		isOver := latest.Kind != 0 && w.Now() > latest.At+aftermathMax
 		if x.horizon != 0 && x.confined {
-			isOver = w.Now() > x.horizon || loggedFailure.MatchString(decisive.Stack)
+			isOver = w.Now() > x.horizon || loggedFailure.MatchString(r.decisive.Stack)
 		}
 		return n.Up() && ctx.Err() == nil && !isOver
 	}

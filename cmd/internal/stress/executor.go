@@ -21,6 +21,10 @@ import (
 type executor struct {
 	// programs is keyed by the import paths of the packages.
 	programs map[string]program
+	// selected holds the tests of a search.
+	selected []harness.GoTest
+	// withheld is harness.GoTest.Withheld of a replayed run.
+	withheld []string
 	// ownsPrograms makes Close remove them.
 	ownsPrograms bool
 	// isReplay lets a run pass although some of its subtests are unsupported, since only one failure matters.
@@ -49,16 +53,63 @@ type testState struct {
 	// hasPassed is set once a run has passed.
 	hasPassed atomic.Bool
 
-	// mu guards endsQuickly, and is held during the runs that fill it.
+	// needs is the form in which the test runs, or nil for the selected one.
+	needs atomic.Pointer[harness.GoTest]
+	// needsMu guards examined, and is held during findNeeds.
+	needsMu sync.Mutex
+	// examined holds the names of the failures that findNeeds has seen.
+	examined map[string]bool
+
+	// mu guards the next two fields, and is held during the runs that fill them.
 	mu sync.Mutex
 	// endsQuickly holds the results of executor.endsQuickly, by the names of the test and its subtests.
 	endsQuickly map[string]bool
+	// differs holds the results of executor.differsInRealTime.
+	differs map[string]bool
+
+	// failuresMu guards the remaining fields, which are keyed by the names of failures.
+	failuresMu sync.Mutex
+	// isReported is set for a failure that a run has chosen.
+	isReported map[string]bool
+	// failedRuns counts the runs that have had a failure, even if they have reported another.
+	failedRuns map[string]int
 }
 
 // stateOf returns the state of a test.
 func (e *executor) stateOf(test *harness.GoTest) *testState {
-	state, _ := e.tests.LoadOrStore(test.Package+"."+test.Name, &testState{endsQuickly: map[string]bool{}})
+	state, _ := e.tests.LoadOrStore(test.Package+"."+test.Name, &testState{
+		examined:    map[string]bool{},
+		endsQuickly: map[string]bool{},
+		differs:     map[string]bool{},
+		isReported:  map[string]bool{},
+		failedRuns:  map[string]int{},
+	})
 	return state.(*testState)
+}
+
+// choose returns the failure that a run reports: the first that no other run has reported, or else its first. Each
+// subtest that fails thus gets a run of its own, even if an earlier one always fails.
+func (s *testState) choose(failures []failure) failure {
+	s.failuresMu.Lock()
+	defer s.failuresMu.Unlock()
+	return failures[max(0, slices.IndexFunc(failures, func(f failure) bool { return !s.isReported[f.name] }))]
+}
+
+// count records the failures of a run, and the one that it reports.
+func (s *testState) count(failures []failure, reported failure) {
+	s.failuresMu.Lock()
+	defer s.failuresMu.Unlock()
+	s.isReported[reported.name] = true
+	for _, f := range failures {
+		s.failedRuns[f.name]++
+	}
+}
+
+// runsWith returns the number of runs that have had the failure with a name.
+func (s *testState) runsWith(name string) int {
+	s.failuresMu.Lock()
+	defer s.failuresMu.Unlock()
+	return s.failedRuns[name]
 }
 
 // Run implements harness.Executor.
@@ -71,7 +122,11 @@ func (e *executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	if err != nil {
 		return nil, err
 	}
-	x, r, err := e.simulate(ctx, x)
+	simulate := e.simulate
+	if !e.isReplay && c.GoTest.Failure == "" {
+		simulate = e.simulateFirst
+	}
+	x, r, err := simulate(ctx, x)
 	if err == nil && isDebugged(c) { // a debugger cannot start again, so it gets only the last execution
 		x.Inspection = c.Inspection
 		r, err = e.perform(ctx, x)
@@ -84,14 +139,19 @@ func (e *executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	s := x.summarize(r)
 	if s.Verdict == checker.OK {
 		e.stateOf(c.GoTest).hasPassed.Store(true)
+		x.doubtUnknown(r, s)
 	}
 	// A run of several tests need not repeat what their own runs report.
 	x.describeOmissions(s, e.isReplay || isTogether(*c.GoTest))
+	test := *x.GoTest
+	secrets := x.recordVariables(r, &test)
+	s = secret.WithoutVariables(s, secrets)
+	s.Config.GoTest = &test
 	s.WallS = time.Since(began).Seconds()
 	if c.Out == "" || (c.FailedOnly && s.Verdict == checker.OK) {
 		return s, nil
 	}
-	return s, r.write(c.Out)
+	return s, r.write(c.Out, secrets)
 }
 
 // isDebugged reports whether a debugger attaches to a run.
@@ -101,7 +161,9 @@ func isDebugged(c harness.Config) bool { return c.Inspection != nil && c.Inspect
 func (e *executor) executionOf(c harness.Config) (execution, error) {
 	o, err := optionsOf(c)
 	c.Inspection = nil
-	return execution{Config: c, options: o, program: e.programs[c.GoTest.Package], turnMax: e.turnMax}, err
+	x := execution{Config: c, options: o, program: e.programs[c.GoTest.Package], turnMax: e.turnMax}
+	x.inherited, x.unknown = inheritedBy(c, slices.Concat(c.GoTest.Withheld, e.withheld))
+	return x, err
 }
 
 const (
@@ -180,10 +242,10 @@ func (e *executor) lockFiles(exclusive bool) (unlock func()) {
 	return e.files.RUnlock
 }
 
-// write writes the files of a run to its directory.
-func (r *record) write(dir string) error {
+// write writes the files of a run to its directory, without the values of some variables.
+func (r *record) write(dir string, secrets []string) error {
 	write := func(name, text string) error {
-		return os.WriteFile(filepath.Join(dir, name), []byte(secret.Text(text)), 0o644)
+		return os.WriteFile(filepath.Join(dir, name), []byte(secret.WithoutVariables(text, secrets)), 0o644)
 	}
 	if err := write(harness.TestLogFile, string(r.output.text)); err != nil || r.goroutines == "" {
 		return err

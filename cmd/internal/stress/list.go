@@ -33,11 +33,8 @@ type testPackage struct {
 
 // listPackages returns the packages that patterns select in a directory, which is "" for the current one.
 func (o options) listPackages(ctx context.Context, dir string, patterns ...string) (all []testPackage, err error) {
-	args := []string{
-		"list", "-find", "-buildvcs=false", "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles,Module",
-		"-tags=" + strings.Join(o.buildTags(), ","), fmt.Sprint("-race=", o.race), "--",
-	}
-	text, err := toolchain.Go(ctx, dir, append(args, patterns...)...)
+	args := []string{"list", "-find", "-buildvcs=false", "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles,Module"}
+	text, err := toolchain.Go(ctx, dir, slices.Concat(args, o.goFlags(), []string{"--"}, patterns)...)
 	if err != nil {
 		return nil, err
 	}
@@ -54,17 +51,26 @@ func (o options) listPackages(ctx context.Context, dir string, patterns ...strin
 // testName matches the names of tests and of fuzz targets, whose corpus `go test` runs.
 var testName = regexp.MustCompile(`^(Test|Fuzz)($|\P{Ll})`)
 
-// testNames returns the functions that `go test` runs. It reads the source, because -test.list would run
-// TestMain. The error is that of a file that cannot be parsed.
-func (p testPackage) testNames() (names []string, err error) {
+// mainName is the name of the only test of a package that has nothing but that function.
+const mainName = "TestMain"
+
+// testNames returns the functions that `go test` runs. It reads the source through the user's overlay, because
+// -test.list would run TestMain. The error is that of a file that cannot be parsed.
+func (p testPackage) testNames(overlay *toolchain.Changes) (names []string, err error) {
+	hasMain := false
 	for _, name := range slices.Concat(p.TestGoFiles, p.XTestGoFiles) {
-		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(p.Dir, name), nil, parser.ParseComments)
+		source := overlay.Source(filepath.Join(p.Dir, name))
+		file, err := parser.ParseFile(token.NewFileSet(), source, nil, parser.ParseComments)
 		if err != nil {
 			return nil, err
 		}
 		for _, declaration := range file.Decls {
 			f, ok := declaration.(*ast.FuncDecl)
-			if ok && f.Recv == nil && testName.MatchString(f.Name.Name) && !isMain(f) {
+			switch {
+			case !ok || f.Recv != nil || !testName.MatchString(f.Name.Name):
+			case isMain(f):
+				hasMain = true
+			default:
 				names = append(names, f.Name.Name)
 			}
 		}
@@ -74,6 +80,9 @@ func (p testPackage) testNames() (names []string, err error) {
 			}
 		}
 	}
+	if hasMain && len(names) == 0 {
+		names = []string{mainName}
+	}
 	return xslices.SortedSet(names), nil
 }
 
@@ -81,7 +90,7 @@ func (p testPackage) testNames() (names []string, err error) {
 func isMain(f *ast.FuncDecl) bool {
 	for node := range ast.Preorder(f.Type.Params) {
 		if name, ok := node.(*ast.Ident); ok && name.Name == "M" {
-			return f.Name.Name == "TestMain"
+			return f.Name.Name == mainName
 		}
 	}
 	return false
@@ -178,12 +187,9 @@ func selectTests(p testPackage, names []string, run, skip *pattern) (tests []har
 	return tests
 }
 
-// skipAlso extends a value of -test.skip by the tests and subtests with the given names.
+// skipAlso extends a value of -test.skip by the top-level tests with the given names.
 func skipAlso(skip string, names []string) string {
-	// Package testing takes the first alternative that matches even in part, so a parent must precede its subtests.
-	alternatives := xslices.Map(slices.Sorted(slices.Values(names)), func(name string) string {
-		return "^" + strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^") + "$"
-	})
+	alternatives := xslices.Map(names, func(name string) string { return "^" + name + "$" })
 	if skip != "" {
 		alternatives = append(alternatives, skip)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/search/cli"
-	"ordeal/internal/xslices"
+	"ordeal/simproc/toolchain"
 )
 
 // defaultTimeout is that of `go test`.
@@ -45,7 +45,7 @@ func (o *options) define(fs *flag.FlagSet) {
 	cli.DefineFlag(fs, "stall", defaultStall,
 		"longest `duration` for which a goroutine is late, as on a busy machine; 0 means an idle one", o.setStall)
 	cli.DefineFlag(fs, "env", "",
-		"space-separated `variables` for the tests, each as NAME=value; they inherit none", o.setEnv)
+		"space-separated `variables` for the tests, each as NAME=value, besides the inherited ones", o.setEnv)
 }
 
 // optionsOf returns the options of a run.
@@ -95,31 +95,30 @@ func (o *options) setEnv(text string) error {
 	return nil
 }
 
-// buildTags returns the elements of -tags. Like the go command, it also accepts spaces between them.
-func (o options) buildTags() []string { return strings.Fields(strings.ReplaceAll(o.tags, ",", " ")) }
+// buildTags returns the elements of -tags.
+func (o options) buildTags() []string { return toolchain.SplitTags(o.tags) }
+
+// goFlags returns the flags with which the go command selects the files of the tests.
+func (o options) goFlags() []string {
+	return []string{"-tags=" + strings.Join(o.buildTags(), ","), fmt.Sprint("-race=", o.race)}
+}
 
 // alarmDelay is the time by which the test's own timeout follows that of its run. The run must end first, since
 // only it can tell how long each goroutine has waited.
 const alarmDelay = time.Second
 
 // args returns the arguments of the process that runs a test.
-func (o options) args(test *harness.GoTest, omitted []omission) []string {
+func (o options) args(test *harness.GoTest) []string {
 	alarm := o.timeout + alarmDelay
 	if isTogether(*test) {
 		alarm = harness.DurationMax
 	}
-	return []string{
+	return append([]string{
 		"-test.v",
 		"-test.paniconexit0",
 		"-test.run=" + test.Run,
-		"-test.skip=" + skipAlso(test.Skip, xslices.Map(omitted, omission.name)),
+		"-test.skip=" + test.Skip,
 		"-test.short=" + strconv.FormatBool(o.short),
 		"-test.timeout=" + alarm.String(),
-	}
-}
-
-// environment returns the variables that such a process gets in addition.
-func (o options) environment() []string {
-	// By default, the race detector sleeps for a real second before the process exits.
-	return append([]string{"GORACE=atexit_sleep_ms=0"}, o.env...)
+	}, test.Flags...)
 }

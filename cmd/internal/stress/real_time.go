@@ -15,7 +15,7 @@ import (
 
 // No list can name all that a simulated machine lacks, such as the time that arithmetic takes. A test that has
 // failed and never passed is therefore also run in real time. The result is only a note, since a race that every
-// seed exposes can pass there too.
+// seed exposes can pass there too, unless unsupported.go has another reason for doubt.
 
 const (
 	// A test gets up to realRunsMax runs in real time. None starts after realRunsBudget.
@@ -27,16 +27,20 @@ const (
 	realTimeMax = time.Minute
 )
 
+// realLimit returns the time limit of a run in real time, given the kind and the length of the simulated one.
+func realLimit(kind string, elapsed time.Duration) time.Duration {
+	if kind == kindTimeout || kind == kindSpin {
+		return realGrace
+	}
+	return min(realGrace+3*elapsed, realTimeMax).Round(time.Second)
+}
+
 // describeRealTime runs a test in real time, given the summary of its simulated failure, and returns the note.
 func (e *executor) describeRealTime(ctx context.Context, x execution, s *harness.Summary) string {
-	limit := realGrace
-	if s.Kind != kindTimeout && s.Kind != kindSpin {
-		limit += 3 * time.Duration(s.VirtualS*float64(time.Second))
-	}
-	limit = min(limit, realTimeMax).Round(time.Second)
+	limit := realLimit(s.Kind, time.Duration(s.VirtualS*float64(time.Second)))
 	e.status(fmt.Sprintf("running %s in real time, for at most %v", x.Workload, limit))
 
-	switch runs, err := e.runInRealTime(ctx, x, limit); {
+	switch runs, _, err := e.runInRealTime(ctx, x, limit); {
 	case err == nil:
 		return "it passed " + phrase.Plural(runs, "run") + " in real time"
 	case errors.Is(err, context.DeadlineExceeded):
@@ -48,25 +52,32 @@ func (e *executor) describeRealTime(ctx context.Context, x execution, s *harness
 	}
 }
 
-// runInRealTime runs a test a few times as `go test` would, and returns the first error. That is
+// runInRealTime runs a test a few times as `go test` would, and returns the last output and the first error. That is
 // context.DeadlineExceeded if a run has exceeded the limit.
-func (e *executor) runInRealTime(ctx context.Context, x execution, limit time.Duration) (runs int, err error) {
+func (e *executor) runInRealTime(
+	ctx context.Context, x execution, limit time.Duration,
+) (runs int, output []byte, err error) {
 	defer e.lockFiles(true /* exclusive */)() // it also needs real ports and an idle machine
 	temporary, err := os.MkdirTemp("", "")
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	defer func() { err = errors.Join(err, removeTree(temporary)) }()
 	runOnce := func() error {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		command := exec.CommandContext(ctx, x.file, x.args(x.GoTest, nil /* omitted */)...)
+		command := exec.CommandContext(ctx, x.file, x.args(x.GoTest)...)
 		command.Dir = x.dir
 		command.Env = slices.Concat(command.Environ(), []string{"TMPDIR=" + temporary}, x.roots.Environment(), x.environment())
-		return errors.Join(command.Run(), ctx.Err())
+		command.WaitDelay = time.Second // a child of the test may keep the output open
+		var err error
+		if output, err = command.Output(); errors.Is(err, exec.ErrWaitDelay) {
+			err = nil
+		}
+		return errors.Join(err, ctx.Err())
 	}
 	for began := time.Now(); err == nil && runs < realRunsMax && time.Since(began) < realRunsBudget; runs++ {
 		err = runOnce()
 	}
-	return runs, err
+	return runs, output, err
 }

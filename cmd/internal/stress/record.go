@@ -10,8 +10,12 @@ import (
 	"ordeal/simproc"
 )
 
-// lackingMax bounds record.lacking.
-const lackingMax = 100
+const (
+	// lackingMax bounds record.lacking.
+	lackingMax = 100
+	// failuresMax bounds record.failures.
+	failuresMax = 100
+)
 
 // A record holds all that is known about an execution.
 type record struct {
@@ -19,6 +23,16 @@ type record struct {
 	status string
 	// notices holds the first notice of each kind, up to the first of the kind Unsupported.
 	notices map[simproc.NoticeKind]simproc.Notice
+	// failures holds the first failure of each test and subtest, up to that notice too. A test that has failed
+	// in a subtest has none of its own.
+	failures []simproc.Notice
+	// wanted is harness.GoTest.Failure. decisive is that failure or, if wanted is "", the first one. It may be zero.
+	wanted   string
+	decisive simproc.Notice
+	// hasMovedOn is set if a test or a subtest has started since the latest failure.
+	hasMovedOn bool
+	// lookedUp holds the subjects of the notices of the kind LookedUp.
+	lookedUp []string
 	// started names the tests and subtests that have started, in order. skipped has the messages of those
 	// that have then skipped themselves.
 	started []string
@@ -32,7 +46,7 @@ type record struct {
 	// the start of the latest test, or zero.
 	lacking       []simproc.Notice
 	latestLacking simproc.Notice
-	// stalls holds the stalls until the first failure.
+	// stalls holds the stalls until the decisive failure.
 	stalls []simproc.Stall
 	output output
 	// goroutines holds the stacks of a process that has not ended by itself.
@@ -52,7 +66,14 @@ func (r *record) add(notice simproc.Notice) {
 		r.notices[notice.Kind] = notice
 	}
 	switch notice.Kind {
+	case simproc.TestFailed:
+		if isTrusted {
+			r.addFailure(notice)
+		}
+	case simproc.LookedUp:
+		r.lookedUp = append(r.lookedUp, notice.Subject)
 	case simproc.TestStarted:
+		r.hasMovedOn = true
 		r.started = append(r.started, notice.Subject)
 		r.latestLacking = simproc.Notice{}
 		if !strings.Contains(notice.Subject, "/") {
@@ -69,9 +90,22 @@ func (r *record) add(notice simproc.Notice) {
 		r.latestLacking = notice
 		r.lacking = append(r.lacking[max(0, len(r.lacking)+1-lackingMax):], notice)
 	case simproc.Stalled:
-		if !r.has(simproc.TestFailed) {
+		if r.decisive.Kind == 0 {
 			r.stalls = append(r.stalls, notice.Stall())
 		}
+	}
+}
+
+// addFailure records a notice of the kind TestFailed.
+func (r *record) addFailure(notice simproc.Notice) {
+	r.hasMovedOn = false
+	isWithin := func(other simproc.Notice) bool { return strings.HasPrefix(other.Subject+"/", notice.Subject+"/") }
+	if len(r.failures) == failuresMax || slices.ContainsFunc(r.failures, isWithin) {
+		return
+	}
+	r.failures = append(r.failures, notice)
+	if r.decisive.Kind == 0 && (r.wanted == "" || r.wanted == checksum(notice.Subject)) {
+		r.decisive = notice
 	}
 }
 
@@ -97,6 +131,11 @@ func (r *record) latestTest() string {
 
 // hasFailedTest reports whether a test has failed, and TestMain has not ignored that.
 func (r *record) hasFailedTest() bool { return r.has(simproc.TestFailed) && r.status != passedStatus }
+
+// hasFailed reports whether the process has not passed, unless it was killed before any failure.
+func (r *record) hasFailed() bool {
+	return r.hasFailedTest() || (r.status != passedStatus && r.status != killedStatus)
+}
 
 // hasSkipped reports whether a test or a subtest has skipped itself.
 func (r *record) hasSkipped(test string) bool {

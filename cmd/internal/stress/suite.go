@@ -149,7 +149,7 @@ func (s *suite) PrintFindings(r *search.Results) (last *search.Finding) {
 			line = "unsupported: " + prefix + f.Example.Reason
 		}
 		if len(r.Tally.Runs[f.Example.Workload]) > 1 {
-			line += fmt.Sprintf(" (in %s, such as seed %d)", describeRate(f, &r.Tally), f.Example.Seed)
+			line += fmt.Sprintf(" (in %s, such as seed %d)", s.describeRate(f, &r.Tally), f.Example.Seed)
 		}
 		fmt.Fprintln(w, search.Wrap(line, search.LineWidth, 2 /* indent */))
 	}
@@ -157,7 +157,7 @@ func (s *suite) PrintFindings(r *search.Results) (last *search.Finding) {
 		if s.alsoFailsAlone(f, r.Findings) {
 			continue
 		}
-		fmt.Fprintf(w, "\n%s in %s: %s\n", search.Colored(w, f.Verdict), describeRate(f, &r.Tally), f.Name)
+		fmt.Fprintf(w, "\n%s in %s: %s\n", search.Colored(w, f.Verdict), s.describeRate(f, &r.Tally), f.Name)
 		f.PrintDescription(w, nil /* steps */, s.searcher.Verbose)
 		fmt.Fprintln(w, f.Example.DescribePage())
 		fmt.Fprintln(w, "replay:", f.Example.Replay)
@@ -170,12 +170,14 @@ func (s *suite) PrintFindings(r *search.Results) (last *search.Finding) {
 
 // describeRate returns a phrase such as "3 of 20 runs", which compares the runs of a finding with all
 // runs of its test.
-func describeRate(f *search.Finding, t *search.Tally) string {
+func (s *suite) describeRate(f *search.Finding, t *search.Tally) string {
 	runs := 0
 	for _, n := range t.Runs[f.Example.Workload] {
 		runs += n
 	}
-	return fmt.Sprintf("%d of %s", f.Runs, phrase.Plural(max(runs, f.Runs), "run"))
+	test := s.tests[f.Example.Workload]
+	failed := max(f.Runs, min(runs, s.executor.stateOf(&test).runsWith(f.Name)))
+	return fmt.Sprintf("%d of %s", failed, phrase.Plural(max(runs, f.Runs), "run"))
 }
 
 // AddTestCases implements search.Suite. It adds each test that has always passed, or has always

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"ordeal/checker"
 	"ordeal/harness"
@@ -71,11 +72,15 @@ func (x execution) describeOmissions(s *harness.Summary, mayPass bool) {
 func (e *executor) findUnsupported(ctx context.Context, x execution, r *record) ([]omission, error) {
 	switch {
 	case r.hasFailedTest():
-		return x.excuse(r), nil
-	case len(r.unsupported) > 0 || r.status == passedStatus:
+		return e.excuse(ctx, x, r)
+	case len(r.unsupported) > 0:
 		return r.unsupported, nil
+	case r.status == passedStatus && r.hasSkipped(x.GoTest.Name):
+		return e.doubtSkip(ctx, x, r)
+	case r.status == passedStatus || r.status == killedStatus:
+		return nil, nil
 	case r.status != simproc.HungStatus:
-		return x.excuse(r), nil
+		return e.excuse(ctx, x, r)
 	}
 
 	test := cmp.Or(r.notices[simproc.Hung].Subject, r.latestTest())
@@ -86,17 +91,82 @@ func (e *executor) findUnsupported(ctx context.Context, x execution, r *record) 
 	return []omission{{test: test, reason: reason + describePlace(r.goroutines)}}, nil
 }
 
-// excuse returns the test that has failed in an execution, if its message quotes the error for something that the
-// simulated machine lacks. The mere request is no excuse, because many programs do without.
-func (x execution) excuse(r *record) []omission {
-	f := x.failureOf(r)
-	message := f.message + strings.Join(f.details, "\n")
-	for _, notice := range r.lacking {
-		if strings.Contains(message, notice.Text) {
-			return []omission{omissionFor(cmp.Or(f.test, r.latestTest()), notice)}
+// excuse returns the tests that have failed in an execution for lack of something. Either the message quotes the
+// error for something that the simulated machine lacks; the mere request is no excuse, because many programs do
+// without. Or the run lacks a thread or an omitted test, and the failure occurs only in the simulation.
+func (e *executor) excuse(ctx context.Context, x execution, r *record) (found []omission, err error) {
+	for _, f := range x.failuresOf(r) {
+		test := cmp.Or(f.test, r.latestTest())
+		message := f.message + strings.Join(f.details, "\n")
+		isQuoted := func(notice simproc.Notice) bool { return strings.Contains(message, notice.Text) }
+		if i := slices.IndexFunc(r.lacking, isQuoted); i >= 0 {
+			found = append(found, omissionFor(test, r.lacking[i]))
+			continue
+		}
+		var suspect omission
+		switch {
+		case f.kind == kindRace:
+			continue
+		case r.has(simproc.LockedThread):
+			suspect = omissionFor(test, r.notices[simproc.LockedThread])
+		case len(x.omitted) > 0:
+			suspect = omission{test: test, reason: "it passes only with the unsupported " + x.omitted[0].test}
+		default:
+			continue
+		}
+		differs, err := e.differsInRealTime(ctx, x, f.name, realLimit(f.kind, r.elapsed),
+			func(r *record) bool { return x.hasFailure(r, f) },
+			func(output string, err error) bool {
+				return err == nil || strings.Contains(output, "--- PASS: "+test+" ")
+			})
+		if err != nil {
+			return nil, err
+		}
+		if differs {
+			found = append(found, suspect)
 		}
 	}
-	return nil
+	return found, nil
+}
+
+// doubtSkip returns the test of an execution that has skipped it, if `go test` would run it. It may have looked for a
+// server or for more processors.
+func (e *executor) doubtSkip(ctx context.Context, x execution, r *record) ([]omission, error) {
+	test := x.GoTest.Name
+	differs, err := e.differsInRealTime(ctx, x, kindSkipped, realLimit(kindSkipped, r.elapsed),
+		func(r *record) bool { return r.hasSkipped(test) },
+		func(output string, err error) bool {
+			return err != nil || strings.Contains(output, "--- PASS: "+test+" ")
+		})
+	if !differs {
+		return nil, err
+	}
+	reason := strings.TrimSpace("it runs in real time, but skips itself in the simulation " + r.skipped[test])
+	return []omission{{test: test, reason: reason}}, nil
+}
+
+// differsInRealTime reports whether a test has a named outcome with all probeSeeds, and not in real time. has and
+// lacks recognize these results.
+func (e *executor) differsInRealTime(
+	ctx context.Context, x execution, outcome string, limit time.Duration,
+	has func(*record) bool, lacks func(output string, err error) bool,
+) (bool, error) {
+	state := e.stateOf(x.GoTest)
+	state.mu.Lock()
+	defer state.mu.Unlock()
+	key := x.GoTest.Run + " " + outcome
+	if differs, isKnown := state.differs[key]; isKnown {
+		return differs, nil
+	}
+	state.differs[key] = false
+	for seed := uint64(1); seed <= probeSeeds; seed++ {
+		if r, err := e.perform(ctx, x.probe(seed)); err != nil || !has(r) {
+			return false, err
+		}
+	}
+	_, output, err := e.runInRealTime(ctx, x, limit)
+	state.differs[key] = ctx.Err() == nil && lacks(string(output), err)
+	return state.differs[key], ctx.Err()
 }
 
 const (

@@ -168,6 +168,8 @@ const (
 	simNoticeTestSkipped
 	simNoticeStalled
 	simNoticeHung
+	simNoticeLookedUp
+	simNoticeLockedThread
 )
 
 // simNoticeTextMax bounds the text of a notice, in bytes.
@@ -187,7 +189,7 @@ func simNotice(kind int, subject, text string) {
 		size := int(unsafe.Sizeof(*header))
 		size += copy(simResponse.text[size:], subject)
 		size += copy(simResponse.text[size:], text)
-		if kind != simNoticeTestStarted && kind != simNoticeHung {
+		if kind != simNoticeTestStarted && kind != simNoticeHung && kind != simNoticeLookedUp {
 			g0 := getg()
 			g0.writebuf = simResponse.text[:size]
 			traceback(pc, sp, 0, gp)
@@ -236,14 +238,27 @@ func simTestSkips(name string) { simNotice(simNoticeTestSkipped, name, getg().si
 // simTestLogs records a line that the calling goroutine logs through package testing.
 func simTestLogs(line string) { getg().sim.logged = line }
 
-// simTestHasFailed is set once simTestFails has made its notice.
-var simTestHasFailed bool
+// simFailedTest is the subject of the latest notice of simTestFails.
+var simFailedTest string
 
-// simTestFails reports the first failure of a test. A testing.T without a name is a mock.
+// simTestFails reports the failure of a test, unless that test or one of its subtests was the last to fail. A
+// testing.T without a name is a mock.
 func simTestFails(name string) {
-	if name != "" && !simTestHasFailed {
-		simTestHasFailed = true
+	rest, isPrefix := stringslite.CutPrefix(simFailedTest, name)
+	if name != "" && !(isPrefix && (rest == "" || rest[0] == '/')) {
+		simFailedTest = name
 		simNotice(simNoticeTestFailed, name, getg().sim.logged)
+	}
+}
+
+// simHasLockedThread is set once simLocksThread has made its notice.
+var simHasLockedThread bool
+
+// simLocksThread replaces LockOSThread.
+func simLocksThread() {
+	if !simHasLockedThread {
+		simHasLockedThread = true
+		simNotice(simNoticeLockedThread, "runtime.LockOSThread", "")
 	}
 }
 

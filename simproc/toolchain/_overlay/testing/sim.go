@@ -2,7 +2,11 @@
 // failure from a line of the log.
 package testing
 
-import _ "unsafe" // for go:linkname
+import (
+	"strings"
+	"syscall"
+	_ "unsafe" // for go:linkname
+)
 
 // These functions are implemented and documented in the overlay of package runtime.
 
@@ -20,3 +24,12 @@ func simTestFails(name string)
 
 //go:linkname simHold runtime.simHold
 func simHold(held bool)
+
+// simOmitted has the names of the tests and subtests that must not run, each between two spaces. Unlike -test.skip,
+// it tells the subtest "a" from its sibling "a/b".
+var simOmitted, _ = syscall.Getenv("SIM_OMITTED")
+
+// simOmits reports whether simOmitted has a name.
+func simOmits(name string) bool {
+	return simOmitted != "" && strings.Contains(simOmitted, " "+name+" ")
+}

@@ -83,3 +83,9 @@ func TestWithSkippedSubtest(t *testing.T) {
 		t.Fail()
 	}
 }
+
+func TestSuite(t *testing.T) {
+	for _, name := range []string{"first", "second"} {
+		t.Run(name, func(t *testing.T) { expect(t, 1, 2) })
+	}
+}

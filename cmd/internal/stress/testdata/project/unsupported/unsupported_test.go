@@ -5,6 +5,8 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"runtime"
+	"syscall"
 	"testing"
 	"testing/synctest"
 )
@@ -64,6 +66,37 @@ func TestSomeSubtests(t *testing.T) {
 		_, _ = net.Listen("tcp6", ":0") // no excuse
 		if os.Getenv("BROKEN") != "" {
 			t.Fatal("broken")
+		}
+	})
+}
+
+func TestThreads(t *testing.T) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	other := make(chan int)
+	go func() { other <- syscall.Gettid() }()
+	if <-other == syscall.Gettid() {
+		t.Fatal("the thread is shared")
+	}
+}
+
+func TestSkipsOnlyHere(t *testing.T) {
+	if os.Getpid() == 1 {
+		t.Skip("no real process")
+	}
+}
+
+func TestSiblings(t *testing.T) {
+	prepared := false
+	t.Run("a", func(t *testing.T) { prepared = exec.Command("true").Run() == nil })
+	t.Run("a/b", func(t *testing.T) {
+		if os.Getenv("BROKEN") != "" {
+			t.Fatal("broken")
+		}
+	})
+	t.Run("c", func(t *testing.T) {
+		if !prepared {
+			t.Fatal("not prepared")
 		}
 	})
 }
