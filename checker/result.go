@@ -28,6 +28,15 @@ const (
 // verdicts lists the verdicts from best to worst.
 var verdicts = []Verdict{OK, INCONCLUSIVE, FAIL}
 
+// StoredVerdict returns the verdict that a file names. Earlier builds had a fourth one, which is now a
+// part of INCONCLUSIVE.
+func StoredVerdict(stored Verdict) Verdict {
+	if stored == "UNKNOWN" {
+		return INCONCLUSIVE
+	}
+	return stored
+}
+
 // rank orders verdicts: a worse one has a higher rank.
 func (v Verdict) rank() int {
 	if i := slices.Index(verdicts, v); i >= 0 {

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"bytes"
 	"encoding/gob"
 	"fmt"
 	"io"
@@ -9,7 +10,7 @@ import (
 )
 
 // encodingVersion is the version of the format that Encode writes. Raise it if a field of Data
-// changes its name or its meaning; fields may be added without doing so.
+// changes its name or its meaning, and extend Data.migrate; fields may be added without doing so.
 const encodingVersion = 3
 
 // encodedData is the stored form of Data. It is written with package gob, because the JSON forms of
@@ -53,17 +54,23 @@ func Encode(w io.Writer, d Data) error {
 	return gob.NewEncoder(w).Encode(e)
 }
 
-// Decode reads the output of [Encode]. It returns an error if that is corrupt or has another
-// version.
+// Decode reads the output of [Encode], also that of earlier builds. It returns an error if that is
+// corrupt, or comes from a later build.
 func Decode(r io.Reader) (Data, error) {
 	var e encodedData
-	if err := gob.NewDecoder(r).Decode(&e); err != nil {
-		return Data{}, fmt.Errorf("decode report data: %w", err)
+	encoded, err := io.ReadAll(r)
+	if err == nil {
+		err = gob.NewDecoder(bytes.NewReader(encoded)).Decode(&e)
 	}
-	if e.Version != encodingVersion {
-		return Data{}, fmt.Errorf("decode report data: unsupported version %d, want %d: "+
-			"use the build of Ordeal that performed the run, or repeat the run with this one",
-			e.Version, encodingVersion)
+	switch {
+	case err != nil:
+	case e.Version < 1 || e.Version > encodingVersion:
+		err = fmt.Errorf("unsupported version %d, want at most %d: upgrade Ordeal", e.Version, encodingVersion)
+	case e.Version < encodingVersion:
+		err = e.Data.migrate(encoded)
+	}
+	if err != nil {
+		return Data{}, fmt.Errorf("decode report data: %w", err)
 	}
 	ops := e.Data.allOps()
 	for _, i := range e.ExpectEmpty {

@@ -75,7 +75,7 @@ func TestDamagedFileOrOtherVersionIsAnError(t *testing.T) {
 		return strings.Replace(text, fmt.Sprint("version: ", Version), fmt.Sprint("version: ", version), 1)
 	}
 	require.ErrorContains(t, errorOf(withVersion(Version+1)), "upgrade Ordeal")
-	require.ErrorContains(t, errorOf(withVersion(Version-1)), "delete the file, and make the case again")
+	require.ErrorContains(t, errorOf(withVersion(Version-1)), "wrong checksum")
 	require.ErrorContains(t, errorOf(strings.Replace(text, "kill all", "pause all", 1)), "wrong checksum")
 	require.ErrorContains(t, errorOf("nodes: 3\n"), "is not a case")
 	require.NoError(t, errorOf("# See issue 12.\n"+strings.ReplaceAll(text, "\n", "\r\n")))

@@ -18,12 +18,13 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"ordeal/harness"
+	"ordeal/harness/internal/retired"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
 
 // Version is the version of the format of a case's file, and of the meaning of its attempts. Read
-// refuses all others, because their rates were measured with other attempts.
+// accepts all earlier ones; see migrate.
 const Version = 6
 
 // file is the content of a case's file. The file is YAML, but the types of calls and knobs have only JSON
@@ -159,7 +160,7 @@ func Read(path string) (*Case, error) {
 }
 
 // restoreAdvice ends the errors for damaged files.
-const restoreAdvice = "restore the file, or make the case again with `ordeal replay -shrink=1m DIR`"
+const restoreAdvice = "restore it from version control, or from the directory of its run"
 
 // parse parses and checks the text of a file.
 func parse(text []byte) (*Case, error) {
@@ -167,19 +168,20 @@ func parse(text []byte) (*Case, error) {
 	if err != nil {
 		return nil, fmt.Errorf("damaged: %w; %s", err, restoreAdvice)
 	}
-	switch version, _ := values["version"].(int); {
+	version, _ := values["version"].(int)
+	switch {
 	case version > Version:
 		return nil, fmt.Errorf("version %d is newer than this Ordeal, which reads version %d; upgrade Ordeal",
 			version, Version)
 	case version < 1:
 		return nil, errors.New("missing version: the file is damaged, or is not a case")
-	case version < Version:
-		return nil, fmt.Errorf("version %d is older than this Ordeal, which reads version %d; delete the file, "+
-			"and make the case again with `ordeal replay -shrink=1m DIR` on a build that has the failure",
-			version, Version)
 	case values["checksum"] != checksum:
 		return nil, errors.New("wrong checksum: the file is damaged or was edited, so its rate no longer holds; " +
 			restoreAdvice)
+	case version < Version:
+		if err := migrate(values); err != nil {
+			return nil, err
+		}
 	}
 
 	text, _ = json.Marshal(values) // decodeValues has encoded them
@@ -213,16 +215,20 @@ func (f file) toCase() (c *Case, err error) {
 	c = f.Case
 	c.Config = f.Run
 	c.Wall = f.RealTime
+	c.Migrate()
+	c.Search.Nemesis = retired.Selection(c.Search.Nemesis)
 	if c.Rate.Failures < 0 || c.Rate.Failures > c.Rate.Attempts {
 		return nil, fmt.Errorf("invalid rate %v", c.Rate)
 	}
 	if _, err := nemesis.ParseSelection(cmp.Or(c.Search.Nemesis, harness.DefaultNemesis)); err != nil {
-		return nil, fmt.Errorf("%w; an earlier Ordeal has made this case, so make it again", err)
+		return nil, fmt.Errorf("search: %w", err)
 	}
-	if c.Plan, err = nemesis.ParsePlan(f.Plan); err != nil {
+	if c.Plan, err = nemesis.ParsePlan(retired.Plan(f.Plan)); err != nil {
 		return nil, fmt.Errorf("plan: %w", err)
 	}
-	for _, r := range c.Recorded {
+	for i := range c.Recorded {
+		r := &c.Recorded[i]
+		r.Config.Migrate()
 		if _, err := nemesis.ParsePlan(r.Config.Schedule); err != nil {
 			return nil, fmt.Errorf("plan of a recorded run: %w", err)
 		}

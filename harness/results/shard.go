@@ -17,6 +17,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/internal/retired"
 	"ordeal/harness/known"
 	"ordeal/harness/search"
 )
@@ -37,7 +38,7 @@ const (
 )
 
 const (
-	// Format is the version of StateFile. ReadShard refuses all others.
+	// Format is the version of StateFile. ReadShard converts the earlier ones.
 	Format = 9
 	// ShardsMax bounds the number of shards.
 	ShardsMax = 10_000
@@ -104,6 +105,8 @@ type Shard struct {
 
 	// Dir is the shard's directory, relative to the one that was loaded.
 	Dir string `json:"-"`
+	// isMigrated is set if the file has an earlier format.
+	isMigrated bool
 }
 
 // NightlyRun is one invocation of all shards, typically one night. It may have been interrupted and
@@ -142,7 +145,7 @@ func (s *Shard) Compatible(o *Shard) error {
 	switch {
 	case s.Count != o.Count:
 		difference = fmt.Sprintf("%d shards, not %d", s.Count, o.Count)
-	case s.Command != o.Command:
+	case !slices.Equal(s.wordsFor(o), o.wordsFor(s)):
 		difference = fmt.Sprintf("%s, not %s", s.wordsMissingFrom(o), o.wordsMissingFrom(s))
 	case s.Schedule != o.Schedule:
 		difference = "another -schedule"
@@ -151,6 +154,14 @@ func (s *Shard) Compatible(o *Shard) error {
 	}
 	return fmt.Errorf("%s belongs to a series of nightly runs with different flags (%s)",
 		path.Join(s.Dir, StateFile), difference)
+}
+
+// wordsFor returns the words of the shard's command line that can be compared with those of o.
+func (s *Shard) wordsFor(o *Shard) []string {
+	return slices.DeleteFunc(strings.Fields(s.Command), func(word string) bool {
+		flag, _, _ := strings.Cut(strings.TrimPrefix(word, "-"), "=")
+		return (s.isMigrated || o.isMigrated) && retired.IsRespelled(flag)
+	})
 }
 
 // wordsMissingFrom returns the words of the shard's command line that the one of o lacks, or "the default".
@@ -191,15 +202,22 @@ func decodeShard(text []byte) (*Shard, error) {
 	if header.Format == 0 {
 		return nil, errors.New("is corrupt: missing format")
 	}
-	if header.Format != Format {
-		return nil, fmt.Errorf("has format %d, but this version of Ordeal reads only format %d",
-			header.Format, Format)
+	if header.Format < formatOldest || header.Format > Format {
+		return nil, fmt.Errorf("has format %d, but this version of Ordeal reads the formats %d to %d",
+			header.Format, formatOldest, Format)
+	}
+	text, err := migrateKeys(text)
+	if err != nil {
+		return nil, fmt.Errorf("is corrupt: %w", err)
 	}
 	s := &Shard{}
 	dec := json.NewDecoder(bytes.NewReader(text))
 	dec.DisallowUnknownFields()
 	if err := cmp.Or(dec.Decode(s), s.check()); err != nil {
 		return nil, fmt.Errorf("is corrupt: %w", err)
+	}
+	if s.Format < Format {
+		s.migrate()
 	}
 	return s, nil
 }
@@ -210,7 +228,7 @@ func isValidFinding(f *search.Finding) bool {
 		return false
 	}
 	statuses := []known.Status{known.StatusNew, known.StatusKnown, known.StatusDocumented}
-	validVerdict := f.Verdict != checker.OK && slices.Contains(harness.Verdicts, f.Verdict)
+	validVerdict := f.Verdict != checker.OK && slices.Contains(harness.Verdicts, checker.StoredVerdict(f.Verdict))
 	// The shard may later remove this directory, so it must not lead outside of RunsDir.
 	validDir := path.Dir(f.Example.Dir) == RunsDir && fs.ValidPath(f.Example.Dir)
 	return f.History.ByNightlyRun != nil && validVerdict && validDir && slices.Contains(statuses, f.Status)

@@ -1,6 +1,6 @@
-// Package retired names the steps and checks that earlier builds had for the built-in store. Stored
-// plans, cases, runs and rules may still contain those names, and must load. What they name has not
-// run, and so has not passed.
+// Package retired names the flags and fault families of earlier builds, and the steps and checks that
+// they had for the built-in store. Stored plans, cases, runs and rules may still contain those names,
+// and must load. Such a step or check has not run, and so has not passed.
 package retired
 
 import (
@@ -14,7 +14,10 @@ const System = "ordeal"
 
 // The store must not use these names again.
 var (
-	steps  = []string{"pd-real-members"}
+	steps = []string{
+		"bulk", "lasting-faults", "leader-removal", "outages", "pd-real-members", "shortage", "straggler",
+		"pd-mock-members-in-cluster", "pd-mock-stores-in-cluster", "pd-registry-in-cluster", // see Plan
+	}
 	checks = []string{
 		"background work off schedule",
 		"change not reported at once",
@@ -23,7 +26,10 @@ var (
 		"hot region handled wrongly",
 		"lagging follower is ignored",
 		"peer wakes or is woken wrongly",
+		"queue exceeds its bound",
+		"reads hold up a turn",
 		"region measured wrongly",
+		"region unavailable after healing",
 		"removal not passed on at once",
 		"request refused without cause",
 		"snapshot stream breaks its protocol",
