@@ -67,10 +67,17 @@ type Answer struct {
 	IsExact bool `json:"-"`
 	// Untested names the other failures of the recorded run, about which the outcome Fixed says nothing.
 	Untested []string `json:"-"`
+	// needsLongerDelay is set if Reason is the condition under which the build still fails.
+	needsLongerDelay bool
 }
 
 // String returns the outcome and its reason.
-func (a Answer) String() string { return string(a.Outcome) + ": " + a.Reason }
+func (a Answer) String() string {
+	if a.needsLongerDelay {
+		return string(a.Outcome) + " " + a.Reason
+	}
+	return string(a.Outcome) + ": " + a.Reason
+}
 
 // DescribePasses returns a phrase such as "20 attempts", and mentions those that did not count.
 func (a Answer) DescribePasses() string {
@@ -158,6 +165,8 @@ type verification struct {
 	precedesSearch bool
 	// whyUnmeasured is the reason why the case has no rate, if Question.Improve has given one.
 	whyUnmeasured error
+	// editsErr is Question.EditsErr.
+	editsErr error
 	// needed is the number of passes after which the failure is fixed.
 	needed int
 	// marginBudget, unless it is 0, is the cost from which needed no longer includes the margin for a
@@ -175,6 +184,13 @@ type verification struct {
 	unfinished int
 	// undecided counts the INCONCLUSIVE attempts whose reason the recorded build did not have.
 	undecided int
+	// longestPassS is the longest duration of a pass on its own clock, in seconds.
+	longestPassS float64
+
+	// margin describes the longer delay with which the failure has recurred, or else the longest one that
+	// was tried. hasAmpleMargin is set if it has recurred, but that does not count; see ampleMargin.
+	margin         string
+	hasAmpleMargin bool
 
 	// varied counts the variations of the timeline, and fresh the runs of the fresh search.
 	varied, fresh tally
@@ -195,6 +211,8 @@ type verification struct {
 	// failed is a run with the failure, and failedName its name, such as "attempt 3".
 	failed     *harness.Summary
 	failedName string
+	// failedLate is that run if it has had a longer delay.
+	failedLate *harness.Summary
 	// isExact is set if that run has repeated a recorded one.
 	isExact bool
 	// suspects has the first run with each failure that may be the same bug in another form.
@@ -294,6 +312,7 @@ func (v *verification) take(s *harness.Summary) {
 	}
 	switch {
 	case flaw == "":
+		v.longestPassS = max(v.longestPassS, s.VirtualS)
 		for _, name := range Happenings(s) {
 			v.passesWith[name]++
 		}
@@ -350,6 +369,11 @@ func (v *verification) hasInvalidSetup() bool {
 	return v.setup != nil && v.setup.Verdict == checker.INCONCLUSIVE
 }
 
+// isDecided reports whether further runs cannot lead to the answer "fixed".
+func (v *verification) isDecided() bool {
+	return v.failed != nil || len(v.suspects) > 0 || v.hasInvalidSetup() || len(v.changes.Weakened) > 0
+}
+
 // answer returns the result of the runs so far. No other function decides that a failure is fixed.
 func (v *verification) answer() Answer {
 	a := Answer{
@@ -362,6 +386,9 @@ func (v *verification) answer() Answer {
 		IsExact:    v.isExact,
 	}
 	switch doubt := v.doubt(); {
+	case v.failed != nil && v.failed == v.failedLate:
+		a.Outcome = StillFails
+		a.Reason, a.needsLongerDelay = v.margin, true
 	case v.failed != nil:
 		a.Outcome = StillFails
 		a.Reason = v.failedName + " had the same failure"
@@ -382,6 +409,7 @@ func (v *verification) answer() Answer {
 		a.Untested = v.Untested
 		a.Caveat = v.caveat()
 		a.Reason = fmt.Sprintf("%s; the unfixed build failed %v%s", v.describePassed(), v.Rate, v.describeSearch())
+		a.Reason += v.describeMargin()
 		if a.Caveat != "" {
 			a.Reason += "; " + a.Caveat
 		}
@@ -432,6 +460,9 @@ func (v *verification) doubt() string {
 			v.unfinished, v.attempts, v.describeWasted())
 	case passes < v.needed:
 		return v.describeShortfall()
+	case v.editsErr != nil:
+		return fmt.Sprintf("%s, but the race may only have become narrower: cannot find the edited functions: %v",
+			v.describePassed(), v.editsErr)
 	case v.whyUnsearched != nil:
 		return fmt.Sprintf("%s, but a fresh search is impossible: %v", v.describePassed(), v.whyUnsearched)
 	case v.fresh.passes < v.freshRunsNeeded():
@@ -501,7 +532,7 @@ func (v *verification) caveat() string {
 	case v.Terms == nil:
 		all = append(all, "the case does not describe the build that failed, so it may miss a weaker test")
 	case len(v.changes.Names) == 0:
-		all = append(all, "Ordeal has seen no change, and assumes one in a script or another file")
+		all = append(all, "Ordeal does not know all files of both builds, and has seen no change")
 	}
 	if len(v.older) > 0 {
 		all = append(all, "both builds have other failures: "+strings.Join(v.older, ", "))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"ordeal/checker"
@@ -21,6 +22,8 @@ type Question struct {
 	Changes Changes
 	// Edited lists the functions of a simulated server that differ between the builds, if they are known.
 	Edited []string
+	// EditsErr is the error that has prevented finding them. It rules out the outcome Fixed.
+	EditsErr error
 	// Improve, if not nil, returns a case of the same runs with a better rate, which may take
 	// minutes. It is called only if the answer depends on the rate. Its error completes a sentence
 	// about why there is no such case.
@@ -29,6 +32,10 @@ type Question struct {
 	SetupCheck func(harness.Config) harness.Config
 	// HadBefore, if not nil, reports whether the unfixed build also has a failure of a run.
 	HadBefore func(*harness.Summary, known.Failure) bool
+	// DelayBefore, if not nil, returns Staller.DelayOf for the original run on the unfixed build.
+	DelayBefore func() (_ time.Duration, isKnown bool)
+	// KeepsDelays omits the attempts with longer delays.
+	KeepsDelays bool
 	// Budget is the cost up to which the variations and the fresh search, together, exceed their
 	// minimum. The attempts of the timeline do so up to twice that cost.
 	Budget time.Duration
@@ -50,11 +57,13 @@ type asker struct {
 	written *harness.Summary
 }
 
-// Ask performs runs until they give an answer: the recorded ones, attempts of the timeline, the
-// setup check, variations of the timeline and a fresh search. The error is that of a run, or of ctx.
+// Ask performs runs until they give an answer: the recorded ones, attempts of the timeline, those with
+// longer delays, the setup check, variations of the timeline and a fresh search. The error is that of a
+// run, or of ctx.
 func (t Tester) Ask(ctx context.Context, question Question) (Answer, error) {
 	v := newVerification(question.Case, question.AttemptsMax)
 	v.changes = question.Changes
+	v.editsErr = question.EditsErr
 	v.precedesSearch = question.PrecedesSearch
 	v.marginBudget = 2 * question.Budget
 	k := &asker{Tester: t, Question: question, v: v}
@@ -64,8 +73,9 @@ func (t Tester) Ask(ctx context.Context, question Question) (Answer, error) {
 	if v.failed == nil {
 		k.improveCase()
 	}
-	phases := []func(context.Context) error{
-		k.attemptTimeline, k.checkSetup, k.attemptVariations, k.attemptEdits, k.searchAfresh,
+	phases := []func(context.Context) error{k.attemptTimeline, k.attemptLongerDelays}
+	if v.Search != (Search{}) {
+		phases = append(phases, k.checkSetup, k.attemptVariations, k.attemptEdits, k.searchAfresh)
 	}
 	if v.whyUntestable() != "" { // the recorded runs have shown whether another check finds the bug
 		phases = nil
@@ -75,7 +85,7 @@ func (t Tester) Ask(ctx context.Context, question Question) (Answer, error) {
 			return Answer{}, err
 		}
 		k.clearSuspects()
-		if v.failed != nil || len(v.suspects) > 0 || v.hasInvalidSetup() || v.isWithoutSearch() {
+		if v.isDecided() {
 			break
 		}
 	}
@@ -92,8 +102,19 @@ func (k *asker) run(ctx context.Context, c harness.Config) (_ *harness.Summary, 
 	}
 	c.Out = k.Out
 	c.FailedOnly = true
+	c.KeepsFailure = k.written == nil && !k.replacesOwnReplay()
 	k.written, err = k.Runner.Run(ctx, c)
 	return k.written, err
+}
+
+// replacesOwnReplay reports whether the directory Out has only an earlier answer of the run that contains it.
+// That run still has the failure and its case.
+func (k *asker) replacesOwnReplay() bool {
+	if filepath.Base(k.Out) != harness.ReplayDir {
+		return false
+	}
+	earlier, err := harness.ReadSummary(k.Out)
+	return err == nil && !earlier.Edited && k.v.Failure.In(earlier)
 }
 
 // A series is a sequence of runs that ends early if one has the failure.
@@ -211,7 +232,7 @@ func (k *asker) clearSuspects() {
 
 // saveAttempt makes the directory Out hold a.Run, or nothing if that is nil.
 func (k *asker) saveAttempt(ctx context.Context, a *Answer) error {
-	if k.Out == "" {
+	if k.Out == "" || (k.written == nil && a.Run == nil) {
 		return nil
 	}
 	if a.Run == nil {

@@ -59,7 +59,7 @@ type Case struct {
 	// Terms are those of the build that had the failure, or nil if they are unknown.
 	Terms *harness.Terms `json:"terms,omitempty"`
 	// Recorded lists runs that have had the failure, beginning with the one that was not shrunk. It is
-	// empty in the result of MeasureWhole, whose timeline is that run itself.
+	// empty in version 1, and in the result of MeasureWhole, whose timeline is that run itself.
 	Recorded []Recorded `json:"recorded,omitempty"`
 }
 
@@ -148,8 +148,11 @@ func happeningOf(f world.FaultRecord) string {
 	if f.Entry != nemesis.NoEntry {
 		return f.Fault
 	}
-	return f.Kind + " in step " + f.StepName
+	return f.Kind + inStep + f.StepName
 }
+
+// inStep separates the family from the step in such a name.
+const inStep = " in step "
 
 // evidenceMin is the number of failures below which the pauses of a case may have been chosen by accident.
 const evidenceMin = 3
@@ -161,8 +164,8 @@ func (c *Case) Pauses() (descriptions []string) {
 		return nil
 	}
 	for _, e := range c.Plan.Schedule {
-		if p, ok := e.Fault.(nemesis.PauseGoroutine); ok && c.Needs[nemesis.Text(p)] > 0 {
-			descriptions = append(descriptions, p.GoroutinePause.String())
+		if c.isNeededPause(e) {
+			descriptions = append(descriptions, e.Fault.(nemesis.PauseGoroutine).GoroutinePause.String())
 		}
 	}
 	return descriptions

@@ -8,6 +8,9 @@ import (
 	"ordeal/harness"
 )
 
+// ExecutableTerm is the key of the executables in harness.Terms.System.
+const ExecutableTerm = "executable"
+
 // Changes describes how the build under test and its flags differ from those that had a failure. It
 // holds no values but time limits, because others may be secret.
 type Changes struct {
@@ -27,12 +30,16 @@ func (c *Case) ChangesTo(now *harness.Terms) Changes {
 		return Changes{}
 	}
 	system := differing(then.System, now.System)
+	if then.Incomplete { // an earlier build of Ordeal may have had no hash of a file
+		system = slices.DeleteFunc(system, func(name string) bool { return then.System[name] == "" })
+	}
 	checks := differing(then.Checks, now.Checks)
 	limits := differing(then.Limits, now.Limits)
 	stress := differing(then.Stress, now.Stress)
 	names := slices.Concat(system, checks, limits, stress, differing(then.Other, now.Other))
 	slices.Sort(names)
-	changes := Changes{Names: slices.Compact(names), SameSystem: len(system) == 0 && !now.Incomplete}
+	isSame := len(system) == 0 && !then.Incomplete && !now.Incomplete
+	changes := Changes{Names: slices.Compact(names), SameSystem: isSame}
 
 	for _, name := range stress {
 		if now.Stress[name] < then.Stress[name] {

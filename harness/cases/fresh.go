@@ -136,11 +136,6 @@ func (v *verification) freshRunsNeeded() int {
 	return max(freshRunsMin, searchFactor*v.Search.RunsToFind)
 }
 
-// isWithoutSearch reports whether the answer ends with the attempts of the timeline.
-func (v *verification) isWithoutSearch() bool {
-	return v.Search == Search{} || len(v.changes.Weakened) > 0
-}
-
 // checkSetup performs Question.SetupCheck. It notices a build that refuses a declared request.
 func (k *asker) checkSetup(ctx context.Context) (err error) {
 	if k.SetupCheck == nil || k.PrecedesSearch {
@@ -270,11 +265,25 @@ const (
 	editVariationsMax = 24
 )
 
-// attemptEdits performs variations that aim their faults at the edited functions. Every other one
-// has crashes instead of the timeline's faults, if the original search allowed those.
+// pausedFunctions returns the functions in which the timeline pauses a goroutine, and their callers.
+func (c *Case) pausedFunctions() (functions []string) {
+	for _, e := range xslices.Filter(c.Plan.Schedule, c.isNeededPause) {
+		site := e.Fault.(nemesis.PauseGoroutine).Site
+		functions = append(functions, site.Function, site.Caller)
+	}
+	return xslices.Without(xslices.SortedSet(functions), "")
+}
+
+// attemptEdits performs variations that aim their faults at the edited functions or, if those are
+// unknown or too many, at those of the race. Every other one has crashes instead of the timeline's
+// faults, if the original search allowed those.
 func (k *asker) attemptEdits(ctx context.Context) error {
 	v := k.v
-	if len(k.Edited) == 0 || len(k.Edited) > editedMax || len(v.Recorded) == 0 {
+	edited := k.Edited
+	if (len(edited) == 0 || len(edited) > editedMax) && slices.Contains(v.changes.Names, ExecutableTerm) {
+		edited = v.pausedFunctions()
+	}
+	if len(edited) == 0 || len(edited) > editedMax || len(v.Recorded) == 0 || k.PrecedesSearch {
 		return nil
 	}
 	original, before := v.Recorded[0].Config, v.varied
@@ -288,7 +297,7 @@ func (k *asker) attemptEdits(ctx context.Context) error {
 			t.Plan.Schedule, t.Duration = crashes, long
 			t.Knobs.Rate = lightRate // under load, the next write soon syncs what the function did not
 		}
-		return t.With(nemesis.PausesIn(k.Edited, t.Duration)...).Run()
+		return t.With(nemesis.PausesIn(edited, t.Duration)...).Run()
 	}
 	isOver := func() bool {
 		return v.varied.attempts-before.attempts >= editVariationsMax || v.varied.spent-before.spent > k.Budget

@@ -19,11 +19,6 @@ import (
 // failure of a run by itself: a run of the base that has had it. A failure stays new in case of doubt or an
 // error, and if the change has made it far more frequent.
 
-// baseComparisonsMax is the number of failures with one name that each need their own run on the base. A
-// new bug may have the symptom of an old one, so one comparison is too few. If the base has all of those
-// failures, only the seeds of the later ones are tried there, as long as they follow the same kinds of faults.
-const baseComparisonsMax = 3
-
 // baseComparison is the state of the comparison of a search with the base.
 type baseComparison struct {
 	// runs counts the runs of the build under test.
@@ -38,35 +33,10 @@ type baseComparison struct {
 
 // baseRecord is the history of one kind of failure.
 type baseRecord struct {
-	// confirmations counts the latest consecutive comparisons in which a run of the base had the failure.
-	confirmations int
-	// causes lists the kinds of faults that have taken effect in all runs of the base that answered a
-	// comparison. It is nil until there is such a run.
-	causes []string
 	// occurrences counts the runs of the build under test that had it.
 	occurrences int
 	// onSameSeeds is its rate on the base, with the seeds of those runs. It is zero in real time.
 	onSameSeeds cases.Rate
-}
-
-// addWitness adds a run of the base that has had the failure.
-func (r *baseRecord) addWitness(s *harness.Summary) {
-	faults := faultKinds(s)
-	if r.causes == nil {
-		r.causes = faults
-	}
-	r.causes = slices.DeleteFunc(r.causes, func(kind string) bool { return !slices.Contains(faults, kind) })
-}
-
-// faultKinds returns the kinds of the faults that have taken effect in a run. The result is not nil.
-func faultKinds(s *harness.Summary) []string {
-	kinds := []string{}
-	for _, f := range s.Faults {
-		if f.HasSource() && f.TookEffect {
-			kinds = append(kinds, f.Variant)
-		}
-	}
-	return kinds
 }
 
 // compareWithBase gives those failures of a run the status StatusOnBase that the revision of -base has too.
@@ -112,8 +82,8 @@ type baseQuestion struct {
 	witnesses []*harness.Summary
 }
 
-// isOnBase reports whether the base has a failure of the run, and prints the reason unless earlier answers
-// suffice. isMain is set for the failure that shrinking preserves.
+// isOnBase reports whether the base has a failure of the run, and prints the reason. isMain is set
+// for the failure that shrinking preserves.
 func (q *baseQuestion) isOnBase(ctx context.Context, f known.Failure, isMain bool) bool {
 	record := q.count(f)
 	rate := cases.Rate{Failures: record.occurrences, Attempts: q.comparison.runs}
@@ -121,11 +91,6 @@ func (q *baseQuestion) isOnBase(ctx context.Context, f known.Failure, isMain boo
 		q.Console.Line("%s: it counts as new, because %d of %d runs had it, but only %d of their seeds do on %s",
 			f.Name, rate.Failures, rate.Attempts, record.onSameSeeds.Failures, q.BaseRevision)
 		return false
-	}
-	faults := faultKinds(q.sum)
-	isAbsent := func(kind string) bool { return !slices.Contains(faults, kind) }
-	if record.confirmations >= baseComparisonsMax && !slices.ContainsFunc(record.causes, isAbsent) {
-		return true
 	}
 
 	q.Console.Line("looking for the failure of %s (%s) in %s", q.sum.Title(), f.Name, q.BaseRevision)
@@ -139,11 +104,8 @@ func (q *baseQuestion) isOnBase(ctx context.Context, f known.Failure, isMain boo
 		q.Console.Line("%s", paragraph(f.Name+": it counts as new, because "+a.Reason))
 	default:
 		q.Console.Line("%s: it is not new: %s", f.Name, a.Reason)
-		record.confirmations++
-		record.addWitness(a.Run)
 		return true
 	}
-	record.confirmations = 0
 	return false
 }
 
@@ -221,11 +183,11 @@ func (q *baseQuestion) find(ctx context.Context, f known.Failure, isMain bool) (
 	c.Options = q.verifier().caseOptions(c.Options)
 	// The twin has already had the original load on the base, so the recorded runs are not repeated. Both
 	// revisions are tested in the same way, so their terms are not compared. A fresh search might find
-	// an old bug that only has the same symptom.
+	// an old bug that only has the same symptom, and a longer delay one that the change has made worse.
 	c.Search = cases.Search{}
 	c.Recorded = nil
 	c.Terms = nil
-	a, err := q.onBase().verifier().ask(ctx, c, "" /* out */)
+	a, err := q.onBase().verifier().answer(ctx, cases.Question{Case: c, KeepsDelays: true})
 	if err != nil || a.Outcome != cases.StillFails {
 		return a, err
 	}

@@ -162,18 +162,5 @@ func TestFailureWithoutTheUsualFaultIsComparedAgain(t *testing.T) {
 		s.compareWithBase(t.Context(), sum)
 		require.Equal(t, seed == 5, sum.HasNewFailure(), console.String())
 	}
-	require.Equal(t, baseComparisonsMax+1, strings.Count(console.String(), "looking for the failure"))
-}
-
-func TestCausesAreCommonToAllWitnesses(t *testing.T) {
-	t.Parallel()
-	var record baseRecord
-	for _, other := range []string{"pause", "partition"} {
-		faults := []world.FaultRecord{
-			{Fault: "kill", Variant: "kill", TookEffect: true},
-			{Fault: other, Variant: other, TookEffect: true},
-		}
-		record.addWitness(&harness.Summary{Faults: faults})
-	}
-	require.Equal(t, []string{"kill"}, record.causes)
+	require.Equal(t, 5, strings.Count(console.String(), "looking for the failure"))
 }

@@ -130,23 +130,23 @@ func TestFailureThatTheChangeMakesFrequentIsNew(t *testing.T) {
 	require.Equal(t, cli.ExitFail, code, output)
 	require.Regexp(t, `it counts as new, because (\d+) of \d+ runs had it, but only \d of their seeds do on main`, output)
 
-	code, output = compare(t, sometimes(3, 2, "lost write"), sometimes(3, 1, "lost write"), "-seeds=200")
+	code, output = compare(t, sometimes(3, 2, "lost write"), sometimes(3, 1, "lost write"), "-seeds=12")
 	require.Equal(t, cli.ExitOK, code, output)
-	require.Equal(t, 3, strings.Count(output, "looking for the failure"), "later ones need no case")
+	require.Equal(t, 5, strings.Count(output, "it is not new"), "each failure needs its own evidence")
 }
 
-// TestFailuresAreComparedUntilThreeInARowAreOld uses a base that lacks the failure of the third seed.
-func TestFailuresAreComparedUntilThreeInARowAreOld(t *testing.T) {
+// TestEveryFailureIsCompared uses a base that lacks only the failure of the seventh seed.
+func TestEveryFailureIsCompared(t *testing.T) {
 	t.Parallel()
 	base := buggyBuild(func(c harness.Config) []string {
-		if c.Seed == 3 {
+		if c.Seed == 7 {
 			return nil
 		}
 		return []string{"panic"}
 	})
 	code, output := compare(t, always("panic"), base, "-seeds=8")
 	require.Equal(t, cli.ExitFail, code, output)
-	require.Equal(t, 6, strings.Count(output, "looking for the failure"))
+	require.Equal(t, 8, strings.Count(output, "looking for the failure"))
 }
 
 // brokenBuild fails to perform the runs that the function selects, and passes the others.

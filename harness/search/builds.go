@@ -17,6 +17,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"ordeal/harness"
+	"ordeal/harness/cases"
 )
 
 // The rate of a case can be measured only on a build that has the failure. A user who asks whether a
@@ -92,7 +93,7 @@ func termsOf(b harness.Build) *harness.Terms {
 	}
 	system := map[string]string{}
 	maps.Copy(system, terms.System)
-	system["executable"] = strings.Join(hashes, " ")
+	system[cases.ExecutableTerm] = strings.Join(hashes, " ")
 	terms.System = system
 	terms.Incomplete = terms.Incomplete || slices.Contains(hashes, "")
 	return &terms

@@ -112,7 +112,8 @@ func (s *search) runCorpus(ctx context.Context) (ends bool, err error) {
 // runCase performs the attempts of one case. Unless its failure is fixed, it adds one run to the results.
 func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err error) {
 	dir := s.verifier().caseDir(c.path)
-	a, err := s.verifier().answer(ctx, cases.Question{Case: c.Case, Out: dir, PrecedesSearch: s.Seeds > 0})
+	question := cases.Question{Case: c.Case, Out: dir, PrecedesSearch: s.Seeds > 0, KeepsDelays: s.Seeds > 0}
+	a, err := s.verifier().answer(ctx, question)
 	if err != nil {
 		return false, fmt.Errorf("case %s: %w", c.path, err)
 	}
@@ -146,10 +147,13 @@ func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err erro
 }
 
 // recordUnanswered returns an INCONCLUSIVE run that stands for a case without an answer. The run
-// replaces the one in dir, unless that is "".
+// replaces the one in dir, unless that is "" or has a new failure.
 func (s *search) recordUnanswered(c corpusCase, dir, reason string) (*harness.Summary, error) {
 	sum := harness.Unfinished(checker.INCONCLUSIVE, reason)
 	sum.Kind = "case " + caseName(c.path) + " has no answer"
+	if earlier, err := harness.ReadSummary(dir); err == nil && earlier.HasNewFailure() {
+		dir = ""
+	}
 	run := s.withUnrecorded(c.Run())
 	run.Out = dir
 	var dirErr error

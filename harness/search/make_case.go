@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -102,10 +103,17 @@ func copyCase(from string, to ...string) error {
 	return err
 }
 
-// saveCase writes the result of betterCase to a run's directory, and returns it.
+// saveCase writes the result of betterCase to a run's directory, and returns it. It first renames a case
+// that it cannot read, which may come from a later build.
 func saveCase(c *cases.Case, dir string) (*cases.Case, error) {
+	path := filepath.Join(dir, harness.CaseFile)
+	if _, err := cases.Read(path); err != nil && exists(path) {
+		if err := os.Rename(path, path+".unreadable"); err != nil {
+			return nil, err
+		}
+	}
 	c = betterCase(c, dir)
-	return c, c.Write(filepath.Join(dir, harness.CaseFile))
+	return c, c.Write(path)
 }
 
 // betterCase returns c, unless the case in a run's directory needs fewer passes.
@@ -134,6 +142,9 @@ func (vf verifier) caseOf(runs []*harness.Summary) (*cases.Case, error) {
 		saved, err := cases.Read(path)
 		if err != nil {
 			return nil, err
+		}
+		if len(saved.Recorded) == 0 { // version 1 has described neither the runs nor their build
+			saved.Check, saved.Terms, saved.Untested = c.Check, c.Terms, c.Untested
 		}
 		for _, r := range c.Recorded {
 			saved.Include(r)

@@ -85,9 +85,6 @@ func (rp *Replayer) reportAnswer(ctx context.Context, a cases.Answer) (checker.V
 		fmt.Fprintln(rp.Stdout, paragraph("changed since the failure: "+strings.Join(a.Changed, ", ")))
 	}
 	fmt.Fprintln(rp.Stdout, paragraph(a.String()))
-	if verdict == checker.OK && rp.FixedNote != "" {
-		fmt.Fprintln(rp.Stdout, paragraph(rp.FixedNote))
-	}
 	if a.Run == nil {
 		return verdict, nil
 	}

@@ -84,9 +84,8 @@ func (vf verifier) answerFor(ctx context.Context, dir string, recorded *harness.
 		return cases.Answer{}, err
 	}
 	question := cases.Question{Case: c, Out: filepath.Join(dir, harness.ReplayDir)}
-	if question.Edited, err = vf.editedFunctions(runs[0].Build); err != nil {
-		vf.Console.Line("warning: cannot find the edited functions, so a narrowed race may pass: %v", err)
-	}
+	question.Edited, question.EditsErr = vf.editedFunctions(runs[0].Build)
+	question.DelayBefore = func() (time.Duration, bool) { return vf.delayBefore(ctx, runs[0]) }
 	question.HadBefore = func(s *harness.Summary, f known.Failure) bool {
 		had, err := vf.hadBefore(ctx, runs[0], s, f)
 		if err != nil && ctx.Err() == nil {
@@ -104,6 +103,21 @@ func (vf verifier) answerFor(ctx context.Context, dir string, recorded *harness.
 		}
 	}
 	return vf.answer(ctx, question)
+}
+
+// delayBefore implements cases.Question.DelayBefore. The delay is unknown unless the run's build was kept.
+func (vf verifier) delayBefore(ctx context.Context, recorded *harness.Summary) (_ time.Duration, isKnown bool) {
+	old, err := vf.onRecordedBuild(recorded)
+	if err != nil {
+		return 0, false
+	}
+	defer old.Close()
+	staller, ok := old.Executor.(cases.Staller)
+	if !ok {
+		return 0, false
+	}
+	delay, err := staller.DelayOf(ctx, recorded)
+	return delay, err == nil
 }
 
 // The search for another failure on the unfixed build ends after olderRunsMax runs, or when it has

@@ -227,7 +227,7 @@ func TestWhenABuildCountsAsChanged(t *testing.T) {
 
 	same = failsWhen("old", anyRun)
 	wall := recordFailure(t, inRealTime, "loss").shrunkTo("old", "loss").withCase(lossCase(40))
-	require.Regexp(t, "^fixed: .*assumes one in a script", wall.verify(same, nil /* old */).String())
+	require.Regexp(t, "^fixed: .*has seen no change", wall.verify(same, nil /* old */).String())
 	require.Len(t, same.runs, 21, "a shrunk seed means little in real time")
 	d = wall.searcher(same, nil /* old */)
 	d.Build.Terms = new(harness.Terms) // the system depends on nothing else

@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"maps"
 	"os"
+	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -51,16 +52,28 @@ func (c *command) describeTerms() *harness.Terms {
 	for name, pattern := range traits.Alarms {
 		t.Checks["alarm "+name] = shortHash(pattern)
 	}
-	addFileTerms(t, c.invocation.FileText)
-	t.Incomplete = strings.Contains(c.invocation.FileText, "$SRC") || !isCompiled(c.Settings.Bin)
+	files := projectFiles{}
+	addFileTerms(t, c.invocation.FileText, func(value string) { files.addNamedIn(value, filepath.Dir(c.invocation.File)) })
+	if !isCompiled(c.Settings.Bin) {
+		files.add(c.Settings.Bin)
+		t.Incomplete = c.invocation.File == "" // a bundled system that is installed in a directory
+	}
+	delete(files, c.Settings.Bin) // it counts as the executable
+	for _, path := range slices.Sorted(maps.Keys(files)) {
+		t.System["file "+filepath.Base(path)] += files[path] // the directory differs between machines
+	}
 	return t
 }
 
-// addFileTerms adds the keys of an ordeal.yaml to t. Comments and the layout do not count.
-func addFileTerms(t *harness.Terms, text string) {
+// addFileTerms adds the keys of an ordeal.yaml to t. Comments and the layout do not count. addFiles
+// receives the values whose files belong to the system. Those of its build count only through the executable.
+func addFileTerms(t *harness.Terms, text string, addFiles func(value string)) {
 	var file map[string]any
 	_ = yaml.Unmarshal([]byte(text), &file) // the adapter has been loaded from this text
 	for key, value := range file {
+		if key != "build" && !slices.Contains(testKeys, key) {
+			addFiles(fmt.Sprint(value))
+		}
 		entries, _ := value.(map[string]any)
 		switch {
 		case key == "views":

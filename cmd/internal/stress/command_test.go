@@ -192,7 +192,8 @@ func TestFailuresNameTheirDelays(t *testing.T) {
 	text = p.stress(cli.ExitFail, "./flaky", "-run=VeryLate", "-stall=300ms", "-until-fail", "-seeds=500")
 	require.Regexp(t, "the traces agree.* flaky_test.go:26 is 200 ms late", p.replay(cli.ExitFail, runIn(text)))
 	p.edit("flaky/flaky_test.go", "199500", "2999500")
-	require.Contains(t, p.replay(cli.ExitFail, runIn(text)), "still fails if a goroutine is 3000 ms late, instead of 200 ms")
+	text = p.replay(cli.ExitFail, runIn(text))
+	require.Contains(t, text, "still fails if a goroutine is 3000 ms late, instead of 200 ms")
 
 	text = p.stress(cli.ExitFail, "./flaky", "-run=Order", "-stall=0", "-until-fail", "-seeds=500")
 	require.Regexp(t, "several owners .* fails even if no goroutine is late", text)
