@@ -36,8 +36,11 @@ const (
 func (c *command) open(ctx context.Context, inner bool) error {
 	c.root = c.Out
 	c.name = fmt.Sprint("shard-", c.index)
+	if err := c.checkPublished(); err != nil {
+		return err
+	}
 	if c.merge {
-		return c.mergeShards()
+		return cmp.Or(c.invalidateJUnit(), c.mergeShards())
 	}
 	c.Out = filepath.Join(c.root, c.name) // a server's data and the check of its setup also go there
 	if inner {
@@ -58,7 +61,7 @@ func (c *command) open(ctx context.Context, inner bool) error {
 		}
 		lock.Close()
 	}
-	return checkSpace(c.Out)
+	return errors.Join(c.invalidateJUnit(), checkSpace(c.Out))
 }
 
 // checkRoot returns an error if -out holds something other than a nightly run. An empty or missing

@@ -60,7 +60,7 @@ func (c *command) newState() *results.Shard {
 // other flags.
 func (c *command) load(now time.Time) (*shard, error) {
 	unusable := func(err error) error {
-		return harness.Usagef("in %s: %v; nothing was changed; move it elsewhere, or choose another -out", c.root, err)
+		return harness.Usagef("in %s: %v; no state was changed; move it elsewhere, or choose another -out", c.root, err)
 	}
 	fresh := c.newState()
 	root := os.DirFS(c.root)
@@ -93,14 +93,15 @@ func (c *command) load(now time.Time) (*shard, error) {
 		return nil, err
 	}
 	for _, err := range damaged { // errors in other shards must not stop this one
-		c.Console.Line("ordeal: in %s: %v; %s and %s will not be updated until it is moved elsewhere",
-			c.root, err, results.IndexFile, results.JUnitFile)
+		c.Console.Line("ordeal: in %s: %v; %s will not be updated until it is moved elsewhere",
+			c.root, err, results.IndexFile)
 	}
 	if cli.IsSet(c.FlagSet, "seed") && c.Seed != state.Base {
 		c.Console.Line("-seed is ignored: this shard continues its existing sequence, which started at seed %d",
 			state.Base)
 	}
 
+	state.Command = fresh.Command // an earlier build may have spelled it differently
 	s := &shard{Shard: state, c: c}
 	s.chooseNightlyRun(latest, now)
 	s.States = c.States

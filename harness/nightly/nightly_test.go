@@ -21,6 +21,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/harness/results"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
@@ -202,17 +203,26 @@ func TestKeptRunsAreBounded(t *testing.T) {
 	for _, wall := range []bool{false, true} {
 		s := newFixture(t, map[uint64]string{})
 		s.wall = wall
+		s.hook = func(c harness.Config, sum *harness.Summary) error {
+			sum.WallS = 2
+			if c.Seed == 112 {
+				sum.WallS = 1
+			} else if c.Seed >= 114 {
+				sum.Failures = known.Failures{sum.MainFailure(), {Name: "leak", Status: known.StatusNew, Follows: true}}
+			}
+			return nil
+		}
 		var want []string
-		for seed := uint64(101); seed <= 113; seed++ {
+		for seed := uint64(101); seed <= 115; seed++ {
 			s.kinds[seed] = "stale read"
-			if seed < 100+failedRunsKept || seed == 113 {
+			if seed <= 100+failedRunsKept || seed == 112 || seed == 114 {
 				want = append(want, fmt.Sprintf("shard-0/runs/register-%d", seed))
 			}
 		}
-		s.main(cli.ExitFail, "-seeds=14")
+		s.main(cli.ExitFail, "-seeds=16")
 		kept, err := fs.Glob(os.DirFS(s.dir), "shard-0/runs/*")
 		require.NoError(t, err)
-		require.Equal(t, want, kept, "the first runs and the fastest")
+		require.Equal(t, want, kept, "the first runs, the fastest, and the first with another failure")
 	}
 }
 
@@ -426,7 +436,7 @@ func TestSameShardTwice(t *testing.T) {
 }
 
 // TestUnusableStateChangesNothing checks that different flags, a corrupt state file and a foreign
-// directory each cause a one-line usage error, and that no file is modified.
+// directory each cause a one-line usage error, and that only the JUnit file is modified.
 func TestUnusableStateChangesNothing(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read"})
@@ -437,7 +447,11 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 		text := s.main(cli.ExitUsage, args)
 		require.Contains(t, text, want)
 		require.Equal(t, 1, strings.Count(text, "\n"), text)
-		require.Equal(t, before, s.files())
+		after := s.files()
+		require.NotContains(t, after[results.JUnitFile], "stale read", "an earlier result")
+		delete(before, results.JUnitFile)
+		delete(after, results.JUnitFile)
+		require.Equal(t, before, after)
 	}
 	refused("-shard=0/3", "belongs to a series of nightly runs with different flags")
 	refused("-shard=1/2 -nemesis=kill", "belongs to a series of nightly runs with different flags")
@@ -459,20 +473,45 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 	s = newFixture(t, nil)
 	require.NoError(t, os.Mkdir(s.dir, 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, results.IndexFile), []byte("mine"), 0o644))
+	refused("", "refusing to replace")
+	refused("-merge", "refusing to replace")
+	require.NoError(t, os.Rename(filepath.Join(s.dir, results.IndexFile), filepath.Join(s.dir, "notes")))
 	refused("", "refusing to use")
 }
 
-func TestStateOfEarlierBuildIsRefused(t *testing.T) {
+func TestStateOfLaterBuildIsRefused(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	const former = `{"format":8,"program":"toy","shards":1,"shard":0,"next":3,"status":"finished","failures":[]}`
+	const later = `{"format":99,"program":"toy","shards":1,"shard":0,"next":3,"status":"finished","failures":[]}`
 	require.NoError(t, os.MkdirAll(filepath.Join(s.dir, "shard-0"), 0o755))
-	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "shard-0", results.StateFile), []byte(former), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "shard-0", results.StateFile), []byte(later), 0o644))
 	before := s.files()
 	for _, args := range []string{"-seeds=1", "-merge"} {
 		text := s.main(cli.ExitUsage, args)
-		require.Contains(t, text, "has format 8, but this version of Ordeal reads only")
+		require.Contains(t, text, "has format 99, but this version of Ordeal reads the formats")
 		require.Contains(t, text, "elsewhere")
 	}
 	require.Equal(t, before, s.files())
+}
+
+func TestStateOfEarlierBuildContinues(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, map[uint64]string{100: "stale read"})
+	s.main(cli.ExitFail, "-seeds=2")
+	file := "shard-0/" + results.StateFile
+	earlier := strings.NewReplacer(
+		fmt.Sprint(`"format":`, results.Format), `"format":5`,
+		`"tally":{`, `"tally":{"explained":{"exit":2},"outage":{"length_ns":1},`,
+		`"FAIL"`, `"UNKNOWN"`,
+		"-nemesis=all", "-nemesis=bit-rot -no-disk=true",
+	).Replace(s.read(file))
+	require.NoError(t, os.WriteFile(filepath.Join(s.dir, file), []byte(earlier), 0o644))
+
+	s.main(cli.ExitUsage, "-seeds=1 -clients=9")
+	s.main(cli.ExitInconclusive, "-seeds=1")
+	r := s.report()
+	require.Equal(t, 3, r.Tally.Count())
+	require.Equal(t, 2, r.Tally.Excused["exit"])
+	require.Equal(t, "seen before", r.Findings[0].Label())
+	require.Regexp(t, `<error message="INCONCLUSIVE`, s.read(results.JUnitFile))
 }

@@ -95,7 +95,8 @@ func (s *shard) Record(ctx context.Context, sum *harness.Summary, f *search.Find
 		s.addOccurrence(sum, f)
 		h, night := f.History, s.Latest().Number
 		isAmongFirst := f.Runs <= failedRunsKept || (h.NightlyRun == night && h.ByNightlyRun[night] <= failedRunsKept)
-		if sum.HasNewFailure() && isAmongFirst {
+		hasOther := s.noteFailures(sum, f)
+		if sum.HasNewFailure() && (isAmongFirst || hasOther) {
 			obsolete = ""
 		}
 	}
@@ -111,6 +112,18 @@ func (s *shard) Record(ctx context.Context, sum *harness.Summary, f *search.Find
 		sum.RunDir = ""
 	}
 	return harness.RemoveRun(obsolete)
+}
+
+// noteFailures reports whether a run of the finding f is the first of this process with another new failure.
+// The finding would not show that one.
+func (s *shard) noteFailures(sum *harness.Summary, f *search.Finding) (hasOther bool) {
+	for _, other := range sum.Failures {
+		if other.Status == known.StatusNew && other.Name != f.Name && !slices.Contains(s.otherFailures, other.Name) {
+			s.otherFailures = append(s.otherFailures, other.Name)
+			hasOther = true
+		}
+	}
+	return hasOther
 }
 
 // countRun adds a finished run to the current nightly run.
@@ -131,7 +144,7 @@ func (s *shard) countRun(sum *harness.Summary) {
 
 // chooseExample makes a run the example of its finding if it is the first since a fix, or the fastest.
 // It shrinks a new example if -shrink is set. It returns the directory that is no longer needed, or "".
-// That is either the run's own directory, or that of the example that the run replaces.
+// That is either the run's own directory, or that of the replaced example unless it is a bug or has a case.
 func (s *shard) chooseExample(ctx context.Context, sum *harness.Summary, f *search.Finding) (obsolete string) {
 	// A faster run does not replace one whose replay has diverged, which is the evidence of another
 	// bug, nor one with a case, which has taken longer to make than the run.
@@ -146,7 +159,9 @@ func (s *shard) chooseExample(ctx context.Context, sum *harness.Summary, f *sear
 	case sum.Kind == known.KindInternal && !f.IsFixed() && occurrences < internalRunsKept:
 		return ""
 	case f.IsFixed() || (replaceable && sum.WallS < f.Example.WallS):
-		obsolete = s.path(f.Example.Dir)
+		if !isBug(f) && caseErr != nil {
+			obsolete = s.path(f.Example.Dir)
+		}
 		s.c.SetExample(ctx, f, sum)
 	default:
 		return sum.RunDir

@@ -10,13 +10,11 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/results"
-	"ordeal/harness/search"
 )
 
 // The state of a shard is saved after each
@@ -43,6 +41,8 @@ type shard struct {
 	published time.Time
 	// wasFinished is set if an earlier process has finished the nightly run, whose times then remain.
 	wasFinished bool
+	// otherFailures is the state of noteFailures.
+	otherFailures []string
 }
 
 // run performs the shard's runs until the nightly run is over or ctx ends. The verdict covers the
@@ -120,26 +120,34 @@ func (s *shard) search(ctx context.Context) (notes []string, err error) {
 }
 
 // adopt moves a run that has preceded the search into the shard, under a name that no later nightly run
-// uses. A shard that resumes repeats the run, which may then replace the example of no other finding.
+// uses. A shard that resumes repeats the run, which may then replace no other failure, and no case.
 func (s *shard) adopt(sum *harness.Summary) error {
 	first := path.Join(results.RunsDir, fmt.Sprintf("%s-%d", filepath.Base(sum.RunDir), s.Latest().Number))
 	name := first
-	isTaken := func(f *search.Finding) bool { return f.Example.Dir == name && f.Name != sum.Cause().Name }
-	for n := 2; slices.ContainsFunc(s.Findings, isTaken); n++ {
+	isTaken := func() bool {
+		earlier, err := harness.ReadSummary(s.path(name))
+		return err == nil && earlier.Cause().Name != sum.Cause().Name
+	}
+	for n := 2; isTaken(); n++ {
 		name = fmt.Sprintf("%s-%d", first, n)
 	}
 	dir := s.path(name)
+	if _, err := os.Stat(filepath.Join(dir, harness.CaseFile)); err == nil {
+		repetition := sum.RunDir
+		sum.RunDir = dir
+		return harness.RemoveRun(repetition)
+	}
 	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o755), harness.RemoveRun(dir)); err != nil {
 		return err
 	}
-	return search.MoveRun(sum, dir)
+	return s.c.Runner().MoveRun(sum, dir)
 }
 
 // path returns the path of a file in the shard's directory.
 func (s *shard) path(name string) string { return filepath.Join(s.c.root, s.Dir, name) }
 
-// save replaces the state file, and refreshes the page if that is due or requested. The page is
-// left alone while any state is unusable, so that it never shows a partial result as complete.
+// save replaces the state file, and refreshes the page if that is due or requested. While any
+// state is unusable, the page is left alone, so that it never shows a partial result as complete.
 //
 // The state file is replaced atomically, even if the machine loses power.
 func (s *shard) save(publish bool) error {
@@ -162,5 +170,5 @@ func (s *shard) save(publish bool) error {
 	if p := s.c.page(); p.Nightly != nil && len(p.Problems) == 0 {
 		return s.c.publish(p)
 	}
-	return nil
+	return s.c.invalidateJUnit()
 }
