@@ -221,8 +221,9 @@ func TestDiagnosis(t *testing.T) {
 			},
 		},
 		{
-			name:      "a swap replaces the old value",
-			headline:  `Lost write: a cas found x = "1", although put x = "2" had already been acknowledged`,
+			name: "a swap replaces the old value",
+			headline: `Lost write: a cas found x = "1", although put x = "2" had already been acknowledged; ` +
+				"or else the cas has ignored its condition",
 			guarantee: linearizability,
 			ops: []Op{
 				opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, casOp("1", "3")),

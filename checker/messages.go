@@ -280,15 +280,24 @@ func (dg *diagnoser) formatHeadline(d diagnosis) string {
 		earlier = cmp.Or(dg.lastNewerOp(o, dg.shown, writers), earlier)
 	}
 
+	text := found + ", " + dg.formatContradiction(earlier, o)
+	if o.isConditional() && o.Swapped && !dg.hasLogPositions { // only its success shows what it has found
+		text += fmt.Sprintf("; or else the %s has ignored its condition", o.Kind)
+	}
+	return text
+}
+
+// formatContradiction describes the earlier operation whose effect o lacks.
+func (dg *diagnoser) formatContradiction(earlier, o *Op) string {
 	switch server := dg.serverName(earlier); {
 	case !dg.differsFrom(earlier, o):
-		return fmt.Sprintf("%s, in an older state than %s had already seen", found, dg.formatRequest(earlier))
+		return fmt.Sprintf("in an older state than %s had already seen", dg.formatRequest(earlier))
 	case earlier.wrote() && server == "":
-		return fmt.Sprintf("%s, although %s had already been acknowledged", found, earlier.Call())
+		return fmt.Sprintf("although %s had already been acknowledged", earlier.Call())
 	case earlier.wrote():
-		return fmt.Sprintf("%s, although %s had already acknowledged %s", found, server, earlier.Call())
+		return fmt.Sprintf("although %s had already acknowledged %s", server, earlier.Call())
 	}
-	return found + ", although " + dg.formatFinding(earlier, "had already ")
+	return "although " + dg.formatFinding(earlier, "had already ")
 }
 
 // differsFrom reports whether earlier has left the key with another content than o has found.
