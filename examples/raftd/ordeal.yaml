@@ -47,7 +47,10 @@ known:
       - a node failed to start
       - a node does not serve
       - the upgrade did not finish
-    log: "failed to get log entry: .*log not found|failed to restore snapshot: .*no such file"
+    log: "failed to get log entry: .*log not found"
+  - name: a follower cannot find its snapshot
+    check: *stuck
+    log: "failed to restore snapshot: .*no such file"
   - name: a follower never catches up after a compaction
     link: https://github.com/hashicorp/raft/issues/86
     check: *stuck

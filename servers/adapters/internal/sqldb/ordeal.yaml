@@ -20,6 +20,8 @@ files:
       fi
       sync -f data
     fi
+    # A crash during a start can leave an empty lock file, which an operator has to remove.
+    [ -s data/postmaster.pid ] || rm -f data/postmaster.pid
     exec "$$server" -D data -c config_file=postgresql.conf -c hba_file=hba.conf "$$@"
   hba.conf: |
     host all all all trust
