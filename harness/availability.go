@@ -175,6 +175,9 @@ func (j *judge) conclude(isComplete bool) {
 	vd.outage = result.Longest
 	if isComplete && (j.record.cfg.Script == nil || vd.worst != checker.FAIL) {
 		vd.warn(result.Warnings...)
+		for _, reason := range result.Unserved {
+			vd.addGap(Gap{Name: GapEachNode, Reason: reason})
+		}
 	}
 
 	// The record counts a node that cannot start as running, which the warning would then claim.

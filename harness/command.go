@@ -41,3 +41,15 @@ func ShellQuote(text string) string {
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
+
+// TestPrefix precedes the system in the name under which runs of `ordeal test` are recorded. The rest
+// of such a name is one word, which may be any path.
+const TestPrefix = "ordeal test "
+
+// ShellProgram returns the name of a command, as in Summary.Program, as text for a shell.
+func ShellProgram(name string) string {
+	if system, ok := strings.CutPrefix(name, TestPrefix); ok {
+		return TestPrefix + ShellQuote(system)
+	}
+	return name
+}

@@ -110,14 +110,16 @@ type Observers struct {
 	// Known lists known failures. A run with only such failures is still a FAIL, but its cause
 	// has known.StatusKnown.
 	Known []known.Rule `json:"rules,omitempty"`
-	// Refuted lists the symptoms that have also occurred in a control run. No rule that names a fault
-	// applies to them, and no excuse that has a control run.
+	// Gaps lists the unaccepted gaps that were known before the run, such as those of the machine.
+	Gaps []Gap `json:"gaps,omitempty"`
+	// Refuted lists the symptoms whose excuses a control run has not confirmed. No rule that names a
+	// fault applies to them, and no excuse that has a control run.
 	Refuted []string `json:"refuted,omitempty"`
 	// ConfirmExcuses tests the known and documented failures with control runs; see Runner.Confirm.
 	// It is not set in Summary.Config, so shrinking inherits Refuted and performs no control runs.
 	ConfirmExcuses bool `json:"-"`
-	// LoadKnown, if not nil, is called after the system has stopped, and may set Known, Refuted and
-	// Subject.
+	// LoadKnown, if not nil, is called after the system has stopped, and may set Known, Gaps,
+	// Refuted, Options and Subject.
 	LoadKnown func(*Config) error `json:"-"`
 
 	// ListUsages fills Summary.Usages.
@@ -138,6 +140,9 @@ type Files struct {
 	// Out is the directory for the run's files; "" writes none. It must be missing, empty, or the
 	// directory of an earlier run, whose files are replaced.
 	Out string
+	// KeepsFailure moves an earlier failure in Out aside, unless the run repeats it. It is not set in
+	// Summary.Config.
+	KeepsFailure bool
 	// FailedOnly removes the directory if the verdict is OK.
 	FailedOnly bool
 	// Compact saves space if a simulated run is OK: HistoryFile and Testbed.Events are compressed,

@@ -27,38 +27,41 @@ const controlRoundsMax = 3
 // fault has prevented others.
 const controlAttemptsMax = 2
 
-// Confirm performs the control runs for the known and documented failures of the run s. A failure
-// that recurs in one of them becomes new. Confirm returns the final summary, which has a warning if
-// a control run had no result or skipped a fault. Run calls it if Config.ConfirmExcuses is set.
+// Confirm performs the control runs for the known and documented failures of the run s, and returns
+// the final summary. A failure becomes new if it recurs in one of them, or if that has no result. Run
+// calls Confirm if Config.ConfirmExcuses is set.
 func (r Runner) Confirm(ctx context.Context, s *Summary) (*Summary, error) {
 	controls := &controlRuns{runner: r, results: map[controlChange]controlResult{}}
-	var refuted []string
+	var refuted, unconfirmed []string
 	for _, f := range s.Failures {
-		if controls.refutes(ctx, s, f) {
-			refuted = append(refuted, f.Symptom)
-		}
-		if len(controls.due) > 0 && ctx.Err() != nil {
+		switch err := controls.confirm(ctx, s, f); {
+		case len(controls.due) > 0 && ctx.Err() != nil:
 			return nil, ctx.Err()
+		case errors.Is(err, ErrViolated):
+			refuted = append(refuted, f.Symptom)
+		case err != nil:
+			unconfirmed = append(unconfirmed, f.Symptom)
 		}
 	}
 	if len(controls.due) == 0 {
 		return s, nil
 	}
-	if len(refuted) > 0 {
+	if symptoms := slices.Concat(refuted, unconfirmed); len(symptoms) > 0 {
 		var err error
-		if s, err = r.reclassify(ctx, s, refuted); err != nil {
+		if s, err = r.reclassify(ctx, s, symptoms); err != nil {
 			return s, err
 		}
 	}
 
+	reword := s.Failures.MarkUnconfirmed(unconfirmed).Replace
+	s.Reasons = xslices.Map(s.Reasons, reword)
 	s.Due = append(s.Due, controls.due...)
-	s.Warnings = append(s.Warnings, controls.warnings...)
 	var reportErr error
 	if s.RunDir != "" {
 		reportErr = UpdateReport(s.RunDir, func(page *report.Data) {
 			page.Due = s.Due
 			page.Known = s.Failures.ForReport()
-			page.Warnings = append(page.Warnings, controls.warnings...)
+			page.Reasons = xslices.Map(page.Reasons, reword)
 		})
 	}
 	return s, errors.Join(reportErr, r.Record(s.Config, s))
@@ -84,9 +87,8 @@ func (r Runner) reclassify(ctx context.Context, s *Summary, refuted []string) (*
 type controlRuns struct {
 	runner  Runner
 	results map[controlChange]controlResult
-	// due and warnings are added to the summary of the run.
-	due      []checker.DueCheck
-	warnings []string
+	// due is added to the summary of the run.
+	due []checker.DueCheck
 }
 
 // controlChange distinguishes the control runs of one run.
@@ -98,27 +100,34 @@ type controlResult struct {
 	err     error
 }
 
-// refutes reports whether the failure f of the run s also occurs without the conditions that excuse
-// it, and has no explanation then.
-func (cr *controlRuns) refutes(ctx context.Context, s *Summary, f known.Failure) bool {
+// confirm returns nil if the failure f of the run s keeps its excuse. It returns ErrViolated if f also
+// occurs without the conditions that excuse it, and has no explanation then. Any other error is the
+// reason why that remains open.
+func (cr *controlRuns) confirm(ctx context.Context, s *Summary, f known.Failure) error {
 	for range controlRoundsMax {
 		excuse := f.Condition()
 		if excuse == nil {
-			return false
+			return nil
 		}
 		control, err := cr.test(ctx, s, f)
 		cr.record(dueCheck("control run "+excuse.Control(), err))
+		if _, isInapplicable := err.(Inapplicable); isInapplicable {
+			return nil
+		}
 		if !errors.Is(err, ErrViolated) {
-			return false
+			return err
 		}
 		recurrences := xslices.Filter(control.Failures, f.RecursAs)
 		if slices.ContainsFunc(recurrences, known.Failure.IsUnexplained) {
-			return true
+			return ErrViolated
 		}
 		s = control
 		f = xslices.Find(recurrences, func(other known.Failure) bool { return other.Blame != nil })
 	}
-	return false
+	if f.Condition() != nil {
+		return ErrViolated // it has recurred in every control run
+	}
+	return nil
 }
 
 // test repeats the run s without the conditions that excuse its failure f. It returns that run and
@@ -181,13 +190,6 @@ func (cr *controlRuns) record(check checker.DueCheck) {
 	case cr.due[i].State == checker.Passed || check.State == checker.Violated:
 		cr.due[i] = check
 	}
-	if check.State != checker.Unfinished {
-		return
-	}
-	warning := fmt.Sprintf("unconfirmed excuse: the %s: %s", check.Name, check.Reason)
-	if !slices.Contains(cr.warnings, warning) {
-		cr.warnings = append(cr.warnings, warning)
-	}
 }
 
 // omissionOf returns the omission of an excuse's faults from the run s. It is zero if there are none.
@@ -217,13 +219,14 @@ func omissionOf(s *Summary, e *known.Excuse) (nemesis.Omission, error) {
 	}, nil
 }
 
-// runControl performs a control run. An INCONCLUSIVE run is an error, unless it merely lacks faults.
+// runControl performs a control run. An INCONCLUSIVE run is an error, unless it merely lacks
+// faults, or has the gaps of the run itself.
 func (r Runner) runControl(ctx context.Context, c Config) (*Summary, error) {
 	control, err := r.runOnce(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if control.Verdict == checker.INCONCLUSIVE && control.Kind != known.KindNoFaults {
+	if control.Verdict == checker.INCONCLUSIVE && control.Kind != known.KindNoFaults && control.Kind != known.KindGap {
 		return nil, fmt.Errorf("%s: %s", control.Verdict, control.Reason())
 	}
 	return control, nil

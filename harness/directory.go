@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"ordeal/harness/internal/retired"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 )
 
@@ -65,10 +67,10 @@ const (
 	LogsSuffix = "-logs"
 )
 
-// runFiles are the names that a run writes, in addition to logs.
+// runFiles are the names that a run writes, in addition to the logs of its nodes.
 var runFiles = []string{
 	SummaryFile, ScheduleFile, HistoryFile, ReportFile, ReportDataFile, IssueFile, CaseFile, CauseCaseFile, CrashFile,
-	MessagesFile, GoroutinesFile, ClientsFile, NodesDir, PrivateFile,
+	MessagesFile, GoroutinesFile, ClientsFile, NodesDir, PrivateFile, EventsFile, TestLogFile,
 	HistoryFile + CompressedSuffix, EventsFile + CompressedSuffix,
 }
 
@@ -78,15 +80,17 @@ func IsNestedRun(name string) bool {
 	return name == ShrunkDir || name == OtherFailureDir || name == ReplayDir
 }
 
-// isRunFile reports whether a run may have written an entry of its directory.
-func isRunFile(e fs.DirEntry) bool {
-	ext := filepath.Ext(e.Name())
-	isLog := ext == ".log" || (e.IsDir() && strings.HasSuffix(e.Name(), LogsSuffix))
-	return isLog || ext == partSuffix || slices.Contains(runFiles, e.Name()) || IsNestedRun(e.Name())
+// logsIn returns the names of the entries of dir that look like the logs of nodes.
+func logsIn(dir string) []string {
+	entries, _ := os.ReadDir(dir) // a run may have no directory
+	isLog := func(e fs.DirEntry) bool {
+		return filepath.Ext(e.Name()) == ".log" || (e.IsDir() && strings.HasSuffix(e.Name(), LogsSuffix))
+	}
+	return xslices.Select(entries, isLog, fs.DirEntry.Name)
 }
 
-// RemoveRun removes the files of the run in dir, and dir itself unless it contains other files.
-// It returns a usage error if dir is neither missing, nor empty, nor the directory of a run.
+// RemoveRun removes the files of the run in dir, and dir itself unless it contains other files. It
+// returns a usage error if dir is not the directory of a run, but has files that a run would replace.
 func RemoveRun(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -96,13 +100,30 @@ func RemoveRun(dir string) error {
 	}
 	// A run that was killed while it wrote its first summary leaves only a partial file.
 	isSummary := func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), SummaryFile) }
-	if len(entries) > 0 && !slices.ContainsFunc(entries, isSummary) {
+	isTaken := func(e fs.DirEntry) bool { return slices.Contains(runFiles, e.Name()) }
+	if slices.ContainsFunc(entries, isTaken) && !slices.ContainsFunc(entries, isSummary) {
 		return Usagef("refusing to replace directory %s, which does not contain %s: move it or choose another -out",
 			dir, SummaryFile)
 	}
+	return removeRunFiles(dir, nil /* logs */)
+}
+
+// removeRunFiles is RemoveRun for a directory that is known to be that of a run. logs adds to the logs
+// that its summary names.
+func removeRunFiles(dir string, logs []string) error {
+	var saved struct{ Logs []string }
+	text, _ := os.ReadFile(filepath.Join(dir, SummaryFile))
+	_ = json.Unmarshal(text, &saved) // without a summary, the logs stay
+	logs = slices.Concat(logs, saved.Logs)
+
+	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		if isRunFile(e) {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
+		name, path := e.Name(), filepath.Join(dir, e.Name())
+		switch {
+		case IsNestedRun(name) && e.IsDir():
+			err = errors.Join(err, removeRunFiles(path, nil /* logs */))
+		case filepath.Ext(name) == partSuffix || slices.Contains(runFiles, name) || slices.Contains(logs, name):
+			err = errors.Join(err, os.RemoveAll(path))
 		}
 	}
 	_ = os.Remove(dir) // fails if the user has files there
@@ -165,15 +186,6 @@ func ReadSummary(dir string) (*Summary, error) {
 	return s, nil
 }
 
-// DecodeSummary decodes the contents of a SummaryFile, without validating them.
-func DecodeSummary(text []byte) (*Summary, error) {
-	s := new(Summary)
-	if err := json.Unmarshal(text, s); err != nil {
-		return nil, err
-	}
-	return s, nil
-}
-
 // readSchedule replaces the schedule of the summary with that in a file, which takes precedence.
 func (s *Summary) readSchedule(file string) error {
 	text, err := os.ReadFile(file)
@@ -183,6 +195,9 @@ func (s *Summary) readSchedule(file string) error {
 		return err
 	}
 	schedule := string(text)
+	if retired.Plan(schedule) == s.Schedule { // an earlier build has written both
+		schedule = s.Schedule
+	}
 	if _, err := nemesis.ParsePlan(schedule); err != nil {
 		return err
 	}

@@ -15,31 +15,35 @@ import (
 	"ordeal/harness"
 )
 
-// TestDirectoryHoldsOneRun checks that a passing run removes the files of an earlier failed run in
-// the same directory, but keeps the user's files.
-func TestDirectoryHoldsOneRun(t *testing.T) {
+// TestEarlierFailureIsKept checks that a failure and its case survive both a repetition and a fix.
+func TestEarlierFailureIsKept(t *testing.T) {
 	t.Parallel()
-	out := t.TempDir()
+	out := filepath.Join(t.TempDir(), "run")
 	cfg := harness.Config{
 		System:   toy{AnyReads: true},
 		Nemesis:  "partition",
 		Duration: time.Second,
-		Files:    harness.Files{Out: out},
+		Files:    harness.Files{Out: out, FailedOnly: true},
 	}
-	r, err := harness.Run(cfg)
-	require.NoError(t, err)
-	require.Equal(t, checker.FAIL, r.Verdict)
-	require.NoError(t, os.WriteFile(filepath.Join(out, "notes.txt"), nil, 0o644))
+	requireRun := func(want checker.Verdict) {
+		r, err := harness.Run(cfg)
+		require.NoError(t, err)
+		require.Equal(t, want, r.Verdict)
+	}
+	requireRun(checker.FAIL)
+	added := []string{harness.CaseFile, "notes.log"}
+	for _, name := range added {
+		require.NoError(t, os.WriteFile(filepath.Join(out, name), nil, 0o644))
+	}
 
+	requireRun(checker.FAIL)
+	require.NoDirExists(t, out+"-failed-1", "the new run has repeated the failure")
 	cfg.System = toy{}
-	cfg.FailedOnly = true
-	r, err = harness.Run(cfg)
-	require.NoError(t, err)
-	require.NoError(t, r.Err())
-	left, err := os.ReadDir(out)
-	require.NoError(t, err)
-	require.Len(t, left, 1)
-	require.Equal(t, "notes.txt", left[0].Name())
+	requireRun(checker.OK)
+	require.NoDirExists(t, out)
+	for _, name := range append(added, harness.SummaryFile, harness.ReportFile) {
+		require.FileExists(t, filepath.Join(out+"-failed-1", name))
+	}
 }
 
 func TestOnlyRunDirectoriesAreReplaced(t *testing.T) {
@@ -55,15 +59,22 @@ func TestOnlyRunDirectoriesAreReplaced(t *testing.T) {
 		return err
 	}
 	require.NoError(t, run(), "an empty directory")
-	oldLog := filepath.Join(c.Out, "n7.log")
+	oldLog, oldLogs := filepath.Join(c.Out, "n7.log"), filepath.Join(c.Out, "n7"+harness.LogsSuffix)
 	oldSmall := filepath.Join(c.Out, harness.ShrunkDir)
-	require.NoError(t, errors.Join(os.WriteFile(oldLog, nil, 0o644), os.Mkdir(oldSmall, 0o755)))
-	oldLogs := filepath.Join(c.Out, "n7"+harness.LogsSuffix)
-	require.NoError(t, os.Mkdir(oldLogs, 0o755))
-	require.NoError(t, run(), "the directory of an earlier run")
-	require.NoFileExists(t, oldLog)
-	require.NoDirExists(t, oldSmall)
-	require.NoDirExists(t, oldLogs)
+	userLog := filepath.Join(c.Out, "n8.log")
+	require.NoError(t, errors.Join(os.WriteFile(oldLog, nil, 0o644), os.WriteFile(userLog, nil, 0o644)))
+	require.NoError(t, errors.Join(os.Mkdir(oldLogs, 0o755), os.Mkdir(oldSmall, 0o755)))
+	s, err := harness.ReadSummary(c.Out)
+	require.NoError(t, err)
+	s.Logs = []string{filepath.Base(oldLog), filepath.Base(oldLogs)}
+	require.NoError(t, harness.WriteSummary(c.Out, s))
+	c.FailedOnly = true
+	for range 2 {
+		require.NoError(t, run(), "the directory of an earlier run")
+		left, err := filepath.Glob(filepath.Join(c.Out, "*"))
+		require.NoError(t, err)
+		require.Equal(t, []string{userLog}, left)
+	}
 
 	c.Out = t.TempDir()
 	userFile := filepath.Join(c.Out, harness.ReportFile)

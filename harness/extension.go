@@ -52,6 +52,8 @@ type Extension struct {
 	// has survived errors of its disk. The clients are running, and a replica may rightly lag. Its
 	// result is that of a check.
 	CompareRunning func() error
+	// HasExcuses is set if the system documents failures, which may include stale reads.
+	HasExcuses bool
 	// Monitor checks the system continuously.
 	Monitor Monitor
 	// Revise is called once the plan has been generated or parsed, and may change a generated one.

@@ -13,12 +13,21 @@ import (
 // crashLoopWait is how long the final reads may continue once a node is in a crash loop.
 const crashLoopWait = 3 * time.Second
 
-// finalReads reads every key that the run used, and returns the result of a check. If clients are
-// bound to nodes, it reads each key from every node, because replicas may have diverged
-// permanently. A node that only redirects to the leader gets a sample of the keys. The clients must
+// finalReads reads every key that the run used, and returns the result of a check. The clients must
 // have been drained.
 func (p *player) finalReads() error {
-	p.record.finalReadsStart = cmp.Or(p.record.finalReadsStart, p.env.Now())
+	began := p.env.Now()
+	p.record.finalReadsStart = cmp.Or(p.record.finalReadsStart, began)
+	if err := p.readAllKeys(); err != nil {
+		return err
+	}
+	return p.awaitConvergence(began)
+}
+
+// readAllKeys performs one round of final reads. If clients are bound to nodes, it reads each key
+// from every node, because replicas may have diverged permanently. A node that only redirects to the
+// leader gets a sample of the keys.
+func (p *player) readAllKeys() error {
 	patience := p.readPatience()
 	var progress []workloads.FinalProgress
 	for _, t := range p.record.traffic {
@@ -29,8 +38,7 @@ func (p *player) finalReads() error {
 	_, unread := countRead(progress)
 	if len(unread) > 0 && p.hasReadEachKey(progress) {
 		// Followers may reject requests. The check of availability decides whether they had to
-		// serve.
-		p.verdict.warn("some nodes have not served the final reads, so only the responses of the others were checked")
+		// serve, and reports a node that never does.
 		unread = nil
 	}
 	switch {

@@ -144,6 +144,9 @@ func (h *Handle) Violated() bool { return h.player.verdict.violated() }
 // Warn adds warnings to the summary, about anything that the verdict does not cover.
 func (h *Handle) Warn(warnings ...string) { h.player.verdict.warn(warnings...) }
 
+// AddGap records something that the run could not test.
+func (h *Handle) AddGap(g Gap) { h.player.verdict.addGap(g) }
+
 // End skips the rest of the run once the current check or step has returned, up to the phase
 // Stopped. It is for a system that does not serve, whose further checks would only time out.
 func (h *Handle) End() { h.player.ended = true }

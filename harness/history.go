@@ -84,6 +84,12 @@ func (hc *historyChecker) check() (checker.Result, error) {
 
 		result, err := hc.checkTraffic(t, checker.Options{Engine: hc.engine})
 		t.abridged = result.Abridged
+		if hc.allowsLag(t) && len(result.Violations) == 0 && len(t.lost) > 0 {
+			result.Add(&t.lost[0])
+			result.Verdict = checker.FAIL
+			result.Reasons = append(result.Reasons, t.lost[0].Message)
+			result.Restated = append(result.Restated, t.lost[0].Message)
+		}
 		hc.err = errors.Join(hc.err, err)
 		if err == nil && result.Verdict != checker.INCONCLUSIVE && t.counts.Ok > 0 {
 			checked := CheckedHistory{Guarantee: hc.guaranteeOf(t.Load), Holds: result.Verdict == checker.OK}

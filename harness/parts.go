@@ -201,9 +201,12 @@ func (p *player) runStep(step *StepRun) error {
 	return step.kind.Run(step)
 }
 
+// OmittedStep begins the warning of omitStep.
+const OmittedStep = "a step of the plan was omitted"
+
 // omitStep warns of a step of a given plan that this run cannot have, and returns its result.
 func (p *player) omitStep(step *StepRun, reason string) error {
-	p.verdict.warn(fmt.Sprintf("a step of the plan was omitted: %v: %s", step.Step, reason))
+	p.verdict.warn(fmt.Sprintf("%s: %v: %s", OmittedStep, step.Step, reason))
 	return Inapplicable(reason)
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
+	"ordeal/harness/known"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -24,6 +25,9 @@ func (res *results) completePage(sum *Summary) report.Data {
 	page := res.page()
 	page.System = res.loaded.Subject.String()
 	page.Warnings = sum.Warnings
+	if len(sum.Gaps) > 0 && sum.Kind != known.KindGap {
+		page.Warnings = append(slices.Clone(page.Warnings), res.loaded.DescribeGaps(sum.Gaps))
+	}
 	// No single run is expected to have all families.
 	if len(sum.Ineffective) > 0 && res.cfg.Nemesis != DefaultNemesis {
 		warning := "requested faults that never took effect: " + strings.Join(sum.Ineffective, ", ")
@@ -193,16 +197,16 @@ func (c Config) Reproduction() report.Reproduction {
 	if c.Program == "" {
 		return r
 	}
-	r.Replay = c.Program + " replay ."
+	r.Replay = ShellProgram(c.Program) + " replay ."
 	if strings.HasPrefix(c.Program, "ordeal ") {
 		r.Replay = "ordeal replay ."
 	}
 	// The summary has the path of the system's file, which the reader must replace with their own.
-	if system, ok := strings.CutPrefix(c.Program, "ordeal test "); ok && filepath.IsAbs(strings.Trim(system, "'")) {
-		r.Replay += " " + system
+	if system, ok := strings.CutPrefix(c.Program, TestPrefix); ok && filepath.IsAbs(system) {
+		r.Replay += " " + ShellQuote(system)
 	}
 	if c.isSelectedByArgs() {
-		r.Seed = c.Program + " " + strings.Join(c.Args(), " ")
+		r.Seed = ShellProgram(c.Program) + " " + strings.Join(c.Args(), " ")
 	}
 	return r
 }

@@ -18,7 +18,7 @@ import (
 // not be performed. Failures of the system under test and errors of Ordeal itself are reported in
 // the summary.
 func Run(c Config) (*Summary, error) {
-	c.ConfirmExcuses = true
+	c.ConfirmExcuses, c.KeepsFailure = true, true
 	return Runner{}.Run(context.Background(), c.WithDefaults())
 }
 
@@ -123,6 +123,9 @@ func (r *Prepared) startAndPlan(params Parameters) error {
 		return Usagef("%w", err)
 	}
 	r.record.setPlan(planned, kinds)
+	if params.FaultOptions == nil { // otherwise the system may have the faults with another seed
+		r.player.addImpossibleFaults()
+	}
 	r.record.armMessageFaults(&r.player.clients.clock)
 	r.planned = true
 	// The plan is written first, so that a run that kills its process can be repeated.
@@ -180,6 +183,7 @@ func (r *Prepared) Finish() (*Summary, error) {
 	if err := res.revealHidden(); err != nil {
 		return nil, fmt.Errorf("check history: %w", err)
 	}
+	res.applyGaps()
 	sum := res.summary()
 	if r.cfg.Out == "" || (r.cfg.FailedOnly && sum.Verdict == checker.OK) {
 		return sum, nil

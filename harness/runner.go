@@ -15,6 +15,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness/known"
 	"ordeal/internal/secret"
+	"ordeal/internal/xslices"
 )
 
 // An Executor performs runs outside of the calling goroutine: in worker processes, or as
@@ -43,6 +44,9 @@ type Runner struct {
 	Around func(c Config, perform func())
 	// Build, if not nil, returns Summary.Build for a run. It may be called concurrently.
 	Build func(Config) Build
+	// OnMoved, if not nil, receives the new directory of each failure that Files.KeepsFailure has kept.
+	// It may be called concurrently.
+	OnMoved func(dir string)
 	// Interrupted, if not nil, is closed when the program receives a signal.
 	Interrupted <-chan struct{}
 }
@@ -52,8 +56,20 @@ type Runner struct {
 //
 // An error of Ordeal itself yields a summary with known.KindInternal. Run returns only the errors
 // that must end a search: usage errors, cancellation, and the failure to write the directory.
-func (r Runner) Run(ctx context.Context, c Config) (*Summary, error) {
-	s, err := r.runAndConfirm(ctx, c)
+func (r Runner) Run(ctx context.Context, c Config) (s *Summary, err error) {
+	if c.KeepsFailure && c.Out != "" {
+		earlier, moveErr := moveFailureAside(c.Out)
+		if moveErr != nil {
+			return nil, moveErr
+		}
+		defer func() {
+			if settleErr := r.settle(earlier, s); err == nil {
+				err = settleErr
+			}
+		}()
+	}
+	c.KeepsFailure = false
+	s, err = r.runAndConfirm(ctx, c)
 	if !isInternal(ctx, err) {
 		return s, maskUsage(err)
 	}
@@ -93,14 +109,16 @@ func (r Runner) runOnce(ctx context.Context, c Config) (*Summary, error) {
 		}
 	}
 
+	foreign := logsIn(c.Out)
 	s, err := r.execute(ctx, c)
+	logs := xslices.Difference(logsIn(c.Out), foreign)
 
 	passed := s != nil && c.FailedOnly && s.Verdict == checker.OK
 	// An abandoned run in real time or in this process keeps its directory, with the history so
 	// far.
 	canceled := s == nil && ctx.Err() != nil && r.Executor != nil && !c.Wall
 	if c.Out != "" && (passed || canceled || IsUsage(err)) && !isInternal(ctx, err) {
-		err = errors.Join(err, RemoveRun(c.Out))
+		err = errors.Join(err, removeRunFiles(c.Out, logs))
 		c.Out = "" // so that Record writes no summary
 	}
 	if c.Out != "" && c.Compact && (s == nil || s.Verdict != checker.OK) {
@@ -108,6 +126,9 @@ func (r Runner) runOnce(ctx context.Context, c Config) (*Summary, error) {
 	}
 	if s == nil {
 		return nil, err
+	}
+	if c.Out != "" {
+		s.Logs = logs
 	}
 	recordErr := r.Record(c, s)
 	return s, errors.Join(err, recordErr)
@@ -140,6 +161,7 @@ func (r Runner) execute(ctx context.Context, c Config) (*Summary, error) {
 // Record completes a summary with the configuration and the origin of its run, and writes it to
 // c.Out unless that is "". Run calls it for every run.
 func (r Runner) Record(c Config, s *Summary) error {
+	c.GoTest = cmp.Or(s.Config.GoTest, c.GoTest) // its executor completes it
 	s.Config = c
 	s.Config.Inspection = nil // runs that are derived from this one must not repeat it
 	s.System = c.Subject
@@ -182,7 +204,7 @@ func (r Runner) Record(c Config, s *Summary) error {
 // flags of the run instead.
 func (r Runner) replayCommand(c Config) string {
 	if c.Out == "" || r.ReplayCommand == nil {
-		program := cmp.Or(r.Name, "harness.Run with")
+		program := cmp.Or(ShellProgram(r.Name), "harness.Run with")
 		return cmp.Or(c.Replay, program+" "+strings.Join(c.Args(), " "))
 	}
 	return r.ReplayCommand(c.Out)

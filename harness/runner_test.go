@@ -58,11 +58,11 @@ func TestResultsOfControlRuns(t *testing.T) {
 		"same failure":    {failing(known.Failure{Symptom: "gap"}), []string{"gap"}, checker.Violated},
 		"another failure": {control: failing(known.Failure{Symptom: "panic"}), state: checker.Passed},
 		"another excuse":  {control: failing(known.Failure{Symptom: "gap", Excuse: new(known.Excuse)}), state: checker.Violated},
-		"no result":       {control: Unfinished(checker.INCONCLUSIVE, "too slow"), state: checker.Unfinished},
+		"no result":       {Unfinished(checker.INCONCLUSIVE, "too slow"), []string{"loss", "gap"}, checker.Unfinished},
 	} {
 		s, runs, err := runWithControl(t.Context(), t, func(Config) (*Summary, error) { return c.control, nil })
 		require.NoError(t, err)
-		require.Len(t, runs, 2+len(c.refuted), name)
+		require.Len(t, runs, 2+min(1, len(c.refuted)), name)
 		require.Equal(t, c.refuted, s.Config.Refuted, name)
 		require.Equal(t, "-sync", runs[1].Prevention)
 		require.Empty(t, runs[1].Out+runs[1].Trace+runs[1].Schedule)
@@ -70,11 +70,9 @@ func TestResultsOfControlRuns(t *testing.T) {
 
 		require.Len(t, s.Due, 1, name)
 		require.Equal(t, c.state, s.Due[0].State, name)
-		require.Equal(t, c.state == checker.Unfinished, len(s.Warnings) > 0, name)
 		page, err := ReadReportData(s.RunDir)
 		require.NoError(t, err)
 		require.Equal(t, s.Due, page.Due)
-		require.Equal(t, s.Warnings, page.Warnings)
 	}
 }
 
@@ -126,16 +124,15 @@ func TestControlRunKeepsDependentFaults(t *testing.T) {
 		plan  = "+1s for 2s " + pause + "\n+1s for 1s " + kill
 	)
 	for name, c := range map[string]struct {
-		killed     []world.NodeID
-		killedAtS  float64
-		killIsBug  bool
-		state      checker.CheckState
-		runs       int
-		hasWarning bool
+		killed    []world.NodeID
+		killedAtS float64
+		killIsBug bool
+		state     checker.CheckState
+		runs      int
 	}{
 		"another bug":       {killed: []world.NodeID{2}, killedAtS: 2, killIsBug: true, state: checker.Violated, runs: 3},
 		"the known bug":     {killed: []world.NodeID{2}, killedAtS: 2, state: checker.Passed, runs: 3},
-		"unknown node":      {killedAtS: 2, killIsBug: true, state: checker.Unfinished, runs: 2, hasWarning: true},
+		"unknown node":      {killedAtS: 2, killIsBug: true, state: checker.Unfinished, runs: 2},
 		"after the failure": {killed: []world.NodeID{2}, killedAtS: 3.5, state: checker.Passed, runs: 2},
 	} {
 		runs := 0
@@ -163,11 +160,11 @@ func TestControlRunKeepsDependentFaults(t *testing.T) {
 		config := Config{Wall: true, Schedule: plan, Observers: Observers{ConfirmExcuses: true}}.WithDefaults()
 		s, err := Runner{Executor: executor}.Run(t.Context(), config)
 		require.NoError(t, err)
-		require.Equal(t, c.state == checker.Violated, s.HasNewFailure(), name)
+		require.Equal(t, c.state != checker.Passed, s.HasNewFailure(), name)
 		require.Len(t, s.Due, 1, name)
 		require.Equal(t, c.state, s.Due[0].State, name)
 		require.Equal(t, c.runs, runs, name)
-		require.Equal(t, c.hasWarning, strings.HasPrefix(strings.Join(s.Warnings, ""), "unconfirmed excuse"), name)
+		require.Equal(t, c.state == checker.Unfinished, strings.Contains(s.Reason(), "that run had no result"), name)
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"ordeal/checker"
 	"ordeal/harness/known"
 	"ordeal/internal/cputime"
-	"ordeal/internal/xslices"
 )
 
 // summary returns the outcome of the run so far.
@@ -47,6 +46,7 @@ func (res *results) summary() *Summary {
 			Available:   res.record.plan.available,
 		},
 		Ineffective: res.record.ineffectiveFaults(),
+		Gaps:        res.verdict.gaps,
 		Warnings:    slices.Concat(res.verdict.warnings, res.record.actions.warnings()),
 		Excused:     res.verdict.excused,
 		Outage:      res.verdict.outage,
@@ -116,77 +116,6 @@ func (res *results) sortViolations() {
 		res.triage = res.newTriage()
 		res.triage.Sort(res.verdict.violations())
 	}
-}
-
-// revealHidden adds the omitted violations whose failures differ from those of the listed ones. The
-// known failures must have been loaded.
-//
-// Checks abridge their results: they describe the first incident of each kind, the first few failing
-// keys, and one violation per key. That suffices to show that a run has failed, but not that all of
-// its failures are known.
-func (res *results) revealHidden() error {
-	if res.verdict.worst != checker.FAIL {
-		return nil
-	}
-	triage := res.newTriage()
-	for _, t := range res.record.traffic {
-		if err := res.diagnoseAllKeys(t, triage); err != nil {
-			return err
-		}
-		if err := res.checkBeyondStaleReads(t, triage); err != nil {
-			return err
-		}
-	}
-	res.verdict.recorded = triage.AppendDistinct(res.verdict.recorded, res.verdict.repeatedIncidents)
-	return nil
-}
-
-// diagnoseAllKeys checks an abridged history again without the limits, unless one of its diagnosed
-// violations is new.
-func (res *results) diagnoseAllKeys(t *traffic, triage *known.Triage) error {
-	histories := res.verdict.histories
-	isOwn := func(v checker.Violation) bool { return v.Workload == t.Load.Name }
-	isNew := func(v checker.Violation) bool { return isOwn(v) && !known.IsUndiagnosed(v) && triage.IsNew(v) }
-	if !t.abridged || slices.ContainsFunc(histories.result.Violations, isNew) {
-		return nil
-	}
-	result, err := histories.checkTraffic(t, checker.Options{Engine: histories.engine, AllKeys: true})
-	if err != nil {
-		return err
-	}
-	histories.explain(t, &result)
-	t.addRequests(result.Violations)
-
-	diagnosed := slices.DeleteFunc(histories.result.Violations, func(v checker.Violation) bool {
-		return isOwn(v) && known.IsUndiagnosed(v)
-	})
-	histories.result.Violations = triage.AppendDistinct(diagnosed, result.Violations)
-	return nil
-}
-
-// checkBeyondStaleReads checks a history again with stale reads allowed, if it has a stale read and no
-// new violation. A system that is known to serve stale reads soon has one on every key, which would hide
-// all other anomalies of that key.
-func (res *results) checkBeyondStaleReads(t *traffic, triage *known.Triage) error {
-	histories := res.verdict.histories
-	isOwn := func(v checker.Violation) bool { return v.Workload == t.Load.Name }
-	mayBeStale := func(v checker.Violation) bool { return known.MayBeStaleRead(v.Anomaly) }
-	own := xslices.Filter(histories.result.Violations, isOwn)
-	if !slices.ContainsFunc(own, mayBeStale) || slices.ContainsFunc(own, triage.IsNew) || !t.supportsStaleReads() {
-		return nil
-	}
-	opts := checker.Options{Engine: histories.engine, AllKeys: true, Reads: checker.StaleReads, NameAnomalies: true}
-	result, err := histories.checkTraffic(t, opts)
-	if err != nil {
-		return err
-	}
-	if result.Undecided {
-		res.verdict.warn("known stale reads may hide other anomalies: " + strings.Join(result.Notes(), "; "))
-	}
-	histories.explain(t, &result)
-	t.addRequests(result.Violations)
-	histories.result.Violations = triage.AppendDistinct(histories.result.Violations, result.Violations)
-	return nil
 }
 
 // kind returns Summary.Kind.

@@ -78,10 +78,10 @@ func TestRunCountsUnderItsFirstViolation(t *testing.T) {
 	require.Empty(t, s.Advice())
 }
 
-// checkWithKnownStaleReads returns the summary of a run of the workload whose stale reads are known. Its
-// only client has performed the operations successfully, one after another.
-func checkWithKnownStaleReads(t *testing.T, workload string, ops []checker.Op) *Summary {
-	s := failedRun(t, known.Rule{Check: known.List{anomaly.StaleRead}})
+// checkWithKnown returns the summary of a run of the workload in which one anomaly is known. Its only
+// client has performed the operations successfully, one after another.
+func checkWithKnown(t *testing.T, name, workload string, ops []checker.Op) *Summary {
+	s := failedRun(t, known.Rule{Check: known.List{name}})
 	main := s.record.main()
 	load, err := workloads.ByName(workload)
 	require.NoError(t, err)
@@ -123,7 +123,7 @@ func checkFailingKeys(t *testing.T, lastIsWorse bool) *Summary {
 			all = append(all, op)
 		}
 	}
-	return checkWithKnownStaleReads(t, DefaultWorkload, all)
+	return checkWithKnown(t, anomaly.StaleRead, DefaultWorkload, all)
 }
 
 // TestKnownStaleReadHidesNoLaterAnomaly checks that the rest of a key's history is checked too, and that
@@ -182,10 +182,51 @@ func TestKnownStaleReadHidesNoLaterAnomaly(t *testing.T) {
 		if c.want == "" {
 			want = known.Failure{Name: anomaly.StaleRead, Status: known.StatusKnown}
 		}
-		s := checkWithKnownStaleReads(t, c.workload, slices.Concat(starts[c.workload], c.later))
+		s := checkWithKnown(t, anomaly.StaleRead, c.workload, slices.Concat(starts[c.workload], c.later))
 		assert.Equal(t, want, identityOf(s), "%s: %v", c.workload, c.later)
 		assert.Equal(t, "linearizability", s.Kind, "the shrinker must be able to remove the stale read")
 	}
+}
+
+// TestKnownAnomalyHidesNoLaterOne checks that only the operations of a known anomaly are excused.
+func TestKnownAnomalyHidesNoLaterOne(t *testing.T) {
+	t.Parallel()
+	put := func(value string) checker.Op { return checker.Op{Kind: checker.Put, Value: value} }
+	read := func(value string) checker.Op { return checker.Op{Kind: checker.Get, Found: true, Read: value} }
+	swap := func(old, value string) checker.Op {
+		return checker.Op{Kind: checker.CAS, Expect: &old, Value: value, Swapped: true}
+	}
+	causeAfter := func(later ...checker.Op) known.Failure {
+		ops := append([]checker.Op{put("a"), put("b"), swap("a", "c"), read("c")}, later...)
+		return identityOf(checkWithKnown(t, anomaly.LostWrite, DefaultWorkload, ops))
+	}
+	listed := known.Failure{Name: anomaly.LostWrite, Status: known.StatusKnown}
+	require.Equal(t, listed, causeAfter(swap("c", "d"), read("d")))
+	require.Equal(t, listed, causeAfter(put("d"), swap("c", "e"), read("e")))
+	require.Equal(t, known.Failure{Name: anomaly.FromNowhere, Status: known.StatusNew},
+		causeAfter(put("d"), swap("c", "e"), read("z")))
+	require.Equal(t, known.Failure{Name: anomaly.StaleRead, Status: known.StatusNew},
+		causeAfter(put("d"), put("e"), read("d"), read("e")))
+}
+
+func TestLastAppendOfTransactionsMustRemain(t *testing.T) {
+	t.Parallel()
+	missed := func(final ...string) int {
+		ops := []checker.Op{
+			{Kind: checker.Append, Value: "a", Invoke: 1, Return: 2, Outcome: checker.Ok},
+			{Kind: checker.Append, Value: "timed out", Invoke: 1, Return: 2, Outcome: checker.Unknown},
+			{Kind: checker.Append, Value: "concurrent", Invoke: 3, Return: 5, Outcome: checker.Ok},
+			{Kind: checker.Append, Value: "last", Invoke: 4, Return: 6, Outcome: checker.Ok},
+			{Kind: checker.Get, Invoke: 7, Return: 8, Outcome: checker.Ok},
+			{Kind: checker.Get, Items: final, Invoke: 9, Return: 10, Outcome: checker.Ok},
+		}
+		return len(missedAppends(&checker.History{Ops: ops}, 9 /* since */))
+	}
+	for _, winner := range []string{"last", "concurrent", "timed out"} {
+		require.Zero(t, missed("a", winner), winner)
+	}
+	require.Equal(t, 1, missed("a"))
+	require.Equal(t, 1, missed())
 }
 
 // TestAllFailingKeysAreClassified checks that the keys beyond the checker's limits neither make a

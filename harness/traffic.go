@@ -29,6 +29,8 @@ type traffic struct {
 	history *checker.History
 	// counts has the number of operations in history by outcome.
 	counts checker.Counts
+	// lost holds the writes that the final reads have kept missing; see convergence.go.
+	lost []checker.Violation
 	// abridged is set if the check of history has omitted violations or their counterexamples.
 	abridged bool
 }

@@ -34,6 +34,8 @@ type verdict struct {
 	kind string
 	// warnings become Summary.Warnings.
 	warnings []string
+	// gaps becomes Summary.Gaps.
+	gaps []Gap
 	// due lists the checks that the run must finish, in the order of their declaration.
 	due []checker.DueCheck
 

@@ -159,7 +159,8 @@ func TestWorkloadWithoutASuccessIsNamed(t *testing.T) {
 	addWorkload(r, "main", opsOf(30, checker.Get, checker.Ok, ""))
 	addWorkload(r, "other", opsOf(3, checker.Get, checker.Failed, "busy"))
 	r.verdict.checkStrength(r.record, false /* stoppedEarly */)
-	require.Equal(t, []string{"one of the workloads had no successful operation: other"}, r.verdict.warnings)
+	require.Equal(t, checker.INCONCLUSIVE, r.verdict.worst)
+	require.Equal(t, []string{"no client operation succeeded: workload other"}, r.verdict.reasons)
 }
 
 func TestViolationsAndReasons(t *testing.T) {

@@ -57,8 +57,8 @@ func (vd *verdict) checkProgress(rec *record, t *traffic) {
 		vd.markInconclusive(known.KindInvalidSetup, fmt.Errorf("workload %s: %w; implement workloads.Partial, "+
 			"so that -workload=all omits it", t.Load.Name, workloads.ErrNoUpdates))
 	}
-	if rec.counts().OK > 0 && t.history.Count().Ok == 0 {
-		vd.warn("one of the workloads had no successful operation: " + t.Load.Name)
+	if rec.counts().OK > 0 && t.history.Count().Ok == 0 && rec.cfg.Script == nil {
+		vd.markInconclusive(known.KindNoOperations, fmt.Errorf("workload %s", t.Load.Name))
 	}
 }
 

@@ -180,6 +180,8 @@ type Result struct {
 	Unexercised error
 	// Warnings lists the signs of a weak test that do not suffice for Unexercised.
 	Warnings []string
+	// Unserved describes each node that has refused all requests, although the others serve them.
+	Unserved []string
 	// Doubt describes the longest outage beyond the limit during which a quorum was untouched, and
 	// which is excused because an impaired node may have led, or by NoFailover. It is "" if there is
 	// none, or if the check has failed.

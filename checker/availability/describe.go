@@ -82,7 +82,7 @@ func (j *judge) describeExcused(o outage, excuse string) string {
 		j.limitOf(o.class).Round(time.Millisecond), excuse)
 }
 
-// describeRefusals returns the warning for a node that has refused all requests.
+// describeRefusals returns Result.Unserved for a node that has refused all requests.
 func (j *judge) describeRefusals(n world.NodeID) string {
 	return fmt.Sprintf("a node has never served: %s has refused all requests, although the others serve them; "+
 		"it may be stuck, so read its log; if it serves no clients by design, give the client the addresses of all nodes",

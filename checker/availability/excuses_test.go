@@ -214,11 +214,11 @@ func TestNodeThatHasNeverServedIsNotAccused(t *testing.T) {
 	result := Check(recordOf(func(c call) bool { return c.node == 3 }), testPromise)
 	require.Empty(t, result.Violations)
 	require.False(t, slices.ContainsFunc(result.Pending, func(r Request) bool { return r.Node == 3 }))
-	require.Len(t, result.Warnings, 1)
-	require.Contains(t, result.Warnings[0], "a node has never served: n3 has refused all requests")
+	require.Len(t, result.Unserved, 1)
+	require.Contains(t, result.Unserved[0], "a node has never served: n3 has refused all requests")
 
 	require.NotEmpty(t, verdictOf(recordOf(func(c call) bool { return c.node == 3 && c.at > 1 }), testPromise))
-	require.Empty(t, Check(recordOf(outageDuring(0, 0), down(3, 0, 100)), testPromise).Warnings)
+	require.Empty(t, Check(recordOf(outageDuring(0, 0), down(3, 0, 100)), testPromise).Unserved)
 }
 
 func TestOutageWithoutFailoverIsDoubtful(t *testing.T) {

@@ -373,7 +373,7 @@ func (j *judge) result() Result {
 	}
 
 	for _, n := range xslices.SortedSet(j.refusing) {
-		result.Warnings = append(result.Warnings, j.describeRefusals(n))
+		result.Unserved = append(result.Unserved, j.describeRefusals(n))
 	}
 
 	slices.SortStableFunc(j.outages, func(a, b outage) int { return cmp.Compare(a.last().invoked, b.last().invoked) })

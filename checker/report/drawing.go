@@ -171,7 +171,7 @@ func (il *illustrator) newCard(s reportStep, title string) figure.Card {
 		From:       s.from,
 		To:         s.to,
 		Open:       s.to == Open,
-		Paragraphs: []figure.Paragraph{{Text: escapeControls(title), Font: figure.Bold, Class: "title"}},
+		Paragraphs: []figure.Paragraph{{Text: phrase.EscapeControls(title), Font: figure.Bold, Class: "title"}},
 		Lanes:      il.lanesOf(s),
 	}
 }
@@ -179,7 +179,7 @@ func (il *illustrator) newCard(s reportStep, title string) figure.Card {
 // write adds a paragraph to a card, unless the text is empty.
 func write(c *figure.Card, font figure.Font, class, text string) {
 	if text != "" {
-		text = escapeControls(oneLine(clipTo(text, requestMax)))
+		text = phrase.EscapeControls(oneLine(clipTo(text, requestMax)))
 		c.Paragraphs = append(c.Paragraphs, figure.Paragraph{Text: text, Font: font, Class: class})
 	}
 }

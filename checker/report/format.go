@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 )
 
 // textMax bounds any caller-supplied text, in bytes.
@@ -46,20 +45,6 @@ func keyRange(start, end []byte) string {
 
 // oneLine replaces each run of white space with one space.
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
-
-// escapeControls replaces control characters by their escape sequences. A server may put any bytes
-// into an error, and tools such as grep would take the output for a binary file.
-func escapeControls(text string) string {
-	var escaped strings.Builder
-	for _, r := range text {
-		if unicode.IsControl(r) && r != '\t' {
-			escaped.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		} else {
-			escaped.WriteRune(r)
-		}
-	}
-	return escaped.String()
-}
 
 // head returns the first n items, or all of them if there are fewer.
 func head[T any](items []T, n int) []T { return items[:min(len(items), n)] }

@@ -53,7 +53,7 @@ func Issue(d Data) string {
 	w.writeOutput()
 	w.writeReproduction()
 	text := strings.ToValidUTF8(w.paths.hide(strings.Join(w.blocks, "\n\n")), "�")
-	return strings.ReplaceAll(text, "\x00", `\x00`) + "\n" // tools would take the file for a binary one
+	return phrase.EscapeControls(text) + "\n"
 }
 
 // issueWriter builds the issue for the violation v in d.
@@ -286,10 +286,23 @@ func (w *issueWriter) writeReproduction() {
 
 // markup matches what Markdown would interpret within a line. An underscore within a word is plain,
 // and so is a backslash before a letter or a digit.
-var markup = regexp.MustCompile(`[\x60*<~$]|\\\B|\b_|\]\(`)
+var markup = regexp.MustCompile(`[\x60*<~$]|\\\B|\b_|\]\(|&#?\w+;`)
+
+// reference matches what GitHub would turn into a link to a user or an issue, despite a backslash.
+var reference = regexp.MustCompile(`\B@\w[\w/-]*|(\b[\w.-]+/[\w.-]+|\B)#\d+\b|\bGH-\d+\b`)
 
 // prose returns text as one line of Markdown without markup.
-func prose(text string) string { return markup.ReplaceAllString(oneLine(text), `\$0`) }
+func prose(text string) string {
+	text = oneLine(text)
+	var out strings.Builder
+	end := 0
+	for _, at := range reference.FindAllStringIndex(text, -1) {
+		out.WriteString(markup.ReplaceAllString(text[end:at[0]], `\$0`))
+		out.WriteString(code(text[at[0]:at[1]]))
+		end = at[1]
+	}
+	return out.String() + markup.ReplaceAllString(text[end:], `\$0`)
+}
 
 // code returns text as a code span on one line.
 func code(text string) string {

@@ -113,7 +113,7 @@ func isLocalPath(name string) bool {
 
 // commandPath captures the start of a word or of a flag's value, and the path there, if it is
 // absolute or leaves the working directory. A path with spaces is in single quotes.
-var commandPath = regexp.MustCompile(`(')((?:\.\.)?/[^']*)|(^|[\s=,])((?:\.\.)?/[^\s',]*)`)
+var commandPath = regexp.MustCompile(`(')((?:\.\.)?/(?:[^']|'\\'')*)|(^|[\s=,])((?:\.\.)?/[^\s',]*)`)
 
 // portableCommand returns a command, or an option, with the last element of each local path in
 // place of the path. It also returns those elements, and the directories that it has removed.

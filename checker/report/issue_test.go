@@ -86,6 +86,7 @@ func TestMarkdownEscapes(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "`` a`b c ``", code("a`b\nc"))
 	require.Equal(t, `\<b> \* snake_case`, prose("<b> *\nsnake_case"))
+	require.Equal(t, "`@bob`, `#1`, `a/b#2`: \\&amp; etcd@v3 & a#b", prose("@bob, #1, a/b#2: &amp; etcd@v3 & a#b"))
 }
 
 func TestNodeLanes(t *testing.T) {

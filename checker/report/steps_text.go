@@ -144,4 +144,6 @@ func clipMiddle(response string, width int) string {
 }
 
 // printable returns text as one line that cannot control a terminal.
-func printable(text string) string { return escapeControls(oneLine(strings.ToValidUTF8(text, "�"))) }
+func printable(text string) string {
+	return phrase.Printable(oneLine(strings.ToValidUTF8(text, "�")))
+}

@@ -133,7 +133,7 @@ func WriteStory(w io.Writer, d Data, messages []Message, object string) (err err
 			phrase.Plural(omitted, "line"))
 	}
 	for _, e := range entries {
-		fmt.Fprintf(out, "%13s  %-7s  %-13s  %s\n", e.When(), e.Kind, e.Actor, escapeControls(e.Text))
+		fmt.Fprintf(out, "%13s  %-7s  %-13s  %s\n", e.When(), e.Kind, e.Actor, phrase.Printable(strings.ReplaceAll(e.Text, "\n", `\n`)))
 	}
 	return out.Flush()
 }

@@ -204,8 +204,8 @@ func TestListedFlagsOfReplayAreAccepted(t *testing.T) {
 	t.Parallel()
 	groups := replayFlags().Groups
 	for program, names := range map[string][]string{
-		runner.Program:      slices.Concat(groups[0].Names, groups[1].Names),
-		testPrefix + "etcd": slices.Concat(groups[0].Names, groups[2].Names),
+		runner.Program:              slices.Concat(groups[0].Names, groups[1].Names),
+		harness.TestPrefix + "etcd": slices.Concat(groups[0].Names, groups[2].Names),
 	} {
 		dir := t.TempDir()
 		config := harness.Config{}.WithDefaults()

@@ -2,6 +2,7 @@ package main
 
 import (
 	"ordeal/cluster/simtest/runner"
+	"ordeal/harness"
 	"ordeal/harness/nightly"
 	"ordeal/harness/search/cli"
 	"ordeal/servers/command"
@@ -34,7 +35,7 @@ run or, if the run has finished, starts a new one with the next seeds.`,
 			return nightly.Configure(d, false /* inner */)
 		}
 		// Shards run on several machines and are merged on another, so their paths stay relative.
-		d.Name = testPrefix + system
+		d.Name = harness.TestPrefix + system
 		d.ReplayCommand = runner.ReplayCommand
 		return command.Nightly(d)
 	},

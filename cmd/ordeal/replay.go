@@ -204,7 +204,7 @@ func systemToReplay(dir string, named []string) (string, error) {
 	if recordedCase != nil && recordedCase.Program == "" {
 		return systemOfCase(dir, named)
 	}
-	system, isTest := strings.CutPrefix(summary.Program, testPrefix)
+	system, isTest := strings.CutPrefix(summary.Program, harness.TestPrefix)
 	switch {
 	case summary.Program == stress.Program:
 		return stress.Program, nil

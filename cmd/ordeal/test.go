@@ -50,9 +50,6 @@ itself. The command stops at the first failure.`,
 	},
 }
 
-// testPrefix precedes the system in the name under which runs of `ordeal test` are recorded.
-const testPrefix = "ordeal test "
-
 // ownStore is the name of Ordeal's own store as a system.
 const ownStore = "ordeal"
 
@@ -92,7 +89,7 @@ func newTestCLI(name, version string) (*cli.Command, error) {
 		in.GuestArgs = []string{"test", name}
 	}
 	in.System = filepath.Base(name)
-	in.Name = testPrefix + name
+	in.Name = harness.TestPrefix + name
 	if version != "" {
 		in.Name += "@" + version
 	}
@@ -121,7 +118,7 @@ func execAdapter(dir, version string, args []string) error {
 		return err
 	}
 	// The program takes its name, which it records, from the first argument.
-	argv := append([]string{testPrefix + harness.Absolute(dir)}, xslices.Map(args, unescape)...)
+	argv := append([]string{harness.TestPrefix + harness.Absolute(dir)}, xslices.Map(args, unescape)...)
 	if err := os.Setenv(command.CommandVariable, harness.Command()); err != nil {
 		return err
 	}

@@ -128,10 +128,27 @@ func (all Failures) Refute(symptoms []string) Failures {
 
 // describeRefutation explains why the excuse or the rules in f.Refuted do not apply.
 func (f Failure) describeRefutation() string {
-	if len(f.Refuted.Rules) == 0 {
-		return fmt.Sprintf("no excuse (%s): the failure also occurs %s", f.Symptom, f.Refuted.Control())
+	text := fmt.Sprintf("no excuse (%s): the failure", f.Symptom)
+	if len(f.Refuted.Rules) > 0 {
+		text = fmt.Sprintf("not the known failure %q: it", f.Refuted.Rules[0])
 	}
-	return fmt.Sprintf("not the known failure %q: it also occurs %s", f.Refuted.Rules[0], f.Refuted.Control())
+	if f.Unconfirmed {
+		return text + " may also occur " + f.Refuted.Control() + ", since that run had no result"
+	}
+	return text + " also occurs " + f.Refuted.Control()
+}
+
+// MarkUnconfirmed sets Unconfirmed in the refuted failures with the given symptoms. The result corrects
+// their earlier descriptions.
+func (all Failures) MarkUnconfirmed(symptoms []string) *strings.Replacer {
+	var corrections []string
+	for i, f := range all {
+		if f.Refuted != nil && slices.Contains(symptoms, f.Symptom) {
+			all[i].Unconfirmed = true
+			corrections = append(corrections, f.describeRefutation(), all[i].describeRefutation())
+		}
+	}
+	return strings.NewReplacer(corrections...)
 }
 
 // DescribeExcuses returns a line for each symptom that has an excuse, and one for each whose excuse a

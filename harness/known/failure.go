@@ -54,6 +54,8 @@ type Failure struct {
 	Blame *Excuse `json:"blame,omitempty"`
 	// Refuted is set instead of Excuse and Blame if a control run has refuted them.
 	Refuted *Excuse `json:"refuted,omitempty"`
+	// Unconfirmed is set if that control run had no result.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// Resembles, unless it is nil, is a rule that would match a new failure in other versions.
 	Resembles *Rule `json:"resembles,omitempty"`
 	// Suggested has narrow rules that together match the violations of a new failure. The first new

@@ -41,6 +41,8 @@ const (
 	KindNoUpgrade = "no node was upgraded"
 	// KindUnchecked is a run that has skipped one of its checks, or has cut it short.
 	KindUnchecked = "a check did not finish"
+	// KindGap is a run that could not test something; see harness.Gap.
+	KindGap = "not everything could be tested"
 	// KindUndecided is a history that a checker could not decide.
 	KindUndecided = "the checker could not reach a verdict"
 	// KindInternal is an error of Ordeal itself, such as a panic in the harness.

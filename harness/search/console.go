@@ -77,8 +77,11 @@ func (c *Console) Line(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.clear()
-	fmt.Fprintf(c.w, format+"\n", args...)
+	fmt.Fprintln(c.w, printable(fmt.Sprintf(format, args...)))
 }
+
+// printable applies phrase.Printable, after masking the secrets that it could make unrecognizable.
+func printable(text string) string { return phrase.Printable(secret.Text(text)) }
 
 // Status displays the current status. It does nothing if c is nil.
 //
@@ -90,6 +93,7 @@ func (c *Console) Status(text string) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	text = printable(text)
 	if !c.terminal {
 		if now := time.Now(); now.Sub(c.last) >= c.interval {
 			c.last = now
@@ -126,7 +130,8 @@ func (c *Console) clear() {
 // Wrap breaks text between words into lines of at most width characters, and indents all lines but
 // the first. The indentation does not count toward the width, and a longer word is not broken.
 //
-// All white space in text, including line breaks, counts as a single space.
+// All white space in text, including line breaks, counts as a single space. The result is
+// [phrase.Printable].
 func Wrap(text string, width, indent int) string {
 	var lines []string
 	for word := range strings.FieldsSeq(text) {
@@ -136,7 +141,7 @@ func Wrap(text string, width, indent int) string {
 			lines = append(lines, word)
 		}
 	}
-	return strings.Join(lines, "\n"+strings.Repeat(" ", indent))
+	return phrase.Printable(strings.Join(lines, "\n"+strings.Repeat(" ", indent)))
 }
 
 // paragraph wraps text to LineWidth, with a hanging indent.

@@ -147,7 +147,7 @@ func (all Findings) printTable(w io.Writer, verbose bool) {
 		if f.Example.Dir != "" {
 			example = filepath.Base(f.Example.Dir)
 		}
-		fmt.Fprintf(table, "%5d\t%s\t%s\t%s\t%s\n", f.Runs, f.Verdict, f.Label(), example, f.Name)
+		fmt.Fprintf(table, "%5d\t%s\t%s\t%s\t%s\n", f.Runs, f.Verdict, f.Label(), example, phrase.Printable(f.Name))
 		if f.Link != "" && verbose {
 			fmt.Fprintf(table, "\t\t\t\t%s\n", f.Link)
 		}
@@ -200,7 +200,7 @@ func (f *Finding) PrintDescription(w io.Writer, steps []string, verbose bool) {
 		lines = append(lines[:kept], fmt.Sprintf("(-v prints %d more lines)", len(lines)-kept))
 	}
 	for _, line := range lines {
-		fmt.Fprintln(w, findingIndent+line)
+		fmt.Fprintln(w, phrase.Printable(findingIndent+line))
 	}
 	annotate(w, f)
 }
@@ -246,7 +246,9 @@ func annotate(w io.Writer, f *Finding) {
 		level = "error"
 	}
 	// A workflow command is one line, in which ":" and "," delimit the properties.
-	escape := strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A").Replace
+	escape := func(text string) string {
+		return strings.NewReplacer("%", "%25", "\n", "%0A").Replace(phrase.Printable(text))
+	}
 	title := strings.NewReplacer(":", "%3A", ",", "%2C").Replace(escape(f.Name))
 	fmt.Fprintf(w, "::%s title=%s::%s\n", level, title, escape(f.Example.Reason+"\n"+f.Example.Replay))
 }

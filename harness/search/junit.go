@@ -21,9 +21,9 @@ type JUnit struct {
 	Tests int `xml:"tests,attr"`
 	// Failures counts the cases whose verdict is FAIL.
 	Failures int `xml:"failures,attr"`
-	// Errors counts the cases of AddError.
+	// Errors counts the cases that are INCONCLUSIVE, or were not completed.
 	Errors int `xml:"errors,attr"`
-	// Skipped counts the cases that are INCONCLUSIVE, known or documented.
+	// Skipped counts the cases that are known or documented.
 	Skipped int `xml:"skipped,attr"`
 	// Time is seconds as text. Write sets it.
 	Time string `xml:"time,attr"`
@@ -43,9 +43,9 @@ type junitCase struct {
 	Time string `xml:"time,attr"`
 	// Failure is set for a FAIL.
 	Failure *junitResult `xml:"failure"`
-	// Error is set for work that was not completed.
+	// Error is set for INCONCLUSIVE, and for work that was not completed.
 	Error *junitResult `xml:"error"`
-	// Skipped is set for INCONCLUSIVE, and for a known or documented failure.
+	// Skipped is set for a known or documented failure.
 	Skipped *junitResult `xml:"skipped"`
 }
 
@@ -57,13 +57,13 @@ type junitResult struct {
 	Text string `xml:",chardata"`
 }
 
-// Add adds a test case. FAIL is a failure; INCONCLUSIVE is skipped, with the reason.
+// Add adds a test case. FAIL is a failure; INCONCLUSIVE is an error.
 func (j *JUnit) Add(class, name string, seconds float64, v checker.Verdict, reason, text string) {
 	c := junitCase{Class: class, Name: name}
 	if v == checker.FAIL {
 		c.Failure = &junitResult{Message: reason, Text: text}
 	} else if v != checker.OK {
-		c.Skipped = &junitResult{Message: string(v) + ": " + reason, Text: text}
+		c.Error = &junitResult{Message: string(v) + ": " + reason, Text: text}
 	}
 	j.addCase(c, seconds)
 }
@@ -84,8 +84,8 @@ func (j *JUnit) addCase(c junitCase, seconds float64) {
 	j.Cases = append(j.Cases, c)
 }
 
-// AddFindings adds a test case for each finding that is not fixed. Only a new FAIL is a failure; the
-// other findings are skipped, with the reason.
+// AddFindings adds a test case for each finding that is not fixed. Those that do not affect the
+// verdict are skipped, with the reason.
 func (j *JUnit) AddFindings(all Findings) {
 	for _, f := range all.Sorted() {
 		if f.IsFixed() {

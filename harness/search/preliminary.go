@@ -31,9 +31,6 @@ func (s *search) clearestFailure(ctx context.Context) *harness.Summary {
 	}
 	c := baselineFor(s.Searcher, s.Failed.Workload)
 	c.Schedule, c.Companions, c.Reads = "", nil, s.Failed.Config.Reads
-	if preserveFailure(s.Searcher, c.Out) != nil {
-		return s.Failed
-	}
 	sum, err := s.Run(ctx, c)
 	if err != nil || !sum.HasNewFailure() || sum.Kind != s.Failed.Kind {
 		return s.Failed
@@ -78,9 +75,6 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 		if s.series.IsDone(c) {
 			continue
 		}
-		if err := preserveFailure(s.Searcher, c.Out); err != nil {
-			return false, err
-		}
 		configs = append(configs, c)
 	}
 	var addErr error
@@ -106,12 +100,12 @@ func isUnimplemented(sum *harness.Summary) bool {
 	return sum.Kind == known.KindInvalidSetup || (sum.Verdict != checker.OK && sum.Ops.OK == 0 && sum.Stack == "")
 }
 
-// omitWorkload removes the workload of a run from the search, and notes that in the results.
+// omitWorkload removes the workload of a run from the search, which leaves a gap.
 func (s *search) omitWorkload(sum *harness.Summary) {
 	s.Workload = strings.Join(xslices.Without(s.Workloads(), sum.Workload), ",")
 	note := fmt.Sprintf("the workload %s was left out, because its calls fail without faults: %s",
 		sum.Workload, phrase.Clip(sum.Reason(), headlineMax))
-	s.omissions = append(s.omissions, note)
+	s.addGaps(s.Unaccepted(harness.Gap{Name: harness.GapCalls, Reason: note})...)
 }
 
 // baselineFor returns a run of the first seed without faults that lasts at most Baseline. Its

@@ -192,6 +192,7 @@ func (rp *Replayer) repeatRecorded(ctx context.Context) (s *harness.Summary, err
 	recorded := rp.recorded
 	c := rp.Config
 	c.Out = filepath.Join(rp.ReplayPath, harness.ReplayDir)
+	c.KeepsFailure = true
 	c.ConfirmExcuses = true // the run may have been recorded without its rules
 	tries := rp.Repetitions
 	switch {

@@ -1,14 +1,10 @@
 package search
 
 import (
-	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"ordeal/checker"
-	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/known"
 )
@@ -42,48 +38,6 @@ func discardDir(sum *harness.Summary) error {
 	}
 	sum.RunDir = ""
 	return harness.RemoveRun(dir)
-}
-
-// preserveFailure renames dir if it holds a run that failed in real time, which cannot be
-// reproduced exactly. The new name is dir with the first unused suffix of the form "-failed-1". Any
-// other run in dir is left for the new run to replace.
-func preserveFailure(sr *Searcher, dir string) error {
-	if dir == "" {
-		return nil
-	}
-	s, err := harness.ReadSummary(dir)
-	if err != nil {
-		return nil // RemoveRun decides whether dir may be replaced
-	}
-	// A simulated run whose process died has no trace hash either.
-	realTime := s.TraceHash == "" && s.HasRecords()
-	if s.Verdict != checker.FAIL || !realTime {
-		return nil
-	}
-
-	var to string
-	for n := 1; to == "" || exists(to); n++ {
-		to = fmt.Sprintf("%s-failed-%d", dir, n)
-	}
-	s.RunDir = dir
-	if err := MoveRun(s, to); err != nil {
-		return fmt.Errorf("keep the earlier failed run: %w", err)
-	}
-	sr.Console.Line("moved the earlier run in %s, which failed in real time, to %s", dir, to)
-	return nil
-}
-
-// MoveRun renames the directory of a run, and updates its replay command in s and in its files.
-func MoveRun(s *harness.Summary, to string) error {
-	if err := os.Rename(s.RunDir, to); err != nil {
-		return err
-	}
-	s.Replay = strings.Replace(s.Replay, s.RunDir, to, 1)
-	s.RunDir = to
-	s.Config.Out = to
-	summaryErr := harness.WriteSummary(to, s)
-	reportErr := harness.UpdateReport(to, func(page *report.Data) { page.Replay = s.Replay })
-	return errors.Join(summaryErr, reportErr)
 }
 
 // lineageOf returns the directory of the original run from which the run in dir was shrunk, followed by

@@ -54,6 +54,9 @@ type Hooks struct {
 	// OnRun is called with each run that the search counts. If the run keeps the verdict of the search
 	// from being OK, finding is the name under which the results describe it. Otherwise it is "".
 	OnRun func(s *harness.Summary, finding string)
+	// OnGaps is called with the description of the gaps that no run has reported, if they keep the
+	// verdict from being OK.
+	OnGaps func(reason string)
 }
 
 // search is the state of the loop over seeds, which commands, Go tests and nightly runs share.
@@ -65,8 +68,8 @@ type search struct {
 	hooks   Hooks
 	// caseNotes has a line for each case that has not passed or, on request, for each case.
 	caseNotes []string
-	// omissions has a line for each of Searcher.Optional that the search has left out.
-	omissions []string
+	// gaps holds the gaps that have shown so far, and that keep no run from being OK.
+	gaps []harness.Gap
 	// casesPassed counts the cases whose failures are fixed.
 	casesPassed int
 	// comparison holds what is known about the revision of -base.
@@ -153,15 +156,13 @@ func (s *search) run(ctx context.Context) error {
 // runSeeds performs the runs that the selector chooses.
 func (s *search) runSeeds(ctx context.Context) error {
 	selector := newSelector(s.Searcher, s.series)
-	var addErr, preserveErr error
+	var addErr error
 	configs := func(yield func(harness.Config) bool) {
 		for c := range selector.configs {
 			if !s.applyScreening(selector, c.Workload, s.suite().Select(c)) {
 				continue
 			}
-			// Save an earlier failure before the new run replaces its directory.
-			preserveErr = preserveFailure(s.Searcher, c.Out)
-			if preserveErr != nil || !yield(c) {
+			if !yield(c) {
 				return
 			}
 		}
@@ -188,7 +189,7 @@ func (s *search) runSeeds(ctx context.Context) error {
 	if last != nil {
 		addErr = s.add(ctx, last)
 	}
-	return cmp.Or(err, addErr, preserveErr)
+	return cmp.Or(err, addErr)
 }
 
 // screen applies Suite.Screen to the run of a seed, and reports whether the run counts.
@@ -221,6 +222,9 @@ func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 	s.results.Tally.Add(sum)
 	s.verdicts.Add(&harness.Summary{Verdict: sum.Verdict, Failures: sum.Failures})
 	s.noteUnavailable(sum)
+	if sum.HasOnlyKnownFailures() {
+		s.addGaps(sum.Gaps...)
+	}
 	f := s.results.Findings.Add(sum)
 	findErr := s.noteRunsToFind(sum, f)
 	if f != nil && f.Runs == 1 {

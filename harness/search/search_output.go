@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -41,6 +42,14 @@ func (sr *Searcher) SearchAndReport(ctx context.Context, hooks Hooks) (checker.V
 	junit := JUnit{Name: s.Name}
 	s.suite().AddTestCases(&junit, &s.results.Tally)
 	junit.AddFindings(s.results.Findings)
+	if reason := s.describeGaps(); reason != "" && verdict == checker.OK {
+		verdict = checker.INCONCLUSIVE
+		notes = append(notes, reason)
+		junit.AddError("runs", known.KindGap, reason)
+		if hooks.OnGaps != nil {
+			hooks.OnGaps(reason)
+		}
+	}
 	// A signal is a normal way to end an open-ended search, but it leaves a fixed one incomplete.
 	openEnded := s.UntilFail || s.For > 0
 	cutShort := err != nil || (ctx.Err() != nil && !openEnded)
@@ -62,6 +71,9 @@ func (sr *Searcher) SearchAndReport(ctx context.Context, hooks Hooks) (checker.V
 		junitErr = junit.Write(s.JUnit)
 	}
 	err = cmp.Or(err, coverageErr, pageErr, junitErr)
+	if s.JSON && verdict != s.results.Findings.Verdict() { // no summary has the reason
+		s.Console.Line("%s: %s", verdict, strings.Join(notes, "; "))
+	}
 	if !s.JSON {
 		s.printOutcome(ctx, verdict, elapsed, notes, page, err == nil /* mayShrink */)
 	}
@@ -108,7 +120,7 @@ func (s *search) isUneventful(notes []string) bool {
 
 // notes returns lines about the cases and the unavailable faults, and one line for each -known flag.
 func (s *search) notes() []string {
-	lines := slices.Concat(s.caseNotes, s.omissions, s.printer().describeUnavailable(s.unavailable), s.comparison.notes)
+	lines := slices.Concat(s.caseNotes, s.printer().describeUnavailable(s.unavailable), s.comparison.notes)
 	for _, name := range s.KnownLabels {
 		if s.matches[name] == 0 {
 			lines = append(lines, "known failure: "+name+": never matched")
@@ -181,11 +193,17 @@ func (s *search) noteKnown(sum *harness.Summary, f *Finding) error {
 func (pr printer) printSummary(s *harness.Summary) (err error) {
 	if pr.JSON {
 		pr.Console.Done()
-		return harness.WriteJSON(pr.Stdout, s)
+		var line strings.Builder
+		if err := harness.WriteJSON(&line, s); err != nil {
+			return err
+		}
+		// In JSON, this text can only be part of a string. CI systems would take it for a command.
+		_, err = io.WriteString(pr.Stdout, strings.ReplaceAll(line.String(), "##", `#\u0023`))
+		return err
 	}
 	if pr.Verbose {
 		pr.Console.Done()
-		lines := []string{s.String()}
+		lines := []string{phrase.Printable(s.String())}
 		for _, line := range s.DescribeChecks() {
 			lines = append(lines, "  "+Wrap(line, LineWidth-4, 4))
 		}
@@ -215,21 +233,11 @@ func (s *search) progress() string {
 	return fmt.Sprintf("[%-*s] %s; %v left", barWidth, bar, headline, left.Round(time.Second))
 }
 
-// describeUnavailable returns lines about the requested faults that the system does not support.
-// Unless -v is set, it replaces many reasons with a count. -nemesis=all requests only the supported
-// faults, so the others are then merely counted, and only with -v.
+// describeUnavailable returns a line for -v that counts the families which the system does not support.
+// If the user has named one of them, that is a gap instead.
 func (pr printer) describeUnavailable(reasons []string) []string {
-	const listedMax = 3
-	count := fmt.Sprint("unavailable fault families: ", len(reasons))
-	switch {
-	case len(reasons) > 0 && pr.Verbose && pr.Nemesis == harness.DefaultNemesis:
-		return []string{count + " (-nemesis=list -v gives the reasons)"}
-	case pr.Nemesis == harness.DefaultNemesis:
+	if len(reasons) == 0 || !pr.Verbose || pr.Nemesis != harness.DefaultNemesis {
 		return nil
-	case pr.Verbose:
-		return reasons
-	case len(reasons) > listedMax:
-		return []string{count + " (-v lists the reasons)"}
 	}
-	return reasons
+	return []string{fmt.Sprintf("unavailable fault families: %d (-nemesis=list -v gives the reasons)", len(reasons))}
 }

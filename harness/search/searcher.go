@@ -61,6 +61,8 @@ type Searcher struct {
 	Suite Suite
 	// KeptPerFinding, if not 0, bounds the directories that the runs of a new finding keep.
 	KeptPerFinding int
+	// FailsOver is set if the system promises to replace a failed leader.
+	FailsOver bool
 	// SharesCluster is set if the system supports companions, which an open-ended search then adds.
 	SharesCluster bool
 
@@ -97,8 +99,6 @@ type Searcher struct {
 	// TestOptions names the system's options that change only how hard it is tested, such as a timeout.
 	// A replay that overrides one cannot show a fix.
 	TestOptions []string
-	// FixedNote, if not "", follows the answer "fixed", and states a limit of the attempts.
-	FixedNote string
 	// RunOptions names the system's options that the Executor takes from each run's Config.Options. The
 	// others are fixed before the first run.
 	RunOptions []string
@@ -163,7 +163,7 @@ func New(name string, c harness.Config) *Searcher {
 		Name:          name,
 		Stdout:        os.Stdout,
 		Console:       NewConsole(os.Stderr),
-		ReplayCommand: func(dir string) string { return name + " replay " + harness.ShellQuote(dir) },
+		ReplayCommand: func(dir string) string { return harness.ShellProgram(name) + " replay " + harness.ShellQuote(dir) },
 		files:         newFileHashes(),
 	}
 }
@@ -190,7 +190,7 @@ func (sr *Searcher) ConfigFor(workload string, seed uint64) harness.Config {
 	if sr.Adjust != nil {
 		sr.Adjust(&c)
 	}
-	c.ConfirmExcuses = true
+	c.ConfirmExcuses, c.KeepsFailure = true, true
 	c.FailedOnly = (seed-sr.Seed)/max(1, sr.Stride) >= uint64(sr.Keep)
 	if c.Out != "" {
 		c.Out = filepath.Join(c.Out, fmt.Sprintf("%s-%d%s", workload, seed, sr.Suffix))
@@ -221,7 +221,15 @@ func (sr *Searcher) Runner() harness.Runner {
 		Executor:      sr.Executor,
 		Workers:       sr.workers(),
 		Build:         sr.verifier().keepBuild,
+		OnMoved:       sr.noteMoved,
 		Interrupted:   sr.Interrupted,
+	}
+}
+
+// noteMoved prints the new directory of an earlier failure.
+func (sr *Searcher) noteMoved(dir string) {
+	if sr.Console != nil {
+		sr.Console.Line("an earlier failure was moved to %s", dir)
 	}
 }
 

@@ -187,7 +187,7 @@ func TestJSONAndJUnit(t *testing.T) {
 	require.NoError(t, err)
 	var j search.JUnit
 	require.NoError(t, xml.Unmarshal(report, &j))
-	require.Equal(t, []int{3, 1, 1}, []int{j.Tests, j.Failures, j.Skipped})
+	require.Equal(t, []int{3, 1, 1}, []int{j.Tests, j.Failures, j.Errors})
 	require.Nil(t, j.Cases[0].Failure)
 	require.Contains(t, j.Cases[1].Failure.Message, `c4 read "x" < y`)
 	require.Regexp(t, `^toy replay .*register-2$`, j.Cases[1].Failure.Text)
@@ -500,10 +500,9 @@ func TestMainKeepsDirectories(t *testing.T) {
 	}
 }
 
-// TestRealTimeFailuresAreNotOverwritten checks that a failed run without a trace hash, which cannot
-// be reproduced, is moved aside before its seed runs again. Its replay command must follow the
-// move.
-func TestRealTimeFailuresAreNotOverwritten(t *testing.T) {
+// TestFailuresAreNotOverwritten checks that a failed run is moved aside unless the next run of its seed
+// repeats it, which a run without a trace hash never does. Its replay command must follow the move.
+func TestFailuresAreNotOverwritten(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
 	run := func(v checker.Verdict, traceHash string) string {
@@ -520,11 +519,12 @@ func TestRealTimeFailuresAreNotOverwritten(t *testing.T) {
 		return text.String()
 	}
 	require.NotContains(t, run(checker.FAIL, "c0ffee"), "moved")
-	require.NotContains(t, run(checker.OK, ""), "moved", "a simulated failure can be reproduced")
+	require.NotContains(t, run(checker.FAIL, "c0ffee"), "moved", "the failure was repeated")
+	require.Contains(t, run(checker.OK, "decaf"), "moved")
 	require.NotContains(t, run(checker.FAIL, ""), "moved", "the earlier run passed")
-	for _, name := range []string{"register-1-failed-1", "register-1-failed-2"} {
+	for _, name := range []string{"register-1-failed-2", "register-1-failed-3"} {
 		dir := filepath.Join(out, name)
-		require.Contains(t, run(checker.FAIL, ""), "failed in real time, to "+dir)
+		require.Contains(t, run(checker.FAIL, ""), "an earlier failure was moved to "+dir)
 		s, err := harness.ReadSummary(dir)
 		require.NoError(t, err)
 		require.Equal(t, "replay "+dir, s.Replay)

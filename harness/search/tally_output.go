@@ -125,7 +125,7 @@ func (pr printer) printTables(w io.Writer, t *Tally) {
 	for _, family := range slices.Sorted(maps.Keys(t.Faults)) {
 		n := t.Faults[family]
 		fmt.Fprintf(tables, "%s\t%d\t%d\t%d\t%s\n",
-			family, n.TookEffect, n.Applied, n.Skipped, phrase.Clip(n.Example, evidenceMax))
+			family, n.TookEffect, n.Applied, n.Skipped, phrase.Printable(phrase.Clip(n.Example, evidenceMax)))
 	}
 
 	if len(t.Reached) > 0 {

@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -60,7 +61,12 @@ func (c *command) describeBuild() harness.Build {
 		add(c.guest, true /* needed */)
 	}
 	add(search.OwnExecutable(), false /* needed */)
-	add(c.invocation.File, false /* needed */)
+	if c.invocation.File != "" {
+		// A summary may be posted, and a hash of the whole text could confirm a guess at a password.
+		public := secret.WithoutCredentials(secret.Text(c.invocation.FileText))
+		hash := fmt.Sprintf("%.8x", sha256.Sum256([]byte(public)))
+		b.Files = append(b.Files, harness.BuildFile{Path: c.invocation.File, Hash: hash})
+	}
 	for i := ofSystem; i < len(b.Files); i++ {
 		b.Files[i].OfTest = c.invocation.File != "" // otherwise this program configures the system
 	}

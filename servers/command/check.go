@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -47,6 +48,12 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 		return setup.Facts{}, err
 	}
 	facts := factsOf(s)
+	c.checkGaps = nil
+	for _, g := range facts.Gaps {
+		if g.Workload == "" || slices.Contains(d.Workloads(), g.Workload) {
+			c.checkGaps = append(c.checkGaps, g.Gap)
+		}
+	}
 	isServers := isServerFailure(s, facts)
 	if isServers && s.HasNewFailure() {
 		d.Failed = s // the searcher prints its warnings
@@ -79,7 +86,7 @@ func (c layerCheck) runOf(plan string, startLimit time.Duration) harness.Config 
 		Checks:       d.Checks,
 		Schedule:     plan,
 		StartTimeout: startLimit,
-		Files:        harness.Files{FailedOnly: true},
+		Files:        harness.Files{FailedOnly: true, KeepsFailure: true},
 		Options:      maps.Clone(d.Options),
 		Observers:    harness.Observers{Known: d.Known},
 	}

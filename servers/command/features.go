@@ -2,9 +2,15 @@ package command
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
+	"ordeal/harness"
+	"ordeal/harness/search/cli"
 	"ordeal/internal/sandbox"
+	"ordeal/nemesis"
+	"ordeal/servers"
+	"ordeal/servers/internal/machines"
 	"ordeal/servers/internal/network"
 )
 
@@ -70,8 +76,25 @@ func (c *command) selectFeatures(obstacles sandbox.Features) string {
 	if len(lacks) > 0 {
 		text += "; unavailable: " + strings.Join(lacks, ", ")
 	}
-	if !c.Disks {
-		text += "\nwithout the disk layer, a power loss only kills the processes, and loses no unsynced writes"
-	}
 	return text
+}
+
+// addGaps passes the gaps of the selected features, and the given ones, to the runs of a search.
+func (c *command) addGaps(d *cli.Command, gaps []harness.Gap) {
+	if !c.simulated && !c.Disks {
+		gaps = append(gaps, harness.Gap{
+			Name:   harness.GapDisk,
+			Reason: "without the disk layer, a crash loses no unsynced writes",
+			Faults: machines.PowerLosses,
+		})
+	}
+	if !c.simulated && c.selectedNet == netPlain && c.Nodes > 1 {
+		gaps = append(gaps, harness.Gap{
+			Name:   harness.GapPartitions,
+			Reason: "-net=plain cannot partition the nodes",
+			Faults: nemesis.Selection{"partition"},
+		})
+	}
+	d.Gaps = slices.DeleteFunc(gaps, func(g harness.Gap) bool { return c.accepted.has(g.Name) })
+	d.FailsOver = c.Nodes >= machines.ReplaceMinNodes && !servers.TraitsOf(c.Adapter).NoFailover
 }

@@ -30,8 +30,8 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 	fs.DurationVar(&c.Timeout, simrun.TimeoutOption, c.Timeout, "maximum `duration` of each request")
 	fs.StringVar(&c.net, "net", netAuto, "network `type` in real time: namespaces, proxies, or plain (loopback "+
 		"without link faults); auto selects the first that this machine supports")
-	fs.Var(&c.without, simrun.WithoutOption, "comma-separated `layers` to remove if the server cannot run with "+
-		"them: disk or clock in real time, and pauses in simulated time")
+	fs.Var(&c.without, simrun.WithoutOption, "comma-separated `names` of what the test may do without: the layers "+
+		"disk or clock in real time and pauses in simulated time, or a gap that an INCONCLUSIVE verdict has named")
 	fs.BoolVar(&c.simulated, "simulated", false, "run nodes and clients in simulated time, so that a seed "+
 		"reproduces a run exactly; Go systems only, and the default for an ordeal.yaml where possible")
 }
@@ -131,6 +131,7 @@ func (c *command) validate(d *cli.Command) error {
 	if err := c.checkFlags(); err != nil {
 		return harness.Usagef("%w", err)
 	}
+	c.accepted = slices.Clone(c.without)
 	c.namesWorkloads = cli.IsSet(c.flags, "workload") && d.Workload != "all"
 	// A mistake is reported before the build, unless the client must be built to tell.
 	if !c.traits.ClientProgram {

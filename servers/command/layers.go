@@ -42,9 +42,9 @@ type layer struct {
 // argument returns the argument of the command that removes the layer.
 func (l layer) argument() string { return "-" + l.flag + "=" + l.off }
 
-// The names that -without accepts, in addition to simrun.PausesLayer.
+// The names that -without accepts, in addition to simrun.PausesLayer and harness.GapNames.
 const (
-	diskLayerName  = "disk"
+	diskLayerName  = harness.GapDisk
 	clockLayerName = "clock"
 )
 
@@ -56,11 +56,11 @@ func (n *layerNames) String() string { return strings.Join(*n, ",") }
 
 // Set implements flag.Value.
 func (n *layerNames) Set(list string) error {
-	valid := []string{diskLayerName, clockLayerName, simrun.PausesLayer}
+	valid := append([]string{clockLayerName, simrun.PausesLayer}, harness.GapNames...)
 	*n = xslices.SortedSet(strings.Fields(strings.ReplaceAll(list, ",", " ")))
 	for _, name := range *n {
 		if !slices.Contains(valid, name) {
-			return fmt.Errorf("unknown layer %q %s", name, phrase.Suggest(name, valid))
+			return fmt.Errorf("unknown name %q %s", name, phrase.Suggest(name, valid))
 		}
 	}
 	return nil

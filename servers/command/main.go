@@ -13,6 +13,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/nightly"
 	"ordeal/harness/search/cli"
+	"ordeal/internal/phrase"
 	"ordeal/internal/sandbox"
 	"ordeal/internal/secret"
 	"ordeal/servers"
@@ -31,11 +32,12 @@ const CommandVariable = "ORDEAL_COMMAND"
 // for flags and exit codes. Main must be the first call in main.
 func Main(a servers.Adapter) {
 	Child()
+	ResetJUnit()
 	d := NewCommand(a, Invocation{Name: cli.ProgramName(), System: filepath.Base(os.Args[0])})
 	args := os.Args[1:]
 	if len(args) > 0 && args[0] == "nightly" {
 		// Shards run on several machines and are merged on another, so their paths stay relative.
-		command := cmp.Or(os.Getenv(CommandVariable), d.Name)
+		command := cmp.Or(os.Getenv(CommandVariable), harness.ShellProgram(d.Name))
 		d.ReplayCommand = func(dir string) string { return command + " replay " + harness.ShellQuote(dir) }
 		d.Usage = "Usage:\n  " + d.Name + " nightly [flags]\n"
 		release := Nightly(d)
@@ -72,6 +74,14 @@ func Child() {
 	sandbox.Child()
 }
 
+// ResetJUnit calls [cli.ResetJUnit] with the program's arguments, unless this process performs runs
+// for the one that the user has started.
+func ResetJUnit() {
+	if !sandbox.Inside() {
+		cli.ResetJUnit(os.Args[1:])
+	}
+}
+
 // Defaults for runs with real processes.
 const (
 	// nodesDefault is the smallest cluster that survives the loss of a node.
@@ -103,6 +113,10 @@ type command struct {
 	net string
 	// without is the value of -without.
 	without layerNames
+	// accepted is the value that the user has given, before the check removed any layer.
+	accepted layerNames
+	// checkGaps holds the gaps that the check has found.
+	checkGaps []harness.Gap
 	// selectedNet is the type of network in use, which is never netAuto.
 	selectedNet string
 	// automatic is set if the user has left the kind of time open.
@@ -165,7 +179,7 @@ func NewCommand(a servers.Adapter, in Invocation) *cli.Command {
 		source:     source{version: in.Version},
 		flags:      flag.NewFlagSet(in.Name, flag.ContinueOnError),
 		invocation: in,
-		status:     secret.Writer(os.Stderr),
+		status:     secret.Writer(phrase.PrintableWriter(os.Stderr)),
 	}
 	if own, ok := a.(servers.Flags); ok {
 		own.Flags(c.flags)

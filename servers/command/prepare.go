@@ -135,6 +135,9 @@ func (c *command) prepareInSandbox(ctx context.Context, d *cli.Command, box *san
 			d.Opening = shards.OpeningPlan(sharded.Sharding(), c.ElectionTime())
 		}
 	}
+	if d.ReplayPath == "" && !c.DryRun { // a replay has the gaps of the recorded run
+		c.addGaps(d, c.checkGaps)
+	}
 	c.setDefaults(d)
 	c.offerBuilds(d, box)
 	return d.OmitUnsupported(ctx) // "all" is still unresolved if Dial requires a running node

@@ -25,6 +25,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/search"
+	"ordeal/internal/secret"
 )
 
 // A Command is a searcher with a command line. It defines the flags, turns their values into the
@@ -125,6 +126,7 @@ func Report(c *search.Console, err error) int {
 // Main is the main function of a program that tests a system. c specifies the system and the flag
 // defaults. The program may define its own flags beforehand. Main does not return.
 func Main(c harness.Config) {
+	ResetJUnit(os.Args[1:])
 	cmd := New(ProgramName(), flag.CommandLine, c)
 	os.Exit(cmd.Main(os.Args[1:]))
 }
@@ -164,6 +166,9 @@ func (cmd *Command) Execute() (err error) {
 	defer harness.RecoverInternal(&err)
 	ctx := context.Background()
 	if err := cmd.Open(ctx); err != nil {
+		if !errors.As(err, new(Exit)) {
+			writeJUnitError(cmd.JUnit, secret.Text(err.Error()))
+		}
 		return err
 	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
@@ -200,5 +205,8 @@ func ProgramName() string {
 	if strings.Contains(os.Args[0], "go-build") {
 		return "go run ."
 	}
-	return os.Args[0]
+	if strings.HasPrefix(os.Args[0], harness.TestPrefix) {
+		return os.Args[0] // `ordeal test` has started this program under that name
+	}
+	return harness.ShellQuote(os.Args[0])
 }

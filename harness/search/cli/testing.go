@@ -14,6 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/search"
+	"ordeal/internal/phrase"
 )
 
 // flagsVariable is the environment variable with flags for Test, which are those of Main:
@@ -81,6 +82,7 @@ func failOnFinding(t *testing.T, run *harness.Summary, finding string) {
 func (cmd *Command) RunSubtests(ctx context.Context, t *testing.T, check RunCheck) error {
 	tests := &subtests{parent: t, check: check, workload: cmd.Workload, running: map[runID]*testing.T{}}
 	hooks := search.Hooks{AroundRun: tests.run, AroundCase: tests.runCase, OnRun: tests.checkRun}
+	hooks.OnGaps = func(reason string) { t.Error(phrase.Printable(reason)) }
 	_, err := cmd.SearchAndReport(ctx, hooks)
 	return err
 }

@@ -123,7 +123,15 @@ func (s *System) Extend(run *harness.Handle) harness.Extension {
 	starts := harness.Check{Name: "start of each node", Run: func() error {
 		return run.Await("starts", machines.StepTimeout, func(world.Proc) error { return s.Supervisor.CheckStarts() })
 	}}
+	addGaps := func() error {
+		for _, g := range s.Reporter.Gaps() {
+			run.AddGap(g)
+		}
+		return nil
+	}
+	_, hasExcuses := s.cfg.Adapter.(known.Documenter)
 	return harness.Extension{
+		HasExcuses: hasExcuses,
 		Load: slices.Concat(
 			sharded.FollowKeys,
 			harness.Phase{suite.Operations, slices.Concat(suite.PartialHealing, sharded.Steps)},
@@ -142,7 +150,7 @@ func (s *System) Extend(run *harness.Handle) harness.Extension {
 			sharded.Leaders,
 			harness.Phase{sharded.Demands, harness.Steps{run.LeaderRotation()}, suite.QuietSteps, suite.PowerLoss},
 		),
-		Stopped:        []harness.Check{{Run: s.Supervisor.CheckHangs}},
+		Stopped:        []harness.Check{{Run: s.Supervisor.CheckHangs}, {Run: addGaps}},
 		Availability:   s.suite.Availability,
 		CompareRunning: suite.CompareRunning,
 		Revise:         suite.Revise,

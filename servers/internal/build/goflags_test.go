@@ -30,7 +30,7 @@ func TestGoFlags(t *testing.T) {
 	write("db/main.go", "package main\nvar linked string\nfunc main() { print(tagged, linked, replaced()) }\n")
 	write("db/tagged.go", "//go:build user && file\npackage main\nconst tagged = `tagged `\n")
 	write("db/replaced.go", "package main\nfunc replaced() string { return `original` }\n")
-	write("other/replaced.go", "package main\nfunc replaced() string {\n // gofail: var here struct{}\n return ` 1` }\n")
+	write("other/replaced.go", "package main\nfunc replaced() string {\n // gofail: var here int\n return ` 1` }\n")
 	write("overlay.json", `{"Replace": {"replaced.go": "../other/replaced.go"}}`)
 
 	own := toolchain.OwnGoFlags()

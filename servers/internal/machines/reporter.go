@@ -15,6 +15,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/servers"
 	"ordeal/servers/internal/backend"
@@ -34,8 +35,11 @@ func describeOwnIDs(nodes []*Machine) string {
 	return "IDs in the system's own logs: " + xslices.Join(known, ", ", describe)
 }
 
-// diskWarnings returns a warning if power losses or other faults of the disks could not affect some writes.
-func (r *reporter) diskWarnings() []string {
+// PowerLosses selects the faults that lose unsynced writes.
+var PowerLosses = nemesis.Selection{"kill", "crash"}
+
+// Gaps returns a gap if power losses could not undo some writes.
+func (r *reporter) Gaps() []harness.Gap {
 	var notes []string
 	for _, m := range r.cluster.nodes {
 		if b, ok := m.backend.(*backend.Local); ok {
@@ -49,10 +53,11 @@ func (r *reporter) diskWarnings() []string {
 	if more := len(notes) - diskNotesMax; more > 0 {
 		notes = append(notes[:diskNotesMax], fmt.Sprintf("and %d more", more))
 	}
-	return []string{"disk faults do not reach some writes: " + strings.Join(notes, "; ")}
+	reason := "a power loss cannot undo some writes: " + strings.Join(notes, "; ")
+	return []harness.Gap{{Name: harness.GapUntrackedWrites, Reason: reason, Faults: PowerLosses}}
 }
 
-// diskNotesMax bounds the notes in that warning. The nodes' logs have all of them.
+// diskNotesMax bounds the notes in that gap. The nodes' logs have all of them.
 const diskNotesMax = 3
 
 // AddToSummary implements harness.Reporter. It adds the run's settings, failpoints and
@@ -62,10 +67,15 @@ const diskNotesMax = 3
 // reached is listed with 0.
 func (r *reporter) AddToSummary(sum *harness.Summary) {
 	sum.Settings = r.cluster.settings.Values
-	sum.Warnings = append(sum.Warnings, r.diskWarnings()...)
 	if ids := describeOwnIDs(r.cluster.nodes); ids != "" && sum.Verdict == checker.FAIL {
 		sum.Reasons = append(sum.Reasons, ids)
 		sum.Background = append(sum.Background, ids)
+	}
+	for _, m := range r.cluster.nodes {
+		if text, ok := m.log.Unforgiven(); ok && sum.Verdict == checker.FAIL {
+			sum.Reasons = append(sum.Reasons, text)
+			sum.Background = append(sum.Background, text)
+		}
 	}
 	sum.Reached = r.cluster.failpoints.countReached()
 	r.cluster.rollout.addReached(sum.Reached)

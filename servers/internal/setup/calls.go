@@ -73,6 +73,8 @@ type callCheck struct {
 	key string
 	// warn reports a result that a correct client may have.
 	warn func(format string, args ...any)
+	// addFailingCall is Check.addFailingCall.
+	addFailingCall func(format string, args ...any)
 	// err is the first error.
 	err error
 }
@@ -84,7 +86,7 @@ func (c *Check) probes(valueBytesMax int) []probe {
 		{run: func(c *callCheck) { c.expect(c.key, absent) }, isBasic: true, isEssential: true},
 		{run: setting(one), isBasic: true, isEssential: true},
 		{run: setting(one, two), isBasic: true},
-		{run: setting(one, absent), isBasic: true},
+		{run: setting(one, absent), isBasic: true, hint: deleteHint},
 		{run: setting(absent)}, // deleting an absent key is not an error
 		{run: (*callCheck).checkPrefix},
 		conditional(one, one, three),
@@ -111,6 +113,9 @@ func (c *Check) probes(valueBytesMax int) []probe {
 		unrecorded(c.checkUpdates),
 	)
 }
+
+// deleteHint follows the failure of a system in which puts and gets work, but deletes have no effect.
+const deleteHint = "no delete has had an effect; unless the server ignores deletes, the client's request is wrong"
 
 // setting returns the calls that give a key one value after another.
 func setting(values ...workloads.Value) func(*callCheck) {
@@ -277,7 +282,7 @@ func (c *callCheck) conditionally(before, old, after workloads.Value) {
 		c.warn("%s is not tested: %v", name, err)
 	case errors.Is(err, workloads.ErrNoEffect) && matches:
 		if c.set(two); c.err == nil { // otherwise this is an outage, and not a missing operation
-			c.warn("%s always fails, so the runs cannot test it: %v", call, err)
+			c.addFailingCall("%s always fails: %v", call, err)
 		}
 	case err != nil && !errors.Is(err, workloads.ErrNoEffect):
 		c.err = fmt.Errorf("%s failed: %w", call, err)
@@ -485,7 +490,7 @@ func (u update) check(ctx context.Context, c servers.Client, key string) error {
 	return wrongResult("after two %ss, a new key has %s, want %q", u.name, describe(got), u.want)
 }
 
-// checkUpdates tests the client's appends and increments. One that always fails is only a warning
+// checkUpdates tests the client's appends and increments. One that always fails is only a gap
 // unless the client declares it, because a server may implement a part of a stock protocol. The same holds
 // for the compare-and-swap with which the other objects are updated.
 func (c *Check) checkUpdates(ctx context.Context, client servers.Client) error {
@@ -507,14 +512,17 @@ func (c *Check) checkUpdates(ctx context.Context, client servers.Client) error {
 			return fmt.Errorf("%s: %w", u.name, err)
 		}
 		if err != nil {
-			c.warn("every "+u.name+" fails, so the workload %s is not run by default: %v", workload, err)
-			c.unusable.Store(workload, fmt.Sprintf("every %s fails: %v", u.name, err))
+			reason := fmt.Sprintf("every %s fails: %v", u.name, err)
+			c.unusable.Store(workload, reason)
+			if !errors.Is(err, errors.ErrUnsupported) {
+				c.addGap(harness.GapCalls, workload, "the workload "+workload+" is left out, because "+reason)
+			}
 		}
 	}
 	return nil
 }
 
-// checkLargeValue tests the largest value that the runs will write. A refusal only makes them test less,
+// checkLargeValue tests the largest value that the runs will write. A refusal is only a gap,
 // but a value that comes back cut short would later look like corruption.
 func (c *Check) checkLargeValue(ctx context.Context, client servers.Client) error {
 	const advice = "if the server or the client has a limit, declare it with the key value_bytes"
@@ -523,7 +531,8 @@ func (c *Check) checkLargeValue(ctx context.Context, client servers.Client) erro
 	value := strings.Repeat("v", size)
 	put := func(ctx context.Context) error { return client.Put(ctx, key, value) }
 	if err := wait.WithTimeout(machines.CommandTimeout, put); err != nil {
-		c.warn("a value of %d bytes cannot be written; "+advice+": %v", size, err)
+		reason := fmt.Sprintf("a value of %d bytes cannot be written; "+advice+": %v", size, err)
+		c.addGap(harness.GapLargeValues, "" /* workload */, reason)
 		return nil
 	}
 	if _, err := awaitValue(ctx, client, key, workloads.Some(value)); err != nil {

@@ -57,10 +57,12 @@ type Check struct {
 	hasOutage bool
 	// began is the time at which the check has begun.
 	began time.Time
-	// mu guards warnings and history, because the check may outlast its step.
+	// mu guards warnings, gaps and history, because the check may outlast its step.
 	mu sync.Mutex
 	// warnings holds the first warning of each format.
 	warnings map[string]string
+	// gaps holds the first gap of each name and workload.
+	gaps []Gap
 	// history holds the arguments of submit.
 	history []checker.Op
 
@@ -156,6 +158,27 @@ func (c *Check) warn(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.warnings[format] = cmp.Or(c.warnings[format], fmt.Sprintf(format, args...))
+}
+
+// Gap is something that the runs will not be able to test.
+type Gap struct {
+	harness.Gap
+	// Workload, if not "", is the only workload that has the gap.
+	Workload string `json:"workload,omitempty"`
+}
+
+// addGap records a gap, unless there is one with the same name and workload.
+func (c *Check) addGap(name, workload, reason string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !slices.ContainsFunc(c.gaps, func(g Gap) bool { return g.Name == name && g.Workload == workload }) {
+		c.gaps = append(c.gaps, Gap{Gap: harness.Gap{Name: name, Reason: reason}, Workload: workload})
+	}
+}
+
+// addFailingCall records the gap of a call that never succeeds.
+func (c *Check) addFailingCall(format string, args ...any) {
+	c.addGap(harness.GapCalls, "" /* workload */, fmt.Sprintf(format, args...))
 }
 
 // newKey returns a key that has never been written. Keys that start with it have the same hash tag, if
@@ -321,6 +344,8 @@ type Facts struct {
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Lacks has the reason for each workload whose writes have always failed in the check.
 	Lacks map[string]string `json:"lacks,omitempty"`
+	// Gaps lists what else the runs will not be able to test.
+	Gaps []Gap `json:"gaps,omitempty"`
 	// Election is the time that the plan of ElectionPlan has measured, or 0.
 	Election time.Duration `json:"election,omitempty"`
 }
@@ -333,5 +358,8 @@ func (c *Check) Facts(start machines.StartFacts) Facts {
 	for workload, reason := range c.unusable.Range {
 		facts.Lacks[workload.(string)] = reason.(string)
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	facts.Gaps = slices.Clone(c.gaps)
 	return facts
 }

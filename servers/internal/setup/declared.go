@@ -117,7 +117,7 @@ func (d *declaredCheck) checkOperations() error {
 			return fmt.Errorf("operation %s never succeeds without faults: %w; correct its request, ok or rejected",
 				name, o.unknown)
 		case !o.succeeded:
-			d.warn("operation "+name+" is always rejected; check its request, unless that is intended: %v", o.rejection)
+			d.addFailingCall("operation %s is always rejected; check its request: %v", name, o.rejection)
 		case o.unknown != nil:
 			d.warn("operation "+name+" has an unknown outcome without faults, which weakens the checks of views; "+
 				"extend ok or rejected, or add `on: leader`: %v", o.unknown)

@@ -37,6 +37,8 @@ type probe struct {
 	// isUnrecorded is set for calls that the history omits, such as those with empty values, which a
 	// correct client may confuse with absent ones.
 	isUnrecorded bool
+	// hint, if not "", blames the server for a result that is always wrong, and is then a warning.
+	hint string
 }
 
 // prober performs the probes of a check.
@@ -129,6 +131,9 @@ func (p *prober) submitAttempts(a *attempts) error {
 // ignores the calls is left to the runs, provided that it has served others.
 func (p *prober) diagnose(a *attempts, err error) error {
 	switch {
+	case a.wrong != nil && a.hint != "" && !errors.Is(a.wrong, errNeverWritten):
+		p.warn(a.hint)
+		return p.submitAttempts(a)
 	case a.wrong != nil:
 		return fmt.Errorf("%w; that happened on each of %d keys, so the client is probably wrong; "+
 			"otherwise the server has a bug, which the runs report without this check", a.wrong, a.count)
@@ -141,7 +146,7 @@ func (p *prober) diagnose(a *attempts, err error) error {
 		return blameServer(err)
 	}
 	p.hasOutage = true
-	p.warn("a call is always refused or times out, although others succeed: %v", err)
+	p.addFailingCall("a call is always refused or times out, although others succeed: %v", err)
 	return nil
 }
 
@@ -186,6 +191,7 @@ func (p *prober) attempt(ctx context.Context, a *attempts, n *servers.Node) erro
 	began := time.Now()
 	err := servers.WithClient(ctx, p.params.Adapter, n, func(client servers.Client) error {
 		calls := &callCheck{recorder: p.newRecorder(client, n), ctx: ctx, key: key, warn: p.warn}
+		calls.addFailingCall = p.addFailingCall
 		a.run(calls)
 		if !a.isUnrecorded {
 			a.ops = append(a.ops, calls.ops...)

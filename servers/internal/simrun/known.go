@@ -14,16 +14,18 @@ import (
 // after the nodes have stopped and the trace has ended, so that it cannot change the run.
 const knownFile = "known.json"
 
-// knownFailures holds the fields of harness.Config that only classify failures.
+// knownFailures holds the fields of harness.Config that only judge the finished run.
 type knownFailures struct {
 	Known   []known.Rule
+	Gaps    []harness.Gap
 	Refuted []string
+	Without string
 	Subject harness.Subject
 }
 
 // writeKnown writes the knownFile of a run to its working directory.
 func writeKnown(dir string, c harness.Config) error {
-	k := knownFailures{Known: c.Known, Refuted: c.Refuted, Subject: c.Subject}
+	k := knownFailures{Known: c.Known, Gaps: c.Gaps, Without: c.Options[WithoutOption], Refuted: c.Refuted, Subject: c.Subject}
 	data, _ := json.Marshal(k) // cannot fail
 	return os.WriteFile(filepath.Join(dir, knownFile), data, 0o644)
 }
@@ -41,6 +43,7 @@ func loadKnown(host *simulated.Conn, c *harness.Config) error {
 	if err := json.Unmarshal(data, &k); err != nil {
 		return err
 	}
-	c.Known, c.Refuted, c.Subject = k.Known, k.Refuted, k.Subject
+	c.Known, c.Gaps, c.Refuted, c.Subject = k.Known, k.Gaps, k.Refuted, k.Subject
+	c.Options = map[string]string{WithoutOption: k.Without}
 	return nil
 }

@@ -104,11 +104,11 @@ func (s *Executor) plan(c harness.Config) (runPlan, error) {
 	p.Bursts = s.hasBursts(c)
 
 	// Clear the fields that must not be part of the plan's text.
-	p.Settings = nil              // ServerSettings holds the values
-	p.Options = nil               // the other fields hold the parsed values
-	p.CutAt = 0                   // see simulated.FormatCut
-	p.ListNodeEvents = false      // only the host observes
-	p.Known, p.Refuted = nil, nil // the guest reads them from knownFile, after the run
+	p.Settings = nil                           // ServerSettings holds the values
+	p.Options = nil                            // the other fields hold the parsed values
+	p.CutAt = 0                                // see simulated.FormatCut
+	p.ListNodeEvents = false                   // only the host observes
+	p.Known, p.Gaps, p.Refuted = nil, nil, nil // the guest reads them from knownFile, after the run
 
 	err := p.applyPrevention()
 	return p, err
@@ -152,7 +152,7 @@ func applyFlag(s *servers.Settings, name, value string) error {
 const (
 	NodesOption    = "nodes"
 	TimeoutOption  = "timeout"
-	WithoutOption  = "without"
+	WithoutOption  = harness.WithoutOption
 	ReadModeOption = "read-mode"
 )
 

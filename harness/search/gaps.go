@@ -1,0 +1,58 @@
+package search
+
+import (
+	"fmt"
+	"slices"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/internal/retired"
+	"ordeal/nemesis"
+)
+
+const (
+	// failoverRunsMin is the number of passing runs among which the leader must have changed.
+	failoverRunsMin = 5
+	// partitionsMin is the number of partitions of which one must have had an effect.
+	partitionsMin = 5
+)
+
+// addGaps adds those of the gaps that the search lacks. Of several with one name, it keeps the first.
+func (s *search) addGaps(gaps ...harness.Gap) {
+	for _, g := range gaps {
+		isSame := func(old harness.Gap) bool { return old.Reason == g.Reason || (g.Name != "" && old.Name == g.Name) }
+		if !slices.ContainsFunc(s.gaps, isSame) {
+			s.gaps = append(s.gaps, g)
+		}
+	}
+}
+
+// describeGaps returns the reason why a search without a new finding is not OK, or "".
+func (s *search) describeGaps() string {
+	s.addGaps(s.ImpossibleFaults(s.unavailable)...)
+	s.addGaps(s.Unaccepted(s.gapsOfTally(&s.results.Tally)...)...)
+	if len(s.gaps) == 0 {
+		return ""
+	}
+	return s.DescribeGaps(s.gaps)
+}
+
+// gapsOfTally returns the gaps that could be mere chance in a single run.
+func (s *search) gapsOfTally(t *Tally) (gaps []harness.Gap) {
+	hasAllFaults := s.Nemesis == harness.DefaultNemesis && s.Schedule == ""
+	keptLeader := t.LeaderChanges != nil && *t.LeaderChanges == 0
+	if s.FailsOver && hasAllFaults && keptLeader && t.Count(checker.OK) >= failoverRunsMin {
+		const reason = "no run saw a change of leader; if the server has no failover, write `failover: false`"
+		gaps = append(gaps, harness.Gap{Name: harness.GapFailover, Reason: reason})
+	}
+	if n := t.Faults["partition"]; s.FailsOver && n.Applied >= partitionsMin && n.TookEffect == 0 {
+		reason := fmt.Sprintf("none of %d partitions has stopped a message; the nodes must call each other at $ADDR", n.Applied)
+		gaps = append(gaps, harness.Gap{Name: harness.GapPartitions, Reason: reason})
+	}
+	plan, _ := nemesis.ParsePlan(s.Schedule) // the runs have reported the error
+	hasRetired := slices.ContainsFunc(plan.Steps, func(step nemesis.Step) bool { return retired.IsStep(step.Name) })
+	if n := t.Warnings[harness.OmittedStep]; s.Schedule != "" && n.Runs > 0 && n.Runs == t.Count() && !hasRetired {
+		gaps = append(gaps, harness.Gap{Reason: n.Example + ", so remove it from the schedule"})
+	}
+	return gaps
+}
