@@ -65,7 +65,8 @@ func (c Config) Unaccepted(gaps ...Gap) []Gap {
 // DescribeGaps returns the flag that accepts the gaps, followed by their reasons.
 func (c Config) DescribeGaps(gaps []Gap) string {
 	reasons := xslices.Join(gaps, "; ", func(g Gap) string { return g.Reason })
-	names := xslices.Without(xslices.Map(gaps, func(g Gap) string { return g.Name }), "")
+	named := xslices.Filter(gaps, func(g Gap) bool { return g.Name != "" })
+	names := xslices.Map(named, func(g Gap) string { return g.Name })
 	if len(names) == 0 {
 		return known.KindGap + ": " + reasons
 	}
@@ -96,10 +97,13 @@ func (res *results) applyGaps() {
 	all := slices.Concat(res.loaded.Gaps, res.loaded.Unaccepted(vd.gaps...))
 	requested := res.record.requestedFaults()
 	vd.gaps = xslices.Filter(all, func(g Gap) bool { return len(g.Faults) == 0 || len(requested.Intersect(g.Faults)) > 0 })
-	if len(vd.gaps) > 0 && vd.worst == checker.OK {
-		vd.worst, vd.kind = checker.INCONCLUSIVE, known.KindGap
-		vd.reasons = append(vd.reasons, res.loaded.DescribeGaps(vd.gaps))
+	if len(vd.gaps) == 0 || vd.worst == checker.FAIL {
+		return
 	}
+	if vd.worst == checker.OK {
+		vd.worst, vd.kind = checker.INCONCLUSIVE, known.KindGap
+	}
+	vd.reasons = append(vd.reasons, res.loaded.DescribeGaps(vd.gaps))
 }
 
 // requestedFaults returns the faults that the run was to have, whether or not the system has them.

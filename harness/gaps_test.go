@@ -83,16 +83,23 @@ func (c laggingClient) Get(_ context.Context, key string) (v workloads.Value, er
 func TestFinalReadsMustConverge(t *testing.T) {
 	t.Parallel()
 	rule := known.Rule{Check: known.List{anomaly.StaleRead, anomaly.LostOrStale}}
-	for _, c := range []harness.Config{{Reads: checker.StaleReads}, {Observers: harness.Observers{Known: []known.Rule{rule}}}} {
+	for _, c := range []struct {
+		cfg   harness.Config
+		check string
+	}{
+		{cfg: harness.Config{Reads: checker.StaleReads}, check: "convergence"},
+		{cfg: harness.Config{Observers: harness.Observers{Known: []known.Rule{rule}}}},
+	} {
 		for interval, isLost := range map[time.Duration]bool{20 * time.Second: false, time.Hour: true} {
-			c.System = &laggingSystem{minimalSystem: new(minimalSystem), interval: interval}
-			c.Nemesis, c.Duration = "none", 100*time.Millisecond
-			s, err := harness.Run(c)
+			c.cfg.System = &laggingSystem{minimalSystem: new(minimalSystem), interval: interval}
+			c.cfg.Nemesis, c.cfg.Duration = "none", 100*time.Millisecond
+			s, err := harness.Run(c.cfg)
 			require.NoError(t, err)
 			require.NotEqual(t, checker.INCONCLUSIVE, s.Verdict, s.Reasons)
 			require.Equal(t, isLost, s.HasNewFailure(), "%v: %q", interval, s.Reasons)
 			if isLost {
 				require.Equal(t, anomaly.LostWrite, s.Cause().Name)
+				require.Contains(t, s.Kind, c.check)
 			}
 		}
 	}

@@ -66,11 +66,7 @@ func (res *results) summary() *Summary {
 		sum.TraceHash = fmt.Sprintf("%016x", res.env.sim.TraceHash())
 	}
 	if violations := res.triage.Violations(); len(violations) > 0 {
-		sum.Headline = violations[0].Title()
-		sum.Stack = violations[0].Stack
-		sum.Focus = res.focusOf(&violations[0])
-		sum.LatestChanges = res.record.latestChanges(sum.Focus, sum.FailureTime())
-		sum.Warnings = append(sum.Warnings, res.clockWarnings(&violations[0], sum)...)
+		res.describeFailure(sum, &violations[0])
 	}
 	if script := res.recordedScript(); script != nil && len(script.Lines) <= scriptLinesMax {
 		sum.Script = script
@@ -82,6 +78,15 @@ func (res *results) summary() *Summary {
 		own.AddToSummary(sum)
 	}
 	return sum
+}
+
+// describeFailure adds the details of the run's main violation to its summary.
+func (res *results) describeFailure(sum *Summary, v *checker.Violation) {
+	sum.Headline = v.Title()
+	sum.Stack = v.Stack
+	sum.Focus = res.focusOf(v)
+	sum.LatestChanges = res.record.latestChanges(sum.Focus, sum.FailureTime())
+	sum.Warnings = append(sum.Warnings, res.clockWarnings(v, sum)...)
 }
 
 // times returns Summary.Times.

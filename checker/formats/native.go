@@ -119,6 +119,12 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 		applyMeaning(o, means)
 	}
 
+	r.addNativeOp(o, line)
+	return nil
+}
+
+// addNativeOp appends the operation of a line to the history.
+func (r *reader) addNativeOp(o *checker.Op, line int) {
 	// A new run starts only after a line without an operation, so most files have a single run.
 	offset := line - r.count
 	if n := len(r.lineRuns); n == 0 || r.lineRuns[n-1].offset != offset {
@@ -128,7 +134,6 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 	r.count++
 	r.unsorted = r.unsorted || o.Invoke < r.invoked
 	r.invoked = max(r.invoked, o.Invoke)
-	return nil
 }
 
 // lineRun describes operations on consecutive lines. From the index first onward, the line of an

@@ -67,7 +67,7 @@ func requireCutKeepsHistory(t *testing.T, dir, runDir string) {
 	}
 	whole := successesIn(runDir)
 	cut := successesIn(filepath.Join(runDir, harness.ReplayDir))
-	require.NotEmpty(t, cut)
+	require.NotEmpty(t, cut, "%+v\n%s", summary.Times, stdout+stderr)
 	require.Less(t, len(cut), len(whole))
 	slices.Sort(whole)
 	for _, op := range cut {

@@ -131,7 +131,7 @@ func TestSetupCheck(t *testing.T) {
 		{flaw: "server crashes", code: cli.ExitFail, want: "Unexpected exit of n1 with exit status 3"},
 		{flaw: "always unknown", code: cli.ExitOK, want: "warning: a write whose connection was refused"},
 		{flaw: "always unknown", code: cli.ExitOK, want: `a client program should report it as rejected ("failed")`},
-		{flaw: "no swap", code: cli.ExitInconclusive, want: "always fails, so the runs cannot test it: bad request"},
+		{flaw: "no swap", code: cli.ExitInconclusive, want: "(-without=calls accepts that): a"},
 		{
 			flaw: "no views",
 			code: cli.ExitInconclusive,

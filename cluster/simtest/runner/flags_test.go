@@ -156,7 +156,7 @@ func TestConfigurationRoundTrips(t *testing.T) {
 
 func TestReplayChecksRecordedOptions(t *testing.T) {
 	t.Parallel()
-	for name, want := range map[string]string{"nodes": "-nodes=500: want", "pauses": "unknown option -pauses"} {
+	for name, want := range map[string]string{"nodes": "-nodes=500: want", "wings": "unknown option -wings"} {
 		dir := t.TempDir()
 		c := decodeArgs(t)[0].Encode()
 		c.Options[name] = "500"

@@ -17,6 +17,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/availability"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/servers"
 	"ordeal/servers/internal/fake"
 	"ordeal/servers/internal/wait"
@@ -93,13 +94,17 @@ func (c flakyClient) Increment(ctx context.Context, key string) error {
 var errReadOnly = workloads.NoEffect(errors.New("read-only"))
 
 // requireOutage performs a run with the adapter's own clients. want is a pattern for its outage, or "" if
-// the run must pass.
+// the run must pass, or known.KindGap if it must be INCONCLUSIVE.
 func requireOutage(t *testing.T, a servers.Adapter, want string) *harness.Summary {
 	t.Helper()
 	cfg := shardedConfig(a, "")
 	cfg.System = New(Config{Adapter: a, Nodes: 5, Network: fake.NewNetwork, WrapBackend: fake.Idle, Timeout: time.Second})
 	cfg.Clients = 5
 	s := execute(t, cfg)
+	if want == known.KindGap {
+		require.Equal(t, checker.INCONCLUSIVE, s.Verdict, s.Reasons)
+		return s
+	}
 	if want == "" {
 		require.Equal(t, checker.OK, s.Verdict, s.Reasons)
 		return s
@@ -148,10 +153,10 @@ func TestOnlyFollowersAndWitnessesMayRejectEverything(t *testing.T) {
 	for _, c := range []struct {
 		rejects       func(request) bool
 		servesAtFirst bool
-		want, warning string
+		want, gap     string
 	}{
 		{rejects: func(r request) bool { return r.node != 2 }},
-		{rejects: func(r request) bool { return r.node == 2 }, warning: "never served: n2"},
+		{rejects: func(r request) bool { return r.node == 2 }, want: known.KindGap, gap: "never served: n2"},
 		{rejects: func(r request) bool { return r.node == 2 }, servesAtFirst: true, want: "through n2"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -159,7 +164,7 @@ func TestOnlyFollowersAndWitnessesMayRejectEverything(t *testing.T) {
 			if c.servesAtFirst {
 				a.began = time.Now()
 			}
-			require.Contains(t, fmt.Sprint(requireOutage(t, rejectingSystem{a}, c.want).Warnings), c.warning)
+			require.Contains(t, fmt.Sprint(requireOutage(t, rejectingSystem{a}, c.want).Gaps), c.gap)
 		})
 	}
 }

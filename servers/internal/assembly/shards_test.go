@@ -360,15 +360,15 @@ func TestFaultsChangeShards(t *testing.T) {
 
 func TestGeneratedFaultsChangeShards(t *testing.T) {
 	t.Parallel()
-	for _, a := range []func() *shardedSystem{
-		func() *shardedSystem { return rangeSystem("none") },
-		func() *shardedSystem { return slotSystem("none", servers.TransferShard) },
+	for faults, a := range map[string]func() *shardedSystem{
+		"transfer-leader,conf-change,split,merge": func() *shardedSystem { return rangeSystem("none") },
+		"transfer-leader":                         func() *shardedSystem { return slotSystem("none", servers.TransferShard) },
 	} {
 		changes := map[world.ChangeKind]int{}
 		for seed := range uint64(4) {
 			synctest.Test(t, func(t *testing.T) {
 				cfg := shardedConfig(a(), "")
-				cfg.Nemesis = "transfer-leader,conf-change,split,merge,kill,restart"
+				cfg.Nemesis = faults + ",kill,restart"
 				cfg.Seed = seed
 				cfg.Duration = 30 * time.Second
 				s := execute(t, cfg)

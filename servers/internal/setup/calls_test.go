@@ -106,7 +106,9 @@ func (c *mapClient) Delete(ctx context.Context, key string) error {
 	if c.flaw == "omits the key" {
 		key = ""
 	}
-	delete(c.data, key)
+	if !c.has("loses", "delete", key) {
+		delete(c.data, key)
+	}
 	return nil
 }
 
@@ -121,7 +123,8 @@ func (c *mapClient) CompareAndSwap(
 	return workloads.Swap{Swapped: true}, c.Put(ctx, key, value)
 }
 
-// checkCallsOf checks the calls of a system, and reports whether the submitted history has a violation.
+// checkCallsOf checks the calls of a system. It returns the warnings and gaps, and reports whether the
+// submitted history has a violation.
 func checkCallsOf(t *testing.T, s *mapSystem) (warnings string, violates bool, err error) {
 	s.data = map[string]workloads.Value{}
 	var c *Check
@@ -135,7 +138,11 @@ func checkCallsOf(t *testing.T, s *mapSystem) (warnings string, violates bool, e
 	}
 	result := checker.Check(checker.Merge(history), checker.Options{})
 	require.False(t, result.Undecided, result.Reasons)
-	return strings.Join(slices.Sorted(maps.Values(c.warnings)), "\n"), result.Verdict == checker.FAIL, err
+	notes := slices.Sorted(maps.Values(c.warnings))
+	for _, gap := range c.gaps {
+		notes = append(notes, "gap: "+gap.Reason)
+	}
+	return strings.Join(notes, "\n"), result.Verdict == checker.FAIL, err
 }
 
 // TestCheckCalls checks which flaws are blamed on the client, which reach the checker, and which are
@@ -170,12 +177,13 @@ func TestCheckCalls(t *testing.T) {
 		{flaw: "loses n3", violates: true, isIncomplete: true},
 		{flaw: "loses low keys", violates: true, isIncomplete: true},
 		{flaw: "loses later puts", violates: true, isIncomplete: true},
+		{flaw: "loses delete", violates: true, isIncomplete: true, warning: deleteHint},
 
 		{flaw: "refuses n1", warning: "a node does not serve"},
 		{flaw: "ignores n2", warning: "a node does not serve"},
 		{flaw: "refuses low keys", warning: "cannot be written"},
-		{flaw: "refuses delete", warning: "a call is always refused"},
-		{flaw: "ignores delete", warning: "a call is always refused"},
+		{flaw: "refuses delete", warning: "gap: a call is always refused"},
+		{flaw: "ignores delete", warning: "gap: a call is always refused"},
 		{flaw: "refuses put", isIncomplete: true},
 		{flaw: "misdirects later puts", isIncomplete: true},
 	} {

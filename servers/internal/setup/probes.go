@@ -132,7 +132,7 @@ func (p *prober) submitAttempts(a *attempts) error {
 func (p *prober) diagnose(a *attempts, err error) error {
 	switch {
 	case a.wrong != nil && a.hint != "" && !errors.Is(a.wrong, errNeverWritten):
-		p.warn(a.hint)
+		p.warn("%s", a.hint)
 		return p.submitAttempts(a)
 	case a.wrong != nil:
 		return fmt.Errorf("%w; that happened on each of %d keys, so the client is probably wrong; "+

@@ -186,6 +186,8 @@ func TestResponses(t *testing.T) {
 	}
 
 	_, c := serve(t, templates(), func(w http.ResponseWriter, r *http.Request) {
+		// On a busy machine, package http may close a connection just as the client reuses it.
+		w.Header().Set("Connection", "close")
 		http.Redirect(w, r, "/again", http.StatusTemporaryRedirect)
 	})
 	require.ErrorContains(t, c.Put(t.Context(), "k", "v"), "more than 5 redirects")
