@@ -161,6 +161,7 @@ func (s *shard) startNightlyRun(number int, now time.Time) {
 	s.NightlyRuns = append(kept, results.NightlyRun{Number: number, Begun: now})
 	s.Seen = map[string]bool{}
 	s.Preliminary = nil
+	s.Gaps, s.Untested = nil, ""
 	if len(s.Done) > 0 && s.Status != results.Finished {
 		s.dropDoneSeeds()
 		return

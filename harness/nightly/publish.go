@@ -106,6 +106,9 @@ func (c *command) print(r *results.Report, verdict checker.Verdict, notes ...str
 		f.Example.Dir = filepath.Join(c.root, f.Example.Dir)
 	}
 	c.States = r.States
+	if r.Untested != "" {
+		notes = append([]string{r.Untested}, notes...)
+	}
 	if len(r.NightlyRuns) > 1 {
 		notes = append([]string{"totals include earlier nightly runs"}, notes...)
 	}

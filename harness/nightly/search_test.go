@@ -47,6 +47,32 @@ func TestNewFailureDoesNotJoinKnownOne(t *testing.T) {
 	require.Contains(t, s.read(results.JUnitFile), `failures="1"`)
 }
 
+// TestGapOfAKnownFailure has a gap that is in no finding. It must last for its nightly run, or until the user
+// accepts it.
+func TestGapOfAKnownFailure(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, map[uint64]string{100: "stale read", 104: "stale read"})
+	s.hook = func(_ harness.Config, sum *harness.Summary) error {
+		if sum.Verdict == checker.FAIL {
+			sum.Gaps = []harness.Gap{{Name: harness.GapRecheck, Reason: "too few reads"}}
+		}
+		return nil
+	}
+	const reason = "(-without=recheck accepts that): too few reads"
+	require.Contains(t, s.main(cli.ExitInconclusive, "-seeds=2 -known=stale"), reason)
+	require.Contains(t, s.main(cli.ExitInconclusive, "-merge"), reason)
+	require.Regexp(t, `<error message="not everything could be tested`, s.read(results.JUnitFile))
+	s.main(cli.ExitOK, "-seeds=2 -known=stale")
+
+	s.prepare = func(d *cli.Command) {
+		d.Validate = func() error { // only servers have the flag
+			d.Options[harness.WithoutOption] = harness.GapRecheck
+			return nil
+		}
+	}
+	require.Contains(t, s.main(cli.ExitOK, "-seeds=2 -known=stale"), "(known, 2 runs)")
+}
+
 func TestFindingThatBecomesKnownNoLongerFails(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read"})

@@ -4,6 +4,7 @@
 package results
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/harness/known"
 	"ordeal/harness/search"
 )
 
@@ -140,6 +142,7 @@ func (r *Report) add(s *Shard, shift int) {
 	r.Shards[s.Index] = s
 	s.NightlyRuns = slices.Clone(s.NightlyRuns)
 	r.Tally.Merge(s.Tally)
+	r.Untested = cmp.Or(r.Untested, s.Untested)
 	maps.Copy(r.States, s.States)
 
 	for j := range s.NightlyRuns {
@@ -217,9 +220,9 @@ func (r *Report) Incomplete() []*Shard {
 }
 
 // Found returns the verdict of the findings, or at best INCONCLUSIVE if the latest nightly run had no
-// runs.
+// runs, or has a gap.
 func (r *Report) Found() checker.Verdict {
-	if r.Latest().Runs == 0 {
+	if r.Latest().Runs == 0 || r.Untested != "" {
 		return checker.Worst(r.Findings.Verdict(), checker.INCONCLUSIVE)
 	}
 	return r.Findings.Verdict()
@@ -252,6 +255,9 @@ func (r *Report) JUnit() *search.JUnit {
 		} else {
 			j.AddError("shards", name, s.Status)
 		}
+	}
+	if r.Untested != "" {
+		j.AddError("runs", known.KindGap, r.Untested)
 	}
 	j.AddFindings(r.Findings)
 	return j

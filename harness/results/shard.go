@@ -156,11 +156,12 @@ func (s *Shard) Compatible(o *Shard) error {
 		path.Join(s.Dir, StateFile), difference)
 }
 
-// wordsFor returns the words of the shard's command line that can be compared with those of o.
+// wordsFor returns the words of the shard's command line that can be compared with those of o. A user
+// who accepts a gap keeps the series.
 func (s *Shard) wordsFor(o *Shard) []string {
 	return slices.DeleteFunc(strings.Fields(s.Command), func(word string) bool {
 		flag, _, _ := strings.Cut(strings.TrimPrefix(word, "-"), "=")
-		return (s.isMigrated || o.isMigrated) && retired.IsRespelled(flag)
+		return flag == harness.WithoutOption || ((s.isMigrated || o.isMigrated) && retired.IsRespelled(flag))
 	})
 }
 

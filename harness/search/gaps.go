@@ -17,24 +17,29 @@ const (
 	partitionsMin = 5
 )
 
-// addGaps adds those of the gaps that the search lacks. Of several with one name, it keeps the first.
-func (s *search) addGaps(gaps ...harness.Gap) {
+// addGaps adds gaps to the results.
+func (s *search) addGaps(gaps ...harness.Gap) { s.results.Gaps = appendGaps(s.results.Gaps, gaps...) }
+
+// appendGaps appends those of the gaps that all lacks. Of several with one name, it keeps the first.
+func appendGaps(all []harness.Gap, gaps ...harness.Gap) []harness.Gap {
 	for _, g := range gaps {
 		isSame := func(old harness.Gap) bool { return old.Reason == g.Reason || (g.Name != "" && old.Name == g.Name) }
-		if !slices.ContainsFunc(s.gaps, isSame) {
-			s.gaps = append(s.gaps, g)
+		if !slices.ContainsFunc(all, isSame) {
+			all = append(all, g)
 		}
 	}
+	return all
 }
 
-// describeGaps returns the reason why a search without a new finding is not OK, or "".
+// describeGaps returns the reason why a search without a new finding is not OK, or "". It does not save
+// the gaps of the tally, which a search that resumes may close.
 func (s *search) describeGaps() string {
-	s.addGaps(s.ImpossibleFaults(s.unavailable)...)
-	s.addGaps(s.Unaccepted(s.gapsOfTally(&s.results.Tally)...)...)
-	if len(s.gaps) == 0 {
+	all := slices.Concat(s.results.Gaps, s.ImpossibleFaults(s.unavailable), s.gapsOfTally(&s.results.Tally))
+	gaps := appendGaps(nil, s.Unaccepted(all...)...)
+	if len(gaps) == 0 {
 		return ""
 	}
-	return s.DescribeGaps(s.gaps)
+	return s.DescribeGaps(gaps)
 }
 
 // gapsOfTally returns the gaps that could be mere chance in a single run.

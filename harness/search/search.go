@@ -20,6 +20,11 @@ type Results struct {
 	Tally Tally `json:"tally"`
 	// Findings groups the runs that are not OK.
 	Findings Findings `json:"findings"`
+	// Gaps holds the gaps that have shown so far, and that keep no run from being OK.
+	Gaps []harness.Gap `json:"gaps,omitempty"`
+	// Untested describes all unaccepted gaps of a search that has ended, or is "". Unless it is "", the
+	// search is not OK.
+	Untested string `json:"untested,omitempty"`
 }
 
 // A Series follows the runs of a search, and can thereby continue it in a later process. Its methods
@@ -68,8 +73,6 @@ type search struct {
 	hooks   Hooks
 	// caseNotes has a line for each case that has not passed or, on request, for each case.
 	caseNotes []string
-	// gaps holds the gaps that have shown so far, and that keep no run from being OK.
-	gaps []harness.Gap
 	// casesPassed counts the cases whose failures are fixed.
 	casesPassed int
 	// comparison holds what is known about the revision of -base.
@@ -110,6 +113,7 @@ func newSearch(sr *Searcher, results *Results, series Series) *search {
 func (sr *Searcher) Search(ctx context.Context, results *Results, series Series) (notes []string, err error) {
 	s := newSearch(sr, results, series)
 	err = s.run(ctx)
+	results.Untested = s.describeGaps()
 	return s.notes(), err
 }
 
