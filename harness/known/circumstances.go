@@ -51,6 +51,8 @@ type Circumstances struct {
 	Bystanders []world.NodeID
 	// Leaders lists the leader changes of the run, as polls have revealed them.
 	Leaders []report.Leader
+	// Moves lists the moves of hash slots in the run.
+	Moves []SlotMove
 	// Log returns the lines that one of Nodes has logged during [from, to].
 	Log func(node world.NodeID, from, to world.Time) []string
 	// Operations describes the earlier generated operations on the objects that the failure names.
@@ -62,6 +64,18 @@ type Circumstances struct {
 	refuted bool
 	// documented is set once a rule has given an excuse that is not refuted.
 	documented bool
+}
+
+// SlotMove is the move of a hash slot between two shards.
+type SlotMove struct {
+	// Slot is the number of the slot.
+	Slot int
+	// Regions holds the source and the target, as in Circumstances.Leaders.
+	Regions [2]uint64
+	// From is when the move began.
+	From world.Time
+	// To is when the move or its repair ended, or 0 if it never did.
+	To world.Time
 }
 
 // Circumstantial is implemented by a system that knows more about the circumstances of a violation
@@ -161,6 +175,20 @@ func (c Circumstances) LeaderChanged(window time.Duration) bool {
 		previous[l.Region] = cmp.Or(l.Store, old)
 	}
 	return false
+}
+
+// FailedOverInMove reports whether a key of the failure was in a moving slot while the source or the target
+// got another leader, as in LeaderChanged. slotOf returns the slot of a key.
+func (c Circumstances) FailedOverInMove(slotOf func(key string) int, window time.Duration) bool {
+	from := cmp.Or(c.Since, c.Seen).Add(-window)
+	return slices.ContainsFunc(c.Moves, func(m SlotMove) bool {
+		during := c
+		during.Since, during.Seen = max(from, m.From), min(c.Seen, cmp.Or(m.To, c.Seen))
+		takesPart := func(l report.Leader) bool { return slices.Contains(m.Regions[:], l.Region) }
+		during.Leaders = xslices.Filter(c.Leaders, takesPart)
+		isMoving := func(key string) bool { return slotOf(key) == m.Slot }
+		return during.Since <= during.Seen && slices.ContainsFunc(c.Objects().Keys, isMoving) && during.LeaderChanged(0)
+	})
 }
 
 // wasUnreachable reports whether a fault has kept one node from sending to another during all of

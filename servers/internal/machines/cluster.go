@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/internal/secret"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
@@ -92,6 +93,8 @@ type ShardMap interface {
 	Triggers() []target.TriggerState
 	// PastLeaders returns the leaders of all regions so far, sorted by time.
 	PastLeaders() []report.Leader
+	// PastMoves returns the moves of hash slots so far.
+	PastMoves() []known.SlotMove
 	// AddToReport adds the regions to a page.
 	AddToReport(page *report.Data)
 }

@@ -151,6 +151,7 @@ func (r *reporter) AddCircumstances(c *known.Circumstances) {
 	c.Operations = r.operationsOn(c)
 	if r.cluster.shards != nil {
 		c.Leaders = r.cluster.shards.PastLeaders()
+		c.Moves = r.cluster.shards.PastMoves()
 	} else if r.cluster.leaders != nil {
 		c.Leaders = r.cluster.leaders.history
 	}

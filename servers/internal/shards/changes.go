@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"ordeal/harness/known"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/servers"
@@ -103,6 +104,8 @@ type changer struct {
 	reserved map[string]bool
 	// move is the move in progress, or nil.
 	move *shardMove
+	// slotMoves lists the moves of slots so far, including the one in progress.
+	slotMoves []known.SlotMove
 	// ledger is nil except during the step healthy-requests.
 	ledger *ledger
 }

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
+	"ordeal/harness/known"
 	"ordeal/nemesis/target"
 	"ordeal/servers"
 	"ordeal/servers/internal/wait"
@@ -138,11 +140,26 @@ func (t *changer) currentMove() *shardMove {
 	return t.move
 }
 
-// setMove replaces the move in progress.
+// setMove begins a move if none is in progress, or ends the one in progress if m is nil.
 func (t *changer) setMove(m *shardMove) {
 	t.changesMu.Lock()
 	defer t.changesMu.Unlock()
 	t.move = m
+	switch {
+	case t.sharding.Slots == 0:
+	case m == nil:
+		t.slotMoves[len(t.slotMoves)-1].To = t.findings.Now()
+	default:
+		regions := [2]uint64{m.move.Region, m.move.Other}
+		t.slotMoves = append(t.slotMoves, known.SlotMove{Slot: m.change.Slot, Regions: regions, From: t.findings.Now()})
+	}
+}
+
+// PastMoves returns the moves of hash slots so far.
+func (t *Tracker) PastMoves() []known.SlotMove {
+	t.changer.changesMu.Lock()
+	defer t.changer.changesMu.Unlock()
+	return slices.Clone(t.changer.slotMoves)
 }
 
 // forgetMove ends the move in progress, if there is one, and releases its shards.

@@ -69,12 +69,13 @@ func NewCluster() servers.Adapter { return clusterAdapter{spec.Embedded(clusterF
 type clusterAdapter struct{ *spec.Adapter }
 
 // Documented implements known.Documenter. Neither a move nor a manual failover may lose writes, so it
-// requires a fault that disturbs nodes, and a new master.
+// requires a fault that disturbs nodes, and a new master. A master that takes over during a move has not
+// received the marks of the open slot, which is another cause of losses.
 func (clusterAdapter) Documented(c known.Circumstances) *known.Excuse {
 	isPlanned := func(fault world.FaultRecord) bool {
 		return fault.Variant == "conf-change/move" || fault.Variant == servers.TransferVariant
 	}
-	failedOver := c.LeaderChanged(failoverMax)
+	failedOver := c.LeaderChanged(failoverMax) && !c.FailedOverInMove(slotOf, failoverMax)
 	c.Faults = slices.DeleteFunc(slices.Clone(c.Faults), isPlanned)
 	_, fault := c.RecentFaults(failoverMax)
 	// Violations of the list of shards have no operations.
