@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -218,8 +219,12 @@ func (r *runner) runOnMapping(s scriptStep) (err error) {
 		mapped, err = unix.Mremap(mapped, int(number(s.arg)), unix.MREMAP_MAYMOVE)
 	case "mprotect":
 		err = unix.Mprotect(mapped, unix.PROT_READ|unix.PROT_WRITE)
+	case "mprotect-part": // makes the pages with an offset and a length read-only
+		err = unix.Mprotect(mapped[number(s.arg):][:number(s.text)], unix.PROT_READ)
 	case "munmap":
 		mapped, err = nil, unix.Munmap(mapped)
+	case "munmap-part":
+		err = unix.MunmapPtr(unsafe.Pointer(&mapped[number(s.arg)]), uintptr(number(s.text)))
 	case "store":
 		copy(mapped[number(s.arg):], expand(s.text))
 	case "load": // reads the start of the file into the mapping, so that the kernel writes to it

@@ -235,11 +235,28 @@ func simWatchMapped() {
 	}
 }
 
+// simSplitMapping divides the mapping that contains an address, so that one part begins there. A call
+// that concerns a range then concerns only whole mappings. The caller must have called simHold.
+func simSplitMapping(address uintptr) {
+	m := simMappingAt(address)
+	if m == nil || m.address == address || address%simMemoryPage != 0 {
+		return
+	}
+	m.collectStores()
+	lower := address - m.address
+	upper := simMapping{address: address, size: m.size - lower, offset: m.offset + int64(lower), file: m.file}
+	m.size = lower
+	upper.watch(m.protection)
+	m.file.uses++
+	simMappings = append(simMappings, upper)
+}
+
 // simReleaseRange must be called before the program unmaps a range or changes its protection. The
-// mappings that overlap the range no longer see stores, but msync still finds them unless they are
-// unmapped completely. The caller must have called simHold.
+// range no longer sees stores until its mappings are watched again. The caller must have called simHold.
 func simReleaseRange(address, size uintptr, unmaps bool) {
 	end := address + simWholePages(size)
+	simSplitMapping(address)
+	simSplitMapping(end)
 	for i := len(simMappings) - 1; i >= 0; i-- {
 		m := &simMappings[i]
 		if m.address >= end || m.address+m.size <= address {
@@ -251,7 +268,7 @@ func simReleaseRange(address, size uintptr, unmaps bool) {
 			simKernel(SYS_MUNMAP, uintptr(unsafe.Pointer(m.dirty)), unsafe.Sizeof(*m.dirty), 0, 0, 0, 0)
 			m.dirty = nil
 		}
-		if f := m.file; unmaps && address <= m.address && m.address+m.size <= end {
+		if f := m.file; unmaps {
 			simMappings = append(simMappings[:i], simMappings[i+1:]...)
 			f.uses--
 			f.forget()
@@ -267,29 +284,52 @@ func simChangeMapping(trap, address, size, protection uintptr) (uintptr, Errno) 
 		simReleaseRange(address, size, trap == SYS_MUNMAP)
 	}
 	n, _, err := simKernel(trap, address, size, protection, 0, 0, 0)
-	m := simMappingAt(address)
-	if trap == SYS_MPROTECT && err == 0 && m != nil && m.address == address && m.size == simWholePages(size) {
-		m.watch(protection)
+	for i := range simMappings {
+		m := &simMappings[i]
+		switch {
+		case m.dirty != nil || m.address-address >= size:
+		case err == 0:
+			m.watch(protection)
+		default:
+			m.watch(m.protection)
+		}
 	}
 	return n, err
 }
 
-// simRemap implements mremap. The kernel gives added pages the protection of the others.
+// simRemap implements mremap. The kernel gives added pages the protection of the others, and requires
+// that those have the same one, as they do once they are released.
 func simRemap(address, oldSize, size, flags, to uintptr) (uintptr, Errno) {
-	const mayMove = 1 // MREMAP_MAYMOVE
+	const fixed = 2 // MREMAP_FIXED
 	simHold(true)
 	defer simHold(false)
-	m := simMappingAt(address)
-	whole := m != nil && m.address == address && m.size == simWholePages(oldSize)
-	if whole && flags&^mayMove == 0 {
-		m.collectStores() // the kernel requires all pages to have the same protection
-	} else {
-		simReleaseRange(address, max(oldSize, 1), false /* unmaps */)
+	oldSize, size = simWholePages(oldSize), simWholePages(size)
+	if address%simMemoryPage == 0 { // otherwise the call fails
+		simSplitMapping(address + min(size, oldSize))
+		simReleaseRange(address, oldSize, false /* unmaps */)
+		if oldSize == 0 { // the call makes a second mapping, whose stores and syncs are not seen
+			simReleaseRange(address, size, false /* unmaps */)
+		}
+	}
+	if flags&fixed != 0 {
+		simReleaseRange(to, size, true /* unmaps */)
 	}
 	at, _, err := simKernel(SYS_MREMAP, address, oldSize, size, flags, to, 0)
-	if whole && err == 0 {
-		m.address = at
-		m.size = simWholePages(size)
+	if err == 0 && size < oldSize {
+		simReleaseRange(address+size, oldSize-size, true /* unmaps */)
+	}
+	for i := range simMappings {
+		m := &simMappings[i]
+		if m.dirty != nil || m.address-address >= oldSize {
+			continue
+		}
+		if err == 0 {
+			if size > oldSize && m.address+m.size == address+oldSize {
+				m.size += size - oldSize
+			}
+			m.address += at - address
+		}
+		m.watch(m.protection)
 	}
 	return at, err
 }
