@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,6 +20,7 @@ import (
 	"ordeal/internal/failpoint"
 	"ordeal/internal/testutil"
 	"ordeal/servers/ordealtest"
+	"ordeal/world"
 )
 
 // TestPlainTestFindsMissingSync also replays the simulated run from another directory.
@@ -48,24 +50,31 @@ func TestPlainTestFindsMissingSync(t *testing.T) {
 	requireCutKeepsHistory(t, dir, replay[2])
 }
 
-// requireCutKeepsHistory replays a simulated server's run with a cut in the middle of its faults. Each
+// requireCutKeepsHistory replays a simulated server's run with a cut in the middle of its successes. Each
 // operation that succeeds must be one of the original run, to the nanosecond. It changes the run's
 // summary.
+//
+// The times of the faults would not do: a run that has cut itself at its failure has no end of its faults.
 func requireCutKeepsHistory(t *testing.T, dir, runDir string) {
 	t.Helper()
-	summary, err := harness.ReadSummary(runDir)
-	require.NoError(t, err)
-	require.Positive(t, summary.ProcessorS)
-	summary.Config.CutAt = (summary.Times.FaultsStart + summary.Times.FaultsEnd) / 2
-	require.NoError(t, harness.WriteSummary(runDir, summary))
-	_, stdout, stderr := ordeal(t, dir, "replay", runDir)
-
 	successesIn := func(runDir string) []string {
 		history, err := os.ReadFile(filepath.Join(runDir, harness.HistoryFile))
-		require.NoError(t, err, stdout+stderr)
+		require.NoError(t, err)
 		return regexp.MustCompile(`(?m)^.*"outcome":"ok".*$`).FindAllString(string(history), -1)
 	}
 	whole := successesIn(runDir)
+	var middle struct {
+		Return world.Time `json:"return_ns"`
+	}
+	require.NoError(t, json.Unmarshal([]byte(whole[len(whole)/2]), &middle))
+
+	summary, err := harness.ReadSummary(runDir)
+	require.NoError(t, err)
+	require.Positive(t, summary.ProcessorS)
+	summary.Config.CutAt = middle.Return
+	require.NoError(t, harness.WriteSummary(runDir, summary))
+	_, stdout, stderr := ordeal(t, dir, "replay", runDir)
+	require.DirExists(t, filepath.Join(runDir, harness.ReplayDir), stdout+stderr)
 	cut := successesIn(filepath.Join(runDir, harness.ReplayDir))
 	require.NotEmpty(t, cut, "%+v\n%s", summary.Times, stdout+stderr)
 	require.Less(t, len(cut), len(whole))
