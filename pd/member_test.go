@@ -154,7 +154,8 @@ func TestLookups(t *testing.T) {
 	require.Equal(t, uint64(1001), got.GetRegion().GetId())
 	require.Equal(t, uint64(1002), got.GetLeader().GetId())
 	require.Equal(t, uint64(1), got.GetHeader().GetClusterId())
-	require.Nil(t, h.call(getRegion("a")).GetGetRegion().GetRegion(), "the left half has not been reported yet")
+	stale := h.call(getRegion("a")).GetGetRegion().GetRegion()
+	require.Equal(t, uint64(1), stale.GetRegionEpoch().GetVersion(), "the left half has not been reported yet")
 	require.Nil(t, h.call(getRegionByID(1)).GetGetRegionById().GetRegion())
 	require.Len(t, h.call(scanRegions("", "", 0)).GetScanRegions().GetRegions(), 1)
 

@@ -14,11 +14,12 @@ import (
 // library does not check. See docs/store/transfer-leader.md.
 
 // TransferLeader starts transferring leadership to peer, which takes over once it has caught up.
-// Proposals fail with ErrBusy in the meantime. The transfer is aborted after an election timeout or
-// when another transfer is requested; a transfer to the leader itself cancels a pending one.
+// Proposals fail with ErrBusy in the meantime. The transfer is aborted after an election timeout. Until
+// peer is told to campaign, another transfer replaces it, and one to the leader itself cancels it.
 //
-// It returns ErrNotLeader on a follower and ErrBusy while a conf change may be pending. It returns
-// ErrRefused if peer is not a voter of the incoming configuration or is already the leader.
+// It returns ErrNotLeader on a follower. It returns ErrBusy while a conf change may be pending, or another
+// peer has been told to campaign. It returns ErrRefused if peer is not a voter of the incoming
+// configuration or is already the leader.
 func (g *Group) TransferLeader(peer uint64) error {
 	if g.rn.BasicStatus().RaftState != etcd.StateLeader {
 		return ErrNotLeader
@@ -31,10 +32,23 @@ func (g *Group) TransferLeader(peer uint64) error {
 	if !g.hasAppliedCurrentTerm() || g.hasPendingConfChange() {
 		return ErrBusy
 	}
+	// That peer's campaign will depose this leader in any case. Further entries or a second candidate
+	// could make it lose, and the group would have no leader until a timeout.
+	if pending := g.rn.BasicStatus().LeadTransferee; pending != peer && g.hasWholeLog(pending) {
+		return ErrBusy
+	}
 	g.disableLeaseForTerm()
 	g.rn.TransferLeader(peer)
 	g.resetElectionTimeout()
+	if g.Transferring() && !g.hasWholeLog(peer) {
+		g.Heartbeat()
+	}
 	return nil
+}
+
+// hasWholeLog reports whether a follower has acknowledged all entries as of the last Ready.
+func (g *Group) hasWholeLog(peer uint64) bool {
+	return slices.ContainsFunc(g.Followers(), func(f PeerProgress) bool { return f.Peer == peer && f.Match >= g.LastIndex() })
 }
 
 // Transferring reports whether this leader is transferring leadership.

@@ -29,6 +29,7 @@ type StoreTopics struct {
 	TimedOut            Topic[TimedOut]
 	Reached             Topic[Reached]
 	PDRequestSent       Topic[PDRequestSent]
+	PDCallRefused       Topic[PDCallRefused]
 }
 
 // Started reports that a peer was loaded from disk with the given applied index and hard state.
@@ -170,6 +171,9 @@ type Reached struct {
 	// Other is a second region involved, or 0.
 	Other uint64
 }
+
+// PDCallRefused reports that a store was unable to send a request to PD.
+type PDCallRefused struct{ Store world.NodeID }
 
 // PDRequestSent reports that a store sent a request to PD and expects a response with this ID.
 type PDRequestSent struct {

@@ -71,6 +71,8 @@ type Machine struct {
 	Blocked bool
 	// DiskLow is true if the disk is low on space.
 	DiskLow bool
+	// Failing is true if a fault makes operations fail at a failpoint or on the disk, other than for space.
+	Failing bool
 }
 
 // Peer is a store's view of one of its peers.

@@ -52,6 +52,30 @@ func TestScan(t *testing.T) {
 	}
 }
 
+func TestLocateBridgesGaps(t *testing.T) {
+	t.Parallel()
+	c := core.NewCluster(core.Liveness{})
+	for _, step := range []struct {
+		heartbeat string
+		// want holds the ID and the version of the regions of the keys a, h and z.
+		want [3][2]uint64
+	}{
+		{"r1 [,) v1 c1 {s1:11}", [3][2]uint64{{1, 1}, {1, 1}, {1, 1}}},
+		{"r1 [,g) v3 c1 {s1:11}", [3][2]uint64{{1, 3}, {1, 1}, {1, 1}}},
+		{"r3 [m,) v3 c1 {s1:13}", [3][2]uint64{{1, 3}, {1, 1}, {3, 3}}},
+		{"r4 [m,p) v4 c1 {s1:14}", [3][2]uint64{{1, 3}, {1, 1}, {3, 3}}},
+		{"r2 [g,m) v3 c1 {s1:12}", [3][2]uint64{{1, 3}, {2, 3}, {3, 3}}},
+		{"r3 [p,) v4 c1 {s1:13}", [3][2]uint64{{1, 3}, {2, 3}, {3, 4}}},
+	} {
+		_, err := c.ProcessHeartbeat(pdtest.MustRegion(step.heartbeat))
+		require.NoError(t, err)
+		for i, key := range []string{"a", "h", "z"} {
+			r := c.Locate([]byte(key))
+			require.Equal(t, step.want[i], [2]uint64{r.ID(), r.Region.GetRegionEpoch().GetVersion()}, "%s: %s", step.heartbeat, key)
+		}
+	}
+}
+
 func TestViewShowsTheCurrentState(t *testing.T) {
 	t.Parallel()
 	c := core.NewCluster(core.Liveness{DisconnectAfter: 1, DownAfter: 2})

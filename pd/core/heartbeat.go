@@ -64,7 +64,9 @@ func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (HeartbeatResult, error) {
 	c.accept(old, r)
 	c.trackMoves(old, r)
 	c.put(old, r)
-	return HeartbeatResult{Old: old, New: r, Evicted: evicted}, nil
+	result := HeartbeatResult{Old: old, New: r, Evicted: evicted}
+	c.updateSuperseded(result)
+	return result, nil
 }
 
 // accept records the arrival of a valid heartbeat, and completes r with what only earlier

@@ -63,7 +63,7 @@ type Options struct {
 	// operation fails with ErrNotExecuted instead of risking an unknown outcome. The default is
 	// 1/20 of the smaller of CallTimeout and OpTimeout, and it never exceeds either.
 	AttemptMin time.Duration
-	// BackoffMin is the initial delay between attempts. The delay doubles each time, and is
+	// BackoffMin is the initial delay between attempts. It grows by half each time, and is
 	// randomly reduced by up to half. The default is 2ms.
 	BackoffMin time.Duration
 	// BackoffMax is the maximum delay between attempts. The default is 200ms.
@@ -80,6 +80,8 @@ type Options struct {
 	// PDChanged, if not nil, is called with a new PD member list before the client contacts any
 	// member on it. Transports use it to register the members' addresses.
 	PDChanged func(*ordealpb.PDMembers)
+	// Tracer, if not nil, observes the attempts.
+	Tracer Tracer
 }
 
 // ReadFrom selects the peers of a region that may serve a read. Reads are linearizable in either

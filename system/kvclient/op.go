@@ -24,6 +24,8 @@ type failure struct {
 	entry *entry
 	// waitMin is the backoff that the store requested.
 	waitMin time.Duration
+	// version is the highest version of the regions that the response has named, or 0.
+	version uint64
 	// deposed is set if a PD member lost its leadership during the request, so the outcome is
 	// unknown.
 	deposed bool
@@ -62,7 +64,7 @@ type op struct {
 	deadline world.Time
 	// attempts counts the attempts of all parts.
 	attempts int
-	// parts counts the calls of run, such as one for each page of a scan.
+	// parts counts the calls of beginPart, such as one for each page of a scan.
 	parts int
 	// isRetry is set once an attempt of the current part has failed.
 	isRetry bool
@@ -70,6 +72,8 @@ type op struct {
 	immediateRetries int
 	// notFound counts the current part's RegionNotFound errors.
 	notFound int
+	// version is the highest failure.version in the current call of run.
+	version uint64
 	// backoff is the next delay, before jitter.
 	backoff time.Duration
 	// replica is the peer that this attempt uses instead of the leader, or nil.
@@ -79,6 +83,8 @@ type op struct {
 	// indeterminate is set if an earlier attempt of a retried request may have taken effect, or may
 	// still do so.
 	indeterminate bool
+	// traced describes the current attempt for Options.Tracer.
+	traced Attempt
 }
 
 // busyTriesMax is the number of consecutive busy errors after which another peer is tried. A store
@@ -132,7 +138,8 @@ func (o *op) sendToKey(key []byte, build func(*entry) wire.Call) (*ordealpb.Resp
 // the client's only retry loop.
 func (o *op) run(attempt func() *failure) error {
 	var last *failure
-	o.parts++
+	o.version = 0
+	o.beginPart()
 	for {
 		if left := o.remaining(); left < o.c.attemptMin() {
 			if last == nil {
@@ -141,16 +148,9 @@ func (o *op) run(attempt func() *failure) error {
 			}
 			return o.finalError(ErrNotExecuted, last)
 		}
-		o.attempts++
-		f := attempt()
+		f := o.try(attempt, last == nil)
 		if f == nil {
-			// The next part of the operation, if there is one, goes to another region and starts
-			// without a backoff.
 			o.isRetry = false
-			o.immediateRetries = 0
-			o.replicas = 0
-			o.notFound = 0
-			o.backoff = o.c.opts.BackoffMin
 			return nil
 		}
 
@@ -176,6 +176,11 @@ func (o *op) run(attempt func() *failure) error {
 		case unknown:
 			return o.finalError(ErrOutcomeUnknown, f)
 		case retryNow:
+			if f.version > o.version {
+				o.version = f.version
+				o.beginPart() // versions only grow, so this cannot become a busy loop
+				continue
+			}
 			if o.immediateRetries < o.c.opts.ImmediateRetriesMax {
 				o.immediateRetries++
 				continue
@@ -183,6 +188,15 @@ func (o *op) run(attempt func() *failure) error {
 		}
 		o.sleepBackoff(f.waitMin)
 	}
+}
+
+// beginPart starts the attempts on another region, or on a newer state of one, without a backoff.
+func (o *op) beginPart() {
+	o.parts++
+	o.immediateRetries = 0
+	o.replicas = 0
+	o.notFound = 0
+	o.backoff = o.c.opts.BackoffMin
 }
 
 // countBusy switches to another peer after too many consecutive busy errors.
@@ -208,14 +222,18 @@ func (o *op) updateRoute(act retryAction, e *entry) {
 
 func (o *op) remaining() time.Duration { return o.deadline.Sub(o.c.p.Now()) }
 
-// sleepBackoff backs off before the next attempt, and doubles the next delay. It sleeps for at
+// sleepBackoff backs off before the next attempt, and lengthens the next delay. It sleeps for at
 // least minDelay, but no longer than BackoffMax and not past the deadline.
 func (o *op) sleepBackoff(minDelay time.Duration) {
 	jitter := time.Duration(o.c.p.Rand().Int64N(int64(o.backoff/2) + 1))
 	delay := max(o.backoff-jitter, minDelay)
-	o.backoff = min(2*o.backoff, o.c.opts.BackoffMax)
+	o.backoff = min(nextBackoff(o.backoff), o.c.opts.BackoffMax)
 	o.c.p.Sleep(min(delay, o.c.opts.BackoffMax, max(o.remaining(), 0)))
 }
+
+// nextBackoff returns the delay that follows d. A request notices the end of a pause only after its
+// current delay, so faster growth would lengthen short pauses by more.
+func nextBackoff(d time.Duration) time.Duration { return d + (d+1)/2 }
 
 // callTimeout returns the timeout for the next request, or a failure if earlier requests of the
 // attempt have left too little time.
@@ -294,6 +312,7 @@ func (o *op) send(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 		timeout = max(timeout, min(cmp.Or(o.c.patience, o.c.opts.WriteTimeout), o.remaining()))
 	}
 
+	o.traced.To = addr
 	resp, err := o.c.p.CallStore(addr, call, timeout)
 	return o.receive(e, storeID, StoreCall{To: addr, Call: call, Response: resp, Err: err})
 }
@@ -320,6 +339,9 @@ func (o *op) receive(e *entry, storeID uint64, done StoreCall) (*ordealpb.Respon
 	case regionErr != nil:
 		learned := o.c.applyRegionError(e, storeID, regionErr)
 		_, f := fail(regionCause(regionErr, learned), regionErrorToError(regionErr))
+		for _, r := range regionErr.GetEpochNotMatch().GetCurrentRegions() {
+			f.version = max(f.version, r.GetRegionEpoch().GetVersion())
+		}
 		f.waitMin = time.Duration(regionErr.GetServerIsBusy().GetBackoffMs()) * time.Millisecond
 		return nil, f
 	case reason != "":
@@ -394,12 +416,12 @@ func (c *Client) LastOpStats() OpStats {
 // TriesMax returns an upper bound on the number of attempts that an operation with the given number
 // of parts and duration makes, regardless of the errors it gets. A client that is redirected back
 // and forth must not overload the stores. Each part may retry ImmediateRetriesMax times without
-// backoff. After that, the delay doubles up to BackoffMax, and jitter reduces each delay by up to
+// backoff. After that, the delay grows up to BackoffMax, and jitter reduces each delay by up to
 // half.
 func (o Options) TriesMax(parts int, took time.Duration) int {
 	o = o.withDefaults()
 	perPart := 1 + o.ImmediateRetriesMax
-	for delay := o.BackoffMin; delay < o.BackoffMax; delay *= 2 {
+	for delay := o.BackoffMin; delay < o.BackoffMax; delay = nextBackoff(delay) {
 		perPart++
 	}
 	return parts*perPart + int(took/(o.BackoffMax/2)) + 1

@@ -13,10 +13,10 @@ import (
 func TestTriesMax(t *testing.T) {
 	t.Parallel()
 	o := Options{BackoffMin: 10 * time.Millisecond, BackoffMax: 40 * time.Millisecond, ImmediateRetriesMax: 2}
-	require.Equal(t, 6, o.TriesMax(1, 0),
-		"want the first attempt, two immediate retries, two short backoffs and a final attempt")
-	require.Equal(t, 11, o.TriesMax(2, 0))
-	require.Equal(t, 6+50, o.TriesMax(1, time.Second))
+	require.Equal(t, 8, o.TriesMax(1, 0),
+		"want the first attempt, two immediate retries, four short backoffs and a final attempt")
+	require.Equal(t, 15, o.TriesMax(2, 0))
+	require.Equal(t, 8+50, o.TriesMax(1, time.Second))
 	require.Less(t, Options{}.TriesMax(1, 5*time.Second), 70)
 }
 

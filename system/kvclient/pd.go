@@ -183,6 +183,7 @@ func attemptPDRequest[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 	if f != nil {
 		return got, f
 	}
+	o.traced.To = at
 	resp, err := c.p.CallPD(at, req, timeout)
 	if errors.Is(err, ErrInvalid) {
 		return got, fail(pdRejected, err)

@@ -10,6 +10,7 @@ import (
 
 // locate returns an entry for the region that contains key, from the cache or else from PD.
 func (o *op) locate(key []byte) (*entry, *failure) {
+	o.traceKey(key)
 	e := o.c.routes.find(key)
 	if e == nil {
 		got, f := o.getRegion(key)

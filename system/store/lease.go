@@ -32,14 +32,15 @@ func (c Config) maxLeasePromise() time.Duration {
 }
 
 // setClock passes the current turn's time to the groups. In the first turn, it also makes them
-// withhold votes, because the store may have made promises before it restarted.
+// withhold votes, because the store may have made promises before it restarted. A store that was never
+// admitted has made none.
 func (s *Store) setClock() {
 	if s.leases == nil {
 		return
 	}
 	s.leases.Now = s.now
 	s.leases.Ticks = s.ticks
-	if !s.started {
+	if !s.started && s.isAdmitted() {
 		s.leases.NoVotesUntil = s.leases.Promise - 1 // the first tick follows a full interval
 	}
 }

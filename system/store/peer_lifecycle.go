@@ -42,8 +42,9 @@ func (s *Store) createByMessage(m *ordealpb.RaftMessage, kind raft.Kind) *peer {
 	}
 	if s.ranges.findOverlapping(id, m.GetStartKey(), m.GetEndKey()) != nil {
 		// The sender has probably applied a split that this store has not. Buffer its vote request,
-		// or the new region would wait for another election timeout.
-		if kind == raft.KindVote {
+		// or the new region would wait for another election timeout. If the sender has won without this
+		// store, its first heartbeat lets the local peer catch up at once.
+		if kind == raft.KindVote || m.GetLeaderCommit() == raft.InitialIndex {
 			s.splits.bufferVote(m)
 		}
 		return nil
