@@ -28,7 +28,8 @@ func watchLimits(ob *Observer) {
 		}
 		ob.fail(checkLimits,
 			untimedEvent("%s limits the %s", e.Limit.Setting, e.Limit.Quantity).asDetail(),
-			ob.eventNow("%s has %d %s, but %s allows %d", subject, e.Value, e.Limit.Quantity, e.Limit.Setting, e.Bound))
+			ob.eventNow("%s has %d %s, but the limit that follows from %s is %d",
+				subject, e.Value, e.Limit.Quantity, e.Limit.Setting, e.Bound))
 	})
 }
 

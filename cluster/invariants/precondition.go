@@ -29,11 +29,16 @@ type preconditions struct {
 	extents map[peerKey]*extent
 	// commands caches decoded payloads by their hash.
 	commands map[uint64]*command
+	// lowDisks holds the stores whose free space has ever been below their reserve.
+	lowDisks map[world.NodeID]bool
 }
 
 // storeModel is the state of a store since its last start.
 type storeModel struct {
 	event.Configured
+	storeCauses
+	// hasRestarted is set if an earlier incarnation has handled messages of peers.
+	hasRestarted bool
 	// ticks is the store's logical clock.
 	ticks uint64
 	// replicas holds the initialized peers that are in service, by region.
@@ -86,6 +91,7 @@ type extent struct {
 
 // replica is the state of an initialized peer.
 type replica struct {
+	replicaCauses
 	// store hosts the replica.
 	store *storeModel
 	// lineage is shared by all replicas of the region.
@@ -132,6 +138,7 @@ func newPreconditions(ob *Observer) *preconditions {
 		lineages: map[uint64]*lineage{},
 		extents:  map[peerKey]*extent{},
 		commands: map[uint64]*command{},
+		lowDisks: map[world.NodeID]bool{},
 	}
 	pc.trackReplicas()
 	pc.trackLogs()
@@ -143,6 +150,7 @@ func newPreconditions(ob *Observer) *preconditions {
 	pc.watchDestruction()
 	pc.watchService()
 	pc.watchRequests()
+	pc.watchRefusals()
 	pc.watchMessages()
 	pc.watchGarbageScans()
 	pc.watchRecoverySteps()
@@ -259,8 +267,11 @@ func (pc *preconditions) adopt(store world.NodeID, desc *metapb.Region) *replica
 // trackReplicas maintains the stores and the descriptors of their replicas.
 func (pc *preconditions) trackReplicas() {
 	event.On(&pc.Configured, func(e event.Configured) {
+		old := pc.stores[e.Store]
 		pc.stores[e.Store] = &storeModel{
+			hasRestarted: old != nil && (old.hasRestarted || len(old.endpoints) > 0),
 			Configured:   e,
+			storeCauses:  storeCauses{timestampCalls: map[uint64]bool{}},
 			replicas:     map[uint64]*replica{},
 			endpoints:    map[uint64]*endpoint{},
 			corruptPeers: map[uint64]uint64{},

@@ -36,8 +36,10 @@ type endpoint struct {
 func (s *storeModel) endpointOf(e event.PeerMessage) *endpoint {
 	p := getOrCreate(s.endpoints, e.Envelope.GetRegionId())
 	if p.peer != e.Peer {
-		// The peer may have made a promise just before its store started.
-		*p = endpoint{peer: e.Peer, promisedUntil: s.ElectionTicks - 1}
+		*p = endpoint{peer: e.Peer}
+		if s.hasRestarted { // the peer may have made a promise just before
+			p.promisedUntil = s.ElectionTicks - 1
+		}
 	}
 	if p.turn != s.turn {
 		*p = endpoint{peer: p.peer, promisedUntil: p.promisedUntil, turn: s.turn}

@@ -41,8 +41,10 @@ func TestMessagePreconditions(t *testing.T) {
 	isSolicited := accepts(12, 11, "type: MsgVote")
 	grants := sends("type: MsgVoteResp")
 	promises := sends("type: MsgHeartbeatResp context: 'round'")
-	expectObjection(t, checkMessage, "promise", waits(8), isSolicited, grants)
-	expectObjection(t, nil, "", waits(8), isSolicited, waits(1), isSolicited, grants)
+	restarts := func(f fixture) { f.stores[1].hasRestarted = true }
+	expectObjection(t, nil, "", isSolicited, grants)
+	expectObjection(t, checkMessage, "promise", restarts, waits(8), isSolicited, grants)
+	expectObjection(t, nil, "", restarts, waits(8), isSolicited, waits(1), isSolicited, grants)
 	expectObjection(t, checkMessage, "promise", waits(9), endsTurn, promises, waits(9), isSolicited, grants)
 	expectObjection(t, nil, "", waits(9), endsTurn, promises, waits(10), isSolicited, grants)
 	expectObjection(t, nil, "", accepts(12, 11, "type: MsgVote context: 'CampaignTransfer'"), grants)

@@ -14,10 +14,7 @@ import (
 var checkRequest = newCheck("request accepted by an unfit replica",
 	"Only a leader accepts requests other than replica reads, and a frozen region accepts no reads or writes.")
 
-var checkRetryable = newCheck("futile retry requested",
-	"A region reports that it is busy only if the same request to the same peer can succeed later.")
-
-// watchRequests checks which requests a replica accepts, and how it rejects the others.
+// watchRequests checks which requests a replica accepts.
 func (pc *preconditions) watchRequests() {
 	event.On(&pc.DiskMeasured, func(e event.DiskMeasured) {
 		pc.stores[e.Store].diskLow = e.FreeBytes < e.ReserveBytes
@@ -28,15 +25,7 @@ func (pc *preconditions) watchRequests() {
 			r.store.recordMergeTarget(e.Request.GetAdmin().GetMerge().GetTarget())
 		}
 	})
-	event.On(&pc.RequestFailed, func(e event.RequestFailed) {
-		// An overloaded store, which suggests a backoff, has not examined the request.
-		if busy := e.Error.GetServerIsBusy(); busy != nil && busy.GetBackoffMs() == 0 {
-			if r := pc.replica(e.Store, wire.Context(e.Request).GetRegionId()); r != nil {
-				pc.verify(checkRetryable, r, "responded that it is busy", pc.objectToRetry(r, e))
-			}
-		}
-		pc.stores[e.Store].staleTarget = nil
-	})
+	event.On(&pc.RequestFailed, func(e event.RequestFailed) { pc.stores[e.Store].staleTarget = nil })
 }
 
 // recordMergeTarget records the target of a request, which is nil unless it requests a merge.
@@ -77,21 +66,4 @@ func storesValues(req *ordealpb.Request) bool {
 	return slices.ContainsFunc(req.GetTxn().GetPrewrite().GetMutations(), func(m *kvrpcpb.Mutation) bool {
 		return m.GetOp() == kvrpcpb.Op_Put || m.GetOp() == kvrpcpb.Op_Insert
 	})
-}
-
-// objectToRetry returns the reason that a client must not repeat a failed request to r, or "".
-func (pc *preconditions) objectToRetry(r *replica, e event.RequestFailed) string {
-	admin := e.Request.GetAdmin()
-	switch {
-	case admin == nil && !e.Read && !pc.mayLead(r):
-		return "it is not the leader, and must redirect the write"
-	case r.store.staleTarget != nil:
-		return "its replica of the merge's target has another epoch"
-	case admin.GetChangePeerV2() != nil:
-		return objectToInvalidChange(r.region, admin.GetChangePeerV2())
-	case admin.GetChangePeer() != nil:
-		changes := []*ordealpb.ChangePeerRequest{admin.GetChangePeer()}
-		return objectToInvalidChange(r.region, &ordealpb.ChangePeerV2Request{Changes: changes})
-	}
-	return ""
 }

@@ -9,7 +9,6 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 )
 
@@ -41,25 +40,6 @@ func TestDiskSpacePreconditions(t *testing.T) {
 	puts := accepts(&kvrpcpb.RawBatchPutRequest{})
 	deletes := accepts(&kvrpcpb.RawCASRequest{Delete: true})
 	expectObjection(t, checkRequest, "nearly full", measures(8), puts, measures(7), deletes, puts)
-}
-
-func TestRetryPreconditions(t *testing.T) {
-	t.Parallel()
-	ctx := &kvrpcpb.Context{RegionId: leftID}
-	delays := func(call proto.Message) action {
-		e := event.RequestFailed{Store: 1, Request: wire.Wrap(&ordealpb.Request{}, call), Error: region.ServerIsBusy("")}
-		return func(f fixture) { event.Publish(&f.RequestFailed, e) }
-	}
-	delaysWrite := delays(&kvrpcpb.RawPutRequest{Context: ctx})
-	expectObjection(t, checkRetryable, "must redirect", delaysWrite, follows, delaysWrite)
-
-	delaysChange := func(c proto.Message) action { return delays(wire.Wrap(&ordealpb.AdminRequest{Context: ctx}, c)) }
-	expectObjection(t, nil, "", delaysChange(changeOf(removePeer, 11)))
-	expectObjection(t, checkRetryable, "another epoch", namesStaleTarget, delaysChange(&ordealpb.MergeRequest{}))
-	expectObjection(t, checkRetryable, "no voter", delaysChange(changeOf(addLearner, 11, 12, 13)))
-	expectObjection(t, checkRetryable, "lacks an ID", delaysChange(changeOf(addLearner, 0).Changes[0]))
-	expectObjection(t, checkRetryable, "more than",
-		delaysChange(changeOf(addVoter, make([]uint64, region.PeersMax+1)...)))
 }
 
 func TestGarbageScanPreconditions(t *testing.T) {

@@ -35,12 +35,14 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 			unnamed(r.PD.RestoreMembers),
 			unnamed(r.AwaitRepairs),
 			unnamed(handle.StopClients),
+			unnamed(r.Waits.Check),
 			unnamed(r.PD.UndoPDCalls),
 			onlyIf(transactions, r.check("expiry of locks", r.Txns.AwaitLocks)),
 			onlyIf(transactions && r.Knobs.GCFinishes, r.check("garbage collection", r.Txns.FinishGarbage)),
 		),
 		Quiet: append(phaseOf(r.quietParts()...),
 			r.WithoutLoad(steps.HealthyRequests),
+			unnamed(r.Waits.Stop),
 			r.WithoutLoad(steps.Overload),
 			// A restart would hide leaks and wrong state in memory from the checks above.
 			r.Ending(handle.LeaderRotation()),
@@ -53,6 +55,7 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 		Stopped: []harness.Check{
 			unnamed(r.checkHistory),
 			unnamed(r.ReportPlacement),
+			unnamed(r.Waits.Check),
 			unnamed(func() { r.Rest.Check(0 /* recent */) }),
 		},
 		Availability: r.Service.Availability,

@@ -153,6 +153,7 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	r.Observer = state.NewObserver(r.World, r.Config.Regions)
 	r.Observer.KeepsNodeEvents = r.Config.ListNodeEvents
 	r.CountDecisions()
+	r.Waits.Watch()
 	journal, logErr := r.openLog(testbed.Events)
 	bugErr := enableBug(r.Config.Bug)
 	if err := cmp.Or(bugErr, logErr); err != nil {
@@ -188,7 +189,10 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 func (sys system) Client(p world.Proc, i int) workloads.KV {
 	r := sys.r
 	cs := r.Clients
-	return r.Cluster.WorkloadKV(p, cs.AppOf(i), r.Knobs.ReadFrom[i], cs.HabitsOf(p), cs.CheckAttemptCount)
+	habits := cs.HabitsOf(p)
+	app := cs.AppOf(i)
+	habits.Tracer = r.Waits.TracerOf(cluster.FirstClient+world.NodeID(i), app != nil)
+	return r.Cluster.WorkloadKV(p, app, r.Knobs.ReadFrom[i], habits, cs.CheckAttemptCount)
 }
 
 // Stop implements harness.Stopper. It resets the state that the runs of a process share.

@@ -242,9 +242,10 @@ const (
 // the region has too little data and Config.SplitEmpty is false.
 func (a *Admin) SplitKey(p world.Proc, id uint64) []byte {
 	r := a.cfg.FindRegion(p, id)
-	keys := a.dataKeys(p, r, 1)
-	if len(keys) == 0 && a.cfg.SplitEmpty {
-		keys = a.SplitKeys(p, id, 1)
+	keys, err := a.dataKeys(p, r, 1)
+	// A region that cannot be read now may well have data, and can be split at any key.
+	if err != nil || a.cfg.SplitEmpty {
+		keys = a.addUnusedKeys(r, keys, 1)
 	}
 	if len(keys) == 0 {
 		return nil
@@ -257,7 +258,12 @@ func (a *Admin) SplitKey(p world.Proc, id uint64) []byte {
 func (a *Admin) SplitKeys(p world.Proc, id uint64, n int) [][]byte {
 	n = min(n, region.SplitKeysMax)
 	r := a.cfg.FindRegion(p, id)
-	keys := a.dataKeys(p, r, n)
+	keys, _ := a.dataKeys(p, r, n) // unused keys replace those that could not be read
+	return a.addUnusedKeys(r, keys, n)
+}
+
+// addUnusedKeys appends keys of r that no workload uses, until there are n or the range has no more.
+func (a *Admin) addUnusedKeys(r *metapb.Region, keys [][]byte, n int) [][]byte {
 	if r == nil || len(keys) == n {
 		return keys
 	}
@@ -284,16 +290,15 @@ const emptySplitSuffix = "~cut"
 
 // scanHead returns the first pairs of a region, within the limits splitScanPairsMax and
 // splitScanTimeout. After an error, it returns the pairs that it has read so far.
-func (a *Admin) scanHead(p world.Proc, r *metapb.Region) (pairs []*kvrpcpb.KvPair) {
+func (a *Admin) scanHead(p world.Proc, r *metapb.Region) (pairs []*kvrpcpb.KvPair, err error) {
 	cl := a.AdminClient(p)
 	start := r.GetStartKey()
 	if a.cfg.Txn {
 		t, err := cl.Begin(kvclient.TxnOptions{})
 		if err != nil {
-			return nil
+			return nil, err
 		}
-		pairs, _ = t.Scan(successor(a.UserKey(start)), a.UserKey(r.GetEndKey()), splitScanPairsMax)
-		return pairs
+		return t.Scan(successor(a.UserKey(start)), a.UserKey(r.GetEndKey()), splitScanPairsMax)
 	}
 
 	deadline := p.Now().Add(splitScanTimeout)
@@ -302,7 +307,7 @@ func (a *Admin) scanHead(p world.Proc, r *metapb.Region) (pairs []*kvrpcpb.KvPai
 		pairs = append(pairs, page...)
 		exhausted := err != nil || len(page) < splitScanBatch
 		if exhausted || len(pairs) >= splitScanPairsMax || p.Now() >= deadline {
-			return pairs
+			return pairs, err
 		}
 		start = successor(page[len(page)-1].GetKey())
 	}
@@ -311,12 +316,13 @@ func (a *Admin) scanHead(p world.Proc, r *metapb.Region) (pairs []*kvrpcpb.KvPai
 // successor returns the smallest key after key.
 func successor(key []byte) []byte { return append(bytes.Clone(key), 0) }
 
-// dataKeys returns up to n keys that divide the scanned pairs into parts of about equal size.
-func (a *Admin) dataKeys(p world.Proc, r *metapb.Region, n int) [][]byte {
+// dataKeys returns up to n keys that divide the scanned pairs into parts of about equal size. It also
+// returns the error that has ended the scan, if any.
+func (a *Admin) dataKeys(p world.Proc, r *metapb.Region, n int) ([][]byte, error) {
 	if r == nil {
-		return nil
+		return nil, nil
 	}
-	pairs := a.scanHead(p, r)
+	pairs, err := a.scanHead(p, r)
 	// The first pair precedes all split keys.
 	n = min(n, len(pairs)-1)
 	var keys [][]byte
@@ -324,5 +330,5 @@ func (a *Admin) dataKeys(p world.Proc, r *metapb.Region, n int) [][]byte {
 		firstOfPart := pairs[(i+1)*len(pairs)/(n+1)]
 		keys = append(keys, a.Boundary(firstOfPart.GetKey()))
 	}
-	return keys
+	return keys, err
 }

@@ -23,6 +23,18 @@ func (c *Sim) InterruptibleClient(p world.Proc) *kvclient.Client {
 func (c *Sim) KV(p world.Proc, from kvclient.ReadFrom) workloads.KV {
 	opts := c.cfg.Client
 	opts.ReadFrom = from
+	return c.newKV(p, opts)
+}
+
+// TracedKV is like KV for a client that reads from leaders, and reports its attempts.
+func (c *Sim) TracedKV(p world.Proc, tracer kvclient.Tracer) workloads.KV {
+	opts := c.cfg.Client
+	opts.Tracer = tracer
+	return c.newKV(p, opts)
+}
+
+// newKV returns a client without habits.
+func (c *Sim) newKV(p world.Proc, opts kvclient.Options) workloads.KV {
 	cl := kvclient.New(p, c.cfg.PDAddrs(), opts)
 	if c.cfg.Store.Txn {
 		return workloadkv.NewTxnKV(cl, p.Rand(), false /* mayCrash */, nil /* onStats */)
@@ -38,6 +50,7 @@ func (c *Sim) WorkloadKV(
 ) workloads.KV {
 	opts := c.cfg.Client
 	opts.ReadFrom = from
+	opts.Tracer = habits.Tracer
 	caller := kvclient.ProcCaller(p)
 	if app != nil {
 		caller = wholeRegionCaller{Caller: app.Caller(p)}

@@ -28,6 +28,8 @@ type Habits struct {
 	// Cold reports whether a key, encoded like a region boundary, must receive no calls. Such calls
 	// are rejected without being sent, even in the middle of a transaction.
 	Cold func(key []byte) bool
+	// Tracer observes the attempts of a workload's client.
+	Tracer kvclient.Tracer
 	// onWithheld is called for each call that Cold rejects.
 	onWithheld func()
 }

@@ -38,6 +38,7 @@ func (c *Sim) Machine(node world.NodeID) event.Machine {
 		Healthy: c.isHealthy(node) && !c.hasErrorFailpoint(node) && !c.isRejoining(node),
 		Blocked: s.diskStalled,
 		DiskLow: s.diskFault.Low,
+		Failing: c.hasErrorFailpoint(node) || s.diskFault.Fails || s.diskFault.Unreadable || s.diskFault.NoDescriptors,
 	}
 	if !m.Blocked && !c.World.Paused(node) && !c.isThrottled(node) {
 		m.ResponsiveFor = now.Sub(max(c.resumedAt, s.responsiveSince))

@@ -21,6 +21,7 @@ var (
 	checks = []string{
 		"background work off schedule",
 		"change not reported at once",
+		"futile retry requested",
 		"health of a store misjudged",
 		"heartbeat differs from the truth",
 		"hot region handled wrongly",

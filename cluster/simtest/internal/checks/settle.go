@@ -221,7 +221,11 @@ func describeRecentOperators(m *pd.Member) (text string) {
 // remainingPDWork describes work that m is doing or should be doing, or returns "".
 func (q *Quiescence) remainingPDWork(m *pd.Member) phrase.Text {
 	if running := m.Operators(); len(running) > 0 {
-		return phrase.Format("an operator is running: %s", names.Operator(running[0]))
+		text := phrase.Format("an operator is running: %s", names.Operator(running[0]))
+		if why := q.Cluster.ExplainMissingPeer(running[0].Region); !why.IsEmpty() {
+			text = phrase.Format("%s; %s", text, why)
+		}
+		return text
 	}
 	labels := q.Knobs.PD.Rules.LocationLabels
 	if why := clustersim.PoorlyIsolated(m, labels); why != "" {

@@ -25,6 +25,8 @@ type Suite struct {
 	Costs *CostMeter
 	// Rest checks that automatic reactions end.
 	Rest *Rest
+	// Waits checks that a healthy cluster serves promptly.
+	Waits *Waits
 }
 
 // NewSuite returns the checks of a run.
@@ -38,6 +40,7 @@ func NewSuite(sc state.Script) *Suite {
 		Hibernation: &Hibernation{Script: sc},
 		Costs:       &CostMeter{Script: sc, Highest: map[string]float64{}},
 		Rest:        &Rest{Script: sc},
+		Waits:       &Waits{Script: sc},
 	}
 	c.Txns = &Transactions{Script: sc, clients: c.Clients}
 	c.Quiescence = &Quiescence{Script: sc, reports: c.Reports}

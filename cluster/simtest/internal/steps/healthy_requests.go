@@ -25,8 +25,8 @@ import (
 // Under faults, a request that is refused merely counts as a fault without effect, and a timeout is
 // normal. A store could thus refuse one form of request every time, or complete it only after a timeout,
 // and pass. The step healthy-requests makes such requests on a quiescent cluster, and demands their
-// effects without any timeout. It then repeats each request, loses one of the messages that it has
-// caused, and allows only the timeouts that are designed for that.
+// effects without any timeout, while clients visit each change. It then repeats each request, loses one
+// of the messages that it has caused, and allows only the timeouts that are designed for that.
 //
 // An attempt can collide with an operator of PD's balancers, or meet the rare losses and stalls of a
 // healthy simulation. A demand is therefore violated only if several attempts in a row have missed it.
@@ -59,10 +59,6 @@ const (
 // timeoutOperator is the only timeout of PD that a request can meet.
 var timeoutOperator = &event.Timeout{Description: "an operator of PD expired"}
 
-// droppingLimits lists the queues that drop messages or calls when they are full. A seed may make them so
-// short that one request fills them, and then needs the retry.
-var droppingLimits = []*event.Limit{event.LimitVotes, event.LimitPDCalls, event.LimitBarriers}
-
 // requester makes the requests of the step healthy-requests.
 type requester struct {
 	injector *nemesis.Injector
@@ -79,7 +75,7 @@ type attempt struct {
 	nemesis.Injection
 	// awaitedSnapshot is true if a new replica did not get its snapshot promptly.
 	awaitedSnapshot bool
-	// filledQueue is true if one of droppingLimits was reached.
+	// filledQueue is true if one of checks.DroppingLimits was reached.
 	filledQueue bool
 	timeouts    []event.TimedOut
 	// messages counts the messages to and from stores by their types.
@@ -104,15 +100,20 @@ func (a *attempt) wasSlowedBySnapshot() bool {
 func (r *Set) runHealthyRequests(step *harness.StepRun) {
 	rq := &requester{injector: step.Injector()}
 	rq.watch(r.Script)
+	// The losses come last, because no wait is judged soon after a fault.
+	var losses []func()
+	stopVisits := r.Waits.VisitChanges()
 	for action := 1; action <= healthyRequests && !r.HasViolation(); action++ {
 		sc, rng, occurs := r.Choose(action, state.Certain)
 		if request := rq.injector.RandomRequest(rng); occurs && request != nil {
 			messages := rq.demandEffect(sc, request)
 			if len(messages) > 0 && sc.Allows(messageLossVariant) {
-				rq.demandRetry(sc, request, randomLoss(rng, messages))
+				losses = append(losses, func() { rq.demandRetry(sc, request, randomLoss(rng, messages)) })
 			}
 		}
 	}
+	stopVisits()
+	r.UntilViolated(losses...)
 	if sc, rng, occurs := r.Choose(healthyRequests+1, state.Certain); occurs && !r.HasViolation() {
 		rq.demandReads(sc, rng)
 	}
@@ -134,7 +135,7 @@ func (rq *requester) watch(sc state.Script) {
 	}
 	event.On(&stores.TimedOut, onTimeout)
 	event.On(&stores.Measured, func(e event.Measured) {
-		if rq.current != nil && e.Value == e.Bound && slices.Contains(droppingLimits, e.Limit) {
+		if rq.current != nil && e.Value == e.Bound && slices.Contains(checks.DroppingLimits, e.Limit) {
 			rq.current.filledQueue = true
 		}
 	})

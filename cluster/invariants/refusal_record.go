@@ -1,0 +1,156 @@
+package invariants
+
+import (
+	"ordeal/internal/event"
+	clusterversion "ordeal/internal/version"
+	"ordeal/raft"
+)
+
+// storeCauses is the part of a storeModel that only the causes of refusals need.
+type storeCauses struct {
+	// unexplained holds the refusals of this turn that have no cause so far.
+	unexplained []refusal
+	thisTurn    turnRecord
+	// isStalled is set if the disk was stalled at the end of the latest turn.
+	isStalled bool
+	// version is the cluster version that the store has adopted since its start, or 0.
+	version clusterversion.Version
+	// timestampCalls holds the IDs of the store's requests for timestamps that PD has not served.
+	timestampCalls map[uint64]bool
+	// hasRefusedPDCall is set once the store was unable to send a call to PD.
+	hasRefusedPDCall bool
+}
+
+// replicaCauses is the same for a replica.
+type replicaCauses struct {
+	// firstTermLed is the first term in which the replica was elected, or 0.
+	firstTermLed uint64
+	// hasSteppedDown is set if it has ceased to lead since its last election.
+	hasSteppedDown bool
+	// isTransferring is set from the start of a leader transfer until the next proposal or election.
+	isTransferring bool
+	// transferee is the target of the latest transfer, until the replica learns that it leads.
+	transferee uint64
+	// hasTriedToSplit is set once the replica has requested the IDs for a split.
+	hasTriedToSplit bool
+	// followers holds what the replica has heard as the leader, by peer ID.
+	followers map[uint64]*followerRecord
+}
+
+// followerRecord is what a leader has heard from one follower.
+type followerRecord struct {
+	// acknowledged is the last index that the follower has acknowledged.
+	acknowledged uint64
+	// hasResponded is set if a message has arrived since the leader last sent one, woke, or changed the
+	// region.
+	hasResponded bool
+}
+
+// trackCauses maintains the record in which refusals have their causes.
+func (pc *preconditions) trackCauses() {
+	pc.trackStoreCauses()
+	pc.trackLeadership()
+	pc.trackFollowers()
+}
+
+// trackStoreCauses maintains the storeCauses.
+func (pc *preconditions) trackStoreCauses() {
+	event.On(&pc.DiskMeasured, func(e event.DiskMeasured) {
+		pc.lowDisks[e.Store] = pc.lowDisks[e.Store] || e.FreeBytes < e.ReserveBytes
+	})
+	event.On(&pc.Load, func(e event.Load) {
+		if s := pc.stores[e.Store]; s != nil {
+			s.isStalled = e.DiskStalled
+		}
+	})
+	event.On(&pc.VersionAdopted, func(e event.VersionAdopted) {
+		if s := pc.stores[e.Store]; s != nil {
+			s.version = e.New
+		}
+	})
+	event.On(&pc.SnapshotApplied, func(e event.SnapshotApplied) {
+		if s := pc.stores[e.Store]; s != nil {
+			s.thisTurn.snapshots = append(s.thisTurn.snapshots, e.Region.GetId())
+		}
+	})
+	event.On(&pc.PDCallRefused, func(e event.PDCallRefused) { pc.stores[e.Store].hasRefusedPDCall = true })
+	event.On(&pc.PDRequestSent, func(e event.PDRequestSent) {
+		if e.Request.GetTso() != nil {
+			pc.stores[e.Store].timestampCalls[e.ID] = true
+		}
+	})
+	event.On(&pc.PacketReceived, func(e event.PacketReceived) {
+		if response := e.Packet.GetPd(); response.GetTso().GetTimestamp() != nil {
+			delete(pc.stores[e.Store].timestampCalls, response.GetId())
+		}
+	})
+}
+
+// trackLeadership records the terms and the decisions of leaders.
+func (pc *preconditions) trackLeadership() {
+	event.On(&pc.Elected, func(e event.Elected) {
+		if r := pc.replica(e.Store, e.Region); r != nil {
+			r.hasSteppedDown, r.isTransferring = false, false
+			r.followers = map[uint64]*followerRecord{}
+			if r.firstTermLed == 0 {
+				r.firstTermLed = e.Term
+			}
+		}
+	})
+	event.On(&pc.LeaderChanged, func(e event.LeaderChanged) {
+		if r := pc.replica(e.Store, e.Region); r != nil {
+			r.hasSteppedDown, r.followers = true, nil
+			if e.Leader == r.transferee {
+				r.transferee = 0
+			}
+		}
+	})
+	event.On(&pc.LeaderTransferStarted, func(e event.LeaderTransferStarted) {
+		if r := pc.replica(e.Store, e.Region); r != nil {
+			r.isTransferring, r.transferee = true, e.Peer
+		}
+	})
+	event.On(&pc.EntryProposed, func(e event.EntryProposed) {
+		if r := pc.replica(e.Store, e.Region); r != nil {
+			r.isTransferring = false
+		}
+	})
+	event.On(&pc.SplitIDsRequested, func(e event.SplitIDsRequested) {
+		if r := pc.replica(e.Store, e.Region.GetId()); r != nil {
+			r.hasTriedToSplit = true
+		}
+	})
+}
+
+// trackFollowers records the messages between leaders and their followers.
+func (pc *preconditions) trackFollowers() {
+	event.On(&pc.MessageAccepted, func(e event.PeerMessage) {
+		if r := pc.replica(e.Store, e.Envelope.GetRegionId()); r != nil && r.followers != nil {
+			f := getOrCreate(r.followers, e.Envelope.GetFromPeer().GetId())
+			f.hasResponded = true
+			if msg := e.Raft.(*raft.Message); raft.IsAppendAck(msg) && msg.GetTerm() == r.leaderTerm {
+				f.acknowledged = max(f.acknowledged, msg.GetIndex())
+			}
+		}
+	})
+	event.On(&pc.MessageSent, func(e event.PeerMessage) {
+		if r := pc.replica(e.Store, e.Envelope.GetRegionId()); r != nil {
+			if f := r.followers[e.Envelope.GetToPeer().GetId()]; f != nil {
+				f.hasResponded = false
+			}
+		}
+	})
+	event.On(&pc.Woke, func(e event.Hibernation) { pc.replica(e.Store, e.Region).forgetResponses() })
+	event.On(&pc.RegionChanged, func(e event.RegionChanged) { pc.replica(e.Store, e.Region.GetId()).forgetResponses() })
+}
+
+// forgetResponses makes all followers of r count as silent. r may be nil.
+func (r *replica) forgetResponses() {
+	if r == nil {
+		return
+	}
+	//tidy:maporder each follower changes alike
+	for _, f := range r.followers {
+		f.hasResponded = false
+	}
+}

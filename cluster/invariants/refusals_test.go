@@ -1,0 +1,86 @@
+package invariants
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/errorpb"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/raft"
+)
+
+// leftContext addresses the leader of the left region at its first epoch.
+var leftContext = &kvrpcpb.Context{
+	RegionId:    leftID,
+	Peer:        peerOn(1, 11),
+	RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1},
+}
+
+// refuses makes store 1 refuse a call, and end its turn.
+func refuses(call proto.Message, err *errorpb.Error) action {
+	_, isRead := call.(*kvrpcpb.RawGetRequest)
+	return func(f fixture) {
+		request := wire.Wrap(&ordealpb.Request{}, call)
+		event.Publish(&f.RequestFailed, event.RequestFailed{Store: 1, Request: request, Read: isRead, Error: err})
+		event.Publish(&f.TurnEnded, event.TurnEnded{Store: 1})
+	}
+}
+
+func adminCall(body proto.Message) proto.Message {
+	return wire.Wrap(&ordealpb.AdminRequest{Context: leftContext}, body)
+}
+
+func TestRefusalsOfDataRequests(t *testing.T) {
+	t.Parallel()
+	get, put := &kvrpcpb.RawGetRequest{Context: leftContext}, &kvrpcpb.RawPutRequest{Context: leftContext}
+	del := &kvrpcpb.RawDeleteRequest{Context: leftContext}
+	runsLow := func(f fixture) { event.Publish(&f.DiskMeasured, event.DiskMeasured{Store: 2, ReserveBytes: 8}) }
+	holdsRequests := func(f fixture) { event.Publish(&f.TurnEnded, event.TurnEnded{Store: 1, Pending: 1}) }
+	full, overload := region.DiskFull(""), region.BusyWithBackoff("", time.Millisecond)
+
+	expectObjection(t, checkRefusal, "has run low", refuses(put, full))
+	expectObjection(t, checkRefusal, "does not allow", runsLow, refuses(put, full), refuses(del, full))
+	expectObjection(t, checkRefusal, "other requests", runsLow, holdsRequests, refuses(get, overload), refuses(get, overload))
+	expectObjection(t, checkRefusal, "does not lead", refuses(get, region.NotLeader(leftID, nil)))
+	expectObjection(t, checkRefusal, "replica leads", follows,
+		refuses(put, region.NotLeader(leftID, nil)), refuses(put, region.ServerIsBusy("")))
+	expectObjection(t, checkRefusal, "is frozen", refuses(get, region.ProposalInMergingMode(leftID)))
+	expectObjection(t, checkRefusal, "another version", refuses(get, region.EpochNotMatch()))
+	expectObjection(t, nil, "", freezes, refuses(get, region.ProposalInMergingMode(leftID)), refuses(put, region.EpochNotMatch()))
+}
+
+func TestRefusalsOfChanges(t *testing.T) {
+	t.Parallel()
+	delays := func(body proto.Message) action { return refuses(adminCall(body), region.ServerIsBusy("")) }
+	hearsFromAll := func(f fixture) {
+		ack := wire.MustDecode[raft.Message](encodeRaft("MsgAppResp", 6, 6, 0))
+		for _, from := range []*metapb.Peer{peerOn(2, 12), peerOn(3, 13)} {
+			envelope := &ordealpb.RaftMessage{RegionId: leftID, FromPeer: from, ToPeer: peerOn(1, 11)}
+			event.Publish(&f.MessageAccepted, event.PeerMessage{Store: 1, Peer: 11, Envelope: envelope, Raft: ack})
+		}
+	}
+	transfer := delays(&ordealpb.TransferLeaderRequest{Peer: peerOn(2, 12)})
+	expectObjection(t, checkRefusal, "not known to be current", transfer, hearsFromAll, transfer)
+	expectObjection(t, nil, "", hearsFromAll, delays(changeOf(removePeer, 11)))
+	expectObjection(t, checkRefusal, "the change is valid", delays(changeOf(addLearner, 11, 12, 13)))
+	expectObjection(t, checkRefusal, "the target is current", delays(&ordealpb.MergeRequest{Target: regionOf(middleID)}))
+}
+
+func TestRefusalRulesNameFields(t *testing.T) {
+	t.Parallel()
+	fields := (&errorpb.Error{}).ProtoReflect().Descriptor().Fields()
+	for _, rule := range refusalRules {
+		name, _, _ := strings.Cut(rule.reason, ",")
+		require.NotNil(t, fields.ByName(protoreflect.Name(name)), rule.reason)
+	}
+}

@@ -1,0 +1,288 @@
+package checks
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/cluster"
+	"ordeal/cluster/internal/simrpc"
+	"ordeal/cluster/simtest/internal/state"
+	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+	"ordeal/world/sim"
+)
+
+// A healthy cluster makes progress by messages and syncs alone, even while its regions change. A request
+// that takes longer than those can explain has waited for a timer: an election, a periodic heartbeat
+// or a long backoff. The bound follows from the latencies of the simulated network and disks, and from
+// no setting of the store or the client.
+
+var checkWait = state.LivenessCheck("request waits needlessly",
+	"While a region's leader, its majority and PD are healthy, a request waits only for messages and syncs.")
+
+const (
+	// waitRounds is the number of rounds that a request may need, besides one for each other client
+	// that is ahead of it. A round is a message, a sync and a response, each at its slowest.
+	waitRounds = 16
+	// waitSpikes is the number of the network's rare long delays that a request may meet.
+	waitSpikes = 4
+	// changeRounds is the number of further rounds for each transfer, split or merge that a request meets
+	// after its first. Each of those may also meet a spike.
+	changeRounds = 8
+	// freshAttemptsMax is the number of attempts that may have failed during a fault. After more, the
+	// client rightly backs off for long, so the rest of its wait is not judged.
+	freshAttemptsMax = 2
+	// changesShown is the number of steps of changes that a violation lists.
+	changesShown = 3
+)
+
+// Waits checks how long the requests of clients take. A request is what an operation needs from one
+// region, or from PD, with all its attempts. A transaction's wait for a lock is no part of it.
+type Waits struct {
+	state.Script
+	// record tells which requests the cluster owed a prompt response.
+	record *healthRecord
+	// slow lists the requests that have outlasted the bound, and were not judged yet.
+	slow []*request
+	// preemptedUntil is the time from which no preemption has any effect, or checker.Never if that is not
+	// known yet.
+	preemptedUntil world.Time
+	// isStopped is set once the requests are to be ignored.
+	isStopped bool
+}
+
+// request is a request with its attempts so far.
+type request struct {
+	client   world.NodeID
+	attempts []attempt
+	// isDisturbed is set if the run's conditions may have delayed the client or its nodes.
+	isDisturbed bool
+	// isSlow is set once the request is in Waits.slow.
+	isSlow bool
+}
+
+// attempt is an attempt with its times.
+type attempt struct {
+	kvclient.Attempt
+	from, to world.Time
+	// isExcused is set if the client has cut the attempt short, if no node was running at the address, or if
+	// the store was busy. The table of refusals demands a cause for the last.
+	isExcused bool
+}
+
+// Watch starts to record the states of the regions. It must precede the start of the cluster.
+func (w *Waits) Watch() { w.record, w.preemptedUntil = watchHealth(w.Script), checker.Never }
+
+// Stop judges the requests so far, and ignores later ones. It precedes the steps that overload the
+// cluster or destroy its data.
+func (w *Waits) Stop() {
+	w.Check()
+	w.isStopped = true
+}
+
+// TracerOf returns the tracer for a client that runs on a node. usesStreams is set if it has TiKV's
+// protocol.
+func (w *Waits) TracerOf(client world.NodeID, usesStreams bool) kvclient.Tracer {
+	hasFaultyStreams := usesStreams && w.Knobs.RPCFaults != simrpc.Faults{}
+	return &tracer{Waits: w, current: &request{client: client}, hasFaultyStreams: hasFaultyStreams}
+}
+
+// VisitChanges gives the check requests to judge while the workload's clients are stopped. When a
+// change of a region begins or ends, a new client deletes and reads an unused key of each part. That
+// continues until stop is called, which waits for those clients.
+func (w *Waits) VisitChanges() (stop func()) {
+	var running []func(time.Duration) bool
+	cancel := w.Cluster.WatchChanges(func(c target.Change) {
+		if !c.Proposed && !c.Done {
+			return
+		}
+		starts := xslices.Map(c.Parts, func(p target.Part) string { return p.Start })
+		for _, start := range xslices.SortedSet(append(starts, c.Keys.Start)) {
+			running = append(running, w.SpawnOverlapping(cluster.ProbeNode, "visitor", 1, func(p world.Proc, _ int) {
+				kv := w.Cluster.TracedKV(p, w.TracerOf(cluster.ProbeNode, false /* usesStreams */))
+				// Only the waits matter.
+				_ = kv.Delete(context.Background(), start+unusedSuffix)
+				_, _ = kv.Get(context.Background(), start+unusedSuffix)
+			}))
+		}
+	})
+	return func() {
+		cancel()
+		for _, wait := range running {
+			wait(state.DrainTimeout)
+		}
+	}
+}
+
+// unusedSuffix turns the start of a region into one of its keys that no workload uses.
+const unusedSuffix = "\x00\x00visit"
+
+// tracer implements kvclient.Tracer for one client.
+type tracer struct {
+	*Waits
+	current *request
+	// began is the start of the current attempt.
+	began world.Time
+	// hasFaultyStreams is set if the client's connections break and stall while the workload runs.
+	hasFaultyStreams bool
+}
+
+// BeginAttempt implements kvclient.Tracer.
+func (t *tracer) BeginAttempt(isFirst bool) {
+	t.began = t.World.Now()
+	if !isFirst {
+		return
+	}
+	if t.current.isSlow {
+		t.current = &request{client: t.current.client}
+	}
+	t.current.attempts = t.current.attempts[:0]
+	t.current.isDisturbed = t.isStopped || t.hasAdverseConditions()
+}
+
+// EndAttempt implements kvclient.Tracer.
+func (t *tracer) EndAttempt(a kvclient.Attempt) {
+	r, now := t.current, t.World.Now()
+	if r.isDisturbed {
+		return
+	}
+	isExcused := a.IsBusy || errors.Is(a.Err, world.ErrRefused)
+	if errors.Is(a.Err, world.ErrTimeout) {
+		hadShortDeadline := t.Knobs.Impatience > 0 && now.Sub(t.began) < t.Knobs.Client.CallTimeout
+		isExcused = hadShortDeadline || !t.World.Up(a.To.Node)
+	}
+	r.attempts = append(r.attempts, attempt{Attempt: a, from: t.began, to: now, isExcused: isExcused})
+	switch {
+	case r.isSlow:
+	case now.Sub(r.attempts[0].from) > t.bound(0 /* changes */):
+		r.isSlow = true
+		t.slow = append(t.slow, r)
+	case a.Err == nil:
+		t.CountChecks(checkWait, 1)
+	}
+}
+
+// hasAdverseConditions reports whether knobs now delay nodes or the client's calls in ways that no record
+// shows.
+func (t *tracer) hasAdverseConditions() bool {
+	if t.Knobs.PreemptionOdds > 0 && t.preemptedUntil == checker.Never && t.Handle.FaultsEnded() {
+		t.preemptedUntil = t.World.Now().Add(t.record.aftermath())
+	}
+	isPreempted := t.Knobs.PreemptionOdds > 0 && t.World.Now() < t.preemptedUntil
+	return isPreempted || (t.hasFaultyStreams && !t.Handle.Stopped())
+}
+
+// round returns the longest usual time for a message, a sync and a response.
+func (w *Waits) round() time.Duration {
+	return 2*(sim.ReliableNet().LatencyMax+w.Knobs.TurnDelay) + w.Knobs.Disk.SyncMax
+}
+
+// bound returns the time that messages and syncs can explain, for a request that meets some changes.
+func (w *Waits) bound(changes int) time.Duration {
+	further := max(changes-1, 0)
+	rounds := time.Duration(waitRounds + w.Config.Clients + further*changeRounds)
+	bound := rounds*w.round() + time.Duration(waitSpikes+further)*sim.ReliableNet().LatencyTail
+	if disk := w.Knobs.Disk; disk.Stall > 0 {
+		bound += disk.StallMax
+	}
+	return bound
+}
+
+// Check judges the slow requests so far. It reports the first needless wait, unless the run has already
+// failed.
+func (w *Waits) Check() {
+	slow := w.slow
+	w.slow = nil
+	if len(slow) == 0 || w.HasViolation() {
+		return
+	}
+	health := w.record.withFaults(w.Handle.Faults())
+	for _, r := range slow {
+		owed, waited := w.owedPart(r, health)
+		if len(owed) == 0 {
+			continue
+		}
+		w.CountChecks(checkWait, 1)
+		last := owed[len(owed)-1]
+		changes := w.record.changesOf(last.Key, last.to.Add(-waited), last.to)
+		if bound := w.bound(xslices.Count(changes, regionChange.isRequested)); waited > bound {
+			w.report(r, owed, waited, bound)
+			return
+		}
+	}
+}
+
+// owedPart returns the attempts of a request that ended after its last excuse, and the time that they
+// have waited for healthy nodes.
+func (w *Waits) owedPart(r *request, health *health) (owed []attempt, waited time.Duration) {
+	first, last := r.attempts[0], r.attempts[len(r.attempts)-1]
+	since := max(first.from, health.lastExcuse(last.Key, first.from, last.to))
+	for _, a := range r.attempts {
+		if a.isExcused || (a.to.Sub(a.from) > w.round() && health.isImpaired(a.To.Node, a.from, a.to)) {
+			since = max(since, a.to)
+		}
+	}
+	excused := slices.IndexFunc(r.attempts, func(a attempt) bool { return a.to > since })
+	if excused < 0 || excused > freshAttemptsMax {
+		return nil, 0
+	}
+
+	// Each attempt is charged with the backoff that follows it.
+	owed = r.attempts[excused:]
+	for i, a := range owed {
+		end := a.to
+		if i+1 < len(owed) {
+			end = owed[i+1].from
+		}
+		if !health.isImpaired(a.To.Node, a.from, a.to) {
+			waited += end.Sub(max(a.from, since))
+		}
+	}
+	return owed, waited
+}
+
+// report fails the run with a request, the responses to its attempts, and the changes of its region.
+func (w *Waits) report(r *request, owed []attempt, waited, bound time.Duration) {
+	last := owed[len(owed)-1]
+	subject := phrase.Format("%q", last.Label)
+	if last.Key != nil {
+		subject = phrase.Format("%s for %s", subject, phrase.Key(w.Cluster.KeysBetween(last.Key, nil).Start))
+	}
+	text := phrase.Format("the request %s of %s waited %v until %.3f s for a healthy cluster, whose latencies explain %v; %s",
+		subject, w.Mention(r.client), waited, last.to.Seconds(), bound, w.describeAttempts(owed))
+	changes := w.record.changesOf(last.Key, 0 /* from */, last.to)
+	if len(changes) > 0 {
+		recent := changes[max(0, len(changes)-changesShown):]
+		text = phrase.Format("%s; %s", text, phrase.Join(xslices.Map(recent, regionChange.describe), "; "))
+	}
+	v := checkWait.Violation("%s", text)
+	v.At = last.to
+	w.Handle.Violate(v)
+}
+
+// describeAttempts returns a clause about the attempt that took longest, with the backoff before it, and
+// about the failure that was most frequent.
+func (w *Waits) describeAttempts(attempts []attempt) phrase.Text {
+	took := func(a attempt) time.Duration { return a.to.Sub(a.from) }
+	longest := slices.MaxFunc(attempts, func(a, b attempt) int { return int(took(a) - took(b)) })
+	backoffs := attempts[len(attempts)-1].to.Sub(attempts[0].from) - xslices.Sum(attempts, took)
+	if took(longest) > backoffs {
+		return phrase.Format("%s held it for %v", w.Mention(longest.To.Node), took(longest))
+	}
+	counts := map[string]int{}
+	frequent := ""
+	for _, a := range attempts {
+		if a.Err != nil {
+			if counts[a.Err.Error()]++; counts[a.Err.Error()] >= counts[frequent] {
+				frequent = a.Err.Error()
+			}
+		}
+	}
+	return phrase.Format("it made %d attempts and backed off for %v, most often after %q", len(attempts), backoffs, frequent)
+}

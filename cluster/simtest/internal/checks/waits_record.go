@@ -1,0 +1,242 @@
+package checks
+
+import (
+	"slices"
+
+	"ordeal/checker"
+	"ordeal/cluster/simtest/internal/state"
+	"ordeal/internal/event"
+	"ordeal/internal/phrase"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/region"
+	"ordeal/raft"
+	"ordeal/world"
+)
+
+// healthRecord holds the history of the regions, from which health later decides which nodes a request
+// has needed.
+type healthRecord struct {
+	state.Script
+	// periods lists the states of all regions, in the order of their start.
+	periods []*regionPeriod
+	// current holds the latest period of each region.
+	current map[uint64]*regionPeriod
+	// children holds the IDs of the regions that were split from each region.
+	children map[uint64][]uint64
+	// changes lists the steps of the regions' changes, in order.
+	changes []regionChange
+	// currentFrom holds the time from which each peer has needed no snapshot. A peer without an element has
+	// never had its data.
+	currentFrom map[uint64]world.Time
+	// incidents lists the impairments that no fault has recorded.
+	incidents []outage
+	// stores holds the nodes that have been stores.
+	stores map[world.NodeID]bool
+}
+
+// regionPeriod is a period in which a region has kept its descriptor and its leader.
+type regionPeriod struct {
+	from, to world.Time
+	region   *metapb.Region
+	// leader is the store that has won the latest election, in the term term. For a new region, it is the
+	// store that has last led the parent.
+	leader world.NodeID
+	term   uint64
+	// transferee is the peer to which that leader has last begun to transfer, or 0.
+	transferee uint64
+	// target is the ID of the region into which a frozen region is being merged, or 0.
+	target uint64
+}
+
+// regionChange is a step in a change of a region.
+type regionChange struct {
+	at     world.Time
+	region *metapb.Region
+	store  world.NodeID
+	step   changeStep
+}
+
+// changeStep is a predicate whose subject is a store, and whose object is a region.
+type changeStep string
+
+const (
+	beganTransfer changeStep = "began to transfer the leadership of"
+	wasElected    changeStep = "was elected in"
+	splitRegion   changeStep = "split"
+	froze         changeStep = "froze"
+	merged        changeStep = "completed the merge into"
+	rolledBack    changeStep = "rolled back the merge of"
+)
+
+// isRequested reports whether the step begins a change that may interrupt requests.
+func (c regionChange) isRequested() bool {
+	return c.step == beganTransfer || c.step == splitRegion || c.step == froze
+}
+
+// describe returns a clause about the step.
+func (c regionChange) describe() phrase.Text {
+	return phrase.Format("%s %s %s at %.3f s", phrase.Store(c.store), c.step, phrase.Region(c.region.GetId()), c.at.Seconds())
+}
+
+// watchHealth returns a record that follows the cluster's events.
+func watchHealth(sc state.Script) *healthRecord {
+	h := &healthRecord{
+		Script:      sc,
+		current:     map[uint64]*regionPeriod{},
+		children:    map[uint64][]uint64{},
+		currentFrom: map[uint64]world.Time{},
+		stores:      map[world.NodeID]bool{},
+	}
+	h.watchRanges()
+	h.watchLeaders()
+	h.watchSnapshots()
+	h.watchIncidents()
+	return h
+}
+
+// begin ends the current period of a region, and returns its successor, which starts as a copy.
+func (h *healthRecord) begin(id uint64) *regionPeriod {
+	next := &regionPeriod{}
+	if previous := h.current[id]; previous != nil {
+		previous.to = min(previous.to, h.World.Now())
+		*next = *previous
+	}
+	next.from, next.to = h.World.Now(), checker.Never
+	h.current[id] = next
+	h.periods = append(h.periods, next)
+	return next
+}
+
+// note records a step of a change.
+func (h *healthRecord) note(store world.NodeID, step changeStep, r *metapb.Region) {
+	h.changes = append(h.changes, regionChange{at: h.World.Now(), region: r, store: store, step: step})
+}
+
+// adopt records a descriptor that a store has applied or loaded.
+func (h *healthRecord) adopt(store world.NodeID, r *metapb.Region) {
+	if id := region.FindPeer(r, uint64(store)).GetId(); id != 0 && h.currentFrom[id] == 0 {
+		h.currentFrom[id] = h.World.Now()
+	}
+	old := h.current[r.GetId()]
+	isNewer := old == nil || (old.to == checker.Never && region.IsEpochStale(old.region.GetRegionEpoch(), r.GetRegionEpoch()))
+	if isNewer && len(r.GetPeers()) > 0 {
+		h.begin(r.GetId()).region = r
+	}
+}
+
+// isLatest reports whether a store is the first to apply the change that has resulted in r.
+func (h *healthRecord) isLatest(r *metapb.Region) bool {
+	p := h.current[r.GetId()]
+	return p != nil && p.region == r && p.to == checker.Never
+}
+
+// watchRanges records descriptors, splits and merges.
+func (h *healthRecord) watchRanges() {
+	bus := h.Observer.Stores
+	event.On(&bus.Started, func(e event.Started) { h.adopt(e.Store, e.Region) })
+	event.On(&bus.RegionChanged, func(e event.RegionChanged) { h.adopt(e.Store, e.Region) })
+	event.On(&bus.Split, func(e event.Split) {
+		if !h.isLatest(e.Region) {
+			return
+		}
+		for _, part := range e.Parts {
+			h.adopt(e.Store, part)
+			h.note(e.Store, splitRegion, part)
+			if child := h.current[part.GetId()]; child.term == 0 {
+				child.leader = h.current[e.Region.GetId()].leader
+				h.children[e.Region.GetId()] = append(h.children[e.Region.GetId()], part.GetId())
+			}
+		}
+	})
+	targets := map[uint64]uint64{}
+	event.On(&bus.Proposed, func(e event.Proposed) {
+		if target := e.Command.GetPrepareMerge().GetTarget(); target != nil {
+			targets[e.Region.GetId()] = target.GetId()
+		}
+	})
+	event.On(&bus.MergePrepared, func(e event.MergePrepared) {
+		if h.isLatest(e.Region) {
+			h.current[e.Region.GetId()].target = targets[e.Region.GetId()]
+			h.note(e.Store, froze, e.Region)
+		}
+	})
+	event.On(&bus.MergeRolledBack, func(e event.MergeRolledBack) {
+		if h.isLatest(e.Region) {
+			h.current[e.Region.GetId()].target = 0
+			h.note(e.Store, rolledBack, e.Region)
+		}
+	})
+	event.On(&bus.MergeCommitted, func(e event.MergeCommitted) {
+		if source := h.current[e.Source.GetId()]; source != nil && source.to == checker.Never {
+			source.to = h.World.Now()
+			h.note(e.Store, merged, e.Region)
+		}
+	})
+}
+
+// watchLeaders records transfers and elections.
+func (h *healthRecord) watchLeaders() {
+	bus := h.Observer.Stores
+	exists := func(id uint64) bool { return h.current[id] != nil && h.current[id].to == checker.Never }
+	event.On(&bus.LeaderTransferStarted, func(e event.LeaderTransferStarted) {
+		if exists(e.Region) {
+			p := h.begin(e.Region)
+			p.transferee = e.Peer
+			h.note(e.Store, beganTransfer, p.region)
+		}
+	})
+	event.On(&bus.Elected, func(e event.Elected) {
+		if !exists(e.Region) || e.Term <= h.current[e.Region].term {
+			return
+		}
+		p := h.begin(e.Region)
+		p.leader, p.term, p.transferee = e.Store, e.Term, 0
+		h.note(e.Store, wasElected, p.region)
+		for _, child := range h.children[e.Region] {
+			if exists(child) && h.current[child].term == 0 {
+				h.begin(child).leader = e.Store
+			}
+		}
+	})
+}
+
+// watchSnapshots records when peers have lacked entries that the log no longer had.
+func (h *healthRecord) watchSnapshots() {
+	bus := h.Observer.Stores
+	event.On(&bus.MessageSent, func(e event.PeerMessage) {
+		if msg, _ := e.Raft.(*raft.Message); raft.KindOf(msg) == raft.KindSnapshot {
+			h.currentFrom[e.Envelope.GetToPeer().GetId()] = checker.Never
+		}
+	})
+	event.On(&bus.SnapshotApplied, func(e event.SnapshotApplied) {
+		h.currentFrom[region.FindPeer(e.Region, uint64(e.Store)).GetId()] = h.World.Now()
+	})
+}
+
+// DroppingLimits lists the queues that drop messages or calls when they are full. A seed may make them so
+// short that a healthy cluster fills them, and then needs a retry.
+var DroppingLimits = []*event.Limit{event.LimitVotes, event.LimitPDCalls, event.LimitBarriers}
+
+// watchIncidents records the stores, their full queues, and the transfers of PD's leadership.
+func (h *healthRecord) watchIncidents() {
+	impairAll := func() {
+		h.incidents = append(h.incidents, outage{node: anyNode, from: h.World.Now(), to: h.World.Now()})
+	}
+	event.On(&h.Observer.Stores.Configured, func(e event.Configured) { h.stores[e.Store] = true })
+	event.On(&h.Observer.Stores.Measured, func(e event.Measured) {
+		if e.Value == e.Bound && slices.Contains(DroppingLimits, e.Limit) {
+			impairAll()
+		}
+	})
+	event.On(&h.Observer.PDs.LeaderTransferStarted, func(event.LeaderTransferStarted) { impairAll() })
+}
+
+// changesOf returns the steps of the changes of a key's regions within [from, to].
+func (h *healthRecord) changesOf(key []byte, from, to world.Time) (all []regionChange) {
+	for _, c := range h.changes {
+		if key != nil && from <= c.at && c.at <= to && region.Contains(c.region, key) {
+			all = append(all, c)
+		}
+	}
+	return all
+}
