@@ -116,6 +116,11 @@ func (k OpKind) Writes() bool {
 	return k == Put || k == Delete || k == CAS || k == CAD || k.OfObject()
 }
 
+// MayBlock reports whether an operation of the kind may wait for another client by design.
+func (k OpKind) MayBlock() bool {
+	return k == Acquire || k == Dequeue || k == Drain || k == Poll || k == Notify || k == Opaque
+}
+
 // Historical reports whether operations of this kind concern past revisions. Only package
 // checker/revision checks them.
 func (k OpKind) Historical() bool { return k == GetAt || k == Compact || k == Compare }

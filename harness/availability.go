@@ -75,16 +75,17 @@ func (j *judge) outageMax() time.Duration {
 	return j.declared().Promise.OutageMax(j.record.faults()) + lease
 }
 
-// check returns the result for the record so far.
-func (j *judge) check() availability.Result {
+// check returns the result for the record so far. Only the final one measures the waits of single requests.
+func (j *judge) check(isFinal bool) availability.Result {
 	declared := j.declared()
 	record := availability.Record{
-		Faults:  j.record.faults(),
-		Nodes:   j.record.quorums.nodes,
-		Groups:  j.record.quorums.all,
-		Excuses: slices.Concat(declared.Excuses, excusesOf(j.record.stalls(), declared.Promise.Limit)),
-		End:     j.env.Now(),
-		Repeats: true,
+		Faults:        j.record.faults(),
+		Nodes:         j.record.quorums.nodes,
+		Groups:        j.record.quorums.all,
+		Excuses:       slices.Concat(declared.Excuses, excusesOf(j.record.stalls(), declared.Promise.Limit)),
+		End:           j.env.Now(),
+		Repeats:       true,
+		MeasuresWaits: isFinal,
 	}
 	for _, f := range record.Faults {
 		if changeByVariant[f.Variant] == world.LeaderTransfer && f.WasAttempted() {
@@ -131,7 +132,7 @@ func excusesOf(stalls []stall, limit time.Duration) (excuses []availability.Excu
 // checkSoFar calls check while the system runs, and reports a violation with the system's
 // diagnosis.
 func (j *judge) checkSoFar() availability.Result {
-	result := j.check()
+	result := j.check(false /* isFinal */)
 	if len(result.Violations) > 0 && !j.hasReported {
 		v := result.Violations[0]
 		j.nameRegions(&v)
@@ -167,7 +168,7 @@ func (j *judge) nameRegions(v *checker.Violation) {
 // conclude checks the record of a system that has stopped. isComplete is set unless the run has
 // ended early.
 func (j *judge) conclude(isComplete bool) {
-	vd, result := j.verdict, j.check()
+	vd, result := j.verdict, j.check(true /* isFinal */)
 	if len(result.Violations) > 0 && !j.hasReported {
 		j.nameRegions(&result.Violations[0])
 		j.report(&result.Violations[0])

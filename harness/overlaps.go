@@ -33,6 +33,9 @@ type UnderLoad struct {
 	// Unobserved counts the other changes during the workload. Those that no fault has requested
 	// are known only of a system that implements target.ChangeFeed.
 	Unobserved map[world.ChangeKind]int `json:"unobserved_changes,omitempty"`
+	// Waits holds the waits of the requests that have met a change of their keys, by its kind. It omits those
+	// during and just after a fault.
+	Waits map[world.ChangeKind]Waits `json:"waits_ms,omitempty"`
 	// LeaderChanges counts the changes of leader since the clients started. It is nil if there were
 	// none, and none could be expected or seen.
 	LeaderChanges *int `json:"leader_changes,omitempty"`
@@ -45,6 +48,7 @@ type UnderLoad struct {
 func (u *UnderLoad) Add(other UnderLoad) {
 	u.Changes = addChanges(u.Changes, other.Changes)
 	u.Unobserved = addChanges(u.Unobserved, other.Unobserved)
+	u.addWaits(other.Waits)
 	if other.LeaderChanges != nil {
 		u.LeaderChanges = new(*cmp.Or(u.LeaderChanges, new(0)) + *other.LeaderChanges)
 	}

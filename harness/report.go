@@ -42,6 +42,7 @@ func (res *results) completePage(sum *Summary) report.Data {
 		page.FaultCounts, _ = sum.FaultCounts()
 		changes := xslices.Join(sum.ChangeCounts(), ", ", report.Count.String)
 		page.Facts = append(page.Facts, report.Fact{Name: "changes under load", Text: changes})
+		page.Facts = append(page.Facts, report.Fact{Name: WaitsTitle, Text: sum.DescribeWaits()})
 	}
 	if sum.HasOnlyKnownFailures() {
 		page.Outcome = sum.Outcome()

@@ -55,6 +55,7 @@ func (res *results) summary() *Summary {
 		sum.Faults = res.record.actions.withDeferred(sum.Faults)
 	}
 	sum.Changes, sum.Unobserved = res.record.countChanges()
+	sum.Waits = res.record.measureWaits()
 	sum.LeaderChanges = res.record.countLeaderChanges()
 	sum.Overlaps = res.record.countOverlaps()
 	sum.FailedIn = sum.failedStage()

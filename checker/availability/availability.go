@@ -51,6 +51,8 @@ type Record struct {
 	// Repeats is set if the test repeats the requests of Result.Pending. Otherwise an outage may
 	// lack the evidence for a violation, so signs of one make the result unexercised.
 	Repeats bool
+	// MeasuresWaits makes Result.Longest cover single requests too, which takes time.
+	MeasuresWaits bool
 }
 
 // History holds the operations of one workload.
@@ -195,7 +197,8 @@ type Result struct {
 	// Excused counts, by reason, the outages that would be violations if the record had no excuse.
 	// Outages of several classes that overlap count as one.
 	Excused map[string]int
-	// Longest is the longest time for which a kind of request has failed despite healthy quorums.
+	// Longest is the longest time for which a kind of request has failed, or one request has waited,
+	// despite healthy quorums.
 	Longest Outage
 	// Pending lists the requests whose latest attempts have failed, and which must succeed if the
 	// active faults stay as they are. Those that have failed most often come first. To reach a
@@ -203,7 +206,7 @@ type Result struct {
 	Pending []Request
 }
 
-// Outage is a period in which requests of one kind have failed.
+// Outage is a period in which requests of one kind have waited or failed.
 type Outage struct {
 	From world.Time     `json:"from"`
 	To   world.Time     `json:"to"`
@@ -250,6 +253,7 @@ func Check(record Record, promise Promise) Result {
 	}
 	for _, streaks := range trackers {
 		streaks.finish()
+		streaks.measureWaits()
 	}
 
 	result := j.result()

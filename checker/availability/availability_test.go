@@ -431,3 +431,17 @@ func TestFailuresThroughOneNodeAreNoOutageOfTheMajority(t *testing.T) {
 	})
 	require.Zero(t, Check(r, testPromise).Longest.Length())
 }
+
+func TestLongestOutageCoversSingleWaits(t *testing.T) {
+	t.Parallel()
+	r := editOps(recordOf(func(call) bool { return false }, down(1, 60, 70), down(2, 60, 70)), func(o *checker.Op) {
+		switch o.Invoke {
+		case seconds(20):
+			o.Return = seconds(21.5)
+		case seconds(59):
+			o.Return = seconds(71) // no majority was running
+		}
+	})
+	r.MeasuresWaits = true
+	require.Equal(t, 1500*time.Millisecond, Check(r, testPromise).Longest.Length())
+}

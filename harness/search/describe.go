@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"ordeal/checker/report"
+	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/workloads"
 )
@@ -30,6 +31,9 @@ func (t *Tally) Describe() []string {
 		lines = append(lines, t.describeOperations(), t.describeFaults())
 		if changes := t.ChangeCounts(); len(changes) > 0 {
 			lines = append(lines, "changes under load: "+xslices.Join(changes, ", ", report.Count.String))
+		}
+		if waits := t.DescribeWaits(); waits != "" {
+			lines = append(lines, harness.WaitsTitle+": "+waits)
 		}
 	} else {
 		faults := xslices.Sum(slices.Collect(maps.Values(t.Faults)), func(n FaultCount) int { return n.TookEffect })

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"ordeal/checker"
 	"ordeal/checker/availability"
@@ -33,7 +34,9 @@ const (
 func (pr printer) describeTally(t *Tally) (lines []string) {
 	lines = append(t.Describe(), pr.describeIneffective(t)...)
 	if o := t.Outage; o.Length > 0 {
-		line := fmt.Sprintf("longest outage of a healthy majority: %.1f s (%s)", o.Length.Seconds(), o.Run)
+		const precision = 100 * time.Millisecond
+		roundedUp := (o.Length + precision - 1).Truncate(precision)
+		line := fmt.Sprintf("longest outage of a healthy majority: %.1f s (%s)", roundedUp.Seconds(), o.Run)
 		lines = append(lines, line)
 	}
 	if len(t.Excused) > 0 {

@@ -1,0 +1,145 @@
+package harness
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"sort"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/internal/xslices"
+	"ordeal/world"
+)
+
+// settlingDivisor divides the span of a change to give the time after its effect in which a request still
+// meets it. A new region, for example, has no leader yet.
+const settlingDivisor = 10
+
+// Waits counts requests by the time for which their clients have waited, in milliseconds. Times are
+// rounded up, so the counts of many runs stay few.
+type Waits map[int64]int
+
+// add counts a wait.
+func (w Waits) add(d time.Duration) {
+	const significantMax = 100 // a rounded time has two significant digits
+	unit := time.Millisecond
+	for d > significantMax*unit {
+		unit *= 10
+	}
+	w[(d+unit-1).Truncate(unit).Milliseconds()]++
+}
+
+// Median returns the median wait. w must not be empty.
+func (w Waits) Median() time.Duration {
+	remaining := (xslices.Sum(slices.Collect(maps.Values(w)), func(n int) int { return n }) + 1) / 2
+	for _, millis := range slices.Sorted(maps.Keys(w)) {
+		if remaining -= w[millis]; remaining <= 0 {
+			return time.Duration(millis) * time.Millisecond
+		}
+	}
+	return 0
+}
+
+// Longest returns the longest wait. w must not be empty.
+func (w Waits) Longest() time.Duration {
+	return time.Duration(slices.Max(slices.Collect(maps.Keys(w)))) * time.Millisecond
+}
+
+// addWaits adds other to the waits of u.
+func (u *UnderLoad) addWaits(other map[world.ChangeKind]Waits) {
+	for _, kind := range slices.Sorted(maps.Keys(other)) {
+		for _, millis := range slices.Sorted(maps.Keys(other[kind])) {
+			u.waitsOf(kind)[millis] += other[kind][millis]
+		}
+	}
+}
+
+// waitsOf returns the waits of a kind, which it creates if necessary.
+func (u *UnderLoad) waitsOf(kind world.ChangeKind) Waits {
+	if u.Waits == nil {
+		u.Waits = map[world.ChangeKind]Waits{}
+	}
+	if u.Waits[kind] == nil {
+		u.Waits[kind] = Waits{}
+	}
+	return u.Waits[kind]
+}
+
+// WaitsTitle names the result of DescribeWaits.
+const WaitsTitle = "waits during changes (median, longest)"
+
+// DescribeWaits returns the median and the longest wait for each kind of change, or "" if no request has
+// met one.
+func (u UnderLoad) DescribeWaits() string {
+	kinds := xslices.Filter(countedKinds, func(kind world.ChangeKind) bool { return len(u.Waits[kind]) > 0 })
+	return xslices.Join(kinds, "; ", func(kind world.ChangeKind) string {
+		return fmt.Sprintf("%s %v, %v", kind, u.Waits[kind].Median(), u.Waits[kind].Longest())
+	})
+}
+
+// measureWaits returns UnderLoad.Waits.
+func (rec *record) measureWaits() map[world.ChangeKind]Waits {
+	changes := rec.changes(joinProposals(rec.changeLog.list(), nil /* violations */))
+	if len(changes) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(changes, func(a, b datedChange) int { return cmp.Compare(a.to, b.to) })
+	length := func(c datedChange) time.Duration { return c.to.Sub(c.from) }
+	lengthMax := slices.Max(xslices.Map(changes, length))
+	settling := spanOf(rec.env.target) / settlingDivisor
+	meetsFault := rec.faultFinder()
+
+	var u UnderLoad
+	for _, op := range rec.answeredOps() {
+		first := sort.Search(len(changes), func(i int) bool { return changes[i].to.Add(settling) >= op.Invoke })
+		var kinds []world.ChangeKind
+		for _, c := range changes[first:] {
+			if c.to > op.Return.Add(lengthMax) {
+				break
+			}
+			if c.from <= op.Return && !slices.Contains(kinds, c.Kind) && c.Affects(cmp.Or(op.Key, op.Start)) {
+				kinds = append(kinds, c.Kind)
+			}
+		}
+		if len(kinds) > 0 && !meetsFault(op) {
+			for _, kind := range kinds {
+				u.waitsOf(kind).add(op.Return.Sub(op.Invoke))
+			}
+		}
+	}
+	return u.Waits
+}
+
+// answeredOps returns the operations of all workloads for which a client has stopped waiting, other than
+// those that wait for another client by design.
+func (rec *record) answeredOps() (ops []*checker.Op) {
+	for _, t := range rec.traffic {
+		for _, recorder := range t.recs {
+			for _, op := range recorder.Since(0) {
+				if op.Return != checker.Never && op.ErrKind == "" && !op.Kind.MayBlock() {
+					ops = append(ops, op)
+				}
+			}
+		}
+	}
+	return ops
+}
+
+// faultFinder returns a function that reports whether anything was impaired during an operation, or shortly
+// before it.
+func (rec *record) faultFinder() func(*checker.Op) bool {
+	var impairments []world.Impairment
+	for _, f := range rec.faults() {
+		impairments = append(impairments, f.Impairments...)
+	}
+	// The span is half an election or more, so this covers an election that the fault has caused.
+	const spans = 8
+	recovery := spans * spanOf(rec.env.target)
+	return func(op *checker.Op) bool {
+		return slices.ContainsFunc(impairments, func(i world.Impairment) bool {
+			return i.During(op.Invoke.Add(-recovery), op.Return)
+		})
+	}
+}
