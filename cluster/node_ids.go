@@ -1,30 +1,26 @@
 package cluster
 
 import (
-	"fmt"
-	"strconv"
-
+	"ordeal/cluster/internal/nodeid"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
-// Node IDs follow a convention. PD members start at 100, clients at 1001, and control nodes
-// (nemesis, setup, probes) at 2001. Stores have the IDs below 100 and above 10000; see [StoreNode].
-// A simulated cluster creates only stores whose store ID is their node ID. IDs are never reused.
+// These node IDs follow the convention that package nodeid describes; see also [StoreNode].
 const (
 	// PDNode is the first PD member.
-	PDNode world.NodeID = wire.FirstPDMemberID
+	PDNode = nodeid.PDNode
 	// FirstClient is the first client of a workload.
-	FirstClient world.NodeID = 1001
+	FirstClient = nodeid.FirstClient
 	// NemesisNode runs the procs that inject faults.
-	NemesisNode world.NodeID = 2001
+	NemesisNode = nodeid.NemesisNode
 	// SetupNode runs the procs that prepare or repair the cluster.
-	SetupNode world.NodeID = 2002
+	SetupNode = nodeid.SetupNode
 	// ProbeNode runs the procs that query the cluster's state.
-	ProbeNode world.NodeID = 2003
+	ProbeNode = nodeid.ProbeNode
 	// FirstOverflowStore is the ID of the simulated store that is created after store 99.
-	FirstOverflowStore world.NodeID = wire.LastReservedNodeID + 1
+	FirstOverflowStore = nodeid.FirstOverflowStore
 	// StoresMax bounds the number of stores that a test, or `ordeal up`, runs at one time. It does
 	// not bound a cluster whose nodes are started separately.
 	StoresMax = 99
@@ -36,13 +32,13 @@ const (
 func StoreNode(id uint64) world.NodeID { return world.NodeID(wire.StoreNodeID(id)) }
 
 // StoreID returns the ID of the store on the given node.
-func StoreID(node world.NodeID) uint64 { return wire.StoreIDOfNode(uint64(node)) }
+func StoreID(node world.NodeID) uint64 { return nodeid.StoreID(node) }
 
 // StoreName returns the name of a store's node and data directory.
-func StoreName(id world.NodeID) string { return "s" + strconv.FormatUint(StoreID(id), 10) }
+func StoreName(id world.NodeID) string { return nodeid.StoreName(id) }
 
 // PDName returns the name of a PD member's node and data directory: pd1, pd2 and so on.
-func PDName(id world.NodeID) string { return wire.PDMemberName(uint64(id)) }
+func PDName(id world.NodeID) string { return nodeid.PDName(id) }
 
 // StoreIDs returns the nodes of the initial stores.
 func (c Config) StoreIDs() []world.NodeID {
@@ -66,23 +62,13 @@ func nodesFrom(first world.NodeID, n int) []world.NodeID {
 
 // NodeName returns the name of any node of a simulated run. isServer is set for a store or a member
 // of PD.
-func NodeName(id world.NodeID) (name string, isServer bool) {
-	switch {
-	case IsPD(id):
-		return PDName(id), true
-	case IsServer(id):
-		return StoreName(id), true
-	case FirstClient <= id && id < NemesisNode:
-		return fmt.Sprintf("c%d", id-FirstClient), false
-	}
-	return "harness", false
-}
+func NodeName(id world.NodeID) (name string, isServer bool) { return nodeid.NodeName(id) }
 
 // IsServer reports whether a node's ID is one of those that stores and members of PD have.
-func IsServer(id world.NodeID) bool { return id > 0 && (id < FirstClient || id >= FirstOverflowStore) }
+func IsServer(id world.NodeID) bool { return nodeid.IsServer(id) }
 
 // IsPD reports whether a node's ID is one of those that members of PD have.
-func IsPD(id world.NodeID) bool { return PDNode <= id && id < FirstClient }
+func IsPD(id world.NodeID) bool { return nodeid.IsPD(id) }
 
 // PDIDs returns the nodes of the PD members. The caller must not modify the result.
 func (c Config) PDIDs() []world.NodeID {

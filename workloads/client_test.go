@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	"ordeal/cluster/clustertest"
+	"ordeal/cluster/simtest"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/nemesis"
@@ -20,7 +20,7 @@ import (
 
 // simCluster is a simulated cluster.
 type simCluster struct {
-	sim           *clustertest.Simulated
+	sim           *simtest.Cluster
 	t             *testing.T
 	lostWriteRate float64
 }
@@ -28,7 +28,7 @@ type simCluster struct {
 func startCluster(t *testing.T, w *sim.World, splitKeys [][]byte) *simCluster {
 	cfg := cluster.DefaultConfig()
 	cfg.Stores, cfg.SplitKeys = 3, splitKeys
-	c, err := clustertest.Simulate(w, cfg)
+	c, err := simtest.NewCluster(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())
 	return &simCluster{sim: c, t: t}
@@ -39,7 +39,7 @@ func (c *simCluster) Go(client int, f func(world.Proc, workloads.KV)) {
 	c.sim.World.Go(cluster.FirstClient+world.NodeID(client), "client", func(p world.Proc) {
 		caller := lossyCaller{kvclient.ProcCaller(p), c}
 		pd := []world.Addr{{Node: cluster.PDNode}}
-		f(p, clustertest.NewKV(kvclient.NewCaller(caller, pd, kvclient.Options{CallTimeout: 200 * time.Millisecond})))
+		f(p, simtest.NewKV(kvclient.NewCaller(caller, pd, kvclient.Options{CallTimeout: 200 * time.Millisecond})))
 	})
 }
 

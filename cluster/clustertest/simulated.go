@@ -3,9 +3,6 @@ package clustertest
 import (
 	"ordeal/cluster"
 	"ordeal/cluster/internal/sim"
-	"ordeal/cluster/internal/workloadkv"
-	"ordeal/system/kvclient"
-	"ordeal/workloads"
 	worldsim "ordeal/world/sim"
 )
 
@@ -14,6 +11,3 @@ type Simulated = sim.Sim
 
 // Simulate adds the nodes of a cluster to w. The method Start of the result bootstraps the cluster.
 func Simulate(w *worldsim.World, cfg cluster.Config) (*Simulated, error) { return sim.New(w, cfg) }
-
-// NewKV returns a client for workloads that sends its requests through c.
-func NewKV(c *kvclient.Client) workloads.KV { return workloadkv.NewKV(c, nil) }

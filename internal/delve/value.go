@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"go/ast"
 	"go/parser"
-	"go/types"
 	"reflect"
 	"strconv"
 	"strings"
@@ -160,8 +159,9 @@ func (s *server) explainMisspelling(goroutine int64, expression string, cause er
 			return fmt.Errorf("%s calls a function, which would change the run; name the fields that it reads", expression)
 		}
 	}
+	textOf := func(e ast.Expr) string { return expression[e.Pos()-1 : e.End()-1] } // positions start at 1
 	isKnown := func(e ast.Expr) (variable, bool) {
-		v, err := s.evaluate(goroutine, types.ExprString(e))
+		v, err := s.evaluate(goroutine, textOf(e))
 		return v, err == nil || !isMisspelling(err)
 	}
 	for node := range ast.Preorder(tree) {
@@ -171,7 +171,7 @@ func (s *server) explainMisspelling(goroutine int64, expression string, cause er
 		}
 		parent, parentIsKnown := isKnown(selector.X)
 		if _, known := isKnown(selector); parentIsKnown && !known {
-			return fmt.Errorf("%s has no field %s%s", types.ExprString(selector.X), selector.Sel.Name,
+			return fmt.Errorf("%s has no field %s%s", textOf(selector.X), selector.Sel.Name,
 				phrase.SuggestNearest(selector.Sel.Name, fieldNames(parent)))
 		}
 	}

@@ -264,6 +264,23 @@ func TestDaemonDoesNotImportTestCode(t *testing.T) {
 		"servers/...", "simproc/...", "world/sim", "internal/engine/simdisk", "internal/engine/crashfs")
 }
 
+// TestModelOfPDDoesNotImportStore checks that an edit of the store does not compile the model again.
+func TestModelOfPDDoesNotImportStore(t *testing.T) {
+	t.Parallel()
+	forbidDependencies(t, "cluster/internal/pdcheck", "system/store")
+}
+
+// TestWorkloadTestsAvoidLargeLibraries keeps the first `go test ./workloads` of a checkout short.
+func TestWorkloadTestsAvoidLargeLibraries(t *testing.T) {
+	t.Parallel()
+	const format = `{{range .Imports}}{{$.ImportPath}} imports {{.}}{{"\n"}}{{end}}`
+	imports, err := exec.Command("go", "list", "-deps", "-test", "-f", format, "./workloads").Output()
+	require.NoError(t, err, "go list")
+	require.Contains(t, string(imports), " imports testing\n")
+	large := regexp.MustCompile(`(?m)^.* imports (go/types|google\.golang\.org/grpc)$`)
+	require.Empty(t, large.FindAllString(string(imports), -1))
+}
+
 // forbidDependencies fails if a package imports a forbidden one, directly or through others.
 func forbidDependencies(t *testing.T, pkg string, forbidden ...string) {
 	sources := load(t).sources

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/cluster"
+	"ordeal/cluster/internal/nodeid"
 	"ordeal/harness"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
@@ -31,7 +31,7 @@ const (
 	// memberNode is the node of the only real PD member.
 	memberNode = 100
 	// adminNode is the sender of the administrator's requests.
-	adminNode = cluster.SetupNode
+	adminNode = nodeid.SetupNode
 )
 
 // The actions of a round. Action a of round r has the number r*actionsPerRound + a.
@@ -163,7 +163,7 @@ func (e *exercise) note(format string, args ...any) {
 // recordStart records the start of the member, which separates this exercise from earlier ones.
 func (e *exercise) recordStart(format string, args ...any) {
 	others := fmt.Sprintf(format, args...)
-	e.Step.Record(e.describe("" /* variant */, "starts %s with an empty disk, %s", mention(cluster.PDNode), others))
+	e.Step.Record(e.describe("" /* variant */, "starts %s with an empty disk, %s", mention(nodeid.PDNode), others))
 }
 
 // inject gives a node a fault until the given round, in place of any other. It does nothing unless
@@ -175,7 +175,7 @@ func (e *exercise) inject(f *fault, node world.NodeID, until int) {
 	e.endFaults(func(other activeFault) bool { return other.node == node })
 	r := e.describe(f.variant, f.text, mention(node))
 	switch {
-	case f.impairs == world.LinksCut && cluster.IsPD(node):
+	case f.impairs == world.LinksCut && nodeid.IsPD(node):
 		r.Impairments = []world.Impairment{{Kind: f.impairs, Node: memberNode, Peers: []world.NodeID{node}}}
 	case f.impairs != "":
 		r.Impairments = []world.Impairment{{Kind: f.impairs, Node: node}}
@@ -200,7 +200,7 @@ func (e *exercise) endFaults(matches func(activeFault) bool) {
 
 // mention returns the name of a store or of a member.
 func mention[ID ~uint64](node ID) phrase.Text {
-	name, _ := cluster.NodeName(world.NodeID(node))
+	name, _ := nodeid.NodeName(world.NodeID(node))
 	return phrase.Node(world.NodeID(node), name)
 }
 

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"ordeal/cluster"
+	"ordeal/cluster/internal/nodeid"
 	"ordeal/internal/apigen"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
@@ -317,13 +317,13 @@ func (c *mockCluster) changeStore(r *mockRegion) {
 		grant := fmt.Sprintf("%s-%d", schedule.KindGrantLeader, c.anyStore())
 		name := xrand.Pick(c.rng, evict, evict, grant, string(schedule.KindScatter))
 		c.send(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: name}})
-		c.note("adds the scheduler %s to %s for %v", name, mention(cluster.PDNode), duration)
+		c.note("adds the scheduler %s to %s for %v", name, mention(nodeid.PDNode), duration)
 		remove := &ordealpb.PolicyRequest_Remove{Remove: name}
 		c.later[end] = append(c.later[end], &ordealpb.PolicyRequest{Change: remove})
 	case 3:
 		// Without repairs, the other schedulers see regions with too few or too many peers.
 		name := xrand.Pick(c.rng, string(schedule.KindReplica), xrand.Pick(c.rng, schedule.Schedulers()...).Name)
-		c.note("pauses the scheduler %s of %s for %v", name, mention(cluster.PDNode), duration)
+		c.note("pauses the scheduler %s of %s for %v", name, mention(nodeid.PDNode), duration)
 		c.send(pauseRequest(name, duration))
 		if xrand.OneIn(c.rng, 2) {
 			c.later[end] = append(c.later[end], pauseRequest(name, 0))

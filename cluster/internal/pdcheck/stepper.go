@@ -3,7 +3,7 @@ package pdcheck
 import (
 	"slices"
 
-	"ordeal/cluster"
+	"ordeal/cluster/internal/nodeid"
 	"ordeal/cluster/invariants"
 	"ordeal/internal/audit"
 	"ordeal/internal/engine"
@@ -61,7 +61,7 @@ func (st *stepper) nextRound() (err error) {
 	}
 	st.act(restartAction, func() {
 		if !st.isCalm() && st.rng.IntN(restartOdds) == 0 && st.Step.Allows(restartVariant) {
-			st.Step.Record(st.describe(restartVariant, "kills %s, and restarts it at once", mention(cluster.PDNode)))
+			st.Step.Record(st.describe(restartVariant, "kills %s, and restarts it at once", mention(nodeid.PDNode)))
 			err = st.restart()
 		}
 	})
@@ -113,7 +113,7 @@ func (st *stepper) step(events []world.Event) {
 		if r := st.pacer.AfterStep(st.member, auditWorkPerStep); r != nil {
 			st.Checked(invariants.SelfConsistent)
 			if r.Mismatch != nil {
-				st.report(invariants.SelfConsistent.Violation("on %s, %s", mention(cluster.PDNode), r.Mismatch))
+				st.report(invariants.SelfConsistent.Violation("on %s, %s", mention(nodeid.PDNode), r.Mismatch))
 			}
 		}
 		for _, t := range out.Timers {
