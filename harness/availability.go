@@ -13,6 +13,7 @@ import (
 	"ordeal/harness/known"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -88,7 +89,7 @@ func (j *judge) check(isFinal bool) availability.Result {
 		MeasuresWaits: isFinal,
 	}
 	for _, f := range record.Faults {
-		if changeByVariant[f.Variant] == world.LeaderTransfer && f.WasAttempted() {
+		if nemesis.ChangeOf(f.Variant) == world.LeaderTransfer && f.WasAttempted() {
 			record.Transfers = append(record.Transfers, f.From())
 		}
 	}

@@ -15,21 +15,6 @@ import (
 	"ordeal/world"
 )
 
-// changeByVariant maps the fault variants that request a change to the kind of that change.
-var changeByVariant = map[string]world.ChangeKind{
-	"transfer-leader/store": world.LeaderTransfer,
-	"conf-change/simple":    world.MembershipChange,
-	"conf-change/joint":     world.MembershipChange,
-	"conf-change/learner":   world.MembershipChange,
-	"conf-change/replace":   world.MembershipChange,
-	"member/replace":        world.MembershipChange,
-	"member/resize":         world.MembershipChange,
-	"split/single":          world.RegionSplit,
-	"split/batch":           world.RegionSplit,
-	"merge":                 world.RegionMerge,
-	"conf-change/move":      world.KeyMove,
-}
-
 // countedKinds lists the kinds of changes that a summary counts.
 var countedKinds = []world.ChangeKind{
 	world.LeaderTransfer, world.MembershipChange, world.RegionSplit, world.RegionMerge, world.KeyMove,
@@ -87,7 +72,7 @@ func (rec *record) changes(log []datedChange) []datedChange {
 	var all []datedChange
 	for _, r := range rec.env.table.All {
 		// A step that replaces a node by itself does so after the clients have stopped.
-		if kind, ok := changeByVariant[r.Variant]; ok && r.TookEffect && r.HasSource() {
+		if kind := nemesis.ChangeOf(r.Variant); kind != "" && r.TookEffect && r.HasSource() {
 			c := target.Change{Kind: kind, Region: cmp.Or(cmp.Or(r.Regions...), report.SingleRegion), Nodes: r.Nodes}
 			all = append(all, datedChange{Change: c, from: r.From(), to: r.To(), isOfGroup: !hasRegions})
 		}
@@ -112,10 +97,9 @@ func (rec *record) latestChanges(focus report.Focus, failedAt world.Time) nemesi
 		kinds[world.RegionSplit] = true
 	}
 	var variants nemesis.Selection
-	//tidy:maporder the variants are sorted below
-	for variant, kind := range changeByVariant {
-		if kinds[kind] {
-			variants = append(variants, variant)
+	for _, v := range nemesis.All().Variants() {
+		if kinds[v.Change] {
+			variants = append(variants, v.Name)
 		}
 	}
 	slices.Sort(variants)
@@ -126,8 +110,8 @@ func (rec *record) latestChanges(focus report.Focus, failedAt world.Time) nemesi
 func (rec *record) countChanges() (observed, unobserved map[world.ChangeKind]int) {
 	observed, unobserved = map[world.ChangeKind]int{}, map[world.ChangeKind]int{}
 	for _, v := range rec.plan.variants() {
-		if kind, ok := changeByVariant[v.Name]; ok {
-			observed[kind] = 0
+		if v.Change != "" {
+			observed[v.Change] = 0
 		}
 	}
 	if rec.env.target == nil {

@@ -7,6 +7,7 @@ import (
 
 	"ordeal/checker/report"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -141,7 +142,7 @@ func countedEffects(f world.FaultRecord) (effects []world.FaultRecord) {
 	tookEffect := f.TookEffect || (f.Active && hasImpaired)
 	hasOnlyCrashed := len(effects) > 0 && !hasImpaired
 	isRequestOfStep := len(f.Impairments) == 0 && !f.HasSource()
-	_, isChange := changeByVariant[f.Variant] // it would always meet itself
+	isChange := nemesis.ChangeOf(f.Variant) != "" // it would always meet itself
 	if !tookEffect || hasOnlyCrashed || isRequestOfStep || isChange {
 		return effects
 	}

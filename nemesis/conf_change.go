@@ -15,6 +15,7 @@ import (
 var confChanges = Variant{
 	Name:      "conf-change/simple",
 	About:     "voters are added and removed, one at a time",
+	Change:    world.MembershipChange,
 	busy:      300 * time.Millisecond,
 	storesMin: 2,
 	needs:     []requirement{needRegions, needMembers},
@@ -277,6 +278,7 @@ func formatMembers(r target.Region, t target.Target) string {
 var learners = Variant{
 	Name:      "conf-change/learner",
 	About:     "learners are added, promoted, demoted and removed",
+	Change:    world.MembershipChange,
 	busy:      400 * time.Millisecond,
 	storesMin: 2,
 	traits:    needsSpareStore | changesReplicas,
@@ -377,6 +379,7 @@ func randomLearner(g *generator) Fault {
 var jointChanges = Variant{
 	Name:      "conf-change/joint",
 	About:     "voters are replaced through a joint configuration",
+	Change:    world.MembershipChange,
 	busy:      700 * time.Millisecond,
 	storesMin: 2,
 	traits:    needsSpareStore | changesReplicas,

@@ -14,6 +14,7 @@ import (
 var replicaMoves = Variant{
 	Name:      "conf-change/replace",
 	About:     "a replica moves to another store",
+	Change:    world.MembershipChange,
 	busy:      800 * time.Millisecond,
 	storesMin: 2,
 	traits:    needsSpareStore | changesReplicas,
@@ -117,6 +118,7 @@ var needMoves = processOnly(requirementOf[target.Moves]("moves of slots, or move
 var moves = Variant{
 	Name:      "conf-change/move",
 	About:     "a hash slot or a replica moves in steps, with requests and faults between them",
+	Change:    world.KeyMove,
 	weight:    3, // with hash slots, it replaces the splits, merges and conf changes
 	busy:      150 * time.Millisecond,
 	storesMin: 2,

@@ -15,6 +15,7 @@ import (
 var memberReplacements = Variant{
 	Name:      "member/replace",
 	About:     "a member is removed, wiped, and added back as a new member",
+	Change:    world.MembershipChange,
 	weight:    lossWeight,
 	storesMin: replaceMemberMin,
 	needs:     []requirement{needMemberReplacements},
@@ -86,6 +87,7 @@ var needResizes = processOnly(requirementOf[target.Resizes]("adding and removing
 var resizes = Variant{
 	Name:      "member/resize",
 	About:     "a new store joins the cluster, or a store leaves it permanently",
+	Change:    world.MembershipChange,
 	busy:      300 * time.Millisecond,
 	storesMin: 1,
 	traits:    changesReplicas,

@@ -16,6 +16,7 @@ import (
 var leaderTransfers = Variant{
 	Name:      "transfer-leader/store",
 	About:     "leadership is transferred to another replica",
+	Change:    world.LeaderTransfer,
 	busy:      80 * time.Millisecond,
 	storesMin: 2,
 	needs:     []requirement{needLeader, needTransfers},
