@@ -433,8 +433,8 @@ func (c *Ctx) route(r Route) {
 	}
 }
 
-// spotCalls holds the calls with which a workload uses a key at a spot. It is zero for a workload that
-// ignores spots.
+// spotCalls holds the calls with which a workload uses a key at a spot. A workload ignores spots if
+// it has no read.
 type spotCalls struct {
 	// write and read make one call that involves the key.
 	write, read func(key string)
@@ -587,6 +587,19 @@ func (c *Ctx) readRoute(s *spot, key string) Route {
 		r.FollowerRead = true
 	}
 	return r
+}
+
+// defaultSpotCalls gives a client of registers, lists, sets or counters the usual calls of its model,
+// unless it has chosen others or has set spotCalls.dir alone.
+func (c *Ctx) defaultSpotCalls() {
+	if c.spotCalls.dir != "" {
+		return
+	}
+	if _, hasObjects := updates[c.Model]; hasObjects {
+		c.useObjectsAtSpots("/o")
+	} else if c.Model == "" {
+		c.useRegistersAtSpots("/r")
+	}
 }
 
 // useRegistersAtSpots makes the client treat the keys at spots as registers under dir.

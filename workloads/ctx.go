@@ -68,7 +68,7 @@ type Ctx struct {
 	current *recordedCall
 	// isProbing is set during Workload.SendProbe.
 	isProbing bool
-	// spotCalls is set by the workloads that follow Attention.
+	// spotCalls holds the calls with which the client follows Attention.
 	spotCalls spotCalls
 	// seenEvents is the number of the latest event of Transitions to which the client has reacted.
 	seenEvents int
@@ -112,8 +112,9 @@ const afterLossPause = time.Second
 const suspendedPause = 250 * time.Millisecond
 
 // loop repeats step until Stop returns true. It applies the shared pauses, bursts, holds and the
-// rate limit between steps, so workloads need not.
+// rate limit between steps, so workloads need not. It also makes the client follow Attention.
 func (c *Ctx) loop(step func()) {
+	c.defaultSpotCalls()
 	c.route(c.usualRoute())
 	for !c.Stop() {
 		if c.Keys.isAfterLoss {

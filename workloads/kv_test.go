@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -175,7 +176,12 @@ func TestMissingCallsAreNotIssued(t *testing.T) {
 			require.LessOrEqual(t, kv.refused, refusedMax, name)
 		}
 	}
-	require.Equal(t, []string{"register", "churn"}, workloads.Supported(&getPutKV{declares: true}))
+	supported := workloads.Supported(&getPutKV{declares: true})
+	require.Subset(t, supported, []string{"register", "churn"})
+	for _, w := range allWorkloads(t) {
+		needsMore := w.Model != "" || !slices.Contains(workloads.Select("all"), w.Name)
+		require.Equal(t, !needsMore, slices.Contains(supported, w.Name), w.Name)
+	}
 }
 
 func TestCallThatHasSucceededIsNotGivenUp(t *testing.T) {

@@ -106,14 +106,7 @@ func (c *Ctx) newObjectSet(dir string) hotSet {
 
 func (c *Ctx) runObjectClient(dir string) {
 	h := c.newObjectSet(dir)
-	update := func(key string) {
-		element := c.unpaddedValue()
-		if c.Model == modelCounter {
-			element = "1"
-		}
-		c.update(key, element)
-	}
-	c.spotCalls = spotCalls{dir: dir, write: update, read: func(key string) { c.get(key) }}
+	c.useObjectsAtSpots(dir)
 	c.loop(func() {
 		key, _ := h.useRandom()
 		roll := c.roll()
@@ -121,11 +114,25 @@ func (c *Ctx) runObjectClient(dir string) {
 		case roll.selects(objectRetiredPct) && len(c.Keys.retired) > 0:
 			c.getRetired()
 		case roll.selects(objectWritePct) && !c.isReadOnly():
-			update(key)
+			c.updateUniquely(key)
 		default:
 			c.get(key)
 		}
 	})
+}
+
+// updateUniquely adds a new element to a list or a set, or 1 to a counter.
+func (c *Ctx) updateUniquely(key string) {
+	element := c.unpaddedValue()
+	if c.Model == modelCounter {
+		element = "1"
+	}
+	c.update(key, element)
+}
+
+// useObjectsAtSpots makes the client treat the keys at spots as objects of its model, under dir.
+func (c *Ctx) useObjectsAtSpots(dir string) {
+	c.spotCalls = spotCalls{dir: dir, write: c.updateUniquely, read: func(key string) { c.get(key) }}
 }
 
 func (c *Ctx) update(key, element string) {

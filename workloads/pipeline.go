@@ -73,6 +73,7 @@ const (
 )
 
 func (c *Ctx) runCommandClient(dir string, kind CallKind) {
+	c.spotCalls = spotCalls{dir: dir} // single calls at spots would not test the library
 	h := c.newObjectSet(dir)
 	h.members = func(key string) []string { return groups.Under(key).Keys() }
 	c.loop(func() {

@@ -7,7 +7,6 @@ import "ordeal/workloads/internal/keyspace"
 // linearizable. A client needs only get and put, and other calls are made only if it has them.
 func register(c *Ctx) {
 	r := &registerClient{hotSet: c.newHotSet("/r")}
-	c.useRegistersAtSpots(r.dir)
 	c.loop(r.step)
 }
 

@@ -42,9 +42,10 @@ type Workload struct {
 	testsLibrary bool
 	// domain is the state that no other workload of the run may use.
 	domain domain
-	// initialBuckets returns the buckets that clients use first.
+	// initialBuckets returns the buckets that clients use first. The default is hotBuckets.
 	initialBuckets func(Knobs) []int
-	// probes describes the requests that the harness may choose. Without it, none is repeated.
+	// probes describes the requests that the harness may choose. Registers, lists, sets and counters
+	// have a default. Without it, no request is repeated.
 	probes probing
 	// needs lists the interfaces that the client must implement in addition to KV.
 	needs []capability
@@ -81,17 +82,34 @@ func (w Workload) Busy(k Knobs) []uint64 {
 // allWorkloads returns all workloads. docs/reference/workloads.md describes them. New ones go to the
 // end, because the faults of a seed depend on the workload's index.
 func allWorkloads() []Workload {
-	return slices.Concat(keyValueWorkloads(), serviceWorkloads(), libraryWorkloads(), []Workload{electionWorkload()})
+	all := slices.Concat(keyValueWorkloads(), serviceWorkloads(), libraryWorkloads(), []Workload{
+		electionWorkload(),
+	})
+	return xslices.Map(all, Workload.withDefaults)
+}
+
+// withDefaults completes the row of a workload whose clients use hot keys.
+func (w Workload) withDefaults() Workload {
+	if w.initialBuckets == nil && w.IsKeyValue() {
+		w.initialBuckets = hotBuckets
+	}
+	if w.probes.send != nil {
+		return w
+	}
+	if update, hasObjects := updates[w.Model]; hasObjects {
+		w.probes = probesOf(probeObject, update.kind, checker.Get)
+	} else if w.Model == "" {
+		w.probes = registerProbes(probeRegister)
+	}
+	return w
 }
 
 // keyValueWorkloads returns the workloads that the built-in store can run.
 func keyValueWorkloads() []Workload {
 	return []Workload{
 		{
-			Name:           "register",
-			Client:         register,
-			initialBuckets: hotBuckets,
-			probes:         registerProbes(probeRegister),
+			Name:   "register",
+			Client: register,
 		},
 		{
 			Name:           "scan",
@@ -107,46 +125,37 @@ func keyValueWorkloads() []Workload {
 			Setup:          fillWaveKeys,
 			Client:         churn,
 			initialBuckets: churnBuckets,
-			probes:         registerProbes(probeRegister),
 		},
 		{
-			Name:           "batch",
-			Client:         batch,
-			initialBuckets: hotBuckets,
-			needs:          []capability{rangesCapability, batchesCapability},
-			probes:         registerProbes(probeGroup, checker.Scan),
+			Name:   "batch",
+			Client: batch,
+			needs:  []capability{rangesCapability, batchesCapability},
+			probes: registerProbes(probeGroup, checker.Scan),
 		},
 		{
-			Name:           "append",
-			Client:         lists,
-			Model:          modelAppend,
-			initialBuckets: hotBuckets,
-			isNative:       canAppend,
-			probes:         probesOf(probeObject, checker.Append, checker.Get),
+			Name:     "append",
+			Client:   lists,
+			Model:    modelAppend,
+			isNative: canAppend,
 		},
 		{
-			Name:           "set",
-			Client:         sets,
-			Model:          modelSet,
-			initialBuckets: hotBuckets,
-			probes:         probesOf(probeObject, checker.Add, checker.Get),
+			Name:   "set",
+			Client: sets,
+			Model:  modelSet,
 		},
 		{
-			Name:           "counter",
-			Client:         counters,
-			Model:          modelCounter,
-			initialBuckets: hotBuckets,
-			isNative:       canIncrement,
-			probes:         probesOf(probeObject, checker.Increment, checker.Get),
+			Name:     "counter",
+			Client:   counters,
+			Model:    modelCounter,
+			isNative: canIncrement,
 		},
 		{
-			Name:           "txn",
-			Client:         accounts,
-			Model:          modelAppend,
-			Transactions:   true,
-			initialBuckets: hotBuckets,
-			needs:          []capability{txnCapability},
-			probes:         probesOf(probeAccount, checker.Append, checker.Get),
+			Name:         "txn",
+			Client:       accounts,
+			Model:        modelAppend,
+			Transactions: true,
+			needs:        []capability{txnCapability},
+			probes:       probesOf(probeAccount, checker.Append, checker.Get),
 		},
 	}
 }
@@ -227,22 +236,20 @@ func serviceWorkloads() []Workload {
 func libraryWorkloads() []Workload {
 	return []Workload{
 		{
-			Name:           "pipeline",
-			Client:         pipelines,
-			Model:          modelAppend,
-			testsLibrary:   true,
-			initialBuckets: hotBuckets,
-			needs:          []capability{pipelinesCapability},
-			probes:         probesOf(probeCommand(callPipeline), checker.Append, checker.Get),
+			Name:         "pipeline",
+			Client:       pipelines,
+			Model:        modelAppend,
+			testsLibrary: true,
+			needs:        []capability{pipelinesCapability},
+			probes:       probesOf(probeCommand(callPipeline), checker.Append, checker.Get),
 		},
 		{
-			Name:           "concurrent",
-			Client:         concurrentCalls,
-			Model:          modelAppend,
-			testsLibrary:   true,
-			initialBuckets: hotBuckets,
-			needs:          []capability{concurrentCapability},
-			probes:         probesOf(probeCommand(callConcurrently), checker.Append, checker.Get),
+			Name:         "concurrent",
+			Client:       concurrentCalls,
+			Model:        modelAppend,
+			testsLibrary: true,
+			needs:        []capability{concurrentCapability},
+			probes:       probesOf(probeCommand(callConcurrently), checker.Append, checker.Get),
 		},
 	}
 }

@@ -2,6 +2,7 @@ package workloads_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,7 +104,7 @@ func checkHistory(t *testing.T, w workloads.Workload, h *checker.History) checke
 	return r
 }
 
-// kindsOf lists the operation kinds of each workload.
+// kindsOf lists the kinds of operations that some workloads must have. Others need no row.
 var kindsOf = map[string][]checker.OpKind{
 	"register": {checker.Get, checker.Put, checker.Delete, checker.CAS, checker.CAD},
 	"scan":     {checker.Get, checker.Put, checker.Delete, checker.CAS, checker.CAD, checker.Scan},
@@ -122,7 +123,15 @@ func withoutTransactions(t *testing.T) []workloads.Workload {
 	})
 }
 
+// skipIfShort skips a test that takes seconds.
+func skipIfShort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("-short omits this test")
+	}
+}
+
 func TestHistoriesAreValid(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	for _, w := range withoutTransactions(t) {
 		kinds, total := map[checker.OpKind]checker.Counts{}, 0
@@ -144,7 +153,7 @@ func TestHistoriesAreValid(t *testing.T) {
 		for _, kind := range kindsOf[w.Name] {
 			require.NotZero(t, kinds[kind].Ok, "%s: %s", w.Name, kind)
 		}
-		require.NotZero(t, kinds[kindsOf[w.Name][1]].Unknown, w.Name)
+		require.NotZero(t, kinds[w.ProbeKinds()[0]].Unknown, "%s: its main write never has an unknown outcome", w.Name)
 		require.Less(t, kinds[checker.Delete].Total()*30, total, "%s: unconditional deletes must be rare", w.Name)
 	}
 }
@@ -185,6 +194,7 @@ func requireFinalReads(t *testing.T, o runResult) {
 // TestLostWritesAreDetected checks that every workload usually detects, within a few seconds, a
 // cluster that loses 1% of acknowledged writes.
 func TestLostWritesAreDetected(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	// Seeds are tried until detections outnumber misses by lead.
 	const lead, seedsMax = 2, 20
@@ -321,16 +331,22 @@ func TestBusyRegions(t *testing.T) {
 
 func TestByName(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, []string{"register", "scan", "churn", "batch", "append", "set", "counter", "txn"}, workloads.ForStore())
-	require.Equal(t, []string{"register", "scan", "churn", "batch", "txn"}, workloads.Defaults())
+	// The faults of a seed depend on the workload's index, so a new one must follow these.
+	first := []string{
+		"register", "scan", "churn", "batch", "append", "set", "counter", "txn",
+		"queue", "stream", "watch", "lock", "revisions", "pipeline", "concurrent", "election",
+	}
+	require.Equal(t, first, workloads.Names()[:len(first)])
+	isNew := func(name string) bool { return !slices.Contains(first, name) }
+	require.Equal(t, first[:8], slices.DeleteFunc(workloads.ForStore(), isNew))
+	require.Equal(t, []string{"register", "scan", "churn", "batch", "txn"}, slices.DeleteFunc(workloads.Defaults(), isNew))
 	for _, name := range workloads.Names() {
 		w, err := workloads.ByName(name)
 		require.NoError(t, err)
 		require.Equal(t, name, w.Name)
 	}
 	_, err := workloads.ByName("banking")
-	require.EqualError(t, err, `unknown workload "banking" (valid: register, scan, churn, batch, `+
-		`append, set, counter, txn, queue, stream, watch, lock, revisions, pipeline, concurrent, election)`)
+	require.ErrorContains(t, err, `unknown workload "banking" (valid: `+strings.Join(first, ", "))
 }
 
 // readsOfRetiredKeys counts the gets of a key that began long after its last write, but before the
