@@ -54,7 +54,7 @@ func runOne(t *testing.T, d *search.Searcher, c harness.Config) *harness.Summary
 // TestObjectsFindPlantedBug also checks that `ordeal check` finds the same violation in the failed run's history.
 func TestObjectsFindPlantedBug(t *testing.T) {
 	testutil.OnlySlow(t)
-	pool, err := runner.NewPool(t.Context(), search.NewConsole(os.Stderr), true /* bugs */)
+	pool, err := runner.NewPool(t.Context(), search.NewConsole(os.Stderr), "stale-read")
 	require.NoError(t, err)
 	buggy := &search.Searcher{Executor: pool}
 	t.Cleanup(func() { require.NoError(t, buggy.Close()) })

@@ -68,36 +68,40 @@ func (h *hunk) errorf(line int, format string, args ...any) error {
 	return fmt.Errorf("%s:%d: %s", h.bugPath, line, fmt.Sprintf(format, args...))
 }
 
-// readBugs returns the changes of all planted bugs, keyed by the file that they edit.
-func readBugs(root string) (map[string][]*hunk, error) {
+// readBugs returns the changes of the named bugs, or else of all, keyed by the file that they edit.
+// It also returns an error for each invalid bug file.
+func readBugs(root string, names []string) (bySource map[string][]*hunk, errs []error) {
 	entries, err := os.ReadDir(filepath.Join(root, filepath.FromSlash(BugDir)))
 	if err != nil {
-		return nil, err
+		return nil, []error{err}
 	}
-	bySource := map[string][]*hunk{}
+	bySource = map[string][]*hunk{}
 	for _, e := range entries {
-		if path.Ext(e.Name()) == ".go" {
-			continue // the package that lists the bugs
+		isWanted := len(names) == 0 || slices.Contains(names, strings.TrimSuffix(e.Name(), ".txt"))
+		if !isWanted || path.Ext(e.Name()) == ".go" { // the package that lists the bugs
+			continue
 		}
-		file := path.Join(BugDir, e.Name())
-		name := bugFile.FindStringSubmatch(e.Name())
-		if name == nil {
-			return nil, fmt.Errorf(
-				"%s: invalid bug file name: want NAME.txt, with lowercase letters, digits and hyphens", file)
-		}
-		text, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(file)))
-		if err != nil {
-			return nil, err
-		}
-		hunks, err := parseBug(name[1], file, string(text))
-		if err != nil {
-			return nil, err
-		}
+		hunks, err := readBug(root, e.Name())
+		errs = append(errs, err)
 		for _, h := range hunks {
 			bySource[h.sourcePath] = append(bySource[h.sourcePath], h)
 		}
 	}
-	return bySource, nil
+	return bySource, errs
+}
+
+// readBug reads and parses a file in BugDir.
+func readBug(root, base string) ([]*hunk, error) {
+	file := path.Join(BugDir, base)
+	name := bugFile.FindStringSubmatch(base)
+	if name == nil {
+		return nil, fmt.Errorf("%s: invalid bug file name: want NAME.txt, with lowercase letters, digits and hyphens", file)
+	}
+	text, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(file)))
+	if err != nil {
+		return nil, err
+	}
+	return parseBug(name[1], file, string(text))
 }
 
 // parseBug parses one bug file.

@@ -146,3 +146,29 @@ func TestBuildRejectsInvalidBugFiles(t *testing.T) {
 	_, _, err := Build(writeModule(t, map[string]string{BugDir + "/Wrong_name.txt": "main.go\n"}), t.TempDir())
 	require.ErrorContains(t, err, BugDir+"/Wrong_name.txt: invalid bug file name")
 }
+
+func TestBuildListsAllStaleBugsAndPlantsTheOthers(t *testing.T) {
+	t.Parallel()
+	root := writeModule(t, map[string]string{
+		"main.go":                   sampleMain,
+		BugDir + "/valid.txt":       "main.go\n-	sum++\n",
+		BugDir + "/renamed.txt":     "main.go\n-	total++\n",
+		BugDir + "/renamed-too.txt": "main.go\n-	total--\n",
+		BugDir + "/moved.txt":       "old.go\n-	sum++\n",
+		BugDir + "/moved-too.txt":   "old.go\n-	sum--\n",
+		BugDir + "/empty.txt":       "",
+	})
+	overlay, points, err := Build(root, t.TempDir())
+	for _, stale := range []string{"renamed", "renamed-too", "moved", "moved-too", "empty"} {
+		require.ErrorContains(t, err, BugDir+"/"+stale+".txt:1: ")
+	}
+	require.FileExists(t, overlay)
+	require.Equal(t, []string{"bug_valid_1"}, points)
+
+	_, points, err = Build(root, t.TempDir(), "valid")
+	require.NoError(t, err)
+	require.Equal(t, []string{"bug_valid_1"}, points)
+	_, _, err = Build(root, t.TempDir(), "moved")
+	require.ErrorContains(t, err, "/moved.txt")
+	require.NotContains(t, err.Error(), "/renamed.txt")
+}

@@ -7,27 +7,28 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 )
 
 // overlay is the JSON file read by go build -overlay.
 type overlay struct{ Replace map[string]string }
 
-// Build plants all bugs of the module at moduleRoot. It returns the path of the overlay file and
-// the names of the bugs' failpoints.
+// Build plants the named bugs of the module at moduleRoot, or all if it is given no name. It returns
+// the path of the overlay file and the names of the bugs' failpoints.
+//
+// The error lists every section that is invalid or no longer matches the source. The overlay then
+// has all other sections.
 //
 // Build writes only under cacheDir, using content-addressed paths, so a second call writes nothing
 // and concurrent processes do not interfere. Because cacheDir holds Go files, its name must start
 // with a dot if it is inside a module.
-func Build(moduleRoot, cacheDir string) (overlayJSON string, points []string, err error) {
+func Build(moduleRoot, cacheDir string, bugs ...string) (overlayJSON string, points []string, err error) {
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("plant bugs: %w", err)
+			err = fmt.Errorf("plant bugs:\n%w", err)
 		}
 	}()
 	root, err := filepath.Abs(moduleRoot)
@@ -38,40 +39,25 @@ func Build(moduleRoot, cacheDir string) (overlayJSON string, points []string, er
 	if err != nil {
 		return "", nil, err
 	}
-	bySource, err := readBugs(root)
-	if err != nil {
-		return "", nil, err
-	}
+	bySource, errs := readBugs(root, bugs)
 
 	o := overlay{Replace: map[string]string{}}
 	for _, source := range slices.Sorted(maps.Keys(bySource)) {
-		hunks := bySource[source]
 		file := filepath.Join(root, filepath.FromSlash(source))
-		text, err := os.ReadFile(file)
-		isSource := strings.HasSuffix(file, ".go") && !strings.HasSuffix(file, "_test.go")
-		if errors.Is(err, fs.ErrNotExist) || !isSource {
-			h := hunks[0]
-			return "", nil, h.errorf(h.line,
-				"%s is not a non-test Go file: use a path relative to the module root", source)
-		}
-		if err != nil {
-			return "", nil, err
-		}
-		text, err = plant(root, file, text, hunks)
-		if err != nil {
-			return "", nil, err
+		text, planted, err := plant(root, file, bySource[source])
+		errs = append(errs, err)
+		if len(planted) == 0 {
+			continue
 		}
 		o.Replace[file], err = writeCached(cacheDir, filepath.Base(file), text)
 		if err != nil {
 			return "", nil, err
 		}
-		for _, h := range hunks {
-			points = append(points, h.point)
-		}
+		points = append(points, planted...)
 	}
 	text, _ := json.MarshalIndent(o, "", "\t") // a map of strings always marshals
 	overlayJSON, err = writeCached(cacheDir, "overlay.json", text)
-	return overlayJSON, points, err
+	return overlayJSON, points, errors.Join(append(errs, err)...)
 }
 
 // writeCached writes a file to a content-addressed directory, unless it already exists.

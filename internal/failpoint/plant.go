@@ -1,17 +1,33 @@
 package failpoint
 
 import (
+	"errors"
 	"fmt"
 	"go/parser"
 	"go/token"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"ordeal/internal/xslices"
 )
 
-// plant inserts the changes into the text of a file, each guarded by a failpoint. Line directives
-// attribute the original lines to the file and the added lines to the bug file.
-func plant(root, file string, text []byte, hunks []*hunk) ([]byte, error) {
+// plant returns the text of a file with the changes, each guarded by a failpoint, and those
+// failpoints. Line directives attribute the original lines to the file and the added lines to the bug
+// file. The error lists the changes that it has omitted.
+func plant(root, file string, hunks []*hunk) (planted []byte, points []string, err error) {
+	text, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) || !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
+		return nil, nil, errors.Join(xslices.Map(hunks, func(h *hunk) error {
+			return h.errorf(h.line, "%s is not a non-test Go file: use a path relative to the module root", h.sourcePath)
+		})...)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+
 	lines := strings.SplitAfter(string(text), "\n")
 	// Both slices are indexed by the source line that the inserted text precedes.
 	inserts := make([]string, len(lines)+1)
@@ -19,11 +35,14 @@ func plant(root, file string, text []byte, hunks []*hunk) ([]byte, error) {
 	clause := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "package ") })
 	inserts[clause+1] = "import bug_gofail \"go.etcd.io/gofail/runtime\"\n"
 	var declarations string
+	var errs []error
 	for _, h := range hunks {
 		from, to, err := h.find(lines)
 		if err != nil {
-			return nil, err
+			errs = append(errs, err)
+			continue
 		}
+		points = append(points, h.point)
 		inserts[from] += h.guardedCode(root)
 		if len(h.removed) > 0 {
 			labels[to] += h.label() + ":;\n"
@@ -31,7 +50,6 @@ func plant(root, file string, text []byte, hunks []*hunk) ([]byte, error) {
 		declarations += fmt.Sprintf("\nvar %s = bug_gofail.NewFailpoint(%[1]q)\n", h.point)
 	}
 
-	var planted []byte
 	for i, line := range lines {
 		if added := labels[i] + inserts[i]; added != "" {
 			planted = fmt.Appendf(planted, "%s//line %s:%d\n", added, file, i+1)
@@ -39,8 +57,10 @@ func plant(root, file string, text []byte, hunks []*hunk) ([]byte, error) {
 		planted = append(planted, line...)
 	}
 	planted = append(planted, declarations...)
-	_, err := parser.ParseFile(token.NewFileSet(), file, planted, parser.SkipObjectResolution)
-	return planted, err
+	if _, err := parser.ParseFile(token.NewFileSet(), file, planted, parser.SkipObjectResolution); err != nil {
+		return nil, nil, errors.Join(append(errs, err)...)
+	}
+	return planted, points, errors.Join(errs...)
 }
 
 // find returns the index of the source line before which the change is inserted and, if the change

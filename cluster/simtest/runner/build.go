@@ -74,31 +74,49 @@ func treeAt(root, flag string) (*tree, error) {
 	return &tree{root: root, goCommand: goCommand, cache: cache}, nil
 }
 
-// buildWithBugs builds a worker with all planted bugs, and returns its path.
-// Each bug is compiled in behind a failpoint, so one binary serves all bugs. The binary is reused
-// until a source file changes.
-func buildWithBugs(ctx context.Context, console *search.Console) (string, error) {
+// buildWithBugs builds a worker that has the named bug, and returns its path.
+func buildWithBugs(ctx context.Context, console *search.Console, bug string) (string, error) {
 	t, err := findTree("-bug")
 	if err != nil {
 		return "", err
 	}
+	// These packages are compiled again anyway, and the linker would discard their debug
+	// information. With -e, the compiler lists every stale bug of a package.
+	flags := []string{"-ldflags=-w", "-gcflags=./cluster/...=-dwarf=false -e"}
+	for _, pattern := range storePackages {
+		flags = append(flags, "-gcflags="+pattern+"=-dwarf=false -e")
+	}
+	return t.buildPlanted(ctx, console, filepath.Join(t.cache, workerName), bug, flags...)
+}
+
+// buildPlanted builds a worker that has the named bug, and returns its path, which begins with worker.
+//
+// Each bug is compiled in behind a failpoint, so one binary serves all bugs. It is reused until a
+// source file changes. If another bug no longer compiles, the worker has only the named one.
+func (t *tree) buildPlanted(
+	ctx context.Context, console *search.Console, worker, bug string, flags ...string,
+) (string, error) {
+	own, _, err := failpoint.Build(t.root, t.cache, bug)
+	if err != nil {
+		return "", err
+	}
 	// The bug files are embedded, so they count as source files.
-	o := toolchain.Options{Dir: t.root, Package: workerPackage, Out: filepath.Join(t.cache, workerName)}
-	o.Env = ownModule()
-	err = toolchain.IfChanged(o, "", func() error {
-		overlay, _, err := failpoint.Build(t.root, t.cache)
-		if err != nil {
-			return err
-		}
-		// These packages are compiled again anyway, and the linker would discard their debug
-		// information.
-		flags := []string{"-overlay=" + overlay, "-gcflags=./cluster/...=-dwarf=false"}
-		for _, pattern := range storePackages {
-			flags = append(flags, "-gcflags="+pattern+"=-dwarf=false")
-		}
-		_, err = t.build(ctx, console, "the planted bugs", flags...)
-		return err
+	o := toolchain.Options{Dir: t.root, Package: workerPackage, Out: worker, Env: ownModule()}
+	allErr := toolchain.IfChanged(o, "", func() error {
+		all, _, _ := failpoint.Build(t.root, t.cache) // it omits stale bugs, which their test lists
+		return t.buildAs(ctx, console, o.Out, "the planted bugs", append(flags, "-overlay="+all)...)
 	})
+	if allErr == nil || ctx.Err() != nil {
+		return o.Out, allErr
+	}
+	o.Out += "-one-bug"
+	err = toolchain.IfChanged(o, bug, func() error {
+		return t.buildAs(ctx, console, o.Out, "the bug "+bug, append(flags, "-overlay="+own)...)
+	})
+	if err == nil {
+		_, messages, _ := strings.Cut(allErr.Error(), "\n") // the first line has the command
+		console.Line("warning: other planted bugs no longer compile:\n%s", messages)
+	}
 	return o.Out, err
 }
 

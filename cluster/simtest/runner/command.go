@@ -60,7 +60,7 @@ func NewCommand(fs *flag.FlagSet) *cli.Command {
 		return newPoolOf(paths[b.Files[0].Path]), nil
 	}
 	d.OpenDebugBuild = func(ctx context.Context) (harness.Executor, error) {
-		return newDebugPool(ctx, d.Console, options.Bug != "")
+		return newDebugPool(ctx, d.Console, options.Bug)
 	}
 	d.States = map[string]string{}
 	for _, s := range clustersim.States() {
@@ -90,9 +90,21 @@ func NewCommand(fs *flag.FlagSet) *cli.Command {
 	return d
 }
 
+// AddValidation makes the searcher of the simulated store call check first, once the flags are
+// parsed. An error from check ends the command before anything is built.
+func AddValidation(d *cli.Command, check func() error) {
+	validate := d.Validate
+	d.Validate = func() error {
+		if err := check(); err != nil {
+			return err
+		}
+		return validate()
+	}
+}
+
 // startWorkers gives the searcher its executor and, with -base, that of the base revision.
 func startWorkers(ctx context.Context, d *cli.Command, bug string, cover bool) error {
-	pool, err := NewPool(ctx, d.Console, bug != "")
+	pool, err := NewPool(ctx, d.Console, bug)
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/search"
-	"ordeal/internal/failpoint"
 	"ordeal/simproc/toolchain"
 	"ordeal/world/sim"
 )
@@ -16,9 +15,9 @@ import (
 // stepFunctions lists the functions in which the turns of the nodes begin, as locations of Delve.
 var stepFunctions = []string{"store.(*Store).Step", "pd.(*Member).Step"}
 
-// newDebugPool builds a worker for a debugger, and returns a pool of such workers. With bugs, the
-// worker has the planted bugs.
-func newDebugPool(ctx context.Context, console *search.Console, bugs bool) (harness.Executor, error) {
+// newDebugPool builds a worker for a debugger, and returns a pool of such workers. Unless bug
+// is "", the worker has that planted bug.
+func newDebugPool(ctx context.Context, console *search.Console, bug string) (harness.Executor, error) {
 	t, err := findTree("debugging")
 	if err != nil {
 		return nil, err
@@ -31,19 +30,11 @@ func newDebugPool(ctx context.Context, console *search.Console, bugs bool) (harn
 	for _, pattern := range storePackages {
 		flags = append(flags, "-gcflags="+pattern+"=-N -l")
 	}
-	if bugs {
-		o.Out += "-bugs"
+	if bug != "" {
+		worker, err := t.buildPlanted(ctx, console, o.Out+"-bugs", bug, flags...)
+		return newPoolOf(worker), err
 	}
-	err = toolchain.IfChanged(o, "", func() error {
-		if bugs {
-			overlay, _, err := failpoint.Build(t.root, t.cache)
-			if err != nil {
-				return err
-			}
-			flags = append(flags, "-overlay="+overlay)
-		}
-		return t.buildAs(ctx, console, o.Out, "debug information", flags...)
-	})
+	err = toolchain.IfChanged(o, "", func() error { return t.buildAs(ctx, console, o.Out, "debug information", flags...) })
 	return newPoolOf(o.Out), err
 }
 

@@ -35,13 +35,13 @@ type Pool struct {
 	idle chan *process
 }
 
-// NewPool returns a pool whose workers start on demand. If bugs is true, it first builds a worker
-// with the planted bugs, and returns a usage error if Go or the source tree is missing.
-func NewPool(ctx context.Context, console *search.Console, bugs bool) (*Pool, error) {
-	if !bugs {
+// NewPool returns a pool whose workers start on demand. Unless bug is "", it first builds a worker
+// with that planted bug, and returns a usage error if Go or the source tree is missing.
+func NewPool(ctx context.Context, console *search.Console, bug string) (*Pool, error) {
+	if bug == "" {
 		return newPoolOf(search.OwnExecutable()), nil
 	}
-	path, err := buildWithBugs(ctx, console)
+	path, err := buildWithBugs(ctx, console, bug)
 	if err != nil {
 		return nil, err
 	}
