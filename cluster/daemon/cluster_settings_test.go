@@ -57,7 +57,7 @@ var nodeTunables = map[string][]string{
 // TestEveryTunableHasAnOwner requires a decision for each new field of store.Config and pd.Config.
 func TestEveryTunableHasAnOwner(t *testing.T) {
 	t.Parallel()
-	isReserved := func(name string) bool { return ReservedAdvice(name) != "" }
+	isReserved := func(name string) bool { return setting.ReservedAdvice(name) != "" }
 	classified := slices.DeleteFunc(pd.DefaultSettings().Values().Names(), isReserved)
 	for _, names := range nodeTunables {
 		classified = append(classified, names...)
@@ -65,7 +65,7 @@ func TestEveryTunableHasAnOwner(t *testing.T) {
 	all := Tunables(cluster.Config{}, RoleStore)
 	maps.Copy(all, Tunables(cluster.Config{}, RolePD))
 	require.ElementsMatch(t, all.Names(), classified, "move a field into pd.Settings if all nodes must agree on it; "+
-		"otherwise list it in nodeTunables, or in reservedTunables if it is no setting")
+		"otherwise list it in nodeTunables, or in setting.Reserved if it is no setting")
 }
 
 // TestNodesHaveTheDefaultsOfPD checks that PD can tell which settings a node has omitted.

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -18,35 +17,9 @@ import (
 	"ordeal/system/store"
 )
 
-// Every field of store.Config and pd.Config is a tunable, unless reservedTunables lists it. Package
+// Every field of store.Config and pd.Config is a tunable, unless setting.Reserved lists it. Package
 // setting finds them by reflection, so an operator can set whatever a simulation varies, and a new
 // field needs no code here. Its validation belongs in the Validate method of its configuration.
-
-// reservedTunables maps the fields that -set must not change to advice for the operator.
-var reservedTunables = map[string]string{
-	"store.store-id":       "use -id",
-	"store.address":        "use -id and -advertise",
-	"store.pd":             "use -pd",
-	"store.versions":       "use `ordeal ctl version`",
-	"store.txn":            "use -api",
-	"store.labels":         "use -labels",
-	"store.capacity-bytes": "use -capacity",
-	// With other values in these two fields, a store could break a lease.
-	"store.lease-promise": "it is the same on all stores, because their leases rely on each other's promises",
-	"store.lease-reads":   "use store.quorum-reads",
-	"pd.cluster-id":       "PD generates it",
-	"pd.initial-cluster":  "use -pd",
-	"pd.members":          "use -pd",
-	"pd.join":             "use -join",
-	"pd.rebuild":          "use -rebuild",
-	"pd.clock-origin":     "PD reads the clock",
-	"pd.versions":         "use `ordeal ctl version`",
-	// PD fills these rules from pd.Merging. They are a part of the stored settings, so they must stay.
-	"pd.rules.merge-bytes":          "use pd.merging.region-bytes-max",
-	"pd.rules.merge-keys":           "use pd.merging.region-keys-max",
-	"pd.rules.merge-load-max":       "use pd.merging.load-max",
-	"pd.rules.split-merge-interval": "use pd.merging.split-interval",
-}
 
 // splitBytesTunable is the size at which regions split.
 const splitBytesTunable = "store.region-split-bytes"
@@ -74,20 +47,7 @@ func tunablesOf(c *cluster.Config, role Role) setting.Fields {
 		isCopy := func(f setting.Field) bool { return strings.HasPrefix(f.Name, string(RoleStore)) }
 		all = append(c.Store.Stores.Fields(), slices.DeleteFunc(pdTable.Of(&c.PD), isCopy)...)
 	}
-	return slices.DeleteFunc(all, func(f setting.Field) bool { return ReservedAdvice(f.Name) != "" })
-}
-
-// ReservedAdvice returns what an operator should do instead of changing the named field, or "" if the
-// field is not reserved.
-func ReservedAdvice(name string) string {
-	return cmp.Or(reservedTunables[name], reservedTunables[outerField(name)])
-}
-
-// outerField returns the name of the field of store.Config or pd.Config that contains a tunable.
-func outerField(name string) string {
-	role, path, _ := strings.Cut(name, ".")
-	field, _, _ := strings.Cut(path, ".")
-	return role + "." + field
+	return slices.DeleteFunc(all, func(f setting.Field) bool { return setting.ReservedAdvice(f.Name) != "" })
 }
 
 // Tunables returns the values of the tunables that a node with the given role takes from c, by
@@ -168,8 +128,9 @@ func (o Overrides) checkNames(roles ...Role) error {
 		}
 		switch {
 		case slices.ContainsFunc(roles, accepts):
-		case ReservedAdvice(name) != "":
-			errs = append(errs, fmt.Errorf("%s: %s cannot be changed here; %s", setFlag, name, ReservedAdvice(name)))
+		case setting.ReservedAdvice(name) != "":
+			errs = append(errs, fmt.Errorf("%s: %s cannot be changed here; %s",
+				setFlag, name, setting.ReservedAdvice(name)))
 		case accepts(RoleStore):
 			errs = append(errs, fmt.Errorf("%s: %s has no effect on PD; pass it to the stores", setFlag, name))
 		case accepts(RolePD):

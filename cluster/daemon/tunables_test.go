@@ -70,9 +70,9 @@ func startingValues(t *testing.T, s Settings) setting.Values {
 func TestReservedTunablesExist(t *testing.T) {
 	t.Parallel()
 	fields := slices.Concat(storeTable.Of(&store.Config{}), pdTable.Of(&pd.Config{}))
-	names := xslices.Map(fields, func(f setting.Field) string { return outerField(f.Name) })
+	names := xslices.Map(fields, func(f setting.Field) string { return setting.OuterField(f.Name) })
 	names = append(names, fields.Values().Names()...)
-	for name := range reservedTunables {
+	for name := range setting.Reserved {
 		require.Contains(t, names, name)
 	}
 }

@@ -55,12 +55,16 @@ var _ interface {
 } = (*pdSystem)(nil)
 
 // SuitsPD reports whether a search with the given flags should include the workload pd without
-// being asked to. That requires a generated plan with one of its faults, and all checks.
+// being asked to. That requires a generated plan with one of its faults, all checks, and no
+// pinned setting.
 func SuitsPD(h harness.Config) bool {
-	selection, _ := nemesis.ParseSelection(h.Nemesis) // Decode reports the error
+	selection, _ := nemesis.ParseSelection(h.Nemesis) // the search reports errors
 	hasFaults := slices.ContainsFunc(steps.PDAlone, func(k steps.PDKind) bool {
 		return len(selection.Intersect(k.Uses)) > 0
 	})
+	if _, err := Decode(h); err != nil {
+		return false
+	}
 	return hasFaults && h.Schedule == "" && h.Script == nil && !h.Unhealed && h.Checks == "" && len(h.Companions) == 0
 }
 

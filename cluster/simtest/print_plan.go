@@ -58,6 +58,9 @@ func Explain(h harness.Config, w io.Writer) error {
 	for name, value := range r.Knobs.All() {
 		fmt.Fprintf(table, "  %s\t%+v\n", name, value)
 	}
+	for _, name := range cfg.Pins.Names() {
+		fmt.Fprintf(table, "  %s\t%s (pinned)\n", name, cfg.Pins[name])
+	}
 	table.Flush()
 	r.explainChecks(w)
 	plan := r.Plan

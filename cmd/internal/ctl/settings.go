@@ -32,7 +32,7 @@ func settings(inv *invocation, args []string) error {
 		if !isChange {
 			continue
 		}
-		if advice := daemon.ReservedAdvice(name); advice != "" && !isUnusedRule(name, value) {
+		if advice := setting.ReservedAdvice(name); advice != "" && !isUnusedRule(name, value) {
 			return harness.Usagef("%s can only be reset to %s; %s", name, pd.DefaultSettings().Values()[name], advice)
 		}
 		changes[name] = value
@@ -89,7 +89,7 @@ func (inv *invocation) checkChanges(changes setting.Values) error {
 // isUnusedRule reports whether a setting of the cluster is reserved, and has its default value.
 // Earlier builds could store other values, which remain in effect until an operator resets them.
 func isUnusedRule(name, value string) bool {
-	return daemon.ReservedAdvice(name) != "" && value == pd.DefaultSettings().Values()[name]
+	return setting.ReservedAdvice(name) != "" && value == pd.DefaultSettings().Values()[name]
 }
 
 // checkSettingName returns a usage error unless name is a setting of the cluster.

@@ -15,6 +15,7 @@ import (
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/pd"
+	"ordeal/pd/schedule"
 	"ordeal/world"
 )
 
@@ -228,10 +229,11 @@ func (q *Quiescence) remainingPDWork(m *pd.Member) phrase.Text {
 		return text
 	}
 	labels := q.Knobs.PD.Rules.LocationLabels
-	if why := clustersim.PoorlyIsolated(m, labels); why != "" {
+	isEnabled := func(kind schedule.Kind) bool { return slices.Contains(q.Knobs.PD.Schedulers, string(kind)) }
+	if why := clustersim.PoorlyIsolated(m, labels); why != "" && isEnabled(schedule.KindIsolation) {
 		return phrase.Format("%s", why)
 	}
-	if uneven := clustersim.Unbalanced(m, labels); uneven != "" {
+	if uneven := clustersim.Unbalanced(m, labels); uneven != "" && isEnabled(schedule.KindBalanceRegion) {
 		return phrase.Format("stores are unbalanced: %s", uneven)
 	}
 	return phrase.Text{}

@@ -24,6 +24,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/internal/simrpc"
 	"ordeal/harness"
+	"ordeal/internal/setting"
 	"ordeal/internal/xrand"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
@@ -59,6 +60,8 @@ type Params struct {
 	Defaults []string
 	// Size is SizeReal or SizeSmall. With any other value, the seed chooses between the two.
 	Size string
+	// Pins holds the settings that keep one value, whatever the seed and Defaults; see pins.go.
+	Pins setting.Values
 }
 
 // Rand returns a new generator for one of the independent random streams of a run. Each use must
@@ -200,8 +203,17 @@ func Generate(cfg Params) Knobs { return generate(cfg, nil /* other */) }
 // generate implements Generate. If other is not nil, it supplies the values of the changeable
 // knobs, which the constraints then fit to the run's remaining knobs.
 func generate(cfg Params, other *rand.Rand) Knobs {
+	k := generateWith(cfg, pickProductionSets(cfg), other)
+	if len(cfg.Pins) > 0 && k.validate() != nil { // a generated value does not fit a pinned one
+		return generateWith(cfg, productionSets, other)
+	}
+	return k
+}
+
+// generateWith is like generate. production lists the sets that have their production values.
+func generateWith(cfg Params, production []string, other *rand.Rand) Knobs {
 	k := productionKnobs(cfg)
-	production := pickProductionSets(cfg)
+	k.pin(cfg)
 	if cfg.Regions > ManyRegions {
 		// So many regions need buffers of the production size.
 		cfg.Defaults = append(slices.Clone(cfg.Defaults), "buffers")
@@ -216,15 +228,18 @@ func generate(cfg Params, other *rand.Rand) Knobs {
 			if other != nil && row.isChangeable() {
 				row.apply(other, useSimplest, xrand.OneIn(other, ProductionOdds))
 			}
+			k.pin(cfg) // later rows may depend on this one
 		}
 	}
 
+	k.followPins(cfg)
 	k.resolve(cfg, production)
 	k.limitForSize(cfg)
 	k.resolvePD(cfg)
 	if k.RealSize.Enabled {
 		k.scaleDown()
 	}
+	k.pin(cfg)
 	return k
 }
 
@@ -242,8 +257,9 @@ func (k *Knobs) All() iter.Seq2[string, any] {
 	}
 }
 
-// Changed returns the knobs that differ from their production values, each as name=value.
+// Changed returns the pins, and the knobs that differ from their production values, each as name=value.
 func (k *Knobs) Changed(cfg Params) (changed []string) {
+	changed = cfg.PinList()
 	production := productionKnobs(cfg)
 	usual := maps.Collect(production.All())
 	for name, value := range k.All() {
@@ -383,6 +399,7 @@ func (k *Knobs) splitsSmall() bool {
 
 // ClusterConfig returns the configuration of the run's cluster.
 func (k Knobs) ClusterConfig(params Params) cluster.Config {
+	k.pin(params) // a run may have lowered the drift of the clocks, but the stores keep their setting
 	k.SplitKeys = workloads.SplitKeys(params.Regions)
 	k.Labels = k.labelsOf
 	k.Changes = func(id world.NodeID, pick uint64) []cluster.Change {

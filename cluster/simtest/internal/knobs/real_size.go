@@ -114,12 +114,13 @@ func (p Params) IsRealSize() bool {
 }
 
 // PrefersRealSize reports whether the run is a real-size run provided that its number of replicas
-// allows that. A seed whose knobs all have their production values is not chosen.
+// allows that. A seed whose knobs all have their production values is not chosen, nor is a run with
+// pins, which may break the bounds.
 func (p Params) PrefersRealSize() bool {
 	if p.Size == SizeSmall || p.Regions > fewRegions || p.Join > 0 {
 		return false
 	}
-	eligible := p.AllowsProductionValues() && p.Faults && !p.isProductionSeed()
+	eligible := p.AllowsProductionValues() && p.Faults && !p.isProductionSeed() && len(p.Pins) == 0
 	// The remainder keeps the first run of a search small, because small runs find most bugs.
 	return p.Size == SizeReal || (eligible && p.IsPeriodicSeed(RealSizeEvery, 2 /* remainder */))
 }

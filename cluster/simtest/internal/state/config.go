@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -16,6 +15,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/phrase"
+	"ordeal/internal/setting"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -56,9 +56,11 @@ type Config struct {
 	Join int
 	// Bug is the planted bug to enable, "" for none.
 	Bug string
-	// Defaults is the value of -set, with "all" and "none" expanded. Its elements are groups of
-	// knobs, which get their simplest values, and knobs.Random; see knobs.Params.Defaults.
+	// Defaults holds the groups of knobs in -set, which get their simplest values, and knobs.Random;
+	// see knobs.Params.Defaults.
 	Defaults []string
+	// Pins holds the settings to which -set gives a value.
+	Pins setting.Values
 	// Size is knobs.SizeReal or knobs.SizeSmall, or "" to let the seed choose.
 	Size string
 	// Checker selects the history checker. The empty value means checker.Auto.
@@ -87,8 +89,6 @@ const CheckerUsage = "`name` of the linearizability checker: auto (fast, falling
 
 // Special values of options.
 const (
-	// noNames is the text of an empty list.
-	noNames = "none"
 	// RandomValue means that the value is generated from the seed.
 	RandomValue = knobs.Random
 )
@@ -113,12 +113,8 @@ func (c *Config) DefineOptions(fs *flag.FlagSet) {
 	cli.DefineFlag(fs, "bug", "",
 		"`name` of a planted bug to enable, or list to print the names; requires Go", c.setBug)
 
-	defaultsUsage := fmt.Sprintf("comma-separated `groups` of settings that get their simplest values "+
-		"instead of generated ones: %s. If the list includes %s, the other settings have their production "+
-		"values in 1 of %d runs each, and together for every %dth seed; if not, optional conditions such as "+
-		"limited bandwidth stay off. all is every group and %[2]s; none is the empty list",
-		strings.Join(knobs.Groups(), ", "), RandomValue, knobs.ProductionOdds, knobs.ProductionEvery)
-	cli.DefineFlag(fs, "set", RandomValue, defaultsUsage, c.setDefaults)
+	c.Defaults = []string{RandomValue}
+	fs.Var(&setFlag{config: c}, "set", setUsage)
 
 	sizeUsage := fmt.Sprintf("`size` of the store's limits: %s keeps the production ratios and ends each run under "+
 		"continuous load, %s never does; %s picks %[1]s for about %[4]d%% of the runs with faults",
@@ -168,8 +164,13 @@ func Decode(h harness.Config) (Config, error) {
 		return c, harness.Usagef("-clients=%d: want an integer from 1 to %d", c.Clients, ClientsMax)
 	case c.Stores > 0 && c.Replicas > c.Stores:
 		return c, harness.Usagef("-replicas=%d: want at most the number of nodes (%d)", c.Replicas, c.Stores)
+	case c.Workload == workloads.PD && len(c.Pins) > 0:
+		return c, harness.Usagef("-workload=%s chooses its own settings; remove it, or the values in -set", c.Workload)
 	}
 	c.GenerateShape()
+	if err := knobs.CheckPins(c.KnobParams()); err != nil {
+		return c, harness.Usagef("-set: %w", err)
+	}
 	if c.Size == knobs.SizeReal && !c.KnobParams().IsRealSize() {
 		return c, harness.Usagef("-size=%s: want %s", c.Size, knobs.RealSizeRequirements)
 	}
@@ -195,7 +196,7 @@ func (c Config) Encode() harness.Config {
 			"bug":      c.Bug,
 			"size":     c.Size,
 			"checker":  string(c.Checker),
-			"set":      cmp.Or(strings.Join(c.Defaults, ","), noNames),
+			"set":      c.encodeSet(),
 		},
 	}
 	// Options with their default values are omitted, which keeps stored runs short.
@@ -218,26 +219,6 @@ func numberOrRandom(to *int, hi uint64) func(string) error {
 		}
 		return nil
 	}
-}
-
-// setDefaults parses the value of -set.
-func (c *Config) setDefaults(list string) error {
-	valid := append([]string{RandomValue}, knobs.Groups()...)
-	switch list {
-	case noNames:
-		c.Defaults = nil
-	case "all":
-		c.Defaults = valid
-	default:
-		c.Defaults = strings.Split(strings.ReplaceAll(list, " ", ""), ",")
-	}
-	for _, name := range c.Defaults {
-		if !slices.Contains(valid, name) {
-			advice := "want all, none, or a list of " + strings.Join(valid, ",")
-			return fmt.Errorf("unknown group %q %s", name, phrase.SuggestOr(name, valid, advice))
-		}
-	}
-	return nil
 }
 
 // setSize parses the value of -size.
@@ -279,6 +260,7 @@ func (c Config) KnobParams() knobs.Params {
 		Faults:   len(c.Nemesis) > 0,
 		Defaults: c.Defaults,
 		Size:     c.Size,
+		Pins:     c.Pins,
 	}
 }
 

@@ -85,7 +85,9 @@ func (c Config) generateRegions() int {
 // run. A given plan decides this, and otherwise the seed.
 func (c Config) startsSpareStoresEmpty() bool {
 	if c.Schedule == "" {
-		return c.Seed%2 == 1 && c.Regions >= joinRegionsMin && c.Regions <= knobs.ManyRegions
+		// The checks of such a run count moves, which depend on the settings of the cluster.
+		return c.Seed%2 == 1 && c.Regions >= joinRegionsMin && c.Regions <= knobs.ManyRegions &&
+			!c.KnobParams().PinsClusterSetting()
 	}
 	plan, _ := nemesis.ParsePlan(c.Schedule) // the run reports the error
 	return slices.ContainsFunc(plan.Steps, func(s nemesis.Step) bool { return s.Name == JoinStep })

@@ -82,6 +82,11 @@ var (
 // hasNoFaults reports whether the run has -nemesis=none.
 func hasNoFaults(r *Set) bool { return len(r.Config.Nemesis) == 0 }
 
+// pins returns a Kind.never for a step that changes the named setting.
+func pins(name string) func(*Set) bool {
+	return func(r *Set) bool { return r.Config.KnobParams().IsPinned(name) }
+}
+
 // insistsOnDisaster reports whether the user has named the family of disasters, instead of merely
 // requesting all families. -size=real takes precedence, because a run cannot have both steps.
 func (r *Set) insistsOnDisaster() bool {

@@ -2,6 +2,7 @@ package steps
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"ordeal/checker"
@@ -9,6 +10,9 @@ import (
 	"ordeal/cluster/internal/apiclient"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/pd/schedule"
+	"ordeal/system/kvclient"
 	"ordeal/world"
 )
 
@@ -25,6 +29,8 @@ type PDChecks struct {
 	caller *apiclient.PDCaller
 	// isCalling is set while the caller may have a request in progress.
 	isCalling bool
+	// canSettle is set once PD has no endless scheduler.
+	canSettle bool
 }
 
 // pdCallPauseMax bounds the pause between two requests to PD.
@@ -40,8 +46,10 @@ func (pc *PDChecks) callPD(step *harness.StepRun) {
 	})
 }
 
-// UndoPDCalls reverts the changes of callPD, because later checks assume the initial policy.
+// UndoPDCalls reverts the changes of callPD, because later checks assume the initial policy. It also
+// removes the endless schedulers that -set has enabled, because those checks wait for PD to be idle.
 func (pc *PDChecks) UndoPDCalls() {
+	pc.removeEndlessSchedulers()
 	if pc.caller == nil {
 		return
 	}
@@ -55,4 +63,20 @@ func (pc *PDChecks) UndoPDCalls() {
 		}
 		return err
 	})
+}
+
+// removeEndlessSchedulers removes the endless ones among PD's first schedulers, once.
+func (pc *PDChecks) removeEndlessSchedulers() {
+	for _, s := range schedule.Schedulers() {
+		if pc.canSettle || !s.Endless || !slices.Contains(pc.Knobs.PD.Schedulers, s.Name) {
+			continue
+		}
+		pc.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) (err error) {
+			if slices.Contains(policy.GetSchedulers(), s.Name) {
+				_, err = cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: s.Name}})
+			}
+			return err
+		})
+	}
+	pc.canSettle = true
 }

@@ -169,6 +169,9 @@ func (pc *PDChecks) changePolicy() {
 	})
 }
 
+// hotBytesSetting is the setting that raiseHotBytes changes.
+const hotBytesSetting = "pd.rules.hot-bytes"
+
 // raiseHotBytes modifies policy, and sends its rules to PD.
 func (pc *PDChecks) raiseHotBytes(cl *kvclient.Client, policy *ordealpb.PlacementPolicy, by uint64) error {
 	policy.GetRules().HotBytes += by

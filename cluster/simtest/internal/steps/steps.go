@@ -40,7 +40,7 @@ var DuringSchedule = []Kind{
 			Once:      true,
 		},
 		requires: []precondition{hasFewRegions, hasNoJoiningStores},
-		never:    hasNoFaults,
+		never:    func(r *Set) bool { return hasNoFaults(r) || r.Config.KnobParams().PinsClusterSetting() },
 		run:      func(r *Set, step *harness.StepRun) { r.PD.callPD(step) },
 	},
 	{
@@ -172,7 +172,8 @@ var AfterSchedule = []Kind{
 			Needs:  []string{"transfer-leader/pd"},
 			Uses:   []string{"member/decommission", "kill/pd"},
 		},
-		run: func(r *Set, _ *harness.StepRun) { r.PD.RotatePDLeader() },
+		never: pins(hotBytesSetting),
+		run:   func(r *Set, _ *harness.StepRun) { r.PD.RotatePDLeader() },
 	},
 	{
 		StepKind: harness.StepKind{
@@ -192,6 +193,7 @@ var AfterSchedule = []Kind{
 			Needs:  []string{"partition/pd"},
 		},
 		requires: []precondition{clientsGiveUp},
+		never:    pins(hotBytesSetting),
 		run:      func(r *Set, _ *harness.StepRun) { r.PD.changePolicyWithLostResponses() },
 	},
 }
@@ -247,7 +249,7 @@ var (
 			Needs:  []string{"split/single"},
 		},
 		requires: []precondition{hasFewRegions},
-		never:    hasRealSize.holds,
+		never:    func(r *Set) bool { return hasRealSize.holds(r) || pins(splitKeysSetting)(r) },
 		run:      (*Set).lowerSplitLimit,
 	}
 	// RealSize leaves slow links behind.
