@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"ordeal/workloads"
 )
@@ -34,8 +35,14 @@ func (m mapKV) CompareAndSwap(
 
 // The interfaces that a client implements determine the workloads that it can run.
 func Example() {
-	fmt.Println(workloads.Supported(mapKV{}))
-	// Output: [register churn append set counter]
+	supported := workloads.Supported(mapKV{})
+	for _, name := range []string{"register", "counter", "scan"} {
+		fmt.Println(name, slices.Contains(supported, name))
+	}
+	// Output:
+	// register true
+	// counter true
+	// scan false
 }
 
 // A client marks the errors of writes that definitely had no effect. All other errors leave the

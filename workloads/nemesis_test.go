@@ -18,6 +18,7 @@ import (
 //
 //	go test ./workloads -nemesis=all
 //	go test ./workloads -nemesis=partition,split -workload=scan -seeds=20
+//	go test ./workloads -nemesis=all -run=TestNemesis/register/seed=9
 func TestNemesis(t *testing.T) {
 	search := storeTests.Open(t, runner.Scenario{
 		// The cluster has a placement driver (PD) and 3 to 9 stores, with 3 or 5 replicas per region.
@@ -26,9 +27,9 @@ func TestNemesis(t *testing.T) {
 		Replicas: runner.FromSeed,
 		Regions:  runner.FromSeed,
 
-		// The clients record each operation in a history. The workload pd tests PD alone.
-		Workloads: []string{"register", "pd", "txn", "scan", "churn", "batch"},
-		Clients:   8,
+		// The clients of each default workload, such as register, scan and txn, record each operation
+		// in a history. The workload pd tests PD alone.
+		Clients: 8,
 
 		// Meanwhile, the nemesis partitions the network, crashes nodes, transfers leaders, changes
 		// members, and splits and merges regions, among other faults.
@@ -43,7 +44,7 @@ func TestNemesis(t *testing.T) {
 	// violated an invariant, and each healthy majority has kept serving. A check that cannot decide
 	// makes the run INCONCLUSIVE, which fails the test too.
 	check := func(t *testing.T, run *harness.Summary, finding string) {
-		if run.Verdict != checker.OK {
+		if finding != "" { // the run is not OK, and -known does not excuse it
 			t.Errorf("%s: %s", run.Verdict, finding)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"ordeal/checker"
+	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
 	"ordeal/harness/search/cli"
 )
@@ -29,7 +30,7 @@ func configureHashes(d *cli.Command, _ string) (release func()) {
 	d.SetDefault("out", "")
 	defineTrace(d)
 	d.Unlisted = []string{"out", "keep", "shrink", "junit", "json", "v", "until-fail", "known", "base", "cases"}
-	addValidation(d, func() error {
+	runner.AddValidation(d, func() error {
 		return cli.RejectFlags(d.FlagSet, true, "to the hashes command", d.Unlisted...)
 	})
 

@@ -126,6 +126,16 @@ func (pr printer) printEnding(f Finding) {
 	pr.printPage(f.Example)
 }
 
+// PrintRun prints the description, the replay command and the report of a run that is not OK. Of
+// another run, it prints only the report, if that was kept.
+func (sr *Searcher) PrintRun(s *harness.Summary) {
+	if f := new(Findings).Add(s); f != nil && f.affectsVerdict() {
+		f.PrintDescription(sr.Stdout, stepLines(s.RunDir), sr.Verbose)
+		sr.printer().printReplay(f.Example)
+	}
+	sr.printer().printPage(exampleOf(s))
+}
+
 // stepLines returns the steps of the report in a run's directory, which may be "".
 func stepLines(dir string) []string {
 	if dir == "" {

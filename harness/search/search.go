@@ -59,9 +59,6 @@ type Hooks struct {
 	// OnRun is called with each run that the search counts. If the run keeps the verdict of the search
 	// from being OK, finding is the name under which the results describe it. Otherwise it is "".
 	OnRun func(s *harness.Summary, finding string)
-	// OnGaps is called with the description of the gaps that no run has reported, if they keep the
-	// verdict from being OK.
-	OnGaps func(reason string)
 }
 
 // search is the state of the loop over seeds, which commands, Go tests and nightly runs share.
@@ -104,7 +101,7 @@ func newSearch(sr *Searcher, results *Results, series Series) *search {
 		comparison: baseComparison{failures: map[string]*baseRecord{}},
 		matches:    map[string]int{},
 		began:      time.Now(),
-		planned:    sr.Seeds * len(sr.Workloads()) * sr.Repetitions,
+		planned:    sr.plannedRuns(),
 	}
 }
 
@@ -182,7 +179,7 @@ func (s *search) runSeeds(ctx context.Context) error {
 		}
 		s.compareWithBase(ctx, sum)
 		ends := s.UntilFail && sum.HasNewFailure()
-		if ends && s.workers() > 1 {
+		if ends && s.workers() > 1 && s.hooks.AroundRun == nil { // a subtest must have its result before it ends
 			last = sum // the other runs are canceled first, since they would delay the replay
 			return false
 		}

@@ -3,6 +3,7 @@ package search
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -19,6 +20,9 @@ import (
 
 // barWidth is the width of the progress bar, in characters.
 const barWidth = 16
+
+// ErrOutOfTime is the cause of a cancellation that leaves even an open-ended search incomplete.
+var ErrOutOfTime = errors.New("the search has run out of time")
 
 // SearchAndReport performs a search, prints and writes the results, and shrinks the first of the
 // findings. After an error or a signal, it still reports the runs that have finished, and the verdict
@@ -46,14 +50,16 @@ func (sr *Searcher) SearchAndReport(ctx context.Context, hooks Hooks) (checker.V
 		verdict = checker.INCONCLUSIVE
 		notes = append(notes, reason)
 		junit.AddError("runs", known.KindGap, reason)
-		if hooks.OnGaps != nil {
-			hooks.OnGaps(reason)
-		}
 	}
 	// A signal is a normal way to end an open-ended search, but it leaves a fixed one incomplete.
 	openEnded := s.UntilFail || s.For > 0
-	cutShort := err != nil || (ctx.Err() != nil && !openEnded)
-	if left := s.planned - runs; left > 0 && cutShort {
+	isOutOfTime := errors.Is(context.Cause(ctx), ErrOutOfTime)
+	cutShort := err != nil || isOutOfTime || (ctx.Err() != nil && !openEnded)
+	if isOutOfTime && s.IsOpenEnded() {
+		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
+		notes = append(notes, ErrOutOfTime.Error())
+		junit.AddError("runs", "unfinished", ErrOutOfTime.Error())
+	} else if left := s.planned - runs; left > 0 && cutShort {
 		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
 		note := fmt.Sprintf("%d of %d runs did not finish", left, s.planned)
 		notes = append(notes, note)
@@ -64,7 +70,7 @@ func (sr *Searcher) SearchAndReport(ctx context.Context, hooks Hooks) (checker.V
 
 	elapsed := time.Since(s.began)
 	coverageErr := s.results.Tally.Coverage.Write(s.Out)
-	page, pageErr := s.writePage(verdict, elapsed, notes)
+	page, pageErr := s.writePage(verdict, elapsed, notes, isOutOfTime)
 	var junitErr error
 	if s.JUnit != "" {
 		junit.seconds = elapsed.Seconds()

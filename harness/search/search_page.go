@@ -7,6 +7,7 @@ import (
 	"html/template"
 	"io"
 	"net/url"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -75,10 +76,15 @@ func BadgeClass(outcome any) string {
 
 // writePage writes the page of the search, which has its results and links to the reports of its
 // runs. It returns the path of the page, or "" if the search needs none, because it has kept no run
-// or has performed only one.
-func (s *search) writePage(verdict checker.Verdict, elapsed time.Duration, notes []string) (path string, err error) {
-	if len(s.kept) == 0 || s.verdicts.Count() == 1 {
+// or has performed only one. A search that is out of time always needs one.
+func (s *search) writePage(
+	verdict checker.Verdict, elapsed time.Duration, notes []string, isOutOfTime bool,
+) (path string, err error) {
+	if s.Out == "" || (!isOutOfTime && (len(s.kept) == 0 || s.verdicts.Count() == 1)) {
 		return "", nil
+	}
+	if err := os.MkdirAll(s.Out, 0o755); err != nil {
+		return "", err
 	}
 	page := template.Must(template.New("").Funcs(template.FuncMap{
 		"class":      BadgeClass,

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime" //tidy:sync runs are performed in parallel, each in a world of its own
+	"slices"
 	"time"
 
 	"ordeal/harness"
@@ -43,6 +44,10 @@ type Searcher struct {
 	Unattended bool
 	// Stride is the distance between two seeds of a workload; 0 means 1.
 	Stride uint64
+	// NamedSeeds lists seeds that each workload gets before those that start at Seed. Seeds counts them too.
+	NamedSeeds []uint64
+	// Selects, if not nil, reports whether a search performs the run of a workload and a seed.
+	Selects func(workload string, seed uint64) bool
 	// Baseline, if not 0, is the duration of a run without faults that precedes a search, for each
 	// workload. If that run fails, the search ends with it.
 	Baseline time.Duration
@@ -192,6 +197,9 @@ func (sr *Searcher) ConfigFor(workload string, seed uint64) harness.Config {
 	}
 	c.ConfirmExcuses, c.KeepsFailure = true, true
 	c.FailedOnly = (seed-sr.Seed)/max(1, sr.Stride) >= uint64(sr.Keep)
+	if slices.Contains(sr.NamedSeeds, seed) {
+		c.FailedOnly = sr.Keep == 0
+	}
 	if c.Out != "" {
 		c.Out = filepath.Join(c.Out, fmt.Sprintf("%s-%d%s", workload, seed, sr.Suffix))
 	}

@@ -153,6 +153,25 @@ func (s *selector) retire(workload string) (omitted int) {
 	return omitted
 }
 
+// seedAt returns the seed of a workload's run with the given index.
+func (sr *Searcher) seedAt(index int) uint64 {
+	if index < len(sr.NamedSeeds) {
+		return sr.NamedSeeds[index]
+	}
+	return sr.Seed + uint64(index-len(sr.NamedSeeds))*max(1, sr.Stride)
+}
+
+// plannedRuns returns the number of runs that the flags select. For an open-ended search, it is a bound.
+func (sr *Searcher) plannedRuns() (n int) {
+	if sr.Selects == nil || sr.IsOpenEnded() {
+		return sr.Seeds * len(sr.Workloads()) * sr.Repetitions
+	}
+	for range sr.Configs {
+		n++
+	}
+	return n
+}
+
 // offer is a candidate for a run.
 type offer struct {
 	config harness.Config
@@ -167,8 +186,12 @@ func (s *selector) nextCandidate(sources []*seedSource) (_ offer, found bool) {
 		if !s.hasSeeds(source) {
 			return offer{}, false
 		}
-		c := s.ConfigFor(source.workload, s.Seed+uint64(source.offered)*max(1, s.Stride))
+		seed := s.seedAt(source.offered)
 		source.offered++
+		if s.Selects != nil && !s.Selects(source.workload, seed) {
+			continue
+		}
+		c := s.ConfigFor(source.workload, seed)
 		if s.series.IsDone(c) {
 			continue
 		}

@@ -15,7 +15,10 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
+	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
+	"ordeal/internal/setting"
+	"ordeal/internal/testutil"
 	"ordeal/nemesis"
 )
 
@@ -44,10 +47,10 @@ func TestFlagsDefault(t *testing.T) {
 	t.Parallel()
 	d, err := parse(t)
 	require.NoError(t, err)
-	require.Equal(t, []string{"register", "pd", "txn", "scan", "churn", "batch"}, d.Workloads())
+	require.Equal(t, []string{"register", "pd", "txn", "scan", "churn", "batch"}, d.Workloads()[:6])
 	require.Equal(t, "out", d.Out)
 	all := decodeArgs(t)
-	require.Len(t, all, 30)
+	require.Len(t, all, 5*len(d.Workloads()))
 	require.Len(t, all[0].Nemesis, len(nemesis.Families()))
 }
 
@@ -104,6 +107,15 @@ func TestInvalidFlags(t *testing.T) {
 		{args: "-workload=lock", want: "want all, or a list of register,"},
 		{args: "-workload=set,set", want: "set is listed twice"},
 		{args: "-set=foo", want: `unknown group "foo"`},
+		{args: "-set=store.quorum-read=false", want: "(did you mean store.quorum-reads?)"},
+		{args: "-set=tick=20ms", want: `-set: unknown setting "tick"`},
+		{args: "-set=store.quorum-reads=perhaps", want: `store.quorum-reads = "perhaps": want true or false`},
+		{args: "-set=store.clock-drift=x", want: `store.clock-drift = "x": want a number`},
+		{args: "-set=store.snapshot-window=0", want: "store.snapshot-window must be between 1 and 64"},
+		{args: "-set=pd.schedulers=balance-region,shufle", want: `unknown name "shufle"`},
+		{args: "-set=pd.replicas=1", want: "use -replicas"},
+		{args: "-set=store.txn=true", want: "store.txn cannot be pinned"},
+		{args: "-set=pd.tick=20ms -workload=pd", want: "-workload=pd chooses its own settings"},
 		{args: "-cover=perhaps", want: `invalid boolean value "perhaps" for -cover`},
 		{args: "-fly", want: "unknown flag -fly (valid: -base, -bug, -cases, -checker"},
 		{args: "-nemsis=all", want: "unknown flag -nemsis (did you mean -nemesis?)"},
@@ -140,6 +152,7 @@ func TestConfigurationRoundTrips(t *testing.T) {
 	t.Parallel()
 	for _, args := range []string{
 		"", "-nemesis=none -seed=0", "-nodes=6 -regions=20", "-checker=frontier", "-set=none",
+		"-set=pd.schedulers=isolation,scatter,net -set=store.quorum-reads=false", "-set=none,pd.rules.location-labels=",
 		"-nemesis=kill,split -duration=90s -seed=18446744073709551615 -seeds=1",
 	} {
 		want := decodeArgs(t, strings.Fields(args)...)[0]
@@ -187,10 +200,44 @@ func TestWorkloadPDIsOmittedIfTheFlagsDoNotSuitIt(t *testing.T) {
 		"-workload=all":               true,
 		"-workload=pd -nemesis=none":  true,
 		"-nemesis=split":              false,
+		"-set=pd.tick=20ms":           false,
 		"-checks=history":             false,
 		"-workload=all -nemesis=none": false,
 	} {
 		configs := decodeArgs(t, strings.Fields(args)...)
 		require.Equal(t, want, slices.ContainsFunc(configs, func(c simtest.Config) bool { return c.Workload == "pd" }), args)
 	}
+}
+
+func TestPinsAreKeptWhileShrinking(t *testing.T) {
+	t.Parallel()
+	cfg := decodeArgs(t, "-set=pd.schedulers=isolation,scatter", "-set", "store.quorum-reads=false", "-nodes=6")[0]
+	want := setting.Values{"pd.schedulers": "isolation,scatter", "store.quorum-reads": "false"}
+	require.Equal(t, want, cfg.Pins)
+	require.Equal(t, []string{"random"}, cfg.Defaults, "a pin must not turn optional conditions off")
+	for _, pass := range simtest.Passes {
+		candidates := append(pass.Smaller(cfg.Encode(), 1), pass.Small(cfg.Encode())...)
+		for _, candidate := range candidates {
+			smaller, err := simtest.Decode(candidate)
+			require.NoError(t, err)
+			require.Equal(t, want, smaller.Pins)
+		}
+	}
+}
+
+func TestCoverNamesTheCommandThatMeasuresTheStore(t *testing.T) {
+	t.Parallel()
+	require.Regexp(t, `^coverage: .* run -cover\n$`, coverageNote("set", "^TestNemesis$"))
+	require.Empty(t, coverageNote("set", ""))
+	require.Empty(t, coverageNote("", "^TestNemesis$"))
+}
+
+// TestAllPlantedBugsCompile fails where -bug only warns.
+func TestAllPlantedBugsCompile(t *testing.T) {
+	testutil.OnlySlow(t)
+	t.Parallel()
+	var console strings.Builder
+	_, err := buildWithBugs(t.Context(), search.NewConsole(&console), "stale-read")
+	require.NoError(t, err)
+	require.NotContains(t, console.String(), "no longer compile")
 }

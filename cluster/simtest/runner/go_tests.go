@@ -2,6 +2,7 @@ package runner
 
 import (
 	"flag"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -24,20 +25,22 @@ type GoTests struct {
 
 	// args holds the flags of `ordeal run` that the user has given.
 	args []string
+	// isOpened is set once a test has called Open.
+	isOpened bool
 }
 
-// flagsNotInTests lists the flags of `ordeal run` that `go test` defines itself, or that decide
-// when a search ends and what it counts.
-var flagsNotInTests = []string{"until-fail", "known", "for", "shrink", "repeat", "v", "json", "junit", "base"}
+// flagsOfGoTest lists the flags of `ordeal run` that `go test` defines itself.
+var flagsOfGoTest = []string{"v", "json", "cover"}
 
 // Main does the work of the package's TestMain, and returns its exit code. A user who gives a flag
-// of `ordeal run` is after runs, so unless -run is given too, only the test with the name primary
-// is then performed.
+// of `ordeal run` is after runs. Unless -run is given too, only the test with the name primary
+// is then performed, and it is an error if no test uses the flags.
 func (g *GoTests) Main(m *testing.M, primary string) int {
 	Child()
 
 	cmd := NewCommand(flag.NewFlagSet("", flag.ContinueOnError))
-	for _, name := range cli.FlagsExcept(cmd.FlagSet, flagsNotInTests...) {
+	DefineDryRun(cmd)
+	for _, name := range cli.FlagsExcept(cmd.FlagSet, flagsOfGoTest...) {
 		record := func(value string) error {
 			g.args = append(g.args, "-"+name+"="+value)
 			return nil
@@ -49,14 +52,32 @@ func (g *GoTests) Main(m *testing.M, primary string) int {
 		}
 	}
 	flag.Parse()
-
-	if slices.Contains(g.args, "-nemesis="+cli.ListValue) || slices.Contains(g.args, "-bug="+cli.ListValue) {
-		return cmd.Main(g.args)
+	if len(g.args) == 0 || flag.Lookup("test.list").Value.String() != "" {
+		return m.Run()
 	}
-	if run := flag.Lookup("test.run").Value; len(g.args) > 0 && run.String() == "" {
+
+	if slices.ContainsFunc(g.args, onlyPrints) {
+		cmd.SetDefault("v", testing.Verbose())
+		if code := cmd.Main(g.args); code != cli.ExitOK || testing.Verbose() {
+			return code
+		}
+		fmt.Println("no test has run; this counts as a failure without -v, or go test would hide the text above")
+		return cli.ExitUsage
+	}
+	if run := flag.Lookup("test.run").Value; run.String() == "" {
 		_ = run.Set("^" + primary + "$") // it accepts any text
 	}
-	return m.Run()
+	code := m.Run()
+	if code == cli.ExitOK && !g.isOpened {
+		fmt.Printf("no test has used %s; select %s with -run\n", strings.Join(g.args, " "), primary)
+		return cli.ExitUsage
+	}
+	return code
+}
+
+// onlyPrints reports whether an element of GoTests.args requests a list instead of runs.
+func onlyPrints(arg string) bool {
+	return slices.Contains([]string{"-nemesis=" + cli.ListValue, "-bug=" + cli.ListValue, "-dry-run=true"}, arg)
 }
 
 // A Scenario describes the runs of a search. Each field is the default of the flag with its name.
@@ -66,8 +87,6 @@ type Scenario struct {
 	Nodes, Replicas int
 	// Regions is the initial number of regions.
 	Regions int
-	// Workloads lists the workloads, each of which gets one run per seed.
-	Workloads []string
 	// Clients is the number of concurrent clients.
 	Clients int
 	// Nemesis bounds the faults.
@@ -89,7 +108,9 @@ const FromSeed = 0
 func (g *GoTests) Open(t *testing.T, s Scenario) *cli.Command {
 	t.Helper()
 	t.Chdir(g.Base)
+	g.isOpened = true
 	cmd := NewCommand(flag.NewFlagSet("", flag.ContinueOnError))
+	DefineDryRun(cmd)
 	cmd.Stdout = t.Output()
 	cmd.Console = search.NewConsole(t.Output())
 	cmd.ReplayCommand = func(dir string) string { return goRunCommand + " replay " + harness.ShellQuote(dir) }
@@ -97,7 +118,6 @@ func (g *GoTests) Open(t *testing.T, s Scenario) *cli.Command {
 	setDefault(cmd, "nodes", s.Nodes)
 	setDefault(cmd, "replicas", s.Replicas)
 	setDefault(cmd, "regions", s.Regions)
-	setDefault(cmd, "workload", strings.Join(s.Workloads, ","))
 	setDefault(cmd, "clients", s.Clients)
 	setDefault(cmd, "duration", s.Duration)
 	setDefault(cmd, "checker", s.Checker)
@@ -106,15 +126,19 @@ func (g *GoTests) Open(t *testing.T, s Scenario) *cli.Command {
 	}
 	// The user may still be reading the pages of `ordeal run`, which a test must not replace.
 	cmd.SetDefault("out", filepath.Join(harness.DefaultOut, "test"))
-	cmd.SetDefault("keep", 0)
+	cmd.SetTestDefaults()
 	if len(g.args) == 0 {
 		cmd.SetDefault("seeds", 1)
 	}
+	fmt.Print(coverageNote(testing.CoverMode(), flag.Lookup("test.run").Value.String()))
 
 	if err := cmd.Parse(g.args); err != nil {
 		t.Fatal(err)
 	}
-	if err := cmd.Open(t.Context()); err != nil {
+	ctx := cli.BeforeTimeout(t.Context(), t)
+	if err := cmd.Open(ctx); err != nil && ctx.Err() != nil {
+		t.Fatal("no worker was built before -timeout; raise that, or lift it with -timeout=0")
+	} else if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -123,6 +147,15 @@ func (g *GoTests) Open(t *testing.T, s Scenario) *cli.Command {
 		}
 	})
 	return cmd
+}
+
+// coverageNote returns the line that `go test -cover` shows in place of its percentage, which omits
+// the store. It returns "" without -cover, or if -run is empty, as the unit tests then run too.
+func coverageNote(coverMode, run string) string {
+	if coverMode == "" || run == "" {
+		return ""
+	}
+	return "coverage: the store runs in other processes; measure it with " + goRunCommand + " run -cover\n"
 }
 
 // setDefault changes the default of a flag, unless value is zero.

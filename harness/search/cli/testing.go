@@ -14,7 +14,6 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/search"
-	"ordeal/internal/phrase"
 )
 
 // flagsVariable is the environment variable with flags for Test, which are those of Main:
@@ -26,10 +25,11 @@ const flagsVariable = "ORDEAL_FLAGS"
 const testShrinkBudget = 5 * time.Second
 
 // Test performs a search in which each run is a subtest: `go test -run 'TestStore/seed=7$'` repeats
-// one. A run that is not OK leaves its files below out/TESTNAME in the package's directory, and
-// fails its subtest unless its failure is known or documented. The first finding is shrunk for a
-// few seconds. The cases in the package's testdata/cases run first, each as a subtest such as
-// "case=lost-write".
+// one. Unless c has just that workload, the name begins with it, as in "scan/seed=7"; see also
+// [Command.RunSubtests]. A run that is not OK leaves its files below out/TESTNAME in the package's
+// directory, and fails its subtest unless its failure is known or documented. The first finding is
+// shrunk for a few seconds. The cases in the package's testdata/cases run first, each as a subtest
+// such as "case=lost-write".
 //
 // The flags in the environment variable ORDEAL_FLAGS override c and seeds. They are split at white
 // space, without quoting, and -json and -junit are rejected.
@@ -47,12 +47,13 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 	}
 
 	cmd.SetDefault("seeds", seeds)
-	cmd.SetDefault("keep", 0)
+	cmd.SetTestDefaults()
 	cmd.SetDefault("shrink", testShrinkBudget)
 	cmd.SetDefault("out", filepath.Join(cmp.Or(c.Out, harness.DefaultOut), t.Name()))
 
 	cmd.Job = func(ctx context.Context) (checker.Verdict, error) {
-		return checker.OK, cmd.RunSubtests(ctx, t, failOnFinding) // the subtests have reported the failures
+		// The subtests have reported the failures.
+		return checker.OK, cmd.runSubtests(ctx, t, failOnFinding, c.WithDefaults().Workload)
 	}
 	cmd.Prepare = func(context.Context) error {
 		return RejectFlags(cmd.FlagSet, true, "to a Go test; use the flags of go test", "json", "junit")
@@ -76,61 +77,32 @@ func failOnFinding(t *testing.T, run *harness.Summary, finding string) {
 	}
 }
 
-// RunSubtests performs the search of an open Command within a Go test, and prints its results. Each
-// run is a subtest such as "seed=7", or "register/seed=7" if several workloads are selected, in
-// which check is called. The error is the one that has ended the search, or nil.
-func (cmd *Command) RunSubtests(ctx context.Context, t *testing.T, check RunCheck) error {
-	tests := &subtests{parent: t, check: check, workload: cmd.Workload, running: map[runID]*testing.T{}}
-	hooks := search.Hooks{AroundRun: tests.run, AroundCase: tests.runCase, OnRun: tests.checkRun}
-	hooks.OnGaps = func(reason string) { t.Error(phrase.Printable(reason)) }
-	_, err := cmd.SearchAndReport(ctx, hooks)
-	return err
-}
-
-// subtests provides the hooks of RunSubtests.
-type subtests struct {
-	parent *testing.T
-	check  RunCheck
-	// workload is the value of -workload.
-	workload string
-	// running holds the subtest of each run in progress.
-	running map[runID]*testing.T
-	// runningCase is the subtest of the case in progress, or nil.
-	runningCase *testing.T
-}
-
-// runID identifies a run within a search.
-type runID struct {
-	workload string
-	seed     uint64
-}
-
-// run performs a run in a subtest, unless the flag -run of `go test` excludes that subtest.
-func (s *subtests) run(c harness.Config, perform func()) {
-	name := fmt.Sprintf("seed=%d", c.Seed)
-	if c.Workload != s.workload { // several workloads are selected
-		name = c.Workload + "/" + name
+// SetTestDefaults changes the defaults of the flags to follow -v and -short of `go test`.
+func (cmd *Command) SetTestDefaults() {
+	cmd.SetDefault("v", testing.Verbose())
+	if !testing.Verbose() {
+		cmd.SetDefault("keep", 0) // nothing would name the reports of passing runs
 	}
-	s.parent.Run(name, func(t *testing.T) {
-		id := runID{workload: c.Workload, seed: c.Seed}
-		s.running[id] = t
-		perform()
-		delete(s.running, id)
-	})
+	if testing.Short() {
+		cmd.SetDefault("seeds", 1)
+		cmd.SetDefault("workload", cmd.Workloads()[0])
+	}
 }
 
-// runCase runs a case in a subtest, unless the flag -run of `go test` excludes that subtest.
-func (s *subtests) runCase(name string, perform func()) {
-	s.parent.Run("case="+name, func(t *testing.T) {
-		s.runningCase = t
-		perform()
-		s.runningCase = nil
-	})
-}
+// stopReserveMin is the least time that a search gets to stop and to report before a test's deadline.
+const stopReserveMin = 2 * time.Second
 
-// checkRun checks a run in its subtest. A run outside of a subtest, such as one without faults that
-// precedes the search, is checked in the parent test.
-func (s *subtests) checkRun(sum *harness.Summary, finding string) {
-	t := cmp.Or(s.runningCase, s.running[runID{workload: sum.Workload, seed: sum.Seed}], s.parent)
-	s.check(t, sum, finding)
+// BeforeTimeout returns a context that is canceled with search.ErrOutOfTime shortly before the
+// -timeout of `go test`, which would end the process with a dump of its goroutines.
+func BeforeTimeout(ctx context.Context, t *testing.T) context.Context {
+	deadline, hasDeadline := t.Deadline()
+	if !hasDeadline {
+		return ctx
+	}
+	// Not WithDeadline: the runs expect context.Canceled.
+	ctx, cancel := context.WithCancelCause(ctx)
+	left := time.Until(deadline)
+	timer := time.AfterFunc(left-max(left/50, stopReserveMin), func() { cancel(search.ErrOutOfTime) })
+	t.Cleanup(func() { timer.Stop() })
+	return ctx
 }
