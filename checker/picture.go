@@ -72,9 +72,17 @@ var legendStyle = []byte("<style>#legend svg { overflow: visible }</style></head
 const pictureData = "const data = "
 
 // deferredRenderCall defers rendering until the page has a size. Porcupine measures its labels
-// while it renders, and an iframe in a report initially has no layout.
+// while it renders, and an iframe in a report initially has no layout. It then follows porcupine's
+// link to the first error, but scrolls only the iframe, and not the report around it.
 const deferredRenderCall = `new ResizeObserver((_, seen) => {
-        if (innerWidth > 0) { seen.disconnect(); render(data) }
+        if (innerWidth === 0) return
+        seen.disconnect()
+        render(data)
+        Element.prototype.scrollIntoView = function () {
+          const box = this.getBoundingClientRect()
+          scrollBy(box.right - innerWidth / 2, Math.max(0, box.bottom + 20 - innerHeight))
+        }
+        document.querySelector('#jump-link').dispatchEvent(new Event('click'))
       }).observe(document.documentElement)`
 
 // visualizationData is the part of porcupine's data that must be sorted.

@@ -1,6 +1,10 @@
 package checker
 
-import "ordeal/internal/phrase"
+import (
+	"runtime"
+
+	"ordeal/internal/phrase"
+)
 
 // Property describes a checked property for readers who do not know the code.
 type Property struct {
@@ -28,8 +32,13 @@ func (p Property) Violation(format string, args ...any) *Violation {
 	return v
 }
 
-// SetProperty records p as the violated property.
+// callersMax bounds Violation.Callers.
+const callersMax = 64
+
+// SetProperty records p as the violated property, and the caller as the check that has found it.
 func (v *Violation) SetProperty(p Property) {
+	callers := make([]uintptr, callersMax)
+	v.Callers = callers[:runtime.Callers(2, callers)]
 	v.Check = p.Title
 	v.Guarantee = p.Text
 	v.Anomaly = p.Anomaly

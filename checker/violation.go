@@ -49,6 +49,9 @@ type Violation struct {
 	Concerns world.Objects `json:"concerns,omitzero"`
 	// Stack is the stack trace or the last output of a node that has crashed, or "".
 	Stack string `json:"stack,omitempty"`
+	// Callers is the stack on which SetProperty was called, as runtime.Callers returns it. It has a meaning
+	// only in that process.
+	Callers []uintptr `json:"-"`
 	// At is the time on the world's clock at which an invariant violation was detected. It is 0 if
 	// the time is unknown or given by Ops.
 	At world.Time `json:"-"`

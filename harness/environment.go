@@ -86,11 +86,11 @@ func (e *environment) openSimulation(c Config, cfg sim.Config) error {
 	}
 	e.sim = sim.New(cfg)
 	e.scheduler = simScheduler{e.sim}
+	// Clients are nodes of the target, so that partitions can separate them from the servers.
+	e.testbed = &Testbed{now: e.sim.Now, sim: &simTarget{World: e.sim}}
 	if c.Inspection != nil {
 		e.inspect(c.Inspection, c.System)
 	}
-	// Clients are nodes of the target, so that partitions can separate them from the servers.
-	e.testbed = &Testbed{now: e.sim.Now, sim: &simTarget{World: e.sim}}
 	for i := range c.Clients {
 		e.testbed.sim.add(target.Node{
 			ID:   defaultNodeIDs.FirstClient + world.NodeID(i),

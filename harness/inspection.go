@@ -122,7 +122,7 @@ func AdoptInspection(s *Summary, dir, replayDir string) error {
 	} else if err != nil {
 		return err
 	}
-	s.Locations = replayed.Locations()
+	s.Locations, s.Code = replayed.Locations(), replayed.Code()
 	if err := UpdateReport(dir, func(page *report.Data) { page.Inspected = replayed.Inspected }); err != nil {
 		return err
 	}

@@ -30,6 +30,10 @@ type actorInspector struct {
 	describer MessageDescriber
 	// journeys holds the latest packets, up to twice MessagesMax.
 	journeys []sim.Journey
+	// activities holds the latest activities of the nodes, up to twice MessagesMax.
+	activities []recordedActivity
+	// stacks holds one copy of each of their stacks.
+	stacks map[activityStack]*activityStack
 	// held is set once the process has waited for a debugger.
 	held bool
 }
@@ -41,6 +45,10 @@ func (e *environment) inspect(in *Inspection, system System) {
 		e.inspector.describer = describer
 	}
 	e.sim.SetInspector(e.inspector)
+	if in.FailedAt != 0 {
+		e.inspector.stacks = map[activityStack]*activityStack{}
+		e.testbed.OnActivity = e.inspector.onActivity
+	}
 }
 
 // Running implements sim.Inspector.

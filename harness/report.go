@@ -107,6 +107,7 @@ func (res *results) page() report.Data {
 	if len(d.Violations) > 0 {
 		d.Cause = res.triage.Precursor(d.Violations)
 		d.DetectedBy = res.triage.DetectedBy(&d.Violations[0])
+		d.Sites = res.sites(d.Violations, d.Cause)
 	}
 	all := res.record.actions.withDeferred(res.record.faults())
 	d.Faults = slices.DeleteFunc(all, func(f world.FaultRecord) bool { return f.Skipped != "" })

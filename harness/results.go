@@ -35,7 +35,9 @@ func (res *results) write(sum *Summary) error {
 
 	page := res.completePage(sum)
 	if in := res.env.inspector; in != nil {
+		in.addCode(&page)
 		errs = append(errs, AddMessages(res.cfg.Out, &page, in.messages()))
+		sum.Code = page.Code()
 	}
 	if res.cfg.DeferReport {
 		errs = append(errs, writeReportData(res.cfg.Out, maskReport(page)))

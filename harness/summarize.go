@@ -85,6 +85,7 @@ func (res *results) summary() *Summary {
 func (res *results) describeFailure(sum *Summary, v *checker.Violation) {
 	sum.Headline = v.Title()
 	sum.Stack = v.Stack
+	sum.Code = res.code()
 	sum.Focus = res.focusOf(v)
 	sum.LatestChanges = res.record.latestChanges(sum.Focus, sum.FailureTime())
 	sum.Warnings = append(sum.Warnings, res.clockWarnings(v, sum)...)

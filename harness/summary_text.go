@@ -48,13 +48,14 @@ func (s *Summary) String() string {
 	return text
 }
 
-// Err returns nil if the verdict is OK, and otherwise an error with the reasons, the path of the
-// report and the replay command.
+// Err returns nil if the verdict is OK, and otherwise an error with the reasons, the code, the path of
+// the report and the replay command.
 func (s *Summary) Err() error {
 	if s.Verdict == checker.OK {
 		return nil
 	}
 	text := fmt.Sprintf("%s %s: %s", s.Verdict, s.Title(), strings.Join(s.Reasons, "; "))
+	text = strings.Join(append([]string{text}, s.Code...), "\n")
 	if s.Divergence != "" {
 		text += "\n" + DivergenceWarning(s.Divergence)
 	}

@@ -39,6 +39,9 @@ type Testbed struct {
 	StartTimeout time.Duration
 	// RecoveryTimeout is how long the system may take to serve again after healing.
 	RecoveryTimeout time.Duration
+	// OnActivity is nil, except in the replay of a simulated failure. A node may call it whenever it
+	// does something, so that the report can name the code that has caused the failure.
+	OnActivity func(Activity)
 
 	// now reads the run's clock.
 	now func() world.Time

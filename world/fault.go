@@ -326,6 +326,8 @@ type FaultRecord struct {
 	// Files names the files that have lost data, relative to the node's directory, if they are
 	// known.
 	Files []string `json:"files,omitempty"`
+	// InjectedError is set if the record describes one operation of a node that a fault has made fail.
+	InjectedError bool `json:"injected_error,omitempty"`
 	// Skipped is the reason why the fault could not be injected, or "" if it was attempted.
 	Skipped string `json:"skipped,omitempty"`
 }

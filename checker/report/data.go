@@ -50,6 +50,8 @@ type Data struct {
 	// DetectedBy names the check that found the first violation. It defaults to the violation's
 	// Check.
 	DetectedBy string
+	// Sites holds the places at which the first violation of each check was detected, by Violation.Check.
+	Sites map[string][]Site
 	// Due lists the checks that the run had to perform.
 	Due []checker.DueCheck
 	// Checked lists the checked properties, with the number of times each was checked.

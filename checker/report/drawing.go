@@ -205,6 +205,9 @@ func (il *illustrator) addRequest(s reportStep) {
 		write(&c, figure.Code, responseClass, "→ "+s.Result)
 	}
 	il.writeOps(&c, s.ops)
+	for _, attempt := range s.hidden {
+		write(&c, figure.Bold, "bad", checker.Capitalize(attempt))
+	}
 	if s.Wrong {
 		c.Paragraphs[0].Text += ": wrong response"
 		write(&c, figure.Bold, "legal", describeLegal(il.v.Legal))

@@ -18,6 +18,11 @@ type Inspected struct {
 	// Waiting lists the goroutines that were blocked at the time of the first violation, the most
 	// suspicious first.
 	Waiting []WaitingGroup
+	// Attempts holds the attempts of the requests that the first violation cites, and the hidden attempts
+	// of other writes of its key.
+	Attempts []Attempt
+	// Sites lists the places at which the nodes are likeliest to have caused that violation.
+	Sites []Site
 }
 
 // Frame is a call on a stack.

@@ -226,7 +226,7 @@ func (w *issueWriter) writeOutput() {
 		w.add("## Last output")
 		w.addCode(xslices.Map(lines, shorten)...)
 	}
-	if lines := w.d.Locations(); len(lines) > 0 {
+	if lines := append(w.d.Code(), w.d.Locations()...); len(lines) > 0 {
 		w.add("## Where the code was")
 		w.addCode(lines...)
 	}

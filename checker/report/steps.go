@@ -70,6 +70,8 @@ type reportStep struct {
 	excerpt string
 	// isUnknown is set for a request with an unknown outcome.
 	isUnknown bool
+	// hidden describes some attempts of a request; see Attempt.IsHidden.
+	hidden []string
 
 	// Number counts from 1.
 	Number int
@@ -137,7 +139,14 @@ func listSteps(d *Data) (steps []reportStep, omissions []string) {
 	v := &d.Violations[0]
 	l := &stepList{d: d, v: v, end: endOf(v), stage: d.stageOf(v)}
 	l.addCounterexample()
-	causes := newRanking(l).causes()
+	for i := range l.steps {
+		l.addAttempts(&l.steps[i])
+	}
+	ranking := newRanking(l)
+	causes := ranking.causes()
+	if ranking.injected >= 0 {
+		l.steps = slices.Insert(l.steps, 0, ranking.recordStep(d.Faults[ranking.injected]))
+	}
 	if d.Cause != nil {
 		earlier := eventStep(stepInvariant, d.Cause.At, describeCause(d.Cause), d.Cause.Objects().Nodes...)
 		l.steps = append(l.steps, earlier)

@@ -98,6 +98,8 @@ type ranking struct {
 	focalTimes []timeRange
 	// period extends from the first step of the counterexample to the onset of the violation.
 	period timeRange
+	// injected is the result of lastInjectedError.
+	injected int
 }
 
 // newRanking returns the ranking for a list that has only the steps of the counterexample.
@@ -121,7 +123,26 @@ func newRanking(l *stepList) *ranking {
 			r.holders = append(r.holders, held.Stores...)
 		}
 	}
+	r.injected = r.lastInjectedError()
 	return r
+}
+
+// lastInjectedError returns the index in Data.Faults of the last error that was injected into a serving
+// node before the violation, or else into any node, or -1. It is a step whatever its age, because a node
+// may mishandle an error long before that shows.
+func (r *ranking) lastInjectedError() int {
+	last := -1
+	isServing := func(n world.NodeID) bool { return slices.Contains(r.serving, n) }
+	for i, f := range slices.Backward(r.d.Faults) {
+		if !f.InjectedError || f.From() > r.end {
+			continue
+		}
+		if slices.ContainsFunc(f.Nodes, isServing) {
+			return i
+		}
+		last = max(last, i)
+	}
+	return last
 }
 
 // causes returns everything that may have led to the violation.
@@ -129,7 +150,7 @@ func (r *ranking) causes() []cause {
 	changes := r.changeCauses()
 	records := slices.DeleteFunc(r.recordCauses(), func(c cause) bool { return creditChange(changes, c) })
 	changes = slices.DeleteFunc(changes, func(c cause) bool { return len(r.v.Ops) > 0 && c.score() < changeScoreMin })
-	return slices.Concat(records, r.operatorCauses(), changes, r.requestCauses())
+	return slices.Concat(records, r.operatorCauses(), changes, r.hiddenCauses(), r.requestCauses())
 }
 
 // rateTime rates the interval of a cause.
@@ -287,7 +308,7 @@ func creditChange(changes []cause, fault cause) bool {
 func (r *ranking) recordCauses() []cause {
 	var faults, actions []cause
 	for i, f := range r.d.Faults {
-		if r.d.isRemoved(i) || f.From() > r.end || r.isFailedCall(f) || !r.mayMatter(f) {
+		if i == r.injected || r.d.isRemoved(i) || f.From() > r.end || r.isFailedCall(f) || !r.mayMatter(f) {
 			continue
 		}
 		c := cause{reportStep: r.recordStep(f), family: cmp.Or(f.Kind, f.Fault, f.StepName)}
@@ -405,7 +426,8 @@ func (r *ranking) requestCauses() (all []cause) {
 		isListed := func(s reportStep) bool { return s.client == request.Client && s.from == request.Sent }
 		mayBeFailure := !citesRequests && request.Returned >= r.end
 		changesNothing := request.Final || isInert(request)
-		if request.Sent > r.end || (changesNothing && !mayBeFailure) || slices.ContainsFunc(r.steps, isListed) {
+		if request.Sent > r.end || (changesNothing && !mayBeFailure) || slices.ContainsFunc(r.steps, isListed) ||
+			len(r.d.attemptsOf(request.Client, during)) > 0 {
 			continue
 		}
 		c := cause{reportStep: r.requestStep(request), family: stepRequest}

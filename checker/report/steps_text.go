@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 )
 
 // wrongMark follows the wrong response in a line of text.
@@ -19,7 +20,7 @@ const shortAnnotationMax = 24
 
 // StepLines returns the steps of the first violation for a terminal, with the numbers that they
 // have in the page. Each is one line of at most width characters, except for a long fault or
-// failure. It returns nil if there is no violation.
+// failure, and a request with hidden attempts. It returns nil if there is no violation.
 func (d *Data) StepLines(width int) (lines []string) {
 	if len(d.Violations) == 0 {
 		return nil
@@ -57,9 +58,13 @@ const (
 	failureLinesMax = 6
 )
 
-// lines is like line, but continues a long fault or failure on further lines.
+// lines is like line, but continues a long fault or failure on further lines, and adds the hidden
+// attempts of a request.
 func (s reportStep) lines(width int) []string {
 	switch s.Kind {
+	case stepRequest:
+		indent := func(attempt string) string { return phrase.Clip("  "+printable(attempt), width) }
+		return append([]string{s.line(width)}, xslices.Map(s.hidden, indent)...)
 	case stepFault:
 		return breakLines(s.line(math.MaxInt), width, faultLinesMax)
 	case stepFailure, stepInvariant:

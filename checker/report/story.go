@@ -27,6 +27,7 @@ const PrintEvent = "print"
 const (
 	entryMessage = "message"
 	entryLog     = "log"
+	entryAttempt = "attempt"
 )
 
 // storyEntry is one line of a story.
@@ -213,7 +214,7 @@ func (s *subject) requestEntries() (all []storyEntry) {
 			e.Text += " [in the counterexample]"
 			e.Level = levelWarn
 		}
-		all = append(all, e)
+		all = append(append(all, e), s.d.attemptEntries(&r)...)
 	}
 	return all
 }

@@ -38,6 +38,7 @@ type violation struct {
 	Check   string
 	Message string
 	Stack   string
+	Sites   []Site
 	// Times is the number of violations of this property, or "" if there is only one.
 	Times string
 	// Guarantee states the violated property.
@@ -143,6 +144,7 @@ func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 		Rows:      opRows(d, from),
 		Guarantee: guaranteeOf(d, from),
 		Stack:     clipTo(from.Stack, stackMax),
+		Sites:     d.sitesOf(from),
 		Around:    violationContext(d, from),
 		Logs:      logsAround(d, from),
 	}

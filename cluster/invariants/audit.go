@@ -28,6 +28,6 @@ func watchAudits(ob *Observer) {
 		if m.Subject.Kind == audit.Region && ob.parent == nil {
 			found = ob.eventNow("on %s, for %s, %s", phrase.Store(e.Store), phrase.Region(m.Subject.ID), m.Text)
 		}
-		ob.fail(checkSelfConsistent, untimedEvent("%s completed a step", phrase.Store(e.Store)), found)
+		ob.fail(checkSelfConsistent, found)
 	})
 }

@@ -91,7 +91,6 @@ func (ob *Observer) MergeTarget(region uint64) uint64 { return ob.mergeTargets[r
 // their start keys, and reports each gap and each overlap as a violation of its own.
 func (ob *Observer) compareKeys(regions map[uint64]regionKeys) {
 	ob.countCheck(checkKeySpace)
-	changed := untimedEvent("a region was split or merged")
 	next := ""              // the keys before next are covered
 	ended := false          // all keys are covered
 	var furthest regionKeys // the region that reaches furthest so far
@@ -101,10 +100,10 @@ func (ob *Observer) compareKeys(regions map[uint64]regionKeys) {
 	for _, r := range slices.SortedFunc(maps.Values(regions), byStart) {
 		switch {
 		case ended || r.keys.start < next:
-			ob.fail(checkKeySpace, changed, ob.eventNow("%s and %s overlap", furthest.describe(), r.describe()))
+			ob.fail(checkKeySpace, ob.eventNow("%s and %s overlap", furthest.describe(), r.describe()))
 		case r.keys.start > next:
 			gap := keyRange{start: next, end: r.keys.start}
-			ob.fail(checkKeySpace, changed, ob.eventNow("no region covers %s", gap.mention()))
+			ob.fail(checkKeySpace, ob.eventNow("no region covers %s", gap.mention()))
 		}
 		if r.keys.end == "" {
 			ended = true
@@ -115,6 +114,6 @@ func (ob *Observer) compareKeys(regions map[uint64]regionKeys) {
 		}
 	}
 	if !ended {
-		ob.fail(checkKeySpace, changed, ob.eventNow("no region covers %s", keyRange{start: next, end: ""}.mention()))
+		ob.fail(checkKeySpace, ob.eventNow("no region covers %s", keyRange{start: next, end: ""}.mention()))
 	}
 }

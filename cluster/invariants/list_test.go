@@ -162,11 +162,11 @@ func TestProperties(t *testing.T) {
 	}
 }
 
-// requireWellFormed checks that a violation has a guarantee and two or three well-formed events.
+// requireWellFormed checks that a violation has a guarantee and up to three well-formed events.
 func requireWellFormed(t *testing.T, v checker.Violation) {
 	t.Helper()
 	require.NotEmpty(t, v.Guarantee, v.Check)
-	require.GreaterOrEqual(t, len(v.Events), 2, "%s: %v", v.Check, v.Events)
+	require.NotEmpty(t, v.Events, v.Check)
 	require.LessOrEqual(t, len(v.Events), 3, v.Check)
 	for _, e := range v.Events {
 		require.NotContains(t, e.Text, "%!", v.Check)

@@ -19,11 +19,10 @@ func watchMemory(ob *Observer) {
 	event.On(&ob.MemoryCompared, func(e event.MemoryCompared) {
 		ob.countCheck(checkMemoryMatchesDisk)
 		ob.countCheck(checkLeftoverData)
-		loaded := untimedEvent("a copy of %s was loaded from its disk", phrase.Store(e.Store))
 		if e.Diff != "" {
-			ob.fail(checkMemoryMatchesDisk, loaded, ob.eventNow("%s: %s", phrase.Store(e.Store), e.Diff))
+			ob.fail(checkMemoryMatchesDisk, ob.eventNow("%s: %s", phrase.Store(e.Store), e.Diff))
 		} else if e.Stray != "" {
-			ob.fail(checkLeftoverData, loaded, ob.eventNow("nothing on %s owns %s", phrase.Store(e.Store), e.Stray))
+			ob.fail(checkLeftoverData, ob.eventNow("nothing on %s owns %s", phrase.Store(e.Store), e.Stray))
 		}
 	})
 }

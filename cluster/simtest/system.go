@@ -154,6 +154,10 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	r.Observer.KeepsNodeEvents = r.Config.ListNodeEvents
 	r.CountDecisions()
 	r.Waits.Watch()
+	if testbed.OnActivity != nil {
+		clustersim.ReportActivities(r.Observer.Stores, testbed.OnActivity)
+		clustersim.ReportActivities(&r.Observer.PDs.Bus, testbed.OnActivity)
+	}
 	journal, logErr := r.openLog(testbed.Events)
 	bugErr := enableBug(r.Config.Bug)
 	if err := cmp.Or(bugErr, logErr); err != nil {

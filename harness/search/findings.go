@@ -61,6 +61,8 @@ type Example struct {
 	Reason string `json:"reason"`
 	// Kind is Summary.Kind.
 	Kind string `json:"kind"`
+	// Code is Summary.Code.
+	Code []string `json:"code,omitempty"`
 	// Context is Summary.Context.
 	Context []string `json:"context,omitempty"`
 	// Related is Summary.Related.
@@ -113,6 +115,7 @@ func exampleOf(s *harness.Summary) Example {
 		WallS:      s.WallS,
 		Reason:     cmp.Or(s.Headline, s.Reason()),
 		Kind:       s.Kind,
+		Code:       s.Code,
 		Context:    s.Context(),
 		Related:    s.Related(),
 		Advice:     s.Advice(),

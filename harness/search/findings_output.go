@@ -181,8 +181,8 @@ func (all Findings) print(w io.Writer, verbose bool) {
 // intervalPattern matches the exact times of an operation in a headline, which the report shows.
 var intervalPattern = regexp.MustCompile(` at \[[\d.]+ s, [\d.]+ s\]`)
 
-// describeFailure returns what went wrong in a run, in a sentence or two.
-func describeFailure(e Example) string {
+// Sentence returns what went wrong in the run, in a sentence or two.
+func (e Example) Sentence() string {
 	return phrase.Clip(intervalPattern.ReplaceAllString(e.Reason, ""), headlineMax)
 }
 
@@ -200,8 +200,8 @@ func (f *Finding) print(w io.Writer, steps []string, verbose bool) {
 // PrintDescription prints the lines that follow the heading of a finding. steps may be nil.
 func (f *Finding) PrintDescription(w io.Writer, steps []string, verbose bool) {
 	e := f.Example
-	lines := slices.Concat(wrapLines(describeFailure(e)), steps)
-	// The last step is the failure, so the steps are never cut.
+	lines := slices.Concat(wrapLines(e.Sentence()), steps, wrapLines(e.Code...))
+	// The last step is the failure, so the steps are never cut. Nor is the code.
 	kept := max(len(lines), findingLinesMax-1)
 	lines = append(lines, wrapLines(f.notes(verbose)...)...)
 	if verbose {

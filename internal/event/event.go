@@ -18,10 +18,10 @@ import "reflect"
 //
 // Topic must not have methods. The compiler would instantiate each method for each of the hundred
 // topics, in every package that can reach a [Bus]. It instantiates a function only where it is called.
-// Count is exported only because [CountAll] sets it by reflection.
+// The fields are exported only because [OnAll] and [CountAll] set them by reflection.
 type Topic[E any] struct {
-	// subscribers are called for each event, in this order.
-	subscribers []func(E)
+	// Subscribers are called for each event, in this order.
+	Subscribers []func(E)
 	// Count is incremented for each event, unless it is nil.
 	Count *uint64
 }
@@ -29,21 +29,21 @@ type Topic[E any] struct {
 // On adds a subscriber to t. Subscribers are called synchronously on the publishing node's event
 // loop, in the order in which they were added. f must not block or retain memory that the event
 // points to.
-func On[E any](t *Topic[E], f func(E)) { t.subscribers = append(t.subscribers, f) }
+func On[E any](t *Topic[E], f func(E)) { t.Subscribers = append(t.Subscribers, f) }
 
 // Publish delivers e to all subscribers of t.
 func Publish[E any](t *Topic[E], e E) {
 	if t.Count != nil {
 		*t.Count++
 	}
-	for _, f := range t.subscribers {
+	for _, f := range t.Subscribers {
 		f(e)
 	}
 }
 
 // HasSubscribers reports whether the events of t are received or counted. Publishers use it to skip
 // building expensive events.
-func HasSubscribers[E any](t *Topic[E]) bool { return len(t.subscribers) > 0 || t.Count != nil }
+func HasSubscribers[E any](t *Topic[E]) bool { return len(t.Subscribers) > 0 || t.Count != nil }
 
 // Bus holds the topics of all stores, or of all PD members. PD's Raft group publishes the same
 // events as a region's.
@@ -69,13 +69,26 @@ func CountAll(topics any, counter func(name string) *uint64) {
 	})
 }
 
+// OnAll subscribes f to all topics of a bus. f receives the name of the topic's field, and the event. It is
+// much slower than [On].
+func OnAll(bus *Bus, f func(topic string, e reflect.Value)) {
+	eachTopic(reflect.ValueOf(bus).Elem(), func(name string, topic reflect.Value) {
+		subscribers := topic.FieldByName("Subscribers")
+		subscriber := reflect.MakeFunc(subscribers.Type().Elem(), func(args []reflect.Value) []reflect.Value {
+			f(name, args[0])
+			return nil
+		})
+		subscribers.Set(reflect.Append(subscribers, subscriber))
+	})
+}
+
 // eachTopic calls f for each exported topic in the struct v, including those of its nested structs.
 func eachTopic(v reflect.Value, f func(name string, topic reflect.Value)) {
 	for field, value := range v.Fields() {
 		if value.Kind() != reflect.Struct || !field.IsExported() {
 			continue
 		}
-		if value.FieldByName("subscribers").IsValid() {
+		if value.FieldByName("Subscribers").IsValid() {
 			f(field.Name, value)
 		} else {
 			eachTopic(value, f)

@@ -133,7 +133,7 @@ func runRandomCommand(ctx context.Context, m *Machine) {
 func noteFileError(m *Machine, description string) {
 	m.causesMu.Lock()
 	defer m.causesMu.Unlock()
-	m.log.NoteAction(description)
+	m.log.NoteError(description)
 	m.diskError = diskErrorCause
 	m.diskFails = true
 	m.survived = true

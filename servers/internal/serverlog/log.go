@@ -104,6 +104,9 @@ func (l *Log) Note(text string) { l.Print(NotePrefix + text) }
 // NoteAction is like Note, for an event that belongs in the run's record of faults.
 func (l *Log) NoteAction(text string) { l.record(text, world.FaultRecord{}) }
 
+// NoteError is like NoteAction, for an error that a fault has injected into an operation of the node.
+func (l *Log) NoteError(text string) { l.record(text, world.FaultRecord{InjectedError: true}) }
+
 // NoteLoss is like NoteAction, for a loss of data from the given files.
 func (l *Log) NoteLoss(lost world.LostData, text string, files ...string) {
 	l.record(text, world.FaultRecord{Lost: lost, Files: files})

@@ -1,0 +1,145 @@
+package harness
+
+import (
+	"cmp"
+	"fmt"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/world"
+)
+
+// A check often notices damage after the code that did it has returned: when a message leaves, when
+// a batch is committed, or at the next poll. An inspection therefore keeps the stack of everything
+// that the nodes do before the failure, and reports the few that are likeliest to have caused it.
+
+// Activity is something that a node is doing; see [Testbed.OnActivity].
+type Activity struct {
+	Node world.NodeID
+	// Name is the kind of the activity, such as "MergePrepared", or the type of a message that is sent.
+	Name string
+	// Region is the region concerned, or 0.
+	Region uint64
+	// Key is the key concerned, or "".
+	Key string
+	// Request is the payload of the client's call that the node works on, or "".
+	Request string
+	// Did is what the node has done with that call, such as "proposed". It may be "".
+	Did string
+	// Refusal names the error with which the node answers that call, or is "".
+	Refusal string
+}
+
+// activityStack holds the innermost calls of an activity.
+type activityStack [32]uintptr
+
+// recordedActivity is an Activity with its time and its stack. Equal stacks share one pointer.
+type recordedActivity struct {
+	Activity
+	at    world.Time
+	stack *activityStack
+}
+
+// addSite appends the site of an activity, unless one of sites already leads there.
+func (in *actorInspector) addSite(sites []report.Site, a *recordedActivity, subject string) []report.Site {
+	frames := nodeFrames(framesOf(a.stack[:]))
+	isSame := func(s report.Site) bool { return s.Covers(frames) }
+	if len(frames) == 0 || slices.ContainsFunc(sites, isSame) {
+		return sites
+	}
+	node, _ := in.describer.NodeName(a.Node)
+	label := fmt.Sprintf("ran on %s at %.3f s (%s)", node, a.at.Seconds(), subject)
+	return append(sites, report.Site{Label: label, Frames: frames})
+}
+
+const (
+	// activitySpan is the time before a failure for which an inspection keeps all activities. Of
+	// earlier ones, it keeps those for requests.
+	activitySpan = 10 * time.Second
+	// suspectsMax bounds the places in the nodes' code that are reported for a violation.
+	suspectsMax = 2
+)
+
+// onActivity implements Testbed.OnActivity.
+func (in *actorInspector) onActivity(a Activity) {
+	now := in.world.Now()
+	if !in.KeepsMessagesAt(now) || (a.Request == "" && in.FailedAt.Sub(now) > activitySpan) {
+		return
+	}
+	var stack activityStack
+	runtime.Callers(2, stack[:])
+	if in.stacks[stack] == nil {
+		in.stacks[stack] = new(stack)
+	}
+	if len(in.activities) == 2*MessagesMax {
+		in.activities = slices.Delete(in.activities, 0, MessagesMax)
+	}
+	in.activities = append(in.activities, recordedActivity{Activity: a, at: now, stack: in.stacks[stack]})
+}
+
+// suspects returns the sites of the activities that are likeliest to have caused v, apart from
+// those that are already listed.
+//
+// Only activities of the failed nodes and regions count. The last one whose name or key the violation
+// mentions comes first. The others are ranked by how recent they are, and by how seldom their code
+// has run: a line that runs all the time would have failed earlier.
+func (in *actorInspector) suspects(v *checker.Violation, listed []report.Site) []report.Site {
+	failed := v.Objects()
+	words := strings.FieldsFunc(v.Message, func(r rune) bool { return !unicode.IsLetter(r) })
+	latest := map[*activityStack]*recordedActivity{}
+	counts := map[*activityStack]int{}
+	var candidates []*activityStack
+	var mentioned *recordedActivity
+	for i := range in.activities {
+		a := &in.activities[i]
+		counts[a.stack]++
+		isOtherNode := len(failed.Nodes) > 0 && !slices.Contains(failed.Nodes, a.Node)
+		isOtherRegion := len(failed.Regions) > 0 && a.Region != 0 && !slices.Contains(failed.Regions, a.Region)
+		if a.at > v.At || isOtherNode || isOtherRegion {
+			continue
+		}
+		hasKey := a.Key != "" && (slices.Contains(failed.Keys, a.Key) || strings.Contains(v.Message, strconv.Quote(a.Key)))
+		if hasKey || slices.Contains(words, a.Name) {
+			mentioned = a
+		}
+		if latest[a.stack] == nil {
+			candidates = append(candidates, a.stack)
+		}
+		latest[a.stack] = a
+	}
+	remoteness := func(s *activityStack) float64 {
+		return (v.At.Sub(latest[s].at) + time.Millisecond).Seconds() * float64(counts[s])
+	}
+	slices.SortStableFunc(candidates, func(a, b *activityStack) int { return cmp.Compare(remoteness(a), remoteness(b)) })
+	if mentioned != nil {
+		latest[mentioned.stack] = mentioned
+		candidates = slices.Insert(candidates, 0, mentioned.stack)
+	}
+
+	sites := slices.Clone(listed)
+	for _, stack := range candidates {
+		if len(sites) <= suspectsMax { // the site of the check does not count
+			sites = in.addSite(sites, latest[stack], latest[stack].Name)
+		}
+	}
+	return sites[len(listed):]
+}
+
+// addCode adds to the report of a failed run what the nodes have done before the first violation.
+func (in *actorInspector) addCode(page *report.Data) {
+	if len(page.Violations) == 0 {
+		return
+	}
+	attempts, sites := in.attempts(&page.Violations[0], page.History)
+	v := cmp.Or(page.Cause, &page.Violations[0])
+	if objects := v.Objects(); len(v.Ops) == 0 && v.Stack == "" && len(objects.Nodes)+len(objects.Regions) > 0 {
+		sites = append(in.suspects(v, page.Sites[v.Check]), sites...)
+	}
+	page.Inspected = &report.Inspected{Attempts: attempts, Sites: sites[:min(len(sites), suspectsMax)]}
+}
