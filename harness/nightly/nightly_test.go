@@ -317,7 +317,8 @@ func TestFindingsBecomeSeenBeforeAndFixed(t *testing.T) {
 	s.passIf(func(harness.Config) bool { return true })
 	night(cli.ExitOK, 1, "fixed")
 	require.Contains(t, s.report().Findings[0].History.Fixed, "20 attempts passed")
-	require.Contains(t, s.read(results.IndexFile), `<tr class="fixed">`)
+	require.Contains(t, s.read(results.IndexFile), `<tr class="fixed"><td><span class="badge">fixed</span>`)
+	require.Regexp(t, `<p class="sentence">\w`, s.read(results.IndexFile))
 
 	s.rebuild("fix reverted")
 	s.hook = nil

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"ordeal/harness"
@@ -67,7 +69,29 @@ func (vf verifier) answer(ctx context.Context, question cases.Question) (a cases
 	if err == nil && a.Outcome == cases.StillFails && question.Out != "" && c.Rate.Failures > 0 {
 		err = c.Write(filepath.Join(question.Out, harness.CaseFile))
 	}
+	isOther := a.Outcome == cases.CannotTell && a.Run != nil && a.Run.HasNewFailure()
+	if err == nil && isOther && strings.HasPrefix(filepath.Base(question.Out), CaseRunPrefix) {
+		err = vf.renameAfterFailure(a.Run)
+	}
 	return a, err
+}
+
+// nameSeparators matches what the name of a directory omits of the name of a failure.
+var nameSeparators = regexp.MustCompile(`[^a-z0-9]+`)
+
+// failureNameMax bounds the name of a failure in that of a directory, in bytes.
+const failureNameMax = 60
+
+// renameAfterFailure moves an attempt of a case that has met another failure out of the case's
+// directory, whose name is that of an unrelated bug.
+func (vf verifier) renameAfterFailure(s *harness.Summary) error {
+	name := nameSeparators.ReplaceAllString(strings.ToLower(s.Cause().Name), "-")
+	name = strings.Trim(name[:min(len(name), failureNameMax)], "-")
+	dir := filepath.Join(vf.Out, fmt.Sprintf("%sfound-%s-%d%s", CaseRunPrefix, name, s.Seed, vf.Suffix))
+	if err := harness.RemoveRun(dir); err != nil {
+		return err
+	}
+	return vf.Runner().MoveRun(s, dir)
 }
 
 // adapt returns a copy of a case with timelineFor applied to all of its runs. The error is the reason why

@@ -120,7 +120,13 @@ func TestResultsOfTheCorpus(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, c.ends, ends, name)
 		require.Equal(t, []int{c.runs, c.runs, c.planned}, []int{s.verdicts.Count(), len(s.caseNotes), s.planned}, name)
-		saved, err := harness.ReadSummary(s.verifier().caseDir("a.yaml"))
+		dir := s.verifier().caseDir("a.yaml")
+		if c.kind == "panic" { // it is not the failure of the case
+			require.NoDirExists(t, dir)
+			dir = s.results.Findings[0].Example.Dir
+			require.Regexp(t, `^case-found-panic-\d+$`, filepath.Base(dir))
+		}
+		saved, err := harness.ReadSummary(dir)
 		require.NoError(t, err, name)
 		require.Equal(t, c.kind, saved.Kind, name)
 		require.Equal(t, c.kind == "loss", exists(filepath.Join(s.verifier().caseDir("a.yaml"), harness.CaseFile)), name)

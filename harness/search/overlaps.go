@@ -3,6 +3,7 @@ package search
 import (
 	"cmp"
 	_ "embed"
+	"fmt"
 	"html/template"
 	"maps"
 	"math"
@@ -25,6 +26,9 @@ type overlapPicture struct {
 	Columns []report.Count
 	// Rows begins with harness.AnyFamily. The families with the most faults follow.
 	Rows []overlapRow
+	// Others lists the families that have met no change at all, with the numbers of their faults. Some, such
+	// as faults of clients, never can.
+	Others []string
 }
 
 // overlapRow has the bars of one fault family.
@@ -60,7 +64,12 @@ func (t *Tally) DrawOverlaps() (template.HTML, error) {
 			met := o.Changes[world.ChangeKind(column.One)]
 			row.Changes = append(row.Changes, bar{Count: met, Total: column.N})
 		}
-		picture.Rows = append(picture.Rows, row)
+		hasMet := slices.ContainsFunc(row.Changes, func(b bar) bool { return b.Count > 0 })
+		if hasMet || family == harness.AnyFamily || len(picture.Columns) == 0 {
+			picture.Rows = append(picture.Rows, row)
+		} else {
+			picture.Others = append(picture.Others, fmt.Sprintf("%s (%d)", family, o.Faults))
+		}
 	}
 	var section strings.Builder
 	err := overlapsTemplate.Execute(&section, picture)

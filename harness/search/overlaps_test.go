@@ -33,6 +33,7 @@ func TestPageBeginsWithFindingsAndOverlaps(t *testing.T) {
 	require.NoError(t, err)
 	text := strings.Join(strings.Fields(regexp.MustCompile(`<.*?>`).ReplaceAllString(string(page), " ")), " ")
 	require.Regexp(t, `n1 is empty .* Which faults met .* operations: 14 ok`, text)
-	require.Contains(t, text, "leader transfers met, of 8 splits met, of 0 any 6 2 never kill 4 2 never disk 2 never never")
+	require.Contains(t, text, "leader transfers met, of 8 splits met, of 0 any 6 2 never kill 4 2 never Faults")
+	require.Contains(t, text, "Faults that met no change: disk (2).")
 	require.Contains(t, string(page), `<i style="width: 25%">`)
 }
