@@ -182,7 +182,7 @@ first_night() {
 	if [[ $1 == lose-shard ]]; then
 		lose_shard
 	fi
-	finish 1 "nightly run 1: $((2 * seeds)) runs; 2 of 2 shards finished" "FAIL +new"
+	finish 1 "nightly run 1: $((2 * seeds)) runs; 2 of 2 shards finished" "^FAIL in register seed"
 	local shard
 	for shard in 0 1; do
 		expect "$out-logs/$id-shard-$shard.log" "resuming nightly run 1"
@@ -203,12 +203,18 @@ replay_elsewhere() {
 	ordeal replay "$out/shard-0/$run" >"$work/logs/exact-replay.log" 2>&1 || true
 	expect "$work/logs/exact-replay.log" "the traces agree"
 
-	# An executable contains the path of its source, so another checkout has another build, and needs the case.
+	# The same source yields the same executable in any checkout. Only a changed source needs the case.
 	mv "$work/server" "$work/hidden"
-	(cd "$work/other checkout" && ordeal replay failure . >"$work/logs/replay.log" 2>&1) || true
+	replay_in_checkout "$work/logs/moved-replay.log"
+	echo 'func init() { println("another build") }' >>"$work/other checkout/server/keys.go"
+	replay_in_checkout "$work/logs/replay.log"
 	mv "$work/hidden" "$work/server"
+	expect "$work/logs/moved-replay.log" "the traces agree"
 	expect "$work/logs/replay.log" "^still fails"
 }
+
+# replay_in_checkout LOG replays the copy of the failure in the other checkout.
+replay_in_checkout() { (cd "$work/other checkout" && ordeal replay failure . >"$1" 2>&1) || true; }
 
 night_with_full_disk() {
 	submit -seeds=4
