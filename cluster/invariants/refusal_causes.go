@@ -135,7 +135,7 @@ var (
 		return x.store.isStalled || x.store.thisTurn.isStalled || x.store.thisTurn.count(world.EventSynced) > 0
 	}}
 	inRecovery = cause{"the store takes part in a recovery", func(x *refusal) bool {
-		return x.store.removed || x.kind() == recoveryRequest
+		return x.store.removed || x.store.Attempt != 0 || x.kind() == recoveryRequest
 	}}
 	awaitsTimestamp = cause{"PD owes the store a timestamp", func(x *refusal) bool {
 		return len(x.store.timestampCalls) > 0 || x.store.hasRefusedPDCall

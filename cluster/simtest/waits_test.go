@@ -7,21 +7,22 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/simtest/internal/knobs"
+	"ordeal/internal/event"
 	"ordeal/world"
 )
 
 func TestChecksOfWaits(t *testing.T) {
 	const check = "request waits needlessly"
 	// The record shows neither of these faults.
-	pausesStores := func(r saboteur) {
-		for _, n := range r.Cluster.Stores() {
-			r.World.After(2*time.Second, func() { _ = r.World.Pause(n) })
-			r.World.After(2400*time.Millisecond, func() { r.World.Resume(n) })
-		}
+	pausesLeaders := func(r saboteur) {
+		event.On(&r.Observer.Stores.LeaderTransferStarted, func(e event.LeaderTransferStarted) {
+			r.World.RunAfterStep(func() { _ = r.World.Pause(e.Store) })
+			r.World.RunAfterStep(func() { r.World.After(600*time.Millisecond, func() { r.World.Resume(e.Store) }) })
+		})
 	}
 	losesTransfers := func(r saboteur) { r.dropType("MsgTimeoutNow") }
 	runSabotages(t, scenario{duration: 3 * time.Second, plan: "+1s transfer-leader region(0) to(0)"}, []sabotage{
-		{check: check, do: pausesStores},
+		{check: check, do: pausesLeaders},
 		{check: check, do: losesTransfers},
 	})
 }

@@ -263,7 +263,7 @@ func (s *Store) auditSnapshots(r *audit.Report) {
 		r.AboutNode()
 		audit.Zero(r, "the budget set aside for reading snapshots", s.snapshots.readingBytes, "without a task")
 		audit.Equal(r, "the number of open engine views", s.eng.OpenViews(),
-			"the number of snapshots and hashes in progress", len(sources)+len(s.hashes.hashing))
+			"the number of snapshots, hashes and cuts in progress", len(sources)+len(s.hashes.hashing)+len(s.cuts.open))
 	}
 }
 

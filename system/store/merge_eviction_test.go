@@ -27,8 +27,9 @@ func TestRollbackAfterCompetingMerge(t *testing.T) {
 	s := clusterWithEvictedHistory(t)
 	s.do("transfer region=1 to=s2", "tick n=3", "drop MergeQuery region=1")
 	require.Contains(t, s.do("merge region=1 into=10"), "s2 froze r1 ")
-	require.Contains(t, s.do("merge region=14 into=10"), "s1 merged region 14 into r10 ")
-	require.Contains(t, s.do("discard", "tick n=10"), "s2 rolled back the merge of r1 ")
+	out := s.do("merge region=14 into=10")
+	require.Contains(t, out, "s1 merged region 14 into r10 ")
+	require.Contains(t, out, "s2 rolled back the merge of r1 ")
 }
 
 // TestSnapshotAfterMergeRecordEvicted merges region 1 and then region 14 into 10, which evicts
@@ -54,7 +55,8 @@ func TestRollbackAfterHistoryEviction(t *testing.T) {
 	s.do("transfer region=1 to=s2", "tick n=3", "drop MergeQuery region=1")
 	require.Contains(t, s.do("merge region=1 into=10"), "s2 froze r1 ")
 	child := s.pd.next
-	s.do("split region=10 key=k", fmt.Sprintf("merge region=%d into=14", child))
+	// The rollback that s2 proposes after the split is lost, so the next leader needs its own proof.
+	s.do("drop MsgApp region=1", "split region=10 key=k", fmt.Sprintf("merge region=%d into=14", child))
 	require.Contains(t, s.do("merge region=14 into=10"), "s1 merged region 14 into r10 ")
-	require.Contains(t, s.do("discard", "tick n=10"), "s2 rolled back the merge of r1 ")
+	require.Contains(t, s.do("crash s2", "discard", "tick n=20"), "s1 rolled back the merge of r1 ")
 }

@@ -50,6 +50,12 @@ func (s *script) recoverOnto(m *machine) {
 	s.deliver(pdNode, m.id, &ordealpb.StorePacket{Pd: &ordealpb.PDResponse{Checkpoint: commit}})
 }
 
+// suspend implements "suspend sN", which takes a store through the first step of a removal.
+func (s *script) suspend(m *machine) {
+	step := &ordealpb.ReportReplicasRequest{Attempt: s.pd.allocID()}
+	s.send(m, "suspend", wire.Wrap(&ordealpb.Request{}, wire.Wrap(&ordealpb.AdminRequest{Context: s.context(m, 0, nil)}, step)))
+}
+
 // reportLogs implements "report sN". It prints the ends of the logs that the store reports to a
 // recovery, which chooses the source of each range by them.
 func (s *script) reportLogs(m *machine) {
