@@ -34,6 +34,8 @@ type MessageInjector struct {
 	endpoints map[world.NodeID]endpoint
 	// packet is the argument of Intercept, which is kept here to save an allocation.
 	packet namedPacket
+	// lastPacketAt is the time at which the latest packet counts as sent.
+	lastPacketAt world.Time
 	// log is nil unless ListAffected has been called.
 	log *messageLog
 }
@@ -145,7 +147,9 @@ func (in *MessageInjector) EndStart(now world.Time) { in.start.end(now, time.Dur
 
 // Intercept implements world.Interceptor.
 func (in *MessageInjector) Intercept(p world.Packet) (fate world.Fate) {
-	phase, elapsed := in.advance(p.At)
+	// Packets that leave in the same instant count as a nanosecond apart, so that an entry can select any.
+	in.lastPacketAt = max(p.At, in.lastPacketAt+1)
+	phase, elapsed := in.advance(in.lastPacketAt)
 	if len(phase.armed) == 0 && in.log == nil {
 		return fate
 	}
