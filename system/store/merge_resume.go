@@ -12,8 +12,8 @@ import (
 // the periodic attempt. Every other obstacle ends with an event, after which the merge continues:
 //
 //   - The source's leader tries again whenever it or the local peer of the target has changed.
-//   - The target's leader keeps a request that it cannot serve yet, because it has not heard from all of
-//     its followers.
+//   - A new leader of the target keeps a request that it cannot serve yet, because it has not heard
+//     from all of its followers.
 
 // mergeView is what the leader of a frozen region knew of both regions at its last attempt.
 type mergeView struct {
@@ -53,7 +53,7 @@ func (s *merges) drive(p *peer) {
 // resume continues the merges whose obstacles may have ended. p is the peer that has just done its work.
 func (s *merges) resume(p *peer) {
 	if r := p.merge.postponed; r != nil && !p.destroyed {
-		if !p.group.IsLeader() || p.allInitialized() || p.awaitsFirstSnapshot() {
+		if !p.group.IsLeader() || p.allInitialized() || !s.mayHearFromFollowers(p) {
 			s.proposeCommit(p, r.target, r.source, r.command)
 		}
 	}
