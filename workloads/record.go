@@ -14,6 +14,7 @@ import (
 
 // recordRun is what the clients of a run have learned from the operations that they have recorded.
 type recordRun struct {
+	clock historyClock
 	// lastWritten is the key of the latest acknowledged write, which was sent at lastWriteSent.
 	lastWritten   string
 	lastWriteSent world.Time
@@ -77,7 +78,7 @@ func (c *Ctx) begin(op checker.Op) *checker.Op {
 	if op.Kind != checker.Scan {
 		c.Keys.use(op.Key)
 	}
-	return c.Rec.Begin(op, c.Proc.Now())
+	return c.Rec.Begin(op, c.invocationTime())
 }
 
 // end records the completion of the client's last call with its log position, and reports whether
@@ -112,16 +113,16 @@ func (c *Ctx) endAs(op *checker.Op, err error) bool {
 	mutates := op.Kind.Writes() || op.Kind == checker.Compact
 	switch {
 	case err == nil:
-		c.Rec.End(op, checker.Ok, c.Proc.Now())
+		c.Rec.End(op, checker.Ok, c.completionTime())
 		c.Hold.recordWrite(c.ID, op)
 		if c.Transitions != nil && !c.isProbing && hasChanged(op) {
 			c.Keys.records.lastWritten, c.Keys.records.lastWriteSent = op.Key, op.Invoke
 		}
 		return true
 	case mutates && !errors.Is(err, ErrNoEffect):
-		c.Rec.End(op, checker.Unknown, c.Proc.Now())
+		c.Rec.End(op, checker.Unknown, c.completionTime())
 	default:
-		c.Rec.End(op, checker.Failed, c.Proc.Now())
+		c.Rec.End(op, checker.Failed, c.completionTime())
 	}
 	op.Err = err.Error()
 	op.ErrKind = kindOfError(err)

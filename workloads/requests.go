@@ -122,7 +122,7 @@ type requestRecord struct {
 func (c *Ctx) execute(r Request, keys []string) (Response, error) {
 	abbreviated := r.withSteps(func(s *RequestStep) { s.Value = padding.Abbreviate(s.Value) })
 	defer c.endCall(c.beginCall(Call{Kind: callExecute, Request: abbreviated, Keys: slices.Clone(keys)}))
-	rec := requestRecord{Ctx: c, base: checker.Op{Invoke: c.Proc.Now()}}
+	rec := requestRecord{Ctx: c, base: checker.Op{Invoke: c.invocationTime()}}
 	// The branch is unknown until the response, so the writes of both are invoked. steps and writes
 	// belong to the branch taken.
 	steps := r.Then
