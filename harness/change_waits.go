@@ -31,10 +31,13 @@ func (w Waits) add(d time.Duration) {
 	w[(d+unit-1).Truncate(unit).Milliseconds()]++
 }
 
+// times returns the rounded times in ascending order.
+func (w Waits) times() []int64 { return slices.Sorted(maps.Keys(w)) }
+
 // Median returns the median wait. w must not be empty.
 func (w Waits) Median() time.Duration {
-	remaining := (xslices.Sum(slices.Collect(maps.Values(w)), func(n int) int { return n }) + 1) / 2
-	for _, millis := range slices.Sorted(maps.Keys(w)) {
+	remaining := (xslices.Sum(w.times(), func(millis int64) int { return w[millis] }) + 1) / 2
+	for _, millis := range w.times() {
 		if remaining -= w[millis]; remaining <= 0 {
 			return time.Duration(millis) * time.Millisecond
 		}
@@ -44,13 +47,13 @@ func (w Waits) Median() time.Duration {
 
 // Longest returns the longest wait. w must not be empty.
 func (w Waits) Longest() time.Duration {
-	return time.Duration(slices.Max(slices.Collect(maps.Keys(w)))) * time.Millisecond
+	return time.Duration(slices.Max(w.times())) * time.Millisecond
 }
 
 // addWaits adds other to the waits of u.
 func (u *UnderLoad) addWaits(other map[world.ChangeKind]Waits) {
 	for _, kind := range slices.Sorted(maps.Keys(other)) {
-		for _, millis := range slices.Sorted(maps.Keys(other[kind])) {
+		for _, millis := range other[kind].times() {
 			u.waitsOf(kind)[millis] += other[kind][millis]
 		}
 	}

@@ -311,9 +311,15 @@ func TestWorkloadsFollowTheTemplates(t *testing.T) {
 	}
 	templates.Get.Path = "/$KEY"
 	templates.Put.Path = "/$KEY/$VALUE"
-	require.Equal(t, []string{"register", "churn"}, supported())
+	withoutSwaps := supported()
+	require.Subset(t, withoutSwaps, []string{"register", "churn"})
+	require.NotContains(t, withoutSwaps, "scan")
 	templates.Swap.Path = "/$KEY/$VALUE/$OLD"
-	require.Equal(t, []string{"register", "churn"}, supported())
+	require.Equal(t, withoutSwaps, supported())
 	templates.Create.Path = "/$KEY/$VALUE/new"
-	require.Equal(t, []string{"register", "churn", "append", "set", "counter"}, supported())
+	require.Subset(t, supported(), withoutSwaps)
+	for _, name := range []string{"append", "set", "counter"} {
+		require.NotContains(t, withoutSwaps, name)
+		require.Contains(t, supported(), name)
+	}
 }
