@@ -202,7 +202,17 @@ func keepPartialResults(dir, out string) error {
 	if err := os.RemoveAll(filepath.Join(results, harness.SummaryFile)); err != nil {
 		return err
 	}
-	return os.CopyFS(out, os.DirFS(results))
+	return copyResults(out, results)
+}
+
+// copyResults copies the files of a run from dir to out. They replace those of the same names, which a
+// killed run may have left without listing them in its summary.
+func copyResults(out, dir string) error {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(out, e.Name())))
+	}
+	return errors.Join(err, os.CopyFS(out, os.DirFS(dir)))
 }
 
 // addResults sets r.Script and r.Times.Origin, and for a failed run r.NodeEvents if listNodeEvents is
@@ -372,5 +382,5 @@ func copyResults(dir string, c harness.Config, r *harness.Summary, complete func
 	if err := os.Remove(filepath.Join(dir, harness.SummaryFile)); err != nil {
 		return err
 	}
-	return os.CopyFS(c.Out, os.DirFS(dir))
+	return copyResults(c.Out, dir)
 }
