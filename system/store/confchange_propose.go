@@ -194,7 +194,11 @@ func (s *membership) checkQuorumAfter(p *peer, after *metapb.Region, followers m
 func (s *membership) isHealthyFollower(p *peer, f raft.PeerProgress) bool {
 	last, ok := p.lastContact[f.Peer]
 	responsive := ok && s.ticks-last <= uint64(s.cfg.ElectionTicks)
+	return responsive && s.isCaughtUp(p, f) && !slices.Contains(p.quarantinedMembers, f.Peer)
+}
+
+// isCaughtUp reports whether a follower is known to need no snapshot, and does not lag far behind.
+func (s *membership) isCaughtUp(p *peer, f raft.PeerProgress) bool {
 	needsSnapshot := f.Snapshotting || f.Match < p.group.Truncated().Index
-	caughtUp := !needsSnapshot && !s.logs.isLagging(p, f)
-	return responsive && caughtUp && !slices.Contains(p.quarantinedMembers, f.Peer)
+	return !needsSnapshot && !s.logs.isLagging(p, f)
 }

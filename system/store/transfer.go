@@ -35,7 +35,7 @@ func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 		return regionError{err: region.ServerIsBusy("a recent transfer to this peer failed")}
 	}
 	// Writes are blocked until the transferee has the whole log.
-	lags := func(f raft.PeerProgress) bool { return f.Peer == m.GetId() && s.logs.isLagging(p, f) }
+	lags := func(f raft.PeerProgress) bool { return f.Peer == m.GetId() && !s.isCaughtUp(p, f) }
 	if region.IsVoter(m) && slices.ContainsFunc(p.group.Followers(), lags) {
 		return regionError{err: region.ServerIsBusy("the peer is still catching up")}
 	}

@@ -109,8 +109,14 @@ func (h *health) lastExcuse(key []byte, from, to world.Time) world.Time {
 
 // lastExcuseIn is like lastExcuse, for the keys of a region during a part of one of its periods.
 func (h *health) lastExcuseIn(p *regionPeriod, from, to world.Time) (last world.Time) {
+	// A leader can know that a peer lacks its data, and need not transfer to it.
+	var needed []*metapb.Peer
+	if m := region.FindPeerByID(p.region, p.transferee); p.transfereeHadData {
+		needed = append(needed, m)
+	} else if m != nil {
+		last = h.impairedUntil(func(n world.NodeID) bool { return uint64(n) == m.GetStoreId() }, from, to)
+	}
 	// A merge needs all peers of both regions.
-	needed := []*metapb.Peer{region.FindPeerByID(p.region, p.transferee)}
 	if p.target != 0 {
 		needed = append(needed, p.region.GetPeers()...)
 		for _, other := range h.periods {

@@ -44,6 +44,8 @@ type regionPeriod struct {
 	term   uint64
 	// transferee is the peer to which that leader has last begun to transfer, or 0.
 	transferee uint64
+	// transfereeHadData is set if that peer needed no snapshot when the transfer began.
+	transfereeHadData bool
 	// target is the ID of the region into which a frozen region is being merged, or 0.
 	target uint64
 }
@@ -182,6 +184,7 @@ func (h *healthRecord) watchLeaders() {
 		if exists(e.Region) {
 			p := h.begin(e.Region)
 			p.transferee = e.Peer
+			p.transfereeHadData = h.currentFrom[e.Peer] != 0 && h.currentFrom[e.Peer] != checker.Never
 			h.note(e.Store, beganTransfer, p.region)
 		}
 	})
