@@ -202,12 +202,12 @@ func keepPartialResults(dir, out string) error {
 	if err := os.RemoveAll(filepath.Join(results, harness.SummaryFile)); err != nil {
 		return err
 	}
-	return copyResults(out, results)
+	return replaceFiles(out, results)
 }
 
-// copyResults copies the files of a run from dir to out. They replace those of the same names, which a
+// replaceFiles copies the files of a run from dir to out. They replace those of the same names, which a
 // killed run may have left without listing them in its summary.
-func copyResults(out, dir string) error {
+func replaceFiles(out, dir string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(out, e.Name())))
@@ -382,5 +382,5 @@ func copyResults(dir string, c harness.Config, r *harness.Summary, complete func
 	if err := os.Remove(filepath.Join(dir, harness.SummaryFile)); err != nil {
 		return err
 	}
-	return copyResults(c.Out, dir)
+	return replaceFiles(c.Out, dir)
 }

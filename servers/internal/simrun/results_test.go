@@ -14,7 +14,7 @@ func TestResultsReplaceThoseOfAKilledRun(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(out, "notes.log"), []byte("mine"), 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(results, "n1.log"), []byte("repeated"), 0o600))
 
-	require.NoError(t, copyResults(out, results))
+	require.NoError(t, replaceFiles(out, results))
 	text, err := os.ReadFile(filepath.Join(out, "n1.log"))
 	require.NoError(t, err)
 	require.Equal(t, "repeated", string(text))
