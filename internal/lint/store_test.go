@@ -84,12 +84,12 @@ func TestStoreComponentsOwnTheirFields(t *testing.T) {
 	}
 }
 
-// embedsStore reports whether a type is a store component, that is, whether it embeds *Store.
+// embedsStore reports whether a type is a store component, that is, whether it embeds *shared.
 func embedsStore(declared *ast.TypeSpec) bool {
 	fields, ok := declared.Type.(*ast.StructType)
 	if !ok || len(fields.Fields.List) == 0 || len(fields.Fields.List[0].Names) > 0 {
 		return false
 	}
 	pointer, ok := fields.Fields.List[0].Type.(*ast.StarExpr)
-	return ok && types.ExprString(pointer.X) == "Store"
+	return ok && types.ExprString(pointer.X) == "shared"
 }

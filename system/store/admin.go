@@ -22,10 +22,10 @@ func (s *operations) onAdmin(p *peer, req request, a *ordealpb.AdminRequest) {
 		s.replyError(&req, p, region.NotLeader(p.region.GetId(), p.leader()))
 		return
 	}
-	s.publishRequest(p, &req, a.GetContext())
+	s.store().publishRequest(p, &req, a.GetContext())
 	p.hibernation.noteActivity(s.ticks)
 	if !keepsHibernating(p, a.GetCollectGarbage()) {
-		s.markReady(p)
+		s.store().markReady(p)
 	}
 	err := s.startAdmin(p, &req, a)
 	switch err := err.(type) {

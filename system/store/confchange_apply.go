@@ -17,7 +17,7 @@ import (
 func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	cc, c, epochMatches := s.decodeChange(p, e)
 	if e.GetTerm() < p.group.Term() && p.group.IsLeader() {
-		s.recordPeerState(p, stateConfChangeInherited)
+		s.store().recordPeerState(p, stateConfChangeInherited)
 	}
 	// Either of the next two checks would suffice. Freezing increments conf_ver, and nothing else can do
 	// that before this entry, because only one change is pending at a time.
@@ -36,13 +36,13 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 		// The leader that proposed this change had already applied the earlier change that removed
 		// this peer, and any log that contains this change also contains that removal. This peer's
 		// vote is therefore no longer needed.
-		s.destroyWithData(p, r, "membership changed again after the peer was removed")
+		s.store().destroyWithData(p, r, "membership changed again after the peer was removed")
 		return
 	}
 	// m is nil if the change removes this peer.
 	m := region.FindPeerByID(r, p.meta.GetId())
 	if m == nil && isOneOfTwoVoters(p.region, p.meta) {
-		s.recordPeerState(p, stateSecondVoterRemoved)
+		s.store().recordPeerState(p, stateSecondVoterRemoved)
 		s.lingerAfterRemoval(p, r)
 		return
 	}
@@ -51,7 +51,7 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	lingering := p.lingeringAfter(r)
 	conf := p.group.ApplyConfChange(cc)
 	if m == nil {
-		s.destroyWithData(p, r, "peer was removed from its region")
+		s.store().destroyWithData(p, r, "peer was removed from its region")
 		return
 	}
 
@@ -59,10 +59,10 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	// configuration from the descriptor, so the two must agree.
 	got := raft.FormatConf(conf)
 	want := raft.FormatConf(confState(r, m, conf.GetAutoLeave()))
-	s.assert(p, got == want, "raft configuration is %s, want %s", got, want)
+	s.store().assert(p, got == want, "raft configuration is %s, want %s", got, want)
 
 	p.meta = m
-	s.setRegion(p, r)
+	s.store().setRegion(p, r)
 	p.confChangeBarrier = s.turn.nextBarrier()
 	for _, one := range c.GetChanges() {
 		delete(p.lastContact, one.GetPeer().GetId())
@@ -110,13 +110,13 @@ func (s *membership) recordChange(p *peer, c *ordealpb.ChangePeerV2Request, cc r
 		return one.GetChangeType() == pdpb.ConfChangeType_RemoveNode
 	}
 	if !removed && slices.ContainsFunc(c.GetChanges(), removesPeer) {
-		s.recordPeerState(p, stateRemovalApplied)
+		s.store().recordPeerState(p, stateRemovalApplied)
 	}
 	switch {
 	case removed && p.group.IsLeader():
-		s.recordPeerState(p, stateLeaderRemoved)
+		s.store().recordPeerState(p, stateLeaderRemoved)
 	case cc.EntersJoint():
-		s.recordPeerState(p, stateJoint)
+		s.store().recordPeerState(p, stateJoint)
 	}
 }
 
@@ -133,7 +133,7 @@ func (s *membership) decodeChange(
 	}
 	cmd := wire.MustDecode[ordealpb.Command](cc.Context)
 	c = cmd.GetAdmin().GetChangePeerV2()
-	s.assert(p, c != nil, "conf change at index %d has no request", e.GetIndex())
+	s.store().assert(p, c != nil, "conf change at index %d has no request", e.GetIndex())
 	return cc, c, p.matchesConfVer(cmd.GetEpoch())
 }
 
@@ -149,6 +149,6 @@ func (s *membership) decodeChange(
 // In a larger region, the remaining peers are a majority of the former voters and do not need the
 // removed peer.
 func (s *membership) lingerAfterRemoval(p *peer, r *metapb.Region) {
-	s.setRegion(p, r)
+	s.store().setRegion(p, r)
 	s.transferFromRemoved(p)
 }

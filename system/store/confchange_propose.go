@@ -16,7 +16,7 @@ import (
 
 // membership handles membership changes and leader transfers.
 type membership struct {
-	*Store
+	*shared
 	// handOvers counts the transfers that handOver has started.
 	handOvers int `restart:"volatile"`
 }
@@ -34,7 +34,7 @@ func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request,
 	if reason := s.confChangeDelayReason(p, c); reason != "" {
 		return regionError{err: region.ServerIsBusy(reason)}
 	}
-	if s.evalFailpoint(errorConfChange, p.region.GetId()) {
+	if s.store().evalFailpoint(errorConfChange, p.region.GetId()) {
 		return regionError{err: region.ServerIsBusy("conf change failed at failpoint")}
 	}
 
@@ -46,10 +46,10 @@ func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request,
 		return regionError{err: s.ops.groupError(p, err)}
 	}
 	if region.CountVoters(p.region) == 2 && region.CountVoters(regionAfterChange(p.region, c)) == 1 {
-		s.recordPeerState(p, stateSecondVoterRemoving)
+		s.store().recordPeerState(p, stateSecondVoterRemoving)
 	}
 	p.unindexed = append(p.unindexed, proposal{token: s.nextToken, admin: req})
-	s.markReady(p)
+	s.store().markReady(p)
 	return nil
 }
 

@@ -28,7 +28,7 @@ import (
 
 // hashes runs consistency checks between replicas.
 type hashes struct {
-	*Store
+	*shared
 	// hashing holds the hashes in progress, oldest first.
 	hashing []*hashTask `restart:"volatile"`
 }
@@ -87,8 +87,8 @@ func (s *hashes) applyComputeHash(p *peer, pr *proposal) {
 		return
 	}
 	// The view must include the earlier entries of this turn.
-	s.putApplyState(p)
-	s.commit()
+	s.store().putApplyState(p)
+	s.store().commit()
 	s.hashing = append(s.hashing, &hashTask{
 		p:      p,
 		at:     p.applied,

@@ -32,7 +32,7 @@ const (
 
 // cuts serves the steps of cuts.
 type cuts struct {
-	*Store
+	*shared
 	// hold is the request that holds writes until holdEnd, or nil.
 	hold    *ordealpb.CutRequest `restart:"volatile"`
 	holdEnd world.Time           `restart:"volatile"`
@@ -67,7 +67,7 @@ func (s *cuts) perform(step *ordealpb.CutRequest) (*ordealpb.CutResponse, error)
 	switch {
 	case s.cfg.Txn:
 		return nil, errors.New("a transactional cluster is read at a timestamp")
-	case s.IsRejoining():
+	case s.store().IsRejoining():
 		return nil, errors.New("the store has yet to confirm that its data is the latest")
 	}
 	if v := s.find(step.GetId()); v != nil {
@@ -124,7 +124,7 @@ func (s *cuts) release(id uint64) {
 	s.hold = nil
 	for _, p := range s.sortedPeers {
 		if len(p.ops) > 0 {
-			s.markReady(p)
+			s.store().markReady(p)
 		}
 	}
 }
@@ -160,7 +160,7 @@ func (s *cuts) openView(step *ordealpb.CutRequest) (*ordealpb.CutResponse, error
 			idlest := slices.MinFunc(s.open, func(a, b *cutView) int { return int(a.lastUsed.Sub(b.lastUsed)) })
 			s.closeViews(func(old *cutView) bool { return old == idlest })
 		}
-		s.commit() // the view must include every applied entry
+		s.store().commit() // the view must include every applied entry
 		v = &cutView{
 			id:       step.GetId(),
 			attempt:  step.GetAttempt(),

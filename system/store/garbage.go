@@ -89,7 +89,7 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 		return nil
 	}
 
-	s.markReady(p)
+	s.store().markReady(p)
 	collect := &ordealpb.CollectGarbageCommand{SafePoint: c.GetSafePoint(), Ops: found.Ops}
 	cmd := adminCommand(p.region.GetRegionEpoch(), collect)
 	regionErr := s.propose(p, wire.Marshal(cmd), proposal{admin: req, response: resp})
@@ -120,7 +120,7 @@ func (s *operations) findGarbage(
 		g.next = from
 	}
 
-	reader := s.newReader(p)
+	reader := s.store().newReader(p)
 	defer reader.close()
 	data := mvcc.Region{
 		Snapshot: reader,
@@ -135,7 +135,7 @@ func (s *operations) findGarbage(
 
 	s.meter.onGarbageScanned(p, reader)
 	for _, broken := range found.Broken {
-		s.recordBrokenKey(p, broken)
+		s.store().recordBrokenKey(p, broken)
 	}
 
 	// A request that does not resume where the last one ended may skip records, so the scan cannot

@@ -41,7 +41,7 @@ const (
 
 // health compares this store's disk and its contact with PD with those of the others.
 type health struct {
-	*Store
+	*shared
 	// disk compares the disks.
 	disk *diskhealth.Monitor `restart:"volatile"`
 	// others holds the latest reports of the other stores, in no particular order.
@@ -170,7 +170,7 @@ func (s *health) awakeTicks() uint64 {
 // group, so a hibernating leader would reject all of them and never hand over.
 func (s *health) onHeld(p *peer) {
 	if s.lacksPD() {
-		s.markReady(p)
+		s.store().markReady(p)
 	}
 }
 
@@ -199,8 +199,8 @@ func (s *health) tickLeader(p *peer) {
 		return
 	}
 	if s.lacksPD() {
-		s.recordPeerState(p, stateHandedOverWithoutPD)
+		s.store().recordPeerState(p, stateHandedOverWithoutPD)
 	} else {
-		s.recordPeerState(p, stateHandedOverForSlowDisk)
+		s.store().recordPeerState(p, stateHandedOverForSlowDisk)
 	}
 }

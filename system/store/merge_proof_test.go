@@ -39,7 +39,7 @@ func TestSnapshotBeforeMergeKeepsSource(t *testing.T) {
 	source, target := &peer{region: regionAtVersion(1, 4)}, &peer{region: regionAtVersion(10, 2)}
 	record := newMergeRecord(regionAtVersion(10, 3), source.region)
 	source.merge.commit(record)
-	s := &merges{Store: &Store{peers: map[uint64]*peer{1: source, 10: target}}}
+	s := &merges{shared: &shared{peers: map[uint64]*peer{1: source, 10: target}}}
 
 	require.Nil(t, s.obsoleteRecord(source, regionAtVersion(10, 3), nil))
 	require.Same(t, record, s.obsoleteRecord(source, regionAtVersion(10, record.GetVersion()), nil))

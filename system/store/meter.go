@@ -29,7 +29,7 @@ const (
 
 // meter measures the quantities that the store's settings bound.
 type meter struct {
-	*Store
+	*shared
 	// turnWork and tickWork hold the work of the current turn and tick.
 	turnWork turnWork `restart:"volatile"`
 	tickWork tickWork `restart:"volatile"`
@@ -345,7 +345,7 @@ func (s *meter) onIngested(p *peer, in *incomingSnapshot) {
 
 // onChunksStored measures an incoming snapshot whose chunks are about to be acknowledged.
 func (s *meter) onChunksStored(in *incomingSnapshot) {
-	if in.tables == nil && s.ClusterVersion() >= version.V2 {
+	if in.tables == nil && s.store().ClusterVersion() >= version.V2 {
 		s.report(event.LimitSnapshotMemory, s.peers[in.region], in.bytes, s.cfg.SnapshotIngestBytes)
 	}
 }

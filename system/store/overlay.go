@@ -114,7 +114,7 @@ func (s overlayScanner) Scan(start, end []byte, visit func(key, value []byte) bo
 	written := slices.DeleteFunc(slices.Sorted(maps.Keys(s.overlay.values)), func(key string) bool {
 		return !s.overlay.values[key].exists || !region.InRange([]byte(key), start, end)
 	})
-	stored := s.newReader(s.p).Cursor(mvcc.CursorOptions{Start: start, End: end})
+	stored := s.store().newReader(s.p).Cursor(mvcc.CursorOptions{Start: start, End: end})
 	defer func() { err = cmp.Or(err, stored.Close()) }()
 
 	for {

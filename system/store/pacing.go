@@ -31,7 +31,7 @@ const (
 
 // pacer bounds the rate at which the store's peers wake, campaign and report.
 type pacer struct {
-	*Store
+	*shared
 	// queue holds the waiting peers, oldest first. It has each peer at most once.
 	queue []*peer `restart:"volatile"`
 	// budget is the number of peers that may still be served in this tick.
@@ -79,7 +79,7 @@ func (s *pacer) add(p *peer) {
 	switch {
 	case p.pacing.queued:
 	case s.budget == 0:
-		s.recordPeerState(p, statePaced)
+		s.store().recordPeerState(p, statePaced)
 		p.pacing.queued = true
 		s.queue = append(s.queue, p)
 	case s.serve(p):
@@ -105,7 +105,7 @@ func (s *pacer) serve(p *peer) bool {
 	if p.hibernation.isHibernating() {
 		return s.hibernator.reconsider(p) || reports
 	}
-	s.startTicks(p)
+	s.store().startTicks(p)
 	p.pacing.mayCampaign = s.isElectionDue(p)
 	return p.pacing.mayCampaign || reports || checks
 }

@@ -42,7 +42,7 @@ func (s *pdClient) loadIdent() error {
 		return err
 	}
 	// The store may have stopped just after it recorded the version.
-	s.eng.UseVersion(s.ClusterVersion())
+	s.eng.UseVersion(s.store().ClusterVersion())
 	return nil
 }
 
@@ -67,8 +67,8 @@ func (s *Store) HasDiskOf(registered *metapb.Store) bool {
 func (s *pdClient) saveIdent(id *ordealpb.StoreIdent) {
 	s.ident = id
 	s.batch.Put(engine.StoreIdentKey(), wire.Marshal(id))
-	s.commit()
-	s.eng.UseVersion(s.ClusterVersion())
+	s.store().commit()
+	s.eng.UseVersion(s.store().ClusterVersion())
 }
 
 // ClusterID returns the ID of the store's cluster, or 0 if the store has not joined one yet.
@@ -83,10 +83,10 @@ func (s *Store) isOtherCluster(pkt *ordealpb.StorePacket) bool {
 
 // header returns a request header with the store's cluster ID, or nil if the ID is unknown.
 func (s *pdClient) header() *pdpb.RequestHeader {
-	if s.ClusterID() == 0 {
+	if s.store().ClusterID() == 0 {
 		return nil
 	}
-	return &pdpb.RequestHeader{ClusterId: s.ClusterID()}
+	return &pdpb.RequestHeader{ClusterId: s.store().ClusterID()}
 }
 
 // isAdmitted reports whether the store may participate in regions. That is so once PD has accepted

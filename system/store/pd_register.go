@@ -85,7 +85,7 @@ func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse, checkpoint *ordealp
 		if refusal.GetType() == pdpb.ErrorType_STORE_TOMBSTONE {
 			s.rejoin.confirm() // no region counts on it, and it must remove the peers that are left
 		}
-		if !s.isAdmitted() {
+		if !s.store().isAdmitted() {
 			event.Publish(&s.cfg.Events.RegistrationRefused, event.RegistrationRefused{
 				Store:  s.id(),
 				Reason: refusal.GetMessage(),
@@ -97,7 +97,7 @@ func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse, checkpoint *ordealp
 	s.registered = true
 	s.retryRegistration = false
 	s.heartbeatDue = true // PD places no peers on a store before its first heartbeat
-	if !s.isAdmitted() {
+	if !s.store().isAdmitted() {
 		id := proto.CloneOf(s.ident)
 		id.Registered = true
 		id.ClusterId = cmp.Or(id.GetClusterId(), resp.GetHeader().GetClusterId())
@@ -146,8 +146,8 @@ func (s *pdClient) onFirstRegion(r *metapb.Region) {
 	}
 	event.Publish(&s.cfg.Events.Bootstrapped, event.Bootstrapped{Store: s.id()})
 	s.splits.writeInitialState(r, r.GetPeers()[0], nil, &peer{})
-	s.commit()
-	s.openSoleVoter(r)
+	s.store().commit()
+	s.store().openSoleVoter(r)
 }
 
 // heartbeatStore sends a store heartbeat to PD.
@@ -157,7 +157,7 @@ func (s *pdClient) heartbeatStore() {
 		s.retryRegistration = false
 		s.register()
 	}
-	if !s.isAdmitted() {
+	if !s.store().isAdmitted() {
 		return // the store cannot claim its ID until PD has registered its disk
 	}
 

@@ -26,10 +26,10 @@ func (s *Store) ClusterVersion() version.Version {
 
 // checkDiskVersion returns an error if the store's build does not support the version of its disk.
 func (s *pdClient) checkDiskVersion() error {
-	if s.ClusterVersion() == 0 {
+	if s.store().ClusterVersion() == 0 {
 		return nil
 	}
-	return s.cfg.Versions.Check(fmt.Sprintf("the disk of store %d", s.cfg.StoreID), s.ClusterVersion())
+	return s.cfg.Versions.Check(fmt.Sprintf("the disk of store %d", s.cfg.StoreID), s.store().ClusterVersion())
 }
 
 // adoptVersion records the cluster version in a packet, if it is new. It stops the store if the
@@ -38,11 +38,11 @@ func (s *pdClient) adoptVersion(pkt *ordealpb.StorePacket) {
 	v := version.Version(pkt.GetClusterVersion())
 	// A store that was not admitted may still join another cluster. A version below the supported
 	// ones may come from a sender that lags behind, so only PD can tell that this build is too new.
-	if v <= s.ClusterVersion() || v < s.cfg.Versions.Oldest || !s.isAdmitted() {
+	if v <= s.store().ClusterVersion() || v < s.cfg.Versions.Oldest || !s.store().isAdmitted() {
 		return
 	}
 	wire.Stop(s.cfg.Versions.Check("the cluster", v))
-	event.Publish(&s.cfg.Events.VersionAdopted, event.VersionAdopted{Store: s.id(), Old: s.ClusterVersion(), New: v})
+	event.Publish(&s.cfg.Events.VersionAdopted, event.VersionAdopted{Store: s.id(), Old: s.store().ClusterVersion(), New: v})
 	id := proto.CloneOf(s.ident)
 	id.ClusterVersion = uint32(v)
 	s.saveIdent(id)
@@ -52,7 +52,7 @@ func (s *pdClient) adoptVersion(pkt *ordealpb.StorePacket) {
 // A new store whose ID needs a later version tries again instead, since even a new cluster begins
 // at the oldest version.
 func (s *pdClient) stopIfIncompatible(refusal *pdpb.Error) {
-	awaitsVersion := !s.isAdmitted() && wire.OldestVersionForStore(s.cfg.StoreID) > version.Oldest
+	awaitsVersion := !s.store().isAdmitted() && wire.OldestVersionForStore(s.cfg.StoreID) > version.Oldest
 	if refusal.GetType() == pdpb.ErrorType_INCOMPATIBLE_VERSION && !awaitsVersion {
 		wire.Stop(version.Refusal(refusal.GetMessage()))
 	}
@@ -65,7 +65,7 @@ func (s *pdClient) stopIfIncompatible(refusal *pdpb.Error) {
 func (s *pdClient) versionReport() *ordealpb.NodeVersions {
 	supported := s.cfg.Versions
 	supported.Oldest = max(supported.Oldest, wire.OldestVersionForStore(s.cfg.StoreID))
-	report := wire.ReportVersions(supported, s.ClusterVersion())
-	report.ProposedSettings = s.proposedSettings()
+	report := wire.ReportVersions(supported, s.store().ClusterVersion())
+	report.ProposedSettings = s.store().proposedSettings()
 	return report
 }

@@ -50,7 +50,7 @@ const (
 
 // recovery holds the store's state for disaster recovery.
 type recovery struct {
-	*Store
+	*shared
 	// state equals the record on the disk, including this turn's batch.
 	state *ordealpb.StoreRecoveryState
 	// removed is true if the checkpoint in state lists this store as removed.
@@ -67,7 +67,7 @@ func (s *recovery) load() error {
 	if s.isRemovedIn(s.state.GetCheckpoint()) {
 		return fmt.Errorf("store %d: %w", s.cfg.StoreID, ErrRemoved)
 	}
-	s.adoptSettings(s.state.GetCheckpoint(), nil)
+	s.store().adoptSettings(s.state.GetCheckpoint(), nil)
 	return nil
 }
 
@@ -137,11 +137,11 @@ func (s *recovery) checkpointFor(req *ordealpb.PDRequest) *ordealpb.PDCheckpoint
 // onCheckpoint adopts a checkpoint from PD if it is newer than the stored one. c may be nil.
 func (s *recovery) onCheckpoint(c *ordealpb.PDCheckpoint) {
 	old := s.state.GetCheckpoint()
-	if s.removed || !s.isAdmitted() || !wire.IsNewerCheckpoint(c, old) {
+	if s.removed || !s.store().isAdmitted() || !wire.IsNewerCheckpoint(c, old) {
 		return
 	}
 	s.state.Checkpoint = c
-	s.adoptSettings(c, old)
+	s.store().adoptSettings(c, old)
 	event.Publish(&s.cfg.Events.CheckpointAdopted, event.CheckpointAdopted{
 		Store:      s.id(),
 		Checkpoint: c,
@@ -284,7 +284,7 @@ func (s *recovery) resume(executed *ordealpb.RecoveryPlan) {
 		if p.hibernation.isHibernating() {
 			s.hibernator.wakeLater(p) // it has missed the messages that would have woken it
 		} else {
-			s.markReady(p)
+			s.store().markReady(p)
 		}
 	}
 }
@@ -340,7 +340,7 @@ func (s *recovery) reportReplica(id uint64, carried []*raft.Entry) *ordealpb.Rep
 	r.Merging = p.isMerging()
 
 	// Unapplied holds the last position of each term among the unapplied entries.
-	future := s.project(p)
+	future := s.store().project(p)
 	for _, e := range extendLog(p.applied.Index, p.unappliedEntries(), carried) {
 		if n := len(r.Unapplied); n == 0 || r.Unapplied[n-1].GetTerm() != e.GetTerm() {
 			r.Unapplied = append(r.Unapplied, &ordealpb.LogPosition{Term: e.GetTerm()})

@@ -108,9 +108,9 @@ func (s *recovery) execute(plan *ordealpb.RecoveryPlan) {
 	}
 
 	s.resume(plan)
-	s.commit() // the new peers are loaded from disk
+	s.store().commit() // the new peers are loaded from disk
 	for _, recovered := range created {
-		p := s.openSoleVoter(recovered.GetRegion())
+		p := s.store().openSoleVoter(recovered.GetRegion())
 		p.merge.history = sources[recovered.GetSourceRegionId()].merge.history
 		p.size.partial = true
 	}
@@ -126,7 +126,7 @@ func (s *recovery) endReplica(id uint64) {
 		s.ops.failAll(p, "region was replaced when failed stores were removed")
 		s.snapshots.stop(p)
 		s.hashes.stop(p)
-		s.destroyPeer(p, p.region.GetRegionEpoch(), nil)
+		s.store().destroyPeer(p, p.region.GetRegionEpoch(), nil)
 	}
 }
 
@@ -183,7 +183,7 @@ func (s *recovery) applyRemainingWrites(p *peer, carried []*raft.Entry) {
 	if !p.isMember() {
 		return // the peer has skipped the writes since its removal
 	}
-	future := s.project(p)
+	future := s.store().project(p)
 	for _, e := range extendLog(p.applied.Index, p.unappliedEntries(), carried) {
 		cmd := future.advance(e)
 		if cmd.GetAdmin().GetCommitMerge() != nil {

@@ -104,7 +104,7 @@ func (s *pdClient) onCommand(hb *pdpb.RegionHeartbeatResponse) {
 		return
 	}
 	p.hibernation.noteActivity(s.ticks)
-	s.markReady(p)
+	s.store().markReady(p)
 
 	// Errors need no response: the next heartbeat shows PD that the region has not changed.
 	switch {

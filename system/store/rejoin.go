@@ -17,7 +17,7 @@ import (
 
 // rejoin holds a restarted store back until its disk is known to be the latest.
 type rejoin struct {
-	*Store
+	*shared
 	// isWaiting is set until the disk is confirmed.
 	isWaiting bool `restart:"volatile"`
 	// awaited lists the stores that have yet to respond. If it is empty at first, only PD can confirm.
@@ -27,7 +27,7 @@ type rejoin struct {
 // load starts the wait of a store that has loaded its peers.
 func (s *rejoin) load() {
 	// Older cluster versions have no watermarks.
-	s.isWaiting = s.isAdmitted() && s.ClusterVersion() >= version.V5
+	s.isWaiting = s.store().isAdmitted() && s.store().ClusterVersion() >= version.V5
 	others := map[uint64]bool{s.cfg.StoreID: true}
 	for _, p := range s.sortedPeers {
 		for _, m := range p.region.GetPeers() {
@@ -75,10 +75,10 @@ func (s *rejoin) confirm() {
 	s.awaited = nil
 	for _, p := range s.sortedPeers {
 		if p.group.HasOutput() {
-			s.markReady(p)
+			s.store().markReady(p)
 		}
 	}
 	s.watermarks.OnStarted()
-	s.saveWatermarks()
+	s.store().saveWatermarks()
 	s.turn.whenDurable(s.pd.heartbeatSoon)
 }

@@ -90,7 +90,7 @@ func (s *snapshots) findIncoming(region uint64) *incomingSnapshot {
 // onChunk handles a chunk or a probe. A chunk that arrives in order is acknowledged once it is
 // stored, so that a slow disk slows the sender down. Any other is acknowledged at once.
 func (s *snapshots) onChunk(c *ordealpb.SnapshotChunk) {
-	if s.evalFailpoint(errorSnapshotChunk, c.GetRegionId()) {
+	if s.store().evalFailpoint(errorSnapshotChunk, c.GetRegionId()) {
 		return
 	}
 	if c.GetToPeer().GetStoreId() != s.cfg.StoreID || c.GetChecksum() != chunkChecksum(c) {
@@ -269,7 +269,7 @@ func (s *snapshots) startReceiving(p *peer, c *ordealpb.SnapshotChunk, ack *orde
 
 	s.dropIncoming(in.region) // the old stream, if any
 	s.receiving = append(s.receiving, in)
-	s.recordPeerState(p, stateSnapshotReceiving)
+	s.store().recordPeerState(p, stateSnapshotReceiving)
 	return in
 }
 
@@ -320,7 +320,7 @@ func (s *snapshots) finishReceiving(in *incomingSnapshot) {
 		return
 	}
 	in.advance(snapshotReceived)
-	s.commit() // restore checks whether the engine has keys in the snapshot's range
+	s.store().commit() // restore checks whether the engine has keys in the snapshot's range
 	s.transport.onRaft(in.header)
 	// The first check only selects the response. No leader waits for a peer that has been destroyed.
 	if p.destroyed || p.applied.Index < in.at.Index {
@@ -356,7 +356,7 @@ func (s *snapshots) step(p *peer, msg *raft.Message) {
 		return
 	}
 	p.group.Step(msg)
-	s.markReady(p)
+	s.store().markReady(p)
 	s.turn.processPeer(p)
 }
 

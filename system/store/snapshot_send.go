@@ -63,7 +63,7 @@ func (s *snapshots) startSending(p *peer, to *metapb.Peer, m *ordealpb.RaftMessa
 		// More entries were applied after the group requested the snapshot, so the view is gone.
 		// The group will request another.
 		p.group.ReportSnapshot(to.GetId(), raft.SnapshotFailure)
-		s.markReady(p)
+		s.store().markReady(p)
 		return
 	}
 	if o := s.findOutgoing(p, to.GetId()); o != nil {
@@ -86,7 +86,7 @@ func (s *snapshots) startSending(p *peer, to *metapb.Peer, m *ordealpb.RaftMessa
 		lastProgress: s.ticks,
 	}
 	s.sending = append(s.sending, o)
-	s.recordPeerState(p, stateSnapshotSending)
+	s.store().recordPeerState(p, stateSnapshotSending)
 	offer := &ordealpb.SnapshotChunk{Header: wire.Marshal(m), ApproximateBytes: p.size.bytes}
 	truncated := p.group.Truncated().Index
 	lacksLog := func(f raft.PeerProgress) bool { return f.Peer == to.GetId() && f.Match < truncated }
@@ -164,7 +164,7 @@ func (s *snapshots) finishSending(o *outgoingSnapshot, status raft.SnapshotStatu
 	// This check is redundant: the group of a destroyed peer is never processed again.
 	if !o.p.destroyed {
 		o.p.group.ReportSnapshot(o.to.GetId(), status)
-		s.markReady(o.p)
+		s.store().markReady(o.p)
 	}
 }
 

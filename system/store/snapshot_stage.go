@@ -21,7 +21,7 @@ var errMalformedChunk = errors.New("malformed snapshot chunk")
 // stage stores the chunks that have arrived in order, and acknowledges them. After the last chunk,
 // it finishes the stream. A snapshot stays in memory until it exceeds SnapshotIngestBytes.
 func (s *snapshots) stage(in *incomingSnapshot) {
-	if in.tables == nil && in.bytes > s.cfg.SnapshotIngestBytes && s.ClusterVersion() >= version.V2 {
+	if in.tables == nil && in.bytes > s.cfg.SnapshotIngestBytes && s.store().ClusterVersion() >= version.V2 {
 		in.tables = s.eng.NewStaging(s.cfg.SnapshotTableBytes)
 	}
 	switch {
@@ -126,7 +126,7 @@ func (s *snapshots) addStaged(p *peer, in *incomingSnapshot) {
 	}
 	for seq, data := range in.buffered {
 		valid := eachPair(data, func(k, v []byte) { s.batch.Put(engine.DataKey(k), v) })
-		s.assert(p, valid, "snapshot chunk %d is malformed", seq)
+		s.store().assert(p, valid, "snapshot chunk %d is malformed", seq)
 	}
 }
 
@@ -169,6 +169,6 @@ func (s *snapshots) checkStaged() error {
 func (s *snapshots) dropSpools() {
 	if lo, hi := engine.AllSpoolsRange(); !s.isEmpty(lo, hi) {
 		s.batch.DeleteRange(lo, hi)
-		s.commit()
+		s.store().commit()
 	}
 }

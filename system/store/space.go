@@ -47,7 +47,7 @@ const (
 
 // space tracks the free space of this store and of the others.
 type space struct {
-	*Store
+	*shared
 	// measured is the result of the last measurement, in bytes.
 	measured uint64 `restart:"volatile"`
 	// committed is the number of bytes that were committed since then.
@@ -260,7 +260,7 @@ func (s *space) reject(p *peer) *errorpb.Error {
 	}
 	// A hibernating leader would not learn that its followers have space again.
 	p.hibernation.noteActivity(s.ticks)
-	s.markReady(p)
+	s.store().markReady(p)
 	if s.isLow() {
 		return region.DiskFull("disk is nearly full")
 	}

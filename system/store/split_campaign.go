@@ -22,7 +22,7 @@ func (s *splits) campaignInChildren(p *peer) {
 	}
 	for _, child := range p.newChildren {
 		child.group.Campaign()
-		s.markReady(child)
+		s.store().markReady(child)
 	}
 	p.newChildren = nil
 }

@@ -152,7 +152,7 @@ func (s *splits) endLoadWindow() {
 	s.sampler.candidate = previous.candidate
 	keys := [][]byte{previous.candidate}
 	if s.cfg.checkSplitKeys(keys) == nil && s.requestSplit(p, keys, s.cfg.RightDerive, nil) == nil {
-		s.recordPeerState(p, stateSplitByLoad)
+		s.store().recordPeerState(p, stateSplitByLoad)
 	}
 }
 

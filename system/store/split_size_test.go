@@ -135,7 +135,7 @@ func TestRepeatedPDSplitCommand(t *testing.T) {
 // TestLossOfLargeValuesTriggersScan compares a region whose data is in a few values with an even one.
 func TestLossOfLargeValuesTriggersScan(t *testing.T) {
 	t.Parallel()
-	s := &splits{Store: &Store{cfg: DefaultConfig()}}
+	s := &splits{shared: &shared{cfg: DefaultConfig()}}
 	s.cfg.MeasureSizes = true
 	for _, kind := range []ordealpb.Op_Kind{ordealpb.Op_DELETE, ordealpb.Op_PUT} {
 		for _, largest := range []int{100, 1 << 20} {

@@ -9,7 +9,7 @@ import (
 // tasks runs disk work outside the event loop. Each snapshot stream has at most one unfinished
 // task, and one more when it ends.
 type tasks struct {
-	*Store
+	*shared
 	// callbacks holds one function for each task that has not been resumed, oldest first.
 	callbacks []func() `restart:"volatile"`
 	// finished is the number of those tasks that have finished.

@@ -28,7 +28,7 @@ func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 	if m == nil {
 		return errors.New("transfer leader: no such peer in " + region.Format(p.region))
 	}
-	if s.quorumSilence(p) > uint64(s.cfg.ElectionTicks) {
+	if s.store().quorumSilence(p) > uint64(s.cfg.ElectionTicks) {
 		return regionError{err: region.ServerIsBusy("leader has lost contact with a quorum")}
 	}
 	if s.transferRecentlyFailed(p, m.GetId()) {
@@ -57,7 +57,7 @@ func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 		Peer:    m.GetId(),
 	})
 	p.transferee = transferee{peer: m.GetId(), at: s.ticks}
-	s.markReady(p)
+	s.store().markReady(p)
 	return nil
 }
 

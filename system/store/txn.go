@@ -106,7 +106,7 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 	}
 	resp, writes, err := mvcc.Execute(overlayReader{applier: s}, layout, inner)
 	if err != nil {
-		rejection, err := s.rejectIfBroken(p, inner, err)
+		rejection, err := s.store().rejectIfBroken(p, inner, err)
 		return opResult{txn: rejection}, err
 	}
 	if len(writes) > 0 {
@@ -166,7 +166,7 @@ func (s *operations) readTxn(p *peer, req *request, reader *regionReader) (*orde
 	}
 	resp, next, err := mvcc.Read(data, wire.Inner(call))
 	if err != nil {
-		rejection, err := s.rejectIfBroken(p, wire.Inner(call), err)
+		rejection, err := s.store().rejectIfBroken(p, wire.Inner(call), err)
 		if err != nil {
 			return nil, err
 		}

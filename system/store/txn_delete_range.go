@@ -13,7 +13,7 @@ import (
 // erasing all records. The error is retryable, because a new cluster also starts at the oldest
 // version.
 func (s *operations) checkRangeDeletion(body *ordealpb.Request) *errorpb.Error {
-	if body.GetTxn().GetDeleteRange() == nil || s.ClusterVersion() >= version.V5 {
+	if body.GetTxn().GetDeleteRange() == nil || s.store().ClusterVersion() >= version.V5 {
 		return nil
 	}
 	return region.BusyWithBackoff("below cluster version 5, a range deletion could roll back "+
