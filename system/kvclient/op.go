@@ -312,7 +312,8 @@ func (o *op) send(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 		timeout = max(timeout, min(cmp.Or(o.c.patience, o.c.opts.WriteTimeout), o.remaining()))
 	}
 
-	o.traced.To = addr
+	lock, _ := call.(*kvrpcpb.PessimisticLockRequest)
+	o.traced.To, o.traced.MayQueue = addr, lock.GetWaitTimeout() > 0
 	resp, err := o.c.p.CallStore(addr, call, timeout)
 	return o.receive(e, storeID, StoreCall{To: addr, Call: call, Response: resp, Err: err})
 }

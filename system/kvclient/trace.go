@@ -23,6 +23,8 @@ type Attempt struct {
 	Err error
 	// IsBusy is set if the store has responded that it is busy, or out of space.
 	IsBusy bool
+	// MayQueue is set if the request has allowed the store to hold it until a lock is released.
+	MayQueue bool
 }
 
 // try makes one attempt.

@@ -17,8 +17,8 @@ type LockOptions struct {
 	// or if one is written during the call.
 	NoWait bool
 	// StoreWait bounds how long a store holds a request that has met a lock, before the client
-	// checks whether that lock has expired. The default is three quarters of Options.CallTimeout,
-	// so that the response arrives in time.
+	// checks whether that lock has expired. The default and the maximum are three quarters of
+	// Options.CallTimeout, so that the response arrives in time.
 	StoreWait time.Duration
 	// Fair locks a key even if it is written during the call, so that a waiter need not queue
 	// again. As in TiKV's client, it applies only to a call with one key. The transaction can then
@@ -128,7 +128,8 @@ func (t *Txn) advanceForUpdateTS() error {
 
 // lockRequest returns the request that locks the keys of p.
 func (t *Txn) lockRequest(p regionCall, opts LockOptions) *kvrpcpb.PessimisticLockRequest {
-	wait := cmp.Or(opts.StoreWait, t.o.c.opts.CallTimeout/4*3)
+	waitMax := t.o.c.opts.CallTimeout / 4 * 3
+	wait := min(cmp.Or(opts.StoreWait, waitMax), waitMax)
 	// A TTL counts from the transaction's start, so it must include the time spent in queues.
 	age := Elapsed(t.startTS, t.forUpdateTS)
 	req := &kvrpcpb.PessimisticLockRequest{

@@ -71,8 +71,8 @@ type request struct {
 type attempt struct {
 	kvclient.Attempt
 	from, to world.Time
-	// isExcused is set if the client has cut the attempt short, if no node was running at the address, or if
-	// the store was busy. The table of refusals demands a cause for the last.
+	// isExcused is set if the client has cut the attempt short, if it may have waited for a lock, if no node
+	// was running at the address, or if the store was busy. The table of refusals demands a cause for the last.
 	isExcused bool
 }
 
@@ -157,7 +157,7 @@ func (t *tracer) EndAttempt(a kvclient.Attempt) {
 		hadShortDeadline := t.Knobs.Impatience > 0 && now.Sub(t.began) < t.Knobs.Client.CallTimeout
 		isExcused = hadShortDeadline || !t.World.Up(a.To.Node)
 	}
-	r.attempts = append(r.attempts, attempt{Attempt: a, from: t.began, to: now, isExcused: isExcused})
+	r.attempts = append(r.attempts, attempt{Attempt: a, from: t.began, to: now, isExcused: isExcused || a.MayQueue})
 	switch {
 	case r.isSlow:
 	case now.Sub(r.attempts[0].from) > t.bound(0 /* changes */):
