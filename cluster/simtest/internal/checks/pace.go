@@ -1,6 +1,8 @@
 package checks
 
 import (
+	"slices"
+
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
@@ -36,6 +38,8 @@ type storePace struct {
 	isPrompted bool
 	// wakes counts the peers that have woken since the last tick, while isPrompted was unset.
 	wakes int
+	// turnWakes counts those of the current turn, which are not yet part of wakes.
+	turnWakes int
 	// ticks counts the ticks of the current window, which lasts one election timeout.
 	ticks int
 	// preVotes counts the requests for pre-votes in the window.
@@ -53,9 +57,10 @@ func WatchPace(sc state.Script) (stop func()) {
 	event.On(&bus.RequestStarted, func(e event.RequestStarted) { m.of(e.Store).isPrompted = true })
 	event.On(&bus.Woke, func(e event.Hibernation) {
 		if s := m.of(e.Store); !s.isPrompted {
-			s.wakes++
+			s.turnWakes++
 		}
 	})
+	event.On(&bus.TurnEnded, m.onTurnEnd)
 
 	// A campaign begins with requests for pre-votes, unless a transfer has prompted it.
 	event.On(&bus.MessageSent, func(e event.PeerMessage) {
@@ -91,6 +96,16 @@ func (m *paceMeter) onPacket(e event.PacketReceived) {
 	if e.Packet.GetPd().GetRegionHeartbeat() != nil {
 		s.reports--
 	}
+}
+
+// onTurnEnd counts the turn's wake-ups, unless a sync has completed in it. That prompts the peers whose
+// writes it covers.
+func (m *paceMeter) onTurnEnd(e event.TurnEnded) {
+	s := m.of(e.Store)
+	if !slices.ContainsFunc(e.Input, func(in world.Event) bool { return in.Kind == world.EventSynced }) {
+		s.wakes += s.turnWakes
+	}
+	s.turnWakes = 0
 }
 
 // onTick checks the counts of the tick that has ended, and of the window if that ends too.
