@@ -61,12 +61,15 @@ type fakeView struct {
 	known []uint64
 	// faulty makes the cluster and its links unhealthy.
 	faulty bool
+	// apart lists nodes that cannot reach each other.
+	apart []world.NodeID
 	// blocked are the messages that no link delivers.
 	blocked []event.Message
 }
 
 func (v fakeView) CanDeliver(from, to world.NodeID, m event.Message) bool {
-	return from == to || !slices.Contains(v.blocked, m)
+	isCut := slices.Contains(v.apart, from) && slices.Contains(v.apart, to)
+	return from == to || (!isCut && !slices.Contains(v.blocked, m))
 }
 
 func (v fakeView) Peers([]event.Peer) []event.Peer      { return v.peers }

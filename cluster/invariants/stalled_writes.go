@@ -8,6 +8,8 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -105,10 +107,24 @@ func (ps *pollState) writability(g group) (leader event.Peer, writable bool) {
 		return leader, false
 	}
 	if available {
-		return leader, !ps.Machine(leader.Store).DiskLow
+		machine := ps.Machine(leader.Store)
+		return leader, !machine.DiskLow && (machine.Healthy || ps.hasConnectedMajority(leader, g))
 	}
 	mayLead := func(p event.Peer) bool { return ps.couldLeadAndCommit(p, g) }
 	return event.Peer{}, slices.ContainsFunc(g.peers, mayLead)
+}
+
+// hasConnectedMajority reports whether a healthy voter can reach a healthy majority. An unhealthy leader may
+// be the only link between its followers, which then cannot replace it.
+func (ps *pollState) hasConnectedMajority(leader event.Peer, g group) bool {
+	voters := xslices.Filter(g.peers, func(p event.Peer) bool {
+		m := region.FindPeerByID(leader.Region, p.Peer)
+		return m != nil && region.IsVoter(m) && ps.Machine(p.Store).Healthy
+	})
+	return slices.ContainsFunc(voters, func(p event.Peer) bool {
+		isReached := func(q event.Peer) bool { return ps.canRoundTrip(p.Store, q.Store, g.region, event.MessageLog) }
+		return xslices.Count(voters, isReached) > region.CountVoters(leader.Region)/2
+	})
 }
 
 // couldLeadAndCommit reports whether p would win an election with the votes of peers that could

@@ -39,7 +39,16 @@ func TestStalledWrites(t *testing.T) {
 			})
 		}
 	}
+	pausedLeader := func(apart ...world.NodeID) func(*Observer) {
+		return pollWith(nil, false, func(s int) fakeView {
+			now := waiting(1, 1)(s)
+			now.machines, now.apart = map[world.NodeID]event.Machine{1: {Uptime: time.Hour}}, apart
+			return now
+		})
+	}
 	runScenarios(t, []scenario{
+		{name: "the followers keep a paused leader", check: checkStalledWrites, do: pausedLeader()},
+		{name: "a paused leader is the only link between its followers", check: nil, do: pausedLeader(2, 3)},
 		{name: "leader rejects writes", check: checkStalledWrites, do: pollWith(busy, false, waiting(1, 0))},
 		{name: "leader leaves writes pending", check: checkStalledWrites, do: pollWith(nil, false, waiting(1, 1))},
 		{

@@ -235,7 +235,7 @@ func Exercise(env Env) error {
 		for i, cmd := range link.commands {
 			mock.execute(cmd, overtakeAction+i)
 		}
-		if done = e.isCalm() && outcome.isFinal(l); done {
+		if done = e.isCalm() && outcome.isFinal(l, mock.mute); done {
 			e.Checked(Repair, Space, Convergence)
 		}
 		return done, nil

@@ -76,6 +76,8 @@ type mockCluster struct {
 	focusStore uint64
 	// quietUntil maps the ID of a hibernating region to the round in which it reports again.
 	quietUntil map[uint64]int
+	// mute lists the regions that had no live leader in the latest round of the calm.
+	mute []uint64
 	// lastID is the last ID given to a region or peer that PD did not request.
 	lastID uint64
 	// outbox holds the messages of the next round.
@@ -217,6 +219,7 @@ func (c *mockCluster) nextCalmRound(l *leader) []proto.Message {
 	for _, s := range c.stores {
 		c.sendStoreHeartbeat(s)
 	}
+	c.mute = nil
 	isDead := func(p *metapb.Peer) bool { return !l.info(p.GetStoreId()).Alive || c.has(p.GetStoreId(), silent) }
 	for _, r := range c.regions {
 		c.leaveJoint(r)
@@ -228,7 +231,9 @@ func (c *mockCluster) nextCalmRound(l *leader) []proto.Message {
 		r.PendingPeers, r.DownPeers = xslices.Filter(r.Region.Peers, isDead), nil
 		r.ApproximateSize = max(r.ApproximateSize, mebibyte)
 		r.Interval = oneSecond()
-		if !isDead(r.Leader) {
+		if isDead(r.Leader) {
+			c.mute = append(c.mute, r.Region.GetId())
+		} else {
 			c.send(r)
 		}
 	}

@@ -37,11 +37,11 @@ type outcomeCheck struct {
 }
 
 // isFinal is called after each round of the calm, and reports whether that has ended. It reports a
-// violation if PD still has work after calmMax.
-func (c *outcomeCheck) isFinal(l *leader) bool {
+// violation if PD still has work after calmMax. mute lists the regions that have no leader to report them.
+func (c *outcomeCheck) isFinal(l *leader, mute []uint64) bool {
 	c.elapsed += roundTime
 	c.idle += roundTime
-	property, work := l.remainingWork()
+	property, work := l.remainingWork(mute)
 	if work == "" {
 		// PD cannot know of its work before a lost store is down.
 		isUndecided := func(s core.StoreInfo) bool { return s.State == core.StoreDisconnected }
@@ -56,10 +56,14 @@ func (c *outcomeCheck) isFinal(l *leader) bool {
 }
 
 // remainingWork describes the most urgent work that PD has yet to do, and returns the property that
-// demands it. The description is "" if there is none.
-func (l *leader) remainingWork() (checker.Property, string) {
+// demands it. The description is "" if there is none. PD can do nothing for a mute region, whose last
+// report may even be outdated.
+func (l *leader) remainingWork(mute []uint64) (checker.Property, string) {
 	roomy := l.roomyStores()
 	for _, r := range l.byStart.Values() {
+		if slices.Contains(mute, r.GetId()) {
+			continue
+		}
 		if work := cmp.Or(l.missingRepair(r, roomy), l.missingIsolation(r, roomy)); work != "" {
 			return Repair, fmt.Sprintf("%s, in %s", work, r)
 		}

@@ -10,7 +10,10 @@ import (
 )
 
 // stayCalm lets a calm pass in which PD does nothing. A store without a capacity gets an empty disk.
-func (f *fixture) stayCalm() {
+func (f *fixture) stayCalm() { f.stayCalmWithout() }
+
+// stayCalmWithout is like stayCalm, for a calm in which some regions cannot report.
+func (f *fixture) stayCalmWithout(mute ...uint64) {
 	for _, stats := range f.stats {
 		if stats.Capacity == 0 {
 			stats.Capacity, stats.Available = largeCapacity, largeCapacity
@@ -20,7 +23,7 @@ func (f *fixture) stayCalm() {
 	f.sendHeartbeats()
 	f.adoptStores(f.cluster.Stores(f.now))
 	var c outcomeCheck
-	for !c.isFinal(f.leader) {
+	for !c.isFinal(f.leader, mute) {
 		require.LessOrEqual(f.t, c.elapsed, calmMax)
 	}
 }
@@ -44,6 +47,10 @@ func TestMissingRepairs(t *testing.T) {
 		})},
 		{want: "the role Learner", do: thenCalm(func(f *fixture) { f.setRole(3, metapb.PeerRole_Learner) })},
 		{want: "2 instead of 3", do: thenCalm(func(f *fixture) { f.drop(3) })},
+		{want: "", do: func(f *fixture) {
+			f.drop(3)
+			f.stayCalmWithout(f.left.Region.GetId())
+		}},
 		{want: "4 instead of 3", do: thenCalm(func(f *fixture) { f.setRole(5, metapb.PeerRole_Voter) })},
 		{want: "", do: thenCalm(func(f *fixture) { f.cfg.Replicas = 7 })},
 		{want: "better isolated on s3", do: thenCalm(func(f *fixture) {
