@@ -71,14 +71,15 @@ func (u *UnderLoad) waitsOf(kind world.ChangeKind) Waits {
 }
 
 // WaitsTitle names the result of DescribeWaits.
-const WaitsTitle = "waits during changes (median, longest)"
+const WaitsTitle = "waits in ms (median/longest)"
 
 // DescribeWaits returns the median and the longest wait for each kind of change, or "" if no request has
 // met one.
 func (u UnderLoad) DescribeWaits() string {
 	kinds := xslices.Filter(countedKinds, func(kind world.ChangeKind) bool { return len(u.Waits[kind]) > 0 })
-	return xslices.Join(kinds, "; ", func(kind world.ChangeKind) string {
-		return fmt.Sprintf("%s %v, %v", kind, u.Waits[kind].Median(), u.Waits[kind].Longest())
+	return xslices.Join(kinds, ", ", func(kind world.ChangeKind) string {
+		waits := u.Waits[kind]
+		return fmt.Sprintf("%s %d/%d", kind, waits.Median().Milliseconds(), waits.Longest().Milliseconds())
 	})
 }
 

@@ -23,7 +23,7 @@ func TestWaitsAreMeasuredForTheChangedKeys(t *testing.T) {
 	})
 	require.NoError(t, s.Err())
 	require.Len(t, s.Waits, 1, "no client uses the merged keys")
-	require.Regexp(t, `^leader transfer \d+ms, \d+ms$`, s.DescribeWaits())
+	require.Regexp(t, `^leader transfer \d+/\d+$`, s.DescribeWaits())
 }
 
 func TestWaitsOfRunsAddUp(t *testing.T) {
@@ -32,5 +32,5 @@ func TestWaitsOfRunsAddUp(t *testing.T) {
 	for _, waits := range []harness.Waits{{3: 2, 1200: 1}, {3: 1, 40: 5}} {
 		sum.Add(harness.UnderLoad{Waits: map[world.ChangeKind]harness.Waits{world.RegionSplit: waits}})
 	}
-	require.Equal(t, "split 40ms, 1.2s", sum.DescribeWaits())
+	require.Equal(t, "split 40/1200", sum.DescribeWaits())
 }

@@ -20,6 +20,7 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 	r := sys.r
 	r.Handle = handle
 	transactions := r.Workload.Transactions
+	stopVisits := func() {}
 	return harness.Extension{
 		Start: harness.Phase{unnamed(r.bootstrap)},
 		Load: harness.Phase{
@@ -27,6 +28,7 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 			unnamed(func() { checks.ObservePD(r.Run) }),
 			unnamed(r.Clients.CoolRegion),
 			unnamed(r.startPreemption),
+			unnamed(func() { stopVisits = r.Waits.VisitNewRegions() }),
 			r.Concurrently(steps.DuringSchedule...),
 			r.UnderLoad(steps.AfterSchedule...),
 			unnamed(func() { r.Hibernation.SampleHibernation(checks.SampleChaos) }),
@@ -35,6 +37,7 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 			unnamed(r.PD.RestoreMembers),
 			unnamed(r.AwaitRepairs),
 			unnamed(handle.StopClients),
+			unnamed(func() { stopVisits() }),
 			unnamed(r.Waits.Check),
 			unnamed(r.PD.UndoPDCalls),
 			onlyIf(transactions, r.check("expiry of locks", r.Txns.AwaitLocks)),

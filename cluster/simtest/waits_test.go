@@ -44,6 +44,11 @@ func TestWaitsAreJudgedByTheirCauses(t *testing.T) {
 			+1.00s when split within 1s: transfer-leader region(0) to(0)
 			+1.20s merge region(0) right
 			+1.20s when merging within 1s: transfer-leader region(1) to(1)`},
+		"a sole voter gets a second one, whose snapshot is late": {plan: `
+			+0.50s split region(0)
+			+1.00s conf-change shrink region(0)
+			+1.00s for 1.5s drop-messages snapshot-chunk
+			+1.01s conf-change add region(0) on(0)`},
 		"the leader is paused": {plan: "+1s for 0.5s pause leader(0)", mayWait: true},
 		"the leader crashes":   {plan: "+1s for 0.5s kill leader(0)", mayWait: true},
 	} {

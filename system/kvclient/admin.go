@@ -68,6 +68,20 @@ func (c *Client) ChangePeer(r *metapb.Region, change pdpb.ConfChangeType, peer *
 	return c.changeRegion(r, label, &ordealpb.AdminRequest{Body: body})
 }
 
+// AddVoter adds a voter to r like [Client.ChangePeer]. A second voter is first added as a learner,
+// because the region could otherwise commit nothing until that peer has received its snapshot. If only
+// the promotion fails, the learner remains.
+func (c *Client) AddVoter(r *metapb.Region, peer *metapb.Peer) (*metapb.Region, error) {
+	if region.CountVoters(r) == 1 {
+		withLearner, err := c.ChangePeer(r, pdpb.ConfChangeType_AddLearnerNode, peer)
+		if err != nil {
+			return nil, err
+		}
+		r = withLearner
+	}
+	return c.ChangePeer(r, pdpb.ConfChangeType_AddNode, peer)
+}
+
 // RemovePeer removes a peer of r like [Client.ChangePeer], after demoting it if
 // [region.NeedsDemotion].
 func (c *Client) RemovePeer(r *metapb.Region, peer *metapb.Peer) (*metapb.Region, error) {

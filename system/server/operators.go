@@ -253,7 +253,11 @@ func (svc *pdService) changePeer(ctx context.Context, o operatorRequest, change 
 		if err != nil {
 			return nil, err
 		}
-		return c.ChangePeer(r, change, &metapb.Peer{Id: id, StoreId: o.Store})
+		added := &metapb.Peer{Id: id, StoreId: o.Store}
+		if change == pdpb.ConfChangeType_AddNode {
+			return c.AddVoter(r, added)
+		}
+		return c.ChangePeer(r, change, added)
 	})
 }
 

@@ -132,7 +132,7 @@ func (a *Admin) AddPeer(p world.Proc, id uint64, storeID world.NodeID) error {
 		return err
 	}
 	peer := &metapb.Peer{Id: peerID, StoreId: uint64(storeID)}
-	return a.publishResult(cl.ChangePeer(r, pdpb.ConfChangeType_AddNode, peer))
+	return a.publishResult(cl.AddVoter(r, peer))
 }
 
 // RemovePeer implements target.Members.

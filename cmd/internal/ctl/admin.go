@@ -94,7 +94,7 @@ func addPeer(inv *invocation, r *metapb.Region, store uint64, _ []string) error 
 	if err != nil {
 		return err
 	}
-	_, err = inv.kv.ChangePeer(r, pdpb.ConfChangeType_AddNode, &metapb.Peer{Id: id, StoreId: store})
+	_, err = inv.kv.AddVoter(r, &metapb.Peer{Id: id, StoreId: store})
 	return inv.confirm(err)
 }
 

@@ -35,6 +35,9 @@ const (
 	// changeRounds is the number of further rounds for each transfer, split or merge that a request meets
 	// after its first. Each of those may also meet a spike.
 	changeRounds = 8
+	// attemptRounds is the number of rounds within which a node that has not held an attempt responds. The
+	// client may first have to query PD.
+	attemptRounds = 4
 	// freshAttemptsMax is the number of attempts that may have failed during a fault. After more, the
 	// client rightly backs off for long, so the rest of its wait is not judged.
 	freshAttemptsMax = 2
@@ -97,9 +100,20 @@ func (w *Waits) TracerOf(client world.NodeID, usesStreams bool) kvclient.Tracer 
 // change of a region begins or ends, a new client deletes and reads an unused key of each part. That
 // continues until stop is called, which waits for those clients.
 func (w *Waits) VisitChanges() (stop func()) {
+	return w.visit(func(c target.Change) bool { return c.Proposed || c.Done }, true /* writes */)
+}
+
+// VisitNewRegions is like VisitChanges while the workload runs, whose keys may all lie in one part of a
+// split. Its clients only read, and only after splits.
+func (w *Waits) VisitNewRegions() (stop func()) {
+	return w.visit(func(c target.Change) bool { return c.Done && c.Kind == world.RegionSplit }, false /* writes */)
+}
+
+// visit sends a new client to each part of the selected changes.
+func (w *Waits) visit(selects func(target.Change) bool, writes bool) (stop func()) {
 	var running []func(time.Duration) bool
 	cancel := w.Cluster.WatchChanges(func(c target.Change) {
-		if !c.Proposed && !c.Done {
+		if !selects(c) {
 			return
 		}
 		starts := xslices.Map(c.Parts, func(p target.Part) string { return p.Start })
@@ -107,7 +121,9 @@ func (w *Waits) VisitChanges() (stop func()) {
 			running = append(running, w.SpawnOverlapping(cluster.ProbeNode, "visitor", 1, func(p world.Proc, _ int) {
 				kv := w.Cluster.TracedKV(p, w.TracerOf(cluster.ProbeNode, false /* usesStreams */))
 				// Only the waits matter.
-				_ = kv.Delete(context.Background(), start+unusedSuffix)
+				if writes {
+					_ = kv.Delete(context.Background(), start+unusedSuffix)
+				}
 				_, _ = kv.Get(context.Background(), start+unusedSuffix)
 			}))
 		}
@@ -224,7 +240,7 @@ func (w *Waits) owedPart(r *request, health *health) (owed []attempt, waited tim
 	first, last := r.attempts[0], r.attempts[len(r.attempts)-1]
 	since := max(first.from, health.lastExcuse(last.Key, first.from, last.to))
 	for _, a := range r.attempts {
-		if a.isExcused || (a.to.Sub(a.from) > w.round() && health.isImpaired(a.To.Node, a.from, a.to)) {
+		if a.isExcused || (a.to.Sub(a.from) > attemptRounds*w.round() && health.isImpaired(a.To.Node, a.from, a.to)) {
 			since = max(since, a.to)
 		}
 	}
@@ -233,15 +249,12 @@ func (w *Waits) owedPart(r *request, health *health) (owed []attempt, waited tim
 		return nil, 0
 	}
 
-	// Each attempt is charged with the backoff that follows it.
+	// An impaired node that has responded promptly excuses only that attempt, and not the backoff after it.
 	owed = r.attempts[excused:]
-	for i, a := range owed {
-		end := a.to
-		if i+1 < len(owed) {
-			end = owed[i+1].from
-		}
-		if !health.isImpaired(a.To.Node, a.from, a.to) {
-			waited += end.Sub(max(a.from, since))
+	waited = last.to.Sub(max(owed[0].from, since))
+	for _, a := range owed {
+		if health.isImpaired(a.To.Node, a.from, a.to) {
+			waited -= a.to.Sub(max(a.from, since))
 		}
 	}
 	return owed, waited
