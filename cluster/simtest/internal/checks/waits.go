@@ -109,15 +109,21 @@ func (w *Waits) VisitNewRegions() (stop func()) {
 	return w.visit(func(c target.Change) bool { return c.Done && c.Kind == world.RegionSplit }, false /* writes */)
 }
 
-// visit sends a new client to each part of the selected changes.
+// visit sends a new client to each part of the selected changes, unless one is still there. Several would
+// contend for the key, and their retries could overload the region.
 func (w *Waits) visit(selects func(target.Change) bool, writes bool) (stop func()) {
 	var running []func(time.Duration) bool
+	isVisited := map[string]bool{}
 	cancel := w.Cluster.WatchChanges(func(c target.Change) {
 		if !selects(c) {
 			return
 		}
 		starts := xslices.Map(c.Parts, func(p target.Part) string { return p.Start })
 		for _, start := range xslices.SortedSet(append(starts, c.Keys.Start)) {
+			if isVisited[start] {
+				continue
+			}
+			isVisited[start] = true
 			running = append(running, w.SpawnOverlapping(cluster.ProbeNode, "visitor", 1, func(p world.Proc, _ int) {
 				kv := w.Cluster.TracedKV(p, w.TracerOf(cluster.ProbeNode, false /* usesStreams */))
 				// Only the waits matter.
@@ -125,6 +131,7 @@ func (w *Waits) visit(selects func(target.Change) bool, writes bool) (stop func(
 					_ = kv.Delete(context.Background(), start+unusedSuffix)
 				}
 				_, _ = kv.Get(context.Background(), start+unusedSuffix)
+				delete(isVisited, start)
 			}))
 		}
 	})

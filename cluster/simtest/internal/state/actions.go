@@ -131,6 +131,8 @@ func (sc Script) Mention(nodes ...world.NodeID) phrase.Text {
 			return phrase.Node(n, cluster.PDName(n))
 		case n == cluster.SetupNode:
 			return phrase.Format("the administrator")
+		case n == cluster.ProbeNode:
+			return phrase.Format("a probe")
 		case n >= cluster.FirstClient && n < cluster.FirstClient+ClientsMax:
 			return phrase.Format("c%d", n-cluster.FirstClient)
 		}
