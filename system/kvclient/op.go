@@ -88,7 +88,8 @@ type op struct {
 }
 
 // busyTriesMax is the number of consecutive busy errors after which another peer is tried. A store
-// with a stalled disk stays busy and never learns of a new leader. The errors are counted across
+// with a stalled disk stays busy and never learns of a new leader. Likewise, a frozen leader that
+// receives no messages never learns that its merge has ended. The errors are counted across
 // operations, because a single operation may time out before reaching the limit.
 const busyTriesMax = 8
 
@@ -201,7 +202,8 @@ func (o *op) beginPart() {
 
 // countBusy switches to another peer after too many consecutive busy errors.
 func (o *op) countBusy(f *failure) {
-	if o.c.routes.countBusy(f.entry, f.cause == serverIsBusy) == busyTriesMax {
+	isBusy := f.cause == serverIsBusy || f.cause == proposalInMergingMode
+	if o.c.routes.countBusy(f.entry, isBusy) == busyTriesMax {
 		o.updateRoute(nextPeer, f.entry)
 	}
 }

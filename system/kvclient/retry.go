@@ -77,7 +77,7 @@ var (
 	staleCommand          = newCause(wait, wait, wait, wait)
 	raftEntryTooLarge     = newCause(giveUp, giveUp, giveUp, giveUp)
 	readIndexNotReady     = newCause(nextPeer, wait, wait, wait)
-	proposalInMergingMode = newCause(wait, wait, wait, wait)
+	proposalInMergingMode = newCause(wait, wait, wait, wait) // counts as busy
 	maxTSNotSynced        = newCause(wait, wait, wait, wait)
 	diskFull              = newCause(wait, wait, wait, wait)
 	undetermined          = newCause(nextPeer, unknown, unknown, unknown)

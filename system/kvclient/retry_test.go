@@ -584,21 +584,28 @@ func TestSplitAtRegionBoundary(t *testing.T) {
 // rejects everything as busy and never learns of the new leader.
 func TestBusyStoreSwitchesPeer(t *testing.T) {
 	t.Parallel()
-	busy := func(req *ordealpb.Request) (*ordealpb.Response, error) {
-		if req.GetPut().GetContext().GetPeer().GetStoreId() == 1 {
-			return errorHandler(region.BusyWithBackoff("disk is stalled", 20*time.Millisecond), "")(req)
-		}
-		return succeed(req)
+	for name, refusal := range map[string]*errorpb.Error{
+		"stalled disk":       region.BusyWithBackoff("disk is stalled", 20*time.Millisecond),
+		"deaf frozen leader": {ProposalInMergingMode: &errorpb.ProposalInMergingMode{}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			busy := func(req *ordealpb.Request) (*ordealpb.Response, error) {
+				if req.GetPut().GetContext().GetPeer().GetStoreId() == 1 {
+					return errorHandler(refusal, "")(req)
+				}
+				return succeed(req)
+			}
+			s := newScript(slices.Repeat([]handler{busy}, 1000)...)
+			c := New(s, []world.Addr{pdAddr}, Options{})
+			for range 2 {
+				_, err := c.Put([]byte("k"), []byte("v"))
+				require.NoError(t, err)
+			}
+			require.Less(t, s.waited, time.Second)
+			require.Equal(t, []uint64{2, 2}, s.called[len(s.called)-2:],
+				"the next operation must start at the store that responded")
+		})
 	}
-	s := newScript(slices.Repeat([]handler{busy}, 1000)...)
-	c := New(s, []world.Addr{pdAddr}, Options{})
-	for range 2 {
-		_, err := c.Put([]byte("k"), []byte("v"))
-		require.NoError(t, err)
-	}
-	require.Less(t, s.waited, time.Second)
-	require.Equal(t, []uint64{2, 2}, s.called[len(s.called)-2:],
-		"the next operation must start at the store that responded")
 }
 
 // TestBusyErrorsAccumulateAcrossOperations checks that busy errors accumulate across operations that are
