@@ -14,7 +14,7 @@ inputs:
     default: ""
   go-version:
     description: The version of Go that builds Ordeal and a server in Go
-    default: "1.26"
+    default: "1.27"
   artifact:
     description: The name of the artifact with the reports, which must be unique within a workflow run
     default: ordeal-reports

@@ -17,7 +17,7 @@ jobs:
           fetch-depth: 0 # tools/apidiff.sh needs the tag of the last release
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: bash .ci/run
       - uses: actions/upload-artifact@v7
@@ -35,7 +35,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: go run ./cmd/ordeal run -nemesis=all
       - run: go test ./workloads -nemesis=all
@@ -47,7 +47,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: go run ./cmd/ordeal run -nemesis=all
       - run: go test ./workloads -nemesis=all

@@ -21,7 +21,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       # Raise the number after "state" in all three keys when the command's flags or their defaults change.
       - uses: actions/cache/restore@v5
@@ -52,7 +52,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - uses: actions/download-artifact@v8
         with:
@@ -71,7 +71,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: bash .ci/run long
   slurm:
@@ -81,7 +81,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: sudo env "PATH=$PATH" bash tools/slurm-check.sh
   # Correct servers on common storage engines; see docs/TESTING.md.
@@ -92,7 +92,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: go test -C servers/testdata/engines -timeout=170m -v -seed=$(date +%Y%m%d)00000
       - uses: actions/upload-artifact@v7
@@ -108,7 +108,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: bash tools/fault-usages.sh
   bugs:
@@ -118,7 +118,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: SEED=$(date +%Y%m%d)00000 bash tools/bug-bench.sh
       - uses: actions/upload-artifact@v7
@@ -136,7 +136,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: go -C tools run ./mutate -draw="$(date +%Y%m%d)"
   # The artifact is the page with the new table, to be committed. The runs are not uploaded, because
@@ -148,7 +148,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: SEED=$((RANDOM * 100000 + 1)) bash tools/real-bugs.sh
       - uses: actions/upload-artifact@v7
@@ -167,7 +167,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: bash tools/upgrade-oldest.sh -simulated -workload=register,txn -seed=$(date +%Y%m%d)00000 -for=1h -keep=0 -out=out/upgrade/simulated
       - run: bash tools/upgrade-oldest.sh -workload=register,txn -seed=$(date +%Y%m%d)00000 -keep=0 -out=out/upgrade/real
@@ -191,7 +191,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: bash tools/client-go.sh -simulated=${{ matrix.simulated }} -for=1h -keep=0 -v
       - uses: actions/upload-artifact@v7
@@ -218,7 +218,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: bash tools/real-size.sh ${{ matrix.flags }}
       - uses: actions/upload-artifact@v7
@@ -255,7 +255,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-go@v7
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false
       - uses: actions/cache@v5

@@ -112,8 +112,8 @@ func TestFromGoTest(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
 	dir := copyTinyServer(t)
-	workspace := "go 1.26.0\nuse " + harness.Absolute(root)
-	require.NoError(t, editFile(filepath.Join(dir, "go.work"), "go 1.26", workspace))
+	workspace := "go 1.27.0\nuse " + harness.Absolute(root)
+	require.NoError(t, editFile(filepath.Join(dir, "go.work"), "go 1.27", workspace))
 	const source = `package used
 import ("testing"; "%s/servers/ordealtest")
 func TestFaults(t *testing.T) { ordealtest.Run(t, "../ordeal.yaml", 2, "-duration=1s", "-nemesis=none") }

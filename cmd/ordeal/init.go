@@ -109,7 +109,7 @@ func clientFiles(ctx context.Context, language string) (files map[string]string,
 		// Outside of a module, or without Go, the client needs a module of its own.
 		module, _ := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
 		if !strings.Contains(string(module), "go.mod") {
-			files["testclient/go.mod"] = "module testclient\n\ngo 1.26\n"
+			files["testclient/go.mod"] = "module testclient\n\ngo 1.27\n"
 		}
 	default:
 		advice := phrase.Suggest(language, []string{"go", "python"})

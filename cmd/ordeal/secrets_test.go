@@ -43,7 +43,7 @@ func TestSecretsStayAtHome(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, os.DirFS("testdata/indiscreet")))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module indiscreet\ngo 1.26"), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module indiscreet\ngo 1.27"), 0o644))
 	plan := []byte("+0.010s admin-command snapshot all\n")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "plan.txt"), plan, 0o644))
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute) // it may have to build the simulation

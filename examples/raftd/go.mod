@@ -1,6 +1,6 @@
 module example.com/raftd
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/hashicorp/raft v1.7.2

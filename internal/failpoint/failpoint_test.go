@@ -18,7 +18,7 @@ func writeModule(t *testing.T, files map[string]string) string {
 	root, err := filepath.EvalSymlinks(t.TempDir())
 	require.NoError(t, err)
 	if _, ok := files["go.mod"]; !ok {
-		files["go.mod"] = "module sample\n\ngo 1.26\n"
+		files["go.mod"] = "module sample\n\ngo 1.27\n"
 	}
 	for name, text := range files {
 		file := filepath.Join(root, filepath.FromSlash(name))
@@ -44,7 +44,7 @@ func gofailDir(t *testing.T) (goBin, dir string) {
 }
 
 func goModWithGofail(dir string) string {
-	return "module sample\n\ngo 1.26\n\nrequire go.etcd.io/gofail v0.2.0\n\nreplace go.etcd.io/gofail => " + dir + "\n"
+	return "module sample\n\ngo 1.27\n\nrequire go.etcd.io/gofail v0.2.0\n\nreplace go.etcd.io/gofail => " + dir + "\n"
 }
 
 // runCommand runs a command in a self-contained module, without network access.

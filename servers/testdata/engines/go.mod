@@ -1,6 +1,6 @@
 module example.com/engines
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/cockroachdb/pebble/v2 v2.1.7

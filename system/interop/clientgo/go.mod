@@ -1,6 +1,6 @@
 module ordeal/system/interop/clientgo
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/pingcap/log v1.1.1-0.20221110025148-ca232912c9f3

@@ -1,6 +1,6 @@
 module tiny
 
-go 1.26
+go 1.27
 
 require replaced v0.0.0
 
