@@ -43,12 +43,16 @@ type UnderLoad struct {
 	// Overlaps counts the faults during the workload, and the changes that they have met, by family
 	// and for AnyFamily. Requests for changes are no such faults.
 	Overlaps map[string]Overlap `json:"overlaps,omitempty"`
+	// Interruptions has an element for each nemesis.Cell that the step interruptions has attempted, by its
+	// name. It counts the faults that have met the cell's state.
+	Interruptions map[string]int `json:"interruptions,omitempty"`
 }
 
 // Add adds the counts of other, and keeps no reference to it.
 func (u *UnderLoad) Add(other UnderLoad) {
-	u.Changes = addChanges(u.Changes, other.Changes)
-	u.Unobserved = addChanges(u.Unobserved, other.Unobserved)
+	u.Changes = addCounts(u.Changes, other.Changes)
+	u.Unobserved = addCounts(u.Unobserved, other.Unobserved)
+	u.Interruptions = addCounts(u.Interruptions, other.Interruptions)
 	u.addWaits(other.Waits)
 	if other.LeaderChanges != nil {
 		u.LeaderChanges = new(*cmp.Or(u.LeaderChanges, new(0)) + *other.LeaderChanges)
@@ -58,15 +62,15 @@ func (u *UnderLoad) Add(other UnderLoad) {
 			u.Overlaps = map[string]Overlap{}
 		}
 		sum, o := u.Overlaps[family], other.Overlaps[family]
-		u.Overlaps[family] = Overlap{Faults: sum.Faults + o.Faults, Changes: addChanges(sum.Changes, o.Changes)}
+		u.Overlaps[family] = Overlap{Faults: sum.Faults + o.Faults, Changes: addCounts(sum.Changes, o.Changes)}
 	}
 }
 
-// addChanges adds counts to sum, which may be nil, and returns it.
-func addChanges(sum, counts map[world.ChangeKind]int) map[world.ChangeKind]int {
+// addCounts adds counts to sum, which may be nil, and returns it.
+func addCounts[K ~string](sum, counts map[K]int) map[K]int {
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
 		if sum == nil {
-			sum = map[world.ChangeKind]int{}
+			sum = map[K]int{}
 		}
 		sum[kind] += counts[kind]
 	}

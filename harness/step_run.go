@@ -29,6 +29,8 @@ type StepRun struct {
 	injector *injector
 	// own is the result of Injector, or nil.
 	own *nemesis.Injector
+	// interruptions is the result of nemesis.RunInterruptions, or nil.
+	interruptions map[string]int
 }
 
 // Injector returns the injector of the faults that the step chooses while it runs. They are

@@ -30,6 +30,10 @@ type StepKind struct {
 	// PerRun is the mean number of such steps in a generated plan. With 2.5, for example, half of
 	// the plans have two and the others three. With 0, only a given plan can have such a step.
 	PerRun float64
+	// Turn, unless it is nil, becomes the remainder of the seed of a generated step, modulo
+	// nemesis.InterruptionTurns. The runs of a search have successive turns, so that their steps can
+	// share a task.
+	Turn *uint64
 	// Needs lists variants of faults of which the step needs at least one. If it is empty, even a
 	// run without faults may have the step.
 	Needs []string
@@ -129,6 +133,9 @@ func (k StepKind) generate(rng *rand.Rand, selection nemesis.Selection) (steps [
 			Name:       k.Name,
 			Seed:       uint64(rng.Uint32()),
 			Nemesis:    k.limit(selection),
+		}
+		if k.Turn != nil {
+			step.Seed += *k.Turn%nemesis.InterruptionTurns - step.Seed%nemesis.InterruptionTurns
 		}
 		if k.Schedule != nil {
 			step.Schedule = k.Schedule(step, selection)

@@ -46,19 +46,33 @@ var ContentionStep = StepKind{
 	},
 }
 
-// PairsStep makes the changes of a region meet the unusual states of a replica.
-var PairsStep = StepKind{
-	Name:  "pairs",
-	About: "a replica is brought into an unusual state, its region changes, and the replica is then used",
-	Needs: []string{"net/delay", "partition/store", "kill/store", "pause/hold", "disk/device"},
+// InterruptionsStep interrupts changes. Each system sets its Turn.
+var InterruptionsStep = StepKind{
+	Name:  "interruptions",
+	About: "a node is absent from one state of a change, the region moves on, and the node then leads",
+	Needs: []string{"partition/store", "kill/store", "pause/node", "pause/hold", "disk/device"},
 	Uses: []string{
 		"split/single", "split/batch", "merge", "conf-change/simple", "conf-change/learner",
-		"conf-change/joint", "transfer-leader/store", "pause/node",
+		"conf-change/joint", "transfer-leader/store", "member/replace", "net/delay", "kill/pd", "partition/pd",
 	},
 	Selective: true,
-	Run: func(step *StepRun) error {
-		return step.Perform(func(p world.Proc) string { return nemesis.RunPairs(p, step.Injector()) })
-	},
+	Run:       func(step *StepRun) error { return step.Interrupt(0 /* longAbsence */) },
+}
+
+// Interrupt performs a step of the kind InterruptionsStep; see nemesis.RunInterruptions.
+func (r *StepRun) Interrupt(longAbsence time.Duration) error {
+	return r.Perform(func(p world.Proc) string {
+		met, unfit := nemesis.RunInterruptions(p, r.Injector(), longAbsence)
+		r.injector.env.Locked(func() { r.interruptions = met })
+		return unfit
+	})
+}
+
+// InterruptionsKind returns InterruptionsStep for a system of processes.
+func (h *Handle) InterruptionsKind(perRun float64) StepKind {
+	kind := InterruptionsStep
+	kind.PerRun, kind.Turn = perRun, new(WorkloadSeed(h.Config().Seed, h.Config().Workload))
+	return kind
 }
 
 // regionIndexMax bounds the index of the region of a race or a handover. Indexes wrap around.
@@ -124,6 +138,6 @@ func (h *Handle) RegionSteps() Steps {
 		kind(RaceStep, 1, GenerateRace),
 		kind(HandoverStep, 0.5, GenerateHandover),
 		kind(ContentionStep, 1, nil),
-		kind(PairsStep, 0.5, nil),
+		kind(h.InterruptionsKind(1), 1, nil),
 	}
 }

@@ -190,6 +190,18 @@ func causeOfFailpoint(point string) string {
 	return ""
 }
 
+// certainTrap returns a crash at a failpoint that every write reaches, if the user has named few faults
+// besides failpoints. The other traps may all miss.
+func (g *generator) certainTrap(variants []Variant) Schedule {
+	points := xslices.Filter(g.opts.CrashPoints, func(point string) bool { return causeOfFailpoint(point) == "" })
+	if !hasFewFamilies(variants) || !includes(variants, failpointFaults.Name) || len(points) == 0 {
+		return nil
+	}
+	trap := crashAt{Point: xrand.Pick(g.rng, points...), Nodes: everyStore}
+	from := (g.end * 3 / 4).Truncate(time.Millisecond)
+	return Schedule{{At: from, For: g.end - from, Fault: trap}}
+}
+
 // stallMin and stallMax bound generated stalls, from a brief scheduling delay to many election
 // timeouts.
 const (

@@ -55,7 +55,7 @@
 // # Steps
 //
 // Some situations cannot be scheduled, because each action depends on the state of the cluster. A
-// [Step], such as [RunPairs], is a procedure that chooses its faults while it runs. It injects them
+// [Step], such as [RunInterruptions], is a procedure that chooses its faults while it runs. It injects them
 // through an [Injector], which uses the same table. A [Plan] is a schedule followed by steps.
 //
 // docs/reference/faults.md lists all faults, and docs/decisions/faults.md has the designs that

@@ -198,7 +198,7 @@ func (g *generator) schedule(variants []Variant) (Schedule, []Episode) {
 	s, episodes := g.episodes(g.withConditions(remaining))
 	s = g.dropLate(append(s, g.installationFaults(remaining, episodes)...))
 	s = g.ensureEffect(remaining, s)
-	s = append(s, g.blackouts(variants)...)
+	s = slices.Concat(s, g.certainTrap(remaining), g.blackouts(variants))
 	return g.withLeaseFaults(variants, s), episodes
 }
 

@@ -196,9 +196,14 @@ func (g *generator) withCause(e Entry) Schedule {
 	if causeOf == nil || IsInterruption(e.Fault) { // clients reach their steps unaided
 		return s
 	}
-	f := g.cause(causeOf(g, e.Fault))
-	if cause, ok := g.entryOf(f, e.At+time.Millisecond, g.randomLength); ok {
-		s = append(s, cause)
+	cause := causeOf(g, e.Fault)
+	if _, isTrap := e.Fault.(crashAt); isTrap && cause != "" {
+		// The cause is a part of the trap, which could not have an effect without it.
+		defer func(selection Selection) { g.selection = selection }(g.selection)
+		g.selection = append(slices.Clip(g.selection), cause)
+	}
+	if second, ok := g.entryOf(g.cause(cause), e.At+time.Millisecond, g.randomLength); ok {
+		s = append(s, second)
 	}
 	return s
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -234,6 +235,9 @@ func (g *generator) repeat(f Fault, at time.Duration, n int) (s Schedule) {
 		s = append(s, Entry{At: at, For: lasts, Fault: f})
 	}
 	g.timedEntries = append(g.timedEntries, s...)
+	if armsFailpoint(f) {
+		s = slices.Concat(xslices.Map(s, g.withCause)...)
+	}
 	return s
 }
 

@@ -24,13 +24,8 @@ const (
 
 // The types of the other messages that steps drop.
 const (
-	logAckMessages       = "MsgAppResp"
-	heartbeatMessages    = "MsgHeartbeat"
-	heartbeatAckMessages = "MsgHeartbeatResp"
-	campaignMessages     = "MsgTimeoutNow"
-	readIndexMessages    = "MsgReadIndexResp"
-	snapshotAckMessages  = "snapshot-acknowledgment"
-	operatorMessages     = "region-heartbeat-response"
+	heartbeatMessages = "MsgHeartbeat"
+	operatorMessages  = "region-heartbeat-response"
 )
 
 var needDroppedMessages = requirementOf[target.Internals]("dropping messages by their type")

@@ -288,6 +288,10 @@ func (s *scanner) step(concurrent bool) (step Step, err error) {
 		}
 		options = slices.Delete(options, i, i+1)
 	}
+	// The numbers in the only(...) of a stored plan belong to actions that no longer exist.
+	if step.Name == "pairs" && step.Only == nil {
+		step.Name = "interruptions"
+	}
 	return step, nil
 }
 

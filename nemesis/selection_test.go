@@ -102,7 +102,13 @@ func TestSelectionIsAnUpperBound(t *testing.T) {
 			for range seed % 3 * 3 {
 				s = append(s, names[rng.IntN(len(names))])
 			}
-			for _, e := range generateAll(rng.Uint64(), s) {
+			schedule := generateAll(rng.Uint64(), s)
+			if s.Includes(failpointFaults.Name) { // a trap includes the change that leads to its failpoint
+				causes := xslices.Map(storeOptions.CrashPoints, causeOfFailpoint)
+				causes = append(causes, xslices.Map(storeOptions.ErrorPoints, causeOfFailpoint)...)
+				s = append(s, xslices.Filter(causes, func(cause string) bool { return cause != "" })...)
+			}
+			for _, e := range schedule {
 				require.True(t, s.Includes(VariantOf(e.Fault)) && s.permits(e.Fault), "%v: %v", s, e)
 				text := Text(e.Fault)
 				for family, pattern := range evidence {

@@ -193,10 +193,6 @@ func (a *Administrator) CompactLogs(regions ...target.Region) {
 	a.Proc.Sleep(period)
 }
 
-func (a *Administrator) transferToVictim(r target.Region) Injection {
-	return a.Do(transferTo(a.target, r, a.Victim))
-}
-
 // leaveJoint makes one attempt to take a region out of its explicit joint configuration.
 func (a *Administrator) leaveJoint(r target.Region) Injection {
 	if !r.Joint || !r.ExplicitLeave {

@@ -1,7 +1,6 @@
 package nemesis
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -20,7 +19,10 @@ const stepSeeds = 20
 // portableSteps holds the functions that perform steps, by the steps' names.
 var portableSteps = map[string]func(world.Proc, *Injector) (unfit string){
 	"contention": func(p world.Proc, in *Injector) string { return RunContention(p, in, nil) },
-	"pairs":      RunPairs,
+	"interruptions": func(p world.Proc, in *Injector) string {
+		_, unfit := RunInterruptions(p, in, 0 /* longAbsence */)
+		return unfit
+	},
 }
 
 // performStep performs one of the portableSteps on a new bed, and heals its faults.
@@ -102,15 +104,6 @@ func TestStepsNeedRegions(t *testing.T) {
 		b := newStepBed(t, Step{})
 		b.regions = nil
 		require.NotEmpty(t, run(b.p, b.in), name)
-	}
-}
-
-func TestVictimOfPairsIsVisited(t *testing.T) {
-	t.Parallel()
-	for seed := range uint64(stepSeeds) {
-		b := performStep(t, Step{Name: "pairs", Seed: seed, Nemesis: []string{"kill/store"}, Only: []int{stateAction}})
-		victim := b.visits[len(b.visits)-1].Nodes[0]
-		require.Equal(t, []string{fmt.Sprint("crash ", victim), fmt.Sprint("restart ", victim)}, b.calls)
 	}
 }
 

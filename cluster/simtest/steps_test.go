@@ -244,12 +244,14 @@ func TestDisasterWithoutCircumstances(t *testing.T) {
 func TestClientsRunDuringStepsUnderLoad(t *testing.T) {
 	t.Parallel()
 	r := shortRunWith(t, 4, "then race seed(1)\n+0.1s transfer-leader region(0) to(0)\n"+
-		"then pairs seed(1)\nthen contention seed(1)")
+		"then interruptions seed(1)\nthen contention seed(1)")
 	r.Play()
 	s := r.Summary()
 	require.NoError(t, s.Err())
 	stages := xslices.Filter(s.Stages, func(stage harness.Stage) bool { return stage.Step != 0 })
 	require.Len(t, stages, 3)
+	require.NotContains(t, slices.Collect(maps.Values(s.Interruptions)), 0, "each round meets its state")
+	require.NotEmpty(t, s.Interruptions)
 	for _, stage := range stages {
 		succeeded := xslices.Count(r.Handle.History().Ops, func(op checker.Op) bool {
 			return op.Outcome == checker.Ok && stage.StartS < op.Invoke.Seconds() && op.Return.Seconds() < stage.EndS

@@ -122,32 +122,3 @@ type Peer struct {
 	// yet, because it sends that follower a snapshot or retains more than its allowance of the log.
 	AwaitsFollower bool
 }
-
-// PeerStatus describes what a peer and its store are doing, so that a step can wait for a state.
-type PeerStatus struct {
-	// Region is the peer's descriptor, which has no members if the peer is uninitialized.
-	Region *metapb.Region
-	// Peer is the peer's ID.
-	Peer uint64
-	// Truncated, Commit and Last are indexes of the log, and LastTerm is the term of its last entry.
-	Truncated, Commit, Last, LastTerm uint64
-	// Candidate is set during a pre-vote or a vote.
-	Candidate bool
-	// NewLeader is set if the peer leads, and has applied no entry of its term.
-	NewLeader bool
-	// Transferring is set while the peer transfers its leadership.
-	Transferring bool
-	// Sending and Receiving are set while the peer sends or receives a snapshot.
-	Sending, Receiving bool
-	// Frozen is set while the region is frozen for a merge, Hibernating while the peer receives no
-	// ticks, and ApplyHeld while a fault keeps it from applying committed entries.
-	Frozen, Hibernating, ApplyHeld bool
-	// Reading is set if a read waits for its confirmation or its index.
-	Reading bool
-	// Restarted is set if the store has run for less than an election timeout.
-	Restarted bool
-	// SlowSync is set if a sync of the store has been pending for more than a tick.
-	SlowSync bool
-	// DiskLow is set if the store has noticed that it is short of space.
-	DiskLow bool
-}

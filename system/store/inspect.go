@@ -61,35 +61,6 @@ func (s *Store) Peer(id uint64) (v event.Peer, ok bool) {
 	return s.peerInfo(p), true
 }
 
-// PeerStatus returns the status of the local peer of a region, if any. It is only for simulations,
-// whose event handlers may call it.
-func (s *Store) PeerStatus(id uint64) (status event.PeerStatus, ok bool) {
-	p := s.peers[id]
-	if p == nil {
-		return status, false
-	}
-	return event.PeerStatus{
-		Region:       p.region,
-		Peer:         p.meta.GetId(),
-		Truncated:    p.group.Truncated().Index,
-		Commit:       p.group.CommitIndex(),
-		Last:         p.group.LastIndex(),
-		LastTerm:     p.group.LastTerm(),
-		Candidate:    p.group.IsCandidate(),
-		NewLeader:    p.group.IsLeader() && p.applied.Term < p.group.Term(),
-		Transferring: p.group.Transferring(),
-		Sending:      s.snapshots.isSending(p),
-		Receiving:    s.snapshots.findIncoming(id) != nil,
-		Frozen:       p.isMerging(),
-		Hibernating:  p.hibernation.isHibernating(),
-		ApplyHeld:    p.group.IsApplyHeld(),
-		Reading:      len(p.pendingReads) > 0,
-		Restarted:    s.ticks < uint64(s.cfg.ElectionTicks),
-		SlowSync:     s.turn.isSyncSlow(),
-		DiskLow:      s.space.isLow(),
-	}, true
-}
-
 // peerInfo returns an observer's view of p.
 func (s *Store) peerInfo(p *peer) event.Peer {
 	v := event.Peer{

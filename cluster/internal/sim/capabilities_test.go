@@ -23,7 +23,6 @@ var (
 	_ target.TargetedCrashes  = (*Sim)(nil)
 	_ target.StateWatch       = (*Sim)(nil)
 	_ target.RegionMap        = (*Sim)(nil)
-	_ target.ReplicaWatch     = (*Sim)(nil)
 	_ target.Transfers        = (*Sim)(nil)
 	_ target.Members          = (*Sim)(nil)
 	_ target.JointMembers     = (*Sim)(nil)

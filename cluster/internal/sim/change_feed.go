@@ -34,15 +34,10 @@ type regionChanges struct {
 	newest *metapb.Region
 	// leader is the store that has won the latest election, or 0.
 	leader world.NodeID
-	// lastTermLed holds the latest term that each store has won.
-	lastTermLed map[world.NodeID]uint64
 	// transfer is the latest transfer that no election has followed, or zero.
 	transfer event.LeaderTransferStarted
-	// splitAt and mergeAt are the region's versions after its latest split, and after the latest
-	// merge into it.
-	splitAt, mergeAt uint64
-	// confChangeAt is the region's conf_ver after its latest conf change.
-	confChangeAt uint64
+	// splitAt is the region's version after its latest split.
+	splitAt uint64
 	// merged is set once the region has been merged into another.
 	merged bool
 }
@@ -83,7 +78,7 @@ func (cf *changeFeed) subscribeChanges(stores *event.Bus, pds *pd.Events) {
 // changesOf returns the knowledge about the region with an ID, and creates it on first use.
 func (cf *changeFeed) changesOf(id uint64) *regionChanges {
 	if cf.regions[id] == nil {
-		cf.regions[id] = &regionChanges{lastTermLed: map[world.NodeID]uint64{}}
+		cf.regions[id] = &regionChanges{}
 	}
 	return cf.regions[id]
 }
@@ -165,7 +160,6 @@ func (cf *changeFeed) onElected(e event.Elected) {
 		}
 	}
 	known.leader = e.Store
-	known.lastTermLed[e.Store] = e.Term
 	cf.report(c, known.newest)
 }
 
@@ -191,7 +185,6 @@ func (cf *changeFeed) onRegion(store world.NodeID, r *metapb.Region) {
 		}
 	}
 	if len(nodes) > 0 {
-		known.confChangeAt = r.GetRegionEpoch().GetConfVer()
 		c := target.Change{Kind: world.MembershipChange, Done: true, Nodes: append(nodes, store)}
 		c.Before, c.After = view.PeersOf(old), view.PeersOf(r)
 		cf.report(c, r)
@@ -231,7 +224,6 @@ func (cf *changeFeed) onMerge(e event.MergeCommitted) {
 		return
 	}
 	source.merged = true
-	into.mergeAt = e.Region.GetRegionEpoch().GetVersion()
 	cf.onRegion(e.Store, e.Region)
 	nodes := []world.NodeID{source.leader, into.leader}
 	cf.report(target.Change{Kind: world.RegionMerge, Done: true, Other: e.Region.GetId(), Nodes: nodes}, e.Source)

@@ -15,7 +15,7 @@ const System = "ordeal"
 // The store must not use these names again.
 var (
 	steps = []string{
-		"bulk", "lasting-faults", "leader-removal", "outages", "pd-real-members", "shortage", "straggler",
+		"bulk", "lasting-faults", "leader-removal", "outages", "pairs", "pd-real-members", "shortage", "straggler",
 		"pd-mock-members-in-cluster", "pd-mock-stores-in-cluster", "pd-registry-in-cluster", // see Plan
 	}
 	checks = []string{

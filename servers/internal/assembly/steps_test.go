@@ -54,7 +54,7 @@ func stageOf(t *testing.T, s *harness.Summary, name string) int {
 
 func TestStepsRunUnderTheClients(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"contention", "pairs"} {
+	for _, name := range []string{"contention", "interruptions"} {
 		synctest.Test(t, func(t *testing.T) {
 			s := execute(t, shardedConfig(rangeSystem("none"), "then "+name+" seed(1)"))
 			require.Equal(t, checker.OK, s.Verdict, s.Reasons)

@@ -119,6 +119,8 @@ func (s *System) Extend(run *harness.Handle) harness.Extension {
 	if s.shards != nil {
 		sharded = s.shards.Parts(run)
 		suite.PartialHealing = s.shards.AfterRepair(run, suite.PartialHealing)
+	} else {
+		sharded.Steps = s.suite.Interruptions()
 	}
 	starts := harness.Check{Name: "start of each node", Run: func() error {
 		return run.Await("starts", machines.StepTimeout, func(world.Proc) error { return s.Supervisor.CheckStarts() })

@@ -47,18 +47,25 @@ func (qs *quietSteps) partialHealingKind() harness.StepKind {
 	return kind
 }
 
-// healPartially performs the step partial-healing.
-func (qs *quietSteps) healPartially(step *harness.StepRun) error {
+// prepareAbsence returns the result of a step that needs a spare node, if the system cannot have it.
+func (qs *quietSteps) prepareAbsence() error {
 	s := qs.checks.suite
 	if slices.ContainsFunc(s.cluster.Stores(), (*machines.Machine).IsSuspect) {
 		return harness.Inapplicable("a node with damaged files leaves none to spare")
 	}
 	// Generated operations may keep the system from serving, until they are undone.
 	err := qs.run.Await("audit", machines.StepTimeout, func(world.Proc) error { return s.operations.end() })
-	if errors.Is(err, harness.ErrViolated) {
-		return err
-	} else if err != nil {
+	if err != nil && !errors.Is(err, harness.ErrViolated) {
 		return harness.Inapplicable(errUnrestored.Error()) // the audit after the healing reports that
+	}
+	return err
+}
+
+// healPartially performs the step partial-healing.
+func (qs *quietSteps) healPartially(step *harness.StepRun) error {
+	s := qs.checks.suite
+	if err := qs.prepareAbsence(); err != nil {
+		return err
 	}
 
 	var promise harness.PartialHealing

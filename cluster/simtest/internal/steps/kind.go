@@ -10,7 +10,7 @@ import (
 
 // Kind describes a kind of step for all runs.
 type Kind struct {
-	// StepKind lacks the fields that depend on the run: Unavailable and Schedule.
+	// StepKind lacks the fields that depend on the run: Unavailable, Turn and Schedule.
 	harness.StepKind
 	// requires lists the properties without which a run cannot have the step.
 	requires []precondition
@@ -20,6 +20,8 @@ type Kind struct {
 	never func(*Set) bool
 	// takesReplica is set if the step expects regions to continue without one of their replicas.
 	takesReplica bool
+	// turn, unless it is nil, returns StepKind.Turn.
+	turn func(*Set) uint64
 	// faults, unless it is nil, implements StepKind.Schedule.
 	faults func(*Set, nemesis.Step, nemesis.Selection) nemesis.Schedule
 	// perform, unless it is nil, replaces StepKind.Run.

@@ -79,6 +79,9 @@ func (r *Set) declare(row Kind, underLoad bool) harness.StepKind {
 	} else if row.never != nil && row.never(r) {
 		kind.PerRun = 0
 	}
+	if row.turn != nil {
+		kind.Turn = new(row.turn(r))
+	}
 	if row.faults != nil {
 		kind.Schedule = func(step nemesis.Step, selection nemesis.Selection) nemesis.Schedule {
 			return row.faults(r, step, selection)

@@ -107,27 +107,29 @@ var DuringSchedule = []Kind{
 // AfterSchedule lists the kinds of the steps under load, which run in a random order.
 var AfterSchedule = []Kind{
 	{
-		StepKind:     shared(harness.ContentionStep, 0.4),
+		StepKind:     shared(harness.ContentionStep, 0.3),
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
 		perform:      (*Set).runContention,
 	},
 	{
-		StepKind:     shared(harness.RaceStep, 1.5),
+		StepKind:     shared(harness.RaceStep, 0.5),
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
 		faults:       generatedBy(harness.GenerateRace),
 	},
 	{
-		StepKind:     shared(harness.HandoverStep, 2),
+		StepKind:     shared(harness.HandoverStep, 1.5),
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
 		faults:       generatedBy(harness.GenerateHandover),
 	},
 	{
-		StepKind:     shared(harness.PairsStep, 1),
+		StepKind:     shared(harness.InterruptionsStep, 1),
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
+		turn:         (*Set).interruptionsTurn,
+		perform:      (*Set).runInterruptions,
 	},
 	{
 		StepKind: harness.StepKind{
@@ -146,7 +148,7 @@ var AfterSchedule = []Kind{
 		perform:      (*Set).runRepeatedFailures,
 	},
 	{
-		StepKind:     shared(harness.PartialHealingStep, 0.5),
+		StepKind:     shared(harness.PartialHealingStep, 0.3),
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
 		perform:      (*Set).healPartially,

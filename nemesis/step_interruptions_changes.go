@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"slices"
+	"sync/atomic" //tidy:sync the states of a real system are reported in parallel
 
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
@@ -9,18 +10,17 @@ import (
 	"ordeal/world"
 )
 
+// regionChange is a change that a region undergoes while a node is absent.
 type regionChange struct {
 	// name is a noun with its article.
 	name string
 	// needsOneOf holds an example of each fault that can cause the change.
 	needsOneOf []Fault
 	// perform makes the change, after any others that it presupposes.
-	perform func(*pairRound)
+	perform func(*interruption)
 	// allowsJoint is set if the change is valid in a joint configuration.
 	allowsJoint bool
-	// merges is set if the change needs a neighbor.
-	merges bool
-	// common is set if other changes, or the states, often entail this one.
+	// common is set if other changes often entail this one.
 	common bool
 }
 
@@ -31,96 +31,65 @@ const refusalOdds = 6
 var regionChanges = []regionChange{
 	{
 		name: "a transfer", needsOneOf: []Fault{TransferLeader{}},
-		perform: (*pairRound).moveLeader, allowsJoint: true, common: true,
+		perform: (*interruption).moveLeader, allowsJoint: true, common: true,
 	},
 	{
 		name: "an election", needsOneOf: []Fault{anyDrop, anyKill},
-		perform: (*pairRound).elect, allowsJoint: true, common: true,
+		perform: (*interruption).elect, allowsJoint: true, common: true,
 	},
 	{
 		name: "an addition", needsOneOf: []Fault{anyAddition, anyLearner},
-		perform: (*pairRound).addMember, common: true,
+		perform: (*interruption).addMember, common: true,
 	},
-	{name: "a promotion", needsOneOf: []Fault{anyLearner}, perform: (*pairRound).promoteMember, common: true},
-	{name: "a demotion", needsOneOf: []Fault{anyLearner}, perform: (*pairRound).demoteMember},
-	{name: "a removal", needsOneOf: []Fault{anyRemoval}, perform: (*pairRound).removeMember},
+	{name: "a promotion", needsOneOf: []Fault{anyLearner}, perform: (*interruption).promoteMember, common: true},
+	{name: "a demotion", needsOneOf: []Fault{anyLearner}, perform: (*interruption).demoteMember},
+	{name: "a removal", needsOneOf: []Fault{anyRemoval}, perform: (*interruption).removeMember},
 	{
 		name: "a joint configuration", needsOneOf: []Fault{anyJoint},
-		perform: (*pairRound).beginJoint, common: true,
+		perform: (*interruption).beginJoint, common: true,
 	},
 	{
 		name: "the end of a joint configuration", needsOneOf: []Fault{anyJoint},
-		perform: (*pairRound).endJoint, allowsJoint: true,
+		perform: (*interruption).endJoint, allowsJoint: true,
 	},
-	{name: "a split", needsOneOf: []Fault{Split{}}, perform: (*pairRound).splitInTwo},
+	{name: "a split", needsOneOf: []Fault{Split{}}, perform: (*interruption).splitInTwo},
 	{
 		name: "a batch split", needsOneOf: []Fault{batchSplit{Keys: batchSplitMin}},
-		perform: (*pairRound).splitInThree,
+		perform: (*interruption).splitInThree,
 	},
 	{
 		name: "a merge into a neighbor", needsOneOf: []Fault{Merge{}},
-		perform: (*pairRound).mergeAsSource, merges: true,
+		perform: (*interruption).mergeAsSource,
 	},
 	{
 		name: "a merge of a neighbor", needsOneOf: []Fault{Merge{}},
-		perform: (*pairRound).mergeAsTarget, merges: true,
+		perform: (*interruption).mergeAsTarget,
 	},
 	{
 		name: "the rollback of a merge", needsOneOf: []Fault{Merge{}},
-		perform: (*pairRound).rollBackMerge, merges: true,
+		perform: (*interruption).rollBackMerge,
 	},
 	{
 		name: "a compaction", needsOneOf: []Fault{anyDrop},
-		perform: (*pairRound).compact, allowsJoint: true, common: true,
+		perform: (*interruption).compact, allowsJoint: true, common: true,
 	},
 }
 
-// submit sends the request that makes the change of the region in focus.
-func (r *pairRound) submit(send adminRequest) {
-	r.submitWith(r.applyHold(everyStore, r.region()), send)
-}
-
-// submitConf is submit for a conf change. It stalls the change before its commit, because no replica
-// campaigns while it has yet to apply a committed one.
-func (r *pairRound) submitConf(send adminRequest) {
-	r.submitWith(MessageDrop{Type: logAckMessages, Region: r.region().ID}, send)
-}
-
-// submitWith implements submit. If a state must begin while the change is under way, the fault stall
-// keeps the change from taking effect until then.
-func (r *pairRound) submitWith(stall Fault, send adminRequest) {
-	if r.meanwhile == nil {
-		r.request(r.region(), send)
-		return
-	}
-	hold := r.Do(stall)
-	result := r.propose(r.region(), send)
-	r.interject()
-	hold.Heal(r.Proc)
-	r.awaitResult(result)
-}
+// submit sends the request that makes a change of the region in focus.
+func (r *interruption) submit(send adminRequest) { r.request(r.region(), send) }
 
 // moveLeader transfers the leadership to the victim or, if that fails or is not tried, to another voter.
-func (r *pairRound) moveLeader() {
-	r.interject()
-	if !xrand.OneIn(r.Rand, 3) || !r.request(r.region(), (*Administrator).transferToVictim) {
-		r.request(r.region(), (*Administrator).transfer)
-	}
-}
-
-// makeVictimLead transfers the leadership of each part to the victim.
-func (r *pairRound) makeVictimLead() {
-	for _, part := range r.parts() {
-		r.start(part, (*Administrator).transferToVictim)
+func (r *interruption) moveLeader() {
+	if !xrand.OneIn(r.Rand, 3) || !r.request(r.region(), transferRequest(r.Victim)) {
+		r.submit((*Administrator).transfer)
 	}
 }
 
 // elect silences or restarts the leader, and waits for the next one.
-func (r *pairRound) elect() {
-	r.interject()
+func (r *interruption) elect() {
 	g := r.region()
 	if g.Leader != 0 && (!r.CanInject(anyDrop) || xrand.OneIn(r.Rand, 4) && r.CanInject(anyKill)) {
-		r.restart(g.Leader)
+		r.Do(PowerLoss(r.target, g.Leader)).Heal(r.Proc)
 	} else {
 		defer r.Do(MessageDrop{Type: heartbeatMessages, Region: g.ID}).Heal(r.Proc)
 		defer r.Do(MessageDrop{Type: LogMessages, Region: g.ID}).Heal(r.Proc)
@@ -129,51 +98,72 @@ func (r *pairRound) elect() {
 }
 
 // awaitElection waits until the region has another leader, or another term, than before.
-func (r *pairRound) awaitElection(before target.Region) {
-	r.within(pairWaitElections*r.Election/2, func() bool {
+func (r *interruption) awaitElection(before target.Region) {
+	r.within(roundWaitElections*r.Election/2, func() bool {
 		now := r.region()
 		return now.Leader != 0 && (now.Leader != before.Leader || now.Term > before.Term)
 	})
 }
 
-// addMember adds a replica. If every store has one, it removes one first.
-func (r *pairRound) addMember() {
+func (r *interruption) addMember()     { r.submit(r.prepareAddition()) }
+func (r *interruption) promoteMember() { r.submit(r.preparePromotion()) }
+func (r *interruption) demoteMember()  { r.submit(r.prepareDemotion()) }
+func (r *interruption) removeMember()  { r.submit(r.prepareRemoval()) }
+func (r *interruption) beginJoint()    { r.submit(r.prepareSwap()) }
+
+// The following functions make the changes that a conf change presupposes. They return its request, and
+// make the store that it concerns the partner.
+
+// prepareAddition first removes a replica if every store has one.
+func (r *interruption) prepareAddition() adminRequest {
 	if len(spareStores(r.target, r.region())) == 0 {
-		r.request(r.region(), removal(r.chooseMember()))
+		r.submit(removal(r.chooseMember()))
+		r.awaitLeaders()
 	}
-	r.submitConf((*Administrator).addLearner)
+	r.partner = 0
+	if spare := spareStores(r.target, r.region()); len(spare) > 0 {
+		r.partner = xrand.Pick(r.Rand, spare...)
+	}
+	return addition(r.partner)
 }
 
-func (r *pairRound) promoteMember() { r.submitConf(roleRequest(r.provideLearner(), target.MakeVoter)) }
-func (r *pairRound) demoteMember() {
-	r.submitConf(roleRequest(r.provideSurplusVoter(), target.MakeLearner))
+func (r *interruption) preparePromotion() adminRequest {
+	r.partner = r.provideLearner()
+	return roleRequest(r.partner, target.MakeVoter)
 }
 
-func (r *pairRound) removeMember() {
+func (r *interruption) prepareDemotion() adminRequest {
+	r.partner = r.provideSurplusVoter()
+	return roleRequest(r.partner, target.MakeLearner)
+}
+
+func (r *interruption) prepareRemoval() adminRequest {
 	provide := r.provideSurplusVoter
 	if xrand.OneIn(r.Rand, 3) && r.CanInject(anyLearner) {
 		provide = r.provideLearner
 	}
-	r.submitConf(removal(provide()))
+	r.partner = provide()
+	return removal(r.partner)
 }
 
-// beginJoint swaps a voter and a learner in a joint configuration.
-func (r *pairRound) beginJoint() {
+// prepareSwap prepares a joint configuration in which a voter and a learner exchange their roles.
+func (r *interruption) prepareSwap() adminRequest {
 	learner := r.provideLearner()
-	r.submitConf(swap(r.chooseVoter(), learner))
+	voter := r.chooseVoter()
+	r.partner = xrand.Pick(r.Rand, voter, learner)
+	return swap(voter, learner)
 }
 
 // endJoint leaves a joint configuration, which it enters first if necessary.
-func (r *pairRound) endJoint() {
+func (r *interruption) endJoint() {
 	if !r.region().Joint {
-		learner := r.provideLearner()
-		r.request(r.region(), swap(r.chooseVoter(), learner))
+		r.beginJoint()
 	}
-	r.submitConf((*Administrator).leaveJoint)
+	r.submit((*Administrator).leaveJoint)
 }
 
 // chooseVoter returns a random voter, with a preference for the victim.
-func (r *pairRound) chooseVoter() world.NodeID {
+func (r *interruption) chooseVoter() world.NodeID {
 	voters := r.region().Voters()
 	if len(voters) == 0 || slices.Contains(voters, r.Victim) && xrand.OneIn(r.Rand, 2) {
 		return r.Victim
@@ -182,7 +172,7 @@ func (r *pairRound) chooseVoter() world.NodeID {
 }
 
 // chooseMember returns a learner or, if there is none, a voter.
-func (r *pairRound) chooseMember() world.NodeID {
+func (r *interruption) chooseMember() world.NodeID {
 	if learners := learnersOf(r.region()); len(learners) > 0 {
 		return xrand.Pick(r.Rand, learners...)
 	}
@@ -191,7 +181,7 @@ func (r *pairRound) chooseMember() world.NodeID {
 
 // provideLearner returns the store of a learner, which it may first have to add or demote. It often
 // passes over the victim, which may be unable to catch up.
-func (r *pairRound) provideLearner() world.NodeID {
+func (r *interruption) provideLearner() world.NodeID {
 	g := r.region()
 	learners, spare := learnersOf(g), without(spareStores(r.target, g), []world.NodeID{r.Victim})
 	if len(spare) > 0 && !xrand.OneIn(r.Rand, 3) {
@@ -206,15 +196,18 @@ func (r *pairRound) provideLearner() world.NodeID {
 		return store
 	}
 	store := xrand.Pick(r.Rand, spare...)
+	var hasData atomic.Bool
+	defer r.watch(changeState{isReported: isInstalled}, func(world.Proc) { hasData.Store(true) })()
 	if r.request(g, addition(store)) {
-		r.awaitState(store, target.ReplicaLearner, r.Election)
+		r.within(r.Election, hasData.Load)
+		r.awaitLeaders()
 	}
 	return store
 }
 
-// provideSurplusVoter returns a voter without which the region can continue despite the victim's state.
+// provideSurplusVoter returns a voter without which the region can continue despite the victim's absence.
 // It may first have to add another.
-func (r *pairRound) provideSurplusVoter() world.NodeID {
+func (r *interruption) provideSurplusVoter() world.NodeID {
 	store := r.chooseVoter()
 	remaining := without(r.focus.Voters(), []world.NodeID{store, r.Victim})
 	if len(remaining) < replicasMin && len(r.focus.Voters()) < len(storesOf(r.target)) {
@@ -223,53 +216,44 @@ func (r *pairRound) provideSurplusVoter() world.NodeID {
 	return store
 }
 
-func (r *pairRound) splitInTwo() { r.submit((*Administrator).split) }
+func (r *interruption) splitInTwo() { r.submit((*Administrator).split) }
 
-func (r *pairRound) splitInThree() {
+func (r *interruption) splitInThree() {
 	r.submit(func(a *Administrator, g target.Region) Injection { return a.splitInto(g, 3) })
 }
 
-// mergeAsSource merges the region into a neighbor. A state may begin before or after the freeze.
-func (r *pairRound) mergeAsSource() {
+func (r *interruption) mergeAsSource() {
 	if into, ok := r.provideNeighbor(); ok {
-		r.submitWith(r.applyHold(everyStore, xrand.Pick(r.Rand, into, r.region())), mergeRequest(into))
+		r.submit(mergeRequest(into))
 	}
 }
 
-func (r *pairRound) mergeAsTarget() {
+func (r *interruption) mergeAsTarget() {
 	if source, ok := r.provideNeighbor(); ok {
 		r.submit(func(a *Administrator, g target.Region) Injection { return a.Do(mergeInto(a.target, source, g)) })
 	}
 }
 
-// rollBackMerge merges the region into a neighbor that is about to split. The two requests merely race
-// unless the target can hold the neighbor's log.
-func (r *pairRound) rollBackMerge() {
-	into, ok := r.provideNeighbor()
-	if !ok {
-		return
+func (r *interruption) rollBackMerge() {
+	if into, ok := r.provideNeighbor(); ok {
+		r.mergeIntoSplitting(into)
+		r.within(r.Election, func() bool { return !r.region().Merging })
 	}
-	hold := r.Do(heldMessages{What: target.HeldLog, Region: into.ID})
+}
+
+// mergeIntoSplitting merges the region into a neighbor that is about to split, so that the merge must be
+// rolled back. The two requests merely race unless the target can hold the neighbor's log.
+func (r *interruption) mergeIntoSplitting(into target.Region) {
+	defer r.Do(heldMessages{What: target.HeldLog, Region: into.ID}).Heal(r.Proc)
 	r.propose(into, (*Administrator).split)
 	result := r.start(r.region(), mergeRequest(into))
 	r.within(r.patience(), func() bool { return r.region().Merging || result.Load() != nil })
-	if r.meanwhile != nil && xrand.OneIn(r.Rand, 2) && r.focus.Merging {
-		// The state begins once the rollback is in the log, instead of before.
-		r.awaitState(r.Victim, target.ReplicaFrozen, r.patience())
-		neighborHold := hold
-		hold = r.Do(r.applyHold(everyStore, r.region()))
-		neighborHold.Heal(r.Proc)
-		r.Proc.Sleep(r.Election / 2)
-	}
-	r.interject()
-	hold.Heal(r.Proc)
-	r.within(r.Election, func() bool { return !r.region().Merging })
 }
 
 // obstructMerge merges a neighbor into the region, whose new leader gets no answer to its entries from one
 // replica. That leader cannot know whether the replica is able to absorb the neighbor. The fault lasts until
 // the region has absorbed the neighbor or declined to, which both change its version.
-func (r *pairRound) obstructMerge() {
+func (r *interruption) obstructMerge() {
 	if _, ok := r.neighbor(r.region()); !ok && r.request(r.region(), (*Administrator).split) {
 		r.awaitLeaders()
 	}
@@ -278,14 +262,14 @@ func (r *pairRound) obstructMerge() {
 		return
 	}
 	// The source's leader must not lead the target too, or it would see the obstacle and refuse to freeze.
-	r.turnTo(source.Leader)
-	defer r.Do(r.dropped(LogMessages)).Heal(r.Proc)
+	r.Victim = source.Leader
+	defer r.Do(MessageDrop{Type: LogMessages, Region: r.focus.ID, To: uint64(r.Victim)}).Heal(r.Proc)
 	if !r.request(r.region(), (*Administrator).transfer) {
 		return
 	}
 	into := r.region()
 	result := r.start(source, mergeRequest(into))
-	r.within(pairWaitElections*r.Election, func() bool {
+	r.within(roundWaitElections*r.Election, func() bool {
 		isRefused := result.Load() != nil && !result.Load().TookEffect
 		return isRefused || r.region().Version > into.Version
 	})
@@ -293,7 +277,7 @@ func (r *pairRound) obstructMerge() {
 
 // provideNeighbor returns a neighbor with which the region can merge. It adapts the replicas of one that
 // has a replica on the victim's store, which a new neighbor could not get, and otherwise splits the region.
-func (r *pairRound) provideNeighbor() (neighbor target.Region, ok bool) {
+func (r *interruption) provideNeighbor() (neighbor target.Region, ok bool) {
 	g := r.region()
 	if neighbor, ok := r.neighbor(g); ok {
 		return neighbor, true
@@ -310,7 +294,7 @@ func (r *pairRound) provideNeighbor() (neighbor target.Region, ok bool) {
 }
 
 // align gives the region n the stores and roles of model. It stops at the first failure.
-func (r *pairRound) align(n, model target.Region) {
+func (r *interruption) align(n, model target.Region) {
 	requests := xslices.Map(without(model.Stores(), n.Stores()), addition)
 	if r.CanInject(anyLearner) {
 		for _, store := range without(model.Voters(), n.Voters()) {
@@ -331,11 +315,15 @@ func (r *pairRound) align(n, model target.Region) {
 	}
 }
 
-func (r *pairRound) compact() {
+func (r *interruption) compact() {
 	r.submit(func(a *Administrator, g target.Region) Injection {
 		a.CompactLogs(g)
 		return Injection{}
 	})
+}
+
+func transferRequest(to world.NodeID) adminRequest {
+	return func(a *Administrator, g target.Region) Injection { return a.Do(transferTo(a.target, g, to)) }
 }
 
 func addition(store world.NodeID) adminRequest {

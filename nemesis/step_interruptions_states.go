@@ -1,0 +1,155 @@
+package nemesis
+
+import (
+	"slices"
+
+	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis/target"
+	"ordeal/world"
+)
+
+// This file provokes the changeStates, and notices when a region has reached one.
+
+// usesReports reports whether the target's ChangeFeed shows the state. That of a server lags behind.
+func (in *Injector) usesReports(s changeState) bool {
+	return s.isReported != nil && has[target.ChangeFeed](in.target) && !has[target.Processes](in.target)
+}
+
+// triggersOf returns the names of a state that the target knows.
+func (in *Injector) triggersOf(s changeState) []string {
+	return xslices.Filter(s.triggers, func(name string) bool { return slices.Contains(statesOf(in.target), name) })
+}
+
+func (in *Injector) canWatch(s changeState) bool {
+	return in.usesReports(s) || len(in.triggersOf(s)) > 0
+}
+
+// watch calls reached in a new proc when the region in focus is in a state, until cancel is called. It may
+// do so several times.
+func (r *interruption) watch(s changeState, reached func(world.Proc)) (cancel func()) {
+	region, other := r.focus.ID, r.other
+	if r.usesReports(s) {
+		return capability[target.ChangeFeed](r.target).WatchChanges(func(c target.Change) {
+			if (c.Region == region || c.Region == other) && s.isReported(c) {
+				r.Go(reached)
+			}
+		})
+	}
+	var cancels []func()
+	for _, name := range r.triggersOf(s) {
+		onMatch := func(p world.Proc, _ target.Match) { reached(p) }
+		if cancel, err := onState(r.target, name, region, onMatch); err == nil {
+			cancels = append(cancels, cancel)
+		}
+	}
+	return func() {
+		for _, cancel := range cancels {
+			cancel()
+		}
+	}
+}
+
+// requesting returns a function that sends a request for the region in focus.
+func (r *interruption) requesting(send adminRequest) func() {
+	return func() { r.pending.Store(r.start(r.region(), send)) }
+}
+
+// chooseFollower makes a random voter other than the leader the partner, and reports whether there is one.
+func (r *interruption) chooseFollower() bool {
+	g := r.region()
+	followers := upOnly(r.target, without(g.Voters(), []world.NodeID{g.Leader}))
+	if len(followers) > 0 {
+		r.partner = xrand.Pick(r.Rand, followers...)
+	}
+	return len(followers) > 0
+}
+
+func (r *interruption) prepareTransfer() (provoke func()) {
+	if !r.chooseFollower() {
+		return nil
+	}
+	return r.requesting(transferRequest(r.partner))
+}
+
+// prepareConfChange prepares an addition, a promotion, a demotion or a removal. A server with a single
+// group replaces a member instead.
+func (r *interruption) prepareConfChange() (provoke func()) {
+	if !r.CanInject(anyAddition) && !r.CanInject(anyLearner) {
+		return r.prepareReplacement()
+	}
+	prepares := []func() adminRequest{r.prepareAddition}
+	if r.CanInject(anyRemoval) {
+		prepares = append(prepares, r.prepareRemoval)
+	}
+	if r.CanInject(anyLearner) {
+		prepares = append(prepares, r.preparePromotion, r.prepareDemotion)
+	}
+	return r.requesting(xrand.Pick(r.Rand, prepares...)())
+}
+
+func (r *interruption) prepareReplacement() (provoke func()) {
+	if !r.chooseFollower() {
+		return nil
+	}
+	replacement := replaceMember{Nodes: Store(r.partner)}
+	return r.requesting(func(a *Administrator, _ target.Region) Injection { return a.Do(replacement) })
+}
+
+func (r *interruption) prepareJoint() (provoke func()) { return r.requesting(r.prepareSwap()) }
+
+func (r *interruption) prepareSplit() (provoke func()) {
+	parts := xrand.Between(r.Rand, 2, 3)
+	return r.requesting(func(a *Administrator, g target.Region) Injection { return a.splitInto(g, parts) })
+}
+
+// provideTarget returns a neighbor that another store leads, and makes that store the partner.
+func (r *interruption) provideTarget() (into target.Region, ok bool) {
+	into, ok = r.provideNeighbor()
+	if !ok {
+		return into, false
+	}
+	r.other, r.partner = into.ID, into.Leader
+	if (into.Leader == 0 || into.Leader == r.region().Leader) && r.chooseFollower() {
+		if !r.request(into, transferRequest(r.partner)) {
+			r.partner = 0
+		}
+		r.awaitLeaders()
+	}
+	return into, true
+}
+
+func (r *interruption) prepareMerge() (provoke func()) {
+	into, ok := r.provideTarget()
+	if !ok {
+		return nil
+	}
+	return r.requesting(mergeRequest(into))
+}
+
+func (r *interruption) prepareRollback() (provoke func()) {
+	into, ok := r.provideTarget()
+	if !ok {
+		return nil
+	}
+	return func() { r.mergeIntoSplitting(into) }
+}
+
+// prepareSnapshot prepares a snapshot for a new replica, or for one that has fallen behind the log.
+func (r *interruption) prepareSnapshot() (provoke func()) {
+	canAdd := r.CanInject(anyAddition) || r.CanInject(anyLearner)
+	switch {
+	case !canAdd && !r.CanInject(anyDrop):
+		return r.prepareReplacement()
+	case canAdd && (!r.CanInject(anyDrop) || xrand.OneIn(r.Rand, 2)):
+		return r.requesting(r.prepareAddition())
+	case !r.chooseFollower():
+		return nil
+	}
+	return func() {
+		defer r.Do(MessageDrop{Type: LogMessages, Region: r.focus.ID, To: uint64(r.partner)}).Heal(r.Proc)
+		// If no client writes, the second compaction drops the command of the first.
+		r.CompactLogs(r.region())
+		r.CompactLogs(r.region())
+	}
+}
