@@ -42,7 +42,7 @@ func transferTo(t target.Target, r target.Region, n world.NodeID) Fault {
 	if r.Leader == 0 || !slices.Contains(r.Voters(), n) {
 		return nil
 	}
-	return aimAtStore(t, r, n, upOnly(t, r.Followers()), func(region, store uint64) Fault {
+	return aimAtStore(t, r, n, upOnly(t, electableFollowers(t, r)), func(region, store uint64) Fault {
 		return TransferLeader{Region: region, To: store}
 	})
 }

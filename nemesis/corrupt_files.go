@@ -75,9 +75,8 @@ func (f damageFile) apply(p world.Proc, t target.Target) (Evidence, error) {
 // the cluster is. It skips the fault unless all stores are serving.
 func selectNodeToImpair(p world.Proc, t target.Target, sel Selector) world.NodeID {
 	n := sel.resolveUp(t)[0]
-	stores := len(storesOf(t))
-	if stores < replaceMemberMin {
-		skipf("cannot risk the data of %s: the cluster has too few members (%d)", NameOf(t, n), stores)
+	if voters := len(target.VotersOf(t)); voters < replaceMemberMin {
+		skipf("cannot risk the data of %s: the cluster has too few voters (%d)", NameOf(t, n), voters)
 	}
 	if other := firstNotServing(p, t); other != 0 {
 		skipf("cannot risk the data of %s: %s is not serving", NameOf(t, n), NameOf(t, other))

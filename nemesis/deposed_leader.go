@@ -193,10 +193,10 @@ func (f deposedLeader) apply(p world.Proc, t target.Target) (Evidence, error) {
 		cmp.Or(formatNodes(t, restarted), "no follower")), joinErrors(err, restartErr)
 }
 
-// selectTwoFollowers returns the region's running followers. It skips the fault if there are fewer
-// than two.
+// selectTwoFollowers returns the region's running followers that may be elected. It skips the fault
+// if there are fewer than two.
 func selectTwoFollowers(t target.Target, r target.Region) []world.NodeID {
-	followers := upOnly(t, r.Followers())
+	followers := upOnly(t, electableFollowers(t, r))
 	if len(followers) < 2 {
 		skipf("region %d has fewer than two running followers", r.ID)
 	}

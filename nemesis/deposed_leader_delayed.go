@@ -123,7 +123,7 @@ func awaitHealthy(p world.Proc, t target.Target) (r target.Region, why string) {
 	for end := p.Now().Add(reconnectTime + recoveryElections*ElectionOf(t)); ; p.Sleep(servingPoll) {
 		r, led := regionWithLeader(t, 0)
 		down := firstNotServing(p, t)
-		hasTwoFollowers := len(r.Peers) > 2
+		hasTwoFollowers := len(electableFollowers(t, r)) >= 2
 		switch {
 		case led && down == 0 && hasTwoFollowers:
 			return r, ""
@@ -154,7 +154,7 @@ func (f delayedLeader) delay(p world.Proc, t target.Target, r target.Region, k u
 	// The responses are delayed before the requests; see delayOnsetGap.
 	for _, n := range followers {
 		late := f.Others
-		if n == nth(followers, k) {
+		if n == nth(electableFollowers(t, r), k) {
 			late = f.First
 		}
 		delayLink(t, n, r.Leader, late)

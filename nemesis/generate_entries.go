@@ -255,8 +255,9 @@ func (g *generator) stoppedMax() int {
 	return g.downMax()
 }
 
-// downMax returns the number of stores that may be down at the same time.
-func (g *generator) downMax() int { return (g.stores - 1) / 2 }
+// downMax returns the number of stores that may be down at the same time. Any of them may be
+// a voter.
+func (g *generator) downMax() int { return (g.stores - len(nonVotersOf(g.opts.target)) - 1) / 2 }
 
 // dropLate returns the entries of s for which the runner will have time, ordered by their start.
 //

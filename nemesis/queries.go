@@ -26,6 +26,20 @@ func storesOf(t target.Target) []world.NodeID  { return target.NodesOf(t, target
 func pdsOf(t target.Target) []world.NodeID     { return target.NodesOf(t, target.RolePD) }
 func clientsOf(t target.Target) []world.NodeID { return target.NodesOf(t, target.RoleClient) }
 
+// nonVotersOf returns the stores that never vote; see target.Node.NonVoter. t may be nil.
+func nonVotersOf(t target.Target) []world.NodeID {
+	if t == nil {
+		return nil
+	}
+	return without(storesOf(t), target.VotersOf(t))
+}
+
+// electableFollowers returns the followers of r, except the stores that never vote. It includes
+// other learners, which a promotion may turn into voters at any time.
+func electableFollowers(t target.Target, r target.Region) []world.NodeID {
+	return without(r.Followers(), nonVotersOf(t))
+}
+
 // implicitRegionID is the ID of the single implicit region of a target without a RegionMap.
 const implicitRegionID = 1
 
@@ -35,8 +49,10 @@ func regionsOf(t target.Target) []target.Region {
 		return r.Regions()
 	}
 	whole := target.Region{ID: implicitRegionID, Leader: callOptional(t, target.Leaders.Leader)}
-	for _, n := range storesOf(t) {
-		whole.Peers = append(whole.Peers, target.Peer{ID: uint64(n), Store: n})
+	for _, n := range t.Nodes() {
+		if n.Role == target.RoleStore {
+			whole.Peers = append(whole.Peers, target.Peer{ID: uint64(n.ID), Store: n.ID, Learner: n.NonVoter})
+		}
 	}
 	return []target.Region{whole}
 }
@@ -74,8 +90,11 @@ func replacementOf(t target.Target, n world.NodeID) world.NodeID {
 
 func upOnly(t target.Target, nodes []world.NodeID) []world.NodeID { return xslices.Filter(nodes, t.Up) }
 
-// canLoseStore reports whether a majority of stores stays up if one more goes down.
-func canLoseStore(t target.Target) bool { return len(upOnly(t, storesOf(t)))-1 > len(storesOf(t))/2 }
+// canLoseStore reports whether a majority of the voters stays up if one more goes down.
+func canLoseStore(t target.Target) bool {
+	voters := target.VotersOf(t)
+	return len(upOnly(t, voters))-1 > len(voters)/2
+}
 
 // The following helpers query regions. Each call takes a new snapshot from the target, and a
 // region may split, merge or move during any call that blocks. A fault therefore resolves its index
@@ -262,8 +281,9 @@ func awaitWorkload(p world.Proc, t target.Target) {
 		return
 	}
 	// Stores that are down stay down meanwhile, and without a majority the others cannot serve.
-	up := upOnly(t, storesOf(t))
-	if 2*len(up) <= len(storesOf(t)) {
+	voters := target.VotersOf(t)
+	up := upOnly(t, voters)
+	if 2*len(up) <= len(voters) {
 		return
 	}
 	s, ok := target.As[target.Processes](t)

@@ -21,7 +21,8 @@ const (
 	// SelectLeader selects the leader of the N-th region, or of the next region whose leader is
 	// known and up.
 	SelectLeader
-	// SelectMajority selects a majority of the N-th region's stores, excluding its leader.
+	// SelectMajority selects a majority of the N-th region's stores, excluding its leader. It neither
+	// counts nor selects the stores that never vote.
 	SelectMajority
 	// SelectStores selects the stores whose ordinals are set in the bit mask N.
 	SelectStores
@@ -148,8 +149,8 @@ func (sel Selector) selectNodes(t target.Target) []world.NodeID {
 		return []world.NodeID{world.NodeID(healed)}
 	case SelectMajority:
 		r := selectRegion(t, sel.N)
-		followers := nonEmpty(r.Followers(), "region %d has no replica besides its leader", r.ID)
-		quorum := len(r.Peers)/2 + 1
+		followers := nonEmpty(electableFollowers(t, r), "region %d has no replica besides its leader", r.ID)
+		quorum := len(without(r.Stores(), nonVotersOf(t)))/2 + 1
 		return followers[:min(len(followers), quorum)]
 	case SelectStores:
 		nodes, _ := splitByMask(sel.N, stores)

@@ -34,14 +34,14 @@ type TransferLeader struct {
 	// Region is an index into the list of regions, modulo its length. A region without a known
 	// leader is passed over.
 	Region uint64
-	// To is an index into the region's running followers.
+	// To is an index into the region's running followers, without the stores that never vote.
 	To uint64
 }
 
 // apply requests the transfer and waits briefly for the new leader.
 func (f TransferLeader) apply(p world.Proc, t target.Target) (Evidence, error) {
 	before := selectRegionWithLeader(t, f.Region)
-	others := nonEmpty(upOnly(t, before.Followers()),
+	others := nonEmpty(upOnly(t, electableFollowers(t, before)),
 		"region %d has no other replica that is up", before.ID)
 	return transferLeader(p, t, before, chooseNode(t, "To", others, f.To))
 }

@@ -15,7 +15,7 @@ type Leaders interface {
 }
 
 // RegionMap is implemented by targets that can list their regions. A target without it is treated
-// as one region that holds all keys and has a voter on each store.
+// as one region that holds all keys and has a replica on each store; see Node.NonVoter.
 type RegionMap interface {
 	// Regions returns the current regions, sorted by start key, as reported by their most recent
 	// leaders.

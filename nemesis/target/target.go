@@ -38,6 +38,8 @@ type Node struct {
 	Role Role
 	// Service, if not "", is what texts call the nodes with RolePD as a whole, instead of "PD".
 	Service string
+	// NonVoter is set for a store that never votes or leads. A RegionMap uses Peer.Learner instead.
+	NonVoter bool
 }
 
 // Role is the function of a node.
@@ -109,6 +111,16 @@ func find[P any](part any) (impl P, ok bool) {
 func NodesOf(t Target, role Role) (ids []world.NodeID) {
 	for _, n := range t.Nodes() {
 		if n.Role == role {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
+// VotersOf returns the stores that are not marked with Node.NonVoter, in ascending order.
+func VotersOf(t Target) (ids []world.NodeID) {
+	for _, n := range t.Nodes() {
+		if n.Role == RoleStore && !n.NonVoter {
 			ids = append(ids, n.ID)
 		}
 	}
