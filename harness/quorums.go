@@ -84,8 +84,9 @@ func (l *quorumLog) addNodes(t target.Target) {
 	for _, n := range t.Nodes() {
 		isKnown := slices.ContainsFunc(l.nodes, func(known availability.Node) bool { return known.ID == n.ID })
 		if !isKnown && n.Role != target.RoleClient {
-			name := nemesis.NameOf(t, n.ID)
-			l.nodes = append(l.nodes, availability.Node{ID: n.ID, Name: name, Service: n.Role == target.RolePD})
+			l.nodes = append(l.nodes, availability.Node{
+				ID: n.ID, Name: nemesis.NameOf(t, n.ID), Service: n.Role == target.RolePD, NonVoter: n.NonVoter,
+			})
 		}
 	}
 }
@@ -144,11 +145,11 @@ func knownLeader(t target.Target, role target.Role) world.NodeID {
 	return 0
 }
 
-// storeQuorums returns the quorums of the regions, or of all stores if the system has no regions.
+// storeQuorums returns the quorums of the regions, or of all voters if the system has no regions.
 func storeQuorums(t target.Target) (all []quorum) {
 	sharded, ok := target.As[target.RegionMap](t)
 	if !ok {
-		return []quorum{{voters: target.NodesOf(t, target.RoleStore), leader: knownLeader(t, target.RoleStore)}}
+		return []quorum{{voters: target.VotersOf(t), leader: knownLeader(t, target.RoleStore)}}
 	}
 	regions := sharded.Regions()
 	if target.TraitsOf(t).LeadersVote {

@@ -50,6 +50,14 @@ func TestQuorumsOfMembers(t *testing.T) {
 	require.Equal(t, [][]world.NodeID{{4, 5}, {6}, {2, 3}}, votersFor(&l, "a", 2*second))
 }
 
+func TestQuorumsOmitNonVoters(t *testing.T) {
+	t.Parallel()
+	var l quorumLog
+	l.poll(&listedNodes{nodes: []target.Node{{ID: 1}, {ID: 2, NonVoter: true}, {ID: 3}}}, second)
+	require.Equal(t, [][]world.NodeID{{1, 3}}, votersFor(&l, "a", 0))
+	require.True(t, l.nodes[1].NonVoter)
+}
+
 func TestLeaderIsKnownBetweenSamplesThatAgree(t *testing.T) {
 	t.Parallel()
 	regions := listedRegions{{ID: 1, Peers: []target.Peer{{Store: 1}, {Store: 2}, {Store: 3}}}}

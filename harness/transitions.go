@@ -130,9 +130,9 @@ func (t *transitions) noteFault(e nemesis.Entry, r world.FaultRecord) {
 
 // cutsOff reports whether a fault takes the quorum from the leader.
 func (t *transitions) cutsOff(r world.FaultRecord) bool {
-	stores := target.NodesOf(t.env.target, target.RoleStore)
-	lost := xslices.Count(stores, func(n world.NodeID) bool { return n != t.Leader() && separates(r, t.Leader(), n) })
-	return 2*lost >= len(stores)
+	voters := target.VotersOf(t.env.target)
+	lost := xslices.Count(voters, func(n world.NodeID) bool { return n != t.Leader() && separates(r, t.Leader(), n) })
+	return 2*lost >= len(voters)
 }
 
 // separates reports whether a fault keeps two nodes from exchanging messages.

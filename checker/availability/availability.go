@@ -78,6 +78,8 @@ type Node struct {
 	Name string
 	// Service is set if the node serves other nodes rather than keys, as a member of PD does.
 	Service bool
+	// NonVoter is set if the node serves keys, but never votes or leads.
+	NonVoter bool
 }
 
 // Group is a set of nodes, a majority of which is needed for some keys during a period. A joint

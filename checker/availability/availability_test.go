@@ -445,3 +445,24 @@ func TestLongestOutageCoversSingleWaits(t *testing.T) {
 	r.MeasuresWaits = true
 	require.Equal(t, 1500*time.Millisecond, Check(r, testPromise).Longest.Length())
 }
+
+func TestOnlyVotersFormAMajority(t *testing.T) {
+	t.Parallel()
+	// verdict judges an outage of the given nodes in a cluster in which only n1, n2 and n4 vote.
+	verdict := func(failing []world.NodeID, faults ...world.Impairment) string {
+		r := recordOf(func(c call) bool { return c.during(10, 50) && slices.Contains(failing, c.node) }, faults...)
+		r.Nodes[2].NonVoter = true
+		r.Nodes = append(r.Nodes, Node{ID: 4, Name: "n4"}, Node{ID: 5, Name: "n5", NonVoter: true})
+		return verdictOf(r, testPromise)
+	}
+	all := []world.NodeID{1, 2, 3}
+	require.Empty(t, verdict(all, down(2, 10, 50), down(4, 10, 50)), "n1 has only non-voters left")
+	require.Contains(t, verdict(all, down(1, 10, 50), down(3, 10, 50), down(5, 10, 50)), "through n2 succeeded")
+
+	var partition []world.Impairment
+	for _, n := range []world.NodeID{1, 3, 5} {
+		partition = append(partition, impaired(world.LinksCut, n, 10, 50, 2, 4))
+	}
+	require.Empty(t, verdict([]world.NodeID{1, 3}, partition...), "the larger side has no quorum")
+	require.Contains(t, verdict(all, partition...), "through n2 succeeded")
+}

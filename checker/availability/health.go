@@ -202,7 +202,7 @@ func (tl *timeline) addCuts(p *period, cuts map[link]*effect, e *effect) {
 // overlook a quorum, which errs in favor of the system.
 func (tl *timeline) separate(p *period, cuts map[link]*effect) {
 	isHealthy := func(n Node) bool { return p.isHealthy(n.ID) }
-	connected := xslices.Filter(tl.nodes, isHealthy)
+	connected := xslices.Filter(tl.nodes, func(n Node) bool { return isHealthy(n) && !n.NonVoter })
 	for {
 		n, cause := mostCut(connected, cuts)
 		if cause == nil {
@@ -210,6 +210,14 @@ func (tl *timeline) separate(p *period, cuts map[link]*effect) {
 		}
 		p.worsen(n.ID, dispensable, cause)
 		connected = xslices.Without(connected, n)
+	}
+	// The non-voters come last, because their side of a partition may be larger than the quorum.
+	for _, n := range xslices.Filter(tl.nodes, func(n Node) bool { return isHealthy(n) && n.NonVoter }) {
+		if _, cause := mostCut(append(connected, n), cuts); cause != nil {
+			p.worsen(n.ID, dispensable, cause)
+		} else {
+			connected = append(connected, n)
+		}
 	}
 
 	for _, n := range tl.nodes {

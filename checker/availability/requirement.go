@@ -15,6 +15,9 @@ func groupsOf(record *Record) []Group {
 	groups := slices.Clone(record.Groups)
 	var stores []world.NodeID
 	for _, n := range record.Nodes {
+		if n.NonVoter {
+			continue
+		}
 		if !n.Service {
 			stores = append(stores, n.ID)
 		} else if !slices.ContainsFunc(groups, func(g Group) bool { return slices.Contains(g.Voters, n.ID) }) {

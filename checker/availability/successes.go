@@ -163,12 +163,14 @@ func newSuccesses(record *Record) *successes {
 	return s
 }
 
-// stopsMajority reports whether a fault leaves no majority of the nodes running.
+// stopsMajority reports whether a fault leaves no majority of the voters running.
 func (record *Record) stopsMajority(f world.FaultRecord) bool {
+	nonVoters := xslices.Select(record.Nodes, func(n Node) bool { return n.NonVoter },
+		func(n Node) world.NodeID { return n.ID })
 	stops := xslices.Count(f.Impairments, func(i world.Impairment) bool {
-		return i.Kind == world.NodeDown || i.Kind == world.NodePaused
+		return (i.Kind == world.NodeDown || i.Kind == world.NodePaused) && !slices.Contains(nonVoters, i.Node)
 	})
-	return stops > 0 && 2*stops >= len(record.Nodes)
+	return stops > 0 && 2*stops >= len(record.Nodes)-len(nonVoters)
 }
 
 // interval is a closed interval of time.

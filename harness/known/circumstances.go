@@ -45,6 +45,8 @@ type Circumstances struct {
 	Nodes []world.NodeID
 	// DataNodes is the number of data nodes with which the run started.
 	DataNodes int
+	// NonVoters lists those of them that never vote.
+	NonVoters []world.NodeID
 	// Involved lists the nodes that the violation identifies.
 	Involved []world.NodeID
 	// Bystanders lists the nodes on which the cause cannot lie. All others are the nodes of the failure.
@@ -263,11 +265,12 @@ func (c Circumstances) reaches(l world.FaultRecord) bool {
 
 // LostData describes the selected losses that can explain the failure, or returns "" if none can.
 // Such a loss has happened between Since and Seen. It has affected a node of the failure or a later
-// leader, unless a majority has lost data at once, which majority reports.
+// leader, unless a majority of the voters has lost data at once, which majority reports.
 func (c Circumstances) LostData(selects func(world.FaultRecord) bool) (evidence string, majority bool) {
 	losses := c.losses(selects)
+	ofVoters := xslices.Filter(losses, func(l world.FaultRecord) bool { return !slices.Contains(c.NonVoters, l.Nodes[0]) })
 	for _, l := range losses {
-		if texts := describeSimultaneous(losses, l.From()); 2*len(texts) > c.DataNodes {
+		if texts := describeSimultaneous(ofVoters, l.From()); 2*len(texts) > c.DataNodes-len(c.NonVoters) {
 			return strings.Join(texts, ", "), true
 		}
 		if c.reaches(l) {

@@ -119,7 +119,11 @@ func TestEachFieldOfARuleMustMatch(t *testing.T) {
 	require.False(t, Rule{Pattern: documentedWord}.Matches(o))
 	require.False(t, Rule{Crash: List{"apply"}}.Matches(Circumstances{Violation: checker.Violation{Check: "apply"}}))
 
-	o.DataNodes = 1
+	require.False(t, Rule{MajorityLostPower: true}.Matches(o))
+	o.NonVoters = []world.NodeID{8, 9}
+	require.True(t, Rule{MajorityLostPower: true}.Matches(o), "one voter is left")
+
+	o.DataNodes, o.NonVoters = 1, nil
 	o.Faults = append(o.Faults, world.FaultRecord{Fault: "net loss"})
 	require.True(t, Rule{MajorityLostPower: true, Fault: "loss"}.Matches(o), "a fault without nodes concerns all")
 }
