@@ -30,6 +30,8 @@ type Node struct {
 	Role target.Role
 	// Service is Helper.Service, and "" for a store.
 	Service string
+	// NonVoter is set for the stores in Traits.NonVoters.
+	NonVoter bool
 	// Dir is the absolute path of the node's data directory.
 	Dir string
 	// All lists the cluster's initial nodes in ID order, including this one.
@@ -198,6 +200,11 @@ func (n *Node) Members() []*Node {
 	return slices.DeleteFunc(n.Stores(), func(other *Node) bool { return other.ID != n.ID && other.IsAbsent() })
 }
 
+// Voters returns the Members that vote.
+func (n *Node) Voters() []*Node {
+	return slices.DeleteFunc(n.Members(), func(m *Node) bool { return m.NonVoter })
+}
+
 // IsAbsent reports whether the node is a store that has not joined the cluster, or has left it.
 func (n *Node) IsAbsent() bool { return n.shared().Member.Absent.Load() }
 
@@ -225,6 +232,7 @@ func PlanNodes(a Adapter, stores int, settings Settings, dir string, run *live.R
 	}
 	for i := range stores {
 		add(fmt.Sprintf("n%d", i+1), target.RoleStore, "" /* service */)
+		all[i].NonVoter = slices.Contains(TraitsOf(a).NonVoters, all[i].ID)
 	}
 	if h, ok := a.(Helpers); ok {
 		for _, helper := range h.Helpers(stores) {

@@ -2,6 +2,7 @@ package servers
 
 import (
 	"regexp"
+	"slices"
 	"time"
 
 	"ordeal/harness/known"
@@ -21,12 +22,16 @@ type Describer interface {
 type Traits struct {
 	// Name is the name of the system in reports. "" selects Invocation.System.
 	Name string
-	// Nodes is the default of -nodes, from 1 to NodesMax. 0 selects 3.
+	// Nodes is the default of -nodes, from 1 to NodesMax. 0 selects DefaultNodes.
 	Nodes int
 	// Spares is the number of nodes, among those of -nodes, that are no members when the cluster starts.
 	// They are the last ones. Faults add them through Members, and then remove any nodes until the cluster
 	// has its initial size again. Node.Members lists the current members.
 	Spares int
+	// NonVoters lists the IDs of the stores that replicate the data, but never vote or lead. The other
+	// stores must serve without them. The first store must vote, and the system must have neither
+	// Spares nor Shards.
+	NonVoters []int
 
 	// StartTimeout is how long the nodes may take to become ready. 0 selects
 	// harness.DefaultStartTimeout.
@@ -83,6 +88,15 @@ type Traits struct {
 	// NoSettings is set if the adapter is a Tuner, but has no settings. The help then omits -set.
 	NoSettings bool
 }
+
+// NodesMin returns the smallest valid value of -nodes, which includes the spares and the non-voters.
+func (t Traits) NodesMin() int { return slices.Max(append([]int{1 + t.Spares}, t.NonVoters...)) }
+
+// Voters returns the number of nodes that vote when a cluster with that value of -nodes starts.
+func (t Traits) Voters(nodes int) int { return nodes - t.Spares - len(t.NonVoters) }
+
+// DefaultNodes is the number of data nodes of a system that specifies none.
+const DefaultNodes = 3
 
 // NodesMax is the maximum number of data nodes.
 const NodesMax = 15

@@ -21,7 +21,7 @@ const electionSeed = 1
 func (c layerCheck) measureElection(ctx context.Context) error {
 	d, traits := c.searcher, servers.TraitsOf(c.Adapter)
 	plan := setup.ElectionPlan(d.Config)
-	if traits.ElectionMax > 0 || traits.NoFailover || c.Nodes-traits.Spares < machines.ReplaceMinNodes || plan == "" {
+	if traits.ElectionMax > 0 || traits.NoFailover || traits.Voters(c.Nodes) < machines.ReplaceMinNodes || plan == "" {
 		return nil
 	}
 	if !cli.IsSet(c.flags, "duration") {

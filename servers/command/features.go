@@ -96,5 +96,6 @@ func (c *command) addGaps(d *cli.Command, gaps []harness.Gap) {
 		})
 	}
 	d.Gaps = slices.DeleteFunc(gaps, func(g harness.Gap) bool { return c.accepted.has(g.Name) })
-	d.FailsOver = c.Nodes >= machines.ReplaceMinNodes && !servers.TraitsOf(c.Adapter).NoFailover
+	traits := servers.TraitsOf(c.Adapter)
+	d.FailsOver = traits.Voters(c.Nodes) >= machines.ReplaceMinNodes && !traits.NoFailover
 }

@@ -72,6 +72,8 @@ func (c *command) checkFlags() error {
 	switch {
 	case c.Nodes < 1 || c.Nodes > servers.NodesMax:
 		return fmt.Errorf("-nodes=%d: want 1 to %d", c.Nodes, servers.NodesMax)
+	case len(c.traits.NonVoters) > 0 && c.Nodes < c.traits.NodesMin():
+		return fmt.Errorf("-nodes=%d: want at least %d, to include the non-voters", c.Nodes, c.traits.NodesMin())
 	case c.Timeout <= 0:
 		return fmt.Errorf("-timeout=%v: want a positive duration", c.Timeout)
 	case !slices.Contains(netKinds, c.net):

@@ -84,8 +84,6 @@ func ResetJUnit() {
 
 // Defaults for runs with real processes.
 const (
-	// nodesDefault is the smallest cluster that survives the loss of a node.
-	nodesDefault = 3
 	// durationDefault is the length of the fault phase in real time.
 	durationDefault = 60 * time.Second
 	// searchDefault is how long a command without flags searches. A single seed misses even a store
@@ -175,7 +173,7 @@ type Invocation struct {
 func NewCommand(a servers.Adapter, in Invocation) *cli.Command {
 	simrun.Guest(a)
 	c := &command{
-		Config:     machines.Config{Adapter: a, Nodes: nodesDefault, Timeout: timeoutDefault},
+		Config:     machines.Config{Adapter: a, Nodes: servers.DefaultNodes, Timeout: timeoutDefault},
 		source:     source{version: in.Version},
 		flags:      flag.NewFlagSet(in.Name, flag.ContinueOnError),
 		invocation: in,

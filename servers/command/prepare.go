@@ -213,7 +213,7 @@ const declarationsWidth = 100
 // undeclaredFaults names the fault families that the runs of a user's file omit, each with the key
 // that would enable it.
 func (c *command) undeclaredFaults() (faults []string) {
-	if !c.traits.Check || c.DryRun || c.Nodes < machines.ReplaceMinNodes {
+	if !c.traits.Check || c.DryRun || c.traits.Voters(c.Nodes) < machines.ReplaceMinNodes {
 		return nil
 	}
 	_, transfers := servers.As[servers.Transfer](c.Adapter)

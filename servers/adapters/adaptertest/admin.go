@@ -102,10 +102,10 @@ func (c cluster) awaitLeader() (leader *servers.Node) {
 	return leader
 }
 
-// checkTransfers makes each node the leader once. Only the outcome counts, because a transfer may
+// checkTransfers makes each voter the leader once. Only the outcome counts, because a transfer may
 // take effect despite an error.
 func (c cluster) checkTransfers(a servers.Transfer) {
-	for _, to := range c.StoreNodes() {
+	for _, to := range c.StoreNodes()[0].Voters() {
 		retry(c.t, func(ctx context.Context) (err error) {
 			if from := c.awaitLeader(); from != to {
 				err = a.Transfer(ctx, from, to)

@@ -39,6 +39,8 @@ type Adapter struct {
 	clientProgram *clientProgram
 	// pool holds the idle processes of the client program.
 	pool program.Pool
+	// nonVoters holds the IDs of the nodes of the key non_voters.
+	nonVoters []int
 	// milestones holds the patterns of the key reached.
 	milestones map[string]*regexp.Regexp
 	// clientMilestones holds the patterns of the client program's key reached.
@@ -71,6 +73,7 @@ func (a loader) findTraits() servers.Traits {
 		StartTimeout:     a.file.StartTimeout,
 		Nodes:            a.file.Server.Nodes,
 		Spares:           a.file.Spares,
+		NonVoters:        a.nonVoters,
 		Check:            !a.embedded,
 		ClientProgram:    a.clientProgram != nil,
 		Known:            a.file.Known,

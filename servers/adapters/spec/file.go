@@ -64,6 +64,14 @@ type file struct {
 	// Default: 0
 	// Example: 2
 	Spares int `yaml:"spares"`
+	// NonVoters names the nodes that replicate the data but never vote or lead, such as ZooKeeper's
+	// observers or etcd's learners. `$IS_VOTER` is false on them, and the operation `promote` omits
+	// them. A majority of the other nodes must serve without them, and some partitions leave the leader
+	// with them. n1 must vote. The key cannot be combined with `shards`, `spares` or `failover: false`.
+	//
+	// Default: none
+	// Example: [n4, n5]
+	NonVoters []string `yaml:"non_voters"`
 	// Services describes other programs that the server needs, such as a coordinator or an object
 	// store, by name. Each runs on nodes of its own.
 	//

@@ -1,14 +1,17 @@
 package spec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
 
+	"ordeal/internal/xslices"
 	"ordeal/servers"
 	"ordeal/servers/internal/live"
 	"ordeal/servers/internal/wait"
@@ -79,6 +82,28 @@ func (a loader) checkMembership(root *yaml.Node, m *mistakes) {
 	}
 }
 
+// parseNonVoters validates the key non_voters, and records the IDs of its nodes.
+func (a loader) parseNonVoters(root *yaml.Node, m *mistakes) {
+	if len(a.file.NonVoters) == 0 {
+		return
+	}
+	at := child(root, "non_voters")
+	stores := servers.ExampleNodes(a.Adapter, cmp.Or(a.file.Server.Nodes, servers.DefaultNodes), servers.Settings{})
+	names := xslices.Map(stores[0].Stores(), func(n *servers.Node) string { return n.Name })
+	for _, name := range a.file.NonVoters {
+		id := slices.Index(names, name) + 1
+		m.require(id > 0, at, "non_voters: unknown node %q; the key nodes includes the non-voters, and gives %s",
+			name, strings.Join(names, ", "))
+		m.require(id != 1, at, "non_voters: n1 must vote, because a cluster needs a voter, and is set up through n1")
+		m.require(id == 0 || !slices.Contains(a.nonVoters, id), at, "non_voters: duplicate node %s", name)
+		a.nonVoters = append(a.nonVoters, id)
+	}
+	m.require(!a.isSharded(), at, "non_voters cannot be combined with shards, whose list reports their learners")
+	m.require(a.file.Spares == 0, at, "non_voters cannot be combined with spares, because a resize removes any node")
+	m.require(a.file.Failover == nil || *a.file.Failover, at,
+		"non_voters cannot be combined with failover: false, which lets the server wait for any node")
+}
+
 // adviceOnJoining returns the error for a file that does not use $JOINS, or "" if a new node would not found
 // a cluster. It would if start singles out the first store. It may if later members must be added although
 // no request founds the cluster.
@@ -142,10 +167,15 @@ func (p members) Add(ctx context.Context, _, n *servers.Node) error {
 	return nil
 }
 
-// Admit implements servers.Admitter. A node that joins by itself needs neither of the requests.
+// Admit implements servers.Admitter. A node that joins by itself needs neither of the requests, and
+// a non-voter is never promoted.
 func (p members) Admit(ctx context.Context, n *servers.Node) error {
 	servers.PostponeAnnouncement(ctx) // there may be no request
-	for _, role := range []string{roleAdd, rolePromote} {
+	roles := []string{roleAdd}
+	if !n.NonVoter {
+		roles = append(roles, rolePromote)
+	}
+	for _, role := range roles {
 		if o := p.a.withRole(role); o != nil && !o.BeforeStart {
 			if err := p.change(ctx, o, n); err != nil {
 				return err

@@ -99,6 +99,7 @@ func (a loader) parseDeclared(root *yaml.Node) (m mistakes) {
 		a.file.Views[name].parse(name, child(child(root, "views"), name), example, &m)
 	}
 	a.checkMembership(root, &m)
+	a.parseNonVoters(root, &m)
 	if a.isSharded() {
 		a.parts = append(a.parts, declaredShards{a.Adapter})
 	}

@@ -144,6 +144,25 @@ operations:
 	require.Equal(t, "POST /promote/n2 ", <-requests)
 }
 
+func TestNonVotersAreNotPromoted(t *testing.T) {
+	t.Parallel()
+	a, requests := loadWithServer(t, `
+non_voters: [n2]
+bootstrap: first
+env: {VOTERS: '$MAJORITY of ${each ${if $IS_VOTER $NAME}}'}
+operations:
+  add: {post: 'URL/add/${target $IS_VOTER}'}
+  promote: {post: 'URL/promote/${target $NAME}'}`)
+	nodes := proxiedNodes(t, a, servers.Settings{Simulated: true})
+	cmd, _, err := a.render(nodes[1])
+	require.NoError(t, err)
+	require.Equal(t, []string{"VOTERS=1 of n1"}, cmd.Env)
+	setup, _ := servers.As[servers.Setup](a)
+	require.NoError(t, setup.Setup(t.Context(), nodes[0]))
+	require.Equal(t, "POST /add/false ", <-requests)
+	require.Empty(t, requests)
+}
+
 func TestOnlySentRequestsAreAnnounced(t *testing.T) {
 	t.Parallel()
 	a, _ := loadWithServer(t, `

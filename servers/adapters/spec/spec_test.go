@@ -72,6 +72,14 @@ func TestMistakesHaveLines(t *testing.T) {
 		start + "election: 5":         ":2: cannot unmarshal",
 		start + "rollback: sometimes": ":2: rollback: want never, mixed",
 
+		validClient + start + "non_voters: [n4]":                  `:3: non_voters: unknown node "n4"`,
+		validClient + start + "non_voters: [n1, n2, n3]":          ":3: non_voters: n1 must vote",
+		validClient + start + "non_voters: [n2, n2]":              ":3: non_voters: duplicate node n2",
+		validClient + start + "non_voters: [n2]\nspares: 1":       ":3: non_voters cannot be combined with spares",
+		validClient + start + "non_voters: [n2]\nfailover: false": ":3: non_voters cannot be combined with failover",
+		validClient + start + "non_voters: [n2]\nshards: {get: 'http://$HOST:1'}": ":3: non_voters cannot be " +
+			"combined with shards",
+
 		start + "build:\n  tag: [a]\n":              `:3: unknown key "tag"`,
 		start + "build: {}\n":                       ":1: start does not use $BIN",
 		start + "build: {module: a.b/c}\n":          ":2: build: want a module with a version",
@@ -268,7 +276,7 @@ func TestReads(t *testing.T) {
 	for client, want := range map[string]int{
 		validClient: 2,
 		"client: {protocol: fake, port: 1, nodes: 1}": 1,
-		"client: {run: a}":                            0,
+		"client: {run: a}": 0,
 	} {
 		a, err := load(t, "start: db\n"+client)
 		require.NoError(t, err)

@@ -106,9 +106,10 @@ var variables = map[string]func(scope) (string, error){
 	"JOINS":     func(s scope) (string, error) { return strconv.FormatBool(s.joins()), nil },
 	"INDEX":     func(s scope) (string, error) { return strconv.Itoa(s.number() - 1), nil },
 	"NODES":     func(s scope) (string, error) { return strconv.Itoa(len(s.node.Members())), nil },
-	"MAJORITY":  func(s scope) (string, error) { return strconv.Itoa(len(s.node.Members())/2 + 1), nil },
+	"MAJORITY":  func(s scope) (string, error) { return strconv.Itoa(len(s.node.Voters())/2 + 1), nil },
 	"IS_FIRST":  func(s scope) (string, error) { return strconv.FormatBool(s.number() == 1), nil },
 	"IS_SINGLE": func(s scope) (string, error) { return strconv.FormatBool(len(s.node.Members()) == 1), nil },
+	"IS_VOTER":  func(s scope) (string, error) { return strconv.FormatBool(!s.node.NonVoter), nil },
 
 	"IS_TXN": scope.usesTransactions,
 }
@@ -310,7 +311,7 @@ var functions = []string{
 //	${SERVICE TEXT}     TEXT for every node of a service
 //
 // The items of a list are joined with commas, unless TEXT ends with white space or with a separator
-// of its own.
+// of its own. A list of nodes omits empty items.
 func (s scope) evaluate(function string, argument template) string {
 	fail := func(err error) string { return s.fail(argument, "${"+function, err) }
 	stores := s.node.Members()
@@ -366,7 +367,8 @@ func (s scope) conditional(function string, argument template) string {
 	condition := s.expand(argument.withText(firstWord))
 	_, isSetting := s.setting(strings.Trim(firstWord, "${}"))
 	if !isSetting && condition != "true" && condition != "false" {
-		err := errors.New("want $IS_FIRST, $IS_SINGLE, $IS_TXN, $JOINS, a setting or a parameter, and then the text")
+		err := errors.New("want $IS_FIRST, $IS_SINGLE, $IS_TXN, $IS_VOTER, $JOINS, a setting or a parameter, " +
+			"and then the text")
 		return s.fail(argument, "${"+function, err)
 	}
 	holds := condition != "" && condition != "false" // a setting is "" for its default
@@ -385,7 +387,9 @@ func (s scope) expandEach(nodes []*servers.Node, item template) string {
 	var texts []string
 	for _, n := range nodes {
 		s.node = n
-		texts = append(texts, s.expand(item))
+		if text := s.expand(item); text != "" {
+			texts = append(texts, text)
+		}
 	}
 	return joinItems(texts, item)
 }

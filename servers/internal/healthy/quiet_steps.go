@@ -43,8 +43,8 @@ func (qs *quietSteps) kinds() []harness.StepKind {
 	_, hasMembers := servers.As[servers.Members](q.suite.params.Adapter)
 	views := lacking(q.suite.hasViews(), "views")
 	members := lacking(hasMembers, "commands that remove and add a member")
-	hasEnoughNodes := len(q.suite.cluster.Stores()) >= machines.ReplaceMinNodes
-	nodes := lacking(hasEnoughNodes, fmt.Sprintf("at least %d nodes", machines.ReplaceMinNodes))
+	hasEnoughNodes := len(q.suite.cluster.Voters()) >= machines.ReplaceMinNodes
+	nodes := lacking(hasEnoughNodes, fmt.Sprintf("at least %d voters", machines.ReplaceMinNodes))
 	operations := lacking(q.generator != nil, "generated operations")
 	stopping := []string{machines.KillVariant, machines.RestartVariant}
 

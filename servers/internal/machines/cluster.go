@@ -317,6 +317,11 @@ func (s *Cluster) lastAckTime() time.Time { return time.Unix(0, s.lastAck.Load()
 // Stores returns the machines of the members that store data.
 func (s *Cluster) Stores() []*Machine { return present(s.AllStores()) }
 
+// Voters is like Stores, but omits the non-voters.
+func (s *Cluster) Voters() []*Machine {
+	return xslices.Filter(s.Stores(), func(m *Machine) bool { return !m.NonVoter })
+}
+
 // AllStores is like Stores, but includes the spares.
 func (s *Cluster) AllStores() []*Machine { return s.nodes[:s.cfg.Nodes] }
 

@@ -75,7 +75,7 @@ func (c *Members) ContinueReplacement(admitter servers.Admitter, m *Machine) err
 	return nil
 }
 
-// ReplaceMinNodes is the minimum cluster size for replacing a member.
+// ReplaceMinNodes is the minimum number of voters for replacing a member.
 const ReplaceMinNodes = 3
 
 // memberReplacer replaces members through an adapter that implements servers.Members.

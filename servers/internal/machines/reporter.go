@@ -162,6 +162,9 @@ func (r *reporter) AddCircumstances(c *known.Circumstances) {
 
 	for _, m := range r.cluster.nodes {
 		c.Nodes = append(c.Nodes, world.NodeID(m.ID))
+		if m.NonVoter {
+			c.NonVoters = append(c.NonVoters, world.NodeID(m.ID))
+		}
 		if involves(c.Violation, m) {
 			c.Involved = append(c.Involved, world.NodeID(m.ID))
 		}

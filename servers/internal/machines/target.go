@@ -43,7 +43,7 @@ func targetNodes(machines []*Machine) []target.Node {
 
 // asTarget describes the machine to package nemesis.
 func asTarget(m *Machine) target.Node {
-	return target.Node{ID: world.NodeID(m.ID), Name: m.Name, Role: m.Role, Service: m.Service}
+	return target.Node{ID: world.NodeID(m.ID), Name: m.Name, Role: m.Role, Service: m.Service, NonVoter: m.NonVoter}
 }
 
 // node returns the machine with the given ID, which must be valid.
@@ -104,7 +104,7 @@ func (s *Cluster) adapterCapabilities() (parts []any) {
 	if m, ok := servers.As[servers.Maintenance](a); ok {
 		parts = append(parts, adminCommander{cluster: s, Maintenance: m})
 	}
-	if _, ok := servers.As[servers.Members](a); ok && len(s.Stores()) >= ReplaceMinNodes {
+	if _, ok := servers.As[servers.Members](a); ok && len(s.Voters()) >= ReplaceMinNodes {
 		parts = append(parts, memberReplacer{cluster: s})
 	}
 	return parts

@@ -138,21 +138,22 @@ func (d *declaredCheck) recordIfAdminCommand(name string) {
 	}
 }
 
-// checkTransfer moves the leadership to another store.
+// checkTransfer moves the leadership to another voter.
 func (d *declaredCheck) checkTransfer() error {
 	transfer, ok := servers.As[servers.Transfer](d.params.Adapter)
-	stores := d.stores()
+	voters := machines.NodesOf(d.cluster.Voters())
 	_, hasLeader := servers.As[servers.LeaderReporter](d.params.Adapter)
-	if !ok || !hasLeader || len(stores) == 1 {
+	if !ok || !hasLeader || len(voters) == 1 {
 		return nil
 	}
 	d.step.Record(world.FaultRecord{Variant: servers.TransferVariant, Description: "transfers the leadership"})
 	err := d.persist(func(ctx context.Context) error {
-		from := stores[0].Leader()
+		from := voters[0].Leader()
 		if from == nil {
 			return errors.New("no known leader")
 		}
-		if err := transfer.Transfer(ctx, from, stores[from.ID%len(stores)]); err != nil {
+		to := voters[(slices.Index(voters, from)+1)%len(voters)]
+		if err := transfer.Transfer(ctx, from, to); err != nil {
 			return err
 		}
 		return wait.Retry(2*d.params.Election, checkRetryInterval, func() error {
@@ -172,7 +173,7 @@ func (d *declaredCheck) checkTransfer() error {
 // that has founded the cluster.
 func (d *declaredCheck) checkMembers() error {
 	admitter, ok := servers.As[servers.Admitter](d.params.Adapter)
-	if !ok || len(d.stores()) < machines.ReplaceMinNodes {
+	if !ok || len(d.cluster.Voters()) < machines.ReplaceMinNodes {
 		return nil
 	}
 	targets := []*machines.Machine{d.cluster.Machines()[0]}
@@ -227,10 +228,10 @@ func (d *declaredCheck) checkReplacement(admitter servers.Admitter, m *machines.
 	return nil
 }
 
-// checkSameCluster returns an error unless n reads a value that was written through another store.
+// checkSameCluster returns an error unless n reads a value that was written through another voter.
 func (d *declaredCheck) checkSameCluster(ctx context.Context, n *servers.Node) error {
-	stores := d.stores()
-	other := stores[n.ID%len(stores)]
+	voters := machines.NodesOf(d.cluster.Voters())
+	other := voters[(slices.Index(voters, n)+1)%len(voters)]
 	key := d.newKey()
 	if err := d.putThrough(ctx, other, key); err != nil {
 		return err

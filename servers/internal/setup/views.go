@@ -120,7 +120,7 @@ func (d *declaredCheck) checkRestartedViews() error {
 	for round := range len(all) + 1 {
 		stopped, downtime := "all", time.Duration(0)
 		if round < len(all) {
-			if len(all) < machines.ReplaceMinNodes || (leader != nil && leader.ID != int(all[round])) {
+			if len(d.cluster.Voters()) < machines.ReplaceMinNodes || (leader != nil && leader.ID != int(all[round])) {
 				continue
 			}
 			stopped, downtime = nemesis.Store(all[round]).String(), 2*d.params.Election

@@ -59,7 +59,8 @@ func (s *Executor) testsElections(c harness.Config) bool {
 	_, hasLeader := servers.As[servers.LeaderReporter](s.Adapter)
 	_, isSharded := servers.As[servers.Shards](s.Adapter)
 	load, err := workloads.ByName(c.Workload)
-	return hasLeader && !isSharded && s.nodesOf(c) >= machines.ReplaceMinNodes && err == nil && load.IsKeyValue()
+	voters := servers.TraitsOf(s.Adapter).Voters(s.nodesOf(c))
+	return hasLeader && !isSharded && voters >= machines.ReplaceMinNodes && err == nil && load.IsKeyValue()
 }
 
 // hasBursts reports whether the clients of a run send their load in bursts around the faults. The

@@ -69,9 +69,10 @@ func (s *Executor) withFewerSettings(c harness.Config, n int) (all []harness.Con
 // fewNodes is the size of the smallest cluster that survives the loss of a node.
 const fewNodes = 3
 
-// withFewNodes returns c with at most fewNodes nodes, in addition to the spare ones.
+// withFewNodes returns c with at most fewNodes voters, or as few as the IDs of the non-voters allow.
 func (s *Executor) withFewNodes(c harness.Config) []harness.Config {
-	if nodes := fewNodes + servers.TraitsOf(s.Adapter).Spares; nodes < s.nodesOf(c) {
+	traits := servers.TraitsOf(s.Adapter)
+	if nodes := max(fewNodes+traits.Spares+len(traits.NonVoters), traits.NodesMin()); nodes < s.nodesOf(c) {
 		c = withOption(c, NodesOption, strconv.Itoa(nodes))
 	}
 	return []harness.Config{c}
@@ -79,6 +80,6 @@ func (s *Executor) withFewNodes(c harness.Config) []harness.Config {
 
 // withFewerNodes removes pairs of nodes, so that the size of a cluster stays odd.
 func (s *Executor) withFewerNodes(c harness.Config, pairs int) []harness.Config {
-	nodes := max(1+servers.TraitsOf(s.Adapter).Spares, s.nodesOf(c)-2*pairs)
+	nodes := max(servers.TraitsOf(s.Adapter).NodesMin(), s.nodesOf(c)-2*pairs)
 	return []harness.Config{withOption(c, NodesOption, strconv.Itoa(nodes))}
 }

@@ -100,6 +100,12 @@ func (g *generator) constrainMembers(c *call) bool {
 			r.ID = g.removedMember
 		}
 		g.removedMember = r.ID
+	case *pb.MemberPromoteRequest:
+		isNonVoter := func(url string) bool {
+			n := g.stores[0].NodeAt(url)
+			return n != nil && n.NonVoter
+		}
+		return !slices.ContainsFunc(memberWithID(c.members, r.ID).GetPeerURLs(), isNonVoter)
 	case *pb.MoveLeaderRequest:
 		// A transfer to a member that is down ends with a timeout, which would end the quiet checks.
 		m := memberWithID(c.members, r.TargetID)
