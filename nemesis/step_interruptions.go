@@ -33,7 +33,7 @@ const (
 	// rounds take many election times.
 	simulatedRounds = 8
 	// provocationsMax bounds the attempts of a round to reach its state.
-	provocationsMax = 3
+	provocationsMax = 4
 	// longChangesMax bounds the changes during a long absence. A brief one has one.
 	longChangesMax = 3
 	// longAbsenceElections is the default length of a long absence, in election times.
@@ -189,6 +189,12 @@ func (r *interruption) interrupt(s changeState, way absence) (met bool) {
 	var begun *absentNode
 	r.act(provokeAction, "aims for the state "+s.name, func() {
 		for i := 0; i < provocationsMax && begun == nil && !r.Failed(); i++ {
+			if i > 0 { // the region may be too small to split, or PD may have undone the preparations
+				r.Do(MessageDrop{Type: operatorMessages})
+				r.chooseRegion(r.Rand)
+				r.leave()
+				r.visit()
+			}
 			begun = r.provoke(s, way)
 		}
 	})

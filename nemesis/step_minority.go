@@ -100,7 +100,7 @@ func (m *Minority) chooseStores() (chosen []world.NodeID) {
 	if r, ok := regionWithLeader(t, m.rng.Uint64N(ordinalLimit)); ok && !xrand.OneIn(m.rng, followersOdds) {
 		candidates = slices.Insert(without(candidates, []world.NodeID{r.Leader}), 0, r.Leader)
 	}
-	size := xrand.Between(m.rng, 1, max(1, (len(stores)-1)/2))
+	size := xrand.Between(m.rng, 1, max(1, len(nonVotersOf(t))+(len(target.VotersOf(t))-1)/2))
 	for _, n := range candidates {
 		more := append(slices.Clone(chosen), n)
 		lacksQuorum := func(r target.Region) bool { return !hasQuorumWithout(r, more) }

@@ -31,8 +31,8 @@ func (s *Suite) Interruptions() harness.Steps {
 	switch {
 	case !hasLeader || !hasTransfers && !hasMembers:
 		kind.Unavailable = "it needs a leader, and commands that transfer the leadership or change the members"
-	case len(s.cluster.Stores()) < machines.ReplaceMinNodes:
-		kind.Unavailable = fmt.Sprintf("it needs at least %d nodes", machines.ReplaceMinNodes)
+	case len(s.cluster.Voters()) < machines.ReplaceMinNodes:
+		kind.Unavailable = fmt.Sprintf("it needs at least %d voters", machines.ReplaceMinNodes)
 	}
 	return harness.Steps{kind}
 }
