@@ -54,6 +54,7 @@ var InterruptionsStep = StepKind{
 	Uses: []string{
 		"split/single", "split/batch", "merge", "conf-change/simple", "conf-change/learner",
 		"conf-change/joint", "transfer-leader/store", "member/replace", "net/delay", "kill/pd", "partition/pd",
+		"admin/command",
 	},
 	Selective: true,
 	Run:       func(step *StepRun) error { return step.Interrupt(0 /* longAbsence */) },

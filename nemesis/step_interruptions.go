@@ -32,7 +32,7 @@ const (
 	// simulatedRounds is the number of rounds for the simulated store. A server gets one, because its
 	// rounds take many election times.
 	simulatedRounds = 8
-	// provocationsMax bounds the attempts of a round to reach its state.
+	// provocationsMax bounds the attempts of a round to reach its state. A server gets one.
 	provocationsMax = 4
 	// longChangesMax bounds the changes during a long absence. A brief one has one.
 	longChangesMax = 3
@@ -196,6 +196,9 @@ func (r *interruption) interrupt(s changeState, way absence) (met bool) {
 				r.visit()
 			}
 			begun = r.provoke(s, way)
+			if isPaced(r.target) {
+				break
+			}
 		}
 	})
 	r.absentSince = r.Proc.Now()

@@ -140,6 +140,10 @@ func (r *interruption) prepareSnapshot() (provoke func()) {
 	canAdd := r.CanInject(anyAddition) || r.CanInject(anyLearner)
 	switch {
 	case !canAdd && !r.CanInject(anyDrop):
+		// Any of a server's commands may truncate the log.
+		if commands := callOptional(r.target, target.AdminCommands.AdminCommands); len(commands) > 0 {
+			r.Do(adminCommand{What: xrand.Pick(r.Rand, commands...), Nodes: everyStore})
+		}
 		return r.prepareReplacement()
 	case canAdd && (!r.CanInject(anyDrop) || xrand.OneIn(r.Rand, 2)):
 		return r.requesting(r.prepareAddition())

@@ -39,8 +39,8 @@ func (qs *quietSteps) partialHealingKind() harness.StepKind {
 		kind.Unavailable = "the system promises no failover"
 	case machines.SharesGateway(s.params.Adapter, s.cluster.Stores()):
 		kind.Unavailable = "the clients of some nodes connect to another node, and cannot fail over"
-	case len(s.cluster.Stores()) < machines.ReplaceMinNodes:
-		kind.Unavailable = fmt.Sprintf("it needs at least %d nodes", machines.ReplaceMinNodes)
+	case len(s.cluster.Voters()) < machines.ReplaceMinNodes:
+		kind.Unavailable = fmt.Sprintf("it needs at least %d voters", machines.ReplaceMinNodes)
 	case !slices.ContainsFunc(loads, func(w workloads.Workload) bool { return w.Name != "election" }):
 		kind.Unavailable = "a campaign cannot show whether the system serves"
 	}
