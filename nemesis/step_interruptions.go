@@ -317,7 +317,7 @@ func (r *interruption) moveOn(rng *rand.Rand, longAbsence time.Duration) {
 	if r.cell.Long {
 		r.act(outlastAction, "lets the absence outlast the timeouts", func() {
 			r.leave() // the region may hibernate
-			r.within(r.absentSince.Add(longAbsence).Sub(r.Proc.Now()), func() bool { return false })
+			waitUntil(r.Proc, r.absentSince.Add(longAbsence).Sub(r.Proc.Now()), r.Election, r.Failed)
 			r.visit()
 		})
 	}
