@@ -74,8 +74,10 @@ func (l *leader) remainingWork(mute []uint64) (checker.Property, string) {
 	if work := l.missingTombstone(); work != "" {
 		return Repair, work
 	}
-	if len(l.running) > 0 {
-		return Convergence, fmt.Sprintf("it is running the operator %s", l.running[0])
+	for _, op := range l.running {
+		if !slices.Contains(mute, op.Region) {
+			return Convergence, fmt.Sprintf("it is running the operator %s", op)
+		}
 	}
 	return Convergence, ""
 }
