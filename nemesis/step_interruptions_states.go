@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"slices"
+	"sync/atomic" //tidy:sync a real system reports its states in parallel
 
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
@@ -9,7 +10,116 @@ import (
 	"ordeal/world"
 )
 
-// This file provokes the changeStates, and notices when a region has reached one.
+// This file provokes the changeStates, notices when a region has reached one, and begins the absence.
+
+// interrupt provokes a state, and makes the victim absent in it. It reports whether the fault has met the
+// state. If the plan omits the provocation, or if that fails, the victim is absent all the same.
+func (r *interruption) interrupt(s changeState, way absence) (met bool) {
+	var begun *absentNode
+	r.act(provokeAction, "aims for the state "+s.name, func() {
+		for i := 0; i < provocationsMax && begun == nil && !r.Failed(); i++ {
+			if i > 0 { // the region may be too small to split, or PD may have undone the preparations
+				r.Do(MessageDrop{Type: operatorMessages})
+				r.chooseRegion(r.Rand)
+				r.leave()
+				r.visit()
+			}
+			begun = r.provoke(s, way)
+			if isPaced(r.target) {
+				break
+			}
+		}
+	})
+	r.absentSince = r.Proc.Now()
+	if begun == nil {
+		r.act(absenceAction, "continues without the state "+s.name, func() {
+			r.keep(way.faults(r.cell.Role, r.Victim, r.Election)...)
+		})
+		return false
+	}
+	r.lasting = append(r.lasting, begun.fault)
+	if begun.store != 0 {
+		r.Victim = begun.store
+		r.leave()
+		r.visit()
+	}
+	return begun.fault.Accepted() && !begun.isLate
+}
+
+// absentNode is the result of a provocation that has reached its state.
+type absentNode struct {
+	// store is the victim, or 0 if that is PD's leader.
+	store world.NodeID
+	// fault is skipped if the plan omits it.
+	fault Injection
+	// isLate is set if the state had ended before the fault was in place.
+	isLate bool
+}
+
+// provoke makes one attempt to reach a state. It returns nil if that fails.
+func (r *interruption) provoke(s changeState, way absence) *absentNode {
+	r.within(roundWaitElections*r.Election, func() bool {
+		return r.region().Leader != 0 && !r.focus.Merging && r.requests.Load() == 0
+	})
+	if r.region().Joint {
+		r.submit((*Administrator).leaveJoint)
+	}
+	begin := s.prepare(r)
+	store, ok := r.storeInRole()
+	if begin == nil || !ok {
+		return nil
+	}
+	var fault Fault
+	if action := r.base + absenceAction; r.Step.Performs(action) {
+		faults := xslices.Filter(way.faults(r.cell.Role, store, r.Election), r.CanInject)
+		tasks := holdTasks{Nodes: Store(store)}
+		if way.holdsTasks && s.hasTasks && r.cell.Role != followerRole && r.CanInject(tasks) {
+			faults = []Fault{tasks}
+		}
+		fault = nth(faults, r.Step.Rand(action).Uint64())
+	}
+
+	// The first to set isDecided is either the state, or the end of the wait for it.
+	var isDecided atomic.Bool
+	var result atomic.Pointer[absentNode]
+	r.pending.Store(nil)
+	defer r.watch(s, func(p world.Proc) {
+		if !isDecided.Swap(true) {
+			injection := r.Inject(p, r.base+absenceAction, fault)
+			isAnswered := s.isRequest && isPaced(r.target) && r.pending.Load() != nil && r.pending.Load().Load() != nil
+			result.Store(&absentNode{store: store, fault: injection, isLate: isAnswered})
+		}
+	})()
+	begin()
+	r.within(max(r.patience(), r.Election), func() bool { return isDecided.Load() || r.isRefused() })
+	if isDecided.Swap(true) {
+		r.within(roundDrainElections*r.Election, func() bool { return result.Load() != nil })
+	}
+	return result.Load()
+}
+
+// isRefused reports whether the request of the provocation has returned without an effect.
+func (r *interruption) isRefused() bool {
+	pending := r.pending.Load()
+	return pending != nil && pending.Load() != nil && !pending.Load().Accepted()
+}
+
+// storeInRole returns the store that has the cell's role in the prepared change, or 0 for PD. ok is false
+// if no node has it.
+func (r *interruption) storeInRole() (store world.NodeID, ok bool) {
+	g := r.region()
+	switch r.cell.Role {
+	case leaderRole:
+		store = g.Leader
+	case targetRole:
+		store = r.partner
+	case followerRole:
+		if others := without(g.Voters(), []world.NodeID{g.Leader, r.partner}); len(others) > 0 {
+			store = xrand.Pick(r.Rand, others...)
+		}
+	}
+	return store, store != 0 || r.cell.Role == pdRole
+}
 
 // usesReports reports whether the target's ChangeFeed shows the state. That of a server lags behind.
 func (in *Injector) usesReports(s changeState) bool {

@@ -71,6 +71,8 @@ type changeState struct {
 	isRequest bool
 	// hasNoTarget is set if no node has targetRole.
 	hasNoTarget bool
+	// hasTasks is set if the leader and the target do the work of the state in background tasks.
+	hasTasks bool
 }
 
 // Examples of faults, for Injector.CanInject.
@@ -148,11 +150,11 @@ var changeStates = []changeState{
 	},
 	{
 		name: "snapshot sending", needsOneOf: anySnapshot, prepare: (*interruption).prepareSnapshot,
-		triggers: []string{"snapshot-sending"},
+		triggers: []string{"snapshot-sending"}, hasTasks: true,
 	},
 	{
 		name: "snapshot receiving", needsOneOf: anySnapshot, prepare: (*interruption).prepareSnapshot,
-		triggers: []string{"snapshot-receiving", target.InstallsSnapshot},
+		triggers: []string{"snapshot-receiving", target.InstallsSnapshot}, hasTasks: true,
 	},
 	{
 		name: "snapshot installed", needsOneOf: anySnapshot, prepare: (*interruption).prepareSnapshot,
@@ -178,6 +180,8 @@ type absence struct {
 	ofStore func(store Selector, election time.Duration) []Fault
 	// ofPD is the fault that affects PD's leader, or nil.
 	ofPD Fault
+	// holdsTasks is set if the absence holds the node's background tasks instead, in a state that has some.
+	holdsTasks bool
 }
 
 var pdLeaderSelector = Selector{Kind: SelectPDLeader}
@@ -219,6 +223,7 @@ var absences = []absence{
 			held := holdApply{Nodes: s, AllRegions: true}
 			return []Fault{held, held, diskFault{Nodes: s, DiskFault: slow}, diskStall(s)}
 		},
+		holdsTasks: true,
 	},
 }
 

@@ -83,5 +83,9 @@ func TestConvergence(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, Convergence, []scenario{
 		{want: "running the operator", do: thenCalm(func(f *fixture) { f.start(schedule.KindAdmin, transfer(2)) })},
+		{want: "", do: func(f *fixture) {
+			f.start(schedule.KindAdmin, transfer(2))
+			f.stayCalmWithout(f.left.Region.GetId())
+		}},
 	})
 }
