@@ -127,6 +127,14 @@ func (rec *record) countOverlaps() map[string]Overlap {
 	return overlaps
 }
 
+// countInterruptions returns Summary.Interruptions.
+func (rec *record) countInterruptions() (met map[string]int) {
+	for _, step := range rec.steps {
+		met = addCounts(met, step.interruptions)
+	}
+	return met
+}
+
 // countedEffects returns a record for each time that a fault counts, whose Kind is a key of
 // Summary.Overlaps. A fault counts once for each node that it has crashed, and once for whatever
 // else it has done.

@@ -58,9 +58,7 @@ func (res *results) summary() *Summary {
 	sum.Waits = res.record.measureWaits()
 	sum.LeaderChanges = res.record.countLeaderChanges()
 	sum.Overlaps = res.record.countOverlaps()
-	for _, step := range res.record.steps {
-		sum.Interruptions = addCounts(sum.Interruptions, step.interruptions)
-	}
+	sum.Interruptions = res.record.countInterruptions()
 	sum.FailedIn = sum.failedStage()
 	if res.reported().Load.Transactions {
 		sum.Consistency = res.verdict.histories.level.String()

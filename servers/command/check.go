@@ -165,7 +165,7 @@ func checkError(s *harness.Summary) error {
 		return nil
 	}
 	if s.Kind == known.KindInternal {
-		return &checkFailure{error: describeInternal(s), crashed: true, summary: s}
+		return &checkFailure{err: describeInternal(s), crashed: true, summary: s}
 	}
 	facts := factsOf(s)
 	text := "the check failed: " + strings.Join(s.Reasons, "; ") + facts.Advice
@@ -182,7 +182,7 @@ func checkError(s *harness.Summary) error {
 	if facts.Served && !facts.Exited && s.Verdict != checker.FAIL {
 		return err // the server works, so the errors are those of the client
 	}
-	return &checkFailure{error: err, crashed: facts.Exited || s.Verdict == checker.FAIL, summary: s}
+	return &checkFailure{err: err, crashed: facts.Exited || s.Verdict == checker.FAIL, summary: s}
 }
 
 // describeInternal returns the error for a check that has ended with an internal error.

@@ -130,13 +130,15 @@ const (
 
 // checkFailure is the error of a check that may have failed because of a layer.
 type checkFailure struct {
-	error
+	err error
 	// crashed is set if a node has exited or could not be simulated. Otherwise all nodes ran, but
 	// none served.
 	crashed bool
 	// summary is that of the check.
 	summary *harness.Summary
 }
+
+func (f *checkFailure) Error() string { return f.err.Error() }
 
 // recursIn reports whether another attempt has failed in the same way.
 func (f *checkFailure) recursIn(other *checkFailure) bool {

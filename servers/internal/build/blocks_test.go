@@ -72,7 +72,7 @@ func TestBlocks(t *testing.T) {
 		}
 	}
 	require.Equal(t, []string{
-		"example.com/db/lib/a.go:4.16,4.17 func Unused() {}",
-		`example.com/db/main.go:14.15,14.28 case "third": lib.Unused()`,
+		"example.com/db/lib/a.go:4.16,4.16 func Unused() {}",
+		`example.com/db/main.go:14.16,14.28 case "third": lib.Unused()`,
 	}, missed)
 }
