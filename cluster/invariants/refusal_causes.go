@@ -89,6 +89,12 @@ var (
 	replacedBySnapshot = cause{"a snapshot has replaced the log", func(x *refusal) bool {
 		return slices.Contains(x.store.thisTurn.snapshots, x.context.GetRegionId())
 	}}
+	// A replica publishes an election, or the loss of its leadership, only if it survives the turn.
+	justRemoved = cause{"the replica or the target was removed in the same turn", func(x *refusal) bool {
+		removed := x.store.thisTurn.removed
+		target := x.Request.GetAdmin().GetMerge().GetTarget()
+		return slices.Contains(removed, x.context.GetRegionId()) || slices.Contains(removed, target.GetId())
+	}}
 	leading    = ofReplica("the replica leads", (*refusal).leads)
 	notLeading = cause{"the replica does not lead", func(x *refusal) bool { return !leading.holds(x) }}
 	laterTerm  = ofReplica("a later term has begun", func(_ *refusal, r *replica) bool {
@@ -186,6 +192,8 @@ type turnRecord struct {
 	isStalled bool
 	// snapshots lists the regions that have applied a snapshot.
 	snapshots []uint64
+	// removed lists the regions whose replicas have learned of their removal.
+	removed []uint64
 	// input is set when the turn ends.
 	input []world.Event
 }

@@ -73,6 +73,11 @@ func (pc *preconditions) trackStoreCauses() {
 			s.thisTurn.snapshots = append(s.thisTurn.snapshots, e.Region.GetId())
 		}
 	})
+	event.On(&pc.PeerRemoved, func(e event.PeerRemoved) {
+		if s := pc.stores[e.Store]; s != nil {
+			s.thisTurn.removed = append(s.thisTurn.removed, e.Region)
+		}
+	})
 	event.On(&pc.PDCallRefused, func(e event.PDCallRefused) { pc.stores[e.Store].hasRefusedPDCall = true })
 	event.On(&pc.PDRequestSent, func(e event.PDRequestSent) {
 		if e.Request.GetTso() != nil {

@@ -105,6 +105,7 @@ var refusalRules = []refusalRule{
 	{busy, transferRequest, []cause{unappliedEntries, uncertainFollower, transferring, failedTransfer}},
 	{busy, confChangeRequest, validChange.andAny(failing, unappliedEntries, uncertainFollower, losesVote, addsEmptyVoter)},
 	{busy, mergeRequest, currentTarget.andAny(failing, unappliedEntries, uncertainFollower, busyTarget)},
+	{busy, transferRequest | confChangeRequest | mergeRequest, []cause{justRemoved}},
 }
 
 // refusal is a refused request, with the model in which its causes are sought.

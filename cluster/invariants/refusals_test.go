@@ -71,6 +71,9 @@ func TestRefusalsOfChanges(t *testing.T) {
 	}
 	transfer := delays(&ordealpb.TransferLeaderRequest{Peer: peerOn(2, 12)})
 	expectObjection(t, checkRefusal, "not known to be current", transfer, hearsFromAll, transfer)
+	isRemoved := func(f fixture) { event.Publish(&f.PeerRemoved, event.PeerRemoved{Store: 1, Region: leftID}) }
+	expectObjection(t, nil, "", hearsFromAll, isRemoved, transfer)
+	expectObjection(t, checkRefusal, "removed in the same turn", hearsFromAll, isRemoved, transfer, transfer)
 	expectObjection(t, nil, "", hearsFromAll, delays(changeOf(removePeer, 11)))
 	expectObjection(t, checkRefusal, "the change is valid", delays(changeOf(addLearner, 11, 12, 13)))
 	expectObjection(t, checkRefusal, "the target is current", delays(&ordealpb.MergeRequest{Target: regionOf(middleID)}))

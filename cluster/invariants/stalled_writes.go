@@ -115,15 +115,22 @@ func (ps *pollState) writability(g group) (leader event.Peer, writable bool) {
 }
 
 // hasConnectedMajority reports whether a healthy voter can reach a healthy majority. An unhealthy leader may
-// be the only link between its followers, which then cannot replace it.
+// be the only link between its followers, which then cannot replace it. It may also have yet to apply a conf
+// change that they have applied.
 func (ps *pollState) hasConnectedMajority(leader event.Peer, g group) bool {
+	members := leader.Region
+	for _, p := range g.peers {
+		if p.Region.GetRegionEpoch().GetConfVer() > members.GetRegionEpoch().GetConfVer() {
+			members = p.Region
+		}
+	}
 	voters := xslices.Filter(g.peers, func(p event.Peer) bool {
-		m := region.FindPeerByID(leader.Region, p.Peer)
+		m := region.FindPeerByID(members, p.Peer)
 		return m != nil && region.IsVoter(m) && ps.Machine(p.Store).Healthy
 	})
 	return slices.ContainsFunc(voters, func(p event.Peer) bool {
 		isReached := func(q event.Peer) bool { return ps.canRoundTrip(p.Store, q.Store, g.region, event.MessageLog) }
-		return xslices.Count(voters, isReached) > region.CountVoters(leader.Region)/2
+		return xslices.Count(voters, isReached) > region.CountVoters(members)/2
 	})
 }
 

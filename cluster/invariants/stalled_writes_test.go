@@ -4,8 +4,11 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"ordeal/internal/event"
 	"ordeal/internal/proto/errorpb"
+	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/world"
 )
@@ -49,6 +52,19 @@ func TestStalledWrites(t *testing.T) {
 	runScenarios(t, []scenario{
 		{name: "the followers keep a paused leader", check: checkStalledWrites, do: pausedLeader()},
 		{name: "a paused leader is the only link between its followers", check: nil, do: pausedLeader(2, 3)},
+		{
+			name:  "the followers of a paused leader have applied the demotion of one of them",
+			check: nil,
+			do: pollWith(nil, false, func(s int) fakeView {
+				now := waiting(1, 1)(s)
+				now.machines = map[world.NodeID]event.Machine{1: {Uptime: time.Hour}}
+				demoted := proto.CloneOf(now.peers[0].Region)
+				demoted.Peers[1].Role = metapb.PeerRole_Learner
+				demoted.RegionEpoch = &metapb.RegionEpoch{ConfVer: demoted.GetRegionEpoch().GetConfVer() + 1}
+				now.peers[1].Region, now.peers[2].Region = demoted, demoted
+				return now
+			}),
+		},
 		{name: "leader rejects writes", check: checkStalledWrites, do: pollWith(busy, false, waiting(1, 0))},
 		{name: "leader leaves writes pending", check: checkStalledWrites, do: pollWith(nil, false, waiting(1, 1))},
 		{
