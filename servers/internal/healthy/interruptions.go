@@ -10,7 +10,7 @@ import (
 
 // simulatedInterruptions is the mean number of steps in a simulated run, whose schedule often interrupts
 // changes too. A run in real time has one.
-const simulatedInterruptions = 0.25
+const simulatedInterruptions = 0.1
 
 // Interruptions returns the step interruptions for a system with a single group. It must follow Parts.
 func (s *Suite) Interruptions() harness.Steps {
