@@ -8,13 +8,14 @@ import (
 	"ordeal/checker"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
+	"ordeal/workloads/internal/opclock"
 	"ordeal/workloads/internal/padding"
 	"ordeal/world"
 )
 
 // recordRun is what the clients of a run have learned from the operations that they have recorded.
 type recordRun struct {
-	clock historyClock
+	clock opclock.Clock
 	// lastWritten is the key of the latest acknowledged write, which was sent at lastWriteSent.
 	lastWritten   string
 	lastWriteSent world.Time
@@ -398,3 +399,7 @@ func (c *Ctx) checkScanSnapshot(label string, pairs []checker.KV, err error) {
 		c.checkSnapshot(label, err)
 	}
 }
+
+func (c *Ctx) invocationTime() world.Time { return c.Keys.records.clock.Invocation(c.Proc.Now()) }
+
+func (c *Ctx) completionTime() world.Time { return c.Keys.records.clock.Completion(c.Proc.Now()) }

@@ -279,6 +279,8 @@ func TestWorkloadTestsAvoidLargeLibraries(t *testing.T) {
 	require.Contains(t, string(imports), " imports testing\n")
 	large := regexp.MustCompile(`(?m)^.* imports (go/types|google\.golang\.org/grpc)$`)
 	require.Empty(t, large.FindAllString(string(imports), -1))
+	require.NotContains(t, string(imports), "ordeal/harness [",
+		"a test file in package workloads makes Go compile the harness again; use package workloads_test")
 }
 
 // forbidDependencies fails if a package imports a forbidden one, directly or through others.
