@@ -12,6 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -28,6 +29,10 @@ type Activity struct {
 	Region uint64
 	// Key is the key concerned, or "".
 	Key string
+	// Written holds the keys that the node puts or deletes in its storage, or is nil.
+	Written *world.KeyRange
+	// ChangesRegion is set if the node changes its record of the region, such as the range or the members.
+	ChangesRegion bool
 	// Request is the payload of the client's call that the node works on, or "".
 	Request string
 	// Did is what the node has done with that call, such as "proposed". It may be "".
@@ -62,8 +67,11 @@ const (
 	// activitySpan is the time before a failure for which an inspection keeps all activities. Of
 	// earlier ones, it keeps those for requests.
 	activitySpan = 10 * time.Second
+	// replicationSpan is the time within which the writes of several nodes count as copies of one write.
+	// Among those, an inspection reports that of a failed node.
+	replicationSpan = 100 * time.Millisecond
 	// suspectsMax bounds the places in the nodes' code that are reported for a violation.
-	suspectsMax = 2
+	suspectsMax = 3
 )
 
 // onActivity implements Testbed.OnActivity.
@@ -81,6 +89,40 @@ func (in *actorInspector) onActivity(a Activity) {
 		in.activities = slices.Delete(in.activities, 0, MessagesMax)
 	}
 	in.activities = append(in.activities, recordedActivity{Activity: a, at: now, stack: in.stacks[stack]})
+}
+
+// lastWriters returns the sites that have last written a key of v, and last changed a region of v. Damage
+// to either may stay unnoticed for long.
+func (in *actorInspector) lastWriters(v *checker.Violation) (sites []report.Site) {
+	failed := v.Objects()
+	end := v.At
+	if wrong := xslices.Find(v.Ops, func(o checker.Op) bool { return o.ID == v.Wrong }); wrong.Store != 0 {
+		failed.Nodes, end = []world.NodeID{world.NodeID(wrong.Store)}, wrong.Return
+	}
+	add := func(subject string, matches func(*recordedActivity) bool) {
+		var last *recordedActivity
+		for i := range slices.Backward(in.activities) {
+			a := &in.activities[i]
+			if a.at > end || !matches(a) {
+				continue
+			}
+			last = cmp.Or(last, a)
+			if slices.Contains(failed.Nodes, a.Node) && last.at.Sub(a.at) < replicationSpan {
+				last = a
+				break
+			}
+		}
+		if last != nil {
+			sites = in.addSite(sites, last, subject)
+		}
+	}
+	add("last write of the key", func(a *recordedActivity) bool {
+		return a.Written != nil && slices.ContainsFunc(failed.Keys, a.Written.Contains)
+	})
+	add("last change of the region", func(a *recordedActivity) bool {
+		return a.ChangesRegion && slices.Contains(failed.Regions, a.Region)
+	})
+	return sites
 }
 
 // suspects returns the sites of the activities that are likeliest to have caused v, apart from
@@ -101,7 +143,7 @@ func (in *actorInspector) suspects(v *checker.Violation, listed []report.Site) [
 		counts[a.stack]++
 		isOtherNode := len(failed.Nodes) > 0 && !slices.Contains(failed.Nodes, a.Node)
 		isOtherRegion := len(failed.Regions) > 0 && a.Region != 0 && !slices.Contains(failed.Regions, a.Region)
-		if a.at > v.At || isOtherNode || isOtherRegion {
+		if a.at > v.At || isOtherNode || isOtherRegion || a.Written != nil {
 			continue
 		}
 		hasKey := a.Key != "" && (slices.Contains(failed.Keys, a.Key) || strings.Contains(v.Message, strconv.Quote(a.Key)))
@@ -124,7 +166,7 @@ func (in *actorInspector) suspects(v *checker.Violation, listed []report.Site) [
 
 	sites := slices.Clone(listed)
 	for _, stack := range candidates {
-		if len(sites) <= suspectsMax { // the site of the check does not count
+		if len(sites) < len(listed)+suspectsMax {
 			sites = in.addSite(sites, latest[stack], latest[stack].Name)
 		}
 	}
@@ -138,8 +180,11 @@ func (in *actorInspector) addCode(page *report.Data) {
 	}
 	attempts, sites := in.attempts(&page.Violations[0], page.History)
 	v := cmp.Or(page.Cause, &page.Violations[0])
+	writers := in.lastWriters(v)
 	if objects := v.Objects(); len(v.Ops) == 0 && v.Stack == "" && len(objects.Nodes)+len(objects.Regions) > 0 {
-		sites = append(in.suspects(v, page.Sites[v.Check]), sites...)
+		sites = slices.Concat(writers, in.suspects(v, slices.Concat(page.Sites[v.Check], writers)), sites)
+	} else {
+		sites = append(sites, writers...)
 	}
 	page.Inspected = &report.Inspected{Attempts: attempts, Sites: sites[:min(len(sites), suspectsMax)]}
 }

@@ -128,7 +128,7 @@ func (in *actorInspector) attempts(v *checker.Violation, h *checker.History) (al
 		}
 	}
 	sites := append(hidden, wrong...)
-	return all, sites[:min(len(sites), suspectsMax)]
+	return all, sites[:min(len(sites), suspectsMax-1)] // one is left for the last write of the key
 }
 
 // otherWrites returns the last writes of a violation's key that overlap its counterexample. A write that

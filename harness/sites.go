@@ -58,6 +58,8 @@ func nodeFrames(stack []stackFrame) []report.Frame {
 		return f.canBeBlamed() && !observes && !publisherPattern.MatchString(f.function)
 	}
 	tested := xslices.Filter(stack[:max(entry, 0)], isTested)
+	// The storage engine only performs the writes of its callers.
+	tested = slices.DeleteFunc(tested, func(f stackFrame) bool { return inPackages(f.pkg, modulePrefix+"internal/engine") })
 	// A closure stands for the function that contains it.
 	tested = slices.CompactFunc(tested, func(a, b stackFrame) bool { return a.File == b.File && a.function == b.function })
 	return xslices.Map(tested, stackFrame.forReport)

@@ -59,7 +59,8 @@ func TestFailureNamesItsCheckAndTheCodeThatDidTheDamage(t *testing.T) {
 	replayed := execute(harness.NewInspection(recorded))
 	require.Equal(t, recorded.TraceHash, replayed.TraceHash)
 	require.Equal(t, recorded.Code, replayed.Code[:2])
-	require.Regexp(t, `^ran on s\d at [\d.]+ s \(Wrote\): system/store/apply.go:\d+ .* applyOps`, replayed.Code[2])
+	require.Regexp(t, `^ran on s\d at [\d.]+ s \(last write of the key\): system/store/overlay.go:\d+ put .* applyOps`,
+		replayed.Code[2])
 	for _, file := range []string{harness.ReportFile, harness.IssueFile} {
 		text, err := os.ReadFile(filepath.Join(replayed.RunDir, file))
 		require.NoError(t, err)

@@ -33,6 +33,9 @@ type Batch struct {
 	pebbleBytes int
 	// writers records the callers of Put, for reports. It is nil on a real disk.
 	writers writers
+	// OnData, if not nil, receives the range of user keys of each put or deletion when it is added. An
+	// empty end means no bound.
+	OnData func(start, end []byte)
 }
 
 // scratchBytesMax bounds the buffer that a batch keeps for Scratch.
@@ -56,7 +59,7 @@ func (b *Batch) Put(key, value []byte) {
 		return
 	}
 	b.writers.record(key, b.isRoutine(key))
-	b.countDataOp(key)
+	b.accountDataOp(key)
 	err := b.batch.Set(key, value, nil)
 	b.accountPebbleOp(len(key)+len(value), err)
 }
@@ -69,7 +72,7 @@ func (b *Batch) Delete(key []byte) {
 		b.accountOp(len(key))
 		return
 	}
-	b.countDataOp(key)
+	b.accountDataOp(key)
 	err := b.batch.Delete(key, nil)
 	b.accountPebbleOp(len(key), err)
 }
@@ -93,6 +96,9 @@ func (b *Batch) DeleteRange(start, end []byte) {
 		b.accountOp(len(start) + len(end))
 		return
 	}
+	if b.OnData != nil && IsDataKey(start) {
+		b.OnData(UserKey(start), end[1:]) // the end of the key space has a single byte
+	}
 	err := b.batch.DeleteRange(start, end, nil)
 	b.accountPebbleOp(len(start)+len(end), err)
 }
@@ -111,10 +117,14 @@ func (b *Batch) accountPebbleOp(payload int, err error) {
 	b.accountOp(payload)
 }
 
-// countDataOp counts an operation on key if the key is user data.
-func (b *Batch) countDataOp(key []byte) {
-	if IsDataKey(key) {
-		b.dataOps++
+// accountDataOp accounts for an operation on key if the key is user data.
+func (b *Batch) accountDataOp(key []byte) {
+	if !IsDataKey(key) {
+		return
+	}
+	b.dataOps++
+	if b.OnData != nil {
+		b.OnData(UserKey(key), slices.Concat(UserKey(key), []byte{0}))
 	}
 }
 

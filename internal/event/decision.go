@@ -20,6 +20,7 @@ type DecisionTopics struct {
 	EntryProposed      Topic[EntryProposed]
 	EntryFinished      Topic[EntryFinished]
 	TombstoneWritten   Topic[TombstoneWritten]
+	DataBatched        Topic[DataBatched]
 	BatchCommitted     Topic[BatchCommitted]
 	Hibernated         Topic[Hibernation]
 	Woke               Topic[Hibernation]
@@ -104,6 +105,13 @@ type EntryFinished struct {
 // TombstoneWritten reports that a store is destroying a peer. PeerDestroyed follows once that is
 // durable.
 type TombstoneWritten PeerCreated
+
+// DataBatched reports that a store is adding a put or a deletion of user keys to its batch. It is
+// published only if it has subscribers when the store starts.
+type DataBatched struct {
+	Store world.NodeID
+	Keys  KeyRange
+}
 
 // BatchCommitted describes an atomic write to a store's disk. A crash may keep this batch and lose
 // all later ones. Subscribers must not retain the keys.

@@ -370,6 +370,15 @@ func (s *Store) publishRequest(p *peer, req *request, ctx *kvrpcpb.Context) {
 	}
 }
 
+// publishBatchedData makes the batch publish each later write of user keys.
+func (s *Store) publishBatchedData() {
+	if topic := &s.cfg.Events.DataBatched; event.HasSubscribers(topic) {
+		s.batch.OnData = func(start, end []byte) {
+			event.Publish(topic, event.DataBatched{Store: s.id(), Keys: event.KeyRange{Start: start, End: end}})
+		}
+	}
+}
+
 // publishBatch publishes the contents of the batch that is about to be committed.
 func (s *Store) publishBatch() {
 	if !event.HasSubscribers(&s.cfg.Events.BatchCommitted) {

@@ -27,6 +27,10 @@ func ReportActivities(bus *event.Bus, report func(harness.Activity)) {
 		switch e := e.Interface().(type) {
 		case event.Measured:
 			return // it only accompanies other events
+		case event.DataBatched:
+			a.Written = &world.KeyRange{Start: string(e.Keys.Start), End: string(e.Keys.End)}
+		case event.RegionChanged, event.SnapshotApplied:
+			a.ChangesRegion = true
 		case event.RequestFailed:
 			a.Refusal = errorName(e.Error)
 		case event.PeerMessage:
@@ -34,7 +38,7 @@ func ReportActivities(bus *event.Bus, report func(harness.Activity)) {
 				a.Name = m.GetType().String()
 			}
 		}
-		if a.Region != 0 || a.Request != "" || e.Type() == reflect.TypeFor[event.BatchCommitted]() {
+		if a.Region != 0 || a.Request != "" || a.Written != nil || e.Type() == reflect.TypeFor[event.BatchCommitted]() {
 			report(a)
 		}
 	})
