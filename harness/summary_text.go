@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
 	"ordeal/harness/known"
 )
 
@@ -75,8 +76,11 @@ func DivergenceWarning(divergence string) string {
 // system's logs, the first check that was cut short, why a similar known or documented failure does
 // not explain it, and where the code was.
 func (s *Summary) Context() (lines []string) {
-	if frame, found := BlamedFrame(s.Stack); found && s.Verdict == checker.FAIL {
-		lines = append(lines, "at "+frame.String())
+	if frames := BlamedFrames(s.Stack); len(frames) > 0 && s.Verdict == checker.FAIL {
+		lines = append(lines, "at "+frames[0].String())
+		if len(frames) > 1 { // an assertion usually fails because of its caller
+			lines = append(lines, report.Site{Label: "called from", Frames: frames[1:]}.String())
+		}
 	}
 	_, refuted := s.Failures.DescribeExcuses()
 	lines = slices.Concat(lines, refuted, s.Background)
