@@ -8,6 +8,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"ordeal/checker/internal/bounded"
 	"ordeal/checker/internal/frontier"
 	"ordeal/checker/internal/linear"
 	"ordeal/checker/internal/register"
@@ -254,7 +255,7 @@ func (kc *keyChecker) checkSegment(state value, steps []step, timeout time.Durat
 	if len(steps) > explicitStepsMax || (len(steps) > segmentStepsMax && kc.engine != Porcupine) {
 		return tooLarge
 	}
-	result := porcupine.CheckOperationsTimeout(registerModel(state), porcupineOps(steps), timeout)
+	result := bounded.Check(registerModel(state), porcupineOps(steps), timeout)
 	if result == porcupine.Unknown {
 		return timedOut
 	}

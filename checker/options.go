@@ -13,7 +13,7 @@ import (
 type Options struct {
 	// Engine selects the algorithm; "" means Auto.
 	Engine Engine
-	// KeyTimeout bounds each porcupine search of one key, in wall-clock time; 0 means
+	// KeyTimeout bounds each porcupine search of one key, in wall-clock time and in steps; 0 means
 	// DefaultKeyTimeout. A timeout makes the verdict INCONCLUSIVE. The other engines have fixed
 	// step limits.
 	KeyTimeout time.Duration

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"ordeal/checker/internal/bounded"
 )
 
 // pictureStepsMax is the maximum number of steps in a visualization. A larger one would take
@@ -51,7 +53,11 @@ func confirmAndVisualize(
 		return html.EscapeString(formatRead(v != absent, k.values[v]))
 	}
 
-	result, info := porcupine.CheckOperationsVerbose(model, ops, timeout)
+	var info porcupine.LinearizationInfo
+	result := bounded.Search(model, timeout, func(model porcupine.Model) (result porcupine.CheckResult) {
+		result, info = porcupine.CheckOperationsVerbose(model, ops, timeout)
+		return result
+	})
 	if result != porcupine.Illegal {
 		return result, nil
 	}

@@ -99,6 +99,9 @@ func TestPanicNamesItsLine(t *testing.T) {
 		"example.com/db.(*Store).apply(0x1)\n\t/src/db/apply.go:41 +0x2\n"
 	s := &harness.Summary{Verdict: checker.FAIL, Stack: stack}
 	require.Equal(t, []string{"at db/apply.go:41 in db.(*Store).apply"}, s.Context())
+
+	s.Stack += "example.com/db.(*Store).split(0x1)\n\t/src/db/split.go:7 +0x2\n"
+	require.Equal(t, "called from: db/split.go:7 split", s.Context()[1])
 }
 
 // ones is an endless reader without zeros.

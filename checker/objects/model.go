@@ -7,6 +7,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"ordeal/checker"
+	"ordeal/checker/internal/bounded"
 	"ordeal/checker/internal/frontier"
 	"ordeal/internal/xslices"
 )
@@ -123,6 +124,6 @@ func (m Model[S]) confirm(k *keyHistory, v *violation, ops []*checker.Op) *viola
 			return ok, next
 		},
 	}
-	result := porcupine.CheckOperationsTimeout(model, all, k.timeout)
+	result := bounded.Check(model, all, k.timeout)
 	return k.Confirm(v, result)
 }
