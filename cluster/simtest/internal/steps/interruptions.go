@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/system/store"
 	"ordeal/workloads"
 )
 
@@ -12,9 +13,6 @@ const (
 	// workloadLead is the number of turns by which each default workload is ahead of the previous one. It
 	// spreads them evenly over the table, which has about 80 turns.
 	workloadLead = 16
-	// derivedTimeoutElections is at least each timeout that the store derives from its election timeout,
-	// such as that of a stalled snapshot.
-	derivedTimeoutElections = 16
 	// reachableTimeoutMax bounds the other timeouts that a long absence outlasts. Production's minutes would
 	// cost too much, so runs test those with the short ones that the seed selects.
 	reachableTimeoutMax = 5 * time.Second
@@ -28,7 +26,8 @@ func (r *Set) interruptionsTurn() uint64 {
 // runInterruptions performs the step interruptions.
 func (r *Set) runInterruptions(step *harness.StepRun) error {
 	k := &r.Knobs
-	longest := max(k.Elections(derivedTimeoutElections), k.Ticks(k.Store.StaleCheckTicks), k.Ticks(k.Store.DownPeerTicks))
+	longest := max(k.Elections(store.TimeoutElectionsMax),
+		k.Ticks(k.Store.StaleCheckTicks), k.Ticks(k.Store.DownPeerTicks))
 	for _, timeout := range []time.Duration{
 		k.Ticks(k.Store.LogGraceTicks), k.PD.StoreDisconnectAfter, k.PD.StoreDownAfter, k.PD.OperatorTimeout,
 	} {
