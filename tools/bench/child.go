@@ -46,14 +46,10 @@ var makeSide = map[string]func() side{
 	"ordeal":     func() side { return &ordeal{} },
 	"dragonboat": func() side { return &dragonboat{} },
 	"served":     func() side { return &serverSide{} },
-	"etcd":       func() side { return &etcdSide{} },
 }
 
 // defaultSides returns the sides that a scenario compares by default.
 func defaultSides(sc scenario) []string {
-	if sc.Kind == kindServed {
-		return []string{"served", "etcd"}
-	}
 	if sc.Kind == kindRest {
 		return []string{"served"}
 	}
@@ -124,7 +120,7 @@ func runChild(o options) (*result, error) {
 	r.StartS = time.Since(begin).Seconds()
 
 	switch sc.Kind {
-	case kindLoad, kindServed:
+	case kindLoad:
 		err = runLoad(o, sc, s, r)
 	case kindIdle:
 		err = measureIdle(o, sc, before, r)

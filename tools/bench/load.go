@@ -23,12 +23,6 @@ type conn interface {
 	Get(region int, key []byte) ([]byte, error)
 }
 
-// transactor is a conn that supports transactions.
-type transactor interface {
-	// Transact writes value to all keys atomically.
-	Transact(keys [][]byte, value []byte) error
-}
-
 // errorsMax is the number of failed operations after which a load is aborted.
 const errorsMax = 1000
 
@@ -50,13 +44,8 @@ type mix struct {
 }
 
 // client runs one client's loop. Its number determines its keys. Failed operations are only
-// counted. It returns an error if the scenario needs transactions and c does not support them.
+// counted.
 func (m *mix) client(sender *load.Client, c conn) error {
-	txnConn, canTransact := c.(transactor)
-	if m.sc.TxnKeys > 0 && !canTransact {
-		return errors.New("this side does not support transactions")
-	}
-
 	// The seed depends only on the client, so both sides get the same sequence of operations.
 	rnd := rand.New(rand.NewPCG(uint64(sender.ID), 1))
 	value := make([]byte, m.sc.valueSize())
@@ -69,13 +58,9 @@ func (m *mix) client(sender *load.Client, c conn) error {
 
 		binary.LittleEndian.PutUint64(value, rnd.Uint64()) // each write has a new value
 		var err error
-		switch {
-		case read:
+		if read {
 			err = m.get(c, region, key)
-		case m.sc.TxnKeys > 0:
-			keys := m.txnKeys(rnd, sender.ID)
-			err = txnConn.Transact(keys, value)
-		default:
+		} else {
 			err = c.Put(region, key, value)
 		}
 
@@ -88,21 +73,6 @@ func (m *mix) client(sender *load.Client, c conn) error {
 	defer m.mu.Unlock()
 	m.latencies = append(m.latencies, took...)
 	return nil
-}
-
-// txnKeys returns distinct random keys from any regions. Clients share no keys, because etcd's
-// writes never conflict either.
-func (m *mix) txnKeys(rnd *rand.Rand, client int) (keys [][]byte) {
-	// In each region, a client owns the keys whose index modulo Clients is its number. The keys of
-	// a transaction are evenly spaced among those, so they differ even within one region.
-	owned := keysTotal / m.sc.Regions / m.sc.Clients
-	first := rnd.IntN(owned)
-	for i := range m.sc.TxnKeys {
-		region := rnd.IntN(m.sc.Regions)
-		nth := (first + i*owned/m.sc.TxnKeys) % owned
-		keys = append(keys, regionKey(region, nth*m.sc.Clients+client))
-	}
-	return keys
 }
 
 // get reads a key and checks the value's size, so that a side cannot be fast by returning nothing.
@@ -184,40 +154,23 @@ func runLoad(o options, sc scenario, s side, r *result) error {
 	return nil
 }
 
-const (
-	// preloadClients is the number of clients that preload the keys.
-	preloadClients = 1024
-	// preloadTxnsMax bounds their concurrent transactions.
-	preloadTxnsMax = 8
-)
+// preloadClients is the number of clients that preload the keys.
+const preloadClients = 1024
 
 // preloadKeys writes every key once. Reads then always find a value of the size that mix.get
 // expects.
 func preloadKeys(s side, sc scenario) error {
 	total := keysTotal / sc.Regions * sc.Regions // all regions have the same number of keys
-	txnSlots := make(chan struct{}, preloadTxnsMax)
 	return runClients(s, preloadClients, func(n int, c conn) error {
 		value := make([]byte, sc.valueSize())
-		toEtcd, isEtcd := c.(etcdConn)
-		var keys [][]byte
 		for i := n; i < total; i += preloadClients {
 			region := i % sc.Regions
 			key := regionKey(region, i/sc.Regions)
-			if isEtcd {
-				keys = append(keys, key) // one transaction for all keys is much faster
-				continue
-			}
 			if err := retry(func() error { return c.Put(region, key, value) }); err != nil {
 				return err
 			}
 		}
-		if keys == nil {
-			return nil
-		}
-
-		txnSlots <- struct{}{}
-		defer func() { <-txnSlots }()
-		return retry(func() error { return toEtcd.Transact(keys, value) })
+		return nil
 	})
 }
 

@@ -1,5 +1,5 @@
 // Command bench compares the speed of this store with Dragonboat, another multi-group Raft library
-// in Go, and with etcd.
+// in Go. The directory versus has the comparison with etcd.
 //
 // A comparison consists of pairs of runs, one for each side. Each run is a child process that
 // starts three stores on the local disk and drives them with closed-loop clients. Both sides use
@@ -90,7 +90,7 @@ func parseOptions() options {
 	flag.StringVar(&o.child, "child", "", "scenario to run in this process (internal)")
 	flag.StringVar(&o.side, "side", "", "side to run with -child (internal)")
 	flag.Usage = func() {
-		fmt.Fprint(os.Stderr, "bench compares this store with Dragonboat and etcd in paired runs.\n\n"+
+		fmt.Fprint(os.Stderr, "bench compares this store with Dragonboat in paired runs.\n\n"+
 			"  go run . -scenarios='write-48-*' -pairs=5\n\n")
 		flag.PrintDefaults()
 	}

@@ -17,7 +17,6 @@ import (
 	"ordeal/internal/proto/wire"
 	"ordeal/pd"
 	"ordeal/system/kvclient"
-	"ordeal/system/mvcc"
 	"ordeal/world"
 )
 
@@ -26,7 +25,7 @@ type ordeal struct{ routes }
 
 // routes holds the client side of a cluster, whose stores run in this process or in others.
 type routes struct {
-	// sc determines the number of regions and the API.
+	// sc determines the number of regions.
 	sc scenario
 	// remote is nil until the cluster has been created.
 	remote *live.Remote
@@ -96,12 +95,7 @@ func (o *ordeal) Start(dir string, sc scenario) error {
 func (rs *routes) createRegions() error {
 	var keys [][]byte
 	for i := 1; i < rs.sc.Regions; i++ {
-		key := regionStartKey(i)
-		// The boundaries of transactional regions are encoded keys.
-		if rs.sc.TxnKeys > 0 {
-			key = mvcc.Encode(key)
-		}
-		keys = append(keys, key)
+		keys = append(keys, regionStartKey(i))
 	}
 	if err := rs.remote.SplitRegion(keys); err != nil {
 		return err
@@ -140,12 +134,10 @@ func (rs *routes) transferLeaders(cl *kvclient.Client) (missing int, err error) 
 // request.
 func (o *ordeal) Leader(region int) uint64 { return o.byRegion[region].Load().leader.GetStoreId() }
 
-// RunClient implements side. Each client runs in its own proc on clientNode. Its connection is not
-// a transactor.
+// RunClient implements side. Each client runs in its own proc on clientNode.
 func (o *ordeal) RunClient(i int, f func(conn) error) error {
 	return o.remote.Do(clientNode, fmt.Sprintf("client %d", i), func(p world.Proc) error {
-		c := procConn(p, o.sc.timeout())
-		return f(routedConn{routes: &o.routes, connTo: func(*route) storeConn { return c }})
+		return f(routedConn{routes: &o.routes, call: procConn(p, o.sc.timeout())})
 	})
 }
 
@@ -167,17 +159,20 @@ func (rs *routes) Close() error {
 	return rs.remote.Close()
 }
 
+// storeConn is a connection to a store. It sends one request and returns the response, or an error
+// if the connection has failed or the request has timed out.
+type storeConn func(wire.Call) (proto.Message, error)
+
 // routedConn sends requests to the cached leader of a region. Errors update the cache.
 type routedConn struct {
 	*routes
-	// connTo returns the connection to the leader in a route.
-	connTo func(*route) storeConn
+	call storeConn
 }
 
 // Put implements conn for region n. It makes one attempt, and leaves retries to the caller.
 func (c routedConn) Put(n int, key, value []byte) error {
 	r := c.byRegion[n].Load()
-	body, err := c.connTo(r)(&kvrpcpb.RawPutRequest{Context: r.ctx, Key: key, Value: value})
+	body, err := c.call(&kvrpcpb.RawPutRequest{Context: r.ctx, Key: key, Value: value})
 	resp, ok := body.(*kvrpcpb.RawPutResponse)
 	return c.check(n, r, err, ok, resp.GetRegionError(), resp.GetError())
 }
@@ -185,7 +180,7 @@ func (c routedConn) Put(n int, key, value []byte) error {
 // Get implements conn for region n. It makes one attempt. An absent key is not an error.
 func (c routedConn) Get(n int, key []byte) ([]byte, error) {
 	r := c.byRegion[n].Load()
-	body, err := c.connTo(r)(&kvrpcpb.RawGetRequest{Context: r.ctx, Key: key})
+	body, err := c.call(&kvrpcpb.RawGetRequest{Context: r.ctx, Key: key})
 	resp, ok := body.(*kvrpcpb.RawGetResponse)
 	err = c.check(n, r, err, ok, resp.GetRegionError(), resp.GetError())
 	return resp.GetValue(), err

@@ -16,8 +16,6 @@ const (
 	kindIdle kind = "idle"
 	// kindFailover stops one store and times the first write to each region that it led.
 	kindFailover kind = "failover"
-	// kindServed drives separate server processes over gRPC.
-	kindServed kind = "served"
 	// kindRestart restarts all stores and times the first write to each region.
 	kindRestart kind = "restart"
 	// kindRest measures the memory and disk space that our servers keep after a load.
@@ -63,25 +61,11 @@ type scenario struct {
 	ReadPercent int
 	// Lease enables lease reads in our store. The system that it is compared with ignores Lease.
 	Lease bool
-	// Calls selects how clients call our servers. If it is empty, they use package client.
-	Calls callMode
-	// TxnKeys, if positive, makes each write a transaction of that many keys.
-	TxnKeys int
 	// Hibernate lets idle regions hibernate (quiesce, in Dragonboat).
 	Hibernate bool
 	// Deletes makes a scenario of kindRest overwrite large values and then delete them.
 	Deletes bool
 }
-
-// callMode is a way to call our servers without package client.
-type callMode string
-
-const (
-	// callsBatched combines waiting requests into one message, as TiKV's client does.
-	callsBatched callMode = "batched where possible"
-	// callsUnary makes a separate gRPC call for each request.
-	callsUnary callMode = "one gRPC call each"
-)
 
 // stopsStores reports whether the scenario stops stores.
 func (s scenario) stopsStores() bool { return s.Kind == kindFailover || s.Kind == kindRestart }
@@ -96,7 +80,7 @@ func (s scenario) timeout() time.Duration {
 
 // valueSize returns the size of the scenario's values in bytes.
 func (s scenario) valueSize() int {
-	if s.Kind == kindServed || s.Kind == kindRest {
+	if s.Kind == kindRest {
 		return servedValueBytes
 	}
 	return valueBytes
@@ -117,15 +101,6 @@ var scenarios = []scenario{
 	{Name: "lease-48-256", Kind: kindLoad, Regions: 48, Clients: 256, ReadPercent: 100, Lease: true},
 	{Name: "lease-48-1024", Kind: kindLoad, Regions: 48, Clients: 1024, ReadPercent: 100, Lease: true},
 	{Name: "mixed-48-256", Kind: kindLoad, Regions: 48, Clients: 256, ReadPercent: 90},
-	{Name: "served-put-256", Kind: kindServed, Regions: 3, Clients: 256},
-	{Name: "served-get-256", Kind: kindServed, Regions: 3, Clients: 256, ReadPercent: 100},
-	{Name: "served-batched-put-256", Kind: kindServed, Regions: 3, Clients: 256, Calls: callsBatched},
-	{Name: "served-batched-get-256", Kind: kindServed, Regions: 3, Clients: 256, ReadPercent: 100, Calls: callsBatched},
-	{Name: "served-unary-put-256", Kind: kindServed, Regions: 3, Clients: 256, Calls: callsUnary},
-	{Name: "served-txn-256", Kind: kindServed, Regions: 3, Clients: 256, TxnKeys: 3},
-	{Name: "served-local-txn-256", Kind: kindServed, Regions: 1, Clients: 256, TxnKeys: 3},
-	{Name: "served-many-put-256", Kind: kindServed, Regions: 48, Clients: 256},
-	{Name: "served-many-get-256", Kind: kindServed, Regions: 48, Clients: 256, ReadPercent: 100},
 	{Name: "idle-1000", Kind: kindIdle, Regions: 1000},
 	{Name: "idle-1000-quiet", Kind: kindIdle, Regions: 1000, Hibernate: true},
 	{Name: "failover-1000", Kind: kindFailover, Regions: 1000},
@@ -161,20 +136,12 @@ func (s scenario) description() string {
 
 	desc := "writes"
 	switch {
-	case s.TxnKeys > 0:
-		desc = fmt.Sprintf("transactions that write %d keys", s.TxnKeys)
 	case s.Lease:
 		desc = "lease reads, where supported"
 	case s.ReadPercent == 100:
 		desc = "linearizable reads"
 	case s.ReadPercent > 0:
 		desc = fmt.Sprintf("%d reads to %d writes", s.ReadPercent, 100-s.ReadPercent)
-	}
-	if s.Kind == kindServed {
-		desc += " over gRPC, from servers"
-	}
-	if s.Calls != "" {
-		desc += ", " + string(s.Calls)
 	}
 	if s.Clients == 1 {
 		return fmt.Sprintf("%s, %s, 1 client", desc, regions)

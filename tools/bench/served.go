@@ -5,10 +5,7 @@ import (
 	"io"
 	"os"
 
-	"google.golang.org/grpc"
-
 	"ordeal/cluster/daemon/local"
-	"ordeal/internal/proto/region"
 	"ordeal/system/client"
 )
 
@@ -18,17 +15,11 @@ type serverSide struct {
 	routes
 	// cluster is nil until the processes have been started.
 	cluster *local.Cluster
-	// conns holds the connections to each store, which the clients share. It is indexed by store
-	// ID.
-	conns [stores + 1][]storeConn
-	// open holds the gRPC connections under conns, for Close.
-	open []*grpc.ClientConn
-	// client is used instead of conns unless the scenario sets Calls.
+	// client is shared by all clients of a load.
 	client *client.Client
 }
 
-// Start implements side. The servers are copies of this executable; see serve. They serve the
-// transactional API if the scenario sets TxnKeys, and the raw API otherwise.
+// Start implements side. The servers are copies of this executable; see serve.
 func (s *serverSide) Start(dir string, sc scenario) (err error) {
 	s.sc = sc
 	self, err := os.Executable()
@@ -36,9 +27,6 @@ func (s *serverSide) Start(dir string, sc scenario) (err error) {
 		return err
 	}
 	o := local.Options{Dir: dir, Program: self, Out: io.Discard}
-	if sc.TxnKeys > 0 {
-		o.API = region.APITxn
-	}
 	s.cluster, err = local.Start(o)
 	if err != nil {
 		return err
@@ -53,53 +41,19 @@ func (s *serverSide) Start(dir string, sc scenario) (err error) {
 		return err
 	}
 
-	if sc.Calls == "" {
-		s.client, err = client.New([]string{s.cluster.Topology.PD[0].Clients}, client.Options{})
-		return err
-	}
-	return s.dialStores()
-}
-
-// dialStores fills s.conns. It divides connsMax among the stores, so that this side has as many
-// connections as etcd's.
-func (s *serverSide) dialStores() error {
-	for _, at := range s.cluster.Topology.Stores {
-		conns, err := dial(at.Clients, connsMax/stores)
-		if err != nil {
-			return err
-		}
-		s.open = append(s.open, conns...)
-		for _, c := range conns {
-			toStore, err := newStoreConn(c, s.sc.Calls == callsBatched)
-			if err != nil {
-				return err
-			}
-			s.conns[at.ID] = append(s.conns[at.ID], toStore)
-		}
-	}
-	return nil
+	s.client, err = client.New([]string{s.cluster.Topology.PD[0].Clients}, client.Options{})
+	return err
 }
 
 // Servers implements side. The result includes the PD members, so their CPU time and memory count
 // toward the figures of a load.
 func (s *serverSide) Servers() []int { return s.cluster.PIDs() }
 
-// RunClient implements side. If the scenario sets Calls, requests go directly to the cached leader,
-// and the connection is not a transactor. Otherwise all clients share s.client.
-func (s *serverSide) RunClient(i int, f func(conn) error) error {
-	if s.client != nil {
-		return f(clientConn{c: s.client})
-	}
-	connTo := func(r *route) storeConn {
-		conns := s.conns[r.leader.GetStoreId()]
-		return conns[i%len(conns)]
-	}
-	return f(routedConn{routes: &s.routes, connTo: connTo})
-}
+// RunClient implements side.
+func (s *serverSide) RunClient(_ int, f func(conn) error) error { return f(clientConn{c: s.client}) }
 
 // Close implements side. It reports only an error from stopping the processes.
 func (s *serverSide) Close() error {
-	closeConns(s.open)
 	if s.client != nil {
 		_ = s.client.Close() // the run is over
 	}
@@ -126,16 +80,4 @@ func (c clientConn) Get(_ int, key []byte) ([]byte, error) {
 	defer cancel()
 	value, _, err := c.c.Get(ctx, key)
 	return value, err
-}
-
-// Transact implements transactor. The transaction reads no keys, like that of etcdConn.
-func (c clientConn) Transact(keys [][]byte, value []byte) error {
-	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
-	defer cancel()
-	return c.c.Transact(ctx, nil, func([]client.Value) (writes []client.Write, _ error) {
-		for _, key := range keys {
-			writes = append(writes, client.Write{Key: key, Value: value})
-		}
-		return writes, nil
-	})
 }

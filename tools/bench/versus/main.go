@@ -1,0 +1,83 @@
+// Command versus compares the store with etcd on every kind of call, and on starts, failovers and
+// backups. Both run as real processes with their default settings. ../README.md describes the method.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"regexp"
+	"time"
+)
+
+// options holds the command-line flags.
+type options struct {
+	// run selects the rows by their names.
+	run *regexp.Regexp
+	// pairs is the number of measurements of each system per row.
+	pairs int
+	// warmUp and window are the durations of the load before and during a measurement.
+	warmUp, window time.Duration
+	// seed determines the keys.
+	seed uint64
+	// dir receives the executables and the data.
+	dir string
+	// ordeal is the path of Ordeal's executable.
+	ordeal string
+}
+
+func main() {
+	o := options{run: regexp.MustCompile("")}
+	flag.Func("run", "`regexp` that selects rows, such as 'put, 1 client' or "+lifecycleName, func(s string) (err error) {
+		o.run, err = regexp.Compile(s)
+		return err
+	})
+	flag.IntVar(&o.pairs, "pairs", 3, "number of measurements of each system per row")
+	flag.DurationVar(&o.warmUp, "warm", 300*time.Millisecond, "duration of the load before each measurement")
+	flag.DurationVar(&o.window, "window", 2*time.Second, "duration of each measurement")
+	flag.Uint64Var(&o.seed, "seed", 1, "seed from which the clients choose their keys")
+	flag.StringVar(&o.dir, "dir", os.TempDir(), "`directory` in which a temporary one holds the data")
+	flag.StringVar(&o.ordeal, "ordeal", "", "`executable` of the store's nodes (default a build of the working copy)")
+	flag.Parse()
+
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	if err := run(ctx, o); err != nil {
+		fmt.Fprintln(os.Stderr, "versus:", err)
+		os.Exit(1)
+	}
+}
+
+// run prints a table of the rates and one of the lifecycle. Progress goes to standard error.
+func run(ctx context.Context, o options) (err error) {
+	if flag.NArg() > 0 {
+		return fmt.Errorf("unexpected arguments %q; see -help", flag.Args())
+	}
+	if o.pairs < 1 || o.window <= 0 {
+		return errors.New("-pairs and -window must be positive")
+	}
+	rows, hasLifecycle := selectRows(o.run), o.run.MatchString(lifecycleName)
+	if len(rows) == 0 && !hasLifecycle {
+		return fmt.Errorf("-run=%s selects no row", o.run)
+	}
+	if o.dir, err = os.MkdirTemp(o.dir, "ordeal-versus-"); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()
+	systems, err := buildSystems(o)
+	if err != nil {
+		return err
+	}
+
+	rates, err := compareRates(ctx, o, systems, rows)
+	printRates(os.Stdout, rates)
+	if err != nil || !hasLifecycle {
+		return err
+	}
+	figures, err := compareLifecycles(ctx, o, systems)
+	printLifecycles(os.Stdout, figures)
+	return err
+}
