@@ -16,10 +16,12 @@ import (
 	"ordeal/cluster/daemon"
 	"ordeal/harness"
 	"ordeal/internal/load"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/secure"
 	"ordeal/internal/xslices"
 	"ordeal/system/client"
+	"ordeal/system/kvclient"
 )
 
 const (
@@ -131,7 +133,8 @@ func (h histogram) quantile(share float64) (ms float64) {
 // bench generates load until the duration elapses or ctx is canceled, prints the results, and
 // deletes its keys.
 func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer) error {
-	if _, _, err := c.Get(ctx, []byte(benchPrefix)); err != nil { // establish the connection
+	target, err := connectBench(ctx, c)
+	if err != nil {
 		return err
 	}
 
@@ -140,7 +143,7 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 	l := load.Load{Clients: o.clients, Duration: o.duration}
 	// The only error is an interrupt, after which the results so far are printed.
 	result, _ := l.Repeat(ctx, func(ctx context.Context, sender *load.Client) error {
-		kind, err := o.request(ctx, c)
+		kind, err := o.request(ctx, target)
 		if latency, ok := sender.Done(err); ok {
 			mu.Lock()
 			defer mu.Unlock()
@@ -164,15 +167,60 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 	}
 
 	// The keys are deleted even after an interrupt.
-	return c.DeleteRange(context.WithoutCancel(ctx), []byte(benchPrefix), []byte(benchEnd))
+	return target.do(context.WithoutCancel(ctx), func(kv benchAPI) error {
+		_, _, err := kv.DeleteRange([]byte(benchPrefix), []byte(benchEnd))
+		return err
+	})
+}
+
+// benchAPI has the calls of the benchmark, which exist in the raw and in the transactional API.
+type benchAPI interface {
+	Get(key []byte) (value []byte, found bool, _ *ordealpb.ServedAt, _ error)
+	Put(key, value []byte) (*ordealpb.ServedAt, error)
+	DeleteRange(start, end []byte) (done []byte, _ []*ordealpb.ServedAt, _ error)
+}
+
+// benchTarget is a cluster that serves either API.
+type benchTarget struct {
+	client *client.Client
+	// isTransactional makes each call a transaction.
+	isTransactional bool
+}
+
+// connectBench establishes the connection, and determines the API.
+func connectBench(ctx context.Context, c *client.Client) (benchTarget, error) {
+	_, _, err := c.Get(ctx, []byte(benchPrefix))
+	if errors.Is(err, client.ErrInvalid) { // the key is valid, so the API is not
+		t := benchTarget{client: c, isTransactional: true}
+		return t, t.get(ctx, []byte(benchPrefix))
+	}
+	return benchTarget{client: c}, err
+}
+
+func (t benchTarget) do(ctx context.Context, f func(benchAPI) error) error {
+	return t.client.Do(ctx, func(kv *kvclient.Client) error {
+		if t.isTransactional {
+			return f(kv.Txn())
+		}
+		return f(kv)
+	})
+}
+
+func (t benchTarget) get(ctx context.Context, key []byte) error {
+	return t.do(ctx, func(kv benchAPI) error {
+		_, _, _, err := kv.Get(key)
+		return err
+	})
 }
 
 // request sends one random request, and returns its kind.
-func (o benchOptions) request(ctx context.Context, c *client.Client) (kind string, err error) {
+func (o benchOptions) request(ctx context.Context, t benchTarget) (kind string, err error) {
 	key := fmt.Appendf(nil, "%s%08d", benchPrefix, rand.IntN(o.keys))
 	if rand.Float64() < o.reads {
-		_, _, err = c.Get(ctx, key)
-		return "get", err
+		return "get", t.get(ctx, key)
 	}
-	return "put", c.Put(ctx, key, load.RandomValue(o.bytes))
+	return "put", t.do(ctx, func(kv benchAPI) error {
+		_, err := kv.Put(key, load.RandomValue(o.bytes))
+		return err
+	})
 }

@@ -65,6 +65,9 @@ func TestRebuildPD(t *testing.T) {
 	_, _, refusal := ordeal(t, dir, "ctl", "purge", "61")
 	require.Contains(t, refusal, "no store reports key a as broken")
 	mustCtl(t, dir, cli.ExitOK, "-timeout=20s", "put", "a", "1")
+	figures := mustCtl(t, dir, cli.ExitOK, "bench", "-for=200ms", "-clients=2", "-keys=10")
+	require.Regexp(t, `^[1-9]\d* requests/s`, figures)
+	require.NotContains(t, mustCtl(t, dir, cli.ExitOK, "scan"), benchPrefix)
 	for _, name := range []string{"pd1", "pd2"} {
 		c.kill(t, name)
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, localDir, name)))
