@@ -26,6 +26,7 @@ var exemptPackages = []struct{ pkg, why string }{
 	{pkg: "cluster/daemon/...", why: "runs real clusters"},
 	{pkg: "cluster/simtest/runner/...", why: "distributes runs across processes but is not part of one"},
 	{pkg: "cmd/internal/serve", why: "displays finished runs"},
+	{pkg: "internal/socket", why: "wraps real connections"},
 	{pkg: "internal/secure", why: "certificates are only used on real connections"},
 	{pkg: "internal/engine/osmem", why: "manages the memory of a real process"},
 	{pkg: "internal/load", why: "measures real clusters"},

@@ -112,6 +112,7 @@ var sharedPackages = []sharedPackage{
 		why:       "it tests both models of power losses",
 	},
 	{pkg: "internal/secure", why: "it configures TLS for the connections between nodes and for those of clients"},
+	{pkg: "internal/socket", why: "it wraps the same connections"},
 	{
 		pkg:       "internal/delve",
 		importers: []string{"harness", "cmd"},
@@ -279,7 +280,7 @@ func TestWorkloadTestsAvoidLargeLibraries(t *testing.T) {
 	require.Contains(t, string(imports), " imports testing\n")
 	large := regexp.MustCompile(`(?m)^.* imports (go/types|google\.golang\.org/grpc)$`)
 	require.Empty(t, large.FindAllString(string(imports), -1))
-	require.NotContains(t, string(imports), "ordeal/harness [",
+	require.NotContains(t, string(imports), "/harness [",
 		"a test file in package workloads makes Go compile the harness again; use package workloads_test")
 }
 

@@ -30,6 +30,8 @@ type outPacket struct {
 	body *ordealpb.StorePacket
 	// bytes is the approximate size of body.
 	bytes int
+	// slack is the least of its contents.
+	slack world.Slack
 }
 
 // packetMax is the size at which a new packet is started. After an outage, all regions may send a
@@ -68,21 +70,32 @@ func (o *outbox) newEnvelope() *ordealpb.RaftMessage {
 const envelopeBytes = 64
 
 // add appends a Raft message to the packet for a store.
-func (o *outbox) add(to world.Addr, m *ordealpb.RaftMessage) {
-	p := o.packet(to, envelopeBytes+len(m.GetMessage())+len(m.GetStartKey())+len(m.GetEndKey()))
-	p.Raft = append(p.Raft, m)
+func (o *outbox) add(to world.Addr, m *ordealpb.RaftMessage) { o.addWithSlack(to, m, world.NoSlack) }
+
+// addWithSlack is like add, for a message that may tolerate a delay.
+func (o *outbox) addWithSlack(to world.Addr, m *ordealpb.RaftMessage, slack world.Slack) {
+	p := o.reserve(to, envelopeBytes+len(m.GetMessage())+len(m.GetStartKey())+len(m.GetEndKey()))
+	p.body.Raft = append(p.body.Raft, m)
+	p.slack = min(p.slack, slack)
 }
 
 // packet returns the packet being filled for a store. The caller adds about the given number of
 // bytes to it, and must not keep it.
 func (o *outbox) packet(to world.Addr, bytes int) *ordealpb.StorePacket {
+	p := o.reserve(to, bytes)
+	p.slack = world.NoSlack
+	return p.body
+}
+
+// reserve returns the packet for a store, and counts the given bytes in it.
+func (o *outbox) reserve(to world.Addr, bytes int) *outPacket {
 	for i := len(o.packets) - 1; i >= 0; i-- {
 		if p := &o.packets[i]; p.to == to {
 			if p.bytes >= packetMax {
 				break
 			}
 			p.bytes += bytes
-			return p.body
+			return p
 		}
 	}
 
@@ -92,8 +105,8 @@ func (o *outbox) packet(to world.Addr, bytes int) *ordealpb.StorePacket {
 	}
 	body := o.spare[len(o.spare)-1]
 	o.spare = o.spare[:len(o.spare)-1]
-	o.packets = append(o.packets, outPacket{to: to, body: body, bytes: bytes})
-	return body
+	o.packets = append(o.packets, outPacket{to: to, body: body, bytes: bytes, slack: world.FullSlack})
+	return &o.packets[len(o.packets)-1]
 }
 
 // packetHeader holds the fields that describe the sender in each of its packets.
@@ -125,7 +138,7 @@ func (o *outbox) take(sends []world.Send, header packetHeader) []world.Send {
 		p.body.Generation = header.generation
 		p.body.SenderWatermark = header.watermarks.Durable()
 		p.body.ReceiverWatermark = header.watermarks.Of(p.to.Node)
-		sends = append(sends, world.Send{To: p.to, Payload: wire.Marshal(p.body)})
+		sends = append(sends, world.Send{To: p.to, Payload: wire.Marshal(p.body), Slack: p.slack})
 		// The payload is a copy, so the body and its slice of messages can be reused.
 		messages := p.body.GetRaft()
 		clear(messages)

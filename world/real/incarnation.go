@@ -85,6 +85,7 @@ func startIncarnation(w *World, node world.Node, boots uint64) (*incarnation, er
 	inc.local.timer = time.AfterFunc(math.MaxInt64, inc.local.expire) // idle until the first call
 	for i, impl := range impls {
 		a := &actor{inc: inc, addr: envs[i].Addr, impl: impl, inbox: newMailbox(w.cfg.InboxMax)}
+		a.wakeTimer = time.NewTimer(math.MaxInt64)
 		a.tasks = newQueue[task](math.MaxInt, math.MaxInt) // each actor bounds its own tasks
 		inc.actors = append(inc.actors, a)
 	}
@@ -155,7 +156,7 @@ func (inc *incarnation) send(from world.Addr, s world.Send) {
 	if inc.w.isCut(from.Node, s.To.Node) {
 		return
 	}
-	if queued := inc.links.linkTo(s.To.Node).q.put(outgoing{frame: f}); !queued {
+	if queued := inc.links.linkTo(s.To.Node).send(f, s.Slack); !queued {
 		inc.w.dropped.Add(1)
 	}
 }
@@ -210,6 +211,15 @@ func (inc *incarnation) post(actor uint16, e world.Event) bool {
 		return false
 	}
 	return inc.actors[actor].inbox.put(e)
+}
+
+// postAndRun is like post, for a caller that has nothing else to do; see actor.runHere.
+func (inc *incarnation) postAndRun(actor uint16, e world.Event) bool {
+	if int(actor) >= len(inc.actors) || !inc.actors[actor].inbox.add(e) {
+		return false
+	}
+	inc.actors[actor].runHere()
+	return true
 }
 
 // newRand returns an independent random source for each combination of arguments. owner identifies

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"ordeal/internal/socket"
 	"ordeal/world"
 )
 
@@ -70,6 +71,13 @@ func (s *linkSet) linkTo(id world.NodeID) *link {
 	return l
 }
 
+// existing returns the link to a node, or nil if nothing was ever sent to it.
+func (s *linkSet) existing(id world.NodeID) *link {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.links[id]
+}
+
 // close closes all links and waits for their goroutines.
 func (s *linkSet) close() {
 	// Cancel under the lock, so that no link starts between the cancellation and the wait.
@@ -89,10 +97,13 @@ type link struct {
 	set *linkSet
 	to  world.NodeID
 	// q holds the frames that run has yet to write.
-	q *queue[outgoing]
+	q      *queue[outgoing]
+	pacing pacing
 
-	// The next three fields are accessed only by the goroutine of run.
-
+	// writing is held while frames are taken from q and written. It guards the next four fields.
+	writing sync.Mutex
+	// batch is the buffer for those frames.
+	batch []outgoing
 	// backoff is the current backoff, or 0 if the last dial succeeded.
 	backoff time.Duration
 	// retryAt is the earliest time of the next dial.
@@ -112,9 +123,11 @@ type link struct {
 
 // linkConn is an established connection of a link.
 type linkConn struct {
-	c net.Conn
-	r *bufio.Reader
-	w *bufio.Writer
+	// c is socket, or encrypts it.
+	c      net.Conn
+	socket *socket.Conn
+	r      *bufio.Reader
+	w      *bufio.Writer
 	// addr is the address that was dialed.
 	addr string
 	// cluster is the cluster ID that was sent in the hello.
@@ -152,27 +165,44 @@ type callResult struct {
 	err     error
 }
 
-// run writes queued frames until the link set is closed.
+// run dials, and performs the writes that may block, until the link set is closed.
 func (l *link) run() {
 	defer l.closeConn(nil)
-	l.q.drain(l.set.ctx.Done(), func(batch []outgoing) {
-		if sent, err := l.write(batch); err != nil {
-			l.refuse(batch[sent:], err)
+	for {
+		select {
+		case <-l.set.ctx.Done():
+			return
+		case <-l.q.notify:
 		}
-	})
+		l.writing.Lock()
+		if c := l.currentConn(); c != nil {
+			if _, err := c.socket.Write(nil); err != nil { // the backlog
+				l.closeConn(c)
+			}
+		}
+		if !l.q.isEmpty() {
+			l.writeQueued(l.connect())
+		}
+		l.writing.Unlock()
+	}
 }
 
-// write sends a batch and returns the number of frames handed to a connection. The rest were
-// definitely not sent.
-func (l *link) write(batch []outgoing) (sent int, err error) {
-	c, err := l.connect()
+// writeQueued writes the queued frames to c. It refuses them instead if err is not nil. The caller must
+// hold l.writing.
+func (l *link) writeQueued(c *linkConn, err error) {
+	l.batch = l.q.takeAll(l.batch)
+	sent := 0
+	if err == nil {
+		sent, err = l.write(c, l.batch)
+	}
 	if err != nil {
-		return 0, err
+		l.refuse(l.batch[sent:], err)
 	}
-	if err := c.c.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
-		l.closeConn(c)
-		return 0, err
-	}
+}
+
+// write sends a batch and returns the number of frames handed to the connection. The rest were
+// definitely not sent.
+func (l *link) write(c *linkConn, batch []outgoing) (sent int, err error) {
 	for i := range batch {
 		o := &batch[i]
 		if o.call != nil {
@@ -255,15 +285,24 @@ func (l *link) closeConn(c *linkConn) {
 	}
 }
 
-// connect returns the current connection, or dials a new one unless the link is backing off.
-func (l *link) connect() (*linkConn, error) {
+// currentConn returns the connection, or nil if there is none or it is outdated. A link redials to
+// announce this node's new cluster ID, or to follow the peer's move.
+func (l *link) currentConn() *linkConn {
 	l.mu.Lock()
 	c := l.conn
 	l.mu.Unlock()
 	if c != nil && c.cluster == l.set.w.clusterID.Load() && c.addr == l.set.w.Addr(l.to) {
+		return c
+	}
+	return nil
+}
+
+// connect returns the current connection, or dials a new one unless the link is backing off.
+func (l *link) connect() (*linkConn, error) {
+	if c := l.currentConn(); c != nil {
 		return c, nil
 	}
-	l.closeConn(c) // redial to announce this node's new cluster ID, or to follow the peer's move
+	l.closeConn(nil)
 	now := time.Now()
 	if now.Before(l.retryAt) {
 		return nil, fmt.Errorf("node %d is unreachable; backing off", l.to)
@@ -320,16 +359,19 @@ func (l *link) openConn(addr string) (*linkConn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("dial node %d: %w", l.to, err)
 	}
+	s := newSocket(c)
+	c = s
 	if dial := l.set.w.cfg.Dial; dial != nil {
 		config := dial()
 		config.ServerName, _, _ = net.SplitHostPort(addr) // cannot fail, since the dial succeeded
 		c = tls.Client(c, config)
 	}
 	return &linkConn{
-		c:    c,
-		r:    bufio.NewReaderSize(c, replyBuffer),
-		w:    bufio.NewWriterSize(c, socketBuffer),
-		addr: addr,
+		c:      c,
+		socket: s,
+		r:      bufio.NewReaderSize(c, replyBuffer),
+		w:      bufio.NewWriterSize(c, socketBuffer),
+		addr:   addr,
 	}, nil
 }
 
@@ -389,82 +431,5 @@ func (l *link) read(c *linkConn) {
 		default:
 			p.done <- callResult{reply: f.payload}
 		}
-	}
-}
-
-// sized is an item of a queue. size returns the number of bytes that count against the queue's
-// bound.
-type sized interface{ size() int }
-
-// queue is a bounded queue between many senders and the goroutine that writes to a socket or syncs
-// a disk. Senders never block, and items that do not fit are rejected: a network may lose messages
-// but must not stall the sending actor.
-type queue[T sized] struct {
-	itemsMax int
-	bytesMax int
-	// notify holds one token while the queue may be non-empty.
-	notify chan struct{}
-
-	// mu guards items and bytes.
-	mu    sync.Mutex
-	items []T
-	// bytes is the total size of items.
-	bytes int
-}
-
-func newQueue[T sized](itemsMax, bytesMax int) *queue[T] {
-	return &queue[T]{itemsMax: itemsMax, bytesMax: bytesMax, notify: make(chan struct{}, 1)}
-}
-
-// put appends an item and reports whether it fit. An empty queue accepts an item of any size, which
-// could otherwise never be sent.
-func (q *queue[T]) put(item T) bool {
-	n := item.size()
-	q.mu.Lock()
-	fits := len(q.items) == 0 || (len(q.items) < q.itemsMax && q.bytes+n <= q.bytesMax)
-	if fits {
-		q.items = append(q.items, item)
-		q.bytes += n
-	}
-	q.mu.Unlock()
-	if fits {
-		wake(q.notify)
-	}
-	return fits
-}
-
-// takeAll removes and returns all items. The queue reuses the memory of buf.
-func (q *queue[T]) takeAll(buf []T) []T {
-	clear(buf)
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	out := q.items
-	q.items = buf[:0]
-	q.bytes = 0
-	return out
-}
-
-// drain passes the queued items to handle, in non-empty batches, until done is closed. handle must
-// not retain a batch.
-func (q *queue[T]) drain(done <-chan struct{}, handle func(batch []T)) {
-	var batch []T
-	for {
-		select {
-		case <-done:
-			return
-		case <-q.notify:
-		}
-		batch = q.takeAll(batch)
-		if len(batch) > 0 {
-			handle(batch)
-		}
-	}
-}
-
-// wake sends a token on a channel of capacity 1, unless it already holds one.
-func wake(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

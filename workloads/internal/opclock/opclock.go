@@ -1,4 +1,5 @@
-// Package opclock assigns the times of the operations in a history.
+// Package opclock assigns the times of the operations in a history. They keep the order of each
+// client even within one instant of simulated time.
 package opclock
 
 import "ordeal/world"
