@@ -125,6 +125,9 @@ func (c *Calls) End(err error, notStarted bool) {
 	}
 }
 
+// Pending returns the number of calls that have not completed.
+func (c *Calls) Pending() int { return len(c.waiting) }
+
 // Ended reports whether End has been called.
 func (c *Calls) Ended() bool { return c.err != nil }
 

@@ -16,13 +16,19 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
+// shortScanPairs is the highest limit of a scan that shares the stream. A call of its own would cost more
+// than reading that many small pairs.
+const shortScanPairs = 32
+
 // IsUnary reports whether a call needs its own gRPC call instead of the shared stream.
 // BatchCommands has no compare-and-swap, and large messages would delay subsequent calls. A
 // transactional range deletion must stop when its caller gives up.
 func IsUnary(call wire.Call) bool {
-	switch call.(type) {
-	case *kvrpcpb.RawCASRequest, *kvrpcpb.RawScanRequest, *kvrpcpb.RawDeleteRangeRequest,
-		*kvrpcpb.RawBatchGetRequest, *kvrpcpb.RawBatchPutRequest, *kvrpcpb.DeleteRangeRequest:
+	switch c := call.(type) {
+	case *kvrpcpb.RawScanRequest:
+		return c.GetLimit() > shortScanPairs
+	case *kvrpcpb.RawCASRequest, *kvrpcpb.RawDeleteRangeRequest, *kvrpcpb.RawBatchGetRequest,
+		*kvrpcpb.RawBatchPutRequest, *kvrpcpb.DeleteRangeRequest:
 		return true
 	}
 	return false

@@ -27,7 +27,7 @@ type Caller interface {
 }
 
 // ConcurrentCaller is a Caller that can have several calls in flight. With any other, a transaction
-// prewrites its regions one after another.
+// reads and prewrites its regions one after another.
 type ConcurrentCaller interface {
 	Caller
 	// CallStores is like CallStore for all calls at once, and sets their results. They must be

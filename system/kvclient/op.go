@@ -272,6 +272,9 @@ func (o *op) finalError(sentinel error, last *failure) error {
 		o.c.p.Now().Sub(o.start), last.err)
 }
 
+// readsFromLeaders reports whether the client's reads go only to the leaders.
+func (o *op) readsFromLeaders() bool { return o.c.follower == 0 && o.c.opts.ReadFrom != AnyReplica }
+
 // context returns the request context for e. It addresses the leader or, for an AnyReplica read, a
 // random peer.
 func (o *op) context(e *entry) *kvrpcpb.Context {

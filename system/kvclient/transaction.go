@@ -262,37 +262,33 @@ func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 	rest = slices.CompactFunc(rest, bytes.Equal)
 	rest = slices.DeleteFunc(rest, func(k []byte) bool { return t.held[string(k)].value != nil })
 	for len(rest) > 0 {
-		p, others, err := t.send(rest, false /* command */, func(p regionCall) wire.Call {
-			p.ctx.ResolvedLocks = t.bypassed
-			p.ctx.CommittedLocks = t.visible
-			if len(p.keys) == 1 {
-				return &kvrpcpb.GetRequest{Context: p.ctx, Key: p.keys[0], Version: t.readTS}
-			}
-			return &kvrpcpb.BatchGetRequest{Context: p.ctx, Keys: p.keys, Version: t.readTS}
-		})
+		parts, others, err := t.readSome(rest)
 		if err != nil {
 			return nil, err
 		}
-
-		pairs := p.GetTxn().GetBatchGet().GetPairs()
-		if one := p.GetTxn().GetGet(); one != nil && !one.GetNotFound() {
-			pairs = []*kvrpcpb.KvPair{{Key: p.keys[0], Value: one.GetValue(), Error: one.GetError()}}
-		}
 		rest = others
-		if p.GetMore() {
-			resume := slices.IndexFunc(p.keys, func(k []byte) bool { return string(k) == string(p.GetNextKey()) })
-			rest = append(rest, p.keys[resume:]...)
-		}
-
-		for _, pair := range pairs {
-			if pair.GetError() == nil {
-				found[string(pair.GetKey())] = pair.GetValue()
-			} else {
-				// Read the key again, once its lock is resolved, bypassed or older.
-				rest = append(rest, pair.GetError().GetLocked().GetKey())
+		var keyErrs []*kvrpcpb.KeyError
+		for _, p := range parts {
+			pairs := p.GetTxn().GetBatchGet().GetPairs()
+			if one := p.GetTxn().GetGet(); one != nil && !one.GetNotFound() {
+				pairs = []*kvrpcpb.KvPair{{Key: p.keys[0], Value: one.GetValue(), Error: one.GetError()}}
 			}
+			if p.GetMore() {
+				resume := slices.IndexFunc(p.keys, func(k []byte) bool { return string(k) == string(p.GetNextKey()) })
+				rest = append(rest, p.keys[resume:]...)
+			}
+
+			for _, pair := range pairs {
+				if pair.GetError() == nil {
+					found[string(pair.GetKey())] = pair.GetValue()
+				} else {
+					// Read the key again, once its lock is resolved, bypassed or older.
+					rest = append(rest, pair.GetError().GetLocked().GetKey())
+				}
+			}
+			keyErrs = append(keyErrs, errorsOf(pairs)...)
 		}
-		if err := t.handleReadLocks(errorsOf(pairs)); err != nil {
+		if err := t.handleReadLocks(keyErrs); err != nil {
 			return nil, err
 		}
 	}
@@ -305,6 +301,37 @@ func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 		}
 	}
 	return values, nil
+}
+
+// readSome reads the keys of at least one region, and returns the other keys. It first makes one attempt
+// in several regions at once, if the caller can and the reads go to the leaders.
+func (t *Txn) readSome(keys [][]byte) (parts []regionCall, rest [][]byte, err error) {
+	build := func(p regionCall) wire.Call {
+		p.ctx.ResolvedLocks = t.bypassed
+		p.ctx.CommittedLocks = t.visible
+		if len(p.keys) == 1 {
+			return &kvrpcpb.GetRequest{Context: p.ctx, Key: p.keys[0], Version: t.readTS}
+		}
+		return &kvrpcpb.BatchGetRequest{Context: p.ctx, Keys: p.keys, Version: t.readTS}
+	}
+	if t.o.readsFromLeaders() {
+		round, others, err := t.sendRound(keys, build)
+		if err != nil {
+			return nil, nil, err
+		}
+		for i, part := range round.parts {
+			if f := t.receivePart(&part, round.calls[i]); f != nil {
+				others = append(others, part.keys...)
+			} else {
+				parts = append(parts, part.regionCall)
+			}
+		}
+		if len(parts) > 0 {
+			return parts, others, nil
+		}
+	}
+	p, rest, err := t.send(keys, false /* command */, build)
+	return []regionCall{p}, rest, err
 }
 
 // hasError reports whether a read has failed for a key.

@@ -31,8 +31,8 @@ type pdService struct {
 func newPDService(cfg Config) *pdService { return &pdService{cfg: cfg, pd: newPDClient(cfg)} }
 
 // register registers pdpb.PD and the etcd services. A handler that needs more than the read role checks
-// that itself.
-func (svc *pdService) register(r grpc.ServiceRegistrar) {
+// that itself. The streams end when stopping is closed.
+func (svc *pdService) register(r grpc.ServiceRegistrar, stopping <-chan struct{}) {
 	tso := forwardingHandler[*pdpb.TsoRequest, *pdpb.TsoResponse](svc)
 	methods := []grpc.MethodDesc{
 		unary("GetMembers", svc.getMembers),
@@ -56,9 +56,9 @@ func (svc *pdService) register(r grpc.ServiceRegistrar) {
 		unary("DeleteGCBarrier", svc.deleteGCBarrier),
 	}
 	registerService(r, "pdpb.PD", methods,
-		bidirectional("Tso", func(stream grpc.ServerStream) error { return serveEach(stream, tso) }),
+		bidirectional("Tso", func(stream grpc.ServerStream) error { return serveEach(stream, stopping, tso) }),
 		bidirectional("QueryRegion", func(stream grpc.ServerStream) error {
-			return serveEach(stream, svc.queryRegion)
+			return serveEach(stream, stopping, svc.queryRegion)
 		}))
 	svc.registerEtcd(r)
 }

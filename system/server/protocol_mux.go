@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/tap"
 
+	"ordeal/internal/socket"
 	"ordeal/world/real"
 )
 
@@ -69,7 +70,7 @@ func (m *protocolMux) run() error {
 			c.Close()
 			continue
 		}
-		accepted := &conn{Conn: c, limited: limited, protect: sync.OnceFunc(limited.MarkActive)}
+		accepted := &conn{Conn: socket.Wrap(c), limited: limited, protect: sync.OnceFunc(limited.MarkActive)}
 		// Closing the socket makes its server close accepted. Closing TLS would wait for the
 		// client.
 		accepted.budget = m.budget.connect(func() { c.Close() })

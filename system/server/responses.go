@@ -28,8 +28,8 @@ const (
 	partBytes = region.ScanBytesMax + region.MaxValueSize
 	// scanDepositBytes is reserved before a scan runs, which bounds the number of concurrent scans.
 	scanDepositBytes = 512 << 10
-	// smallBatchKeysMax is the number of keys that a batch get may read without that deposit, if
-	// its client's last response was small. The deposit thus does not delay small transactions.
+	// smallBatchKeysMax is the number of keys that a batch get or a scan may read without that deposit,
+	// if its client's last response was small. The deposit thus does not delay small transactions.
 	smallBatchKeysMax = 16
 	// discountMax is the highest factor by which a write reserves less than it could return.
 	discountMax = 16
@@ -133,8 +133,7 @@ func replySize(reply any) int {
 // responds with ServerIsBusy if a wait takes longer than memoryWaitMax.
 func (*host) Scan(ctx context.Context, req wire.Call, read func(tikvrpc.Reserve) proto.Message) proto.Message {
 	s := &scan{call: callOf(ctx), region: req.GetContext().GetRegionId(), needed: scanDepositBytes}
-	batch, isBatch := req.(interface{ GetKeys() [][]byte })
-	if isBatch && len(batch.GetKeys()) <= smallBatchKeysMax && s.window.hasGrown() {
+	if readsFewKeys(req) && s.window.hasGrown() {
 		s.needed = 0
 	}
 	for s.awaitNeeded() {
@@ -148,6 +147,19 @@ func (*host) Scan(ctx context.Context, req wire.Call, read func(tikvrpc.Reserve)
 		}
 	}
 	return wire.Reject(req, region.ServerIsBusy(noResponseMemory), "")
+}
+
+// readsFewKeys reports whether a batch get or a scan returns at most smallBatchKeysMax values.
+func readsFewKeys(req wire.Call) bool {
+	switch r := req.(type) {
+	case interface{ GetKeys() [][]byte }:
+		return len(r.GetKeys()) <= smallBatchKeysMax
+	case *kvrpcpb.RawScanRequest:
+		return r.GetLimit() <= smallBatchKeysMax
+	case *kvrpcpb.ScanRequest:
+		return r.GetLimit() <= smallBatchKeysMax
+	}
+	return false
 }
 
 // scan is a call that reads several keys, possibly in parts.

@@ -55,6 +55,8 @@ const (
 	// readBufferSize is the size of the buffer allocated for every connection, even an idle one.
 	// Longer messages bypass it.
 	readBufferSize = 4 << 10
+	// writeBufferSize is the size of the largest write. Connections hold such a buffer only while they write.
+	writeBufferSize = 128 << 10
 	// keepaliveInterval is the idle time after which the server pings a gRPC client.
 	keepaliveInterval = 30 * time.Second
 	// keepaliveTimeout is how long the server waits for the response before it closes the
@@ -154,6 +156,7 @@ func New(cfg Config) (*Server, error) {
 		grpc.MaxHeaderListSize(headerBytesMax),
 		grpc.ConnectionTimeout(protocolDetectTimeout),
 		grpc.ReadBufferSize(readBufferSize),
+		grpc.WriteBufferSize(writeBufferSize),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: keepaliveInterval, Timeout: keepaliveTimeout}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{
 			MinTime:             pingIntervalMin,
@@ -173,7 +176,7 @@ func New(cfg Config) (*Server, error) {
 		// The buttons on the cluster page, which every node serves, add operators.
 		pages.HandleFunc(addOperatorRoute, pd.jsonHandler(pd.addOperator))
 	} else {
-		pd.register(s.rpc)
+		pd.register(s.rpc, s.stopping.Done())
 		pd.registerHTTP(pages)
 	}
 	s.web = &http.Server{

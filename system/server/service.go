@@ -6,6 +6,8 @@ import (
 	"io"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"ordeal/internal/secure"
 )
@@ -41,26 +43,52 @@ func registerService(r grpc.ServiceRegistrar, name string, methods []grpc.Method
 }
 
 // serveEach serves the requests of a stream sequentially. It requires the read role. The role is
-// checked only once, when the stream opens. The first error ends the stream.
-func serveEach[Q, R any](stream grpc.ServerStream, serve func(context.Context, *Q) (R, error)) error {
+// checked only once, when the stream opens. The first error ends the stream, and so does the closing of
+// stopping, since clients keep their streams open.
+func serveEach[Q, R any](
+	stream grpc.ServerStream, stopping <-chan struct{}, serve func(context.Context, *Q) (R, error),
+) error {
 	if err := authorize(stream.Context(), secure.Read); err != nil {
 		return err
 	}
-	for {
+	// turn is held during a request. Nothing may be sent once this function has returned.
+	turn := make(chan struct{}, 1)
+	serveNext := func() error {
 		req := new(Q)
-		err := stream.RecvMsg(req)
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
+		if err := stream.RecvMsg(req); err != nil {
 			return err
+		}
+		select {
+		case turn <- struct{}{}:
+			defer func() { <-turn }()
+		default:
+			return errStopping
 		}
 		resp, err := serve(stream.Context(), req)
 		if err != nil {
 			return err
 		}
-		if err := stream.SendMsg(resp); err != nil {
-			return err
+		return stream.SendMsg(resp)
+	}
+	ended := make(chan error, 1)
+	go func() {
+		err := serveNext()
+		for err == nil {
+			err = serveNext()
 		}
+		ended <- err
+	}()
+
+	select {
+	case err := <-ended:
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		return err
+	case <-stopping:
+		turn <- struct{}{}
+		return errStopping
 	}
 }
+
+var errStopping = status.Error(codes.Unavailable, "the node is stopping")

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/socket"
 )
 
 const (
@@ -115,6 +116,12 @@ func malformed(cause error) error {
 	return status.Errorf(codes.InvalidArgument, "malformed request: %v", cause)
 }
 
+// messageBuffers holds the buffers of the messages that gRPC has written.
+var messageBuffers socket.Pool
+
+// newMessageBuffer returns an empty buffer for stream.send.
+func newMessageBuffer(capacity int) []byte { return (*messageBuffers.Get(capacity))[:0] }
+
 // send sends an encoded message with the responses to calls. It releases them once gRPC has written
 // or dropped the message, which may be after the stream's handler has returned.
 func (s *stream) send(encoded []byte, calls []*call) error {
@@ -141,7 +148,10 @@ type outgoing struct {
 func (*outgoing) Get(n int) *[]byte { return new(make([]byte, n)) }
 
 // Put implements mem.BufferPool. gRPC calls it after sending or dropping the message.
-func (m *outgoing) Put(*[]byte) { m.transfers.end(&m.transfer) }
+func (m *outgoing) Put(b *[]byte) {
+	m.transfers.end(&m.transfer)
+	messageBuffers.Put(b)
+}
 
 // codec extends gRPC's protobuf codec to outgoing messages, and limits the elements of incoming ones.
 type codec struct{ encoding.CodecV2 }

@@ -16,9 +16,8 @@ const (
 	// batchBytesMax is the size at which a message accepts no more. Its memory is returned only as
 	// a whole, and gRPC's clients refuse more than 4 MiB by default.
 	batchBytesMax = 1 << 20
-	// sizeHintMax limits the capacity that is preallocated for a message based on the previous
-	// one.
-	sizeHintMax = 64 << 10
+	// responseOverheadBytes bounds the tags, the lengths and the ID around a response.
+	responseOverheadBytes = 32
 	// bestSlowScore is the health score of a store that is not slow.
 	bestSlowScore = 1
 )
@@ -63,22 +62,23 @@ func (s *Store) health() *kvrpcpb.GetHealthFeedbackResponse {
 	}}
 }
 
-// Encoder builds the response messages of one stream. The zero value is ready to use.
-type Encoder struct{ sizeHint int }
-
-// Encode encodes as many responses as fit into one BatchCommandsResponse. It clears those elements
-// and returns their number. That number is positive unless responses is empty, because the size
-// limit is checked before each response is added.
-func (e *Encoder) Encode(responses []BatchResponse) (encoded []byte, n int) {
-	encoded = make([]byte, 0, e.sizeHint)
-	limit := min(len(responses), batchResponsesMax)
-	for n < limit && len(encoded) < batchBytesMax {
-		encoded = appendResponse(encoded, responses[n])
-		n++
+// NextBatch returns the number of responses that fit into one BatchCommandsResponse, and a bound of its
+// size. The number is positive unless responses is empty, because the size limit is checked before each
+// response is added.
+func NextBatch(responses []BatchResponse) (n, bytes int) {
+	for ; n < min(len(responses), batchResponsesMax) && bytes < batchBytesMax; n++ {
+		bytes += wire.Size(responses[n].Response) + responseOverheadBytes
 	}
-	clear(responses[:n])
-	e.sizeHint = min(len(encoded), sizeHintMax)
-	return encoded, n
+	return n, bytes
+}
+
+// AppendBatch appends a BatchCommandsResponse with the responses to encoded, and clears them.
+func AppendBatch(encoded []byte, responses []BatchResponse) []byte {
+	for _, r := range responses {
+		encoded = appendResponse(encoded, r)
+	}
+	clear(responses)
+	return encoded
 }
 
 // appendResponse appends one response. Concatenated protobuf messages decode as one message whose

@@ -11,13 +11,14 @@ import (
 	"ordeal/system/tikvrpc"
 )
 
-// An Encoder packs the responses to two calls into one BatchCommands message.
+// AppendBatch packs the responses to two calls into one BatchCommands message.
 func Example() {
-	var encoder tikvrpc.Encoder
-	message, n := encoder.Encode([]tikvrpc.BatchResponse{
+	responses := []tikvrpc.BatchResponse{
 		{ID: 7, Response: &kvrpcpb.RawPutResponse{}},
 		{ID: 8, Response: &kvrpcpb.RawGetResponse{Value: []byte("blue")}},
-	})
+	}
+	n, size := tikvrpc.NextBatch(responses)
+	message := tikvrpc.AppendBatch(make([]byte, 0, size), responses[:n])
 
 	var batch tikvpb.BatchCommandsResponse
 	if err := proto.Unmarshal(message, &batch); err != nil {

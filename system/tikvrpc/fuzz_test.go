@@ -46,7 +46,7 @@ func FuzzBatch(f *testing.F) {
 				continue
 			}
 			rejection := BatchResponse{Response: wire.Reject(req, nil, "no")}
-			if m, _ := new(Encoder).Encode([]BatchResponse{rejection}); len(m) == 0 {
+			if m := AppendBatch(nil, []BatchResponse{rejection}); len(m) == 0 {
 				t.Fatalf("%T has no response type", req)
 			}
 			if _, parts := req.(*kvrpcpb.RawBatchDeleteRequest); parts {

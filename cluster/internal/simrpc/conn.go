@@ -38,8 +38,6 @@ type conn struct {
 	cancel context.CancelFunc
 	// store executes calls as a real server would.
 	store tikvrpc.Store
-	// encoder packs responses into messages.
-	encoder tikvrpc.Encoder
 	// responses holds the stream's responses that have not been sent yet.
 	responses []tikvrpc.BatchResponse
 	// open counts the stream's calls that have started but whose responses have not been sent.
@@ -95,7 +93,8 @@ func (c *conn) sendCalls() {
 // no call is open.
 func (c *conn) sendResponses() {
 	for len(c.responses) > 0 {
-		m, n := c.encoder.Encode(c.responses)
+		n, size := tikvrpc.NextBatch(c.responses)
+		m := tikvrpc.AppendBatch(make([]byte, 0, size), c.responses[:n])
 		c.responses = c.responses[n:]
 		c.open -= n
 		c.toClient(func() {

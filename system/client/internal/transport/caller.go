@@ -135,6 +135,12 @@ func (c *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 			return &ordealpb.Response{}, err
 		}
 	}
+	switch call.(type) {
+	case *kvrpcpb.RawScanRequest, *kvrpcpb.DeleteRangeRequest:
+		// Scans queue at a store, and a transactional range deletion reads its range. If they timed
+		// out early and were retried, none would finish.
+		timeout = max(timeout, c.deadline.Sub(c.Now())/2)
+	}
 	if !multiplex.IsUnary(call) {
 		if !new(tikvpb.BatchCommandsRequest_Request).SetContent(call) {
 			return nil, unsupportedError(call)
@@ -144,17 +150,11 @@ func (c *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 		return calls[0].Response, calls[0].Err
 	}
 	call.GetContext().ClusterId = c.net.clusterID.Load()
-	switch call.(type) {
-	case *kvrpcpb.RawScanRequest, *kvrpcpb.DeleteRangeRequest:
-		// Scans queue at a store, and a transactional range deletion reads its range. If they timed
-		// out early and were retried, none would finish.
-		timeout = max(timeout, c.deadline.Sub(c.Now())/2)
-	}
 
 	kind := wire.KindOf(call)
 	body := kind.Response.New().Interface()
 	err := c.call(to, timeout, func(ctx context.Context, conn *grpc.ClientConn) error {
-		err := conn.Invoke(ctx, "/tikvpb.Tikv/"+kind.Method, call, body)
+		err := conn.Invoke(ctx, "/tikvpb.Tikv/"+kind.Method, call, body, grpc.ForceCodecV2(codec{}))
 		if isRejection(err) { // no store would accept the call, so it must not be retried
 			body = wire.Reject(call, nil, cmp.Or(status.Convert(err).Message(), err.Error()))
 			return nil

@@ -3,9 +3,11 @@
 package transport
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +20,7 @@ import (
 
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/socket"
 	"ordeal/internal/xslices"
 	"ordeal/system/internal/pdleader"
 	"ordeal/world"
@@ -35,6 +38,10 @@ const (
 	reconnectDelayMax = 500 * time.Millisecond
 	// connectTimeout limits one such attempt. It is gRPC's default.
 	connectTimeout = 20 * time.Second
+	// windowBytes is the flow-control window, which is as large as gRPC's dynamic one can get.
+	windowBytes = 16 << 20
+	// bufferBytes is the size of the largest read or write of a connection.
+	bufferBytes = 128 << 10
 	// firstPDNode is the first node ID assigned to PD addresses. Store IDs start at 1.
 	firstPDNode world.NodeID = 1 << 62
 )
@@ -87,7 +94,12 @@ func New(pdMembers []string, clusterID uint64, secure *tls.Config) *Network {
 			// Only package kvclient may retry, since it knows which calls are safe to repeat.
 			grpc.WithDisableRetry(),
 			grpc.WithConnectParams(grpc.ConnectParams{Backoff: delays, MinConnectTimeout: connectTimeout}),
-			grpc.WithTransportCredentials(creds),
+			grpc.WithTransportCredentials(socketCredentials{creds}),
+			// With dynamic windows, gRPC would follow most responses with a ping.
+			grpc.WithStaticStreamWindowSize(windowBytes),
+			grpc.WithStaticConnWindowSize(windowBytes),
+			grpc.WithReadBufferSize(bufferBytes),
+			grpc.WithWriteBufferSize(bufferBytes),
 			grpc.WithStatsHandler(sentHandler{}),
 			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(region.ResponseMessageBytesMax)),
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveInterval, Timeout: keepaliveTimeout}),
@@ -97,6 +109,24 @@ func New(pdMembers []string, clusterID uint64, secure *tls.Config) *Network {
 	n.members.configured = xslices.Map(pdMembers, n.pdMember)
 	n.members.finder = pdleader.New(n.members.configured)
 	return n
+}
+
+// socketCredentials puts package socket below the credentials of a connection. A dialer could do so too,
+// but would disable gRPC's support for proxies.
+type socketCredentials struct {
+	credentials.TransportCredentials
+}
+
+// ClientHandshake implements credentials.TransportCredentials.
+func (s socketCredentials) ClientHandshake(
+	ctx context.Context, authority string, c net.Conn,
+) (net.Conn, credentials.AuthInfo, error) {
+	return s.TransportCredentials.ClientHandshake(ctx, authority, socket.Wrap(c))
+}
+
+// Clone implements credentials.TransportCredentials.
+func (s socketCredentials) Clone() credentials.TransportCredentials {
+	return socketCredentials{s.TransportCredentials.Clone()}
 }
 
 var errClosed = errors.New("the client is closed")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -25,6 +26,8 @@ type stream struct {
 	opened chan struct{}
 	// notify signals the sender that calls are queued. Its capacity is 1.
 	notify chan struct{}
+	// isShared is set if several calls were pending at the last response.
+	isShared atomic.Bool
 
 	// mu guards the following fields.
 	mu    sync.Mutex
@@ -189,7 +192,7 @@ func (s *stream) run(conn *grpc.ClientConn) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	rpc, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true},
-		"/tikvpb.Tikv/BatchCommands", grpc.ForceCodec(encodedCodec{}))
+		"/tikvpb.Tikv/BatchCommands", grpc.ForceCodecV2(codec{}))
 	if err != nil {
 		s.end(err)
 		close(s.opened)
@@ -206,6 +209,7 @@ func (s *stream) run(conn *grpc.ClientConn) {
 		}
 		s.mu.Lock()
 		s.lastResponse = time.Now()
+		s.isShared.Store(s.calls.Pending() > 1)
 		s.calls.Receive(batch)
 		s.mu.Unlock()
 	}
@@ -221,7 +225,9 @@ func (s *stream) send(ctx context.Context, rpc grpc.ClientStream) {
 		}
 		// Callers woken by the same response tend to call again together. Yield, so that they can
 		// share a message.
-		runtime.Gosched()
+		if s.isShared.Load() {
+			runtime.Gosched()
+		}
 		s.mu.Lock()
 		messages := s.calls.Take()
 		s.mu.Unlock()
@@ -238,14 +244,4 @@ func (s *stream) end(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.calls.End(err, status.Code(err) == codes.Aborted)
-}
-
-// encodedCodec is a gRPC codec that sends already encoded messages. Marshal panics unless it is
-// given a []byte. Responses are decoded as ordinary protocol buffers.
-type encodedCodec struct{}
-
-func (encodedCodec) Name() string                  { return "proto" }
-func (encodedCodec) Marshal(v any) ([]byte, error) { return v.([]byte), nil }
-func (encodedCodec) Unmarshal(b []byte, v any) error {
-	return wire.Unmarshal(b, v.(proto.Message))
 }

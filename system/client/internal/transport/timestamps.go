@@ -42,6 +42,8 @@ type timestampBatcher struct {
 	storeLatency *movingLatency
 	// requestMu is held during a request, and until the next one may start.
 	requestMu sync.Mutex
+	// stream carries the requests. It is nil at first and after an error. requestMu guards it.
+	stream *timestampStream
 
 	// mu guards rounds.
 	mu     sync.Mutex
@@ -76,12 +78,42 @@ func (t *timestampBatcher) request(conn *grpc.ClientConn, header *pdpb.RequestHe
 	t.mu.Lock()
 	r, req := t.rounds.Begin(header)
 	t.mu.Unlock()
-	ctx, cancel := context.WithTimeout(context.Background(), pdRequestTimeout)
-	defer cancel()
 	next := time.Now().Add(t.storeLatency.get() / latencyDivisor)
-	r.Err = conn.Invoke(ctx, "/pdpb.PD/Tso", req, &r.Resp)
+	r.Err = t.exchange(conn, req, &r.Resp)
 	close(r.Waiting)
 	if req.GetCount() >= busyBatch {
 		time.Sleep(time.Until(next))
 	}
+}
+
+// timestampStream is a stream of the method Tso. Opening one costs more than a request.
+type timestampStream struct {
+	grpc.ClientStream
+	cancel context.CancelFunc
+}
+
+// exchange sends one request and receives its response, within pdRequestTimeout. The caller must hold
+// t.requestMu.
+func (t *timestampBatcher) exchange(conn *grpc.ClientConn, req *pdpb.TsoRequest, resp *pdpb.TsoResponse) (err error) {
+	ctx := context.Background()
+	if t.stream == nil {
+		t.stream = &timestampStream{}
+		ctx, t.stream.cancel = context.WithCancel(ctx)
+	}
+	s := t.stream
+	timeout := time.AfterFunc(pdRequestTimeout, s.cancel)
+	defer func() {
+		if inTime := timeout.Stop(); err != nil || !inTime {
+			s.cancel()
+			t.stream = nil
+		}
+	}()
+	if s.ClientStream == nil {
+		desc := &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}
+		if s.ClientStream, err = conn.NewStream(ctx, desc, "/pdpb.PD/Tso"); err != nil {
+			return err
+		}
+	}
+	_ = s.SendMsg(req) // RecvMsg reports the error
+	return s.RecvMsg(resp)
 }
