@@ -9,7 +9,7 @@ import (
 	"ordeal/internal/load"
 )
 
-// regions is the number of regions into which the store's keys are divided at first.
+// regions is the number of parts of a data set. In a transactional store, each is a region.
 const regions = 3
 
 // dataSet describes the contents of a cluster. All calls write the value that a key already has, so

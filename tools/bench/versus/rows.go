@@ -145,7 +145,9 @@ func (w *worker) distinctKeys(n, across int) (indexes []int) {
 }
 
 func performBatchPut(ctx context.Context, w *worker) error {
-	return w.data.putAll(ctx, w.client, w.distinctKeys(100, 1))
+	indexes := w.distinctKeys(100, 1)
+	slices.Sort(indexes) // the store may have split the region because of its load
+	return w.data.putAll(ctx, w.client, indexes)
 }
 
 // scanOf returns a scan of n keys. Its range has no more, because etcd would count them all.
