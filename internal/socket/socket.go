@@ -1,5 +1,6 @@
 // Package socket makes the reads and writes of a TCP connection cheaper for a lightly loaded process,
-// whose costs are mostly the wakeups of threads. It also reuses the buffers of large messages.
+// whose costs are mostly the wakeups of threads. Its system calls bypass the scheduler, and
+// its writes need not block.
 package socket
 
 import (

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/wire"
-	"ordeal/internal/socket"
 )
 
 const (
@@ -116,12 +115,6 @@ func malformed(cause error) error {
 	return status.Errorf(codes.InvalidArgument, "malformed request: %v", cause)
 }
 
-// messageBuffers holds the buffers of the messages that gRPC has written.
-var messageBuffers socket.Pool
-
-// newMessageBuffer returns an empty buffer for stream.send.
-func newMessageBuffer(capacity int) []byte { return (*messageBuffers.Get(capacity))[:0] }
-
 // send sends an encoded message with the responses to calls. It releases them once gRPC has written
 // or dropped the message, which may be after the stream's handler has returned.
 func (s *stream) send(encoded []byte, calls []*call) error {
@@ -150,7 +143,7 @@ func (*outgoing) Get(n int) *[]byte { return new(make([]byte, n)) }
 // Put implements mem.BufferPool. gRPC calls it after sending or dropping the message.
 func (m *outgoing) Put(b *[]byte) {
 	m.transfers.end(&m.transfer)
-	messageBuffers.Put(b)
+	freeMessageBuffer(b)
 }
 
 // codec extends gRPC's protobuf codec to outgoing messages, and limits the elements of incoming ones.

@@ -154,7 +154,7 @@ func (c *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 	kind := wire.KindOf(call)
 	body := kind.Response.New().Interface()
 	err := c.call(to, timeout, func(ctx context.Context, conn *grpc.ClientConn) error {
-		err := conn.Invoke(ctx, "/tikvpb.Tikv/"+kind.Method, call, body, grpc.ForceCodecV2(codec{}))
+		err := conn.Invoke(ctx, "/tikvpb.Tikv/"+kind.Method, call, body, grpc.ForceCodec(codec{}))
 		if isRejection(err) { // no store would accept the call, so it must not be retried
 			body = wire.Reject(call, nil, cmp.Or(status.Convert(err).Message(), err.Error()))
 			return nil

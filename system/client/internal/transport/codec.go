@@ -1,34 +1,27 @@
 package transport
 
 import (
-	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/wire"
-	"ordeal/internal/socket"
 )
 
 // codec is gRPC's codec for calls to stores. It sends a []byte as an already encoded message.
+//
+// The newer interface CodecV2 would save a copy. But a program that also uses an older client of TiKV is
+// bound to gRPC 1.65, which lacks it.
 type codec struct{}
 
-// Name implements encoding.CodecV2.
+// Name implements encoding.Codec.
 func (codec) Name() string { return "proto" }
 
-// Marshal implements encoding.CodecV2.
-func (codec) Marshal(v any) (mem.BufferSlice, error) {
-	encoded, isEncoded := v.([]byte)
-	if !isEncoded {
-		encoded = wire.Marshal(v.(proto.Message))
+// Marshal implements encoding.Codec.
+func (codec) Marshal(v any) ([]byte, error) {
+	if encoded, isEncoded := v.([]byte); isEncoded {
+		return encoded, nil
 	}
-	return mem.BufferSlice{mem.SliceBuffer(encoded)}, nil
+	return wire.Marshal(v.(proto.Message)), nil
 }
 
-// Unmarshal implements encoding.CodecV2. No field of a store's response aliases its encoding.
-func (codec) Unmarshal(data mem.BufferSlice, v any) error {
-	joined := data.MaterializeToBuffer(&joinBuffers)
-	defer joined.Free()
-	return wire.Unmarshal(joined.ReadOnlyData(), v.(proto.Message))
-}
-
-// joinBuffers holds the buffers in which the frames of a message are joined.
-var joinBuffers socket.Pool
+// Unmarshal implements encoding.Codec.
+func (codec) Unmarshal(data []byte, v any) error { return wire.Unmarshal(data, v.(proto.Message)) }

@@ -96,8 +96,8 @@ func New(pdMembers []string, clusterID uint64, secure *tls.Config) *Network {
 			grpc.WithConnectParams(grpc.ConnectParams{Backoff: delays, MinConnectTimeout: connectTimeout}),
 			grpc.WithTransportCredentials(socketCredentials{creds}),
 			// With dynamic windows, gRPC would follow most responses with a ping.
-			grpc.WithStaticStreamWindowSize(windowBytes),
-			grpc.WithStaticConnWindowSize(windowBytes),
+			grpc.WithInitialWindowSize(windowBytes),
+			grpc.WithInitialConnWindowSize(windowBytes),
 			grpc.WithReadBufferSize(bufferBytes),
 			grpc.WithWriteBufferSize(bufferBytes),
 			grpc.WithStatsHandler(sentHandler{}),

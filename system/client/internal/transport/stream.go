@@ -192,7 +192,7 @@ func (s *stream) run(conn *grpc.ClientConn) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	rpc, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true},
-		"/tikvpb.Tikv/BatchCommands", grpc.ForceCodecV2(codec{}))
+		"/tikvpb.Tikv/BatchCommands", grpc.ForceCodec(codec{}))
 	if err != nil {
 		s.end(err)
 		close(s.opened)
