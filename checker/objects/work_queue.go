@@ -2,8 +2,12 @@ package objects
 
 import (
 	"cmp"
+	"math"
+	"slices"
+	"sort"
 
 	"ordeal/checker"
+	"ordeal/world"
 )
 
 // checkWorkQueue checks a work queue, which delivers each message at least once, in any order. A
@@ -54,7 +58,12 @@ func checkWorkQueue(k *keyHistory) *violation {
 		}
 	}
 
+	acks := newAckIndex(k.ops, tried)
 	for _, drain := range drains {
+		if acks.allows(drain) {
+			continue
+		}
+		// Find the first message that the drain contradicts.
 		for _, o := range k.ops {
 			ack := tried[o.Value]
 			switch {
@@ -76,4 +85,51 @@ func checkWorkQueue(k *keyHistory) *violation {
 		k.Lower(checker.INCONCLUSIVE, "the queue was never drained, so a lost message would go undetected")
 	}
 	return nil
+}
+
+// neverAcked is the time of the ack of a message that has none.
+const neverAcked = world.Time(math.MaxInt64)
+
+// An ackIndex checks a drain in logarithmic time. It has one entry for each successful enqueue, in
+// the order of their returns.
+type ackIndex []ackEntry
+
+// An ackEntry summarizes the enqueues of an ackIndex up to and including its own.
+type ackEntry struct {
+	// enqueued is when the entry's enqueue returned.
+	enqueued world.Time
+	// allAcked is when the last of these messages had its first ack invoked, or neverAcked.
+	allAcked world.Time
+}
+
+// newAckIndex indexes the enqueues in ops. acks holds the first ack of each value that may have
+// taken effect.
+func newAckIndex(ops []*checker.Op, acks map[string]*checker.Op) ackIndex {
+	var index ackIndex
+	for _, o := range ops {
+		if o.Kind != checker.Enqueue || o.Outcome != checker.Ok {
+			continue
+		}
+		entry := ackEntry{enqueued: o.Return, allAcked: neverAcked}
+		if ack := acks[o.Value]; ack != nil {
+			entry.allAcked = ack.Invoke
+		}
+		index = append(index, entry)
+	}
+	slices.SortFunc(index, func(a, b ackEntry) int { return cmp.Compare(a.enqueued, b.enqueued) })
+	for i := 1; i < len(index); i++ {
+		index[i].allAcked = max(index[i].allAcked, index[i-1].allAcked)
+	}
+	return index
+}
+
+// allows reports whether every message that was enqueued before drain has the ack that drain
+// requires.
+func (index ackIndex) allows(drain *checker.Op) bool {
+	n := sort.Search(len(index), func(i int) bool { return index[i].enqueued >= drain.Invoke })
+	if n == 0 {
+		return true
+	}
+	allAcked := index[n-1].allAcked
+	return allAcked != neverAcked && (drain.Found || allAcked <= drain.Return)
 }

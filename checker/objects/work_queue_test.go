@@ -1,6 +1,8 @@
 package objects
 
 import (
+	"math/rand/v2"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -49,5 +51,38 @@ func TestWorkQueues(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, r.Verdict, "%s: %v", text, r.Reasons)
 		requireTrueCounterexamples(t, h, r, checkAs(For(h), ""))
+	}
+}
+
+// TestAckIndexAgreesWithTheRule compares the index with a scan of all messages. A drain that the
+// index wrongly allows would hide a lost message, and one that it wrongly rejects costs a scan.
+func TestAckIndexAgreesWithTheRule(t *testing.T) {
+	t.Parallel()
+	r := rand.New(rand.NewPCG(1, 2))
+	newOp := func(kind checker.OpKind) *checker.Op {
+		invoke := world.Time(r.IntN(10)) // few distinct times, so that ties are common
+		return &checker.Op{Kind: kind, Invoke: invoke, Return: invoke + world.Time(r.IntN(5)), Outcome: checker.Ok}
+	}
+	for round := range 5000 {
+		drain := newOp(checker.Drain)
+		drain.Found = r.IntN(2) == 0
+		ops := []*checker.Op{drain}
+		acks := map[string]*checker.Op{}
+		want := true
+		for i := range r.IntN(6) {
+			enqueue := newOp(checker.Enqueue)
+			enqueue.Value = strconv.Itoa(i)
+			if r.IntN(5) == 0 {
+				enqueue.Outcome = checker.Unknown
+			}
+			ops = append(ops, enqueue)
+			if r.IntN(5) > 0 {
+				acks[enqueue.Value] = newOp(checker.Ack)
+			}
+			if ack := acks[enqueue.Value]; enqueue.Outcome == checker.Ok && enqueue.Return < drain.Invoke {
+				want = want && ack != nil && (drain.Found || ack.Invoke <= drain.Return)
+			}
+		}
+		require.Equal(t, want, newAckIndex(ops, acks).allows(drain), "round %d", round)
 	}
 }
