@@ -224,10 +224,13 @@ const simultaneousWithin = time.Millisecond
 
 // appendImpairment adds i to a list. It joins the links of a node that were impaired together.
 func appendImpairment(all []world.Impairment, i world.Impairment) []world.Impairment {
+	if len(i.Peers) == 0 { // only links are joined, and one fault may crash a node thousands of times
+		return append(all, i)
+	}
 	for k, o := range all {
 		together := o.From().Sub(i.From()).Abs() < simultaneousWithin && o.To().Sub(i.To()).Abs() < simultaneousWithin
 		isAlike := o.Kind == i.Kind && o.Node == i.Node && o.Bounded == i.Bounded && o.DelayS == i.DelayS
-		if together && isAlike && o.Mild == i.Mild && len(o.Peers) > 0 && len(i.Peers) > 0 {
+		if together && isAlike && o.Mild == i.Mild && len(o.Peers) > 0 {
 			all[k].Peers = xslices.SortedSet(slices.Concat(o.Peers, i.Peers))
 			return all
 		}
