@@ -7,12 +7,16 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 )
 
@@ -95,6 +99,27 @@ func TestCheckTriesSuggestions(t *testing.T) {
 			got, err := args.trySuggestion([]string{"-fields=client=who"})
 			require.Equal(t, c.want, got)
 			require.Equal(t, c.want == nil, err != nil, "error: %v", err)
+		})
+	}
+}
+
+// TestCheckShowsProgress verifies, on a fake clock, that only a long check prints its phase.
+func TestCheckShowsProgress(t *testing.T) {
+	t.Parallel()
+	for phaseLength, want := range map[time.Duration]string{
+		4 * time.Second:  "",
+		16 * time.Second: "reading the history, 10 s\nchecking 3 operations, 30 s\n",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var out strings.Builder
+			p := startCheckProgress(search.NewConsole(&out))
+			time.Sleep(phaseLength)
+			p.enter("checking 3 operations")
+			time.Sleep(phaseLength)
+			p.stop()
+			p.stop()
+			time.Sleep(time.Hour)
+			require.Equal(t, want, out.String())
 		})
 	}
 }
