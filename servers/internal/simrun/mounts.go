@@ -11,6 +11,22 @@ import (
 	"ordeal/simproc/toolchain"
 )
 
+// With virtual paths, a run has the same trace for another user, with another checkout, host name and
+// number of cores. These must still be equal:
+//
+//   - The versions of Ordeal and Go, and settings such as GOFLAGS, GOAMD64 and CGO_ENABLED. With cgo
+//     or -race, that includes the C compiler and its libraries.
+//   - The architecture, the page size, and the CPU features by which Go selects its code, such as
+//     AES and AVX2.
+//   - Other files that the program reads, such as certificates, time zones and MIME types, and
+//     untracked files in the directories that it lists.
+//   - Absolute paths in the user's flags, in ordeal.yaml, in go.mod and in symbolic links. A run with
+//     -upgrade-to=DIR needs that flag again, with a checkout of the same name.
+//   - Values that remain real, if the program prints them or acts on them: numeric IDs of users,
+//     root's exemption from permissions, the modes of source files, inode numbers and resource limits.
+//
+// Each directory is a mount of its own, so filepath.Rel cannot lead from one to another.
+
 // layout holds the virtual paths of a run, which are the same on all machines.
 type layout struct {
 	mounts simproc.Mounts
