@@ -154,5 +154,5 @@ func TestReadmeCommands(t *testing.T) {
 	code, out, stderr = ordeal(t, t.TempDir(), "explain", "split")
 	require.Equal(t, cli.ExitOK, code, stderr)
 	require.Contains(t, out, "split-applied")
-	require.Contains(t, text, "\n./ordeal explain split ")
+	require.Contains(t, text, "\nordeal explain split ")
 }

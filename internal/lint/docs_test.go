@@ -98,68 +98,45 @@ func TestDeadLinks(t *testing.T) {
 	require.Equal(t, []string{"#gone", "gone.md", "#no-heading"}, deadLinks(t, page))
 }
 
-// reachablePages returns the pages in the directory docs to which a chain of links leads from
-// start. texts maps paths to contents. Links that leave docs are not followed.
-func reachablePages(texts map[string][]byte, start string) map[string]bool {
-	reached := map[string]bool{start: true}
-	for pending := []string{start}; len(pending) > 0; pending = pending[1:] {
-		page := pending[0]
-		for _, l := range link.FindAllStringSubmatch(fenced.ReplaceAllString(string(texts[page]), ""), -1) {
-			relative, _, _ := strings.Cut(l[1], "#")
-			target := path.Join(path.Dir(page), relative)
-			if path.Ext(target) != ".md" && relative != "" {
-				target = path.Join(target, "README.md") // GitHub shows this page for a directory
-			}
-			if strings.HasPrefix(target, "docs/") && texts[target] != nil && !reached[target] {
-				reached[target] = true
-				pending = append(pending, target)
-			}
+// The manual consists of the pages in docs and in the root.
+const (
+	manualPagesMax = 45
+	manualWordsMax = 75_000
+)
+
+func TestManualIsShort(t *testing.T) {
+	t.Parallel()
+	pages, words := 0, 0
+	for _, page := range markdownFiles(t) {
+		if strings.HasPrefix(page, "docs/") || path.Dir(page) == "." {
+			pages++
+			words += len(strings.Fields(string(load(t).texts[page])))
 		}
 	}
-	return reached
+	require.LessOrEqual(t, pages, manualPagesMax)
+	require.LessOrEqual(t, words, manualWordsMax, "words; move what users cannot act on beside its code")
 }
 
-func TestReachablePages(t *testing.T) {
-	t.Parallel()
-	texts := map[string][]byte{
-		"docs/README.md":   []byte("[a](a) [top](../README.md)\n```\n[code](lost.md)\n```"),
-		"docs/a/README.md": []byte("[b](../b.md#part) [self](#part)"),
-		"docs/b.md":        []byte("[back](README.md)"),
-		"docs/lost.md":     []byte("[b](b.md)"),
-		"README.md":        []byte("[lost](docs/lost.md)"),
-	}
-	want := map[string]bool{"docs/README.md": true, "docs/a/README.md": true, "docs/b.md": true}
-	require.Equal(t, want, reachablePages(texts, "docs/README.md"))
-}
-
-// TestPagesAreIndexed checks that the README links to the manual's index, and that links lead from
-// there to every page. Each decision record must also be in the index of the decisions.
+// TestPagesAreIndexed checks that the README links to every page.
 func TestPagesAreIndexed(t *testing.T) {
 	t.Parallel()
-	const index, decisions = "docs/README.md", "docs/decisions/README.md"
-	texts := load(t).texts
-	require.Contains(t, string(texts["README.md"]), "]("+index+")")
-	reached := reachablePages(texts, index)
+	readme := string(load(t).texts["README.md"])
 	for _, page := range markdownFiles(t) {
-		if strings.HasPrefix(page, "docs/") && !reached[page] {
-			t.Errorf("no chain of links leads from %s to %s", index, page)
-		}
-		isRecord := path.Dir(page) == path.Dir(decisions) && page != decisions
-		if isRecord && !strings.Contains(string(texts[decisions]), "]("+path.Base(page)+")") {
-			t.Errorf("%s has no link to %s", decisions, page)
+		if strings.HasPrefix(page, "docs/") && !strings.Contains(readme, "]("+page+")") {
+			t.Errorf("README.md has no link to %s", page)
 		}
 	}
 }
 
-// TestGuidesStandAlone checks that no page for users links to a decision record. What a user needs
-// to know belongs on the page itself.
+// TestGuidesStandAlone checks that no page for users links to the reasons for the design. What a user
+// needs to know belongs on the page itself.
 func TestGuidesStandAlone(t *testing.T) {
 	t.Parallel()
 	for _, page := range markdownFiles(t) {
-		forUsers := strings.HasPrefix(path.Dir(page), "docs/") && path.Dir(page) != "docs/decisions"
+		forUsers := strings.HasPrefix(path.Dir(page), "docs/")
 		for _, l := range link.FindAllStringSubmatch(string(load(t).texts[page]), -1) {
-			if forUsers && strings.Contains(l[1], "decisions/") {
-				t.Errorf("%s depends on the decision record %s", page, l[1])
+			if forUsers && strings.Contains(l[1], "design.md") {
+				t.Errorf("%s depends on %s", page, l[1])
 			}
 		}
 	}
