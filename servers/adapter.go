@@ -128,7 +128,8 @@ type Helper struct {
 }
 
 // Coordinator is implemented by an adapter with a service whose nodes have target.RolePD and elect a
-// leader. Faults can then target that leader. At most one service may report a leader.
+// leader. Faults can then target that leader. At most one service may report a leader. Schedules call
+// its nodes pd, as in "kill pd leader".
 type Coordinator interface {
 	// LeadsService reports whether the helper n considers itself the leader of its service, and returns
 	// false with any error. It is polled several times per second, concurrently for all running helpers

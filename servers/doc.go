@@ -15,7 +15,23 @@
 //
 //	func main() { command.Main(myDB{}) }
 //
-// examples/adapter is a complete one, and docs/guides/go-adapters.md explains it.
+// The program has the flags of `ordeal test`, and the subcommands replay and nightly.
+// examples/adapter is a complete one, and package adapters/adaptertest tests an adapter's contract.
+// To add only the methods that an ordeal.yaml cannot express, embed the result of spec.Load.
+//
+// # Writing a client
+//
+// The verdict depends on the error of each write; see [workloads.KV]. When in doubt, return the
+// error unchanged. An unknown outcome weakens the check a little, but a wrong [workloads.NoEffect]
+// makes a correct server fail. Values are arbitrary bytes. These bugs are common in clients:
+//
+//   - Retrying a write. The server may apply both attempts, so turn the library's retries off.
+//   - Trusting an error. A server may report a full disk after it has applied the write.
+//   - Reusing a connection after a timeout. The late response would be taken for the next one.
+//   - Implementing compare-and-swap with versions that restart when a key is deleted. The comparison
+//     then confuses the old key with the new one.
+//   - Reporting "not swapped" after a stale read. That result asserts that the key had another value
+//     during the call. If that is uncertain, return NoEffect.
 //
 // # Optional interfaces
 //
@@ -29,11 +45,16 @@
 //   - Sharded systems: [Shards], [Coordinator] and [CoordinatorTransfer].
 //   - Checks and their results: [Generated], [Views], [Declared] and [known.Documenter].
 //
+// A [Generator] only chooses and sends its operations, which Ordeal paces, records and shrinks.
+// [ClientPool] and [Ledger] help to write one. A Documenter that depends on a changeable setting must
+// also consider [known.Circumstances.ChangedSettings].
+//
 // # Real and simulated time
 //
 // In real time, the nodes are ordinary processes in any language, and a seed determines the faults
 // but not the outcome. The servers of a [Builder] can also run in simulated time, through package
-// simproc. A seed then reproduces a run exactly. The same adapter serves both.
+// simproc. A seed then reproduces a run exactly. The same adapter serves both. An adapter needs no
+// Builder for simulated time if its own program is also the server, as in examples/adapter.
 //
 // # The packages below
 //

@@ -114,7 +114,18 @@ type ShardChange struct {
 
 // Shards is implemented by the adapter of a system that divides its keys among several groups of replicas.
 // Ordeal then transfers leaders, changes replicas, and splits, merges and moves shards as it does in its
-// own store. It also checks the list of shards after the faults.
+// own store. It also checks the list of shards after the faults. Reports call each shard a region, and a
+// shard must keep its ID across failovers.
+//
+// Sharding.Roles determines the faults:
+//
+//   - TransferShard enables transfer-leader.
+//   - AddReplica with RemoveReplica enables conf-change/simple and conf-change/replace. Together with
+//     AddLearner, ChangeVoters and LeaveJoint, they enable conf-change/learner and conf-change/joint. The
+//     list must then show Learners, Promoting and Demoting.
+//   - SplitShard enables split/single, and together with MergeShard, merge.
+//   - BatchSplitShard enables split/batch.
+//   - MoveShard enables conf-change/move, or conf-change/replace if a replica moves in one call.
 type Shards interface {
 	// Sharding returns facts that do not change during a run.
 	Sharding() Sharding

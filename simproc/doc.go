@@ -27,6 +27,24 @@
 // arrives in a later one, so all runnable processes can execute a turn in parallel and still be
 // deterministic. Time in which no process has work is skipped.
 //
+// # Sockets and signals
+//
+// The network differs from that of Linux in these ways:
+//
+//   - TCP has no timers, so neither keepalives nor retransmissions ever give up; see Config.CutsReset. A
+//     lost segment arrives 0.2 s late, even if the link loses every packet.
+//   - A server can accept a connection as soon as its request arrives, even if the response is cut off or
+//     the dialer has given up during a partition.
+//   - Both ends notice the reset of a connection at once. In real time, the sender notices it only when
+//     the fault has ended.
+//   - A connection buffers 1 MiB in each direction, and a datagram socket 1,000 datagrams. Socket options
+//     have no effect, except for a linger time of 0. Only bound sockets occupy a port, and there is no
+//     TIME_WAIT.
+//   - Unix sockets work only within a process, and their datagrams behave like those of UDP. socketpair
+//     and control messages are unsupported.
+//
+// Any signal for which a program has not called signal.Notify ends the program.
+//
 // # Faults and observation
 //
 // [World.SetLink] impairs the network. A node can be killed, paused or lose power, and its disk and
@@ -35,4 +53,12 @@
 //
 // A [Tap], [Node.Goroutines] and [Node.Hold], which attaches a debugger, do not change a run. A
 // replay can use them and still have the recorded [World.TraceHash].
+//
+// # Linux is the specification
+//
+// An error that Linux never returns accuses a correct program, and a missing behavior hides bugs.
+// TestSocketsMatchLinux and TestFaultsMatchRealTime therefore compare simulated sockets with real
+// ones, and package disktest compares the models of a power loss with the real file system. The
+// tests of sockets let all packets arrive between two calls, so they do not compare calls that race
+// with packets.
 package simproc

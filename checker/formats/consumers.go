@@ -21,6 +21,10 @@ import (
 //	:seek       moves to any offset
 //
 // This file follows each consumer through those calls, and enters the start in each poll.
+//
+// A poll from the committed offset may repeat records. It loses a record if it passes over an acknowledged
+// one that reaches no consumer, although an earlier record does. That check ends at the first :seek or
+// unsuccessful poll that may have consumed records.
 
 // The operations that change which records a consumer polls, and one that only describes the server.
 const (

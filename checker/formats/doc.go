@@ -30,6 +30,20 @@
 // A malformed file is read up to the error (see Broken), and the rest is reported as unchecked. A
 // truncated last record, as left by a crashed writer, prevents OK if it has a result (incomplete.go).
 //
+// # Defaults
+//
+// Keys start absent, except in the formats of sessions.go, where they start at 0. A read of "" or
+// not-found means that the key is absent, unless some operation writes that very value. If a history has
+// no times, only the order of each client's own transactions counts.
+//
+// Some tools mark every error as "status":"fail" or "ok":false, including timeouts. Such a write is
+// assumed to have had no effect, but a violation on its key is only INCONCLUSIVE until -ops declares the
+// meaning of the failure (failures.go).
+//
+// For a limit on outages, the cluster consists of the nodes that the history names. The verdict is
+// INCONCLUSIVE if the history is shorter than the limit, or if an outage is excused only by a fault of
+// unknown effect, or only by a fault of a minority that may have kept its leadership.
+//
 // # Events and whole operations
 //
 // Most files have one of two layouts. Jepsen records the invocation and the completion of an

@@ -13,6 +13,9 @@ import (
 // etcd's robustness tests record the watches of a client in watch.json, each as one object with a
 // Request and its Responses. This file builds a second history from a report, for the watch model:
 // a notification for each response, and a commit for each request that may have changed keys.
+//
+// The servers' logs are not read, so a write that timed out is required of a watch only if some watch has
+// reported it. Reads and watches are each compared with the writes, but not with each other.
 
 // etcdWatchLayout lists the fields of a watch.
 var etcdWatchLayout = layout{

@@ -36,7 +36,7 @@ const (
 
 // slowPages lists the pages whose commands compile a program, or perform runs of full length.
 var slowPages = []string{
-	"docs/guides/debug-a-failure.md", "docs/guides/replay-and-shrink.md", "docs/guides/go-adapters.md",
+	"docs/guides/debug-a-failure.md", "docs/guides/replay-and-shrink.md", "docs/reference/api.md",
 	"docs/guides/searches.md", "docs/start/install.md",
 }
 

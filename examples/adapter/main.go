@@ -1,5 +1,13 @@
 // Adapter is an example of an adapter in Go. It tests a cluster of the servers in examples/raftd,
-// each in its own process. The same program is also the server. See docs/guides/go-adapters.md.
+// each in its own process. The same program is also the server.
+//
+// The first of these commands passes, and the second finds stale reads:
+//
+//	go run . -duration=20s
+//	go run . -read-mode=local -nemesis=partition
+//
+// To write your own adapter, copy this file and main_test.go. The documentation of package servers
+// has the contract of each method, the common bugs of clients, and the optional interfaces.
 package main
 
 import (
