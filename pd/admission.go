@@ -30,6 +30,10 @@ import (
 //   - The witnesses of a joining member are the voters in its first snapshot, and it needs a
 //     majority. The voters cannot change while a member is joining, so two such majorities overlap.
 //
+// A flag that marks the first start would be simpler, but service managers repeat the flags at
+// every start. Requiring all founders for a new group would rule out a second group, but would
+// delay every new cluster and every rebuild until the last machine runs.
+//
 // Builds before cluster version 5 ignore the record of the admission, and never respond. A founder
 // then keeps waiting. A joining member needs no witnesses below that version, and relies on
 // indicatesLostVotes alone.

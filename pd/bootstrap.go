@@ -52,6 +52,8 @@ func (m *Member) bootstrap(req *pdpb.BootstrapRequest) error {
 // find no keys, and the rebuild would later discard their writes. The difference is that the stores
 // of the lost PD keep calling. An empty PD therefore listens for them during Config.BootstrapDelay,
 // and admits no store while they call. A new store then joins the cluster after the rebuild.
+// An explicit command to create a cluster would also protect stores that are stopped, but would add
+// a step to every deployment.
 
 // OtherCluster returns the ID of another cluster whose nodes are calling this member, or 0.
 func (m *Member) OtherCluster() uint64 {

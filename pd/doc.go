@@ -66,5 +66,5 @@
 // majority, it is rebuilt from a checkpoint that every store keeps (rebuild.go). An empty PD never
 // starts a new cluster while the stores of an old one are calling it (bootstrap.go).
 //
-// docs/decisions/pd.md records the alternatives to this design.
+// TiKV's PD runs on etcd. This one uses Ordeal's package raft, so that the simulator can run it.
 package pd

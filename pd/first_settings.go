@@ -34,6 +34,15 @@ import (
 // reports that it has. Older builds propose nothing, and an operator may omit a flag when replacing
 // them. So a leader also infers the replicas and the GC life time from the state that earlier
 // leaders have left.
+//
+//   - The leader keeps the number of replicas that most regions have. One more than both the
+//     members' settings and the cluster's very first number looks like a move, and is not kept.
+//   - It keeps the age of the safe point as the life time, if that exceeds the setting by more than
+//     the time between two collections plus a minute. Without any safe point and without the
+//     setting, the life time becomes 0, which keeps everything.
+//
+// A node whose values differ from the stored ones is not refused, since every change of a setting
+// would otherwise require a restart of all nodes.
 
 // provisional holds what a leader knows about the settings before they are stored, apart from
 // proposals.

@@ -18,7 +18,20 @@ import (
 //     raft a change takes effect when it is applied, so members with different lists could
 //     otherwise deny each other their votes forever.
 //
-// docs/decisions/pd.md explains why a majority that has kept its disks always elects a leader.
+// # Why a change never costs the quorum
+//
+// A change starts only after majorities of both the old and the new voters have responded, and no
+// other change starts until it is complete. Adopting another member's list is safe, because the
+// list's entry is on a majority of the previous voters, which intersects every majority of the new
+// ones.
+//
+// These rules guarantee a leader whenever a majority of the disks are intact, in both lists if a
+// change is under way. Let V be the newest list that an intact member knows to be committed. All
+// intact members eventually use V. Any newer complete list would be on an intact disk, so a
+// majority of V's voters are intact, and the one with the most up-to-date log wins their votes.
+//
+// A change costs two more round trips. A disk that is lost between its member's last response and
+// the commit still counts as intact, since no protocol can detect that loss in time.
 
 // queryAfterElections is the number of election timeouts without a leader after which a member
 // queries the others.

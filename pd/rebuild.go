@@ -30,6 +30,11 @@ import (
 // The log of the new group starts at a higher index and term than the lost group can have reached.
 // A former member that still has its disk can therefore never lead the new group. If its ID is that
 // of a new member, it receives a snapshot like any follower that lags behind.
+//
+// A checkpoint may be slightly old, so the rebuilt PD starts rebuildTimeGap above the highest
+// timestamp that any store has applied or verified. Other timestamps can be allocated twice if the
+// lost PD's clock had jumped ahead. Making each allocation wait for the stores would be exact, but
+// PD would then depend on them.
 
 const (
 	// rebuildIDGap is the number of IDs that a rebuilt PD skips. It covers the IDs that clients

@@ -15,6 +15,10 @@ import (
 // raft-rs: the position of the sender's last applied entry. Its index is in the field Commit, and
 // its term in RejectHint. The library uses neither in these messages, so a build without hints
 // ignores them.
+//
+// A learner can have the longest log after a crash, because a leader sends entries before it has
+// synced them. Syncing the commit index would not replace the hint, because the learner may never
+// have received that index.
 
 // isVoter reports whether the peer votes in the configuration that it has applied.
 func (g *Group) isVoter() bool {

@@ -12,8 +12,23 @@
 // The gate belongs where an entry is proposed, never where it is applied: replicas learn of a new
 // version at different log positions, so the entry itself must select the behavior.
 //
-// The file testdata/vN.txt freezes the formats of version N. CONTRIBUTING.md lists the steps of a
-// change, and docs/decisions/regions.md gives the reasons for the design.
+// Without a gate, an old replica would skip a new field, as protobuf prescribes, and diverge
+// silently. These rules keep a node from meeting a format that it does not know:
+//
+//   - PD raises the version only once all nodes have recently reported that they support it. A node
+//     that is down holds it back, because that node may return with any build.
+//   - Every packet carries its sender's version, which a store records before it handles the
+//     packet. No disk thus holds an entry of a version that it has not recorded, and raising the
+//     version needs no second phase.
+//   - A node reads the version of its directory before it opens Pebble, so a directory that it
+//     refuses stays untouched.
+//   - A node stops at an unknown field or enum value in stored data, before it applies any part of
+//     it. Nodes remove unknown parts from requests, so a client cannot cause such a stop.
+//
+// The file testdata/vN.txt freezes the formats of version N, except those of snapshot chunks and of
+// the pairs in a backup. Only a run with mixed builds can notice that the effect of an existing
+// entry has changed. Nothing migrates old data, so the first build that drops version 1 must add
+// that. CONTRIBUTING.md lists the steps of a change.
 package version
 
 import (

@@ -12,6 +12,11 @@ import (
 // slot, no less urgent move starts, since it would compete for disks and links. Work that is
 // impossible, such as a repair without a target store, holds up nothing.
 //
+// There is no rate limit, because no rate suits both empty and full regions. An operator starts
+// when another ends, so the speed of the stores sets the pace. Urgent work does not cancel the
+// moves of other regions, which would waste their snapshots, and has no limits of its own, which
+// would multiply the load on a store.
+//
 // The checkers' work is kept in a backlog, so that finding the next operator needs no scan. Only a
 // change in the condition of a store makes the Planner check all regions.
 //

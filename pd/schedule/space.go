@@ -12,6 +12,13 @@ import (
 // that much again. A move must leave its target more than that, and the less urgent the move, the
 // more. Between the two thresholds, a store neither sheds nor receives peers, so stores of unequal
 // capacity come to rest although their weights differ.
+//
+// TiKV's PD instead blends size and free space into one score. Free space fluctuates with
+// compactions, and a score would turn that noise into moves. The price of using it only as a
+// constraint is that a small store fills up before the large ones do.
+//
+// Relief is a part of balance-region instead of a scheduler of its own, because existing clusters
+// have stored their list of schedulers, and older builds would reject a new name.
 
 const (
 	// placementFreePercent is the percentage of its capacity that the target keeps free in a move

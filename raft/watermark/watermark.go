@@ -9,7 +9,18 @@
 // A node announces a watermark only once it is durable, so a power loss never stops it. Nor does a
 // delayed packet, because each node checks only its own watermark.
 //
-// docs/decisions/storage.md describes the copies that go unnoticed.
+// A counter of starts would miss the copy of a running node, and a counter of syncs would add a
+// write to each sync. The watermark therefore rises at most once in [SaveTicks].
+//
+// # Copies that go unnoticed
+//
+// A copy looks like a node that has lost power if no responding node knows a higher watermark. That
+// is the case if the copy was made in the last few seconds before its node stopped, or if the other
+// nodes run on older copies too. A restarted store waits for PD or for all its peers, since a mere
+// majority may lack the one node that knows of the loss (system/store/rejoin.go).
+//
+// A copy that passes this check is still noticed if a leader sends a commit index beyond the
+// follower's log, or if the logs have diverged (raft/divergence.go).
 package watermark
 
 import (

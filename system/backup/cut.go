@@ -26,6 +26,9 @@ import (
 // Let T be an instant between the last two rounds. An entry that was applied in a view was committed
 // before T. If the logs of a majority still end there after T, no later entry was. The views therefore
 // show each such region as it was at T. That needs no clock and no leader, and wakes no region.
+//
+// A barrier entry in each log would wake every region, and would need a new cluster version. The
+// price of views is that they do not survive a restart.
 
 const (
 	// stepTries is the number of times that a step is sent to a store that does not respond.

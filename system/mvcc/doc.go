@@ -35,4 +35,38 @@
 // Execute evaluates a command when its log entry is applied. The result depends only on the command
 // and the region's data, so all replicas agree. Execute uses only point reads. DeleteRange
 // evaluates a range deletion, which needs a scan. Read serves read-only requests.
+//
+// TiKV instead evaluates a command on the leader, under latches, and replicates the resulting
+// writes. In between, that leader holds state that every leader change, split and merge must
+// discard or transfer. Here, locks and versions are ordinary data in the region's range, and need
+// no special cases. A command contains all its inputs: the caller's timestamp, and never a clock,
+// determines whether a lock has expired. The price is that every replica reads before it writes.
+// Locks that exist only in memory would save about 3% of the CPU time, but snapshots, hashes,
+// merges and log compaction would all have to know of them.
+//
+// # Invalid calls
+//
+// No sequence of calls can break the records of a key. The following calls get an error, and change
+// nothing. The last four rules apply from cluster version 4 on.
+//
+//   - A lock or a prewrite without a start timestamp.
+//   - A commit or a resolution at a timestamp that is not after the transaction's start.
+//   - A read at the isolation level RCCheckTS, which is not implemented.
+//   - A commit or a resolution at a timestamp that is not after the key's last commit or, for a
+//     primary key, its for_update_ts. The error is CommitTsExpired.
+//   - A commit of some keys, if others in the call were committed at another timestamp.
+//   - A pessimistic prewrite of a key that was committed after its for_update_ts, except under a
+//     fair lock of the primary key, or one that for_update_ts_constraints names. The error is
+//     WriteConflict.
+//   - KvCheckTxnStatus or KvCleanup of a prewritten secondary key, even without verify_is_primary.
+//     The error is PrimaryMismatch.
+//
+// A KvResolveLock without keys works in batches, so other batches may have taken effect if one is
+// refused. Unlike in TiKV, one with keys also honors txn_infos. KvCleanup never decides an async
+// commit, and reports its lock until another client or garbage collection has resolved it.
+//
+// A refusal must precede the commit of the primary key, because the other keys then have to follow.
+// If a client defeats this with invalid timestamps, the key that cannot follow is rolled back, since
+// its lock would hold back all garbage collection. TestArbitraryCalls sends calls that follow no
+// protocol.
 package mvcc

@@ -1,6 +1,10 @@
 // Package recovery removes failed stores from a cluster, and makes the regions that have lost their
 // majority serve again. Like TiKV's online unsafe recovery, it gives up the writes that only the
-// failed stores had. docs/decisions/pd.md gives the reasons for the design.
+// failed stores had.
+//
+// TiKV repairs such a region in place, by forcing a leader and removing the lost peers in several
+// rounds. This package replaces the region instead. No group ever breaks a rule of Raft, so package
+// raft needs no recovery mode, and a delayed message of the old group finds no recipient.
 //
 // # Protocol
 //
@@ -28,4 +32,15 @@
 // different amounts. The plan therefore chooses a replica for each range of keys rather than for
 // each region. This is well defined because every split and merge raises the version of the
 // regions that hold a key, so that versions order all the states of that key.
+//
+// The chosen replica also applies the entries that it does not know to be committed, because its
+// commit index was not durable. Its log includes the entries that an unapplied CommitMerge has
+// carried to its store.
+//
+// # Costs
+//
+//   - Healthy regions pause too, and one that is merging with a damaged region is replaced as well.
+//   - A transaction can lose its writes in one range and keep those in another.
+//   - A survivor that also lost power may lose the writes that followed a merge which it had not
+//     synced.
 package recovery

@@ -55,7 +55,9 @@ type operatorRequest struct {
 	RightDerive bool `json:"right_derive"`
 }
 
-// addOperator handles a request to add an operator.
+// addOperator handles a request to add an operator. Unlike in TiKV, changes of peers and a split at
+// given keys go to the region directly, so PD lists no operator for them. TiKV lacks change-voters,
+// which promotes and demotes peers in one joint change, and leave-joint, which ends that change.
 func (svc *pdService) addOperator(r *http.Request) (any, error) {
 	var o operatorRequest
 	if err := decode(r, &o); err != nil {

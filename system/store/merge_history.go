@@ -62,7 +62,7 @@ func mergedVersion(source, target uint64) uint64 { return max(source, target) + 
 //
 // A CommitMerge applies only at exactly the epoch in that descriptor. If a region contains a key at
 // a later version, it descends from the region that contained the key earlier, and has inherited
-// that region's history. See docs/decisions/regions.md for the full argument.
+// that region's history. See merge.go for the full argument.
 func provenOutcome(
 	r *metapb.Region, m *ordealpb.Merged, source, version uint64, target *metapb.Region,
 ) ordealpb.MergeAnswer_Outcome {

@@ -19,7 +19,9 @@ import "math/bits"
 // finish their work thus stops waking others. When a peer's turn comes, its reason is examined
 // again, so a false alarm that has ended wakes nothing.
 //
-// A peer skips the queue if a client or a candidate needs it. See docs/decisions/hibernation.md.
+// A peer skips the queue if a client or a candidate needs it, so a region in use fails over as fast
+// as in a small cluster. The rate depends on the number of awake peers because a fixed rate would
+// be too high for a slow machine, or too low for a fast one.
 
 const (
 	// crowdedDivisor divides Config.WakesPerTick while Config.AwakeMax peers are awake. The rate does

@@ -21,6 +21,22 @@ import (
 //   - A destroyed peer never returns, since it has forgotten its votes and its log. PD allocates
 //     peer IDs in increasing order, so it suffices that a tombstone keeps the highest destroyed ID
 //     of each region.
+//
+// The tombstone lets a store reject a late message without querying PD. The store can host the
+// region again, but only under a higher peer ID.
+//
+// A peer normally destroys itself when it applies its own removal. The remaining voters may not
+// know yet that the removal is committed, or may forget it in a crash, because the commit index is
+// not synced on its own. They must then still be a majority of the old configuration:
+//
+//   - The second of two voters keeps voting until its removal is durable (lingerAfterRemoval).
+//   - With a larger even number of voters, the peer is first demoted to a learner, which still
+//     responds to vote requests (region.NeedsDemotion).
+//   - A joint change can replace so many voters that the rest are no majority. It therefore only
+//     demotes them, and a later change removes them. A peer that has stored the later change has
+//     also stored that the earlier one is committed (writeHardState in package raft).
+//
+// Peers can still disagree about the latest change; raft/commit_hint.go resolves that.
 
 // createByMessage creates the uninitialized peer that a message is addressed to. It returns nil if
 // the peer must not be created.

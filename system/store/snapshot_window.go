@@ -64,6 +64,9 @@ const initialChunks = 2
 // As in TCP BBR, the limit is the number of chunks that the best recent rate delivers in the
 // shortest round trip, here plus half a tick. A slow link caps that rate. A busy store delays only
 // some round trips, and so does not reduce the limit.
+//
+// There is no such window for the log entries that several peers fetch over one link while they
+// catch up. On a slow link, those can delay other messages by seconds.
 type sendWindow struct {
 	// chunks holds the chunks in flight, in order.
 	chunks []sentChunk

@@ -23,7 +23,12 @@ import (
 //
 // No key is confirmed if the load is on a single key, or if it moves, as with ascending keys. The
 // number of splits is bounded under any load: once a store has two equally busy regions, neither
-// has most of its load. See docs/decisions/regions.md.
+// has most of its load.
+//
+// Unlike in TiKV, a busy region is not split unless it dominates its store, because more busy
+// regions on one store only make the batches of writes smaller. Even so, these splits cost
+// throughput if the stores share their CPUs. They are on by default because they let separate
+// machines share the work.
 
 const (
 	// loadSamples is the number of keys in a sample.

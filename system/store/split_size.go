@@ -15,7 +15,9 @@ import (
 //  3. The turn that completes the scan requests the split.
 //  4. If the region still reaches one and a half times its limit, it rejects writes for a while.
 //
-// See docs/decisions/regions.md.
+// The size of Pebble's tables would be cheaper to obtain than a scan, but it counts compressed
+// bytes and garbage, and omits the memtables. Unlike in CockroachDB, the rejection of writes ends
+// even without a split: an oversized region is better than an outage whenever PD is down.
 
 // scanPace is the number of bytes that a scan may read for each byte written to its region.
 const scanPace = 16

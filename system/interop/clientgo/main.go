@@ -104,7 +104,7 @@ func connect(_ context.Context, pdAddrs []string) (conn, error) {
 	return c, nil
 }
 
-// uncanceledOracle avoids a bug of PD's client, which docs/store/protocol.md lists. If a context
+// uncanceledOracle avoids a bug of PD's client, which docs/findings.md lists. If a context
 // ends just as its request for a timestamp is queued, later requests return 0 without an error.
 type uncanceledOracle struct{ oracle.Oracle }
 
