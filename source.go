@@ -38,6 +38,10 @@
 // This package itself only holds a copy of Ordeal's source code; see [SourceDir]. Simulated time,
 // planted bugs and coverage compile parts of Ordeal again, and must work for an executable that was
 // installed without a checkout.
+//
+// Downloading the source from a module proxy would fail for every unpublished or modified build.
+// Users wait for these builds, so compile time decides among libraries: the Redis client is redigo,
+// and there are no packet captures.
 package ordeal
 
 import (

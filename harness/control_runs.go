@@ -18,6 +18,9 @@ import (
 // A failure that is known or documented because of a fault or a setting must not occur without it.
 // A control run repeats the run with that change. It diverges from the run at its first difference,
 // so a pass is no proof of the excuse, which must also rest on evidence from the run itself.
+//
+// A control run omits only the faults that a rule matches, because a similar fault may be the one
+// that brings out another bug.
 
 // controlRoundsMax bounds the excuses to test for a failure. A further one is needed if a rule blames
 // the failure of a control run on a fault that was harmless in the run before.

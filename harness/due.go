@@ -12,7 +12,11 @@ import (
 
 // A run is OK only if it has finished all checks that were due. A check is declared before the
 // faults begin, and stays unfinished until it reports a result. An early return, a timeout or a
-// forgotten call therefore makes the run INCONCLUSIVE; see docs/decisions/verdicts.md.
+// forgotten call therefore makes the run INCONCLUSIVE. A check is "not exercised" only if the run
+// lacks a precondition without which a correct system need not pass.
+//
+// A checker that gives up and an error of Ordeal have no verdict of their own, because it would
+// share the exit code of INCONCLUSIVE, and also the user's next step, which is to read the reason.
 
 // Names of the checks that the harness performs for every system to which they apply.
 const (

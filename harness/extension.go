@@ -10,6 +10,11 @@ import (
 	"ordeal/world"
 )
 
+// An extension is data instead of hooks, so the harness does the bookkeeping once: it declares each
+// check as due, times it, and turns its error into a verdict. If each check and step declared its
+// own position, a run would need ten phases, and flags such as "first" and "last". A list shows the
+// whole order in one place.
+
 // Extender is implemented by a System that adds steps and checks of its own to a run.
 type Extender interface {
 	// Extend is called once per run, after Start and before the plan is made. It must not advance

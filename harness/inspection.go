@@ -21,6 +21,13 @@ import (
 // A search records only what its checks need. Everything else about a failure comes from an
 // inspection: an exact replay that knows in advance where the failure is, and that observes the run
 // without changing it.
+//
+// In a simulated server, even one more allocation would change the run. The host therefore decodes
+// the messages, and -print sets a breakpoint instead of compiling a print statement.
+//
+// Two aids are omitted on purpose. The lines that have published the events of a broken invariant
+// show where a wrong state becomes visible, and not where it arises. The search for the point from
+// which every continuation fails costs up to 30 replays, and mostly leaves that point unconfirmed.
 
 // Inspection specifies what a simulated run observes in addition. It does not affect the trace.
 type Inspection struct {

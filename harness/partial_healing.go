@@ -15,7 +15,8 @@ import (
 )
 
 // The step partial-healing keeps a fault for as long as the check of availability needs to decide
-// whether a healthy majority serves; see docs/decisions/verdicts.md.
+// whether a healthy majority serves. Demanding progress only after all faults have ended would miss
+// each bug that healing cures, such as a failover that needs the failed node.
 //
 //  1. Probes show which requests succeed without any fault.
 //  2. A minority gets a fault, which it keeps until the end of the step. It may have had that fault

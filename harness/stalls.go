@@ -15,6 +15,9 @@ import (
 // measures two signs of that. Its own process may not run for a while, as in a throttled container. Or
 // the queue of runnable threads may be long. The kernel then still wakes a thread that mostly sleeps on
 // time, but lets those that compute wait for seconds.
+//
+// The time for which the nodes wait for a CPU would be a more direct measure, but nodes that spin
+// could then excuse their own outage.
 
 const (
 	// stallTick is the interval at which a stallMeter reads the clock.

@@ -14,6 +14,12 @@ import (
 // For a library of locks, elections or queues, the clients are the distributed system, and one server is
 // enough to break it. The families partition, pause, kill and net therefore each have a variant that
 // affects a single client.
+//
+// Some runs with leases leave the nodes alone, because no client can take over a lease while the
+// server is down.
+//
+// No fault duplicates a client's request. No real transport does, and a client may rely on that
+// when it reports that a commit had no effect.
 
 var needClientFaults = requirementOf[target.ClientFaults]("faults of single clients")
 

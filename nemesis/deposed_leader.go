@@ -12,6 +12,10 @@ import (
 	"ordeal/world"
 )
 
+// General faults find most planted bugs as fast as these do. The exceptions are
+// lease-starts-at-response and vote-by-length, which these faults find within about a dozen runs.
+// With partitions, delays and restarts in their place, 400 runs missed each.
+
 var deposedLeaders = Variant{
 	Name:      "deposed-leader/isolated",
 	About:     "a region elects a new leader while the old leader still acts as leader",

@@ -58,6 +58,5 @@
 // [Step], such as [RunInterruptions], is a procedure that chooses its faults while it runs. It injects them
 // through an [Injector], which uses the same table. A [Plan] is a schedule followed by steps.
 //
-// docs/reference/faults.md lists all faults, and docs/decisions/faults.md has the designs that
-// failed.
+// docs/reference/faults.md lists all faults, and docs/design.md has the rejected designs.
 package nemesis

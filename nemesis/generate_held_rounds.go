@@ -21,6 +21,9 @@ import (
 //	+1s for 2s when leading within 3s: hold-goroutine follower(0) in busy code pick(75)
 //	+1s for 1s when goroutine-held after 0.1s within 3s: partition isolate(held-store)
 //	+1s when goroutine-held after 0.6s within 3s: admin-command snapshot leader(0)
+//
+// A hold at the right place is not enough, because a healthy leader repairs the damage before a
+// client sees it. The release therefore has a fixed time, and faults of its own.
 
 const (
 	// heldRunShare is the share of the long runs that consist of such rounds alone, if they can hold

@@ -19,6 +19,10 @@ import (
 //
 // An episode consists of rounds. Each counts from the leader that it finds, so a fault that fails to depose
 // a leader wastes only the rest of its round.
+//
+// Each fault is a line of its own, so it shrinks like any other. An await would waste less time,
+// but would move the later faults away from the recorded calls of the clients. Two changes of
+// members never overlap on purpose, because each wipes a node, and two could destroy a majority.
 
 // LongRunElections is the length of a fault phase, in election times, from which most of its episodes are
 // successions.

@@ -13,6 +13,10 @@ import (
 	"ordeal/world"
 )
 
+// Message faults are lines of the plan and not settings, or a shrunk run could report no faults
+// although it needs one lost message. Their impairments excuse nothing, because a system must make
+// progress in spite of them.
+
 // StartStep is the world.FaultRecord.Step of the entries of Plan.Start.
 const StartStep = -1
 

@@ -11,6 +11,12 @@ import (
 	"ordeal/internal/xslices"
 )
 
+// A step is a name and a seed, because it reacts to the cluster in ways that timed faults cannot
+// express. Its line also names the faults that it may use, so that a copied plan keeps its meaning
+// without the flag -nemesis. Most steps follow the schedule and its healing, because a later fault
+// often repairs what an earlier one has broken. No step forges a message between stores: they trust
+// each other, so such a message would accuse correct code.
+
 // Plan lists everything that disturbs a system during one run. Its text has the faults of the start
 // and of the workload first, and then one line for each step, which that step's own faults follow:
 //

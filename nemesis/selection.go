@@ -11,6 +11,15 @@ import (
 	"ordeal/nemesis/target"
 )
 
+// A family names what happens, and its variants name how, or to whom, so a user need not know every
+// variant. The verbs of plans, such as file-error, do not follow the families: the rules for known
+// failures match that text, and a broader verb would widen them. For the same reason, code that
+// excuses a failure compares the variant, and never the family.
+//
+// The bound also covers conditional faults, the faults that cause their conditions, and the
+// optional parts of composite faults. Otherwise a user could not rule out a fault that the system
+// does not claim to tolerate.
+
 // Selection is a set of variants, and an upper bound on the faults of a run or a step. Each element
 // names a variant, or a family with all of its variants. The family crash also selects the kills of
 // nodes, which are the ordinary crashes.

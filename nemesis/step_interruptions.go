@@ -27,6 +27,10 @@ import (
 //
 // The clients use the region throughout, and send some of their requests to the victim. The step does
 // not know which changes a system refuses, because the refusals need tests too.
+//
+// Successive seeds continue where the previous one has stopped, because independent choices would
+// need six times as many runs to leave no cell empty. A corrupt replica is not among the absences,
+// because its region must not lose another.
 
 const (
 	// simulatedRounds is the number of rounds for the simulated store. A server gets one, because its

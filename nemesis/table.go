@@ -11,6 +11,14 @@ import (
 	"ordeal/world"
 )
 
+// A stateless way to heal, such as restarting every store that is down, would be simple and
+// idempotent. But it would end other faults while the record shows their planned times, so a rule
+// could excuse a failure long after the restart.
+//
+// The faults of a server are injected concurrently, so that a partition can begin in the middle of
+// a member's replacement. Those that remove or damage replicas wait for each other, because each
+// first checks that the other replicas are intact.
+
 // A Table holds the faults of one run, and owns their effects. A fault enters each effect together with
 // the function that undoes it; see effects.go and outages.go. A node, link, disk or client recovers when
 // the last fault that affects it ends. The table dates each effect, and so is also the run's record.

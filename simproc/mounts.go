@@ -7,6 +7,11 @@ import (
 	"strings"
 )
 
+// Padding the real paths to one length would not suffice, because programs also hash and send them.
+// Bind mounts need user namespaces, which many containers lack. Users and parallel runs would
+// compete for a fixed directory in /tmp. Invented paths such as /data would need a translation in
+// every system call, and C code would get none.
+
 // Mounts lists the absolute paths of directories that processes see under virtual paths. The length
 // of any path that a process handles affects its heap, and thereby its run. A run is therefore the
 // same on another machine only if its processes see no real paths.

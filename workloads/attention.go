@@ -19,6 +19,9 @@ import (
 // Attention, which lists the spots where something is happening. A client that is free takes a spot,
 // writes one of its keys through one node, and reads it through another. These requests are recorded and
 // checked like any others.
+//
+// Clients must not follow every change of a long step. A balancer reacts to their load with the
+// next change, which can make a run ten times as expensive.
 
 // Spot is a part of the keys that deserves requests.
 type Spot struct {

@@ -24,5 +24,33 @@
 // While a quorum stays untouched, each other voter renews the limit at most once (stretches.go).
 //
 // A history in which too little has succeeded proves nothing, even without a limit (successes.go).
-// docs/decisions/verdicts.md gives the reasons for these rules.
+//
+// # Why these rules
+//
+// One success must not stand for the whole service, or a server in which a third of the keys have
+// no failover would pass. And if any fault near an outage excused it, a millisecond on a follower's
+// disk would hide a minute without service. TestHarmlessFaultsExcuseNothing adds such faults to
+// failed records, which must still fail.
+//
+// These rules keep the check from accusing a correct system:
+//
+//   - A restarted node gets the time for a recovery. A cut or a pause gets its own length again,
+//     for exponential backoff.
+//   - The limit begins anew when a voter that may lead becomes impaired, because the new leader may
+//     have failed too.
+//   - A leader may keep its role with a bad disk, clock or link to the clients. Such an impairment
+//     of a voter that may lead suspends the limit, unless the system tolerates its size.
+//   - A node that has never served a request may refuse them all, as a witness does.
+//   - A request of an impaired client, or to an impaired node, is no evidence.
+//   - Each node must serve only if the history shows nodes serving one key in turns. A timeout is
+//     never a valid refusal.
+//   - A third of the limit without a waiting request ends an outage, because the system may have
+//     served in between.
+//   - Requests may fail by chance, as in conflicts, so an outage needs many consecutive errors or
+//     several timeouts.
+//   - A transaction needs other keys, so it must succeed only while all shards have a quorum.
+//   - A region whose majority needs a voter that has missed its split also needs the quorum of its
+//     parent, which must send that split.
+//   - A kind of request that never succeeds may be described wrongly, so the result is
+//     INCONCLUSIVE.
 package availability

@@ -14,6 +14,11 @@ import (
 // A run has hundreds of faults, changes, actions and requests. One score ranks them as causes of
 // the violation. It is the product of three ratings: what the thing is, which objects it has
 // touched, and when it happened. Having survived shrinking adds to the score.
+//
+// The scores are judgments, and not measured probabilities. Separate limits for faults, actions and
+// requests would each be filled whether or not their entries matter, so generated calls would bury
+// the counterexample. Nearness alone would list the repeated attempts to repair a loss, and omit
+// the loss.
 
 // The ratings. Only their proportions matter.
 const (

@@ -16,6 +16,11 @@ import (
 	"ordeal/internal/xslices"
 )
 
+// A node has flags for its identity, its addresses and its files. All tuning is a setting, since a
+// flag next to a setting would raise the question of which one applies. A node refuses every flag,
+// key, setting and variable of its own prefix that it does not know, because an ignored
+// ORDEAL_REPLICAS would cost copies of the data.
+
 const (
 	// envPrefix starts the names of a node's environment variables.
 	envPrefix = "ORDEAL_"

@@ -22,7 +22,21 @@ import (
 // that time, and disks.go knows what is durable, so the check needs no crash.
 //
 // Tables in messages_raft.go, messages_store.go and messages_pd.go have a rule for every kind of
-// message. A test fails if a kind has none, and docs/reference/messages.md is generated from them.
+// message, and a test fails if a kind has none. A violation names its rule, as in Raft.MsgVote. The
+// rules of AdminRequest describe the successful responses to those requests. The rules use these
+// terms:
+//
+//   - State is on the sender's disk, unless the rule names a majority.
+//   - PD's state is "committed" once a member has applied it, which requires that its entry is
+//     durable on a majority.
+//   - "The log at the time of the call" is PD's log up to the last entry of the turn that handled a
+//     client's call. It must be durable on a majority. Stores send one-way messages instead of calls,
+//     so only the rest of such a rule applies to them.
+//
+// The check cannot tell whether a rule is right, so an exemption needs a review. Two simpler checks
+// do not work. Forbidding all messages while a write is unsynced would accuse correct leaders,
+// which send entries in parallel with their own sync. Loading a copy of the disk for each message
+// would cost far more than the run.
 
 var checkSentEarly = newCheck("message sent before its state was durable",
 	"A store or a PD member sends a message only once the state on which it rests would survive a power loss.")

@@ -15,8 +15,12 @@ import (
 // A store that skips a precondition often does damage only after further faults. The files
 // precondition*.go therefore check each decision when it is made. They keep their own model of the
 // replicas, and share no logic with the store's guards. Where the model cannot know what a leader
-// knows, it assumes the best case. It repeats none of the store's periods, thresholds or heuristics,
-// which the scripts in system/store/testdata test. See docs/decisions/invariants.md.
+// knows, it assumes the best case. It repeats none of the store's periods, thresholds or
+// heuristics, which the scripts in system/store/testdata test. A model of those policies would find
+// more mutants, but every tuning would have to be made twice.
+//
+// Comparing replicas cannot replace the model, because all of them may make the same mistake. A new
+// admin command therefore needs a new case in it.
 
 // preconditions is the model against which decisions are checked.
 type preconditions struct {

@@ -26,6 +26,10 @@ import (
 	"ordeal/world/sim"
 )
 
+// Real stores rarely report unusual states, so some steps test PD against mocks. They form a
+// workload of their own, because a failure in another workload's run would show the story of the
+// wrong cluster. A run has many steps, because -seeds gives each workload equally many runs.
+
 // pdStepTimeout bounds a step of the workload pd, on the run's clock.
 const pdStepTimeout = time.Hour
 

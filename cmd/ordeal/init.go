@@ -18,6 +18,9 @@ import (
 	"ordeal/servers/adapters"
 )
 
+// The library of a client program is a template. An importable package would make a user's client
+// depend on Ordeal's module and its version of Go.
+
 // clientTemplates holds the files that -client writes. The underscore hides their directory from
 // the go command.
 //

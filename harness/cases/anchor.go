@@ -14,6 +14,14 @@ import (
 // A race needs something to happen at a certain time: a request while a goroutine is between two
 // critical sections, or a crash right after a state. This file guesses the decisive event from a
 // failed run, and proposes timelines that wait for it instead of hitting it by luck.
+//
+// Shrinking removes the load that would hit a race by luck. For the race in
+// cmd/ordeal/testdata/racy, shrunk to 8 calls, a case failed 13 of 14 attempts with an anchor, and
+// 3 of 381 without. Anchors gain little for a large run, and a pause that makes a failure likely is
+// no proof of the race.
+//
+// An anchor names a function and a kind of operation, but neither a line, which changes with each
+// edit, nor a lock, which the fix often removes.
 
 // Factors by which an event is more suspect if something else has happened during it or right after it.
 const (

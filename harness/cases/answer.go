@@ -17,6 +17,21 @@ import (
 	"ordeal/internal/xslices"
 )
 
+// An answer states no probability, because the rate holds only for a bug that has not changed, and
+// the user has just changed the code. Low rates are the main cost of an answer, but they must not
+// lower the number of attempts: a failure that is rare in its own case is rarer still in a fresh
+// search.
+//
+// These changes are no fix, and each has its own evidence:
+//
+//   - The failure has moved in time, or beyond the shrunk load: variations of the case, and the
+//     fresh search.
+//   - A declared request no longer reaches the faulty code: the setup check.
+//   - The check is muted, skipped or idle: an attempt counts only if that check has passed.
+//   - The requests are not sent, or are all refused: the fresh search.
+//   - A weaker isolation level is declared: the attempts check the recorded level.
+//   - A limit is higher, or a view omits a field: a comparison of harness.Terms.
+
 // Outcome is the answer to the question whether a build still has a failure.
 type Outcome string
 

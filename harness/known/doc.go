@@ -17,4 +17,8 @@
 //
 // A run with known failures is still a FAIL. Each violation is classified by itself, and a single new one
 // makes the run new, even if it may be the consequence of a known one.
+//
+// A wrong "new" costs the user a rule, whereas a wrong "known" costs a bug. For that reason, the
+// requests of steps excuse nothing: steps send so many that one precedes any failure. A rule of a
+// bundled system must also name a last version, or it would hide a fixed bug that returns.
 package known

@@ -6,6 +6,10 @@
 // starts the next nightly run with the following seeds. Each shard also refreshes the page and
 // the JUnit file of all visible shards, and -merge does so once at the end, with one exit code for
 // all shards. Package results reads and merges the states.
+//
+// The shards have no coordinator, which would itself have to survive failures. A shard is alive
+// while its process holds the lock, which unlike a heartbeat needs no timeout. If a volume does not
+// share locks, running shards appear dead until they finish, but the final results are correct.
 package nightly
 
 import (
@@ -148,6 +152,6 @@ func (c *command) defineFlags(now time.Time) {
 	c.SetDefault("out", filepath.Join(harness.DefaultOut, "nightly"))
 	c.SetDefault("keep", 0)
 	c.SetDefault("shrink", time.Duration(0))
-	fs.Lookup("shrink").Usage = "maximum processor `time` for shrinking the example of each new finding at once, or " +
-		"elapsed time if it ran in real time; with 0, it is shrunk when its case is made, after the runs"
+	fs.Lookup("shrink").Usage = "maximum CPU `time` for shrinking one run of each new failure at once, or " +
+		"elapsed time if it ran in real time; with 0, it is shrunk after all runs, when its regression case is created"
 }

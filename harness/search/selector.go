@@ -25,6 +25,16 @@ import (
 //  3. The companions, if the system can run several workloads on one cluster.
 //
 // No choice depends on the result of a run, so a search performs the same runs on any number of cores.
+//
+// Designs that learn from results have gained too little:
+//
+//   - Shares by the code coverage of each workload are nearly those of the groups, and cost a run
+//     of each workload first.
+//   - Running the best of eight rated plans reaches rare states at most 1.1 times as often.
+//   - Branching, which repeats a run up to a rare state and continues with other faults, needs 0.94
+//     to 1.12 times as long for the hardest planted bugs. Go cannot fork, so each branch repeats
+//     its prefix, and most missed bugs need particular settings. Code coverage as the guide is
+//     untested.
 
 // One run in soloOdds has no companions, because some bugs need a system that is idle at times.
 const soloOdds = 5

@@ -1,5 +1,5 @@
-// Package diskhealth decides whether a node's disk is much slower than those of its peers. Stores and
-// PD's members use it to give up their leadership; see docs/decisions/storage.md.
+// Package diskhealth decides whether a node's disk is much slower than those of its peers. Stores
+// and PD's members use it to give up their leadership.
 //
 // # The measure
 //
@@ -19,6 +19,11 @@
 // A node without load would take long to confirm a suspicion, and would mistake its silence for a
 // recovery. It therefore probes its disk in each tick while the disk is suspect or slow, and so do its
 // peers, for comparison. An idle cluster with healthy disks makes no probes.
+//
+// # Limits
+//
+// Flushes and compactions count only once they delay a commit, because a healthy disk also takes
+// long to sync a large table. Simulated reads take no time, so runs test only slow syncs.
 package diskhealth
 
 import (

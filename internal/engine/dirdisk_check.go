@@ -25,6 +25,15 @@ import (
 // starts a new database if it finds no manifest. A real disk therefore first checks its directory
 // without changing it. The check reads the manifest and the sizes of the files. Corruption inside
 // tables and blob files is found when they are read; see tableCheckFS and blobCheckFS.
+//
+// Raft assumes that a node remembers its votes and the entries that it has acknowledged. A store
+// that detects the loss of either therefore never rejoins, and a store with a new ID replaces it.
+// Repairing single entries from other replicas, as in protocol-aware recovery (FAST 2018), would
+// copy less data, but is not implemented.
+//
+// This damage goes unnoticed: a file that is truncated together with its mark, a table that is
+// replaced by a valid one of the same size, and a staged table of a snapshot that disappears while
+// its node is down.
 
 // formatMarkerName stands for the empty file whose name tells Pebble its format.
 const formatMarkerName = "marker.format-version.*"

@@ -17,6 +17,14 @@ import (
 	"ordeal/internal/engine/wal"
 )
 
+// The engine has its own log because Raft entries are short-lived. In Pebble, each would pass
+// through the WAL and the memtable only to be deleted soon after, and committing to Pebble would be
+// 40% of the cost of a write.
+//
+// A value would still be written about ten times: in its entry, in the batch that applies it, in a
+// flush, and in every compaction. References (log_references.go) and blob files (blobs.go) leave
+// fewer than four writes. The price is slower scans, and up to a third more space on a busy store.
+
 // engineLog is an engine's write-ahead log and its index. Each commit is one record, holding the
 // operations on Raft entries and the batch for Pebble, whose own WAL is disabled. Recovery replays
 // the batches that Pebble had not flushed, which restores the state as of some commit.

@@ -13,7 +13,12 @@ import (
 // or compaction without a pause, and it cannot continue after a failed write of its manifest.
 //
 // The node therefore stops inside the failed operation, before Pebble sees the error. To Pebble
-// that is a crash, from which it recovers. See docs/decisions/storage.md.
+// that is a crash, from which it recovers. A guard around the one faulty call would leave all other
+// error paths to be trusted, in this release of Pebble and in the next.
+//
+// The price is that a node stops for an error that a retry might have overcome. Its regions have
+// other replicas, and a restart loses nothing. TestEveryOperationMayFail fails each file operation
+// in turn.
 
 // failStopFS is the file system of Pebble. It stops the node when the disk fails an operation.
 //

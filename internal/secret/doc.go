@@ -13,4 +13,7 @@
 //   - a distinctive one, such as "hunter2", wherever it occurs, and also if its end was cut off;
 //   - an ordinary word or number, such as "admin", only as a whole word of free text;
 //   - one shorter than [LengthMin] only after its name, as in "--password=abc".
+//
+// Masking a server's responses as they arrive could change a verdict, and masking the finished
+// files would miss compressed data.
 package secret

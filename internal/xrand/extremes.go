@@ -6,8 +6,17 @@ import (
 )
 
 // Bugs cluster at the ends of a range, which a uniform choice from a large range almost never
-// yields. The functions in this file make the ends frequent. docs/decisions/faults.md gives the
-// reasons.
+// yields. The functions in this file make the ends frequent. For example, a power loss that keeps a
+// uniformly random prefix of the unsynced commits hardly ever loses the first one after a long
+// stall. That hides a candidate whose term is not durable when it requests votes.
+//
+// Separate choices multiply: if each of ten files loses its writes in one case of four, all do so
+// once in a million. A caller should therefore decide first for the whole machine, and only then
+// for each file.
+//
+// A choice among a few values stays uniform, because each is already frequent. So does the offset
+// of a clock, because equal offsets would let comparisons of clocks work by accident. Weights that
+// are tuned to known bugs cannot be reviewed, and make the unknown bugs rarer.
 
 // The relative frequencies of the results of Fraction.
 const (

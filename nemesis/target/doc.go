@@ -7,4 +7,7 @@
 // A capability changes one node, link or disk, and knows nothing of faults. Either it sets a state, or it
 // starts an effect and returns the function that ends it. None heals everything at once: package nemesis
 // decides when a subject recovers.
+//
+// One large interface with stubs would reveal a missing operation only when its fault is injected.
+// With small ones, the fault is not generated, and Ordeal can print the reason.
 package target

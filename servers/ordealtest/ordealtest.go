@@ -4,6 +4,9 @@
 //
 // It builds the ordeal command in the version that the caller's go.mod requires, so nothing needs to
 // be installed. None of Ordeal's dependencies are linked into the test.
+//
+// Linking the harness instead would need the user's TestMain, because the sandbox executes the
+// running program again.
 package ordealtest
 
 import (

@@ -17,6 +17,9 @@ import (
 // The compiler replaces a call such as atomic.AddInt64 with an instruction, so no edit of that function has
 // any effect. Package sync/atomic therefore gets a wrapper for each of its functions, in which a goroutine can
 // be preempted, and the overlay redirects the callers to those wrappers.
+//
+// The compiler's switch for intrinsics would also cover the module cache, but parts of crypto
+// cannot work without intrinsics, and math/bits would be slow.
 
 const (
 	atomicPackage = "sync/atomic"

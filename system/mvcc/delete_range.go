@@ -12,6 +12,10 @@ import (
 // range are resolved from its locks and outcomes inside: from its primary key, or in an async
 // commit from any key. A range deletion therefore removes only values. It keeps the locks, and
 // leaves the outcomes to garbage collection, which first resolves the locks of all regions.
+//
+// Resolving all locks before the deletion would not suffice, because it would race with new
+// transactions. The price is a scan on every replica, so one log entry deletes only a part of the
+// range.
 
 // Scanner reads ranges of a region's records, including the writes of all earlier commands.
 type Scanner interface {

@@ -12,6 +12,11 @@ import (
 	"ordeal/internal/proto/ordealpb"
 )
 
+// Replicas are compared by their hashes, so all must remove the same versions. A region's leader
+// therefore proposes the deletions together with the safe point. Each replica then rejects the
+// transactions that started before its region's safe point, however far it lags behind PD. In TiKV,
+// only clients reject them.
+
 // Garbage describes the records in part of a region that no transaction at or after the safe point
 // needs.
 type Garbage struct {

@@ -8,6 +8,11 @@ import (
 	"ordeal/internal/proto/region"
 )
 
+// A pessimistic lock never decides the outcome of its transaction. The transaction may change its
+// primary key until it prewrites, so the lock may name a former one, and trusting it would lose
+// parts of a committed transaction. Writers and garbage collection remove such a lock by a
+// pessimistic rollback.
+
 // pessimisticLock atomically locks keys whose new values are not yet known. A pessimistic lock
 // blocks writers but not readers. It needs no outcome record, because nothing has been prewritten.
 //

@@ -9,6 +9,13 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 )
 
+// A commit timestamp that the store chooses must exceed that of every read that has missed the
+// transaction, or the read would not be repeatable. Only the leader knows those reads, but all
+// replicas must compute the same result. The leader therefore writes its maximum read timestamp
+// into the log entry. A later read waits until that entry is applied, so the store needs no table
+// of locks in memory. After an election or a merge, the leader does not know the earlier reads. It
+// first obtains a timestamp from PD, and falls back to two phases if PD is slow.
+
 // prewrite atomically locks the given keys, or commits them if the request is for a one-phase
 // commit.
 //

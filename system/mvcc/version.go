@@ -2,6 +2,13 @@ package mvcc
 
 import "encoding/binary"
 
+// A delayed request must find its transaction's outcome by the start timestamp, whereas a read
+// needs the versions in the order of their commits. TiKV searches the versions for an outcome.
+// Here, that search would run on every replica, and could take any time for a hot key. The writers
+// of a key rarely overlap, however, so one record under the start timestamp usually serves both
+// purposes. Each log entry names its layout, and layouts can coexist within a key, so an upgrade
+// rewrites nothing.
+
 // version is a committed write to a key. Its record has one of the two timestamps in its key, and
 // the other in its value.
 type version struct {

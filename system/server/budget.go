@@ -14,8 +14,20 @@ import (
 )
 
 // One budget covers a store's calls, from before a request is read until its response has been
-// written to the socket; see docs/decisions/server.md. Only the goroutines of streams and
-// calls wait for it, never the store's actor.
+// written to the socket. Only the goroutines of streams and calls wait for it, never the store's
+// actor.
+//
+// Rejecting the excess would not bound the memory, because a rejected request has already been
+// read, and comes again. Without memory, the server instead stops reading the stream, and HTTP/2's
+// flow control stops the client. The fixed window of a stream limits the rate of small messages
+// from distant clients.
+//
+// TiKV's clients take a short response for the end of a region, so a scan cannot be cut to fit. One
+// scan at a time may therefore overdraw its pool. A client that does not read its responses keeps
+// its share, and is disconnected only if another client is waiting for that memory.
+//
+// The budget counts encoded sizes. It omits copies and garbage, the fixed cost of each connection
+// and stream, and the port for nodes, which cannot stop reading because it carries Raft.
 
 // poolID identifies a part of the budget. The holder of bytes in one pool waits only for later
 // pools, which rules out deadlocks.

@@ -21,6 +21,9 @@ import (
 // A commit that directly follows its transaction's own timestamps need not wait. To make that the
 // usual case, a presumed read of single keys raises only the commits of those keys. It counts for
 // its whole region once it is verified.
+//
+// Confirming every commit with PD would cost a request for each log entry, and would protect only a
+// writer that invents its own timestamps.
 
 // readKey identifies a key that has been read. A collision only raises a commit timestamp.
 type readKey struct{ region, hash uint64 }

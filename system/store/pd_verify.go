@@ -32,8 +32,7 @@ import (
 //
 // If PD does not respond, a write gets a retryable error too. The leader serves a read unverified,
 // and does not record its timestamp. It chooses no commit timestamps until PD has returned a new
-// timestamp, which exceeds that of the read if the read was valid. See
-// docs/decisions/transactions.md.
+// timestamp, which exceeds that of the read if the read was valid.
 
 const (
 	// presumeFor is the time after a response of PD during which the store extrapolates PD's clock.

@@ -15,6 +15,9 @@ import (
 	"ordeal/system/mvcc"
 )
 
+// A release wakes one waiter. TiKV wakes all others 20 ms later, which here would cost a log entry
+// for each. Further waiters are therefore woken only while the key stays free.
+
 const (
 	// keyWaitersMax is the maximum number of calls that wait for one key. It leaves half of a
 	// stream's calls to the transactions that can release the lock.

@@ -1,6 +1,10 @@
 // Analyze is staticcheck with the analyzers of `go vet` added, and takes staticcheck's flags. Most of
 // the cost of go vet is to parse and type-check all packages and their dependencies, which
 // staticcheck does anyway.
+//
+// golangci-lint would have to be compiled from over 200 modules, because CI starts with empty
+// caches. Analyze covers all code at each change, since a choice of packages would miss the callers
+// of a newly deprecated function.
 package main
 
 import (

@@ -9,6 +9,11 @@
 //	go -C tools run ./protogen -check   # write nothing; exit 1 and list the files that differ
 //
 // The output depends only on the .proto files and the pinned versions.
+//
+// The codecs exist because the protobuf library would take a quarter of a simulated run. vtprotobuf
+// cannot generate methods for the Raft library's types, and its decoders do not report unknown
+// fields. Passing messages by reference would let two nodes share memory, which can hide a bug or
+// invent one, and the trace hash needs the bytes.
 package main
 
 import (

@@ -18,6 +18,10 @@
 // put 2 already applied. When put 2 returns, the first becomes the state 2, and the second stays at
 // 1. A later read of either value keeps one of them. A read of any other value keeps none, which
 // proves that the history is not linearizable.
+//
+// One search serves all models, so that each optimization benefits all of them, and only one
+// implementation has to be correct. Its limits count steps rather than time, so it gives up at the
+// same point on every machine.
 package frontier
 
 import (

@@ -12,6 +12,10 @@
 //
 // Some kinds follow the load, which is never the same. For them, each request of a client begins
 // another period.
+//
+// The check thus misses a cycle that needs load. It exists because two stores that pass a
+// leadership back and forth violate no invariant, serve most requests, and stop once their faults
+// are healed.
 package reactions
 
 import (

@@ -5,6 +5,11 @@
 // goroutines of a program share a client.Client. A connection delivers its messages in order and
 // without loss until it breaks. It stalls while its link is cut or its node is paused. The server
 // side of a connection runs in procs on that node and ends when the node goes down.
+//
+// If simulated clients only called stores directly, no run could find a bug in the translation of
+// calls, or in the outcome of a write on a broken stream. Some clients still do, because one check
+// needs the log index of each response, which the protocol omits. Code that needs goroutines, such
+// as the server's memory budget, is tested with real processes.
 package simrpc
 
 import (

@@ -14,8 +14,13 @@ import (
 )
 
 // This file chooses how each transaction of a TxnKV uses the protocol. The choices cover the
-// behavior of TiKV's Go client, which docs/decisions/transactions.md lists. None of them weakens
-// snapshot isolation, so the checks of a history need not know them.
+// behavior of TiKV's Go client, because a client that behaves better than the protocol requires
+// hides bugs. None of them weakens snapshot isolation, so the checks of a history need not know
+// them.
+//
+// The choices are options of the ordinary client, so runs still test the code that users run. An
+// imitation has only the behaviors that its authors have noticed, so the workload txn also runs
+// through TiKV's real client; see system/interop.
 
 // mishaps holds the odds of a transaction's accidents. Each has a probability of 1 in the given
 // number.

@@ -12,4 +12,9 @@
 //   - delays.go finds the delay that a failure needs, and real_time.go compares it with the real machine.
 //   - together.go adds runs of all tests of a package.
 //   - suite.go tells the search which runs count, and prints its findings.
+//
+// A test that fails with every seed but passes in real time may have a race that only the
+// simulation exposes, so the run in real time is usually only a note. Tests that share files run
+// one at a time. A private mount would keep them parallel, but needs user namespaces, which many
+// containers lack.
 package stress

@@ -16,8 +16,10 @@ import (
 // defaultTimeout is that of `go test`.
 const defaultTimeout = 10 * time.Minute
 
-// defaultStall is about as long as a thread waits for a processor on a busy machine. Much longer stalls fail many
-// tests that seldom fail in CI.
+// defaultStall is about as long as a thread waits for a processor on a busy machine. A limit of 1 ms
+// misses half of a sample of real flaky tests, and one of 256 ms fails tests even after their
+// published fixes. Consecutive stalls last at most three times as long, so a test that allows 100 ms
+// for instant work still passes.
 const defaultStall = 32 * time.Millisecond
 
 // stallMax bounds the value of -stall.
@@ -43,7 +45,7 @@ func (o *options) define(fs *flag.FlagSet) {
 	cli.DefineFlag(fs, "timeout", defaultTimeout,
 		"simulated `duration` after which a test fails; 0 means 24h", o.setTimeout)
 	cli.DefineFlag(fs, "stall", defaultStall,
-		"longest `duration` for which a goroutine is late, as on a busy machine; 0 means an idle one", o.setStall)
+		"longest `duration` by which a goroutine is delayed, as on a busy machine; 0 simulates an idle one", o.setStall)
 	cli.DefineFlag(fs, "env", "",
 		"space-separated `variables` for the tests, each as NAME=value, besides the inherited ones", o.setEnv)
 }

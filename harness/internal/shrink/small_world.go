@@ -18,6 +18,11 @@ import (
 // settings of the failed run, but few nodes, regions and clients, and only what has happened shortly
 // before the failure. Its runs are many times cheaper, and with few regions, its faults and clients
 // cannot miss each other. The clients generate new calls, which adapt to the new timing.
+//
+// A small world that fails another check is a starting point for further ones, but never becomes
+// the result: one bug often fails several checks, but so may two bugs. Giving a plain search half
+// of the work once the other strategies stall gains nothing, because it seldom has the decisive
+// faults.
 
 // The choices of a small world. A value that is listed twice is twice as likely.
 var (

@@ -19,6 +19,16 @@ import (
 //
 // The choice is reproducible because the node waits for every activity, and because Pebble's
 // goroutines perform no other file operations concurrently, apart from writes to unfinished tables.
+//
+// These operations have no crash points. `ordeal test ordeal -simulated` crashes the real daemon at
+// its file operations instead.
+//
+//   - Writes to an unfinished table, whose order is not reproducible. A power loss before the
+//     table's sync leaves the same states.
+//   - Flushes and compactions that run concurrently with commits, or that Pebble starts for a large
+//     batch.
+//   - The rewriting and repair of blob files, and the compaction of single tables to reclaim space.
+//   - The reserve file, the lock file, the first start of a store, and PD's disks.
 
 // The activities of a simulated disk, in addition to those of the engine.
 const (

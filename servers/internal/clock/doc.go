@@ -9,5 +9,6 @@
 // The offset is invisible to a program that makes the system calls directly, and to the kernel's
 // timers and file times. An exec maps a new vDSO, and thereby restores the true time.
 //
-// Only Linux on amd64 is supported.
+// libfaketime would be simpler, but does not affect static programs. Only Linux on amd64 is
+// supported.
 package clock

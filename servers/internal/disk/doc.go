@@ -51,4 +51,9 @@
 // Each intercepted call passes through the filter (filter_linux.go) to the process's supervisor
 // (supervisor_linux.go). The supervisor saves what the call is about to overwrite in the undo log
 // (undo_linux.go), and then lets the call continue or performs it itself (decide_linux.go).
+//
+// A FUSE file system could do the same, but is often not permitted. io_uring and kernel AIO are
+// refused because their requests complete without a system call, so a server that responds before a
+// sync has completed would pass. The model of a failed sync follows Rebello et al., "Can
+// Applications Recover from fsync Failures?", USENIX ATC 2020.
 package disk

@@ -8,6 +8,10 @@ import (
 	"ordeal/servers"
 )
 
+// The limit of an outage is generous on purpose. Raft's elections are random, so each election time
+// less would multiply the false accusations. The check therefore misses a bug that only delays a
+// failover.
+
 const (
 	// A healthy majority must serve within failoverElections election times, which allows for split votes,
 	// and failoverRequests timeouts of the requests that wait for the old leader.

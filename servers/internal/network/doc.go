@@ -6,4 +6,7 @@
 // listens on the address that it advertises. With proxies ([NewProxies]), they apply only to TCP
 // streams: a loss becomes a delay, and nothing is duplicated or reordered. [NewPlain] assigns
 // loopback addresses and injects no faults.
+//
+// Faulty links pass through a switch in user space, because netem is missing from many kernels, and
+// nftables cannot delay packets.
 package network

@@ -16,4 +16,8 @@
 // outage to the runs.
 //
 // If the check fails, package command determines whether Ordeal itself is the cause.
+//
+// A mistake in a client shows on every key, through every node and at any time, so a call that has
+// once had the right result proves the client right. A server that drops every write is thus
+// reported as a wrong setup, which is the far more common cause of that symptom.
 package setup

@@ -6,6 +6,10 @@ import (
 	"time"
 )
 
+// If the simulator told a node more than a deployment does, all runs could pass while real nodes
+// lack a safeguard. Every knob is therefore a setting of the daemon, and each difference between a
+// real and a simulated node needs a reason; see reachable_test.go and daemon_test.go.
+
 const (
 	ms = time.Millisecond
 	// TickMin is the shortest tick interval of stores. An election takes 10 to 20 ticks.

@@ -14,6 +14,17 @@ import (
 	"ordeal/servers"
 )
 
+// NATS has no request that reads the messages of one replica, so the views hold counts and sizes.
+// Correct replicas can differ in these cases:
+//
+//   - After an update of limits, or with interest retention. Configurations and messages travel in
+//     separate logs, so replicas apply a change at different messages. Restore audits, purges and
+//     refills such a stream, which also hides real differences.
+//   - With age limits and TTLs, because each replica uses its own clock. Only the last sequence is
+//     compared.
+//   - After a rightful loss of data, as with memory storage, and after a restore from a backup,
+//     which may reuse sequences. Restore deletes such a stream.
+
 // streamReplica is one server's copy of a stream.
 type streamReplica struct {
 	// Name is the name of the stream.
