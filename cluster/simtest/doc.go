@@ -23,4 +23,16 @@
 //
 // To read the package, start with type run in run.go, which names its layers, and then read
 // system.go and extension.go.
+//
+// # The cost of a run
+//
+// A step or a fault must earn its CPU time. To evaluate one, take the planted bugs that it finds
+// first, and search for them again without it. It stays only if general faults then miss some of
+// them, or find them much later.
+//
+// The profile of a run is flat, and cheaper runs hardly find bugs sooner: half of the planted bugs
+// fail one of the first runs, and the others wait for rare settings and steps. Profile-guided
+// optimization saves nothing, and compiles all dependencies again. To measure a change, run both
+// builds at the same time on the same seeds, because even CPU time varies by 30% on a busy machine.
+// `ordeal hashes` shows whether both perform the same runs.
 package simtest
