@@ -257,6 +257,8 @@ func TestOnlyLastHeartbeatOfStepIsDispatched(t *testing.T) {
 
 // TestManyHeartbeatsInOneStep checks a single step in which thousands of regions send duplicated
 // heartbeats and all stores report.
+//
+// It corresponds to TinyKV's ConcurrentHandleRegion3C.
 func TestManyHeartbeatsInOneStep(t *testing.T) {
 	t.Parallel()
 	const regions, stores = 2000, 4

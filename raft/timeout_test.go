@@ -13,6 +13,10 @@ import (
 // TestElectionTimeouts checks both the library's randomized timeouts and seeded jitter. An isolated
 // peer must campaign after between ElectionTicks and 2*ElectionTicks, with timeouts spread over
 // that range and few ties for the earliest timeout.
+//
+// It corresponds to TinyKV's FollowerElectionTimeoutRandomized2AA,
+// CandidateElectionTimeoutRandomized2AA, FollowersElectionTimeoutNonconflict2AA,
+// CandidatesElectionTimeoutNonconflict2AA.
 func TestElectionTimeouts(t *testing.T) {
 	t.Parallel()
 	const electionTicks, peers, rounds = 10, 5, 200

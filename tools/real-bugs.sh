@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Searches for the published bugs in tools/real-bugs.txt, and rewrites their tables on the systems'
-# pages in docs/systems. Arguments select entries by issue number or by system; the other rows stay.
+# Searches for the published bugs in tools/real-bugs.txt, and rewrites their table in
+# docs/measurements.md. Arguments select entries by issue number or by system; the other rows stay.
 #
 #   tools/real-bugs.sh 13766 nats@v2.12.1
 #
@@ -15,10 +15,10 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 die() { echo "$*" >&2 && exit 2; }
 
-systems=() links=() failures=() fixes=() patterns=()
-while IFS=$'\t' read -r system link failure fix pattern; do
+systems=() links=() failures=() patterns=()
+while IFS=$'\t' read -r system link failure _ pattern; do
 	[[ -n $pattern ]] || die "tools/real-bugs.txt: want five fields, separated by ' | ': $system $link"
-	systems+=("$system") links+=("$link") failures+=("$failure") fixes+=("$fix") patterns+=("$pattern")
+	systems+=("$system") links+=("$link") failures+=("$failure") patterns+=("$pattern")
 done < <(sed -E '/^(#|$)/d; s/ +\| +/\t/g' tools/real-bugs.txt)
 
 # selected maps a system to the indexes of its entries, and results maps an index to its last cell.
@@ -78,25 +78,17 @@ for system in "${!selected[@]}"; do
 	search "$system" "${selected[$system]}"
 done
 
-# rewrite replaces the table on the page of one system, such as etcd.
-rewrite() {
-	local doc=docs/systems/$1.md i old
-	{
-		printf '| system | failure | fixed in | found after |\n|---|---|---|---|\n'
-		for i in "${!systems[@]}"; do
-			[[ ${systems[i]%%@*} == "$1" ]] || continue
-			old=$(grep -F "| \`${systems[i]}\` |" "$doc" | grep -F "(${links[i]})" | sed -E 's/.*\| (.*) \|$/\1/' || true)
-			echo "| \`${systems[i]}\` | ${failures[i]} ([${links[i]##*/}](${links[i]})) | ${fixes[i]} | ${results[$i]:-${old:-not run}} |"
-		done
-	} >"$work/table"
-	awk -v table="$work/table" '
-		/^\| system \| failure \|/ { old = 1; while ((getline row < table) > 0) print row }
-		!/^\|/ { old = 0 }
-		!old' "$doc" >"$work/doc"
-	cp "$work/doc" "$doc"
-}
-
-for name in $(printf '%s\n' "${systems[@]%%@*}" | sort -u); do
-	rewrite "$name"
-done
+doc=docs/measurements.md
+{
+	printf '| system | failure | found after |\n|-|-|-|\n'
+	for i in "${!systems[@]}"; do
+		old=$(grep -F "| \`${systems[i]}\` |" "$doc" | grep -F "(${links[i]})" | sed -E 's/.*\| (.*) \|$/\1/' || true)
+		echo "| \`${systems[i]}\` | ${failures[i]} ([${links[i]##*/}](${links[i]})) | ${results[$i]:-${old:-not run}} |"
+	done
+} >"$work/table"
+awk -v table="$work/table" '
+	/^\| system \| failure \|/ { old = 1; while ((getline row < table) > 0) print row }
+	!/^\|/ { old = 0 }
+	!old' "$doc" >"$work/doc"
+cp "$work/doc" "$doc"
 exit $missed

@@ -84,7 +84,7 @@ jobs:
           go-version: "1.27"
           check-latest: true
       - run: sudo env "PATH=$PATH" bash tools/slurm-check.sh
-  # Correct servers on common storage engines; see docs/TESTING.md.
+  # Correct servers on common storage engines; see servers/testdata/engines.
   engines:
     runs-on: ubuntu-latest
     timeout-minutes: 180
@@ -155,7 +155,7 @@ jobs:
         if: always()
         with:
           name: real-bugs
-          path: docs/systems
+          path: docs/measurements.md
   # Rolling upgrades of the store, from the oldest version that it supports. The last step checks that
   # such runs detect a change without a new version.
   upgrade:
@@ -179,7 +179,7 @@ jobs:
           path: |
             out/upgrade*
             !out/upgrade*/**/private.json
-  # Transactions through TiKV's Go client; see docs/systems/ordeal.md.
+  # Transactions through TiKV's Go client; see docs/systems/README.md.
   client-go:
     runs-on: ubuntu-latest
     timeout-minutes: 120

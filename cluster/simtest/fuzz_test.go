@@ -45,6 +45,9 @@ func fuzzConfig(workload byte, seed uint16, faults []byte) Config {
 // keeps inputs that reach new code in stores, PD or clients.
 //
 // The options list no failpoints, so the crash-at faults are never generated.
+//
+// Each input is a whole run, so search with -fuzzminimizetime=10x. After a failure,
+// -run=FuzzSchedule/NAME writes that run to out/FuzzSchedule/NAME, for `ordeal replay`.
 func FuzzSchedule(f *testing.F) {
 	// Add a seed input for each fault variant (a sample in short mode), alone and with a power
 	// loss. The inputs in testdata came from fuzzing.

@@ -102,7 +102,8 @@ func parityScenarios() []parityScenario {
 }
 
 // TestParity runs TinyKV's store tests as simulations: `go test -tags=slow ./cluster/simtest
-// -run=Parity -parity.seeds=50`.
+// -run=Parity -parity.seeds=50`. The other tests of its projects 2 and 3 have equivalents in the
+// scripts and tests of raft, system/store and pd, whose comments name them.
 func TestParity(t *testing.T) {
 	testutil.OnlySlow(t)
 	t.Parallel()

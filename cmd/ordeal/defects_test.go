@@ -24,8 +24,16 @@ import (
 	"ordeal/internal/testutil"
 )
 
-// These tests compare Ordeal's verdicts with known answers; see "Servers with known defects" in
-// docs/TESTING.md.
+// These tests compare Ordeal's verdicts with known answers. The server in paxoskvDir is correct in six
+// styles, and three settings give it one of 96 defects. TestGeneratedDefects searches for each without
+// a hint, and no failure may have a wrong name. TestCorrectStyles is the control.
+//
+// If a search misses a defect, improve Ordeal. Do not make the defect easier to find. These are hard:
+//
+//   - repeats-n1-much-data and repeats-increment-much-data need many writes from a slow server.
+//   - stale-swap-during-fault needs two swaps of one key in quick succession while a node is lost.
+//   - An outage that begins when a fault ends, and that ends within the time for a recovery, is usually
+//     excused by a recent restart of a majority.
 
 var (
 	// By default, a defect gets about a processor minute, and the styles get over 500 runs together.

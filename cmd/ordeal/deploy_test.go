@@ -230,12 +230,12 @@ func fuzzTargets(t *testing.T) []target {
 	return all
 }
 
-// TestFuzzTargetsAreRun checks that the workflow, ClusterFuzzLite and TESTING.md each list exactly
-// the module's fuzz targets.
+// TestFuzzTargetsAreRun checks that the workflow and ClusterFuzzLite each list exactly the
+// module's fuzz targets.
 func TestFuzzTargetsAreRun(t *testing.T) {
 	t.Parallel()
 	want := fuzzTargets(t)
-	var matrix, lite, page []target
+	var matrix, lite []target
 	for _, row := range readWorkflow(t, workflows, "nightly.yml").Jobs["fuzz"].Strategy.Matrix.Include {
 		matrix = append(matrix, target{row["package"], row["target"]})
 	}
@@ -254,12 +254,6 @@ func TestFuzzTargetsAreRun(t *testing.T) {
 		require.True(t, strings.HasPrefix(line, "#") || strings.HasPrefix(line, "compile_native_go_fuzzer_v2 "), line)
 	}
 
-	text, err := os.ReadFile("../../docs/TESTING.md")
-	require.NoError(t, err)
-	for _, m := range regexp.MustCompile("(?m)^\\| `go test (\\./\\S+) -fuzz=(\\w+)` \\|").FindAllStringSubmatch(string(text), -1) {
-		page = append(page, target{m[1], m[2]})
-	}
-	require.ElementsMatch(t, want, page)
 	// -fuzz takes a pattern, so a name that is a prefix of another would match both targets.
 	for _, a := range want {
 		for _, b := range want {

@@ -2,7 +2,7 @@
 #
 #   ordeal test -nemesis=conf-change/move -rate=100 -workload=counter
 #
-# Several workloads fail, for reasons that docs/systems/redis-cluster.md lists. Other faults than
+# Several workloads fail, for reasons that docs/findings.md lists. Other faults than
 # moves also cause failovers, in which Redis loses writes by design.
 # In a copy of this directory, first run `ordeal init -client=go`, which replaces a link.
 name: redis-cluster with go-redis

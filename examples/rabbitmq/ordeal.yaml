@@ -1,5 +1,5 @@
 # RabbitMQ's quorum queues. Install Debian's rabbitmq-server and python3-pika, and run `ordeal test` here.
-# With 3.10.8, about one run in five loses a message. That bug is real; see docs/systems/README.md.
+# With 3.10.8, about one run in five loses a message. That bug is real; see docs/findings.md.
 # A node may also refuse to start, because RabbitMQ does not sync its feature_flags file.
 # In a copy of this directory, first run `ordeal init -client=python`, which replaces a link.
 bin: /usr/lib/rabbitmq/bin/rabbitmq-server

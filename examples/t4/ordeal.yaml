@@ -1,5 +1,5 @@
 # t4 speaks etcd's protocol, and keeps its log and its leader lock in S3. Run `ordeal test` here.
-# Some runs fail, because of the bugs that are listed in docs/systems/README.md.
+# Some runs fail, because of the bugs that are listed in docs/findings.md.
 build: {module: github.com/t4db/t4@v1.1.16, package: ./cmd/t4}
 start: >
   $BIN run --node-id $NAME --data-dir $DIR --listen $HOST:3379

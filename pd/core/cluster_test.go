@@ -97,6 +97,9 @@ func TestViewShowsTheCurrentState(t *testing.T) {
 // TestHeartbeatsInAnyOrder delivers the heartbeats of a model cluster late, duplicated and
 // reordered while its regions split, merge, move and elect leaders. PD's view must keep its
 // invariants, never regress, and match the model once every region has reported.
+//
+// It corresponds to TinyKV's RegionCounts3C, RegionGetRegions3C, RegionGetStores3C,
+// RegionGetStoresInfo3C, RegionSplitAndMerge3C.
 func TestHeartbeatsInAnyOrder(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

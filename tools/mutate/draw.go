@@ -23,7 +23,7 @@ import (
 // search together would miss.
 //
 // The search is deterministic. A run in which a mutant changes no decision is therefore the same with
-// that mutant, and need not be repeated. See docs/TESTING.md.
+// that mutant, and need not be repeated.
 
 const (
 	// durationMax limits a run or a unit test without a mutant.

@@ -1,5 +1,4 @@
-// Mutate measures which small random bugs the tests would notice. It is a tool for contributors; see
-// docs/TESTING.md.
+// Mutate measures which small random bugs the tests would notice. It is a tool for contributors.
 //
 // Usage:
 //
@@ -11,11 +10,24 @@
 //
 // The first form tries all mutants of the code that decides verdicts. A mutant is killed if a test fails.
 // Mutate prints the surviving mutants, and exits with 1 if fewer than 95% were killed. Each FILE is a path
-// in the repository; the default is the list in targets.txt.
+// in the repository; the default is the list in targets.txt. Only fast tests are used, so run it on an idle
+// machine. Give each survivor such a test, or delete the code if it is redundant.
 //
 // The second form draws mutants of the store at random, and prints for each whether a unit test or the
 // README's search finds it. Each PATH is a file or a directory to draw from; the default is all packages
-// of the store. Many mutants are harmless, so the exit code does not depend on the results.
+// of the store. Many mutants are harmless, so the exit code does not depend on the results. They are:
+//
+//	killed       a unit test fails or hangs
+//	found        a run has the verdict FAIL
+//	no verdict   a run is inconclusive, crashes or does not end
+//	missed       the traces of some runs change, but they pass
+//	no effect    a decision changes, but no trace
+//	not reached  no decision changes in any run
+//
+// To get a score, write the output of -list to a file, delete the harmless mutants, and pass the file to
+// -survivors. Fix kinds of misses rather than single mutants, and measure again with a new seed.
+// Constants, arithmetic, returns and the order of statements are not mutated, so the score does not cover
+// a bug such as a reply before its sync.
 //
 // General tools compile each mutant by itself, which would take hours here. Mutate instead compiles all of
 // them into each binary, where an environment variable enables one (Untch, Offutt and Harrold, "Mutation

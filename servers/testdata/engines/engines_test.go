@@ -1,5 +1,10 @@
 // Package engines tests Ordeal with correct servers on common storage engines. Any failure is a bug
-// of Ordeal, unless it can be traced to the engine's source.
+// of Ordeal, unless it can be traced to the engine's source. In that case, add a known failure to the
+// server's ordeal.yaml, and an entry to docs/findings.md.
+//
+// The engines use features that small test programs do not: assembly, memory mappings, and sparse files
+// of gigabytes. Badger writes through mappings, which a power loss in real time cannot undo, so only
+// simulated runs test its durability.
 package engines
 
 import (

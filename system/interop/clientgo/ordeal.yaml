@@ -1,5 +1,9 @@
-# The built-in store, driven by TiKV's Go client; see docs/systems/ordeal.md. The cluster is that of
+# The built-in store, driven by TiKV's Go client; see docs/systems/README.md. The cluster is that of
 # cluster/ordealkv/ordeal.yaml, and a test there keeps the two files in step.
+#
+# The client program avoids the problems of that client which docs/findings.md lists. It never deletes
+# a key, and does not use the raw API. With -v, a table shows how many runs have reached each kind of
+# commit, of message fault and of garbage collection.
 name: ordeal with client-go
 build: {dir: ../../.., package: ./cmd/ordeal}
 # With three replicas, a fourth store gives a replica a place to move to.

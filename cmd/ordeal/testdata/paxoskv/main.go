@@ -1,5 +1,5 @@
 // Paxoskv is a durable, replicated and linearizable key-value server, whose flags can give it a
-// defect. It tests Ordeal's verdicts; see "Servers with known defects" in docs/TESTING.md.
+// defect. It tests Ordeal's verdicts; see cmd/ordeal/defects_test.go.
 //
 // The leader executes each batch of requests with one round of Paxos, which reads the batch's keys
 // from a majority and writes them back (proposer.go, acceptor.go). That is safe with any number of

@@ -65,13 +65,13 @@ settings:
   initial_corrupt_check: {values: [default, default, default, default, default, default, default, true], flag: [--feature-gates, --experimental-initial-corrupt-check]}
   lease_checkpoint: {values: [default, default, true], flag: [--feature-gates, --experimental-enable-lease-checkpoint]}
   fast_lease_keep_alive: {values: [default, default, false], flag: --feature-gates, needs: FastLeaseKeepAlive}
-# The default version has these failures; see docs/systems/etcd.md.
+# The default version has these failures; see docs/findings.md.
 # Where a fixed bug has the same symptom, an entry applies only to later versions.
 # Rules with one name describe one bug. Extend versions only with evidence that a release has the
 # bug, and add a case for each rule to adaptertest/known_etcd_test.go.
 known:
   - name: panic in processInternalRaftRequestOnce
-    link: &bugs docs/systems/etcd.md#bugs-found
+    link: &bugs docs/findings.md#etcd
     versions: &tested v3.7.4..v3.7.5
     crash: processInternalRaftRequestOnce
     message: nil pointer

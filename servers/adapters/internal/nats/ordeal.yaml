@@ -25,6 +25,7 @@ tolerates: {corruption: [jetstream], truncation: [jetstream], wipe: true}
 election: 6s
 client: {protocol: nats, port: 4222, nodes: $NODES, admin: true, system: operator, retention: $RETENTION}
 settings:
+  # The retention policy of the stream of the workload queue.
   retention: [workqueue, workqueue, interest, limits]
   sync_interval: [default, default, 2s, always, always, always, always, always, always]
   catchup_bytes: {values: [default, 1024..65536], changeable: true}
@@ -40,13 +41,13 @@ settings:
   compaction_bytes: {values: [default, 500..16000], constant: server.compactMinimum uint64}
   cache_expiry: {values: [default, 100ms..2s], constant: server.defaultCacheBufferExpiration time.Duration}
   entry_cache_bytes: {values: [default, 500..50000], constant: server.paeDropBytes uint64}
-# Bugs of the default version; see docs/systems/nats.md.
+# Bugs of the default version; see docs/findings.md.
 # Where a fixed bug has the same symptom, an entry applies only to later versions.
 # Rules with one name describe one bug. Extend versions only with evidence that a release has the
 # bug, and add a case for each rule to adaptertest/known_nats_test.go.
 known:
   - name: panic in recoverAEK or decryptMeta
-    link: &bugs docs/systems/nats.md#bugs-found
+    link: &bugs docs/findings.md#nats
     versions: &tested v2.15.3..v2.15.4
     crash: [recoverAEK, decryptMeta]
   - name: panic in recoverAEK or decryptMeta

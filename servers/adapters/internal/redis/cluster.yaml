@@ -24,7 +24,7 @@ files:
 client: {protocol: redis, port: 6379, cluster: true, admin: true}
 known:
   - name: corrupted cluster config file
-    link: docs/systems/redis-cluster.md#bugs-found
+    link: docs/findings.md#redis-cluster
     versions: 7.0.15
     check:
       - the system does not recover

@@ -1,4 +1,4 @@
-# A correct server on Pebble. See docs/TESTING.md, "Correct servers".
+# A correct server on Pebble. See ../engines_test.go.
 build: .
 nodes: 1
 start: $BIN -listen $HOST:8080 -dir $DIR/data -padding $PADDING
