@@ -1,7 +1,6 @@
 package main
 
 import (
-	"maps"
 	"os"
 	"os/exec"
 	"path"
@@ -28,16 +27,20 @@ import (
 const (
 	// tutorial is the page whose reader works in a clone of the repository.
 	tutorial = "docs/start/find-a-bug.md"
-	// chapters is the directory whose pages continue each other.
+	// chapters is the directory of the tutorial for servers, and names the session of chapterPages.
 	chapters = "docs/your-server"
 	// exampleServer is the directory of the server that the chapters test.
 	exampleServer = "examples/raftd"
 )
 
+// chapterPages lists the pages that continue each other, in the order in which a reader follows them.
+var chapterPages = []string{
+	chapters + "/first-test.md", chapters + "/more-faults.md", chapters + "/shards.md", "docs/guides/ci.md",
+}
+
 // slowPages lists the pages whose commands compile a program, or perform runs of full length.
 var slowPages = []string{
-	"docs/guides/debug-a-failure.md", "docs/guides/replay-and-shrink.md", "docs/reference/api.md",
-	"docs/guides/searches.md", "docs/start/install.md",
+	"docs/guides/failures.md", "docs/guides/searches.md", "docs/start/install.md", "docs/reference/api.md",
 }
 
 // longPages lists the pages whose commands search for minutes.
@@ -110,15 +113,15 @@ func diffStep(file, diff string) sample {
 // sessions returns the steps of each page that has any. The steps of all chapters form one session.
 func sessions(t *testing.T) map[string][]sample {
 	pages := documents(t)
-	found := map[string][]sample{chapters: stepsOf(pages[chapters+"/README.md"])}
-	delete(pages, chapters+"/README.md")
-	for _, name := range slices.Sorted(maps.Keys(pages)) {
-		session := name
-		if path.Dir(name) == chapters {
-			session = chapters
-		}
-		if steps := stepsOf(pages[name]); steps != nil {
-			found[session] = append(found[session], steps...)
+	found := map[string][]sample{}
+	for _, name := range chapterPages {
+		require.NotEmpty(t, pages[name], "missing chapter %s", name)
+		found[chapters] = append(found[chapters], stepsOf(pages[name])...)
+		delete(pages, name)
+	}
+	for name, page := range pages {
+		if steps := stepsOf(page); steps != nil {
+			found[name] = steps
 		}
 	}
 	return found

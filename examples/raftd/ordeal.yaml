@@ -1,4 +1,4 @@
-# This is the file that the chapters of docs/your-server build. Run `ordeal test` in this directory.
+# This is the file that the tutorial in docs/your-server builds. Run `ordeal test` in this directory.
 build: .
 start: >
   $BIN -name $MEMBER -dir $DIR -listen $HOST:8080 -raft $HOST:8081
@@ -34,10 +34,20 @@ views:
   status: {get: "http://$HOST:8080/status?checksum", except: [role, term]}
 rollback: always
 known:
+  # These are bugs of hashicorp/raft. One more has no rule: a follower can apply entries that were
+  # never committed. Any fault that deposes a leader can cause that, and no log line identifies it,
+  # so a rule would hide all other lost writes. server/transport.go works around it instead.
+  #
+  # A node wins an election, and stalls before it starts to replicate. The next leader's heartbeat
+  # raises its term. It then continues as the leader of a term that it has not won, and overwrites
+  # committed entries. The library logs nothing specific, so the rule names the functions in which
+  # a fault held the goroutine. It applies only if the failure disappears without that hold.
   - name: a stalled leader writes in its successor's term
     link: https://github.com/hashicorp/raft/issues/695
     check: [linearizability, replicas diverged, replicas differ]
     earlier_fault: 'held in (.*(Info|setupLeaderState|startStopReplication) < )?\S+\.runLeader < '
+  # A follower rejects its leader's entries forever, because it looks in its log for entries that
+  # only its snapshot has. The cluster stops serving if it needs that follower for a majority.
   - name: a follower never catches up after a compaction
     link: https://github.com/hashicorp/raft/issues/86
     check: &stuck
@@ -48,14 +58,20 @@ known:
       - a node does not serve
       - the upgrade did not finish
     log: "failed to get log entry: .*log not found"
+  # This is another bug with the same symptoms.
   - name: a follower cannot find its snapshot
     check: *stuck
     log: "failed to restore snapshot: .*no such file"
+  # The follower of issue 86 may instead install one snapshot again and again. One installation is
+  # normal, so the line must repeat.
   - name: a follower never catches up after a compaction
     link: https://github.com/hashicorp/raft/issues/86
     check: *stuck
     log: Installed remote snapshot
     log_repeats: 8
+  # A goroutine of a failed transfer blocks forever, so the node refuses all requests whenever it
+  # leads again. A healthy leader returns this error too, but only briefly. The rule therefore needs
+  # an outage that ends with the error, and that disappears without the transfers.
   - name: a leader is stuck in an earlier transfer
     link: https://github.com/hashicorp/raft/issues/696
     check: *stuck

@@ -9,6 +9,11 @@
 # Keep DIR from one night to the next.
 #
 # To repeat the shards 3 and 7 and merge again, put NIGHTLY_ID=ID REPEAT=3,7 before the same command.
+# `scontrol requeue` is no substitute: by default, Slurm forgets a task five minutes after its end,
+# and the merge may not wait for a task that has ended once.
+#
+# A task that Slurm requeues by itself resumes from its state, and repeats the runs that were in
+# progress. The seeds that a task never finishes are the first of the next nightly run.
 #
 # All nodes must see `ordeal`, the current directory and DIR, in which flock must work across nodes.
 # CORES sets the cores of each shard. Slurm's own variables, such as SBATCH_PARTITION, set all else.

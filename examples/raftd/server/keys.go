@@ -51,7 +51,7 @@ var kinds = map[string]string{
 // execute appends a request to the log, and waits until it has been applied.
 func (s *server) execute(r Request) (Response, error) {
 	if s.fastReads && r.Kind == "get" && s.raft.State() == raft.Leader {
-		// This is wrong on purpose: docs/your-server/3-failure.md finds the bug.
+		// This is wrong on purpose: docs/your-server/first-test.md finds the bug.
 		return s.store.do(r), nil
 	}
 	done := s.raft.Apply(must(json.Marshal(r)), applyTimeout)
