@@ -11,7 +11,7 @@ import (
 
 var throttles = Variant{
 	Name:      "pause/throttle",
-	About:     "stores are short of processor time",
+	About:     "stores are short of CPU time",
 	storesMin: 1,
 	traits:    outlastsTimeouts,
 	lasts:     true,

@@ -14,9 +14,9 @@ var debugCommand = subcommand{
 	name:       "debug",
 	args:       "DIR [SYSTEM]",
 	ownSignals: true,
-	short:      "Replay a simulated run until the first step of its failure, and open a node in the debugger Delve",
-	details: `The steps are those of the report. -at=N stops at step N instead, and -at=failure at the failure.
-A Go test stops at the line that fails.
+	short:      "Replay a simulated run until its failure begins, and open a node in the debugger Delve",
+	details: `The report explains a failure in numbered steps, and the replay stops at the first. -at=N stops at
+step N instead, and -at=failure at the failure itself. A Go test stops at the line that fails.
 
 The whole cluster is paused while the node is stopped, and no watchdog fires. When you quit, the
 run continues to its end, and is compared with the recorded one.

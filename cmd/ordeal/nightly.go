@@ -19,9 +19,10 @@ var nightlyCommand = searchCommand{
 ` + "`ordeal test`" + `, such as etcd, or . for ./ordeal.yaml. A Go server runs in simulated time by default.
 The flags and their defaults depend on the system: ` + "`ordeal help nightly SYSTEM`" + ` lists its own.
 
-Each shard writes to its own subdirectory of -out. If the shards do not share -out, copy their
-subdirectories into one directory before using -merge. Repeating the command resumes an interrupted
-run or, if the run has finished, starts a new one with the next seeds.`,
+A shard is one machine's share of the seeds, and writes to its own subdirectory of -out. If the
+shards do not share -out, copy their subdirectories into one directory before using -merge.
+Repeating the command resumes an interrupted run or, if the run has finished, starts a new one with
+the next seeds.`,
 		examples: `  ordeal nightly -for=8h
   ordeal nightly -for=8h -shard=3/10     # the fourth of ten shards, which have disjoint seeds
   ordeal nightly -merge                  # one report, JUnit file and exit code for all shards

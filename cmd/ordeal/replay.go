@@ -24,14 +24,14 @@ var replayCommand = subcommand{
 	name:       "replay",
 	args:       "DIR|CASE [SYSTEM]",
 	ownSignals: true,
-	short:      "Repeat a recorded run, or tell whether its failure is fixed",
+	short:      "Repeat a recorded run, or check whether its failure is fixed",
 	details: `The new run is written to DIR/replay. You can edit DIR/schedule.txt first, in which case the traces
 will differ. A real-time run that failed is tried up to 5 times to reproduce the failure.
 
-A seed belongs to one build. If the build has changed, the command performs attempts of the
-failure's case, DIR/case.yaml, which it first makes if necessary, and then a search with new seeds.
-Its answer is "still fails" (exit code 1), "fixed" (0) or "cannot tell" (3). CASE is a copy of such
-a file.
+A seed reproduces a run only on the same build. On another build, the command runs the failure's
+case with many timings, and then tries new seeds. A case is a small regression test that provokes
+the failure; DIR/case.yaml is created if necessary, and CASE is a copy of such a file. The result is
+"still fails" (exit code 1), "fixed" (0) or "cannot tell" (3).
 
 SYSTEM replaces the system of a run of ` + "`ordeal test`" + `: with another version, or with your copy of its
 ordeal.yaml. Likewise, a flag of the system replaces the recorded value. For a Go test, SYSTEM is a
@@ -62,8 +62,8 @@ func buildReplay() *urfave.Command {
 // replayUsage describes the flags that mean something else in a replay than in a search, or whose
 // description depends on the system.
 var replayUsage = map[string]string{
-	"shrink": "maximum processor `time` to search for a smaller run with the same failure, which is written to " +
-		"DIR/shrunk, and again to make its case",
+	"shrink": "maximum CPU `time` to search for a smaller run with the same failure, which is written to " +
+		"DIR/shrunk, and again to create its regression case",
 	"repeat": "maximum `number` of attempts to reproduce a failure in real time or on a changed build",
 	"v":      "print the logs of the nodes",
 	"json":   "print only the two summaries, as one JSON object",

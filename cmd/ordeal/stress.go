@@ -14,7 +14,7 @@ var stressCommand = subcommand{
 	name:       "stress",
 	args:       "[PACKAGES]",
 	ownSignals: true,
-	short:      "Run a project's own Go tests with many seeds, without waiting and with exact replay",
+	short:      "Run a project's own Go tests with many seeds, in simulated time and with exact replay",
 	details: `Each test runs alone in a simulated process, in which a sleep takes no real time. The seed chooses
 the order of the goroutines and all random numbers. No faults are injected, and only the tests' own
 checks apply. A test that cannot be simulated is listed as unsupported, with exit code 3.`,

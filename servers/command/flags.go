@@ -30,8 +30,9 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 	fs.DurationVar(&c.Timeout, simrun.TimeoutOption, c.Timeout, "maximum `duration` of each request")
 	fs.StringVar(&c.net, "net", netAuto, "network `type` in real time: namespaces, proxies, or plain (loopback "+
 		"without link faults); auto selects the first that this machine supports")
-	fs.Var(&c.without, simrun.WithoutOption, "comma-separated `names` of what the test may do without: the layers "+
-		"disk or clock in real time and pauses in simulated time, or a gap that an INCONCLUSIVE verdict has named")
+	fs.Var(&c.without, simrun.WithoutOption, "comma-separated `names` of features that the test may lack: the "+
+		"fault injectors disk or clock in real time and pauses in simulated time, or an untested part that an "+
+		"INCONCLUSIVE verdict has named")
 	fs.BoolVar(&c.simulated, "simulated", false, "run nodes and clients in simulated time, so that a seed "+
 		"reproduces a run exactly; Go systems only, and the default for an ordeal.yaml where possible")
 }

@@ -193,11 +193,11 @@ func NewCommand(a servers.Adapter, in Invocation) *cli.Command {
 		Observers:    harness.Observers{Known: c.traits.Known},
 		StartTimeout: c.traits.StartTimeout,
 	})
-	c.flags.Lookup("workload").Usage += "; the default adds append and counter if the client has those calls, " +
-		"and is all in a simulated search of a bundled system"
-	c.flags.Lookup("duration").Usage += "; the default is 10s in simulated time, or 24 election times for most " +
-		"seeds of a server with a leader; in real time, it is 15s for an " +
-		"ordeal.yaml or a search of a minute, and otherwise 1m"
+	c.flags.Lookup("workload").Usage += "; the default is all with -until-fail, -for or the one-minute test, unless " +
+		"-seeds or a read mode is set, and otherwise adds append and counter if the client has those calls"
+	c.flags.Lookup("duration").Usage += "; the default is 10s in simulated time, or 24 times the failover time for " +
+		"most seeds of a server with a leader; in real time, it is 15s for an " +
+		"ordeal.yaml or the default one-minute test, and otherwise 1m"
 	d.DefaultSearch = searchDefault
 	d.SharesCluster = c.traits.SharesCluster
 	d.ChoosesWorkload = c.traits.ClientProgram

@@ -40,7 +40,7 @@ type options struct {
 // define defines the flags.
 func (o *options) define(fs *flag.FlagSet) {
 	fs.BoolVar(&o.race, "race", false, "enable the race detector")
-	fs.BoolVar(&o.short, "short", false, "tell long tests to shorten themselves")
+	fs.BoolVar(&o.short, "short", false, "make testing.Short report true, as in go test")
 	fs.StringVar(&o.tags, "tags", "", "comma-separated build `tags`")
 	cli.DefineFlag(fs, "timeout", defaultTimeout,
 		"simulated `duration` after which a test fails; 0 means 24h", o.setTimeout)

@@ -69,11 +69,11 @@ func (cmd *Command) defineRunFlags(fs *flag.FlagSet) {
 		"comma-separated `names` of fault families or variants, or \"all\" or \"none\"; \"list\" prints them",
 		cmd.setNemesis)
 	DefineFlag(fs, "seed", cmd.Seed, "first random `seed` to run", Number(&cmd.Seed, 0, math.MaxUint64))
-	DefineFlag(fs, "seeds", 1, "`number` of consecutive seeds to run for each workload; 0 runs only the cases",
+	DefineFlag(fs, "seeds", 1, "`number` of consecutive seeds to run for each workload; 0 runs only the saved regression cases",
 		Number(&cmd.Seeds, 0, SeedsMax))
 	DefineFlag(fs, "duration", cmd.Duration,
-		"`length` of the schedule of random faults with which each run begins, on the cluster's clock; "+
-			"the steps that follow inject further faults, and may take much longer",
+		"`length` of the period of random faults with which each run begins, on the cluster's clock; "+
+			"the test scenarios that follow inject further faults, and may take much longer",
 		timeFlag(&cmd.Duration, harness.DurationMin, harness.DurationMax))
 	DefineFlag(fs, "clients", cmd.Clients, "`number` of concurrent clients", Number(&cmd.Clients, 1, harness.ClientsMax))
 }
@@ -81,9 +81,9 @@ func (cmd *Command) defineRunFlags(fs *flag.FlagSet) {
 // defineSearchFlags defines the flags for searching and shrinking.
 func (cmd *Command) defineSearchFlags(fs *flag.FlagSet) {
 	fs.BoolVar(&cmd.UntilFail, "until-fail", false,
-		"run seeds until one has a failure that is neither known nor documented (at most -seeds, if set)")
+		"run seeds until one fails, ignoring known bugs and behavior that the system documents (at most -seeds, if set)")
 	fs.Func("known",
-		"pass over failures whose name or description matches this `regexp`, or a rule such as "+
+		"ignore failures whose name or description matches this `regexp`, or a rule such as "+
 			"'{check: stale read, fault: partition}', and exclude them from the exit code; may be repeated",
 		cmd.addKnown)
 	fs.StringVar(&cmd.BaseRevision, "base", "",
@@ -94,8 +94,8 @@ func (cmd *Command) defineSearchFlags(fs *flag.FlagSet) {
 	DefineFlag(fs, "for", time.Duration(0),
 		"keep running seeds for this `duration` (at most -seeds, if set)", timeFlag(&cmd.For, 0, searchMax))
 	DefineFlag(fs, "shrink", search.DefaultShrink,
-		"maximum processor `time` for shrinking a failed run, and again for making its case, or elapsed time if "+
-			"it ran in real time (0 disables both)",
+		"maximum CPU `time` for shrinking a failed run, and again for creating its regression case, or elapsed "+
+			"time if it ran in real time (0 disables both)",
 		timeFlag(&cmd.ShrinkBudget, 0, searchMax))
 	DefineFlag(fs, "repeat", 1, "`number` of times to run each seed with the same faults (real-time runs only)",
 		Number(&cmd.Repetitions, 1, cases.AttemptsMax))
@@ -107,7 +107,7 @@ func (cmd *Command) defineOutputFlags(fs *flag.FlagSet) {
 	DefineFlag(fs, "keep", defaultKeep,
 		"`number` of seeds for which the output of passing runs is kept", Number(&cmd.Keep, 0, SeedsMax))
 	fs.BoolVar(&cmd.Verbose, "v", false,
-		"print a line for each run, tables of faults and states, and details of failures")
+		"print a line for each run, counts of the injected faults and the covered states, and details of failures")
 	fs.BoolVar(&cmd.JSON, "json", false, "print only each run's summary, as one JSON object per line")
 	fs.StringVar(&cmd.JUnit, "junit", "", "write a JUnit report to this `file`")
 }
@@ -117,7 +117,7 @@ func (cmd *Command) defineAdvancedFlags(fs *flag.FlagSet) {
 	fs.Var(&checkedFlag{set: cmd.readSchedule}, "schedule",
 		"read all faults and steps from this `file`, such as the schedule.txt of an earlier run")
 	DefineFlag(fs, "checks", cmp.Or(cmd.Checks, allChecks),
-		"`set` of checks: all, or history, which mutes all but those of histories and panics", cmd.setChecks)
+		"`set` of checks: all, or history, which checks only the history and panics", cmd.setChecks)
 	fs.IntVar(&cmd.Knobs.Rate, "rate", cmd.Knobs.Rate,
 		fmt.Sprintf("total `operations` per second across all clients, %d to %d (0 uses the system's default)",
 			workloads.RateMin, workloads.RateMax))

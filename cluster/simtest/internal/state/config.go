@@ -106,7 +106,7 @@ func (c *Config) DefineOptions(fs *flag.FlagSet) {
 		ReplicasMax, RandomValue, DefaultReplicas, randomReplicasMax)
 	cli.DefineFlag(fs, "replicas", RandomValue, replicasUsage, numberOrRandom(&c.Replicas, ReplicasMax))
 
-	regionsUsage := fmt.Sprintf("initial `number` of regions; %s picks %d, but %d for one seed in %d, and %d for "+
+	regionsUsage := fmt.Sprintf("initial `number` of regions (shards); %s picks %d, but %d for one seed in %d, and %d for "+
 		"one in %d. With %[3]d to %[7]d, odd seeds start up to %d spare nodes empty, and check how PD fills them",
 		RandomValue, defaultRegions, joinRegionsMin, joinEvery, largeRegions, largeEvery, knobs.ManyRegions, joinMax)
 	cli.DefineFlag(fs, "regions", RandomValue, regionsUsage, numberOrRandom(&c.Regions, workloads.RegionsMax))
