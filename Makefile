@@ -16,11 +16,11 @@ lint:
 	out/bin/analyze ./...
 	go test ./internal/lint
 
-# Rewrites the generated parts of the manual, and the schema of ordeal.yaml.
+# Rewrites the generated parts of the manual, the schema of ordeal.yaml, and the list of the
+# store's checks.
 docs:
-	go test -vet=off -run='Page$$|^TestGenerated(Reference|Schema)$$' \
-		./cluster/invariants ./cluster/simtest ./cluster/simtest/internal/steps ./cmd/ordeal \
-		./internal/lint ./nemesis ./servers/adapters/spec ./workloads -rewrite
+	go test -vet=off -run='Page$$|^TestGenerated(Reference|Schema|StoreChecks)$$' \
+		./cmd/ordeal ./internal/lint ./nemesis ./servers/adapters/spec ./workloads -rewrite
 
 # Runs everything that CI runs for a change.
 check:

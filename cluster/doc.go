@@ -33,7 +33,7 @@
 //
 // A simulation proves something only about the code that it runs. Real and simulated nodes
 // therefore both come from [NewNode]. They differ in their clock, network and file system, and in
-// the few settings that docs/reference/simulation.md lists.
+// the few settings that internal/lint/simulation_test.go lists.
 //
 // A broken rule of Raft often loses data only after two further faults, so a history seldom shows
 // it. Each node therefore publishes its decisions as events (package internal/event), and the

@@ -42,7 +42,7 @@ type Incarnation struct {
 }
 
 // NewNode returns a node for a real or a simulated world. All clusters make their nodes with it,
-// and docs/reference/simulation.md lists how their arguments differ.
+// and internal/lint/simulation_test.go lists how their arguments differ.
 func NewNode(spec NodeSpec) world.Node {
 	name, _ := NodeName(spec.ID)
 	return world.Node{ID: spec.ID, Name: name, Disk: spec.Disk, Actors: 1, Boot: spec.boot}

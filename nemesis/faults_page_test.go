@@ -25,11 +25,13 @@ func TestFaultsPage(t *testing.T) {
 		for _, v := range f.Variants {
 			store, server := supportOf(t, v)
 			fmt.Fprintf(&overview, "| [`%s`](#%s) | %s | %s | %s |\n", v.Name, f.Name, v.About, store, server)
-			sections.WriteString("\n" + variantIntro(t, v) + formList(t, v))
+			sections.WriteString("\n" + variantIntro(v) + formList(t, v))
 		}
 	}
-	sections.WriteString("\n### when\n\nAny fault of a node can have a [condition](#conditions).\n" + formList(t, conditions))
-	testutil.CheckSection(t, "../docs/reference/faults.md", "families", overview.String()+sections.String(), *rewrite)
+	const page = "../docs/reference/faults.md"
+	testutil.CheckSection(t, page, "families", overview.String(), *rewrite)
+	testutil.CheckSection(t, page, "conditions", formList(t, conditions), *rewrite)
+	testutil.CheckSection(t, page, "forms", sections.String(), *rewrite)
 }
 
 // Two values of serverNeeds that name no requirement.
@@ -155,24 +157,16 @@ func supportOf(t *testing.T, v Variant) (store, server string) {
 	return store, "no"
 }
 
-// variantIntro returns the paragraph that precedes the forms of a variant.
-func variantIntro(t *testing.T, v Variant) string {
-	intro := "**`" + v.Name + "`**: " + v.About + "."
-	switch store, server := supportOf(t, v); {
-	case server == "no":
-		intro += " Only the built-in store has this variant."
-	case store == "no":
-		intro += " Only servers that run as processes have this variant."
+// variantIntro returns the line that precedes the forms of a variant.
+func variantIntro(v Variant) string {
+	intro := "**`" + v.Name + "`**"
+	switch {
+	case len(v.forms) == 0:
+		intro += " has no forms, because only [steps](#steps) inject it."
+	case v.storesMin > 1 && v.anyStores.supportedBy == nil:
+		intro += fmt.Sprintf(" (%d+ nodes)", v.storesMin)
 	}
-	if v.storesMin > 1 && v.anyStores.supportedBy == nil {
-		intro += fmt.Sprintf(" It needs at least %d nodes.", v.storesMin)
-	}
-
-	if len(v.forms) == 0 {
-		intro += " It has no entries in a schedule: only [steps](steps.md) inject it."
-	}
-
-	return testutil.Wrap(intro, "")
+	return intro + "\n"
 }
 
 // formList returns the list of a variant's forms, after a blank line.
@@ -187,21 +181,36 @@ func formList(t *testing.T, v Variant) (section string) {
 	return section
 }
 
-// formNote returns the sentences about a form's requirements, as far as its variant's introduction
-// does not state them.
+// formNote returns the sentences about a form's requirements, as far as its variant's row in the
+// overview does not state them.
 func formNote(t *testing.T, v Variant, m form) (note string) {
 	store, server := supportOf(t, v)
 	s := formSupport(t, m)
 	if !s.servers && server != "no" {
-		return " *Built-in store only.*"
+		return " *Store only.*"
 	}
 	if !s.store && store != "no" {
 		note = " *Processes only.*"
 	}
-	if s.servers && len(s.needs) > 0 {
-		note += " *A server needs " + strings.Join(s.needs, " and ") + ".*"
+	common := commonNeeds(t, v)
+	further := slices.DeleteFunc(slices.Clone(s.needs), func(need string) bool { return slices.Contains(common, need) })
+	switch {
+	case !s.servers || len(further) == 0:
+		return note
+	case len(s.needs)-len(further) == len(common):
+		return note + " *Also needs " + strings.Join(further, " and ") + ".*"
 	}
-	return note
+	return note + " *Instead needs " + strings.Join(s.needs, " and ") + ".*"
+}
+
+// commonNeeds returns what a server needs for the first form of a variant that it can have.
+func commonNeeds(t *testing.T, v Variant) []string {
+	for _, m := range v.forms {
+		if s := formSupport(t, m); s.servers {
+			return s.needs
+		}
+	}
+	return nil
 }
 
 // usage formats a form's syntax for the documentation.

@@ -27,6 +27,16 @@ func TestWorkloadsPage(t *testing.T) {
 	t.Parallel()
 	comments := functionComments(t)
 	var text strings.Builder
+	quoted := func(names []string) string {
+		last := len(names) - 1
+		return "`" + strings.Join(names[:last], "`, `") + "` and `" + names[last] + "`"
+	}
+	defaults := workloads.Defaults()
+	onRequest := slices.DeleteFunc(slices.Clone(workloads.ForStore()), func(name string) bool {
+		return slices.Contains(defaults, name)
+	})
+	text.WriteString(testutil.Wrap("`ordeal run` runs "+quoted(defaults)+" by default, and "+quoted(onRequest)+
+		" on request. Apart from `pd`, the built-in store can run no others.", "") + "\n")
 	for _, w := range allWorkloads(t) {
 		qualified := runtime.FuncForPC(reflect.ValueOf(w.Client).Pointer()).Name()
 		function := strings.TrimPrefix(path.Ext(qualified), ".")
@@ -34,22 +44,16 @@ func TestWorkloadsPage(t *testing.T) {
 		require.True(t, found, "the doc comment of %s must begin with its name", function)
 
 		text.WriteString("### " + w.Name + "\n\n")
-		for paragraph := range strings.SplitSeq("The workload `"+w.Name+"` "+description, "\n\n") {
+		for paragraph := range strings.SplitSeq("`"+w.Name+"` "+description+clientNeeds(w), "\n\n") {
 			text.WriteString(testutil.Wrap(paragraph, "") + "\n")
 		}
-		text.WriteString(testutil.Wrap(availability(w), "") + "\n")
 	}
 	testutil.CheckSection(t, "../docs/reference/workloads.md", "workloads", text.String(), *rewrite)
 }
 
-// availability states which systems can run a workload.
-func availability(w workloads.Workload) string {
-	text := "The built-in store cannot run `" + w.Name + "`."
-	if slices.Contains(workloads.Defaults(), w.Name) {
-		text = "`ordeal run` runs `" + w.Name + "` by default."
-	} else if slices.Contains(workloads.ForStore(), w.Name) {
-		text = "`ordeal run` runs `" + w.Name + "` only on request."
-	}
+// clientNeeds returns a paragraph about the calls that a workload needs besides those of any
+// key-value client, or "".
+func clientNeeds(w workloads.Workload) string {
 	// A workload names the first capability that a client lacks, and only Ranges precedes another.
 	type scanningKV struct {
 		workloads.KV
@@ -63,9 +67,9 @@ func availability(w workloads.Workload) string {
 	}
 	needs = slices.Compact(needs)
 	if len(needs) == 0 {
-		return text + " Another server needs only a key-value client."
+		return ""
 	}
-	return text + " Another server needs a client " + strings.Join(needs, ", and ") + "."
+	return "\nIt needs a client " + strings.Join(needs, ", and ") + "."
 }
 
 // functionComments returns the doc comments of this package's functions, by name.

@@ -29,7 +29,7 @@
 //   - Heartbeats: reporter.go.
 //   - Transactions: transactions.go, read_timestamps.go and garbage.go.
 //
-// docs/reference/checks.md lists all invariants by the names of their violations.
+// To find an invariant, search for the name of its violation. The guarantee follows that name.
 //
 // # How an invariant works
 //

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -176,19 +175,15 @@ func TestRunsReachEveryFault(t *testing.T) {
 	}
 }
 
-// checkRow matches the name in a row of the reference of the checks.
-var checkRow = regexp.MustCompile("(?m)^\\| `(.+?)` \\|")
-
-// TestRunsReachEveryCheck checks that some run evaluates each check of the built-in store. It takes their
-// names from the reference, because a summary may omit a check that was not evaluated.
+// TestRunsReachEveryCheck checks that some run evaluates each check of the built-in store. A summary may
+// omit a check that was not evaluated, so the names come from a file that `make docs` derives from the source.
 func TestRunsReachEveryCheck(t *testing.T) {
 	testutil.OnlyLong(t)
-	page, err := os.ReadFile("../../docs/reference/checks.md")
+	names, err := os.ReadFile("testdata/store-checks.txt")
 	require.NoError(t, err)
-	_, section, _ := strings.Cut(string(page), "\n## The built-in store\n")
 	evaluations := map[string]uint64{}
-	for _, row := range checkRow.FindAllStringSubmatch(section, -1) {
-		evaluations[row[1]] = 0
+	for name := range strings.Lines(string(names)) {
+		evaluations[strings.TrimSuffix(name, "\n")] = 0
 	}
 	require.NotEmpty(t, evaluations)
 

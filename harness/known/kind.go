@@ -41,7 +41,7 @@ const (
 	KindNoUpgrade = "no node was upgraded"
 	// KindUnchecked is a run that has skipped one of its checks, or has cut it short.
 	KindUnchecked = "a check did not finish"
-	// KindGap is a run that could not test something; see harness.Gap.
+	// KindGap is a run that could not test a part of the system, which its verdict names.
 	KindGap = "not everything could be tested"
 	// KindUndecided is a history that a checker could not decide.
 	KindUndecided = "the checker could not reach a verdict"

@@ -114,12 +114,14 @@ func TestEveryCheckCanFail(t *testing.T) {
 	for _, section := range checksSections(s) {
 		maps.Copy(checks, section.rows)
 	}
-	page := string(load(t).texts[checksPage])
+	declared := namesIn(checksSections(s))
+	page := string(load(t).texts[checksPage]) // it also has the anomalies of transactions, exits and results
 	proven := expectedFailures(t, s)
 	for _, b := range bugs.All() {
 		for _, name := range b.Checks {
-			if !strings.Contains(page, "| `"+name+"` |") {
-				t.Errorf("planted bug %s: unknown check %q (%s lists the valid ones)", b.Name, name, checksPage)
+			if !slices.Contains(declared, name) && !strings.Contains(page, "| `"+name+"` |") {
+				t.Errorf("planted bug %s: unknown check %q (%s and %s list the valid ones)",
+					b.Name, name, checksPage, storeChecksFile)
 			}
 		}
 		// If a bug names several checks, tools/bug-bench.sh does not notice the loss of one.

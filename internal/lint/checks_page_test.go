@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/testutil"
+	"ordeal/internal/xslices"
 )
 
 // Checks are declared next to the code that performs them, mostly in unexported variables of a
@@ -24,15 +25,23 @@ var rewrite = flag.Bool("rewrite", false, "regenerate the files that these tests
 // checksPage is the reference of the checks.
 const checksPage = "docs/reference/checks.md"
 
+// storeChecksFile lists the names of the checks that only the built-in store has.
+const storeChecksFile = "cmd/ordeal/testdata/store-checks.txt"
+
 // descriptions maps the names that users see to their explanations.
 type descriptions map[string]string
 
-// table formats the descriptions as a Markdown table with the given column titles.
-func (d descriptions) table(name, description string) string {
-	text := fmt.Sprintf("| %s | %s |\n|-|-|\n", name, description)
+// table formats the descriptions as a Markdown table with the given column titles. Names with the
+// same description share a row.
+func (d descriptions) table(nameTitle, descriptionTitle string) string {
 	ignoringCase := func(a, b string) int { return strings.Compare(strings.ToLower(a), strings.ToLower(b)) }
-	for _, name := range slices.SortedFunc(maps.Keys(d), ignoringCase) {
-		text += fmt.Sprintf("| `%s` | %s |\n", name, testutil.Sentence(d[name]))
+	names := slices.SortedFunc(maps.Keys(d), ignoringCase)
+	text := fmt.Sprintf("| %s | %s |\n|-|-|\n", nameTitle, descriptionTitle)
+	for _, name := range names {
+		row := xslices.Filter(names, func(other string) bool { return d[other] == d[name] })
+		if row[0] == name {
+			text += fmt.Sprintf("| `%s` | %s |\n", strings.Join(row, "`, `"), testutil.Sentence(d[name]))
+		}
 	}
 	return text
 }
@@ -189,9 +198,11 @@ func namedAndBreaks(n ast.Node) (name, description ast.Expr) {
 	return nil, nil
 }
 
-// checksSection is a generated table of the reference of the checks.
+// checksSection is a group of checks or anomalies.
 type checksSection struct {
-	name   string
+	name string
+	// column is the title of the descriptions in the reference. It is "" for the checks of a single
+	// system, which the reference omits.
 	column string
 	rows   descriptions
 }
@@ -199,33 +210,94 @@ type checksSection struct {
 // properties matches the literals of checker.Property.
 var properties = fields("Title", "Text")
 
-// checksSections returns the tables that list checks and their anomalies.
+// checksSections returns all checks and their anomalies.
 func checksSections(s stringSource) []checksSection {
 	const means, guarantee = "meaning", "guarantee that is violated"
-	return []checksSection{
+	return append([]checksSection{
 		{"keys", means, s.documented("checker/anomaly/anomaly.go", "")},
 		{"objects", guarantee, s.collect(namedAndBreaks, "checker/objects")},
 		{"watches", guarantee, s.collect(calls("report"), "checker/objects")},
 		{"revisions", means, revisionAnomalies(s)},
 		{"runs", guarantee, s.collect(properties, "checker/availability", "harness", "workloads")},
 		{"views", guarantee, s.collect(properties, "servers", "servers/internal/...")},
-		{"etcd", guarantee, s.collect(properties, "servers/adapters/internal/etcd")},
-		{"nats", guarantee, s.collect(properties, "servers/adapters/internal/nats")},
-		{"invariants", guarantee, s.collect(calls("newCheck"), "cluster/invariants")},
-		{"pd", guarantee, s.collect(properties, "cluster/internal/pdcheck")},
-		{"phases", guarantee, s.collect(calls("NewCheck", "LivenessCheck"), "cluster/simtest/...")},
-		{"costs", "what is measured", s.collect(fields("title", "unit"), "cluster/simtest/...")},
+		{name: "etcd", rows: s.collect(properties, "servers/adapters/internal/etcd")},
+		{name: "nats", rows: s.collect(properties, "servers/adapters/internal/nats")},
+	}, storeSections(s)...)
+}
+
+// storeSections returns the checks that only simulated runs of the built-in store have.
+func storeSections(s stringSource) []checksSection {
+	return []checksSection{
+		{name: "invariants", rows: s.collect(calls("newCheck"), "cluster/invariants")},
+		{name: "pd", rows: s.collect(properties, "cluster/internal/pdcheck")},
+		{name: "phases", rows: s.collect(calls("NewCheck", "LivenessCheck"), "cluster/simtest/...")},
+		{name: "costs", rows: s.collect(fields("title", "unit"), "cluster/simtest/...")},
 	}
+}
+
+// namesIn returns the sorted names of the rows of some sections.
+func namesIn(sections []checksSection) (names []string) {
+	for _, section := range sections {
+		names = slices.AppendSeq(names, maps.Keys(section.rows))
+	}
+	return xslices.SortedSet(names)
 }
 
 // TestChecksPage checks that the tables of docs/reference/checks.md match the source.
 func TestChecksPage(t *testing.T) {
 	t.Parallel()
 	s := newStringSource(t)
-	for _, section := range append(checksSections(s), checksSection{"results", "meaning", runResults(s)}) {
-		require.NotEmpty(t, section.rows, section.name)
-		testutil.CheckSection(t, checksPage, section.name, section.rows.table("name", section.column), *rewrite)
+	sections, results := checksSections(s), runResults(s)
+	for _, name := range namesIn(sections) {
+		delete(results, name) // the row of its check explains it
 	}
+	for _, section := range append(sections, checksSection{"results", "meaning", results}) {
+		require.NotEmpty(t, section.rows, section.name)
+		if section.column != "" {
+			testutil.CheckSection(t, checksPage, section.name, section.rows.table("name", section.column), *rewrite)
+		}
+	}
+}
+
+// TestGeneratedStoreChecks checks the list of the checks that TestRunsReachEveryCheck requires runs
+// to evaluate.
+func TestGeneratedStoreChecks(t *testing.T) {
+	t.Parallel()
+	names := namesIn(storeSections(newStringSource(t)))
+	testutil.CheckFile(t, storeChecksFile, strings.Join(names, "\n")+"\n", *rewrite)
+}
+
+// TestRetiredNamesAreNotInUse checks the lists of package retired. A case of a check that is both
+// retired and in use could never be called fixed.
+func TestRetiredNamesAreNotInUse(t *testing.T) {
+	t.Parallel()
+	s := newStringSource(t)
+	steps := s.collect(fields("Name", "About"), "cluster/simtest/...", "harness")
+	for list, inUse := range map[string][]string{
+		"steps":  slices.Collect(maps.Keys(steps)),
+		"checks": append(namesIn(checksSections(s)), slices.Collect(maps.Keys(runResults(s)))...),
+	} {
+		retired := s.elements("harness/internal/retired", list)
+		require.NotEmpty(t, retired, list)
+		require.Empty(t, xslices.Filter(retired, func(name string) bool { return slices.Contains(inUse, name) }),
+			"these %s are in use", list)
+	}
+	require.Subset(t, slices.Collect(maps.Keys(steps)), []string{"pd-registry", "race", "join", "disaster"},
+		"steps are declared in another form")
+}
+
+// elements returns the strings in the slice literal that initializes a variable of a package.
+func (s stringSource) elements(pkg, variable string) (all []string) {
+	for _, f := range xslices.Filter(s.files, func(f goFile) bool { return f.pkg() == pkg }) {
+		for n := range ast.Preorder(f.syntax) {
+			if v, ok := n.(*ast.ValueSpec); ok && v.Names[0].Name == variable && len(v.Values) == 1 {
+				for _, element := range v.Values[0].(*ast.CompositeLit).Elts {
+					all = append(all, s.text(f.syntax.Name.Name, element))
+				}
+			}
+		}
+	}
+	return all
 }
 
 // revisionAnomalies returns the anomalies of a store with revisions.
@@ -270,11 +342,4 @@ func TestTransactionAnomaliesAreDocumented(t *testing.T) {
 			}
 		}
 	}
-}
-
-// TestStatesOfFaultsPage checks the table of the states for which a fault can wait.
-func TestStatesOfFaultsPage(t *testing.T) {
-	t.Parallel()
-	states := newStringSource(t).collect(calls("Declare"), "raft", "system/store", "pd")
-	testutil.CheckSection(t, "docs/reference/faults.md", "states", states.table("STATE", "reached when"), *rewrite)
 }

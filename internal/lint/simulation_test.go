@@ -12,11 +12,81 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
 )
 
 const knobsPackage = "cluster/simtest/internal/knobs"
+
+// Real and simulated nodes both come from cluster.NewNode. The lists below show how its arguments
+// differ, and therefore what a simulated run does not test. The simulator may observe a node, inject
+// faults and use smaller sizes. It must not give a node any knowledge that a real one cannot have.
+//
+// There are three further differences. cluster/simtest/internal/knobs/daemon_test.go lists those of
+// the default settings, and internal/engine/options_test.go those of the disks. Finally, a real turn
+// handles its due timers before its messages, whereas a simulated turn keeps the order of their
+// arrival, and so has both orders.
+
+// simulatorFields lists the fields of cluster.Config, store.Config and pd.Config that the simulator
+// assigns, other than the settings that a seed chooses.
+var simulatorFields = []string{
+	// Checks and logs observe the node. A real node publishes the same events.
+	"store.Events", "pd.Events",
+	// Faults crash the store, fail an operation, or delay it.
+	"store.Failpoint", "store.HoldsApply",
+	// A fault changes the value of -labels.
+	"store.Labels",
+	// New and reconfigured nodes omit the settings of the cluster, or have other values.
+	"pd.Settings", "pd.Stores", "store.Stores",
+	// Clocks drift by at most 0.1% in a transactional run, whose time limits depend on the expiry
+	// of locks.
+	"store.ClockDrift",
+	// These are the operator's -join and -rebuild.
+	"pd.Join", "pd.Rebuild",
+	// This is the operator's -pd. A restarted store gets the members that it has learned itself,
+	// which a real store keeps in a file.
+	"cluster.PDNodes",
+	// This is the machine's clock. A restart corrects it in a transactional run, where locks would
+	// otherwise expire too slowly for the run's time limits, and in a rebuild.
+	"pd.ClockOrigin",
+}
+
+// realOnlyFields lists the fields that only real nodes set.
+var realOnlyFields = []string{
+	// Simulated nodes are addressed by their IDs, so they need no addresses, and no hash of those.
+	"pd.Addresses", "pd.InitialCluster",
+	// An empty PD learns of an earlier cluster from the handshakes of its connections, which the
+	// simulated network lacks. Without the delay, a sole founder does not listen for other members
+	// either. Tests outside the runs cover both.
+	"pd.OtherCluster", "pd.BootstrapDelay",
+	// A real store keeps a diverged replica for its operator. In a simulation, a divergence fails
+	// the run.
+	"store.KeepsPeer",
+	// A real store derives its reserve from the size of its disk. A simulated one has a smaller
+	// reserve.
+	"store.ReserveBytes",
+	// A real node exits with advice. A simulated one panics, which fails the run unless a fault
+	// explains it.
+	"cluster.OnIncompatible", "cluster.StopIfOutdated", "cluster.OnDiskFailure",
+}
+
+// realOnlyProcs lists the procs that a real node has in addition to its store or member, each with
+// its counterpart in a simulated run. `ordeal test ordeal` runs them under faults.
+var realOnlyProcs = []string{
+	// The simulated network has no addresses, so nodes reach each other by ID, as real ones do
+	// with -stores. Without that flag, a real store that restarts reaches its peers only after PD
+	// has responded. Simulated clients do look up addresses.
+	"learn",
+	// The fault that adds a member of PD sends the same request.
+	"join",
+	// A client of the run collects the garbage, with the same calls.
+	"collect garbage",
+	// Nodes stop without transferring their leaders first.
+	"hand over",
+	// A store that PD refuses keeps running, instead of exiting.
+	"await admission",
+	// These only report to the operator.
+	"report admission", "ready", "scan locks", "watch settings",
+}
 
 // TestDifferencesOfSimulatedNodesAreListed reads the source instead of comparing configurations,
 // because the simulator could set a field only after some rare fault.
@@ -38,17 +108,10 @@ func TestDifferencesOfSimulatedNodesAreListed(t *testing.T) {
 	onlyReal := assignedFields(daemon, fields)
 	maps.DeleteFunc(onlyReal, func(name string, _ bool) bool { return simulator[name] || knobs[name] || shared[name] })
 
-	for section, found := range map[string]map[string]bool{
-		"Fields that the simulator sets":  simulator,
-		"Fields that only real nodes set": onlyReal,
-		"Work that only real nodes do":    procNames(daemon),
-	} {
-		t.Run(section, func(t *testing.T) {
-			listed := testutil.Differences(t, ".", section)
-			require.Equal(t, slices.Sorted(maps.Keys(listed)), slices.Sorted(maps.Keys(found)),
-				"remove the difference, or give its reason in %s", testutil.DifferencesPage)
-		})
-	}
+	const advice = "remove the difference, or add it to %s with its reason"
+	require.ElementsMatch(t, simulatorFields, slices.Collect(maps.Keys(simulator)), advice, "simulatorFields")
+	require.ElementsMatch(t, realOnlyFields, slices.Collect(maps.Keys(onlyReal)), advice, "realOnlyFields")
+	require.ElementsMatch(t, realOnlyProcs, slices.Collect(maps.Keys(procNames(daemon))), advice, "realOnlyProcs")
 }
 
 // TestClustersUseNewNode checks that no cluster creates a store or a member of PD in another way.

@@ -3,15 +3,8 @@ package testutil
 import (
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"reflect"
-	"regexp"
 	"slices"
-	"strings"
-	"testing"
-
-	"github.com/stretchr/testify/require"
 )
 
 // Fields returns the exported fields of v and of its nested structs and arrays, as text by path,
@@ -51,29 +44,6 @@ func addFields(fields map[string]string, path string, v reflect.Value) {
 	default:
 		fields[path] = fmt.Sprint(v.Interface())
 	}
-}
-
-// DifferencesPage lists how simulated nodes differ from real ones. The path starts at the
-// repository's root.
-const DifferencesPage = "docs/reference/simulation.md"
-
-// Differences returns the names in one section of DifferencesPage, with their reasons. root is the path
-// of the repository.
-func Differences(t *testing.T, root, section string) map[string]string {
-	t.Helper()
-	page, err := os.ReadFile(filepath.Join(root, DifferencesPage))
-	require.NoError(t, err)
-	_, text, found := strings.Cut(string(page), "\n## "+section+"\n")
-	require.True(t, found, "%s lacks the section %q", DifferencesPage, section)
-	text, _, _ = strings.Cut(text, "\n## ")
-
-	reasons := map[string]string{}
-	for _, row := range regexp.MustCompile("(?m)^\\| `(.+?)` \\| (.+) \\|$").FindAllStringSubmatch(text, -1) {
-		for name := range strings.SplitSeq(row[1], "`, `") {
-			reasons[name] = row[2]
-		}
-	}
-	return reasons
 }
 
 // CompareSettings compares the settings that ship with those that the simulation tests, both by

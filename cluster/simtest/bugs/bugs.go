@@ -1,5 +1,10 @@
 // Package bugs lists the planted bugs of the store. Each is a text file in this directory, which
 // package failpoint compiles in on request.
+//
+// Planted bugs test Ordeal itself: if no run notices one, a workload, a fault or a check is missing.
+// `ordeal run -bug=list` prints each bug with the flags that find it soonest. Its file also names
+// the check or the test that finds it, and public reports of the same bug in other stores. The files
+// with a line "missed:" hold the bugs that nothing finds reliably, with the reason.
 package bugs
 
 import (

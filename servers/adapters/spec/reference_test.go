@@ -1,7 +1,6 @@
 package spec_test
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -72,42 +71,45 @@ func (g *generator) entries(owner reflect.Type, except []string) (all []string) 
 	return all
 }
 
-// entry returns the documentation of one key.
+// entry returns the documentation of one key: its meaning, an example, and whatever else the example
+// does not show.
 func (g *generator) entry(owner reflect.Type, field reflect.StructField) string {
 	d := g.doc(owner, field)
-	kind := describeType(field.Type)
-	presence := "Default: " + cmp.Or(d.byDefault, "none")
-	if field.Type.Kind() == reflect.Bool {
-		presence = "Default: false"
+	kind, presence := describeType(field.Type), ""
+	if d.byDefault != "" {
+		presence = "default: " + d.byDefault
 	}
 	var values []string
 	for option := range strings.SplitSeq(field.Tag.Get("jsonschema"), ",") {
 		if value, ok := strings.CutPrefix(option, "enum="); ok {
 			values = append(values, "`"+value+"`")
-			kind = strings.Join(values, " or ")
+			kind = "one of " + strings.Join(values, ", ")
 		} else if option == "required" {
-			presence = "Required"
+			presence = "required"
 		}
 	}
-	return strings.Join([]string{
-		wrap(strings.Replace(d.meaning, "`"+d.key+"`", "**`"+d.key+"`**", 1), "") + "\n",
-		wrap("- Type: "+kind, "  "),
-		wrap("- "+presence, "  "),
-		fmt.Sprintf("- Example: `%s: %s`", d.key, d.example),
-	}, "\n")
+	if len(values) == 1 {
+		kind = "no other value"
+	}
+	example := fmt.Sprintf("`%s: %s`", d.key, d.example)
+	if notes := slices.DeleteFunc([]string{kind, presence}, func(s string) bool { return s == "" }); len(notes) > 0 {
+		example = wrap(strings.ReplaceAll(example, " ", unbreakable) + " (" + strings.Join(notes, "; ") + ")")
+	}
+	return wrap(strings.Replace(d.meaning, "`"+d.key+"`", "**`"+d.key+"`**", 1)) + "\\\n" + example
 }
 
 // typeDescriptions describes the types that have a name, with a link to the section of their keys.
+// The description is "" if any example shows the type.
 var typeDescriptions = map[string]string{
-	"string":      "string",
-	"bool":        "boolean",
-	"int":         "integer",
-	"Duration":    "duration",
-	"template":    "string with [variables](#variables)",
-	"pattern":     "regular expression",
-	"list":        "string, or list of strings",
-	"List":        "string, or list of strings",
-	"Rollbacks":   "string",
+	"string":      "",
+	"bool":        "",
+	"int":         "",
+	"Duration":    "",
+	"Rollbacks":   "",
+	"template":    "allows [variables](#variables)",
+	"pattern":     "",
+	"list":        "string or list",
+	"List":        "string or list",
 	"build":       "string, or [keys of a build](#build)",
 	"probe":       "[keys of a probe](#ready-and-leader)",
 	"call":        "[keys of a call](#calls)",
@@ -115,7 +117,7 @@ var typeDescriptions = map[string]string{
 	"shardFields": "[paths of fields](#fields-of-a-shard)",
 	"moveStep":    "[keys of a step](#operations-on-shards)",
 	"service":     "[keys of a service](#services)",
-	"setting":     "list of values, or [keys of a setting](#settings)",
+	"setting":     "list, or [keys of a setting](#settings)",
 	"Node":        "[keys of a client](#client)",
 	"Request":     "[keys of a request](#http-requests)",
 	"operation":   "[keys of an operation](#operations)",
@@ -131,16 +133,21 @@ func describeType(t reflect.Type) string {
 		return description
 	case t.Kind() == reflect.Pointer:
 		return describeType(t.Elem())
-	case t.Kind() == reflect.Slice:
-		return "list; each item: " + describeType(t.Elem())
-	case t.Kind() == reflect.Map:
-		return "map by name; each value: " + describeType(t.Elem())
+	case t.Kind() == reflect.Slice || t.Kind() == reflect.Map:
+		item := describeType(t.Elem())
+		if item == "" || item == typeDescriptions["template"] {
+			return item
+		}
+		return "each item: " + item
 	}
 	panic("add " + t.String() + " to typeDescriptions")
 }
 
-// wrap breaks a paragraph into lines, and indents all but the first.
-func wrap(text, indent string) string {
+// unbreakable stands for a space at which wrap must not break a line.
+const unbreakable = "\x00"
+
+// wrap breaks a paragraph into lines.
+func wrap(text string) string {
 	var lines []string
 	for word := range strings.FieldsSeq(text) {
 		last := len(lines) - 1
@@ -150,8 +157,8 @@ func wrap(text, indent string) string {
 		case len(lines[last])+len(word) < pageColumns || word == "*": // which would start a list
 			lines[last] += " " + word
 		default:
-			lines = append(lines, indent+word)
+			lines = append(lines, word)
 		}
 	}
-	return strings.Join(lines, "\n")
+	return strings.ReplaceAll(strings.Join(lines, "\n"), unbreakable, " ")
 }

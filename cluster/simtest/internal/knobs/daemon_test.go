@@ -3,8 +3,6 @@ package knobs
 import (
 	"flag"
 	"fmt"
-	"maps"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,14 +15,32 @@ import (
 	"ordeal/workloads"
 )
 
-// differentDefaults returns the knobs and the fields whose production values may differ from the
-// daemon's defaults, with the reasons.
-func differentDefaults(t *testing.T) (knobs, fields map[string]string) {
-	knobs = testutil.Differences(t, "../../../..", "Defaults")
-	fields = maps.Clone(knobs)
-	maps.DeleteFunc(knobs, func(name, _ string) bool { return name != strings.ToLower(name) })
-	maps.DeleteFunc(fields, func(name, _ string) bool { return knobs[name] != "" })
-	return knobs, fields
+// Seeds vary the settings, and an operator can deploy each such combination with -set, except for
+// longer leases and shorter ticks, which are safe only if all stores agree. Some runs keep the
+// defaults of a real node, with the exceptions below.
+
+// Reasons that apply to several settings.
+const (
+	replacedInTime = "a run must replace the replicas of a lost store within its time limits, not after minutes"
+	collectsInTime = "a run lasts seconds, so it would never collect garbage"
+	measuredOnDisk = "a real store measures its disk when it starts"
+)
+
+// differentKnobs maps the knobs whose production values differ from the daemon's defaults to the
+// reasons.
+var differentKnobs = map[string]string{
+	"scheduling.down": replacedInTime,
+	"gc.life-time":    collectsInTime,
+}
+
+// differentFields is like differentKnobs, for the fields of the nodes' configurations.
+var differentFields = map[string]string{
+	"PD.Settings.StoreDownAfter": replacedInTime,
+	"PD.Settings.GCLifeTime":     collectsInTime,
+	"PD.ClockOrigin":             "a real node reads the clock when it starts",
+	"PD.BootstrapDelay":          "a simulated PD has no handshakes to wait for",
+	"Store.CapacityBytes":        measuredOnDisk,
+	"Store.ReserveBytes":         measuredOnDisk,
 }
 
 // daemonSettings returns the settings of a node with the given command line.
@@ -72,7 +88,6 @@ func nodeFields(c cluster.Config) map[string]string {
 func TestProductionKnobsAreDaemonDefaults(t *testing.T) {
 	t.Parallel()
 	cfg := Params{Stores: 5, Replicas: 3, Clients: 8, Regions: 4}
-	differentKnobs, _ := differentDefaults(t)
 	simulated := productionKnobs(cfg)
 	shipped := daemonKnobs(t, simulated)
 	require.Equal(t, shipped.Replicas, pd.DefaultConfig().Replicas)
@@ -87,7 +102,6 @@ func TestProductionRunsUseDaemonDefaults(t *testing.T) {
 	base := Params{
 		Stores: 5, Replicas: 3, Clients: 8, Regions: 4, Faults: true, Defaults: []string{Random},
 	}
-	_, differentFields := differentDefaults(t)
 	shipped := nodeFields(daemonKnobs(t, Knobs{}).Config)
 	for seed := uint64(ProductionEvery - 1); seed < 10*ProductionEvery; seed += ProductionEvery {
 		for _, w := range workloads.Defaults() {

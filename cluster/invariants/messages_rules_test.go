@@ -1,19 +1,13 @@
 package invariants
 
 import (
-	"flag"
-	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
 )
-
-var rewrite = flag.Bool("rewrite", false, "regenerate the reference of messages")
 
 // allMessageTables returns the tables of all formats, and of all messages that those can hold.
 func allMessageTables() (all []*messageTable) {
@@ -52,29 +46,4 @@ func TestEveryMessageHasARule(t *testing.T) {
 		declared := xslices.Filter(table.kinds, func(kind string) bool { return kind != "" })
 		require.ElementsMatch(t, declared, covered, "each kind of %s needs exactly one rule", table.name)
 	}
-}
-
-// TestMessagesPage checks that the reference of messages matches the tables.
-func TestMessagesPage(t *testing.T) {
-	t.Parallel()
-	var text strings.Builder
-	for _, table := range allMessageTables() {
-		fmt.Fprintf(&text, "## %s\n\n| kind | state that must be durable |\n|-|-|\n", table.name)
-		for _, rule := range table.rules {
-			fmt.Fprintf(&text, "| `%s` | %s |\n", strings.Join(rule.kinds, "`, `"), describeRule(rule))
-		}
-		text.WriteString("\n")
-	}
-	testutil.CheckSection(t, "../../docs/reference/messages.md", "messages", text.String(), *rewrite)
-}
-
-// describeRule returns the second column of a rule's row.
-func describeRule(rule messageRule) string {
-	switch {
-	case rule.nested != nil:
-		return fmt.Sprintf("See [%s](#%s).", rule.nested.name, strings.ToLower(rule.nested.name))
-	case rule.exempt != "":
-		return "Nothing: " + rule.exempt + "."
-	}
-	return testutil.Sentence(rule.restsOn)
 }
