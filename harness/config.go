@@ -55,7 +55,8 @@ type Config struct {
 	// SecondSeed changes all random choices except the plan and the system's settings.
 	SecondSeed uint64 `json:"second_seed,omitempty"`
 	// Duration is the length of the schedule of faults, which the steps follow. The default is 10
-	// s.
+	// s. It does not bound the steps: a step that is cut short loses its check, and omitting steps
+	// would test less.
 	Duration time.Duration `json:"duration_ns"`
 	// Clients is the number of concurrent clients. The default is 5.
 	Clients int `json:"clients"`

@@ -25,6 +25,9 @@ const (
 
 // UnderLoad counts the faults and the changes that have happened while the clients ran, in one run
 // or in several. A fault that meets no request and no change has tested little.
+//
+// Only faults that have taken effect count. Other records, such as those of requests that must be
+// rejected, would overstate what the runs have tested.
 type UnderLoad struct {
 	// Changes counts the changes to the cluster that clients have observed, by kind.
 	// A change is observed if operations on its keys were invoked shortly before and shortly after

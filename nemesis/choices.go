@@ -16,6 +16,9 @@ import (
 // A schedule is written before the run, so it selects nodes and regions by roles, indexes and masks.
 // These mean nothing to the reader of a report. A fault therefore notes what it has chosen when it is
 // injected, and its description has those names instead.
+//
+// A text gets the name of a node when the text is made. Rewriting finished texts by patterns would
+// also change paths, errors, and the name of a service such as s3.
 
 // NameOf returns the name by which all texts call a node; see Node.Name. t may be nil.
 func NameOf(t target.Target, id world.NodeID) string {

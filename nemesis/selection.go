@@ -19,6 +19,8 @@ import (
 // The bound also covers conditional faults, the faults that cause their conditions, and the
 // optional parts of composite faults. Otherwise a user could not rule out a fault that the system
 // does not claim to tolerate.
+//
+// The families crash and kill overlap. Both remain, because stored plans and Jepsen use "kill".
 
 // Selection is a set of variants, and an upper bound on the faults of a run or a step. Each element
 // names a variant, or a family with all of its variants. The family crash also selects the kills of

@@ -46,4 +46,7 @@
 //
 // An invariant remembers a bounded history. It skips what it no longer remembers, so a bound can
 // hide a violation but must not cause a false one.
+//
+// The package is not internal, because tests of system/store and pd run under the invariants. Those
+// tests need the unexported state of their own packages, and so cannot move below cluster.
 package invariants

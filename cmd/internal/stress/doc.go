@@ -17,4 +17,7 @@
 // simulation exposes, so the run in real time is usually only a note. Tests that share files run
 // one at a time. A private mount would keep them parallel, but needs user namespaces, which many
 // containers lack.
+//
+// A test has no plan, so the attempts of its case differ only in their seeds. By default, the first
+// replay on another build makes that case, because a search may report dozens of failures.
 package stress

@@ -12,6 +12,9 @@ import (
 
 // Unlike `go test`, a run has one test, and gives it virtual paths. A test that fails only for one of these reasons
 // gets what it needs from then on.
+//
+// Emulating the real paths in the simulated kernel would not suffice, because tests also compute
+// with paths, and store them in symbolic links.
 
 // probeSeeds is the number of seeds with which a failure must occur, and with which a change must remove it. A flaky
 // test does both by chance at most once in 4,096 times.
