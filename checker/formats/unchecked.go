@@ -178,7 +178,7 @@ func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 	}
 
 	if flags != nil {
-		r.Reasons = append(r.Reasons, "to settle it: "+f.command(flags...))
+		r.Reasons = append(r.Reasons, "to get a verdict: "+f.command(flags...))
 	}
 	return nil
 }

@@ -65,7 +65,7 @@ func (r *checkJSON) print(w io.Writer) {
 	if r.Keys == 1 {
 		keys = "1 key"
 	}
-	counts := fmt.Sprintf("%d operations recorded, %d checked, on %s", r.Ops, r.Checked, keys)
+	counts := fmt.Sprintf("%s recorded, %d checked, on %s", phrase.Plural(r.Ops, "operation"), r.Checked, keys)
 	if r.Consistency != "" {
 		counts = fmt.Sprintf("%d transactions recorded, %d operations checked, on %s", r.Ops, r.Checked, keys)
 	}
