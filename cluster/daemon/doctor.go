@@ -109,7 +109,8 @@ func (c *StatusClient) checkNodes(ctx context.Context, nodes Topology) (seen fin
 			role = "Store "
 			seen.downStores = append(seen.downStores, at.ID)
 		}
-		format := "%s%d is unreachable at %s: %v. Start it, or check its log."
+		format := "%s%d is unreachable at %s: %v. Start it, or check its log. If its data is lost, see " +
+			"docs/store/recovery.md."
 		if _, responded := errors.AsType[statusError](errs[i]); responded {
 			format = "%s%d is unhealthy at %s: %v. Check its disk and its log."
 		}

@@ -163,8 +163,9 @@ func (rp *Replayer) Perform(ctx context.Context) (checker.Verdict, error) {
 		return "", err
 	}
 	if isFailure && s.Verdict != checker.FAIL && rp.Wall {
-		return rp.reportAnswer(ctx, cannotTell("the failure did not recur, but the build is unchanged, and timing "+
-			"varies in real time; -repeat=20 allows more attempts"))
+		return rp.reportAnswer(ctx, cannotTell("the failure did not recur, but timing varies in real time; "+
+			"-repeat=20 allows more attempts. To check a fix in a script, undo it, create the failure's case with "+
+			"-shrink=1m, and then replay with the fix"))
 	}
 	if isFailure && s.Verdict != checker.FAIL && hasCase {
 		rp.Console.Line("the replay diverged although the build seems unchanged")

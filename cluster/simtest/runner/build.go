@@ -170,7 +170,7 @@ func (t *tree) buildAs(ctx context.Context, console *search.Console, worker, fea
 	_ = lock.Lock()                                        // the build also works on a file system without locks
 	defer lock.Close()
 
-	notice := time.AfterFunc(buildNoticeDelay, func() { console.Line("building a worker with %s", feature) })
+	notice := time.AfterFunc(buildNoticeDelay, func() { console.Line("compiling the store with %s", feature) })
 	defer notice.Stop()
 
 	args := []string{"build", "-buildvcs=false", "-o", worker}
