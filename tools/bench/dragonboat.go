@@ -14,6 +14,8 @@ import (
 	"github.com/lni/dragonboat/v4/config"
 	"github.com/lni/dragonboat/v4/logger"
 	"github.com/lni/dragonboat/v4/statemachine"
+
+	"ordeal/cluster/daemon/local"
 )
 
 // dragonboat runs three NodeHosts of Dragonboat v4 in this process.
@@ -228,4 +230,17 @@ func (d *dragonboat) Get(region int, key []byte) (value []byte, err error) {
 		return nil
 	})
 	return value, err
+}
+
+// freeAddrs returns n unused local addresses.
+func freeAddrs(n int) ([]string, error) {
+	var addrs []string
+	for range n {
+		addr, err := local.ReservePort(0)
+		if err != nil {
+			return nil, err
+		}
+		addrs = append(addrs, addr)
+	}
+	return addrs, nil
 }
