@@ -171,7 +171,7 @@ func checkPlan(p nemesis.Plan, kinds []StepKind) error {
 	previous := -1 // the kind of the latest step that is not concurrent
 	for position, step := range p.Steps {
 		i := kindIndex(step.Name, kinds)
-		if i < 0 && retired.IsStep(step.Name) {
+		if i < 0 && retired.IsStep(retired.System, step.Name) {
 			continue
 		}
 		if i < 0 {

@@ -31,19 +31,3 @@ func TestPDRequests(t *testing.T) {
 		},
 	})
 }
-
-func TestPDPolling(t *testing.T) {
-	t.Parallel()
-	every := func(ticks uint64) func(*Observer) {
-		return func(v *Observer) {
-			for i := range uint64(pollingTicksMax + 1) {
-				event.Publish(&v.PDRequestSent, event.PDRequestSent{Store: 1, ID: i, Lookup: 7, Tick: i * ticks})
-			}
-		}
-	}
-	runScenarios(t, []scenario{
-		{name: "lookup in every tick", check: checkPDPolling, do: every(1)},
-		{name: "lookups with pauses", check: nil, do: every(2)},
-		{name: "burst within one tick", check: nil, do: every(0)},
-	})
-}

@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"testing"
@@ -19,7 +18,6 @@ import (
 	"ordeal/internal/proto/wire"
 	"ordeal/nemesis/target"
 	"ordeal/pd"
-	"ordeal/pd/core"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )
@@ -87,27 +85,11 @@ func TestChecksOfIdleClusters(t *testing.T) {
 		r.every(r.Knobs.Ticks(8), func(p world.Proc) { r.put(p, "", 1) })
 		r.Advance(time.Second)
 	}
-	chatter := func(r saboteur, to world.NodeID) {
-		r.every(r.Knobs.Ticks(1)/20, func(world.Proc) {
-			r.World.Forward(world.Addr{Node: 1}, world.Addr{Node: to}, nil)
-		})
-	}
-	tune := func(k *knobs.Knobs) { k.Store.HibernateReportTicks, k.Store.ReclaimTicks = 20, 10 }
+	tune := func(k *knobs.Knobs) { k.Store.HibernateReportTicks = 20 }
 	runSabotages(t, scenario{tune: tune}, []sabotage{
 		{check: "idle regions do not hibernate", before: "time-to-hibernate", do: keepWriting},
-		{check: "idle node keeps writing", before: "idle-costs", do: keepWriting},
-		{check: "stores exchange too many messages", before: "idle-costs", do: func(r saboteur) { chatter(r, 2) }},
-		{check: "store calls PD too often", before: "idle-costs", do: func(r saboteur) { chatter(r, cluster.PDNode) }},
 		{check: "idle region sends no heartbeats to PD", before: "idle-heartbeats", do: func(r saboteur) {
 			r.dropType("region_heartbeat-request")
-		}},
-		{check: "idle node leaks memory", before: "idle-memory", do: func(r saboteur) {
-			r.dropType("region_heartbeat-request") // a heartbeat would replace the record
-			r.Advance(time.Second)
-			r.Cluster.PD().Regions()[0].Progress = slices.Repeat([]*core.Progress{{}}, 1000)
-		}},
-		{check: "idle store does not free disk space", before: "idle-disks", do: func(r saboteur) {
-			r.every(r.Knobs.Ticks(2), func(p world.Proc) { r.put(p, "", 32<<10) })
 		}},
 	})
 }
@@ -122,34 +104,8 @@ func (r saboteur) rejectPuts(n int) {
 	})
 }
 
-// repeatMessages makes each store send its large messages three times. Protobuf concatenates the
-// copies.
-func (r saboteur) repeatMessages() {
-	r.World.SetMessageFilter(func(from, to world.Addr, payload []byte) []byte {
-		if r.isPD(from.Node) || r.isPD(to.Node) || len(payload) < 1<<10 {
-			return payload
-		}
-		return bytes.Repeat(payload, 3)
-	})
-}
-
-func TestChecksOfCosts(t *testing.T) {
-	tune := func(k *knobs.Knobs) { k.Store.LogCompactBytes = k.Store.LogRetainBytes }
-	runSabotages(t, scenario{tune: tune}, []sabotage{
-		{check: "client sends unnecessary requests", before: "small-operations", do: func(r saboteur) { r.rejectPuts(2) }},
-		{check: "replication sends too many bytes", before: "write-costs", do: saboteur.repeatMessages},
-		{check: "store uses too much disk space", before: "write-costs", do: func(r saboteur) {
-			r.Do("overwrite", time.Minute, func(p world.Proc) {
-				for range 40 {
-					r.put(p, "", 128<<10)
-				}
-			})
-		}},
-		{check: "PD persists its timestamp limit too often", before: "timestamp-costs", do: func(r saboteur) {
-			r.every(10*time.Millisecond, func(world.Proc) {
-				_ = r.World.JumpClock(r.Cluster.PDLeader(), 5*time.Second)
-			})
-		}},
+func TestChecksOfClients(t *testing.T) {
+	runSabotages(t, scenario{}, []sabotage{
 		{check: "client retries without backoff", do: func(r saboteur) {
 			// The clients keep their shorter backoff.
 			r.Knobs.Client = kvclient.Options{BackoffMin: time.Minute, BackoffMax: time.Minute}
@@ -214,14 +170,6 @@ func TestChecksOfPD(t *testing.T) {
 	})
 }
 
-func TestCheckOfBalance(t *testing.T) {
-	runSabotages(t, scenario{stores: 4, regions: 12, join: 1, plan: "during join"}, []sabotage{
-		{check: "PD does not balance new stores", before: "balance", do: func(r saboteur) {
-			_, _ = r.Cluster.AddEmptyStore()
-		}},
-	})
-}
-
 // TestStoresMayJoinOneAfterAnother gives PD the time to fill the first new store before the second
 // joins, so that some peers must move twice.
 func TestStoresMayJoinOneAfterAnother(t *testing.T) {
@@ -256,26 +204,6 @@ func TestCheckOfReadiness(t *testing.T) {
 	})
 }
 
-func TestCheckOfHealthyRequests(t *testing.T) {
-	const step = "healthy-requests"
-	runSabotages(t, scenario{stores: 4, plan: "then " + step + " seed(SEED)"}, []sabotage{
-		{check: "valid request has no effect", before: step, do: func(r saboteur) {
-			r.dropType("MsgTimeoutNow")
-		}},
-		{check: "valid request has no effect", before: step, do: func(r saboteur) {
-			r.dropType("MsgReadIndexResp")
-		}},
-		{check: "request needs a timeout", before: step, do: func(r saboteur) {
-			// The regions that a split creates lose their first campaign.
-			var until world.Time
-			event.On(&r.Observer.Stores.Split, func(event.Split) { until = r.World.Now().Add(r.Knobs.Ticks(1)) })
-			r.drop(func(p world.Packet) bool {
-				return r.World.Now() < until && slices.Contains(r.Cluster.MessageTypesOf(p), "MsgPreVoteResp")
-			})
-		}},
-	})
-}
-
 func TestChecksOfOverload(t *testing.T) {
 	const step = "overload"
 	sc := scenario{regions: 20, plan: "then " + step + " seed(SEED)", tune: func(k *knobs.Knobs) {
@@ -284,13 +212,6 @@ func TestChecksOfOverload(t *testing.T) {
 	runSabotages(t, sc, []sabotage{
 		{check: "overload does not end", before: step, do: func(r saboteur) {
 			r.dropType("hibernate")
-		}},
-		{check: "store reacts at an unbounded rate", before: step, do: func(r saboteur) {
-			event.On(&r.Observer.Stores.Ticked, func(e event.Ticked) {
-				for range 10 {
-					event.Publish(&r.Observer.Stores.RegionReported, event.RegionReported{Store: e.Store})
-				}
-			})
 		}},
 	})
 }
@@ -511,9 +432,6 @@ func TestChecksAtRealSize(t *testing.T) {
 			var restarted world.NodeID
 			event.On(&r.Observer.Stores.Loaded, func(e event.Loaded) { restarted = e.Store })
 			r.drop(func(p world.Packet) bool { return p.To == restarted && p.Kind == world.PacketMessage })
-		}},
-		{check: "move sends too many bytes", before: step, do: func(r saboteur) {
-			event.On(&r.Observer.Stores.SnapshotBuilt, func(event.Data) { r.World.RunAfterStep(r.repeatMessages) })
 		}},
 		{check: "PD abandons a move that makes progress", before: step, do: func(r saboteur) {
 			r.Knobs.Store.RegionHeartbeatTicks = 1 // the check expects PD to learn of progress at once

@@ -44,7 +44,6 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 			onlyIf(transactions && r.Knobs.GCFinishes, r.check("garbage collection", r.Txns.FinishGarbage)),
 		),
 		Quiet: append(phaseOf(r.quietParts()...),
-			r.WithoutLoad(steps.HealthyRequests),
 			unnamed(r.Waits.Stop),
 			r.WithoutLoad(steps.Overload),
 			// A restart would hide leaks and wrong state in memory from the checks above.
@@ -79,30 +78,18 @@ func (r *run) quietParts() []harness.Part {
 	fewRegions := r.Config.Regions <= knobs.ManyRegions
 	slowChecks := r.Config.HasSlowChecks()
 	hibernates := r.Knobs.Store.HibernateTicks > 0
-	// A store that allows few unsynced steps rejects requests while it waits, and clients retry
-	// them.
-	stalls := r.Knobs.Store.BarriersMax < store.DefaultConfig().BarriersMax
-	oneCallPerOp := !r.Workload.Transactions && !stalls
-	// The check of idle disks waits for several periods of reclaiming, so it is slow unless those
-	// are short.
-	reclaimsSoon := r.Knobs.Store.ReclaimTicks < store.DefaultConfig().ReclaimTicks
-	// Likewise, the check of wake-ups waits for several renewals of a hibernation.
+	// The check of wake-ups waits for several renewals of a hibernation, so it is slow unless those are
+	// frequent.
 	renewsSoon := r.Knobs.Store.HibernateReportTicks < store.DefaultConfig().HibernateReportTicks
 	return []harness.Part{
 		// The probe follows all requests of the workload, whose scans would otherwise find the
 		// probe's keys.
 		r.check(probeCheck, r.Service.Probe),
 		unnamed(r.checkHistory),
-		onlyIf(r.Config.Join > 0, unnamed(r.Joining.AwaitCalm)),
-		r.check("quiescence", r.settle),
-		onlyIf(r.Config.Join > 0, r.check("balance", r.Joining.CheckPlacement)),
+		r.check("quiescence", r.Quiescence.SettleAndCompare),
 		onlyIf(bounded && hibernates, r.check("time-to-hibernate", r.Hibernation.AwaitAllHibernate)),
 		onlyIf(bounded && hibernates && renewsSoon, r.check("idle-wakes", r.Hibernation.CheckStaysAsleep)),
-		onlyIf(bounded, r.check("idle-costs", r.Costs.MeasureIdle)),
-		r.check("idle-memory", r.Costs.MeasureMemory),
 		onlyIf(bounded && slowChecks, r.check("idle-heartbeats", r.Hibernation.AwaitIdleReports)),
-		onlyIf(bounded && oneCallPerOp, r.check("small-operations", r.Costs.MeasureSmallOps)),
-		onlyIf(bounded, r.check("timestamp-costs", r.Costs.MeasureTimestamps)),
 		r.check("hibernation", func() { r.Hibernation.AwaitMostHibernate(checks.SampleEnd) }),
 		r.check("pd-removed-members", r.PD.CheckRetired),
 		r.WithoutLoad(steps.HealedCalls),
@@ -110,18 +97,6 @@ func (r *run) quietParts() []harness.Part {
 		// This check loads a copy of each node from its disk, and leaves the node running.
 		onlyIf(fewRegions, r.check("restart", func() { r.Cluster.CompareMemory(true /* all */) })),
 		r.check("compare", func() { r.Observer.Invariants.CheckHashes(r.Cluster.Replicas()) }),
-		// These two write values that are too large for the slow snapshots of some runs.
-		onlyIf(bounded, r.check("write-costs", r.Costs.MeasureWrites)),
-		onlyIf(bounded && (reclaimsSoon || slowChecks), r.check("idle-disks", r.Outage(r.Costs.MeasureIdleDisks))),
-	}
-}
-
-// settle waits until the cluster is quiescent, and compares its replicas. If stores have joined and one
-// then counts as slow, it does so again, because the check of the balance requires that none is slow.
-func (r *run) settle() {
-	r.Quiescence.SettleAndCompare()
-	if r.Config.Join > 0 && !r.Handle.Violated() {
-		r.Joining.AwaitLateVerdicts(r.Quiescence.SettleAndCompare)
 	}
 }
 

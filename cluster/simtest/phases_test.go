@@ -130,29 +130,6 @@ func shortRunWith(t *testing.T, stores int, plan string) *testRun {
 	return r
 }
 
-func TestCostsBeyondTheirBoundsFail(t *testing.T) {
-	for _, c := range []*checks.Cost{
-		checks.CostDisk,
-		checks.CostIdleDisk,
-		checks.CostIdle,
-		checks.CostSent,
-		checks.CostCalls,
-		checks.CostTSO,
-		checks.CostPackets,
-		checks.CostPDCalls,
-	} {
-		r, bound := shortRun(t, 3), c.Bound
-		r.Costs.RecordCost(c, bound, "it")
-		require.Equal(t, checker.OK, r.Verdict(), c.Name)
-		r.Config.Clients = state.BoundedClients + 1
-		r.Costs.RecordCost(c, bound+1, "it")
-		require.Equal(t, checker.OK, r.Verdict(), "%s must not be checked in a larger run", c.Name)
-		r.Config.Clients = state.BoundedClients
-		r.Costs.RecordCost(c, bound+1, "it")
-		require.Equal(t, c.Check.Title, r.Failures()[0].Check)
-	}
-}
-
 func TestRunsEndSoonAfterAViolation(t *testing.T) {
 	r := newRun(Config{
 		Workload: "register",

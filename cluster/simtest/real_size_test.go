@@ -33,7 +33,7 @@ func TestDefaultsMeetRealSizeBounds(t *testing.T) {
 	t.Parallel()
 	r := runRealSizeStep(t, nil)
 	require.False(t, r.HasViolation(), "%v", r.Summary().Reasons)
-	for _, c := range []*state.Check{steps.CheckRegionSize, steps.CheckCatchesUp, steps.CheckFillsStore, steps.CheckMoveBytes} {
+	for _, c := range []*state.Check{steps.CheckRegionSize, steps.CheckCatchesUp, steps.CheckFillsStore} {
 		require.Positive(t, r.CheckCounts[c], c.Title)
 	}
 }

@@ -119,9 +119,7 @@ func (r *run) delaySnapshots() error {
 	tries := map[state.PeerKey]int{}
 	return r.Cluster.RefuseSnapshots(func(on world.NodeID, region uint64) bool {
 		p := state.PeerKey{Store: on, Region: region}
-		// The refusals are faults, which together with one lost message can outlast an operator.
-		mustBeHealthy := r.Step != nil && r.Step.Name == steps.HealthyRequests.Name
-		if mustBeHealthy || applied[p] == r.World.Now() || tries[p] >= snapshotRefusalsMax {
+		if applied[p] == r.World.Now() || tries[p] >= snapshotRefusalsMax {
 			tries[p] = 0
 			return false
 		}

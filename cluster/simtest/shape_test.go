@@ -141,7 +141,7 @@ func TestExplain(t *testing.T) {
 	require.Contains(t, explain(alone), "transfer-leader/store needs 2 stores, but the cluster has 1")
 	require.Regexp(t, `\n  buffers.inflight +[0-9]+\n`, text)
 	require.Regexp(t, `\n  tick +[0-9.]+ms\n`, text)
-	require.Regexp(t, `\nchecks of the quiescent cluster:\n(  [a-z -]+\n)*  idle-memory\n`, text)
+	require.Regexp(t, `\nchecks of the quiescent cluster:\n(  [a-z -]+\n)*  pd-compare\n`, text)
 	require.Regexp(t, `\nplan, [0-9]+ faults and [0-9]+ steps:\n  \+[0-9.]+s `, text)
 	require.Regexp(t, `\n  then race seed\([0-9]+\)\n    \+[0-9.]+s `, text)
 	require.NotEqual(t, text, explain(Config{Workload: "churn", Seed: 8, Nemesis: cfg.Nemesis, Duration: cfg.Duration,

@@ -28,7 +28,7 @@ func TestEveryStepIsChosen(t *testing.T) {
 	t.Parallel()
 	missing := map[string]bool{}
 	quiet := []steps.Kind{
-		steps.HealedCalls, steps.HealthyRequests, steps.Overload, steps.SplitLimits, steps.RealSize, steps.Disaster,
+		steps.HealedCalls, steps.Overload, steps.SplitLimits, steps.RealSize, steps.Disaster,
 	}
 	for _, k := range slices.Concat(steps.DuringSchedule, steps.AfterSchedule, quiet) {
 		require.False(t, missing[k.Name], "duplicate kind %s", k.Name)

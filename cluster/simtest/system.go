@@ -215,10 +215,6 @@ type Details struct {
 	Hibernation []checks.HibernationSample `json:"hibernation,omitempty"`
 	// Operators counts the operators that PD has started, by kind.
 	Operators map[schedule.Kind]int `json:"operators,omitempty"`
-	// Balance describes how peers were moved, if stores joined and the run reached its end.
-	Balance *checks.Balance `json:"balance,omitempty"`
-	// Costs holds the highest value of each measured cost, by name.
-	Costs map[string]float64 `json:"costs,omitempty"`
 }
 
 // AddToSummary implements harness.Reporter.
@@ -235,8 +231,6 @@ func (sys system) AddToSummary(s *harness.Summary) {
 		Replicas:    r.Config.Replicas,
 		Hibernation: r.Hibernation.Samples,
 		Operators:   r.Observer.Placement.OperatorsByKind,
-		Balance:     r.Joining.Balance,
-		Costs:       r.Costs.Highest,
 	}
 	s.Details, _ = json.Marshal(details) // plain data cannot fail to encode
 }

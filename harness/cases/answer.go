@@ -442,7 +442,7 @@ func (v *verification) hasRetiredCheck() bool {
 func (v *verification) whyUntestable() string {
 	var missing []string
 	for _, step := range v.Plan.Steps {
-		if retired.IsStep(step.Name) {
+		if retired.IsStep(v.Subject.Name, step.Name) {
 			missing = append(missing, "the step "+step.Name)
 		}
 	}

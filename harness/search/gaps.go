@@ -55,7 +55,9 @@ func (s *search) gapsOfTally(t *Tally) (gaps []harness.Gap) {
 		gaps = append(gaps, harness.Gap{Name: harness.GapPartitions, Reason: reason})
 	}
 	plan, _ := nemesis.ParsePlan(s.Schedule) // the runs have reported the error
-	hasRetired := slices.ContainsFunc(plan.Steps, func(step nemesis.Step) bool { return retired.IsStep(step.Name) })
+	hasRetired := slices.ContainsFunc(plan.Steps, func(step nemesis.Step) bool {
+		return retired.IsStep(s.Subject.Name, step.Name)
+	})
 	if n := t.Warnings[harness.OmittedStep]; s.Schedule != "" && n.Runs > 0 && n.Runs == t.Count() && !hasRetired {
 		gaps = append(gaps, harness.Gap{Reason: n.Example + ", so remove it from the schedule"})
 	}

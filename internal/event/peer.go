@@ -181,8 +181,4 @@ type PDRequestSent struct {
 	ID    uint64
 	// Request is the request. Subscribers must not modify it.
 	Request *ordealpb.PDRequest
-	// Lookup is the region that the request looks up by ID, or 0.
-	Lookup uint64
-	// Tick is the number of ticks since the store started.
-	Tick uint64
 }

@@ -18,6 +18,9 @@ var (
 		"bulk", "lasting-faults", "leader-removal", "outages", "pairs", "pd-real-members", "shortage", "straggler",
 		"pd-mock-members-in-cluster", "pd-mock-stores-in-cluster", "pd-registry-in-cluster", // see Plan
 	}
+	// storeSteps lists the steps that other systems still have.
+	storeSteps = []string{"healthy-requests"}
+
 	checks = []string{
 		"background work off schedule",
 		"change not reported at once",
@@ -41,11 +44,31 @@ var (
 		"PD founds or upgrades a cluster wrongly",
 		"PD member runs on a wrong disk",
 		"PD omits work that is due",
+
+		// The scripts in cluster/costs measure these.
+		"client sends unnecessary requests",
+		"idle node keeps writing",
+		"idle node leaks memory",
+		"idle store does not free disk space",
+		"move sends too many bytes",
+		"PD does not balance new stores",
+		"PD moves a region back and forth",
+		"PD persists its timestamp limit too often",
+		"replication sends too many bytes",
+		"request needs a timeout",
+		"store calls PD too often",
+		"store polls PD on every tick",
+		"store reacts at an unbounded rate",
+		"store uses too much disk space",
+		"stores exchange too many messages",
+		"valid request has no effect",
 	}
 )
 
-// IsStep reports whether name is a step that no longer exists.
-func IsStep(name string) bool { return slices.Contains(steps, name) }
+// IsStep reports whether name is a step that the system no longer has.
+func IsStep(system, name string) bool {
+	return slices.Contains(steps, name) || (system == System && slices.Contains(storeSteps, name))
+}
 
 // IsCheck reports whether name is the title of a check that the system no longer has. Like a rule
 // of known failures, it ignores case.

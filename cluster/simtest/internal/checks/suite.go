@@ -11,7 +11,7 @@ type Suite struct {
 	Clients *Clients
 	// Txns runs the background work of a transactional cluster.
 	Txns *Transactions
-	// Joining adds empty stores and checks how PD fills them.
+	// Joining adds empty stores.
 	Joining *Joining
 	// Service sends the requests that the healed cluster must serve.
 	Service *Service
@@ -21,8 +21,6 @@ type Suite struct {
 	Reports *Reports
 	// Hibernation checks that idle regions hibernate.
 	Hibernation *Hibernation
-	// Costs measures the use of disks, network and memory.
-	Costs *CostMeter
 	// Rest checks that automatic reactions end.
 	Rest *Rest
 	// Waits checks that a healthy cluster serves promptly.
@@ -38,7 +36,6 @@ func NewSuite(sc state.Script) *Suite {
 		Service:     &Service{Script: sc},
 		Reports:     &Reports{Script: sc},
 		Hibernation: &Hibernation{Script: sc},
-		Costs:       &CostMeter{Script: sc, Highest: map[string]float64{}},
 		Rest:        &Rest{Script: sc},
 		Waits:       &Waits{Script: sc},
 	}

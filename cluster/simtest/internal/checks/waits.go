@@ -96,26 +96,14 @@ func (w *Waits) TracerOf(client world.NodeID, usesStreams bool) kvclient.Tracer 
 	return &tracer{Waits: w, current: &request{client: client}, hasFaultyStreams: hasFaultyStreams}
 }
 
-// VisitChanges gives the check requests to judge while the workload's clients are stopped. When a
-// change of a region begins or ends, a new client deletes and reads an unused key of each part. That
-// continues until stop is called, which waits for those clients.
-func (w *Waits) VisitChanges() (stop func()) {
-	return w.visit(func(c target.Change) bool { return c.Proposed || c.Done }, true /* writes */)
-}
-
-// VisitNewRegions is like VisitChanges while the workload runs, whose keys may all lie in one part of a
-// split. Its clients only read, and only after splits.
+// VisitNewRegions gives the check requests to judge in each part of a split, since the workload's keys may
+// all lie in one. A new client reads an unused key there, unless one is still waiting, because the retries
+// of several could overload the region. That continues until stop is called, which waits for those clients.
 func (w *Waits) VisitNewRegions() (stop func()) {
-	return w.visit(func(c target.Change) bool { return c.Done && c.Kind == world.RegionSplit }, false /* writes */)
-}
-
-// visit sends a new client to each part of the selected changes, unless one is still there. Several would
-// contend for the key, and their retries could overload the region.
-func (w *Waits) visit(selects func(target.Change) bool, writes bool) (stop func()) {
 	var running []func(time.Duration) bool
 	isVisited := map[string]bool{}
 	cancel := w.Cluster.WatchChanges(func(c target.Change) {
-		if !selects(c) {
+		if !c.Done || c.Kind != world.RegionSplit {
 			return
 		}
 		starts := xslices.Map(c.Parts, func(p target.Part) string { return p.Start })
@@ -126,11 +114,7 @@ func (w *Waits) visit(selects func(target.Change) bool, writes bool) (stop func(
 			isVisited[start] = true
 			running = append(running, w.SpawnOverlapping(cluster.ProbeNode, "visitor", 1, func(p world.Proc, _ int) {
 				kv := w.Cluster.TracedKV(p, w.TracerOf(cluster.ProbeNode, false /* usesStreams */))
-				// Only the waits matter.
-				if writes {
-					_ = kv.Delete(context.Background(), start+unusedSuffix)
-				}
-				_, _ = kv.Get(context.Background(), start+unusedSuffix)
+				_, _ = kv.Get(context.Background(), start+unusedSuffix) // only the wait matters
 				delete(isVisited, start)
 			}))
 		}

@@ -216,9 +216,9 @@ func (h *healthRecord) watchSnapshots() {
 	})
 }
 
-// DroppingLimits lists the queues that drop messages or calls when they are full. A seed may make them so
+// droppingLimits lists the queues that drop messages or calls when they are full. A seed may make them so
 // short that a healthy cluster fills them, and then needs a retry.
-var DroppingLimits = []*event.Limit{event.LimitVotes, event.LimitPDCalls, event.LimitBarriers}
+var droppingLimits = []*event.Limit{event.LimitVotes, event.LimitPDCalls, event.LimitBarriers}
 
 // watchIncidents records the stores, their full queues, and the transfers of PD's leadership.
 func (h *healthRecord) watchIncidents() {
@@ -227,7 +227,7 @@ func (h *healthRecord) watchIncidents() {
 	}
 	event.On(&h.Observer.Stores.Configured, func(e event.Configured) { h.stores[e.Store] = true })
 	event.On(&h.Observer.Stores.Measured, func(e event.Measured) {
-		if e.Value == e.Bound && slices.Contains(DroppingLimits, e.Limit) {
+		if e.Value == e.Bound && slices.Contains(droppingLimits, e.Limit) {
 			impairAll()
 		}
 	})

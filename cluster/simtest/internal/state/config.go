@@ -75,11 +75,10 @@ const (
 	ClientsMax  = 256
 )
 
-// The bounds on costs assume a small cluster, whose Raft logs are short and whose regions stay in
-// place during a measurement.
+// The largest run in which all regions must hibernate. In a larger one, PD may keep moving some.
 const (
 	boundedRegions  = 4
-	BoundedClients  = 8
+	boundedClients  = 8
 	boundedDuration = 10 * time.Second
 )
 
@@ -264,9 +263,9 @@ func (c Config) KnobParams() knobs.Params {
 	}
 }
 
-// Bounded reports whether the cost bounds apply to a run with this configuration.
+// Bounded reports whether the run is small enough for the checks of an idle cluster.
 func (c Config) Bounded() bool {
-	light := c.Regions <= boundedRegions && c.Clients <= BoundedClients && c.Duration <= boundedDuration
+	light := c.Regions <= boundedRegions && c.Clients <= boundedClients && c.Duration <= boundedDuration
 	usualShape := c.Stores <= RandomStoresMax && c.Replicas >= DefaultReplicas && c.Replicas <= randomReplicasMax
 	return light && usualShape && c.Join == 0
 }

@@ -95,25 +95,19 @@ func (ob *Observer) subscribe() {
 	event.On(&ob.Stores.Reached, func(e event.Reached) { ob.noteReached(e.State, e.Store) })
 	event.On(&ob.PDs.Reached, func(e event.Reached) { ob.noteReached(e.State, 0 /* store */) })
 
-	event.On(&ob.Stores.RegionChanged, func(e event.RegionChanged) {
-		// A lagging replica may still report a region that has been merged away.
-		if ob.Invariants.MergeTarget(e.Region.GetId()) == 0 {
-			ob.Placement.onRegionChanged(e.Region)
-		}
-		ob.Timeline.recordRange(e.Region)
-	})
+	event.On(&ob.Stores.RegionChanged, func(e event.RegionChanged) { ob.Timeline.recordRange(e.Region) })
 	event.On(&ob.Stores.Split, func(e event.Split) {
 		for _, r := range e.Parts {
 			ob.Timeline.recordRange(r)
 		}
 	})
 	event.On(&ob.Stores.MergeCommitted, func(e event.MergeCommitted) {
-		ob.onMerged(e.Source.GetId())
+		ob.Timeline.onMerged(e.Source.GetId())
 		ob.Timeline.recordRange(e.Region)
 	})
 	event.On(&ob.Stores.MergeHistory, func(e event.MergeHistory) {
 		for _, m := range e.Merged.GetRegions() {
-			ob.onMerged(m.GetId())
+			ob.Timeline.onMerged(m.GetId())
 		}
 	})
 
@@ -126,16 +120,7 @@ func (ob *Observer) subscribe() {
 		ob.Placement.onOperatorStarted(e.Operator)
 		ob.Timeline.onOperatorStarted(e.Operator)
 	})
-	event.On(&ob.PDs.OperatorEnded, func(e pd.OperatorEnded) {
-		ob.Placement.onOperatorEnded(e.OperatorRecord)
-		ob.Timeline.onOperatorEnded(e.OperatorRecord)
-	})
-}
-
-// onMerged records that a region was merged into another.
-func (ob *Observer) onMerged(region uint64) {
-	ob.Timeline.onMerged(region)
-	ob.Placement.onMerged(region)
+	event.On(&ob.PDs.OperatorEnded, func(e pd.OperatorEnded) { ob.Timeline.onOperatorEnded(e.OperatorRecord) })
 }
 
 // ComparePDMembers checks that PD members with the same applied index hold the same data.

@@ -13,6 +13,7 @@ import (
 	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
+	"ordeal/internal/diskhealth"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis"
 	"ordeal/pd"
@@ -49,6 +50,10 @@ const (
 	starvationElectionsMax = 10
 	// pacerPasses bounds the turns in its store's pacer that a replica needs until it hibernates.
 	pacerPasses = 3
+	// slowVerdictElections bounds the time for which a healed disk counts as slow, in election
+	// timeouts. It covers the window of the measurement, the probation after a relapse, and the
+	// reports to PD.
+	slowVerdictElections = 3 * diskhealth.WindowPeriods
 )
 
 // The numbers of the step's actions.
@@ -75,7 +80,6 @@ func (r *Set) runOverload(*harness.StepRun) {
 		Cost:  time.Duration(float64(r.Knobs.Ticks(1)) * overloadPercent / 100 / work),
 	}
 
-	stopWatching := checks.WatchPace(r.Script)
 	r.Inject(slow)
 	if sc, rng, occurs := r.Choose(actionStarve, state.Certain); occurs {
 		starve(sc, rng, slow)
@@ -88,7 +92,6 @@ func (r *Set) runOverload(*harness.StepRun) {
 		readAllRegions(sc)
 	}
 	r.awaitEndOfOverload(replicas)
-	stopWatching()
 	r.Heal()
 	r.Settle(checks.Settles, "after an overload")
 }
@@ -134,7 +137,7 @@ func (r *Set) awaitEndOfOverload(replicas int) {
 	// A starved store notices its syncs late, and so may hand its leaders over until it no longer
 	// considers its disk slow. The regions then elect leaders, each in its turn, and become idle.
 	k := &r.Knobs
-	limit := k.Elections(checks.SlowVerdictElections + checks.FailoverElections)
+	limit := k.Elections(slowVerdictElections + checks.FailoverElections)
 	limit += k.Ticks(pacerPasses*replicas/k.Store.WakesPerTick + k.Store.HibernateTicks)
 	limit += r.SnapshotTime()             // PD may have begun to move replicas
 	limit = limit * overloadPercent / 100 // the ticks of an overloaded store are that much longer

@@ -62,10 +62,6 @@ func (r *Set) healPartially(step *harness.StepRun) error {
 		Prolonged: true,
 		Meanwhile: func(p world.Proc, m *nemesis.Minority, regions []target.Region) error {
 			r.checkHandover(p, m, regions)
-			if m.Fault != "" && !r.HasViolation() {
-				defer r.Handle.SuspendClients()()
-				r.Costs.MeasureIdleTraffic("while "+m.Describe().String(), p.Sleep)
-			}
 			return nil
 		},
 		Finally: r.spreadFaults,

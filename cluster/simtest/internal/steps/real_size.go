@@ -76,8 +76,6 @@ type RealSizeStep struct {
 	state.Script
 	// quiescence compares the replicas after the load.
 	quiescence *checks.Quiescence
-	// costs records how close the run has come to each bound.
-	costs *checks.CostMeter
 	// load writes throughout the step.
 	load *steadyLoad
 	// transfers accounts for all snapshots of the step.
@@ -94,7 +92,7 @@ func (rs *RealSizeStep) RunUnderLoad(rng *rand.Rand, outage func(func()) func())
 		rs.World.SetDiskBandwidth(n, k.DiskBandwidth/knobs.Scale)
 	}
 	regions := rs.Cluster.Regions()
-	rs.transfers = watchTransfers(rs.Script, rs.costs)
+	rs.transfers = watchTransfers(rs.Script)
 	rs.load = newSteadyLoad(rs.Script, rs.Cluster.FirstKey(regions[rng.IntN(len(regions))]))
 	rs.load.offerBytes(k.FillRate)
 	stopLoad := rs.load.start()
@@ -130,7 +128,6 @@ func (rs *RealSizeStep) checkRegionSizes() {
 	for _, g := range rs.Cluster.Regions() {
 		size := rs.load.bytesIn(g)
 		rs.CountChecks(CheckRegionSize, 1)
-		rs.costs.RecordRatio("region-size", float64(size), float64(limit))
 		if size > regionSizeFactor*limit {
 			rs.Violate(CheckRegionSize, "%s holds %s under writes of %s, but should split at %s",
 				phrase.Region(g.ID), realBytes(size), rs.load, realBytes(limit))
@@ -205,7 +202,6 @@ func (rs *RealSizeStep) restartStore(rng *rand.Rand) {
 		committed = rs.commitIndexes()
 		took := rs.World.Now().Sub(began)
 		limit := rs.Knobs.Elections(catchUpElections) + link.timeFor(missed+rs.transfers.neededBy(a.store, began))
-		rs.costs.RecordRatio("catch-up-time", took.Seconds(), limit.Seconds())
 		if lagging != 0 && took > limit {
 			rs.Violate(CheckCatchesUp, "%s was down for %v and missed %s, but still lags in %s after %v%s",
 				phrase.Store(a.store), k.Downtime, realBytes(missed), phrase.Region(lagging), took,
@@ -301,7 +297,6 @@ func (rs *RealSizeStep) addStore() {
 		moves := rs.transfers.movesTo(id)
 		rounds := 1 + moves/rs.concurrentMoves()
 		limit := joinTime + time.Duration(rounds)*roundTime + link.timeFor(needed)
-		rs.costs.RecordRatio("fill-time", took.Seconds(), limit.Seconds())
 		if problem != "" && took > limit {
 			rs.Violate(CheckFillsStore, "%s is not filled after %v, although its link carries the %s of its %d "+
 				"regions in %v: %s", phrase.Store(id), took, realBytes(needed), moves,

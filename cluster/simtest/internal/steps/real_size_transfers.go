@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
@@ -18,18 +17,10 @@ import (
 // This file accounts for the snapshots of a real-size run. The network loses nothing then, so no
 // byte has to be sent twice.
 
-var (
-	// CheckMoveBytes bounds the traffic of each move in a real-size run.
-	CheckMoveBytes = state.NewCheck("move sends too many bytes",
-		"On a reliable network, copying a replica sends at most 1.25 times the size of its region.")
-	checkMoveAbandoned = state.NewCheck("PD abandons a move that makes progress",
-		"An operator does not expire while its snapshot, or one that it is queued behind, is arriving.")
-)
+var checkMoveAbandoned = state.NewCheck("PD abandons a move that makes progress",
+	"An operator does not expire while its snapshot, or one that it is queued behind, is arriving.")
 
 const (
-	// moveBytesPercent bounds the bytes of a move, in percent of the region's keys and values with
-	// pairOverhead.
-	moveBytesPercent = 125
 	// pairOverhead is the size of the two lengths that precede each pair in a chunk.
 	pairOverhead = 4
 	// progressHeartbeats is the number of region heartbeats within which PD must learn of progress.
@@ -39,7 +30,6 @@ const (
 // transfers tracks the copying of regions to stores.
 type transfers struct {
 	state.Script
-	costs *checks.CostMeter
 	// built holds the size of the latest snapshot that each store has built of each region.
 	built map[state.PeerKey]uint64
 	// disruptions counts the elections and splits of each region.
@@ -84,10 +74,9 @@ type transferOrigin struct {
 }
 
 // watchTransfers starts to track and check all snapshots.
-func watchTransfers(sc state.Script, costs *checks.CostMeter) *transfers {
+func watchTransfers(sc state.Script) *transfers {
 	ts := &transfers{
 		Script:      sc,
-		costs:       costs,
 		built:       map[state.PeerKey]uint64{},
 		disruptions: map[uint64]int{},
 		current:     map[state.PeerKey]*transfer{},
@@ -130,7 +119,7 @@ func (ts *transfers) onBuilt(e event.Data) {
 	ts.built[state.PeerKey{Store: e.Store, Region: e.Region}] = size
 }
 
-// onChunk counts a chunk that has arrived at a store, and checks the bytes of its transfer.
+// onChunk counts a chunk that has arrived at a store.
 func (ts *transfers) onChunk(store world.NodeID, c *ordealpb.SnapshotChunk) {
 	key := state.PeerKey{Store: store, Region: c.GetRegionId()}
 	t := ts.current[key]
@@ -138,7 +127,6 @@ func (ts *transfers) onChunk(store world.NodeID, c *ordealpb.SnapshotChunk) {
 		t = &transfer{PeerKey: key, began: ts.World.Now()}
 		ts.current[key] = t
 		ts.all = append(ts.all, t)
-		ts.CountChecks(CheckMoveBytes, 1)
 	}
 	t.lastChunk = ts.World.Now()
 	if len(c.GetData()) == 0 {
@@ -151,15 +139,6 @@ func (ts *transfers) onChunk(store world.NodeID, c *ordealpb.SnapshotChunk) {
 	}
 	t.received += uint64(len(c.GetData()))
 	ts.chunkBytes[store] += uint64(len(c.GetData()))
-
-	// A sender may fill its window before it learns that the receiver has ended the stream.
-	s := &ts.Knobs.Store
-	window := uint64(s.SnapshotWindow * s.SnapshotChunkBytes)
-	ts.costs.RecordRatio("move-bytes", float64(t.received), float64(t.needed+window))
-	if t.received > t.needed*moveBytesPercent/100+window && !ts.HasViolation() {
-		ts.Violate(CheckMoveBytes, "%s has received %s in %d snapshots of %s, although %s would suffice",
-			phrase.Store(store), realBytes(t.received), len(t.streams), phrase.Region(t.Region), realBytes(t.needed))
-	}
 }
 
 // onNewStream raises the bytes that t needs, if its new stream is justified.

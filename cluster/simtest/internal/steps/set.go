@@ -29,7 +29,7 @@ func NewSet(c *checks.Suite) *Set {
 	return &Set{
 		Suite:    c,
 		PD:       &PDChecks{Script: c.Script},
-		RealSize: &RealSizeStep{Script: c.Script, costs: c.Costs, quiescence: c.Quiescence},
+		RealSize: &RealSizeStep{Script: c.Script, quiescence: c.Quiescence},
 	}
 }
 

@@ -213,19 +213,6 @@ var (
 		},
 		run: func(r *Set, _ *harness.StepRun) { callHealedAPI(r.Script) },
 	}
-	// HealthyRequests needs a cluster that nothing else changes.
-	HealthyRequests = Kind{
-		StepKind: harness.StepKind{
-			Name:      "healthy-requests",
-			About:     "a quiescent cluster must perform valid changes of regions without a timeout, and survive one lost message",
-			PerRun:    1,
-			Uses:      append([]string{messageLossVariant}, nemesis.RequestVariants...),
-			Selective: true,
-			Once:      true,
-		},
-		requires: []precondition{hasFewRegions},
-		run:      (*Set).runHealthyRequests,
-	}
 	// Overload needs an idle cluster.
 	Overload = Kind{
 		StepKind: harness.StepKind{
