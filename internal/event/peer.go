@@ -181,4 +181,6 @@ type PDRequestSent struct {
 	ID    uint64
 	// Request is the request. Subscribers must not modify it.
 	Request *ordealpb.PDRequest
+	// Tick is the number of ticks since the store started.
+	Tick uint64
 }
