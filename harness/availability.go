@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/availability"
+	"ordeal/checker/health"
 	"ordeal/harness/known"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
@@ -22,15 +23,18 @@ import (
 // Availability is what a system contributes to the check of its availability.
 type Availability struct {
 	// Promise holds the system's limits. A zero Limit or Recovery selects the run's time for a
-	// recovery, and a zero SyncDelay a millisecond.
+	// recovery, a zero SyncDelay a millisecond, and a zero Settling about four elections.
 	Promise availability.Promise
 	// Advice tells the user how to declare a failover that is availability.Undeclared.
 	Advice string
 	// Excuses lists the periods so far in which the system need not serve by design.
-	Excuses []availability.Excuse
+	Excuses []health.Excuse
 	// Histories holds the requests that the system's own checks have made. Their clients are bound
 	// to nodes like those of a workload, and the harness does not repeat them.
 	Histories []availability.History
+	// Requests, unless it is nil, returns the single requests within the clients' operations whose nodes
+	// were healthy. Otherwise each operation outside a transaction counts as one; see UnderLoad.Waits.
+	Requests func() []Request
 }
 
 // judge passes the record of a run to availability.Check, and its result to the verdict. Its
@@ -52,8 +56,13 @@ type judge struct {
 	undecided error
 }
 
-// defaultSyncDelay is a delay of syncs with which every system serves.
-const defaultSyncDelay = time.Millisecond
+const (
+	// defaultSyncDelay is a delay of syncs with which every system serves.
+	defaultSyncDelay = time.Millisecond
+	// settlingSpans is the default of Promise.Settling, in multiples of spanOf. A span is half an election
+	// or more, so this covers an election that a fault has caused.
+	settlingSpans = 8
+)
 
 // declared returns the system's declaration with its defaults.
 func (j *judge) declared() Availability {
@@ -64,7 +73,33 @@ func (j *judge) declared() Availability {
 	a.Promise.Limit = cmp.Or(a.Promise.Limit, j.record.cfg.recoveryLimit())
 	a.Promise.Recovery = cmp.Or(a.Promise.Recovery, j.record.cfg.recoveryLimit())
 	a.Promise.SyncDelay = cmp.Or(a.Promise.SyncDelay, defaultSyncDelay)
+	a.Promise.Settling = cmp.Or(a.Promise.Settling, settlingSpans*spanOf(j.env.target))
 	return a
+}
+
+// healthRecord returns the facts so far from which the health of the nodes follows.
+func (j *judge) healthRecord(declared Availability) health.Record {
+	return health.Record{
+		Faults:  j.record.faults(),
+		Nodes:   j.record.quorums.nodes,
+		Groups:  j.record.quorums.all,
+		Excuses: slices.Concat(declared.Excuses, excusesOf(j.record.stalls(), declared.Promise.Limit)),
+	}
+}
+
+// health implements Handle.Health.
+func (j *judge) health() *health.Model {
+	declared := j.declared()
+	return declared.Promise.Model(j.healthRecord(declared))
+}
+
+// currentHealth implements Handle.CurrentHealth. The faults of messages are mild, apart from those of the
+// start, so it needs only the table.
+func (j *judge) currentHealth(t health.Tolerance) *health.Period {
+	now := j.env.Now()
+	faults := j.env.table.Recent(func(i world.Impairment) bool { return now < i.To().Add(t.Recovery(i)) })
+	j.record.quorums.addNodes(j.env.target)
+	return health.New(health.Record{Faults: faults, Nodes: j.record.quorums.nodes}, t).Timeline(health.Serious).At(now)
 }
 
 // outageMax returns an upper bound of the time for which a healthy quorum may fail to serve.
@@ -76,17 +111,14 @@ func (j *judge) outageMax() time.Duration {
 	return j.declared().Promise.OutageMax(j.record.faults()) + lease
 }
 
-// check returns the result for the record so far. Only the final one measures the waits of single requests.
+// check returns the result for the record so far. Only the final one measures the outages.
 func (j *judge) check(isFinal bool) availability.Result {
 	declared := j.declared()
 	record := availability.Record{
-		Faults:        j.record.faults(),
-		Nodes:         j.record.quorums.nodes,
-		Groups:        j.record.quorums.all,
-		Excuses:       slices.Concat(declared.Excuses, excusesOf(j.record.stalls(), declared.Promise.Limit)),
-		End:           j.env.Now(),
-		Repeats:       true,
-		MeasuresWaits: isFinal,
+		Record:          j.healthRecord(declared),
+		End:             j.env.Now(),
+		Repeats:         true,
+		MeasuresOutages: isFinal,
 	}
 	for _, f := range record.Faults {
 		if nemesis.ChangeOf(f.Variant) == world.LeaderTransfer && f.WasAttempted() {
@@ -114,7 +146,7 @@ const stallDivisor = 10
 
 // excusesOf returns the excuses for the stalls of the machine. An excuse restarts the limit, so if
 // each short stall were one, a busy machine would hide every outage.
-func excusesOf(stalls []stall, limit time.Duration) (excuses []availability.Excuse) {
+func excusesOf(stalls []stall, limit time.Duration) (excuses []health.Excuse) {
 	var total time.Duration
 	first := 0
 	for _, s := range stalls {
@@ -124,7 +156,7 @@ func excusesOf(stalls []stall, limit time.Duration) (excuses []availability.Excu
 		}
 		if total >= limit/stallDivisor {
 			reason := string(workloads.MachineStall)
-			excuses = append(excuses, availability.Excuse{Reason: reason, From: s.from, To: s.to})
+			excuses = append(excuses, health.Excuse{Reason: reason, From: s.from, To: s.to})
 		}
 	}
 	return excuses
@@ -174,7 +206,7 @@ func (j *judge) conclude(isComplete bool) {
 		j.nameRegions(&result.Violations[0])
 		j.report(&result.Violations[0])
 	}
-	vd.outage = result.Longest
+	vd.outage, vd.waits = result.Longest, j.measureWaits()
 	if isComplete && (j.record.cfg.Script == nil || vd.worst != checker.FAIL) {
 		vd.warn(result.Warnings...)
 		for _, reason := range result.Unserved {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/health"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -83,8 +84,15 @@ func (u UnderLoad) DescribeWaits() string {
 	})
 }
 
+// Request is what a client has needed from one shard, with all its attempts.
+type Request struct {
+	Key      string
+	From, To world.Time
+}
+
 // measureWaits returns UnderLoad.Waits.
-func (rec *record) measureWaits() map[world.ChangeKind]Waits {
+func (j *judge) measureWaits() map[world.ChangeKind]Waits {
+	rec := j.record
 	changes := rec.changes(joinProposals(rec.changeLog.list(), nil /* violations */))
 	if len(changes) == 0 {
 		return nil
@@ -93,57 +101,46 @@ func (rec *record) measureWaits() map[world.ChangeKind]Waits {
 	length := func(c datedChange) time.Duration { return c.to.Sub(c.from) }
 	lengthMax := slices.Max(xslices.Map(changes, length))
 	settling := spanOf(rec.env.target) / settlingDivisor
-	meetsFault := rec.faultFinder()
-
+	requests := j.declared().Requests
+	if requests == nil {
+		requests = j.undisturbedRequests
+	}
 	var u UnderLoad
-	for _, op := range rec.answeredOps() {
-		first := sort.Search(len(changes), func(i int) bool { return changes[i].to.Add(settling) >= op.Invoke })
+	for _, r := range requests() {
+		first := sort.Search(len(changes), func(i int) bool { return changes[i].to.Add(settling) >= r.From })
 		var kinds []world.ChangeKind
 		for _, c := range changes[first:] {
-			if c.to > op.Return.Add(lengthMax) {
+			if c.to > r.To.Add(lengthMax) {
 				break
 			}
-			if c.from <= op.Return && !slices.Contains(kinds, c.Kind) && c.Affects(cmp.Or(op.Key, op.Start)) {
+			if c.from <= r.To && !slices.Contains(kinds, c.Kind) && c.Affects(r.Key) {
 				kinds = append(kinds, c.Kind)
 			}
 		}
-		if len(kinds) > 0 && !meetsFault(op) {
-			for _, kind := range kinds {
-				u.waitsOf(kind).add(op.Return.Sub(op.Invoke))
-			}
+		for _, kind := range kinds {
+			u.waitsOf(kind).add(r.To.Sub(r.From))
 		}
 	}
 	return u.Waits
 }
 
-// answeredOps returns the operations of all workloads for which a client has stopped waiting, other than
-// those that wait for another client by design.
-func (rec *record) answeredOps() (ops []*checker.Op) {
-	for _, t := range rec.traffic {
+// undisturbedRequests returns the calls of all workloads that have ended while no node was disturbed, other
+// than transactions and those that wait for another client by design.
+func (j *judge) undisturbedRequests() (all []Request) {
+	prompt := j.health().Timeline(health.Prompt)
+	isDisturbed := func(p *health.Period) bool { return p.AnyEffect() != nil }
+	for _, t := range j.record.traffic {
 		for _, recorder := range t.recs {
+			previous := checker.Beginning
 			for _, op := range recorder.Since(0) {
-				if op.Return != checker.Never && op.ErrKind == "" && !op.Kind.MayBlock() {
-					ops = append(ops, op)
+				isSingle := op.Txn == 0 && op.Kind != checker.Commit && op.Invoke != previous
+				hasEnded := op.Return != checker.Never && op.ErrKind == ""
+				if isSingle && hasEnded && !op.Kind.MayBlock() && prompt.LastMatch(op.Invoke, op.Return, isDisturbed) == 0 {
+					all = append(all, Request{Key: cmp.Or(op.Key, op.Start), From: op.Invoke, To: op.Return})
 				}
+				previous = op.Invoke
 			}
 		}
 	}
-	return ops
-}
-
-// faultFinder returns a function that reports whether anything was impaired during an operation, or shortly
-// before it.
-func (rec *record) faultFinder() func(*checker.Op) bool {
-	var impairments []world.Impairment
-	for _, f := range rec.faults() {
-		impairments = append(impairments, f.Impairments...)
-	}
-	// The span is half an election or more, so this covers an election that the fault has caused.
-	const spans = 8
-	recovery := spans * spanOf(rec.env.target)
-	return func(op *checker.Op) bool {
-		return slices.ContainsFunc(impairments, func(i world.Impairment) bool {
-			return i.During(op.Invoke.Add(-recovery), op.Return)
-		})
-	}
+	return all
 }

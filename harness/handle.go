@@ -6,6 +6,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/availability"
+	"ordeal/checker/health"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -74,6 +75,16 @@ func (h *Handle) SuspendClients() (resume func()) {
 
 // Faults returns the run's record of faults and other actions so far, sorted by their start.
 func (h *Handle) Faults() []world.FaultRecord { return h.player.record.faults() }
+
+// Health returns the model of the nodes' health in the run so far. Every check of progress must take its
+// excuses from that model.
+func (h *Handle) Health() *health.Model { return h.player.judge.health() }
+
+// CurrentHealth returns the present period of that model's grade health.Serious, without the system's own
+// excuses. It is cheap enough for each poll. t must be the tolerance that the system declares.
+func (h *Handle) CurrentHealth(t health.Tolerance) *health.Period {
+	return h.player.judge.currentHealth(t)
+}
 
 // ResumeClients is for a step of a simulated system that loses data by design, before or after
 // that. The recorded clients follow the changes of regions again, with new keys, until stop is

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/checker/availability"
+	"ordeal/checker/health"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
@@ -23,9 +23,9 @@ const (
 // Between two samples that differ, the requests need the quorums of both.
 type quorumLog struct {
 	// nodes lists all servers that the system has had.
-	nodes []availability.Node
+	nodes []health.Node
 	// all holds the groups in the order of their appearance.
-	all []availability.Group
+	all []health.Group
 	// current lists the indexes in all of the groups of the latest sample, and indexes finds them.
 	current []int
 	indexes map[quorumID]int
@@ -43,8 +43,8 @@ type quorum struct {
 	isService bool
 	// leader is 0 if it is unknown.
 	leader world.NodeID
-	// child is as in availability.Group.
-	child *availability.Child
+	// child is as in health.Group.
+	child *health.Child
 }
 
 // quorumID is equal for the samples of a quorum whose keys and voters have not changed.
@@ -82,9 +82,9 @@ func (l *quorumLog) poll(t target.Target, now world.Time) {
 // addNodes adds the servers that are new.
 func (l *quorumLog) addNodes(t target.Target) {
 	for _, n := range t.Nodes() {
-		isKnown := slices.ContainsFunc(l.nodes, func(known availability.Node) bool { return known.ID == n.ID })
+		isKnown := slices.ContainsFunc(l.nodes, func(known health.Node) bool { return known.ID == n.ID })
 		if !isKnown && n.Role != target.RoleClient {
-			l.nodes = append(l.nodes, availability.Node{
+			l.nodes = append(l.nodes, health.Node{
 				ID: n.ID, Name: nemesis.NameOf(t, n.ID), Service: n.Role == target.RolePD, NonVoter: n.NonVoter,
 			})
 		}
@@ -106,7 +106,7 @@ func (l *quorumLog) sample(t target.Target, now world.Time) {
 		i, existed := previous[id]
 		if !existed {
 			i = len(l.all)
-			g := availability.Group{Voters: q.voters, Service: q.isService, Child: q.child, From: l.sampledAt}
+			g := health.Group{Voters: q.voters, Service: q.isService, Child: q.child, From: l.sampledAt}
 			if q.region != nil {
 				g.Holds = keysOf(t, *q.region).Affects
 			}
@@ -121,7 +121,7 @@ func (l *quorumLog) sample(t target.Target, now world.Time) {
 
 // noteLeader records the leader of a group in a sample. A leader is known only between samples
 // that agree, and after the latest one.
-func (l *quorumLog) noteLeader(g *availability.Group, leader world.NodeID, now world.Time) {
+func (l *quorumLog) noteLeader(g *health.Group, leader world.NodeID, now world.Time) {
 	if n := len(g.Leaders); n > 0 && g.Leaders[n-1].To == 0 {
 		switch last := &g.Leaders[n-1]; {
 		case last.Node == leader:
@@ -133,7 +133,7 @@ func (l *quorumLog) noteLeader(g *availability.Group, leader world.NodeID, now w
 		}
 	}
 	if leader != 0 {
-		g.Leaders = append(g.Leaders, availability.Leadership{Node: leader, From: now})
+		g.Leaders = append(g.Leaders, health.Leadership{Node: leader, From: now})
 	}
 }
 
@@ -172,7 +172,7 @@ func storeQuorums(t target.Target) (all []quorum) {
 }
 
 // quorumsOf returns the quorums of the region source, for the keys of the region r.
-func quorumsOf(source target.Region, r *target.Region, child *availability.Child) []quorum {
+func quorumsOf(source target.Region, r *target.Region, child *health.Child) []quorum {
 	return xslices.Map(source.VoterSets(), func(voters []world.NodeID) quorum {
 		return quorum{region: r, source: source.ID, voters: voters, leader: source.Leader, child: child}
 	})
@@ -184,7 +184,7 @@ func parentQuorums(r *target.Region, regions []target.Region) (all []quorum) {
 	isAwaited := func(parent target.Region) bool { return slices.Contains(r.Awaits, parent.ID) }
 	for _, parent := range xslices.Filter(regions, isAwaited) {
 		for _, voters := range r.VoterSets() {
-			all = append(all, quorumsOf(parent, r, &availability.Child{Voters: voters, Waiting: r.Waiting})...)
+			all = append(all, quorumsOf(parent, r, &health.Child{Voters: voters, Waiting: r.Waiting})...)
 		}
 	}
 	return all

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/checker/availability"
+	"ordeal/checker/health"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -66,7 +66,7 @@ func TestLeaderIsKnownBetweenSamplesThatAgree(t *testing.T) {
 		regions[0].Leader = leader
 		l.poll(target.With(new(listedNodes), regions), world.Time(i+1)*second)
 	}
-	want := []availability.Leadership{{Node: 1, From: second, To: 2 * second}, {Node: 3, From: 5 * second}}
+	want := []health.Leadership{{Node: 1, From: second, To: 2 * second}, {Node: 3, From: 5 * second}}
 	require.Equal(t, want, l.all[0].Leaders)
 }
 
@@ -91,6 +91,6 @@ func TestQuorumsOfRegions(t *testing.T) {
 	regions[1].Awaits = nil
 	l.poll(system, 4*second)
 	require.Equal(t, [][]world.NodeID{{3, 4}, {3, 5}, {1}, {1}}, votersFor(&l, "z", 3*second), "a split needs the parent")
-	require.Equal(t, &availability.Child{Voters: []world.NodeID{3, 5}, Waiting: []world.NodeID{3}}, l.all[len(l.all)-1].Child)
+	require.Equal(t, &health.Child{Voters: []world.NodeID{3, 5}, Waiting: []world.NodeID{3}}, l.all[len(l.all)-1].Child)
 	require.Equal(t, [][]world.NodeID{{3, 4}, {3, 5}}, votersFor(&l, "z", 4*second), "until it is applied")
 }

@@ -55,7 +55,7 @@ func (res *results) summary() *Summary {
 		sum.Faults = res.record.actions.withDeferred(sum.Faults)
 	}
 	sum.Changes, sum.Unobserved = res.record.countChanges()
-	sum.Waits = res.record.measureWaits()
+	sum.Waits = res.verdict.waits
 	sum.LeaderChanges = res.record.countLeaderChanges()
 	sum.Overlaps = res.record.countOverlaps()
 	sum.Interruptions = res.record.countInterruptions()

@@ -10,6 +10,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/availability"
 	"ordeal/harness/known"
+	"ordeal/world"
 )
 
 // verdict collects the results of all checks of a run: which are due, which have finished, and what
@@ -52,6 +53,8 @@ type verdict struct {
 	excused map[string]int
 	// outage becomes Summary.Outage.
 	outage availability.Outage
+	// waits becomes UnderLoad.Waits.
+	waits map[world.ChangeKind]Waits
 	// assertions lists the assertions of the nodes.
 	assertions []checker.CheckCount
 	// counted lists the properties that steps of the harness have checked.

@@ -17,7 +17,7 @@ var pdOperatorBursts = Variant{
 	storesMin: 2,
 	needs:     []requirement{needPDOperators},
 	generate:  randomPDOperatorBurst,
-	traits:    changesReplicas,
+	traits:    changesReplicas | onlyRequests,
 	forms: []form{{
 		text:      fmt.Sprintf("pd-operator-burst orders({Orders:0..%d}) pick({Pick})", burstMax),
 		prototype: pdOperatorBurst{},

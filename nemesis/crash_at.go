@@ -100,9 +100,6 @@ type crashAt struct {
 	target.Act
 }
 
-// maxDelays implements latencyFault.
-func (f crashAt) maxDelays() (stall, network time.Duration) { return f.Act.By, 0 }
-
 // apply arms the failpoint. Whether it was hit is only known when it is disarmed.
 func (f crashAt) apply(_ world.Proc, t target.Target) (Evidence, error) {
 	if f.Points == 0 {

@@ -160,9 +160,6 @@ type deposedLeader struct {
 // replicationWait is the time allowed for the clients' last writes to reach every replica.
 const replicationWait = 50 * time.Millisecond
 
-// maxDelays implements latencyFault.
-func (f deposedLeader) maxDelays() (stall, network time.Duration) { return 0, f.Late }
-
 // apply deposes the leader, which is still cut off when apply returns. PD stays connected to all
 // stores.
 func (f deposedLeader) apply(p world.Proc, t target.Target) (Evidence, error) {

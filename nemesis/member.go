@@ -206,7 +206,7 @@ var decommissions = Variant{
 	About:     "a store is drained and removed, and another one joins",
 	weight:    lossWeight,
 	busy:      300 * time.Millisecond,
-	traits:    losesReplicas,
+	traits:    losesReplicas | onlyRequests,
 	storesMin: 2,
 	lasts:     true,
 	needs:     []requirement{needDecommissions},
@@ -321,7 +321,7 @@ var pdMemberChanges = Variant{
 	storesMin: 1,
 	needs:     []requirement{needPD},
 	generate:  randomPDMemberChange,
-	traits:    changesReplicas,
+	traits:    changesReplicas | onlyRequests,
 	forms: []form{
 		{
 			text:      "replace-member pd {Nodes:members}",

@@ -114,26 +114,6 @@ func (s *scanner) entry() (e Entry, err error) {
 	return e, nil
 }
 
-// latencyFault is a fault that can make messages between stores arrive late.
-type latencyFault interface {
-	// maxDelays returns how long the fault can stall a receiver, and how long it can keep a message
-	// in the network.
-	maxDelays() (stall, network time.Duration)
-}
-
-// MessageDelayMax returns the longest delay that the schedule's faults can add to a message between
-// stores: the largest network delay plus the longest stall of the receiver.
-func (s Schedule) MessageDelayMax() time.Duration {
-	stall, network := time.Duration(0), time.Duration(0)
-	for _, e := range s {
-		if f, ok := unwrapWhen(e.Fault).(latencyFault); ok {
-			ownStall, ownNetwork := f.maxDelays()
-			stall, network = max(stall, ownStall), max(network, ownNetwork)
-		}
-	}
-	return stall + network
-}
-
 // The parser backtracks: it tries each form of each variant until one matches the whole line. A
 // method that fails records what it expected and where. If no form matches, the error lists the
 // expectations at the furthest position that any form reached, which is usually where the typo is.

@@ -100,10 +100,12 @@ const (
 
 // A faultRow is one fault in the table. The runner adds it to the fault's target as a capability.
 type faultRow struct {
-	// Entry, table and id are constant.
+	// Entry, table, id and mayImpair are constant.
 	Entry
 	table *Table
 	id    int
+	// mayImpair is set unless the fault has declared that it only sends requests.
+	mayImpair bool
 
 	state rowState
 	// record lacks its Impairments, and has no HealS before rowEnded.
@@ -147,6 +149,7 @@ func newRecord(f Fault, step, entry int) world.FaultRecord {
 func (tb *Table) add(t target.Target, e Entry, index, action int) *faultRow {
 	step, _ := target.As[StepPosition](t)
 	row := &faultRow{Entry: e, table: tb, record: newRecord(e.Fault, int(step), index)}
+	row.mayImpair = ChangeOf(row.record.Variant) == "" && traitsOf(e.Fault)&onlyRequests == 0
 	row.record.Action = action
 	row.record.Named, row.record.Description = Describe(t, e.Fault)
 	row.record.AtS = tb.now().Seconds()
@@ -183,6 +186,27 @@ func (tb *Table) All(yield func(Fault, world.FaultRecord) bool) {
 			return
 		}
 	}
+}
+
+// Recent returns the records of the faults with an impairment that is not mild, and that lasts or for which
+// matters returns true. It is much cheaper than All. tb may be nil.
+func (tb *Table) Recent(matters func(world.Impairment) bool) []world.FaultRecord {
+	if tb == nil {
+		return nil
+	}
+	var rows []*faultRow
+	tb.locked(func() {
+		rows = xslices.Filter(tb.rows, func(row *faultRow) bool {
+			if row.hasUndeclaredEffect() {
+				whole := world.Impairment{Kind: world.NodeDisturbed, FromS: row.record.AtS, ToS: row.record.HealS}
+				return row.state != rowEnded || matters(whole)
+			}
+			return slices.ContainsFunc(row.impairments, func(i *world.Impairment) bool {
+				return !i.Mild && (i.ToS == notEnded || matters(*i))
+			})
+		})
+	})
+	return xslices.Map(rows, (*faultRow).snapshot)
 }
 
 // Progress returns the number of those faults, and the title of the last one. tb may be nil.
@@ -224,7 +248,20 @@ func (row *faultRow) snapshot() world.FaultRecord {
 		}
 		r.Impairments = appendImpairment(r.Impairments, i)
 	}
+	if row.hasUndeclaredEffect() {
+		for _, n := range r.Nodes {
+			r.Impairments = append(r.Impairments,
+				world.Impairment{Kind: world.NodeDisturbed, Node: n, FromS: r.AtS, ToS: r.HealS})
+		}
+	}
 	return r
+}
+
+// hasUndeclaredEffect reports whether the fault may have changed its target without recording how. Table.mu
+// must be held.
+func (row *faultRow) hasUndeclaredEffect() bool {
+	mayHaveEffect := row.state == rowActive || row.state == rowHealing || !row.record.Inert()
+	return row.mayImpair && mayHaveEffect && len(row.impairments) == 0
 }
 
 // simultaneousWithin is the time within which a real system changes several links for one purpose.

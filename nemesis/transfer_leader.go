@@ -80,6 +80,7 @@ func randomTransferLeader(g *generator) Fault {
 var evictions = Variant{
 	Name:      "transfer-leader/evict",
 	About:     "all leaders are temporarily evicted from a store",
+	traits:    onlyRequests,
 	busy:      200 * time.Millisecond,
 	storesMin: 2,
 	needs:     []requirement{needPDOperators},
@@ -162,7 +163,7 @@ var pdTransfers = Variant{
 	storesMin: 1,
 	needs:     []requirement{needPD},
 	generate:  randomTransferPD,
-	traits:    changesReplicas,
+	traits:    changesReplicas | onlyRequests,
 	forms: []form{
 		{
 			text:      "transfer-leader pd to({To})",

@@ -15,12 +15,12 @@ type heldApply struct {
 	responses []*raftpb.Message
 }
 
-// IsApplyHeld reports whether committed entries wait because of Config.HoldsApply.
-func (g *Group) IsApplyHeld() bool { return len(g.held.entries) > 0 }
+// isApplyHeld reports whether committed entries wait because of Config.HoldsApply.
+func (g *Group) isApplyHeld() bool { return len(g.held.entries) > 0 }
 
 // canReleaseHeld reports whether entries are held although their hold has ended.
 func (g *Group) canReleaseHeld() bool {
-	return g.IsApplyHeld() && !g.cfg.HoldsApply(len(g.held.entries))
+	return g.isApplyHeld() && !g.cfg.HoldsApply(len(g.held.entries))
 }
 
 // holdOrRelease takes the committed entries out of a Ready while the hold lasts. Afterward it puts
@@ -38,7 +38,7 @@ func (g *Group) holdOrRelease(out *Ready) {
 		return
 	}
 	holds := g.cfg.HoldsApply(waiting)
-	if !holds && !g.IsApplyHeld() {
+	if !holds && !g.isApplyHeld() {
 		return // the usual case, which need not copy the entries
 	}
 

@@ -1,9 +1,11 @@
 package availability
 
 import (
+	"cmp"
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/health"
 	"ordeal/world"
 )
 
@@ -25,23 +27,13 @@ var (
 
 // Record holds what has happened in a test. All of its times are on one clock.
 type Record struct {
+	// Record holds the faults, which excuse failures unless they are mild.
+	health.Record
 	// Histories are judged separately, so a success in one does not make up for a failure in
 	// another.
 	Histories []History
-	// Faults excuse failures by their impairments. An impairment whose Node is 0 affects all nodes.
-	// A cut between a node and an ID that is not in Nodes separates that node from the clients.
-	// Mild impairments are ignored. The names of faults and steps never matter.
-	Faults []world.FaultRecord
-	// Nodes lists all nodes that the system has had. If it is empty, any impairment is an excuse.
-	Nodes []Node
-	// Groups lists the quorums that requests need. Without any group of stores, they need a
-	// majority of the stores, and a service that is in no group is always needed. While no group
-	// holds a key, its requests need all nodes.
-	Groups []Group
 	// Transfers lists the times at which the test has requested a leader transfer, in ascending order.
 	Transfers []world.Time
-	// Excuses lists the periods without demands for which there is no fault.
-	Excuses []Excuse
 	// NodeOf returns the node to which the client of an operation is bound, or 0. It is nil if
 	// clients choose their nodes. In either case, Op.Store of a failed operation is the node that
 	// was really asked.
@@ -51,8 +43,8 @@ type Record struct {
 	// Repeats is set if the test repeats the requests of Result.Pending. Otherwise an outage may
 	// lack the evidence for a violation, so signs of one make the result unexercised.
 	Repeats bool
-	// MeasuresWaits makes Result.Longest cover single requests too, which takes time.
-	MeasuresWaits bool
+	// MeasuresOutages requests Result.Longest, which takes time.
+	MeasuresOutages bool
 }
 
 // History holds the operations of one workload.
@@ -72,59 +64,6 @@ type History struct {
 	UncontendedFrom world.Time
 }
 
-// Node is a node of the system.
-type Node struct {
-	ID   world.NodeID
-	Name string
-	// Service is set if the node serves other nodes rather than keys, as a member of PD does.
-	Service bool
-	// NonVoter is set if the node serves keys, but never votes or leads.
-	NonVoter bool
-}
-
-// Group is a set of nodes, a majority of which is needed for some keys during a period. A joint
-// configuration consists of two groups.
-type Group struct {
-	// Holds reports whether a key needs the group. It is nil if all keys do.
-	Holds  func(key string) bool
-	Voters []world.NodeID
-	// Service is set if the voters are services.
-	Service bool
-	// From and To bound the period [From, To). To is 0 if the group still exists.
-	From, To world.Time
-	// Leaders lists the periods in which the group's leader is known. An impaired voter may lead
-	// at any other time.
-	Leaders []Leadership
-	// Child, unless it is nil, limits the need for the group to the times at which the child has no
-	// healthy majority without its waiting voters.
-	Child *Child
-}
-
-// Leadership is a period in which no other node than Node can have led a group.
-type Leadership struct {
-	Node world.NodeID
-	// From and To bound the period [From, To). To is 0 if the period has not ended.
-	From, To world.Time
-}
-
-// Child is a group that a split of another group has created.
-type Child struct {
-	Voters []world.NodeID
-	// Waiting lists the voters that cannot vote until the parent has sent them that split.
-	Waiting []world.NodeID
-}
-
-// Excuse is a period in which a system need not serve. It must rest on a measurement of the test's
-// machine or on a declaration, and never on anything that the tested code can produce.
-type Excuse struct {
-	// Reason is a short noun phrase without numbers, by which Result.Excused counts.
-	Reason string
-	// Node, unless it is 0, limits the excuse to the requests that may depend on that node.
-	Node world.NodeID
-	// From and To bound the period. To is 0 if the period has not ended.
-	From, To world.Time
-}
-
 // Promise describes the availability that a system claims.
 type Promise struct {
 	// Limit is the longest outage of a healthy quorum. If it is 0, there are no violations.
@@ -136,30 +75,29 @@ type Promise struct {
 	// requests that it does not promise to serve, but must do so within half of that time.
 	Timeout  time.Duration
 	Failover Failover
-	// Negligible is the longest delay of syncs or messages, and the largest jump of a clock, that
-	// excuses nothing on any number of nodes. A delay of up to 16 times that prolongs the limit in
-	// proportion, and so does not excuse every outage. The default is a thousandth of Limit.
-	Negligible time.Duration
-	// SyncDelay is the longest delay of the syncs of a minority with which the system still serves,
-	// even if that minority leads.
-	SyncDelay time.Duration
-	// HandsOver is set if a store gives up its leadership when its disk is nearly full, or when it
-	// is cut off from a service. Otherwise it may keep that role without being able to serve.
-	HandsOver bool
+	// Tolerance has the default of a thousandth of Limit for Negligible. Its Restart follows from
+	// Recovery.
+	health.Tolerance
 }
+
+// negligibleDivisor divides the limit to give the default of Promise.Negligible.
+const negligibleDivisor = 1000
+
+// tolerance returns Tolerance with its defaults.
+func (p Promise) tolerance() health.Tolerance {
+	t := p.Tolerance
+	t.Negligible = cmp.Or(t.Negligible, p.Limit/negligibleDivisor)
+	t.Restart = p.Recovery - p.Limit
+	return t
+}
+
+// Model returns the model of health by which Check judges a record.
+func (p Promise) Model(record health.Record) *health.Model { return health.New(record, p.tolerance()) }
 
 // OutageMax returns the longest time after the end of the faults for which a system may fail to
 // serve, apart from leases.
 func (p Promise) OutageMax(faults []world.FaultRecord) time.Duration {
-	var longest time.Duration
-	for _, f := range faults {
-		for _, i := range f.Impairments {
-			if !i.Mild {
-				longest = max(longest, aftermath(i, p))
-			}
-		}
-	}
-	return max(longest+p.Limit, p.Recovery)
+	return max(p.tolerance().RecoveryMax(faults)+p.Limit, p.Recovery)
 }
 
 // Failover specifies whether a system serves while a minority of its nodes is impaired.
@@ -199,8 +137,7 @@ type Result struct {
 	// Excused counts, by reason, the outages that would be violations if the record had no excuse.
 	// Outages of several classes that overlap count as one.
 	Excused map[string]int
-	// Longest is the longest time for which a kind of request has failed, or one request has waited,
-	// despite healthy quorums.
+	// Longest is the outage of the violation, or else the longest one of healthy quorums; see outages.go.
 	Longest Outage
 	// Pending lists the requests whose latest attempts have failed, and which must succeed if the
 	// active faults stay as they are. Those that have failed most often come first. To reach a
@@ -208,11 +145,14 @@ type Result struct {
 	Pending []Request
 }
 
-// Outage is a period in which requests of one kind have waited or failed.
+// Outage is a period in which requests for a key have waited or failed, and none has succeeded.
 type Outage struct {
-	From world.Time     `json:"from"`
-	To   world.Time     `json:"to"`
+	From world.Time `json:"from"`
+	To   world.Time `json:"to"`
+	// Kind is that of the first request.
 	Kind checker.OpKind `json:"kind"`
+	// Key is "" if the outage concerns several keys.
+	Key string `json:"key,omitempty"`
 }
 
 // Length returns the duration of the outage.
@@ -255,7 +195,9 @@ func Check(record Record, promise Promise) Result {
 	}
 	for _, streaks := range trackers {
 		streaks.finish()
-		streaks.measureWaits()
+		if record.MeasuresOutages {
+			streaks.measureOutages()
+		}
 	}
 
 	result := j.result()

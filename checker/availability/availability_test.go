@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/checker/health"
 	"ordeal/world"
 )
 
@@ -54,7 +55,7 @@ func recordOf(fails func(call) bool, impairments ...world.Impairment) Record {
 	}
 	r := Record{
 		Histories: []History{{Ops: h}},
-		Nodes:     []Node{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}, {ID: 3, Name: "n3"}},
+		Nodes:     []health.Node{{ID: 1, Name: "n1"}, {ID: 2, Name: "n2"}, {ID: 3, Name: "n3"}},
 		NodeOf:    func(o *checker.Op) world.NodeID { return world.NodeID(o.Client) },
 		End:       seconds(100),
 		Repeats:   true,
@@ -182,11 +183,11 @@ func TestLostNodeIsHealedByItsReplacement(t *testing.T) {
 	r := recordOf(outageDuring(60, 80))
 	lost := world.Impairment{Kind: world.DataDamaged, Node: 1, FromS: 10, ToS: 100, Lasting: true}
 	r.Faults = []world.FaultRecord{{AtS: 10, HealS: 11, Impairments: []world.Impairment{lost}}}
-	r.Groups = []Group{{Voters: []world.NodeID{1, 2, 3}}}
+	r.Groups = []health.Group{{Voters: []world.NodeID{1, 2, 3}}}
 	require.Contains(t, verdictOf(r, testPromise), "only n1 was damaged")
 
 	r.Groups[0].To = seconds(20)
-	r.Groups = append(r.Groups, Group{Voters: []world.NodeID{2, 3}, From: seconds(20)})
+	r.Groups = append(r.Groups, health.Group{Voters: []world.NodeID{2, 3}, From: seconds(20)})
 	require.Contains(t, verdictOf(r, testPromise), "all faults were healed")
 }
 
@@ -216,7 +217,7 @@ func TestDeclarations(t *testing.T) {
 	require.ErrorIs(t, Check(r, p).Unexercised, ErrUndeclared)
 	require.Contains(t, verdictOf(recordOf(outageDuring(10, 100), down(1, 10, 25)), p), "does not recover")
 
-	r.Excuses = []Excuse{{Reason: "stall", From: seconds(15), To: seconds(45)}}
+	r.Excuses = []health.Excuse{{Reason: "stall", From: seconds(15), To: seconds(45)}}
 	require.Empty(t, verdictOf(r, testPromise))
 
 	p = testPromise
@@ -229,7 +230,7 @@ func TestDeclarations(t *testing.T) {
 	low := world.Impairment{Kind: world.DiskImpaired, Node: 1, LowSpace: true, FromS: 10, ToS: 50}
 	for _, i := range []world.Impairment{low, impaired(world.LinksCut, 1, 10, 50, 9)} {
 		r = recordOf(outageDuring(10, 50), i)
-		r.Nodes = append(r.Nodes, Node{ID: 9, Name: "pd", Service: true})
+		r.Nodes = append(r.Nodes, health.Node{ID: 9, Name: "pd", Service: true})
 		require.Empty(t, verdictOf(r, testPromise))
 		require.NotEmpty(t, verdictOf(r, p))
 	}
@@ -256,7 +257,7 @@ func TestEachKeyNeedsItsOwnGroup(t *testing.T) {
 	failing := func(key string, movedAt float64) Record {
 		r := recordOf(func(c call) bool { return c.during(10, 50) && c.key == key }, down(1, 10, 50))
 		isFirst := func(key string) bool { return key == "k0" }
-		r.Groups = []Group{
+		r.Groups = []health.Group{
 			{Holds: isFirst, Voters: []world.NodeID{1, 2}, To: seconds(movedAt)},
 			{Holds: isFirst, Voters: []world.NodeID{2, 3}, From: seconds(movedAt)},
 			{Holds: func(key string) bool { return !isFirst(key) }, Voters: []world.NodeID{1, 2, 3}},
@@ -270,7 +271,7 @@ func TestEachKeyNeedsItsOwnGroup(t *testing.T) {
 	require.Empty(t, verdictOf(transactions, testPromise), "a transaction may need any group")
 
 	r := recordOf(outageDuring(10, 50), down(9, 10, 50))
-	r.Nodes = append(r.Nodes, Node{ID: 9, Name: "pd", Service: true})
+	r.Nodes = append(r.Nodes, health.Node{ID: 9, Name: "pd", Service: true})
 	require.Empty(t, verdictOf(r, testPromise))
 }
 
@@ -324,7 +325,6 @@ func TestPending(t *testing.T) {
 
 	result := Check(recordOf(outageDuring(80, 85), down(1, 80, 100)), testPromise)
 	require.Empty(t, result.Pending)
-	require.InDelta(t, 5, result.Longest.Length().Seconds(), 0.2)
 }
 
 func TestWritesThatNeverSucceededArePendingForOneLimit(t *testing.T) {
@@ -422,37 +422,13 @@ func TestTransfersShowNoSymmetry(t *testing.T) {
 	require.Empty(t, verdictOf(r, promise))
 }
 
-func TestFailuresThroughOneNodeAreNoOutageOfTheMajority(t *testing.T) {
-	t.Parallel()
-	r := editOps(recordOf(outageDuring(40, 45)), func(o *checker.Op) {
-		if o.Outcome == checker.Failed {
-			o.Client = 3
-		}
-	})
-	require.Zero(t, Check(r, testPromise).Longest.Length())
-}
-
-func TestLongestOutageCoversSingleWaits(t *testing.T) {
-	t.Parallel()
-	r := editOps(recordOf(func(call) bool { return false }, down(1, 60, 70), down(2, 60, 70)), func(o *checker.Op) {
-		switch o.Invoke {
-		case seconds(20):
-			o.Return = seconds(21.5)
-		case seconds(59):
-			o.Return = seconds(71) // no majority was running
-		}
-	})
-	r.MeasuresWaits = true
-	require.Equal(t, 1500*time.Millisecond, Check(r, testPromise).Longest.Length())
-}
-
 func TestOnlyVotersFormAMajority(t *testing.T) {
 	t.Parallel()
 	// verdict judges an outage of the given nodes in a cluster in which only n1, n2 and n4 vote.
 	verdict := func(failing []world.NodeID, faults ...world.Impairment) string {
 		r := recordOf(func(c call) bool { return c.during(10, 50) && slices.Contains(failing, c.node) }, faults...)
 		r.Nodes[2].NonVoter = true
-		r.Nodes = append(r.Nodes, Node{ID: 4, Name: "n4"}, Node{ID: 5, Name: "n5", NonVoter: true})
+		r.Nodes = append(r.Nodes, health.Node{ID: 4, Name: "n4"}, health.Node{ID: 5, Name: "n5", NonVoter: true})
 		return verdictOf(r, testPromise)
 	}
 	all := []world.NodeID{1, 2, 3}

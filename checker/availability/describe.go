@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/health"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
@@ -16,17 +17,26 @@ import (
 // namedMax bounds the keys, and the nodes, that a message names.
 const namedMax = 3
 
-// violation returns the violation for outages, which must be sorted by the end of their evidence.
-// One defect causes outages of many classes, so it describes the broadest one that overlaps the
-// first.
-func (j *judge) violation(outages []outage) *checker.Violation {
+// concurrent returns those of the outages that overlap the first, and violate the same property. They must
+// be sorted by the end of their evidence.
+func (j *judge) concurrent(outages []outage) []outage {
 	first := outages[0].last()
-	p := j.timeline.at(first.invoked)
-	concurrent := xslices.Filter(outages, func(o outage) bool {
-		return o.requests[0].invoked <= first.invoked && j.timeline.at(o.last().invoked).property() == p.property()
+	return xslices.Filter(outages, func(o outage) bool {
+		return o.requests[0].invoked <= first.invoked && j.propertyAt(o.last()) == j.propertyAt(first)
 	})
-	o := slices.MinFunc(concurrent, func(a, b outage) int { return cmp.Compare(a.narrowness(), b.narrowness()) })
+}
 
+// propertyAt returns the property that an outage violates if a request completes its evidence.
+func (j *judge) propertyAt(r *request) *checker.Property { return propertyOf(j.timeline.At(r.invoked)) }
+
+// broadest returns the broadest of the concurrent outages. One defect causes outages of many classes.
+func (j *judge) broadest(outages []outage) outage {
+	return slices.MinFunc(j.concurrent(outages), func(a, b outage) int { return cmp.Compare(a.narrowness(), b.narrowness()) })
+}
+
+// violation returns the violation for the broadest of the outages.
+func (j *judge) violation(outages []outage) *checker.Violation {
+	o := j.broadest(outages)
 	from, last := o.requests[0].invoked, o.last()
 	failures := xslices.Filter(o.requests, func(r *request) bool { return !r.succeeded })
 	amount := "no"
@@ -35,17 +45,15 @@ func (j *judge) violation(outages []outage) *checker.Violation {
 	}
 	subject := phrase.Format("%s %s%s", amount, o.kind, j.describeScope(failures))
 	limit := j.limitOf(o.class).Round(time.Millisecond)
-	// The length is measured as in Result.Longest, which also covers the requests after the
-	// evidence.
-	length := last.invoked.Sub(from).Round(time.Millisecond)
-	health, lastError := j.describeHealth(j.timeline.at(last.invoked)), cmp.Or(last.err, "no response")
+	length := o.length().Round(time.Millisecond)
+	nodes, lastError := j.describeHealth(j.timeline.At(last.invoked)), cmp.Or(last.err, "no response")
 	text := phrase.Format(
 		"%s succeeded for at least %v, although %s and the limit is %v; "+
 			"%d of %d requests failed, the last one with: %s%s",
-		subject, length, health, limit, len(failures), len(o.requests), lastError, describeOtherKinds(o, concurrent))
+		subject, length, nodes, limit, len(failures), len(o.requests), lastError, describeOtherKinds(o, j.concurrent(outages)))
 	text = text.Briefly("%s succeeded within the limit of %v, although %s (last error: %s)",
-		subject, limit, health, lastError)
-	v := p.property().Violation("%s", text)
+		subject, limit, nodes, lastError)
+	v := j.propertyAt(last).Violation("%s", text)
 	v.Witnesses = witnessesOf(o, failures)
 	v.Workload = o.history.Workload
 	v.Since, v.At = from, last.returned
@@ -86,7 +94,7 @@ func (j *judge) describeExcused(o outage, excuse string) string {
 func (j *judge) describeRefusals(n world.NodeID) string {
 	return fmt.Sprintf("a node has never served: %s has refused all requests, although the others serve them; "+
 		"it may be stuck, so read its log; if it serves no clients by design, give the client the addresses of all nodes",
-		j.timeline.node(n).Name)
+		j.nameOf(n))
 }
 
 // witnessesOf returns the last success before an outage, and its first, middle and last failure.
@@ -140,10 +148,15 @@ func (j *judge) describeScope(failures []*request) (scope phrase.Text) {
 	}
 	nodes := xslices.SortedSet(xslices.Map(failures, func(r *request) world.NodeID { return r.through }))
 	if nodes = xslices.Without(nodes, 0); len(nodes) > 0 {
-		mention := func(id world.NodeID) phrase.Text { return phrase.Node(id, j.timeline.node(id).Name) }
+		mention := func(id world.NodeID) phrase.Text { return phrase.Node(id, j.nameOf(id)) }
 		scope = phrase.Format("%s through %s", scope, listFirst(xslices.Map(nodes, mention)))
 	}
 	return scope
+}
+
+// nameOf returns the name of a node.
+func (j *judge) nameOf(id world.NodeID) string {
+	return xslices.Find(j.record.Nodes, func(n health.Node) bool { return n.ID == id }).Name
 }
 
 // listFirst joins the first namedMax items, and counts the others.
@@ -155,15 +168,15 @@ func listFirst(items []phrase.Text) phrase.Text {
 }
 
 // describeHealth returns a clause such as "only n2 was paused".
-func (j *judge) describeHealth(p *period) phrase.Text {
-	if !p.wasImpaired {
+func (j *judge) describeHealth(p *health.Period) phrase.Text {
+	if !p.WasImpaired {
 		return phrase.Format("all nodes were healthy")
 	}
 	var predicates []string
 	subjects := map[string][]phrase.Text{}
 	for _, n := range j.record.Nodes {
-		if h := p.nodes[n.ID]; h.condition != healthy && p.from < h.cause.to {
-			predicate := h.describe()
+		if h := p.StateOf(n.ID); h.Condition != health.Healthy && p.Holds(h.Cause) {
+			predicate := describeState(h)
 			if subjects[predicate] == nil {
 				predicates = append(predicates, predicate)
 			}
@@ -174,7 +187,7 @@ func (j *judge) describeHealth(p *period) phrase.Text {
 		return clauseOf(subjects[predicate], predicate)
 	})
 	switch {
-	case !p.isImpaired:
+	case !p.IsImpaired:
 		return phrase.Format("all faults were healed")
 	case len(clauses) == 0:
 		return phrase.Format("a majority was healthy")
@@ -192,11 +205,11 @@ func clauseOf(nodes []phrase.Text, predicate string) phrase.Text {
 	return phrase.Format("%s %s", phrase.Join(nodes, ", "), predicate)
 }
 
-// describe returns a predicate such as "was paused".
-func (h nodeHealth) describe() string {
-	switch h.cause.Kind {
+// describeState returns a predicate such as "was paused".
+func describeState(h health.State) string {
+	switch h.Cause.Kind {
 	case world.LinksCut:
-		if h.condition == absent {
+		if h.Condition == health.Absent {
 			return "was cut off"
 		}
 		return "had lost some links"
@@ -207,7 +220,7 @@ func (h nodeHealth) describe() string {
 	case world.ClockChanged:
 		return "had a wrong clock"
 	}
-	return "was " + string(h.cause.Kind)
+	return "was " + string(h.Cause.Kind)
 }
 
 // describeOtherKinds names the kinds of requests that have had outages at the time of o, or returns

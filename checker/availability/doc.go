@@ -10,8 +10,8 @@
 //  1. One pass over each history finds the streaks of failures in each class of requests. A class
 //     is a kind of request, either on one key or on all, and either through one node or through all
 //     (streak.go).
-//  2. The record of faults gives the periods in which a class had to be served (effects.go,
-//     health.go, requirement.go, stretches.go).
+//  2. The record of faults gives the periods in which a class had to be served (package health,
+//     requirement.go, stretches.go).
 //  3. A streak is a violation if it outlasts the limit within one such period (judge.go).
 //
 // For example, n1 of three nodes is killed at 10 s, and the limit is 12 s. Deletes of the key k
@@ -19,7 +19,7 @@
 // request. The caller keeps n1 down and repeats it. If it succeeds, the streak has ended. If it
 // still fails after 22.1 s, the streak is a violation, however many other requests have succeeded.
 //
-// An excuse has a cause and a bound. It follows from the size of an impairment (effects.go) and
+// An excuse has a cause and a bound. It follows from the size of an impairment and
 // from its place (requirement.go): the follower of a healthy leader matters only for the quorum.
 // While a quorum stays untouched, each other voter renews the limit at most once (stretches.go).
 //

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"ordeal/checker/health"
 	"ordeal/world"
 )
 
@@ -27,7 +28,7 @@ func with(r Record, impairments ...world.Impairment) Record {
 
 // ledBy returns r with a known leader.
 func ledBy(r Record, leader world.NodeID) Record {
-	r.Groups = []Group{{Voters: []world.NodeID{1, 2, 3}, Leaders: []Leadership{{Node: leader}}}}
+	r.Groups = []health.Group{{Voters: []world.NodeID{1, 2, 3}, Leaders: []health.Leadership{{Node: leader}}}}
 	return r
 }
 
@@ -54,8 +55,8 @@ func harmlessImpairment(t *rapid.T) world.Impairment {
 		i := anyImpairment(t, anyNode, 0, 99)
 		sized := []world.ImpairmentKind{world.DiskImpaired, world.LinksDegraded, world.NodeSlowed, world.ClockChanged}
 		i.Kind, i.Bounded = rapid.SampledFrom(sized).Draw(t, "kind"), true
-		i.DelayS = rapid.Float64Range(0, testPromise.negligible().Seconds()).Draw(t, "delay")
-		i.LossPercent = rapid.Uint64Range(0, minorLossMax).Draw(t, "loss")
+		i.DelayS = rapid.Float64Range(0, testPromise.tolerance().Negligible.Seconds()).Draw(t, "delay")
+		i.LossPercent = rapid.Uint64Range(0, 5).Draw(t, "loss")
 		return i
 	case "brief":
 		at := rapid.Float64Range(0, 99).Draw(t, "at")
@@ -130,7 +131,7 @@ func TestSuspicionNeedsALongOutageAndAQuorum(t *testing.T) {
 		Check(r, testPromise).Suspicion)
 	require.Empty(t, Check(with(r, down(1, 10, 50), down(2, 10, 50)), testPromise).Suspicion)
 	require.Empty(t, Check(recordOf(outageDuring(10, 19), slow), testPromise).Suspicion)
-	r.Excuses = []Excuse{{Reason: "stall", From: seconds(10), To: seconds(50)}}
+	r.Excuses = []health.Excuse{{Reason: "stall", From: seconds(10), To: seconds(50)}}
 	require.Empty(t, Check(r, testPromise).Suspicion)
 }
 
@@ -200,9 +201,9 @@ func TestChildNeedsItsParentOnlyForAMajority(t *testing.T) {
 	t.Parallel()
 	verdict := func(faults ...world.Impairment) string {
 		r := with(recordOf(outageDuring(10, 50), faults...), down(4, 10, 50))
-		r.Nodes = append(r.Nodes, Node{ID: 4, Name: "n4"})
-		child := &Child{Voters: []world.NodeID{1, 2, 3}, Waiting: []world.NodeID{3}}
-		r.Groups = []Group{{Voters: child.Voters}, {Voters: []world.NodeID{3, 4}, Child: child}}
+		r.Nodes = append(r.Nodes, health.Node{ID: 4, Name: "n4"})
+		child := &health.Child{Voters: []world.NodeID{1, 2, 3}, Waiting: []world.NodeID{3}}
+		r.Groups = []health.Group{{Voters: child.Voters}, {Voters: []world.NodeID{3, 4}, Child: child}}
 		return verdictOf(r, testPromise)
 	}
 	require.NotEmpty(t, verdict())

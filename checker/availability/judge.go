@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/health"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -33,11 +34,9 @@ const (
 type judge struct {
 	record  *Record
 	promise Promise
-	// timeline has all effects, and major omits the minor ones.
-	timeline, major *timeline
-	// stops has only the effects that stop or separate nodes.
-	stops  *timeline
-	groups []Group
+	model   *health.Model
+	// timeline has all serious effects, and major omits the minor ones.
+	timeline, major *health.Timeline
 	// served holds the nodes through which any request has succeeded.
 	served map[world.NodeID]bool
 
@@ -74,24 +73,28 @@ func (o outage) last() *request { return o.requests[len(o.requests)-1] }
 // length returns the time between the first and the last request.
 func (o outage) length() time.Duration { return o.last().invoked.Sub(o.requests[0].invoked) }
 
+// period returns the outage as a figure.
+func (o outage) period() Outage {
+	period := Outage{From: o.requests[0].invoked, To: o.last().invoked, Kind: o.kind}
+	if o.key != nil {
+		period.Key = o.key.name
+	}
+	return period
+}
+
 // newJudge returns a judge that has seen no streak.
 func newJudge(record *Record, promise Promise) *judge {
-	effects := effectsOf(record, promise)
-	tl := newTimeline(record, promise, effects)
-	major := tl
-	if kept := xslices.Filter(effects, func(e *effect) bool { return !e.isMinor }); len(kept) < len(effects) {
-		major = newTimeline(record, promise, kept)
-	}
+	model := promise.Model(record.Record)
+	tl := model.Timeline(health.Serious)
 	return &judge{
 		record:    record,
 		promise:   promise,
+		model:     model,
 		timeline:  tl,
-		major:     major,
-		stops:     newTimeline(record, promise, xslices.Filter(effects, (*effect).stopsOrSeparates)),
+		major:     model.Timeline(health.Major),
 		served:    map[world.NodeID]bool{},
-		groups:    groupsOf(record),
 		excused:   map[string][]Outage{},
-		successes: make([]uint64, len(tl.periods)),
+		successes: make([]uint64, tl.Len()),
 	}
 }
 
@@ -120,19 +123,14 @@ func (j *judge) isUnanswered(r *request) bool {
 func (j *judge) examine(st *streak) {
 	j.noteRefusals(st)
 	from, to := st.requests[0].invoked, st.last().invoked+1
-	isOfAll := st.class == class{service: st.service}
-	mayBeLongest := isOfAll && st.hasSucceeded && to.Sub(from) > j.longest.Length()
 	needsExcuse := j.findEvidence(st.class, &stretch{requests: st.requests}) != nil
-	if !needsExcuse && !mayBeLongest {
+	if !needsExcuse {
 		return
 	}
 
 	req := j.requirementOf(st, from)
 	stretches, excuse := req.stretches(st.requests)
 	for _, s := range stretches {
-		if mayBeLongest {
-			j.measure(st.class, s)
-		}
 		if evidence := j.findEvidence(st.class, s); evidence != nil {
 			j.outages = append(j.outages, outage{class: st.class, requests: evidence})
 			needsExcuse = false
@@ -170,10 +168,11 @@ func (j *judge) examineExcused(st *streak, req requirement) {
 	j.doubtful = j.longestOutage(st, ofUntouched, j.doubtful)
 
 	ofRunning := ofUntouched
-	ofRunning.all, ofRunning.major = j.stops, j.stops
+	stops := j.model.Timeline(health.Stops)
+	ofRunning.all, ofRunning.major = stops, stops
 	if o := j.longestOutage(st, ofRunning, j.suspicious); o != j.suspicious {
 		_, excuse := req.stretches(o.requests)
-		j.suspicious, j.suspiciousExcuse = o, cmp.Or(excuse, unnamedReason)
+		j.suspicious, j.suspiciousExcuse = o, cmp.Or(excuse, health.UnnamedReason)
 	}
 }
 
@@ -291,28 +290,6 @@ func (e *evidence) hasTriedAll(nodes []world.NodeID) bool {
 	return !slices.ContainsFunc(nodes, func(n world.NodeID) bool { return !slices.Contains(e.tried, n) })
 }
 
-// measure updates the longest outage with failures that have no excuse. It omits those through nodes
-// that have never served.
-func (j *judge) measure(c class, s *stretch) {
-	failures := xslices.Filter(s.requests, func(r *request) bool { return r.through == 0 || j.served[r.through] })
-	for _, part := range j.continuousParts(c, failures) {
-		o := Outage{From: part[0].invoked, To: part[len(part)-1].invoked, Kind: c.kind}
-		if o.Length() > j.longest.Length() && !triesOneOfSeveral(s, part) {
-			j.longest = o
-		}
-	}
-}
-
-// triesOneOfSeveral reports whether a part of a stretch has reached only one node, although others may have
-// served it. Its failures then show no outage of the majority.
-func triesOneOfSeveral(s *stretch, part []*request) bool {
-	first := part[0]
-	if first.through == 0 || s.candidates == nil || len(s.candidates(first.invoked)) <= 1 {
-		return false
-	}
-	return !slices.ContainsFunc(part, func(r *request) bool { return r.through != first.through })
-}
-
 // addPending lists the request of an open streak if it has to succeed eventually. A streak on all
 // keys needs no entry, because the key of its last failure has one.
 func (j *judge) addPending(st *streak) {
@@ -327,8 +304,8 @@ func (j *judge) addPending(st *streak) {
 		return
 	}
 	// Clients keep failing at a node that is still absent, which gives no reason to try the others.
-	absences := j.major.at(checker.Never).nodes
-	if !slices.ContainsFunc(st.requests, func(r *request) bool { return absences[r.through].condition != absent }) {
+	last := j.major.At(checker.Never)
+	if !slices.ContainsFunc(st.requests, func(r *request) bool { return last.StateOf(r.through).Condition != health.Absent }) {
 		return
 	}
 	j.pending = append(j.pending, Request{
@@ -357,10 +334,10 @@ func (j *judge) countSuccess(r *request) {
 	if r.through != 0 {
 		j.served[r.through] = true
 	}
-	if r.invoked < j.timeline.periods[j.current].from || r.invoked >= j.timeline.endOf(j.current) {
-		j.current = j.timeline.indexAt(r.invoked)
+	if r.invoked < j.timeline.Period(j.current).From || r.invoked >= j.timeline.EndOf(j.current) {
+		j.current = j.timeline.IndexAt(r.invoked)
 	}
-	if r.returned <= j.timeline.endOf(j.current) {
+	if r.returned <= j.timeline.EndOf(j.current) {
 		j.successes[j.current]++
 	}
 }
@@ -379,7 +356,7 @@ func (j *judge) result() Result {
 	slices.SortStableFunc(j.outages, func(a, b outage) int { return cmp.Compare(a.last().invoked, b.last().invoked) })
 	var enforced []outage
 	for _, o := range j.outages {
-		if j.promise.Failover != Undeclared || !j.major.at(o.last().invoked).isImpaired {
+		if j.promise.Failover != Undeclared || !j.major.At(o.last().invoked).IsImpaired {
 			enforced = append(enforced, o)
 		} else if result.Unexercised == nil {
 			result.Unexercised = fmt.Errorf("%w, and %s", ErrUndeclared, j.violation([]outage{o}).Message)
@@ -387,6 +364,7 @@ func (j *judge) result() Result {
 	}
 	if len(enforced) > 0 {
 		result.Violations = []checker.Violation{*j.violation(enforced)}
+		result.Longest = j.broadest(enforced).period()
 	} else if j.doubtful != nil {
 		result.Doubt = j.describeDoubt(*j.doubtful)
 	} else if j.suspicious != nil {
@@ -407,15 +385,17 @@ func (j *judge) result() Result {
 // there were impairments, Majority counts only during them, so that the count shows a tested
 // failover.
 func (j *judge) countEnforced(property *checker.Property) (times uint64) {
-	periods := j.timeline.periods
-	hadImpairments := periods[len(periods)-1].wasImpaired
-	req := j.newRequirement(class{}, j.groups)
+	hadImpairments := j.timeline.At(checker.Never).WasImpaired
+	req := j.newRequirement(class{}, j.model.Groups)
 	for i, successes := range j.successes {
-		switch p := &periods[i]; {
-		case successes == 0 || p.property() != property:
+		if successes == 0 {
+			continue
+		}
+		switch p := j.timeline.Period(i); {
+		case propertyOf(p) != property:
 		case property == &Recovery || !hadImpairments:
 			times += successes
-		case p.isImpaired && j.promise.Failover == Promised && req.demandAt(p.from) == fullDemand:
+		case p.IsImpaired && j.promise.Failover == Promised && req.demandAt(p.From) == fullDemand:
 			times += successes
 		}
 	}
@@ -447,4 +427,12 @@ func countDisjoint(outages []Outage) (n int) {
 		end = max(end, o.To)
 	}
 	return n
+}
+
+// propertyOf returns the property that an outage in a period violates.
+func propertyOf(p *health.Period) *checker.Property {
+	if p.WasImpaired && !p.IsImpaired {
+		return &Recovery
+	}
+	return &Majority
 }

@@ -3,6 +3,7 @@ package availability
 import (
 	"slices"
 
+	"ordeal/checker/health"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -10,50 +11,19 @@ import (
 // noFailoverReason is the excuse of a system that declares NoFailover.
 const noFailoverReason = "no failover declared"
 
-// groupsOf returns the groups of a record, with those that it implies.
-func groupsOf(record *Record) []Group {
-	groups := slices.Clone(record.Groups)
-	var stores []world.NodeID
-	for _, n := range record.Nodes {
-		if n.NonVoter {
-			continue
-		}
-		if !n.Service {
-			stores = append(stores, n.ID)
-		} else if !slices.ContainsFunc(groups, func(g Group) bool { return slices.Contains(g.Voters, n.ID) }) {
-			groups = append(groups, Group{Voters: []world.NodeID{n.ID}, Service: true})
-		}
-	}
-	if len(stores) > 0 && !slices.ContainsFunc(groups, func(g Group) bool { return !g.Service }) {
-		groups = append(groups, Group{Voters: stores})
-	}
-	return groups
-}
-
-// existsAt reports whether the group is needed at a time.
-func (g Group) existsAt(at world.Time) bool { return g.From <= at && (g.To == 0 || at < g.To) }
-
-// leaderAt returns the node that is known to lead the group at a time, or 0.
-func (g Group) leaderAt(at world.Time) world.NodeID {
-	if !g.existsAt(at) {
-		return 0
-	}
-	return xslices.Find(g.Leaders, func(l Leadership) bool { return l.From <= at && (l.To == 0 || at < l.To) }).Node
-}
-
 // hasHealthyLeader reports whether a node that is healthy in a period is known to lead the group at
 // a time. Its impaired voters are then followers, which matter only for the quorum.
-func (g Group) hasHealthyLeader(p *period, at world.Time) bool {
-	leader := g.leaderAt(at)
-	return leader != 0 && p.isHealthy(leader)
+func hasHealthyLeader(g health.Group, p *health.Period, at world.Time) bool {
+	leader := g.LeaderAt(at)
+	return leader != 0 && p.IsHealthy(leader)
 }
 
 // isNeeded reports whether requests need the group at a time of a period.
-func (g Group) isNeeded(p *period, at world.Time) bool {
-	if !g.existsAt(at) || g.Child == nil {
-		return g.existsAt(at)
+func isNeeded(g health.Group, p *health.Period, at world.Time) bool {
+	if !g.ExistsAt(at) || g.Child == nil {
+		return g.ExistsAt(at)
 	}
-	canVote := func(n world.NodeID) bool { return p.isHealthy(n) && !slices.Contains(g.Child.Waiting, n) }
+	canVote := func(n world.NodeID) bool { return p.IsHealthy(n) && !slices.Contains(g.Child.Waiting, n) }
 	return !isMajority(g.Child.Voters, canVote)
 }
 
@@ -66,10 +36,11 @@ func isMajority(voters []world.NodeID, match func(world.NodeID) bool) bool {
 type requirement struct {
 	class
 	// all is the timeline of all effects, and major omits the minor ones.
-	all, major *timeline
+	all, major *health.Timeline
 	failover   Failover
+	nodes      []health.Node
 	// groups lists the groups that the requests have needed at any time.
-	groups []Group
+	groups []health.Group
 	// ignoresMinority demands more than a system promises: an untouched quorum must serve, whatever
 	// happens to the other nodes.
 	ignoresMinority bool
@@ -78,15 +49,22 @@ type requirement struct {
 // requirementOf returns the requirement for a streak, from a time on.
 func (j *judge) requirementOf(st *streak, from world.Time) requirement {
 	needsAll := st.key == nil || slices.ContainsFunc(st.requests, func(r *request) bool { return r.isCompound })
-	groups := xslices.Filter(j.groups, func(g Group) bool {
+	groups := xslices.Filter(j.model.Groups, func(g health.Group) bool {
 		return (g.To == 0 || g.To > from) && (needsAll || g.Holds == nil || g.Holds(st.key.name))
 	})
 	return j.newRequirement(st.class, groups)
 }
 
 // newRequirement returns the requirement for a class whose requests need some groups.
-func (j *judge) newRequirement(c class, groups []Group) requirement {
-	return requirement{class: c, all: j.timeline, major: j.major, failover: j.promise.Failover, groups: groups}
+func (j *judge) newRequirement(c class, groups []health.Group) requirement {
+	return requirement{
+		class:    c,
+		all:      j.timeline,
+		major:    j.major,
+		failover: j.promise.Failover,
+		nodes:    j.record.Nodes,
+		groups:   groups,
+	}
 }
 
 // demand describes whether requests must succeed at some time.
@@ -104,31 +82,31 @@ var fullDemand = demand{pace: 1}
 
 // demandAt returns the demand at a time.
 func (req requirement) demandAt(at world.Time) demand {
-	d := req.demandIn(req.major.at(at), at)
-	if d != fullDemand || req.all == req.major {
+	d := req.demandIn(req.major.At(at), at)
+	if d != fullDemand {
 		return d
 	}
-	p := req.all.at(at)
-	if d = req.demandIn(p, at); d == fullDemand || p.pace() == 1 {
+	p := req.all.At(at)
+	if d = req.demandIn(p, at); d == fullDemand || p.Pace() == 1 {
 		return fullDemand
 	}
 	if req.isPartial { // most requests to a slow system may time out
 		return demand{excuse: d.excuse}
 	}
-	return demand{excuse: d.excuse, pace: p.pace()}
+	return demand{excuse: d.excuse, pace: p.Pace()}
 }
 
 // demandIn returns the demand at a time of a period, as if all of its effects were major.
-func (req requirement) demandIn(p *period, at world.Time) demand {
-	if p.ofAll != nil {
-		return demand{excuse: p.ofAll.reason, isVoid: true}
+func (req requirement) demandIn(p *health.Period, at world.Time) demand {
+	if p.OfAll != nil {
+		return demand{excuse: p.OfAll.Reason, isVoid: true}
 	}
-	if h := p.nodes[req.node]; h.condition != healthy {
-		return demand{excuse: h.cause.reason, isVoid: true}
+	if h := p.StateOf(req.node); h.Condition != health.Healthy {
+		return demand{excuse: h.Cause.Reason, isVoid: true}
 	}
 	weakest, isHeld := fullDemand, false
 	for _, g := range req.groups {
-		if !g.isNeeded(p, at) {
+		if !isNeeded(g, p, at) {
 			continue
 		}
 		isHeld = isHeld || !g.Service
@@ -140,32 +118,32 @@ func (req requirement) demandIn(p *period, at world.Time) demand {
 			weakest = d
 		}
 	}
-	if !isHeld && len(p.effects) > 0 {
-		return demand{excuse: p.effects[0].reason, isVoid: true}
+	if !isHeld && p.AnyEffect() != nil {
+		return demand{excuse: p.AnyEffect().Reason, isVoid: true}
 	}
 	return weakest
 }
 
 // demandOn returns the demand on one group at a time of a period.
-func (req requirement) demandOn(g Group, p *period, at world.Time) demand {
-	impaired := xslices.Filter(g.Voters, func(n world.NodeID) bool { return !p.isHealthy(n) })
+func (req requirement) demandOn(g health.Group, p *health.Period, at world.Time) demand {
+	impaired := xslices.Filter(g.Voters, func(n world.NodeID) bool { return !p.IsHealthy(n) })
 	switch {
 	case len(impaired) == 0:
 		return fullDemand
-	case !isMajority(g.Voters, p.isHealthy):
+	case !isMajority(g.Voters, p.IsHealthy):
 		decisive := impaired[(len(g.Voters)-1)/2] // the group can spare those before it
-		return demand{excuse: p.nodes[decisive].cause.reason, isVoid: true}
-	case (req.failover == NoFailover && !req.ignoresMinority) || (req.failover == Undeclared && !p.isImpaired):
+		return demand{excuse: p.StateOf(decisive).Cause.Reason, isVoid: true}
+	case (req.failover == NoFailover && !req.ignoresMinority) || (req.failover == Undeclared && !p.IsImpaired):
 		return demand{excuse: noFailoverReason, isVoid: true}
-	case req.ignoresMinority || g.hasHealthyLeader(p, at):
+	case req.ignoresMinority || hasHealthyLeader(g, p, at):
 		return fullDemand
 	}
 	for _, n := range impaired {
-		h := p.nodes[n]
+		h := p.StateOf(n)
 		// A dispensable node may lead without being reachable for each of the others.
-		mayBypassNode := h.condition == dispensable && (req.node != 0 || req.isPartial)
-		if h.condition == obstructive || mayBypassNode {
-			return demand{excuse: h.cause.reason}
+		mayBypassNode := h.Condition == health.Dispensable && (req.node != 0 || req.isPartial)
+		if h.Condition == health.Obstructive || mayBypassNode {
+			return demand{excuse: h.Cause.Reason}
 		}
 	}
 	return fullDemand
@@ -174,10 +152,10 @@ func (req requirement) demandOn(g Group, p *period, at world.Time) demand {
 // impairedVoters returns the voters that have a major effect at a time, except the followers of
 // healthy leaders.
 func (req requirement) impairedVoters(at world.Time) (nodes []world.NodeID) {
-	p := req.major.at(at)
+	p := req.major.At(at)
 	for _, g := range req.groups {
 		for _, n := range g.Voters {
-			if g.existsAt(at) && !p.isHealthy(n) && !slices.Contains(nodes, n) && !g.hasHealthyLeader(p, at) {
+			if g.ExistsAt(at) && !p.IsHealthy(n) && !slices.Contains(nodes, n) && !hasHealthyLeader(g, p, at) {
 				nodes = append(nodes, n)
 			}
 		}
@@ -187,33 +165,33 @@ func (req requirement) impairedVoters(at world.Time) (nodes []world.NodeID) {
 
 // isVoter reports whether a node votes in any of the groups at a time.
 func (req requirement) isVoter(n world.NodeID, at world.Time) bool {
-	return slices.ContainsFunc(req.groups, func(g Group) bool { return g.existsAt(at) && slices.Contains(g.Voters, n) })
+	return slices.ContainsFunc(req.groups, func(g health.Group) bool { return g.ExistsAt(at) && slices.Contains(g.Voters, n) })
 }
 
 // candidates returns the stores that may lead at a time.
 func (req requirement) candidates(at world.Time) []world.NodeID {
-	p, impaired := req.major.at(at), req.impairedVoters(at)
-	mayLead := func(n Node) bool {
-		if p.isHealthy(n.ID) {
+	p, impaired := req.major.At(at), req.impairedVoters(at)
+	mayLead := func(n health.Node) bool {
+		if p.IsHealthy(n.ID) {
 			return req.isVoter(n.ID, at)
 		}
-		return !req.ignoresMinority && p.nodes[n.ID].condition != absent && slices.Contains(impaired, n.ID)
+		return !req.ignoresMinority && p.StateOf(n.ID).Condition != health.Absent && slices.Contains(impaired, n.ID)
 	}
-	stores := xslices.Filter(req.major.nodes, func(n Node) bool { return !n.Service })
-	return xslices.Select(stores, mayLead, func(n Node) world.NodeID { return n.ID })
+	stores := xslices.Filter(req.nodes, func(n health.Node) bool { return !n.Service })
+	return xslices.Select(stores, mayLead, func(n health.Node) world.NodeID { return n.ID })
 }
 
 // excuseFor returns the reason why a request has not reached a node that could serve it, or "".
 func (req requirement) excuseFor(r *request) (reason string) {
-	if e := req.major.clientEffect(r); e != nil {
-		return e.reason
+	if e := req.major.ClientEffect(r.client, r.invoked, r.returned); e != nil {
+		return e.Reason
 	}
 	asked := r.asked
 	if asked == 0 {
 		asked = r.through
 	}
-	if h := req.major.at(r.invoked).nodes[asked]; h.condition >= obstructive {
-		return h.cause.reason
+	if h := req.major.At(r.invoked).StateOf(asked); h.Condition >= health.Obstructive {
+		return h.Cause.Reason
 	}
 	return ""
 }

@@ -73,8 +73,8 @@ type tracker struct {
 	// ended holds the streaks that have ended, and that may matter. They are judged last, because
 	// later requests may show what the system promises.
 	ended []*streak
-	// waits holds each long request as a streak of its own; see waits.go.
-	waits []*streak
+	// measured holds all requests if Record.MeasuresOutages is set.
+	measured []request
 }
 
 // newTracker returns a tracker that has seen no request.
@@ -83,7 +83,9 @@ func newTracker(j *judge, h *History) *tracker { return &tracker{judge: j, histo
 // add follows the next request.
 func (t *tracker) add(r *request) {
 	s := t.serviceOf(r.kind)
-	t.noteWait(s, r)
+	if t.judge.record.MeasuresOutages {
+		t.measured = append(t.measured, *r)
+	}
 	if r.succeeded {
 		t.judge.countSuccess(r)
 		t.addSuccess(s, r)

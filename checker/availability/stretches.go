@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/checker/health"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -41,8 +42,8 @@ func (req requirement) spans(from, to world.Time) (spans []span) {
 // changes returns from, and the later times before to at which the demand may change, in order.
 func (req requirement) changes(from, to world.Time) []world.Time {
 	times := []world.Time{from}
-	for i := req.all.indexAt(from); req.all.endOf(i) < to; i++ {
-		times = append(times, req.all.endOf(i))
+	for i := req.all.IndexAt(from); req.all.EndOf(i) < to; i++ {
+		times = append(times, req.all.EndOf(i))
 	}
 	for _, g := range req.groups {
 		times = append(times, g.From, g.To)
@@ -66,11 +67,11 @@ func (t *touchedVoters) reset(at world.Time) { t.nodes = t.impairedVoters(at) }
 
 // addLosses adds the voters that cease to be healthy at a time. It returns span.renewal.
 func (t *touchedVoters) addLosses(at world.Time) (reason string) {
-	before, after := t.major.at(at-1), t.major.at(at)
+	before, after := t.major.At(at-1), t.major.At(at)
 	for _, n := range t.impairedVoters(at) {
-		if before.isHealthy(n) && !slices.Contains(t.nodes, n) {
+		if before.IsHealthy(n) && !slices.Contains(t.nodes, n) {
 			t.nodes = append(t.nodes, n)
-			reason = after.nodes[n].cause.reason
+			reason = after.StateOf(n).Cause.Reason
 		}
 	}
 	switch {
@@ -86,7 +87,7 @@ func (t *touchedVoters) addLosses(at world.Time) (reason string) {
 // leaveQuorums reports whether each group has a majority of untouched voters at a time.
 func (t *touchedVoters) leaveQuorums(at world.Time) bool {
 	isUntouched := func(n world.NodeID) bool { return !slices.Contains(t.nodes, n) }
-	lacksQuorum := func(g Group) bool { return g.existsAt(at) && !isMajority(g.Voters, isUntouched) }
+	lacksQuorum := func(g health.Group) bool { return g.ExistsAt(at) && !isMajority(g.Voters, isUntouched) }
 	return !slices.ContainsFunc(t.groups, lacksQuorum)
 }
 

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"ordeal/checker"
+	"ordeal/checker/health"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -165,8 +166,8 @@ func newSuccesses(record *Record) *successes {
 
 // stopsMajority reports whether a fault leaves no majority of the voters running.
 func (record *Record) stopsMajority(f world.FaultRecord) bool {
-	nonVoters := xslices.Select(record.Nodes, func(n Node) bool { return n.NonVoter },
-		func(n Node) world.NodeID { return n.ID })
+	nonVoters := xslices.Select(record.Nodes, func(n health.Node) bool { return n.NonVoter },
+		func(n health.Node) world.NodeID { return n.ID })
 	stops := xslices.Count(f.Impairments, func(i world.Impairment) bool {
 		return (i.Kind == world.NodeDown || i.Kind == world.NodePaused) && !slices.Contains(nonVoters, i.Node)
 	})

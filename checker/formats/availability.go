@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/availability"
+	"ordeal/checker/health"
 	"ordeal/checker/txn"
 	"ordeal/world"
 )
@@ -150,7 +151,7 @@ func (f *File) recordOf(h checker.Operations) availability.Record {
 		Repeats:   f.Run != nil,
 	}
 	for i, name := range f.nodes {
-		record.Nodes = append(record.Nodes, availability.Node{ID: world.NodeID(i + 1), Name: name})
+		record.Nodes = append(record.Nodes, health.Node{ID: world.NodeID(i + 1), Name: name})
 	}
 	if f.nodes != nil {
 		record.NodeOf = func(o *checker.Op) world.NodeID { return world.NodeID(o.Store) }

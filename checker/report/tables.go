@@ -138,6 +138,7 @@ const outageFaultsMax = 4
 // outageView is the longest outage, with the faults that were active during it.
 type outageView struct {
 	Kind   checker.OpKind
+	Key    string
 	From   world.Time
 	Length time.Duration
 	// Faults holds the titles of the earliest faults, and MoreFaults counts the others.
@@ -155,6 +156,7 @@ func newOutageView(d *Data) *outageView {
 	titles := xslices.Select(d.Faults, isActive, world.FaultRecord.Title)
 	return &outageView{
 		Kind:       o.Kind,
+		Key:        o.Key,
 		From:       o.From,
 		Length:     o.Length().Round(time.Millisecond),
 		Faults:     head(titles, outageFaultsMax),

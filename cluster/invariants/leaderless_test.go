@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"ordeal/internal/event"
 	"ordeal/world"
 )
 
@@ -13,6 +12,11 @@ import (
 func TestLeaderless(t *testing.T) {
 	t.Parallel()
 	free := []uint64{1, 2, 3}
+	with := func(impaired ...world.Impairment) func(*Observer) {
+		return func(v *Observer) {
+			pollView(v, func(int) fakeView { return fakeView{peers: threePeers(7, 0), mayElect: free, impaired: impaired} })
+		}
+	}
 	runScenarios(t, []scenario{
 		{
 			name:  "no leader for too long",
@@ -57,41 +61,22 @@ func TestLeaderless(t *testing.T) {
 				})
 			},
 		},
+		{name: "one voter is cut off", check: checkLeaderless, do: with(cut(1, 2, 3)...)},
+		{name: "all voters are cut off", check: nil, do: with(append(cut(1, 2, 3), cut(2, 3)...)...)},
+		{name: "one voter is paused", check: checkLeaderless, do: with(world.Impairment{Kind: world.NodePaused, Node: 1})},
+		{name: "one voter loses messages", check: nil, do: with(world.Impairment{Kind: world.LinksDegraded, Node: 1})},
+		{name: "a fault of a new kind", check: nil, do: with(world.Impairment{Kind: "irradiated", Node: 1})},
 		{
-			name:  "vote requests are held",
-			check: nil,
-			do: func(v *Observer) {
-				held := []event.Message{{Region: 7, Kind: event.MessageVote}}
-				pollView(v, func(int) fakeView {
-					return fakeView{peers: threePeers(7, 0), mayElect: free, blocked: held}
-				})
-			},
-		},
-		{
-			name:  "the responses are dropped",
-			check: nil,
-			do: func(v *Observer) {
-				pollView(v, func(int) fakeView {
-					return fakeView{peers: threePeers(7, 0), mayElect: free, blocked: []event.Message{{Region: 7}}}
-				})
-			},
-		},
-		{
-			name:  "only other messages are held",
+			name:  "only a mild fault",
 			check: checkLeaderless,
-			do: func(v *Observer) {
-				held := []event.Message{{Region: 8, Kind: event.MessageVote}, {Region: 7, Kind: event.MessageSnapshot}}
-				pollView(v, func(int) fakeView {
-					return fakeView{peers: threePeers(7, 0), mayElect: free, blocked: held}
-				})
-			},
+			do:    with(world.Impairment{Kind: world.LinksDegraded, Mild: true}),
 		},
 		{
 			name:  "faults are active",
 			check: nil,
 			do: func(v *Observer) {
 				pollView(v, func(int) fakeView {
-					return fakeView{peers: threePeers(7, 0), mayElect: free, faulty: true}
+					return fakeView{peers: threePeers(7, 0), mayElect: free, impaired: lossyLinks}
 				})
 			},
 		},

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/checker/health"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/world"
@@ -53,35 +54,60 @@ type fakeView struct {
 	damaged bool
 	// peers are the peers that a poll finds.
 	peers []event.Peer
-	// machines overrides the state of stores. Unlisted stores are healthy.
-	machines map[world.NodeID]event.Machine
+	// impaired lists the impairments that have lasted for long, and still do.
+	impaired []world.Impairment
+	// responsive overrides the result of ResponsiveFor, which is otherwise long.
+	responsive map[world.NodeID]time.Duration
 	// down holds the downtime of each store that is down.
 	down map[world.NodeID]time.Duration
 	// known lists the IDs of the regions that PD knows.
 	known []uint64
-	// faulty makes the cluster and its links unhealthy.
-	faulty bool
-	// apart lists nodes that cannot reach each other.
-	apart []world.NodeID
-	// blocked are the messages that no link delivers.
-	blocked []event.Message
 }
 
-func (v fakeView) CanDeliver(from, to world.NodeID, m event.Message) bool {
-	isCut := slices.Contains(v.apart, from) && slices.Contains(v.apart, to)
-	return from == to || (!isCut && !slices.Contains(v.blocked, m))
+// lossyLinks disturbs all nodes.
+var lossyLinks = []world.Impairment{{Kind: world.LinksDegraded}}
+
+// impairedIf returns the impairments if they apply, and none otherwise.
+func impairedIf(applies bool, all []world.Impairment) []world.Impairment {
+	if applies {
+		return all
+	}
+	return nil
+}
+
+// cut returns the impairments that separate a store from others.
+func cut(store world.NodeID, others ...world.NodeID) []world.Impairment {
+	all := []world.Impairment{{Kind: world.LinksCut, Node: store, Peers: others}}
+	for _, other := range others {
+		all = append(all, world.Impairment{Kind: world.LinksCut, Node: other, Peers: []world.NodeID{store}})
+	}
+	return all
+}
+
+// healthWith returns the health of four stores and one member of PD with impairments that still last.
+func healthWith(impaired ...world.Impairment) func() *health.Period {
+	fault := world.FaultRecord{Active: true, HealS: 1}
+	for _, i := range impaired {
+		i.ToS = fault.HealS
+		fault.Impairments = append(fault.Impairments, i)
+	}
+	record := health.Record{
+		Faults: []world.FaultRecord{fault},
+		Nodes:  []health.Node{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}, {ID: 100, Service: true}},
+	}
+	model := health.New(record, health.Tolerance{HandsOver: true})
+	return func() *health.Period { return model.Timeline(health.Serious).At(fault.To()) }
 }
 
 func (v fakeView) Peers([]event.Peer) []event.Peer      { return v.peers }
 func (v fakeView) Down() map[world.NodeID]time.Duration { return v.down }
-func (v fakeView) LinksHealthy() bool                   { return !v.faulty }
 func (v fakeView) PDRegions() (world.NodeID, []uint64)  { return 100, v.known }
 
-func (v fakeView) Machine(on world.NodeID) event.Machine {
-	if m, ok := v.machines[on]; ok {
-		return m
+func (v fakeView) ResponsiveFor(on world.NodeID) time.Duration {
+	if d, ok := v.responsive[on]; ok {
+		return d
 	}
-	return event.Machine{Uptime: time.Hour, ResponsiveFor: time.Hour, Healthy: true}
+	return time.Hour
 }
 
 // threePeers returns the peers of a region on stores 1 to 3. A leader of 0 means that there is
@@ -110,7 +136,8 @@ func pollView(v *Observer, see func(second int) fakeView) {
 		StalePeer: time.Second}
 	for s := 0; s < 10 && v.Count() == 0; s++ {
 		now = world.Time(0).Add(time.Duration(s+1) * time.Second)
-		v.View = see(s)
+		view := see(s)
+		v.View, v.Health = view, healthWith(view.impaired...)
 		v.Poll(false)
 	}
 }
@@ -120,7 +147,6 @@ func (v fakeView) CanVote(_ uint64, p *metapb.Peer) bool {
 }
 func (v fakeView) PendingWrites(world.NodeID, uint64) int              { return v.waiting }
 func (v fakeView) MayReadCorruption(world.NodeID, *metapb.Region) bool { return v.damaged }
-func (v fakeView) Healthy() bool                                       { return !v.faulty }
 
 var (
 	keyA, keyB = []byte("a"), []byte("b")

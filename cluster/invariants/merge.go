@@ -48,8 +48,8 @@ const MergeMax = 15
 
 func init() { register(watchMergeEnds) }
 
-// watchMergeEnds checks that a region does not stay frozen while the cluster is healthy and the
-// leaders of the source and the target are available and can reach each other.
+// watchMergeEnds checks that a region does not stay frozen while the leaders of the source and
+// the target are available.
 func watchMergeEnds(ob *Observer) {
 	type merge struct {
 		region uint64
@@ -59,21 +59,13 @@ func watchMergeEnds(ob *Observer) {
 	}
 	since := durationTracker[merge]{}
 	event.On(&ob.polled, func(ps *pollState) {
-		if !ps.Healthy() {
-			return
-		}
 		for _, g := range ps.groups {
-			if leader, _ := g.leader(); !leader.Merging {
+			if leader, _ := g.leader(); !leader.Merging || !ps.health().IsSteady() {
 				continue
 			}
 			source, sourceAvailable := ps.availableLeader(g)
-			target, targetAvailable := ps.availableLeader(ps.group(source.MergeTarget))
+			_, targetAvailable := ps.availableLeader(ps.group(source.MergeTarget))
 			if !sourceAvailable || !targetAvailable {
-				continue
-			}
-			connected := ps.canRoundTrip(source.Store, target.Store, source.MergeTarget, event.MessageOther) &&
-				ps.canRoundTrip(target.Store, source.Store, g.region, event.MessageOther)
-			if !connected {
 				continue
 			}
 			ob.countCheck(checkMergeEnds)

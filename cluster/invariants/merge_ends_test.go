@@ -48,7 +48,7 @@ func TestMergeEnds(t *testing.T) {
 			name:  "faults are active",
 			check: nil,
 			do: func(v *Observer) {
-				pollView(v, func(int) fakeView { return fakeView{peers: frozen(8), faulty: true} })
+				pollView(v, func(int) fakeView { return fakeView{peers: frozen(8), impaired: lossyLinks} })
 			},
 		},
 	})

@@ -26,13 +26,13 @@ func watchAwakeForDeadStore(ob *Observer) {
 	since := durationTracker[idleLeader]{}
 	event.On(&ob.polled, func(ps *pollState) {
 		down := ps.Down()
-		if ob.Limits.Hibernation == 0 || len(down) == 0 || !ps.Healthy() {
+		if ob.Limits.Hibernation == 0 || len(down) == 0 || !ps.health().IsSteady() {
 			return
 		}
 		pd, _ := ps.PDRegions()
 		for _, g := range ps.groups {
 			leader, isAvailable := ps.availableLeader(g)
-			if !isAvailable || pd == 0 || !ps.canRoundTrip(leader.Store, pd, g.region, event.MessageOther) {
+			if !isAvailable || pd == 0 || !ps.health().IsHealthy(pd) {
 				continue
 			}
 			dead := ps.onlyObstacleToHibernation(g, leader, down)
@@ -79,7 +79,7 @@ func countActivity(ob *Observer) map[uint64]uint64 {
 }
 
 // onlyObstacleToHibernation returns the member's store that went down last, if all other members of
-// a leader's region are reachable and have no work left. Otherwise it returns 0.
+// a leader's region are fit and have no work left. Otherwise it returns 0.
 func (ps *pollState) onlyObstacleToHibernation(
 	g group, leader event.Peer, down map[world.NodeID]time.Duration,
 ) (dead world.NodeID) {
@@ -97,9 +97,7 @@ func (ps *pollState) onlyObstacleToHibernation(
 		isIdle := func(p event.Peer) bool {
 			return p.Peer == m.GetId() && p.Applied == leader.Last && !p.Merging
 		}
-		isReachable := ps.canRoundTrip(leader.Store, store, g.region, event.MessageLog) &&
-			ps.canRoundTrip(leader.Store, store, 0 /* region */, event.MessageOther)
-		if !slices.ContainsFunc(g.peers, isIdle) || !isReachable || ps.Machine(store).DiskLow {
+		if !slices.ContainsFunc(g.peers, isIdle) || !ps.isFit(store) {
 			return 0
 		}
 	}

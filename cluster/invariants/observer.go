@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/health"
 	"ordeal/internal/event"
 	"ordeal/internal/ordered"
 	"ordeal/internal/phrase"
@@ -25,6 +26,9 @@ type Observer struct {
 	// View provides the current state of the cluster. If it is nil, the checks that need it are
 	// skipped.
 	View event.View
+	// Health returns the present health of the nodes, from which the checks of progress and of refusals
+	// take their excuses. New makes it report that all are healthy.
+	Health func() *health.Period
 	// Limits holds the bounds for the liveness checks.
 	Limits Limits
 	// ValuesRepeat must be set if clients may write the same value to a key twice.
@@ -87,6 +91,7 @@ func New(now func() world.Time, stores *event.Bus) *Observer {
 	ob := &Observer{
 		pairs:          ordered.NewMap[string, pair](),
 		Bus:            stores,
+		Health:         func() *health.Period { return &health.Period{} },
 		now:            now,
 		checkCounts:    make([]uint64, len(allChecks)),
 		regions:        map[uint64]*regionModel{},

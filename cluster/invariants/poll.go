@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/checker/health"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
@@ -41,6 +42,9 @@ type Limits struct {
 // pollState is the state of the cluster at one poll. Subscribers must not retain it.
 type pollState struct {
 	event.View
+	// model is Observer.Health, and period its result, or nil until a check has needed it.
+	model  func() *health.Period
+	period *health.Period
 	// at is the time of this poll.
 	at world.Time
 	// previousAt is the time of the poll before it.
@@ -62,6 +66,7 @@ type group struct {
 func (ob *Observer) Poll(large bool) {
 	ps := &ob.lastPoll
 	ps.View = ob.View
+	ps.model, ps.period = ob.Health, nil
 	ps.previousAt = ps.at
 	ps.at = ob.clock()
 	event.Publish(&ob.anyPolled, ps)
@@ -136,57 +141,50 @@ func (g *group) leader() (top event.Peer, ok bool) {
 	return top, top.Leader
 }
 
-// canRoundTrip reports whether a message about a region can get from one node to another, and
-// whether the response can get back.
-func (ps *pollState) canRoundTrip(from, to world.NodeID, region uint64, kind event.MessageKind) bool {
-	return ps.CanDeliver(from, to, event.Message{Region: region, Kind: kind}) &&
-		ps.CanDeliver(to, from, event.Message{Region: region})
+// health returns the health of the nodes at this poll.
+func (ps *pollState) health() *health.Period {
+	if ps.period == nil {
+		ps.period = ps.model()
+	}
+	return ps.period
 }
 
-// availableLeader returns a region's leader, and reports whether it can exchange messages with a
-// majority of voters that need no snapshot, and apply what they commit.
+// isFit reports whether a running store is healthy, and processes messages. All such stores can reach each
+// other.
+func (ps *pollState) isFit(store world.NodeID) bool {
+	return ps.health().IsHealthy(store) && ps.ResponsiveFor(store) > 0
+}
+
+// availableLeader returns a region's leader, and reports whether it is fit, and has a majority of fit voters
+// that need no snapshot.
 func (ps *pollState) availableLeader(g group) (leader event.Peer, ok bool) {
 	leader, ok = g.leader()
-	if !ok || leader.ApplyHeld || region.IsJoint(leader.Region) {
+	if !ok || region.IsJoint(leader.Region) || !ps.isFit(leader.Store) {
 		return leader, false
 	}
-	reachable := xslices.Count(g.peers, func(p event.Peer) bool {
+	fit := xslices.Count(g.peers, func(p event.Peer) bool {
 		m := region.FindPeerByID(leader.Region, p.Peer)
-		isVoter := m != nil && region.IsVoter(m)
 		needsSnapshot := !p.Initialized || p.Last < leader.Truncated
-		if !isVoter || needsSnapshot {
-			return false
-		}
-		machine := ps.Machine(p.Store)
-		return machine.Healthy && !machine.Blocked && ps.canRoundTrip(leader.Store, p.Store, g.region, event.MessageLog)
+		return m != nil && region.IsVoter(m) && !needsSnapshot && ps.isFit(p.Store)
 	})
-	return leader, reachable > region.CountVoters(leader.Region)/2
+	return leader, fit > region.CountVoters(leader.Region)/2
 }
 
 // wouldWin reports whether p would win an election. That requires a majority of the voters in p's
-// configuration to be reachable and free to vote, with logs that are no more up to date than p's
-// log.
-func (ps *pollState) wouldWin(p event.Peer, all []event.Peer, canVote func(event.Peer, *metapb.Peer) bool) bool {
-	self := region.FindPeerByID(p.Region, p.Peer)
-	isVoter := self != nil && region.IsVoter(self)
-	if !isVoter || region.IsJoint(p.Region) || !canVote(p, self) {
-		return false
-	}
-	votes := xslices.Count(all, func(q event.Peer) bool {
+// configuration to be fit, awake and free to vote, with logs that are no more up to date than p's log.
+func (ps *pollState) wouldWin(p event.Peer, all []event.Peer, isFree func(event.Peer, *metapb.Peer) bool) bool {
+	canVote := func(q event.Peer) bool {
 		m := region.FindPeerByID(p.Region, q.Peer)
-		if m == nil || !region.IsVoter(m) || !canVote(q, m) {
-			return false
-		}
+		isAwake := q.Initialized && !q.Hibernating && !q.Paced
 		isAhead := cmp.Or(cmp.Compare(q.LastTerm, p.LastTerm), cmp.Compare(q.Last, p.Last)) > 0
-		return ps.canRoundTrip(p.Store, q.Store, p.Region.GetId(), event.MessageVote) && !isAhead
-	})
-	return votes > region.CountVoters(p.Region)/2
+		return m != nil && region.IsVoter(m) && isAwake && !isAhead && ps.isFit(q.Store) && isFree(q, m)
+	}
+	return !region.IsJoint(p.Region) && canVote(p) && xslices.Count(all, canVote) > region.CountVoters(p.Region)/2
 }
 
-// mayVote reports whether peer p, described by m, is awake and not bound by a promise to a leader.
-func (ps *pollState) mayVote(p event.Peer, m *metapb.Peer) bool {
-	awake := p.Initialized && !p.Hibernating && !p.Paced
-	return awake && !ps.Machine(p.Store).Blocked && ps.CanVote(p.Region.GetId(), m)
+// hasNoPromise reports whether peer p, described by m, is not bound by a promise to a leader.
+func (ps *pollState) hasNoPromise(p event.Peer, m *metapb.Peer) bool {
+	return ps.CanVote(p.Region.GetId(), m)
 }
 
 // group returns the group of a region, which is empty if the region has no peer on a running store.

@@ -33,8 +33,6 @@ type preconditions struct {
 	extents map[peerKey]*extent
 	// commands caches decoded payloads by their hash.
 	commands map[uint64]*command
-	// lowDisks holds the stores whose free space has ever been below their reserve.
-	lowDisks map[world.NodeID]bool
 }
 
 // storeModel is the state of a store since its last start.
@@ -142,7 +140,6 @@ func newPreconditions(ob *Observer) *preconditions {
 		lineages: map[uint64]*lineage{},
 		extents:  map[peerKey]*extent{},
 		commands: map[uint64]*command{},
-		lowDisks: map[world.NodeID]bool{},
 	}
 	pc.trackReplicas()
 	pc.trackLogs()
@@ -275,7 +272,7 @@ func (pc *preconditions) trackReplicas() {
 		pc.stores[e.Store] = &storeModel{
 			hasRestarted: old != nil && (old.hasRestarted || len(old.endpoints) > 0),
 			Configured:   e,
-			storeCauses:  storeCauses{timestampCalls: map[uint64]bool{}},
+			storeCauses:  storeCauses{timestampCalls: map[uint64]world.Time{}, lowDisks: map[world.NodeID]bool{}},
 			replicas:     map[uint64]*replica{},
 			endpoints:    map[uint64]*endpoint{},
 			corruptPeers: map[uint64]uint64{},

@@ -112,8 +112,8 @@ var (
 	joint = ofReplica("the region is in a joint configuration", func(_ *refusal, r *replica) bool {
 		return region.IsJoint(r.region)
 	})
-	splitting = ofReplica("the region has tried to split", func(_ *refusal, r *replica) bool {
-		return r.hasTriedToSplit || r.store.hasRefusedPDCall
+	splitting = ofReplica("the region has tried to split", func(x *refusal, r *replica) bool {
+		return r.hasTriedToSplit || x.hasRefusedPDCall()
 	})
 	unappliedEntries = ofReplica("entries are not yet applied", func(x *refusal, r *replica) bool {
 		return r.last > r.applied.index || r.store.turn < r.proposingUntil || r.applied.term != x.term(r)
@@ -125,10 +125,15 @@ var (
 		target := x.mergeTarget()
 		return target != nil && (target.frozen() != nil || (x.leads(target) && target.hasUncertainFollower()))
 	}}
-	diskRanLow = ofReplica("the disk of a replica has run low", func(x *refusal, r *replica) bool {
-		hasRunLow := func(m *metapb.Peer) bool { return x.lowDisks[world.NodeID(m.GetStoreId())] }
-		return slices.ContainsFunc(r.region.GetPeers(), hasRunLow)
+	lowDisk = ofReplica("its disk is low, or a replica has reported one", func(x *refusal, r *replica) bool {
+		isReportedLow := func(m *metapb.Peer) bool { return x.store.lowDisks[world.NodeID(m.GetStoreId())] }
+		return x.store.lowDisks[x.Store] || slices.ContainsFunc(r.region.GetPeers(), isReportedLow)
 	})
+	disturbed = cause{"a fault disturbs the store or a replica", func(x *refusal) bool {
+		now := x.Health()
+		isDisturbed := func(m *metapb.Peer) bool { return !now.IsHealthy(world.NodeID(m.GetStoreId())) }
+		return !now.IsHealthy(x.Store) || (x.addressee != nil && slices.ContainsFunc(x.addressee.region.GetPeers(), isDisturbed))
+	}}
 )
 
 // The causes that lie in the store.
@@ -144,19 +149,21 @@ var (
 		return x.store.removed || x.store.Attempt != 0 || x.kind() == recoveryRequest
 	}}
 	awaitsTimestamp = cause{"PD owes the store a timestamp", func(x *refusal) bool {
-		return len(x.store.timestampCalls) > 0 || x.store.hasRefusedPDCall
+		return len(x.store.timestampCalls) > 0 || x.hasRefusedPDCall()
 	}}
 	calledPD = cause{"the request has needed PD", func(x *refusal) bool {
-		return x.store.thisTurn.earlierRequests > 0 || x.store.hasRefusedPDCall
-	}}
-	failing = cause{"a fault makes operations fail", func(x *refusal) bool {
-		return x.View != nil && x.View.Machine(x.Store).Failing
+		return x.store.thisTurn.earlierRequests > 0 || x.hasRefusedPDCall()
 	}}
 	corruptBlock = cause{"a fault has corrupted the disk", func(x *refusal) bool {
 		mayHit := x.View != nil && x.addressee != nil && x.View.MayReadCorruption(x.Store, x.addressee.region)
 		return mayHit || len(x.store.corruptPeers) > 0
 	}}
 )
+
+// hasRefusedPDCall reports whether the store was recently unable to send a call to PD.
+func (x *refusal) hasRefusedPDCall() bool {
+	return x.store.refusedPDCallAt != nil && x.isRecent(*x.store.refusedPDCallAt)
+}
 
 // leads reports whether r was elected in its current term, and has not stepped down.
 func (x *refusal) leads(r *replica) bool { return x.mayLead(r) && !r.hasSteppedDown }

@@ -1,9 +1,13 @@
 package invariants
 
 import (
+	"maps"
+
 	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
 	clusterversion "ordeal/internal/version"
 	"ordeal/raft"
+	"ordeal/world"
 )
 
 // storeCauses is the part of a storeModel that only the causes of refusals need.
@@ -15,10 +19,12 @@ type storeCauses struct {
 	isStalled bool
 	// version is the cluster version that the store has adopted since its start, or 0.
 	version clusterversion.Version
-	// timestampCalls holds the IDs of the store's requests for timestamps that PD has not served.
-	timestampCalls map[uint64]bool
-	// hasRefusedPDCall is set once the store was unable to send a call to PD.
-	hasRefusedPDCall bool
+	// timestampCalls holds the times of the store's requests for timestamps that PD has not served, by ID.
+	timestampCalls map[uint64]world.Time
+	// refusedPDCallAt is when the store was last unable to send a call to PD, or nil.
+	refusedPDCallAt *world.Time
+	// lowDisks holds the stores that were short of space when this one last measured itself, or heard from them.
+	lowDisks map[world.NodeID]bool
 }
 
 // replicaCauses is the same for a replica.
@@ -56,7 +62,16 @@ func (pc *preconditions) trackCauses() {
 // trackStoreCauses maintains the storeCauses.
 func (pc *preconditions) trackStoreCauses() {
 	event.On(&pc.DiskMeasured, func(e event.DiskMeasured) {
-		pc.lowDisks[e.Store] = pc.lowDisks[e.Store] || e.FreeBytes < e.ReserveBytes
+		if s := pc.stores[e.Store]; s != nil {
+			// Until its next measurement, a store must assume that its writes use up some of the space.
+			s.lowDisks[e.Store] = e.FreeBytes < 2*e.ReserveBytes
+		}
+	})
+	event.On(&pc.MessageAccepted, func(e event.PeerMessage) {
+		sender, isLow := world.NodeID(e.Envelope.GetFromPeer().GetStoreId()), e.Envelope.GetDisk() != ordealpb.DiskState_AMPLE
+		if s := pc.stores[e.Store]; s != nil && isLow != s.lowDisks[sender] {
+			s.lowDisks[sender] = isLow
+		}
 	})
 	event.On(&pc.Load, func(e event.Load) {
 		if s := pc.stores[e.Store]; s != nil {
@@ -78,17 +93,25 @@ func (pc *preconditions) trackStoreCauses() {
 			s.thisTurn.removed = append(s.thisTurn.removed, e.Region)
 		}
 	})
-	event.On(&pc.PDCallRefused, func(e event.PDCallRefused) { pc.stores[e.Store].hasRefusedPDCall = true })
+	event.On(&pc.PDCallRefused, func(e event.PDCallRefused) { pc.stores[e.Store].refusedPDCallAt = new(pc.clock()) })
 	event.On(&pc.PDRequestSent, func(e event.PDRequestSent) {
 		if e.Request.GetTso() != nil {
-			pc.stores[e.Store].timestampCalls[e.ID] = true
+			pc.stores[e.Store].timestampCalls[e.ID] = pc.clock()
 		}
 	})
 	event.On(&pc.PacketReceived, func(e event.PacketReceived) {
 		if response := e.Packet.GetPd(); response.GetTso().GetTimestamp() != nil {
-			delete(pc.stores[e.Store].timestampCalls, response.GetId())
+			// An old call was lost, and this response replaces it.
+			maps.DeleteFunc(pc.stores[e.Store].timestampCalls, func(id uint64, sent world.Time) bool {
+				return id == response.GetId() || (id < response.GetId() && !pc.isRecent(sent))
+			})
 		}
 	})
+}
+
+// isRecent reports whether a store may still be repeating a call that has failed at a time.
+func (pc *preconditions) isRecent(at world.Time) bool {
+	return pc.Limits.Election == 0 || pc.clock().Sub(at) <= LeaderlessMax*pc.Limits.Election
 }
 
 // trackLeadership records the terms and the decisions of leaders.

@@ -14,6 +14,9 @@ import (
 // Clients repeat a refused request, so a store that refuses without need only looks slow. Every
 // refusal must therefore be in one table, and one of the causes in its row must be on record. The
 // table holds no duration and no threshold: the check of waits judges how long a refusal may last.
+//
+// Nor does the table know any fault. A refusal that may pass by itself needs no other cause while the model
+// of health reports a disturbance of the store, or of another replica of the region.
 
 var checkRefusal = newCheck("refusal without a cause",
 	"A store refuses a request only for a reason that applies to its kind, and whose cause has occurred.")
@@ -66,6 +69,12 @@ const (
 	overloaded = "server_is_busy, with a backoff"
 )
 
+// transientReasons lists the reasons that a disturbance explains. The others state facts about the region,
+// which hold whatever the faults.
+var transientReasons = []string{
+	busy, overloaded, "read_index_not_ready", "undetermined_result", "max_timestamp_not_synced", "disk_full",
+}
+
 // refusalRule allows some kinds of requests to be refused for a reason, given any of the causes.
 type refusalRule struct {
 	reason string
@@ -87,7 +96,7 @@ var refusalRules = []refusalRule{
 	{"key_not_in_region", dataRequests | splitRequest | upkeepRequest, []cause{keyOutside}},
 	{"proposal_in_merging_mode", loggedRequests | readRequest, []cause{frozen}},
 	{"max_timestamp_not_synced", writeRequests, []cause{choosesTimestamp.and(awaitsTimestamp)}},
-	{"disk_full", putRequest | upkeepRequest, []cause{diskRanLow}},
+	{"disk_full", putRequest | upkeepRequest, []cause{lowDisk}},
 	{"stale_command", loggedRequests, []cause{laterTerm}},
 	{"read_index_not_ready", readRequest, []cause{replicaRead, notLeading, unappliedEntries, uncertainFollower}},
 	{"undetermined_result", loggedRequests, []cause{notLeading, noReplica, unappliedEntries, replacedBySnapshot}},
@@ -99,12 +108,12 @@ var refusalRules = []refusalRule{
 	{overloaded, deleteRequest, []cause{rangeDeletionBeforeUpgrade}},
 
 	{busy, readRequest | upkeepRequest, []cause{corruptBlock}},
-	{busy, readRequest, []cause{failing, otherRequests}},
-	{busy, writeRequests | splitRequest | upkeepRequest, []cause{leading.and(failing), leading.and(unappliedEntries)}},
+	{busy, readRequest, []cause{otherRequests}},
+	{busy, writeRequests | splitRequest | upkeepRequest, []cause{leading.and(unappliedEntries)}},
 	{busy, splitRequest, []cause{joint, calledPD}},
 	{busy, transferRequest, []cause{unappliedEntries, uncertainFollower, transferring, failedTransfer}},
-	{busy, confChangeRequest, validChange.andAny(failing, unappliedEntries, uncertainFollower, losesVote, addsEmptyVoter)},
-	{busy, mergeRequest, currentTarget.andAny(failing, unappliedEntries, uncertainFollower, busyTarget)},
+	{busy, confChangeRequest, validChange.andAny(unappliedEntries, uncertainFollower, losesVote, addsEmptyVoter)},
+	{busy, mergeRequest, currentTarget.andAny(unappliedEntries, uncertainFollower, busyTarget)},
 	{busy, transferRequest | confChangeRequest | mergeRequest, []cause{justRemoved}},
 }
 
@@ -155,6 +164,9 @@ func (x refusal) allowedCauses() (all []cause) {
 		if rule.kinds&kind != 0 && rule.reason == reason {
 			all = append(all, rule.causes...)
 		}
+	}
+	if len(all) > 0 && slices.Contains(transientReasons, reason) {
+		all = append(all, disturbed)
 	}
 	return all
 }

@@ -17,6 +17,7 @@ import (
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/raft"
+	"ordeal/world"
 )
 
 // leftContext addresses the leader of the left region at its first epoch.
@@ -44,11 +45,20 @@ func TestRefusalsOfDataRequests(t *testing.T) {
 	t.Parallel()
 	get, put := &kvrpcpb.RawGetRequest{Context: leftContext}, &kvrpcpb.RawPutRequest{Context: leftContext}
 	del := &kvrpcpb.RawDeleteRequest{Context: leftContext}
-	runsLow := func(f fixture) { event.Publish(&f.DiskMeasured, event.DiskMeasured{Store: 2, ReserveBytes: 8}) }
+	reports := func(disk ordealpb.DiskState) action {
+		return func(f fixture) {
+			envelope := &ordealpb.RaftMessage{RegionId: leftID, FromPeer: peerOn(2, 12), ToPeer: peerOn(1, 11), Disk: disk}
+			msg := wire.MustDecode[raft.Message](encodeRaft("MsgHeartbeatResp", 6, 0, 0))
+			event.Publish(&f.MessageAccepted, event.PeerMessage{Store: 1, Peer: 11, Envelope: envelope, Raft: msg})
+		}
+	}
+	runsLow := reports(ordealpb.DiskState_LOW)
 	holdsRequests := func(f fixture) { event.Publish(&f.TurnEnded, event.TurnEnded{Store: 1, Pending: 1}) }
 	full, overload := region.DiskFull(""), region.BusyWithBackoff("", time.Millisecond)
 
-	expectObjection(t, checkRefusal, "has run low", refuses(put, full))
+	expectObjection(t, checkRefusal, "its disk is low", refuses(put, full))
+	expectObjection(t, checkRefusal, "its disk is low",
+		runsLow, refuses(put, full), reports(ordealpb.DiskState_AMPLE), refuses(put, full))
 	expectObjection(t, checkRefusal, "does not allow", runsLow, refuses(put, full), refuses(del, full))
 	expectObjection(t, checkRefusal, "other requests", runsLow, holdsRequests, refuses(get, overload), refuses(get, overload))
 	expectObjection(t, checkRefusal, "does not lead", refuses(get, region.NotLeader(leftID, nil)))
@@ -57,6 +67,21 @@ func TestRefusalsOfDataRequests(t *testing.T) {
 	expectObjection(t, checkRefusal, "is frozen", refuses(get, region.ProposalInMergingMode(leftID)))
 	expectObjection(t, checkRefusal, "another version", refuses(get, region.EpochNotMatch()))
 	expectObjection(t, nil, "", freezes, refuses(get, region.ProposalInMergingMode(leftID)), refuses(put, region.EpochNotMatch()))
+}
+
+func TestDisturbancesExplainOnlyTransientRefusals(t *testing.T) {
+	t.Parallel()
+	put := &kvrpcpb.RawPutRequest{Context: leftContext}
+	disturbs := func(n world.NodeID) action {
+		return func(f fixture) { f.Health = healthWith(world.Impairment{Kind: "irradiated", Node: n}) }
+	}
+	heals := func(f fixture) { f.Health = healthWith() }
+	isBusy := refuses(put, region.ServerIsBusy(""))
+	expectObjection(t, nil, "", disturbs(1), isBusy)
+	expectObjection(t, nil, "", disturbs(2), isBusy)
+	expectObjection(t, checkRefusal, "a fault disturbs", disturbs(4), isBusy)
+	expectObjection(t, checkRefusal, "a fault disturbs", disturbs(1), isBusy, heals, isBusy)
+	expectObjection(t, checkRefusal, "does not lead", disturbs(1), refuses(put, region.NotLeader(leftID, nil)))
 }
 
 func TestRefusalsOfChanges(t *testing.T) {

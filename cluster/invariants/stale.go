@@ -18,13 +18,14 @@ var checkStaleHibernation = newCheck("peer hibernates although its leader is dow
 func init() { register(watchStaleHibernation) }
 
 // watchStaleHibernation checks that a peer does not keep hibernating while the stores on which it
-// depends are down. Only the time for which the peer's own store was responsive counts. A peer that
+// depends are down. Only the time for which the peer's own store was fit counts. A peer that
 // waits for the pacer has noticed the failure.
 func watchStaleHibernation(ob *Observer) {
 	var peers []event.Peer // reused
+	healthySince := durationTracker[world.NodeID]{}
 	event.On(&ob.anyPolled, func(ps *pollState) {
 		down := ps.Down()
-		if len(down) == 0 {
+		if len(down) == 0 || !ps.health().IsSteady(world.DiskImpaired) {
 			return
 		}
 		peers = ps.Peers(peers[:0])
@@ -33,11 +34,11 @@ func watchStaleHibernation(ob *Observer) {
 				continue
 			}
 			required, isDown := lastRequiredStore(p, down)
-			if !isDown {
+			if !isDown || !ps.isFit(p.Store) {
 				continue
 			}
 			ob.countCheck(checkStaleHibernation)
-			elapsed := min(down[required], ps.Machine(p.Store).ResponsiveFor)
+			elapsed := min(down[required], ps.ResponsiveFor(p.Store), healthySince.observe(ps, p.Store))
 			if elapsed <= ob.Limits.WakeUp {
 				continue
 			}
@@ -83,8 +84,8 @@ var checkStaleView = newCheck("store missed a merge or removal",
 func init() { register(watchStaleViews) }
 
 // watchStaleViews checks that PD and the stores drop a merged region or a removed peer within
-// Limits.PDView and Limits.StalePeer. Time counts only while the links are healthy and the region
-// that holds the keys now has an available leader that can reach PD.
+// Limits.PDView and Limits.StalePeer. Time counts only while PD's leader is healthy, and the region
+// that holds the keys now has an available leader.
 func watchStaleViews(ob *Observer) {
 	// staleView identifies a node that still has a merged region or a removed peer.
 	type staleView struct {
@@ -96,12 +97,12 @@ func watchStaleViews(ob *Observer) {
 	since := durationTracker[staleView]{}
 	event.On(&ob.polled, func(ps *pollState) {
 		pd, known := ps.PDRegions()
-		if pd == 0 || !ps.LinksHealthy() {
+		if pd == 0 {
 			return
 		}
 		isAvailable := func(g group) bool {
-			leader, ok := ps.availableLeader(g)
-			return ok && ps.canRoundTrip(leader.Store, pd, g.region, event.MessageOther)
+			_, ok := ps.availableLeader(g)
+			return ok && ps.health().IsHealthy(pd) && ps.health().IsSteady(world.DiskImpaired)
 		}
 		check := func(s staleView, limit time.Duration) {
 			ob.countCheck(checkStaleView)
@@ -133,17 +134,13 @@ func watchStaleViews(ob *Observer) {
 			g := ps.group(cmp.Or(target, id))
 			leader, _ := g.leader()
 			obsolete := target != 0 || region.FindPeerByID(leader.Region, p.Peer) == nil
-			if !obsolete || !isAvailable(g) || !ps.Machine(p.Store).Healthy {
+			if !obsolete || !isAvailable(g) || !ps.isFit(p.Store) {
 				continue
 			}
 			if target != 0 && awaitsSnapshot(g, p.Store) {
 				continue
 			}
-			// The store may need both PD and the leader to learn what it has missed.
-			reachesPD := ps.canRoundTrip(p.Store, pd, id, event.MessageOther)
-			if reachesPD && ps.canRoundTrip(p.Store, leader.Store, id, event.MessageVote) {
-				check(staleView{node: p.Store, region: id, mergedInto: target}, ob.Limits.StalePeer)
-			}
+			check(staleView{node: p.Store, region: id, mergedInto: target}, ob.Limits.StalePeer)
 		}
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"ordeal/internal/event"
 	"ordeal/world"
 )
 
@@ -14,14 +13,14 @@ func TestStaleHibernation(t *testing.T) {
 	for i := range hibernating {
 		hibernating[i].Hibernating = true
 	}
-	pollWith := func(gone world.NodeID, responsive time.Duration) func(*Observer) {
+	pollWith := func(gone world.NodeID, responsive time.Duration, impaired ...world.Impairment) func(*Observer) {
 		return func(v *Observer) {
 			pollView(v, func(s int) fakeView {
-				m := map[world.NodeID]event.Machine{3: {}, 2: {ResponsiveFor: responsive}}
 				return fakeView{
-					peers:    hibernating,
-					machines: m,
-					down:     map[world.NodeID]time.Duration{gone: time.Duration(s) * time.Second},
+					peers:      hibernating,
+					impaired:   impaired,
+					responsive: map[world.NodeID]time.Duration{2: responsive, 3: 0},
+					down:       map[world.NodeID]time.Duration{gone: time.Duration(s) * time.Second},
 				}
 			})
 		}
@@ -29,6 +28,7 @@ func TestStaleHibernation(t *testing.T) {
 	runScenarios(t, []scenario{
 		{name: "peer keeps hibernating", check: checkStaleHibernation, do: pollWith(1, time.Hour)},
 		{name: "peer has only just become reachable", check: nil, do: pollWith(1, time.Second)},
+		{name: "messages of the leader may still arrive", check: nil, do: pollWith(1, time.Hour, lossyLinks...)},
 		{name: "another store is down", check: nil, do: pollWith(4, time.Hour)},
 	})
 }

@@ -5,11 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/checker/health"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -61,11 +60,11 @@ func watchStalledWrites(ob *Observer) {
 	event.On(&ob.polled, func(ps *pollState) {
 		next := map[uint64]wanted{}
 		for _, g := range ps.groups {
-			leader, writable := ps.writability(g)
+			leader, _ := g.leader()
 			w, known := all[g.region]
 			retrying := w.refused != 0 && ps.at.Sub(w.refused) <= retryWindow
 			wantsWrites := leader.PendingWrites != 0 || retrying
-			if !writable || !wantsWrites {
+			if !wantsWrites || !ps.isWritable(g) {
 				continue
 			}
 			if !known {
@@ -93,55 +92,22 @@ func stallReason(leader event.Peer, refusal string) phrase.Text {
 	return phrase.Format("%s; %s", now, cmp.Or(refusal, "writes are still pending"))
 }
 
-// writability returns a region's leader, if any, and reports whether the region should be able to
-// commit writes. A region is writable if a healthy majority of its voters follows the leader or
-// could elect one. It is not writable while links lose messages or while it is frozen for a merge.
-// Nor is it writable while the leader's disk is nearly full, or while a fault holds its entries,
-// because such a leader completes no writes but does not step down.
-func (ps *pollState) writability(g group) (leader event.Peer, writable bool) {
-	if !ps.LinksHealthy() || slices.ContainsFunc(g.peers, func(p event.Peer) bool { return p.Merging }) {
-		return leader, false
+// isWritable reports whether a region should be able to commit writes: it is not frozen for a merge, and a
+// majority of fit voters follows a fit leader, or could elect one.
+func (ps *pollState) isWritable(g group) bool {
+	isFrozen := slices.ContainsFunc(g.peers, func(p event.Peer) bool { return p.Merging })
+	if isFrozen || !ps.health().IsSteady(world.DiskImpaired) {
+		return false
 	}
-	leader, available := ps.availableLeader(g)
-	if leader.ApplyHeld {
-		return leader, false
+	leader, isAvailable := ps.availableLeader(g)
+	if leader.Leader && ps.health().StateOf(leader.Store).Condition != health.Absent {
+		return isAvailable
 	}
-	if available {
-		machine := ps.Machine(leader.Store)
-		return leader, !machine.DiskLow && (machine.Healthy || ps.hasConnectedMajority(leader, g))
-	}
-	mayLead := func(p event.Peer) bool { return ps.couldLeadAndCommit(p, g) }
-	return event.Peer{}, slices.ContainsFunc(g.peers, mayLead)
-}
-
-// hasConnectedMajority reports whether a healthy voter can reach a healthy majority. An unhealthy leader may
-// be the only link between its followers, which then cannot replace it. It may also have yet to apply a conf
-// change that they have applied.
-func (ps *pollState) hasConnectedMajority(leader event.Peer, g group) bool {
-	members := leader.Region
-	for _, p := range g.peers {
-		if p.Region.GetRegionEpoch().GetConfVer() > members.GetRegionEpoch().GetConfVer() {
-			members = p.Region
-		}
-	}
-	voters := xslices.Filter(g.peers, func(p event.Peer) bool {
-		m := region.FindPeerByID(members, p.Peer)
-		return m != nil && region.IsVoter(m) && ps.Machine(p.Store).Healthy
-	})
-	return slices.ContainsFunc(voters, func(p event.Peer) bool {
-		isReached := func(q event.Peer) bool { return ps.canRoundTrip(p.Store, q.Store, g.region, event.MessageLog) }
-		return xslices.Count(voters, isReached) > region.CountVoters(members)/2
-	})
-}
-
-// couldLeadAndCommit reports whether p would win an election with the votes of peers that could
-// then acknowledge its entries.
-func (ps *pollState) couldLeadAndCommit(p event.Peer, g group) bool {
-	return ps.wouldWin(p, g.peers, func(q event.Peer, m *metapb.Peer) bool {
-		if !ps.Machine(q.Store).Healthy || !ps.mayVote(q, m) {
-			return false
-		}
-		// A peer that needs a snapshot can vote but cannot acknowledge entries yet.
-		return q.Last >= p.Truncated && ps.canRoundTrip(p.Store, q.Store, g.region, event.MessageLog)
+	return slices.ContainsFunc(g.peers, func(p event.Peer) bool {
+		return ps.wouldWin(p, g.peers, func(q event.Peer, m *metapb.Peer) bool {
+			// A promise to an absent leader must lapse. A peer that needs a snapshot can vote, but cannot
+			// acknowledge entries yet.
+			return (leader.Leader || ps.hasNoPromise(q, m)) && q.Last >= p.Truncated
+		})
 	})
 }

@@ -42,22 +42,31 @@ func TestStalledWrites(t *testing.T) {
 			})
 		}
 	}
-	pausedLeader := func(apart ...world.NodeID) func(*Observer) {
+	with := func(impaired ...world.Impairment) func(*Observer) {
 		return pollWith(nil, false, func(s int) fakeView {
 			now := waiting(1, 1)(s)
-			now.machines, now.apart = map[world.NodeID]event.Machine{1: {Uptime: time.Hour}}, apart
+			now.impaired, now.mayElect = impaired, nil
 			return now
 		})
 	}
+	paused := world.Impairment{Kind: world.NodePaused, Node: 1}
 	runScenarios(t, []scenario{
-		{name: "the followers keep a paused leader", check: checkStalledWrites, do: pausedLeader()},
-		{name: "a paused leader is the only link between its followers", check: nil, do: pausedLeader(2, 3)},
+		{name: "the followers keep a paused leader", check: checkStalledWrites, do: with(paused)},
+		{name: "a paused leader is the only link between its followers", check: nil, do: with(append(cut(2, 3), paused)...)},
+		{
+			name:  "the followers keep a leader whose disk is stalled",
+			check: checkStalledWrites,
+			do:    with(world.Impairment{Kind: world.DiskImpaired, Node: 1, Halts: true}),
+		},
+		{name: "the leader's disk fails", check: nil, do: with(world.Impairment{Kind: world.DiskImpaired, Node: 1})},
+		{name: "a follower's disk fails", check: checkStalledWrites, do: with(world.Impairment{Kind: world.DiskImpaired, Node: 2})},
+		{name: "a fault holds the leader's entries", check: nil, do: with(world.Impairment{Kind: world.NodeDisturbed, Node: 1})},
 		{
 			name:  "the followers of a paused leader have applied the demotion of one of them",
 			check: nil,
 			do: pollWith(nil, false, func(s int) fakeView {
 				now := waiting(1, 1)(s)
-				now.machines = map[world.NodeID]event.Machine{1: {Uptime: time.Hour}}
+				now.impaired = []world.Impairment{paused}
 				demoted := proto.CloneOf(now.peers[0].Region)
 				demoted.Peers[1].Role = metapb.PeerRole_Learner
 				demoted.RegionEpoch = &metapb.RegionEpoch{ConfVer: demoted.GetRegionEpoch().GetConfVer() + 1}
@@ -68,12 +77,11 @@ func TestStalledWrites(t *testing.T) {
 		{name: "leader rejects writes", check: checkStalledWrites, do: pollWith(busy, false, waiting(1, 0))},
 		{name: "leader leaves writes pending", check: checkStalledWrites, do: pollWith(nil, false, waiting(1, 1))},
 		{
-			name:  "no leader after a recent start",
+			name:  "no leader, while the candidates change",
 			check: checkStalledWrites,
 			do: pollWith(busy, false, func(s int) fakeView {
 				now := waiting(0, 0)(s)
-				up := event.Machine{Uptime: time.Second, Healthy: true}
-				now.machines = map[world.NodeID]event.Machine{1: up, 2: up, 3: up}
+				now.responsive = map[world.NodeID]time.Duration{world.NodeID(1 + s%3): 0}
 				return now
 			}),
 		},
@@ -88,24 +96,6 @@ func TestStalledWrites(t *testing.T) {
 				return now
 			}),
 		},
-		{
-			name:  "a fault holds the leader's entries",
-			check: nil,
-			do: pollWith(nil, false, func(s int) fakeView {
-				now := waiting(1, 1)(s)
-				now.peers[0].ApplyHeld = true
-				return now
-			}),
-		},
-		{
-			name:  "a fault holds a follower's entries",
-			check: checkStalledWrites,
-			do: pollWith(nil, false, func(s int) fakeView {
-				now := waiting(1, 1)(s)
-				now.peers[1].ApplyHeld = true
-				return now
-			}),
-		},
 		{name: "some writes succeed", check: nil, do: pollWith(busy, true, waiting(1, 1))},
 		{name: "no writes requested", check: nil, do: pollWith(nil, false, waiting(1, 0))},
 		{name: "writes sent to the wrong region", check: nil, do: pollWith(elsewhere, false, waiting(1, 0))},
@@ -114,7 +104,7 @@ func TestStalledWrites(t *testing.T) {
 			check: nil,
 			do: pollWith(busy, false, func(s int) fakeView {
 				now := waiting(1, 1)(s)
-				now.faulty = s%2 == 1
+				now.impaired = impairedIf(s%2 == 1, lossyLinks)
 				return now
 			}),
 		},

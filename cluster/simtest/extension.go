@@ -19,6 +19,7 @@ import (
 func (sys system) Extend(handle *harness.Handle) harness.Extension {
 	r := sys.r
 	r.Handle = handle
+	r.Observer.Invariants.Health = r.CurrentHealth
 	transactions := r.Workload.Transactions
 	stopVisits := func() {}
 	return harness.Extension{
@@ -60,10 +61,17 @@ func (sys system) Extend(handle *harness.Handle) harness.Extension {
 			unnamed(r.Waits.Check),
 			unnamed(func() { r.Rest.Check(0 /* recent */) }),
 		},
-		Availability: r.Service.Availability,
+		Availability: r.availability,
 		Monitor:      monitor{r},
 		Revise:       r.revise,
 	}
+}
+
+// availability implements harness.Extension.Availability.
+func (r *run) availability() harness.Availability {
+	a := r.Service.Availability()
+	a.Requests = r.Waits.Requests
+	return a
 }
 
 // quietParts returns the parts of the phase Quiet that precede the ending, with nil for each that
@@ -136,8 +144,6 @@ func (r *run) revise(draft *harness.Draft) error {
 	r.episodes = draft.Episodes
 	r.Knobs.Late = r.Plan.LateMessageMax()
 	r.Observer.Invariants.Limits = r.Knobs.LivenessLimits()
-	// A delayed message can keep a follower from noticing that its leader is gone.
-	r.Observer.Invariants.Limits.WakeUp += r.Plan.Schedule.MessageDelayMax()
 	if !draft.Given {
 		return nil
 	}

@@ -98,6 +98,7 @@ func (r *run) startPreemption() {
 		ActorMax: election / 4,
 		ProcMax:  election,
 		Ended:    r.Handle.FaultsEnded,
+		Began:    func() { r.NoteIncident("preemption") },
 	})
 }
 

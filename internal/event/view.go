@@ -12,23 +12,15 @@ type View interface {
 	// Peers appends the peers of all running stores to the given slice, ordered by store and
 	// region.
 	Peers(all []Peer) []Peer
-	// Machine returns the state of a running store's machine.
-	Machine(store world.NodeID) Machine
+	// ResponsiveFor returns the time for which a running store has processed messages. It is 0 while the
+	// store waits for its disk, or for permission to rejoin.
+	ResponsiveFor(store world.NodeID) time.Duration
 	// Down returns the stores that are down and how long each has been down.
 	Down() map[world.NodeID]time.Duration
-	// PDRegions returns PD's leader and the regions known to it. leader is 0 if PD has no healthy
-	// leader.
+	// PDRegions returns PD's leader and the regions known to it. leader is 0 if PD has none,
+	// or is being rebuilt.
 	PDRegions() (leader world.NodeID, regions []uint64)
 
-	// Healthy reports whether no machine or link has a current or recent fault, other than cut
-	// links.
-	Healthy() bool
-	// LinksHealthy is like Healthy, but considers only links.
-	LinksHealthy() bool
-	// CanDeliver reports whether m, if sent now, could get from one node to the other. It is false
-	// if a fault drops or holds all such messages. Random loss and delay are reported by
-	// LinksHealthy.
-	CanDeliver(from, to world.NodeID, m Message) bool
 	// MayReadCorruption reports whether reading a region on a store may hit a block that a fault
 	// corrupted.
 	MayReadCorruption(store world.NodeID, r *metapb.Region) bool
@@ -59,22 +51,6 @@ const (
 	MessageSnapshot                    // a snapshot chunk
 )
 
-// Machine is the state of a store's machine.
-type Machine struct {
-	// Uptime is the time since the machine started.
-	Uptime time.Duration
-	// ResponsiveFor is the time since the machine was last paused or blocked.
-	ResponsiveFor time.Duration
-	// Healthy is true if the machine has no current or recent fault.
-	Healthy bool
-	// Blocked is true if the store processes only disk completions.
-	Blocked bool
-	// DiskLow is true if the disk is low on space.
-	DiskLow bool
-	// Failing is true if a fault makes operations fail at a failpoint or on the disk, other than for space.
-	Failing bool
-}
-
 // Peer is a store's view of one of its peers.
 type Peer struct {
 	Store  world.NodeID
@@ -86,8 +62,6 @@ type Peer struct {
 	Term   uint64
 	// Applied is the index of the last applied entry.
 	Applied uint64
-	// ApplyHeld is true if a fault keeps the peer from applying committed entries.
-	ApplyHeld bool
 	// Last is the index of the last entry in the log.
 	Last uint64
 	// Commit is the commit index.

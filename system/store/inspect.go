@@ -70,7 +70,6 @@ func (s *Store) peerInfo(p *peer) event.Peer {
 		Leader:           p.group.IsLeader(),
 		Term:             p.group.Term(),
 		Applied:          p.applied.Index,
-		ApplyHeld:        p.group.IsApplyHeld(),
 		Last:             p.group.LastIndex(),
 		Commit:           p.group.CommitIndex(),
 		LastTerm:         p.group.LastTerm(),

@@ -201,7 +201,7 @@ func TestDegradeLinksRejectsInvalidFaults(t *testing.T) {
 	w := newWorld(t, Config{})
 	require.ErrorContains(t, w.DegradeLinks("test", 1, world.LinkFault{Loss: 101}), "invalid fault")
 	require.ErrorContains(t, w.DegradeLinks("test", 1, world.LinkFault{Delay: -1}), "invalid fault")
-	require.False(t, w.LinksDegraded())
+	require.Empty(t, w.linkFaults)
 }
 
 // TestDegradeLinksOfTwoOwners checks that a fault on either end of a link does not suspend another.
@@ -219,7 +219,7 @@ func TestDegradeLinksOfTwoOwners(t *testing.T) {
 		require.InDelta(t, 3000, older.Duplicated, 3)
 		require.InDelta(t, 2000, newer.Delayed, 6, "the messages of one second, and their copies")
 		require.Zero(t, older.Delayed+newer.Duplicated)
-		require.False(t, w.LinksDegraded())
+		require.Empty(t, w.linkFaults)
 	}
 }
 

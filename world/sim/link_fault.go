@@ -53,9 +53,6 @@ func (w *World) RestoreLinks(owner string) (total world.LinkEffects) {
 	return total
 }
 
-// LinksDegraded reports whether any fault of DegradeLinks is in force.
-func (w *World) LinksDegraded() bool { return len(w.linkFaults) > 0 }
-
 // endLinkFault removes an owner's fault from a node, if there is one, and returns its effects.
 func (w *World) endLinkFault(owner string, n *node) (effects world.LinkEffects) {
 	owned := func(f *linkFault) bool { return f.node == n && f.owner == owner }

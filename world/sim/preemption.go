@@ -17,6 +17,8 @@ type Preemption struct {
 	ActorMax, ProcMax time.Duration
 	// Ended reports whether the preemptions are over.
 	Ended func() bool
+	// Began, unless it is nil, is called at the start of each preemption.
+	Began func()
 }
 
 // preemptionMin is the shortest preemption. About one preemption in n lasts at least n times
@@ -55,6 +57,9 @@ func (w *World) samplePreemption(n *node, limit time.Duration) time.Duration {
 	}
 	if !xrand.OneIn(n.preemptionRand, w.preemption.Odds) {
 		return 0
+	}
+	if w.preemption.Began != nil {
+		w.preemption.Began()
 	}
 	steps := max(int64(limit/preemptionMin), 1)
 	return limit / time.Duration(1+n.preemptionRand.Int64N(steps))

@@ -23,6 +23,7 @@ import (
 	"sort"
 	"time"
 
+	"ordeal/checker/health"
 	"ordeal/internal/phrase"
 	"ordeal/world"
 )
@@ -60,6 +61,14 @@ type rule struct {
 	followsDisks bool
 }
 
+// isExcusedIn reports whether the faults of a period explain any number of the reactions.
+func (r rule) isExcusedIn(p *health.Period) bool {
+	if r.followsDisks {
+		return !p.IsSteady()
+	}
+	return !p.IsSteady(world.DiskImpaired)
+}
+
 // rules has a rule for each kind that is judged.
 var rules = map[Kind]rule{
 	Reshaping:      {causes: []Kind{Request}, followsLoad: true},
@@ -70,10 +79,6 @@ var rules = map[Kind]rule{
 	LeaderOperator: {causes: []Kind{Request, Reshaping, Election, Rebalancing, Repair}},
 	Transfer:       {causes: []Kind{Request, Reshaping, Election, Rebalancing, Repair}},
 }
-
-// erraticImpairments take effect again and again while they last, so that the faults do not stay
-// the same.
-var erraticImpairments = []world.ImpairmentKind{world.LinksDegraded, world.NodeDisturbed}
 
 const (
 	// reactionsPerReplica and reactionsPerCause are the first two terms of a bound.
@@ -121,8 +126,6 @@ type Limits struct {
 	// OperatorRetry replaces Retry for a LeaderOperator, which PD repeats after its own pause. It must be
 	// positive.
 	OperatorRetry time.Duration
-	// Negligible is the longest delay that excuses no reaction.
-	Negligible time.Duration
 }
 
 // Series describes the reactions of one kind in one region and period.
@@ -160,19 +163,20 @@ type Result struct {
 }
 
 // Judge compares the reactions of a run, which are sorted by time, with their bounds.
-func Judge(log []Reaction, faults []world.FaultRecord, limits Limits) (result Result) {
-	record := newTimeline(faults, limits.Negligible)
+func Judge(log []Reaction, model *health.Model, limits Limits) (result Result) {
+	timeline, faults := model.Timeline(health.Injected), timesOf(model.Faults)
 	byKind, bySubject := map[Kind]times{}, map[subject]times{}
 	for _, r := range log {
 		byKind[r.Kind] = append(byKind[r.Kind], r.At)
 		rule, isJudged := rules[r.Kind]
-		if !isJudged || record.excuses(rule, r.At) {
+		period := timeline.At(r.At)
+		if !isJudged || rule.isExcusedIn(period) {
 			continue
 		}
 		bySubject[r.subject()] = append(bySubject[r.subject()], r.At)
 		result.Judged++
 
-		s := Series{Since: record.changes.lastUntil(r.At), Last: r}
+		s := Series{Since: max(period.From, faults.lastUntil(r.At)), Last: r}
 		if rule.followsLoad {
 			s.Since = max(s.Since, r.UsedAt)
 		}
@@ -217,39 +221,13 @@ func (all times) lastUntil(t world.Time) world.Time {
 	return 0
 }
 
-// timeline holds what the bounds need of the record of faults.
-type timeline struct {
-	// changes holds the times at which a fault or one of its impairments has begun or ended.
-	changes times
-	// erratic and disks hold the impairments that excuse reactions.
-	erratic, disks []world.Impairment
-}
-
-// newTimeline returns the timeline of a record.
-func newTimeline(faults []world.FaultRecord, negligible time.Duration) (tl timeline) {
+// timesOf returns the times at which the faults have begun or ended, including those that only send requests.
+func timesOf(faults []world.FaultRecord) (all times) {
 	for _, f := range faults {
-		if f.Skipped != "" {
-			continue
-		}
-		tl.changes = append(tl.changes, f.From(), f.To())
-		for _, i := range f.Impairments {
-			tl.changes = append(tl.changes, i.From(), i.To())
-			if !i.Exceeds(negligible) {
-				continue
-			}
-			if slices.Contains(erraticImpairments, i.Kind) {
-				tl.erratic = append(tl.erratic, i)
-			} else if i.Kind == world.DiskImpaired {
-				tl.disks = append(tl.disks, i)
-			}
+		if f.Skipped == "" {
+			all = append(all, f.From(), f.To())
 		}
 	}
-	slices.Sort(tl.changes)
-	return tl
-}
-
-// excuses reports whether an impairment explains any number of reactions with a rule at a time.
-func (tl timeline) excuses(r rule, at world.Time) bool {
-	holds := func(i world.Impairment) bool { return i.During(at, at) }
-	return slices.ContainsFunc(tl.erratic, holds) || (r.followsDisks && slices.ContainsFunc(tl.disks, holds))
+	slices.Sort(all)
+	return all
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/checker/health"
 	"ordeal/world"
 )
 
@@ -30,6 +31,12 @@ func repeat(edit func(*Reaction), kinds ...Kind) (log []Reaction) {
 // lasting returns a fault that impairs a node from the start of the run.
 func lasting(kind world.ImpairmentKind, seconds float64) []world.FaultRecord {
 	return []world.FaultRecord{{HealS: seconds, Impairments: []world.Impairment{{Kind: kind, Node: 1, ToS: seconds}}}}
+}
+
+// modelOf returns the health of one node with some faults.
+func modelOf(faults []world.FaultRecord) *health.Model {
+	record := health.Record{Faults: faults, Nodes: []health.Node{{ID: 1}}}
+	return health.New(record, health.Tolerance{Negligible: 5 * time.Millisecond, Retry: time.Second})
 }
 
 func TestJudge(t *testing.T) {
@@ -66,7 +73,7 @@ func TestJudge(t *testing.T) {
 		{name: "elections with a slow disk", log: repeat(nil, Election, Transfer), faults: slowDisk},
 		{name: "elections with a cut", log: repeat(nil, Election), faults: lasting(world.LinksCut, 200), fails: true},
 	} {
-		worst := Judge(c.log, c.faults, limits).Worst
+		worst := Judge(c.log, modelOf(c.faults), limits).Worst
 		require.Equal(t, c.fails, worst.Count > worst.Bound, "%s: %s", c.name, worst.Describe())
 	}
 }
@@ -82,7 +89,7 @@ func TestNoCycleExcusesItself(t *testing.T) {
 				cycle = append(cycle, kind)
 			}
 		}
-		worst := Judge(repeat(nil, cycle...), nil, limits).Worst
+		worst := Judge(repeat(nil, cycle...), modelOf(nil), limits).Worst
 		require.Greater(t, worst.Count, worst.Bound, "%q", cycle)
 	}
 }
@@ -93,8 +100,8 @@ func TestOnlyLargeDelaysExcuse(t *testing.T) {
 		for delay, excuses := range map[float64]bool{0.001: false, 1: true} {
 			faults := lasting(kind, 200)
 			faults[0].Impairments[0].Bounded, faults[0].Impairments[0].DelayS = true, delay
-			record := newTimeline(faults, 5*time.Millisecond)
-			require.Equal(t, excuses, record.excuses(rules[Election], world.Time(time.Second)), "%s, %v s", kind, delay)
+			worst := Judge(repeat(nil, Election), modelOf(faults), limits).Worst
+			require.Equal(t, excuses, worst.Count <= worst.Bound, "%s, %v s", kind, delay)
 		}
 	}
 }

@@ -186,7 +186,6 @@ func TestDiskFailures(t *testing.T) {
 		if fault.Full {
 			require.Equal(t, []string{point}, points)
 			require.ErrorContains(t, c.Restart(1), "no space left on device")
-			require.False(t, c.Healthy())
 		}
 		require.NoError(t, c.InjectDiskFault(1, world.DiskFault{}))
 		touched := c.DiskOperationsAffected(1)

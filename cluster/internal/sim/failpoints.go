@@ -145,10 +145,3 @@ func (fp *failpoints) onFailpoint(n world.NodeID, point string, region uint64) (
 	}
 	return false
 }
-
-// hasErrorFailpoint reports whether a failpoint is armed to return errors on store n.
-func (fp *failpoints) hasErrorFailpoint(n world.NodeID) bool {
-	return slices.ContainsFunc(fp.armed, func(a *armedFailpoint) bool {
-		return a.act.Kind == target.ActError && a.affects(n)
-	})
-}

@@ -37,8 +37,6 @@ func TestHeldReplicaMissesSplit(t *testing.T) {
 		return xslices.Count(c.Peers(nil), func(p event.Peer) bool { return p.Store == held[0] })
 	}
 	require.Equal(t, 2, peers())
-	require.False(t, c.Machine(held[0]).Healthy)
-	c.World.Run(c.World.Now().Add(2 * healthyAfter))
+	c.World.Run(c.World.Now().Add(2 * time.Second))
 	require.Equal(t, 3, peers())
-	require.True(t, c.Machine(held[0]).Healthy)
 }

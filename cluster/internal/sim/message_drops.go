@@ -3,7 +3,6 @@ package sim
 import (
 	"slices"
 
-	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
@@ -20,8 +19,7 @@ type activeDrop struct {
 	count uint64
 }
 
-// DropMessages implements target.Internals. A merge query and its answer belong to the source. The
-// links count as degraded meanwhile, so that no invariant expects progress.
+// DropMessages implements target.Internals. A merge query and its answer belong to the source.
 func (mf *messageFilter) DropMessages(selector target.DropSelector) (stop func() (dropped uint64)) {
 	d := &activeDrop{DropSelector: selector}
 	mf.drops = append(mf.drops, d)
@@ -33,11 +31,6 @@ func (mf *messageFilter) DropMessages(selector target.DropSelector) (stop func()
 	}
 }
 
-// mayDrop reports whether a drop may apply to a message for the given receiver.
-func (mf *messageFilter) mayDrop(to world.NodeID, m event.Message) bool {
-	return slices.ContainsFunc(mf.drops, func(d *activeDrop) bool { return d.covers(to, m.Region) })
-}
-
 // covers reports whether the drop applies to some messages of a region for the given receiver. A
 // region of 0 stands for any.
 func (d *activeDrop) covers(to world.NodeID, region uint64) bool {
@@ -47,7 +40,7 @@ func (d *activeDrop) covers(to world.NodeID, region uint64) bool {
 // dropFromPacket returns a packet without the messages that the drops select, or nil if the whole
 // packet is dropped. A packet that cannot be decoded is returned unchanged.
 func (mf *messageFilter) dropFromPacket(from, to world.NodeID, payload []byte) []byte {
-	if !mf.mayDrop(to, event.Message{}) {
+	if !slices.ContainsFunc(mf.drops, func(d *activeDrop) bool { return d.covers(to, 0 /* region */) }) {
 		return payload
 	}
 	dropped := false

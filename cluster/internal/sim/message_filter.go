@@ -1,10 +1,6 @@
 package sim
 
 import (
-	"slices"
-
-	"ordeal/internal/event"
-	"ordeal/system/store"
 	"ordeal/world"
 )
 
@@ -22,25 +18,11 @@ type messageFilter struct {
 
 // updateFilter makes the world filter its packets only while that is needed.
 func (mf *messageFilter) updateFilter() {
-	mf.sim.setFault(allLinks, faultDrops, len(mf.drops) > 0)
 	if len(mf.holds)+len(mf.drops)+len(mf.garblers) > 0 {
 		mf.sim.World.SetMessageFilter(mf.filterPacket)
 	} else {
 		mf.sim.World.SetMessageFilter(nil)
 	}
-}
-
-// CanDeliver implements event.View. It applies the rules that drop and hold real messages: those of
-// the network and those of filterPacket.
-func (mf *messageFilter) CanDeliver(from, to world.NodeID, m event.Message) bool {
-	if !mf.sim.World.Delivers(from, to) || mf.mayDrop(to, m) {
-		return false
-	}
-	if !mf.isFilteredLink(from, to) {
-		return true
-	}
-	blocks := func(h *messageHold) bool { return h.action(from, to, m) != store.FilterPass }
-	return !slices.ContainsFunc(mf.holds, blocks)
 }
 
 // isFilteredLink reports whether holds apply to the link. They apply only between two different

@@ -108,14 +108,9 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	c.replacements = replacements{sim: c}
 	c.reconfigurations = reconfigurations{sim: c, changes: map[world.NodeID][]cluster.Change{}}
 	c.damage = damage{sim: c}
-	c.heldWork = heldWork{sim: c, holdCounts: map[world.NodeID]int{}}
+	c.heldWork = heldWork{sim: c}
 	c.workCosts = workCosts{sim: c}
-	c.machineFaults = machineFaults{
-		sim:        c,
-		faults:     map[world.NodeID]faultState{},
-		linkDelays: map[[2]world.NodeID]time.Duration{},
-		failedOps:  map[world.NodeID]uint64{},
-	}
+	c.machineFaults = machineFaults{sim: c, failedOps: map[world.NodeID]uint64{}}
 	c.failpoints = failpoints{sim: c}
 	c.fileCrashes = fileCrashes{sim: c, hits: map[string]uint64{}}
 	c.fileErrors = fileErrors{sim: c, log: simdisk.NewFileErrors()}

@@ -55,13 +55,13 @@ func TestHibernationOnStalledStore(t *testing.T) {
 	}
 	require.Contains(t, orphans(), stalled)
 	require.Contains(t, c.Down(), leader)
-	require.Zero(t, c.Machine(stalled).ResponsiveFor)
+	require.Zero(t, c.ResponsiveFor(stalled))
 
 	require.NoError(t, w.InjectDiskFault(stalled, world.DiskFault{}))
 	w.Run(w.Now().Add(500 * time.Millisecond))
 	require.NotContains(t, orphans(), stalled, "the end of a long stall wakes all peers")
 	// The first tick wakes the peers, whose sync takes the only barrier and so stalls the store again.
-	responsiveFor := c.Machine(stalled).ResponsiveFor
+	responsiveFor := c.ResponsiveFor(stalled)
 	require.LessOrEqual(t, responsiveFor, 500*time.Millisecond, "time since the stall ended")
 	require.GreaterOrEqual(t, responsiveFor, 490*time.Millisecond-cfg.Store.TickInterval)
 	w.Run(w.Now().Add(2 * time.Second))

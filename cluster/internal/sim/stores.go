@@ -54,8 +54,6 @@ type simStore struct {
 	diskStalled bool
 	// responsiveSince is when the last such stall ended.
 	responsiveSince world.Time
-	// diskFault is the active fault of the store's disk.
-	diskFault world.DiskFault
 	// inspectedAt is the commit count at the last inspection of the store's data.
 	inspectedAt uint64
 	// inspectIn counts the calls of InspectData down to the next inspection.

@@ -53,7 +53,6 @@ func (c *Sim) wipe(n world.NodeID) error {
 
 // onPower is called when a node has started, has stopped or has failed to start.
 func (c *Sim) onPower(n world.NodeID, up bool, crash *world.Crash) {
-	c.endPause(n)
 	switch {
 	case c.watcher == nil:
 	case up:

@@ -28,27 +28,13 @@ func (c *Sim) Peers(all []event.Peer) []event.Peer {
 	return all
 }
 
-// Machine implements event.View.
-// The node must be an existing store.
-func (c *Sim) Machine(node world.NodeID) event.Machine {
+// ResponsiveFor implements event.View.
+func (c *Sim) ResponsiveFor(node world.NodeID) time.Duration {
 	s := c.store(node)
-	now := c.World.Now()
-	m := event.Machine{
-		Uptime:  now.Sub(s.upSince),
-		Healthy: c.isHealthy(node) && !c.hasErrorFailpoint(node) && !c.isRejoining(node),
-		Blocked: s.diskStalled,
-		DiskLow: s.diskFault.Low,
-		Failing: c.hasErrorFailpoint(node) || s.diskFault.Fails || s.diskFault.Unreadable || s.diskFault.NoDescriptors,
+	if s.diskStalled || s.store.IsRejoining() {
+		return 0
 	}
-	if !m.Blocked && !c.World.Paused(node) && !c.isThrottled(node) {
-		m.ResponsiveFor = now.Sub(max(c.resumedAt, s.responsiveSince))
-	}
-	return m
-}
-
-// isRejoining reports whether a restarted store still waits for PD or for its peers.
-func (c *Sim) isRejoining(node world.NodeID) bool {
-	return c.World.Up(node) && c.store(node).store.IsRejoining()
+	return c.World.Now().Sub(max(s.upSince, s.responsiveSince))
 }
 
 // DiskUsage returns the bytes that a running store's data occupies, and the free bytes of its disk.
@@ -68,11 +54,10 @@ func (c *Sim) Down() map[world.NodeID]time.Duration {
 	return down
 }
 
-// PDRegions implements event.View. It returns no leader while PD has none, the leader's machine is
-// unhealthy or PD is being rebuilt, because PD's view need not converge then.
+// PDRegions implements event.View.
 func (c *Sim) PDRegions() (leader world.NodeID, regions []uint64) {
 	leader = c.PDLeader()
-	if leader == 0 || !c.isHealthy(leader) {
+	if leader == 0 {
 		return 0, nil
 	}
 	if rebuilding, _ := c.PDMember(leader).Rebuilding(); rebuilding {

@@ -40,7 +40,6 @@ func (wc *workCosts) Throttle(n world.NodeID, cost time.Duration) (slowTurns uin
 		wc.isCharging = true
 		wc.chargeWork(wc.sim.cfg.Store.Events)
 	}
-	wc.sim.setThrottled(n, cost > 0)
 	wc.sim.World.SetWorkCost(n, cost)
 	return wc.sim.World.SlowTurns(n)
 }

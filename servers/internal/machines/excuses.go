@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"ordeal/checker/availability"
+	"ordeal/checker/health"
 	"ordeal/world"
 )
 
@@ -18,24 +18,24 @@ const (
 // excuseLog records the periods of those reasons. It is safe for concurrent use.
 type excuseLog struct {
 	mu  sync.Mutex
-	all []availability.Excuse
+	all []health.Excuse
 }
 
 // set begins or ends the period of a reason, unless that has been done. node is 0 for all nodes.
 func (l *excuseLog) set(reason string, node world.NodeID, holds bool, now world.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	isOpen := func(e availability.Excuse) bool { return e.Reason == reason && e.Node == node && e.To == 0 }
+	isOpen := func(e health.Excuse) bool { return e.Reason == reason && e.Node == node && e.To == 0 }
 	switch i := slices.IndexFunc(l.all, isOpen); {
 	case holds && i < 0:
-		l.all = append(l.all, availability.Excuse{Reason: reason, Node: node, From: now})
+		l.all = append(l.all, health.Excuse{Reason: reason, Node: node, From: now})
 	case !holds && i >= 0:
 		l.all[i].To = now
 	}
 }
 
 // Excuses returns harness.Availability.Excuses.
-func (s *Cluster) Excuses() []availability.Excuse {
+func (s *Cluster) Excuses() []health.Excuse {
 	s.excuses.mu.Lock()
 	defer s.excuses.mu.Unlock()
 	return slices.Clone(s.excuses.all)
@@ -61,7 +61,7 @@ func (m *Machine) noteSurvivor(isSurvivor bool) {
 
 // wasSurvivor reports whether a node ran such a process at some time.
 func (s *Cluster) wasSurvivor(node world.NodeID, at world.Time) bool {
-	return slices.ContainsFunc(s.Excuses(), func(e availability.Excuse) bool {
+	return slices.ContainsFunc(s.Excuses(), func(e health.Excuse) bool {
 		return e.Reason == survivorReason && e.Node == node && e.From <= at && (e.To == 0 || at <= e.To)
 	})
 }

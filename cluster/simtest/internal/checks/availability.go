@@ -8,9 +8,9 @@ import (
 	"ordeal/checker/availability"
 	"ordeal/cluster"
 	"ordeal/cluster/invariants"
+	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
-	"ordeal/internal/diskhealth"
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
@@ -29,14 +29,6 @@ const (
 	roundsPerLimit = 4
 	// demandRoundsMax bounds these rounds. It outlasts the recovery from any fault.
 	demandRoundsMax = 100
-	// negligibleDivisor divides a tick to give a delay that excuses nothing.
-	negligibleDivisor = 16
-	// The cluster serves while the longest syncs of a minority take slowDiskTicks, or
-	// SlowDiskFactor times the delay at which a disk counts as slow. In the mildest pattern of
-	// delays, the mean is a fifth of the longest, so a store notices each such disk.
-	slowDiskTicks = 4
-	// SlowDiskFactor also bounds the delays of the steps that slow a disk down.
-	SlowDiskFactor = 10
 )
 
 // Service states what the cluster promises its clients, and records the requests of checks as
@@ -64,18 +56,15 @@ func (d *demand) history() availability.History {
 	return availability.History{Ops: checker.Merge(d.recorders...), Promised: true, Lease: d.lockTime}
 }
 
-// Availability implements harness.Extension.Availability.
+// Availability returns what the cluster promises, and the evidence so far.
 func (s *Service) Availability() harness.Availability {
-	k, limit := &s.Knobs, s.limit()
-	promise := availability.Promise{
-		Limit: limit,
-		// A simulated node restarts in no time, so a recovery takes no longer than a failover.
-		Recovery:   limit,
-		Negligible: min(k.Ticks(1), k.PD.Tick) / negligibleDivisor,
-		SyncDelay:  max(k.Ticks(slowDiskTicks), slowDiskTicks*k.PD.Tick, SlowDiskFactor*s.SlowDiskThreshold()),
-		HandsOver:  true,
+	limit := s.limit()
+	// A simulated node restarts in no time, so a recovery takes no longer than a failover.
+	return harness.Availability{
+		Promise:   availability.Promise{Limit: limit, Recovery: limit, Tolerance: s.Knobs.Tolerance(s.Config.Regions)},
+		Excuses:   s.Incidents,
+		Histories: xslices.Map(s.demands, (*demand).history),
 	}
-	return harness.Availability{Promise: promise, Histories: xslices.Map(s.demands, (*demand).history)}
 }
 
 // limit returns the longest outage of a healthy quorum, and updates snapshotTime. One of its voters
@@ -84,12 +73,7 @@ func (s *Service) limit() time.Duration {
 	k := &s.Knobs
 	s.snapshotTime = max(s.snapshotTime, s.SnapshotTime())
 	failover := k.Late + k.WakeUpMax() + k.Elections(FailoverElections)
-	return failover + clientDelayMax + s.snapshotTime + time.Duration(s.Config.Regions)*state.RecoverTimePerRegion
-}
-
-// SlowDiskThreshold returns the delay of syncs from which a disk certainly counts as slow.
-func (s *Service) SlowDiskThreshold() time.Duration {
-	return max(diskhealth.NoticeableDelay, diskhealth.SlowFactor*s.Knobs.Disk.SyncMax)
+	return failover + clientDelayMax + s.snapshotTime + time.Duration(s.Config.Regions)*knobs.RecoverTimePerRegion
 }
 
 // Demand runs f in n procs, each with its index and a client. It waits until they have returned or

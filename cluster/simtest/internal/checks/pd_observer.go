@@ -114,7 +114,7 @@ func (po *pdObserver) observe(p world.Proc) *checker.Violation {
 		}
 	}
 	// A member that is down, was stalled or had a clock jump may not have checked its timeouts yet.
-	if po.Cluster.PDLeader() != 0 && po.Cluster.Healthy() {
+	if leader := po.Cluster.PDLeader(); leader != 0 && po.CurrentHealth().IsHealthy(leader) {
 		po.CountChecks(checkOperatorEnds, 1)
 		return overdueOperator(po.Cluster.PD(), po.Knobs.PD.OperatorTimeout, po.Knobs.PD.ScheduleEvery)
 	}

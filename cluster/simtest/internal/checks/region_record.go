@@ -13,9 +13,8 @@ import (
 	"ordeal/world"
 )
 
-// healthRecord holds the history of the regions, from which health later decides which nodes a request
-// has needed.
-type healthRecord struct {
+// regionRecord holds the history of the regions, which shows the nodes that a request has needed.
+type regionRecord struct {
 	state.Script
 	// periods lists the states of all regions, in the order of their start.
 	periods []*regionPeriod
@@ -28,10 +27,6 @@ type healthRecord struct {
 	// currentFrom holds the time from which each peer has needed no snapshot. A peer without an element has
 	// never had its data.
 	currentFrom map[uint64]world.Time
-	// incidents lists the impairments that no fault has recorded.
-	incidents []outage
-	// stores holds the nodes that have been stores.
-	stores map[world.NodeID]bool
 }
 
 // regionPeriod is a period in which a region has kept its descriptor and its leader.
@@ -80,14 +75,13 @@ func (c regionChange) describe() phrase.Text {
 	return phrase.Format("%s %s %s at %.3f s", phrase.Store(c.store), c.step, phrase.Region(c.region.GetId()), c.at.Seconds())
 }
 
-// watchHealth returns a record that follows the cluster's events.
-func watchHealth(sc state.Script) *healthRecord {
-	h := &healthRecord{
+// watchRegions returns a record that follows the cluster's events.
+func watchRegions(sc state.Script) *regionRecord {
+	h := &regionRecord{
 		Script:      sc,
 		current:     map[uint64]*regionPeriod{},
 		children:    map[uint64][]uint64{},
 		currentFrom: map[uint64]world.Time{},
-		stores:      map[world.NodeID]bool{},
 	}
 	h.watchRanges()
 	h.watchLeaders()
@@ -97,7 +91,7 @@ func watchHealth(sc state.Script) *healthRecord {
 }
 
 // begin ends the current period of a region, and returns its successor, which starts as a copy.
-func (h *healthRecord) begin(id uint64) *regionPeriod {
+func (h *regionRecord) begin(id uint64) *regionPeriod {
 	next := &regionPeriod{}
 	if previous := h.current[id]; previous != nil {
 		previous.to = min(previous.to, h.World.Now())
@@ -110,12 +104,12 @@ func (h *healthRecord) begin(id uint64) *regionPeriod {
 }
 
 // note records a step of a change.
-func (h *healthRecord) note(store world.NodeID, step changeStep, r *metapb.Region) {
+func (h *regionRecord) note(store world.NodeID, step changeStep, r *metapb.Region) {
 	h.changes = append(h.changes, regionChange{at: h.World.Now(), region: r, store: store, step: step})
 }
 
 // adopt records a descriptor that a store has applied or loaded.
-func (h *healthRecord) adopt(store world.NodeID, r *metapb.Region) {
+func (h *regionRecord) adopt(store world.NodeID, r *metapb.Region) {
 	if id := region.FindPeer(r, uint64(store)).GetId(); id != 0 && h.currentFrom[id] == 0 {
 		h.currentFrom[id] = h.World.Now()
 	}
@@ -127,13 +121,13 @@ func (h *healthRecord) adopt(store world.NodeID, r *metapb.Region) {
 }
 
 // isLatest reports whether a store is the first to apply the change that has resulted in r.
-func (h *healthRecord) isLatest(r *metapb.Region) bool {
+func (h *regionRecord) isLatest(r *metapb.Region) bool {
 	p := h.current[r.GetId()]
 	return p != nil && p.region == r && p.to == checker.Never
 }
 
 // watchRanges records descriptors, splits and merges.
-func (h *healthRecord) watchRanges() {
+func (h *regionRecord) watchRanges() {
 	bus := h.Observer.Stores
 	event.On(&bus.Started, func(e event.Started) { h.adopt(e.Store, e.Region) })
 	event.On(&bus.RegionChanged, func(e event.RegionChanged) { h.adopt(e.Store, e.Region) })
@@ -177,7 +171,7 @@ func (h *healthRecord) watchRanges() {
 }
 
 // watchLeaders records transfers and elections.
-func (h *healthRecord) watchLeaders() {
+func (h *regionRecord) watchLeaders() {
 	bus := h.Observer.Stores
 	exists := func(id uint64) bool { return h.current[id] != nil && h.current[id].to == checker.Never }
 	event.On(&bus.LeaderTransferStarted, func(e event.LeaderTransferStarted) {
@@ -204,7 +198,7 @@ func (h *healthRecord) watchLeaders() {
 }
 
 // watchSnapshots records when peers have lacked entries that the log no longer had.
-func (h *healthRecord) watchSnapshots() {
+func (h *regionRecord) watchSnapshots() {
 	bus := h.Observer.Stores
 	event.On(&bus.MessageSent, func(e event.PeerMessage) {
 		if msg, _ := e.Raft.(*raft.Message); raft.KindOf(msg) == raft.KindSnapshot {
@@ -220,22 +214,20 @@ func (h *healthRecord) watchSnapshots() {
 // short that a healthy cluster fills them, and then needs a retry.
 var droppingLimits = []*event.Limit{event.LimitVotes, event.LimitPDCalls, event.LimitBarriers}
 
-// watchIncidents records the stores, their full queues, and the transfers of PD's leadership.
-func (h *healthRecord) watchIncidents() {
-	impairAll := func() {
-		h.incidents = append(h.incidents, outage{node: anyNode, from: h.World.Now(), to: h.World.Now()})
-	}
-	event.On(&h.Observer.Stores.Configured, func(e event.Configured) { h.stores[e.Store] = true })
+// watchIncidents records the full queues of the stores, and the transfers of PD's leadership.
+func (h *regionRecord) watchIncidents() {
 	event.On(&h.Observer.Stores.Measured, func(e event.Measured) {
 		if e.Value == e.Bound && slices.Contains(droppingLimits, e.Limit) {
-			impairAll()
+			h.NoteIncident("full queue")
 		}
 	})
-	event.On(&h.Observer.PDs.LeaderTransferStarted, func(event.LeaderTransferStarted) { impairAll() })
+	event.On(&h.Observer.PDs.LeaderTransferStarted, func(event.LeaderTransferStarted) {
+		h.NoteIncident("transfer of PD's leadership")
+	})
 }
 
 // changesOf returns the steps of the changes of a key's regions within [from, to].
-func (h *healthRecord) changesOf(key []byte, from, to world.Time) (all []regionChange) {
+func (h *regionRecord) changesOf(key []byte, from, to world.Time) (all []regionChange) {
 	for _, c := range h.changes {
 		if key != nil && from <= c.at && c.at <= to && region.Contains(c.region, key) {
 			all = append(all, c)

@@ -100,7 +100,6 @@ func (r *Rest) limits() reactions.Limits {
 		OperatorRetry: min(retryPauseMin, r.Knobs.Elections(retryElections)),
 		Replicas:      r.Config.Replicas,
 		Retry:         r.Knobs.Elections(retryElections),
-		Negligible:    min(r.Knobs.Ticks(1), r.Knobs.PD.Tick) / negligibleDivisor,
 	}
 }
 
@@ -111,7 +110,7 @@ func (r *Rest) Check(recent time.Duration) (isRestless bool) {
 	if r.HasViolation() {
 		return false
 	}
-	result := reactions.Judge(r.log, r.Handle.Faults(), r.limits())
+	result := reactions.Judge(r.log, r.Handle.Health(), r.limits())
 	r.CheckCounts[checkRest] = uint64(result.Judged) // each call judges the whole run
 	if worst := result.Worst; worst.Count > worst.Bound {
 		v := checkRest.Violation("%s", worst.Describe())

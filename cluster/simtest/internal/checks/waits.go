@@ -6,10 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/checker"
+	"ordeal/checker/health"
 	"ordeal/cluster"
 	"ordeal/cluster/internal/simrpc"
 	"ordeal/cluster/simtest/internal/state"
+	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
@@ -49,13 +50,12 @@ const (
 // region, or from PD, with all its attempts. A transaction's wait for a lock is no part of it.
 type Waits struct {
 	state.Script
-	// record tells which requests the cluster owed a prompt response.
-	record *healthRecord
+	// record shows which nodes each request has needed.
+	record *regionRecord
 	// slow lists the requests that have outlasted the bound, and were not judged yet.
 	slow []*request
-	// preemptedUntil is the time from which no preemption has any effect, or checker.Never if that is not
-	// known yet.
-	preemptedUntil world.Time
+	// measured lists the successful requests for keys whose attempts have had no excuse.
+	measured []measuredRequest
 	// isStopped is set once the requests are to be ignored.
 	isStopped bool
 }
@@ -64,10 +64,19 @@ type Waits struct {
 type request struct {
 	client   world.NodeID
 	attempts []attempt
-	// isDisturbed is set if the run's conditions may have delayed the client or its nodes.
-	isDisturbed bool
+	// isIgnored is set if the request has begun after Waits.Stop, or on a stream that breaks and stalls.
+	isIgnored bool
 	// isSlow is set once the request is in Waits.slow.
 	isSlow bool
+}
+
+// measuredRequest is a request that has succeeded.
+type measuredRequest struct {
+	// key is encoded like a boundary.
+	key      string
+	from, to world.Time
+	// nodes lists the nodes of its attempts.
+	nodes []world.NodeID
 }
 
 // attempt is an attempt with its times.
@@ -80,7 +89,7 @@ type attempt struct {
 }
 
 // Watch starts to record the states of the regions. It must precede the start of the cluster.
-func (w *Waits) Watch() { w.record, w.preemptedUntil = watchHealth(w.Script), checker.Never }
+func (w *Waits) Watch() { w.record = watchRegions(w.Script) }
 
 // Stop judges the requests so far, and ignores later ones. It precedes the steps that overload the
 // cluster or destroy its data.
@@ -150,13 +159,13 @@ func (t *tracer) BeginAttempt(isFirst bool) {
 		t.current = &request{client: t.current.client}
 	}
 	t.current.attempts = t.current.attempts[:0]
-	t.current.isDisturbed = t.isStopped || t.hasAdverseConditions()
+	t.current.isIgnored = t.isStopped || (t.hasFaultyStreams && !t.Handle.Stopped())
 }
 
 // EndAttempt implements kvclient.Tracer.
 func (t *tracer) EndAttempt(a kvclient.Attempt) {
 	r, now := t.current, t.World.Now()
-	if r.isDisturbed {
+	if r.isIgnored {
 		return
 	}
 	isExcused := a.IsBusy || errors.Is(a.Err, world.ErrRefused)
@@ -165,6 +174,10 @@ func (t *tracer) EndAttempt(a kvclient.Attempt) {
 		isExcused = hadShortDeadline || !t.World.Up(a.To.Node)
 	}
 	r.attempts = append(r.attempts, attempt{Attempt: a, from: t.began, to: now, isExcused: isExcused || a.MayQueue})
+	if a.Err == nil && a.Key != nil && !slices.ContainsFunc(r.attempts, func(a attempt) bool { return a.isExcused }) {
+		nodes := xslices.Map(r.attempts, func(a attempt) world.NodeID { return a.To.Node })
+		t.measured = append(t.measured, measuredRequest{key: string(a.Key), from: r.attempts[0].from, to: now, nodes: nodes})
+	}
 	switch {
 	case r.isSlow:
 	case now.Sub(r.attempts[0].from) > t.bound(0 /* changes */):
@@ -175,14 +188,22 @@ func (t *tracer) EndAttempt(a kvclient.Attempt) {
 	}
 }
 
-// hasAdverseConditions reports whether knobs now delay nodes or the client's calls in ways that no record
-// shows.
-func (t *tracer) hasAdverseConditions() bool {
-	if t.Knobs.PreemptionOdds > 0 && t.preemptedUntil == checker.Never && t.Handle.FaultsEnded() {
-		t.preemptedUntil = t.World.Now().Add(t.record.aftermath())
+// Requests implements harness.Availability.Requests. It returns those whose whole wait the check judges.
+func (w *Waits) Requests() (owed []harness.Request) {
+	needs := w.needs()
+	for _, r := range w.measured {
+		key := []byte(r.key)
+		isImpaired := func(n world.NodeID) bool { return needs.isImpaired(n, r.from, r.to) }
+		if !slices.ContainsFunc(r.nodes, isImpaired) && needs.lastExcuse(key, r.from, r.to) == 0 {
+			owed = append(owed, harness.Request{Key: w.Cluster.KeysBetween(key, nil).Start, From: r.from, To: r.to})
+		}
 	}
-	isPreempted := t.Knobs.PreemptionOdds > 0 && t.World.Now() < t.preemptedUntil
-	return isPreempted || (t.hasFaultyStreams && !t.Handle.Stopped())
+	return owed
+}
+
+// needs returns the needs of the requests in the run so far.
+func (w *Waits) needs() *needs {
+	return &needs{regionRecord: w.record, prompt: w.Handle.Health().Timeline(health.Prompt)}
 }
 
 // round returns the longest usual time for a message, a sync and a response.
@@ -209,9 +230,9 @@ func (w *Waits) Check() {
 	if len(slow) == 0 || w.HasViolation() {
 		return
 	}
-	health := w.record.withFaults(w.Handle.Faults())
+	needs := w.needs()
 	for _, r := range slow {
-		owed, waited := w.owedPart(r, health)
+		owed, waited := w.owedPart(r, needs)
 		if len(owed) == 0 {
 			continue
 		}
@@ -227,11 +248,11 @@ func (w *Waits) Check() {
 
 // owedPart returns the attempts of a request that ended after its last excuse, and the time that they
 // have waited for healthy nodes.
-func (w *Waits) owedPart(r *request, health *health) (owed []attempt, waited time.Duration) {
+func (w *Waits) owedPart(r *request, needs *needs) (owed []attempt, waited time.Duration) {
 	first, last := r.attempts[0], r.attempts[len(r.attempts)-1]
-	since := max(first.from, health.lastExcuse(last.Key, first.from, last.to))
+	since := max(first.from, needs.lastExcuse(last.Key, first.from, last.to))
 	for _, a := range r.attempts {
-		if a.isExcused || (a.to.Sub(a.from) > attemptRounds*w.round() && health.isImpaired(a.To.Node, a.from, a.to)) {
+		if a.isExcused || (a.to.Sub(a.from) > attemptRounds*w.round() && needs.isImpaired(a.To.Node, a.from, a.to)) {
 			since = max(since, a.to)
 		}
 	}
@@ -244,7 +265,7 @@ func (w *Waits) owedPart(r *request, health *health) (owed []attempt, waited tim
 	owed = r.attempts[excused:]
 	waited = last.to.Sub(max(owed[0].from, since))
 	for _, a := range owed {
-		if health.isImpaired(a.To.Node, a.from, a.to) {
+		if needs.isImpaired(a.To.Node, a.from, a.to) {
 			waited -= a.to.Sub(max(a.from, since))
 		}
 	}

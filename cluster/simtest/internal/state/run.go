@@ -3,6 +3,7 @@ package state
 import (
 	"time"
 
+	"ordeal/checker/health"
 	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/harness"
@@ -41,6 +42,8 @@ type Run struct {
 	Observer *Observer
 	// CheckCounts counts the evaluations of each check.
 	CheckCounts map[*Check]uint64
+	// Incidents lists what has slowed the cluster without being a fault; see NoteIncident.
+	Incidents []health.Excuse
 	// Step is the step that is running on the healed cluster, or nil. Checks run without one, so
 	// they cannot disturb the cluster.
 	Step *CurrentStep
@@ -61,6 +64,22 @@ func NewRun(cfg Config) *Run {
 func (rs *Run) HasViolation() bool {
 	isMuted := rs.Handle.Config().Checks == harness.HistoryChecks
 	return rs.Handle.Violated() || (len(rs.Observer.Placement.violations) > 0 && !isMuted)
+}
+
+// CurrentHealth returns the present health of the nodes; see harness.Handle.CurrentHealth.
+func (rs *Run) CurrentHealth() *health.Period {
+	return rs.Handle.CurrentHealth(rs.Knobs.Tolerance(rs.Config.Regions))
+}
+
+// NoteIncident records that any request may be slow now, for a reason other than a fault. Incidents within
+// one election timeout are joined, which bounds their number.
+func (rs *Run) NoteIncident(reason string) {
+	now := rs.World.Now()
+	if n := len(rs.Incidents); n > 0 && now.Sub(rs.Incidents[n-1].To) <= rs.Knobs.Elections(1) {
+		rs.Incidents[n-1].To = now
+		return
+	}
+	rs.Incidents = append(rs.Incidents, health.Excuse{Reason: reason, From: now, To: max(now, 1), Mild: true})
 }
 
 // SnapshotTime returns the time that one store needs to send all data once per replica, at its
@@ -109,9 +128,6 @@ type PeerKey struct {
 
 // Time limits for a healed cluster, in virtual time.
 const (
-	// RecoverTimePerRegion is added to the longest permitted outage for each region, since all
-	// regions may have to elect leaders and report to PD at once.
-	RecoverTimePerRegion = 2 * time.Millisecond
 	// SettleTimeout bounds the time until every region is fully replicated and its replicas agree.
 	SettleTimeout = 120 * time.Second
 	// ResponseTimeout bounds the time until stores have responded to or dropped all client

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/cluster/simtest/internal/checks"
+	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/internal/diskhealth"
@@ -163,8 +164,8 @@ func (r *Set) spreadFaults(p world.Proc, m *nemesis.Minority, regions []target.R
 
 // handicapsOf returns the faults with which a store still runs, but is a bad leader.
 func (r *Set) handicapsOf(rng *rand.Rand, store world.NodeID) []nemesis.Fault {
-	threshold := r.Service.SlowDiskThreshold()
-	delay := xrand.LogBetween(rng, 2*threshold, checks.SlowDiskFactor*threshold/2)
+	threshold := r.Knobs.SlowDiskThreshold()
+	delay := xrand.LogBetween(rng, 2*threshold, knobs.SlowDiskFactor*threshold/2)
 	return []nemesis.Fault{
 		nemesis.DiskFaultOn(store, world.DiskFault{Slow: delay.Round(time.Millisecond)}),
 		nemesis.DiskFaultOn(store, world.DiskFault{Low: true}),

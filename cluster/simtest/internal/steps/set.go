@@ -138,9 +138,6 @@ const quiescenceElections = 30
 // violation.
 func (r *Set) fromQuiescence(run func()) func() {
 	return func() {
-		// A delayed message can keep a follower from noticing that its leader is gone.
-		limits := &r.Observer.Invariants.Limits
-		limits.WakeUp = max(limits.WakeUp, r.Knobs.LivenessLimits().WakeUp+r.Step.Schedule.MessageDelayMax())
 		if !r.awaitQuiescence() {
 			r.Skip("the cluster is still busy with earlier faults")
 			return
