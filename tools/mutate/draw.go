@@ -42,6 +42,8 @@ var (
 		"system/store", "system/mvcc", "system/kvclient", "system/client", "internal/engine", "internal/engine/wal",
 		"raft", "raft/watermark", "pd", "pd/core", "pd/schedule",
 	}
+	// scriptPackages test those packages from outside.
+	scriptPackages = []string{"cluster/costs"}
 	// observingFiles are the names of their files that only serve the checks and tests. A mutant of such
 	// code would not be a bug of the store.
 	observingFiles = []string{
@@ -172,9 +174,9 @@ func (b *builder) score(drawn []mutant) error {
 	return nil
 }
 
-// packagesUsing returns those of storePackages that contain one of the mutants, or import it.
+// packagesUsing returns those of storePackages and scriptPackages that contain one of the mutants, or import it.
 func packagesUsing(mutants []mutant) (packages []string, err error) {
-	for _, pkg := range storePackages {
+	for _, pkg := range slices.Concat(storePackages, scriptPackages) {
 		list := exec.Command("go", "list", "-deps", "-test", "./"+pkg)
 		list.Dir = *root
 		output, err := list.Output()
