@@ -90,6 +90,8 @@ type PeerProgress struct {
 	Snapshot uint64
 	// Active is set if the peer responded within the last election timeout.
 	Active bool
+	// Paused is set if flow control keeps the leader from sending the peer entries or the commit index.
+	Paused bool
 }
 
 // Followers returns the progress of the other peers, sorted by ID. It is meaningful only on the
@@ -109,6 +111,7 @@ func (g *Group) Followers() []PeerProgress {
 			Snapshotting: pr.State == tracker.StateSnapshot,
 			Snapshot:     pr.PendingSnapshot,
 			Active:       pr.RecentActive,
+			Paused:       pr.IsPaused(),
 		})
 	})
 	return fs

@@ -79,9 +79,9 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 }
 
 // lingeringAfter returns the peers that the entry being applied removes, and that will not destroy
-// themselves. after is the region with the change. Such a peer has not acknowledged the entry and gets
-// no further ones, or is one of two voters; see lingerAfterRemoval. Without a notice from the leader p,
-// it would keep its data until a timeout made it campaign or query PD.
+// themselves. after is the region with the change. Such a peer has not acknowledged the entry, or flow
+// control has kept its commit from the peer, or it is one of two voters; see lingerAfterRemoval. Without
+// a notice from the leader p, it would keep its data until a timeout made it campaign or query PD.
 func (p *peer) lingeringAfter(after *metapb.Region) (lingering []*metapb.Peer) {
 	if !p.group.IsLeader() {
 		return nil
@@ -91,7 +91,7 @@ func (p *peer) lingeringAfter(after *metapb.Region) (lingering []*metapb.Peer) {
 		if m == nil || region.FindPeerByID(after, f.Peer) != nil {
 			continue
 		}
-		if f.Match < p.applied.Index || isOneOfTwoVoters(p.region, m) {
+		if f.Match < p.applied.Index || f.Paused || isOneOfTwoVoters(p.region, m) {
 			lingering = append(lingering, m)
 		}
 	}
