@@ -1,7 +1,9 @@
 package checks
 
 import (
+	"iter"
 	"slices"
+	"sort"
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest/internal/state"
@@ -18,6 +20,8 @@ type regionRecord struct {
 	state.Script
 	// periods lists the states of all regions, in the order of their start.
 	periods []*regionPeriod
+	// checkpoints divides periods, so that a search need not begin with the first one.
+	checkpoints []checkpoint
 	// current holds the latest period of each region.
 	current map[uint64]*regionPeriod
 	// children holds the IDs of the regions that were split from each region.
@@ -44,6 +48,17 @@ type regionPeriod struct {
 	// target is the ID of the region into which a frozen region is being merged, or 0.
 	target uint64
 }
+
+// checkpoint lists the periods that had not ended at a time.
+type checkpoint struct {
+	at   world.Time
+	open []*regionPeriod
+	// next is the index of the first later period.
+	next int
+}
+
+// checkpointDistance is the least number of periods between two checkpoints.
+const checkpointDistance = 64
 
 // regionChange is a step in a change of a region.
 type regionChange struct {
@@ -79,6 +94,7 @@ func (c regionChange) describe() phrase.Text {
 func watchRegions(sc state.Script) *regionRecord {
 	h := &regionRecord{
 		Script:      sc,
+		checkpoints: []checkpoint{{at: checker.Beginning}},
 		current:     map[uint64]*regionPeriod{},
 		children:    map[uint64][]uint64{},
 		currentFrom: map[uint64]world.Time{},
@@ -100,7 +116,25 @@ func (h *regionRecord) begin(id uint64) *regionPeriod {
 	next.from, next.to = h.World.Now(), checker.Never
 	h.current[id] = next
 	h.periods = append(h.periods, next)
+	if last := h.checkpoints[len(h.checkpoints)-1]; len(h.periods)-last.next >= max(checkpointDistance, len(last.open)) {
+		open := slices.Collect(h.during(next.from, next.from))
+		h.checkpoints = append(h.checkpoints, checkpoint{at: next.from, open: open, next: len(h.periods)})
+	}
 	return next
+}
+
+// during yields the periods that overlap [from, to].
+func (h *regionRecord) during(from, to world.Time) iter.Seq[*regionPeriod] {
+	return func(yield func(*regionPeriod) bool) {
+		c := h.checkpoints[sort.Search(len(h.checkpoints), func(i int) bool { return h.checkpoints[i].at > from })-1]
+		for _, periods := range [][]*regionPeriod{c.open, h.periods[c.next:]} {
+			for _, p := range periods {
+				if p.from > to || (from <= p.to && !yield(p)) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // note records a step of a change.

@@ -193,8 +193,8 @@ func (w *Waits) Requests() (owed []harness.Request) {
 	needs := w.needs()
 	for _, r := range w.measured {
 		key := []byte(r.key)
-		isImpaired := func(n world.NodeID) bool { return needs.isImpaired(n, r.from, r.to) }
-		if !slices.ContainsFunc(r.nodes, isImpaired) && needs.lastExcuse(key, r.from, r.to) == 0 {
+		isImpaired := func(n world.NodeID) bool { return needs.isImpaired(n, key, r.from, r.to) }
+		if needs.lastExcuse(key, r.from, r.to) == 0 && !slices.ContainsFunc(r.nodes, isImpaired) {
 			owed = append(owed, harness.Request{Key: w.Cluster.KeysBetween(key, nil).Start, From: r.from, To: r.to})
 		}
 	}
@@ -252,7 +252,7 @@ func (w *Waits) owedPart(r *request, needs *needs) (owed []attempt, waited time.
 	first, last := r.attempts[0], r.attempts[len(r.attempts)-1]
 	since := max(first.from, needs.lastExcuse(last.Key, first.from, last.to))
 	for _, a := range r.attempts {
-		if a.isExcused || (a.to.Sub(a.from) > attemptRounds*w.round() && needs.isImpaired(a.To.Node, a.from, a.to)) {
+		if a.isExcused || (a.to.Sub(a.from) > attemptRounds*w.round() && needs.isImpaired(a.To.Node, a.Key, a.from, a.to)) {
 			since = max(since, a.to)
 		}
 	}
@@ -265,7 +265,7 @@ func (w *Waits) owedPart(r *request, needs *needs) (owed []attempt, waited time.
 	owed = r.attempts[excused:]
 	waited = last.to.Sub(max(owed[0].from, since))
 	for _, a := range owed {
-		if needs.isImpaired(a.To.Node, a.from, a.to) {
+		if needs.isImpaired(a.To.Node, a.Key, a.from, a.to) {
 			waited -= a.to.Sub(max(a.from, since))
 		}
 	}

@@ -18,20 +18,32 @@ type needs struct {
 	prompt *health.Timeline
 }
 
-// isImpaired reports whether a node was disturbed at any time within [from, to].
-func (h *needs) isImpaired(node world.NodeID, from, to world.Time) bool {
-	return h.prompt.DisturbedUntil(node, from, to) != 0
+// isImpaired reports whether the node of an attempt for a key was disturbed at any time within [from, to],
+// or was no member of the key's region. A removed replica may learn of that only by a timeout.
+func (h *needs) isImpaired(node world.NodeID, key []byte, from, to world.Time) bool {
+	if h.prompt.DisturbedUntil(node, from, to) != 0 {
+		return true
+	}
+	if key == nil || slices.Contains(h.Cluster.PDs(), node) {
+		return false
+	}
+	for p := range h.during(from, to) {
+		if region.Contains(p.region, key) && region.FindPeer(p.region, uint64(node)) == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // lastExcuse returns the last time within [from, to] at which a request for a key has lacked a node that it
 // needs, or 0. key is nil for a request to PD. Every member of PD is needed.
 func (h *needs) lastExcuse(key []byte, from, to world.Time) world.Time {
 	last := h.prompt.LastMatch(from, to, func(p *health.Period) bool { return !p.HasHealthyServices() })
-	for _, p := range h.periods {
-		if key == nil || last == to || p.from > to {
-			break
-		}
-		if from <= p.to && region.Contains(p.region, key) {
+	if key == nil || last == to {
+		return last
+	}
+	for p := range h.during(from, to) {
+		if region.Contains(p.region, key) {
 			last = max(last, h.lastExcuseIn(p, max(from, p.from), min(to, p.to)))
 		}
 	}
@@ -50,8 +62,8 @@ func (h *needs) lastExcuseIn(p *regionPeriod, from, to world.Time) (last world.T
 	// A merge needs all peers of both regions.
 	if p.target != 0 {
 		needed = append(needed, p.region.GetPeers()...)
-		for _, other := range h.periods {
-			if other.region.GetId() == p.target && other.from <= to && from <= other.to {
+		for other := range h.during(from, to) {
+			if other.region.GetId() == p.target {
 				needed = append(needed, other.region.GetPeers()...)
 			}
 		}
