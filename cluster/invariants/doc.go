@@ -42,7 +42,8 @@
 // derives the durable state from the former, and messages.go compares the latter with that state.
 //
 // An invariant must stay true if a period, a threshold or a heuristic of the store changes. A bound
-// on a duration therefore only distinguishes "late" from "never", and leaves a wide margin.
+// on a duration therefore only distinguishes "late" from "never", and leaves a wide margin. Its only
+// knowledge of faults is [Observer.Health].
 //
 // An invariant remembers a bounded history. It skips what it no longer remembers, so a bound can
 // hide a violation but must not cause a false one.

@@ -15,8 +15,8 @@
 //  2. Load: the workload runs under the schedule, while steps make generated calls (package
 //     apiclient) and collect garbage. Further steps then disturb the cluster, one after another.
 //  3. Healed: every region must serve requests within a time limit.
-//  4. Quiet: the cluster must become quiescent, and its replicas must agree. Checks measure its
-//     costs, and the steps that need silence or lose data follow.
+//  4. Quiet: the cluster must become quiescent, and its replicas must agree. Its idle regions
+//     must hibernate, and the steps that need silence or lose data follow.
 //  5. Stopped: the log positions of the responses are checked, unless that has been done.
 //
 // The workload pd has a system of its own, which tests PD without a cluster (pd.go).

@@ -231,7 +231,6 @@ func storeSections(s stringSource) []checksSection {
 		{name: "invariants", rows: s.collect(calls("newCheck"), "cluster/invariants")},
 		{name: "pd", rows: s.collect(properties, "cluster/internal/pdcheck")},
 		{name: "phases", rows: s.collect(calls("NewCheck", "LivenessCheck"), "cluster/simtest/...")},
-		{name: "costs", rows: s.collect(fields("title", "unit"), "cluster/simtest/...")},
 	}
 }
 
