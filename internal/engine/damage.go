@@ -32,8 +32,8 @@ type Damage struct {
 // Known reports whether the table was identified. Not every corruption error names a table.
 func (d Damage) Known() bool { return d.table != "" }
 
-// sameTable reports whether d and o refer to the same table.
-func (d Damage) sameTable(o Damage) bool { return o.table == d.table && bytes.Equal(o.start, d.start) }
+// SameTable reports whether d and o refer to the same table.
+func (d Damage) SameTable(o Damage) bool { return o.table == d.table && bytes.Equal(o.start, d.start) }
 
 // Range returns the bounds of the table's keys as [start, end).
 func (d Damage) Range() (start, end []byte) { return d.start, append(slices.Clone(d.last), 0) }
@@ -77,7 +77,7 @@ func (ds *damageTracker) enqueue(d Damage) {
 	ds.addRecent(d)
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
-	known := slices.ContainsFunc(ds.queued, d.sameTable)
+	known := slices.ContainsFunc(ds.queued, d.SameTable)
 	if !known && len(ds.queued) < maxDamages {
 		ds.queued = append(ds.queued, d)
 	}
@@ -88,7 +88,7 @@ func (ds *damageTracker) enqueue(d Damage) {
 func (ds *damageTracker) addRecent(d Damage) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
-	ds.recent = slices.DeleteFunc(ds.recent, d.sameTable)
+	ds.recent = slices.DeleteFunc(ds.recent, d.SameTable)
 	evicted := max(0, len(ds.recent)+1-maxDamages)
 	ds.recent = append(ds.recent[evicted:], d)
 }
@@ -195,22 +195,16 @@ func readTable(fs vfs.FS, path string, start, end []byte) error {
 // Excise removes all keys in [start, end) directly from the tables, without reading them. It
 // therefore also removes corrupt blocks, and the keys disappear from open views. If start or end
 // falls inside a corrupt block, it returns a *CorruptError and removes nothing. The excision and
-// all earlier commits are durable when it returns.
+// all earlier commits are durable when it returns nil.
 func (e *Engine) Excise(start, end []byte) error {
-	PanicIfFailed(e.backend.MakeDurable(ExcisionActivity), "excise [%x, %x): flush", start, end)
-
-	damage, err := e.checkExciseBounds(start, end)
-	missing := ""
-	for errors.Is(err, os.ErrNotExist) && damage.table != missing {
-		// On a real disk, a compaction may have removed the table since it was listed. If the same
-		// table is listed again, its file is really missing.
-		missing = damage.table
-		damage, err = e.checkExciseBounds(start, end)
+	// The first check spares an excision that must fail its flush, which cannot remove a corrupt block.
+	// The flush may change the tables, so only the second check permits the excision.
+	if err := e.findCorruptBound(start, end); err != nil {
+		return err
 	}
-	if err != nil {
-		bad := corruptionOrPanic(err, "excise [%x, %x)", start, end)
-		bad.Damage = damage
-		return bad
+	PanicIfFailed(e.backend.MakeDurable(ExcisionActivity), "excise [%x, %x): flush", start, end)
+	if err := e.findCorruptBound(start, end); err != nil {
+		return err
 	}
 
 	e.views.excise(start, end)
@@ -219,6 +213,24 @@ func (e *Engine) Excise(start, end []byte) error {
 	e.exciseTables(start, end)
 	PanicIfFailed(e.backend.Settle(ExcisionActivity, 0), "excise [%x, %x): flush", start, end)
 	return nil
+}
+
+// findCorruptBound returns a *CorruptError if a bound of an excision falls inside a corrupt block.
+func (e *Engine) findCorruptBound(start, end []byte) error {
+	damage, err := e.checkExciseBounds(start, end)
+	missing := ""
+	for errors.Is(err, os.ErrNotExist) && damage.table != missing {
+		// On a real disk, a compaction may have removed the table since it was listed. If the same
+		// table is listed again, its file is really missing.
+		missing = damage.table
+		damage, err = e.checkExciseBounds(start, end)
+	}
+	if err == nil {
+		return nil
+	}
+	bad := corruptionOrPanic(err, "excise [%x, %x)", start, end)
+	bad.Damage = damage
+	return bad
 }
 
 // exciseTables passes an excision to Pebble. A read that fails in that call stops the node, because

@@ -70,7 +70,11 @@ func TestExciseRemovesCorruption(t *testing.T) {
 	d, e, key := corruptDisk(t, 5)
 	// An excision that splits the corrupt block fails and has no effect.
 	lo, hi := DataRange([]byte(key+"+"), []byte("k499"))
+	unsynced := e.NewBatch()
+	unsynced.Put(RegionStateKey(2), []byte("state"))
+	e.Commit(unsynced)
 	require.True(t, isCorruptError(e.Excise(lo, hi)))
+	require.Less(t, d.Durable(), d.Position(), "a store may repeat it for hundreds of regions, so it must not flush")
 	lo, hi = DataRange([]byte("k010"), []byte("k490"))
 	require.NoError(t, e.Excise(lo, hi))
 	_, ok, err := e.Read(DataKey([]byte(key)))
