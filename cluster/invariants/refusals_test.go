@@ -79,6 +79,7 @@ func TestDisturbancesExplainOnlyTransientRefusals(t *testing.T) {
 	isBusy := refuses(put, region.ServerIsBusy(""))
 	expectObjection(t, nil, "", disturbs(1), isBusy)
 	expectObjection(t, nil, "", disturbs(2), isBusy)
+	expectObjection(t, nil, "", disturbs(0 /* any node */), isBusy)
 	expectObjection(t, checkRefusal, "a fault disturbs", disturbs(4), isBusy)
 	expectObjection(t, checkRefusal, "a fault disturbs", disturbs(1), isBusy, heals, isBusy)
 	expectObjection(t, checkRefusal, "does not lead", disturbs(1), refuses(put, region.NotLeader(leftID, nil)))

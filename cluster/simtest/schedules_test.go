@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest"
+	"ordeal/nemesis"
 )
 
 // requireOK performs a run and requires the verdict OK. The tests below depend only on their
@@ -83,4 +84,17 @@ func TestLateFaultsDoNotConcludeARun(t *testing.T) {
 	require.False(t, s.Faults[0].TookEffect)
 	require.True(t, s.Faults[1].TookEffect, "the first race")
 	require.Equal(t, checker.INCONCLUSIVE, s.Verdict)
+}
+
+// TestLeaderWithoutHeartbeatResponsesMayRefuseReads checks that a fault explains a refusal for which the
+// table of refusals has no cause. The followers acknowledge entries, and so seem to be current.
+func TestLeaderWithoutHeartbeatResponsesMayRefuseReads(t *testing.T) {
+	t.Parallel()
+	s, err := simtest.Execute(simtest.Config{
+		Workload: "register", Seed: 7, Duration: 4 * time.Second, Stores: 3, Replicas: 3, Regions: 1, Clients: 32,
+		Nemesis: nemesis.All(), Schedule: "+0.5s for 3s drop-messages MsgHeartbeatResp\n",
+	}.Encode())
+	require.NoError(t, err)
+	require.NoError(t, s.Err())
+	require.Positive(t, s.Counts["store event TimedOut"], "no read has timed out")
 }

@@ -146,6 +146,13 @@ func (w *World) SetLinkDelay(from, to world.NodeID, delay time.Duration) {
 	w.traceNet(w.node(to))
 }
 
+// IsSlowed reports whether a node has a delayed link, a cost for its work, or a hold of its tasks.
+func (w *World) IsSlowed(id world.NodeID) bool {
+	n := w.node(id)
+	isDelayed := func(l *link) bool { return l != nil && l.delay > 0 }
+	return n.processor.cost > 0 || n.tasks.holds > 0 || slices.ContainsFunc(n.links, isDelayed)
+}
+
 // MessagesDelayed returns the number of messages that SetLinkDelay has delayed on a link so far.
 func (w *World) MessagesDelayed(from, to world.NodeID) uint64 {
 	return w.link(w.node(from), w.node(to)).messagesDelayed

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/internal/testutil"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/nemesis/nemesistest"
 	"ordeal/nemesis/target"
@@ -71,7 +72,8 @@ func runObserved(t *testing.T, c *Sim, s nemesis.Schedule) (records []world.Faul
 		c.World.Run(c.Now().Add(13 * time.Millisecond))
 		samples = append(samples, trueState(c))
 	}
-	leftovers := []any{c.armed, c.loops, c.sources, c.holds, c.drops, c.garblers, c.applyHolds, c.linkDelays, c.anyFault.active}
+	slowed := xslices.Filter(slices.Concat(c.Stores(), c.PDs()), c.World.IsSlowed)
+	leftovers := []any{c.armed, c.loops, c.sources, c.holds, c.drops, c.garblers, c.applyHolds, slowed}
 	for i, left := range leftovers {
 		require.Empty(t, left, "effects of kind %d have outlasted their faults", i)
 	}
