@@ -31,6 +31,12 @@ func (m *mergeModel) mergedEvent(region uint64) violationEvent {
 
 // trackMerges records each region's merge for the invariants that need it.
 func trackMerges(ob *Observer) {
+	event.On(&ob.Proposed, func(e event.Proposed) {
+		if c := e.Command.GetCommitMerge(); c != nil {
+			source := ob.region(c.GetSource().GetId())
+			source.carriedUpTo = max(source.carriedUpTo, c.GetCommitIndex())
+		}
+	})
 	event.On(&ob.MergeCommitted, func(e event.MergeCommitted) {
 		if m := &ob.region(e.Source.GetId()).merge; m.target == 0 {
 			*m = mergeModel{target: e.Region.GetId(), commit: e.Commit, reporter: e.Store, at: ob.clock()}

@@ -246,6 +246,11 @@ func checkReplicaReports(m *sentMessage, f codec.Field) {
 			last = at.GetIndex()
 		}
 		id := report.GetRegion().GetId()
+		if r := m.ob.regions[id]; r != nil && last <= r.carriedUpTo {
+			// The replica may lack these entries. They then rest on the log of the merge's target, which
+			// has its own report.
+			last = min(last, m.replica(id).latest().lastIndex())
+		}
 		if stored := &m.replica(id).durable; stored.applied < applied || stored.lastIndex() < last {
 			m.fail(
 				phrase.Format("%s had synced the log of %s up to %d, and the applied index %d",

@@ -402,6 +402,28 @@ func TestMessagesThatNeedNoSync(t *testing.T) {
 	require.Empty(t, f.Violations())
 }
 
+// TestReportedLogMayRestOnAMerge reports entry 11 of a replica whose own log ends at index 10.
+func TestReportedLogMayRestOnAMerge(t *testing.T) {
+	t.Parallel()
+	reportsEntry := func(carriedUpTo uint64, isAppended bool) *messageFixture {
+		f := newMessageFixture()
+		writeKey(f.Observer, 1, oldCommit, engine.StoreRecoveryKey(), &ordealpb.StoreRecoveryState{Attempt: 3})
+		f.region(testGroup).carriedUpTo = carriedUpTo
+		if isAppended {
+			f.appendEntry(1, newCommit, 11)
+		}
+		request := &ordealpb.ReportReplicasRequest{Attempt: 3}
+		report := &ordealpb.ReplicaReport{Region: regionOf(testGroup), Unapplied: []*ordealpb.LogPosition{{Index: 11}}}
+		f.callAdmin(wire.Wrap(&ordealpb.AdminRequest{}, request),
+			&ordealpb.AdminResponse{ReplicaReports: &ordealpb.ReplicaReports{Replicas: []*ordealpb.ReplicaReport{report}}})
+		return f
+	}
+	const kind = "AdminRequest.report_replicas"
+	require.Empty(t, reportsEntry(11, false /* isAppended */).Violations())
+	reportsEntry(10, false /* isAppended */).requireSentEarly(t, kind)
+	reportsEntry(11, true /* isAppended */).requireSentEarly(t, kind)
+}
+
 // TestMessagesAfterDisaster checks that the sender's own disk still counts once majorities do not.
 func TestMessagesAfterDisaster(t *testing.T) {
 	t.Parallel()

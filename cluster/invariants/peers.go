@@ -46,6 +46,8 @@ type regionModel struct {
 	contacts []leaderContact
 	// merge records the merge in which the region ended, if any.
 	merge mergeModel
+	// carriedUpTo is the last index of the region's log that a proposed CommitMerge has carried, or 0.
+	carriedUpTo uint64
 }
 
 // storePeer is an element of a region's peer list.
