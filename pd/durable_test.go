@@ -188,6 +188,22 @@ func TestRegionsSurviveRestart(t *testing.T) {
 	require.Nil(t, h.call(scanRegions("", "", 0)).GetScanRegions().GetRegions()[0].GetLeader())
 }
 
+// TestConfirmedRegionSurvivesRestart checks the lookup by which a hibernating leader confirms that
+// PD has its region. The leader's next report is a minute away.
+func TestConfirmedRegionSurvivesRestart(t *testing.T) {
+	t.Parallel()
+	h := newMemberHarness(t, func(c *Config) { c.Replicas = 1 })
+	h.bootstrapCluster(1)
+	h.sendRegionHeartbeat("r2 [m,) v2 c1 {s1:3} leader=1 term=5")
+	require.NotNil(t, h.call(getRegionByID(2)).GetGetRegionById().GetRegion())
+	before := h.disk.Position()
+	h.call(getRegionByID(2))
+	require.Equal(t, before, h.disk.Position(), "a stored region must not be written again")
+
+	h.crash(0)
+	require.Equal(t, uint64(2), h.call(getRegion("x")).GetGetRegion().GetRegion().GetId())
+}
+
 // TestEvictedRegionsAreDeleted checks that evicted regions are deleted from disk. Otherwise they
 // would reappear once nothing overlaps them.
 func TestEvictedRegionsAreDeleted(t *testing.T) {

@@ -143,7 +143,7 @@ func toChangePeerRequest(list []*pdpb.ChangePeer) *ordealpb.ChangePeerV2Request 
 // leader's reports after a split or merge were lost, PD has no region for those keys and cannot
 // request a report. Clients then cannot locate the keys until the next periodic report. A leader
 // that hibernates with a new version therefore looks its region up in PD, and repeats the report
-// until PD has that version.
+// until PD has that version. PD makes the region durable before it responds to the lookup.
 
 // confirmationShare limits the concurrent confirmations to 1/confirmationShare of Config.PDCallsMax,
 // which leaves capacity for splits.
