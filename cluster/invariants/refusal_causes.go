@@ -83,9 +83,10 @@ var (
 	noReplica = cause{"the store has no replica in service", func(x *refusal) bool {
 		return x.addressee == nil || x.addressee.self() == nil || x.store.corruptPeers[x.context.GetRegionId()] != 0
 	}}
-	mergedAway = cause{"the region was merged", func(x *refusal) bool {
-		return x.addressee == nil && x.MergeTarget(x.context.GetRegionId()) != 0
+	wasMerged = cause{"the region was merged", func(x *refusal) bool {
+		return x.MergeTarget(x.context.GetRegionId()) != 0
 	}}
+	mergedAway         = wasMerged.and(cause{"the store has no replica", func(x *refusal) bool { return x.addressee == nil }})
 	replacedBySnapshot = cause{"a snapshot has replaced the log", func(x *refusal) bool {
 		return slices.Contains(x.store.thisTurn.snapshots, x.context.GetRegionId())
 	}}

@@ -87,7 +87,7 @@ var refusalRules = []refusalRule{
 	{"store_not_match", allRequests, []cause{otherStore, inRecovery}},
 	{"region_not_found", regionRequests, []cause{noReplica, replacedBySnapshot}},
 	{"mismatch_peer_id", regionRequests, []cause{otherPeer}},
-	{"not_leader", leaderRequests, []cause{notLeading}},
+	{"not_leader", leaderRequests, []cause{notLeading, wasMerged}},
 	{"not_leader", loggedRequests | transferRequest, []cause{transferring}},
 	{"epoch_not_match", regionRequests, []cause{mergedAway}},
 	{"epoch_not_match", loggedRequests&^confChangeRequest | readRequest, []cause{otherVersion}},
