@@ -12,6 +12,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 	"ordeal/world"
 )
 
@@ -171,6 +172,36 @@ func TestRegistrationRetry(t *testing.T) {
 	s.pd.calls = nil
 	s.pd.heartbeatStore()
 	require.Len(t, s.pendingPDReports, 1)
+}
+
+// TestRegistrationIsRefreshed checks that a store repeats its registration although PD accepts all its
+// heartbeats. A delayed registration of an earlier incarnation may have replaced it.
+func TestRegistrationIsRefreshed(t *testing.T) {
+	t.Parallel()
+	n := &emptyStore{t: t, disk: simdisk.New()}
+	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
+	n.boot()
+	_, requests := n.step()
+	n.step(&ordealpb.StorePacket{Pd: &ordealpb.PDResponse{
+		Id:   requests[0].GetId(),
+		Body: &ordealpb.PDResponse_PutStore{PutStore: &pdpb.PutStoreResponse{}},
+	}})
+	accepted := &ordealpb.PDResponse{
+		Body: &ordealpb.PDResponse_StoreHeartbeat{StoreHeartbeat: &pdpb.StoreHeartbeatResponse{}},
+	}
+	registrations := 0
+	for range refreshHeartbeats {
+		n.s.pd.heartbeatSoon()
+		var out world.Effects
+		n.s.Step(0, []world.Event{{Kind: world.EventTimer, Token: tokenTick}}, &out)
+		for _, sent := range out.Sends {
+			if wire.MustDecode[ordealpb.PDRequest](sent.Payload).GetPutStore() != nil {
+				registrations++
+			}
+		}
+		n.step(&ordealpb.StorePacket{Pd: accepted})
+	}
+	require.Equal(t, 1, registrations)
 }
 
 // TestStoreAdoptsClusterID checks that a store adopts the cluster ID of the first PD that
