@@ -114,8 +114,12 @@ func TestDeposedPDLeaderOutcomeUnknown(t *testing.T) {
 	m.hints[101] = ""
 	m.hints[102] = ""
 	require.ErrorIs(t, m.client(Options{}).RemoveStore(1, false), ErrNotExecuted, "no member was ever the leader")
-	m.deposed = 101
-	require.ErrorIs(t, m.client(Options{}).RemoveStore(1, false), ErrOutcomeUnknown)
+	// Only one of them can get the last attempt.
+	for _, deposed := range []world.NodeID{100, 101, 102} {
+		m.deposed = deposed
+		m.rand = rand.New(rand.NewPCG(1, 2))
+		require.ErrorIs(t, m.client(Options{}).RemoveStore(1, false), ErrOutcomeUnknown, "member %d", deposed)
+	}
 	_, err := m.client(Options{}).AllocID()
 	require.ErrorIs(t, err, ErrNotExecuted, "a lost ID allocation has no visible effect")
 }
