@@ -114,7 +114,7 @@ func TestDeposedPDLeaderOutcomeUnknown(t *testing.T) {
 	m.hints[101] = ""
 	m.hints[102] = ""
 	require.ErrorIs(t, m.client(Options{}).RemoveStore(1, false), ErrNotExecuted, "no member was ever the leader")
-	// Only one of them can get the last attempt.
+	// The outcome must not depend on which member receives the last attempt.
 	for _, deposed := range []world.NodeID{100, 101, 102} {
 		m.deposed = deposed
 		m.rand = rand.New(rand.NewPCG(1, 2))
