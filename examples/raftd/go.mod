@@ -3,7 +3,7 @@ module example.com/raftd
 go 1.27.0
 
 require (
-	github.com/hashicorp/raft v1.7.2
+	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1
 )
 

@@ -2,7 +2,7 @@ package server
 
 import "github.com/hashicorp/raft"
 
-// safeTransport works around a bug of hashicorp/raft 1.7.2. A follower commits its log up to the commit
+// safeTransport works around a bug of hashicorp/raft 1.7.3. A follower commits its log up to the commit
 // index of a request, even beyond the entries that the request has matched. It can thus apply entries
 // of an earlier leader that were never committed. See the key known in ordeal.yaml.
 type safeTransport struct{ *raft.NetworkTransport }
