@@ -29,17 +29,30 @@
 //
 // # Sockets and signals
 //
-// The network differs from that of Linux in these ways:
+// TCP gives up with ETIMEDOUT as Linux does, if the peer has no power or the link is cut in either
+// direction. The kernel of a paused or slow process still responds.
 //
-//   - TCP has no timers, so neither keepalives nor retransmissions ever give up; see Config.CutsReset. A
-//     lost segment arrives 0.2 s late, even if the link loses every packet.
-//   - A server can accept a connection as soon as its request arrives, even if the response is cut off or
-//     the dialer has given up during a partition.
+//   - An idle connection follows SO_KEEPALIVE, TCP_KEEPIDLE, TCP_KEEPINTVL and TCP_KEEPCNT. With the
+//     defaults of package net, it ends 150 s after the last response.
+//   - Unacknowledged data ends a connection after 925 s, and a request for a connection after 127 s or
+//     as TCP_SYNCNT specifies.
+//   - TCP_USER_TIMEOUT replaces the count of keepalives and the limit for data, and shortens that for a
+//     request. It also ends a connection whose window stays full.
+//
+// An accepted socket inherits these options from its listener. The network differs from that of Linux in
+// these ways:
+//
+//   - A lost segment arrives 0.2 s late, even if the link loses every packet. Neither losses nor delays
+//     make a connection time out, and a cut that has ended no longer counts; but see Config.CutsReset.
+//     If only one direction is cut, the peer's retransmissions do not postpone keepalives.
+//   - If one end of a connection has timed out or restarted, the other end is reset as soon as the link
+//     allows it. On Linux, it may be reset only by the response to its next probe or write.
+//   - A server can accept a connection as soon as its request arrives, even if the response is cut off.
 //   - Both ends notice the reset of a connection at once. In real time, the sender notices it only when
 //     the fault has ended.
-//   - A connection buffers 1 MiB in each direction, and a datagram socket 1,000 datagrams. Socket options
-//     have no effect, except for a linger time of 0. Only bound sockets occupy a port, and there is no
-//     TIME_WAIT.
+//   - A connection buffers 1 MiB in each direction, and a datagram socket 1,000 datagrams. Other socket
+//     options have no effect, except for a linger time of 0. Only bound sockets occupy a port, and there is
+//     no TIME_WAIT.
 //   - Unix sockets work only within a process, and their datagrams behave like those of UDP. socketpair
 //     and control messages are unsupported.
 //
@@ -57,8 +70,8 @@
 // # Linux is the specification
 //
 // An error that Linux never returns accuses a correct program, and a missing behavior hides bugs.
-// TestSocketsMatchLinux and TestFaultsMatchRealTime therefore compare simulated sockets with real
-// ones, and package disktest compares the models of a power loss with the real file system. The
-// tests of sockets let all packets arrive between two calls, so they do not compare calls that race
+// TestSocketsMatchLinux, TestFaultsMatchRealTime and TestTCPTimers therefore compare simulated sockets
+// with real ones, and package disktest compares the models of a power loss with the real file system.
+// The tests of sockets let all packets arrive between two calls, so they do not compare calls that race
 // with packets.
 package simproc

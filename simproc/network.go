@@ -3,6 +3,7 @@ package simproc
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"ordeal/internal/xrand"
@@ -85,6 +86,7 @@ func (w *World) SetLink(from, to *Node, state world.Link) {
 		w.endInterruption(l)
 	}
 	l.Link = state
+	w.reportSilence()
 	// When a cut ends, TCP retransmits what the link has held back.
 	if !state.Cut && len(l.held) > 0 {
 		held := l.held
@@ -98,6 +100,24 @@ func (w *World) SetLink(from, to *Node, state world.Link) {
 				retransmitAt[p.stream()] = w.now + xrand.Between[int64](w.rng, 0, retransmitDelayMax)
 			}
 			w.scheduleArrival(l, p, retransmitAt[p.stream()])
+		}
+	}
+}
+
+// reportSilence sends each process the machines from which it can get no response, if they have changed:
+// those without power, and those to or from which the link is cut. The process runs TCP's timers only
+// for these machines, so a healthy connection costs no turns. The data is the last byte of each address.
+func (w *World) reportSilence() {
+	for _, n := range w.nodes {
+		var silent []byte
+		for _, o := range w.nodes {
+			if n.run != nil && (o.poweredOff || w.link(n, o).Cut || w.link(o, n).Cut) {
+				silent = append(silent, o.ip[3])
+			}
+		}
+		if !bytes.Equal(silent, n.silent) {
+			n.silent = silent
+			n.post(kindSilent, silent...)
 		}
 	}
 }
@@ -239,6 +259,9 @@ func (w *World) scheduleArrival(l *link, p packet, at int64) {
 		return
 	}
 	l.counts.Cut++
+	if p.kind() == kindReset { // its sender retransmits nothing
+		l.held = slices.DeleteFunc(l.held, func(h packet) bool { return h.stream() == p.stream() })
+	}
 	if p.kind() != kindDatagram {
 		l.held = append(l.held, p)
 	}

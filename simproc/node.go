@@ -43,6 +43,8 @@ type Node struct {
 	paused bool
 	// poweredOff is set from a power loss until the next Start.
 	poweredOff bool
+	// silent is the data of the process's latest kindSilent packet.
+	silent []byte
 	// disk is the fault of the node's disk. It outlives a process, as does clockOffset.
 	disk world.DiskFault
 	// syncDelayMax and pauseMax hold the arguments of SlowDown.
@@ -178,6 +180,7 @@ func (n *Node) Start(c Command) error {
 		w.scheduleArrival(w.link(p.from, n), p, retransmitAt)
 	}
 	n.pendingConnects = nil
+	w.reportSilence()
 
 	if c.Attach != nil {
 		n.awaitDebugger(c.Attach)
@@ -271,6 +274,7 @@ func (n *Node) stop(reason string) {
 	if !n.poweredOff {
 		n.resetConnections()
 	}
+	n.w.reportSilence()
 	if n.command.OnExit != nil {
 		n.command.OnExit(n.exitStatus)
 	}
@@ -327,7 +331,7 @@ func (n *Node) Signal(s syscall.Signal) {
 }
 
 // CutPower kills the process as a power failure does, losing some or all unsynced writes, and
-// returns the number of lost writes. Peers are not notified until the next Start.
+// returns the number of lost writes. Peers notice it only by a timeout, until the next Start.
 //
 // If a trap has already cut the power, the first call returns the number of writes lost then.
 func (n *Node) CutPower() (lost int) {

@@ -30,6 +30,7 @@ const (
 	kindData     = 'D'
 	kindReset    = 'R'
 	kindGone     = 'Z' // the address has lost all of its connections
+	kindSilent   = 'u' // data: see World.reportSilence
 	kindDatagram = 'U'
 	kindSignal   = 'T' // port is the signal
 	kindPowerCut = 'P'

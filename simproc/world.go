@@ -45,8 +45,9 @@ type Config struct {
 	// Latency is the minimum packet latency, 1 ms by default. It is also the simulated time that a
 	// turn covers, so a longer latency needs fewer turns.
 	Latency time.Duration
-	// CutsReset resets the connections of a link when its cut ends, as if they had timed out.
-	// Otherwise they deliver all data that was sent in the meantime.
+	// CutsReset resets the connections of a link when its cut ends, as a firewall does that has lost
+	// their state. Otherwise those that have not timed out deliver all data that was sent in the
+	// meantime. TCP's default timeouts outlast most cuts, so a node would rarely miss a message.
 	CutsReset bool
 	// StrictDisks makes the disks like ext4 with the option noauto_da_alloc: a rename over another file, or
 	// a truncation to zero, can become durable before the file's unsynced content.

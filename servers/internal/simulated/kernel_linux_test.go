@@ -72,14 +72,43 @@ func TestFaultsMatchRealTime(t *testing.T) {
 			if name == "clock" && runtime.GOARCH != "amd64" {
 				t.Skip("real clocks jump only on amd64")
 			}
-			l.requireSame(t, simulateScript(t, l.probe, cases[0]+script))
+			l.requireSame(t, simulateScript(t, newSimulatedBed(t, l.probe, 1), cases[0]+script))
 		})
 	}
 }
 
+// TestTCPTimers runs the cases of testdata/timers.txt in simulated time. The long form repeats them on
+// Linux.
+func TestTCPTimers(t *testing.T) {
+	testutil.OnlySlow(t)
+	probe := buildProbe(t)
+	text, err := os.ReadFile("testdata/timers.txt")
+	require.NoError(t, err)
+	cases := strings.Split(string(text), "\n== ")
+	for _, c := range cases[1:] {
+		name, script, _ := strings.Cut(c, "\n")
+		t.Run(name, func(t *testing.T) {
+			bed := newSimulatedBed(t, probe, 1)
+			bed.pause = 10 * time.Millisecond
+			steps := simulateScript(t, bed, cases[0]+script)
+			if testutil.Long && !strings.HasSuffix(name, "(simulated)") {
+				newLinux(t).requireSame(t, steps)
+			}
+		})
+	}
+	t.Run("healthy connections cost no turns", func(t *testing.T) {
+		bed := newSimulatedBed(t, probe, 1)
+		simulateScript(t, bed, cases[0]+"2 set c idle=1 interval=1 user-timeout=1000\n2 write c a")
+		w := bed.host.world
+		require.NoError(t, w.Run(time.Minute)) // the deadlines of the probe's calls expire
+		turns := w.Turns()
+		require.NoError(t, w.Run(time.Hour))
+		require.Equal(t, turns, w.Turns())
+	})
+}
+
 // simulateScript checks a script in simulated time, and returns its steps for real time.
-func simulateScript(t *testing.T, probe, script string) (steps []step) {
-	bed := newSimulatedBed(t, probe, 1)
+func simulateScript(t *testing.T, bed *simulatedBed, script string) (steps []step) {
 	for line := range strings.SplitSeq(script, "\n") {
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
@@ -117,10 +146,15 @@ func newLinux(t *testing.T) linux {
 	if missing := testSandbox.Features.Namespaces; missing != "" {
 		t.Skip("no namespaces: " + missing)
 	}
+	return linux{probe: buildProbe(t), net: newNetwork(t)}
+}
+
+// buildProbe returns the executable of testdata/probe.
+func buildProbe(t *testing.T) string {
 	probe := filepath.Join(t.TempDir(), "probe")
 	options := toolchain.Options{Package: "./testdata/probe", Out: probe, Stripped: true}
 	require.NoError(t, toolchain.Build(t.Context(), options))
-	return linux{probe: probe, net: newNetwork(t)}
+	return probe
 }
 
 // paces lists the intervals between the steps of successive attempts. Linux nearly always delivers a

@@ -35,7 +35,7 @@ type testbed interface {
 
 const (
 	probePort = 7000
-	// responseTimeout bounds the wait for a probe, whose calls have shorter timeouts.
+	// responseTimeout bounds the real wait for a probe, whose calls have shorter timeouts.
 	responseTimeout = 2 * time.Minute
 )
 
@@ -108,13 +108,19 @@ type simulatedBed struct {
 	// ports holds the port on which each probe receives calls, and responses its unread line.
 	ports     map[*simproc.Node]int
 	responses map[*simproc.Node]string
+	// pause is the time between two actions.
+	pause time.Duration
 }
+
+// patience is the timeout of a call in simulated time.
+const patience = 2 * time.Second
 
 func newSimulatedBed(t *testing.T, probe string, seed uint64) *simulatedBed {
 	w, err := simproc.New(simproc.Config{Seed: seed, Dir: t.TempDir()})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	b := &simulatedBed{t: t, probe: probe, ports: map[*simproc.Node]int{}, responses: map[*simproc.Node]string{}}
+	b.pause = patience
 	b.host = NewHost(w, HostConfig{Nodes: []string{"n1", "n2"}})
 	w.Serve(func(from *simproc.Node, port int, line []byte) {
 		b.ports[from] = port
@@ -125,9 +131,8 @@ func newSimulatedBed(t *testing.T, probe string, seed uint64) *simulatedBed {
 
 // observe performs an action, and lets all of its packets arrive.
 func (b *simulatedBed) observe(action string) string {
-	const patience = 2 * time.Second
 	observed := perform(b.t, b, action, patience)
-	require.NoError(b.t, b.host.world.Run(patience))
+	require.NoError(b.t, b.host.world.Run(b.pause))
 	return observed
 }
 
@@ -152,7 +157,7 @@ func (b *simulatedBed) receive(node int) string {
 func (b *simulatedBed) awaitExit(node int) { b.runWhile(b.host.node(node).Up) }
 
 func (b *simulatedBed) runWhile(condition func() bool) {
-	done, err := b.host.world.RunWhile(condition, responseTimeout)
+	done, err := b.host.world.RunWhile(condition, 3*time.Hour)
 	require.NoError(b.t, err)
 	require.True(b.t, done, "the probe does not react")
 }

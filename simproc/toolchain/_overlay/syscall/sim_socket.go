@@ -36,6 +36,7 @@ type simSocket struct {
 	backlog int
 	failure Errno // pending error for the next call
 	blocks  bool  // blocking mode
+	options simTimerOptions
 	simStream
 	// grams holds the received datagrams, oldest first.
 	grams []simDatagram
@@ -191,18 +192,20 @@ func simSocketCall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Er
 				l := (*Linger)(unsafe.Pointer(p4))
 				simSocketOf(fd).resets = l.Onoff != 0 && l.Linger == 0
 			}
-			return simKernel(trap, a1, a2, a3, a4, a5, a6)
+			if _, _, err = simKernel(trap, a1, a2, a3, a4, a5, a6); err == 0 {
+				simSocketOf(fd).setTimerOption(a2, a3, unsafe.Pointer(p4))
+			}
 		case SYS_SHUTDOWN:
 			err = simSocketOf(fd).shutdown(int(a2))
 		case SYS_GETSOCKNAME, SYS_GETPEERNAME:
 			err = simName(fd, unsafe.Pointer(p2), (*uint32)(unsafe.Pointer(a3)), trap == SYS_GETPEERNAME)
 		case SYS_GETSOCKOPT:
-			if a2 != SOL_SOCKET || a3 != SO_ERROR {
-				return simKernel(trap, a1, a2, a3, a4, a5, a6)
+			if s := simSocketOf(fd); a2 == SOL_SOCKET && a3 == SO_ERROR {
+				*(*int32)(unsafe.Pointer(p4)) = int32(s.failure)
+				s.failure = 0
+			} else if _, _, err = simKernel(trap, a1, a2, a3, a4, a5, a6); err == 0 {
+				s.getTimerOption(a2, a3, unsafe.Pointer(p4), *(*uint32)(unsafe.Pointer(p5)))
 			}
-			s := simSocketOf(fd)
-			*(*int32)(unsafe.Pointer(p4)) = int32(s.failure)
-			s.failure = 0
 		default: // fcntl, dup
 			r1, _, err = simKernel(trap, a1, a2, a3, a4, a5, a6)
 			if trap == SYS_FCNTL && a2 == F_SETFL {
@@ -240,6 +243,7 @@ func simNewSocket(domain, kind, protocol int) (uintptr, Errno) {
 		simHold(true)
 		const kindMask = 0xf // removes the flags
 		s := &simSocket{domain: domain, kind: kind & kindMask, blocks: kind&SOCK_NONBLOCK == 0}
+		s.options = simDefaultTimerOptions
 		s.describe(int(fd))
 		simHold(false)
 	}
@@ -345,6 +349,7 @@ func (s *simSocket) isFull() bool { return len(s.queue) > s.backlog }
 // the listener is full, and the dialer repeats it. Here, it waits instead.
 func (s *simSocket) enqueue(end *simSocket) {
 	end.listener = s
+	end.options = s.options
 	if !s.isFull() {
 		end.establish()
 	}

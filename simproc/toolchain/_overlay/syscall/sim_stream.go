@@ -7,7 +7,7 @@ import "unsafe"
 // The scheduler delivers the packets of a stream reliably and in order, so there are no sequence
 // numbers and no retransmissions. The client sends simSyn, and the server responds with simAck or
 // simReset. Each side then sends simData, grants more of the window with simWindow, and ends with
-// simClosed or simReset. simFin ends only one direction.
+// simClosed or simReset. simFin ends only one direction. sim_timeouts.go has the timers.
 //
 // Linux specifies the results of all calls. TestSocketsMatchLinux compares them.
 type simStream struct {
@@ -35,6 +35,11 @@ type simStream struct {
 	confirmed uint64 // of those, known to have been read by the peer
 	taken     uint64 // read by this end
 	reported  uint64 // of those, reported to the peer
+
+	// heardAt is the time of the latest segment or acknowledgment from the peer.
+	heardAt int64
+	// sentAt is the time of the oldest unacknowledged segment, or else of the latest segment.
+	sentAt int64
 }
 
 // simWindowSize bounds the bytes in flight, like the buffers of both endpoints.
@@ -106,6 +111,9 @@ func (s *simSocket) isConnected() bool { return s.up && !s.hasEnded() }
 
 // send passes a segment to the other end, if there is one. The caller has called simHold.
 func (s *simSocket) send(kind byte, data []byte) {
+	if kind == simData || kind == simFin || kind == simAck {
+		s.noteSent()
+	}
 	if s.mate != nil {
 		s.mate.receive(kind, data)
 	} else if s.id != 0 {
@@ -182,6 +190,7 @@ func (s *simSocket) dial(to simAddress) Errno {
 		}
 		return 0
 	}
+	s.sentAt = simKernelNow()
 	if to.local() {
 		return s.connectLocally(to)
 	}
@@ -261,8 +270,11 @@ func (s *simSocket) readStream(p unsafe.Pointer, n int, peek bool) (uintptr, Err
 		s.read = 0
 	}
 	s.taken += uint64(got)
-	// Reporting a quarter of the window at a time keeps the number of packets low.
-	if s.taken-s.reported >= simWindowSize/4 {
+	// Reporting a quarter of the window at a time keeps the number of packets low. A writer that waits
+	// learns of less, or its user timeout would take a slow reader for one that has stopped.
+	freed := s.taken - s.reported
+	writerWaits := freed+uint64(len(s.in)-s.read) >= simWindowSize
+	if freed >= simWindowSize/4 || (writerWaits && freed >= simWindowSize/64) {
 		simHold(true)
 		s.sendTaken(simWindow)
 		simHold(false)
@@ -369,6 +381,7 @@ func (s *simSocket) receive(kind byte, data []byte) {
 		}
 		return
 	}
+	s.heardAt = simKernelNow()
 	switch kind {
 	case simAck:
 		s.up = true

@@ -47,6 +47,7 @@ const (
 	simFin       = 'F' // end of stream
 	simClosed    = 'f' // end of stream, and of the sender's socket; data: as for simWindow
 	simGone      = 'Z' // this address has lost all of its connections
+	simSilent    = 'u' // data: see simSetSilent
 	simGram      = 'U' // datagram; side: see simGramPlain, port: destination, port2: source
 	simPower     = 'P' // power loss
 	simKilled    = 'Q' // exit as on SIGKILL
@@ -144,7 +145,7 @@ func simSend(kind, side byte, id uint64, to simAddress, from int, data []byte) {
 	h[0], h[1], h[2], h[3] = byte(n), byte(n>>8), byte(n>>16), byte(n>>24)
 	h[simOffsetKind] = kind
 	h[simOffsetSide] = side
-	simPut64(h[simOffsetTime:], uint64(max(simNow(), simStop.now)))
+	simPut64(h[simOffsetTime:], uint64(simKernelNow()))
 	simPut64(h[simOffsetID:], id)
 	copy(h[simOffsetIP:], to.ip[:])
 	h[simOffsetPort], h[simOffsetPort+1] = byte(to.port), byte(to.port>>8)
@@ -249,12 +250,12 @@ func simDrive() {
 	in := make([]byte, 1<<14)
 	for {
 		if simStop.active {
-			simReport(simNoTimer)
+			simReport(simWithTimeouts(simNoTimer))
 		} else {
 			simWait()
 			simCollect()
 			simWatchMapped()
-			simReport(simNext())
+			simReport(simWithTimeouts(simNext()))
 		}
 		in = simReceive(in)
 		until := int64(simGet64(in))
@@ -274,6 +275,7 @@ func simDrive() {
 			b = b[len(p):]
 		}
 		simAdvance(until)
+		simTimeOut()
 	}
 }
 
@@ -359,6 +361,8 @@ func simArrive(p simPacket) {
 	switch p[simOffsetKind] {
 	case simGone:
 		simPeerIsGone(p.address().ip)
+	case simSilent:
+		simSetSilent(p.data())
 	case simGram:
 		simGramArrives(p)
 	case simSyn, simAck, simReset, simData, simWindow, simFin, simClosed:

@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -56,6 +57,8 @@ func observe(timeout time.Duration, call string, args []string) string {
 			return "too fast"
 		}
 		return result
+	case "between": // between MIN MAX CALL: as lasts, with MAX as the timeout
+		return observe(must(time.ParseDuration(args[1])), "lasts", slices.Delete(args, 1, 2))
 	case "notify":
 		signal.Notify(signals, syscall.SIGTERM)
 		return "ok"
@@ -73,9 +76,7 @@ func observe(timeout time.Duration, call string, args []string) string {
 	case "listen":
 		return describe(listen(args[0], args[1], args[2], args[3:]))
 	case "dial":
-		conn, err := net.DialTimeout(args[1], args[2], timeout)
-		objects.Store(args[0], conn)
-		return describe(err)
+		return describe(dial(timeout, args[0], args[1], args[2], args[3:]))
 	}
 	return useSocket(timeout, call, args[0], args[1:])
 }

@@ -3,9 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -29,7 +31,50 @@ type socket interface {
 // chunkBytes is the size of the calls that fill and drain buffers.
 const chunkBytes = 1 << 16
 
-// listen creates a listener, with an optional backlog, or an unconnected UDP socket.
+// options holds the levels and numbers of socket options.
+var options = map[string][2]int{
+	"keepalive":    {syscall.SOL_SOCKET, syscall.SO_KEEPALIVE},
+	"idle":         {syscall.SOL_TCP, syscall.TCP_KEEPIDLE},
+	"interval":     {syscall.SOL_TCP, syscall.TCP_KEEPINTVL},
+	"count":        {syscall.SOL_TCP, syscall.TCP_KEEPCNT},
+	"syn-count":    {syscall.SOL_TCP, syscall.TCP_SYNCNT},
+	"user-timeout": {syscall.SOL_TCP, 18},
+}
+
+// setOptions applies settings such as "idle=1".
+func setOptions(conn syscall.RawConn, settings []string) (err error) {
+	controlErr := conn.Control(func(fd uintptr) {
+		for _, setting := range settings {
+			name, value, _ := strings.Cut(setting, "=")
+			err = cmp.Or(err, syscall.SetsockoptInt(int(fd), options[name][0], options[name][1], must(strconv.Atoi(value))))
+		}
+	})
+	return cmp.Or(controlErr, err)
+}
+
+// getOptions returns the values of the options with the given names.
+func getOptions(s socket, names []string) string {
+	var values []int
+	_ = control(s, func(fd int) error {
+		for _, name := range names {
+			values = append(values, must(syscall.GetsockoptInt(fd, options[name][0], options[name][1])))
+		}
+		return nil
+	})
+	return fmt.Sprint(values)
+}
+
+// dial connects a socket that has the given settings.
+func dial(timeout time.Duration, name, network, address string, settings []string) error {
+	dialer := net.Dialer{Timeout: timeout}
+	dialer.Control = func(_, _ string, conn syscall.RawConn) error { return setOptions(conn, settings) }
+	conn, err := dialer.Dial(network, address)
+	objects.Store(name, conn)
+	return err
+}
+
+// listen creates a listener, with an optional backlog, or an unconnected UDP socket. A listener whose name
+// is "plain" sets no options on the sockets that it accepts.
 func listen(name, network, address string, backlog []string) error {
 	if network == "udp" {
 		conn, err := net.ListenPacket(network, address)
@@ -37,6 +82,9 @@ func listen(name, network, address string, backlog []string) error {
 		return err
 	}
 	var config net.ListenConfig
+	if name == "plain" {
+		config.KeepAlive = -1
+	}
 	config.SetMultipathTCP(false) // only some kernels have it
 	listener, err := config.Listen(context.Background(), network, address)
 	objects.Store(name, listener)
@@ -66,6 +114,10 @@ func useSocket(timeout time.Duration, call, name string, args []string) string {
 		return describe(control(s, func(fd int) error {
 			return syscall.SetsockoptLinger(fd, syscall.SOL_SOCKET, syscall.SO_LINGER, &syscall.Linger{Onoff: 1})
 		}))
+	case "set":
+		return describe(setOptions(must(s.SyscallConn()), args))
+	case "get":
+		return getOptions(s, args)
 	case "peer":
 		return describe(control(s, func(fd int) error {
 			_, err := syscall.Getpeername(fd)
@@ -115,6 +167,11 @@ func transfer(conn net.Conn, call string, args []string, extend func()) string {
 		return repeat(conn.Write)
 	case "drain":
 		return repeat(conn.Read)
+	case "sip": // reads 100 kB per second
+		return repeat(func(b []byte) (int, error) {
+			time.Sleep(100 * time.Millisecond)
+			return conn.Read(b[:10_000])
+		})
 	case "echo":
 		return repeat(func(b []byte) (int, error) {
 			n, err := conn.Read(b)
