@@ -145,6 +145,7 @@ func (r *Result) merge(found []*Result, opts Options, name func(i int) string) {
 		}
 		r.Verdict = Worst(r.Verdict, f.Verdict)
 		r.Undecided = r.Undecided || f.Undecided
+		r.Unobserved = r.Unobserved || f.Unobserved
 		r.Violations = append(r.Violations, f.Violations...)
 		for _, text := range f.Reasons {
 			if keys[text] == nil {

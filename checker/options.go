@@ -30,6 +30,9 @@ type Options struct {
 	// AllKeys lists and diagnoses up to a thousand failing keys instead of a few, and completes the
 	// search of each key even if another has failed.
 	AllKeys bool
+	// AllowUnobserved lets a collection pass although no read has observed some of its acknowledged
+	// updates. It serves a caller that checks a prefix, or that itself requires the final reads.
+	AllowUnobserved bool
 	// NodeName returns the name by which messages call the node of an Op.Store. If it is nil, node
 	// 2 is called s2.
 	NodeName func(world.NodeID) string

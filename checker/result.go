@@ -65,6 +65,9 @@ type Result struct {
 	// Undecided reports that a part of the history could not be checked, and may have a violation.
 	// An INCONCLUSIVE history without it was checked completely, but contains too little.
 	Undecided bool
+	// Unobserved reports that the verdict was lowered for updates that no read has observed; see
+	// Options.AllowUnobserved.
+	Unobserved bool
 	// Abridged reports that Options.AllKeys may add violations or their counterexamples.
 	Abridged bool
 	// KeysChecked is the number of keys that were checked.

@@ -165,6 +165,7 @@ func (hc *historyChecker) finalReadsStart() world.Time {
 func (hc *historyChecker) checkTraffic(t *traffic, opts checker.Options) (checker.Result, error) {
 	opts.NodeName = hc.record.env.nodeName
 	opts.Reads = cmp.Or(opts.Reads, hc.reads)
+	opts.AllowUnobserved = true // the final reads are a due check
 	if t.Load.Transactions {
 		txns := txn.FromOperations(t.history)
 		return txn.Check(txns, txn.Options{Level: hc.level, Rewrites: true}).Result, nil

@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -32,6 +33,16 @@ func Check(f *File, m *Model, opts checker.Options) (checker.Result, error) {
 			opts.Reads, applies, m.Name)
 	}
 
+	hasSessions := opts.Reads != "" && opts.Reads != checker.StaleReads
+	if f.lacksClients && (hasSessions || slices.Contains(m.Kinds, checker.Acquire) || m.Name == streamModel) {
+		return checker.Result{}, fmt.Errorf("missing :process: %s depends on the client of each operation; %s",
+			cmp.Or(string(opts.Reads), "model "+m.Name), addProcesses)
+	}
+
+	delivery := string(m.Kinds[0]) + ".delivery"
+	if objects.ByName(m.Name) != nil && f.applyDeclared(delivery, fieldIgnored) {
+		opts.AllowUnobserved = true
+	}
 	opts.NodeName = f.NodeName
 	h, err := f.history(m)
 	if err != nil {
@@ -47,8 +58,8 @@ func Check(f *File, m *Model, opts checker.Options) (checker.Result, error) {
 	} else {
 		f.checkSuspects(m, h, opts)
 	}
-	if m.Name == streamModel && f.Run == nil { // a run drains its streams, and fails if it cannot
-		f.skipUndelivered(h)
+	if result.Unobserved && result.Verdict != checker.FAIL {
+		result.Reasons = append(result.Reasons, "to accept that: "+f.command("-fields=ignore="+delivery))
 	}
 	locate(&result, f.position)
 	if err := f.checkWatches(&result, opts); err != nil {

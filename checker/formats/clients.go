@@ -30,6 +30,27 @@ type client struct {
 	last eventPos
 }
 
+// addProcesses is the remedy for events that cannot be checked without their processes.
+const addProcesses = "add a :process to each event"
+
+// processOf returns the process of an event. Either all events have one or none has, and the latter only
+// if no unknown field could be the process.
+func (r *reader) processOf(w *row) (*value, error) {
+	process := w.values[fieldClient]
+	mayBeProcess := func(x extraField) bool { return x.meaning == fieldUnknown && x.isName() }
+	switch {
+	case process != nil && r.lacksClients:
+		return nil, notUnderstood("this event has a :process, but the earlier ones have none: %s", addProcesses)
+	case process != nil:
+		return process, nil
+	case r.lacksClients:
+	case len(r.clients) > 0 || slices.ContainsFunc(w.extra, mayBeProcess):
+		return nil, r.missingFieldError(w, fieldClient, (*value).isName, "missing :process")
+	}
+	r.lacksClients = true
+	return anonymousClient, nil
+}
+
 // clientOf returns the client that performed an operation. If the line does not belong to a client,
 // or if -ops declares the operation irrelevant, clientOf counts the line as unchecked and returns
 // nil.

@@ -4,7 +4,7 @@
 // Reading has these stages:
 //
 //  1. files.go opens and decompresses the input, and identifies its format by signature. edn.go
-//     parses EDN and JSON.
+//     parses EDN and JSON, and envelope.go finds a list of operations inside a map.
 //  2. Two tables map names to meanings: fields.go for fields, and verbs.go for operations and
 //     outcomes. The flags -fields and -ops add rows. rows.go applies the tables to a map, which is
 //     an event (row_events.go) or a whole operation (records.go). log.go turns each line of a log
@@ -51,6 +51,9 @@
 //
 //	{:process 0, :type :invoke, :f :write, :value 3}
 //	{:process 0, :type :ok,     :f :write, :value 3}
+//
+// Events without a process are paired only if each completion matches exactly one open invocation best.
+// They are refused for a model or a level that distinguishes the clients.
 //
 // Other tools record a whole operation on one line, with the times of its call and its return:
 //

@@ -40,48 +40,51 @@ func (e *ednReader) skipLines() bool {
 	}
 }
 
-// each calls the take function for every top-level value, with its text and line. The whole
-// sequence of values may be enclosed in one list. The result is nil if the input was read
-// completely.
-//
-// The value and the text are valid only until take returns.
-func (e *ednReader) each(take func(v *value, source string, line int) error) *Broken {
-	var end byte // the bracket that closes the list, if there is one
-	listed := false
-	closed := false
+// takeFunc receives a value with its text and line. The value and the text are valid only until it
+// returns.
+type takeFunc func(v *value, source string, line int) error
+
+// enter advances past the next bracket if it is one of the given ones, and reports whether it is.
+func (e *ednReader) enter(brackets string) bool {
+	if !e.skipBlanks() || strings.IndexByte(brackets, e.window[e.pos]) < 0 {
+		return false
+	}
+	e.pos++
+	return true
+}
+
+// each calls the take function for every top-level value. The whole sequence of values may be enclosed
+// in one list. The result is nil if the input was read completely.
+func (e *ednReader) each(take takeFunc) *Broken { return e.eachItem(0, take) }
+
+// eachItem is like each for the rest of a list, which the bracket end closes. An end of 0 stands for the
+// top level.
+func (e *ednReader) eachItem(end byte, take takeFunc) *Broken {
 	taken := false
 	for {
 		more := e.skipLines()
-		if more && !listed && !taken && (e.window[e.pos] == '[' || e.window[e.pos] == '(') {
-			listed = true
-			end = closingBracket(e.window[e.pos])
-			e.last = e.line
-			e.pos++
+		if more && end == 0 && !taken && e.enter("[(") {
+			if broken := e.eachItem(closingBracket(e.window[e.pos-1]), take); broken != nil {
+				return broken
+			}
+			taken = true
+			take = func(*value, string, int) error { return errors.New("unexpected data after the list of events") }
 			continue
+		}
+		if more && !taken && e.readEnvelope != nil {
+			if isEnvelope, broken := e.readEnvelope(); broken != nil {
+				return broken
+			} else if isEnvelope {
+				continue
+			}
 		}
 		v, closing, err := e.next()
 		switch {
-		case errors.Is(err, io.EOF) && listed && !closed:
-			return &Broken{
-				Line:      e.last,
-				Truncated: true,
-				Err:       errors.New("the file is truncated: the list of events is not closed"),
-			}
-		case errors.Is(err, io.EOF):
+		case end == 0 && errors.Is(err, io.EOF), end != 0 && closing == end:
 			return nil
-		case errors.Is(err, errTruncated):
-			// A value that contains a whole map may have swallowed complete events.
-			containsMap := strings.Count(e.source, "{") > 1 && strings.Contains(e.source, "}")
-			return &Broken{Line: e.start, Truncated: !containsMap, Err: err}
-		case err != nil:
-			return &Broken{Line: e.line, Err: err}
-		case listed && !closed && closing == end:
-			closed = true
-		case closing != 0:
-			return &Broken{Line: e.line, Err: fmt.Errorf("unmatched %q", closing)}
+		case v == nil:
+			return e.broken(closing, err)
 		case e.skipValue != nil && e.skipValue(v, e.source, e.start):
-		case closed:
-			return &Broken{Line: e.line, Err: errors.New("unexpected data after the list of events")}
 		default:
 			taken = true
 			if err := take(v, e.source, e.start); err != nil {
@@ -89,4 +92,23 @@ func (e *ednReader) each(take func(v *value, source string, line int) error) *Br
 			}
 		}
 	}
+}
+
+// broken returns the error for results of next where a value had to follow.
+func (e *ednReader) broken(closing byte, err error) *Broken {
+	switch {
+	case errors.Is(err, io.EOF):
+		return &Broken{
+			Line:      e.last,
+			Truncated: true,
+			Err:       errors.New("the file is truncated: the list of events is not closed"),
+		}
+	case errors.Is(err, errTruncated):
+		// A value that contains a whole map may have swallowed complete events.
+		containsMap := strings.Count(e.source, "{") > 1 && strings.Contains(e.source, "}")
+		return &Broken{Line: e.start, Truncated: !containsMap, Err: err}
+	case err != nil:
+		return &Broken{Line: e.line, Err: err}
+	}
+	return &Broken{Line: e.line, Err: fmt.Errorf("unmatched %q", closing)}
 }

@@ -176,7 +176,8 @@ func TestEDNRoundTripOfObjects(t *testing.T) {
 		rapid.Check(t, func(t *rapid.T) {
 			h := genHistory(t, kinds)
 			m := objects.ByName(name)
-			want, err := m.Check(h, "", checker.Options{})
+			opts := checker.Options{AllowUnobserved: true} // few random histories end with the right reads
+			want, err := m.Check(h, "", opts)
 			require.NoError(t, err)
 			var b, lines bytes.Buffer
 			require.NoError(t, checker.WriteJSONL(&lines, h))
@@ -194,7 +195,7 @@ func TestEDNRoundTripOfObjects(t *testing.T) {
 			require.Equal(t, name, ModelFor(ours).Name)
 			f.Initial = "nil" // the export does not state that counters start at 0
 			for _, file := range []*File{f, ours} {
-				got, err := Check(file, model, checker.Options{})
+				got, err := Check(file, model, opts)
 				require.NoError(t, err, b.String())
 				if ops, _ := file.history(model); !file.countUnconstrained(ops) {
 					require.Equal(t, checker.INCONCLUSIVE, checker.Worst(want.Verdict, got.Verdict), b.String())

@@ -139,6 +139,8 @@ type File struct {
 	versioned bool
 	// untimed is set if only the order of each client's transactions is known.
 	untimed bool
+	// lacksClients is set if the events name no process, so that all belong to one client.
+	lacksClients bool
 	// count is the result of Len.
 	count int
 	// rows counts the maps that were read.

@@ -244,7 +244,8 @@ func (r *reader) resemblesOperations(v *value) bool {
 }
 
 // readMaps passes the maps of e that may be operations to take, and skips the other lines.
-func (r *reader) readMaps(e *ednReader, take func(v *value, source string, line int) error) *Broken {
+func (r *reader) readMaps(e *ednReader, take takeFunc) *Broken {
+	e.readEnvelope = (&envelopeReader{reader: r, e: e, take: take}).readEnvelope
 	e.skipText = r.skipText
 	e.skipValue = r.skipMetadata
 	broken := e.each(take)

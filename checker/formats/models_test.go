@@ -66,8 +66,9 @@ func TestLocksQueuesAndBanks(t *testing.T) {
 		},
 		{
 			model: "stack",
-			lines: "0 invoke push 1\n0 ok push 1\n0 invoke push 2\n0 ok push 2\n1 invoke pop nil\n1 ok pop 2",
-			want:  checker.OK,
+			lines: "0 invoke push 1\n0 ok push 1\n0 invoke push 2\n0 ok push 2\n1 invoke pop nil\n1 ok pop 2\n" +
+				"1 invoke pop nil\n1 ok pop 1",
+			want: checker.OK,
 		},
 		{
 			model: "stack",

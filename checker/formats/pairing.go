@@ -142,8 +142,8 @@ func (r *reader) add(e *event) error {
 // pair starts an operation, or completes the open operation of the client that matches the event
 // best.
 //
-// It returns an error if no open operation matches. An ambiguous match is accepted, and recorded in
-// r.ambiguous.
+// It returns an error if no open operation matches. An ambiguous match is recorded in r.ambiguous, and is
+// an error only if the events have no processes.
 func (r *reader) pair(e *event) error {
 	open := e.client.open
 	r.sawInvocation = r.sawInvocation || e.typ == typeInvoke
@@ -189,6 +189,9 @@ func (r *reader) pair(e *event) error {
 	case score == matchNone:
 		return fmt.Errorf("completion on key %s does not match the invocation in line %d on key %s",
 			e.key, c.line(), c.key)
+	case tied && r.lacksClients:
+		return notUnderstood("missing :process: this completion matches the invocation in line %d, and also "+
+			"an earlier one that is still open; %s", c.line(), addProcesses)
 	}
 
 	recordFirst(&r.ambiguous, tied, e.eventPos)

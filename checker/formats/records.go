@@ -9,7 +9,7 @@ import (
 	"ordeal/checker"
 )
 
-// anonymousClient is the client of whole operations that have no client field.
+// anonymousClient is the client of operations that have no client field.
 var anonymousClient = &value{kind: kindAtom, text: "0"}
 
 // parseOperation parses a whole operation, as in porcupine's format:

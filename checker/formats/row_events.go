@@ -15,7 +15,7 @@ import (
 // text of the map and line is its position. Both are used only for messages.
 func (r *reader) parseRow(v *value, source string, line int) error {
 	if v.kind != kindMap {
-		return fmt.Errorf("invalid event: want a map, got %.60s", v)
+		return fmt.Errorf("invalid event: want a map, got %.60s; a file holds one list of events", v)
 	}
 	if isEtcdWatch(v) {
 		return r.readEtcdWatch(v, source, line)
@@ -60,10 +60,11 @@ func (r *reader) parseRow(v *value, source string, line int) error {
 // parseEvent reads the invocation or the completion of an operation. typ is the event type, or ""
 // if the row has none that is known. An event that does not belong to a client counts as unchecked.
 func (r *reader) parseEvent(w *row, typ string) error {
-	if w.values[fieldClient] == nil {
-		return r.missingFieldError(w, fieldClient, (*value).isName, "missing :process")
+	process, err := r.processOf(w)
+	if err != nil {
+		return err
 	}
-	client := r.clientOf(w.values[fieldClient], typ, w.word, int(w.line))
+	client := r.clientOf(process, typ, w.word, int(w.line))
 	outcome := w.values[fieldOutcome]
 	switch {
 	case client == nil:

@@ -3,7 +3,6 @@ package formats
 import (
 	"fmt"
 	"slices"
-	"strconv"
 
 	"ordeal/checker"
 )
@@ -167,37 +166,4 @@ func (cv *converter) convertRecords(kind checker.OpKind, key, in, out *value, op
 		op.Pairs = append(op.Pairs, checker.KV{Key: fmt.Sprint(n), Value: cv.f.names.text(&record.items[1])})
 	}
 	return []checker.Op{op}, nil
-}
-
-// skipUndelivered counts the acknowledged records that follow all polled ones. A consumer may lag, so
-// nothing shows whether the stream still has them.
-func (f *File) skipUndelivered(h checker.Operations) {
-	polled := map[checker.KV]bool{}
-	highest := map[string]int64{}
-	for _, o := range checker.Each(h) {
-		for i := 0; o.Outcome == checker.Ok && i < len(o.Pairs); i++ {
-			polled[checker.KV{Key: o.Key, Value: o.Pairs[i].Value}] = true
-			offset, _ := strconv.ParseInt(o.Pairs[i].Key, 10, 64)
-			if earlier, known := highest[o.Key]; !known || offset > earlier {
-				highest[o.Key] = offset
-			}
-		}
-	}
-	send := &call{word: newWord(string(checker.Send))}
-	for _, o := range checker.Each(h) {
-		if o.Kind != checker.Send || o.Outcome != checker.Ok {
-			continue
-		}
-		delivered := polled[checker.KV{Key: o.Key, Value: o.Value}]
-		if offset, err := strconv.ParseInt(o.Read, 10, 64); err == nil {
-			last, anyPolled := highest[o.Key]
-			delivered = anyPolled && offset <= last
-		}
-		if !delivered {
-			f.skipPartAt(0, send, "delivery", Unchecked{
-				Reason:    "no poll has reached the record, so it may be lost; drain each stream at the end",
-				CouldHide: true,
-			})
-		}
-	}
 }

@@ -146,7 +146,7 @@ func TestCollectionsAgreeWithPorcupine(t *testing.T) {
 			for range n {
 				h := randomCollection(r, m.Name, unique)
 				want := porcupine.CheckOperations(referenceModel(m.Name), porcupineOps(h.Ops))
-				got, err := m.Check(h, "", checker.Options{})
+				got, err := m.Check(h, "", asPrefix)
 				require.NoError(t, err)
 				require.Equal(t, want, got.Verdict != checker.FAIL && !got.Undecided, "%s: %q\n%v",
 					m.Name, got.Reasons, formatHistory(h))

@@ -30,7 +30,7 @@ func requireTrueCounterexamples(
 
 // checkAs returns the check of an object.
 func checkAs(o *Object, initial string) func(*checker.History) (checker.Result, error) {
-	return func(h *checker.History) (checker.Result, error) { return o.Check(h, initial, checker.Options{}) }
+	return func(h *checker.History) (checker.Result, error) { return o.Check(h, initial, asPrefix) }
 }
 
 // withWriters returns the shown operations, and with an unknown outcome those of h that have written a

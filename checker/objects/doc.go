@@ -15,6 +15,9 @@
 //
 // Streams (stream.go), work queues (work_queue.go) and watches (watch.go) have their own rules.
 //
+// A loss shows only in a later read, so every collection must be read or drained at the end. Otherwise the
+// verdict is at best INCONCLUSIVE (unread.go).
+//
 // Outcomes have the same meaning as in package checker: a failed operation had no effect, and one
 // of unknown outcome may take effect at any time after its call, or never.
 package objects

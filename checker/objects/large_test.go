@@ -89,7 +89,7 @@ func TestLongStacks(t *testing.T) {
 
 func checkAndLog(t *testing.T, name string, h *checker.History) checker.Result {
 	begun := time.Now()
-	r, err := ByName(name).Check(h, "2", checker.Options{})
+	r, err := ByName(name).Check(h, "2", asPrefix)
 	require.NoError(t, err)
 	t.Logf("%s after %s %.300s", r.Verdict, time.Since(begun), strings.Join(r.Reasons, "\n"))
 	return r

@@ -252,7 +252,7 @@ func TestUndecidedVerdicts(t *testing.T) {
 		h.Ops = append(h.Ops, op(i, checker.Enqueue, string(rune('a'+i%20)), 1, 9))
 	}
 	h.Ops = append(h.Ops, op(0, checker.Dequeue, "a", 10, 11))
-	r, err := ByName("queue").Check(&h, "", checker.Options{})
+	r, err := ByName("queue").Check(&h, "", asPrefix)
 	require.NoError(t, err)
 	require.Equal(t, checker.OK, r.Verdict, "the first order that the search tries is a linearization")
 	h.Ops[40].Read = "t"

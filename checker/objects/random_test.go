@@ -283,7 +283,7 @@ func requireAgreement(t *testing.T, object *Object, h *checker.History) bool {
 	if object.Name == "bank" && !want {
 		want = acceptsAnyInitialBalances(h.Ops)
 	}
-	got, err := object.Check(h, "2", checker.Options{})
+	got, err := object.Check(h, "2", asPrefix)
 	require.NoError(t, err)
 	require.Equal(t, want, got.Verdict != checker.FAIL && !got.Undecided, "%s: %q\n%v", object.Name,
 		got.Reasons, formatHistory(h))

@@ -153,7 +153,7 @@ func TestScripts(t *testing.T) {
 		m := ByName(s.model)
 		require.NotNil(t, m, name)
 		require.Equal(t, !s.reject, referenceAcceptsCollection(s.model, s.h.Ops), name)
-		r, err := m.Check(&s.h, "", checker.Options{})
+		r, err := m.Check(&s.h, "", asPrefix)
 		require.NoError(t, err, name)
 		key := loadOnlyKey(t, m, &s.h)
 		model := map[string]Model[string]{"append": listModel(), "set": setModel(), "counter": counterModel()}[s.model]

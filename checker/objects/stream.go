@@ -15,7 +15,7 @@ import (
 //     record;
 //   - the consumers that share a committed offset together skip no known record.
 //
-// Offsets may have gaps. A record that has not been read yet does not count as lost.
+// Offsets may have gaps. A record that has not been read yet does not count as lost; see unread.go.
 
 // record is a value at an offset, and the operation that observed it.
 type record struct {

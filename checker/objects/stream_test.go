@@ -62,7 +62,7 @@ func TestStreams(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(5, 5))
 	checkKey := func(h *checker.History) checker.Result {
-		result, err := ByName("stream").Check(h, "", checker.Options{})
+		result, err := ByName("stream").Check(h, "", asPrefix)
 		require.NoError(t, err)
 		return result
 	}
