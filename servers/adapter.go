@@ -18,8 +18,8 @@ import (
 type Adapter interface {
 	// Command returns the command that starts a node, initially and after every crash. The node
 	// must keep its files in n.Dir, which starts empty and persists across crashes. It must listen
-	// on n.Listen and advertise n.Addr. Of Ordeal's environment it inherits only PATH, HOME and
-	// TMPDIR, to which the command's Env adds.
+	// on n.Listen and advertise n.Addr. Of Ordeal's environment it inherits only PATH, to which
+	// the command's Env adds. Its HOME and TMPDIR name a second directory on the node's disk.
 	Command(n *Node) (*exec.Cmd, error)
 	// Dial returns a client that sends its requests to this node. It may connect lazily.
 	//

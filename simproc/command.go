@@ -20,6 +20,11 @@ type Command struct {
 	Env []string
 	// Dir is the working directory. The default is Node.Dir.
 	Dir string
+	// DataDir is the data directory, and must exist. The default is Node.Dir. Faults affect only the files
+	// below it, and below the directory that adds TempSuffix to its name.
+	DataDir string
+	// OnFileAccess, if not nil, receives at least the accesses to other files. It does not change a run.
+	OnFileAccess func(FileAccess)
 	// Output, if not nil, receives the process's output after each turn.
 	Output io.Writer
 	// Stdio, if not "", is the TCP address, as ip:port, of a listener on another node. The process
@@ -81,7 +86,9 @@ func (n *Node) environment(c Command) []string {
 		observes += observesStart
 	}
 	mounts := n.w.cfg.Mounts
-	home := mounts.Virtual(tempDir(n))
+	// A killed process leaves files behind. In a directory of the real machine, they would change the next
+	// run of the same seed, which generates the same "random" names.
+	home := c.DataDir + TempSuffix
 	defaults := []string{"TZ=UTC", "HOME=" + home, "TMPDIR=" + home, "PATH=/usr/bin:/bin"}
 	settings := []string{
 		"GOGC=off",
@@ -96,6 +103,8 @@ func (n *Node) environment(c Command) []string {
 		// The name has the version of the file's format, so that an older program ignores the file.
 		"SIM_KEPT_V2=" + mounts.Virtual(keptPath(n)),
 		fmt.Sprintf("SIM_ERROR_TRAP=%x", n.errorTrap),
+		"SIM_DATA_DIR=" + c.DataDir,
+		fmt.Sprint("SIM_LINK_OUTSIDE=", n.hasLinkOutside),
 		"SIM_HOSTS=" + mounts.Virtual(n.w.hostsPath()),
 		fmt.Sprint("SIM_MOUNTS=", len(mounts)),
 		"SIM_EXECUTABLE=" + c.Path,

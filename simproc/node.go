@@ -58,6 +58,9 @@ type Node struct {
 	// lostPaths holds the paths that the last power cut reverted, each followed by NUL. An empty one
 	// precedes the second result of TakeLostFiles.
 	lostPaths string
+	// hasLinkOutside is set once a file on the disk may have another name outside. A power loss then
+	// reverts no content.
+	hasLinkOutside bool
 	// pendingConnects holds the connection attempts that wait for power to return.
 	pendingConnects []packet
 	// command is the command of the latest process.
@@ -121,11 +124,6 @@ func (n *Node) ShareLinks(other *Node) { n.site = other.site }
 // Dir returns the node's directory, which is created when its first process starts.
 func (n *Node) Dir() string { return n.dir }
 
-// tempDir returns the node's temporary and home directory. It outlives a process, but not the
-// world. A killed process leaves files behind, and in a directory of the real machine they would
-// change the next run of the same seed, which generates the same "random" names.
-func tempDir(n *Node) string { return n.dir + ".tmp" }
-
 // keptPath returns the file through which a process passes its unsynced writes to the node's next
 // process, so that a later power loss can still revert them.
 func keptPath(n *Node) string { return n.dir + ".kept" }
@@ -146,10 +144,11 @@ func (n *Node) Start(c Command) error {
 		return fmt.Errorf("start %s: already running", n.name)
 	}
 	c.Dir = cmp.Or(c.Dir, n.w.cfg.Mounts.Virtual(n.dir))
+	c.DataDir = cmp.Or(c.DataDir, n.w.cfg.Mounts.Virtual(n.dir))
 	if err := resolveExecutable(&c, n.w.cfg.Mounts); err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
-	if err := prepareFiles(n); err != nil {
+	if err := prepareFiles(n, n.w.cfg.Mounts.Real(c.DataDir)); err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
 
@@ -210,8 +209,8 @@ func (n *Node) Start(c Command) error {
 
 // prepareFiles creates the node's directories and its output file, and rewrites the hosts file so
 // that it lists all nodes added so far.
-func prepareFiles(n *Node) (err error) {
-	for _, dir := range []string{n.dir, tempDir(n)} {
+func prepareFiles(n *Node, dataDir string) (err error) {
+	for _, dir := range []string{n.dir, dataDir + TempSuffix} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return err
 		}
@@ -238,7 +237,7 @@ func (n *Node) close() error {
 	closeErr := n.out.Close()
 	removeErr := os.Remove(n.out.Name())
 	errs := []error{closeErr, removeErr}
-	for _, path := range []string{keptPath(n), tempDir(n), n.dir} {
+	for _, path := range []string{keptPath(n), n.dir + TempSuffix, n.dir} {
 		errs = append(errs, os.RemoveAll(path))
 	}
 	return errors.Join(errs...)

@@ -118,8 +118,8 @@ type ErrorTrap struct {
 	Trap
 	// Errno is the error.
 	Errno syscall.Errno
-	// Dir is the absolute path of the directory within which an operation can fail. The path in a location
-	// is relative to it.
+	// Dir is the absolute path of the directory within which an operation can fail, as it can in the node's
+	// temporary directory. The path in a location is a result of NameOnDisk for it.
 	Dir string
 }
 

@@ -26,6 +26,8 @@ const (
 	timerVisit = 5
 	// timerNotice marks a report that describes a Notice.
 	timerNotice = 6
+	// timerAccess marks a report that describes a FileAccess.
+	timerAccess = 7
 )
 
 // The sizes of the headers of a turn and of a report, in bytes. In both, the second word is the
@@ -106,6 +108,8 @@ func (n *Node) awaitEndOfTurn(head []byte) ([]byte, error) {
 			n.respondToVisit(data)
 		case timerNotice:
 			n.deliverNotice(data)
+		case timerAccess:
+			n.noteAccess(data)
 		default:
 			return data, nil
 		}

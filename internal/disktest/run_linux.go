@@ -62,6 +62,7 @@ var openFlags = map[string]int{
 	"sync":   unix.O_RDWR | unix.O_CREAT | unix.O_SYNC,
 	"dsync":  unix.O_RDWR | unix.O_CREAT | unix.O_DSYNC,
 	"append": unix.O_WRONLY | unix.O_APPEND,
+	"log":    unix.O_RDWR | unix.O_CREAT | unix.O_APPEND,
 	"read":   unix.O_RDONLY,
 	"lock":   unix.O_RDONLY | unix.O_CREAT,
 }

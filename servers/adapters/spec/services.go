@@ -45,7 +45,8 @@ type service struct {
 	Files map[string]template `yaml:"files"`
 	// Env holds environment variables for the program. Their values may use variables. Write a
 	// secret as `${env NAME}`, which Ordeal takes from its own environment and masks in its output.
-	// The program inherits only PATH, HOME and TMPDIR, so pass any other variable in the same way.
+	// The program inherits only PATH, so pass any other variable in the same way. A node has its own
+	// HOME and TMPDIR.
 	//
 	// Example: {NODE_ID: $ID}
 	Env map[string]template `yaml:"env"`

@@ -17,6 +17,7 @@ import (
 	"ordeal/internal/secret"
 	"ordeal/internal/xslices"
 	"ordeal/servers"
+	"ordeal/simproc"
 	"ordeal/workloads"
 )
 
@@ -98,7 +99,7 @@ func (a *Adapter) newScope(n *servers.Node) scope {
 var variables = map[string]func(scope) (string, error){
 	"BIN":       scope.bin,
 	"DIR":       func(s scope) (string, error) { return s.node.Dir, nil },
-	"TMPDIR":    func(s scope) (string, error) { return s.node.Dir + ".tmp", nil },
+	"TMPDIR":    func(s scope) (string, error) { return s.node.Dir + simproc.TempSuffix, nil },
 	"SRC":       func(s scope) (string, error) { return s.dir, nil },
 	"NAME":      func(s scope) (string, error) { return s.node.Name, nil },
 	"ID":        func(s scope) (string, error) { return strconv.Itoa(s.number()), nil },

@@ -110,6 +110,7 @@ func (s *System) Stop() error {
 
 // Extend implements harness.Extender. A run that checks the setup has no other step or check.
 func (s *System) Extend(run *harness.Handle) harness.Extension {
+	s.RunConfig = run.Config()
 	if setup.IsPlanned(run.Config()) {
 		return harness.Extension{Start: harness.Phase{harness.Steps{s.setupStep(run), s.check.ElectionStep(run)}}}
 	}

@@ -15,10 +15,12 @@ import (
 
 	"ordeal/internal/sandbox"
 	"ordeal/internal/secret"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/servers/internal/clock"
 	"ordeal/servers/internal/disk"
 	"ordeal/servers/internal/network"
+	"ordeal/servers/internal/outside"
 	"ordeal/servers/internal/serverlog"
 	"ordeal/simproc"
 	"ordeal/world"
@@ -47,6 +49,8 @@ type LocalConfig struct {
 	Disks bool
 	// StrictDisk is the argument of disk.New.
 	StrictDisk bool
+	// Outside, if not nil, receives the accesses to files outside the node's disk. It requires Disks.
+	Outside *outside.Files
 	// Clocks enables clock jumps. It requires ptrace.
 	Clocks bool
 }
@@ -137,11 +141,15 @@ func (p *localProgram) Wait() string {
 const normalExitStatus = "exit code 0"
 
 // Start implements Backend. It replaces the command's standard output and error. c.Env is added
-// to secret.Environment.
+// to the node's environment.
 func (b *Local) Start(c *exec.Cmd) (Program, error) {
-	c.Env = append(secret.Environment(c.Dir), c.Env...)
-	if err := ownTempDir(c, b.cfg.Dir); err != nil {
+	temp := b.cfg.Dir + simproc.TempSuffix
+	if err := os.MkdirAll(temp, 0o755); err != nil {
 		return nil, err
+	}
+	c.Env = nodeEnvironment(c, temp)
+	if b.disk != nil && b.cfg.Outside != nil {
+		b.disk.ReportOutside(b.cfg.Outside.Incarnation(b.cfg.Dir))
 	}
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -158,16 +166,27 @@ func (b *Local) Start(c *exec.Cmd) (Program, error) {
 	return p, err
 }
 
-// ownTempDir sets the TMPDIR of a node's command to dir+".tmp", unless the command sets its own.
-// Some servers delete temporary files that could belong to other instances.
-func ownTempDir(c *exec.Cmd, dir string) error {
-	inherited := "TMPDIR=" + os.Getenv("TMPDIR")
-	overrides := func(v string) bool { return strings.HasPrefix(v, "TMPDIR=") && v != inherited }
-	if slices.ContainsFunc(c.Env, overrides) {
-		return nil
+// toolchainPaths holds the variables by which toolchains find their caches and installed packages, with
+// their defaults in the user's home directory. Without them, `go run` would rebuild all for each node.
+var toolchainPaths = []string{
+	"GOCACHE=~/.cache/go-build", "GOPATH=~/go", "GOENV=~/.config/go/env",
+	"PYTHONUSERBASE=~/.local", "CARGO_HOME=~/.cargo", "RUSTUP_HOME=~/.rustup",
+}
+
+// nodeEnvironment returns the environment of a node's command. Its HOME and TMPDIR are temp, unless the
+// command sets its own.
+func nodeEnvironment(c *exec.Cmd, temp string) []string {
+	env := append(secret.Environment(c.Dir), "HOME="+temp, "TMPDIR="+temp)
+	home, err := os.UserHomeDir()
+	for _, variable := range toolchainPaths {
+		if err == nil {
+			env = append(env, strings.Replace(variable, "~", home, 1))
+		}
 	}
-	c.Env = append(c.Env, "TMPDIR="+dir+".tmp")
-	return os.MkdirAll(dir+".tmp", 0o755)
+	// A command that passes on the whole environment has not chosen these values.
+	inherited := []string{"TMPDIR=" + os.Getenv("TMPDIR"), "HOME=" + home}
+	passesAll := slices.Contains(c.Env, inherited[0])
+	return append(env, xslices.Filter(c.Env, func(v string) bool { return !passesAll || !slices.Contains(inherited, v) })...)
 }
 
 // launch starts the process on the node's disk, in its network and with its clock.
@@ -250,7 +269,7 @@ func (b *Local) AwaitTrap(ctx context.Context, t simproc.Trap) (location string)
 	return b.disk.Await(ctx, diskTrap(t))
 }
 
-// SetErrorTrap implements Backend. The disk intercepts no reads, and only the openings for writing.
+// SetErrorTrap implements Backend.
 func (b *Local) SetErrorTrap(t simproc.ErrorTrap, onError func(location string)) {
 	b.disk.SetErrorTrap(diskTrap(t.Trap), t.Errno, onError)
 }
@@ -266,6 +285,7 @@ func diskTrap(t simproc.Trap) disk.Trap {
 		Renames:   t.Ops&simproc.Renames != 0,
 		Creations: t.Ops&simproc.Creations != 0,
 		Openings:  t.Ops&simproc.Openings != 0,
+		Reads:     t.Ops&simproc.Reads != 0,
 		Removals:  t.Ops&simproc.Removals != 0,
 		Changes:   t.Ops&(simproc.Writes|simproc.Truncations) != 0,
 		Name:      regexp.MustCompile("(?i)" + words),

@@ -31,6 +31,12 @@ func init() {
 				switch call {
 				case "write":
 					_, err = f.WriteAt(b, 0)
+				case "read":
+					_, err = f.ReadAt(b, 0)
+				case "open":
+					var other *os.File
+					other, err = os.Open(os.Args[0])
+					other.Close()
 				case "sync":
 					err = f.Sync()
 				case "pipe":
@@ -47,7 +53,7 @@ func init() {
 
 // BenchmarkCalls measures the latency of intercepted system calls and the supervisor's CPU time.
 func BenchmarkCalls(b *testing.B) {
-	for _, call := range []string{"write", "sync", "pipe"} {
+	for _, call := range []string{"write", "read", "open", "sync", "pipe"} {
 		b.Run(call, func(b *testing.B) {
 			dir := b.TempDir()
 			d, err := New(dir, false /* strict */)

@@ -8,10 +8,9 @@ const auditArch = unix.AUDIT_ARCH_X86_64
 // legacyRules returns the filter rules for legacy system calls that only this architecture has.
 func legacyRules() []rule {
 	return []rule{
-		{calls: []uint32{unix.SYS_OPEN}, conditions: []condition{hasBit(1, modifyingOpenFlags)}},
 		{calls: []uint32{
 			unix.SYS_CREAT, unix.SYS_RENAME, unix.SYS_UNLINK, unix.SYS_MKDIR, unix.SYS_RMDIR,
-			unix.SYS_LINK, unix.SYS_SYMLINK, unix.SYS_DUP2,
+			unix.SYS_LINK, unix.SYS_SYMLINK, unix.SYS_DUP2, unix.SYS_OPEN,
 		}},
 	}
 }

@@ -51,7 +51,7 @@ func (s *supervisor) handleWrite(c *call, fd uint32) verdict {
 		s.checkAccess(c)
 		return passThrough // the kernel will reject it
 	}
-	if d.fault.Unreadable { // reads are not intercepted, so writes fail instead
+	if d.fault.Unreadable { // the page cache still serves the reads
 		d.affectedCalls++
 		return emulated(unix.EIO)
 	}

@@ -30,10 +30,14 @@ func (s *supervisor) decide(c *call) verdict {
 	fd := uint32(c.args[0])
 	switch c.nr {
 	case unix.SYS_WRITE, unix.SYS_PWRITE64, unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_PWRITEV2,
-		unix.SYS_FTRUNCATE, unix.SYS_FALLOCATE, unix.SYS_SENDFILE, unix.SYS_IOCTL:
+		unix.SYS_FTRUNCATE, unix.SYS_FALLOCATE, unix.SYS_IOCTL:
 		return s.handleWrite(c, fd)
+	case unix.SYS_READ, unix.SYS_PREAD64, unix.SYS_READV, unix.SYS_PREADV, unix.SYS_PREADV2:
+		return s.handleRead(c, fd)
+	case unix.SYS_SENDFILE:
+		return s.handleCopy(c, uint32(c.args[1]), fd)
 	case unix.SYS_COPY_FILE_RANGE, unix.SYS_SPLICE:
-		return s.handleWrite(c, uint32(c.args[2]))
+		return s.handleCopy(c, fd, uint32(c.args[2]))
 	case unix.SYS_FSYNC, unix.SYS_FDATASYNC:
 		return s.handleSync(c, fd)
 	case unix.SYS_SYNC, unix.SYS_SYNCFS:
@@ -94,7 +98,28 @@ func (s *supervisor) statDataFile(c *call, fd uint32) (st unix.Stat_t, ok bool) 
 		return st, true
 	}
 	path, err := os.Readlink(name)
-	return st, err == nil && (path == s.d.realDir || s.d.containsPath(path))
+	return st, err == nil && (path == s.d.realDir || path == s.d.tempDir || s.d.containsPath(path))
+}
+
+// handleRead handles any call that reads an open file. The kernel performs the read, unless it must fail.
+func (s *supervisor) handleRead(c *call, fd uint32) verdict {
+	if _, isDataFile := s.fds.copies[fd]; isDataFile && s.d.errorTrap == nil {
+		return passThrough
+	}
+	if path := currentName(fdFile(c.tid, fd)); !s.d.containsPath(path) {
+		s.d.reportOpen(path, unix.O_RDONLY)
+	} else if err := s.d.injectError(trapRead, path); err != nil {
+		return emulated(err)
+	}
+	return passThrough
+}
+
+// handleCopy handles a call that copies data between two descriptors.
+func (s *supervisor) handleCopy(c *call, from, to uint32) verdict {
+	if v := s.handleRead(c, from); v.kind != actionContinue || !s.fds.intercepts(to) {
+		return v
+	}
+	return s.handleWrite(c, to)
 }
 
 // handleSync handles fsync and fdatasync. The filter passes all of them, because a program may sync

@@ -14,8 +14,10 @@ type Trap struct {
 	Renames bool
 	// Creations selects the creation of files, which is stopped as a rename is.
 	Creations bool
-	// Openings selects the opening of existing files for writing, which can only fail.
+	// Openings selects the opening of existing files and directories, which can only fail.
 	Openings bool
+	// Reads selects the reads of files, which can only fail.
+	Reads bool
 	// Removals selects the removal of files and directories, which is stopped before it has any effect.
 	Removals bool
 	// Changes selects writes and changes of a file's size, which are stopped before they have any effect.
@@ -39,7 +41,7 @@ type Trap struct {
 // Loss describes the changes that a power loss reverted.
 type Loss struct {
 	// Files lists the files and directories whose content or name was reverted. The paths are
-	// relative to the data directory and sorted. Only the first 20 are listed.
+	// relative to the data directory or begin with $TMPDIR, and are sorted. Only the first 20 are listed.
 	Files []string
 	// Unforgiven lists in the same way the files that have lost content only because the disk is strict.
 	Unforgiven []string

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"ordeal/simproc"
 	"ordeal/world"
 )
 
@@ -18,6 +19,8 @@ type Disk struct {
 	dir string
 	// realDir is the same path with symbolic links resolved, as /proc reports it.
 	realDir string
+	// tempDir is the path of the temporary directory next to realDir. It need not exist.
+	tempDir string
 
 	// mu guards the fields below and those of all supervisors. It is held while a call is decided,
 	// so the undo log sees the calls of all processes in one order.
@@ -54,6 +57,10 @@ type Disk struct {
 	supervisors int
 	// notes holds the distinct warnings for Notes, oldest first.
 	notes []string
+	// reportOutside is the argument of ReportOutside.
+	reportOutside func(simproc.FileAccess)
+	// hasLinkOutside is set once a file on the disk may have another name outside.
+	hasLinkOutside bool
 }
 
 const (
@@ -63,8 +70,8 @@ const (
 	lossFilesMax = 20
 )
 
-// New returns a disk for the files under dir, which must exist. The current contents are considered
-// durable.
+// New returns a disk for the files under dir, which must exist, and under dir+simproc.TempSuffix. The
+// current contents are considered durable.
 //
 // A strict disk is like ext4 with the option noauto_da_alloc: a rename over another file, or a truncation to
 // zero, can become durable before the file's unsynced content.
@@ -80,6 +87,8 @@ func New(dir string, strict bool) (*Disk, error) {
 	d := &Disk{
 		dir:           dir,
 		realDir:       realDir,
+		tempDir:       realDir + simproc.TempSuffix,
+		reportOutside: func(simproc.FileAccess) {},
 		undo:          undoLog{files: map[inode]*file{}, untracked: map[inode]bool{}, strict: strict},
 		durableWrites: map[uint32]durableWrite{},
 	}
@@ -173,6 +182,7 @@ func (d *Disk) Settle() (Loss, error) {
 	if err := d.awaitExit(); err != nil {
 		return Loss{}, err
 	}
+	d.spareFilesOutside()
 	if d.keepsPart {
 		d.keepsPart = false
 		d.undo.writeBackPart()

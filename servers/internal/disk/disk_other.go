@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"ordeal/simproc"
 	"ordeal/world"
 )
 
@@ -29,6 +30,9 @@ func (*Disk) Await(context.Context, Trap) string { return "" }
 
 // SetErrorTrap does nothing on this platform.
 func (*Disk) SetErrorTrap(Trap, syscall.Errno, func(string)) {}
+
+// ReportOutside does nothing on this platform.
+func (*Disk) ReportOutside(func(simproc.FileAccess)) {}
 
 // Inject does nothing on this platform.
 func (*Disk) Inject(world.DiskFault) {}

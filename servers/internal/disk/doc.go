@@ -2,9 +2,9 @@
 // language. It can then drop unsynced data in a simulated power loss, and make syncs slow, stall or
 // fail.
 //
-// The kernel notifies this package through seccomp user notification before a process changes its
-// data. Wrap installs the filter, which child processes inherit. Reads and sockets are not slowed
-// down.
+// The kernel notifies this package through seccomp user notification before a process opens a file,
+// or reads or changes its data. Wrap installs the filter, which child processes inherit. Sockets are
+// not slowed down.
 //
 // After a power loss, the files are as ext4 would leave them if it wrote nothing earlier than
 // required; see undoLog. [Disk.KeepPart] selects another outcome. Syncs do not reach the
@@ -22,13 +22,14 @@
 //   - All changes are kept once a descriptor with O_DSYNC is not intercepted, or a process cannot be
 //     inspected.
 //
-// Files outside the data directory are not tracked, even if a symbolic link in it leads to them.
-// Neither are the calls of 32-bit programs.
+// The disk holds the data directory, and the temporary directory next to it. Other files are only
+// reported, even if a symbolic link on the disk leads to them; see [Disk.ReportOutside]. The calls of
+// 32-bit programs are not intercepted.
 //
 // A program can still observe these differences:
 //
 //   - io_uring and kernel AIO are missing, as in some kernels: their setup fails with ENOSYS.
-//   - Data files that are open for writing have high descriptors, which select(2) does not support.
+//   - Data files have high descriptors, which select(2) does not support.
 //     The soft open-file limit is raised to include them.
 //   - An intercepted call can fail with EINTR if a signal without SA_RESTART arrives before the
 //     supervisor has received the call.

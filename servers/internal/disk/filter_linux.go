@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The kernel runs the filter before each system call of the process. Only calls that may change the
-// data are intercepted, and the filter recognizes them by descriptor number: this package opens
+// The kernel runs the filter before each system call of the process. Only calls that may read or change
+// the data are intercepted, and the filter recognizes them by descriptor number: this package opens
 // data files at base and above, while sockets stay below.
 
 // rule passes some system calls to the supervisor if all conditions hold. Otherwise the calls are
@@ -44,23 +44,22 @@ const firstNonStdFD = 3
 // rules returns the rules for a process whose data descriptors start at base.
 func rules(base uint32) []rule {
 	data := isData(0, base)
-	writesData := isDataOrStandard(0, base)
+	usesData := isDataOrStandard(0, base)
 	return append([]rule{
-		// Calls that change content.
+		// Calls that read or change content.
 		{
 			calls: []uint32{
-				unix.SYS_WRITE, unix.SYS_PWRITE64, unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_SENDFILE,
-				unix.SYS_FALLOCATE,
+				unix.SYS_WRITE, unix.SYS_PWRITE64, unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_FALLOCATE,
+				unix.SYS_READ, unix.SYS_PREAD64, unix.SYS_READV, unix.SYS_PREADV, unix.SYS_PREADV2,
 			},
-			conditions: []condition{writesData},
+			conditions: []condition{usesData},
 		},
-		{
-			calls:      []uint32{unix.SYS_COPY_FILE_RANGE, unix.SYS_SPLICE},
-			conditions: []condition{isDataOrStandard(2, base)},
-		},
+		// The source of these calls is a file, whereas that of splice is mostly a socket or a pipe.
+		{calls: []uint32{unix.SYS_SENDFILE, unix.SYS_COPY_FILE_RANGE}},
+		{calls: []uint32{unix.SYS_SPLICE}, conditions: []condition{isDataOrStandard(2, base)}},
 		{
 			calls:      []uint32{unix.SYS_IOCTL},
-			conditions: []condition{writesData, isOneOf(1, unix.FICLONE, unix.FICLONERANGE)},
+			conditions: []condition{usesData, isOneOf(1, unix.FICLONE, unix.FICLONERANGE)},
 		},
 		// These may commit the journal, so they matter even for a file that is not tracked.
 		{calls: []uint32{unix.SYS_PWRITEV2, unix.SYS_FTRUNCATE}},
@@ -80,11 +79,10 @@ func rules(base uint32) []rule {
 		{calls: []uint32{unix.SYS_MSYNC}, conditions: []condition{hasBit(2, unix.MS_SYNC)}},
 		// A filter cannot read memory, so the supervisor decides whether these calls concern the
 		// data directory.
-		{calls: []uint32{unix.SYS_OPENAT}, conditions: []condition{hasBit(2, modifyingOpenFlags)}},
 		{calls: []uint32{
 			unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_SYNC, unix.SYS_SYNCFS, unix.SYS_TRUNCATE,
 			unix.SYS_RENAMEAT, unix.SYS_RENAMEAT2, unix.SYS_UNLINKAT, unix.SYS_MKDIRAT, unix.SYS_LINKAT,
-			unix.SYS_SYMLINKAT, unix.SYS_OPENAT2,
+			unix.SYS_SYMLINKAT, unix.SYS_OPENAT, unix.SYS_OPENAT2,
 		}},
 		// Asynchronous requests complete without a system call, so a sync could neither be delayed nor fail.
 		{calls: []uint32{unix.SYS_IO_SETUP, unix.SYS_IO_URING_SETUP}, refuses: true},

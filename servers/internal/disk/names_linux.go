@@ -16,6 +16,9 @@ func (s *supervisor) handleDirChange(c *call) verdict {
 	d := s.d
 	a := c.args
 	paths := s.changedPaths(c)
+	if len(paths) == 2 {
+		d.reportNewName(paths[0], paths[1], c.nr == unix.SYS_LINKAT)
+	}
 	movesDataDir := c.nr != unix.SYS_MKDIRAT && slices.ContainsFunc(paths, d.enclosesDataDir)
 	if !movesDataDir && !slices.ContainsFunc(paths, d.containsPath) {
 		return passThrough
@@ -30,6 +33,9 @@ func (s *supervisor) handleDirChange(c *call) verdict {
 	case !d.containsPath(last):
 		// Files leave the data directory, and their later changes are not intercepted.
 		d.undo.markAllDurable()
+		for n := range s.fds.copies { // statDataFile takes a copy as proof of a data file
+			s.fds.drop(n)
+		}
 		return passThrough
 	case !d.containsPath(paths[0]):
 		// A file enters the data directory, so earlier steps can no longer be undone.

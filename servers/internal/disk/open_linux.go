@@ -24,18 +24,21 @@ func (s *supervisor) handleOpen(c *call, flags int, mode uint32) verdict {
 	}
 	follow := !unnamed && !isExclusive(flags) && flags&unix.O_NOFOLLOW == 0
 	path := resolvePath(c.tid, c.args[0], name, follow)
-	if !d.containsPath(path) || strings.HasSuffix(path, "/") {
+	if strings.HasSuffix(path, "/") || (unnamed && !d.containsPath(path)) {
 		return passThrough
 	}
-	// Only regular files are tracked, whether they exist or are about to be created.
+	if !d.containsPath(path) {
+		return s.handleOpenOutside(c, name, path, flags)
+	}
 	var st unix.Stat_t
 	existed := !unnamed && unix.Lstat(path, &st) == nil
-	if existed && !isRegular(&st) {
-		return passThrough
-	}
 	creates := !existed && !unnamed && flags&unix.O_CREAT != 0
 	if err := d.openError(path, existed, creates); err != nil {
 		return emulated(err)
+	}
+	// Only regular files are tracked, whether they exist or are about to be created.
+	if existed && !isRegular(&st) {
+		return passThrough
 	}
 	if d.poweredOff || (creates && d.fireTrap(beforeCall, trapCreation, path)) {
 		return verdict{kind: actionHang}
@@ -78,7 +81,7 @@ func isExclusive(flags int) bool { return flags&unix.O_CREAT != 0 && flags&unix.
 func (s *supervisor) handleOpenat2(c *call) verdict {
 	name := s.pathArgument(c, c.args[1])
 	how, ok := readOpenHow(c)
-	if !ok || how.Flags&modifyingOpenFlags == 0 {
+	if !ok || (how.Flags&modifyingOpenFlags == 0 && how.Resolve&unix.RESOLVE_IN_ROOT != 0) {
 		return passThrough
 	}
 	if how.Resolve != 0 {

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ordeal/internal/sandbox"
+	"ordeal/simproc"
 )
 
 const (
@@ -107,20 +108,18 @@ func currentName(link string) string {
 	return strings.TrimSuffix(path, deletedSuffix)
 }
 
-// containsPath reports whether a path without symbolic links is below the data directory.
+// containsPath reports whether a path without symbolic links is below the data directory or the
+// temporary directory.
 func (d *Disk) containsPath(path string) bool {
-	return strings.HasPrefix(strings.TrimSuffix(path, "/"), d.realDir+"/")
+	path = strings.TrimSuffix(path, "/")
+	return strings.HasPrefix(path, d.realDir+"/") || strings.HasPrefix(path, d.tempDir+"/")
 }
 
-// enclosesDataDir reports whether a resolved path is the data directory or one of its ancestors.
+// enclosesDataDir reports whether a resolved path is one of those directories or of their ancestors.
 func (d *Disk) enclosesDataDir(path string) bool {
-	return path != "" && strings.HasPrefix(d.realDir+"/", strings.TrimSuffix(path, "/")+"/")
+	dir := strings.TrimSuffix(path, "/")
+	return path != "" && (strings.HasPrefix(d.realDir+"/", dir+"/") || dir == d.tempDir)
 }
 
-// relative returns a resolved path relative to the data directory.
-func (d *Disk) relative(path string) string {
-	if rel, err := filepath.Rel(d.realDir, path); err == nil {
-		return rel
-	}
-	return path
-}
+// relative returns the name of a resolved path in messages.
+func (d *Disk) relative(path string) string { return simproc.NameOnDisk(path, d.realDir) }

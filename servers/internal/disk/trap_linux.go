@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 )
@@ -76,6 +75,7 @@ const (
 	trapRename     trapCall = "rename to"
 	trapCreation   trapCall = "creation of"
 	trapOpening    trapCall = "opening of"
+	trapRead       trapCall = "read of"
 	trapRemoval    trapCall = "removal of"
 	trapTruncation trapCall = "truncation of"
 	trapWrite      trapCall = "write to"
@@ -107,6 +107,8 @@ func (t Trap) selects(side trapSide, call trapCall) bool {
 		return t.Creations && atThisSide
 	case trapOpening:
 		return t.Openings
+	case trapRead:
+		return t.Reads
 	case trapRemoval:
 		return t.Removals
 	case trapTruncation:
@@ -124,7 +126,7 @@ func (d *Disk) match(t *activeTrap, side trapSide, call trapCall, path string) (
 	if t.Name != nil && !t.Name.MatchString(filepath.Base(path)) {
 		return ""
 	}
-	location = fmt.Sprint(side, " ", call, " ", strings.TrimPrefix(path, d.realDir+"/"))
+	location = fmt.Sprint(side, " ", call, " ", d.relative(path))
 	if (t.Skips != nil && t.Skips(location)) || (t.Odds > 1 && rand.Uint64N(t.Odds) > 0) {
 		return ""
 	}

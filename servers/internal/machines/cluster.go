@@ -21,6 +21,7 @@ import (
 	"ordeal/servers/internal/backend"
 	"ordeal/servers/internal/live"
 	"ordeal/servers/internal/network"
+	"ordeal/servers/internal/outside"
 	"ordeal/servers/internal/serverlog"
 	"ordeal/servers/internal/simulated"
 	"ordeal/servers/internal/tuning"
@@ -110,6 +111,8 @@ type Cluster struct {
 	Members *Members
 	// Reporter describes the run once it has ended.
 	Reporter *reporter
+	// RunConfig lists the gaps that the user accepts. It must be set before the first call of Aborted.
+	RunConfig harness.Config
 
 	cfg Config
 	// params is complete once Prepare has been called.
@@ -157,6 +160,8 @@ type Cluster struct {
 	commands wait.Repeater
 	// excuses holds the periods without a fault in which the system need not serve.
 	excuses excuseLog
+	// outside detects data outside the nodes' directories in real time. In simulated time, the host does.
+	outside outside.Files
 }
 
 var _ target.Target = (*Cluster)(nil)
@@ -252,6 +257,7 @@ func (s *Cluster) newMachine(n *servers.Node) (*Machine, error) {
 		Log:        log,
 		Disks:      s.cfg.Disks,
 		StrictDisk: HasStrictDisks(s.run.Seed),
+		Outside:    &s.outside,
 		Clocks:     s.cfg.Clocks,
 	})
 	if err != nil {
@@ -298,7 +304,9 @@ func (s *Cluster) WasReady() bool { return s.ready.Load() }
 func (s *Cluster) Machines() []*Machine { return s.nodes }
 
 // Aborted implements harness.Aborter.
-func (s *Cluster) Aborted() error { return s.state.Clients.Aborted() }
+func (s *Cluster) Aborted() error {
+	return cmp.Or(s.outside.Err(s.RunConfig), s.state.Clients.Aborted())
+}
 
 // NoteAction adds an action on a node to its log, and to the steps that a report lists.
 func (s *Cluster) NoteAction(n *servers.Node, text string) { s.nodes[n.ID-1].log.NoteAction(text) }

@@ -102,12 +102,9 @@ func randomErrorTrap(m *Machine, forStart bool) simproc.ErrorTrap {
 	routine := newTrap(syscall.EIO, simproc.Writes|simproc.Syncs, trapOdds, 0 /* interval */)
 	read := newTrap(syscall.EIO, simproc.Reads, 1<<rand.IntN(readOddsBits), 0 /* interval */)
 
-	choices := []simproc.ErrorTrap{anyOperation, anyOperation, allocation}
+	choices := []simproc.ErrorTrap{anyOperation, anyOperation, allocation, read, read, read, read}
 	if !forStart {
 		choices = append(choices, routine)
-	}
-	if m.cluster.cfg.Simulation != nil { // in real time, reads are not intercepted
-		choices = append(choices, read, read, read, read)
 	}
 	trap := choices[rand.IntN(len(choices))]
 	trap.Dir = m.Dir

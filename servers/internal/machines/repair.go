@@ -16,6 +16,7 @@ import (
 	"ordeal/servers"
 	"ordeal/servers/internal/damage"
 	"ordeal/servers/internal/wait"
+	"ordeal/simproc"
 	"ordeal/world"
 )
 
@@ -120,14 +121,15 @@ func (s *processes) wipeInPlace(m *Machine) error {
 	return m.whileStopped(m.wipe)
 }
 
-// wipe deletes all data of the node. It must be called through whileStopped.
+// wipe deletes all data of the node, including its temporary directory, which the next start creates
+// again. It must be called through whileStopped.
 func (m *Machine) wipe() error {
 	m.setCause(&m.untilWiped, "")
 	m.setCause(&m.removal, "")
 	m.setCause(&m.diskError, "")
 	m.setCause(&m.failedSync, "")
 
-	removeErr := os.RemoveAll(m.Dir)
+	removeErr := errors.Join(os.RemoveAll(m.Dir), os.RemoveAll(m.Dir+simproc.TempSuffix))
 	mkdirErr := os.Mkdir(m.Dir, 0o755)
 	return errors.Join(removeErr, mkdirErr)
 }

@@ -117,7 +117,11 @@ func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	if err != nil {
 		return nil, err
 	}
-	console, err := s.simulate(ctx, w, host, p, paths, s.guestEnv(c, plan))
+	isSetUpWell := func() bool { return host.Outside.Err(c) == nil }
+	console, err := s.simulate(ctx, w, host, p, paths, s.guestEnv(c, plan), isSetUpWell)
+	if err := host.Outside.Err(c); err != nil {
+		return nil, harness.Usagef("%w", err)
+	}
 	if usage, ok := strings.CutPrefix(console, usagePrefix); ok && err == nil {
 		return nil, harness.Usagef("%s", usage)
 	}
@@ -267,10 +271,11 @@ func windowMax(c harness.Config) time.Duration {
 	return max(harness.DefaultStartTimeout, c.StartTimeout) / busyWindowsPerStart
 }
 
-// simulate runs the simulation to completion, with env as the guest's environment. If the guest ends
-// without a summary, console holds its output, which explains why.
+// simulate runs the simulation to completion or until continues returns false, with env as the guest's
+// environment. If the guest ends without a summary, console holds its output, which explains why.
 func (s *Executor) simulate(
 	ctx context.Context, w *simproc.World, host *simulated.Host, p runPlan, paths layout, env []string,
+	continues func() bool,
 ) (console string, err error) {
 	var out bytes.Buffer
 	err = host.Guest().Start(simproc.Command{
@@ -285,7 +290,7 @@ func (s *Executor) simulate(
 		return "", err
 	}
 
-	running := func() bool { return host.Guest().Up() && ctx.Err() == nil && host.Hung() == nil }
+	running := func() bool { return host.Guest().Up() && ctx.Err() == nil && host.Hung() == nil && continues() }
 	steps := stepsElectionsMax * max(p.Election, machines.ElectionMax(s.Adapter))
 	ended, err := w.RunWhile(running, p.Duration+steps+overheadMax+startsMax*p.StartTimeout)
 	if ctx.Err() != nil {

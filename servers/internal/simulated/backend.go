@@ -45,6 +45,8 @@ type simulatedProgram struct {
 	*Conn
 	// node is the ID of the simulated node that runs the process.
 	node int
+	// dataDir is the data directory of a node, and "" for a client.
+	dataDir string
 	// output receives the standard output and error, and is closed at the exit.
 	output io.WriteCloser
 	// ended receives the exit status.
@@ -57,7 +59,7 @@ type simulatedProgram struct {
 // as it does in real time.
 func (b *simulatedBackend) Start(cmd *exec.Cmd) (backend.Program, error) {
 	r, w := io.Pipe()
-	p := &simulatedProgram{Conn: b.Conn, node: b.id, output: w}
+	p := &simulatedProgram{Conn: b.Conn, node: b.id, dataDir: b.dir, output: w}
 	p.logged.Go(func() { b.log.Read(r) })
 	err := p.launch(cmd, "" /* stdio */, 0 /* site */)
 	return p, err
@@ -71,14 +73,15 @@ func (p *simulatedProgram) launch(cmd *exec.Cmd, stdio string, site int) error {
 	p.ended = make(chan string, 1)
 	p.mu.Unlock()
 	_, err := p.call(request{
-		Do:    doStart,
-		Node:  p.node,
-		Path:  cmd.Path,
-		Args:  cmd.Args[1:],
-		Env:   cmd.Env,
-		Dir:   cmd.Dir,
-		Stdio: stdio,
-		Site:  site,
+		Do:      doStart,
+		Node:    p.node,
+		Path:    cmd.Path,
+		Args:    cmd.Args[1:],
+		Env:     cmd.Env,
+		Dir:     cmd.Dir,
+		DataDir: p.dataDir,
+		Stdio:   stdio,
+		Site:    site,
 	})
 	return err
 }
@@ -112,7 +115,7 @@ func (b *simulatedBackend) CutPower(p backend.Program, f world.DiskFault, acked 
 	b.lost = resp.Lost
 	relative := func(files []string) []string {
 		for i, file := range files {
-			files[i] = strings.TrimPrefix(file, b.dir+"/")
+			files[i] = simproc.NameOnDisk(file, b.dir)
 		}
 		return files
 	}
@@ -139,7 +142,7 @@ func (b *simulatedBackend) AwaitTrap(ctx context.Context, t simproc.Trap) (locat
 			location = <-fired
 		}
 	}
-	return strings.Replace(location, b.dir+"/", "", 1)
+	return strings.NewReplacer(b.dir+simproc.TempSuffix, "$TMPDIR", b.dir+"/", "").Replace(location)
 }
 
 // SetErrorTrap implements backend.Backend.

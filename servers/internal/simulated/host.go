@@ -13,6 +13,7 @@ import (
 	"ordeal/harness"
 	"ordeal/servers/internal/build"
 	"ordeal/servers/internal/network"
+	"ordeal/servers/internal/outside"
 	"ordeal/servers/internal/serverlog"
 	"ordeal/simproc"
 	"ordeal/simproc/toolchain"
@@ -78,6 +79,8 @@ type Host struct {
 	goroutines []harness.GoroutineDump
 	// traceHash and turns are those of the world at the request doEndTrace.
 	traceHash, turns uint64
+	// Outside detects the data that the system's nodes keep outside their directories.
+	Outside outside.Files
 }
 
 // NewHost adds the system's nodes to w in ID order, followed by the node of the harness.
@@ -264,11 +267,17 @@ func (h *Host) start(n *simproc.Node, r request, resp *response) error {
 	if r.Path == h.cfg.Server { // another version numbers its blocks differently
 		r.Env = append(r.Env, build.BlocksVariable+"="+h.cfg.BlocksPath)
 	}
+	var onFileAccess func(simproc.FileAccess)
+	if r.DataDir != "" {
+		onFileAccess = h.Outside.Incarnation(h.world.Mounts().Real(r.DataDir))
+	}
 	return n.Start(simproc.Command{
 		Path:             r.Path,
 		Args:             r.Args,
 		Env:              r.Env,
 		Dir:              r.Dir,
+		DataDir:          r.DataDir,
+		OnFileAccess:     onFileAccess,
 		Stdio:            r.Stdio,
 		WindowMax:        h.cfg.WindowMax,
 		Policy:           h.nextPolicy(r.Node),

@@ -25,6 +25,8 @@ type request struct {
 	Env []string
 	// Dir is the command's working directory.
 	Dir string
+	// DataDir is simproc.Command.DataDir. It is "" for the process of a client.
+	DataDir string `json:",omitempty"`
 	// Stdio is simproc.Command.Stdio. It is set for the process of a client.
 	Stdio string `json:",omitempty"`
 	// Site is the ID whose links the process of a client uses; see network.Client.

@@ -42,7 +42,8 @@ func simMayFail(op int) bool { return simErrorTrap.ops&(1<<op) != 0 }
 // to the scheduler, and removes the trap. It must precede simBefore, which dates the operation.
 func simFail(op int, path string) Errno {
 	t := &simErrorTrap
-	if !simMayFail(op) || !simIsWithin(path, t.dir) || simIsOutput(path) {
+	isTemporary := simIsWithin(path, simTempDir)
+	if !simMayFail(op) || !(isTemporary || simIsWithin(path, t.dir)) || simIsOutside(path) || simIsOutput(path) {
 		return 0
 	}
 	last := simLastOp(op, path)
@@ -51,7 +52,9 @@ func simFail(op int, path string) Errno {
 		*last = simNow()
 	}
 	name := "."
-	if path != t.dir {
+	if isTemporary {
+		name = "$TMPDIR" + path[len(simTempDir):]
+	} else if path != t.dir {
 		name = path[len(t.dir)+1:]
 	}
 	if !t.selects(op, path, idle) || t.skips(simPointAt, op, name) {
@@ -70,8 +73,11 @@ func simIsWithin(path, dir string) bool {
 	return path == dir || (len(path) > len(dir) && path[:len(dir)] == dir && path[len(dir)] == '/')
 }
 
-// simFailDescriptor is simFail for an operation on a descriptor.
+// simFailDescriptor is simFail for an operation on a descriptor. It also reports the reads outside the disk.
 func simFailDescriptor(op, fd int) Errno {
+	if d := simDescribed(fd); op == simOpRead && d.isOutside && d.flags&O_APPEND != 0 {
+		simReportOpenFile(fd, O_RDONLY)
+	}
 	if !simMayFail(op) {
 		return 0
 	}
@@ -91,7 +97,7 @@ func simFailOpen(dir int, name *byte) Errno {
 	simHold(true)
 	defer simHold(false)
 	path := simResolve(dir, name)
-	if !simIsWithin(path, simErrorTrap.dir) || !simExists(path) {
+	if simIsOutside(path) || !simExists(path) || simLeadsOutside(dir, name) {
 		return 0
 	}
 	return simFail(simOpOpen, path)

@@ -10,6 +10,8 @@ type simDescriptor struct {
 	flags  int
 	offset int64 // file offset, or -1 if unknown
 	copied bool  // the offset is shared with a duplicate
+	// isOutside is set for a file outside the disk, which is not tracked.
+	isOutside bool
 }
 
 var (
@@ -21,15 +23,15 @@ var (
 	simHosts string
 )
 
-// simOpen opens a file, unless it would reveal the real machine. It tracks regular files that are
-// opened for writing, and records the creation of a file as a directory change. The random devices
+// simOpen opens a file, unless it would reveal the real machine. It tracks the regular files on the
+// disk that are opened for writing, and records the creation of a file as a directory change. The random devices
 // return bytes from the seed.
 func simOpen(dir int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
 	name := unsafe.String(path, simLength(path))
 	switch {
 	case simHidden(name):
 		return 0, ENOENT
-	case simDisk.faults&simOpensFail != 0 && !simIsOutput(name):
+	case simDisk.faults&simOpensFail != 0 && !simIsOutput(name) && !simLeadsOutside(dir, path):
 		simCountAffected()
 		return 0, EMFILE
 	case simLeadsToMount(name):
@@ -47,8 +49,11 @@ func simOpen(dir int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
 	if err := simFailOpen(dir, path); err != 0 {
 		return 0, err
 	}
-	if flags&(O_WRONLY|O_RDWR|O_CREAT) == 0 || simIsOutput(name) {
+	if flags&(O_WRONLY|O_RDWR|O_CREAT) == 0 || simIsOutput(name) || simLeadsOutside(dir, path) {
 		fd, _, err := simKernel(SYS_OPENAT, uintptr(dir), uintptr(unsafe.Pointer(path)), uintptr(flags), mode, 0, 0)
+		if err == 0 && !simIsOutput(name) {
+			simNoteUntracked(int(fd), flags)
+		}
 		return fd, err
 	}
 	return simOpenToChange(dir, path, flags, mode)
@@ -177,13 +182,15 @@ func simGrowDescriptors(fd int) {
 
 // simCopyDescriptor records that to is now a duplicate of from, if from is tracked.
 func simCopyDescriptor(from, to int) {
-	if d := simDescribed(from); d.file != nil {
+	if d := simDescribed(from); d.file != nil || d.isOutside {
 		simHold(true)
 		simForget(to)
 		simGrowDescriptors(to)
 		d = simDescribed(from) // the slice may have moved
 		d.copied = true
-		d.file.uses++
+		if !d.isOutside {
+			d.file.uses++
+		}
 		simDescriptors[to] = *d
 		simHold(false)
 	}
@@ -204,13 +211,13 @@ func simLength(p *byte) (n int) {
 	return n
 }
 
-// simRemember returns the tracked file of a descriptor, or nil if it is not a regular file. It
-// starts tracking the file if necessary. The private descriptor is a new one for reading and
+// simRemember returns the tracked file of a descriptor, or nil if it is not a regular file on the
+// disk. It starts tracking the file if necessary. The private descriptor is a new one for reading and
 // writing, so that it has its own position and outlives those of the program.
 func simRemember(fd int) *simFile {
 	var st Stat_t
 	_, _, err := simKernel(SYS_FSTAT, uintptr(fd), uintptr(unsafe.Pointer(&st)), 0, 0, 0, 0)
-	if err != 0 || st.Mode&S_IFMT != S_IFREG {
+	if err != 0 || st.Mode&S_IFMT != S_IFREG || simIsOpenOutside(fd) {
 		return nil
 	}
 	known := simKnown([2]uint64{st.Dev, st.Ino})
@@ -239,6 +246,9 @@ func simRemember(fd int) *simFile {
 // simForget is called when a descriptor is closed.
 func simForget(fd int) {
 	simForgetListing(fd)
+	if simDescribed(fd).isOutside {
+		simDescriptors[fd] = simDescriptor{}
+	}
 	if simDescribed(fd).file == nil {
 		return
 	}

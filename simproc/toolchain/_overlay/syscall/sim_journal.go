@@ -67,12 +67,13 @@ func simRecordName(c simNameChange) {
 	simWriteNames(old)
 }
 
-// simRecordCreation records the creation of a name, unless err is set. It returns err.
+// simRecordCreation records the creation of a name, unless err is set or the name is outside the disk.
+// It returns err.
 func simRecordCreation(dir int, name *byte, err Errno) Errno {
-	if err == 0 {
-		simHold(true)
-		simRecordName(simNameChange{kind: simCreation, path: simResolve(dir, name), old: simNoEntry})
-		simHold(false)
+	simHold(true)
+	defer simHold(false)
+	if path := simResolve(dir, name); err == 0 && !simIsOutside(path) {
+		simRecordName(simNameChange{kind: simCreation, path: path, old: simNoEntry})
 	}
 	return err
 }
@@ -89,6 +90,16 @@ func simLink(oldDir int, old *byte, dir int, name *byte, flags uintptr) Errno {
 	simBeforeNameChange(dir, name)
 	_, _, err := simKernel(SYS_LINKAT, uintptr(oldDir), uintptr(unsafe.Pointer(old)),
 		uintptr(dir), uintptr(unsafe.Pointer(name)), flags, 0)
+	simHold(true)
+	defer simHold(false)
+	from, to := simResolve(oldDir, old), simResolve(dir, name)
+	if flags != 0 && !simLeadsOutside(oldDir, old) { // the kernel follows old, which may be in /proc
+		from = simDataDir
+	}
+	if err == 0 && (simIsOutside(from) || simIsOutside(to)) {
+		simNoteNewName(from, to, simAccessLinks)
+		return 0
+	}
 	return simRecordCreation(dir, name, err)
 }
 
@@ -107,6 +118,10 @@ func simUnlink(dir int, name *byte, flags uintptr) Errno {
 	simHold(true)
 	defer simHold(false)
 	c := simNameChange{kind: simRemoval, path: simResolve(dir, name)}
+	if simIsOutside(c.path) {
+		_, _, err := simKernel(SYS_UNLINKAT, uintptr(dir), uintptr(unsafe.Pointer(name)), flags, 0, 0, 0)
+		return err
+	}
 	c.old = simKeepEntry(c.path)
 	if c.old.mode != 0 {
 		if err := simFail(simOpRemove, c.path); err != 0 {
@@ -136,6 +151,14 @@ func simRename(dir int, name *byte, newDir int, newName *byte, flags uintptr) Er
 	c := simNameChange{kind: simExchange, old: simNoEntry}
 	c.path = simResolve(dir, name)
 	c.new = simResolve(newDir, newName)
+	if simIsOutside(c.path) || simIsOutside(c.new) {
+		_, _, err := simKernel(simRenameat2, uintptr(dir), uintptr(unsafe.Pointer(name)),
+			uintptr(newDir), uintptr(unsafe.Pointer(newName)), flags, 0)
+		if err == 0 {
+			simNoteNewName(c.path, c.new, simAccessMovesIn)
+		}
+		return err
+	}
 	if err := simFail(simOpRename, c.new); err != 0 {
 		return err
 	}

@@ -33,22 +33,30 @@ func simReadLinkTo(target *[simPathMax]byte, path string) int {
 	return int(n)
 }
 
+// simOnlyPath is O_PATH.
+const simOnlyPath = 0x200000
+
+// simBaseStart returns the index of the last element of a path.
+func simBaseStart(path string) int {
+	base := len(path)
+	for base > 0 && path[base-1] != '/' {
+		base--
+	}
+	return base
+}
+
 // simResolve returns the absolute path of a name that is relative to dir, or "" if its parent does
 // not exist. Symbolic links are resolved, except for the last element, so that the path stays valid
 // if the operation moves a link through which the name leads.
 func simResolve(dir int, p *byte) string {
-	const onlyPath = 0x200000 // O_PATH
 	name := unsafe.String(p, simLength(p))
 	for len(name) > 1 && name[len(name)-1] == '/' {
 		name = name[:len(name)-1]
 	}
-	base := len(name)
-	for base > 0 && name[base-1] != '/' {
-		base--
-	}
+	base := simBaseStart(name)
 	if base > 0 {
 		parent := simCString(name[:base])
-		fd, _, err := simKernel(SYS_OPENAT, uintptr(dir), uintptr(unsafe.Pointer(parent)), onlyPath, 0, 0, 0)
+		fd, _, err := simKernel(SYS_OPENAT, uintptr(dir), uintptr(unsafe.Pointer(parent)), simOnlyPath, 0, 0, 0)
 		if err != 0 {
 			return ""
 		}

@@ -38,6 +38,9 @@ func simCrash() {
 	all := simDraw()%simTotalLossOdds == 0
 	lost, journal := simLoseNames(all)
 	for _, f := range simWritten {
+		if simHasLinkOutside || simIsOpenOutside(f.fd) {
+			continue
+		}
 		f.drop(max(f.writtenBack(), f.journaled(journal)))
 		reverted, unforgiven := f.crash(all)
 		if reverted > 0 {
@@ -92,7 +95,7 @@ const simDescriptorsMax = 1 << 10
 func simUnknownFile() string {
 	for fd := simFirstDescriptor; fd < simDescriptorsMax; fd++ {
 		flags, _, err := simKernel(SYS_FCNTL, uintptr(fd), F_GETFL, 0, 0, 0, 0)
-		if err != 0 || flags&(O_WRONLY|O_RDWR) == 0 {
+		if err != 0 || flags&(O_WRONLY|O_RDWR) == 0 || simDescribed(fd).isOutside {
 			continue
 		}
 		var st Stat_t

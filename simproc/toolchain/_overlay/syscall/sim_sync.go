@@ -26,6 +26,9 @@ func simSync(fd int, onlyData bool) Errno {
 	if kind := st.Mode & S_IFMT; kind != S_IFDIR && kind != S_IFREG {
 		return EINVAL
 	}
+	if simIsOpenOutside(fd) {
+		return 0
+	}
 	defer simAfter(simBefore(simOpSync, simPathOf(fd)))
 	names := simNamesGone + len(simNames)
 	err := simDiskSyncs()

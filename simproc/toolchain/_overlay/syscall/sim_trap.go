@@ -79,11 +79,7 @@ func simHashPoint(hash uint, text string) uint {
 
 // skips reports whether the trap passes over one side of an operation.
 func (t *simTrapData) skips(side string, op int, path string) bool {
-	base := len(path)
-	for base > 0 && path[base-1] != '/' {
-		base--
-	}
-	point := simHashPoint(simHashPoint(simHashPoint(0, side), simOpNames[op]), path[base:])
+	point := simHashPoint(simHashPoint(simHashPoint(0, side), simOpNames[op]), path[simBaseStart(path):])
 	for _, skipped := range t.skipped {
 		if skipped == point {
 			return true

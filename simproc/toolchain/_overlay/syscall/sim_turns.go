@@ -180,6 +180,7 @@ func init() {
 			simDisk.slow, simDisk.faults = simAtoi(disk[:i]), byte(simAtoi(disk[i+1:]))
 		}
 	}
+	simLoadDisk()
 	simKeptFile, _ = Getenv("SIM_KEPT_V2")
 	if simKeptFile != "" {
 		simLoadUnsynced()
@@ -317,7 +318,13 @@ func simReport(next int64) {
 	simPut64(simOut, uint64(next))
 	simPut64(simOut[8:], uint64(len(simOut)-simReportHeader))
 	simPut64(simOut[16:], simDraw())
-	for b := simOut; len(b) > 0; {
+	simWriteReport(simOut)
+	simOut = simOut[:simReportHeader]
+}
+
+// simWriteReport writes a report to the scheduler.
+func simWriteReport(b []byte) {
+	for len(b) > 0 {
 		n, _, err := simKernel(SYS_WRITE, simReportsFD, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), 0, 0, 0)
 		if err == EINTR {
 			continue
@@ -327,7 +334,6 @@ func simReport(next int64) {
 		}
 		b = b[n:]
 	}
-	simOut = simOut[:simReportHeader]
 }
 
 // simReceive reads a turn, usually with one system call. No data follows until the turn's report is
