@@ -82,7 +82,7 @@ func (c laggingClient) Get(_ context.Context, key string) (v workloads.Value, er
 // TestFinalReadsMustConverge checks that allowing stale reads allows any lag, but no loss.
 func TestFinalReadsMustConverge(t *testing.T) {
 	t.Parallel()
-	rule := known.Rule{Check: known.List{anomaly.StaleRead, anomaly.LostOrStale}}
+	rule := known.Rule{Check: known.List{anomaly.StaleRead}}
 	for _, c := range []struct {
 		cfg   harness.Config
 		check string
@@ -102,6 +102,33 @@ func TestFinalReadsMustConverge(t *testing.T) {
 				require.Contains(t, s.Kind, c.check)
 			}
 		}
+	}
+}
+
+// laggingAtFirst documents the stale reads of its first seconds.
+type laggingAtFirst struct {
+	*laggingSystem
+	until time.Duration
+}
+
+func (s laggingAtFirst) Documented(c known.Circumstances) *known.Excuse {
+	if c.IsStaleRead() && c.Seen.Sub(0) < s.until {
+		return &known.Excuse{Note: "it is still warming up"}
+	}
+	return nil
+}
+
+func TestKnownStaleReadHidesNoLaterOne(t *testing.T) {
+	t.Parallel()
+	for until, isNew := range map[time.Duration]bool{time.Second: true, time.Hour: false} {
+		lagging := &laggingSystem{minimalSystem: new(minimalSystem), interval: 50 * time.Millisecond}
+		s, err := harness.Run(harness.Config{
+			System: laggingAtFirst{laggingSystem: lagging, until: until}, Nemesis: "none", Duration: 3 * time.Second,
+		})
+		require.NoError(t, err)
+		require.Equal(t, checker.FAIL, s.Verdict)
+		require.Equal(t, isNew, s.HasNewFailure(), s.Reasons)
+		require.Empty(t, s.Gaps)
 	}
 }
 

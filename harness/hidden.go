@@ -65,61 +65,110 @@ const (
 	firstSkip   = 10 * time.Millisecond
 )
 
-// checkBeyondKnown checks a history again without the operations that its known anomalies excuse, until
-// it has a new anomaly or none. A system that is known to serve stale reads soon has one on every key,
-// so the first repetition only allows those.
+// recheck looks for the anomalies that the known ones hide in the history of one workload.
+type recheck struct {
+	*results
+	traffic *traffic
+	triage  *known.Triage
+}
+
+// checkBeyondKnown checks a history again without the evidence of its known anomalies, until it has a new
+// anomaly or none.
 func (res *results) checkBeyondKnown(t *traffic, triage *known.Triage) error {
-	histories := res.verdict.histories
-	list := func(found []checker.Violation) {
-		histories.result.Violations = triage.AppendDistinct(histories.result.Violations, found)
-	}
+	r := recheck{results: res, traffic: t, triage: triage}
 	isOwn := func(v checker.Violation) bool { return v.Workload == t.Load.Name }
-	found := xslices.Filter(histories.result.Violations, isOwn)
+	found := xslices.Filter(res.verdict.histories.result.Violations, isOwn)
 	if len(found) == 0 || slices.ContainsFunc(found, triage.IsNew) {
 		return nil
 	}
-	list(xslices.Filter(t.lost, triage.IsNew))
-	found = slices.DeleteFunc(found, known.IsUndiagnosed)
+	r.list(xslices.Filter(t.lost, triage.IsNew))
 	if !t.Load.Transactions && !t.supportsStaleReads() {
-		return nil // the other models cannot do without a response
+		_, err := r.check(t.history, checker.Options{IsKnown: r.isKnown})
+		return err
 	}
+	found = slices.DeleteFunc(found, known.IsUndiagnosed)
+	if err := r.excuseAll(found, checker.Options{}); err != nil {
+		return err
+	}
+	if !t.supportsStaleReads() || !slices.ContainsFunc(found, mayBeStale) {
+		return nil
+	}
+	// The reads that were ignored as stale may have other anomalies.
+	opts := checker.Options{Reads: checker.StaleReads, NameAnomalies: true}
+	found, err := r.check(t.history, opts)
+	if err != nil {
+		return err
+	}
+	return r.excuseAll(found, opts)
+}
 
-	rest := &traffic{Load: t.Load, history: &checker.History{Ops: slices.Clone(t.history.Ops)}}
-	opts := checker.Options{Engine: histories.engine, AllKeys: true}
-	mayBeStale := func(v checker.Violation) bool { return known.MayBeStaleRead(v.Anomaly) }
+// mayBeStale reports whether stale reads can explain a violation.
+func mayBeStale(v checker.Violation) bool { return known.MayBeStaleRead(v.Anomaly) }
+
+// excuseAll excuses some violations, and those that then appear, until one is new or none is left.
+func (r recheck) excuseAll(found []checker.Violation, opts checker.Options) (err error) {
+	rest := &traffic{Load: r.traffic.Load, history: &checker.History{Ops: slices.Clone(r.traffic.history.Ops)}}
 	var skip time.Duration
-	for round := 0; len(found) > 0 && !slices.ContainsFunc(found, triage.IsNew); round++ {
+	for round := 0; err == nil && len(found) > 0 && !slices.ContainsFunc(found, r.triage.IsNew); round++ {
 		if round >= exactRounds {
 			skip = max(firstSkip, 2*skip)
 		}
-		if opts.Reads == "" && t.supportsStaleReads() && slices.ContainsFunc(found, mayBeStale) {
-			opts.Reads, opts.NameAnomalies = checker.StaleReads, true
-		} else if !rest.excuse(found, skip) {
+		if !rest.excuse(found, skip) {
+			r.giveUp("the check cannot continue after a known anomaly: " + found[0].Name())
 			return nil
 		}
-		result, err := histories.checkTraffic(rest, opts)
-		if err != nil {
-			return err
-		}
-		if result.Undecided {
-			reason := "known failures may hide other anomalies: " + strings.Join(result.Notes(), "; ")
-			res.verdict.addGap(Gap{Name: GapRecheck, Reason: reason})
-		}
-		histories.explain(rest, &result)
-		t.addRequests(result.Violations)
-		found = slices.DeleteFunc(result.Violations, known.IsUndiagnosed)
-		list(found)
+		found, err = r.check(rest.history, opts)
 	}
-	return nil
+	return err
+}
+
+// check checks a version of the workload's history, and lists and returns its diagnosed violations.
+func (r recheck) check(h *checker.History, opts checker.Options) ([]checker.Violation, error) {
+	histories, t := r.verdict.histories, &traffic{Load: r.traffic.Load, history: h}
+	opts.Engine, opts.AllKeys = histories.engine, true
+	result, err := histories.checkTraffic(t, opts)
+	if result.Undecided {
+		r.giveUp(strings.Join(result.Notes(), "; "))
+	}
+	histories.explain(t, &result)
+	found := slices.DeleteFunc(result.Violations, known.IsUndiagnosed)
+	r.list(found)
+	return found, err
+}
+
+// isKnown implements checker.Options.IsKnown. It lists the violation.
+func (r recheck) isKnown(v *checker.Violation) bool {
+	result := checker.Result{Violations: []checker.Violation{*v}}
+	r.verdict.histories.explain(r.traffic, &result)
+	r.list(result.Violations)
+	return !r.triage.IsNew(result.Violations[0])
+}
+
+// list adds those of the violations to the run whose failures it lacks.
+func (r recheck) list(found []checker.Violation) {
+	result := &r.verdict.histories.result
+	listed := len(result.Violations)
+	result.Violations = r.triage.AppendDistinct(result.Violations, found)
+	r.traffic.addRequests(result.Violations[listed:])
+}
+
+// giveUp records that a part of the history remains unchecked.
+func (r recheck) giveUp(reason string) {
+	r.verdict.addGap(Gap{Name: GapRecheck, Reason: "known failures may hide other anomalies: " + reason})
 }
 
 // excuse removes the evidence on the keys of some violations, up to skip after each. The reads until
 // then are ignored, and the writes get an unknown outcome, so the key may continue from any of its
-// earlier states. It reports whether anything has changed.
+// earlier states. A get that may be stale needs less: only the gets from then on are ignored. excuse
+// reports whether anything has changed.
 func (t *traffic) excuse(violations []checker.Violation, skip time.Duration) (hasChanged bool) {
 	until := map[string]world.Time{}
 	var latest world.Time
 	for _, v := range violations {
+		if t.supportsStaleReads() && mayBeStale(v) && t.ignoreGets(v, skip) {
+			hasChanged = true
+			continue
+		}
 		end := slices.MaxFunc(v.Ops, func(a, b checker.Op) int { return cmp.Compare(a.Invoke, b.Invoke) }).Invoke.Add(skip)
 		latest = max(latest, end)
 		until[v.Key] = max(until[v.Key], end)
@@ -141,6 +190,23 @@ func (t *traffic) excuse(violations []checker.Violation, skip time.Duration) (ha
 			o.Outcome = checker.Unknown
 		} else if o.Outcome == checker.Ok {
 			o.Outcome = checker.Failed
+		}
+	}
+	return hasChanged
+}
+
+// ignoreGets ignores the wrong response of a violation, and the gets of its key for skip afterward. It
+// does nothing, and returns false, unless that response is one of a get.
+func (t *traffic) ignoreGets(v checker.Violation, skip time.Duration) (hasChanged bool) {
+	wrong := xslices.Find(v.Ops, func(o checker.Op) bool { return o.ID == v.Wrong })
+	if wrong.Kind != checker.Get {
+		return false
+	}
+	for i := range t.history.Ops {
+		o := &t.history.Ops[i]
+		isWithin := wrong.Invoke <= o.Invoke && o.Invoke <= wrong.Invoke.Add(skip)
+		if o.Kind == checker.Get && o.Key == wrong.Key && o.Outcome == checker.Ok && isWithin {
+			o.Outcome, hasChanged = checker.Failed, true
 		}
 	}
 	return hasChanged

@@ -17,15 +17,14 @@ import (
 func checkMutex(k *keyHistory) *violation {
 	wrong, invoked := semaphoreModel(1).firstWrong(k, k.ops)
 	if wrong != nil {
-		if n := k.minPermits(); n > 1 && !wrong.Found { // a semaphore has no fencing tokens
-			k.Lower(checker.OK, "the history is valid for a semaphore with %d permits: -model=semaphore -initial=%d",
-				n, n)
+		if !wrong.Found && k.knows == nil { // a semaphore has no fencing tokens
+			k.suggestSemaphore()
 		}
 		v := permitViolation(1, wrong, invoked)
 		if isAcquire(wrong) {
 			v.Named("lock held by two clients").Breaks(mutualExclusion)
 		}
-		return v
+		return k.aboutHolder(v, wrong)
 	}
 	if v := k.checkFencingTokens(); v != nil {
 		k.Lower(checker.OK,
@@ -37,6 +36,13 @@ func checkMutex(k *keyHistory) *violation {
 			checker.Clock(o.Return), o.ClientName())
 	}
 	return nil
+}
+
+// suggestSemaphore adds a note if the history is valid for a semaphore with several permits.
+func (k *keyHistory) suggestSemaphore() {
+	if n := k.minPermits(); n > 1 {
+		k.Lower(checker.OK, "the history is valid for a semaphore with %d permits: -model=semaphore -initial=%d", n, n)
+	}
 }
 
 // checkFencingTokens checks the fencing tokens of a lock, if it returns any. They must increase
@@ -54,8 +60,9 @@ func (k *keyHistory) checkFencingTokens() *violation {
 	if o == nil || slices.ContainsFunc(fenced, notNumber) {
 		return nil
 	}
-	return checker.NewViolation(o, nil, ": the fencing token did not increase: %s had received %s by %s",
-		highest, highest.Read, highest.Return).Named("non-increasing fencing token").Breaks(risingTokens)
+	v := checker.NewViolation(o, nil, ": the fencing token did not increase: %s had received %s by %s",
+		highest, highest.Read, highest.Return)
+	return k.aboutTokens(v.Named("non-increasing fencing token").Breaks(risingTokens), o)
 }
 
 // firstNotIncreasing returns the first operation o whose fencing token is not greater than the

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"math"
 	"sort"
 
 	"ordeal/checker"
@@ -32,23 +33,25 @@ const firstOffsets = 10
 // checkStream checks a stream by the rules above. A restart of the offsets is reported first, since
 // it would otherwise appear as a conflict between two records.
 func checkStream(k *keyHistory) *violation {
-	numbered := xslices.Filter(k.ops, func(o *checker.Op) bool { return isPut(o) && o.Found })
+	numbered := xslices.Filter(k.ops, func(o *checker.Op) bool { return isPut(o) && o.Found && !k.omitted[o.Value] })
 	highest, o := firstNotIncreasing(numbered)
 	if o != nil && parseValidatedInt(o.Read) <= firstOffsets && parseValidatedInt(highest.Read) > 2*firstOffsets {
-		return checker.NewViolation(o, nil,
+		v := checker.NewViolation(o, nil,
 			": the offsets begin again, although %s at offset %s had been acknowledged by %s",
-			highest, highest.Read, highest.Return).Named("stream started over").Breaks(risingOffsets)
+			highest, highest.Read, highest.Return)
+		return k.aboutTruncation(v.Named("stream started over").Breaks(risingOffsets), o, 0)
 	}
 	known, v := k.collectRecords()
 	if v != nil {
 		return v
 	}
 	if o != nil {
-		return checker.NewViolation(o, nil,
+		v := checker.NewViolation(o, nil,
 			": the offset does not exceed that of %s at offset %s, which had been acknowledged by %s",
-			highest, highest.Read, highest.Return).Named("non-increasing offset").Breaks(risingOffsets)
+			highest, highest.Read, highest.Return)
+		return k.aboutTruncation(v.Named("non-increasing offset").Breaks(risingOffsets), o, parseValidatedInt(o.Read))
 	}
-	if v := checkTransactions(numbered); v != nil {
+	if v := k.checkTransactions(numbered); v != nil {
 		return v
 	}
 	if v := k.checkConsumers(known); v != nil {
@@ -58,14 +61,15 @@ func checkStream(k *keyHistory) *violation {
 }
 
 // checkTransactions checks that the offsets increase among the sends of one call, which share an ID.
-func checkTransactions(sends []*checker.Op) *violation {
+func (k *keyHistory) checkTransactions(sends []*checker.Op) *violation {
 	for i := 1; i < len(sends); i++ {
 		before, o := sends[i-1], sends[i]
 		isSameCall := o.ID != 0 && o.ID == before.ID && o.Client == before.Client
 		if isSameCall && parseValidatedInt(o.Read) <= parseValidatedInt(before.Read) {
-			return checker.NewViolation(o, nil,
+			v := checker.NewViolation(o, nil,
 				": the offset does not exceed that of %s at offset %s, which came earlier in the same transaction",
-				before, before.Read).Named("non-increasing offset").Breaks(risingOffsets)
+				before, before.Read)
+			return k.about(v.Named("non-increasing offset").Breaks(risingOffsets), o.Value)
 		}
 	}
 	return nil
@@ -74,6 +78,18 @@ func checkTransactions(sends []*checker.Op) *violation {
 // hasRecords reports whether o is a poll that has returned records.
 func hasRecords(o *checker.Op) bool {
 	return o.Kind == checker.Poll && o.Outcome == checker.Ok && len(o.Pairs) > 0
+}
+
+// recordsOf returns the records that a successful operation has observed.
+func recordsOf(o *checker.Op) []record {
+	if isPut(o) && o.Found {
+		return []record{{offset: parseValidatedInt(o.Read), value: o.Value, observer: o}}
+	}
+	all := make([]record, len(o.Pairs))
+	for i := range all {
+		all[i] = polledRecord(o, i)
+	}
+	return all
 }
 
 // polledRecord returns the record at an index of a poll's result.
@@ -89,9 +105,10 @@ func (k *keyHistory) checkConsumers(known []record) *violation {
 		// A poll starts after a given offset, continues the previous poll, or starts anywhere.
 		switch {
 		case o.Value == checker.FromBeginning:
-			if first := known[0]; first.offset < polledRecord(o, 0).offset {
-				return checker.NewViolation(o, nil, ": the first record was skipped, although %s shows %q at offset %d",
-					first.observer, first.value, first.offset).Named("skipped record").Breaks(orderedRecords)
+			if r := polledRecord(o, 0); !k.omitted[r.value] && known[0].offset < r.offset {
+				v := checker.NewViolation(o, nil, ": the first record was skipped, although %s shows %q at offset %d",
+					known[0].observer, known[0].value, known[0].offset)
+				return k.aboutRecords(v.Named("skipped record").Breaks(orderedRecords), known, known[0].offset, r.offset)
 			}
 			delete(last, o.Client)
 		case o.Value == checker.FromCommitted, o.Value == "" && !o.Found:
@@ -101,8 +118,12 @@ func (k *keyHistory) checkConsumers(known []record) *violation {
 		}
 		for i := range o.Pairs {
 			r := polledRecord(o, i)
+			if k.omitted[r.value] {
+				delete(last, o.Client)
+				continue
+			}
 			if before, continues := last[o.Client]; continues {
-				if v := checkSuccessor(known, before, r); v != nil {
+				if v := k.checkSuccessor(known, before, r); v != nil {
 					return v
 				}
 			}
@@ -125,7 +146,7 @@ func (k *keyHistory) checkCommitted(known []record) *violation {
 		for i := range o.Pairs {
 			receivedBy[polledRecord(o, i).offset] = o
 		}
-		if o.Value == checker.FromCommitted {
+		if o.Value == checker.FromCommitted && !k.omitted[o.Pairs[0].Value] {
 			resumedBy[polledRecord(o, 0).offset] = o
 		}
 	}
@@ -134,10 +155,10 @@ func (k *keyHistory) checkCommitted(known []record) *violation {
 	for i, r := range known {
 		if o := resumedBy[r.offset]; o != nil && received >= 0 && received < i-1 {
 			before, lost := known[received], known[received+1]
-			return checker.NewViolation(o, []*checker.Op{lost.observer},
+			v := checker.NewViolation(o, []*checker.Op{lost.observer},
 				": %q at offset %d reached no consumer, although %s received offset %d",
-				lost.value, lost.offset, receivedBy[before.offset], before.offset).
-				Named("lost record").Breaks(orderedRecords)
+				lost.value, lost.offset, receivedBy[before.offset], before.offset)
+			return k.aboutRecords(v.Named("lost record").Breaks(orderedRecords), known, lost.offset, r.offset)
 		}
 		if receivedBy[r.offset] != nil {
 			received = i
@@ -159,27 +180,24 @@ func (k *keyHistory) collectRecords() (known []record, v *violation) {
 	}
 
 	for _, o := range completed(k.ops) {
-		pairs := o.Pairs
-		if isPut(o) && o.Found {
-			pairs = []checker.KV{{Key: o.Read, Value: o.Value}}
-		}
-		for _, pair := range pairs {
-			r := record{offset: parseValidatedInt(pair.Key), value: pair.Value, observer: o}
+		for _, r := range recordsOf(o) {
 			sent := sends[r.value]
 			other := atOffset[r.offset]
 			twin := ofValue[r.value]
 			sentOnce := len(sent) == 1 && sent[0].Outcome == checker.Ok
 			switch {
+			case k.omitted[r.value]:
 			case len(sent) == 0:
-				return nil, k.unwritten(o, r.value)
+				return nil, k.about(k.unwritten(o, r.value), r.value)
 			case other.observer != nil && other.value != r.value:
-				return nil, checker.NewViolation(o, nil, ": offset %d holds %q, but %s had found %q there",
-					r.offset, r.value, other.observer, other.value).Named("two records at one offset").
-					Breaks(stableOffsets)
+				v := checker.NewViolation(o, nil, ": offset %d holds %q, but %s had found %q there",
+					r.offset, r.value, other.observer, other.value)
+				return nil, k.aboutRecords(v.Named("two records at one offset").Breaks(stableOffsets),
+					known, r.offset, math.MaxInt64)
 			case twin.observer != nil && twin.offset != r.offset && sentOnce:
-				return nil, checker.NewViolation(o, append(sent, twin.observer),
-					": %q is at offsets %d and %d, but was sent once",
-					r.value, twin.offset, r.offset).Named("duplicate record").Breaks(stableOffsets)
+				v := checker.NewViolation(o, append(sent, twin.observer),
+					": %q is at offsets %d and %d, but was sent once", r.value, twin.offset, r.offset)
+				return nil, k.about(v.Named("duplicate record").Breaks(stableOffsets), r.value)
 			case other.observer == nil:
 				atOffset[r.offset] = r
 				ofValue[r.value] = r
@@ -192,17 +210,18 @@ func (k *keyHistory) collectRecords() (known []record, v *violation) {
 
 // checkSuccessor returns a violation unless r is the known record that directly follows the
 // previous record, before. known must be sorted by offset and contain r.
-func checkSuccessor(known []record, before, r record) *violation {
+func (k *keyHistory) checkSuccessor(known []record, before, r record) *violation {
 	if r.offset <= before.offset {
-		return checker.NewViolation(r.observer, []*checker.Op{before.observer}, ": offset %d came after offset %d",
-			r.offset, before.offset).Named("record out of order").Breaks(orderedRecords)
+		v := checker.NewViolation(r.observer, []*checker.Op{before.observer}, ": offset %d came after offset %d",
+			r.offset, before.offset)
+		return k.about(v.Named("record out of order").Breaks(orderedRecords), r.value)
 	}
 	// The search finds a record, since r itself is known and follows before.
 	i := sort.Search(len(known), func(i int) bool { return known[i].offset > before.offset })
 	if next := known[i]; next.offset < r.offset {
-		return checker.NewViolation(r.observer, []*checker.Op{next.observer, before.observer},
-			": %q at offset %d was skipped, between offsets %d and %d",
-			next.value, next.offset, before.offset, r.offset).Named("skipped record").Breaks(orderedRecords)
+		v := checker.NewViolation(r.observer, []*checker.Op{next.observer, before.observer},
+			": %q at offset %d was skipped, between offsets %d and %d", next.value, next.offset, before.offset, r.offset)
+		return k.aboutRecords(v.Named("skipped record").Breaks(orderedRecords), known, next.offset, r.offset)
 	}
 	return nil
 }

@@ -91,7 +91,7 @@ func checkWatches(k *keyHistory) *violation {
 	return nil
 }
 
-// report adds a violation, or counts it if there is one of that name. other may be nil. The
+// report adds a violation that is not known, or counts it if there is one of that name. other may be nil. The
 // remaining arguments are those of checker.NewViolation.
 func (l *changeLog) report(name, guarantee string, wrong, other *checker.Op, format string, facts ...any) {
 	if i := slices.IndexFunc(l.Violations, func(v violation) bool { return v.Check == name }); i >= 0 {
@@ -103,7 +103,9 @@ func (l *changeLog) report(name, guarantee string, wrong, other *checker.Op, for
 	v.Check = name
 	v.Guarantee = guarantee
 	v.Count = 1
-	l.Add(v)
+	if !l.isKnown(v) {
+		l.Add(v)
+	}
 }
 
 // position is a revision that a watch has reached, and the response that reached it.
@@ -176,7 +178,11 @@ func (l *changeLog) checkWatch(ops []*checker.Op) {
 		}
 	}
 	l.watchStart = start
-	l.checkGaps(ops, delivered, from, max(event.revision, progress.revision))
+	for hasMore := true; hasMore; {
+		known := l.known
+		from = l.checkGaps(ops, delivered, from, max(event.revision, progress.revision))
+		hasMore = l.known > known
+	}
 	l.watchStart = nil
 }
 
@@ -184,8 +190,8 @@ func (l *changeLog) checkWatch(ops []*checker.Op) {
 // delivered. The anomaly is a missing delete if the run has only deletes.
 //
 // Both bounds are inclusive. ops holds the responses of the watch, and delivered maps each change
-// to a response that had it.
-func (l *changeLog) checkGaps(ops []*checker.Op, delivered map[changeID]*checker.Op, from, to int64) {
+// to a response that had it. The result is the revision after the gap.
+func (l *changeLog) checkGaps(ops []*checker.Op, delivered map[changeID]*checker.Op, from, to int64) int64 {
 	var gap []knownChange
 	kind := "delete"
 	where := "at the start of a watch"
@@ -205,7 +211,7 @@ func (l *changeLog) checkGaps(ops []*checker.Op, delivered map[changeID]*checker
 	}
 
 	if len(gap) == 0 {
-		return
+		return to
 	}
 	revision := gap[0].Revision
 	guarantee := resumable
@@ -227,4 +233,5 @@ func (l *changeLog) checkGaps(ops []*checker.Op, delivered map[changeID]*checker
 	}
 	l.report("missing "+kind+" "+where, guarantee, ops[wrong], gap[0].observer,
 		"%s was skipped (consecutive missing events: %d)", gap[0].Change, len(gap))
+	return gap[len(gap)-1].Revision + 1
 }

@@ -26,6 +26,9 @@ func checkWorkQueue(k *keyHistory) *violation {
 	acked := map[string]*checker.Op{} // the successful ack that returned first
 	tried := map[string]*checker.Op{} // the first ack that may have taken effect
 	var drains []*checker.Op
+	k.ops = slices.DeleteFunc(k.ops, func(o *checker.Op) bool {
+		return (o.Kind == checker.Enqueue && k.omitted[o.Value]) || (o.Kind == checker.Dequeue && k.omitted[o.Read])
+	})
 	for _, o := range k.ops {
 		switch {
 		case o.Kind == checker.Enqueue && enqueued[o.Value] != nil:
@@ -49,12 +52,12 @@ func checkWorkQueue(k *keyHistory) *violation {
 		}
 		put := enqueued[o.Read]
 		if put == nil || put.Invoke > o.Return {
-			return k.unwritten(o, o.Read)
+			return k.about(k.unwritten(o, o.Read), o.Read)
 		}
 		if ack := acked[o.Read]; ack != nil && ack.Return < o.Invoke {
 			v := checker.NewViolation(o, []*checker.Op{put},
 				": the message was redelivered after %s had returned at %s", ack, ack.Return)
-			return v.Named("redelivery after ack").Breaks(finalAcks)
+			return k.about(v.Named("redelivery after ack").Breaks(finalAcks), o.Read)
 		}
 	}
 
@@ -70,13 +73,12 @@ func checkWorkQueue(k *keyHistory) *violation {
 			// Only an enqueue that was acknowledged before the drain began must be accounted for.
 			case o.Kind != checker.Enqueue || o.Outcome != checker.Ok || o.Return >= drain.Invoke:
 			case drain.Found && ack == nil:
-				return checker.NewViolation(drain, nil,
-					": the queue has a backlog but delivers nothing, and no client acknowledged the message from %s",
-					o).Named("message never redelivered").Breaks(atLeastOnce)
+				v := checker.NewViolation(drain, nil,
+					": the queue has a backlog but delivers nothing, and no client acknowledged the message from %s", o)
+				return k.about(v.Named("message never redelivered").Breaks(atLeastOnce), o.Value)
 			case !drain.Found && (ack == nil || ack.Invoke > drain.Return):
-				return checker.NewViolation(drain, nil,
-					": the message from %s was lost before any client acknowledged it",
-					o).Named("lost message").Breaks(atLeastOnce)
+				v := checker.NewViolation(drain, nil, ": the message from %s was lost before any client acknowledged it", o)
+				return k.about(v.Named("lost message").Breaks(atLeastOnce), o.Value)
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/checker/anomaly"
 	"ordeal/checker/report"
 	"ordeal/internal/xslices"
 	"ordeal/world"
@@ -212,7 +213,11 @@ func (c Circumstances) hasCutPower(fault world.FaultRecord) bool {
 
 // matchesSymptom checks the fields that describe the failure itself.
 func (r Rule) matchesSymptom(c Circumstances) bool {
-	isCheck := func(name string) bool { return strings.EqualFold(name, c.Check) || strings.EqualFold(name, c.Name) }
+	isCheck := func(name string) bool {
+		// Which of its two names a stale read gets depends only on the operations that follow it.
+		mayBeStale := c.IsStaleRead() && strings.EqualFold(name, anomaly.StaleRead)
+		return strings.EqualFold(name, c.Check) || strings.EqualFold(name, c.Name) || mayBeStale
+	}
 	if !r.Check.allows(isCheck) || !r.Crash.allows(c.crashedIn) {
 		return false
 	}
