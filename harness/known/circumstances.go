@@ -53,6 +53,9 @@ type Circumstances struct {
 	Bystanders []world.NodeID
 	// Leaders lists the leader changes of the run, as polls have revealed them.
 	Leaders []report.Leader
+	// Shards lists the regions that have held the keys of the failure at its time. It is nil if they are
+	// unknown.
+	Shards []uint64
 	// Moves lists the moves of hash slots in the run.
 	Moves []SlotMove
 	// Log returns the lines that one of Nodes has logged during [from, to].
@@ -158,7 +161,7 @@ const transferVariant = "transfer-leader/store"
 // of a list of shards, and the timeout of one.
 const leaderPollLag = 3 * time.Second
 
-// LeaderChanged reports whether the system, or one of its shards, got another leader during the failure's
+// LeaderChanged reports whether the system, or one of c.Shards, got another leader during the failure's
 // operations or at most window before them. A change that a leader transfer has caused does not count.
 func (c Circumstances) LeaderChanged(window time.Duration) bool {
 	from := cmp.Or(c.Since, c.Seen).Add(-window)
@@ -171,7 +174,7 @@ func (c Circumstances) LeaderChanged(window time.Duration) bool {
 			return coincides && !c.wasUnreachable(old, l.Store, fault.From(), l.From)
 		}
 		changed := old != 0 && l.Store != 0 && l.Store != old && !slices.ContainsFunc(c.Faults, isTransfer)
-		if changed && l.From >= from && l.From <= to {
+		if changed && l.From >= from && l.From <= to && (c.Shards == nil || slices.Contains(c.Shards, l.Region)) {
 			return true
 		}
 		previous[l.Region] = cmp.Or(l.Store, old)
@@ -186,8 +189,7 @@ func (c Circumstances) FailedOverInMove(slotOf func(key string) int, window time
 	return slices.ContainsFunc(c.Moves, func(m SlotMove) bool {
 		during := c
 		during.Since, during.Seen = max(from, m.From), min(c.Seen, cmp.Or(m.To, c.Seen))
-		takesPart := func(l report.Leader) bool { return slices.Contains(m.Regions[:], l.Region) }
-		during.Leaders = xslices.Filter(c.Leaders, takesPart)
+		during.Shards = m.Regions[:]
 		isMoving := func(key string) bool { return slotOf(key) == m.Slot }
 		return during.Since <= during.Seen && slices.ContainsFunc(c.Objects().Keys, isMoving) && during.LeaderChanged(0)
 	})

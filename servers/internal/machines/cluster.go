@@ -94,6 +94,8 @@ type ShardMap interface {
 	Triggers() []target.TriggerState
 	// PastLeaders returns the leaders of all regions so far, sorted by time.
 	PastLeaders() []report.Leader
+	// PastHolders returns the regions that have held one of the keys during [from, to].
+	PastHolders(keys []string, from, to world.Time) []uint64
 	// PastMoves returns the moves of hash slots so far.
 	PastMoves() []known.SlotMove
 	// AddToReport adds the regions to a page.

@@ -1,6 +1,7 @@
 package machines
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -151,6 +152,9 @@ func (r *reporter) AddCircumstances(c *known.Circumstances) {
 	c.Operations = r.operationsOn(c)
 	if r.cluster.shards != nil {
 		c.Leaders = r.cluster.shards.PastLeaders()
+		if objects := c.Objects(); len(objects.Ranges) == 0 {
+			c.Shards = r.cluster.shards.PastHolders(objects.Keys, cmp.Or(c.Since, c.Seen), c.Seen)
+		}
 		c.Moves = r.cluster.shards.PastMoves()
 	} else if r.cluster.leaders != nil {
 		c.Leaders = r.cluster.leaders.history

@@ -146,6 +146,10 @@ func TestFeedSelectsTheKeysOfSlots(t *testing.T) {
 	owners := xslices.Map(page.RolesOfKey("4"), func(r report.Role) world.NodeID { return r.Node })
 	require.Equal(t, []world.NodeID{1, 2}, owners)
 
+	require.Equal(t, []uint64{1, 2}, w.PastHolders([]string{"4"}, 0, w.now))
+	require.Equal(t, []uint64{2}, w.PastHolders([]string{"4", "9"}, w.now+1, w.now+1))
+	require.Equal(t, []uint64{1}, w.PastHolders([]string{"0"}, 0, w.now))
+
 	flickering := dividedAt(4)
 	flickering[0].Replicas = append(flickering[0].Replicas, w.node(3))
 	require.Empty(t, w.list(flickering...), "the system has no conf changes")

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ordeal/checker/report"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/servers"
 	"ordeal/world"
@@ -101,6 +102,22 @@ func (t *Tracker) PastLeaders() []report.Leader {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Clone(t.timeline.leaders)
+}
+
+// PastHolders returns the regions that have held one of the keys during [from, to]. A list may show a change
+// late, by up to one poll.
+func (t *Tracker) PastHolders(keys []string, from, to world.Time) (regions []uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, role := range t.timeline.roles.Roles() {
+		s := servers.Shard{Slots: t.timeline.slots[regionVersion{region: role.Region, version: role.Version}]}
+		held := t.changeOf(role.Region, s)
+		held.Keys = role.Keys
+		if role.From <= to.Add(t.pollInterval()) && role.To >= from && slices.ContainsFunc(keys, held.Affects) {
+			regions = append(regions, role.Region)
+		}
+	}
+	return xslices.SortedSet(regions)
 }
 
 // AddToReport adds the history and the final state of the regions to a page.

@@ -70,4 +70,9 @@ func TestClusterExcusesNoLossInOpenSlot(t *testing.T) {
 		f.Moves = []known.SlotMove{c.move}
 		require.Equal(t, c.isExcused, clusterAdapter{}.Documented(f) != nil, name)
 	}
+
+	f.Moves, f.Shards = nil, []uint64{1}
+	require.NotNil(t, clusterAdapter{}.Documented(f))
+	f.Shards = []uint64{2}
+	require.Nil(t, clusterAdapter{}.Documented(f), "the key's shard has kept its master")
 }
