@@ -27,6 +27,8 @@ type Availability struct {
 	Promise availability.Promise
 	// Advice tells the user how to declare a failover that is availability.Undeclared.
 	Advice string
+	// LeaderAdvice follows availability.Result.Doubt, and explains how to let Ordeal see the leader.
+	LeaderAdvice string
 	// Excuses lists the periods so far in which the system need not serve by design.
 	Excuses []health.Excuse
 	// Histories holds the requests that the system's own checks have made. Their clients are bound
@@ -166,6 +168,9 @@ func excusesOf(stalls []stall, limit time.Duration) (excuses []health.Excuse) {
 // diagnosis.
 func (j *judge) checkSoFar() availability.Result {
 	result := j.check(false /* isFinal */)
+	if len(result.Violations) > 0 && !j.hasReported && j.env.table.AdvanceClocks() {
+		result = j.check(false /* isFinal */)
+	}
 	if len(result.Violations) > 0 && !j.hasReported {
 		v := result.Violations[0]
 		j.nameRegions(&v)
@@ -219,8 +224,11 @@ func (j *judge) conclude(isComplete bool) {
 	if slices.ContainsFunc(vd.violations(), isFailedStart) {
 		result.Suspicion = ""
 	}
-	if warning := cmp.Or(result.Doubt, result.Suspicion); warning != "" && !vd.muted {
-		vd.warn(warning)
+	if result.Suspicion != "" && !vd.muted {
+		vd.warn(result.Suspicion)
+	}
+	if result.Doubt != "" && !vd.muted {
+		vd.addGap(Gap{Name: GapLeader, Reason: result.Doubt + j.declared().LeaderAdvice})
 	}
 
 	err := j.undecided

@@ -43,12 +43,16 @@ func (rec *record) sizeOf(cause workloads.Cause, client int, since world.Time) (
 	}
 	for _, f := range rec.env.table.All {
 		hadNoEffect := f.Inert() && !f.Active // the effect of an active fault may not be known yet
-		if f.To() < since || hadNoEffect {
+		if hadNoEffect {
 			continue
 		}
 		var largest time.Duration // a jump of several clocks counts once
 		for _, i := range f.Impairments {
-			if !isCause(i, cause, client) {
+			last := i.To() // a clock jumps when its offset begins, and when it is corrected
+			if i.Lasting && cause == workloads.ClockFault {
+				last = i.From()
+			}
+			if last < since || !isCause(i, cause, client) {
 				continue
 			}
 			size, isKnown := i.Size()

@@ -18,7 +18,13 @@ const crashLoopWait = 3 * time.Second
 func (p *player) finalReads() error {
 	began := p.env.Now()
 	p.record.finalReadsStart = cmp.Or(p.record.finalReadsStart, began)
-	if err := p.readAllKeys(); err != nil {
+	mayAwaitClocks := p.env.table.HasSetBackClocks()
+	err := p.readAllKeys()
+	if err != nil && mayAwaitClocks && p.clients.activeProcs == 0 && !p.verdict.violated() {
+		p.env.table.AdvanceClocks()
+		err = p.readAllKeys()
+	}
+	if err != nil {
 		return err
 	}
 	return p.awaitConvergence(began)

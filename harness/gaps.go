@@ -35,11 +35,16 @@ const (
 	GapLargeValues = "large-values"
 	// GapRecheck is a history that could not be checked beyond its known failures.
 	GapRecheck = "recheck"
+	// GapLeader is a long outage that only an impaired leader would excuse, if the leader is unknown.
+	GapLeader = "leader"
+	// GapWeakRuns is a search whose runs all have the same [WeakRun] warning.
+	GapWeakRuns = "weak-runs"
 )
 
 // GapNames lists those names.
 var GapNames = []string{
 	GapDisk, GapUntrackedWrites, GapPartitions, GapFailover, GapEachNode, GapCalls, GapLargeValues, GapRecheck,
+	GapLeader, GapWeakRuns,
 }
 
 // Gap is something that could not be tested.

@@ -89,7 +89,6 @@ func (res *results) describeFailure(sum *Summary, v *checker.Violation) {
 	sum.Code = res.code()
 	sum.Focus = res.focusOf(v)
 	sum.LatestChanges = res.record.latestChanges(sum.Focus, sum.FailureTime())
-	sum.Warnings = append(sum.Warnings, res.clockWarnings(v, sum)...)
 }
 
 // times returns Summary.Times.

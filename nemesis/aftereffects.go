@@ -16,7 +16,7 @@ type aftereffect struct {
 	// holds reports whether the subject is impaired now. It may call the target, but must not block.
 	// It may become true again, as when a store finds a corrupted block late. nil means always.
 	holds func() bool
-	// untilHealed makes HealAll end the aftereffect, because a healed system must serve in spite of it.
+	// untilHealed is set if HealAll undoes the aftereffect.
 	untilHealed bool
 	// impairment is nil while the subject is not impaired.
 	impairment *world.Impairment

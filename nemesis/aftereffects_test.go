@@ -46,23 +46,22 @@ func TestDamageLastsUntilItsRepair(t *testing.T) {
 	require.Empty(t, impairedAfter(f.p, tb, time.Second))
 }
 
-func TestJumpOfWallClockLasts(t *testing.T) {
+func TestJumpOfWallClockLastsUntilHealed(t *testing.T) {
 	t.Parallel()
 	s := newProcessTarget(3)
 	p := s.f.p
 	tb := NewTable(s, p.Now)
 	system := target.With(s, tb)
-	offset := world.Impairment{Kind: world.ClockChanged, Node: 2, Mild: true}
-	jump := world.Impairment{Kind: world.ClockChanged, Node: 2}
+	offset := world.Impairment{Kind: world.ClockChanged, Node: 2}
 
 	_, err := Apply(p, system, clockFault{Nodes: Store(2), Back: time.Minute})
 	require.NoError(t, err)
-	require.Equal(t, []world.Impairment{offset, jump}, impairedAfter(p, tb, time.Second))
-	require.Equal(t, []world.Impairment{offset}, impairedAfter(p, tb, time.Minute))
+	require.Equal(t, []world.Impairment{offset}, impairedAfter(p, tb, 2*time.Minute))
 
 	_, err = Apply(p, system, clockFault{Nodes: Store(2), Back: time.Hour})
 	require.NoError(t, err)
 	_, err = HealAll(p, system)
 	require.NoError(t, err)
-	require.NotContains(t, impairedAfter(p, tb, time.Second), jump, "a healed system must serve")
+	require.Empty(t, impairedAfter(p, tb, time.Second), "a healed system must serve")
+	require.False(t, tb.HasSetBackClocks(), "the correction has moved the clock forward")
 }

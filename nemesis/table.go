@@ -54,6 +54,7 @@ type Table struct {
 	failedStarts []world.NodeID
 	// evicted lists every store whose eviction was ever requested.
 	evicted []world.NodeID
+	clocks  wallClocks
 }
 
 // NewTable returns an empty table for a target. now reads the clock of the run.
@@ -419,11 +420,11 @@ const (
 	healPause      = 200 * time.Millisecond
 )
 
-// HealAll undoes the remaining effects in the target's [Table], and then repairs the cluster. It starts
-// the nodes that are still down, adds replacements for departing and lost stores, and takes every region
-// out of its joint configuration. Finally it waits until all disk corruption is detected and repaired.
-// Steps for which the target lacks the capability are skipped. HealAll is idempotent, and continues after
-// a step fails.
+// HealAll undoes the remaining effects in the target's [Table], and then repairs the cluster. It corrects
+// the wall clocks, starts the nodes that are still down, adds replacements for departing and lost stores,
+// and takes every region out of its joint configuration. Finally it waits until all disk corruption is
+// detected and repaired. Steps for which the target lacks the capability are skipped. HealAll is
+// idempotent, and continues after a step fails.
 func HealAll(p world.Proc, t target.Target) (Evidence, error) {
 	tb := tableOf(t, p.Now)
 	// The records have the errors. The repairs below repeat whatever has failed.
@@ -431,6 +432,7 @@ func HealAll(p world.Proc, t target.Target) (Evidence, error) {
 		_ = row.heal(p)
 		_, _ = row.undoAll() // its apply may not have returned
 	}
+	tb.correctClocks()
 	tb.endAftereffects(func(a *aftereffect) bool { return a.untilHealed })
 	if processes, ok := target.As[target.Processes](t); ok {
 		processes.RestartSurvivors()

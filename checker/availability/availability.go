@@ -109,12 +109,12 @@ const (
 	Promised Failover = iota
 	// Undeclared makes the result unexercised instead, with an error that wraps ErrUndeclared.
 	Undeclared
-	// NoFailover excuses the outage, which Result.Doubt then describes.
+	// NoFailover excuses the outage, which Result.Suspicion then describes.
 	NoFailover
 )
 
 // Result is the outcome of Check. The check has failed if there are violations. Otherwise it has
-// passed, unless Unexercised is set.
+// passed, unless Unexercised or Doubt is set.
 type Result struct {
 	// Violations holds the first violation, if there is one.
 	Violations []checker.Violation
@@ -125,11 +125,11 @@ type Result struct {
 	// Unserved describes each node that has refused all requests, although the others serve them.
 	Unserved []string
 	// Doubt describes the longest outage beyond the limit during which a quorum was untouched, and
-	// which is excused because an impaired node may have led, or by NoFailover. It is "" if there is
-	// none, or if the check has failed.
+	// which is no violation only because an impaired node may have led. No such node was seen to lead,
+	// so the check has not passed. It is "" if there is none, or if the check has failed.
 	Doubt string
-	// Suspicion is like Doubt, for an outage during which a quorum was running and connected, but
-	// may have been impaired in another way. It is "" if Doubt is not.
+	// Suspicion is like Doubt, for an outage with an excuse, during which a quorum was running and
+	// connected. The leader or that quorum was impaired in another way, or the system has NoFailover. It is "" if Doubt is not.
 	Suspicion string
 	// Checks counts the requests that have succeeded while each property was enforced, and its
 	// violation. A property without any is omitted.
@@ -137,7 +137,7 @@ type Result struct {
 	// Excused counts, by reason, the outages that would be violations if the record had no excuse.
 	// Outages of several classes that overlap count as one.
 	Excused map[string]int
-	// Longest is the outage of the violation, or else the longest one of healthy quorums; see outages.go.
+	// Longest is the outage of the violation, or else the longest one of untouched quorums; see outages.go.
 	Longest Outage
 	// Pending lists the requests whose latest attempts have failed, and which must succeed if the
 	// active faults stay as they are. Those that have failed most often come first. To reach a

@@ -39,11 +39,7 @@ func (j *judge) violation(outages []outage) *checker.Violation {
 	o := j.broadest(outages)
 	from, last := o.requests[0].invoked, o.last()
 	failures := xslices.Filter(o.requests, func(r *request) bool { return !r.succeeded })
-	amount := "no"
-	if o.isPartial {
-		amount = "almost no"
-	}
-	subject := phrase.Format("%s %s%s", amount, o.kind, j.describeScope(failures))
+	subject := phrase.Format("%s %s%s", o.amount(), o.kind, j.describeScope(failures))
 	limit := j.limitOf(o.class).Round(time.Millisecond)
 	length := o.length().Round(time.Millisecond)
 	nodes, lastError := j.describeHealth(j.timeline.At(last.invoked)), cmp.Or(last.err, "no response")
@@ -64,30 +60,37 @@ func (j *judge) violation(outages []outage) *checker.Violation {
 	return v
 }
 
-// describeDoubt returns Result.Doubt for an outage.
-func (j *judge) describeDoubt(o outage) string {
-	excuse := "an impaired node may have led"
-	if j.promise.Failover == NoFailover {
-		excuse = "the system promises no failover"
+// amount returns how many requests of the class succeed in an outage.
+func (c class) amount() string {
+	if c.isPartial {
+		return "almost no"
 	}
-	return "long outage beside an untouched majority: " + j.describeExcused(o, excuse)
+	return "no"
+}
+
+// describeDoubt returns Result.Doubt for the longest of the broadest outages.
+func (j *judge) describeDoubt(outages []outage) string {
+	o := slices.MinFunc(outages, func(a, b outage) int {
+		return cmp.Or(cmp.Compare(a.narrowness(), b.narrowness()), cmp.Compare(b.length(), a.length()))
+	})
+	return "long outage beside an untouched majority: " + j.describeLength(o) + "; no impaired node was seen to lead"
 }
 
 // describeSuspicion returns Result.Suspicion for an outage and the reason of its excuse.
 func (j *judge) describeSuspicion(o outage, reason string) string {
-	excuse := fmt.Sprintf("a fault (%s) may have kept those nodes from serving", reason)
+	excuse := fmt.Sprintf("a fault (%s) has impaired the leader or some of those nodes", reason)
 	if reason == noFailoverReason {
-		excuse = "the system has not declared that it fails over"
+		excuse = "the system promises no failover"
 	}
-	return "long outage of a running and connected majority: " + j.describeExcused(o, excuse)
+	return "long outage of a running and connected majority: " + j.describeLength(o) +
+		"; that is no violation only because " + excuse
 }
 
-// describeExcused describes an outage beyond the limit. excuse is a clause.
-func (j *judge) describeExcused(o outage, excuse string) string {
-	return fmt.Sprintf("for %v from %s on, no %s%s succeeded, although the limit is %v; "+
-		"that is no violation only because %s",
-		o.length().Round(time.Millisecond), checker.Clock(o.requests[0].invoked), o.kind, j.describeScope(o.requests),
-		j.limitOf(o.class).Round(time.Millisecond), excuse)
+// describeLength describes an outage beyond the limit.
+func (j *judge) describeLength(o outage) string {
+	return fmt.Sprintf("for %v from %s on, %s %s%s succeeded, although the limit is %v",
+		o.length().Round(time.Millisecond), checker.Clock(o.requests[0].invoked), o.amount(), o.kind,
+		j.describeScope(o.requests), j.limitOf(o.class).Round(time.Millisecond))
 }
 
 // describeRefusals returns Result.Unserved for a node that has refused all requests.

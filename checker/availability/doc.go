@@ -39,7 +39,8 @@
 //   - The limit begins anew when a voter that may lead becomes impaired, because the new leader may
 //     have failed too.
 //   - A leader may keep its role with a bad disk, clock or link to the clients. Such an impairment
-//     of a voter that may lead suspends the limit, unless the system tolerates its size.
+//     of a voter that may lead suspends the limit, unless the system tolerates its size. If that
+//     voter was not seen to lead, the excuse lacks evidence, and the result is INCONCLUSIVE.
 //   - A node that has never served a request may refuse them all, as a witness does.
 //   - A request of an impaired client, or to an impaired node, is no evidence.
 //   - Each node must serve only if the history shows nodes serving one key in turns. A timeout is

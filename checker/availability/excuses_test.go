@@ -143,13 +143,23 @@ func TestNodesWithOneImpairmentShareAClause(t *testing.T) {
 	require.Contains(t, verdictOf(with(r, slow(3)), testPromise), "although the faults were minor (n1, n2, n3 were slow)")
 }
 
-func TestImpairedLeaderIsDoubtful(t *testing.T) {
+func TestImpairedNodeIsNoExcuseUnlessSeenToLead(t *testing.T) {
 	t.Parallel()
 	r := recordOf(outageDuring(10, 50), impaired(world.DiskImpaired, 1, 10, 50))
-	for _, r := range []Record{r, ledBy(r, 1)} {
+	r.MeasuresOutages = true
+	result := Check(r, testPromise)
+	require.Empty(t, result.Violations)
+	require.Regexp(t, `^long outage beside an untouched majority: for 39\.\d+s from .* no \w+ of k0`, result.Doubt)
+	require.InDelta(t, 40, result.Longest.Length().Seconds(), 1)
+
+	silent := ledBy(r, 1)
+	silent.Groups[0].Leaders[0].To = seconds(10)
+	for _, r := range []Record{ledBy(r, 1), silent} {
 		result := Check(r, testPromise)
 		require.Empty(t, result.Violations)
-		require.Regexp(t, `^long outage beside an untouched majority: for 39\.\d+s from .* no \w+ of k0`, result.Doubt)
+		require.Empty(t, result.Doubt, "n1 was seen to lead")
+		require.Contains(t, result.Suspicion, "a fault (disk) has impaired the leader")
+		require.InDelta(t, 40, result.Longest.Length().Seconds(), 1)
 	}
 	require.Contains(t, verdictOf(ledBy(r, 2), testPromise), "only n1 had a faulty disk")
 	require.Empty(t, Check(with(r, down(2, 10, 50)), testPromise).Doubt, "there is no quorum")
@@ -158,6 +168,22 @@ func TestImpairedLeaderIsDoubtful(t *testing.T) {
 	unknown := ledBy(r, 2)
 	unknown.Groups[0].Leaders[0].To = seconds(15)
 	require.Empty(t, verdictOf(unknown, testPromise), "n1 may have been elected")
+	require.NotEmpty(t, Check(unknown, testPromise).Doubt)
+}
+
+func TestNarrowOutageIsDoubtfulToo(t *testing.T) {
+	t.Parallel()
+	for name, affects := range map[string]func(call) bool{
+		"one key":       func(c call) bool { return c.key == "k1" },
+		"one node":      func(c call) bool { return c.node == 3 },
+		"most requests": func(c call) bool { return c.chance < 0.9 },
+	} {
+		r := recordOf(func(c call) bool { return c.during(10, 50) && affects(c) }, impaired(world.DiskImpaired, 1, 10, 50))
+		require.NotEmpty(t, Check(r, testPromise).Doubt, name)
+		require.Empty(t, Check(ledBy(r, 1), testPromise).Doubt, name)
+	}
+	own := recordOf(func(c call) bool { return c.during(10, 50) && c.node == 1 }, impaired(world.DiskImpaired, 1, 10, 50))
+	require.Empty(t, Check(own, testPromise).Doubt, "an impaired node need not serve")
 }
 
 func TestDelayProlongsTheLimitInProportion(t *testing.T) {
@@ -222,7 +248,7 @@ func TestNodeThatHasNeverServedIsNotAccused(t *testing.T) {
 	require.Empty(t, Check(recordOf(outageDuring(0, 0), down(3, 0, 100)), testPromise).Unserved)
 }
 
-func TestOutageWithoutFailoverIsDoubtful(t *testing.T) {
+func TestOutageWithoutFailoverIsSuspicious(t *testing.T) {
 	t.Parallel()
 	promise := testPromise
 	promise.Failover = NoFailover
@@ -230,10 +256,11 @@ func TestOutageWithoutFailoverIsDoubtful(t *testing.T) {
 	for _, r := range []Record{r, ledBy(r, 2)} {
 		result := Check(r, promise)
 		require.Empty(t, result.Violations)
-		require.Regexp(t, `^long outage beside an untouched majority: .* promises no failover$`, result.Doubt)
+		require.Empty(t, result.Doubt, "the system has declared it")
+		require.Regexp(t, `^long outage of a running and connected majority: .* promises no failover$`, result.Suspicion)
 	}
-	require.Empty(t, Check(with(r, down(2, 10, 50)), promise).Doubt, "there is no quorum")
-	require.Empty(t, Check(recordOf(outageDuring(10, 12), down(1, 10, 50)), promise).Doubt, "the outage is short")
+	require.Empty(t, Check(with(r, down(2, 10, 50)), promise).Suspicion, "there is no quorum")
+	require.Empty(t, Check(recordOf(outageDuring(10, 12), down(1, 10, 50)), promise).Suspicion, "the outage is short")
 }
 
 func TestBriefStallsOfDisksExcuseNothing(t *testing.T) {

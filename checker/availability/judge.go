@@ -42,8 +42,8 @@ type judge struct {
 
 	// outages lists the streaks that have violated the promise.
 	outages []outage
-	// doubtful is the longest outage that only an impaired minority excuses, or nil.
-	doubtful *outage
+	// doubtful lists the outages that Result.Doubt may describe.
+	doubtful []outage
 	// suspicious is the longest excused outage of a running and connected quorum, or nil.
 	// suspiciousExcuse is the reason of its excuse.
 	suspicious       *outage
@@ -136,8 +136,18 @@ func (j *judge) examine(st *streak) {
 			needsExcuse = false
 		}
 	}
+	if !needsExcuse {
+		return
+	}
+	if j.promise.Failover != NoFailover {
+		ofUntouched := req
+		ofUntouched.ignoresMinority, ofUntouched.exceptLeaders = true, true
+		if o := j.longestOutage(st, ofUntouched, nil); o != nil {
+			j.doubtful = append(j.doubtful, *o)
+		}
+	}
 	// That a node does not serve while it is impaired itself is no news.
-	if !needsExcuse || st.node != 0 {
+	if st.node != 0 {
 		return
 	}
 	if excuse != "" {
@@ -160,14 +170,11 @@ func (j *judge) noteRefusals(st *streak) {
 	}
 }
 
-// examineExcused notes a streak without a violation as doubtful if a quorum was untouched for
-// longer than the limit, and as suspicious if one was running and connected for that long.
+// examineExcused notes a streak without a violation as suspicious if a quorum was running and connected
+// for longer than the limit.
 func (j *judge) examineExcused(st *streak, req requirement) {
-	ofUntouched := req
-	ofUntouched.ignoresMinority = true
-	j.doubtful = j.longestOutage(st, ofUntouched, j.doubtful)
-
-	ofRunning := ofUntouched
+	ofRunning := req
+	ofRunning.ignoresMinority = true
 	stops := j.model.Timeline(health.Stops)
 	ofRunning.all, ofRunning.major = stops, stops
 	if o := j.longestOutage(st, ofRunning, j.suspicious); o != j.suspicious {
@@ -366,7 +373,7 @@ func (j *judge) result() Result {
 		result.Violations = []checker.Violation{*j.violation(enforced)}
 		result.Longest = j.broadest(enforced).period()
 	} else if j.doubtful != nil {
-		result.Doubt = j.describeDoubt(*j.doubtful)
+		result.Doubt = j.describeDoubt(j.doubtful)
 	} else if j.suspicious != nil {
 		result.Suspicion = j.describeSuspicion(*j.suspicious, j.suspiciousExcuse)
 	}

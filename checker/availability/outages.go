@@ -71,13 +71,14 @@ func (t *tracker) measureScope(key *keyState, requests []*request, witnesses int
 			})
 			req := j.requirementOf(&streak{class: class{key: key}, requests: during}, o.From)
 			if !triesOneOfSeveral(req, during) {
+				req.ignoresMinority = true // the figure states what the clients saw, even if it has an excuse
 				j.measureDemanded(req, o)
 			}
 		}
 	}
 }
 
-// measureDemanded updates the longest outage with the parts of o in which the system had to serve.
+// measureDemanded updates the longest outage with the parts of o in which a quorum was untouched.
 func (j *judge) measureDemanded(req requirement, o Outage) {
 	if req.key != nil {
 		o.Key = req.key.name

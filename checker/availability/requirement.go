@@ -44,6 +44,15 @@ type requirement struct {
 	// ignoresMinority demands more than a system promises: an untouched quorum must serve, whatever
 	// happens to the other nodes.
 	ignoresMinority bool
+	// exceptLeaders limits ignoresMinority to the nodes that were not seen to lead.
+	exceptLeaders bool
+}
+
+// ignores reports whether the impairment of a node excuses nothing at a time, as long as a quorum is
+// untouched.
+func (req requirement) ignores(n world.NodeID, at world.Time) bool {
+	hasLed := func(g health.Group) bool { return g.ExistsAt(at) && g.LastLeaderAt(at) == n }
+	return req.ignoresMinority && (!req.exceptLeaders || !slices.ContainsFunc(req.groups, hasLed))
 }
 
 // requirementOf returns the requirement for a streak, from a time on.
@@ -135,14 +144,14 @@ func (req requirement) demandOn(g health.Group, p *health.Period, at world.Time)
 		return demand{excuse: p.StateOf(decisive).Cause.Reason, isVoid: true}
 	case (req.failover == NoFailover && !req.ignoresMinority) || (req.failover == Undeclared && !p.IsImpaired):
 		return demand{excuse: noFailoverReason, isVoid: true}
-	case req.ignoresMinority || hasHealthyLeader(g, p, at):
+	case hasHealthyLeader(g, p, at):
 		return fullDemand
 	}
 	for _, n := range impaired {
 		h := p.StateOf(n)
 		// A dispensable node may lead without being reachable for each of the others.
 		mayBypassNode := h.Condition == health.Dispensable && (req.node != 0 || req.isPartial)
-		if h.Condition == health.Obstructive || mayBypassNode {
+		if (h.Condition == health.Obstructive || mayBypassNode) && !req.ignores(n, at) {
 			return demand{excuse: h.Cause.Reason}
 		}
 	}
@@ -175,7 +184,7 @@ func (req requirement) candidates(at world.Time) []world.NodeID {
 		if p.IsHealthy(n.ID) {
 			return req.isVoter(n.ID, at)
 		}
-		return !req.ignoresMinority && p.StateOf(n.ID).Condition != health.Absent && slices.Contains(impaired, n.ID)
+		return !req.ignores(n.ID, at) && p.StateOf(n.ID).Condition != health.Absent && slices.Contains(impaired, n.ID)
 	}
 	stores := xslices.Filter(req.nodes, func(n health.Node) bool { return !n.Service })
 	return xslices.Select(stores, mayLead, func(n health.Node) world.NodeID { return n.ID })

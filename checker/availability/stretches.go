@@ -68,17 +68,19 @@ func (t *touchedVoters) reset(at world.Time) { t.nodes = t.impairedVoters(at) }
 // addLosses adds the voters that cease to be healthy at a time. It returns span.renewal.
 func (t *touchedVoters) addLosses(at world.Time) (reason string) {
 	before, after := t.major.At(at-1), t.major.At(at)
+	isIgnored := true
 	for _, n := range t.impairedVoters(at) {
 		if before.IsHealthy(n) && !slices.Contains(t.nodes, n) {
 			t.nodes = append(t.nodes, n)
 			reason = after.StateOf(n).Cause.Reason
+			isIgnored = isIgnored && t.ignores(n, at)
 		}
 	}
 	switch {
 	case reason == "":
 	case !t.leaveQuorums(at):
 		t.reset(at)
-	case t.ignoresMinority:
+	case isIgnored && t.node == 0: // t.nodes lacks the earlier impairments of t.node
 		return ""
 	}
 	return reason

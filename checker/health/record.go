@@ -111,6 +111,17 @@ func (g Group) LeaderAt(at world.Time) world.NodeID {
 	return xslices.Find(g.Leaders, func(l Leadership) bool { return l.From <= at && (l.To == 0 || at < l.To) }).Node
 }
 
+// LastLeaderAt returns the last node that has become known to lead the group by a time, or 0. A leader
+// that is impaired may stop reporting its role.
+func (g Group) LastLeaderAt(at world.Time) (n world.NodeID) {
+	for _, l := range g.Leaders {
+		if l.From <= at {
+			n = l.Node
+		}
+	}
+	return n
+}
+
 // votesUntil returns the time from which a node is in none of the groups, or checker.Never.
 func votesUntil(groups []Group, n world.NodeID) (until world.Time) {
 	for _, g := range groups {

@@ -31,10 +31,11 @@ const undeclaredElection = "To make this a failure, declare the server's `electi
 // Availability implements harness.Extension.Availability.
 func (s *Suite) Availability() harness.Availability {
 	return harness.Availability{
-		Promise:   s.promise(),
-		Advice:    undeclaredElection,
-		Excuses:   s.cluster.Excuses(),
-		Histories: s.unserved,
+		Promise:      s.promise(),
+		Advice:       undeclaredElection,
+		LeaderAdvice: "; if the server has a leader, declare `leader` in its file",
+		Excuses:      s.cluster.Excuses(),
+		Histories:    s.unserved,
 	}
 }
 

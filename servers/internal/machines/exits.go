@@ -37,8 +37,8 @@ type exitCauses struct {
 	// removal is like orderlyExit, but lasts until a wipe: a request that timed out may take effect
 	// later.
 	removal string
-	// clockJump is like orderlyExit, but never ends, because the clock keeps its offset across
-	// restarts. It needs an offset of clockOffsetMin.
+	// clockJump is like orderlyExit, but never ends, because the data may keep timestamps of the wrong
+	// clock. It needs an offset of clockOffsetMin.
 	clockJump string
 	// diskError lasts until a process that has only had a healthy disk serves, because the errors
 	// may have left files half written.
