@@ -222,14 +222,14 @@ func omissionOf(s *Summary, e *known.Excuse) (nemesis.Omission, error) {
 	}, nil
 }
 
-// runControl performs a control run. An INCONCLUSIVE run is an error, unless it merely lacks
-// faults, or has the gaps of the run itself.
+// runControl performs a control run. An INCONCLUSIVE run is an error, unless it merely has the
+// gaps of the run itself.
 func (r Runner) runControl(ctx context.Context, c Config) (*Summary, error) {
 	control, err := r.runOnce(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if control.Verdict == checker.INCONCLUSIVE && control.Kind != known.KindNoFaults && control.Kind != known.KindGap {
+	if control.Verdict == checker.INCONCLUSIVE && control.Kind != known.KindGap {
 		return nil, fmt.Errorf("%s: %s", control.Verdict, control.Reason())
 	}
 	return control, nil

@@ -13,11 +13,15 @@ import (
 )
 
 // A run without a violation has passed only if it could have found one. The rules in this file make
-// a run INCONCLUSIVE if its clients or its faults have done too little.
+// a run INCONCLUSIVE if its clients have done too little. Its faults may all miss by chance, which only
+// a search can distinguish from a weak test.
 
-// checkStrength makes the run INCONCLUSIVE if no operation succeeded, no fault took effect or a
-// requested upgrade did not begin. stoppedEarly is set if the run was stopped at its first
-// violation.
+// WeakRun begins a warning that a run has not exercised something, as may happen by chance. If all runs
+// of a search have the same such warning, it is INCONCLUSIVE.
+const WeakRun = "weak run, because "
+
+// checkStrength makes the run INCONCLUSIVE if no operation succeeded, and weak if no fault took effect or
+// a requested upgrade did not begin. stoppedEarly is set if the run was stopped at its first violation.
 func (vd *verdict) checkStrength(rec *record, stoppedEarly bool) {
 	if stoppedEarly && vd.worst == checker.FAIL {
 		vd.reasons = append(vd.reasons,
@@ -36,10 +40,10 @@ func (vd *verdict) checkStrength(rec *record, stoppedEarly bool) {
 		vd.checkProgress(rec, t)
 	}
 	if rec.missedUpgrade() {
-		vd.markInconclusive(known.KindNoUpgrade, nil)
+		vd.warn(WeakRun + known.KindNoUpgrade)
 	}
 	if rec.lacksFaults() {
-		vd.markInconclusive(known.KindNoFaults, nil)
+		vd.warn(WeakRun + known.KindNoFaults)
 	}
 }
 

@@ -73,9 +73,9 @@ func TestUpgradeFromRevision(t *testing.T) {
 	require.Contains(t, faults[2].Evidence, "after healing")
 	require.EqualValues(t, 1, s.Reached["upgrade completed"])
 
-	code, output, s = upgradeTiny(t, dir, "+0.100s for 0.100s kill all process\n")
+	code, output, _ = upgradeTiny(t, dir, "+0.100s for 0.100s kill all process\n")
 	require.Equal(t, cli.ExitInconclusive, code, output)
-	require.Equal(t, known.KindNoUpgrade, s.Kind)
+	require.Contains(t, output, "in every run, "+known.KindNoUpgrade)
 }
 
 // TestUpgradedNodeCannotStart waits for the timeouts of healing, which take a minute.

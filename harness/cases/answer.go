@@ -308,9 +308,14 @@ func (v *verification) isSameAnomaly(f known.Failure) bool {
 // flawOf returns the reason why a run's verdict is no evidence of a fix, or "". A run whose faults had
 // no effect has no flaw, because Case.Needs has the faults that matter.
 func flawOf(s *harness.Summary) string {
+	weakness := xslices.Find(s.Warnings, func(w string) bool {
+		return strings.HasPrefix(w, harness.WeakRun) && w != harness.WeakRun+known.KindNoFaults
+	})
 	switch {
 	case s.Verdict == checker.FAIL:
 		return "failed with " + s.Cause().Name
+	case weakness != "" && len(s.Config.Unaccepted(harness.Gap{Name: harness.GapWeakRuns})) > 0:
+		return "ended as a " + weakness
 	case s.Verdict == checker.OK, s.Kind == known.KindNoFaults && countUnfinished(s) == 0:
 		return ""
 	}

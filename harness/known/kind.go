@@ -35,9 +35,9 @@ const (
 	KindNoOperations = "no client operation succeeded"
 	// KindFewOperations is a run in which almost all writes failed, or almost all reads.
 	KindFewOperations = "almost no operation succeeded"
-	// KindNoFaults is a run whose faults all had no effect.
+	// KindNoFaults is a search in which no fault had any effect.
 	KindNoFaults = "no fault took effect"
-	// KindNoUpgrade is a run that was meant to test an upgrade, but only ran the old version.
+	// KindNoUpgrade is a search that was meant to test an upgrade, but only ran the old version.
 	KindNoUpgrade = "no node was upgraded"
 	// KindUnchecked is a run that has skipped one of its checks, or has cut it short.
 	KindUnchecked = "a check did not finish"

@@ -2,11 +2,14 @@ package search
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/internal/retired"
+	"ordeal/harness/known"
 	"ordeal/nemesis"
 )
 
@@ -53,6 +56,16 @@ func (s *search) gapsOfTally(t *Tally) (gaps []harness.Gap) {
 	if n := t.Faults["partition"]; s.FailsOver && n.Applied >= partitionsMin && n.TookEffect == 0 {
 		reason := fmt.Sprintf("none of %d partitions has stopped a message; the nodes must call each other at $ADDR", n.Applied)
 		gaps = append(gaps, harness.Gap{Name: harness.GapPartitions, Reason: reason})
+	}
+	for _, topic := range slices.Sorted(maps.Keys(t.Warnings)) {
+		cause, isWeak := strings.CutPrefix(topic, harness.WeakRun)
+		runs := t.Count()
+		if cause != known.KindNoFaults && cause != known.KindNoUpgrade {
+			runs = t.Count(checker.OK) // a run with a known failure may have ended before its other checks
+		}
+		if isWeak && t.Warnings[topic].Runs >= runs {
+			gaps = append(gaps, harness.Gap{Name: harness.GapWeakRuns, Reason: "in every run, " + cause})
+		}
 	}
 	plan, _ := nemesis.ParsePlan(s.Schedule) // the runs have reported the error
 	hasRetired := slices.ContainsFunc(plan.Steps, func(step nemesis.Step) bool {

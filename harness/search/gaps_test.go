@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -67,5 +68,20 @@ func TestMessagesAreNoCommands(t *testing.T) {
 		_, text, _ := executor.main(t, "-shrink=0", flag)
 		require.Contains(t, text, "warning]")
 		require.NotRegexp(t, `(?m)\x1b|##\[|^\s*::error::`, text)
+	}
+}
+
+func TestOnlyASearchOfWeakRunsIsInconclusive(t *testing.T) {
+	t.Parallel()
+	for strongSeed, want := range map[uint64]int{0: cli.ExitInconclusive, 2: cli.ExitOK} {
+		executor := fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
+			if c.Seed != strongSeed {
+				s.Warnings = []string{harness.WeakRun + known.KindNoFaults}
+			}
+			return nil
+		})
+		code, text, _ := executor.main(t, "-seeds=5")
+		require.Equal(t, want, code, text)
+		require.Equal(t, want != cli.ExitOK, strings.Contains(text, "in every run, no fault took effect"), text)
 	}
 }

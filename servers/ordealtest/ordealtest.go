@@ -41,8 +41,14 @@ const (
 // ownFlags matches the flags that would conflict with one subtest per seed.
 var ownFlags = regexp.MustCompile(`^--?(seeds?|for|until-fail|out|keep|cases)(=|$)`)
 
-// exitUsage is the exit code of `ordeal test` for a mistake in the file or in the flags.
-const exitUsage = 2
+// The exit codes of `ordeal test` for a mistake in the file or in the flags, and for INCONCLUSIVE.
+const (
+	exitUsage        = 2
+	exitInconclusive = 3
+)
+
+// weakRun is harness.WeakRun. An import of that package would prolong the build of each test.
+const weakRun = "weak run, because "
 
 // Run tests the system in file, whose path is relative to the test's package, with the seeds from 1
 // to seeds. Each is a subtest: `go test -run 'TestFaults/seed=7$'` repeats one. flags are those of
@@ -53,6 +59,7 @@ const exitUsage = 2
 //
 // A seed that is not OK fails its subtest, which prints the replay command and the path of the
 // report below out/TESTNAME. The first failure is shrunk. A mistake in the setup ends the whole test.
+// A weak seed, such as one whose faults all miss, is skipped, and the test fails if all seeds are weak.
 // The first call on a machine takes a few minutes to compile, and a seed in real time takes at least
 // 20 s, so `go test` may need a longer -timeout.
 func Run(t *testing.T, file string, seeds int, flags ...string) {
@@ -80,6 +87,9 @@ func Run(t *testing.T, file string, seeds int, flags ...string) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			s.run(t, fmt.Sprint("seed-", seed), fmt.Sprint("-seed=", seed), "-cases=")
 		})
+	}
+	if s.weak > 0 && s.weak == s.seeds {
+		t.Errorf("each seed was a weak run")
 	}
 }
 
@@ -123,6 +133,8 @@ type series struct {
 	failed bool
 	// invalid is set after a usage error, which every seed would repeat.
 	invalid bool
+	// seeds counts the seeds that have run, and weak those of them that were skipped.
+	seeds, weak int
 }
 
 // run tests the seed or the case that the flags select. name is that of its directory.
@@ -136,39 +148,62 @@ func (s *series) run(t *testing.T, name string, selection ...string) {
 	cmd.Stdout = t.Output()
 	cmd.Stderr = cmd.Stdout
 	began := time.Now()
-	if err := cmd.Run(); err != nil {
+	err := cmd.Run()
+	if strings.HasPrefix(name, "seed-") { // a case has options of its own
+		s.seeds++
+		runs := summariesSince(out, began)
+		if s.checked == nil && len(runs) > 0 {
+			s.checked = runs[0].flagsAfterCheck()
+		}
+		isStrong := func(run summary) bool { return !run.isWeak() }
+		if cmd.ProcessState.ExitCode() == exitInconclusive && len(runs) > 0 && !slices.ContainsFunc(runs, isStrong) {
+			s.weak++
+			t.Skip("weak run")
+		}
+	}
+	if err != nil {
 		t.Errorf("ordeal test: %v", err)
 		s.failed = true
 		s.invalid = cmd.ProcessState.ExitCode() == exitUsage
 	}
-	if s.checked == nil && strings.HasPrefix(name, "seed-") { // a case has options of its own
-		s.checked = flagsAfterCheck(out, began)
-	}
 }
 
-// flagsAfterCheck returns flags that skip the check, and that select the kind of time and the
-// layers of a run that was written to out since the given time. It returns nil if there is none.
-func flagsAfterCheck(out string, since time.Time) []string {
+// summary holds some fields of a harness.Summary.
+type summary struct {
+	Verdict  string
+	Warnings []string
+	Config   struct{ Options map[string]string }
+}
+
+// summariesSince returns the summaries of the runs that were written to out since the given time.
+func summariesSince(out string, since time.Time) (all []summary) {
 	files, _ := filepath.Glob(filepath.Join(out, "*-[0-9]*", "summary.json"))
 	for _, file := range files {
 		info, err := os.Stat(file)
 		if err != nil || info.ModTime().Before(since) {
 			continue
 		}
-		var summary struct {
-			Config struct{ Options map[string]string }
-		}
+		var run summary
 		text, _ := os.ReadFile(file) // Unmarshal then fails
-		if err := json.Unmarshal(text, &summary); err != nil {
-			continue
+		if err := json.Unmarshal(text, &run); err == nil {
+			all = append(all, run)
 		}
-		flags := []string{"-check=false", "-simulated=false"}
-		for name, value := range summary.Config.Options {
-			flags = append(flags, "-"+name+"="+value)
-		}
-		return flags
 	}
-	return nil
+	return all
+}
+
+// isWeak reports whether the run has passed without exercising everything.
+func (s summary) isWeak() bool {
+	return s.Verdict == "OK" && slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.HasPrefix(w, weakRun) })
+}
+
+// flagsAfterCheck returns flags that skip the check, and that select the run's kind of time and layers.
+func (s summary) flagsAfterCheck() []string {
+	flags := []string{"-check=false", "-simulated=false"}
+	for name, value := range s.Config.Options {
+		flags = append(flags, "-"+name+"="+value)
+	}
+	return flags
 }
 
 // executable returns the path of the ordeal command, which it builds on first use. The file stays in

@@ -239,3 +239,15 @@ func TestFlatten(t *testing.T) {
 		})
 	}
 }
+
+func TestUnseenFields(t *testing.T) {
+	t.Parallel()
+	a, err := load(t, minimalFile+"views: {a: {run: x}, b: {run: x, only: [members, check_sum]}}")
+	require.NoError(t, err)
+	require.Len(t, declared{a}.UnseenFields(nil), 3)
+	seen := []servers.View{{Name: "a"}, {Name: "b", Fields: map[string]string{"members[1].id": "1"}}}
+	want := []string{"the view a had no field to compare", "the view b had no field check_sum to compare"}
+	require.Equal(t, want, declared{a}.UnseenFields(seen))
+	seen[0].Fields, seen[1].Fields["check_sum"] = map[string]string{"term": "1"}, "7"
+	require.Empty(t, declared{a}.UnseenFields(seen))
+}

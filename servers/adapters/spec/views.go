@@ -12,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"ordeal/internal/xslices"
 	"ordeal/servers"
 )
 
@@ -216,6 +217,23 @@ var labelPattern = regexp.MustCompile(`\[[^\]]*\]`)
 func (declared) Exception(field string) string {
 	path, _, _ := strings.Cut(labelPattern.ReplaceAllString(field, "[*]"), "=")
 	return path
+}
+
+// UnseenFields implements healthy.FieldSelector.
+func (d declared) UnseenFields(seen []servers.View) (unseen []string) {
+	for _, name := range slices.Sorted(maps.Keys(d.a.file.Views)) {
+		fields := xslices.Find(seen, func(v servers.View) bool { return v.Name == name }).Fields
+		only := d.a.file.Views[name].Only
+		if len(fields) == 0 && len(only) == 0 {
+			unseen = append(unseen, fmt.Sprintf("the view %s had no field to compare", name))
+		}
+		for _, pattern := range only {
+			if !slices.ContainsFunc(slices.Collect(maps.Keys(fields)), compileFields([]string{pattern}).MatchString) {
+				unseen = append(unseen, fmt.Sprintf("the view %s had no field %s to compare", name, pattern))
+			}
+		}
+	}
+	return unseen
 }
 
 // DeclaredViews implements servers.Declared. A view follows no redirect, which would silently

@@ -241,6 +241,9 @@ func (s *System) AddToSummary(sum *harness.Summary) {
 	facts := setup.Facts{StartFacts: s.Startup.Facts()}
 	if s.suite != nil {
 		s.suite.AddReached(sum.Reached)
+		if sum.Verdict == checker.OK {
+			sum.Warnings = append(sum.Warnings, s.suite.ViewWarnings()...)
+		}
 		facts = s.check.Facts(facts.StartFacts)
 	}
 	sum.Details, _ = json.Marshal(facts) // cannot fail

@@ -33,6 +33,7 @@ type Suite struct {
 	quiet *quietSteps
 	// unserved holds the attempts at the call that checkOtherCalls is repeating. The run's lock guards it.
 	unserved []availability.History
+	coverage viewCoverage
 }
 
 // NewSuite returns the suite of a run. shards may be nil. seed is the result of harness.WorkloadSeed.

@@ -107,6 +107,9 @@ func (s *Suite) awaitAgreementOf(stores []*machines.Machine) (viewSet, error) {
 			if differ {
 				return nil, s.explain(d, source, timeout)
 			}
+			if err == nil {
+				s.noteCompared(slices.Collect(maps.Values(views)))
+			}
 			return views, err
 		}
 		time.Sleep(pause)

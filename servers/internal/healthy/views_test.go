@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/harness"
 	"ordeal/servers"
 	"ordeal/servers/internal/fake"
 	"ordeal/servers/internal/machines/machinestest"
@@ -68,4 +69,15 @@ func TestDifferencesNameTheirView(t *testing.T) {
 		require.Equal(t, want, difference.Part)
 		require.Equal(t, want, differenceAfter("a restart", difference, restartProperty).Part)
 	}
+}
+
+func TestViewsWithoutAFieldMakeARunWeak(t *testing.T) {
+	t.Parallel()
+	s := &Suite{}
+	require.Empty(t, s.ViewWarnings(), "the run has ended before its comparison")
+	s.noteCompared([]servers.View{{Name: "status"}})
+	require.Equal(t, []string{harness.WeakRun + "no view had a field to compare"}, s.ViewWarnings())
+	s.noteCompared([]servers.View{{Name: "status", Fields: map[string]string{"term": "1"}}})
+	s.noteCompared(nil)
+	require.Empty(t, s.ViewWarnings())
 }

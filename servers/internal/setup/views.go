@@ -62,14 +62,8 @@ func (d *declaredCheck) checkQuietViews() error {
 	if err != nil || len(before) == 0 {
 		return err
 	}
-	var blank []string
-	for _, v := range before {
-		if len(v.Fields) == 0 {
-			blank = append(blank, v.Name)
-		}
-	}
-	if blank != nil {
-		d.warn("some views have no fields so far; check their keys only and except: %s", strings.Join(blank, ", "))
+	if unseen := healthy.UnseenFields(d.adapter, before); unseen != nil {
+		d.warn("so far, %s; check the keys only and except", strings.Join(unseen, ", and "))
 	}
 	time.Sleep(idleDuration)
 	before, err = d.compareViews(viewEvent{
