@@ -21,8 +21,8 @@ func requireOK(t *testing.T, cfg simtest.Config) {
 }
 
 // TestHealEndsWhilePDIsDown corrupts a block that holds data of ninety regions and crashes PD, so
-// that no consistency check can be requested. The heal used to try every region in turn, and the
-// nemesis never finished.
+// that no consistency check can be requested. A heal that tried every region in turn would not
+// finish.
 func TestHealEndsWhilePDIsDown(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{

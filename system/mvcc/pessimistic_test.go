@@ -119,7 +119,7 @@ func TestPessimisticLockResponseLimit(t *testing.T) {
 
 // TestResolvingDelayedLockKeepsLatestCommit resolves a pessimistic lock that a delayed request took
 // after its transaction had committed and another had written the key. Reads between the two commits
-// used to see the later one.
+// must not see the later one.
 func TestResolvingDelayedLockKeepsLatestCommit(t *testing.T) {
 	t.Parallel()
 	data := memSnapshot{}

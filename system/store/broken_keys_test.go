@@ -43,8 +43,8 @@ func (s *script) resolution(key string, start, commit uint64) *kvrpcpb.ResolveLo
 	}
 }
 
-// TestCommitAtTheStartIsRefused sends five calls that used to stop every store. The refusal must not wait
-// for the end of an upgrade.
+// TestCommitAtTheStartIsRefused sends five calls whose application would stop every store. The refusal
+// must not wait for the end of an upgrade.
 func TestCommitAtTheStartIsRefused(t *testing.T) {
 	t.Parallel()
 	s := &script{t: t}
