@@ -19,6 +19,7 @@ import (
 	"ordeal/cluster/daemon/local"
 	"ordeal/cmd/internal/ctl"
 	"ordeal/harness"
+	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/secure"
 	"ordeal/internal/xslices"
@@ -86,7 +87,7 @@ const dashHelp = "Write -- before a key or value that begins with a dash, unless
 func buildCtl() *urfave.Command {
 	a := &ctlArgs{
 		flags: flag.NewFlagSet("ctl", flag.ContinueOnError),
-		opts:  ctl.Options{Out: os.Stdout, Progress: os.Stderr},
+		opts:  ctl.Options{Out: os.Stdout, Terminal: search.IsTerminal(os.Stdout), Progress: os.Stderr},
 	}
 	a.register(a.flags)
 	bench := ctl.Subcommand{Name: benchCommand, Summary: "measure throughput and latency"}

@@ -120,7 +120,7 @@ func (j *JUnit) Write(file string) error {
 		return err
 	}
 	return harness.ReplaceFile(file, func(w io.Writer) error {
-		_, err := fmt.Fprintf(w, "%s%s\n", xml.Header, text)
+		_, err := fmt.Fprintf(w, "%s%s\n", xml.Header, phrase.EscapeControls(string(text)))
 		return err
 	})
 }

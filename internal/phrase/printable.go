@@ -10,11 +10,11 @@ import (
 
 // EscapeControls replaces control characters other than tabs and line feeds by their escape sequences.
 // A server may put any bytes into a message. A terminal would obey them, and tools such as grep would
-// take the output for a binary file.
+// take the output for a binary file. The controls of bidirectional text, which reorder a line, count too.
 func EscapeControls(text string) string {
 	var escaped strings.Builder
 	for _, r := range text {
-		if unicode.IsControl(r) && r != '\t' && r != '\n' {
+		if unicode.In(r, unicode.Cc, unicode.Bidi_Control) && r != '\t' && r != '\n' {
 			escaped.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
 		} else {
 			escaped.WriteRune(r)

@@ -45,6 +45,8 @@ type Options struct {
 	Yes bool
 	// Out receives the results.
 	Out io.Writer
+	// Terminal is set if Out is a terminal, which would obey the control characters in a value.
+	Terminal bool
 	// Progress receives progress reports from long-running commands.
 	Progress io.Writer
 }

@@ -9,6 +9,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
 	"ordeal/harness"
+	"ordeal/internal/phrase"
 	"ordeal/internal/version"
 	"ordeal/system/mvcc"
 )
@@ -65,7 +66,11 @@ func get(inv *invocation, c cluster.KeyValues, args []string) error {
 	if !found {
 		return negativef("key %s not found", formatBytes([]byte(args[0])))
 	}
-	return inv.print(pair{Key: []byte(args[0]), Value: value}, func() { fmt.Fprintln(inv.Out, string(value)) })
+	text := string(value)
+	if inv.Terminal {
+		text = phrase.EscapeControls(text)
+	}
+	return inv.print(pair{Key: []byte(args[0]), Value: value}, func() { fmt.Fprintln(inv.Out, text) })
 }
 
 // put writes the value args[1] to the key args[0].
