@@ -22,6 +22,8 @@ type Journal struct {
 
 	// lastLogged records when each state was last logged, to rate-limit repeated states.
 	lastLogged map[stateKey]world.Time
+	// bursts counts the recent lines about each state of a node. Its keys have no regions.
+	bursts map[stateKey]burst
 	// campaigns holds the last term in which each peer campaigned. It filters out duplicates,
 	// because stores publish a campaign more than once.
 	campaigns map[peer]uint64
@@ -39,6 +41,12 @@ type stateKey struct {
 	region uint64
 	// other is a second region that is involved, or 0.
 	other uint64
+}
+
+// burst counts the lines since a time.
+type burst struct {
+	began world.Time
+	lines int
 }
 
 // peer identifies the replica of a region on a store.
@@ -62,6 +70,7 @@ func New(now func() world.Time, log func(nodelog.Line)) *Journal {
 		now:        now,
 		log:        log,
 		lastLogged: map[stateKey]world.Time{},
+		bursts:     map[stateKey]burst{},
 		campaigns:  map[peer]uint64{},
 		reports:    map[uint64]epoch{},
 	}
@@ -99,6 +108,10 @@ func putBounded[K comparable, V any](known map[K]V, key K, value V) {
 // stateLogInterval is the minimum interval between lines for the same state and region.
 const stateLogInterval = world.Time(time.Second)
 
+// burstLinesMax bounds the lines about one state of a node in each stateLogInterval. One cause, such as
+// a silent store, can bring thousands of regions into the same state.
+const burstLinesMax = 10
+
 // logState logs that a node reached a coverage state, with the state's description. It ignores a
 // state without a description.
 func (j *Journal) logState(node, name, description string, region, other uint64) {
@@ -107,6 +120,17 @@ func (j *Journal) logState(node, name, description string, region, other uint64)
 	repeated := logged && j.now() < last+stateLogInterval
 	if description == "" || repeated {
 		return
+	}
+	b := j.bursts[stateKey{node: node, event: name}]
+	if j.now() >= b.began+stateLogInterval {
+		b = burst{began: j.now()}
+	}
+	b.lines++
+	j.bursts[stateKey{node: node, event: name}] = b
+	if b.lines > burstLinesMax {
+		return
+	} else if b.lines == burstLinesMax {
+		description += "; further regions are omitted for up to a second"
 	}
 	putBounded(j.lastLogged, key, j.now())
 	if other != 0 {

@@ -97,3 +97,19 @@ func TestJournalForgetsRegions(t *testing.T) {
 	require.Len(t, j.campaigns, 10)
 	require.Len(t, j.reports, 10)
 }
+
+// TestStateOfManyRegionsHasFewLines checks the log of a store whose regions all wake at once, twice.
+func TestStateOfManyRegionsHasFewLines(t *testing.T) {
+	t.Parallel()
+	now := world.Time(0)
+	j, written := newRecordingJournal(func() world.Time { return now })
+	stores, _ := listen(j)
+	for round := range 2 {
+		for region := range uint64(1000) {
+			event.Publish(&stores.Reached, event.Reached{Store: 1, State: "woken-by-store-timeout", Region: region + 1})
+		}
+		require.Len(t, *written, (round+1)*burstLinesMax)
+		require.Contains(t, (*written)[len(*written)-1].Text, "further regions are omitted")
+		now += stateLogInterval
+	}
+}
