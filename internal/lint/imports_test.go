@@ -86,6 +86,7 @@ var sharedPackages = []sharedPackage{
 	{pkg: "internal/xrand", why: "it extends the standard library, and must not tie one layer to another"},
 	{pkg: "internal/heap", why: "it extends the standard library, and must not tie one layer to another"},
 	{pkg: "internal/cputime", why: "it extends the standard library, and must not tie one layer to another"},
+	{pkg: "internal/dirlock", why: "it extends the standard library, and must not tie one layer to another"},
 	{
 		pkg:       "internal/phrase",
 		importers: []string{"nemesis", "checker", "workloads", "harness", "servers", "cluster", "cmd", "internal/delve"},

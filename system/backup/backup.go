@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/internal/dirlock"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
@@ -20,7 +21,8 @@ import (
 )
 
 // Backup writes the key-value pairs in [from, to), as of one instant, to j.Dir, which must be empty or
-// missing, or hold an interrupted backup of the same range and cluster.
+// missing, or hold an interrupted backup of the same range and cluster. It fails at once if another
+// backup is writing to that directory.
 //
 // If j.Client is a *kvclient.TxnClient, Backup resumes such a backup at the manifest's timestamp, and
 // fails if there is none or garbage collection has passed it. Otherwise it starts over.
@@ -28,6 +30,14 @@ func (j *Job) Backup(ctx context.Context, from, to []byte) (Manifest, error) {
 	if err := region.CheckRange(from, to); err != nil {
 		return Manifest{}, err
 	}
+	if err := os.MkdirAll(j.Dir, 0o700); err != nil {
+		return Manifest{}, err
+	}
+	release, err := dirlock.Lock(j.Dir)
+	if err != nil {
+		return Manifest{}, fmt.Errorf("%w; use another directory", err)
+	}
+	defer release()
 	m, err := j.begin(from, to)
 	if err != nil {
 		return m, err
@@ -123,9 +133,6 @@ func (j *Job) begin(from, to []byte) (Manifest, error) {
 		Unfinished:  true,
 		Next:        from,
 		Cluster:     j.Cluster,
-	}
-	if err := os.MkdirAll(j.Dir, 0o700); err != nil {
-		return fresh, err
 	}
 
 	m, err := Read(j.Dir)

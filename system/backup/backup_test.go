@@ -427,3 +427,31 @@ func TestRestoreChecksKeysBeforeDeleting(t *testing.T) {
 		require.True(t, found)
 	})
 }
+
+// intruder is a context that calls a function whenever it is polled.
+type intruder struct {
+	context.Context
+	call func()
+}
+
+func (c intruder) Err() error {
+	c.call()
+	return nil
+}
+
+// TestSecondBackupIsRefused starts further backups into a directory while one is writing to it.
+func TestSecondBackupIsRefused(t *testing.T) {
+	t.Parallel()
+	afterInterruption(t, func(j *backup.Job, _ *kvclient.Client) {
+		refused := 0
+		m, err := j.Backup(intruder{Context: t.Context(), call: func() {
+			_, err := new(*j).Backup(t.Context(), nil, nil)
+			require.ErrorContains(t, err, "is in use by another command")
+			refused++
+		}}, nil, nil)
+		require.NoError(t, err)
+		require.False(t, m.Unfinished)
+		require.Positive(t, refused)
+		require.Equal(t, []byte("old"), backup.ValueIn(t, j.Dir, key(1)))
+	})
+}
