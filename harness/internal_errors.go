@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"ordeal/checker"
 	"ordeal/harness/known"
@@ -28,12 +27,12 @@ const InternalAdvice = "this is a bug in Ordeal or in an adapter, not in the sys
 // each further run: usage errors, cancellation, and a full disk.
 func isInternal(ctx context.Context, err error) bool {
 	switch {
-	case err == nil || ctx.Err() != nil || errors.Is(err, errInterrupted):
+	case err == nil || ctx.Err() != nil || errors.Is(err, errInterrupted) || IsDiskFull(err):
 		return false
 	case errors.Is(err, ErrInternal):
 		return true
 	}
-	return !IsUsage(err) && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT)
+	return !IsUsage(err)
 }
 
 // recordInternal records the run c, which has ended with an internal error, and adds the whole

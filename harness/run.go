@@ -164,6 +164,11 @@ func (r *Prepared) recoverPanic() {
 // Finish stops the system, checks the history, and writes the history and the report. It writes no
 // files for a run that is OK if Config.FailedOnly is set.
 func (r *Prepared) Finish() (*Summary, error) {
+	if r.cfg.DataDir == "" { // the owner of that directory knows whether its disk is real
+		if err := CheckSpace(r.env.testbed.Dir, RunReserve); err != nil {
+			return nil, err
+		}
+	}
 	if err := r.player.setupError(); err != nil {
 		return nil, Usagef("%w", err)
 	}

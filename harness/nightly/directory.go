@@ -61,18 +61,27 @@ func (c *command) open(ctx context.Context, inner bool) error {
 		}
 		lock.Close()
 	}
-	return errors.Join(c.invalidateJUnit(), checkSpace(c.Out))
+	return errors.Join(c.invalidateJUnit(), harness.CheckSpace(c.Out, reserve))
 }
 
-// checkRoot returns an error if -out holds something other than a nightly run. An empty or missing
-// directory is fine. This keeps a mistyped -out from scattering shards over a directory of the
-// user's.
+// checkRoot returns an error if -out holds something other than nightly runs of this system. An
+// empty or missing directory is fine. This keeps a mistyped -out from scattering shards over a
+// directory of the user's.
 func (c *command) checkRoot() error {
 	entries, err := os.ReadDir(c.root)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return harness.Usagef("%v; choose another -out", err)
 	}
 	shards, problems := results.FindShards(os.DirFS(c.root))
+	// The other flags are compared once the system is prepared, which may already write to the directory.
+	system, _, _ := strings.Cut(c.Name, "@")
+	for _, s := range shards {
+		if !strings.HasPrefix(s.Command, system+" ") && !strings.HasPrefix(s.Command, system+"@") {
+			other, _, _ := strings.Cut(s.Command, " -")
+			return harness.Usagef("the series in %s has tested the system of `%s`, not that of `%s`; no state was "+
+				"changed; name that system (see -h), move the directory, or choose another -out", c.root, other, c.Name)
+		}
+	}
 	for _, e := range entries {
 		if e.Name() == results.StateFile {
 			return harness.Usagef("%s is the directory of one shard: choose its parent as -out", c.root)

@@ -61,7 +61,7 @@ func (s *shard) Admit(ctx context.Context, sum *harness.Summary) (bool, error) {
 		case <-time.After(signalDelayMax):
 		}
 	}
-	if err := checkSpace(s.path("")); err != nil || ctx.Err() != nil {
+	if err := harness.CheckSpace(s.path(""), reserve); err != nil || ctx.Err() != nil {
 		return false, err
 	}
 	if !s.isPreliminary(sum) && !s.isBaseline(sum.Config) {

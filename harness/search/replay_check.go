@@ -35,6 +35,8 @@ func (sr *Searcher) checkReplay(ctx context.Context, s *harness.Summary) (err er
 	again, err := sr.Run(ctx, c)
 	switch {
 	case err != nil && ctx.Err() != nil: // an interrupted replay shows nothing
+	case harness.IsDiskFull(err):
+		return err
 	case err != nil:
 		s.Divergence = err.Error()
 	case again.Kind == known.KindInternal:

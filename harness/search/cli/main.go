@@ -115,9 +115,12 @@ func Report(c *search.Console, err error) int {
 		err = errors.New("interrupted")
 	}
 	c.Line("ordeal: %v", err)
-	if errors.Is(err, harness.ErrInternal) {
+	switch {
+	case harness.IsDiskFull(err):
+		c.Line("%s", search.Wrap(harness.DiskFullAdvice, search.LineWidth, 0))
+	case errors.Is(err, harness.ErrInternal):
 		c.Line("%s", search.Wrap(harness.InternalAdvice, search.LineWidth, 0))
-	} else if harness.IsUsage(err) {
+	case harness.IsUsage(err):
 		return ExitUsage
 	}
 	return ExitInconclusive

@@ -119,6 +119,9 @@ func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	}
 	isSetUpWell := func() bool { return host.Outside.Err(c) == nil }
 	console, err := s.simulate(ctx, w, host, p, paths, s.guestEnv(c, plan), isSetUpWell)
+	if err := harness.CheckSpace(dir, harness.RunReserve); err != nil {
+		return nil, err
+	}
 	if err := host.Outside.Err(c); err != nil {
 		return nil, harness.Usagef("%w", err)
 	}
