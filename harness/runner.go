@@ -14,6 +14,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/known"
+	"ordeal/internal/dirlock"
 	"ordeal/internal/secret"
 	"ordeal/internal/xslices"
 )
@@ -58,6 +59,11 @@ type Runner struct {
 // that must end a search: usage errors, cancellation, and the failure to write the directory.
 func (r Runner) Run(ctx context.Context, c Config) (s *Summary, err error) {
 	if c.KeepsFailure && c.Out != "" {
+		if release, err := dirlock.Lock(c.Out); err == nil {
+			release()
+		} else if errors.Is(err, dirlock.ErrInUse) { // the earlier run is being replayed
+			return nil, Usagef("%w; wait for it, or choose another -out", err)
+		}
 		earlier, moveErr := moveFailureAside(c.Out)
 		if moveErr != nil {
 			return nil, moveErr
@@ -72,6 +78,9 @@ func (r Runner) Run(ctx context.Context, c Config) (s *Summary, err error) {
 	s, err = r.runAndConfirm(ctx, c)
 	if !isInternal(ctx, err) {
 		return s, maskUsage(err)
+	}
+	if err := CheckSpace(c.Out, RunReserve); err != nil { // the run could not even report its error
+		return nil, err
 	}
 	c.ConfirmExcuses = false
 	c.Program = r.Name

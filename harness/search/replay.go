@@ -133,6 +133,11 @@ func builtinSystem(program string) string {
 // verdict is that of the new run, or INCONCLUSIVE if it has diverged. A failure that cannot be repeated exactly
 // gets an answer instead; see answerReplay.
 func (rp *Replayer) Perform(ctx context.Context) (checker.Verdict, error) {
+	release, err := rp.claim()
+	if err != nil {
+		return "", err
+	}
+	defer release()
 	if advice := describeWithheld(rp.Options); advice != "" {
 		rp.Console.Line("warning: %s", advice)
 	}

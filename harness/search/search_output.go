@@ -28,10 +28,15 @@ var ErrOutOfTime = errors.New("the search has run out of time")
 // findings. After an error or a signal, it still reports the runs that have finished, and the verdict
 // is at best INCONCLUSIVE if planned runs are missing.
 func (sr *Searcher) SearchAndReport(ctx context.Context, hooks Hooks) (checker.Verdict, error) {
+	release, err := sr.ClaimOut()
+	if err != nil {
+		return "", err
+	}
+	defer release()
 	s := newSearch(sr, new(Results), noSeries{})
 	s.hooks = hooks
 	s.examples = map[*Finding]*harness.Summary{}
-	err := s.run(ctx)
+	err = s.run(ctx)
 	runs := s.verdicts.Count()
 	if err != nil && runs == 0 {
 		return "", err

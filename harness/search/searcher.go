@@ -121,6 +121,8 @@ type Searcher struct {
 	corpus []corpusCase
 	// files is nil unless New has made the searcher.
 	files *fileHashes
+	// ownsOut is set while ClaimOut holds the lock of Out.
+	ownsOut bool
 }
 
 // Flags holds the values of the flags that concern a series of runs. Config holds the others.
@@ -234,8 +236,10 @@ func (sr *Searcher) Runner() harness.Runner {
 	}
 }
 
-// noteMoved prints the new directory of an earlier failure.
+// noteMoved prints the new directory of an earlier failure, and removes the page of the earlier search,
+// whose link to that failure would lead to another run.
 func (sr *Searcher) noteMoved(dir string) {
+	_ = os.Remove(filepath.Join(filepath.Dir(dir), searchPageFile)) // a search may have had no page
 	if sr.Console != nil {
 		sr.Console.Line("an earlier failure was moved to %s", dir)
 	}

@@ -12,6 +12,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/internal/shrink"
+	"ordeal/internal/dirlock"
 	"ordeal/internal/phrase"
 )
 
@@ -52,6 +53,14 @@ const retryFactor = 4
 func (sr *Searcher) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harness.Summary {
 	if sr.ShrinkBudget == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
 		return s
+	}
+	if s.RunDir != "" && sr.ReplayPath == "" { // a replay has the lock already
+		release, err := dirlock.Lock(s.RunDir)
+		if err != nil {
+			fmt.Fprintf(sr.Stdout, "shrinking failed: %v\n", err)
+			return s
+		}
+		defer release()
 	}
 	fmt.Fprintln(sr.Stdout)
 	sr.printer().printPage(exampleOf(s)) // the user can read it meanwhile

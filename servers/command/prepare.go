@@ -121,6 +121,9 @@ func (c *command) prepareInSandbox(ctx context.Context, d *cli.Command, box *san
 		d.SetupCheck = check.runFor
 	}
 	if c.checkSetup && d.ReplayPath == "" && !c.DryRun {
+		if _, err := d.ClaimOut(); err != nil { // the lock ends with this process
+			return err
+		}
 		if err := check.run(ctx); err != nil {
 			return harness.Usagef("%w", err)
 		}
