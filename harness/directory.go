@@ -45,7 +45,7 @@ const (
 	// EventsFile holds the node and link events of a simulated run. For Ordeal's own store, it also
 	// holds the nodes' logs. Nodes that are processes have separate logs.
 	EventsFile = "events.log"
-	// ClientsFile has the end of the standard error of each process of a client program.
+	// ClientsFile has both ends of the standard error of each process of a client program.
 	ClientsFile = "clients.txt"
 	// MessagesFile holds the messages of an inspected run; see Inspection.
 	MessagesFile = "messages.txt"

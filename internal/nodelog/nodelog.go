@@ -101,17 +101,23 @@ func Parse(node, log string) (lines []Line) {
 	return lines
 }
 
-// Writer writes all lines to a file, and keeps the newest ones in memory. It is safe for
-// concurrent use.
+// Writer writes lines to a file of at most FileMax bytes, and keeps the newest ones in memory. It is
+// safe for concurrent use.
 type Writer struct {
-	// mu guards all fields but keep.
+	// Retain, if not nil, reports whether a line must stay in memory although it is no longer among the
+	// newest. It gets such lines in order, and is never called concurrently. Set it before the first Add.
+	Retain func(Line) bool
+
+	// mu guards the fields below, except for keep.
 	mu sync.Mutex
 	// file is nil if there is no file, or after Close.
 	file io.WriteCloser
 	out  *bufio.Writer
 	// ring is a ring buffer of the newest lines. Line number i is stored at index i % keep.
 	ring []Line
-	// keep is the capacity of ring.
+	// retained holds the first lines that Retain has selected.
+	retained []Line
+	// keep is the capacity of ring, and of retained.
 	keep int
 	// count is the number of lines added so far.
 	count int
@@ -123,14 +129,9 @@ func Create(path string, keep int) (*Writer, error) {
 	if path == "" {
 		return &Writer{keep: keep}, nil
 	}
-	f, err := os.Create(path)
-	if err != nil {
+	file := &boundedFile{path: path}
+	if err := file.create(); err != nil {
 		return nil, err
-	}
-	var file io.WriteCloser = f
-	if strings.HasSuffix(path, CompressedSuffix) {
-		zip, _ := gzip.NewWriterLevel(f, gzip.BestSpeed) // the level is valid
-		file = compressedFile{zip: zip, file: f}
 	}
 	return &Writer{file: file, out: bufio.NewWriter(file), keep: keep}, nil
 }
@@ -176,6 +177,9 @@ func (w *Writer) Add(l Line) {
 	if w.count < w.keep {
 		w.ring = append(w.ring, l)
 	} else {
+		if old := w.ring[w.count%w.keep]; w.Retain != nil && len(w.retained) < w.keep && w.Retain(old) {
+			w.retained = append(w.retained, old)
+		}
 		w.ring[w.count%w.keep] = l
 	}
 	w.count++
@@ -188,10 +192,14 @@ func (w *Writer) Count() int {
 	return w.count
 }
 
-// Since returns the lines in memory that were added after the first n, oldest first.
+// Since returns the lines in memory that were added after the first n, oldest first. Only
+// Since(0) includes those that Retain has selected.
 func (w *Writer) Since(n int) (lines []Line) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if n == 0 {
+		lines = append(lines, w.retained...)
+	}
 	for i := max(n, w.count-len(w.ring)); i < w.count; i++ {
 		lines = append(lines, w.ring[i%w.keep])
 	}

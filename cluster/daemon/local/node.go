@@ -14,6 +14,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"ordeal/cluster/daemon"
+	"ordeal/internal/nodelog"
 )
 
 // Node is a PD member or a store of a Cluster. It may be stopped and started again.
@@ -90,6 +91,7 @@ func (n *Node) Start(program string) error {
 
 	n.process, n.stdin, n.exited = cmd.Process, stdin, make(chan struct{})
 	n.stopping.Store(false)
+	go boundLog(n.LogPath(), n.exited)
 	go func() {
 		n.Err = cmd.Wait()
 		expected := n.stopping.Load()
@@ -99,6 +101,18 @@ func (n *Node) Start(program string) error {
 		}
 	}()
 	return nil
+}
+
+// boundLog shortens a log file whenever it has grown too large, until its process has exited.
+func boundLog(path string, exited <-chan struct{}) {
+	for {
+		select {
+		case <-exited:
+			return
+		case <-time.After(time.Second):
+			_ = nodelog.Trim(path) // the next attempt may succeed
+		}
+	}
 }
 
 // Stop sends a signal to the node, and waits for it to exit. After the timeout, it kills the node

@@ -17,6 +17,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"ordeal/harness"
+	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"
 	"ordeal/simproc"
 	"ordeal/simproc/toolchain"
@@ -112,7 +113,7 @@ func (x execution) perform(ctx context.Context) (_ *record, err error) {
 	if errors.Is(err, simproc.ErrRuntimeCrashed) {
 		err = fmt.Errorf("%w: %w", harness.ErrInternal, err)
 	}
-	return r, cmp.Or(ctx.Err(), err)
+	return r, cmp.Or(ctx.Err(), harness.CheckSpace(dir, harness.RunReserve), err)
 }
 
 // command returns the command of the process, which writes to r.
@@ -238,7 +239,7 @@ func removeTree(dir string) error {
 	return os.RemoveAll(dir)
 }
 
-// outputMax bounds the output that is kept, in bytes. Beyond it, the older half is dropped.
+// outputMax bounds the output that is kept, in bytes. Beyond it, the middle half is dropped.
 const outputMax = 128 << 20
 
 // output holds what a process has printed. Each line begins with its time, as in the log of any node.
@@ -251,7 +252,7 @@ type output struct {
 func (o *output) Write(text []byte) (int, error) {
 	stamp := fmt.Sprintf("%10.3f ", o.now().Seconds())
 	if len(o.text) > outputMax {
-		o.text = append([]byte("(the earlier output was too long to keep)\n"), o.text[outputMax/2:]...)
+		o.text = nodelog.Shorten(o.text, outputMax/4)
 	}
 	for line := range bytes.Lines(text) {
 		if len(o.text) == 0 || o.text[len(o.text)-1] == '\n' {

@@ -21,10 +21,19 @@ func TestClientMilestonesCountDiscardedLines(t *testing.T) {
 		_, err := io.WriteString(&p.stderr, text)
 		require.NoError(t, err)
 	}
-	require.Equal(t, filler, string(p.stderr.tail))
+	require.Equal(t, filler, string(p.stderr.ends()[len(p.stderr.ends())-stderrMax:]))
 
 	clients := clientProcesses{Milestones: milestones, all: []*Process{p, {}}}
 	reached := map[string]uint64{}
 	clients.AddReached(reached)
 	require.Equal(t, map[string]uint64{"retry": 2, "redirect": 0}, reached)
+}
+
+func TestClientLogKeepsBothEnds(t *testing.T) {
+	t.Parallel()
+	var log clientLog
+	_, err := io.WriteString(&log, "first\n"+strings.Repeat("noise\n", 100_000)+"last\n")
+	require.NoError(t, err)
+	require.LessOrEqual(t, len(log.text), 8*stderrMax)
+	require.Regexp(t, `^first\n(noise\n)+\[ordeal: .*omitted]\n(noise\n)+last\n$`, string(log.ends()))
 }

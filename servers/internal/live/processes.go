@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"ordeal/internal/nodelog"
+	"ordeal/internal/secret"
 	"ordeal/servers/internal/backend"
 	"ordeal/servers/internal/network"
 	"ordeal/servers/internal/simulated"
@@ -45,7 +47,7 @@ func (p *Process) Stop() (status, stderr string) {
 		p.status = p.program.Wait()
 		_ = p.Stdin.Close() // the process has exited
 	})
-	return p.status, string(p.stderr.tail)
+	return p.status, string(p.stderr.ends())
 }
 
 // WasKilled reports whether a fault of its client has killed the process.
@@ -134,15 +136,15 @@ func (c *clientProcesses) Stop() {
 	}
 }
 
-// Stderr returns the end of the standard error of each process that belonged to a recorded client, in the
+// Stderr returns both ends of the standard error of each process that belonged to a recorded client, in the
 // order of their starts. Each has a heading, and empty ones are omitted. It must follow Stop.
 func (c *clientProcesses) Stderr() []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var all []byte
 	for _, p := range c.all {
-		if p.owner != nil && len(p.stderr.tail) > 0 {
-			all = fmt.Appendf(all, "=== a process of c%d ===\n%s\n", p.owner.Index, p.stderr.tail)
+		if p.owner != nil && len(p.stderr.text) > 0 {
+			all = fmt.Appendf(all, "=== a process of c%d ===\n%s\n", p.owner.Index, p.stderr.ends())
 		}
 	}
 	return all
@@ -181,27 +183,32 @@ func (p *Process) startLocal(cmd *exec.Cmd, in network.Network, site int) (err e
 	return err
 }
 
-// stderrMax is the number of bytes that are kept of a client process's standard error.
+// stderrMax is the number of bytes that are kept of each end of a client process's standard error.
 const stderrMax = 8 << 10
 
 // clientLog receives the standard error of a client process. The zero value is ready to use.
 type clientLog struct {
 	// milestones holds the patterns whose matches are counted, by name.
 	milestones map[string]*regexp.Regexp
-	// matches counts the complete lines that have matched each pattern. Of a longer line, only the
-	// last stderrMax bytes are examined.
+	// matches counts the complete lines that have matched each pattern. Of a long line, only the
+	// end is examined.
 	matches map[string]uint64
-	// tail holds the last stderrMax bytes.
-	tail []byte
+	// text holds the output, without its middle if it is long.
+	text []byte
 }
+
+// ends returns the beginning and the end of the output. It masks secrets first, since it may cut a line.
+func (l *clientLog) ends() []byte { return nodelog.Shorten(secret.Bytes(l.text), stderrMax) }
 
 // Write implements io.Writer.
 func (l *clientLog) Write(b []byte) (int, error) {
 	for part := range bytes.Lines(b) {
-		l.tail = append(l.tail, part...)
-		l.tail = l.tail[max(0, len(l.tail)-stderrMax):]
-		if text, isComplete := bytes.CutSuffix(l.tail, []byte("\n")); isComplete {
+		l.text = append(l.text, part...)
+		if text, isComplete := bytes.CutSuffix(l.text, []byte("\n")); isComplete {
 			l.count(text[bytes.LastIndexByte(text, '\n')+1:])
+		}
+		if len(l.text) > 8*stderrMax {
+			l.text = l.ends()
 		}
 	}
 	return len(b), nil

@@ -240,6 +240,7 @@ func (s *Cluster) newMachine(n *servers.Node) (*Machine, error) {
 	state.Up = m.IsUp
 	state.Note = log.Note
 	log.OnHook = func(report string) { s.failpoints.handleReport(m, report) }
+	log.Retain = retainEvidence(servers.TraitsOf(s.cfg.Adapter))
 	log.OnLine = func(line string) { s.states.observeLine(m, line) }
 	if s.run.Record != nil {
 		log.OnRecord = func(f world.FaultRecord) {

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strings"
 
+	"ordeal/internal/nodelog"
 	"ordeal/internal/secret"
 )
 
@@ -19,7 +20,7 @@ var logName = regexp.MustCompile(`\.(log|err|out)$|^LOG$`)
 const (
 	// serverLogsMax is the number of log files kept per node.
 	serverLogsMax = 16
-	// serverLogBytesMax is the number of trailing bytes kept of each.
+	// serverLogBytesMax is the number of bytes kept of each: half from its beginning, and half from its end.
 	serverLogBytesMax = 4 << 20
 	// TailBytes is the number of bytes searched at the end of each log file.
 	TailBytes = 4 << 10
@@ -69,7 +70,10 @@ func CopyFiles(dir, to string) error {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			return err
 		}
-		if err := os.WriteFile(path, secret.Bytes(text), 0o644); err != nil {
+		if len(text) == serverLogBytesMax { // the file may be longer
+			text = append(ReadPart(filepath.Join(dir, name), 0, io.SeekStart, serverLogBytesMax), text...)
+		}
+		if err := os.WriteFile(path, nodelog.Shorten(secret.Bytes(text), serverLogBytesMax/2), 0o644); err != nil {
 			return err
 		}
 	}
