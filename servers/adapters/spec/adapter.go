@@ -269,12 +269,14 @@ func (a *Adapter) exampleNodes() []*servers.Node {
 	return servers.ExampleNodes(a, 2, servers.Settings{})
 }
 
-// checkTemplates expands the templates with which the server and each service start, to find their
-// mistakes. It returns all errors joined, or nil.
+// checkTemplates expands the templates with which the server and each service start, and that of
+// the version, to find their mistakes. It returns all errors joined, or nil.
 func (a loader) checkTemplates() (errs error) {
 	for _, name := range a.serviceNames() {
 		_, _, err := a.render(a.exampleOf(name))
 		errs = errors.Join(errs, err)
 	}
-	return errs
+	version := a.newScope(a.exampleNodes()[0])
+	version.expand(a.file.Version)
+	return errors.Join(errs, *version.errs)
 }

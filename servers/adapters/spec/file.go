@@ -13,6 +13,7 @@ import (
 	"maps"
 	"path"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -232,7 +233,11 @@ func (a loader) parse(text string, protocols []Protocol) error {
 	if err := a.applyDefaults(root, protocols); err != nil {
 		return err
 	}
-	if err := decode(root, &a.file); err != nil {
+	// An unknown key comes first, because it is the reason why its value is not expanded.
+	if err := cmp.Or(checkKeys(root, reflect.TypeFor[file]()), a.checkPlainText(root)); err != nil {
+		return err
+	}
+	if err := root.Decode(&a.file); err != nil {
 		return err
 	}
 

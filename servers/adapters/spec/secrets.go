@@ -42,7 +42,7 @@ func resolveEnvironment(root *yaml.Node) error {
 			m.require(err == nil, node, "%v", err)
 		}
 		if len(names) > 0 && !isChoice(keys) {
-			substitute(node, keys[len(keys)-1])
+			substitute(node, keys)
 		}
 	})
 	return errors.Join(m...)
@@ -68,12 +68,12 @@ func parentKey(keys []string) string {
 // typedValue matches a value that a key may want as an integer or a Boolean.
 var typedValue = regexp.MustCompile(`^(\d+|true|false)$`)
 
-// substitute expands the references in the scalar of a key. The scalar keeps its original as its
-// content; see writtenText.
-func substitute(node *yaml.Node, key string) {
+// substitute expands the references in the scalar to which the keys lead. The scalar keeps its original
+// as its content; see writtenText.
+func substitute(node *yaml.Node, keys []string) {
 	node.Content = []*yaml.Node{new(*node)}
 	node.Value = secret.ExpandWith(node.Value, func(value string) string {
-		if key == "path" || key == "body" { // the HTTP client has variables of its own there
+		if isRequest(keys) {
 			return strings.ReplaceAll(value, "$", "$$")
 		}
 		return value
@@ -129,8 +129,6 @@ func protectLiterals(root *yaml.Node) {
 		switch key, parent := keys[len(keys)-1], parentKey(keys); {
 		case parent == "env":
 			secret.AddLiterals(key + "=" + text)
-		case parent == "headers" && keys[0] == "client":
-			secret.AddLiterals(key + ": " + writtenText(node)) // these have no variables
 		case parent == "headers":
 			secret.AddLiterals(key + ": " + text)
 		case parent == "files":

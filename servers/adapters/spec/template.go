@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -263,13 +264,42 @@ func (s scope) variable(name, port string) (string, error) {
 			xslices.Map(slices.Sorted(maps.Keys(s.settings)), strings.ToUpper),
 			slices.Sorted(maps.Keys(s.parameters)),
 		)
-		return "", fmt.Errorf("unknown variable %s; write $$ for a dollar sign", phrase.Suggest(name, valid))
+		return "", errors.New("unknown variable " + adviseVariables(name, valid))
 	}
 	value = s.protect(value)
 	if port != "" {
 		value += ":" + port // after any other variable, the port is plain text
 	}
 	return value, err
+}
+
+// adviseVariables returns the advice for a variable that is not among the valid ones, which it always lists.
+func adviseVariables(name string, valid []string) string {
+	advice := phrase.Suggest(name, valid) + "; write $$ for a dollar sign"
+	if len(phrase.Similar(name, valid)) > 0 {
+		advice += "; valid: " + strings.Join(valid, ", ")
+	}
+	return advice
+}
+
+// malformedBraces matches a brace that does not enclose a name, which os.Expand would drop.
+var malformedBraces = regexp.MustCompile(`\$\{(\}|[^}]*$)`)
+
+// RequestVariables returns the variables in a template that a client expands with os.Expand; see
+// [Protocol.Verbatim]. It returns an error for the first one that is not valid. $$ is no variable.
+func RequestVariables(text string, valid ...string) (used []string, err error) {
+	text = strings.ReplaceAll(text, "$$", " ")
+	if malformedBraces.MatchString(text) {
+		return nil, errors.New("${: want a variable and }; write $$ for a dollar sign")
+	}
+	os.Expand(text, func(name string) string {
+		used = append(used, name)
+		if err == nil && !slices.Contains(valid, name) {
+			err = fmt.Errorf("unknown variable $%s %s", name, adviseVariables(name, valid))
+		}
+		return ""
+	})
+	return used, err
 }
 
 // protect returns the value of a variable in a form that stays within one word of a command.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -30,8 +31,10 @@ type client struct {
 	// addrs holds the address of the client's own node, followed by the fallbacks: the addresses to
 	// try if that node rejects an operation.
 	addrs []string
-	// headers are sent with every request.
+	// headers holds the templates of the headers of every request.
 	headers map[string]string
+	// header holds those headers for the current operation.
+	header http.Header
 
 	// These are the compiled templates. One that was omitted has an empty Path.
 	get       operation
@@ -87,7 +90,8 @@ func NewClient(addr string, t Templates) (servers.Client, error) {
 	c.create, createErr = t.compile("create", t.Create, http.MethodPut, notSwapped, "KEY", "VALUE")
 	c.append, appendErr = t.compile("append", t.Append, http.MethodPost, never, "KEY", "VALUE")
 	c.increment, incrementErr = t.compile("increment", t.Increment, http.MethodPost, never, "KEY")
-	if err := cmp.Or(getErr, putErr, deleteErr, swapErr, createErr, appendErr, incrementErr); err != nil {
+	_, headersErr := t.headerVariables()
+	if err := cmp.Or(headersErr, getErr, putErr, deleteErr, swapErr, createErr, appendErr, incrementErr); err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -181,8 +185,17 @@ func (c *client) do(ctx context.Context, op operation, key, value, old string) (
 	if op.Path == "" {
 		return nil, workloads.NoEffect(fmt.Errorf("%s: %w", op.name, errors.ErrUnsupported))
 	}
-	values := map[string]string{"KEY": encode(key), "VALUE": encode(value), "OLD": encode(old), "$": "$"}
+	values := map[string]string{"$": "$"}
+	for i, text := range []string{key, value, old}[:len(op.variables)] {
+		values[op.variables[i]] = encode(text)
+	}
 	lookup := func(name string) string { return values[name] }
+	c.header = http.Header{}
+	for name, template := range c.headers {
+		if text := os.Expand(template, lookup); text != "" || template == "" {
+			c.header.Set(name, text)
+		}
+	}
 	path := os.Expand(op.Path, lookup)
 	body := os.Expand(op.Body, lookup)
 
@@ -297,9 +310,7 @@ func (c *client) send(ctx context.Context, method, target, body string) (*http.R
 	if err != nil {
 		return nil, "", workloads.NoEffect(err)
 	}
-	for name, value := range c.headers {
-		request.Header.Set(name, value)
-	}
+	maps.Copy(request.Header, c.header)
 	// Package http ignores a Host header and uses this field.
 	request.Host = cmp.Or(request.Header.Get("Host"), request.Host)
 

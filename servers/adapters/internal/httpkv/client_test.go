@@ -323,3 +323,23 @@ func TestWorkloadsFollowTheTemplates(t *testing.T) {
 		require.Contains(t, supported(), name)
 	}
 }
+
+// TestHeadersHaveVariables checks the headers of requests with and without a value.
+func TestHeadersHaveVariables(t *testing.T) {
+	t.Parallel()
+	api := templates()
+	api.Swap.Path = "/$KEY"
+	api.Headers = map[string]string{"X-Id": "$KEY-${VALUE}-$$1", "If-Match": "$OLD"}
+	seen := make(chan string, 1)
+	_, c := serve(t, api, func(_ http.ResponseWriter, r *http.Request) {
+		seen <- fmt.Sprint(r.Header["X-Id"], r.Header["If-Match"])
+	})
+	require.NoError(t, c.Put(t.Context(), "a/b", "1"))
+	require.Equal(t, "[a_2fb-1-$1] []", <-seen)
+	_, err := c.Get(t.Context(), "k")
+	require.NoError(t, err)
+	require.Equal(t, "[k--$1] []", <-seen)
+	_, err = c.(*client).CompareAndSwap(t.Context(), "k", workloads.Some("1"), "2")
+	require.NoError(t, err)
+	require.Equal(t, "[k-2-$1] [1]", <-seen)
+}

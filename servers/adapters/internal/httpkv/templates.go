@@ -9,14 +9,14 @@ import (
 	"cmp"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 
-	"ordeal/internal/phrase"
+	"ordeal/servers/adapters/spec"
 )
 
 // Templates describes the requests of an API and the meaning of its responses.
@@ -56,7 +56,9 @@ type Templates struct {
 	//
 	// Example: {path: /keys/$KEY/increment}
 	Increment Request `yaml:"increment"`
-	// Headers holds headers that are sent with every request.
+	// Headers holds headers that are sent with every request. Their values may use `$KEY`, `$VALUE`
+	// and `$OLD`. A variable is empty in a request that lacks it, and a header that then has no text is
+	// omitted.
 	//
 	// Example: {Content-Type: application/json}
 	Headers map[string]string `yaml:"headers"`
@@ -107,6 +109,8 @@ type operation struct {
 	Request
 	// name is the operation's key in the file, such as "get".
 	name string
+	// variables names those that the operation has: a prefix of KEY, VALUE and OLD.
+	variables []string
 	// ok matches a successful response. It is nil if the request has no pattern of its own.
 	ok *regexp.Regexp
 	// negative matches the response for an absent key or a failed condition.
@@ -154,10 +158,11 @@ func (t Templates) compile(
 
 	r.Method = cmp.Or(r.Method, method)
 	op = operation{
-		Request:  r,
-		name:     name,
-		negative: pattern(negative),
-		noEffect: pattern(cmp.Or(t.NoEffect, never)),
+		Request:   r,
+		name:      name,
+		variables: variables,
+		negative:  pattern(negative),
+		noEffect:  pattern(cmp.Or(t.NoEffect, never)),
 	}
 	if r.OK != "" {
 		op.ok = pattern(r.OK)
@@ -169,18 +174,31 @@ func (t Templates) compile(
 	_, invalid := http.NewRequest(r.Method, r.Path, nil)
 	check(invalid == nil, "%v", invalid)
 
-	// The expansion serves only to visit each variable.
-	used := map[string]bool{}
-	os.Expand(r.Path+" "+r.Body, func(v string) string {
-		used[v] = true
-		check(v == "$" || slices.Contains(variables, v),
-			"unknown variable $%s %s", v, phrase.Suggest(v, variables))
-		return ""
-	})
+	inPath, pathErr := spec.RequestVariables(r.Path, variables...)
+	inBody, bodyErr := spec.RequestVariables(r.Body, variables...)
+	check(pathErr == nil, "%v (in path)", pathErr)
+	check(bodyErr == nil, "%v (in body)", bodyErr)
+	inHeaders, _ := t.headerVariables() // NewClient reports the error
 	for _, v := range variables {
-		check(used[v], "neither path nor body uses $%s", v)
+		check(slices.Contains(slices.Concat(inPath, inBody, inHeaders), v), "neither path nor body uses $%s", v)
 	}
 	return op, err
+}
+
+// headerVariables returns the variables in the headers, or an error for one that no request has.
+func (t Templates) headerVariables() (all []string, err error) {
+	valid := []string{"KEY", "VALUE"}
+	if t.Swap != (Request{}) {
+		valid = append(valid, "OLD")
+	}
+	for _, name := range slices.Sorted(maps.Keys(t.Headers)) {
+		used, err := spec.RequestVariables(t.Headers[name], valid...)
+		if err != nil {
+			return nil, fmt.Errorf("headers: %s: %w", name, err)
+		}
+		all = append(all, used...)
+	}
+	return all, nil
 }
 
 // isPlain reports whether a byte stands for itself in an encoded key or value.

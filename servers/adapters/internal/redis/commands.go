@@ -4,10 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
+	"os"
 	"slices"
 	"strings"
 
+	"ordeal/servers/adapters/spec"
 	"ordeal/workloads"
 )
 
@@ -56,29 +57,26 @@ type commands struct {
 	Absent string `yaml:"absent"`
 }
 
-// variable matches a variable in a command template.
-var variable = regexp.MustCompile(`\$\w+`)
-
 // validate returns an error for each template that is missing or has the wrong variables.
 func (c commands) validate() (err error) {
 	// check adds an error unless the template uses exactly the variables want, which are sorted.
 	check := func(name, template string, want ...string) {
-		used := variable.FindAllString(template, -1)
+		used, invalid := spec.RequestVariables(template, want...)
 		slices.Sort(used)
 		used = slices.Compact(used)
 		omitted := template == "" && name != "get" && name != "put"
-		if !omitted && !slices.Equal(used, want) {
+		if !omitted && (invalid != nil || !slices.Equal(used, want)) {
 			err = errors.Join(err,
-				fmt.Errorf("%s: want a command with %s and no other variable", name, strings.Join(want, ", ")))
+				fmt.Errorf("%s: want a command with $%s and no other variable", name, strings.Join(want, ", $")))
 		}
 	}
-	check("get", c.Get, "$KEY")
-	check("put", c.Put, "$KEY", "$VALUE")
-	check("delete", c.Delete, "$KEY")
-	check("swap", c.Swap, "$KEY", "$OLD", "$VALUE")
-	check("create", c.Create, "$KEY", "$VALUE")
-	check("append", c.Append, "$KEY", "$VALUE")
-	check("increment", c.Increment, "$KEY")
+	check("get", c.Get, "KEY")
+	check("put", c.Put, "KEY", "VALUE")
+	check("delete", c.Delete, "KEY")
+	check("swap", c.Swap, "KEY", "OLD", "VALUE")
+	check("create", c.Create, "KEY", "VALUE")
+	check("append", c.Append, "KEY", "VALUE")
+	check("increment", c.Increment, "KEY")
 	return err
 }
 
@@ -123,10 +121,10 @@ func (c commandClient) do(ctx context.Context, r *router, template, key, value, 
 	if template == "" {
 		return nil, workloads.NoEffect(fmt.Errorf("redis: no command template: %w", errors.ErrUnsupported))
 	}
-	values := strings.NewReplacer("$KEY", key, "$VALUE", value, "$OLD", old)
+	values := map[string]string{"KEY": key, "VALUE": value, "OLD": old, "$": "$"}
 	var args []any
 	for word := range strings.FieldsSeq(template) {
-		args = append(args, values.Replace(word))
+		args = append(args, os.Expand(word, func(name string) string { return values[name] }))
 	}
 	return r.do(ctx, key, args...)
 }
