@@ -12,7 +12,6 @@ import (
 
 	urfave "github.com/urfave/cli/v3"
 
-	"ordeal/harness/search/cli"
 	"ordeal/internal/testutil"
 )
 
@@ -31,8 +30,7 @@ A flag has one dash or two, and its value follows an equals sign or a space: ´-
 ´--seeds 20´ mean the same. A flag without a value, such as ´-simulated´, is turned off with
 ´-simulated=false´. A duration needs a unit, as in ´30s´, ´5m´ or ´8h´.
 
-Flags may precede or follow the arguments of a command. The exception is the system of ´test´ and
-´nightly´, which must come first because it determines which flags exist.
+Flags may precede or follow the arguments of a command, including the system of ´test´ and ´nightly´.
 
 Ordeal never ignores a flag. If a flag can have no effect, such as ´-nemesis´ together with
 ´-schedule´, the command stops with a usage error that names it.
@@ -102,7 +100,8 @@ func commandLink(name string) string { return fmt.Sprintf("[`%s`](#ordeal-%[1]s)
 
 // helpParagraphs returns the paragraphs of a command's full help, without the exit codes.
 func helpParagraphs(t *testing.T, command string) []string {
-	return strings.Split(strings.TrimSuffix(fullHelp(t, command), "\n\n"+cli.ExitCodesHelp), "\n\n")
+	help, _, _ := strings.Cut(fullHelp(t, command), "\n\nExit codes: ")
+	return strings.Split(help, "\n\n")
 }
 
 var (

@@ -21,8 +21,7 @@ var hashesCommand = searchCommand{
 			"change between them has altered none of these runs.",
 		examples: "  ordeal hashes -workload=all -seeds=3",
 	},
-	defaultSystem: simulatedStore,
-	configure:     configureHashes,
+	configure: configureHashes,
 }
 
 // configureHashes makes the searcher print trace hashes instead of searching.

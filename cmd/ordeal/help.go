@@ -47,8 +47,19 @@ func printHelp(w io.Writer, cmd *urfave.Command, full bool) {
 		"groups":    groupsOf,
 		"row":       cli.HelpRow,
 		"flags":     func() string { return p.list.Help(full, "ordeal help "+p.name) },
-		"exitCodes": func() string { return cli.ExitCodesHelp },
+		"exitCodes": p.exitCodes,
 	})
+}
+
+// withoutVerdict names the commands that never report FAIL.
+var withoutVerdict = []string{"init", "story", "serve", "explain", "up", "pd", "store", "version", "help", "completion"}
+
+// exitCodes returns the last line of the help.
+func (p *page) exitCodes() string {
+	if command, _, _ := strings.Cut(p.name, " "); slices.Contains(withoutVerdict, command) {
+		return "Exit codes: 0 success, 2 usage error, 3 any other error\n"
+	}
+	return cli.ExitCodesHelp
 }
 
 // commandGroup is a part of a list of commands.

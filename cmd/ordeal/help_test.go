@@ -269,7 +269,10 @@ func TestShortHelp(t *testing.T) {
 		name := pageOf(cmd).name
 		help := printed(t, strings.Fields(name+" -h")...)
 		require.Contains(t, help, "Usage:\n  ordeal "+name)
-		require.True(t, strings.HasSuffix(help, "\n\n"+cli.ExitCodesHelp), help)
+		require.Regexp(t, `\n\nExit codes: .*\n$`, help)
+		command, _, _ := strings.Cut(name, " ")
+		mayFail := slices.Contains(strings.Fields("run test stress nightly check replay debug ctl"), command)
+		require.Equal(t, mayFail || name == "", strings.HasSuffix(help, cli.ExitCodesHelp), help)
 		require.LessOrEqual(t, len(listedFlags(help)), flagsMax, name)
 		require.Subset(t, listedFlags(fullHelp(t, name)), listedFlags(help), name)
 		for line := range strings.Lines(fullHelp(t, name)) {

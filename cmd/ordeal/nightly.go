@@ -1,12 +1,19 @@
 package main
 
 import (
+	"regexp"
+	"slices"
+
 	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
 	"ordeal/harness/nightly"
 	"ordeal/harness/search/cli"
+	"ordeal/servers/adapters"
 	"ordeal/servers/command"
 )
+
+// mergeFlag matches the argument that requests a merge.
+var mergeFlag = regexp.MustCompile(`^--?merge(=true)?$`)
 
 // nightlyCommand is `ordeal nightly`.
 var nightlyCommand = searchCommand{
@@ -14,9 +21,9 @@ var nightlyCommand = searchCommand{
 		name:  "nightly",
 		args:  "[SYSTEM]",
 		short: "Test new seeds for hours, on one or more machines, and merge the results",
-		details: `Without SYSTEM, the command tests the simulated store, like ` + "`ordeal run`" +
-			`. SYSTEM is any system of
-` + "`ordeal test`" + `, such as etcd, or . for ./ordeal.yaml. A Go server runs in simulated time by default.
+		details: `Without SYSTEM, the command tests the server of ./ordeal.yaml or, without that file, the built-in
+store, like ` + "`ordeal run`. SYSTEM is builtin for that store, or any system of `ordeal test`" + `, such as
+etcd. A Go server runs in simulated time by default.
 The flags and their defaults depend on the system: ` + "`ordeal help nightly SYSTEM`" + ` lists its own.
 
 A shard is one machine's share of the seeds, and writes to its own subdirectory of -out. If the
@@ -29,8 +36,15 @@ the next seeds.`,
   ordeal nightly etcd@v3.5.4 -nemesis=partition,kill`,
 		hiddenFlags: contributorFlags,
 	},
-	defaultSystem: simulatedStore,
-	adapterArgs:   []string{"nightly"},
+	defaultSystem: func(args []string) string {
+		// A merge runs nothing, so it must not depend on the file or on the secrets that the file needs.
+		if adapters.File(".") == "" || slices.ContainsFunc(args, mergeFlag.MatchString) {
+			return simulatedStore
+		}
+		return "."
+	},
+	storeName:   "builtin",
+	adapterArgs: []string{"nightly"},
 	configure: func(d *cli.Command, system string) (release func()) {
 		if system == simulatedStore {
 			return nightly.Configure(d, false /* inner */)

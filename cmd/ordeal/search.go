@@ -19,8 +19,11 @@ import (
 // configure the searcher.
 type searchCommand struct {
 	subcommand
-	// defaultSystem is tested unless the first argument names a system, which requires args.
-	defaultSystem string
+	// defaultSystem returns the system to test if the arguments name none. If it is nil, that is
+	// simulatedStore. Only a command with args accepts the name of a system.
+	defaultSystem func(args []string) string
+	// storeName, if not "", is the argument that selects simulatedStore.
+	storeName string
 	// adapterArgs precede the user's arguments if the system is an adapter in Go.
 	adapterArgs []string
 	// configure adapts the searcher of a system, as the user has written it. If it returns a
@@ -28,7 +31,7 @@ type searchCommand struct {
 	configure func(d *cli.Command, system string) (release func())
 }
 
-// simulatedStore stands for the store in its own simulator, which has no name as an argument.
+// simulatedStore stands for the store in its own simulator.
 const simulatedStore = ""
 
 // build returns the command for package urfave.
@@ -36,21 +39,59 @@ func (s searchCommand) build() *urfave.Command {
 	c := s.subcommand
 	c.load = s.load
 	if c.args != "" {
-		c.choices = slices.Sorted(slices.Values(append(adapters.Bundled(), ownStore)))
+		c.choices = slices.Sorted(slices.Values(s.namedSystems()))
 	}
 	return c.build()
 }
 
-// load implements subcommand.load. The system must be the first argument, because it determines
-// which flags exist.
+// namedSystems returns the systems that have a name instead of a path.
+func (s searchCommand) namedSystems() []string {
+	return append(adapters.Bundled(), strings.Fields(ownStore+" "+s.storeName)...)
+}
+
+// indexOfSystem returns the index of the first argument that is neither a flag nor the value of one,
+// or -1. The system determines which flags exist, so they cannot be parsed yet. A flag that only some
+// system defines is taken to have a value, unless the next argument has the form of a system.
+func (s searchCommand) indexOfSystem(args []string) int {
+	var common *cli.Command
+	for i := 0; i < len(args) && s.args != ""; i++ {
+		if !strings.HasPrefix(args[i], "-") {
+			return i
+		}
+		if strings.Contains(args[i], "=") || args[i] == "--" || i+1 == len(args) {
+			continue
+		}
+		if common == nil {
+			common = anyFileCLI()
+			s.configure(common, ".")
+		}
+		next, _ := adapters.SplitVersion(args[i+1])
+		hasValue := !strings.HasPrefix(next, "-") && !slices.Contains(s.namedSystems(), next) &&
+			!adapters.IsDirectory(next) && adapters.File(next) == ""
+		if f := common.FlagSet.Lookup(strings.TrimLeft(args[i], "-")); f != nil {
+			hasValue = !isBoolFlag(f)
+		}
+		if hasValue {
+			i++
+		}
+	}
+	return -1
+}
+
+// load implements subcommand.load.
 func (s searchCommand) load(args []string, forHelp bool) (cmd *urfave.Command, rest []string, err error) {
-	system := s.defaultSystem
-	isNamed := s.args != "" && len(args) > 0 && args[0] != "" && !strings.HasPrefix(args[0], "-")
+	system := simulatedStore
+	i := s.indexOfSystem(args)
+	isNamed := i >= 0 && args[i] != ""
 	if isNamed {
-		system = args[0]
-		args = args[1:]
-		s.name += " " + system
+		if args[i] != s.storeName {
+			system = unescape(args[i])
+		}
+		s.name += " " + unescape(args[i])
+		args = slices.Concat(args[:i], args[i+1:])
 		s.args = ""
+	} else if s.defaultSystem != nil {
+		system = s.defaultSystem(args)
 	}
 
 	name, version := adapters.SplitVersion(system)
@@ -61,8 +102,8 @@ func (s searchCommand) load(args []string, forHelp bool) (cmd *urfave.Command, r
 	case isNamed && isAdapter(name):
 		return s.adapterCommand(name, version), args, nil
 	case !isNamed && adapters.File(name) == "":
-		err = harness.Usagef("no %s in this directory: run `ordeal init`, or name a system before the flags; "+
-			"see `ordeal %s -h`", adapters.FileName, s.name)
+		err = harness.Usagef("no %s in this directory: run `ordeal init`, or name a system; see `ordeal %s -h`",
+			adapters.FileName, s.name)
 	default:
 		d, err = newTestCLI(name, version)
 	}
@@ -82,7 +123,7 @@ func (s searchCommand) bindCLI(d *cli.Command, system string) *urfave.Command {
 	s.ownSignals = true
 	return s.bind(d.FlagList(), func(_ context.Context, args []string) error {
 		if len(args) > 0 {
-			return harness.Usagef("%s: unexpected argument %q: the system must precede the flags", s.name, args[0])
+			return harness.Usagef("%s: unexpected argument %q; if it is the system, put it first", s.name, args[0])
 		}
 		if release != nil {
 			defer release()

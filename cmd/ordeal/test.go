@@ -26,12 +26,13 @@ var testCommand = searchCommand{
 	subcommand: subcommand{
 		name:  "test",
 		args:  "[SYSTEM]",
-		short: "Test your server or a bundled system under faults, as processes on this machine",
+		short: "Test your server or a bundled system under faults, in simulated or in real time",
 		details: `Without SYSTEM, the command tests the server that ./ordeal.yaml describes; see ` + "`ordeal init`" + `.
-SYSTEM is one of etcd, nats, ordeal, postgres, redis, redis-cluster, zookeeper; a YAML file; or a
-directory, such as ./mine, with an ordeal.yaml or with an adapter in Go. For a server that is built
-from Go source, SYSTEM@VERSION selects a release, a commit, a branch or the path of another
-checkout. The flags depend on the system: ` + "`ordeal help test SYSTEM`" + ` lists those of a system.
+Such a server runs in simulated time by default if it is built from Go source. SYSTEM is one of
+etcd, nats, ordeal, postgres, redis, redis-cluster, zookeeper; a YAML file; or a directory, such as
+./mine, with an ordeal.yaml or with an adapter in Go. For a server that is built from Go source,
+SYSTEM@VERSION selects a release, a commit, a branch or the path of another checkout. The flags
+depend on the system: ` + "`ordeal help test SYSTEM`" + ` lists those of a system.
 
 Without -seed, -seeds, -duration, -schedule, -repeat, -for or -until-fail, the command starts new
 runs for a minute, and until every workload has had one. In real time, a run takes about a minute
@@ -43,7 +44,7 @@ itself. The command stops at the first failure.`,
   ordeal test redis -nemesis=partition
   ordeal test postgres -workload=txn`,
 	},
-	defaultSystem: ".",
+	defaultSystem: func([]string) string { return "." },
 	configure: func(d *cli.Command, _ string) func() {
 		d.ReplayCommand = replayAnywhere
 		return nil
