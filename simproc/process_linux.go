@@ -156,3 +156,8 @@ func fixAddresses() error {
 	}
 	return nil
 }
+
+// discardPrefix frees the space of the first n bytes of a file, if its file system can. The size stays.
+func discardPrefix(f *os.File, n int64) {
+	_ = unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, 0, n)
+}

@@ -44,3 +44,5 @@ func (*process) watch(_, _ time.Duration, _ *atomic.Uint64) {}
 func (*process) readDump() string { return "" }
 
 func fixAddresses() error { return errLinux }
+
+func discardPrefix(*os.File, int64) {}

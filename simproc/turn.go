@@ -159,7 +159,10 @@ func (p *process) readReport(head []byte) (packets []byte, err error) {
 	return packets, err
 }
 
-// forwardOutput forwards the process's new output.
+// outputKeptBytes is how much forwarded output stays in a node's file, for the dump of a hung process.
+const outputKeptBytes = 16 << 20
+
+// forwardOutput forwards the process's new output, and frees the space of old output.
 func (n *Node) forwardOutput() {
 	if n.command.Output != nil {
 		// The wrapper hides any method ReadFrom, which would bypass Write.
@@ -167,6 +170,9 @@ func (n *Node) forwardOutput() {
 		from := io.NewSectionReader(n.out, n.outputOffset, math.MaxInt64)
 		copied, _ := io.CopyBuffer(to, from, n.w.buf[:]) // the reader may have stopped
 		n.outputOffset += copied
+		if n.outputOffset/outputKeptBytes > (n.outputOffset-copied)/outputKeptBytes {
+			discardPrefix(n.out, n.outputOffset-outputKeptBytes)
+		}
 	}
 }
 
