@@ -119,7 +119,8 @@ func TestMinimalClient(t *testing.T) {
 		ctx.Model = w.Model
 		ctx.Stop = func() bool { steps++; return steps > 500 }
 		w.Client(ctx)
-		require.Equal(t, checker.OK, checkHistory(t, w, checker.Merge(ctx.Rec)).Verdict, w.Name)
+		asPrefix := checker.Options{AllowUnobserved: true} // there are no final reads
+		require.Equal(t, checker.OK, checkHistoryWith(t, w, checker.Merge(ctx.Rec), asPrefix).Verdict, w.Name)
 		require.Greater(t, ctx.Rec.Len(), 400)
 	}
 }

@@ -94,12 +94,17 @@ var pacedKnobs = workloads.Knobs{RotateAfter: 100, KeysMax: 300, ThinkMax: 20 * 
 
 // checkHistory checks a history against the workload's model.
 func checkHistory(t *testing.T, w workloads.Workload, h *checker.History) checker.Result {
+	return checkHistoryWith(t, w, h, checker.Options{})
+}
+
+// checkHistoryWith is checkHistory with options.
+func checkHistoryWith(t *testing.T, w workloads.Workload, h *checker.History, opts checker.Options) checker.Result {
 	m := objects.ByName(w.Model)
 	if m == nil {
 		require.Empty(t, w.Model)
-		return checker.Check(h, checker.Options{})
+		return checker.Check(h, opts)
 	}
-	r, err := m.Check(h, "", checker.Options{})
+	r, err := m.Check(h, "", opts)
 	require.NoError(t, err)
 	return r
 }
