@@ -13,10 +13,10 @@ import (
 // asPrefix checks a history that need not end with final reads.
 var asPrefix = checker.Options{AllowUnobserved: true}
 
-// sequentialHistory parses operations such as "add a", "get a b" or "poll 1=a", which commas separate.
+// parseSequence parses operations such as "add a", "get a b" or "poll 1=a", which commas separate.
 // Each follows the previous one, unless it has the prefix "&". The prefix "!" marks a failure, "?" an
 // unknown outcome, and "y:" a second key. "send 1=a" has an offset.
-func sequentialHistory(script string) *checker.History {
+func parseSequence(script string) *checker.History {
 	var h checker.History
 	for text := range strings.SplitSeq(script, ", ") {
 		at := world.Time(10 * (len(h.Ops) + 1))
@@ -112,12 +112,12 @@ func TestUnobservedUpdates(t *testing.T) {
 	} {
 		for _, text := range histories {
 			model, script, _ := strings.Cut(text, ": ")
-			r, err := ByName(model).Check(sequentialHistory(script), "", checker.Options{})
+			r, err := ByName(model).Check(parseSequence(script), "", checker.Options{})
 			require.NoError(t, err, text)
 			require.Equal(t, want, r.Verdict, "%s: %q", text, r.Reasons)
 			if want == checker.INCONCLUSIVE {
 				require.Contains(t, r.String(), "was never observed", text)
-				r, _ = ByName(model).Check(sequentialHistory(script), "", asPrefix)
+				r, _ = ByName(model).Check(parseSequence(script), "", asPrefix)
 				require.Equal(t, checker.OK, r.Verdict, "%s: %q", text, r.Reasons)
 			}
 		}
