@@ -2,9 +2,10 @@
 // transactional API, and go-ycsb.
 //
 // It is a separate module because those clients need an older gRPC than Ordeal. The tests build the
-// ordeal binary and run against a cluster of six processes. The versions in go.mod are pinned,
-// since newer versions of client-go are unavailable as modules or do not build. Package seaweedfs
-// covers an older version.
+// ordeal binary and run against a cluster of six processes. client-go is pinned to October
+// 2025, since go-ycsb does not build with that of August 2026, whose Get returns another type. That
+// version determines those of kvproto and of the clients of PD and etcd. Command clientgo covers the
+// newer client-go, and package seaweedfs an older one.
 //
 // Only Go clients are run. The store's responses were also compared with the source of TiKV
 // (8e964719db), and with the errors that its Rust (e53837d) and Java (c12047a026) clients retry.

@@ -3,8 +3,8 @@ module ordeal/system/interop
 go 1.27.0
 
 require (
-	github.com/magiconair/properties v1.8.0
-	github.com/pingcap/go-ycsb v1.0.1
+	github.com/magiconair/properties v1.18.13
+	github.com/pingcap/go-ycsb v1.0.3
 	github.com/pingcap/kvproto v0.0.0-20251023055424-e9d10f5dcd23
 	github.com/pingcap/log v1.1.1-0.20221110025148-ca232912c9f3
 	github.com/stretchr/testify v1.12.1
