@@ -98,6 +98,7 @@ func extractDump(output string) string {
 // dumpRank returns the sort key of a section of a dump. Sections such as the registers come last.
 func dumpRank(section string) int {
 	header, _, _ := strings.Cut(section, "\n")
+	header, _, _ = strings.Cut(header, "] {") // pprof labels may contain any text
 	if strings.Contains(section, "\nruntime.simDelay(") {
 		header += "[runnable" // only the simulation has paused it
 	}

@@ -194,6 +194,8 @@ var (
 	// filePattern matches the second line of a Go stack frame, whose indentation the log has
 	// dropped.
 	filePattern = regexp.MustCompile(`(?m)^\S+\.(go|s):\d+`)
+	// goroutinePattern matches the start of a goroutine's header, which may end with pprof labels.
+	goroutinePattern = regexp.MustCompile(`^goroutine \d+ (gp=.* )?\[`)
 )
 
 // describeExit returns the incident for a process with the given exit status and output.
@@ -248,7 +250,7 @@ func panicLines(output []string) []string {
 	lines := output[start:min(len(output), start+stackLinesMax)]
 	goroutines := 0
 	for i, l := range lines {
-		if strings.HasPrefix(l, "goroutine ") && strings.HasSuffix(l, "]:") {
+		if goroutinePattern.MatchString(l) {
 			goroutines++
 			if goroutines > 1 {
 				return lines[:i]

@@ -393,3 +393,16 @@ func TestAssertions(t *testing.T) {
 		{title: `assertion "not yet"`, times: 0},
 	}, counts)
 }
+
+// TestPanicEndsAtTheSecondGoroutine uses the forms that the header of a goroutine can have.
+func TestPanicEndsAtTheSecondGoroutine(t *testing.T) {
+	t.Parallel()
+	for _, header := range []string{
+		"goroutine 9 [running]:",
+		`goroutine 9 [running, synctest bubble 1] {path: "/a b"}:`,
+		"goroutine 9 gp=0xc000002380 m=0 mp=0x5a7e40 [running] {job: 7}:",
+	} {
+		first := []string{"panic: boom", "goroutine 1 of the pool has failed", header, "main.f()"}
+		require.Equal(t, first, panicLines(append(first, header, "main.g()")), header)
+	}
+}
