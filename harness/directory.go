@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"ordeal/harness/internal/retired"
+	"ordeal/internal/turnlog"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 )
@@ -71,7 +72,7 @@ const (
 var runFiles = []string{
 	SummaryFile, ScheduleFile, HistoryFile, ReportFile, ReportDataFile, IssueFile, CaseFile, CauseCaseFile, CrashFile,
 	MessagesFile, GoroutinesFile, ClientsFile, NodesDir, PrivateFile, EventsFile, TestLogFile,
-	HistoryFile + CompressedSuffix, EventsFile + CompressedSuffix,
+	HistoryFile + CompressedSuffix, EventsFile + CompressedSuffix, turnlog.File,
 }
 
 // IsNestedRun reports whether name is that of a subdirectory in which a run keeps its replay, or a

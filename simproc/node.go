@@ -1,12 +1,10 @@
 package simproc
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -263,9 +261,6 @@ func (n *Node) stop(reason string) {
 		n.exitStatus = reason
 	}
 	n.w.logEvent("%s exited: %s", n.name, n.exitStatus)
-	if status == unsupportedStatus {
-		n.w.err = cmp.Or(n.w.err, unsupportedError(n))
-	}
 
 	n.run = nil
 	n.timer = never
@@ -277,26 +272,6 @@ func (n *Node) stop(reason string) {
 	if n.command.OnExit != nil {
 		n.command.OnExit(n.exitStatus)
 	}
-}
-
-// unsupportedStatus is the exit status of a process that used an unsupported feature. The process
-// prints the feature first.
-const unsupportedStatus = "exit status 97"
-
-// unsupportedError returns the unsupported feature that the process printed, or nil if the program
-// itself exited with that status.
-func unsupportedError(n *Node) error {
-	const tailBytes = 1 << 16 // includes the stack trace
-	end, seekErr := n.out.Seek(0, io.SeekEnd)
-	text, readErr := io.ReadAll(io.NewSectionReader(n.out, max(0, end-tailBytes), tailBytes))
-	if err := cmp.Or(seekErr, readErr); err != nil {
-		return err
-	}
-	_, message, found := bytes.Cut(text, []byte("simproc: "))
-	if !found {
-		return nil
-	}
-	return fmt.Errorf("cannot simulate %s: %s", n.name, bytes.TrimSpace(message))
 }
 
 // resetConnections tells all other running processes that their connections to n are gone. The

@@ -2,6 +2,8 @@ package simproc
 
 import (
 	"encoding/binary"
+	"errors"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"time"
@@ -130,7 +132,12 @@ func (s *Standalone) setting(dir string, mounts Mounts) string {
 	return "SIM_STANDALONE=" + confined + dir + "/"
 }
 
-// deliverNotice passes the report of a notice to Standalone.OnNotice. Its data is:
+// ErrUnsupported is wrapped by the error that ends a simulation if a process that is not standalone
+// has used a feature that cannot be simulated.
+var ErrUnsupported = errors.New("not simulated")
+
+// deliverNotice passes the report of a notice to Standalone.OnNotice. Any other process reports only an
+// unsupported feature, which ends the simulation before its peers learn of its exit. The data is:
 //
 //	[8] kind [8] time [8] size of the subject [8] size of the text, subject, text, stack
 func (n *Node) deliverNotice(data []byte) {
@@ -138,11 +145,17 @@ func (n *Node) deliverNotice(data []byte) {
 	word := func(i int) int64 { return int64(binary.LittleEndian.Uint64(data[8*i:])) }
 	texts := string(data[8*words:])
 	textStart, stackStart := word(2), word(2)+word(3)
-	n.command.Standalone.OnNotice(Notice{
+	notice := Notice{
 		Kind:    NoticeKind(word(0)),
 		At:      time.Duration(word(1) - epoch),
 		Subject: texts[:textStart],
 		Text:    texts[textStart:stackStart],
 		Stack:   texts[stackStart:],
-	})
+	}
+	if n.command.Standalone != nil {
+		n.command.Standalone.OnNotice(notice)
+	} else if n.w.err == nil {
+		n.w.err = fmt.Errorf("cannot simulate %s: %s is %w. It was called from:\n%s",
+			n.name, notice.Subject, ErrUnsupported, strings.TrimSpace(notice.Stack))
+	}
 }

@@ -10,6 +10,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"ordeal/internal/turnlog"
 )
 
 // The special values of the timer in a report.
@@ -36,6 +41,8 @@ const (
 	turnHeaderSize    = 16
 	reportHeaderSize  = 24
 	offsetPacketsSize = 8
+	offsetDraw        = 16
+	offsetAddresses   = 20
 )
 
 // startTurn sends the process its inbox and lets it run until the given time. It does not wait, so
@@ -60,9 +67,7 @@ func (n *Node) startTurn(until int64) {
 // finishTurn waits for the end of the process's turn and collects its packets and output. If the
 // process has exited instead, it stops the node. The report that ends a turn is:
 //
-//	[8] next timer or 0 [8] size of the packets [8] random draw, packets
-//
-// The draw is part of the trace hash, so a divergence shows even if it has not changed a packet.
+//	[8] next timer or 0 [8] size of the packets [4] random draw [4] hash of addresses, packets
 func (n *Node) finishTurn() {
 	w := n.w
 	var head [reportHeaderSize]byte
@@ -81,8 +86,7 @@ func (n *Node) finishTurn() {
 	}
 	exiting := n.timer == timerExiting
 
-	w.trace.Write(head[:])
-	w.trace.Write(packets)
+	n.recordTurn(head[:], packets)
 	for len(packets) > 0 {
 		size := binary.LittleEndian.Uint32(packets)
 		w.send(n, packets[:size:size])
@@ -92,6 +96,25 @@ func (n *Node) finishTurn() {
 		n.forwardOutput()
 	}
 	n.stopIfTrapped()
+}
+
+// recordTurn adds the report of a turn to the trace hash and to the log of turns. The draw is part of
+// the hash, so a divergence shows even if it has not changed a packet. The addresses are not, because
+// they need not affect a run, but they show where a divergence has begun.
+func (n *Node) recordTurn(head, packets []byte) {
+	w := n.w
+	w.trace.Write(head[:offsetAddresses])
+	w.trace.Write(packets)
+	if len(w.turnLog) < turnlog.TurnsMax {
+		w.turnLog = append(w.turnLog, turnlog.Turn{
+			Node:      n.name,
+			At:        w.Now(),
+			Timer:     time.Duration(n.timer - w.now),
+			Packets:   uint32(xxhash.Sum64(packets)),
+			Draws:     binary.LittleEndian.Uint32(head[offsetDraw:]),
+			Addresses: binary.LittleEndian.Uint32(head[offsetAddresses:]),
+		})
+	}
 }
 
 // awaitEndOfTurn is like process.readReport, but first handles the reports within the turn.

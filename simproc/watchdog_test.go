@@ -46,5 +46,7 @@ func TestDumpStartsWithRunningGoroutine(t *testing.T) {
 	const idle = "goroutine 0 [idle]:\nruntime.futex()\n\n"
 	const running = "goroutine 7 [running]:\nmain.spin()\n\n"
 	require.Equal(t, running+idle+"PC=0x1\n", extractDump("log\nSIGQUIT: quit\nPC=0x1\n\n"+idle+running))
+	const labeled = "goroutine 8 [select] {job: \"[running\"}:\nmain.wait()\n"
+	require.Equal(t, running+labeled, extractDump("SIGQUIT: quit\n"+labeled+"\n"+running))
 	require.Empty(t, extractDump("log\n"))
 }

@@ -14,6 +14,7 @@ import (
 
 	"ordeal/internal/cputime"
 	"ordeal/internal/heap"
+	"ordeal/internal/turnlog"
 	"ordeal/world"
 )
 
@@ -86,6 +87,8 @@ type World struct {
 	scheduledCalls []scheduledCall
 	// trace hashes the reports of all processes.
 	trace *xxhash.Digest
+	// turnLog holds the result of TurnLog.
+	turnLog []turnlog.Turn
 	// turns counts the turns of all processes.
 	turns uint64
 	// processorTime holds the result of ProcessorTime.
@@ -145,6 +148,10 @@ func (w *World) Mounts() Mounts { return w.cfg.Mounts }
 
 // TraceHash returns a hash of all packets with their times, and of the processes' random state.
 func (w *World) TraceHash() uint64 { return w.trace.Sum64() }
+
+// TurnLog returns a description of each of the first turns, in which two runs can be compared. Later
+// turns do not change the result.
+func (w *World) TurnLog() []turnlog.Turn { return w.turnLog }
 
 // Turns returns the total number of turns executed.
 func (w *World) Turns() uint64 { return w.turns }

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/testutil"
+	"ordeal/internal/turnlog"
 	"ordeal/simproc/toolchain"
 	"ordeal/world"
 )
@@ -60,6 +61,7 @@ func TestSeedDeterminesRun(t *testing.T) {
 	require.Equal(t, trace, traceAgain)
 	other, _ := runGreet(t, program, 2)
 	require.NotEqual(t, out, other)
+	t.Run("log of turns", func(t *testing.T) { checkTurnLog(t, program) })
 	t.Run("inspection", func(t *testing.T) { checkInspection(t, program) })
 	t.Run("stdio", func(t *testing.T) { checkStdio(t, program) })
 	t.Run("reset after a cut", func(t *testing.T) { checkCutsReset(t, program) })
@@ -236,10 +238,38 @@ func TestUnsupportedFeatureFailsWorld(t *testing.T) {
 		Package: "./toolchain/testdata/refused",
 		Out:     program,
 	}))
-	w, err := New(Config{Dir: t.TempDir()})
-	require.NoError(t, err)
-	defer w.Close()
-	require.NoError(t, w.AddNode("server").Start(Command{Path: program, Args: []string{"exec"}}))
-	require.ErrorContains(t, w.Run(time.Second),
+	run := func(arg string) error {
+		w, err := New(Config{Dir: t.TempDir()})
+		require.NoError(t, err)
+		defer w.Close()
+		require.NoError(t, w.AddNode("server").Start(Command{Path: program, Args: []string{arg}}))
+		return w.Run(time.Hour)
+	}
+	require.ErrorContains(t, run("exec"),
 		"cannot simulate server: starting another program (os/exec) is not simulated")
+	err := run("silent")
+	require.ErrorIs(t, err, ErrUnsupported)
+	require.Regexp(t, `(?s)CPU profiling is not simulated.*main\.main`, err)
+	require.NoError(t, run("same status"))
+}
+
+// checkTurnLog checks that the log of turns repeats, and shows a difference that has changed only
+// the addresses of a process.
+func checkTurnLog(t *testing.T, program string) {
+	dir := t.TempDir()
+	firstTurn := func(variable string) turnlog.Turn {
+		w, err := New(Config{Dir: dir})
+		require.NoError(t, err)
+		defer w.Close()
+		require.NoError(t, w.AddNode("n1").Start(Command{Path: program, Env: []string{variable}}))
+		require.Len(t, w.TurnLog(), 1)
+		return w.TurnLog()[0]
+	}
+	first := firstTurn("A=1")
+	require.Equal(t, "n1", first.Node)
+	require.Equal(t, first, firstTurn("A=1"))
+	other := firstTurn("A=" + strings.Repeat("1", 1000))
+	require.NotEqual(t, first.Addresses, other.Addresses)
+	other.Addresses = first.Addresses
+	require.Equal(t, first, other)
 }

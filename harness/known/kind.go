@@ -45,6 +45,8 @@ const (
 	KindGap = "not everything could be tested"
 	// KindUndecided is a history that a checker could not decide.
 	KindUndecided = "the checker could not reach a verdict"
+	// KindUnsupported is a run that has ended because a process used a feature that cannot be simulated.
+	KindUnsupported = "unsupported in simulated time"
 	// KindInternal is an error of Ordeal itself, such as a panic in the harness.
 	KindInternal = "internal error in the harness"
 	// KindUnfinished is a run that is still in progress, or whose process ended before the verdict.

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"regexp"
 	"slices"
 
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/internal/nodelog"
+	"ordeal/internal/turnlog"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -91,6 +93,20 @@ func sameEvent(a, b nodelog.Line) bool {
 		b.Text = memoryAddress.ReplaceAllString(b.Text, "")
 	}
 	return a == b
+}
+
+// firstDifferentTurn returns a clause about the first turn that differs between the runs in two
+// directories, after a semicolon. It returns "" if their turns are equal, or if a run has no log of
+// turns, as those of the built-in store do.
+func firstDifferentTurn(recorded, repeated string) string {
+	difference, err := turnlog.FirstDifference(os.DirFS(recorded), os.DirFS(repeated))
+	switch {
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return "; cannot compare the turns: " + err.Error()
+	case difference != "":
+		return "; " + difference
+	}
+	return ""
 }
 
 // printDifference prints where a repeated run diverges from the recorded one. The arguments are

@@ -44,6 +44,9 @@ func (sr *Searcher) checkReplay(ctx context.Context, s *harness.Summary) (err er
 	case !again.Reproduces(s):
 		s.Divergence = fmt.Sprintf("recorded trace %q (%s), replayed trace %q (%s)",
 			s.TraceHash, s.Verdict, again.TraceHash, again.Verdict)
+		if c.Out != "" {
+			s.Divergence += firstDifferentTurn(s.RunDir, c.Out)
+		}
 	}
 
 	if c.Out == "" {

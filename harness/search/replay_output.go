@@ -163,15 +163,17 @@ func (rp *Replayer) printAgreement(c Comparison) {
 				"did not finish\n", recorded.Verdict)
 	case c.Agree && recorded.TraceHash != s.TraceHash:
 		fmt.Fprintln(w, "the histories agree: the replay has the operations, faults and verdict of the recorded run\n"+
-			"The traces differ in details that clients do not observe, such as addresses or the shutdown.")
+			paragraph("The traces differ in details that clients do not observe, such as addresses or the shutdown"+
+				firstDifferentTurn(rp.ReplayPath, s.RunDir)+"."))
 	case c.Agree:
 		fmt.Fprintln(w, "the traces agree: the replay is identical to the recorded run")
 	default:
 		if rp.inspect.Debugs {
 			fmt.Fprintln(w, "a session that kills the process or changes a variable makes the replay diverge")
 		}
-		fmt.Fprintf(w, "replay diverged: the recorded run had verdict %s and trace %s\n%s\n",
-			recorded.Verdict, recorded.TraceHash, paragraph(rp.explainDivergence()))
+		fmt.Fprintln(w, paragraph(fmt.Sprintf("replay diverged: the recorded run had verdict %s and trace %s%s",
+			recorded.Verdict, recorded.TraceHash, firstDifferentTurn(rp.ReplayPath, s.RunDir))))
+		fmt.Fprintln(w, paragraph(rp.explainDivergence()))
 		if err := printDifference(w, os.DirFS(rp.ReplayPath), os.DirFS(s.RunDir)); err != nil {
 			fmt.Fprintf(w, "cannot find the first difference: %v\n", err)
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"encoding/xml"
+	"errors"
 	"flag"
 	"io"
 	"os"
@@ -24,6 +25,7 @@ import (
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	_ "ordeal/internal/testutil" // tunes the heap
+	"ordeal/internal/turnlog"
 	"ordeal/world"
 )
 
@@ -386,11 +388,13 @@ func TestDivergenceOfFailureIsReported(t *testing.T) {
 		c.Duration = time.Second
 		c.Nemesis = "partition"
 		_, err := harness.Execute(c) // writes a report
-		return err
+		turns := []turnlog.Turn{{Node: "n1"}, {Node: "n2", At: time.Second, Packets: uint32(runs)}}
+		return errors.Join(err, turnlog.Log{Turns: turns}.Write(c.Out))
 	}).main(t, "-shrink=0")
 	require.Equal(t, cli.ExitFail, code, text)
-	const divergence = `recorded trace "bad" (FAIL), replayed trace "c0ffee" (OK)`
-	require.Contains(t, text, "replay diverged: "+divergence)
+	const divergence = `recorded trace "bad" (FAIL), replayed trace "c0ffee" (OK); ` +
+		"the first turn that differs is that of n2 at 1.000 s, in its packets"
+	require.Contains(t, strings.Join(strings.Fields(text), " "), "replay diverged: "+divergence)
 	dir = filepath.Join(dir, "register-1")
 	s, err := harness.ReadSummary(dir)
 	require.NoError(t, err)

@@ -99,6 +99,11 @@ var sharedPackages = []sharedPackage{
 		imports:   []string{"world", "internal/secret"},
 		why:       "it holds the log lines that reports show",
 	},
+	{
+		pkg:       "internal/turnlog",
+		importers: []string{"simproc", "harness", "servers", "cmd"},
+		why:       "the simulator fills the log, and the harness compares those of two runs",
+	},
 	{pkg: "internal/webstyle", importers: []string{"checker", "harness", "cluster"}, why: "all pages share its style"},
 	{pkg: "internal/secret", why: "each layer that writes output uses it"},
 	{

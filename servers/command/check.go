@@ -167,6 +167,9 @@ func checkError(s *harness.Summary) error {
 	if s.Kind == known.KindInternal {
 		return &checkFailure{err: describeInternal(s), crashed: true, summary: s}
 	}
+	if s.Kind == known.KindUnsupported {
+		return &checkFailure{err: errors.New(s.Reasons[0]), crashed: true, summary: s}
+	}
 	facts := factsOf(s)
 	text := "the check failed: " + strings.Join(s.Reasons, "; ") + facts.Advice
 	if facts.Advice == "" && s.Kind != known.KindNotStarted {

@@ -9,7 +9,6 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/known"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/phrase"
 	"ordeal/internal/sandbox"
@@ -199,7 +198,7 @@ func (c layerCheck) suspectLayers(ctx context.Context, failure *checkFailure) er
 	switch {
 	case err == nil:
 		return c.removeFewest(ctx, removed, failure)
-	case !failed || (failure.summary.Kind == known.KindInternal && !failure.recursIn(last)):
+	case !failed || (failure.summary.IsAborted() && !failure.recursIn(last)):
 		return fmt.Errorf("without %s, %w", namesOf(removed), err) // this diagnosis is more precise
 	case failure.summary.HasNewFailure() && last.summary.Verdict == checker.FAIL:
 		c.searcher.Failed = failure.summary

@@ -3,8 +3,9 @@
 // installation: `go build -overlay` replaces a few files of the standard library. Every package
 // depends on those, so the first build compiles all packages again. Later builds use Go's cache.
 //
-// Child processes, pwritev, epoll, poll and select are not simulated. A program that uses them
-// exits with code 97 and prints a stack trace. IPv6 (except for "[::]"), inotify, io_uring and
+// Child processes, pwritev, epoll, poll, select, the kernel's timers, runtime/trace, CPU profiles and
+// the profile goroutineleak are not simulated. A program that uses them reports that to the world,
+// prints a stack trace and exits with code 97. IPv6 (except for "[::]"), inotify, io_uring and
 // system calls newer than Linux 4.10 fail as on a kernel without them. C code runs, but it blocks
 // the whole process when it waits, and it sees the real clock and network. A power loss while C
 // code has a file open for writing also exits with code 97. Assembly that makes system calls

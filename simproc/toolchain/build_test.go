@@ -143,7 +143,7 @@ func TestPowerLossKeepsSyncedData(t *testing.T) {
 func TestUnsupportedFeatureIsReported(t *testing.T) {
 	t.Parallel()
 	program := build(t, "refused")
-	for arg, name := range map[string]string{"exec": "os/exec", "epoll": "by epoll"} {
+	for arg, name := range map[string]string{"exec": "os/exec", "epoll": "by epoll", "timer": "timer of the kernel"} {
 		p := start(t, program, 1, arg)
 		p.run(time.Second)
 		require.ErrorContains(t, p.command.Wait(), "exit status 97", &p.out)
@@ -192,6 +192,12 @@ type process struct {
 // report.
 func start(t *testing.T, program string, seed int, args ...string) *process {
 	t.Helper()
+	return startWith(t, nil /* env */, program, seed, args...)
+}
+
+// startWith is start with additional environment variables.
+func startWith(t *testing.T, env []string, program string, seed int, args ...string) *process {
+	t.Helper()
 	p := &process{t: t, now: 1_800_000_000e9, command: exec.CommandContext(t.Context(), program, args...)}
 	turnsOut, turnsIn, err := os.Pipe()
 	require.NoError(t, err)
@@ -209,6 +215,7 @@ func start(t *testing.T, program string, seed int, args ...string) *process {
 	require.NoError(t, os.WriteFile(hosts, []byte("127.0.0.1 localhost\n10.0.0.2 other\n"), 0o600))
 	p.command.Env = []string{"SIM_HOSTS=" + hosts, "GOMAXPROCS=3", "GOGC=off", "SIM_IP=10.0.0.1", "SIM_LIFE=1",
 		fmt.Sprintf("SIM=%d %d %d 1", seed, p.now, goroutinePauses)}
+	p.command.Env = append(p.command.Env, env...)
 	require.NoError(t, p.command.Start())
 	t.Cleanup(func() { _ = p.turns.Close() }) // makes the process exit
 	require.NoError(t, turnsOut.Close())

@@ -1,5 +1,10 @@
 package toolchain
 
+import (
+	"fmt"
+	"strings"
+)
+
 // edits lists all patches to Go's sources. The functions that they call are defined in the overlay
 // files. An edit may still apply to a new release that no longer executes it, so each names the effect by
 // which TestEffectsOfEdits notices that.
@@ -34,11 +39,6 @@ var edits = []edit{
 		code:   "if simOn { simMaxProcs = simProcessors; return }",
 		effect: "processors",
 	},
-	// The collector occasionally starts a thread, which must not consume randomness.
-	{
-		file: "runtime/rand.go", decl: "mrandinit", at: after, anchor: "chacha8 Init64", code: "if simOn { return }",
-		effect: "addresses",
-	},
 	{
 		file: "runtime/rand.go", decl: "rand", at: entry, code: "if simOn && getg().bubble != nil { return simDrawOwn() }",
 		effect: "randomness",
@@ -50,11 +50,16 @@ var edits = []edit{
 		effect: "randomness",
 	},
 	{file: "runtime/select.go", decl: "selectgo", at: entry, code: "cheaprandn := simRandn", effect: "select"},
-	// Type assertions and switches update their caches at random, which allocates.
-	{file: "runtime/iface.go", decl: "typeAssert", at: entry, code: "cheaprand := simCheaprand", effect: "type-caches"},
 	{
-		file: "runtime/iface.go", decl: "interfaceSwitch", at: entry, code: "cheaprand := simCheaprand",
+		file: "runtime/rand.go", decl: "cheaprand", at: entry, code: "if simOn { return uint32(simCheaprand()) }",
 		effect: "type-caches",
+	},
+	{file: "runtime/rand.go", decl: "cheaprandu64", at: entry, code: "if simOn { return simCheaprand() }", effect: "samples"},
+	{file: "runtime/symtab.go", decl: "pcvalue", at: entry, code: "cheaprandn := simCacheSlot", effect: "samples"},
+	// In FIPS mode, the jitter of this clock seeds crypto/rand.
+	{
+		file: "runtime/time.go", decl: "crypto_internal_fips140deps_time_monoTime", at: entry,
+		code: "if simOn { return int64(simDraw()) }", effect: "fips",
 	},
 	// Draw once per timer, because removal from and reinsertion into the heap is not deterministic.
 	{
@@ -109,8 +114,20 @@ var edits = []edit{
 		code:   "if simOn { semacquire1(addr, false, semaBlockProfile, 0, waitReasonSyncMutexLock); return }",
 		effect: "idle-descriptors",
 	},
-	// A locked thread would hand off its processor when it waits, nondeterministically to a new
-	// thread.
+	// Threads take turns; see sim_threads.go.
+	{file: "runtime/proc.go", decl: "mstart1", at: before, anchor: "acquirep", code: "simThreadContinues()", effect: "threads"},
+	{file: "runtime/proc.go", decl: "mPark", at: before, anchor: "notesleep", code: "simThreadStops()", effect: "threads"},
+	{file: "runtime/proc.go", decl: "mPark", at: after, anchor: "noteclear", code: "simThreadContinues()", effect: "threads"},
+	{file: "runtime/proc.go", decl: "mexit", at: after, anchor: "mdestroy", code: "simThreadStops()", effect: "threads"},
+	// Only the last instructions of a thread release its stack. It may start its successor before them.
+	{
+		file: "runtime/proc.go", decl: "allocm", at: before, anchor: "freeWait Load",
+		code: "for simOn && freem != gp.m && freem.freeWait.Load() == freeMWait { osyield() }", effect: "threads",
+	},
+	// A locked thread starts others itself, because the runtime's thread for that job takes no turns.
+	{file: "runtime/proc.go", decl: "startTemplateThread", at: entry, code: "if simOn { return }", effect: "threads"},
+	{file: "runtime/proc.go", decl: "newm", at: instead, anchor: "lockedExt incgo", effect: "threads"},
+	// A locked main thread would hand off its processor whenever the initialization waits.
 	{file: "runtime/proc.go", decl: "main", at: instead, anchor: "lockOSThread", effect: "main-thread"},
 	{
 		file: "runtime/proc.go", decl: "unlockOSThread", at: entry,
@@ -147,12 +164,18 @@ var edits = []edit{
 		code:   "if runtimeIsBubbled() { if d := Now().Sub(t); d != 0 { return d }; return 1 }",
 		effect: "clocks",
 	},
-	// Programs see this time as MemStats.LastGC, which Prometheus metrics include.
+	// The collector reads this clock for MemStats.LastGC, and libraries link to it.
+	{file: "runtime/timestub.go", decl: "time_now", at: entry, code: "if simOn { return simTime() }", effect: "clocks"},
 	{
-		file: "runtime/mgc.go", decl: "gcMarkTermination", at: after, anchor: "time_now",
-		code:   "if simOn { sec, nsec, _ = simTime() }",
-		effect: "clocks",
+		file: "runtime/time_linux_amd64.s", decl: "now<ABIInternal>", at: entry,
+		code: ifSimulated("CALL\t·simTime<ABIInternal>(SB)", "RET"), effect: "clocks",
 	},
+	// Profiles measure waits in processor ticks, which are nanotime on arm64.
+	{file: "runtime/asm_amd64.s", decl: "cputicks", at: entry, code: ifSimulated("JMP\t·simNow(SB)"), effect: "clocks"},
+	// These profiles need real time. The last one would take all goroutines that it finds for running ones.
+	refuse("runtime/cpuprof.go", "SetCPUProfileRate", "hz > 0", "CPU profiling"),
+	refuse("runtime/trace.go", "StartTrace", "true", "runtime/trace"),
+	refuse("runtime/mgc.go", "goroutineLeakGC", "true", "the profile goroutineleak"),
 	// Without vgetrandom, random bytes come from the simulated system call.
 	{
 		file: "runtime/vgetrandom_linux.go", decl: "vgetrandomInit", at: entry, code: "if simOn { return }",
@@ -225,7 +248,7 @@ var edits = []edit{
 	},
 	{
 		file: "runtime/malloc.go", decl: "mallocgc", at: before, anchor: "gcBlackenEnabled elemsize",
-		code:   "if simArgs.notes != 0 { simNote(uintptr(x)) }",
+		code:   "if simOn { simAllocated(uintptr(x)) }",
 		effect: "notes",
 	},
 
@@ -348,6 +371,18 @@ var edits = []edit{
 	},
 }
 
+// refuse returns the edit that reports a feature as unsupported if a function is called while a
+// condition holds.
+func refuse(file, decl, condition, feature string) edit {
+	code := fmt.Sprintf("if simOn && %s { simFatal(%q) }", condition, feature)
+	return edit{file: file, decl: decl, at: entry, code: code, effect: decl}
+}
+
+// ifSimulated returns code for amd64 that executes some instructions only in a simulation.
+func ifSimulated(instructions ...string) string {
+	return "\tCMPB\t·simOn(SB), $1\n\tJNE\treal\n\t" + strings.Join(instructions, "\n\t") + "\nreal:\n"
+}
+
 // pointBefore returns the edit that lets a goroutine be preempted at the start of a function.
 func pointBefore(file, decl, point string) edit {
 	return edit{file: file, decl: decl, at: entry, code: "simPreempt(" + point + ")", effect: "sync-pauses"}
@@ -424,11 +459,6 @@ var testEdits = []edit{
 		file: "net/sock_posix.go", decl: "socket", at: entry,
 		code: `if family == syscall.AF_INET6 { syscall.SimLacks("IPv6", syscall.EAFNOSUPPORT.Error()) }`,
 	},
-	{
-		file: "runtime/cpuprof.go", decl: "SetCPUProfileRate", at: entry,
-		code: `if simStandalone { simFatal("CPU profiling") }`,
-	},
-	{file: "runtime/trace.go", decl: "StartTrace", at: entry, code: `if simStandalone { simFatal("runtime/trace") }`},
 	{file: "os/exec/exec.go", decl: "Cmd.Start", at: entry, code: "syscall.SimStartsProgram()"},
 	{file: "os/file_unix.go", decl: "openFileNolog", at: entry, code: "syscall.SimOpens(name)"},
 	{file: "os/file_unix.go", decl: "openDirNolog", at: entry, code: "syscall.SimOpens(name)"},

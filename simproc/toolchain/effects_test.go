@@ -27,15 +27,28 @@ type effect struct {
 	random bool
 	// blamesOverlay is set if the process must report a crash of the overlay.
 	blamesOverlay bool
+	// repeats is the number of further runs that must have the same output, if it might depend on a race.
+	repeats int
+	// env is added to the environment.
+	env []string
 }
 
 // effects is keyed by edit.effect.
 var effects = map[string]effect{
+	"SetCPUProfileRate": {output: "running:\nsimproc: CPU profiling is not simulated"},
+	"StartTrace":        {output: "simproc: runtime/trace is not simulated"},
+	"goroutineLeakGC":   {output: "simproc: the profile goroutineleak is not simulated"},
+	"fips":              {output: `random: true \w+\n$`, random: true, env: []string{"GODEBUG=fips140=on"}},
+	"samples": {
+		output: `drawn for symbols: false\nsampled: true true\nown generator: true\nstatistics: \d+\n$`,
+		random: true,
+	},
+	"threads":           {output: `at the start: 1\nstatistics: \d+\n$`, repeats: 4},
 	"addresses":         {output: `address and hash: 0x\w+ \d+\n$`, random: true},
 	"allocation-pauses": {output: `paused: \[true( true){7}\]\n$`},
 	"arenas":            {output: "zeroed: true\nresident: false\n$"},
 	"channel-order":     {output: "distance: 1\n$"},
-	"clocks":            {output: "positive: true\nmonotonic: 1h0m0s\nwall: 30000060 30000060 30000060\n$"},
+	"clocks":            {output: "positive: true\nmonotonic: 1h0m0s\nwall:( 30000060){5}\nticks: true 4600\n$"},
 	"end-at-exit":       {output: "at the end\n$"},
 	"end-at-panic":      {output: "at the end\npanic: on purpose"},
 	"end-at-throw":      {output: "fatal error: on purpose\nat the end\n"},
@@ -55,13 +68,15 @@ var effects = map[string]effect{
 	"overlay-panic":     {output: "fatal error: .*nil", blamesOverlay: true},
 	"overlay-signal":    {output: "SIGSEGV", blamesOverlay: true},
 	"preemption":        {output: "preempted: false\n$"},
-	"processors":        {output: "processors: 4\nfrom the environment: 3\nafter a request: 7\nby default: 4\nused: 1\n$"},
-	"priorities":        {output: "orders: 6\n$"},
-	"randomness":        {output: `random: \d+ \w+\n$`, random: true},
-	"run-times":         {output: "seconds: 90\n$"},
-	"scavenger":         {output: "released: false\n$"},
-	"select":            {output: "choices: [ab]{64}\n$", random: true},
-	"shuffle":           {output: "orders: 2\n$"},
+	"processors": {
+		output: "processors: 4\nfrom the environment: 3\nafter a request: 7\nby default: 4\nused: 1\naffinity: 15\n$",
+	},
+	"priorities": {output: "orders: 6\n$"},
+	"randomness": {output: `random: \d+ \w+\n$`, random: true},
+	"run-times":  {output: "seconds: 90\n$"},
+	"scavenger":  {output: "released: false\n$"},
+	"select":     {output: "choices: [ab]{64}\n$", random: true},
+	"shuffle":    {output: "orders: 2\n$"},
 	"signals": {
 		output: "kernel's handler changed: false\nreceived: stopped\nignored by the kernel: false\ntime has passed:\n$",
 	},
@@ -107,7 +122,7 @@ func TestEffectsOfEdits(t *testing.T) {
 // checkEffect runs a probe.
 func checkEffect(t *testing.T, program, name string, want effect) {
 	probe := func(seed int) string {
-		p := start(t, program, seed, name)
+		p := startWith(t, want.env, program, seed, name)
 		p.run(2 * time.Hour)
 		_ = p.turns.Close()  // ends a probe that still waits
 		_ = p.command.Wait() // some probes crash on purpose
@@ -117,7 +132,9 @@ func checkEffect(t *testing.T, program, name string, want effect) {
 	}
 	first := probe(1)
 	if want.output[len(want.output)-1] == '$' { // a stack trace has the addresses of threads
-		require.Equal(t, first, probe(1), "equal seeds produce equal runs")
+		for range 1 + want.repeats {
+			require.Equal(t, first, probe(1), "equal seeds produce equal runs")
+		}
 	}
 	if want.random {
 		require.NotEqual(t, first, probe(3))

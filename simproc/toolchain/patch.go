@@ -191,8 +191,8 @@ func containsIdents(s ast.Stmt, names []string) bool {
 	return len(missing) == 0
 }
 
-// applyAssembly puts code before the only line of a function that equals the edit's anchor. The
-// comparison ignores indentation. A function extends to the next TEXT directive.
+// applyAssembly puts code at the entry of a function, or before its only line that equals the edit's
+// anchor. The comparison ignores indentation. A function extends to the next TEXT directive.
 func applyAssembly(source []byte, edits []edit) ([]byte, error) {
 	lines := strings.SplitAfter(string(source), "\n")
 	for _, e := range edits {
@@ -200,9 +200,11 @@ func applyAssembly(source []byte, edits []edit) ([]byte, error) {
 		inFunction := false
 		for i, line := range lines {
 			if strings.HasPrefix(line, "TEXT") {
-				inFunction = strings.HasPrefix(line, "TEXT ·"+e.decl+"(SB)")
-			}
-			if inFunction && strings.TrimSpace(line) == e.anchor {
+				inFunction = strings.Contains(line, "·"+e.decl+"(SB)")
+				if inFunction && e.at == entry {
+					found = append(found, i+1)
+				}
+			} else if inFunction && e.at == before && strings.TrimSpace(line) == e.anchor {
 				found = append(found, i)
 			}
 		}

@@ -107,9 +107,7 @@ func (x execution) perform(ctx context.Context) (_ *record, err error) {
 	r.processorTime, r.turns, r.traceHash = w.ProcessorTime(), w.Turns(), w.TraceHash()
 	// A short test ends within one turn, of which the world sees only the number of random draws.
 	r.traceHash ^= uint64(r.notices[simproc.Exiting].At)
-	if r.has(simproc.Unsupported) {
-		err = nil
-	}
+	r.turnLog = w.TurnLog()
 	if errors.Is(err, simproc.ErrRuntimeCrashed) {
 		err = fmt.Errorf("%w: %w", harness.ErrInternal, err)
 	}

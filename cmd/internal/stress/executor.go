@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/internal/secret"
+	"ordeal/internal/turnlog"
 	"ordeal/nemesis"
 	"ordeal/simproc"
 )
@@ -151,7 +152,7 @@ func (e *executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	if c.Out == "" || (c.FailedOnly && s.Verdict == checker.OK) {
 		return s, nil
 	}
-	return s, r.write(c.Out, secrets)
+	return s, errors.Join(r.write(c.Out, secrets), turnlog.Log{Turns: r.turnLog}.Write(c.Out))
 }
 
 // isDebugged reports whether a debugger attaches to a run.

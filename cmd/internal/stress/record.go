@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/internal/turnlog"
 	"ordeal/internal/xslices"
 	"ordeal/simproc"
 )
@@ -56,6 +57,7 @@ type record struct {
 	processorTime time.Duration
 	turns         uint64
 	traceHash     uint64
+	turnLog       []turnlog.Turn
 }
 
 // add records a notice.

@@ -57,7 +57,7 @@ func (cmd *Command) probeFaults(ctx context.Context) (*harness.Summary, error) {
 		if err != nil {
 			return nil, err
 		}
-		if s.Kind == known.KindInternal || s.Kind == known.KindNotStarted {
+		if s.IsAborted() || s.Kind == known.KindNotStarted {
 			return s, s.Err()
 		}
 		return s, nil

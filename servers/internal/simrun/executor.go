@@ -15,10 +15,12 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/harness/known"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/phrase"
 	"ordeal/internal/sandbox"
 	"ordeal/internal/secret"
+	"ordeal/internal/turnlog"
 	"ordeal/internal/xslices"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
@@ -128,6 +130,9 @@ func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	if usage, ok := strings.CutPrefix(console, usagePrefix); ok && err == nil {
 		return nil, harness.Usagef("%s", usage)
 	}
+	if errors.Is(err, simproc.ErrUnsupported) {
+		return unsupportedRun(err), keepPartialResults(dir, c.Out)
+	}
 	if console != "" {
 		err = errors.Join(err, errors.New(console))
 	}
@@ -156,7 +161,21 @@ func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	if c.Out == "" || (c.FailedOnly && r.Verdict == checker.OK) {
 		return r, nil
 	}
+	if err := (turnlog.Log{Origin: r.Times.Origin, Turns: host.TurnLog()}).Write(results); err != nil {
+		return nil, err
+	}
 	return r, keepResults(dir, c, r, func(page *report.Data) error { return in.addTo(page, host, results, r) })
+}
+
+// unsupportedRun returns the summary of a run that has ended with simproc.ErrUnsupported.
+func unsupportedRun(cause error) *harness.Summary {
+	reason, _, _ := strings.Cut(cause.Error(), ". It was called from")
+	if frame, found := harness.BlamedFrame(cause.Error()); found {
+		reason += ", but is used in " + frame.String()
+	}
+	s := harness.Unfinished(checker.INCONCLUSIVE, reason+"; turn it off, or test in real time with -simulated=false")
+	s.Kind, s.Stack = known.KindUnsupported, cause.Error()
+	return s
 }
 
 // keepResults copies the results of a run and the files of its nodes from its working directory to the

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/internal/turnlog"
 	"ordeal/servers/internal/build"
 	"ordeal/servers/internal/network"
 	"ordeal/servers/internal/outside"
@@ -79,6 +80,8 @@ type Host struct {
 	goroutines []harness.GoroutineDump
 	// traceHash and turns are those of the world at the request doEndTrace.
 	traceHash, turns uint64
+	// turnLog is the world's log at the same request.
+	turnLog []turnlog.Turn
 	// Outside detects the data that the system's nodes keep outside their directories.
 	Outside outside.Files
 }
@@ -127,6 +130,9 @@ func (h *Host) HangDump() string { return h.dump }
 // Trace returns the hash and the number of turns of the world when the guest ended its trace, or zeros if
 // it has not.
 func (h *Host) Trace() (hash, turns uint64) { return h.traceHash, h.turns }
+
+// TurnLog returns the log of those turns.
+func (h *Host) TurnLog() []turnlog.Turn { return h.turnLog }
 
 // NodeEvents returns the latest delays of an observed run. origin is the start of the run's clock on that
 // of the world.
@@ -200,6 +206,7 @@ func (h *Host) do(r request, resp *response) error {
 	case doEndTrace:
 		h.traceHash = h.world.TraceHash()
 		h.turns = h.world.Turns()
+		h.turnLog = h.world.TurnLog()
 		return nil
 	case doReseed:
 		h.ready = h.started // the harness reseeds before the first start, and once the system is ready

@@ -37,8 +37,10 @@ var (
 	simHeld      int    // positive while delays are disabled
 	// simChans is the ID of the latest channel. IDs replace addresses as the sort key of select.
 	simChans uintptr
-	// simCaches counts the calls of simCheaprand, which are the only input of its results.
-	simCaches uint32
+	// simCheapState is the state of simCheaprand.
+	simCheapState uint64
+	// simAddresses is a hash of the addresses of all allocations so far.
+	simAddresses uint64
 )
 
 // simStarted returns simOn to the other patched packages.
@@ -121,17 +123,37 @@ func simRandn(n uint32) uint32 {
 	return cheaprandn(n)
 }
 
-// simCheaprand replaces cheaprand for caches that allocate.
-func simCheaprand() uint32 {
-	if !simOn {
-		return cheaprand()
-	}
+// simCheaprand replaces the generator of a thread, with which the runtime samples profiles, balances
+// trees and updates caches. Each of those may allocate or grow a stack. The result is constant on
+// the system stack, where inspections run, and in the runtime's own goroutines.
+//
+//go:nosplit
+func simCheaprand() uint64 {
 	if getg().bubble == nil {
 		return 1
 	}
-	simCaches++
-	return simCaches * 0x9e3779b1 >> 9
+	return simSplitMix(&simCheapState)
 }
+
+// simCacheSlot chooses the entry that a thread evicts from its cache of symbols. A hit and a miss
+// have the same effect on the program. Misses must not advance simCheaprand, because an inspection
+// changes the content of the cache.
+//
+//go:nosplit
+func simCacheSlot(slots uint32) uint32 {
+	return uint32(simSplitMix(&getg().m.cheaprand64)) % slots
+}
+
+// simAllocated records the allocation of an object.
+func simAllocated(address uintptr) {
+	simAddresses = (simAddresses + uint64(address)) * 0x9e3779b97f4a7c15
+	if simArgs.notes != 0 {
+		simNote(address)
+	}
+}
+
+// simFingerprint returns a random draw in its lower half, and simAddresses in its upper half.
+func simFingerprint() uint64 { return simDraw()>>32 | simAddresses>>32<<32 }
 
 // simIdle reports whether time may advance while a goroutine waits for w. The holder of a lock may
 // be sleeping.
@@ -171,6 +193,7 @@ func simSetAhead(ns int64) { simAhead = ns }
 // simSetSeed restarts all random sequences, so that the run continues differently from here on.
 func simSetSeed(state uint64) {
 	simRandState, simStallRandom = state, ^state
+	simCheapState = simSplitMix(&state)
 	forEachGRace(func(gp *g) { gp.sim.random = 0 })
 }
 
@@ -179,7 +202,9 @@ func simSetSeed(state uint64) {
 //go:nosplit
 func simWallNow() int64 { return simNow() + simAhead }
 
-// simTime returns the current time for package time.
+// simTime returns the current time for package time. It is called from assembly too.
+//
+//go:nosplit
 func simTime() (sec int64, nsec int32, mono int64) {
 	wall := simWallNow()
 	return wall / 1e9, int32(wall % 1e9), simNow()
@@ -254,11 +279,11 @@ func simJump(now int64) {
 	})
 }
 
-// simExitUnsupported is the exit code of simFatal. It must match simproc's unsupportedStatus.
+// simExitUnsupported is the exit code of simFatal.
 const simExitUnsupported = 97
 
-// simFatal exits because the program used an unsupported feature. The scheduler recognizes the exit
-// code.
+// simFatal exits because the program used an unsupported feature. The scheduler learns that from
+// the notice, since the program may have redirected its standard error.
 func simFatal(feature string) {
 	simNotice(simNoticeUnsupported, feature, getg().sim.test)
 	print("simproc: ", feature, " is not simulated. It was called from:\n")
@@ -322,7 +347,6 @@ func simUptimeMs() uint32 { return uint32((simNow() - int64(simArgs.time)) / 1e6
 
 // simEnter moves the main goroutine into a new bubble before any package is initialized.
 func simEnter() {
-	simStartThreads()
 	MemProfileRate = 0
 	startingStackSize = 8 << 10 // avoids stack growth in most server goroutines
 	// Collect synchronously, because the timing and allocations of background work depend on real
@@ -356,41 +380,6 @@ func simRoot() {
 	simMainGoroutine.bubble = simBubble
 	goready(simMainGoroutine, 0)
 	gopark(nil, nil, waitReasonSelectNoCases, traceBlockForever, 1)
-}
-
-// simParked is used to start all threads that the runtime may need in advance. Each thread is a
-// heap object, so starting one later would shift subsequent allocations.
-var (
-	simParked [8]note
-	// simThreadsUp counts the goroutines that have blocked.
-	simThreadsUp int
-	// simThreadsDown counts those that have been released.
-	simThreadsDown int
-)
-
-// simStartThreads blocks one goroutine in the kernel for each element of simParked, which makes the
-// runtime start a thread for each, and then releases them. The threads remain as idle ones.
-func simStartThreads() {
-	for range simParked {
-		go simThread()
-	}
-	for simThreadsUp < len(simParked) {
-		Gosched()
-	}
-	for i := range simParked {
-		notewakeup(&simParked[i])
-	}
-	for simThreadsDown < len(simParked) {
-		Gosched()
-	}
-}
-
-// simThread occupies a thread until simStartThreads releases it.
-func simThread() {
-	n := &simParked[simThreadsUp]
-	simThreadsUp++
-	notetsleepg(n, -1)
-	simThreadsDown++
 }
 
 // A note records the time, goroutine and callers of an allocation at x, or of a random draw if x is

@@ -175,10 +175,10 @@ const (
 // simNoticeTextMax bounds the text of a notice, in bytes.
 const simNoticeTextMax = 1 << 16
 
-// simNotice reports an event of a standalone process, with the stack of the calling goroutine. See
-// simproc.Node.deliverNotice for the format.
+// simNotice reports an event of a standalone process, or an unsupported feature in any process, with
+// the stack of the calling goroutine. See simproc.Node.deliverNotice for the format.
 func simNotice(kind int, subject, text string) {
-	if !simStandalone {
+	if !simStandalone && kind != simNoticeUnsupported {
 		return
 	}
 	pc, sp, gp := sys.GetCallerPC(), sys.GetCallerSP(), getg()

@@ -273,6 +273,12 @@ func simOther(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) 
 		return simRandomBytes(unsafe.Pointer(a1), int(a2)), 0, 0
 	case SYS_GETPID, SYS_GETTID:
 		return 1, 0, 0
+	case SYS_SETITIMER, SYS_TIMER_CREATE, simLegacyAlarm:
+		simFatal("a signal from a timer of the kernel")
+	case SYS_ADJTIMEX:
+		now := simWallNow()
+		*(*Timex)(unsafe.Pointer(a1)) = Timex{Time: Timeval{Sec: now / 1e9, Usec: now % 1e9 / 1000}}
+		return 0, 0, 0
 	case SYS_NANOSLEEP:
 		t := (*Timespec)(unsafe.Pointer(a1))
 		simSleep(t.Nano())
@@ -292,16 +298,17 @@ func simOther(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) 
 	}
 	r1, r2, err = simKernel(trap, a1, a2, a3, a4, a5, a6)
 	if err == 0 {
-		simDescribeMachine(trap, a1, a2)
+		r1 = simDescribeMachine(trap, a1, a2, a3, r1)
 	}
 	return r1, r2, err
 }
 
 // simDescribeMachine replaces the kernel's information about the real machine with fixed values.
+// It returns the result of the call, given the kernel's.
 //
 //go:nosplit
 //go:norace
-func simDescribeMachine(trap, a1, a2 uintptr) {
+func simDescribeMachine(trap, a1, a2, a3, result uintptr) uintptr {
 	switch trap {
 	case SYS_STATFS, SYS_FSTATFS:
 		s := (*Statfs_t)(unsafe.Pointer(a2))
@@ -323,6 +330,10 @@ func simDescribeMachine(trap, a1, a2 uintptr) {
 		*(*Rusage)(unsafe.Pointer(a2)) = Rusage{Maxrss: 50 << 10}
 	case SYS_TIMES:
 		*(*Tms)(unsafe.Pointer(a1)) = Tms{}
+		return uintptr(simNow()-simBootTime) / 1e7 // in hundredths of a second
+	case SYS_SCHED_GETAFFINITY:
+		clear(unsafe.Slice((*byte)(unsafe.Pointer(a3)), result))
+		*(*byte)(unsafe.Pointer(a3)) = 0b1111 // as many processors as runtime.NumCPU reports
 	case SYS_UNAME:
 		u := (*Utsname)(unsafe.Pointer(a1))
 		n := int(SimIP[3])
@@ -331,6 +342,7 @@ func simDescribeMachine(trap, a1, a2 uintptr) {
 		u.Nodename = [65]int8{'n', 'o', 'd', 'e', int8('0' + n/100), int8('0' + n/10%10), int8('0' + n%10)}
 		u.Release, u.Version, u.Domainname = [65]int8{'6', '.', '1', '.', '0'}, [65]int8{'#', '1'}, [65]int8{}
 	}
+	return result
 }
 
 // simBootTime is the Unix time in ns at which the machine appears to have booted: 1000 s before

@@ -17,6 +17,7 @@ const simHasLegacyCalls = true
 
 const (
 	simLegacyAccess      = SYS_ACCESS
+	simLegacyAlarm       = SYS_ALARM
 	simLegacyChmod       = SYS_CHMOD
 	simLegacyCreat       = SYS_CREAT
 	simLegacyDup2        = SYS_DUP2

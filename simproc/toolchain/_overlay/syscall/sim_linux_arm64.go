@@ -18,6 +18,7 @@ const simHasLegacyCalls = false
 // No program uses these numbers. simKernel converts the calls that the overlay itself makes.
 const (
 	simLegacyAccess = 1<<20 + iota
+	simLegacyAlarm
 	simLegacyChmod
 	simLegacyCreat
 	simLegacyDup2

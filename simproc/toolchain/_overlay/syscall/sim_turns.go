@@ -13,6 +13,9 @@ func simWait()
 //go:linkname simNext runtime.simNext
 func simNext() int64
 
+//go:linkname simFingerprint runtime.simFingerprint
+func simFingerprint() uint64
+
 //go:linkname simCollect runtime.simCollect
 func simCollect()
 
@@ -241,7 +244,7 @@ func simAtoi(s string) (n int64) {
 }
 
 // simDrive is the driver's loop, which executes turns. A report is [8]next timer, [8]length,
-// [8]random draw (to detect divergence), packets. A turn is [8]until, [8]length, packets.
+// [8]simFingerprint (to detect divergence), packets. A turn is [8]until, [8]length, packets.
 //
 // The driver waits until all other goroutines are blocked, reports, and blocks in a real read until
 // the scheduler sends the next turn. It then sleeps until the time of each packet and until the end
@@ -317,7 +320,7 @@ func simContinue(now int64) {
 func simReport(next int64) {
 	simPut64(simOut, uint64(next))
 	simPut64(simOut[8:], uint64(len(simOut)-simReportHeader))
-	simPut64(simOut[16:], simDraw())
+	simPut64(simOut[16:], simFingerprint())
 	simWriteReport(simOut)
 	simOut = simOut[:simReportHeader]
 }

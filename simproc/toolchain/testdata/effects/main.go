@@ -9,6 +9,12 @@ import (
 
 // probes is keyed by edit.effect.
 var probes = map[string]func(){
+	"SetCPUProfileRate": profileCPU,
+	"StartTrace":        recordFlight,
+	"goroutineLeakGC":   findLeaks,
+	"fips":              fips,
+	"samples":           samples,
+	"threads":           threads,
 	"addresses":         addresses,
 	"allocation-pauses": allocationPauses,
 	"arenas":            arenas,

@@ -14,8 +14,7 @@ import (
 	"unsafe"
 )
 
-// addresses prints what depends on the random values of the runtime's start, also after collections, which
-// may start threads.
+// addresses prints what depends on the random values of the runtime's start, also after collections.
 func addresses() {
 	for range 3 {
 		runtime.GC()

@@ -54,3 +54,21 @@ func simRandomBytes(p unsafe.Pointer, n int) uintptr
 
 //go:linkname simPolicy runtime.simPolicy
 var simPolicy struct{ priorityOdds, stallOdds, timerOdds, stallMax uint64 }
+
+//go:linkname simAddresses runtime.simAddresses
+var simAddresses uint64
+
+//go:linkname simCheapState runtime.simCheapState
+var simCheapState uint64
+
+//go:linkname cheaprand64 runtime.cheaprand64
+func cheaprand64() int64
+
+//go:linkname cputicks runtime.cputicks
+func cputicks() int64
+
+//go:linkname wallClock time.now
+func wallClock() (sec int64, nsec int32, mono int64)
+
+//go:linkname goroutineLeakGC runtime/pprof.runtime_goroutineLeakGC
+func goroutineLeakGC()

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/fips140"
 	cryptorand "crypto/rand"
 	"fmt"
 	"math/rand/v2"
@@ -31,6 +32,9 @@ func processors() {
 	used := []metrics.Sample{{Name: "/sched/gomaxprocs:threads"}}
 	metrics.Read(used)
 	show("used", used[0].Value.Uint64())
+	var mask [16]uint64
+	_, _, _ = syscall.RawSyscall(syscall.SYS_SCHED_GETAFFINITY, 0, unsafe.Sizeof(mask), uintptr(unsafe.Pointer(&mask)))
+	show("affinity", mask[0])
 }
 
 func clocks() {
@@ -45,10 +49,19 @@ func clocks() {
 	runtime.ReadMemStats(&stats)
 	var now syscall.Timeval
 	check(syscall.Gettimeofday(&now))
-	show("wall", time.Now().Unix()/60, stats.LastGC/60e9, now.Sec/60)
+	var clock syscall.Timex
+	_, err := syscall.Adjtimex(&clock)
+	check(err)
+	linked, _, _ := wallClock()
+	show("wall", time.Now().Unix()/60, stats.LastGC/60e9, now.Sec/60, clock.Time.Sec/60, linked/60)
+	uptime, err := syscall.Times(new(syscall.Tms))
+	check(err)
+	show("ticks", cputicks() == nanotime(), uptime/100)
 }
 
 func randomness() { show("random", rand.Uint64(), cryptorand.Text()) }
+
+func fips() { show("random", fips140.Enabled(), cryptorand.Text()) }
 
 func selects() {
 	closed := make(chan struct{})

@@ -4,6 +4,7 @@ package main
 import (
 	"os"
 	"os/exec"
+	"runtime"
 	"syscall"
 	"time"
 	"unsafe"
@@ -15,6 +16,15 @@ func main() {
 		_ = exec.Command("/bin/true").Run()
 	case "epoll":
 		_, _ = syscall.EpollWait(0, nil, 0)
+	case "timer":
+		_, _, _ = syscall.Syscall(syscall.SYS_SETITIMER, 0, 0, 0)
+	case "silent":
+		_ = os.Stderr.Close()
+		time.Sleep(time.Minute)
+		runtime.SetCPUProfileRate(100)
+	case "same status":
+		println("simproc: only a line of the program")
+		os.Exit(97)
 	case "file of C":
 		path, here := []byte("file\x00"), -100
 		kernel(syscall.SYS_OPENAT, uintptr(here), uintptr(unsafe.Pointer(&path[0])),
