@@ -174,6 +174,9 @@ const goroutinePauses = 500
 // timerCrashed takes the place of the next timer in the report of a crash of the overlay.
 const timerCrashed = 2
 
+// timerAccess marks the report of an access to a file, which does not end a turn.
+const timerAccess = 7
+
 // process is a simulated process without peers.
 type process struct {
 	t       *testing.T
@@ -235,7 +238,7 @@ func (p *process) readReport() bool {
 	p.blamesOverlay = p.blamesOverlay || p.timer == timerCrashed
 	packets, err := io.CopyN(io.Discard, p.reports, int64(binary.LittleEndian.Uint64(header[8:])))
 	require.NoError(p.t, err, packets)
-	return true
+	return p.timer != timerAccess || p.readReport()
 }
 
 // runTurn runs a turn that ends at p.now.
