@@ -55,3 +55,27 @@ func TestReadIndexResponseFromBeforeRestart(t *testing.T) {
 	require.Empty(t, respond(7, early))
 	require.Equal(t, []ConfirmedRead{{Token: 72, Index: 9}}, respond(9, late))
 }
+
+// TestNewLeaderKeepsTheReadsOfEachFollower lets more reads wait for a leader's first commit than one peer
+// may have.
+func TestNewLeaderKeepsTheReadsOfEachFollower(t *testing.T) {
+	t.Parallel()
+	s := &script{isolated: map[uint64]bool{}}
+	do := func(lines ...string) {
+		for _, line := range lines {
+			cmd, args, err := datadriven.ParseLine(line)
+			require.NoError(t, err)
+			s.run(t, &datadriven.TestData{Cmd: cmd, CmdArgs: args})
+		}
+	}
+	do("group voters=(1,2,3)", "hold 1", "campaign 1")
+	s.byID(1).g.cfg.Bounds.WaitingReads = 1
+	for _, follower := range []uint64{2, 3} {
+		require.NoError(t, s.byID(follower).g.Read(follower, true))
+	}
+	s.settle()
+	require.Equal(t, 1, s.byID(3).g.WaitingReads(), "the leader has applied no entry of its term")
+	do("release 1")
+	require.Zero(t, s.byID(2).g.WaitingReads())
+	require.Zero(t, s.byID(3).g.WaitingReads())
+}
