@@ -217,7 +217,7 @@ func startWith(t *testing.T, env []string, program string, seed int, args ...str
 	hosts := filepath.Join(t.TempDir(), "hosts")
 	require.NoError(t, os.WriteFile(hosts, []byte("127.0.0.1 localhost\n10.0.0.2 other\n"), 0o600))
 	p.command.Env = []string{"SIM_HOSTS=" + hosts, "GOMAXPROCS=3", "GOGC=off", "SIM_IP=10.0.0.1", "SIM_LIFE=1",
-		fmt.Sprintf("SIM=%d %d %d 1", seed, p.now, goroutinePauses)}
+		"SIM_DATA_DIR=" + p.command.Dir, fmt.Sprintf("SIM=%d %d %d 1", seed, p.now, goroutinePauses)}
 	p.command.Env = append(p.command.Env, env...)
 	require.NoError(t, p.command.Start())
 	t.Cleanup(func() { _ = p.turns.Close() }) // makes the process exit
