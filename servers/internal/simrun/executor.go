@@ -119,13 +119,9 @@ func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	if err != nil {
 		return nil, err
 	}
-	isSetUpWell := func() bool { return host.Outside.Err(c) == nil }
-	console, err := s.simulate(ctx, w, host, p, paths, s.guestEnv(c, plan), isSetUpWell)
+	console, err := s.simulate(ctx, c, w, host, p, paths, s.guestEnv(c, plan))
 	if err := harness.CheckSpace(dir, harness.RunReserve); err != nil {
 		return nil, err
-	}
-	if err := host.Outside.Err(c); err != nil {
-		return nil, harness.Usagef("%w", err)
 	}
 	if usage, ok := strings.CutPrefix(console, usagePrefix); ok && err == nil {
 		return nil, harness.Usagef("%s", usage)
@@ -139,7 +135,14 @@ func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	if err != nil {
 		return nil, errors.Join(err, keepPartialResults(dir, c.Out))
 	}
+	return s.collectResults(dir, c, w, host, in, began)
+}
 
+// collectResults returns the summary of a run that has ended, and keeps its files as c specifies. dir is
+// the working directory of the run.
+func (s *Executor) collectResults(
+	dir string, c harness.Config, w *simproc.World, host *simulated.Host, in *inspector, began time.Time,
+) (*harness.Summary, error) {
 	results := filepath.Join(dir, reportDir)
 	r, err := harness.ReadSummary(results)
 	if err != nil {
@@ -293,11 +296,10 @@ func windowMax(c harness.Config) time.Duration {
 	return max(harness.DefaultStartTimeout, c.StartTimeout) / busyWindowsPerStart
 }
 
-// simulate runs the simulation to completion or until continues returns false, with env as the guest's
-// environment. If the guest ends without a summary, console holds its output, which explains why.
+// simulate runs the simulation to completion, with env as the guest's environment. If the guest ends
+// without a summary, console holds its output, which explains why.
 func (s *Executor) simulate(
-	ctx context.Context, w *simproc.World, host *simulated.Host, p runPlan, paths layout, env []string,
-	continues func() bool,
+	ctx context.Context, c harness.Config, w *simproc.World, host *simulated.Host, p runPlan, paths layout, env []string,
 ) (console string, err error) {
 	var out bytes.Buffer
 	err = host.Guest().Start(simproc.Command{
@@ -312,11 +314,16 @@ func (s *Executor) simulate(
 		return "", err
 	}
 
-	running := func() bool { return host.Guest().Up() && ctx.Err() == nil && host.Hung() == nil && continues() }
+	running := func() bool {
+		return host.Guest().Up() && ctx.Err() == nil && host.Hung() == nil && host.Outside.Err(c) == nil
+	}
 	steps := stepsElectionsMax * max(p.Election, machines.ElectionMax(s.Adapter))
 	ended, err := w.RunWhile(running, p.Duration+steps+overheadMax+startsMax*p.StartTimeout)
 	if ctx.Err() != nil {
 		return "", ctx.Err()
+	}
+	if err := host.Outside.Err(c); err != nil {
+		return "", harness.Usagef("%w", err)
 	}
 	if errors.Is(err, simproc.ErrRuntimeCrashed) {
 		err = fmt.Errorf("%w: %w", harness.ErrInternal, err)
