@@ -10,6 +10,9 @@ type DueCheck struct {
 	Reason string `json:"reason,omitempty"`
 }
 
+// FinalReadsCheck is the name of the DueCheck that reads every key at the end of a run.
+const FinalReadsCheck = "final reads"
+
 // CheckState is the result of a DueCheck.
 type CheckState string
 

@@ -25,7 +25,7 @@ const (
 	recoveryCheck     = "healing before the steps"
 	healingCheck      = "healing"
 	upgradeCheck      = "completion of the upgrade"
-	finalReadsCheck   = "final reads"
+	finalReadsCheck   = checker.FinalReadsCheck
 	finalProbesCheck  = "final probes"
 	availabilityCheck = "availability"
 )

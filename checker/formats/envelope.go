@@ -31,7 +31,7 @@ type envelopeReader struct {
 func (r *reader) isListedOperation(v value) bool {
 	for i := 0; v.kind == kindMap && i < len(v.items); i += 2 {
 		switch r.lookupField(&v.items[i]).field {
-		case fieldClient, fieldOutcome, fieldCall, fieldReturn:
+		case fieldClient, fieldKey, fieldOutcome, fieldCall, fieldReturn:
 			return r.hasOperation(&v, true /* nested */)
 		}
 	}

@@ -178,7 +178,7 @@ var signatures = []signature{
 	{pattern: regexp.MustCompile(`^[rw]\((-?\d+,){3}-?\d+\)`), format: Sessions},
 	// dbcop's JSON.
 	{
-		pattern: regexp.MustCompile(`^\{\s*"(params|info)"\s*:(?s:.*)"data"\s*:\s*\[|` +
+		pattern: regexp.MustCompile(`^\{\s*"(params|info)"\s*:(?s:.*)"data"\s*:\s*\[\s*([^{\s]|$)|` +
 			`^\{\s*"data"\s*:\s*\[\s*\[(?s:.*)"events"`),
 		format: Sessions,
 	},

@@ -71,6 +71,20 @@ func TestCheckUsesRunConsistency(t *testing.T) {
 	require.Empty(t, c.level)
 }
 
+// TestCheckTrustsFinalReadsOfRun checks that unobserved updates are accepted only in the history of a run
+// whose final reads have passed.
+func TestCheckTrustsFinalReadsOfRun(t *testing.T) {
+	t.Parallel()
+	for _, state := range []checker.CheckState{checker.Passed, checker.NotExercised, checker.Unfinished} {
+		dir := t.TempDir()
+		due := []checker.DueCheck{{Name: checker.FinalReadsCheck, State: state}}
+		require.NoError(t, harness.WriteSummary(dir, &harness.Summary{Due: due}))
+		c := checkArgs{files: []string{dir}}
+		c.applyRunDefaults(io.Discard)
+		require.Equal(t, state == checker.Passed, c.opts.AllowUnobserved, state)
+	}
+}
+
 // TestCheckTriesSuggestions verifies that a suggestion is completed until it yields a verdict, or
 // else withheld, even if the input can be read only once.
 func TestCheckTriesSuggestions(t *testing.T) {
