@@ -86,7 +86,7 @@ func TestKnownAnomalyHidesOnlyItself(t *testing.T) {
 			found = append(found, v.Anomaly)
 			return true
 		}
-		r, err := ByName(c.model).Check(h, "", checker.Options{IsKnown: knowsAll})
+		r, err := ByName(c.model).Check(h, "", checker.Options{IsKnown: knowsAll, AllowUnobserved: true})
 		require.NoError(t, err)
 		require.Equal(t, c.want, strings.Join(found, ", "), c.history)
 		require.Equal(t, checker.OK, r.Verdict, c.history)
