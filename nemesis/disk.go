@@ -205,7 +205,7 @@ var fileErrors = Variant{
 		about: "now and then, one read, write, sync or other file operation of a node fails, and the next " +
 			"one succeeds again. The node may continue or stop. If it stops, it restarts immediately. A power " +
 			"loss follows some of the failed writes. Rare operations are preferred, and a server is restarted " +
-			"or sent admin commands to provoke them. In real time, reads do not fail",
+			"or sent admin commands to provoke them",
 		step: "makes single file operations of {Nodes} fail",
 	}},
 }
