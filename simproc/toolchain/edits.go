@@ -54,12 +54,15 @@ var edits = []edit{
 		file: "runtime/rand.go", decl: "cheaprand", at: entry, code: "if simOn { return uint32(simCheaprand()) }",
 		effect: "type-caches",
 	},
-	{file: "runtime/rand.go", decl: "cheaprandu64", at: entry, code: "if simOn { return simCheaprand() }", effect: "samples"},
+	{
+		file: "runtime/rand.go", decl: "cheaprand64", at: entry, code: "if simOn { return int64(simCheaprand() >> 1) }",
+		effect: "samples",
+	},
 	{file: "runtime/symtab.go", decl: "pcvalue", at: entry, code: "cheaprandn := simCacheSlot", effect: "samples"},
 	// In FIPS mode, the jitter of this clock seeds crypto/rand.
 	{
-		file: "runtime/time.go", decl: "crypto_internal_fips140deps_time_monoTime", at: entry,
-		code: "if simOn { return int64(simDraw()) }", effect: "fips",
+		file: "crypto/internal/fips140deps/time/time.go", decl: "HighPrecisionNow", at: entry,
+		code: "if simStarted() { return int64(simDraw()) }", effect: "fips",
 	},
 	// Draw once per timer, because removal from and reinsertion into the heap is not deterministic.
 	{

@@ -137,11 +137,13 @@ func simCheaprand() uint64 {
 
 // simCacheSlot chooses the entry that a thread evicts from its cache of symbols. A hit and a miss
 // have the same effect on the program. Misses must not advance simCheaprand, because an inspection
-// changes the content of the cache.
+// changes the content of the cache. The type of the thread's state depends on the version of Go.
 //
 //go:nosplit
 func simCacheSlot(slots uint32) uint32 {
-	return uint32(simSplitMix(&getg().m.cheaprand64)) % slots
+	thread := getg().m
+	thread.cheaprand++
+	return (uint32(thread.cheaprand) * 0x9e3779b1 >> 16) % slots
 }
 
 // simAllocated records the allocation of an object.

@@ -74,7 +74,9 @@ func samples() {
 	contend(60, func(int) {})
 	runtime.GC()
 	show("sampled", pprof.Lookup("block").Count() > 0, pprof.Lookup("mutex").Count() > 0)
-	show("own generator", cheaprand64() != 0 && simCheapState != before)
+	before = simCheapState
+	cheaprand64()
+	show("own generator", simCheapState != before)
 	show("statistics", statistics())
 }
 
