@@ -56,7 +56,7 @@ func (a checkedAdapter) Views(context.Context, *servers.Node) ([]servers.View, e
 	if a.flaw == "no views" {
 		return nil, errors.New("not implemented")
 	}
-	return []servers.View{{Name: "empty"}}, nil
+	return []servers.View{{Name: "constant", Fields: map[string]string{"version": "1"}}}, nil
 }
 
 func (a checkedAdapter) Dial(_ context.Context, n *servers.Node) (servers.Client, error) {

@@ -17,7 +17,7 @@ nodes: 3 # 1 for a server without replication
 start: >
   $BIN --name $NAME --data $DIR --listen $HOST:7000 --peers ${each $NAME=$HOST:7000}
 
-# The client must be able to read and write through every node. Stock protocols are etcd, http,
+# The client must be able to read and write through every node. Built-in protocols are etcd, http,
 # nats, redis, sql, tinykv and zookeeper. For others, `ordeal init -client=python` or `-client=go`
 # writes a program to fill in; adjust the port below.
 client: {{.Client}}

@@ -100,7 +100,7 @@ const (
 	// onLeader is the value of the key on that all operations and views can have.
 	onLeader = "leader"
 	// needsLeader is the message for a key that depends on finding the leader.
-	needsLeader = "%s needs the key leader, or a stock client with admin: true"
+	needsLeader = "%s needs the key leader, or a built-in client with admin: true"
 	// redirectsMax is the number of redirects that an operation follows.
 	redirectsMax = 5
 	// responseMax is the maximum size of an HTTP response, in bytes.

@@ -99,12 +99,12 @@ func (a *Adapter) Uses(p Protocol) bool { return a.protocol.name == p.name }
 
 // client holds the keys that all clients have.
 type client struct {
-	// Protocol selects the stock client.
+	// Protocol selects the built-in client.
 	//
 	// Example: etcd
 	Protocol string `yaml:"protocol" jsonschema:"required"`
 	// Port is the port on which each node serves clients. It is short for `address: $HOST:PORT`. A
-	// stock client needs either `port` or `address`.
+	// built-in client needs either `port` or `address`.
 	//
 	// Example: 2379
 	Port string `yaml:"port"`

@@ -82,7 +82,7 @@ type file struct {
 	// groups of replicas. With it, faults can target each shard and its leader, operations can change
 	// shards, and Ordeal checks the list after the faults.
 	//
-	// Default: none, unless the stock client lists shards
+	// Default: none, unless the built-in client lists shards
 	// Example: {get: "http://$HOST:8080/shards", replicas: 3}
 	Shards *shardList `yaml:"shards"`
 	// Election is the longest time that the server needs to replace a failed leader. Ordeal paces
@@ -154,8 +154,8 @@ type file struct {
 	// Default: never
 	// Example: mixed
 	Rollback target.Rollbacks `yaml:"rollback" jsonschema:"enum=never,enum=mixed,enum=always"`
-	// Client specifies how Ordeal reads and writes data: with a stock client, which is built in and
-	// selected by `protocol`, or with a client program of your own.
+	// Client specifies how Ordeal reads and writes data: with a built-in client, which
+	// `protocol` selects, or with a client program of your own.
 	//
 	// Example: {protocol: etcd, port: 2379}
 	Client yaml.Node `yaml:"client" jsonschema:"required"`

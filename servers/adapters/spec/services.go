@@ -71,7 +71,7 @@ type service struct {
 	// faults can target the leader. Before the first run, Ordeal checks that the server's probe
 	// succeeds on some node. A sharded server needs none, because `shards` names its leaders.
 	//
-	// Default: none, unless the stock client finds the leader, as with `admin: true`
+	// Default: none, unless the built-in client finds the leader, as with `admin: true`
 	// Example: {get: "http://$HOST:8080/status", contains: '"role":"leader"'}
 	Leader *probe `yaml:"leader"`
 	// Ready is a probe that succeeds once the node can serve. Ordeal starts the workload when all
