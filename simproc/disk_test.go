@@ -198,6 +198,7 @@ func checkAffectedCalls(t *testing.T, program string) {
 		{fault: world.DiskFault{Slow: time.Second}, script: "open f; write f text"},
 		{fault: world.DiskFault{Slow: time.Second}, script: "create f text; fsync f", want: 2},
 		{fault: world.DiskFault{Fails: true}, script: "open f; fails EIO fsync f; fsync f", want: 1},
+		{fault: world.DiskFault{Fails: true, Slow: time.Second}, script: "open f; fails EIO fsync f", want: 2},
 		{fault: world.DiskFault{Unreadable: true}, script: "open f; fails EIO write f text", want: 1},
 	} {
 		n := newNode(t, 1)

@@ -86,7 +86,7 @@ func simDiskSyncs() Errno {
 			simSend(simSyncsWork, 0, 0, simAddress{ip: SimIP}, 0, nil)
 			simHold(false)
 		}
-		affect()
+		simCountAffected() // also after a delay, which an earlier fault may have caused
 		return EIO
 	}
 	return 0
