@@ -58,7 +58,7 @@ func TestCommandsBesideFile(t *testing.T) {
 		return stdout + stderr
 	}
 	const short = " -workload=register -seeds=1 -duration=1s -nemesis=none"
-	write("start: db ${env ORDEAL_UNSET_TOKEN}\n")
+	write("start: db ${env UNSET_TEST_TOKEN}\n")
 	require.Contains(t, run(cli.ExitUsage, "nightly"+short), "ordeal.yaml:1:")
 	require.Contains(t, run(cli.ExitOK, "run -dry-run"+short), "ordeal.yaml was NOT tested")
 	run(cli.ExitOK, "nightly"+short+" builtin")
