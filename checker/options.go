@@ -33,9 +33,8 @@ type Options struct {
 	// AllowUnobserved lets a collection pass although no read has observed some of its acknowledged
 	// updates. It serves a caller that checks a prefix, or that itself requires the final reads.
 	AllowUnobserved bool
-	// IsKnown, unless it is nil, makes the check of a lock, a work queue, a stream or a watch continue
-	// after each violation for which it returns true. The result omits those violations, and is undecided
-	// if the check cannot continue.
+	// IsKnown, unless it is nil, makes the check of an object continue after each violation for which it
+	// returns true. The result omits those violations. It still has any whose evidence cannot be removed.
 	IsKnown func(*Violation) bool
 	// NodeName returns the name by which messages call the node of an Op.Store. If it is nil, node
 	// 2 is called s2.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/anomaly"
 	"ordeal/harness/known"
 	"ordeal/internal/xslices"
 	"ordeal/world"
@@ -70,62 +71,65 @@ type recheck struct {
 	*results
 	traffic *traffic
 	triage  *known.Triage
+	// hasIgnoredGets is set once a known anomaly may have been a stale read.
+	hasIgnoredGets bool
 }
 
 // checkBeyondKnown checks a history again without the evidence of its known anomalies, until it has a new
 // anomaly or none.
 func (res *results) checkBeyondKnown(t *traffic, triage *known.Triage) error {
-	r := recheck{results: res, traffic: t, triage: triage}
+	r := &recheck{results: res, traffic: t, triage: triage}
 	isOwn := func(v checker.Violation) bool { return v.Workload == t.Load.Name }
 	found := xslices.Filter(res.verdict.histories.result.Violations, isOwn)
 	if len(found) == 0 || slices.ContainsFunc(found, triage.IsNew) {
 		return nil
 	}
 	r.list(xslices.Filter(t.lost, triage.IsNew))
-	if !t.Load.Transactions && !t.supportsStaleReads() {
-		_, err := r.check(t.history, checker.Options{IsKnown: r.isKnown})
+	if err := r.excuseAll(checker.Options{}); err != nil || !t.supportsStaleReads() || !r.hasIgnoredGets {
 		return err
-	}
-	found = slices.DeleteFunc(found, known.IsUndiagnosed)
-	if err := r.excuseAll(found, checker.Options{}); err != nil {
-		return err
-	}
-	if !t.supportsStaleReads() || !slices.ContainsFunc(found, mayBeStale) {
-		return nil
 	}
 	// The reads that were ignored as stale may have other anomalies.
-	opts := checker.Options{Reads: checker.StaleReads, NameAnomalies: true}
-	found, err := r.check(t.history, opts)
-	if err != nil {
-		return err
-	}
-	return r.excuseAll(found, opts)
+	return r.excuseAll(checker.Options{Reads: checker.StaleReads, NameAnomalies: true})
 }
 
 // mayBeStale reports whether stale reads can explain a violation.
 func mayBeStale(v checker.Violation) bool { return known.MayBeStaleRead(v.Anomaly) }
 
-// excuseAll excuses some violations, and those that then appear, until one is new or none is left.
-func (r recheck) excuseAll(found []checker.Violation, opts checker.Options) (err error) {
+// isLasting reports whether an anomaly may add data that all later reads return.
+func isLasting(v checker.Violation) bool {
+	return v.Anomaly == anomaly.Overcount ||
+		strings.HasPrefix(v.Check, "duplicate element") || strings.HasPrefix(v.Check, "value from nowhere")
+}
+
+// lastingSkipMax is the longest skip after such an anomaly. Longer ones would ignore the rest of a history.
+const lastingSkipMax = time.Second
+
+// excuseAll excuses the violations of the history, and those that then appear, until one is new or none is
+// left.
+func (r *recheck) excuseAll(opts checker.Options) error {
 	rest := &traffic{Load: r.traffic.Load, history: &checker.History{Ops: slices.Clone(r.traffic.history.Ops)}}
+	canExcuse := rest.Load.Transactions || rest.supportsStaleReads() // other models cannot do without a response
 	var skip time.Duration
-	for round := 0; err == nil && len(found) > 0 && !slices.ContainsFunc(found, r.triage.IsNew); round++ {
+	for round := 0; ; round++ {
+		found, err := r.check(rest.history, opts)
+		if err != nil || len(found) == 0 || slices.ContainsFunc(found, r.triage.IsNew) {
+			return err
+		}
 		if round >= exactRounds {
 			skip = max(firstSkip, 2*skip)
 		}
-		if !rest.excuse(found, skip) {
+		r.hasIgnoredGets = r.hasIgnoredGets || slices.ContainsFunc(found, mayBeStale)
+		if !canExcuse || (skip > lastingSkipMax && slices.ContainsFunc(found, isLasting)) || !rest.excuse(found, skip) {
 			r.giveUp("the check cannot continue after a known anomaly: " + found[0].Name())
 			return nil
 		}
-		found, err = r.check(rest.history, opts)
 	}
-	return err
 }
 
 // check checks a version of the workload's history, and lists and returns its diagnosed violations.
-func (r recheck) check(h *checker.History, opts checker.Options) ([]checker.Violation, error) {
+func (r *recheck) check(h *checker.History, opts checker.Options) ([]checker.Violation, error) {
 	histories, t := r.verdict.histories, &traffic{Load: r.traffic.Load, history: h}
-	opts.Engine, opts.AllKeys = histories.engine, true
+	opts.Engine, opts.AllKeys, opts.IsKnown = histories.engine, true, r.isKnown
 	result, err := histories.checkTraffic(t, opts)
 	if result.Undecided {
 		r.giveUp(strings.Join(result.Notes(), "; "))
@@ -137,7 +141,7 @@ func (r recheck) check(h *checker.History, opts checker.Options) ([]checker.Viol
 }
 
 // isKnown implements checker.Options.IsKnown. It lists the violation.
-func (r recheck) isKnown(v *checker.Violation) bool {
+func (r *recheck) isKnown(v *checker.Violation) bool {
 	result := checker.Result{Violations: []checker.Violation{*v}}
 	r.verdict.histories.explain(r.traffic, &result)
 	r.list(result.Violations)
@@ -145,7 +149,7 @@ func (r recheck) isKnown(v *checker.Violation) bool {
 }
 
 // list adds those of the violations to the run whose failures it lacks.
-func (r recheck) list(found []checker.Violation) {
+func (r *recheck) list(found []checker.Violation) {
 	result := &r.verdict.histories.result
 	listed := len(result.Violations)
 	result.Violations = r.triage.AppendDistinct(result.Violations, found)
@@ -153,7 +157,7 @@ func (r recheck) list(found []checker.Violation) {
 }
 
 // giveUp records that a part of the history remains unchecked.
-func (r recheck) giveUp(reason string) {
+func (r *recheck) giveUp(reason string) {
 	r.verdict.addGap(Gap{Name: GapRecheck, Reason: "known failures may hide other anomalies: " + reason})
 }
 

@@ -58,11 +58,11 @@ func (c *chain) check() *violation {
 		seen := map[string]bool{}
 		for _, e := range r.Items {
 			if c.writer[e] == nil {
-				return c.confirm(c.unwritten(r, e), e)
+				return c.aboutElement(c.confirm(c.unwritten(r, e), e), e)
 			}
 			if seen[e] {
 				v := checker.NewViolation(r, c.writers(e), " contains %q twice, although it was written once", e)
-				return c.confirm(v.Named(anomaly.DuplicateWrite), e)
+				return c.aboutElement(c.confirm(v.Named(anomaly.DuplicateWrite), e), e)
 			}
 			seen[e] = true
 		}

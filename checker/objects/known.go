@@ -9,23 +9,19 @@ import (
 )
 
 // A check stops at the first violation of an object. To look past one that checker.Options.IsKnown accepts,
-// it omits the messages, the records or the holder of a lock that show it, and then starts again. An omission
+// it omits the elements, messages or records, or the holder of a lock, and then starts again. An omission
 // never causes a violation.
 
 // knownMax bounds the known violations of one object, each of which costs another pass.
 const knownMax = 5000
 
-// firstUnknown returns the first violation of checkKey that is not known, or nil.
+// firstUnknown returns the first violation of checkKey that is not known or cannot be omitted, or nil.
 func (k *keyHistory) firstUnknown(checkKey func(*keyHistory) *violation) *violation {
 	for {
 		k.omit = nil
 		v := checkKey(k)
-		if v == nil || !k.isKnown(v) {
+		if v == nil || k.omit == nil || k.known >= knownMax || !k.isKnown(v) {
 			return v
-		}
-		if k.omit == nil || k.known > knownMax {
-			k.MarkUndecided("the check cannot continue after a known anomaly: %s", v.Name())
-			return nil
 		}
 		k.omit()
 	}
@@ -69,6 +65,21 @@ func (k *keyHistory) aboutTruncation(v *violation, send *checker.Op, from int64)
 		}
 	}
 	return k.aboutRecords(v, earlier, from, math.MaxInt64)
+}
+
+// aboutElement returns v, and notes that it concerns only one element of a list or a set. Every later read
+// would show it again.
+func (k *keyHistory) aboutElement(v *violation, element string) *violation {
+	k.omit = func() {
+		k.ops = slices.DeleteFunc(k.ops, func(o *checker.Op) bool { return isPut(o) && o.Value == element })
+		for i, o := range k.ops {
+			if slices.Contains(o.Items, element) {
+				k.ops[i] = new(*o)
+				k.ops[i].Items = xslices.Filter(o.Items, func(e string) bool { return e != element })
+			}
+		}
+	}
+	return v
 }
 
 // aboutHolder returns v, and notes that it concerns only one period in which a client has held a lock.

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/checker/anomaly"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -27,6 +28,8 @@ func sequentialHistory(text string) *checker.History {
 			switch o.Kind {
 			case checker.Poll:
 				o.Value, o.Pairs = checker.FromBeginning, append(o.Pairs, checker.KV{Key: offset, Value: value})
+			case checker.Get:
+				o.Items, o.Found = append(o.Items, value), true
 			case checker.Send:
 				o.Value, o.Read, o.Found = value, offset, true
 			case checker.Dequeue, checker.Acquire:
@@ -124,10 +127,21 @@ func TestKnownGapOfAWatchHidesNoLaterOne(t *testing.T) {
 	require.Equal(t, 8, r.Violations[0].Wrong)
 }
 
-func TestCheckThatCannotPassAKnownAnomalyIsUndecided(t *testing.T) {
+func TestKnownAnomalyThatCannotBeOmittedRemains(t *testing.T) {
 	t.Parallel()
 	knowsAll := func(*checker.Violation) bool { return true }
 	r, err := ByName("queue").Check(sequentialHistory("c1 dequeue x"), "", checker.Options{IsKnown: knowsAll})
 	require.NoError(t, err)
-	require.True(t, r.Undecided)
+	require.Len(t, r.Violations, 1)
+}
+
+func TestKnownDuplicateHidesNoLoss(t *testing.T) {
+	t.Parallel()
+	knowsDuplicates := func(v *checker.Violation) bool { return v.Anomaly == anomaly.DuplicateWrite }
+	for last, want := range map[string]checker.Verdict{"a a b c": checker.OK, "a a c": checker.FAIL} {
+		h := sequentialHistory("c1 append a, c2 get a a, c1 append b, c1 append c, c2 get " + last)
+		r, err := ByName("append").Check(h, "", checker.Options{IsKnown: knowsDuplicates})
+		require.NoError(t, err)
+		require.Equal(t, want, r.Verdict, last)
+	}
 }
