@@ -25,6 +25,9 @@ func (vd *verdict) excuse(reason string, n int) {
 	vd.excused[reason] += n
 }
 
+// excuseOf returns the reason of a client's excuse.
+func excuseOf(what string, cause workloads.Cause) string { return fmt.Sprintf("%s (%s)", what, cause) }
+
 // stalls returns the measured stalls so far, in order. There are none in simulated time.
 func (rec *record) stalls() []stall { return rec.env.stallMeter.list() }
 
@@ -89,7 +92,7 @@ func (e clientExcuses) excuse(
 		size, isKnown := e.record.sizeOf(cause, e.client, since)
 		sum += size
 		if !isKnown || sum > tolerated {
-			e.verdict.excuse(fmt.Sprintf("%s (%s)", what, cause), 1)
+			e.verdict.excuse(excuseOf(what, cause), 1)
 			return sum, true
 		}
 	}

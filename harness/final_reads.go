@@ -20,7 +20,8 @@ func (p *player) finalReads() error {
 	p.record.finalReadsStart = cmp.Or(p.record.finalReadsStart, began)
 	mayAwaitClocks := p.env.table.HasSetBackClocks()
 	err := p.readAllKeys()
-	if err != nil && mayAwaitClocks && p.clients.activeProcs == 0 && !p.verdict.violated() {
+	hasGivenUp := p.verdict.excused[excuseOf(workloads.MissingRedelivery, workloads.ClockFault)] > 0
+	if (err != nil || hasGivenUp) && mayAwaitClocks && p.clients.activeProcs == 0 && !p.verdict.violated() {
 		p.env.table.AdvanceClocks()
 		err = p.readAllKeys()
 	}

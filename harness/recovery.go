@@ -101,7 +101,7 @@ func (sv *supervisor) start(system Supervised) {
 		for {
 			crashLoop := system.Supervise()
 			sv.env.Locked(func() {
-				if crashLoop && !sv.env.table.AdvanceClocks() {
+				if crashLoop {
 					sv.crashLoopDuration += superviseInterval
 				} else {
 					sv.crashLoopDuration = 0

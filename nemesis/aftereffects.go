@@ -36,6 +36,7 @@ func (tb *Table) Poll() {
 	if tb == nil {
 		return
 	}
+	tb.pollClocks()
 	var all []*aftereffect
 	tb.locked(func() { all = slices.Clone(tb.aftereffects) })
 	for _, a := range all {

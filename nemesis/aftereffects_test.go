@@ -65,3 +65,27 @@ func TestJumpOfWallClockLastsUntilHealed(t *testing.T) {
 	require.Empty(t, impairedAfter(p, tb, time.Second), "a healed system must serve")
 	require.False(t, tb.HasSetBackClocks(), "the correction has moved the clock forward")
 }
+
+func TestExitsAfterACorrectionAdvanceTheClocksOnce(t *testing.T) {
+	t.Parallel()
+	s := newProcessTarget(3)
+	p := s.f.p
+	tb := NewTable(s, p.Now)
+	system := target.With(s, tb)
+	_, err := Apply(p, system, clockFault{Nodes: Store(2), Jump: time.Hour})
+	require.NoError(t, err)
+	p.Sleep(time.Second)
+	_, err = HealAll(p, system)
+	require.NoError(t, err)
+	for range refusedStartsMin {
+		tb.Poll()
+		require.True(t, tb.HasSetBackClocks())
+		tb.stopped(2, target.StopByItself)
+	}
+	tb.Poll()
+	require.False(t, tb.HasSetBackClocks())
+
+	_, err = HealAll(p, system)
+	require.NoError(t, err)
+	require.False(t, tb.HasSetBackClocks(), "another healing must keep the advanced clocks")
+}

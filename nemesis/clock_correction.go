@@ -15,7 +15,7 @@ import (
 
 // wallClocks holds the state of the wall clocks of a run. Table.mu guards it.
 type wallClocks struct {
-	// offsets holds the offset of each node's clock from the true time.
+	// offsets holds the offset of each node's clock from the true time, which AdvanceClocks moves too.
 	offsets map[world.NodeID]time.Duration
 	// latest is the latest time that any clock had shown at its last jump.
 	latest world.Time
@@ -23,7 +23,12 @@ type wallClocks struct {
 	owner *faultRow
 	// correctedAt is when HealAll corrected the clocks. It is 0 if a clock has jumped since.
 	correctedAt world.Time
+	// exits counts the times that a node has stopped by itself since then.
+	exits int
 }
+
+// refusedStartsMin is the number of such exits that suggests a refusal to run with a clock that was set back.
+const refusedStartsMin = 3
 
 // jumpWallClock moves the wall clock of a node for the fault whose apply has received t.
 func jumpWallClock(t target.Target, n world.NodeID, by time.Duration) error {
@@ -57,7 +62,7 @@ func (tb *Table) correctClocks() {
 	}
 	tb.locked(func() {
 		if tb.clocks.correctedAt == 0 {
-			tb.clocks.correctedAt = tb.now()
+			tb.clocks.correctedAt, tb.clocks.exits = tb.now(), 0
 		}
 	})
 }
@@ -89,12 +94,21 @@ func (tb *Table) AdvanceClocks() bool {
 			i.FromS, i.ToS = c.correctedAt.Seconds(), min(now, c.latest).Seconds()
 			growDelay(i, c.latest.Sub(c.correctedAt))
 		}
-		lead, c.correctedAt = c.latest.Sub(now), 0
+		lead, c.latest, c.correctedAt = c.latest.Sub(now), 0, 0
 	})
 	if lead > 0 {
 		for _, n := range nodes {
-			_ = tb.moveWallClock(n, lead) // as in correctClocks
+			_ = capability[target.WallClocks](tb.target).JumpWallClock(n, lead) // as in correctClocks
 		}
 	}
 	return true
+}
+
+// pollClocks advances the clocks before nodes that keep exiting are blamed for a crash loop.
+func (tb *Table) pollClocks() {
+	var exits int
+	tb.locked(func() { exits = tb.clocks.exits })
+	if exits >= refusedStartsMin {
+		tb.AdvanceClocks()
+	}
 }

@@ -226,6 +226,9 @@ func (tb *Table) stopped(n world.NodeID, cause target.StopCause) {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
 	tb.endPauses(n)
+	if cause == target.StopByItself {
+		tb.clocks.exits++
+	}
 	isExpected := slices.ContainsFunc(tb.outages, func(o *outage) bool {
 		return o.node == n && (o.keepsDown || o.announced)
 	})

@@ -96,7 +96,7 @@ func queueSetup(c *Ctx) {
 //
 // The queues are drained at the end of a run. If a working queue withholds a message for six
 // redelivery timeouts, the run fails. If clocks have jumped by more than one such timeout in all, the
-// run is INCONCLUSIVE instead.
+// drain is repeated with advanced clocks, and the run is at worst INCONCLUSIVE.
 func queues(c *Ctx) {
 	q := &queueClient{
 		Ctx:        c,
@@ -292,10 +292,13 @@ func finalQueue(c *Ctx, queue string) bool {
 	return drainQueue(c, queue)
 }
 
+// MissingRedelivery begins the excuse of a drain that has given up.
+const MissingRedelivery = "missing redelivery"
+
 // excusesRedelivery reports whether the jumps of clocks explain a missing redelivery. The drain waits
 // long enough for those that add up to one redelivery timeout.
 func (c *Ctx) excusesRedelivery() bool {
-	_, isExcused := c.Excuse("missing redelivery", 0 /* since */, RedeliverAfter, ClockFault)
+	_, isExcused := c.Excuse(MissingRedelivery, 0 /* since */, RedeliverAfter, ClockFault)
 	return isExcused
 }
 
