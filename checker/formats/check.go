@@ -58,6 +58,9 @@ func Check(f *File, m *Model, opts checker.Options) (checker.Result, error) {
 	} else {
 		f.checkSuspects(m, h, opts)
 	}
+	if key, ok := f.failedFinalRead(h); ok && result.Verdict == checker.OK && objects.ByName(m.Name) == nil {
+		result.Lower(checker.INCONCLUSIVE, "every final read of key %q failed, so its last writes may be lost", key)
+	}
 	if result.Unobserved && result.Verdict != checker.FAIL {
 		result.Reasons = append(result.Reasons, "to accept that: "+f.command("-fields=ignore="+delivery))
 	}
@@ -75,6 +78,22 @@ func Check(f *File, m *Model, opts checker.Options) (checker.Result, error) {
 	f.skipRest(&result, f.unsorted)
 	err = f.adjustVerdict(&result, h)
 	return result, err
+}
+
+// failedFinalRead returns a key that has reads which are marked as final, none of which has succeeded.
+func (f *File) failedFinalRead(h checker.Operations) (key string, ok bool) {
+	var keys []string
+	succeeded := map[string]bool{}
+	for _, o := range checker.Each(h) {
+		if o.Kind == checker.Get && f.native == nil && f.calls[o.ID-1].final {
+			keys = append(keys, o.Key)
+			succeeded[o.Key] = succeeded[o.Key] || o.Outcome == checker.Ok
+		}
+	}
+	if i := slices.IndexFunc(keys, func(key string) bool { return !succeeded[key] }); i >= 0 {
+		return keys[i], true
+	}
+	return "", false
 }
 
 // check checks the operations h of f against model m. It selects the checker for the model. The
