@@ -248,6 +248,8 @@ func TestUnseenFields(t *testing.T) {
 	seen := []servers.View{{Name: "a"}, {Name: "b", Fields: map[string]string{"members[1].id": "1"}}}
 	want := []string{"the view a had no field to compare", "the view b had no field check_sum to compare"}
 	require.Equal(t, want, declared{a}.UnseenFields(seen))
+	seen[0].Fields = a.file.Views["a"].flatten("{}")
+	require.Equal(t, want, declared{a}.UnseenFields(seen))
 	seen[0].Fields, seen[1].Fields["check_sum"] = map[string]string{"term": "1"}, "7"
 	require.Empty(t, declared{a}.UnseenFields(seen))
 }

@@ -224,7 +224,8 @@ func (d declared) UnseenFields(seen []servers.View) (unseen []string) {
 	for _, name := range slices.Sorted(maps.Keys(d.a.file.Views)) {
 		fields := xslices.Find(seen, func(v servers.View) bool { return v.Name == name }).Fields
 		only := d.a.file.Views[name].Only
-		if len(fields) == 0 && len(only) == 0 {
+		isEmpty := len(fields) == 0 || (len(fields) == 1 && fields["value"] == "null") // such as {} or []
+		if isEmpty && len(only) == 0 {
 			unseen = append(unseen, fmt.Sprintf("the view %s had no field to compare", name))
 		}
 		for _, pattern := range only {
