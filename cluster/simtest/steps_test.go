@@ -14,7 +14,6 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/internal/steps"
 	"ordeal/harness"
-	"ordeal/harness/known"
 	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -74,9 +73,7 @@ func executeTraced(t *testing.T, h harness.Config) (s *harness.Summary, faults [
 	}}
 	s, err = harness.Execute(h)
 	require.NoError(t, err)
-	if s.Kind != known.KindNoFaults { // the few faults of a short workload may all miss
-		require.NoError(t, s.Err(), "plan:\n%s", s.Schedule)
-	}
+	require.NoError(t, s.Err(), "plan:\n%s", s.Schedule)
 	return s, faults
 }
 
