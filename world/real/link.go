@@ -13,6 +13,7 @@ import (
 
 	"ordeal/internal/socket"
 	"ordeal/world"
+	"ordeal/world/pacing"
 )
 
 const (
@@ -98,7 +99,7 @@ type link struct {
 	to  world.NodeID
 	// q holds the frames that run has yet to write.
 	q      *queue[outgoing]
-	pacing pacing
+	pacing pacing.Link
 
 	// writing is held while frames are taken from q and written. It guards the next four fields.
 	writing sync.Mutex

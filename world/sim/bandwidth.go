@@ -109,7 +109,7 @@ func (w *World) startSegment(b *backlog) {
 		// The conversion prevents a fused operation, whose rounding depends on the processor.
 		b.remaining -= float64(rate * segmentTime.Seconds())
 	}
-	w.queue.push(w.timeAfter(duration), &event{kind: kindSegment, fn: b.endSegment})
+	w.queue.push(w.timeAfter(duration), &event{kind: kindUntraced, fn: b.endSegment})
 }
 
 // endSegment passes on the first message of l if it is complete, and starts the next segment.

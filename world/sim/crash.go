@@ -104,6 +104,11 @@ func (w *World) endIncarnation(n *node, lost uint64, torn bool) {
 	n.endPause(w.now)
 	n.actors = nil
 	n.deferred = nil
+	for _, l := range n.links {
+		if l != nil {
+			l.hold = hold{}
+		}
+	}
 	n.tasks.due = nil
 	n.syncs.held = false
 	n.syncs.running.reset()

@@ -14,6 +14,11 @@
 // The same binary, seed and inputs therefore produce the same events. TraceHash hashes them, and
 // Config.OnEvent receives them.
 //
+// # Held messages
+//
+// Like a real link, a simulated one briefly holds the messages that have a world.Slack, and then sends
+// them in one packet. A crash of the sender loses them.
+//
 // # Time for bytes
 //
 // With Config.Bandwidth, messages queue on their link as on a TCP connection, and the links of a

@@ -49,7 +49,7 @@ type node struct {
 	stall time.Duration
 	// stalledUntil is the earliest time of the node's next turn.
 	stalledUntil world.Time
-	// deferred applies the effects of the turns whose stall ended during a pause.
+	// deferred applies the effects of the turns whose stall ended during a pause, and the releases of links.
 	deferred []func()
 	// pendingCalls holds the requests that this incarnation has received and not replied to.
 	pendingCalls map[world.CallID]struct{}
@@ -380,7 +380,7 @@ func (w *World) send(n *node, actorID uint16, s world.Send, sum uint64) {
 		}
 		sum = w.payloadHash(s.Payload)
 	}
-	w.transmit(&event{
+	w.pace(&event{
 		kind:    KindMessage,
 		src:     n,
 		to:      w.node(s.To.Node),
@@ -388,5 +388,5 @@ func (w *World) send(n *node, actorID uint16, s world.Send, sum uint64) {
 		from:    from,
 		payload: s.Payload,
 		sum:     sum,
-	})
+	}, s.Slack)
 }

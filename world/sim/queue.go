@@ -11,9 +11,11 @@ import (
 type event struct {
 	kind  Kind
 	actor uint16 // number of the destination actor
+	// sharesPacket is set if the event leaves in one packet with the previous one of its link.
+	sharesPacket bool
 	// src is the sending node if the event crosses a link, and nil otherwise.
 	src *node
-	// to is the destination node. It is nil only for a callback or a segment.
+	// to is the destination node. It is nil only for an event with fn.
 	to *node
 	// incarnation is the destination's incarnation that the event is for, or 0 if the event
 	// survives crashes.
@@ -27,7 +29,7 @@ type event struct {
 	sum uint64
 	// sentAt is the time at which an event that crosses a link was sent.
 	sentAt world.Time
-	// fn is the function of a KindCallback or kindSegment event.
+	// fn is the function of a KindCallback or kindUntraced event.
 	fn func()
 }
 

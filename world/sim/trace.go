@@ -45,8 +45,8 @@ const (
 	KindDisk   // a disk fault was injected or healed
 	// a clock jumped by Ref, or changed its drift to Hash parts per million
 	KindClock
-	// a link has transmitted a part of a message; such events are not traced
-	kindSegment
+	// a link has transmitted a part of a message, or its timer has fired
+	kindUntraced
 )
 
 var kindNames = [...]string{
