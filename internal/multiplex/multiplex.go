@@ -35,9 +35,9 @@ func IsUnary(call wire.Call) bool {
 }
 
 // Result converts the server's response to a call into the result of kvclient.Caller.CallStore.
-// body is nil if there was no response of a known kind.
+// body is nil if there was no response of a known kind. The result of a probe is empty.
 func Result(call wire.Call, body proto.Message) *ordealpb.Response {
-	if body == nil {
+	if _, isProbe := call.(*kvrpcpb.GetHealthFeedbackRequest); isProbe || body == nil {
 		return &ordealpb.Response{}
 	}
 	resp := wire.Wrap(&ordealpb.Response{}, body)

@@ -60,7 +60,7 @@ type App struct {
 	node world.NodeID
 	// rand determines latencies and faults, independently of the world's other random choices.
 	rand *rand.Rand
-	// conns holds the open connection to each node.
+	// conns holds the current connection to each node.
 	conns map[world.NodeID]*conn
 	// idle holds the workers of each node that wait for a job.
 	idle map[world.NodeID][]*worker
@@ -107,26 +107,28 @@ type caller struct {
 	app *App
 }
 
-// connect returns the connection to a node, and the part of the timeout that is left after
-// connecting. Opening a connection blocks the current proc for a round trip, or for the whole
-// timeout if the node is unreachable. The error wraps world.ErrRefused, since nothing was sent.
-func (a *App) connect(to world.NodeID, timeout time.Duration) (*conn, time.Duration, error) {
+// dial returns the connection to a node, which may not be open yet.
+func (a *App) dial(to world.NodeID) *conn {
 	if a.conns[to] == nil {
-		roundTrip := a.latency() + a.latency()
-		took := min(roundTrip, timeout)
-		if !a.canReach(to) {
-			took = timeout
-		}
-		a.w.Current().Sleep(took)
-		timeout -= took
-		if timeout == 0 || !a.w.Up(to) {
-			return nil, 0, fmt.Errorf("%w: no connection after %v", world.ErrRefused, took)
-		}
-	}
-	if a.conns[to] == nil { // another client may have connected meanwhile
 		a.conns[to] = newConn(a, to)
 	}
-	return a.conns[to], timeout, nil
+	return a.conns[to]
+}
+
+// connect blocks the current proc until the connection to a node is open, and returns it with the part
+// of the timeout that is left. The error wraps world.ErrRefused, since nothing was sent.
+func (a *App) connect(to world.NodeID, timeout time.Duration) (*conn, time.Duration, error) {
+	c, began := a.dial(to), a.w.Now()
+	if !c.isOpen {
+		p := a.newPending()
+		c.unary = append(c.unary, p)
+		_ = p.wait(timeout) // the state of the connection shows the outcome
+	}
+	took := a.w.Now().Sub(began)
+	if !c.isOpen || c.calls.Ended() {
+		return nil, 0, fmt.Errorf("%w: no connection after %v", world.ErrRefused, took)
+	}
+	return c, timeout - took, nil
 }
 
 // pendingCall is a call that a client is waiting for.
@@ -167,7 +169,13 @@ func (p *pendingCall) wait(timeout time.Duration) error {
 // CallStore implements kvclient.Caller.
 func (c *caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
 	call.GetContext().ClusterId = c.app.cfg.ClusterID
-	conn, timeout, err := c.app.connect(to.Node, timeout)
+	began := c.app.w.Now()
+	if kvclient.IsUnrepeatable(call) {
+		if err := c.app.dial(to.Node).liveness.Await(c, to, began, timeout); err != nil {
+			return nil, err
+		}
+	}
+	conn, timeout, err := c.app.connect(to.Node, timeout-c.app.w.Now().Sub(began))
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"ordeal/internal/multiplex"
 	"ordeal/internal/proto/tikvpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/system/kvclient"
 	"ordeal/system/tikvrpc"
 	"ordeal/world"
 )
@@ -27,8 +28,11 @@ type conn struct {
 	down pipe
 
 	// calls holds the client's calls on the batch stream.
-	calls multiplex.Calls
-	// unary holds the client's unary calls that await a response.
+	calls    multiplex.Calls
+	liveness kvclient.Liveness
+	// isOpen is set once the client has received the server's handshake.
+	isOpen bool
+	// unary holds the client's unary calls that await a response, or the calls that await the handshake.
 	unary []*pendingCall
 
 	// incarnation is the incarnation of the node to which the server side belongs.
@@ -55,21 +59,30 @@ var (
 	errStopped   = errors.New("server stopped")
 )
 
-// newConn returns an open connection to the current incarnation of a node. The server's first guess
-// of the PD leader is random.
+// newConn returns a connection to a node, and starts its handshake. The server's first guess of the PD
+// leader is random.
 func newConn(a *App, node world.NodeID) *conn {
 	members := a.cfg.PD()
-	c := &conn{
-		app:         a,
-		node:        node,
-		incarnation: a.w.Incarnation(node),
-		pdLeader:    members[a.rand.IntN(len(members))].Node,
-	}
+	c := &conn{app: a, node: node, pdLeader: members[a.rand.IntN(len(members))].Node}
 	c.up = pipe{conn: c, fill: c.sendCalls}
 	c.down = pipe{conn: c, fill: c.sendResponses}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.store = tikvrpc.Store{Host: host{conn: c}, Node: node}
+	c.up.send(c.accept)
 	return c
+}
+
+// accept responds to the client's handshake, or refuses the connection if the node is down.
+func (c *conn) accept() {
+	if c.incarnation = c.app.w.Incarnation(c.node); c.incarnation == 0 {
+		c.endServer(errBroken)
+	}
+	c.toClient(func() {
+		for _, p := range c.unary {
+			p.Complete(nil, nil)
+		}
+		c.isOpen, c.unary = true, nil
+	})
 }
 
 // sendCalls sends the queued calls of the batch stream. The server starts them in order.
@@ -100,6 +113,7 @@ func (c *conn) sendResponses() {
 		c.toClient(func() {
 			batch := &tikvpb.BatchCommandsResponse{}
 			must(wire.Unmarshal(m, batch))
+			c.liveness.OnResponse(c.app.w.Now())
 			c.calls.Receive(batch)
 		})
 	}

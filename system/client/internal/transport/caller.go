@@ -130,9 +130,13 @@ func isRejection(err error) bool {
 
 // CallStore implements kvclient.Caller.
 func (c *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
-	if isUnrepeatable(call) {
-		if err := c.awaitLiveness(to.Node, timeout); err != nil {
-			return &ordealpb.Response{}, err
+	if kvclient.IsUnrepeatable(call) {
+		s, err := c.net.stream(to.Node)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", world.ErrRefused, err)
+		}
+		if err := s.liveness.Await(c, to, s.now(), timeout); err != nil {
+			return nil, err
 		}
 	}
 	switch call.(type) {

@@ -22,6 +22,8 @@ import (
 
 // stream carries batched calls to one store over BatchCommands. It is not reused after an error.
 type stream struct {
+	created  time.Time
+	liveness kvclient.Liveness
 	// opened is closed once the stream has opened or failed.
 	opened chan struct{}
 	// notify signals the sender that calls are queued. Its capacity is 1.
@@ -29,14 +31,13 @@ type stream struct {
 	// isShared is set if several calls were pending at the last response.
 	isShared atomic.Bool
 
-	// mu guards the following fields.
+	// mu guards calls.
 	mu    sync.Mutex
 	calls multiplex.Calls
-	// lastResponse is the time of the store's last message.
-	lastResponse time.Time
-	// probe is the latest probe, or nil.
-	probe *probe
 }
+
+// now returns the time on the clock of s.liveness.
+func (s *stream) now() world.Time { return world.Time(time.Since(s.created)) }
 
 // responseChan is the channel on which a caller waits. It buffers the single response.
 type responseChan chan batchResponse
@@ -53,7 +54,7 @@ type batchResponse struct {
 }
 
 func newStream() *stream {
-	return &stream{opened: make(chan struct{}), notify: make(chan struct{}, 1)}
+	return &stream{created: time.Now(), opened: make(chan struct{}), notify: make(chan struct{}, 1)}
 }
 
 // streamCall is a call that was added to a stream.
@@ -154,25 +155,17 @@ func (s *stream) add(call wire.Call, respCh responseChan) (id uint64, err error)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	id, err = s.calls.Add(call, respCh)
-	s.wakeSender()
-	return id, err
-}
-
-// wakeSender tells the sender that calls are queued.
-func (s *stream) wakeSender() {
 	select {
 	case s.notify <- struct{}{}:
 	default:
 	}
+	return id, err
 }
 
 // isOpen reports whether the stream has opened or failed.
-func (s *stream) isOpen() bool { return isClosed(s.opened) }
-
-// isClosed reports whether a channel, which carries no values, is closed.
-func isClosed(ch <-chan struct{}) bool {
+func (s *stream) isOpen() bool {
 	select {
-	case <-ch:
+	case <-s.opened:
 		return true
 	default:
 		return false
@@ -207,8 +200,8 @@ func (s *stream) run(conn *grpc.ClientConn) {
 			s.end(err)
 			return
 		}
+		s.liveness.OnResponse(s.now())
 		s.mu.Lock()
-		s.lastResponse = time.Now()
 		s.isShared.Store(s.calls.Pending() > 1)
 		s.calls.Receive(batch)
 		s.mu.Unlock()
