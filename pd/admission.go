@@ -98,6 +98,11 @@ func (r *replica) witnesses() []uint64 {
 	if r.isEmpty() {
 		return votersIn(r.admission.snapshot)
 	}
+	return r.otherVoters()
+}
+
+// otherVoters returns the voters other than this member, as of the applied index.
+func (r *replica) otherVoters() []uint64 {
 	voters := confState(r.members).GetVoters()
 	return xslices.Filter(voters, func(id uint64) bool { return id != r.self })
 }

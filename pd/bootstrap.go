@@ -1,11 +1,14 @@
 package pd
 
 import (
+	"slices"
+
 	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
 	"ordeal/pd/core"
 	"ordeal/world"
 )
@@ -49,11 +52,21 @@ func (m *Member) bootstrap(req *pdpb.BootstrapRequest) error {
 }
 
 // A PD that has lost its data looks like a new one. If a new store bootstrapped it, clients would
-// find no keys, and the rebuild would later discard their writes. The difference is that the stores
-// of the lost PD keep calling. An empty PD therefore listens for them during Config.BootstrapDelay,
-// and admits no store while they call. A new store then joins the cluster after the rebuild.
-// An explicit command to create a cluster would also protect stores that are stopped, but would add
-// a step to every deployment.
+// find no keys, and the rebuild would later discard their writes. Only Config.FirstStores therefore
+// create a cluster, and only together. A store that has data belongs to its cluster and cannot
+// register, and a store that is added later has another ID. A flag that marks the first start would be
+// simpler, but service managers repeat the flags at every start.
+//
+// The first stores may all be gone, and their IDs reused. An empty PD therefore also listens for the
+// other stores during Config.BootstrapDelay, and admits no store while they call.
+
+// AwaitedFirstStores returns the stores that have yet to register before this leader creates a cluster.
+func (m *Member) AwaitedFirstStores() []uint64 {
+	return xslices.Filter(m.cfg.FirstStores, func(id uint64) bool {
+		_, isRegistered := m.cluster.Store(id, m.now)
+		return !isRegistered && !m.bootstrapped && m.rebuild == nil
+	})
+}
 
 // OtherCluster returns the ID of another cluster whose nodes are calling this member, or 0.
 func (m *Member) OtherCluster() uint64 {
@@ -74,6 +87,11 @@ func (m *Member) checkMayBootstrap(req *ordealpb.PDRequest) error {
 		return requestErrorf(pdpb.ErrorType_UNKNOWN,
 			"the placement driver is empty, but nodes of cluster %d are calling it, "+
 				"so it must be rebuilt; see `ordeal ctl doctor`", other)
+	}
+	awaited := m.AwaitedFirstStores()
+	if len(awaited) > 0 && !slices.Contains(m.cfg.FirstStores, req.GetPutStore().GetStore().GetId()) {
+		return requestErrorf(pdpb.ErrorType_UNKNOWN, "the placement driver is empty, and creates a cluster "+
+			"only once the stores %v have started; see `ordeal ctl doctor`", awaited)
 	}
 	// Stores may register meanwhile. Until they have, PD cannot respond to them, and their search
 	// for its leader would take several seconds.

@@ -84,3 +84,20 @@ func TestNoBootstrapWhileAnotherClusterCalls(t *testing.T) {
 	other = 7
 	require.Nil(t, h.call(putStore(5)).GetPutStore().GetHeader().GetError())
 }
+
+func TestOnlyTheFirstStoresCreateACluster(t *testing.T) {
+	t.Parallel()
+	h := newMemberHarness(t, func(c *Config) { c.FirstStores = []uint64{1, 2, 3} })
+	offer := func(store uint64) (isCreated bool) {
+		h.send(store, putStore(store))
+		h.send(store, bootstrap(store))
+		return h.call(isBootstrapped()).GetIsBootstrapped().GetBootstrapped()
+	}
+	for _, store := range []uint64{4, 5, 6, 1, 3} {
+		require.False(t, offer(store), "store %d", store)
+	}
+	require.Equal(t, []uint64{2}, h.m.AwaitedFirstStores())
+	require.Len(t, h.m.Stores(), 2, "the others must stay free to join a rebuilt PD")
+	require.True(t, offer(2))
+	require.Nil(t, h.call(putStore(4)).GetPutStore().GetHeader().GetError())
+}

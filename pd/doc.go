@@ -59,12 +59,12 @@
 //
 // Members are added and removed one at a time, and only if a reachable majority remains
 // (quorum.go). A member that has lost its disk has forgotten its votes, so the others refuse it
-// (admission.go).
+// (admission.go). They also detect one that runs on an older copy of its disk (rejoin.go).
 //
 // PD takes part in the recovery from two disasters. If regions have lost their majority, it decides
 // whether the attempt to remove the failed stores commits (recovery.go). If PD has lost its own
-// majority, it is rebuilt from a checkpoint that every store keeps (rebuild.go). An empty PD never
-// starts a new cluster while the stores of an old one are calling it (bootstrap.go).
+// majority, it is rebuilt from a checkpoint that every store keeps (rebuild.go). An empty PD starts
+// a new cluster only with the stores that are meant to create it (bootstrap.go).
 //
 // TiKV's PD runs on etcd. This one uses Ordeal's package raft, so that the simulator can run it.
 package pd

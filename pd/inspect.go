@@ -38,6 +38,13 @@ func (m *Member) Fenced() bool { return m.rep.fenced }
 // It returns nil once the disk is admitted or refused, and is also valid on followers.
 func (m *Member) AwaitedMembers() []uint64 { return m.rep.awaitedWitnesses() }
 
+// IsRejoining reports whether this member has restarted, and still waits for the confirmation that its
+// disk is no older copy. It is also valid on followers, as is AwaitedPeers.
+func (m *Member) IsRejoining() bool { return m.rep.rejoin.IsWaiting() }
+
+// AwaitedPeers returns the IDs of the members whose responses a rejoining member lacks.
+func (m *Member) AwaitedPeers() []uint64 { return m.rep.rejoin.Awaited() }
+
 // Applied returns the applied index.
 func (m *Member) Applied() uint64 { return m.rep.applied.Index }
 

@@ -147,6 +147,7 @@ func (r *replica) recordResponse(from uint64, p *ordealpb.PDPacket) {
 			query:   max(n, r.quorum.responses[from].query),
 			version: p.GetMembersVersion(),
 		}
+		r.resumeIf(r.rejoin.OnPeer(from))
 	}
 	if p.GetMembers().GetVersion() > r.quorum.received.GetVersion() {
 		r.quorum.received = p.GetMembers()

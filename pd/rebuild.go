@@ -31,19 +31,15 @@ import (
 // A former member that still has its disk can therefore never lead the new group. If its ID is that
 // of a new member, it receives a snapshot like any follower that lags behind.
 //
-// A checkpoint may be slightly old, so the rebuilt PD starts rebuildTimeGap above the highest
-// timestamp that any store has applied or verified. Other timestamps can be allocated twice if the
-// lost PD's clock had jumped ahead. Making each allocation wait for the stores would be exact, but
-// PD would then depend on them.
+// The rebuilt PD starts wire.RebuildTimeGap above the highest bound of timestamps that a store reports,
+// and no store uses a timestamp beyond what its durable bound covers. A timestamp that no store has
+// used can be allocated twice if the lost PD's clock had jumped ahead. Making each allocation wait for
+// the stores would be exact, but PD would then depend on them.
 
 const (
 	// rebuildIDGap is the number of IDs that a rebuilt PD skips. It covers the IDs that clients
 	// obtained after the last checkpoint. Stores receive a checkpoint together with their IDs.
 	rebuildIDGap = 1_000_000_000
-	// rebuildTimeGap is the time, in milliseconds, that a rebuilt PD skips. It exceeds
-	// checkpointTimeStep plus the interval of store heartbeats. It matters only if the new clock is
-	// behind the timestamps of the lost PD.
-	rebuildTimeGap = 15_000
 	// rebuildShift is the position of Rebuild.Number in the new group's first index, its first term
 	// and the version of its member list.
 	rebuildShift = 32
@@ -264,7 +260,7 @@ func (m *Member) writeRebuiltState() {
 	}
 	idBound := c.GetIdBound() + rebuildIDGap
 	m.saveIDs(idBound)
-	m.saveTSO(int64(m.rebuild.timestampBound + rebuildTimeGap))
+	m.saveTSO(int64(m.rebuild.timestampBound + wire.RebuildTimeGap))
 	m.outbox.put(engine.PDKey(keyRebuiltAt), binary.BigEndian.AppendUint64(nil, idBound))
 	m.outbox.remove(engine.PDKey(keyRebuilding))
 }

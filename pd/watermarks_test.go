@@ -30,9 +30,9 @@ func TestRemovedStoresMakeRoomForWatermarks(t *testing.T) {
 		r.learnWatermark(node, 7)
 	}
 	r.learnWatermark(newest, 7)
-	require.Zero(t, r.watermarks.Of(removedNode))
+	require.Nil(t, r.watermarks.Of(removedNode))
 	for _, node := range []world.NodeID{down, member, newest} {
-		require.EqualValues(t, 7, r.watermarks.Of(node), "node %d", node)
+		require.EqualValues(t, 7, r.watermarks.Of(node).GetWatermark(), "node %d", node)
 	}
 }
 
@@ -46,7 +46,7 @@ func TestMembersLearnEachOthersWatermarks(t *testing.T) {
 		other := memberAddr((i + 1) % len(g.members)).Node
 		require.NotZero(t, m.rep.watermarks.Durable())
 		if m.rep.group.IsLeader() {
-			require.NotZero(t, m.rep.watermarks.Of(other))
+			require.NotZero(t, m.rep.watermarks.Of(other).GetWatermark())
 		}
 	}
 }

@@ -104,6 +104,9 @@ func checkVoter(m *pd.Member, id world.NodeID) error {
 	if err := checkAdmitted(m); err != nil {
 		return err
 	}
+	if m.IsRejoining() {
+		return errors.New("PD member waits for other nodes to confirm that its data is no older copy")
+	}
 	isVoter := func(one *ordealpb.PDMember) bool { return one.GetId() == uint64(id) && !one.GetLearner() }
 	if slices.ContainsFunc(m.Members().GetMembers(), isVoter) {
 		return nil
@@ -145,10 +148,15 @@ func (n *node) checkSameAPI(c *kvclient.Client) error {
 func (n *node) awaitAdmission(p world.Proc) {
 	c := n.client(p, kvclient.Options{CallTimeout: discoveryInterval, OpTimeout: discoveryTimeout})
 	nextWarning := p.Now().Add(admissionLogInterval)
+	reason := errors.New("PD is unreachable or empty; see `ordeal ctl doctor`")
 	for ; n.instance.World.ClusterID() == 0; p.Sleep(discoveryInterval) {
 		if err := n.checkIDUnused(c); err != nil {
 			n.stopIncompatible(err)
 			return
+		}
+		if p.Now() >= nextWarning {
+			n.log.Warn("not admitted; will retry", "reason", reason)
+			nextWarning = p.Now().Add(admissionLogInterval)
 		}
 		versions, err := c.Versions()
 		if err != nil || !wire.ReportedVersions(versions.GetStores(), n.ID).IsValid() {
@@ -163,9 +171,6 @@ func (n *node) awaitAdmission(p world.Proc) {
 			n.stopIncompatible(err)
 			return
 		}
-		if err != nil && p.Now() >= nextWarning {
-			n.log.Warn("not admitted; will retry", "reason", err)
-			nextWarning = p.Now().Add(admissionLogInterval)
-		}
+		reason = cmp.Or(err, reason)
 	}
 }

@@ -92,7 +92,7 @@ func (s *Settings) applyUseAnyway() error {
 	overrideErr := watermark.Override(eng)
 	syncErr := disk.Sync()
 	closeErr := disk.Close()
-	if err := errors.Join(overrideErr, syncErr, closeErr); err != nil {
+	if err := errors.Join(overrideErr, syncErr, closeErr, s.markOriginal()); err != nil {
 		return fmt.Errorf("apply %s: %w", path, err)
 	}
 	return os.Remove(path)
@@ -123,8 +123,12 @@ func (s *Settings) checkNotOutdated() error {
 
 // errOutdated returns the error for an outdated data directory.
 func (s *Settings) errOutdated(evidence string) error {
+	replacement := s.replacement()
+	if s.Role == RolePD {
+		replacement += ". If the other members are no majority, rebuild PD as `ordeal ctl -at=STORE doctor` advises"
+	}
 	return fmt.Errorf("data directory %s is an older copy, or its disk has lost writes, so %s must not rejoin "+
 		"the cluster (%s). Start the node with its latest directory. If that is lost, %s. "+
 		"Only if the other replicas are lost too, rename its file %s to %s, and start it again",
-		s.Data, s.name(), evidence, s.replacement(), outdatedFile, useAnywayFile)
+		s.Data, s.name(), evidence, replacement, outdatedFile, useAnywayFile)
 }

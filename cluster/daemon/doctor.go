@@ -32,7 +32,7 @@ func (c *StatusClient) Diagnose(
 			"or correct -pd-clients if they run. " +
 			"If the data of half of them or more is lost, " + adviseRebuild(next)
 		seen := c.checkNodes(ctx, nodes)
-		return append(seen.down, problem), nil
+		return slices.Concat(c.divergenceNotes(ctx, seen.runningMembers), seen.down, []string{problem}), nil
 	}
 	v = c.preferOwnCluster(ctx, nodes, v)
 	if problem := c.diagnoseLostPD(ctx, nodes, v); problem != "" {
@@ -52,7 +52,7 @@ func (c *StatusClient) Diagnose(
 		seen.readErrors = replicas.readRegions(v.Regions, probe)
 	}
 	seen.brokenKeys = c.brokenKeys(ctx, reachable)
-	return append(c.divergedReplicas(ctx, reachable), diagnose(v, seen)...), v
+	return append(c.divergenceNotes(ctx, slices.Concat(seen.runningMembers, reachable)), diagnose(v, seen)...), v
 }
 
 // preferOwnCluster returns a view of nodes.Cluster if any member has one, and otherwise v. A member

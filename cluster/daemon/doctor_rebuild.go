@@ -45,6 +45,11 @@ func (c *StatusClient) diagnoseLostPD(ctx context.Context, nodes Topology, v *Vi
 			"of -rebuild, %s To abandon that cluster instead, stop its nodes and wait %v.",
 			v.OtherCluster, adviseRebuild(pd.Rebuild{}), callersFor)
 	}
+	if len(v.FirstStores) > 0 {
+		return fmt.Sprintf("PD is empty, and creates a cluster only once the stores %s have started with empty "+
+			"directories. To create one with other stores, list those in -stores of each member. If PD has lost "+
+			"its data, start the old stores instead, and %s", formatIDs(v.FirstStores), adviseRebuild(pd.Rebuild{}))
+	}
 	if v.Rebuilding {
 		return "PD is being rebuilt, but no store has reported yet. Start the stores with PD's addresses in -pd. " +
 			"If they are running, check the value of -rebuild with `ordeal ctl -at=STORE doctor`."

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"ordeal/cluster/journal"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/system/store"
 	"ordeal/world"
@@ -22,6 +24,8 @@ const (
 	defaultTick = 100 * time.Millisecond
 	// scheduleTicks is PD's default scheduling interval, in ticks.
 	scheduleTicks = 5
+	// firstStoresMax is the number of stores that a new cluster awaits at most.
+	firstStoresMax = 3
 	// leasePromise is how long a store refuses to vote after a message from a leader. Leases depend
 	// on this duration, so it is the same for all stores regardless of their settings. It fits into
 	// the default election timeout down to a tick of 20 ms.
@@ -84,6 +88,8 @@ func (n *node) config() cluster.Config {
 	c.PD.Addresses = n.pdAddrs
 	c.PD.InitialCluster = n.initialCluster
 	c.PD.OtherCluster = n.callers.otherCluster
+	c.PD.FirstStores = n.firstStores(c.PD.Replicas)
+	c.PD.RunsOnCopy, c.Store.RunsOnCopy = n.runsOnCopy.Load(), n.runsOnCopy.Load()
 
 	began := time.Now()
 	c.PD.ClockOrigin = time.Duration(began.UnixNano())
@@ -102,6 +108,7 @@ func (n *node) config() cluster.Config {
 	event.On(&stores.VersionAdopted, n.onVersionAdopted)
 	event.On(&pds.VersionAdopted, n.onVersionAdopted)
 	event.On(&stores.Diverged, n.onDiverged)
+	event.On(&pds.Diverged, n.onMemberDiverged)
 	c.Store.KeepsPeer = n.keepsDiverged
 	c.OnIncompatible = func(_ world.NodeID, err error) { n.stopIncompatible(err) }
 	c.StopIfOutdated = true
@@ -109,6 +116,17 @@ func (n *node) config() cluster.Config {
 
 	c.Labels = n.storeLabels
 	return c
+}
+
+// firstStores returns the stores that together create a cluster with the given number of replicas: the
+// lowest in -stores, or else stores 1, 2 and 3. A PD of fewer members needs fewer of the latter.
+func (s *Settings) firstStores(replicas int) []uint64 {
+	ids := xslices.Map(s.configuredTopology().Stores, func(at NodeAddrs) uint64 { return at.ID })
+	if len(ids) == 0 {
+		ids = []uint64{1, 2, 3}[:min(len(s.PD), firstStoresMax)]
+	}
+	slices.Sort(ids)
+	return ids[:min(len(ids), replicas, firstStoresMax)]
 }
 
 // storeLabels returns the labels with which the store registers.

@@ -31,7 +31,7 @@ import (
 //	GET  /doctor.json       the problems of the cluster
 //	GET  /settings.json     the values of the node's tunables
 //	GET  /broken-keys.json  the transactional keys with malformed records (stores only)
-//	GET  /diverged.json     the replicas that differ from their leaders (stores only)
+//	GET  /diverged.json     the replicas that differ from their leaders, or may do so
 //	POST /compact           compacts the disk (stores only)
 //
 // Any node serves the PD leader's data, by fetching it if necessary. The listener of -monitor
@@ -175,6 +175,7 @@ func (n *node) httpHandler() http.Handler {
 		topo.Cluster = n.instance.World.ClusterID()
 		writeJSON(w, topo)
 	})
+	mux.HandleFunc("GET "+divergedPath, n.serveDiverged)
 	mux.HandleFunc("GET "+tunablesPath, n.serveTunables)
 	mux.HandleFunc("GET "+ViewPath, leaderHandler(n.view))
 	mux.HandleFunc("GET "+heatPath, leaderHandler(n.heatMap))
@@ -186,7 +187,6 @@ func (n *node) httpHandler() http.Handler {
 	if n.Role == RoleStore {
 		mux.HandleFunc("POST "+compactPath, n.serveCompact)
 		mux.HandleFunc("GET "+brokenKeysPath, n.serveBrokenKeys)
-		mux.HandleFunc("GET "+divergedPath, n.serveDiverged)
 		mux.HandleFunc("GET "+replicasPath, n.serveReplicas)
 	}
 	mux.HandleFunc("GET /{$}", servePage)

@@ -44,6 +44,8 @@ type View struct {
 	Cluster uint64 `json:"cluster_id,string"`
 	// OtherCluster is the ID of another cluster whose nodes are calling PD, or 0.
 	OtherCluster uint64 `json:"other_cluster_id,omitempty,string"`
+	// FirstStores lists the stores that must yet start before an empty PD creates a cluster.
+	FirstStores []uint64 `json:"first_stores,omitempty"`
 	// Outdated is true if PD has lost data that the stores have seen, and therefore refuses
 	// requests.
 	Outdated bool `json:"outdated,omitempty"`
@@ -208,6 +210,7 @@ func (n *node) viewOf(m *pd.Member) *View {
 	v.Versions = n.versionsOf(m)
 	v.Cluster = m.ClusterID()
 	v.OtherCluster = m.OtherCluster()
+	v.FirstStores = m.AwaitedFirstStores()
 	v.Outdated = m.Outdated()
 	v.Rebuilding, v.AwaitedStores = m.Rebuilding()
 	v.Regions = append(v.Regions, xslices.Map(m.Regions(), regionView)...)

@@ -75,6 +75,7 @@ var pdRequestRules = newMessageTable(&ordealpb.PDRequest{}, []messageRule{
 		exempt: "it describes the sender's build, or repeats state that PD has committed",
 	},
 	senderWatermarkRule,
+	{kinds: []string{"watermarks"}, exempt: "it repeats watermarks that their nodes have announced"},
 	{kinds: []string{"peer_progress"}, exempt: "it only keeps operators from expiring"},
 })
 

@@ -59,7 +59,10 @@ var storePacketRules = newMessageTable(&ordealpb.StorePacket{}, []messageRule{
 		exempt: "a node learns it only after PD has committed it, and learns the same value again after a crash",
 	},
 	senderWatermarkRule,
-	{kinds: []string{"receiver_watermark"}, exempt: "it repeats a watermark that its node has announced"},
+	{
+		kinds:  []string{"receiver_watermark", "receiver_earlier_watermark", "watermarks"},
+		exempt: "it repeats watermarks that their nodes have announced",
+	},
 })
 
 // senderWatermarkRule covers the watermark that a store or a PD member announces.

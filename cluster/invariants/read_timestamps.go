@@ -7,7 +7,6 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
 	"ordeal/world"
@@ -22,9 +21,6 @@ const recentReadsMax = 256
 const (
 	// logicalBits is the size of the counter in a timestamp. The bits above it hold milliseconds.
 	logicalBits = 18
-	// rebuildGap is the time that a rebuilt PD skips after the bound in its checkpoint, as a
-	// difference of timestamps.
-	rebuildGap = 15_000 << logicalBits
 	// declinedMaxCommitTS is the max_commit_ts of a prewrite whose leader has declined to choose a
 	// commit timestamp.
 	declinedMaxCommitTS = 1
@@ -59,10 +55,6 @@ type servedRead struct {
 	store world.NodeID
 	// at is when it did so.
 	at world.Time
-	// unverified is true if the store could not reach PD to verify ts.
-	unverified bool
-	// checkpoint is the store's checkpoint of PD at that time, or nil.
-	checkpoint *ordealpb.PDCheckpoint
 	// byKey is set if the leader has recorded the read for this key, and not for its whole region.
 	// region and term identify that leader.
 	byKey        bool
@@ -78,8 +70,6 @@ type readWatcher struct {
 	reads int
 	// checked holds the index of the last checked prewrite, by region.
 	checked map[uint64]uint64
-	// checkpoints holds the latest checkpoint of each store.
-	checkpoints map[world.NodeID]*ordealpb.PDCheckpoint
 	// rebuiltAt identifies the last rebuild of PD of which any store knows, or is 0.
 	rebuiltAt uint64
 	// allocatedAtRebuild is the highest timestamp that any PD had sent when the first store learned of it.
@@ -91,13 +81,8 @@ type readWatcher struct {
 // watchReadTimestamps checks that no write commits at or below the timestamp of an earlier read of
 // its key. Repeating that read would return a different value, which breaks snapshot isolation.
 func watchReadTimestamps(ob *Observer) {
-	w := &readWatcher{
-		Observer:    ob,
-		checked:     map[uint64]uint64{},
-		checkpoints: map[world.NodeID]*ordealpb.PDCheckpoint{},
-	}
+	w := &readWatcher{Observer: ob, checked: map[uint64]uint64{}}
 	event.On(&ob.CheckpointAdopted, func(e event.CheckpointAdopted) {
-		w.checkpoints[e.Store] = e.Checkpoint
 		if at := e.Checkpoint.GetRebuiltAt(); at > w.rebuiltAt {
 			w.rebuiltAt, w.allocatedAtRebuild = at, w.allocated
 		}
@@ -108,36 +93,26 @@ func watchReadTimestamps(ob *Observer) {
 	event.On(&ob.TxnApplied, w.onTxnApplied)
 }
 
-// isLostInRebuild reports whether a read's timestamp is from a lost PD, and the rebuilt one need not know
-// it. That happens if PD's clock jumped ahead while the store could not reach PD. The store cannot tell
-// such a timestamp from an invented one, so it must not pass it on to the new PD.
-//
-// The read itself may follow the rebuild, until the store has its first timestamp from the new PD.
-func (w *readWatcher) isLostInRebuild(r servedRead) bool {
-	isFromLostPD := w.rebuiltAt > r.checkpoint.GetRebuiltAt() || r.ts <= w.allocatedAtRebuild
-	isCovered := r.ts <= r.checkpoint.GetTimestampBound()<<logicalBits+rebuildGap
-	return r.unverified && isFromLostPD && !isCovered
-}
-
 // onTxnRead remembers the keys of a read.
 func (w *readWatcher) onTxnRead(e event.TxnRead) {
 	if w.isAheadOfPD(mvcc.ReadTimestamp(e.Request)) {
 		return // a read at an invented timestamp need not be repeatable
+	}
+	if e.Unverified && mvcc.ReadTimestamp(e.Request) <= w.allocatedAtRebuild {
+		return // the timestamp may be from the lost PD, and no store need have seen it before the rebuild
 	}
 	for _, key := range keysRead(e) {
 		if isGeneratedKey(key) {
 			continue
 		}
 		w.recent[w.reads%recentReadsMax] = servedRead{
-			key:        string(mvcc.Encode(key)),
-			ts:         mvcc.ReadTimestamp(e.Request),
-			store:      e.Store,
-			at:         w.clock(),
-			unverified: e.Unverified,
-			checkpoint: w.checkpoints[e.Store],
-			byKey:      e.ByKey,
-			region:     e.Region,
-			term:       e.Term,
+			key:    string(mvcc.Encode(key)),
+			ts:     mvcc.ReadTimestamp(e.Request),
+			store:  e.Store,
+			at:     w.clock(),
+			byKey:  e.ByKey,
+			region: e.Region,
+			term:   e.Term,
 		}
 		w.reads++
 	}
@@ -192,9 +167,7 @@ func (w *readWatcher) onTxnApplied(e event.TxnApplied) {
 // violation, action describes what the entry at index has done at that timestamp.
 func (w *readWatcher) checkAboveReads(region, index uint64, binds func(servedRead) bool, ts uint64, action string) {
 	w.countCheck(checkCommitAboveReads)
-	conflicts := func(r servedRead) bool {
-		return r.ts >= ts && binds(r) && !w.isLostInRebuild(r)
-	}
+	conflicts := func(r servedRead) bool { return r.ts >= ts && binds(r) }
 	i := slices.IndexFunc(w.recent[:], conflicts)
 	if i < 0 {
 		return

@@ -45,28 +45,19 @@ func TestCommitAboveReads(t *testing.T) {
 	}
 	runScenarios(t, []scenario{
 		{
-			name:  "commit after a rebuild, below a verified read that no checkpoint covers",
+			name:  "commit after a rebuild, below a verified read",
 			check: checkCommitAboveReads,
 			do: func(v *Observer) {
-				read(v, rebuildGap+1, nil)
+				read(v, 9, nil)
 				rebuild(v)
 				commit(v, 8)
 			},
 		},
 		{
-			name:  "commit after a rebuild, below an unverified read that a checkpoint covers",
+			name:  "commit after a rebuild, below an unverified read",
 			check: checkCommitAboveReads,
 			do: func(v *Observer) {
-				readUnverified(v, rebuildGap)
-				rebuild(v)
-				commit(v, 8)
-			},
-		},
-		{
-			name:  "commit after a rebuild, below an unverified read that no checkpoint covers",
-			check: nil,
-			do: func(v *Observer) {
-				readUnverified(v, rebuildGap+1)
+				readUnverified(v, 9)
 				rebuild(v)
 				commit(v, 8)
 			},
@@ -75,9 +66,9 @@ func TestCommitAboveReads(t *testing.T) {
 			name:  "commit below an unverified read after a rebuild, at such a timestamp of the lost PD",
 			check: nil,
 			do: func(v *Observer) {
-				v.allocated = rebuildGap + 1
+				v.allocated = 9
 				rebuild(v)
-				readUnverified(v, rebuildGap+1)
+				readUnverified(v, 9)
 				commit(v, 8)
 			},
 		},
@@ -86,16 +77,16 @@ func TestCommitAboveReads(t *testing.T) {
 			check: checkCommitAboveReads,
 			do: func(v *Observer) {
 				rebuild(v)
-				v.allocated = rebuildGap + 1
-				readUnverified(v, rebuildGap+1)
+				v.allocated = 9
+				readUnverified(v, 9)
 				commit(v, 8)
 			},
 		},
 		{
-			name:  "commit without a rebuild, below an unverified read that no checkpoint covers",
+			name:  "commit without a rebuild, below an unverified read",
 			check: checkCommitAboveReads,
 			do: func(v *Observer) {
-				readUnverified(v, rebuildGap+1)
+				readUnverified(v, 9)
 				commit(v, 8)
 			},
 		},

@@ -118,11 +118,13 @@ func TestStoreIDs(t *testing.T) {
 	start := func(args ...string) *cluster {
 		return startDaemon(t, dir, append(args, "-pd="+pdPeers, "-pd-clients="+pdClients)...)
 	}
-	nodes := []*cluster{start("pd", "-set=pd.tick=20ms", "-listen="+pdPeers, "-clients="+pdClients)}
 	ids := []string{"100", "2003", "5000000000"}
-	for _, id := range ids {
+	peers := []string{freeAddr(t), freeAddr(t), freeAddr(t)}
+	first := "-stores=" + ids[0] + "=" + peers[0]
+	nodes := []*cluster{start("pd", "-set=pd.tick=20ms", "-listen="+pdPeers, "-clients="+pdClients, first)}
+	for i, id := range ids {
 		nodes = append(nodes, start("store", "-set=store.tick-interval=20ms", "-id="+id, "-data="+id,
-			"-listen="+freeAddr(t), "-clients="+freeAddr(t)))
+			"-listen="+peers[i], "-clients="+freeAddr(t)))
 	}
 	// Nothing listens at the first address.
 	at := "-at=" + freeAddr(t) + "," + pdClients

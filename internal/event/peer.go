@@ -79,7 +79,8 @@ type PeerRemoved struct {
 	ConfVer uint64
 }
 
-// Diverged reports that a peer has committed other entries than its leader has. It is quarantined next.
+// Diverged reports that a peer has committed other entries than its leader has. It is quarantined next
+// or, if it is a member of PD, fenced.
 type Diverged struct {
 	Store  world.NodeID
 	Region uint64

@@ -58,6 +58,9 @@ var realOnlyFields = []string{
 	// simulated network lacks. Without the delay, a sole founder does not listen for other members
 	// either. Tests outside the runs cover both.
 	"pd.OtherCluster", "pd.BootstrapDelay",
+	// A simulated cluster is always created on purpose, and a simulated disk has no files to copy.
+	// Tests outside the runs cover both.
+	"pd.FirstStores", "pd.RunsOnCopy", "store.RunsOnCopy",
 	// A real store keeps a diverged replica for its operator. In a simulation, a divergence fails
 	// the run.
 	"store.KeepsPeer",

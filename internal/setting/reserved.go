@@ -14,6 +14,7 @@ var Reserved = map[string]string{
 	"store.txn":            "use -api",
 	"store.labels":         "use -labels",
 	"store.capacity-bytes": "use -capacity",
+	"store.runs-on-copy":   "the store detects it",
 	// With other values in these two fields, a store could break a lease.
 	"store.lease-promise": "it is the same on all stores, because their leases rely on each other's promises",
 	"store.lease-reads":   "use store.quorum-reads",
@@ -22,6 +23,8 @@ var Reserved = map[string]string{
 	"pd.members":          "use -pd",
 	"pd.join":             "use -join",
 	"pd.rebuild":          "use -rebuild",
+	"pd.first-stores":     "use -stores",
+	"pd.runs-on-copy":     "the member detects it",
 	"pd.clock-origin":     "PD reads the clock",
 	"pd.versions":         "use `ordeal ctl version`",
 	// PD fills these rules from pd.Merging. They are a part of the stored settings, so they must stay.

@@ -63,13 +63,15 @@ const (
 	//   - A transactional range deletion keeps locks and outcomes; see mvcc.DeleteRange.
 	//   - Stores may have the IDs from 100 to 10000; see wire.StoreNodeID.
 	V5 Version = 5
+	// V6 lets a node skip a range of watermarks at each start, and record the gaps.
+	V6 Version = 6
 )
 
 const (
 	// Oldest is the lowest cluster version at which this build can run.
 	Oldest = V1
 	// Current is the highest cluster version at which this build can run.
-	Current = V5
+	Current = V6
 )
 
 // ErrIncompatible is wrapped by the errors of a node that must stop, because its cluster or its

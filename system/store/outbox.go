@@ -137,7 +137,8 @@ func (o *outbox) take(sends []world.Send, header packetHeader) []world.Send {
 		p.body.ClusterVersion = uint32(header.clusterVersion)
 		p.body.Generation = header.generation
 		p.body.SenderWatermark = header.watermarks.Durable()
-		p.body.ReceiverWatermark = header.watermarks.Of(p.to.Node)
+		known := header.watermarks.Of(p.to.Node)
+		p.body.ReceiverWatermark, p.body.ReceiverEarlierWatermark = known.GetWatermark(), known.GetEarlier()
 		sends = append(sends, world.Send{To: p.to, Payload: wire.Marshal(p.body), Slack: p.slack})
 		// The payload is a copy, so the body and its slice of messages can be reused.
 		messages := p.body.GetRaft()

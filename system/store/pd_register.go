@@ -83,7 +83,7 @@ func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse, checkpoint *ordealp
 		s.permanentlyRejected = refusal.GetType() == pdpb.ErrorType_STORE_TOMBSTONE ||
 			refusal.GetType() == pdpb.ErrorType_DUPLICATED_ENTRY
 		if refusal.GetType() == pdpb.ErrorType_STORE_TOMBSTONE {
-			s.rejoin.confirm() // no region counts on it, and it must remove the peers that are left
+			s.rejoin.onTombstone()
 		}
 		if !s.store().isAdmitted() {
 			event.Publish(&s.cfg.Events.RegistrationRefused, event.RegistrationRefused{
@@ -108,7 +108,7 @@ func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse, checkpoint *ordealp
 		}
 		s.saveIdent(id)
 	}
-	s.rejoin.confirm()
+	s.rejoin.onRegistered()
 	s.register()
 }
 
@@ -177,6 +177,7 @@ func (s *pdClient) heartbeatStore() {
 	s.notifyPD(&ordealpb.PDRequest{
 		SenderVersions:  s.versionReport(),
 		SenderWatermark: s.watermarks.Durable(),
+		Watermarks:      s.watermarks.OfEach(s.finder.Members()),
 		Body: &ordealpb.PDRequest_StoreHeartbeat{
 			StoreHeartbeat: &pdpb.StoreHeartbeatRequest{Header: s.header(), Stats: stats},
 		},
@@ -188,7 +189,7 @@ func (s *pdClient) storeStats() *pdpb.StoreStats {
 	st := &pdpb.StoreStats{StoreId: s.cfg.StoreID, RegionCount: uint32(s.ranges.len()), UsedSize: s.eng.UsedBytes()}
 	// If only its responses are lost, PD would otherwise return the leaders that this store hands
 	// over.
-	st.IsBusy = s.stopping || s.health.lacksPD()
+	st.IsBusy = s.stopping || s.health.lacksPD() || s.store().IsRejoining()
 	if s.health.isSlow() {
 		st.SlowScore = slowScore
 	}

@@ -82,12 +82,21 @@ func (s *pdClient) requestRound(r *timestampRounds, onDone func()) {
 
 	onResponse := func(resp *ordealpb.PDResponse) {
 		r.pending = false
-		if ts := resp.GetTso().GetTimestamp(); ts != nil {
-			r.done = r.sent
-			r.ts = uint64(ts.GetPhysical())<<logicalBits + uint64(ts.GetLogical())
-			s.requestRound(r, onDone)
-			onDone()
+		parts := resp.GetTso().GetTimestamp()
+		if parts == nil {
+			return
 		}
+		ts := uint64(parts.GetPhysical())<<logicalBits + uint64(parts.GetLogical())
+		if !s.recovery.covers(ts) {
+			// PD's clock has jumped. The store repeats the request until its new bound is durable.
+			s.recovery.observeTimestamp(ts)
+			s.recovery.saveDurably()
+			s.requestRound(r, onDone)
+			return
+		}
+		r.done, r.ts = r.sent, ts
+		s.requestRound(r, onDone)
+		onDone()
 	}
 	onFailure := func() { r.pending = false }
 	r.sent++
@@ -103,11 +112,8 @@ func (s *pdClient) maxTimestamp(p *peer) uint64 {
 	if s.rounds.done < p.reads.round {
 		return 0
 	}
-	return s.highestTimestamp(p)
+	return max(p.reads.max, s.rounds.ts)
 }
-
-// highestTimestamp returns the highest timestamp that p knows from reads and from PD.
-func (s *pdClient) highestTimestamp(p *peer) uint64 { return max(p.reads.max, s.rounds.ts) }
 
 // expectsTimestamp reports whether p lacks its maximum timestamp but should have it shortly.
 // Clients then retry. If PD takes longer, those with a max_commit_ts fall back to two phases, which

@@ -32,7 +32,8 @@ import (
 //
 // If PD does not respond, a write gets a retryable error too. The leader serves a read unverified,
 // and does not record its timestamp. It chooses no commit timestamps until PD has returned a new
-// timestamp, which exceeds that of the read if the read was valid.
+// timestamp, which exceeds that of the read if the read was valid. A rebuilt PD must exceed it too, so
+// a read far beyond the store's checkpoint also gets the retryable error.
 
 const (
 	// presumeFor is the time after a response of PD during which the store extrapolates PD's clock.
@@ -171,7 +172,6 @@ func (s *pdClient) releaseHeld() {
 		h := &held[i]
 		isAnswered := h.round <= v.rounds.done
 		isWrite := h.req.body.GetTxn() != nil && !isRead(h.req.body)
-		isFarFuture := h.ts>>logicalBits >= physicalYear2200
 		switch {
 		case s.isAllocated(h.ts) || s.isPresumed(&h.req, h.ts):
 			s.ops.restart(h.req)
@@ -184,7 +184,7 @@ func (s *pdClient) releaseHeld() {
 			s.ops.reply(&h.req, wire.RejectRequest(h.req.body, nil, reason))
 		case !v.unreachable:
 			v.held = append(v.held, *h)
-		case isWrite || h.req.body.GetAdmin() != nil || isFarFuture:
+		case isWrite || h.req.body.GetAdmin() != nil || !s.recovery.covers(h.ts):
 			busy := region.BusyWithBackoff("cannot reach PD to verify the timestamp", storeBackoff)
 			s.ops.replyError(&h.req, nil, busy)
 		default:

@@ -157,6 +157,7 @@ func TestFutureWritesAreRejected(t *testing.T) {
 	s := &script{t: t}
 	s.do("cluster stores=1 txn")
 	applied := s.appliedWrites()
+	bound := s.machine(1).node.recovery.timestampBound()
 	year := uint64((365 * 24 * time.Hour).Milliseconds())
 	for _, ts := range []uint64{atMillis(1900), atMillis(year), math.MaxUint64} {
 		for _, call := range s.writesAt(ts) {
@@ -164,7 +165,7 @@ func TestFutureWritesAreRejected(t *testing.T) {
 		}
 	}
 	require.Zero(t, *applied)
-	require.Zero(t, s.machine(1).node.recovery.state.GetTimestampBound(), "a rebuilt PD would start above this bound")
+	require.Equal(t, bound, s.machine(1).node.recovery.timestampBound(), "a rebuilt PD would start above this bound")
 	require.Less(t, s.commitInOnePhase("k"), atMillis(1))
 }
 
@@ -285,4 +286,25 @@ func TestReportToRebuiltPD(t *testing.T) {
 	s.write(s.writesAt(future)[0])
 	s.do("tick n=5")
 	require.Equal(t, before, reported(1))
+}
+
+// TestRebuiltPDExceedsServedReads checks that a store serves a read only if the bound that it would report
+// after a power loss covers the timestamp.
+func TestRebuiltPDExceedsServedReads(t *testing.T) {
+	t.Parallel()
+	s := &script{t: t}
+	s.do("cluster stores=1 txn")
+	served := s.servedReads()
+	const jump = 3_600_000
+	s.do("cut s1 pd")
+	s.readAt(atMillis(jump))
+	require.Contains(t, s.do("tick n=5"), "cannot reach PD")
+	require.Zero(t, *served)
+
+	s.pd.timestamps += jump << logicalBits
+	s.do("heal", "tick n=25")
+	s.readAt(atMillis(jump))
+	require.Equal(t, 1, *served)
+	s.do("crash s1", "cut s1 pd", "restart s1")
+	require.Greater(t, s.machine(1).node.recovery.timestampBound(), uint64(fakePDMillis+jump))
 }

@@ -94,8 +94,7 @@ func (s *Store) tickCatchUp(p *peer) {
 // are not waited for. Outside a simulation, CheckCaughtUp may be called only between two steps.
 func (s *Store) CheckCaughtUp() error {
 	if s.IsRejoining() {
-		return errors.New("the store waits for PD, or for all stores that share its regions, " +
-			"to confirm that its data is no older copy")
+		return errors.New("the store waits for other nodes to confirm that its data is no older copy")
 	}
 	var first *peer
 	behind := 0

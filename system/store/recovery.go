@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -55,6 +54,8 @@ type recovery struct {
 	state *ordealpb.StoreRecoveryState
 	// removed is true if the checkpoint in state lists this store as removed.
 	removed bool
+	// durableBound is the last result of timestampBound that is known to be durable.
+	durableBound uint64 `restart:"volatile"`
 	// querying is true while a request for the outcome of the attempt is outstanding.
 	querying bool `restart:"volatile"`
 }
@@ -67,6 +68,7 @@ func (s *recovery) load() error {
 	if s.isRemovedIn(s.state.GetCheckpoint()) {
 		return fmt.Errorf("store %d: %w", s.cfg.StoreID, ErrRemoved)
 	}
+	s.durableBound = s.timestampBound()
 	s.store().adoptSettings(s.state.GetCheckpoint(), nil)
 	return nil
 }
@@ -77,7 +79,8 @@ func (s *recovery) save() { s.batch.Put(engine.StoreRecoveryKey(), wire.Marshal(
 // saveDurably is like save, but also requests a sync.
 func (s *recovery) saveDurably() {
 	s.save()
-	s.turn.whenDurable(func() {})
+	bound := s.timestampBound()
+	s.turn.whenDurable(func() { s.durableBound = bound })
 }
 
 // isRemovedIn reports whether a checkpoint lists this store as removed. c may be nil.
@@ -114,6 +117,17 @@ func (s *recovery) observeTimestamp(ts uint64) {
 	}
 }
 
+// timestampBound returns the bound, in milliseconds, that the store would report to a rebuilt PD.
+func (s *recovery) timestampBound() uint64 {
+	return max(s.state.GetCheckpoint().GetTimestampBound(), s.state.GetTimestampBound())
+}
+
+// covers reports whether a rebuilt PD would start above ts, even after a power loss of this store. That
+// includes the timestamps that the store may presume valid because of ts.
+func (s *recovery) covers(ts uint64) bool {
+	return ts>>logicalBits+uint64(aheadMax.Milliseconds()) < s.durableBound+wire.RebuildTimeGap
+}
+
 // checkpointFor returns the checkpoint to attach to a request to PD. A registration carries the
 // whole checkpoint, from which PD can be rebuilt. Any other request carries only its index.
 func (s *recovery) checkpointFor(req *ordealpb.PDRequest) *ordealpb.PDCheckpoint {
@@ -122,15 +136,7 @@ func (s *recovery) checkpointFor(req *ordealpb.PDRequest) *ordealpb.PDCheckpoint
 		return &ordealpb.PDCheckpoint{Index: have.GetIndex()}
 	}
 	report := proto.CloneOf(have)
-	report.TimestampBound = max(have.GetTimestampBound(), s.state.GetTimestampBound())
-	// A leader commits above the reads that it has served, so these must not be in the future
-	// either.
-	s.pd.widenReads(math.MaxUint64)
-	for _, p := range s.sortedPeers {
-		if physical := s.pd.highestTimestamp(p) >> logicalBits; physical < physicalYear2200 {
-			report.TimestampBound = max(report.GetTimestampBound(), physical)
-		}
-	}
+	report.TimestampBound = s.timestampBound()
 	return report
 }
 

@@ -302,7 +302,7 @@ func (x CutRequest_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CutRequest_Step.Descriptor instead.
 func (CutRequest_Step) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{20, 0}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{21, 0}
 }
 
 type PeerProgress_Phase int32
@@ -358,7 +358,7 @@ func (x PeerProgress_Phase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PeerProgress_Phase.Descriptor instead.
 func (PeerProgress_Phase) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{33, 0}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{34, 0}
 }
 
 type Op_Kind int32
@@ -422,7 +422,7 @@ func (x Op_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Op_Kind.Descriptor instead.
 func (Op_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{67, 0}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{68, 0}
 }
 
 // RaftMessage is a message from one peer of a Raft group to another.
@@ -1478,8 +1478,12 @@ type StorePacket struct {
 	SenderWatermark uint64 `protobuf:"varint,13,opt,name=sender_watermark,json=senderWatermark,proto3" json:"sender_watermark,omitempty"`
 	// The highest watermark that the sender knows of the receiver, or 0.
 	ReceiverWatermark uint64 `protobuf:"varint,14,opt,name=receiver_watermark,json=receiverWatermark,proto3" json:"receiver_watermark,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// NodeWatermark.earlier, as the sender knows it of the receiver.
+	ReceiverEarlierWatermark uint64 `protobuf:"varint,16,opt,name=receiver_earlier_watermark,json=receiverEarlierWatermark,proto3" json:"receiver_earlier_watermark,omitempty"`
+	// In PD's response to a store heartbeat: the watermarks of the other members.
+	Watermarks    []*NodeWatermark `protobuf:"bytes,17,rep,name=watermarks,proto3" json:"watermarks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StorePacket) Reset() {
@@ -1596,12 +1600,28 @@ func (x *StorePacket) GetReceiverWatermark() uint64 {
 	return 0
 }
 
+func (x *StorePacket) GetReceiverEarlierWatermark() uint64 {
+	if x != nil {
+		return x.ReceiverEarlierWatermark
+	}
+	return 0
+}
+
+func (x *StorePacket) GetWatermarks() []*NodeWatermark {
+	if x != nil {
+		return x.Watermarks
+	}
+	return nil
+}
+
 // Watermarks is a node's record of its own watermark, and of those that it knows of other nodes.
 type Watermarks struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Own   uint64                 `protobuf:"varint,1,opt,name=own,proto3" json:"own,omitempty"`
 	// Sorted by node.
-	Others        []*NodeWatermark `protobuf:"bytes,2,rep,name=others,proto3" json:"others,omitempty"`
+	Others []*NodeWatermark `protobuf:"bytes,2,rep,name=others,proto3" json:"others,omitempty"`
+	// The ranges that the node's own watermark has skipped, oldest first. From cluster version 6 on.
+	Gaps          []*WatermarkGap `protobuf:"bytes,3,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1650,18 +1670,80 @@ func (x *Watermarks) GetOthers() []*NodeWatermark {
 	return nil
 }
 
+func (x *Watermarks) GetGaps() []*WatermarkGap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+// WatermarkGap holds the watermarks between two that a node has had, and excludes both.
+type WatermarkGap struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	After         uint64                 `protobuf:"varint,1,opt,name=after,proto3" json:"after,omitempty"`
+	Before        uint64                 `protobuf:"varint,2,opt,name=before,proto3" json:"before,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatermarkGap) Reset() {
+	*x = WatermarkGap{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatermarkGap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatermarkGap) ProtoMessage() {}
+
+func (x *WatermarkGap) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatermarkGap.ProtoReflect.Descriptor instead.
+func (*WatermarkGap) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *WatermarkGap) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *WatermarkGap) GetBefore() uint64 {
+	if x != nil {
+		return x.Before
+	}
+	return 0
+}
+
 // NodeWatermark is the highest known watermark of a store or a PD member.
 type NodeWatermark struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          uint64                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
-	Watermark     uint64                 `protobuf:"varint,2,opt,name=watermark,proto3" json:"watermark,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Node      uint64                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
+	Watermark uint64                 `protobuf:"varint,2,opt,name=watermark,proto3" json:"watermark,omitempty"`
+	// The highest known watermark from before the node's last start, or 0. From cluster version 6 on.
+	Earlier       uint64 `protobuf:"varint,3,opt,name=earlier,proto3" json:"earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeWatermark) Reset() {
 	*x = NodeWatermark{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[13]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1673,7 +1755,7 @@ func (x *NodeWatermark) String() string {
 func (*NodeWatermark) ProtoMessage() {}
 
 func (x *NodeWatermark) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[13]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1686,7 +1768,7 @@ func (x *NodeWatermark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeWatermark.ProtoReflect.Descriptor instead.
 func (*NodeWatermark) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{13}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *NodeWatermark) GetNode() uint64 {
@@ -1699,6 +1781,13 @@ func (x *NodeWatermark) GetNode() uint64 {
 func (x *NodeWatermark) GetWatermark() uint64 {
 	if x != nil {
 		return x.Watermark
+	}
+	return 0
+}
+
+func (x *NodeWatermark) GetEarlier() uint64 {
+	if x != nil {
+		return x.Earlier
 	}
 	return 0
 }
@@ -1729,7 +1818,7 @@ type StoreAlive struct {
 
 func (x *StoreAlive) Reset() {
 	*x = StoreAlive{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[14]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1741,7 +1830,7 @@ func (x *StoreAlive) String() string {
 func (*StoreAlive) ProtoMessage() {}
 
 func (x *StoreAlive) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[14]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1754,7 +1843,7 @@ func (x *StoreAlive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreAlive.ProtoReflect.Descriptor instead.
 func (*StoreAlive) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{14}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StoreAlive) GetStoreId() uint64 {
@@ -1842,7 +1931,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[15]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1854,7 +1943,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[15]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1867,7 +1956,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{15}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Request) GetBody() isRequest_Body {
@@ -2066,7 +2155,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[16]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2078,7 +2167,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[16]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2091,7 +2180,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{16}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Response) GetBody() isResponse_Body {
@@ -2298,7 +2387,7 @@ type ServedAt struct {
 
 func (x *ServedAt) Reset() {
 	*x = ServedAt{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[17]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +2399,7 @@ func (x *ServedAt) String() string {
 func (*ServedAt) ProtoMessage() {}
 
 func (x *ServedAt) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[17]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +2412,7 @@ func (x *ServedAt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServedAt.ProtoReflect.Descriptor instead.
 func (*ServedAt) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{17}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ServedAt) GetRegionId() uint64 {
@@ -2386,7 +2475,7 @@ type AdminRequest struct {
 
 func (x *AdminRequest) Reset() {
 	*x = AdminRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[18]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2398,7 +2487,7 @@ func (x *AdminRequest) String() string {
 func (*AdminRequest) ProtoMessage() {}
 
 func (x *AdminRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[18]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2411,7 +2500,7 @@ func (x *AdminRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminRequest.ProtoReflect.Descriptor instead.
 func (*AdminRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{18}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AdminRequest) GetContext() *kvrpcpb.Context {
@@ -2623,7 +2712,7 @@ type PutMissingRequest struct {
 
 func (x *PutMissingRequest) Reset() {
 	*x = PutMissingRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[19]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2635,7 +2724,7 @@ func (x *PutMissingRequest) String() string {
 func (*PutMissingRequest) ProtoMessage() {}
 
 func (x *PutMissingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[19]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2648,7 +2737,7 @@ func (x *PutMissingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutMissingRequest.ProtoReflect.Descriptor instead.
 func (*PutMissingRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{19}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PutMissingRequest) GetPairs() []*KeyValue {
@@ -2675,7 +2764,7 @@ type CutRequest struct {
 
 func (x *CutRequest) Reset() {
 	*x = CutRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[20]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2687,7 +2776,7 @@ func (x *CutRequest) String() string {
 func (*CutRequest) ProtoMessage() {}
 
 func (x *CutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[20]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2700,7 +2789,7 @@ func (x *CutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRequest.ProtoReflect.Descriptor instead.
 func (*CutRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{20}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CutRequest) GetStep() CutRequest_Step {
@@ -2751,7 +2840,7 @@ type CutResponse struct {
 
 func (x *CutResponse) Reset() {
 	*x = CutResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[21]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2763,7 +2852,7 @@ func (x *CutResponse) String() string {
 func (*CutResponse) ProtoMessage() {}
 
 func (x *CutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[21]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2776,7 +2865,7 @@ func (x *CutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutResponse.ProtoReflect.Descriptor instead.
 func (*CutResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{21}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CutResponse) GetReplicas() []*CutResponse_Replica {
@@ -2814,7 +2903,7 @@ type SplitRequest struct {
 
 func (x *SplitRequest) Reset() {
 	*x = SplitRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[22]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2826,7 +2915,7 @@ func (x *SplitRequest) String() string {
 func (*SplitRequest) ProtoMessage() {}
 
 func (x *SplitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[22]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2839,7 +2928,7 @@ func (x *SplitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRequest.ProtoReflect.Descriptor instead.
 func (*SplitRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{22}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SplitRequest) GetSplitKeys() [][]byte {
@@ -2869,7 +2958,7 @@ type ChangePeerV2Request struct {
 
 func (x *ChangePeerV2Request) Reset() {
 	*x = ChangePeerV2Request{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[23]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2881,7 +2970,7 @@ func (x *ChangePeerV2Request) String() string {
 func (*ChangePeerV2Request) ProtoMessage() {}
 
 func (x *ChangePeerV2Request) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[23]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2894,7 +2983,7 @@ func (x *ChangePeerV2Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePeerV2Request.ProtoReflect.Descriptor instead.
 func (*ChangePeerV2Request) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{23}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ChangePeerV2Request) GetChanges() []*ChangePeerRequest {
@@ -2922,7 +3011,7 @@ type MergeRequest struct {
 
 func (x *MergeRequest) Reset() {
 	*x = MergeRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[24]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2934,7 +3023,7 @@ func (x *MergeRequest) String() string {
 func (*MergeRequest) ProtoMessage() {}
 
 func (x *MergeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[24]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2947,7 +3036,7 @@ func (x *MergeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeRequest.ProtoReflect.Descriptor instead.
 func (*MergeRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{24}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MergeRequest) GetTarget() *metapb.Region {
@@ -2966,7 +3055,7 @@ type ConsistencyCheckRequest struct {
 
 func (x *ConsistencyCheckRequest) Reset() {
 	*x = ConsistencyCheckRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[25]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2978,7 +3067,7 @@ func (x *ConsistencyCheckRequest) String() string {
 func (*ConsistencyCheckRequest) ProtoMessage() {}
 
 func (x *ConsistencyCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[25]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2991,7 +3080,7 @@ func (x *ConsistencyCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsistencyCheckRequest.ProtoReflect.Descriptor instead.
 func (*ConsistencyCheckRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{25}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{26}
 }
 
 // CollectGarbageRequest removes the versions that only transactions before safe_point could read,
@@ -3014,7 +3103,7 @@ type CollectGarbageRequest struct {
 
 func (x *CollectGarbageRequest) Reset() {
 	*x = CollectGarbageRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[26]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3026,7 +3115,7 @@ func (x *CollectGarbageRequest) String() string {
 func (*CollectGarbageRequest) ProtoMessage() {}
 
 func (x *CollectGarbageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[26]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3039,7 +3128,7 @@ func (x *CollectGarbageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectGarbageRequest.ProtoReflect.Descriptor instead.
 func (*CollectGarbageRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{26}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CollectGarbageRequest) GetSafePoint() uint64 {
@@ -3081,7 +3170,7 @@ type ChangePeerRequest struct {
 
 func (x *ChangePeerRequest) Reset() {
 	*x = ChangePeerRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3093,7 +3182,7 @@ func (x *ChangePeerRequest) String() string {
 func (*ChangePeerRequest) ProtoMessage() {}
 
 func (x *ChangePeerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3106,7 +3195,7 @@ func (x *ChangePeerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePeerRequest.ProtoReflect.Descriptor instead.
 func (*ChangePeerRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{27}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ChangePeerRequest) GetChangeType() pdpb.ConfChangeType {
@@ -3132,7 +3221,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3144,7 +3233,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3157,7 +3246,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{28}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *TransferLeaderRequest) GetPeer() *metapb.Peer {
@@ -3177,7 +3266,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3189,7 +3278,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3202,7 +3291,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{29}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{30}
 }
 
 type AdminResponse struct {
@@ -3227,7 +3316,7 @@ type AdminResponse struct {
 
 func (x *AdminResponse) Reset() {
 	*x = AdminResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3239,7 +3328,7 @@ func (x *AdminResponse) String() string {
 func (*AdminResponse) ProtoMessage() {}
 
 func (x *AdminResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3252,7 +3341,7 @@ func (x *AdminResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminResponse.ProtoReflect.Descriptor instead.
 func (*AdminResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{30}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AdminResponse) GetRegionError() *errorpb.Error {
@@ -3325,7 +3414,7 @@ type RegionStatus struct {
 
 func (x *RegionStatus) Reset() {
 	*x = RegionStatus{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3337,7 +3426,7 @@ func (x *RegionStatus) String() string {
 func (*RegionStatus) ProtoMessage() {}
 
 func (x *RegionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3350,7 +3439,7 @@ func (x *RegionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionStatus.ProtoReflect.Descriptor instead.
 func (*RegionStatus) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{31}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RegionStatus) GetLeader() *metapb.Peer {
@@ -3440,13 +3529,15 @@ type PDRequest struct {
 	PeerProgress []*PeerProgress `protobuf:"bytes,50,rep,name=peer_progress,json=peerProgress,proto3" json:"peer_progress,omitempty"`
 	// Accompanies a store heartbeat; see StorePacket.
 	SenderWatermark uint64 `protobuf:"varint,55,opt,name=sender_watermark,json=senderWatermark,proto3" json:"sender_watermark,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Accompanies a registration or a store heartbeat: the watermarks of PD's members.
+	Watermarks    []*NodeWatermark `protobuf:"bytes,56,rep,name=watermarks,proto3" json:"watermarks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PDRequest) Reset() {
 	*x = PDRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3458,7 +3549,7 @@ func (x *PDRequest) String() string {
 func (*PDRequest) ProtoMessage() {}
 
 func (x *PDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3471,7 +3562,7 @@ func (x *PDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDRequest.ProtoReflect.Descriptor instead.
 func (*PDRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{32}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *PDRequest) GetId() uint64 {
@@ -3737,6 +3828,13 @@ func (x *PDRequest) GetSenderWatermark() uint64 {
 	return 0
 }
 
+func (x *PDRequest) GetWatermarks() []*NodeWatermark {
+	if x != nil {
+		return x.Watermarks
+	}
+	return nil
+}
+
 type isPDRequest_Body interface {
 	isPDRequest_Body()
 }
@@ -3895,7 +3993,7 @@ type PeerProgress struct {
 
 func (x *PeerProgress) Reset() {
 	*x = PeerProgress{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3907,7 +4005,7 @@ func (x *PeerProgress) String() string {
 func (*PeerProgress) ProtoMessage() {}
 
 func (x *PeerProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3920,7 +4018,7 @@ func (x *PeerProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerProgress.ProtoReflect.Descriptor instead.
 func (*PeerProgress) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{33}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *PeerProgress) GetPeerId() uint64 {
@@ -3968,7 +4066,7 @@ type NodeVersions struct {
 
 func (x *NodeVersions) Reset() {
 	*x = NodeVersions{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3980,7 +4078,7 @@ func (x *NodeVersions) String() string {
 func (*NodeVersions) ProtoMessage() {}
 
 func (x *NodeVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3993,7 +4091,7 @@ func (x *NodeVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeVersions.ProtoReflect.Descriptor instead.
 func (*NodeVersions) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{34}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *NodeVersions) GetOldest() uint32 {
@@ -4038,7 +4136,7 @@ type ClusterVersion struct {
 
 func (x *ClusterVersion) Reset() {
 	*x = ClusterVersion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4050,7 +4148,7 @@ func (x *ClusterVersion) String() string {
 func (*ClusterVersion) ProtoMessage() {}
 
 func (x *ClusterVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4063,7 +4161,7 @@ func (x *ClusterVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterVersion.ProtoReflect.Descriptor instead.
 func (*ClusterVersion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{35}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ClusterVersion) GetVersion() uint32 {
@@ -4094,7 +4192,7 @@ type VersionsRequest struct {
 
 func (x *VersionsRequest) Reset() {
 	*x = VersionsRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4106,7 +4204,7 @@ func (x *VersionsRequest) String() string {
 func (*VersionsRequest) ProtoMessage() {}
 
 func (x *VersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4119,7 +4217,7 @@ func (x *VersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsRequest.ProtoReflect.Descriptor instead.
 func (*VersionsRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{36}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *VersionsRequest) GetHeader() *pdpb.RequestHeader {
@@ -4169,7 +4267,7 @@ type VersionsResponse struct {
 
 func (x *VersionsResponse) Reset() {
 	*x = VersionsResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4181,7 +4279,7 @@ func (x *VersionsResponse) String() string {
 func (*VersionsResponse) ProtoMessage() {}
 
 func (x *VersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4194,7 +4292,7 @@ func (x *VersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsResponse.ProtoReflect.Descriptor instead.
 func (*VersionsResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{37}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *VersionsResponse) GetHeader() *pdpb.ResponseHeader {
@@ -4236,7 +4334,7 @@ type VersionReport struct {
 
 func (x *VersionReport) Reset() {
 	*x = VersionReport{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4248,7 +4346,7 @@ func (x *VersionReport) String() string {
 func (*VersionReport) ProtoMessage() {}
 
 func (x *VersionReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4261,7 +4359,7 @@ func (x *VersionReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionReport.ProtoReflect.Descriptor instead.
 func (*VersionReport) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{38}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *VersionReport) GetId() uint64 {
@@ -4311,7 +4409,7 @@ type PDPacket struct {
 
 func (x *PDPacket) Reset() {
 	*x = PDPacket{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4323,7 +4421,7 @@ func (x *PDPacket) String() string {
 func (*PDPacket) ProtoMessage() {}
 
 func (x *PDPacket) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4336,7 +4434,7 @@ func (x *PDPacket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDPacket.ProtoReflect.Descriptor instead.
 func (*PDPacket) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{39}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PDPacket) GetClusterId() uint64 {
@@ -4450,7 +4548,7 @@ type PDDisk struct {
 
 func (x *PDDisk) Reset() {
 	*x = PDDisk{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4462,7 +4560,7 @@ func (x *PDDisk) String() string {
 func (*PDDisk) ProtoMessage() {}
 
 func (x *PDDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4475,7 +4573,7 @@ func (x *PDDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDDisk.ProtoReflect.Descriptor instead.
 func (*PDDisk) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{40}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PDDisk) GetMemberId() uint64 {
@@ -4537,7 +4635,7 @@ type PDAdmission struct {
 
 func (x *PDAdmission) Reset() {
 	*x = PDAdmission{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4549,7 +4647,7 @@ func (x *PDAdmission) String() string {
 func (*PDAdmission) ProtoMessage() {}
 
 func (x *PDAdmission) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4562,7 +4660,7 @@ func (x *PDAdmission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDAdmission.ProtoReflect.Descriptor instead.
 func (*PDAdmission) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{41}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PDAdmission) GetDiskId() uint64 {
@@ -4609,7 +4707,7 @@ type PDMember struct {
 
 func (x *PDMember) Reset() {
 	*x = PDMember{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4621,7 +4719,7 @@ func (x *PDMember) String() string {
 func (*PDMember) ProtoMessage() {}
 
 func (x *PDMember) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4634,7 +4732,7 @@ func (x *PDMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDMember.ProtoReflect.Descriptor instead.
 func (*PDMember) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{42}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *PDMember) GetId() uint64 {
@@ -4680,7 +4778,7 @@ type PDMembers struct {
 
 func (x *PDMembers) Reset() {
 	*x = PDMembers{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4692,7 +4790,7 @@ func (x *PDMembers) String() string {
 func (*PDMembers) ProtoMessage() {}
 
 func (x *PDMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4705,7 +4803,7 @@ func (x *PDMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDMembers.ProtoReflect.Descriptor instead.
 func (*PDMembers) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{43}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PDMembers) GetMembers() []*PDMember {
@@ -4744,7 +4842,7 @@ type ChangePDMemberRequest struct {
 
 func (x *ChangePDMemberRequest) Reset() {
 	*x = ChangePDMemberRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4756,7 +4854,7 @@ func (x *ChangePDMemberRequest) String() string {
 func (*ChangePDMemberRequest) ProtoMessage() {}
 
 func (x *ChangePDMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4769,7 +4867,7 @@ func (x *ChangePDMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePDMemberRequest.ProtoReflect.Descriptor instead.
 func (*ChangePDMemberRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{44}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ChangePDMemberRequest) GetHeader() *pdpb.RequestHeader {
@@ -4832,7 +4930,7 @@ type ChangePDMemberResponse struct {
 
 func (x *ChangePDMemberResponse) Reset() {
 	*x = ChangePDMemberResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4844,7 +4942,7 @@ func (x *ChangePDMemberResponse) String() string {
 func (*ChangePDMemberResponse) ProtoMessage() {}
 
 func (x *ChangePDMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4857,7 +4955,7 @@ func (x *ChangePDMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePDMemberResponse.ProtoReflect.Descriptor instead.
 func (*ChangePDMemberResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{45}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ChangePDMemberResponse) GetHeader() *pdpb.ResponseHeader {
@@ -4879,7 +4977,7 @@ type TransferPDLeaderRequest struct {
 
 func (x *TransferPDLeaderRequest) Reset() {
 	*x = TransferPDLeaderRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4891,7 +4989,7 @@ func (x *TransferPDLeaderRequest) String() string {
 func (*TransferPDLeaderRequest) ProtoMessage() {}
 
 func (x *TransferPDLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4904,7 +5002,7 @@ func (x *TransferPDLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferPDLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferPDLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{46}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TransferPDLeaderRequest) GetHeader() *pdpb.RequestHeader {
@@ -4931,7 +5029,7 @@ type TransferPDLeaderResponse struct {
 
 func (x *TransferPDLeaderResponse) Reset() {
 	*x = TransferPDLeaderResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4943,7 +5041,7 @@ func (x *TransferPDLeaderResponse) String() string {
 func (*TransferPDLeaderResponse) ProtoMessage() {}
 
 func (x *TransferPDLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4956,7 +5054,7 @@ func (x *TransferPDLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferPDLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferPDLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{47}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *TransferPDLeaderResponse) GetHeader() *pdpb.ResponseHeader {
@@ -4980,7 +5078,7 @@ type RemoveStoreRequest struct {
 
 func (x *RemoveStoreRequest) Reset() {
 	*x = RemoveStoreRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4992,7 +5090,7 @@ func (x *RemoveStoreRequest) String() string {
 func (*RemoveStoreRequest) ProtoMessage() {}
 
 func (x *RemoveStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5005,7 +5103,7 @@ func (x *RemoveStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveStoreRequest.ProtoReflect.Descriptor instead.
 func (*RemoveStoreRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{48}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RemoveStoreRequest) GetHeader() *pdpb.RequestHeader {
@@ -5038,7 +5136,7 @@ type RemoveStoreResponse struct {
 
 func (x *RemoveStoreResponse) Reset() {
 	*x = RemoveStoreResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5050,7 +5148,7 @@ func (x *RemoveStoreResponse) String() string {
 func (*RemoveStoreResponse) ProtoMessage() {}
 
 func (x *RemoveStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5063,7 +5161,7 @@ func (x *RemoveStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveStoreResponse.ProtoReflect.Descriptor instead.
 func (*RemoveStoreResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{49}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RemoveStoreResponse) GetHeader() *pdpb.ResponseHeader {
@@ -5115,7 +5213,7 @@ type PDResponse struct {
 
 func (x *PDResponse) Reset() {
 	*x = PDResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5127,7 +5225,7 @@ func (x *PDResponse) String() string {
 func (*PDResponse) ProtoMessage() {}
 
 func (x *PDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5140,7 +5238,7 @@ func (x *PDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDResponse.ProtoReflect.Descriptor instead.
 func (*PDResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{50}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *PDResponse) GetId() uint64 {
@@ -5541,7 +5639,7 @@ type NotPDLeader struct {
 
 func (x *NotPDLeader) Reset() {
 	*x = NotPDLeader{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5553,7 +5651,7 @@ func (x *NotPDLeader) String() string {
 func (*NotPDLeader) ProtoMessage() {}
 
 func (x *NotPDLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5566,7 +5664,7 @@ func (x *NotPDLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotPDLeader.ProtoReflect.Descriptor instead.
 func (*NotPDLeader) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{51}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *NotPDLeader) GetLeader() string {
@@ -5593,7 +5691,7 @@ type PDWrites struct {
 
 func (x *PDWrites) Reset() {
 	*x = PDWrites{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5605,7 +5703,7 @@ func (x *PDWrites) String() string {
 func (*PDWrites) ProtoMessage() {}
 
 func (x *PDWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5618,7 +5716,7 @@ func (x *PDWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDWrites.ProtoReflect.Descriptor instead.
 func (*PDWrites) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{52}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PDWrites) GetWrites() []*PDWrite {
@@ -5640,7 +5738,7 @@ type PDWrite struct {
 
 func (x *PDWrite) Reset() {
 	*x = PDWrite{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5652,7 +5750,7 @@ func (x *PDWrite) String() string {
 func (*PDWrite) ProtoMessage() {}
 
 func (x *PDWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5665,7 +5763,7 @@ func (x *PDWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDWrite.ProtoReflect.Descriptor instead.
 func (*PDWrite) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{53}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *PDWrite) GetKey() []byte {
@@ -5704,7 +5802,7 @@ type PDIdentity struct {
 
 func (x *PDIdentity) Reset() {
 	*x = PDIdentity{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5716,7 +5814,7 @@ func (x *PDIdentity) String() string {
 func (*PDIdentity) ProtoMessage() {}
 
 func (x *PDIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5729,7 +5827,7 @@ func (x *PDIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDIdentity.ProtoReflect.Descriptor instead.
 func (*PDIdentity) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{54}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PDIdentity) GetClusterId() uint64 {
@@ -5774,7 +5872,7 @@ type SafePointsRequest struct {
 
 func (x *SafePointsRequest) Reset() {
 	*x = SafePointsRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5786,7 +5884,7 @@ func (x *SafePointsRequest) String() string {
 func (*SafePointsRequest) ProtoMessage() {}
 
 func (x *SafePointsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5799,7 +5897,7 @@ func (x *SafePointsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafePointsRequest.ProtoReflect.Descriptor instead.
 func (*SafePointsRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{55}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SafePointsRequest) GetHeader() *pdpb.RequestHeader {
@@ -5835,7 +5933,7 @@ type WaitForRequest struct {
 
 func (x *WaitForRequest) Reset() {
 	*x = WaitForRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5847,7 +5945,7 @@ func (x *WaitForRequest) String() string {
 func (*WaitForRequest) ProtoMessage() {}
 
 func (x *WaitForRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5860,7 +5958,7 @@ func (x *WaitForRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForRequest.ProtoReflect.Descriptor instead.
 func (*WaitForRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{56}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *WaitForRequest) GetHeader() *pdpb.RequestHeader {
@@ -5896,7 +5994,7 @@ type WaitForResponse struct {
 
 func (x *WaitForResponse) Reset() {
 	*x = WaitForResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5908,7 +6006,7 @@ func (x *WaitForResponse) String() string {
 func (*WaitForResponse) ProtoMessage() {}
 
 func (x *WaitForResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5921,7 +6019,7 @@ func (x *WaitForResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForResponse.ProtoReflect.Descriptor instead.
 func (*WaitForResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{57}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *WaitForResponse) GetHeader() *pdpb.ResponseHeader {
@@ -5957,7 +6055,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5969,7 +6067,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5982,7 +6080,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{58}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *PolicyRequest) GetHeader() *pdpb.RequestHeader {
@@ -6097,7 +6195,7 @@ type PolicyResponse struct {
 
 func (x *PolicyResponse) Reset() {
 	*x = PolicyResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6109,7 +6207,7 @@ func (x *PolicyResponse) String() string {
 func (*PolicyResponse) ProtoMessage() {}
 
 func (x *PolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6122,7 +6220,7 @@ func (x *PolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyResponse.ProtoReflect.Descriptor instead.
 func (*PolicyResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{59}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *PolicyResponse) GetHeader() *pdpb.ResponseHeader {
@@ -6164,7 +6262,7 @@ type SchedulerPause struct {
 
 func (x *SchedulerPause) Reset() {
 	*x = SchedulerPause{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6176,7 +6274,7 @@ func (x *SchedulerPause) String() string {
 func (*SchedulerPause) ProtoMessage() {}
 
 func (x *SchedulerPause) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6189,7 +6287,7 @@ func (x *SchedulerPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchedulerPause.ProtoReflect.Descriptor instead.
 func (*SchedulerPause) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{60}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SchedulerPause) GetName() string {
@@ -6222,7 +6320,7 @@ type PlacementPolicy struct {
 
 func (x *PlacementPolicy) Reset() {
 	*x = PlacementPolicy{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6234,7 +6332,7 @@ func (x *PlacementPolicy) String() string {
 func (*PlacementPolicy) ProtoMessage() {}
 
 func (x *PlacementPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6247,7 +6345,7 @@ func (x *PlacementPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementPolicy.ProtoReflect.Descriptor instead.
 func (*PlacementPolicy) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{61}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *PlacementPolicy) GetSchedulers() []string {
@@ -6296,7 +6394,7 @@ type PlacementRules struct {
 
 func (x *PlacementRules) Reset() {
 	*x = PlacementRules{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6308,7 +6406,7 @@ func (x *PlacementRules) String() string {
 func (*PlacementRules) ProtoMessage() {}
 
 func (x *PlacementRules) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6321,7 +6419,7 @@ func (x *PlacementRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementRules.ProtoReflect.Descriptor instead.
 func (*PlacementRules) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{62}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *PlacementRules) GetLocationLabels() []string {
@@ -6394,7 +6492,7 @@ type OperatorRequest struct {
 
 func (x *OperatorRequest) Reset() {
 	*x = OperatorRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6406,7 +6504,7 @@ func (x *OperatorRequest) String() string {
 func (*OperatorRequest) ProtoMessage() {}
 
 func (x *OperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6419,7 +6517,7 @@ func (x *OperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorRequest.ProtoReflect.Descriptor instead.
 func (*OperatorRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{63}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *OperatorRequest) GetHeader() *pdpb.RequestHeader {
@@ -6572,7 +6670,7 @@ type OperatorResponse struct {
 
 func (x *OperatorResponse) Reset() {
 	*x = OperatorResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6584,7 +6682,7 @@ func (x *OperatorResponse) String() string {
 func (*OperatorResponse) ProtoMessage() {}
 
 func (x *OperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6597,7 +6695,7 @@ func (x *OperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse.ProtoReflect.Descriptor instead.
 func (*OperatorResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{64}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *OperatorResponse) GetHeader() *pdpb.ResponseHeader {
@@ -6639,7 +6737,7 @@ type PeerMove struct {
 
 func (x *PeerMove) Reset() {
 	*x = PeerMove{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6651,7 +6749,7 @@ func (x *PeerMove) String() string {
 func (*PeerMove) ProtoMessage() {}
 
 func (x *PeerMove) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6664,7 +6762,7 @@ func (x *PeerMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerMove.ProtoReflect.Descriptor instead.
 func (*PeerMove) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{65}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *PeerMove) GetFromStore() uint64 {
@@ -6695,7 +6793,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6707,7 +6805,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6720,7 +6818,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{66}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Command) GetEpoch() *metapb.RegionEpoch {
@@ -6769,7 +6867,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6781,7 +6879,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6794,7 +6892,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{67}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Op) GetKind() Op_Kind {
@@ -6888,7 +6986,7 @@ type AdminCommand struct {
 
 func (x *AdminCommand) Reset() {
 	*x = AdminCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6900,7 +6998,7 @@ func (x *AdminCommand) String() string {
 func (*AdminCommand) ProtoMessage() {}
 
 func (x *AdminCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6913,7 +7011,7 @@ func (x *AdminCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminCommand.ProtoReflect.Descriptor instead.
 func (*AdminCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{68}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *AdminCommand) GetBody() isAdminCommand_Body {
@@ -7089,7 +7187,7 @@ type CollectGarbageCommand struct {
 
 func (x *CollectGarbageCommand) Reset() {
 	*x = CollectGarbageCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7101,7 +7199,7 @@ func (x *CollectGarbageCommand) String() string {
 func (*CollectGarbageCommand) ProtoMessage() {}
 
 func (x *CollectGarbageCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7114,7 +7212,7 @@ func (x *CollectGarbageCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectGarbageCommand.ProtoReflect.Descriptor instead.
 func (*CollectGarbageCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{69}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *CollectGarbageCommand) GetSafePoint() uint64 {
@@ -7143,7 +7241,7 @@ type SplitCommand struct {
 
 func (x *SplitCommand) Reset() {
 	*x = SplitCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7155,7 +7253,7 @@ func (x *SplitCommand) String() string {
 func (*SplitCommand) ProtoMessage() {}
 
 func (x *SplitCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7168,7 +7266,7 @@ func (x *SplitCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitCommand.ProtoReflect.Descriptor instead.
 func (*SplitCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{70}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SplitCommand) GetRegions() []*NewRegion {
@@ -7198,7 +7296,7 @@ type NewRegion struct {
 
 func (x *NewRegion) Reset() {
 	*x = NewRegion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7210,7 +7308,7 @@ func (x *NewRegion) String() string {
 func (*NewRegion) ProtoMessage() {}
 
 func (x *NewRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7223,7 +7321,7 @@ func (x *NewRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewRegion.ProtoReflect.Descriptor instead.
 func (*NewRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{71}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *NewRegion) GetSplitKey() []byte {
@@ -7259,7 +7357,7 @@ type PrepareMergeCommand struct {
 
 func (x *PrepareMergeCommand) Reset() {
 	*x = PrepareMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7271,7 +7369,7 @@ func (x *PrepareMergeCommand) String() string {
 func (*PrepareMergeCommand) ProtoMessage() {}
 
 func (x *PrepareMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7284,7 +7382,7 @@ func (x *PrepareMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareMergeCommand.ProtoReflect.Descriptor instead.
 func (*PrepareMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{72}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *PrepareMergeCommand) GetMinIndex() uint64 {
@@ -7317,7 +7415,7 @@ type CommitMergeCommand struct {
 
 func (x *CommitMergeCommand) Reset() {
 	*x = CommitMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7329,7 +7427,7 @@ func (x *CommitMergeCommand) String() string {
 func (*CommitMergeCommand) ProtoMessage() {}
 
 func (x *CommitMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7342,7 +7440,7 @@ func (x *CommitMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitMergeCommand.ProtoReflect.Descriptor instead.
 func (*CommitMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{73}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *CommitMergeCommand) GetSource() *metapb.Region {
@@ -7384,7 +7482,7 @@ type RollbackMergeCommand struct {
 
 func (x *RollbackMergeCommand) Reset() {
 	*x = RollbackMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7396,7 +7494,7 @@ func (x *RollbackMergeCommand) String() string {
 func (*RollbackMergeCommand) ProtoMessage() {}
 
 func (x *RollbackMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[74]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7409,7 +7507,7 @@ func (x *RollbackMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackMergeCommand.ProtoReflect.Descriptor instead.
 func (*RollbackMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{74}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RollbackMergeCommand) GetCommitIndex() uint64 {
@@ -7431,7 +7529,7 @@ type RefuseMergeCommand struct {
 
 func (x *RefuseMergeCommand) Reset() {
 	*x = RefuseMergeCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7443,7 +7541,7 @@ func (x *RefuseMergeCommand) String() string {
 func (*RefuseMergeCommand) ProtoMessage() {}
 
 func (x *RefuseMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[75]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7456,7 +7554,7 @@ func (x *RefuseMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefuseMergeCommand.ProtoReflect.Descriptor instead.
 func (*RefuseMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{75}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RefuseMergeCommand) GetSourceId() uint64 {
@@ -7475,7 +7573,7 @@ type ComputeHashCommand struct {
 
 func (x *ComputeHashCommand) Reset() {
 	*x = ComputeHashCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7487,7 +7585,7 @@ func (x *ComputeHashCommand) String() string {
 func (*ComputeHashCommand) ProtoMessage() {}
 
 func (x *ComputeHashCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[76]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7500,7 +7598,7 @@ func (x *ComputeHashCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComputeHashCommand.ProtoReflect.Descriptor instead.
 func (*ComputeHashCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{76}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{77}
 }
 
 // VerifyHashCommand gives every replica the hash that a majority of voters computed for the
@@ -7515,7 +7613,7 @@ type VerifyHashCommand struct {
 
 func (x *VerifyHashCommand) Reset() {
 	*x = VerifyHashCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7527,7 +7625,7 @@ func (x *VerifyHashCommand) String() string {
 func (*VerifyHashCommand) ProtoMessage() {}
 
 func (x *VerifyHashCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[77]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7540,7 +7638,7 @@ func (x *VerifyHashCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyHashCommand.ProtoReflect.Descriptor instead.
 func (*VerifyHashCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{77}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *VerifyHashCommand) GetIndex() uint64 {
@@ -7567,7 +7665,7 @@ type CompactLogCommand struct {
 
 func (x *CompactLogCommand) Reset() {
 	*x = CompactLogCommand{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7579,7 +7677,7 @@ func (x *CompactLogCommand) String() string {
 func (*CompactLogCommand) ProtoMessage() {}
 
 func (x *CompactLogCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[78]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7592,7 +7690,7 @@ func (x *CompactLogCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactLogCommand.ProtoReflect.Descriptor instead.
 func (*CompactLogCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{78}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *CompactLogCommand) GetCompactIndex() uint64 {
@@ -7626,7 +7724,7 @@ type TxnKey struct {
 
 func (x *TxnKey) Reset() {
 	*x = TxnKey{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7638,7 +7736,7 @@ func (x *TxnKey) String() string {
 func (*TxnKey) ProtoMessage() {}
 
 func (x *TxnKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7651,7 +7749,7 @@ func (x *TxnKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnKey.ProtoReflect.Descriptor instead.
 func (*TxnKey) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{79}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *TxnKey) GetLock() *kvrpcpb.LockInfo {
@@ -7731,7 +7829,7 @@ type StoreIdent struct {
 
 func (x *StoreIdent) Reset() {
 	*x = StoreIdent{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7743,7 +7841,7 @@ func (x *StoreIdent) String() string {
 func (*StoreIdent) ProtoMessage() {}
 
 func (x *StoreIdent) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7756,7 +7854,7 @@ func (x *StoreIdent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreIdent.ProtoReflect.Descriptor instead.
 func (*StoreIdent) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{80}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *StoreIdent) GetClusterId() uint64 {
@@ -7816,7 +7914,7 @@ type MergeState struct {
 
 func (x *MergeState) Reset() {
 	*x = MergeState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7828,7 +7926,7 @@ func (x *MergeState) String() string {
 func (*MergeState) ProtoMessage() {}
 
 func (x *MergeState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7841,7 +7939,7 @@ func (x *MergeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeState.ProtoReflect.Descriptor instead.
 func (*MergeState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{81}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *MergeState) GetMinIndex() uint64 {
@@ -7886,7 +7984,7 @@ type Merged struct {
 
 func (x *Merged) Reset() {
 	*x = Merged{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7898,7 +7996,7 @@ func (x *Merged) String() string {
 func (*Merged) ProtoMessage() {}
 
 func (x *Merged) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7911,7 +8009,7 @@ func (x *Merged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Merged.ProtoReflect.Descriptor instead.
 func (*Merged) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{82}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Merged) GetRegions() []*MergedRegion {
@@ -7944,7 +8042,7 @@ type MergedRegion struct {
 
 func (x *MergedRegion) Reset() {
 	*x = MergedRegion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7956,7 +8054,7 @@ func (x *MergedRegion) String() string {
 func (*MergedRegion) ProtoMessage() {}
 
 func (x *MergedRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7969,7 +8067,7 @@ func (x *MergedRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedRegion.ProtoReflect.Descriptor instead.
 func (*MergedRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{83}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *MergedRegion) GetId() uint64 {
@@ -8027,7 +8125,7 @@ type RegionLocalState struct {
 
 func (x *RegionLocalState) Reset() {
 	*x = RegionLocalState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8039,7 +8137,7 @@ func (x *RegionLocalState) String() string {
 func (*RegionLocalState) ProtoMessage() {}
 
 func (x *RegionLocalState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8052,7 +8150,7 @@ func (x *RegionLocalState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionLocalState.ProtoReflect.Descriptor instead.
 func (*RegionLocalState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{84}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RegionLocalState) GetState() PeerState {
@@ -8113,7 +8211,7 @@ type ApplyState struct {
 
 func (x *ApplyState) Reset() {
 	*x = ApplyState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8125,7 +8223,7 @@ func (x *ApplyState) String() string {
 func (*ApplyState) ProtoMessage() {}
 
 func (x *ApplyState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8138,7 +8236,7 @@ func (x *ApplyState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyState.ProtoReflect.Descriptor instead.
 func (*ApplyState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{85}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ApplyState) GetAppliedIndex() uint64 {
@@ -8186,7 +8284,7 @@ type KeyValue struct {
 
 func (x *KeyValue) Reset() {
 	*x = KeyValue{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8198,7 +8296,7 @@ func (x *KeyValue) String() string {
 func (*KeyValue) ProtoMessage() {}
 
 func (x *KeyValue) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8211,7 +8309,7 @@ func (x *KeyValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyValue.ProtoReflect.Descriptor instead.
 func (*KeyValue) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{86}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *KeyValue) GetKey() []byte {
@@ -8245,7 +8343,7 @@ type SnapshotData struct {
 
 func (x *SnapshotData) Reset() {
 	*x = SnapshotData{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8257,7 +8355,7 @@ func (x *SnapshotData) String() string {
 func (*SnapshotData) ProtoMessage() {}
 
 func (x *SnapshotData) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8270,7 +8368,7 @@ func (x *SnapshotData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotData.ProtoReflect.Descriptor instead.
 func (*SnapshotData) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{87}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *SnapshotData) GetRegion() *metapb.Region {
@@ -8326,7 +8424,7 @@ type RecoveryRequest struct {
 
 func (x *RecoveryRequest) Reset() {
 	*x = RecoveryRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8338,7 +8436,7 @@ func (x *RecoveryRequest) String() string {
 func (*RecoveryRequest) ProtoMessage() {}
 
 func (x *RecoveryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8351,7 +8449,7 @@ func (x *RecoveryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryRequest.ProtoReflect.Descriptor instead.
 func (*RecoveryRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{88}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RecoveryRequest) GetHeader() *pdpb.RequestHeader {
@@ -8444,7 +8542,7 @@ type StoreIDs struct {
 
 func (x *StoreIDs) Reset() {
 	*x = StoreIDs{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8456,7 +8554,7 @@ func (x *StoreIDs) String() string {
 func (*StoreIDs) ProtoMessage() {}
 
 func (x *StoreIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8469,7 +8567,7 @@ func (x *StoreIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreIDs.ProtoReflect.Descriptor instead.
 func (*StoreIDs) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{89}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *StoreIDs) GetIds() []uint64 {
@@ -8491,7 +8589,7 @@ type RecoveryCommit struct {
 
 func (x *RecoveryCommit) Reset() {
 	*x = RecoveryCommit{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8503,7 +8601,7 @@ func (x *RecoveryCommit) String() string {
 func (*RecoveryCommit) ProtoMessage() {}
 
 func (x *RecoveryCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8516,7 +8614,7 @@ func (x *RecoveryCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryCommit.ProtoReflect.Descriptor instead.
 func (*RecoveryCommit) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{90}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RecoveryCommit) GetAttempt() uint64 {
@@ -8547,7 +8645,7 @@ type RecoveryResponse struct {
 
 func (x *RecoveryResponse) Reset() {
 	*x = RecoveryResponse{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8559,7 +8657,7 @@ func (x *RecoveryResponse) String() string {
 func (*RecoveryResponse) ProtoMessage() {}
 
 func (x *RecoveryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8572,7 +8670,7 @@ func (x *RecoveryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryResponse.ProtoReflect.Descriptor instead.
 func (*RecoveryResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{91}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RecoveryResponse) GetHeader() *pdpb.ResponseHeader {
@@ -8616,7 +8714,7 @@ type RecoveryRecord struct {
 
 func (x *RecoveryRecord) Reset() {
 	*x = RecoveryRecord{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8628,7 +8726,7 @@ func (x *RecoveryRecord) String() string {
 func (*RecoveryRecord) ProtoMessage() {}
 
 func (x *RecoveryRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[92]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8641,7 +8739,7 @@ func (x *RecoveryRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryRecord.ProtoReflect.Descriptor instead.
 func (*RecoveryRecord) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{92}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RecoveryRecord) GetGeneration() uint64 {
@@ -8672,7 +8770,7 @@ type ReportReplicasRequest struct {
 
 func (x *ReportReplicasRequest) Reset() {
 	*x = ReportReplicasRequest{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[93]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8684,7 +8782,7 @@ func (x *ReportReplicasRequest) String() string {
 func (*ReportReplicasRequest) ProtoMessage() {}
 
 func (x *ReportReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[93]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8697,7 +8795,7 @@ func (x *ReportReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportReplicasRequest.ProtoReflect.Descriptor instead.
 func (*ReportReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{93}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ReportReplicasRequest) GetAttempt() uint64 {
@@ -8735,7 +8833,7 @@ type ReplicaReports struct {
 
 func (x *ReplicaReports) Reset() {
 	*x = ReplicaReports{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[94]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8747,7 +8845,7 @@ func (x *ReplicaReports) String() string {
 func (*ReplicaReports) ProtoMessage() {}
 
 func (x *ReplicaReports) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[94]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8760,7 +8858,7 @@ func (x *ReplicaReports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReports.ProtoReflect.Descriptor instead.
 func (*ReplicaReports) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{94}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ReplicaReports) GetGeneration() uint64 {
@@ -8809,7 +8907,7 @@ type ReplicaReport struct {
 
 func (x *ReplicaReport) Reset() {
 	*x = ReplicaReport{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[95]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8821,7 +8919,7 @@ func (x *ReplicaReport) String() string {
 func (*ReplicaReport) ProtoMessage() {}
 
 func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[95]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8834,7 +8932,7 @@ func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReport.ProtoReflect.Descriptor instead.
 func (*ReplicaReport) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{95}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ReplicaReport) GetRegion() *metapb.Region {
@@ -8903,7 +9001,7 @@ type LogPosition struct {
 
 func (x *LogPosition) Reset() {
 	*x = LogPosition{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[96]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8915,7 +9013,7 @@ func (x *LogPosition) String() string {
 func (*LogPosition) ProtoMessage() {}
 
 func (x *LogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[96]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8928,7 +9026,7 @@ func (x *LogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
 func (*LogPosition) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{96}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *LogPosition) GetIndex() uint64 {
@@ -8959,7 +9057,7 @@ type RecoveryPlan struct {
 
 func (x *RecoveryPlan) Reset() {
 	*x = RecoveryPlan{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[97]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8971,7 +9069,7 @@ func (x *RecoveryPlan) String() string {
 func (*RecoveryPlan) ProtoMessage() {}
 
 func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[97]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8984,7 +9082,7 @@ func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPlan.ProtoReflect.Descriptor instead.
 func (*RecoveryPlan) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{97}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *RecoveryPlan) GetAttempt() uint64 {
@@ -9019,7 +9117,7 @@ type RecoveredRegion struct {
 
 func (x *RecoveredRegion) Reset() {
 	*x = RecoveredRegion{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[98]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9031,7 +9129,7 @@ func (x *RecoveredRegion) String() string {
 func (*RecoveredRegion) ProtoMessage() {}
 
 func (x *RecoveredRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[98]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9044,7 +9142,7 @@ func (x *RecoveredRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveredRegion.ProtoReflect.Descriptor instead.
 func (*RecoveredRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{98}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *RecoveredRegion) GetRegion() *metapb.Region {
@@ -9081,7 +9179,7 @@ type PDCheckpoint struct {
 
 func (x *PDCheckpoint) Reset() {
 	*x = PDCheckpoint{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[99]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9093,7 +9191,7 @@ func (x *PDCheckpoint) String() string {
 func (*PDCheckpoint) ProtoMessage() {}
 
 func (x *PDCheckpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[99]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9106,7 +9204,7 @@ func (x *PDCheckpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDCheckpoint.ProtoReflect.Descriptor instead.
 func (*PDCheckpoint) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{99}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *PDCheckpoint) GetIndex() uint64 {
@@ -9167,7 +9265,7 @@ type StoreRecoveryState struct {
 
 func (x *StoreRecoveryState) Reset() {
 	*x = StoreRecoveryState{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[100]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9179,7 +9277,7 @@ func (x *StoreRecoveryState) String() string {
 func (*StoreRecoveryState) ProtoMessage() {}
 
 func (x *StoreRecoveryState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[100]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9192,7 +9290,7 @@ func (x *StoreRecoveryState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreRecoveryState.ProtoReflect.Descriptor instead.
 func (*StoreRecoveryState) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{100}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *StoreRecoveryState) GetCheckpoint() *PDCheckpoint {
@@ -9238,7 +9336,7 @@ type CutResponse_Replica struct {
 
 func (x *CutResponse_Replica) Reset() {
 	*x = CutResponse_Replica{}
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[101]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9250,7 +9348,7 @@ func (x *CutResponse_Replica) String() string {
 func (*CutResponse_Replica) ProtoMessage() {}
 
 func (x *CutResponse_Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[101]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9263,7 +9361,7 @@ func (x *CutResponse_Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutResponse_Replica.ProtoReflect.Descriptor instead.
 func (*CutResponse_Replica) Descriptor() ([]byte, []int) {
-	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{21, 0}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{22, 0}
 }
 
 func (x *CutResponse_Replica) GetRegion() *metapb.Region {
@@ -9399,7 +9497,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\n" +
 	"\x06MERGED\x10\x01\x12\x0e\n" +
 	"\n" +
-	"NOT_MERGED\x10\x02J\x04\b\x06\x10\aR\x04into\"\xf2\x04\n" +
+	"NOT_MERGED\x10\x02J\x04\b\x06\x10\aR\x04into\"\xf0\x05\n" +
 	"\vStorePacket\x120\n" +
 	"\x04raft\x18\x01 \x03(\v2\x1c.ordeal.ordealpb.RaftMessageR\x04raft\x12+\n" +
 	"\x02pd\x18\x02 \x01(\v2\x1b.ordeal.ordealpb.PDResponseR\x02pd\x12G\n" +
@@ -9415,14 +9513,23 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"generation\x18\t \x01(\x04R\n" +
 	"generation\x12)\n" +
 	"\x10sender_watermark\x18\r \x01(\x04R\x0fsenderWatermark\x12-\n" +
-	"\x12receiver_watermark\x18\x0e \x01(\x04R\x11receiverWatermark\"V\n" +
+	"\x12receiver_watermark\x18\x0e \x01(\x04R\x11receiverWatermark\x12<\n" +
+	"\x1areceiver_earlier_watermark\x18\x10 \x01(\x04R\x18receiverEarlierWatermark\x12>\n" +
+	"\n" +
+	"watermarks\x18\x11 \x03(\v2\x1e.ordeal.ordealpb.NodeWatermarkR\n" +
+	"watermarks\"\x89\x01\n" +
 	"\n" +
 	"Watermarks\x12\x10\n" +
 	"\x03own\x18\x01 \x01(\x04R\x03own\x126\n" +
-	"\x06others\x18\x02 \x03(\v2\x1e.ordeal.ordealpb.NodeWatermarkR\x06others\"A\n" +
+	"\x06others\x18\x02 \x03(\v2\x1e.ordeal.ordealpb.NodeWatermarkR\x06others\x121\n" +
+	"\x04gaps\x18\x03 \x03(\v2\x1d.ordeal.ordealpb.WatermarkGapR\x04gaps\"<\n" +
+	"\fWatermarkGap\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\x04R\x05after\x12\x16\n" +
+	"\x06before\x18\x02 \x01(\x04R\x06before\"[\n" +
 	"\rNodeWatermark\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\x04R\x04node\x12\x1c\n" +
-	"\twatermark\x18\x02 \x01(\x04R\twatermark\"\x9a\x02\n" +
+	"\twatermark\x18\x02 \x01(\x04R\twatermark\x12\x18\n" +
+	"\aearlier\x18\x03 \x01(\x04R\aearlier\"\x9a\x02\n" +
 	"\n" +
 	"StoreAlive\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\x04R\astoreId\x12\x14\n" +
@@ -9559,7 +9666,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\rapplied_index\x18\x03 \x01(\x04R\fappliedIndex\x12!\n" +
 	"\fcommit_index\x18\x04 \x01(\x04R\vcommitIndex\x12'\n" +
 	"\x0ftruncated_index\x18\x05 \x01(\x04R\x0etruncatedIndex\x12)\n" +
-	"\x10approximate_size\x18\x06 \x01(\x04R\x0fapproximateSize\"\xaf\x0f\n" +
+	"\x10approximate_size\x18\x06 \x01(\x04R\x0fapproximateSize\"\xef\x0f\n" +
 	"\tPDRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12=\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1d.ordeal.pdpb.BootstrapRequestH\x00R\tbootstrap\x12M\n" +
@@ -9596,7 +9703,10 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"checkpoint\x18\x1e \x01(\v2\x1d.ordeal.ordealpb.PDCheckpointR\n" +
 	"checkpoint\x12B\n" +
 	"\rpeer_progress\x182 \x03(\v2\x1d.ordeal.ordealpb.PeerProgressR\fpeerProgress\x12)\n" +
-	"\x10sender_watermark\x187 \x01(\x04R\x0fsenderWatermarkB\x06\n" +
+	"\x10sender_watermark\x187 \x01(\x04R\x0fsenderWatermark\x12>\n" +
+	"\n" +
+	"watermarks\x188 \x03(\v2\x1e.ordeal.ordealpb.NodeWatermarkR\n" +
+	"watermarksB\x06\n" +
 	"\x04body\"\xea\x01\n" +
 	"\fPeerProgress\x12\x17\n" +
 	"\apeer_id\x18\x01 \x01(\x04R\x06peerId\x129\n" +
@@ -10042,7 +10152,7 @@ func file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP() []byte {
 }
 
 var file_ordeal_ordealpb_ordealpb_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_ordeal_ordealpb_ordealpb_proto_msgTypes = make([]protoimpl.MessageInfo, 102)
+var file_ordeal_ordealpb_ordealpb_proto_msgTypes = make([]protoimpl.MessageInfo, 103)
 var file_ordeal_ordealpb_ordealpb_proto_goTypes = []any{
 	(DiskHealth)(0),                               // 0: ordeal.ordealpb.DiskHealth
 	(DiskState)(0),                                // 1: ordeal.ordealpb.DiskState
@@ -10064,159 +10174,160 @@ var file_ordeal_ordealpb_ordealpb_proto_goTypes = []any{
 	(*MergeAnswer)(nil),                           // 17: ordeal.ordealpb.MergeAnswer
 	(*StorePacket)(nil),                           // 18: ordeal.ordealpb.StorePacket
 	(*Watermarks)(nil),                            // 19: ordeal.ordealpb.Watermarks
-	(*NodeWatermark)(nil),                         // 20: ordeal.ordealpb.NodeWatermark
-	(*StoreAlive)(nil),                            // 21: ordeal.ordealpb.StoreAlive
-	(*Request)(nil),                               // 22: ordeal.ordealpb.Request
-	(*Response)(nil),                              // 23: ordeal.ordealpb.Response
-	(*ServedAt)(nil),                              // 24: ordeal.ordealpb.ServedAt
-	(*AdminRequest)(nil),                          // 25: ordeal.ordealpb.AdminRequest
-	(*PutMissingRequest)(nil),                     // 26: ordeal.ordealpb.PutMissingRequest
-	(*CutRequest)(nil),                            // 27: ordeal.ordealpb.CutRequest
-	(*CutResponse)(nil),                           // 28: ordeal.ordealpb.CutResponse
-	(*SplitRequest)(nil),                          // 29: ordeal.ordealpb.SplitRequest
-	(*ChangePeerV2Request)(nil),                   // 30: ordeal.ordealpb.ChangePeerV2Request
-	(*MergeRequest)(nil),                          // 31: ordeal.ordealpb.MergeRequest
-	(*ConsistencyCheckRequest)(nil),               // 32: ordeal.ordealpb.ConsistencyCheckRequest
-	(*CollectGarbageRequest)(nil),                 // 33: ordeal.ordealpb.CollectGarbageRequest
-	(*ChangePeerRequest)(nil),                     // 34: ordeal.ordealpb.ChangePeerRequest
-	(*TransferLeaderRequest)(nil),                 // 35: ordeal.ordealpb.TransferLeaderRequest
-	(*StatusRequest)(nil),                         // 36: ordeal.ordealpb.StatusRequest
-	(*AdminResponse)(nil),                         // 37: ordeal.ordealpb.AdminResponse
-	(*RegionStatus)(nil),                          // 38: ordeal.ordealpb.RegionStatus
-	(*PDRequest)(nil),                             // 39: ordeal.ordealpb.PDRequest
-	(*PeerProgress)(nil),                          // 40: ordeal.ordealpb.PeerProgress
-	(*NodeVersions)(nil),                          // 41: ordeal.ordealpb.NodeVersions
-	(*ClusterVersion)(nil),                        // 42: ordeal.ordealpb.ClusterVersion
-	(*VersionsRequest)(nil),                       // 43: ordeal.ordealpb.VersionsRequest
-	(*VersionsResponse)(nil),                      // 44: ordeal.ordealpb.VersionsResponse
-	(*VersionReport)(nil),                         // 45: ordeal.ordealpb.VersionReport
-	(*PDPacket)(nil),                              // 46: ordeal.ordealpb.PDPacket
-	(*PDDisk)(nil),                                // 47: ordeal.ordealpb.PDDisk
-	(*PDAdmission)(nil),                           // 48: ordeal.ordealpb.PDAdmission
-	(*PDMember)(nil),                              // 49: ordeal.ordealpb.PDMember
-	(*PDMembers)(nil),                             // 50: ordeal.ordealpb.PDMembers
-	(*ChangePDMemberRequest)(nil),                 // 51: ordeal.ordealpb.ChangePDMemberRequest
-	(*ChangePDMemberResponse)(nil),                // 52: ordeal.ordealpb.ChangePDMemberResponse
-	(*TransferPDLeaderRequest)(nil),               // 53: ordeal.ordealpb.TransferPDLeaderRequest
-	(*TransferPDLeaderResponse)(nil),              // 54: ordeal.ordealpb.TransferPDLeaderResponse
-	(*RemoveStoreRequest)(nil),                    // 55: ordeal.ordealpb.RemoveStoreRequest
-	(*RemoveStoreResponse)(nil),                   // 56: ordeal.ordealpb.RemoveStoreResponse
-	(*PDResponse)(nil),                            // 57: ordeal.ordealpb.PDResponse
-	(*NotPDLeader)(nil),                           // 58: ordeal.ordealpb.NotPDLeader
-	(*PDWrites)(nil),                              // 59: ordeal.ordealpb.PDWrites
-	(*PDWrite)(nil),                               // 60: ordeal.ordealpb.PDWrite
-	(*PDIdentity)(nil),                            // 61: ordeal.ordealpb.PDIdentity
-	(*SafePointsRequest)(nil),                     // 62: ordeal.ordealpb.SafePointsRequest
-	(*WaitForRequest)(nil),                        // 63: ordeal.ordealpb.WaitForRequest
-	(*WaitForResponse)(nil),                       // 64: ordeal.ordealpb.WaitForResponse
-	(*PolicyRequest)(nil),                         // 65: ordeal.ordealpb.PolicyRequest
-	(*PolicyResponse)(nil),                        // 66: ordeal.ordealpb.PolicyResponse
-	(*SchedulerPause)(nil),                        // 67: ordeal.ordealpb.SchedulerPause
-	(*PlacementPolicy)(nil),                       // 68: ordeal.ordealpb.PlacementPolicy
-	(*PlacementRules)(nil),                        // 69: ordeal.ordealpb.PlacementRules
-	(*OperatorRequest)(nil),                       // 70: ordeal.ordealpb.OperatorRequest
-	(*OperatorResponse)(nil),                      // 71: ordeal.ordealpb.OperatorResponse
-	(*PeerMove)(nil),                              // 72: ordeal.ordealpb.PeerMove
-	(*Command)(nil),                               // 73: ordeal.ordealpb.Command
-	(*Op)(nil),                                    // 74: ordeal.ordealpb.Op
-	(*AdminCommand)(nil),                          // 75: ordeal.ordealpb.AdminCommand
-	(*CollectGarbageCommand)(nil),                 // 76: ordeal.ordealpb.CollectGarbageCommand
-	(*SplitCommand)(nil),                          // 77: ordeal.ordealpb.SplitCommand
-	(*NewRegion)(nil),                             // 78: ordeal.ordealpb.NewRegion
-	(*PrepareMergeCommand)(nil),                   // 79: ordeal.ordealpb.PrepareMergeCommand
-	(*CommitMergeCommand)(nil),                    // 80: ordeal.ordealpb.CommitMergeCommand
-	(*RollbackMergeCommand)(nil),                  // 81: ordeal.ordealpb.RollbackMergeCommand
-	(*RefuseMergeCommand)(nil),                    // 82: ordeal.ordealpb.RefuseMergeCommand
-	(*ComputeHashCommand)(nil),                    // 83: ordeal.ordealpb.ComputeHashCommand
-	(*VerifyHashCommand)(nil),                     // 84: ordeal.ordealpb.VerifyHashCommand
-	(*CompactLogCommand)(nil),                     // 85: ordeal.ordealpb.CompactLogCommand
-	(*TxnKey)(nil),                                // 86: ordeal.ordealpb.TxnKey
-	(*StoreIdent)(nil),                            // 87: ordeal.ordealpb.StoreIdent
-	(*MergeState)(nil),                            // 88: ordeal.ordealpb.MergeState
-	(*Merged)(nil),                                // 89: ordeal.ordealpb.Merged
-	(*MergedRegion)(nil),                          // 90: ordeal.ordealpb.MergedRegion
-	(*RegionLocalState)(nil),                      // 91: ordeal.ordealpb.RegionLocalState
-	(*ApplyState)(nil),                            // 92: ordeal.ordealpb.ApplyState
-	(*KeyValue)(nil),                              // 93: ordeal.ordealpb.KeyValue
-	(*SnapshotData)(nil),                          // 94: ordeal.ordealpb.SnapshotData
-	(*RecoveryRequest)(nil),                       // 95: ordeal.ordealpb.RecoveryRequest
-	(*StoreIDs)(nil),                              // 96: ordeal.ordealpb.StoreIDs
-	(*RecoveryCommit)(nil),                        // 97: ordeal.ordealpb.RecoveryCommit
-	(*RecoveryResponse)(nil),                      // 98: ordeal.ordealpb.RecoveryResponse
-	(*RecoveryRecord)(nil),                        // 99: ordeal.ordealpb.RecoveryRecord
-	(*ReportReplicasRequest)(nil),                 // 100: ordeal.ordealpb.ReportReplicasRequest
-	(*ReplicaReports)(nil),                        // 101: ordeal.ordealpb.ReplicaReports
-	(*ReplicaReport)(nil),                         // 102: ordeal.ordealpb.ReplicaReport
-	(*LogPosition)(nil),                           // 103: ordeal.ordealpb.LogPosition
-	(*RecoveryPlan)(nil),                          // 104: ordeal.ordealpb.RecoveryPlan
-	(*RecoveredRegion)(nil),                       // 105: ordeal.ordealpb.RecoveredRegion
-	(*PDCheckpoint)(nil),                          // 106: ordeal.ordealpb.PDCheckpoint
-	(*StoreRecoveryState)(nil),                    // 107: ordeal.ordealpb.StoreRecoveryState
-	(*CutResponse_Replica)(nil),                   // 108: ordeal.ordealpb.CutResponse.Replica
-	(*metapb.Peer)(nil),                           // 109: ordeal.metapb.Peer
-	(*metapb.RegionEpoch)(nil),                    // 110: ordeal.metapb.RegionEpoch
-	(*metapb.Region)(nil),                         // 111: ordeal.metapb.Region
-	(*kvrpcpb.RawGetRequest)(nil),                 // 112: ordeal.kvrpcpb.RawGetRequest
-	(*kvrpcpb.RawPutRequest)(nil),                 // 113: ordeal.kvrpcpb.RawPutRequest
-	(*kvrpcpb.RawDeleteRequest)(nil),              // 114: ordeal.kvrpcpb.RawDeleteRequest
-	(*kvrpcpb.RawCASRequest)(nil),                 // 115: ordeal.kvrpcpb.RawCASRequest
-	(*kvrpcpb.RawScanRequest)(nil),                // 116: ordeal.kvrpcpb.RawScanRequest
-	(*kvrpcpb.RawBatchGetRequest)(nil),            // 117: ordeal.kvrpcpb.RawBatchGetRequest
-	(*kvrpcpb.RawBatchPutRequest)(nil),            // 118: ordeal.kvrpcpb.RawBatchPutRequest
-	(*kvrpcpb.RawDeleteRangeRequest)(nil),         // 119: ordeal.kvrpcpb.RawDeleteRangeRequest
-	(*tikvpb.BatchCommandsRequest_Request)(nil),   // 120: ordeal.tikvpb.BatchCommandsRequest.Request
-	(*kvrpcpb.RawGetResponse)(nil),                // 121: ordeal.kvrpcpb.RawGetResponse
-	(*kvrpcpb.RawPutResponse)(nil),                // 122: ordeal.kvrpcpb.RawPutResponse
-	(*kvrpcpb.RawDeleteResponse)(nil),             // 123: ordeal.kvrpcpb.RawDeleteResponse
-	(*kvrpcpb.RawCASResponse)(nil),                // 124: ordeal.kvrpcpb.RawCASResponse
-	(*kvrpcpb.RawScanResponse)(nil),               // 125: ordeal.kvrpcpb.RawScanResponse
-	(*kvrpcpb.RawBatchGetResponse)(nil),           // 126: ordeal.kvrpcpb.RawBatchGetResponse
-	(*kvrpcpb.RawBatchPutResponse)(nil),           // 127: ordeal.kvrpcpb.RawBatchPutResponse
-	(*kvrpcpb.RawDeleteRangeResponse)(nil),        // 128: ordeal.kvrpcpb.RawDeleteRangeResponse
-	(*tikvpb.BatchCommandsResponse_Response)(nil), // 129: ordeal.tikvpb.BatchCommandsResponse.Response
-	(*kvrpcpb.Context)(nil),                       // 130: ordeal.kvrpcpb.Context
-	(pdpb.ConfChangeType)(0),                      // 131: ordeal.pdpb.ConfChangeType
-	(*errorpb.Error)(nil),                         // 132: ordeal.errorpb.Error
-	(*kvrpcpb.LockInfo)(nil),                      // 133: ordeal.kvrpcpb.LockInfo
-	(*pdpb.BootstrapRequest)(nil),                 // 134: ordeal.pdpb.BootstrapRequest
-	(*pdpb.IsBootstrappedRequest)(nil),            // 135: ordeal.pdpb.IsBootstrappedRequest
-	(*pdpb.AllocIDRequest)(nil),                   // 136: ordeal.pdpb.AllocIDRequest
-	(*pdpb.PutStoreRequest)(nil),                  // 137: ordeal.pdpb.PutStoreRequest
-	(*pdpb.StoreHeartbeatRequest)(nil),            // 138: ordeal.pdpb.StoreHeartbeatRequest
-	(*pdpb.RegionHeartbeatRequest)(nil),           // 139: ordeal.pdpb.RegionHeartbeatRequest
-	(*pdpb.GetRegionRequest)(nil),                 // 140: ordeal.pdpb.GetRegionRequest
-	(*pdpb.GetRegionByIDRequest)(nil),             // 141: ordeal.pdpb.GetRegionByIDRequest
-	(*pdpb.GetStoreRequest)(nil),                  // 142: ordeal.pdpb.GetStoreRequest
-	(*pdpb.GetAllStoresRequest)(nil),              // 143: ordeal.pdpb.GetAllStoresRequest
-	(*pdpb.AskBatchSplitRequest)(nil),             // 144: ordeal.pdpb.AskBatchSplitRequest
-	(*pdpb.ScanRegionsRequest)(nil),               // 145: ordeal.pdpb.ScanRegionsRequest
-	(*pdpb.TsoRequest)(nil),                       // 146: ordeal.pdpb.TsoRequest
-	(*pdpb.GetMembersRequest)(nil),                // 147: ordeal.pdpb.GetMembersRequest
-	(*pdpb.RequestHeader)(nil),                    // 148: ordeal.pdpb.RequestHeader
-	(*pdpb.ResponseHeader)(nil),                   // 149: ordeal.pdpb.ResponseHeader
-	(*pdpb.BootstrapResponse)(nil),                // 150: ordeal.pdpb.BootstrapResponse
-	(*pdpb.IsBootstrappedResponse)(nil),           // 151: ordeal.pdpb.IsBootstrappedResponse
-	(*pdpb.AllocIDResponse)(nil),                  // 152: ordeal.pdpb.AllocIDResponse
-	(*pdpb.PutStoreResponse)(nil),                 // 153: ordeal.pdpb.PutStoreResponse
-	(*pdpb.StoreHeartbeatResponse)(nil),           // 154: ordeal.pdpb.StoreHeartbeatResponse
-	(*pdpb.RegionHeartbeatResponse)(nil),          // 155: ordeal.pdpb.RegionHeartbeatResponse
-	(*pdpb.GetRegionResponse)(nil),                // 156: ordeal.pdpb.GetRegionResponse
-	(*pdpb.GetStoreResponse)(nil),                 // 157: ordeal.pdpb.GetStoreResponse
-	(*pdpb.GetAllStoresResponse)(nil),             // 158: ordeal.pdpb.GetAllStoresResponse
-	(*pdpb.AskBatchSplitResponse)(nil),            // 159: ordeal.pdpb.AskBatchSplitResponse
-	(*pdpb.ScanRegionsResponse)(nil),              // 160: ordeal.pdpb.ScanRegionsResponse
-	(*pdpb.TsoResponse)(nil),                      // 161: ordeal.pdpb.TsoResponse
-	(*pdpb.GetMembersResponse)(nil),               // 162: ordeal.pdpb.GetMembersResponse
-	(*pdpb.GetGCStateResponse)(nil),               // 163: ordeal.pdpb.GetGCStateResponse
-	(*pdpb.GCState)(nil),                          // 164: ordeal.pdpb.GCState
-	(*pdpb.GCBarrierInfo)(nil),                    // 165: ordeal.pdpb.GCBarrierInfo
-	(*kvrpcpb.WaitForEntry)(nil),                  // 166: ordeal.kvrpcpb.WaitForEntry
-	(pdpb.OperatorStatus)(0),                      // 167: ordeal.pdpb.OperatorStatus
+	(*WatermarkGap)(nil),                          // 20: ordeal.ordealpb.WatermarkGap
+	(*NodeWatermark)(nil),                         // 21: ordeal.ordealpb.NodeWatermark
+	(*StoreAlive)(nil),                            // 22: ordeal.ordealpb.StoreAlive
+	(*Request)(nil),                               // 23: ordeal.ordealpb.Request
+	(*Response)(nil),                              // 24: ordeal.ordealpb.Response
+	(*ServedAt)(nil),                              // 25: ordeal.ordealpb.ServedAt
+	(*AdminRequest)(nil),                          // 26: ordeal.ordealpb.AdminRequest
+	(*PutMissingRequest)(nil),                     // 27: ordeal.ordealpb.PutMissingRequest
+	(*CutRequest)(nil),                            // 28: ordeal.ordealpb.CutRequest
+	(*CutResponse)(nil),                           // 29: ordeal.ordealpb.CutResponse
+	(*SplitRequest)(nil),                          // 30: ordeal.ordealpb.SplitRequest
+	(*ChangePeerV2Request)(nil),                   // 31: ordeal.ordealpb.ChangePeerV2Request
+	(*MergeRequest)(nil),                          // 32: ordeal.ordealpb.MergeRequest
+	(*ConsistencyCheckRequest)(nil),               // 33: ordeal.ordealpb.ConsistencyCheckRequest
+	(*CollectGarbageRequest)(nil),                 // 34: ordeal.ordealpb.CollectGarbageRequest
+	(*ChangePeerRequest)(nil),                     // 35: ordeal.ordealpb.ChangePeerRequest
+	(*TransferLeaderRequest)(nil),                 // 36: ordeal.ordealpb.TransferLeaderRequest
+	(*StatusRequest)(nil),                         // 37: ordeal.ordealpb.StatusRequest
+	(*AdminResponse)(nil),                         // 38: ordeal.ordealpb.AdminResponse
+	(*RegionStatus)(nil),                          // 39: ordeal.ordealpb.RegionStatus
+	(*PDRequest)(nil),                             // 40: ordeal.ordealpb.PDRequest
+	(*PeerProgress)(nil),                          // 41: ordeal.ordealpb.PeerProgress
+	(*NodeVersions)(nil),                          // 42: ordeal.ordealpb.NodeVersions
+	(*ClusterVersion)(nil),                        // 43: ordeal.ordealpb.ClusterVersion
+	(*VersionsRequest)(nil),                       // 44: ordeal.ordealpb.VersionsRequest
+	(*VersionsResponse)(nil),                      // 45: ordeal.ordealpb.VersionsResponse
+	(*VersionReport)(nil),                         // 46: ordeal.ordealpb.VersionReport
+	(*PDPacket)(nil),                              // 47: ordeal.ordealpb.PDPacket
+	(*PDDisk)(nil),                                // 48: ordeal.ordealpb.PDDisk
+	(*PDAdmission)(nil),                           // 49: ordeal.ordealpb.PDAdmission
+	(*PDMember)(nil),                              // 50: ordeal.ordealpb.PDMember
+	(*PDMembers)(nil),                             // 51: ordeal.ordealpb.PDMembers
+	(*ChangePDMemberRequest)(nil),                 // 52: ordeal.ordealpb.ChangePDMemberRequest
+	(*ChangePDMemberResponse)(nil),                // 53: ordeal.ordealpb.ChangePDMemberResponse
+	(*TransferPDLeaderRequest)(nil),               // 54: ordeal.ordealpb.TransferPDLeaderRequest
+	(*TransferPDLeaderResponse)(nil),              // 55: ordeal.ordealpb.TransferPDLeaderResponse
+	(*RemoveStoreRequest)(nil),                    // 56: ordeal.ordealpb.RemoveStoreRequest
+	(*RemoveStoreResponse)(nil),                   // 57: ordeal.ordealpb.RemoveStoreResponse
+	(*PDResponse)(nil),                            // 58: ordeal.ordealpb.PDResponse
+	(*NotPDLeader)(nil),                           // 59: ordeal.ordealpb.NotPDLeader
+	(*PDWrites)(nil),                              // 60: ordeal.ordealpb.PDWrites
+	(*PDWrite)(nil),                               // 61: ordeal.ordealpb.PDWrite
+	(*PDIdentity)(nil),                            // 62: ordeal.ordealpb.PDIdentity
+	(*SafePointsRequest)(nil),                     // 63: ordeal.ordealpb.SafePointsRequest
+	(*WaitForRequest)(nil),                        // 64: ordeal.ordealpb.WaitForRequest
+	(*WaitForResponse)(nil),                       // 65: ordeal.ordealpb.WaitForResponse
+	(*PolicyRequest)(nil),                         // 66: ordeal.ordealpb.PolicyRequest
+	(*PolicyResponse)(nil),                        // 67: ordeal.ordealpb.PolicyResponse
+	(*SchedulerPause)(nil),                        // 68: ordeal.ordealpb.SchedulerPause
+	(*PlacementPolicy)(nil),                       // 69: ordeal.ordealpb.PlacementPolicy
+	(*PlacementRules)(nil),                        // 70: ordeal.ordealpb.PlacementRules
+	(*OperatorRequest)(nil),                       // 71: ordeal.ordealpb.OperatorRequest
+	(*OperatorResponse)(nil),                      // 72: ordeal.ordealpb.OperatorResponse
+	(*PeerMove)(nil),                              // 73: ordeal.ordealpb.PeerMove
+	(*Command)(nil),                               // 74: ordeal.ordealpb.Command
+	(*Op)(nil),                                    // 75: ordeal.ordealpb.Op
+	(*AdminCommand)(nil),                          // 76: ordeal.ordealpb.AdminCommand
+	(*CollectGarbageCommand)(nil),                 // 77: ordeal.ordealpb.CollectGarbageCommand
+	(*SplitCommand)(nil),                          // 78: ordeal.ordealpb.SplitCommand
+	(*NewRegion)(nil),                             // 79: ordeal.ordealpb.NewRegion
+	(*PrepareMergeCommand)(nil),                   // 80: ordeal.ordealpb.PrepareMergeCommand
+	(*CommitMergeCommand)(nil),                    // 81: ordeal.ordealpb.CommitMergeCommand
+	(*RollbackMergeCommand)(nil),                  // 82: ordeal.ordealpb.RollbackMergeCommand
+	(*RefuseMergeCommand)(nil),                    // 83: ordeal.ordealpb.RefuseMergeCommand
+	(*ComputeHashCommand)(nil),                    // 84: ordeal.ordealpb.ComputeHashCommand
+	(*VerifyHashCommand)(nil),                     // 85: ordeal.ordealpb.VerifyHashCommand
+	(*CompactLogCommand)(nil),                     // 86: ordeal.ordealpb.CompactLogCommand
+	(*TxnKey)(nil),                                // 87: ordeal.ordealpb.TxnKey
+	(*StoreIdent)(nil),                            // 88: ordeal.ordealpb.StoreIdent
+	(*MergeState)(nil),                            // 89: ordeal.ordealpb.MergeState
+	(*Merged)(nil),                                // 90: ordeal.ordealpb.Merged
+	(*MergedRegion)(nil),                          // 91: ordeal.ordealpb.MergedRegion
+	(*RegionLocalState)(nil),                      // 92: ordeal.ordealpb.RegionLocalState
+	(*ApplyState)(nil),                            // 93: ordeal.ordealpb.ApplyState
+	(*KeyValue)(nil),                              // 94: ordeal.ordealpb.KeyValue
+	(*SnapshotData)(nil),                          // 95: ordeal.ordealpb.SnapshotData
+	(*RecoveryRequest)(nil),                       // 96: ordeal.ordealpb.RecoveryRequest
+	(*StoreIDs)(nil),                              // 97: ordeal.ordealpb.StoreIDs
+	(*RecoveryCommit)(nil),                        // 98: ordeal.ordealpb.RecoveryCommit
+	(*RecoveryResponse)(nil),                      // 99: ordeal.ordealpb.RecoveryResponse
+	(*RecoveryRecord)(nil),                        // 100: ordeal.ordealpb.RecoveryRecord
+	(*ReportReplicasRequest)(nil),                 // 101: ordeal.ordealpb.ReportReplicasRequest
+	(*ReplicaReports)(nil),                        // 102: ordeal.ordealpb.ReplicaReports
+	(*ReplicaReport)(nil),                         // 103: ordeal.ordealpb.ReplicaReport
+	(*LogPosition)(nil),                           // 104: ordeal.ordealpb.LogPosition
+	(*RecoveryPlan)(nil),                          // 105: ordeal.ordealpb.RecoveryPlan
+	(*RecoveredRegion)(nil),                       // 106: ordeal.ordealpb.RecoveredRegion
+	(*PDCheckpoint)(nil),                          // 107: ordeal.ordealpb.PDCheckpoint
+	(*StoreRecoveryState)(nil),                    // 108: ordeal.ordealpb.StoreRecoveryState
+	(*CutResponse_Replica)(nil),                   // 109: ordeal.ordealpb.CutResponse.Replica
+	(*metapb.Peer)(nil),                           // 110: ordeal.metapb.Peer
+	(*metapb.RegionEpoch)(nil),                    // 111: ordeal.metapb.RegionEpoch
+	(*metapb.Region)(nil),                         // 112: ordeal.metapb.Region
+	(*kvrpcpb.RawGetRequest)(nil),                 // 113: ordeal.kvrpcpb.RawGetRequest
+	(*kvrpcpb.RawPutRequest)(nil),                 // 114: ordeal.kvrpcpb.RawPutRequest
+	(*kvrpcpb.RawDeleteRequest)(nil),              // 115: ordeal.kvrpcpb.RawDeleteRequest
+	(*kvrpcpb.RawCASRequest)(nil),                 // 116: ordeal.kvrpcpb.RawCASRequest
+	(*kvrpcpb.RawScanRequest)(nil),                // 117: ordeal.kvrpcpb.RawScanRequest
+	(*kvrpcpb.RawBatchGetRequest)(nil),            // 118: ordeal.kvrpcpb.RawBatchGetRequest
+	(*kvrpcpb.RawBatchPutRequest)(nil),            // 119: ordeal.kvrpcpb.RawBatchPutRequest
+	(*kvrpcpb.RawDeleteRangeRequest)(nil),         // 120: ordeal.kvrpcpb.RawDeleteRangeRequest
+	(*tikvpb.BatchCommandsRequest_Request)(nil),   // 121: ordeal.tikvpb.BatchCommandsRequest.Request
+	(*kvrpcpb.RawGetResponse)(nil),                // 122: ordeal.kvrpcpb.RawGetResponse
+	(*kvrpcpb.RawPutResponse)(nil),                // 123: ordeal.kvrpcpb.RawPutResponse
+	(*kvrpcpb.RawDeleteResponse)(nil),             // 124: ordeal.kvrpcpb.RawDeleteResponse
+	(*kvrpcpb.RawCASResponse)(nil),                // 125: ordeal.kvrpcpb.RawCASResponse
+	(*kvrpcpb.RawScanResponse)(nil),               // 126: ordeal.kvrpcpb.RawScanResponse
+	(*kvrpcpb.RawBatchGetResponse)(nil),           // 127: ordeal.kvrpcpb.RawBatchGetResponse
+	(*kvrpcpb.RawBatchPutResponse)(nil),           // 128: ordeal.kvrpcpb.RawBatchPutResponse
+	(*kvrpcpb.RawDeleteRangeResponse)(nil),        // 129: ordeal.kvrpcpb.RawDeleteRangeResponse
+	(*tikvpb.BatchCommandsResponse_Response)(nil), // 130: ordeal.tikvpb.BatchCommandsResponse.Response
+	(*kvrpcpb.Context)(nil),                       // 131: ordeal.kvrpcpb.Context
+	(pdpb.ConfChangeType)(0),                      // 132: ordeal.pdpb.ConfChangeType
+	(*errorpb.Error)(nil),                         // 133: ordeal.errorpb.Error
+	(*kvrpcpb.LockInfo)(nil),                      // 134: ordeal.kvrpcpb.LockInfo
+	(*pdpb.BootstrapRequest)(nil),                 // 135: ordeal.pdpb.BootstrapRequest
+	(*pdpb.IsBootstrappedRequest)(nil),            // 136: ordeal.pdpb.IsBootstrappedRequest
+	(*pdpb.AllocIDRequest)(nil),                   // 137: ordeal.pdpb.AllocIDRequest
+	(*pdpb.PutStoreRequest)(nil),                  // 138: ordeal.pdpb.PutStoreRequest
+	(*pdpb.StoreHeartbeatRequest)(nil),            // 139: ordeal.pdpb.StoreHeartbeatRequest
+	(*pdpb.RegionHeartbeatRequest)(nil),           // 140: ordeal.pdpb.RegionHeartbeatRequest
+	(*pdpb.GetRegionRequest)(nil),                 // 141: ordeal.pdpb.GetRegionRequest
+	(*pdpb.GetRegionByIDRequest)(nil),             // 142: ordeal.pdpb.GetRegionByIDRequest
+	(*pdpb.GetStoreRequest)(nil),                  // 143: ordeal.pdpb.GetStoreRequest
+	(*pdpb.GetAllStoresRequest)(nil),              // 144: ordeal.pdpb.GetAllStoresRequest
+	(*pdpb.AskBatchSplitRequest)(nil),             // 145: ordeal.pdpb.AskBatchSplitRequest
+	(*pdpb.ScanRegionsRequest)(nil),               // 146: ordeal.pdpb.ScanRegionsRequest
+	(*pdpb.TsoRequest)(nil),                       // 147: ordeal.pdpb.TsoRequest
+	(*pdpb.GetMembersRequest)(nil),                // 148: ordeal.pdpb.GetMembersRequest
+	(*pdpb.RequestHeader)(nil),                    // 149: ordeal.pdpb.RequestHeader
+	(*pdpb.ResponseHeader)(nil),                   // 150: ordeal.pdpb.ResponseHeader
+	(*pdpb.BootstrapResponse)(nil),                // 151: ordeal.pdpb.BootstrapResponse
+	(*pdpb.IsBootstrappedResponse)(nil),           // 152: ordeal.pdpb.IsBootstrappedResponse
+	(*pdpb.AllocIDResponse)(nil),                  // 153: ordeal.pdpb.AllocIDResponse
+	(*pdpb.PutStoreResponse)(nil),                 // 154: ordeal.pdpb.PutStoreResponse
+	(*pdpb.StoreHeartbeatResponse)(nil),           // 155: ordeal.pdpb.StoreHeartbeatResponse
+	(*pdpb.RegionHeartbeatResponse)(nil),          // 156: ordeal.pdpb.RegionHeartbeatResponse
+	(*pdpb.GetRegionResponse)(nil),                // 157: ordeal.pdpb.GetRegionResponse
+	(*pdpb.GetStoreResponse)(nil),                 // 158: ordeal.pdpb.GetStoreResponse
+	(*pdpb.GetAllStoresResponse)(nil),             // 159: ordeal.pdpb.GetAllStoresResponse
+	(*pdpb.AskBatchSplitResponse)(nil),            // 160: ordeal.pdpb.AskBatchSplitResponse
+	(*pdpb.ScanRegionsResponse)(nil),              // 161: ordeal.pdpb.ScanRegionsResponse
+	(*pdpb.TsoResponse)(nil),                      // 162: ordeal.pdpb.TsoResponse
+	(*pdpb.GetMembersResponse)(nil),               // 163: ordeal.pdpb.GetMembersResponse
+	(*pdpb.GetGCStateResponse)(nil),               // 164: ordeal.pdpb.GetGCStateResponse
+	(*pdpb.GCState)(nil),                          // 165: ordeal.pdpb.GCState
+	(*pdpb.GCBarrierInfo)(nil),                    // 166: ordeal.pdpb.GCBarrierInfo
+	(*kvrpcpb.WaitForEntry)(nil),                  // 167: ordeal.kvrpcpb.WaitForEntry
+	(pdpb.OperatorStatus)(0),                      // 168: ordeal.pdpb.OperatorStatus
 }
 var file_ordeal_ordealpb_ordealpb_proto_depIdxs = []int32{
-	109, // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
-	109, // 1: ordeal.ordealpb.RaftMessage.to_peer:type_name -> ordeal.metapb.Peer
-	110, // 2: ordeal.ordealpb.RaftMessage.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	110, // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
+	110, // 1: ordeal.ordealpb.RaftMessage.to_peer:type_name -> ordeal.metapb.Peer
+	111, // 2: ordeal.ordealpb.RaftMessage.region_epoch:type_name -> ordeal.metapb.RegionEpoch
 	8,   // 3: ordeal.ordealpb.RaftMessage.extra:type_name -> ordeal.ordealpb.ExtraMessage
 	1,   // 4: ordeal.ordealpb.RaftMessage.disk:type_name -> ordeal.ordealpb.DiskState
 	0,   // 5: ordeal.ordealpb.RaftMessage.disk_health:type_name -> ordeal.ordealpb.DiskHealth
@@ -10224,225 +10335,228 @@ var file_ordeal_ordealpb_ordealpb_proto_depIdxs = []int32{
 	10,  // 7: ordeal.ordealpb.ExtraMessage.wake:type_name -> ordeal.ordealpb.Wake
 	11,  // 8: ordeal.ordealpb.ExtraMessage.quarantined:type_name -> ordeal.ordealpb.Quarantined
 	12,  // 9: ordeal.ordealpb.ExtraMessage.hash_report:type_name -> ordeal.ordealpb.HashReport
-	109, // 10: ordeal.ordealpb.SnapshotChunk.from_peer:type_name -> ordeal.metapb.Peer
-	109, // 11: ordeal.ordealpb.SnapshotChunk.to_peer:type_name -> ordeal.metapb.Peer
-	109, // 12: ordeal.ordealpb.SnapshotAck.from_peer:type_name -> ordeal.metapb.Peer
-	109, // 13: ordeal.ordealpb.SnapshotAck.to_peer:type_name -> ordeal.metapb.Peer
+	110, // 10: ordeal.ordealpb.SnapshotChunk.from_peer:type_name -> ordeal.metapb.Peer
+	110, // 11: ordeal.ordealpb.SnapshotChunk.to_peer:type_name -> ordeal.metapb.Peer
+	110, // 12: ordeal.ordealpb.SnapshotAck.from_peer:type_name -> ordeal.metapb.Peer
+	110, // 13: ordeal.ordealpb.SnapshotAck.to_peer:type_name -> ordeal.metapb.Peer
 	15,  // 14: ordeal.ordealpb.SnapshotAck.gap:type_name -> ordeal.ordealpb.SnapshotGap
-	109, // 15: ordeal.ordealpb.MergeQuery.to_peer:type_name -> ordeal.metapb.Peer
-	109, // 16: ordeal.ordealpb.MergeQuery.from_peer:type_name -> ordeal.metapb.Peer
-	111, // 17: ordeal.ordealpb.MergeQuery.target:type_name -> ordeal.metapb.Region
-	80,  // 18: ordeal.ordealpb.MergeQuery.commit:type_name -> ordeal.ordealpb.CommitMergeCommand
-	109, // 19: ordeal.ordealpb.MergeAnswer.to_peer:type_name -> ordeal.metapb.Peer
+	110, // 15: ordeal.ordealpb.MergeQuery.to_peer:type_name -> ordeal.metapb.Peer
+	110, // 16: ordeal.ordealpb.MergeQuery.from_peer:type_name -> ordeal.metapb.Peer
+	112, // 17: ordeal.ordealpb.MergeQuery.target:type_name -> ordeal.metapb.Region
+	81,  // 18: ordeal.ordealpb.MergeQuery.commit:type_name -> ordeal.ordealpb.CommitMergeCommand
+	110, // 19: ordeal.ordealpb.MergeAnswer.to_peer:type_name -> ordeal.metapb.Peer
 	3,   // 20: ordeal.ordealpb.MergeAnswer.outcome:type_name -> ordeal.ordealpb.MergeAnswer.Outcome
-	111, // 21: ordeal.ordealpb.MergeAnswer.region:type_name -> ordeal.metapb.Region
-	90,  // 22: ordeal.ordealpb.MergeAnswer.end:type_name -> ordeal.ordealpb.MergedRegion
+	112, // 21: ordeal.ordealpb.MergeAnswer.region:type_name -> ordeal.metapb.Region
+	91,  // 22: ordeal.ordealpb.MergeAnswer.end:type_name -> ordeal.ordealpb.MergedRegion
 	7,   // 23: ordeal.ordealpb.StorePacket.raft:type_name -> ordeal.ordealpb.RaftMessage
-	57,  // 24: ordeal.ordealpb.StorePacket.pd:type_name -> ordeal.ordealpb.PDResponse
+	58,  // 24: ordeal.ordealpb.StorePacket.pd:type_name -> ordeal.ordealpb.PDResponse
 	13,  // 25: ordeal.ordealpb.StorePacket.snapshot_chunks:type_name -> ordeal.ordealpb.SnapshotChunk
 	14,  // 26: ordeal.ordealpb.StorePacket.snapshot_acks:type_name -> ordeal.ordealpb.SnapshotAck
 	16,  // 27: ordeal.ordealpb.StorePacket.merge_queries:type_name -> ordeal.ordealpb.MergeQuery
 	17,  // 28: ordeal.ordealpb.StorePacket.merge_answers:type_name -> ordeal.ordealpb.MergeAnswer
-	21,  // 29: ordeal.ordealpb.StorePacket.alive:type_name -> ordeal.ordealpb.StoreAlive
-	20,  // 30: ordeal.ordealpb.Watermarks.others:type_name -> ordeal.ordealpb.NodeWatermark
-	0,   // 31: ordeal.ordealpb.StoreAlive.disk_health:type_name -> ordeal.ordealpb.DiskHealth
-	112, // 32: ordeal.ordealpb.Request.get:type_name -> ordeal.kvrpcpb.RawGetRequest
-	113, // 33: ordeal.ordealpb.Request.put:type_name -> ordeal.kvrpcpb.RawPutRequest
-	114, // 34: ordeal.ordealpb.Request.delete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
-	115, // 35: ordeal.ordealpb.Request.cas:type_name -> ordeal.kvrpcpb.RawCASRequest
-	116, // 36: ordeal.ordealpb.Request.scan:type_name -> ordeal.kvrpcpb.RawScanRequest
-	25,  // 37: ordeal.ordealpb.Request.admin:type_name -> ordeal.ordealpb.AdminRequest
-	117, // 38: ordeal.ordealpb.Request.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
-	118, // 39: ordeal.ordealpb.Request.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
-	119, // 40: ordeal.ordealpb.Request.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
-	120, // 41: ordeal.ordealpb.Request.txn:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
-	121, // 42: ordeal.ordealpb.Response.get:type_name -> ordeal.kvrpcpb.RawGetResponse
-	122, // 43: ordeal.ordealpb.Response.put:type_name -> ordeal.kvrpcpb.RawPutResponse
-	123, // 44: ordeal.ordealpb.Response.delete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
-	124, // 45: ordeal.ordealpb.Response.cas:type_name -> ordeal.kvrpcpb.RawCASResponse
-	125, // 46: ordeal.ordealpb.Response.scan:type_name -> ordeal.kvrpcpb.RawScanResponse
-	37,  // 47: ordeal.ordealpb.Response.admin:type_name -> ordeal.ordealpb.AdminResponse
-	126, // 48: ordeal.ordealpb.Response.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
-	127, // 49: ordeal.ordealpb.Response.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
-	128, // 50: ordeal.ordealpb.Response.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
-	129, // 51: ordeal.ordealpb.Response.txn:type_name -> ordeal.tikvpb.BatchCommandsResponse.Response
-	24,  // 52: ordeal.ordealpb.Response.served_at:type_name -> ordeal.ordealpb.ServedAt
-	110, // 53: ordeal.ordealpb.ServedAt.region_epoch:type_name -> ordeal.metapb.RegionEpoch
-	130, // 54: ordeal.ordealpb.AdminRequest.context:type_name -> ordeal.kvrpcpb.Context
-	29,  // 55: ordeal.ordealpb.AdminRequest.split:type_name -> ordeal.ordealpb.SplitRequest
-	34,  // 56: ordeal.ordealpb.AdminRequest.change_peer:type_name -> ordeal.ordealpb.ChangePeerRequest
-	35,  // 57: ordeal.ordealpb.AdminRequest.transfer_leader:type_name -> ordeal.ordealpb.TransferLeaderRequest
-	36,  // 58: ordeal.ordealpb.AdminRequest.status:type_name -> ordeal.ordealpb.StatusRequest
-	30,  // 59: ordeal.ordealpb.AdminRequest.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
-	31,  // 60: ordeal.ordealpb.AdminRequest.merge:type_name -> ordeal.ordealpb.MergeRequest
-	32,  // 61: ordeal.ordealpb.AdminRequest.consistency_check:type_name -> ordeal.ordealpb.ConsistencyCheckRequest
-	33,  // 62: ordeal.ordealpb.AdminRequest.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageRequest
-	26,  // 63: ordeal.ordealpb.AdminRequest.put_missing:type_name -> ordeal.ordealpb.PutMissingRequest
-	100, // 64: ordeal.ordealpb.AdminRequest.report_replicas:type_name -> ordeal.ordealpb.ReportReplicasRequest
-	104, // 65: ordeal.ordealpb.AdminRequest.prepare_recovery:type_name -> ordeal.ordealpb.RecoveryPlan
-	27,  // 66: ordeal.ordealpb.AdminRequest.cut:type_name -> ordeal.ordealpb.CutRequest
-	93,  // 67: ordeal.ordealpb.PutMissingRequest.pairs:type_name -> ordeal.ordealpb.KeyValue
-	4,   // 68: ordeal.ordealpb.CutRequest.step:type_name -> ordeal.ordealpb.CutRequest.Step
-	108, // 69: ordeal.ordealpb.CutResponse.replicas:type_name -> ordeal.ordealpb.CutResponse.Replica
-	93,  // 70: ordeal.ordealpb.CutResponse.pairs:type_name -> ordeal.ordealpb.KeyValue
-	34,  // 71: ordeal.ordealpb.ChangePeerV2Request.changes:type_name -> ordeal.ordealpb.ChangePeerRequest
-	111, // 72: ordeal.ordealpb.MergeRequest.target:type_name -> ordeal.metapb.Region
-	131, // 73: ordeal.ordealpb.ChangePeerRequest.change_type:type_name -> ordeal.pdpb.ConfChangeType
-	109, // 74: ordeal.ordealpb.ChangePeerRequest.peer:type_name -> ordeal.metapb.Peer
-	109, // 75: ordeal.ordealpb.TransferLeaderRequest.peer:type_name -> ordeal.metapb.Peer
-	132, // 76: ordeal.ordealpb.AdminResponse.region_error:type_name -> ordeal.errorpb.Error
-	111, // 77: ordeal.ordealpb.AdminResponse.regions:type_name -> ordeal.metapb.Region
-	38,  // 78: ordeal.ordealpb.AdminResponse.status:type_name -> ordeal.ordealpb.RegionStatus
-	133, // 79: ordeal.ordealpb.AdminResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
-	101, // 80: ordeal.ordealpb.AdminResponse.replica_reports:type_name -> ordeal.ordealpb.ReplicaReports
-	28,  // 81: ordeal.ordealpb.AdminResponse.cut:type_name -> ordeal.ordealpb.CutResponse
-	109, // 82: ordeal.ordealpb.RegionStatus.leader:type_name -> ordeal.metapb.Peer
-	134, // 83: ordeal.ordealpb.PDRequest.bootstrap:type_name -> ordeal.pdpb.BootstrapRequest
-	135, // 84: ordeal.ordealpb.PDRequest.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedRequest
-	136, // 85: ordeal.ordealpb.PDRequest.alloc_id:type_name -> ordeal.pdpb.AllocIDRequest
-	137, // 86: ordeal.ordealpb.PDRequest.put_store:type_name -> ordeal.pdpb.PutStoreRequest
-	138, // 87: ordeal.ordealpb.PDRequest.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatRequest
-	139, // 88: ordeal.ordealpb.PDRequest.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatRequest
-	140, // 89: ordeal.ordealpb.PDRequest.get_region:type_name -> ordeal.pdpb.GetRegionRequest
-	141, // 90: ordeal.ordealpb.PDRequest.get_region_by_id:type_name -> ordeal.pdpb.GetRegionByIDRequest
-	142, // 91: ordeal.ordealpb.PDRequest.get_store:type_name -> ordeal.pdpb.GetStoreRequest
-	143, // 92: ordeal.ordealpb.PDRequest.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresRequest
-	144, // 93: ordeal.ordealpb.PDRequest.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitRequest
-	145, // 94: ordeal.ordealpb.PDRequest.scan_regions:type_name -> ordeal.pdpb.ScanRegionsRequest
-	146, // 95: ordeal.ordealpb.PDRequest.tso:type_name -> ordeal.pdpb.TsoRequest
-	55,  // 96: ordeal.ordealpb.PDRequest.remove_store:type_name -> ordeal.ordealpb.RemoveStoreRequest
-	147, // 97: ordeal.ordealpb.PDRequest.get_members:type_name -> ordeal.pdpb.GetMembersRequest
-	53,  // 98: ordeal.ordealpb.PDRequest.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderRequest
-	65,  // 99: ordeal.ordealpb.PDRequest.policy:type_name -> ordeal.ordealpb.PolicyRequest
-	70,  // 100: ordeal.ordealpb.PDRequest.operator:type_name -> ordeal.ordealpb.OperatorRequest
-	51,  // 101: ordeal.ordealpb.PDRequest.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberRequest
-	62,  // 102: ordeal.ordealpb.PDRequest.safe_points:type_name -> ordeal.ordealpb.SafePointsRequest
-	63,  // 103: ordeal.ordealpb.PDRequest.wait_for:type_name -> ordeal.ordealpb.WaitForRequest
-	43,  // 104: ordeal.ordealpb.PDRequest.versions:type_name -> ordeal.ordealpb.VersionsRequest
-	95,  // 105: ordeal.ordealpb.PDRequest.recovery:type_name -> ordeal.ordealpb.RecoveryRequest
-	46,  // 106: ordeal.ordealpb.PDRequest.pd_packet:type_name -> ordeal.ordealpb.PDPacket
-	41,  // 107: ordeal.ordealpb.PDRequest.sender_versions:type_name -> ordeal.ordealpb.NodeVersions
-	106, // 108: ordeal.ordealpb.PDRequest.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	40,  // 109: ordeal.ordealpb.PDRequest.peer_progress:type_name -> ordeal.ordealpb.PeerProgress
-	5,   // 110: ordeal.ordealpb.PeerProgress.phase:type_name -> ordeal.ordealpb.PeerProgress.Phase
-	148, // 111: ordeal.ordealpb.VersionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	149, // 112: ordeal.ordealpb.VersionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	42,  // 113: ordeal.ordealpb.VersionsResponse.cluster:type_name -> ordeal.ordealpb.ClusterVersion
-	45,  // 114: ordeal.ordealpb.VersionsResponse.stores:type_name -> ordeal.ordealpb.VersionReport
-	45,  // 115: ordeal.ordealpb.VersionsResponse.members:type_name -> ordeal.ordealpb.VersionReport
-	41,  // 116: ordeal.ordealpb.VersionReport.versions:type_name -> ordeal.ordealpb.NodeVersions
-	50,  // 117: ordeal.ordealpb.PDPacket.members:type_name -> ordeal.ordealpb.PDMembers
-	20,  // 118: ordeal.ordealpb.PDPacket.watermarks:type_name -> ordeal.ordealpb.NodeWatermark
-	0,   // 119: ordeal.ordealpb.PDPacket.disk_health:type_name -> ordeal.ordealpb.DiskHealth
-	47,  // 120: ordeal.ordealpb.PDPacket.register_disk:type_name -> ordeal.ordealpb.PDDisk
-	47,  // 121: ordeal.ordealpb.PDPacket.disk_registered:type_name -> ordeal.ordealpb.PDDisk
-	47,  // 122: ordeal.ordealpb.PDAdmission.others:type_name -> ordeal.ordealpb.PDDisk
-	49,  // 123: ordeal.ordealpb.PDMembers.members:type_name -> ordeal.ordealpb.PDMember
-	148, // 124: ordeal.ordealpb.ChangePDMemberRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	49,  // 125: ordeal.ordealpb.ChangePDMemberRequest.add:type_name -> ordeal.ordealpb.PDMember
-	149, // 126: ordeal.ordealpb.ChangePDMemberResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	148, // 127: ordeal.ordealpb.TransferPDLeaderRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	149, // 128: ordeal.ordealpb.TransferPDLeaderResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	148, // 129: ordeal.ordealpb.RemoveStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	149, // 130: ordeal.ordealpb.RemoveStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	150, // 131: ordeal.ordealpb.PDResponse.bootstrap:type_name -> ordeal.pdpb.BootstrapResponse
-	151, // 132: ordeal.ordealpb.PDResponse.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedResponse
-	152, // 133: ordeal.ordealpb.PDResponse.alloc_id:type_name -> ordeal.pdpb.AllocIDResponse
-	153, // 134: ordeal.ordealpb.PDResponse.put_store:type_name -> ordeal.pdpb.PutStoreResponse
-	154, // 135: ordeal.ordealpb.PDResponse.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatResponse
-	155, // 136: ordeal.ordealpb.PDResponse.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatResponse
-	156, // 137: ordeal.ordealpb.PDResponse.get_region:type_name -> ordeal.pdpb.GetRegionResponse
-	156, // 138: ordeal.ordealpb.PDResponse.get_region_by_id:type_name -> ordeal.pdpb.GetRegionResponse
-	157, // 139: ordeal.ordealpb.PDResponse.get_store:type_name -> ordeal.pdpb.GetStoreResponse
-	158, // 140: ordeal.ordealpb.PDResponse.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresResponse
-	159, // 141: ordeal.ordealpb.PDResponse.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitResponse
-	160, // 142: ordeal.ordealpb.PDResponse.scan_regions:type_name -> ordeal.pdpb.ScanRegionsResponse
-	161, // 143: ordeal.ordealpb.PDResponse.tso:type_name -> ordeal.pdpb.TsoResponse
-	56,  // 144: ordeal.ordealpb.PDResponse.remove_store:type_name -> ordeal.ordealpb.RemoveStoreResponse
-	162, // 145: ordeal.ordealpb.PDResponse.get_members:type_name -> ordeal.pdpb.GetMembersResponse
-	54,  // 146: ordeal.ordealpb.PDResponse.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderResponse
-	66,  // 147: ordeal.ordealpb.PDResponse.policy:type_name -> ordeal.ordealpb.PolicyResponse
-	71,  // 148: ordeal.ordealpb.PDResponse.operator:type_name -> ordeal.ordealpb.OperatorResponse
-	52,  // 149: ordeal.ordealpb.PDResponse.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberResponse
-	163, // 150: ordeal.ordealpb.PDResponse.safe_points:type_name -> ordeal.pdpb.GetGCStateResponse
-	64,  // 151: ordeal.ordealpb.PDResponse.wait_for:type_name -> ordeal.ordealpb.WaitForResponse
-	44,  // 152: ordeal.ordealpb.PDResponse.versions:type_name -> ordeal.ordealpb.VersionsResponse
-	98,  // 153: ordeal.ordealpb.PDResponse.recovery:type_name -> ordeal.ordealpb.RecoveryResponse
-	58,  // 154: ordeal.ordealpb.PDResponse.not_leader:type_name -> ordeal.ordealpb.NotPDLeader
-	50,  // 155: ordeal.ordealpb.PDResponse.pd_members:type_name -> ordeal.ordealpb.PDMembers
-	106, // 156: ordeal.ordealpb.PDResponse.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	60,  // 157: ordeal.ordealpb.PDWrites.writes:type_name -> ordeal.ordealpb.PDWrite
-	148, // 158: ordeal.ordealpb.SafePointsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	164, // 159: ordeal.ordealpb.SafePointsRequest.raise:type_name -> ordeal.pdpb.GCState
-	165, // 160: ordeal.ordealpb.SafePointsRequest.barrier:type_name -> ordeal.pdpb.GCBarrierInfo
-	148, // 161: ordeal.ordealpb.WaitForRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	166, // 162: ordeal.ordealpb.WaitForRequest.entry:type_name -> ordeal.kvrpcpb.WaitForEntry
-	149, // 163: ordeal.ordealpb.WaitForResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	166, // 164: ordeal.ordealpb.WaitForResponse.chain:type_name -> ordeal.kvrpcpb.WaitForEntry
-	148, // 165: ordeal.ordealpb.PolicyRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	67,  // 166: ordeal.ordealpb.PolicyRequest.pause:type_name -> ordeal.ordealpb.SchedulerPause
-	69,  // 167: ordeal.ordealpb.PolicyRequest.rules:type_name -> ordeal.ordealpb.PlacementRules
-	149, // 168: ordeal.ordealpb.PolicyResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	68,  // 169: ordeal.ordealpb.PolicyResponse.policy:type_name -> ordeal.ordealpb.PlacementPolicy
-	67,  // 170: ordeal.ordealpb.PlacementPolicy.pauses:type_name -> ordeal.ordealpb.SchedulerPause
-	69,  // 171: ordeal.ordealpb.PlacementPolicy.rules:type_name -> ordeal.ordealpb.PlacementRules
-	148, // 172: ordeal.ordealpb.OperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	72,  // 173: ordeal.ordealpb.OperatorRequest.move:type_name -> ordeal.ordealpb.PeerMove
-	149, // 174: ordeal.ordealpb.OperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	167, // 175: ordeal.ordealpb.OperatorResponse.status:type_name -> ordeal.pdpb.OperatorStatus
-	110, // 176: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
-	74,  // 177: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
-	75,  // 178: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
-	6,   // 179: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
-	93,  // 180: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
-	77,  // 181: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
-	85,  // 182: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
-	30,  // 183: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
-	79,  // 184: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
-	80,  // 185: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
-	81,  // 186: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
-	83,  // 187: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
-	84,  // 188: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
-	82,  // 189: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
-	76,  // 190: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
-	74,  // 191: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
-	78,  // 192: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
-	111, // 193: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
-	111, // 194: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
-	133, // 195: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
-	111, // 196: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
-	90,  // 197: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
-	2,   // 198: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
-	111, // 199: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
-	109, // 200: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
-	88,  // 201: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
-	89,  // 202: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
-	111, // 203: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
-	88,  // 204: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
-	89,  // 205: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
-	148, // 206: ordeal.ordealpb.RecoveryRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	96,  // 207: ordeal.ordealpb.RecoveryRequest.check:type_name -> ordeal.ordealpb.StoreIDs
-	96,  // 208: ordeal.ordealpb.RecoveryRequest.begin:type_name -> ordeal.ordealpb.StoreIDs
-	97,  // 209: ordeal.ordealpb.RecoveryRequest.commit:type_name -> ordeal.ordealpb.RecoveryCommit
-	149, // 210: ordeal.ordealpb.RecoveryResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	99,  // 211: ordeal.ordealpb.RecoveryResponse.record:type_name -> ordeal.ordealpb.RecoveryRecord
-	102, // 212: ordeal.ordealpb.ReplicaReports.replicas:type_name -> ordeal.ordealpb.ReplicaReport
-	111, // 213: ordeal.ordealpb.ReplicaReport.region:type_name -> ordeal.metapb.Region
-	103, // 214: ordeal.ordealpb.ReplicaReport.applied:type_name -> ordeal.ordealpb.LogPosition
-	103, // 215: ordeal.ordealpb.ReplicaReport.unapplied:type_name -> ordeal.ordealpb.LogPosition
-	111, // 216: ordeal.ordealpb.ReplicaReport.pending_configurations:type_name -> ordeal.metapb.Region
-	105, // 217: ordeal.ordealpb.RecoveryPlan.regions:type_name -> ordeal.ordealpb.RecoveredRegion
-	111, // 218: ordeal.ordealpb.RecoveredRegion.region:type_name -> ordeal.metapb.Region
-	59,  // 219: ordeal.ordealpb.PDCheckpoint.state:type_name -> ordeal.ordealpb.PDWrites
-	99,  // 220: ordeal.ordealpb.PDCheckpoint.recovery:type_name -> ordeal.ordealpb.RecoveryRecord
-	106, // 221: ordeal.ordealpb.StoreRecoveryState.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
-	104, // 222: ordeal.ordealpb.StoreRecoveryState.plan:type_name -> ordeal.ordealpb.RecoveryPlan
-	111, // 223: ordeal.ordealpb.CutResponse.Replica.region:type_name -> ordeal.metapb.Region
-	224, // [224:224] is the sub-list for method output_type
-	224, // [224:224] is the sub-list for method input_type
-	224, // [224:224] is the sub-list for extension type_name
-	224, // [224:224] is the sub-list for extension extendee
-	0,   // [0:224] is the sub-list for field type_name
+	22,  // 29: ordeal.ordealpb.StorePacket.alive:type_name -> ordeal.ordealpb.StoreAlive
+	21,  // 30: ordeal.ordealpb.StorePacket.watermarks:type_name -> ordeal.ordealpb.NodeWatermark
+	21,  // 31: ordeal.ordealpb.Watermarks.others:type_name -> ordeal.ordealpb.NodeWatermark
+	20,  // 32: ordeal.ordealpb.Watermarks.gaps:type_name -> ordeal.ordealpb.WatermarkGap
+	0,   // 33: ordeal.ordealpb.StoreAlive.disk_health:type_name -> ordeal.ordealpb.DiskHealth
+	113, // 34: ordeal.ordealpb.Request.get:type_name -> ordeal.kvrpcpb.RawGetRequest
+	114, // 35: ordeal.ordealpb.Request.put:type_name -> ordeal.kvrpcpb.RawPutRequest
+	115, // 36: ordeal.ordealpb.Request.delete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
+	116, // 37: ordeal.ordealpb.Request.cas:type_name -> ordeal.kvrpcpb.RawCASRequest
+	117, // 38: ordeal.ordealpb.Request.scan:type_name -> ordeal.kvrpcpb.RawScanRequest
+	26,  // 39: ordeal.ordealpb.Request.admin:type_name -> ordeal.ordealpb.AdminRequest
+	118, // 40: ordeal.ordealpb.Request.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
+	119, // 41: ordeal.ordealpb.Request.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
+	120, // 42: ordeal.ordealpb.Request.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
+	121, // 43: ordeal.ordealpb.Request.txn:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
+	122, // 44: ordeal.ordealpb.Response.get:type_name -> ordeal.kvrpcpb.RawGetResponse
+	123, // 45: ordeal.ordealpb.Response.put:type_name -> ordeal.kvrpcpb.RawPutResponse
+	124, // 46: ordeal.ordealpb.Response.delete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
+	125, // 47: ordeal.ordealpb.Response.cas:type_name -> ordeal.kvrpcpb.RawCASResponse
+	126, // 48: ordeal.ordealpb.Response.scan:type_name -> ordeal.kvrpcpb.RawScanResponse
+	38,  // 49: ordeal.ordealpb.Response.admin:type_name -> ordeal.ordealpb.AdminResponse
+	127, // 50: ordeal.ordealpb.Response.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
+	128, // 51: ordeal.ordealpb.Response.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
+	129, // 52: ordeal.ordealpb.Response.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
+	130, // 53: ordeal.ordealpb.Response.txn:type_name -> ordeal.tikvpb.BatchCommandsResponse.Response
+	25,  // 54: ordeal.ordealpb.Response.served_at:type_name -> ordeal.ordealpb.ServedAt
+	111, // 55: ordeal.ordealpb.ServedAt.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	131, // 56: ordeal.ordealpb.AdminRequest.context:type_name -> ordeal.kvrpcpb.Context
+	30,  // 57: ordeal.ordealpb.AdminRequest.split:type_name -> ordeal.ordealpb.SplitRequest
+	35,  // 58: ordeal.ordealpb.AdminRequest.change_peer:type_name -> ordeal.ordealpb.ChangePeerRequest
+	36,  // 59: ordeal.ordealpb.AdminRequest.transfer_leader:type_name -> ordeal.ordealpb.TransferLeaderRequest
+	37,  // 60: ordeal.ordealpb.AdminRequest.status:type_name -> ordeal.ordealpb.StatusRequest
+	31,  // 61: ordeal.ordealpb.AdminRequest.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
+	32,  // 62: ordeal.ordealpb.AdminRequest.merge:type_name -> ordeal.ordealpb.MergeRequest
+	33,  // 63: ordeal.ordealpb.AdminRequest.consistency_check:type_name -> ordeal.ordealpb.ConsistencyCheckRequest
+	34,  // 64: ordeal.ordealpb.AdminRequest.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageRequest
+	27,  // 65: ordeal.ordealpb.AdminRequest.put_missing:type_name -> ordeal.ordealpb.PutMissingRequest
+	101, // 66: ordeal.ordealpb.AdminRequest.report_replicas:type_name -> ordeal.ordealpb.ReportReplicasRequest
+	105, // 67: ordeal.ordealpb.AdminRequest.prepare_recovery:type_name -> ordeal.ordealpb.RecoveryPlan
+	28,  // 68: ordeal.ordealpb.AdminRequest.cut:type_name -> ordeal.ordealpb.CutRequest
+	94,  // 69: ordeal.ordealpb.PutMissingRequest.pairs:type_name -> ordeal.ordealpb.KeyValue
+	4,   // 70: ordeal.ordealpb.CutRequest.step:type_name -> ordeal.ordealpb.CutRequest.Step
+	109, // 71: ordeal.ordealpb.CutResponse.replicas:type_name -> ordeal.ordealpb.CutResponse.Replica
+	94,  // 72: ordeal.ordealpb.CutResponse.pairs:type_name -> ordeal.ordealpb.KeyValue
+	35,  // 73: ordeal.ordealpb.ChangePeerV2Request.changes:type_name -> ordeal.ordealpb.ChangePeerRequest
+	112, // 74: ordeal.ordealpb.MergeRequest.target:type_name -> ordeal.metapb.Region
+	132, // 75: ordeal.ordealpb.ChangePeerRequest.change_type:type_name -> ordeal.pdpb.ConfChangeType
+	110, // 76: ordeal.ordealpb.ChangePeerRequest.peer:type_name -> ordeal.metapb.Peer
+	110, // 77: ordeal.ordealpb.TransferLeaderRequest.peer:type_name -> ordeal.metapb.Peer
+	133, // 78: ordeal.ordealpb.AdminResponse.region_error:type_name -> ordeal.errorpb.Error
+	112, // 79: ordeal.ordealpb.AdminResponse.regions:type_name -> ordeal.metapb.Region
+	39,  // 80: ordeal.ordealpb.AdminResponse.status:type_name -> ordeal.ordealpb.RegionStatus
+	134, // 81: ordeal.ordealpb.AdminResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
+	102, // 82: ordeal.ordealpb.AdminResponse.replica_reports:type_name -> ordeal.ordealpb.ReplicaReports
+	29,  // 83: ordeal.ordealpb.AdminResponse.cut:type_name -> ordeal.ordealpb.CutResponse
+	110, // 84: ordeal.ordealpb.RegionStatus.leader:type_name -> ordeal.metapb.Peer
+	135, // 85: ordeal.ordealpb.PDRequest.bootstrap:type_name -> ordeal.pdpb.BootstrapRequest
+	136, // 86: ordeal.ordealpb.PDRequest.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedRequest
+	137, // 87: ordeal.ordealpb.PDRequest.alloc_id:type_name -> ordeal.pdpb.AllocIDRequest
+	138, // 88: ordeal.ordealpb.PDRequest.put_store:type_name -> ordeal.pdpb.PutStoreRequest
+	139, // 89: ordeal.ordealpb.PDRequest.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatRequest
+	140, // 90: ordeal.ordealpb.PDRequest.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatRequest
+	141, // 91: ordeal.ordealpb.PDRequest.get_region:type_name -> ordeal.pdpb.GetRegionRequest
+	142, // 92: ordeal.ordealpb.PDRequest.get_region_by_id:type_name -> ordeal.pdpb.GetRegionByIDRequest
+	143, // 93: ordeal.ordealpb.PDRequest.get_store:type_name -> ordeal.pdpb.GetStoreRequest
+	144, // 94: ordeal.ordealpb.PDRequest.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresRequest
+	145, // 95: ordeal.ordealpb.PDRequest.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitRequest
+	146, // 96: ordeal.ordealpb.PDRequest.scan_regions:type_name -> ordeal.pdpb.ScanRegionsRequest
+	147, // 97: ordeal.ordealpb.PDRequest.tso:type_name -> ordeal.pdpb.TsoRequest
+	56,  // 98: ordeal.ordealpb.PDRequest.remove_store:type_name -> ordeal.ordealpb.RemoveStoreRequest
+	148, // 99: ordeal.ordealpb.PDRequest.get_members:type_name -> ordeal.pdpb.GetMembersRequest
+	54,  // 100: ordeal.ordealpb.PDRequest.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderRequest
+	66,  // 101: ordeal.ordealpb.PDRequest.policy:type_name -> ordeal.ordealpb.PolicyRequest
+	71,  // 102: ordeal.ordealpb.PDRequest.operator:type_name -> ordeal.ordealpb.OperatorRequest
+	52,  // 103: ordeal.ordealpb.PDRequest.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberRequest
+	63,  // 104: ordeal.ordealpb.PDRequest.safe_points:type_name -> ordeal.ordealpb.SafePointsRequest
+	64,  // 105: ordeal.ordealpb.PDRequest.wait_for:type_name -> ordeal.ordealpb.WaitForRequest
+	44,  // 106: ordeal.ordealpb.PDRequest.versions:type_name -> ordeal.ordealpb.VersionsRequest
+	96,  // 107: ordeal.ordealpb.PDRequest.recovery:type_name -> ordeal.ordealpb.RecoveryRequest
+	47,  // 108: ordeal.ordealpb.PDRequest.pd_packet:type_name -> ordeal.ordealpb.PDPacket
+	42,  // 109: ordeal.ordealpb.PDRequest.sender_versions:type_name -> ordeal.ordealpb.NodeVersions
+	107, // 110: ordeal.ordealpb.PDRequest.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	41,  // 111: ordeal.ordealpb.PDRequest.peer_progress:type_name -> ordeal.ordealpb.PeerProgress
+	21,  // 112: ordeal.ordealpb.PDRequest.watermarks:type_name -> ordeal.ordealpb.NodeWatermark
+	5,   // 113: ordeal.ordealpb.PeerProgress.phase:type_name -> ordeal.ordealpb.PeerProgress.Phase
+	149, // 114: ordeal.ordealpb.VersionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	150, // 115: ordeal.ordealpb.VersionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	43,  // 116: ordeal.ordealpb.VersionsResponse.cluster:type_name -> ordeal.ordealpb.ClusterVersion
+	46,  // 117: ordeal.ordealpb.VersionsResponse.stores:type_name -> ordeal.ordealpb.VersionReport
+	46,  // 118: ordeal.ordealpb.VersionsResponse.members:type_name -> ordeal.ordealpb.VersionReport
+	42,  // 119: ordeal.ordealpb.VersionReport.versions:type_name -> ordeal.ordealpb.NodeVersions
+	51,  // 120: ordeal.ordealpb.PDPacket.members:type_name -> ordeal.ordealpb.PDMembers
+	21,  // 121: ordeal.ordealpb.PDPacket.watermarks:type_name -> ordeal.ordealpb.NodeWatermark
+	0,   // 122: ordeal.ordealpb.PDPacket.disk_health:type_name -> ordeal.ordealpb.DiskHealth
+	48,  // 123: ordeal.ordealpb.PDPacket.register_disk:type_name -> ordeal.ordealpb.PDDisk
+	48,  // 124: ordeal.ordealpb.PDPacket.disk_registered:type_name -> ordeal.ordealpb.PDDisk
+	48,  // 125: ordeal.ordealpb.PDAdmission.others:type_name -> ordeal.ordealpb.PDDisk
+	50,  // 126: ordeal.ordealpb.PDMembers.members:type_name -> ordeal.ordealpb.PDMember
+	149, // 127: ordeal.ordealpb.ChangePDMemberRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	50,  // 128: ordeal.ordealpb.ChangePDMemberRequest.add:type_name -> ordeal.ordealpb.PDMember
+	150, // 129: ordeal.ordealpb.ChangePDMemberResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	149, // 130: ordeal.ordealpb.TransferPDLeaderRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	150, // 131: ordeal.ordealpb.TransferPDLeaderResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	149, // 132: ordeal.ordealpb.RemoveStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	150, // 133: ordeal.ordealpb.RemoveStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	151, // 134: ordeal.ordealpb.PDResponse.bootstrap:type_name -> ordeal.pdpb.BootstrapResponse
+	152, // 135: ordeal.ordealpb.PDResponse.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedResponse
+	153, // 136: ordeal.ordealpb.PDResponse.alloc_id:type_name -> ordeal.pdpb.AllocIDResponse
+	154, // 137: ordeal.ordealpb.PDResponse.put_store:type_name -> ordeal.pdpb.PutStoreResponse
+	155, // 138: ordeal.ordealpb.PDResponse.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatResponse
+	156, // 139: ordeal.ordealpb.PDResponse.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatResponse
+	157, // 140: ordeal.ordealpb.PDResponse.get_region:type_name -> ordeal.pdpb.GetRegionResponse
+	157, // 141: ordeal.ordealpb.PDResponse.get_region_by_id:type_name -> ordeal.pdpb.GetRegionResponse
+	158, // 142: ordeal.ordealpb.PDResponse.get_store:type_name -> ordeal.pdpb.GetStoreResponse
+	159, // 143: ordeal.ordealpb.PDResponse.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresResponse
+	160, // 144: ordeal.ordealpb.PDResponse.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitResponse
+	161, // 145: ordeal.ordealpb.PDResponse.scan_regions:type_name -> ordeal.pdpb.ScanRegionsResponse
+	162, // 146: ordeal.ordealpb.PDResponse.tso:type_name -> ordeal.pdpb.TsoResponse
+	57,  // 147: ordeal.ordealpb.PDResponse.remove_store:type_name -> ordeal.ordealpb.RemoveStoreResponse
+	163, // 148: ordeal.ordealpb.PDResponse.get_members:type_name -> ordeal.pdpb.GetMembersResponse
+	55,  // 149: ordeal.ordealpb.PDResponse.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderResponse
+	67,  // 150: ordeal.ordealpb.PDResponse.policy:type_name -> ordeal.ordealpb.PolicyResponse
+	72,  // 151: ordeal.ordealpb.PDResponse.operator:type_name -> ordeal.ordealpb.OperatorResponse
+	53,  // 152: ordeal.ordealpb.PDResponse.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberResponse
+	164, // 153: ordeal.ordealpb.PDResponse.safe_points:type_name -> ordeal.pdpb.GetGCStateResponse
+	65,  // 154: ordeal.ordealpb.PDResponse.wait_for:type_name -> ordeal.ordealpb.WaitForResponse
+	45,  // 155: ordeal.ordealpb.PDResponse.versions:type_name -> ordeal.ordealpb.VersionsResponse
+	99,  // 156: ordeal.ordealpb.PDResponse.recovery:type_name -> ordeal.ordealpb.RecoveryResponse
+	59,  // 157: ordeal.ordealpb.PDResponse.not_leader:type_name -> ordeal.ordealpb.NotPDLeader
+	51,  // 158: ordeal.ordealpb.PDResponse.pd_members:type_name -> ordeal.ordealpb.PDMembers
+	107, // 159: ordeal.ordealpb.PDResponse.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	61,  // 160: ordeal.ordealpb.PDWrites.writes:type_name -> ordeal.ordealpb.PDWrite
+	149, // 161: ordeal.ordealpb.SafePointsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	165, // 162: ordeal.ordealpb.SafePointsRequest.raise:type_name -> ordeal.pdpb.GCState
+	166, // 163: ordeal.ordealpb.SafePointsRequest.barrier:type_name -> ordeal.pdpb.GCBarrierInfo
+	149, // 164: ordeal.ordealpb.WaitForRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	167, // 165: ordeal.ordealpb.WaitForRequest.entry:type_name -> ordeal.kvrpcpb.WaitForEntry
+	150, // 166: ordeal.ordealpb.WaitForResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	167, // 167: ordeal.ordealpb.WaitForResponse.chain:type_name -> ordeal.kvrpcpb.WaitForEntry
+	149, // 168: ordeal.ordealpb.PolicyRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	68,  // 169: ordeal.ordealpb.PolicyRequest.pause:type_name -> ordeal.ordealpb.SchedulerPause
+	70,  // 170: ordeal.ordealpb.PolicyRequest.rules:type_name -> ordeal.ordealpb.PlacementRules
+	150, // 171: ordeal.ordealpb.PolicyResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	69,  // 172: ordeal.ordealpb.PolicyResponse.policy:type_name -> ordeal.ordealpb.PlacementPolicy
+	68,  // 173: ordeal.ordealpb.PlacementPolicy.pauses:type_name -> ordeal.ordealpb.SchedulerPause
+	70,  // 174: ordeal.ordealpb.PlacementPolicy.rules:type_name -> ordeal.ordealpb.PlacementRules
+	149, // 175: ordeal.ordealpb.OperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	73,  // 176: ordeal.ordealpb.OperatorRequest.move:type_name -> ordeal.ordealpb.PeerMove
+	150, // 177: ordeal.ordealpb.OperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	168, // 178: ordeal.ordealpb.OperatorResponse.status:type_name -> ordeal.pdpb.OperatorStatus
+	111, // 179: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
+	75,  // 180: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
+	76,  // 181: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
+	6,   // 182: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
+	94,  // 183: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
+	78,  // 184: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
+	86,  // 185: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
+	31,  // 186: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
+	80,  // 187: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
+	81,  // 188: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
+	82,  // 189: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
+	84,  // 190: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
+	85,  // 191: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
+	83,  // 192: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
+	77,  // 193: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
+	75,  // 194: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
+	79,  // 195: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
+	112, // 196: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
+	112, // 197: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
+	134, // 198: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
+	112, // 199: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
+	91,  // 200: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
+	2,   // 201: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
+	112, // 202: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
+	110, // 203: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
+	89,  // 204: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
+	90,  // 205: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
+	112, // 206: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
+	89,  // 207: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
+	90,  // 208: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
+	149, // 209: ordeal.ordealpb.RecoveryRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	97,  // 210: ordeal.ordealpb.RecoveryRequest.check:type_name -> ordeal.ordealpb.StoreIDs
+	97,  // 211: ordeal.ordealpb.RecoveryRequest.begin:type_name -> ordeal.ordealpb.StoreIDs
+	98,  // 212: ordeal.ordealpb.RecoveryRequest.commit:type_name -> ordeal.ordealpb.RecoveryCommit
+	150, // 213: ordeal.ordealpb.RecoveryResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	100, // 214: ordeal.ordealpb.RecoveryResponse.record:type_name -> ordeal.ordealpb.RecoveryRecord
+	103, // 215: ordeal.ordealpb.ReplicaReports.replicas:type_name -> ordeal.ordealpb.ReplicaReport
+	112, // 216: ordeal.ordealpb.ReplicaReport.region:type_name -> ordeal.metapb.Region
+	104, // 217: ordeal.ordealpb.ReplicaReport.applied:type_name -> ordeal.ordealpb.LogPosition
+	104, // 218: ordeal.ordealpb.ReplicaReport.unapplied:type_name -> ordeal.ordealpb.LogPosition
+	112, // 219: ordeal.ordealpb.ReplicaReport.pending_configurations:type_name -> ordeal.metapb.Region
+	106, // 220: ordeal.ordealpb.RecoveryPlan.regions:type_name -> ordeal.ordealpb.RecoveredRegion
+	112, // 221: ordeal.ordealpb.RecoveredRegion.region:type_name -> ordeal.metapb.Region
+	60,  // 222: ordeal.ordealpb.PDCheckpoint.state:type_name -> ordeal.ordealpb.PDWrites
+	100, // 223: ordeal.ordealpb.PDCheckpoint.recovery:type_name -> ordeal.ordealpb.RecoveryRecord
+	107, // 224: ordeal.ordealpb.StoreRecoveryState.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	105, // 225: ordeal.ordealpb.StoreRecoveryState.plan:type_name -> ordeal.ordealpb.RecoveryPlan
+	112, // 226: ordeal.ordealpb.CutResponse.Replica.region:type_name -> ordeal.metapb.Region
+	227, // [227:227] is the sub-list for method output_type
+	227, // [227:227] is the sub-list for method input_type
+	227, // [227:227] is the sub-list for extension type_name
+	227, // [227:227] is the sub-list for extension extendee
+	0,   // [0:227] is the sub-list for field type_name
 }
 
 func init() { file_ordeal_ordealpb_ordealpb_proto_init() }
@@ -10456,7 +10570,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*ExtraMessage_Quarantined)(nil),
 		(*ExtraMessage_HashReport)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[15].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[16].OneofWrappers = []any{
 		(*Request_Get)(nil),
 		(*Request_Put)(nil),
 		(*Request_Delete)(nil),
@@ -10468,7 +10582,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*Request_DeleteRange)(nil),
 		(*Request_Txn)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[16].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[17].OneofWrappers = []any{
 		(*Response_Get)(nil),
 		(*Response_Put)(nil),
 		(*Response_Delete)(nil),
@@ -10480,7 +10594,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*Response_DeleteRange)(nil),
 		(*Response_Txn)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[18].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[19].OneofWrappers = []any{
 		(*AdminRequest_Split)(nil),
 		(*AdminRequest_ChangePeer)(nil),
 		(*AdminRequest_TransferLeader)(nil),
@@ -10494,7 +10608,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*AdminRequest_PrepareRecovery)(nil),
 		(*AdminRequest_Cut)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[32].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[33].OneofWrappers = []any{
 		(*PDRequest_Bootstrap)(nil),
 		(*PDRequest_IsBootstrapped)(nil),
 		(*PDRequest_AllocId)(nil),
@@ -10519,14 +10633,14 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*PDRequest_Versions)(nil),
 		(*PDRequest_Recovery)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[36].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[37].OneofWrappers = []any{
 		(*VersionsRequest_Hold)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[44].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[45].OneofWrappers = []any{
 		(*ChangePDMemberRequest_Add)(nil),
 		(*ChangePDMemberRequest_Remove)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[50].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[51].OneofWrappers = []any{
 		(*PDResponse_Bootstrap)(nil),
 		(*PDResponse_IsBootstrapped)(nil),
 		(*PDResponse_AllocId)(nil),
@@ -10551,14 +10665,14 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*PDResponse_Versions)(nil),
 		(*PDResponse_Recovery)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[58].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[59].OneofWrappers = []any{
 		(*PolicyRequest_Add)(nil),
 		(*PolicyRequest_Remove)(nil),
 		(*PolicyRequest_Pause)(nil),
 		(*PolicyRequest_Rules)(nil),
 		(*PolicyRequest_Set)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[63].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[64].OneofWrappers = []any{
 		(*OperatorRequest_LeadFrom)(nil),
 		(*OperatorRequest_Move)(nil),
 		(*OperatorRequest_Split)(nil),
@@ -10567,7 +10681,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*OperatorRequest_Cancel)(nil),
 		(*OperatorRequest_Show)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[68].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[69].OneofWrappers = []any{
 		(*AdminCommand_Split)(nil),
 		(*AdminCommand_CompactLog)(nil),
 		(*AdminCommand_ChangePeerV2)(nil),
@@ -10579,7 +10693,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*AdminCommand_RefuseMerge)(nil),
 		(*AdminCommand_CollectGarbage)(nil),
 	}
-	file_ordeal_ordealpb_ordealpb_proto_msgTypes[88].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[89].OneofWrappers = []any{
 		(*RecoveryRequest_Check)(nil),
 		(*RecoveryRequest_Begin)(nil),
 		(*RecoveryRequest_Commit)(nil),
@@ -10591,7 +10705,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_ordealpb_ordealpb_proto_rawDesc), len(file_ordeal_ordealpb_ordealpb_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   102,
+			NumMessages:   103,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

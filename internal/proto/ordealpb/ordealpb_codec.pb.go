@@ -1111,6 +1111,12 @@ func (m *StorePacket) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	for i := len(m.Watermarks) - 1; i >= 0; i-- {
+		n += codec.SizeDelimited(17<<3|codec.Delimited, m.Watermarks[i].EncodedSize())
+	}
+	if m.ReceiverEarlierWatermark != 0 {
+		n += codec.SizeNumber(16<<3|codec.Varint, m.ReceiverEarlierWatermark)
+	}
 	if m.ClusterVersion != 0 {
 		n += codec.SizeNumber(15<<3|codec.Varint, uint64(m.ClusterVersion))
 	}
@@ -1157,6 +1163,12 @@ func (m *StorePacket) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	for i := len(m.Watermarks) - 1; i >= 0; i-- {
+		b = codec.PrependHeader(m.Watermarks[i].PrependTo(b), b, 17<<3|codec.Delimited)
+	}
+	if m.ReceiverEarlierWatermark != 0 {
+		b = codec.PrependNumber(b, 16<<3|codec.Varint, m.ReceiverEarlierWatermark)
 	}
 	if m.ClusterVersion != 0 {
 		b = codec.PrependNumber(b, 15<<3|codec.Varint, uint64(m.ClusterVersion))
@@ -1241,6 +1253,12 @@ func (m *StorePacket) DecodeKnown(data []byte) bool {
 			m.SenderWatermark = d.Number()
 		case 14<<3 | codec.Varint:
 			m.ReceiverWatermark = d.Number()
+		case 16<<3 | codec.Varint:
+			m.ReceiverEarlierWatermark = d.Number()
+		case 17<<3 | codec.Delimited:
+			v := &NodeWatermark{}
+			d.Require(v.DecodeKnown(d.Delimited()))
+			m.Watermarks = append(m.Watermarks, v)
 		default:
 			return false
 		}
@@ -1284,6 +1302,11 @@ func (m *StorePacket) IsKnown() bool {
 	if !m.Alive.IsKnown() {
 		return false
 	}
+	for _, v := range m.Watermarks {
+		if !v.IsKnown() {
+			return false
+		}
+	}
 	return len(m.unknownFields) == 0
 }
 
@@ -1293,6 +1316,9 @@ func (m *Watermarks) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	for i := len(m.Gaps) - 1; i >= 0; i-- {
+		n += codec.SizeDelimited(3<<3|codec.Delimited, m.Gaps[i].EncodedSize())
+	}
 	for i := len(m.Others) - 1; i >= 0; i-- {
 		n += codec.SizeDelimited(2<<3|codec.Delimited, m.Others[i].EncodedSize())
 	}
@@ -1309,6 +1335,9 @@ func (m *Watermarks) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	for i := len(m.Gaps) - 1; i >= 0; i-- {
+		b = codec.PrependHeader(m.Gaps[i].PrependTo(b), b, 3<<3|codec.Delimited)
 	}
 	for i := len(m.Others) - 1; i >= 0; i-- {
 		b = codec.PrependHeader(m.Others[i].PrependTo(b), b, 2<<3|codec.Delimited)
@@ -1331,6 +1360,10 @@ func (m *Watermarks) DecodeKnown(data []byte) bool {
 			v := &NodeWatermark{}
 			d.Require(v.DecodeKnown(d.Delimited()))
 			m.Others = append(m.Others, v)
+		case 3<<3 | codec.Delimited:
+			v := &WatermarkGap{}
+			d.Require(v.DecodeKnown(d.Delimited()))
+			m.Gaps = append(m.Gaps, v)
 		default:
 			return false
 		}
@@ -1348,6 +1381,68 @@ func (m *Watermarks) IsKnown() bool {
 			return false
 		}
 	}
+	for _, v := range m.Gaps {
+		if !v.IsKnown() {
+			return false
+		}
+	}
+	return len(m.unknownFields) == 0
+}
+
+// EncodedSize implements codec.Message.
+func (m *WatermarkGap) EncodedSize() int {
+	if m == nil {
+		return 0
+	}
+	n := len(m.unknownFields)
+	if m.Before != 0 {
+		n += codec.SizeNumber(2<<3|codec.Varint, m.Before)
+	}
+	if m.After != 0 {
+		n += codec.SizeNumber(1<<3|codec.Varint, m.After)
+	}
+	return n
+}
+
+// PrependTo implements codec.Message.
+func (m *WatermarkGap) PrependTo(b []byte) []byte {
+	if m == nil {
+		return b
+	}
+	if len(m.unknownFields) > 0 {
+		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.Before != 0 {
+		b = codec.PrependNumber(b, 2<<3|codec.Varint, m.Before)
+	}
+	if m.After != 0 {
+		b = codec.PrependNumber(b, 1<<3|codec.Varint, m.After)
+	}
+	return b
+}
+
+// DecodeKnown implements codec.Message.
+func (m *WatermarkGap) DecodeKnown(data []byte) bool {
+	*m = WatermarkGap{}
+	d := codec.NewDecoder(data)
+	for d.More() {
+		switch d.Number() {
+		case 1<<3 | codec.Varint:
+			m.After = d.Number()
+		case 2<<3 | codec.Varint:
+			m.Before = d.Number()
+		default:
+			return false
+		}
+	}
+	return d.OK()
+}
+
+// IsKnown implements codec.Message.
+func (m *WatermarkGap) IsKnown() bool {
+	if m == nil {
+		return true
+	}
 	return len(m.unknownFields) == 0
 }
 
@@ -1357,6 +1452,9 @@ func (m *NodeWatermark) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if m.Earlier != 0 {
+		n += codec.SizeNumber(3<<3|codec.Varint, m.Earlier)
+	}
 	if m.Watermark != 0 {
 		n += codec.SizeNumber(2<<3|codec.Varint, m.Watermark)
 	}
@@ -1373,6 +1471,9 @@ func (m *NodeWatermark) PrependTo(b []byte) []byte {
 	}
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
+	}
+	if m.Earlier != 0 {
+		b = codec.PrependNumber(b, 3<<3|codec.Varint, m.Earlier)
 	}
 	if m.Watermark != 0 {
 		b = codec.PrependNumber(b, 2<<3|codec.Varint, m.Watermark)
@@ -1393,6 +1494,8 @@ func (m *NodeWatermark) DecodeKnown(data []byte) bool {
 			m.Node = d.Number()
 		case 2<<3 | codec.Varint:
 			m.Watermark = d.Number()
+		case 3<<3 | codec.Varint:
+			m.Earlier = d.Number()
 		default:
 			return false
 		}
@@ -3263,6 +3366,9 @@ func (m *PDRequest) EncodedSize() int {
 	case *PDRequest_Recovery:
 		n += codec.SizeDelimited(29<<3|codec.Delimited, v.Recovery.EncodedSize())
 	}
+	for i := len(m.Watermarks) - 1; i >= 0; i-- {
+		n += codec.SizeDelimited(56<<3|codec.Delimited, m.Watermarks[i].EncodedSize())
+	}
 	if m.SenderWatermark != 0 {
 		n += codec.SizeNumber(55<<3|codec.Varint, m.SenderWatermark)
 	}
@@ -3342,6 +3448,9 @@ func (m *PDRequest) PrependTo(b []byte) []byte {
 		b = codec.PrependHeader(v.Versions.PrependTo(b), b, 40<<3|codec.Delimited)
 	case *PDRequest_Recovery:
 		b = codec.PrependHeader(v.Recovery.PrependTo(b), b, 29<<3|codec.Delimited)
+	}
+	for i := len(m.Watermarks) - 1; i >= 0; i-- {
+		b = codec.PrependHeader(m.Watermarks[i].PrependTo(b), b, 56<<3|codec.Delimited)
 	}
 	if m.SenderWatermark != 0 {
 		b = codec.PrependNumber(b, 55<<3|codec.Varint, m.SenderWatermark)
@@ -3487,6 +3596,10 @@ func (m *PDRequest) DecodeKnown(data []byte) bool {
 			m.PeerProgress = append(m.PeerProgress, v)
 		case 55<<3 | codec.Varint:
 			m.SenderWatermark = d.Number()
+		case 56<<3 | codec.Delimited:
+			v := &NodeWatermark{}
+			d.Require(v.DecodeKnown(d.Delimited()))
+			m.Watermarks = append(m.Watermarks, v)
 		default:
 			return false
 		}
@@ -3509,6 +3622,11 @@ func (m *PDRequest) IsKnown() bool {
 		return false
 	}
 	for _, v := range m.PeerProgress {
+		if !v.IsKnown() {
+			return false
+		}
+	}
+	for _, v := range m.Watermarks {
 		if !v.IsKnown() {
 			return false
 		}
