@@ -61,6 +61,7 @@ func (m *trafficMeter) reset() {
 func (m *trafficMeter) metrics() map[string]metric {
 	return map[string]metric{
 		"bytes-sent-per-byte":  m.bytesSentPerByte,
+		"bytes-per-operation":  m.bytesPerOperation,
 		"calls-per-operation":  m.callsPerOperation,
 		"packets-per-tick":     m.packetsPerTick,
 		"pd-calls-per-tick":    m.pdCallsPerTick,
@@ -73,6 +74,12 @@ func (m *trafficMeter) metrics() map[string]metric {
 func (m *trafficMeter) bytesSentPerByte() reading {
 	sent := m.sent(m.servers(), m.servers())
 	return reading{value: float64(sent.bytes) / float64(m.served.bytes*(m.cfg.Replicas-1))}
+}
+
+// bytesPerOperation returns the bytes that stores have sent to each other, per operation.
+func (m *trafficMeter) bytesPerOperation() reading {
+	sent := m.sent(m.sim.Stores(), m.sim.Stores())
+	return reading{value: float64(sent.bytes) / float64(m.served.operations)}
 }
 
 // callsPerOperation returns the requests that clients have sent to stores and PD, per operation.

@@ -35,7 +35,7 @@ const (
 	// fullQuarters is the part of the reserve, in quarters, below which a store is full.
 	fullQuarters = 3
 	// backlogDivisor limits the entries that a full follower accepts for a region to
-	// 1/backlogDivisor of the reserve.
+	// 1/backlogDivisor of the reserve, or to one message if that is more.
 	backlogDivisor = 8
 	// measureDivisor makes a store measure its free space whenever it has committed
 	// 1/measureDivisor of the reserve, so that its reaction does not depend on the write rate.
@@ -278,7 +278,17 @@ func (s *space) isNeeded(p *peer, to *metapb.Peer, msg *raft.Message) bool {
 		return s.isStuck(p, to.GetId()) && p.group.LogBytes() < s.cfg.LogIdleBytes
 	}
 	isLast := msg.GetIndex()+uint64(len(msg.GetEntries())) == p.group.LastIndex()
-	return isLast || msg.GetIndex() >= p.group.FirstIndexWithin(s.cfg.ReserveBytes/backlogDivisor)
+	backlogBytes := max(s.cfg.ReserveBytes/backlogDivisor, s.cfg.Append.MessageBytes)
+	return isLast || msg.GetIndex() >= p.group.FirstIndexWithin(backlogBytes)
+}
+
+// withholdsAppend reports whether the leader p must not send msg, because its receiver has reported a
+// full disk and would drop it. Each response to a heartbeat renews that report.
+func (s *space) withholdsAppend(p *peer, to *metapb.Peer, msg *raft.Message) bool {
+	if raft.KindOf(msg) != raft.KindAppend || s.others[to.GetStoreId()].state != ordealpb.DiskState_FULL {
+		return false
+	}
+	return !s.isNeeded(p, to, msg) && slices.ContainsFunc(msg.GetEntries(), entryAddsData)
 }
 
 // dropsAppend reports whether the store has no space for the entries in msg, which arrived in m.
