@@ -8,9 +8,9 @@ import (
 )
 
 // CanHibernate reports whether this leader's group is idle: every peer but the absent ones is
-// recently active and has the whole log, the log is committed and applied locally, and no transfer,
-// conf change, snapshot or read is in progress. An idle group needs no ticks, provided that the
-// stores of its peers are monitored by other means.
+// recently active and has the whole log and no backlog, the log is committed and applied locally, and
+// no transfer, conf change, snapshot or read is in progress. An idle group needs no ticks, provided
+// that the stores of its peers are monitored by other means.
 func (g *Group) CanHibernate(absent []uint64) bool {
 	last := g.log.lastIndex()
 	if g.applied.Index != last || !g.hasAppliedCurrentTerm() {
@@ -29,7 +29,7 @@ func (g *Group) CanHibernate(absent []uint64) bool {
 	g.rn.WithProgress(func(id uint64, _ etcd.ProgressType, pr tracker.Progress) {
 		active := id == g.cfg.Peer || pr.RecentActive
 		isNeeded := !slices.Contains(absent, id) || pr.State == tracker.StateSnapshot
-		if isNeeded && (!active || pr.Match != last) {
+		if isNeeded && (!active || pr.Match != last || slices.Contains(g.backlog.followers, id)) {
 			caughtUp = false
 		}
 	})

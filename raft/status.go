@@ -2,6 +2,7 @@ package raft
 
 import (
 	"math"
+	"slices"
 
 	etcd "go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
@@ -92,6 +93,8 @@ type PeerProgress struct {
 	Active bool
 	// Paused is set if flow control keeps the leader from sending the peer entries or the commit index.
 	Paused bool
+	// HasBacklog is set if the peer has reported that it is slow to apply committed entries.
+	HasBacklog bool
 }
 
 // Followers returns the progress of the other peers, sorted by ID. It is meaningful only on the
@@ -112,6 +115,7 @@ func (g *Group) Followers() []PeerProgress {
 			Snapshot:     pr.PendingSnapshot,
 			Active:       pr.RecentActive,
 			Paused:       pr.IsPaused(),
+			HasBacklog:   slices.Contains(g.backlog.followers, id),
 		})
 	})
 	return fs

@@ -17,9 +17,9 @@ import (
 // Proposals fail with ErrBusy in the meantime. The transfer is aborted after an election timeout. Until
 // peer is told to campaign, another transfer replaces it, and one to the leader itself cancels it.
 //
-// It returns ErrNotLeader on a follower. It returns ErrBusy while a conf change may be pending, or another
-// peer has been told to campaign. It returns ErrRefused if peer is not a voter of the incoming
-// configuration or is already the leader.
+// It returns ErrNotLeader on a follower. It returns ErrBusy while a conf change may be pending, peer is
+// slow to apply entries, or another peer has been told to campaign. It returns ErrRefused if peer is not
+// a voter of the incoming configuration or is already the leader.
 func (g *Group) TransferLeader(peer uint64) error {
 	if g.rn.BasicStatus().RaftState != etcd.StateLeader {
 		return ErrNotLeader
@@ -30,6 +30,9 @@ func (g *Group) TransferLeader(peer uint64) error {
 
 	// The pending change may remove the target peer.
 	if !g.hasAppliedCurrentTerm() || g.hasPendingConfChange() {
+		return ErrBusy
+	}
+	if slices.Contains(g.backlog.followers, peer) {
 		return ErrBusy
 	}
 	// That peer's campaign will depose this leader in any case. Further entries or a second candidate
@@ -60,6 +63,8 @@ func (g *Group) Transferring() bool { return g.rn.BasicStatus().LeadTransferee !
 // its own promotion. PD transfers leadership right after such changes, and the leader would then block
 // writes until the transfer times out. The receiver therefore steps the message again once it has
 // applied more entries. To Raft and to leases, that is only a message that arrives late.
+//
+// A receiver with a backlog postpones the message in the same way; see backlog.go.
 type postponedCampaign struct {
 	// request is the message, or nil.
 	request *raftpb.Message
@@ -85,7 +90,7 @@ func (g *Group) postponeCampaign(m *raftpb.Message) {
 // resumeCampaign steps a postponed request again.
 func (g *Group) resumeCampaign() {
 	request := g.postponed.request
-	if request == nil {
+	if request == nil || g.hasBacklog() {
 		return
 	}
 	_ = g.rn.Step(request) // the library ignores it in a later term

@@ -45,14 +45,19 @@ func (s *script) inject() {
 // heal ends all faults of the command inject.
 func (s *script) heal() { s.do(cluster.NemesisNode, s.injector.HealAll) }
 
-// runSchedule runs the schedule of the input until its last fault has ended.
+// runSchedule runs the schedule of the input until its last fault has ended. With the argument
+// refused, the cluster must refuse each change of the schedule.
 func (s *script) runSchedule() {
+	wantsEffect := !s.flag("refused")
 	entries, err := nemesis.ParseSchedule(s.d.Input)
 	s.must(err)
 	s.do(cluster.NemesisNode, func(p world.Proc) error {
 		for _, r := range nemesis.Run(p, s.sim, entries, patience, nil /* log */) {
-			if !r.TookEffect {
+			switch {
+			case !r.TookEffect && (wantsEffect || r.Skipped != ""):
 				s.printf("%s: no effect: %s%s", r.Fault, r.Skipped, r.Evidence)
+			case r.TookEffect && !wantsEffect:
+				s.printf("%s: not refused: %s", r.Fault, r.Evidence)
 			}
 		}
 		return nil

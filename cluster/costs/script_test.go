@@ -95,7 +95,7 @@ func (s *script) run() {
 		s.inject()
 	case "heal":
 		s.heal()
-	case "schedule": // runs the input as a schedule of faults
+	case "schedule": // schedule [refused]: runs the input as a schedule of faults
 		s.runSchedule()
 	case "request": // request [lose=(TYPE,...)]: requests the change on each input line in turn
 		s.requestChanges()

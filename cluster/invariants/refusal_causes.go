@@ -183,11 +183,11 @@ func (x *refusal) confChange() *ordealpb.ChangePeerV2Request {
 }
 
 // hasUncertainFollower reports whether some member has not acknowledged the whole log of the leader r,
-// owes it a response, or is quarantined.
+// owes it a response, is slow to apply entries, or is quarantined.
 func (r *replica) hasUncertainFollower() bool {
 	isUncertain := func(m *metapb.Peer) bool {
 		f := r.followers[m.GetId()]
-		return m.GetId() != r.peer && (f == nil || !f.hasResponded || f.acknowledged < r.last)
+		return m.GetId() != r.peer && (f == nil || !f.hasResponded || f.acknowledged < r.last || f.hasBacklog)
 	}
 	return len(r.quarantined) > 0 || slices.ContainsFunc(r.region.GetPeers(), isUncertain)
 }

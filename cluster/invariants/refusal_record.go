@@ -50,6 +50,8 @@ type followerRecord struct {
 	// hasResponded is set if a message has arrived since the leader last sent one, woke, or changed the
 	// region.
 	hasResponded bool
+	// hasBacklog is set if the follower has reported a backlog in or after its last acknowledgment.
+	hasBacklog bool
 }
 
 // trackCauses maintains the record in which refusals have their causes.
@@ -156,9 +158,11 @@ func (pc *preconditions) trackFollowers() {
 		if r := pc.replica(e.Store, e.Envelope.GetRegionId()); r != nil && r.followers != nil {
 			f := getOrCreate(r.followers, e.Envelope.GetFromPeer().GetId())
 			f.hasResponded = true
-			if msg := e.Raft.(*raft.Message); raft.IsAppendAck(msg) && msg.GetTerm() == r.leaderTerm {
-				f.acknowledged = max(f.acknowledged, msg.GetIndex())
+			msg := e.Raft.(*raft.Message)
+			if raft.IsAppendAck(msg) && msg.GetTerm() == r.leaderTerm {
+				f.acknowledged, f.hasBacklog = max(f.acknowledged, msg.GetIndex()), false
 			}
+			f.hasBacklog = f.hasBacklog || raft.ReportsBacklog(msg)
 		}
 	})
 	event.On(&pc.MessageSent, func(e event.PeerMessage) {

@@ -74,13 +74,13 @@ func (s *pdClient) checkDown(p *peer, m *metapb.Peer) *pdpb.PeerStats {
 }
 
 // isPendingPeer reports whether a follower needs or is receiving a snapshot, or is far behind in
-// the log.
+// storing or applying the log.
 func (s *pdClient) isPendingPeer(p *peer, f raft.PeerProgress, m *metapb.Peer) bool {
 	// A new leader does not know its followers' progress yet. Voters were up to date when they were
 	// promoted.
 	unknown := f.Match == 0 && region.IsVoter(m) && s.ticks-p.electedTick < uint64(s.cfg.ElectionTicks)
 	behind := f.Match < p.group.Truncated().Index || s.logs.isLagging(p, f)
-	return f.Snapshotting || (behind && !unknown)
+	return f.Snapshotting || f.HasBacklog || (behind && !unknown)
 }
 
 // pendingPeersCaughtUp reports whether the last heartbeat listed a pending peer and none is pending

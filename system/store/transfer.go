@@ -34,8 +34,8 @@ func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 	if s.transferRecentlyFailed(p, m.GetId()) {
 		return regionError{err: region.ServerIsBusy("a recent transfer to this peer failed")}
 	}
-	// Writes are blocked until the transferee has the whole log.
-	lags := func(f raft.PeerProgress) bool { return f.Peer == m.GetId() && !s.isCaughtUp(p, f) }
+	// Writes are blocked until the transferee has the whole log, and all requests until it has applied it.
+	lags := func(f raft.PeerProgress) bool { return f.Peer == m.GetId() && (f.HasBacklog || !s.isCaughtUp(p, f)) }
 	if region.IsVoter(m) && slices.ContainsFunc(p.group.Followers(), lags) {
 		return regionError{err: region.ServerIsBusy("the peer is still catching up")}
 	}
@@ -139,7 +139,7 @@ func (s *membership) transferBeforeRemoval(p *peer, after *metapb.Region) string
 		future := region.FindPeerByID(after, f.Peer)
 		staysVoter := m != nil && region.IsVoter(m) && future != nil && region.IsVoter(future)
 		eligible := staysVoter && s.isHealthyFollower(p, f) && !s.transferRecentlyFailed(p, f.Peer)
-		if eligible && f.Match > best {
+		if eligible && !f.HasBacklog && f.Match > best {
 			to = m
 			best = f.Match
 		}
