@@ -89,6 +89,8 @@ func (n *node) requestTransfers(ctx context.Context, c *kvclient.Client, attempt
 		return 1
 	}
 
+	// A refusal takes up to transferCallTimeout, so the remaining regions avoid its target.
+	refused := map[uint64]bool{}
 	for _, v := range led {
 		r := v.Region
 		others := xslices.Filter(r.GetPeers(), func(p *metapb.Peer) bool {
@@ -98,9 +100,12 @@ func (n *node) requestTransfers(ctx context.Context, c *kvclient.Client, attempt
 			continue
 		}
 		left++
+		if able := xslices.Filter(others, func(p *metapb.Peer) bool { return !refused[p.GetStoreId()] }); len(able) > 0 {
+			others = able
+		}
 		// The region ID spreads the leaders over the other stores.
 		to := others[(attempt+int(r.GetId()))%len(others)]
-		_ = c.TransferLeader(r, to) // the next call checks the outcome
+		refused[to.GetStoreId()] = c.TransferLeader(r, to) != nil // the next call checks the outcome
 	}
 	return left
 }
