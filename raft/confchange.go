@@ -111,14 +111,20 @@ func (g *Group) hasPendingConfChange() bool {
 }
 
 // ApplyConfChange applies a committed change and returns the new membership. The owner calls it
-// while applying the entry, unless it rejects the change.
+// while applying the entry, unless it rejects the change. A leader sends a new peer a heartbeat at once,
+// which creates the peer, and whose response starts its replication.
 func (g *Group) ApplyConfChange(cc ConfChange) *ConfState {
+	isNew := func(c PeerChange) bool { return c.Change != Remove && g.progress.Progress[c.Peer] == nil }
+	addsPeer := slices.ContainsFunc(cc.Changes, isNew)
 	g.applyingConfChange = true
 	g.log.conf = g.rn.ApplyConfChange(cc.encode())
 	g.applyingConfChange = false
 	// The rounds and the lease rest on quorums of the previous membership.
 	g.reads.requeueRounds()
 	g.DropLease()
+	if addsPeer {
+		g.Heartbeat()
+	}
 	g.resetElectionTimeout()
 	return g.log.conf
 }

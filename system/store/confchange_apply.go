@@ -30,7 +30,6 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 		return
 	}
 
-	wasAlone := region.CountVoters(p.region) == 1
 	r := regionAfterChange(p.region, c)
 	if !p.isMember() {
 		// The leader that proposed this change had already applied the earlier change that removed
@@ -69,10 +68,6 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	}
 	s.applier.replyToProposal(p, pr, &ordealpb.AdminResponse{Regions: []*metapb.Region{r}})
 	s.pd.heartbeatRegion(p)
-	if wasAlone && region.CountVoters(r) > 1 {
-		// Nothing commits without the second voter, which only a heartbeat creates.
-		p.group.Heartbeat()
-	}
 	for _, removed := range lingering {
 		s.transport.notifyOfRemoval(p, removed)
 	}
