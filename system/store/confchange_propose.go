@@ -48,6 +48,7 @@ func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request,
 	if region.CountVoters(p.region) == 2 && region.CountVoters(regionAfterChange(p.region, c)) == 1 {
 		s.store().recordPeerState(p, stateSecondVoterRemoving)
 	}
+	p.retention.proposedLagMax = s.logs.promoteLagMax(p)
 	p.unindexed = append(p.unindexed, proposal{token: s.nextToken, admin: req})
 	s.store().markReady(p)
 	return nil

@@ -134,7 +134,7 @@ func (s *Store) publishConfChanges(p *peer, rd *raft.Ready) {
 				Index:         e.GetIndex(),
 				Term:          e.GetTerm(),
 				Applied:       p.applied.Index,
-				PromoteLagMax: s.logs.promoteLagMax(p),
+				PromoteLagMax: p.retention.proposedLagMax,
 			})
 		}
 	}
