@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ordeal/world"
@@ -34,6 +35,8 @@ type incarnation struct {
 	local localCalls
 	// limiter bounds the connections that ln accepts.
 	limiter *ConnLimiter
+	// receivingBytes is the size of the long frames that those connections are reading.
+	receivingBytes atomic.Int64
 
 	// mu guards conns and lastConnID.
 	mu sync.Mutex
@@ -191,7 +194,7 @@ func (inc *incarnation) reply(from world.Addr, r world.Reply) {
 	if inc.w.isCut(from.Node, r.To.Node) {
 		return
 	}
-	if queued := c.q.put(outgoing{frame: f}); !queued {
+	if queued := c.reply(f); !queued {
 		inc.w.dropped.Add(1)
 	}
 }

@@ -8,6 +8,14 @@ import (
 	"ordeal/world"
 )
 
+const (
+	// inboxRequestBytesMax is the size of the queued payloads from which a mailbox rejects requests,
+	// which are slow to decode. It rejects messages from receivingBytesMax on.
+	inboxRequestBytesMax = 4 << 20
+	// shortPayloadBytes is the size up to which a payload, such as a heartbeat, is exempt from both.
+	shortPayloadBytes = 1 << 10
+)
+
 // mailbox queues an actor's events in arrival order. Messages and requests are bounded, but the
 // completions of barriers and tasks are not. Blocking the disk on the inbox of an actor that waits
 // for the disk would deadlock, and the actor itself bounds its open barriers and tasks.
@@ -25,7 +33,9 @@ type mailbox struct {
 	events []world.Event
 	// messages and requests count the events of these kinds.
 	messages, requests int
-	closed             bool
+	// bytes is the size of the payloads.
+	bytes  int
+	closed bool
 }
 
 func newMailbox(boundedMax int) *mailbox {
@@ -46,13 +56,15 @@ func (m *mailbox) add(e world.Event) bool {
 	m.mu.Lock()
 	count := m.countOf(e)
 	full := count != nil && *count >= m.boundedMax
-	if m.closed || full {
+	overBytes := m.bytes >= receivingBytesMax || (m.bytes >= inboxRequestBytesMax && e.Kind == world.EventRequest)
+	if m.closed || full || (overBytes && len(e.Payload) > shortPayloadBytes) {
 		m.mu.Unlock()
 		return false
 	}
 	if count != nil {
 		*count++
 	}
+	m.bytes += len(e.Payload)
 	m.events = append(m.events, e)
 	m.mu.Unlock()
 	return true
@@ -91,6 +103,7 @@ func (m *mailbox) take(buf []world.Event, n int) []world.Event {
 	defer m.mu.Unlock()
 	taken := m.events[:min(n, len(m.events))]
 	for _, e := range taken {
+		m.bytes -= len(e.Payload)
 		if count := m.countOf(e); count != nil {
 			*count--
 		}
