@@ -17,6 +17,11 @@ const (
 	// heldMax is the maximum number of responses waiting for the log or a quorum. Further responses
 	// are dropped, and their clients retry.
 	heldMax = 1 << 16
+	// heldBytesMax is their size from which the leader drops requests for long lists, whose clients
+	// also retry.
+	heldBytesMax = 16 << 20
+	// barrierIDBytesMax is the maximum length of the ID of a GC barrier.
+	barrierIDBytesMax = 256
 )
 
 // Limits and timeouts of the Raft group.

@@ -2,10 +2,13 @@ package pd
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/region"
 )
 
 // TestScanIsBounded checks that a scan of regions with long keys stops early, so that the response
@@ -31,4 +34,14 @@ func TestScanIsBounded(t *testing.T) {
 		}
 		next = key(seen)
 	}
+}
+
+func TestLongKeysAreRefused(t *testing.T) {
+	t.Parallel()
+	h := newMemberHarness(t, func(c *Config) { c.Replicas, c.Schedulers = 1, nil })
+	h.bootstrapCluster(1)
+	longest := strings.Repeat("k", region.MaxKeySize)
+	require.Nil(t, h.call(scanRegions(longest, "", 0)).GetScanRegions().GetHeader().GetError())
+	refusal := h.call(scanRegions(longest+"k", "", 0)).GetScanRegions().GetHeader().GetError()
+	require.Contains(t, refusal.GetMessage(), "invalid key size")
 }

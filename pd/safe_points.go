@@ -48,11 +48,11 @@ func (m *Member) advanceSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGC
 	if b := req.GetBarrier(); b.GetTtlSeconds() > 0 {
 		// A barrier without an ID would be deleted by the next request that has no barrier.
 		isValid := b.GetBarrierId() != "" && b.GetBarrierTs() >= old.GetTxnSafePoint()
-		if !isValid || len(next.GetGcBarriers()) >= gcBarriersMax {
+		if !isValid || len(b.GetBarrierId()) > barrierIDBytesMax || len(next.GetGcBarriers()) >= gcBarriersMax {
 			return nil, requestErrorf(pdpb.ErrorType_INVALID_VALUE,
-				"invalid GC barrier %q at %d: it must have an ID and be at or above the safe point %d, "+
+				"invalid GC barrier %.80q at %d: it must have an ID of 1 to %d B and be at or above the safe point %d, "+
 					"and at most %d barriers may exist",
-				b.GetBarrierId(), b.GetBarrierTs(), old.GetTxnSafePoint(), gcBarriersMax)
+				b.GetBarrierId(), b.GetBarrierTs(), barrierIDBytesMax, old.GetTxnSafePoint(), gcBarriersMax)
 		}
 		b = proto.CloneOf(b)
 		b.TtlSeconds = ttlStart + min(b.GetTtlSeconds(), math.MaxInt64-ttlStart) // saturates

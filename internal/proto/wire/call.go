@@ -160,3 +160,12 @@ func Rejection(resp proto.Message) string {
 	}
 	return ""
 }
+
+// CheckPDKeys returns an error if a request to PD looks up a key beyond region.MaxKeySize.
+func CheckPDKeys(req *ordealpb.PDRequest) error {
+	get, scan := req.GetGetRegion(), req.GetScanRegions()
+	if n := max(len(get.GetRegionKey()), len(scan.GetStartKey()), len(scan.GetEndKey())); n > region.MaxKeySize {
+		return fmt.Errorf("invalid key size %d B (limit: %d B)", n, region.MaxKeySize)
+	}
+	return nil
+}
