@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"runtime/debug"
 	"strings"
 	"syscall"
 	"time"
@@ -54,6 +55,8 @@ const (
 	monitorIdleTimeout = time.Minute
 	// reservedFiles is the number of file descriptors reserved for storage and peer connections.
 	reservedFiles = 4096
+	// connBytes is the memory of a client's connection with one stream.
+	connBytes = 64 << 10
 )
 
 // Every node serves these HTTP paths on its client address.
@@ -74,6 +77,11 @@ const (
 
 // serve starts the client, web and monitoring listeners. They run until stop is called.
 func (n *node) serve() (stop func(), err error) {
+	// The heap gets half of `ulimit -d`, unless GOMEMLIMIT is lower. The rest is for the engine's caches,
+	// the threads' stacks and fragmentation.
+	if data := new(syscall.Rlimit); syscall.Getrlimit(syscall.RLIMIT_DATA, data) == nil {
+		debug.SetMemoryLimit(min(int64(data.Cur/2), debug.SetMemoryLimit(-1)))
+	}
 	cfg := server.Config{
 		World:    n.instance.World,
 		Node:     n.id(),
@@ -142,7 +150,7 @@ func (n *node) serveMonitoring(hosts []string) (*http.Server, error) {
 
 // clientsMax returns the maximum number of client connections, given the process's file descriptor
 // limit. Clients get what remains after reservedFiles, but at least half of the limit and at most
-// server.ConnsMaxDefault.
+// server.ConnsMaxDefault. They must also fit into the Go runtime's memory limit.
 func clientsMax() int {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
@@ -150,7 +158,7 @@ func clientsMax() int {
 	}
 	unreserved := max(files.Cur, reservedFiles) - reservedFiles
 	conns := max(unreserved, files.Cur/2, 1)
-	return int(min(conns, server.ConnsMaxDefault))
+	return int(min(conns, server.ConnsMaxDefault, uint64(debug.SetMemoryLimit(-1))/connBytes+1))
 }
 
 // registerMonitoring registers the endpoints that reveal no user data.

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -77,11 +76,9 @@ func (c Config) withAccessControl(handler http.Handler) http.Handler {
 			needs = secure.Read
 		}
 		// With an identity, protocolMux passes on only TLS connections, so the state is present.
-		if state, ok := r.Context().Value(stateKey{}).(*tls.ConnectionState); ok {
-			if err := checkRole(secure.RoleOf(state), needs); err != nil {
-				writeJSON(w, http.StatusForbidden, status.Convert(err).Message())
-				return
-			}
+		if err := checkRole(secure.RoleOf(connOfRequest(r).state), needs); err != nil {
+			writeJSON(w, http.StatusForbidden, status.Convert(err).Message())
+			return
 		}
 		handler.ServeHTTP(w, r)
 	})
@@ -97,17 +94,17 @@ func (c Config) ownHosts() []string {
 	return append([]string{advertised}, c.Hosts...)
 }
 
-// stateKey is the context key for the TLS state of an HTTP request's connection.
-type stateKey struct{}
+// connKey is the context key for the connection of an HTTP request.
+type connKey struct{}
 
-// withState adds the connection's TLS state to the context of its HTTP requests. net/http does not
-// set Request.TLS, because protocolMux has already performed the handshake.
-func withState(ctx context.Context, c net.Conn) context.Context {
-	if c, ok := c.(*conn); ok && c.state != nil {
-		return context.WithValue(ctx, stateKey{}, c.state)
-	}
-	return ctx
+// withConn adds a connection to the context of its HTTP requests. net/http does not set
+// Request.TLS, because protocolMux has already performed the handshake.
+func withConn(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(ctx, connKey{}, c)
 }
+
+// connOfRequest returns the connection that withConn has added.
+func connOfRequest(r *http.Request) *conn { return r.Context().Value(connKey{}).(*conn) }
 
 // handshakeDoneCreds provides gRPC with the TLS state of a connection whose handshake has already
 // completed.

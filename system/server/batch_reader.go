@@ -93,7 +93,7 @@ func (r *batchReader) dropEarly() {
 // serveMessage reads a message of a given size, and starts its calls.
 func (r *batchReader) serveMessage(ctx context.Context, size int) error {
 	if size <= streamWindowBytes {
-		encoded, err := readBytes(r.stream, size)
+		encoded, err := r.stream.readSmall()
 		if err != nil {
 			return err
 		}
@@ -241,54 +241,36 @@ func (r *batchReader) startAll(ctx context.Context, message []byte) error {
 // start decodes and starts an admitted call. It skips the call if the stream is ending.
 func (r *batchReader) start(c *batchedCall, encoded []byte) error {
 	req := &tikvpb.BatchCommandsRequest_Request{}
-	if refusal := r.refuseUndecoded(c.memory, encoded); refusal != nil {
-		if r.responses.begin() {
-			r.responses.setResponse(c, refusal)
-		} else {
-			c.memory.release()
-		}
+	err := c.memory.decode(encoded, req, betweenCalls)
+	if err == nil {
+		err = c.memory.prepare(wire.Inner(req), r.reads, betweenCalls)
+	}
+	if refusal := refuseUndecoded(encoded, err); refusal != nil && r.responses.begin() {
+		r.responses.setResponse(c, refusal)
 		return nil
 	}
-	if err := wire.UnmarshalLimited(encoded, req, wire.CallElementsMax); err != nil { // it may have two kinds
-		c.memory.release()
-		return malformed(err)
-	}
-	if err := c.memory.prepare(wire.Inner(req), r.reads, betweenCalls); err != nil {
+	if err != nil || !r.responses.begin() {
 		c.memory.release()
 		return err
-	}
-	if !r.responses.begin() {
-		c.memory.release()
-		return nil
 	}
 	r.store.StartBatched(c.memory, req, r.starter, func(resp proto.Message) { r.responses.setResponse(c, resp) })
 	return nil
 }
 
-// refuseUndecoded returns the response to a large call that has too many elements or needs a higher role,
-// and nil for any other.
-func (r *batchReader) refuseUndecoded(ctx context.Context, encoded []byte) proto.Message {
-	if len(encoded) <= streamWindowBytes {
+// refuseUndecoded returns the response to an encoded call if err is tooManyElements. It returns nil for
+// any other error, and for a call of an unknown kind.
+func refuseUndecoded(encoded []byte, err error) proto.Message {
+	if _, isTooLong := errors.AsType[tooManyElements](err); !isTooLong {
 		return nil
 	}
-	req := &tikvpb.BatchCommandsRequest_Request{}
+	req := (&tikvpb.BatchCommandsRequest_Request{}).ProtoReflect()
 	number, _, _ := protowire.ConsumeTag(encoded)
-	kind := req.ProtoReflect().Descriptor().Fields().ByNumber(number)
-	if kind == nil || kind.Message() == nil {
-		return nil
+	if kind := req.Descriptor().Fields().ByNumber(number); kind != nil && kind.Message() != nil {
+		if call, isCall := req.NewField(kind).Message().Interface().(wire.Call); isCall {
+			return wire.Reject(call, nil, err.Error())
+		}
 	}
-	call, isCall := req.ProtoReflect().NewField(kind).Message().Interface().(wire.Call)
-	if !isCall {
-		return nil
-	}
-	err := authorize(ctx, requiredRole(call))
-	if err == nil {
-		err = wire.CheckElements(encoded, req, wire.CallElementsMax)
-	}
-	if err == nil {
-		return nil
-	}
-	return wire.Reject(call, nil, status.Convert(err).Message())
+	return nil
 }
 
 // appendRequestIDs appends the IDs in an encoded message to an empty slice. It returns an error

@@ -13,9 +13,9 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 )
 
-// One budget covers a store's calls, from before a request is read until its response has been
-// written to the socket. Only the goroutines of streams and calls wait for it, never the store's
-// actor.
+// One budget covers a node's calls and HTTP requests, from before a request is read until its
+// response has been written to the socket. Only the goroutines of streams and calls wait for it,
+// never the node's actor.
 //
 // Rejecting the excess would not bound the memory, because a rejected request has already been
 // read, and comes again. Without memory, the server instead stops reading the stream, and HTTP/2's
@@ -26,8 +26,9 @@ import (
 // scan at a time may therefore overdraw its pool. A client that does not read its responses keeps
 // its share, and is disconnected only if another client is waiting for that memory.
 //
-// The budget counts encoded sizes. It omits copies and garbage, the fixed cost of each connection
-// and stream, and the port for nodes, which cannot stop reading because it carries Raft.
+// The budget counts encoded sizes, and a fixed amount for each element of a list. It omits copies of
+// values, garbage, and the fixed cost of each connection. The port for nodes cannot stop reading
+// because it carries Raft, so package real refuses its excess instead.
 
 // poolID identifies a part of the budget. The holder of bytes in one pool waits only for later
 // pools, which rules out deadlocks.
@@ -40,9 +41,14 @@ const (
 	callPool
 	// requestPool covers large requests while they are read and executed.
 	requestPool
-	// lockPool replaces the previous two for the calls that may wait for a lock, so that they
+	// elementPool covers the elements of requests with long lists, which are known only once a
+	// request has been read.
+	elementPool
+	// lockPool replaces the previous three for the calls that may wait for a lock, so that they
 	// cannot delay the commit that releases it.
 	lockPool
+	// pagePool covers the responses to HTTP requests while they are written.
+	pagePool
 	// responsePool covers the responses that are neither small nor in scanPool.
 	responsePool
 	// scanPool covers the responses of scans and batch gets beyond mediumResponseBytes.
@@ -62,7 +68,9 @@ var poolConfigs = [numPools]struct {
 	// Raft's messages queue behind the writes of this pool, and each replica copies them
 	// repeatedly.
 	requestPool:  {name: "requests", capacity: 16 << 20},
+	elementPool:  {name: "elements", capacity: 16 << 20},
 	lockPool:     {name: "locks", capacity: 40 << 20},
+	pagePool:     {name: "pages", capacity: 16 << 20},
 	responsePool: {name: "responses", capacity: 48 << 20},
 	scanPool:     {name: "scans", capacity: 48 << 20, allowsOverdraft: true},
 }
@@ -75,10 +83,14 @@ const (
 	// connWindowBytes is the window of a connection. gRPC renews it as data arrives, so it bounds
 	// no memory.
 	connWindowBytes = 16 << 20
-	// pausedBytesMax bounds the data that paused streams have received. Beyond it, only connections
-	// below connPausedBytesMin may pause further streams.
-	pausedBytesMax     = streamsMax * streamWindowBytes
-	connPausedBytesMin = 4 * streamWindowBytes
+	// streamBytes is the memory of an open stream besides its messages.
+	streamBytes = 16 << 10
+	// unclaimedBytesMax bounds the memory that cannot wait for a claim: that of open streams, and the
+	// data that they have received while they are paused or read a small message.
+	unclaimedBytesMax = 256 << 20
+	// Once half of that is in use, a connection may hold only 1/unclaimedDivisor of the rest, which
+	// leaves room for the few streams of ordinary clients.
+	unclaimedDivisor = 512
 	// memoryWaitMax bounds a wait for memory by a call or message that holds some. It is the
 	// longest timeout of TiKV's client.
 	memoryWaitMax = time.Minute
@@ -88,13 +100,13 @@ const (
 
 // errOverloaded ends a stream that can neither get memory nor wait for it.
 var errOverloaded = status.Error(codes.ResourceExhausted,
-	"the store has no memory for more calls; retry with fewer concurrent calls")
+	"the node has no memory for more calls; retry with fewer concurrent calls")
 
 // budget is the memory for the calls of all connections.
 type budget struct {
 	pools [numPools]pool
-	// pausedBytes is the data that the streams waiting in connBudget.admit may have received.
-	pausedBytes atomic.Int64
+	// unclaimedBytes is the sum of the amounts of connBudget.tryHold.
+	unclaimedBytes atomic.Int64
 	// evictions counts the connections that were closed because their clients were slow.
 	evictions atomic.Int64
 }
@@ -108,7 +120,7 @@ func newBudget() *budget {
 	return b
 }
 
-// BudgetUsage describes the memory for a store's requests and responses.
+// BudgetUsage describes the memory for a node's requests and responses.
 type BudgetUsage struct {
 	// Pools lists the parts of the budget.
 	Pools []PoolUsage
@@ -128,7 +140,7 @@ type PoolUsage struct {
 	Waiters int
 }
 
-// BudgetUsage returns the current use of a store's budget. It does not wait for the store's actor.
+// BudgetUsage returns the current use of the node's budget. It does not wait for the node's actor.
 func (s *Server) BudgetUsage() BudgetUsage {
 	usage := BudgetUsage{Evictions: s.budget.evictions.Load()}
 	for id, cfg := range poolConfigs {
@@ -143,8 +155,8 @@ func (s *Server) BudgetUsage() BudgetUsage {
 type connBudget struct {
 	budget   *budget
 	accounts [numPools]account
-	// pausedBytes is the connection's part of budget.pausedBytes.
-	pausedBytes atomic.Int64
+	// unclaimedBytes is the connection's part of budget.unclaimedBytes.
+	unclaimedBytes atomic.Int64
 	// smallReturns counts the consecutive writes that have returned small values; see
 	// host.startReturningValues.
 	smallReturns atomic.Int64
@@ -172,6 +184,22 @@ type pause struct {
 	timeout       time.Duration
 }
 
+// tryHold counts memory outside of any claim, unless there is too much, and reports whether it did.
+func (c *connBudget) tryHold(bytes int) bool {
+	all, own := c.budget.unclaimedBytes.Add(int64(bytes)), c.unclaimedBytes.Add(int64(bytes))
+	if all > unclaimedBytesMax/2 && own*unclaimedDivisor > unclaimedBytesMax-all {
+		c.unhold(bytes)
+		return false
+	}
+	return true
+}
+
+// unhold undoes tryHold.
+func (c *connBudget) unhold(bytes int) {
+	c.budget.unclaimedBytes.Add(-int64(bytes))
+	c.unclaimedBytes.Add(-int64(bytes))
+}
+
 // admit resizes a claim for data that a stream is about to read or decode. The stream is paused
 // until then, and flow control stops its client. admit returns ctx's error, or errOverloaded after
 // the timeout or if too many streams are paused.
@@ -179,13 +207,10 @@ func (c *connBudget) admit(ctx context.Context, memory *claim, bytes int, p paus
 	if memory.tryResize(bytes) {
 		return nil
 	}
-	received := int64(p.receivedBytes)
-	all, own := c.budget.pausedBytes.Add(received), c.pausedBytes.Add(received)
-	defer c.budget.pausedBytes.Add(-received)
-	defer c.pausedBytes.Add(-received)
-	if all > pausedBytesMax && own > connPausedBytesMin {
+	if !c.tryHold(p.receivedBytes) {
 		return errOverloaded
 	}
+	defer c.unhold(p.receivedBytes)
 	err := memory.resize(ctx, bytes, p.timeout)
 	if err != nil && ctx.Err() == nil {
 		return errOverloaded

@@ -15,17 +15,22 @@ const (
 	callBytes = 8 << 10
 	// finishedCallBytes is the size of the bookkeeping of a call that has its response.
 	finishedCallBytes = 256
+	// elementCopies is the number of decoded forms that an element of a request has at a time, such
+	// as those in the call, in its log entry and in the response.
+	elementCopies = 4
 	// noLockWait is the wait_timeout of a pessimistic lock that must not wait.
 	noLockWait = -1
 )
 
-// call holds the memory of one call to a store. It is also the call's context, in which the store's
+// call holds the memory of one call. It is also the call's context, in which the store's
 // host finds it.
 type call struct {
 	context.Context
 	conn *connBudget
 	// request covers the request and callBytes.
 	request claim
+	// elements covers the request's lists, unless callBytes does.
+	elements claim
 	// response covers a response that is not small.
 	response claim
 	// window is nil unless the call is a read. inWindow is its part of it while it runs.
@@ -62,6 +67,28 @@ func (c *connBudget) admitCall(ctx context.Context, requestBytes int, p pause) (
 	return admitted, nil
 }
 
+// tooManyElements is the error for a call that was not decoded.
+type tooManyElements struct{ error }
+
+// decode decodes the call's request into req, once there is memory for its elements. It returns
+// tooManyElements, or an error of admit or malformed.
+func (c *call) decode(encoded []byte, req proto.Message, p pause) error {
+	overhead, err := wire.DecodingOverhead(encoded, req, wire.CallElementsMax)
+	if err != nil {
+		return tooManyElements{err}
+	}
+	c.elements.account = &c.conn.accounts[elementPool]
+	if overhead > callBytes {
+		if err := c.conn.admit(c, &c.elements, elementCopies*overhead, p); err != nil {
+			return err
+		}
+	}
+	if err := wire.Unmarshal(encoded, req); err != nil {
+		return malformed(err)
+	}
+	return nil
+}
+
 // awaitReader waits while the connection has its share of callPool, which includes its unread
 // responses to large requests. It returns an error of admit.
 func (c *connBudget) awaitReader(ctx context.Context, p pause) error {
@@ -71,16 +98,21 @@ func (c *connBudget) awaitReader(ctx context.Context, p pause) error {
 }
 
 // prepare completes the admission of a call whose request has been decoded, or returns an error of
-// admit. A read waits for the window. A call that may wait for a lock moves to lockPool; if that is
-// full, it will report the lock at once, as if its wait had timed out.
+// admit. A read waits for the window, and other calls for their depositBytes. A call that may wait for
+// a lock moves to lockPool; if that is full, it will report the lock at once, as if its wait had
+// timed out.
 func (c *call) prepare(req proto.Message, window *readWindow, p pause) error {
 	if weight := readWeight(req); weight > 0 {
 		c.window = window
 		c.inWindow.account = &window.account
 		return c.conn.admit(c, &c.inWindow, weight, p)
 	}
-	if lock, ok := req.(*kvrpcpb.PessimisticLockRequest); ok && !c.request.tryMove(&c.conn.accounts[lockPool]) {
+	locks := &c.conn.accounts[lockPool]
+	if lock, ok := req.(*kvrpcpb.PessimisticLockRequest); ok && !(c.request.tryMove(locks) && c.elements.tryMove(locks)) {
 		lock.WaitTimeout = noLockWait
+	}
+	if deposit := depositBytes(req); deposit > streamWindowBytes {
+		return c.conn.admit(c, &c.response, deposit, p)
 	}
 	return nil
 }
@@ -92,7 +124,10 @@ func (c *call) finish(resp proto.Message) {
 	if c.window != nil {
 		c.window.leave(&c.inWindow, c.response.bytes)
 	}
-	uncovered := max(wire.Size(resp)-c.response.bytes, 0)
+	c.elements.release()
+	size := wire.Footprint(resp)
+	c.settleResponse(min(size, c.response.bytes))
+	uncovered := max(size-c.response.bytes, 0)
 	calls := &c.conn.accounts[callPool]
 	if c.request.account != calls || uncovered > c.request.bytes {
 		c.request.reset(calls)
@@ -113,5 +148,6 @@ func (c *call) settleResponse(bytes int) {
 func (c *call) release() {
 	c.inWindow.release()
 	c.request.release()
+	c.elements.release()
 	c.response.release()
 }

@@ -253,7 +253,7 @@ func (svc *pdService) showRegions(r *http.Request) (any, error) {
 	all := []*regionJSON{}
 	var next []byte
 	for {
-		got, err := svc.scanRegions(r.Context(), &pdpb.ScanRegionsRequest{StartKey: next})
+		got, err := forward[*pdpb.ScanRegionsResponse](r.Context(), svc, &pdpb.ScanRegionsRequest{StartKey: next})
 		if err := cmp.Or(err, headerError(got.GetHeader())); err != nil {
 			return nil, err
 		}
@@ -270,7 +270,7 @@ func (svc *pdService) showRegions(r *http.Request) (any, error) {
 
 // showRegion returns the region with the given ID. An unknown ID has status 404.
 func (svc *pdService) showRegion(ctx context.Context, id uint64) (any, error) {
-	return regionResult(svc.getRegionByID(ctx, &pdpb.GetRegionByIDRequest{RegionId: id}))
+	return regionResult(forward[*pdpb.GetRegionResponse](ctx, svc, &pdpb.GetRegionByIDRequest{RegionId: id}))
 }
 
 // showRegionByKey returns the region that contains a key. The key is hexadecimal if the query has

@@ -304,7 +304,7 @@ func (svc *pdService) leaveJoint(ctx context.Context, id uint64) (any, error) {
 
 // findRegion returns PD's descriptor of a region. A missing region has status 404.
 func (svc *pdService) findRegion(ctx context.Context, id uint64) (*metapb.Region, error) {
-	got, err := svc.getRegionByID(ctx, &pdpb.GetRegionByIDRequest{RegionId: id})
+	got, err := forward[*pdpb.GetRegionResponse](ctx, svc, &pdpb.GetRegionByIDRequest{RegionId: id})
 	_, err = regionResult(got, err)
 	return got.GetRegion(), err
 }

@@ -15,11 +15,9 @@ import (
 // PD: the member list, the transaction safe point, and stored settings, which are always empty
 // here.
 func (svc *pdService) registerEtcd(r grpc.ServiceRegistrar) {
-	registerService(r, "etcdserverpb.Cluster", []grpc.MethodDesc{unary("MemberList", svc.memberList)})
-	registerService(r, "etcdserverpb.KV", []grpc.MethodDesc{unary("Range", svc.etcdRange), unary("Put", svc.etcdPut)})
-	registerService(r, "meta_storagepb.MetaStorage", []grpc.MethodDesc{
-		unary("Get", svc.metaStorageGet),
-	})
+	registerService(r, "etcdserverpb.Cluster", unary("MemberList", svc.memberList))
+	registerService(r, "etcdserverpb.KV", unary("Range", svc.etcdRange), unary("Put", svc.etcdPut))
+	registerService(r, "meta_storagepb.MetaStorage", unary("Get", svc.metaStorageGet))
 }
 
 // memberList lists PD's members as the members of an etcd cluster.

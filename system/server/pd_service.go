@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 
 	"google.golang.org/grpc"
@@ -33,8 +34,7 @@ func newPDService(cfg Config) *pdService { return &pdService{cfg: cfg, pd: newPD
 // register registers pdpb.PD and the etcd services. A handler that needs more than the read role checks
 // that itself. The streams end when stopping is closed.
 func (svc *pdService) register(r grpc.ServiceRegistrar, stopping <-chan struct{}) {
-	tso := forwardingHandler[*pdpb.TsoRequest, *pdpb.TsoResponse](svc)
-	methods := []grpc.MethodDesc{
+	registerService(r, "pdpb.PD",
 		unary("GetMembers", svc.getMembers),
 		unary("IsBootstrapped",
 			forwardingHandler[*pdpb.IsBootstrappedRequest, *pdpb.IsBootstrappedResponse](svc)),
@@ -43,8 +43,8 @@ func (svc *pdService) register(r grpc.ServiceRegistrar, stopping <-chan struct{}
 		unary("GetAllStores", svc.getAllStores),
 		unary("GetRegion", svc.getRegion),
 		unary("GetPrevRegion", svc.getPrevRegion),
-		unary("GetRegionByID", svc.getRegionByID),
-		unary("ScanRegions", svc.scanRegions),
+		unary("GetRegionByID", forwardingHandler[*pdpb.GetRegionByIDRequest, *pdpb.GetRegionResponse](svc)),
+		unary("ScanRegions", forwardingHandler[*pdpb.ScanRegionsRequest, *pdpb.ScanRegionsResponse](svc)),
 		unary("SplitRegions", svc.splitRegions),
 		unary("ScatterRegion", svc.scatterRegion),
 		unary("GetOperator", svc.getOperator),
@@ -54,12 +54,8 @@ func (svc *pdService) register(r grpc.ServiceRegistrar, stopping <-chan struct{}
 		unary("UpdateServiceGCSafePoint", svc.updateServiceGCSafePoint),
 		unary("SetGCBarrier", svc.setGCBarrier),
 		unary("DeleteGCBarrier", svc.deleteGCBarrier),
-	}
-	registerService(r, "pdpb.PD", methods,
-		bidirectional("Tso", func(stream grpc.ServerStream) error { return serveEach(stream, stopping, tso) }),
-		bidirectional("QueryRegion", func(stream grpc.ServerStream) error {
-			return serveEach(stream, stopping, svc.queryRegion)
-		}))
+		sequential("Tso", stopping, forwardingHandler[*pdpb.TsoRequest, *pdpb.TsoResponse](svc)),
+		sequential("QueryRegion", stopping, svc.queryRegion))
 	svc.registerEtcd(r)
 }
 
@@ -101,9 +97,13 @@ func (svc *pdService) setClientURL(m *pdpb.Member) {
 
 // forward sends a request to the PD leader and returns the response, which has type R. Its errors
 // are gRPC statuses.
-func forward[R proto.Message](ctx context.Context, svc *pdService, req proto.Message) (R, error) {
-	resp, err := svc.pd.callLeader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
-	got, _ := wire.Inner(resp).(R)
+func forward[R proto.Message](ctx context.Context, svc *pdService, req proto.Message) (got R, err error) {
+	wrapped := wire.Wrap(&ordealpb.PDRequest{}, req)
+	if err := wire.CheckPDKeys(wrapped); err != nil {
+		return got, &httpError{status: http.StatusBadRequest, text: err.Error()}
+	}
+	resp, err := svc.pd.callLeader(ctx, wrapped)
+	got, _ = wire.Inner(resp).(R)
 	return got, unavailable(err)
 }
 
@@ -166,19 +166,8 @@ func (svc *pdService) getPrevRegion(ctx context.Context, req *pdpb.GetRegionRequ
 	return svc.getRegion(ctx, &pdpb.GetRegionRequest{Header: req.GetHeader(), RegionKey: region.PrevKey(start)})
 }
 
-func (svc *pdService) getRegionByID(
-	ctx context.Context, req *pdpb.GetRegionByIDRequest,
-) (*pdpb.GetRegionResponse, error) {
-	return forward[*pdpb.GetRegionResponse](ctx, svc, req)
-}
-
-// scanRegions returns one page of regions in key order. The caller continues at the end key of the
-// last region.
-func (svc *pdService) scanRegions(
-	ctx context.Context, req *pdpb.ScanRegionsRequest,
-) (*pdpb.ScanRegionsResponse, error) {
-	return forward[*pdpb.ScanRegionsResponse](ctx, svc, req)
-}
+// GRPCStatus lets a gRPC method return the error too.
+func (e *httpError) GRPCStatus() *status.Status { return status.New(codes.InvalidArgument, e.text) }
 
 // unavailable converts the error of a failed PD call to a gRPC status. It returns nil for nil.
 func unavailable(err error) error {
@@ -227,7 +216,8 @@ func (svc *pdService) queryRegion(
 		if q.found[id] {
 			continue
 		}
-		got, err := svc.getRegionByID(ctx, &pdpb.GetRegionByIDRequest{Header: req.GetHeader(), RegionId: id})
+		got, err := forward[*pdpb.GetRegionResponse](ctx, svc,
+			&pdpb.GetRegionByIDRequest{Header: req.GetHeader(), RegionId: id})
 		if err != nil {
 			return nil, err
 		}

@@ -21,7 +21,7 @@ const (
 	overtakeFactor = 256
 )
 
-// pool is one part of a store's budget, which all connections share. Its methods, and those of its
+// pool is one part of a node's budget, which all connections share. Its methods, and those of its
 // accounts, are safe for concurrent use.
 //
 // Whether a claim is granted does not depend on its size, so the last one may exceed the capacity.

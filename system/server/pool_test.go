@@ -138,12 +138,13 @@ func TestSmallClaimsOvertakeLargeOnesForAWhile(t *testing.T) {
 
 func TestPausedStreamsAreBounded(t *testing.T) {
 	t.Parallel()
+	const pausedMax = unclaimedBytesMax / 2 / streamWindowBytes
 	synctest.Test(t, func(t *testing.T) {
 		b := newBudget()
 		greedy, modest := newFakeClient(t, b, requestPool), newFakeClient(t, b, requestPool)
 		greedy.settle(b.pools[requestPool].capacity)
 		ctx, cancel := context.WithCancel(t.Context())
-		ended := make(chan error, 2*streamsMax)
+		ended := make(chan error, 2*pausedMax)
 		start := func(c *fakeClient) {
 			go func() {
 				_, err := c.admitCall(ctx, mib, withinMessage)
@@ -151,7 +152,7 @@ func TestPausedStreamsAreBounded(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
-		for range streamsMax {
+		for range pausedMax {
 			start(greedy)
 		}
 		start(modest)
@@ -161,7 +162,7 @@ func TestPausedStreamsAreBounded(t *testing.T) {
 		require.ErrorIs(t, <-ended, errOverloaded)
 		cancel()
 		synctest.Wait()
-		require.Zero(t, b.pausedBytes.Load())
+		require.Zero(t, b.unclaimedBytes.Load())
 	})
 }
 

@@ -136,7 +136,7 @@ type conn struct {
 	limited *real.LimitedConn
 	// protect keeps newer connections from taking that slot.
 	protect func()
-	// budget is the memory for the connection's calls to a store.
+	// budget is the memory for the connection's calls.
 	budget *connBudget
 }
 
@@ -153,11 +153,16 @@ func connOf(ctx context.Context) *conn {
 	return remote.Addr.(connAddr).conn
 }
 
-// protectCaller is a tap.ServerInHandle that protects the connection of each gRPC call. Without
-// TLS, only that distinguishes a client from a connection that has sent a few bytes and fallen
-// idle.
-func protectCaller(ctx context.Context, _ *tap.Info) (context.Context, error) {
-	connOf(ctx).protect()
+// admitStream is a tap.ServerInHandle that counts each gRPC stream in the budget, or refuses it. It
+// also protects the stream's connection. Without TLS, only a call distinguishes a client from a
+// connection that has sent a few bytes and fallen idle.
+func admitStream(ctx context.Context, _ *tap.Info) (context.Context, error) {
+	c := connOf(ctx)
+	c.protect()
+	if !c.budget.tryHold(streamBytes) {
+		return ctx, errOverloaded
+	}
+	context.AfterFunc(ctx, func() { c.budget.unhold(streamBytes) })
 	return ctx, nil
 }
 

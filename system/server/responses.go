@@ -1,8 +1,10 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"runtime/debug"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -10,6 +12,7 @@ import (
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/system/tikvrpc"
@@ -33,9 +36,30 @@ const (
 	smallBatchKeysMax = 16
 	// discountMax is the highest factor by which a write reserves less than it could return.
 	discountMax = 16
+	// regionBytes bounds a region in a response of PD, which may list both of its keys twice.
+	regionBytes = 4*region.MaxKeySize + 1<<10
+	// listedRegionsMax is the number of such regions for which a call reserves memory at most. PD's
+	// limit on the size of a scan keeps longer lists near that amount.
+	listedRegionsMax = 1024
 	// noResponseMemory is the reason for which a call fails after it has waited for too long.
 	noResponseMemory = "no memory for the response; read the pending responses, or make fewer concurrent calls"
 )
+
+// depositBytes returns the memory to reserve for what a short request may expand into: a list in a
+// response of PD, or locks, each of which has a copy of the primary key.
+func depositBytes(req proto.Message) int {
+	switch r := req.(type) {
+	case *pdpb.ScanRegionsRequest:
+		return min(cmp.Or(max(int(r.GetLimit()), 0), listedRegionsMax), listedRegionsMax) * regionBytes
+	case *pdpb.QueryRegionRequest:
+		return min(len(r.GetIds())+len(r.GetKeys())+len(r.GetPrevKeys()), listedRegionsMax) * regionBytes
+	case *kvrpcpb.PrewriteRequest:
+		return len(r.GetMutations()) * len(r.GetPrimaryLock())
+	case *kvrpcpb.PessimisticLockRequest:
+		return len(r.GetMutations()) * len(r.GetPrimaryLock())
+	}
+	return 0
+}
 
 // storeRequest holds the arguments of tikvrpc.Host.Start.
 type storeRequest struct {
@@ -141,7 +165,7 @@ func (*host) Scan(ctx context.Context, req wire.Call, read func(tikvrpc.Reserve)
 		if s.needed > 0 {
 			continue
 		}
-		if size := wire.Size(resp); s.isLarge() || s.tryCover(size) {
+		if size := wire.Footprint(resp); s.isLarge() || s.tryCover(size) {
 			s.settleResponse(size)
 			return resp
 		}
@@ -204,9 +228,9 @@ func (s *scan) tryCover(bytes int) bool {
 
 // reserve implements tikvrpc.Reserve.
 func (s *scan) reserve(bytes int) *errorpb.Error {
-	if bytes > region.ScanResponseBytesMax {
-		return region.Invalid(s.region,
-			fmt.Sprintf("response exceeds %d MiB; request fewer keys", region.ScanResponseBytesMax>>20))
+	// The response and its encoding exist together, beside the rest of the heap.
+	if limit := min(region.ScanResponseBytesMax, debug.SetMemoryLimit(-1)/3); int64(bytes) > limit {
+		return region.Invalid(s.region, fmt.Sprintf("response exceeds %d MiB; request fewer keys", limit>>20))
 	}
 	if !s.isLarge() && !s.tryCover(bytes) {
 		return region.ServerIsBusy(noResponseMemory) // Scan repeats the read

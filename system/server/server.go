@@ -40,7 +40,7 @@ const (
 	callWorkers = 128
 	// messageBytesMax is the maximum size of a request to a store. See also batchMessageBytesMax.
 	messageBytesMax = 64 << 20
-	// pdMessageBytesMax is that of a request to PD, which carries no values and has no budget.
+	// pdMessageBytesMax is that of a request to PD, which carries no values.
 	pdMessageBytesMax = 1 << 20
 	// headerBytesMax is the maximum size of the headers of a call or HTTP request.
 	headerBytesMax = 16 << 10
@@ -118,7 +118,7 @@ type Server struct {
 	web *http.Server
 	// health implements gRPC's health service, which reports NOT_SERVING once Stop is called.
 	health *health.Server
-	// budget is the memory for the calls to a store. A PD member does not use it.
+	// budget is the memory for the calls and the HTTP requests.
 	budget *budget
 	// stopping is canceled by Stop.
 	stopping context.Context
@@ -138,18 +138,13 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Identity != nil {
 		creds = handshakeDoneCreds{TransportCredentials: creds}
 	}
-	// A store reads its calls itself, so gRPC's limit applies only to its health checks.
-	receivedBytesMax := pdMessageBytesMax
-	if cfg.IsStore {
-		receivedBytesMax = streamWindowBytes
-	}
 	s.rpc = grpc.NewServer(
 		grpc.Creds(creds),
-		grpc.InTapHandle(protectCaller),
+		grpc.InTapHandle(admitStream),
 		grpc.ForceServerCodecV2(codec{CodecV2: encoding.GetCodecV2(proto.Name)}),
 		grpc.NumStreamWorkers(callWorkers),
 		grpc.MaxConcurrentStreams(streamsMax),
-		grpc.MaxRecvMsgSize(receivedBytesMax),
+		grpc.MaxRecvMsgSize(streamBytes), // gRPC itself reads only health checks
 		grpc.StaticStreamWindowSize(streamWindowBytes),
 		grpc.StaticConnWindowSize(connWindowBytes),
 		grpc.MaxSendMsgSize(region.ResponseMessageBytesMax),
@@ -180,8 +175,8 @@ func New(cfg Config) (*Server, error) {
 		pd.registerHTTP(pages)
 	}
 	s.web = &http.Server{
-		Handler:           cfg.withAccessControl(pages),
-		ConnContext:       withState,
+		Handler:           cfg.withAccessControl(withBudget(pages)),
+		ConnContext:       withConn,
 		ReadHeaderTimeout: protocolDetectTimeout,
 		ReadTimeout:       httpReadTimeout,
 		WriteTimeout:      httpWriteTimeout,

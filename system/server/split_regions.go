@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
 	"ordeal/internal/secure"
 	"ordeal/system/kvclient"
 	"ordeal/system/tikvrpc"
@@ -29,9 +31,10 @@ func (svc *pdService) splitRegions(
 		return nil, err
 	}
 	keys := req.GetSplitKeys()
-	if len(keys) == 0 || len(keys) > splitKeysMax {
-		return nil, status.Errorf(codes.InvalidArgument, "invalid split key count %d (want 1 to %d)",
-			len(keys), splitKeysMax)
+	isLong := func(key []byte) bool { return len(key) > region.MaxKeySize }
+	if len(keys) == 0 || len(keys) > splitKeysMax || slices.ContainsFunc(keys, isLong) {
+		return nil, status.Errorf(codes.InvalidArgument, "invalid split keys: %d keys (want 1 to %d of at most %d B)",
+			len(keys), splitKeysMax, region.MaxKeySize)
 	}
 
 	resp := &pdpb.SplitRegionsResponse{Header: &pdpb.ResponseHeader{ClusterId: req.GetHeader().GetClusterId()}}

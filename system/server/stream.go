@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/secure"
 )
 
 const (
@@ -32,7 +33,7 @@ type transportStream interface {
 	Read(n int) (mem.BufferSlice, error)
 }
 
-// stream is a gRPC stream to a store, unary or not, whose messages count in the budget. One
+// stream is a gRPC stream, unary or not, whose messages count in the budget. One
 // goroutine may receive while another one sends.
 type stream struct {
 	rpc  grpc.ServerStream
@@ -47,14 +48,15 @@ type stream struct {
 	incoming *transfer
 }
 
-// newStream wraps a stream of a connection of protocolMux.
-func newStream(rpc grpc.ServerStream) (*stream, error) {
+// newStream wraps a stream of a connection of protocolMux. It returns an error of authorize unless
+// the client has a role.
+func newStream(rpc grpc.ServerStream, needs secure.Role) (*stream, error) {
 	in, ok := grpc.ServerTransportStreamFromContext(rpc.Context()).(transportStream)
 	if !ok {
 		return nil, status.Errorf(codes.Internal,
 			"unsupported gRPC version %s; build with that of go.mod", grpc.Version)
 	}
-	return &stream{rpc: rpc, in: in, conn: connOf(rpc.Context()).budget}, nil
+	return &stream{rpc: rpc, in: in, conn: connOf(rpc.Context()).budget}, authorize(rpc.Context(), needs)
 }
 
 // nextMessage returns the size of the next message, which Read then yields. It returns io.EOF if
@@ -107,6 +109,62 @@ func readBytes(r io.Reader, n int) ([]byte, error) {
 	return b, err
 }
 
+// readSmall returns the current message, which must be small. It is read before it is admitted, so
+// that a client that sends it slowly holds no claim.
+func (s *stream) readSmall() ([]byte, error) {
+	held := 2 * s.unread // gRPC has a copy
+	if !s.conn.tryHold(held) {
+		return nil, errOverloaded
+	}
+	defer s.conn.unhold(held)
+	return readBytes(s, s.unread)
+}
+
+// receive admits the next message as a call, and decodes it into req.
+func (s *stream) receive(req proto.Message, bytesMax int) (*call, error) {
+	ctx := s.rpc.Context()
+	size, err := s.nextMessage(bytesMax)
+	if err != nil {
+		return nil, err
+	}
+	isSmall := size <= streamWindowBytes
+	wait := pause{receivedBytes: min(size, streamWindowBytes), timeout: untilStreamEnds}
+	var encoded []byte
+	if isSmall {
+		encoded, err = s.readSmall()
+	} else {
+		err = s.conn.awaitReader(ctx, wait)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	c, err := s.conn.admitCall(ctx, size, wait)
+	if err != nil {
+		return nil, err
+	}
+	if !isSmall {
+		encoded, err = readBytes(s, size)
+	}
+	if err == nil {
+		err = c.decode(encoded, req, wait)
+	}
+	if err == nil {
+		err = c.prepare(req, s.conn.unaryReads, wait)
+	}
+	if err != nil {
+		c.release()
+		return nil, err
+	}
+	return c, nil
+}
+
+// respond finishes a call of receive, and sends its response.
+func (s *stream) respond(c *call, resp proto.Message) error {
+	c.finish(resp)
+	return s.send(wire.Append(newMessageBuffer(wire.Size(resp)), resp), []*call{c})
+}
+
 func tooLarge(size uint64, bytesMax int) error {
 	return status.Errorf(codes.ResourceExhausted, "request of %d B exceeds %d B; send less at once", size, bytesMax)
 }
@@ -146,7 +204,7 @@ func (m *outgoing) Put(b *[]byte) {
 	freeMessageBuffer(b)
 }
 
-// codec extends gRPC's protobuf codec to outgoing messages, and limits the elements of incoming ones.
+// codec extends gRPC's protobuf codec to outgoing messages.
 type codec struct{ encoding.CodecV2 }
 
 // Marshal implements encoding.CodecV2.
@@ -155,9 +213,4 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 		return mem.BufferSlice{mem.NewBuffer(&m.encoded, m)}, nil
 	}
 	return c.CodecV2.Marshal(v)
-}
-
-// Unmarshal implements encoding.CodecV2.
-func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
-	return wire.UnmarshalLimited(data.Materialize(), v.(proto.Message), wire.CallElementsMax)
 }

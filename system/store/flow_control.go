@@ -7,6 +7,7 @@ import (
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 	"ordeal/world"
 )
 
@@ -43,7 +44,7 @@ const (
 // complete. It also rejects requests that add data while disks are nearly full; see space.go. The
 // charge lasts until request.release.
 func (s *operations) admit(p *peer, req *request) *errorpb.Error {
-	cost := requestCost(req.body, req.size)
+	cost := requestCost(req.body, max(req.size, wire.Footprint(wire.Inner(req.body))))
 	if addsData(req.body) && s.space.rejectsData(p) {
 		return s.space.reject(p)
 	}

@@ -48,7 +48,7 @@ func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest, reserve R
 		if !resp.GetMore() || len(kvs) == 0 || uint32(len(kvs)) >= next.Limit {
 			break
 		}
-		size += wire.Size(got)
+		size += wire.Footprint(got)
 		if err := reserve(size); err != nil {
 			return &kvrpcpb.RawScanResponse{RegionError: err}
 		}
@@ -118,7 +118,7 @@ func (s *Store) batchGet(
 	if first.GetRegionError() != nil {
 		return first
 	}
-	second := part(req.GetKeys()[half:], wire.Size(first))
+	second := part(req.GetKeys()[half:], wire.Footprint(first))
 	if second.GetRegionError() != nil {
 		return second
 	}
@@ -178,7 +178,7 @@ func (s *Store) checksum(
 			if resp.GetError() != "" || got.GetRegionError() != nil {
 				return &kvrpcpb.RawChecksumResponse{Error: resp.GetError(), RegionError: got.GetRegionError()}
 			}
-			if err := reserve(wire.Size(got)); err != nil {
+			if err := reserve(wire.Footprint(got)); err != nil {
 				return &kvrpcpb.RawChecksumResponse{RegionError: err}
 			}
 			for _, kv := range got.GetKvs() {

@@ -56,7 +56,7 @@ type Signal interface {
 	Wait(ctx context.Context, timeout time.Duration)
 }
 
-// Reserve is called with the size in bytes that a response has reached, before it grows further. It
+// Reserve is called with the wire.Footprint that a response has reached, before it grows further. It
 // may wait for memory. If it returns an error, the read must fail with it.
 type Reserve func(bytes int) *errorpb.Error
 

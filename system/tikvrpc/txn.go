@@ -117,7 +117,7 @@ func (s *Store) eachPart(ctx context.Context, req wire.Call, reserve Reserve,
 		if !fn(resp.GetTxn(), resp.GetNextKey()) {
 			return nil
 		}
-		size += wire.Size(resp)
+		size += wire.Footprint(wire.Inner(resp))
 		if err := reserve(size); err != nil {
 			return err
 		}

@@ -20,6 +20,10 @@ const (
 	NodeElementsMax = 1 << 18
 	// depthMax limits the nesting of messages. No schema is recursive.
 	depthMax = 32
+	// elementBytes is the memory of a decoded element besides its data.
+	elementBytes = 128
+	// uncountedBytesMax is the size up to which a message has too few elements to be worth counting.
+	uncountedBytesMax = 512
 )
 
 // CheckElements returns an error if an encoded message of m's type has more than limit elements in its
@@ -29,10 +33,36 @@ func CheckElements(data []byte, m proto.Message, limit int) error {
 	if len(data) <= limit {
 		return nil
 	}
-	if left := subtractElements(data, m.ProtoReflect().Descriptor(), limit, depthMax); left < 0 {
-		return fmt.Errorf("the message has more than %d elements in its lists; send fewer at once", limit)
+	_, err := DecodingOverhead(data, m, limit)
+	return err
+}
+
+// DecodingOverhead estimates the bytes by which a decoded message of m's type exceeds its encoding. It
+// returns the same errors as [CheckElements].
+func DecodingOverhead(data []byte, m proto.Message, limit int) (int, error) {
+	if len(data) <= min(limit, uncountedBytesMax) {
+		return 0, nil
 	}
-	return nil
+	left := subtractElements(data, m.ProtoReflect().Descriptor(), limit, depthMax)
+	if left < 0 {
+		return 0, fmt.Errorf("the message has more than %d elements in its lists; send fewer at once", limit)
+	}
+	return (limit - left) * elementBytes, nil
+}
+
+// Footprint estimates the memory of a decoded call or response, in bytes. It counts only the elements of
+// m's own lists.
+func Footprint(m proto.Message) int {
+	bytes := Size(m)
+	if bytes <= 4*uncountedBytesMax { // reflection is slower than counting
+		return bytes
+	}
+	for field, value := range m.ProtoReflect().Range {
+		if field.IsList() {
+			bytes += value.List().Len() * elementBytes
+		}
+	}
+	return bytes
 }
 
 // UnmarshalLimited is like Unmarshal, after [CheckElements].
