@@ -167,10 +167,7 @@ func (c *Client) withSession(ctx context.Context, f func(*kvclient.Client) error
 	case s = <-c.idle:
 	default:
 		s = &session{caller: c.net.NewCaller(), membersVersion: version}
-		// A write waits for its response until the context ends, since giving up only makes its
-		// outcome unknown.
-		options := kvclient.Options{WriteTimeout: transport.Forever, Routes: c.routes}
-		s.kv = kvclient.NewCaller(s.caller, pdMembers, options)
+		s.kv = kvclient.NewCaller(s.caller, pdMembers, kvclient.Options{}.ForApplication(c.routes))
 	}
 	if version != s.membersVersion {
 		s.kv.UsePD(pdMembers)

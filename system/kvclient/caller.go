@@ -12,6 +12,14 @@ import (
 	"ordeal/world"
 )
 
+// Forever bounds the duration of an operation, so that sums of times cannot overflow.
+const Forever = 1000 * time.Hour
+
+// ReconnectDelayMax bounds the pause between two attempts of an application's transport to connect to a
+// node. Calls to the node fail during the pause, and a restarted store leads regions within about a second,
+// so gRPC's default of up to two minutes would make those regions unavailable.
+const ReconnectDelayMax = 500 * time.Millisecond
+
 // Caller provides a client's clock, randomness and transport. It takes messages rather than bytes,
 // so that each transport encodes a call once, in its own format. Its errors are those of
 // world.Proc, or ErrInvalid for a request that the transport cannot carry.

@@ -75,13 +75,26 @@ type Options struct {
 	// ReadFrom selects the peers that serve reads. The default is Leader.
 	ReadFrom ReadFrom
 	// Routes, if not nil, replaces the client's own cache of regions and addresses. The clients
-	// that share it must have the same cluster, and Callers that accept the same addresses.
+	// that share it must have the same cluster, and Callers that accept the same addresses. Once a
+	// store has failed to respond, their operations first ask another peer for the leader, so that the
+	// failure costs one timeout instead of one for each region. A client's own cache leads to a store
+	// until it has failed for that region, because tests want their clients to reach deposed leaders.
 	Routes *Routes
 	// PDChanged, if not nil, is called with a new PD member list before the client contacts any
 	// member on it. Transports use it to register the members' addresses.
 	PDChanged func(*ordealpb.PDMembers)
 	// Tracer, if not nil, observes the attempts.
 	Tracer Tracer
+	// isApplication is set by ForApplication.
+	isApplication bool
+}
+
+// ForApplication returns o for one of the clients of an application, real or simulated. They share the
+// routes. A write waits for its response as long as the operation lasts, and a scan half as long, so the
+// Caller must notice a dead connection by itself.
+func (o Options) ForApplication(routes *Routes) Options {
+	o.Routes, o.WriteTimeout, o.isApplication = routes, Forever, true
+	return o
 }
 
 // ReadFrom selects the peers of a region that may serve a read. Reads are linearizable in either
@@ -174,7 +187,7 @@ func NewCaller(p Caller, pd []world.Addr, opts Options) *Client {
 	}
 	routes := opts.Routes
 	if routes == nil {
-		routes = newPrivateRoutes()
+		routes = NewRoutes()
 	}
 	return &Client{p: p, opts: opts.withDefaults(), pd: pdleader.New(pd), routes: routes}
 }

@@ -317,6 +317,15 @@ func (o *op) send(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 		timeout = max(timeout, min(cmp.Or(o.c.patience, o.c.opts.WriteTimeout), o.remaining()))
 	}
 
+	switch call.(type) {
+	case *kvrpcpb.RawScanRequest, *kvrpcpb.DeleteRangeRequest:
+		// Scans queue at a store, and a transactional range deletion reads its range. If they timed
+		// out early and were retried, none would finish.
+		if o.c.opts.isApplication {
+			timeout = max(timeout, o.remaining()/2)
+		}
+	}
+
 	lock, _ := call.(*kvrpcpb.PessimisticLockRequest)
 	o.traced.To, o.traced.MayQueue = addr, lock.GetWaitTimeout() > 0
 	resp, err := o.c.p.CallStore(addr, call, timeout)

@@ -14,9 +14,6 @@ import (
 // for concurrent use, so that clients can share one; see Options.Routes. No lock is held during a
 // call.
 type Routes struct {
-	// avoidsSilent makes operations begin at another peer if the leader's store is silent.
-	avoidsSilent bool
-
 	// mu guards the fields below, and the entries of the cache.
 	mu    sync.Mutex
 	cache cache
@@ -33,18 +30,8 @@ type storeAddr struct {
 	unanswered int
 }
 
-// NewRoutes returns empty routes for the clients of one application. Once a store has failed to
-// respond, their operations first ask another peer for the leader, so that the failure costs one
-// timeout instead of one for each region.
+// NewRoutes returns empty routes.
 func NewRoutes() *Routes {
-	r := newPrivateRoutes()
-	r.avoidsSilent = true
-	return r
-}
-
-// newPrivateRoutes returns the routes of a client that shares none. They lead to a store until it
-// has failed for that region, because tests want their clients to reach deposed leaders.
-func newPrivateRoutes() *Routes {
 	return &Routes{stores: map[uint64]storeAddr{}, silent: map[uint64]bool{}}
 }
 
@@ -166,7 +153,7 @@ func (r *Routes) removeLocked(e *entry) {
 // avoidSilent directs e to a peer on a responsive store, if its leader's store is silent. That peer
 // names the leader, which may still be the same. The cache changes only with the attempt's result.
 func (r *Routes) avoidSilent(e *entry) {
-	if !r.avoidsSilent || !r.isSilent(e.leader) {
+	if !r.isSilent(e.leader) {
 		return
 	}
 	for _, p := range e.region.GetPeers() {

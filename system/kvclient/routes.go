@@ -23,7 +23,7 @@ func (o *op) locate(key []byte) (*entry, *failure) {
 		e, _ = o.c.routes.insert(got.GetRegion(), got.GetLeader())
 	}
 	// A retry follows the cache, since the silent store may be the leader after all.
-	if !o.isRetry {
+	if !o.isRetry && o.c.opts.Routes != nil {
 		o.c.routes.avoidSilent(e)
 	}
 	return e, nil

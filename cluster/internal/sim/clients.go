@@ -44,7 +44,7 @@ func (c *Sim) newKV(p world.Proc, opts kvclient.Options) workloads.KV {
 
 // WorkloadKV is like KV for a client of the workload under test. In a transactional cluster, the
 // client may crash at any point. The callback receives the statistics of each operation. If app is
-// not nil, the client uses its connections. The habits apply to every call.
+// not nil, the client uses its connections and routes. The habits apply to every call.
 func (c *Sim) WorkloadKV(
 	p world.Proc, app *simrpc.App, from kvclient.ReadFrom, habits Habits, onStats func(kvclient.OpStats),
 ) workloads.KV {
@@ -54,6 +54,7 @@ func (c *Sim) WorkloadKV(
 	caller := kvclient.ProcCaller(p)
 	if app != nil {
 		caller = wholeRegionCaller{Caller: app.Caller(p)}
+		opts = opts.ForApplication(app.Routes)
 	}
 	var intent *workloadkv.Intent
 	habits.onWithheld = func() { intent.NoteWithheld() }

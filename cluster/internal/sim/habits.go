@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -40,6 +41,10 @@ func (c *Sim) ClientWith(caller kvclient.Caller, opts kvclient.Options, habits H
 	steps := &holdingCaller{Caller: caller, sim: c, positions: map[protoreflect.FullName]position{}}
 	h := &habitCaller{Caller: steps, Habits: habits, admin: c.Admin}
 	addresses := newAddressCaller(c, h)
+	if opts.Routes != nil { // what one client has looked up, the others use too
+		c.sharedAddresses = cmp.Or(c.sharedAddresses, addresses)
+		addresses.learned, addresses.refusals = c.sharedAddresses.learned, c.sharedAddresses.refusals
+	}
 	h.client = kvclient.NewCaller(parallelCaller{Caller: addresses, sim: c}, c.cfg.PDAddrs(), opts)
 	addresses.client = h.client
 	steps.client = h.client

@@ -49,6 +49,8 @@ type Sim struct {
 	OnWrongDisk func(store, owner world.NodeID, refused bool)
 	// watcher, if not nil, is told whenever a node starts or stops.
 	watcher *target.NodeWatcher
+	// sharedAddresses is the transport of the first client that shares its routes, or nil.
+	sharedAddresses *addressCaller
 
 	// storeSet holds the stores, with their disks and engines.
 	storeSet

@@ -53,6 +53,8 @@ type Config struct {
 
 // App is an application on one node.
 type App struct {
+	// Routes is the region cache that its clients share.
+	Routes *kvclient.Routes
 	// w runs the clients and the servers.
 	w   *sim.World
 	cfg Config
@@ -75,6 +77,7 @@ type App struct {
 // latencies and faults.
 func New(w *sim.World, node world.NodeID, seed uint64, cfg Config) *App {
 	return &App{
+		Routes:     kvclient.NewRoutes(),
 		w:          w,
 		cfg:        cfg,
 		node:       node,
@@ -119,7 +122,7 @@ func (a *App) dial(to world.NodeID) *conn {
 // of the timeout that is left. The error wraps world.ErrRefused, since nothing was sent.
 func (a *App) connect(to world.NodeID, timeout time.Duration) (*conn, time.Duration, error) {
 	c, began := a.dial(to), a.w.Now()
-	if !c.isOpen {
+	if !c.isOpen && !c.calls.Ended() {
 		p := a.newPending()
 		c.unary = append(c.unary, p)
 		_ = p.wait(timeout) // the state of the connection shows the outcome

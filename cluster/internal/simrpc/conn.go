@@ -206,12 +206,17 @@ func (c *conn) maybeBreak() {
 }
 
 // endClient fails the client's open calls, and notifies the server after the messages in flight.
-// The next call opens a new connection. It is idempotent.
+// The next call opens a new connection, but calls are refused for a while if this one has never opened.
+// It is idempotent.
 func (c *conn) endClient(cause error) {
 	if c.calls.Ended() {
 		return
 	}
-	delete(c.app.conns, c.node)
+	if c.isOpen {
+		delete(c.app.conns, c.node)
+	} else {
+		c.app.w.After(c.app.randDuration(kvclient.ReconnectDelayMax), func() { delete(c.app.conns, c.node) })
+	}
 	c.calls.End(cause, cause == errStopped)
 	for _, p := range c.unary {
 		p.Complete(nil, fmt.Errorf("%w: %w", world.ErrReset, cause))

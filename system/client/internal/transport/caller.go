@@ -15,7 +15,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"ordeal/internal/multiplex"
-	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/tikvpb"
@@ -49,7 +48,7 @@ func (n *Network) NewCaller() *Caller {
 	return &Caller{
 		net:   n,
 		rand:  rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
-		timer: time.NewTimer(Forever),
+		timer: time.NewTimer(kvclient.Forever),
 	}
 }
 
@@ -59,12 +58,9 @@ func (c *Caller) Begin(ctx context.Context) (deadline world.Time) {
 	c.ctx = ctx
 	c.skipped = 0
 	end, _ := ctx.Deadline()
-	c.deadline = min(world.Time(end.Sub(c.net.startTime)), c.Now().Add(Forever))
+	c.deadline = min(world.Time(end.Sub(c.net.startTime)), c.Now().Add(kvclient.Forever))
 	return c.deadline
 }
-
-// Forever bounds the duration of an operation, so that sums of times cannot overflow.
-const Forever = 1000 * time.Hour
 
 // Now implements kvclient.Caller.
 func (c *Caller) Now() world.Time { return world.Time(time.Since(c.net.startTime) + c.skipped) }
@@ -138,12 +134,6 @@ func (c *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 		if err := s.liveness.Await(c, to, s.now(), timeout); err != nil {
 			return nil, err
 		}
-	}
-	switch call.(type) {
-	case *kvrpcpb.RawScanRequest, *kvrpcpb.DeleteRangeRequest:
-		// Scans queue at a store, and a transactional range deletion reads its range. If they timed
-		// out early and were retried, none would finish.
-		timeout = max(timeout, c.deadline.Sub(c.Now())/2)
 	}
 	if !multiplex.IsUnary(call) {
 		if !new(tikvpb.BatchCommandsRequest_Request).SetContent(call) {

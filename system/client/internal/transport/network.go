@@ -23,6 +23,7 @@ import (
 	"ordeal/internal/socket"
 	"ordeal/internal/xslices"
 	"ordeal/system/internal/pdleader"
+	"ordeal/system/kvclient"
 	"ordeal/world"
 )
 
@@ -31,11 +32,8 @@ const (
 	keepaliveInterval = 10 * time.Second
 	// keepaliveTimeout is how long it waits for the response before it closes the connection.
 	keepaliveTimeout = 3 * time.Second
-	// reconnectDelayMin and reconnectDelayMax bound the pause between two attempts to connect to a
-	// node. Calls to the node fail during the pause, and a restarted store leads regions within
-	// about a second, so gRPC's default of up to two minutes would make those regions unavailable.
+	// reconnectDelayMin is the first pause between two attempts to connect to a node.
 	reconnectDelayMin = 100 * time.Millisecond
-	reconnectDelayMax = 500 * time.Millisecond
 	// connectTimeout limits one such attempt. It is gRPC's default.
 	connectTimeout = 20 * time.Second
 	// windowBytes is the flow-control window, which is as large as gRPC's dynamic one can get.
@@ -82,7 +80,7 @@ func New(pdMembers []string, clusterID uint64, secure *tls.Config) *Network {
 		creds = credentials.NewTLS(secure)
 	}
 	delays := backoff.DefaultConfig
-	delays.BaseDelay, delays.MaxDelay = reconnectDelayMin, reconnectDelayMax
+	delays.BaseDelay, delays.MaxDelay = reconnectDelayMin, kvclient.ReconnectDelayMax
 	n := &Network{
 		startTime:  time.Now(),
 		done:       make(chan struct{}),

@@ -35,7 +35,7 @@ func TestSlowConnectionDelaysNoOtherCall(t *testing.T) {
 	}()
 	c := n.NewCaller()
 	c.Begin(ctx)
-	c.CallStores(calls, Forever)
+	c.CallStores(calls, kvclient.Forever)
 	require.ErrorIs(t, ctx.Err(), context.Canceled, "the second call must be sent before the deadline")
 	require.ErrorIs(t, calls[0].Err, world.ErrRefused)
 	require.ErrorIs(t, calls[1].Err, world.ErrTimeout)
