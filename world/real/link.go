@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ordeal/internal/socket"
@@ -100,6 +101,9 @@ type link struct {
 	// q holds the frames that run has yet to write.
 	q      *queue[outgoing]
 	pacing pacing.Link
+	// isGreeted is set when the peer has opened a connection to this node, which ends a backoff. A
+	// restarted node would otherwise miss messages that it receives in a simulated world.
+	isGreeted atomic.Bool
 
 	// writing is held while frames are taken from q and written. It guards the next four fields.
 	writing sync.Mutex
@@ -305,7 +309,7 @@ func (l *link) connect() (*linkConn, error) {
 	}
 	l.closeConn(nil)
 	now := time.Now()
-	if now.Before(l.retryAt) {
+	if !l.isGreeted.Swap(false) && now.Before(l.retryAt) {
 		return nil, fmt.Errorf("node %d is unreachable; backing off", l.to)
 	}
 	c, err := l.dial()

@@ -103,7 +103,7 @@ func TestApplicationSharesWhatItKnowsOfSilentStores(t *testing.T) {
 	runApplication(t, func(a *application, leader world.NodeID) {
 		require.NoError(t, a.sim.World.Pause(leader))
 		a.attempts = nil
-		_, err := a.newClient().(workloads.Scanner).Scan(t.Context(), "a", "b", 1)
+		_, err := a.newClient().(workloads.Ranges).Scan(t.Context(), "a", "b", 1 /* limit */, false /* reverse */)
 		require.NoError(t, err)
 		require.Greater(t, a.attempts[0].took, 2*time.Second, "a scan outwaits the timeout of other calls")
 
