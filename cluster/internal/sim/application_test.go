@@ -10,9 +10,11 @@ import (
 	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/internal/simrpc"
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 	"ordeal/world"
+	"ordeal/world/pacing"
 	"ordeal/world/sim"
 )
 
@@ -54,7 +56,12 @@ func (a *application) put() []timedAttempt {
 // runApplication calls f after a first write, with the store that has served it.
 func runApplication(t *testing.T, f func(a *application, leader world.NodeID)) {
 	t.Helper()
-	w := sim.New(sim.Config{Seed: 1, Net: sim.ReliableNet()})
+	const delay = 100 * time.Microsecond
+	w := sim.New(sim.Config{
+		Seed: 1,
+		Net:  sim.NetConfig{LatencyMin: delay, LatencyMax: delay},
+		Disk: sim.DiskConfig{SyncMin: delay, SyncMax: delay},
+	})
 	t.Cleanup(func() { _ = w.Close() })
 	cfg := cluster.DefaultConfig()
 	cfg.Stores, cfg.Client.OpTimeout = 3, 10*time.Second
@@ -130,5 +137,30 @@ func TestApplicationPausesBeforeItReconnects(t *testing.T) {
 		require.ErrorIs(t, call(), world.ErrRefused)
 		a.Sleep(kvclient.ReconnectDelayMax)
 		require.NoError(t, call())
+	})
+}
+
+// TestWriteWaitsForHeldAppend pauses each follower in turn. The other one was the slower one, whose appends
+// the leader's link holds.
+func TestWriteWaitsForHeldAppend(t *testing.T) {
+	t.Parallel()
+	runApplication(t, func(a *application, leader world.NodeID) {
+		client := a.sim.Client(a.Proc) // its calls have no random latencies
+		put := func() time.Duration {
+			a.Sleep(2 * pacing.HoldMax) // until the links are idle
+			_, err := client.Put([]byte("a"), []byte("2"))
+			require.NoError(t, err)
+			return client.LastOpStats().Took
+		}
+		followers := xslices.Without([]world.NodeID{1, 2, 3}, leader)
+		for i := range 4 {
+			paused := followers[i%2]
+			require.NoError(t, a.sim.World.Pause(paused))
+			if took := put(); i > 0 {
+				require.InDelta(t, pacing.HoldMax, took, float64(time.Millisecond))
+			}
+			require.Less(t, put(), time.Millisecond, "the other follower has taken its place")
+			a.sim.World.Resume(paused)
+		}
 	})
 }
