@@ -45,7 +45,7 @@ func (j *Job) Backup(ctx context.Context, from, to []byte) (Manifest, error) {
 
 	txn, isTxn := j.Client.(*kvclient.TxnClient)
 	if !isTxn {
-		return j.backUpRaw(ctx, m)
+		return j.backUpRaw(ctx, j.Client.(*kvclient.Client), m)
 	}
 	snapshot, err := j.openSnapshot(txn, m)
 	if err != nil {
@@ -65,11 +65,7 @@ func (j *Job) Backup(ctx context.Context, from, to []byte) (Manifest, error) {
 const cutsMax = 20
 
 // backUpRaw replaces the files of the unfinished backup m by those of a new cut.
-func (j *Job) backUpRaw(ctx context.Context, m Manifest) (_ Manifest, err error) {
-	client, ok := j.Client.(*kvclient.Client)
-	if !ok {
-		return m, fmt.Errorf("cannot back up through a %T", j.Client)
-	}
+func (j *Job) backUpRaw(ctx context.Context, client *kvclient.Client, m Manifest) (_ Manifest, err error) {
 	for range cutsMax {
 		if m, err = j.startOver(m); err != nil {
 			return m, err

@@ -2,6 +2,7 @@ package backup_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -18,6 +19,7 @@ import (
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/testutil"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/system/backup"
 	"ordeal/system/kvclient"
@@ -33,6 +35,12 @@ func key(i int) []byte { return fmt.Appendf(nil, "k%04d", i) }
 // newCluster starts a simulated cluster that is split at the given keys and loses no messages.
 func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *clustertest.Simulated {
 	t.Helper()
+	return newClusterOf(t, false /* txn */, seed, stores, splitKeys...)
+}
+
+// newClusterOf is like newCluster for either API.
+func newClusterOf(t *testing.T, txn bool, seed uint64, stores int, splitKeys ...[]byte) *clustertest.Simulated {
+	t.Helper()
 	net := sim.DefaultNet()
 	net.Loss = 0
 	w := sim.New(sim.Config{Seed: seed, Net: net})
@@ -40,6 +48,9 @@ func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *clu
 	cfg := cluster.DefaultConfig()
 	cfg.Stores = stores
 	cfg.SplitKeys = splitKeys
+	if cfg.Store.Txn = txn; txn {
+		cfg.SplitKeys = xslices.Map(splitKeys, mvcc.Encode)
+	}
 	cfg.Store.ScanBytesMax = 4 << 10 // a backup needs several pages
 	c, err := clustertest.Simulate(w, cfg)
 	require.NoError(t, err)
@@ -56,6 +67,7 @@ func runJob(t *testing.T, c *clustertest.Simulated, f func(*backup.Job)) {
 			Proc:         p,
 			Client:       c.Client(p),
 			Dir:          t.TempDir(),
+			Journal:      filepath.Join(t.TempDir(), "journal"),
 			FileBytesMax: 3000,
 			Now:          func() time.Time { return time.Unix(0, int64(p.Now())) },
 		})
@@ -100,6 +112,16 @@ func (c busyCaller) CallStore(to world.Addr, call wire.Call, timeout time.Durati
 	return c.Caller.CallStore(to, call, timeout)
 }
 
+// keyValues holds the writes that the clients of both APIs have.
+type keyValues interface {
+	Put(key, value []byte) (*ordealpb.ServedAt, error)
+	Delete(key []byte) (*ordealpb.ServedAt, error)
+	BatchPutPart(pairs []*kvrpcpb.KvPair) (int, error)
+	DeleteRange(start, end []byte) ([]byte, []*ordealpb.ServedAt, error)
+}
+
+func kv(j *backup.Job) keyValues { return j.Client.(keyValues) }
+
 // fill writes every key and returns the written data.
 func fill(t *testing.T, j *backup.Job) map[string]string {
 	all := map[string]string{}
@@ -110,7 +132,7 @@ func fill(t *testing.T, j *backup.Job) map[string]string {
 		all[string(p.Key)] = string(p.Value)
 	}
 	for len(rest) > 0 {
-		n, err := j.Client.BatchPutPart(rest[:min(len(rest), region.BatchKeysMax)])
+		n, err := kv(j).BatchPutPart(rest[:min(len(rest), region.BatchKeysMax)])
 		require.NoError(t, err)
 		rest = rest[n:]
 	}
@@ -119,7 +141,7 @@ func fill(t *testing.T, j *backup.Job) map[string]string {
 
 // contents returns the cluster's contents.
 func contents(t *testing.T, j *backup.Job) map[string]string {
-	found, _, err := j.Client.(*kvclient.Client).Scan(nil, nil, 10*keys)
+	found, _, err := j.Client.Scan(nil, nil, 10*keys)
 	require.NoError(t, err)
 	all := map[string]string{}
 	for _, p := range found {
@@ -152,8 +174,17 @@ func TestBackupAndRestoreUnderFaults(t *testing.T) {
 				_, err = j.Restore(t.Context(), false)
 				require.ErrorContains(t, err, "the cluster contains other data")
 				require.Equal(t, "other", contents(t, j)[string(key(7))])
+				// A short timeout makes more requests late, and gives the nemesis less time to add regions.
+				impatient := kvclient.Options{CallTimeout: 300 * time.Millisecond}
+				j.Client = kvclient.New(j.Proc, []world.Addr{{Node: cluster.PDNode}}, impatient)
 				withFaults(t, c, j.Proc, func() {
-					_, err = j.Restore(t.Context(), true)
+					replace := true // until the range has been deleted
+					j.OnPhase = func(phase backup.Phase, _ backup.Total) { replace = replace && phase != backup.PhaseCompare }
+					_, err = j.Restore(t.Context(), replace)
+					// A split, a merge or a restart can erase the evidence that a lost write had no effect.
+					for tries := 1; tries < 5 && errors.Is(err, backup.ErrUnsettled); tries++ {
+						_, err = j.Restore(t.Context(), replace)
+					}
 					require.NoError(t, err)
 				})
 				require.Equal(t, want, contents(t, j))
@@ -189,7 +220,7 @@ func TestInterrupted(t *testing.T) {
 		_, err = j.Backup(t.Context(), key(10), key(2400))
 		require.ErrorContains(t, err, "use another directory")
 
-		_, _, err = j.Client.DeleteRange(nil, nil)
+		_, _, err = kv(j).DeleteRange(nil, nil)
 		require.NoError(t, err)
 		_, err = j.Restore(interrupted(), false)
 		require.ErrorIs(t, err, context.Canceled)
@@ -255,7 +286,7 @@ func TestOtherCluster(t *testing.T) {
 		require.NoError(t, err)
 
 		j.Cluster = 2
-		_, err = j.Client.BatchPutPart([]*kvrpcpb.KvPair{{Key: []byte("theirs"), Value: []byte("1")}})
+		_, err = kv(j).BatchPutPart([]*kvrpcpb.KvPair{{Key: []byte("theirs"), Value: []byte("1")}})
 		require.NoError(t, err)
 		_, err = j.Restore(t.Context(), true)
 		require.ErrorContains(t, err, "add -cluster=2")
@@ -300,6 +331,8 @@ func TestRestoreKeepsConcurrentChanges(t *testing.T) {
 
 		j.OnPhase = nil
 		_, err = j.Restore(t.Context(), false /* replace */)
+		require.ErrorContains(t, err, "another client has deleted restored keys")
+		_, err = j.Restore(t.Context(), true /* replace */)
 		require.NoError(t, err)
 		require.Equal(t, all, contents(t, j))
 	})
@@ -334,7 +367,7 @@ func afterInterruption(t *testing.T, f func(*backup.Job, *kvclient.Client)) {
 		j.Client = client.Txn()
 		j.FileBytesMax = 1
 		setBoth := func(value []byte) {
-			_, err := j.Client.BatchPutPart([]*kvrpcpb.KvPair{{Key: key(0), Value: value}, {Key: key(1), Value: value}})
+			_, err := kv(j).BatchPutPart([]*kvrpcpb.KvPair{{Key: key(0), Value: value}, {Key: key(1), Value: value}})
 			require.NoError(t, err)
 		}
 		setBoth([]byte("old"))
@@ -412,7 +445,7 @@ func TestRestoreChecksKeysBeforeDeleting(t *testing.T) {
 	t.Parallel()
 	var rawBackup string
 	runJob(t, newCluster(t, 1, 3), func(j *backup.Job) {
-		_, err := j.Client.BatchPutPart([]*kvrpcpb.KvPair{{Key: make([]byte, mvcc.KeySizeMax+1), Value: []byte("v")}})
+		_, err := kv(j).BatchPutPart([]*kvrpcpb.KvPair{{Key: make([]byte, mvcc.KeySizeMax+1), Value: []byte("v")}})
 		require.NoError(t, err)
 		_, err = j.Backup(t.Context(), nil, nil)
 		require.NoError(t, err)

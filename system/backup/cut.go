@@ -20,8 +20,10 @@ import (
 // The backup of a raw cluster reads from a cut, which takes three rounds of calls to the stores:
 //
 //  1. Their leaders hold the writes of the range.
-//  2. Each store opens a view of its data, and names the applied index of each replica in it.
-//  3. Each store names the last index of each replica's log. Then the writes continue.
+//  2. Each store opens a view of its data, and notes the applied index of each replica in it.
+//  3. Each store notes the last index of each replica's log. Then the writes continue.
+//
+// Only afterward are those notes fetched and checked, because that work grows with the regions.
 //
 // Let T be an instant between the last two rounds. An entry that was applied in a view was committed
 // before T. If the logs of a majority still end there after T, no later entry was. The views therefore
@@ -49,6 +51,9 @@ var errCutLost = errors.New("the stores that held a part of the backup have rest
 // replica describes a replica in a store's view or log.
 type replica = ordealpb.CutResponse_Replica
 
+// responses holds the responses to a step by store. That of a store that has failed is nil.
+type responses map[uint64]*ordealpb.CutResponse
+
 // cutPart is a region in a cut.
 type cutPart struct {
 	*replica
@@ -70,116 +75,116 @@ type cut struct {
 	parts []cutPart
 	// attempt identifies the views that the parts describe.
 	attempt uint64
-	// kept is the time of the last call of all stores.
-	kept world.Time
+	// sent is the time at which the last step other than READ was sent.
+	sent world.Time
+	// storeErr is the last error of a store, or nil. An older build takes precedence, because no retry
+	// helps with it.
+	storeErr error
 }
 
 // newCut makes one attempt at a cut of [from, to), which the caller must close if it succeeds.
 func newCut(p world.Proc, client *kvclient.Client, from, to []byte) (_ *cut, err error) {
-	c := &cut{Client: client, proc: p, id: p.Rand().Uint64() | 1, from: from, to: to, kept: p.Now()}
+	c := &cut{Client: client, proc: p, id: p.Rand().Uint64() | 1, from: from, to: to}
 	if err := c.findStores(); err != nil {
 		return nil, err
 	}
 	defer func() {
 		if err != nil {
+			err = fmt.Errorf("%w: %w", err, cmp.Or(c.storeErr, errors.New("all stores responded")))
 			c.close()
 			p.Sleep(cutPause)
 		}
 	}()
 
 	c.callAll(ordealpb.CutRequest_HOLD)
+	var views responses
 	// The replicas may have yet to apply their last entries.
-	for held := p.Now(); p.Now().Sub(held) < c.timeout; {
+	for held := p.Now(); ; p.Sleep(openPause) {
 		c.attempt++
-		views := c.callAll(ordealpb.CutRequest_OPEN)
-		c.parts, err = c.chooseParts(views)
-		if err == nil && c.checkUnchanged(views) == nil && c.hasSpareSources(views) {
+		if views = c.callAll(ordealpb.CutRequest_OPEN); c.isSettled(views) || p.Now().Sub(held) > c.timeout {
 			break
 		}
-		p.Sleep(openPause)
 	}
-	if err != nil {
-		return nil, err
-	}
-	if err := c.checkUnchanged(c.callAll(ordealpb.CutRequest_PROBE)); err != nil {
-		return nil, err
-	}
+	logs := c.callAll(ordealpb.CutRequest_PROBE)
 	c.callAll(ordealpb.CutRequest_RELEASE)
-	return c, nil
+
+	for _, store := range c.stores {
+		// A view counts only if its store has responded before the third round.
+		if views[store] != nil && logs[store].GetMore() {
+			logs[store] = c.list(store)
+			views[store] = logs[store]
+		}
+	}
+	if c.parts, err = c.chooseParts(views); err != nil {
+		return nil, err
+	}
+	return c, c.checkUnchanged(logs)
 }
 
-// findStores selects the stores that respond, so that no write waits for one that does not.
+// findStores selects the stores that respond, so that no write waits for one that does not. It adapts
+// the timeout of a round to their latency.
 func (c *cut) findStores() error {
 	all, err := c.Stores()
-	if err != nil {
-		return err
-	}
-	var older error
+	probe := c.request(ordealpb.CutRequest_PROBE, c.from, c.to)
 	for _, s := range all {
-		if s.GetState() == metapb.StoreState_Tombstone {
-			continue
-		}
-		err := c.probe(s.GetId())
-		if err == nil {
-			c.stores = append(c.stores, s.GetId())
-		} else if errors.Is(err, kvclient.ErrOlderBuild) {
-			older = fmt.Errorf("%w: store %d cannot take part in a consistent backup; upgrade it, "+
-				"or use the ordeal ctl of its build: %w", kvclient.ErrInvalid, s.GetId(), err)
-		}
-	}
-	if len(c.stores) == 0 {
-		return cmp.Or(older, errors.New("no store responds"))
-	}
-	return nil
-}
-
-// probe returns nil if a store responds, and adapts the timeout of a round to its latency.
-func (c *cut) probe(store uint64) (err error) {
-	for range stepTries {
-		began := c.proc.Now()
-		err = c.Cut([]uint64{store}, c.request(ordealpb.CutRequest_PROBE, c.from, c.to), probeTimeout)[0].Err
-		if err == nil {
-			c.timeout = max(c.timeout, 2*c.proc.Now().Sub(began)+timeoutMin)
-		}
-		if !errors.Is(err, world.ErrTimeout) {
-			break
+		id := s.GetId()
+		if s.GetState() != metapb.StoreState_Tombstone && c.call([]uint64{id}, probe, probeTimeout)[id] != nil {
+			c.stores = append(c.stores, id)
+			c.timeout = max(c.timeout, 2*c.proc.Now().Sub(c.sent)+timeoutMin)
 		}
 	}
 	return err
 }
 
-// callAll performs a step on each store, and returns their replicas by store. A store that fails
-// has none.
-func (c *cut) callAll(step ordealpb.CutRequest_Step) map[uint64][]*replica {
-	replicas := map[uint64][]*replica{}
-	left := c.stores
-	for range stepTries {
+// callAll performs a step on all stores.
+func (c *cut) callAll(step ordealpb.CutRequest_Step) responses {
+	return c.call(c.stores, c.request(step, c.from, c.to), c.timeout)
+}
+
+// call sends a request to some stores, and repeats it for those that are silent.
+func (c *cut) call(left []uint64, req *ordealpb.CutRequest, timeout time.Duration) responses {
+	all := responses{}
+	for try := 0; try < stepTries && len(left) > 0; try++ {
 		var silent []uint64
-		for i, result := range c.Cut(left, c.request(step, c.from, c.to), c.timeout) {
-			replicas[left[i]] = result.GetReplicas()
+		c.sent = c.proc.Now()
+		for i, result := range c.Cut(left, req, timeout) {
+			all[left[i]] = result.CutResponse
+			if !errors.Is(c.storeErr, kvclient.ErrOlderBuild) {
+				c.storeErr = cmp.Or(result.Err, c.storeErr)
+			}
 			if errors.Is(result.Err, world.ErrTimeout) {
 				silent = append(silent, left[i])
 			}
 		}
 		left = silent
 	}
-	return replicas
+	return all
+}
+
+// list returns the replicas in the view of a store, or some of them if that store fails.
+func (c *cut) list(store uint64) *ordealpb.CutResponse {
+	all := &ordealpb.CutResponse{More: true}
+	for req := c.request(ordealpb.CutRequest_LIST, nil, nil); all.More; req.Offset = uint64(len(all.Replicas)) {
+		page := c.call([]uint64{store}, req, 0)[store]
+		all.Replicas, all.More = append(all.Replicas, page.GetReplicas()...), page.GetMore()
+	}
+	return all
 }
 
 // request returns the request for a step in a range.
 func (c *cut) request(step ordealpb.CutRequest_Step, start, end []byte) *ordealpb.CutRequest {
-	return &ordealpb.CutRequest{Step: step, Id: c.id, Attempt: c.attempt, StartKey: start, EndKey: end}
+	return &ordealpb.CutRequest{Step: step, Id: c.id, Attempt: c.attempt, StartKey: start, EndKey: end, Brief: true}
 }
 
 // close lets the stores drop their views. A store that misses the call does so later by itself.
 func (c *cut) close() { c.callAll(ordealpb.CutRequest_CLOSE) }
 
 // chooseParts returns the most advanced replicas in the views that cover the range.
-func (c *cut) chooseParts(views map[uint64][]*replica) ([]cutPart, error) {
+func (c *cut) chooseParts(views responses) ([]cutPart, error) {
 	latest := map[uint64]*cutPart{}
 	var all []*cutPart
 	for _, store := range c.stores {
-		for _, r := range views[store] {
+		for _, r := range views[store].GetReplicas() {
 			part := latest[r.GetRegion().GetId()]
 			if part == nil {
 				part = &cutPart{}
@@ -210,7 +215,7 @@ func (c *cut) chooseParts(views map[uint64][]*replica) ([]cutPart, error) {
 		}
 		// The keys of a frozen region may already take writes in another one.
 		if best == nil || best.GetFrozen() {
-			return nil, fmt.Errorf("no store has a settled replica of key %s", region.FormatKey(next))
+			return nil, fmt.Errorf("the region of key %s is merging, or none of its stores took part", region.FormatKey(next))
 		}
 		parts = append(parts, *best)
 		if region.EndsIn(best.GetRegion(), c.to) {
@@ -222,10 +227,10 @@ func (c *cut) chooseParts(views map[uint64][]*replica) ([]cutPart, error) {
 
 // checkUnchanged returns an error unless, for each part, the logs of a majority end at its applied index
 // or before. A joint configuration needs both majorities.
-func (c *cut) checkUnchanged(logs map[uint64][]*replica) error {
+func (c *cut) checkUnchanged(logs responses) error {
 	lastIndexes := map[uint64]uint64{} // by peer
 	for _, store := range c.stores {
-		for _, r := range logs[store] {
+		for _, r := range logs[store].GetReplicas() {
 			lastIndexes[r.GetPeerId()] = r.GetLastIndex()
 		}
 	}
@@ -238,19 +243,18 @@ func (c *cut) checkUnchanged(logs map[uint64][]*replica) error {
 			votes := func(p *metapb.Peer) bool { return p.GetRole() == metapb.PeerRole_Voter || p.GetRole() == role }
 			voters := xslices.Filter(part.GetRegion().GetPeers(), votes)
 			if 2*xslices.Count(voters, isUnchanged) <= len(voters) {
-				return fmt.Errorf("region %d has no majority that stood still", part.GetRegion().GetId())
+				return fmt.Errorf("region %d kept changing, or too few of its stores took part", part.GetRegion().GetId())
 			}
 		}
 	}
 	return nil
 }
 
-// hasSpareSources reports whether each part can lose a source, if it has another replica at all.
-func (c *cut) hasSpareSources(views map[uint64][]*replica) bool {
-	return !slices.ContainsFunc(c.parts, func(part cutPart) bool {
-		responds := func(p *metapb.Peer) bool { return len(views[p.GetStoreId()]) > 0 }
-		return len(part.sources) < min(2, xslices.Count(part.GetRegion().GetPeers(), responds))
-	})
+// isSettled reports whether all replicas in the views have applied their logs, and none is frozen.
+func (c *cut) isSettled(views responses) bool {
+	isBusy := func(r *replica) bool { return r.GetFrozen() || r.GetAppliedIndex() < r.GetLastIndex() }
+	hasBusy := func(store uint64) bool { return slices.ContainsFunc(views[store].GetReplicas(), isBusy) }
+	return !slices.ContainsFunc(c.stores, hasBusy)
 }
 
 // ScanPart implements Client, for ascending ranges. A page has as many pairs as its store chooses.
@@ -311,8 +315,7 @@ const keepInterval = 30 * time.Second
 
 // keepViews keeps the stores from closing views that will be read only later.
 func (c *cut) keepViews() {
-	if c.proc.Now().Sub(c.kept) > keepInterval {
+	if c.proc.Now().Sub(c.sent) > keepInterval {
 		c.callAll(ordealpb.CutRequest_PROBE)
-		c.kept = c.proc.Now()
 	}
 }

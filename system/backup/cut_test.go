@@ -11,8 +11,12 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/clustertest"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 	"ordeal/internal/testutil"
 	"ordeal/system/backup"
+	"ordeal/system/kvclient"
 	"ordeal/world"
 )
 
@@ -122,4 +126,97 @@ func TestBackupUnderFaultsIsOneCut(t *testing.T) {
 			})
 		})
 	}
+}
+
+// withCalls gives j a raw client whose calls to stores pass through intercept.
+func withCalls(j *backup.Job, intercept interceptor) {
+	caller := interceptingCaller{Caller: kvclient.ProcCaller(j.Proc), intercept: intercept}
+	j.Client = kvclient.NewCaller(caller, []world.Addr{{Node: cluster.PDNode}}, kvclient.Options{})
+}
+
+// cutOf returns the step of a cut that a call requests and its store, or nil.
+func cutOf(call wire.Call) (step *ordealpb.CutRequest, store uint64) {
+	admin, _ := call.(*ordealpb.AdminRequest)
+	return admin.GetCut(), admin.GetContext().GetPeer().GetStoreId()
+}
+
+// TestNoIdleRegionIsListedDuringTheHold checks that the traffic for which writes wait does not grow with
+// the regions. The cluster has more regions than one response lists.
+func TestNoIdleRegionIsListedDuringTheHold(t *testing.T) {
+	t.Parallel()
+	var splitKeys [][]byte
+	for i := 4; i < keys; i += 4 {
+		splitKeys = append(splitKeys, key(i))
+	}
+	runJob(t, newCluster(t, 1, 3, splitKeys...), func(j *backup.Job) {
+		_, err := kv(j).Put(key(keys), []byte("v"))
+		require.NoError(t, err)
+		j.Proc.Sleep(5 * time.Second) // all regions elect a leader
+		listed := map[ordealpb.CutRequest_Step]int{}
+		isReleased := false
+		withCalls(j, func(call wire.Call, send sender) (*ordealpb.Response, error) {
+			resp, err := send()
+			if step, _ := cutOf(call); step != nil {
+				isReleased = isReleased || step.GetStep() == ordealpb.CutRequest_RELEASE
+				replicas := len(resp.GetAdmin().GetCut().GetReplicas())
+				require.True(t, isReleased || replicas == 0, "%v lists %d replicas", step.GetStep(), replicas)
+				listed[step.GetStep()] += replicas
+			}
+			return resp, err
+		})
+		m, err := j.Backup(t.Context(), nil, nil)
+		require.NoError(t, err)
+		require.EqualValues(t, 1, m.Pairs)
+		require.Equal(t, 3*(len(splitKeys)+1), listed[ordealpb.CutRequest_LIST])
+	})
+}
+
+// TestBackupDuringUpgrade imitates the stores of earlier builds.
+func TestBackupDuringUpgrade(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, 3, key(300), key(1500))
+	runJob(t, c, func(j *backup.Job) {
+		chains := startChains(c, j.Proc)
+		for oldStores := range uint64(4) {
+			withCalls(j, func(call wire.Call, send sender) (*ordealpb.Response, error) {
+				if step, store := cutOf(call); step != nil {
+					step.Brief = store > oldStores // the others always list all replicas
+				}
+				return send()
+			})
+			checkCut(t, j, chains, 1)
+		}
+
+		withCalls(j, func(call wire.Call, send sender) (*ordealpb.Response, error) {
+			if step, store := cutOf(call); step != nil && store != 1 {
+				return wire.RejectRequest(wire.Wrap(&ordealpb.Request{}, call), region.RegionNotFound(0), ""), nil
+			}
+			return send()
+		})
+		j.Dir = t.TempDir()
+		j.OnRetry = func(stall backup.Stall) error { return fmt.Errorf("retried after: %v", stall.Err) }
+		_, err := j.Backup(t.Context(), nil, nil)
+		require.ErrorIs(t, err, kvclient.ErrOlderBuild)
+		require.ErrorContains(t, err, "store 2 runs an older build")
+	})
+}
+
+// TestWriteAfterTheViewSpoilsTheCut ends the hold early, so that a write falls between the last two
+// rounds.
+func TestWriteAfterTheViewSpoilsTheCut(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, 3)
+	runJob(t, c, func(j *backup.Job) {
+		other := kv(j)
+		withCalls(j, func(call wire.Call, send sender) (*ordealpb.Response, error) {
+			if step, _ := cutOf(call); step.GetStep() == ordealpb.CutRequest_PROBE && step.GetAttempt() > 0 {
+				_, err := other.Put(key(0), []byte("v")) // it outlasts the hold
+				require.NoError(t, err)
+			}
+			return send()
+		})
+		j.OnRetry = func(stall backup.Stall) error { return stall.Err }
+		_, err := j.Backup(t.Context(), nil, nil)
+		require.ErrorContains(t, err, "kept changing")
+	})
 }

@@ -12,6 +12,7 @@
 //
 // # Restore guarantees
 //
-// All files are verified before anything is written, and only absent keys are written. Running an
-// interrupted restore again resumes it.
+// All files are verified before anything is written. Only absent keys are written, in key order, and
+// each write takes effect once, so a restore undoes no change that another client has made since. Running
+// an interrupted restore again resumes it, unless keys that it has written are missing.
 package backup

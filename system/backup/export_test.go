@@ -8,6 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// ErrUnsettled is the error of a restore that cannot tell whether a write has taken effect.
+var ErrUnsettled = errUnsettled
+
 // ValueIn returns the value of key in the backup in dir, or nil.
 func ValueIn(t *testing.T, dir string, key []byte) (value []byte) {
 	m, err := Read(dir)
@@ -25,8 +28,7 @@ func ValueIn(t *testing.T, dir string, key []byte) (value []byte) {
 
 // Empty runs the deletion phase of a restore with replace.
 func (j *Job) Empty(ctx context.Context) error {
-	_, err := j.clearRange(ctx, Manifest{})
-	return err
+	return j.clearRange(ctx, Manifest{})
 }
 
 // DowngradeManifest rewrites the manifest in dir in version 2, which has no timestamp.

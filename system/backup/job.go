@@ -32,17 +32,19 @@ type Client interface {
 	// ScanPart returns one page of at most limit pairs from [start, end). Unless last is set, the
 	// scan continues at next, even if the page is empty.
 	ScanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error)
-	// BatchPutPart writes a prefix of pairs and returns its length.
-	BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error)
-	// DeleteRange deletes [start, end). After an error, the keys before done are deleted.
-	DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error)
+	// Scan returns the first pairs in [start, end), up to limit.
+	Scan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []*ordealpb.ServedAt, error)
+	// Part returns the beginning of [from, to).
+	Part(from, to []byte) *kvclient.Part
+	// PutMissingPart writes the absent keys of a prefix of pairs, and returns its length.
+	PutMissingPart(pairs []*kvrpcpb.KvPair) (done int, err error)
 }
 
 // Phase names a part of a job.
 type Phase string
 
-// These are the phases. A backup has only PhaseBackUp. A restore may repeat PhaseCompare and
-// PhaseWrite, and ends with PhaseCompare.
+// These are the phases. A backup has only PhaseBackUp. A restore has PhaseCompare before and
+// after PhaseWrite.
 const (
 	// PhaseBackUp scans the cluster and writes the data files. Its total is unknown.
 	PhaseBackUp Phase = "backing up"
@@ -76,7 +78,7 @@ var ErrStalled = fmt.Errorf("no progress for %v", retryTimeout)
 type Job struct {
 	// Proc provides the clock for retries and progress reports.
 	Proc world.Proc
-	// Client accesses the cluster. The job retries its errors, except for kvclient.ErrInvalid.
+	// Client is a *kvclient.Client or a *kvclient.TxnClient. The job retries its errors, except for kvclient.ErrInvalid.
 	Client Client
 	// Cluster is the ID of Client's cluster.
 	Cluster uint64
@@ -85,6 +87,10 @@ type Job struct {
 	ClusterNamed bool
 	// Dir is the backup directory.
 	Dir string
+	// Journal is the file in which a restore counts the pairs that it has written, until it succeeds.
+	// The name must be specific to the backup and the cluster. If that file cannot be written, a resumed
+	// restore does not notice a deletion of only the last restored keys.
+	Journal string
 	// Progress, if not nil, is called periodically with the totals copied so far and the current
 	// key.
 	Progress func(Total, []byte)
@@ -132,7 +138,8 @@ func (j *Job) retry(ctx context.Context, from, to []byte, f func() error) error 
 			return ctx.Err()
 		}
 		err := f()
-		if err == nil || errors.Is(err, kvclient.ErrInvalid) || errors.Is(err, errCutLost) {
+		if err == nil || errors.Is(err, kvclient.ErrInvalid) || errors.Is(err, kvclient.ErrOlderBuild) ||
+			errors.Is(err, errCutLost) || errors.Is(err, errUnsettled) {
 			return err
 		}
 		if j.OnRetry != nil {

@@ -2,14 +2,17 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/system/mvcc"
 )
@@ -40,7 +43,7 @@ func verify(dir string, visit func(Total, []byte) error) (Manifest, error) {
 	}
 
 	var last []byte
-	var total, seen Total
+	var seen Total
 	for _, f := range m.Files {
 		err := f.read(dir, func(p pair) error {
 			if bytes.Compare(p.Key, last) <= 0 || !region.InRange(p.Key, m.From, m.To) {
@@ -55,12 +58,11 @@ func verify(dir string, visit func(Total, []byte) error) (Manifest, error) {
 		if err != nil {
 			return m, err
 		}
-		total.add(f.Total)
 	}
-	if total != m.Total {
+	if seen != m.Total {
 		return m, fmt.Errorf(
 			"the files in %s contain %d pairs, but the manifest lists %d; use another copy of the backup",
-			dir, total.Pairs, m.Pairs)
+			dir, seen.Pairs, m.Pairs)
 	}
 	return m, nil
 }
@@ -80,16 +82,11 @@ func (m Manifest) checkUnlistedFiles(dir string) error {
 	return nil
 }
 
-// restoreRoundsMax is the number of times that a restore checks the cluster and writes the missing
-// pairs.
-const restoreRoundsMax = 5
-
-// Restore verifies the backup in j.Dir and writes it to the cluster. The key range must contain no
-// other data, unless replace is true, in which case the existing data is deleted first. Pairs
-// written by an interrupted restore are skipped. Finally, Restore reads the range back, since a
-// deletion whose response was lost may take effect late.
+// Restore verifies the backup in j.Dir and writes it to the cluster, in key order. The key range must
+// contain no other data, unless replace is true, in which case the existing data is deleted first.
+// Pairs written by an interrupted restore are skipped. Finally, Restore reads the range back.
 //
-// Restore overwrites nothing, and fails if it finds another client's write in the range.
+// Restore writes no key twice, and fails if it finds another client's write or deletion in the range.
 func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 	m, err := Read(j.Dir)
 	if err != nil {
@@ -108,31 +105,29 @@ func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 		return m, err
 	}
 
-	mayDeleteLate := false
 	if replace {
 		if j.isOtherCluster(m) && !j.ClusterNamed {
 			return m, fmt.Errorf("the backup is from cluster %d, and replace would delete data in cluster %d; "+
 				"to confirm, add -cluster=%[2]d", m.Cluster, j.Cluster)
 		}
-		if mayDeleteLate, err = j.clearRange(ctx, m); err != nil {
+		_ = os.Remove(j.Journal)
+		if err := j.clearRange(ctx, m); err != nil {
 			return m, err
 		}
 	}
 
-	// Every write is followed by a comparison, so success means that the cluster had all pairs.
-	for writes := 0; ; writes++ {
-		restored, err := j.restoredPrefix(ctx, m)
-		if err != nil || restored == m.Pairs {
-			return m, err
-		}
-		// Writing again would undo another client's deletion.
-		if writes == restoreRoundsMax || (writes > 0 && !mayDeleteLate) {
-			return m, errors.New("another client has deleted restored keys; stop it, and repeat the restore")
-		}
-		if err := j.write(ctx, m, restored); err != nil {
-			return m, err
+	text, _ := os.ReadFile(j.Journal)
+	written, _ := strconv.ParseInt(string(text), 10, 64) // 0 without a journal
+	restored, err := j.restoredPrefix(ctx, m, written)
+	if err == nil && restored < m.Pairs {
+		if err = j.write(ctx, m, restored); err == nil {
+			_, err = j.restoredPrefix(ctx, m, m.Pairs)
 		}
 	}
+	if err == nil {
+		_ = os.Remove(j.Journal)
+	}
+	return m, err
 }
 
 // batchBytesMax keeps batches small, so that other clients' requests can run between them.
@@ -145,100 +140,114 @@ func (j *Job) write(ctx context.Context, m Manifest, skip int64) error {
 	j.beginPhase(PhaseWrite, m.Total)
 	var batch []*kvrpcpb.KvPair
 	var batchBytes int64
-	var seen Total // the pairs that were skipped, written or added to the batch
+	var written Total // including the skipped pairs
 	for _, f := range m.Files {
-		if seen.Pairs+f.Pairs <= skip {
-			seen.add(f.Total)
+		if written.Pairs+f.Pairs <= skip {
+			written.add(f.Total)
 			continue
 		}
 		err := f.read(j.Dir, func(p pair) error {
 			tooLarge := len(batch) > 0 && batchBytes+p.bytes() > batchBytesMax
 			if len(batch) == region.BatchKeysMax || tooLarge {
-				if err := j.writeBatch(ctx, batch, m.To, seen); err != nil {
+				if err := j.writeBatch(ctx, batch, m.To, &written); err != nil {
 					return err
 				}
 				batch = batch[:0]
 				batchBytes = 0
 			}
-			seen.add(Total{Pairs: 1, Bytes: p.bytes()})
-			if seen.Pairs > skip {
-				batch = append(batch, &kvrpcpb.KvPair{Key: p.Key, Value: p.Value})
-				batchBytes += p.bytes()
+			if written.Pairs < skip {
+				written.add(Total{Pairs: 1, Bytes: p.bytes()})
+				return nil
 			}
+			batch = append(batch, &kvrpcpb.KvPair{Key: p.Key, Value: p.Value})
+			batchBytes += p.bytes()
 			return nil
 		})
 		if err != nil {
 			return err
 		}
 	}
-	return j.writeBatch(ctx, batch, m.To, seen)
+	return j.writeBatch(ctx, batch, m.To, &written)
 }
 
-// rawClient is the Client of a raw cluster.
-type rawClient interface {
-	PutMissingPart(pairs []*kvrpcpb.KvPair) (done int, err error)
-}
-
-// writeBatch writes those pairs whose keys are absent, and then reports the total as progress. Retries
-// are safe because the write is idempotent. The backup's range ends at the key to.
-func (j *Job) writeBatch(ctx context.Context, pairs []*kvrpcpb.KvPair, to []byte, total Total) error {
-	if len(pairs) == 0 {
-		return nil
-	}
-	for rest := pairs; len(rest) > 0; {
-		err := j.retry(ctx, rest[0].GetKey(), to, func() error {
-			if txn, ok := j.Client.(*kvclient.TxnClient); ok {
-				rest = nil
-				return txn.PutMissing(pairs) // the next comparison reports another client's value
-			}
-			n, err := j.Client.(rawClient).PutMissingPart(rest)
-			rest = rest[n:]
+// writeBatch writes those pairs whose keys are absent, one region at a time, and adds them all to
+// written. The backup's range ends at the key to.
+func (j *Job) writeBatch(ctx context.Context, pairs []*kvrpcpb.KvPair, to []byte, written *Total) error {
+	for done := 0; len(pairs) > 0; pairs = pairs[done:] {
+		part := j.Client.Part(pairs[0].GetKey(), to)
+		err := j.writeOnce(ctx, part, true /* fills */, func() (err error) {
+			isInPart := func(p *kvrpcpb.KvPair) bool { return region.InRange(p.GetKey(), part.From, part.To) }
+			done, err = j.Client.PutMissingPart(xslices.Filter(pairs, isInPart))
 			return err
 		})
 		if err != nil {
 			return err
 		}
+		size := xslices.Sum(pairs[:done], func(p *kvrpcpb.KvPair) int { return len(p.GetKey()) + len(p.GetValue()) })
+		written.add(Total{Pairs: int64(done), Bytes: int64(size)})
+		_ = os.WriteFile(j.Journal, strconv.AppendInt(nil, written.Pairs, 10), 0o600)
+		j.report(j.Progress, *written, pairs[done-1].GetKey())
 	}
-	j.report(j.Progress, total, pairs[len(pairs)-1].GetKey())
 	return nil
 }
 
-// clearRange deletes all keys in the backup's range. Any progress resets the retry timeout. mayDeleteLate
-// is set if an attempt may still take effect.
-func (j *Job) clearRange(ctx context.Context, m Manifest) (mayDeleteLate bool, err error) {
+// clearRange deletes all keys in the backup's range.
+func (j *Job) clearRange(ctx context.Context, m Manifest) error {
 	j.beginPhase(PhaseDelete, Total{})
-	for next, progressed := m.From, true; progressed; {
-		err := j.retry(ctx, next, m.To, func() error {
-			done, _, err := j.Client.DeleteRange(next, m.To)
-			_, isTxn := j.Client.(*kvclient.TxnClient) // which repeats lost calls by itself
-			mayDeleteLate = mayDeleteLate || err != nil || isTxn
-			// After a partial deletion, start a new retry loop for the rest of the range.
-			progressed = err != nil && bytes.Compare(done, next) > 0
-			if progressed {
-				next = done
-				return nil
+	for part := j.Client.Part(m.From, m.To); ; part = j.Client.Part(part.To, m.To) {
+		if err := j.writeOnce(ctx, part, false /* fills */, part.Delete); err != nil || bytes.Equal(part.To, m.To) {
+			return err
+		}
+	}
+}
+
+// errUnsettled indicates that a restore can neither repeat a write nor count it as done.
+var errUnsettled = errors.New("a write had no response, and repeating it might undo another client's change; " +
+	"stop all other clients, and repeat the restore")
+
+// writeOnce lets write change a part exactly once. The part then has keys if fills is set, and
+// otherwise none.
+//
+// A second effect could undo what another client has done since the first. After a write without a
+// response, a fence therefore keeps it from taking effect later, and the write is repeated only if the
+// region has applied no write at all.
+func (j *Job) writeOnce(ctx context.Context, part *kvclient.Part, fills bool, write func() error) error {
+	return j.retry(ctx, part.From, part.To, func() error {
+		isEmpty, err := part.Mark()
+		if err == nil && (fills || !isEmpty) {
+			err = write()
+		}
+		if !errors.Is(err, kvclient.ErrOutcomeUnknown) {
+			return err
+		}
+		var unwritten bool
+		var found []*kvrpcpb.KvPair
+		checkErr := j.retry(ctx, part.From, part.To, func() (err error) {
+			if unwritten, err = part.Fence(); err == nil && !unwritten {
+				found, _, err = j.Client.Scan(part.From, part.To, 1)
 			}
 			return err
 		})
-		if err != nil {
-			return mayDeleteLate, err
+		switch {
+		case checkErr == nil && unwritten:
+			return err
+		case checkErr == nil && (len(found) > 0) == fills:
+			return nil
 		}
-	}
-	return mayDeleteLate, nil
+		return fmt.Errorf("%w (%w)", errUnsettled, cmp.Or(checkErr, err))
+	})
 }
 
 // restoredPrefix returns how many of the backup's leading pairs the cluster already contains. It
 // returns an error if the range contains data that is not in the backup. A key whose value differs
-// from the backup counts as such data.
-func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (prefix int64, err error) {
+// from the backup counts as such data. It also fails if a pair is missing before one that
+// exists, or among the given number of written pairs.
+func (j *Job) restoredPrefix(ctx context.Context, m Manifest, written int64) (prefix int64, err error) {
 	j.beginPhase(PhaseCompare, m.Total)
 	var seen Total
 	var page []*kvrpcpb.KvPair // the cluster's next pairs
 	next := m.From
 	last := false
-	// gap is set once a pair of the backup is missing. The comparison still continues, to find
-	// foreign data.
-	gap := false
 	// fill leaves the page empty only if the cluster has no more keys.
 	fill := func() (err error) {
 		for len(page) == 0 && !last {
@@ -258,21 +267,20 @@ func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (prefix int64, err
 			case len(page) == 0:
 				return errStopIteration // all remaining pairs are missing
 			case bytes.Compare(page[0].GetKey(), p.Key) > 0:
-				gap = true
+				// The pair is missing. The comparison continues, to find other data.
 			case !bytes.Equal(page[0].GetKey(), p.Key) || !bytes.Equal(page[0].GetValue(), p.Value):
 				return rangeNotEmptyError(m, page[0].GetKey())
 			default:
 				page = page[1:]
-			}
-			if !gap {
 				prefix++
+				written = max(written, seen.Pairs+1) // a restore writes in key order
 			}
 			seen.add(Total{Pairs: 1, Bytes: p.bytes()})
 			j.report(j.CheckProgress, seen, p.Key)
 			return nil
 		})
 		if errors.Is(err, errStopIteration) {
-			return prefix, nil
+			break
 		}
 		if err != nil {
 			return 0, err
@@ -285,6 +293,10 @@ func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (prefix int64, err
 	}
 	if len(page) > 0 {
 		return prefix, rangeNotEmptyError(m, page[0].GetKey())
+	}
+	if prefix < written {
+		return prefix, fmt.Errorf("another client has deleted restored keys (%d of the first %d); "+
+			"stop it, and specify replace to delete all keys in the range and start over", written-prefix, written)
 	}
 	return prefix, nil
 }

@@ -154,8 +154,8 @@ func (c *Client) DeleteRange(start, end []byte) (done []byte, positions []*ordea
 	return done, positions, nil
 }
 
-// PutMissingPart is like BatchPutPart, but leaves the keys that exist as they are. It needs the port
-// for nodes.
+// PutMissingPart is like BatchPutPart, but leaves the keys that exist as they are. After an error,
+// done counts the pairs of the last attempt. It needs the port for nodes.
 func (c *Client) PutMissingPart(pairs []*kvrpcpb.KvPair) (done int, err error) {
 	if err := wrapInvalid(region.CheckBatchPut(pairs)); err != nil {
 		return 0, fmt.Errorf("put missing: %w", err)
@@ -173,10 +173,7 @@ func (c *Client) PutMissingPart(pairs []*kvrpcpb.KvPair) (done int, err error) {
 		done = 1
 		_, _, _, _, err = c.CompareAndSwap(pairs[0].GetKey(), nil, true /* expectAbsent */, pairs[0].GetValue())
 	}
-	if err != nil {
-		return 0, err
-	}
-	return done, nil
+	return done, err
 }
 
 // prefixIn returns the length of the longest prefix of pairs that lies in the region of e.

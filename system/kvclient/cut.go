@@ -2,6 +2,7 @@ package kvclient
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"ordeal/internal/proto/kvrpcpb"
@@ -10,8 +11,8 @@ import (
 	"ordeal/world"
 )
 
-// ErrOlderBuild indicates that a store does not know a request.
-var ErrOlderBuild = errors.New("the store runs an older build")
+// ErrOlderBuild indicates that a store does not know the steps of a cut.
+var ErrOlderBuild = errors.New("runs an older build without consistent backups; upgrade it, or use its own ordeal ctl")
 
 // CutResult is the result of a step of a cut on one store.
 type CutResult struct {
@@ -51,7 +52,7 @@ func (c *Client) Cut(stores []uint64, step *ordealpb.CutRequest, timeout time.Du
 		case f == nil:
 			results[i].CutResponse = resp.GetAdmin().GetCut()
 		case f.cause == regionNotFound: // it has taken the request for one to a region
-			results[i].Err = ErrOlderBuild
+			results[i].Err = fmt.Errorf("store %d %w", store, ErrOlderBuild)
 		default:
 			results[i].Err = f.err
 		}

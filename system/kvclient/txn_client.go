@@ -11,9 +11,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
-	"ordeal/system/mvcc"
 )
 
 // TxnClient provides Client's key-value methods for a cluster that uses the transactional API. Each
@@ -98,9 +96,10 @@ func (t *TxnClient) BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error) 
 	return len(pairs), nil
 }
 
-// PutMissing writes, in one transaction, the pairs whose keys do not exist.
-func (t *TxnClient) PutMissing(pairs []*kvrpcpb.KvPair) error {
-	return t.retryOnConflict(func(txn *Txn) error {
+// PutMissingPart writes, in one transaction, the pairs whose keys do not exist. done counts all pairs,
+// even after an error.
+func (t *TxnClient) PutMissingPart(pairs []*kvrpcpb.KvPair) (done int, err error) {
+	return len(pairs), t.retryOnConflict(func(txn *Txn) error {
 		current, err := txn.Get(xslices.Map(pairs, (*kvrpcpb.KvPair).GetKey)...)
 		if err != nil {
 			return err
@@ -211,31 +210,18 @@ func (t *TxnClient) ScanPart(
 
 // DeleteRange deletes all versions of the keys in [start, end), one part of a region at a time. All
 // keys in [start, done) were deleted. An error, even ErrNotExecuted, therefore concerns only
-// the keys from done on. The deletion changes the outcome of no transaction; see
-// [mvcc.DeleteRange].
+// the keys from done on. Each part has its own timeout, and takes effect at most once. The deletion
+// changes the outcome of no transaction; see [ordeal/system/mvcc.DeleteRange].
 func (t *TxnClient) DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error) {
 	if err := wrapInvalid(region.CheckRange(start, end)); err != nil {
 		return start, nil, fmt.Errorf("delete range: %w", err)
 	}
-	txn := &Txn{o: t.c.newOp(readOp, "delete range from", start)}
 	for last := false; !last; {
-		var to []byte
-		build := func(p regionCall) wire.Call {
-			to = nil
-			if len(p.region.GetEndKey()) > 0 {
-				to = mvcc.Decode(p.region.GetEndKey())
-			}
-			to, last = clampEnd(end, to)
-			return &kvrpcpb.DeleteRangeRequest{Context: p.ctx, StartKey: start, EndKey: to}
-		}
-		p, _, err := txn.send([][]byte{start}, true /* command */, build)
-		if err != nil {
+		part := t.Part(start, end)
+		if err := part.Delete(); err != nil {
 			return start, nil, err
 		}
-		if p.GetMore() {
-			to, last = p.GetNextKey(), false
-		}
-		start = to
+		start, last = part.To, bytes.Equal(part.To, end)
 	}
 	return start, nil, nil
 }

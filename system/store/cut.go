@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -28,6 +29,8 @@ const (
 	cutIdleMax = 2 * time.Minute
 	// cutsMax limits the open views.
 	cutsMax = 4
+	// cutListMax limits the replicas in a response to LIST.
+	cutListMax = 512
 )
 
 // cuts serves the steps of cuts.
@@ -87,8 +90,8 @@ func (s *cuts) perform(step *ordealpb.CutRequest) (*ordealpb.CutResponse, error)
 	case ordealpb.CutRequest_RELEASE:
 		s.release(step.GetId())
 	case ordealpb.CutRequest_PROBE:
-		return &ordealpb.CutResponse{Replicas: s.describeReplicas(step)}, nil
-	case ordealpb.CutRequest_READ:
+		return s.probe(step), nil
+	case ordealpb.CutRequest_READ, ordealpb.CutRequest_LIST:
 		return s.read(step)
 	case ordealpb.CutRequest_CLOSE:
 		s.release(step.GetId())
@@ -170,12 +173,36 @@ func (s *cuts) openView(step *ordealpb.CutRequest) (*ordealpb.CutResponse, error
 		}
 		s.open = append(s.open, v)
 	}
-	return &ordealpb.CutResponse{Replicas: v.replicas}, nil
+	isListed := func(r *ordealpb.CutResponse_Replica) bool {
+		return !step.GetBrief() || r.GetFrozen() || r.GetAppliedIndex() < r.GetLastIndex()
+	}
+	return &ordealpb.CutResponse{Replicas: xslices.Filter(v.replicas, isListed)}, nil
 }
+
+// probe describes the logs as they are now. A brief step leaves the result in its view, for LIST.
+func (s *cuts) probe(step *ordealpb.CutRequest) *ordealpb.CutResponse {
+	if !step.GetBrief() {
+		return &ordealpb.CutResponse{Replicas: s.describeReplicas(step)}
+	}
+	v := s.find(step.GetId())
+	if v == nil || v.attempt != step.GetAttempt() {
+		return &ordealpb.CutResponse{}
+	}
+	for _, r := range v.replicas {
+		r.LastIndex = math.MaxUint64 // a replica that is gone vouches for nothing
+		if p := s.peers[r.GetRegion().GetId()]; p != nil && p.meta.GetId() == r.GetPeerId() && takesPartInCuts(p) {
+			r.LastIndex = p.group.LastIndex()
+		}
+	}
+	return &ordealpb.CutResponse{More: true}
+}
+
+// takesPartInCuts reports whether p's data and log count for its region.
+func takesPartInCuts(p *peer) bool { return p.isMember() && p.quarantine == trusted }
 
 // describeReplicas describes the members of the regions that overlap the range of a step.
 func (s *cuts) describeReplicas(step *ordealpb.CutRequest) []*ordealpb.CutResponse_Replica {
-	isListed := func(p *peer) bool { return p.isMember() && p.quarantine == trusted && overlapsCut(p.region, step) }
+	isListed := func(p *peer) bool { return takesPartInCuts(p) && overlapsCut(p.region, step) }
 	return xslices.Select(s.sortedPeers, isListed, func(p *peer) *ordealpb.CutResponse_Replica {
 		return &ordealpb.CutResponse_Replica{
 			Region:       p.region,
@@ -187,11 +214,16 @@ func (s *cuts) describeReplicas(step *ordealpb.CutRequest) []*ordealpb.CutRespon
 	})
 }
 
-// read returns the first pairs of a range from the view of a cut, within the limits of one scan.
+// read returns a page of the view of a cut: some replicas, or the first pairs of a range within the
+// limits of one scan.
 func (s *cuts) read(step *ordealpb.CutRequest) (*ordealpb.CutResponse, error) {
 	v := s.find(step.GetId())
 	if v == nil || v.attempt != step.GetAttempt() {
 		return nil, errors.New("the store no longer has the view of this backup")
+	}
+	if step.GetStep() == ordealpb.CutRequest_LIST {
+		rest := v.replicas[min(step.GetOffset(), uint64(len(v.replicas))):]
+		return &ordealpb.CutResponse{Replicas: rest[:min(len(rest), cutListMax)], More: len(rest) > cutListMax}, nil
 	}
 	page := &ordealpb.CutResponse{}
 	size := 0

@@ -21,9 +21,6 @@ func (s *operations) putMissing(p *peer, req *request, pairs []*ordealpb.KeyValu
 	if key, outside := firstOutside(p.region, pairs, (*ordealpb.KeyValue).GetKey); outside {
 		return regionError{err: region.KeyNotInRegion(key, p.region)}
 	}
-	if s.cuts.holds(p) {
-		return regionError{err: region.BusyWithBackoff("a backup is starting", regionBackoff)}
-	}
 	swaps := xslices.Map(pairs, func(kv *ordealpb.KeyValue) *ordealpb.Op {
 		return &ordealpb.Op{
 			Kind:         ordealpb.Op_COMPARE_AND_SWAP,

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -156,6 +158,10 @@ func restore(inv *invocation, args []string) error {
 	// Warn before anything is changed. Restore reports an unreadable manifest.
 	if m, err := backup.Read(args[0]); err == nil {
 		inv.warnOfBrokenTransactions(m)
+		// The backup's directory may be read-only, and must hold no other files.
+		if cache, err := os.UserCacheDir(); err == nil && os.MkdirAll(filepath.Join(cache, "ordeal"), 0o777) == nil {
+			j.Journal = filepath.Join(cache, "ordeal", fmt.Sprintf("restore-%d-%s", j.Cluster, m.Sum))
+		}
 		if replace {
 			if err := inv.confirmReplacement(j, m); err != nil {
 				return err

@@ -256,6 +256,8 @@ const (
 	CutRequest_READ CutRequest_Step = 4
 	// Ends the hold, and closes the view.
 	CutRequest_CLOSE CutRequest_Step = 5
+	// Lists the next replicas in the view, from offset on.
+	CutRequest_LIST CutRequest_Step = 6
 )
 
 // Enum value maps for CutRequest_Step.
@@ -267,6 +269,7 @@ var (
 		3: "RELEASE",
 		4: "READ",
 		5: "CLOSE",
+		6: "LIST",
 	}
 	CutRequest_Step_value = map[string]int32{
 		"PROBE":   0,
@@ -275,6 +278,7 @@ var (
 		"RELEASE": 3,
 		"READ":    4,
 		"CLOSE":   5,
+		"LIST":    6,
 	}
 )
 
@@ -2756,8 +2760,13 @@ type CutRequest struct {
 	Id       uint64 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
 	StartKey []byte `protobuf:"bytes,3,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
 	EndKey   []byte `protobuf:"bytes,4,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
-	// For OPEN and READ: counts the views of the cut, so that a delayed OPEN cannot replace a later one.
-	Attempt       uint64 `protobuf:"varint,5,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// Counts the views of the cut, so that a delayed OPEN cannot replace a later one.
+	Attempt uint64 `protobuf:"varint,5,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// If set, OPEN lists only the replicas that are frozen or have entries to apply. PROBE lists none, but
+	// updates the last indexes that LIST returns. Earlier builds ignore this field, and lack LIST.
+	Brief bool `protobuf:"varint,6,opt,name=brief,proto3" json:"brief,omitempty"`
+	// For LIST: the number of replicas to skip.
+	Offset        uint64 `protobuf:"varint,7,opt,name=offset,proto3" json:"offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2827,12 +2836,26 @@ func (x *CutRequest) GetAttempt() uint64 {
 	return 0
 }
 
+func (x *CutRequest) GetBrief() bool {
+	if x != nil {
+		return x.Brief
+	}
+	return false
+}
+
+func (x *CutRequest) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
 // CutResponse is the response to a CutRequest.
 type CutResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Replicas []*CutResponse_Replica `protobuf:"bytes,1,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	Pairs    []*KeyValue            `protobuf:"bytes,2,rep,name=pairs,proto3" json:"pairs,omitempty"`
-	// Set if the range may have further pairs.
+	// Set if the range may have further pairs, or if LIST has further replicas.
 	More          bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3306,6 +3329,9 @@ type AdminResponse struct {
 	// For CollectGarbageRequest: the locks found, and the key at which to resume, if any.
 	Locks   []*kvrpcpb.LockInfo `protobuf:"bytes,5,rep,name=locks,proto3" json:"locks,omitempty"`
 	NextKey []byte              `protobuf:"bytes,6,opt,name=next_key,json=nextKey,proto3" json:"next_key,omitempty"`
+	// After a split: no entry between this index and the split has written to the region. Earlier builds
+	// leave it 0.
+	WriteIndex uint64 `protobuf:"varint,7,opt,name=write_index,json=writeIndex,proto3" json:"write_index,omitempty"`
 	// For ReportReplicasRequest.
 	ReplicaReports *ReplicaReports `protobuf:"bytes,20,opt,name=replica_reports,json=replicaReports,proto3" json:"replica_reports,omitempty"`
 	// For CutRequest.
@@ -3384,6 +3410,13 @@ func (x *AdminResponse) GetNextKey() []byte {
 		return x.NextKey
 	}
 	return nil
+}
+
+func (x *AdminResponse) GetWriteIndex() uint64 {
+	if x != nil {
+		return x.WriteIndex
+	}
+	return 0
 }
 
 func (x *AdminResponse) GetReplicaReports() *ReplicaReports {
@@ -9601,21 +9634,24 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x03cut\x18\x16 \x01(\v2\x1b.ordeal.ordealpb.CutRequestH\x00R\x03cutB\x06\n" +
 	"\x04body\"D\n" +
 	"\x11PutMissingRequest\x12/\n" +
-	"\x05pairs\x18\x01 \x03(\v2\x19.ordeal.ordealpb.KeyValueR\x05pairs\"\xeb\x01\n" +
+	"\x05pairs\x18\x01 \x03(\v2\x19.ordeal.ordealpb.KeyValueR\x05pairs\"\xa3\x02\n" +
 	"\n" +
 	"CutRequest\x124\n" +
 	"\x04step\x18\x01 \x01(\x0e2 .ordeal.ordealpb.CutRequest.StepR\x04step\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tstart_key\x18\x03 \x01(\fR\bstartKey\x12\x17\n" +
 	"\aend_key\x18\x04 \x01(\fR\x06endKey\x12\x18\n" +
-	"\aattempt\x18\x05 \x01(\x04R\aattempt\"G\n" +
+	"\aattempt\x18\x05 \x01(\x04R\aattempt\x12\x14\n" +
+	"\x05brief\x18\x06 \x01(\bR\x05brief\x12\x16\n" +
+	"\x06offset\x18\a \x01(\x04R\x06offset\"Q\n" +
 	"\x04Step\x12\t\n" +
 	"\x05PROBE\x10\x00\x12\b\n" +
 	"\x04HOLD\x10\x01\x12\b\n" +
 	"\x04OPEN\x10\x02\x12\v\n" +
 	"\aRELEASE\x10\x03\x12\b\n" +
 	"\x04READ\x10\x04\x12\t\n" +
-	"\x05CLOSE\x10\x05\"\xc4\x02\n" +
+	"\x05CLOSE\x10\x05\x12\b\n" +
+	"\x04LIST\x10\x06\"\xc4\x02\n" +
 	"\vCutResponse\x12@\n" +
 	"\breplicas\x18\x01 \x03(\v2$.ordeal.ordealpb.CutResponse.ReplicaR\breplicas\x12/\n" +
 	"\x05pairs\x18\x02 \x03(\v2\x19.ordeal.ordealpb.KeyValueR\x05pairs\x12\x12\n" +
@@ -9650,14 +9686,16 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x04peer\x18\x02 \x01(\v2\x13.ordeal.metapb.PeerR\x04peer\"@\n" +
 	"\x15TransferLeaderRequest\x12'\n" +
 	"\x04peer\x18\x01 \x01(\v2\x13.ordeal.metapb.PeerR\x04peer\"\x0f\n" +
-	"\rStatusRequest\"\x8c\x03\n" +
+	"\rStatusRequest\"\xad\x03\n" +
 	"\rAdminResponse\x128\n" +
 	"\fregion_error\x18\x01 \x01(\v2\x15.ordeal.errorpb.ErrorR\vregionError\x12/\n" +
 	"\aregions\x18\x02 \x03(\v2\x15.ordeal.metapb.RegionR\aregions\x125\n" +
 	"\x06status\x18\x03 \x01(\v2\x1d.ordeal.ordealpb.RegionStatusR\x06status\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12.\n" +
 	"\x05locks\x18\x05 \x03(\v2\x18.ordeal.kvrpcpb.LockInfoR\x05locks\x12\x19\n" +
-	"\bnext_key\x18\x06 \x01(\fR\anextKey\x12H\n" +
+	"\bnext_key\x18\x06 \x01(\fR\anextKey\x12\x1f\n" +
+	"\vwrite_index\x18\a \x01(\x04R\n" +
+	"writeIndex\x12H\n" +
 	"\x0freplica_reports\x18\x14 \x01(\v2\x1f.ordeal.ordealpb.ReplicaReportsR\x0ereplicaReports\x12.\n" +
 	"\x03cut\x18\x15 \x01(\v2\x1c.ordeal.ordealpb.CutResponseR\x03cut\"\xeb\x01\n" +
 	"\fRegionStatus\x12+\n" +

@@ -2401,6 +2401,12 @@ func (m *CutRequest) EncodedSize() int {
 		return 0
 	}
 	n := len(m.unknownFields)
+	if m.Offset != 0 {
+		n += codec.SizeNumber(7<<3|codec.Varint, m.Offset)
+	}
+	if m.Brief {
+		n += codec.SizeNumber(6<<3|codec.Varint, codec.Bool(m.Brief))
+	}
 	if m.Attempt != 0 {
 		n += codec.SizeNumber(5<<3|codec.Varint, m.Attempt)
 	}
@@ -2427,6 +2433,12 @@ func (m *CutRequest) PrependTo(b []byte) []byte {
 	if len(m.unknownFields) > 0 {
 		b = codec.PrependRaw(b, m.unknownFields)
 	}
+	if m.Offset != 0 {
+		b = codec.PrependNumber(b, 7<<3|codec.Varint, m.Offset)
+	}
+	if m.Brief {
+		b = codec.PrependNumber(b, 6<<3|codec.Varint, codec.Bool(m.Brief))
+	}
 	if m.Attempt != 0 {
 		b = codec.PrependNumber(b, 5<<3|codec.Varint, m.Attempt)
 	}
@@ -2452,7 +2464,7 @@ func (m *CutRequest) DecodeKnown(data []byte) bool {
 	for d.More() {
 		switch d.Number() {
 		case 1<<3 | codec.Varint:
-			m.Step = CutRequest_Step(d.Enum(0b111111))
+			m.Step = CutRequest_Step(d.Enum(0b1111111))
 		case 2<<3 | codec.Varint:
 			m.Id = d.Number()
 		case 3<<3 | codec.Delimited:
@@ -2461,6 +2473,10 @@ func (m *CutRequest) DecodeKnown(data []byte) bool {
 			m.EndKey = d.Bytes()
 		case 5<<3 | codec.Varint:
 			m.Attempt = d.Number()
+		case 6<<3 | codec.Varint:
+			m.Brief = d.Number() != 0
+		case 7<<3 | codec.Varint:
+			m.Offset = d.Number()
 		default:
 			return false
 		}
@@ -2473,7 +2489,7 @@ func (m *CutRequest) IsKnown() bool {
 	if m == nil {
 		return true
 	}
-	if !codec.IsDeclared(0b111111, uint64(m.GetStep())) {
+	if !codec.IsDeclared(0b1111111, uint64(m.GetStep())) {
 		return false
 	}
 	return len(m.unknownFields) == 0
@@ -3091,6 +3107,9 @@ func (m *AdminResponse) EncodedSize() int {
 	if m.ReplicaReports != nil {
 		n += codec.SizeDelimited(20<<3|codec.Delimited, m.ReplicaReports.EncodedSize())
 	}
+	if m.WriteIndex != 0 {
+		n += codec.SizeNumber(7<<3|codec.Varint, m.WriteIndex)
+	}
 	if len(m.NextKey) > 0 {
 		n += codec.SizeDelimited(6<<3|codec.Delimited, len(m.NextKey))
 	}
@@ -3125,6 +3144,9 @@ func (m *AdminResponse) PrependTo(b []byte) []byte {
 	}
 	if m.ReplicaReports != nil {
 		b = codec.PrependHeader(m.ReplicaReports.PrependTo(b), b, 20<<3|codec.Delimited)
+	}
+	if m.WriteIndex != 0 {
+		b = codec.PrependNumber(b, 7<<3|codec.Varint, m.WriteIndex)
 	}
 	if len(m.NextKey) > 0 {
 		b = codec.PrependBytes(b, 6<<3|codec.Delimited, m.NextKey)
@@ -3173,6 +3195,8 @@ func (m *AdminResponse) DecodeKnown(data []byte) bool {
 			m.Locks = append(m.Locks, v)
 		case 6<<3 | codec.Delimited:
 			m.NextKey = d.Bytes()
+		case 7<<3 | codec.Varint:
+			m.WriteIndex = d.Number()
 		case 20<<3 | codec.Delimited:
 			v := &ReplicaReports{}
 			d.Require(m.ReplicaReports == nil && v.DecodeKnown(d.Delimited()))
