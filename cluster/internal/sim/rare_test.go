@@ -26,8 +26,10 @@ func TestRareStates(t *testing.T) {
 			"batch-split region(0) keys(2) left\n",
 		"removal-unsynced": "+0.4s for 5s disk all slow(0.020s)\n" +
 			"+0.5s for 0.5s delay-messages removal region(0) on(0)\n",
-		"second-voter-removing": "+0.5s conf-change shrink region(0)\n",
-		"longer-stale-log":      "+0.5s for 3s deposed-leader tail region(0) clients=0xf after 0.020s asks\n",
+		// PD may add a replica between the two removals of one attempt.
+		"second-voter-removing": "+0.1s conf-change shrink region(0)\n+0.5s conf-change shrink region(0)\n" +
+			"+0.9s conf-change shrink region(0)\n",
+		"longer-stale-log": "+0.5s for 3s deposed-leader tail region(0) clients=0xf after 0.020s asks\n",
 	} {
 		t.Run(state, func(t *testing.T) {
 			t.Parallel()
