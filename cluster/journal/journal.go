@@ -22,8 +22,8 @@ type Journal struct {
 
 	// lastLogged records when each state was last logged, to rate-limit repeated states.
 	lastLogged map[stateKey]world.Time
-	// bursts counts the recent lines about each state of a node. Its keys have no regions.
-	bursts map[stateKey]burst
+	// bursts counts the recent lines about each state of a node.
+	bursts lineCounts
 	// campaigns holds the last term in which each peer campaigned. It filters out duplicates,
 	// because stores publish a campaign more than once.
 	campaigns map[peer]uint64
@@ -41,12 +41,6 @@ type stateKey struct {
 	region uint64
 	// other is a second region that is involved, or 0.
 	other uint64
-}
-
-// burst counts the lines since a time.
-type burst struct {
-	began world.Time
-	lines int
 }
 
 // peer identifies the replica of a region on a store.
@@ -70,7 +64,6 @@ func New(now func() world.Time, log func(nodelog.Line)) *Journal {
 		now:        now,
 		log:        log,
 		lastLogged: map[stateKey]world.Time{},
-		bursts:     map[stateKey]burst{},
 		campaigns:  map[peer]uint64{},
 		reports:    map[uint64]epoch{},
 	}
@@ -121,15 +114,10 @@ func (j *Journal) logState(node, name, description string, region, other uint64)
 	if description == "" || repeated {
 		return
 	}
-	b := j.bursts[stateKey{node: node, event: name}]
-	if j.now() >= b.began+stateLogInterval {
-		b = burst{began: j.now()}
-	}
-	b.lines++
-	j.bursts[stateKey{node: node, event: name}] = b
-	if b.lines > burstLinesMax {
+	lines := j.bursts.add(node, name, j.now(), stateLogInterval)
+	if lines > burstLinesMax {
 		return
-	} else if b.lines == burstLinesMax {
+	} else if lines == burstLinesMax {
 		description += "; further regions are omitted for up to a second"
 	}
 	putBounded(j.lastLogged, key, j.now())

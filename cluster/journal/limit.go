@@ -14,22 +14,32 @@ const (
 	eventInterval = world.Time(time.Minute)
 )
 
-// Limiter bounds the log of one long-running node. Its zero value is ready to use.
-type Limiter struct {
-	// began is the start of the current interval.
-	began world.Time
-	// lines counts the lines of each event since then.
-	lines map[string]int
-}
+// Limiter bounds the log of a long-running node. Its zero value is ready to use.
+type Limiter struct{ counts lineCounts }
 
 // Admit reports whether a line may be logged. It adds a notice to the last line that it admits.
 func (lim *Limiter) Admit(l *nodelog.Line) bool {
-	if lim.lines == nil || l.At >= lim.began+eventInterval {
-		*lim = Limiter{began: l.At, lines: map[string]int{}}
-	}
-	lim.lines[l.Event]++
-	if lim.lines[l.Event] == eventLinesMax {
+	lines := lim.counts.add(l.Node, l.Event, l.At, eventInterval)
+	if lines == eventLinesMax {
 		l.Text += "; further lines of this event are omitted for up to a minute"
 	}
-	return lim.lines[l.Event] <= eventLinesMax
+	return lines <= eventLinesMax
+}
+
+// lineCounts counts the lines of each node and event in consecutive intervals.
+type lineCounts struct {
+	// began is the start of the current interval.
+	began world.Time
+	// lines has keys without regions.
+	lines map[stateKey]int
+}
+
+// add counts a line, and returns the number of such lines in the current interval.
+func (c *lineCounts) add(node, event string, now, interval world.Time) int {
+	if c.lines == nil || now >= c.began+interval {
+		*c = lineCounts{began: now, lines: map[stateKey]int{}}
+	}
+	key := stateKey{node: node, event: event}
+	c.lines[key]++
+	return c.lines[key]
 }
