@@ -67,8 +67,9 @@ var poolConfigs = [numPools]struct {
 	callPool: {name: "calls", capacity: 32 << 20},
 	// Raft's messages queue behind the writes of this pool, and each replica copies them
 	// repeatedly.
-	requestPool:  {name: "requests", capacity: 16 << 20},
-	elementPool:  {name: "elements", capacity: 16 << 20},
+	requestPool: {name: "requests", capacity: 16 << 20},
+	// One turn of the store may have to execute all elements of this pool.
+	elementPool:  {name: "elements", capacity: 8 << 20},
 	lockPool:     {name: "locks", capacity: 40 << 20},
 	pagePool:     {name: "pages", capacity: 16 << 20},
 	responsePool: {name: "responses", capacity: 48 << 20},

@@ -197,7 +197,7 @@ func (c *cappedCluster) requireAlive(t *testing.T) {
 		select {
 		case <-p.exited:
 			log, _ := os.ReadFile(p.log)
-			log = log[max(bytes.Index(log, []byte("fatal error")), 0):]
+			log = log[max(bytes.Index(log, []byte("fatal error")), bytes.Index(log, []byte("panic:")), 0):]
 			t.Fatalf("node %d has died:\n%.2500s", p.id, log)
 		default:
 		}

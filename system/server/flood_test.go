@@ -99,7 +99,7 @@ func TestEveryPDMethodReturnsItsMemory(t *testing.T) {
 	}
 }
 
-func TestPDRefusesLongKeys(t *testing.T) {
+func TestPDRefusesInvalidKeysAndNames(t *testing.T) {
 	t.Parallel()
 	c := clustertest.StartSingle(t, false /* txn */, nil)
 	pd, err := grpc.NewClient(c.PDs[0], grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -112,6 +112,8 @@ func TestPDRefusesLongKeys(t *testing.T) {
 		"ScanRegions":   &pdpb.ScanRegionsRequest{EndKey: long},
 		"QueryRegion":   &pdpb.QueryRegionRequest{PrevKeys: [][]byte{long}},
 		"SplitRegions":  &pdpb.SplitRegionsRequest{SplitKeys: [][]byte{long}},
+
+		"UpdateServiceGCSafePoint": &pdpb.UpdateServiceGCSafePointRequest{ServiceId: []byte("\xff")},
 	} {
 		err := pd.Invoke(t.Context(), "/pdpb.PD/"+name, req, &pdpb.GetRegionResponse{})
 		require.Equal(t, codes.InvalidArgument, status.Code(err), "%s: %v", name, err)
@@ -120,10 +122,17 @@ func TestPDRefusesLongKeys(t *testing.T) {
 	require.NoError(t, pd.Invoke(t.Context(), "/pdpb.PD/GetRegion", &pdpb.GetRegionRequest{RegionKey: long[1:]}, got))
 	require.NotNil(t, got.GetRegion())
 
-	resp, err := http.Get("http://" + c.PDs[0] + "/pd/api/v1/region/key/" + strings.Repeat("k", len(long)))
-	require.NoError(t, err)
-	resp.Body.Close()
-	require.Equal(t, http.StatusBadRequest, resp.StatusCode)
+	for path, method := range map[string]string{
+		"region/key/" + strings.Repeat("k", len(long)): http.MethodGet,
+		"schedulers/%ff": http.MethodDelete,
+	} {
+		req, err := http.NewRequest(method, "http://"+c.PDs[0]+"/pd/api/v1/"+path, nil)
+		require.NoError(t, err)
+		resp, err := http.DefaultClient.Do(req)
+		require.NoError(t, err)
+		resp.Body.Close()
+		require.Equal(t, http.StatusBadRequest, resp.StatusCode, method)
+	}
 }
 
 // TestRoutesTakeTurns checks that only a few handlers of a route run, and that other routes are served

@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net/http"
 	"slices"
 	"sync/atomic"
 
+	"google.golang.org/protobuf/proto"
+
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/system/tikvrpc"
@@ -50,8 +54,14 @@ func (c *pdClient) callMember(
 	return c.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) { return tikvrpc.CallMember(p, id, req) })
 }
 
-// callLeader sends a request to the PD leader, searching for it for up to tikvrpc.LeaderTimeout.
+// callLeader sends a request to the PD leader, searching for it for up to tikvrpc.LeaderTimeout. It
+// returns an *httpError for a request with an overlong key, or with a string that is not UTF-8, for
+// which wire.Marshal would panic.
 func (c *pdClient) callLeader(ctx context.Context, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
+	_, encodingErr := proto.Marshal(req)
+	if err := errors.Join(wire.CheckPDKeys(req), encodingErr); err != nil {
+		return nil, &httpError{status: http.StatusBadRequest, text: err.Error()}
+	}
 	return c.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
 		resp, leader, err := tikvrpc.CallLeader(ctx, p, world.NodeID(c.lastLeader.Load()), c.addresses, req)
 		if err != nil {

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"net/http"
 	"slices"
 
 	"google.golang.org/grpc"
@@ -97,13 +96,9 @@ func (svc *pdService) setClientURL(m *pdpb.Member) {
 
 // forward sends a request to the PD leader and returns the response, which has type R. Its errors
 // are gRPC statuses.
-func forward[R proto.Message](ctx context.Context, svc *pdService, req proto.Message) (got R, err error) {
-	wrapped := wire.Wrap(&ordealpb.PDRequest{}, req)
-	if err := wire.CheckPDKeys(wrapped); err != nil {
-		return got, &httpError{status: http.StatusBadRequest, text: err.Error()}
-	}
-	resp, err := svc.pd.callLeader(ctx, wrapped)
-	got, _ = wire.Inner(resp).(R)
+func forward[R proto.Message](ctx context.Context, svc *pdService, req proto.Message) (R, error) {
+	resp, err := svc.pd.callLeader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
+	got, _ := wire.Inner(resp).(R)
 	return got, unavailable(err)
 }
 
@@ -172,8 +167,8 @@ func (e *httpError) GRPCStatus() *status.Status { return status.New(codes.Invali
 // unavailable converts the error of a failed PD call to a gRPC status. It returns nil for nil.
 func unavailable(err error) error {
 	switch {
-	case err == nil:
-		return nil
+	case err == nil, status.Code(err) == codes.InvalidArgument:
+		return err
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return status.FromContextError(err).Err()
 	}

@@ -46,13 +46,15 @@ const (
 )
 
 // depositBytes returns the memory to reserve for what a short request may expand into: a list in a
-// response of PD, or locks, each of which has a copy of the primary key.
+// response of PD, the deletions of a range, or locks, each of which has a copy of the primary key.
 func depositBytes(req proto.Message) int {
 	switch r := req.(type) {
 	case *pdpb.ScanRegionsRequest:
 		return min(cmp.Or(max(int(r.GetLimit()), 0), listedRegionsMax), listedRegionsMax) * regionBytes
 	case *pdpb.QueryRegionRequest:
 		return min(len(r.GetIds())+len(r.GetKeys())+len(r.GetPrevKeys()), listedRegionsMax) * regionBytes
+	case *kvrpcpb.DeleteRangeRequest:
+		return 2 * partBytes
 	case *kvrpcpb.PrewriteRequest:
 		return len(r.GetMutations()) * len(r.GetPrimaryLock())
 	case *kvrpcpb.PessimisticLockRequest:

@@ -112,11 +112,10 @@ func readBytes(r io.Reader, n int) ([]byte, error) {
 // readSmall returns the current message, which must be small. It is read before it is admitted, so
 // that a client that sends it slowly holds no claim.
 func (s *stream) readSmall() ([]byte, error) {
-	held := 2 * s.unread // gRPC has a copy
-	if !s.conn.tryHold(held) {
+	if !s.conn.tryHold(2 * s.unread) { // gRPC has a copy
 		return nil, errOverloaded
 	}
-	defer s.conn.unhold(held)
+	defer s.conn.unhold(2 * s.unread)
 	return readBytes(s, s.unread)
 }
 
