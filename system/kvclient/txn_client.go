@@ -211,7 +211,7 @@ func (t *TxnClient) ScanPart(
 // DeleteRange deletes all versions of the keys in [start, end), one part of a region at a time. All
 // keys in [start, done) were deleted. An error, even ErrNotExecuted, therefore concerns only
 // the keys from done on. Each part has its own timeout, and takes effect at most once. The deletion
-// changes the outcome of no transaction; see [ordeal/system/mvcc.DeleteRange].
+// changes the outcome of no transaction; see mvcc.DeleteRange.
 func (t *TxnClient) DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error) {
 	if err := wrapInvalid(region.CheckRange(start, end)); err != nil {
 		return start, nil, fmt.Errorf("delete range: %w", err)

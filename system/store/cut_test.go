@@ -78,3 +78,20 @@ func TestCutKeepsTheViewOfItsLatestAttempt(t *testing.T) {
 	s.tickAll(int(cutIdleMax / s.cfg.TickInterval))
 	require.Zero(t, s.machine(1).eng.OpenViews())
 }
+
+// TestCutHoldsTheCompactionBeforeHibernation checks a proposal that is frequent among many regions.
+func TestCutHoldsTheCompactionBeforeHibernation(t *testing.T) {
+	t.Parallel()
+	s := &script{t: t}
+	s.do("cluster stores=1 hibernate=5", "put s1 a 1", "put s1 a 2")
+	node := s.machine(1).node
+	node.cfg.LogIdleBytes = 1
+	group := node.peers[1].group
+	last := group.LastIndex()
+	cutStep(s, ordealpb.CutRequest_HOLD, 1, 0)
+	s.tickAll(8) // within cutHoldMax
+	require.Equal(t, last, group.LastIndex())
+	cutStep(s, ordealpb.CutRequest_RELEASE, 1, 0)
+	s.tickAll(10)
+	require.Greater(t, group.LastIndex(), last)
+}
