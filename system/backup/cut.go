@@ -215,7 +215,7 @@ func (c *cut) chooseParts(views responses) ([]cutPart, error) {
 		}
 		// The keys of a frozen region may already take writes in another one.
 		if best == nil || best.GetFrozen() {
-			return nil, fmt.Errorf("the region of key %s is merging, or none of its stores took part", region.FormatKey(next))
+			return nil, fmt.Errorf("the region of key %q is merging, or none of its stores took part", next)
 		}
 		parts = append(parts, *best)
 		if region.EndsIn(best.GetRegion(), c.to) {
