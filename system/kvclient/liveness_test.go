@@ -27,7 +27,9 @@ func TestProbesShareADeadlineUntilTheStoreResponds(t *testing.T) {
 	const ms = time.Millisecond
 	var l Liveness
 	store := &silentStore{}
-	await := func(now time.Duration) error { return l.Await(store, world.Addr{Node: 1}, world.Time(now), time.Second) }
+	await := func(now time.Duration) error {
+		return l.Await(store, world.Addr{Node: 1}, world.Time(now), time.Second)
+	}
 	for _, now := range []time.Duration{0, 100 * ms, 600 * ms} {
 		err := await(now)
 		require.ErrorIs(t, err, world.ErrRefused)
