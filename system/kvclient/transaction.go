@@ -192,6 +192,7 @@ func (t *Txn) send(keys [][]byte, command bool, build callBuilder) (p regionCall
 // divideKeys returns the keys for one call to a region and the other keys, in their order.
 func (t *Txn) divideKeys(keys [][]byte, r *metapb.Region) (inside, outside [][]byte) {
 	keysMax := min(cmp.Or(t.opts.BatchKeysMax, mvcc.KeysMax), cmp.Or(t.callKeysMax, mvcc.KeysMax))
+	keysMax = min(keysMax, region.BatchBytesMax/max(len(t.primary), 1)) // see mvcc.PrimaryCopyBytes
 	room := region.BatchBytesMax
 	for _, k := range keys {
 		if len(inside) < keysMax && room >= 0 && region.Contains(r, mvcc.Encode(k)) {

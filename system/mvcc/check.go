@@ -81,6 +81,18 @@ func CheckKey(key []byte) error {
 	return nil
 }
 
+// PrimaryCopyBytes returns the size of the copies of the primary key in the locks that req would write.
+func PrimaryCopyBytes(req proto.Message) int {
+	r, writesLocks := req.(interface {
+		GetMutations() []*kvrpcpb.Mutation
+		GetPrimaryLock() []byte
+	})
+	if !writesLocks {
+		return 0
+	}
+	return len(r.GetMutations()) * len(r.GetPrimaryLock())
+}
+
 // checkContents validates the type of a request, and its keys and mutations.
 func checkContents(req proto.Message) error {
 	keys := Keys(req)
@@ -90,6 +102,10 @@ func checkContents(req proto.Message) error {
 	}
 	if r, ok := req.(interface{ GetPrimaryLock() []byte }); ok && len(r.GetPrimaryLock()) > KeySizeMax {
 		return fmt.Errorf("primary key too large: %d B (limit: %d B)", len(r.GetPrimaryLock()), KeySizeMax)
+	}
+	if n := PrimaryCopyBytes(req); n > region.BatchBytesMax {
+		return fmt.Errorf("request too large: its locks would hold %d B of copies of the primary key (limit: %d B); "+
+			"send fewer keys at once", n, region.BatchBytesMax)
 	}
 
 	size := 0 // of the keys and values, in bytes

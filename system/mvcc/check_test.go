@@ -34,6 +34,10 @@ func TestCheck(t *testing.T) {
 			PrimaryLock: make([]byte, 5000),
 			Mutations:   []*kvrpcpb.Mutation{{Key: key[0]}},
 		},
+		"copies of the primary key": &kvrpcpb.PessimisticLockRequest{
+			PrimaryLock: make([]byte, 257),
+			Mutations:   slices.Repeat([]*kvrpcpb.Mutation{{Key: key[0]}}, KeysMax),
+		},
 		"request too large: 16385 keys": &kvrpcpb.CommitRequest{Keys: slices.Repeat(key, KeysMax+1)},
 		"request too large: 1 keys and 9437": &kvrpcpb.PrewriteRequest{
 			Mutations: []*kvrpcpb.Mutation{{Key: key[0], Value: make([]byte, 9<<20)}},

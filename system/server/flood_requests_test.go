@@ -87,7 +87,11 @@ var (
 		tinyShape,
 		{
 			name: "most", prefix: 't', elements: mvcc.KeysMax, listBytes: math.MaxInt,
-			keyBytes: 4, valueBytes: 1, primaryBytes: mvcc.KeySizeMax,
+			keyBytes: 4, valueBytes: 1, primaryBytes: region.BatchBytesMax / mvcc.KeysMax,
+		},
+		{
+			name: "too-copied", prefix: 't', elements: mvcc.KeysMax, listBytes: math.MaxInt,
+			keyBytes: 4, primaryBytes: mvcc.KeySizeMax,
 		},
 		{name: "too-many", elements: wire.CallElementsMax - 100, listBytes: math.MaxInt},
 		{name: "too-large", prefix: 'x', elements: 2, listBytes: 60 << 20, keyBytes: 20 << 20, valueBytes: 20 << 20},

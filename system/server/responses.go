@@ -46,7 +46,7 @@ const (
 )
 
 // depositBytes returns the memory to reserve for what a short request may expand into: a list in a
-// response of PD, the deletions of a range, or locks, each of which has a copy of the primary key.
+// response of PD, or the deletions of a range.
 func depositBytes(req proto.Message) int {
 	switch r := req.(type) {
 	case *pdpb.ScanRegionsRequest:
@@ -55,10 +55,6 @@ func depositBytes(req proto.Message) int {
 		return min(len(r.GetIds())+len(r.GetKeys())+len(r.GetPrevKeys()), listedRegionsMax) * regionBytes
 	case *kvrpcpb.DeleteRangeRequest:
 		return 2 * partBytes
-	case *kvrpcpb.PrewriteRequest:
-		return len(r.GetMutations()) * len(r.GetPrimaryLock())
-	case *kvrpcpb.PessimisticLockRequest:
-		return len(r.GetMutations()) * len(r.GetPrimaryLock())
 	}
 	return 0
 }

@@ -8,6 +8,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
+	"ordeal/system/mvcc"
 	"ordeal/world"
 )
 
@@ -72,6 +73,9 @@ func (s *operations) admit(p *peer, req *request) *errorpb.Error {
 func requestCost(body *ordealpb.Request, size int) uint64 {
 	if isMultiKeyRead(body) {
 		size += scanCost
+	}
+	if call := body.GetTxn(); call != nil {
+		size += mvcc.PrimaryCopyBytes(wire.Inner(call))
 	}
 	return uint64(size) + requestOverhead
 }
