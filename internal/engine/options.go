@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"math/bits"
 	"sync/atomic" //tidy:sync Pebble reports flushes from its own goroutines
 	"syscall"
 
@@ -222,9 +223,16 @@ type logger struct {
 // Infof implements pebble.Logger.
 func (logger) Infof(string, ...any) {}
 
-// Errorf implements pebble.Logger.
+// backgroundErrors counts the calls of Errorf in this process.
+var backgroundErrors atomic.Uint64
+
+// Errorf implements pebble.Logger. Pebble may retry without a pause, so after the first errors, it logs
+// only those whose number is a power of two.
 func (logger) Errorf(format string, args ...any) {
-	slog.Error("engine: " + fmt.Sprintf(format, args...))
+	const loggedInFull = 64
+	if n := backgroundErrors.Add(1); n <= loggedInFull || bits.OnesCount64(n) == 1 {
+		slog.Error("engine: "+fmt.Sprintf(format, args...), "number", n)
+	}
 }
 
 // Fatalf implements pebble.Logger.
