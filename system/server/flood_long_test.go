@@ -10,6 +10,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"os"
 	"os/exec"
@@ -46,6 +47,35 @@ var (
 	floodCalls    = flag.Int("flood-calls", 1000, "`number` of concurrent calls")
 	floodRegions  = flag.Int("flood-regions", 300, "`number` of regions for the floods of PD and of pages")
 	floodKeyBytes = flag.Int("flood-key-bytes", 4000, "`size` of their keys")
+)
+
+var (
+	largeShape = shape{
+		name: "large", prefix: 'l', elements: 360, listBytes: region.BatchBytesMax,
+		keyBytes: mvcc.KeySizeMax, valueBytes: region.MaxValueSize, period: 48,
+	}
+	// storeShapes starts with the valid shapes.
+	storeShapes = []shape{
+		largeShape,
+		tinyShape,
+		{
+			name: "most", prefix: 't', elements: mvcc.KeysMax, listBytes: math.MaxInt,
+			keyBytes: 4, valueBytes: 1, primaryBytes: region.BatchBytesMax / mvcc.KeysMax,
+		},
+		{
+			name: "too-copied", prefix: 't', elements: mvcc.KeysMax, listBytes: math.MaxInt,
+			keyBytes: 4, primaryBytes: mvcc.KeySizeMax,
+		},
+		{name: "too-many", elements: wire.CallElementsMax - 100, listBytes: math.MaxInt},
+		{name: "too-large", prefix: 'x', elements: 2, listBytes: 60 << 20, keyBytes: 20 << 20, valueBytes: 20 << 20},
+	}
+	pdShapes = []shape{
+		{name: "large", prefix: 'l', elements: 250, listBytes: math.MaxInt, keyBytes: region.MaxKeySize},
+		{name: "tiny", prefix: 'r', elements: 1024, listBytes: math.MaxInt, keyBytes: 3},
+		{name: "most", prefix: 't', elements: 10_000, listBytes: math.MaxInt, keyBytes: 3},
+		{name: "too-many", elements: wire.CallElementsMax - 100, listBytes: math.MaxInt},
+		{name: "too-large", prefix: 'x', elements: 1, listBytes: math.MaxInt, keyBytes: 1000 << 10},
+	}
 )
 
 // process is a node whose data segment is limited to 1 GiB.

@@ -12,10 +12,8 @@ import (
 
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/tikvpb"
 	"ordeal/internal/proto/wire"
-	"ordeal/system/mvcc"
 )
 
 // method is a gRPC method of a store or of PD.
@@ -75,35 +73,7 @@ type shape struct {
 	period int
 }
 
-var (
-	largeShape = shape{
-		name: "large", prefix: 'l', elements: 360, listBytes: region.BatchBytesMax,
-		keyBytes: mvcc.KeySizeMax, valueBytes: region.MaxValueSize, period: 48,
-	}
-	tinyShape = shape{name: "tiny", prefix: 't', elements: 9000, listBytes: math.MaxInt, keyBytes: 3}
-	// storeShapes starts with the valid shapes.
-	storeShapes = []shape{
-		largeShape,
-		tinyShape,
-		{
-			name: "most", prefix: 't', elements: mvcc.KeysMax, listBytes: math.MaxInt,
-			keyBytes: 4, valueBytes: 1, primaryBytes: region.BatchBytesMax / mvcc.KeysMax,
-		},
-		{
-			name: "too-copied", prefix: 't', elements: mvcc.KeysMax, listBytes: math.MaxInt,
-			keyBytes: 4, primaryBytes: mvcc.KeySizeMax,
-		},
-		{name: "too-many", elements: wire.CallElementsMax - 100, listBytes: math.MaxInt},
-		{name: "too-large", prefix: 'x', elements: 2, listBytes: 60 << 20, keyBytes: 20 << 20, valueBytes: 20 << 20},
-	}
-	pdShapes = []shape{
-		{name: "large", prefix: 'l', elements: 250, listBytes: math.MaxInt, keyBytes: region.MaxKeySize},
-		{name: "tiny", prefix: 'r', elements: 1024, listBytes: math.MaxInt, keyBytes: 3},
-		{name: "most", prefix: 't', elements: 10_000, listBytes: math.MaxInt, keyBytes: 3},
-		{name: "too-many", elements: wire.CallElementsMax - 100, listBytes: math.MaxInt},
-		{name: "too-large", prefix: 'x', elements: 1, listBytes: math.MaxInt, keyBytes: 1000 << 10},
-	}
-)
+var tinyShape = shape{name: "tiny", prefix: 't', elements: 9000, listBytes: math.MaxInt, keyBytes: 3}
 
 // key returns the key of the element i.
 func (s shape) key(i int) []byte {
