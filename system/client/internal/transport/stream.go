@@ -193,7 +193,16 @@ func (s *stream) run(conn *grpc.ClientConn) {
 	}
 	close(s.opened)
 
-	go s.send(ctx, rpc)
+	go func() {
+		s.send(ctx, rpc)
+		// RecvMsg normally reports why a send has failed. But gRPC may have moved the stream to a new
+		// connection, where it would stay open without a sender.
+		select {
+		case <-ctx.Done():
+		case <-time.After(kvclient.ReconnectDelayMax):
+			cancel()
+		}
+	}()
 	for {
 		batch := &tikvpb.BatchCommandsResponse{}
 		if err := rpc.RecvMsg(batch); err != nil {
@@ -208,7 +217,7 @@ func (s *stream) run(conn *grpc.ClientConn) {
 	}
 }
 
-// send sends the queued calls until the stream ends. It is the stream's only sender.
+// send sends the queued calls until the stream ends or a send fails. It is the stream's only sender.
 func (s *stream) send(ctx context.Context, rpc grpc.ClientStream) {
 	for {
 		select {
@@ -226,7 +235,7 @@ func (s *stream) send(ctx context.Context, rpc grpc.ClientStream) {
 		s.mu.Unlock()
 		for _, m := range messages {
 			if rpc.SendMsg(m) != nil {
-				return // RecvMsg reports the error
+				return
 			}
 		}
 	}
