@@ -13,6 +13,8 @@ import (
 	"ordeal/cluster/journal"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/internal/version"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/system/store"
@@ -122,6 +124,8 @@ func (n *node) config() cluster.Config {
 // lowest in -stores, or else stores 1, 2 and 3. A PD of fewer members needs fewer of the latter.
 func (s *Settings) firstStores(replicas int) []uint64 {
 	ids := xslices.Map(s.configuredTopology().Stores, func(at NodeAddrs) uint64 { return at.ID })
+	// A new cluster begins at the oldest version, which excludes some IDs.
+	ids = slices.DeleteFunc(ids, func(id uint64) bool { return wire.OldestVersionForStore(id) > version.Oldest })
 	if len(ids) == 0 {
 		ids = []uint64{1, 2, 3}[:min(len(s.PD), firstStoresMax)]
 	}

@@ -120,7 +120,7 @@ func TestStoreIDs(t *testing.T) {
 	}
 	ids := []string{"100", "2003", "5000000000"}
 	peers := []string{freeAddr(t), freeAddr(t), freeAddr(t)}
-	first := "-stores=" + ids[0] + "=" + peers[0]
+	first := fmt.Sprintf("-stores=%s=%s,%s=%s", ids[0], peers[0], ids[2], peers[2])
 	nodes := []*cluster{start("pd", "-set=pd.tick=20ms", "-listen="+pdPeers, "-clients="+pdClients, first)}
 	for i, id := range ids {
 		nodes = append(nodes, start("store", "-set=store.tick-interval=20ms", "-id="+id, "-data="+id,
