@@ -65,3 +65,17 @@ func TestWaitsAreJudgedByTheirCauses(t *testing.T) {
 		})
 	}
 }
+
+// TestRetriesThatFillTheQueueAreExcused lets clients time out before a region that commits one write at a time
+// can have served them all.
+func TestRetriesThatFillTheQueueAreExcused(t *testing.T) {
+	t.Parallel()
+	tune := func(k *knobs.Knobs) {
+		k.Store.OpsPerEntryMax, k.Store.EntriesInFlightMax = 1, 1
+		k.Disk.SyncMin, k.Disk.SyncMax = 15*time.Millisecond, 17*time.Millisecond
+		k.Client.CallTimeout = 40 * time.Millisecond
+	}
+	s, err := scenario{workload: "txn", regions: 1, duration: 2 * time.Second, tune: tune}.execute(1, nil)
+	require.NoError(t, err)
+	require.NoError(t, s.Err())
+}

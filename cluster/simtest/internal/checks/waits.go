@@ -11,7 +11,9 @@ import (
 	"ordeal/cluster/internal/simrpc"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
+	"ordeal/internal/event"
 	"ordeal/internal/phrase"
+	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
@@ -56,9 +58,14 @@ type Waits struct {
 	slow []*request
 	// measured lists the successful requests for keys whose attempts have had no excuse.
 	measured []measuredRequest
+	// writing holds, by region, the latest period in which it has executed writes without a pause.
+	writing map[uint64]busyPeriod
 	// isStopped is set once the requests are to be ignored.
 	isStopped bool
 }
+
+// busyPeriod is the time from one write until another.
+type busyPeriod struct{ from, to world.Time }
 
 // request is a request with its attempts so far.
 type request struct {
@@ -83,13 +90,43 @@ type measuredRequest struct {
 type attempt struct {
 	kvclient.Attempt
 	from, to world.Time
-	// isExcused is set if the client has cut the attempt short, if it may have waited for a lock, if no node
-	// was running at the address, or if the store was busy. The table of refusals demands a cause for the last.
+	// isExcused is set if the client has cut the attempt short, if it may have waited for a lock or behind other
+	// writes, if no node was running at the address, or if the store was busy. The table of refusals demands a
+	// cause for the last.
 	isExcused bool
 }
 
 // Watch starts to record the states of the regions. It must precede the start of the cluster.
-func (w *Waits) Watch() { w.record = watchRegions(w.Script) }
+func (w *Waits) Watch() {
+	w.record, w.writing = watchRegions(w.Script), map[uint64]busyPeriod{}
+	event.On(&w.Observer.Stores.WriteReplied, func(e event.WriteReplied) {
+		if e.RegionError != nil {
+			return
+		}
+		period, now := w.writing[e.Region], w.World.Now()
+		if now.Sub(period.to) > attemptRounds*w.round() {
+			period.from = now
+		}
+		period.to = now
+		w.writing[e.Region] = period
+	})
+}
+
+// wasQueued reports whether an attempt has timed out early while its region was executing writes without a
+// pause. The store also executes abandoned attempts, so such retries lengthen its queue without bound.
+func (w *Waits) wasQueued(key []byte, from, now world.Time) bool {
+	if key == nil || now.Sub(from) > w.bound(0 /* changes */) {
+		return false
+	}
+	pause := attemptRounds * w.round()
+	for p := range w.record.during(now, now) {
+		period := w.writing[p.region.GetId()]
+		if region.Contains(p.region, key) && period.from.Sub(from) <= pause && now.Sub(period.to) <= pause {
+			return true
+		}
+	}
+	return false
+}
 
 // Stop judges the requests so far, and ignores later ones. It precedes the steps that overload the
 // cluster or destroy its data.
@@ -171,7 +208,7 @@ func (t *tracer) EndAttempt(a kvclient.Attempt) {
 	isExcused := a.IsBusy || errors.Is(a.Err, world.ErrRefused)
 	if errors.Is(a.Err, world.ErrTimeout) {
 		hadShortDeadline := t.Knobs.Impatience > 0 && now.Sub(t.began) < t.Knobs.Client.CallTimeout
-		isExcused = hadShortDeadline || !t.World.Up(a.To.Node)
+		isExcused = hadShortDeadline || !t.World.Up(a.To.Node) || t.wasQueued(a.Key, t.began, now)
 	}
 	r.attempts = append(r.attempts, attempt{Attempt: a, from: t.began, to: now, isExcused: isExcused || a.MayQueue})
 	if a.Err == nil && a.Key != nil && !slices.ContainsFunc(r.attempts, func(a attempt) bool { return a.isExcused }) {
