@@ -162,10 +162,6 @@ func TestBackupAndRestoreUnderFaults(t *testing.T) {
 				want := fill(t, j)
 				withFaults(t, c, j.Proc, func() {
 					m, err := j.Backup(t.Context(), nil, nil)
-					// Lost messages and restarts can spoil every attempt at a cut for a while.
-					for tries := 1; tries < 5 && errors.Is(err, backup.ErrStalled); tries++ {
-						m, err = j.Backup(t.Context(), nil, nil)
-					}
 					require.NoError(t, err)
 					require.EqualValues(t, keys, m.Pairs)
 					require.Greater(t, len(m.Files), 1)

@@ -105,15 +105,16 @@ func newCut(p world.Proc, client *kvclient.Client, from, to []byte) (_ *cut, err
 			break
 		}
 	}
-	logs := c.callAll(ordealpb.CutRequest_PROBE)
+	// A view counts only if its store has responded before the third round.
+	withView := xslices.Filter(c.stores, func(store uint64) bool { return views[store] != nil })
+	logs := c.call(withView, c.request(ordealpb.CutRequest_PROBE, c.from, c.to), c.timeout)
 	c.callAll(ordealpb.CutRequest_RELEASE)
 
-	for _, store := range c.stores {
-		// A view counts only if its store has responded before the third round.
-		if views[store] != nil && logs[store].GetMore() {
-			logs[store] = c.list(store)
-			views[store] = logs[store]
-		}
+	hasNotes := xslices.Filter(withView, func(store uint64) bool { return logs[store].GetMore() })
+	firstPages := c.call(hasNotes, c.request(ordealpb.CutRequest_LIST, nil, nil), c.timeout)
+	for _, store := range hasNotes {
+		logs[store] = c.list(store, firstPages[store])
+		views[store] = logs[store]
 	}
 	if c.parts, err = c.chooseParts(views); err != nil {
 		return nil, err
@@ -161,10 +162,12 @@ func (c *cut) call(left []uint64, req *ordealpb.CutRequest, timeout time.Duratio
 	return all
 }
 
-// list returns the replicas in the view of a store, or some of them if that store fails.
-func (c *cut) list(store uint64) *ordealpb.CutResponse {
-	all := &ordealpb.CutResponse{More: true}
-	for req := c.request(ordealpb.CutRequest_LIST, nil, nil); all.More; req.Offset = uint64(len(all.Replicas)) {
+// list returns the replicas in the view of a store, or some of them if that store fails. first is nil if
+// the first page has not arrived within the short timeout of a round.
+func (c *cut) list(store uint64, first *ordealpb.CutResponse) *ordealpb.CutResponse {
+	all := &ordealpb.CutResponse{Replicas: first.GetReplicas(), More: first == nil || first.GetMore()}
+	for req := c.request(ordealpb.CutRequest_LIST, nil, nil); all.More; {
+		req.Offset = uint64(len(all.Replicas))
 		page := c.call([]uint64{store}, req, 0)[store]
 		all.Replicas, all.More = append(all.Replicas, page.GetReplicas()...), page.GetMore()
 	}
