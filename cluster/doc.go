@@ -19,14 +19,7 @@
 //
 // These packages test it, and are most of the code:
 //
-//   - simtest is the test behind `ordeal run`. It describes a simulated cluster to the harness, and
-//     adds the checks and steps that only this store has. Start there to follow a run.
-//   - invariants checks the events of all nodes during a run, such as each election, split and
-//     merge.
-//   - internal/sim puts the nodes into the simulator, and implements the faults of package nemesis.
-//   - internal/pdcheck checks each decision of PD, and internal/apiclient compares the responses to
-//     generated calls with a model.
-//   - simtest/bugs holds planted bugs, which show that the checks can fail.
+//   - simtest, with its subpackages, is the test rig behind `ordeal run`. Start there to follow a run.
 //   - ordealkv tests the daemon from the outside, like anyone else's server.
 //
 // # Why

@@ -2,7 +2,7 @@ package clustertest
 
 import (
 	"ordeal/cluster"
-	"ordeal/cluster/internal/sim"
+	"ordeal/cluster/simtest/sim"
 	worldsim "ordeal/world/sim"
 )
 

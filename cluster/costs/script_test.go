@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/internal/sim"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/internal/event"
 	"ordeal/nemesis"
 	"ordeal/pd"

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/cluster/internal/simrpc"
 	"ordeal/cluster/simtest/internal/knobs"
+	"ordeal/cluster/simtest/internal/simrpc"
 	"ordeal/pd"
 )
 

@@ -2,8 +2,8 @@ package simtest
 
 import (
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/internal/workloadkv"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 	"ordeal/world/sim"

@@ -3,7 +3,15 @@
 // its own.
 //
 // A run uses one goroutine, and the same configuration in the same binary produces the same trace.
-// Package runner distributes runs across worker processes.
+//
+// # Parts
+//
+//   - sim puts the nodes into the simulator, as a target of faults.
+//   - invariants checks the events of all nodes during a run, such as each election, split and merge.
+//   - internal/pdcheck checks each decision of PD, and internal/apiclient compares the responses to
+//     generated calls with a model.
+//   - bugs holds planted bugs, which show that the checks can fail.
+//   - runner distributes runs across worker processes.
 //
 // # The course of a run
 //

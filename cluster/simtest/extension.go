@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"ordeal/cluster/invariants"
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/steps"
+	"ordeal/cluster/simtest/invariants"
 	"ordeal/harness"
 	"ordeal/nemesis"
 	"ordeal/system/store"

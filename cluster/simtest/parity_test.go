@@ -11,8 +11,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/simtest/internal/state"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/internal/testutil"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"

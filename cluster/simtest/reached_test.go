@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/simtest/internal/state"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/nemesis"
 )
 

@@ -5,9 +5,9 @@ import (
 
 	"ordeal/checker/report"
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/journal"
 	"ordeal/cluster/simtest/internal/checks"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/harness"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"

@@ -228,8 +228,8 @@ func checksSections(s stringSource) []checksSection {
 // storeSections returns the checks that only simulated runs of the built-in store have.
 func storeSections(s stringSource) []checksSection {
 	return []checksSection{
-		{name: "invariants", rows: s.collect(calls("newCheck"), "cluster/invariants")},
-		{name: "pd", rows: s.collect(properties, "cluster/internal/pdcheck")},
+		{name: "invariants", rows: s.collect(calls("newCheck"), "cluster/simtest/invariants")},
+		{name: "pd", rows: s.collect(properties, "cluster/simtest/internal/pdcheck")},
 		{name: "phases", rows: s.collect(calls("NewCheck", "LivenessCheck"), "cluster/simtest/...")},
 	}
 }

@@ -176,7 +176,7 @@ var restrictedLibraries = []struct {
 	},
 	{
 		library: "go.etcd.io/gofail",
-		only:    []string{"system/store", "cluster/internal/sim", "cluster/simtest/..."},
+		only:    []string{"system/store", "cluster/simtest/..."},
 		why:     "the store declares failpoints, and only the simulation enables them",
 	},
 }
@@ -274,7 +274,7 @@ func TestDaemonDoesNotImportTestCode(t *testing.T) {
 // TestModelOfPDDoesNotImportStore checks that an edit of the store does not compile the model again.
 func TestModelOfPDDoesNotImportStore(t *testing.T) {
 	t.Parallel()
-	forbidDependencies(t, "cluster/internal/pdcheck", "system/store")
+	forbidDependencies(t, "cluster/simtest/internal/pdcheck", "system/store")
 }
 
 // TestWorkloadTestsAvoidLargeLibraries keeps the first `go test ./workloads` of a checkout short.

@@ -101,8 +101,8 @@ func TestDifferencesOfSimulatedNodesAreListed(t *testing.T) {
 
 	simulator := map[string]bool{}
 	for path, pkg := range repo.packages {
-		isSimulator := strings.HasPrefix(path, "cluster/internal/sim") || strings.HasPrefix(path, "cluster/simtest")
-		if isSimulator && path != knobsPackage {
+		isSimulator := strings.HasPrefix(path, "cluster/simtest")
+		if isSimulator && path != knobsPackage && !slices.Contains(mockedClusters, path) {
 			maps.Copy(simulator, assignedFields(pkg, fields))
 		}
 	}
@@ -133,17 +133,18 @@ func TestClustersUseNewNode(t *testing.T) {
 			}
 		}
 	}
-	// The last two run a single member among mocks.
-	require.ElementsMatch(t, []string{"cluster", "cluster/internal/apiclient", "cluster/internal/pdcheck"},
-		slices.Compact(callers))
+	require.ElementsMatch(t, append([]string{"cluster"}, mockedClusters...), slices.Compact(callers))
 }
+
+// mockedClusters lists the packages that run a single member among mocks.
+var mockedClusters = []string{"cluster/simtest/internal/apiclient", "cluster/simtest/internal/pdcheck"}
 
 // steppers lists the packages and files that may call an actor's Step. Any other would be a further
 // simulator, with a network, timers and faults of its own.
 var steppers = []string{
 	"world/sim", "world/real",
-	"cluster/internal/pdcheck/stepper.go", // mock stores reach states that no cluster does
-	"cluster/internal/sim/disk_copy.go",   // delivers one packet to a node on a copy of a disk
+	"cluster/simtest/internal/pdcheck/stepper.go", // mock stores reach states that no cluster does
+	"cluster/simtest/sim/disk_copy.go",            // delivers one packet to a node on a copy of a disk
 }
 
 // TestOnlyWorldsStepActors exempts tests, and the Step of an actor that wraps another.

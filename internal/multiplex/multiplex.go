@@ -3,7 +3,7 @@
 // each call when the stream ends. [Timestamps] batches their timestamp requests.
 //
 // The package uses no goroutines, clocks or sockets, so that both the gRPC transport of package
-// system/client and its simulated counterpart, cluster/internal/simrpc, can use it.
+// system/client and its simulated counterpart, cluster/simtest/internal/simrpc, can use it.
 package multiplex
 
 import (

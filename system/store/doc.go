@@ -64,7 +64,7 @@
 //
 // # Testing
 //
-// A store publishes its decisions as events, which the invariants of package cluster/invariants
+// A store publishes its decisions as events, which the invariants of package cluster/simtest/invariants
 // check. [Store.Audit] compares the facts that it holds twice, and [Store.Twin] compares its memory
 // with its disk. The scripts in testdata step small clusters through single scenarios, and are a
 // good way to watch a protocol at work.

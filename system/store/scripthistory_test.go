@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/cluster/invariants"
+	"ordeal/cluster/simtest/invariants"
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"

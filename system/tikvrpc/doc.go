@@ -2,6 +2,6 @@
 // requests to the store's actor, and [AppendBatch] packs responses into stream messages.
 //
 // The package uses no goroutines, clocks or sockets. Package system/server runs it on gRPC, and
-// package cluster/internal/simrpc runs it in simulation. Its client-side counterpart is package
+// package cluster/simtest/internal/simrpc runs it in simulation. Its client-side counterpart is package
 // internal/multiplex.
 package tikvrpc

@@ -11,10 +11,10 @@ import (
 	"text/tabwriter"
 	"time"
 
-	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/simtest"
 	"ordeal/cluster/simtest/bugs"
 	"ordeal/cluster/simtest/internal/state"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/harness"
 	"ordeal/harness/search/cli"
 	"ordeal/workloads"

@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/internal/sim"
-	"ordeal/cluster/internal/simrpc"
+	"ordeal/cluster/simtest/internal/simrpc"
 	"ordeal/cluster/simtest/internal/state"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/region"

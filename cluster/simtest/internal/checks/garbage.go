@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/simtest/internal/state"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"

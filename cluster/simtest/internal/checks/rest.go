@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"ordeal/cluster/internal/reactions"
+	"ordeal/cluster/simtest/internal/reactions"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/internal/event"
 	"ordeal/nemesis/target"

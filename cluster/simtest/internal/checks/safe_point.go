@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/cluster/internal/apimodel"
+	"ordeal/cluster/simtest/internal/apimodel"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"

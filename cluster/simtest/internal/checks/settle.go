@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"ordeal/cluster/internal/names"
-	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/nemesis"

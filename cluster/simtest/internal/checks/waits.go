@@ -8,7 +8,7 @@ import (
 
 	"ordeal/checker/health"
 	"ordeal/cluster"
-	"ordeal/cluster/internal/simrpc"
+	"ordeal/cluster/simtest/internal/simrpc"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/internal/event"

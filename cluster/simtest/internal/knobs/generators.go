@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/cluster/internal/simrpc"
+	"ordeal/cluster/simtest/internal/simrpc"
 	"ordeal/internal/xrand"
 	"ordeal/pd"
 	"ordeal/system/kvclient"

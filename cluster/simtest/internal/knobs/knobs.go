@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/cluster/internal/simrpc"
+	"ordeal/cluster/simtest/internal/simrpc"
 	"ordeal/harness"
 	"ordeal/internal/setting"
 	"ordeal/internal/xrand"

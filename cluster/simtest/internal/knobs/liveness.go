@@ -3,7 +3,7 @@ package knobs
 import (
 	"time"
 
-	"ordeal/cluster/invariants"
+	"ordeal/cluster/simtest/invariants"
 )
 
 // This file derives time limits from the knobs. A fixed limit would either accuse a correct cluster

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"ordeal/checker/health"
-	"ordeal/cluster/invariants"
+	"ordeal/cluster/simtest/invariants"
 	"ordeal/internal/diskhealth"
 )
 

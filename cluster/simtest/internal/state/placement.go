@@ -2,7 +2,7 @@ package state
 
 import (
 	"ordeal/checker"
-	"ordeal/cluster/internal/pdcheck"
+	"ordeal/cluster/simtest/internal/pdcheck"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/pd"

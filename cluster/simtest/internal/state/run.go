@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"ordeal/checker/health"
-	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/simtest/internal/knobs"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"

@@ -3,7 +3,7 @@ package steps
 import (
 	"math/rand/v2"
 
-	"ordeal/cluster/internal/apiclient"
+	"ordeal/cluster/simtest/internal/apiclient"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/harness/calls"

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/cluster/internal/apiclient"
-	"ordeal/cluster/internal/apimodel"
+	"ordeal/cluster/simtest/internal/apiclient"
+	"ordeal/cluster/simtest/internal/apimodel"
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"

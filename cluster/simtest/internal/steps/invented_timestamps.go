@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/harness"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"

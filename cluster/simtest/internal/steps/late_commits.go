@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/cluster/internal/apimodel"
+	"ordeal/cluster/simtest/internal/apimodel"
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"

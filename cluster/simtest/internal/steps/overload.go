@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/internal/sim"
-	"ordeal/cluster/invariants"
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
+	"ordeal/cluster/simtest/invariants"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/harness"
 	"ordeal/internal/diskhealth"
 	"ordeal/internal/xrand"

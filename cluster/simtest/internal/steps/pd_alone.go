@@ -2,8 +2,8 @@ package steps
 
 import (
 	"ordeal/checker"
-	"ordeal/cluster/internal/apiclient"
-	"ordeal/cluster/internal/pdcheck"
+	"ordeal/cluster/simtest/internal/apiclient"
+	"ordeal/cluster/simtest/internal/pdcheck"
 	"ordeal/harness"
 	"ordeal/harness/calls"
 )

@@ -7,7 +7,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
-	"ordeal/cluster/internal/apiclient"
+	"ordeal/cluster/simtest/internal/apiclient"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/internal/proto/ordealpb"

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/region"

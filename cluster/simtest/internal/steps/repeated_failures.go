@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/internal/sim"
 	"ordeal/cluster/simtest/internal/state"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"ordeal/cluster/invariants"
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
+	"ordeal/cluster/simtest/invariants"
 	"ordeal/harness"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/version"

@@ -3,7 +3,7 @@ package invariants_test
 import (
 	"fmt"
 
-	"ordeal/cluster/invariants"
+	"ordeal/cluster/simtest/invariants"
 	"ordeal/internal/event"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"ordeal/cluster/internal/apimodel"
+	"ordeal/cluster/simtest/internal/apimodel"
 	"ordeal/internal/apigen"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"

@@ -1,8 +1,8 @@
 package sim
 
 import (
-	"ordeal/cluster/internal/simrpc"
 	"ordeal/cluster/internal/workloadkv"
+	"ordeal/cluster/simtest/internal/simrpc"
 	"ordeal/nemesis/target"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"

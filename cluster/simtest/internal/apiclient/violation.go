@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"ordeal/checker"
-	"ordeal/cluster/internal/apimodel"
+	"ordeal/cluster/simtest/internal/apimodel"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/cluster"
-	"ordeal/cluster/internal/apimodel"
+	"ordeal/cluster/simtest/internal/apimodel"
 	"ordeal/harness/calls"
 	"ordeal/internal/apigen"
 	"ordeal/internal/phrase"

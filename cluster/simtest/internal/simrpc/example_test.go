@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/internal/sim"
-	"ordeal/cluster/internal/simrpc"
+	"ordeal/cluster/simtest/internal/simrpc"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 	"ordeal/world/sim"

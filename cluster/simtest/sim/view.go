@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ordeal/cluster/internal/view"
-	"ordeal/cluster/invariants"
+	"ordeal/cluster/simtest/invariants"
 	"ordeal/internal/engine/simdisk"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"

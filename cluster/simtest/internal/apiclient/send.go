@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"ordeal/cluster/internal/apimodel"
+	"ordeal/cluster/simtest/internal/apimodel"
 	"ordeal/harness/calls"
 	"ordeal/internal/apigen"
 	"ordeal/internal/phrase"

@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/cluster/internal/apimodel"
+	"ordeal/cluster/simtest/internal/apimodel"
 	"ordeal/internal/apigen"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"ordeal/cluster/internal/nodeid"
-	"ordeal/cluster/invariants"
+	"ordeal/cluster/simtest/invariants"
 	"ordeal/internal/audit"
 	"ordeal/internal/engine"
 	"ordeal/internal/engine/simdisk"

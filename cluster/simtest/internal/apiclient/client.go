@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"ordeal/cluster"
-	"ordeal/cluster/internal/apimodel"
-	"ordeal/cluster/internal/simrpc"
+	"ordeal/cluster/simtest/internal/apimodel"
+	"ordeal/cluster/simtest/internal/simrpc"
 	"ordeal/harness/calls"
 	"ordeal/internal/apigen"
 	"ordeal/internal/event"

@@ -11,8 +11,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
-	"ordeal/cluster/internal/simrpc"
 	"ordeal/cluster/internal/workloadkv"
+	"ordeal/cluster/simtest/internal/simrpc"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"

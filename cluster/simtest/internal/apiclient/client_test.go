@@ -11,7 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/internal/sim"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/harness"
 	"ordeal/harness/calls"
 	"ordeal/internal/event"

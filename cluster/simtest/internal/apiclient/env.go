@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"ordeal/checker"
-	clustersim "ordeal/cluster/internal/sim"
-	"ordeal/cluster/internal/simrpc"
+	"ordeal/cluster/simtest/internal/simrpc"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/internal/event"
 	"ordeal/world/sim"
 )

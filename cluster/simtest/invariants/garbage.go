@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"ordeal/cluster/internal/apimodel"
+	"ordeal/cluster/simtest/internal/apimodel"
 	"ordeal/internal/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/proto/kvrpcpb"

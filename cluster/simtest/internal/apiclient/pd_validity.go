@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/cluster/internal/apimodel"
+	"ordeal/cluster/simtest/internal/apimodel"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"

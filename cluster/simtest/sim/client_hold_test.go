@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/internal/sim"
-	"ordeal/cluster/internal/simrpc"
+	"ordeal/cluster/simtest/internal/simrpc"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/world"

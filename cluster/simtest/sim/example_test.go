@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	clustersim "ordeal/cluster/internal/sim"
+	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/world"
 	"ordeal/world/sim"
 )
