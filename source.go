@@ -68,7 +68,7 @@ import (
 //go:embed servers/*.go servers/*/*.go servers/internal/*/*.* servers/internal/build/_hook
 //go:embed servers/adapters/*/*.go servers/adapters/internal/*/*.*
 //go:embed simproc/*.go simproc/toolchain/*.go simproc/toolchain/_overlay
-//go:embed internal/*/*.go internal/*/*/*.go internal/webstyle/*.css
+//go:embed internal/*/*.go internal/kv/*/*.go internal/kv/*/*/*.go internal/webstyle/*.css
 //go:embed nemesis/*.go nemesis/*/*.go pd/*.go pd/*/*.go raft/*.go raft/*/*.go world/*.go world/*/*.go
 //go:embed system/backup/*.go system/client/*.go system/client/internal/*/*.go system/internal/*/*.go
 //go:embed system/kvclient/*.go system/mvcc/*.go system/recovery/*.go

@@ -29,7 +29,7 @@
 // the few settings that internal/lint/simulation_test.go lists.
 //
 // A broken rule of Raft often loses data only after two further faults, so a history seldom shows
-// it. Each node therefore publishes its decisions as events (package internal/event), and the
+// it. Each node therefore publishes its decisions as events (package internal/kv/event), and the
 // invariants check them at once. The history remains the proof of what clients have seen.
 //
 // # Example

@@ -3,7 +3,7 @@ package cluster
 import (
 	"errors"
 
-	"ordeal/internal/version"
+	"ordeal/internal/kv/version"
 	"ordeal/raft"
 	"ordeal/world"
 )

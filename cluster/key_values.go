@@ -1,8 +1,8 @@
 package cluster
 
 import (
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/ordealpb"
 )
 
 // KeyValues has the methods that kvclient.Client and kvclient.TxnClient share.

@@ -2,7 +2,7 @@ package cluster
 
 import (
 	"ordeal/cluster/internal/nodeid"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )

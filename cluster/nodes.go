@@ -3,7 +3,7 @@ package cluster
 import (
 	"fmt"
 
-	"ordeal/internal/engine"
+	"ordeal/internal/kv/engine"
 	"ordeal/pd"
 	"ordeal/system/store"
 	"ordeal/world"

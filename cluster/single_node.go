@@ -4,7 +4,7 @@ import (
 	"context"
 	"path/filepath"
 
-	"ordeal/internal/engine"
+	"ordeal/internal/kv/engine"
 	"ordeal/pd"
 	"ordeal/system/store"
 	"ordeal/world"

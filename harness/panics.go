@@ -137,7 +137,7 @@ func observerPanicked(stack string) bool {
 		switch {
 		case sim.WasExecuting(f.Function + "("):
 			return false // the remaining frames have called the node
-		case inModule && !inPackages(dir, "world", "internal/event"):
+		case inModule && !inPackages(dir, "world", "internal/kv/event"):
 			return inPackages(dir, "harness", "servers", "workloads", "nemesis", "checker", "cluster") &&
 				!strings.HasSuffix(dir, "_test")
 		}
@@ -164,7 +164,7 @@ func libraryPanicked(stack string) bool {
 		switch {
 		case top == "main" || thirdParty || strings.HasSuffix(f.pkg, "_test"):
 			external = true
-		case !inModule || inPackages(dir, "world", "internal/event"):
+		case !inModule || inPackages(dir, "world", "internal/kv/event"):
 			// The standard library and the packages that only forward calls decide nothing.
 		case inPackages(dir, "harness", "workloads", "nemesis"):
 			// These packages call the user's System and client.
@@ -173,8 +173,8 @@ func libraryPanicked(stack string) bool {
 			return false
 		default:
 			// The clients of Ordeal's own store are under test too, and run outside of any step.
-			isClient := inPackages(dir, "system/kvclient", "system/tikvrpc", "system/client", "internal/multiplex")
-			return isClient || (inPackages(dir, "internal/engine") && !calledByHarness)
+			isClient := inPackages(dir, "system/kvclient", "system/tikvrpc", "system/client", "internal/kv/multiplex")
+			return isClient || (inPackages(dir, "internal/kv/engine") && !calledByHarness)
 		}
 	}
 	return external

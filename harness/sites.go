@@ -39,7 +39,7 @@ func framesOf(callers []uintptr) []stackFrame {
 // checkFrames returns the frames of the check on a stack that has created a violation.
 func checkFrames(stack []stackFrame) (frames []report.Frame) {
 	for _, f := range stack {
-		isCaller := inPackages(f.pkg, modulePrefix+"internal/event", modulePrefix+"world", "runtime")
+		isCaller := inPackages(f.pkg, modulePrefix+"internal/kv/event", modulePrefix+"world", "runtime")
 		if isCaller || len(frames) == checkFramesMax {
 			break
 		}
@@ -54,12 +54,12 @@ func checkFrames(stack []stackFrame) (frames []report.Frame) {
 func nodeFrames(stack []stackFrame) []report.Frame {
 	entry := slices.IndexFunc(stack, func(f stackFrame) bool { return sim.WasExecuting(f.Function + "(") })
 	isTested := func(f stackFrame) bool {
-		observes := inPackages(f.pkg, modulePrefix+"cluster", modulePrefix+"checker", modulePrefix+"internal/event")
+		observes := inPackages(f.pkg, modulePrefix+"cluster", modulePrefix+"checker", modulePrefix+"internal/kv/event")
 		return f.canBeBlamed() && !observes && !publisherPattern.MatchString(f.function)
 	}
 	tested := xslices.Filter(stack[:max(entry, 0)], isTested)
 	// The storage engine only performs the writes of its callers.
-	tested = slices.DeleteFunc(tested, func(f stackFrame) bool { return inPackages(f.pkg, modulePrefix+"internal/engine") })
+	tested = slices.DeleteFunc(tested, func(f stackFrame) bool { return inPackages(f.pkg, modulePrefix+"internal/kv/engine") })
 	// A closure stands for the function that contains it.
 	tested = slices.CompactFunc(tested, func(a, b stackFrame) bool { return a.File == b.File && a.function == b.function })
 	return xslices.Map(tested, stackFrame.forReport)

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"slices"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
-	"ordeal/internal/version"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
+	"ordeal/internal/kv/version"
 	"ordeal/internal/xslices"
 	"ordeal/raft"
 )

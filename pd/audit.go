@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"ordeal/internal/audit"
+	"ordeal/internal/kv/audit"
 	"ordeal/internal/xslices"
 )
 

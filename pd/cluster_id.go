@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"encoding/binary"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // The cluster ID is random, so that no two clusters share one. The first PD leader generates it and

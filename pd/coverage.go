@@ -1,8 +1,8 @@
 package pd
 
 import (
-	"ordeal/internal/coverage"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/coverage"
+	"ordeal/internal/kv/event"
 )
 
 // States lists the states of a PD member that faults can wait for.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/world"
 )
 

@@ -3,10 +3,10 @@ package pd
 import (
 	"time"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/version"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/version"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 	"ordeal/world"

@@ -5,7 +5,7 @@ import (
 	"log"
 	"time"
 
-	"ordeal/internal/engine/simdisk"
+	"ordeal/internal/kv/engine/simdisk"
 	"ordeal/pd"
 	"ordeal/system/kvclient"
 	"ordeal/world"

@@ -1,6 +1,6 @@
 package pd
 
-import "ordeal/internal/proto/pdpb"
+import "ordeal/internal/kv/proto/pdpb"
 
 // firstID is the default for Config.FirstID. Lower IDs are reserved for manual use and tests.
 const firstID = 1001

@@ -3,8 +3,8 @@ package pd
 import (
 	"time"
 
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/setting"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/setting"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 )

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/proto/ordealpb"
 )
 
 // TestTwin checks that a member's in-memory state matches its disk after crashes and membership

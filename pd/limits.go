@@ -1,6 +1,6 @@
 package pd
 
-import "ordeal/internal/proto/region"
+import "ordeal/internal/kv/proto/region"
 
 // Limits on single requests and on queues.
 const (

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 )
 
 // TestJoinedMemberWithLostDiskIsFenced checks that a member that joined and then lost its disk is

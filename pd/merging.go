@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"ordeal/internal/setting"
+	"ordeal/internal/kv/setting"
 	"ordeal/pd/schedule"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/pd/schedule"
 )
 

@@ -3,8 +3,8 @@ package pd
 import (
 	"slices"
 
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/raft"
 	"ordeal/world"
 )

@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/pd/schedule"
 )
 

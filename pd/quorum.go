@@ -1,7 +1,7 @@
 package pd
 
 import (
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/xslices"
 	"ordeal/raft"
 )

@@ -13,9 +13,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/cluster/simtest/invariants"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/testutil"
 	"ordeal/world"
 	"ordeal/world/sim"

@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/pd/core"
 	"ordeal/world"
 )

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"slices"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 	"ordeal/world"

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/region"
 )
 
 // TestScanIsBounded checks that a scan of regions with long keys stops early, so that the response

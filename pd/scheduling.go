@@ -1,7 +1,7 @@
 package pd
 
 import (
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 )

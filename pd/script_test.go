@@ -9,9 +9,9 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // TestScripts runs each datadriven script on a group of three members; see groupScript.run for the

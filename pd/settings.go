@@ -11,7 +11,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"ordeal/internal/setting"
+	"ordeal/internal/kv/setting"
 	"ordeal/pd/schedule"
 )
 

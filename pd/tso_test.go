@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/world"
 )
 

@@ -3,8 +3,8 @@ package pd
 import (
 	"errors"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/restart"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/restart"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 	"ordeal/world"

@@ -1,9 +1,9 @@
 package pd
 
 import (
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/raft/watermark"
 	"ordeal/world"

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/world"
 )
 

@@ -6,7 +6,7 @@ import (
 	etcd "go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 
-	"ordeal/internal/audit"
+	"ordeal/internal/kv/audit"
 )
 
 // Audit compares the group's copies of its state with the library, its log and the engine; see

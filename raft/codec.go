@@ -5,8 +5,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"ordeal/internal/proto/codec"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/codec"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // Messages and entries are encoded more often than anything else, and the protobuf library

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/apigen"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // TestCodecAgreesWithLibrary compares the encoding and the decoding of random messages with those of

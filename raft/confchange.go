@@ -7,7 +7,7 @@ import (
 	etcd "go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // Change is the type of a membership change.

@@ -7,9 +7,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/engine/simdisk"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/engine/simdisk"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // TestConfChangeKeepsCommitIndex checks that the commit index, which is not written on its own, is

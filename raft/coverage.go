@@ -1,6 +1,6 @@
 package raft
 
-import "ordeal/internal/coverage"
+import "ordeal/internal/kv/coverage"
 
 // States lists the states of a peer that faults can wait for.
 var States coverage.Table

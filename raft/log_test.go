@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/engine/simdisk"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/engine/simdisk"
 )
 
 // logModel pairs a real log with an in-memory reference model.

@@ -7,8 +7,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // writeInitialState writes the initial state from a peer's input line to its disk: term, vote, commit index, and

@@ -12,8 +12,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/engine/simdisk"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/engine/simdisk"
 )
 
 // TestScripts runs the datadriven scripts in testdata. See script.run for the commands.

@@ -4,8 +4,8 @@ import (
 	etcd "go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // snapshotResendElections is the number of election timeouts that a follower has to acknowledge a

@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"ordeal/internal/apigen"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // TestSummarize compares the summaries of random messages with their fields.

@@ -3,8 +3,8 @@ package raft
 import (
 	"go.etcd.io/raft/v3/raftpb"
 
-	"ordeal/internal/proto/codec"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/codec"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // Checks observe a peer from outside, by decoding every message that it sends and every hard state

@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/engine/simdisk"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/engine/simdisk"
 )
 
 // TestElectionTimeouts checks both the library's randomized timeouts and seeded jitter. An isolated

@@ -40,7 +40,7 @@ change() {
 
 			"google.golang.org/protobuf/proto"
 
-			"ordeal/internal/proto/ordealpb"
+			"ordeal/internal/kv/proto/ordealpb"
 		)
 
 		func (s *operations) changeProposed(op *ordealpb.Op) *ordealpb.Op {
@@ -70,7 +70,7 @@ change() {
 }
 
 add_field() {
-	edit internal/proto/ordealpb/ordealpb.proto '^message Op \{' '&\n  bool changed = 99;'
+	edit internal/kv/proto/ordealpb/ordealpb.proto '^message Op \{' '&\n  bool changed = 99;'
 	go -C "$next/tools" run ./protogen
 }
 
@@ -104,10 +104,10 @@ for name; do
 		expect 1 "$name"
 		;;
 	gated)
-		current=$(sed -En 's/^\tCurrent = V([0-9]+)$/\1/p' internal/version/version.go)
+		current=$(sed -En 's/^\tCurrent = V([0-9]+)$/\1/p' internal/kv/version/version.go)
 		change "s.ClusterVersion() > $current" "op.Changed = true" op.Changed
 		add_field
-		edit internal/version/version.go "^\sCurrent = V$current$" '& + 1'
+		edit internal/kv/version/version.go "^\sCurrent = V$current$" '& + 1'
 		expect 0 "$name"
 		;;
 	*) die "unknown change $name (valid: encoding, field, gated)" ;;

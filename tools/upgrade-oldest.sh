@@ -9,9 +9,9 @@ cd "$(dirname "$0")/.."
 die() { echo "$*" >&2 && exit 2; }
 
 [[ $(git rev-parse --is-shallow-repository) == false ]] || die "the history is incomplete; run git fetch --unshallow"
-oldest=$(sed -En 's/^\tOldest += V([0-9]+)$/\1/p' internal/version/version.go)
-formats=internal/version/testdata/v$oldest.txt
-commit=$(git log -1 --format=%H -- "$formats")
+oldest=$(sed -En 's/^\tOldest += V([0-9]+)$/\1/p' internal/kv/version/version.go)
+formats=internal/kv/version/testdata/v$oldest.txt
+commit=$(git log -1 --follow --diff-filter=AM --format=%H -- "$formats")
 [[ -n $commit ]] || die "no commit has $formats"
 go build -o out/bin/ordeal ./cmd/ordeal
 

@@ -9,8 +9,8 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/simtest"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"

@@ -238,9 +238,9 @@ jobs:
           - {package: ./checker/formats, target: FuzzEDN}
           - {package: ./nemesis, target: FuzzParseSchedule}
           - {package: ./pd, target: FuzzStep}
-          - {package: ./internal/engine, target: FuzzKeys}
-          - {package: ./internal/engine/wal, target: FuzzRecovery}
-          - {package: ./internal/proto/region, target: FuzzKeys}
+          - {package: ./internal/kv/engine, target: FuzzKeys}
+          - {package: ./internal/kv/engine/wal, target: FuzzRecovery}
+          - {package: ./internal/kv/proto/region, target: FuzzKeys}
           - {package: ./system/store, target: FuzzPacket}
           - {package: ./system/store, target: FuzzRequest}
           - {package: ./servers/adapters/internal/etcd, target: FuzzResponseError}

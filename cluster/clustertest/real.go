@@ -10,7 +10,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/live"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/system/server"
 	"ordeal/system/store"
 	"ordeal/world"

@@ -3,7 +3,7 @@ package costs_test
 import (
 	"slices"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/raft"
 	"ordeal/world"
 )

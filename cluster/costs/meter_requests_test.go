@@ -3,7 +3,7 @@ package costs_test
 import (
 	"fmt"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
 	"ordeal/world"

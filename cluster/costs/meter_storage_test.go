@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"slices"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/event"
 	"ordeal/world"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"ordeal/cluster"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/world"
 )
 

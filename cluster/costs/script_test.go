@@ -13,7 +13,7 @@ import (
 
 	"ordeal/cluster"
 	clustersim "ordeal/cluster/simtest/sim"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/nemesis"
 	"ordeal/pd"
 	"ordeal/system/kvclient"

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/internal/setting"
+	"ordeal/internal/kv/setting"
 	"ordeal/pd"
 	"ordeal/system/store"
 	"ordeal/world"

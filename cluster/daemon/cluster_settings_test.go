@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	"ordeal/internal/setting"
+	"ordeal/internal/kv/setting"
 	"ordeal/pd"
 )
 

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/system/store"

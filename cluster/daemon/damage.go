@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"ordeal/cluster"
-	"ordeal/internal/engine"
+	"ordeal/internal/kv/engine"
 	"ordeal/raft/watermark"
 )
 

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/xslices"
 )
 

@@ -6,7 +6,7 @@ import (
 	"context"
 	"fmt"
 
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/pd"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"slices"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/system/store"

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/system/kvclient"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )

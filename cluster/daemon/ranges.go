@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/internal/setting"
+	"ordeal/internal/kv/setting"
 	"ordeal/pd"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/setting"
+	"ordeal/internal/kv/setting"
 )
 
 func TestEveryNumberHasRangeWithItsDefault(t *testing.T) {

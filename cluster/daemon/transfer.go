@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/system/kvclient"

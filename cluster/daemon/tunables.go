@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"ordeal/cluster"
+	"ordeal/internal/kv/setting"
 	"ordeal/internal/phrase"
-	"ordeal/internal/setting"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/system/store"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/setting"
+	"ordeal/internal/kv/setting"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/system/store"

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/pd/core"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"ordeal/cluster/journal"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/nodelog"
 	"ordeal/pd"
 	"ordeal/world"

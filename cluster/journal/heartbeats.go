@@ -3,9 +3,9 @@ package journal
 import (
 	"fmt"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/world"

@@ -6,10 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/nodelog"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
 	"ordeal/pd"
 	"ordeal/world"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/nodelog"
 	"ordeal/world"
 )

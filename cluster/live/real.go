@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"ordeal/cluster"
-	"ordeal/internal/engine"
+	"ordeal/internal/kv/engine"
 	"ordeal/world/real"
 )
 

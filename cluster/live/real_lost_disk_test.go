@@ -9,7 +9,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/live"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 )
 
 // TestRealStoreWithEmptyDataDir checks that a store that lost its data directory is rejected under

@@ -13,7 +13,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/live"
-	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )

@@ -12,7 +12,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/internal/workloadkv"
 	"ordeal/cluster/live"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"

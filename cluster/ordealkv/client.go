@@ -9,7 +9,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/txn"
 	"ordeal/cluster/internal/workloadkv"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/servers/adapters/spec"
 	"ordeal/system/client"

@@ -11,7 +11,7 @@ import (
 	"ordeal/cluster/journal"
 	"ordeal/harness"
 	"ordeal/internal/failpoint"
-	"ordeal/internal/version"
+	"ordeal/internal/kv/version"
 	"ordeal/servers"
 )
 

@@ -13,7 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/testutil"
 	"ordeal/workloads"
 )

@@ -12,7 +12,7 @@ import (
 	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/harness"
 	"ordeal/harness/search/cli"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/pd"
 	"ordeal/world"
 )

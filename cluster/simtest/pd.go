@@ -16,7 +16,7 @@ import (
 	"ordeal/cluster/simtest/internal/pdcheck"
 	"ordeal/cluster/simtest/internal/steps"
 	"ordeal/harness"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"

@@ -14,7 +14,7 @@ import (
 	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/world"
 )
 

@@ -9,7 +9,7 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/internal/steps"
 	"ordeal/harness"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/nodelog"
 	"ordeal/nemesis"
 	"ordeal/workloads"

@@ -15,9 +15,9 @@ import (
 
 	"ordeal/cluster/daemon"
 	"ordeal/harness"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/load"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/secure"
 	"ordeal/internal/xslices"
 	"ordeal/system/client"

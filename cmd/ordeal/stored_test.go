@@ -15,9 +15,9 @@ import (
 	"ordeal/cluster/daemon"
 	"ordeal/cluster/daemon/local"
 	"ordeal/harness/search/cli"
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/version"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/version"
 	"ordeal/system/client"
 	"ordeal/system/kvclient"
 )

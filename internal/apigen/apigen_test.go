@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // TestEveryFieldIsSetInSomeRuns checks that each field of each call is set under some seeds, and

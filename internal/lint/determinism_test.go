@@ -28,7 +28,7 @@ var exemptPackages = []struct{ pkg, why string }{
 	{pkg: "cmd/internal/serve", why: "displays finished runs"},
 	{pkg: "internal/socket", why: "wraps real connections"},
 	{pkg: "internal/secure", why: "certificates are only used on real connections"},
-	{pkg: "internal/engine/osmem", why: "manages the memory of a real process"},
+	{pkg: "internal/kv/engine/osmem", why: "manages the memory of a real process"},
 	{pkg: "internal/load", why: "measures real clusters"},
 	{pkg: "internal/delve", why: "controls a debugger while the simulation stands still"},
 	{pkg: "internal/failpoint", why: "runs at build time"},
@@ -36,7 +36,7 @@ var exemptPackages = []struct{ pkg, why string }{
 	{pkg: "internal/browsertest", why: "used only by tests"},
 	{pkg: "internal/testutil", why: "used only by tests"},
 	{pkg: "cluster/clustertest", why: "used only by tests"},
-	{pkg: "internal/proto/...", why: "generated code starts no background work"},
+	{pkg: "internal/kv/proto/...", why: "generated code starts no background work"},
 }
 
 // exemptFiles lists exempt files, as path.Match patterns, in packages that are
@@ -44,11 +44,11 @@ var exemptPackages = []struct{ pkg, why string }{
 var exemptFiles = []struct{ files, why string }{
 	{files: "cluster/live/remote.go", why: "queries a real cluster"},
 	{files: "cluster/single_node.go", why: "exposes the state of a real node"},
-	{files: "internal/engine/reclaim_real.go", why: "compacts a real disk in the background"},
-	{files: "internal/engine/blobs_real.go", why: "repairs a real disk in the background"},
-	{files: "internal/engine/read_timer.go", why: "measures the reads of a real disk"},
-	{files: "internal/engine/space.go", why: "delays the compactions of a real disk"},
-	{files: "internal/engine/compactions.go", why: "delays the compactions of a real disk"},
+	{files: "internal/kv/engine/reclaim_real.go", why: "compacts a real disk in the background"},
+	{files: "internal/kv/engine/blobs_real.go", why: "repairs a real disk in the background"},
+	{files: "internal/kv/engine/read_timer.go", why: "measures the reads of a real disk"},
+	{files: "internal/kv/engine/space.go", why: "delays the compactions of a real disk"},
+	{files: "internal/kv/engine/compactions.go", why: "delays the compactions of a real disk"},
 	{files: "checker/parallel.go", why: "checks the histories of finished runs in parallel"},
 	{files: "harness/wall.go", why: "executes runs in real time and measures the duration of simulated ones"},
 	{files: "harness/runner.go", why: "waits for a run or a signal but is not part of the run"},

@@ -15,7 +15,7 @@ import (
 
 // storePackages are the store and its protocol, on which the examples must not depend. A user of
 // the harness should not have to link them.
-var storePackages = []string{"system", "pd", "raft", "internal/proto"}
+var storePackages = []string{"system", "pd", "raft", "internal/kv/proto"}
 
 // TestExamplesDoNotImportStore checks that external modules can use the harness without the store.
 func TestExamplesDoNotImportStore(t *testing.T) {

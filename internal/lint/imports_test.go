@@ -25,17 +25,22 @@ var layers = []struct {
 	{
 		dir:     "internal",
 		imports: []string{"world"},
-		why:     "storage, messages and events depend on neither the store nor the harness",
+		why:     "libraries depend on neither the store nor the harness",
+	},
+	{
+		dir:     "internal/kv",
+		imports: []string{"world", "internal"},
+		why:     "the store's engine, messages and events do not depend on the code that uses them",
 	},
 	{
 		dir:     "raft",
-		imports: []string{"world", "internal"},
+		imports: []string{"world", "internal", "internal/kv"},
 		why:     "a Raft group depends on its log, not on the store",
 	},
-	{dir: "pd", imports: []string{"world", "internal", "raft"}, why: "PD reaches stores by messages only"},
+	{dir: "pd", imports: []string{"world", "internal", "internal/kv", "raft"}, why: "PD reaches stores by messages only"},
 	{
 		dir:     "system",
-		imports: []string{"world", "internal", "raft"},
+		imports: []string{"world", "internal", "internal/kv", "raft"},
 		why:     "a store reaches PD by messages only, and does not depend on test code",
 	},
 	{dir: "nemesis", imports: []string{"world"}, why: "faults apply to any system"},
@@ -55,7 +60,7 @@ var layers = []struct {
 	{
 		dir: "cluster",
 		imports: []string{
-			"world", "internal", "raft", "pd", "system",
+			"world", "internal", "internal/kv", "raft", "pd", "system",
 			"simproc", "nemesis", "checker", "workloads", "harness", "servers",
 		},
 		why: "this is the only layer that combines the store and the harness",
@@ -63,7 +68,7 @@ var layers = []struct {
 	{
 		dir: "cmd",
 		imports: []string{
-			"world", "internal", "pd", "system",
+			"world", "internal", "internal/kv", "pd", "system",
 			"simproc", "nemesis", "checker", "workloads", "harness", "servers", "cluster",
 		},
 		why: "commands only parse and complete flags, and print",
@@ -139,6 +144,9 @@ func layerOf(pkg string) (layer string, shared *sharedPackage) {
 			return pkg, &sharedPackages[i]
 		}
 	}
+	if matches("internal/kv/...", pkg) {
+		return "internal/kv", nil
+	}
 	layer, _, _ = strings.Cut(pkg, "/")
 	return layer, nil
 }
@@ -163,7 +171,7 @@ var restrictedLibraries = []struct {
 	},
 	{
 		library: "github.com/cockroachdb/pebble",
-		only:    []string{"internal/engine", "internal/engine/crashfs"},
+		only:    []string{"internal/kv/engine", "internal/kv/engine/crashfs"},
 		why:     "all disk access goes through the engine, so that durability is decided in one place",
 	},
 	{
@@ -260,7 +268,7 @@ func TestImportLayering(t *testing.T) {
 // compile Ordeal's store.
 func TestGuestDoesNotImportStore(t *testing.T) {
 	t.Parallel()
-	forbidDependencies(t, "cmd/internal/guest", "cluster/...", "system/...", "internal/engine/...")
+	forbidDependencies(t, "cmd/internal/guest", "cluster/...", "system/...", "internal/kv/...")
 }
 
 // TestDaemonDoesNotImportTestCode checks that a node in production depends neither on the harness
@@ -268,7 +276,7 @@ func TestGuestDoesNotImportStore(t *testing.T) {
 func TestDaemonDoesNotImportTestCode(t *testing.T) {
 	t.Parallel()
 	forbidDependencies(t, "cluster/daemon", "nemesis/...", "workloads/...", "checker/...", "harness/...",
-		"servers/...", "simproc/...", "world/sim", "internal/engine/simdisk", "internal/engine/crashfs")
+		"servers/...", "simproc/...", "world/sim", "internal/kv/engine/simdisk", "internal/kv/engine/crashfs")
 }
 
 // TestModelOfPDDoesNotImportStore checks that an edit of the store does not compile the model again.

@@ -22,7 +22,7 @@ const knobsPackage = "cluster/simtest/internal/knobs"
 // faults and use smaller sizes. It must not give a node any knowledge that a real one cannot have.
 //
 // There are three further differences. cluster/simtest/internal/knobs/daemon_test.go lists those of
-// the default settings, and internal/engine/options_test.go those of the disks. Finally, a real turn
+// the default settings, and internal/kv/engine/options_test.go those of the disks. Finally, a real turn
 // handles its due timers before its messages, whereas a simulated turn keeps the order of their
 // arrival, and so has both orders.
 

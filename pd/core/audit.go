@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"fmt"
 
-	"ordeal/internal/audit"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/audit"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 )
 
 // Audit compares the cluster's indexes and statistics with its regions; see package audit.

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/kv/proto/metapb"
 	"ordeal/pd/core"
 	"ordeal/pd/internal/pdtest"
 )

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/world"
 )
 

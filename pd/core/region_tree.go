@@ -3,8 +3,8 @@ package core
 import (
 	"bytes"
 
-	"ordeal/internal/ordered"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/ordered"
+	"ordeal/internal/kv/proto/region"
 )
 
 // regionTree indexes non-overlapping regions by ID, and their IDs by start key. The key index

@@ -9,8 +9,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/pd/core"
 	"ordeal/pd/internal/pdtest"
 	"ordeal/world"

@@ -3,8 +3,8 @@ package core
 import (
 	"time"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/world"
 )
 

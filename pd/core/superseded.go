@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"slices"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 )
 
 // The parts of a split report separately, so the first report leaves a gap until the others arrive. A

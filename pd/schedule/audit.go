@@ -3,7 +3,7 @@ package schedule
 import (
 	"maps"
 
-	"ordeal/internal/audit"
+	"ordeal/internal/kv/audit"
 )
 
 // Audit compares the controller's counts with its running operators; see package audit. The limits

@@ -6,7 +6,7 @@ import (
 	"log"
 	"time"
 
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/pd/core"
 	"ordeal/pd/internal/pdtest"
 	"ordeal/pd/schedule"

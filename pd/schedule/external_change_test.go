@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 )
 
 // changeExternally changes a region's membership outside of PD: it removes, adds or promotes a

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/kv/proto/metapb"
 	"ordeal/pd/core"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/pd/core"
 )

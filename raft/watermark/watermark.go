@@ -27,10 +27,10 @@ import (
 	"fmt"
 	"slices"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
-	"ordeal/internal/version"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
+	"ordeal/internal/kv/version"
 	"ordeal/raft"
 	"ordeal/world"
 )

@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/engine/simdisk"
-	"ordeal/internal/version"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/engine/simdisk"
+	"ordeal/internal/kv/version"
 	"ordeal/raft"
 	"ordeal/world"
 )

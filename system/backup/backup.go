@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"ordeal/internal/dirlock"
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )

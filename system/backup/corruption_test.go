@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
 )
 
 // writeTestBackup writes a backup with two files to a new directory and returns its path.

@@ -11,9 +11,9 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/clustertest"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/testutil"
 	"ordeal/system/backup"
 	"ordeal/system/kvclient"

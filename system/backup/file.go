@@ -15,8 +15,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/region"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/live"
-	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/system/backup"
 	"ordeal/system/kvclient"
 	"ordeal/world"

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strconv"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/system/mvcc"

@@ -32,7 +32,7 @@ import (
 	"sync"
 	"time"
 
-	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/internal/xslices"
 	"ordeal/system/client/internal/transport"
 	"ordeal/system/kvclient"

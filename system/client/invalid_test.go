@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/clustertest"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/system/client"
 )
 

@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/system/kvclient"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/tikv/client-go/v2/txnkv"
 	"golang.org/x/sync/errgroup"
 
-	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/system/client"
 	"ordeal/system/kvclient"
 )

@@ -9,9 +9,9 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/clustertest"
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/world"

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"sort"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 )
 
 // entry is a region with the route to its leader. The region is never modified. An attempt works on

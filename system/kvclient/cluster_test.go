@@ -9,10 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/testutil"
 	"ordeal/system/kvclient"
 	"ordeal/world"

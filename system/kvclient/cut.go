@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/world"
 )
 

@@ -6,8 +6,8 @@ import (
 	"sync" //tidy:sync the concurrent calls of system/client share a Liveness
 	"time"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/world"
 )
 

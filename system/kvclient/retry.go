@@ -3,8 +3,8 @@ package kvclient
 import (
 	"errors"
 
-	"ordeal/internal/proto/errorpb"
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/proto/errorpb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/world"
 )
 

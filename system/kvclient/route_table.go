@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync" //tidy:sync the concurrent calls of system/client share a Routes
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/world"
 )
 

@@ -5,9 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/proto/errorpb"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/errorpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/world"
 )
 

@@ -3,8 +3,8 @@ package kvclient
 import (
 	"fmt"
 
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/world"
 )
 

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/xslices"
 )
 

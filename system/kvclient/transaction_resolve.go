@@ -3,8 +3,8 @@ package kvclient
 import (
 	"slices"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/xslices"
 )
 

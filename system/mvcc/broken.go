@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/ordealpb"
 )
 
 // BrokenError reports that the records of a key are malformed or contradict each other. Commands of

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/ordealpb"
 )
 
 // A transaction may have keys on both sides of a deleted range's boundary. Its locks outside the

@@ -8,9 +8,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // Reader reads single records of a region, including the writes of all earlier commands. An error

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/region"
 )
 
 // Keys use TiKV's memcomparable encoding. An encoded key is a sequence of groups, each with

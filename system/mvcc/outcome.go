@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
 )
 
 // Any request may be repeated, or arrive after its transaction has ended. Whichever command ends a

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/region"
 )
 
 // A pessimistic lock never decides the outcome of its transaction. The transaction may change its

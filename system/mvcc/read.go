@@ -7,9 +7,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // Snapshot is a consistent point-in-time view of a region's records.

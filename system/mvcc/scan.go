@@ -6,9 +6,9 @@ import (
 	"math"
 	"slices"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // A scan moves one sparse cursor over the states of its keys. A state shows whether its key was

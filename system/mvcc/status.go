@@ -1,8 +1,8 @@
 package mvcc
 
 import (
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // checkTxnStatus returns a transaction's status from its primary key. If the lock has expired, it

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"ordeal/internal/proto/tikvpb"
+	"ordeal/internal/kv/proto/tikvpb"
 )
 
 // unclaimedFields lists the 64-bit numbers in transactional requests that PD need not have

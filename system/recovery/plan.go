@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/xslices"
 )
 

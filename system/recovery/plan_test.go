@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
 )
 
 // newRegion returns a region with a voter on each store. A peer's ID is 10 * region + store.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/world"

@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/secure"
 	"ordeal/system/mvcc"
 )

@@ -10,10 +10,10 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"ordeal/cluster/clustertest"
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/tikvpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/tikvpb"
 	"ordeal/world"
 )
 

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/mem"
 
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/region"
 )
 
 // flood is many concurrent calls of one gRPC method.

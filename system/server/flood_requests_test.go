@@ -10,10 +10,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/tikvpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/tikvpb"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // method is a gRPC method of a store or of PD.

@@ -17,10 +17,10 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/clustertest"
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/system/server"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/system/tikvrpc"
 	"ordeal/world/real"
 )

@@ -16,8 +16,8 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/clustertest"
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/tikvpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/tikvpb"
 	"ordeal/system/server"
 	"ordeal/world"
 )

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"ordeal/cluster"
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/system/server"
 	"ordeal/world"
 	"ordeal/world/real"

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/proto/pdpb"
 )
 
 // registerEtcd registers the services that TiKV's clients expect from the etcd embedded in TiKV's

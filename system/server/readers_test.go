@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/clustertest"
-	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/internal/testutil"
 	"ordeal/system/kvclient"
 	"ordeal/system/server"

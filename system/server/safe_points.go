@@ -5,9 +5,9 @@ import (
 	"math"
 	"net/http"
 
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/secure"
 	"ordeal/internal/xslices"
 )

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/secure"
 )
 

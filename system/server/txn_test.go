@@ -15,11 +15,11 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"ordeal/cluster/clustertest"
-	"ordeal/internal/proto/errorpb"
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/tikvpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/errorpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/tikvpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/system/client"
 	"ordeal/system/mvcc"
 )

@@ -7,9 +7,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/system/mvcc"
 )
 

@@ -5,9 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/system/mvcc"
 )
 

@@ -7,13 +7,13 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/errorpb"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/errorpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/raft"
 )

@@ -3,8 +3,8 @@ package store
 import (
 	"slices"
 
-	"ordeal/internal/coverage"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/coverage"
+	"ordeal/internal/kv/event"
 	"ordeal/raft"
 )
 

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )

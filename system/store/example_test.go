@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"log"
 
-	"ordeal/internal/engine/simdisk"
+	"ordeal/internal/kv/engine/simdisk"
 	"ordeal/system/store"
 	"ordeal/world"
 )

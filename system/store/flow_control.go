@@ -3,11 +3,11 @@ package store
 import (
 	"time"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/errorpb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/errorpb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/system/mvcc"
 	"ordeal/world"
 )

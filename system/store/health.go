@@ -3,10 +3,10 @@ package store
 import (
 	"slices"
 
-	"ordeal/internal/diskhealth"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/diskhealth"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/world"
 )
 

@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/world"
 )
 

@@ -3,8 +3,8 @@ package store
 import (
 	"slices"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/raft"
 )
 

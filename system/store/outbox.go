@@ -1,9 +1,9 @@
 package store
 
 import (
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
-	"ordeal/internal/version"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
+	"ordeal/internal/kv/version"
 	"ordeal/raft"
 	"ordeal/raft/watermark"
 	"ordeal/world"

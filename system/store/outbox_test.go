@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/raft"
 	"ordeal/world"
 )

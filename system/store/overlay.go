@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/system/mvcc"
 )
 

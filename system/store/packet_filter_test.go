@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/world"
 )
 

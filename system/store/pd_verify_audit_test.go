@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/audit"
+	"ordeal/internal/kv/audit"
 )
 
 func TestAuditOfVerifier(t *testing.T) {

@@ -5,11 +5,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/wire"
-	"ordeal/internal/version"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/wire"
+	"ordeal/internal/kv/version"
 )
 
 // A store reports the versions that its build supports to PD, which decides the cluster version.

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/testutil"
 	"ordeal/internal/xrand"
 	"ordeal/world"

@@ -3,10 +3,10 @@ package store
 import (
 	"fmt"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/ordered"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/ordered"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 )
 
 // ranges indexes the store's initialized regions by key range. It ensures that no two local regions

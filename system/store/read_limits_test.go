@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/world"
 )
 

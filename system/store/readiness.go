@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/raft"
 )
 

@@ -1,6 +1,6 @@
 package store
 
-import "ordeal/internal/engine"
+import "ordeal/internal/kv/engine"
 
 const (
 	// reclaimDivisor makes a store nearly full if less than 1/reclaimDivisor of its capacity

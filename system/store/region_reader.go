@@ -3,8 +3,8 @@ package store
 import (
 	"bytes"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/proto/metapb"
 	"ordeal/system/mvcc"
 )
 

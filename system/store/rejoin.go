@@ -1,8 +1,8 @@
 package store
 
 import (
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/version"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/version"
 	"ordeal/raft/watermark"
 )
 

@@ -3,8 +3,8 @@ package store
 import (
 	"strings"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/proto/metapb"
 )
 
 // printState prints one aspect of a store's state: regions, data, logs, sizes, staged tables or outgoing

@@ -7,11 +7,11 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest/invariants"
-	"ordeal/internal/proto/errorpb"
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/errorpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/world"
 )
 

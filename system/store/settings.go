@@ -3,10 +3,10 @@ package store
 import (
 	"bytes"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
-	"ordeal/internal/setting"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
+	"ordeal/internal/kv/setting"
 )
 
 // PD stores the settings of the cluster, so they are a part of the checkpoint on each store's disk.

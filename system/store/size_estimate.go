@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"slices"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
 )
 
 // sizeState is a peer's estimate of its region's size. Every write adds to the estimate, even an

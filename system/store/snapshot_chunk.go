@@ -6,7 +6,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/ordealpb"
 )
 
 // probeSeq is the sequence number of a probe. Builds of version 1 take a probe for a chunk after a

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/event"
-	"ordeal/internal/version"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/version"
 	"ordeal/world"
 )
 

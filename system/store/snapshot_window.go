@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/world"
 )
 

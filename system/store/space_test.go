@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/proto/metapb"
 )
 
 // TestFullStoreMeasuresReplacedData offers a full store snapshots of two ranges that share a table.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/region"
 )
 
 // TestSplitIsRefusedAtPDCallLimit checks that a client gets a response if its split cannot be

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/xslices"
 )
 

@@ -6,8 +6,8 @@ import (
 	"math/bits"
 	"slices"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/proto/region"
 )
 
 // sizeScan is a scan of a region's data, which may span several turns. Concurrent writes are added

@@ -1,8 +1,8 @@
 package store
 
 import (
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/xslices"
 )
 

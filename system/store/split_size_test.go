@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/region"
 )
 
 // scanSizes scans pairs of the given sizes, with sequential keys.

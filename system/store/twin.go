@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
-	"ordeal/internal/restart"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
+	"ordeal/internal/kv/restart"
 	"ordeal/raft"
 	"ordeal/world"
 )

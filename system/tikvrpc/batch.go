@@ -5,9 +5,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/tikvpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/tikvpb"
+	"ordeal/internal/kv/proto/wire"
 )
 
 const (

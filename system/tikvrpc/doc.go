@@ -3,5 +3,5 @@
 //
 // The package uses no goroutines, clocks or sockets. Package system/server runs it on gRPC, and
 // package cluster/simtest/internal/simrpc runs it in simulation. Its client-side counterpart is package
-// internal/multiplex.
+// internal/kv/multiplex.
 package tikvrpc

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/system/internal/pdleader"
 	"ordeal/system/kvclient"
 	"ordeal/world"

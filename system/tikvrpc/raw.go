@@ -9,11 +9,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/proto/errorpb"
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/errorpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/xslices"
 )
 

@@ -8,10 +8,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/system/mvcc"
 )
 

@@ -39,7 +39,7 @@ const (
 var (
 	// storePackages are the packages from which mutants are drawn, and whose unit tests may find them.
 	storePackages = []string{
-		"system/store", "system/mvcc", "system/kvclient", "system/client", "internal/engine", "internal/engine/wal",
+		"system/store", "system/mvcc", "system/kvclient", "system/client", "internal/kv/engine", "internal/kv/engine/wal",
 		"raft", "raft/watermark", "pd", "pd/core", "pd/schedule",
 	}
 	// scriptPackages test those packages from outside.

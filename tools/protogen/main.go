@@ -1,7 +1,7 @@
-// Protogen generates Go code from the .proto files under internal/proto without protoc. It compiles
+// Protogen generates Go code from the .proto files under internal/kv/proto without protoc. It compiles
 // them with protocompile, passes the result to the protoc-gen-go that this module's go.mod pins,
 // and writes each .pb.go next to its .proto. A second file, NAME_codec.pb.go, holds an encoder and
-// a decoder for each message; see internal/proto/codec.
+// a decoder for each message; see internal/kv/proto/codec.
 //
 // From the root of the repository:
 //
@@ -50,7 +50,7 @@ const regenerate = "go -C tools run ./protogen"
 const namespace = "ordeal/"
 
 func main() {
-	root := flag.String("proto", "../internal/proto",
+	root := flag.String("proto", "../internal/kv/proto",
 		"directory of the .proto files, which import each other as "+namespace+"…")
 	check := flag.Bool("check", false,
 		"check only: list the generated files that are out of date, and exit with status 1 if there are any")
@@ -162,7 +162,7 @@ func generate(sources []string, descriptors []*descriptorpb.FileDescriptorProto)
 	// descriptors. An M parameter gives the import path of each file instead. This module is one
 	// directory below the main one.
 	build, _ := debug.ReadBuildInfo() // always present in a program that is built as a module
-	protoPath := path.Join(path.Dir(build.Main.Path), "internal/proto")
+	protoPath := path.Join(path.Dir(build.Main.Path), "internal/kv/proto")
 	parameter := "paths=source_relative"
 	for _, source := range sources {
 		dir := path.Dir(strings.TrimPrefix(source, namespace))

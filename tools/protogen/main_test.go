@@ -60,7 +60,7 @@ func TestWriteThenCheck(t *testing.T) {
 
 	tree, err := os.ReadFile(filepath.Join(root, "tree/tree.pb.go"))
 	require.NoError(t, err)
-	require.Contains(t, string(tree), `/internal/proto/leaf"`, "the Go import path")
+	require.Contains(t, string(tree), `/internal/kv/proto/leaf"`, "the Go import path")
 
 	require.NoError(t, os.WriteFile(leaf, []byte("package leaf\n"), 0o644))
 	require.ErrorContains(t, run(root, true /* check */), "out of date: leaf/leaf.pb.go\n")

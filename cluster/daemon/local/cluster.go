@@ -19,7 +19,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
 	"ordeal/cluster/live"
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/kv/proto/metapb"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/system/kvclient"

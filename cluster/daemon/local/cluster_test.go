@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/daemon"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 )
 
 func TestCheckAddresses(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"ordeal/cluster/daemon"
 	"ordeal/cluster/live"
-	"ordeal/internal/setting"
+	"ordeal/internal/kv/setting"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/system/kvclient"

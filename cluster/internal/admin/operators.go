@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )

@@ -5,9 +5,9 @@ package names
 import (
 	"fmt"
 
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/pd/schedule"
 	"ordeal/system/mvcc"

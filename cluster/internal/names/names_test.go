@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/system/mvcc"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/world"
 )
 

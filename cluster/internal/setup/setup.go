@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )

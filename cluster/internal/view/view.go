@@ -10,10 +10,10 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/internal/names"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"

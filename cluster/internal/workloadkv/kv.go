@@ -7,8 +7,8 @@ import (
 	"errors"
 
 	"ordeal/checker"
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"

@@ -2,7 +2,7 @@ package invariants
 
 import (
 	"ordeal/checker"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/phrase"
 )
 

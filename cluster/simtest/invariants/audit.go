@@ -1,8 +1,8 @@
 package invariants
 
 import (
-	"ordeal/internal/audit"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/audit"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/phrase"
 )
 

@@ -3,8 +3,8 @@ package invariants
 import (
 	"testing"
 
-	"ordeal/internal/audit"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/audit"
+	"ordeal/internal/kv/event"
 )
 
 func TestAudits(t *testing.T) {

@@ -3,8 +3,8 @@ package invariants
 import (
 	"testing"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/ordealpb"
 )
 
 func TestBatches(t *testing.T) {

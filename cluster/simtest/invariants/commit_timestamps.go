@@ -3,12 +3,12 @@ package invariants
 import (
 	"slices"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/codec"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/codec"
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
 	"ordeal/system/mvcc"
 )
 

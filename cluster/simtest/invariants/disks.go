@@ -8,11 +8,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/checker"
-	"ordeal/internal/engine"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/codec"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/codec"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/raft"
 	"ordeal/world"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"ordeal/cluster/simtest/invariants"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 )
 
 // This example publishes two elections in the same term, which violates election safety.

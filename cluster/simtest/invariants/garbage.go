@@ -10,11 +10,11 @@ import (
 	"unicode"
 
 	"ordeal/cluster/simtest/internal/apimodel"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
 )

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/phrase"
 	"ordeal/world"
 )

@@ -1,7 +1,7 @@
 package invariants
 
 import (
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/phrase"
 	"ordeal/world"
 )

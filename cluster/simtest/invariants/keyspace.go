@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"ordeal/checker"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/metapb"
 )
 
 var checkKeySpace = newCheck("gap or overlap in the key space", "Every key belongs to exactly one region.")

@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
 )
 
 // TestKeySpace covers the invariant that the latest versions of the regions cover the key space

@@ -3,7 +3,7 @@ package invariants
 import (
 	"testing"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 )
 
 // TestLeaderCompleteness covers the invariant that a new leader has all committed entries.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/world"
 )
 

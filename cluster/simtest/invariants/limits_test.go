@@ -3,7 +3,7 @@ package invariants
 import (
 	"testing"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 )
 
 func TestLimits(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/health"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
 	"ordeal/world"
 )
 

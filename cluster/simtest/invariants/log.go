@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/phrase"
 	"ordeal/world"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/world"
 )
 

@@ -3,10 +3,10 @@ package invariants
 import (
 	"slices"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
 	"ordeal/raft"
 	"ordeal/world"
 )

@@ -3,9 +3,9 @@ package invariants
 import (
 	"testing"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
 )
 
 // TestMergeHistory covers the invariant that a region records which regions were merged into it.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/raft"
 	"ordeal/world"
 )

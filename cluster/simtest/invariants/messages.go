@@ -9,10 +9,10 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/codec"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/codec"
-	"ordeal/internal/proto/ordealpb"
 	"ordeal/raft"
 	"ordeal/world"
 )

@@ -1,8 +1,8 @@
 package invariants
 
 import (
+	"ordeal/internal/kv/proto/codec"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/codec"
 	"ordeal/internal/xslices"
 	"ordeal/raft"
 )

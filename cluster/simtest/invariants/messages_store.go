@@ -2,11 +2,11 @@ package invariants
 
 import (
 	"ordeal/checker"
+	"ordeal/internal/kv/proto/codec"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/codec"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
 )
 
 // The fields that rules read without decoding their messages.

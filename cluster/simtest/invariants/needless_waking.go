@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
 	"ordeal/raft"
 	"ordeal/world"
 )

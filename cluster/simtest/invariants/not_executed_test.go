@@ -3,7 +3,7 @@ package invariants
 import (
 	"testing"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 )
 
 // TestNotExecuted covers the invariant that a write is reported as not executed only if it can no

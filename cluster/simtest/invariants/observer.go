@@ -6,8 +6,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/health"
-	"ordeal/internal/event"
-	"ordeal/internal/ordered"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/ordered"
 	"ordeal/internal/phrase"
 	"ordeal/world"
 )

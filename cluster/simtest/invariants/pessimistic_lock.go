@@ -1,9 +1,9 @@
 package invariants
 
 import (
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/system/mvcc"
 )
 

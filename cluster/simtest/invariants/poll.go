@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"ordeal/checker/health"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )

@@ -4,10 +4,10 @@ import (
 	"cmp"
 
 	"ordeal/cluster/internal/names"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
 	"ordeal/raft"
 	"ordeal/world"
 )

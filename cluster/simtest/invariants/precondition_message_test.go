@@ -6,10 +6,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/prototext"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/raft"
 )
 

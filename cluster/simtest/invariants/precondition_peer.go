@@ -5,10 +5,10 @@ import (
 	"fmt"
 
 	"ordeal/cluster/internal/names"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
 )
 
 var checkDestruction = newCheck("needed peer destroyed",

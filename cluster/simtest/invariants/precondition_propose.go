@@ -6,10 +6,10 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/region"
 )
 
 var checkProposal = newCheck("command proposed without its precondition",

@@ -3,7 +3,7 @@ package invariants
 import (
 	"fmt"
 
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/region"
 )
 
 var checkTransfer = newCheck("leader transfer without its precondition",

@@ -3,8 +3,8 @@ package invariants
 import (
 	"testing"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/kvrpcpb"
 )
 
 // TestPrimaries covers the invariant that only its primary key decides a transaction.

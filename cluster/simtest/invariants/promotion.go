@@ -1,10 +1,10 @@
 package invariants
 
 import (
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
 	"ordeal/raft"
 	"ordeal/world"
 )

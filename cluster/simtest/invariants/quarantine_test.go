@@ -3,7 +3,7 @@ package invariants
 import (
 	"testing"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 )
 
 // TestQuarantine covers the invariant that corrupt replicas are repaired, and intact ones are never

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
 	"ordeal/world"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sort"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/phrase"
 )
 

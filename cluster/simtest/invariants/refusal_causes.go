@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"slices"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
-	clusterversion "ordeal/internal/version"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/region"
+	clusterversion "ordeal/internal/kv/version"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )

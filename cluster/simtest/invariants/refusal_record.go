@@ -3,9 +3,9 @@ package invariants
 import (
 	"maps"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/ordealpb"
-	clusterversion "ordeal/internal/version"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/ordealpb"
+	clusterversion "ordeal/internal/kv/version"
 	"ordeal/raft"
 	"ordeal/world"
 )

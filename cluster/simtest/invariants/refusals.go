@@ -4,10 +4,10 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/errorpb"
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/errorpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/xslices"
 )
 

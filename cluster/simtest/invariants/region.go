@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"ordeal/checker"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )

@@ -3,7 +3,7 @@ package invariants
 import (
 	"fmt"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/phrase"
 	"ordeal/world"
 )

@@ -3,7 +3,7 @@ package invariants
 import (
 	"testing"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 )
 
 // TestRegionState covers the invariant that replicas at the same applied index agree on the state

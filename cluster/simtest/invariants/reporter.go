@@ -1,9 +1,9 @@
 package invariants
 
 import (
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/region"
 )
 
 var checkReporter = newCheck("region reported by a non-member",

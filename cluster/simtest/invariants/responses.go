@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/phrase"
 	"ordeal/world"
 )

@@ -3,8 +3,8 @@ package invariants
 import (
 	"testing"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
 	"ordeal/world"
 )
 

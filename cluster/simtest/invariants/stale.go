@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/phrase"
 )
 

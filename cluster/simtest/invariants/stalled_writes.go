@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"ordeal/checker/health"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/metapb"
 	"ordeal/world"
 )
 

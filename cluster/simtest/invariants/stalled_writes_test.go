@@ -6,10 +6,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/errorpb"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/errorpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/world"
 )
 

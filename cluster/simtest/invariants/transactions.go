@@ -9,9 +9,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/system/mvcc"
 )
 

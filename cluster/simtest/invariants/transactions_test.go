@@ -5,8 +5,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/kvrpcpb"
 )
 
 // TestTransactions covers the invariant that a transaction has the same outcome on all of its keys.

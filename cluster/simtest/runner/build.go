@@ -187,4 +187,4 @@ func (t *tree) buildAs(ctx context.Context, console *search.Console, worker, fea
 }
 
 // storePackages are the patterns of the packages of the store and of PD.
-var storePackages = []string{"./system/...", "./raft/...", "./pd/...", "./internal/engine/...", "./internal/multiplex"}
+var storePackages = []string{"./system/...", "./raft/...", "./pd/...", "./internal/kv/engine/...", "./internal/kv/multiplex"}

@@ -17,7 +17,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
-	"ordeal/internal/setting"
+	"ordeal/internal/kv/setting"
 	"ordeal/internal/testutil"
 	"ordeal/nemesis"
 )

@@ -9,7 +9,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/simtest/internal/simrpc"
 	clustersim "ordeal/cluster/simtest/sim"
-	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"

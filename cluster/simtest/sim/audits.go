@@ -1,8 +1,8 @@
 package sim
 
 import (
-	"ordeal/internal/audit"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/audit"
+	"ordeal/internal/kv/event"
 	"ordeal/world"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/pd/core"

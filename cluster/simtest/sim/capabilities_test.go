@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/event"
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
 	"ordeal/nemesis/target"
 	"ordeal/pd"
 	"ordeal/world"

@@ -2,8 +2,8 @@ package sim
 
 import (
 	"ordeal/cluster/internal/workloadkv"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 )

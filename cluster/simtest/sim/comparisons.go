@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/restart"
 	"ordeal/internal/phrase"
-	"ordeal/internal/restart"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"ordeal/cluster"
-	"ordeal/internal/coverage"
+	"ordeal/internal/kv/coverage"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/pd"

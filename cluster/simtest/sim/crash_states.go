@@ -3,9 +3,9 @@ package sim
 import (
 	"fmt"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/event"
-	"ordeal/internal/restart"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/restart"
 	"ordeal/world"
 )
 

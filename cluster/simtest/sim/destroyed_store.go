@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"ordeal/cluster/internal/view"
-	"ordeal/internal/engine"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	"ordeal/internal/engine/simdisk"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/engine/simdisk"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/world"
 	worldsim "ordeal/world/sim"
 )

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/internal/engine"
-	"ordeal/internal/engine/simdisk"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/engine/simdisk"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"

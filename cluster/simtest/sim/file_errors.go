@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/internal/engine/simdisk"
+	"ordeal/internal/kv/engine/simdisk"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/pd"

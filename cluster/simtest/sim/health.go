@@ -6,8 +6,8 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/internal/view"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/pd/core"
 	"ordeal/world"
 )

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/system/store"

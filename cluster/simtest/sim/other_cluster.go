@@ -3,10 +3,10 @@ package sim
 import (
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/nemesis/target"
 	"ordeal/raft"
 	"ordeal/world"

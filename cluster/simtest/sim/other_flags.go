@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"ordeal/cluster"
-	"ordeal/internal/proto/wire"
-	"ordeal/internal/setting"
+	"ordeal/internal/kv/proto/wire"
+	"ordeal/internal/kv/setting"
 	"ordeal/pd"
 	"ordeal/world"
 )

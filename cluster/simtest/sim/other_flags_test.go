@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	"ordeal/internal/setting"
-	"ordeal/internal/version"
+	"ordeal/internal/kv/setting"
+	"ordeal/internal/kv/version"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )

@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"ordeal/cluster"
-	"ordeal/internal/engine"
-	"ordeal/internal/engine/simdisk"
-	"ordeal/internal/event"
-	"ordeal/internal/restart"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/engine/simdisk"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/restart"
 	"ordeal/pd"
 	"ordeal/world"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/world"

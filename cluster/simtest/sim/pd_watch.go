@@ -1,10 +1,10 @@
 package sim
 
 import (
-	"ordeal/internal/audit"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/audit"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/pd"
 	"ordeal/world"
 )

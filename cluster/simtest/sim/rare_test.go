@@ -9,7 +9,7 @@ import (
 
 	"ordeal/cluster"
 	clustersim "ordeal/cluster/simtest/sim"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/nemesis"
 	"ordeal/world"
 	"ordeal/world/sim"

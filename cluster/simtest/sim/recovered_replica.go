@@ -3,9 +3,9 @@ package sim
 import (
 	"fmt"
 
-	"ordeal/internal/engine"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/region"
 )
 
 // publishRecovered publishes the replicas that a starting store has recovered from its disk. It

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/nemesis/target"
 	"ordeal/pd"
 	"ordeal/pd/schedule"

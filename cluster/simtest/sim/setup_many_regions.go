@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"ordeal/cluster/internal/view"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/region"
 )
 
 // A cluster that starts with many regions is split in two generations. A split is cheap, because

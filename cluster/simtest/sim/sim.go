@@ -9,9 +9,9 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/internal/admin"
-	"ordeal/internal/engine/simdisk"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/kv/engine/simdisk"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
 	"ordeal/nemesis/target"
 	"ordeal/pd"
 	"ordeal/world"

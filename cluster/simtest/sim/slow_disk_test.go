@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/internal/view"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/world"
 )
 

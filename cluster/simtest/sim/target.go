@@ -7,7 +7,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/internal/view"
-	"ordeal/internal/engine/simdisk"
+	"ordeal/internal/kv/engine/simdisk"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )

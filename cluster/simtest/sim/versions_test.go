@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	"ordeal/internal/event"
-	"ordeal/internal/version"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/version"
 	"ordeal/pd"
 	"ordeal/system/kvclient"
 	"ordeal/world"

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/world"
 )
 

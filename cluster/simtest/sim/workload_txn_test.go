@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 	"ordeal/world"

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"ordeal/cluster/daemon"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/xslices"
 )
 

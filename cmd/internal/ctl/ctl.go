@@ -15,7 +15,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/secure"
 	"ordeal/system/kvclient"
 	"ordeal/world"

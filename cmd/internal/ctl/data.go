@@ -9,8 +9,8 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
 	"ordeal/harness"
+	"ordeal/internal/kv/version"
 	"ordeal/internal/phrase"
-	"ordeal/internal/version"
 	"ordeal/system/mvcc"
 )
 

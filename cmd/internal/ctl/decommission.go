@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ordeal/cluster/daemon"
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/kv/proto/metapb"
 	"ordeal/internal/xslices"
 	"ordeal/pd/core"
 )

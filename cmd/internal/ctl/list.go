@@ -6,11 +6,11 @@ import (
 	"strings"
 
 	"ordeal/cluster/daemon"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
-	"ordeal/internal/version"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
+	"ordeal/internal/kv/version"
 	"ordeal/internal/xslices"
 )
 

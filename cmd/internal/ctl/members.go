@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"ordeal/cluster/daemon"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
-	"ordeal/internal/version"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
+	"ordeal/internal/kv/version"
 	"ordeal/internal/xslices"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ordeal/cluster/daemon"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/xslices"
 )
 

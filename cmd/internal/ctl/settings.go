@@ -9,8 +9,8 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
 	"ordeal/harness"
+	"ordeal/internal/kv/setting"
 	"ordeal/internal/phrase"
-	"ordeal/internal/setting"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 )

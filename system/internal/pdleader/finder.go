@@ -5,7 +5,7 @@ package pdleader
 import (
 	"slices"
 
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/world"
 )
 

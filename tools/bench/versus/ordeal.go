@@ -8,8 +8,8 @@ import (
 
 	"ordeal/cluster/daemon"
 	"ordeal/cluster/daemon/local"
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/xslices"
 	ordeal "ordeal/system/client"
 	"ordeal/system/kvclient"

@@ -14,7 +14,7 @@ import (
 	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/harness"
 	"ordeal/harness/calls"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/nemesis"
 	"ordeal/world"
 	"ordeal/world/sim"

@@ -6,7 +6,7 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest/internal/simrpc"
 	clustersim "ordeal/cluster/simtest/sim"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/world/sim"
 )
 

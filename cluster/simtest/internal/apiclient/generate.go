@@ -8,9 +8,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"ordeal/cluster/simtest/internal/apimodel"
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 )

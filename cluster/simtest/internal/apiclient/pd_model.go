@@ -12,12 +12,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/cluster/internal/names"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
-	"ordeal/internal/setting"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
+	"ordeal/internal/kv/setting"
 	"ordeal/internal/xslices"
 	"ordeal/pd/schedule"
 )

@@ -8,10 +8,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/cluster"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 )

@@ -10,9 +10,9 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster"
 	"ordeal/harness/calls"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/world"
 	"ordeal/world/sim"
 )

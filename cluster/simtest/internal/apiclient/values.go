@@ -7,8 +7,8 @@ import (
 
 	"ordeal/cluster/simtest/internal/apimodel"
 	"ordeal/internal/apigen"
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/xrand"
 )
 

@@ -5,9 +5,9 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest/internal/apimodel"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
 	"ordeal/world"
 )
 

@@ -21,10 +21,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/proto/errorpb"
-	kv "ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/errorpb"
+	kv "ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
 	"ordeal/world"

@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	kv "ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/wire"
+	kv "ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // TestCheck checks which responses a model of the raw API accepts. The model holds key a with a

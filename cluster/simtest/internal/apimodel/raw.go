@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	kv "ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/region"
+	kv "ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/region"
 )
 
 // raw returns the response to a call of the raw API, or nil for any other call. A raw key has at

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	kv "ordeal/internal/proto/kvrpcpb"
+	kv "ordeal/internal/kv/proto/kvrpcpb"
 )
 
 // This file models TiKV's variant of Percolator (Peng and Dabek, "Large-scale Incremental

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	kv "ordeal/internal/proto/kvrpcpb"
+	kv "ordeal/internal/kv/proto/kvrpcpb"
 )
 
 // For one-phase and async commit, the store chooses a timestamp above all reads of the region, or

@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	kv "ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/region"
+	kv "ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/region"
 )
 
 // KeysMax is the maximum number of keys in a list of a transactional call.

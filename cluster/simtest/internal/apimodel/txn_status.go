@@ -3,7 +3,7 @@ package apimodel
 import (
 	"google.golang.org/protobuf/proto"
 
-	kv "ordeal/internal/proto/kvrpcpb"
+	kv "ordeal/internal/kv/proto/kvrpcpb"
 )
 
 // hasExpired reports whether the TTL of the key's lock has passed at the timestamp now.

@@ -7,10 +7,10 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
 	"ordeal/raft"
 	"ordeal/world"
 )

@@ -5,9 +5,9 @@ import (
 
 	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )

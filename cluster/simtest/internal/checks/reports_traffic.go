@@ -1,7 +1,7 @@
 package checks
 
 import (
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/world"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"ordeal/cluster/simtest/internal/reactions"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/nemesis/target"
 	"ordeal/pd"
 	"ordeal/pd/schedule"

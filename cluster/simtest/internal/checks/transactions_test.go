@@ -6,11 +6,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/tikvpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/tikvpb"
+	"ordeal/internal/kv/proto/wire"
 )
 
 func TestIsExpiredCallRefused(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/health"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )

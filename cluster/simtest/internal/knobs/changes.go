@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"ordeal/cluster"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis/target"
 	"ordeal/system/store"

@@ -24,7 +24,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/simtest/internal/simrpc"
 	"ordeal/harness"
-	"ordeal/internal/setting"
+	"ordeal/internal/kv/setting"
 	"ordeal/internal/xrand"
 	"ordeal/pd"
 	"ordeal/pd/schedule"

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/workloads"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"ordeal/cluster"
+	"ordeal/internal/kv/setting"
 	"ordeal/internal/phrase"
-	"ordeal/internal/setting"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/pd/schedule"

@@ -5,7 +5,7 @@ import (
 
 	"ordeal/checker/health"
 	"ordeal/cluster/simtest/invariants"
-	"ordeal/internal/diskhealth"
+	"ordeal/internal/kv/diskhealth"
 )
 
 const (

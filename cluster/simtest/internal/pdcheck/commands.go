@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/pd/schedule"

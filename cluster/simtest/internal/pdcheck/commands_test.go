@@ -3,8 +3,8 @@ package pdcheck
 import (
 	"testing"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/pd/schedule"
 )
 

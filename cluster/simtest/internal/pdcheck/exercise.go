@@ -10,7 +10,7 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/internal/nodeid"
 	"ordeal/harness"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/pd"

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/checker"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"

@@ -8,10 +8,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 )

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"ordeal/cluster/internal/names"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/pd/schedule"

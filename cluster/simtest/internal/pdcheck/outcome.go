@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/kv/proto/metapb"
 	"ordeal/internal/xslices"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/xslices"
 	"ordeal/pd/schedule"
 	"ordeal/world"

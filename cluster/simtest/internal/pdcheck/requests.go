@@ -5,8 +5,8 @@ import (
 	"strconv"
 
 	"ordeal/internal/apigen"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
 )

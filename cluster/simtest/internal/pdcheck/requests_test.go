@@ -3,8 +3,8 @@ package pdcheck
 import (
 	"testing"
 
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
 )

@@ -3,8 +3,8 @@ package pdcheck
 import (
 	"slices"
 
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/xslices"
 )
 

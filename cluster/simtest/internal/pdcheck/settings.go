@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/setting"
-	"ordeal/internal/version"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/setting"
+	"ordeal/internal/kv/version"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 )

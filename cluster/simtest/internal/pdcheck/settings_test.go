@@ -3,8 +3,8 @@ package pdcheck
 import (
 	"testing"
 
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/version"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/version"
 	"ordeal/pd"
 )
 

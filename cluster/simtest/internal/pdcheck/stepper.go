@@ -5,9 +5,9 @@ import (
 
 	"ordeal/cluster/internal/nodeid"
 	"ordeal/cluster/simtest/invariants"
-	"ordeal/internal/audit"
-	"ordeal/internal/engine"
-	"ordeal/internal/engine/simdisk"
+	"ordeal/internal/kv/audit"
+	"ordeal/internal/kv/engine"
+	"ordeal/internal/kv/engine/simdisk"
 	"ordeal/pd"
 	"ordeal/world"
 	"ordeal/world/sim"

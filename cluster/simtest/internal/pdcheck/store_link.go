@@ -7,9 +7,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/checker"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/world"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/pd/core"

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/kv/proto/metapb"
 	"ordeal/pd"
 )
 

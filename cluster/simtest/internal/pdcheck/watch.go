@@ -21,8 +21,8 @@ import (
 	"slices"
 
 	"ordeal/checker"
-	"ordeal/internal/event"
-	"ordeal/internal/ordered"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/ordered"
 	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"

@@ -1,4 +1,4 @@
-// Package simrpc runs packages internal/multiplex and system/tikvrpc in a simulated world,
+// Package simrpc runs packages internal/kv/multiplex and system/tikvrpc in a simulated world,
 // replacing gRPC and goroutines.
 //
 // An [App] is an application whose clients share one connection to each node, just as the
@@ -19,9 +19,9 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/multiplex"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/multiplex"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/xrand"
 	"ordeal/system/kvclient"
 	"ordeal/world"

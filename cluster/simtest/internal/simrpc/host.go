@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/system/tikvrpc"
 	"ordeal/world"
 	"ordeal/world/sim"

@@ -1,8 +1,8 @@
 package state
 
 import (
-	"ordeal/internal/event"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/pd"
 	"ordeal/raft"
 )

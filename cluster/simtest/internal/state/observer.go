@@ -11,7 +11,7 @@ import (
 	"ordeal/cluster/simtest/invariants"
 	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/harness"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/phrase"
 	"ordeal/pd"
 	"ordeal/world"

@@ -3,7 +3,7 @@ package state
 import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest/internal/pdcheck"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
 	"ordeal/internal/phrase"
 	"ordeal/pd"
 	"ordeal/pd/core"

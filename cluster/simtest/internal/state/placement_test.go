@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/kv/proto/metapb"
 	"ordeal/pd/core"
 	"ordeal/world"
 )

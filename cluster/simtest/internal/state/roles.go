@@ -2,9 +2,9 @@ package state
 
 import (
 	"ordeal/checker/report"
-	"ordeal/internal/event"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/region"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/region"
 	"ordeal/world"
 	"ordeal/world/sim"
 )

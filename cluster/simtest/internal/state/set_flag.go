@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"ordeal/cluster/simtest/internal/knobs"
+	"ordeal/internal/kv/setting"
 	"ordeal/internal/phrase"
-	"ordeal/internal/setting"
 )
 
 // These elements of -set stand for every group, and for none.

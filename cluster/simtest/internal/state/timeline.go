@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"ordeal/checker/report"
-	"ordeal/internal/proto/metapb"
+	"ordeal/internal/kv/proto/metapb"
 	"ordeal/pd/schedule"
 	"ordeal/world"
 )

@@ -8,12 +8,12 @@ import (
 
 	"ordeal/cluster/simtest/internal/checks"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/metapb"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )

@@ -13,7 +13,7 @@ import (
 	"ordeal/cluster/simtest/invariants"
 	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/harness"
-	"ordeal/internal/diskhealth"
+	"ordeal/internal/kv/diskhealth"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis"
 	"ordeal/pd"

@@ -9,7 +9,7 @@ import (
 	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
-	"ordeal/internal/diskhealth"
+	"ordeal/internal/kv/diskhealth"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"

@@ -10,7 +10,7 @@ import (
 	"ordeal/cluster/simtest/internal/apiclient"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
-	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/pd/schedule"
 	"ordeal/system/kvclient"
 	"ordeal/world"

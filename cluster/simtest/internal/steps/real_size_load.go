@@ -11,7 +11,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/internal/ordered"
+	"ordeal/internal/kv/ordered"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/internal/event"
+	"ordeal/internal/kv/event"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/phrase"
-	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/pd/schedule"

@@ -14,11 +14,11 @@ import (
 	"google.golang.org/grpc/stats"
 	"google.golang.org/grpc/status"
 
-	"ordeal/internal/multiplex"
-	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/tikvpb"
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/multiplex"
+	"ordeal/internal/kv/proto/ordealpb"
+	"ordeal/internal/kv/proto/pdpb"
+	"ordeal/internal/kv/proto/tikvpb"
+	"ordeal/internal/kv/proto/wire"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )

@@ -3,7 +3,7 @@ package transport
 import (
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/proto/wire"
+	"ordeal/internal/kv/proto/wire"
 )
 
 // codec is gRPC's codec for calls to stores. It sends a []byte as an already encoded message.

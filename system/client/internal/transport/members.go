@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/proto/pdpb"
 	"ordeal/system/internal/pdleader"
 	"ordeal/world"
 )

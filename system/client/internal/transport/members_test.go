@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/proto/pdpb"
 )
 
 func TestMembersAreLearned(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/kvrpcpb"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )

@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"ordeal/internal/multiplex"
-	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/kv/multiplex"
+	"ordeal/internal/kv/proto/pdpb"
 )
 
 // Each request costs PD a round of its quorum, however many timestamps it has. After a batch of at
