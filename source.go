@@ -64,7 +64,7 @@ import (
 //go:embed cluster/*.go cluster/*/*.go cluster/*/*/*.go cluster/daemon/page.* cluster/simtest/bugs
 //go:embed cluster/ordealkv/ordeal.yaml cluster/simtest/internal/*/*.go
 //go:embed cmd/*/*.go cmd/internal/*/*.* cmd/ordeal/_client/*.*
-//go:embed harness/*.* harness/*/*.go harness/*/*/*.go harness/search/*.tmpl harness/results/*.*
+//go:embed harness/*.go harness/*/*.go harness/*/*/*.go harness/*/*.tmpl harness/results/*.*
 //go:embed servers/*.go servers/*/*.go servers/internal/*/*.* servers/internal/build/_hook
 //go:embed servers/adapters/*/*.go servers/adapters/internal/*/*.*
 //go:embed simproc/*.go simproc/toolchain/*.go simproc/toolchain/_overlay

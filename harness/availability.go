@@ -12,6 +12,7 @@ import (
 	"ordeal/checker/availability"
 	"ordeal/checker/health"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -35,7 +36,7 @@ type Availability struct {
 	// to nodes like those of a workload, and the harness does not repeat them.
 	Histories []availability.History
 	// Requests, unless it is nil, returns the single requests within the clients' operations whose nodes
-	// were healthy. Otherwise each operation outside a transaction counts as one; see UnderLoad.Waits.
+	// were healthy. Otherwise each operation outside a transaction counts as one; see runs.UnderLoad.Waits.
 	Requests func() []Request
 }
 
@@ -215,7 +216,7 @@ func (j *judge) conclude(isComplete bool) {
 	if isComplete && (j.record.cfg.Script == nil || vd.worst != checker.FAIL) {
 		vd.warn(result.Warnings...)
 		for _, reason := range result.Unserved {
-			vd.addGap(Gap{Name: GapEachNode, Reason: reason})
+			vd.addGap(runs.Gap{Name: runs.GapEachNode, Reason: reason})
 		}
 	}
 
@@ -228,7 +229,7 @@ func (j *judge) conclude(isComplete bool) {
 		vd.warn(result.Suspicion)
 	}
 	if result.Doubt != "" && !vd.muted {
-		vd.addGap(Gap{Name: GapLeader, Reason: result.Doubt + j.declared().LeaderAdvice})
+		vd.addGap(runs.Gap{Name: runs.GapLeader, Reason: result.Doubt + j.declared().LeaderAdvice})
 	}
 
 	err := j.undecided
@@ -242,7 +243,7 @@ func (j *judge) conclude(isComplete bool) {
 	case err == nil && len(result.Checks) == 0:
 		err = Inapplicable("no request has succeeded at a time at which the system had to serve")
 	}
-	vd.endCheck(availabilityCheck, err)
+	vd.endCheck(runs.AvailabilityCheck, err)
 	if vd.muted {
 		return
 	}
@@ -259,7 +260,7 @@ func (j *judge) conclude(isComplete bool) {
 func (j *judge) concludeUnexercised(reason error, isComplete bool) error {
 	switch isUndeclared := errors.Is(reason, availability.ErrUndeclared); {
 	case isUndeclared && !j.verdict.muted:
-		advised := fmt.Errorf("%s: %w. %s", availabilityCheck, reason, j.declared().Advice)
+		advised := fmt.Errorf("%s: %w. %s", runs.AvailabilityCheck, reason, j.declared().Advice)
 		j.verdict.markInconclusive(known.KindUnchecked, advised)
 	case !isUndeclared && isComplete && j.record.cfg.Script == nil:
 		j.verdict.markInconclusive(known.KindFewOperations, reason)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -24,13 +23,4 @@ func TestWaitsAreMeasuredForTheChangedKeys(t *testing.T) {
 	require.NoError(t, s.Err())
 	require.Len(t, s.Waits, 1, "no client uses the merged keys")
 	require.Regexp(t, `^leader transfer \d+/\d+$`, s.DescribeWaits())
-}
-
-func TestWaitsOfRunsAddUp(t *testing.T) {
-	t.Parallel()
-	var sum harness.UnderLoad
-	for _, waits := range []harness.Waits{{3: 2, 1200: 1}, {3: 1, 40: 5}} {
-		sum.Add(harness.UnderLoad{Waits: map[world.ChangeKind]harness.Waits{world.RegionSplit: waits}})
-	}
-	require.Equal(t, "split 40/1200", sum.DescribeWaits())
 }

@@ -9,16 +9,12 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
-
-// countedKinds lists the kinds of changes that a summary counts.
-var countedKinds = []world.ChangeKind{
-	world.LeaderTransfer, world.MembershipChange, world.RegionSplit, world.RegionMerge, world.KeyMove,
-}
 
 // datedChange is a change that has taken effect between two times, or a proposal of one.
 type datedChange struct {
@@ -65,7 +61,7 @@ func (rec *record) changes(log []datedChange) []datedChange {
 		return nil
 	}
 	if _, hasFeed := target.As[target.ChangeFeed](rec.env.target); hasFeed {
-		isCounted := func(c datedChange) bool { return c.Done && slices.Contains(countedKinds, c.Kind) }
+		isCounted := func(c datedChange) bool { return c.Done && slices.Contains(runs.CountedChanges, c.Kind) }
 		return xslices.Filter(log, isCounted)
 	}
 	_, hasRegions := target.As[target.RegionMap](rec.env.target)
@@ -131,18 +127,6 @@ func (rec *record) countChanges() (observed, unobserved map[world.ChangeKind]int
 		}
 	}
 	return observed, unobserved
-}
-
-// ChangeCounts returns the numbers of the observed and unobserved changes together. It omits the
-// kinds that the runs could not have had.
-func (u UnderLoad) ChangeCounts() (counts []report.Count) {
-	for _, kind := range countedKinds {
-		if n, isPossible := u.Changes[kind]; isPossible {
-			name := string(kind)
-			counts = append(counts, report.Count{N: n + u.Unobserved[kind], One: name, Many: name + "s"})
-		}
-	}
-	return counts
 }
 
 // successfulOps returns the successful operations of all workloads in the order of their

@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -44,7 +45,7 @@ func (s *changing) Extend(h *harness.Handle) harness.Extension {
 }
 
 // runChanging performs a short run with the given plan, whose steps call step.
-func runChanging(t *testing.T, plan string, step func(*changing, world.Proc, *nemesis.Injector)) *harness.Summary {
+func runChanging(t *testing.T, plan string, step func(*changing, world.Proc, *nemesis.Injector)) *runs.Summary {
 	s, err := harness.Run(harness.Config{System: &changing{step: step}, Schedule: plan, Duration: time.Second / 2})
 	require.NoError(t, err)
 	return s

@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -183,7 +184,7 @@ func TestFaultsAffectOnlyTheirClient(t *testing.T) {
 			Duration: time.Second,
 			Knobs:    workloads.Knobs{ThinkMax: 10 * time.Millisecond},
 			Schedule: "+0.2s for 0.5s " + fault,
-			Files:    harness.Files{Out: t.TempDir()},
+			Files:    runs.Files{Out: t.TempDir()},
 		})
 		require.NoError(t, err)
 		require.Equal(t, checker.OK, s.Verdict, "%s: %v", fault, s.Reasons)
@@ -201,9 +202,9 @@ func TestFaultsAffectOnlyTheirClient(t *testing.T) {
 }
 
 // readHistory returns the history in the directory of a run.
-func readHistory(t *testing.T, s *harness.Summary) *checker.History {
+func readHistory(t *testing.T, s *runs.Summary) *checker.History {
 	t.Helper()
-	f, err := os.Open(filepath.Join(s.RunDir, harness.HistoryFile))
+	f, err := os.Open(filepath.Join(s.RunDir, runs.HistoryFile))
 	require.NoError(t, err)
 	defer f.Close()
 	history, err := checker.ReadJSONL(f)

@@ -12,6 +12,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/availability"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -54,11 +55,11 @@ func (c *clockedClient) Put(ctx context.Context, key, value string) error {
 func TestHealingCorrectsClocks(t *testing.T) {
 	t.Parallel()
 	type offsets = [replicatedServers]time.Duration
-	run := func(serves clockRule, fault string) *harness.Summary {
+	run := func(serves clockRule, fault string) *runs.Summary {
 		schedule := fmt.Sprintf("+1s %s\nthen partial-healing seed(1) nemesis(kill)", fault)
 		s, err := harness.Run(harness.Config{
 			System: &clocked{serves: serves}, Clients: 3, Duration: 10 * time.Second, Schedule: schedule,
-			Options: map[string]string{harness.WithoutOption: harness.GapLeader}, // one clock stops all nodes
+			Options: map[string]string{runs.WithoutOption: runs.GapLeader}, // one clock stops all nodes
 		})
 		require.NoError(t, err)
 		return s

@@ -11,6 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/formats"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/nodelog"
 )
 
@@ -36,28 +37,28 @@ func TestOnlyPassingRunsAreCompressed(t *testing.T) {
 	for _, c := range []struct {
 		verdict checker.Verdict
 		suffix  string
-	}{{verdict: checker.OK, suffix: harness.CompressedSuffix}, {verdict: checker.FAIL}} {
+	}{{verdict: checker.OK, suffix: runs.CompressedSuffix}, {verdict: checker.FAIL}} {
 		system := abruptLogger{toy: toy{AnyReads: c.verdict == checker.FAIL}, t: t}
 		s, err := harness.Run(harness.Config{
 			System:   system,
 			Nemesis:  "partition",
 			Duration: time.Second,
-			Files:    harness.Files{Out: out, Compact: true},
+			Files:    runs.Files{Out: out, Compact: true},
 		})
 		require.NoError(t, err)
 		require.Equal(t, c.verdict, s.Verdict)
-		for _, name := range []string{harness.HistoryFile, harness.EventsFile} {
+		for _, name := range []string{runs.HistoryFile, runs.EventsFile} {
 			found, err := filepath.Glob(filepath.Join(out, name+"*"))
 			require.NoError(t, err)
 			require.Equal(t, []string{filepath.Join(out, name+c.suffix)}, found)
 		}
 
-		lines, err := harness.ReadLogs(os.DirFS(out))
+		lines, err := runs.ReadLogs(os.DirFS(out))
 		require.NoError(t, err)
 		require.Equal(t, []nodelog.Line{{Text: "started"}}, lines)
-		_, err = formats.ReadFiles([]string{filepath.Join(out, harness.HistoryFile)}, nil /* stdin */, formats.Options{})
+		_, err = formats.ReadFiles([]string{filepath.Join(out, runs.HistoryFile)}, nil /* stdin */, formats.Options{})
 		require.NoError(t, err)
-		recorded, err := harness.ReadSummary(out)
+		recorded, err := runs.ReadSummary(out)
 		require.NoError(t, err)
 		require.False(t, recorded.Config.Compact, "a replay writes plain files")
 	}

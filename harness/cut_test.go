@@ -13,12 +13,13 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/workloads"
 	"ordeal/world"
 )
 
 // runWithTrace performs a run, and returns its summary and its trace.
-func runWithTrace(t *testing.T, c harness.Config) (*harness.Summary, string) {
+func runWithTrace(t *testing.T, c harness.Config) (*runs.Summary, string) {
 	t.Helper()
 	c.Trace = filepath.Join(t.TempDir(), "trace")
 	s, err := harness.Run(c)
@@ -61,7 +62,7 @@ func TestUnprobedRunDoesNotPassTheProbes(t *testing.T) {
 func TestScriptWaitsForItsOrigin(t *testing.T) {
 	t.Parallel()
 	script := &workloads.Script{Version: workloads.ScriptVersion, Origin: world.Time(1234567 * time.Microsecond)}
-	s, _ := runWithTrace(t, harness.Config{System: toy{}, Duration: harness.DurationMin, Script: script})
+	s, _ := runWithTrace(t, harness.Config{System: toy{}, Duration: runs.DurationMin, Script: script})
 	require.Equal(t, script.Origin, s.Times.FaultsStart)
 }
 
@@ -74,7 +75,7 @@ func (s flooding) Extend(h *harness.Handle) harness.Extension {
 			_, _ = p.Call(world.Addr{Node: 99}, payload, time.Millisecond)
 		}
 	}
-	check := func() error { return h.Await("flood", harness.DurationMax, flood) }
+	check := func() error { return h.Await("flood", runs.DurationMax, flood) }
 	return harness.Extension{Monitor: s, Load: harness.Phase{harness.Check{Run: check}}}
 }
 
@@ -119,16 +120,16 @@ func (confessing) Documented(known.Circumstances) *known.Excuse {
 
 func TestRunChoosesItsCut(t *testing.T) {
 	t.Parallel()
-	c := harness.Config{System: inventing{from: time.Second}, Nemesis: "none", CutAt: harness.CutAtFailure}
+	c := harness.Config{System: inventing{from: time.Second}, Nemesis: "none", CutAt: runs.CutAtFailure}
 	cut, trace := runWithTrace(t, c)
 	require.Equal(t, checker.FAIL, cut.Verdict)
-	require.Less(t, cut.VirtualS, harness.DefaultDuration.Seconds()/2)
+	require.Less(t, cut.VirtualS, runs.DefaultDuration.Seconds()/2)
 
-	_, replayedTrace := runWithTrace(t, cut.Config)
+	_, replayedTrace := runWithTrace(t, harness.Config{Config: cut.Config, System: c.System})
 	require.True(t, trace == replayedTrace)
 
-	cut.Config.System, cut.Config.Duration = toy{}, 4*time.Second
-	fixed, _ := runWithTrace(t, cut.Config)
+	cut.Config.Duration = 4 * time.Second
+	fixed, _ := runWithTrace(t, harness.Config{Config: cut.Config, System: toy{}})
 	require.Equal(t, checker.OK, fixed.Verdict)
 }
 
@@ -136,7 +137,7 @@ func TestRunChoosesItsCut(t *testing.T) {
 func TestCutPrecedesTheFinalReads(t *testing.T) {
 	t.Parallel()
 	for _, from := range []time.Duration{2500 * time.Millisecond, 3400 * time.Millisecond} {
-		c := harness.Config{System: inventing{from: from}, Nemesis: "none", CutAt: harness.CutAtFailure}
+		c := harness.Config{System: inventing{from: from}, Nemesis: "none", CutAt: runs.CutAtFailure}
 		c.Duration = 3500 * time.Millisecond
 		cut, _ := runWithTrace(t, c)
 		require.Equal(t, checker.FAIL, cut.Verdict)
@@ -154,7 +155,7 @@ func TestRunIsCutOnlyForACertainNewFailure(t *testing.T) {
 		c.Seed, c.Duration = 2, 3500*time.Millisecond
 		whole, wholeTrace := runWithTrace(t, c)
 		require.Equal(t, checker.FAIL, whole.Verdict, name)
-		c.CutAt = harness.CutAtFailure
+		c.CutAt = runs.CutAtFailure
 		_, trace := runWithTrace(t, c)
 		require.True(t, wholeTrace == trace, name)
 	}

@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
 // TestEarlierFailureIsKept checks that a failure and its case survive both a repetition and a fix.
@@ -23,7 +24,7 @@ func TestEarlierFailureIsKept(t *testing.T) {
 		System:   toy{AnyReads: true},
 		Nemesis:  "partition",
 		Duration: time.Second,
-		Files:    harness.Files{Out: out, FailedOnly: true},
+		Files:    runs.Files{Out: out, FailedOnly: true},
 	}
 	requireRun := func(want checker.Verdict) {
 		r, err := harness.Run(cfg)
@@ -31,7 +32,7 @@ func TestEarlierFailureIsKept(t *testing.T) {
 		require.Equal(t, want, r.Verdict)
 	}
 	requireRun(checker.FAIL)
-	added := []string{harness.CaseFile, "notes.log"}
+	added := []string{runs.CaseFile, "notes.log"}
 	for _, name := range added {
 		require.NoError(t, os.WriteFile(filepath.Join(out, name), nil, 0o644))
 	}
@@ -41,7 +42,7 @@ func TestEarlierFailureIsKept(t *testing.T) {
 	cfg.System = toy{}
 	requireRun(checker.OK)
 	require.NoDirExists(t, out)
-	for _, name := range append(added, harness.SummaryFile, harness.ReportFile) {
+	for _, name := range append(added, runs.SummaryFile, runs.ReportFile) {
 		require.FileExists(t, filepath.Join(out+"-failed-1", name))
 	}
 }
@@ -52,22 +53,22 @@ func TestOnlyRunDirectoriesAreReplaced(t *testing.T) {
 		System:   toy{},
 		Nemesis:  "none",
 		Duration: 100 * time.Millisecond,
-		Files:    harness.Files{Out: t.TempDir()},
+		Files:    runs.Files{Out: t.TempDir()},
 	}
 	run := func() error {
 		_, err := harness.Run(c)
 		return err
 	}
 	require.NoError(t, run(), "an empty directory")
-	oldLog, oldLogs := filepath.Join(c.Out, "n7.log"), filepath.Join(c.Out, "n7"+harness.LogsSuffix)
-	oldSmall := filepath.Join(c.Out, harness.ShrunkDir)
+	oldLog, oldLogs := filepath.Join(c.Out, "n7.log"), filepath.Join(c.Out, "n7"+runs.LogsSuffix)
+	oldSmall := filepath.Join(c.Out, runs.ShrunkDir)
 	userLog := filepath.Join(c.Out, "n8.log")
 	require.NoError(t, errors.Join(os.WriteFile(oldLog, nil, 0o644), os.WriteFile(userLog, nil, 0o644)))
 	require.NoError(t, errors.Join(os.Mkdir(oldLogs, 0o755), os.Mkdir(oldSmall, 0o755)))
-	s, err := harness.ReadSummary(c.Out)
+	s, err := runs.ReadSummary(c.Out)
 	require.NoError(t, err)
 	s.Logs = []string{filepath.Base(oldLog), filepath.Base(oldLogs)}
-	require.NoError(t, harness.WriteSummary(c.Out, s))
+	require.NoError(t, runs.WriteSummary(c.Out, s))
 	c.FailedOnly = true
 	for range 2 {
 		require.NoError(t, run(), "the directory of an earlier run")
@@ -77,16 +78,16 @@ func TestOnlyRunDirectoriesAreReplaced(t *testing.T) {
 	}
 
 	c.Out = t.TempDir()
-	userFile := filepath.Join(c.Out, harness.ReportFile)
+	userFile := filepath.Join(c.Out, runs.ReportFile)
 	require.NoError(t, os.WriteFile(userFile, []byte("user data"), 0o644))
 	require.ErrorContains(t, run(), "refusing to replace")
-	require.True(t, harness.IsUsage(run()))
+	require.True(t, runs.IsUsage(run()))
 	require.FileExists(t, userFile)
 	c.Out = userFile
-	require.True(t, harness.IsUsage(run()), "a file")
+	require.True(t, runs.IsUsage(run()), "a file")
 }
 
-// TestCorruptRunDirectories checks that ReadSummary reports an invalid summary or schedule as a
+// TestCorruptRunDirectories checks that runs.ReadSummary reports an invalid summary or schedule as a
 // one-line usage error.
 func TestCorruptRunDirectories(t *testing.T) {
 	t.Parallel()
@@ -104,26 +105,26 @@ func TestCorruptRunDirectories(t *testing.T) {
 		{summary: good, schedule: "+1.000s for 1.000s kill all\n+2s dance\n", want: "schedule, line 2, column 5"},
 	} {
 		dir := t.TempDir()
-		require.NoError(t, os.WriteFile(filepath.Join(dir, harness.SummaryFile), []byte(c.summary), 0o644))
-		require.NoError(t, os.WriteFile(filepath.Join(dir, harness.ScheduleFile), []byte(c.schedule), 0o644))
-		_, err := harness.ReadSummary(dir)
+		require.NoError(t, os.WriteFile(filepath.Join(dir, runs.SummaryFile), []byte(c.summary), 0o644))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, runs.ScheduleFile), []byte(c.schedule), 0o644))
+		_, err := runs.ReadSummary(dir)
 		require.ErrorContains(t, err, c.want)
-		require.True(t, harness.IsUsage(err), c.want)
+		require.True(t, runs.IsUsage(err), c.want)
 		require.NotContains(t, err.Error(), "\n")
 	}
 	for _, dir := range []string{t.TempDir(), "gone", "directory_test.go"} {
-		_, err := harness.ReadSummary(dir)
+		_, err := runs.ReadSummary(dir)
 		require.ErrorContains(t, err, "is not a run directory")
 	}
 }
 
 func TestReportCountsSkippedFaults(t *testing.T) {
 	t.Parallel()
-	c := harness.Config{System: toy{}, Duration: time.Second, Clients: 1, Files: harness.Files{Out: t.TempDir()}}
+	c := harness.Config{System: toy{}, Duration: time.Second, Clients: 1, Files: runs.Files{Out: t.TempDir()}}
 	s, err := harness.Run(c.WithSchedule("+0.1s for 0.5s kill store(2)\n+0.2s for 0.1s pause store(2)"))
 	require.NoError(t, err)
 	require.Contains(t, s.String(), "1 of 1 faults took effect")
-	page, err := os.ReadFile(filepath.Join(c.Out, harness.ReportFile))
+	page, err := os.ReadFile(filepath.Join(c.Out, runs.ReportFile))
 	require.NoError(t, err)
 	require.Contains(t, string(page), "1 of 1 (1 more skipped)")
 }
@@ -135,20 +136,20 @@ func TestUpdateReport(t *testing.T) {
 		System:   toy{AnyReads: true},
 		Nemesis:  "partition",
 		Duration: time.Second,
-		Files:    harness.Files{Out: dir},
+		Files:    runs.Files{Out: dir},
 	})
 	require.NoError(t, err)
 	read := func() string {
-		page, err := os.ReadFile(filepath.Join(dir, harness.ReportFile))
+		page, err := os.ReadFile(filepath.Join(dir, runs.ReportFile))
 		require.NoError(t, err)
 		return string(page)
 	}
 	original := read()
-	require.NoError(t, harness.UpdateReport(dir, func(*report.Data) {}))
+	require.NoError(t, runs.UpdateReport(dir, func(*report.Data) {}))
 	require.Equal(t, original, read(), "the stored data is complete")
 
-	require.NoError(t, harness.UpdateReport(dir, func(d *report.Data) { d.Divergence = "first update" }))
-	require.NoError(t, harness.UpdateReport(dir, func(d *report.Data) { d.TraceHash = "second update" }))
+	require.NoError(t, runs.UpdateReport(dir, func(d *report.Data) { d.Divergence = "first update" }))
+	require.NoError(t, runs.UpdateReport(dir, func(d *report.Data) { d.TraceHash = "second update" }))
 	require.Contains(t, read(), "first update")
 	require.Contains(t, read(), "second update")
 }
@@ -160,11 +161,11 @@ func TestDeferredReportOfPassingRun(t *testing.T) {
 		System:   toy{},
 		Nemesis:  "none",
 		Duration: time.Second,
-		Files:    harness.Files{Out: dir, DeferReport: true},
+		Files:    runs.Files{Out: dir, DeferReport: true},
 	})
 	require.NoError(t, err)
-	require.NoFileExists(t, filepath.Join(dir, harness.ReportFile))
-	require.NoError(t, harness.UpdateReport(dir, func(*report.Data) {}))
-	require.FileExists(t, filepath.Join(dir, harness.ReportFile))
-	require.NoFileExists(t, filepath.Join(dir, harness.ReportDataFile))
+	require.NoFileExists(t, filepath.Join(dir, runs.ReportFile))
+	require.NoError(t, runs.UpdateReport(dir, func(*report.Data) {}))
+	require.FileExists(t, filepath.Join(dir, runs.ReportFile))
+	require.NoFileExists(t, filepath.Join(dir, runs.ReportDataFile))
 }

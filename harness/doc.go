@@ -16,7 +16,7 @@
 // A [System] has two methods: one adds its nodes to a [Testbed], and one creates a client. The
 // nodes are actors in a simulated world, where the seed determines the whole run, so every failure
 // can be replayed. A system with nodes of its own, such as processes, implements target.Target
-// instead, and may run in real time ([Config.Wall]). Package servers does that for any server.
+// instead, and may run in real time ([runs.Config.Wall]). Package servers does that for any server.
 //
 // Everything else is optional. If a system implements target.Leaders, faults can aim at its
 // leaders. With target.Transfers, target.Members and target.Splits, they also force leader
@@ -44,7 +44,7 @@
 //
 // The run writes all that happens to one record (record.go), and the checks report to one verdict
 // (verdict.go). Package known ranks the violations, and classifies them as new or known failures.
-// The results are a [Summary], and the files of the run (results.go). [Prepare] connects these
+// The results are a [runs.Summary], and the files of the run (results.go). [Prepare] connects these
 // parts.
 //
 // # Steps and checks
@@ -69,8 +69,9 @@
 //
 // # Many runs
 //
-// A [Runner] maintains the directories of runs, and may leave each run to an [Executor], such as a
-// pool of worker processes. Package search tries many seeds with it, and shrinks and replays their
-// failures. Package cases turns a failure into a regression test, and package nightly continues a
-// search for hours on many machines.
+// Package runs defines a run as data: its configuration, its summary and its directory. A [runs.Runner]
+// performs runs through a [runs.Executor], such as a pool of worker processes, or through [InProcess].
+// Package search tries many seeds, and shrinks and replays their failures. Package cases turns a failure
+// into a regression test. Both need only the data, and do not import this package. Package nightly
+// continues a search for hours on many machines.
 package harness

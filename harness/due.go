@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 )
 
 // A run is OK only if it has finished all checks that were due. A check is declared before the
@@ -20,22 +21,17 @@ import (
 
 // Names of the checks that the harness performs for every system to which they apply.
 const (
-	historyCheck      = HistoryChecks
-	incidentsCheck    = "crashes and assertions"
-	recoveryCheck     = "healing before the steps"
-	healingCheck      = "healing"
-	upgradeCheck      = "completion of the upgrade"
-	finalReadsCheck   = checker.FinalReadsCheck
-	finalProbesCheck  = "final probes"
-	availabilityCheck = "availability"
+	historyCheck     = runs.HistoryChecks
+	recoveryCheck    = "healing before the steps"
+	healingCheck     = "healing"
+	upgradeCheck     = "completion of the upgrade"
+	finalReadsCheck  = checker.FinalReadsCheck
+	finalProbesCheck = "final probes"
 )
-
-// notReached is the reason of a check that has not begun.
-const notReached = "the run ended before it"
 
 // expect declares that the named check is due. The run is at best INCONCLUSIVE unless endCheck
 // later reports a result for that name.
-func (vd *verdict) expect(name string) { vd.endCheck(name, errors.New(notReached)) }
+func (vd *verdict) expect(name string) { vd.endCheck(name, errors.New(runs.NotReached)) }
 
 // endCheck records the result of a check, and replaces any earlier one. The check has passed if err
 // is nil, has failed if err wraps ErrViolated, and was not exercised if err is an Inapplicable. Any
@@ -86,7 +82,7 @@ func (vd *verdict) requireChecks() {
 		switch {
 		case c.State != checker.Unfinished:
 		case c.Name == historyCheck && vd.worst != checker.OK: // the checker has given its reasons
-		case c.Reason == notReached:
+		case c.Reason == runs.NotReached:
 			unreached = append(unreached, c.Name)
 		default:
 			vd.markInconclusive(known.KindUnchecked, fmt.Errorf("%s: %s", c.Name, c.Reason))
@@ -94,42 +90,6 @@ func (vd *verdict) requireChecks() {
 	}
 	// These are usually a consequence of an earlier reason.
 	if len(unreached) > 0 && vd.worst == checker.OK {
-		vd.markInconclusive(known.KindUnchecked, fmt.Errorf("%s: %s", strings.Join(unreached, ", "), notReached))
+		vd.markInconclusive(known.KindUnchecked, fmt.Errorf("%s: %s", strings.Join(unreached, ", "), runs.NotReached))
 	}
-}
-
-// DescribeChecks returns a line that names the checks that have passed, and one line for each other
-// check that was due.
-func (s *Summary) DescribeChecks() (lines []string) {
-	var passed []string
-	for _, c := range s.Due {
-		switch {
-		case c.State == checker.Passed:
-			passed = append(passed, c.Name)
-		case c.Reason == "":
-			lines = append(lines, fmt.Sprintf("%s: %s", c.State, c.Name))
-		default:
-			lines = append(lines, fmt.Sprintf("%s: %s (%s)", c.State, c.Name, c.Reason))
-		}
-	}
-	if len(passed) == 0 {
-		return lines
-	}
-	return slices.Insert(lines, 0, fmt.Sprintf("%s: %s", checker.Passed, strings.Join(passed, ", ")))
-}
-
-// CommonChecks describes those checks of all systems that the run has exercised, other than that of
-// its history. The words are for a reader who does not know Ordeal.
-func (s *Summary) CommonChecks() (checks []string) {
-	descriptions := map[string]string{
-		availabilityCheck: "availability",
-		finalReadsCheck:   "final reads",
-		incidentsCheck:    "unexpected exits",
-	}
-	for _, c := range s.Due {
-		if text := descriptions[c.Name]; text != "" && (c.State == checker.Passed || c.State == checker.Violated) {
-			checks = append(checks, text)
-		}
-	}
-	return checks
 }

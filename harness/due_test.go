@@ -14,6 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -66,7 +67,7 @@ func (s *selfChecking) compare(p world.Proc) error {
 }
 
 // runWithFlaw performs a short run of a selfChecking system.
-func runWithFlaw(t *testing.T, flaw string, c harness.Config) *harness.Summary {
+func runWithFlaw(t *testing.T, flaw string, c harness.Config) *runs.Summary {
 	c.System = &selfChecking{minimalSystem: new(minimalSystem), flaw: flaw}
 	c.Nemesis = "none"
 	c.Duration = 50 * time.Millisecond
@@ -118,11 +119,11 @@ func TestSilentNodeIsViolation(t *testing.T) {
 func TestDueChecksAreSaved(t *testing.T) {
 	t.Parallel()
 	out := filepath.Join(t.TempDir(), "run")
-	runWithFlaw(t, "comparison", harness.Config{Files: harness.Files{Out: out}})
-	saved, err := harness.ReadSummary(out)
+	runWithFlaw(t, "comparison", harness.Config{Files: runs.Files{Out: out}})
+	saved, err := runs.ReadSummary(out)
 	require.NoError(t, err)
 	require.Contains(t, saved.Due, checker.DueCheck{Name: "comparison", State: checker.Unfinished, Reason: "out of luck"})
-	page, err := os.ReadFile(filepath.Join(out, harness.ReportFile))
+	page, err := os.ReadFile(filepath.Join(out, runs.ReportFile))
 	require.NoError(t, err)
 	require.Regexp(t, `<td>comparison</td>.*unfinished.*out of luck`, string(page))
 }

@@ -7,6 +7,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -17,15 +18,6 @@ import (
 //
 // These early checks decide no verdict. They only choose the time of the cut, after which the run is
 // checked like any other that was cut.
-
-// CutAtFailure is the value of Config.CutAt that lets the run choose the time. It is cut shortly after
-// a violation under load that the system does not document, and otherwise not at all. A replay chooses the
-// same time, and a build without the bug completes the run. The value is a time that no run reaches, and that
-// JSON does not round.
-//
-// The run does not consult Config.Known, whose rules may need evidence from the end of a run. A run to
-// which a rule can apply must therefore not have this value.
-const CutAtFailure world.Time = 1 << 53
 
 // The time between two early checks is the time of the load so far divided by earlyCheckDivisor, but at
 // least earlyCheckIntervalMin. Together, they then cost at most about seven checks of the whole history.
@@ -53,7 +45,7 @@ func (ec *earlyChecks) scheduleAfter(now world.Time) {
 func (p *player) beginEarlyChecks() {
 	isSimulatedProcess := p.cfg.Wall && target.TraitsOf(p.env.target).ManyRuns
 	isShort := p.cfg.Script != nil || p.cfg.Unhealed
-	if (isSimulatedProcess || p.cfg.CutAt == CutAtFailure) && !isShort {
+	if (isSimulatedProcess || p.cfg.CutAt == runs.CutAtFailure) && !isShort {
 		p.early.began = p.env.Now()
 		p.early.scheduleAfter(p.early.began)
 	}
@@ -90,7 +82,7 @@ func (p *player) checkEarly() {
 		return
 	}
 	p.early.next = 0
-	if p.env.cutAt == CutAtFailure {
+	if p.env.cutAt == runs.CutAtFailure {
 		p.env.cutAt = now.Add(postViolationPeriod)
 	}
 }

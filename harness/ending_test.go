@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/availability"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -102,7 +103,7 @@ func (c *copiesClient) Put(_ context.Context, key, value string) error {
 }
 
 // runEnding runs a system without any other faults than those of the ending.
-func runEnding(t *testing.T, system *copies, checks string) *harness.Summary {
+func runEnding(t *testing.T, system *copies, checks string) *runs.Summary {
 	s, err := harness.Run(harness.Config{
 		System:   system,
 		Duration: time.Second,
@@ -114,7 +115,7 @@ func runEnding(t *testing.T, system *copies, checks string) *harness.Summary {
 }
 
 // dueCheckOf returns the result of the named check or step.
-func dueCheckOf(s *harness.Summary, name string) checker.DueCheck {
+func dueCheckOf(s *runs.Summary, name string) checker.DueCheck {
 	return xslices.Find(s.Due, func(c checker.DueCheck) bool { return c.Name == name })
 }
 
@@ -128,9 +129,9 @@ func TestCorrectSystemPassesTheEnding(t *testing.T) {
 
 func TestDataOfAFollowerIsReadBeforeItsRestart(t *testing.T) {
 	t.Parallel()
-	for _, checks := range []string{"", harness.HistoryChecks} {
+	for _, checks := range []string{"", runs.HistoryChecks} {
 		s := runEnding(t, &copies{dropsWrites: true}, checks)
-		require.Equal(t, checker.Violated, dueCheckOf(s, harness.HistoryChecks).State, checks)
+		require.Equal(t, checker.Violated, dueCheckOf(s, runs.HistoryChecks).State, checks)
 	}
 }
 
@@ -153,7 +154,7 @@ func TestWitnessLeavesTheRotationUnexercised(t *testing.T) {
 func TestPowerLossFollowsRecentWrites(t *testing.T) {
 	t.Parallel()
 	s := runEnding(t, &copies{syncInterval: 100 * time.Millisecond}, "")
-	require.Equal(t, checker.Violated, dueCheckOf(s, harness.HistoryChecks).State)
+	require.Equal(t, checker.Violated, dueCheckOf(s, runs.HistoryChecks).State)
 }
 
 func TestNemesisBoundsTheEnding(t *testing.T) {

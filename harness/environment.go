@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ordeal/checker/report"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
@@ -41,7 +42,7 @@ type environment struct {
 	stallMeter *stallMeter
 	// inspector is nil unless a simulated world performs Config.Inspection.
 	inspector *actorInspector
-	// cutAt is Config.CutAt, or the time that the run has chosen for CutAtFailure.
+	// cutAt is Config.CutAt, or the time that the run has chosen for runs.CutAtFailure.
 	cutAt world.Time
 	// aftermath is zero until a Monitor has reported a violation.
 	aftermath workLimit
@@ -65,7 +66,7 @@ func openEnvironment(c Config, params Parameters, load workloads.Workload) (*env
 	}
 	e.testbed.Seed = c.Seed
 	e.testbed.Out = c.Out
-	e.testbed.Events = c.eventsPath()
+	e.testbed.Events = c.EventsPath()
 	e.testbed.Workload = load
 	e.testbed.StartTimeout = c.StartLimit()
 	e.testbed.RecoveryTimeout = c.recoveryLimit()
@@ -78,7 +79,7 @@ func (e *environment) openSimulation(c Config, cfg sim.Config) error {
 	if c.Trace != "" {
 		f, err := os.Create(c.Trace)
 		if err != nil {
-			return Usagef("trace: %w", err)
+			return runs.Usagef("trace: %w", err)
 		}
 		trace := bufio.NewWriter(f)
 		cfg.OnEvent = func(event sim.TraceEvent) { fmt.Fprintln(trace, event) } // Flush reports write errors

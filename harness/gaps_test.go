@@ -11,6 +11,7 @@ import (
 	"ordeal/checker/anomaly"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -20,7 +21,7 @@ import (
 type sparingSystem struct{ toy }
 
 func (sparingSystem) Extend(run *harness.Handle) harness.Extension {
-	run.AddGap(harness.Gap{Name: harness.GapUntrackedWrites, Reason: "writes survive", Faults: nemesis.Selection{"pause"}})
+	run.AddGap(runs.Gap{Name: runs.GapUntrackedWrites, Reason: "writes survive", Faults: nemesis.Selection{"pause"}})
 	return harness.Extension{}
 }
 
@@ -39,7 +40,7 @@ func TestGapsPreventOK(t *testing.T) {
 			Nemesis:  c.nemesis,
 			Duration: time.Second,
 			Clients:  1,
-			Options:  map[string]string{harness.WithoutOption: c.without},
+			Options:  map[string]string{runs.WithoutOption: c.without},
 		})
 		require.NoError(t, err)
 		require.Equal(t, c.want == "", s.Verdict == checker.OK, "%+v: %q", c, s.Reasons)
@@ -88,7 +89,7 @@ func TestFinalReadsMustConverge(t *testing.T) {
 		check string
 	}{
 		{cfg: harness.Config{Reads: checker.StaleReads}, check: "convergence"},
-		{cfg: harness.Config{Observers: harness.Observers{Known: []known.Rule{rule}}}},
+		{cfg: harness.Config{Observers: runs.Observers{Known: []known.Rule{rule}}}},
 	} {
 		for interval, isLost := range map[time.Duration]bool{20 * time.Second: false, time.Hour: true} {
 			c.cfg.System = &laggingSystem{minimalSystem: new(minimalSystem), interval: interval}
@@ -134,7 +135,7 @@ func TestKnownStaleReadHidesNoLaterOne(t *testing.T) {
 
 func TestCommandsQuoteThePath(t *testing.T) {
 	t.Parallel()
-	r := harness.Config{Files: harness.Files{Program: "ordeal test /a;echo M/ordeal.yaml"}}.WithDefaults().Reproduction()
+	r := harness.Config{Files: runs.Files{Program: "ordeal test /a;echo M/ordeal.yaml"}}.WithDefaults().Reproduction()
 	require.Equal(t, "ordeal replay . '/a;echo M/ordeal.yaml'", r.Replay)
 	require.Contains(t, r.Seed, "ordeal test '/a;echo M/ordeal.yaml' -workload=")
 }

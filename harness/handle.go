@@ -7,6 +7,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/availability"
 	"ordeal/checker/health"
+	"ordeal/harness/runs"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -19,7 +20,7 @@ import (
 type Handle struct{ player *player }
 
 // Config returns the configuration of the run.
-func (h *Handle) Config() Config { return h.player.cfg }
+func (h *Handle) Config() runs.Config { return h.player.cfg.Config }
 
 // Keys returns the keys that the clients of the main workload have used.
 func (h *Handle) Keys() *workloads.KeySet { return h.player.record.main().Keys }
@@ -156,7 +157,7 @@ func (h *Handle) Violated() bool { return h.player.verdict.violated() }
 func (h *Handle) Warn(warnings ...string) { h.player.verdict.warn(warnings...) }
 
 // AddGap records something that the run could not test.
-func (h *Handle) AddGap(g Gap) { h.player.verdict.addGap(g) }
+func (h *Handle) AddGap(g runs.Gap) { h.player.verdict.addGap(g) }
 
 // End skips the rest of the run once the current check or step has returned, up to the phase
 // Stopped. It is for a system that does not serve, whose further checks would only time out.

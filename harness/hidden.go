@@ -9,6 +9,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/anomaly"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -158,7 +159,7 @@ func (r *recheck) list(found []checker.Violation) {
 
 // giveUp records that a part of the history remains unchecked.
 func (r *recheck) giveUp(reason string) {
-	r.verdict.addGap(Gap{Name: GapRecheck, Reason: "known failures may hide other anomalies: " + reason})
+	r.verdict.addGap(runs.Gap{Name: runs.GapRecheck, Reason: "known failures may hide other anomalies: " + reason})
 }
 
 // excuse removes the evidence on the keys of some violations, up to skip after each. The reads until

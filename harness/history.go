@@ -10,6 +10,7 @@ import (
 	"ordeal/checker/objects"
 	"ordeal/checker/revision"
 	"ordeal/checker/txn"
+	"ordeal/harness/runs"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -29,22 +30,13 @@ type historyChecker struct {
 	result checker.Result
 	err    error
 	// checked becomes Summary.Histories.
-	checked []CheckedHistory
-}
-
-// CheckedHistory is the result of checking the history of one workload.
-type CheckedHistory struct {
-	// Guarantee is "linearizable", an isolation level, a phrase such as "at read level monotonic",
-	// or "valid" for the model of another object, such as a queue.
-	Guarantee string `json:"guarantee"`
-	// Holds is set if the history satisfies the guarantee.
-	Holds bool `json:"holds"`
+	checked []runs.CheckedHistory
 }
 
 // linearizable is the guarantee of registers, unless their reads are declared to be weaker.
 const linearizable = "linearizable"
 
-// guaranteeOf returns CheckedHistory.Guarantee for a workload. It follows the choice of
+// guaranteeOf returns runs.CheckedHistory.Guarantee for a workload. It follows the choice of
 // checkTraffic.
 func (hc *historyChecker) guaranteeOf(load workloads.Workload) string {
 	switch {
@@ -92,7 +84,7 @@ func (hc *historyChecker) check() (checker.Result, error) {
 		}
 		hc.err = errors.Join(hc.err, err)
 		if err == nil && result.Verdict != checker.INCONCLUSIVE && t.counts.Ok > 0 {
-			checked := CheckedHistory{Guarantee: hc.guaranteeOf(t.Load), Holds: result.Verdict == checker.OK}
+			checked := runs.CheckedHistory{Guarantee: hc.guaranteeOf(t.Load), Holds: result.Verdict == checker.OK}
 			hc.checked = append(hc.checked, checked)
 		}
 		hc.explain(t, &result)

@@ -37,13 +37,3 @@ func (rec *record) historyHash() string {
 	}
 	return fmt.Sprintf("%016x", hash.Sum64())
 }
-
-// Reproduces reports whether s is a faithful replay of a simulated run. The verdicts must be equal,
-// and so must either the traces, or the histories and the failures.
-func (s *Summary) Reproduces(recorded *Summary) bool {
-	if s.TraceHash == recorded.TraceHash {
-		return s.Verdict == recorded.Verdict
-	}
-	sameHistory := s.HistoryHash != "" && s.HistoryHash == recorded.HistoryHash
-	return sameHistory && s.Verdict == recorded.Verdict && s.Kind == recorded.Kind
-}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
+	"ordeal/harness/runs"
 	"ordeal/world"
 )
 
@@ -18,7 +19,7 @@ var digits = regexp.MustCompile(`\d+`)
 // others.
 func (vd *verdict) addIncidents(system Supervised, faults []world.FaultRecord) {
 	all, excused := system.Incidents(faults)
-	vd.endCheck(incidentsCheck, nil)
+	vd.endCheck(runs.IncidentsCheck, nil)
 	vd.assertions = system.Assertions()
 	for _, reason := range slices.Sorted(maps.Keys(excused)) {
 		vd.excuse(reason, excused[reason])
@@ -43,7 +44,7 @@ func (vd *verdict) addIncidents(system Supervised, faults []world.FaultRecord) {
 			continue
 		}
 		found = append(found, v)
-		vd.endCheck(incidentsCheck, ErrViolated)
+		vd.endCheck(runs.IncidentsCheck, ErrViolated)
 		vd.fail(v.Message)
 		vd.notes += fmt.Sprintf("at %s: %s\n%s\n", checker.Clock(v.At), v.Message, v.Stack)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
@@ -85,8 +86,8 @@ func (in *actorInspector) onActivity(a Activity) {
 	if in.stacks[stack] == nil {
 		in.stacks[stack] = new(stack)
 	}
-	if len(in.activities) == 2*MessagesMax {
-		in.activities = slices.Delete(in.activities, 0, MessagesMax)
+	if len(in.activities) == 2*runs.MessagesMax {
+		in.activities = slices.Delete(in.activities, 0, runs.MessagesMax)
 	}
 	in.activities = append(in.activities, recordedActivity{Activity: a, at: now, stack: in.stacks[stack]})
 }

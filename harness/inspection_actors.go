@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"ordeal/checker/report"
+	"ordeal/harness/runs"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -25,12 +26,12 @@ type MessageDescriber interface {
 
 // actorInspector performs an Inspection in a simulated world of actors.
 type actorInspector struct {
-	*Inspection
+	*runs.Inspection
 	world     *sim.World
 	describer MessageDescriber
-	// journeys holds the latest packets, up to twice MessagesMax.
+	// journeys holds the latest packets, up to twice runs.MessagesMax.
 	journeys []sim.Journey
-	// activities holds the latest activities of the nodes, up to twice MessagesMax.
+	// activities holds the latest activities of the nodes, up to twice runs.MessagesMax.
 	activities []recordedActivity
 	// stacks holds one copy of each of their stacks.
 	stacks map[activityStack]*activityStack
@@ -39,7 +40,7 @@ type actorInspector struct {
 }
 
 // inspect makes the environment's world perform an inspection of the system.
-func (e *environment) inspect(in *Inspection, system System) {
+func (e *environment) inspect(in *runs.Inspection, system System) {
 	e.inspector = &actorInspector{Inspection: in, world: e.sim, describer: plainDescriber{e}}
 	if describer, ok := system.(MessageDescriber); ok {
 		e.inspector.describer = describer
@@ -62,7 +63,7 @@ func (in *actorInspector) Running(node world.NodeID) {
 		return
 	}
 	in.held = true
-	if err := in.Attach(HeldProcess{PID: os.Getpid()}); err != nil {
+	if err := in.Attach(runs.HeldProcess{PID: os.Getpid()}); err != nil {
 		panic(fmt.Sprintf("wait for a debugger: %v", err))
 	}
 }
@@ -72,8 +73,8 @@ func (in *actorInspector) Ended(j sim.Journey) {
 	if !in.KeepsMessagesAt(j.At) {
 		return
 	}
-	if len(in.journeys) == 2*MessagesMax {
-		in.journeys = slices.Delete(in.journeys, 0, MessagesMax)
+	if len(in.journeys) == 2*runs.MessagesMax {
+		in.journeys = slices.Delete(in.journeys, 0, runs.MessagesMax)
 	}
 	in.journeys = append(in.journeys, j)
 }
@@ -81,7 +82,7 @@ func (in *actorInspector) Ended(j sim.Journey) {
 // messages returns the messages of the packets that have arrived or were lost, in that order.
 func (in *actorInspector) messages() (all []report.Message) {
 	requests := map[world.CallID]report.Message{}
-	journeys := in.journeys[max(0, len(in.journeys)-MessagesMax):]
+	journeys := in.journeys[max(0, len(in.journeys)-runs.MessagesMax):]
 	all = make([]report.Message, 0, 2*len(journeys)) // few packets have more than one message
 	for _, j := range journeys {
 		for _, m := range in.describe(j) {

@@ -14,6 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"
 	"ordeal/world"
@@ -26,26 +27,26 @@ func TestInspectionAddsMessagesAndKeepsTheTrace(t *testing.T) {
 		System:   toy{AnyReads: true},
 		Nemesis:  "partition",
 		Duration: 3 * time.Second,
-		Files:    harness.Files{Out: dir},
+		Files:    runs.Files{Out: dir},
 	}
 	recorded, err := harness.Run(c)
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, recorded.Verdict)
-	require.NoFileExists(t, filepath.Join(dir, harness.MessagesFile))
+	require.NoFileExists(t, filepath.Join(dir, runs.MessagesFile))
 
 	c.Out = replayDir
-	c.Inspection = harness.NewInspection(recorded)
+	c.Inspection = runs.NewInspection(recorded)
 	replayed, err := harness.Run(c)
 	require.NoError(t, err)
 	require.Equal(t, recorded.TraceHash, replayed.TraceHash)
 	require.Nil(t, replayed.Config.Inspection, "shrinking would repeat it")
 
-	require.NoError(t, harness.AdoptInspection(recorded, dir, replayDir))
-	messages, err := harness.ReadMessages(dir)
+	require.NoError(t, runs.AdoptInspection(recorded, dir, replayDir))
+	messages, err := runs.ReadMessages(dir)
 	require.NoError(t, err)
 	require.Equal(t, report.Clients, messages[0].From)
 	require.Less(t, messages[0].Sent, messages[0].Arrived)
-	page, err := os.ReadFile(filepath.Join(dir, harness.ReportFile))
+	page, err := os.ReadFile(filepath.Join(dir, runs.ReportFile))
 	require.NoError(t, err)
 	require.Contains(t, string(page), `<g class="message`)
 }
@@ -58,11 +59,11 @@ func TestPrintedLinesJoinTheLogsInOrder(t *testing.T) {
 	printed := func(seconds world.Time, node string) nodelog.Line {
 		return nodelog.Line{At: seconds * world.Time(time.Second), Node: node, Event: report.PrintEvent, Text: "x=1"}
 	}
-	require.NoError(t, harness.AddLogLines(dir, []nodelog.Line{printed(2, "n1"), printed(2, "s4"), printed(4, "n1")}))
+	require.NoError(t, runs.AddLogLines(dir, []nodelog.Line{printed(2, "n1"), printed(2, "s4"), printed(4, "n1")}))
 	text, err := os.ReadFile(log)
 	require.NoError(t, err)
 	require.Equal(t, "     1.000 first\n     2.000 print x=1\n     3.000 last\n     4.000 print x=1\n", string(text))
-	text, err = os.ReadFile(filepath.Join(dir, harness.EventsFile))
+	text, err = os.ReadFile(filepath.Join(dir, runs.EventsFile))
 	require.NoError(t, err)
 	require.Regexp(t, `^ +2.000000 s4 .* print x=1\n$`, string(text))
 }
@@ -80,7 +81,7 @@ func TestWaitsForLocksComeFirstAndIdleLoopsLast(t *testing.T) {
 		goroutine("sync.Mutex.Lock, 10", "sync.(*Mutex).Lock", own+"brief") +
 		goroutine("sync.Mutex.Lock, 2000", "sync.(*Mutex).Lock", own+"apply")
 	second := goroutine("sync.Mutex.Lock, 3000", "sync.(*Mutex).Lock", own+"apply")
-	groups := harness.GroupWaiting([]harness.GoroutineDump{
+	groups := runs.GroupWaiting([]runs.GoroutineDump{
 		{Node: "n1", Main: "example.com/db/cmd/db", Text: first},
 		{Node: "n2", Main: "example.com/db/cmd/db", Text: second},
 	})
@@ -97,7 +98,7 @@ func TestPanicNamesItsLine(t *testing.T) {
 	t.Parallel()
 	const stack = "panic: boom\n\ngoroutine 7 [running]:\nlog.Panicf({0x1})\n\t/go/src/log/log.go:3 +0x1\n" +
 		"example.com/db.(*Store).apply(0x1)\n\t/src/db/apply.go:41 +0x2\n"
-	s := &harness.Summary{Verdict: checker.FAIL, Stack: stack}
+	s := &runs.Summary{Verdict: checker.FAIL, Stack: stack}
 	require.Equal(t, []string{"at db/apply.go:41 in db.(*Store).apply"}, s.Context())
 
 	s.Stack += "example.com/db.(*Store).split(0x1)\n\t/src/db/split.go:7 +0x2\n"
@@ -117,12 +118,12 @@ func TestNodeFilesAreKeptUpToTheirLimit(t *testing.T) {
 			yield("n1/wal/0", strings.NewReader(sparse)) && yield("n2/unreadable", nil)
 	}
 	dir := t.TempDir()
-	nodes := filepath.Join(dir, harness.NodesDir)
-	require.NoError(t, harness.KeepNodeFiles(dir, &harness.Summary{Verdict: checker.OK}, files))
+	nodes := filepath.Join(dir, runs.NodesDir)
+	require.NoError(t, harness.KeepNodeFiles(dir, &runs.Summary{Verdict: checker.OK}, files))
 	require.NoDirExists(t, nodes)
 
-	failed := harness.Unfinished(checker.FAIL, "lost write")
-	require.NoError(t, harness.Runner{}.Record(harness.Config{}, failed))
+	failed := runs.Unfinished(checker.FAIL, "lost write")
+	require.NoError(t, runs.Runner{}.Record(runs.Config{}, failed))
 	require.NoError(t, harness.KeepNodeFiles(dir, failed, files))
 	require.NoFileExists(t, filepath.Join(nodes, "n1/huge"))
 	kept := map[string]string{}

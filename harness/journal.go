@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/harness/runs"
 	"ordeal/internal/secret"
 	"ordeal/world"
 )
@@ -17,7 +18,7 @@ import (
 // indeterminate in the journal, which is imprecise but sound. The complete history replaces the
 // journal when the run ends. The journal covers only the main workload.
 type journal struct {
-	// file is HistoryFile in the run's directory.
+	// file is runs.HistoryFile in the run's directory.
 	file *os.File
 	// out encodes operations to file.
 	out *checker.Writer
@@ -40,7 +41,7 @@ func openJournal(c Config) (*journal, error) {
 	if !c.Wall || c.Out == "" || c.DeferReport {
 		return nil, nil
 	}
-	f, err := os.Create(filepath.Join(c.Out, HistoryFile))
+	f, err := os.Create(filepath.Join(c.Out, runs.HistoryFile))
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/world"
 )
 
@@ -55,7 +56,7 @@ func TestUnknownFailureHeadsTheRun(t *testing.T) {
 			rules = append(rules, known.Rule{Pattern: pattern})
 		}
 		s, err := harness.Run(harness.Config{System: &twiceBroken{documented: c.documented}, Nemesis: "none",
-			Duration: 100 * time.Millisecond, Observers: harness.Observers{Known: rules}})
+			Duration: 100 * time.Millisecond, Observers: runs.Observers{Known: rules}})
 		require.NoError(t, err)
 		require.Equal(t, checker.FAIL, s.Verdict)
 		require.Equal(t, c.kind, s.Kind, c)
@@ -79,8 +80,8 @@ func TestOlderSummaries(t *testing.T) {
 	dir := t.TempDir()
 	const text = `{"verdict": "FAIL", "kind": "loss", "known": "listed", "failures": [{"name": "loss"}],
 		"config": {"workload": "register", "nemesis": "all", "duration_ns": 1, "known": ["^loss$ && ^log: x"]}}`
-	require.NoError(t, os.WriteFile(filepath.Join(dir, harness.SummaryFile), []byte(text), 0o644))
-	s, err := harness.ReadSummary(dir)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, runs.SummaryFile), []byte(text), 0o644))
+	s, err := runs.ReadSummary(dir)
 	require.NoError(t, err)
 	require.Equal(t, known.Failure{Name: "loss", Status: known.StatusNew}, s.Cause())
 }
@@ -105,12 +106,12 @@ func (s repeatingSystem) Incidents([]world.FaultRecord) (found []checker.Violati
 
 func TestKnownIncidentDoesNotHideLaterOne(t *testing.T) {
 	t.Parallel()
-	run := func(messages ...string) *harness.Summary {
+	run := func(messages ...string) *runs.Summary {
 		s, err := harness.Run(harness.Config{
 			System:   repeatingSystem{minimalSystem: &minimalSystem{}, messages: messages},
 			Nemesis:  "none",
 			Duration: 10 * time.Millisecond,
-			Observers: harness.Observers{
+			Observers: runs.Observers{
 				Known: []known.Rule{{Check: known.List{"wrong result"}, Message: "of Range"}},
 			},
 		})
@@ -170,17 +171,17 @@ func TestControlRunRefutesAnExcuse(t *testing.T) {
 			System:   system,
 			Duration: time.Second / 2,
 			Clients:  1,
-			Files:    harness.Files{Out: t.TempDir()},
+			Files:    runs.Files{Out: t.TempDir()},
 		}
 		s, err := harness.Run(config.WithSchedule("+0.1s for 0.1s kill store(2)"))
 		require.NoError(t, err)
-		stored, err := harness.ReadSummary(config.Out)
+		stored, err := runs.ReadSummary(config.Out)
 		require.NoError(t, err)
 		require.Equal(t, c.status, stored.Cause().Status)
 		require.Contains(t, strings.Join(append(stored.Context(), stored.Related()...), "\n"), c.reason)
 		require.Equal(t, c.runs, system.runs)
 
-		replay, err := harness.Runner{}.Run(t.Context(), s.Config)
+		replay, err := runs.Runner{InProcess: harness.InProcess(system)}.Run(t.Context(), s.Config)
 		require.NoError(t, err)
 		require.Equal(t, c.status, replay.Cause().Status)
 		require.Equal(t, c.runs+1, system.runs, "a replay needs no control run")
@@ -216,7 +217,7 @@ func TestRuleAppliesOnlyIfTheFailureNeedsItsFault(t *testing.T) {
 			System:    &killSensitive{needs: needs},
 			Duration:  time.Second / 2,
 			Clients:   1,
-			Observers: harness.Observers{Known: []known.Rule{rule}},
+			Observers: runs.Observers{Known: []known.Rule{rule}},
 		}
 		s, err := harness.Run(config.WithSchedule("+0.1s for 0.1s kill store(2)\n+0.3s for 0.1s kill store(3)"))
 		require.NoError(t, err)

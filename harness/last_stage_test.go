@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
 func TestStepsAndChecksAfterTheLastStageAreNotExercised(t *testing.T) {
@@ -49,11 +50,11 @@ func TestEditedPlanHasNoLastStage(t *testing.T) {
 	})
 	require.NoError(t, err)
 	dir := t.TempDir()
-	require.NoError(t, harness.WriteSummary(dir, s))
+	require.NoError(t, runs.WriteSummary(dir, s))
 
 	for plan, want := range map[string]string{s.Schedule: "power-cycle", step + step: ""} {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, harness.ScheduleFile), []byte(plan), 0o644))
-		recorded, err := harness.ReadSummary(dir)
+		require.NoError(t, os.WriteFile(filepath.Join(dir, runs.ScheduleFile), []byte(plan), 0o644))
+		recorded, err := runs.ReadSummary(dir)
 		require.NoError(t, err)
 		require.Equal(t, want, recorded.Config.LastStage, plan)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -56,7 +57,7 @@ func (s alarmed) Client(p world.Proc, i int) workloads.KV {
 
 func TestHistoryChecksMuteAllButHistoriesAndPanics(t *testing.T) {
 	t.Parallel()
-	run := func(system alarmed, checks string) *harness.Summary {
+	run := func(system alarmed, checks string) *runs.Summary {
 		c := harness.Config{System: system, Nemesis: "none", Duration: time.Second, Checks: checks}
 		s, err := harness.Run(c)
 		require.NoError(t, err)
@@ -64,12 +65,12 @@ func TestHistoryChecksMuteAllButHistoriesAndPanics(t *testing.T) {
 	}
 	for _, failure := range []string{"monitor", "handle", "check"} {
 		require.Equal(t, checker.FAIL, run(alarmed{failure: failure}, "").Verdict, failure)
-		muted := run(alarmed{failure: failure}, harness.HistoryChecks)
+		muted := run(alarmed{failure: failure}, runs.HistoryChecks)
 		require.NoError(t, muted.Err(), failure)
 		require.Contains(t, muted.Warnings, "only histories and panics were checked: the run has -checks=history")
 	}
 	for _, system := range []alarmed{{failure: "panic"}, {toy: toy{AnyReads: true}}} {
-		require.Equal(t, checker.FAIL, run(system, harness.HistoryChecks).Verdict, "%+v", system)
+		require.Equal(t, checker.FAIL, run(system, runs.HistoryChecks).Verdict, "%+v", system)
 	}
 
 	_, err := harness.Run(harness.Config{System: toy{}, Checks: "invariants"})
@@ -93,7 +94,7 @@ func (c writeOnlyClient) Get(ctx context.Context, key string) (workloads.Value, 
 
 func TestHistoryChecksDoNotPassUnreadableKeys(t *testing.T) {
 	t.Parallel()
-	c := harness.Config{System: writeOnly{}, Nemesis: "none", Duration: time.Second, Checks: harness.HistoryChecks}
+	c := harness.Config{System: writeOnly{}, Nemesis: "none", Duration: time.Second, Checks: runs.HistoryChecks}
 	s, err := harness.Run(c)
 	require.NoError(t, err)
 	require.Equal(t, checker.INCONCLUSIVE, s.Verdict)

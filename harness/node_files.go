@@ -13,20 +13,21 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"ordeal/harness/runs"
 	"ordeal/internal/secret"
 )
 
 const (
-	// nodeFilesBytesMax bounds the data in the NodesDir of a run. Blocks of zeros take no space,
+	// nodeFilesBytesMax bounds the data in the runs.NodesDir of a run. Blocks of zeros take no space,
 	// and do not count.
 	nodeFilesBytesMax = 64 << 20
 	// nodeFileBytesMax bounds the size of a file that is read at all, including its zeros.
 	nodeFileBytesMax = 256 << 20
 	// nodeFileBlockBytes is the unit in which zeros are skipped.
 	nodeFileBlockBytes = 64 << 10
-	// omittedFile, in NodesDir, lists the files that were not kept.
+	// omittedFile, in runs.NodesDir, lists the files that were not kept.
 	omittedFile = "omitted.txt"
-	// maskedSuffix marks a file in NodesDir whose secrets have been masked.
+	// maskedSuffix marks a file in runs.NodesDir whose secrets have been masked.
 	maskedSuffix = ".masked"
 )
 
@@ -64,10 +65,10 @@ func FilesBelow(dir string) NodeFiles {
 	}
 }
 
-// KeepNodeFiles copies the files of the nodes to the NodesDir of the run in dir, if that run has a
+// KeepNodeFiles copies the files of the nodes to the runs.NodesDir of the run in dir, if that run has a
 // failure that is neither known nor documented. A file that would exceed nodeFilesBytesMax is only
 // listed.
-func KeepNodeFiles(dir string, s *Summary, files NodeFiles) error {
+func KeepNodeFiles(dir string, s *runs.Summary, files NodeFiles) error {
 	if !s.HasNewFailure() {
 		return nil
 	}
@@ -75,7 +76,7 @@ func KeepNodeFiles(dir string, s *Summary, files NodeFiles) error {
 	var omitted []string
 	for name, content := range files {
 		used, err := 0, errTooLarge
-		path := filepath.Join(dir, NodesDir, name)
+		path := filepath.Join(dir, runs.NodesDir, name)
 		if content != nil {
 			path, content = maskTextFile(path, content)
 			used, err = copySparsely(path, content, left)
@@ -94,7 +95,7 @@ func KeepNodeFiles(dir string, s *Summary, files NodeFiles) error {
 	}
 	text := fmt.Sprintf("A run keeps at most %d MiB of its nodes' files. It has omitted:\n%s\n",
 		nodeFilesBytesMax>>20, strings.Join(omitted, "\n"))
-	_, err := copySparsely(filepath.Join(dir, NodesDir, omittedFile), strings.NewReader(text), len(text))
+	_, err := copySparsely(filepath.Join(dir, runs.NodesDir, omittedFile), strings.NewReader(text), len(text))
 	return err
 }
 
@@ -148,7 +149,7 @@ func copySparsely(path string, content io.Reader, limit int) (used int, err erro
 
 // keepNodeFiles calls KeepNodeFiles with the files of the run's system, unless the caller of the
 // run owns them.
-func (res *results) keepNodeFiles(sum *Summary) error {
+func (res *results) keepNodeFiles(sum *runs.Summary) error {
 	if res.cfg.OnlyInspects() {
 		return nil
 	}

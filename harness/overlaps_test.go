@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -32,11 +33,11 @@ func TestFaultsMeetChangesAtTheirTimeAndOnTheirNodes(t *testing.T) {
 		s.notify(target.Change{Kind: world.LeaderTransfer, Done: true, Nodes: []world.NodeID{1}, Replicas: []world.NodeID{1, 2}})
 	})
 	require.NoError(t, s.Err())
-	want := harness.Overlap{
+	want := runs.Overlap{
 		Faults:  1,
 		Changes: map[world.ChangeKind]int{world.LeaderTransfer: 2, world.MembershipChange: 1},
 	}
-	require.Equal(t, map[string]harness.Overlap{"pause": want, harness.AnyFamily: want}, s.Overlaps)
+	require.Equal(t, map[string]runs.Overlap{"pause": want, runs.AnyFamily: want}, s.Overlaps)
 }
 
 func TestEachCrashOfANodeCounts(t *testing.T) {

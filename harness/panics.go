@@ -3,24 +3,18 @@ package harness
 import (
 	"errors"
 	"fmt"
-	"path"
-	"reflect"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
 	"ordeal/checker"
-	"ordeal/checker/report"
+	"ordeal/harness/internal/stacks"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
-	"ordeal/internal/xslices"
 	"ordeal/world"
 	"ordeal/world/sim"
 )
-
-// modulePrefix precedes the directory in the import path of each of Ordeal's packages.
-var modulePrefix = path.Dir(reflect.TypeFor[Config]().PkgPath()) + "/"
 
 // regionInPanic matches the usual ways to name a region, "region 7" and "r7 [a,b)", and captures
 // its ID.
@@ -51,65 +45,6 @@ func summarizePanic(message string) string {
 	return descriptorInPanic.ReplaceAllString(strings.TrimSpace(phrase.FirstLines(message, 1)), "region $1")
 }
 
-// unblamedPackages lists the packages that, with their subpackages, are never blamed for a panic:
-// they only propagate it, or call the code that panics.
-var unblamedPackages = []string{
-	// The standard library is listed, because the path of a module need not have a dot either.
-	"archive", "bufio", "bytes", "cmp", "compress", "container", "context", "crypto", "database/sql", "encoding",
-	"errors", "expvar", "flag", "fmt", "hash", "html", "internal", "io", "iter", "log", "maps", "math", "mime", "net",
-	"os", "panic", "path", "reflect", "regexp", "runtime", "slices", "sort", "strconv", "strings", "sync", "syscall",
-	"testing", "text", "time", "unicode", "unique", "vendor", "weak", "golang.org/x",
-	"go.uber.org/zap", "github.com/sirupsen/logrus", "github.com/rs/zerolog",
-	modulePrefix + "harness", modulePrefix + "servers", modulePrefix + "simproc",
-	modulePrefix + "cluster/simtest", modulePrefix + "world",
-}
-
-// helperPattern matches the names of functions that panic on behalf of their callers.
-var helperPattern = regexp.MustCompile(`(?i)^(d?panic|fatal|assert|must|verify|verifier)(f|ln|w)?$`)
-
-// inPackages reports whether pkg is one of the parents or a subpackage of one.
-func inPackages(pkg string, parents ...string) bool {
-	return slices.ContainsFunc(parents, func(parent string) bool { return strings.HasPrefix(pkg+"/", parent+"/") })
-}
-
-// PanicSite returns "panic in" and the function that panicked, such as
-// "system/store/apply.go:apply", or "" if the stack shows none. It skips packages that only
-// propagate panics, and loggers and assertions, which report the panics of their callers.
-func PanicSite(stack string) string {
-	f := xslices.Find(panicFrames(stack), stackFrame.canBeBlamed)
-	if f == (stackFrame{}) {
-		return ""
-	}
-	dir := strings.TrimPrefix(f.pkg, modulePrefix)
-	return known.KindPanic + " in " + path.Join(dir, path.Base(f.File)) + ":" + f.function
-}
-
-// BlamedFrame returns the frame that PanicSite names, and reports whether there is one. In stacks
-// without a panic, that is the first frame of the tested code.
-func BlamedFrame(stack string) (_ report.Frame, found bool) {
-	f := xslices.Find(panicFrames(stack), stackFrame.canBeBlamed)
-	return f.Frame, f != stackFrame{}
-}
-
-// BlamedFrames returns the frame of BlamedFrame and those of its callers that could be blamed too,
-// given the stack of one goroutine.
-func BlamedFrames(stack string) []report.Frame {
-	return xslices.Select(panicFrames(stack), stackFrame.canBeBlamed, stackFrame.forReport)
-}
-
-// canBeBlamed reports whether a frame is in the tested code, and does not merely report the failure
-// of its caller.
-func (f stackFrame) canBeBlamed() bool {
-	isHelper := path.Base(f.File) == "logger.go" || helperPattern.MatchString(f.function)
-	return !isHelper && (!inPackages(f.pkg, unblamedPackages...) || f.isInUsersTest())
-}
-
-// isInUsersTest reports whether a frame is in a test of another module, whose path may resemble a
-// standard one.
-func (f stackFrame) isInUsersTest() bool {
-	return strings.HasSuffix(f.File, "_test.go") && !strings.HasPrefix(f.pkg, modulePrefix)
-}
-
 // crashedGoroutine matches the first stack in the output of a Go program that has crashed.
 var crashedGoroutine = regexp.MustCompile(`(?ms)^goroutine [1-9].*?(\n\n|\z)`)
 
@@ -132,13 +67,13 @@ func systemPanicked(inNode bool, stack string) bool {
 // observerPanicked reports whether a panic comes from a check that a node has called back, for
 // example with an event. The innermost frame of Ordeal decides, if it does not only forward calls.
 func observerPanicked(stack string) bool {
-	for _, f := range panicFrames(stack) {
-		dir, inModule := strings.CutPrefix(f.pkg, modulePrefix)
+	for _, f := range stacks.BelowPanic(stack) {
+		dir, inModule := strings.CutPrefix(f.Package, stacks.ModulePrefix)
 		switch {
 		case sim.WasExecuting(f.Function + "("):
 			return false // the remaining frames have called the node
-		case inModule && !inPackages(dir, "world", "internal/kv/event"):
-			return inPackages(dir, "harness", "servers", "workloads", "nemesis", "checker", "cluster") &&
+		case inModule && !stacks.InPackages(dir, "world", "internal/kv/event"):
+			return stacks.InPackages(dir, "harness", "servers", "workloads", "nemesis", "checker", "cluster") &&
 				!strings.HasSuffix(dir, "_test")
 		}
 	}
@@ -151,30 +86,30 @@ func observerPanicked(stack string) bool {
 // because the harness inspects a node, and may panic because the harness has passed a nil receiver.
 func libraryPanicked(stack string) bool {
 	// The storage engine also has goroutines of its own, which the harness never calls.
-	calledByHarness := strings.Contains(stack, modulePrefix+"harness") ||
-		strings.Contains(stack, modulePrefix+"cluster")
+	calledByHarness := strings.Contains(stack, stacks.ModulePrefix+"harness") ||
+		strings.Contains(stack, stacks.ModulePrefix+"cluster")
 	// A system of processes has none of its code here, only adapters and their client libraries.
-	inAdapter := strings.Contains(stack, modulePrefix+"servers")
+	inAdapter := strings.Contains(stack, stacks.ModulePrefix+"servers")
 	external := false // whether the panic came through code outside Ordeal and the standard library
-	for _, f := range panicFrames(stack) {
-		dir, inModule := strings.CutPrefix(f.pkg, modulePrefix)
+	for _, f := range stacks.BelowPanic(stack) {
+		dir, inModule := strings.CutPrefix(f.Package, stacks.ModulePrefix)
 		// Unlike the standard library, a third-party import path starts with a domain name.
-		top, _, _ := strings.Cut(f.pkg, "/")
+		top, _, _ := strings.Cut(f.Package, "/")
 		thirdParty := !inModule && strings.Contains(top, ".")
 		switch {
-		case top == "main" || thirdParty || strings.HasSuffix(f.pkg, "_test"):
+		case top == "main" || thirdParty || strings.HasSuffix(f.Package, "_test"):
 			external = true
-		case !inModule || inPackages(dir, "world", "internal/kv/event"):
+		case !inModule || stacks.InPackages(dir, "world", "internal/kv/event"):
 			// The standard library and the packages that only forward calls decide nothing.
-		case inPackages(dir, "harness", "workloads", "nemesis"):
+		case stacks.InPackages(dir, "harness", "workloads", "nemesis"):
 			// These packages call the user's System and client.
 			return external && !inAdapter
-		case inPackages(dir, "checker", "cluster", "servers"):
+		case stacks.InPackages(dir, "checker", "cluster", "servers"):
 			return false
 		default:
 			// The clients of Ordeal's own store are under test too, and run outside of any step.
-			isClient := inPackages(dir, "system/kvclient", "system/tikvrpc", "system/client", "internal/kv/multiplex")
-			return isClient || (inPackages(dir, "internal/kv/engine") && !calledByHarness)
+			isClient := f.IsInModule("system/kvclient", "system/tikvrpc", "system/client", "internal/kv/multiplex")
+			return isClient || (stacks.InPackages(dir, "internal/kv/engine") && !calledByHarness)
 		}
 	}
 	return external
@@ -210,7 +145,7 @@ func (vd *verdict) recordPanic(recovered any, stack string) {
 		}
 		vd.addUnmuted(v)
 	} else {
-		vd.markInternal(fmt.Sprintf("panic: %s (see %s for the stack trace)", message, CrashFile))
+		vd.markInternal(fmt.Sprintf("panic: %s (see %s for the stack trace)", message, runs.CrashFile))
 	}
 	vd.notes += fmt.Sprintf("panic: %s\n%s\n", message, stack)
 	if vd.env.sim != nil {

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/harness/internal/stacks"
 )
 
 func TestSystemPanicked(t *testing.T) {
@@ -32,20 +34,8 @@ func TestSystemPanicked(t *testing.T) {
 		stack := "goroutine 1 [running]:\nmain.recovers()\n\t/src/a.go:1\n" +
 			"panic({0x1, 0x2})\n\t/go/panic.go:860 +0x13a\n"
 		for _, f := range strings.Fields(functions) {
-			stack += strings.Replace(f, "@", modulePrefix, 1) + "(0x1)\n\t/src/a.go:1 +0x1\n"
+			stack += strings.Replace(f, "@", stacks.ModulePrefix, 1) + "(0x1)\n\t/src/a.go:1 +0x1\n"
 		}
 		require.Equal(t, want, SystemCrashed(stack), functions)
 	}
-}
-
-func TestRecoverInternal(t *testing.T) {
-	t.Parallel()
-	err := func() (err error) {
-		defer RecoverInternal(&err)
-		panic("boom")
-	}()
-	require.ErrorContains(t, err, "boom")
-	require.ErrorContains(t, err, "panics_test.go")
-	require.ErrorIs(t, err, ErrInternal)
-	require.False(t, IsUsage(err))
 }

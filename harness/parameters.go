@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"ordeal/checker"
+	"ordeal/harness/runs"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -73,10 +74,10 @@ const (
 func (c Config) parameters() Parameters {
 	faultSeed := c.Seed
 	if c.Wall {
-		faultSeed = WorkloadSeed(c.Seed, c.Workload)
+		faultSeed = runs.WorkloadSeed(c.Seed, c.Workload)
 	}
 	p := Parameters{
-		World:     sim.Config{Seed: WorldSeed(c.Seed, c.SecondSeed)},
+		World:     sim.Config{Seed: runs.WorldSeed(c.Seed, c.SecondSeed)},
 		NodeIDs:   defaultNodeIDs,
 		Knobs:     c.Knobs,
 		FaultRand: rand.New(rand.NewPCG(faultSeed, scheduleStream)),
@@ -86,7 +87,7 @@ func (c Config) parameters() Parameters {
 	}
 	p.World.Net = cmp.Or(p.World.Net, sim.ReliableNet())
 	if system, ok := c.System.(Sized); ok {
-		seed := WorkloadSeed(c.Seed, c.Workload)
+		seed := runs.WorkloadSeed(c.Seed, c.Workload)
 		p.Knobs.ValueLimit = system.ValueBytesMax()
 		if len(c.Companions) == 0 || xrand.OneIn(rand.New(rand.NewPCG(seed, sharedDataStream)), sharedDataOdds) {
 			p.Knobs = p.Knobs.WithRandomData(rand.New(rand.NewPCG(seed, dataStream)), p.Knobs.ValueLimit)

@@ -15,6 +15,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/availability"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/workloads"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -182,14 +183,14 @@ func (c *replicatedClient) Delete(_ context.Context, key string) error {
 }
 
 // healPartially performs a step in which one server is down.
-func healPartially(t *testing.T, system *replicated, out string) *harness.Summary {
+func healPartially(t *testing.T, system *replicated, out string) *runs.Summary {
 	t.Helper()
 	s, err := harness.Run(harness.Config{
 		System:   system,
 		Clients:  3,
 		Duration: 100 * time.Millisecond,
 		Schedule: "then partial-healing seed(1) nemesis(kill,transfer-leader)",
-		Files:    harness.Files{Out: out},
+		Files:    runs.Files{Out: out},
 	})
 	require.NoError(t, err)
 	return s
@@ -226,7 +227,7 @@ func TestProbesNeedNoOtherOperations(t *testing.T) {
 	}{
 		{quirk: noQuirk},
 		{quirk: deletesNeedAll, want: availability.Majority.Title},
-		{quirk: deletesNeedAll, checks: harness.HistoryChecks},
+		{quirk: deletesNeedAll, checks: runs.HistoryChecks},
 	} {
 		s, err := harness.Run(harness.Config{
 			System:   &replicated{quirk: c.quirk},
@@ -281,7 +282,7 @@ func TestOutagesAreReportedWithTheirFaults(t *testing.T) {
 	out := t.TempDir()
 	s := healPartially(t, &replicated{quirk: failsOverSlowly}, out)
 	require.InDelta(t, 1, s.Outage.Length().Seconds(), 0.2)
-	page, err := os.ReadFile(filepath.Join(out, harness.ReportFile))
+	page, err := os.ReadFile(filepath.Join(out, runs.ReportFile))
 	require.NoError(t, err)
 	require.Regexp(t, `Active faults:\s+<code>kill n\d</code>`, string(page))
 }

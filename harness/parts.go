@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 )
 
 // unnamedCheck is the name under which the error of a check without a name is reported.
@@ -24,7 +25,7 @@ func (p *player) expect(phase Phase) {
 		c.expect(p)
 	}
 	if _, ok := p.cfg.System.(Supervised); ok {
-		p.verdict.expect(incidentsCheck)
+		p.verdict.expect(runs.IncidentsCheck)
 	}
 	for _, step := range p.record.steps {
 		if step.isRetired {
@@ -201,12 +202,9 @@ func (p *player) runStep(step *StepRun) error {
 	return step.kind.Run(step)
 }
 
-// OmittedStep begins the warning of omitStep.
-const OmittedStep = "a step of the plan was omitted"
-
 // omitStep warns of a step of a given plan that this run cannot have, and returns its result.
 func (p *player) omitStep(step *StepRun, reason string) error {
-	p.verdict.warn(fmt.Sprintf("%s: %v: %s", OmittedStep, step.Step, reason))
+	p.verdict.warn(fmt.Sprintf("%s: %v: %s", runs.OmittedStep, step.Step, reason))
 	return Inapplicable(reason)
 }
 

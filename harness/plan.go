@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
@@ -44,9 +45,6 @@ func (p plan) variants() []nemesis.Variant {
 	return slices.Concat(p.available, planned).Variants()
 }
 
-// hasGivenPlan reports whether the run has exactly the faults and steps of Schedule.
-func (c Config) hasGivenPlan() bool { return c.Schedule != "" || c.Script != nil }
-
 // planner turns the seed of a run into its plan. It reads the capabilities of a system that has
 // started, and changes nothing.
 type planner struct {
@@ -64,8 +62,8 @@ type planner struct {
 
 // makePlan parses the given plan, or generates one. Every error is the user's.
 func (pl planner) makePlan() (plan, error) {
-	selection, _ := nemesis.ParseSelection(pl.cfg.Nemesis) // Config.check has reported the error
-	draft := Draft{Given: pl.cfg.hasGivenPlan(), Nemesis: selection, Rand: pl.params.FaultRand}
+	selection, _ := nemesis.ParseSelection(pl.cfg.Nemesis) // Config.Validate has reported the error
+	draft := Draft{Given: pl.cfg.HasGivenPlan(), Nemesis: selection, Rand: pl.params.FaultRand}
 	result := plan{given: draft.Given}
 	if draft.Given {
 		draft.Plan, _ = nemesis.ParsePlan(pl.cfg.Schedule) // likewise
@@ -118,7 +116,7 @@ func (pl planner) generate(draft *Draft, result *plan) error {
 		isEarly := func(e nemesis.Entry) bool { return e.At < c.Duration-c.Duration/lateDivisor }
 		draft.Schedule, draft.Episodes = slices.DeleteFunc(draft.Schedule, isEarly), nil
 	}
-	seed := WorkloadSeed(c.Seed, c.Workload)
+	seed := runs.WorkloadSeed(c.Seed, c.Workload)
 	draft.Plan = draft.WithUnreliableNetwork(seed, draft.Nemesis, c.Duration, *opts)
 	draft.Steps = chooseSteps(pl.kinds, draft.Nemesis, seed)
 	draft.Plan = WithEnding(draft.Plan) // the family crash may have added a kill
@@ -140,6 +138,6 @@ func (pl planner) generateSteps(draft *Draft, result *plan) error {
 		return fmt.Errorf("workload %s has none of the requested faults (valid: %v)",
 			pl.load.Name, nemesis.All().Intersect(used))
 	}
-	draft.Steps = chooseSteps(pl.kinds, draft.Nemesis, WorkloadSeed(pl.cfg.Seed, pl.cfg.Workload))
+	draft.Steps = chooseSteps(pl.kinds, draft.Nemesis, runs.WorkloadSeed(pl.cfg.Seed, pl.cfg.Workload))
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/world"
 )
 
@@ -20,18 +21,6 @@ const (
 // postViolationPeriod is how long the faults continue after a violation, so that the report shows
 // its effect on clients.
 const postViolationPeriod = time.Second
-
-// Progress describes the progress of a run.
-type Progress struct {
-	// VirtualS is the time on the run's clock, in seconds.
-	VirtualS float64 `json:"virtual_s"`
-	// Ops is the number of operations that have been invoked.
-	Ops int `json:"ops"`
-	// Faults is the number of faults that have started or been skipped.
-	Faults int `json:"faults"`
-	// Fault is the most recent fault.
-	Fault string `json:"fault,omitempty"`
-}
 
 // player performs a plan. It decides the order of everything in a run, and leaves the work to the
 // clients, the injector and the system's extension. They write to the record and the verdict.
@@ -88,7 +77,7 @@ func newPlayer(c Config, params Parameters, env *environment, rec *record, vd *v
 // extend adds the steps and checks of a system that has started.
 func (p *player) extend(system Extender) {
 	p.extension = system.Extend(&Handle{player: p})
-	if p.cfg.Checks == HistoryChecks {
+	if p.cfg.Checks == runs.HistoryChecks {
 		p.extension.Monitor = nil
 	}
 	p.verdict.monitor = p.extension.Monitor

@@ -9,6 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/availability"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -45,7 +46,7 @@ func TestRepeatsAreBounded(t *testing.T) {
 	pr := probingOfThreeNodes(t)
 	var pending []availability.Request
 	for i := range 100 {
-		pending = append(pending, availability.Request{Workload: DefaultWorkload, Key: fmt.Sprint(i), FailedAt: world.Time(i)})
+		pending = append(pending, availability.Request{Workload: runs.DefaultWorkload, Key: fmt.Sprint(i), FailedAt: world.Time(i)})
 	}
 	pr.repeat(pending, second)
 	require.Len(t, pr.open, 2*earlierRepeatsMax)

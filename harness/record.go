@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/harness/runs"
 	"ordeal/internal/cputime"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -92,8 +93,8 @@ func (rec *record) stepsOf(kinds []StepKind) []*StepRun {
 func (rec *record) checksSetup() bool { return len(rec.steps) > 0 && rec.steps[0].kind.checksSetup }
 
 // progress describes the run so far.
-func (rec *record) progress() Progress {
-	progress := Progress{VirtualS: rec.env.Now().Seconds()}
+func (rec *record) progress() runs.Progress {
+	progress := runs.Progress{VirtualS: rec.env.Now().Seconds()}
 	for _, t := range rec.traffic {
 		progress.Ops += xslices.Sum(t.recs, (*checker.Recorder).Len)
 	}
@@ -131,7 +132,7 @@ func (rec *record) faults() (all []world.FaultRecord) {
 // which no fault has taken effect before the ending. A given plan requests the families that it
 // contains.
 func (rec *record) ineffectiveFaults() (names []string) {
-	selection, _ := nemesis.ParseSelection(rec.cfg.Nemesis) // Config.check has reported the error
+	selection, _ := nemesis.ParseSelection(rec.cfg.Nemesis) // Config.Validate has reported the error
 	faults := rec.faults()
 	for _, v := range rec.plan.variants() {
 		name := selection.NameFor(v.Name)

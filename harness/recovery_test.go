@@ -11,6 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/nemesis/target"
@@ -47,7 +48,7 @@ func TestCrashLoopFailsWithItsCause(t *testing.T) {
 	r, err := harness.Run(harness.Config{
 		System:   crashLoopSystem{},
 		Nemesis:  "none",
-		Duration: harness.DefaultDuration / 100,
+		Duration: runs.DefaultDuration / 100,
 	})
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, r.Verdict)
@@ -62,11 +63,11 @@ func TestCrashLoopShowsTheFaultsBeforeIt(t *testing.T) {
 		{At: 2 * second, Text: "n2 started"},
 		{At: 3 * second, Text: "n2 exited"},
 	}}
-	c := harness.Config{System: system, Duration: 6 * time.Second, Clients: 1, Files: harness.Files{Out: t.TempDir()}}
+	c := harness.Config{System: system, Duration: 6 * time.Second, Clients: 1, Files: runs.Files{Out: t.TempDir()}}
 	r, err := harness.Run(c.WithSchedule("+1s for 1s kill store(2)\n+5s for 1s kill store(3)"))
 	require.NoError(t, err)
 	require.Equal(t, known.KindFailedStart, r.Kind)
-	page, err := harness.ReadReportData(c.Out)
+	page, err := runs.ReadReportData(c.Out)
 	require.NoError(t, err)
 	require.Regexp(t, `fault: .*second`, page.StepLines(search.LineWidth)[0])
 }

@@ -1,11 +1,8 @@
 package harness
 
 import (
-	"cmp"
-	"fmt"
 	"maps"
 	"math"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -13,15 +10,15 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness/known"
-	"ordeal/internal/phrase"
+	"ordeal/harness/runs"
+	"ordeal/internal/secret"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
 	"ordeal/world"
 )
 
 // completePage returns the data of the report: the result of page, the parameters of the run, and
 // the additions of a Reporter.
-func (res *results) completePage(sum *Summary) report.Data {
+func (res *results) completePage(sum *runs.Summary) report.Data {
 	page := res.page()
 	page.System = res.loaded.Subject.String()
 	page.Warnings = sum.Warnings
@@ -29,20 +26,20 @@ func (res *results) completePage(sum *Summary) report.Data {
 		page.Warnings = append(slices.Clone(page.Warnings), res.loaded.DescribeGaps(sum.Gaps))
 	}
 	// No single run is expected to have all families.
-	if len(sum.Ineffective) > 0 && res.cfg.Nemesis != DefaultNemesis {
+	if len(sum.Ineffective) > 0 && res.cfg.Nemesis != runs.DefaultNemesis {
 		warning := "requested faults that never took effect: " + strings.Join(sum.Ineffective, ", ")
 		page.Warnings = append(slices.Clone(page.Warnings), warning)
 	}
 	page.NeedsNoFault = len(res.triage.Violations()) > 0 && res.record.hadNoFaults()
 	page.Facts = []report.Fact{
 		{Name: "flags", Text: strings.Join(sum.Config.Args(), " ")},
-		{Name: "excused", Text: FormatCounts(sum.Excused)},
+		{Name: "excused", Text: runs.FormatCounts(sum.Excused)},
 	}
 	if res.record.hadClients() {
 		page.FaultCounts, _ = sum.FaultCounts()
 		changes := xslices.Join(sum.ChangeCounts(), ", ", report.Count.String)
 		page.Facts = append(page.Facts, report.Fact{Name: "changes under load", Text: changes})
-		page.Facts = append(page.Facts, report.Fact{Name: WaitsTitle, Text: sum.DescribeWaits()})
+		page.Facts = append(page.Facts, report.Fact{Name: runs.WaitsTitle, Text: sum.DescribeWaits()})
 	}
 	if sum.HasOnlyKnownFailures() {
 		page.Outcome = sum.Outcome()
@@ -53,7 +50,7 @@ func (res *results) completePage(sum *Summary) report.Data {
 	page.Stages = reportStages(sum, res.record.steps)
 	page.Known = sum.Failures.ForReport()
 	page.Advice = sum.Advice()
-	page.Brief = res.cfg.isCompact(sum.Verdict)
+	page.Brief = res.cfg.IsCompact(sum.Verdict)
 	page.Seed = res.cfg.Seed
 	page.Replay = res.cfg.Replay
 	page.Reproduction = sum.Config.Reproduction()
@@ -68,8 +65,10 @@ func (res *results) completePage(sum *Summary) report.Data {
 	page.Wall = time.Duration(sum.WallS * float64(time.Second))
 	page.Events = sum.Events
 	page.TraceHash = sum.TraceHash
-	for _, name := range slices.Sorted(maps.Keys(publicSettings(sum.Settings))) {
-		page.Settings = append(page.Settings, name+"="+sum.Settings[name])
+	for _, name := range slices.Sorted(maps.Keys(sum.Settings)) {
+		if value := sum.Settings[name]; !secret.IsSetting(name, value) {
+			page.Settings = append(page.Settings, name+"="+value)
+		}
 	}
 	if r, ok := res.cfg.System.(Reporter); ok {
 		r.AddToReport(&page)
@@ -117,7 +116,7 @@ func (res *results) page() report.Data {
 
 // reportStages returns the stages of a run for its report, given the steps of its plan. A step that
 // never began has no stage.
-func reportStages(sum *Summary, steps []*StepRun) (all []report.Stage) {
+func reportStages(sum *runs.Summary, steps []*StepRun) (all []report.Stage) {
 	toTime := func(seconds float64) world.Time { return world.Time(math.Round(seconds * float64(time.Second))) }
 	isConcurrent := func(step *StepRun) bool { return step.Concurrent }
 	for _, s := range sum.Stages {
@@ -125,10 +124,10 @@ func reportStages(sum *Summary, steps []*StepRun) (all []report.Stage) {
 		switch {
 		case s.Step != 0:
 			stages = append(stages, stageOfStep(steps[s.Step-1]))
-		case s.Name == startStage:
+		case s.Name == runs.StartStage:
 			stages = append(stages, report.Stage{Kind: report.StartStage, Name: s.Name, About: "the nodes start"})
 		case s.Name == faultsStage:
-			stages = append(stages, workloadStage(sum.Config))
+			stages = append(stages, runs.WorkloadStage(sum.Config))
 			stages = append(stages, xslices.Select(steps, isConcurrent, stageOfStep)...)
 		default:
 			stages = append(stages, report.Stage{Kind: report.CheckStage, Name: s.Name})
@@ -142,73 +141,9 @@ func reportStages(sum *Summary, steps []*StepRun) (all []report.Stage) {
 	return all
 }
 
-// plannedStages returns the stages of a run whose process has died. Their times are unknown, and
-// only the plan describes its steps.
-func plannedStages(c Config, plan nemesis.Plan) []report.Stage {
-	all := []report.Stage{workloadStage(c)}
-	for i, step := range plan.Steps {
-		stage := stageOfStep(&StepRun{Step: step, position: i + 1, label: step.Name})
-		stage.About = xslices.Join(step.Schedule, "; ", func(e nemesis.Entry) string {
-			_, description := nemesis.Describe(nil /* target */, e.Fault)
-			return description
-		})
-		all = append(all, stage)
-	}
-	return all
-}
-
-// workloadStage returns the stage of the workload, without its times.
-func workloadStage(c Config) report.Stage {
-	names := strings.Join(append([]string{c.Workload}, c.Companions...), "+")
-	clients := phrase.Plural(uint64(cmp.Or(c.Clients, defaultClients)), "client")
-	return report.Stage{
-		Kind:  report.WorkloadStage,
-		Name:  "workload",
-		About: fmt.Sprintf("the workload %s runs, with %s", names, clients),
-	}
-}
-
 // stageOfStep returns the stage of a step, without its times.
 func stageOfStep(step *StepRun) report.Stage {
-	stage := report.Stage{
-		Kind:  report.AfterStage,
-		Name:  step.label,
-		Step:  step.position,
-		Line:  step.Step.String(),
-		About: step.kind.About,
-	}
-	if step.Concurrent {
-		stage.Kind = report.DuringStage
-	}
+	stage := runs.StepStage(step.Step, step.position)
+	stage.Name, stage.About = step.label, step.kind.About
 	return stage
-}
-
-// Reproduction returns the commands that repeat the run on another machine. It has none unless
-// c.Program is set.
-func (c Config) Reproduction() report.Reproduction {
-	r := report.Reproduction{Summary: SummaryFile, Build: Revision(), RealTime: c.Wall}
-	if c.Out != "" {
-		r.Dir, _ = filepath.Abs(c.Out) // it fails only without a working directory
-	}
-	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
-		// A report lists the values of the settings anyway.
-		if name != "set" || !strings.Contains(c.Options[name], "=") {
-			r.Options = append(r.Options, name+"="+PublicOption(name, c.Options[name]))
-		}
-	}
-	if c.Program == "" {
-		return r
-	}
-	r.Replay = ShellProgram(c.Program) + " replay ."
-	if strings.HasPrefix(c.Program, "ordeal ") {
-		r.Replay = "ordeal replay ."
-	}
-	// The summary has the path of the system's file, which the reader must replace with their own.
-	if system, ok := strings.CutPrefix(c.Program, TestPrefix); ok && filepath.IsAbs(system) {
-		r.Replay += " " + ShellQuote(system)
-	}
-	if c.isSelectedByArgs() {
-		r.Seed = ShellProgram(c.Program) + " " + strings.Join(c.Args(), " ")
-	}
-	return r
 }

@@ -6,6 +6,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/secret"
 )
 
@@ -25,29 +26,24 @@ type results struct {
 }
 
 // write writes the history, the notes and the report.
-func (res *results) write(sum *Summary) error {
+func (res *results) write(sum *runs.Summary) error {
 	var errs []error
 	if res.verdict.notes != "" {
-		errs = append(errs, res.cfg.writeFile(CrashFile, secret.Text(res.verdict.notes)))
+		errs = append(errs, res.cfg.WriteFile(runs.CrashFile, secret.Text(res.verdict.notes)))
 	}
-	err := res.cfg.writeHistory(sum.Verdict, maskedOperations{res.reported().history})
+	err := res.cfg.WriteHistory(sum.Verdict, res.reported().history)
 	errs = append(errs, err, res.keepNodeFiles(sum))
 
 	page := res.completePage(sum)
 	if in := res.env.inspector; in != nil {
 		in.addCode(&page)
-		errs = append(errs, AddMessages(res.cfg.Out, &page, in.messages()))
+		errs = append(errs, runs.AddMessages(res.cfg.Out, &page, in.messages()))
 		sum.Code = page.Code()
 	}
-	if res.cfg.DeferReport {
-		errs = append(errs, writeReportData(res.cfg.Out, maskReport(page)))
-	} else {
-		errs = append(errs, writeReport(res.cfg.Out, page))
-	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, res.cfg.WriteReport(page))...)
 }
 
-// reported returns the workload whose history the run's report and HistoryFile show. That is the
+// reported returns the workload whose history the run's report and runs.HistoryFile show. That is the
 // first one with a failure of its own, in the order of failures, or else the main workload.
 func (res *results) reported() *traffic {
 	for _, v := range res.triage.Violations() {

@@ -9,6 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 )
 
 // A misbehaving system never causes an error: it changes the verdict, and the run continues to its
@@ -17,15 +18,20 @@ import (
 // Run performs one run in this process and writes its directory. An error means that the run could
 // not be performed. Failures of the system under test and errors of Ordeal itself are reported in
 // the summary.
-func Run(c Config) (*Summary, error) {
+func Run(c Config) (*runs.Summary, error) {
 	c.ConfirmExcuses, c.KeepsFailure = true, true
-	return Runner{}.Run(context.Background(), c.WithDefaults())
+	return runs.Runner{InProcess: InProcess(c.System)}.Run(context.Background(), c.WithDefaults())
+}
+
+// InProcess returns the [runs.Runner.InProcess] that performs runs of a system with Execute.
+func InProcess(system System) func(runs.Config) (*runs.Summary, error) {
+	return func(c runs.Config) (*runs.Summary, error) { return Execute(Config{Config: c, System: system}) }
 }
 
 // Execute performs a run on behalf of an Executor. Unlike Run, it applies no defaults and expects
 // that c.Out exists, and it leaves summary.json to the Runner.
-func Execute(c Config) (_ *Summary, err error) {
-	defer RecoverInternal(&err)
+func Execute(c Config) (_ *runs.Summary, err error) {
+	defer runs.RecoverInternal(&err)
 	run, err := Prepare(c)
 	if err != nil {
 		return nil, err
@@ -57,20 +63,20 @@ type Prepared struct {
 // time passes in a simulated world. A system that fails to start is no error, but makes the run
 // INCONCLUSIVE. Like Execute, Prepare applies no defaults.
 func Prepare(c Config) (*Prepared, error) {
-	if err := cmp.Or(c.checkSystem(), c.check()); err != nil {
-		return nil, Usagef("%w", err)
+	if err := cmp.Or(c.checkSystem(), c.Validate()); err != nil {
+		return nil, runs.Usagef("%w", err)
 	}
-	loads, _ := c.Loads() // check has reported the error
+	loads, _ := c.Loads() // Validate has reported the error
 	histories, err := newHistoryChecker(c, loads)
 	if err != nil {
-		return nil, Usagef("%w", err)
+		return nil, runs.Usagef("%w", err)
 	}
 	params := c.parameters()
 	if !loads[0].HasClients() && !params.WithoutClients {
-		return nil, Usagef("%s", loads[0].MissingFeature(nil))
+		return nil, runs.Usagef("%s", loads[0].MissingFeature(nil))
 	}
 	if err := checkReliable(params.World.Net); err != nil {
-		return nil, Usagef("%w", err)
+		return nil, runs.Usagef("%w", err)
 	}
 	env, err := openEnvironment(c, params, loads[0])
 	if err != nil {
@@ -81,7 +87,7 @@ func Prepare(c Config) (*Prepared, error) {
 	histories.record = rec
 	histories.engine = params.Engine
 	vd := newVerdict(env, histories)
-	vd.muted = c.Checks == HistoryChecks
+	vd.muted = c.Checks == runs.HistoryChecks
 	if vd.muted {
 		vd.warn(mutedWarning)
 	}
@@ -95,10 +101,10 @@ func Prepare(c Config) (*Prepared, error) {
 // startAndPlan starts the system, and makes the plan.
 func (r *Prepared) startAndPlan(params Parameters) error {
 	defer r.recoverPanic()
-	r.record.stages.begin(startStage, 0 /* step */)
+	r.record.stages.begin(runs.StartStage, 0 /* step */)
 	switch err := r.env.start(r.cfg.System); {
-	case errors.Is(err, errors.ErrUnsupported) || IsUsage(err):
-		return Usagef("%w", err)
+	case errors.Is(err, errors.ErrUnsupported) || runs.IsUsage(err):
+		return runs.Usagef("%w", err)
 	case err != nil:
 		r.verdict.markInconclusive(known.KindNotStarted, err)
 		return nil
@@ -109,7 +115,7 @@ func (r *Prepared) startAndPlan(params Parameters) error {
 	r.player.declareEnding()
 	kinds, err := r.player.extension.kinds()
 	if err != nil {
-		return Usagef("%w", err)
+		return runs.Usagef("%w", err)
 	}
 	planned, err := planner{
 		cfg:    r.cfg,
@@ -120,7 +126,7 @@ func (r *Prepared) startAndPlan(params Parameters) error {
 		revise: r.player.extension.Revise,
 	}.makePlan()
 	if err != nil {
-		return Usagef("%w", err)
+		return runs.Usagef("%w", err)
 	}
 	r.record.setPlan(planned, kinds)
 	if params.FaultOptions == nil { // otherwise the system may have the faults with another seed
@@ -129,7 +135,7 @@ func (r *Prepared) startAndPlan(params Parameters) error {
 	r.record.armMessageFaults(&r.player.clients.clock)
 	r.planned = true
 	// The plan is written first, so that a run that kills its process can be repeated.
-	return r.cfg.writeFile(ScheduleFile, planned.String())
+	return r.cfg.WriteFile(runs.ScheduleFile, planned.String())
 }
 
 // Play runs the clients, injects the faults, heals the system, reads all keys and performs the
@@ -138,7 +144,7 @@ func (r *Prepared) Play() {
 	defer r.recoverPanic()
 	if !r.record.checksSetup() && r.record.main().Load.HasClients() {
 		r.verdict.expect(historyCheck)
-		r.verdict.expect(availabilityCheck)
+		r.verdict.expect(runs.AvailabilityCheck)
 	}
 	defer r.record.stages.end()
 	disarm := r.env.armCut()
@@ -163,14 +169,14 @@ func (r *Prepared) recoverPanic() {
 
 // Finish stops the system, checks the history, and writes the history and the report. It writes no
 // files for a run that is OK if Config.FailedOnly is set.
-func (r *Prepared) Finish() (*Summary, error) {
+func (r *Prepared) Finish() (*runs.Summary, error) {
 	if r.cfg.DataDir == "" { // the owner of that directory knows whether its disk is real
-		if err := CheckSpace(r.env.testbed.Dir, RunReserve); err != nil {
+		if err := runs.CheckSpace(r.env.testbed.Dir, runs.RunReserve); err != nil {
 			return nil, err
 		}
 	}
 	if err := r.player.setupError(); err != nil {
-		return nil, Usagef("%w", err)
+		return nil, runs.Usagef("%w", err)
 	}
 	if err := errors.Join(r.playErr, r.stopSystem()); err != nil {
 		return nil, fmt.Errorf("finish run: %w", err)
@@ -181,7 +187,7 @@ func (r *Prepared) Finish() (*Summary, error) {
 
 	res := r.player.results()
 	if r.cfg.LoadKnown != nil {
-		if err := r.cfg.LoadKnown(&res.loaded); err != nil {
+		if err := r.cfg.LoadKnown(&res.loaded.Config); err != nil {
 			return nil, fmt.Errorf("load known failures: %w", err)
 		}
 	}
@@ -232,7 +238,7 @@ func (r *Prepared) check() error {
 
 // Summary returns the outcome of the run so far. Before Finish, the verdict omits the history and
 // the Monitor.
-func (r *Prepared) Summary() *Summary { return r.player.results().summary() }
+func (r *Prepared) Summary() *runs.Summary { return r.player.results().summary() }
 
 // results returns the writer of the run's results.
 func (p *player) results() *results {

@@ -10,6 +10,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/internal/toytest"
+	"ordeal/harness/runs"
 )
 
 type toy = toytest.System
@@ -22,12 +23,12 @@ func TestToy(t *testing.T) {
 		System:   toy{AnyReads: true},
 		Nemesis:  "partition",
 		Duration: d,
-		Files:    harness.Files{Out: out},
+		Files:    runs.Files{Out: out},
 	})
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, r.Verdict, "%v", r.Reasons)
 	t.Log(r.Err(), r.Ops, r.TraceHash)
-	for _, f := range []string{harness.SummaryFile, harness.ReportFile, harness.HistoryFile, harness.ScheduleFile} {
+	for _, f := range []string{runs.SummaryFile, runs.ReportFile, runs.HistoryFile, runs.ScheduleFile} {
 		require.FileExists(t, filepath.Join(out, f))
 	}
 	good, err := harness.Run(harness.Config{System: toy{}, Nemesis: "partition", Duration: d})

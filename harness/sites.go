@@ -9,6 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
+	"ordeal/harness/internal/stacks"
 	"ordeal/internal/xslices"
 	"ordeal/world/sim"
 )
@@ -26,24 +27,24 @@ var publisherPattern = regexp.MustCompile(`^(publish\w*|record\w*State|addHooks)
 const checkFramesMax = 2
 
 // framesOf returns the frames of a result of runtime.Callers.
-func framesOf(callers []uintptr) []stackFrame {
+func framesOf(callers []uintptr) []stacks.Frame {
 	var text strings.Builder
 	for frames, more := runtime.CallersFrames(callers), len(callers) > 0; more; {
 		var f runtime.Frame
 		f, more = frames.Next()
 		fmt.Fprintf(&text, "%s()\n\t%s:%d\n", f.Function, f.File, f.Line)
 	}
-	return parseFrames(text.String())
+	return stacks.Parse(text.String())
 }
 
 // checkFrames returns the frames of the check on a stack that has created a violation.
-func checkFrames(stack []stackFrame) (frames []report.Frame) {
+func checkFrames(stack []stacks.Frame) (frames []report.Frame) {
 	for _, f := range stack {
-		isCaller := inPackages(f.pkg, modulePrefix+"internal/kv/event", modulePrefix+"world", "runtime")
+		isCaller := f.IsInModule("internal/kv/event", "world") || stacks.InPackages(f.Package, "runtime")
 		if isCaller || len(frames) == checkFramesMax {
 			break
 		}
-		if !reporterPattern.MatchString(f.function) {
+		if !reporterPattern.MatchString(f.Name) {
 			frames = append(frames, f.Frame)
 		}
 	}
@@ -51,18 +52,18 @@ func checkFrames(stack []stackFrame) (frames []report.Frame) {
 }
 
 // nodeFrames returns the frames of the tested code on a stack, or nil if no node was running.
-func nodeFrames(stack []stackFrame) []report.Frame {
-	entry := slices.IndexFunc(stack, func(f stackFrame) bool { return sim.WasExecuting(f.Function + "(") })
-	isTested := func(f stackFrame) bool {
-		observes := inPackages(f.pkg, modulePrefix+"cluster", modulePrefix+"checker", modulePrefix+"internal/kv/event")
-		return f.canBeBlamed() && !observes && !publisherPattern.MatchString(f.function)
+func nodeFrames(stack []stacks.Frame) []report.Frame {
+	entry := slices.IndexFunc(stack, func(f stacks.Frame) bool { return sim.WasExecuting(f.Function + "(") })
+	isTested := func(f stacks.Frame) bool {
+		observes := f.IsInModule("cluster", "checker", "internal/kv/event")
+		return f.CanBeBlamed() && !observes && !publisherPattern.MatchString(f.Name)
 	}
 	tested := xslices.Filter(stack[:max(entry, 0)], isTested)
 	// The storage engine only performs the writes of its callers.
-	tested = slices.DeleteFunc(tested, func(f stackFrame) bool { return inPackages(f.pkg, modulePrefix+"internal/kv/engine") })
+	tested = slices.DeleteFunc(tested, func(f stacks.Frame) bool { return f.IsInModule("internal/kv/engine") })
 	// A closure stands for the function that contains it.
-	tested = slices.CompactFunc(tested, func(a, b stackFrame) bool { return a.File == b.File && a.function == b.function })
-	return xslices.Map(tested, stackFrame.forReport)
+	tested = slices.CompactFunc(tested, func(a, b stacks.Frame) bool { return a.File == b.File && a.Name == b.Name })
+	return xslices.Map(tested, stacks.Frame.ForReport)
 }
 
 // sitesOf returns where a violation was detected: in which check and, if a node was running, in which

@@ -3,32 +3,12 @@ package harness
 import (
 	"slices"
 	"time"
+
+	"ordeal/harness/runs"
 )
-
-// Stage is the record of one part of a phase: the start, the faults of the schedule, a named check,
-// or a step that is not concurrent. It lasts until the next stage begins.
-type Stage struct {
-	// Name is unique for a step, whose kind it starts with, as in "race #2".
-	Name string `json:"name"`
-	// Step is the position of the step in the plan, counting from 1, or 0 for any other stage.
-	Step int `json:"step,omitempty"`
-	// StartS is the start of the stage on the run's clock, in seconds.
-	StartS float64 `json:"start_s"`
-	// EndS is its end.
-	EndS float64 `json:"end_s"`
-	// Events is the number of events that the simulation processed meanwhile. It is deterministic,
-	// but omits the work of checks.
-	Events uint64 `json:"events"`
-	// WallS is the stage's real duration, in seconds.
-	WallS float64 `json:"wall_s"`
-}
-
-// IsStart reports whether the stage is the one in which the system starts.
-func (s Stage) IsStart() bool { return s.Name == startStage }
 
 // Names of the harness's own stages, other than those that are named after a check.
 const (
-	startStage  = "start"
 	faultsStage = "faults"
 	// noStage follows the last stage.
 	noStage = ""
@@ -75,14 +55,14 @@ func (l *stageLog) readCounters() stageStart {
 }
 
 // list returns the stages so far. One that is still in progress ends now.
-func (l *stageLog) list() (all []Stage) {
+func (l *stageLog) list() (all []runs.Stage) {
 	starts := append(slices.Clip(l.starts), l.readCounters())
 	for i, start := range l.starts {
 		if start.name == noStage {
 			continue
 		}
 		end := starts[i+1]
-		all = append(all, Stage{
+		all = append(all, runs.Stage{
 			Name:   start.name,
 			Step:   start.step,
 			StartS: start.virtualS,
@@ -98,7 +78,7 @@ func (l *stageLog) list() (all []Stage) {
 // has not failed. No step begins after a violation, so the later of two adjacent stages gets their
 // common instant. The exception is the healing, which begins as soon as a violation has ended a
 // step under load.
-func (s *Summary) failedStage() *Stage {
+func failedStage(s *runs.Summary) *runs.Stage {
 	if len(s.Failures) == 0 {
 		return nil
 	}

@@ -1,10 +1,9 @@
 package harness
 
 import (
-	"fmt"
 	"time"
 
-	"ordeal/internal/xslices"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -79,16 +78,8 @@ func (r *StepRun) performWithin(limit time.Duration, f func(world.Proc) error) e
 	return result
 }
 
-// StageOfLast returns the Stage.Name of the last of the steps that have the given name.
-func StageOfLast(name string, steps []nemesis.Step) string {
-	if n := xslices.Count(steps, func(step nemesis.Step) bool { return step.Name == name }); n > 1 {
-		return fmt.Sprintf("%s #%d", name, n)
-	}
-	return name
-}
-
 // newStepRuns returns the runs of steps that checkPlan has accepted.
-func newStepRuns(steps []nemesis.Step, kinds []StepKind, log *actionLog) (runs []*StepRun) {
+func newStepRuns(steps []nemesis.Step, kinds []StepKind, log *actionLog) (all []*StepRun) {
 	for i, step := range steps {
 		run := &StepRun{Step: step, position: i + 1, log: log}
 		if k := kindIndex(step.Name, kinds); k >= 0 {
@@ -96,8 +87,8 @@ func newStepRuns(steps []nemesis.Step, kinds []StepKind, log *actionLog) (runs [
 		} else {
 			run.isRetired = true
 		}
-		run.label = StageOfLast(step.Name, steps[:i+1])
-		runs = append(runs, run)
+		run.label = runs.StageOfLast(step.Name, steps[:i+1])
+		all = append(all, run)
 	}
-	return runs
+	return all
 }

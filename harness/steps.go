@@ -100,7 +100,7 @@ func (k StepKind) IsPossible(selection nemesis.Selection) bool {
 	return k.Unavailable == "" && k.isAllowed(selection.Includes)
 }
 
-// chooseSteps returns the steps of a generated plan. seed is the run's WorkloadSeed. Each kind has
+// chooseSteps returns the steps of a generated plan. seed is the run's runs.WorkloadSeed. Each kind has
 // a random stream of its own, so adding a kind, or changing its frequency, leaves the other steps
 // of a seed unchanged.
 func chooseSteps(kinds []StepKind, selection nemesis.Selection, seed uint64) (steps []nemesis.Step) {

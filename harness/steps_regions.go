@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/harness/runs"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
@@ -72,7 +73,7 @@ func (r *StepRun) Interrupt(longAbsence time.Duration) error {
 // InterruptionsKind returns InterruptionsStep for a system of processes.
 func (h *Handle) InterruptionsKind(perRun float64) StepKind {
 	kind := InterruptionsStep
-	kind.PerRun, kind.Turn = perRun, new(WorkloadSeed(h.Config().Seed, h.Config().Workload))
+	kind.PerRun, kind.Turn = perRun, new(runs.WorkloadSeed(h.Config().Seed, h.Config().Workload))
 	return kind
 }
 

@@ -10,6 +10,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -53,7 +54,7 @@ func (*stepping) Extend(*harness.Handle) harness.Extension {
 }
 
 // runSteps performs a short run of the toy with steps.
-func runSteps(families, plan string) (*harness.Summary, error) {
+func runSteps(families, plan string) (*runs.Summary, error) {
 	return harness.Run(harness.Config{
 		System:   new(stepping),
 		Nemesis:  families,
@@ -110,7 +111,7 @@ func TestStepsAreDueChecks(t *testing.T) {
 	require.Equal(t, "loss", s.FailedIn.Name)
 	require.Equal(t, 2, s.FailedIn.Step)
 	require.Equal(t, []string{"loses"}, xslices.Map(s.Faults, func(a world.FaultRecord) string { return a.Description }))
-	require.Equal(t, s.Events, xslices.Sum(s.Stages, func(stage harness.Stage) uint64 { return stage.Events }))
+	require.Equal(t, s.Events, xslices.Sum(s.Stages, func(stage runs.Stage) uint64 { return stage.Events }))
 }
 
 func TestInvalidStepsAreUsageErrors(t *testing.T) {
@@ -125,7 +126,7 @@ func TestInvalidStepsAreUsageErrors(t *testing.T) {
 		"then finale\nthen finale":         "only one such step",
 	} {
 		_, err := runSteps("all", plan)
-		require.True(t, harness.IsUsage(err), plan)
+		require.True(t, runs.IsUsage(err), plan)
 		require.ErrorContains(t, err, want)
 	}
 }
@@ -154,6 +155,6 @@ func TestCheckOfTheSetupReplacesTheWorkload(t *testing.T) {
 func TestOtherSystemsRejectTheWorkloadOfPD(t *testing.T) {
 	t.Parallel()
 	_, err := harness.Run(harness.Config{System: new(stepping), Workload: "pd"})
-	require.True(t, harness.IsUsage(err))
+	require.True(t, runs.IsUsage(err))
 	require.ErrorContains(t, err, "ordeal run")
 }

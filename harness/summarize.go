@@ -8,18 +8,19 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/cputime"
 )
 
 // summary returns the outcome of the run so far.
-func (res *results) summary() *Summary {
+func (res *results) summary() *runs.Summary {
 	res.sortViolations()
 	failures := res.triage.Failures()
 	background := res.background()
-	sum := &Summary{
+	sum := &runs.Summary{
 		Workload:   res.record.main().Load.Name,
 		Seed:       res.cfg.Seed,
-		Config:     res.cfg,
+		Config:     res.cfg.Config,
 		Verdict:    res.verdict.worst,
 		Reasons:    res.reasons(failures, background),
 		Background: background,
@@ -39,7 +40,7 @@ func (res *results) summary() *Summary {
 		ProcessorS: (cputime.Self() - res.record.startUsage).Seconds(),
 		RunDir:     res.cfg.Out,
 		Schedule:   res.record.plan.String(),
-		Support: Support{
+		Support: runs.Support{
 			Unavailable: res.record.plan.unavailable,
 			Supported:   res.supported,
 			Usages:      res.record.plan.usages,
@@ -59,7 +60,7 @@ func (res *results) summary() *Summary {
 	sum.LeaderChanges = res.record.countLeaderChanges()
 	sum.Overlaps = res.record.countOverlaps()
 	sum.Interruptions = res.record.countInterruptions()
-	sum.FailedIn = sum.failedStage()
+	sum.FailedIn = failedStage(sum)
 	if res.reported().Load.Transactions {
 		sum.Consistency = res.verdict.histories.level.String()
 	}
@@ -83,7 +84,7 @@ func (res *results) summary() *Summary {
 }
 
 // describeFailure adds the details of the run's main violation to its summary.
-func (res *results) describeFailure(sum *Summary, v *checker.Violation) {
+func (res *results) describeFailure(sum *runs.Summary, v *checker.Violation) {
 	sum.Headline = v.Title()
 	sum.Stack = v.Stack
 	sum.Code = res.code()
@@ -92,8 +93,8 @@ func (res *results) describeFailure(sum *Summary, v *checker.Violation) {
 }
 
 // times returns Summary.Times.
-func (res *results) times() Times {
-	return Times{
+func (res *results) times() runs.Times {
+	return runs.Times{
 		FaultsStart: res.record.faultsStart,
 		FaultsEnd:   res.record.faultsEnd,
 		Failure:     res.triage.FailureTime(),
@@ -110,7 +111,7 @@ func (res *results) newTriage() *known.Triage {
 		Workload:  res.loaded.Workload,
 		Faults:    res.record.faults(),
 		End:       res.env.Now(),
-		PanicSite: PanicSite(res.verdict.stack),
+		PanicSite: runs.PanicSite(res.verdict.stack),
 		Direct:    res.verdict.recorded,
 	}
 }

@@ -13,7 +13,9 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/anomaly"
+	"ordeal/harness/internal/stacks"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -22,7 +24,7 @@ import (
 // failedRun returns the results of a run of the register workload that has failed, but has no violation
 // so far.
 func failedRun(t *testing.T, rules ...known.Rule) *results {
-	c := Config{Workload: DefaultWorkload, Observers: Observers{Known: rules}}
+	c := Config{Workload: runs.DefaultWorkload, Observers: runs.Observers{Known: rules}}
 	loads, err := c.Loads()
 	require.NoError(t, err)
 	env, err := openEnvironment(c, c.parameters(), loads[0])
@@ -54,7 +56,7 @@ func TestRunCountsUnderItsFirstViolation(t *testing.T) {
 	stuck := checker.Violation{Check: known.KindNoRecovery, At: second}
 	cause := checker.Violation{Check: "view changed", Part: "members", At: 2 * second}
 	crash := checker.Violation{Check: "panic in a.go:b", Stack: "stack", At: 3 * second}
-	summarize := func(rules ...known.Rule) *Summary {
+	summarize := func(rules ...known.Rule) *runs.Summary {
 		s := failedRun(t, rules...)
 		s.verdict.recorded = []checker.Violation{stuck, cause, crash}
 		return s.summary()
@@ -80,7 +82,7 @@ func TestRunCountsUnderItsFirstViolation(t *testing.T) {
 
 // checkWithKnown returns the summary of a run of the workload in which one anomaly is known. Its only
 // client has performed the operations successfully, one after another.
-func checkWithKnown(t *testing.T, name, workload string, ops []checker.Op) *Summary {
+func checkWithKnown(t *testing.T, name, workload string, ops []checker.Op) *runs.Summary {
 	s := failedRun(t, known.Rule{Check: known.List{name}})
 	main := s.record.main()
 	load, err := workloads.ByName(workload)
@@ -107,7 +109,7 @@ func checkWithKnown(t *testing.T, name, workload string, ops []checker.Op) *Summ
 
 // checkFailingKeys checks a history in which many keys have a stale read, and returns the summary.
 // If lastIsWorse is set, the last key returns a value that was never written instead.
-func checkFailingKeys(t *testing.T, lastIsWorse bool) *Summary {
+func checkFailingKeys(t *testing.T, lastIsWorse bool) *runs.Summary {
 	const keys = 30
 	var all []checker.Op
 	for key := range keys {
@@ -123,7 +125,7 @@ func checkFailingKeys(t *testing.T, lastIsWorse bool) *Summary {
 			all = append(all, op)
 		}
 	}
-	return checkWithKnown(t, anomaly.StaleRead, DefaultWorkload, all)
+	return checkWithKnown(t, anomaly.StaleRead, runs.DefaultWorkload, all)
 }
 
 // TestKnownStaleReadHidesNoLaterAnomaly checks that the rest of a key's history is checked too, and that
@@ -198,7 +200,7 @@ func TestKnownAnomalyHidesNoLaterOne(t *testing.T) {
 	}
 	causeAfter := func(later ...checker.Op) known.Failure {
 		ops := append([]checker.Op{put("a"), put("b"), swap("a", "c"), read("c")}, later...)
-		return identityOf(checkWithKnown(t, anomaly.LostWrite, DefaultWorkload, ops))
+		return identityOf(checkWithKnown(t, anomaly.LostWrite, runs.DefaultWorkload, ops))
 	}
 	listed := known.Failure{Name: anomaly.LostWrite, Status: known.StatusKnown}
 	require.Equal(t, listed, causeAfter(swap("c", "d"), read("d")))
@@ -240,7 +242,7 @@ func TestAllFailingKeysAreClassified(t *testing.T) {
 }
 
 // identityOf returns the fields of a run's cause by which a search groups runs.
-func identityOf(s *Summary) known.Failure {
+func identityOf(s *runs.Summary) known.Failure {
 	f := s.Cause()
 	return known.Failure{Name: f.Name, Status: f.Status, Link: f.Link}
 }
@@ -304,18 +306,18 @@ func TestPanicSite(t *testing.T) {
 		"MODULE/system/store.(*Store).apply(0x4, {0x1})\n\t/src/store/apply.go:21 +0x414\n" +
 		"MODULE/system/store.(*Store).work.func1.2()\n\t/src/store/turn.go:2 +0x1\n" +
 		"MODULE/raft.log.read(...)\n\t/src/raft/log.go:2\n"
-	stack = strings.ReplaceAll(stack, "MODULE/", modulePrefix)
+	stack = strings.ReplaceAll(stack, "MODULE/", stacks.ModulePrefix)
 	for frame, want := range map[string]string{
 		"system/store.(*Store).apply": "system/store/apply.go:apply",
 		"system/store.(*Store).work":  "system/store/turn.go:work",
 		"raft.log.read":               "raft/log.go:read",
 	} {
-		require.Equal(t, "panic in "+want, PanicSite(stack[strings.Index(stack, modulePrefix+frame):]))
+		require.Equal(t, "panic in "+want, runs.PanicSite(stack[strings.Index(stack, stacks.ModulePrefix+frame):]))
 	}
-	require.Equal(t, "panic in go.etcd.io/raft/v3/log.go:commitTo", PanicSite(stack))
+	require.Equal(t, "panic in go.etcd.io/raft/v3/log.go:commitTo", runs.PanicSite(stack))
 	library := "encoding/binary.bigEndian.Uint64(...)\n\t/go/binary.go:1\nmykv/wal.read(...)\n\t/src/wal.go:2\n"
-	require.Equal(t, "panic in mykv/wal/wal.go:read", PanicSite(library))
-	require.Empty(t, PanicSite("no stack"))
+	require.Equal(t, "panic in mykv/wal/wal.go:read", runs.PanicSite(library))
+	require.Empty(t, runs.PanicSite("no stack"))
 }
 
 // TestKindsOfFailure checks the order of kinds, and the time of the main failure.
@@ -363,7 +365,7 @@ func TestKindsOfFailure(t *testing.T) {
 // shrinker treats all liveness failures as one kind.
 func TestKindIgnoresMessages(t *testing.T) {
 	t.Parallel()
-	run := func(p checker.Property, message string) *Summary {
+	run := func(p checker.Property, message string) *runs.Summary {
 		s := failedRun(t)
 		s.verdict.violate(p, "%s", message)
 		return s.summary()
@@ -383,8 +385,8 @@ func TestWhenAllKeysAreDiagnosed(t *testing.T) {
 	violationOf := func(workload, check string) checker.Violation {
 		return checker.Violation{Workload: workload, Check: check, Ops: []checker.Op{{ID: 1}}}
 	}
-	listed := violationOf(DefaultWorkload, "known")
-	undiagnosed := checker.Violation{Workload: DefaultWorkload, Check: "undiagnosed"}
+	listed := violationOf(runs.DefaultWorkload, "known")
+	undiagnosed := checker.Violation{Workload: runs.DefaultWorkload, Check: "undiagnosed"}
 	for _, c := range []struct {
 		listed   checker.Violation
 		complete bool
@@ -393,7 +395,7 @@ func TestWhenAllKeysAreDiagnosed(t *testing.T) {
 	}{
 		{listed: listed, want: []string{"known", "hidden"}},
 		{listed: listed, complete: true, want: []string{"known", "undiagnosed"}},
-		{listed: violationOf(DefaultWorkload, "new"), want: []string{"new", "undiagnosed"}},
+		{listed: violationOf(runs.DefaultWorkload, "new"), want: []string{"new", "undiagnosed"}},
 		{listed: violationOf("other", "new"), want: []string{"new", "hidden"}},
 		{listed: checker.Violation{Workload: "other", Check: "new"}, want: []string{"new", "hidden"}},
 	} {
@@ -406,7 +408,7 @@ func TestWhenAllKeysAreDiagnosed(t *testing.T) {
 		r.verdict.histories.result.Violations = []checker.Violation{c.listed, undiagnosed}
 		require.NoError(t, r.revealHidden())
 		checks := xslices.Map(r.verdict.histories.result.Violations, func(v checker.Violation) string {
-			if len(v.Requests) > 0 && v.Workload == DefaultWorkload {
+			if len(v.Requests) > 0 && v.Workload == runs.DefaultWorkload {
 				return "hidden"
 			}
 			return v.Check
@@ -417,8 +419,8 @@ func TestWhenAllKeysAreDiagnosed(t *testing.T) {
 
 func TestOnlyAFailedRunHasFindings(t *testing.T) {
 	t.Parallel()
-	require.Zero(t, (&Summary{Verdict: checker.OK}).Cause())
-	s := &Summary{Verdict: checker.INCONCLUSIVE, Kind: known.KindInternal}
+	require.Zero(t, (&runs.Summary{Verdict: checker.OK}).Cause())
+	s := &runs.Summary{Verdict: checker.INCONCLUSIVE, Kind: known.KindInternal}
 	require.Zero(t, s.MainFailure())
 	s.Failures = []known.Failure{{Name: "bug 1", Status: known.StatusKnown, Symptom: "loss"}}
 	require.Equal(t, known.Failure{Name: known.KindInternal, Status: known.StatusNew}, s.Cause())
@@ -438,20 +440,20 @@ func TestAdvice(t *testing.T) {
 func TestRuleOfAnotherVersion(t *testing.T) {
 	t.Parallel()
 	c := Config{
-		Observers: Observers{
+		Observers: runs.Observers{
 			Known: []known.Rule{{Name: "bug 7", Link: "page", Versions: known.List{"v1.0.0..v1.0.5"}, Check: known.List{"loss"}}},
 		},
 	}
-	summarize := func(version, upgradedTo string) *Summary {
+	summarize := func(version, upgradedTo string) *runs.Summary {
 		o := known.Circumstances{Violation: checker.Violation{Check: "loss"}, Name: "loss", Version: version}
 		o.UpgradedTo = upgradedTo
 		f := known.Classify(o, c.Known)
-		return &Summary{Verdict: checker.FAIL, Failures: []known.Failure{f}}
+		return &runs.Summary{Verdict: checker.FAIL, Failures: []known.Failure{f}}
 	}
 	want := known.Failure{Name: "bug 7", Status: known.StatusKnown, Link: "page"}
 	require.Equal(t, want, identityOf(summarize("v1.0.5", "")))
 	require.Equal(t, want, identityOf(summarize("v0.9.0", "v1.0.5")))
-	for _, s := range []*Summary{summarize("v1.0.6", ""), summarize("1a2b3c4", ""), summarize("v1.0.5", "v1.1.0")} {
+	for _, s := range []*runs.Summary{summarize("v1.0.6", ""), summarize("1a2b3c4", ""), summarize("v1.0.5", "v1.1.0")} {
 		require.Equal(t, known.Failure{Name: "loss", Status: known.StatusNew}, identityOf(s))
 		require.Equal(t, []string{`loss resembles the known failure "bug 7" (page), which is listed only for v1.0.0..v1.0.5`},
 			s.Context())

@@ -9,6 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -47,7 +48,7 @@ func (s *withSurvivor) Extend(*harness.Handle) harness.Extension {
 }
 
 // runWithSurvivor runs a plan in which n3 does not lead before the faults have ended.
-func runWithSurvivor(t *testing.T, flawed *copies) *harness.Summary {
+func runWithSurvivor(t *testing.T, flawed *copies) *runs.Summary {
 	system := &withSurvivor{copies: flawed}
 	s, err := harness.Run(harness.Config{
 		System:   system,
@@ -63,7 +64,7 @@ func runWithSurvivor(t *testing.T, flawed *copies) *harness.Summary {
 func TestSurvivorIsReadBeforeItsRestart(t *testing.T) {
 	t.Parallel()
 	s := runWithSurvivor(t, &copies{dropsWrites: true})
-	require.Equal(t, checker.Violated, dueCheckOf(s, harness.HistoryChecks).State)
+	require.Equal(t, checker.Violated, dueCheckOf(s, runs.HistoryChecks).State)
 }
 
 func TestSurvivorNeedNotServeBeforeItsRestart(t *testing.T) {

@@ -15,9 +15,6 @@ import (
 // nodesMax is the highest ID of a system's nodes. Higher IDs belong to the harness.
 const nodesMax = 1000
 
-// ClientsMax is the number of node IDs reserved for clients.
-const ClientsMax = 1000
-
 // defaultNodeIDs holds the default node IDs of the harness.
 var defaultNodeIDs = NodeIDs{FirstClient: 1001, Nemesis: 2001, Helper: 2002}
 
@@ -29,7 +26,7 @@ type Testbed struct {
 	Dir string
 	// Out is the run's directory, or "". Files that the system writes there are kept.
 	Out string
-	// Events is the path for the run's EventsFile, or "". If it ends in CompressedSuffix, a system
+	// Events is the path for the run's runs.EventsFile, or "". If it ends in runs.CompressedSuffix, a system
 	// that writes the file must compress it.
 	Events string
 	// Workload is the workload that the clients will run. Some systems must be configured for

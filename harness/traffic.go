@@ -1,9 +1,8 @@
 package harness
 
 import (
-	"fmt"
-
 	"ordeal/checker"
+	"ordeal/harness/runs"
 	"ordeal/workloads"
 )
 
@@ -35,25 +34,6 @@ type traffic struct {
 	abridged bool
 }
 
-// Loads returns the main workload followed by the companions. It returns an error if a name is
-// unknown, or if two of the workloads cannot share a cluster.
-func (c Config) Loads() (loads []workloads.Workload, err error) {
-	for _, name := range append([]string{c.Workload}, c.Companions...) {
-		load, err := workloads.ByName(name)
-		if err != nil {
-			return nil, err
-		}
-		for _, other := range loads {
-			if !load.CanShare(other) {
-				return nil, fmt.Errorf("workloads %s and %s cannot share a cluster, because they use the same state",
-					other.Name, name)
-			}
-		}
-		loads = append(loads, load)
-	}
-	return loads, nil
-}
-
 // main returns the main workload.
 func (rec *record) main() *traffic { return rec.traffic[0] }
 
@@ -71,7 +51,7 @@ func (rec *record) setPhase(p workloads.Phase) {
 }
 
 // counts returns the number of operations by outcome. It is zero until the histories are checked.
-func (rec *record) counts() (all Ops) {
+func (rec *record) counts() (all runs.Ops) {
 	for _, t := range rec.traffic {
 		all.OK += t.counts.Ok
 		all.Failed += t.counts.Failed

@@ -14,6 +14,7 @@ import (
 	"ordeal/checker/availability"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -59,7 +60,7 @@ func TestCompanions(t *testing.T) {
 		Companions: []string{"lock"},
 		Nemesis:    "none",
 		Duration:   time.Second / 2,
-		Observers: harness.Observers{
+		Observers: runs.Observers{
 			Known: []known.Rule{{Pattern: " in lock$"}, {Pattern: " in register$"}},
 		},
 	}
@@ -73,10 +74,10 @@ func TestCompanions(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, r.Verdict)
 	require.Equal(t, []string{" in lock$"}, r.Failures.Rules())
-	history, err := os.ReadFile(filepath.Join(c.Out, harness.HistoryFile))
+	history, err := os.ReadFile(filepath.Join(c.Out, runs.HistoryFile))
 	require.NoError(t, err)
 	require.Contains(t, string(history), "lock-0")
-	stored, err := harness.ReadSummary(c.Out)
+	stored, err := runs.ReadSummary(c.Out)
 	require.NoError(t, err)
 	require.Equal(t, "register+lock seed 1", stored.Title())
 
@@ -96,8 +97,8 @@ func TestFinalReadsBackOff(t *testing.T) {
 	before := 0
 	r, err := harness.Run(harness.Config{
 		System: system, Nemesis: "none", Clients: 1, Duration: 10 * time.Millisecond,
-		Observers: harness.Observers{
-			OnProgress: func(p harness.Progress) {
+		Observers: runs.Observers{
+			OnProgress: func(p runs.Progress) {
 				if p.Ops > 0 && !system.down {
 					system.down = true
 					before = p.Ops

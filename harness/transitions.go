@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/harness/runs"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -45,7 +46,7 @@ func (cl *clients) followLeaders() {
 		return
 	}
 	t := &transitions{env: cl.env}
-	t.rng = rand.New(rand.NewPCG(WorkloadSeed(cl.cfg.Seed, cl.cfg.Workload), backlogStream))
+	t.rng = rand.New(rand.NewPCG(runs.WorkloadSeed(cl.cfg.Seed, cl.cfg.Workload), backlogStream))
 	t.Election = nemesis.ElectionOf(cl.env.target)
 	t.NodeOf = cl.record.homeOf
 	t.Sleep, t.Wake = t.sleep, t.wake

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -48,13 +49,13 @@ func TestInvalidConfigIsUsageError(t *testing.T) {
 	} {
 		_, err := harness.Run(cfg)
 		require.ErrorContains(t, err, want)
-		require.True(t, harness.IsUsage(err), want)
+		require.True(t, runs.IsUsage(err), want)
 	}
 }
 
 func TestShellQuote(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "out/register-7", harness.ShellQuote("out/register-7"))
-	require.Equal(t, `'my out/it'\''s'`, harness.ShellQuote("my out/it's"))
-	require.Equal(t, "''", harness.ShellQuote(""))
+	require.Equal(t, "out/register-7", runs.ShellQuote("out/register-7"))
+	require.Equal(t, `'my out/it'\''s'`, runs.ShellQuote("my out/it's"))
+	require.Equal(t, "''", runs.ShellQuote(""))
 }

@@ -3,13 +3,12 @@ package harness
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 
 	"ordeal/checker"
 	"ordeal/checker/availability"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/world"
 )
 
@@ -23,7 +22,7 @@ type verdict struct {
 	// monitor is nil unless the system has one.
 	monitor Monitor
 
-	// muted is set if only histories and panics count; see HistoryChecks.
+	// muted is set if only histories and panics count; see runs.HistoryChecks.
 	muted bool
 	// worst is the verdict so far. It never improves.
 	worst checker.Verdict
@@ -36,7 +35,7 @@ type verdict struct {
 	// warnings become Summary.Warnings.
 	warnings []string
 	// gaps becomes Summary.Gaps.
-	gaps []Gap
+	gaps []runs.Gap
 	// due lists the checks that the run must finish, in the order of their declaration.
 	due []checker.DueCheck
 
@@ -53,8 +52,8 @@ type verdict struct {
 	excused map[string]int
 	// outage becomes Summary.Outage.
 	outage availability.Outage
-	// waits becomes UnderLoad.Waits.
-	waits map[world.ChangeKind]Waits
+	// waits becomes runs.UnderLoad.Waits.
+	waits map[world.ChangeKind]runs.Waits
 	// assertions lists the assertions of the nodes.
 	assertions []checker.CheckCount
 	// counted lists the properties that steps of the harness have checked.
@@ -64,7 +63,7 @@ type verdict struct {
 	panicked bool
 	// stack is the stack of that panic.
 	stack string
-	// notes is the text of CrashFile; "" for no such file.
+	// notes is the text of runs.CrashFile; "" for no such file.
 	notes string
 }
 
@@ -72,6 +71,9 @@ type verdict struct {
 func newVerdict(env *environment, histories *historyChecker) *verdict {
 	return &verdict{env: env, histories: histories, worst: checker.OK}
 }
+
+// mutedWarning is the warning of a run that has only runs.HistoryChecks.
+const mutedWarning = "only histories and panics were checked: the run has -checks=" + runs.HistoryChecks
 
 // add calls addUnmuted, unless only histories and panics count.
 func (vd *verdict) add(v *checker.Violation) {
@@ -137,7 +139,7 @@ func (vd *verdict) merge(results ...checker.Result) {
 func (vd *verdict) markInternal(reason string) {
 	vd.kind = known.KindInternal
 	vd.merge(checker.Result{Verdict: checker.INCONCLUSIVE})
-	vd.reasons = slices.Insert(vd.reasons, 0, fmt.Sprintf("%v: %s", ErrInternal, reason))
+	vd.reasons = slices.Insert(vd.reasons, 0, fmt.Sprintf("%v: %s", runs.ErrInternal, reason))
 }
 
 // markInconclusive makes the verdict at best INCONCLUSIVE. cause, if not nil, is added to the
@@ -152,15 +154,6 @@ func (vd *verdict) markInconclusive(kind string, cause error) {
 		reason += ": " + cause.Error()
 	}
 	vd.reasons = append(vd.reasons, reason)
-}
-
-// FormatCounts lists counts by name, such as "3× exit (disk error), 1× exit (member removal)".
-func FormatCounts(counts map[string]int) string {
-	var all []string
-	for _, name := range slices.Sorted(maps.Keys(counts)) {
-		all = append(all, fmt.Sprintf("%d× %s", counts[name], name))
-	}
-	return strings.Join(all, ", ")
 }
 
 // Client-visible properties that are checked for every system.

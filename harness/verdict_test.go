@@ -11,7 +11,9 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/availability"
+	"ordeal/harness/internal/stacks"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
@@ -116,12 +118,12 @@ func TestConclusionOfARun(t *testing.T) {
 			reasons: []string{known.KindInvalidSetup},
 		},
 		"reads, no faults": {ops: [][]checker.Op{reads}, changes: changes{inRealTime}},
-		"no faults":        {ops: [][]checker.Op{reads}, changes: changes{withFaults}, warning: WeakRun + known.KindNoFaults},
-		"no upgrade":       {ops: [][]checker.Op{reads}, changes: changes{withUpgrade}, warning: WeakRun + known.KindNoUpgrade},
+		"no faults":        {ops: [][]checker.Op{reads}, changes: changes{withFaults}, warning: runs.WeakRun + known.KindNoFaults},
+		"no upgrade":       {ops: [][]checker.Op{reads}, changes: changes{withUpgrade}, warning: runs.WeakRun + known.KindNoUpgrade},
 		"script": {
 			ops: [][]checker.Op{timeouts(20)}, changes: changes{withScript}, warning: availability.MostFailed,
 		},
-		"script without fault": {changes: changes{withScript, withFaults}, warning: WeakRun + known.KindNoFaults},
+		"script without fault": {changes: changes{withScript, withFaults}, warning: runs.WeakRun + known.KindNoFaults},
 		"failed script":        {changes: changes{withScript, withFaults, failed}},
 		"failed":               {changes: changes{failed}, reasons: []string{known.KindNoOperations}},
 		"panicked":             {changes: changes{panicked}},
@@ -187,7 +189,7 @@ func TestViolationsAndReasons(t *testing.T) {
 func TestWhosePanicItIs(t *testing.T) {
 	t.Parallel()
 	stackIn := func(function string) string {
-		return "panic({0x1, 0x2})\n\t/go/panic.go:860 +0x13a\n" + modulePrefix + function + "(0x1)\n\t/src/a.go:1 +0x1\n"
+		return "panic({0x1, 0x2})\n\t/go/panic.go:860 +0x13a\n" + stacks.ModulePrefix + function + "(0x1)\n\t/src/a.go:1 +0x1\n"
 	}
 	ours := stackIn("harness.(*injector).injectFaults")
 	theirs := stackIn("system/store.(*Store).Step")
@@ -229,7 +231,7 @@ func TestReasonsOfUnfinishedChecks(t *testing.T) {
 		check string
 		want  []string
 	}{
-		{before: checker.OK, want: []string{known.KindUnchecked + ": last: " + notReached}},
+		{before: checker.OK, want: []string{known.KindUnchecked + ": last: " + runs.NotReached}},
 		{before: checker.OK, check: historyCheck, want: []string{known.KindUnchecked + ": history: timeout"}},
 		{before: checker.INCONCLUSIVE, check: historyCheck},
 		{before: checker.INCONCLUSIVE, check: "views", want: []string{known.KindUnchecked + ": views: timeout"}},
@@ -246,7 +248,7 @@ func TestReasonsOfUnfinishedChecks(t *testing.T) {
 		vd.requireChecks()
 		require.Equal(t, c.want, vd.reasons, c)
 		require.Equal(t, checker.Worst(c.before, checker.INCONCLUSIVE), vd.worst)
-		require.Len(t, (&Summary{Due: vd.due}).DescribeChecks(), len(vd.due))
+		require.Len(t, (&runs.Summary{Due: vd.due}).DescribeChecks(), len(vd.due))
 	}
 }
 

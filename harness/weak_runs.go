@@ -6,6 +6,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
@@ -15,10 +16,6 @@ import (
 // A run without a violation has passed only if it could have found one. The rules in this file make
 // a run INCONCLUSIVE if its clients have done too little. Its faults may all miss by chance, which only
 // a search can distinguish from a weak test.
-
-// WeakRun begins a warning that a run has not exercised something, as may happen by chance. If all runs
-// of a search have the same such warning, it is INCONCLUSIVE.
-const WeakRun = "weak run, because "
 
 // checkStrength makes the run INCONCLUSIVE if no operation succeeded, and weak if no fault took effect or
 // a requested upgrade did not begin. stoppedEarly is set if the run was stopped at its first violation.
@@ -40,10 +37,10 @@ func (vd *verdict) checkStrength(rec *record, stoppedEarly bool) {
 		vd.checkProgress(rec, t)
 	}
 	if rec.missedUpgrade() {
-		vd.warn(WeakRun + known.KindNoUpgrade)
+		vd.warn(runs.WeakRun + known.KindNoUpgrade)
 	}
 	if rec.lacksFaults() {
-		vd.warn(WeakRun + known.KindNoFaults)
+		vd.warn(runs.WeakRun + known.KindNoFaults)
 	}
 }
 
@@ -72,6 +69,9 @@ var essentialKinds = []checker.OpKind{checker.Put, checker.Enqueue, checker.Ack,
 
 // attemptsMin is the number of failures from which an operation counts as never succeeding.
 const attemptsMin = 10
+
+// noFaults is the value of Config.Nemesis for a run without faults.
+const noFaults = "none"
 
 // neverSucceeded returns an error if an essential kind of operation has always failed. In a run
 // without faults, that indicates a mistake in the client.

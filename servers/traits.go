@@ -34,7 +34,7 @@ type Traits struct {
 	NonVoters []int
 
 	// StartTimeout is how long the nodes may take to become ready. 0 selects
-	// harness.DefaultStartTimeout.
+	// runs.DefaultStartTimeout.
 	StartTimeout time.Duration
 	// JoinDelay is for a system whose stores join the first one. It is the time that the first store
 	// and the helpers run before the other stores start for the first time.
@@ -72,7 +72,7 @@ type Traits struct {
 	// ClientMilestones is like Milestones, for the lines of the standard error of the processes that
 	// [Node.StartClient] starts for recorded clients. No fault waits for these states.
 	ClientMilestones map[string]*regexp.Regexp
-	// Known holds the rules of harness.Config.Known, to which -known adds.
+	// Known holds the rules of runs.Config.Known, to which -known adds.
 	Known []known.Rule
 
 	// Check precedes the runs with a short one that checks the start of the nodes and the client.

@@ -14,6 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/formats"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xrand"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -153,7 +154,7 @@ func (c *feedServiceClient) advance(w *checker.Watch) {
 
 // runFeeds runs the watch workload against a service with the given bug, or a correct service if
 // bug is empty. It writes the files of the run to out, if set.
-func runFeeds(t *testing.T, bug string, seed uint64, out string) *harness.Summary {
+func runFeeds(t *testing.T, bug string, seed uint64, out string) *runs.Summary {
 	system := &feedService{service: service{bug: bug}, keys: map[string]*checker.Change{}}
 	r, err := harness.Run(harness.Config{
 		System:   system,
@@ -161,7 +162,7 @@ func runFeeds(t *testing.T, bug string, seed uint64, out string) *harness.Summar
 		Nemesis:  "none",
 		Seed:     seed,
 		Duration: 8 * time.Second,
-		Files:    harness.Files{Out: out},
+		Files:    runs.Files{Out: out},
 	})
 	require.NoError(t, err)
 	return r
@@ -191,7 +192,7 @@ func TestFeeds(t *testing.T) {
 		// The history file shows the same anomaly.
 		out := filepath.Join(t.TempDir(), "run")
 		runFeeds(t, bug, seed, out)
-		f, err := formats.ReadFiles([]string{filepath.Join(out, harness.HistoryFile)}, nil, formats.Options{})
+		f, err := formats.ReadFiles([]string{filepath.Join(out, runs.HistoryFile)}, nil, formats.Options{})
 		require.NoError(t, err)
 		r, err := formats.Check(f, formats.ModelFor(f), checker.Options{})
 		require.NoError(t, err)

@@ -9,7 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest/runner"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 )
 
@@ -43,7 +43,7 @@ func TestNemesis(t *testing.T) {
 	// A run is OK only if its history is linearizable (for txn, snapshot isolated), no node has
 	// violated an invariant, and each healthy majority has kept serving. A check that cannot decide
 	// makes the run INCONCLUSIVE, which fails the test too.
-	check := func(t *testing.T, run *harness.Summary, finding string) {
+	check := func(t *testing.T, run *runs.Summary, finding string) {
 		if finding != "" { // the run is not OK, and -known does not excuse it
 			t.Errorf("%s: %s", run.Verdict, finding)
 		}

@@ -14,7 +14,7 @@ import (
 	"ordeal/checker/formats"
 	"ordeal/cluster/simtest"
 	"ordeal/cluster/simtest/runner"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/internal/testutil"
 )
@@ -43,7 +43,7 @@ func TestObjects(t *testing.T) {
 }
 
 // runOne performs a run that must be OK: INCONCLUSIVE fails the test too.
-func runOne(t *testing.T, d *search.Searcher, c harness.Config) *harness.Summary {
+func runOne(t *testing.T, d *search.Searcher, c runs.Config) *runs.Summary {
 	s, err := d.Run(t.Context(), c)
 	require.NoError(t, err)
 	t.Log(s)
@@ -76,7 +76,7 @@ const staleSeedsMax = 40
 
 // findStaleRead tries seeds until a run violates linearizability, and checks that the history file
 // of that run shows the same violation.
-func findStaleRead(t *testing.T, d *search.Searcher, cfg harness.Config) {
+func findStaleRead(t *testing.T, d *search.Searcher, cfg runs.Config) {
 	for cfg.Seed = 1; cfg.Seed <= staleSeedsMax; cfg.Seed++ {
 		cfg.Out = t.TempDir()
 		s, err := d.Run(t.Context(), cfg)
@@ -85,8 +85,8 @@ func findStaleRead(t *testing.T, d *search.Searcher, cfg harness.Config) {
 			continue // another check may stop a run before the model detects a violation
 		}
 		t.Logf("seed %d: %s", cfg.Seed, s.Reason())
-		require.FileExists(t, filepath.Join(cfg.Out, harness.ReportFile))
-		file, err := os.Open(filepath.Join(cfg.Out, harness.HistoryFile))
+		require.FileExists(t, filepath.Join(cfg.Out, runs.ReportFile))
+		file, err := os.Open(filepath.Join(cfg.Out, runs.HistoryFile))
 		require.NoError(t, err)
 		defer file.Close()
 		history, err := formats.Read(file, formats.Auto)

@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/anomaly"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -58,7 +59,7 @@ func (c garblingClient) Transact(
 }
 
 // runGarbling performs a run of a garblingStore, which is correct if bug is "".
-func runGarbling(t *testing.T, workload, bug string) *harness.Summary {
+func runGarbling(t *testing.T, workload, bug string) *runs.Summary {
 	system := &garblingStore{memoryStore{service: service{bug: bug}, data: mapKV{}}}
 	r, err := harness.Run(harness.Config{System: system, Workload: workload, Nemesis: "none", Duration: 5 * time.Second})
 	require.NoError(t, err)

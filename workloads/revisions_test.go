@@ -17,6 +17,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/formats"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/testutil"
 	"ordeal/internal/xrand"
 	"ordeal/workloads"
@@ -166,14 +167,14 @@ func (c versionedClient) applyStep(step workloads.RequestStep, state map[string]
 
 // runRevisions runs the revisions workload against a store with the given bug, or a correct store
 // if bug is empty. It writes the files of the run to out, if set.
-func runRevisions(t *testing.T, bug string, seed uint64, out string) *harness.Summary {
+func runRevisions(t *testing.T, bug string, seed uint64, out string) *runs.Summary {
 	r, err := harness.Run(harness.Config{
 		System:   newVersionedStore(bug),
 		Workload: "revisions",
 		Nemesis:  "none",
 		Seed:     seed,
 		Duration: 2 * time.Second,
-		Files:    harness.Files{Out: out},
+		Files:    runs.Files{Out: out},
 	})
 	require.NoError(t, err)
 	return r
@@ -210,7 +211,7 @@ func TestRevisionsFail(t *testing.T) {
 			for bug, verdict := range map[string]checker.Verdict{bug: checker.FAIL, "": checker.OK} {
 				out := filepath.Join(t.TempDir(), "run")
 				runRevisions(t, bug, seed, out)
-				text, err := os.ReadFile(filepath.Join(out, harness.HistoryFile))
+				text, err := os.ReadFile(filepath.Join(out, runs.HistoryFile))
 				require.NoError(t, err)
 				f, err := formats.Read(bytes.NewReader(text), "")
 				require.NoError(t, err)

@@ -14,6 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/testutil"
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
@@ -62,7 +63,7 @@ func forEachWorkload(t *testing.T, test func(*testing.T, scriptCase)) {
 }
 
 // run follows a script, or generates calls if it is nil.
-func (c scriptCase) run(t *testing.T, system harness.System, seed uint64, script *workloads.Script) *harness.Summary {
+func (c scriptCase) run(t *testing.T, system harness.System, seed uint64, script *workloads.Script) *runs.Summary {
 	summary, err := harness.Run(harness.Config{
 		System:   system,
 		Workload: c.workload,

@@ -9,7 +9,7 @@ import (
 
 	"ordeal"
 	"ordeal/cluster/journal"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/failpoint"
 	"ordeal/internal/kv/version"
 	"ordeal/servers"
@@ -61,7 +61,7 @@ func (a adapter) Traits() servers.Traits {
 // Version implements servers.Inspector. Without another executable, it is that of this program.
 func (a adapter) Version(s servers.Settings, built string) (string, error) {
 	if s.Bin == "" {
-		return cmp.Or(built, harness.Revision()), nil
+		return cmp.Or(built, runs.Revision()), nil
 	}
 	return a.Adapter.Version(s, built)
 }

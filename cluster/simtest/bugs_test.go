@@ -7,7 +7,7 @@ import (
 
 	"ordeal/cluster/simtest/bugs"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/failpoint"
 )
 
@@ -24,7 +24,7 @@ func TestEveryBugIsDescribed(t *testing.T) {
 		require.NotEmpty(t, failpoint.BugPoints(b.Name, points), b.Name)
 		require.True(t, b.Defect != "" && b.Symptom != "" && len(b.Files) > 0,
 			"%s/%s.txt: want lines that begin with wrong: and symptom:", failpoint.BugDir, b.Name)
-		_, err := state.Decode(harness.Config{Workload: b.Workload, Nemesis: b.Nemesis})
+		_, err := state.Decode(runs.Config{Workload: b.Workload, Nemesis: b.Nemesis})
 		require.NoError(t, err, b.Name)
 	}
 }

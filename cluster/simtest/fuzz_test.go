@@ -15,6 +15,7 @@ import (
 	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/internal/testutil"
 	"ordeal/nemesis"
@@ -78,16 +79,17 @@ func saveFuzzFailure(t *testing.T, cfg Config) string {
 		return "rerun this test with the input that the fuzzer wrote to get a directory for replay and shrinking"
 	}
 	h := cfg.Encode()
-	h.Out, h.System = filepath.Join("../..", harness.DefaultOut, t.Name()), system{r: assembleRun(cfg)}
-	_, err := (&search.Searcher{Name: "ordeal run"}).Run(t.Context(), h)
+	h.Out = filepath.Join("../..", runs.DefaultOut, t.Name())
+	searcher := search.Searcher{Name: "ordeal run", InProcess: harness.InProcess(system{r: assembleRun(cfg)})}
+	_, err := searcher.Run(t.Context(), h)
 	require.NoError(t, err)
-	return "replay: go run ./cmd/ordeal replay " + filepath.ToSlash(filepath.Join(harness.DefaultOut, t.Name()))
+	return "replay: go run ./cmd/ordeal replay " + filepath.ToSlash(filepath.Join(runs.DefaultOut, t.Name()))
 }
 
 // FuzzSummary checks that reading an arbitrary summary yields either a usage error (see
-// harness.IsUsage), or a valid configuration whose summary survives a round trip.
+// runs.IsUsage), or a valid configuration whose summary survives a round trip.
 func FuzzSummary(f *testing.F) {
-	good := harness.Summary{Workload: "register", Seed: 7, Verdict: checker.OK, Config: fuzzConfig(0, 7, nil).Encode()}
+	good := runs.Summary{Workload: "register", Seed: 7, Verdict: checker.OK, Config: fuzzConfig(0, 7, nil).Encode()}
 	b, err := json.Marshal(&good)
 	require.NoError(f, err)
 	f.Add(b, "+1s for 1s kill all\n")
@@ -95,15 +97,15 @@ func FuzzSummary(f *testing.F) {
 	f.Add(b[:len(b)/2], "dance")
 	f.Fuzz(func(t *testing.T, summary []byte, schedule string) {
 		dir := t.TempDir()
-		require.NoError(t, os.WriteFile(filepath.Join(dir, harness.SummaryFile), summary, 0o644))
-		require.NoError(t, os.WriteFile(filepath.Join(dir, harness.ScheduleFile), []byte(schedule), 0o644))
-		s, err := harness.ReadSummary(dir)
+		require.NoError(t, os.WriteFile(filepath.Join(dir, runs.SummaryFile), summary, 0o644))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, runs.ScheduleFile), []byte(schedule), 0o644))
+		s, err := runs.ReadSummary(dir)
 		if err != nil {
-			require.True(t, harness.IsUsage(err), "%v", err)
+			require.True(t, runs.IsUsage(err), "%v", err)
 			return
 		}
-		require.NoError(t, harness.WriteSummary(dir, s))
-		twice, err := harness.ReadSummary(dir)
+		require.NoError(t, runs.WriteSummary(dir, s))
+		twice, err := runs.ReadSummary(dir)
 		require.NoError(t, err)
 		want, err := json.Marshal(s)
 		require.NoError(t, err)
@@ -111,7 +113,7 @@ func FuzzSummary(f *testing.F) {
 		require.NoError(t, err)
 		require.JSONEq(t, string(want), string(got))
 		if _, err := state.Decode(s.Config); err != nil {
-			require.True(t, harness.IsUsage(err), "%v", err)
+			require.True(t, runs.IsUsage(err), "%v", err)
 		}
 	})
 }

@@ -9,14 +9,14 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
 // TestSingleMessagesReplaceUnreliableNetwork checks that the store names its messages, and that
 // lines with those names repeat the run of an unreliable network exactly.
 func TestSingleMessagesReplaceUnreliableNetwork(t *testing.T) {
 	t.Parallel()
-	run := func(plan string) *harness.Summary {
+	run := func(plan string) *runs.Summary {
 		cfg := simtest.Config{
 			Workload: "register", Seed: 1, Duration: 3 * time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 4,
 			Defaults: []string{"rpc"}, Unhealed: true, Schedule: plan,

@@ -10,7 +10,7 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster"
 	"ordeal/cluster/simtest/internal/knobs"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/kv/event"
 	"ordeal/pd"
@@ -37,7 +37,7 @@ func TestHarnessPanicIsNotBlamedOnStore(t *testing.T) {
 		s, err := r.Finish()
 		require.NoError(t, err, name)
 		require.Equal(t, cli.ExitInconclusive, cli.ExitCode(s.Verdict), name)
-		require.Contains(t, strings.Join(s.Reasons, "\n"), harness.ErrInternal.Error(), name)
+		require.Contains(t, strings.Join(s.Reasons, "\n"), runs.ErrInternal.Error(), name)
 		require.Empty(t, r.Failures(), name)
 	}
 }

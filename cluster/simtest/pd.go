@@ -16,6 +16,7 @@ import (
 	"ordeal/cluster/simtest/internal/pdcheck"
 	"ordeal/cluster/simtest/internal/steps"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/kv/event"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"
@@ -61,7 +62,7 @@ var _ interface {
 // SuitsPD reports whether a search with the given flags should include the workload pd without
 // being asked to. That requires a generated plan with one of its faults, all checks, and no
 // pinned setting.
-func SuitsPD(h harness.Config) bool {
+func SuitsPD(h runs.Config) bool {
 	selection, _ := nemesis.ParseSelection(h.Nemesis) // the search reports errors
 	hasFaults := slices.ContainsFunc(steps.PDAlone, func(k steps.PDKind) bool {
 		return len(selection.Intersect(k.Uses)) > 0
@@ -95,7 +96,7 @@ func (s *pdSystem) Start(testbed *harness.Testbed) (err error) {
 	s.world = testbed.World()
 	s.log, err = nodelog.Create(testbed.Events, journalMax)
 	if err := cmp.Or(enableBug(s.bug), err); err != nil {
-		return harness.Usagef("%w", err)
+		return runs.Usagef("%w", err)
 	}
 	return nil
 }
@@ -169,7 +170,7 @@ func (*pdSystem) Result() checker.Result { return checker.Result{Verdict: checke
 func (s *pdSystem) CheckCounts() []checker.CheckCount { return s.counts }
 
 // AddToSummary implements harness.Reporter.
-func (*pdSystem) AddToSummary(*harness.Summary) {}
+func (*pdSystem) AddToSummary(*runs.Summary) {}
 
 // AddToReport implements harness.Reporter.
 func (s *pdSystem) AddToReport(d *report.Data) {
@@ -186,9 +187,8 @@ func (s *pdSystem) AddToReport(d *report.Data) {
 }
 
 // explainPD is Explain for the workload pd.
-func explainPD(h harness.Config, w io.Writer) error {
-	h.System = new(pdSystem)
-	prepared, err := harness.Prepare(h)
+func explainPD(h runs.Config, w io.Writer) error {
+	prepared, err := harness.Prepare(harness.Config{Config: h, System: new(pdSystem)})
 	if err != nil {
 		return err
 	}

@@ -6,15 +6,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/workloads"
 	"ordeal/world"
 )
 
 // runPD performs a run of the workload pd.
-func runPD(t *testing.T, faults, plan string) *harness.Summary {
-	s, err := Execute(harness.Config{Workload: workloads.PD, Nemesis: faults, Schedule: plan}.WithDefaults())
+func runPD(t *testing.T, faults, plan string) *runs.Summary {
+	s, err := Execute(runs.Config{Workload: workloads.PD, Nemesis: faults, Schedule: plan}.WithDefaults())
 	require.NoError(t, err)
 	return s
 }
@@ -50,7 +50,7 @@ func TestPDWithoutDecisionsIsInconclusive(t *testing.T) {
 
 func TestPDUsageErrors(t *testing.T) {
 	t.Parallel()
-	for want, c := range map[string]harness.Config{
+	for want, c := range map[string]runs.Config{
 		"-workload=pd":                 {Workload: "register", Schedule: "during pd-registry"},
 		`must begin with "then"`:       {Workload: workloads.PD, Schedule: "during pd-registry"},
 		"only the faults of its steps": {Workload: workloads.PD, Schedule: "+0s for 1s kill all"},
@@ -59,7 +59,7 @@ func TestPDUsageErrors(t *testing.T) {
 		"cannot share a cluster":       {Workload: "register", Companions: []string{workloads.PD}},
 	} {
 		_, err := Execute(c.WithDefaults())
-		require.True(t, harness.IsUsage(err), want)
+		require.True(t, runs.IsUsage(err), want)
 		require.ErrorContains(t, err, want)
 		require.False(t, SuitsPD(c.WithDefaults()), want)
 	}

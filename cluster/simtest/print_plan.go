@@ -8,6 +8,7 @@ import (
 
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -32,7 +33,7 @@ import (
 //	plan, 51 faults and 7 steps:
 //	  +0.411s merge region(0) left
 //	  then contention seed(4711)
-func Explain(h harness.Config, w io.Writer) error {
+func Explain(h runs.Config, w io.Writer) error {
 	cfg, err := state.Decode(h)
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/internal/steps"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
 // runRealSizeStep performs only the real-size step, on a new cluster whose knobs tune has changed.
@@ -64,7 +64,7 @@ func TestRealSizeRejectsBadDefaults(t *testing.T) {
 func TestSizeFlag(t *testing.T) {
 	t.Parallel()
 	decode := func(options map[string]string) (Config, error) {
-		return state.Decode(harness.Config{Workload: "register", Nemesis: "all", Options: options})
+		return state.Decode(runs.Config{Workload: "register", Nemesis: "all", Options: options})
 	}
 	cfg, err := decode(map[string]string{"size": "real"})
 	require.NoError(t, err)

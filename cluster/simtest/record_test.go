@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/internal/testutil"
 	"ordeal/nemesis/nemesistest"
@@ -36,7 +36,7 @@ func TestRecordOfWholeRunsIsTrue(t *testing.T) {
 		isOfSearch := seed%2 == 1
 		if isOfSearch {
 			names := workloads.Defaults()
-			h := harness.Config{Seed: seed, Nemesis: harness.DefaultNemesis, Duration: 4 * time.Second, Clients: 8}
+			h := runs.Config{Seed: seed, Nemesis: runs.DefaultNemesis, Duration: 4 * time.Second, Clients: 8}
 			h.Workload = names[int(seed/2)%len(names)]
 			decoded, err := Decode(h)
 			require.NoError(t, err)

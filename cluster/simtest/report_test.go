@@ -10,7 +10,7 @@ import (
 
 	"ordeal/checker/availability"
 	"ordeal/checker/report"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
@@ -64,12 +64,12 @@ func TestUnavailableRegionIsNamed(t *testing.T) {
 
 func TestInspectionRecordsMessagesAndKeepsTheTrace(t *testing.T) {
 	t.Parallel()
-	c := harness.Config{Duration: 200 * time.Millisecond, Clients: 2, Unhealed: true}.WithDefaults()
+	c := runs.Config{Duration: 200 * time.Millisecond, Clients: 2, Unhealed: true}.WithDefaults()
 	c = c.WithSchedule("+0.05s for 0.1s partition isolate(store(1))")
 	recorded, err := Execute(c)
 	require.NoError(t, err)
 
-	c.Inspection = new(harness.Inspection)
+	c.Inspection = new(runs.Inspection)
 	c.Out = t.TempDir()
 	replayed, err := Execute(c)
 	require.NoError(t, err)
@@ -80,7 +80,7 @@ func TestInspectionRecordsMessagesAndKeepsTheTrace(t *testing.T) {
 // checkMessages checks that the messages of the run in dir have their names, and that some were
 // lost.
 func checkMessages(t *testing.T, dir string) {
-	messages, err := harness.ReadMessages(dir)
+	messages, err := runs.ReadMessages(dir)
 	require.NoError(t, err)
 	all := xslices.Join(messages, "\n", func(m report.Message) string {
 		return fmt.Sprintf("%s>%s %d %s|%s", m.From, m.To, m.Region, m.Text, m.Loss)

@@ -9,6 +9,7 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/internal/steps"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/kv/event"
 	"ordeal/internal/nodelog"
 	"ordeal/nemesis"
@@ -52,7 +53,7 @@ type Config = state.Config
 const CheckerUsage = state.CheckerUsage
 
 // Decode parses and checks the options of a run; see [state.Decode].
-func Decode(h harness.Config) (Config, error) { return state.Decode(h) }
+func Decode(h runs.Config) (Config, error) { return state.Decode(h) }
 
 // SettingGroups returns all valid elements of Config.Defaults that name a group of settings.
 func SettingGroups() []string { return knobs.Groups() }

@@ -10,6 +10,7 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 )
 
 // testRun is a run that a test drives itself, in order to reach its components. It writes no files.
@@ -27,7 +28,7 @@ func newRun(cfg Config) *testRun { return &testRun{run: assembleRun(cfg)} }
 // Prepare creates the cluster and the plan.
 func (r *testRun) Prepare() (err error) {
 	h := r.Config.Encode()
-	h.OnProgress = func(harness.Progress) {
+	h.OnProgress = func(runs.Progress) {
 		if r.onProgress != nil {
 			r.onProgress()
 		}
@@ -75,7 +76,7 @@ func (s singleStep) Extend(handle *harness.Handle) harness.Extension {
 // playStep starts the cluster, and calls perform as a step that follows the shortest of workloads.
 func (r *testRun) playStep(t *testing.T, perform func()) {
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
-	h := r.Config.Encode().WithSchedule("then test")
+	h := harness.Config{Config: r.Config.Encode().WithSchedule("then test")}
 	h.Duration = time.Millisecond
 	h.System = singleStep{system: system{r: r.run}, perform: perform}
 	var err error

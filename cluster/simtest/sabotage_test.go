@@ -17,6 +17,7 @@ import (
 	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/xslices"
@@ -61,9 +62,9 @@ const sabotageSeedsMax = 30
 // runSabotages performs each sabotage in a run of its own.
 func runSabotages(t *testing.T, sc scenario, all []sabotage) {
 	t.Parallel()
-	var controls [sabotageSeedsMax]func() (*harness.Summary, error)
+	var controls [sabotageSeedsMax]func() (*runs.Summary, error)
 	for seed := range controls {
-		controls[seed] = sync.OnceValues(func() (*harness.Summary, error) { return sc.execute(seed, nil) })
+		controls[seed] = sync.OnceValues(func() (*runs.Summary, error) { return sc.execute(seed, nil) })
 	}
 	for _, s := range all {
 		t.Run(s.check, func(t *testing.T) {
@@ -89,7 +90,7 @@ func runSabotages(t *testing.T, sc scenario, all []sabotage) {
 }
 
 // execute performs a run of the scenario, which is the control if s is nil.
-func (sc scenario) execute(seed int, s *sabotage) (*harness.Summary, error) {
+func (sc scenario) execute(seed int, s *sabotage) (*runs.Summary, error) {
 	cfg := Config{
 		Workload: cmp.Or(sc.workload, "register"),
 		Seed:     uint64(seed),
@@ -116,7 +117,7 @@ func (sc scenario) execute(seed int, s *sabotage) (*harness.Summary, error) {
 			sc.tune(k)
 		}
 	}
-	h := cfg.Encode().WithSchedule(strings.ReplaceAll(sc.plan, "SEED", fmt.Sprint(seed)))
+	h := harness.Config{Config: cfg.Encode().WithSchedule(strings.ReplaceAll(sc.plan, "SEED", fmt.Sprint(seed)))}
 	h.System = system{r: r}
 	if s != nil {
 		h.System = sabotagedSystem{system: system{r: r}, sabotage: *s}

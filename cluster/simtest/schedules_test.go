@@ -8,8 +8,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 )
 
@@ -85,7 +85,7 @@ func TestLateFaultsDoNotConcludeARun(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, s.Faults[0].TookEffect)
 	require.True(t, s.Faults[1].TookEffect, "the first race")
-	require.Contains(t, s.Warnings, harness.WeakRun+known.KindNoFaults)
+	require.Contains(t, s.Warnings, runs.WeakRun+known.KindNoFaults)
 }
 
 // TestLeaderWithoutHeartbeatResponsesMayRefuseReads checks that a fault explains a refusal for which the

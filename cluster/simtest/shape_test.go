@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/workloads"
 )
 
@@ -77,7 +77,7 @@ func TestSeedsChooseRegions(t *testing.T) {
 	count := func(first, seeds, stride uint64, options map[string]string) (joining, large int) {
 		for i := range seeds {
 			for _, workload := range workloads.Defaults() {
-				c, err := state.Decode(harness.Config{
+				c, err := state.Decode(runs.Config{
 					Workload: workload,
 					Seed:     first + i*stride,
 					Nemesis:  "all",
@@ -167,7 +167,7 @@ func TestScheduleWithUnknownState(t *testing.T) {
 		Schedule: "+0.1s when frozen within 1s: split region(0)\n",
 	}
 	_, err := Execute(cfg.Encode())
-	require.True(t, harness.IsUsage(err))
+	require.True(t, runs.IsUsage(err))
 	require.ErrorContains(t, err, "unknown state frozen (valid: merging, ")
 }
 
@@ -179,7 +179,7 @@ func TestDefaultsFlagRoundTrip(t *testing.T) {
 		"pd":        {"pd"},
 		"random,pd": {"random", "pd"},
 	} {
-		cfg, err := state.Decode(harness.Config{
+		cfg, err := state.Decode(runs.Config{
 			Workload: "register",
 			Nemesis:  "all",
 			Options:  map[string]string{"set": list},

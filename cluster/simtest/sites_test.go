@@ -11,6 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/kv/event"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
@@ -43,9 +44,9 @@ func (s lateCheck) Extend(handle *harness.Handle) harness.Extension {
 
 func TestFailureNamesItsCheckAndTheCodeThatDidTheDamage(t *testing.T) {
 	t.Parallel()
-	execute := func(in *harness.Inspection) *harness.Summary {
+	execute := func(in *runs.Inspection) *runs.Summary {
 		cfg := Config{Workload: "register", Duration: 500 * time.Millisecond, Stores: 3, Replicas: 3, Regions: 1, Clients: 2}
-		c := cfg.Encode().WithSchedule("+0.4s transfer-leader region(0) to(0)")
+		c := harness.Config{Config: cfg.Encode().WithSchedule("+0.4s transfer-leader region(0) to(0)")}
 		c.System, c.Out, c.Inspection = lateCheck{system{r: assembleRun(cfg)}}, t.TempDir(), in
 		s, err := harness.Execute(c)
 		require.NoError(t, err)
@@ -56,12 +57,12 @@ func TestFailureNamesItsCheckAndTheCodeThatDidTheDamage(t *testing.T) {
 	require.Regexp(t, `^checked at: cluster/simtest/sites_test.go:\d+ `, recorded.Code[0])
 	require.Regexp(t, `^detected in: system/store/tick.go:\d+ onTick ← turn.go:\d+ handle`, recorded.Code[1])
 
-	replayed := execute(harness.NewInspection(recorded))
+	replayed := execute(runs.NewInspection(recorded))
 	require.Equal(t, recorded.TraceHash, replayed.TraceHash)
 	require.Equal(t, recorded.Code, replayed.Code[:2])
 	require.Regexp(t, `^ran on s\d at [\d.]+ s \(last write of the key\): system/store/overlay.go:\d+ put .* applyOps`,
 		replayed.Code[2])
-	for _, file := range []string{harness.ReportFile, harness.IssueFile} {
+	for _, file := range []string{runs.ReportFile, runs.IssueFile} {
 		text, err := os.ReadFile(filepath.Join(replayed.RunDir, file))
 		require.NoError(t, err)
 		for _, line := range replayed.Code {
@@ -69,7 +70,7 @@ func TestFailureNamesItsCheckAndTheCodeThatDidTheDamage(t *testing.T) {
 		}
 	}
 
-	page, err := harness.ReadReportData(replayed.RunDir)
+	page, err := runs.ReadReportData(replayed.RunDir)
 	require.NoError(t, err)
 	proposed := xslices.Filter(page.Inspected.Attempts, func(a report.Attempt) bool { return a.Did == "proposed" })
 	require.NotEmpty(t, proposed)

@@ -14,6 +14,7 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/cluster/simtest/internal/steps"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -61,26 +62,26 @@ func (t traced) Configure(p *harness.Parameters) {
 
 // executeTraced performs a run that must pass. It also returns the events in which the simulator
 // injected a fault, which do not depend on what the run has recorded.
-func executeTraced(t *testing.T, h harness.Config) (s *harness.Summary, faults []sim.TraceEvent) {
+func executeTraced(t *testing.T, h runs.Config) (s *runs.Summary, faults []sim.TraceEvent) {
 	cfg, err := state.Decode(h)
 	require.NoError(t, err)
 	kinds := []sim.Kind{sim.KindCrash, sim.KindCut, sim.KindPause, sim.KindDisk, sim.KindClock}
-	h.System = traced{system: system{r: assembleRun(cfg)}, onEvent: func(e sim.TraceEvent) {
+	observed := traced{system: system{r: assembleRun(cfg)}, onEvent: func(e sim.TraceEvent) {
 		isLinkFault := e.Kind == sim.KindNet && e.Node != 0
 		if isLinkFault || slices.Contains(kinds, e.Kind) {
 			faults = append(faults, e)
 		}
 	}}
-	s, err = harness.Execute(h)
+	s, err = harness.Execute(harness.Config{Config: h, System: observed})
 	require.NoError(t, err)
 	require.NoError(t, s.Err(), "plan:\n%s", s.Schedule)
 	return s, faults
 }
 
 // shortConfig returns the configuration of a run that consists mostly of its steps.
-func shortConfig(families string, seed uint64) harness.Config {
+func shortConfig(families string, seed uint64) runs.Config {
 	workload := []string{"register", "txn"}[seed%2]
-	return harness.Config{Workload: workload, Seed: seed, Nemesis: families, Duration: 300 * time.Millisecond, Clients: 2}
+	return runs.Config{Workload: workload, Seed: seed, Nemesis: families, Duration: 300 * time.Millisecond, Clients: 2}
 }
 
 // TestNoneMeansNone checks that no node is stopped, wiped or cut off, and no disk is broken. A disk
@@ -109,7 +110,7 @@ func TestGivenPlanRepeatsTheRun(t *testing.T) {
 	t.Parallel()
 	h := shortConfig("kill,split,merge,disaster", 3)
 	generated, _ := executeTraced(t, h)
-	h.Nemesis = harness.DefaultNemesis // as with -schedule
+	h.Nemesis = runs.DefaultNemesis // as with -schedule
 	given, _ := executeTraced(t, h.WithSchedule(generated.Schedule))
 	require.Equal(t, generated.TraceHash, given.TraceHash)
 }
@@ -245,7 +246,7 @@ func TestClientsRunDuringStepsUnderLoad(t *testing.T) {
 	r.Play()
 	s := r.Summary()
 	require.NoError(t, s.Err())
-	stages := xslices.Filter(s.Stages, func(stage harness.Stage) bool { return stage.Step != 0 })
+	stages := xslices.Filter(s.Stages, func(stage runs.Stage) bool { return stage.Step != 0 })
 	require.Len(t, stages, 3)
 	require.NotContains(t, slices.Collect(maps.Values(s.Interruptions)), 0, "each round meets its state")
 	require.NotEmpty(t, s.Interruptions)
@@ -264,7 +265,7 @@ func TestHistoryChecksLeaveNoCheckUnfinished(t *testing.T) {
 	t.Parallel()
 	for seed := range testutil.Size[uint64](6, 40) {
 		cfg := shortConfig("none", seed+1).WithSchedule("")
-		cfg.Checks = harness.HistoryChecks
+		cfg.Checks = runs.HistoryChecks
 		executeTraced(t, cfg)
 	}
 }

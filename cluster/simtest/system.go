@@ -17,6 +17,7 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/failpoint"
 	"ordeal/nemesis"
 	"ordeal/pd/schedule"
@@ -30,24 +31,21 @@ import (
 //
 // Runs in one process must not overlap if one of them has a planted bug, because failpoints are
 // global.
-func Execute(h harness.Config) (*harness.Summary, error) {
+func Execute(h runs.Config) (*runs.Summary, error) {
 	cfg, err := state.Decode(h)
 	if err != nil {
 		return nil, err
 	}
 	if cfg.Workload == workloads.PD {
-		h.System = &pdSystem{bug: cfg.Bug}
-	} else {
-		h.System = system{r: assembleRun(cfg)}
+		return harness.Execute(harness.Config{Config: h, System: &pdSystem{bug: cfg.Bug}})
 	}
-	return harness.Execute(h)
+	return harness.Execute(harness.Config{Config: h, System: system{r: assembleRun(cfg)}})
 }
 
 // prepare creates the cluster and the plan of the run, whose configuration is h, without running
 // the simulation.
-func (r *run) prepare(h harness.Config) (*harness.Prepared, error) {
-	h.System = system{r: r}
-	return harness.Prepare(h)
+func (r *run) prepare(h runs.Config) (*harness.Prepared, error) {
+	return harness.Prepare(harness.Config{Config: h, System: system{r: r}})
 }
 
 // system adapts a run to the interfaces of the harness. It is a separate type so that the run's
@@ -90,7 +88,7 @@ func (sys system) Configure(p *harness.Parameters) {
 		k.Store.ClockDrift = min(k.Store.ClockDrift, txnDriftMax)
 	}
 	p.World = sim.Config{
-		Seed:       harness.WorldSeed(cfg.RandSeed(), cfg.SecondSeed),
+		Seed:       runs.WorldSeed(cfg.RandSeed(), cfg.SecondSeed),
 		Bandwidth:  k.Bandwidth,
 		Disk:       k.Disk,
 		TurnDelay:  k.TurnDelay,
@@ -161,7 +159,7 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 	journal, logErr := r.openLog(testbed.Events)
 	bugErr := enableBug(r.Config.Bug)
 	if err := cmp.Or(bugErr, logErr); err != nil {
-		return harness.Usagef("%w", err)
+		return runs.Usagef("%w", err)
 	}
 	cc := r.Knobs.ClusterConfig(r.Config.KnobParams())
 	cc.Store.Events = r.Observer.Stores
@@ -171,7 +169,7 @@ func (sys system) Start(testbed *harness.Testbed) (err error) {
 		cc.EnableTransactions()
 	}
 	if r.Cluster, err = clustersim.New(r.World, cc); err != nil {
-		return harness.Usagef("%w", err)
+		return runs.Usagef("%w", err)
 	}
 	testbed.SetTarget(r.Cluster)
 	if r.Config.Regions <= knobs.ManyRegions {
@@ -218,7 +216,7 @@ type Details struct {
 }
 
 // AddToSummary implements harness.Reporter.
-func (sys system) AddToSummary(s *harness.Summary) {
+func (sys system) AddToSummary(s *runs.Summary) {
 	r := sys.r
 	s.Reached = r.Observer.Reached
 	s.Counts = r.Observer.Counts()

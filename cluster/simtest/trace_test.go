@@ -11,11 +11,11 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
 // traceOf performs a run that must pass, and returns its summary and trace.
-func traceOf(t *testing.T, cfg Config) (*harness.Summary, []byte) {
+func traceOf(t *testing.T, cfg Config) (*runs.Summary, []byte) {
 	h := cfg.Encode()
 	h.Trace = filepath.Join(t.TempDir(), "trace")
 	s, err := Execute(h)

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"ordeal/cluster/daemon"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/load"
@@ -63,15 +63,15 @@ func (o *benchOptions) register(fs *flag.FlagSet) {
 func (o benchOptions) validate() error {
 	switch {
 	case o.duration <= 0:
-		return harness.Usagef("-for=%v: want a positive duration", o.duration)
+		return runs.Usagef("-for=%v: want a positive duration", o.duration)
 	case o.clients < 1 || o.clients > client.CallsMaxDefault:
-		return harness.Usagef("-clients=%d: want 1 to %d", o.clients, client.CallsMaxDefault)
+		return runs.Usagef("-clients=%d: want 1 to %d", o.clients, client.CallsMaxDefault)
 	case o.keys < 1:
-		return harness.Usagef("-keys=%d: want at least 1", o.keys)
+		return runs.Usagef("-keys=%d: want at least 1", o.keys)
 	case o.bytes < 0 || o.bytes > region.MaxValueSize:
-		return harness.Usagef("-bytes=%d: want 0 to %d", o.bytes, region.MaxValueSize)
+		return runs.Usagef("-bytes=%d: want 0 to %d", o.bytes, region.MaxValueSize)
 	case o.reads < 0 || o.reads > 1:
-		return harness.Usagef("-read-fraction=%v: want 0 to 1", o.reads)
+		return runs.Usagef("-read-fraction=%v: want 0 to 1", o.reads)
 	}
 	return nil
 }

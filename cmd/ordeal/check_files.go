@@ -13,7 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/formats"
 	"ordeal/checker/report"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
 // export writes the history to the new file that -out names, if any. It encodes the history first,
@@ -24,11 +24,11 @@ func (c *checkArgs) export(f *formats.File) error {
 	}
 	var text bytes.Buffer
 	if err := c.encode(&text, f); err != nil {
-		return harness.Usagef("-out=%s: %v", c.out, err)
+		return runs.Usagef("-out=%s: %v", c.out, err)
 	}
 	file, err := os.OpenFile(c.out, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
-		return harness.Usagef("-out=%s: %v; want a new file", c.out, err)
+		return runs.Usagef("-out=%s: %v; want a new file", c.out, err)
 	}
 	_, writeErr := text.WriteTo(file)
 	closeErr := file.Close()
@@ -82,7 +82,7 @@ func (c *checkArgs) writeReport(f *formats.File, r *checkJSON) error {
 		return nil
 	}
 	if filepath.Ext(c.report) != ".html" {
-		return harness.Usagef("-report=%s: want a file name ending in .html", c.report)
+		return runs.Usagef("-report=%s: want a file name ending in .html", c.report)
 	}
 
 	d := r.page()
@@ -97,11 +97,11 @@ func (c *checkArgs) writeReport(f *formats.File, r *checkJSON) error {
 	d.History.Ops = slices.DeleteFunc(d.History.Ops, func(o checker.Op) bool { return o.Client == checker.Start })
 
 	if err := os.MkdirAll(filepath.Dir(c.report), 0o755); err != nil {
-		return harness.Usagef("-report=%s: %v", c.report, err)
+		return runs.Usagef("-report=%s: %v", c.report, err)
 	}
 	file, err := os.Create(c.report)
 	if err != nil {
-		return harness.Usagef("-report=%s: %v", c.report, err)
+		return runs.Usagef("-report=%s: %v", c.report, err)
 	}
 	writeErr := report.Write(file, d)
 	closeErr := file.Close()

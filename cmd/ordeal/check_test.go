@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 )
@@ -54,14 +54,14 @@ func TestCheckJSONAccountsForEveryOperation(t *testing.T) {
 func TestCheckUsesRunConsistency(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	summary := &harness.Summary{Consistency: "strong-snapshot-isolation", Config: harness.Config{Reads: checker.StaleReads}}
-	require.NoError(t, harness.WriteSummary(dir, summary))
+	summary := &runs.Summary{Consistency: "strong-snapshot-isolation", Config: runs.Config{Reads: checker.StaleReads}}
+	require.NoError(t, runs.WriteSummary(dir, summary))
 	flags := flag.NewFlagSet("check", flag.ContinueOnError)
 	c := checkArgs{flags: flags, files: []string{dir}}
 	c.applyRunDefaults(io.Discard)
 	require.Equal(t, "strong-snapshot-isolation", c.level)
 	require.Equal(t, checker.StaleReads, c.opts.Reads)
-	c = checkArgs{flags: flags, files: []string{filepath.Join(dir, harness.HistoryFile)}, level: "serializable"}
+	c = checkArgs{flags: flags, files: []string{filepath.Join(dir, runs.HistoryFile)}, level: "serializable"}
 	c.readsName = "linearizable"
 	c.applyRunDefaults(io.Discard)
 	require.Equal(t, "serializable", c.level, "flags take precedence")
@@ -78,7 +78,7 @@ func TestCheckTrustsFinalReadsOfRun(t *testing.T) {
 	for _, state := range []checker.CheckState{checker.Passed, checker.NotExercised, checker.Unfinished} {
 		dir := t.TempDir()
 		due := []checker.DueCheck{{Name: checker.FinalReadsCheck, State: state}}
-		require.NoError(t, harness.WriteSummary(dir, &harness.Summary{Due: due}))
+		require.NoError(t, runs.WriteSummary(dir, &runs.Summary{Due: due}))
 		c := checkArgs{files: []string{dir}}
 		c.applyRunDefaults(io.Discard)
 		require.Equal(t, state == checker.Passed, c.opts.AllowUnobserved, state)

@@ -13,7 +13,7 @@ import (
 
 	urfave "github.com/urfave/cli/v3"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
@@ -128,7 +128,7 @@ func (c subcommand) perform(ctx context.Context, cmd *urfave.Command, run action
 		printHelp(cmd.Root().Writer, cmd, false /* full */)
 		return nil
 	case len(args) > 0 && c.args == "":
-		return harness.Usagef("%s: unexpected argument %q: only flags are accepted", c.name, args[0])
+		return runs.Usagef("%s: unexpected argument %q: only flags are accepted", c.name, args[0])
 	case c.ownSignals:
 		return run(ctx, args)
 	}
@@ -154,14 +154,14 @@ func wantsHelp(cmd *urfave.Command) bool {
 func unknownCommand(parent *urfave.Command, name string) error {
 	valid := xslices.Map(parent.VisibleCommands(), func(c *urfave.Command) string { return c.Name })
 	words := strings.TrimSpace(pageOf(parent).name + " " + name)
-	return harness.Usagef("unknown command %q %s", words, phrase.Suggest(name, valid))
+	return runs.Usagef("unknown command %q %s", words, phrase.Suggest(name, valid))
 }
 
 // oneArgument returns the only element of args, or a usage error that describes the expected
 // argument.
 func oneArgument(command, description string, args []string) (string, error) {
 	if len(args) != 1 {
-		return "", harness.Usagef("%s takes one argument, %s; got %d", command, description, len(args))
+		return "", runs.Usagef("%s takes one argument, %s; got %d", command, description, len(args))
 	}
 	return args[0], nil
 }

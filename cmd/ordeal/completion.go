@@ -14,7 +14,7 @@ import (
 	"ordeal/checker/formats"
 	"ordeal/checker/txn"
 	"ordeal/cluster/simtest/bugs"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
@@ -63,7 +63,7 @@ func configureCompletion(cmd *urfave.Command) {
 			case err != nil:
 				return err
 			case !slices.Contains(shells, shell):
-				return harness.Usagef("unknown shell %q %s", shell, phrase.Suggest(shell, shells))
+				return runs.Usagef("unknown shell %q %s", shell, phrase.Suggest(shell, shells))
 			case shell == "bash":
 				_, err = io.WriteString(cmd.Root().Writer, bashCompletion)
 				return err

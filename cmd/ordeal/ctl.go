@@ -18,7 +18,7 @@ import (
 	"ordeal/cluster/daemon"
 	"ordeal/cluster/daemon/local"
 	"ordeal/cmd/internal/ctl"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/secure"
@@ -57,7 +57,7 @@ func (f *clusterFlags) register(fs *flag.FlagSet) {
 func (f *clusterFlags) find(ctx context.Context) (topology daemon.Topology, id *secure.Identity, err error) {
 	id, err = f.certificates.Identity()
 	if err != nil {
-		return topology, id, harness.Usagef("%v", err)
+		return topology, id, runs.Usagef("%v", err)
 	}
 
 	if f.at != "" {
@@ -70,7 +70,7 @@ func (f *clusterFlags) find(ctx context.Context) (topology daemon.Topology, id *
 
 	topology, err = daemon.ReadTopology(filepath.Join(f.dir, local.TopologyFile))
 	if err != nil {
-		return topology, id, harness.Usagef("no local cluster found: %v; start one with `ordeal up`, or "+
+		return topology, id, runs.Usagef("no local cluster found: %v; start one with `ordeal up`, or "+
 			"specify its directory with -data", err)
 	}
 	return topology, id, nil
@@ -101,7 +101,7 @@ func buildCtl() *urfave.Command {
 	}
 	list := cli.FlagList{FlagSet: a.flags, Groups: []cli.FlagGroup{connectionFlags}}
 	return c.bind(list, func(context.Context, []string) error {
-		return harness.Usagef("ctl: missing command; `ordeal ctl -h` lists the commands")
+		return runs.Usagef("ctl: missing command; `ordeal ctl -h` lists the commands")
 	})
 }
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/delve"
 	"ordeal/internal/testutil"
@@ -34,13 +34,13 @@ func requireDelve(t *testing.T) {
 
 // requireSameTrace checks that the latest replay of the run in dir has that run's trace hash.
 func requireSameTrace(t *testing.T, dir string) {
-	recorded, err := harness.ReadSummary(dir)
+	recorded, err := runs.ReadSummary(dir)
 	require.NoError(t, err)
-	replayed, err := harness.ReadSummary(filepath.Join(dir, harness.ReplayDir))
+	replayed, err := runs.ReadSummary(filepath.Join(dir, runs.ReplayDir))
 	require.NoError(t, err)
 	require.NotEmpty(t, recorded.TraceHash)
 	require.Equal(t, recorded.TraceHash, replayed.TraceHash)
-	require.NoError(t, harness.RemoveRun(filepath.Join(dir, harness.ReplayDir)))
+	require.NoError(t, runs.RemoveRun(filepath.Join(dir, runs.ReplayDir)))
 }
 
 // debugWith types commands into `ordeal debug`, and returns its output.
@@ -84,7 +84,7 @@ func TestDelveOnASimulatedServer(t *testing.T) {
 	// The second statement runs before each process has blocked for the first time.
 	_, stdout, stderr = ordeal(t, source, "replay", dir, "-print="+put+" key, len(values)", "-print="+load+" f.file.name")
 	require.Regexp(t, `key +len\(values\)\n.* n1 .* "k.*" +\d+`, stdout, stderr)
-	log, err := os.ReadFile(filepath.Join(dir, harness.ReplayDir, "n1.log"))
+	log, err := os.ReadFile(filepath.Join(dir, runs.ReplayDir, "n1.log"))
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, strings.Count(string(log), `name="snapshot"`), 2, "one for each start: %s", stdout)
 	requireSameTrace(t, dir)
@@ -169,10 +169,10 @@ func TestDelveOnTheStore(t *testing.T) {
 func TestDebuggingExplainsWhatIsMissing(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := harness.Config{Workload: "register", Nemesis: "none"}.WithDefaults()
+	c := runs.Config{Workload: "register", Nemesis: "none"}.WithDefaults()
 	c.Out = dir
-	s := &harness.Summary{Verdict: "OK", TraceHash: "1", VirtualS: 10}
-	require.NoError(t, harness.Runner{Name: "ordeal run"}.Record(c, s))
+	s := &runs.Summary{Verdict: "OK", TraceHash: "1", VirtualS: 10}
+	require.NoError(t, runs.Runner{Name: "ordeal run"}.Record(c, s))
 	for want, args := range map[string][]string{
 		"has no failure with a known time":                   {"debug", dir},
 		"-at=3 is no step, because the verdict was OK":       {"debug", dir, "-at=3"},

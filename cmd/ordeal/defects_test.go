@@ -18,8 +18,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/anomaly"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/testutil"
 )
@@ -168,7 +168,7 @@ func TestGeneratedDefects(t *testing.T) {
 // findsDefect reports whether a plain search finds the defect. It ends the test if the search gives
 // it a wrong name.
 func findsDefect(t *testing.T, d serverDefect) bool {
-	blamesSetup := func(s *harness.Summary) bool { return slices.Contains(d.setupNames(), s.Kind) }
+	blamesSetup := func(s *runs.Summary) bool { return slices.Contains(d.setupNames(), s.Kind) }
 	result := searchPaxoskv(t, d.settings(), *defectRuns, blamesSetup)
 	switch {
 	case result.last == nil: // the check of the setup has ended the command
@@ -198,7 +198,7 @@ func TestCorrectStyles(t *testing.T) {
 	for _, style := range serverStyles {
 		t.Run(style.name, func(t *testing.T) {
 			t.Parallel()
-			isNotOK := func(s *harness.Summary) bool { return s.Verdict != checker.OK }
+			isNotOK := func(s *runs.Summary) bool { return s.Verdict != checker.OK }
 			result := searchPaxoskv(t, style.settings, *styleRuns, isNotOK)
 			require.Equal(t, *styleRuns, result.runs, result.stderr)
 			require.Equal(t, checker.OK, result.last.Verdict)
@@ -210,7 +210,7 @@ func TestCorrectStyles(t *testing.T) {
 type searchResult struct {
 	runs int
 	// last is the last of the runs, or nil.
-	last   *harness.Summary
+	last   *runs.Summary
 	code   int
 	stderr string
 	// out is the directory of the runs.
@@ -220,7 +220,7 @@ type searchResult struct {
 // searchPaxoskv performs the runs of a plain `ordeal test` until one fails or satisfies ends. It
 // interrupts the command after runsMax runs, because -seeds would select fewer workloads, and a
 // time limit would make the result depend on the machine.
-func searchPaxoskv(t *testing.T, settings string, runsMax int, ends func(*harness.Summary) bool) (result searchResult) {
+func searchPaxoskv(t *testing.T, settings string, runsMax int, ends func(*runs.Summary) bool) (result searchResult) {
 	args := []string{"test", "-until-fail", fmt.Sprint("-seed=", *searchSeed), "-set=" + settings}
 	result.out = t.TempDir()
 	cmd := exec.CommandContext(t.Context(), binary, append(args, "-json", "-keep=0", "-out="+result.out)...)
@@ -233,7 +233,7 @@ func searchPaxoskv(t *testing.T, settings string, runsMax int, ends func(*harnes
 	require.NoError(t, cmd.Start())
 
 	for summaries := json.NewDecoder(stdout); summaries.More(); {
-		s := new(harness.Summary)
+		s := new(runs.Summary)
 		require.NoError(t, summaries.Decode(s))
 		result.last = s
 		result.runs++

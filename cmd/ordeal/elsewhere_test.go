@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/testutil"
 )
 
@@ -66,15 +66,15 @@ func requireExactReplay(t *testing.T, ci, laptop workstation, log string, replay
 	require.NoError(t, os.RemoveAll(ci.checkout))
 
 	out := laptop.ordeal(append([]string{"replay", run}, replayArgs...)...)
-	read := func(dir string) (harness.Build, string) {
-		summary, err := harness.ReadSummary(dir)
+	read := func(dir string) (runs.Build, string) {
+		summary, err := runs.ReadSummary(dir)
 		require.NoError(t, err, out)
 		text, err := os.ReadFile(filepath.Join(dir, log))
 		require.NoError(t, err)
 		return summary.Build, string(text)
 	}
 	recordedBuild, recordedLog := read(run)
-	replayedBuild, replayedLog := read(filepath.Join(run, harness.ReplayDir))
+	replayedBuild, replayedLog := read(filepath.Join(run, runs.ReplayDir))
 	require.Equal(t, recordedLog, replayedLog)
 	require.True(t, recordedBuild.SameAs(replayedBuild), "%v\n%v", recordedBuild.Files, replayedBuild.Files)
 	require.Contains(t, out, "the traces agree")
@@ -85,7 +85,7 @@ func TestGoTestReplaysElsewhere(t *testing.T) {
 	t.Parallel()
 	ci, laptop := newWorkstations(t, "curious")
 	require.Contains(t, ci.ordeal("stress", "./inner", "-seed=1", "-out=out"), "all is logged")
-	requireExactReplay(t, ci, laptop, harness.TestLogFile)
+	requireExactReplay(t, ci, laptop, runs.TestLogFile)
 }
 
 func TestServerReplaysElsewhere(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
@@ -237,14 +237,14 @@ func (m *usageMatrix) try(batch []nemesis.Usage, round int) (left []nemesis.Usag
 }
 
 // run performs a run with a new seed. The run may find a bug of the system, but none of the harness.
-func (m *usageMatrix) run(schedule nemesis.Schedule, duration time.Duration, flags ...string) *harness.Summary {
+func (m *usageMatrix) run(schedule nemesis.Schedule, duration time.Duration, flags ...string) *runs.Summary {
 	m.runs++
-	file := filepath.Join(m.t.TempDir(), harness.ScheduleFile)
+	file := filepath.Join(m.t.TempDir(), runs.ScheduleFile)
 	require.NoError(m.t, os.WriteFile(file, []byte(schedule.String()), 0o644))
 	flags = append(flags, "-workload="+cmp.Or(m.workload, "register"), "-schedule="+file,
 		"-duration="+duration.String(), fmt.Sprint("-seed=", m.runs), fmt.Sprint("-rate=", usageRate))
 	output, stderr := m.command(flags...)
-	summary := new(harness.Summary)
+	summary := new(runs.Summary)
 	require.NoError(m.t, output.Decode(summary))
 	m.t.Log(summary, summary.Reason())
 	if summary.Undecided() {

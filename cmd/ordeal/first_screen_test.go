@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/browsertest"
 	"ordeal/internal/testutil"
@@ -23,7 +23,7 @@ func init() { closeBrowser = browsertest.Close }
 // request, or else for the name of the violation, in its first screen. It reports whether it has failed.
 func requireFirstScreen(t *testing.T, dir string) bool {
 	t.Helper()
-	d, err := harness.ReadReportData(dir)
+	d, err := runs.ReadReportData(dir)
 	require.NoError(t, err)
 	if d.Verdict != checker.FAIL {
 		return false
@@ -38,7 +38,7 @@ func requireFirstScreen(t *testing.T, dir string) bool {
 	}
 	// Without a browser, only this subtest is skipped.
 	t.Run("first screen of "+filepath.Base(dir), func(t *testing.T) {
-		shown := browsertest.FirstScreen(t, browsertest.Open(t, "file://"+filepath.Join(dir, harness.ReportFile)))
+		shown := browsertest.FirstScreen(t, browsertest.Open(t, "file://"+filepath.Join(dir, runs.ReportFile)))
 		for _, text := range want {
 			// A line may break anywhere.
 			require.Contains(t, strings.ReplaceAll(shown, " ", ""), strings.ReplaceAll(text, " ", ""))
@@ -50,7 +50,7 @@ func requireFirstScreen(t *testing.T, dir string) bool {
 // requireFirstScreens calls requireFirstScreen for the runs of a search, of which one must have failed.
 func requireFirstScreens(t *testing.T, out string) {
 	t.Helper()
-	records, err := filepath.Glob(filepath.Join(out, "*", harness.ReportDataFile))
+	records, err := filepath.Glob(filepath.Join(out, "*", runs.ReportDataFile))
 	require.NoError(t, err)
 	found := false
 	for _, record := range records {

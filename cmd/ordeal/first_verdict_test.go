@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/failpoint"
@@ -41,10 +41,10 @@ func TestPlainTestFindsMissingSync(t *testing.T) {
 	out, _ := cmd.CombinedOutput() // the exit code is that of the verdict
 	require.Contains(t, string(out), "the replay is identical to the recorded run")
 
-	summary, err := harness.ReadSummary(replay[2])
+	summary, err := runs.ReadSummary(replay[2])
 	require.NoError(t, err)
-	require.Equal(t, harness.Subject{Name: "tiny", Version: "v1.2.3"}, summary.System)
-	page, err := os.ReadFile(filepath.Join(replay[2], harness.ReportFile))
+	require.Equal(t, runs.Subject{Name: "tiny", Version: "v1.2.3"}, summary.System)
+	page, err := os.ReadFile(filepath.Join(replay[2], runs.ReportFile))
 	require.NoError(t, err)
 	require.Contains(t, string(page), "tiny v1.2.3")
 	requireCutKeepsHistory(t, dir, replay[2])
@@ -58,7 +58,7 @@ func TestPlainTestFindsMissingSync(t *testing.T) {
 func requireCutKeepsHistory(t *testing.T, dir, runDir string) {
 	t.Helper()
 	successesIn := func(runDir string) []string {
-		history, err := os.ReadFile(filepath.Join(runDir, harness.HistoryFile))
+		history, err := os.ReadFile(filepath.Join(runDir, runs.HistoryFile))
 		require.NoError(t, err)
 		return regexp.MustCompile(`(?m)^.*"outcome":"ok".*$`).FindAllString(string(history), -1)
 	}
@@ -68,14 +68,14 @@ func requireCutKeepsHistory(t *testing.T, dir, runDir string) {
 	}
 	require.NoError(t, json.Unmarshal([]byte(whole[len(whole)/2]), &middle))
 
-	summary, err := harness.ReadSummary(runDir)
+	summary, err := runs.ReadSummary(runDir)
 	require.NoError(t, err)
 	require.Positive(t, summary.ProcessorS)
 	summary.Config.CutAt = middle.Return
-	require.NoError(t, harness.WriteSummary(runDir, summary))
+	require.NoError(t, runs.WriteSummary(runDir, summary))
 	_, stdout, stderr := ordeal(t, dir, "replay", runDir)
-	require.DirExists(t, filepath.Join(runDir, harness.ReplayDir), stdout+stderr)
-	cut := successesIn(filepath.Join(runDir, harness.ReplayDir))
+	require.DirExists(t, filepath.Join(runDir, runs.ReplayDir), stdout+stderr)
+	cut := successesIn(filepath.Join(runDir, runs.ReplayDir))
 	require.NotEmpty(t, cut, "%+v\n%s", summary.Times, stdout+stderr)
 	require.Less(t, len(cut), len(whole))
 	slices.Sort(whole)
@@ -101,7 +101,7 @@ func TestLayerThatMattersIsNamed(t *testing.T) {
 		t.Skip("this machine has no disk layer")
 	}
 	require.Contains(t, stderr, "the check passes without simulated time and the disk layer,")
-	summary, err := harness.ReadSummary(filepath.Join(dir, "out", "register-1"))
+	summary, err := runs.ReadSummary(filepath.Join(dir, "out", "register-1"))
 	require.NoError(t, err)
 	require.Equal(t, "disk", summary.Config.Options["without"], "a replay must omit the layer too")
 }
@@ -112,7 +112,7 @@ func TestFromGoTest(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
 	dir := copyTinyServer(t)
-	workspace := "go 1.27.0\nuse " + harness.Absolute(root)
+	workspace := "go 1.27.0\nuse " + runs.Absolute(root)
 	require.NoError(t, editFile(filepath.Join(dir, "go.work"), "go 1.27", workspace))
 	const source = `package used
 import ("testing"; "%s/servers/ordealtest")

@@ -7,7 +7,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest/runner"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 )
 
@@ -38,7 +38,7 @@ func configureHashes(d *cli.Command, _ string) (release func()) {
 		// end.
 		lines := map[int]string{}
 		verdict := checker.OK
-		err := d.Runner().Each(ctx, d.Configs, func(i int, s *harness.Summary) bool {
+		err := d.Runner().Each(ctx, d.Configs, func(i int, s *runs.Summary) bool {
 			lines[i] = fmt.Sprint(s.Workload, " ", s.Seed, " ", s.TraceHash)
 			if s.TraceHash == "" {
 				d.Console.Line("%s did not finish: %s", s.Title(), s.Reason())

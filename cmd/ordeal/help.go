@@ -9,7 +9,7 @@ import (
 
 	urfave "github.com/urfave/cli/v3"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 )
@@ -128,7 +128,7 @@ func printFullHelp(ctx context.Context, root *urfave.Command, words []string) er
 	case len(rest) > 0 && len(cmd.Commands) > 0:
 		return unknownCommand(cmd, rest[0])
 	case len(rest) > 0:
-		return harness.Usagef("help: unexpected argument %q; use `ordeal help %s`", rest[0], pageOf(cmd).name)
+		return runs.Usagef("help: unexpected argument %q; use `ordeal help %s`", rest[0], pageOf(cmd).name)
 	case cmd.SkipFlagParsing: // an adapter in Go prints its own help
 		return cmd.Run(ctx, []string{cmd.Name, "help"})
 	}

@@ -19,7 +19,7 @@ import (
 	"ordeal/cluster/simtest/bugs"
 	"ordeal/cluster/simtest/runner"
 	"ordeal/cmd/internal/ctl"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/delve"
@@ -204,12 +204,12 @@ func TestListedFlagsOfReplayAreAccepted(t *testing.T) {
 	t.Parallel()
 	groups := replayFlags().Groups
 	for program, names := range map[string][]string{
-		runner.Program:              slices.Concat(groups[0].Names, groups[1].Names),
-		harness.TestPrefix + "etcd": slices.Concat(groups[0].Names, groups[2].Names),
+		runner.Program:           slices.Concat(groups[0].Names, groups[1].Names),
+		runs.TestPrefix + "etcd": slices.Concat(groups[0].Names, groups[2].Names),
 	} {
 		dir := t.TempDir()
-		config := harness.Config{}.WithDefaults()
-		require.NoError(t, harness.WriteSummary(dir, &harness.Summary{Program: program, Verdict: checker.FAIL, Config: config}))
+		config := runs.Config{}.WithDefaults()
+		require.NoError(t, runs.WriteSummary(dir, &runs.Summary{Program: program, Verdict: checker.FAIL, Config: config}))
 		for _, name := range names {
 			d, system := storeReplayCLI(), simulatedStore
 			if program != runner.Program {

@@ -11,7 +11,7 @@ import (
 
 	"ordeal/cluster/journal"
 	"ordeal/cluster/simtest"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/nodelog"
@@ -185,7 +185,7 @@ func (l *lesson) config() simtest.Config {
 func showLesson(name string, w io.Writer) error {
 	i := slices.Index(lessonNames, name)
 	if i < 0 {
-		return harness.Usagef("explain: unknown topic %q %s", name, phrase.Suggest(name, lessonNames))
+		return runs.Usagef("explain: unknown topic %q %s", name, phrase.Suggest(name, lessonNames))
 	}
 	l := &lessons[i]
 	lines, firstFault, err := simtest.RunLogged(l.config())

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"ordeal/cluster/simtest/runner"
-	"ordeal/harness"
 	"ordeal/harness/nightly"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/servers/adapters"
 	"ordeal/servers/command"
@@ -50,7 +50,7 @@ the next seeds.`,
 			return nightly.Configure(d, false /* inner */)
 		}
 		// Shards run on several machines and are merged on another, so their paths stay relative.
-		d.Name = harness.TestPrefix + system
+		d.Name = runs.TestPrefix + system
 		d.ReplayCommand = runner.ReplayCommand
 		return command.Nightly(d)
 	},

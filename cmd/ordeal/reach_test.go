@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
@@ -43,10 +43,10 @@ type reach struct {
 }
 
 // searchReach performs the runs of a search, all of which must pass.
-func searchReach(t *testing.T, flags ...string) (runs []reach) {
+func searchReach(t *testing.T, flags ...string) (all []reach) {
 	code, stdout, stderr := ordeal(t, t.TempDir(), append([]string{"run", "-json", "-keep=0", "-shrink=0"}, flags...)...)
 	for line := range strings.Lines(stdout) {
-		var s harness.Summary
+		var s runs.Summary
 		require.NoError(t, json.Unmarshal([]byte(line), &s))
 		if err := s.Err(); err != nil {
 			t.Errorf("%s seed %d: %v", s.Workload, s.Seed, err)
@@ -61,13 +61,13 @@ func searchReach(t *testing.T, flags ...string) (runs []reach) {
 			}
 		}
 		r.effective = xslices.SortedSet(r.effective)
-		runs = append(runs, r)
+		all = append(all, r)
 	}
 	if code != cli.ExitOK {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}
-	require.NotEmpty(t, runs)
-	return runs
+	require.NotEmpty(t, all)
+	return all
 }
 
 // A reachAPI holds the default runs of one API of the store. The tests of this file share them, and so must

@@ -12,7 +12,7 @@ import (
 
 	"ordeal/cluster/simtest/runner"
 	"ordeal/cmd/internal/stress"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/servers/adapters"
@@ -158,7 +158,7 @@ func storeReplayFlags(d *cli.Command) cli.FlagList {
 // the replay.
 func replayRun(command string, args []string, fs *flag.FlagSet) error {
 	if len(args) == 0 || len(args) > 2 {
-		return harness.Usagef("%s takes a run directory or a case, and optionally a system; got %d arguments",
+		return runs.Usagef("%s takes a run directory or a case, and optionally a system; got %d arguments",
 			command, len(args))
 	}
 	dir := args[0]
@@ -204,14 +204,14 @@ func systemToReplay(dir string, named []string) (string, error) {
 	if recordedCase != nil && recordedCase.Program == "" {
 		return systemOfCase(dir, named)
 	}
-	system, isTest := strings.CutPrefix(summary.Program, harness.TestPrefix)
+	system, isTest := strings.CutPrefix(summary.Program, runs.TestPrefix)
 	switch {
 	case summary.Program == stress.Program:
 		return stress.Program, nil
 	case !isTest && summary.Program != runner.Program:
-		return "", harness.Usagef("%s was recorded by another program; replay it with: %s", dir, summary.Replay)
+		return "", runs.Usagef("%s was recorded by another program; replay it with: %s", dir, summary.Replay)
 	case !isTest && len(named) > 0:
-		return "", harness.Usagef("unexpected argument %q: %s is a run of the simulated store", named[0], dir)
+		return "", runs.Usagef("unexpected argument %q: %s is a run of the simulated store", named[0], dir)
 	case !isTest:
 		return simulatedStore, nil
 	case len(named) > 0:
@@ -220,8 +220,8 @@ func systemToReplay(dir string, named []string) (string, error) {
 	if name, _ := adapters.SplitVersion(system); filepath.IsAbs(name) {
 		if _, err := os.Stat(name); err != nil {
 			local := "." + strings.TrimPrefix(system, filepath.Dir(name))
-			return "", harness.Usagef("the run tested %s, which does not exist here; next to your copy, run: "+
-				"ordeal replay %s %s", name, harness.ShellQuote(harness.Absolute(dir)), harness.ShellQuote(local))
+			return "", runs.Usagef("the run tested %s, which does not exist here; next to your copy, run: "+
+				"ordeal replay %s %s", name, runs.ShellQuote(runs.Absolute(dir)), runs.ShellQuote(local))
 		}
 	}
 	return system, nil
@@ -234,25 +234,25 @@ func systemOfCase(path string, named []string) (string, error) {
 	if len(named) > 0 {
 		return named[0], nil
 	}
-	for dir := harness.Absolute(path); dir != filepath.Dir(dir); {
+	for dir := runs.Absolute(path); dir != filepath.Dir(dir); {
 		dir = filepath.Dir(dir)
 		if file := adapters.File(dir); file != "" {
 			return file, nil
 		}
 	}
 	if file := adapters.File("."); file != "" {
-		return harness.Absolute(file), nil
+		return runs.Absolute(file), nil
 	}
-	return "", harness.Usagef("%s is a case of your own system, whose ordeal.yaml was not found; name it: "+
+	return "", runs.Usagef("%s is a case of your own system, whose ordeal.yaml was not found; name it: "+
 		"ordeal replay %[1]s SYSTEM", path)
 }
 
 // replayAnywhere returns a command that replays the run in dir, whatever the working directory. It
 // selects the same Go if the user has chosen one, since a replay may compile the server.
 func replayAnywhere(dir string) string {
-	command := harness.Command() + " replay " + harness.ShellQuote(harness.Absolute(dir))
+	command := runs.Command() + " replay " + runs.ShellQuote(runs.Absolute(dir))
 	if toolchain := os.Getenv("GOTOOLCHAIN"); strings.HasPrefix(toolchain, "go") {
-		return "GOTOOLCHAIN=" + harness.ShellQuote(toolchain) + " " + command
+		return "GOTOOLCHAIN=" + runs.ShellQuote(toolchain) + " " + command
 	}
 	return command
 }

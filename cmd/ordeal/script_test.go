@@ -15,7 +15,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/testutil"
 )
@@ -53,7 +53,7 @@ func setUpScript(env *testscript.Env) error {
 		}
 	}
 	env.Setenv("PATH", filepath.Dir(binary)+string(os.PathListSeparator)+env.Getenv("PATH"))
-	env.Setenv("ROOT", harness.Absolute(root))
+	env.Setenv("ROOT", runs.Absolute(root))
 	env.Setenv("GO_VERSION", runtime.Version())
 	return nil
 }

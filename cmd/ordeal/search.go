@@ -7,7 +7,7 @@ import (
 
 	urfave "github.com/urfave/cli/v3"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/servers"
 	"ordeal/servers/adapters"
@@ -102,7 +102,7 @@ func (s searchCommand) load(args []string, forHelp bool) (cmd *urfave.Command, r
 	case isNamed && isAdapter(name):
 		return s.adapterCommand(name, version), args, nil
 	case !isNamed && adapters.File(name) == "":
-		err = harness.Usagef("no %s in this directory: run `ordeal init`, or name a system; see `ordeal %s -h`",
+		err = runs.Usagef("no %s in this directory: run `ordeal init`, or name a system; see `ordeal %s -h`",
 			adapters.FileName, s.name)
 	default:
 		d, err = newTestCLI(name, version)
@@ -123,7 +123,7 @@ func (s searchCommand) bindCLI(d *cli.Command, system string) *urfave.Command {
 	s.ownSignals = true
 	return s.bind(d.FlagList(), func(_ context.Context, args []string) error {
 		if len(args) > 0 {
-			return harness.Usagef("%s: unexpected argument %q; if it is the system, put it first", s.name, args[0])
+			return runs.Usagef("%s: unexpected argument %q; if it is the system, put it first", s.name, args[0])
 		}
 		if release != nil {
 			defer release()

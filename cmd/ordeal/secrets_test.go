@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/testutil"
 )
@@ -70,10 +71,10 @@ func TestSecretsStayAtHome(t *testing.T) {
 
 	const run = "out/register-1"
 	require.Contains(t, fail("replay", run, "-v"), "the traces agree")
-	require.Contains(t, fail("replay", run+"/"+harness.ShrunkDir), "the traces agree")
-	require.NotContains(t, fail("replay", run+"/"+harness.CaseFile), "left out")
+	require.Contains(t, fail("replay", run+"/"+runs.ShrunkDir), "the traces agree")
+	require.NotContains(t, fail("replay", run+"/"+runs.CaseFile), "left out")
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "out/posted"), 0o755))
-	require.NoError(t, os.Link(filepath.Join(dir, run, harness.SummaryFile), filepath.Join(dir, "out/posted/summary.json")))
+	require.NoError(t, os.Link(filepath.Join(dir, run, runs.SummaryFile), filepath.Join(dir, "out/posted/summary.json")))
 	require.Contains(t, fail("replay", "out/posted", "./ordeal.yaml"), "--one=*** --two=${env ARG}")
 	require.Contains(t, fail("replay", "out/posted", "./ordeal.yaml", args), "the traces agree")
 	code, _, stderr := ordeal(t, dir, "replay", run)
@@ -82,7 +83,7 @@ func TestSecretsStayAtHome(t *testing.T) {
 
 	files := readDecoded(t, filepath.Join(dir, "out"))
 	for name, text := range files {
-		if filepath.Base(name) == harness.PrivateFile {
+		if filepath.Base(name) == runs.PrivateFile {
 			assert.Contains(t, text, "LITERAL-ARGS", name)
 			assert.NotContains(t, text, "FROM-ENV", name)
 		} else {
@@ -95,7 +96,7 @@ func TestSecretsStayAtHome(t *testing.T) {
 			assert.True(t, bytes.Contains([]byte(files[name]), []byte(mask)), "%s lacks %s", name, mask)
 		}
 	}
-	info, err := os.Stat(filepath.Join(dir, run, harness.PrivateFile))
+	info, err := os.Stat(filepath.Join(dir, run, runs.PrivateFile))
 	require.NoError(t, err)
 	require.Equal(t, fs.FileMode(0o600), info.Mode())
 }
@@ -117,7 +118,7 @@ func readDecoded(t *testing.T, dir string) map[string]string {
 			}
 			files[name] += string(data)
 		}
-		if filepath.Base(name) == harness.ReportFile {
+		if filepath.Base(name) == runs.ReportFile {
 			require.Contains(t, files[name][len(text):], `"logs"`, "the data of %s was not decoded", name)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 	"ordeal/cluster/daemon"
 	"ordeal/cmd/internal/serve"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
 const (
@@ -38,7 +38,7 @@ var serveCommand = subcommand{
 		allowedHosts := fs.String("allowed-hosts", "", "comma-separated host `names`, as NAME or *.DOMAIN, that "+
 			"requests may use in addition to IP addresses, localhost, the machine's name and the name in -listen")
 		return func(ctx context.Context, args []string) error {
-			dir := harness.DefaultOut
+			dir := runs.DefaultOut
 			if len(args) > 0 {
 				var err error
 				dir, err = oneArgument("serve", "a directory containing runs", args)
@@ -61,7 +61,7 @@ func serveHostNames(addr, allowedHosts string) ([]string, error) {
 	names := strings.Fields(strings.ReplaceAll(allowedHosts, ",", " "))
 	for _, name := range names {
 		if err := daemon.CheckAllowedHost(name); err != nil {
-			return nil, harness.Usagef("%v", err)
+			return nil, runs.Usagef("%v", err)
 		}
 	}
 	// A malformed address is reported by the attempt to listen on it.
@@ -79,12 +79,12 @@ func serveHostNames(addr, allowedHosts string) ([]string, error) {
 func serveRuns(ctx context.Context, dir, addr string, hostNames []string) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return harness.Usagef("open directory %s: %v; want a directory of runs, such as out", dir, err)
+		return runs.Usagef("open directory %s: %v; want a directory of runs, such as out", dir, err)
 	}
 	defer root.Close()
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
-		return harness.Usagef("-listen=%s: %v; want an address and a free port, such as %s", addr, err, serveAddr)
+		return runs.Usagef("-listen=%s: %v; want an address and a free port, such as %s", addr, err, serveAddr)
 	}
 	fmt.Printf("serving runs in %s at http://%s\n", dir, listener.Addr())
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 )
 
@@ -30,7 +30,7 @@ func TestShrunkRunLeavesNoGoFile(t *testing.T) {
 	replays := regexp.MustCompile(`(?m)^replay: .* replay (\S+)$`).FindAllStringSubmatch(out, -1)
 	require.Len(t, replays, 1, out)
 	small := replays[0][1]
-	require.Equal(t, harness.ShrunkDir, filepath.Base(small))
+	require.Equal(t, runs.ShrunkDir, filepath.Base(small))
 	require.True(t, requireFirstScreen(t, small))
 	require.True(t, requireFirstScreen(t, filepath.Dir(small)))
 	code, out, stderr = ordeal(t, dir, "replay", small)

@@ -11,7 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 )
 
@@ -38,16 +38,16 @@ func checkStoredResults(t *testing.T, archive string) {
 		return stdout + stderr
 	}
 
-	data, err := harness.ReadReportData(filepath.Join(dir, failed))
+	data, err := runs.ReadReportData(filepath.Join(dir, failed))
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, data.Verdict)
-	require.Equal(t, harness.CaseFile, data.Case.File)
+	require.Equal(t, runs.CaseFile, data.Case.File)
 	require.NotEmpty(t, data.Leaders)
 	require.Contains(t, data.Facts[0].Text, "-bug=ack-before-sync")
 	require.NoError(t, report.Write(io.Discard, data))
 	require.NoError(t, report.Encode(new(bytes.Buffer), data))
 
-	histories, _ := filepath.Glob(filepath.Join(dir, "passed/register-1", harness.HistoryFile+"*"))
+	histories, _ := filepath.Glob(filepath.Join(dir, "passed/register-1", runs.HistoryFile+"*"))
 	require.Len(t, histories, 1)
 	run(cli.ExitOK, "check", histories[0])
 

@@ -11,7 +11,7 @@ import (
 
 	source "ordeal"
 	"ordeal/cluster/ordealkv"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/xslices"
@@ -75,7 +75,7 @@ func newTestCLI(name, version string) (*cli.Command, error) {
 	casesDir := search.CasesDir
 	if file := adapters.File(name); file != "" {
 		casesDir = filepath.Join(filepath.Dir(file), casesDir)
-		name = harness.Absolute(file) // guests and replays have other working directories
+		name = runs.Absolute(file) // guests and replays have other working directories
 		text, err := servers.ReadFile(name)
 		if err != nil {
 			return nil, err
@@ -90,7 +90,7 @@ func newTestCLI(name, version string) (*cli.Command, error) {
 		in.GuestArgs = []string{"test", name}
 	}
 	in.System = filepath.Base(name)
-	in.Name = harness.TestPrefix + name
+	in.Name = runs.TestPrefix + name
 	if version != "" {
 		in.Name += "@" + version
 	}
@@ -119,8 +119,8 @@ func execAdapter(dir, version string, args []string) error {
 		return err
 	}
 	// The program takes its name, which it records, from the first argument.
-	argv := append([]string{harness.TestPrefix + harness.Absolute(dir)}, xslices.Map(args, unescape)...)
-	if err := os.Setenv(command.CommandVariable, harness.Command()); err != nil {
+	argv := append([]string{runs.TestPrefix + runs.Absolute(dir)}, xslices.Map(args, unescape)...)
+	if err := os.Setenv(command.CommandVariable, runs.Command()); err != nil {
 		return err
 	}
 	return syscall.Exec(bin, argv, os.Environ())

@@ -9,8 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
@@ -46,13 +46,13 @@ func newTinyRepository(t *testing.T, before, after string) (dir, commit string) 
 }
 
 // upgradeTiny tests the upgrade from v1 to the working copy in real time, with the given schedule.
-func upgradeTiny(t *testing.T, dir, schedule string) (code int, output string, s *harness.Summary) {
+func upgradeTiny(t *testing.T, dir, schedule string) (code int, output string, s *runs.Summary) {
 	t.Helper()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "faults.txt"), []byte(schedule), 0o644))
 	out := t.TempDir()
 	code, stdout, stderr := ordeal(t, dir, "test", ".@v1", "-upgrade-to=.", "-simulated=false", "-check=false",
 		"-schedule=faults.txt", "-duration=1s", "-rate=200", "-clients=2", "-shrink=0", "-out="+out)
-	s, err := harness.ReadSummary(filepath.Join(out, "register-1"))
+	s, err := runs.ReadSummary(filepath.Join(out, "register-1"))
 	require.NoError(t, err, "%s%s", stdout, stderr)
 	return code, stdout + stderr, s
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -48,7 +48,7 @@ type mark struct {
 }
 
 // marksOf returns the periods in which the evidence, the faults and the failure of a run took place.
-func marksOf(s *harness.Summary) []mark {
+func marksOf(s *runs.Summary) []mark {
 	marks := []mark{{from: s.FailureTime(), to: s.FailureTime(), factor: nearFailure}}
 	for _, f := range s.Faults {
 		for _, at := range []world.Time{f.From(), f.To()} {
@@ -69,10 +69,10 @@ func marksOf(s *harness.Summary) []mark {
 }
 
 // suspects returns up to n events that the failure may depend on, the likeliest first.
-func (w *witness) suspects(n int) (all []harness.NodeEvent) {
+func (w *witness) suspects(n int) (all []runs.NodeEvent) {
 	s := w.summary
 	marks := marksOf(s)
-	suspicion := map[harness.NodeEvent]float64{}
+	suspicion := map[runs.NodeEvent]float64{}
 	for _, ev := range s.NodeEvents {
 		factor := 1.0
 		for _, mark := range marks {
@@ -86,13 +86,13 @@ func (w *witness) suspects(n int) (all []harness.NodeEvent) {
 			all = append(all, ev)
 		}
 	}
-	bySuspicion := func(a, b harness.NodeEvent) int { return cmp.Compare(suspicion[b], suspicion[a]) }
+	bySuspicion := func(a, b runs.NodeEvent) int { return cmp.Compare(suspicion[b], suspicion[a]) }
 	slices.SortStableFunc(all, bySuspicion)
 
 	// The first guess at a state or a site may be the wrong occurrence, but other kinds deserve a turn.
-	chosen := map[harness.NodeEvent][]world.Time{}
-	all = slices.DeleteFunc(all, func(ev harness.NodeEvent) bool {
-		kind := harness.NodeEvent{State: ev.State, Site: ev.Site, Point: ev.Point}
+	chosen := map[runs.NodeEvent][]world.Time{}
+	all = slices.DeleteFunc(all, func(ev runs.NodeEvent) bool {
+		kind := runs.NodeEvent{State: ev.State, Site: ev.Site, Point: ev.Point}
 		isClose := func(at world.Time) bool { return ev.At.Sub(at).Abs() < occurrenceGapMin }
 		if len(chosen[kind]) == occurrencesMax || slices.ContainsFunc(chosen[kind], isClose) {
 			return true
@@ -156,7 +156,7 @@ var firstOdds = [...]uint64{
 }
 
 // dependingOn returns timelines that bring about an event and wait for it.
-func (w *witness) dependingOn(ev harness.NodeEvent) (all []Timeline) {
+func (w *witness) dependingOn(ev runs.NodeEvent) (all []Timeline) {
 	a := anchor{event: ev, at: w.planTime(ev.At)}
 	t := w.withLateFaultsAfter(a.at)
 	if ev.State == "" {
@@ -230,7 +230,7 @@ func (w *witness) withLateFaultsAfter(after time.Duration) Timeline {
 
 // An anchor is an event to which the rest of a timeline can be tied.
 type anchor struct {
-	event harness.NodeEvent
+	event runs.NodeEvent
 	// at is the time of the event in the timeline.
 	at time.Duration
 	// pause prolongs the event. It is zero for a state.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/internal/retired"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 )
@@ -30,7 +30,7 @@ import (
 //   - The check is muted, skipped or idle: an attempt counts only if that check has passed.
 //   - The requests are not sent, or are all refused: the fresh search.
 //   - A weaker isolation level is declared: the attempts check the recorded level.
-//   - A limit is higher, or a view omits a field: a comparison of harness.Terms.
+//   - A limit is higher, or a view omits a field: a comparison of runs.Terms.
 
 // Outcome is the answer to the question whether a build still has a failure.
 type Outcome string
@@ -77,7 +77,7 @@ type Answer struct {
 	// NowKnown is the status of a failure that was new, if a rule or an excuse now explains it; otherwise "".
 	NowKnown known.Status `json:"now_known,omitempty"`
 	// Run is the run that has had the failure. With CannotTell, it is nil or a run that has had another.
-	Run *harness.Summary `json:"-"`
+	Run *runs.Summary `json:"-"`
 	// IsExact is set if Run has the trace of a recorded run, so that the builds behave alike.
 	IsExact bool `json:"-"`
 	// Untested names the other failures of the recorded run, about which the outcome Fixed says nothing.
@@ -147,7 +147,7 @@ type tally struct {
 }
 
 // add counts a run. flaw is the reason why it is no evidence of a fix, or "".
-func (t *tally) add(s *harness.Summary, flaw string) {
+func (t *tally) add(s *runs.Summary, flaw string) {
 	t.attempts++
 	t.spent += s.Cost()
 	t.wallS += s.WallS
@@ -215,7 +215,7 @@ type verification struct {
 	// whyUnsearched is the usage error that has ended that search, or nil.
 	whyUnsearched error
 	// setup is the run of the setup check, or nil.
-	setup *harness.Summary
+	setup *runs.Summary
 
 	// cost is that of all runs.
 	cost time.Duration
@@ -224,10 +224,10 @@ type verification struct {
 	// requests holds the results of requestsOf for the original seed and the fresh search.
 	requests []string
 	// failed is a run with the failure, and failedName its name, such as "attempt 3".
-	failed     *harness.Summary
+	failed     *runs.Summary
 	failedName string
 	// failedLate is that run if it has had a longer delay.
-	failedLate *harness.Summary
+	failedLate *runs.Summary
 	// isExact is set if that run has repeated a recorded one.
 	isExact bool
 	// suspects has the first run with each failure that may be the same bug in another form.
@@ -238,13 +238,13 @@ type verification struct {
 
 // A suspect is a failure of a run that the case does not list.
 type suspect struct {
-	run     *harness.Summary
+	run     *runs.Summary
 	failure known.Failure
 }
 
 // newVerification returns a verification without runs. attemptsMax is that of a Question.
 func newVerification(c *Case, attemptsMax int) *verification {
-	v := &verification{passesWith: map[string]int{}, affordable: harness.DurationMax}
+	v := &verification{passesWith: map[string]int{}, affordable: runs.DurationMax}
 	v.wasted = map[string]int{}
 	v.fresh.wasted = map[string]int{}
 	v.setCase(c, attemptsMax)
@@ -270,7 +270,7 @@ func (v *verification) setCase(c *Case, attemptsMax int) {
 }
 
 // note records the cost and the failures of any run. name is its name in an answer.
-func (v *verification) note(s *harness.Summary, name string) {
+func (v *verification) note(s *runs.Summary, name string) {
 	v.cost += s.Cost()
 	if flawOf(s) == "" && v.Check.isExercisedBy(s) {
 		v.exercised++
@@ -301,20 +301,20 @@ func (v *verification) isSuspect(f known.Failure) bool {
 // isSameAnomaly reports whether a new failure and that of the case are anomalies of one kind of
 // history. One bug usually causes several, so it is no excuse that the unfixed build had both.
 func (v *verification) isSameAnomaly(f known.Failure) bool {
-	isOfHistory := slices.Contains(v.Check.Due, harness.HistoryChecks)
+	isOfHistory := slices.Contains(v.Check.Due, runs.HistoryChecks)
 	return isOfHistory && f.Status == known.StatusNew && f.Check == v.Check.Property
 }
 
 // flawOf returns the reason why a run's verdict is no evidence of a fix, or "". A run whose faults had
 // no effect has no flaw, because Case.Needs has the faults that matter.
-func flawOf(s *harness.Summary) string {
+func flawOf(s *runs.Summary) string {
 	weakness := xslices.Find(s.Warnings, func(w string) bool {
-		return strings.HasPrefix(w, harness.WeakRun) && w != harness.WeakRun+known.KindNoFaults
+		return strings.HasPrefix(w, runs.WeakRun) && w != runs.WeakRun+known.KindNoFaults
 	})
 	switch {
 	case s.Verdict == checker.FAIL:
 		return "failed with " + s.Cause().Name
-	case weakness != "" && len(s.Config.Unaccepted(harness.Gap{Name: harness.GapWeakRuns})) > 0:
+	case weakness != "" && len(s.Config.Unaccepted(runs.Gap{Name: runs.GapWeakRuns})) > 0:
 		return "ended as a " + weakness
 	case s.Verdict == checker.OK, s.Kind == known.KindNoFaults && countUnfinished(s) == 0:
 		return ""
@@ -323,7 +323,7 @@ func flawOf(s *harness.Summary) string {
 }
 
 // take adds the result of an attempt of the timeline.
-func (v *verification) take(s *harness.Summary) {
+func (v *verification) take(s *runs.Summary) {
 	flaw := cmp.Or(flawOf(s), v.Check.missedBy(s))
 	v.add(s, flaw)
 	v.note(s, fmt.Sprint("attempt ", v.attempts))

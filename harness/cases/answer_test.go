@@ -12,33 +12,33 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	_ "ordeal/internal/testutil" // tunes the heap
 	"ordeal/internal/xslices"
 )
 
 // attemptsOf returns n attempts that have had a successful operation, which the case of newTestVerification needs.
-func attemptsOf(n int, verdict checker.Verdict, kind string) []*harness.Summary {
-	s := &harness.Summary{Verdict: verdict, Kind: kind, ProcessorS: 1}
+func attemptsOf(n int, verdict checker.Verdict, kind string) []*runs.Summary {
+	s := &runs.Summary{Verdict: verdict, Kind: kind, ProcessorS: 1}
 	s.Ops.OK = 1
-	return slices.Repeat([]*harness.Summary{s}, n)
+	return slices.Repeat([]*runs.Summary{s}, n)
 }
 
 // knownAttempts returns n attempts with a known failure.
-func knownAttempts(n int, name, symptom string) []*harness.Summary {
+func knownAttempts(n int, name, symptom string) []*runs.Summary {
 	all := attemptsOf(n, checker.FAIL, symptom)
 	all[0].Failures = []known.Failure{{Name: name, Status: known.StatusKnown, Symptom: symptom}}
 	return all
 }
 
 // idleAttempts returns n attempts that lack the need of the case.
-func idleAttempts(n int, verdict checker.Verdict) []*harness.Summary {
-	return slices.Repeat([]*harness.Summary{{Verdict: verdict, Kind: "idle"}}, n)
+func idleAttempts(n int, verdict checker.Verdict) []*runs.Summary {
+	return slices.Repeat([]*runs.Summary{{Verdict: verdict, Kind: "idle"}}, n)
 }
 
 // newTestVerification returns a verification that needs 20 passes, and has taken the attempts.
-func newTestVerification(attempts ...[]*harness.Summary) *verification {
+func newTestVerification(attempts ...[]*runs.Summary) *verification {
 	v := newVerification(&Case{
 		Failure: FailureID{Symptom: "lost write"},
 		Needs:   map[string]int{anySuccess: 12},
@@ -55,7 +55,7 @@ func TestAnswers(t *testing.T) {
 	t.Parallel()
 	passes := attemptsOf(20, checker.OK, "")
 	for _, c := range []struct {
-		attempts []*harness.Summary
+		attempts []*runs.Summary
 		want     string
 	}{
 		{nil, "fixed: 20 attempts passed; the unfixed build failed 12 of 12 attempts"},
@@ -72,7 +72,7 @@ func TestAnswers(t *testing.T) {
 		{attemptsOf(20, checker.INCONCLUSIVE, known.KindNoFaults), "fixed: 40 attempts passed;"},
 		{idleAttempts(2, checker.INCONCLUSIVE), "cannot tell: 2 of 22 attempts did not finish their checks"},
 		{
-			[]*harness.Summary{
+			[]*runs.Summary{
 				{Verdict: checker.INCONCLUSIVE, Kind: known.KindInternal},
 				{Verdict: checker.INCONCLUSIVE, Kind: known.KindUndecided},
 			},
@@ -124,7 +124,7 @@ func TestAnswerKeepsTheFirstOtherFailure(t *testing.T) {
 
 func TestEndOfAttempts(t *testing.T) {
 	t.Parallel()
-	passes := func(n int) []*harness.Summary { return attemptsOf(n, checker.OK, "") }
+	passes := func(n int) []*runs.Summary { return attemptsOf(n, checker.OK, "") }
 	require.False(t, newTestVerification(passes(19)).isOver())
 	require.True(t, newTestVerification(passes(20)).isOver())
 	require.True(t, newTestVerification(attemptsOf(1, checker.FAIL, "lost write")).isOver())
@@ -161,19 +161,19 @@ func TestRequestedAttemptsLiftTheBudget(t *testing.T) {
 // lossCase returns a case whose attempts have all had the failure "loss".
 func lossCase() *Case {
 	c := &Case{Failure: FailureID{Symptom: "loss"}, Rate: Rate{Failures: 40, Attempts: 40}}
-	c.Config = harness.Config{}.WithDefaults()
+	c.Config = runs.Config{}.WithDefaults()
 	return c
 }
 
 // scriptedBuild is an Executor that records its runs.
 type scriptedBuild struct {
 	// failure returns the failure of a run, or "". One in parentheses is known.
-	failure func(harness.Config) string
-	runs    []harness.Config
+	failure func(runs.Config) string
+	runs    []runs.Config
 }
 
-// Run implements harness.Executor.
-func (b *scriptedBuild) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+// Run implements runs.Executor.
+func (b *scriptedBuild) Run(_ context.Context, c runs.Config) (*runs.Summary, error) {
 	b.runs = append(b.runs, c)
 	switch failure := b.failure(c); {
 	case failure == "":
@@ -185,14 +185,14 @@ func (b *scriptedBuild) Run(_ context.Context, c harness.Config) (*harness.Summa
 	}
 }
 
-func testerOf(build harness.Executor) Tester {
-	return Tester{Runner: harness.Runner{Executor: build}, Status: func(string) {}}
+func testerOf(build runs.Executor) Tester {
+	return Tester{Runner: runs.Runner{Executor: build}, Status: func(string) {}}
 }
 
 // failsInAttempt returns a build whose nth run has a failure, as have the next repetitions of that run.
 func failsInAttempt(n, repetitions int, failure string) *scriptedBuild {
 	b := new(scriptedBuild)
-	b.failure = func(c harness.Config) string {
+	b.failure = func(c runs.Config) string {
 		if len(b.runs) < n || c.SecondSeed != b.runs[n-1].SecondSeed || repetitions < 0 {
 			return ""
 		}
@@ -226,10 +226,10 @@ func TestFailedAttemptIsSaved(t *testing.T) {
 		a, err := tester.Ask(t.Context(), Question{Case: asked, Out: out})
 		require.NoError(t, err)
 		require.Len(t, c.build.runs, c.runs, name)
-		require.Len(t, xslices.Filter(c.build.runs, func(c harness.Config) bool { return c.Out == out }), c.written, name)
+		require.Len(t, xslices.Filter(c.build.runs, func(c runs.Config) bool { return c.Out == out }), c.written, name)
 		require.True(t, c.build.runs[0].FailedOnly)
 
-		saved, err := harness.ReadSummary(out)
+		saved, err := runs.ReadSummary(out)
 		require.NoError(t, err, name)
 		require.Equal(t, checker.FAIL, saved.Verdict, name)
 		require.Equal(t, a.Run.Config.SecondSeed, saved.Config.SecondSeed, name)
@@ -241,7 +241,7 @@ func TestFailedAttemptIsSaved(t *testing.T) {
 func TestEarlierFailureDoesNotStandForALaterOne(t *testing.T) {
 	t.Parallel()
 	b := new(scriptedBuild)
-	b.failure = func(harness.Config) string {
+	b.failure = func(runs.Config) string {
 		if len(b.runs) <= serialAttempts {
 			return "(old)"
 		}
@@ -250,7 +250,7 @@ func TestEarlierFailureDoesNotStandForALaterOne(t *testing.T) {
 	out := t.TempDir()
 	_, err := testerOf(b).Ask(t.Context(), Question{Case: lossCase(), Out: out})
 	require.NoError(t, err)
-	saved, err := harness.ReadSummary(out)
+	saved, err := runs.ReadSummary(out)
 	require.NoError(t, err)
 	require.Equal(t, "loss", saved.Kind)
 
@@ -269,16 +269,16 @@ type waitingBuild struct {
 	second func() checker.Verdict
 }
 
-// Run implements harness.Executor.
-func (b waitingBuild) Run(ctx context.Context, _ harness.Config) (*harness.Summary, error) {
+// Run implements runs.Executor.
+func (b waitingBuild) Run(ctx context.Context, _ runs.Config) (*runs.Summary, error) {
 	switch b.runs.Add(1) {
 	case serialAttempts + 1:
 		<-ctx.Done()
 		return nil, ctx.Err()
 	case serialAttempts + 2:
-		return &harness.Summary{Verdict: b.second(), Kind: "loss"}, nil
+		return &runs.Summary{Verdict: b.second(), Kind: "loss"}, nil
 	}
-	return &harness.Summary{Verdict: checker.OK}, nil
+	return &runs.Summary{Verdict: checker.OK}, nil
 }
 
 func TestFailureOrSignalCancelsOtherAttempts(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 )
 
 // A Question asks whether the build under test still has the failure of a case.
@@ -29,9 +29,9 @@ type Question struct {
 	// about why there is no such case.
 	Improve func() (*Case, error)
 	// SetupCheck, if not nil, returns the run that checks the setup for runs like the given one.
-	SetupCheck func(harness.Config) harness.Config
+	SetupCheck func(runs.Config) runs.Config
 	// HadBefore, if not nil, reports whether the unfixed build also has a failure of a run.
-	HadBefore func(*harness.Summary, known.Failure) bool
+	HadBefore func(*runs.Summary, known.Failure) bool
 	// DelayBefore, if not nil, returns Staller.DelayOf for the original run on the unfixed build.
 	DelayBefore func() (_ time.Duration, isKnown bool)
 	// KeepsDelays omits the attempts with longer delays.
@@ -54,7 +54,7 @@ type asker struct {
 	Question
 	v *verification
 	// written is the latest run that was performed in the directory Out.
-	written *harness.Summary
+	written *runs.Summary
 }
 
 // Ask performs runs until they give an answer: the recorded ones, attempts of the timeline, those with
@@ -96,7 +96,7 @@ func (t Tester) Ask(ctx context.Context, question Question) (Answer, error) {
 
 // run performs a run. It writes its files in case it fails, unless they would replace those of a run
 // with the failure.
-func (k *asker) run(ctx context.Context, c harness.Config) (_ *harness.Summary, err error) {
+func (k *asker) run(ctx context.Context, c runs.Config) (_ *runs.Summary, err error) {
 	if k.v.failed != nil {
 		return k.Runner.Run(ctx, c)
 	}
@@ -110,19 +110,19 @@ func (k *asker) run(ctx context.Context, c harness.Config) (_ *harness.Summary, 
 // replacesOwnReplay reports whether the directory Out has only an earlier answer of the run that contains it.
 // That run still has the failure and its case.
 func (k *asker) replacesOwnReplay() bool {
-	if filepath.Base(k.Out) != harness.ReplayDir {
+	if filepath.Base(k.Out) != runs.ReplayDir {
 		return false
 	}
-	earlier, err := harness.ReadSummary(k.Out)
+	earlier, err := runs.ReadSummary(k.Out)
 	return err == nil && !earlier.Edited && k.v.Failure.In(earlier)
 }
 
 // A series is a sequence of runs that ends early if one has the failure.
 type series struct {
 	// config returns run n, counting from 0.
-	config func(n int) harness.Config
+	config func(n int) runs.Config
 	// take receives each result.
-	take func(*harness.Summary)
+	take func(*runs.Summary)
 	// isOver reports whether no further run should begin.
 	isOver func() bool
 	// serial is the number of runs that are performed one at a time, and write their files.
@@ -130,24 +130,24 @@ type series struct {
 }
 
 // perform performs the runs of a series.
-func (k *asker) perform(ctx context.Context, runs series) error {
+func (k *asker) perform(ctx context.Context, sr series) error {
 	n := 0
-	continues := func() bool { return k.v.failed == nil && !runs.isOver() && ctx.Err() == nil }
+	continues := func() bool { return k.v.failed == nil && !sr.isOver() && ctx.Err() == nil }
 	// A run in real time cannot be repeated, so each writes its files.
-	for ; continues() && (n < runs.serial || k.v.Wall); n++ {
-		s, err := k.run(ctx, runs.config(n))
+	for ; continues() && (n < sr.serial || k.v.Wall); n++ {
+		s, err := k.run(ctx, sr.config(n))
 		if err != nil {
 			return err
 		}
-		runs.take(s)
+		sr.take(s)
 	}
-	rest := func(yield func(harness.Config) bool) {
-		for continues() && yield(runs.config(n)) {
+	rest := func(yield func(runs.Config) bool) {
+		for continues() && yield(sr.config(n)) {
 			n++
 		}
 	}
-	return k.Runner.Each(ctx, rest, func(_ int, s *harness.Summary) bool {
-		runs.take(s)
+	return k.Runner.Each(ctx, rest, func(_ int, s *runs.Summary) bool {
+		sr.take(s)
 		return k.v.failed == nil // runs that have begun must end: a failure may take longer than a pass
 	})
 }
@@ -171,9 +171,9 @@ func (k *asker) repeatRecorded(ctx context.Context) error {
 			v.requests = requestsOf(s)
 		}
 		if i == 0 && s.Cost() > 0 {
-			planned := max(r.Config.Duration, harness.DefaultDuration) // a given plan may have only steps
+			planned := max(r.Config.Duration, runs.DefaultDuration) // a given plan may have only steps
 			length := float64(planned) * k.Budget.Seconds() / s.Cost().Seconds()
-			v.affordable = time.Duration(min(length, float64(harness.DurationMax))).Round(time.Second)
+			v.affordable = time.Duration(min(length, float64(runs.DurationMax))).Round(time.Second)
 		}
 		if i == 0 && k.Announce != nil && v.whyUntestable() == "" {
 			k.Announce(fmt.Sprintf("the original run, %s, %s", s.Title(), cmp.Or(flawOf(s), "passed")))
@@ -203,7 +203,7 @@ const estimateAttempts = 2
 // attemptTimeline performs the attempts that are comparable with those of the case's rate.
 func (k *asker) attemptTimeline(ctx context.Context) error {
 	v := k.v
-	take := func(s *harness.Summary) {
+	take := func(s *runs.Summary) {
 		v.take(s)
 		show := k.Status
 		if v.attempts == estimateAttempts && k.Announce != nil {
@@ -213,7 +213,7 @@ func (k *asker) attemptTimeline(ctx context.Context) error {
 			show(v.progress(k.Runner.Workers))
 		}
 	}
-	attempt := func(n int) harness.Config { return v.Attempt(firstAnswerAttempt + uint64(n)).Run() }
+	attempt := func(n int) runs.Config { return v.Attempt(firstAnswerAttempt + uint64(n)).Run() }
 	return k.perform(ctx, series{config: attempt, take: take, isOver: v.isOver, serial: serialAttempts})
 }
 
@@ -236,7 +236,7 @@ func (k *asker) saveAttempt(ctx context.Context, a *Answer) error {
 		return nil
 	}
 	if a.Run == nil {
-		return harness.RemoveRun(k.Out)
+		return runs.RemoveRun(k.Out)
 	}
 	if a.Run == k.written {
 		return nil
@@ -245,7 +245,7 @@ func (k *asker) saveAttempt(ctx context.Context, a *Answer) error {
 	c.Out = k.Out
 	c.FailedOnly = false
 	if c.Wall { // a later attempt has replaced the files
-		return errors.Join(harness.RemoveRun(k.Out), os.MkdirAll(k.Out, 0o755), k.Runner.Record(c, a.Run))
+		return errors.Join(runs.RemoveRun(k.Out), os.MkdirAll(k.Out, 0o755), k.Runner.Record(c, a.Run))
 	}
 	again, err := k.Runner.Run(ctx, c)
 	if err != nil {

@@ -10,20 +10,20 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/internal/retired"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
 
 // auditedRun returns a run that has passed the check "audit", with its property "loss".
-func auditedRun(c harness.Config) *harness.Summary {
-	return &harness.Summary{
+func auditedRun(c runs.Config) *runs.Summary {
+	return &runs.Summary{
 		Config:    c,
 		Verdict:   checker.OK,
 		VirtualS:  10,
-		Stages:    []harness.Stage{{Name: "audit"}},
+		Stages:    []runs.Stage{{Name: "audit"}},
 		Due:       []checker.DueCheck{{Name: "audit", State: checker.Passed}},
 		Checks:    []checker.CheckCount{{Property: checker.Property{Title: "loss"}, Times: 1}},
 		Successes: map[checker.OpKind]int{checker.Put: 9, checker.Delete: 1, checker.Scan: 0},
@@ -31,31 +31,31 @@ func auditedRun(c harness.Config) *harness.Summary {
 }
 
 // addFailure fails a run.
-func addFailure(s *harness.Summary, name string, status known.Status) {
+func addFailure(s *runs.Summary, name string, status known.Status) {
 	s.Verdict = checker.FAIL
 	s.Failures = append(s.Failures, known.Failure{Name: name, Symptom: name, Check: name, Status: status})
 }
 
 // lose fails the audit of a run.
-func lose(s *harness.Summary) {
+func lose(s *runs.Summary) {
 	addFailure(s, "loss", known.StatusNew)
 	s.Due[0].State = checker.Violated
 	s.Times.Failure = world.Time(5 * time.Second)
 }
 
 // auditedBuild is an Executor that changes the result of auditedRun.
-type auditedBuild func(*harness.Summary)
+type auditedBuild func(*runs.Summary)
 
-// Run implements harness.Executor.
-func (change auditedBuild) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+// Run implements runs.Executor.
+func (change auditedBuild) Run(_ context.Context, c runs.Config) (*runs.Summary, error) {
 	s := auditedRun(c)
 	change(s)
 	return s, nil
 }
 
 // when returns a build that changes only some runs.
-func (change auditedBuild) when(condition func(harness.Config) bool) auditedBuild {
-	return func(s *harness.Summary) {
+func (change auditedBuild) when(condition func(runs.Config) bool) auditedBuild {
+	return func(s *runs.Summary) {
 		if condition(s.Config) {
 			change(s)
 		}
@@ -65,9 +65,9 @@ func (change auditedBuild) when(condition func(harness.Config) bool) auditedBuil
 // auditedCase returns a case that was read from its file. Its run was shrunk to one client, and has
 // lost a second failure.
 func auditedCase(t *testing.T) *Case {
-	original := auditedRun(harness.Config{}.WithDefaults())
-	small := auditedRun(harness.Config{Clients: 1}.WithDefaults())
-	for _, s := range []*harness.Summary{original, small} {
+	original := auditedRun(runs.Config{}.WithDefaults())
+	small := auditedRun(runs.Config{Clients: 1}.WithDefaults())
+	for _, s := range []*runs.Summary{original, small} {
 		lose(s)
 		s.Consistency = "serializable"
 	}
@@ -83,19 +83,19 @@ func auditedCase(t *testing.T) *Case {
 
 func TestFixedNeedsTheCheckAndAFreshSearch(t *testing.T) {
 	t.Parallel()
-	type run = *harness.Summary
-	isLarge := func(c harness.Config) bool { return c.Clients > 1 }
-	isSmall := func(c harness.Config) bool { return c.Clients == 1 }
-	isAny := func(harness.Config) bool { return true }
-	isFresh := func(c harness.Config) bool { return c.Seed > freshSeedOffset }
-	isLong := func(c harness.Config) bool { return isFresh(c) && c.Duration > 2*harness.DefaultDuration }
-	isLate := func(c harness.Config) bool { return c.LateFaults }
-	isHeavy := func(c harness.Config) bool { return c.Clients >= fullLoadClients }
-	isAttempt := func(c harness.Config) bool { return c.SecondSeed != 0 }
+	type run = *runs.Summary
+	isLarge := func(c runs.Config) bool { return c.Clients > 1 }
+	isSmall := func(c runs.Config) bool { return c.Clients == 1 }
+	isAny := func(runs.Config) bool { return true }
+	isFresh := func(c runs.Config) bool { return c.Seed > freshSeedOffset }
+	isLong := func(c runs.Config) bool { return isFresh(c) && c.Duration > 2*runs.DefaultDuration }
+	isLate := func(c runs.Config) bool { return c.LateFaults }
+	isHeavy := func(c runs.Config) bool { return c.Clients >= fullLoadClients }
+	isAttempt := func(c runs.Config) bool { return c.SecondSeed != 0 }
 	stall := func(s run) {
 		s.Failures = append(s.Failures, known.Failure{Name: "stall", Status: known.StatusNew, Follows: true})
 	}
-	isStrict := func(c harness.Config) bool { return c.Consistency == "serializable" }
+	isStrict := func(c runs.Config) bool { return c.Consistency == "serializable" }
 	skip := func(s run) { s.Due[0] = checker.DueCheck{Name: "audit", State: checker.NotExercised, Reason: "why"} }
 	refuse := func(s run) { s.Successes[checker.Delete] = 0 }
 	leak := func(s run) { addFailure(s, "leak", known.StatusNew) }
@@ -103,7 +103,7 @@ func TestFixedNeedsTheCheckAndAFreshSearch(t *testing.T) {
 	asked := auditedCase(t)
 	for name, c := range map[string]struct {
 		change auditedBuild
-		when   func(harness.Config) bool
+		when   func(runs.Config) bool
 		want   string
 	}{
 		"fix":               {func(run) {}, isLarge, "^fixed: 20 attempts .* 4 new seeds .*: leak$"},
@@ -146,7 +146,7 @@ func TestRetiredStepOrCheckIsNeverFixed(t *testing.T) {
 		require.NoError(t, err)
 		return a.String()
 	}
-	pass := func(*harness.Summary) {}
+	pass := func(*runs.Summary) {}
 	// The runs of some systems list only the checks that they have evaluated.
 	withCheck := func(c *Case) { c.Check = Check{Property: title} }
 	withStep := func(c *Case) { c.Plan.Steps = []nemesis.Step{{Name: "pd-real-members"}} }
@@ -155,7 +155,7 @@ func TestRetiredStepOrCheckIsNeverFixed(t *testing.T) {
 	require.Regexp(t, "^cannot tell: Ordeal no longer has the step pd-real-members,", ask(pass, withStep))
 	require.Regexp(t, "^still fails", ask(lose, withStep))
 	require.Regexp(t, "^cannot tell: a run had another failure: gap.* no longer has the check",
-		ask(func(s *harness.Summary) { addFailure(s, "gap", known.StatusNew) }, withCheck))
+		ask(func(s *runs.Summary) { addFailure(s, "gap", known.StatusNew) }, withCheck))
 	require.Regexp(t, "^fixed", ask(pass, func(c *Case) { withCheck(c); c.Subject.Name = "mine" }))
 }
 
@@ -164,7 +164,7 @@ func TestFreshSearchGrowsWithTheOriginalSearchAndItsBudget(t *testing.T) {
 	freshRuns := func(runsToFind int, budget time.Duration, seconds float64) int {
 		asked := auditedCase(t)
 		asked.Search.RunsToFind = runsToFind
-		build := auditedBuild(func(s *harness.Summary) { s.ProcessorS = seconds })
+		build := auditedBuild(func(s *runs.Summary) { s.ProcessorS = seconds })
 		a, err := testerOf(build).Ask(t.Context(), Question{Case: asked, Budget: budget})
 		require.NoError(t, err)
 		require.Equal(t, Fixed, a.Outcome)
@@ -179,8 +179,8 @@ func TestFreshSearchGrowsWithTheOriginalSearchAndItsBudget(t *testing.T) {
 
 func TestFreshSearchHasTheFamiliesOfTheShrunkFailure(t *testing.T) {
 	t.Parallel()
-	original := auditedRun(harness.Config{Nemesis: "kill/store,merge,pause,admin,disk"})
-	small := auditedRun(harness.Config{})
+	original := auditedRun(runs.Config{Nemesis: "kill/store,merge,pause,admin,disk"})
+	small := auditedRun(runs.Config{})
 	lose(small)
 	small.Faults = []world.FaultRecord{
 		{Kind: "kill", Fault: "kill all", TookEffect: true},
@@ -201,10 +201,10 @@ func TestSetupCheckMustPass(t *testing.T) {
 	t.Parallel()
 	const plan = "then setup"
 	question := Question{Case: auditedCase(t)}
-	question.SetupCheck = func(c harness.Config) harness.Config { return c.WithSchedule(plan) }
-	refuse := auditedBuild(func(s *harness.Summary) { s.Verdict, s.Reasons = checker.INCONCLUSIVE, []string{"404"} })
+	question.SetupCheck = func(c runs.Config) runs.Config { return c.WithSchedule(plan) }
+	refuse := auditedBuild(func(s *runs.Summary) { s.Verdict, s.Reasons = checker.INCONCLUSIVE, []string{"404"} })
 	for schedule, want := range map[string]string{plan: "^cannot.* check failed: 404", "-": "^fixed.* setup check"} {
-		build := refuse.when(func(c harness.Config) bool { return c.Schedule == schedule })
+		build := refuse.when(func(c runs.Config) bool { return c.Schedule == schedule })
 		a, err := testerOf(build).Ask(t.Context(), question)
 		require.NoError(t, err)
 		require.Regexp(t, want, a.String())
@@ -215,15 +215,15 @@ func TestFailureOfBothBuildsIsNoReasonForDoubt(t *testing.T) {
 	t.Parallel()
 	ask := func(name, check string) string {
 		asked := auditedCase(t)
-		asked.Check.Due = []string{harness.HistoryChecks}
-		build := auditedBuild(func(s *harness.Summary) {
-			s.Due = []checker.DueCheck{{Name: harness.HistoryChecks, State: checker.Passed}}
+		asked.Check.Due = []string{runs.HistoryChecks}
+		build := auditedBuild(func(s *runs.Summary) {
+			s.Due = []checker.DueCheck{{Name: runs.HistoryChecks, State: checker.Passed}}
 			if s.Config.Seed > freshSeedOffset {
 				addFailure(s, name, known.StatusNew)
 				s.Failures[0].Check = check
 			}
 		})
-		hadBefore := func(_ *harness.Summary, f known.Failure) bool { return f.Name == "old" }
+		hadBefore := func(_ *runs.Summary, f known.Failure) bool { return f.Name == "old" }
 		a, err := testerOf(build).Ask(t.Context(), Question{Case: asked, HadBefore: hadBefore})
 		require.NoError(t, err)
 		return a.String()
@@ -237,7 +237,7 @@ func TestVariationsFindAFailureThatComesLater(t *testing.T) {
 	t.Parallel()
 	asked := auditedCase(t)
 	asked.Timeline = asked.With(nemesis.Entry{At: time.Second, Fault: nemesis.Await{State: "idle", Within: time.Second}})
-	isLate := func(c harness.Config) bool {
+	isLate := func(c runs.Config) bool {
 		plan, err := nemesis.ParsePlan(c.Schedule)
 		require.NoError(t, err)
 		return len(plan.Schedule) > 0 && plan.Schedule[0].At > 10*time.Second
@@ -249,20 +249,20 @@ func TestVariationsFindAFailureThatComesLater(t *testing.T) {
 
 func TestAnotherFailureToRecoverIsNoFix(t *testing.T) {
 	t.Parallel()
-	stall := func(s *harness.Summary) {
+	stall := func(s *runs.Summary) {
 		addFailure(s, known.KindNoRecovery, known.StatusNew)
 		s.Times.Failure = world.Time(5 * time.Second)
 	}
-	original := auditedRun(harness.Config{}.WithDefaults())
-	small := auditedRun(harness.Config{Clients: 1}.WithDefaults())
+	original := auditedRun(runs.Config{}.WithDefaults())
+	small := auditedRun(runs.Config{Clients: 1}.WithDefaults())
 	stall(original)
 	stall(small)
 	asked, _, err := testerOf(auditedBuild(stall)).Make(t.Context(), original, small, time.Minute)
 	require.NoError(t, err)
 
-	isLarge := func(c harness.Config) bool { return c.Clients > 1 }
+	isLarge := func(c runs.Config) bool { return c.Clients > 1 }
 	ask := func(status known.Status) string {
-		build := auditedBuild(func(s *harness.Summary) { addFailure(s, known.KindFailedStart, status) })
+		build := auditedBuild(func(s *runs.Summary) { addFailure(s, known.KindFailedStart, status) })
 		a, err := testerOf(build.when(isLarge)).Ask(t.Context(), Question{Case: asked})
 		require.NoError(t, err)
 		return a.String()
@@ -288,7 +288,7 @@ func TestEditThatMovesAHoldIsNoFix(t *testing.T) {
 		"renamed function": {race: "at a.c", want: CannotTell},
 		"fix":              {race: "nowhere", isReached: true, want: Fixed},
 	} {
-		build := auditedBuild(func(s *harness.Summary) {
+		build := auditedBuild(func(s *runs.Summary) {
 			s.Faults = []world.FaultRecord{{Fault: hold, TookEffect: c.isReached}}
 			if strings.Contains(s.Config.Schedule, c.race) {
 				lose(s)
@@ -302,7 +302,7 @@ func TestEditThatMovesAHoldIsNoFix(t *testing.T) {
 
 func TestEditThatNarrowsARaceIsNoFix(t *testing.T) {
 	t.Parallel()
-	build := auditedBuild(lose).when(func(c harness.Config) bool {
+	build := auditedBuild(lose).when(func(c runs.Config) bool {
 		return strings.Contains(c.Schedule, "pause-goroutine all in main.compact before lock")
 	})
 	for edited, want := range map[string]Outcome{"main.compact": StillFails, "main.other": Fixed} {
@@ -315,7 +315,7 @@ func TestEditThatNarrowsARaceIsNoFix(t *testing.T) {
 
 func TestEditedFunctionsGetCrashesOnlyIfTheSearchAllowedThem(t *testing.T) {
 	t.Parallel()
-	build := auditedBuild(lose).when(func(c harness.Config) bool {
+	build := auditedBuild(lose).when(func(c runs.Config) bool {
 		_, err := nemesis.ParsePlan(c.Schedule)
 		return err == nil && strings.Contains(c.Schedule, "when goroutine-paused")
 	})
@@ -330,7 +330,7 @@ func TestEditedFunctionsGetCrashesOnlyIfTheSearchAllowedThem(t *testing.T) {
 
 func TestEditThatWaitsForMoreDataIsNoFix(t *testing.T) {
 	t.Parallel()
-	build := auditedBuild(lose).when(func(c harness.Config) bool { return c.Knobs.ValueMin > 10_000 })
+	build := auditedBuild(lose).when(func(c runs.Config) bool { return c.Knobs.ValueMin > 10_000 })
 	a, err := testerOf(build).Ask(t.Context(), Question{Case: auditedCase(t)})
 	require.NoError(t, err)
 	require.Equal(t, StillFails, a.Outcome, "%v", a)
@@ -339,7 +339,7 @@ func TestEditThatWaitsForMoreDataIsNoFix(t *testing.T) {
 func TestOriginalSeedIsAnnouncedFirst(t *testing.T) {
 	t.Parallel()
 	var events []string
-	tester := testerOf(auditedBuild(func(*harness.Summary) { events = append(events, "run") }))
+	tester := testerOf(auditedBuild(func(*runs.Summary) { events = append(events, "run") }))
 	tester.Announce = func(text string) { events = append(events, text) }
 	_, err := tester.Ask(t.Context(), Question{Case: auditedCase(t)})
 	require.NoError(t, err)
@@ -348,25 +348,25 @@ func TestOriginalSeedIsAnnouncedFirst(t *testing.T) {
 
 func TestInternalErrorsUseUpTheBudgetOfACase(t *testing.T) {
 	t.Parallel()
-	failed := auditedRun(harness.Config{}.WithDefaults())
+	failed := auditedRun(runs.Config{}.WithDefaults())
 	lose(failed)
-	runs := 0
-	broken := auditedBuild(func(s *harness.Summary) {
-		runs++
+	count := 0
+	broken := auditedBuild(func(s *runs.Summary) {
+		count++
 		s.Verdict, s.Kind = checker.INCONCLUSIVE, known.KindInternal
 	})
 	_, _, err := testerOf(broken).Make(t.Context(), failed, failed, time.Minute)
 	require.NoError(t, err)
-	require.InDelta(t, internalErrorsMax, runs, attemptsPerBatch)
+	require.InDelta(t, internalErrorsMax, count, attemptsPerBatch)
 }
 
 func TestCaseWithOnlyASymptomSaysWhatItLacks(t *testing.T) {
 	t.Parallel()
-	a, err := testerOf(auditedBuild(func(*harness.Summary) {})).Ask(t.Context(), Question{Case: lossCase()})
+	a, err := testerOf(auditedBuild(func(*runs.Summary) {})).Ask(t.Context(), Question{Case: lossCase()})
 	require.NoError(t, err)
 	require.Regexp(t, "^fixed: .* does not describe the build that failed", a.String())
 
-	idle := auditedBuild(func(s *harness.Summary) { s.Checks[0].Times = 0 })
+	idle := auditedBuild(func(s *runs.Summary) { s.Checks[0].Times = 0 })
 	a, err = testerOf(idle).Ask(t.Context(), Question{Case: lossCase()})
 	require.NoError(t, err)
 	require.Equal(t, CannotTell, a.Outcome)
@@ -374,9 +374,9 @@ func TestCaseWithOnlyASymptomSaysWhatItLacks(t *testing.T) {
 
 func TestWeakerTestShowsNoFix(t *testing.T) {
 	t.Parallel()
-	type terms = *harness.Terms
+	type terms = *runs.Terms
 	termsOf := func(executable string) terms {
-		return &harness.Terms{
+		return &runs.Terms{
 			System: map[string]string{"executable": executable},
 			Checks: map[string]string{"views.a": "1"},
 			Limits: map[string]time.Duration{"election": time.Second},
@@ -404,7 +404,7 @@ func TestWeakerTestShowsNoFix(t *testing.T) {
 		c.change(now)
 		asked.Check.Absolute = c.isAbsolute
 		question := Question{Case: asked, Changes: asked.ChangesTo(now)}
-		a, err := testerOf(auditedBuild(func(*harness.Summary) {})).Ask(t.Context(), question)
+		a, err := testerOf(auditedBuild(func(*runs.Summary) {})).Ask(t.Context(), question)
 		require.NoError(t, err)
 		require.Regexp(t, c.want, a.String())
 	}
@@ -416,7 +416,7 @@ func TestOnlyCheapAttemptsHaveAMargin(t *testing.T) {
 	asked.Rate.Failures = 4
 	needed := asked.Rate.PassesNeeded()
 	for seconds, want := range map[float64]int{0.01: needed, 1: needed / margin} {
-		build := auditedBuild(func(s *harness.Summary) { s.ProcessorS = seconds })
+		build := auditedBuild(func(s *runs.Summary) { s.ProcessorS = seconds })
 		a, err := testerOf(build).Ask(t.Context(), Question{Case: asked, Budget: 5 * time.Second})
 		require.NoError(t, err)
 		require.Equal(t, Fixed, a.Outcome)
@@ -429,7 +429,7 @@ func TestVariationsOfAnExpensiveCaseStayNearTheirBudget(t *testing.T) {
 	asked := auditedCase(t)
 	asked.Duration = time.Second
 	var spent time.Duration
-	build := auditedBuild(func(s *harness.Summary) {
+	build := auditedBuild(func(s *runs.Summary) {
 		s.ProcessorS = s.Config.Duration.Seconds() / 2
 		if s.Config.SecondSeed != 0 && s.Config.Knobs.Rate == lightRate {
 			spent += s.Cost()
@@ -445,13 +445,13 @@ func TestVariationsOfAnExpensiveCaseStayNearTheirBudget(t *testing.T) {
 func TestRegressionTestLeavesNewSeedsToTheSearch(t *testing.T) {
 	t.Parallel()
 	question := Question{Case: auditedCase(t), Budget: time.Minute, PrecedesSearch: true}
-	runs := 0
-	a, err := testerOf(auditedBuild(func(*harness.Summary) { runs++ })).Ask(t.Context(), question)
+	count := 0
+	a, err := testerOf(auditedBuild(func(*runs.Summary) { count++ })).Ask(t.Context(), question)
 	require.NoError(t, err)
 	require.Equal(t, Fixed, a.Outcome)
-	require.Equal(t, len(question.Case.Recorded)+passesMin, runs)
+	require.Equal(t, len(question.Case.Recorded)+passesMin, count)
 
-	idle := auditedBuild(func(s *harness.Summary) { s.Checks[0].Times = 0 })
+	idle := auditedBuild(func(s *runs.Summary) { s.Checks[0].Times = 0 })
 	a, err = testerOf(idle).Ask(t.Context(), question)
 	require.NoError(t, err)
 	require.Equal(t, CannotTell, a.Outcome)
@@ -461,7 +461,7 @@ func TestFreshRunsAreProlongedOnlyWithinTheBudget(t *testing.T) {
 	t.Parallel()
 	for seconds, want := range map[float64]time.Duration{0.5: 160 * time.Second, 10: 30 * time.Second} {
 		var longest time.Duration
-		build := auditedBuild(func(s *harness.Summary) {
+		build := auditedBuild(func(s *runs.Summary) {
 			if s.Config.Seed > freshSeedOffset {
 				longest = max(longest, s.Config.Duration)
 			}

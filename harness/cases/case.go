@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -57,7 +57,7 @@ type Case struct {
 	// consequences of the failure, or other bugs.
 	Untested []string `json:"untested,omitempty"`
 	// Terms are those of the build that had the failure, or nil if they are unknown.
-	Terms *harness.Terms `json:"terms,omitempty"`
+	Terms *runs.Terms `json:"terms,omitempty"`
 	// Recorded lists runs that have had the failure, beginning with the one that was not shrunk. It is
 	// empty in version 1, and in the result of MeasureWhole, whose timeline is that run itself.
 	Recorded []Recorded `json:"recorded,omitempty"`
@@ -66,7 +66,7 @@ type Case struct {
 // A Tester makes cases, and performs their attempts, on one build.
 type Tester struct {
 	// Runner performs the runs.
-	Runner harness.Runner
+	Runner runs.Runner
 	// Status receives the progress.
 	Status func(text string)
 	// Announce, if not nil, receives the result of the original seed as soon as it is known, and later
@@ -85,7 +85,7 @@ type FailureID struct {
 }
 
 // IDOf returns the main failure of a failed run.
-func IDOf(s *harness.Summary) FailureID {
+func IDOf(s *runs.Summary) FailureID {
 	main := s.MainFailure()
 	f := FailureID{Symptom: main.Symptom, Stuck: main.Follows || s.Kind == known.KindNoRecovery}
 	if main.Status != known.StatusNew {
@@ -96,13 +96,13 @@ func IDOf(s *harness.Summary) FailureID {
 
 // In reports whether a run has the failure. One that a different rule explains is another bug with the
 // same symptom.
-func (f FailureID) In(s *harness.Summary) bool {
+func (f FailureID) In(s *runs.Summary) bool {
 	_, found := f.find(s)
 	return found
 }
 
 // find returns the failure of a run for which In is true.
-func (f FailureID) find(s *harness.Summary) (_ known.Failure, found bool) {
+func (f FailureID) find(s *runs.Summary) (_ known.Failure, found bool) {
 	for _, g := range failuresOf(s) {
 		alike := known.Alike(g.Symptom, f.Symptom) || (f.Stuck && IDOf(s).Stuck)
 		if alike && (g.Status == known.StatusNew || g.Name == f.Known) {
@@ -113,7 +113,7 @@ func (f FailureID) find(s *harness.Summary) (_ known.Failure, found bool) {
 }
 
 // failuresOf returns all failures of a run, even if its Executor has listed none.
-func failuresOf(s *harness.Summary) known.Failures {
+func failuresOf(s *runs.Summary) known.Failures {
 	switch {
 	case s.Verdict != checker.FAIL:
 		return nil
@@ -128,7 +128,7 @@ const anySuccess = "a successful operation"
 
 // Happenings names the faults that may have taken effect before a run's failure or end, and whether any
 // operation has succeeded. The names are sorted, and do not say when something has happened.
-func Happenings(s *harness.Summary) (names []string) {
+func Happenings(s *runs.Summary) (names []string) {
 	inTime := func(seconds float64) bool { return s.Times.Failure == 0 || seconds <= s.Times.Failure.Seconds() }
 	if s.Ops.OK > 0 {
 		names = append(names, anySuccess)
@@ -214,13 +214,13 @@ func (t Timeline) Attempt(n uint64) Timeline {
 // A Timeline is a run whose faults and calls can be moved in time. Its methods return copies.
 type Timeline struct {
 	// Config is the run, apart from its Schedule. It has neither a cut nor a directory.
-	harness.Config
+	runs.Config
 	// Plan holds all faults and steps.
 	Plan nemesis.Plan
 }
 
 // Run returns the configuration of the run.
-func (t Timeline) Run() harness.Config { return t.WithSchedule(t.Plan.String()) }
+func (t Timeline) Run() runs.Config { return t.WithSchedule(t.Plan.String()) }
 
 // Times returns the times at which faults begin and end and calls are due, in ascending order. They count
 // from the start of the fault phase.

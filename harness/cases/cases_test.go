@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -66,7 +66,7 @@ func TestDamagedFileOrOtherVersionIsAnError(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
 		_, err := Read(path)
 		if err != nil {
-			require.True(t, harness.IsUsage(err))
+			require.True(t, runs.IsUsage(err))
 			require.ErrorContains(t, err, path)
 		}
 		return err
@@ -127,8 +127,8 @@ func TestAttemptsKeepTheOrderAndVaryTheTimes(t *testing.T) {
 
 func TestFailureIsNotConfusedWithAnother(t *testing.T) {
 	t.Parallel()
-	run := func(symptom, name string, status known.Status) *harness.Summary {
-		return &harness.Summary{Verdict: checker.FAIL, Failures: []known.Failure{{Name: name, Status: status, Symptom: symptom}}}
+	run := func(symptom, name string, status known.Status) *runs.Summary {
+		return &runs.Summary{Verdict: checker.FAIL, Failures: []known.Failure{{Name: name, Status: status, Symptom: symptom}}}
 	}
 	fresh := run("stale read", "stale read", known.StatusNew)
 	listed := run("stale read", "issue 1", known.StatusKnown)
@@ -141,9 +141,9 @@ func TestFailureIsNotConfusedWithAnother(t *testing.T) {
 
 func TestLivenessFailuresAreAlike(t *testing.T) {
 	t.Parallel()
-	run := func(kind string, follows bool, status known.Status) *harness.Summary {
+	run := func(kind string, follows bool, status known.Status) *runs.Summary {
 		f := known.Failure{Name: kind, Status: status, Symptom: kind, Follows: follows}
-		return &harness.Summary{Verdict: checker.FAIL, Kind: kind, Failures: []known.Failure{f}}
+		return &runs.Summary{Verdict: checker.FAIL, Kind: kind, Failures: []known.Failure{f}}
 	}
 	stuck := run("no leader", true, known.StatusNew)
 	unrecovered := run(known.KindNoRecovery, false, known.StatusNew)
@@ -162,7 +162,7 @@ func TestLivenessFailuresAreAlike(t *testing.T) {
 func TestOnlyWhatPrecedesAFailureHasHappened(t *testing.T) {
 	t.Parallel()
 	const second = world.Time(time.Second)
-	s := &harness.Summary{
+	s := &runs.Summary{
 		Faults: []world.FaultRecord{
 			{Fault: "partition", AtS: 1, TookEffect: true},
 			{Kind: "split", StepName: "storm", Entry: nemesis.NoEntry, AtS: 1, TookEffect: true},
@@ -179,7 +179,7 @@ func TestOnlyWhatPrecedesAFailureHasHappened(t *testing.T) {
 
 func TestChosenFaultsHappenByFamily(t *testing.T) {
 	t.Parallel()
-	s := &harness.Summary{
+	s := &runs.Summary{
 		Faults: []world.FaultRecord{
 			{Kind: "split", Fault: "split region(3)", Step: 1, Entry: 0, TookEffect: true},
 			{Kind: "kill", Fault: "kill store(1)", StepName: "pairs", Entry: nemesis.NoEntry, TookEffect: true},
@@ -229,10 +229,10 @@ func TestFileKeepsTheSelectedChecks(t *testing.T) {
 	t.Parallel()
 	c, err := Read(golden)
 	require.NoError(t, err)
-	c.Checks = harness.HistoryChecks
+	c.Checks = runs.HistoryChecks
 	path := filepath.Join(t.TempDir(), "case.yaml")
 	require.NoError(t, c.Write(path))
 	c, err = Read(path)
 	require.NoError(t, err)
-	require.Equal(t, harness.HistoryChecks, c.Attempt(0).Checks)
+	require.Equal(t, runs.HistoryChecks, c.Attempt(0).Checks)
 }

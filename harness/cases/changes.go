@@ -5,10 +5,10 @@ import (
 	"maps"
 	"slices"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
-// ExecutableTerm is the key of the executables in harness.Terms.System.
+// ExecutableTerm is the key of the executables in runs.Terms.System.
 const ExecutableTerm = "executable"
 
 // Changes describes how the build under test and its flags differ from those that had a failure. It
@@ -24,7 +24,7 @@ type Changes struct {
 
 // ChangesTo compares the terms of the case with those of another build. The result is zero if either
 // is unknown.
-func (c *Case) ChangesTo(now *harness.Terms) Changes {
+func (c *Case) ChangesTo(now *runs.Terms) Changes {
 	then := c.Terms
 	if then == nil || now == nil {
 		return Changes{}

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 )
 
@@ -25,18 +25,18 @@ type Check struct {
 }
 
 // checkOf returns the check that has found one of the failures of a run.
-func checkOf(s *harness.Summary, id FailureID) Check {
+func checkOf(s *runs.Summary, id FailureID) Check {
 	f, _ := id.find(s)
 	c := Check{Property: f.Check}
 	_, c.Counted = timesChecked(s, f.Check)
 	for _, due := range s.Due {
 		// Some checks without a stage are listed only if they fail.
-		hasStage := slices.ContainsFunc(s.Stages, func(stage harness.Stage) bool { return stage.Name == due.Name })
-		if due.State == checker.Violated && (hasStage || due.Name == harness.HistoryChecks) {
+		hasStage := slices.ContainsFunc(s.Stages, func(stage runs.Stage) bool { return stage.Name == due.Name })
+		if due.State == checker.Violated && (hasStage || due.Name == runs.HistoryChecks) {
 			c.Due = append(c.Due, due.Name)
 		}
 	}
-	c.Absolute = !id.Stuck && (s.Stack != "" || slices.Contains(c.Due, harness.HistoryChecks))
+	c.Absolute = !id.Stuck && (s.Stack != "" || slices.Contains(c.Due, runs.HistoryChecks))
 	return c
 }
 
@@ -48,7 +48,7 @@ func (c Check) commonWith(other Check) Check {
 }
 
 // timesChecked returns how often a run has evaluated a property, and whether it lists the property.
-func timesChecked(s *harness.Summary, title string) (times uint64, isListed bool) {
+func timesChecked(s *runs.Summary, title string) (times uint64, isListed bool) {
 	for _, count := range s.Checks {
 		if count.Title == title {
 			times += count.Times
@@ -60,7 +60,7 @@ func timesChecked(s *harness.Summary, title string) (times uint64, isListed bool
 
 // missedBy returns "" if a run has passed the checks of Due. Otherwise it returns a phrase that can
 // follow a number of attempts, such as `did not pass the check "history"`.
-func (c Check) missedBy(s *harness.Summary) string {
+func (c Check) missedBy(s *runs.Summary) string {
 	for _, name := range c.Due {
 		due := xslices.Find(s.Due, func(due checker.DueCheck) bool { return due.Name == name })
 		switch {
@@ -75,7 +75,7 @@ func (c Check) missedBy(s *harness.Summary) string {
 }
 
 // isExercisedBy reports whether a run has evaluated Property, or has watched it without a count.
-func (c Check) isExercisedBy(s *harness.Summary) bool {
+func (c Check) isExercisedBy(s *runs.Summary) bool {
 	times, isListed := timesChecked(s, c.Property)
 	return times > 0 || !(isListed || c.Counted)
 }

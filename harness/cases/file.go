@@ -17,8 +17,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"ordeal/harness"
 	"ordeal/harness/internal/retired"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
@@ -33,9 +33,9 @@ type file struct {
 	Version  int  `json:"version"`
 	RealTime bool `json:"real_time,omitempty"`
 	// Plan, Calls and Run hold the timeline.
-	Plan  string         `json:"plan"`
-	Calls *[]call        `json:"calls,omitempty"`
-	Run   harness.Config `json:"run"`
+	Plan  string      `json:"plan"`
+	Calls *[]call     `json:"calls,omitempty"`
+	Run   runs.Config `json:"run"`
 	*Case
 	// Checksum covers all other values, but neither comments nor the layout. It protects the rate, which
 	// would be wrong for a case that has been cut off or edited.
@@ -65,7 +65,7 @@ func (d *duration) UnmarshalText(text []byte) error {
 	return err
 }
 
-// public returns a copy of the case as it may be posted; see harness.Config.Public.
+// public returns a copy of the case as it may be posted; see runs.Config.Public.
 func (c *Case) public() *Case {
 	public := *c
 	public.Config = c.Config.Public()
@@ -96,7 +96,7 @@ func (c *Case) Write(path string) error {
 	setStyles(doc.Content[0], "" /* path */)
 	doc.HeadComment = strings.Join(strings.Fields(c.Headline), " ") +
 		"\nThis is a case of Ordeal. `ordeal replay FILE` tells whether the failure is fixed."
-	return harness.ReplaceFile(path, func(w io.Writer) error {
+	return runs.ReplaceFile(path, func(w io.Writer) error {
 		enc := yaml.NewEncoder(w)
 		enc.SetIndent(2)
 		return errors.Join(enc.Encode(&doc), enc.Close())
@@ -143,11 +143,11 @@ func decodeValues(text []byte) (values map[string]any, checksum string, err erro
 func Read(path string) (*Case, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return nil, harness.Usagef("read case: %v", err)
+		return nil, runs.Usagef("read case: %v", err)
 	}
 	c, err := parse(text)
 	if err != nil {
-		return nil, harness.Usagef("case %s: %v", path, err)
+		return nil, runs.Usagef("case %s: %v", path, err)
 	}
 	if comment, ok := strings.CutPrefix(string(text), "# "); ok {
 		c.Headline, _, _ = strings.Cut(comment, "\n")
@@ -156,7 +156,7 @@ func Read(path string) (*Case, error) {
 	for _, r := range c.Recorded {
 		options = append(options, r.Config.Options)
 	}
-	return c, harness.RestoreOptions(filepath.Dir(path), options...)
+	return c, runs.RestoreOptions(filepath.Dir(path), options...)
 }
 
 // restoreAdvice ends the errors for damaged files.
@@ -199,7 +199,7 @@ func (c *Case) toFile() file {
 	f := file{Version: Version, RealTime: c.Wall, Plan: c.Plan.String(), Run: c.Config, Case: c}
 	f.Run.Schedule, f.Run.Script = "", nil
 	f.Run.CutAt, f.Run.Unprobed = 0, false
-	f.Run.Observers = harness.Observers{Refuted: c.Refuted}
+	f.Run.Observers = runs.Observers{Refuted: c.Refuted}
 	if c.Script != nil {
 		calls := []call{} // an empty script differs from none
 		for _, l := range c.Script.Lines {
@@ -220,7 +220,7 @@ func (f file) toCase() (c *Case, err error) {
 	if c.Rate.Failures < 0 || c.Rate.Failures > c.Rate.Attempts {
 		return nil, fmt.Errorf("invalid rate %v", c.Rate)
 	}
-	if _, err := nemesis.ParseSelection(cmp.Or(c.Search.Nemesis, harness.DefaultNemesis)); err != nil {
+	if _, err := nemesis.ParseSelection(cmp.Or(c.Search.Nemesis, runs.DefaultNemesis)); err != nil {
 		return nil, fmt.Errorf("search: %w", err)
 	}
 	if c.Plan, err = nemesis.ParsePlan(retired.Plan(f.Plan)); err != nil {

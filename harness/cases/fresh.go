@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 )
@@ -27,7 +27,7 @@ type Search struct {
 }
 
 // searchFor returns the search for the failure of a run, which small has with fewer faults.
-func searchFor(original, small *harness.Summary) Search {
+func searchFor(original, small *runs.Summary) Search {
 	if small.Indivisible {
 		return Search{}
 	}
@@ -82,7 +82,7 @@ var lengthFactors = []time.Duration{4, 4, 16}
 // duration of the original run. The rest take turns in looking for a threshold that a change has
 // raised, with the full load, and for a failure that it has postponed, with a long run. Half of those
 // have their faults late, because a restart resets most thresholds and timers.
-func (v *verification) freshRun(n int) harness.Config {
+func (v *verification) freshRun(n int) runs.Config {
 	run := v.Config
 	if len(v.Recorded) > 0 {
 		run = v.Recorded[0].Config
@@ -101,7 +101,7 @@ func (v *verification) freshRun(n int) harness.Config {
 		return run
 	}
 
-	run.Duration = max(run.Duration, harness.DefaultDuration)
+	run.Duration = max(run.Duration, runs.DefaultDuration)
 	factor := lengthFactors[n/4%len(lengthFactors)]
 	if n%4 == 1 {
 		run.Clients = max(run.Clients, fullLoadClients)
@@ -152,7 +152,7 @@ func (k *asker) checkSetup(ctx context.Context) (err error) {
 // counts if it has finished its checks.
 func (k *asker) searchAfresh(ctx context.Context) error {
 	v := k.v
-	take := func(s *harness.Summary) {
+	take := func(s *runs.Summary) {
 		flaw := flawOf(s)
 		if s.Verdict == checker.FAIL && s.HasRecords() && countUnfinished(s) == 0 {
 			flaw = ""
@@ -171,14 +171,14 @@ func (k *asker) searchAfresh(ctx context.Context) error {
 		}
 		return v.precedesSearch || v.fresh.spent >= k.Budget/2 || v.fresh.attempts >= cheapRunsMax
 	}
-	config := func(n int) harness.Config {
+	config := func(n int) runs.Config {
 		if v.fresh.passes >= v.freshRunsNeeded() && v.fresh.spent > k.Budget/2 {
 			return v.freshRun(2 * n) // the cheaper runs suffice for what is still missing
 		}
 		return v.freshRun(n)
 	}
 	err := k.perform(ctx, series{config: config, take: take, isOver: isOver})
-	if harness.IsUsage(err) { // a given plan may have had faults that cannot be generated
+	if runs.IsUsage(err) { // a given plan may have had faults that cannot be generated
 		v.whyUnsearched = err
 		return nil
 	}
@@ -206,7 +206,7 @@ const (
 )
 
 // delayed returns variation n of the timeline, which begins much later and proceeds more slowly.
-func (c *Case) delayed(n int) harness.Config {
+func (c *Case) delayed(n int) runs.Config {
 	t := c.Attempt(2*firstAnswerAttempt + uint64(n))
 	rng := rand.New(rand.NewPCG(uint64(n), c.Seed))
 	lateness, slowness := rng.Float64(), rng.Float64()
@@ -220,7 +220,7 @@ func (c *Case) delayed(n int) harness.Config {
 		t.Knobs.Rate = lightRate
 	}
 	return t.Retimed(func(at time.Duration) time.Duration {
-		return min(time.Duration(delay+stretch*float64(at)), harness.DurationMax)
+		return min(time.Duration(delay+stretch*float64(at)), runs.DurationMax)
 	}).Run()
 }
 
@@ -229,7 +229,7 @@ func (c *Case) delayed(n int) harness.Config {
 var holdShifts = []int{1, -1, 2, -2}
 
 // withMovedHolds returns the variations of the timeline in which its holds are moved, if it has any.
-func (c *Case) withMovedHolds() (all []harness.Config) {
+func (c *Case) withMovedHolds() (all []runs.Config) {
 	for n := range attemptsPerShift * len(holdShifts) {
 		t := c.Attempt(3*firstAnswerAttempt + uint64(n))
 		unmoved := t.Plan.String()
@@ -288,7 +288,7 @@ func (k *asker) attemptEdits(ctx context.Context) error {
 	}
 	original, before := v.Recorded[0].Config, v.varied
 	allowed, _ := nemesis.ParseSelection(original.Nemesis) // the run has parsed it
-	config := func(n int) harness.Config {
+	config := func(n int) runs.Config {
 		t := v.Attempt(4*firstAnswerAttempt + uint64(n))
 		t.Script, t.Unhealed, t.LastStage = nil, false, ""
 		t.Clients, t.Knobs = original.Clients, original.Knobs
@@ -308,7 +308,7 @@ func (k *asker) attemptEdits(ctx context.Context) error {
 
 // takeVariation adds the result of a variation. Only a failure counts, because a variation need not
 // have the case's needs.
-func (v *verification) takeVariation(s *harness.Summary) {
+func (v *verification) takeVariation(s *runs.Summary) {
 	v.varied.add(s, "" /* flaw */)
 	v.note(s, "a variation of the case")
 }
@@ -320,7 +320,7 @@ func (k *asker) attemptVariations(ctx context.Context) error {
 		return nil
 	}
 	moved := v.withMovedHolds()
-	config := func(n int) harness.Config {
+	config := func(n int) runs.Config {
 		if n < len(moved) {
 			return moved[n]
 		}

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/harness"
 	"ordeal/harness/internal/shrink"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -128,7 +128,7 @@ type maker struct {
 
 // Unmeasured returns a case without a rate, which can only show that a failure remains. The
 // arguments are those of Make. It returns an error if the plan of small is invalid.
-func Unmeasured(original, small *harness.Summary) (c *Case, err error) {
+func Unmeasured(original, small *runs.Summary) (c *Case, err error) {
 	c = &Case{
 		Headline: small.Headline,
 		Failure:  IDOf(small),
@@ -159,9 +159,9 @@ func Unmeasured(original, small *harness.Summary) (c *Case, err error) {
 // Make returns the case of a failure, and the cost of making it. small is the result of shrinking
 // original, or original itself. The rate of the case may be 0. The caller must set its Program.
 func (t Tester) Make(
-	ctx context.Context, original, small *harness.Summary, budget time.Duration,
+	ctx context.Context, original, small *runs.Summary, budget time.Duration,
 ) (_ *Case, spent time.Duration, err error) {
-	defer harness.RecoverInternal(&err)
+	defer runs.RecoverInternal(&err)
 	m := &maker{Tester: t, failure: IDOf(small), budget: budget, proposed: map[uint64]bool{}}
 	c, err := Unmeasured(original, small)
 	if err != nil {
@@ -185,7 +185,7 @@ func (t Tester) Make(
 
 // MeasureWhole returns a case of one of a run's failures whose timeline is the whole run.
 func (t Tester) MeasureWhole(
-	ctx context.Context, s *harness.Summary, f known.Failure, budget time.Duration,
+	ctx context.Context, s *runs.Summary, f known.Failure, budget time.Duration,
 ) (*Case, error) {
 	plan, err := nemesis.ParsePlan(s.Schedule)
 	if err != nil {
@@ -218,7 +218,7 @@ func (m *maker) maySearch(ctx context.Context) bool {
 }
 
 // search improves m.best, which is the first of the starting timelines.
-func (m *maker) search(ctx context.Context, original, small *harness.Summary, starts []Timeline) {
+func (m *maker) search(ctx context.Context, original, small *runs.Summary, starts []Timeline) {
 	m.pool = []*contender{m.best}
 	m.proposed[m.best.Run().Fingerprint()] = true
 	for range 2 { // most timelines need no search
@@ -279,7 +279,7 @@ func (m *maker) isExplored(next *contender, round int) bool {
 }
 
 // proposals returns the proposals of a round. small is the failed run with which the search began.
-func (m *maker) proposals(ctx context.Context, round int, small *harness.Summary) (all []Timeline) {
+func (m *maker) proposals(ctx context.Context, round int, small *runs.Summary) (all []Timeline) {
 	if m.best.failed != nil {
 		all = m.best.failed.propose(round)
 	}
@@ -306,7 +306,7 @@ func (m *maker) propose(timelines []Timeline) {
 }
 
 // observe repeats a failed run exactly, and returns it with its events.
-func (m *maker) observe(ctx context.Context, failed *harness.Summary) *witness {
+func (m *maker) observe(ctx context.Context, failed *runs.Summary) *witness {
 	c := failed.Config.WithoutFiles()
 	c.ListNodeEvents = true
 	again, err := m.Runner.Run(ctx, c)
@@ -326,7 +326,7 @@ func (m *maker) challenge(ctx context.Context, c *contender) bool {
 	if c == m.best {
 		return false
 	}
-	if harness.IsUsage(m.err) { // a proposal is a guess, whose plan the system may refuse
+	if runs.IsUsage(m.err) { // a proposal is a guess, whose plan the system may refuse
 		m.err = nil
 		m.pool = xslices.Without(m.pool, c)
 		return false
@@ -351,9 +351,9 @@ func (m *maker) extend(ctx context.Context, c *contender, observe bool) {
 		attempt.ListNodeEvents = observe
 		attempts = append(attempts, attempt)
 	}
-	results := make([]*harness.Summary, size)
+	results := make([]*runs.Summary, size)
 	configs := slices.Values(xslices.Map(attempts, Timeline.Run))
-	m.err = m.Runner.Each(ctx, configs, func(i int, result *harness.Summary) bool {
+	m.err = m.Runner.Each(ctx, configs, func(i int, result *runs.Summary) bool {
 		results[i] = result
 		return true
 	})
@@ -367,7 +367,7 @@ func (m *maker) extend(ctx context.Context, c *contender, observe bool) {
 }
 
 // take adds the result of an attempt to its contender.
-func (m *maker) take(c *contender, attempt Timeline, result *harness.Summary) {
+func (m *maker) take(c *contender, attempt Timeline, result *runs.Summary) {
 	m.spent += result.Cost()
 	if result.Kind == known.KindInternal {
 		m.spent += m.budget / internalErrorsMax

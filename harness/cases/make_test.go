@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/world"
 )
 
@@ -56,7 +56,7 @@ func TestAccidentalNeedsDoNotRaiseTheRate(t *testing.T) {
 	for range measurements {
 		var m measurement
 		for !m.isEnough() {
-			s := auditedRun(harness.Config{})
+			s := auditedRun(runs.Config{})
 			for i := range faults {
 				s.Faults = append(s.Faults, world.FaultRecord{Fault: fmt.Sprint(i), TookEffect: rng.IntN(5) > 0})
 			}
@@ -77,16 +77,16 @@ type load struct {
 }
 
 // makeWith makes the case of a run that was shrunk to one client, and counts the runs.
-func makeWith(t *testing.T, seed uint64, shrunk, whole load) (c *Case, runs int) {
-	original := auditedRun(harness.Config{}.WithDefaults())
-	small := auditedRun(harness.Config{Clients: 1}.WithDefaults())
-	for _, s := range []*harness.Summary{original, small} {
+func makeWith(t *testing.T, seed uint64, shrunk, whole load) (c *Case, count int) {
+	original := auditedRun(runs.Config{}.WithDefaults())
+	small := auditedRun(runs.Config{Clients: 1}.WithDefaults())
+	for _, s := range []*runs.Summary{original, small} {
 		s.Schedule = "+1s for 1s kill all\n"
 		lose(s)
 	}
 	rng := rand.New(rand.NewPCG(seed, 1))
-	build := auditedBuild(func(s *harness.Summary) {
-		runs++
+	build := auditedBuild(func(s *runs.Summary) {
+		count++
 		l := whole
 		if s.Config.Clients == 1 {
 			l = shrunk
@@ -98,7 +98,7 @@ func makeWith(t *testing.T, seed uint64, shrunk, whole load) (c *Case, runs int)
 	})
 	c, _, err := testerOf(build).Make(t.Context(), original, small, time.Minute)
 	require.NoError(t, err)
-	return c, runs
+	return c, count
 }
 
 // TestSearchDoesNotFlatterTheRate lets all timelines fail equally often, so that each winner was only lucky.
@@ -136,24 +136,24 @@ type refusingBuild struct {
 	refusals int
 }
 
-// Run implements harness.Executor.
-func (b *refusingBuild) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+// Run implements runs.Executor.
+func (b *refusingBuild) Run(ctx context.Context, c runs.Config) (*runs.Summary, error) {
 	if c.Clients > 1 {
 		b.refusals++
-		return nil, harness.Usagef("too many clients")
+		return nil, runs.Usagef("too many clients")
 	}
 	return b.auditedBuild.Run(ctx, c)
 }
 
 func TestRefusedProposalOnlyLosesItsChallenge(t *testing.T) {
 	t.Parallel()
-	original := auditedRun(harness.Config{Clients: 8}.WithDefaults())
-	small := auditedRun(harness.Config{Clients: 1}.WithDefaults())
+	original := auditedRun(runs.Config{Clients: 8}.WithDefaults())
+	small := auditedRun(runs.Config{Clients: 1}.WithDefaults())
 	lose(original)
 	lose(small)
-	runs := 0
-	build := &refusingBuild{auditedBuild: func(s *harness.Summary) {
-		if runs++; runs%10 == 0 {
+	count := 0
+	build := &refusingBuild{auditedBuild: func(s *runs.Summary) {
+		if count++; count%10 == 0 {
 			lose(s)
 		}
 	}}
@@ -168,8 +168,8 @@ func TestRefusedProposalOnlyLosesItsChallenge(t *testing.T) {
 
 func TestShrunkPlanIsTriedWithTheOriginalLoad(t *testing.T) {
 	t.Parallel()
-	original := auditedRun(harness.Config{Clients: 8}.WithDefaults())
-	small := auditedRun(harness.Config{Clients: 1, Duration: time.Second}.WithDefaults())
+	original := auditedRun(runs.Config{Clients: 8}.WithDefaults())
+	small := auditedRun(runs.Config{Clients: 1, Duration: time.Second}.WithDefaults())
 	starts, err := startingTimelines(original, small)
 	require.NoError(t, err)
 	require.Equal(t, 8, starts[1].Clients)
@@ -179,7 +179,7 @@ func TestShrunkPlanIsTriedWithTheOriginalLoad(t *testing.T) {
 func TestSomeRunsContinueAfterTheStageOfTheFailure(t *testing.T) {
 	t.Parallel()
 	var lastStages []string
-	build := auditedBuild(func(s *harness.Summary) { lastStages = append(lastStages, s.Config.LastStage) })
+	build := auditedBuild(func(s *runs.Summary) { lastStages = append(lastStages, s.Config.LastStage) })
 	_, err := testerOf(build).Ask(t.Context(), Question{Case: auditedCase(t)})
 	require.NoError(t, err)
 	require.Equal(t, []string{"", "", "audit"}, lastStages[:3])
@@ -189,7 +189,7 @@ func TestSomeRunsContinueAfterTheStageOfTheFailure(t *testing.T) {
 func TestAnswerHasABudget(t *testing.T) {
 	t.Parallel()
 	for seconds, want := range map[float64]Outcome{60: Fixed, 200: CannotTell} {
-		tester := testerOf(auditedBuild(func(s *harness.Summary) { s.WallS, s.ProcessorS = seconds, seconds }))
+		tester := testerOf(auditedBuild(func(s *runs.Summary) { s.WallS, s.ProcessorS = seconds, seconds }))
 		a, err := tester.Ask(t.Context(), Question{Case: auditedCase(t)})
 		require.NoError(t, err)
 		require.Equal(t, want, a.Outcome, a.Reason)
@@ -199,7 +199,7 @@ func TestAnswerHasABudget(t *testing.T) {
 func TestProgressHasTheFailuresAndTheTimeLeft(t *testing.T) {
 	t.Parallel()
 	var announced []string
-	tester := testerOf(auditedBuild(func(s *harness.Summary) { s.WallS = 2 }))
+	tester := testerOf(auditedBuild(func(s *runs.Summary) { s.WallS = 2 }))
 	tester.Announce = func(text string) { announced = append(announced, text) }
 	_, err := tester.Ask(t.Context(), Question{Case: auditedCase(t)})
 	require.NoError(t, err)
@@ -212,13 +212,13 @@ func TestProgressHasTheFailuresAndTheTimeLeft(t *testing.T) {
 
 func TestSearchLeavesTimeForTheMeasurement(t *testing.T) {
 	t.Parallel()
-	failed := auditedRun(harness.Config{}.WithDefaults())
+	failed := auditedRun(runs.Config{}.WithDefaults())
 	failed.Schedule = "+1s for 1s kill all\n"
 	lose(failed)
-	runs := 0
-	build := auditedBuild(func(s *harness.Summary) {
+	count := 0
+	build := auditedBuild(func(s *runs.Summary) {
 		s.ProcessorS = 1
-		if runs++; runs > 6 && runs%3 == 0 {
+		if count++; count > 6 && count%3 == 0 {
 			lose(s)
 		}
 	})
@@ -230,16 +230,16 @@ func TestSearchLeavesTimeForTheMeasurement(t *testing.T) {
 
 func TestCheapGuessesPrecedeAnExpensiveOriginal(t *testing.T) {
 	t.Parallel()
-	original := auditedRun(harness.Config{Duration: time.Minute}.WithDefaults())
-	small := auditedRun(harness.Config{}.WithDefaults())
+	original := auditedRun(runs.Config{Duration: time.Minute}.WithDefaults())
+	small := auditedRun(runs.Config{}.WithDefaults())
 	original.Events, original.Schedule = 100*startEvents, "+1s for 1s pause all\n"
 	small.Schedule = "+1s for 1s kill all\n"
 	lose(original)
 	lose(small)
-	runs := 0
-	build := auditedBuild(func(s *harness.Summary) {
+	count := 0
+	build := auditedBuild(func(s *runs.Summary) {
 		require.NotContains(t, s.Config.Schedule, "pause")
-		if runs++; runs > 10 {
+		if count++; count > 10 {
 			lose(s)
 		}
 	})
@@ -250,20 +250,20 @@ func TestCheapGuessesPrecedeAnExpensiveOriginal(t *testing.T) {
 
 func TestOriginalGetsHalfOfTheWorkWhileNothingFails(t *testing.T) {
 	t.Parallel()
-	original := auditedRun(harness.Config{}.WithDefaults())
-	small := auditedRun(harness.Config{}.WithDefaults())
+	original := auditedRun(runs.Config{}.WithDefaults())
+	small := auditedRun(runs.Config{}.WithDefaults())
 	original.Schedule, small.Schedule = "+1s for 1s pause all\n", "+1s for 1s kill all\n"
 	lose(original)
 	lose(small)
-	var runs, wholeRuns float64
-	build := auditedBuild(func(s *harness.Summary) {
+	var count, wholeRuns float64
+	build := auditedBuild(func(s *runs.Summary) {
 		s.ProcessorS = 0.25
-		runs++
+		count++
 		if strings.Contains(s.Config.Schedule, "pause") {
 			wholeRuns++
 		}
 	})
 	_, _, err := testerOf(build).Make(t.Context(), original, small, time.Minute)
 	require.NoError(t, err)
-	require.InDelta(t, 0.5, wholeRuns/runs, 0.1)
+	require.InDelta(t, 0.5, wholeRuns/count, 0.1)
 }

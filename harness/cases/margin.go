@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 )
 
@@ -17,9 +17,9 @@ import (
 type Staller interface {
 	// WithLongerStalls multiplies the limit of a run's stalls, and also returns the new limit. That is 0 if
 	// the run cannot have such stalls.
-	WithLongerStalls(c harness.Config, factor int) (harness.Config, time.Duration)
+	WithLongerStalls(c runs.Config, factor int) (runs.Config, time.Duration)
 	// DelayOf returns the total length of the stalls that the failure of a run needs.
-	DelayOf(ctx context.Context, failed *harness.Summary) (time.Duration, error)
+	DelayOf(ctx context.Context, failed *runs.Summary) (time.Duration, error)
 }
 
 var (
@@ -53,29 +53,29 @@ func (k *asker) attemptLongerDelays(ctx context.Context) error {
 // attemptLengthened performs the attempts for one length of the delays, and reports whether any has passed.
 // take receives each run.
 func (k *asker) attemptLengthened(
-	ctx context.Context, lengthen func(Timeline) harness.Config, take func(*harness.Summary),
+	ctx context.Context, lengthen func(Timeline) runs.Config, take func(*runs.Summary),
 ) (hasPassed bool, err error) {
 	v := k.v
-	runs := tally{wasted: map[string]int{}}
+	outcomes := tally{wasted: map[string]int{}}
 	err = k.perform(ctx, series{
-		config: func(n int) harness.Config { return lengthen(v.Attempt(5*firstAnswerAttempt + uint64(n))) },
-		take: func(s *harness.Summary) {
-			runs.add(s, flawOf(s))
+		config: func(n int) runs.Config { return lengthen(v.Attempt(5*firstAnswerAttempt + uint64(n))) },
+		take: func(s *runs.Summary) {
+			outcomes.add(s, flawOf(s))
 			take(s)
 		},
 		isOver: func() bool {
-			isSpent := runs.spent > k.Budget/4 && runs.attempts >= v.needed/4
-			return isSpent || runs.attempts >= v.needed
+			isSpent := outcomes.spent > k.Budget/4 && outcomes.attempts >= v.needed/4
+			return isSpent || outcomes.attempts >= v.needed
 		},
 	})
-	return runs.passes > 0, err
+	return outcomes.passes > 0, err
 }
 
 // attemptLongerStalls lengthens the random stalls of a test. Almost any test fails somewhere if they are
 // long enough, so only the failure of the case counts.
 func (k *asker) attemptLongerStalls(ctx context.Context, staller Staller) error {
 	v := k.v
-	take := func(s *harness.Summary) {
+	take := func(s *runs.Summary) {
 		v.cost += s.Cost()
 		if v.failed == nil && v.Failure.In(s) {
 			v.failed, v.isExact = s, false
@@ -86,7 +86,7 @@ func (k *asker) attemptLongerStalls(ctx context.Context, staller Staller) error 
 		if limit == 0 {
 			return nil
 		}
-		lengthen := func(t Timeline) harness.Config {
+		lengthen := func(t Timeline) runs.Config {
 			c, _ := staller.WithLongerStalls(t.Run(), factor)
 			return c
 		}
@@ -136,7 +136,7 @@ func (k *asker) attemptLongerPauses(ctx context.Context) error {
 	}
 	pause := v.Plan.Schedule[first].Fault.(nemesis.PauseGoroutine)
 	for _, factor := range pauseFactors {
-		lengthen := func(t Timeline) harness.Config { return v.withLongerPauses(t, factor).Run() }
+		lengthen := func(t Timeline) runs.Config { return v.withLongerPauses(t, factor).Run() }
 		hasPassed, err := k.attemptLengthened(ctx, lengthen, v.takeVariation)
 		longer := describeDelay(time.Duration(factor) * pause.Length)
 		if v.failed != nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -16,8 +16,8 @@ import (
 // waitingTest is a Staller that fails if a stall exceeds its margin. StartTimeout holds the limit of its stalls.
 type waitingTest struct{ margin, duration time.Duration }
 
-// Run implements harness.Executor.
-func (w waitingTest) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+// Run implements runs.Executor.
+func (w waitingTest) Run(_ context.Context, c runs.Config) (*runs.Summary, error) {
 	s := auditedRun(c)
 	s.VirtualS = w.duration.Seconds()
 	if c.StartTimeout > w.margin {
@@ -27,13 +27,13 @@ func (w waitingTest) Run(_ context.Context, c harness.Config) (*harness.Summary,
 }
 
 // WithLongerStalls implements Staller.
-func (waitingTest) WithLongerStalls(c harness.Config, factor int) (harness.Config, time.Duration) {
+func (waitingTest) WithLongerStalls(c runs.Config, factor int) (runs.Config, time.Duration) {
 	c.StartTimeout = time.Duration(factor) * 32 * time.Millisecond
 	return c, c.StartTimeout
 }
 
 // DelayOf implements Staller.
-func (w waitingTest) DelayOf(context.Context, *harness.Summary) (time.Duration, error) {
+func (w waitingTest) DelayOf(context.Context, *runs.Summary) (time.Duration, error) {
 	return w.margin + time.Millisecond, nil
 }
 
@@ -64,7 +64,7 @@ func TestRaceThatOnlyNeedsMoreIsNotFixed(t *testing.T) {
 	c.Needs = map[string]int{nemesis.Text(c.Plan.Schedule[0].Fault): 1}
 	ask := func(question Question, fails func(nemesis.Schedule) bool) string {
 		question.Case = c
-		build := auditedBuild(func(s *harness.Summary) {
+		build := auditedBuild(func(s *runs.Summary) {
 			plan, _ := nemesis.ParsePlan(s.Config.Schedule)
 			for _, e := range plan.Schedule {
 				s.Faults = append(s.Faults, world.FaultRecord{Fault: nemesis.Text(e.Fault), TookEffect: true})

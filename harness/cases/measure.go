@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 )
 
@@ -38,7 +38,7 @@ type measurement struct {
 }
 
 // add adds an attempt that may have had the given failure.
-func (m *measurement) add(s *harness.Summary, failure FailureID) {
+func (m *measurement) add(s *runs.Summary, failure FailureID) {
 	happened := Happenings(s)
 	m.Attempts++
 	if m.happened == nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 )
 
@@ -65,7 +65,7 @@ func TestEarlierVersionsLoad(t *testing.T) {
 	t.Parallel()
 	for version := 1; version < Version; version++ {
 		c := parseEarlier(t, version, strings.Join(earlierKeys[:version+1], ""))
-		require.Equal(t, harness.Config{
+		require.Equal(t, runs.Config{
 			Workload:     "register",
 			Companions:   []string{"scan"},
 			Seed:         1<<64 - 1,

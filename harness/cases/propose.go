@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/harness"
 	"ordeal/harness/internal/shrink"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
@@ -24,7 +24,7 @@ const (
 )
 
 // timelineOf returns a failed run without what follows its failure, and without its random numbers.
-func timelineOf(s *harness.Summary) (Timeline, error) {
+func timelineOf(s *runs.Summary) (Timeline, error) {
 	c, plan, err := shrink.Trim(s, caseLag)
 	if err != nil {
 		return Timeline{}, err
@@ -55,7 +55,7 @@ func timelineOf(s *harness.Summary) (Timeline, error) {
 
 // startingTimelines returns the timelines from which the search for a case starts, the smallest first.
 // Shrinking may have kept a run that failed only by luck, so larger ones follow.
-func startingTimelines(original, small *harness.Summary) ([]Timeline, error) {
+func startingTimelines(original, small *runs.Summary) ([]Timeline, error) {
 	smallest, smallErr := timelineOf(small)
 	whole, wholeErr := timelineOf(original)
 	if err := cmp.Or(smallErr, wholeErr); err != nil {
@@ -96,7 +96,7 @@ type witness struct {
 	timeline Timeline
 	// performed is the attempt of the timeline that has failed.
 	performed Timeline
-	summary   *harness.Summary
+	summary   *runs.Summary
 }
 
 // suspectsPerRound is the number of events that each round of the search adds to its suspects.

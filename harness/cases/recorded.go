@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/workloads"
 )
@@ -15,7 +15,7 @@ import (
 // repeats exactly on a build that behaves like its own.
 type Recorded struct {
 	// Config has the run's plan and settings, because a seed may generate others on another build.
-	Config harness.Config `json:"config"`
+	Config runs.Config `json:"config"`
 	// Requests is the result of requestsOf.
 	Requests []string `json:"requests,omitempty"`
 	// LastStage is the result of lastStageOf.
@@ -27,7 +27,7 @@ type Recorded struct {
 }
 
 // RecordOf returns the record of a failed run.
-func RecordOf(s *harness.Summary) Recorded {
+func RecordOf(s *runs.Summary) Recorded {
 	c := s.Config.WithoutFiles()
 	if s.Schedule != "" { // a process that has died may leave none
 		c = c.WithSchedule(s.Schedule)
@@ -56,13 +56,13 @@ func RecordOf(s *harness.Summary) Recorded {
 
 // pinChoices adds to c what the run s has left to its system. Another build may offer other settings,
 // or declare a weaker isolation level.
-func pinChoices(c *harness.Config, s *harness.Summary) {
+func pinChoices(c *runs.Config, s *runs.Summary) {
 	c.Settings = s.Settings
 	c.Consistency = cmp.Or(c.Consistency, s.Consistency)
 }
 
 // requestsOf names the kinds of operations that a run has sent, and those that have succeeded.
-func requestsOf(s *harness.Summary) (names []string) {
+func requestsOf(s *runs.Summary) (names []string) {
 	for _, kind := range slices.Sorted(maps.Keys(s.Successes)) {
 		names = append(names, string(kind))
 		if s.Successes[kind] > 0 {
@@ -74,7 +74,7 @@ func requestsOf(s *harness.Summary) (names []string) {
 
 // lastStageOf returns the name of the last stage that a failed run has needed to show its failure, or ""
 // if that is unknown. A passing run spends most of its time on the later ones.
-func lastStageOf(s *harness.Summary) string {
+func lastStageOf(s *runs.Summary) string {
 	violated := checkOf(s, IDOf(s)).Due
 	for _, stage := range slices.Backward(s.Stages) {
 		if stage.StartS <= s.FailureTime().Seconds() || slices.Contains(violated, stage.Name) {
@@ -85,13 +85,13 @@ func lastStageOf(s *harness.Summary) string {
 }
 
 // countUnfinished returns the number of checks without a result.
-func countUnfinished(s *harness.Summary) int {
+func countUnfinished(s *runs.Summary) int {
 	return xslices.Count(s.Due, func(c checker.DueCheck) bool { return c.State == checker.Unfinished })
 }
 
 // isRepeatedBy reports whether s has taken the same course as the recorded run, and has failed.
-func (r Recorded) isRepeatedBy(s *harness.Summary) bool {
-	recorded := harness.Summary{Verdict: checker.FAIL, TraceHash: r.TraceHash, HistoryHash: r.HistoryHash, Kind: r.Kind}
+func (r Recorded) isRepeatedBy(s *runs.Summary) bool {
+	recorded := runs.Summary{Verdict: checker.FAIL, TraceHash: r.TraceHash, HistoryHash: r.HistoryHash, Kind: r.Kind}
 	return s.TraceHash != "" && s.Reproduces(&recorded)
 }
 

@@ -3,7 +3,7 @@ package known
 import "slices"
 
 // Kinds of failure that the harness itself reports in Summary.Kind. Any other kind is the title of
-// the violated checker.Property or, for a panic, its harness.PanicSite.
+// the violated checker.Property or, for a panic, its runs.PanicSite.
 const (
 	// KindNoRecovery is an outage that the clients observe after the faults were healed.
 	KindNoRecovery = "the system does not recover"

@@ -15,8 +15,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
-	"ordeal/harness"
 	"ordeal/harness/results"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/browsertest"
 	"ordeal/internal/nodelog"
@@ -36,7 +36,7 @@ func TestBrowserPageLinksToViolation(t *testing.T) {
 	s.main(cli.ExitFail, "-shard=1/3 -seeds=2")
 	s.main(cli.ExitFail, "-shard=2/3 -seeds=2")
 	// A fake run has no logs, so its report is replaced.
-	reports, err := filepath.Glob(filepath.Join(s.dir, "*", results.RunsDir, "*", harness.ReportFile))
+	reports, err := filepath.Glob(filepath.Join(s.dir, "*", results.RunsDir, "*", runs.ReportFile))
 	require.NoError(t, err)
 	for _, file := range reports {
 		require.NoError(t, os.WriteFile(file, failureReport(t), 0o644))

@@ -13,8 +13,8 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"ordeal/harness"
 	"ordeal/harness/results"
+	"ordeal/harness/runs"
 )
 
 const (
@@ -61,7 +61,7 @@ func (c *command) open(ctx context.Context, inner bool) error {
 		}
 		lock.Close()
 	}
-	return errors.Join(c.invalidateJUnit(), harness.CheckSpace(c.Out, reserve))
+	return errors.Join(c.invalidateJUnit(), runs.CheckSpace(c.Out, reserve))
 }
 
 // checkRoot returns an error if -out holds something other than nightly runs of this system. An
@@ -70,7 +70,7 @@ func (c *command) open(ctx context.Context, inner bool) error {
 func (c *command) checkRoot() error {
 	entries, err := os.ReadDir(c.root)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return harness.Usagef("%v; choose another -out", err)
+		return runs.Usagef("%v; choose another -out", err)
 	}
 	shards, problems := results.FindShards(os.DirFS(c.root))
 	// The other flags are compared once the system is prepared, which may already write to the directory.
@@ -78,19 +78,19 @@ func (c *command) checkRoot() error {
 	for _, s := range shards {
 		if !strings.HasPrefix(s.Command, system+" ") && !strings.HasPrefix(s.Command, system+"@") {
 			other, _, _ := strings.Cut(s.Command, " -")
-			return harness.Usagef("the series in %s has tested the system of `%s`, not that of `%s`; no state was "+
+			return runs.Usagef("the series in %s has tested the system of `%s`, not that of `%s`; no state was "+
 				"changed; name that system (see -h), move the directory, or choose another -out", c.root, other, c.Name)
 		}
 	}
 	for _, e := range entries {
 		if e.Name() == results.StateFile {
-			return harness.Usagef("%s is the directory of one shard: choose its parent as -out", c.root)
+			return runs.Usagef("%s is the directory of one shard: choose its parent as -out", c.root)
 		}
 		// A shard that is just starting has a directory but no state, and a new volume has
 		// lost+found.
 		foreign := !strings.HasPrefix(e.Name(), "shard-") && e.Name() != "lost+found"
 		if foreign && len(shards)+len(problems) == 0 {
-			return harness.Usagef("refusing to use directory %s, which contains no %s: move it or choose another -out",
+			return runs.Usagef("refusing to use directory %s, which contains no %s: move it or choose another -out",
 				c.root, results.StateFile)
 		}
 	}
@@ -120,10 +120,10 @@ func (c *command) lock(ctx context.Context) (*flock.Flock, error) {
 	case errors.Is(err, context.Canceled):
 		return nil, err
 	case errors.Is(err, context.DeadlineExceeded):
-		return nil, harness.Usagef("shard %d is already running in %s: end that process and repeat this "+
+		return nil, runs.Usagef("shard %d is already running in %s: end that process and repeat this "+
 			"command, or give each process its own -shard", c.index, dir)
 	case err != nil:
-		return nil, harness.Usagef("%w; choose another -out", cmp.Or(mkdirErr, err))
+		return nil, runs.Usagef("%w; choose another -out", cmp.Or(mkdirErr, err))
 	}
 	return lock, nil
 }

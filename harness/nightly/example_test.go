@@ -11,14 +11,15 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/nightly"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 )
 
 // passingExecutor is an executor whose runs always pass.
 type passingExecutor struct{}
 
-func (passingExecutor) Run(context.Context, harness.Config) (*harness.Summary, error) {
-	return &harness.Summary{Verdict: checker.OK}, nil
+func (passingExecutor) Run(context.Context, runs.Config) (*runs.Summary, error) {
+	return &runs.Summary{Verdict: checker.OK}, nil
 }
 
 // Two shards run independently, and -merge combines their results into one exit code.

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/cases"
 	"ordeal/harness/internal/retired"
 	"ordeal/harness/known"
 	"ordeal/harness/results"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 )
 
@@ -40,7 +40,7 @@ const (
 
 // addOccurrence adds a run to the history of its finding. The tally must already include the run, and
 // the current nightly run must not.
-func (s *shard) addOccurrence(sum *harness.Summary, f *search.Finding) {
+func (s *shard) addOccurrence(sum *runs.Summary, f *search.Finding) {
 	n := s.Latest()
 	runs := s.Tally.Count()
 	if f.Status == known.StatusNew {

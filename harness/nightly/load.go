@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"ordeal/harness"
 	"ordeal/harness/results"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 )
@@ -60,7 +60,7 @@ func (c *command) newState() *results.Shard {
 // other flags.
 func (c *command) load(now time.Time) (*shard, error) {
 	unusable := func(err error) error {
-		return harness.Usagef("in %s: %v; no state was changed; move it elsewhere, or choose another -out", c.root, err)
+		return runs.Usagef("in %s: %v; no state was changed; move it elsewhere, or choose another -out", c.root, err)
 	}
 	fresh := c.newState()
 	root := os.DirFS(c.root)
@@ -122,7 +122,7 @@ func (c *command) checkID(all []*results.Shard, latest results.NightlyRun) error
 
 // usedIDError returns the usage error for an -id whose nightly run is over.
 func (c *command) usedIDError() error {
-	return harness.Usagef("-id=%s names an earlier nightly run; choose a new ID, such as the date and time", c.id)
+	return runs.Usagef("-id=%s names an earlier nightly run; choose a new ID, such as the date and time", c.id)
 }
 
 // chooseNightlyRun resumes the shard's own nightly run, joins the latest one of any shard, or begins the next.

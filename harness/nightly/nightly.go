@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 )
 
@@ -105,17 +105,17 @@ func (c *command) checkFlags() error {
 		return cli.RejectFlags(fs, true, "to a replay or with -nemesis=list", "shard", "id", "merge")
 	}
 	if c.Out == "" || c.For == 0 {
-		return harness.Usagef("-for=%v -out=%s: a nightly run requires a positive duration and a directory",
+		return runs.Usagef("-for=%v -out=%s: a nightly run requires a positive duration and a directory",
 			c.For, c.Out)
 	}
 	if c.Seed > firstSeedMax {
-		return harness.Usagef("-seed=%d: want at most %d, because readers of JSON round larger numbers",
+		return runs.Usagef("-seed=%d: want at most %d, because readers of JSON round larger numbers",
 			c.Seed, uint64(firstSeedMax))
 	}
 	if !c.merge {
 		var err error
 		if c.index, c.count, err = parseShard(c.shardText, os.Getenv); err != nil {
-			return harness.Usagef("-shard=%s: %w", c.shardText, err)
+			return runs.Usagef("-shard=%s: %w", c.shardText, err)
 		}
 	}
 	return cmp.Or(
@@ -149,7 +149,7 @@ func (c *command) defineFlags(now time.Time) {
 	fs.Lookup("seeds").Usage = "maximum `number` of seeds for each workload, in one shard and one nightly run"
 	c.SetDefault("for", defaultLength)
 	c.SetDefault("workload", "all")
-	c.SetDefault("out", filepath.Join(harness.DefaultOut, "nightly"))
+	c.SetDefault("out", filepath.Join(runs.DefaultOut, "nightly"))
 	c.SetDefault("keep", 0)
 	c.SetDefault("shrink", time.Duration(0))
 	fs.Lookup("shrink").Usage = "maximum CPU `time` for shrinking one run of each new failure at once, or " +

@@ -23,6 +23,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/harness/results"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 )
@@ -34,7 +35,7 @@ type fixture struct {
 	// kinds maps each failing seed to its kind of failure.
 	kinds map[uint64]string
 	// hook, if not nil, is called during each run.
-	hook func(harness.Config, *harness.Summary) error
+	hook func(runs.Config, *runs.Summary) error
 	// prepare, if not nil, changes the searcher as a system does.
 	prepare func(*cli.Command)
 	wall    bool
@@ -47,12 +48,12 @@ func newFixture(t testing.TB, kinds map[uint64]string) *fixture {
 }
 
 // Run fakes a run, which fails if f.kinds lists its seed. Higher seeds report shorter durations.
-func (f *fixture) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
-	sum := &harness.Summary{
+func (f *fixture) Run(_ context.Context, c runs.Config) (*runs.Summary, error) {
+	sum := &runs.Summary{
 		Verdict:       checker.OK,
 		TraceHash:     "c0ffee",
 		WallS:         1000 / float64(c.Seed),
-		SystemResults: harness.SystemResults{Reached: map[string]uint64{"split": 2, "merging": 0}},
+		SystemResults: runs.SystemResults{Reached: map[string]uint64{"split": 2, "merging": 0}},
 	}
 	if kind := f.kinds[c.Seed]; kind != "" {
 		sum.Verdict = checker.FAIL
@@ -203,7 +204,7 @@ func TestKeptRunsAreBounded(t *testing.T) {
 	for _, wall := range []bool{false, true} {
 		s := newFixture(t, map[uint64]string{})
 		s.wall = wall
-		s.hook = func(c harness.Config, sum *harness.Summary) error {
+		s.hook = func(c runs.Config, sum *runs.Summary) error {
 			sum.WallS = 2
 			if c.Seed == 112 {
 				sum.WallS = 1
@@ -240,7 +241,7 @@ func TestSearchFlagsApply(t *testing.T) {
 func TestRunWhoseReplayDiffers(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read"})
-	s.hook = func(c harness.Config, sum *harness.Summary) error { sum.TraceHash = c.Out; return nil }
+	s.hook = func(c runs.Config, sum *runs.Summary) error { sum.TraceHash = c.Out; return nil }
 	require.Contains(t, s.main(cli.ExitFail, "-seeds=1"), "replay diverged: recorded trace")
 	require.Contains(t, s.read(results.IndexFile), "replay diverged: recorded trace")
 }
@@ -250,7 +251,7 @@ func TestRunWhoseReplayDiffers(t *testing.T) {
 func TestInterruptedShardResumes(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	s.hook = func(c harness.Config, _ *harness.Summary) error {
+	s.hook = func(c runs.Config, _ *runs.Summary) error {
 		if c.Seed == 103 {
 			return syscall.ENOSPC
 		}
@@ -281,14 +282,14 @@ func TestInterruptedShardResumes(t *testing.T) {
 func (f *fixture) rebuild(version string) {
 	file := filepath.Join(f.t.TempDir(), "server")
 	require.NoError(f.t, os.WriteFile(file, []byte(version), 0o644))
-	f.prepare = func(d *cli.Command) { d.Build.Files = []harness.BuildFile{{Path: file}} }
+	f.prepare = func(d *cli.Command) { d.Build.Files = []runs.BuildFile{{Path: file}} }
 }
 
 // passIf makes the runs pass for which the condition holds.
-func (f *fixture) passIf(condition func(harness.Config) bool) {
-	f.hook = func(c harness.Config, sum *harness.Summary) error {
+func (f *fixture) passIf(condition func(runs.Config) bool) {
+	f.hook = func(c runs.Config, sum *runs.Summary) error {
 		if condition(c) {
-			*sum = harness.Summary{Verdict: checker.OK}
+			*sum = runs.Summary{Verdict: checker.OK}
 		}
 		return nil
 	}
@@ -306,15 +307,15 @@ func TestFindingsBecomeSeenBeforeAndFixed(t *testing.T) {
 	}
 	s.rebuild("first")
 	night(cli.ExitFail, 100, "new")
-	require.FileExists(t, filepath.Join(s.dir, "shard-0/runs/register-102", harness.CaseFile), "the faster run")
+	require.FileExists(t, filepath.Join(s.dir, "shard-0/runs/register-102", runs.CaseFile), "the faster run")
 	night(cli.ExitFail, 1, "seen before")
 
 	s.rebuild("unrelated change")
-	s.passIf(func(c harness.Config) bool { return c.SecondSeed%2 == 0 })
+	s.passIf(func(c runs.Config) bool { return c.SecondSeed%2 == 0 })
 	night(cli.ExitFail, 1, "seen before")
 
 	s.rebuild("fix")
-	s.passIf(func(harness.Config) bool { return true })
+	s.passIf(func(runs.Config) bool { return true })
 	night(cli.ExitOK, 1, "fixed")
 	require.Contains(t, s.report().Findings[0].History.Fixed, "20 attempts passed")
 	require.Contains(t, s.read(results.IndexFile), `<tr class="fixed"><td><span class="badge">fixed</span>`)
@@ -332,7 +333,7 @@ func TestFailureThatOnlyItsSeedShowsStaysOpen(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{139: "stale read"})
 	s.rebuild("first")
-	s.passIf(func(c harness.Config) bool { return c.SecondSeed != 0 })
+	s.passIf(func(c runs.Config) bool { return c.SecondSeed != 0 })
 	s.main(cli.ExitFail, "-seeds=40")
 
 	s.rebuild("unrelated change")
@@ -363,7 +364,7 @@ func TestStateIsBounded(t *testing.T) {
 	}
 	require.Len(t, s.NightlyRuns, results.NightlyRunsMax)
 	for i := range uint64(512) {
-		s.markDone(harness.Config{Workload: "register", Seed: i ^ 7})
+		s.markDone(runs.Config{Workload: "register", Seed: i ^ 7})
 	}
 	require.Empty(t, s.Done["register"].Ahead)
 	require.Equal(t, uint64(512), s.Done["register"].Next)
@@ -426,7 +427,7 @@ func TestMergeMarksIncompleteShards(t *testing.T) {
 func TestSameShardTwice(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	s.hook = func(harness.Config, *harness.Summary) error {
+	s.hook = func(runs.Config, *runs.Summary) error {
 		before := s.files()
 		require.Contains(t, s.main(cli.ExitUsage, "-seeds=1"), "shard 0 is already running")
 		require.Equal(t, before, s.files())

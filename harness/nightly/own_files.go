@@ -5,8 +5,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"ordeal/harness"
 	"ordeal/harness/results"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 )
 
@@ -15,7 +15,7 @@ import (
 var publishedFiles = []struct{ name, mark string }{
 	{results.IndexFile, "Ordeal</title>"},
 	{results.JUnitFile, `name="ordeal`},
-	{harness.CoveragePage, "Ordeal</title>"},
+	{runs.CoveragePage, "Ordeal</title>"},
 }
 
 // checkPublished returns a usage error if publishing would replace a file that Ordeal has not written.
@@ -23,7 +23,7 @@ func (c *command) checkPublished() error {
 	for _, file := range publishedFiles {
 		path := filepath.Join(c.root, file.name)
 		if text, _ := os.ReadFile(path); len(text) > 0 && !bytes.Contains(text, []byte(file.mark)) {
-			return harness.Usagef("refusing to replace %s, which Ordeal has not written: "+
+			return runs.Usagef("refusing to replace %s, which Ordeal has not written: "+
 				"move it or choose another -out", path)
 		}
 	}

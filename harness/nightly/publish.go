@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/results"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/phrase"
 )
@@ -36,7 +36,7 @@ func (c *command) page() *results.Page {
 func (c *command) publish(p *results.Page) error {
 	p.Nightly.SetReplayCommands(c.replayCommand)
 	junit := p.Nightly.JUnit()
-	pageErr := harness.ReplaceFile(filepath.Join(c.root, results.IndexFile), p.Write)
+	pageErr := runs.ReplaceFile(filepath.Join(c.root, results.IndexFile), p.Write)
 	junitErr := junit.Write(filepath.Join(c.root, results.JUnitFile))
 	coverageErr := p.Nightly.Tally.Coverage.Write(c.root)
 	var copyErr error
@@ -51,11 +51,11 @@ func (c *command) publish(p *results.Page) error {
 func (c *command) mergeShards() error {
 	p := c.page()
 	if len(p.Problems) > 0 {
-		return harness.Usagef("cannot merge the shards in %s: %v; move that shard's directory elsewhere to "+
+		return runs.Usagef("cannot merge the shards in %s: %v; move that shard's directory elsewhere to "+
 			"merge the others", c.root, p.Problems[0])
 	}
 	if p.Nightly == nil {
-		return harness.Usagef("no %s found under %s: -out must be the directory that holds the shards",
+		return runs.Usagef("no %s found under %s: -out must be the directory that holds the shards",
 			results.StateFile, c.root)
 	}
 

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/results"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 )
@@ -174,7 +174,7 @@ func TestSeedThatJSONRoundsIsRefused(t *testing.T) {
 func TestNextNightTakesOverUnfinishedSeeds(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	s.hook = func(harness.Config, *harness.Summary) error { return syscall.ENOSPC }
+	s.hook = func(runs.Config, *runs.Summary) error { return syscall.ENOSPC }
 	require.Contains(t, s.main(cli.ExitInconclusive, "-id=monday"), "is full; free some space")
 	s.edit("shard-0", func(state *results.Shard) { state.Done["register"] = results.SeedSet{Next: 5, Ahead: []uint64{6}} })
 	s.hook = nil
@@ -186,7 +186,7 @@ func TestRunThatEndsWithTheJobIsRepeated(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "node exited"})
 	ctx, signal := context.WithCancel(t.Context())
-	s.hook = func(harness.Config, *harness.Summary) error {
+	s.hook = func(runs.Config, *runs.Summary) error {
 		signal()
 		return nil
 	}
@@ -225,7 +225,7 @@ func TestRepeatedCheckKeepsTheExampleOfAnotherFinding(t *testing.T) {
 	findings := s.report().Findings
 	require.Len(t, findings, 2)
 	for _, f := range findings {
-		example, err := harness.ReadSummary(filepath.Join(s.dir, f.Example.Dir))
+		example, err := runs.ReadSummary(filepath.Join(s.dir, f.Example.Dir))
 		require.NoError(t, err)
 		require.Equal(t, f.Name, example.Cause().Name)
 		require.Equal(t, 1, f.Runs)
@@ -240,7 +240,7 @@ func TestBaselineAfterFailedCheckCountsOncePerNight(t *testing.T) {
 		checkSetup(d)
 		d.Baseline = time.Second
 	}
-	s.hook = func(_ harness.Config, sum *harness.Summary) error {
+	s.hook = func(_ runs.Config, sum *runs.Summary) error {
 		sum.Ops.OK = 100
 		return nil
 	}

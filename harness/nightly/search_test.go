@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/cases"
 	"ordeal/harness/known"
 	"ordeal/harness/results"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/world"
 )
@@ -25,7 +25,7 @@ import (
 func TestNewFailureDoesNotJoinKnownOne(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read", 101: "stale read", 103: "stale read"})
-	s.hook = func(c harness.Config, sum *harness.Summary) error {
+	s.hook = func(c runs.Config, sum *runs.Summary) error {
 		sum.WallS = float64(c.Seed)
 		if c.Seed == 103 {
 			sum.Reasons = []string{"stale read of k2"}
@@ -52,9 +52,9 @@ func TestNewFailureDoesNotJoinKnownOne(t *testing.T) {
 func TestGapOfAKnownFailure(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read", 104: "stale read"})
-	s.hook = func(_ harness.Config, sum *harness.Summary) error {
+	s.hook = func(_ runs.Config, sum *runs.Summary) error {
 		if sum.Verdict == checker.FAIL {
-			sum.Gaps = []harness.Gap{{Name: harness.GapRecheck, Reason: "too few reads"}}
+			sum.Gaps = []runs.Gap{{Name: runs.GapRecheck, Reason: "too few reads"}}
 		}
 		return nil
 	}
@@ -66,7 +66,7 @@ func TestGapOfAKnownFailure(t *testing.T) {
 
 	s.prepare = func(d *cli.Command) {
 		d.Validate = func() error { // only servers have the flag
-			d.Options[harness.WithoutOption] = harness.GapRecheck
+			d.Options[runs.WithoutOption] = runs.GapRecheck
 			return nil
 		}
 	}
@@ -95,7 +95,7 @@ func TestRunWithoutFaultsComesFirst(t *testing.T) {
 	s.prepare = func(d *cli.Command) { d.Baseline = time.Second }
 	s.main(cli.ExitFail, "-seeds=5")
 	s.main(cli.ExitFail, "-seeds=1")
-	want := []string{"register-100-no-faults", harness.ReplayDir, "register-101-no-faults", "register-101"}
+	want := []string{"register-100-no-faults", runs.ReplayDir, "register-101-no-faults", "register-101"}
 	require.Equal(t, want, s.performed)
 	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100-no-faults"))
 }
@@ -106,14 +106,14 @@ func TestRunsAreAllocatedAndShared(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
 	s.prepare = func(d *cli.Command) { d.SharesCluster = true }
-	runs := map[string]int{}
+	counts := map[string]int{}
 	shared := 0
 	interruptAt := 10
-	s.hook = func(c harness.Config, _ *harness.Summary) error {
-		if len(runs) == interruptAt {
-			return harness.Usagef("%w", errors.ErrUnsupported)
+	s.hook = func(c runs.Config, _ *runs.Summary) error {
+		if len(counts) == interruptAt {
+			return runs.Usagef("%w", errors.ErrUnsupported)
 		}
-		runs[filepath.Base(c.Out)]++
+		counts[filepath.Base(c.Out)]++
 		shared += min(1, len(c.Companions))
 		require.EqualValues(t, 1, c.Seed%2, "the seed belongs to this shard")
 		return nil
@@ -123,10 +123,10 @@ func TestRunsAreAllocatedAndShared(t *testing.T) {
 	interruptAt = 40
 	s.main(cli.ExitUsage, args)
 
-	require.Len(t, runs, 40)
+	require.Len(t, counts, 40)
 	require.Equal(t, 40, s.report().Tally.Count(checker.OK))
 	queues := 0
-	for name := range runs {
+	for name := range counts {
 		queues += strings.Count(name, "queue")
 	}
 	require.InDelta(t, 20, queues, 1)
@@ -136,7 +136,7 @@ func TestRunsAreAllocatedAndShared(t *testing.T) {
 func TestInternalErrorsKeepTheirRuns(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	s.hook = func(c harness.Config, _ *harness.Summary) error {
+	s.hook = func(c runs.Config, _ *runs.Summary) error {
 		switch c.Seed {
 		case 100:
 			panic("planted")
@@ -172,11 +172,11 @@ func TestFailedCheckBecomesFinding(t *testing.T) {
 	s.main(cli.ExitFail, "-shard=1/2 -seeds=5")
 	text := s.main(cli.ExitFail, "-shard=1/2 -seeds=5")
 	require.Regexp(t, `2  FAIL +seen before +check-1 +panic at the first start`, text)
-	kept, err := filepath.Glob(filepath.Join(s.dir, "shard-1/runs/*", harness.SummaryFile))
+	kept, err := filepath.Glob(filepath.Join(s.dir, "shard-1/runs/*", runs.SummaryFile))
 	require.NoError(t, err)
 	require.Equal(t, []string{
-		filepath.Join(s.dir, "shard-1/runs/check-1", harness.SummaryFile),
-		filepath.Join(s.dir, "shard-1/runs/check-2", harness.SummaryFile),
+		filepath.Join(s.dir, "shard-1/runs/check-1", runs.SummaryFile),
+		filepath.Join(s.dir, "shard-1/runs/check-2", runs.SummaryFile),
 	}, kept)
 	require.EqualValues(t, 101, s.report().Shards[1].First)
 }
@@ -186,7 +186,7 @@ func TestSearchContinuesAfterCheckFailsUnderFaults(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read"})
 	s.prepare = checkSetup
-	s.hook = func(_ harness.Config, sum *harness.Summary) error {
+	s.hook = func(_ runs.Config, sum *runs.Summary) error {
 		sum.Ops.OK = 100
 		sum.Faults = []world.FaultRecord{{Kind: "kill", TookEffect: true}}
 		return nil
@@ -203,7 +203,7 @@ func TestFindingIsFixedByTheCaseOfItsCause(t *testing.T) {
 	s := newFixture(t, nil)
 	build := func(symptoms ...string) {
 		s.rebuild(fmt.Sprint(symptoms))
-		s.hook = func(_ harness.Config, sum *harness.Summary) error {
+		s.hook = func(_ runs.Config, sum *runs.Summary) error {
 			for i, symptom := range symptoms {
 				sum.Verdict, sum.Kind, sum.Reasons = checker.FAIL, symptoms[0], symptoms
 				f := known.Failure{Name: symptom, Symptom: symptom, Status: known.StatusNew, AtS: float64(9 - i)}
@@ -214,7 +214,7 @@ func TestFindingIsFixedByTheCaseOfItsCause(t *testing.T) {
 	}
 	build("stale read", "lost write")
 	s.main(cli.ExitFail, "-seeds=1")
-	path := filepath.Join(s.dir, "shard-0/runs/register-100", harness.CaseFile)
+	path := filepath.Join(s.dir, "shard-0/runs/register-100", runs.CaseFile)
 	c, err := cases.Read(path)
 	require.NoError(t, err)
 	c.Untested = []string{"lost write"}

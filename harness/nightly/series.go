@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
 	"ordeal/harness/results"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 )
 
@@ -28,40 +28,40 @@ const (
 )
 
 // isFromCase reports whether a run is an attempt of one of the cases that precede the search.
-func isFromCase(sum *harness.Summary) bool {
+func isFromCase(sum *runs.Summary) bool {
 	return strings.HasPrefix(filepath.Base(sum.RunDir), search.CaseRunPrefix)
 }
 
 // position returns the position of a run's seed among the shard's seeds of the current nightly run.
-func (s *shard) position(c harness.Config) uint64 { return (c.Seed - s.First) / uint64(s.Count) }
+func (s *shard) position(c runs.Config) uint64 { return (c.Seed - s.First) / uint64(s.Count) }
 
 // IsDone implements search.Series.
-func (s *shard) IsDone(c harness.Config) bool {
+func (s *shard) IsDone(c runs.Config) bool {
 	// Each nightly run begins without faults, even if it has taken over the seeds of an unfinished one.
 	isFirstBaseline := s.isBaseline(c) && s.Latest().Runs == 0
 	return !isFirstBaseline && s.Done[c.Workload].Contains(s.position(c))
 }
 
 // isBaseline reports whether a run is one of those without faults that precede the runs with faults.
-func (s *shard) isBaseline(c harness.Config) bool {
+func (s *shard) isBaseline(c runs.Config) bool {
 	return c.Nemesis == search.NoFaults && s.c.Nemesis != search.NoFaults
 }
 
 // markDone records that a run has finished.
-func (s *shard) markDone(c harness.Config) {
+func (s *shard) markDone(c runs.Config) {
 	s.Done[c.Workload] = s.Done[c.Workload].With(s.position(c))
 }
 
 // Admit implements search.Series. It refuses a run whose end may be due to a full disk or to the scheduler, which
 // also signals the servers. The shard repeats such a run when it resumes.
-func (s *shard) Admit(ctx context.Context, sum *harness.Summary) (bool, error) {
+func (s *shard) Admit(ctx context.Context, sum *runs.Summary) (bool, error) {
 	if sum.HasNewFailure() || sum.Verdict == checker.INCONCLUSIVE {
 		select {
 		case <-ctx.Done():
 		case <-time.After(signalDelayMax):
 		}
 	}
-	if err := harness.CheckSpace(s.path(""), reserve); err != nil || ctx.Err() != nil {
+	if err := runs.CheckSpace(s.path(""), reserve); err != nil || ctx.Err() != nil {
 		return false, err
 	}
 	if !s.isPreliminary(sum) && !s.isBaseline(sum.Config) {
@@ -77,13 +77,13 @@ func (s *shard) Admit(ctx context.Context, sum *harness.Summary) (bool, error) {
 
 // isPreliminary reports whether a run precedes the search, and has none of the shard's seeds. The check of the
 // setup has a plan of its own.
-func (s *shard) isPreliminary(sum *harness.Summary) bool {
+func (s *shard) isPreliminary(sum *runs.Summary) bool {
 	return isFromCase(sum) || sum.Config.Schedule != s.Schedule
 }
 
 // Record implements search.Series. It saves the state when that is due, and then removes the directory
 // that the run has made obsolete, if any.
-func (s *shard) Record(ctx context.Context, sum *harness.Summary, f *search.Finding) error {
+func (s *shard) Record(ctx context.Context, sum *runs.Summary, f *search.Finding) error {
 	obsolete := ""
 	if isFromCase(sum) { // the next nightly run reuses the case's directory
 		if err := s.adopt(sum); err != nil {
@@ -111,12 +111,12 @@ func (s *shard) Record(ctx context.Context, sum *harness.Summary, f *search.Find
 	if obsolete == sum.RunDir {
 		sum.RunDir = ""
 	}
-	return harness.RemoveRun(obsolete)
+	return runs.RemoveRun(obsolete)
 }
 
 // noteFailures reports whether a run of the finding f is the first of this process with another new failure.
 // The finding would not show that one.
-func (s *shard) noteFailures(sum *harness.Summary, f *search.Finding) (hasOther bool) {
+func (s *shard) noteFailures(sum *runs.Summary, f *search.Finding) (hasOther bool) {
 	for _, other := range sum.Failures {
 		if other.Status == known.StatusNew && other.Name != f.Name && !slices.Contains(s.otherFailures, other.Name) {
 			s.otherFailures = append(s.otherFailures, other.Name)
@@ -127,7 +127,7 @@ func (s *shard) noteFailures(sum *harness.Summary, f *search.Finding) (hasOther 
 }
 
 // countRun adds a finished run to the current nightly run.
-func (s *shard) countRun(sum *harness.Summary) {
+func (s *shard) countRun(sum *runs.Summary) {
 	if !s.isPreliminary(sum) {
 		s.markDone(sum.Config)
 	}
@@ -145,10 +145,10 @@ func (s *shard) countRun(sum *harness.Summary) {
 // chooseExample makes a run the example of its finding if it is the first since a fix, or the fastest.
 // It shrinks a new example if -shrink is set. It returns the directory that is no longer needed, or "".
 // That is either the run's own directory, or that of the replaced example unless it is a bug or has a case.
-func (s *shard) chooseExample(ctx context.Context, sum *harness.Summary, f *search.Finding) (obsolete string) {
+func (s *shard) chooseExample(ctx context.Context, sum *runs.Summary, f *search.Finding) (obsolete string) {
 	// A faster run does not replace one whose replay has diverged, which is the evidence of another
 	// bug, nor one with a case, which has taken longer to make than the run.
-	_, caseErr := os.Stat(s.path(path.Join(f.Example.Dir, harness.CaseFile)))
+	_, caseErr := os.Stat(s.path(path.Join(f.Example.Dir, runs.CaseFile)))
 	replaceable := f.Example.Divergence == "" && caseErr != nil
 	dir := path.Join(results.RunsDir, filepath.Base(sum.RunDir))
 	occurrences := f.History.ByNightlyRun[s.Latest().Number]

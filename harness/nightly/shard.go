@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/results"
+	"ordeal/harness/runs"
 )
 
 // The state of a shard is saved after each
@@ -121,23 +121,23 @@ func (s *shard) search(ctx context.Context) (notes []string, err error) {
 
 // adopt moves a run that has preceded the search into the shard, under a name that no later nightly run
 // uses. A shard that resumes repeats the run, which may then replace no other failure, and no case.
-func (s *shard) adopt(sum *harness.Summary) error {
+func (s *shard) adopt(sum *runs.Summary) error {
 	first := path.Join(results.RunsDir, fmt.Sprintf("%s-%d", filepath.Base(sum.RunDir), s.Latest().Number))
 	name := first
 	isTaken := func() bool {
-		earlier, err := harness.ReadSummary(s.path(name))
+		earlier, err := runs.ReadSummary(s.path(name))
 		return err == nil && earlier.Cause().Name != sum.Cause().Name
 	}
 	for n := 2; isTaken(); n++ {
 		name = fmt.Sprintf("%s-%d", first, n)
 	}
 	dir := s.path(name)
-	if _, err := os.Stat(filepath.Join(dir, harness.CaseFile)); err == nil {
+	if _, err := os.Stat(filepath.Join(dir, runs.CaseFile)); err == nil {
 		repetition := sum.RunDir
 		sum.RunDir = dir
-		return harness.RemoveRun(repetition)
+		return runs.RemoveRun(repetition)
 	}
-	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o755), harness.RemoveRun(dir)); err != nil {
+	if err := errors.Join(os.MkdirAll(filepath.Dir(dir), 0o755), runs.RemoveRun(dir)); err != nil {
 		return err
 	}
 	return s.c.Runner().MoveRun(sum, dir)
@@ -156,7 +156,7 @@ func (s *shard) save(publish bool) error {
 		s.Updated = s.saved
 		s.Latest().Elapsed = s.saved.Sub(s.resumed)
 	}
-	err := harness.ReplaceSyncedFile(s.path(results.StateFile), func(w io.Writer) error {
+	err := runs.ReplaceSyncedFile(s.path(results.StateFile), func(w io.Writer) error {
 		return json.NewEncoder(w).Encode(s.Shard)
 	})
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
 // headMax is the number of bytes of a page that are searched for its title.
@@ -17,10 +17,10 @@ const headMax = 4 << 10
 // readCheckedHistory describes a history checked by `ordeal check`, based on the report in a
 // directory. ok is false for any other directory, including that of a run, which has a summary.
 func readCheckedHistory(dir fs.FS, name string) (run Run, ok bool) {
-	if _, err := fs.Stat(dir, path.Join(name, harness.SummaryFile)); err == nil {
+	if _, err := fs.Stat(dir, path.Join(name, runs.SummaryFile)); err == nil {
 		return Run{}, false
 	}
-	f, err := dir.Open(path.Join(name, harness.ReportFile))
+	f, err := dir.Open(path.Join(name, runs.ReportFile))
 	if err != nil {
 		return Run{}, false
 	}
@@ -39,7 +39,7 @@ func readCheckedHistory(dir fs.FS, name string) (run Run, ok bool) {
 		return Run{}, false
 	}
 	file := strings.Join(parts[2:len(parts)-1], " · ") // its name may contain the separator
-	s := &harness.Summary{
+	s := &runs.Summary{
 		Verdict:  checker.Verdict(parts[0]),
 		Workload: parts[1],
 		Reasons:  []string{"history " + file},

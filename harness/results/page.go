@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/internal/webstyle"
 	"ordeal/internal/xslices"
@@ -32,7 +32,7 @@ var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
 	"isURL":    func(link string) bool { return strings.Contains(link, "://") },
 	"round":    func(d time.Duration) time.Duration { return d.Round(time.Second) },
 	"clock":    func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") },
-	"verdicts": func() []checker.Verdict { return harness.Verdicts },
+	"verdicts": func() []checker.Verdict { return runs.Verdicts },
 }).Parse(pageText))
 
 // Page is the index of a directory: the merged nightly run, if there is one, and a list of runs.
@@ -100,8 +100,8 @@ func (p *Page) isInShard(r Run) bool {
 // Link returns the address of the most informative file of the run in dir. That is the report if
 // there is one, else the crash file, else the summary.
 func (p *Page) Link(dir string) string {
-	link := url.URL{Path: dir + "/" + harness.SummaryFile}
-	for _, name := range []string{harness.ReportFile, harness.CrashFile} {
+	link := url.URL{Path: dir + "/" + runs.SummaryFile}
+	for _, name := range []string{runs.ReportFile, runs.CrashFile} {
 		if _, err := fs.Stat(p.fsys, dir+"/"+name); err == nil {
 			link.Path = dir + "/" + name
 			break

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/internal/phrase"
 )
@@ -29,7 +29,7 @@ const (
 
 // Run describes a run found in the directory.
 type Run struct {
-	*harness.Summary
+	*runs.Summary
 	// Path is the run's directory, relative to the root.
 	Path string
 	// At is when the summary, or the report of a checked history, was last written.
@@ -41,7 +41,7 @@ type Run struct {
 }
 
 // findRuns returns the runs under a directory, newest first, and the paths of unreadable summaries.
-func findRuns(dir fs.FS) (runs []Run, broken []string, err error) {
+func findRuns(dir fs.FS) (found []Run, broken []string, err error) {
 	err = fs.WalkDir(dir, ".", func(name string, e fs.DirEntry, err error) error {
 		switch {
 		case err != nil && name == ".":
@@ -50,42 +50,42 @@ func findRuns(dir fs.FS) (runs []Run, broken []string, err error) {
 		case e.IsDir() && strings.Count(name, "/") >= depthMax:
 			return fs.SkipDir
 		case e.IsDir():
-		case e.Name() == harness.ReportFile:
+		case e.Name() == runs.ReportFile:
 			if run, ok := readCheckedHistory(dir, path.Dir(name)); ok {
-				runs = append(runs, run)
+				found = append(found, run)
 			}
-		case e.Name() == harness.SummaryFile:
+		case e.Name() == runs.SummaryFile:
 			if run, err := readRun(dir, path.Dir(name)); err == nil {
-				runs = append(runs, run)
+				found = append(found, run)
 			} else if !errors.Is(err, fs.ErrNotExist) { // a passing run removes its directory
 				broken = append(broken, name)
 			}
 		}
 		return nil
 	})
-	slices.SortStableFunc(runs, func(a, b Run) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(a.Path, b.Path)) })
-	return runs, broken, err
+	slices.SortStableFunc(found, func(a, b Run) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(a.Path, b.Path)) })
+	return found, broken, err
 }
 
 // readRun reads the run in a directory.
 func readRun(dir fs.FS, name string) (Run, error) {
-	file := path.Join(name, harness.SummaryFile)
+	file := path.Join(name, runs.SummaryFile)
 	info, err := fs.Stat(dir, file)
 	if err != nil {
 		return Run{}, err
 	}
 	if info.Size() > summaryMax {
-		return Run{}, fmt.Errorf("%s is too large (%d bytes)", harness.SummaryFile, info.Size())
+		return Run{}, fmt.Errorf("%s is too large (%d bytes)", runs.SummaryFile, info.Size())
 	}
 	b, err := fs.ReadFile(dir, file)
 	if err != nil {
-		return Run{}, fmt.Errorf("read %s: %w", harness.SummaryFile, err)
+		return Run{}, fmt.Errorf("read %s: %w", runs.SummaryFile, err)
 	}
 	r := Run{Path: name, At: info.ModTime()}
-	if r.Summary, err = harness.DecodeSummary(b); err != nil {
-		return Run{}, fmt.Errorf("read %s: %w", harness.SummaryFile, err)
+	if r.Summary, err = runs.DecodeSummary(b); err != nil {
+		return Run{}, fmt.Errorf("read %s: %w", runs.SummaryFile, err)
 	}
-	_, err = fs.Stat(dir, path.Join(name, harness.ReportFile))
+	_, err = fs.Stat(dir, path.Join(name, runs.ReportFile))
 	r.HasReport = err == nil
 	return r, nil
 }
@@ -106,16 +106,16 @@ func (r Run) matches(q url.Values) bool {
 // systemFinding is a finding among the runs of one system.
 type systemFinding struct {
 	*search.Finding
-	System harness.Subject
+	System runs.Subject
 }
 
 // findingsOf returns the findings of each system. The example of a finding is its fastest run that
 // has a report. Shrunk and replayed runs are not counted.
 func findingsOf(all []Run) (rows []systemFinding) {
-	runs := slices.DeleteFunc(slices.Clone(all), func(r Run) bool {
-		return r.Recorded || harness.IsNestedRun(path.Base(r.Path))
+	found := slices.DeleteFunc(slices.Clone(all), func(r Run) bool {
+		return r.Recorded || runs.IsNestedRun(path.Base(r.Path))
 	})
-	slices.SortStableFunc(runs, func(a, b Run) int {
+	slices.SortStableFunc(found, func(a, b Run) int {
 		switch {
 		case a.HasReport == b.HasReport:
 			return cmp.Compare(a.WallS, b.WallS)
@@ -125,9 +125,9 @@ func findingsOf(all []Run) (rows []systemFinding) {
 		return 1
 	})
 
-	var systems []harness.Subject
-	bySystem := map[harness.Subject]*search.Findings{}
-	for _, r := range runs {
+	var systems []runs.Subject
+	bySystem := map[runs.Subject]*search.Findings{}
+	for _, r := range found {
 		if bySystem[r.System] == nil {
 			bySystem[r.System] = new(search.Findings)
 			systems = append(systems, r.System)
@@ -136,7 +136,7 @@ func findingsOf(all []Run) (rows []systemFinding) {
 			f.Example.Dir = r.Path // the directory may have moved since the run
 		}
 	}
-	slices.SortFunc(systems, func(a, b harness.Subject) int { return cmp.Compare(a.String(), b.String()) })
+	slices.SortFunc(systems, func(a, b runs.Subject) int { return cmp.Compare(a.String(), b.String()) })
 	for _, system := range systems {
 		for _, f := range bySystem[system].Sorted() {
 			rows = append(rows, systemFinding{Finding: f, System: system})

@@ -16,9 +16,9 @@ import (
 	"github.com/gofrs/flock"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/internal/retired"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 )
 
@@ -161,7 +161,7 @@ func (s *Shard) Compatible(o *Shard) error {
 func (s *Shard) wordsFor(o *Shard) []string {
 	return slices.DeleteFunc(strings.Fields(s.Command), func(word string) bool {
 		flag, _, _ := strings.Cut(strings.TrimPrefix(word, "-"), "=")
-		return flag == harness.WithoutOption || ((s.isMigrated || o.isMigrated) && retired.IsRespelled(flag))
+		return flag == runs.WithoutOption || ((s.isMigrated || o.isMigrated) && retired.IsRespelled(flag))
 	})
 }
 
@@ -229,7 +229,7 @@ func isValidFinding(f *search.Finding) bool {
 		return false
 	}
 	statuses := []known.Status{known.StatusNew, known.StatusKnown, known.StatusDocumented}
-	validVerdict := f.Verdict != checker.OK && slices.Contains(harness.Verdicts, checker.StoredVerdict(f.Verdict))
+	validVerdict := f.Verdict != checker.OK && slices.Contains(runs.Verdicts, checker.StoredVerdict(f.Verdict))
 	// The shard may later remove this directory, so it must not lead outside of RunsDir.
 	validDir := path.Dir(f.Example.Dir) == RunsDir && fs.ValidPath(f.Example.Dir)
 	return f.History.ByNightlyRun != nil && validVerdict && validDir && slices.Contains(statuses, f.Status)

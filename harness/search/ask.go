@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/runs"
 )
 
 // The values of cases.Question.Budget. A system in this process has invariants that notice a bug at
@@ -67,7 +67,7 @@ func (vf verifier) answer(ctx context.Context, question cases.Question) (a cases
 	}
 	a, err = vf.tester().Ask(ctx, question)
 	if err == nil && a.Outcome == cases.StillFails && question.Out != "" && c.Rate.Failures > 0 {
-		err = c.Write(filepath.Join(question.Out, harness.CaseFile))
+		err = c.Write(filepath.Join(question.Out, runs.CaseFile))
 	}
 	isOther := a.Outcome == cases.CannotTell && a.Run != nil && a.Run.HasNewFailure()
 	if err == nil && isOther && strings.HasPrefix(filepath.Base(question.Out), CaseRunPrefix) {
@@ -84,11 +84,11 @@ const failureNameMax = 60
 
 // renameAfterFailure moves an attempt of a case that has met another failure out of the case's
 // directory, whose name is that of an unrelated bug.
-func (vf verifier) renameAfterFailure(s *harness.Summary) error {
+func (vf verifier) renameAfterFailure(s *runs.Summary) error {
 	name := nameSeparators.ReplaceAllString(strings.ToLower(s.Cause().Name), "-")
 	name = strings.Trim(name[:min(len(name), failureNameMax)], "-")
 	dir := filepath.Join(vf.Out, fmt.Sprintf("%sfound-%s-%d%s", CaseRunPrefix, name, s.Seed, vf.Suffix))
-	if err := harness.RemoveRun(dir); err != nil {
+	if err := runs.RemoveRun(dir); err != nil {
 		return err
 	}
 	return vf.Runner().MoveRun(s, dir)
@@ -191,7 +191,7 @@ func (vf verifier) timelineFor(c *cases.Case) (_ cases.Timeline, unusable string
 			}
 		case inCase == inSearcher && want == have:
 		case !isPerRun:
-			want = harness.PublicOption(name, cmp.Or(want, vf.Defaults[name]))
+			want = runs.PublicOption(name, cmp.Or(want, vf.Defaults[name]))
 			return t, fmt.Sprintf("the case needs -%s=%s; run it with `ordeal replay`", name, want)
 		case !inCase:
 			t.Options[name] = vf.Defaults[name]

@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
 	"ordeal/harness/cases"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 )
 
 func TestOptionsOfACase(t *testing.T) {
@@ -126,10 +126,10 @@ func TestResultsOfTheCorpus(t *testing.T) {
 			dir = s.results.Findings[0].Example.Dir
 			require.Regexp(t, `^case-found-panic-\d+$`, filepath.Base(dir))
 		}
-		saved, err := harness.ReadSummary(dir)
+		saved, err := runs.ReadSummary(dir)
 		require.NoError(t, err, name)
 		require.Equal(t, c.kind, saved.Kind, name)
-		require.Equal(t, c.kind == "loss", exists(filepath.Join(s.verifier().caseDir("a.yaml"), harness.CaseFile)), name)
+		require.Equal(t, c.kind == "loss", exists(filepath.Join(s.verifier().caseDir("a.yaml"), runs.CaseFile)), name)
 	}
 }
 
@@ -142,7 +142,7 @@ func TestCorpusWithoutDirectories(t *testing.T) {
 		_, err := s.runCorpus(t.Context())
 		require.NoError(t, err)
 		require.Empty(t, b.runs[0].Out)
-		require.NoFileExists(t, harness.CaseFile)
+		require.NoFileExists(t, runs.CaseFile)
 	}
 }
 
@@ -153,7 +153,7 @@ func TestCorpusEndsAtAnErrorOrASignal(t *testing.T) {
 	require.ErrorContains(t, err, "case a.yaml")
 
 	ctx, cancel := context.WithCancel(t.Context())
-	ends, err := corpusSearch(t, failsWhen("new", func(harness.Config) bool { cancel(); return false })).runCorpus(ctx)
+	ends, err := corpusSearch(t, failsWhen("new", func(runs.Config) bool { cancel(); return false })).runCorpus(ctx)
 	require.NoError(t, err)
 	require.True(t, ends)
 }

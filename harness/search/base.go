@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/cases"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 )
 
@@ -40,7 +40,7 @@ type baseRecord struct {
 }
 
 // compareWithBase gives those failures of a run the status StatusOnBase that the revision of -base has too.
-func (s *search) compareWithBase(ctx context.Context, sum *harness.Summary) {
+func (s *search) compareWithBase(ctx context.Context, sum *runs.Summary) {
 	s.comparison.runs++
 	if s.Base == nil || !sum.HasNewFailure() {
 		return
@@ -66,7 +66,7 @@ func (s *search) compareWithBase(ctx context.Context, sum *harness.Summary) {
 	if sum.RunDir == "" {
 		return
 	}
-	if err := harness.WriteSummary(sum.RunDir, sum); err != nil {
+	if err := runs.WriteSummary(sum.RunDir, sum); err != nil {
 		s.Console.Line("ordeal: %v", err)
 	}
 }
@@ -75,11 +75,11 @@ func (s *search) compareWithBase(ctx context.Context, sum *harness.Summary) {
 type baseQuestion struct {
 	*search
 	// sum is the run.
-	sum *harness.Summary
+	sum *runs.Summary
 	// twin is the run of the base with the same seed, or nil if there can be none.
-	twin *harness.Summary
+	twin *runs.Summary
 	// witnesses lists the other runs of the base that had one of the failures.
-	witnesses []*harness.Summary
+	witnesses []*runs.Summary
 }
 
 // isOnBase reports whether the base has a failure of the run, and prints the reason. isMain is set
@@ -153,7 +153,7 @@ func (q *baseQuestion) count(f known.Failure) *baseRecord {
 
 // hasFailure reports whether a run has a new failure with the name of f. Liveness failures count as alike,
 // because it varies which check detects one first.
-func hasFailure(s *harness.Summary, f known.Failure) bool {
+func hasFailure(s *runs.Summary, f known.Failure) bool {
 	return s != nil && s.Verdict == checker.FAIL && slices.ContainsFunc(s.Failures, func(other known.Failure) bool {
 		return other.Status == known.StatusNew && (other.Name == f.Name || (other.Follows && f.Follows))
 	})
@@ -165,7 +165,7 @@ func (q *baseQuestion) find(ctx context.Context, f known.Failure, isMain bool) (
 	if hasFailure(q.twin, f) {
 		return stillFails(q.twin, "the recorded seed had the same failure"), nil
 	}
-	if s := xslices.Find(q.witnesses, func(s *harness.Summary) bool { return hasFailure(s, f) }); s != nil {
+	if s := xslices.Find(q.witnesses, func(s *runs.Summary) bool { return hasFailure(s, f) }); s != nil {
 		return stillFails(s, "an earlier attempt had this failure too"), nil
 	}
 
@@ -199,14 +199,14 @@ func (q *baseQuestion) find(ctx context.Context, f known.Failure, isMain bool) (
 }
 
 // stillFails returns the answer for a run that has had the failure.
-func stillFails(s *harness.Summary, reason string) cases.Answer {
+func stillFails(s *runs.Summary, reason string) cases.Answer {
 	return cases.Answer{Outcome: cases.StillFails, Reason: reason, Run: s}
 }
 
 // caseOfMain returns the case of the run's main failure. Unless the run has one, it shrinks the run within
 // the budget, and makes one.
 func (q *baseQuestion) caseOfMain(ctx context.Context, budget time.Duration) (*cases.Case, error) {
-	if path := filepath.Join(q.sum.RunDir, harness.CaseFile); q.sum.RunDir != "" && exists(path) {
+	if path := filepath.Join(q.sum.RunDir, runs.CaseFile); q.sum.RunDir != "" && exists(path) {
 		return cases.Read(path)
 	}
 	small, err := q.Shrink(ctx, q.sum, budget)
@@ -226,7 +226,7 @@ func (s *search) onBase() *Searcher {
 
 // runSeedOf performs a recorded run on the build under test, and writes it to the directory out if it is not
 // OK. It returns nil in real time, and if this searcher cannot perform the run.
-func (vf verifier) runSeedOf(ctx context.Context, recorded *harness.Summary, out string) (*harness.Summary, error) {
+func (vf verifier) runSeedOf(ctx context.Context, recorded *runs.Summary, out string) (*runs.Summary, error) {
 	c := new(cases.Case)
 	c.Config = recorded.Config
 	t, unusable := vf.timelineFor(c)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 )
@@ -36,14 +36,14 @@ const (
 
 // rateSample describes a run that has passed.
 type rateSample struct {
-	config harness.Config
+	config runs.Config
 	// counts is the result of Summary.EventCounts.
 	counts map[string]uint64
 	cost   time.Duration
 }
 
 // sampleRates keeps a run for compareRates, if that needs more.
-func (s *search) sampleRates(sum *harness.Summary) {
+func (s *search) sampleRates(sum *runs.Summary) {
 	samples := s.comparison.samples
 	cost := xslices.Sum(samples, func(r rateSample) time.Duration { return r.cost })
 	isEnough := len(samples) == ratePairsMax || (len(samples) >= ratePairsMin && cost >= rateBudget)
@@ -67,14 +67,14 @@ func (s *search) compareRates(ctx context.Context) (notes []string) {
 	}
 
 	base := s.onBase()
-	configs := xslices.Map(samples, func(r rateSample) harness.Config {
+	configs := xslices.Map(samples, func(r rateSample) runs.Config {
 		c := r.config
 		c.Options = s.verifier().caseOptions(c.Options)
 		c.Subject = base.Subject
 		return c
 	})
 	var pairs []countPair
-	err := base.Runner().Each(ctx, slices.Values(configs), func(i int, twin *harness.Summary) bool {
+	err := base.Runner().Each(ctx, slices.Values(configs), func(i int, twin *runs.Summary) bool {
 		if twin.Verdict == checker.OK {
 			pairs = append(pairs, countPair{before: twin.EventCounts(), after: samples[i].counts})
 		}

@@ -11,20 +11,20 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
 // statusesOf returns the statuses of a run's findings.
-func statusesOf(s *harness.Summary) []known.Status {
+func statusesOf(s *runs.Summary) []known.Status {
 	return xslices.Map(s.Failures, func(f known.Failure) known.Status { return f.Status })
 }
 
 // compareLoss compares n runs of a search with the base. Both builds always lose a write. It returns the last
 // run, and the output.
-func compareLoss(t *testing.T, n int, wall bool, runDir string) (sum *harness.Summary, output string) {
+func compareLoss(t *testing.T, n int, wall bool, runDir string) (sum *runs.Summary, output string) {
 	d := searcherOf(failsWhen("new", anyRun, "loss"))
 	var console bytes.Buffer
 	d.Console = NewConsole(&console)
@@ -53,7 +53,7 @@ func TestSummaryThatCannotBeUpdatedIsReported(t *testing.T) {
 	_, output := compareLoss(t, 1, true /* wall */, dir.path)
 	require.NotContains(t, output, "ordeal:")
 
-	summary := filepath.Join(dir.path, harness.SummaryFile)
+	summary := filepath.Join(dir.path, runs.SummaryFile)
 	require.NoError(t, os.Remove(summary))
 	require.NoError(t, os.Mkdir(summary, 0o755))
 	_, output = compareLoss(t, 1, true /* wall */, dir.path)
@@ -63,11 +63,11 @@ func TestSummaryThatCannotBeUpdatedIsReported(t *testing.T) {
 func TestRunWithoutADirectoryUsesNoFiles(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const text = "the user's own file"
-	require.NoError(t, os.WriteFile(harness.CaseFile, []byte(text), 0o644))
+	require.NoError(t, os.WriteFile(runs.CaseFile, []byte(text), 0o644))
 	sum, output := compareLoss(t, 1, false /* wall */, "" /* runDir */)
 	require.Equal(t, []known.Status{known.StatusOnBase}, statusesOf(sum), output)
-	require.NoFileExists(t, harness.SummaryFile)
-	after, err := os.ReadFile(harness.CaseFile)
+	require.NoFileExists(t, runs.SummaryFile)
+	after, err := os.ReadFile(runs.CaseFile)
 	require.NoError(t, err)
 	require.Equal(t, text, string(after))
 }
@@ -75,7 +75,7 @@ func TestRunWithoutADirectoryUsesNoFiles(t *testing.T) {
 func TestOnlyANewFailureOfTheBaseIsEvidence(t *testing.T) {
 	t.Parallel()
 	f := known.Failure{Name: "loss", Status: known.StatusNew}
-	base := &harness.Summary{Verdict: checker.FAIL, Failures: []known.Failure{f}}
+	base := &runs.Summary{Verdict: checker.FAIL, Failures: []known.Failure{f}}
 	require.True(t, hasFailure(base, f))
 	base.Verdict = checker.INCONCLUSIVE
 	require.False(t, hasFailure(base, f))
@@ -86,12 +86,12 @@ func TestOnlyANewFailureOfTheBaseIsEvidence(t *testing.T) {
 
 func TestWhatTheBaseIsAsked(t *testing.T) {
 	t.Parallel()
-	compare := func(dir failedDir, base *scriptedBuild, failures ...string) (*harness.Summary, *scriptedBuild) {
+	compare := func(dir failedDir, base *scriptedBuild, failures ...string) (*runs.Summary, *scriptedBuild) {
 		change := failsWhen("old", anyRun, failures...)
 		d := dir.searcher(change, nil /* old */)
 		d.Base = base
 		d.Options = dir.config.Options
-		sum, err := harness.ReadSummary(dir.path)
+		sum, err := runs.ReadSummary(dir.path)
 		require.NoError(t, err)
 		sum.RunDir = dir.path
 		sum.Failures[0].Suggested = []known.Rule{{Pattern: "loss"}}
@@ -111,7 +111,7 @@ func TestWhatTheBaseIsAsked(t *testing.T) {
 
 	// The second failure is not that of the run's case, and only other attempts have it.
 	base = new(scriptedBuild)
-	base.failures = func(c harness.Config) []string {
+	base.failures = func(c runs.Config) []string {
 		return map[bool][]string{false: {"loss"}, true: {"gap"}}[isAttempt(c)]
 	}
 	sum, _ = compare(recordFailure(t, nil, "loss", "gap").withCase(lossCase(40)), base, "loss", "gap")
@@ -137,10 +137,10 @@ func TestWhatTheBaseIsAsked(t *testing.T) {
 // write after a kill, or always.
 type faultyBuild struct{ alwaysLoses bool }
 
-// Run implements harness.Executor.
-func (b faultyBuild) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+// Run implements runs.Executor.
+func (b faultyBuild) Run(ctx context.Context, c runs.Config) (*runs.Summary, error) {
 	kills := c.Seed != 5
-	s, err := failsWhen("", func(harness.Config) bool { return kills || b.alwaysLoses }, "loss").Run(ctx, c)
+	s, err := failsWhen("", func(runs.Config) bool { return kills || b.alwaysLoses }, "loss").Run(ctx, c)
 	s.Faults = []world.FaultRecord{
 		{Fault: "kill", Variant: "kill", TookEffect: kills},
 		{Fault: "pause", Variant: "pause", TookEffect: c.Seed == 1},

@@ -11,16 +11,17 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 )
 
 // buggyBuild is a build whose runs have the failures that the function names. Those that start with "no"
 // are liveness failures, and one in parentheses is a known one. The text after a comma is the failure's part.
-type buggyBuild func(c harness.Config) []string
+type buggyBuild func(c runs.Config) []string
 
-// Run implements harness.Executor.
-func (b buggyBuild) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
-	s := &harness.Summary{Verdict: checker.OK, VirtualS: 10, Events: 100, ProcessorS: 0.2}
+// Run implements runs.Executor.
+func (b buggyBuild) Run(_ context.Context, c runs.Config) (*runs.Summary, error) {
+	s := &runs.Summary{Verdict: checker.OK, VirtualS: 10, Events: 100, ProcessorS: 0.2}
 	for _, name := range b(c) {
 		f := known.Failure{Follows: strings.HasPrefix(name, "no ")}
 		f.Name = name
@@ -37,11 +38,11 @@ func (b buggyBuild) Run(_ context.Context, c harness.Config) (*harness.Summary, 
 }
 
 // always returns a build whose runs all have the same failures.
-func always(failures ...string) buggyBuild { return func(harness.Config) []string { return failures } }
+func always(failures ...string) buggyBuild { return func(runs.Config) []string { return failures } }
 
 // inAttempts returns a build that has failures only in the attempts of cases, and never with a plain seed.
 func inAttempts(failures ...string) buggyBuild {
-	return func(c harness.Config) []string {
+	return func(c runs.Config) []string {
 		if c.SecondSeed == 0 {
 			return nil
 		}
@@ -51,7 +52,7 @@ func inAttempts(failures ...string) buggyBuild {
 
 // sometimes returns a build that has a failure in one of n runs.
 func sometimes(n int, salt uint64, failure string) buggyBuild {
-	return func(c harness.Config) []string {
+	return func(c runs.Config) []string {
 		if rand.New(rand.NewPCG(c.Seed+salt<<32, c.SecondSeed)).IntN(n) != 0 {
 			return nil
 		}
@@ -60,8 +61,8 @@ func sometimes(n int, salt uint64, failure string) buggyBuild {
 }
 
 // compare searches a change with -base, and returns the exit code and the output.
-func compare(t *testing.T, change, base harness.Executor, args ...string) (int, string) {
-	d, out := newSearcher(harness.Config{Files: harness.Files{Out: t.TempDir()}})
+func compare(t *testing.T, change, base runs.Executor, args ...string) (int, string) {
+	d, out := newSearcher(harness.Config{Files: runs.Files{Out: t.TempDir()}})
 	d.Executor = change
 	d.Base = base
 	d.Workers = 1
@@ -71,7 +72,7 @@ func compare(t *testing.T, change, base harness.Executor, args ...string) (int, 
 
 func TestEachFailureOfARunNeedsEvidenceOnTheBase(t *testing.T) {
 	t.Parallel()
-	secondOnlyWithSeeds := func(c harness.Config) []string {
+	secondOnlyWithSeeds := func(c runs.Config) []string {
 		if c.SecondSeed != 0 {
 			return []string{"panic"}
 		}
@@ -110,7 +111,7 @@ func TestEachFailureOfARunNeedsEvidenceOnTheBase(t *testing.T) {
 // TestConsequenceOfAnOldFailureIsNotExcusedAlone lets a new failure accompany an old one for a while.
 func TestConsequenceOfAnOldFailureIsNotExcusedAlone(t *testing.T) {
 	t.Parallel()
-	change := buggyBuild(func(c harness.Config) []string {
+	change := buggyBuild(func(c runs.Config) []string {
 		switch {
 		case c.SecondSeed != 0:
 			return []string{"panic"}
@@ -138,7 +139,7 @@ func TestFailureThatTheChangeMakesFrequentIsNew(t *testing.T) {
 // TestEveryFailureIsCompared uses a base that lacks only the failure of the seventh seed.
 func TestEveryFailureIsCompared(t *testing.T) {
 	t.Parallel()
-	base := buggyBuild(func(c harness.Config) []string {
+	base := buggyBuild(func(c runs.Config) []string {
 		if c.Seed == 7 {
 			return nil
 		}
@@ -150,12 +151,12 @@ func TestEveryFailureIsCompared(t *testing.T) {
 }
 
 // brokenBuild fails to perform the runs that the function selects, and passes the others.
-type brokenBuild func(c harness.Config) bool
+type brokenBuild func(c runs.Config) bool
 
-// Run implements harness.Executor.
-func (b brokenBuild) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+// Run implements runs.Executor.
+func (b brokenBuild) Run(ctx context.Context, c runs.Config) (*runs.Summary, error) {
 	if b(c) {
-		return nil, harness.Usagef("no executable")
+		return nil, runs.Usagef("no executable")
 	}
 	return always().Run(ctx, c)
 }
@@ -163,8 +164,8 @@ func (b brokenBuild) Run(ctx context.Context, c harness.Config) (*harness.Summar
 func TestErrorOfTheBaseExcusesNothing(t *testing.T) {
 	t.Parallel()
 	for want, base := range map[string]brokenBuild{
-		"of an error on main: no executable":           func(harness.Config) bool { return true },
-		"the comparison did not finish: no executable": func(c harness.Config) bool { return c.SecondSeed != 0 },
+		"of an error on main: no executable":           func(runs.Config) bool { return true },
+		"the comparison did not finish: no executable": func(c runs.Config) bool { return c.SecondSeed != 0 },
 	} {
 		code, output := compare(t, always("panic"), base, "-seeds=1")
 		require.Equal(t, cli.ExitFail, code, output)
@@ -177,7 +178,7 @@ func TestStatusOnBaseIsSaved(t *testing.T) {
 	out := t.TempDir()
 	code, output := compare(t, always("panic", "(stale read)"), always("panic"), "-seeds=1", "-out="+out)
 	require.Equal(t, cli.ExitOK, code, output)
-	s, err := harness.ReadSummary(out + "/register-1")
+	s, err := runs.ReadSummary(out + "/register-1")
 	require.NoError(t, err)
 	var statuses []known.Status
 	for _, f := range s.Failures {
@@ -189,7 +190,7 @@ func TestStatusOnBaseIsSaved(t *testing.T) {
 // countingBuild returns a build whose counts depend much on the seed, and somewhat on the salt. factors
 // multiplies those of some kinds.
 func countingBuild(salt uint64, factors map[string]float64) fakeExecutor {
-	return func(_ context.Context, c harness.Config, s *harness.Summary) error {
+	return func(_ context.Context, c runs.Config, s *runs.Summary) error {
 		settings := rand.New(rand.NewPCG(c.Seed, 0))
 		timing := rand.New(rand.NewPCG(c.Seed, salt))
 		s.Counts = map[string]uint64{}

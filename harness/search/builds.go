@@ -16,8 +16,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/runs"
 )
 
 // The rate of a case can be measured only on a build that has the failure. A user who asks whether a
@@ -45,25 +45,25 @@ type fileHashes struct {
 	// hashes holds the result of hashFile, by path.
 	hashes map[string]string
 	// kept holds the files that keepFile has been called with.
-	kept map[harness.BuildFile]bool
+	kept map[runs.BuildFile]bool
 }
 
 // newFileHashes returns an empty fileHashes.
 func newFileHashes() *fileHashes {
-	return &fileHashes{hashes: map[string]string{}, kept: map[harness.BuildFile]bool{}}
+	return &fileHashes{hashes: map[string]string{}, kept: map[runs.BuildFile]bool{}}
 }
 
 // identifyBuild returns the build under test.
-func (vf verifier) identifyBuild() harness.Build { return vf.identify(vf.Build) }
+func (vf verifier) identifyBuild() runs.Build { return vf.identify(vf.Build) }
 
 // identify adds the hashes and the terms to a build. A file that cannot be read has no hash.
-func (vf verifier) identify(b harness.Build) harness.Build {
+func (vf verifier) identify(b runs.Build) runs.Build {
 	if vf.files == nil {
-		return harness.Build{}
+		return runs.Build{}
 	}
 	b.Files = slices.Clone(b.Files)
 	if len(b.Files) == 0 {
-		b.Files = []harness.BuildFile{{Path: OwnExecutable()}}
+		b.Files = []runs.BuildFile{{Path: OwnExecutable()}}
 	}
 	vf.files.mu.Lock()
 	defer vf.files.mu.Unlock()
@@ -77,13 +77,13 @@ func (vf verifier) identify(b harness.Build) harness.Build {
 		b.Files[i].Hash = vf.files.hashes[f.Path]
 	}
 	// In real time, a system that does not describe itself may run any other program.
-	b.Terms = cmp.Or(b.Terms, &harness.Terms{Incomplete: vf.Wall})
+	b.Terms = cmp.Or(b.Terms, &runs.Terms{Incomplete: vf.Wall})
 	b.Terms = termsOf(b)
 	return b
 }
 
 // termsOf returns the terms of a build whose files have been hashed, with the system's executables.
-func termsOf(b harness.Build) *harness.Terms {
+func termsOf(b runs.Build) *runs.Terms {
 	terms := *b.Terms
 	var hashes []string
 	for _, f := range b.Files {
@@ -100,7 +100,7 @@ func termsOf(b harness.Build) *harness.Terms {
 }
 
 // keepBuild returns the build of a run, after keeping its executables.
-func (vf verifier) keepBuild(c harness.Config) harness.Build {
+func (vf verifier) keepBuild(c runs.Config) runs.Build {
 	b := vf.Build
 	if vf.BuildOf != nil {
 		b = vf.BuildOf(c)
@@ -140,13 +140,13 @@ func hashFile(path string) string {
 
 // keptPath returns the path of the copy of a file. It has the name of the original, on which the behavior
 // of some programs depends.
-func keptPath(f harness.BuildFile) (string, error) {
+func keptPath(f runs.BuildFile) (string, error) {
 	cache, err := os.UserCacheDir()
 	return filepath.Join(cache, "ordeal", "builds", filepath.Base(f.Hash), filepath.Base(f.Path)), err
 }
 
 // keepFile copies a needed file to the cache, unless it is there.
-func keepFile(f harness.BuildFile) error {
+func keepFile(f runs.BuildFile) error {
 	if !f.Needed || f.Hash == "" {
 		return nil
 	}
@@ -165,7 +165,7 @@ func keepFile(f harness.BuildFile) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	err = harness.ReplaceFile(path, func(w io.Writer) error {
+	err = runs.ReplaceFile(path, func(w io.Writer) error {
 		_, err := io.Copy(w, original)
 		return err
 	})
@@ -201,7 +201,7 @@ func removeOldFiles(dir string, bytesMax int64) {
 
 // onRecordedBuild returns a searcher that performs runs on the build of an earlier run. The caller must
 // close it. The error completes a sentence about why that is impossible.
-func (vf verifier) onRecordedBuild(recorded *harness.Summary) (*Searcher, error) {
+func (vf verifier) onRecordedBuild(recorded *runs.Summary) (*Searcher, error) {
 	b := recorded.Build
 	if vf.OpenBuild == nil || len(b.Files) == 0 {
 		return nil, errors.New("the build that failed was not kept")
@@ -232,7 +232,7 @@ func (vf verifier) onRecordedBuild(recorded *harness.Summary) (*Searcher, error)
 }
 
 // withExecutor returns a copy of sr that performs its runs on another build.
-func (sr *Searcher) withExecutor(executor harness.Executor, subject harness.Subject) *Searcher {
+func (sr *Searcher) withExecutor(executor runs.Executor, subject runs.Subject) *Searcher {
 	other := *sr
 	other.Executor = executor
 	other.Subject = cmp.Or(subject, sr.Subject)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 )
@@ -27,7 +27,7 @@ type checkTally struct {
 }
 
 // checksOf returns the checks of one run.
-func checksOf(s *harness.Summary) checkTally {
+func checksOf(s *runs.Summary) checkTally {
 	c := checkTally{
 		Histories:  map[string]int{},
 		Held:       map[string]int{},

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/runs"
 )
 
 // CasesDir is the default of -cases: the directory of a project whose cases precede each search.
@@ -48,7 +48,7 @@ func (sr *Searcher) LoadCases(path string, isDefault bool) error {
 	}
 	paths, err := caseFiles(path)
 	if err != nil && (!isDefault || !errors.Is(err, fs.ErrNotExist)) {
-		return harness.Usagef("-cases=%s: %w", path, err)
+		return runs.Usagef("-cases=%s: %w", path, err)
 	}
 	for _, file := range paths {
 		c, err := cases.Read(file)
@@ -58,7 +58,7 @@ func (sr *Searcher) LoadCases(path string, isDefault bool) error {
 		sr.corpus = append(sr.corpus, corpusCase{Case: c, path: file})
 	}
 	if sr.Seeds == 0 && len(sr.corpus) == 0 {
-		return harness.Usagef("-seeds=0: want 1 or more, since there are no cases in %q", path)
+		return runs.Usagef("-seeds=0: want 1 or more, since there are no cases in %q", path)
 	}
 	return nil
 }
@@ -148,17 +148,17 @@ func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err erro
 
 // recordUnanswered returns an INCONCLUSIVE run that stands for a case without an answer. The run
 // replaces the one in dir, unless that is "" or has a new failure.
-func (s *search) recordUnanswered(c corpusCase, dir, reason string) (*harness.Summary, error) {
-	sum := harness.Unfinished(checker.INCONCLUSIVE, reason)
+func (s *search) recordUnanswered(c corpusCase, dir, reason string) (*runs.Summary, error) {
+	sum := runs.Unfinished(checker.INCONCLUSIVE, reason)
 	sum.Kind = "case " + caseName(c.path) + " has no answer"
-	if earlier, err := harness.ReadSummary(dir); err == nil && earlier.HasNewFailure() {
+	if earlier, err := runs.ReadSummary(dir); err == nil && earlier.HasNewFailure() {
 		dir = ""
 	}
 	run := s.withUnrecorded(c.Run())
 	run.Out = dir
 	var dirErr error
 	if dir != "" {
-		dirErr = errors.Join(harness.RemoveRun(dir), os.MkdirAll(dir, 0o755))
+		dirErr = errors.Join(runs.RemoveRun(dir), os.MkdirAll(dir, 0o755))
 	}
 	return sum, errors.Join(dirErr, s.Runner().Record(run, sum))
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"ordeal/checker/report"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/workloads"
 )
@@ -33,7 +33,7 @@ func (t *Tally) Describe() []string {
 			lines = append(lines, "changes under load: "+xslices.Join(changes, ", ", report.Count.String))
 		}
 		if waits := t.DescribeWaits(); waits != "" {
-			lines = append(lines, harness.WaitsTitle+": "+waits)
+			lines = append(lines, runs.WaitsTitle+": "+waits)
 		}
 	} else {
 		faults := xslices.Sum(slices.Collect(maps.Values(t.Faults)), func(n FaultCount) int { return n.TookEffect })

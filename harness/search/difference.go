@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/turnlog"
 	"ordeal/internal/xslices"
@@ -41,16 +41,16 @@ func sortEvents(all []nodelog.Line) {
 // missing summary is.
 func readEvents(dir fs.FS) (all []nodelog.Line, err error) {
 	defer func() { sortEvents(all) }()
-	all, err = harness.ReadLogs(dir)
+	all, err = runs.ReadLogs(dir)
 	if err != nil {
 		return nil, err
 	}
 
-	text, err := fs.ReadFile(dir, harness.SummaryFile)
+	text, err := fs.ReadFile(dir, runs.SummaryFile)
 	if err != nil {
 		return nil, err
 	}
-	s, err := harness.DecodeSummary(text)
+	s, err := runs.DecodeSummary(text)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func readEvents(dir fs.FS) (all []nodelog.Line, err error) {
 		all = append(all, nodelog.Line{At: f.From(), Text: "fault " + f.Title()})
 	}
 
-	history, err := harness.OpenRunFile(dir, harness.HistoryFile)
+	history, err := runs.OpenRunFile(dir, runs.HistoryFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return all, nil
 	} else if err != nil {

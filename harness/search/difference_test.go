@@ -8,12 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
 // runDirOf returns a run directory with the given files.
 func runDirOf(files map[string]string) fstest.MapFS {
-	dir := fstest.MapFS{harness.SummaryFile: {Data: []byte(`{"faults":[{"fault":"kill s1","at_s":2}]}`)}}
+	dir := fstest.MapFS{runs.SummaryFile: {Data: []byte(`{"faults":[{"fault":"kill s1","at_s":2}]}`)}}
 	for name, text := range files {
 		dir[name] = &fstest.MapFile{Data: []byte(text)}
 	}
@@ -26,17 +26,17 @@ func TestFirstDifference(t *testing.T) {
 	t.Parallel()
 	const get = `{"id":1,"client":3,"kind":"get","key":"x","invoke_ns":1000000000,"return_ns":%d,"outcome":"ok"}` + "\n"
 	one := runDirOf(map[string]string{
-		harness.EventsFile: "   0.500000 s1   region 1     elected term=2\n" +
+		runs.EventsFile: "   0.500000 s1   region 1     elected term=2\n" +
 			"   3.000000 s2   region 1     elected term=3\n",
-		"n1.log": "     1.000 started\nwithout a time\n", harness.HistoryFile: fmt.Sprintf(get, 2500000000),
+		"n1.log": "     1.000 started\nwithout a time\n", runs.HistoryFile: fmt.Sprintf(get, 2500000000),
 	})
 	var out strings.Builder
 	require.NoError(t, printDifference(&out, one, one))
 	require.Contains(t, out.String(), "are identical")
 
 	other := runDirOf(map[string]string{
-		harness.EventsFile: "   0.500000 s1   region 1     elected term=2\n", "n1.log": "     1.000 started\n",
-		harness.HistoryFile: fmt.Sprintf(get, 2600000000),
+		runs.EventsFile: "   0.500000 s1   region 1     elected term=2\n", "n1.log": "     1.000 started\n",
+		runs.HistoryFile: fmt.Sprintf(get, 2600000000),
 	})
 	out.Reset()
 	require.NoError(t, printDifference(&out, one, other))
@@ -50,7 +50,7 @@ func TestFirstDifference(t *testing.T) {
 		"replayed 2.600000 c3 get x → absent, invoked at 1.000 s",
 	}, text[1:])
 
-	require.ErrorContains(t, printDifference(&out, one, fstest.MapFS{}), harness.SummaryFile)
+	require.ErrorContains(t, printDifference(&out, one, fstest.MapFS{}), runs.SummaryFile)
 }
 
 func TestAddressesAreNoDifference(t *testing.T) {

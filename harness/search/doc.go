@@ -1,4 +1,4 @@
-// Package search performs many runs of package harness. It searches seeds, shrinks and replays
+// Package search performs many runs through a runs.Runner. It searches seeds, shrinks and replays
 // failures, and prints the results, in the same way for every system. Package cli fills a
 // [Searcher] from command-line flags.
 //

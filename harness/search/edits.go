@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
 // A change that fails to fix a race usually only narrows it, within the functions that it has
@@ -18,7 +18,7 @@ import (
 
 // editedFunctions returns the functions of a simulated server that differ from those of a recorded
 // build, as world.Site names them. It returns none if that build was not kept.
-func (vf verifier) editedFunctions(recorded harness.Build) (edited []string, _ error) {
+func (vf verifier) editedFunctions(recorded runs.Build) (edited []string, _ error) {
 	current := vf.identifyBuild()
 	if !vf.SimulatesProcesses || len(current.Files) != len(recorded.Files) {
 		return nil, nil

@@ -7,23 +7,23 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 )
 
 // racyExecutor stands in for a system with a bug that needs at least two clients.
 type racyExecutor struct{}
 
-func (racyExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+func (racyExecutor) Run(_ context.Context, c runs.Config) (*runs.Summary, error) {
 	if c.Clients < 2 {
-		return &harness.Summary{Verdict: checker.OK}, nil
+		return &runs.Summary{Verdict: checker.OK}, nil
 	}
-	return &harness.Summary{Verdict: checker.FAIL, Kind: "lost update"}, nil
+	return &runs.Summary{Verdict: checker.FAIL, Kind: "lost update"}, nil
 }
 
 func ExampleSearcher_Shrink() {
 	d := search.Searcher{Executor: racyExecutor{}, Workers: 1}
-	large, err := d.Run(context.Background(), harness.Config{
+	large, err := d.Run(context.Background(), runs.Config{
 		Workload: "register",
 		Nemesis:  "none",
 		Duration: 10 * time.Second,

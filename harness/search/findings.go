@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 )
 
 const (
@@ -31,7 +31,7 @@ const (
 	labelClosed = "closed"
 )
 
-// A Finding is a group of runs with one verdict and one cause; see harness.Summary.Cause.
+// A Finding is a group of runs with one verdict and one cause; see runs.Summary.Cause.
 type Finding struct {
 	// Verdict is the verdict of the runs.
 	Verdict checker.Verdict `json:"verdict"`
@@ -107,7 +107,7 @@ type History struct {
 }
 
 // exampleOf returns the description of a run.
-func exampleOf(s *harness.Summary) Example {
+func exampleOf(s *runs.Summary) Example {
 	e := Example{
 		Workload:   s.Workload,
 		Seed:       s.Seed,
@@ -126,7 +126,7 @@ func exampleOf(s *harness.Summary) Example {
 	if s.Kind == known.KindInternal && len(s.Reasons) > 0 {
 		// The other reasons may merely follow from the error, and must not push out the advice.
 		e.Reason = s.Reasons[0]
-		e.Context = []string{harness.InternalAdvice}
+		e.Context = []string{runs.InternalAdvice}
 	}
 	return e
 }
@@ -137,7 +137,7 @@ func (f *Finding) IsFixed() bool { return f.History.Fixed != "" }
 // affectsVerdict reports whether the finding is neither known, documented nor fixed.
 func (f *Finding) affectsVerdict() bool { return f.Status == known.StatusNew && !f.IsFixed() }
 
-// Outcome is like [harness.Summary.Outcome], for the runs of the finding.
+// Outcome is like [runs.Summary.Outcome], for the runs of the finding.
 func (f *Finding) Outcome() string {
 	if f.Status == known.StatusNew {
 		return string(f.Verdict)
@@ -166,7 +166,7 @@ type Findings []*Finding
 
 // Add counts a run, and returns its finding, or nil if the run is OK. The first run of a finding
 // becomes its example.
-func (all *Findings) Add(s *harness.Summary) *Finding {
+func (all *Findings) Add(s *runs.Summary) *Finding {
 	if s.Verdict == checker.OK {
 		return nil
 	}

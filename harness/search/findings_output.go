@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 )
@@ -128,7 +128,7 @@ func (pr printer) printEnding(f Finding) {
 
 // PrintRun prints the description, the replay command and the report of a run that is not OK. Of
 // another run, it prints only the report, if that was kept.
-func (sr *Searcher) PrintRun(s *harness.Summary) {
+func (sr *Searcher) PrintRun(s *runs.Summary) {
 	if f := new(Findings).Add(s); f != nil && f.affectsVerdict() {
 		f.PrintDescription(sr.Stdout, stepLines(s.RunDir), sr.Verbose)
 		sr.printer().printReplay(f.Example)
@@ -141,7 +141,7 @@ func stepLines(dir string) []string {
 	if dir == "" {
 		return nil
 	}
-	page, err := harness.ReadReportData(dir)
+	page, err := runs.ReadReportData(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return []string{fmt.Sprintf("cannot list the steps: %v", err)}
 	}
@@ -228,7 +228,7 @@ func wrapLines(paragraphs ...string) (lines []string) {
 func (f *Finding) notes(verbose bool) (lines []string) {
 	e := f.Example
 	if e.Divergence != "" {
-		lines = append(lines, harness.DivergenceWarning(e.Divergence))
+		lines = append(lines, runs.DivergenceWarning(e.Divergence))
 	}
 	if f.History.Regressed {
 		lines = append(lines, "This is a regression: the failure had been fixed.")
@@ -268,10 +268,10 @@ func annotate(w io.Writer, f *Finding) {
 func (pr printer) printReplay(e Example) {
 	fmt.Fprintln(pr.Stdout, "\nreplay:", e.Replay)
 	dir := e.Dir
-	if filepath.Base(dir) == harness.ShrunkDir {
+	if filepath.Base(dir) == runs.ShrunkDir {
 		dir = filepath.Dir(dir) // its issue has the same steps, and also the command with the seed
 	}
-	if issuePath := filepath.Join(dir, harness.IssueFile); pr.Verbose && dir != "" && exists(issuePath) {
+	if issuePath := filepath.Join(dir, runs.IssueFile); pr.Verbose && dir != "" && exists(issuePath) {
 		fmt.Fprintln(pr.Stdout, "issue:", issuePath)
 	}
 }
@@ -288,9 +288,9 @@ func (e Example) DescribePage() string {
 	label := "report: "
 	file := pageOf(e.Dir, e.Kind)
 	switch file {
-	case harness.CrashFile:
+	case runs.CrashFile:
 		label = "stacks: "
-	case harness.TestLogFile:
+	case runs.TestLogFile:
 		label = "log: "
 	}
 	return label + filepath.Join(e.Dir, file)

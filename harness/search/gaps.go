@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/internal/retired"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 )
 
@@ -21,12 +21,12 @@ const (
 )
 
 // addGaps adds gaps to the results.
-func (s *search) addGaps(gaps ...harness.Gap) { s.results.Gaps = appendGaps(s.results.Gaps, gaps...) }
+func (s *search) addGaps(gaps ...runs.Gap) { s.results.Gaps = appendGaps(s.results.Gaps, gaps...) }
 
 // appendGaps appends those of the gaps that all lacks. Of several with one name, it keeps the first.
-func appendGaps(all []harness.Gap, gaps ...harness.Gap) []harness.Gap {
+func appendGaps(all []runs.Gap, gaps ...runs.Gap) []runs.Gap {
 	for _, g := range gaps {
-		isSame := func(old harness.Gap) bool { return old.Reason == g.Reason || (g.Name != "" && old.Name == g.Name) }
+		isSame := func(old runs.Gap) bool { return old.Reason == g.Reason || (g.Name != "" && old.Name == g.Name) }
 		if !slices.ContainsFunc(all, isSame) {
 			all = append(all, g)
 		}
@@ -46,33 +46,33 @@ func (s *search) describeGaps() string {
 }
 
 // gapsOfTally returns the gaps that could be mere chance in a single run.
-func (s *search) gapsOfTally(t *Tally) (gaps []harness.Gap) {
-	hasAllFaults := s.Nemesis == harness.DefaultNemesis && s.Schedule == ""
+func (s *search) gapsOfTally(t *Tally) (gaps []runs.Gap) {
+	hasAllFaults := s.Nemesis == runs.DefaultNemesis && s.Schedule == ""
 	keptLeader := t.LeaderChanges != nil && *t.LeaderChanges == 0
 	if s.FailsOver && hasAllFaults && keptLeader && t.Count(checker.OK) >= failoverRunsMin {
 		const reason = "no run saw a change of leader; if the server has no failover, write `failover: false`"
-		gaps = append(gaps, harness.Gap{Name: harness.GapFailover, Reason: reason})
+		gaps = append(gaps, runs.Gap{Name: runs.GapFailover, Reason: reason})
 	}
 	if n := t.Faults["partition"]; s.FailsOver && n.Applied >= partitionsMin && n.TookEffect == 0 {
 		reason := fmt.Sprintf("none of %d partitions has stopped a message; the nodes must call each other at $ADDR", n.Applied)
-		gaps = append(gaps, harness.Gap{Name: harness.GapPartitions, Reason: reason})
+		gaps = append(gaps, runs.Gap{Name: runs.GapPartitions, Reason: reason})
 	}
 	for _, topic := range slices.Sorted(maps.Keys(t.Warnings)) {
-		cause, isWeak := strings.CutPrefix(topic, harness.WeakRun)
-		runs := t.Count()
+		cause, isWeak := strings.CutPrefix(topic, runs.WeakRun)
+		count := t.Count()
 		if cause != known.KindNoFaults && cause != known.KindNoUpgrade {
-			runs = t.Count(checker.OK) // a run with a known failure may have ended before its other checks
+			count = t.Count(checker.OK) // a run with a known failure may have ended before its other checks
 		}
-		if isWeak && t.Warnings[topic].Runs >= runs {
-			gaps = append(gaps, harness.Gap{Name: harness.GapWeakRuns, Reason: "in every run, " + cause})
+		if isWeak && t.Warnings[topic].Runs >= count {
+			gaps = append(gaps, runs.Gap{Name: runs.GapWeakRuns, Reason: "in every run, " + cause})
 		}
 	}
 	plan, _ := nemesis.ParsePlan(s.Schedule) // the runs have reported the error
 	hasRetired := slices.ContainsFunc(plan.Steps, func(step nemesis.Step) bool {
 		return retired.IsStep(s.Subject.Name, step.Name)
 	})
-	if n := t.Warnings[harness.OmittedStep]; s.Schedule != "" && n.Runs > 0 && n.Runs == t.Count() && !hasRetired {
-		gaps = append(gaps, harness.Gap{Reason: n.Example + ", so remove it from the schedule"})
+	if n := t.Warnings[runs.OmittedStep]; s.Schedule != "" && n.Runs > 0 && n.Runs == t.Count() && !hasRetired {
+		gaps = append(gaps, runs.Gap{Reason: n.Example + ", so remove it from the schedule"})
 	}
 	return gaps
 }

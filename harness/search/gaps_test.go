@@ -10,24 +10,24 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 )
 
 // TestGapsOfASearch has gaps that keep no single run from being OK or known.
 func TestGapsOfASearch(t *testing.T) {
 	t.Parallel()
-	for want, change := range map[string]func(*harness.Summary){
-		"clock is not available here, so remove it": func(s *harness.Summary) {
+	for want, change := range map[string]func(*runs.Summary){
+		"clock is not available here, so remove it": func(s *runs.Summary) {
 			s.Unavailable = []string{"clock is not available here"}
 		},
-		"(-without=disk accepts that): no disks": func(s *harness.Summary) {
+		"(-without=disk accepts that): no disks": func(s *runs.Summary) {
 			s.Verdict, s.Failures = checker.FAIL, known.Failures{{Name: "bug", Status: known.StatusKnown}}
-			s.Gaps = []harness.Gap{{Name: harness.GapDisk, Reason: "no disks"}}
+			s.Gaps = []runs.Gap{{Name: runs.GapDisk, Reason: "no disks"}}
 		},
 	} {
-		executor := fakeExecutor(func(_ context.Context, _ harness.Config, s *harness.Summary) error {
+		executor := fakeExecutor(func(_ context.Context, _ runs.Config, s *runs.Summary) error {
 			change(s)
 			return nil
 		})
@@ -60,7 +60,7 @@ func TestNoStaleJUnitFile(t *testing.T) {
 
 func TestMessagesAreNoCommands(t *testing.T) {
 	t.Parallel()
-	executor := fakeExecutor(func(_ context.Context, _ harness.Config, s *harness.Summary) error {
+	executor := fakeExecutor(func(_ context.Context, _ runs.Config, s *runs.Summary) error {
 		s.Verdict, s.Kind, s.Headline = checker.FAIL, "panic \x1b[2J ##[group]", "::error::\x1b[2J ##[warning]"
 		return nil
 	})
@@ -74,9 +74,9 @@ func TestMessagesAreNoCommands(t *testing.T) {
 func TestOnlyASearchOfWeakRunsIsInconclusive(t *testing.T) {
 	t.Parallel()
 	for strongSeed, want := range map[uint64]int{0: cli.ExitInconclusive, 2: cli.ExitOK} {
-		executor := fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
+		executor := fakeExecutor(func(_ context.Context, c runs.Config, s *runs.Summary) error {
 			if c.Seed != strongSeed {
-				s.Warnings = []string{harness.WeakRun + known.KindNoFaults}
+				s.Warnings = []string{runs.WeakRun + known.KindNoFaults}
 			}
 			return nil
 		})

@@ -12,7 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/delve"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/secret"
@@ -41,23 +41,23 @@ func (rp *Replayer) checkInspectFlags() (err error) {
 	f := &rp.inspect
 	switch {
 	case f.At != "" && !f.IsRequested():
-		return harness.Usagef("-at does not apply without -print; remove it, or use the command debug")
+		return runs.Usagef("-at does not apply without -print; remove it, or use the command debug")
 	case !f.IsRequested():
 		return nil
 	case rp.recordedCase != nil:
-		return harness.Usagef("%s is a case, which has no exact run; replay it first, and use the directory of the "+
+		return runs.Usagef("%s is a case, which has no exact run; replay it first, and use the directory of the "+
 			"attempt that fails", rp.ReplayPath)
 	case rp.recorded.TraceHash == "" && rp.recorded.HistoryHash != "":
-		return harness.Usagef("%s ran in real time, so it cannot be repeated exactly; for a server in Go, find the "+
+		return runs.Usagef("%s ran in real time, so it cannot be repeated exactly; for a server in Go, find the "+
 			"failure again with -simulated", rp.ReplayPath)
 	case len(rp.overrides) > 0:
-		return harness.Usagef("-%s would change the run that is to be observed; remove it", rp.overrides[0])
+		return runs.Usagef("-%s would change the run that is to be observed; remove it", rp.overrides[0])
 	}
 	if rp.stop, err = rp.chooseStop(); err != nil {
 		return err
 	}
 	if rp.dlv, err = delve.Find(); err != nil {
-		return harness.Usagef("%w", err)
+		return runs.Usagef("%w", err)
 	}
 	return nil
 }
@@ -67,7 +67,7 @@ func (rp *Replayer) checkInspectFlags() (err error) {
 func (rp *Replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err error) {
 	f := &rp.inspect
 	if rp.Executor == nil || rp.Wall {
-		return "", harness.Usagef("the nodes of this run are not in simulated processes of their own, so no debugger " +
+		return "", runs.Usagef("the nodes of this run are not in simulated processes of their own, so no debugger " +
 			"can hold them; start this program's replay under `dlv exec` instead")
 	}
 	observed, err := rp.observedBuild(ctx)
@@ -79,8 +79,8 @@ func (rp *Replayer) replayObserved(ctx context.Context) (_ checker.Verdict, err 
 	}
 
 	c := rp.Config
-	c.Out = filepath.Join(rp.ReplayPath, harness.ReplayDir)
-	c.Inspection = harness.NewInspection(rp.recorded)
+	c.Out = filepath.Join(rp.ReplayPath, runs.ReplayDir)
+	c.Inspection = runs.NewInspection(rp.recorded)
 	run := rp.runWithPrints
 	if f.Debugs {
 		run = rp.runWithDebugger
@@ -129,19 +129,19 @@ func (rp *Replayer) observedBuild(ctx context.Context) (*Searcher, error) {
 const printsAfterFailure = 15 * time.Millisecond
 
 // runWithPrints performs a run with the print statements, and adds their lines to its logs and to the output.
-func (rp *Replayer) runWithPrints(ctx context.Context, on *Searcher, c harness.Config) (*harness.Summary, error) {
+func (rp *Replayer) runWithPrints(ctx context.Context, on *Searcher, c runs.Config) (*runs.Summary, error) {
 	ctx, abort := context.WithCancel(ctx)
 	defer abort()
-	hold := &harness.Hold{At: rp.stop.At}
+	hold := &runs.Hold{At: rp.stop.At}
 	if failedAt := c.Inspection.FailedAt; failedAt > rp.stop.At {
 		hold.Until = failedAt.Add(printsAfterFailure)
 	}
 	printer := delve.NewPrinter(rp.dlv, rp.inspect.Prints, cmp.Or(hold.Until, report.Open).Seconds(), abort)
 	c.Inspection.Hold = hold
-	c.Inspection.Attach = func(p harness.HeldProcess) error {
+	c.Inspection.Attach = func(p runs.HeldProcess) error {
 		return asUsage("-print", printer.Attach(delve.Process(p)))
 	}
-	c.OnProgress = func(p harness.Progress) { rp.Console.Status(fmt.Sprintf("replaying, %.0f s", p.VirtualS)) }
+	c.OnProgress = func(p runs.Progress) { rp.Console.Status(fmt.Sprintf("replaying, %.0f s", p.VirtualS)) }
 	s, runErr := on.Run(ctx, c)
 	printed, warnings, err := printer.Wait()
 	rp.Console.Done()
@@ -161,7 +161,7 @@ func (rp *Replayer) runWithPrints(ctx context.Context, on *Searcher, c harness.C
 	for _, warning := range warnings {
 		rp.Console.Line("%s", warning)
 	}
-	return s, harness.AddLogLines(c.Out, lines)
+	return s, runs.AddLogLines(c.Out, lines)
 }
 
 // asUsage returns an error of a debugger as a usage error about a flag or a command, or nil for nil.
@@ -169,7 +169,7 @@ func asUsage(about string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return harness.Usagef("%s: %w", about, err)
+	return runs.Usagef("%s: %w", about, err)
 }
 
 const (
@@ -180,7 +180,7 @@ const (
 )
 
 // runWithDebugger performs a run, during which the user debugs one process.
-func (rp *Replayer) runWithDebugger(ctx context.Context, on *Searcher, c harness.Config) (*harness.Summary, error) {
+func (rp *Replayer) runWithDebugger(ctx context.Context, on *Searcher, c runs.Config) (*runs.Summary, error) {
 	stop := rp.stop
 	session := delve.Session{Delve: rp.dlv, Break: rp.inspect.BreakAt, Listen: rp.inspect.Listen}
 	session.Stdin = os.Stdin
@@ -201,8 +201,8 @@ func (rp *Replayer) runWithDebugger(ctx context.Context, on *Searcher, c harness
 
 	runEnded := make(chan struct{})
 	wait := func() error { return fmt.Errorf("%s has no process from then on", stop.Node) }
-	c.Inspection.Hold = &harness.Hold{At: holdAt, Node: stop.Node}
-	c.Inspection.Attach = func(p harness.HeldProcess) error {
+	c.Inspection.Hold = &runs.Hold{At: holdAt, Node: stop.Node}
+	c.Inspection.Attach = func(p runs.HeldProcess) error {
 		if p.Node == "" {
 			session.Node = stop.Node
 		}
@@ -225,7 +225,7 @@ func (rp *Replayer) runWithDebugger(ctx context.Context, on *Searcher, c harness
 }
 
 // printWelcome tells the user where the process p has stopped, and what a simulation adds to Delve.
-func (rp *Replayer) printWelcome(where string, session delve.Session, p harness.HeldProcess, address string) {
+func (rp *Replayer) printWelcome(where string, session delve.Session, p runs.HeldProcess, address string) {
 	w := rp.Stdout
 	fmt.Fprintf(w, "stopped %s; simulated time stands still until you continue\n", where)
 	switch {

@@ -14,6 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 )
 
@@ -23,9 +24,9 @@ func TestInternalErrorDoesNotEndSearch(t *testing.T) {
 	for name, plant := range map[string]func() error{
 		"panic":   func() error { panic("planted") },
 		"error":   func() error { return errors.New("finish run: planted") },
-		"aborted": func() error { return harness.Usagef("%w: planted", harness.ErrInternal) },
+		"aborted": func() error { return runs.Usagef("%w: planted", runs.ErrInternal) },
 	} {
-		code, text, dir := fakeExecutor(func(_ context.Context, c harness.Config, _ *harness.Summary) error {
+		code, text, dir := fakeExecutor(func(_ context.Context, c runs.Config, _ *runs.Summary) error {
 			if c.Seed == 2 {
 				return plant()
 			}
@@ -36,11 +37,11 @@ func TestInternalErrorDoesNotEndSearch(t *testing.T) {
 		require.Contains(t, text, "this is a bug in Ordeal", name)
 		require.Contains(t, text, "stacks: out/register-2/crash.txt\n", name)
 
-		s, err := harness.ReadSummary(filepath.Join(dir, "register-2"))
+		s, err := runs.ReadSummary(filepath.Join(dir, "register-2"))
 		require.NoError(t, err, name)
 		require.Equal(t, known.KindInternal, s.Kind, name)
-		require.Contains(t, s.Reasons, harness.InternalAdvice, name)
-		crash, err := os.ReadFile(filepath.Join(s.RunDir, harness.CrashFile))
+		require.Contains(t, s.Reasons, runs.InternalAdvice, name)
+		crash, err := os.ReadFile(filepath.Join(s.RunDir, runs.CrashFile))
 		require.NoError(t, err, name)
 		require.Contains(t, string(crash), "planted", name)
 	}
@@ -57,7 +58,7 @@ func TestErrorAtEndOfRunInThisProcess(t *testing.T) {
 		System:   brokenStop{},
 		Nemesis:  "none",
 		Duration: 100 * time.Millisecond,
-		Files:    harness.Files{Out: t.TempDir()},
+		Files:    runs.Files{Out: t.TempDir()},
 	}
 	code, text := runMain(c, "-seeds=2")
 	require.Equal(t, cli.ExitInconclusive, code)
@@ -67,7 +68,7 @@ func TestErrorAtEndOfRunInThisProcess(t *testing.T) {
 
 func TestConsecutiveInternalErrorsEndSearch(t *testing.T) {
 	t.Parallel()
-	code, text, _ := fakeExecutor(func(_ context.Context, c harness.Config, _ *harness.Summary) error {
+	code, text, _ := fakeExecutor(func(_ context.Context, c runs.Config, _ *runs.Summary) error {
 		if c.Seed == 20 {
 			return nil
 		}
@@ -79,27 +80,27 @@ func TestConsecutiveInternalErrorsEndSearch(t *testing.T) {
 
 func TestUsageErrorEndsSearch(t *testing.T) {
 	t.Parallel()
-	runs := 0
-	code, _, _ := fakeExecutor(func(context.Context, harness.Config, *harness.Summary) error {
-		runs++
-		return harness.Usagef("planted")
+	count := 0
+	code, _, _ := fakeExecutor(func(context.Context, runs.Config, *runs.Summary) error {
+		count++
+		return runs.Usagef("planted")
 	}).main(t, "-seeds=3")
 	require.Equal(t, cli.ExitUsage, code)
-	require.Equal(t, 1, runs)
+	require.Equal(t, 1, count)
 }
 
 // TestPanicsAroundRunsKeepVerdict plants panics in the traits and in the shrinker.
 func TestPanicsAroundRunsKeepVerdict(t *testing.T) {
 	t.Parallel()
-	d, out := newSearcher(harness.Config{Files: harness.Files{Out: t.TempDir()}})
+	d, out := newSearcher(harness.Config{Files: runs.Files{Out: t.TempDir()}})
 	d.Workers = 2
-	d.Executor = fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
+	d.Executor = fakeExecutor(func(_ context.Context, c runs.Config, s *runs.Summary) error {
 		if c.Seed == 5 {
 			s.Verdict = checker.FAIL
 		}
 		return nil
 	})
-	d.Passes = []harness.ShrinkPass{{Parts: func(harness.Config) int { panic("planted in a pass") }}}
+	d.Passes = []runs.ShrinkPass{{Parts: func(runs.Config) int { panic("planted in a pass") }}}
 	require.Equal(t, cli.ExitFail, d.Main([]string{"-until-fail"}), out)
 	require.Contains(t, out.String(), "shrinking failed: internal error in the harness: panic: planted in a pass")
 }

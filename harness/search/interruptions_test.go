@@ -8,12 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
 func TestPageCountsTheInterruptionsThatMetTheirState(t *testing.T) {
 	t.Parallel()
-	_, _, dir := fakeExecutor(func(_ context.Context, _ harness.Config, s *harness.Summary) error {
+	_, _, dir := fakeExecutor(func(_ context.Context, _ runs.Config, s *runs.Summary) error {
 		s.Interruptions = map[string]int{"split begun/leader/killed/long": 1, "merge frozen/target/killed/brief": 0}
 		return nil
 	}).main(t, "-seeds=2")

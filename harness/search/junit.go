@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 )
 
@@ -119,7 +119,7 @@ func (j *JUnit) Write(file string) error {
 	if err != nil {
 		return err
 	}
-	return harness.ReplaceFile(file, func(w io.Writer) error {
+	return runs.ReplaceFile(file, func(w io.Writer) error {
 		_, err := fmt.Fprintf(w, "%s%s\n", xml.Header, phrase.EscapeControls(string(text)))
 		return err
 	})

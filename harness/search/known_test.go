@@ -11,15 +11,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 )
 
 // knownExecutor fails every run. Seeds 1 to 3 have a failure named "old", seed 4 a documented one,
 // and the others a new one that is followed by a known one.
-var knownExecutor fakeExecutor = func(_ context.Context, c harness.Config, s *harness.Summary) error {
+var knownExecutor fakeExecutor = func(_ context.Context, c runs.Config, s *runs.Summary) error {
 	s.Verdict = checker.FAIL
 	s.Kind = "old"
 	finding := func(name string, status known.Status) known.Failure {
@@ -98,6 +98,6 @@ func TestFindingsAreBounded(t *testing.T) {
 	require.Equal(t, 12, all[search.FindingsMax].Runs)
 	require.Equal(t, checker.OK, all.Verdict())
 
-	all.Add(&harness.Summary{Verdict: checker.FAIL, Kind: "stale read"})
+	all.Add(&runs.Summary{Verdict: checker.FAIL, Kind: "stale read"})
 	require.Equal(t, checker.FAIL, all.Verdict(), "a new failure does not join the known ones")
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
 func TestSearchWithoutChangeOfLeaderWarns(t *testing.T) {
@@ -15,10 +15,10 @@ func TestSearchWithoutChangeOfLeaderWarns(t *testing.T) {
 	describe := func(counts ...*int) []string {
 		var tally Tally
 		for _, n := range counts {
-			tally.Add(&harness.Summary{
+			tally.Add(&runs.Summary{
 				Workload:  "register",
 				Verdict:   checker.OK,
-				UnderLoad: harness.UnderLoad{LeaderChanges: n},
+				UnderLoad: runs.UnderLoad{LeaderChanges: n},
 			})
 		}
 		return new(Searcher).printer().describeTally(&tally)

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"ordeal/checker/report"
-	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 )
 
@@ -37,7 +37,7 @@ const (
 // time than a search does, because that build may not be available later. It is no error if no attempt fails,
 // and the run remains without a case.
 func (sr *Searcher) EnsureCase(ctx context.Context, dir string) error {
-	recorded, err := harness.ReadSummary(dir)
+	recorded, err := runs.ReadSummary(dir)
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (sr *Searcher) EnsureCase(ctx context.Context, dir string) error {
 		budget = max(budget, lateCaseBudget)
 	}
 	var c *cases.Case
-	if path := filepath.Join(dir, harness.CaseFile); exists(path) {
+	if path := filepath.Join(dir, runs.CaseFile); exists(path) {
 		c, err = cases.Read(path)
 	} else if c, err = sr.verifier().makeCaseLate(ctx, dir, recorded, budget); errors.Is(err, errNoCase) {
 		return nil
@@ -57,12 +57,12 @@ func (sr *Searcher) EnsureCase(ctx context.Context, dir string) error {
 	return sr.verifier().ensureCauseCase(ctx, dir, recorded, budget)
 }
 
-// ensureCauseCase writes harness.CauseCaseFile for the run in dir, unless it exists or the build has changed.
+// ensureCauseCase writes runs.CauseCaseFile for the run in dir, unless it exists or the build has changed.
 // Shrinking preserves the clearest failure of a run, whereas a finding is named after the earliest.
 func (vf verifier) ensureCauseCase(
-	ctx context.Context, dir string, recorded *harness.Summary, budget time.Duration,
+	ctx context.Context, dir string, recorded *runs.Summary, budget time.Duration,
 ) error {
-	path := filepath.Join(dir, harness.CauseCaseFile)
+	path := filepath.Join(dir, runs.CauseCaseFile)
 	if exists(path) || vf.hasChanged(recorded) {
 		return nil
 	}
@@ -90,7 +90,7 @@ func (vf verifier) isWorthImproving(c *cases.Case) bool {
 
 // copyCase saves the case in one run's directory to others, if they and the case exist.
 func copyCase(from string, to ...string) error {
-	path := filepath.Join(from, harness.CaseFile)
+	path := filepath.Join(from, runs.CaseFile)
 	if !exists(path) {
 		return nil
 	}
@@ -106,7 +106,7 @@ func copyCase(from string, to ...string) error {
 // saveCase writes the result of betterCase to a run's directory, and returns it. It first renames a case
 // that it cannot read, which may come from a later build.
 func saveCase(c *cases.Case, dir string) (*cases.Case, error) {
-	path := filepath.Join(dir, harness.CaseFile)
+	path := filepath.Join(dir, runs.CaseFile)
 	if _, err := cases.Read(path); err != nil && exists(path) {
 		if err := os.Rename(path, path+".unreadable"); err != nil {
 			return nil, err
@@ -118,7 +118,7 @@ func saveCase(c *cases.Case, dir string) (*cases.Case, error) {
 
 // betterCase returns c, unless the case in a run's directory needs fewer passes.
 func betterCase(c *cases.Case, dir string) *cases.Case {
-	earlier, err := cases.Read(filepath.Join(dir, harness.CaseFile))
+	earlier, err := cases.Read(filepath.Join(dir, runs.CaseFile))
 	if err == nil && earlier.Rate.PassesNeeded() < c.Rate.PassesNeeded() {
 		earlier.Effort = max(earlier.Effort, c.Effort)
 		return earlier
@@ -128,14 +128,14 @@ func betterCase(c *cases.Case, dir string) *cases.Case {
 
 // caseOf returns the case of the runs of failedRunsOf, or a case without a rate if they have none. It
 // adds the runs that the file lacks.
-func (vf verifier) caseOf(runs []*harness.Summary) (*cases.Case, error) {
-	c, err := cases.Unmeasured(runs[0], runs[len(runs)-1])
+func (vf verifier) caseOf(failed []*runs.Summary) (*cases.Case, error) {
+	c, err := cases.Unmeasured(failed[0], failed[len(failed)-1])
 	if err != nil {
 		return nil, err
 	}
 	vf.makePortable(c)
-	for _, s := range runs {
-		path := filepath.Join(s.RunDir, harness.CaseFile)
+	for _, s := range failed {
+		path := filepath.Join(s.RunDir, runs.CaseFile)
 		if !exists(path) {
 			continue
 		}
@@ -166,7 +166,7 @@ func (vf verifier) makePortable(c *cases.Case) {
 
 // inheritOriginal puts the true original first among the recorded runs of a new case. The run from which
 // the case was made may itself be shrunk, or an attempt of an earlier case.
-func (vf verifier) inheritOriginal(c *cases.Case, from *harness.Summary) {
+func (vf verifier) inheritOriginal(c *cases.Case, from *runs.Summary) {
 	earlier, err := vf.caseOf(failedRunsOf(from.RunDir, from))
 	if err != nil {
 		return // the new case replaces a damaged one
@@ -180,7 +180,7 @@ func (vf verifier) inheritOriginal(c *cases.Case, from *harness.Summary) {
 // makeCaseLate shrinks the run in dir on its own build unless that has been done, and makes and saves its
 // case. The error completes a sentence about why that is impossible.
 func (vf verifier) makeCaseLate(
-	ctx context.Context, dir string, recorded *harness.Summary, budget time.Duration,
+	ctx context.Context, dir string, recorded *runs.Summary, budget time.Duration,
 ) (_ *cases.Case, err error) {
 	if recorded.FruitlessEffort >= budget {
 		return nil, fmt.Errorf("%w in an earlier search of %v", errNoCase, recorded.FruitlessEffort)
@@ -199,7 +199,7 @@ func (vf verifier) makeCaseLate(
 		recorded.Title())
 
 	// repeat returns a recorded run with what its summary omits, and shows that the old build still works.
-	repeat := func(s *harness.Summary) (*harness.Summary, error) {
+	repeat := func(s *runs.Summary) (*runs.Summary, error) {
 		s.Config = old.withUnrecorded(s.Config)
 		if vf.Wall {
 			return s, nil
@@ -222,8 +222,8 @@ func (vf verifier) makeCaseLate(
 	}
 	original.RunDir = dir
 	small := original
-	shrunkDir := filepath.Join(dir, harness.ShrunkDir)
-	if shrunk, readErr := harness.ReadSummary(shrunkDir); readErr == nil && shrunk.Build.SameAs(recorded.Build) {
+	shrunkDir := filepath.Join(dir, runs.ShrunkDir)
+	if shrunk, readErr := runs.ReadSummary(shrunkDir); readErr == nil && shrunk.Build.SameAs(recorded.Build) {
 		if small, err = repeat(shrunk); err != nil {
 			return nil, err
 		}
@@ -246,18 +246,18 @@ func noteFruitlessEffort(dir string, budget time.Duration) error {
 	if dir == "" {
 		return nil
 	}
-	s, err := harness.ReadSummary(dir)
+	s, err := runs.ReadSummary(dir)
 	if err != nil || s.Edited {
 		return err
 	}
 	s.FruitlessEffort = max(s.FruitlessEffort, budget)
-	return harness.WriteSummary(dir, s)
+	return runs.WriteSummary(dir, s)
 }
 
 // makeAndSaveCase makes the case of a failure, and adds it to the directories and reports of both runs.
 // It prints a description to the console. If no attempt has the failure, the error wraps errNoCase.
 func (vf verifier) makeAndSaveCase(
-	ctx context.Context, original, small *harness.Summary, budget time.Duration,
+	ctx context.Context, original, small *runs.Summary, budget time.Duration,
 ) (*cases.Case, error) {
 	c, spent, err := vf.tester().Make(ctx, original, small, budget)
 	vf.Console.Done()
@@ -285,8 +285,8 @@ func (vf verifier) makeAndSaveCase(
 		if c, err = saveCase(c, dir); err != nil {
 			return nil, err
 		}
-		err = harness.UpdateReport(dir, func(page *report.Data) {
-			page.Case = &report.Case{File: harness.CaseFile, Rate: c.Rate.String(), Pauses: c.Pauses()}
+		err = runs.UpdateReport(dir, func(page *report.Data) {
+			page.Case = &report.Case{File: runs.CaseFile, Rate: c.Rate.String(), Pauses: c.Pauses()}
 		})
 		if err != nil {
 			return nil, err

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"ordeal/checker/report"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/world"
 )
 
@@ -24,7 +24,7 @@ var overlapsTemplate = template.Must(template.New("overlaps").Parse(overlapsText
 // overlapPicture has a row for each fault family, and a column for each kind of change.
 type overlapPicture struct {
 	Columns []report.Count
-	// Rows begins with harness.AnyFamily. The families with the most faults follow.
+	// Rows begins with runs.AnyFamily. The families with the most faults follow.
 	Rows []overlapRow
 	// Others lists the families that have met no change at all, with the numbers of their faults. Some, such
 	// as faults of clients, never can.
@@ -56,16 +56,16 @@ func (t *Tally) DrawOverlaps() (template.HTML, error) {
 	families := slices.SortedFunc(maps.Keys(t.Overlaps), func(a, b string) int {
 		return cmp.Or(t.Overlaps[b].Faults-t.Overlaps[a].Faults, cmp.Compare(a, b))
 	})
-	families = slices.DeleteFunc(families, func(family string) bool { return family == harness.AnyFamily })
-	for _, family := range slices.Insert(families, 0, harness.AnyFamily) {
+	families = slices.DeleteFunc(families, func(family string) bool { return family == runs.AnyFamily })
+	for _, family := range slices.Insert(families, 0, runs.AnyFamily) {
 		o := t.Overlaps[family]
-		row := overlapRow{Family: family, Faults: bar{Count: o.Faults, Total: t.Overlaps[harness.AnyFamily].Faults}}
+		row := overlapRow{Family: family, Faults: bar{Count: o.Faults, Total: t.Overlaps[runs.AnyFamily].Faults}}
 		for _, column := range picture.Columns {
 			met := o.Changes[world.ChangeKind(column.One)]
 			row.Changes = append(row.Changes, bar{Count: met, Total: column.N})
 		}
 		hasMet := slices.ContainsFunc(row.Changes, func(b bar) bool { return b.Count > 0 })
-		if hasMet || family == harness.AnyFamily || len(picture.Columns) == 0 {
+		if hasMet || family == runs.AnyFamily || len(picture.Columns) == 0 {
 			picture.Rows = append(picture.Rows, row)
 		} else {
 			picture.Others = append(picture.Others, fmt.Sprintf("%s (%d)", family, o.Faults))

@@ -11,18 +11,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/world"
 )
 
 func TestPageBeginsWithFindingsAndOverlaps(t *testing.T) {
 	t.Parallel()
-	_, _, dir := fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
+	_, _, dir := fakeExecutor(func(_ context.Context, c runs.Config, s *runs.Summary) error {
 		s.Unobserved = map[world.ChangeKind]int{world.LeaderTransfer: 1}
-		s.Overlaps = map[string]harness.Overlap{
-			harness.AnyFamily: {Faults: 3, Changes: map[world.ChangeKind]int{world.LeaderTransfer: 1}},
-			"kill":            {Faults: 2, Changes: map[world.ChangeKind]int{world.LeaderTransfer: 1}},
-			"disk":            {Faults: 1},
+		s.Overlaps = map[string]runs.Overlap{
+			runs.AnyFamily: {Faults: 3, Changes: map[world.ChangeKind]int{world.LeaderTransfer: 1}},
+			"kill":         {Faults: 2, Changes: map[world.ChangeKind]int{world.LeaderTransfer: 1}},
+			"disk":         {Faults: 1},
 		}
 		if c.Seed == 2 {
 			s.Verdict, s.Kind, s.Reasons = checker.FAIL, "loss", []string{"n1 is empty"}

@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/dirlock"
 )
 
@@ -23,14 +23,14 @@ func (sr *Searcher) ClaimOut() (release func(), err error) {
 	}
 	for n, dir := 2, sr.Out; ; n++ {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return nil, harness.Usagef("%w; choose another -out", err)
+			return nil, runs.Usagef("%w; choose another -out", err)
 		}
 		unlock, err := dirlock.Lock(dir)
 		if errors.Is(err, dirlock.ErrInUse) {
 			dir = filepath.Join(sr.Out, fmt.Sprint("concurrent-", n))
 			continue
 		} else if err != nil {
-			return nil, harness.Usagef("%w; choose another -out", err)
+			return nil, runs.Usagef("%w; choose another -out", err)
 		}
 		if dir != sr.Out {
 			sr.Console.Line("%s is %v, so this one writes to %s", sr.Out, dirlock.ErrInUse, dir)
@@ -49,7 +49,7 @@ func (rp *Replayer) claim() (release func(), err error) {
 		return rp.ClaimOut()
 	}
 	if release, err = dirlock.Lock(lineageOf(rp.ReplayPath)[0]); err != nil {
-		return nil, harness.Usagef("%w; wait for it, or replay a copy of the directory", err)
+		return nil, runs.Usagef("%w; wait for it, or replay a copy of the directory", err)
 	}
 	return release, nil
 }

@@ -10,12 +10,13 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 )
 
 // mainIn runs a program with one worker, and returns its exit code and all its output.
 func (f fakeExecutor) mainIn(dir string, args ...string) (int, string) {
-	d, out := newSearcher(harness.Config{Files: harness.Files{Out: dir}})
+	d, out := newSearcher(harness.Config{Files: runs.Files{Out: dir}})
 	d.Executor, d.Workers = f, 1
 	return d.Main(args), out.String()
 }
@@ -23,14 +24,14 @@ func (f fakeExecutor) mainIn(dir string, args ...string) (int, string) {
 // requireVerdict checks the verdict of the run in a directory.
 func requireVerdict(t *testing.T, want checker.Verdict, path ...string) {
 	t.Helper()
-	s, err := harness.ReadSummary(filepath.Join(path...))
+	s, err := runs.ReadSummary(filepath.Join(path...))
 	require.NoError(t, err)
 	require.Equal(t, want, s.Verdict)
 }
 
 // during returns failingExecutor, which first calls f in the first run of a seed.
 func during(seed uint64, f func()) fakeExecutor {
-	return func(ctx context.Context, c harness.Config, s *harness.Summary) error {
+	return func(ctx context.Context, c runs.Config, s *runs.Summary) error {
 		if c.Seed == seed && f != nil {
 			f()
 			f = nil
@@ -85,14 +86,14 @@ func TestFullDiskOfAnotherProcess(t *testing.T) {
 		errors.New("finish run: write n1.log: no space left on device\nmore output"),
 		errors.New("write history.jsonl: disk quota exceeded"),
 		errors.New("write n1.log: file too large"),
-		harness.Usagef("mkdir out: no space left on device; choose another -out"),
+		runs.Usagef("mkdir out: no space left on device; choose another -out"),
 	} {
-		full := fakeExecutor(func(context.Context, harness.Config, *harness.Summary) error { return cause })
+		full := fakeExecutor(func(context.Context, runs.Config, *runs.Summary) error { return cause })
 		code, text := full.mainIn(t.TempDir(), "-seeds=3")
 		require.Equal(t, cli.ExitInconclusive, code)
 		require.Contains(t, text, "the disk is full")
 		require.NotContains(t, text, "bug in Ordeal")
 	}
-	injected := errors.Join(harness.ErrInternal, errors.New("panic: write wal: no space left on device"))
-	require.False(t, harness.IsDiskFull(injected))
+	injected := errors.Join(runs.ErrInternal, errors.New("panic: write wal: no space left on device"))
+	require.False(t, runs.IsDiskFull(injected))
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 )
@@ -25,7 +25,7 @@ func (sr *Searcher) FailedEndsSearch() bool {
 
 // clearestFailure returns Failed or, if that has a wrong result without any fault, a run of Baseline that
 // fails too. Such a run has calls that can be shrunk, and enough load to tell a fix from a higher threshold.
-func (s *search) clearestFailure(ctx context.Context) *harness.Summary {
+func (s *search) clearestFailure(ctx context.Context) *runs.Summary {
 	if s.Baseline == 0 || s.Failed.Ops.OK == 0 || s.Failed.Attempted() > 0 || s.Failed.Stack != "" {
 		return s.Failed
 	}
@@ -49,7 +49,7 @@ func (s *search) runOpening(ctx context.Context) (ends bool, err error) {
 		c.Out += "-opening"
 	}
 	var addErr error
-	err = s.Runner().Each(ctx, slices.Values([]harness.Config{c}), func(_ int, sum *harness.Summary) bool {
+	err = s.Runner().Each(ctx, slices.Values([]runs.Config{c}), func(_ int, sum *runs.Summary) bool {
 		s.compareWithBase(ctx, sum)
 		ends = s.UntilFail && sum.HasNewFailure()
 		s.planned++
@@ -69,7 +69,7 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 	if s.Baseline == 0 || s.Nemesis == NoFaults || s.Schedule != "" {
 		return false, nil
 	}
-	var configs []harness.Config
+	var configs []runs.Config
 	for _, workload := range s.Workloads() {
 		c := baselineFor(s.Searcher, workload)
 		if s.series.IsDone(c) {
@@ -78,7 +78,7 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 		configs = append(configs, c)
 	}
 	var addErr error
-	err = s.Runner().Each(ctx, slices.Values(configs), func(_ int, sum *harness.Summary) bool {
+	err = s.Runner().Each(ctx, slices.Values(configs), func(_ int, sum *runs.Summary) bool {
 		if slices.Contains(s.Optional, sum.Workload) && isUnimplemented(sum) {
 			s.omitWorkload(sum)
 			return true
@@ -96,21 +96,21 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 }
 
 // isUnimplemented reports whether a run without faults suggests that the server lacks the calls of its workload.
-func isUnimplemented(sum *harness.Summary) bool {
+func isUnimplemented(sum *runs.Summary) bool {
 	return sum.Kind == known.KindInvalidSetup || (sum.Verdict != checker.OK && sum.Ops.OK == 0 && sum.Stack == "")
 }
 
 // omitWorkload removes the workload of a run from the search, which leaves a gap.
-func (s *search) omitWorkload(sum *harness.Summary) {
+func (s *search) omitWorkload(sum *runs.Summary) {
 	s.Workload = strings.Join(xslices.Without(s.Workloads(), sum.Workload), ",")
 	note := fmt.Sprintf("the workload %s was left out, because its calls fail without faults: %s",
 		sum.Workload, phrase.Clip(sum.Reason(), headlineMax))
-	s.addGaps(s.Unaccepted(harness.Gap{Name: harness.GapCalls, Reason: note})...)
+	s.addGaps(s.Unaccepted(runs.Gap{Name: runs.GapCalls, Reason: note})...)
 }
 
 // baselineFor returns a run of the first seed without faults that lasts at most Baseline. Its
 // directory is kept only if the run is not OK.
-func baselineFor(sr *Searcher, workload string) harness.Config {
+func baselineFor(sr *Searcher, workload string) runs.Config {
 	c := sr.ConfigFor(workload, sr.Seed)
 	c.Nemesis = NoFaults
 	c.Duration = min(c.Duration, sr.Baseline)
@@ -123,7 +123,7 @@ func baselineFor(sr *Searcher, workload string) harness.Config {
 
 // addBaseline counts a run of the baseline if it has failed or has met an internal error. Other such
 // runs are too short to mean anything, and leave no directory.
-func (s *search) addBaseline(ctx context.Context, sum *harness.Summary, failed bool) error {
+func (s *search) addBaseline(ctx context.Context, sum *runs.Summary, failed bool) error {
 	if failed || sum.Kind == known.KindInternal || sum.Cause().Status == known.StatusOnBase {
 		s.planned++
 		return s.add(ctx, sum)

@@ -11,8 +11,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
-	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/runs"
 )
 
 // replayTries is the default number of attempts to reproduce a failure in real time, where the
@@ -23,7 +23,7 @@ const replayTries = 5
 type Replayer struct {
 	*Searcher
 	// recorded is the run in ReplayPath.
-	recorded *harness.Summary
+	recorded *runs.Summary
 	// recordedCase is the case in ReplayPath if that is a file. recorded then describes its timeline.
 	recordedCase *cases.Case
 	// inspect selects what the replay observes.
@@ -56,7 +56,7 @@ func (rp *Replayer) loadRecorded(given map[string]string) (err error) {
 		return err
 	}
 	if builtinSystem(rp.recorded.Program) != builtinSystem(rp.Name) {
-		return harness.Usagef("%s was recorded by %q; replay it with: %s",
+		return runs.Usagef("%s was recorded by %q; replay it with: %s",
 			rp.ReplayPath, rp.recorded.Program, rp.recorded.Replay)
 	}
 
@@ -76,7 +76,7 @@ func (rp *Replayer) loadRecorded(given map[string]string) (err error) {
 			rp.overrides = append(rp.overrides, name) // the placeholders replace the recorded values
 		}
 		if _, isKnown := rp.Defaults[name]; !isKnown {
-			return harness.Usagef("%s uses the unknown option -%s; it was recorded by %q",
+			return runs.Usagef("%s uses the unknown option -%s; it was recorded by %q",
 				rp.ReplayPath, name, rp.recorded.Program)
 		}
 	}
@@ -94,22 +94,21 @@ func (rp *Replayer) loadRecorded(given map[string]string) (err error) {
 // ReadRecorded reads what a replay repeats: the summary of the run in a directory, or else the case in a
 // file, for which it returns a summary with only a verdict, a program and a configuration. Every error is
 // a usage error.
-func ReadRecorded(path string) (*harness.Summary, *cases.Case, error) {
+func ReadRecorded(path string) (*runs.Summary, *cases.Case, error) {
 	if info, err := os.Stat(path); err != nil || info.IsDir() {
-		s, err := harness.ReadSummary(path)
+		s, err := runs.ReadSummary(path)
 		return s, nil, err
 	}
 	c, err := cases.Read(path)
 	if err != nil {
 		return nil, nil, err
 	}
-	replay := "ordeal replay " + harness.ShellQuote(path)
-	return &harness.Summary{Verdict: checker.FAIL, Program: c.Program, Config: c.Run(), Replay: replay}, c, nil
+	replay := "ordeal replay " + runs.ShellQuote(path)
+	return &runs.Summary{Verdict: checker.FAIL, Program: c.Program, Config: c.Run(), Replay: replay}, c, nil
 }
 
 // withUnrecorded returns the configuration of a recorded run with the fields that no file has.
-func (sr *Searcher) withUnrecorded(c harness.Config) harness.Config {
-	c.System = sr.System
+func (sr *Searcher) withUnrecorded(c runs.Config) runs.Config {
 	c.Subject = sr.Subject
 	if len(c.Known) == 0 {
 		c.Known = sr.Known
@@ -146,11 +145,11 @@ func (rp *Replayer) Perform(ctx context.Context) (checker.Verdict, error) {
 	}
 	recorded := rp.recorded
 	if rp.ShrinkBudget > 0 && recorded.Verdict != checker.FAIL {
-		return "", harness.Usagef("-shrink: only failed runs can be shrunk, but the verdict was %s", recorded.Verdict)
+		return "", runs.Usagef("-shrink: only failed runs can be shrunk, but the verdict was %s", recorded.Verdict)
 	}
 	// A user who edits the plan wants to see that very run.
 	isFailure := recorded.Verdict == checker.FAIL && !recorded.Edited
-	hasCase := exists(filepath.Join(rp.ReplayPath, harness.CaseFile))
+	hasCase := exists(filepath.Join(rp.ReplayPath, runs.CaseFile))
 	// In real time, the system may have changed in a script or a file that its build does not list.
 	mayHaveChanged := func() bool { return rp.verifier().hasChanged(recorded) || (rp.Wall && hasCase) }
 	if rp.recordedCase != nil || (isFailure && mayHaveChanged()) {
@@ -194,10 +193,10 @@ func (rp *Replayer) answerReplay(ctx context.Context) (cases.Answer, error) {
 // repeatRecorded performs the recorded run until it fails or the attempts are used up, and returns
 // the summary of the last attempt. The number of attempts is -repeat. If that flag is not set, a
 // failure in real time gets replayTries.
-func (rp *Replayer) repeatRecorded(ctx context.Context) (s *harness.Summary, err error) {
+func (rp *Replayer) repeatRecorded(ctx context.Context) (s *runs.Summary, err error) {
 	recorded := rp.recorded
 	c := rp.Config
-	c.Out = filepath.Join(rp.ReplayPath, harness.ReplayDir)
+	c.Out = filepath.Join(rp.ReplayPath, runs.ReplayDir)
 	c.KeepsFailure = true
 	c.ConfirmExcuses = true // the run may have been recorded without its rules
 	tries := rp.Repetitions
@@ -208,11 +207,11 @@ func (rp *Replayer) repeatRecorded(ctx context.Context) (s *harness.Summary, err
 		tries = replayTries
 	}
 	if !c.Wall {
-		c.Inspection = harness.NewInspection(recorded)
+		c.Inspection = runs.NewInspection(recorded)
 	}
 
 	for try := 1; try <= tries; try++ {
-		c.OnProgress = func(p harness.Progress) {
+		c.OnProgress = func(p runs.Progress) {
 			rp.Console.Status(fmt.Sprintf("replay %d of %d, %.0f s", try, tries, p.VirtualS))
 		}
 		s, err = rp.Run(ctx, c)

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 
 	"ordeal/checker/report"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 )
 
 // checkReplay repeats the simulated run s, which Run must have returned, and inspects it. If the replay
@@ -17,8 +17,8 @@ import (
 //
 // It does nothing for a run in real time or if ctx ends first. It returns an error only if it cannot update the
 // files.
-func (sr *Searcher) checkReplay(ctx context.Context, s *harness.Summary) (err error) {
-	defer harness.RecoverInternal(&err)
+func (sr *Searcher) checkReplay(ctx context.Context, s *runs.Summary) (err error) {
+	defer runs.RecoverInternal(&err)
 	c := s.Config
 	if c.Wall {
 		return nil
@@ -26,8 +26,8 @@ func (sr *Searcher) checkReplay(ctx context.Context, s *harness.Summary) (err er
 	c.Trace = ""
 	c.OnProgress = nil
 	if c.Out != "" {
-		c.Inspection = harness.NewInspection(s)
-		c.Out = filepath.Join(c.Out, harness.ReplayDir)
+		c.Inspection = runs.NewInspection(s)
+		c.Out = filepath.Join(c.Out, runs.ReplayDir)
 		c.DeferReport = true // the directory is removed unless the replay diverges
 	}
 
@@ -35,7 +35,7 @@ func (sr *Searcher) checkReplay(ctx context.Context, s *harness.Summary) (err er
 	again, err := sr.Run(ctx, c)
 	switch {
 	case err != nil && ctx.Err() != nil: // an interrupted replay shows nothing
-	case harness.IsDiskFull(err):
+	case runs.IsDiskFull(err):
 		return err
 	case err != nil:
 		s.Divergence = err.Error()
@@ -53,13 +53,13 @@ func (sr *Searcher) checkReplay(ctx context.Context, s *harness.Summary) (err er
 		return nil
 	}
 	if s.Divergence == "" {
-		adoptErr := harness.AdoptInspection(s, s.RunDir, c.Out)
-		return errors.Join(adoptErr, harness.WriteSummary(s.RunDir, s), harness.RemoveRun(c.Out))
+		adoptErr := runs.AdoptInspection(s, s.RunDir, c.Out)
+		return errors.Join(adoptErr, runs.WriteSummary(s.RunDir, s), runs.RemoveRun(c.Out))
 	}
-	summaryErr := harness.WriteSummary(s.RunDir, s)
-	reportErr := harness.UpdateReport(s.RunDir, func(page *report.Data) {
-		page.Divergence = harness.DivergenceWarning(s.Divergence)
+	summaryErr := runs.WriteSummary(s.RunDir, s)
+	reportErr := runs.UpdateReport(s.RunDir, func(page *report.Data) {
+		page.Divergence = runs.DivergenceWarning(s.Divergence)
 	})
-	deferredErr := harness.UpdateReport(c.Out, func(*report.Data) {})
+	deferredErr := runs.UpdateReport(c.Out, func(*report.Data) {})
 	return errors.Join(summaryErr, reportErr, deferredErr)
 }

@@ -9,16 +9,16 @@ import (
 	"strings"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/runs"
 )
 
 // Comparison is the output of a replay with -json.
 type Comparison struct {
 	// Recorded is the summary that was read from the directory.
-	Recorded *harness.Summary `json:"recorded"`
+	Recorded *runs.Summary `json:"recorded"`
 	// Replayed is the summary of the last attempt to repeat the run. With an Answer, it is Answer.Run.
-	Replayed *harness.Summary `json:"replayed"`
+	Replayed *runs.Summary `json:"replayed"`
 	// Agree reports whether the trace hashes are equal, or else whether Replayed reproduces the history
 	// and the failure. If the recorded run has no trace, because it ran in real time or its process
 	// died, Agree reports whether the verdicts are equal.
@@ -28,16 +28,16 @@ type Comparison struct {
 }
 
 // reportReplay prints how the run s compares with the recorded one, and shrinks s if -shrink is set.
-func (rp *Replayer) reportReplay(ctx context.Context, s *harness.Summary) (checker.Verdict, error) {
+func (rp *Replayer) reportReplay(ctx context.Context, s *runs.Summary) (checker.Verdict, error) {
 	rp.explain(ctx, s)
 	result, verdict := rp.compare(s)
-	if result.Agree && !rp.Wall && !exists(filepath.Join(rp.ReplayPath, harness.MessagesFile)) {
-		if err := harness.AdoptInspection(s, rp.ReplayPath, s.RunDir); err != nil {
+	if result.Agree && !rp.Wall && !exists(filepath.Join(rp.ReplayPath, runs.MessagesFile)) {
+		if err := runs.AdoptInspection(s, rp.ReplayPath, s.RunDir); err != nil {
 			return "", err
 		}
 	}
 	if rp.JSON {
-		return verdict, harness.WriteJSON(rp.Stdout, result)
+		return verdict, runs.WriteJSON(rp.Stdout, result)
 	}
 	if err := rp.printComparison(result); err != nil {
 		return "", err
@@ -51,7 +51,7 @@ func (rp *Replayer) reportReplay(ctx context.Context, s *harness.Summary) (check
 	}
 	f.Example.Replay = rp.ReplayCommand(rp.ReplayPath) // not a replay of the replay
 	isSameRun := result.Agree && rp.recorded.TraceHash != "" && !rp.recorded.Edited
-	if isSameRun && exists(filepath.Join(rp.ReplayPath, harness.ReportFile)) {
+	if isSameRun && exists(filepath.Join(rp.ReplayPath, runs.ReportFile)) {
 		// Only the recorded report knows what shrinking has shown, and a debugger uses its steps.
 		f.Example.Dir = rp.ReplayPath
 	}
@@ -63,7 +63,7 @@ func (rp *Replayer) reportReplay(ctx context.Context, s *harness.Summary) (check
 }
 
 // compare compares the run s with the recorded one. The verdict is that of s, or INCONCLUSIVE if it has diverged.
-func (rp *Replayer) compare(s *harness.Summary) (Comparison, checker.Verdict) {
+func (rp *Replayer) compare(s *runs.Summary) (Comparison, checker.Verdict) {
 	recorded := rp.recorded
 	result := Comparison{Recorded: recorded, Replayed: s}
 	result.Agree = recorded.TraceHash == s.TraceHash || s.Reproduces(recorded)
@@ -79,7 +79,7 @@ func (rp *Replayer) compare(s *harness.Summary) (Comparison, checker.Verdict) {
 func (rp *Replayer) reportAnswer(ctx context.Context, a cases.Answer) (checker.Verdict, error) {
 	verdict := a.Outcome.Verdict()
 	if rp.JSON {
-		return verdict, harness.WriteJSON(rp.Stdout, Comparison{Recorded: rp.recorded, Replayed: a.Run, Answer: &a})
+		return verdict, runs.WriteJSON(rp.Stdout, Comparison{Recorded: rp.recorded, Replayed: a.Run, Answer: &a})
 	}
 	if len(a.Changed) > 0 {
 		fmt.Fprintln(rp.Stdout, paragraph("changed since the failure: "+strings.Join(a.Changed, ", ")))
@@ -105,11 +105,11 @@ func (rp *Replayer) reportAnswer(ctx context.Context, a cases.Answer) (checker.V
 }
 
 // printLogs prints the logs of a run's nodes if -v is set.
-func (rp *Replayer) printLogs(s *harness.Summary) error {
+func (rp *Replayer) printLogs(s *runs.Summary) error {
 	if !rp.Verbose {
 		return nil
 	}
-	lines, err := harness.ReadLogs(os.DirFS(s.RunDir))
+	lines, err := runs.ReadLogs(os.DirFS(s.RunDir))
 	for _, line := range lines {
 		fmt.Fprintln(rp.Stdout, line)
 	}

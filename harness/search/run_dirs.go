@@ -5,23 +5,23 @@ import (
 	"path/filepath"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 )
 
 // pageOf returns the name of the most informative file in the directory of a run with the given
 // Summary.Kind. A run whose process died has no report, but may have left its stacks or an issue.
 func pageOf(dir, kind string) string {
-	files := []string{harness.ReportFile, harness.CrashFile, harness.IssueFile, harness.TestLogFile}
+	files := []string{runs.ReportFile, runs.CrashFile, runs.IssueFile, runs.TestLogFile}
 	if kind == known.KindInternal {
-		files = []string{harness.CrashFile, harness.ReportFile}
+		files = []string{runs.CrashFile, runs.ReportFile}
 	}
 	for _, name := range files {
 		if exists(filepath.Join(dir, name)) {
 			return name
 		}
 	}
-	return harness.SummaryFile
+	return runs.SummaryFile
 }
 
 // exists reports whether a file exists and is accessible.
@@ -31,24 +31,24 @@ func exists(path string) bool {
 }
 
 // discardDir removes the directory of a run, if it has one.
-func discardDir(sum *harness.Summary) error {
+func discardDir(sum *runs.Summary) error {
 	dir := sum.RunDir
 	if dir == "" {
 		return nil
 	}
 	sum.RunDir = ""
-	return harness.RemoveRun(dir)
+	return runs.RemoveRun(dir)
 }
 
 // lineageOf returns the directory of the original run from which the run in dir was shrunk, followed by
 // those of all its shrunk runs. They share one case. The result includes dir.
 func lineageOf(dir string) []string {
-	isRun := func(dir string) bool { return exists(filepath.Join(dir, harness.SummaryFile)) }
-	for filepath.Base(harness.Absolute(dir)) == harness.ShrunkDir && isRun(filepath.Join(dir, "..")) {
+	isRun := func(dir string) bool { return exists(filepath.Join(dir, runs.SummaryFile)) }
+	for filepath.Base(runs.Absolute(dir)) == runs.ShrunkDir && isRun(filepath.Join(dir, "..")) {
 		dir = filepath.Join(dir, "..")
 	}
 	dirs := []string{dir}
-	for dir = filepath.Join(dir, harness.ShrunkDir); isRun(dir); dir = filepath.Join(dir, harness.ShrunkDir) {
+	for dir = filepath.Join(dir, runs.ShrunkDir); isRun(dir); dir = filepath.Join(dir, runs.ShrunkDir) {
 		dirs = append(dirs, dir)
 	}
 	return dirs
@@ -56,16 +56,16 @@ func lineageOf(dir string) []string {
 
 // failedRunsOf returns the failed runs of lineageOf(dir) whose plans were not edited, and in any case
 // recorded, which is the run in dir. It sets their RunDir, since the directories may have been moved.
-func failedRunsOf(dir string, recorded *harness.Summary) (runs []*harness.Summary) {
+func failedRunsOf(dir string, recorded *runs.Summary) (failed []*runs.Summary) {
 	for _, other := range lineageOf(dir) {
-		s, err := harness.ReadSummary(other)
-		if harness.Absolute(other) == harness.Absolute(dir) {
+		s, err := runs.ReadSummary(other)
+		if runs.Absolute(other) == runs.Absolute(dir) {
 			s = new(*recorded)
 		} else if err != nil || s.Edited || s.Verdict != checker.FAIL {
 			continue
 		}
 		s.RunDir = other
-		runs = append(runs, s)
+		failed = append(failed, s)
 	}
-	return runs
+	return failed
 }

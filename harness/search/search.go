@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 )
 
 // internalErrorsMax is the number of consecutive internal errors that ends a search, because the
@@ -21,7 +21,7 @@ type Results struct {
 	// Findings groups the runs that are not OK.
 	Findings Findings `json:"findings"`
 	// Gaps holds the gaps that have shown so far, and that keep no run from being OK.
-	Gaps []harness.Gap `json:"gaps,omitempty"`
+	Gaps []runs.Gap `json:"gaps,omitempty"`
 	// Untested describes all unaccepted gaps of a search that has ended, or is "". Unless it is "", the
 	// search is not OK.
 	Untested string `json:"untested,omitempty"`
@@ -31,34 +31,34 @@ type Results struct {
 // are never called concurrently. A run is identified by its workload and its seed.
 type Series interface {
 	// IsDone reports whether an earlier search has performed a run.
-	IsDone(c harness.Config) bool
+	IsDone(c runs.Config) bool
 	// Admit reports whether a finished run should be added to the Results. An error ends the search.
-	Admit(ctx context.Context, s *harness.Summary) (bool, error)
+	Admit(ctx context.Context, s *runs.Summary) (bool, error)
 	// Record is called once a run has been added to the Results. f is its finding, or nil if the run
 	// is OK. If Record removes the directory of the run, it must clear s.RunDir. An error ends the
 	// search.
-	Record(ctx context.Context, s *harness.Summary, f *Finding) error
+	Record(ctx context.Context, s *runs.Summary, f *Finding) error
 }
 
 // noSeries is the Series of a search that begins and ends in this process.
 type noSeries struct{}
 
-func (noSeries) IsDone(harness.Config) bool { return false }
+func (noSeries) IsDone(runs.Config) bool { return false }
 
-func (noSeries) Admit(context.Context, *harness.Summary) (bool, error) { return true, nil }
+func (noSeries) Admit(context.Context, *runs.Summary) (bool, error) { return true, nil }
 
-func (noSeries) Record(context.Context, *harness.Summary, *Finding) error { return nil }
+func (noSeries) Record(context.Context, *runs.Summary, *Finding) error { return nil }
 
 // Hooks let a Go test make a subtest of each run and case of a search. Each may be nil. They are
 // never called concurrently, except that others may be called during a function perform.
 type Hooks struct {
 	// AroundRun is Runner.Around, for the runs of seeds.
-	AroundRun func(c harness.Config, perform func())
+	AroundRun func(c runs.Config, perform func())
 	// AroundCase is called with the name of each case, and with a function that runs it.
 	AroundCase func(name string, perform func())
 	// OnRun is called with each run that the search counts. If the run keeps the verdict of the search
 	// from being OK, finding is the name under which the results describe it. Otherwise it is "".
-	OnRun func(s *harness.Summary, finding string)
+	OnRun func(s *runs.Summary, finding string)
 }
 
 // search is the state of the loop over seeds, which commands, Go tests and nightly runs share.
@@ -77,7 +77,7 @@ type search struct {
 	// verdicts counts the runs of this search, by their verdicts alone.
 	verdicts Tally
 	// examples holds the summaries of the findings' first runs, or is nil if none will be shrunk.
-	examples map[*Finding]*harness.Summary
+	examples map[*Finding]*runs.Summary
 	// matches counts the runs by the names of the rules of Config.Known that match them.
 	matches map[string]int
 	// unavailable has the reasons for the fault families that were unavailable in every run.
@@ -120,7 +120,7 @@ func (s *search) run(ctx context.Context) error {
 	defer s.Console.Done()
 	// The progress within a run is shown only if runs do not overlap.
 	if s.workers() == 1 || s.planned == 1 {
-		s.OnProgress = func(p harness.Progress) {
+		s.OnProgress = func(p runs.Progress) {
 			s.Console.Status(fmt.Sprintf("run %d, %.0f s: %d operations, %d faults  %s",
 				s.verdicts.Count()+1, p.VirtualS, p.Ops, p.Faults, p.Fault))
 		}
@@ -158,7 +158,7 @@ func (s *search) run(ctx context.Context) error {
 func (s *search) runSeeds(ctx context.Context) error {
 	selector := newSelector(s.Searcher, s.series)
 	var addErr error
-	configs := func(yield func(harness.Config) bool) {
+	configs := func(yield func(runs.Config) bool) {
 		for c := range selector.configs {
 			if !s.applyScreening(selector, c.Workload, s.suite().Select(c)) {
 				continue
@@ -169,10 +169,10 @@ func (s *search) runSeeds(ctx context.Context) error {
 		}
 	}
 
-	var last *harness.Summary
+	var last *runs.Summary
 	runner := s.Runner()
 	runner.Around = s.hooks.AroundRun
-	err := runner.Each(ctx, configs, func(_ int, sum *harness.Summary) bool {
+	err := runner.Each(ctx, configs, func(_ int, sum *runs.Summary) bool {
 		var counts bool
 		if counts, addErr = s.screen(selector, sum); !counts {
 			return addErr == nil
@@ -194,7 +194,7 @@ func (s *search) runSeeds(ctx context.Context) error {
 }
 
 // screen applies Suite.Screen to the run of a seed, and reports whether the run counts.
-func (s *search) screen(selector *selector, sum *harness.Summary) (counts bool, err error) {
+func (s *search) screen(selector *selector, sum *runs.Summary) (counts bool, err error) {
 	screening, err := s.suite().Screen(sum, &s.results.Tally)
 	if s.applyScreening(selector, sum.Workload, screening) {
 		return err == nil, err
@@ -216,12 +216,12 @@ func (s *search) applyScreening(selector *selector, workload string, screening S
 
 // add counts, records and prints a finished run. It does all of that even after an
 // error, and returns the first one.
-func (s *search) add(ctx context.Context, sum *harness.Summary) error {
+func (s *search) add(ctx context.Context, sum *runs.Summary) error {
 	if isAdmitted, err := s.series.Admit(ctx, sum); !isAdmitted {
 		return err
 	}
 	s.results.Tally.Add(sum)
-	s.verdicts.Add(&harness.Summary{Verdict: sum.Verdict, Failures: sum.Failures})
+	s.verdicts.Add(&runs.Summary{Verdict: sum.Verdict, Failures: sum.Failures})
 	s.noteUnavailable(sum)
 	if sum.HasOnlyKnownFailures() {
 		s.addGaps(sum.Gaps...)
@@ -253,17 +253,17 @@ func (s *search) add(ctx context.Context, sum *harness.Summary) error {
 }
 
 // noteRunsToFind sets and saves Summary.RunsToFind of a run that has been counted. f is its finding.
-func (s *search) noteRunsToFind(sum *harness.Summary, f *Finding) error {
+func (s *search) noteRunsToFind(sum *runs.Summary, f *Finding) error {
 	if !sum.HasNewFailure() || sum.RunDir == "" {
 		return nil
 	}
 	sum.RunsToFind = max(1, s.verdicts.Count()/f.Runs)
-	return harness.WriteSummary(sum.RunDir, sum)
+	return runs.WriteSummary(sum.RunDir, sum)
 }
 
 // SetExample makes a run the example of its finding. It first replays a new failure, to check that
 // the failure repeats. An error is printed instead of returned, so that it does not end a search.
-func (sr *Searcher) SetExample(ctx context.Context, f *Finding, sum *harness.Summary) {
+func (sr *Searcher) SetExample(ctx context.Context, f *Finding, sum *runs.Summary) {
 	sr.explain(ctx, sum)
 	if sum.HasNewFailure() {
 		if err := sr.checkReplay(ctx, sum); err != nil {
@@ -274,7 +274,7 @@ func (sr *Searcher) SetExample(ctx context.Context, f *Finding, sum *harness.Sum
 }
 
 // explain calls Suite.Explain if a run has a new failure, and prints any error.
-func (sr *Searcher) explain(ctx context.Context, sum *harness.Summary) {
+func (sr *Searcher) explain(ctx context.Context, sum *runs.Summary) {
 	if !sum.HasNewFailure() {
 		return
 	}
@@ -286,7 +286,7 @@ func (sr *Searcher) explain(ctx context.Context, sum *harness.Summary) {
 
 // countInternalErrors returns an error if sum is the last of internalErrorsMax consecutive runs that
 // have ended with an internal error.
-func (s *search) countInternalErrors(sum *harness.Summary) error {
+func (s *search) countInternalErrors(sum *runs.Summary) error {
 	if sum.Kind != known.KindInternal {
 		s.internalErrors = 0
 		return nil
@@ -295,5 +295,5 @@ func (s *search) countInternalErrors(sum *harness.Summary) error {
 	if s.internalErrors < internalErrorsMax {
 		return nil
 	}
-	return fmt.Errorf("the search ends, because %d consecutive runs had an %w", s.internalErrors, harness.ErrInternal)
+	return fmt.Errorf("the search ends, because %d consecutive runs had an %w", s.internalErrors, runs.ErrInternal)
 }

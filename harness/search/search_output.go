@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/internal/retired"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 )
 
@@ -35,7 +35,7 @@ func (sr *Searcher) SearchAndReport(ctx context.Context, hooks Hooks) (checker.V
 	defer release()
 	s := newSearch(sr, new(Results), noSeries{})
 	s.hooks = hooks
-	s.examples = map[*Finding]*harness.Summary{}
+	s.examples = map[*Finding]*runs.Summary{}
 	err = s.run(ctx)
 	runs := s.verdicts.Count()
 	if err != nil && runs == 0 {
@@ -97,7 +97,7 @@ func (s *search) printOutcome(
 	ctx context.Context, verdict checker.Verdict, elapsed time.Duration, notes []string, page string, mayShrink bool,
 ) {
 	if s.results.Tally.Coverage.Runs > 0 && s.Out != "" {
-		notes = append(notes, "coverage: "+filepath.Join(s.Out, harness.CoveragePage))
+		notes = append(notes, "coverage: "+filepath.Join(s.Out, runs.CoveragePage))
 	}
 	s.printer().printTally(&s.results.Tally, elapsed, notes)
 	if f := s.suite().PrintFindings(s.results); f != nil {
@@ -151,7 +151,7 @@ func (s *search) notes() []string {
 }
 
 // noteUnavailable keeps the fault families that were unavailable in all runs so far.
-func (s *search) noteUnavailable(sum *harness.Summary) {
+func (s *search) noteUnavailable(sum *runs.Summary) {
 	if s.verdicts.Count() == 1 {
 		s.unavailable = slices.Clone(sum.Unavailable)
 	}
@@ -166,13 +166,13 @@ func (s *search) noteUnavailable(sum *harness.Summary) {
 // To bound the disk space, noteKnown removes the directory of a run that only repeats a known or
 // documented failure, or exceeds KeptPerFinding, as if the run had passed. The error is that of
 // the removal.
-func (s *search) noteKnown(sum *harness.Summary, f *Finding) error {
+func (s *search) noteKnown(sum *runs.Summary, f *Finding) error {
 	if f == nil {
 		return nil
 	}
 	where := sum.Title()
 	if sum.RunDir != "" {
-		where += " (" + filepath.Join(sum.RunDir, harness.ReportFile) + ")"
+		where += " (" + filepath.Join(sum.RunDir, runs.ReportFile) + ")"
 	}
 	isAbundant := s.KeptPerFinding > 0 && f.Runs > s.KeptPerFinding
 	needed := (f.Status == known.StatusNew && !isAbundant) || filepath.Base(f.Example.Dir) == filepath.Base(sum.RunDir)
@@ -201,11 +201,11 @@ func (s *search) noteKnown(sum *harness.Summary, f *Finding) error {
 
 // printSummary prints a summary if -json or -v is set. It first clears the status line, which would
 // otherwise mix with the output.
-func (pr printer) printSummary(s *harness.Summary) (err error) {
+func (pr printer) printSummary(s *runs.Summary) (err error) {
 	if pr.JSON {
 		pr.Console.Done()
 		var line strings.Builder
-		if err := harness.WriteJSON(&line, s); err != nil {
+		if err := runs.WriteJSON(&line, s); err != nil {
 			return err
 		}
 		// In JSON, this text can only be part of a string. CI systems would take it for a command.
@@ -247,7 +247,7 @@ func (s *search) progress() string {
 // describeUnavailable returns a line for -v that counts the families which the system does not support.
 // If the user has named one of them, that is a gap instead.
 func (pr printer) describeUnavailable(reasons []string) []string {
-	if len(reasons) == 0 || !pr.Verbose || pr.Nemesis != harness.DefaultNemesis {
+	if len(reasons) == 0 || !pr.Verbose || pr.Nemesis != runs.DefaultNemesis {
 		return nil
 	}
 	return []string{fmt.Sprintf("unavailable fault families: %d (-nemesis=list -v gives the reasons)", len(reasons))}

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/webstyle"
 )
 
@@ -40,7 +40,7 @@ type keptRun struct {
 }
 
 // keep records that the directory of a run remains.
-func (s *search) keep(sum *harness.Summary) {
+func (s *search) keep(sum *runs.Summary) {
 	if len(s.kept) == pageRunsMax {
 		return
 	}
@@ -68,7 +68,7 @@ func (s *search) keptInOrder() []keptRun {
 // known failure has none, and so does not get the color of FAIL.
 func BadgeClass(outcome any) string {
 	verdict := checker.Verdict(fmt.Sprint(outcome))
-	if !slices.Contains(harness.Verdicts, verdict) {
+	if !slices.Contains(runs.Verdicts, verdict) {
 		return ""
 	}
 	return strings.ToLower(string(verdict))
@@ -100,7 +100,7 @@ func (s *search) writePage(
 	var details strings.Builder
 	s.printer().printDetails(&details, tally)
 	path = filepath.Join(s.Out, searchPageFile)
-	err = harness.ReplaceFile(path, func(w io.Writer) error {
+	err = runs.ReplaceFile(path, func(w io.Writer) error {
 		return page.Execute(w, map[string]any{
 			"CSS":         template.CSS(webstyle.CSS),
 			"Verdict":     verdict,

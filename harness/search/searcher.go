@@ -12,17 +12,17 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/workloads"
 )
 
 // A Searcher performs many runs of one system: it searches seeds, shrinks and replays failures, and
-// reports the results. Package cli connects it to command-line flags. The zero value can Run and
-// Shrink in this process.
+// reports the results. Package cli connects it to command-line flags. To Run and Shrink, it needs
+// only Executor or InProcess.
 type Searcher struct {
 	// Config is the template of all runs. Its Workload is a list, Seed is the first seed, and Out
 	// is the parent of the runs' directories.
-	harness.Config
+	runs.Config
 	Flags
 
 	// Name is the command without flags, such as "ordeal test etcd". Summaries record it.
@@ -39,7 +39,7 @@ type Searcher struct {
 
 	// Failed, if not nil, is a run that has failed while the system was prepared. Unless its
 	// failure is known, a search reports it. See also FailedEndsSearch.
-	Failed *harness.Summary
+	Failed *runs.Summary
 	// Unattended is set for a search whose user does not wait for its first failure.
 	Unattended bool
 	// Stride is the distance between two seeds of a workload; 0 means 1.
@@ -53,9 +53,9 @@ type Searcher struct {
 	Baseline time.Duration
 	// SetupCheck, if not nil, returns the run that checks the setup for runs like the given one. The
 	// answer "fixed" includes it.
-	SetupCheck func(harness.Config) harness.Config
+	SetupCheck func(runs.Config) runs.Config
 	// Adjust, if not nil, completes the configuration of each run of a seed.
-	Adjust func(*harness.Config)
+	Adjust func(*runs.Config)
 	// Optional lists workloads that the user has not asked for, and whose calls the server may lack. The
 	// search leaves such a workload out, and says so, if its calls fail in its run of Baseline.
 	Optional []string
@@ -71,30 +71,32 @@ type Searcher struct {
 	// SharesCluster is set if the system supports companions, which an open-ended search then adds.
 	SharesCluster bool
 
-	// Executor performs the runs, one per processor at a time. If it is nil, they are performed
-	// in this process, one after another. Close closes it if it is an io.Closer.
-	Executor harness.Executor
+	// Executor performs the runs, one per processor at a time. If it is nil, InProcess
+	// performs them one after another. Close closes it if it is an io.Closer.
+	Executor runs.Executor
+	// InProcess is as in [runs.Runner].
+	InProcess func(runs.Config) (*runs.Summary, error)
 	// Interrupted, if not nil, is closed when the program receives a signal.
 	Interrupted <-chan struct{}
 	// Workers, if not 0, is the number of runs that the Executor performs at a time.
 	Workers int
 	// Passes shrink the system's own options.
-	Passes []harness.ShrinkPass
+	Passes []runs.ShrinkPass
 	// States describes the states that Summary.Reached counts, by name.
 	States map[string]string
 	// Suffix is appended to the names of the runs' directories.
 	Suffix string
 
 	// Build lists the files of the code under test, without their hashes. The default is this program.
-	Build harness.Build
+	Build runs.Build
 	// BuildOf, if not nil, replaces Build in a search whose runs have different executables.
-	BuildOf func(harness.Config) harness.Build
+	BuildOf func(runs.Config) runs.Build
 	// OpenBuild, if not nil, returns an Executor for the Build of an earlier run. paths maps the path of
 	// each needed file to where that file is now. The Executor is closed if it is an io.Closer.
-	OpenBuild func(b harness.Build, paths map[string]string) (harness.Executor, error)
+	OpenBuild func(b runs.Build, paths map[string]string) (runs.Executor, error)
 	// OpenDebugBuild, if not nil, returns the Executor for runs with a debugger, whose processes must have
 	// debug information. It is closed if it is an io.Closer. Otherwise those runs use Executor.
-	OpenDebugBuild func(context.Context) (harness.Executor, error)
+	OpenDebugBuild func(context.Context) (runs.Executor, error)
 	// SimulatesProcesses is set if each node is a simulated process of its own.
 	SimulatesProcesses bool
 	// Defaults has the original default of each of the system's options, by name.
@@ -111,7 +113,7 @@ type Searcher struct {
 	// but they may differ between the shards and the nights of one series.
 	Measured []string
 	// Base performs runs on the revision of -base. Close closes it if it is an io.Closer.
-	Base harness.Executor
+	Base runs.Executor
 
 	// overrides names the options to which the user has given other values than a replayed run had.
 	overrides []string
@@ -163,14 +165,14 @@ const NoFaults = "none"
 
 // New returns a Searcher for the command with the given name, which prints to standard output and
 // standard error. c is the template of its runs.
-func New(name string, c harness.Config) *Searcher {
+func New(name string, c runs.Config) *Searcher {
 	return &Searcher{
 		Config:        c.WithDefaults(),
 		Flags:         Flags{Seeds: 1, Repetitions: 1},
 		Name:          name,
 		Stdout:        os.Stdout,
 		Console:       NewConsole(os.Stderr),
-		ReplayCommand: func(dir string) string { return harness.ShellProgram(name) + " replay " + harness.ShellQuote(dir) },
+		ReplayCommand: func(dir string) string { return runs.ShellProgram(name) + " replay " + runs.ShellQuote(dir) },
 		files:         newFileHashes(),
 	}
 }
@@ -180,7 +182,7 @@ func (sr *Searcher) Workloads() []string { return workloads.Select(sr.Workload) 
 
 // Close releases the Executor and Base.
 func (sr *Searcher) Close() (err error) {
-	for _, executor := range []harness.Executor{sr.Executor, sr.Base} {
+	for _, executor := range []runs.Executor{sr.Executor, sr.Base} {
 		if c, ok := executor.(io.Closer); ok {
 			err = errors.Join(err, c.Close())
 		}
@@ -190,7 +192,7 @@ func (sr *Searcher) Close() (err error) {
 
 // ConfigFor returns the configuration of one run. Its directory is a subdirectory of Out, such as
 // register-7. If the run passes, -keep decides whether that directory is kept.
-func (sr *Searcher) ConfigFor(workload string, seed uint64) harness.Config {
+func (sr *Searcher) ConfigFor(workload string, seed uint64) runs.Config {
 	c := sr.Config
 	c.Workload = workload
 	c.Seed = seed
@@ -210,7 +212,7 @@ func (sr *Searcher) ConfigFor(workload string, seed uint64) harness.Config {
 
 // repetition returns the configuration of run n of a seed, counting from 0. Each run after the
 // first has a directory of its own, which it keeps only if it is not OK.
-func repetition(c harness.Config, n int) harness.Config {
+func repetition(c runs.Config, n int) runs.Config {
 	if n > 0 && c.Out != "" {
 		c.Out = fmt.Sprintf("%s-repeat-%d", c.Out, n+1)
 		c.FailedOnly = true
@@ -218,17 +220,18 @@ func repetition(c harness.Config, n int) harness.Config {
 	return c
 }
 
-// Run performs one run and maintains its directory; see [harness.Runner.Run].
-func (sr *Searcher) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+// Run performs one run and maintains its directory; see [runs.Runner.Run].
+func (sr *Searcher) Run(ctx context.Context, c runs.Config) (*runs.Summary, error) {
 	return sr.Runner().Run(ctx, c)
 }
 
 // Runner returns a Runner with the current fields of sr.
-func (sr *Searcher) Runner() harness.Runner {
-	return harness.Runner{
+func (sr *Searcher) Runner() runs.Runner {
+	return runs.Runner{
 		Name:          sr.Name,
 		ReplayCommand: sr.ReplayCommand,
 		Executor:      sr.Executor,
+		InProcess:     sr.InProcess,
 		Workers:       sr.workers(),
 		Build:         sr.verifier().keepBuild,
 		OnMoved:       sr.noteMoved,

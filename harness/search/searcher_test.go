@@ -22,6 +22,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/internal/toytest"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	_ "ordeal/internal/testutil" // tunes the heap
@@ -47,18 +48,18 @@ func runMain(c harness.Config, args ...string) (int, string) {
 }
 
 // fakeExecutor is an executor whose runs are OK unless the function changes the summary.
-type fakeExecutor func(context.Context, harness.Config, *harness.Summary) error
+type fakeExecutor func(context.Context, runs.Config, *runs.Summary) error
 
 // Run returns the summary of a passing run, after f has modified it.
-func (f fakeExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
-	s := &harness.Summary{
-		Verdict: checker.OK, TraceHash: "c0ffee", VirtualS: 20, Ops: harness.Ops{OK: 7, Failed: 2, Unknown: 1},
-		UnderLoad: harness.UnderLoad{
+func (f fakeExecutor) Run(ctx context.Context, c runs.Config) (*runs.Summary, error) {
+	s := &runs.Summary{
+		Verdict: checker.OK, TraceHash: "c0ffee", VirtualS: 20, Ops: runs.Ops{OK: 7, Failed: 2, Unknown: 1},
+		UnderLoad: runs.UnderLoad{
 			Changes:  map[world.ChangeKind]int{world.LeaderTransfer: 3, world.RegionSplit: 0},
-			Overlaps: map[string]harness.Overlap{harness.AnyFamily: {Faults: 4}, "crash": {Faults: 3}, "disk": {Faults: 1}},
+			Overlaps: map[string]runs.Overlap{runs.AnyFamily: {Faults: 4}, "crash": {Faults: 3}, "disk": {Faults: 1}},
 		},
-		Histories:     []harness.CheckedHistory{{Guarantee: "linearizable", Holds: true}},
-		SystemResults: harness.SystemResults{Reached: map[string]uint64{"split": 2, "merging": 0}},
+		Histories:     []runs.CheckedHistory{{Guarantee: "linearizable", Holds: true}},
+		SystemResults: runs.SystemResults{Reached: map[string]uint64{"split": 2, "merging": 0}},
 		Faults: []world.FaultRecord{
 			{Kind: "split", Skipped: "too little data"},
 			{Kind: "kill", Fault: "kill all", TookEffect: true, Evidence: strings.Repeat("cut ", 50)},
@@ -74,7 +75,7 @@ func (f fakeExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summa
 
 // main runs a program with one worker in a new directory, which appears as "out" in the output.
 func (f fakeExecutor) main(t *testing.T, args ...string) (code int, text, dir string) {
-	d, out := newSearcher(harness.Config{Files: harness.Files{Out: t.TempDir()}})
+	d, out := newSearcher(harness.Config{Files: runs.Files{Out: t.TempDir()}})
 	d.Executor = f
 	d.Workers = 1
 	d.States = map[string]string{"merging": "a region is frozen"}
@@ -85,11 +86,11 @@ func (f fakeExecutor) main(t *testing.T, args ...string) (code int, text, dir st
 	return code, text, d.Out
 }
 
-var passingExecutor fakeExecutor = func(context.Context, harness.Config, *harness.Summary) error { return nil }
+var passingExecutor fakeExecutor = func(context.Context, runs.Config, *runs.Summary) error { return nil }
 
 // failingExecutor fails seed 2 with one kind of failure and seeds 4 and above with another. Seed 3
 // is INCONCLUSIVE.
-var failingExecutor fakeExecutor = func(_ context.Context, c harness.Config, s *harness.Summary) error {
+var failingExecutor fakeExecutor = func(_ context.Context, c runs.Config, s *runs.Summary) error {
 	switch {
 	case c.Seed == 2:
 		s.Verdict = checker.FAIL
@@ -179,7 +180,7 @@ func TestJSONAndJUnit(t *testing.T) {
 	require.Equal(t, cli.ExitFail, code)
 	var verdicts []checker.Verdict
 	for line := range strings.Lines(text) {
-		var s harness.Summary
+		var s runs.Summary
 		require.NoError(t, json.Unmarshal([]byte(line), &s))
 		require.Equal(t, "toy", s.Program)
 		verdicts = append(verdicts, s.Verdict)
@@ -198,7 +199,7 @@ func TestJSONAndJUnit(t *testing.T) {
 func TestAnnotationsAreOneLine(t *testing.T) {
 	t.Setenv("GITHUB_ACTIONS", "true")
 	var out strings.Builder
-	s := &harness.Summary{
+	s := &runs.Summary{
 		Verdict: checker.FAIL,
 		Kind:    "stale read: c4, c5",
 		Reasons: []string{"100 %"},
@@ -227,12 +228,12 @@ func TestSearchStopsAtTheFirstFailure(t *testing.T) {
 
 func TestSearchCancelsOtherRunsBeforeTheReplay(t *testing.T) {
 	t.Parallel()
-	d, out := newSearcher(harness.Config{Files: harness.Files{Out: t.TempDir()}})
+	d, out := newSearcher(harness.Config{Files: runs.Files{Out: t.TempDir()}})
 	d.Workers = 2
 	started := make(chan context.Context, 1)
 	var other context.Context
 	var errDuringReplay error
-	d.Executor = fakeExecutor(func(ctx context.Context, c harness.Config, s *harness.Summary) error {
+	d.Executor = fakeExecutor(func(ctx context.Context, c runs.Config, s *runs.Summary) error {
 		if c.Seed == 1 {
 			started <- ctx
 			<-ctx.Done()
@@ -251,7 +252,7 @@ func TestSearchCancelsOtherRunsBeforeTheReplay(t *testing.T) {
 
 func TestErrorKeepsFinishedRuns(t *testing.T) {
 	t.Parallel()
-	code, text, dir := fakeExecutor(func(_ context.Context, c harness.Config, _ *harness.Summary) error {
+	code, text, dir := fakeExecutor(func(_ context.Context, c runs.Config, _ *runs.Summary) error {
 		if c.Seed == 2 {
 			return syscall.ENOSPC
 		}
@@ -269,11 +270,11 @@ func TestEachCancelsRunsInProgress(t *testing.T) {
 	t.Parallel()
 	for _, interrupt := range []bool{false, true} {
 		ctx, cancel := context.WithCancel(t.Context())
-		d, _ := newSearcher(harness.Config{Files: harness.Files{Out: t.TempDir()}})
+		d, _ := newSearcher(harness.Config{Files: runs.Files{Out: t.TempDir()}})
 		started := make(chan struct{})
 		d.Seeds = 2
 		d.Workers = 2
-		d.Executor = fakeExecutor(func(ctx context.Context, c harness.Config, _ *harness.Summary) error {
+		d.Executor = fakeExecutor(func(ctx context.Context, c runs.Config, _ *runs.Summary) error {
 			if c.Seed == 1 {
 				<-started
 				return nil
@@ -283,7 +284,7 @@ func TestEachCancelsRunsInProgress(t *testing.T) {
 			return ctx.Err()
 		})
 		var seeds []uint64
-		require.NoError(t, d.Runner().Each(ctx, d.Configs, func(_ int, s *harness.Summary) bool {
+		require.NoError(t, d.Runner().Each(ctx, d.Configs, func(_ int, s *runs.Summary) bool {
 			seeds = append(seeds, s.Seed)
 			if interrupt {
 				cancel()
@@ -299,7 +300,7 @@ func TestEachCancelsRunsInProgress(t *testing.T) {
 
 func TestNoRunIsNotOK(t *testing.T) {
 	t.Parallel()
-	d, out := newSearcher(harness.Config{Files: harness.Files{Out: t.TempDir()}})
+	d, out := newSearcher(harness.Config{Files: runs.Files{Out: t.TempDir()}})
 	d.Prepare = func(context.Context) error {
 		d.Seeds = 0
 		return nil
@@ -314,7 +315,7 @@ func TestReplay(t *testing.T) {
 		System:   toy{},
 		Nemesis:  "partition",
 		Duration: time.Second,
-		Files:    harness.Files{Out: t.TempDir()},
+		Files:    runs.Files{Out: t.TempDir()},
 	}
 	code, text := runMain(c, "-clients=2", "-seed=3")
 	require.Equal(t, cli.ExitOK, code, text)
@@ -324,14 +325,14 @@ func TestReplay(t *testing.T) {
 	require.Contains(t, text, "the traces agree")
 
 	// If the seed now generates different faults, the recorded ones are used.
-	s, err := harness.ReadSummary(dir)
+	s, err := runs.ReadSummary(dir)
 	require.NoError(t, err)
 	s.Config.Nemesis = "kill"
-	require.NoError(t, harness.WriteSummary(dir, s))
+	require.NoError(t, runs.WriteSummary(dir, s))
 	_, text = runMain(c, "replay", dir)
 	require.Contains(t, text, "the traces agree")
 
-	require.NoError(t, os.WriteFile(filepath.Join(dir, harness.ScheduleFile), nil, 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, runs.ScheduleFile), nil, 0o644))
 	code, text = runMain(c, "replay", dir)
 	require.Equal(t, cli.ExitInconclusive, code, text)
 	require.Contains(t, text, "faults under load: none")
@@ -345,7 +346,7 @@ func TestReplayComparesSchedules(t *testing.T) {
 	const warning = "the seed now generates a different plan"
 	run := func(state string, args ...string) string {
 		d, out := newSearcher(harness.Config{})
-		d.Executor = fakeExecutor(func(_ context.Context, _ harness.Config, s *harness.Summary) error {
+		d.Executor = fakeExecutor(func(_ context.Context, _ runs.Config, s *runs.Summary) error {
 			s.Schedule = "+1s for 1s when " + state + " region(3) within 1s: partition isolate(matched-store)\n"
 			return nil
 		})
@@ -364,31 +365,30 @@ func TestReplayComparesSchedules(t *testing.T) {
 func TestFailureIsReplayedOnce(t *testing.T) {
 	t.Parallel()
 	var seeds []uint64
-	_, text, dir := fakeExecutor(func(ctx context.Context, c harness.Config, s *harness.Summary) error {
+	_, text, dir := fakeExecutor(func(ctx context.Context, c runs.Config, s *runs.Summary) error {
 		seeds = append(seeds, c.Seed)
 		return failingExecutor(ctx, c, s)
 	}).main(t, "-seeds=5", "-shrink=0")
 	require.Equal(t, []uint64{1, 2, 2, 3, 4, 4, 5}, seeds)
 	require.NotContains(t, text, "diverged")
-	require.NoDirExists(t, filepath.Join(dir, "register-2", harness.ReplayDir))
+	require.NoDirExists(t, filepath.Join(dir, "register-2", runs.ReplayDir))
 }
 
 // TestDivergenceOfFailureIsReported checks that a failure whose replay passes remains a failure,
 // and that the output, the summary and the report all show the divergence.
 func TestDivergenceOfFailureIsReported(t *testing.T) {
 	t.Parallel()
-	runs := 0
-	code, text, dir := fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
-		runs++
-		if runs == 1 {
+	count := 0
+	code, text, dir := fakeExecutor(func(_ context.Context, c runs.Config, s *runs.Summary) error {
+		count++
+		if count == 1 {
 			s.Verdict = checker.FAIL
 			s.TraceHash = "bad"
 		}
-		c.System = toy{AnyReads: true}
 		c.Duration = time.Second
 		c.Nemesis = "partition"
-		_, err := harness.Execute(c) // writes a report
-		turns := []turnlog.Turn{{Node: "n1"}, {Node: "n2", At: time.Second, Packets: uint32(runs)}}
+		_, err := harness.Execute(harness.Config{Config: c, System: toy{AnyReads: true}}) // writes a report
+		turns := []turnlog.Turn{{Node: "n1"}, {Node: "n2", At: time.Second, Packets: uint32(count)}}
 		return errors.Join(err, turnlog.Log{Turns: turns}.Write(c.Out))
 	}).main(t, "-shrink=0")
 	require.Equal(t, cli.ExitFail, code, text)
@@ -396,14 +396,14 @@ func TestDivergenceOfFailureIsReported(t *testing.T) {
 		"the first turn that differs is that of n2 at 1.000 s, in its packets"
 	require.Contains(t, strings.Join(strings.Fields(text), " "), "replay diverged: "+divergence)
 	dir = filepath.Join(dir, "register-1")
-	s, err := harness.ReadSummary(dir)
+	s, err := runs.ReadSummary(dir)
 	require.NoError(t, err)
 	require.Equal(t, divergence, s.Divergence)
 	require.ErrorContains(t, s.Err(), divergence)
-	page, err := os.ReadFile(filepath.Join(dir, harness.ReportFile))
+	page, err := os.ReadFile(filepath.Join(dir, runs.ReportFile))
 	require.NoError(t, err)
 	require.Contains(t, string(page), "replay diverged: recorded trace &#34;bad&#34;")
-	require.FileExists(t, filepath.Join(dir, harness.ReplayDir, harness.HistoryFile))
+	require.FileExists(t, filepath.Join(dir, runs.ReplayDir, runs.HistoryFile))
 }
 
 // TestReplayInRealTime checks that a real-time replay makes several attempts to reproduce a
@@ -413,9 +413,9 @@ func TestReplayInRealTime(t *testing.T) {
 	dir := t.TempDir()
 	attempts := 0
 	run := func(args ...string) (int, string) {
-		d, out := newSearcher(harness.Config{Wall: true, Files: harness.Files{Out: dir}})
+		d, out := newSearcher(harness.Config{Wall: true, Files: runs.Files{Out: dir}})
 		d.Workers = 1
-		d.Executor = fakeExecutor(func(_ context.Context, _ harness.Config, s *harness.Summary) error {
+		d.Executor = fakeExecutor(func(_ context.Context, _ runs.Config, s *runs.Summary) error {
 			s.TraceHash = ""
 			attempts++
 			if attempts%3 == 1 {
@@ -445,7 +445,7 @@ func TestFamilyWithoutEffectIsNamed(t *testing.T) {
 func TestSameHistoryIsNoDivergence(t *testing.T) {
 	t.Parallel()
 	for _, sameHistory := range []bool{false, true} {
-		_, text, _ := fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
+		_, text, _ := fakeExecutor(func(_ context.Context, c runs.Config, s *runs.Summary) error {
 			s.Verdict = checker.FAIL
 			s.TraceHash = c.Out
 			s.HistoryHash = c.Out
@@ -466,7 +466,7 @@ func TestOpeningPrecedesTheSeeds(t *testing.T) {
 		d, out := newSearcher(harness.Config{})
 		d.Opening = opening
 		d.Workers = 1
-		d.Executor = buggyBuild(func(c harness.Config) []string {
+		d.Executor = buggyBuild(func(c runs.Config) []string {
 			schedules = append(schedules, c.Schedule)
 			if fails {
 				return []string{"panic"}
@@ -489,7 +489,7 @@ func TestMainKeepsDirectories(t *testing.T) {
 			System:   toy{AnyReads: bad},
 			Nemesis:  "partition",
 			Duration: time.Second,
-			Files:    harness.Files{Out: out},
+			Files:    runs.Files{Out: out},
 		}
 		code, _ := runMain(cfg, "-shrink=0", "-seeds=2", "-keep=1")
 		dirs, err := filepath.Glob(filepath.Join(out, "register-*"))
@@ -510,12 +510,12 @@ func TestFailuresAreNotOverwritten(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
 	run := func(v checker.Verdict, traceHash string) string {
-		d, text := newSearcher(harness.Config{Files: harness.Files{Out: out}})
+		d, text := newSearcher(harness.Config{Files: runs.Files{Out: out}})
 		d.ReplayCommand = func(dir string) string { return "replay " + dir }
-		d.Executor = fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
+		d.Executor = fakeExecutor(func(_ context.Context, c runs.Config, s *runs.Summary) error {
 			s.Verdict = v
 			s.TraceHash = traceHash
-			return harness.ReplaceFile(filepath.Join(c.Out, harness.ReportDataFile), func(w io.Writer) error {
+			return runs.ReplaceFile(filepath.Join(c.Out, runs.ReportDataFile), func(w io.Writer) error {
 				return report.Encode(w, report.Data{Verdict: v, Replay: c.Replay})
 			})
 		})
@@ -529,10 +529,10 @@ func TestFailuresAreNotOverwritten(t *testing.T) {
 	for _, name := range []string{"register-1-failed-2", "register-1-failed-3"} {
 		dir := filepath.Join(out, name)
 		require.Contains(t, run(checker.FAIL, ""), "an earlier failure was moved to "+dir)
-		s, err := harness.ReadSummary(dir)
+		s, err := runs.ReadSummary(dir)
 		require.NoError(t, err)
 		require.Equal(t, "replay "+dir, s.Replay)
-		page, err := os.ReadFile(filepath.Join(dir, harness.ReportFile))
+		page, err := os.ReadFile(filepath.Join(dir, runs.ReportFile))
 		require.NoError(t, err)
 		require.Contains(t, string(page), dir)
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/workloads"
@@ -77,7 +77,7 @@ func (sr *Searcher) IsOpenEnded() bool { return (sr.UntilFail || sr.For > 0) && 
 // interleaves the workloads, so that a bug that only one of them finds is found early. With
 // -workload=register,scan -seeds=2, the order is register-1, scan-1, register-2, scan-2. In an
 // open-ended search, some workloads get more seeds than others, and runs may have companions.
-func (sr *Searcher) Configs(yield func(harness.Config) bool) {
+func (sr *Searcher) Configs(yield func(runs.Config) bool) {
 	newSelector(sr, noSeries{}).configs(yield)
 }
 
@@ -108,7 +108,7 @@ func workloadNamed(name string) workloads.Workload {
 }
 
 // configs yields the selected runs, until the seeds or the -for duration are used up.
-func (s *selector) configs(yield func(harness.Config) bool) {
+func (s *selector) configs(yield func(runs.Config) bool) {
 	began := time.Now()
 	expired := func() bool {
 		incomplete := s.TestsEachWorkload && s.firstUntested() != nil
@@ -184,7 +184,7 @@ func (sr *Searcher) plannedRuns() (n int) {
 
 // offer is a candidate for a run.
 type offer struct {
-	config harness.Config
+	config runs.Config
 	source *seedSource
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/xslices"
@@ -18,24 +19,24 @@ import (
 
 // searchRuns returns the first n runs of a search with -until-fail and the given flags, for a system that
 // shares its cluster.
-func searchRuns(t *testing.T, n int, args ...string) (runs []harness.Config) {
+func searchRuns(t *testing.T, n int, args ...string) (all []runs.Config) {
 	d, _ := newSearcher(harness.Config{})
 	d.Console = search.NewConsole(io.Discard)
 	d.Workers = 1
 	d.SharesCluster = true
-	d.Executor = fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
-		runs = append(runs, c)
-		if len(runs) >= n {
+	d.Executor = fakeExecutor(func(_ context.Context, c runs.Config, s *runs.Summary) error {
+		all = append(all, c)
+		if len(all) >= n {
 			s.Verdict = checker.FAIL
 		}
 		return nil
 	})
 	require.Equal(t, cli.ExitFail, d.Main(append([]string{"-until-fail", "-shrink=0", "-out=" + t.TempDir()}, args...)))
-	return runs[:n] // the failed run is replayed
+	return all[:n] // the failed run is replayed
 }
 
 // countRuns returns the number of runs for which matches holds.
-func countRuns(runs []harness.Config, matches func(harness.Config) bool) (n int) {
+func countRuns(runs []runs.Config, matches func(runs.Config) bool) (n int) {
 	for _, c := range runs {
 		if matches(c) {
 			n++
@@ -45,7 +46,7 @@ func countRuns(runs []harness.Config, matches func(harness.Config) bool) (n int)
 }
 
 // runsByWorkload returns the number of runs of each main workload.
-func runsByWorkload(runs []harness.Config) map[string]int {
+func runsByWorkload(runs []runs.Config) map[string]int {
 	counts := map[string]int{}
 	for _, c := range runs {
 		counts[c.Workload]++
@@ -78,7 +79,7 @@ func TestSearchChoosesCompanions(t *testing.T) {
 	}
 	require.Subset(t, kinds, [][]string{nil, {"register", "watch"}, {"set", "watch"}})
 
-	isShared := func(c harness.Config) bool { return len(c.Companions) > 0 }
+	isShared := func(c runs.Config) bool { return len(c.Companions) > 0 }
 	require.Zero(t, countRuns(searchRuns(t, 100, mixedWorkloads, "-out="), isShared))
 	require.Zero(t, countRuns(searchRuns(t, 100, mixedWorkloads, "-seeds=20"), isShared))
 }
@@ -88,7 +89,7 @@ func TestSearchChoosesCompanions(t *testing.T) {
 func TestSearchIsIndependentOfCores(t *testing.T) {
 	t.Parallel()
 	const n = 60
-	describe := func(c harness.Config) string { return fmt.Sprint(c.Workload, c.Seed, c.Companions) }
+	describe := func(c runs.Config) string { return fmt.Sprint(c.Workload, c.Seed, c.Companions) }
 	d, _ := newSearcher(harness.Config{})
 	d.Console = search.NewConsole(io.Discard)
 	d.Workers = 2
@@ -98,7 +99,7 @@ func TestSearchIsIndependentOfCores(t *testing.T) {
 	var mu sync.Mutex
 	var performed []string
 	meeting := make(chan struct{})
-	d.Executor = fakeExecutor(func(_ context.Context, c harness.Config, _ *harness.Summary) error {
+	d.Executor = fakeExecutor(func(_ context.Context, c runs.Config, _ *runs.Summary) error {
 		mu.Lock()
 		performed = append(performed, describe(c))
 		if len(performed) == n {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/internal/shrink"
+	"ordeal/harness/runs"
 	"ordeal/internal/dirlock"
 	"ordeal/internal/phrase"
 )
@@ -22,15 +22,15 @@ const DefaultShrink = 30 * time.Second
 
 // Shrink returns the smallest run that it finds within the budget, and that fails in the same way as
 // s; see [shrink.Run].
-func (sr *Searcher) Shrink(ctx context.Context, s *harness.Summary, budget time.Duration) (*harness.Summary, error) {
+func (sr *Searcher) Shrink(ctx context.Context, s *runs.Summary, budget time.Duration) (*runs.Summary, error) {
 	small, _, err := sr.shrink(ctx, s, budget)
 	return small, err
 }
 
 // shrink is Shrink, and also describes the attempts.
 func (sr *Searcher) shrink(
-	ctx context.Context, s *harness.Summary, budget time.Duration,
-) (*harness.Summary, shrink.Effort, error) {
+	ctx context.Context, s *runs.Summary, budget time.Duration,
+) (*runs.Summary, shrink.Effort, error) {
 	defer sr.Console.Done()
 	return shrink.Run(ctx, s, shrink.Options{
 		Runner:  sr.Runner(),
@@ -50,7 +50,7 @@ const retryFactor = 4
 //
 // It does nothing if that budget is 0 or the run has not failed. Errors are printed instead of
 // returned, so that they do not hide the verdict.
-func (sr *Searcher) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *harness.Summary {
+func (sr *Searcher) ShrinkAndPrint(ctx context.Context, s *runs.Summary) *runs.Summary {
 	if sr.ShrinkBudget == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
 		return s
 	}
@@ -81,14 +81,14 @@ func (sr *Searcher) ShrinkAndPrint(ctx context.Context, s *harness.Summary) *har
 
 // makeCaseAndPrint makes the case of a failed run from its smallest form, and prints the result. It does
 // nothing if the run has no directory.
-func (sr *Searcher) makeCaseAndPrint(ctx context.Context, s, small *harness.Summary) {
+func (sr *Searcher) makeCaseAndPrint(ctx context.Context, s, small *runs.Summary) {
 	if s.RunDir == "" || ctx.Err() != nil {
 		return
 	}
 	w := sr.Stdout
 	switch _, err := sr.verifier().makeAndSaveCase(ctx, s, small, sr.ShrinkBudget); {
 	case err == nil:
-		fmt.Fprintln(w, "case:", filepath.Join(s.RunDir, harness.CaseFile))
+		fmt.Fprintln(w, "case:", filepath.Join(s.RunDir, runs.CaseFile))
 	case errors.Is(err, errNoCase):
 		fmt.Fprintf(w, "%v; add -shrink=%v to the replay command to search longer\n", err, retryFactor*sr.ShrinkBudget)
 	case ctx.Err() == nil:
@@ -98,8 +98,8 @@ func (sr *Searcher) makeCaseAndPrint(ctx context.Context, s, small *harness.Summ
 
 // shrinkAndDescribe shrinks a failed run, and prints the result. ok is false after an error.
 func (sr *Searcher) shrinkAndDescribe(
-	ctx context.Context, s *harness.Summary,
-) (small *harness.Summary, effort shrink.Effort, ok bool) {
+	ctx context.Context, s *runs.Summary,
+) (small *runs.Summary, effort shrink.Effort, ok bool) {
 	w := sr.Stdout
 	limit := fmt.Sprintf("%v of processor time", sr.ShrinkBudget)
 	if s.Config.Wall {
@@ -108,8 +108,8 @@ func (sr *Searcher) shrinkAndDescribe(
 	sr.Console.Line("shrinking %s for at most %s (-shrink=0 skips this)", s.Title(), limit)
 	small, effort, err := sr.shrink(ctx, s, sr.ShrinkBudget)
 	switch {
-	case errors.Is(err, harness.ErrInternal):
-		fmt.Fprintf(w, "shrinking failed: %v\n%s\n", err, harness.InternalAdvice)
+	case errors.Is(err, runs.ErrInternal):
+		fmt.Fprintf(w, "shrinking failed: %v\n%s\n", err, runs.InternalAdvice)
 	case err != nil:
 		fmt.Fprintf(w, "shrinking failed: %v\n", err)
 	case small == s:
@@ -132,7 +132,7 @@ func (sr *Searcher) shrinkAndDescribe(
 		fmt.Fprintf(w, "%s\n  to see it: %s\n", paragraph(line), other.Replay)
 	}
 	if effort.InternalError != "" {
-		fmt.Fprintf(w, "an attempt to shrink ended with an %s\n%s\n", effort.InternalError, harness.InternalAdvice)
+		fmt.Fprintf(w, "an attempt to shrink ended with an %s\n%s\n", effort.InternalError, runs.InternalAdvice)
 	}
 	if err == nil && effort.TimedOut && ctx.Err() == nil {
 		fmt.Fprintf(w, "shrinking ran out of time after %s; add -shrink=%v to the replay command to continue\n",
@@ -142,7 +142,7 @@ func (sr *Searcher) shrinkAndDescribe(
 }
 
 // shrinkExample shrinks s, which is the example of f, and returns a copy of f that describes the result.
-func (sr *Searcher) shrinkExample(ctx context.Context, f Finding, s *harness.Summary) Finding {
+func (sr *Searcher) shrinkExample(ctx context.Context, f Finding, s *runs.Summary) Finding {
 	if small := sr.ShrinkAndPrint(ctx, s); small != s {
 		original := f.Example
 		f.Example = exampleOf(small)

@@ -15,6 +15,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/workloads"
@@ -44,7 +45,8 @@ func TestShrink(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, checker.FAIL, r.Verdict)
 
-			found, err := new(search.Searcher).Shrink(t.Context(), r, time.Minute)
+			searcher := search.Searcher{InProcess: harness.InProcess(large.System)}
+			found, err := searcher.Shrink(t.Context(), r, time.Minute)
 			require.NoError(t, err)
 			t.Logf("%v\n%v\n%v", r, found, found.Err())
 			require.Equal(t, checker.FAIL, found.Verdict)
@@ -52,16 +54,16 @@ func TestShrink(t *testing.T) {
 			require.LessOrEqual(t, len(found.Faults), 3)
 			require.Less(t, found.Ops.All(), 10)
 			require.Equal(t, r.MainFailure().Symptom, found.MainFailure().Symptom)
-			issue, err := os.ReadFile(filepath.Join(large.Out, harness.IssueFile))
+			issue, err := os.ReadFile(filepath.Join(large.Out, runs.IssueFile))
 			require.NoError(t, err)
 			require.Contains(t, string(issue), "Shrinking removed all that it could")
-			for _, f := range []string{harness.SummaryFile, harness.ReportFile, harness.ScheduleFile} {
-				require.FileExists(t, filepath.Join(large.Out, harness.ShrunkDir, f))
+			for _, f := range []string{runs.SummaryFile, runs.ReportFile, runs.ScheduleFile} {
+				require.FileExists(t, filepath.Join(large.Out, runs.ShrunkDir, f))
 			}
-			page, err := os.ReadFile(filepath.Join(large.Out, harness.ReportFile))
+			page, err := os.ReadFile(filepath.Join(large.Out, runs.ReportFile))
 			require.NoError(t, err)
 			require.Contains(t, string(page), `Shrunk run: <a href="shrunk/report.html">`)
-			again, err := harness.Run(found.Config)
+			again, err := harness.Run(harness.Config{Config: found.Config, System: large.System})
 			require.NoError(t, err)
 			require.Equal(t, found.TraceHash, again.TraceHash)
 		})
@@ -70,7 +72,7 @@ func TestShrink(t *testing.T) {
 
 func TestShrinkRequiresFailure(t *testing.T) {
 	t.Parallel()
-	fine := &harness.Summary{Verdict: checker.OK}
+	fine := &runs.Summary{Verdict: checker.OK}
 	_, err := new(search.Searcher).Shrink(t.Context(), fine, time.Second)
 	require.EqualError(t, err, "only failed runs can be shrunk, but the verdict was OK")
 }
@@ -94,7 +96,8 @@ func TestShrinkReportsNondeterminism(t *testing.T) {
 	cfg := harness.Config{System: statefulSystem{runs: new(int)}, Nemesis: "none", Duration: time.Second}
 	r, err := harness.Run(cfg)
 	require.NoError(t, err)
-	_, err = new(search.Searcher).Shrink(t.Context(), r, time.Second)
+	searcher := search.Searcher{InProcess: harness.InProcess(cfg.System)}
+	_, err = searcher.Shrink(t.Context(), r, time.Second)
 	require.ErrorContains(t, err, "a smaller run failed, but its verdict was OK when repeated")
 }
 
@@ -116,7 +119,7 @@ func TestMainShrinksFirstFailure(t *testing.T) {
 	text := run("-out="+out, "-seeds=2", "-duration=3s", "-shrink=1m")
 	t.Log(text)
 	require.Regexp(t, `shrunk to \d operations and 1 fault, from \d+ operations and \d+ faults\n`, text)
-	shrunk, err := harness.ReadSummary(filepath.Join(out, "register-1", harness.ShrunkDir))
+	shrunk, err := runs.ReadSummary(filepath.Join(out, "register-1", runs.ShrunkDir))
 	require.NoError(t, err)
 	require.Less(t, shrunk.Times.Failure.Sub(shrunk.Times.FaultsStart), time.Second)
 	clients := map[int]bool{}
@@ -125,7 +128,7 @@ func TestMainShrinksFirstFailure(t *testing.T) {
 	}
 	require.LessOrEqual(t, len(clients), 2)
 	require.Equal(t, 1, strings.Count(text, "shrunk to"), "only the first failure is shrunk")
-	small, err := os.ReadFile(filepath.Join(out, "register-1", harness.ShrunkDir, harness.SummaryFile))
+	small, err := os.ReadFile(filepath.Join(out, "register-1", runs.ShrunkDir, runs.SummaryFile))
 	require.NoError(t, err)
 
 	commands := replayPattern.FindAllStringSubmatch(text, -1)
@@ -134,7 +137,7 @@ func TestMainShrinksFirstFailure(t *testing.T) {
 	require.Contains(t, string(small), traceHashPattern.FindStringSubmatch(replayed)[1])
 	require.NotContains(t, replayed, "shrunk to")
 
-	page, err := harness.ReadReportData(filepath.Join(out, "register-1", harness.ShrunkDir))
+	page, err := runs.ReadReportData(filepath.Join(out, "register-1", runs.ShrunkDir))
 	require.NoError(t, err)
 	steps := strings.Join(page.StepLines(search.LineWidth-2), "\n  ")
 	_, ending, _ := strings.Cut(text, "verdict: FAIL")
@@ -157,11 +160,11 @@ func TestShrinkReportsTimeout(t *testing.T) {
 func TestUnconfirmedShrinkingKeepsTheReport(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
-	d, text := newSearcher(harness.Config{Wall: true, Schedule: dataLoss, Files: harness.Files{Out: out}})
-	d.Executor = fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
+	d, text := newSearcher(harness.Config{Wall: true, Schedule: dataLoss, Files: runs.Files{Out: out}})
+	d.Executor = fakeExecutor(func(_ context.Context, c runs.Config, s *runs.Summary) error {
 		s.Schedule = c.Schedule
-		s.Stages = []harness.Stage{{Name: "faults"}}
-		if filepath.Base(c.Out) != harness.ShrunkDir {
+		s.Stages = []runs.Stage{{Name: "faults"}}
+		if filepath.Base(c.Out) != runs.ShrunkDir {
 			s.Verdict = checker.FAIL
 		}
 		return nil
@@ -170,11 +173,11 @@ func TestUnconfirmedShrinkingKeepsTheReport(t *testing.T) {
 	require.Contains(t, text.String(), "the smaller run did not fail again")
 
 	dir := filepath.Join(out, "register-1")
-	require.FileExists(t, filepath.Join(dir, harness.ShrunkDir, harness.SummaryFile))
-	require.NoFileExists(t, filepath.Join(dir, harness.ShrunkDir, harness.IssueFile), "no process has died")
+	require.FileExists(t, filepath.Join(dir, runs.ShrunkDir, runs.SummaryFile))
+	require.NoFileExists(t, filepath.Join(dir, runs.ShrunkDir, runs.IssueFile), "no process has died")
 	_, ending, _ := strings.Cut(text.String(), "verdict: FAIL")
 	require.Contains(t, ending, dir+"\n")
-	require.NotContains(t, ending, filepath.Join(dir, harness.ShrunkDir))
+	require.NotContains(t, ending, filepath.Join(dir, runs.ShrunkDir))
 }
 
 // pessimist is a toy whose clients believe that a put without a reply has had no effect. One lost reply
@@ -205,7 +208,7 @@ func TestShrinkToSingleMessage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			out := t.TempDir()
-			path := filepath.Join(t.TempDir(), harness.ScheduleFile)
+			path := filepath.Join(t.TempDir(), runs.ScheduleFile)
 			require.NoError(t, os.WriteFile(path, []byte(plan), 0o644))
 			code, text := runMain(harness.Config{System: pessimist{}},
 				"-out="+out, "-seeds=1", "-duration=3s", "-schedule="+path, "-shrink=1m")
@@ -215,10 +218,10 @@ func TestShrinkToSingleMessage(t *testing.T) {
 			require.Regexp(t, `fault: drops the next reply from first to c\d\n`, text)
 
 			dir := filepath.Join(out, "register-1")
-			page, err := os.ReadFile(filepath.Join(dir, harness.ShrunkDir, harness.ReportFile))
+			page, err := os.ReadFile(filepath.Join(dir, runs.ShrunkDir, runs.ReportFile))
 			require.NoError(t, err)
 			require.Contains(t, string(page), "drops the next reply from first to c")
-			c, err := cases.Read(filepath.Join(dir, harness.CaseFile))
+			c, err := cases.Read(filepath.Join(dir, runs.CaseFile))
 			require.NoError(t, err)
 			require.Contains(t, c.Plan.String(), "net lose reply store(1)->client(")
 			require.Greater(t, 2*c.Rate.Failures, c.Rate.Attempts)
@@ -230,13 +233,13 @@ func TestShrinkToSingleMessage(t *testing.T) {
 // are all that an unreliable network does.
 func TestListedMessagesYieldTheSameTrace(t *testing.T) {
 	t.Parallel()
-	run := func(plan string, list bool) *harness.Summary {
+	run := func(plan string, list bool) *runs.Summary {
 		s, err := harness.Run(harness.Config{
 			System:    toy{},
 			Seed:      4, // with many other seeds, some listed entry selects a neighboring message
 			Duration:  time.Second,
 			Schedule:  plan,
-			Observers: harness.Observers{ListMessages: list},
+			Observers: runs.Observers{ListMessages: list},
 		})
 		require.NoError(t, err)
 		return s

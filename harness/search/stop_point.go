@@ -11,7 +11,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
@@ -48,12 +48,12 @@ func (rp *Replayer) readStopPoints() (p stopPoints, err error) {
 		return p, nil
 	}
 
-	page, err := harness.ReadReportData(rp.ReplayPath)
+	page, err := runs.ReadReportData(rp.ReplayPath)
 	switch needsReport := rp.inspect.Debugs && rp.recorded.Verdict == checker.FAIL && rp.inspect.Node == ""; {
 	case errors.Is(err, fs.ErrNotExist) && needsReport:
 		return p, NoDetailsError(rp.ReplayPath)
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return p, harness.Usagef("%w", err)
+		return p, runs.Usagef("%w", err)
 	}
 	page.Verdict = rp.recorded.Verdict
 	p.nodes = xslices.Map(page.Nodes, func(n report.Node) string { return n.Name })
@@ -77,11 +77,11 @@ func (rp *Replayer) chooseStop() (report.StopPoint, error) {
 	case err != nil || !f.Debugs:
 		return stop, err
 	case f.Node != "" && len(points.nodes) > 0 && !slices.Contains(points.nodes, f.Node):
-		return stop, harness.Usagef("unknown node %q %s", f.Node, phrase.Suggest(f.Node, points.nodes))
+		return stop, runs.Usagef("unknown node %q %s", f.Node, phrase.Suggest(f.Node, points.nodes))
 	case f.Node != "" && f.Node != stop.Node:
 		return report.StopPoint{At: stop.At, Node: f.Node}, nil
 	case stop.Node == "":
-		return stop, harness.Usagef("choose a node with -node")
+		return stop, runs.Usagef("choose a node with -node")
 	}
 	return stop, nil
 }
@@ -98,19 +98,19 @@ func (rp *Replayer) parseAt(points stopPoints) (stop report.StopPoint, err error
 	case text == AtFailure && points.failure.At != 0:
 		return points.failure, nil
 	case text == "" || text == AtFailure:
-		return stop, harness.Usagef("the run in %s has no failure with a known time; choose a time with -at",
+		return stop, runs.Usagef("the run in %s has no failure with a known time; choose a time with -at",
 			rp.ReplayPath)
 	}
 
 	if number, err := strconv.Atoi(text); err == nil && number != 0 {
 		if stop, err = points.atStep(number); err != nil {
-			return stop, harness.Usagef("-at=%d %w; for a time, add its unit: -at=%[1]ds", number, err)
+			return stop, runs.Usagef("-at=%d %w; for a time, add its unit: -at=%[1]ds", number, err)
 		}
 		return stop, nil
 	}
 	at, err := time.ParseDuration(text)
 	if err != nil || at < 0 || (rp.recorded.HasRecords() && at.Seconds() > rp.recorded.VirtualS) {
-		return stop, harness.Usagef("-at=%s: want the number of a step, a time from 0s to %.3fs, or %s",
+		return stop, runs.Usagef("-at=%s: want the number of a step, a time from 0s to %.3fs, or %s",
 			text, rp.recorded.VirtualS, AtFailure)
 	}
 	return report.StopPoint{At: world.Time(at), Node: points.failure.Node}, nil
@@ -123,5 +123,5 @@ func describeStop(node string, seconds float64) string {
 
 // NoDetailsError returns the usage error for the directory of a failed run that has only its summary.
 func NoDetailsError(dir string) error {
-	return harness.Usagef("%s has only the summary of its run; replay it once to add the details", dir)
+	return runs.Usagef("%s has only the summary of its run; replay it once to add the details", dir)
 }

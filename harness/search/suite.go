@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
 // A Suite adapts a search to the nature of its workloads. The default is for those of package
@@ -14,12 +14,12 @@ import (
 // are never called concurrently.
 type Suite interface {
 	// Select examines the run of a seed before it begins. An omitted one is not performed.
-	Select(c harness.Config) Screening
+	Select(c runs.Config) Screening
 	// Screen examines the finished run of a seed. t holds the runs that were counted before it. An
 	// error ends the search.
-	Screen(s *harness.Summary, t *Tally) (Screening, error)
+	Screen(s *runs.Summary, t *Tally) (Screening, error)
 	// Explain adds what only further runs can show to the summary of a failure that the user will see.
-	Explain(ctx context.Context, s *harness.Summary) error
+	Explain(ctx context.Context, s *runs.Summary) error
 	// Describe returns the lines that state what the runs have tested.
 	Describe(t *Tally) []string
 	// PrintFindings prints the part of the findings that precedes the verdict. It returns the finding
@@ -49,13 +49,13 @@ func (sr *Searcher) suite() Suite {
 type workloadSuite struct{ printer }
 
 // Select implements Suite. Every run is performed.
-func (workloadSuite) Select(harness.Config) Screening { return Screening{} }
+func (workloadSuite) Select(runs.Config) Screening { return Screening{} }
 
 // Explain implements Suite. The search itself shrinks such runs.
-func (workloadSuite) Explain(context.Context, *harness.Summary) error { return nil }
+func (workloadSuite) Explain(context.Context, *runs.Summary) error { return nil }
 
 // Screen implements Suite. Every run counts.
-func (workloadSuite) Screen(*harness.Summary, *Tally) (Screening, error) { return Screening{}, nil }
+func (workloadSuite) Screen(*runs.Summary, *Tally) (Screening, error) { return Screening{}, nil }
 
 // Describe implements Suite.
 func (w workloadSuite) Describe(t *Tally) []string { return w.describeTally(t) }

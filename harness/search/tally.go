@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/nemesis"
 )
@@ -29,7 +29,7 @@ type FaultCount struct {
 // Tally aggregates runs. Its size does not grow with their number. The zero value is empty.
 type Tally struct {
 	// System is the system of the latest run that has named one.
-	System harness.Subject `json:"system,omitzero"`
+	System runs.Subject `json:"system,omitzero"`
 	// Simulated is set if any run has used simulated time.
 	Simulated bool `json:"simulated,omitempty"`
 	// Runs counts the runs by workload and verdict.
@@ -39,19 +39,19 @@ type Tally struct {
 	// Checked counts what the runs have checked.
 	Checked checkTally `json:"checked,omitzero"`
 	// Ops is the sum of Summary.Ops.
-	Ops harness.Ops `json:"ops"`
+	Ops runs.Ops `json:"ops"`
 	// VirtualS is the total duration of the runs on their own clocks, in seconds.
 	VirtualS float64 `json:"virtual_s"`
 	// Faults are counted by family.
 	Faults map[string]FaultCount `json:"faults"`
 	// UnderLoad is the sum of Summary.UnderLoad.
-	harness.UnderLoad
+	runs.UnderLoad
 	// Outage is the longest of Summary.Outage.
 	Outage LongestOutage `json:"majority_outage,omitzero"`
 	// Reached is the number of runs that reached each declared state.
 	Reached map[string]int `json:"reached"`
 	// Coverage is the sum of Summary.Coverage.
-	Coverage harness.Coverage `json:"coverage,omitzero"`
+	Coverage runs.Coverage `json:"coverage,omitzero"`
 	// Excused is the sum of Summary.Excused.
 	Excused map[string]int `json:"excused,omitempty"`
 	// Warnings counts the runs with warnings by their topic, which is the text before the first
@@ -85,7 +85,7 @@ type WarningCount struct {
 }
 
 // Add counts a run. It keeps no reference to s itself.
-func (t *Tally) Add(s *harness.Summary) {
+func (t *Tally) Add(s *runs.Summary) {
 	warnings := map[string]WarningCount{}
 	for _, text := range s.Warnings {
 		topic, _, _ := strings.Cut(text, ":")
@@ -233,7 +233,7 @@ func (t *Tally) CountKnown() (runs int) {
 // runs are omitted.
 func (t *Tally) Headline(elapsed time.Duration) string {
 	var counts []string
-	for _, v := range harness.Verdicts {
+	for _, v := range runs.Verdicts {
 		if n := t.CountNew(v, ""); n > 0 {
 			counts = append(counts, fmt.Sprint(n, " ", v))
 		}

@@ -13,7 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/availability"
 	"ordeal/checker/report"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
@@ -71,14 +71,14 @@ func (pr printer) describeExcuses(counts map[string]int) string {
 		return cmp.Or(cmp.Compare(counts[a], counts[b]), cmp.Compare(a, b))
 	})
 	shown, omitted := maps.Clone(counts), 0
-	line := "excused: " + harness.FormatCounts(shown)
+	line := "excused: " + runs.FormatCounts(shown)
 	for _, reason := range rarestFirst[:len(counts)-1] {
 		if pr.Verbose || len(line) <= LineWidth {
 			break
 		}
 		omitted += counts[reason]
 		delete(shown, reason)
-		line = fmt.Sprintf("excused: %s, and %d more (-v lists them)", harness.FormatCounts(shown), omitted)
+		line = fmt.Sprintf("excused: %s, and %d more (-v lists them)", runs.FormatCounts(shown), omitted)
 	}
 	return line
 }
@@ -88,7 +88,7 @@ func (pr printer) describeExcuses(counts map[string]int) string {
 func (pr printer) describeIneffective(t *Tally) []string {
 	tookEffect := func(family string) bool { return t.Faults[family].TookEffect > 0 }
 	ineffective := slices.DeleteFunc(slices.Sorted(maps.Keys(t.Faults)), tookEffect)
-	areChosen := pr.Nemesis != harness.DefaultNemesis || pr.Schedule != ""
+	areChosen := pr.Nemesis != runs.DefaultNemesis || pr.Schedule != ""
 	if len(ineffective) == 0 || (!areChosen && !pr.Verbose) {
 		return nil
 	}
@@ -148,7 +148,7 @@ func (pr printer) printStates(w io.Writer, t *Tally) {
 	var failpoints, failpointsReached int
 	for _, name := range slices.Sorted(maps.Keys(t.Reached)) {
 		// Failpoints are counted like states, but get a line of their own.
-		if strings.HasPrefix(name, harness.FailpointPrefix) {
+		if strings.HasPrefix(name, runs.FailpointPrefix) {
 			failpoints++
 			if t.Reached[name] > 0 {
 				failpointsReached++

@@ -9,7 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/availability"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
 // TestRareOutagesAreLeftToVerbose checks that one such run among many needs -v, and that any other
@@ -19,10 +19,10 @@ func TestRareOutagesAreLeftToVerbose(t *testing.T) {
 	var d Searcher
 	var tally Tally
 	printed := func() string { return strings.Join(d.printer().describeTally(&tally), "\n") }
-	tally.Add(&harness.Summary{Verdict: checker.OK, Warnings: []string{availability.MostFailed + ": 3 of 4", "another"}})
+	tally.Add(&runs.Summary{Verdict: checker.OK, Warnings: []string{availability.MostFailed + ": 3 of 4", "another"}})
 	for range outageOdds {
 		require.Contains(t, printed(), availability.MostFailed)
-		tally.Add(&harness.Summary{Verdict: checker.OK})
+		tally.Add(&runs.Summary{Verdict: checker.OK})
 	}
 	require.NotContains(t, printed(), availability.MostFailed)
 	require.Contains(t, printed(), "another")
@@ -36,7 +36,7 @@ func TestWorkloadWithoutClientsCountsNoOperations(t *testing.T) {
 	var d Searcher
 	for workload, want := range map[string]bool{"pd": false, "register": true} {
 		var tally Tally
-		tally.Add(&harness.Summary{Verdict: checker.OK, Workload: workload})
+		tally.Add(&runs.Summary{Verdict: checker.OK, Workload: workload})
 		printed := strings.Join(d.printer().describeTally(&tally), "\n")
 		require.Equal(t, want, strings.Contains(printed, "operations: 0 ok"), workload)
 	}
@@ -67,8 +67,8 @@ func TestOnlyExercisedChecksAreListed(t *testing.T) {
 	t.Parallel()
 	var tally Tally
 	for _, state := range []checker.CheckState{checker.Passed, checker.NotExercised, checker.Unfinished} {
-		tally.Add(&harness.Summary{
-			Ops: harness.Ops{OK: 1},
+		tally.Add(&runs.Summary{
+			Ops: runs.Ops{OK: 1},
 			Due: []checker.DueCheck{{Name: "availability", State: state}, {Name: "final reads", State: checker.Unfinished}},
 			Checks: []checker.CheckCount{
 				{Property: checker.Property{Title: "evaluated"}, Invariant: true, Times: 5},

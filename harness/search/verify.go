@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/cases"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 )
 
 // Verify tells whether the build under test still has the failure of the run in dir. On the build that has
@@ -19,16 +19,16 @@ import (
 // makes on the kept build if necessary. Answer.Run is written to the subdirectory ReplayDir.
 //
 // Unlike a replay, it answers for the run's cause: if the case tests only another failure of the run, the
-// outcome Fixed also needs that of harness.CauseCaseFile.
+// outcome Fixed also needs that of runs.CauseCaseFile.
 //
 // It returns a usage error if dir does not hold a failed run, or if its case is damaged.
 func (sr *Searcher) Verify(ctx context.Context, dir string) (cases.Answer, error) {
-	recorded, err := harness.ReadSummary(dir)
+	recorded, err := runs.ReadSummary(dir)
 	if err != nil {
 		return cases.Answer{}, err
 	}
 	if recorded.Verdict != checker.FAIL {
-		return cases.Answer{}, harness.Usagef("%s holds no failure: its verdict is %s", dir, recorded.Verdict)
+		return cases.Answer{}, runs.Usagef("%s holds no failure: its verdict is %s", dir, recorded.Verdict)
 	}
 	a, err := sr.verifier().answerFor(ctx, dir, recorded)
 	if err == nil && slices.Contains(a.Untested, recorded.Cause().Name) {
@@ -49,9 +49,9 @@ func (sr *Searcher) Verify(ctx context.Context, dir string) (cases.Answer, error
 	return a, err
 }
 
-// answerForCause returns the answer for the harness.CauseCaseFile in dir.
+// answerForCause returns the answer for the runs.CauseCaseFile in dir.
 func (vf verifier) answerForCause(ctx context.Context, dir string) (cases.Answer, error) {
-	path := filepath.Join(dir, harness.CauseCaseFile)
+	path := filepath.Join(dir, runs.CauseCaseFile)
 	if !exists(path) {
 		return cannotTell("its case tests only another failure of the same run, which is fixed"), nil
 	}
@@ -59,7 +59,7 @@ func (vf verifier) answerForCause(ctx context.Context, dir string) (cases.Answer
 	if err != nil {
 		return cases.Answer{}, err
 	}
-	return vf.ask(ctx, c, filepath.Join(dir, harness.ReplayDir))
+	return vf.ask(ctx, c, filepath.Join(dir, runs.ReplayDir))
 }
 
 // verifier is the part of a searcher that keeps builds and cases, and decides with them whether a
@@ -71,23 +71,23 @@ func (sr *Searcher) verifier() verifier { return verifier{sr} }
 
 // hasChanged reports whether the build or the options differ from those of a recorded run. It is also
 // true if the run's build is unknown.
-func (vf verifier) hasChanged(recorded *harness.Summary) bool {
+func (vf verifier) hasChanged(recorded *runs.Summary) bool {
 	return len(vf.overrides) > 0 || !recorded.Build.SameAs(vf.identifyBuild())
 }
 
 // answerFor implements Verify. It decides nothing itself, so a directory and the file of its
 // case get the same answer.
-func (vf verifier) answerFor(ctx context.Context, dir string, recorded *harness.Summary) (cases.Answer, error) {
-	runs := failedRunsOf(dir, recorded)
-	c, err := vf.caseOf(runs)
+func (vf verifier) answerFor(ctx context.Context, dir string, recorded *runs.Summary) (cases.Answer, error) {
+	failed := failedRunsOf(dir, recorded)
+	c, err := vf.caseOf(failed)
 	if err != nil {
 		return cases.Answer{}, err
 	}
-	question := cases.Question{Case: c, Out: filepath.Join(dir, harness.ReplayDir)}
-	question.Edited, question.EditsErr = vf.editedFunctions(runs[0].Build)
-	question.DelayBefore = func() (time.Duration, bool) { return vf.delayBefore(ctx, runs[0]) }
-	question.HadBefore = func(s *harness.Summary, f known.Failure) bool {
-		had, err := vf.hadBefore(ctx, runs[0], s, f)
+	question := cases.Question{Case: c, Out: filepath.Join(dir, runs.ReplayDir)}
+	question.Edited, question.EditsErr = vf.editedFunctions(failed[0].Build)
+	question.DelayBefore = func() (time.Duration, bool) { return vf.delayBefore(ctx, failed[0]) }
+	question.HadBefore = func(s *runs.Summary, f known.Failure) bool {
+		had, err := vf.hadBefore(ctx, failed[0], s, f)
 		if err != nil && ctx.Err() == nil {
 			vf.Console.Line("cannot look for %q on the unfixed build: %v", f.Name, err)
 		}
@@ -95,7 +95,7 @@ func (vf verifier) answerFor(ctx context.Context, dir string, recorded *harness.
 	}
 	if vf.isWorthImproving(c) {
 		question.Improve = func() (*cases.Case, error) {
-			better, err := vf.makeCaseLate(ctx, runs[0].RunDir, runs[0], lateCaseBudget)
+			better, err := vf.makeCaseLate(ctx, failed[0].RunDir, failed[0], lateCaseBudget)
 			if err != nil && c.Rate.Failures > 0 && ctx.Err() == nil {
 				vf.Console.Line("warning: the run's case seldom fails, and no better one can be made: %v", err)
 			}
@@ -106,7 +106,7 @@ func (vf verifier) answerFor(ctx context.Context, dir string, recorded *harness.
 }
 
 // delayBefore implements cases.Question.DelayBefore. The delay is unknown unless the run's build was kept.
-func (vf verifier) delayBefore(ctx context.Context, recorded *harness.Summary) (_ time.Duration, isKnown bool) {
+func (vf verifier) delayBefore(ctx context.Context, recorded *runs.Summary) (_ time.Duration, isKnown bool) {
 	old, err := vf.onRecordedBuild(recorded)
 	if err != nil {
 		return 0, false
@@ -129,7 +129,7 @@ const (
 
 // hadBefore reports whether the build of the recorded run has the failure f too, in runs with the
 // plan of s. Such a failure is no reason to doubt the fix of another.
-func (vf verifier) hadBefore(ctx context.Context, recorded, s *harness.Summary, f known.Failure) (had bool, err error) {
+func (vf verifier) hadBefore(ctx context.Context, recorded, s *runs.Summary, f known.Failure) (had bool, err error) {
 	old, err := vf.onRecordedBuild(recorded)
 	if err != nil {
 		return false, err

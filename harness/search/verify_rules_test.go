@@ -15,9 +15,9 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
-	"ordeal/harness"
 	"ordeal/harness/cases"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 )
 
 // scriptedBuild is an Executor whose runs have the failures that a function names. A name in parentheses is
@@ -25,21 +25,21 @@ import (
 type scriptedBuild struct {
 	// name serves as the hash of the build.
 	name     string
-	failures func(c harness.Config) []string
+	failures func(c runs.Config) []string
 	// trace is the hash of the trace of all runs.
 	trace string
 	// runs lists the runs so far.
-	runs   []harness.Config
+	runs   []runs.Config
 	closed bool
 }
 
 // errScripted is the error of a run with the failure "error".
-var errScripted = harness.Usagef("no executable")
+var errScripted = runs.Usagef("no executable")
 
-// Run implements harness.Executor.
-func (b *scriptedBuild) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+// Run implements runs.Executor.
+func (b *scriptedBuild) Run(_ context.Context, c runs.Config) (*runs.Summary, error) {
 	b.runs = append(b.runs, c)
-	s := &harness.Summary{Verdict: checker.OK, VirtualS: 10, ProcessorS: 2, WallS: 2, TraceHash: b.trace}
+	s := &runs.Summary{Verdict: checker.OK, VirtualS: 10, ProcessorS: 2, WallS: 2, TraceHash: b.trace}
 	for _, name := range b.failures(c) {
 		if name == "error" {
 			return nil, errScripted
@@ -65,8 +65,8 @@ func (b *scriptedBuild) Close() error {
 }
 
 // failsWhen returns a build whose runs have the failures if they satisfy a condition.
-func failsWhen(name string, condition func(harness.Config) bool, failures ...string) *scriptedBuild {
-	return &scriptedBuild{name: name, failures: func(c harness.Config) []string {
+func failsWhen(name string, condition func(runs.Config) bool, failures ...string) *scriptedBuild {
+	return &scriptedBuild{name: name, failures: func(c runs.Config) []string {
 		if condition(c) {
 			return failures
 		}
@@ -75,17 +75,17 @@ func failsWhen(name string, condition func(harness.Config) bool, failures ...str
 }
 
 // Conditions of failsWhen.
-func anyRun(harness.Config) bool      { return true }
-func isAttempt(c harness.Config) bool { return c.SecondSeed != 0 }
-func isWhole(c harness.Config) bool   { return !isAttempt(c) && c.Clients > 1 }
-func isShrunk(c harness.Config) bool  { return !isAttempt(c) && c.Clients == 1 }
+func anyRun(runs.Config) bool      { return true }
+func isAttempt(c runs.Config) bool { return c.SecondSeed != 0 }
+func isWhole(c runs.Config) bool   { return !isAttempt(c) && c.Clients > 1 }
+func isShrunk(c runs.Config) bool  { return !isAttempt(c) && c.Clients == 1 }
 
 // fixedBuild returns a build without failures.
 func fixedBuild() *scriptedBuild { return failsWhen("fixed", anyRun) }
 
 // searcherOf returns a searcher for a build. Its system has the options -bin, -sync and -size.
 func searcherOf(b *scriptedBuild) *Searcher {
-	d := New("scripted", harness.Config{})
+	d := New("scripted", runs.Config{})
 	d.Defaults = map[string]string{"bin": "", "size": "small", "sync": "always"}
 	d.ShrinkBudget = DefaultShrink
 	d.Console = NewConsole(io.Discard)
@@ -94,7 +94,7 @@ func searcherOf(b *scriptedBuild) *Searcher {
 	d.Executor = b
 	d.Workers = 1
 	d.BuildOptions = []string{"bin"}
-	d.Build.Files = []harness.BuildFile{{Path: b.name, Hash: b.name}}
+	d.Build.Files = []runs.BuildFile{{Path: b.name, Hash: b.name}}
 	return d
 }
 
@@ -103,12 +103,12 @@ type failedDir struct {
 	t    *testing.T
 	path string
 	// config is that of the run.
-	config harness.Config
+	config runs.Config
 }
 
 // recordFailure returns the directory of a run of a build named "old". change may be nil.
-func recordFailure(t *testing.T, change func(*harness.Config), failures ...string) failedDir {
-	c := harness.Config{Seed: 1, Options: map[string]string{"bin": "old"}}.WithDefaults()
+func recordFailure(t *testing.T, change func(*runs.Config), failures ...string) failedDir {
+	c := runs.Config{Seed: 1, Options: map[string]string{"bin": "old"}}.WithDefaults()
 	if change != nil {
 		change(&c)
 	}
@@ -118,7 +118,7 @@ func recordFailure(t *testing.T, change func(*harness.Config), failures ...strin
 }
 
 // record writes a run of the named build to a subdirectory.
-func (dir failedDir) record(c harness.Config, subdirectory, build string, failures []string) {
+func (dir failedDir) record(c runs.Config, subdirectory, build string, failures []string) {
 	b := failsWhen(build, anyRun, failures...)
 	b.trace = "recorded"
 	c.Out = filepath.Join(dir.path, subdirectory)
@@ -130,33 +130,33 @@ func (dir failedDir) record(c harness.Config, subdirectory, build string, failur
 func (dir failedDir) shrunkTo(build string, failures ...string) failedDir {
 	c := dir.config
 	c.Clients = 1
-	dir.record(c, harness.ShrunkDir, build, failures)
+	dir.record(c, runs.ShrunkDir, build, failures)
 	return dir
 }
 
 // lossCase returns a case of the failure "loss", with the given failures in 40 attempts.
 func lossCase(failures int) *cases.Case {
 	c := &cases.Case{Failure: cases.FailureID{Symptom: "loss"}, Rate: cases.Rate{Failures: failures, Attempts: 40}}
-	c.Config = harness.Config{Seed: 1}.WithDefaults()
+	c.Config = runs.Config{Seed: 1}.WithDefaults()
 	return c
 }
 
 // withCase adds a case, with the terms and the untested failures of the runs so far.
 func (dir failedDir) withCase(c *cases.Case) failedDir {
-	recorded, err := harness.ReadSummary(dir.path)
+	recorded, err := runs.ReadSummary(dir.path)
 	require.NoError(dir.t, err)
-	runs := failedRunsOf(dir.path, recorded)
-	unmeasured, err := cases.Unmeasured(runs[0], runs[len(runs)-1])
+	failed := failedRunsOf(dir.path, recorded)
+	unmeasured, err := cases.Unmeasured(failed[0], failed[len(failed)-1])
 	require.NoError(dir.t, err)
 	c.Terms, c.Untested = unmeasured.Terms, unmeasured.Untested
 	c.Wall = dir.config.Wall
-	require.NoError(dir.t, c.Write(filepath.Join(dir.path, harness.CaseFile)))
+	require.NoError(dir.t, c.Write(filepath.Join(dir.path, runs.CaseFile)))
 	return dir
 }
 
 // readCase returns the case in a subdirectory.
 func (dir failedDir) readCase(subdirectory string) *cases.Case {
-	c, err := cases.Read(filepath.Join(dir.path, subdirectory, harness.CaseFile))
+	c, err := cases.Read(filepath.Join(dir.path, subdirectory, runs.CaseFile))
 	require.NoError(dir.t, err)
 	return c
 }
@@ -166,7 +166,7 @@ func (dir failedDir) searcher(b, old *scriptedBuild) *Searcher {
 	d := searcherOf(b)
 	d.Wall = dir.config.Wall
 	if old != nil {
-		d.OpenBuild = func(harness.Build, map[string]string) (harness.Executor, error) { return old, nil }
+		d.OpenBuild = func(runs.Build, map[string]string) (runs.Executor, error) { return old, nil }
 	}
 	return d
 }
@@ -178,7 +178,7 @@ func (dir failedDir) verify(b, old *scriptedBuild) cases.Answer {
 	return a
 }
 
-func inRealTime(c *harness.Config) { c.Wall = true }
+func inRealTime(c *runs.Config) { c.Wall = true }
 
 func TestWhichRunsShowThatAFailureRemains(t *testing.T) {
 	t.Parallel()
@@ -206,9 +206,9 @@ func TestWhichRunsShowThatAFailureRemains(t *testing.T) {
 		}
 		require.Equal(t, name == "none", a.Outcome == cases.Fixed, name)
 		require.True(t, c.build.runs[0].FailedOnly)
-		require.Equal(t, a.Run != nil, exists(filepath.Join(dir.path, harness.ReplayDir)), name)
+		require.Equal(t, a.Run != nil, exists(filepath.Join(dir.path, runs.ReplayDir)), name)
 		require.NotEqual(t, "old", c.build.runs[0].Options["bin"], "the recorded build is not selected")
-		_, err := os.Stat(filepath.Join(dir.path, harness.ReplayDir, harness.CaseFile))
+		_, err := os.Stat(filepath.Join(dir.path, runs.ReplayDir, runs.CaseFile))
 		require.Equal(t, a.Outcome == cases.StillFails, err == nil, name)
 	}
 }
@@ -230,7 +230,7 @@ func TestWhenABuildCountsAsChanged(t *testing.T) {
 	require.Regexp(t, "^fixed: .*has seen no change", wall.verify(same, nil /* old */).String())
 	require.Len(t, same.runs, 21, "a shrunk seed means little in real time")
 	d = wall.searcher(same, nil /* old */)
-	d.Build.Terms = new(harness.Terms) // the system depends on nothing else
+	d.Build.Terms = new(runs.Terms) // the system depends on nothing else
 	a, err = d.Verify(t.Context(), wall.path)
 	require.NoError(t, err)
 	require.Equal(t, cases.CannotTell, a.Outcome)
@@ -246,7 +246,7 @@ func TestOnlyAFailedRunCanBeVerified(t *testing.T) {
 func TestErrorsAreNoAnswer(t *testing.T) {
 	t.Parallel()
 	dir := recordFailure(t, nil, "loss").shrunkTo("old", "loss").withCase(lossCase(40))
-	for _, condition := range []func(harness.Config) bool{isShrunk, isAttempt, isWhole} {
+	for _, condition := range []func(runs.Config) bool{isShrunk, isAttempt, isWhole} {
 		b := failsWhen("new", condition, "error")
 		_, err := dir.searcher(b, nil /* old */).Verify(t.Context(), dir.path)
 		require.ErrorIs(t, err, errScripted)
@@ -268,8 +268,8 @@ func TestFailuresThatShrinkingHasLostAreNotFixed(t *testing.T) {
 
 func TestFailureThatARuleNowExplains(t *testing.T) {
 	t.Parallel()
-	withRule := func(name string) func(*harness.Config) {
-		return func(c *harness.Config) { c.Known = []known.Rule{{Name: name, Pattern: "unused"}} }
+	withRule := func(name string) func(*runs.Config) {
+		return func(c *runs.Config) { c.Known = []known.Rule{{Name: name, Pattern: "unused"}} }
 	}
 	inAttempts := func(failure string) *scriptedBuild { return failsWhen("new", isAttempt, failure) }
 	exact := func(failure string) *scriptedBuild {
@@ -296,7 +296,7 @@ func TestFailureThatARuleNowExplains(t *testing.T) {
 
 func TestRunWithoutACase(t *testing.T) {
 	t.Parallel()
-	for _, change := range []func(*harness.Config){nil, inRealTime} {
+	for _, change := range []func(*runs.Config){nil, inRealTime} {
 		dir := recordFailure(t, change, "loss")
 		require.Contains(t, dir.verify(fixedBuild(), nil /* old */).Reason, "but the run has no case, and the build")
 		require.Contains(t, dir.verify(failsWhen("new", isAttempt, "panic"), nil /* old */).Reason, "had another")
@@ -307,7 +307,7 @@ func TestRunWithoutACase(t *testing.T) {
 	dir := recordFailure(t, nil, "loss")
 	require.Contains(t, dir.verify(fixedBuild(), failsWhen("old", anyRun)).Reason, "no longer repeats the run")
 	ctx, cancel := context.WithCancel(t.Context())
-	old := failsWhen("old", func(harness.Config) bool { cancel(); return true }, "loss")
+	old := failsWhen("old", func(runs.Config) bool { cancel(); return true }, "loss")
 	b := fixedBuild()
 	_, err := dir.searcher(b, old).Verify(ctx, dir.path)
 	require.ErrorIs(t, err, context.Canceled)
@@ -317,7 +317,7 @@ func TestRunWithoutACase(t *testing.T) {
 func TestWhichCasesAreMadeAgain(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		change   func(*harness.Config)
+		change   func(*runs.Config)
 		failures int
 		effort   time.Duration
 		want     bool
@@ -366,7 +366,7 @@ func TestCaseIsMadeOnTheBuildThatFailed(t *testing.T) {
 			require.Greater(t, repeated, 2, name)
 		}
 		if !d.Wall {
-			require.Equal(t, c.dir.readCase(""), c.dir.readCase(harness.ShrunkDir), name)
+			require.Equal(t, c.dir.readCase(""), c.dir.readCase(runs.ShrunkDir), name)
 		}
 
 		b.runs = nil
@@ -384,12 +384,12 @@ func TestLateCaseHasTheRecordedFaults(t *testing.T) {
 	t.Parallel()
 	const schedule = "+0.000s for 1.000s kill all\n"
 	dir := recordFailure(t, nil, "loss").shrunkTo("old", "loss")
-	for _, path := range []string{dir.path, filepath.Join(dir.path, harness.ShrunkDir)} {
-		s, err := harness.ReadSummary(path)
+	for _, path := range []string{dir.path, filepath.Join(dir.path, runs.ShrunkDir)} {
+		s, err := runs.ReadSummary(path)
 		require.NoError(t, err)
 		s.Schedule = schedule
-		require.NoError(t, harness.WriteSummary(path, s))
-		require.NoError(t, os.WriteFile(filepath.Join(path, harness.ScheduleFile), []byte(schedule), 0o644))
+		require.NoError(t, runs.WriteSummary(path, s))
+		require.NoError(t, os.WriteFile(filepath.Join(path, runs.ScheduleFile), []byte(schedule), 0o644))
 	}
 	require.NoError(t, dir.searcher(failsWhen("old", anyRun, "loss"), nil /* old */).EnsureCase(t.Context(), dir.path))
 	require.Equal(t, schedule, dir.readCase("").Plan.String())
@@ -417,19 +417,19 @@ func TestBetterCaseIsKept(t *testing.T) {
 func TestEditedShrunkRunIsNotRepeated(t *testing.T) {
 	t.Parallel()
 	dir := recordFailure(t, nil, "loss").shrunkTo("old", "loss").withCase(lossCase(40))
-	shrunk, err := harness.ReadSummary(filepath.Join(dir.path, harness.ShrunkDir))
+	shrunk, err := runs.ReadSummary(filepath.Join(dir.path, runs.ShrunkDir))
 	require.NoError(t, err)
 	shrunk.Schedule = "+2s for 1s kill all\n"
-	require.NoError(t, harness.WriteSummary(filepath.Join(dir.path, harness.ShrunkDir), shrunk))
-	schedule := filepath.Join(dir.path, harness.ShrunkDir, harness.ScheduleFile)
+	require.NoError(t, runs.WriteSummary(filepath.Join(dir.path, runs.ShrunkDir), shrunk))
+	schedule := filepath.Join(dir.path, runs.ShrunkDir, runs.ScheduleFile)
 	require.NoError(t, os.WriteFile(schedule, []byte("+1s for 1s kill all\n"), 0o644))
 	require.Equal(t, cases.Fixed, dir.verify(failsWhen("new", isShrunk, "loss"), nil /* old */).Outcome)
 }
 
 func TestRunWithOtherOptionsIsNotRepeated(t *testing.T) {
 	t.Parallel()
-	dir := recordFailure(t, func(c *harness.Config) { c.Options["sync"] = "never" }, "loss")
-	recorded, err := harness.ReadSummary(dir.path)
+	dir := recordFailure(t, func(c *runs.Config) { c.Options["sync"] = "never" }, "loss")
+	recorded, err := runs.ReadSummary(dir.path)
 	require.NoError(t, err)
 	b := failsWhen("new", anyRun, "loss")
 	s, err := searcherOf(b).verifier().runSeedOf(t.Context(), recorded, "" /* out */)
@@ -439,7 +439,7 @@ func TestRunWithOtherOptionsIsNotRepeated(t *testing.T) {
 
 func TestSeedProvesNothingWithoutATrace(t *testing.T) {
 	t.Parallel()
-	recorded, err := harness.ReadSummary(recordFailure(t, nil, "loss").path)
+	recorded, err := runs.ReadSummary(recordFailure(t, nil, "loss").path)
 	require.NoError(t, err)
 	recorded.TraceHash = "" // the process has died
 	d := searcherOf(failsWhen("new", anyRun, "panic"))
@@ -457,17 +457,17 @@ func TestSeedProvesNothingWithoutATrace(t *testing.T) {
 func TestCaseHasTheRecordedPlanAndIsInTheReport(t *testing.T) {
 	t.Parallel()
 	dir := recordFailure(t, nil, "loss")
-	require.NoError(t, os.WriteFile(filepath.Join(dir.path, harness.ScheduleFile), []byte("+0s for 1s kill all\n"), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(dir.path, runs.ScheduleFile), []byte("+0s for 1s kill all\n"), 0o644))
 	var data bytes.Buffer
 	require.NoError(t, report.Encode(&data, report.Data{Verdict: checker.FAIL, History: new(checker.History)}))
-	require.NoError(t, os.WriteFile(filepath.Join(dir.path, harness.ReportDataFile), data.Bytes(), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(dir.path, runs.ReportDataFile), data.Bytes(), 0o644))
 
 	// Like a process that has died, this build returns no plan.
-	b := failsWhen("old", func(c harness.Config) bool { return strings.Contains(c.Schedule, "kill") }, "loss")
+	b := failsWhen("old", func(c runs.Config) bool { return strings.Contains(c.Schedule, "kill") }, "loss")
 	require.NoError(t, dir.searcher(b, nil /* old */).EnsureCase(t.Context(), dir.path))
 	made := dir.readCase("")
 	require.Len(t, made.Plan.Schedule, 1)
-	page, err := os.ReadFile(filepath.Join(dir.path, harness.ReportFile))
+	page, err := os.ReadFile(filepath.Join(dir.path, runs.ReportFile))
 	require.NoError(t, err)
 	require.Contains(t, string(page), made.Rate.String())
 }
@@ -475,12 +475,12 @@ func TestCaseHasTheRecordedPlanAndIsInTheReport(t *testing.T) {
 func TestAllPathsGiveOneAnswer(t *testing.T) {
 	t.Parallel()
 	dir := recordFailure(t, nil, "loss").shrunkTo("old", "loss")
-	shrunk := filepath.Join(dir.path, harness.ShrunkDir)
+	shrunk := filepath.Join(dir.path, runs.ShrunkDir)
 	// The case has the original run even if it is made of the shrunk one.
 	require.NoError(t, searcherOf(failsWhen("old", anyRun, "loss")).EnsureCase(t.Context(), shrunk))
 	alone := t.TempDir()
 	require.NoError(t, os.CopyFS(alone, os.DirFS(shrunk)))
-	isNewSeed := func(c harness.Config) bool { return c.Seed > 1 && c.Clients > 1 }
+	isNewSeed := func(c runs.Config) bool { return c.Seed > 1 && c.Clients > 1 }
 	for _, c := range []struct {
 		build *scriptedBuild
 		// option is overridden, unless it is "".
@@ -519,8 +519,8 @@ func TestOtherFailureIsSoughtOnTheUnfixedBuild(t *testing.T) {
 	c := lossCase(40)
 	c.Search.Nemesis = "kill"
 	dir := recordFailure(t, nil, "loss").withCase(c)
-	isOneNewSeed := func(c harness.Config) bool { return c.Seed%1000 == 3 }
-	isRare := func(c harness.Config) bool { return c.Options["bin"] == "old" && c.SecondSeed == 5 }
+	isOneNewSeed := func(c runs.Config) bool { return c.Seed%1000 == 3 }
+	isRare := func(c runs.Config) bool { return c.Options["bin"] == "old" && c.SecondSeed == 5 }
 	verify := func(old *scriptedBuild) string {
 		return dir.verify(failsWhen("new", isOneNewSeed, "panic"), old).String()
 	}

@@ -17,6 +17,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/nemesis"
@@ -39,8 +40,8 @@ const (
 	raceWindow = 5 * time.Millisecond
 )
 
-// Run implements harness.Executor.
-func (b racyBuild) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+// Run implements runs.Executor.
+func (b racyBuild) Run(_ context.Context, c runs.Config) (*runs.Summary, error) {
 	has := func(word string) bool { return strings.Contains(string(b), word) }
 	text := c.Schedule
 	if text == "" {
@@ -56,7 +57,7 @@ func (b racyBuild) Run(_ context.Context, c harness.Config) (*harness.Summary, e
 		flush = killTime - raceWindow/2
 	}
 
-	s := &harness.Summary{Verdict: checker.OK, Schedule: plan.String(), VirtualS: 10, Events: 100, ProcessorS: 0.01}
+	s := &runs.Summary{Verdict: checker.OK, Schedule: plan.String(), VirtualS: 10, Events: 100, ProcessorS: 0.01}
 	var lag time.Duration
 	for i, e := range plan.Schedule {
 		at := e.At + lag
@@ -81,7 +82,7 @@ func (b racyBuild) Run(_ context.Context, c harness.Config) (*harness.Summary, e
 		s.Kind = "stale read"
 	}
 	if c.ListNodeEvents && s.Verdict == checker.FAIL {
-		s.SetNodeEvents([]harness.NodeEvent{{At: world.Time(flush), Node: 1, State: "flushing"}, {State: "idle"}})
+		s.SetNodeEvents([]runs.NodeEvent{{At: world.Time(flush), Node: 1, State: "flushing"}, {State: "idle"}})
 	}
 	s.TraceHash = fmt.Sprint(b, flush)
 	return s, nil
@@ -103,7 +104,7 @@ func (p project) ordeal(build racyBuild, code int, args ...string) string {
 	file := filepath.Join(p.dir, string(build))
 	require.NoError(p.t, os.WriteFile(file, []byte(build), 0o644))
 	d := cli.New("racy", flag.NewFlagSet("racy", flag.ContinueOnError), harness.Config{
-		Files: harness.Files{Out: p.path("out")},
+		Files: runs.Files{Out: p.path("out")},
 	})
 	d.SetDefault("cases", p.path(search.CasesDir))
 	var out bytes.Buffer
@@ -111,9 +112,9 @@ func (p project) ordeal(build racyBuild, code int, args ...string) string {
 	d.Console = search.NewConsole(&out)
 	d.Executor = build
 	d.Workers = 1
-	d.Build.Files = []harness.BuildFile{{Path: file}}
+	d.Build.Files = []runs.BuildFile{{Path: file}}
 	if p.keepsBuilds {
-		d.OpenBuild = func(b harness.Build, _ map[string]string) (harness.Executor, error) {
+		d.OpenBuild = func(b runs.Build, _ map[string]string) (runs.Executor, error) {
 			return racyBuild(filepath.Base(b.Files[0].Path)), nil
 		}
 	}
@@ -137,14 +138,14 @@ func TestReplayOnChangedBuildGivesOneOfThreeAnswers(t *testing.T) {
 	t.Parallel()
 	p := project{t: t, dir: t.TempDir()}
 	dir := p.find()
-	text, err := os.ReadFile(filepath.Join(dir, harness.CaseFile))
+	text, err := os.ReadFile(filepath.Join(dir, runs.CaseFile))
 	require.NoError(t, err)
 	require.Contains(t, string(text), "await flushing on store(1)")
 	require.Contains(t, string(text), fmt.Sprint("runs_to_find: ", luckySeed))
 
 	require.Contains(t, p.ordeal("first", cli.ExitFail, "replay", dir), "the replay is identical")
 	require.Contains(t, p.ordeal("logs more", cli.ExitFail, "replay", dir), "still fails: attempt 1 had")
-	again := filepath.Join(dir, harness.ReplayDir)
+	again := filepath.Join(dir, runs.ReplayDir)
 	require.Contains(t, p.ordeal("logs more", cli.ExitFail, "replay", again), "the replay is identical")
 	require.Contains(t, p.ordeal("fixed", cli.ExitOK, "replay", again), "fixed: 20 attempts passed")
 	require.Contains(t, p.ordeal("fixed", cli.ExitOK, "replay", dir), "fixed: 20 attempts passed")
@@ -162,7 +163,7 @@ func TestRunThatWasNotShrunkGetsItsCaseOnTheKeptBuild(t *testing.T) {
 	p := project{t: t, dir: t.TempDir()}
 	dir := p.find("-shrink=0")
 	require.Contains(t, p.ordeal("logs more", cli.ExitInconclusive, "replay", dir), "the build that failed was not kept")
-	require.NoFileExists(t, filepath.Join(dir, harness.CaseFile))
+	require.NoFileExists(t, filepath.Join(dir, runs.CaseFile))
 
 	p.keepsBuilds = true
 	require.Contains(t, p.ordeal("logs more", cli.ExitFail, "replay", dir), "making a case")
@@ -174,7 +175,7 @@ func TestCasesRunFirst(t *testing.T) {
 	p := project{t: t, dir: t.TempDir()}
 	p.ordeal("first", cli.ExitUsage, "-seeds=0")
 	file := p.path(search.CasesDir + "/lost-write.yaml")
-	made := filepath.Join(p.find(), harness.CaseFile)
+	made := filepath.Join(p.find(), runs.CaseFile)
 	require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o755))
 	require.NoError(t, os.Rename(made, file))
 

@@ -1,4 +1,4 @@
-// Package delve drives the debugger Delve, for processes that wait for it; see harness.HeldProcess.
+// Package delve drives the debugger Delve, for processes that wait for it; see runs.HeldProcess.
 //
 // It starts the installed program dlv as a server, and prepares each process through version 2 of Delve's
 // JSON-RPC API. It does not link Delve, whose version must fit the user's Go, and not Ordeal's.
@@ -44,7 +44,7 @@ func Find() (string, error) {
 // installCommand installs a Delve that knows the newest Go.
 const installCommand = "go install github.com/go-delve/delve/cmd/dlv@latest"
 
-// Process is a process that waits for a debugger. It mirrors harness.HeldProcess, which this
+// Process is a process that waits for a debugger. It mirrors runs.HeldProcess, which this
 // package must not import.
 type Process struct {
 	PID int

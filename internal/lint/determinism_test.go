@@ -51,7 +51,7 @@ var exemptFiles = []struct{ files, why string }{
 	{files: "internal/kv/engine/compactions.go", why: "delays the compactions of a real disk"},
 	{files: "checker/parallel.go", why: "checks the histories of finished runs in parallel"},
 	{files: "harness/wall.go", why: "executes runs in real time and measures the duration of simulated ones"},
-	{files: "harness/runner.go", why: "waits for a run or a signal but is not part of the run"},
+	{files: "harness/runs/runner.go", why: "waits for a run or a signal but is not part of the run"},
 }
 
 var bannedImports = map[string]string{

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/internal/sandbox"
 	"ordeal/internal/secret"
@@ -24,7 +24,7 @@ import (
 )
 
 // buildSetup holds the fields of a command on which its runs depend, apart from their
-// configurations. It is stored as JSON in harness.Build.Setup.
+// configurations. It is stored as JSON in runs.Build.Setup.
 type buildSetup struct {
 	Settings  servers.Settings
 	Upgrade   *machines.Upgrade `json:",omitempty"`
@@ -38,12 +38,12 @@ type buildSetup struct {
 
 // describeBuild returns the files and settings that are needed to repeat a run of the command
 // later.
-func (c *command) describeBuild() harness.Build {
-	b := harness.Build{Terms: c.describeTerms()}
+func (c *command) describeBuild() runs.Build {
+	b := runs.Build{Terms: c.describeTerms()}
 	add := func(path string, needed bool) {
 		// A system may be installed in a directory, or have no executable of its own.
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
-			b.Files = append(b.Files, harness.BuildFile{Path: path, Needed: needed})
+			b.Files = append(b.Files, runs.BuildFile{Path: path, Needed: needed})
 		}
 	}
 	addAll := func(s servers.Settings) {
@@ -65,7 +65,7 @@ func (c *command) describeBuild() harness.Build {
 		// A summary may be posted, and a hash of the whole text could confirm a guess at a password.
 		public := secret.WithoutCredentials(secret.Text(c.invocation.FileText))
 		hash := fmt.Sprintf("%.8x", sha256.Sum256([]byte(public)))
-		b.Files = append(b.Files, harness.BuildFile{Path: c.invocation.File, Hash: hash})
+		b.Files = append(b.Files, runs.BuildFile{Path: c.invocation.File, Hash: hash})
 	}
 	for i := ofSystem; i < len(b.Files); i++ {
 		b.Files[i].OfTest = c.invocation.File != "" // otherwise this program configures the system
@@ -86,9 +86,9 @@ func (c *command) describeBuild() harness.Build {
 
 // openBuild returns an executor for a build that describeBuild has described. paths maps the
 // recorded path of each file to its kept copy.
-func (c *command) openBuild(box *sandbox.Sandbox, b harness.Build, paths map[string]string) (harness.Executor, error) {
+func (c *command) openBuild(box *sandbox.Sandbox, b runs.Build, paths map[string]string) (runs.Executor, error) {
 	if len(b.Setup) == 0 {
-		return nil, fmt.Errorf("the directory of its run has no %s", harness.PrivateFile)
+		return nil, fmt.Errorf("the directory of its run has no %s", runs.PrivateFile)
 	}
 	var setup buildSetup
 	if err := json.Unmarshal(b.Setup, &setup); err != nil {
@@ -186,7 +186,7 @@ func (c *command) buildRevision(revision string) (*servers.Settings, error) {
 }
 
 // baseExecutor returns the executor for the revision of -base. The check of the setup must be over.
-func (c *command) baseExecutor(box *sandbox.Sandbox) harness.Executor {
+func (c *command) baseExecutor(box *sandbox.Sandbox) runs.Executor {
 	base := *c
 	base.Settings = *c.base
 	base.Settings.Simulated = c.simulated

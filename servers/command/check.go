@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/servers/internal/setup"
 	"ordeal/servers/internal/simrun"
@@ -70,14 +70,13 @@ func (c layerCheck) attempt(ctx context.Context, dir string, startLimit time.Dur
 }
 
 // runOf returns the run that performs a plan of package setup.
-func (c layerCheck) runOf(plan string, startLimit time.Duration) harness.Config {
+func (c layerCheck) runOf(plan string, startLimit time.Duration) runs.Config {
 	d := c.searcher
 	// The plan of this run replaces its workload, which is only nominal.
-	run := harness.Config{
-		System:       d.System,
+	run := runs.Config{
 		Subject:      d.Subject,
 		Wall:         d.Wall,
-		Workload:     harness.DefaultWorkload,
+		Workload:     runs.DefaultWorkload,
 		Nemesis:      "none",
 		Seed:         d.Seed,
 		Duration:     time.Millisecond,
@@ -86,9 +85,9 @@ func (c layerCheck) runOf(plan string, startLimit time.Duration) harness.Config 
 		Checks:       d.Checks,
 		Schedule:     plan,
 		StartTimeout: startLimit,
-		Files:        harness.Files{FailedOnly: true, KeepsFailure: true},
+		Files:        runs.Files{FailedOnly: true, KeepsFailure: true},
 		Options:      maps.Clone(d.Options),
-		Observers:    harness.Observers{Known: d.Known},
+		Observers:    runs.Observers{Known: d.Known},
 	}
 	if c.simulated {
 		run.Options["simulated"] = "true"
@@ -101,7 +100,7 @@ func (c layerCheck) runOf(plan string, startLimit time.Duration) harness.Config 
 
 // runFor returns the run that checks the setup for runs like the given one, which belongs to a case.
 // It leaves the guarantee of reads to those runs.
-func (c layerCheck) runFor(like harness.Config) harness.Config {
+func (c layerCheck) runFor(like runs.Config) runs.Config {
 	run := c.runOf(setup.Plan(like), like.StartLimit())
 	run.Options = like.Options
 	run.Settings = like.Settings
@@ -110,7 +109,7 @@ func (c layerCheck) runFor(like harness.Config) harness.Config {
 }
 
 // printWarnings prints the warnings of a check, and why the server has cut it short.
-func (c layerCheck) printWarnings(s *harness.Summary, facts setup.Facts) {
+func (c layerCheck) printWarnings(s *runs.Summary, facts setup.Facts) {
 	if cause := s.Cause(); isServerFailure(s, facts) && (facts.Incomplete || !facts.Passed) {
 		fmt.Fprintf(c.status, "warning: the check is incomplete, because of the %s failure %q\n",
 			cause.Status, cause.Name)
@@ -130,7 +129,7 @@ func (c layerCheck) printWarnings(s *harness.Summary, facts setup.Facts) {
 // layers evidently let the server run, or it has panicked by itself.
 // An orderly exit may still be the response to a mistake in the setup,
 // unless the check has passed.
-func isServerFailure(s *harness.Summary, facts setup.Facts) bool {
+func isServerFailure(s *runs.Summary, facts setup.Facts) bool {
 	if s.Verdict != checker.FAIL {
 		return false
 	}
@@ -150,17 +149,17 @@ func isOwnPanic(stack string) bool {
 			return false
 		}
 	}
-	return strings.HasPrefix(message, "panic: ") && harness.PanicSite(stack) != ""
+	return strings.HasPrefix(message, "panic: ") && runs.PanicSite(stack) != ""
 }
 
 // factsOf returns the facts in the summary of a check.
-func factsOf(s *harness.Summary) (facts setup.Facts) {
+func factsOf(s *runs.Summary) (facts setup.Facts) {
 	_ = json.Unmarshal(s.Details, &facts) // missing if the run did not finish
 	return facts
 }
 
 // checkError returns the error for the summary of a check, or nil if the check has passed.
-func checkError(s *harness.Summary) error {
+func checkError(s *runs.Summary) error {
 	if s.Err() == nil {
 		return nil
 	}
@@ -189,15 +188,15 @@ func checkError(s *harness.Summary) error {
 }
 
 // describeInternal returns the error for a check that has ended with an internal error.
-func describeInternal(s *harness.Summary) error {
+func describeInternal(s *runs.Summary) error {
 	text := strings.TrimSpace(phrase.FirstLines(cmp.Or(s.Stack, s.Reasons[0]), errorLinesShown))
 	if s.RunDir != "" {
-		text += "\nthe details are in " + filepath.Join(s.RunDir, harness.CrashFile)
+		text += "\nthe details are in " + filepath.Join(s.RunDir, runs.CrashFile)
 	}
 	// In simulated time, the usual cause is a feature that is not simulated, and real time comes
 	// next.
 	if s.Config.Wall {
-		text += "\n" + harness.InternalAdvice
+		text += "\n" + runs.InternalAdvice
 	}
 	return errors.New(text)
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
@@ -48,7 +48,7 @@ func (c layerCheck) measureElection(ctx context.Context) error {
 }
 
 // whyUnmeasured returns the reason why a run has measured no election time.
-func whyUnmeasured(s *harness.Summary) string {
+func whyUnmeasured(s *runs.Summary) string {
 	for _, due := range s.Due {
 		if due.State == checker.NotExercised {
 			return due.Reason

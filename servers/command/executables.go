@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/sandbox"
 	"ordeal/servers"
@@ -149,11 +149,11 @@ func (c *command) fetchSource(from *source, forSimulation bool) (s servers.Setti
 
 // inspect sets c.subject and the operations of the client. The programs must have been built.
 func (c *command) inspect() (err error) {
-	c.subject = harness.Subject{Name: cmp.Or(c.traits.Name, c.invocation.System), Version: c.built}
+	c.subject = runs.Subject{Name: cmp.Or(c.traits.Name, c.invocation.System), Version: c.built}
 	a, ok := c.Adapter.(servers.Inspector)
 	if !ok {
 		if c.Settings.Bin == "" { // the server is usually part of this program
-			c.subject.Version = harness.Revision()
+			c.subject.Version = runs.Revision()
 		}
 		return nil
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/sandbox"
 	"ordeal/nemesis"
@@ -80,22 +80,22 @@ func (c *command) selectFeatures(obstacles sandbox.Features) string {
 }
 
 // addGaps passes the gaps of the selected features, and the given ones, to the runs of a search.
-func (c *command) addGaps(d *cli.Command, gaps []harness.Gap) {
+func (c *command) addGaps(d *cli.Command, gaps []runs.Gap) {
 	if !c.simulated && !c.Disks {
-		gaps = append(gaps, harness.Gap{
-			Name:   harness.GapDisk,
+		gaps = append(gaps, runs.Gap{
+			Name:   runs.GapDisk,
 			Reason: "without the disk layer, a crash loses no unsynced writes",
 			Faults: machines.PowerLosses,
 		})
 	}
 	if !c.simulated && c.selectedNet == netPlain && c.Nodes > 1 {
-		gaps = append(gaps, harness.Gap{
-			Name:   harness.GapPartitions,
+		gaps = append(gaps, runs.Gap{
+			Name:   runs.GapPartitions,
 			Reason: "-net=plain cannot partition the nodes",
 			Faults: nemesis.Selection{"partition"},
 		})
 	}
-	d.Gaps = slices.DeleteFunc(gaps, func(g harness.Gap) bool { return c.accepted.has(g.Name) })
+	d.Gaps = slices.DeleteFunc(gaps, func(g runs.Gap) bool { return c.accepted.has(g.Name) })
 	traits := servers.TraitsOf(c.Adapter)
 	d.FailsOver = traits.Voters(c.Nodes) >= machines.ReplaceMinNodes && !traits.NoFailover
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/sandbox"
 	"ordeal/internal/secret"
@@ -132,14 +132,14 @@ func (c *command) validate(d *cli.Command) error {
 		return err
 	}
 	if err := c.checkFlags(); err != nil {
-		return harness.Usagef("%w", err)
+		return runs.Usagef("%w", err)
 	}
 	c.accepted = slices.Clone(c.without)
 	c.namesWorkloads = cli.IsSet(c.flags, "workload") && d.Workload != "all"
 	// A mistake is reported before the build, unless the client must be built to tell.
 	if !c.traits.ClientProgram {
 		if err := c.chooseWorkloads(d); err != nil {
-			return harness.Usagef("%w", err)
+			return runs.Usagef("%w", err)
 		}
 	}
 	return nil
@@ -175,7 +175,7 @@ func (c *command) simulationFlags() []string {
 func (c *command) useRealTime(reason string, announce bool) error {
 	for _, name := range c.simulationFlags() {
 		if cli.IsSet(c.flags, name) {
-			return harness.Usagef("-%s does not apply in real time; remove it. "+
+			return runs.Usagef("-%s does not apply in real time; remove it. "+
 				"Simulated time is unavailable: %s", name, reason)
 		}
 	}

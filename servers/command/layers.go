@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/phrase"
 	"ordeal/internal/sandbox"
@@ -41,9 +41,9 @@ type layer struct {
 // argument returns the argument of the command that removes the layer.
 func (l layer) argument() string { return "-" + l.flag + "=" + l.off }
 
-// The names that -without accepts, in addition to simrun.PausesLayer and harness.GapNames.
+// The names that -without accepts, in addition to simrun.PausesLayer and runs.GapNames.
 const (
-	diskLayerName  = harness.GapDisk
+	diskLayerName  = runs.GapDisk
 	clockLayerName = "clock"
 )
 
@@ -55,7 +55,7 @@ func (n *layerNames) String() string { return strings.Join(*n, ",") }
 
 // Set implements flag.Value.
 func (n *layerNames) Set(list string) error {
-	valid := append([]string{clockLayerName, simrun.PausesLayer}, harness.GapNames...)
+	valid := append([]string{clockLayerName, simrun.PausesLayer}, runs.GapNames...)
 	*n = xslices.SortedSet(strings.Fields(strings.ReplaceAll(list, ",", " ")))
 	for _, name := range *n {
 		if !slices.Contains(valid, name) {
@@ -134,7 +134,7 @@ type checkFailure struct {
 	// none served.
 	crashed bool
 	// summary is that of the check.
-	summary *harness.Summary
+	summary *runs.Summary
 }
 
 func (f *checkFailure) Error() string { return f.err.Error() }

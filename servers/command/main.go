@@ -12,6 +12,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/nightly"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/phrase"
 	"ordeal/internal/sandbox"
@@ -37,8 +38,8 @@ func Main(a servers.Adapter) {
 	args := os.Args[1:]
 	if len(args) > 0 && args[0] == "nightly" {
 		// Shards run on several machines and are merged on another, so their paths stay relative.
-		command := cmp.Or(os.Getenv(CommandVariable), harness.ShellProgram(d.Name))
-		d.ReplayCommand = func(dir string) string { return command + " replay " + harness.ShellQuote(dir) }
+		command := cmp.Or(os.Getenv(CommandVariable), runs.ShellProgram(d.Name))
+		d.ReplayCommand = func(dir string) string { return command + " replay " + runs.ShellQuote(dir) }
 		d.Usage = "Usage:\n  " + d.Name + " nightly [flags]\n"
 		release := Nightly(d)
 		code := d.Main(args[1:])
@@ -47,8 +48,8 @@ func Main(a servers.Adapter) {
 	}
 	d.Usage += "  " + d.Name + " nightly [flags]\n"
 	d.ReplayCommand = func(dir string) string {
-		command := cmp.Or(os.Getenv(CommandVariable), harness.Command())
-		return command + " replay " + harness.ShellQuote(harness.Absolute(dir))
+		command := cmp.Or(os.Getenv(CommandVariable), runs.Command())
+		return command + " replay " + runs.ShellQuote(runs.Absolute(dir))
 	}
 	os.Exit(d.Main(args))
 }
@@ -114,7 +115,7 @@ type command struct {
 	// accepted is the value that the user has given, before the check removed any layer.
 	accepted layerNames
 	// checkGaps holds the gaps that the check has found.
-	checkGaps []harness.Gap
+	checkGaps []runs.Gap
 	// selectedNet is the type of network in use, which is never netAuto.
 	selectedNet string
 	// automatic is set if the user has left the kind of time open.
@@ -125,7 +126,7 @@ type command struct {
 	// failpoints.
 	listsVariants bool
 	// subject identifies the system, once it has been built.
-	subject harness.Subject
+	subject runs.Subject
 	// flags holds the flags of the adapter, of this package and of the searcher.
 	flags *flag.FlagSet
 	// adapterFlags are the names of the flags that the adapter defines.
@@ -135,7 +136,7 @@ type command struct {
 	// cover is the value of -cover.
 	cover bool
 	// blocks lists the server's basic blocks if cover is set.
-	blocks []harness.Block
+	blocks []runs.Block
 	// traits holds the adapter's traits, as they were before the command line was parsed.
 	traits servers.Traits
 	// checkSetup is set if the runs are preceded by a check.
@@ -190,7 +191,7 @@ func NewCommand(a servers.Adapter, in Invocation) *cli.Command {
 		Wall:         true,
 		Duration:     durationDefault,
 		Clients:      clientsDefault,
-		Observers:    harness.Observers{Known: c.traits.Known},
+		Observers:    runs.Observers{Known: c.traits.Known},
 		StartTimeout: c.traits.StartTimeout,
 	})
 	c.flags.Lookup("workload").Usage += "; the default is all with -until-fail, -for or the one-minute test, unless " +
@@ -203,7 +204,7 @@ func NewCommand(a servers.Adapter, in Invocation) *cli.Command {
 	d.ChoosesWorkload = c.traits.ClientProgram
 	// These flags are defined after the searcher's, so that they are not recorded.
 	c.flags.BoolVar(&c.cover, "cover", false,
-		"with -simulated, write the statement coverage of the server to "+harness.CoveragePage+" in -out")
+		"with -simulated, write the statement coverage of the server to "+runs.CoveragePage+" in -out")
 	if c.traits.Check {
 		c.flags.BoolVar(&c.checkSetup, "check", true,
 			"for an ordeal.yaml, first check the start of the nodes and the client, "+

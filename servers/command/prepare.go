@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/sandbox"
@@ -49,22 +49,22 @@ const (
 // a third call, which performs that run; see realExecutor.
 func (c *command) prepare(ctx context.Context, d *cli.Command) (err error) {
 	if err := sandbox.Supported(); err != nil { // before the build, which can take minutes
-		return harness.Usagef("%w", err)
+		return runs.Usagef("%w", err)
 	}
 	c.DryRun = d.Nemesis == cli.ListValue
 	c.listsVariants = c.DryRun && (d.Verbose || d.JSON)
 	requested := "@" + c.version
 	if err := c.build(d); err != nil {
-		return harness.Usagef("%w", err)
+		return runs.Usagef("%w", err)
 	}
 	if err := c.chooseWorkloads(d); err != nil {
-		return harness.Usagef("%w", err)
+		return runs.Usagef("%w", err)
 	}
 	if err := c.loadBlocks(); err != nil {
-		return harness.Usagef("%w", err)
+		return runs.Usagef("%w", err)
 	}
 	if err := c.protectSecrets(); err != nil {
-		return harness.Usagef("%w", err)
+		return runs.Usagef("%w", err)
 	}
 	c.recordVersion(d, requested)
 	c.enableUpgrades(d)
@@ -125,7 +125,7 @@ func (c *command) prepareInSandbox(ctx context.Context, d *cli.Command, box *san
 			return err
 		}
 		if err := check.run(ctx); err != nil {
-			return harness.Usagef("%w", err)
+			return runs.Usagef("%w", err)
 		}
 		if err := check.measureElection(ctx); err != nil {
 			return err
@@ -134,7 +134,7 @@ func (c *command) prepareInSandbox(ctx context.Context, d *cli.Command, box *san
 			d.Baseline = baselineDuration
 		}
 		sharded, isSharded := servers.As[servers.Shards](c.Adapter)
-		if isSharded && d.SearchesByDefault() && d.Nemesis == harness.DefaultNemesis {
+		if isSharded && d.SearchesByDefault() && d.Nemesis == runs.DefaultNemesis {
 			d.Opening = shards.OpeningPlan(sharded.Sharding(), c.ElectionTime())
 		}
 	}
@@ -148,7 +148,7 @@ func (c *command) prepareInSandbox(ctx context.Context, d *cli.Command, box *san
 
 // offerBuilds tells the searcher how to run other builds.
 func (c *command) offerBuilds(d *cli.Command, box *sandbox.Sandbox) {
-	d.OpenBuild = func(b harness.Build, paths map[string]string) (harness.Executor, error) {
+	d.OpenBuild = func(b runs.Build, paths map[string]string) (runs.Executor, error) {
 		return c.openBuild(box, b, paths)
 	}
 	d.BuildOptions = []string{"bin"}
@@ -175,7 +175,7 @@ func (c *command) setDefaults(d *cli.Command) {
 	switch {
 	case c.simulated:
 		if executor, ok := d.Executor.(*simrun.Executor); ok {
-			d.Adjust = func(run *harness.Config) { c.adjustSimulated(run, executor) }
+			d.Adjust = func(run *runs.Config) { c.adjustSimulated(run, executor) }
 		}
 		d.SetDefault("duration", c.scaleDuration(simulatedDuration))
 	case d.SearchesByDefault() || c.traits.Check:
@@ -191,14 +191,14 @@ func (c *command) setDefaults(d *cli.Command) {
 			c.subject, clock, d.For)
 		fmt.Fprintln(c.status, "to search longer, pass -until-fail -for=30m")
 	}
-	if undeclared := c.undeclaredFaults(); d.IsOpenEnded() && d.Nemesis == harness.DefaultNemesis && len(undeclared) > 0 {
+	if undeclared := c.undeclaredFaults(); d.IsOpenEnded() && d.Nemesis == runs.DefaultNemesis && len(undeclared) > 0 {
 		line := "faults that need a declaration in the file: " + strings.Join(undeclared, ", ")
 		fmt.Fprintln(c.status, search.Wrap(line, declarationsWidth, 2 /* indent */))
 	}
 }
 
 // adjustSimulated completes the configuration of a seed's run in simulated time.
-func (c *command) adjustSimulated(run *harness.Config, executor *simrun.Executor) {
+func (c *command) adjustSimulated(run *runs.Config, executor *simrun.Executor) {
 	if !cli.IsSet(c.flags, "duration") {
 		run.Duration = executor.DefaultDuration(*run)
 	}
@@ -206,7 +206,7 @@ func (c *command) adjustSimulated(run *harness.Config, executor *simrun.Executor
 	// failure could hide behind it. During an upgrade, the rules of either version can apply.
 	applies := func(r known.Rule) bool { return c.Upgrade != nil || r.AppliesTo(c.subject.Version) }
 	if c.base == nil && !slices.ContainsFunc(run.Known, applies) {
-		run.CutAt = harness.CutAtFailure
+		run.CutAt = runs.CutAtFailure
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/servers/internal/machines"
 	"ordeal/servers/internal/simrun"
 )
@@ -25,10 +25,10 @@ func TestOnlyRunsWithoutRulesAreCut(t *testing.T) {
 		"rule for other versions": {rules: []known.Rule{{Versions: known.List{"v2.0"}}}, isCut: true},
 		"rule and an upgrade":     {rules: []known.Rule{{Versions: known.List{"v2.0"}}}, upgrade: new(machines.Upgrade)},
 	} {
-		c := &command{flags: new(flag.FlagSet), subject: harness.Subject{Version: "v1.2"}}
+		c := &command{flags: new(flag.FlagSet), subject: runs.Subject{Version: "v1.2"}}
 		c.Upgrade = test.upgrade
-		run := harness.Config{Observers: harness.Observers{Known: test.rules}}
+		run := runs.Config{Observers: runs.Observers{Known: test.rules}}
 		c.adjustSimulated(&run, new(simrun.Executor))
-		require.Equal(t, test.isCut, run.CutAt == harness.CutAtFailure, name)
+		require.Equal(t, test.isCut, run.CutAt == runs.CutAtFailure, name)
 	}
 }

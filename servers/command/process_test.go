@@ -17,7 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
@@ -320,7 +320,7 @@ func TestPowerLossDetectsMissingSync(t *testing.T) {
 			files, err := os.ReadDir(out)
 			require.NoError(t, err)
 			require.Len(t, files, 1, "the nodes' data is removed")
-			for _, name := range []string{harness.ReportFile, harness.HistoryFile, "n1.log"} {
+			for _, name := range []string{runs.ReportFile, runs.HistoryFile, "n1.log"} {
 				require.FileExists(t, filepath.Join(out, "register-1", name))
 			}
 		})
@@ -337,7 +337,7 @@ func runFaultEvidence(t *testing.T, mode, fault, duration string, wantCode int) 
 		t.Skip("system call interception or tracing is unavailable: " + text)
 	}
 	require.Equal(t, wantCode, code, "%s", text)
-	s, err := harness.ReadSummary(filepath.Join(out, "register-1"))
+	s, err := runs.ReadSummary(filepath.Join(out, "register-1"))
 	require.NoError(t, err)
 	return s.Faults[0].Evidence
 }
@@ -372,7 +372,7 @@ func TestStopsAndDamage(t *testing.T) {
 	code, text, out := runCommand(t, "checking",
 		"-nodes=3", "-clients=1", "-duration=2s", "-rate=100", "-schedule="+faults)
 	require.Equal(t, cli.ExitOK, code, "%s", text)
-	s, err := harness.ReadSummary(filepath.Join(out, "register-1"))
+	s, err := runs.ReadSummary(filepath.Join(out, "register-1"))
 	require.NoError(t, err)
 	injected := xslices.Filter(s.Faults, world.FaultRecord.IsFault)
 	require.Equal(t, "sent 1 command, most recently to n1", injected[1].Evidence)
@@ -430,11 +430,11 @@ func TestPanicFailsTheRun(t *testing.T) {
 	code, text, out := runCommand(t, "panicky", "-nemesis=none", "-duration=500ms", "-rate=500")
 	require.Equal(t, cli.ExitFail, code, "%s", text)
 	require.Contains(t, text, "Panic on n1: planted")
-	s, err := harness.ReadSummary(filepath.Join(out, "register-1"))
+	s, err := runs.ReadSummary(filepath.Join(out, "register-1"))
 	require.NoError(t, err)
 	require.True(t, strings.HasPrefix(s.Kind, "panic"), s.Kind)
 	require.Len(t, s.Failures, 1)
-	for _, name := range []string{harness.SummaryFile, harness.CrashFile, harness.ReportFile, harness.IssueFile} {
+	for _, name := range []string{runs.SummaryFile, runs.CrashFile, runs.ReportFile, runs.IssueFile} {
 		content, err := os.ReadFile(filepath.Join(out, "register-1", name))
 		require.NoError(t, err)
 		require.Contains(t, string(content), "command_test.serve.func1", name)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/sandbox"
 	"ordeal/servers"
@@ -32,11 +33,11 @@ import (
 // jobVariable holds the job directory in the process of a run in real time.
 const jobVariable = "ORDEAL_JOB"
 
-// Files in a job directory, in addition to harness.CrashFile.
+// Files in a job directory, in addition to runs.CrashFile.
 const (
 	// jobFile holds the realJob.
 	jobFile = "job.json"
-	// progressFile holds the latest harness.Progress.
+	// progressFile holds the latest runs.Progress.
 	progressFile = "progress.json"
 	// resultFile holds the realResult.
 	resultFile = "result.json"
@@ -47,10 +48,10 @@ const progressPollInterval = 200 * time.Millisecond
 
 // realJob describes a run in real time.
 type realJob struct {
-	Config harness.Config
+	Config runs.Config
 	// The JSON of a Config omits its fields with these names.
-	Files   harness.Files
-	Subject harness.Subject
+	Files   runs.Files
+	Subject runs.Subject
 	// ReportsProgress requests progressFile.
 	ReportsProgress bool
 
@@ -64,7 +65,7 @@ type realJob struct {
 
 // realResult is the outcome of a realJob. It may have both a summary and an error.
 type realResult struct {
-	Summary *harness.Summary
+	Summary *runs.Summary
 	// Script is Summary.Script, which the JSON of a summary omits.
 	Script *workloads.Script
 	// Err is the text of the error, or "".
@@ -79,8 +80,8 @@ type realExecutor struct {
 	box *sandbox.Sandbox
 }
 
-// Run implements harness.Executor.
-func (e realExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+// Run implements runs.Executor.
+func (e realExecutor) Run(ctx context.Context, c runs.Config) (*runs.Summary, error) {
 	dir, err := os.MkdirTemp("", "job-") // the sandbox removes TMPDIR
 	if err != nil {
 		return nil, err
@@ -107,7 +108,7 @@ func (e realExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summa
 
 	stop := wait.Background(ctx, func(ctx context.Context) {
 		for c.OnProgress != nil && wait.Sleep(ctx, progressPollInterval) {
-			var p harness.Progress
+			var p runs.Progress
 			if err := readJobFile(dir, progressFile, &p); err == nil { // it is missing at first
 				c.OnProgress(p)
 			}
@@ -122,13 +123,13 @@ func (e realExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summa
 }
 
 // readResult returns the outcome of a job whose process has exited with the given code.
-func readResult(ctx context.Context, dir string, code int) (*harness.Summary, error) {
+func readResult(ctx context.Context, dir string, code int) (*runs.Summary, error) {
 	var r realResult
 	if err := readJobFile(dir, resultFile, &r); err != nil {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		stacks, _ := os.ReadFile(filepath.Join(dir, harness.CrashFile)) // a killed process leaves none
+		stacks, _ := os.ReadFile(filepath.Join(dir, runs.CrashFile)) // a killed process leaves none
 		return nil, fmt.Errorf("the process of the run died with exit code %d: %s",
 			code, strings.TrimSpace(string(stacks)))
 	}
@@ -137,7 +138,7 @@ func readResult(ctx context.Context, dir string, code int) (*harness.Summary, er
 	}
 	switch {
 	case r.Usage:
-		return nil, harness.Usagef("%s", r.Err)
+		return nil, runs.Usagef("%s", r.Err)
 	case r.Err != "":
 		return r.Summary, errors.New(r.Err)
 	}
@@ -146,7 +147,7 @@ func readResult(ctx context.Context, dir string, code int) (*harness.Summary, er
 
 // performJob performs the run in a job directory. On success it returns a cli.Exit.
 func (c *command) performJob(ctx context.Context, dir string, box *sandbox.Sandbox) error {
-	crashes, err := os.Create(filepath.Join(dir, harness.CrashFile))
+	crashes, err := os.Create(filepath.Join(dir, runs.CrashFile))
 	if err != nil {
 		return err
 	}
@@ -168,12 +169,11 @@ func (c *command) performJob(ctx context.Context, dir string, box *sandbox.Sandb
 	system := assembly.New(c.Config)
 
 	run := job.Config
-	run.System = system
 	run.Wall = true
 	run.Files = job.Files
 	run.Subject = job.Subject
 	if job.ReportsProgress {
-		run.OnProgress = func(p harness.Progress) { _ = writeJobFile(dir, progressFile, p) } // only for display
+		run.OnProgress = func(p runs.Progress) { _ = writeJobFile(dir, progressFile, p) } // only for display
 	}
 
 	stop := wait.Background(ctx, func(ctx context.Context) {
@@ -182,7 +182,7 @@ func (c *command) performJob(ctx context.Context, dir string, box *sandbox.Sandb
 			system.Startup.ExplainWait(c.status)
 		}
 	})
-	sum, err := harness.Execute(run)
+	sum, err := harness.Execute(harness.Config{Config: run, System: system})
 	stop()
 	if err := writeJobFile(dir, resultFile, newResult(sum, err)); err != nil {
 		return err
@@ -191,8 +191,8 @@ func (c *command) performJob(ctx context.Context, dir string, box *sandbox.Sandb
 }
 
 // newResult returns the result of a job for the results of harness.Execute.
-func newResult(sum *harness.Summary, err error) realResult {
-	r := realResult{Summary: sum, Usage: harness.IsUsage(err) && !errors.Is(err, harness.ErrInternal)}
+func newResult(sum *runs.Summary, err error) realResult {
+	r := realResult{Summary: sum, Usage: runs.IsUsage(err) && !errors.Is(err, runs.ErrInternal)}
 	if sum != nil {
 		r.Script = sum.Script
 	}
@@ -204,7 +204,7 @@ func newResult(sum *harness.Summary, err error) realResult {
 
 // writeJobFile replaces a file of a job directory with the JSON of v.
 func writeJobFile(dir, name string, v any) error {
-	return harness.ReplaceFile(filepath.Join(dir, name), func(w io.Writer) error { return harness.WriteJSON(w, v) })
+	return runs.ReplaceFile(filepath.Join(dir, name), func(w io.Writer) error { return runs.WriteJSON(w, v) })
 }
 
 // readJobFile decodes a file of a job directory into v.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 )
 
@@ -23,11 +23,11 @@ func TestCrashOfHarnessAffectsOnlyItsRun(t *testing.T) {
 	require.Contains(t, text, "this is a bug in Ordeal")
 
 	dir := filepath.Join(out, "register-1")
-	s, err := harness.ReadSummary(dir)
+	s, err := runs.ReadSummary(dir)
 	require.NoError(t, err)
 	require.Equal(t, known.KindInternal, s.Kind)
 	require.Contains(t, s.Reasons[0], "panic: planted in a goroutine")
-	crash, err := os.ReadFile(filepath.Join(dir, harness.CrashFile))
+	crash, err := os.ReadFile(filepath.Join(dir, runs.CrashFile))
 	require.NoError(t, err)
 	require.Contains(t, string(crash), "process_test.go")
 	files, err := os.ReadDir(out)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/testutil"
 	"ordeal/nemesis/target"
@@ -184,7 +184,7 @@ func TestSetupCheckReportsLostWrite(t *testing.T) {
 				require.NotContains(t, text, "warning")
 				return
 			}
-			s, err := harness.ReadSummary(filepath.Join(out, "check"))
+			s, err := runs.ReadSummary(filepath.Join(out, "check"))
 			require.NoError(t, err)
 			require.Equal(t, "lost write or stale read", s.Cause().Name)
 			require.Equal(t, "kill all process", s.Faults[0].Fault)

@@ -13,7 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/secret"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
@@ -34,9 +34,9 @@ var testKeys = []string{
 const declared = "declared"
 
 // describeTerms returns the terms of the command's runs, without the executables.
-func (c *command) describeTerms() *harness.Terms {
+func (c *command) describeTerms() *runs.Terms {
 	traits := servers.TraitsOf(c.Adapter)
-	t := &harness.Terms{
+	t := &runs.Terms{
 		System: map[string]string{},
 		Checks: map[string]string{},
 		Other:  map[string]string{},
@@ -67,7 +67,7 @@ func (c *command) describeTerms() *harness.Terms {
 
 // addFileTerms adds the keys of an ordeal.yaml to t. Comments and the layout do not count. addFiles
 // receives the values whose files belong to the system. Those of its build count only through the executable.
-func addFileTerms(t *harness.Terms, text string, addFiles func(value string)) {
+func addFileTerms(t *runs.Terms, text string, addFiles func(value string)) {
 	var file map[string]any
 	_ = yaml.Unmarshal([]byte(text), &file) // the adapter has been loaded from this text
 	for key, value := range file {

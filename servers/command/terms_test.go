@@ -9,14 +9,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/runs"
 )
 
 func TestWhatAnEditOfTheFileChanges(t *testing.T) {
 	t.Parallel()
 	const file = "start: db --token=secret\nknown: [a]\nviews: {members: {get: /m}}\noperations: {gc: {get: /gc}}\n"
-	termsOf := func(text string) *harness.Terms {
+	termsOf := func(text string) *runs.Terms {
 		terms := (&command{invocation: Invocation{FileText: text}}).describeTerms()
 		terms.Incomplete = false // there is no executable
 		return terms
@@ -44,7 +44,7 @@ func TestScriptCountsOnlyIfItsContentDiffers(t *testing.T) {
 		"db.conf":       "size = 1",
 		"out/runs.html": "",
 	}
-	termsWith := func(edited string) *harness.Terms {
+	termsWith := func(edited string) *runs.Terms {
 		dir := t.TempDir()
 		for name, text := range project {
 			if name == edited {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/xslices"
 	"ordeal/servers"
@@ -82,7 +82,7 @@ func (c *command) enableUpgrades(d *cli.Command) {
 	case d.ReplayPath != "" || d.Schedule != "" || slices.Contains(families, machines.UpgradeVariant):
 	case families[0] == "none":
 		d.Nemesis = machines.UpgradeVariant
-	case families[0] != harness.DefaultNemesis && families[0] != cli.ListValue:
+	case families[0] != runs.DefaultNemesis && families[0] != cli.ListValue:
 		d.Nemesis += "," + machines.UpgradeVariant
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
@@ -41,7 +41,7 @@ func (c *command) chooseWorkloads(d *cli.Command) error {
 			return declares || slices.Contains(workloads.Select("all"), name)
 		})
 	}
-	if !cli.IsSet(c.flags, "workload") && d.Workload == harness.DefaultWorkload {
+	if !cli.IsSet(c.flags, "workload") && d.Workload == runs.DefaultWorkload {
 		names := workloads.Select(d.Workload)
 		if _, declares := conn.(workloads.Partial); declares {
 			names = onePerInterface(supported)

@@ -47,7 +47,7 @@ const (
 	exitInconclusive = 3
 )
 
-// weakRun is harness.WeakRun. An import of that package would prolong the build of each test.
+// weakRun is runs.WeakRun. An import of that package would prolong the build of each test.
 const weakRun = "weak run, because "
 
 // Run tests the system in file, whose path is relative to the test's package, with the seeds from 1
@@ -168,7 +168,7 @@ func (s *series) run(t *testing.T, name string, selection ...string) {
 	}
 }
 
-// summary holds some fields of a harness.Summary.
+// summary holds some fields of a runs.Summary.
 type summary struct {
 	Verdict  string
 	Warnings []string

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
 // TestWeakSeedIsSkipped replaces the command with a script whose first seed is weak.
@@ -21,7 +21,7 @@ sleep 0.05 # the times of files are coarse
 echo '{"verdict": "OK", "warnings": ["%sno fault took effect"]}' >"$dir/summary.json"
 exit 3
 `
-	require.NoError(t, os.WriteFile("ordeal", fmt.Appendf(nil, script, harness.WeakRun), 0o755))
+	require.NoError(t, os.WriteFile("ordeal", fmt.Appendf(nil, script, runs.WeakRun), 0o755))
 	t.Setenv(BinVariable, "./ordeal")
 	t.Setenv(FlagsVariable, "")
 	Run(t, "ordeal.yaml", 2)

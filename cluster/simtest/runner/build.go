@@ -16,7 +16,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"ordeal"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/internal/failpoint"
 	"ordeal/simproc/toolchain"
@@ -52,7 +52,7 @@ func findTree(flag string) (*tree, error) {
 	root, rootErr := sourceTree()
 	_, goErr := failpoint.Toolchain()
 	if err := cmp.Or(goErr, rootErr); err != nil {
-		return nil, harness.Usagef("%s compiles a worker: %w", flag, err)
+		return nil, runs.Usagef("%s compiles a worker: %w", flag, err)
 	}
 	return treeAt(root, flag)
 }
@@ -61,7 +61,7 @@ func findTree(flag string) (*tree, error) {
 func treeAt(root, flag string) (*tree, error) {
 	goCommand, err := failpoint.Toolchain()
 	if err != nil {
-		return nil, harness.Usagef("%s compiles a worker: %w", flag, err)
+		return nil, runs.Usagef("%s compiles a worker: %w", flag, err)
 	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
@@ -122,7 +122,7 @@ func (t *tree) buildPlanted(
 
 // newBasePool builds a worker from a revision of the source tree, without the planted bugs, and
 // returns a pool of such workers. Every error is a usage error.
-func newBasePool(ctx context.Context, console *search.Console, revision string) (harness.Executor, error) {
+func newBasePool(ctx context.Context, console *search.Console, revision string) (runs.Executor, error) {
 	const flag = "-base"
 	current, err := findTree(flag)
 	if err != nil {
@@ -130,7 +130,7 @@ func newBasePool(ctx context.Context, console *search.Console, revision string) 
 	}
 	root, _, err := toolchain.Checkout(current.root, revision)
 	if err != nil {
-		return nil, harness.Usagef("%s=%s: %w", flag, revision, err)
+		return nil, runs.Usagef("%s=%s: %w", flag, revision, err)
 	}
 	t, err := treeAt(root, flag)
 	if err != nil {
@@ -138,7 +138,7 @@ func newBasePool(ctx context.Context, console *search.Console, revision string) 
 	}
 	worker, err := t.build(ctx, console, "the code of "+revision)
 	if err != nil {
-		return nil, harness.Usagef("%s=%s: %w", flag, revision, err)
+		return nil, runs.Usagef("%s=%s: %w", flag, revision, err)
 	}
 	return newPoolOf(worker), nil
 }

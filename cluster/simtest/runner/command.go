@@ -16,6 +16,7 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/workloads"
 )
@@ -44,8 +45,8 @@ func NewCommand(fs *flag.FlagSet) *cli.Command {
 		Workload: strings.Join(defaultWorkloads(), ","),
 		Clients:  defaultClients,
 		Duration: defaultDuration,
-		Files:    harness.Files{Compact: true},
-		Subject:  harness.Subject{Name: "ordeal", Version: harness.Revision()},
+		Files:    runs.Files{Compact: true},
+		Subject:  runs.Subject{Name: "ordeal", Version: runs.Revision()},
 	})
 	d.SetDefault("seeds", defaultSeeds)
 	fs.Lookup("workload").Usage = "comma-separated workload `names` (" + strings.Join(state.Workloads(), ", ") +
@@ -56,10 +57,10 @@ func NewCommand(fs *flag.FlagSet) *cli.Command {
 	d.Passes = simtest.Passes
 	d.BuildOptions = []string{"bug"}
 	d.RunOptions = optionNames
-	d.OpenBuild = func(b harness.Build, paths map[string]string) (harness.Executor, error) {
+	d.OpenBuild = func(b runs.Build, paths map[string]string) (runs.Executor, error) {
 		return newPoolOf(paths[b.Files[0].Path]), nil
 	}
-	d.OpenDebugBuild = func(ctx context.Context) (harness.Executor, error) {
+	d.OpenDebugBuild = func(ctx context.Context) (runs.Executor, error) {
 		return newDebugPool(ctx, d.Console, options.Bug)
 	}
 	d.States = map[string]string{}
@@ -67,7 +68,7 @@ func NewCommand(fs *flag.FlagSet) *cli.Command {
 		d.States[s.Name] = s.About
 	}
 	cover := fs.Bool("cover", false,
-		"measure the statement coverage of the store, and write "+harness.CoveragePage+" to -out")
+		"measure the statement coverage of the store, and write "+runs.CoveragePage+" to -out")
 	d.ShortHelp = append(d.ShortHelp, "nodes", "bug")
 	d.Validate = func() error {
 		selectWorkloads(d)
@@ -117,7 +118,7 @@ func startWorkers(ctx context.Context, d *cli.Command, bug string, cover bool) e
 			return err
 		}
 	}
-	d.Build.Files = []harness.BuildFile{{Path: pool.path, Needed: true}}
+	d.Build.Files = []runs.BuildFile{{Path: pool.path, Needed: true}}
 	if d.BaseRevision == "" {
 		return nil
 	}
@@ -203,7 +204,7 @@ func printBugs(w io.Writer) {
 
 // ReplayCommand returns the `ordeal replay` command for a directory, as the user would type it. Its
 // paths stay relative, so it also works for a copy of the directory on another machine.
-func ReplayCommand(dir string) string { return command() + " replay " + harness.ShellQuote(dir) }
+func ReplayCommand(dir string) string { return command() + " replay " + runs.ShellQuote(dir) }
 
 // goRunCommand starts `ordeal` in the root of its repository.
 const goRunCommand = "go run ./cmd/ordeal"
@@ -213,5 +214,5 @@ func command() string {
 	if strings.Contains(os.Args[0], "go-build") { // go run or go test
 		return goRunCommand
 	}
-	return harness.ShellQuote(os.Args[0])
+	return runs.ShellQuote(os.Args[0])
 }

@@ -9,7 +9,7 @@ import (
 	"reflect"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 )
 
@@ -17,7 +17,7 @@ import (
 var coveredPackages = strings.Join(storePackages, ",")
 
 // modulePrefix starts the file names in a cover profile.
-var modulePrefix = strings.TrimSuffix(reflect.TypeFor[harness.Block]().PkgPath(), "harness")
+var modulePrefix = strings.TrimSuffix(reflect.TypeFor[runs.Block]().PkgPath(), "harness/runs")
 
 // MeasureCoverage makes the pool use an instrumented worker, which fills in Summary.Coverage. It
 // must be called before the first Run. Go writes its counters when a process exits, so each run
@@ -35,16 +35,16 @@ func (p *Pool) MeasureCoverage(ctx context.Context, console *search.Console) (er
 }
 
 // readCoverage returns the coverage of the one run whose worker wrote its counters to dir.
-func (t *tree) readCoverage(dir string) (harness.Coverage, error) {
-	file := filepath.Join(dir, harness.CoverageProfile)
+func (t *tree) readCoverage(dir string) (runs.Coverage, error) {
+	file := filepath.Join(dir, runs.CoverageProfile)
 	packages := strings.ReplaceAll(coveredPackages, "./", modulePrefix)
 	cmd := exec.Command(t.goCommand, "tool", "covdata", "textfmt", "-pkg="+packages, "-i="+dir, "-o="+file)
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return harness.Coverage{}, fmt.Errorf("read coverage (%s): %w\n%s", cmd, err, out)
+		return runs.Coverage{}, fmt.Errorf("read coverage (%s): %w\n%s", cmd, err, out)
 	}
 	profile, err := os.ReadFile(file)
 	if err != nil {
-		return harness.Coverage{}, err
+		return runs.Coverage{}, err
 	}
 	return t.parseProfile(string(profile))
 }
@@ -54,11 +54,11 @@ func (t *tree) readCoverage(dir string) (harness.Coverage, error) {
 // start and of its end, its number of statements, and whether it ran:
 //
 //	MODULE/raft/group.go:41.30,44.2 2 1
-func (t *tree) parseProfile(profile string) (harness.Coverage, error) {
-	c := harness.Coverage{Runs: 1}
+func (t *tree) parseProfile(profile string) (runs.Coverage, error) {
+	c := runs.Coverage{Runs: 1}
 	_, profile, _ = strings.Cut(profile, "\n") // the mode
 	for line := range strings.Lines(profile) {
-		var b harness.Block
+		var b runs.Block
 		var firstLine, lastLine, column int
 		b.File, line, _ = strings.Cut(line, ":")
 		b.Range, _, _ = strings.Cut(line, " ")

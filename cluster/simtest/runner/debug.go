@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/simproc/toolchain"
 	"ordeal/world/sim"
@@ -17,7 +17,7 @@ var stepFunctions = []string{"store.(*Store).Step", "pd.(*Member).Step"}
 
 // newDebugPool builds a worker for a debugger, and returns a pool of such workers. Unless bug
 // is "", the worker has that planted bug.
-func newDebugPool(ctx context.Context, console *search.Console, bug string) (harness.Executor, error) {
+func newDebugPool(ctx context.Context, console *search.Console, bug string) (runs.Executor, error) {
 	t, err := findTree("debugging")
 	if err != nil {
 		return nil, err

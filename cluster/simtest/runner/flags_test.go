@@ -14,7 +14,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/kv/setting"
@@ -123,7 +123,7 @@ func TestInvalidFlags(t *testing.T) {
 	} {
 		_, err := parse(t, strings.Fields(c.args)...)
 		require.ErrorContains(t, err, c.want, c.args)
-		require.True(t, harness.IsUsage(err), c.args)
+		require.True(t, runs.IsUsage(err), c.args)
 		require.NotContains(t, err.Error(), "\n", c.args)
 	}
 }
@@ -131,7 +131,7 @@ func TestInvalidFlags(t *testing.T) {
 func TestSearchAndScheduleFlags(t *testing.T) {
 	t.Parallel()
 	const schedule = "+1.000s for 0.500s kill all\n"
-	file := filepath.Join(t.TempDir(), harness.ScheduleFile)
+	file := filepath.Join(t.TempDir(), runs.ScheduleFile)
 	require.NoError(t, os.WriteFile(file, []byte(schedule), 0o644))
 	require.Equal(t, schedule+"then power-loss seed(0)\n", decodeArgs(t, "-schedule="+file)[0].Schedule)
 	for args, seeds := range map[string]int{
@@ -158,7 +158,7 @@ func TestConfigurationRoundTrips(t *testing.T) {
 		want := decodeArgs(t, strings.Fields(args)...)[0]
 		require.Equal(t, []simtest.Config{want}, decodeArgs(t, want.Encode().Args()...), args)
 		dir := t.TempDir()
-		require.NoError(t, harness.WriteSummary(dir, &harness.Summary{
+		require.NoError(t, runs.WriteSummary(dir, &runs.Summary{
 			Program: Program,
 			Verdict: checker.FAIL,
 			Config:  want.Encode(),
@@ -173,22 +173,22 @@ func TestReplayChecksRecordedOptions(t *testing.T) {
 		dir := t.TempDir()
 		c := decodeArgs(t)[0].Encode()
 		c.Options[name] = "500"
-		require.NoError(t, harness.WriteSummary(dir, &harness.Summary{
+		require.NoError(t, runs.WriteSummary(dir, &runs.Summary{
 			Program: Program,
 			Verdict: checker.OK,
 			Config:  c,
 		}))
 		_, err := parse(t, "replay", dir)
 		require.ErrorContains(t, err, want)
-		require.True(t, harness.IsUsage(err))
+		require.True(t, runs.IsUsage(err))
 	}
 }
 
 func TestReplayOfAnotherSystemIsRefused(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s := &harness.Summary{Program: "ordeal test etcd@v3.5.4", Verdict: checker.FAIL, Config: decodeArgs(t)[0].Encode()}
-	require.NoError(t, harness.WriteSummary(dir, s))
+	s := &runs.Summary{Program: "ordeal test etcd@v3.5.4", Verdict: checker.FAIL, Config: decodeArgs(t)[0].Encode()}
+	require.NoError(t, runs.WriteSummary(dir, s))
 	_, err := parse(t, "replay", dir)
 	require.ErrorContains(t, err, `was recorded by "ordeal test etcd@v3.5.4"`)
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/nemesis"
@@ -113,7 +113,7 @@ func (g *GoTests) Open(t *testing.T, s Scenario) *cli.Command {
 	DefineDryRun(cmd)
 	cmd.Stdout = t.Output()
 	cmd.Console = search.NewConsole(t.Output())
-	cmd.ReplayCommand = func(dir string) string { return goRunCommand + " replay " + harness.ShellQuote(dir) }
+	cmd.ReplayCommand = func(dir string) string { return goRunCommand + " replay " + runs.ShellQuote(dir) }
 
 	setDefault(cmd, "nodes", s.Nodes)
 	setDefault(cmd, "replicas", s.Replicas)
@@ -125,7 +125,7 @@ func (g *GoTests) Open(t *testing.T, s Scenario) *cli.Command {
 		cmd.SetDefault("nemesis", s.Nemesis)
 	}
 	// The user may still be reading the pages of `ordeal run`, which a test must not replace.
-	cmd.SetDefault("out", filepath.Join(harness.DefaultOut, "test"))
+	cmd.SetDefault("out", filepath.Join(runs.DefaultOut, "test"))
 	cmd.SetTestDefaults()
 	if len(g.args) == 0 {
 		cmd.SetDefault("seeds", 1)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 )
 
@@ -21,7 +21,7 @@ const (
 	defaultStallTimeout = 2 * time.Minute
 )
 
-// Pool is a harness.Executor with one worker process per processor. It is safe for concurrent use.
+// Pool is a runs.Executor with one worker process per processor. It is safe for concurrent use.
 type Pool struct {
 	// path is the path of the worker binary.
 	path string
@@ -72,10 +72,10 @@ func (p *Pool) Close() error {
 	return nil
 }
 
-// Run implements harness.Executor. It waits until a worker is idle. If the store crashes the
-// worker, the verdict is FAIL, and the worker's output is written to harness.CrashFile. If the
+// Run implements runs.Executor. It waits until a worker is idle. If the store crashes the
+// worker, the verdict is FAIL, and the worker's output is written to runs.CrashFile. If the
 // worker dies for another reason or hangs, the error includes that output.
-func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, err error) {
+func (p *Pool) Run(ctx context.Context, c runs.Config) (s *runs.Summary, err error) {
 	var w *process
 	select {
 	case <-ctx.Done():
@@ -122,14 +122,14 @@ func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, e
 
 // summarizeCrash returns the summary of a run that ended without one after the given time. If the
 // run has a directory, it also writes the worker's output there.
-func summarizeCrash(crash *crashError, took time.Duration, dir string) (*harness.Summary, error) {
-	s := harness.Unfinished(checker.FAIL, crash.reason)
+func summarizeCrash(crash *crashError, took time.Duration, dir string) (*runs.Summary, error) {
+	s := runs.Unfinished(checker.FAIL, crash.reason)
 	s.WallS = took.Seconds()
 	s.ProcessorS = crash.processorS
-	s.Kind = harness.PanicSite(crash.stderr)
+	s.Kind = runs.PanicSite(crash.stderr)
 	if dir == "" {
 		return s, nil
 	}
-	err := os.WriteFile(filepath.Join(dir, harness.CrashFile), []byte(crash.stderr), 0o644)
+	err := os.WriteFile(filepath.Join(dir, runs.CrashFile), []byte(crash.stderr), 0o644)
 	return s, err
 }

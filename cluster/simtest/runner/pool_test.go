@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/pd"
 	"ordeal/world"
@@ -44,9 +44,9 @@ const (
 
 // fakeRun stands in for a run. The seed selects how it ends, and the trace hash identifies the
 // process that executed it.
-func fakeRun(c harness.Config) (*harness.Summary, error) {
-	c.OnProgress(harness.Progress{VirtualS: 1})
-	s := &harness.Summary{Verdict: checker.OK, TraceHash: fmt.Sprint("process ", os.Getpid())}
+func fakeRun(c runs.Config) (*runs.Summary, error) {
+	c.OnProgress(runs.Progress{VirtualS: 1})
+	s := &runs.Summary{Verdict: checker.OK, TraceHash: fmt.Sprint("process ", os.Getpid())}
 	switch c.Seed {
 	case seedViolation:
 		s.Verdict = checker.FAIL
@@ -61,7 +61,7 @@ func fakeRun(c harness.Config) (*harness.Summary, error) {
 	case seedError:
 		return nil, errors.New("no space left")
 	case seedUsage:
-		return nil, harness.Usagef("no such thing")
+		return nil, runs.Usagef("no such thing")
 	case seedHang:
 		select {}
 	case seedKilled:
@@ -142,14 +142,14 @@ func TestWorkerCrashAffectsOnlyItsRun(t *testing.T) {
 		s, err := d.Run(t.Context(), c)
 		require.NoError(t, err)
 		require.Equal(t, want.verdict, s.Verdict)
-		require.Equal(t, want.reason, strings.TrimSuffix(s.Reason(), "; "+harness.InternalAdvice))
+		require.Equal(t, want.reason, strings.TrimSuffix(s.Reason(), "; "+runs.InternalAdvice))
 		require.Equal(t, want.verdict == checker.INCONCLUSIVE, s.Kind == known.KindInternal)
 		// In every case, the directory has a summary that reproduces the run.
-		recorded, err := harness.ReadSummary(c.Out)
+		recorded, err := runs.ReadSummary(c.Out)
 		require.NoError(t, err)
 		require.Equal(t, want.verdict, recorded.Verdict)
 		require.Equal(t, c.Args(), recorded.Config.Args())
-		crash, err := os.ReadFile(filepath.Join(c.Out, harness.CrashFile))
+		crash, err := os.ReadFile(filepath.Join(c.Out, runs.CrashFile))
 		require.Equal(t, want.crash == "", err != nil)
 		require.Regexp(t, want.crash, string(crash))
 	}
@@ -166,7 +166,7 @@ func TestStuckRunDumpsStacks(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, checker.INCONCLUSIVE, s.Verdict)
 	require.Contains(t, s.Reason(), "no progress for 200ms")
-	crash, err := os.ReadFile(filepath.Join(s.RunDir, harness.CrashFile))
+	crash, err := os.ReadFile(filepath.Join(s.RunDir, runs.CrashFile))
 	require.NoError(t, err)
 	require.Contains(t, string(crash), "runner.serve")
 	p.stallTimeout = defaultStallTimeout
@@ -181,13 +181,13 @@ func TestUsageErrorAndCancellationLeaveNoDirectory(t *testing.T) {
 	c := d.ConfigFor("register", seedUsage)
 	_, err := d.Run(t.Context(), c)
 	require.EqualError(t, err, "no such thing")
-	require.True(t, harness.IsUsage(err))
+	require.True(t, runs.IsUsage(err))
 	require.NoDirExists(t, c.Out)
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	c = d.ConfigFor("register", seedHang)
-	c.OnProgress = func(harness.Progress) { cancel() }
+	c.OnProgress = func(runs.Progress) { cancel() }
 	_, err = d.Run(ctx, c)
 	require.ErrorIs(t, err, context.Canceled)
 	require.NoDirExists(t, c.Out)

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/cputime"
 )
 
@@ -104,7 +105,7 @@ func (p *process) read(stdout io.Reader) {
 }
 
 // run executes one job on the worker. After an error, the worker must be stopped.
-func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.Duration) (*harness.Summary, error) {
+func (p *process) run(ctx context.Context, c runs.Config, stallTimeout time.Duration) (*runs.Summary, error) {
 	p.jobs++
 	p.stderr.reset()
 	j := job{ID: p.jobs, Config: c, Files: c.Files, Subject: c.Subject, Inspection: c.Inspection}
@@ -129,7 +130,7 @@ func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.D
 			case r.Held:
 				stallTimeout = math.MaxInt64 // the user may stay at a breakpoint for any time
 				stuck.Stop()
-				held := harness.HeldProcess{PID: p.cmd.Process.Pid, Entries: stepFunctions}
+				held := runs.HeldProcess{PID: p.cmd.Process.Pid, Entries: stepFunctions}
 				if err := c.Inspection.Attach(held); err != nil {
 					return nil, err
 				}
@@ -143,7 +144,7 @@ func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.D
 				p.processorS += r.Summary.ProcessorS
 				return r.Summary, nil
 			case r.Usage:
-				return nil, harness.Usagef("%s", r.Err)
+				return nil, runs.Usagef("%s", r.Err)
 			default:
 				return nil, p.internalError("execute run: " + r.Err)
 			}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"ordeal/cluster/simtest"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/ballast"
 	"ordeal/workloads"
@@ -40,12 +40,12 @@ type job struct {
 	// ID numbers the jobs of one worker, starting at 1.
 	ID int `json:"id"`
 	// Config describes the run.
-	Config harness.Config `json:"config"`
+	Config runs.Config `json:"config"`
 
 	// The JSON of a Config omits its fields with these names.
-	Files      harness.Files
-	Subject    harness.Subject
-	Inspection *harness.Inspection
+	Files      runs.Files
+	Subject    runs.Subject
+	Inspection *runs.Inspection
 }
 
 // report is a worker's message about a job. A job yields any number of progress reports, followed
@@ -54,11 +54,11 @@ type report struct {
 	// ID is the job's ID.
 	ID int `json:"id"`
 	// Progress is set while the run continues. It also shows that the worker is not stuck.
-	Progress *harness.Progress `json:"progress,omitempty"`
-	// Held is set if the worker waits for a debugger; see harness.Hold.
+	Progress *runs.Progress `json:"progress,omitempty"`
+	// Held is set if the worker waits for a debugger; see runs.Hold.
 	Held bool `json:"held,omitempty"`
 	// Summary is set if the run has ended with a verdict.
-	Summary *harness.Summary `json:"summary,omitempty"`
+	Summary *runs.Summary `json:"summary,omitempty"`
 	// Script is Summary.Script, which the JSON of a summary omits.
 	Script *workloads.Script `json:"script,omitempty"`
 	// Err is set if the run could not be executed.
@@ -75,7 +75,7 @@ const workerVariable = "ORDEAL_WORKER"
 func Child() { child(simtest.Execute) }
 
 // executeFunc performs one run.
-type executeFunc func(harness.Config) (*harness.Summary, error)
+type executeFunc func(runs.Config) (*runs.Summary, error)
 
 // child is Child with a replaceable function for the runs, so that tests can make a worker crash or
 // hang.
@@ -139,12 +139,12 @@ func runJob(j job, run executeFunc, enc *json.Encoder) report {
 	c.Subject = j.Subject
 	c.Inspection = j.Inspection
 	if c.Inspection != nil {
-		c.Inspection.Attach = func(harness.HeldProcess) error {
+		c.Inspection.Attach = func(runs.HeldProcess) error {
 			return awaitDebugger(func() error { return enc.Encode(report{ID: j.ID, Held: true}) })
 		}
 	}
 	var last time.Time // the time of the last progress report
-	c.OnProgress = func(p harness.Progress) {
+	c.OnProgress = func(p runs.Progress) {
 		if now := time.Now(); now.Sub(last) >= progressEvery {
 			last = now
 			// If the searcher has exited, the job reader detects it.
@@ -154,7 +154,7 @@ func runJob(j job, run executeFunc, enc *json.Encoder) report {
 
 	summary, err := run(c)
 	if err != nil {
-		return report{ID: j.ID, Err: err.Error(), Usage: harness.IsUsage(err)}
+		return report{ID: j.ID, Err: err.Error(), Usage: runs.IsUsage(err)}
 	}
 	if summary == nil {
 		return report{ID: j.ID, Err: "no summary returned"}

@@ -10,8 +10,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -27,38 +27,38 @@ const schedule = `+0.500s for 1.000s partition isolate(store(1))
 // noFaults is the text of an empty plan. Without a text, the seed would generate a plan.
 var noFaults = nemesis.Plan{}.String()
 
-func failingSummary() *harness.Summary {
+func failingSummary() *runs.Summary {
 	cfg := simtest.Config{
 		Workload: "register", Seed: 7, Duration: 10 * time.Second, Stores: 5, Replicas: 3, Regions: 4, Clients: 8,
 		Nemesis: []string{"partition", "kill", "split", "merge"}, Schedule: schedule,
 	}
-	return &harness.Summary{Verdict: checker.FAIL, Kind: "linearizability", Config: cfg.Encode(), Schedule: schedule}
+	return &runs.Summary{Verdict: checker.FAIL, Kind: "linearizability", Config: cfg.Encode(), Schedule: schedule}
 }
 
 // failedAfter returns the times of a run that fails d after the start of its faults.
-func failedAfter(d time.Duration) harness.Times {
+func failedAfter(d time.Duration) runs.Times {
 	const start = world.Time(time.Second)
-	return harness.Times{FaultsStart: start, Failure: start.Add(d)}
+	return runs.Times{FaultsStart: start, Failure: start.Add(d)}
 }
 
-// fakeExecutor is a harness.Executor backed by a function that returns a run's failure kind, or ""
+// fakeExecutor is a runs.Executor backed by a function that returns a run's failure kind, or ""
 // if the run passes.
 type fakeExecutor func(simtest.Config, nemesis.Schedule) string
 
-func (f fakeExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+func (f fakeExecutor) Run(_ context.Context, c runs.Config) (*runs.Summary, error) {
 	cfg, err := simtest.Decode(c)
 	if err != nil {
 		return nil, err
 	}
 	s, err := nemesis.ParseSchedule(cfg.Schedule)
 	if kind := f(cfg, s); kind != "" {
-		return &harness.Summary{Verdict: checker.FAIL, Kind: kind}, err
+		return &runs.Summary{Verdict: checker.FAIL, Kind: kind}, err
 	}
-	return &harness.Summary{Verdict: checker.OK}, err
+	return &runs.Summary{Verdict: checker.OK}, err
 }
 
 // shrink returns the configuration of the smallest run that fails like from.
-func (f fakeExecutor) shrink(ctx context.Context, from *harness.Summary) (simtest.Config, error) {
+func (f fakeExecutor) shrink(ctx context.Context, from *runs.Summary) (simtest.Config, error) {
 	small, err := (&search.Searcher{Executor: f, Workers: 1, Passes: simtest.Passes}).Shrink(ctx, from, time.Hour)
 	if err != nil {
 		return simtest.Config{}, err
@@ -198,7 +198,7 @@ func TestShrinkSkipsHealing(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, got.Unhealed)
 	require.Equal(t, noFaults, got.Schedule)
-	require.Equal(t, harness.DurationMin, got.Duration)
+	require.Equal(t, runs.DurationMin, got.Duration)
 	require.Less(t, tries, 10)
 }
 

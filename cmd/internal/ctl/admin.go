@@ -11,7 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"ordeal/cluster/daemon"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/kv/proto/metapb"
 	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/kv/proto/pdpb"
@@ -25,7 +25,7 @@ import (
 func parseID(kind, text string) (uint64, error) {
 	id, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || id == 0 {
-		return 0, harness.Usagef("invalid ID %q: want a %s ID as listed by `ordeal ctl %ss`", text, kind, kind)
+		return 0, runs.Usagef("invalid ID %q: want a %s ID as listed by `ordeal ctl %ss`", text, kind, kind)
 	}
 	return id, nil
 }
@@ -159,12 +159,12 @@ func schedulers(inv *invocation, args []string) error {
 	case len(args) == 3 && args[0] == "pause":
 		d, err := time.ParseDuration(args[2])
 		if err != nil || d < 0 {
-			return harness.Usagef("invalid duration %q: want one such as 10m, or 0 to resume", args[2])
+			return runs.Usagef("invalid duration %q: want one such as 10m, or 0 to resume", args[2])
 		}
 		pause := &ordealpb.SchedulerPause{Name: args[1], Milliseconds: uint64(d.Milliseconds())}
 		req.Change = &ordealpb.PolicyRequest_Pause{Pause: pause}
 	default:
-		return harness.Usagef("usage: ordeal ctl schedulers [add NAME | remove NAME | pause NAME DURATION]")
+		return runs.Usagef("usage: ordeal ctl schedulers [add NAME | remove NAME | pause NAME DURATION]")
 	}
 	policy, err := inv.kv.Policy(req)
 	if err != nil {
@@ -182,7 +182,7 @@ func schedulers(inv *invocation, args []string) error {
 func clusterVersion(inv *invocation, args []string) error {
 	if len(args) > 0 {
 		if args[0] != "hold" && args[0] != "release" {
-			return harness.Usagef("unknown argument %q; usage: ordeal ctl version [hold|release]", args[0])
+			return runs.Usagef("unknown argument %q; usage: ordeal ctl version [hold|release]", args[0])
 		}
 		if _, err := inv.kv.HoldVersion(args[0] == "hold"); err != nil {
 			return err

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/system/backup"
 	"ordeal/system/kvclient"
 	"ordeal/system/mvcc"
@@ -143,7 +143,7 @@ func backUp(inv *invocation, args []string) error {
 func restore(inv *invocation, args []string) error {
 	replace := len(args) > 1
 	if replace && args[1] != "replace" {
-		return harness.Usagef("invalid argument %q (valid: replace)", args[1])
+		return runs.Usagef("invalid argument %q (valid: replace)", args[1])
 	}
 	report := newProgress(inv.Progress)
 	j, err := inv.newJob(args[0], report)

@@ -81,7 +81,7 @@ type invocation struct {
 }
 
 // Run runs the subcommand with arguments that have passed CheckArgs. A negative result wraps a
-// NegativeError, and harness.IsUsage identifies invalid arguments. The subcommand runs as a proc of
+// NegativeError, and runs.IsUsage identifies invalid arguments. The subcommand runs as a proc of
 // a real world, because the client of package kvclient requires one. Run returns when it ends, when
 // all members of PD have refused the connection, or shortly after ctx ends.
 func (s Subcommand) Run(ctx context.Context, o Options, args []string) (err error) {

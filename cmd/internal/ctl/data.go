@@ -8,7 +8,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/kv/version"
 	"ordeal/internal/phrase"
 	"ordeal/system/mvcc"
@@ -90,7 +90,7 @@ func remove(inv *invocation, c cluster.KeyValues, args []string) error {
 func purge(inv *invocation, args []string) error {
 	key, err := hex.DecodeString(args[0])
 	if err != nil || len(key) == 0 {
-		return harness.Usagef("invalid key %q: pass it in hexadecimal, as `ordeal ctl doctor` prints it", args[0])
+		return runs.Usagef("invalid key %q: pass it in hexadecimal, as `ordeal ctl doctor` prints it", args[0])
 	}
 	isBroken, err := inv.status.IsKeyBroken(inv.ctx, inv.Topology, key)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/kv/setting"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
@@ -26,14 +26,14 @@ func settings(inv *invocation, args []string) error {
 			return err
 		}
 		if slices.Contains(names, name) {
-			return harness.Usagef("setting %s is repeated", name)
+			return runs.Usagef("setting %s is repeated", name)
 		}
 		names = append(names, name)
 		if !isChange {
 			continue
 		}
 		if advice := setting.ReservedAdvice(name); advice != "" && !isUnusedRule(name, value) {
-			return harness.Usagef("%s can only be reset to %s; %s", name, pd.DefaultSettings().Values()[name], advice)
+			return runs.Usagef("%s can only be reset to %s; %s", name, pd.DefaultSettings().Values()[name], advice)
 		}
 		changes[name] = value
 	}
@@ -63,7 +63,7 @@ func (inv *invocation) checkChanges(changes setting.Values) error {
 		return nil
 	}
 	if err := daemon.CheckRanges(changes); err != nil {
-		return harness.Usagef("%v", err)
+		return runs.Usagef("%v", err)
 	}
 	before, _, err := inv.kv.Settings(nil)
 	if err != nil {
@@ -80,7 +80,7 @@ func (inv *invocation) checkChanges(changes setting.Values) error {
 	known := xslices.Map(inv.status.CheckWithStores(inv.ctx, at, before), error.Error)
 	for _, err := range inv.status.CheckWithStores(inv.ctx, at, after) {
 		if !slices.Contains(known, err.Error()) {
-			return harness.Usagef("%v", err)
+			return runs.Usagef("%v", err)
 		}
 	}
 	return inv.requireYes(daemon.Losses(before, changes)...)
@@ -100,11 +100,11 @@ func checkSettingName(name string) error {
 	}
 	for _, role := range []daemon.Role{daemon.RoleStore, daemon.RolePD} {
 		if _, found := daemon.Tunables(cluster.Config{}, role)[name]; found {
-			return harness.Usagef("%s is a setting of each node: restart the node with -set %[1]s=VALUE", name)
+			return runs.Usagef("%s is a setting of each node: restart the node with -set %[1]s=VALUE", name)
 		}
 	}
 	advice := phrase.SuggestOr(name, valid, "`ordeal ctl settings` lists them")
-	return harness.Usagef("unknown setting %q %s", name, advice)
+	return runs.Usagef("unknown setting %q %s", name, advice)
 }
 
 // settingNotes returns doctor's notes on settings, which do not make a cluster unhealthy. v is nil

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
 // Subcommand is a subcommand of ctl.
@@ -214,7 +214,7 @@ func (s Subcommand) CheckArgs(args []string) error {
 	tooFew := len(args) < len(strings.Fields(required))
 	tooMany := len(args) > len(strings.Fields(s.Args)) && !strings.Contains(s.Args, "...")
 	if tooFew || tooMany {
-		return harness.Usagef("usage: ordeal ctl %s %s", s.Name, s.Args)
+		return runs.Usagef("usage: ordeal ctl %s %s", s.Name, s.Args)
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/browsertest"
 )
 
@@ -32,7 +32,7 @@ func TestBrowserShowsNewRuns(t *testing.T) {
 	ctx := browsertest.Open(t, server.URL)
 	run := filepath.Join(dir, "set-9")
 	require.NoError(t, os.MkdirAll(run, 0o755))
-	require.NoError(t, harness.WriteSummary(run, &harness.Summary{Workload: "set", Verdict: checker.FAIL, Kind: "lost", Headline: "Lost element: 5"}))
+	require.NoError(t, runs.WriteSummary(run, &runs.Summary{Workload: "set", Verdict: checker.FAIL, Kind: "lost", Headline: "Lost element: 5"}))
 	browsertest.Await(t, ctx, `document.querySelector('a[href="/run/set-9/summary.json"]') !== null`)
 	require.Contains(t, browsertest.Eval[string](t, ctx, "document.querySelector('#list table').textContent"), "Lost element: 5")
 	require.Equal(t, "4 of 4 in "+dir, browsertest.Eval[string](t, ctx, "document.querySelector('#found').textContent"))

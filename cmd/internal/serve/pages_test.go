@@ -9,7 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 )
 
 // TestHistoryReportsAreListed checks that a report without a summary is listed under its
@@ -20,11 +20,11 @@ func TestHistoryReportsAreListed(t *testing.T) {
 	for _, name := range []string{"mine", "other"} {
 		require.NoError(t, os.MkdirAll(filepath.Join(dir, name), 0o755))
 	}
-	page, err := os.Create(filepath.Join(dir, "mine", harness.ReportFile))
+	page, err := os.Create(filepath.Join(dir, "mine", runs.ReportFile))
 	require.NoError(t, err)
 	require.NoError(t, report.Write(page, report.Data{Verdict: checker.FAIL, Workload: "register", Source: "a <b> · c.edn"}))
 	require.NoError(t, page.Close())
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "other", harness.ReportFile), []byte("<title>hello</title>"), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "other", runs.ReportFile), []byte("<title>hello</title>"), 0o644))
 	code, body := get(t, s, "/")
 	require.Equal(t, 200, code)
 	require.Contains(t, body, `href="/run/mine/report.html"`)
@@ -38,7 +38,7 @@ func TestReportLinksToIndex(t *testing.T) {
 	t.Parallel()
 	s, dir := serveRuns(t)
 	for _, run := range []string{"register-7", "register-7/shrunk"} {
-		page, err := os.Create(filepath.Join(dir, run, harness.ReportFile))
+		page, err := os.Create(filepath.Join(dir, run, runs.ReportFile))
 		require.NoError(t, err)
 		require.NoError(t, report.Write(page, report.Data{Verdict: checker.FAIL, Workload: "register"}))
 		require.NoError(t, page.Close())

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"ordeal/cluster/simtest/runner"
-	"ordeal/harness"
 	"ordeal/harness/results"
+	"ordeal/harness/runs"
 	"ordeal/system/server"
 )
 
@@ -27,13 +27,13 @@ var files embed.FS
 
 // contentTypes maps the names of servable run artifacts to their content types.
 var contentTypes = map[string]string{
-	harness.ReportFile:   "text/html; charset=utf-8",
-	harness.SummaryFile:  "application/json",
-	harness.ScheduleFile: "text/plain; charset=utf-8",
-	harness.HistoryFile:  "text/plain; charset=utf-8",
-	harness.CrashFile:    "text/plain; charset=utf-8",
-	harness.EventsFile:   "text/plain; charset=utf-8",
-	harness.CoveragePage: "text/html; charset=utf-8",
+	runs.ReportFile:   "text/html; charset=utf-8",
+	runs.SummaryFile:  "application/json",
+	runs.ScheduleFile: "text/plain; charset=utf-8",
+	runs.HistoryFile:  "text/plain; charset=utf-8",
+	runs.CrashFile:    "text/plain; charset=utf-8",
+	runs.EventsFile:   "text/plain; charset=utf-8",
+	runs.CoveragePage: "text/html; charset=utf-8",
 }
 
 // runServer serves the runs under a directory.
@@ -79,7 +79,7 @@ func (s *runServer) serveList(w http.ResponseWriter, r *http.Request) {
 
 // serveCompressed serves the text of a compressed artifact, and reports whether there is one.
 func (s *runServer) serveCompressed(w http.ResponseWriter, name, contentType string) bool {
-	f, err := harness.OpenRunFile(s.root.FS(), name)
+	f, err := runs.OpenRunFile(s.root.FS(), name)
 	if err != nil {
 		return false
 	}
@@ -120,7 +120,7 @@ func (s *runServer) serveFile(w http.ResponseWriter, r *http.Request) {
 	}
 
 	w.Header().Set("Content-Type", contentType)
-	if path.Base(name) != harness.ReportFile {
+	if path.Base(name) != runs.ReportFile {
 		http.ServeContent(w, r, "", info.ModTime(), f)
 		return
 	}

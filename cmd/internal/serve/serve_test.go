@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/nodelog"
 	"ordeal/world"
 )
@@ -25,29 +25,29 @@ func serveRuns(t *testing.T) (server *httptest.Server, dir string) {
 	above := t.TempDir()
 	dir = filepath.Join(above, "out")
 	secret := []byte(`{"verdict":"OK","workload":"secret"}`)
-	require.NoError(t, os.WriteFile(filepath.Join(above, harness.SummaryFile), secret, 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(above, runs.SummaryFile), secret, 0o644))
 	// The runs are listed from the oldest to the newest.
 	for i, r := range []struct {
 		dir     string
-		summary harness.Summary
+		summary runs.Summary
 	}{
 		{
 			dir: "register-7",
-			summary: harness.Summary{
+			summary: runs.Summary{
 				Workload:  "register",
 				Seed:      7,
 				Verdict:   checker.FAIL,
 				Reasons:   []string{"<b>stale</b>"},
 				Faults:    []world.FaultRecord{{Kind: "kill", Fault: "kill s1", TookEffect: true}},
-				Ops:       harness.Ops{OK: 5},
+				Ops:       runs.Ops{OK: 5},
 				TraceHash: "1",
 				Revision:  "4e91d27aa0b1",
-				Config:    harness.Config{Options: map[string]string{"bug": "stale-read"}},
+				Config:    runs.Config{Options: map[string]string{"bug": "stale-read"}},
 			},
 		},
 		{
 			dir: "scan-8",
-			summary: harness.Summary{
+			summary: runs.Summary{
 				Workload: "scan",
 				Seed:     8,
 				Verdict:  checker.OK,
@@ -56,16 +56,16 @@ func serveRuns(t *testing.T) (server *httptest.Server, dir string) {
 		},
 		{
 			dir:     "register-7/shrunk",
-			summary: harness.Summary{Workload: "register", Seed: 7, Verdict: checker.FAIL, Ops: harness.Ops{OK: 2}},
+			summary: runs.Summary{Workload: "register", Seed: 7, Verdict: checker.FAIL, Ops: runs.Ops{OK: 2}},
 		},
 	} {
 		run := filepath.Join(dir, r.dir)
 		require.NoError(t, os.MkdirAll(run, 0o755))
-		require.NoError(t, harness.WriteSummary(run, &r.summary))
+		require.NoError(t, runs.WriteSummary(run, &r.summary))
 		at := time.Date(2026, 1, 1, 0, i, 0, 0, time.UTC)
-		require.NoError(t, os.Chtimes(filepath.Join(run, harness.SummaryFile), at, at))
+		require.NoError(t, os.Chtimes(filepath.Join(run, runs.SummaryFile), at, at))
 	}
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "register-7", harness.ReportFile), []byte("the report"), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "register-7", runs.ReportFile), []byte("the report"), 0o644))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "register-7", "notes.txt"), []byte("private"), 0o644))
 	root, err := os.OpenRoot(dir)
 	require.NoError(t, err)
@@ -95,7 +95,7 @@ func TestListIsNewestFirstAndFiltered(t *testing.T) {
 	t.Parallel()
 	s, dir := serveRuns(t)
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "cut"), 0o755))
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "cut", harness.SummaryFile), []byte(`{"workl`), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "cut", runs.SummaryFile), []byte(`{"workl`), 0o644))
 	code, all := get(t, s, "/")
 	require.Equal(t, http.StatusOK, code)
 	last := -1
@@ -150,9 +150,9 @@ func TestOnlyRunArtifactsAreServed(t *testing.T) {
 	t.Parallel()
 	s, dir := serveRuns(t)
 	require.NoError(t, os.Symlink("..", filepath.Join(dir, "up")))
-	outside := filepath.Join("..", harness.SummaryFile)
-	require.NoError(t, os.Symlink(outside, filepath.Join(dir, "scan-8", harness.CrashFile)))
-	require.NoError(t, os.MkdirAll(filepath.Join(dir, "scan-8", harness.ReportFile), 0o755))
+	outside := filepath.Join("..", runs.SummaryFile)
+	require.NoError(t, os.Symlink(outside, filepath.Join(dir, "scan-8", runs.CrashFile)))
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, "scan-8", runs.ReportFile), 0o755))
 	code, body := get(t, s, "/run/register-7/report.html")
 	require.Equal(t, http.StatusOK, code)
 	require.Equal(t, "the report", body)
@@ -189,11 +189,11 @@ func TestOnlyRunArtifactsAreServed(t *testing.T) {
 func TestCompressedFileIsServedAsText(t *testing.T) {
 	t.Parallel()
 	s, dir := serveRuns(t)
-	log, err := nodelog.Create(filepath.Join(dir, "scan-8", harness.EventsFile+harness.CompressedSuffix), 1 /* keep */)
+	log, err := nodelog.Create(filepath.Join(dir, "scan-8", runs.EventsFile+runs.CompressedSuffix), 1 /* keep */)
 	require.NoError(t, err)
 	log.Add(nodelog.Line{Text: "started"})
 	require.NoError(t, log.Close())
-	code, body := get(t, s, "/run/scan-8/"+harness.EventsFile)
+	code, body := get(t, s, "/run/scan-8/"+runs.EventsFile)
 	require.Equal(t, http.StatusOK, code)
 	require.Equal(t, "     0.000 started\n", body)
 }

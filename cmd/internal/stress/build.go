@@ -12,7 +12,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/gofrs/flock"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/simproc"
 	"ordeal/simproc/toolchain"
 )
@@ -47,8 +47,8 @@ func (p program) mount(worldDir string, realPaths bool) (mounts simproc.Mounts, 
 }
 
 // build describes the program, so that the searcher keeps it after a failure.
-func (p program) build() harness.Build {
-	return harness.Build{Files: []harness.BuildFile{{Path: p.file, Needed: true}}}
+func (p program) build() runs.Build {
+	return runs.Build{Files: []runs.BuildFile{{Path: p.file, Needed: true}}}
 }
 
 // compile builds the tests of a package, by running the go command in dir. The executable is in a directory of

@@ -17,6 +17,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/phrase"
@@ -61,7 +62,7 @@ type Command struct {
 
 	options   options
 	run, skip pattern
-	// testFlags is harness.GoTest.Flags.
+	// testFlags is runs.GoTest.Flags.
 	testFlags []string
 	// isBuildChecked spares checkBuild, which links each package once more.
 	isBuildChecked bool
@@ -116,10 +117,10 @@ func (c *Command) validate() error {
 	}
 	c.TestsEachWorkload = true
 	if c.Out == "" {
-		return harness.Usagef("-out must name a directory, in which failed runs keep their logs")
+		return runs.Usagef("-out must name a directory, in which failed runs keep their logs")
 	}
 	if i := slices.IndexFunc(c.Packages, func(p string) bool { return strings.HasSuffix(p, "_test.go") }); i >= 0 {
-		return harness.Usagef("%s is a file; name its package, and select tests with -run", c.Packages[i])
+		return runs.Usagef("%s is a file; name its package, and select tests with -run", c.Packages[i])
 	}
 	return cli.RejectFlags(c.FlagSet, true, "to Go tests", cli.FlagsExcept(c.FlagSet, c.SearchFlags().Names()...)...)
 }
@@ -127,7 +128,7 @@ func (c *Command) validate() error {
 // prepare builds the tests, and completes the searcher.
 func (c *Command) prepare(ctx context.Context) (err error) {
 	if err := simproc.Supported(); err != nil {
-		return harness.Usagef("%w", err)
+		return runs.Usagef("%w", err)
 	}
 	e := c.executor
 	e.status = c.Console.Status
@@ -143,7 +144,7 @@ func (c *Command) prepare(ctx context.Context) (err error) {
 		err = cli.Exit(cli.ExitUsage)
 	}
 	if err != nil {
-		return errors.Join(harness.Usagef("%w", err), e.Close())
+		return errors.Join(runs.Usagef("%w", err), e.Close())
 	}
 	c.Executor = e
 	return nil
@@ -165,7 +166,7 @@ func (c *Command) prepareSearch(ctx context.Context) error {
 	if err := c.checkBuild(ctx); err != nil {
 		return err
 	}
-	var tests []harness.GoTest
+	var tests []runs.GoTest
 	var allNames []string
 	for _, p := range packages {
 		names, err := p.testNames(overlay)
@@ -188,8 +189,8 @@ func (c *Command) prepareSearch(ctx context.Context) error {
 	c.executor.selected = tests
 	c.suite.tests = labelTests(tests)
 	c.Workload = strings.Join(slices.Sorted(maps.Keys(c.suite.tests)), ",")
-	c.Adjust = func(run *harness.Config) { run.GoTest = c.suite.testFor(run.Workload) }
-	c.BuildOf = func(run harness.Config) harness.Build { return c.executor.programs[run.GoTest.Package].build() }
+	c.Adjust = func(run *runs.Config) { run.GoTest = c.suite.testFor(run.Workload) }
+	c.BuildOf = func(run runs.Config) runs.Build { return c.executor.programs[run.GoTest.Package].build() }
 	return createIgnored(c.Out)
 }
 
@@ -279,7 +280,7 @@ func (c *Command) prepareReplay(ctx context.Context) error {
 	if recordedCase != nil {
 		runDir = filepath.Dir(runDir)
 	}
-	if c.executor.withheld, err = harness.ReadWithheld(runDir); err != nil {
+	if c.executor.withheld, err = runs.ReadWithheld(runDir); err != nil {
 		return err
 	}
 	test := c.GoTest
@@ -306,7 +307,7 @@ func (c *Command) prepareReplay(ctx context.Context) error {
 	c.executor.isReplay = recorded.Verdict == checker.FAIL
 	c.executor.spinsFail = recorded.Kind == kindSpin
 	c.Build = c.executor.programs[test.Package].build()
-	c.OpenBuild = func(b harness.Build, paths map[string]string) (harness.Executor, error) {
+	c.OpenBuild = func(b runs.Build, paths map[string]string) (runs.Executor, error) {
 		old := c.executor.programs[test.Package]
 		old.file = paths[b.Files[0].Path]
 		if _, err := os.Stat(test.Dir); err == nil {
@@ -324,7 +325,7 @@ func (c *Command) prepareReplay(ctx context.Context) error {
 }
 
 // findPackage returns the package of a recorded test, and the directory in which the go command has found it.
-func (c *Command) findPackage(ctx context.Context, test *harness.GoTest) (_ testPackage, dir string, err error) {
+func (c *Command) findPackage(ctx context.Context, test *runs.GoTest) (_ testPackage, dir string, err error) {
 	dirs := []string{c.Dir}
 	if c.Dir == "" {
 		dirs = append(dirs, test.Dir)

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/delve"
@@ -103,7 +103,7 @@ func checkSoundTests(t *testing.T, flags ...string) {
 		results, _ := p.execute(cli.ExitOK, []string{"./sound"}, flags...)
 		all := map[string]string{}
 		for line := range strings.Lines(results) {
-			var s harness.Summary
+			var s runs.Summary
 			require.NoError(t, json.Unmarshal([]byte(line), &s))
 			if s.Verdict == checker.OK {
 				all[s.Title()] = s.TraceHash
@@ -142,7 +142,7 @@ func checkFailures(t *testing.T) {
 		require.Regexp(t, want, text)
 	}
 	require.NotContains(t, text, "diverged")
-	kept, err := filepath.Glob(filepath.Join(p.dir, "out", "TestAlwaysFails-*", harness.TestLogFile))
+	kept, err := filepath.Glob(filepath.Join(p.dir, "out", "TestAlwaysFails-*", runs.TestLogFile))
 	require.NoError(t, err)
 	require.Len(t, kept, 10)
 }
@@ -254,7 +254,7 @@ func TestOnlyAFixIsCalledFixed(t *testing.T) {
 	other := newProject(t)
 	other.edit("faulty/counter.go", "c.n = n + 1", "c.n, _ = c.n+1, n")
 	require.Contains(t, other.replay(cli.ExitOK, run), "fixed: ")
-	require.Contains(t, other.replay(cli.ExitOK, filepath.Join(run, harness.CaseFile)), "fixed: ")
+	require.Contains(t, other.replay(cli.ExitOK, filepath.Join(run, runs.CaseFile)), "fixed: ")
 }
 
 func TestUsageErrors(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"ordeal/checker/report"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/simproc"
@@ -104,7 +104,7 @@ func roundUp(d time.Duration) time.Duration { return (d + stallPrecision - 1).Tr
 
 // findDelays returns the stalls that the failure of a run needs. isComplete is false if fewer may suffice.
 func (e *executor) findDelays(
-	ctx context.Context, x execution, failed *harness.Summary,
+	ctx context.Context, x execution, failed *runs.Summary,
 ) (needed []simproc.Stall, isComplete bool, err error) {
 	if x.policy().StallOdds == 0 {
 		return nil, true, nil
@@ -165,7 +165,7 @@ var creatorLine = regexp.MustCompile(`created by .*\n.*/(.*:\d+)`)
 // describeStall returns a clause such as "the goroutine at x.go:41 is 23 ms late (after 0.150 s)".
 func describeStall(stall simproc.Stall) string {
 	goroutine := "the main goroutine"
-	if frames := slices.DeleteFunc(harness.BlamedFrames(stall.Stack), isGenerated); len(frames) > 0 {
+	if frames := slices.DeleteFunc(runs.BlamedFrames(stall.Stack), isGenerated); len(frames) > 0 {
 		// The directory of a downloaded module has its version. The user knows the callers of such code better.
 		own := slices.IndexFunc(frames, func(f report.Frame) bool { return !strings.Contains(f.File, "@v") })
 		goroutine = "the goroutine at " + position(frames[max(0, own)])

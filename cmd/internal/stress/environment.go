@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/secret"
 	"ordeal/internal/xslices"
 	"ordeal/simproc"
@@ -62,8 +62,8 @@ var machineZone = sync.OnceValue(func() string {
 })
 
 // inheritedBy returns the variables of a run. Those that it has recorded take precedence over the current ones.
-// withheld is harness.GoTest.Withheld. unknown names the variables of which only the length is known.
-func inheritedBy(c harness.Config, withheld []string) (inherited variables, unknown []string) {
+// withheld is runs.GoTest.Withheld. unknown names the variables of which only the length is known.
+func inheritedBy(c runs.Config, withheld []string) (inherited variables, unknown []string) {
 	current := parseVariables(append([]string{"TZ=" + machineZone()}, os.Environ()...))
 	private := parseVariables(withheld)
 	inherited = maps.Clone(current)
@@ -103,7 +103,7 @@ func (x execution) environment() []string {
 
 // recordVariables sets the variables of a test to those that an execution has used. It returns the ones that its
 // output must not show, with their values.
-func (x execution) recordVariables(r *record, test *harness.GoTest) (secrets []string) {
+func (x execution) recordVariables(r *record, test *runs.GoTest) (secrets []string) {
 	names := slices.Concat(runtimeNames, r.lookedUp)
 	if slices.Contains(names, simproc.AllVariables) {
 		names = slices.AppendSeq(names, maps.Keys(x.inherited))
@@ -128,7 +128,7 @@ func (x execution) recordVariables(r *record, test *harness.GoTest) (secrets []s
 }
 
 // doubtUnknown takes the verdict from a run that has passed with filler in place of a variable that it has asked for.
-func (x execution) doubtUnknown(r *record, s *harness.Summary) {
+func (x execution) doubtUnknown(r *record, s *runs.Summary) {
 	isUsed := func(name string) bool { return slices.Contains(r.lookedUp, name) }
 	if names := xslices.Filter(x.unknown, isUsed); len(names) > 0 {
 		x.markInconclusive(s, kindUnknownVariable,

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/simproc/toolchain"
 )
@@ -43,7 +43,7 @@ func TestEnvironmentIsInheritedButNotPosted(t *testing.T) {
 	for _, file := range append(files, filepath.Join(p.dir, "out", "runs.html")) {
 		content, err := os.ReadFile(file)
 		require.NoError(t, err)
-		require.Equal(t, filepath.Base(file) == harness.PrivateFile, bytes.Contains(content, []byte("Strict-7")), file)
+		require.Equal(t, filepath.Base(file) == runs.PrivateFile, bytes.Contains(content, []byte("Strict-7")), file)
 		require.NotContains(t, string(content), "Token-123", file)
 	}
 
@@ -52,7 +52,7 @@ func TestEnvironmentIsInheritedButNotPosted(t *testing.T) {
 		t.Setenv(name, value)
 	}
 	require.Contains(t, p.replay(cli.ExitFail, run), "the traces agree")
-	require.NoError(t, os.Remove(filepath.Join(run, harness.PrivateFile)))
+	require.NoError(t, os.Remove(filepath.Join(run, runs.PrivateFile)))
 	require.Contains(t, p.replay(cli.ExitInconclusive, run), "the value of MODE may be secret")
 }
 

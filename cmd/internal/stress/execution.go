@@ -16,7 +16,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/gofrs/flock"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"
 	"ordeal/simproc"
@@ -40,7 +40,7 @@ const (
 
 // An execution is one simulated process that runs a test.
 type execution struct {
-	harness.Config
+	runs.Config
 	options
 	program
 	// inherited and unknown are the results of inheritedBy.
@@ -69,14 +69,14 @@ func (x execution) nameHash() uint64 {
 func (x execution) policy() simproc.Policy {
 	seed := x.Seed
 	if x.SecondSeed%2 == 1 {
-		seed = harness.WorldSeed(x.Seed, x.SecondSeed)
+		seed = runs.WorldSeed(x.Seed, x.SecondSeed)
 	}
 	return simproc.RandomPolicy(rand.New(rand.NewPCG(x.nameHash(), seed)), x.stall)
 }
 
 // perform runs the test to its end. The error is that of ctx, of a debugger or of the simulation itself.
 func (x execution) perform(ctx context.Context) (_ *record, err error) {
-	seed := rand.NewPCG(harness.WorldSeed(x.Seed, x.SecondSeed), x.nameHash()).Uint64()
+	seed := rand.NewPCG(runs.WorldSeed(x.Seed, x.SecondSeed), x.nameHash()).Uint64()
 	dir, release, err := acquireDir(ctx, seed)
 	if err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func (x execution) perform(ctx context.Context) (_ *record, err error) {
 	if err != nil {
 		return nil, err
 	}
-	n := w.AddNode(harness.TestNode)
+	n := w.AddNode(runs.TestNode)
 	n.SetClock(time.Duration(seed % uint64(clockOffsetMax)))
 
 	r := &record{
@@ -109,9 +109,9 @@ func (x execution) perform(ctx context.Context) (_ *record, err error) {
 	r.traceHash ^= uint64(r.notices[simproc.Exiting].At)
 	r.turnLog = w.TurnLog()
 	if errors.Is(err, simproc.ErrRuntimeCrashed) {
-		err = fmt.Errorf("%w: %w", harness.ErrInternal, err)
+		err = fmt.Errorf("%w: %w", runs.ErrInternal, err)
 	}
-	return r, cmp.Or(ctx.Err(), harness.CheckSpace(dir, harness.RunReserve), err)
+	return r, cmp.Or(ctx.Err(), runs.CheckSpace(dir, runs.RunReserve), err)
 }
 
 // command returns the command of the process, which writes to r.
@@ -179,7 +179,7 @@ func (x execution) scheduleHold(w *simproc.World, n *simproc.Node) simproc.Attac
 		return nil
 	}
 	attach := func(pid int) error {
-		return in.Attach(harness.HeldProcess{
+		return in.Attach(runs.HeldProcess{
 			PID:        pid,
 			Node:       n.Name(),
 			Origin:     simproc.Origin(in.Origin),

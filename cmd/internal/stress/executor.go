@@ -11,20 +11,20 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/secret"
 	"ordeal/internal/turnlog"
 	"ordeal/nemesis"
 	"ordeal/simproc"
 )
 
-// executor implements harness.Executor for Go tests.
+// executor implements runs.Executor for Go tests.
 type executor struct {
 	// programs is keyed by the import paths of the packages.
 	programs map[string]program
 	// selected holds the tests of a search.
-	selected []harness.GoTest
-	// withheld is harness.GoTest.Withheld of a replayed run.
+	selected []runs.GoTest
+	// withheld is runs.GoTest.Withheld of a replayed run.
 	withheld []string
 	// ownsPrograms makes Close remove them.
 	ownsPrograms bool
@@ -55,7 +55,7 @@ type testState struct {
 	hasPassed atomic.Bool
 
 	// needs is the form in which the test runs, or nil for the selected one.
-	needs atomic.Pointer[harness.GoTest]
+	needs atomic.Pointer[runs.GoTest]
 	// needsMu guards examined, and is held during findNeeds.
 	needsMu sync.Mutex
 	// examined holds the names of the failures that findNeeds has seen.
@@ -77,7 +77,7 @@ type testState struct {
 }
 
 // stateOf returns the state of a test.
-func (e *executor) stateOf(test *harness.GoTest) *testState {
+func (e *executor) stateOf(test *runs.GoTest) *testState {
 	state, _ := e.tests.LoadOrStore(test.Package+"."+test.Name, &testState{
 		examined:    map[string]bool{},
 		endsQuickly: map[string]bool{},
@@ -113,11 +113,11 @@ func (s *testState) runsWith(name string) int {
 	return s.failedRuns[name]
 }
 
-// Run implements harness.Executor.
-func (e *executor) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+// Run implements runs.Executor.
+func (e *executor) Run(ctx context.Context, c runs.Config) (*runs.Summary, error) {
 	began := time.Now()
 	if plan, _ := nemesis.ParsePlan(c.Schedule); len(plan.Schedule)+len(plan.Steps) > 0 { // the Runner has checked it
-		return nil, harness.Usagef("a Go test cannot have faults; remove %s", harness.ScheduleFile)
+		return nil, runs.Usagef("a Go test cannot have faults; remove %s", runs.ScheduleFile)
 	}
 	x, err := e.executionOf(c)
 	if err != nil {
@@ -156,10 +156,10 @@ func (e *executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 }
 
 // isDebugged reports whether a debugger attaches to a run.
-func isDebugged(c harness.Config) bool { return c.Inspection != nil && c.Inspection.Hold != nil }
+func isDebugged(c runs.Config) bool { return c.Inspection != nil && c.Inspection.Hold != nil }
 
 // executionOf returns the first execution of a run, without its inspection.
-func (e *executor) executionOf(c harness.Config) (execution, error) {
+func (e *executor) executionOf(c runs.Config) (execution, error) {
 	o, err := optionsOf(c)
 	c.Inspection = nil
 	x := execution{Config: c, options: o, program: e.programs[c.GoTest.Package], turnMax: e.turnMax}
@@ -213,7 +213,7 @@ func (e *executor) perform(ctx context.Context, x execution) (*record, error) {
 
 // explain adds the delay that a failure needs to its summary. If it needs none, and the test has never passed,
 // explain also adds the result of the test in real time.
-func (e *executor) explain(ctx context.Context, s *harness.Summary) error {
+func (e *executor) explain(ctx context.Context, s *runs.Summary) error {
 	x, err := e.executionOf(s.Config)
 	if err != nil || s.Kind == kindRace { // the detector does not depend on the timing
 		return err
@@ -248,10 +248,10 @@ func (r *record) write(dir string, secrets []string) error {
 	write := func(name, text string) error {
 		return os.WriteFile(filepath.Join(dir, name), []byte(secret.WithoutVariables(text, secrets)), 0o644)
 	}
-	if err := write(harness.TestLogFile, string(r.output.text)); err != nil || r.goroutines == "" {
+	if err := write(runs.TestLogFile, string(r.output.text)); err != nil || r.goroutines == "" {
 		return err
 	}
-	return write(harness.GoroutinesFile, r.goroutines)
+	return write(runs.GoroutinesFile, r.goroutines)
 }
 
 // Close implements io.Closer.

@@ -14,14 +14,14 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"ordeal/checker/report"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/xslices"
 	"ordeal/simproc"
 )
 
-// The ways in which a test fails. They are values of harness.Summary.Kind.
+// The ways in which a test fails. They are values of runs.Summary.Kind.
 const (
 	kindAssertion = "failure"
 	kindRace      = "data race"
@@ -54,7 +54,7 @@ type failure struct {
 	message string
 	// details holds further lines for the user.
 	details []string
-	// stop is harness.Breakpoint.Function.
+	// stop is runs.Breakpoint.Function.
 	stop string
 }
 
@@ -64,7 +64,7 @@ func position(f report.Frame) string { return fmt.Sprintf("%s:%d", filepath.Base
 // label returns the name of the test with that of the spec.
 func (f failure) label() string { return strings.TrimSpace(f.test + " " + f.spec) }
 
-// checksum returns harness.GoTest.Failure for a label, which itself may have the value of a variable.
+// checksum returns runs.GoTest.Failure for a label, which itself may have the value of a variable.
 func checksum(label string) string { return fmt.Sprintf("%08x", uint32(xxhash.Sum64String(label))) }
 
 // failureOf returns the failure that an execution reports, and its other ones. It must have failed.
@@ -133,7 +133,7 @@ func (x execution) nameOf(f failure) string {
 // for. lines is the result of lastLines.
 func (r *record) failuresAt(notice simproc.Notice, lines []string) []failure {
 	f := failure{test: notice.Subject, at: cmp.Or(notice.At, r.elapsed), stop: simproc.FailureFunction}
-	f.frames = slices.DeleteFunc(harness.BlamedFrames(notice.Stack), isGenerated)
+	f.frames = slices.DeleteFunc(runs.BlamedFrames(notice.Stack), isGenerated)
 	crash := crashMessage(lines)
 	isPanicking := strings.Contains("\n"+notice.Stack, "\npanic(")
 	switch {
@@ -186,7 +186,7 @@ func (r *record) lastLines() []string {
 	tail := r.output.text[max(0, len(r.output.text)-tailMax):]
 	tail = colorCode.ReplaceAll(tail, nil)
 	hasText := func(l nodelog.Line) bool { return l.Text != "" }
-	return xslices.Select(nodelog.Parse(harness.TestNode, string(tail)), hasText, nodelog.Line.Message)
+	return xslices.Select(nodelog.Parse(runs.TestNode, string(tail)), hasText, nodelog.Line.Message)
 }
 
 // colorCode matches the escape sequences with which a program colors its output.
@@ -224,7 +224,7 @@ func raceOf(r *record) (_ failure, found bool) {
 		return failure{}, false
 	}
 	after, _, _ = bytes.Cut(after, []byte("=================="))
-	text := xslices.Join(nodelog.Parse(harness.TestNode, string(after)), "\n", nodelog.Line.Message)
+	text := xslices.Join(nodelog.Parse(runs.TestNode, string(after)), "\n", nodelog.Line.Message)
 	text = strings.ReplaceAll(text, "()\n", "()\n\t") // as in the stack of a panic
 	stamp := strings.TrimSpace(string(before[bytes.LastIndexByte(before, '\n')+1:]))
 	seconds, _ := strconv.ParseFloat(stamp, 64) // otherwise a debugger starts at the beginning
@@ -232,7 +232,7 @@ func raceOf(r *record) (_ failure, found bool) {
 	f := failure{kind: kindRace, at: time.Duration(seconds * float64(time.Second))}
 	f.message = "two goroutines access the same memory without synchronization"
 	for _, access := range raceAccess.FindAllStringSubmatch(text, 2) {
-		frames := harness.BlamedFrames(access[2])
+		frames := runs.BlamedFrames(access[2])
 		if len(frames) == 0 {
 			continue
 		}
@@ -258,21 +258,21 @@ func (x execution) timeoutOf(r *record) failure {
 	for stack := range strings.SplitSeq(r.goroutines, "\n\n") {
 		runsTest := strings.Contains(stack, "\ntesting.tRunner(") && !strings.Contains(stack, "\ntesting.(*T).Run(")
 		if runsTest && len(f.frames) == 0 {
-			f.frames = harness.BlamedFrames(stack)
+			f.frames = runs.BlamedFrames(stack)
 		}
 	}
 	// A test that keeps retrying may be anywhere in the code that it calls.
 	isInTest := func(frame report.Frame) bool { return strings.HasSuffix(frame.File, "_test.go") }
 	f.frames = f.frames[max(0, slices.IndexFunc(f.frames, isInTest)):]
 
-	dump := harness.GoroutineDump{Node: harness.TestNode, Main: x.GoTest.Package, Text: r.goroutines}
-	groups := harness.GroupWaiting([]harness.GoroutineDump{dump})
+	dump := runs.GoroutineDump{Node: runs.TestNode, Main: x.GoTest.Package, Text: r.goroutines}
+	groups := runs.GroupWaiting([]runs.GoroutineDump{dump})
 	groups = slices.DeleteFunc(groups, func(g report.WaitingGroup) bool { return isGenerated(g.Frames[0]) })
 	for _, g := range groups[:min(len(groups), waitingShownMax)] {
 		g.Nodes = nil
 		f.details = append(f.details, g.String())
 	}
-	f.details = append(f.details, "all stacks are in "+harness.GoroutinesFile+", next to the log")
+	f.details = append(f.details, "all stacks are in "+runs.GoroutinesFile+", next to the log")
 	return f
 }
 

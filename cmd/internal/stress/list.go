@@ -16,7 +16,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/simproc/toolchain"
 )
@@ -165,7 +165,7 @@ func splitOutsideGroups(text string, separator byte) (parts []string) {
 
 // selectTests returns those of the named tests of a package that -run and -skip select. If there are several, a last
 // element stands for all of them together.
-func selectTests(p testPackage, names []string, run, skip *pattern) (tests []harness.GoTest) {
+func selectTests(p testPackage, names []string, run, skip *pattern) (tests []runs.GoTest) {
 	for _, name := range names {
 		subtests := run.subtestsOf(name)
 		if run.text == "" {
@@ -175,14 +175,14 @@ func selectTests(p testPackage, names []string, run, skip *pattern) (tests []har
 			continue
 		}
 		anchored := func(rest string) string { return "^" + name + "$" + rest }
-		test := harness.GoTest{Package: p.ImportPath, Dir: p.Dir, Name: name}
+		test := runs.GoTest{Package: p.ImportPath, Dir: p.Dir, Name: name}
 		test.Run = xslices.Join(slices.Compact(subtests), "|", anchored)
 		// The patterns affect the course of a run, so they must not mention other tests.
 		test.Skip = xslices.Join(skip.subtestsOf(name), "|", anchored)
 		tests = append(tests, test)
 	}
 	if len(tests) > 1 {
-		tests = append(tests, harness.GoTest{Package: p.ImportPath, Dir: p.Dir, Run: run.text, Skip: skip.text})
+		tests = append(tests, runs.GoTest{Package: p.ImportPath, Dir: p.Dir, Run: run.text, Skip: skip.text})
 	}
 	return tests
 }
@@ -198,9 +198,9 @@ func skipAlso(skip string, names []string) string {
 
 // labelTests returns the tests by the names of their runs. If they belong to several packages, each name begins
 // with as much of the import path as tells those apart, as in "raft.TestElection".
-func labelTests(tests []harness.GoTest) map[string]harness.GoTest {
-	packages := xslices.SortedSet(xslices.Map(tests, func(t harness.GoTest) string { return t.Package }))
-	labeled := map[string]harness.GoTest{}
+func labelTests(tests []runs.GoTest) map[string]runs.GoTest {
+	packages := xslices.SortedSet(xslices.Map(tests, func(t runs.GoTest) string { return t.Package }))
+	labeled := map[string]runs.GoTest{}
 	for _, test := range tests {
 		prefix := path.Base(test.Package) + "."
 		isAlike := func(other string) bool { return path.Base(other) == path.Base(test.Package) }

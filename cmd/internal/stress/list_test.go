@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 )
 
@@ -27,10 +27,10 @@ func TestSelectTests(t *testing.T) {
 		require.NoError(t, skip.Set(c.skip))
 		tests := selectTests(testPackage{}, []string{"TestA", "TestAB", "TestC"}, &run, &skip)
 		if last := len(tests) - 1; last > 0 {
-			require.Equal(t, harness.GoTest{Run: c.run, Skip: c.skip}, tests[last], "all together")
+			require.Equal(t, runs.GoTest{Run: c.run, Skip: c.skip}, tests[last], "all together")
 			tests = tests[:last]
 		}
-		describe := func(test harness.GoTest) string { return strings.TrimSpace(test.Run + " " + test.Skip) }
+		describe := func(test runs.GoTest) string { return strings.TrimSpace(test.Run + " " + test.Skip) }
 		require.Equal(t, c.want, xslices.Join(tests, "; ", describe), "%+v", c)
 	}
 	require.Error(t, new(pattern).Set("A/("))
@@ -38,8 +38,8 @@ func TestSelectTests(t *testing.T) {
 
 func TestLabelsDiffer(t *testing.T) {
 	t.Parallel()
-	tests := xslices.Map([]string{"m/a/util", "m/b/util", "m/raft"}, func(pkg string) harness.GoTest {
-		return harness.GoTest{Package: pkg, Name: "Test"}
+	tests := xslices.Map([]string{"m/a/util", "m/b/util", "m/raft"}, func(pkg string) runs.GoTest {
+		return runs.GoTest{Package: pkg, Name: "Test"}
 	})
 	require.Equal(t, []string{"m+a+util.Test", "m+b+util.Test", "raft.Test"}, slices.Sorted(maps.Keys(labelTests(tests))))
 	require.Contains(t, labelTests(tests[:1]), "Test")

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"time"
 
-	"ordeal/harness"
 	"ordeal/harness/cases"
+	"ordeal/harness/runs"
 )
 
 var _ cases.Staller = (*executor)(nil)
@@ -16,7 +16,7 @@ var _ cases.Staller = (*executor)(nil)
 const stallsPerTimeout = 16
 
 // WithLongerStalls implements cases.Staller.
-func (e *executor) WithLongerStalls(c harness.Config, factor int) (harness.Config, time.Duration) {
+func (e *executor) WithLongerStalls(c runs.Config, factor int) (runs.Config, time.Duration) {
 	o, err := optionsOf(c)
 	limit := time.Duration(factor) * o.stall
 	if err != nil || limit > min(stallMax, o.timeout/stallsPerTimeout) {
@@ -30,7 +30,7 @@ func (e *executor) WithLongerStalls(c harness.Config, factor int) (harness.Confi
 }
 
 // DelayOf implements cases.Staller. It has a budget of its own.
-func (e *executor) DelayOf(ctx context.Context, failed *harness.Summary) (total time.Duration, err error) {
+func (e *executor) DelayOf(ctx context.Context, failed *runs.Summary) (total time.Duration, err error) {
 	x, err := e.executionOf(failed.Config)
 	if err != nil {
 		return 0, err

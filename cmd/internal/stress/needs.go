@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/simproc"
 )
@@ -27,13 +27,13 @@ func (x execution) probe(seed uint64) execution {
 }
 
 // with returns the execution for another form of its test.
-func (x execution) with(test harness.GoTest) execution {
+func (x execution) with(test runs.GoTest) execution {
 	x.GoTest, x.omitted = &test, nil
 	return x
 }
 
 // withOthers returns a test that runs in one process with some others.
-func withOthers(test harness.GoTest, others []harness.GoTest) harness.GoTest {
+func withOthers(test runs.GoTest, others []runs.GoTest) runs.GoTest {
 	for _, other := range others {
 		test.Run += "|" + other.Run
 		test.Skip = strings.Trim(test.Skip+"|"+other.Skip, "|")
@@ -72,7 +72,7 @@ func (e *executor) simulateFirst(ctx context.Context, x execution) (execution, *
 
 // findNeeds sets testState.needs if a test has a failure only because it runs alone, or has virtual paths. needs is
 // the value of that field with which the failure has occurred.
-func (e *executor) findNeeds(ctx context.Context, x execution, f failure, needs *harness.GoTest) error {
+func (e *executor) findNeeds(ctx context.Context, x execution, f failure, needs *runs.GoTest) error {
 	state := e.stateOf(x.GoTest)
 	state.needsMu.Lock()
 	defer state.needsMu.Unlock()
@@ -88,7 +88,7 @@ func (e *executor) findNeeds(ctx context.Context, x execution, f failure, needs 
 			return err
 		}
 	}
-	others := xslices.Filter(e.selected, func(other harness.GoTest) bool {
+	others := xslices.Filter(e.selected, func(other runs.GoTest) bool {
 		isIncluded := other.Name == x.GoTest.Name || slices.Contains(x.GoTest.Needs, other.Name)
 		return other.Package == x.GoTest.Package && !isTogether(other) && !isIncluded
 	})
@@ -118,7 +118,7 @@ func (e *executor) findNeeds(ctx context.Context, x execution, f failure, needs 
 }
 
 // cures reports whether an execution has a failure with all probeSeeds, and another form of its test with none.
-func (e *executor) cures(ctx context.Context, x execution, other harness.GoTest, f failure) (bool, error) {
+func (e *executor) cures(ctx context.Context, x execution, other runs.GoTest, f failure) (bool, error) {
 	for seed := uint64(1); seed <= probeSeeds; seed++ {
 		r, err := e.perform(ctx, x.probe(seed))
 		if err != nil || !x.hasFailure(r, f) {
@@ -144,7 +144,7 @@ func (e *executor) avoids(ctx context.Context, x execution, f failure) (bool, er
 }
 
 // describeNeeds returns a line for each need of a workload's test.
-func describeNeeds(workload string, test *harness.GoTest) (lines []string) {
+func describeNeeds(workload string, test *runs.GoTest) (lines []string) {
 	if len(test.Needs) > 0 {
 		lines = append(lines, workload+" fails alone, so it runs with "+strings.Join(test.Needs, ", "))
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/simproc/toolchain"
 )
@@ -51,12 +51,12 @@ func (o *options) define(fs *flag.FlagSet) {
 }
 
 // optionsOf returns the options of a run.
-func optionsOf(c harness.Config) (o options, err error) {
+func optionsOf(c runs.Config) (o options, err error) {
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
 	o.define(fs)
 	for name, value := range c.Options {
 		if err := fs.Set(name, value); err != nil {
-			return o, harness.Usagef("-%s=%s: %w", name, value, err)
+			return o, runs.Usagef("-%s=%s: %w", name, value, err)
 		}
 	}
 	return o, nil
@@ -65,11 +65,11 @@ func optionsOf(c harness.Config) (o options, err error) {
 // setTimeout parses the value of -timeout.
 func (o *options) setTimeout(text string) (err error) {
 	o.timeout, err = time.ParseDuration(text)
-	if err != nil || o.timeout < 0 || o.timeout > harness.DurationMax {
-		return fmt.Errorf("want a duration from 0 to %v, such as 30s or 2m", harness.DurationMax)
+	if err != nil || o.timeout < 0 || o.timeout > runs.DurationMax {
+		return fmt.Errorf("want a duration from 0 to %v, such as 30s or 2m", runs.DurationMax)
 	}
 	if o.timeout == 0 {
-		o.timeout = harness.DurationMax
+		o.timeout = runs.DurationMax
 	}
 	return nil
 }
@@ -110,10 +110,10 @@ func (o options) goFlags() []string {
 const alarmDelay = time.Second
 
 // args returns the arguments of the process that runs a test.
-func (o options) args(test *harness.GoTest) []string {
+func (o options) args(test *runs.GoTest) []string {
 	alarm := o.timeout + alarmDelay
 	if isTogether(*test) {
-		alarm = harness.DurationMax
+		alarm = runs.DurationMax
 	}
 	return append([]string{
 		"-test.v",

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 )
 
@@ -36,7 +36,7 @@ func realLimit(kind string, elapsed time.Duration) time.Duration {
 }
 
 // describeRealTime runs a test in real time, given the summary of its simulated failure, and returns the note.
-func (e *executor) describeRealTime(ctx context.Context, x execution, s *harness.Summary) string {
+func (e *executor) describeRealTime(ctx context.Context, x execution, s *runs.Summary) string {
 	limit := realLimit(s.Kind, time.Duration(s.VirtualS*float64(time.Second)))
 	e.status(fmt.Sprintf("running %s in real time, for at most %v", x.Workload, limit))
 

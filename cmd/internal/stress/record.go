@@ -27,7 +27,7 @@ type record struct {
 	// failures holds the first failure of each test and subtest, up to that notice too. A test that has failed
 	// in a subtest has none of its own.
 	failures []simproc.Notice
-	// wanted is harness.GoTest.Failure. decisive is that failure or, if wanted is "", the first one. It may be zero.
+	// wanted is runs.GoTest.Failure. decisive is that failure or, if wanted is "", the first one. It may be zero.
 	wanted   string
 	decisive simproc.Notice
 	// hasMovedOn is set if a test or a subtest has started since the latest failure.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
@@ -33,7 +33,7 @@ type suite struct {
 	executor *executor
 	options  *options
 	// tests is keyed by the names of the workloads. It is nil in a replay.
-	tests map[string]harness.GoTest
+	tests map[string]runs.GoTest
 	// skipped holds the tests that have skipped themselves at least once.
 	skipped map[string]skipRecord
 	// empty holds the tests of which the patterns select no subtest.
@@ -50,7 +50,7 @@ type skipRecord struct {
 
 // Screen implements search.Suite. It omits the runs that have tested nothing for a reason that
 // `go test` accepts, and retires a test whose first results show that it can never have a verdict.
-func (s *suite) Screen(run *harness.Summary, t *search.Tally) (search.Screening, error) {
+func (s *suite) Screen(run *runs.Summary, t *search.Tally) (search.Screening, error) {
 	test := s.tests[run.Workload]
 	if isTogether(test) {
 		return s.screenTogether(run), nil
@@ -64,7 +64,7 @@ func (s *suite) Screen(run *harness.Summary, t *search.Tally) (search.Screening,
 }
 
 // screenAlone is Screen for the run of one test.
-func (s *suite) screenAlone(run *harness.Summary, t *search.Tally) (screening search.Screening, err error) {
+func (s *suite) screenAlone(run *runs.Summary, t *search.Tally) (screening search.Screening, err error) {
 	name := run.Workload
 	counts := t.Runs[name]
 	hasVerdict := counts[checker.OK]+counts[checker.FAIL] > 0
@@ -79,14 +79,14 @@ func (s *suite) screenAlone(run *harness.Summary, t *search.Tally) (screening se
 		s.empty[name] = true
 		packages := xslices.Count(slices.Collect(maps.Values(s.tests)), isTogether)
 		if len(s.empty)+packages == len(s.tests) && t.Count()+len(s.skipped) == 0 {
-			err = harness.Usagef("no subtest matches -run and -skip; `go test -v` prints their names")
+			err = runs.Usagef("no subtest matches -run and -skip; `go test -v` prints their names")
 		}
 	}
 	return screening, err
 }
 
 // Explain implements search.Suite.
-func (s *suite) Explain(ctx context.Context, run *harness.Summary) error {
+func (s *suite) Explain(ctx context.Context, run *runs.Summary) error {
 	return s.executor.explain(ctx, run)
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
@@ -24,10 +24,10 @@ const (
 )
 
 // isTogether reports whether a run executes several tests.
-func isTogether(test harness.GoTest) bool { return test.Name == "" }
+func isTogether(test runs.GoTest) bool { return test.Name == "" }
 
 // testFor returns the test of a workload's next run. A run of several omits those of s.unsoundIn.
-func (s *suite) testFor(workload string) *harness.GoTest {
+func (s *suite) testFor(workload string) *runs.GoTest {
 	test := s.tests[workload]
 	if isTogether(test) {
 		test.Skip = skipAlso(test.Skip, s.unsoundIn(test.Package))
@@ -36,7 +36,7 @@ func (s *suite) testFor(workload string) *harness.GoTest {
 }
 
 // Select implements search.Suite.
-func (s *suite) Select(c harness.Config) search.Screening {
+func (s *suite) Select(c runs.Config) search.Screening {
 	if !isTogether(*c.GoTest) {
 		return search.Screening{}
 	}
@@ -60,7 +60,7 @@ func (s *suite) unsoundIn(pkg string) []string {
 }
 
 // screenTogether is Screen for a run of several tests. It omits the results that their own runs report.
-func (s *suite) screenTogether(run *harness.Summary) search.Screening {
+func (s *suite) screenTogether(run *runs.Summary) search.Screening {
 	switch {
 	case run.Kind == kindSkipped || run.Kind == kindNoSubtests:
 		return search.Screening{Omit: true}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/simproc"
@@ -39,7 +39,7 @@ func omissionFor(test string, notice simproc.Notice) omission {
 // describePlace returns a phrase such as ", at split_test.go:41" for the first line of the tested code on a stack,
 // or "".
 func describePlace(stack string) string {
-	if frame, found := harness.BlamedFrame(stack); found {
+	if frame, found := runs.BlamedFrame(stack); found {
 		return ", at " + position(frame)
 	}
 	return ""
@@ -50,7 +50,7 @@ func (x execution) isWhole(o omission) bool { return o.test == "" || o.test == x
 
 // describeOmissions adds x.omitted to the summary of the execution. Unless mayPass is set, a run that has omitted
 // anything does not pass.
-func (x execution) describeOmissions(s *harness.Summary, mayPass bool) {
+func (x execution) describeOmissions(s *runs.Summary, mayPass bool) {
 	if len(x.omitted) == 0 {
 		return
 	}

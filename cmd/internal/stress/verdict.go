@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
-// The reasons for which a run has no verdict. They are values of harness.Summary.Kind too.
+// The reasons for which a run has no verdict. They are values of runs.Summary.Kind too.
 const (
 	// kindUnsupported is a test that needs something that the simulation lacks.
 	kindUnsupported = "unsupported"
@@ -46,8 +46,8 @@ const (
 )
 
 // summarize returns the summary of an execution, regardless of what is unsupported.
-func (x execution) summarize(r *record) *harness.Summary {
-	s := &harness.Summary{
+func (x execution) summarize(r *record) *runs.Summary {
+	s := &runs.Summary{
 		Verdict:     checker.OK,
 		Faults:      []world.FaultRecord{},
 		VirtualS:    r.elapsed.Seconds(),
@@ -55,7 +55,7 @@ func (x execution) summarize(r *record) *harness.Summary {
 		Events:      r.turns,
 		TraceHash:   fmt.Sprintf("%016x", r.traceHash),
 		Indivisible: true,
-		Breakpoint:  harness.Breakpoint{Node: harness.TestNode},
+		Breakpoint:  runs.Breakpoint{Node: runs.TestNode},
 	}
 	passed := r.unskipped()
 	switch {
@@ -89,7 +89,7 @@ func checkOf(test string) checker.CheckCount {
 }
 
 // markInconclusive replaces the verdict of a run. Each test gets a finding of its own.
-func (x execution) markInconclusive(s *harness.Summary, kind, reason string) {
+func (x execution) markInconclusive(s *runs.Summary, kind, reason string) {
 	s.Verdict, s.Kind, s.Reasons = checker.INCONCLUSIVE, kind, []string{reason}
 	s.Headline, s.Checks, s.Locations, s.Background = "", nil, nil, nil
 	s.Failures = known.Failures{{Name: x.Workload + ", " + kind, Status: known.StatusNew}}
@@ -99,7 +99,7 @@ func (x execution) markInconclusive(s *harness.Summary, kind, reason string) {
 var closureNumber = regexp.MustCompile(`[.-](func|range|gowrap|deferwrap)\d.*$`)
 
 // describe makes s the summary of an execution that has failed.
-func (x execution) describe(r *record, s *harness.Summary) {
+func (x execution) describe(r *record, s *runs.Summary) {
 	f, others := x.failureOf(r)
 	// If the test is unknown, a case demands the latest one.
 	test := cmp.Or(f.test, r.latestTest(), x.GoTest.Name, togetherLabel)

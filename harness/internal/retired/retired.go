@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// System is the harness.Subject.Name of the built-in store. The checks of another system may have
+// System is the runs.Subject.Name of the built-in store. The checks of another system may have
 // the same titles.
 const System = "ordeal"
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/workloads"
 )
@@ -86,7 +86,7 @@ func (s *shrinker) adoptFirstInRealTime(ctx context.Context, candidates []candid
 // attemptAll performs a batch of candidates concurrently, and takes their results in order until one
 // is adopted or the budget is spent. It returns the index of the adopted one, or noCandidate.
 func (s *shrinker) attemptAll(ctx context.Context, batch []candidate) (adopted int) {
-	configs := make([]harness.Config, len(batch))
+	configs := make([]runs.Config, len(batch))
 	fingerprints := make([]uint64, len(batch))
 	// inBatch counts the candidates of this batch by their fingerprints.
 	inBatch := map[uint64]uint64{}
@@ -102,18 +102,18 @@ func (s *shrinker) attemptAll(ctx context.Context, batch []candidate) (adopted i
 	}
 
 	adopted = noCandidate
-	results := make([]*harness.Summary, len(batch))
+	results := make([]*runs.Summary, len(batch))
 	next := 0
 	isDone := false
 	// Runs that have begun are not canceled, since replacing their workers would cost more.
-	needed := func(yield func(harness.Config) bool) {
+	needed := func(yield func(runs.Config) bool) {
 		for _, c := range configs {
 			if isDone || !yield(c) {
 				return
 			}
 		}
 	}
-	s.err = s.Runner.Each(ctx, needed, func(i int, result *harness.Summary) bool {
+	s.err = s.Runner.Each(ctx, needed, func(i int, result *runs.Summary) bool {
 		results[i] = result
 		for ; !isDone && next < len(batch) && results[next] != nil; next++ {
 			s.repetitions[fingerprints[next]]++
@@ -128,7 +128,7 @@ func (s *shrinker) attemptAll(ctx context.Context, batch []candidate) (adopted i
 }
 
 // take counts an attempt, and reports whether it has become the best run.
-func (s *shrinker) take(result *harness.Summary) (adopted bool) {
+func (s *shrinker) take(result *runs.Summary) (adopted bool) {
 	s.Attempts++
 	s.spent += result.Cost()
 	s.events += result.Events
@@ -158,7 +158,7 @@ func (s *shrinker) take(result *harness.Summary) (adopted bool) {
 
 // polishCost returns how much of shrinker.polishLeft an attempt on a small run uses. It is 0 for a run
 // without events, such as one in real time, which only the budget limits.
-func polishCost(result *harness.Summary) float64 {
+func polishCost(result *runs.Summary) float64 {
 	switch hasProcesses := result.HistoryHash != ""; {
 	case result.Events == 0:
 		return 0
@@ -194,7 +194,7 @@ func (s *shrinker) reportProgress() {
 
 // noteOtherFailure keeps the smallest run with a new failure whose check and name the original run
 // does not have. It may show another bug.
-func (s *shrinker) noteOtherFailure(result *harness.Summary) {
+func (s *shrinker) noteOtherFailure(result *runs.Summary) {
 	isSame := func(f known.Failure) bool {
 		main := result.MainFailure()
 		return f.Check == main.Check || f.Name == main.Name || f.Name == result.Cause().Name
@@ -210,7 +210,7 @@ func (s *shrinker) noteOtherFailure(result *harness.Summary) {
 
 // failsAlike reports whether run a has failed in the same way as the failed run b. A new
 // failure must not shrink to a known one.
-func failsAlike(a, b *harness.Summary) bool {
+func failsAlike(a, b *runs.Summary) bool {
 	if a.Verdict != checker.FAIL || a.Cause().Status != b.Cause().Status {
 		return false
 	}
@@ -223,12 +223,12 @@ func failsAlike(a, b *harness.Summary) bool {
 }
 
 // isStuck reports whether the system has failed to recover, while its history is correct.
-func isStuck(s *harness.Summary) bool {
+func isStuck(s *runs.Summary) bool {
 	return !citesCalls(s) && (s.Kind == known.KindNoRecovery || s.MainFailure().Follows)
 }
 
 // citesCalls reports whether the evidence for the failure includes calls of the clients.
-func citesCalls(s *harness.Summary) bool {
+func citesCalls(s *runs.Summary) bool {
 	isEvidence := func(l workloads.Line) bool { return l.Result.Involved }
 	return s.Script != nil && slices.ContainsFunc(s.Script.Lines, isEvidence)
 }

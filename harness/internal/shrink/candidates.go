@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"ordeal/checker/report"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -55,7 +55,7 @@ func (r failedRun) withMinimalWorkloads(c candidate) (variants []candidate) {
 		return variants
 	}
 	if mayLackCalls {
-		variants = append(variants, c.window(0, harness.DurationMin).withCalls(nil))
+		variants = append(variants, c.window(0, runs.DurationMin).withCalls(nil))
 	}
 	if r.Script == nil && r.Duration > briefWorkload {
 		variants = append(variants, c.window(0, briefWorkload))

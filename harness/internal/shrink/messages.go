@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -46,7 +46,7 @@ func (r failedRun) randomFaults() []world.FaultRecord {
 // replaceRandomFaults replaces the faults with percentages by single messages, the latest first. It repeats
 // a fruitless search only once the fault affects at most half as many messages.
 func (s *shrinker) replaceRandomFaults(ctx context.Context) {
-	var listed *harness.Summary // the best run, with its messages
+	var listed *runs.Summary // the best run, with its messages
 	for i := len(s.best.randomFaults()) - 1; i >= 0 && !s.best.Wall && s.mayContinue(ctx); i-- {
 		faults := s.best.randomFaults()
 		if i >= len(faults) {
@@ -86,11 +86,11 @@ func (r failedRun) entryOf(f world.FaultRecord) nemesis.Entry {
 }
 
 // listMessages repeats the best run exactly, and returns it with Summary.Messages, or nil after an error.
-func (s *shrinker) listMessages(ctx context.Context) *harness.Summary {
+func (s *shrinker) listMessages(ctx context.Context) *runs.Summary {
 	c := s.best.summary.Config.WithoutFiles()
 	c.ListMessages = true
-	var listed *harness.Summary
-	s.err = s.Runner.Each(ctx, slices.Values([]harness.Config{c}), func(_ int, result *harness.Summary) bool {
+	var listed *runs.Summary
+	s.err = s.Runner.Each(ctx, slices.Values([]runs.Config{c}), func(_ int, result *runs.Summary) bool {
 		listed = result
 		s.spent += result.Cost()
 		return true

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -15,7 +15,7 @@ import (
 
 // A candidate is a run to attempt.
 type candidate struct {
-	harness.Config
+	runs.Config
 	// plan replaces Config.Schedule, unless keepsSchedule is set.
 	plan nemesis.Plan
 	// keepsSchedule is set for a cut, and for a run that generates its plan.
@@ -23,12 +23,12 @@ type candidate struct {
 }
 
 // config returns the configuration of the run.
-func (c candidate) config() harness.Config {
+func (c candidate) config() runs.Config {
 	config := c.Config.WithoutFiles() // shrinker.confirm repeats the best candidate to write its files
 	if c.keepsSchedule {
 		return config
 	}
-	config.LastStage = harness.StageOfLast(c.LastStage, c.plan.Steps)
+	config.LastStage = runs.StageOfLast(c.LastStage, c.plan.Steps)
 	return config.WithSchedule(c.plan.String())
 }
 
@@ -53,7 +53,7 @@ func (c candidate) withCalls(lines []workloads.Line) candidate {
 // first, and never perform them.
 type failedRun struct {
 	candidate
-	summary *harness.Summary
+	summary *runs.Summary
 	// failedAt is the time on the run's clock by which the failure is evident. It is at most the end of
 	// the run.
 	failedAt world.Time
@@ -66,7 +66,7 @@ type failedRun struct {
 
 // newFailedRun returns the run of a summary, whose failure is evident only after the given lag. It
 // returns an error if the summary's plan is invalid.
-func newFailedRun(s *harness.Summary, lag time.Duration) (failedRun, error) {
+func newFailedRun(s *runs.Summary, lag time.Duration) (failedRun, error) {
 	// A run whose process has died lacks Summary.Schedule.
 	plan, err := nemesis.ParsePlan(cmp.Or(s.Schedule, s.Config.Schedule))
 	if err != nil {
@@ -105,7 +105,7 @@ func (r failedRun) isSmallerThan(other failedRun) bool {
 func (r failedRun) failsDuringFaults() bool {
 	t := r.summary.Times
 	// A run without clients has steps, but no schedule that could end.
-	hasSteps := slices.ContainsFunc(r.summary.Stages, func(s harness.Stage) bool { return s.Step > 0 })
+	hasSteps := slices.ContainsFunc(r.summary.Stages, func(s runs.Stage) bool { return s.Step > 0 })
 	return t.Failure > 0 && ((t.FaultsEnd == 0 && !hasSteps) || r.failedAt <= t.FaultsEnd)
 }
 
@@ -151,10 +151,10 @@ const deadlineSlack = 2 * time.Second
 func deadlineFor(due world.Time) world.Time { return (due + due/4).Add(deadlineSlack) }
 
 // stageOf returns the stage of the step at a position, if that step has begun on the healed system.
-func (r failedRun) stageOf(step int) (_ harness.Stage, found bool) {
-	i := slices.IndexFunc(r.summary.Stages, func(s harness.Stage) bool { return s.Step == step })
+func (r failedRun) stageOf(step int) (_ runs.Stage, found bool) {
+	i := slices.IndexFunc(r.summary.Stages, func(s runs.Stage) bool { return s.Step == step })
 	if i < 0 {
-		return harness.Stage{}, false
+		return runs.Stage{}, false
 	}
 	return r.summary.Stages[i], true
 }

@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 )
@@ -144,7 +144,7 @@ func (s *shrinker) takeTurn(ctx context.Context, st *strategy, misses int) (even
 	} else {
 		st.next += len(batch)
 	}
-	if harness.IsUsage(s.err) {
+	if runs.IsUsage(s.err) {
 		s.err = nil // a small world may lack what its faults need; any other cause recurs in the rounds
 	}
 	s.adoptFirst(ctx, s.masked)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 )
 
@@ -131,7 +131,7 @@ func (s *shrinker) cut(ctx context.Context) {
 	case len(cuts) == 0 || adopted == 0:
 		return
 	case adopted == noCandidate:
-		s.lag = harness.DurationMax
+		s.lag = runs.DurationMax
 	default:
 		s.lag = cutDelays[adopted]
 	}
@@ -220,10 +220,10 @@ func (s *shrinker) simplify(ctx context.Context) {
 }
 
 // applyPass removes all parts of a pass if it can, and otherwise half as many, and so on.
-func (s *shrinker) applyPass(ctx context.Context, pass harness.ShrinkPass) {
+func (s *shrinker) applyPass(ctx context.Context, pass runs.ShrinkPass) {
 	for n := pass.Parts(s.best.Config); n > 0 && s.mayContinue(ctx); {
 		base := s.best.trimmed()
-		candidates := xslices.Map(pass.Smaller(base.Config, n), func(c harness.Config) candidate {
+		candidates := xslices.Map(pass.Smaller(base.Config, n), func(c runs.Config) candidate {
 			return candidate{Config: c, plan: base.plan}
 		})
 		if s.adoptFirst(ctx, candidates) == noCandidate {

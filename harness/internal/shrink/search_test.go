@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -24,13 +24,13 @@ import (
 
 // fakeRun is the configuration of a system with a number of shards.
 type fakeRun struct {
-	harness.Config
+	runs.Config
 	faults nemesis.Schedule
 	steps  []nemesis.Step
 	shards int
 }
 
-func parseFakeRun(c harness.Config) fakeRun {
+func parseFakeRun(c runs.Config) fakeRun {
 	plan, _ := nemesis.ParsePlan(c.Schedule) // the runner has checked it
 	shards, _ := strconv.Atoi(c.Options["shards"])
 	return fakeRun{Config: c, faults: plan.Schedule, steps: plan.Steps, shards: shards}
@@ -41,14 +41,14 @@ func (c fakeRun) has(fault string) bool {
 }
 
 // opCount returns an operation count of one per client and millisecond.
-func opCount(c harness.Config) int { return int(c.Duration.Milliseconds()) * c.Clients }
+func opCount(c runs.Config) int { return int(c.Duration.Milliseconds()) * c.Clients }
 
 // fakeRuns is an Executor whose runs fail if the function returns true. The function may edit the
 // summary.
-type fakeRuns func(fakeRun, *harness.Summary) (fails bool, err error)
+type fakeRuns func(fakeRun, *runs.Summary) (fails bool, err error)
 
-func (f fakeRuns) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
-	s := &harness.Summary{Verdict: checker.OK, Kind: "stale read", Ops: harness.Ops{OK: opCount(c)}}
+func (f fakeRuns) Run(_ context.Context, c runs.Config) (*runs.Summary, error) {
+	s := &runs.Summary{Verdict: checker.OK, Kind: "stale read", Ops: runs.Ops{OK: opCount(c)}}
 	fails, err := f(parseFakeRun(c), s)
 	if fails {
 		s.Verdict = checker.FAIL
@@ -59,30 +59,30 @@ func (f fakeRuns) Run(_ context.Context, c harness.Config) (*harness.Summary, er
 // fakeOptions returns options with fake runs, which fail if fails returns true.
 func fakeOptions(fails func(fakeRun) bool) Options {
 	return Options{
-		Runner: harness.Runner{
-			Executor: fakeRuns(func(c fakeRun, _ *harness.Summary) (bool, error) { return fails(c), nil }),
+		Runner: runs.Runner{
+			Executor: fakeRuns(func(c fakeRun, _ *runs.Summary) (bool, error) { return fails(c), nil }),
 		},
 		Budget: time.Hour,
-		Passes: []harness.ShrinkPass{{
-			Parts: func(c harness.Config) int { return parseFakeRun(c).shards - 1 },
-			Smaller: func(c harness.Config, n int) []harness.Config {
+		Passes: []runs.ShrinkPass{{
+			Parts: func(c runs.Config) int { return parseFakeRun(c).shards - 1 },
+			Smaller: func(c runs.Config, n int) []runs.Config {
 				c.Options = map[string]string{"shards": strconv.Itoa(parseFakeRun(c).shards - n)}
-				return []harness.Config{c}
+				return []runs.Config{c}
 			},
 		}},
 	}
 }
 
 // fakeFailure returns the summary of a failed run with 5 clients and 16 shards.
-func fakeFailure(schedule string, d time.Duration) *harness.Summary {
-	c := harness.Config{Duration: d, Options: map[string]string{"shards": "16"}}.WithDefaults()
-	s := &harness.Summary{
+func fakeFailure(schedule string, d time.Duration) *runs.Summary {
+	c := runs.Config{Duration: d, Options: map[string]string{"shards": "16"}}.WithDefaults()
+	s := &runs.Summary{
 		Verdict:  checker.FAIL,
 		Kind:     "stale read",
 		Schedule: schedule,
-		Ops:      harness.Ops{OK: opCount(c)},
+		Ops:      runs.Ops{OK: opCount(c)},
 	}
-	_ = harness.Runner{}.Record(c, s) // completes s as Run does, and cannot fail without a directory
+	_ = runs.Runner{}.Record(c, s) // completes s as Run does, and cannot fail without a directory
 	return s
 }
 
@@ -110,7 +110,7 @@ func TestShrinkKeepsRequiredParts(t *testing.T) {
 	require.Less(t, got.faults[0].For, 50*time.Millisecond)
 	require.Equal(t, 2, got.Clients)
 	require.Equal(t, 3, got.shards)
-	require.Equal(t, harness.DurationMin, got.Duration)
+	require.Equal(t, runs.DurationMin, got.Duration)
 	require.Zero(t, got.SecondSeed, "the second seed is unchanged")
 	require.Regexp(t, `1 run: 30000 operations .* runs: 40 operations`, progress.String(), "progress is reported")
 }
@@ -129,11 +129,11 @@ func TestShrinkTriesSecondSeeds(t *testing.T) {
 // long fault.
 func TestShrinkEndsWithALongFault(t *testing.T) {
 	t.Parallel()
-	runs := 0
+	count := 0
 	s := fakeOptions(nil)
-	s.Runner.Executor = fakeRuns(func(c fakeRun, _ *harness.Summary) (bool, error) {
-		runs++
-		if runs > 1000 {
+	s.Runner.Executor = fakeRuns(func(c fakeRun, _ *runs.Summary) (bool, error) {
+		count++
+		if count > 1000 {
 			return false, errors.New("the search does not terminate")
 		}
 		return c.has("partition isolate(store(1))") && c.Duration >= 25*time.Second, nil
@@ -174,16 +174,16 @@ func TestShrinkFindsTheCulprit(t *testing.T) {
 // TestShrinkEndsWithoutOperations checks that the search terminates if the run has no operations.
 func TestShrinkEndsWithoutOperations(t *testing.T) {
 	t.Parallel()
-	runs := 0
+	count := 0
 	s := fakeOptions(nil)
-	s.Runner.Executor = fakeRuns(func(_ fakeRun, sum *harness.Summary) (bool, error) {
-		runs++
-		sum.Ops = harness.Ops{}
+	s.Runner.Executor = fakeRuns(func(_ fakeRun, sum *runs.Summary) (bool, error) {
+		count++
+		sum.Ops = runs.Ops{}
 		return true, nil
 	})
 	got := mustShrink(t, s, "+0.500s for 1.000s kill all\n", 6*time.Second)
 	require.Empty(t, got.faults)
-	require.Less(t, runs, 50)
+	require.Less(t, count, 50)
 }
 
 // TestShrinkRemovesIneffectiveFaults checks that ineffective faults are removed even if the
@@ -208,7 +208,7 @@ func TestShrinkStopsAtFirstError(t *testing.T) {
 	s := fakeOptions(nil)
 	calls := 0
 	broken := syscall.ENOSPC
-	s.Runner.Executor = fakeRuns(func(fakeRun, *harness.Summary) (bool, error) {
+	s.Runner.Executor = fakeRuns(func(fakeRun, *runs.Summary) (bool, error) {
 		calls++
 		return false, broken
 	})
@@ -220,9 +220,9 @@ func TestShrinkStopsAtFirstError(t *testing.T) {
 func TestLivenessFailuresAreAlike(t *testing.T) {
 	t.Parallel()
 	liveness := []known.Failure{{Follows: true}}
-	serves := &harness.Summary{Verdict: checker.FAIL, Kind: "region does not serve", Failures: liveness}
-	settles := &harness.Summary{Verdict: checker.FAIL, Kind: "cluster does not settle", Failures: liveness}
-	safety := &harness.Summary{Verdict: checker.FAIL, Kind: "ID reused"}
+	serves := &runs.Summary{Verdict: checker.FAIL, Kind: "region does not serve", Failures: liveness}
+	settles := &runs.Summary{Verdict: checker.FAIL, Kind: "cluster does not settle", Failures: liveness}
+	safety := &runs.Summary{Verdict: checker.FAIL, Kind: "ID reused"}
 	require.True(t, failsAlike(serves, settles))
 	require.False(t, failsAlike(serves, safety))
 }
@@ -234,7 +234,7 @@ func findingsOf(anomaly string) []known.Failure {
 
 // shrinkPuts shrinks a run of two faults and 1,000 puts, one to each of the keys "0" to "999". anomaly
 // returns the anomaly of a scripted run with the given keys, or "" if it passes.
-func shrinkPuts(t *testing.T, anomaly func(c fakeRun, keys []string) string) (best fakeRun, runs int) {
+func shrinkPuts(t *testing.T, anomaly func(c fakeRun, keys []string) string) (best fakeRun, count int) {
 	t.Helper()
 	first := fakeFailure("+1.000s for 1.000s kill all\n+5.000s for 1.000s kill store(2)", 10*time.Second)
 	first.Failures = findingsOf("lost write")
@@ -249,8 +249,8 @@ func shrinkPuts(t *testing.T, anomaly func(c fakeRun, keys []string) string) (be
 	}
 
 	d := fakeOptions(nil)
-	d.Runner.Executor = fakeRuns(func(c fakeRun, sum *harness.Summary) (bool, error) {
-		runs++
+	d.Runner.Executor = fakeRuns(func(c fakeRun, sum *runs.Summary) (bool, error) {
+		count++
 		if c.Script == nil {
 			return false, nil
 		}
@@ -262,7 +262,7 @@ func shrinkPuts(t *testing.T, anomaly func(c fakeRun, keys []string) string) (be
 	})
 	small, _, err := Run(t.Context(), first, d)
 	require.NoError(t, err)
-	return parseFakeRun(small.Config), runs
+	return parseFakeRun(small.Config), count
 }
 
 func keysOf(c fakeRun) []string {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -32,7 +32,7 @@ func (r failedRun) cuts() (all []candidate) {
 }
 
 // window returns c with the part of its fault phase between from and to, whose times then count from
-// from. A fault that overlaps an end of the window is cut to fit. The run lasts at least harness.DurationMin.
+// from. A fault that overlaps an end of the window is cut to fit. The run lasts at least runs.DurationMin.
 func (c candidate) window(from, to time.Duration) candidate {
 	var faults nemesis.Schedule
 	for _, e := range c.plan.Schedule {
@@ -48,7 +48,7 @@ func (c candidate) window(from, to time.Duration) candidate {
 		faults = append(faults, e)
 	}
 	c.plan.Schedule = faults
-	c.Duration = max(harness.DurationMin, to-from)
+	c.Duration = max(runs.DurationMin, to-from)
 	if c.Script == nil {
 		return c
 	}
@@ -81,7 +81,7 @@ func (r failedRun) shorterWindows() (all []candidate) {
 		end = r.failedAfter().Truncate(time.Millisecond)
 	}
 	lengths := xslices.Map(windowSixteenths, func(n time.Duration) time.Duration {
-		return max(harness.DurationMin, (end * n / 16).Truncate(time.Millisecond))
+		return max(runs.DurationMin, (end * n / 16).Truncate(time.Millisecond))
 	})
 	for _, length := range slices.Compact(lengths) {
 		if length >= end {
@@ -172,7 +172,7 @@ func (c candidate) withPausesUpTo(limit time.Duration) candidate {
 		faults[i].For -= saved[e.At+e.For] - saved[e.At]
 	}
 	c.plan.Schedule = faults
-	c.Duration = max(harness.DurationMin, c.Duration-saved[c.Duration])
+	c.Duration = max(runs.DurationMin, c.Duration-saved[c.Duration])
 	if c.Script == nil {
 		return c
 	}

@@ -36,8 +36,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -45,15 +45,15 @@ import (
 // Options configures Run.
 type Options struct {
 	// Runner performs the runs.
-	Runner harness.Runner
+	Runner runs.Runner
 	// Budget limits the sum of Summary.Cost over the attempts, which may exceed it by a few runs.
 	Budget time.Duration
 	// Passes shrink the system's own options.
-	Passes []harness.ShrinkPass
+	Passes []runs.ShrinkPass
 	// Status, if not nil, receives the progress.
 	Status func(text string)
 	// Inspect, if not nil, adds details such as messages to the files of the smaller run.
-	Inspect func(context.Context, *harness.Summary) error
+	Inspect func(context.Context, *runs.Summary) error
 }
 
 // Effort describes the attempts of a call of Run.
@@ -69,7 +69,7 @@ type Effort struct {
 	InternalError string
 	// Other is the smallest attempt that has failed a check which the original run has not, or nil. It
 	// may show another bug. Its files are in the subdirectory OtherFailureDir of the original run.
-	Other *harness.Summary
+	Other *runs.Summary
 }
 
 // Run searches for the smallest run that fails in the same way as original, which a Runner must have
@@ -79,7 +79,7 @@ type Effort struct {
 //
 // Run returns a usage error unless the verdict of original is FAIL. If a smaller simulated run does
 // not fail again when it is repeated, the system is not deterministic, and Run returns an error.
-func Run(ctx context.Context, original *harness.Summary, opts Options) (*harness.Summary, Effort, error) {
+func Run(ctx context.Context, original *runs.Summary, opts Options) (*runs.Summary, Effort, error) {
 	s := &shrinker{Options: opts, repetitions: map[uint64]uint64{}, irreplaceable: map[randomFault]int{}}
 	small, err := s.run(ctx, original)
 	return small, s.Effort, err
@@ -87,10 +87,10 @@ func Run(ctx context.Context, original *harness.Summary, opts Options) (*harness
 
 // Trim returns the configuration and the plan of a failed run, without what follows its failure by
 // more than lag. It returns an error if the summary's plan is invalid.
-func Trim(s *harness.Summary, lag time.Duration) (harness.Config, nemesis.Plan, error) {
+func Trim(s *runs.Summary, lag time.Duration) (runs.Config, nemesis.Plan, error) {
 	r, err := newFailedRun(s, lag)
 	if err != nil {
-		return harness.Config{}, nemesis.Plan{}, err
+		return runs.Config{}, nemesis.Plan{}, err
 	}
 	c := r.trimmed()
 	c.LastStage = ""
@@ -99,10 +99,10 @@ func Trim(s *harness.Summary, lag time.Duration) (harness.Config, nemesis.Plan, 
 }
 
 // run implements Run.
-func (s *shrinker) run(ctx context.Context, original *harness.Summary) (_ *harness.Summary, err error) {
-	defer harness.RecoverInternal(&err)
+func (s *shrinker) run(ctx context.Context, original *runs.Summary) (_ *runs.Summary, err error) {
+	defer runs.RecoverInternal(&err)
 	if original.Verdict != checker.FAIL {
-		return nil, harness.Usagef("only failed runs can be shrunk, but the verdict was %s", original.Verdict)
+		return nil, runs.Usagef("only failed runs can be shrunk, but the verdict was %s", original.Verdict)
 	}
 	if original.Indivisible {
 		return original, nil
@@ -117,7 +117,7 @@ func (s *shrinker) run(ctx context.Context, original *harness.Summary) (_ *harne
 	s.overhead = max(0, original.Cost()-original.Config.Duration)
 	s.shrink(ctx)
 	if s.Other != nil && original.RunDir != "" && s.err == nil && ctx.Err() == nil {
-		s.err = s.saveOther(ctx, filepath.Join(original.RunDir, harness.OtherFailureDir))
+		s.err = s.saveOther(ctx, filepath.Join(original.RunDir, runs.OtherFailureDir))
 	}
 	if s.err != nil || s.best.summary == original || ctx.Err() != nil {
 		return original, s.err
@@ -127,7 +127,7 @@ func (s *shrinker) run(ctx context.Context, original *harness.Summary) (_ *harne
 	// of being generated, changes the run of a simulated server.
 	c := s.best.summary.Config.WithoutFiles()
 	if original.RunDir != "" {
-		c.Out = filepath.Join(original.RunDir, harness.ShrunkDir)
+		c.Out = filepath.Join(original.RunDir, runs.ShrunkDir)
 		c.FailedOnly = true
 	}
 	small, err := s.confirm(ctx, c)
@@ -158,7 +158,7 @@ func (s *shrinker) saveOther(ctx context.Context, dir string) error {
 
 // confirm repeats the smallest run to write its files. In real time the failure may not recur
 // within the budget; the directory then gets the summary of the earlier failure, for replay.
-func (s *shrinker) confirm(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+func (s *shrinker) confirm(ctx context.Context, c runs.Config) (*runs.Summary, error) {
 	// The first attempt is made even if the budget is spent.
 	for try := 0; try == 0 || (try < wallTries && s.spent < s.Budget); try++ {
 		result, err := s.Runner.Run(ctx, c)
@@ -166,7 +166,7 @@ func (s *shrinker) confirm(ctx context.Context, c harness.Config) (*harness.Summ
 			return result, err
 		}
 		if result.Kind == known.KindInternal {
-			return nil, fmt.Errorf("%w in the smaller run: %s", harness.ErrInternal, result.Reasons[0])
+			return nil, fmt.Errorf("%w in the smaller run: %s", runs.ErrInternal, result.Reasons[0])
 		}
 		if !c.Wall {
 			return nil, fmt.Errorf("a smaller run failed, but its verdict was %s when repeated: "+
@@ -184,28 +184,28 @@ func (s *shrinker) confirm(ctx context.Context, c harness.Config) (*harness.Summ
 }
 
 // saveSummary makes c.Out the directory of an attempt, with only the files that a replay needs.
-func (s *shrinker) saveSummary(c harness.Config, attempt *harness.Summary) error {
-	removeErr := harness.RemoveRun(c.Out)
+func (s *shrinker) saveSummary(c runs.Config, attempt *runs.Summary) error {
+	removeErr := runs.RemoveRun(c.Out)
 	mkdirErr := os.MkdirAll(c.Out, 0o755)
-	scheduleErr := os.WriteFile(filepath.Join(c.Out, harness.ScheduleFile), []byte(c.Schedule), 0o644)
+	scheduleErr := os.WriteFile(filepath.Join(c.Out, runs.ScheduleFile), []byte(c.Schedule), 0o644)
 	recordErr := s.Runner.Record(c, attempt)
 	return errors.Join(removeErr, mkdirErr, scheduleErr, recordErr)
 }
 
 // updateReports describes the search in the reports and issues of the original and the shrunk run.
-func (s *shrinker) updateReports(original, small *harness.Summary) error {
+func (s *shrinker) updateReports(original, small *runs.Summary) error {
 	search := report.Shrinking{Attempts: s.Attempts, TimedOut: s.TimedOut}
 	// The issue of the original run is built from the data of the shrunk one.
-	err := harness.UpdateReport(filepath.Join(original.RunDir, harness.ShrunkDir), func(page *report.Data) {
+	err := runs.UpdateReport(filepath.Join(original.RunDir, runs.ShrunkDir), func(page *report.Data) {
 		page.Shrinking = &search
 	})
 	if err != nil {
 		return err
 	}
-	return harness.UpdateReport(original.RunDir, func(page *report.Data) {
+	return runs.UpdateReport(original.RunDir, func(page *report.Data) {
 		search.RemovedFaults = removedFaults(page.Faults, small.Faults, original.FailureTime().Seconds())
 		page.Shrinking = &search
-		page.Shrunk = &report.Link{Address: harness.ShrunkDir + "/" + harness.ReportFile, Text: Size(small)}
+		page.Shrunk = &report.Link{Address: runs.ShrunkDir + "/" + runs.ReportFile, Text: Size(small)}
 	})
 }
 

@@ -3,7 +3,7 @@ package shrink
 import (
 	"math"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/workloads"
@@ -26,13 +26,13 @@ type size struct {
 }
 
 // sizeOf returns the size of a failed run.
-func sizeOf(s *harness.Summary) size { return sizeUntil(s, s.FailureTime()) }
+func sizeOf(s *runs.Summary) size { return sizeUntil(s, s.FailureTime()) }
 
 // EventsUntilFailure estimates the simulation's events up to the failure of a run.
-func EventsUntilFailure(s *harness.Summary) uint64 { return sizeOf(s).events }
+func EventsUntilFailure(s *runs.Summary) uint64 { return sizeOf(s).events }
 
 // sizeUntil returns the size of a run up to a time.
-func sizeUntil(s *harness.Summary, end world.Time) (z size) {
+func sizeUntil(s *runs.Summary, end world.Time) (z size) {
 	for _, f := range s.Faults {
 		switch {
 		case f.Skipped != "" || f.From() > end:
@@ -84,7 +84,7 @@ func (z size) weight() float64 {
 
 // lengthOf returns the number of faults, actions and requests up to the failure of a run. Of the
 // final reads, it counts only those that the violation cites.
-func lengthOf(s *harness.Summary) int {
+func lengthOf(s *runs.Summary) int {
 	length := xslices.Count(s.Faults, func(f world.FaultRecord) bool {
 		return (f.IsFault() || f.Step > 0) && f.Skipped == "" && f.From() <= s.FailureTime()
 	})
@@ -101,7 +101,7 @@ func lengthOf(s *harness.Summary) int {
 
 // Size describes the size of a run, such as "40 operations and 2 faults". If the clients have sent nothing, it
 // counts what the steps have done before the failure instead.
-func Size(s *harness.Summary) string {
+func Size(s *runs.Summary) string {
 	isAction := func(f world.FaultRecord) bool {
 		return f.Step > 0 && f.Skipped == "" && !f.WasAttempted() && f.From() <= s.FailureTime()
 	}

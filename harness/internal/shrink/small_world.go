@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -34,7 +34,7 @@ var (
 	// worldFaults lists the numbers of the faults.
 	worldFaults = []int{1, 2, 3, 4, 5, 8, 16}
 	// worldWindows lists the lengths of the period before the failure from which the faults come.
-	worldWindows = []time.Duration{300 * time.Millisecond, time.Second, 3 * time.Second, harness.DurationMax}
+	worldWindows = []time.Duration{300 * time.Millisecond, time.Second, 3 * time.Second, runs.DurationMax}
 	// worldPauses lists limits for the periods without a fault.
 	worldPauses = []time.Duration{50 * time.Millisecond, 200 * time.Millisecond, time.Second}
 )
@@ -109,7 +109,7 @@ func (r failedRun) hasClients() bool {
 
 // noteLead keeps the smallest attempts that have any new failure. One bug often fails several checks,
 // so a variation of such a run may well fail the wanted one.
-func (s *shrinker) noteLead(result *harness.Summary) {
+func (s *shrinker) noteLead(result *runs.Summary) {
 	if !s.sampling || !result.HasNewFailure() || !result.HasRecords() {
 		return
 	}
@@ -220,7 +220,7 @@ func (r failedRun) withLatestStep(rng *rand.Rand) []candidate {
 	if len(steps) == 0 {
 		return nil
 	}
-	c.Duration = xrand.Pick(rng, harness.DurationMin, briefWorkload)
+	c.Duration = xrand.Pick(rng, runs.DurationMin, briefWorkload)
 	stage, found := r.stageOf(r.failingStep())
 	if !found || stage.Step == 0 {
 		c.plan.Steps = append(c.plan.Steps, xrand.Pick(rng, steps...))

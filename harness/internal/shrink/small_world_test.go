@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
@@ -21,7 +21,7 @@ import (
 // that fails at the end of the first race, or "".
 type shardedSystem func(fakeRun) (check string)
 
-func (failure shardedSystem) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+func (failure shardedSystem) Run(ctx context.Context, c runs.Config) (*runs.Summary, error) {
 	run := parseFakeRun(c)
 	check := failure(run)
 	fails := func(_ fakeRun, step nemesis.Step) bool { return step.Name == "race" && check != "" }
@@ -34,20 +34,20 @@ func (failure shardedSystem) Run(ctx context.Context, c harness.Config) (*harnes
 }
 
 // shrink shrinks a run of stormPlan with 16 shards, and also returns the texts of the status.
-func (failure shardedSystem) shrink(t *testing.T, workers int) (_ *harness.Summary, _ Effort, status []string) {
+func (failure shardedSystem) shrink(t *testing.T, workers int) (_ *runs.Summary, _ Effort, status []string) {
 	t.Helper()
 	opts := fakeOptions(nil)
-	opts.Runner = harness.Runner{Executor: failure, Workers: workers}
+	opts.Runner = runs.Runner{Executor: failure, Workers: workers}
 	opts.Budget = 30 * time.Second
 	opts.Status = func(text string) { status = append(status, text) }
-	opts.Passes[0].Small = func(c harness.Config) []harness.Config {
+	opts.Passes[0].Small = func(c runs.Config) []runs.Config {
 		c.Options = map[string]string{"shards": "2"}
-		return []harness.Config{c}
+		return []runs.Config{c}
 	}
-	c := harness.Config{
+	c := runs.Config{
 		Schedule: stormPlan,
 		Options:  map[string]string{"shards": "16"},
-		Files:    harness.Files{Out: t.TempDir()},
+		Files:    runs.Files{Out: t.TempDir()},
 	}
 	first, err := opts.Runner.Run(t.Context(), c.WithDefaults())
 	require.NoError(t, err)
@@ -86,8 +86,8 @@ func TestFailureOfOtherCheckIsSeparate(t *testing.T) {
 	t.Parallel()
 	small, effort, _ := luckyFailure("two leaders").shrink(t, 1 /* workers */)
 	require.Equal(t, "lost region", small.Kind)
-	require.Equal(t, harness.OtherFailureDir, filepath.Base(effort.Other.RunDir))
-	other, err := harness.ReadSummary(effort.Other.RunDir)
+	require.Equal(t, runs.OtherFailureDir, filepath.Base(effort.Other.RunDir))
+	other, err := runs.ReadSummary(effort.Other.RunDir)
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, other.Verdict)
 	require.Equal(t, "two leaders", other.Kind)
@@ -95,9 +95,9 @@ func TestFailureOfOtherCheckIsSeparate(t *testing.T) {
 
 func TestFailureWithSameNameIsNotSeparate(t *testing.T) {
 	t.Parallel()
-	staleRead := func(check string) *harness.Summary {
+	staleRead := func(check string) *runs.Summary {
 		failure := known.Failure{Name: "stale read", Check: check, Status: known.StatusNew}
-		return &harness.Summary{Verdict: checker.FAIL, Kind: check, Failures: known.Failures{failure}}
+		return &runs.Summary{Verdict: checker.FAIL, Kind: check, Failures: known.Failures{failure}}
 	}
 	s := &shrinker{original: failedRun{summary: staleRead("linearizability")}}
 	s.noteOtherFailure(staleRead("log order"))
@@ -106,8 +106,8 @@ func TestFailureWithSameNameIsNotSeparate(t *testing.T) {
 
 func TestFaultsOfStepsJoinTheSchedule(t *testing.T) {
 	t.Parallel()
-	runner := harness.Runner{Executor: luckyFailure("")}
-	first, err := runner.Run(t.Context(), harness.Config{Schedule: stormPlan}.WithDefaults())
+	runner := runs.Runner{Executor: luckyFailure("")}
+	first, err := runner.Run(t.Context(), runs.Config{Schedule: stormPlan}.WithDefaults())
 	require.NoError(t, err)
 	first.Faults[2].Entry = nemesis.NoEntry // as if the step had chosen the kill by itself
 	r, err := newFailedRun(first, 0 /* lag */)
@@ -122,11 +122,11 @@ func TestFaultsOfStepsJoinTheSchedule(t *testing.T) {
 
 func TestSizeIncludesWhatTheFailureNeedsLater(t *testing.T) {
 	t.Parallel()
-	s := &harness.Summary{VirtualS: 3, Ops: harness.Ops{OK: 30}}
+	s := &runs.Summary{VirtualS: 3, Ops: runs.Ops{OK: 30}}
 	s.Times.Failure = secondsToTime(1)
 	late := workloads.Line{At: 2 * time.Second, Result: workloads.CallResult{Ops: 25}}
 	s.Script = &workloads.Script{Lines: []workloads.Line{late}}
-	for lag, want := range map[time.Duration]int{0: 5, harness.DurationMax: 30} {
+	for lag, want := range map[time.Duration]int{0: 5, runs.DurationMax: 30} {
 		r, err := newFailedRun(s, lag)
 		require.NoError(t, err)
 		require.Equal(t, want, r.size.operations)
@@ -150,8 +150,8 @@ func TestProgressNeverGrows(t *testing.T) {
 func TestSmallWorldsRequestTheChangesThatPrecededTheFailure(t *testing.T) {
 	t.Parallel()
 	var generatedFrom []string
-	system := executorFunc(func(ctx context.Context, c harness.Config) (*harness.Summary, error) {
-		isOriginal := c.Schedule == "" && c.Duration == harness.DefaultDuration
+	system := executorFunc(func(ctx context.Context, c runs.Config) (*runs.Summary, error) {
+		isOriginal := c.Schedule == "" && c.Duration == runs.DefaultDuration
 		generated := c
 		if c.Schedule == "" {
 			generatedFrom = append(generatedFrom, c.Nemesis)
@@ -168,17 +168,17 @@ func TestSmallWorldsRequestTheChangesThatPrecededTheFailure(t *testing.T) {
 		return s, err
 	})
 	opts := fakeOptions(nil)
-	opts.Runner = harness.Runner{Executor: system}
-	first, err := opts.Runner.Run(t.Context(), harness.Config{}.WithDefaults())
+	opts.Runner = runs.Runner{Executor: system}
+	first, err := opts.Runner.Run(t.Context(), runs.Config{}.WithDefaults())
 	require.NoError(t, err)
 	_, _, err = Run(t.Context(), first, opts)
 	require.NoError(t, err)
 	require.Contains(t, generatedFrom, "merge", "the user has not allowed splits")
 }
 
-// executorFunc is a harness.Executor.
-type executorFunc func(context.Context, harness.Config) (*harness.Summary, error)
+// executorFunc is a runs.Executor.
+type executorFunc func(context.Context, runs.Config) (*runs.Summary, error)
 
-func (f executorFunc) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+func (f executorFunc) Run(ctx context.Context, c runs.Config) (*runs.Summary, error) {
 	return f(ctx, c)
 }

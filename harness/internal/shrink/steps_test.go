@@ -12,7 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -41,11 +41,11 @@ then race seed(4)
 // true. Each step takes one second, and each run one processor second.
 type steppingSystem func(run fakeRun, step nemesis.Step) (fails bool)
 
-func (fails steppingSystem) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+func (fails steppingSystem) Run(_ context.Context, c runs.Config) (*runs.Summary, error) {
 	run := parseFakeRun(c)
 	now := world.Time(time.Second)
-	s := &harness.Summary{Verdict: checker.OK, Schedule: c.Schedule, ProcessorS: 1}
-	s.Times = harness.Times{FaultsStart: now, FaultsEnd: now.Add(c.Duration)}
+	s := &runs.Summary{Verdict: checker.OK, Schedule: c.Schedule, ProcessorS: 1}
+	s.Times = runs.Times{FaultsStart: now, FaultsEnd: now.Add(c.Duration)}
 	s.Script = &workloads.Script{Version: workloads.ScriptVersion, Origin: now}
 	s.Faults = recordsOf(run.faults, 0, now)
 	now = s.Times.FaultsEnd
@@ -54,7 +54,7 @@ func (fails steppingSystem) Run(_ context.Context, c harness.Config) (*harness.S
 		if step.Concurrent {
 			continue
 		}
-		stage := harness.Stage{Name: step.Name, Step: i + 1, StartS: now.Seconds(), EndS: now.Seconds() + 1}
+		stage := runs.Stage{Name: step.Name, Step: i + 1, StartS: now.Seconds(), EndS: now.Seconds() + 1}
 		s.Stages = append(s.Stages, stage)
 		s.Faults = append(s.Faults, recordsOf(step.Schedule, i+1, now)...)
 		s.Faults = append(s.Faults, stormOf(step, i+1, now)...)
@@ -108,9 +108,9 @@ func stormOf(step nemesis.Step, position int, start world.Time) (actions []world
 }
 
 // shrinkStorm shrinks the run of stormPlan, and returns the result and the finished search.
-func shrinkStorm(t *testing.T, runner harness.Runner, budget time.Duration) (*harness.Summary, Effort) {
+func shrinkStorm(t *testing.T, runner runs.Runner, budget time.Duration) (*runs.Summary, Effort) {
 	t.Helper()
-	first, err := runner.Run(t.Context(), harness.Config{Schedule: stormPlan}.WithDefaults())
+	first, err := runner.Run(t.Context(), runs.Config{Schedule: stormPlan}.WithDefaults())
 	require.NoError(t, err)
 	small, search, err := Run(t.Context(), first, Options{Runner: runner, Budget: budget})
 	require.NoError(t, err)
@@ -124,7 +124,7 @@ func needsThreeActions(_ fakeRun, step nemesis.Step) bool {
 
 func TestShrinkKeepsNeededActions(t *testing.T) {
 	t.Parallel()
-	small, _ := shrinkStorm(t, harness.Runner{Executor: steppingSystem(needsThreeActions)}, time.Hour)
+	small, _ := shrinkStorm(t, runs.Runner{Executor: steppingSystem(needsThreeActions)}, time.Hour)
 	require.Equal(t, "then storm seed(3) only(17,92,147)\n", small.Schedule)
 	require.Empty(t, small.Config.Script.Lines)
 	require.Equal(t, 3, lengthOf(small))
@@ -135,7 +135,7 @@ func TestShrinkFollowsTheFailingRegion(t *testing.T) {
 	system := steppingSystem(func(_ fakeRun, step nemesis.Step) bool {
 		return step.Name == "storm" && step.Performs(failingRegion) && step.Performs(failingRegion+100)
 	})
-	small, _ := shrinkStorm(t, harness.Runner{Executor: system}, 2*time.Second)
+	small, _ := shrinkStorm(t, runs.Runner{Executor: system}, 2*time.Second)
 	actions := slices.DeleteFunc(small.Faults, world.FaultRecord.IsFault)
 	require.Len(t, actions, stormActions/stormRegions, "the second attempt has only that region's actions")
 }
@@ -146,7 +146,7 @@ func TestShrinkKeepsNeededEntriesOfEarlierStep(t *testing.T) {
 	system := steppingSystem(func(run fakeRun, step nemesis.Step) bool {
 		return step.Name == "storm" && slices.ContainsFunc(nemesis.Plan{Steps: run.steps}.Entries(), isKill)
 	})
-	small, _ := shrinkStorm(t, harness.Runner{Executor: system}, time.Hour)
+	small, _ := shrinkStorm(t, runs.Runner{Executor: system}, time.Hour)
 	require.Equal(t, "then race seed(2)\n  +0.100s for 0.100s kill store(1)\nthen storm seed(3) only()\n", small.Schedule)
 }
 
@@ -155,7 +155,7 @@ func TestShrinkTriesOtherSeedsOfStep(t *testing.T) {
 	system := steppingSystem(func(run fakeRun, step nemesis.Step) bool {
 		return step.Name == "storm" && (step.Seed == 5 || len(run.faults) > 0)
 	})
-	small, _ := shrinkStorm(t, harness.Runner{Executor: system}, time.Hour)
+	small, _ := shrinkStorm(t, runs.Runner{Executor: system}, time.Hour)
 	require.Equal(t, "then storm seed(5) only()\n", small.Schedule)
 }
 
@@ -164,8 +164,8 @@ func TestShrinkCutsAnIrreducibleRun(t *testing.T) {
 	system := steppingSystem(func(run fakeRun, step nemesis.Step) bool {
 		return step.Seed == 2 && run.Schedule == stormPlan && run.SecondSeed == 0 && run.Script == nil
 	})
-	runner := harness.Runner{Executor: system}
-	first, err := runner.Run(t.Context(), harness.Config{Schedule: stormPlan}.WithDefaults())
+	runner := runs.Runner{Executor: system}
+	first, err := runner.Run(t.Context(), runs.Config{Schedule: stormPlan}.WithDefaults())
 	require.NoError(t, err)
 	first.VirtualS += 10
 	small, _, err := Run(t.Context(), first, Options{Runner: runner})
@@ -177,13 +177,13 @@ func TestShrinkCutsAnIrreducibleRun(t *testing.T) {
 // text, as that of a simulated server may.
 func TestShrinkKeepsAGeneratedPlanGenerated(t *testing.T) {
 	t.Parallel()
-	runner := harness.Runner{Executor: fakeRuns(func(c fakeRun, s *harness.Summary) (bool, error) {
+	runner := runs.Runner{Executor: fakeRuns(func(c fakeRun, s *runs.Summary) (bool, error) {
 		s.Schedule = "+0.500s for 1.000s kill all\n"
 		s.Times.Failure = world.Time(time.Second)
 		s.VirtualS = 10
 		return c.Schedule == "", nil
 	})}
-	first, err := runner.Run(t.Context(), harness.Config{}.WithDefaults())
+	first, err := runner.Run(t.Context(), runs.Config{}.WithDefaults())
 	require.NoError(t, err)
 	small, _, err := Run(t.Context(), first, Options{Runner: runner})
 	require.NoError(t, err)
@@ -203,8 +203,8 @@ func TestShrinkIsIndependentOfCores(t *testing.T) {
 		return needsThreeActions(run, step) && (run.Schedule == stormPlan || hash%2 == 0)
 	})
 	for _, budget := range []time.Duration{25 * time.Second, time.Hour} {
-		serial, serialSearch := shrinkStorm(t, harness.Runner{Executor: system, Workers: 1}, budget)
-		parallel, parallelSearch := shrinkStorm(t, harness.Runner{Executor: system, Workers: 8}, budget)
+		serial, serialSearch := shrinkStorm(t, runs.Runner{Executor: system, Workers: 1}, budget)
+		parallel, parallelSearch := shrinkStorm(t, runs.Runner{Executor: system, Workers: 8}, budget)
 		require.Equal(t, serial.Config, parallel.Config)
 		require.Equal(t, serialSearch.Attempts, parallelSearch.Attempts)
 	}
@@ -212,7 +212,7 @@ func TestShrinkIsIndependentOfCores(t *testing.T) {
 
 func TestShrinkIsBoundedByProcessorTime(t *testing.T) {
 	t.Parallel()
-	_, search := shrinkStorm(t, harness.Runner{Executor: steppingSystem(needsThreeActions)}, 7*time.Second)
+	_, search := shrinkStorm(t, runs.Runner{Executor: steppingSystem(needsThreeActions)}, 7*time.Second)
 	require.True(t, search.TimedOut)
 	require.Equal(t, 7, search.Attempts)
 }

@@ -12,7 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/txn"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 )
 
@@ -36,7 +36,7 @@ func (cmd *Command) Parse(args []string) error {
 			return err
 		}
 		if cmd.FlagSet.NArg() == 0 {
-			return harness.Usagef("%s takes one argument, a run directory or a case; got 0", args[0])
+			return runs.Usagef("%s takes one argument, a run directory or a case; got 0", args[0])
 		}
 		cmd.inspect.Debugs = args[0] == debugCommand
 		cmd.ReplayPath = cmd.FlagSet.Arg(0)
@@ -46,7 +46,7 @@ func (cmd *Command) Parse(args []string) error {
 		return err
 	}
 	if cmd.FlagSet.NArg() > 0 {
-		return harness.Usagef("unexpected argument %q (only flags are accepted; see -h)", cmd.FlagSet.Arg(0))
+		return runs.Usagef("unexpected argument %q (only flags are accepted; see -h)", cmd.FlagSet.Arg(0))
 	}
 	return nil
 }
@@ -158,7 +158,7 @@ func IsSet(fs *flag.FlagSet, name string) (set bool) {
 func RejectFlags(fs *flag.FlagSet, condition bool, context string, names ...string) (err error) {
 	fs.Visit(func(f *flag.Flag) {
 		if condition && err == nil && slices.Contains(names, f.Name) {
-			err = harness.Usagef("-%s does not apply %s; remove it", f.Name, context)
+			err = runs.Usagef("-%s does not apply %s; remove it", f.Name, context)
 		}
 	})
 	return err

@@ -12,6 +12,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -45,10 +46,10 @@ func (cmd *Command) listFamilies(ctx context.Context) (checker.Verdict, error) {
 
 // probeFaults returns a summary with the available variants and, if the flags request them, the
 // usages. These are known only once the system has started, so it starts in a minimal run.
-func (cmd *Command) probeFaults(ctx context.Context) (*harness.Summary, error) {
+func (cmd *Command) probeFaults(ctx context.Context) (*runs.Summary, error) {
 	c := cmd.Config
-	c.Workload = harness.DefaultWorkload
-	c.Nemesis = harness.DefaultNemesis
+	c.Workload = runs.DefaultWorkload
+	c.Nemesis = runs.DefaultNemesis
 	c.Out = ""
 	c.Duration = time.Millisecond
 	c.ListUsages = cmd.JSON || cmd.Verbose
@@ -62,11 +63,11 @@ func (cmd *Command) probeFaults(ctx context.Context) (*harness.Summary, error) {
 		}
 		return s, nil
 	}
-	if c.System == nil {
-		return new(harness.Summary), nil
+	if cmd.System == nil {
+		return new(runs.Summary), nil
 	}
 
-	run, err := harness.Prepare(c)
+	run, err := harness.Prepare(harness.Config{Config: c, System: cmd.System})
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +82,7 @@ func (cmd *Command) probeFaults(ctx context.Context) (*harness.Summary, error) {
 const familiesWidth = 100
 
 // printFamilies prints one row for each family, given the result of probeFaults.
-func (cmd *Command) printFamilies(s *harness.Summary) {
+func (cmd *Command) printFamilies(s *runs.Summary) {
 	const row = "%-15s  %-26s  %s"
 	fmt.Fprintf(cmd.Stdout, row+"\n", "FAMILY", "EFFECT", "VARIANTS")
 	indent := len(fmt.Sprintf(row, "", "", ""))
@@ -102,7 +103,7 @@ func (cmd *Command) printFamilies(s *harness.Summary) {
 }
 
 // printVariant prints the examples of a variant, or the reason why it has none.
-func (cmd *Command) printVariant(v nemesis.Variant, s *harness.Summary) {
+func (cmd *Command) printVariant(v nemesis.Variant, s *runs.Summary) {
 	usages := xslices.Filter(s.Usages, func(u nemesis.Usage) bool { return u.Variant == v.Name })
 	if len(usages) > 0 && !s.Available.Includes(v.Name) {
 		fmt.Fprintln(cmd.Stdout, usages[0].Unavailable)

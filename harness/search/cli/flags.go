@@ -18,6 +18,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/cases"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -41,12 +42,14 @@ const ListValue = "list"
 // with each run. Flags that are added later belong to the command, and are not recorded.
 func New(name string, fs *flag.FlagSet, c harness.Config) *Command {
 	cmd := &Command{
-		Searcher:  search.New(name, c),
+		Searcher:  search.New(name, c.Config),
+		System:    c.System,
 		FlagSet:   fs,
 		Usage:     "Usage:\n  " + name + " [flags]\n  " + name + " replay DIR [flags]\n",
 		ShortHelp: slices.Clip(shortFlags),
 		options:   FlagsExcept(fs),
 	}
+	cmd.InProcess = func(c runs.Config) (*runs.Summary, error) { return harness.InProcess(cmd.System)(c) }
 	cmd.Defaults = map[string]string{}
 	fs.VisitAll(func(f *flag.Flag) { cmd.Defaults[f.Name] = f.DefValue })
 	cmd.defineRunFlags(fs)
@@ -74,8 +77,8 @@ func (cmd *Command) defineRunFlags(fs *flag.FlagSet) {
 	DefineFlag(fs, "duration", cmd.Duration,
 		"`length` of the period of random faults with which each run begins, on the cluster's clock; "+
 			"the test scenarios that follow inject further faults, and may take much longer",
-		timeFlag(&cmd.Duration, harness.DurationMin, harness.DurationMax))
-	DefineFlag(fs, "clients", cmd.Clients, "`number` of concurrent clients", Number(&cmd.Clients, 1, harness.ClientsMax))
+		timeFlag(&cmd.Duration, runs.DurationMin, runs.DurationMax))
+	DefineFlag(fs, "clients", cmd.Clients, "`number` of concurrent clients", Number(&cmd.Clients, 1, runs.ClientsMax))
 }
 
 // defineSearchFlags defines the flags for searching and shrinking.
@@ -103,7 +106,7 @@ func (cmd *Command) defineSearchFlags(fs *flag.FlagSet) {
 
 // defineOutputFlags defines the flags that determine what is printed and kept.
 func (cmd *Command) defineOutputFlags(fs *flag.FlagSet) {
-	fs.StringVar(&cmd.Out, "out", cmp.Or(cmd.Out, harness.DefaultOut), "output `directory`")
+	fs.StringVar(&cmd.Out, "out", cmp.Or(cmd.Out, runs.DefaultOut), "output `directory`")
 	DefineFlag(fs, "keep", defaultKeep,
 		"`number` of seeds for which the output of passing runs is kept", Number(&cmd.Keep, 0, SeedsMax))
 	fs.BoolVar(&cmd.Verbose, "v", false,
@@ -171,7 +174,7 @@ func (cmd *Command) SetDefault(name string, value any) {
 // it.
 func (cmd *Command) CheckFlags() error {
 	if err := cmd.checkFlags(); err != nil {
-		return harness.Usagef("%w", err)
+		return runs.Usagef("%w", err)
 	}
 	if cmd.ReplayPath != "" {
 		if err := cmd.loadReplay(); err != nil {
@@ -208,7 +211,7 @@ func (cmd *Command) Open(ctx context.Context) error {
 		return err
 	}
 	if err := os.MkdirAll(filepath.Dir(cmd.JUnit), 0o755); err != nil {
-		return harness.Usagef("-junit=%s: %w", cmd.JUnit, err)
+		return runs.Usagef("-junit=%s: %w", cmd.JUnit, err)
 	}
 	if cmd.Prepare != nil {
 		if err := cmd.Prepare(ctx); err != nil {
@@ -230,11 +233,11 @@ func (cmd *Command) Open(ctx context.Context) error {
 // left it.
 func (cmd *Command) checkPrepared() error {
 	if cmd.Repetitions > 1 && !cmd.Wall && cmd.ReplayPath == "" {
-		return harness.Usagef("-repeat does not apply to simulated runs, which are deterministic; use -seeds=%d",
+		return runs.Usagef("-repeat does not apply to simulated runs, which are deterministic; use -seeds=%d",
 			cmd.Repetitions)
 	}
 	if cmd.BaseRevision != "" && cmd.Base == nil {
-		return harness.Usagef("-base does not apply to a system that Ordeal does not build; remove it")
+		return runs.Usagef("-base does not apply to a system that Ordeal does not build; remove it")
 	}
 	return nil
 }
@@ -243,7 +246,7 @@ func (cmd *Command) checkPrepared() error {
 func checkOutDir(dir string) error {
 	for path := dir; path != filepath.Dir(path) && dir != ""; path = filepath.Dir(path) {
 		if info, err := os.Stat(path); err == nil && !info.IsDir() {
-			return harness.Usagef("%s is a file, so the runs cannot be written to %s; choose a directory with -out",
+			return runs.Usagef("%s is a file, so the runs cannot be written to %s; choose a directory with -out",
 				path, dir)
 		}
 	}
@@ -349,10 +352,10 @@ func (cmd *Command) setChecks(value string) error {
 	switch value {
 	case allChecks:
 		cmd.Checks = ""
-	case harness.HistoryChecks:
+	case runs.HistoryChecks:
 		cmd.Checks = value
 	default:
-		return fmt.Errorf("want %s or %s", allChecks, harness.HistoryChecks)
+		return fmt.Errorf("want %s or %s", allChecks, runs.HistoryChecks)
 	}
 	return nil
 }

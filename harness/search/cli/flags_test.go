@@ -16,6 +16,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/internal/toytest"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/phrase"
@@ -159,7 +160,7 @@ func TestHelpOfProgram(t *testing.T) {
 
 func TestInternalErrorIsUnknown(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, cli.ExitInconclusive, cli.Report(search.NewConsole(io.Discard), harness.ErrInternal))
+	require.Equal(t, cli.ExitInconclusive, cli.Report(search.NewConsole(io.Discard), runs.ErrInternal))
 }
 
 // swapless is a toy whose clients declare that they lack compare-and-swap.

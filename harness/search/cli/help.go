@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
@@ -116,14 +116,14 @@ var invalidValue = regexp.MustCompile(`^invalid value "(.*?)" for flag -(\S+): `
 func (l FlagList) UsageError(err error) error {
 	name, isUnknown := strings.CutPrefix(err.Error(), undefinedFlag)
 	if !isUnknown {
-		return harness.Usagef("%w", errors.New(invalidValue.ReplaceAllString(err.Error(), "-$2=$1: ")))
+		return runs.Usagef("%w", errors.New(invalidValue.ReplaceAllString(err.Error(), "-$2=$1: ")))
 	}
 	valid := []string{"-h"}
 	for _, known := range l.Visible().Names() {
 		valid = append(valid, "-"+known)
 	}
 	slices.Sort(valid)
-	return harness.Usagef("unknown flag %s %s", name, phrase.Suggest(name, valid))
+	return runs.Usagef("unknown flag %s %s", name, phrase.Suggest(name, valid))
 }
 
 // commonFlags lists the flags of every Command.

@@ -24,6 +24,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/internal/secret"
 )
@@ -32,6 +33,8 @@ import (
 // searcher's fields, and performs the job that they select.
 type Command struct {
 	*search.Searcher
+	// System is tested in this process, unless the searcher has an Executor. Prepare may replace it.
+	System harness.System
 	// FlagSet holds all flags: the system's, the common ones and the command's.
 	FlagSet *flag.FlagSet
 	// Usage is printed by -h before the flags.
@@ -116,11 +119,11 @@ func Report(c *search.Console, err error) int {
 	}
 	c.Line("ordeal: %v", err)
 	switch {
-	case harness.IsDiskFull(err):
-		c.Line("%s", search.Wrap(harness.DiskFullAdvice, search.LineWidth, 0))
-	case errors.Is(err, harness.ErrInternal):
-		c.Line("%s", search.Wrap(harness.InternalAdvice, search.LineWidth, 0))
-	case harness.IsUsage(err):
+	case runs.IsDiskFull(err):
+		c.Line("%s", search.Wrap(runs.DiskFullAdvice, search.LineWidth, 0))
+	case errors.Is(err, runs.ErrInternal):
+		c.Line("%s", search.Wrap(runs.InternalAdvice, search.LineWidth, 0))
+	case runs.IsUsage(err):
 		return ExitUsage
 	}
 	return ExitInconclusive
@@ -166,7 +169,7 @@ func (cmd *Command) printHelp(list FlagList, full bool) {
 // error is an Exit with the code of its verdict. The first SIGINT or SIGTERM cancels the job's
 // context, so that the job can still report its results.
 func (cmd *Command) Execute() (err error) {
-	defer harness.RecoverInternal(&err)
+	defer runs.RecoverInternal(&err)
 	ctx := context.Background()
 	if err := cmd.Open(ctx); err != nil {
 		if !errors.As(err, new(Exit)) {
@@ -208,8 +211,8 @@ func ProgramName() string {
 	if strings.Contains(os.Args[0], "go-build") {
 		return "go run ."
 	}
-	if strings.HasPrefix(os.Args[0], harness.TestPrefix) {
+	if strings.HasPrefix(os.Args[0], runs.TestPrefix) {
 		return os.Args[0] // `ordeal test` has started this program under that name
 	}
-	return harness.ShellQuote(os.Args[0])
+	return runs.ShellQuote(os.Args[0])
 }

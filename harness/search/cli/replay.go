@@ -4,7 +4,7 @@ import (
 	"flag"
 	"path/filepath"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/internal/delve"
 )
@@ -80,7 +80,7 @@ func (cmd *Command) loadReplay() (err error) {
 			continue
 		}
 		if err := cmd.FlagSet.Set(name, value); err != nil {
-			return harness.Usagef("%s: -%s=%s: %w", filepath.Join(cmd.ReplayPath, harness.SummaryFile), name, value, err)
+			return runs.Usagef("%s: -%s=%s: %w", filepath.Join(cmd.ReplayPath, runs.SummaryFile), name, value, err)
 		}
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/workloads"
 )
@@ -115,7 +115,7 @@ func (s *subtests) applyFilter(filter testFilter) {
 }
 
 // run performs a run in a subtest.
-func (s *subtests) run(c harness.Config, perform func()) {
+func (s *subtests) run(c runs.Config, perform func()) {
 	name := s.name(c.Workload, c.Seed)
 	hasRun := false
 	s.parent.Run(name, func(t *testing.T) {
@@ -145,7 +145,7 @@ func (s *subtests) runCase(ctx context.Context, name string, perform func()) {
 
 // checkRun checks and describes a run in its subtest, which also gets what the search prints about the
 // run. A run without a subtest, such as one without faults that precedes the search, uses the parent test.
-func (s *subtests) checkRun(sum *harness.Summary, finding string) {
+func (s *subtests) checkRun(sum *runs.Summary, finding string) {
 	t := s.runningCase
 	if name := s.name(sum.Workload, sum.Seed); t == nil {
 		t = cmp.Or(s.unfinished[name], s.parent)

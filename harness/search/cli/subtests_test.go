@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 )
@@ -22,7 +23,7 @@ import (
 // toyExecutor performs runs of the toy. Seed 13 never ends, and the seeds 21 to 29 lose data.
 type toyExecutor struct{}
 
-func (toyExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+func (toyExecutor) Run(ctx context.Context, c runs.Config) (*runs.Summary, error) {
 	if c.Seed == 13 {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -30,7 +31,7 @@ func (toyExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 	if c.Seed > 20 && c.Seed < 30 {
 		c.Schedule, c.Duration = "+0.1s for 0.1s kill all\n", 300*time.Millisecond
 	}
-	return harness.Execute(c)
+	return harness.Execute(harness.Config{Config: c, System: toy{}})
 }
 
 // TestToy only runs as a subprocess of the tests below.
@@ -48,7 +49,7 @@ func TestToy(t *testing.T) {
 	cmd.SetTestDefaults()
 	require.NoError(t, cmd.Parse(strings.Fields(flags)))
 	require.NoError(t, cmd.Open(t.Context()))
-	require.NoError(t, cmd.RunSubtests(t.Context(), t, func(t *testing.T, _ *harness.Summary, finding string) {
+	require.NoError(t, cmd.RunSubtests(t.Context(), t, func(t *testing.T, _ *runs.Summary, finding string) {
 		if finding != "" {
 			t.Error(finding)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 )
 
@@ -43,13 +44,13 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 	cmd.Stdout = t.Output()
 	cmd.Console = search.NewConsole(t.Output())
 	cmd.ReplayCommand = func(dir string) string {
-		return flagsVariable + "=" + harness.ShellQuote("replay "+dir) + " " + command
+		return flagsVariable + "=" + runs.ShellQuote("replay "+dir) + " " + command
 	}
 
 	cmd.SetDefault("seeds", seeds)
 	cmd.SetTestDefaults()
 	cmd.SetDefault("shrink", testShrinkBudget)
-	cmd.SetDefault("out", filepath.Join(cmp.Or(c.Out, harness.DefaultOut), t.Name()))
+	cmd.SetDefault("out", filepath.Join(cmp.Or(c.Out, runs.DefaultOut), t.Name()))
 
 	cmd.Job = func(ctx context.Context) (checker.Verdict, error) {
 		// The subtests have reported the failures.
@@ -68,10 +69,10 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 
 // A RunCheck decides whether a run fails its subtest t. finding names the failure of the run. It is
 // "" if the run is OK, or if its failure is known or documented.
-type RunCheck func(t *testing.T, run *harness.Summary, finding string)
+type RunCheck func(t *testing.T, run *runs.Summary, finding string)
 
 // failOnFinding is the RunCheck of Test.
-func failOnFinding(t *testing.T, run *harness.Summary, finding string) {
+func failOnFinding(t *testing.T, run *runs.Summary, finding string) {
 	if finding != "" {
 		t.Errorf("%s: %s", run.Verdict, finding)
 	}

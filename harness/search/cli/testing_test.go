@@ -14,6 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 )
 
@@ -44,8 +45,8 @@ func TestTestShrinksFirstFailure(t *testing.T) {
 	_, text, _ = strings.Cut(text, "shrunk to")
 	words := regexp.MustCompile(`replay: ORDEAL_FLAGS='(.*)' go test -run '(.*)'`).FindStringSubmatch(text)
 	require.NotNil(t, words)
-	small, err := os.ReadFile(filepath.Join(dir, "out/TestLosesData/register-1", harness.ShrunkDir,
-		harness.SummaryFile))
+	small, err := os.ReadFile(filepath.Join(dir, "out/TestLosesData/register-1", runs.ShrunkDir,
+		runs.SummaryFile))
 	require.NoError(t, err)
 	replayed := run(words[2], words[1]+" -v")
 	require.Contains(t, string(small), regexp.MustCompile(`trace (\w+)`).FindStringSubmatch(replayed)[1])
@@ -64,10 +65,10 @@ func TestKnownFailurePassesGoTest(t *testing.T) {
 		System:    toy{AnyReads: true},
 		Nemesis:   "partition",
 		Duration:  time.Second,
-		Observers: harness.Observers{Known: []known.Rule{{Pattern: "."}}},
-		Files:     harness.Files{Out: out},
+		Observers: runs.Observers{Known: []known.Rule{{Pattern: "."}}},
+		Files:     runs.Files{Out: out},
 	}, 1)
-	s, err := harness.ReadSummary(filepath.Join(out, t.Name(), "register-1"))
+	s, err := runs.ReadSummary(filepath.Join(out, t.Name(), "register-1"))
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, s.Verdict)
 }

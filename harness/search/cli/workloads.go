@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/internal/phrase"
 	"ordeal/workloads"
@@ -23,10 +23,9 @@ func (cmd *Command) OmitUnsupported(ctx context.Context) error {
 	if cmd.Workload != allWorkloads || cmd.ReplayPath != "" || cmd.Nemesis == ListValue {
 		return nil
 	}
-	s, err := cmd.Run(ctx, harness.Config{
-		System:       cmd.System,
+	s, err := cmd.Run(ctx, runs.Config{
 		Wall:         cmd.Wall,
-		Workload:     harness.DefaultWorkload,
+		Workload:     runs.DefaultWorkload,
 		Nemesis:      search.NoFaults,
 		Seed:         cmd.Seed,
 		Duration:     time.Millisecond,

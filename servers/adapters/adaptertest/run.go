@@ -12,6 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/sandbox"
 	"ordeal/servers"
 	"ordeal/servers/internal/assembly"
@@ -99,10 +100,10 @@ func start(t *testing.T, cfg assembly.Config) cluster {
 	run, err := harness.Prepare(harness.Config{
 		System:   c.System,
 		Wall:     true,
-		Workload: harness.DefaultWorkload,
+		Workload: runs.DefaultWorkload,
 		Nemesis:  "none",
 		Schedule: "then check-setup",
-		Files:    harness.Files{Out: out},
+		Files:    runs.Files{Out: out},
 	})
 	require.NoError(t, err)
 	c.run = run
@@ -111,7 +112,7 @@ func start(t *testing.T, cfg assembly.Config) cluster {
 		if !t.Failed() {
 			return
 		}
-		lines, _ := harness.ReadLogs(os.DirFS(out)) // the logs only help to explain a failure
+		lines, _ := runs.ReadLogs(os.DirFS(out)) // the logs only help to explain a failure
 		for _, line := range lines[max(0, len(lines)-logLinesShown):] {
 			t.Log(line)
 		}

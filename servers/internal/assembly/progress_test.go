@@ -18,6 +18,7 @@ import (
 	"ordeal/checker/availability"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/servers"
 	"ordeal/servers/internal/fake"
 	"ordeal/servers/internal/wait"
@@ -95,7 +96,7 @@ var errReadOnly = workloads.NoEffect(errors.New("read-only"))
 
 // requireOutage performs a run with the adapter's own clients. want is a pattern for its outage, or "" if
 // the run must pass, or known.KindGap if it must be INCONCLUSIVE.
-func requireOutage(t *testing.T, a servers.Adapter, want string) *harness.Summary {
+func requireOutage(t *testing.T, a servers.Adapter, want string) *runs.Summary {
 	t.Helper()
 	cfg := shardedConfig(a, "")
 	cfg.System = New(Config{Adapter: a, Nodes: 5, Network: fake.NewNetwork, WrapBackend: fake.Idle, Timeout: time.Second})

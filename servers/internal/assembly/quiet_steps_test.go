@@ -14,6 +14,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/servers"
@@ -69,14 +70,16 @@ func inMemoryConfig(quirk, families string) harness.Config {
 		Network:     fake.NewNetwork,
 		WrapBackend: fake.Idle,
 	})
-	return harness.Config{
+	cfg := harness.Config{
 		System:   inMemorySystem{System: system, data: map[string]workloads.Value{}},
 		Wall:     true,
 		Nemesis:  families,
 		Duration: time.Second,
 		Clients:  1,
 		Knobs:    workloads.Knobs{Rate: 20},
-	}.WithDefaults()
+	}
+	cfg.Config = cfg.WithDefaults()
+	return cfg
 }
 
 func TestRequestedFaultsSelectQuietSteps(t *testing.T) {
@@ -139,7 +142,7 @@ func TestQuietStepsReportTheirActions(t *testing.T) {
 			require.Equal(t, world.NodeDown, i.Kind)
 			require.Less(t, i.To(), s.Times.Failure)
 		}
-		issue, err := os.ReadFile(filepath.Join(cfg.Out, harness.IssueFile))
+		issue, err := os.ReadFile(filepath.Join(cfg.Out, runs.IssueFile))
 		require.NoError(t, err)
 		require.Regexp(t, `(?s)then new-member.*removes n\d, wipes its data.*FAILURE`, string(issue))
 	})

@@ -23,6 +23,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	_ "ordeal/internal/testutil" // tunes the heap
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
@@ -299,7 +300,7 @@ func shardedConfig(a servers.Adapter, schedule string) harness.Config {
 		Network:     fake.NewNetwork,
 		WrapBackend: fake.Idle,
 	})
-	return harness.Config{
+	cfg := harness.Config{
 		System:   inMemorySystem{System: system, data: map[string]workloads.Value{}},
 		Wall:     true,
 		Nemesis:  "none",
@@ -307,11 +308,13 @@ func shardedConfig(a servers.Adapter, schedule string) harness.Config {
 		Duration: faultsTime,
 		Clients:  1,
 		Knobs:    workloads.Knobs{Rate: 20},
-	}.WithDefaults()
+	}
+	cfg.Config = cfg.WithDefaults()
+	return cfg
 }
 
 // execute performs a run that must have no error.
-func execute(t *testing.T, cfg harness.Config) *harness.Summary {
+func execute(t *testing.T, cfg harness.Config) *runs.Summary {
 	t.Helper()
 	s, err := harness.Execute(cfg)
 	require.NoError(t, err)
@@ -319,7 +322,7 @@ func execute(t *testing.T, cfg harness.Config) *harness.Summary {
 }
 
 // allChanges counts the changes of a run, whether or not its client has observed them.
-func allChanges(s *harness.Summary) map[world.ChangeKind]int {
+func allChanges(s *runs.Summary) map[world.ChangeKind]int {
 	all := maps.Clone(s.Changes)
 	for kind, n := range s.Unobserved {
 		all[kind] += n
@@ -453,7 +456,7 @@ func TestMalformedShardsAreASetupError(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		_, err := harness.Execute(shardedConfig(rangeSystem("responds with nonsense"), ""))
-		require.True(t, harness.IsUsage(err))
+		require.True(t, runs.IsUsage(err))
 		require.ErrorContains(t, err, "malformed list of shards: <html>")
 
 		a := rangeSystem("none")
@@ -514,7 +517,7 @@ func TestIssueShowsAMove(t *testing.T) {
 		cfg := shardedConfig(slotSystem("loses a shard"), "+1s move region(0) pick(0) to(0) hold(0.1s)")
 		cfg.Out = t.TempDir()
 		require.Equal(t, checker.FAIL, execute(t, cfg).Verdict)
-		issue, err := os.ReadFile(filepath.Join(cfg.Out, harness.IssueFile))
+		issue, err := os.ReadFile(filepath.Join(cfg.Out, runs.IssueFile))
 		require.NoError(t, err)
 		require.Regexp(t, `moves slot \d+ \(key ".+"\) from region \d to region \d`, string(issue))
 	})
@@ -550,7 +553,7 @@ func TestInterruptedMoveImpairsUntilItsRepair(t *testing.T) {
 		a := slotSystem("cannot copy", servers.TransferShard)
 		s := execute(t, shardedConfig(a, interruptedMove+"then contention seed(1)"))
 		require.Equal(t, checker.OK, s.Verdict, s.Reasons)
-		repair := xslices.Find(s.Stages, func(s harness.Stage) bool { return s.Name == "repair of shards" })
+		repair := xslices.Find(s.Stages, func(s runs.Stage) bool { return s.Name == "repair of shards" })
 		require.Len(t, s.Faults[0].Impairments, 1)
 		require.InDelta(t, repair.EndS, s.Faults[0].Impairments[0].ToS, 0.2)
 	})
@@ -602,7 +605,7 @@ func TestServiceNamedLikeANode(t *testing.T) {
 		require.Equal(t, []string{"kill s3", "kill s3", "kill n2", "kill node 6"}, xslices.Map(s.Faults, world.FaultRecord.Title))
 		require.Equal(t, "s3 down; s3 restarted", s.Faults[0].Evidence)
 		require.Equal(t, []world.NodeID{6}, s.Faults[0].Nodes)
-		page, err := os.ReadFile(filepath.Join(cfg.Out, harness.ReportFile))
+		page, err := os.ReadFile(filepath.Join(cfg.Out, runs.ReportFile))
 		require.NoError(t, err)
 		require.Contains(t, string(page), "kill s3")
 		require.NotContains(t, string(page), "kill n3")
@@ -648,7 +651,7 @@ func TestOpeningChangesTheShards(t *testing.T) {
 }
 
 // dueStates returns the state of each due check of a run, by its name.
-func dueStates(s *harness.Summary) map[string]checker.CheckState {
+func dueStates(s *runs.Summary) map[string]checker.CheckState {
 	states := map[string]checker.CheckState{}
 	for _, c := range s.Due {
 		states[c.Name] = c.State

@@ -12,6 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/servers"
@@ -46,8 +47,8 @@ func TestEveryPlanHasARaceAndAContention(t *testing.T) {
 }
 
 // stageOf returns the position of a stage that the run must have had.
-func stageOf(t *testing.T, s *harness.Summary, name string) int {
-	i := slices.IndexFunc(s.Stages, func(stage harness.Stage) bool { return stage.Name == name })
+func stageOf(t *testing.T, s *runs.Summary, name string) int {
+	i := slices.IndexFunc(s.Stages, func(stage runs.Stage) bool { return stage.Name == name })
 	require.GreaterOrEqual(t, i, 0, "%s is not among %v", name, s.Stages)
 	return i
 }
@@ -109,7 +110,7 @@ func TestHistoryChecksMuteThoseOfShards(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cfg := shardedConfig(rangeSystem("forgets its epochs"), "+1s split region(0)\nthen contention seed(1)")
-		cfg.Checks = harness.HistoryChecks
+		cfg.Checks = runs.HistoryChecks
 		s := execute(t, cfg)
 		require.Equal(t, checker.OK, s.Verdict, s.Reasons)
 		stageOf(t, s, "contention")

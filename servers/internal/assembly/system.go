@@ -11,6 +11,7 @@ import (
 	"ordeal/checker/txn"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/nemesis/target"
 	"ordeal/servers"
 	"ordeal/servers/internal/healthy"
@@ -40,7 +41,7 @@ type System struct {
 	check *setup.Check
 	// setupCheckedAt is the time at which the check of the setup began, or 0.
 	setupCheckedAt world.Time
-	// isMuted is set if the results of the checks do not count; see harness.HistoryChecks.
+	// isMuted is set if the results of the checks do not count; see runs.HistoryChecks.
 	isMuted bool
 }
 
@@ -89,12 +90,12 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	if adapter, ok := servers.As[servers.Shards](s.cfg.Adapter); ok {
 		s.shards, err = shards.NewTracker(s.Cluster, s.Params(), adapter, machines.NodesOf(s.AllStores()), s.findings)
 		if err != nil {
-			return harness.Usagef("%w", err)
+			return runs.Usagef("%w", err)
 		}
 		s.SetShards(s.shards)
 		keys = s.shards
 	}
-	s.suite = healthy.NewSuite(s.Cluster, keys, s.findings, harness.WorkloadSeed(testbed.Seed, testbed.Workload.Name))
+	s.suite = healthy.NewSuite(s.Cluster, keys, s.findings, runs.WorkloadSeed(testbed.Seed, testbed.Workload.Name))
 	s.check = setup.NewCheck(s.Cluster, s.suite, testbed.Now)
 	return s.Cluster.Start()
 }
@@ -114,7 +115,7 @@ func (s *System) Extend(run *harness.Handle) harness.Extension {
 	if setup.IsPlanned(run.Config()) {
 		return harness.Extension{Start: harness.Phase{harness.Steps{s.setupStep(run), s.check.ElectionStep(run)}}}
 	}
-	s.isMuted = run.Config().Checks == harness.HistoryChecks
+	s.isMuted = run.Config().Checks == runs.HistoryChecks
 	suite := s.suite.Parts(run)
 	var sharded shards.Parts
 	if s.shards != nil {
@@ -236,7 +237,7 @@ func (s *System) AddCircumstances(c *known.Circumstances) { s.Reporter.AddCircum
 func (s *System) AddToReport(page *report.Data) { s.Reporter.AddToReport(page) }
 
 // AddToSummary implements harness.Reporter. Summary.Details receives the setup.Facts.
-func (s *System) AddToSummary(sum *harness.Summary) {
+func (s *System) AddToSummary(sum *runs.Summary) {
 	s.Reporter.AddToSummary(sum)
 	facts := setup.Facts{StartFacts: s.Startup.Facts()}
 	if s.suite != nil {

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/simproc/toolchain"
 )
 
@@ -36,7 +36,7 @@ var blocksHookSource string
 
 // Blocks returns the blocks that an executable records, ordered by package. It returns none unless
 // Build has instrumented the executable; see Program.RecordsBlocks.
-func Blocks(executable string) (blocks []harness.Block, err error) {
+func Blocks(executable string) (blocks []runs.Block, err error) {
 	text, err := os.ReadFile(executable + blocksSuffix)
 	if os.IsNotExist(err) {
 		return nil, nil
@@ -83,7 +83,7 @@ var (
 // records it, and those blocks. source is the path from which the text was read. first is the number of
 // blocks in the package's earlier files. Line numbers do not change. A generated file is returned as it is.
 func markBlocks(tool string, p toolchain.Package, file, source string, text []byte, first int) (
-	marked []byte, blocks []harness.Block, err error,
+	marked []byte, blocks []runs.Block, err error,
 ) {
 	if generatedPattern.Match(text) {
 		return text, nil, nil
@@ -110,7 +110,7 @@ func markBlocks(tool string, p toolchain.Package, file, source string, text []by
 		from := number(position[1])
 		to := number(position[2])
 		columns := number(position[3])
-		b := harness.Block{
+		b := runs.Block{
 			File:       path.Join(p.ImportPath, file),
 			Range:      fmt.Sprintf("%d.%d,%d.%d", from, columns&0xffff, to, columns>>16),
 			Statements: number(statements[i][1]),

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/simproc/toolchain"
 )
 
@@ -31,9 +31,9 @@ func (p Program) explainOldGo(err error) error {
 	}
 	required := m[1]
 	running := m[2]
-	command := "GOTOOLCHAIN=" + toolchainFor("go"+required) + " " + harness.Command()
+	command := "GOTOOLCHAIN=" + toolchainFor("go"+required) + " " + runs.Command()
 	for _, arg := range os.Args[1:] {
-		command += " " + harness.ShellQuote(arg)
+		command += " " + runs.ShellQuote(arg)
 	}
 	return fmt.Errorf("%s %w: %s or later, but this is %s. This command downloads and uses one:\n  %s",
 		p.title(), ErrOldGo, required, running, command)

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/simproc/toolchain"
 )
@@ -55,7 +55,7 @@ type instrumentation struct {
 	// failpoints holds the names of the failpoints.
 	failpoints []string
 	// blocks lists the blocks that the program records.
-	blocks []harness.Block
+	blocks []runs.Block
 }
 
 // instrument returns the changes that make the program's failpoints call the hook, make its
@@ -112,7 +112,7 @@ func (in *instrumentation) rewrite(p toolchain.Package, recordsBlocks bool) (map
 		text := original
 		// Blocks come first, so that their positions are those of the original.
 		if recordsBlocks && !slices.Contains(p.CgoFiles, file) {
-			var blocks []harness.Block
+			var blocks []runs.Block
 			text, blocks, err = markBlocks(in.coverTool, p, file, source, text, len(in.blocks)-first)
 			if err != nil {
 				return nil, err

@@ -15,7 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/simproc/toolchain"
 )
 
@@ -138,7 +138,7 @@ func (p Program) build(o toolchain.Options, simulated bool, status io.Writer) er
 
 	// The lists come first, so that a process that sees the executable also sees them.
 	failpointsErr := os.WriteFile(installed+failpointsSuffix, []byte(strings.Join(in.failpoints, "\n")), 0o644)
-	blocksErr := harness.ReplaceFile(installed+blocksSuffix, func(w io.Writer) error {
+	blocksErr := runs.ReplaceFile(installed+blocksSuffix, func(w io.Writer) error {
 		return json.NewEncoder(w).Encode(in.blocks)
 	})
 	renameErr := os.Rename(o.Out, installed)

@@ -224,7 +224,7 @@ func (o *operations) restore() error {
 	return fmt.Errorf("%w: %w", harness.ErrViolated, err)
 }
 
-// addReached adds the number of successes of each kind of operation to harness.Summary.Reached.
+// addReached adds the number of successes of each kind of operation to runs.Summary.Reached.
 func (o *operations) addReached(reached map[string]uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -36,7 +36,7 @@ type Suite struct {
 	coverage viewCoverage
 }
 
-// NewSuite returns the suite of a run. shards may be nil. seed is the result of harness.WorkloadSeed.
+// NewSuite returns the suite of a run. shards may be nil. seed is the result of runs.WorkloadSeed.
 func NewSuite(cluster *machines.Cluster, shards ShardKeys, log *violations.Log, seed uint64) *Suite {
 	s := &Suite{cluster: cluster, params: cluster.Params(), shards: shards, findings: log}
 	s.operations = newOperations(s, seed)
@@ -133,7 +133,7 @@ func (s *Suite) Perform(m *machines.Machine, op servers.Operation) error {
 	return err
 }
 
-// AddReached adds the number of successes of each kind of operation to harness.Summary.Reached.
+// AddReached adds the number of successes of each kind of operation to runs.Summary.Reached.
 func (s *Suite) AddReached(reached map[string]uint64) { s.operations.addReached(reached) }
 
 // Close stops the generated operations, and closes their generator.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/servers"
 )
@@ -45,9 +45,9 @@ func (s *Suite) noteCompared(views []servers.View) {
 	c.hasCompared, c.unseen = true, unseen
 }
 
-// ViewWarnings returns a harness.WeakRun warning for each view or field that the comparisons have lacked.
+// ViewWarnings returns a runs.WeakRun warning for each view or field that the comparisons have lacked.
 func (s *Suite) ViewWarnings() []string {
 	s.coverage.mu.Lock()
 	defer s.coverage.mu.Unlock()
-	return xslices.Map(s.coverage.unseen, func(text string) string { return harness.WeakRun + text })
+	return xslices.Map(s.coverage.unseen, func(text string) string { return runs.WeakRun + text })
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/servers"
 	"ordeal/servers/internal/fake"
 	"ordeal/servers/internal/machines/machinestest"
@@ -76,7 +76,7 @@ func TestViewsWithoutAFieldMakeARunWeak(t *testing.T) {
 	s := &Suite{}
 	require.Empty(t, s.ViewWarnings(), "the run has ended before its comparison")
 	s.noteCompared([]servers.View{{Name: "status"}})
-	require.Equal(t, []string{harness.WeakRun + "no view had a field to compare"}, s.ViewWarnings())
+	require.Equal(t, []string{runs.WeakRun + "no view had a field to compare"}, s.ViewWarnings())
 	s.noteCompared([]servers.View{{Name: "status", Fields: map[string]string{"term": "1"}}})
 	s.noteCompared(nil)
 	require.Empty(t, s.ViewWarnings())

@@ -150,7 +150,7 @@ func (c *clientProcesses) Stderr() []byte {
 	return all
 }
 
-// AddReached adds the number of lines that have matched each milestone to harness.Summary.Reached.
+// AddReached adds the number of lines that have matched each milestone to runs.Summary.Reached.
 // It must follow Stop.
 func (c *clientProcesses) AddReached(reached map[string]uint64) {
 	c.mu.Lock()

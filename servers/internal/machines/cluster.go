@@ -14,6 +14,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/secret"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
@@ -114,7 +115,7 @@ type Cluster struct {
 	// Reporter describes the run once it has ended.
 	Reporter *reporter
 	// RunConfig lists the gaps that the user accepts. It must be set before the first call of Aborted.
-	RunConfig harness.Config
+	RunConfig runs.Config
 
 	cfg Config
 	// params is complete once Prepare has been called.
@@ -201,7 +202,7 @@ func (s *Cluster) Prepare(run Run) error {
 	}
 	s.state.Net = net
 	s.run = run
-	s.params.StartTimeout = cmp.Or(run.StartTimeout, harness.DefaultStartTimeout)
+	s.params.StartTimeout = cmp.Or(run.StartTimeout, runs.DefaultStartTimeout)
 	s.params.RecoveryLimit = cmp.Or(run.RecoveryTimeout, harness.RecoveryTimeout)
 	s.settings = tuning.Choose(s.cfg.Settings, run.Seed, run.Workload)
 
@@ -217,7 +218,7 @@ func (s *Cluster) Prepare(run Run) error {
 	s.links = newLinks(net, targetNodes(s.nodes))
 	s.state.Resources = &live.Resources{IsCut: s.links.isCut}
 	if s.resizer, err = newResizer(s); err != nil {
-		return harness.Usagef("%w", err)
+		return runs.Usagef("%w", err)
 	}
 	return nil
 }
@@ -359,7 +360,7 @@ func (s *Cluster) Stop() error {
 	s.state.Clients.Stop()
 	s.clientFaults.end()
 	if stderr := s.state.Clients.Stderr(); s.run.Out != "" && len(stderr) > 0 {
-		errs = append(errs, os.WriteFile(filepath.Join(s.run.Out, harness.ClientsFile), secret.Bytes(stderr), 0o644))
+		errs = append(errs, os.WriteFile(filepath.Join(s.run.Out, runs.ClientsFile), secret.Bytes(stderr), 0o644))
 	}
 	s.crashes.End()
 	s.commands.End()
@@ -378,7 +379,7 @@ func (s *Cluster) Stop() error {
 
 	for _, m := range s.nodes {
 		if s.run.Out != "" && s.cfg.Simulation == nil {
-			logsDir := filepath.Join(s.run.Out, m.Name+harness.LogsSuffix)
+			logsDir := filepath.Join(s.run.Out, m.Name+runs.LogsSuffix)
 			errs = append(errs, serverlog.CopyFiles(m.Dir, logsDir))
 		}
 		errs = append(errs, m.log.Close())

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/servers/internal/serverlog"
 	"ordeal/servers/internal/violations"
@@ -226,7 +226,7 @@ func describeExit(node, status string, output []string, words serverlog.LastWord
 // describePanic returns the incident for the lines of a panic, the first of which has its message.
 func describePanic(node string, stack []string) (in incident) {
 	in.Stack = filePattern.ReplaceAllString(strings.Join(stack, "\n"), "\t$0") + "\n"
-	in.Check = cmp.Or(harness.PanicSite(in.Stack), known.KindPanic+": "+serverlog.PlainWords(stack[0]))
+	in.Check = cmp.Or(runs.PanicSite(in.Stack), known.KindPanic+": "+serverlog.PlainWords(stack[0]))
 	message := strings.TrimPrefix(stack[0], "panic: ")
 	in.Heading = "Panic on " + node
 	in.Headline = in.Heading + ": " + phrase.Clip(message, violations.HeadlineMax)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
@@ -206,7 +206,7 @@ func (f *failpoints) countReached() map[string]uint64 {
 	defer f.mu.Unlock()
 	for _, point := range f.Failpoints() {
 		for _, m := range f.cluster.nodes {
-			counts[harness.FailpointPrefix+point] += f.reached[nodePoint{node: m, point: point}]
+			counts[runs.FailpointPrefix+point] += f.reached[nodePoint{node: m, point: point}]
 		}
 	}
 	return counts

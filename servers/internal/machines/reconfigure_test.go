@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/nemesis/target"
 	"ordeal/servers"
 	"ordeal/servers/internal/tuning"
@@ -79,8 +79,8 @@ func TestOnlyPinsPreventChanges(t *testing.T) {
 	changes := func(s servers.Settings) []target.SettingChange {
 		return reconfigurations{stoppedSystem(t, s)}.Reconfigure([]world.NodeID{1}, 0)
 	}
-	prescribed := harness.Config{Settings: map[string]string{"cipher": "chacha"}}
-	pinned := harness.Config{Options: map[string]string{tuning.Option: "cipher=chacha"}}
+	prescribed := runs.Config{Settings: map[string]string{"cipher": "chacha"}}
+	pinned := runs.Config{Options: map[string]string{tuning.Option: "cipher=chacha"}}
 	require.Equal(t, "cipher from chacha to aes", changes(tuning.PinnedFor(cipherSettings(), prescribed))[0].String())
 	require.Empty(t, changes(tuning.PinnedFor(cipherSettings(), pinned)))
 	for _, pin := range []string{servers.Default, "cipher=chacha"} {

@@ -13,8 +13,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
@@ -40,7 +40,7 @@ func describeOwnIDs(nodes []*Machine) string {
 var PowerLosses = nemesis.Selection{"kill", "crash"}
 
 // Gaps returns a gap if power losses could not undo some writes.
-func (r *reporter) Gaps() []harness.Gap {
+func (r *reporter) Gaps() []runs.Gap {
 	var notes []string
 	for _, m := range r.cluster.nodes {
 		if b, ok := m.backend.(*backend.Local); ok {
@@ -55,7 +55,7 @@ func (r *reporter) Gaps() []harness.Gap {
 		notes = append(notes[:diskNotesMax], fmt.Sprintf("and %d more", more))
 	}
 	reason := "a power loss cannot undo some writes: " + strings.Join(notes, "; ")
-	return []harness.Gap{{Name: harness.GapUntrackedWrites, Reason: reason, Faults: PowerLosses}}
+	return []runs.Gap{{Name: runs.GapUntrackedWrites, Reason: reason, Faults: PowerLosses}}
 }
 
 // diskNotesMax bounds the notes in that gap. The nodes' logs have all of them.
@@ -66,7 +66,7 @@ const diskNotesMax = 3
 //
 // A milestone's count is the number of log lines and paths that match it. One that was never
 // reached is listed with 0.
-func (r *reporter) AddToSummary(sum *harness.Summary) {
+func (r *reporter) AddToSummary(sum *runs.Summary) {
 	sum.Settings = r.cluster.settings.Values
 	if ids := describeOwnIDs(r.cluster.nodes); ids != "" && sum.Verdict == checker.FAIL {
 		sum.Reasons = append(sum.Reasons, ids)

@@ -226,7 +226,7 @@ func (r *rollout) describe(m *Machine) (suffix string) {
 	return suffix
 }
 
-// addReached adds the progress of the rollout to harness.Summary.Reached.
+// addReached adds the progress of the rollout to runs.Summary.Reached.
 func (r *rollout) addReached(reached map[string]uint64) {
 	if r == nil {
 		return

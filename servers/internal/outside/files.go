@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/simproc"
 )
 
@@ -26,7 +26,7 @@ type Files struct {
 	// uses holds the uses of files and directories, by their paths without the numbers in their names.
 	uses map[string]use
 	// gaps describes the first data that was detected, or is nil.
-	gaps []harness.Gap
+	gaps []runs.Gap
 }
 
 // incarnation is a node's process and its descendants, from one start to the exit.
@@ -65,7 +65,7 @@ func (f *Files) Incarnation(dir string) func(simproc.FileAccess) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if f.gaps == nil && !isOnDisk(a.Path, process.dir) && f.showsData(process, a) {
-			f.gaps = []harness.Gap{{Name: harness.GapUntrackedWrites, Reason: fmt.Sprintf(reason, filepath.Base(dir), a.Path)}}
+			f.gaps = []runs.Gap{{Name: runs.GapUntrackedWrites, Reason: fmt.Sprintf(reason, filepath.Base(dir), a.Path)}}
 		}
 	}
 }
@@ -116,7 +116,7 @@ func (f *Files) addUse(path string, u use) bool {
 }
 
 // Err returns the error of the setup if a node keeps data outside, unless c accepts that.
-func (f *Files) Err(c harness.Config) error {
+func (f *Files) Err(c runs.Config) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if gaps := c.Unaccepted(f.gaps...); len(gaps) > 0 {

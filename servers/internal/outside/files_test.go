@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/disktest"
 	"ordeal/internal/testutil"
 	"ordeal/servers/internal/disk"
@@ -234,12 +234,12 @@ func checkCases(t *testing.T, newNode func(t *testing.T, dir string, files *outs
 			left, err := disktest.Describe(elsewhere)
 			require.NoError(t, err)
 			require.Equal(t, c.left, left)
-			if err := files.Err(harness.Config{}); c.data == "" {
+			if err := files.Err(runs.Config{}); c.data == "" {
 				require.NoError(t, err)
 			} else {
 				require.ErrorContains(t, err, "n1 keeps data in "+filepath.Join(elsewhere, c.data[1:])+",")
 			}
-			accepting := harness.Config{Options: map[string]string{harness.WithoutOption: harness.GapUntrackedWrites}}
+			accepting := runs.Config{Options: map[string]string{runs.WithoutOption: runs.GapUntrackedWrites}}
 			require.NoError(t, files.Err(accepting))
 		})
 	}
@@ -251,7 +251,7 @@ const tempScript = "create ../n1.tmp/f old; create ../n1.tmp/g old; rename ../n1
 
 // losesTemporaryWrites reports whether a power loss after tempScript has reverted both writes.
 func losesTemporaryWrites(t *testing.T, dir string, files *outside.Files) bool {
-	require.NoError(t, files.Err(harness.Config{}))
+	require.NoError(t, files.Err(runs.Config{}))
 	temp, err := disktest.Describe(dir + simproc.TempSuffix)
 	require.NoError(t, err)
 	data, err := disktest.Describe(dir)
@@ -308,7 +308,7 @@ func TestSegmentOfEarlierRun(t *testing.T) {
 	var files outside.Files
 	files.Incarnation("/run/n1")(simproc.FileAccess{Path: "/db/0009.wal", Size: 1})
 	files.Incarnation("/run/n2")(simproc.FileAccess{Path: "/db/0009.log", Flags: os.O_WRONLY})
-	require.NoError(t, files.Err(harness.Config{}))
+	require.NoError(t, files.Err(runs.Config{}))
 	files.Incarnation("/run/n2")(simproc.FileAccess{Path: "/db/000a.wal", Flags: os.O_WRONLY})
-	require.ErrorContains(t, files.Err(harness.Config{}), "n2 keeps data in /db/000a.wal")
+	require.ErrorContains(t, files.Err(runs.Config{}), "n2 keeps data in /db/000a.wal")
 }

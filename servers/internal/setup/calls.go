@@ -12,6 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
 	"ordeal/servers/internal/wait"
@@ -515,7 +516,7 @@ func (c *Check) checkUpdates(ctx context.Context, client servers.Client) error {
 			reason := fmt.Sprintf("every %s fails: %v", u.name, err)
 			c.unusable.Store(workload, reason)
 			if !errors.Is(err, errors.ErrUnsupported) {
-				c.addGap(harness.GapCalls, workload, "the workload "+workload+" is left out, because "+reason)
+				c.addGap(runs.GapCalls, workload, "the workload "+workload+" is left out, because "+reason)
 			}
 		}
 	}
@@ -532,7 +533,7 @@ func (c *Check) checkLargeValue(ctx context.Context, client servers.Client) erro
 	put := func(ctx context.Context) error { return client.Put(ctx, key, value) }
 	if err := wait.WithTimeout(machines.CommandTimeout, put); err != nil {
 		reason := fmt.Sprintf("a value of %d bytes cannot be written; "+advice+": %v", size, err)
-		c.addGap(harness.GapLargeValues, "" /* workload */, reason)
+		c.addGap(runs.GapLargeValues, "" /* workload */, reason)
 		return nil
 	}
 	if _, err := awaitValue(ctx, client, key, workloads.Some(value)); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/servers"
 	"ordeal/servers/internal/healthy"
@@ -162,7 +163,7 @@ func (c *Check) warn(format string, args ...any) {
 
 // Gap is something that the runs will not be able to test.
 type Gap struct {
-	harness.Gap
+	runs.Gap
 	// Workload, if not "", is the only workload that has the gap.
 	Workload string `json:"workload,omitempty"`
 }
@@ -172,13 +173,13 @@ func (c *Check) addGap(name, workload, reason string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !slices.ContainsFunc(c.gaps, func(g Gap) bool { return g.Name == name && g.Workload == workload }) {
-		c.gaps = append(c.gaps, Gap{Gap: harness.Gap{Name: name, Reason: reason}, Workload: workload})
+		c.gaps = append(c.gaps, Gap{Gap: runs.Gap{Name: name, Reason: reason}, Workload: workload})
 	}
 }
 
 // addFailingCall records the gap of a call that never succeeds.
 func (c *Check) addFailingCall(format string, args ...any) {
-	c.addGap(harness.GapCalls, "" /* workload */, fmt.Sprintf(format, args...))
+	c.addGap(runs.GapCalls, "" /* workload */, fmt.Sprintf(format, args...))
 }
 
 // newKey returns a key that has never been written. Keys that start with it have the same hash tag, if
@@ -234,7 +235,7 @@ func (c *Check) retry(patience time.Duration, f func(context.Context) error) err
 
 // timeUnit returns the start limit of which the limits of the whole check are multiples.
 func (c *Check) timeUnit() time.Duration {
-	return max(harness.DefaultStartTimeout, c.params.StartTimeout)
+	return max(runs.DefaultStartTimeout, c.params.StartTimeout)
 }
 
 var (
@@ -271,7 +272,7 @@ const resizeVariant = "member/resize"
 
 // Plan returns the text of the plan that only checks the setup for runs like c. It allows only the faults
 // that those runs may have.
-func Plan(c harness.Config) string {
+func Plan(c runs.Config) string {
 	step := nemesis.Step{Name: setupStep}
 	if allowed := faultsOf(c); !allowed.IsAll() {
 		step.Nemesis = allowed
@@ -285,7 +286,7 @@ func Plan(c harness.Config) string {
 
 // faultsOf returns the variants that c selects or, if it has a plan, those of its schedules. The searcher
 // has reported any errors in c.
-func faultsOf(c harness.Config) nemesis.Selection {
+func faultsOf(c runs.Config) nemesis.Selection {
 	if c.Schedule == "" {
 		selected, _ := nemesis.ParseSelection(c.Nemesis)
 		return selected
@@ -300,7 +301,7 @@ func faultsOf(c harness.Config) nemesis.Selection {
 
 // IsPlanned reports whether the plan of a run begins with the check of the setup, or with the
 // measurement of an election.
-func IsPlanned(c harness.Config) bool {
+func IsPlanned(c runs.Config) bool {
 	plan, _ := nemesis.ParsePlan(c.Schedule) // the harness reports the error
 	return len(plan.Steps) > 0 && (plan.Steps[0].Name == setupStep || plan.Steps[0].Name == electionStep)
 }

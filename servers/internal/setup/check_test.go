@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/servers"
 	"ordeal/servers/internal/fake"
 	"ordeal/servers/internal/healthy"
@@ -47,7 +48,7 @@ func TestCheckThatRunsOutOfTimeBlamesTheServer(t *testing.T) {
 
 func TestCheckHasOnlyTheFaultsOfItsRuns(t *testing.T) {
 	t.Parallel()
-	for bound, c := range map[string]harness.Config{
+	for bound, c := range map[string]runs.Config{
 		"":                     {Nemesis: "all"},
 		" nemesis(none)":       {Nemesis: "none"},
 		" nemesis(pause)":      {Nemesis: "pause"},
@@ -60,11 +61,11 @@ func TestCheckHasOnlyTheFaultsOfItsRuns(t *testing.T) {
 
 func TestElectionIsMeasuredOnlyWithTheFaultsOfItsRuns(t *testing.T) {
 	t.Parallel()
-	plan := ElectionPlan(harness.Config{Nemesis: "kill,net"})
+	plan := ElectionPlan(runs.Config{Nemesis: "kill,net"})
 	require.Equal(t, "then measure-election seed(0) nemesis(kill/store)\n", plan)
-	require.True(t, IsPlanned(harness.Config{Schedule: plan}))
-	require.Empty(t, ElectionPlan(harness.Config{Nemesis: "net"}))
-	require.Empty(t, ElectionPlan(harness.Config{Nemesis: "all", Schedule: "+1s for 1s pause all"}))
+	require.True(t, IsPlanned(runs.Config{Schedule: plan}))
+	require.Empty(t, ElectionPlan(runs.Config{Nemesis: "net"}))
+	require.Empty(t, ElectionPlan(runs.Config{Nemesis: "all", Schedule: "+1s for 1s pause all"}))
 }
 
 // electingAdapter has clients whose writes hang if they begin before a time, and otherwise succeed.

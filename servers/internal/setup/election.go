@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/servers"
@@ -35,7 +36,7 @@ const (
 
 // ElectionPlan returns the text of the plan that measures the election time for runs like c. It returns ""
 // if those runs have a given plan, or may neither pause nor kill a node.
-func ElectionPlan(c harness.Config) string {
+func ElectionPlan(c runs.Config) string {
 	allowed := faultsOf(c).Intersect(nemesis.Selection{machines.PauseVariant, machines.KillVariant})
 	if c.Schedule != "" || c.Unhealed || len(allowed) == 0 {
 		return ""

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/servers/internal/build"
 )
 
@@ -24,7 +24,7 @@ func createBlocksFile(dir string) (string, error) {
 
 // addCoverage adds the contents of the blocksFile in a run's directory to its summary, if -cover is
 // set.
-func (s *Executor) addCoverage(dir string, r *harness.Summary) error {
+func (s *Executor) addCoverage(dir string, r *runs.Summary) error {
 	if len(s.Blocks) == 0 {
 		return nil
 	}
@@ -32,7 +32,7 @@ func (s *Executor) addCoverage(dir string, r *harness.Summary) error {
 	if err != nil {
 		return err
 	}
-	r.Coverage = harness.Coverage{Runs: 1, Blocks: slices.Clone(s.Blocks)}
+	r.Coverage = runs.Coverage{Runs: 1, Blocks: slices.Clone(s.Blocks)}
 	for i := range r.Coverage.Blocks {
 		r.Coverage.Blocks[i].Runs = int(entered[i])
 	}

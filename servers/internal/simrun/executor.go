@@ -16,6 +16,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/internal/nodelog"
 	"ordeal/internal/phrase"
 	"ordeal/internal/sandbox"
@@ -43,7 +44,7 @@ type Executor struct {
 	// Sandbox removes the directory of a run that is killed.
 	Sandbox *sandbox.Sandbox
 	// Blocks lists the server's basic blocks if summaries must include their coverage.
-	Blocks []harness.Block
+	Blocks []runs.Block
 	// Locations maps the paths of an earlier build's executables to where they are now.
 	Locations map[string]string
 }
@@ -85,8 +86,8 @@ const startsMax = 6
 // checks the history.
 const checkTimeout = 10 * time.Minute
 
-// Run implements harness.Executor.
-func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+// Run implements runs.Executor.
+func (s *Executor) Run(ctx context.Context, c runs.Config) (*runs.Summary, error) {
 	began := time.Now()
 	p, err := s.plan(c)
 	if err != nil {
@@ -103,7 +104,7 @@ func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 		return nil, err
 	}
 
-	events, err := nodelog.Create(filepath.Join(dir, harness.EventsFile), 1) // only the file is used
+	events, err := nodelog.Create(filepath.Join(dir, runs.EventsFile), 1) // only the file is used
 	if err != nil {
 		return nil, err
 	}
@@ -120,11 +121,11 @@ func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 		return nil, err
 	}
 	console, err := s.simulate(ctx, c, w, host, p, paths, s.guestEnv(c, plan))
-	if err := harness.CheckSpace(dir, harness.RunReserve); err != nil {
+	if err := runs.CheckSpace(dir, runs.RunReserve); err != nil {
 		return nil, err
 	}
 	if usage, ok := strings.CutPrefix(console, usagePrefix); ok && err == nil {
-		return nil, harness.Usagef("%s", usage)
+		return nil, runs.Usagef("%s", usage)
 	}
 	if errors.Is(err, simproc.ErrUnsupported) {
 		return unsupportedRun(err), keepPartialResults(dir, c.Out)
@@ -141,10 +142,10 @@ func (s *Executor) Run(ctx context.Context, c harness.Config) (*harness.Summary,
 // collectResults returns the summary of a run that has ended, and keeps its files as c specifies. dir is
 // the working directory of the run.
 func (s *Executor) collectResults(
-	dir string, c harness.Config, w *simproc.World, host *simulated.Host, in *inspector, began time.Time,
-) (*harness.Summary, error) {
+	dir string, c runs.Config, w *simproc.World, host *simulated.Host, in *inspector, began time.Time,
+) (*runs.Summary, error) {
 	results := filepath.Join(dir, reportDir)
-	r, err := harness.ReadSummary(results)
+	r, err := runs.ReadSummary(results)
 	if err != nil {
 		return nil, err
 	}
@@ -171,21 +172,21 @@ func (s *Executor) collectResults(
 }
 
 // unsupportedRun returns the summary of a run that has ended with simproc.ErrUnsupported.
-func unsupportedRun(cause error) *harness.Summary {
+func unsupportedRun(cause error) *runs.Summary {
 	reason, _, _ := strings.Cut(cause.Error(), ". It was called from")
-	if frame, found := harness.BlamedFrame(cause.Error()); found {
+	if frame, found := runs.BlamedFrame(cause.Error()); found {
 		reason += ", but is used in " + frame.String()
 	}
-	s := harness.Unfinished(checker.INCONCLUSIVE, reason+"; turn it off, or test in real time with -simulated=false")
+	s := runs.Unfinished(checker.INCONCLUSIVE, reason+"; turn it off, or test in real time with -simulated=false")
 	s.Kind, s.Stack = known.KindUnsupported, cause.Error()
 	return s
 }
 
 // keepResults copies the results of a run and the files of its nodes from its working directory to the
 // output directory. complete adds to the report.
-func keepResults(dir string, c harness.Config, r *harness.Summary, complete func(*report.Data) error) error {
+func keepResults(dir string, c runs.Config, r *runs.Summary, complete func(*report.Data) error) error {
 	results := filepath.Join(dir, reportDir)
-	renameErr := os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(results, harness.EventsFile))
+	renameErr := os.Rename(filepath.Join(dir, runs.EventsFile), filepath.Join(results, runs.EventsFile))
 	copyErr := copyResults(results, c, r, complete)
 	if c.OnlyInspects() {
 		return errors.Join(renameErr, copyErr)
@@ -196,7 +197,7 @@ func keepResults(dir string, c harness.Config, r *harness.Summary, complete func
 
 // guestEnv returns the environment of a run's guest, with the variables to which the system's file and the
 // plan refer. The plan of a case may add secrets to those of this process.
-func (s *Executor) guestEnv(c harness.Config, plan []byte) []string {
+func (s *Executor) guestEnv(c runs.Config, plan []byte) []string {
 	_ = secret.Resolve(string(plan)) // the guest reports a variable that is not set
 	return append(secret.Forward(s.FileText+string(plan)), simulated.Variable+"="+simulated.FormatCut(c.CutAt))
 }
@@ -228,7 +229,7 @@ func keepPartialResults(dir, out string) error {
 	if _, err := os.Stat(results); out == "" || err != nil {
 		return nil // the guest may have died before its run began
 	}
-	if err := os.RemoveAll(filepath.Join(results, harness.SummaryFile)); err != nil {
+	if err := os.RemoveAll(filepath.Join(results, runs.SummaryFile)); err != nil {
 		return err
 	}
 	return replaceFiles(out, results)
@@ -246,7 +247,7 @@ func replaceFiles(out, dir string) error {
 
 // addResults sets r.Script and r.Times.Origin, and for a failed run r.NodeEvents if listNodeEvents is
 // set. dir is the working directory of the run.
-func addResults(host *simulated.Host, dir string, listNodeEvents bool, r *harness.Summary) error {
+func addResults(host *simulated.Host, dir string, listNodeEvents bool, r *runs.Summary) error {
 	text, err := os.ReadFile(filepath.Join(dir, resultsFile))
 	if err != nil {
 		return err
@@ -264,7 +265,7 @@ func addResults(host *simulated.Host, dir string, listNodeEvents bool, r *harnes
 }
 
 // newHost adds the nodes of a plan to w, and returns their host. dir is the working directory of the run.
-func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, c harness.Config) (*simulated.Host, error) {
+func (s *Executor) newHost(w *simproc.World, p runPlan, dir string, c runs.Config) (*simulated.Host, error) {
 	blocksPath, err := createBlocksFile(dir)
 	if err != nil {
 		return nil, err
@@ -289,17 +290,17 @@ const busyWindowsPerStart = 15
 // windowMax returns the processor time that a node may use within one simproc.Window, or 0 for the
 // generous default. Only the setup check has a tight limit, so that it quickly reports a server that
 // busy-waits.
-func windowMax(c harness.Config) time.Duration {
+func windowMax(c runs.Config) time.Duration {
 	if !setup.IsPlanned(c) {
 		return 0
 	}
-	return max(harness.DefaultStartTimeout, c.StartTimeout) / busyWindowsPerStart
+	return max(runs.DefaultStartTimeout, c.StartTimeout) / busyWindowsPerStart
 }
 
 // simulate runs the simulation to completion, with env as the guest's environment. If the guest ends
 // without a summary, console holds its output, which explains why.
 func (s *Executor) simulate(
-	ctx context.Context, c harness.Config, w *simproc.World, host *simulated.Host, p runPlan, paths layout, env []string,
+	ctx context.Context, c runs.Config, w *simproc.World, host *simulated.Host, p runPlan, paths layout, env []string,
 ) (console string, err error) {
 	var out bytes.Buffer
 	err = host.Guest().Start(simproc.Command{
@@ -323,10 +324,10 @@ func (s *Executor) simulate(
 		return "", ctx.Err()
 	}
 	if err := host.Outside.Err(c); err != nil {
-		return "", harness.Usagef("%w", err)
+		return "", runs.Usagef("%w", err)
 	}
 	if errors.Is(err, simproc.ErrRuntimeCrashed) {
-		err = fmt.Errorf("%w: %w", harness.ErrInternal, err)
+		err = fmt.Errorf("%w: %w", runs.ErrInternal, err)
 	}
 	saved := saveDump(p.Out, host.HangDump())
 	if host.Hung() != nil {
@@ -395,11 +396,11 @@ func (s *Executor) fillRunDir(dir string, plan []byte) error {
 
 // copyResults completes the report, whose replay command and trace hash the run could not know, and
 // copies the run's files to the output directory. complete adds to the report.
-func copyResults(dir string, c harness.Config, r *harness.Summary, complete func(*report.Data) error) error {
+func copyResults(dir string, c runs.Config, r *runs.Summary, complete func(*report.Data) error) error {
 	var completeErr error
-	update := harness.UpdateReport
+	update := runs.UpdateReport
 	if c.DeferReport {
-		update = harness.UpdateReportData
+		update = runs.UpdateReportData
 	}
 	err := update(dir, func(page *report.Data) {
 		completeErr = complete(page)
@@ -413,7 +414,7 @@ func copyResults(dir string, c harness.Config, r *harness.Summary, complete func
 		return err
 	}
 	// The searcher writes the summary, with the values that the guest could not know.
-	if err := os.Remove(filepath.Join(dir, harness.SummaryFile)); err != nil {
+	if err := os.Remove(filepath.Join(dir, runs.SummaryFile)); err != nil {
 		return err
 	}
 	return replaceFiles(c.Out, dir)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/servers"
 	"ordeal/servers/internal/assembly"
@@ -31,7 +32,7 @@ func Guest(a servers.Adapter) {
 	switch {
 	case err == nil:
 		fmt.Print(doneLine)
-	case harness.IsUsage(err):
+	case runs.IsUsage(err):
 		fmt.Println(usagePrefix + err.Error())
 	default:
 		fmt.Println(err)
@@ -66,7 +67,7 @@ func runSimulated(a servers.Adapter) error {
 		return err
 	}
 	if err := tuning.ProtectSecrets(p.ServerSettings); err != nil {
-		return harness.Usagef("%w", err)
+		return runs.Usagef("%w", err)
 	}
 	host, err := simulated.Join()
 	if err != nil {
@@ -88,15 +89,15 @@ func runSimulated(a servers.Adapter) error {
 		Network:      func() (network.Network, error) { return host.Network(), nil },
 	}
 	c := p.Config
-	c.System = assembly.New(cfg)
+	executor := guestExecutor{system: assembly.New(cfg)}
 	c.Wall = true // the clock of this process is the simulated one
 	c.Out = reportDir
 	c.DataDir = filepath.Join(os.TempDir(), nodesDir) // the host keeps or removes it
-	c.LoadKnown = func(c *harness.Config) error { return loadKnown(host, c) }
+	c.LoadKnown = func(c *runs.Config) error { return loadKnown(host, c) }
 	c.DeferReport = true // the replay command names the output directory, which must not affect the guest
 	// No simulated time passes before the run starts its clock.
 	origin := simproc.Time(time.Now())
-	sum, err := harness.Runner{Executor: guestExecutor{}}.Run(context.Background(), c)
+	sum, err := runs.Runner{Executor: executor}.Run(context.Background(), c)
 	if err != nil {
 		return err
 	}
@@ -106,14 +107,14 @@ func runSimulated(a servers.Adapter) error {
 
 // guestExecutor performs the run of a guest. It adds the cut only after the Runner has recorded
 // the configuration, so that the cut causes no allocation of its own.
-type guestExecutor struct{}
+type guestExecutor struct{ system harness.System }
 
-// Run implements harness.Executor.
-func (guestExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+// Run implements runs.Executor.
+func (e guestExecutor) Run(_ context.Context, c runs.Config) (*runs.Summary, error) {
 	cutAt, err := simulated.ParseCut(os.Getenv(simulated.Variable))
 	if err != nil {
 		return nil, err
 	}
 	c.CutAt = cutAt
-	return harness.Execute(c)
+	return harness.Execute(harness.Config{Config: c, System: e.system})
 }

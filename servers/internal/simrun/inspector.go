@@ -8,21 +8,21 @@ import (
 	"strings"
 
 	"ordeal/checker/report"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/secret"
 	"ordeal/servers/internal/simulated"
 	"ordeal/servers/internal/traffic"
 	"ordeal/simproc"
 )
 
-// inspector collects the results of a harness.Inspection. Its methods do nothing if it is nil.
+// inspector collects the results of a runs.Inspection. Its methods do nothing if it is nil.
 type inspector struct {
-	*harness.Inspection
+	*runs.Inspection
 	packets traffic.Recorder
 }
 
 // newInspector returns the inspector of a run, or nil if the run has no inspection.
-func newInspector(in *harness.Inspection) *inspector {
+func newInspector(in *runs.Inspection) *inspector {
 	if in == nil {
 		return nil
 	}
@@ -38,7 +38,7 @@ func (in *inspector) tap() simproc.Tap {
 }
 
 // warnOfMissingPackets adds a warning to the run r if some of its packets were not recorded.
-func (in *inspector) warnOfMissingPackets(r *harness.Summary) {
+func (in *inspector) warnOfMissingPackets(r *runs.Summary) {
 	if in == nil {
 		return
 	}
@@ -49,25 +49,25 @@ func (in *inspector) warnOfMissingPackets(r *harness.Summary) {
 }
 
 // addTo adds the messages and the goroutines of the run r to its report, and to its directory dir.
-func (in *inspector) addTo(page *report.Data, host *simulated.Host, dir string, r *harness.Summary) error {
+func (in *inspector) addTo(page *report.Data, host *simulated.Host, dir string, r *runs.Summary) error {
 	if in == nil {
 		return nil
 	}
 	messages := slices.DeleteFunc(in.packets.Messages(r.Times.Origin, host.Party), func(m report.Message) bool {
 		return !in.KeepsMessagesAt(m.Sent)
 	})
-	if err := harness.AddMessages(dir, page, messages); err != nil {
+	if err := runs.AddMessages(dir, page, messages); err != nil {
 		return err
 	}
 	dumps := host.Goroutines()
 	if r.Times.Failure != in.FailedAt || len(dumps) == 0 {
 		return nil // the dumps are useful only if they were taken at the time of the failure
 	}
-	page.Inspected.Waiting = harness.GroupWaiting(dumps)
+	page.Inspected.Waiting = runs.GroupWaiting(dumps)
 	r.Locations = page.Locations()
 	var text strings.Builder
 	for _, dump := range dumps {
 		fmt.Fprintf(&text, "# %s at %.3f s\n\n%s", dump.Node, in.FailedAt.Seconds(), secret.Text(dump.Text))
 	}
-	return os.WriteFile(filepath.Join(dir, harness.GoroutinesFile), []byte(text.String()), 0o644)
+	return os.WriteFile(filepath.Join(dir, runs.GoroutinesFile), []byte(text.String()), 0o644)
 }

@@ -5,8 +5,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/servers/internal/simulated"
 )
 
@@ -17,21 +17,21 @@ const knownFile = "known.json"
 // knownFailures holds the fields of harness.Config that only judge the finished run.
 type knownFailures struct {
 	Known   []known.Rule
-	Gaps    []harness.Gap
+	Gaps    []runs.Gap
 	Refuted []string
 	Without string
-	Subject harness.Subject
+	Subject runs.Subject
 }
 
 // writeKnown writes the knownFile of a run to its working directory.
-func writeKnown(dir string, c harness.Config) error {
+func writeKnown(dir string, c runs.Config) error {
 	k := knownFailures{Known: c.Known, Gaps: c.Gaps, Without: c.Options[WithoutOption], Refuted: c.Refuted, Subject: c.Subject}
 	data, _ := json.Marshal(k) // cannot fail
 	return os.WriteFile(filepath.Join(dir, knownFile), data, 0o644)
 }
 
 // loadKnown ends the trace, and then reads the knownFile into c. It is called in the guest.
-func loadKnown(host *simulated.Conn, c *harness.Config) error {
+func loadKnown(host *simulated.Conn, c *runs.Config) error {
 	if err := host.EndTrace(); err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
@@ -20,7 +20,7 @@ import (
 // runPlan is the configuration passed to a simulated run. The JSON text of a plan determines its
 // run, so renaming a key changes all runs.
 type runPlan struct {
-	harness.Config
+	runs.Config
 	// ServerSettings holds the settings from which the seed chooses. It includes the values that
 	// Config.Settings and the options have fixed.
 	ServerSettings servers.Settings `json:"Settings"`
@@ -35,10 +35,10 @@ type runPlan struct {
 }
 
 // worldSeed returns the seed for all randomness except the fault schedule.
-func (p runPlan) worldSeed() uint64 { return harness.WorldSeed(p.seed(), p.SecondSeed) }
+func (p runPlan) worldSeed() uint64 { return runs.WorldSeed(p.seed(), p.SecondSeed) }
 
 // seed returns the seed for the run's faults, load and network latency.
-func (p runPlan) seed() uint64 { return harness.WorkloadSeed(p.Seed, p.Workload) }
+func (p runPlan) seed() uint64 { return runs.WorkloadSeed(p.Seed, p.Workload) }
 
 // The clients of a run send either a steady load, or bursts around the faults with pauses in
 // between. Bursts are cheaper to simulate, and also test a system that is idle at times.
@@ -55,7 +55,7 @@ const (
 const electingRunElections = 2 * nemesis.LongRunElections
 
 // testsElections reports whether a run has a key-value workload on a single group that can replace its leader.
-func (s *Executor) testsElections(c harness.Config) bool {
+func (s *Executor) testsElections(c runs.Config) bool {
 	_, hasLeader := servers.As[servers.LeaderReporter](s.Adapter)
 	_, isSharded := servers.As[servers.Shards](s.Adapter)
 	load, err := workloads.ByName(c.Workload)
@@ -65,17 +65,17 @@ func (s *Executor) testsElections(c harness.Config) bool {
 
 // hasBursts reports whether the clients of a run send their load in bursts around the faults. The
 // seed decides, but the load is always steady if the user has set a rate or turned the faults off.
-func (s *Executor) hasBursts(c harness.Config) bool {
+func (s *Executor) hasBursts(c runs.Config) bool {
 	odds := uint64(steadyOdds)
 	if s.testsElections(c) {
 		odds = electingSteadyOdds
 	}
-	return harness.WorkloadSeed(c.Seed, c.Workload)%odds != 0 && c.Knobs.Rate == 0 && c.Nemesis != "none"
+	return runs.WorkloadSeed(c.Seed, c.Workload)%odds != 0 && c.Knobs.Rate == 0 && c.Nemesis != "none"
 }
 
 // DefaultDuration returns the length of a run for which the user has chosen none. A run with a given
 // plan is long only if the plan has late faults, as one that was copied from a long run does.
-func (s *Executor) DefaultDuration(c harness.Config) time.Duration {
+func (s *Executor) DefaultDuration(c runs.Config) time.Duration {
 	plan, _ := nemesis.ParsePlan(c.Schedule) // the run reports the error
 	isLate := func(e nemesis.Entry) bool { return e.At > c.Duration }
 	mayBeLong := s.Upgrade == nil && (c.Schedule == "" || slices.ContainsFunc(plan.Schedule, isLate))
@@ -88,7 +88,7 @@ func (s *Executor) DefaultDuration(c harness.Config) time.Duration {
 
 // plan returns the guest's configuration for a run. It returns an error if the number of nodes or the
 // timeout in the run's options is malformed, or if the flag of a control run is invalid.
-func (s *Executor) plan(c harness.Config) (runPlan, error) {
+func (s *Executor) plan(c runs.Config) (runPlan, error) {
 	nodes, nodesErr := parseOption(c, NodesOption, s.Nodes, strconv.Atoi)
 	timeout, timeoutErr := parseOption(c, TimeoutOption, s.Timeout, time.ParseDuration)
 	if err := errors.Join(nodesErr, timeoutErr); err != nil {
@@ -153,7 +153,7 @@ func applyFlag(s *servers.Settings, name, value string) error {
 const (
 	NodesOption    = "nodes"
 	TimeoutOption  = "timeout"
-	WithoutOption  = harness.WithoutOption
+	WithoutOption  = runs.WithoutOption
 	ReadModeOption = "read-mode"
 )
 
@@ -161,7 +161,7 @@ const (
 var RunOptions = []string{NodesOption, tuning.Option, TimeoutOption, WithoutOption, ReadModeOption}
 
 // parseOption returns the parsed value of a run's option, or fallback if the run lacks the option.
-func parseOption[T any](c harness.Config, name string, fallback T, parse func(string) (T, error)) (T, error) {
+func parseOption[T any](c runs.Config, name string, fallback T, parse func(string) (T, error)) (T, error) {
 	text, ok := c.Options[name]
 	if !ok {
 		return fallback, nil
@@ -174,13 +174,13 @@ func parseOption[T any](c harness.Config, name string, fallback T, parse func(st
 }
 
 // nodesOf returns the number of data nodes in a run.
-func (s *Executor) nodesOf(c harness.Config) int {
+func (s *Executor) nodesOf(c runs.Config) int {
 	nodes, _ := parseOption(c, NodesOption, s.Nodes, strconv.Atoi) // Run rejects a malformed option
 	return nodes
 }
 
 // settingsFor returns the settings of a version from which the seed of a run chooses.
-func settingsFor(version servers.Settings, c harness.Config) servers.Settings {
+func settingsFor(version servers.Settings, c runs.Config) servers.Settings {
 	settings := tuning.PinnedFor(version, c)
 	if mode, ok := c.Options[ReadModeOption]; ok {
 		settings.Read = mode
@@ -189,7 +189,7 @@ func settingsFor(version servers.Settings, c harness.Config) servers.Settings {
 }
 
 // upgradeOf returns the upgrade of a run, or nil. The run's options hold for both versions.
-func (s *Executor) upgradeOf(c harness.Config) *machines.Upgrade {
+func (s *Executor) upgradeOf(c runs.Config) *machines.Upgrade {
 	if s.Upgrade == nil {
 		return nil
 	}
@@ -202,6 +202,6 @@ func (s *Executor) upgradeOf(c harness.Config) *machines.Upgrade {
 const PausesLayer = "pauses"
 
 // hasPauses reports whether a run has left the random pauses of goroutines on.
-func hasPauses(c harness.Config) bool {
+func hasPauses(c runs.Config) bool {
 	return !slices.Contains(strings.Split(c.Options[WithoutOption], ","), PausesLayer)
 }

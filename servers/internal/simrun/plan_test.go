@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
 )
@@ -20,7 +20,7 @@ func TestOptionsHoldForBothVersions(t *testing.T) {
 	s.Upgrade = &machines.Upgrade{Settings: s.Settings}
 	options := map[string]string{"set": "sync=never", ReadModeOption: "stale"}
 
-	p, err := s.plan(harness.Config{Options: options, Prevention: "-args=--safe"})
+	p, err := s.plan(runs.Config{Options: options, Prevention: "-args=--safe"})
 	require.NoError(t, err)
 	require.Equal(t, []string{"never"}, p.ServerSettings.Tunables[0].Choices)
 	require.Equal(t, []string{"--safe"}, p.ServerSettings.Args)
@@ -31,7 +31,7 @@ func TestOptionsHoldForBothVersions(t *testing.T) {
 func TestMalformedOptionIsRejected(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{NodesOption, TimeoutOption} {
-		_, err := new(Executor).plan(harness.Config{Options: map[string]string{name: "many"}})
+		_, err := new(Executor).plan(runs.Config{Options: map[string]string{name: "many"}})
 		require.ErrorContains(t, err, "option "+name)
 	}
 }
@@ -44,7 +44,7 @@ func TestLongRunsFollowTheMeasuredElection(t *testing.T) {
 		servers.Adapter
 		servers.LeaderReporter
 	}{}
-	c := harness.Config{Workload: "register", Election: 5 * time.Second}
+	c := runs.Config{Workload: "register", Election: 5 * time.Second}
 	for !s.hasBursts(c) {
 		c.Seed++
 	}

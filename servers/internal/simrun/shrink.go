@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/nemesis"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
@@ -14,7 +14,7 @@ import (
 )
 
 // withOption returns c with an option changed.
-func withOption(c harness.Config, name, value string) harness.Config {
+func withOption(c runs.Config, name, value string) runs.Config {
 	options := map[string]string{}
 	maps.Copy(options, c.Options)
 	options[name] = value
@@ -23,16 +23,16 @@ func withOption(c harness.Config, name, value string) harness.Config {
 }
 
 // withSetting returns c with a value for a setting that seeds otherwise choose.
-func withSetting(c harness.Config, name, value string) harness.Config {
+func withSetting(c runs.Config, name, value string) runs.Config {
 	pins := append(tuning.SplitPins(c.Options[tuning.Option]), name+"="+value)
 	return withOption(c, tuning.Option, strings.Join(pins, ","))
 }
 
 // ShrinkPasses returns the passes that restore the first choices of settings, and remove nodes.
-func (s *Executor) ShrinkPasses() []harness.ShrinkPass {
-	settings := func(c harness.Config) int { return len(s.variedSettings(c)) }
-	pairs := func(c harness.Config) int { return s.nodesOf(c) / 2 }
-	return []harness.ShrinkPass{
+func (s *Executor) ShrinkPasses() []runs.ShrinkPass {
+	settings := func(c runs.Config) int { return len(s.variedSettings(c)) }
+	pairs := func(c runs.Config) int { return s.nodesOf(c) / 2 }
+	return []runs.ShrinkPass{
 		{Parts: settings, Smaller: s.withFewerSettings},
 		{Parts: pairs, Smaller: s.withFewerNodes, Small: s.withFewNodes},
 	}
@@ -40,7 +40,7 @@ func (s *Executor) ShrinkPasses() []harness.ShrinkPass {
 
 // variedSettings returns the settings for which the seed has not taken the first choice, and those
 // that the run's faults may change.
-func (s *Executor) variedSettings(c harness.Config) []servers.Tunable {
+func (s *Executor) variedSettings(c runs.Config) []servers.Tunable {
 	settings := settingsFor(s.Settings, c)
 	values := tuning.Choose(settings, c.Seed, c.Workload).Values
 	plan, _ := nemesis.ParsePlan(c.Schedule) // the run has parsed it
@@ -55,7 +55,7 @@ func (s *Executor) variedSettings(c harness.Config) []servers.Tunable {
 
 // withFewerSettings divides the varied settings into groups of n. For each group, it returns a run
 // in which those settings are fixed at their first choice.
-func (s *Executor) withFewerSettings(c harness.Config, n int) (all []harness.Config) {
+func (s *Executor) withFewerSettings(c runs.Config, n int) (all []runs.Config) {
 	for chunk := range slices.Chunk(s.variedSettings(c), n) {
 		simpler := c
 		for _, t := range chunk {
@@ -70,16 +70,16 @@ func (s *Executor) withFewerSettings(c harness.Config, n int) (all []harness.Con
 const fewNodes = 3
 
 // withFewNodes returns c with at most fewNodes voters, or as few as the IDs of the non-voters allow.
-func (s *Executor) withFewNodes(c harness.Config) []harness.Config {
+func (s *Executor) withFewNodes(c runs.Config) []runs.Config {
 	traits := servers.TraitsOf(s.Adapter)
 	if nodes := max(fewNodes+traits.Spares+len(traits.NonVoters), traits.NodesMin()); nodes < s.nodesOf(c) {
 		c = withOption(c, NodesOption, strconv.Itoa(nodes))
 	}
-	return []harness.Config{c}
+	return []runs.Config{c}
 }
 
 // withFewerNodes removes pairs of nodes, so that the size of a cluster stays odd.
-func (s *Executor) withFewerNodes(c harness.Config, pairs int) []harness.Config {
+func (s *Executor) withFewerNodes(c runs.Config, pairs int) []runs.Config {
 	nodes := max(servers.TraitsOf(s.Adapter).NodesMin(), s.nodesOf(c)-2*pairs)
-	return []harness.Config{withOption(c, NodesOption, strconv.Itoa(nodes))}
+	return []runs.Config{withOption(c, NodesOption, strconv.Itoa(nodes))}
 }

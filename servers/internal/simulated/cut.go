@@ -10,7 +10,7 @@ import (
 // cutDigits is the length of the largest uint64.
 const cutDigits = 20
 
-// FormatCut returns the value of Variable for a run with the given harness.Config.CutAt.
+// FormatCut returns the value of Variable for a run with the given runs.Config.CutAt.
 //
 // A cut must not change the run before its time. It therefore bypasses the guest's plan, whose text
 // determines the name of the guest's directory and its allocations. The value always has the same

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/simproc"
 	"ordeal/world"
@@ -49,7 +49,7 @@ type nodeDelay struct {
 func (h *Host) noteDelay(node int, d simproc.Delay) {
 	if !d.Chosen {
 		if h.cfg.ListNodeEvents {
-			if len(h.delays) == harness.NodeEventsKeptMax {
+			if len(h.delays) == runs.NodeEventsKeptMax {
 				h.delays = slices.Delete(h.delays, 0, len(h.delays)/2)
 			}
 			h.delays = append(h.delays, nodeDelay{Delay: d, node: node})
@@ -71,7 +71,7 @@ func (h *Host) noteDelay(node int, d simproc.Delay) {
 // A helper that syncs a file or takes a lock serves many activities, so its name alone would not tell
 // which of them was delayed. The caller of a site is therefore the function on the stack that has been
 // seen least often, if that is rarer than the innermost one.
-func nodeEventsOf(delays []nodeDelay, origin time.Duration) (events []harness.NodeEvent) {
+func nodeEventsOf(delays []nodeDelay, origin time.Duration) (events []runs.NodeEvent) {
 	seen := map[string]int{}
 	for _, d := range delays {
 		for _, function := range xslices.SortedSet(d.Stack()) {
@@ -87,7 +87,7 @@ func nodeEventsOf(delays []nodeDelay, origin time.Duration) (events []harness.No
 		if rarest := slices.MinFunc(stack, func(a, b string) int { return seen[a] - seen[b] }); rarest != stack[0] {
 			site.Caller = rarest
 		}
-		events = append(events, harness.NodeEvent{
+		events = append(events, runs.NodeEvent{
 			At:     world.Time(d.At - origin),
 			Node:   world.NodeID(d.node),
 			Site:   site,

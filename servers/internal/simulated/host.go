@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/turnlog"
 	"ordeal/servers/internal/build"
 	"ordeal/servers/internal/network"
@@ -31,10 +31,10 @@ type HostConfig struct {
 	Pauses bool
 	// WindowMax is simproc.Command.WindowMax for nodes. If it is set, any hang ends the run.
 	WindowMax time.Duration
-	// ListNodeEvents is the run's harness.Config.ListNodeEvents.
+	// ListNodeEvents is the run's runs.Config.ListNodeEvents.
 	ListNodeEvents bool
-	// Inspection is the run's harness.Config.Inspection.
-	Inspection *harness.Inspection
+	// Inspection is the run's runs.Config.Inspection.
+	Inspection *runs.Inspection
 	// Server is the virtual path of the executable whose processes record the blocks that they enter,
 	// and BlocksPath that of the file in which they do so.
 	Server, BlocksPath string
@@ -74,10 +74,10 @@ type Host struct {
 	hung error
 	// dump holds the goroutines of the first process that hung.
 	dump string
-	// holding is set while the processes that harness.Hold selects must wait for a debugger.
+	// holding is set while the processes that runs.Hold selects must wait for a debugger.
 	holding bool
 	// goroutines holds the result of Goroutines.
-	goroutines []harness.GoroutineDump
+	goroutines []runs.GoroutineDump
 	// traceHash and turns are those of the world at the request doEndTrace.
 	traceHash, turns uint64
 	// turnLog is the world's log at the same request.
@@ -136,7 +136,7 @@ func (h *Host) TurnLog() []turnlog.Turn { return h.turnLog }
 
 // NodeEvents returns the latest delays of an observed run. origin is the start of the run's clock on that
 // of the world.
-func (h *Host) NodeEvents(origin time.Duration) []harness.NodeEvent {
+func (h *Host) NodeEvents(origin time.Duration) []runs.NodeEvent {
 	return nodeEventsOf(h.delays, origin)
 }
 
@@ -147,7 +147,7 @@ func (h *Host) noteExit(path, status string) {
 		return
 	}
 	place := ""
-	if frame, found := harness.BlamedFrame(h.dump); found {
+	if frame, found := runs.BlamedFrame(h.dump); found {
 		place = " in " + frame.String()
 	}
 	h.hung = fmt.Errorf("%s hung%s, so simulated time cannot pass: it polls without blocking, or waits for "+

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"ordeal/checker/report"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/simproc"
 	"ordeal/simproc/toolchain"
 )
 
 // inspect makes the world perform the parts of an inspection that need its processes.
-func (h *Host) inspect(in *harness.Inspection) {
+func (h *Host) inspect(in *runs.Inspection) {
 	if in.FailedAt != 0 {
 		h.world.Before(in.Origin+time.Duration(in.FailedAt), h.dumpGoroutines)
 	}
@@ -48,7 +48,7 @@ func (h *Host) nextAttacher(n *simproc.Node) simproc.Attacher {
 	}
 	h.holding = in.Hold.Node == ""
 	return func(pid int) error {
-		return in.Attach(harness.HeldProcess{
+		return in.Attach(runs.HeldProcess{
 			PID:        pid,
 			Node:       n.Name(),
 			Origin:     simproc.Origin(in.Origin),
@@ -68,7 +68,7 @@ func (h *Host) dumpGoroutines() {
 		if err != nil {
 			continue // the next turn notices the exit
 		}
-		dump := harness.GoroutineDump{Node: n.Name(), Text: text}
+		dump := runs.GoroutineDump{Node: n.Name(), Text: text}
 		if info, err := buildinfo.ReadFile(n.Executable()); err == nil {
 			dump.Main = info.Path
 		}
@@ -77,7 +77,7 @@ func (h *Host) dumpGoroutines() {
 }
 
 // Goroutines returns the goroutines that the nodes of an inspected run had just before its failure.
-func (h *Host) Goroutines() []harness.GoroutineDump { return h.goroutines }
+func (h *Host) Goroutines() []runs.GoroutineDump { return h.goroutines }
 
 // Party returns the name of a node in a report.Message.
 func (h *Host) Party(n *simproc.Node) string {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/secret"
 	"ordeal/internal/xrand"
@@ -16,7 +16,7 @@ import (
 	"ordeal/servers"
 )
 
-// Option is the flag, and the key of harness.Config.Options, that fixes settings.
+// Option is the flag, and the key of runs.Config.Options, that fixes settings.
 const Option = "set"
 
 // laterChoices returns the choices for a change of the setting.
@@ -173,7 +173,7 @@ func hasFlag(args []string, flag string) bool {
 // PinnedFor returns s with the values that a run prescribes, in Config.Settings or in its option -set. A
 // setting that this version lacks stays as it is, and so does one that only the flags have fixed.
 // Config.Settings prescribes only the first value of a changeable setting.
-func PinnedFor(s servers.Settings, c harness.Config) servers.Settings {
+func PinnedFor(s servers.Settings, c runs.Config) servers.Settings {
 	pins := SplitPins(c.Options[Option])
 	s.Tunables = slices.Clone(s.Tunables)
 	for i, t := range s.Tunables {

@@ -7,7 +7,7 @@ import (
 	"ordeal/cluster/simtest/internal/simrpc"
 	"ordeal/cluster/simtest/internal/state"
 	clustersim "ordeal/cluster/simtest/sim"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/phrase"
 	"ordeal/nemesis/target"
@@ -50,7 +50,7 @@ func (cs *Clients) AppOf(i int) *simrpc.App {
 	if cs.app == nil {
 		// The application runs on the node of the last client.
 		node := cluster.FirstClient + world.NodeID(cs.Config.Clients-1)
-		seed := harness.WorldSeed(cs.Config.RandSeed(), cs.Config.SecondSeed)
+		seed := runs.WorldSeed(cs.Config.RandSeed(), cs.Config.SecondSeed)
 		cs.app = cs.Cluster.NewApp(node, seed, cs.Knobs.RPCFaults, cs.Handle.Stopped)
 	}
 	return cs.app

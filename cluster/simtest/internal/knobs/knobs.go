@@ -23,7 +23,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/simtest/internal/simrpc"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/kv/setting"
 	"ordeal/internal/xrand"
 	"ordeal/pd"
@@ -67,7 +67,7 @@ type Params struct {
 // Rand returns a new generator for one of the independent random streams of a run. Each use must
 // have its own stream number, so that adding a random choice does not change the others.
 func (p Params) Rand(stream uint64) *rand.Rand {
-	return rand.New(rand.NewPCG(harness.WorkloadSeed(p.Seed, p.Workload), stream))
+	return rand.New(rand.NewPCG(runs.WorkloadSeed(p.Seed, p.Workload), stream))
 }
 
 // IsPeriodicSeed selects one seed in each period. Special runs are spaced evenly rather than at

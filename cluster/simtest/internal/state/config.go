@@ -12,7 +12,7 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest/bugs"
 	"ordeal/cluster/simtest/internal/knobs"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/kv/setting"
 	"ordeal/internal/phrase"
@@ -129,10 +129,10 @@ func (c *Config) DefineOptions(fs *flag.FlagSet) {
 // Decode parses and checks the options of a run, and generates the numbers of regions, stores and
 // replicas if they are not given. Every error is a usage error.
 // An option that h omits has the default value of its flag.
-func Decode(h harness.Config) (Config, error) {
+func Decode(h runs.Config) (Config, error) {
 	selection, err := nemesis.ParseSelection(h.Nemesis)
 	if err != nil {
-		return Config{}, harness.Usagef("%w", err)
+		return Config{}, runs.Usagef("%w", err)
 	}
 	c := Config{
 		Workload:       h.Workload,
@@ -151,34 +151,34 @@ func Decode(h harness.Config) (Config, error) {
 	c.DefineOptions(fs)
 	for _, name := range slices.Sorted(maps.Keys(h.Options)) {
 		if err := fs.Set(name, h.Options[name]); err != nil {
-			return c, harness.Usagef("-%s=%s: %w", name, h.Options[name], err)
+			return c, runs.Usagef("-%s=%s: %w", name, h.Options[name], err)
 		}
 	}
 
 	switch {
 	case !slices.Contains(Workloads(), c.Workload):
-		return c, harness.Usagef("-workload=%s: want all, or a list of %s",
+		return c, runs.Usagef("-workload=%s: want all, or a list of %s",
 			c.Workload, strings.Join(Workloads(), ","))
 	case c.Clients > ClientsMax:
-		return c, harness.Usagef("-clients=%d: want an integer from 1 to %d", c.Clients, ClientsMax)
+		return c, runs.Usagef("-clients=%d: want an integer from 1 to %d", c.Clients, ClientsMax)
 	case c.Stores > 0 && c.Replicas > c.Stores:
-		return c, harness.Usagef("-replicas=%d: want at most the number of nodes (%d)", c.Replicas, c.Stores)
+		return c, runs.Usagef("-replicas=%d: want at most the number of nodes (%d)", c.Replicas, c.Stores)
 	case c.Workload == workloads.PD && len(c.Pins) > 0:
-		return c, harness.Usagef("-workload=%s chooses its own settings; remove it, or the values in -set", c.Workload)
+		return c, runs.Usagef("-workload=%s chooses its own settings; remove it, or the values in -set", c.Workload)
 	}
 	c.GenerateShape()
 	if err := knobs.CheckPins(c.KnobParams()); err != nil {
-		return c, harness.Usagef("-set: %w", err)
+		return c, runs.Usagef("-set: %w", err)
 	}
 	if c.Size == knobs.SizeReal && !c.KnobParams().IsRealSize() {
-		return c, harness.Usagef("-size=%s: want %s", c.Size, knobs.RealSizeRequirements)
+		return c, runs.Usagef("-size=%s: want %s", c.Size, knobs.RealSizeRequirements)
 	}
 	return c, nil
 }
 
 // Encode returns c as the configuration of a search.Searcher.
-func (c Config) Encode() harness.Config {
-	h := harness.Config{
+func (c Config) Encode() runs.Config {
+	h := runs.Config{
 		Workload:   c.Workload,
 		Seed:       c.Seed,
 		SecondSeed: c.SecondSeed,
@@ -186,7 +186,7 @@ func (c Config) Encode() harness.Config {
 		Clients:    c.Clients,
 		Unhealed:   c.Unhealed,
 		Schedule:   c.Schedule,
-		Observers:  harness.Observers{ListNodeEvents: c.ListNodeEvents},
+		Observers:  runs.Observers{ListNodeEvents: c.ListNodeEvents},
 		Nemesis:    c.Nemesis.String(),
 		Options: map[string]string{
 			"nodes":    fmt.Sprint(c.Stores),
@@ -277,7 +277,7 @@ func (c Config) HasSlowChecks() bool { return c.RandSeed()%3 == 0 }
 // RandSeed returns the seed for all random choices of a run.
 // It mixes in the workload's name, so that the workloads of one seed explore different knobs and
 // faults.
-func (c Config) RandSeed() uint64 { return harness.WorkloadSeed(c.Seed, c.Workload) }
+func (c Config) RandSeed() uint64 { return runs.WorkloadSeed(c.Seed, c.Workload) }
 
 // Rand returns one of the independent random streams of a run; see knobs.Params.Rand.
 func (c Config) Rand(stream uint64) *rand.Rand { return c.KnobParams().Rand(stream) }

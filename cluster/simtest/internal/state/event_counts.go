@@ -7,7 +7,7 @@ import (
 	"ordeal/raft"
 )
 
-// eventCounts counts what the nodes do, for harness.Summary.Counts. A new topic, message or
+// eventCounts counts what the nodes do, for runs.Summary.Counts. A new topic, message or
 // operator is counted without a change here.
 type eventCounts struct {
 	// counters is keyed by a group and a name, such as "store event Elected".

@@ -10,7 +10,7 @@ import (
 	"ordeal/cluster/simtest/internal/pdcheck"
 	"ordeal/cluster/simtest/invariants"
 	clustersim "ordeal/cluster/simtest/sim"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/kv/event"
 	"ordeal/internal/phrase"
 	"ordeal/pd"
@@ -46,7 +46,7 @@ type Observer struct {
 	// KeepsNodeEvents makes the observer fill NodeEvents.
 	KeepsNodeEvents bool
 	// NodeEvents holds the latest times at which states were reached, if KeepsNodeEvents is set.
-	NodeEvents []harness.NodeEvent
+	NodeEvents []runs.NodeEvent
 }
 
 // pdNames holds the names for violations in PD's own Raft group. The invariants see that group as
@@ -154,8 +154,8 @@ func (ob *Observer) noteReached(state string, store world.NodeID) {
 	if !ob.KeepsNodeEvents {
 		return
 	}
-	if len(ob.NodeEvents) == harness.NodeEventsKeptMax {
+	if len(ob.NodeEvents) == runs.NodeEventsKeptMax {
 		ob.NodeEvents = slices.Delete(ob.NodeEvents, 0, len(ob.NodeEvents)/2)
 	}
-	ob.NodeEvents = append(ob.NodeEvents, harness.NodeEvent{At: ob.w.Now(), Node: store, State: state})
+	ob.NodeEvents = append(ob.NodeEvents, runs.NodeEvent{At: ob.w.Now(), Node: store, State: state})
 }

@@ -7,6 +7,7 @@ import (
 	"ordeal/cluster/simtest/internal/knobs"
 	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/nemesis/target"
@@ -62,7 +63,7 @@ func NewRun(cfg Config) *Run {
 // HasViolation reports whether a violation has been found so far.
 // Unlike the harness, it knows at once of the violations of PD's operators; see ReportPlacement.
 func (rs *Run) HasViolation() bool {
-	isMuted := rs.Handle.Config().Checks == harness.HistoryChecks
+	isMuted := rs.Handle.Config().Checks == runs.HistoryChecks
 	return rs.Handle.Violated() || (len(rs.Observer.Placement.violations) > 0 && !isMuted)
 }
 

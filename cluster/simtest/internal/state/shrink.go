@@ -4,13 +4,13 @@ import (
 	"slices"
 
 	"ordeal/cluster/simtest/internal/knobs"
-	"ordeal/harness"
+	"ordeal/harness/runs"
 	"ordeal/workloads"
 )
 
 // Passes are the shrinking passes for the store's own options: random knobs, regions, and spare
 // stores.
-var Passes = []harness.ShrinkPass{
+var Passes = []runs.ShrinkPass{
 	pass(func(c Config) int { return len(c.randomGroups()) }, withSimplerKnobs, nil /* small */),
 	pass(func(c Config) int { return c.Regions - 1 }, withFewerRegions, withFewRegions),
 	pass(func(c Config) int { return c.Stores - c.Replicas - c.Join }, withFewerStores, withFewStores),
@@ -63,22 +63,22 @@ func withFewStores(c Config) []Config {
 // parts returns the number of things that the pass could remove from a configuration, and smaller
 // returns the candidates that lack n of them. small, which may be nil, returns those with few of
 // them.
-func pass(parts func(Config) int, smaller func(Config, int) []Config, small func(Config) []Config) harness.ShrinkPass {
-	return harness.ShrinkPass{
-		Parts: func(h harness.Config) int {
+func pass(parts func(Config) int, smaller func(Config, int) []Config, small func(Config) []Config) runs.ShrinkPass {
+	return runs.ShrinkPass{
+		Parts: func(h runs.Config) int {
 			if h.Workload == workloads.PD {
 				return 0 // it has no cluster
 			}
 			c, _ := Decode(h)
 			return parts(c)
 		},
-		Smaller: func(h harness.Config, n int) []harness.Config {
+		Smaller: func(h runs.Config, n int) []runs.Config {
 			c, _ := Decode(h)
 			return withOptionsOf(h, smaller(c, n))
 		},
-		Small: func(h harness.Config) []harness.Config {
+		Small: func(h runs.Config) []runs.Config {
 			if small == nil || h.Workload == workloads.PD {
-				return []harness.Config{h}
+				return []runs.Config{h}
 			}
 			c, _ := Decode(h)
 			return withOptionsOf(h, small(c))
@@ -87,7 +87,7 @@ func pass(parts func(Config) int, smaller func(Config, int) []Config, small func
 }
 
 // withOptionsOf returns a copy of h with the options of each configuration.
-func withOptionsOf(h harness.Config, configs []Config) (all []harness.Config) {
+func withOptionsOf(h runs.Config, configs []Config) (all []runs.Config) {
 	for _, c := range configs {
 		h.Options = c.Encode().Options
 		all = append(all, h)

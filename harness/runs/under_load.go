@@ -1,0 +1,122 @@
+package runs
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"ordeal/checker/report"
+	"ordeal/world"
+)
+
+// Keys of Summary.Overlaps.
+const (
+	// AnyFamily stands for all fault families together.
+	AnyFamily = "any"
+	// PartitionFamily counts the faults of any family that have cut links.
+	PartitionFamily = "partition"
+	// CrashFamily counts each crash of a node, whichever fault has caused it.
+	CrashFamily = "crash"
+)
+
+// UnderLoad counts the faults and the changes that have happened while the clients ran, in one run
+// or in several. A fault that meets no request and no change has tested little.
+//
+// Only faults that have taken effect count. Other records, such as those of requests that must be
+// rejected, would overstate what the runs have tested.
+type UnderLoad struct {
+	// Changes counts the changes to the cluster that clients have observed, by kind.
+	// A change is observed if operations on its keys were invoked shortly before and shortly after
+	// it took effect, and have succeeded. That means 250 ms, or half of a real server's election
+	// time if that is longer. A kind is absent unless the run could have had it.
+	Changes map[world.ChangeKind]int `json:"changes,omitempty"`
+	// Unobserved counts the other changes during the workload. Those that no fault has requested
+	// are known only of a system that implements target.ChangeFeed.
+	Unobserved map[world.ChangeKind]int `json:"unobserved_changes,omitempty"`
+	// Waits holds the waits of the requests that have met a change of their keys, by its kind. It omits those
+	// during and just after a fault.
+	Waits map[world.ChangeKind]Waits `json:"waits_ms,omitempty"`
+	// LeaderChanges counts the changes of leader since the clients started. It is nil if there were
+	// none, and none could be expected or seen.
+	LeaderChanges *int `json:"leader_changes,omitempty"`
+	// Overlaps counts the faults during the workload, and the changes that they have met, by family
+	// and for AnyFamily. Requests for changes are no such faults.
+	Overlaps map[string]Overlap `json:"overlaps,omitempty"`
+	// Interruptions has an element for each nemesis.Cell that the step interruptions has attempted, by its
+	// name. It counts the faults that have met the cell's state.
+	Interruptions map[string]int `json:"interruptions,omitempty"`
+}
+
+// Add adds the counts of other, and keeps no reference to it.
+func (u *UnderLoad) Add(other UnderLoad) {
+	u.Changes = addCounts(u.Changes, other.Changes)
+	u.Unobserved = addCounts(u.Unobserved, other.Unobserved)
+	u.Interruptions = addCounts(u.Interruptions, other.Interruptions)
+	u.addWaits(other.Waits)
+	if other.LeaderChanges != nil {
+		u.LeaderChanges = new(*cmp.Or(u.LeaderChanges, new(0)) + *other.LeaderChanges)
+	}
+	for _, family := range slices.Sorted(maps.Keys(other.Overlaps)) {
+		if u.Overlaps == nil {
+			u.Overlaps = map[string]Overlap{}
+		}
+		sum, o := u.Overlaps[family], other.Overlaps[family]
+		u.Overlaps[family] = Overlap{Faults: sum.Faults + o.Faults, Changes: addCounts(sum.Changes, o.Changes)}
+	}
+}
+
+// addCounts adds counts to sum, which may be nil, and returns it.
+func addCounts[K ~string](sum, counts map[K]int) map[K]int {
+	for _, kind := range slices.Sorted(maps.Keys(counts)) {
+		if sum == nil {
+			sum = map[K]int{}
+		}
+		sum[kind] += counts[kind]
+	}
+	return sum
+}
+
+// Overlap counts the changes that the faults of one family have met. A fault meets a change if it
+// impairs a node of the change's region, or a link of that node, between the start of the change
+// and its effect.
+type Overlap struct {
+	// Faults counts the faults of the family that took effect during the workload.
+	Faults int `json:"faults"`
+	// Changes counts the changes that at least one of them has met, by kind.
+	Changes map[world.ChangeKind]int `json:"changes,omitempty"`
+}
+
+// FaultCounts returns the numbers of partitions, of crashes and of all other faults, as the
+// terminal and all pages show them. others names the families of the other faults, the most
+// frequent first.
+func (u UnderLoad) FaultCounts() (counts []report.Count, others []string) {
+	overlaps := u.Overlaps
+	partitions, crashes := overlaps[PartitionFamily].Faults, overlaps[CrashFamily].Faults
+	counts = []report.Count{
+		{N: partitions, One: "partition", Many: "partitions"},
+		{N: crashes, One: "crash", Many: "crashes"},
+		{N: overlaps[AnyFamily].Faults - partitions - crashes, One: "other fault", Many: "other faults"},
+	}
+	others = slices.DeleteFunc(slices.Sorted(maps.Keys(overlaps)), func(family string) bool {
+		return family == AnyFamily || family == PartitionFamily || family == CrashFamily
+	})
+	slices.SortStableFunc(others, func(a, b string) int { return overlaps[b].Faults - overlaps[a].Faults })
+	return counts, others
+}
+
+// CountedChanges lists the kinds of changes that a summary counts.
+var CountedChanges = []world.ChangeKind{
+	world.LeaderTransfer, world.MembershipChange, world.RegionSplit, world.RegionMerge, world.KeyMove,
+}
+
+// ChangeCounts returns the numbers of the observed and unobserved changes together. It omits the
+// kinds that the runs could not have had.
+func (u UnderLoad) ChangeCounts() (counts []report.Count) {
+	for _, kind := range CountedChanges {
+		if n, isPossible := u.Changes[kind]; isPossible {
+			name := string(kind)
+			counts = append(counts, report.Count{N: n + u.Unobserved[kind], One: name, Many: name + "s"})
+		}
+	}
+	return counts
+}
