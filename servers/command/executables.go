@@ -216,7 +216,7 @@ func (c *command) buildOrFallBack() error {
 		return c.fetch(false /* forSimulation */)
 	}
 	simulationErr := c.buildForSimulation()
-	if simulationErr == nil || !c.automatic || errors.Is(simulationErr, build.ErrOldGo) {
+	if simulationErr == nil || !c.automatic {
 		return simulationErr
 	}
 	if err := c.fetch(false /* forSimulation */); err != nil {

@@ -52,7 +52,7 @@ func Cached(p Program, simulated bool, status io.Writer) (string, error) {
 
 	path, err := p.Build(dir, simulated, status)
 	if err != nil {
-		return "", p.explainOldGo(err)
+		return "", err
 	}
 	if simulated {
 		removeOldBuilds(filepath.Dir(dir))
