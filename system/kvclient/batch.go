@@ -10,6 +10,7 @@ import (
 	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/kv/proto/wire"
+	"ordeal/internal/kv/version"
 	"ordeal/internal/xslices"
 )
 
@@ -168,12 +169,19 @@ func (c *Client) PutMissingPart(pairs []*kvrpcpb.KvPair) (done int, err error) {
 		})}
 		return wire.Wrap(&ordealpb.AdminRequest{Context: e.context()}, put)
 	})
-	if _, isRejected := errors.AsType[rejection](err); isRejected {
-		// A store with an older build lacks the request, but can swap one key at a time.
+	if _, isRejected := errors.AsType[rejection](err); isRejected && c.mayLackPutMissing() {
+		// Every build can swap one key at a time.
 		done = 1
 		_, _, _, _, err = c.CompareAndSwap(pairs[0].GetKey(), nil, true /* expectAbsent */, pairs[0].GetValue())
 	}
 	return done, err
+}
+
+// mayLackPutMissing reports whether PD confirms a cluster version that admits builds without
+// PutMissingRequest. Some builds of version 5 lack that request.
+func (c *Client) mayLackPutMissing() bool {
+	versions, err := c.Versions()
+	return err == nil && version.Version(versions.GetCluster().GetVersion()) < version.V6
 }
 
 // prefixIn returns the length of the longest prefix of pairs that lies in the region of e.

@@ -10,8 +10,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cluster"
 	"ordeal/internal/kv/proto/kvrpcpb"
+	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/kv/proto/region"
+	"ordeal/internal/kv/proto/wire"
+	"ordeal/internal/kv/version"
 	"ordeal/internal/testutil"
 	"ordeal/system/kvclient"
 	"ordeal/world"
@@ -51,6 +55,63 @@ func TestBatches(t *testing.T) {
 		_, err = cl.BatchPut(pairsAt("y", 1, 3))
 		require.ErrorIs(t, err, kvclient.ErrSpansRegions)
 		require.Empty(t, c.applied["y"])
+	})
+}
+
+// rejectingCaller is the Caller of a cluster whose stores reject all admin requests.
+type rejectingCaller struct {
+	kvclient.Caller
+	// version is the cluster version that PD reports. If it is 0, PD does not respond to that request.
+	version version.Version
+}
+
+func (c rejectingCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
+	if _, isAdmin := call.(*ordealpb.AdminRequest); isAdmin {
+		return wire.Wrap(&ordealpb.Response{}, &ordealpb.AdminResponse{Error: "some reason"}), nil
+	}
+	return c.Caller.CallStore(to, call, timeout)
+}
+
+func (c rejectingCaller) CallPD(
+	to world.Addr, req *ordealpb.PDRequest, timeout time.Duration,
+) (*ordealpb.PDResponse, error) {
+	resp, err := c.Caller.CallPD(to, req, timeout)
+	if versions := resp.GetVersions(); versions != nil {
+		if c.version == 0 {
+			return nil, world.ErrRefused
+		}
+		versions.Cluster = &ordealpb.ClusterVersion{Version: uint32(c.version)}
+	}
+	return resp, err
+}
+
+// TestPutMissingFallsBackOnlyAtOldVersions checks that a rejection reaches the caller, unless the
+// cluster version admits a store that lacks the request.
+func TestPutMissingFallsBackOnlyAtOldVersions(t *testing.T) {
+	t.Parallel()
+	newCluster(t, 1, 3).run(kvclient.Options{}, func(p world.Proc, cl *kvclient.Client) {
+		putAt := func(v version.Version) (done int, err error) {
+			caller := rejectingCaller{Caller: kvclient.ProcCaller(p), version: v}
+			rejected := kvclient.NewCaller(caller, []world.Addr{{Node: cluster.PDNode}}, kvclient.Options{})
+			return rejected.PutMissingPart(pairsAt("x", 1, 2))
+		}
+		requireValues := func(want ...kvclient.Value) {
+			values, _, err := cl.BatchGet([][]byte{key(1), key(2)})
+			require.NoError(t, err)
+			require.Equal(t, want, values)
+		}
+
+		for _, v := range []version.Version{version.V6, 0} {
+			_, err := putAt(v)
+			require.ErrorIs(t, err, kvclient.ErrNotExecuted)
+			require.ErrorContains(t, err, "rejected: some reason")
+			requireValues(kvclient.Value{}, kvclient.Value{})
+		}
+
+		done, err := putAt(version.V5)
+		require.NoError(t, err)
+		require.Equal(t, 1, done)
+		requireValues(kvclient.Value{Value: []byte("x"), Found: true}, kvclient.Value{})
 	})
 }
 
