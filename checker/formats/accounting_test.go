@@ -101,17 +101,19 @@ func TestNothingPassesUnchecked(t *testing.T) {
 			text: exchange("txn", appends, "ok "+appends) + readLists("[[:r 5 @] [:r 6 [1]]]"),
 		},
 		{
-			name: "timestamps", text: stamps("get-timestamp", "9"), right: "18446744073709551617",
+			name: "timestamps", text: stamps("timestamp", "9"), right: "18446744073709551617",
 			failing: []string{"9", "8", "8.5"}, doubtful: []string{"nil", ":soon", "[10 10]"},
 		},
 		{
-			name: "hybrid timestamps", text: stamps("tso", "{:physical 5 :logical 9}"), right: "{:logical 0 :physical 6}",
-			failing: []string{"{:physical 5 :logical 8}", "{:physical 4 :logical 10}"},
+			name: "hybrid timestamps", args: "-ops=tso=timestamp",
+			text: stamps("tso", "{:physical 5 :logical 9}"), right: "{:logical 0 :physical 6}",
+			failing:  []string{"{:physical 5 :logical 8}", "{:physical 4 :logical 10}"},
+			doubtful: []string{"{:physical 6 :logical 0 :epoch 0}", "{:physical 6}"},
 		},
 		{name: "declared timestamps", args: "-ops=tick=timestamp", text: stamps("tick", "9"), right: "10", failing: []string{"8"}},
 		{name: "IDs", text: stamps("generate", "9"), right: "8", failing: []string{"9"}},
 		{
-			name: "concurrent timestamps", right: "8", failing: []string{"9"},
+			name: "concurrent timestamps", args: "-ops=ts=timestamp", right: "8", failing: []string{"9"},
 			text: lines("0 :invoke :ts nil", "1 :invoke :ts nil", "0 :ok :ts 9", "1 :ok :ts @"),
 		},
 	} {
@@ -129,6 +131,30 @@ func TestNothingPassesUnchecked(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestTimestampsAreNotGuessed checks that the user decides whether generated values must grow,
+// unless the operation has the name that the manual lists.
+func TestTimestampsAreNotGuessed(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"ts", "tso", "get-timestamp"} {
+		falling := exchange(name, "nil", "ok 9") + exchange(name, "nil", "ok 8")
+		_, output := judgeText(t, "", falling)
+		require.Contains(t, output, "if its results must grow: ordeal check -ops="+name+"=timestamp")
+		require.Contains(t, output, "if they need only differ: ordeal check -ops="+name+"=generate")
+		verdict, output := judgeText(t, "-ops="+name+"=timestamp", falling)
+		require.Equal(t, checker.FAIL, verdict, output)
+		verdict, output = judgeText(t, "-ops="+name+"=generate", falling)
+		require.Equal(t, checker.OK, verdict, output)
+	}
+
+	maps := exchange("timestamp", "nil", "ok {:physical 5 :logical 1 :epoch 1}") +
+		exchange("timestamp", "nil", "ok {:physical 4 :logical 1 :epoch 2}")
+	verdict, output := judgeText(t, "", maps)
+	require.Equal(t, checker.INCONCLUSIVE, verdict, output)
+	require.Contains(t, output, "-model=ids checks only uniqueness")
+	verdict, output = judgeText(t, "-model=ids", maps)
+	require.Equal(t, checker.OK, verdict, output)
 }
 
 // checkDirectory writes files into a directory and checks it. It returns the verdict and all messages.

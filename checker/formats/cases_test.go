@@ -2,6 +2,7 @@ package formats
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"errors"
 	"flag"
@@ -75,6 +76,7 @@ func (c *userCase) check(t *testing.T) (verdict, output string) {
 	fields := fs.String("fields", "", "")
 	level := fs.String("consistency", "", "")
 	ops := fs.String("ops", "", "")
+	modelName := fs.String("model", "", "")
 	separator := fs.String("separator", "", "")
 	limit := fs.Duration("max-outage", 0, "")
 	require.NoError(t, fs.Parse(strings.Fields(c.args)))
@@ -104,6 +106,8 @@ func (c *userCase) check(t *testing.T) (verdict, output string) {
 	if f.Broken != nil && (f.Len() == 0 || errors.As(f.Broken, &unknown)) {
 		return "refused", f.Broken.Error()
 	}
+	model, err := ParseModel(*modelName)
+	require.NoError(t, err)
 	var r checker.Result
 	if *level != "" || f.Transactional() {
 		wantLevel := f.Level()
@@ -115,7 +119,7 @@ func (c *userCase) check(t *testing.T) (verdict, output string) {
 		all, err = CheckTransactions(f, txn.Options{Level: wantLevel})
 		r = all.Result
 	} else {
-		r, err = Check(f, ModelFor(f), checker.Options{Reads: as})
+		r, err = Check(f, cmp.Or(model, ModelFor(f)), checker.Options{Reads: as})
 	}
 	if err != nil {
 		return "refused", err.Error()

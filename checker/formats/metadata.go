@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -56,16 +57,19 @@ func describesRun(name string) bool {
 	return slices.Contains(runFields, name) || slices.Contains(labelWords, name)
 }
 
+// peekWord is like wordOf, but does not record that the file uses the name.
+func (r *reader) peekWord(v *value) *word {
+	if w := r.wordCache[v.text]; w != nil {
+		return w
+	}
+	_, means := r.renaming(v)
+	return newWord(cmp.Or(means, plainWord(v)))
+}
+
 // namesOperation reports whether v is the name of an operation, taking -ops into account. The
 // names for timestamps do not count, because headers use them for other purposes.
 func (r *reader) namesOperation(v *value) bool {
-	w := r.wordCache[v.text]
-	if w == nil {
-		w = newWord(plainWord(v))
-		if _, means := r.renaming(v); means != "" {
-			w = newWord(means)
-		}
-	}
+	w := r.peekWord(v)
 	return (w.kind != "" && !w.isTimestamp()) || w.f == txnCall || w.f == ignored
 }
 
@@ -183,7 +187,7 @@ func (r *reader) hasOperation(v *value, nested bool) bool {
 		named = named || (f == fieldKind && v.items[i].text != "name")
 		isWhole := has[fieldCall] && hasData && (has[fieldKind] || has[fieldInput] || has[fieldReturn])
 		isWhole = isWhole && (!nested || hasClient || has[fieldKey] || has[fieldInput])
-		isTimestamp := f == fieldKind && named && slices.Contains(timestampOps, v.items[i+1].text)
+		isTimestamp := f == fieldKind && named && r.peekWord(&v.items[i+1]).isTimestamp()
 		isFault := f == fieldClient && !nested && r.Format != JSONL && v.items[i+1].text == "nemesis"
 		isRequest := named && (hasData || has[fieldCall])
 		isEvent := hasClient && (has[fieldOutcome] || isRequest)

@@ -1,37 +1,17 @@
 package formats
 
-import (
-	"slices"
+import "ordeal/checker"
 
-	"ordeal/checker"
-)
-
-// timestampCall is the name by which -ops declares that an operation returns a timestamp.
+// timestampCall is the only operation whose results must grow, in addition to being unique. Other
+// names, such as "ts", do not show that, so -ops has to declare them; see mappingAdvice.
 const timestampCall = "timestamp"
 
-// timestampOps lists the operations whose results must grow, in addition to being unique.
-var timestampOps = []string{
-	timestampCall, "gettimestamp", "nexttimestamp", "newtimestamp", "freshtimestamp", "getfreshtimestamp",
-	"alloctimestamp", "ts", "getts", "nextts", "tso", "gettso",
-}
-
-// withTimestampOps adds timestampOps to a table of operations, and returns it.
-func withTimestampOps(kinds map[string]checker.OpKind) map[string]checker.OpKind {
-	for _, name := range timestampOps {
-		kinds[name] = checker.Generate
-	}
-	return kinds
-}
-
 // isTimestamp reports whether the operation requests a timestamp.
-func (w *word) isTimestamp() bool {
-	return w.kind == checker.Generate && slices.Contains(timestampOps, w.f)
-}
+func (w *word) isTimestamp() bool { return w.f == timestampCall }
 
 // parseGenerated parses the ID or the timestamp that a successful call has returned.
 func (cv *converter) parseGenerated(c *call, out *value, op *checker.Op) {
 	ordered := cv.model.Name == timestampsModel
-	physical, logical := out.get("physical"), out.get("logical")
 	switch {
 	case out.isEmptyMarker():
 		return
@@ -44,8 +24,8 @@ func (cv *converter) parseGenerated(c *call, out *value, op *checker.Op) {
 			Reason:    "only -model=timestamps checks it",
 			CouldHide: cv.model == cv.f.model,
 		})
-	case ordered && physical != nil && logical != nil && len(out.items) == 4:
-		out = pairOf(physical, logical)
+	case ordered && out.kind == kindMap:
+		out = cv.parseHybridTimestamp(c, out)
 	case ordered && len(out.items) > 1:
 		cv.f.skipPart(c, "batch", Unchecked{
 			Reason:    "a list is checked as the parts of one timestamp, and not as several",
@@ -54,4 +34,22 @@ func (cv *converter) parseGenerated(c *call, out *value, op *checker.Op) {
 	}
 	op.Found = true
 	op.Read = cv.f.names.text(out)
+}
+
+// parseHybridTimestamp returns a map of the fields physical and logical as the list of those two.
+// Any other field might take part in the order, so it returns all other maps unchanged.
+func (cv *converter) parseHybridTimestamp(c *call, stamp *value) *value {
+	physical, logical := stamp.get("physical"), stamp.get("logical")
+	isHybrid := physical != nil && logical != nil
+	for i := 0; i < len(stamp.items); i += 2 {
+		isHybrid = isHybrid && (stamp.items[i].text == "physical" || stamp.items[i].text == "logical")
+	}
+	if isHybrid {
+		return pairOf(physical, logical)
+	}
+	cv.f.skipPart(c, "order", Unchecked{
+		Reason:    "unknown for a map with fields other than physical and logical; -model=ids checks only uniqueness",
+		CouldHide: true,
+	})
+	return stamp
 }

@@ -13,7 +13,7 @@ import (
 
 // opKindsByName maps operation names, in lower case and without _ and -, to their kinds. Add is
 // used by both sets and counters.
-var opKindsByName = withExistenceOps(withTimestampOps(map[string]checker.OpKind{
+var opKindsByName = withExistenceOps(map[string]checker.OpKind{
 	"read":           checker.Get,
 	"get":            checker.Get,
 	"r":              checker.Get,
@@ -56,13 +56,14 @@ var opKindsByName = withExistenceOps(withTimestampOps(map[string]checker.OpKind{
 	"generate":       checker.Generate,
 	"nextid":         checker.Generate,
 	"uniqueid":       checker.Generate,
+	timestampCall:    checker.Generate,
 	"send":           checker.Send,
 	"produce":        checker.Send,
 	"publish":        checker.Send,
 	"poll":           checker.Poll,
 	"consume":        checker.Poll,
 	"fetch":          checker.Poll,
-}))
+})
 
 // decrementOps are the increments whose argument is subtracted.
 var decrementOps = []string{"decrement", "dec", "decr", "decrby", "subtract", "sub"}
