@@ -132,7 +132,7 @@ func (e *environment) start(system System) error {
 	}
 	e.table = nemesis.NewTable(e.target, e.Now)
 	e.table.Go = spawn
-	e.target = target.With(e.target, e.table)
+	e.table.WatchNodes()
 	return nil
 }
 

@@ -25,8 +25,9 @@ func (in *injector) finishUpgrade(step, firstIndex int) error {
 	done := false
 	var err error
 	in.env.GoBlocking(in.env.nodes.Helper, "upgrade", func(p world.Proc) {
-		system := target.With(in.env.target, nemesis.StepPosition(step))
-		result := nemesis.FinishUpgrade(p, system, in.cfg.recoveryLimit(), firstIndex, in.beginBurst)
+		runner := nemesis.NewRunner(in.env.target, in.env.table)
+		runner.Step = step
+		result := runner.FinishUpgrade(p, in.cfg.recoveryLimit(), firstIndex, in.beginBurst)
 		in.env.Locked(func() {
 			done = true
 			err = result

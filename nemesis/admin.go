@@ -55,12 +55,12 @@ type adminCommandAt struct {
 	Event target.CommandEvent
 }
 
-// apply starts waiting for the event. The evidence is collected when the fault is healed.
-func (f adminCommandAt) apply(_ world.Proc, t target.Target) (Evidence, error) {
-	requireAdminCommand(t, f.What)
-	nodes := f.Nodes.resolve(t)
-	stop := capability[target.AdminCommands](t).StartTargetedCommands(nodes, f.What, f.Event)
-	armOn(t, nodes, func() (_ Evidence, isUndated bool) {
+// Inject starts waiting for the event. The evidence is collected when the fault is healed.
+func (f adminCommandAt) Inject(s *Scope) (Evidence, error) {
+	requireAdminCommand(s, f.What)
+	nodes := s.Select(f.Nodes)
+	stop := s.Capability[target.AdminCommands]().StartTargetedCommands(nodes, f.What, f.Event)
+	s.Arm(nodes, func() (_ Evidence, isUndated bool) {
 		commands, last := stop()
 		if commands == 0 {
 			return withoutEffect("the event did not occur, or the command was rejected"), false
@@ -72,10 +72,10 @@ func (f adminCommandAt) apply(_ world.Proc, t target.Target) (Evidence, error) {
 
 // requireAdminCommand skips the fault unless the target has the named command. A stored schedule
 // may name a command that the system no longer declares.
-func requireAdminCommand(t target.Target, name string) {
-	all := capability[target.AdminCommands](t).AdminCommands()
+func requireAdminCommand(s *Scope, name string) {
+	all := s.Capability[target.AdminCommands]().AdminCommands()
 	if !slices.Contains(all, name) {
-		skipf("unknown command %s %s", name, phrase.Suggest(name, all))
+		s.Skipf("unknown command %s %s", name, phrase.Suggest(name, all))
 	}
 }
 
@@ -87,21 +87,21 @@ type adminCommand struct {
 	Nodes Selector
 }
 
-func (f adminCommand) apply(p world.Proc, t target.Target) (Evidence, error) {
-	commands := capability[target.AdminCommands](t)
-	requireAdminCommand(t, f.What)
-	nodes := f.Nodes.resolveUp(t)
+func (f adminCommand) Inject(s *Scope) (Evidence, error) {
+	commands := s.Capability[target.AdminCommands]()
+	requireAdminCommand(s, f.What)
+	nodes := s.SelectUp(f.Nodes)
 	var outcome Evidence
 	run := func(n world.NodeID) error {
 		// A command such as defragment may block its node.
-		end := impair(t, world.NodeDisturbed, []world.NodeID{n}, nil /* undo */)
+		end := s.Impair(world.NodeDisturbed, []world.NodeID{n}, nil /* undo */)
 		defer end()
-		err := commands.RunAdminCommand(p, n, f.What)
+		err := commands.RunAdminCommand(s, n, f.What)
 		outcome.Unknown = outcome.Unknown || (err != nil && !errors.Is(err, target.ErrCommandRejected))
 		return err
 	}
-	done, errs := forEachNode(t, nodes, f.What+" on", run)
-	return withEffect("ran %s on %s", f.What, formatNodes(t, done)).onlyIf(len(done) > 0).merge(outcome), errs
+	done, errs := forEachNode(s.Target, nodes, f.What+" on", run)
+	return withEffect("ran %s on %s", f.What, s.Names(done)).onlyIf(len(done) > 0).merge(outcome), errs
 }
 
 func randomTargetedCommand(g *generator) Fault {

@@ -7,7 +7,6 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/nemesis/target"
-	"ordeal/world"
 )
 
 var pdOperatorBursts = Variant{
@@ -49,11 +48,11 @@ const (
 	burstTimeoutsMax = 2
 )
 
-// apply sends the requests. PD rejects those that are unsafe or conflict with others. The fault
+// Inject sends the requests. PD rejects those that are unsafe or conflict with others. The fault
 // takes effect if PD starts any operator.
-func (f pdOperatorBurst) apply(p world.Proc, t target.Target) (Evidence, error) {
-	if damages := unrepairedDamages(t); len(damages) > 0 {
-		skipf("the corruption on %s has not been repaired yet", NameOf(t, damages[0].Store))
+func (f pdOperatorBurst) Inject(s *Scope) (Evidence, error) {
+	if damages := unrepairedDamages(s.Target); len(damages) > 0 {
+		s.Skipf("the corruption on %s has not been repaired yet", s.Name(damages[0].Store))
 	}
 
 	var started uint64
@@ -61,9 +60,9 @@ func (f pdOperatorBurst) apply(p world.Proc, t target.Target) (Evidence, error) 
 	var first string // the description of the first operator that started
 	var lastErr error
 	for i := range f.Orders {
-		req := f.requestAt(t, i)
-		sentAt := p.Now()
-		what, err := capability[target.PDOperators](t).Order(p, req)
+		req := f.requestAt(s, i)
+		sentAt := s.Now()
+		what, err := s.Capability[target.PDOperators]().Order(s, req)
 		switch {
 		case err == nil && what != "":
 			started++
@@ -71,7 +70,7 @@ func (f pdOperatorBurst) apply(p world.Proc, t target.Target) (Evidence, error) 
 		case err != nil:
 			lastErr = err
 			// A failure that took this long counts as a timeout rather than as a rejection.
-			if p.Now().Sub(sentAt) >= settleInterval*settlePolls {
+			if s.Now().Sub(sentAt) >= settleInterval*settlePolls {
 				timeouts++
 			}
 		}
@@ -87,11 +86,11 @@ func (f pdOperatorBurst) apply(p world.Proc, t target.Target) (Evidence, error) 
 }
 
 // requestAt returns the i-th request of the burst. It skips the fault if there can be none.
-func (f pdOperatorBurst) requestAt(t target.Target, i uint64) target.OperatorRequest {
-	regions := regionsOf(t)
-	stores := without(storesOf(t), decommissionedStores(t))
+func (f pdOperatorBurst) requestAt(s *Scope, i uint64) target.OperatorRequest {
+	regions := regionsOf(s.Target)
+	stores := without(storesOf(s.Target), decommissionedStores(s.Target))
 	if len(regions) == 0 || len(stores) == 0 {
-		skipf("the cluster has no regions or no stores")
+		s.Skipf("the cluster has no regions or no stores")
 	}
 
 	// The choices depend only on Pick and i. The seed's low byte has room for any i below burstMax.
@@ -132,17 +131,17 @@ type pdMove struct {
 	To uint64
 }
 
-// apply sends the request. PD may refuse it for good reasons, such as a store that it considers slow, so a
+// Inject sends the request. PD may refuse it for good reasons, such as a store that it considers slow, so a
 // refusal is no error.
-func (f pdMove) apply(p world.Proc, t target.Target) (Evidence, error) {
-	r := selectRegion(t, f.Region)
-	from := chooseNode(t, "From", r.Stores(), f.From)
+func (f pdMove) Inject(s *Scope) (Evidence, error) {
+	r := s.SelectRegion(f.Region)
+	from := s.ChooseNode("From", r.Stores(), f.From)
 	req := target.OperatorRequest{Kind: target.OperatorTransferLeader, Region: r.ID, To: from}
-	if spare := spareStores(t, r); len(spare) > 0 {
-		to := chooseNode(t, "To", spare, f.To)
+	if spare := spareStores(s.Target, r); len(spare) > 0 {
+		to := s.ChooseNode("To", spare, f.To)
 		req = target.OperatorRequest{Kind: target.OperatorMovePeer, Region: r.ID, From: from, To: to}
 	}
-	what, err := capability[target.PDOperators](t).Order(p, req)
+	what, err := s.Capability[target.PDOperators]().Order(s, req)
 	switch {
 	case err != nil:
 		return withoutEffect("no operator was started for %s: %v", phrase.Region(r.ID), err), nil

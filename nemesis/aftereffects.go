@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"ordeal/internal/xslices"
-	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -22,9 +21,14 @@ type aftereffect struct {
 	impairment *world.Impairment
 }
 
-// addAftereffect adds an aftereffect of the fault whose apply has received t.
-func addAftereffect(t target.Target, a aftereffect) {
-	a.owner = rowOf(t)
+// EndAftereffects ends the aftereffects of all faults on a subject.
+func (s *Scope) EndAftereffects(sub subject) {
+	s.row.table.endAftereffects(func(a *aftereffect) bool { return a.subject == sub })
+}
+
+// AddAftereffect adds an aftereffect of the fault.
+func (s *Scope) AddAftereffect(a aftereffect) {
+	a.owner = s.row
 	tb := a.owner.table
 	tb.locked(func() { tb.aftereffects = append(tb.aftereffects, &a) })
 	tb.Poll()

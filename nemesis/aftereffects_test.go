@@ -35,10 +35,10 @@ func TestDamageLastsUntilItsRepair(t *testing.T) {
 	f := newFake(3)
 	tb := NewTable(f, f.p.Now)
 	damaged := damagedNodes{2: true, 3: true} // no fault explains the damage of s2
-	system := target.With(f, tb, damaged)
-	_, err := Apply(f.p, system, Wipe{Nodes: Store(3)})
+	system := target.With(f, damaged)
+	err := applyIn(tb, f.p, system, Wipe{Nodes: Store(3)})
 	require.NoError(t, err)
-	_, err = HealAll(f.p, system)
+	_, err = HealAll(f.p, system, tb)
 	require.NoError(t, err)
 	require.Equal(t, []world.Impairment{{Kind: world.DataDamaged, Node: 3}}, impairedAfter(f.p, tb, time.Minute))
 
@@ -51,16 +51,15 @@ func TestJumpOfWallClockLastsUntilHealed(t *testing.T) {
 	s := newProcessTarget(3)
 	p := s.f.p
 	tb := NewTable(s, p.Now)
-	system := target.With(s, tb)
 	offset := world.Impairment{Kind: world.ClockChanged, Node: 2}
 
-	_, err := Apply(p, system, clockFault{Nodes: Store(2), Back: time.Minute})
+	err := applyIn(tb, p, s, clockFault{Nodes: Store(2), Back: time.Minute})
 	require.NoError(t, err)
 	require.Equal(t, []world.Impairment{offset}, impairedAfter(p, tb, 2*time.Minute))
 
-	_, err = Apply(p, system, clockFault{Nodes: Store(2), Back: time.Hour})
+	err = applyIn(tb, p, s, clockFault{Nodes: Store(2), Back: time.Hour})
 	require.NoError(t, err)
-	_, err = HealAll(p, system)
+	_, err = HealAll(p, s, tb)
 	require.NoError(t, err)
 	require.Empty(t, impairedAfter(p, tb, time.Second), "a healed system must serve")
 	require.False(t, tb.HasSetBackClocks(), "the correction has moved the clock forward")
@@ -70,22 +69,21 @@ func TestExitsAfterACorrectionAdvanceTheClocksOnce(t *testing.T) {
 	t.Parallel()
 	s := newProcessTarget(3)
 	p := s.f.p
-	tb := NewTable(s, p.Now)
-	system := target.With(s, tb)
-	_, err := Apply(p, system, clockFault{Nodes: Store(2), Jump: time.Hour})
+	tb, watcher := watchedTable(p, s)
+	err := applyIn(tb, p, s, clockFault{Nodes: Store(2), Jump: time.Hour})
 	require.NoError(t, err)
 	p.Sleep(time.Second)
-	_, err = HealAll(p, system)
+	_, err = HealAll(p, s, tb)
 	require.NoError(t, err)
 	for range refusedStartsMin {
 		tb.Poll()
 		require.True(t, tb.HasSetBackClocks())
-		tb.stopped(2, target.StopByItself)
+		watcher.Stopped(2, target.StopByItself)
 	}
 	tb.Poll()
 	require.False(t, tb.HasSetBackClocks())
 
-	_, err = HealAll(p, system)
+	_, err = HealAll(p, s, tb)
 	require.NoError(t, err)
 	require.False(t, tb.HasSetBackClocks(), "another healing must keep the advanced clocks")
 }

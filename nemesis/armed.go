@@ -24,13 +24,13 @@ const (
 	seriesGapMin       = 2 * time.Second
 )
 
-// armOn records a fault that is armed on some nodes, which may be AnyNode. disarm is called when the
+// Arm records a fault that is armed on some nodes, which may be AnyNode. disarm is called when the
 // fault ends. Its result isUndated must be set if the fault has had any other effect than incidents,
 // in which case the nodes stay disturbed for the whole time.
-func armOn(t target.Target, nodes []world.NodeID, disarm func() (e Evidence, isUndated bool)) {
-	row := rowOf(t)
-	gap := max(seriesGapMin, seriesGapElections*target.TraitsOf(t).Election)
-	impair(t, world.NodeDisturbed, nodes, func() Evidence {
+func (s *Scope) Arm(nodes []world.NodeID, disarm func() (e Evidence, isUndated bool)) {
+	row := s.row
+	gap := max(seriesGapMin, seriesGapElections*target.TraitsOf(s.Target).Election)
+	s.Impair(world.NodeDisturbed, nodes, func() Evidence {
 		evidence, isUndated := disarm()
 		mayLackIncidents := evidence.TookEffect && !row.table.watched
 		if !isUndated && !mayLackIncidents {

@@ -87,11 +87,12 @@ func TestArmedFaultsRecordWhatHasHappened(t *testing.T) {
 		s := &armedTarget{processTarget: newProcessTarget(3), times: c.times}
 		p := s.f.p
 		tb := NewTable(s, p.Now)
-		system := target.With(s, tb)
+		tb.WatchNodes()
 		schedule, err := ParseSchedule("+0s for 40s " + c.fault)
 		require.NoError(t, err)
-		row := tb.add(system, schedule[0], 0 /* index */, 0 /* action */)
-		_, lasts := row.apply(p, system, Evidence{}, p.Now().Add(time.Hour))
+		row := tb.add(s, schedule[0], 0 /* step */, 0 /* index */, 0 /* action */)
+		_, lasts, err := row.Inject(&Scope{Proc: p, Target: s}, Evidence{}, p.Now().Add(time.Hour))
+		require.NoError(t, err)
 		require.True(t, lasts, c.fault)
 		require.NotEmpty(t, severeImpairments(row.snapshot()), "the effect of %s is not known yet", c.fault)
 

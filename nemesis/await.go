@@ -32,8 +32,8 @@ type Await struct {
 	Within time.Duration
 }
 
-// apply implements Fault. It is [Run] that waits.
-func (Await) apply(world.Proc, target.Target) (Evidence, error) {
+// Inject implements Fault. It is [Run] that waits.
+func (Await) Inject(s *Scope) (Evidence, error) {
 	return Evidence{Skipped: "only a schedule can wait"}, nil
 }
 
@@ -54,8 +54,8 @@ const (
 	concurrentClockPoll = 10 * time.Millisecond
 )
 
-// A Clock tells how far a schedule lags behind the world, because of its [Await] entries. [Run] stops
-// and starts the clock of its target, which others may read. It is safe for concurrent use, and the
+// A Clock tells how far a schedule lags behind the world, because of its [Await] entries. A [Runner] stops
+// and starts its clock, which others may read. It is safe for concurrent use, and the
 // zero value has no lag.
 type Clock struct {
 	// mu guards the fields below.
@@ -130,13 +130,13 @@ func (c *Clock) start(now world.Time) time.Duration {
 }
 
 // stopClock performs the Await of an entry. It blocks the event loop until the wait is over.
-func (r *runner) stopClock(entry *faultRow, f Await) {
+func (r *Runner) stopClock(entry *faultRow, f Await) {
 	cond := target.Condition{State: f.State}
 	if why := UnsupportedCondition(cond, r.t); why != "" {
 		r.skip(entry, why)
 		return
 	}
-	w := &clockWait{runner: r, await: f, row: entry}
+	w := &clockWait{Runner: r, await: f, row: entry}
 	if err := w.watch(); err != nil {
 		r.skip(entry, err.Error())
 		return
@@ -147,7 +147,7 @@ func (r *runner) stopClock(entry *faultRow, f Await) {
 	if isConcurrent(r.t) {
 		poll = concurrentClockPoll
 	}
-	r.clock.stop(r.p.Now(), poll)
+	r.Clock.stop(r.p.Now(), poll)
 	for !w.over && r.p.Now() < due {
 		r.sleep(min(poll, due.Sub(r.p.Now())))
 	}
@@ -160,7 +160,7 @@ func (r *runner) stopClock(entry *faultRow, f Await) {
 
 // clockWait is an Await in progress. runner.mu guards its fields.
 type clockWait struct {
-	*runner
+	*Runner
 	await Await
 	row   *faultRow
 	// cancel makes the target stop watching for the state.
@@ -194,7 +194,7 @@ func (w *clockWait) onState(p world.Proc, seen target.Match) {
 // returns that length.
 func (w *clockWait) end(now world.Time) time.Duration {
 	w.over = true
-	waited := w.clock.start(now)
+	waited := w.Clock.start(now)
 	w.start = w.start.Add(waited)
 	for i := range w.active {
 		w.active[i].due = w.active[i].due.Add(waited)

@@ -71,8 +71,7 @@ func serviceName(t target.Target) string {
 // pdName returns the name by which a sentence calls the nodes with RolePD as a whole.
 func pdName(t target.Target) string { return cmp.Or(serviceName(t), "PD") }
 
-// choices holds the names of the nodes and the region that one fault has chosen. The runner adds it to
-// the fault's target as a capability.
+// choices holds the names of the nodes and the region that one fault has chosen.
 type choices struct {
 	mu sync.Mutex
 	// names is keyed by the name of a field, such as "To", or by the text of a selector.
@@ -95,48 +94,35 @@ func (c *choices) get(key string) string {
 	return c.names[key]
 }
 
-// note replaces the names under a key. It does nothing if t does not record choices.
-func note(t target.Target, key, names string) {
-	c, ok := target.As[*choices](t)
-	if !ok {
-		return
-	}
+// Note records what a field of the fault has selected, for the fault's description.
+func (s *Scope) Note(field, names string) {
+	c := s.choices
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.names == nil {
 		c.names = map[string]string{}
 	}
-	c.names[key] = names
-}
-
-// withNestedChoices returns the target for a fault within the fault that was given t.
-func withNestedChoices(t target.Target) target.Target {
-	nested := new(choices)
-	if c, ok := target.As[*choices](t); ok {
-		c.nested = nested
-	}
-	return target.With(t, nested)
+	c.names[field] = names
 }
 
 // regionField is the field with which faults select their region.
 const regionField = "Region"
 
-// noteRegion notes the region of a fault, unless it is the implicit one of a target without regions.
+// NoteRegion notes the region of a fault, unless it is the implicit one of a target without regions.
 // It also sends the clients there.
-func noteRegion(t target.Target, r target.Region) {
-	attractClients(t, r)
-	if has[target.RegionMap](t) {
-		note(t, regionField, fmt.Sprintf("region %d", r.ID))
+func (s *Scope) NoteRegion(r target.Region) {
+	attractClients(s.Target, r)
+	if has[target.RegionMap](s.Target) {
+		s.Note(regionField, fmt.Sprintf("region %d", r.ID))
 	}
 }
 
-func noteNodes(t target.Target, field string, nodes ...world.NodeID) {
-	note(t, field, xslices.Join(nodes, ", ", func(id world.NodeID) string { return NameOf(t, id) }))
-	if c, ok := target.As[*choices](t); ok {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.nodes = append(c.nodes, nodes...)
-	}
+// NoteNodes is like Note, for nodes.
+func (s *Scope) NoteNodes(field string, nodes ...world.NodeID) {
+	s.Note(field, xslices.Join(nodes, ", ", func(id world.NodeID) string { return s.Name(id) }))
+	s.choices.mu.Lock()
+	defer s.choices.mu.Unlock()
+	s.choices.nodes = append(s.choices.nodes, nodes...)
 }
 
 // allNodes returns the nodes that the fault and those within it have noted. c may be nil.
@@ -171,15 +157,15 @@ func disturbedNodes(t target.Target, f Fault, e Evidence, chosen *choices) []wor
 	return servers
 }
 
-// chooseNode returns the k-th of the nodes, wrapping around, and notes it as the choice of a field.
-func chooseNode(t target.Target, field string, nodes []world.NodeID, k uint64) world.NodeID {
+// ChooseNode returns the k-th of the nodes, wrapping around, and notes it as the choice of a field.
+func (s *Scope) ChooseNode(field string, nodes []world.NodeID, k uint64) world.NodeID {
 	n := nth(nodes, k)
-	noteNodes(t, field, n)
+	s.NoteNodes(field, n)
 	return n
 }
 
-// narrow notes that a fault affects only node n of those that the selector has selected, and returns n.
-func (sel Selector) narrow(t target.Target, n world.NodeID) world.NodeID {
-	noteNodes(t, sel.String(), n)
+// Narrow notes that a fault affects only node n of those that the selector has selected, and returns n.
+func (s *Scope) Narrow(sel Selector, n world.NodeID) world.NodeID {
+	s.NoteNodes(sel.String(), n)
 	return n
 }

@@ -90,37 +90,37 @@ type clientFault struct {
 	Nth uint64
 }
 
-// apply injects the fault. Its heal has the evidence.
-func (f clientFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
-	roster, ok := target.As[target.Clients](t)
+// Inject injects the fault. Its heal has the evidence.
+func (f clientFault) Inject(s *Scope) (Evidence, error) {
+	roster, ok := target.As[target.Clients](s.Target)
 	if !ok || roster.ClientCount() == 0 {
-		skipf("no recorded client is running")
+		s.Skipf("no recorded client is running")
 	}
 	client := int(f.Client % uint64(roster.ClientCount()))
 	var evidence Evidence
 	if f.Holder {
 		holders := roster.Holders()
 		if len(holders) == 0 {
-			skipf("no client holds a lock")
+			s.Skipf("no client holds a lock")
 		}
 		client = nth(holders, f.Client)
 		evidence = withoutEffect("c%d held a lock", client)
 	}
-	note(t, "Client", fmt.Sprintf("c%d", client))
-	s := subject{kind: world.ClientImpaired, client: client, halts: f.Kind == world.ClientPause, aspect: f.Kind}
-	if VariantOf(f) == clientInterruptions.Name && len(rowOf(t).table.effectsOn(s)) > 0 {
-		skipf("c%d already has such an interruption", client) // the target counts for only one
+	s.Note("Client", fmt.Sprintf("c%d", client))
+	sub := subject{kind: world.ClientImpaired, client: client, halts: f.Kind == world.ClientPause, aspect: f.Kind}
+	if VariantOf(f) == clientInterruptions.Name && s.IsAffected(sub) {
+		s.Skipf("c%d already has such an interruption", client) // the target counts for only one
 	}
-	clients := capability[target.ClientFaults](t)
+	clients := s.Capability[target.ClientFaults]()
 	disturb := func() error { return clients.DisturbClient(client, world.ClientFault{Kind: f.Kind, Nth: f.Nth}) }
 	heal := func(isLast bool) Evidence {
 		if !isLast {
 			return withEffect("another fault continues this one, and has the evidence of both")
 		}
-		rowOf(t).count(clientUnits[f.Kind], clients.HealClient(client, f.Kind))
+		s.Count(clientUnits[f.Kind], clients.HealClient(client, f.Kind))
 		return Evidence{}
 	}
-	return evidence, shareSwitch(t, s, disturb, heal)
+	return evidence, s.ShareSwitch(sub, disturb, heal)
 }
 
 // clientUnits holds the evidence of each kind.

@@ -30,9 +30,9 @@ type wallClocks struct {
 // refusedStartsMin is the number of such exits that suggests a refusal to run with a clock that was set back.
 const refusedStartsMin = 3
 
-// jumpWallClock moves the wall clock of a node for the fault whose apply has received t.
-func jumpWallClock(t target.Target, n world.NodeID, by time.Duration) error {
-	row := rowOf(t)
+// JumpWallClock moves the wall clock of a node. Only Table.EndAll corrects it.
+func (s *Scope) JumpWallClock(n world.NodeID, by time.Duration) error {
+	row := s.row
 	row.table.locked(func() { row.table.clocks.owner = row })
 	return row.table.moveWallClock(n, by)
 }

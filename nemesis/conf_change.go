@@ -72,82 +72,80 @@ type ConfChange struct {
 	To uint64
 }
 
-// apply requests the change and waits briefly for the epoch to increase.
-func (f ConfChange) apply(p world.Proc, t target.Target) (Evidence, error) {
-	before := selectRegion(t, f.Region)
+// Inject requests the change and waits briefly for the epoch to increase.
+func (f ConfChange) Inject(s *Scope) (Evidence, error) {
+	before := s.SelectRegion(f.Region)
 	if f.Kind == ShrinkRegion {
-		return shrink(p, t, before)
+		return shrink(s, before)
 	}
-	from := chooseNode(t, "From", before.Stores(), f.From)
+	from := s.ChooseNode("From", before.Stores(), f.From)
 	voters := before.Voters() // after an addition, and before a removal
 	var to world.NodeID
 	if f.Kind != RemoveReplica {
-		to = selectSpareStore(t, "To", before, f.To)
+		to = s.SelectSpareStore("To", before, f.To)
 		voters = append(voters, to)
 	}
 	// Adding a replica and removing a learner are always safe.
 	if f.Kind == ReplaceReplica || f.Kind == RemoveReplica && slices.Contains(voters, from) {
-		skipFor(unsafeVotersReason(t, before, without(voters, []world.NodeID{from})))
+		s.SkipFor(unsafeVotersReason(s.Target, before, without(voters, []world.NodeID{from})))
 	}
-	steps, err := f.request(p, t, before.ID, from, to)
-	return membershipEvidence(p, t, before, steps, err == nil), err
+	steps, err := f.request(s, before.ID, from, to)
+	return membershipEvidence(s, before, steps, err == nil), err
 }
 
 // request adds the replica on to and removes the one on from, as far as f.Kind includes either. It
 // stops at the first failure, and returns the number of changes that it has requested.
-func (f ConfChange) request(
-	p world.Proc, t target.Target, region uint64, from, to world.NodeID,
-) (steps uint64, err error) {
+func (f ConfChange) request(s *Scope, region uint64, from, to world.NodeID) (steps uint64, err error) {
 	if f.Kind != RemoveReplica {
 		steps++
-		if err := capability[target.Members](t).AddPeer(p, region, to); err != nil {
-			return steps, wrapf(err, "add a peer of region %d on %s", region, NameOf(t, to))
+		if err := s.Capability[target.Members]().AddPeer(s, region, to); err != nil {
+			return steps, wrapf(err, "add a peer of region %d on %s", region, s.Name(to))
 		}
 	}
 	if f.Kind != AddReplica {
 		steps++
-		if err := removePeer(p, t, region, from); err != nil {
-			return steps, wrapf(err, "remove the peer of region %d from %s", region, NameOf(t, from))
+		if err := removePeer(s, region, from); err != nil {
+			return steps, wrapf(err, "remove the peer of region %d from %s", region, s.Name(from))
 		}
 	}
 	return steps, nil
 }
 
 // removePeer removes a replica, unless the region needs it as a voter.
-func removePeer(p world.Proc, t target.Target, region uint64, from world.NodeID) error {
-	if err := checkDemotion(t, region, from); err != nil {
+func removePeer(s *Scope, region uint64, from world.NodeID) error {
+	if err := checkDemotion(s.Target, region, from); err != nil {
 		return err
 	}
-	return capability[target.Members](t).RemovePeer(p, region, from)
+	return s.Capability[target.Members]().RemovePeer(s, region, from)
 }
 
 // shrink removes all replicas except the leader's, one at a time. In the change from two voters to
 // one, the removed voter is still needed until the remaining voter has durably applied the change.
 // shrink skips the fault if a disk is corrupted, because the corrupted replica could be the one
 // that remains.
-func shrink(p world.Proc, t target.Target, before target.Region) (Evidence, error) {
+func shrink(s *Scope, before target.Region) (Evidence, error) {
 	if before.Leader == 0 {
-		skipf("region %d has no known leader", before.ID)
+		s.Skipf("region %d has no known leader", before.ID)
 	}
-	skipFor(corruptedStoreReason(t, before.ID, before.Stores()))
+	s.SkipFor(corruptedStoreReason(s.Target, before.ID, before.Stores()))
 	followers := before.Followers()
 	if len(followers) == 0 {
-		skipf("region %d has only 1 replica", before.ID)
+		s.Skipf("region %d has only 1 replica", before.ID)
 	}
 	var err error
 	for _, from := range followers {
-		err = retryChange(p, func() error {
-			if why := corruptedStoreReason(t, before.ID, before.Stores()); why != "" {
+		err = retryChange(s, func() error {
+			if why := corruptedStoreReason(s.Target, before.ID, before.Stores()); why != "" {
 				return errors.New(why)
 			}
-			return capability[target.Members](t).RemovePeer(p, before.ID, from)
+			return s.Capability[target.Members]().RemovePeer(s, before.ID, from)
 		})
 		if err != nil {
-			err = wrapf(err, "remove the peer of region %d from %s", before.ID, NameOf(t, from))
+			err = wrapf(err, "remove the peer of region %d from %s", before.ID, s.Name(from))
 			break
 		}
 	}
-	return membershipEvidence(p, t, before, uint64(len(followers)), err == nil), err
+	return membershipEvidence(s, before, uint64(len(followers)), err == nil), err
 }
 
 // randomConfChange sets only the indexes that the kind uses, because the text form omits the
@@ -185,19 +183,19 @@ func retryChange(p world.Proc, change func() error) error {
 // changePeer requests changes of the replica on one store in order, with retries, and stops at the
 // first failure. Each attempt rechecks that the change is safe, because PD may have changed the
 // region or a disk may have been corrupted in between.
-func changePeer(p world.Proc, t target.Target, region uint64, on world.NodeID, kinds ...target.PeerChangeKind) error {
+func changePeer(s *Scope, region uint64, on world.NodeID, kinds ...target.PeerChangeKind) error {
 	for _, kind := range kinds {
-		err := retryChange(p, func() error {
+		err := retryChange(s, func() error {
 			if kind != target.MakeVoter {
-				if err := checkDemotion(t, region, on); err != nil {
+				if err := checkDemotion(s.Target, region, on); err != nil {
 					return err
 				}
 			}
 			change := []target.PeerChange{{Kind: kind, Store: on}}
-			return capability[target.JointMembers](t).ChangePeers(p, region, change, false /* explicitLeave */)
+			return s.Capability[target.JointMembers]().ChangePeers(s, region, change, false /* explicitLeave */)
 		})
 		if err != nil {
-			return fmt.Errorf("%s of region %d on %s: %w", kind, region, NameOf(t, on), err)
+			return fmt.Errorf("%s of region %d on %s: %w", kind, region, s.Name(on), err)
 		}
 	}
 	return nil
@@ -252,15 +250,15 @@ func checkDemotion(t target.Target, region uint64, on world.NodeID) error {
 
 // membershipEvidence returns the evidence for a membership change. If wait is set, it waits for
 // conf_ver to increase by steps.
-func membershipEvidence(p world.Proc, t target.Target, before target.Region, steps uint64, wait bool) Evidence {
+func membershipEvidence(s *Scope, before target.Region, steps uint64, wait bool) Evidence {
 	isComplete := func(r target.Region) bool { return r.ConfVer >= before.ConfVer+steps }
-	now, _ := awaitRegion(p, t, before.ID, wait, isComplete)
+	now, _ := awaitRegion(s, before.ID, wait, isComplete)
 	if now.ConfVer <= before.ConfVer {
 		return withoutEffect("membership of %s did not change (still at conf_ver %d)",
 			phrase.Region(before.ID), before.ConfVer)
 	}
 	return withEffect("%s changed from %s to %s (conf_ver %d to %d)",
-		phrase.Region(before.ID), formatMembers(before, t), formatMembers(now, t), before.ConfVer, now.ConfVer)
+		phrase.Region(before.ID), formatMembers(before, s.Target), formatMembers(now, s.Target), before.ConfVer, now.ConfVer)
 }
 
 // formatMembers formats the stores of the voters, followed by "+" and those of the learners.
@@ -307,19 +305,19 @@ type roleChange struct {
 	Kind target.PeerChangeKind
 }
 
-// apply requests the change once, and waits briefly for the epoch to increase.
-func (f roleChange) apply(p world.Proc, t target.Target) (Evidence, error) {
-	before := selectRegion(t, f.Region)
-	on := chooseNode(t, "On", before.Stores(), f.On)
+// Inject requests the change once, and waits briefly for the epoch to increase.
+func (f roleChange) Inject(s *Scope) (Evidence, error) {
+	before := s.SelectRegion(f.Region)
+	on := s.ChooseNode("On", before.Stores(), f.On)
 	if slices.Contains(before.Voters(), on) == (f.Kind == target.MakeVoter) {
-		skipf("the replica of region %d on %s is already a %s", before.ID, NameOf(t, on), f.Kind)
+		s.Skipf("the replica of region %d on %s is already a %s", before.ID, s.Name(on), f.Kind)
 	}
 	if f.Kind == target.MakeLearner {
-		skipFor(unsafeVotersReason(t, before, without(before.Voters(), []world.NodeID{on})))
+		s.SkipFor(unsafeVotersReason(s.Target, before, without(before.Voters(), []world.NodeID{on})))
 	}
 	change := []target.PeerChange{{Kind: f.Kind, Store: on}}
-	err := capability[target.JointMembers](t).ChangePeers(p, before.ID, change, false /* explicitLeave */)
-	return membershipEvidence(p, t, before, 1 /* steps */, err == nil), err
+	err := s.Capability[target.JointMembers]().ChangePeers(s, before.ID, change, false /* explicitLeave */)
+	return membershipEvidence(s, before, 1 /* steps */, err == nil), err
 }
 
 func learnersOf(r target.Region) []world.NodeID { return without(r.Stores(), r.Voters()) }
@@ -355,18 +353,18 @@ type learnerFault struct {
 	End learnerEnd
 }
 
-// apply issues the commands in order and stops at the first failure. PD may undo any of them.
-func (f learnerFault) apply(p world.Proc, t target.Target) (Evidence, error) {
-	before := selectRegion(t, f.Region)
-	on := selectSpareStore(t, "On", before, f.On)
+// Inject issues the commands in order and stops at the first failure. PD may undo any of them.
+func (f learnerFault) Inject(s *Scope) (Evidence, error) {
+	before := s.SelectRegion(f.Region)
+	on := s.SelectSpareStore("On", before, f.On)
 	if f.End == learnerDemoted && len(before.Voters()) < replicasMin {
-		skipf("region %d has only 1 replica, and would need the new one as a voter", before.ID)
+		s.Skipf("region %d has only 1 replica, and would need the new one as a voter", before.ID)
 	}
 	steps := learnerChanges[f.End]
-	err := changePeer(p, t, before.ID, on, steps...)
-	evidence := membershipEvidence(p, t, before, uint64(len(steps)), err == nil)
+	err := changePeer(s, before.ID, on, steps...)
+	evidence := membershipEvidence(s, before, uint64(len(steps)), err == nil)
 	if evidence.TookEffect {
-		evidence.Text = fmt.Sprintf("learner on %s, %s", NameOf(t, on), evidence.Text)
+		evidence.Text = fmt.Sprintf("learner on %s, %s", s.Name(on), evidence.Text)
 	}
 	return evidence, err
 }
@@ -439,41 +437,41 @@ type jointFault struct {
 	Learners bool
 }
 
-// apply adds learners on the new stores, and swaps them with the voters once they have caught up.
-func (f jointFault) apply(p world.Proc, t target.Target) (Evidence, error) {
-	before := selectRegion(t, f.Region)
+// Inject adds learners on the new stores, and swaps them with the voters once they have caught up.
+func (f jointFault) Inject(s *Scope) (Evidence, error) {
+	before := s.SelectRegion(f.Region)
 	if before.Joint {
-		skipf("region %d is already in a joint configuration", before.ID)
+		s.Skipf("region %d is already in a joint configuration", before.ID)
 	}
-	changes := f.planChanges(t, before)
+	changes := f.planChanges(s, before)
 
 	if f.Explicit {
-		afterHeal(t, func(p world.Proc) (Evidence, error) { return leaveJoints(p, t, before.ID, healTimeout) })
+		s.AfterHeal(func(p world.Proc) (Evidence, error) { return leaveJoints(p, s.Target, before.ID, healTimeout) })
 	}
 	var err error
 	if f.Learners {
-		err = capability[target.JointMembers](t).ChangePeers(p, before.ID, changes, f.Explicit)
+		err = s.Capability[target.JointMembers]().ChangePeers(s, before.ID, changes, f.Explicit)
 	} else {
-		err = enterJoint(p, t, before.ID, changes, f.Explicit)
+		err = enterJoint(s, before.ID, changes, f.Explicit)
 	}
-	evidence := membershipEvidence(p, t, before, uint64(len(changes)), err == nil)
+	evidence := membershipEvidence(s, before, uint64(len(changes)), err == nil)
 	if err != nil || !f.Kill {
 		return evidence, err
 	}
 
-	now, _ := regionByID(t, before.ID)
-	if !hasLiveLeader(t, now) {
+	now, _ := regionByID(s.Target, before.ID)
+	if !hasLiveLeader(s.Target, now) {
 		return evidence.merge(Evidence{Text: "no leader to kill"}), nil
 	}
-	killed, err := attempt(p, t, Kill{Nodes: Store(now.Leader)})
+	killed, err := s.Attempt(Kill{Nodes: Store(now.Leader)}.Inject)
 	return evidence.merge(killed), err
 }
 
 // planChanges returns the promotions and demotions that make up the change of r. It skips the fault
 // if there are none, or if the resulting set of voters would be unsafe.
-func (f jointFault) planChanges(t target.Target, r target.Region) []target.PeerChange {
+func (f jointFault) planChanges(s *Scope, r target.Region) []target.PeerChange {
 	voters := r.Voters()
-	spare := spareStores(t, r)
+	spare := spareStores(s.Target, r)
 	if f.Learners {
 		spare = learnersOf(r)
 	}
@@ -485,7 +483,7 @@ func (f jointFault) planChanges(t target.Target, r target.Region) []target.PeerC
 		swaps = min(f.Swaps, uint64(surplus))
 	}
 	if swaps == 0 {
-		skipf("no running store can take a replica of region %d, which has %s", r.ID,
+		s.Skipf("no running store can take a replica of region %d, which has %s", r.ID,
 			phrase.Plural(len(voters), "voter"))
 	}
 
@@ -501,25 +499,25 @@ func (f jointFault) planChanges(t target.Target, r target.Region) []target.PeerC
 		}
 		changes = append(changes, target.PeerChange{Kind: target.MakeLearner, Store: from})
 	}
-	skipFor(unsafeVotersReason(t, r, newVoters))
-	noteNodes(t, "From", without(voters, newVoters)...)
-	noteNodes(t, "To", without(newVoters, voters)...)
+	s.SkipFor(unsafeVotersReason(s.Target, r, newVoters))
+	s.NoteNodes("From", without(voters, newVoters)...)
+	s.NoteNodes("To", without(newVoters, voters)...)
 	return changes
 }
 
 // enterJoint issues the admin commands. Each new voter starts as a learner, because a peer without
 // data cannot be promoted. explicit is as in jointFault.
-func enterJoint(p world.Proc, t target.Target, region uint64, changes []target.PeerChange, explicit bool) error {
+func enterJoint(s *Scope, region uint64, changes []target.PeerChange, explicit bool) error {
 	for _, c := range changes {
 		if c.Kind != target.MakeVoter {
 			continue
 		}
-		if err := changePeer(p, t, region, c.Store, target.MakeLearner); err != nil {
+		if err := changePeer(s, region, c.Store, target.MakeLearner); err != nil {
 			return err
 		}
 	}
-	err := retryChange(p, func() error {
-		return capability[target.JointMembers](t).ChangePeers(p, region, changes, explicit)
+	err := retryChange(s, func() error {
+		return s.Capability[target.JointMembers]().ChangePeers(s, region, changes, explicit)
 	})
 	return wrapf(err, "joint change of region %d", region)
 }

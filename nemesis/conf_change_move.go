@@ -59,49 +59,49 @@ func (j jointSwap) needs() []requirement {
 	return nil
 }
 
-func (f replaceFault) apply(p world.Proc, t target.Target) (Evidence, error) {
-	before := selectRegion(t, f.Region)
-	from, to := selectReplicaMove(t, before, f.From, f.To)
-	err := f.move(p, t, before.ID, from, to)
-	evidence := membershipEvidence(p, t, before, 1 /* steps */, err == nil)
+func (f replaceFault) Inject(s *Scope) (Evidence, error) {
+	before := s.SelectRegion(f.Region)
+	from, to := selectReplicaMove(s, before, f.From, f.To)
+	err := f.move(s, before.ID, from, to)
+	evidence := membershipEvidence(s, before, 1 /* steps */, err == nil)
 	return evidence, err
 }
 
 // selectReplicaMove returns the store of the i-th voter of a region and the k-th spare store. It skips the
 // fault if the replica must not move.
-func selectReplicaMove(t target.Target, r target.Region, i, k uint64) (from, to world.NodeID) {
-	to = selectSpareStore(t, "To", r, k)
-	voters := nonEmpty(r.Voters(), "region %d has no voter", r.ID)
-	from = chooseNode(t, "From", voters, i)
+func selectReplicaMove(s *Scope, r target.Region, i, k uint64) (from, to world.NodeID) {
+	to = s.SelectSpareStore("To", r, k)
+	voters := s.NonEmpty(r.Voters(), "region %d has no voter", r.ID)
+	from = s.ChooseNode("From", voters, i)
 	newVoters := without(voters, []world.NodeID{from})
 	newVoters = append(newVoters, to)
-	skipFor(unsafeVotersReason(t, r, newVoters))
+	s.SkipFor(unsafeVotersReason(s.Target, r, newVoters))
 	return from, to
 }
 
 // move makes the new replica a voter before it removes the old one, so that the number of voters
 // never drops.
-func (f replaceFault) move(p world.Proc, t target.Target, region uint64, from, to world.NodeID) error {
-	if has[target.ReplicaMoves](t) && !bool(f.Joint) {
-		err := capability[target.ReplicaMoves](t).MoveReplica(p, region, from, to)
-		return wrapf(err, "move the replica of region %d from %s to %s", region, NameOf(t, from), NameOf(t, to))
+func (f replaceFault) move(s *Scope, region uint64, from, to world.NodeID) error {
+	if has[target.ReplicaMoves](s.Target) && !bool(f.Joint) {
+		err := s.Capability[target.ReplicaMoves]().MoveReplica(s, region, from, to)
+		return wrapf(err, "move the replica of region %d from %s to %s", region, s.Name(from), s.Name(to))
 	}
-	if !has[target.JointMembers](t) { // the target has no learners
-		_, err := ConfChange{Kind: ReplaceReplica}.request(p, t, region, from, to)
+	if !has[target.JointMembers](s.Target) { // the target has no learners
+		_, err := ConfChange{Kind: ReplaceReplica}.request(s, region, from, to)
 		return err
 	}
 	if f.Joint {
 		swap := []target.PeerChange{{Kind: target.MakeVoter, Store: to}, {Kind: target.MakeLearner, Store: from}}
-		if err := enterJoint(p, t, region, swap, false /* explicit */); err != nil {
+		if err := enterJoint(s, region, swap, false /* explicit */); err != nil {
 			return err
 		}
 		// The leader leaves the joint configuration automatically, and accepts no other change
 		// until then.
-		awaitRegion(p, t, region, true /* wait */, func(r target.Region) bool { return !r.Joint })
-	} else if err := changePeer(p, t, region, to, target.MakeLearner, target.MakeVoter); err != nil {
+		awaitRegion(s, region, true /* wait */, func(r target.Region) bool { return !r.Joint })
+	} else if err := changePeer(s, region, to, target.MakeLearner, target.MakeVoter); err != nil {
 		return err
 	}
-	return changePeer(p, t, region, from, target.Drop)
+	return changePeer(s, region, from, target.Drop)
 }
 
 func randomReplace(g *generator) Fault {
@@ -150,67 +150,67 @@ type moveFault struct {
 // HealAll completes no move, so it lasts until a later move or the target's own repair has done so.
 var halfMoved = subject{kind: world.NodeDisturbed, node: target.AnyNode, aspect: moveFault{}}
 
-// apply performs the steps in order, and stops at one that keeps failing. The next move then resumes
+// Inject performs the steps in order, and stops at one that keeps failing. The next move then resumes
 // there, because a second move of a region that is half moved would be an operator's error.
-func (f moveFault) apply(p world.Proc, t target.Target) (e Evidence, err error) {
-	mover := capability[target.Moves](t)
+func (f moveFault) Inject(s *Scope) (e Evidence, err error) {
+	mover := s.Capability[target.Moves]()
 	m, resumed := mover.UnfinishedMove()
 	if resumed {
 		e = withoutEffect("resumed an unfinished move")
 	} else {
 		// The aftereffects of earlier moves would hold again during this one.
-		rowOf(t).table.endAftereffects(func(a *aftereffect) bool { return a.subject == halfMoved })
-		if m, err = mover.BeginMove(p, f.choose(t), f.Pick); err != nil {
-			skipf("%v", err)
+		s.EndAftereffects(halfMoved)
+		if m, err = mover.BeginMove(s, f.choose(s), f.Pick); err != nil {
+			s.Skipf("%v", err)
 		}
 	}
-	noteMove(m, t)
-	addAftereffect(t, aftereffect{subject: halfMoved, holds: func() bool {
+	noteMove(s, m)
+	s.AddAftereffect(aftereffect{subject: halfMoved, holds: func() bool {
 		_, isUnfinished := mover.UnfinishedMove()
 		return isUnfinished
 	}})
 
 	for i, step := range m.Steps {
 		if i > 0 {
-			p.Sleep(f.Hold)
+			s.Sleep(f.Hold)
 		}
-		if err := retryChange(p, mover.ContinueMove); err != nil {
-			mover.EndMove(p)
-			stopped := withoutEffect("the move of %s stopped at the step %s", describeMove(m, t), step)
+		if err := retryChange(s, mover.ContinueMove); err != nil {
+			mover.EndMove(s)
+			stopped := withoutEffect("the move of %s stopped at the step %s", describeMove(m, s.Target), step)
 			stopped.TookEffect = i > 0
 			return e.merge(stopped), err
 		}
 	}
-	if mover.EndMove(p) {
-		return e.merge(withEffect("moved %s", describeMove(m, t))), nil
+	if mover.EndMove(s) {
+		return e.merge(withEffect("moved %s", describeMove(m, s.Target))), nil
 	}
-	pending := withoutEffect("requested the move of %s, which the regions do not show yet", describeMove(m, t))
+	pending := withoutEffect("requested the move of %s, which the regions do not show yet", describeMove(m, s.Target))
 	return e.merge(pending), nil
 }
 
 // choose selects the regions and the stores of a new move.
-func (f moveFault) choose(t target.Target) target.Move {
-	r := selectRegionWithLeader(t, f.Region)
-	if !capability[target.Moves](t).MovesSlots() {
-		from, to := selectReplicaMove(t, r, f.Pick, f.To)
+func (f moveFault) choose(s *Scope) target.Move {
+	r := s.SelectRegionWithLeader(f.Region)
+	if !s.Capability[target.Moves]().MovesSlots() {
+		from, to := selectReplicaMove(s, r, f.Pick, f.To)
 		return target.Move{Region: r.ID, From: from, To: to}
 	}
-	others := xslices.Filter(regionsOf(t), func(o target.Region) bool { return o.ID != r.ID && hasLiveLeader(t, o) })
+	others := xslices.Filter(regionsOf(s.Target), func(o target.Region) bool { return o.ID != r.ID && hasLiveLeader(s.Target, o) })
 	if len(others) == 0 {
-		skipf("no region other than %d has a running leader", r.ID)
+		s.Skipf("no region other than %d has a running leader", r.ID)
 	}
 	other := nth(others, f.To)
 	return target.Move{Region: r.ID, Other: other.ID, From: r.Leader, To: other.Leader}
 }
 
-func noteMove(m target.Move, t target.Target) {
-	noteRegion(t, target.Region{ID: m.Region})
-	note(t, "Pick", m.Subject)
+func noteMove(s *Scope, m target.Move) {
+	s.NoteRegion(target.Region{ID: m.Region})
+	s.Note("Pick", m.Subject)
 	if m.Other == 0 {
-		note(t, "To", NameOf(t, m.To))
+		s.Note("To", s.Name(m.To))
 		return
 	}
-	note(t, "To", fmt.Sprintf("region %d", m.Other))
+	s.Note("To", fmt.Sprintf("region %d", m.Other))
 }
 
 func describeMove(m target.Move, t target.Target) phrase.Text {

@@ -112,35 +112,35 @@ type bitRotFault struct {
 // is corrupted.
 const corruptionVotersMin = 3
 
-// apply cuts the power of the first selected store, corrupts its disk, and restarts it.
-func (f bitRotFault) apply(p world.Proc, t target.Target) (Evidence, error) {
-	on := f.Nodes.narrow(t, f.Nodes.resolve(t)[0])
-	requireAllReplicas(t)
+// Inject cuts the power of the first selected store, corrupts its disk, and restarts it.
+func (f bitRotFault) Inject(s *Scope) (Evidence, error) {
+	on := s.Narrow(f.Nodes, s.Select(f.Nodes)[0])
+	requireAllReplicas(s)
 	if f.Merged {
-		if prepared, err := (Merge{Region: f.Block}).prepare(p, t); !prepared.TookEffect {
+		if prepared, err := (Merge{Region: f.Block}).prepare(s); !prepared.TookEffect {
 			return prepared, err
 		}
 	}
-	regions := f.eligibleRegions(t, on)
+	regions := f.eligibleRegions(s.Target, on)
 	if len(regions) == 0 {
-		skipf("%s has no region with %d healthy voters", NameOf(t, on), corruptionVotersMin)
+		s.Skipf("%s has no region with %d healthy voters", s.Name(on), corruptionVotersMin)
 	}
-	riskData(t, on)
-	afterHeal(t, func(p world.Proc) (Evidence, error) { return healBitRot(p, t) })
-	what, err := capability[target.Losses](t).CorruptBlock(on, regions, ordinalOrLast(f.Block, f.Last))
-	err = wrapf(err, "corrupt %s", NameOf(t, on))
+	s.RiskData(on)
+	s.AfterHeal(func(p world.Proc) (Evidence, error) { return healBitRot(p, s.Target) })
+	what, err := s.Capability[target.Losses]().CorruptBlock(on, regions, ordinalOrLast(f.Block, f.Last))
+	err = wrapf(err, "corrupt %s", s.Name(on))
 	if what == "" {
-		return withoutEffect("%s has no block that holds only data of healthy regions", NameOf(t, on)), err
+		return withoutEffect("%s has no block that holds only data of healthy regions", s.Name(on)), err
 	}
-	evidence := withEffect("%s: %s", NameOf(t, on), what)
+	evidence := withEffect("%s: %s", s.Name(on), what)
 	if err != nil {
 		return evidence, err
 	}
 	if f.Sent {
-		evidence = evidence.merge(forceSnapshotSend(p, t, on))
+		evidence = evidence.merge(forceSnapshotSend(s, on))
 	}
 	if f.Merged {
-		evidence = evidence.merge(mergeCorruptedRegion(p, t))
+		evidence = evidence.merge(mergeCorruptedRegion(s))
 	}
 	return evidence, nil
 }
@@ -165,24 +165,24 @@ const rejoinTimeout = time.Second
 
 // forceSnapshotSend adds a learner that needs the corrupted data. The store may detect the
 // corruption first, or may never become leader.
-func forceSnapshotSend(p world.Proc, t target.Target, on world.NodeID) Evidence {
-	damages := damagesOf(t)
+func forceSnapshotSend(s *Scope, on world.NodeID) Evidence {
+	damages := damagesOf(s.Target)
 	regions := damages[len(damages)-1].Undetected
-	for end := p.Now().Add(rejoinTimeout); len(regions) > 0 && p.Now() < end; p.Sleep(settleInterval) {
-		r, ok := regionByID(t, regions[0])
-		free := spareStores(t, r)
+	for end := s.Now().Add(rejoinTimeout); len(regions) > 0 && s.Now() < end; s.Sleep(settleInterval) {
+		r, ok := regionByID(s.Target, regions[0])
+		free := spareStores(s.Target, r)
 		if !ok || len(free) == 0 {
 			break
 		}
 		if r.Leader != on {
 			// fails until the store has caught up
-			_ = capability[target.Transfers](t).TransferLeader(p, r.ID, on)
+			_ = s.Capability[target.Transfers]().TransferLeader(s, r.ID, on)
 			continue
 		}
 		addLearner := []target.PeerChange{{Kind: target.MakeLearner, Store: free[0]}}
-		if err := capability[target.JointMembers](t).ChangePeers(p, r.ID, addLearner, false); err == nil {
+		if err := s.Capability[target.JointMembers]().ChangePeers(s, r.ID, addLearner, false); err == nil {
 			return withoutEffect("%s must receive a snapshot of %s from the corrupted store",
-				NameOf(t, free[0]), phrase.Region(r.ID))
+				s.Name(free[0]), phrase.Region(r.ID))
 		}
 	}
 	return Evidence{Text: "no other store needs a snapshot of the corrupted data"}
@@ -242,25 +242,25 @@ type corruptLog struct {
 	Last bool
 }
 
-// apply cuts the power of the first selected store, corrupts its log, and tries to restart it.
-func (f corruptLog) apply(p world.Proc, t target.Target) (Evidence, error) {
-	on := selectStoreToLose(t, f.Nodes)
-	replicas := replicasOn(t, on)
-	riskData(t, on)
-	afterHeal(t, func(p world.Proc) (Evidence, error) { return healBitRot(p, t) })
-	what, refused, err := capability[target.Losses](t).CorruptLog(on, ordinalOrLast(f.Record, f.Last))
+// Inject cuts the power of the first selected store, corrupts its log, and tries to restart it.
+func (f corruptLog) Inject(s *Scope) (Evidence, error) {
+	on := selectStoreToLose(s, f.Nodes)
+	replicas := replicasOn(s.Target, on)
+	s.RiskData(on)
+	s.AfterHeal(func(p world.Proc) (Evidence, error) { return healBitRot(p, s.Target) })
+	what, refused, err := s.Capability[target.Losses]().CorruptLog(on, ordinalOrLast(f.Record, f.Last))
 	switch {
 	case err != nil:
 		return Evidence{TookEffect: what != "", Text: what}, fmt.Errorf("corrupt the log of %s: %w",
-			NameOf(t, on), err)
+			s.Name(on), err)
 	case what == "":
-		return withoutEffect("%s has an empty log", NameOf(t, on)), nil
+		return withoutEffect("%s has an empty log", s.Name(on)), nil
 	case refused == "":
-		return withEffect("%s: %s; the store did not detect the corruption at startup", NameOf(t, on), what), nil
+		return withEffect("%s: %s; the store did not detect the corruption at startup", s.Name(on), what), nil
 	}
-	joined, err := addReplacementStores(p, t)
+	joined, err := addReplacementStores(s, s.Target)
 	evidence := withEffect("%s: %s; the store, which held %s, refused to start",
-		NameOf(t, on), what, phrase.Plural(replicas, "replica"))
+		s.Name(on), what, phrase.Plural(replicas, "replica"))
 	return evidence.merge(joined), err
 }
 
@@ -282,33 +282,33 @@ func colocatedNeighbor(regions []target.Region, id uint64) (source, into target.
 
 // mergeCorruptedRegion merges the most recently corrupted region right after starting a consistency
 // check, so that the replicas apply the check, freeze, and only then read their data.
-func mergeCorruptedRegion(p world.Proc, t target.Target) Evidence {
-	damages := damagesOf(t)
+func mergeCorruptedRegion(s *Scope) Evidence {
+	damages := damagesOf(s.Target)
 	hit := damages[len(damages)-1].Undetected
 	if len(hit) == 0 {
 		return Evidence{Text: "no replica uses the corrupted data anymore"}
 	}
-	cancel, err := onState(t, "merging", hit[0], func(world.Proc, target.Match) {
-		for _, n := range upOnly(t, storesOf(t)) {
+	cancel, err := onState(s.Target, "merging", hit[0], func(world.Proc, target.Match) {
+		for _, n := range upOnly(s.Target, storesOf(s.Target)) {
 			// on failure the region is just frozen for a shorter time
-			_ = impairDisk(t, n, world.DiskFault{Slow: frozenSyncDelay})
+			_ = s.ImpairDisk(n, world.DiskFault{Slow: frozenSyncDelay})
 		}
 	})
 	if err != nil {
 		return Evidence{Text: err.Error()}
 	}
-	defer undoKind(t, world.DiskImpaired)
+	defer s.UndoKind(world.DiskImpaired)
 	defer cancel()
-	for end := p.Now().Add(rejoinTimeout); p.Now() < end; p.Sleep(settleInterval) {
-		source, into, ok := colocatedNeighbor(regionsOf(t), hit[0])
+	for end := s.Now().Add(rejoinTimeout); s.Now() < end; s.Sleep(settleInterval) {
+		source, into, ok := colocatedNeighbor(regionsOf(s.Target), hit[0])
 		if !ok {
 			break
 		}
-		if source.Leader == 0 || capability[target.Losses](t).Check(p, source.ID) != nil ||
-			capability[target.Merges](t).Merge(p, source.ID, into.ID) != nil {
+		if source.Leader == 0 || s.Capability[target.Losses]().Check(s, source.ID) != nil ||
+			s.Capability[target.Merges]().Merge(s, source.ID, into.ID) != nil {
 			continue // the store has just restarted, and others may not know yet
 		}
-		p.Sleep(2 * frozenSyncDelay)
+		s.Sleep(2 * frozenSyncDelay)
 		return withoutEffect("requested a merge of %s into %s", phrase.Region(source.ID), phrase.Region(into.ID))
 	}
 	return withoutEffect("%s was not merged", phrase.Region(hit[0]))

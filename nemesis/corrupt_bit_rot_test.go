@@ -38,15 +38,15 @@ func TestUndetectedCorruption(t *testing.T) {
 	require.Equal(t, "s3: block 7; s3 quarantined 0 replicas, and has not detected the corruption of regions [1001]", records[0].Evidence)
 	require.Equal(t, at(2*time.Second).Add(healTimeout), records[0].To())
 	before := f.p.now
-	_, err := HealAll(f.p, f)
+	_, err := healAll(f.p, f)
 	require.EqualError(t, err, "s3 has not detected the corruption of regions [1001] (block 7)")
 	require.Equal(t, repairAllTimeout+leavePoll, f.p.now.Sub(before))
 	f.damages[0].Undetected = nil
-	r, err := HealAll(f.p, f)
+	r, err := healAll(f.p, f)
 	require.NoError(t, err, "the replica is quarantined and will be replaced")
 	require.Equal(t, "s3 quarantined 0 replicas, and has not been repaired yet", r.Text)
 	f.damages[0].Hidden, before = true, f.p.now
-	r, err = HealAll(f.p, f)
+	r, err = healAll(f.p, f)
 	require.NoError(t, err)
 	require.Equal(t, "s3 quarantined 0 replicas: the corrupted data was deleted, and the block has not been read yet", r.Text)
 	require.Equal(t, before.Add(leavePoll), f.p.now, "HealAll does not wait for hidden corruption")

@@ -48,41 +48,41 @@ type wipeNode struct {
 	How target.DataFault
 }
 
-// apply delegates to damageFile, because the target injects all kinds of DataFault alike.
-func (f wipeNode) apply(p world.Proc, t target.Target) (Evidence, error) {
-	return damageFile{Nodes: f.Nodes, How: f.How}.apply(p, t)
+// Inject delegates to damageFile, because the target injects all kinds of DataFault alike.
+func (f wipeNode) Inject(s *Scope) (Evidence, error) {
+	return damageFile{Nodes: f.Nodes, How: f.How}.Inject(s)
 }
 
-// apply injects the fault, and does not wait for the store to serve again. It takes effect if any
+// Inject injects the fault, and does not wait for the store to serve again. It takes effect if any
 // data was damaged.
-func (f damageFile) apply(p world.Proc, t target.Target) (Evidence, error) {
-	n := f.Nodes.narrow(t, selectNodeToImpair(p, t, f.Nodes))
-	riskData(t, n)
+func (f damageFile) Inject(s *Scope) (Evidence, error) {
+	n := s.Narrow(f.Nodes, selectNodeToImpair(s, f.Nodes))
+	s.RiskData(n)
 	// There is nothing to undo, because the target repairs nodes in the background.
-	afterHeal(t, func(world.Proc) (Evidence, error) {
-		return Evidence{Text: capability[target.Processes](t).RepairStatus()}, nil
+	s.AfterHeal(func(world.Proc) (Evidence, error) {
+		return Evidence{Text: s.Capability[target.Processes]().RepairStatus()}, nil
 	})
-	what, err := capability[target.Processes](t).InjectDataFault(n, f.How, f.Choice)
-	err = wrapf(err, "damage %s", NameOf(t, n))
+	what, err := s.Capability[target.Processes]().InjectDataFault(n, f.How, f.Choice)
+	err = wrapf(err, "damage %s", s.Name(n))
 	if what == "" {
-		return withoutEffect("%s was restarted, but has no eligible file", NameOf(t, n)).onlyIf(err == nil), err
+		return withoutEffect("%s was restarted, but has no eligible file", s.Name(n)).onlyIf(err == nil), err
 	}
-	return withEffect("%s: %s", NameOf(t, n), what), err
+	return withEffect("%s: %s", s.Name(n), what), err
 }
 
 // selectNodeToImpair returns the first selected store that is up. If a store is already impaired,
 // it returns that one, because two stores may be a majority of some data's replicas however large
 // the cluster is. It skips the fault unless all stores are serving.
-func selectNodeToImpair(p world.Proc, t target.Target, sel Selector) world.NodeID {
-	n := sel.resolveUp(t)[0]
-	if voters := len(target.VotersOf(t)); voters < replaceMemberMin {
-		skipf("cannot risk the data of %s: the cluster has too few voters (%d)", NameOf(t, n), voters)
+func selectNodeToImpair(s *Scope, sel Selector) world.NodeID {
+	n := s.SelectUp(sel)[0]
+	if voters := len(target.VotersOf(s.Target)); voters < replaceMemberMin {
+		s.Skipf("cannot risk the data of %s: the cluster has too few voters (%d)", s.Name(n), voters)
 	}
-	if other := firstNotServing(p, t); other != 0 {
-		skipf("cannot risk the data of %s: %s is not serving", NameOf(t, n), NameOf(t, other))
+	if other := firstNotServing(s, s.Target); other != 0 {
+		s.Skipf("cannot risk the data of %s: %s is not serving", s.Name(n), s.Name(other))
 	}
 
-	impaired := callOptional(t, target.Processes.Impaired)
+	impaired := callOptional(s.Target, target.Processes.Impaired)
 	if len(impaired) > 0 && !slices.Contains(impaired, n) {
 		return impaired[0]
 	}

@@ -80,42 +80,42 @@ type Wipe struct {
 	Dead bool
 }
 
-// apply destroys the disk, which counts as the effect.
-func (f Wipe) apply(p world.Proc, t target.Target) (Evidence, error) {
-	on := selectStoreToLose(t, f.Nodes)
-	riskData(t, on)
-	afterHeal(t, func(p world.Proc) (Evidence, error) { return healWipes(p, t) })
+// Inject destroys the disk, which counts as the effect.
+func (f Wipe) Inject(s *Scope) (Evidence, error) {
+	on := selectStoreToLose(s, f.Nodes)
+	s.RiskData(on)
+	s.AfterHeal(func(p world.Proc) (Evidence, error) { return healWipes(p, s.Target) })
 	if f.Dead {
-		return failDiskOn(p, t, on)
+		return failDiskOn(s, on)
 	}
 
-	evidence := withEffect("%s lost its disk with %s", NameOf(t, on), phrase.Plural(replicasOn(t, on), "replica"))
+	evidence := withEffect("%s lost its disk with %s", s.Name(on), phrase.Plural(replicasOn(s.Target, on), "replica"))
 	if f.Blank {
-		if err := capability[target.Losses](t).WipeAndRestart(on); err != nil {
-			return Evidence{}, fmt.Errorf("start %s with an empty disk: %w", NameOf(t, on), err)
+		if err := s.Capability[target.Losses]().WipeAndRestart(on); err != nil {
+			return Evidence{}, fmt.Errorf("start %s with an empty disk: %w", s.Name(on), err)
 		}
-		again, err := restartRejected(p, t, on)
+		again, err := restartRejected(s, on)
 		return evidence.merge(again), err
 	}
 
-	if err := capability[target.Losses](t).DestroyStore(on); err != nil {
-		return Evidence{}, fmt.Errorf("destroy the disk of %s: %w", NameOf(t, on), err)
+	if err := s.Capability[target.Losses]().DestroyStore(on); err != nil {
+		return Evidence{}, fmt.Errorf("destroy the disk of %s: %w", s.Name(on), err)
 	}
-	joined, err := addReplacementStores(p, t)
+	joined, err := addReplacementStores(s, s.Target)
 	return evidence.merge(joined), err
 }
 
 // restartRejected restarts a wiped store as soon as it has been rejected.
-func restartRejected(p world.Proc, t target.Target, on world.NodeID) (Evidence, error) {
+func restartRejected(s *Scope, on world.NodeID) (Evidence, error) {
 	isRefused := func(w target.WipedStore) bool { return w.Store == on && w.Refused != "" }
-	rejected := waitUntil(p, detectionTimeout, detectionPoll, func() bool {
-		return slices.ContainsFunc(wipedStores(t), isRefused)
+	rejected := waitUntil(s, detectionTimeout, detectionPoll, func() bool {
+		return slices.ContainsFunc(wipedStores(s.Target), isRefused)
 	})
-	if !rejected || !t.Up(on) {
+	if !rejected || !s.Target.Up(on) {
 		return Evidence{}, nil
 	}
 
-	_, err := powerCycle(t, on)
+	_, err := s.PowerCycle(on)
 	return Evidence{Text: "the wiped store was rejected by the cluster and then restarted"}, err
 }
 
@@ -128,65 +128,65 @@ const (
 )
 
 // failDiskOn makes a store's disk fail permanently, and then tries to restart the store.
-func failDiskOn(p world.Proc, t target.Target, on world.NodeID) (Evidence, error) {
+func failDiskOn(s *Scope, on world.NodeID) (Evidence, error) {
 	evidence := withEffect("the disk of %s failed permanently (%s)",
-		NameOf(t, on), phrase.Plural(replicasOn(t, on), "replica"))
-	if err := capability[target.Losses](t).FailDisk(on); err != nil {
-		return Evidence{}, fmt.Errorf("fail the disk of %s: %w", NameOf(t, on), err)
+		s.Name(on), phrase.Plural(replicasOn(s.Target, on), "replica"))
+	if err := s.Capability[target.Losses]().FailDisk(on); err != nil {
+		return Evidence{}, fmt.Errorf("fail the disk of %s: %w", s.Name(on), err)
 	}
-	impair(t, world.DiskImpaired, []world.NodeID{on}, nil /* undo */)
+	s.Impair(world.DiskImpaired, []world.NodeID{on}, nil /* undo */)
 
-	began := p.Now()
-	exited := waitUntil(p, detectionTimeout, detectionPoll, func() bool { return !t.Up(on) })
+	began := s.Now()
+	exited := waitUntil(s, detectionTimeout, detectionPoll, func() bool { return !s.Target.Up(on) })
 	if exited {
-		evidence.Text += fmt.Sprintf(", and the store exited within %v", p.Now().Sub(began))
+		evidence.Text += fmt.Sprintf(", and the store exited within %v", s.Now().Sub(began))
 	} else {
 		evidence.Text += fmt.Sprintf(", but was not accessed for %v", detectionTimeout)
 	}
 
-	refused, err := capability[target.Losses](t).RestartFailed(on)
+	refused, err := s.Capability[target.Losses]().RestartFailed(on)
 	if err != nil {
-		return evidence, fmt.Errorf("start %s with its failed disk: %w", NameOf(t, on), err)
+		return evidence, fmt.Errorf("start %s with its failed disk: %w", s.Name(on), err)
 	}
 	if refused == "" {
 		evidence.Text += ", and the store is still running"
 		return evidence, nil
 	}
-	joined, err := addReplacementStores(p, t)
+	joined, err := addReplacementStores(s, s.Target)
 	return evidence.merge(joined), err
 }
 
 // selectStoreToLose returns the first selected store that is in service. It skips the fault if the
 // store's disk must not be lost now: a region may need the store's replica for a quorum, or for
 // data that no other replica has.
-func selectStoreToLose(t target.Target, sel Selector) world.NodeID {
-	on := sel.resolveInService(t)
-	requireAllReplicas(t)
-	requireReplaceable(t, on)
-	for _, r := range regionsOf(t) {
+func selectStoreToLose(s *Scope, sel Selector) world.NodeID {
+	on := s.SelectInService(sel)
+	requireAllReplicas(s)
+	requireReplaceable(s, on)
+	for _, r := range regionsOf(s.Target) {
 		fragile := r.Joint || len(r.Voters()) < corruptionVotersMin
 		if fragile && slices.Contains(r.Stores(), on) {
-			skipf("region %d on %s does not have %d stable voters", r.ID, NameOf(t, on), corruptionVotersMin)
+			s.Skipf("region %d on %s does not have %d stable voters", r.ID, s.Name(on), corruptionVotersMin)
 		}
 	}
-	skipFor(capability[target.Losses](t).UnhealthyOn(on))
+	s.SkipFor(s.Capability[target.Losses]().UnhealthyOn(on))
 	return on
 }
 
 // requireAllReplicas skips the fault if some region may already be missing a replica.
-func requireAllReplicas(t target.Target) {
-	if down := slices.DeleteFunc(storesOf(t), t.Up); len(down) > 0 {
-		skipf("%s down, so a replica may already be missing", formatNodes(t, down))
+func requireAllReplicas(s *Scope) {
+	if down := slices.DeleteFunc(storesOf(s.Target), s.Target.Up); len(down) > 0 {
+		s.Skipf("%s down, so a replica may already be missing", s.Names(down))
 	}
-	damages := unrepairedDamages(t)
+	damages := unrepairedDamages(s.Target)
 	if len(damages) == 0 {
 		return
 	}
 	first := damages[0]
 	if first.Lost {
-		skipf("%s was lost, and some of its replicas have not been replaced yet", NameOf(t, first.Store))
+		s.Skipf("%s was lost, and some of its replicas have not been replaced yet", s.Name(first.Store))
 	}
-	skipf("the corruption on %s has not been repaired yet", NameOf(t, first.Store))
+	s.Skipf("the corruption on %s has not been repaired yet", s.Name(first.Store))
 }
 
 // healWipes destroys the stores that run with an empty disk, and reports all lost stores to PD.
@@ -288,13 +288,13 @@ type wipePD struct {
 	Nodes Selector
 }
 
-// apply wipes the disk, which counts as the effect.
-func (f wipePD) apply(_ world.Proc, t target.Target) (Evidence, error) {
-	nodes := f.Nodes.resolve(t)
-	riskData(t, nodes[0])
-	why, err := capability[target.Losses](t).WipePD(f.Nodes.narrow(t, nodes[0]))
-	skipFor(why)
-	return Evidence{TookEffect: err == nil, Text: NameOf(t, nodes[0]) + " lost its disk"}, err
+// Inject wipes the disk, which counts as the effect.
+func (f wipePD) Inject(s *Scope) (Evidence, error) {
+	nodes := s.Select(f.Nodes)
+	s.RiskData(nodes[0])
+	why, err := s.Capability[target.Losses]().WipePD(s.Narrow(f.Nodes, nodes[0]))
+	s.SkipFor(why)
+	return Evidence{TookEffect: err == nil, Text: s.Name(nodes[0]) + " lost its disk"}, err
 }
 
 func randomPDWipe(g *generator) Fault {

@@ -21,7 +21,7 @@ func TestWipe(t *testing.T) {
 	require.Equal(t, "s3 lost its disk with 3 replicas; s4 joined; decommissioning lost store s3 with 3 replicas", records[0].Evidence)
 	require.Equal(t, []world.NodeID{1, 2, 4}, f.stores)
 
-	r, err := HealAll(f.p, f)
+	r, err := healAll(f.p, f)
 	require.NoError(t, err)
 	require.Equal(t, "s3 was lost, and some of its replicas have not been replaced yet", r.Text)
 	require.Equal(t, []string{"lose 3", "join 4", "leave 3"}, f.calls[:3], "HealAll has nothing left to do")

@@ -48,38 +48,38 @@ type wrongDisk struct {
 	Older bool
 }
 
-// apply copies a disk during a restart of its owner. The start on that copy counts as the effect.
-func (f wrongDisk) apply(p world.Proc, t target.Target) (Evidence, error) {
-	on := f.Nodes.resolveInService(t)
-	requireAllReplicas(t)
-	others := without(storesOf(t), []world.NodeID{on})
+// Inject copies a disk during a restart of its owner. The start on that copy counts as the effect.
+func (f wrongDisk) Inject(s *Scope) (Evidence, error) {
+	on := s.SelectInService(f.Nodes)
+	requireAllReplicas(s)
+	others := without(storesOf(s.Target), []world.NodeID{on})
 	if len(others) == 0 {
-		skipf("there is no other store")
+		s.Skipf("there is no other store")
 	}
 	owner := others[0]
 	if f.Older {
 		owner = on
 	}
 
-	if _, err := crashNode(t, owner); err != nil {
+	if _, err := s.CrashNode(owner); err != nil {
 		return Evidence{}, err
 	}
-	disk := capability[target.Losses](t).CopyDisk(owner)
-	if err := bringUp(t, owner); err != nil {
+	disk := s.Capability[target.Losses]().CopyDisk(owner)
+	if err := s.BringUp(owner); err != nil {
 		return Evidence{}, err
 	}
-	isWrong := waitUntil(p, outdatedCopyTimeout, detectionPoll, func() bool { return disk.IsWrongFor(on) })
-	if !isWrong || !t.Up(on) {
-		return withoutEffect("%s restarted, but the copy of its disk was not used", NameOf(t, owner)), nil
+	isWrong := waitUntil(s, outdatedCopyTimeout, detectionPoll, func() bool { return disk.IsWrongFor(on) })
+	if !isWrong || !s.Target.Up(on) {
+		return withoutEffect("%s restarted, but the copy of its disk was not used", s.Name(owner)), nil
 	}
 
-	if _, err := crashNode(t, on); err != nil {
+	if _, err := s.CrashNode(on); err != nil {
 		return Evidence{}, err
 	}
 	outcome := "accepted it"
 	if refusal := disk.Start(on); refusal != nil {
 		outcome = fmt.Sprintf("refused it: %v", refusal)
 	}
-	evidence := withEffect("%s started on a copy of the disk of %s, and %s", NameOf(t, on), NameOf(t, owner), outcome)
-	return evidence, bringUp(t, on)
+	evidence := withEffect("%s started on a copy of the disk of %s, and %s", s.Name(on), s.Name(owner), outcome)
+	return evidence, s.BringUp(on)
 }

@@ -100,28 +100,28 @@ type crashAt struct {
 	target.Act
 }
 
-// apply arms the failpoint. Whether it was hit is only known when it is disarmed.
-func (f crashAt) apply(_ world.Proc, t target.Target) (Evidence, error) {
+// Inject arms the failpoint. Whether it was hit is only known when it is disarmed.
+func (f crashAt) Inject(s *Scope) (Evidence, error) {
 	if f.Points == 0 {
-		requireFailpoint(t, f.Point)
+		requireFailpoint(s, f.Point)
 	}
 	if f.Act.Kind == target.ActError && !strings.HasPrefix(f.Point, errorPrefix) {
-		skipf("failpoint %s cannot inject errors (valid: %s)", f.Point,
-			strings.Join(withPrefix(failpointsOf(t), errorPrefix), ", "))
+		s.Skipf("failpoint %s cannot inject errors (valid: %s)", f.Point,
+			strings.Join(withPrefix(failpointsOf(s.Target), errorPrefix), ", "))
 	}
-	up := f.Nodes.resolveUp(t)
-	n, where := up[0], formatNodes(t, up[:1])
+	up := s.SelectUp(f.Nodes)
+	n, where := up[0], s.Names(up[:1])
 	if f.Nodes.Kind == SelectAll {
 		n, where = target.AnyNode, "all"
 	} else {
-		f.Nodes.narrow(t, n)
+		s.Narrow(f.Nodes, n)
 	}
 	if f.Points != 0 {
-		points, _ := splitByMask(f.Points, failpointsOf(t))
-		err := f.arm(t, points, n)
+		points, _ := splitByMask(f.Points, failpointsOf(s.Target))
+		err := f.arm(s, points, n)
 		return withoutEffect("%s armed on %s", phrase.Plural(len(points), "failpoint"), where), err
 	}
-	err := f.arm(t, []string{f.Point}, n)
+	err := f.arm(s, []string{f.Point}, n)
 	return withoutEffect("failpoint armed on %s", where).onlyIf(err == nil), wrapf(err, "arm %s on %s", f.Point, where)
 }
 
@@ -136,25 +136,25 @@ func withPrefix(names []string, prefix string) []string {
 }
 
 // arm arms failpoints until the fault ends. A simulated store that crashes at one stays down until then.
-func (f crashAt) arm(t target.Target, points []string, n world.NodeID) error {
+func (f crashAt) arm(s *Scope, points []string, n world.NodeID) error {
 	nodes := []world.NodeID{n}
 	if f.Kind == target.ActCrash {
-		keepsDown := !needServerFailpoints.supportedBy(t)
+		keepsDown := !needServerFailpoints.supportedBy(s.Target)
 		for _, point := range points {
 			causes := []target.StopCause{target.StopAtFailpoint(point)}
-			addRisk(t, risk{nodes: nodes, causes: causes, keepsDown: keepsDown, once: true})
+			s.AddRisk(risk{nodes: nodes, causes: causes, keepsDown: keepsDown, once: true})
 		}
 	}
-	disarm, err := capability[target.FailpointControl](t).Arm(points, n, f.Act)
+	disarm, err := s.Capability[target.FailpointControl]().Arm(points, n, f.Act)
 	if err != nil {
 		return err
 	}
-	armOn(t, nodes, func() (_ Evidence, isUndated bool) {
+	s.Arm(nodes, func() (_ Evidence, isUndated bool) {
 		fired := disarm()
 		return f.evidenceOf(fired), len(fired) > 0 && f.Kind != target.ActCrash
 	})
 	if f.Kind == target.ActDelay {
-		recordDelay(t, world.NodeDisturbed, f.By)
+		s.RecordDelay(world.NodeDisturbed, f.By)
 	}
 	return nil
 }
@@ -263,6 +263,6 @@ func randomCrashAt(g *generator) Fault {
 }
 
 // requireFailpoint skips the fault unless t has the given failpoint.
-func requireFailpoint(t target.Target, point string) {
-	skipFor(UnsupportedCondition(target.Condition{State: point, AtFailpoint: true}, t))
+func requireFailpoint(s *Scope, point string) {
+	s.SkipFor(UnsupportedCondition(target.Condition{State: point, AtFailpoint: true}, s.Target))
 }

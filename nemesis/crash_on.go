@@ -49,16 +49,16 @@ type CrashOn struct {
 	Process bool
 }
 
-// apply starts the crash loop. The evidence is collected when the fault is healed.
-func (f CrashOn) apply(_ world.Proc, t target.Target) (Evidence, error) {
-	up := f.Nodes.resolveUp(t)
+// Inject starts the crash loop. The evidence is collected when the fault is healed.
+func (f CrashOn) Inject(s *Scope) (Evidence, error) {
+	up := s.SelectUp(f.Nodes)
 	atRisk := up
-	if len(up) == len(upOnly(t, storesOf(t))) {
+	if len(up) == len(upOnly(s.Target, storesOf(s.Target))) {
 		atRisk = []world.NodeID{target.AnyNode} // a store that joins may get the crashes too
 	}
-	addRisk(t, risk{nodes: atRisk, causes: []target.StopCause{target.StopAtEvent}})
-	stop := capability[target.TargetedCrashes](t).StartTargetedCrashes(up, f.Event, !f.Process)
-	armOn(t, up, func() (_ Evidence, isUndated bool) {
+	s.AddRisk(risk{nodes: atRisk, causes: []target.StopCause{target.StopAtEvent}})
+	stop := s.Capability[target.TargetedCrashes]().StartTargetedCrashes(up, f.Event, !f.Process)
+	s.Arm(up, func() (_ Evidence, isUndated bool) {
 		crashes, last := stop()
 		if crashes == 0 {
 			return withoutEffect("the event did not occur"), false

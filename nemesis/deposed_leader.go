@@ -160,99 +160,97 @@ type deposedLeader struct {
 // replicationWait is the time allowed for the clients' last writes to reach every replica.
 const replicationWait = 50 * time.Millisecond
 
-// apply deposes the leader, which is still cut off when apply returns. PD stays connected to all
+// Inject deposes the leader, which is still cut off when apply returns. PD stays connected to all
 // stores.
-func (f deposedLeader) apply(p world.Proc, t target.Target) (Evidence, error) {
+func (f deposedLeader) Inject(s *Scope) (Evidence, error) {
 	if f.Merge {
-		return f.merge(p, t)
+		return f.merge(s)
 	}
-	r := selectRegionWithLeader(t, f.Region)
-	others := selectTwoFollowers(t, r)
+	r := s.SelectRegionWithLeader(f.Region)
+	others := selectTwoFollowers(s, r)
 	if f.Late > 0 {
-		return f.delayLeaderMessages(p, t, r)
+		return f.delayLeaderMessages(s, r)
 	}
 	next := others[0]
 	if f.Transfer {
-		if err := capability[target.Transfers](t).TransferLeader(p, r.ID, next); err != nil {
-			err = fmt.Errorf("transfer region %d from %s to %s: %w", r.ID, NameOf(t, r.Leader), NameOf(t, next), err)
+		if err := s.Capability[target.Transfers]().TransferLeader(s, r.ID, next); err != nil {
+			err = fmt.Errorf("transfer region %d from %s to %s: %w", r.ID, s.Name(r.Leader), s.Name(next), err)
 			return Evidence{Text: "the leader rejected the request"}, err
 		}
-		cutLinks(t, storesOf(t), []world.NodeID{r.Leader}, true /* oneWay */)
+		s.CutLinks(storesOf(s.Target), []world.NodeID{r.Leader}, true /* oneWay */)
 		return withoutEffect("started a leadership transfer of %s to %s; dropping all messages to %s",
-			phrase.Region(r.ID), NameOf(t, next), NameOf(t, r.Leader)), nil
+			phrase.Region(r.ID), s.Name(next), s.Name(r.Leader)), nil
 	}
-	cutClients(t, f.Clients, r.Leader)
-	p.Sleep(timeScaleOf(t).scale(replicationWait))
-	cutAll(t, others[:1], []world.NodeID{r.Leader})
-	p.Sleep(f.After)
-	cutAll(t, storesOf(t), []world.NodeID{r.Leader})
-	restarted := upOnly(t, others[1:])
-	_, err := crash(undatedProc{p}, t, restarted)
-	restartErr := bringUp(t, restarted...)
+	cutClients(s, f.Clients, r.Leader)
+	s.Sleep(timeScaleOf(s.Target).scale(replicationWait))
+	s.CutAll(others[:1], []world.NodeID{r.Leader})
+	s.Sleep(f.After)
+	s.CutAll(storesOf(s.Target), []world.NodeID{r.Leader})
+	restarted := upOnly(s.Target, others[1:])
+	_, err := s.Crash(restarted, false /* isFirst */)
+	restartErr := s.BringUp(restarted...)
 	return withoutEffect("%s is campaigning against %s, the leader of %s; %s restarted",
-		NameOf(t, next), NameOf(t, r.Leader), phrase.Region(r.ID),
-		cmp.Or(formatNodes(t, restarted), "no follower")), joinErrors(err, restartErr)
+		s.Name(next), s.Name(r.Leader), phrase.Region(r.ID),
+		cmp.Or(s.Names(restarted), "no follower")), joinErrors(err, restartErr)
 }
 
 // selectTwoFollowers returns the region's running followers that may be elected. It skips the fault
 // if there are fewer than two.
-func selectTwoFollowers(t target.Target, r target.Region) []world.NodeID {
-	followers := upOnly(t, electableFollowers(t, r))
+func selectTwoFollowers(s *Scope, r target.Region) []world.NodeID {
+	followers := upOnly(s.Target, electableFollowers(s.Target, r))
 	if len(followers) < 2 {
-		skipf("region %d has fewer than two running followers", r.ID)
+		s.Skipf("region %d has fewer than two running followers", r.ID)
 	}
 	return followers
 }
 
 // merge merges a region, and drops messages to its leader once the leader has confirmed that the
 // region is frozen.
-func (f deposedLeader) merge(p world.Proc, t target.Target) (Evidence, error) {
+func (f deposedLeader) merge(s *Scope) (Evidence, error) {
 	m := Merge{Region: f.Region, Right: f.Right}
-	if prepared, err := m.prepare(p, t); !prepared.TookEffect {
+	if prepared, err := m.prepare(s); !prepared.TookEffect {
 		return prepared, err
 	}
-	source, into, ok := m.colocatedPair(regionsOf(t))
-	if !ok || !hasLiveLeader(t, source) {
-		skipf("no region with a known leader has its replicas on the same stores as its neighbor on that side")
+	source, into, ok := m.colocatedPair(regionsOf(s.Target))
+	if !ok || !hasLiveLeader(s.Target, source) {
+		s.Skipf("no region with a known leader has its replicas on the same stores as its neighbor on that side")
 	}
-	noteRegion(t, source)
-	others := selectTwoFollowers(t, source)
+	s.NoteRegion(source)
+	others := selectTwoFollowers(s, source)
 	if f.After > 0 {
-		return f.mergeWithIsolatedFollower(p, t, source, into)
+		return f.mergeWithIsolatedFollower(s, source, into)
 	}
 	// The store that is cut off below must not lead the target, which has to commit the merge.
 	if into.Leader == source.Leader {
-		if err := capability[target.Transfers](t).TransferLeader(p, into.ID, others[0]); err != nil {
-			err = fmt.Errorf("transfer region %d to %s: %w", into.ID, NameOf(t, others[0]), err)
+		if err := s.Capability[target.Transfers]().TransferLeader(s, into.ID, others[0]); err != nil {
+			err = fmt.Errorf("transfer region %d to %s: %w", into.ID, s.Name(others[0]), err)
 			return Evidence{Text: "the leadership transfer in the target region was rejected"}, err
 		}
-		p.Sleep(replicationWait)
+		s.Sleep(replicationWait)
 	}
-	if err := requestMerge(p, t, source, into); err != nil {
+	if err := requestMerge(s, source, into); err != nil {
 		return Evidence{Text: "the leader rejected the request"}, err
 	}
-	cutLinks(t, storesOf(t), []world.NodeID{source.Leader}, true /* oneWay */)
+	s.CutLinks(storesOf(s.Target), []world.NodeID{source.Leader}, true /* oneWay */)
 	return withoutEffect("merging %s into %s; dropping all messages to %s",
-		phrase.Region(source.ID), phrase.Region(into.ID), NameOf(t, source.Leader)), nil
+		phrase.Region(source.ID), phrase.Region(into.ID), s.Name(source.Leader)), nil
 }
 
 // mergeWithIsolatedFollower merges a region while a store that leads neither the source nor the
 // target has been isolated for a while.
-func (f deposedLeader) mergeWithIsolatedFollower(
-	p world.Proc, t target.Target, source, into target.Region,
-) (Evidence, error) {
-	away := nonEmpty(without(upOnly(t, source.Stores()), []world.NodeID{source.Leader, into.Leader}),
+func (f deposedLeader) mergeWithIsolatedFollower(s *Scope, source, into target.Region) (Evidence, error) {
+	away := s.NonEmpty(without(upOnly(s.Target, source.Stores()), []world.NodeID{source.Leader, into.Leader}),
 		"no store is a follower of both region %d and region %d", source.ID, into.ID)
-	cutAll(t, storesOf(t), away[:1])
-	p.Sleep(f.After)
+	s.CutAll(storesOf(s.Target), away[:1])
+	s.Sleep(f.After)
 	merging := withoutEffect("merging %s into %s after isolating %s for %s",
 		phrase.Region(source.ID), phrase.Region(into.ID),
-		NameOf(t, away[0]), phrase.Seconds(f.After))
-	if err := retryChange(p, func() error { return requestMerge(p, t, source, into) }); err != nil {
+		s.Name(away[0]), phrase.Seconds(f.After))
+	if err := retryChange(s, func() error { return requestMerge(s, source, into) }); err != nil {
 		return merging, err
 	}
-	if merged, _ := awaitMerge(p, t, source, into, len(regionsOf(t)), nil); merged.TookEffect && f.Long {
-		growLog(p, t, into.ID)
+	if merged, _ := awaitMerge(s, source, into, len(regionsOf(s.Target)), nil); merged.TookEffect && f.Long {
+		growLog(s, into.ID)
 	}
 	return merging, nil
 }
@@ -265,10 +263,10 @@ const (
 )
 
 // growLog appends entries without side effects to a region's log.
-func growLog(p world.Proc, t target.Target, region uint64) {
-	end := p.Now().Add(growLogTimeout)
-	for i := 0; i < growLogEntriesMax && p.Now() < end; i++ {
-		if capability[target.Losses](t).Check(p, region) != nil {
+func growLog(s *Scope, region uint64) {
+	end := s.Now().Add(growLogTimeout)
+	for i := 0; i < growLogEntriesMax && s.Now() < end; i++ {
+		if s.Capability[target.Losses]().Check(s, region) != nil {
 			return
 		}
 	}
@@ -278,29 +276,29 @@ const delayRampSteps = 10
 
 // delayLeaderMessages delays all of the leader's messages. Clients that are cut off from it write
 // to the new leader.
-func (f deposedLeader) delayLeaderMessages(p world.Proc, t target.Target, r target.Region) (Evidence, error) {
+func (f deposedLeader) delayLeaderMessages(s *Scope, r target.Region) (Evidence, error) {
 	// Applying the whole delay at once would cause a silence long enough to trigger an election.
 	for i := time.Duration(1); i <= delayRampSteps; i++ {
 		delay := world.LinkFault{Delay: f.Late * i / delayRampSteps}
-		if err := degradeLinks(t, []world.NodeID{r.Leader}, delay); err != nil {
+		if err := s.DegradeLinks([]world.NodeID{r.Leader}, delay); err != nil {
 			return Evidence{}, err
 		}
-		p.Sleep(f.After / delayRampSteps)
+		s.Sleep(f.After / delayRampSteps)
 	}
-	delayed := restoreLinks(t)
-	cutLinks(t, []world.NodeID{r.Leader}, storesOf(t), true /* oneWay */)
-	cutClients(t, f.Clients, r.Leader)
-	p.Sleep(f.Late) // responses can keep arriving for this long
+	delayed := s.RestoreLinks()
+	s.CutLinks([]world.NodeID{r.Leader}, storesOf(s.Target), true /* oneWay */)
+	cutClients(s, f.Clients, r.Leader)
+	s.Sleep(f.Late) // responses can keep arriving for this long
 	return withoutEffect("messages of %s, the leader of %s, were delayed, "+
 		"and its outgoing messages are now dropped",
-		NameOf(t, r.Leader), phrase.Region(r.ID)).merge(delayed), nil
+		s.Name(r.Leader), phrase.Region(r.ID)).merge(delayed), nil
 }
 
 // cutClients cuts a node off from the clients that are not in the mask.
-func cutClients(t target.Target, mask uint64, from world.NodeID) {
-	connected, others := splitByMask(mask, clientsOf(t))
-	noteNodes(t, "Clients", connected...)
-	cutAll(t, others, []world.NodeID{from})
+func cutClients(s *Scope, mask uint64, from world.NodeID) {
+	connected, others := splitByMask(mask, clientsOf(s.Target))
+	s.NoteNodes("Clients", connected...)
+	s.CutAll(others, []world.NodeID{from})
 }
 
 // Bounds on how long a replica is cut off before the others restart, and on the leader's delay
@@ -369,38 +367,38 @@ func randomDeposedLeader(g *generator) Fault {
 // configuration.
 type isolatedNewVoter struct{ Region uint64 }
 
-// apply injects the fault. The former leader's side of the partition is still cut off when apply
+// Inject injects the fault. The former leader's side of the partition is still cut off when apply
 // returns.
-func (f isolatedNewVoter) apply(p world.Proc, t target.Target) (Evidence, error) {
-	r := selectRegionWithLeader(t, f.Region)
-	free := spareStores(t, r)
-	others := upOnly(t, without(r.Voters(), []world.NodeID{r.Leader}))
+func (f isolatedNewVoter) Inject(s *Scope) (Evidence, error) {
+	r := s.SelectRegionWithLeader(f.Region)
+	free := spareStores(s.Target, r)
+	others := upOnly(s.Target, without(r.Voters(), []world.NodeID{r.Leader}))
 	quorum := len(r.Voters())/2 + 1
 	if len(free) == 0 || r.Joint || len(others) < quorum {
-		skipf("cannot add a voter to region %d (joint: %v): %s running besides the leader, %s available", r.ID, r.Joint,
+		s.Skipf("cannot add a voter to region %d (joint: %v): %s running besides the leader, %s available", r.ID, r.Joint,
 			phrase.Plural(len(others), "voter"), phrase.Plural(len(free), "store"))
 	}
 	// The voters that stay behind form a quorum once the new voter is added to them.
 	behind := others[:quorum-1]
 	leaving := others[quorum-1]
 	joining := free[0]
-	skipFor(unsafeVotersReason(t, r, append(without(r.Voters(), []world.NodeID{leaving}), joining)))
-	cutAll(t, behind, storesOf(t))
+	s.SkipFor(unsafeVotersReason(s.Target, r, append(without(r.Voters(), []world.NodeID{leaving}), joining)))
+	s.CutAll(behind, storesOf(s.Target))
 	swap := []target.PeerChange{{Kind: target.MakeVoter, Store: joining}, {Kind: target.MakeLearner, Store: leaving}}
-	if err := enterJoint(p, t, r.ID, swap, false /* explicit */); err != nil {
-		return Evidence{Text: formatNodes(t, behind) + " isolated"}, err
+	if err := enterJoint(s, r.ID, swap, false /* explicit */); err != nil {
+		return Evidence{Text: s.Names(behind) + " isolated"}, err
 	}
-	now, changed := awaitRegion(p, t, r.ID, true, func(r target.Region) bool { return !r.Joint && r.Leader != 0 })
+	now, changed := awaitRegion(s, r.ID, true, func(r target.Region) bool { return !r.Joint && r.Leader != 0 })
 	if !changed {
 		return withoutEffect("%s isolated; %s has not left its joint configuration",
-			formatNodes(t, behind), phrase.Region(r.ID)), nil
+			s.Names(behind), phrase.Region(r.ID)), nil
 	}
-	p.Sleep(replicationWait) // until the new peer learns that it is a voter
+	s.Sleep(replicationWait) // until the new peer learns that it is a voter
 	newSide := append(behind, joining)
-	uncutAll(t, newSide, storesOf(t))
-	cutAll(t, newSide, without(now.Stores(), newSide))
+	s.UncutAll(newSide, storesOf(s.Target))
+	s.CutAll(newSide, without(now.Stores(), newSide))
 	return withoutEffect("%s: partitioned %s from the other replicas; %s missed the addition of %s",
-		phrase.Region(r.ID), formatNodes(t, newSide), formatNodes(t, behind), NameOf(t, joining)), nil
+		phrase.Region(r.ID), s.Names(newSide), s.Names(behind), s.Name(joining)), nil
 }
 
 // inheritedRemoval leaves a voter with its own removal as the last entry of its log. No other follower has
@@ -412,23 +410,23 @@ type inheritedRemoval struct {
 	On uint64
 }
 
-// apply injects the fault. The former leader is still cut off when apply returns.
-func (f inheritedRemoval) apply(p world.Proc, t target.Target) (Evidence, error) {
-	r := selectRegionWithLeader(t, f.Region)
+// Inject injects the fault. The former leader is still cut off when apply returns.
+func (f inheritedRemoval) Inject(s *Scope) (Evidence, error) {
+	r := s.SelectRegionWithLeader(f.Region)
 	leader := []world.NodeID{r.Leader}
-	followers := upOnly(t, without(r.Voters(), leader))
+	followers := upOnly(s.Target, without(r.Voters(), leader))
 	if r.Joint || len(followers) < 2 {
-		skipf("region %d is joint, or has fewer than two running followers that vote", r.ID)
+		s.Skipf("region %d is joint, or has fewer than two running followers that vote", r.ID)
 	}
-	heir := []world.NodeID{chooseNode(t, "On", followers, f.On)}
-	skipFor(unsafeVotersReason(t, r, without(r.Voters(), heir)))
+	heir := []world.NodeID{s.ChooseNode("On", followers, f.On)}
+	s.SkipFor(unsafeVotersReason(s.Target, r, without(r.Voters(), heir)))
 
-	cutAll(t, leader, without(storesOf(t), heir))
-	cutLinks(t, heir, leader, true /* oneWay */)
-	_ = removePeer(p, t, r.ID, heir[0]) // the leader cannot commit the request
-	cutAll(t, leader, heir)
+	s.CutAll(leader, without(storesOf(s.Target), heir))
+	s.CutLinks(heir, leader, true /* oneWay */)
+	_ = removePeer(s, r.ID, heir[0]) // the leader cannot commit the request
+	s.CutAll(leader, heir)
 	return withoutEffect("%s: %s could send the removal of %s only to that store, and is now isolated",
-		phrase.Region(r.ID), NameOf(t, r.Leader), NameOf(t, heir[0])), nil
+		phrase.Region(r.ID), s.Name(r.Leader), s.Name(heir[0])), nil
 }
 
 // divergentLog isolates a leader together with some clients. The leader keeps appending those
@@ -462,53 +460,53 @@ const (
 	campaignTimeout = 2 * time.Second
 )
 
-func (f divergentLog) apply(p world.Proc, t target.Target) (Evidence, error) {
-	r := selectRegionWithLeader(t, f.Region)
+func (f divergentLog) Inject(s *Scope) (Evidence, error) {
+	r := s.SelectRegionWithLeader(f.Region)
 	old := r.Leader
-	others := without(storesOf(t), []world.NodeID{old})
-	if !canLoseStore(t) {
-		skipf("cannot isolate %s, the leader of region %d, without losing a quorum", NameOf(t, old), r.ID)
+	others := without(storesOf(s.Target), []world.NodeID{old})
+	if !canLoseStore(s.Target) {
+		s.Skipf("cannot isolate %s, the leader of region %d, without losing a quorum", s.Name(old), r.ID)
 	}
 	if f.Campaigns {
-		f.appendUnreplicated(p, t, r.ID)
+		f.appendUnreplicated(s, r.ID)
 	}
-	cutAll(t, others, []world.NodeID{old})
-	clients := clientsOf(t)
-	if isPaced(t) {
+	s.CutAll(others, []world.NodeID{old})
+	clients := clientsOf(s.Target)
+	if isPaced(s.Target) {
 		clients = nil // the harness finds the new leader through the clients' links
 	}
 	withLeader, cutOff := splitByMask(f.Clients, clients)
-	noteNodes(t, "Clients", withLeader...)
+	s.NoteNodes("Clients", withLeader...)
 	for _, c := range clients {
-		cutAll(t, []world.NodeID{c}, others)
+		s.CutAll([]world.NodeID{c}, others)
 		if slices.Contains(cutOff, c) {
-			cutAll(t, []world.NodeID{c}, []world.NodeID{old})
+			s.CutAll([]world.NodeID{c}, []world.NodeID{old})
 		}
 	}
 	next := world.NodeID(0)
-	timeout := max(newLeaderTimeout, newLeaderElections*ElectionOf(t))
-	for end := p.Now().Add(timeout); next == 0 && p.Now() < end; p.Sleep(newLeaderPoll) {
-		if now, ok := regionByID(t, r.ID); ok && now.Leader != old {
+	timeout := max(newLeaderTimeout, newLeaderElections*ElectionOf(s.Target))
+	for end := s.Now().Add(timeout); next == 0 && s.Now() < end; s.Sleep(newLeaderPoll) {
+		if now, ok := regionByID(s.Target, r.ID); ok && now.Leader != old {
 			next = now.Leader
 		}
 	}
 	if next == 0 {
-		undoKind(t, world.LinksCut)
+		s.UndoKind(world.LinksCut)
 		return withoutEffect("no new leader was elected for %s after isolating %s",
-			phrase.Region(r.ID), NameOf(t, old)), nil
+			phrase.Region(r.ID), s.Name(old)), nil
 	}
 	if f.Campaigns {
-		return f.campaign(p, t, r.ID, old, next)
+		return f.campaign(s, r.ID, old, next)
 	}
-	awaitState(p, t, "log-conflict", r.ID, conflictTimeout, func() { undoKind(t, world.LinksCut) })
-	p.Sleep(f.After)
-	if !t.Up(old) {
+	awaitState(s, "log-conflict", r.ID, conflictTimeout, func() { s.UndoKind(world.LinksCut) })
+	s.Sleep(f.After)
+	if !s.Target.Up(old) {
 		return withoutEffect("leadership of %s moved to %s; %s is already down",
-			phrase.Region(r.ID), NameOf(t, next), NameOf(t, old)), nil
+			phrase.Region(r.ID), s.Name(next), s.Name(old)), nil
 	}
-	lost, err := powerCycle(t, old)
+	lost, err := s.PowerCycle(old)
 	return withoutEffect("leadership of %s moved to %s; %s restarted%s",
-		phrase.Region(r.ID), NameOf(t, next), NameOf(t, old), lossEvidence(lost)), err
+		phrase.Region(r.ID), s.Name(next), s.Name(old), lossEvidence(lost)), err
 }
 
 // unreplicatedEntries is the number of unreplicated entries added to the leader's log. Client
@@ -517,33 +515,33 @@ const unreplicatedEntries = 2
 
 // appendUnreplicated appends entries to the leader's log while replication, but not heartbeats, is
 // held.
-func (f divergentLog) appendUnreplicated(p world.Proc, t target.Target, region uint64) {
-	hold := holdMessages(t, target.MessageSelector{Kind: target.HeldLog, Region: region})
+func (f divergentLog) appendUnreplicated(s *Scope, region uint64) {
+	hold := s.HoldMessages(target.MessageSelector{Kind: target.HeldLog, Region: region})
 	for range unreplicatedEntries {
-		_ = capability[target.Losses](t).Check(p, region) // always times out
+		_ = s.Capability[target.Losses]().Check(s, region) // always times out
 	}
 	hold.Release() // the links are cut before anything is delivered
 }
 
 // campaign lets the old leader campaign and then cuts off the new leader, so that the old leader
 // and the remaining followers must hold an election.
-func (f divergentLog) campaign(p world.Proc, t target.Target, region uint64, old, next world.NodeID) (Evidence, error) {
-	p.Sleep(f.After)
-	others := without(storesOf(t), []world.NodeID{old, next})
-	awaitState(p, t, "longer-stale-log", region, campaignTimeout, func() {
+func (f divergentLog) campaign(s *Scope, region uint64, old, next world.NodeID) (Evidence, error) {
+	s.Sleep(f.After)
+	others := without(storesOf(s.Target), []world.NodeID{old, next})
+	awaitState(s, "longer-stale-log", region, campaignTimeout, func() {
 		// clients still write only to the old leader
-		uncutAll(t, []world.NodeID{old}, others)
+		s.UncutAll([]world.NodeID{old}, others)
 	})
-	undoKind(t, world.LinksCut)
-	cutAll(t, []world.NodeID{next}, append(others, old))
+	s.UndoKind(world.LinksCut)
+	s.CutAll([]world.NodeID{next}, append(others, old))
 	return withoutEffect("leadership of %s moved to %s, which is now isolated; %s is campaigning",
-		phrase.Region(region), NameOf(t, next), NameOf(t, old)), nil
+		phrase.Region(region), s.Name(next), s.Name(old)), nil
 }
 
 // awaitState runs the given function, and then waits until the region reaches the state or the
 // timeout expires.
-func awaitState(p world.Proc, t target.Target, state string, region uint64, within time.Duration, do func()) {
-	states, ok := target.As[target.StateWatch](t)
+func awaitState(s *Scope, state string, region uint64, within time.Duration, do func()) {
+	states, ok := target.As[target.StateWatch](s.Target)
 	if !ok {
 		do()
 		return
@@ -552,7 +550,7 @@ func awaitState(p world.Proc, t target.Target, state string, region uint64, with
 	cancel, err := states.Await(target.Condition{State: state}, region, func(world.Proc, target.Match) { seen = true })
 	do()
 	// After an error, the target does not report this state.
-	if err == nil && !waitUntil(p, within, conflictPoll, func() bool { return seen }) {
+	if err == nil && !waitUntil(s, within, conflictPoll, func() bool { return seen }) {
 		cancel()
 	}
 }

@@ -74,28 +74,28 @@ const (
 // round returns the length of a round. It ends before the followers hear from the old leader.
 func (f delayedLeader) round() time.Duration { return (f.Heard * 3 / 4).Truncate(time.Millisecond) }
 
-// apply runs all rounds and returns with the last leader still delayed.
-func (f delayedLeader) apply(p world.Proc, t target.Target) (Evidence, error) {
-	_, why := awaitHealthy(p, t)
-	skipFor(why)
-	markBegin(p)
+// Inject runs all rounds and returns with the last leader still delayed.
+func (f delayedLeader) Inject(s *Scope) (Evidence, error) {
+	_, why := awaitHealthy(s)
+	s.SkipFor(why)
+	s.MarkBegin()
 
 	// Break the connections now, rather than during the first round; see idleLinkDelay.
-	forEachPair(storesOf(t), storesOf(t), func(a, b world.NodeID) { delayLink(t, a, b, idleLinkDelay) })
-	p.Sleep(reconnectTime)
+	forEachPair(storesOf(s.Target), storesOf(s.Target), func(a, b world.NodeID) { s.DelayLink(a, b, idleLinkDelay) })
+	s.Sleep(reconnectTime)
 
 	var evidence Evidence
 	for i := range f.Times {
-		r, why := awaitHealthy(p, t)
+		r, why := awaitHealthy(s)
 		if why != "" {
 			return evidence.merge(withoutEffect("%s", why)), nil
 		}
-		evidence = evidence.merge(withoutEffect("%s delayed", NameOf(t, r.Leader)))
-		f.delay(p, t, r, i)
+		evidence = evidence.merge(withoutEffect("%s delayed", s.Name(r.Leader)))
+		f.delay(s, r, i)
 		if i+1 < f.Times {
-			p.Sleep(f.round())
-			flushDelayed(p, t, r)
-			resumed := resumeClients(t)
+			s.Sleep(f.round())
+			flushDelayed(s, r)
+			resumed := s.Undo(func(sub subject) bool { return sub == heldClients })
 			evidence = evidence.merge(resumed)
 		}
 	}
@@ -104,11 +104,11 @@ func (f delayedLeader) apply(p world.Proc, t target.Target) (Evidence, error) {
 
 // flushDelayed immediately delivers all delayed messages to and from the leader, without breaking
 // connections.
-func flushDelayed(p world.Proc, t target.Target, r target.Region) {
+func flushDelayed(s *Scope, r target.Region) {
 	flush := func(from, to []world.NodeID) {
-		forEachPair(from, to, func(a, b world.NodeID) { delayLink(t, a, b, 0) })
-		p.Sleep(delayOnsetGap)
-		forEachPair(from, to, func(a, b world.NodeID) { delayLink(t, a, b, idleLinkDelay) })
+		forEachPair(from, to, func(a, b world.NodeID) { s.DelayLink(a, b, 0) })
+		s.Sleep(delayOnsetGap)
+		forEachPair(from, to, func(a, b world.NodeID) { s.DelayLink(a, b, idleLinkDelay) })
 	}
 	leader := []world.NodeID{r.Leader}
 	followers := r.Followers()
@@ -119,20 +119,20 @@ func flushDelayed(p world.Proc, t target.Target, r target.Region) {
 // awaitHealthy waits until the region has a leader and all stores are serving, and returns the
 // region. After a timeout, it also accepts stores that are up but not serving. If the system
 // is still not healthy by then, it returns the reason.
-func awaitHealthy(p world.Proc, t target.Target) (r target.Region, why string) {
-	for end := p.Now().Add(reconnectTime + recoveryElections*ElectionOf(t)); ; p.Sleep(servingPoll) {
-		r, led := regionWithLeader(t, 0)
-		down := firstNotServing(p, t)
-		hasTwoFollowers := len(electableFollowers(t, r)) >= 2
+func awaitHealthy(s *Scope) (r target.Region, why string) {
+	for end := s.Now().Add(reconnectTime + recoveryElections*ElectionOf(s.Target)); ; s.Sleep(servingPoll) {
+		r, led := regionWithLeader(s.Target, 0)
+		down := firstNotServing(s, s.Target)
+		hasTwoFollowers := len(electableFollowers(s.Target, r)) >= 2
 		switch {
 		case led && down == 0 && hasTwoFollowers:
 			return r, ""
-		case p.Now() < end:
+		case s.Now() < end:
 			// Keep waiting. The remaining cases apply after the timeout.
 		case !led:
 			return r, "no known leader"
-		case down != 0 && !t.Up(down):
-			return r, NameOf(t, down) + " is down"
+		case down != 0 && !s.Target.Up(down):
+			return r, s.Name(down) + " is down"
 		case hasTwoFollowers:
 			return r, "" // a store is responding slowly; proceed anyway
 		default:
@@ -142,25 +142,25 @@ func awaitHealthy(p world.Proc, t target.Target) (r target.Region, why string) {
 }
 
 // delay delays the leader's messages, applying First to the k-th follower.
-func (f delayedLeader) delay(p world.Proc, t target.Target, r target.Region, k uint64) {
+func (f delayedLeader) delay(s *Scope, r target.Region, k uint64) {
 	followers := r.Followers()
-	clients, ok := target.As[target.Clients](t)
+	clients, ok := target.As[target.Clients](s.Target)
 	controlsClients := ok && clients.CanHold()
 	if controlsClients {
-		holdClients(t, clients, r.Leader)
-		p.Sleep(clientDrainTime)
+		holdClients(s, clients, r.Leader)
+		s.Sleep(clientDrainTime)
 	}
 
 	// The responses are delayed before the requests; see delayOnsetGap.
 	for _, n := range followers {
 		late := f.Others
-		if n == nth(electableFollowers(t, r), k) {
+		if n == nth(electableFollowers(s.Target, r), k) {
 			late = f.First
 		}
-		delayLink(t, n, r.Leader, late)
+		s.DelayLink(n, r.Leader, late)
 	}
-	p.Sleep(delayOnsetGap)
-	forEachPair([]world.NodeID{r.Leader}, followers, func(a, b world.NodeID) { delayLink(t, a, b, f.Heard) })
+	s.Sleep(delayOnsetGap)
+	forEachPair([]world.NodeID{r.Leader}, followers, func(a, b world.NodeID) { s.DelayLink(a, b, f.Heard) })
 
 	if controlsClients {
 		clients.Follow()
@@ -171,8 +171,8 @@ func (f delayedLeader) delay(p world.Proc, t target.Target, r target.Region, k u
 var heldClients = subject{aspect: "held clients"}
 
 // holdClients suspends the clients of a node. There is only one such hold, which the latest fault aims.
-func holdClients(t target.Target, clients target.Clients, of world.NodeID) {
-	_ = shareSwitch(t, heldClients, noChange, func(isLast bool) Evidence {
+func holdClients(s *Scope, clients target.Clients, of world.NodeID) {
+	_ = s.ShareSwitch(heldClients, noChange, func(isLast bool) Evidence {
 		if !isLast {
 			return Evidence{}
 		}
@@ -180,12 +180,6 @@ func holdClients(t target.Target, clients target.Clients, of world.NodeID) {
 		return withoutEffect("%s of keys written by other clients", phrase.Plural(reads, "read")).onlyIf(reads > 0)
 	})
 	clients.Hold(of)
-}
-
-// resumeClients undoes holdClients.
-func resumeClients(t target.Target) Evidence {
-	evidence, _ := rowOf(t).undo(func(s subject) bool { return s == heldClients })
-	return evidence
 }
 
 // startDelay returns the time until the last round starts.

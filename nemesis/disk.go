@@ -116,20 +116,20 @@ type diskFault struct {
 	world.DiskFault
 }
 
-func (f diskFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
-	nodes := f.Nodes.resolveUp(t)
+func (f diskFault) Inject(s *Scope) (Evidence, error) {
+	nodes := s.SelectUp(f.Nodes)
 	for _, n := range nodes {
 		if f.Unreadable {
 			// Restart the node, so that it has nothing cached.
-			if _, err := powerCycle(t, n); err != nil {
+			if _, err := s.PowerCycle(n); err != nil {
 				return Evidence{}, err
 			}
 		}
-		if err := impairDisk(t, n, f.DiskFault); err != nil {
+		if err := s.ImpairDisk(n, f.DiskFault); err != nil {
 			return Evidence{}, err
 		}
 	}
-	return Evidence{Text: "disk fault on " + formatNodes(t, nodes)}, nil
+	return Evidence{Text: "disk fault on " + s.Names(nodes)}, nil
 }
 
 // diskStall returns the fault that blocks every fsync of some nodes.
@@ -217,16 +217,16 @@ type fileErrorFault struct {
 	Nodes Selector
 }
 
-// apply starts the errors. The evidence is collected when the fault is healed.
-func (f fileErrorFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
-	nodes := f.Nodes.resolve(t)
-	addRisk(t, risk{nodes: nodes, causes: []target.StopCause{target.StopAtFileError}})
-	if has[target.Processes](t) { // a process that has survived an error may stop much later
+// Inject starts the errors. The evidence is collected when the fault is healed.
+func (f fileErrorFault) Inject(s *Scope) (Evidence, error) {
+	nodes := s.Select(f.Nodes)
+	s.AddRisk(risk{nodes: nodes, causes: []target.StopCause{target.StopAtFileError}})
+	if has[target.Processes](s.Target) { // a process that has survived an error may stop much later
 		causes := []target.StopCause{target.StopAtFileError, target.StopOfSurvivor}
-		addRisk(t, risk{nodes: nodes, causes: causes, outlasts: true})
+		s.AddRisk(risk{nodes: nodes, causes: causes, outlasts: true})
 	}
-	stop := capability[target.FileErrors](t).StartFileErrors(nodes)
-	armOn(t, nodes, func() (_ Evidence, isUndated bool) {
+	stop := s.Capability[target.FileErrors]().StartFileErrors(nodes)
+	s.Arm(nodes, func() (_ Evidence, isUndated bool) {
 		failed, last := stop()
 		if failed == 0 {
 			return withoutEffect("no file operation failed"), false

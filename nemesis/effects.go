@@ -12,12 +12,8 @@ import (
 	"ordeal/world"
 )
 
-// A fault changes its target only through the functions of this file and of outages.go, which enter
-// each change in the run's Table. Whatever a fault has not undone by itself is undone when it ends, even
-// if its apply has failed, was skipped or was interrupted. All of them take the target of that apply.
-//
 // The target keeps some effects apart, such as two holds of messages, and returns a function that ends
-// each; see impair. Others change one state, such as that of a link. The table combines those; see share.
+// each; see Scope.Impair. Others change one state, such as that of a link. The table combines those; see Scope.Share.
 
 // subject identifies what an effect changes.
 type subject struct {
@@ -45,8 +41,33 @@ type effect struct {
 	undo func() (Evidence, error)
 }
 
-// rowOf returns the fault whose apply has received t.
-func rowOf(t target.Target) *faultRow { return capability[*faultRow](t) }
+// Enter records an effect on a subject. undo, unless it is nil, is called when the fault ends, and returns
+// the effect's evidence.
+func (s *Scope) Enter(sub subject, undo func() Evidence) {
+	e := &effect{subject: sub}
+	if undo != nil {
+		e.undo = func() (Evidence, error) { return undo(), nil }
+	}
+	s.row.enter(e)
+}
+
+// IsAffected reports whether any fault has an active effect on a subject.
+func (s *Scope) IsAffected(sub subject) bool { return len(s.row.table.effectsOn(sub)) > 0 }
+
+// Undo undoes the fault's effects on the matching subjects, and returns their evidence.
+func (s *Scope) Undo(match func(subject) bool) Evidence {
+	evidence, _ := s.row.undo(match) // fails only for a node that is gone
+	return evidence
+}
+
+// Amend lets set change each impairment that the fault has recorded so far.
+func (s *Scope) Amend(set func(*world.Impairment)) {
+	s.row.table.locked(func() {
+		for _, i := range s.row.impairments {
+			set(i)
+		}
+	})
+}
 
 func (row *faultRow) enter(e *effect) {
 	row.table.locked(func() {
@@ -100,78 +121,66 @@ func (tb *Table) undo(e *effect) (evidence Evidence, err error) {
 	return evidence, err
 }
 
-// undoKind undoes all effects of a kind that the fault has had so far.
-func undoKind(t target.Target, kind world.ImpairmentKind) {
-	_, _ = rowOf(t).undo(func(s subject) bool { return s.kind == kind }) // fails only for a node that is gone
+// UndoKind undoes all effects of a kind that the fault has had so far.
+func (s *Scope) UndoKind(kind world.ImpairmentKind) {
+	s.Undo(func(sub subject) bool { return sub.kind == kind })
 }
 
-// impair records an effect on some nodes, which may be AnyNode. undo, unless it is nil, is called once
+// Impair records an effect on some nodes, which may be AnyNode. undo, unless it is nil, is called once
 // when the fault ends, and returns the effect's evidence. The fault may call end to do that earlier.
-func impair(
-	t target.Target, kind world.ImpairmentKind, nodes []world.NodeID, undo func() Evidence,
-) (end func() Evidence) {
-	row := rowOf(t)
+func (s *Scope) Impair(kind world.ImpairmentKind, nodes []world.NodeID, undo func() Evidence) (end func() Evidence) {
 	own := new(int) // no other effect has these subjects
-	for i, n := range nodes {
-		e := &effect{subject: subject{kind: kind, node: n, aspect: own}}
-		if i == 0 && undo != nil {
-			e.undo = func() (Evidence, error) { return undo(), nil }
-		}
-		row.enter(e)
+	for _, n := range nodes {
+		s.Enter(subject{kind: kind, node: n, aspect: own}, undo)
+		undo = nil // the first effect has it
 	}
-	return func() Evidence {
-		evidence, _ := row.undo(func(s subject) bool { return s.aspect == own })
-		return evidence
-	}
+	return func() Evidence { return s.Undo(func(sub subject) bool { return sub.aspect == own }) }
 }
 
-// impairNode is like impair, for one node and an effect whose evidence is the count that stop returns.
-func impairNode(
-	t target.Target, kind world.ImpairmentKind, n world.NodeID, u unit, stop func() uint64,
-) (end func() Evidence) {
-	return impair(t, kind, []world.NodeID{n}, func() Evidence {
-		rowOf(t).count(u, stop())
+// ImpairNode is like impair, for one node and an effect whose evidence is the count that stop returns.
+func (s *Scope) ImpairNode(kind world.ImpairmentKind, n world.NodeID, u unit, stop func() uint64) (end func() Evidence) {
+	return s.Impair(kind, []world.NodeID{n}, func() Evidence {
+		s.Count(u, stop())
 		return Evidence{}
 	})
 }
 
-// afterHeal registers a function that runs when the fault ends, after its effects are undone. Unlike an
+// AfterHeal registers a function that runs when the fault ends, after its effects are undone. Unlike an
 // undo, it may send commands and wait. If it fails, HealAll must be able to repair the cluster.
-func afterHeal(t target.Target, cleanup func(world.Proc) (Evidence, error)) {
-	row := rowOf(t)
-	row.cleanups = append(row.cleanups, cleanup)
+func (s *Scope) AfterHeal(cleanup func(world.Proc) (Evidence, error)) {
+	s.row.cleanups = append(s.row.cleanups, cleanup)
 }
 
-// share makes v the fault's contribution to the state of a subject. It calls set with the contributions
+// Share makes v the fault's contribution to the state of a subject. It calls set with the contributions
 // of all faults, now and when that of this fault ends. done is called after the latter.
-func share[V any](t target.Target, s subject, v V, set func(all []V) error, done func()) error {
-	row := rowOf(t)
-	defer row.table.lock(s)()
+func (s *Scope) Share[V any](sub subject, v V, set func(all []V) error, done func()) error {
+	row := s.row
+	defer row.table.lock(sub)()
 	update := func() error {
-		return set(xslices.Map(row.table.effectsOn(s), func(e *effect) V { return e.value.(V) }))
+		return set(xslices.Map(row.table.effectsOn(sub), func(e *effect) V { return e.value.(V) }))
 	}
-	if own := xslices.Find(row.table.effectsOn(s), func(e *effect) bool { return e.owner == row }); own != nil {
+	if own := xslices.Find(row.table.effectsOn(sub), func(e *effect) bool { return e.owner == row }); own != nil {
 		own.value = v
 		return update()
 	}
-	row.enter(&effect{subject: s, value: v, undo: func() (Evidence, error) {
+	row.enter(&effect{subject: sub, value: v, undo: func() (Evidence, error) {
 		defer done()
 		return Evidence{}, update()
 	}})
 	return update()
 }
 
-// shareSwitch is like share, for a subject that is either impaired or not. It calls begin unless another
+// ShareSwitch is like share, for a subject that is either impaired or not. It calls begin unless another
 // fault has impaired the subject. When the fault ends, it calls end, whose argument reports whether the
 // subject must recover.
-func shareSwitch(t target.Target, s subject, begin func() error, end func(isLast bool) Evidence) error {
-	row := rowOf(t)
-	defer row.table.lock(s)()
-	earlier := row.table.effectsOn(s)
+func (s *Scope) ShareSwitch(sub subject, begin func() error, end func(isLast bool) Evidence) error {
+	row := s.row
+	defer row.table.lock(sub)()
+	earlier := row.table.effectsOn(sub)
 	if slices.ContainsFunc(earlier, func(e *effect) bool { return e.owner == row }) {
 		return nil
 	}
-	row.enter(&effect{subject: s, undo: func() (Evidence, error) { return end(len(row.table.effectsOn(s)) == 0), nil }})
+	s.Enter(sub, func() Evidence { return end(!s.IsAffected(sub)) })
 	if len(earlier) > 0 {
 		return nil
 	}
@@ -179,26 +188,23 @@ func shareSwitch(t target.Target, s subject, begin func() error, end func(isLast
 }
 
 // recordSize lets set record the size of the fault's active effect on a subject.
-func recordSize(t target.Target, s subject, set func(*world.Impairment)) {
-	row := rowOf(t)
+func (s *Scope) recordSize(sub subject, set func(*world.Impairment)) {
+	row := s.row
 	row.table.locked(func() {
 		for _, e := range row.effects {
-			if e.subject == s {
+			if e.subject == sub {
 				set(e.impairment)
 			}
 		}
 	})
 }
 
-// recordDelay records that all impairments of a kind that the fault has had so far only delay or
+// RecordDelay records that all impairments of a kind that the fault has had so far only delay or
 // shift their nodes, by at most the given time.
-func recordDelay(t target.Target, kind world.ImpairmentKind, delay time.Duration) {
-	row := rowOf(t)
-	row.table.locked(func() {
-		for _, i := range row.impairments {
-			if i.Kind == kind {
-				growDelay(i, delay)
-			}
+func (s *Scope) RecordDelay(kind world.ImpairmentKind, delay time.Duration) {
+	s.Amend(func(i *world.Impairment) {
+		if i.Kind == kind {
+			growDelay(i, delay)
 		}
 	})
 }
@@ -223,8 +229,9 @@ type tally struct {
 	count uint64
 }
 
-// count adds n to the fault's tally of a unit, and returns the sum.
-func (row *faultRow) count(u unit, n uint64) uint64 {
+// Count adds n to the fault's tally of a unit, and returns the sum. The tallies are part of its evidence.
+func (s *Scope) Count(u unit, n uint64) uint64 {
+	row := s.row
 	row.table.mu.Lock()
 	defer row.table.mu.Unlock()
 	i := slices.IndexFunc(row.tallies, func(t tally) bool { return t.unit == u })
@@ -237,9 +244,9 @@ func (row *faultRow) count(u unit, n uint64) uint64 {
 }
 
 // meter reads a counter of the target, and returns a function that adds its growth to the fault's tally.
-func meter(t target.Target, u unit, read func() uint64) (done func()) {
+func (s *Scope) meter(u unit, read func() uint64) (done func()) {
 	before := read()
-	return func() { rowOf(t).count(u, max(before, read())-before) } // a counter vanishes with its node
+	return func() { s.Count(u, max(before, read())-before) } // a counter vanishes with its node
 }
 
 // talliedEvidence describes the tallies. The fault has taken effect if any is positive.
@@ -252,14 +259,14 @@ func (row *faultRow) talliedEvidence() (all Evidence) {
 	return all
 }
 
-func cutLink(t target.Target, from, to world.NodeID) {
-	links := capability[target.Links](t)
-	done := meter(t, droppedMessages, func() uint64 { return links.MessagesCut(from, to) })
+func (s *Scope) CutLink(from, to world.NodeID) {
+	links := s.Capability[target.Links]()
+	done := s.meter(droppedMessages, func() uint64 { return links.MessagesCut(from, to) })
 	cut := func() error {
 		links.Cut(from, to)
 		return nil
 	}
-	_ = shareSwitch(t, subject{kind: world.LinksCut, node: from, peer: to}, cut, func(isLast bool) Evidence {
+	_ = s.ShareSwitch(subject{kind: world.LinksCut, node: from, peer: to}, cut, func(isLast bool) Evidence {
 		if isLast {
 			links.Uncut(from, to)
 		}
@@ -268,77 +275,73 @@ func cutLink(t target.Target, from, to world.NodeID) {
 	})
 }
 
-// uncutAll undoes the fault's cuts between first and second, in both directions.
-func uncutAll(t target.Target, first, second []world.NodeID) {
+// UncutAll undoes the fault's cuts between first and second, in both directions.
+func (s *Scope) UncutAll(first, second []world.NodeID) {
 	joins := func(a, b world.NodeID) bool { return slices.Contains(first, a) && slices.Contains(second, b) }
-	_, _ = rowOf(t).undo(func(s subject) bool {
-		return s.kind == world.LinksCut && (joins(s.node, s.peer) || joins(s.peer, s.node))
+	s.Undo(func(sub subject) bool {
+		return sub.kind == world.LinksCut && (joins(sub.node, sub.peer) || joins(sub.peer, sub.node))
 	})
 }
 
-// delayLink sets the fault's delay of the link from one node to another. The longest delay of all faults
+// DelayLink sets the fault's delay of the link from one node to another. The longest delay of all faults
 // applies.
-func delayLink(t target.Target, from, to world.NodeID, late time.Duration) {
-	links := capability[target.Latencies](t)
+func (s *Scope) DelayLink(from, to world.NodeID, late time.Duration) {
+	links := s.Capability[target.Latencies]()
 	set := func(all []time.Duration) error {
 		links.Delay(from, to, slices.Max(append(all, 0)))
 		return nil
 	}
-	done := meter(t, lateMessages, func() uint64 { return links.MessagesDelayed(from, to) })
+	done := s.meter(lateMessages, func() uint64 { return links.MessagesDelayed(from, to) })
 	link := subject{kind: world.LinksDegraded, node: from, peer: to}
-	_ = share(t, link, late, set, done)
-	recordSize(t, link, func(i *world.Impairment) { growDelay(i, late) })
+	_ = s.Share(link, late, set, done)
+	s.recordSize(link, func(i *world.Impairment) { growDelay(i, late) })
 }
 
-// degradeLinks degrades all links of some nodes. It replaces an earlier call for the same nodes, and the
+// DegradeLinks degrades all links of some nodes. It replaces an earlier call for the same nodes, and the
 // fault must not make one for others before restoreLinks.
-func degradeLinks(t target.Target, nodes []world.NodeID, f world.LinkFault) error {
-	links := capability[target.Links](t)
-	owner := linkOwner(VariantOf(rowOf(t).Fault) + " " + strconv.Itoa(rowOf(t).id))
+func (s *Scope) DegradeLinks(nodes []world.NodeID, f world.LinkFault) error {
+	links := s.Capability[target.Links]()
+	owner := s.linkOwner()
 	restore := func(bool) Evidence {
-		done := links.RestoreLinks(string(owner)) // has no more effects after the first node
+		done := links.RestoreLinks(owner) // has no more effects after the first node
 		return withEffect("%d messages lost, %d duplicated, %d reordered, %d replayed, %d delayed",
 			done.Lost, done.Duplicated, done.Reordered, done.Replayed, done.Delayed).onlyIf(done != world.LinkEffects{})
 	}
 	for _, n := range nodes {
 		all := subject{kind: world.LinksDegraded, node: n, aspect: owner}
-		_ = shareSwitch(t, all, noChange, restore)
-		recordSize(t, all, func(i *world.Impairment) {
+		_ = s.ShareSwitch(all, noChange, restore)
+		s.recordSize(all, func(i *world.Impairment) {
 			growDelay(i, f.Delay)
 			i.LossPercent = max(i.LossPercent, f.Loss)
 		})
-		if err := links.DegradeLinks(string(owner), n, f); err != nil {
+		if err := links.DegradeLinks(owner, n, f); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// linkOwner is the aspect of the effects of degradeLinks. It consists of the variant of their fault
-// and the ID of its row.
-type linkOwner string
+// linkOwner returns the name under which the fault degrades links. It is the variant and the ID of the row.
+func (s *Scope) linkOwner() string { return VariantOf(s.row.Fault) + " " + strconv.Itoa(s.row.id) }
 
-func (o linkOwner) variant() string {
-	variant, _, _ := strings.Cut(string(o), " ")
+// VariantOfOwner returns the variant of the fault that has passed an owner to [target.Links.DegradeLinks].
+func VariantOfOwner(owner string) string {
+	variant, _, _ := strings.Cut(owner, " ")
 	return variant
 }
 
 // noChange is the begin of a shareSwitch whose caller changes the target itself.
 func noChange() error { return nil }
 
-// restoreLinks undoes degradeLinks, and returns its evidence.
-func restoreLinks(t target.Target) Evidence {
-	evidence, _ := rowOf(t).undo(func(s subject) bool {
-		_, ok := s.aspect.(linkOwner)
-		return ok
-	})
-	return evidence
+// RestoreLinks undoes degradeLinks, and returns its evidence.
+func (s *Scope) RestoreLinks() Evidence {
+	return s.Undo(func(sub subject) bool { return sub.aspect == s.linkOwner() })
 }
 
-// holdMessages holds the selected messages until the hold is released or the fault ends.
-func holdMessages(t target.Target, what target.MessageSelector) target.MessageHold {
-	hold := capability[target.Internals](t).HoldMessages(what)
-	end := impairNode(t, world.LinksDegraded, what.Store, heldPackets, func() uint64 {
+// HoldMessages holds the selected messages until the hold is released or the fault ends.
+func (s *Scope) HoldMessages(what target.MessageSelector) target.MessageHold {
+	hold := s.Capability[target.Internals]().HoldMessages(what)
+	end := s.ImpairNode(world.LinksDegraded, what.Store, heldPackets, func() uint64 {
 		caught, _ := hold.Caught()
 		hold.Release()
 		return caught
@@ -346,17 +349,17 @@ func holdMessages(t target.Target, what target.MessageSelector) target.MessageHo
 	return target.MessageHold{Caught: hold.Caught, Release: func() { end() }}
 }
 
-// impairDisk adds a fault to the disk of a node. A node that stops because of it stays down until the fault
+// ImpairDisk adds a fault to the disk of a node. A node that stops because of it stays down until the fault
 // ends.
-func impairDisk(t target.Target, n world.NodeID, f world.DiskFault) error {
-	disks := capability[target.Disks](t)
+func (s *Scope) ImpairDisk(n world.NodeID, f world.DiskFault) error {
+	disks := s.Capability[target.Disks]()
 	mayStop := f.CausesErrors() && !f.Low
-	if has[target.Processes](t) { // a process has no reserved space, and may give up on a stalled disk
+	if has[target.Processes](s.Target) { // a process has no reserved space, and may give up on a stalled disk
 		mayStop = f.CausesErrors() || f.Stalls
 	}
 	if mayStop {
-		addRisk(t, risk{nodes: []world.NodeID{n}, causes: []target.StopCause{target.StopByItself}, keepsDown: true})
-		addRisk(t, risk{nodes: []world.NodeID{n}, causes: []target.StopCause{target.StopOfSurvivor}, outlasts: true})
+		s.AddRisk(risk{nodes: []world.NodeID{n}, causes: []target.StopCause{target.StopByItself}, keepsDown: true})
+		s.AddRisk(risk{nodes: []world.NodeID{n}, causes: []target.StopCause{target.StopOfSurvivor}, outlasts: true})
 	}
 	set := func(all []world.DiskFault) error {
 		var combined world.DiskFault
@@ -365,10 +368,10 @@ func impairDisk(t target.Target, n world.NodeID, f world.DiskFault) error {
 		}
 		return disks.InjectDiskFault(n, combined)
 	}
-	done := meter(t, diskOperations, func() uint64 { return disks.DiskOperationsAffected(n) })
+	done := s.meter(diskOperations, func() uint64 { return disks.DiskOperationsAffected(n) })
 	disk := subject{kind: world.DiskImpaired, node: n}
-	err := share(t, disk, f, set, done)
-	recordSize(t, disk, func(i *world.Impairment) {
+	err := s.Share(disk, f, set, done)
+	s.recordSize(disk, func(i *world.Impairment) {
 		growDelay(i, f.Slow)
 		i.Bounded = !f.CausesErrors() && !f.Stalls
 		i.Halts = f.Stalls && !f.CausesErrors()

@@ -32,6 +32,8 @@ func untimedEntry(f Fault) Entry {
 type Injector struct {
 	// Step limits the families of the faults.
 	Step Step
+	// Position becomes world.FaultRecord.Step of the faults.
+	Position int
 	// Election is the time that the target needs to elect a leader. Steps measure their length in it.
 	Election time.Duration
 	// Go starts a proc, and returns without waiting for it.
@@ -53,9 +55,16 @@ type Injector struct {
 	lasting []*faultRow
 }
 
-// NewInjector returns an injector whose caller must set Go, Failed and Note. now reads the run's clock.
-func NewInjector(t target.Target, step Step, now func() world.Time) *Injector {
-	return &Injector{Step: step, Election: ElectionOf(t), target: t, table: tableOf(t, now)}
+// NewInjector returns an injector that records its faults in a table. The caller must set Go, Failed and Note.
+func NewInjector(t target.Target, table *Table, step Step) *Injector {
+	return &Injector{Step: step, Election: ElectionOf(t), target: t, table: table}
+}
+
+// Apply injects a single fault, which the target must support, and does not heal it.
+func Apply(p world.Proc, t target.Target, f Fault) (Evidence, error) {
+	row := NewTable(t, p.Now).add(t, untimedEntry(f), 0 /* step */, NoEntry, 0 /* action */)
+	e, _, err := row.Inject(&Scope{Proc: p, Target: t}, Evidence{}, p.Now().Add(untimedLimit))
+	return e, err
 }
 
 // Injection is a fault that an Injector has attempted.
@@ -73,11 +82,11 @@ func (i Injection) Accepted() bool { return i.Skipped == "" && i.Err == nil }
 
 // Description describes the fault as a predicate, such as "splits region 7". It returns "" if the fault
 // was not recorded.
-func (i Injection) Description() (text string) {
-	if i.row != nil {
-		i.row.table.locked(func() { text = i.row.record.Description })
+func (i Injection) Description() string {
+	if i.row == nil {
+		return ""
 	}
-	return text
+	return i.row.snapshot().Description
 }
 
 // Heal ends the fault. It does nothing if the fault has
@@ -110,23 +119,27 @@ func (in *Injector) Inject(p world.Proc, action int, f Fault) Injection {
 		defer in.changingReplicas.Store(false)
 	}
 
-	row := in.table.add(in.target, untimedEntry(f), NoEntry, action)
-	result, lasts := row.apply(p, in.target, Evidence{}, p.Now().Add(untimedLimit))
+	row := in.table.add(in.target, untimedEntry(f), in.Position, NoEntry, action)
+	e, lasts, err := row.Inject(&Scope{Proc: p, Target: in.target}, Evidence{}, p.Now().Add(untimedLimit))
 	if lasts {
 		in.mu.Lock()
 		defer in.mu.Unlock()
 		in.lasting = append(in.lasting, row)
 	}
-	return result
+	return Injection{Evidence: e, Err: err, row: row}
 }
 
 // RecordStop records an action with which the step is about to stop nodes by itself, as a disaster does.
 // Nothing undoes it, and each node counts as down from its next stop until it starts again. r needs a
 // Description, and a Variant if it is a fault.
 func (in *Injector) RecordStop(r world.FaultRecord, nodes ...world.NodeID) {
-	tb := in.table
-	step, _ := target.As[StepPosition](in.target)
-	r.Kind, r.Step, r.Entry = FamilyOf(r.Variant), int(step), NoEntry
+	r.Step = in.Position
+	in.table.RecordStop(r, nodes)
+}
+
+// RecordStop adds the record of an action that is no Fault, and explains the next stops of the nodes by it.
+func (tb *Table) RecordStop(r world.FaultRecord, nodes []world.NodeID) {
+	r.Kind, r.Entry = FamilyOf(r.Variant), NoEntry
 	r.AtS = tb.now().Seconds()
 	row := &faultRow{table: tb, record: r}
 	tb.locked(func() {
@@ -136,7 +149,7 @@ func (in *Injector) RecordStop(r world.FaultRecord, nodes ...world.NodeID) {
 			tb.outages = append(tb.outages, &outage{owner: row, node: n, outlasts: true, announced: true})
 		}
 	})
-	for _, n := range without(nodes, upOnly(in.target, nodes)) {
+	for _, n := range without(nodes, upOnly(tb.target, nodes)) {
 		tb.stopped(n, target.StopRequested)
 	}
 }

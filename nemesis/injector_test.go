@@ -75,6 +75,7 @@ type stepBed struct {
 	// visits holds all visits so far, and visiting counts those that have not ended.
 	visits   []target.Visit
 	visiting int
+	table    *Table
 }
 
 // newStepBed returns the bed of a step. parts adds capabilities.
@@ -82,7 +83,9 @@ func newStepBed(t *testing.T, step Step, parts ...any) *stepBed {
 	b := &stepBed{fakeTarget: newFake(5), fakeMessages: &fakeMessages{}, w: sim.New(sim.Config{})}
 	t.Cleanup(func() { require.NoError(t, b.w.Close()) })
 	b.regions = newFake(3).regions
-	b.in = NewInjector(target.With(b, parts...), step, func() world.Time { return max(b.w.Now(), b.p.Now()) })
+	system := target.With(b, parts...)
+	b.table = NewTable(system, func() world.Time { return max(b.w.Now(), b.p.Now()) })
+	b.in = NewInjector(system, b.table, step)
 	b.in.Go = func(f func(world.Proc)) { b.w.Go(1, "action", f) }
 	b.in.Failed = func() bool { return false }
 	b.in.Note = func(action int, _ phrase.Text) { b.noted = append(b.noted, action) }
@@ -156,7 +159,7 @@ func (fatalTarget) Crash(world.NodeID) (target.LostWrites, error) { panic("the s
 func TestInjectorRecordsBeforeItInjects(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
-	in := NewInjector(fatalTarget{f}, Step{}, f.p.Now)
+	in := NewInjector(fatalTarget{f}, NewTable(fatalTarget{f}, f.p.Now), Step{})
 	require.PanicsWithValue(t, "the system is broken", func() { in.Inject(f.p, 7, PowerLoss(f, 2)) })
 	log := recordsOf(in.table)
 	require.Len(t, log, 1)
@@ -317,22 +320,27 @@ func TestOrderedMove(t *testing.T) {
 func TestStopOfAStepIsNotBlamedOnEarlierDamage(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
-	in := NewInjector(f, Step{}, f.p.Now)
-	damage := &faultRow{table: in.table}
+	tb, watcher := watchedTable(f.p, f)
 	repair := risk{nodes: []world.NodeID{2}, causes: []target.StopCause{target.StopForRepair}, outlasts: true}
-	addRisk(target.With(f, damage), repair)
+	newScope(tb, f.p, f).AddRisk(repair)
+	// impairments returns those of the damage, and those of the step.
+	impairments := func() (all [][]world.Impairment) {
+		for _, r := range tb.All {
+			all = append(all, r.Impairments)
+		}
+		return all
+	}
 
-	in.RecordStop(world.FaultRecord{Description: "replaces s2"}, 2)
+	NewInjector(f, tb, Step{}).RecordStop(world.FaultRecord{Description: "replaces s2"}, 2)
 	down := world.Impairment{Kind: world.NodeDown, Node: 2, FromS: f.p.Now().Seconds()}
 	for range 2 { // a start that is refused counts as another stop
-		in.table.stopped(2, target.StopForRepair)
+		watcher.Stopped(2, target.StopForRepair)
 		f.p.Sleep(time.Second)
 	}
-	in.table.started(2)
+	watcher.Started(2)
 	down.ToS = f.p.Now().Seconds()
-	require.Equal(t, []world.Impairment{down}, in.table.rows[0].snapshot().Impairments)
-	require.Empty(t, damage.impairments)
+	require.Equal(t, [][]world.Impairment{nil, {down}}, impairments())
 
-	in.table.stopped(2, target.StopForRepair)
-	require.Len(t, damage.impairments, 1, "the step explains only its own outage")
+	watcher.Stopped(2, target.StopForRepair)
+	require.Len(t, impairments()[0], 1, "the step explains only its own outage")
 }

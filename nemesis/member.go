@@ -48,10 +48,10 @@ const (
 	replaceTriesPerElection = 4
 )
 
-// apply replaces the member and waits until it is serving.
-func (f replaceMember) apply(p world.Proc, t target.Target) (e Evidence, err error) {
-	waitUntil(p, patience(p, t, replaceElections), ElectionOf(t)/replaceTriesPerElection, func() bool {
-		latest, latestErr := attempt(p, t, replacementAttempt(f))
+// Inject replaces the member and waits until it is serving.
+func (f replaceMember) Inject(s *Scope) (e Evidence, err error) {
+	waitUntil(s, s.Patience(replaceElections), ElectionOf(s.Target)/replaceTriesPerElection, func() bool {
+		latest, latestErr := s.Attempt(f.replace)
 		// A request that has failed may yet take effect, so the fault no longer counts as skipped.
 		if err == nil || latest.Skipped == "" {
 			e, err = latest, latestErr
@@ -61,17 +61,15 @@ func (f replaceMember) apply(p world.Proc, t target.Target) (e Evidence, err err
 	return e, err
 }
 
-// replacementAttempt is one attempt at a replaceMember. Each checks anew that it is safe.
-type replacementAttempt replaceMember
-
-func (f replacementAttempt) apply(p world.Proc, t target.Target) (Evidence, error) {
-	n := f.Nodes.narrow(t, selectNodeToImpair(p, t, f.Nodes))
-	riskData(t, n)
-	if err := capability[target.MemberReplacements](t).ReplaceMember(p, n); err != nil {
-		return Evidence{}, fmt.Errorf("replace %s with an empty member: %w", NameOf(t, n), err)
+// replace makes one attempt. Each checks anew that it is safe.
+func (f replaceMember) replace(s *Scope) (Evidence, error) {
+	n := s.Narrow(f.Nodes, selectNodeToImpair(s, f.Nodes))
+	s.RiskData(n)
+	if err := s.Capability[target.MemberReplacements]().ReplaceMember(s, n); err != nil {
+		return Evidence{}, fmt.Errorf("replace %s with an empty member: %w", s.Name(n), err)
 	}
-	evidence := withEffect("%s was wiped and added back as a new member", NameOf(t, n))
-	serving := awaitServing(p, t, n)
+	evidence := withEffect("%s was wiped and added back as a new member", s.Name(n))
+	serving := awaitServing(s, n)
 	if !serving {
 		evidence.Text += fmt.Sprintf(", but is not serving after %v", servingTimeout)
 	}
@@ -113,28 +111,28 @@ var resizes = Variant{
 // growFault adds a store to the cluster.
 type growFault struct{}
 
-// apply does not wait for the new store to serve, so that other faults can meet its first start.
-func (growFault) apply(p world.Proc, t target.Target) (Evidence, error) {
-	resizer := capability[target.Resizes](t)
+// Inject does not wait for the new store to serve, so that other faults can meet its first start.
+func (growFault) Inject(s *Scope) (Evidence, error) {
+	resizer := s.Capability[target.Resizes]()
 	if change, err := resizer.FinishResize(); change != "" {
 		return resumedResize(change, err)
 	}
 	spares := resizer.Spares()
 	if len(spares) == 0 {
-		skipf("all nodes are members already")
+		s.Skipf("all nodes are members already")
 	}
-	watchData(t, spares[0].ID) // it may count as a voter before it can vote
-	if err := retryResize(p, t, func() error { return resizer.Grow(spares[0].ID) }); err != nil {
+	s.WatchData(spares[0].ID) // it may count as a voter before it can vote
+	if err := retryResize(s, func() error { return resizer.Grow(spares[0].ID) }); err != nil {
 		return Evidence{}, err
 	}
-	noteNodes(t, "Nodes", spares[0].ID)
-	return withEffect("%s joined, which makes %d nodes", spares[0].Name, len(storesOf(t))), nil
+	s.NoteNodes("Nodes", spares[0].ID)
+	return withEffect("%s joined, which makes %d nodes", spares[0].Name, len(storesOf(s.Target))), nil
 }
 
 // retryResize calls change until it succeeds, for as long as a replacement of a member is attempted. It
 // returns the last result.
-func retryResize(p world.Proc, t target.Target, change func() error) (err error) {
-	waitUntil(p, patience(p, t, replaceElections), ElectionOf(t)/replaceTriesPerElection, func() bool {
+func retryResize(s *Scope, change func() error) (err error) {
+	waitUntil(s, s.Patience(replaceElections), ElectionOf(s.Target)/replaceTriesPerElection, func() bool {
 		err = change()
 		return err == nil
 	})
@@ -153,41 +151,41 @@ type shrinkFault struct {
 	Nodes Selector
 }
 
-// apply removes the store, and adds another one first if too few would remain.
-func (f shrinkFault) apply(p world.Proc, t target.Target) (e Evidence, err error) {
-	resizer := capability[target.Resizes](t)
+// Inject removes the store, and adds another one first if too few would remain.
+func (f shrinkFault) Inject(s *Scope) (e Evidence, err error) {
+	resizer := s.Capability[target.Resizes]()
 	if change, err := resizer.FinishResize(); change != "" {
 		return resumedResize(change, err)
 	}
-	n := f.Nodes.narrow(t, f.Nodes.resolveUp(t)[0])
-	name := NameOf(t, n)
-	if len(storesOf(t)) <= resizer.StoresMin() {
-		if e, err = (growFault{}).apply(p, t); err != nil {
+	n := s.Narrow(f.Nodes, s.SelectUp(f.Nodes)[0])
+	name := s.Name(n)
+	if len(storesOf(s.Target)) <= resizer.StoresMin() {
+		if e, err = (growFault{}).Inject(s); err != nil {
 			return e, err
 		}
 	}
 
 	// A store that has just joined is impaired until it is a full member.
-	if unfit := retryResize(p, t, func() error { return checkStoresIntact(p, t) }); unfit != nil {
+	if unfit := retryResize(s, func() error { return checkStoresIntact(s) }); unfit != nil {
 		if !e.TookEffect {
-			skipf("cannot remove %s: %v", name, unfit)
+			s.Skipf("cannot remove %s: %v", name, unfit)
 		}
 		return e.merge(withoutEffect("%s stays, because %v", name, unfit)), nil
 	}
-	riskData(t, n)
+	s.RiskData(n)
 	if err := resizer.Shrink(n); err != nil {
 		return e, err
 	}
-	return e.merge(withEffect("%s left, which makes %d nodes", name, len(storesOf(t)))), nil
+	return e.merge(withEffect("%s left, which makes %d nodes", name, len(storesOf(s.Target)))), nil
 }
 
 // checkStoresIntact returns an error unless all stores have their data and are serving.
-func checkStoresIntact(p world.Proc, t target.Target) error {
-	if impaired := callOptional(t, target.Processes.Impaired); len(impaired) > 0 {
-		return fmt.Errorf("%s may lack data", NameOf(t, impaired[0]))
+func checkStoresIntact(s *Scope) error {
+	if impaired := callOptional(s.Target, target.Processes.Impaired); len(impaired) > 0 {
+		return fmt.Errorf("%s may lack data", s.Name(impaired[0]))
 	}
-	if n := firstNotServing(p, t); n != 0 {
-		return fmt.Errorf("%s is not serving", NameOf(t, n))
+	if n := firstNotServing(s, s.Target); n != 0 {
+		return fmt.Errorf("%s is not serving", s.Name(n))
 	}
 	return nil
 }
@@ -228,31 +226,31 @@ type decommissionFault struct {
 	Nodes Selector
 }
 
-// apply sends the request to PD. PD's acceptance counts as the effect: the decision is durable, and
+// Inject sends the request to PD. PD's acceptance counts as the effect: the decision is durable, and
 // the store must be empty some time after all faults are healed.
-func (f decommissionFault) apply(p world.Proc, t target.Target) (Evidence, error) {
-	store := f.Nodes.resolveInService(t)
-	requireReplaceable(t, store)
-	afterHeal(t, func(p world.Proc) (Evidence, error) { return replaceLeaving(p, t) })
+func (f decommissionFault) Inject(s *Scope) (Evidence, error) {
+	store := s.SelectInService(f.Nodes)
+	requireReplaceable(s, store)
+	s.AfterHeal(func(p world.Proc) (Evidence, error) { return replaceLeaving(p, s.Target) })
 
 	var evidence Evidence
-	leaving := append(decommissionedStores(t), store)
-	remaining := upOnly(t, without(storesOf(t), leaving))
+	leaving := append(decommissionedStores(s.Target), store)
+	remaining := upOnly(s.Target, without(storesOf(s.Target), leaving))
 	// PD rejects the request if too few stores would remain, so the replacement must join first.
-	if len(remaining) < capability[target.Losses](t).ReplicasWanted() {
-		joined, err := capability[target.Losses](t).Join(p)
+	if len(remaining) < s.Capability[target.Losses]().ReplicasWanted() {
+		joined, err := s.Capability[target.Losses]().Join(s)
 		if err != nil {
-			return Evidence{}, fmt.Errorf("start a store that replaces %s: %w", NameOf(t, store), err)
+			return Evidence{}, fmt.Errorf("start a store that replaces %s: %w", s.Name(store), err)
 		}
-		evidence.Text = fmt.Sprintf("%s joined", NameOf(t, joined))
+		evidence.Text = fmt.Sprintf("%s joined", s.Name(joined))
 	}
 
-	held := replicasOn(t, store) // counted before PD starts to move them
-	err := retryChange(p, func() error { return capability[target.Losses](t).Decommission(p, store) })
+	held := replicasOn(s.Target, store) // counted before PD starts to move them
+	err := retryChange(s, func() error { return s.Capability[target.Losses]().Decommission(s, store) })
 	if err != nil {
-		return evidence, fmt.Errorf("decommission %s: %w", NameOf(t, store), err)
+		return evidence, fmt.Errorf("decommission %s: %w", s.Name(store), err)
 	}
-	accepted := withEffect("decommissioning %s with %s", NameOf(t, store), phrase.Plural(held, "replica"))
+	accepted := withEffect("decommissioning %s with %s", s.Name(store), phrase.Plural(held, "replica"))
 	return evidence.merge(accepted), nil
 }
 
@@ -260,18 +258,18 @@ func (f decommissionFault) apply(p world.Proc, t target.Target) (Evidence, error
 // replaces a few dozen per second, so more would dominate the run.
 const replacedReplicasMax = 1000
 
-func requireReplaceable(t target.Target, store world.NodeID) {
-	if held := replicasOn(t, store); held > replacedReplicasMax {
-		skipf("%s has %s; replacing more than %d would take too long", NameOf(t, store),
+func requireReplaceable(s *Scope, store world.NodeID) {
+	if held := replicasOn(s.Target, store); held > replacedReplicasMax {
+		s.Skipf("%s has %s; replacing more than %d would take too long", s.Name(store),
 			phrase.Plural(held, "replica"), replacedReplicasMax)
 	}
 
-	freeSlots := capability[target.Losses](t).DiscardOldStores()
+	freeSlots := s.Capability[target.Losses]().DiscardOldStores()
 	// Stores that have departed earlier need their replacements too.
-	owed := len(departedStores(t)) - joinedCount(t)
+	owed := len(departedStores(s.Target)) - joinedCount(s.Target)
 	if freeSlots <= owed {
-		skipf("the cluster has %s and cannot add a replacement for %s",
-			phrase.Plural(len(storesOf(t)), "store"), NameOf(t, store))
+		s.Skipf("the cluster has %s and cannot add a replacement for %s",
+			phrase.Plural(len(storesOf(s.Target)), "store"), s.Name(store))
 	}
 }
 
@@ -358,20 +356,20 @@ type replacePDMember struct {
 	Nodes Selector
 }
 
-// apply starts the replacement and waits briefly for it to finish. If other faults prevent
+// Inject starts the replacement and waits briefly for it to finish. If other faults prevent
 // consensus, it finishes after all faults are healed.
-func (f replacePDMember) apply(p world.Proc, t target.Target) (Evidence, error) {
-	nodes := f.Nodes.resolve(t)
-	oldName := NameOf(t, nodes[0])
-	added, why, err := capability[target.Losses](t).ReplacePDMember(p, f.Nodes.narrow(t, nodes[0]))
+func (f replacePDMember) Inject(s *Scope) (Evidence, error) {
+	nodes := s.Select(f.Nodes)
+	oldName := s.Name(nodes[0])
+	added, why, err := s.Capability[target.Losses]().ReplacePDMember(s, s.Narrow(f.Nodes, nodes[0]))
 	switch {
 	case err != nil:
 		return Evidence{}, fmt.Errorf("replace %s: %w", oldName, err)
 	case added == 0:
-		skipf("%s", why)
+		s.Skipf("%s", why)
 	case why != "":
 		return withEffect("the replacement of %s has started but not finished: %s", oldName, why), nil
-	case slices.Contains(pdsOf(t), nodes[0]):
+	case slices.Contains(pdsOf(s.Target), nodes[0]):
 		return withEffect("a new member joined the placement driver to replace a previously removed member"), nil
 	}
 	return withEffect("%s was replaced by a new member of the placement driver", oldName), nil
@@ -386,16 +384,16 @@ type removePDMembers struct {
 	Twice bool
 }
 
-// apply requests the removal. The fault takes effect if a member is removed.
-func (f removePDMembers) apply(p world.Proc, t target.Target) (Evidence, error) {
-	nodes := f.Nodes.resolve(t)[:1]
-	f.Nodes.note(t, nodes)
-	all := pdsOf(t)
+// Inject requests the removal. The fault takes effect if a member is removed.
+func (f removePDMembers) Inject(s *Scope) (Evidence, error) {
+	nodes := s.Select(f.Nodes)[:1]
+	s.NoteSelected(f.Nodes, nodes)
+	all := pdsOf(s.Target)
 	if f.Twice && len(all) > 1 {
 		nodes = []world.NodeID{nodes[0], all[(slices.Index(all, nodes[0])+1)%len(all)]}
 	}
-	who := formatNodes(t, nodes)
-	removed, why := capability[target.Losses](t).RemovePDMembers(p, nodes)
+	who := s.Names(nodes)
+	removed, why := s.Capability[target.Losses]().RemovePDMembers(s, nodes)
 	if removed == 0 {
 		return withoutEffect("removal of %s from the placement driver failed: %s", who, why), nil
 	}

@@ -64,7 +64,7 @@ func TestHealAllAddsReplacements(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
 	f.leaving = []world.NodeID{3}
-	r, err := HealAll(f.p, f)
+	r, err := healAll(f.p, f)
 	require.NoError(t, err)
 	require.Equal(t, Evidence{Text: "s4 joined"}, r)
 }
@@ -117,7 +117,7 @@ func TestSelectorFollowsReplacements(t *testing.T) {
 	f := newFake(5)
 	f.stores, f.replacements = []world.NodeID{2, 4, 5, 7}, map[world.NodeID]world.NodeID{1: 6, 6: 7, 2: 4}
 	for of, want := range map[uint64]world.NodeID{1: 7, 2: 2, 6: 7} {
-		require.Equal(t, []world.NodeID{want}, Selector{Kind: SelectStore, N: of}.resolve(f))
+		require.Equal(t, []world.NodeID{want}, scopeOf(f.p, f).Select(Selector{Kind: SelectStore, N: of}))
 	}
-	require.PanicsWithValue(t, skipReason("store(3) does not exist"), func() { Store(3).resolve(f) })
+	requireSkip(t, "store(3) does not exist", func() { scopeOf(f.p, f).Select(Store(3)) })
 }

@@ -86,9 +86,9 @@ type singleMessage struct {
 
 var notByRunner = Evidence{Skipped: "only a MessageInjector can perform this fault"}
 
-func (unreliableNet) apply(world.Proc, target.Target) (Evidence, error) { return notByRunner, nil }
+func (unreliableNet) Inject(s *Scope) (Evidence, error) { return notByRunner, nil }
 
-func (singleMessage) apply(world.Proc, target.Target) (Evidence, error) { return notByRunner, nil }
+func (singleMessage) Inject(s *Scope) (Evidence, error) { return notByRunner, nil }
 
 // IsMessageFault reports whether a [MessageInjector] performs f, instead of [Run].
 func IsMessageFault(f Fault) bool {

@@ -68,7 +68,7 @@ func (in *MessageInjector) Affected() []AffectedMessage {
 
 // Degraded implements world.Interceptor.
 func (in *MessageInjector) Degraded(owner string, f world.Fate) {
-	if linkOwner(owner).variant() == linkFaults.Name {
+	if VariantOfOwner(owner) == linkFaults.Name {
 		in.log.add(0 /* step */, DegradedLinks, f)
 	}
 }

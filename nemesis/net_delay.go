@@ -73,56 +73,54 @@ const (
 	heldPoll    = 5 * time.Millisecond
 )
 
-// apply changes the region and returns with the messages still held.
-func (f delayMessages) apply(p world.Proc, t target.Target) (Evidence, error) {
-	r := selectRegionWithLeader(t, f.Region)
-	stores := nonEmpty(upOnly(t, r.Followers()),
+// Inject changes the region and returns with the messages still held.
+func (f delayMessages) Inject(s *Scope) (Evidence, error) {
+	r := s.SelectRegionWithLeader(f.Region)
+	stores := s.NonEmpty(upOnly(s.Target, r.Followers()),
 		"region %d has no running follower", r.ID)
-	on := chooseNode(t, "On", stores, f.On)
+	on := s.ChooseNode("On", stores, f.On)
 	switch f.What {
 	case target.HeldVotes:
-		return f.removeReplica(p, t, r, on)
+		return f.removeReplica(s, r, on)
 	case target.HeldSnapshot:
 		var err error
-		on, err = f.moveReplica(p, t, r, on)
+		on, err = f.moveReplica(s, r, on)
 		if err != nil || on == 0 {
 			return withoutEffect("no replica was added to %s", phrase.Region(r.ID)), err
 		}
 	default:
-		holdMessages(t, target.MessageSelector{Kind: f.What, Region: r.ID, Store: on})
+		s.HoldMessages(target.MessageSelector{Kind: f.What, Region: r.ID, Store: on})
 	}
-	before := regionsOf(t)
+	before := regionsOf(s.Target)
 	// The match makes region(0) in the inner fault refer to this region.
-	done, err := attempt(p, matchTarget{withNestedChoices(t), target.Match{Store: on, Region: r.ID}}, f.Fault)
+	done, err := s.Nested(target.Match{Store: on, Region: r.ID}).Attempt(f.Fault.Inject)
 	if f.Renew {
-		err = joinErrors(err, recreateNewReplicas(p, t, before, on))
+		err = joinErrors(err, recreateNewReplicas(s, before, on))
 	}
-	return withoutEffect("%s on %s: %s%s", phrase.Region(r.ID), NameOf(t, on), done.Text, done.Skipped), err
+	return withoutEffect("%s on %s: %s%s", phrase.Region(r.ID), s.Name(on), done.Text, done.Skipped), err
 }
 
 // moveReplica removes a replica and holds the snapshot for the replacement that PD creates, on the
 // same store or another.
-func (f delayMessages) moveReplica(
-	p world.Proc, t target.Target, r target.Region, from world.NodeID,
-) (to world.NodeID, err error) {
-	hold := holdMessages(t, target.MessageSelector{Kind: f.What, Region: r.ID})
-	if err := changePeer(p, t, r.ID, from, target.Drop); err != nil {
+func (f delayMessages) moveReplica(s *Scope, r target.Region, from world.NodeID) (to world.NodeID, err error) {
+	hold := s.HoldMessages(target.MessageSelector{Kind: f.What, Region: r.ID})
+	if err := changePeer(s, r.ID, from, target.Drop); err != nil {
 		return 0, err
 	}
-	awaitHeld(p, hold)
+	awaitHeld(s, hold)
 	_, to = hold.Caught()
 	return to, nil
 }
 
 // recreateNewReplicas removes the store's replicas of all regions that are missing from the earlier
 // list of regions, so that PD recreates those replicas.
-func recreateNewReplicas(p world.Proc, t target.Target, before []target.Region, on world.NodeID) (err error) {
-	for _, r := range regionsOf(t) {
+func recreateNewReplicas(s *Scope, before []target.Region, on world.NodeID) (err error) {
+	for _, r := range regionsOf(s.Target) {
 		old := slices.ContainsFunc(before, func(o target.Region) bool { return o.ID == r.ID })
 		if !old && slices.Contains(r.Stores(), on) {
-			err = joinErrors(err, changePeer(p, t, r.ID, on, target.Drop))
+			err = joinErrors(err, changePeer(s, r.ID, on, target.Drop))
 			// The removal and the addition by PD each increase ConfVer.
-			awaitRegion(p, t, r.ID, err == nil, func(now target.Region) bool { return now.ConfVer >= r.ConfVer+2 })
+			awaitRegion(s, r.ID, err == nil, func(now target.Region) bool { return now.ConfVer >= r.ConfVer+2 })
 		}
 	}
 	return err
@@ -134,23 +132,21 @@ const removalApplied = "removal-applied"
 
 // removeReplica removes an isolated replica that is campaigning. Its vote requests are delivered
 // right after another replica has applied the removal, which may not be durable yet.
-func (f delayMessages) removeReplica(
-	p world.Proc, t target.Target, r target.Region, on world.NodeID,
-) (Evidence, error) {
-	hold := holdMessages(t, target.MessageSelector{Kind: f.What, Region: r.ID, Store: on})
-	awaitHeld(p, hold)
+func (f delayMessages) removeReplica(s *Scope, r target.Region, on world.NodeID) (Evidence, error) {
+	hold := s.HoldMessages(target.MessageSelector{Kind: f.What, Region: r.ID, Store: on})
+	awaitHeld(s, hold)
 	caught, _ := hold.Caught()
 	if caught == 0 {
 		hold.Release()
-		return withoutEffect("the replica of %s on %s did not request votes", phrase.Region(r.ID), NameOf(t, on)), nil
+		return withoutEffect("the replica of %s on %s did not request votes", phrase.Region(r.ID), s.Name(on)), nil
 	}
 	evidence := withoutEffect("removed the replica of %s from %s; %s delayed",
-		phrase.Region(r.ID), NameOf(t, on), phrase.Plural(caught, "vote request"))
+		phrase.Region(r.ID), s.Name(on), phrase.Plural(caught, "vote request"))
 	release := func(world.Proc, target.Match) { hold.Release() }
-	if _, err := onState(t, removalApplied, r.ID, release); err != nil {
+	if _, err := onState(s.Target, removalApplied, r.ID, release); err != nil {
 		return evidence, err
 	}
-	if err := removePeer(p, t, r.ID, on); err != nil {
+	if err := removePeer(s, r.ID, on); err != nil {
 		return evidence, err
 	}
 	evidence.TookEffect = true

@@ -53,10 +53,10 @@ var (
 	}
 )
 
-func (f MessageDrop) apply(_ world.Proc, t target.Target) (Evidence, error) {
-	stop := capability[target.Internals](t).DropMessages(target.DropSelector(f))
-	impairNode(t, world.LinksDegraded, world.NodeID(f.To), droppedMessages, stop)
-	return noteAddressees(t, f.Region, f.To), nil
+func (f MessageDrop) Inject(s *Scope) (Evidence, error) {
+	stop := s.Capability[target.Internals]().DropMessages(target.DropSelector(f))
+	s.ImpairNode(world.LinksDegraded, world.NodeID(f.To), droppedMessages, stop)
+	return noteAddressees(s, f.Region, f.To), nil
 }
 
 // heldMessages holds back the log, the next snapshot or the vote requests of a region.
@@ -69,20 +69,20 @@ type heldMessages struct {
 	To uint64
 }
 
-func (f heldMessages) apply(_ world.Proc, t target.Target) (Evidence, error) {
-	holdMessages(t, target.MessageSelector{Kind: f.What, Region: f.Region, Store: world.NodeID(f.To)})
-	return noteAddressees(t, f.Region, f.To), nil
+func (f heldMessages) Inject(s *Scope) (Evidence, error) {
+	s.HoldMessages(target.MessageSelector{Kind: f.What, Region: f.Region, Store: world.NodeID(f.To)})
+	return noteAddressees(s, f.Region, f.To), nil
 }
 
 // noteAddressees notes the region and the store with the given IDs, unless they are 0, and returns
 // evidence that mentions the region.
-func noteAddressees(t target.Target, region, store uint64) Evidence {
+func noteAddressees(s *Scope, region, store uint64) Evidence {
 	if store != 0 {
-		noteNodes(t, "To", world.NodeID(store))
+		s.NoteNodes("To", world.NodeID(store))
 	}
 	if region == 0 {
 		return Evidence{}
 	}
-	note(t, regionField, phrase.Format("%s", phrase.Region(region)).String())
+	s.Note(regionField, phrase.Format("%s", phrase.Region(region)).String())
 	return withoutEffect("%s", phrase.Region(region))
 }

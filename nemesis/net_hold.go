@@ -40,38 +40,35 @@ type holdConnection struct {
 	Large               bool
 }
 
-// apply holds one connection of each link on which no other fault does so.
-func (f holdConnection) apply(_ world.Proc, t target.Target) (Evidence, error) {
+// Inject holds one connection of each link on which no other fault does so.
+func (f holdConnection) Inject(s *Scope) (Evidence, error) {
 	choice := world.Interruption{Connection: f.Connection, Segment: f.Segment, Large: f.Large}
 	links := 0
-	forEachPair(f.From.resolveUp(t), f.Nodes.resolve(t), func(from, to world.NodeID) {
-		if from != to && holdConnectionOf(t, from, to, choice) {
+	forEachPair(s.SelectUp(f.From), s.Select(f.Nodes), func(from, to world.NodeID) {
+		if from != to && holdConnectionOf(s, from, to, choice) {
 			links++
 		}
 	})
 	if links == 0 {
-		skipf("there is no such link without a held connection")
+		s.Skipf("there is no such link without a held connection")
 	}
 	return Evidence{}, nil
 }
 
 // holdConnectionOf holds a connection of a link until the fault ends. It returns false if the link has a hold.
-func holdConnectionOf(t target.Target, from, to world.NodeID, choice world.Interruption) bool {
-	release := capability[target.ConnectionHolds](t).HoldConnection(from, to, choice)
+func holdConnectionOf(s *Scope, from, to world.NodeID, choice world.Interruption) bool {
+	release := s.Capability[target.ConnectionHolds]().HoldConnection(from, to, choice)
 	if release == nil {
 		return false
 	}
-	row := rowOf(t)
-	hold := &effect{subject: subject{kind: world.LinksDegraded, node: from, peer: to, aspect: choice}}
-	hold.undo = func() (Evidence, error) {
+	s.Enter(subject{kind: world.LinksDegraded, node: from, peer: to, aspect: choice}, func() Evidence {
 		ports, wasHeld := release()
 		if !wasHeld {
-			row.table.locked(func() { hold.impairment.Mild = true })
-			return withoutEffect("no such connection from %s to %s", NameOf(t, from), NameOf(t, to)), nil
+			s.Amend(func(i *world.Impairment) { i.Mild = i.Mild || i.Node == from && i.Peers[0] == to })
+			return withoutEffect("no such connection from %s to %s", s.Name(from), s.Name(to))
 		}
-		return withEffect("held %s:%d -> %s:%d", NameOf(t, from), ports.From, NameOf(t, to), ports.To), nil
-	}
-	row.enter(hold)
+		return withEffect("held %s:%d -> %s:%d", s.Name(from), ports.From, s.Name(to), ports.To)
+	})
 	return true
 }
 

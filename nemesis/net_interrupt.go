@@ -108,25 +108,25 @@ func IsInterruption(f Fault) bool {
 	return ok
 }
 
-// apply disturbs the call even if the event is impossible.
-func (f interruptFault) apply(p world.Proc, t target.Target) (Evidence, error) {
-	matched, _ := target.As[matchTarget](t)
-	call := matched.match.Call
+// Inject disturbs the call even if the event is impossible.
+func (f interruptFault) Inject(s *Scope) (Evidence, error) {
+	match, unmatched := s.Unmatched()
+	call := match.Call
 	if call == nil {
-		skipf("interrupt is only valid with a \"when client\" condition")
+		s.Skipf("interrupt is only valid with a \"when client\" condition")
 	}
 	// The fault affects a single call, like one of a single message.
-	rowOf(t).enter(&effect{subject: subject{kind: world.LinksDegraded, node: matched.match.Store, mild: true}})
+	s.Enter(subject{kind: world.LinksDegraded, node: match.Store, mild: true}, nil /* undo */)
 	if f.Call == holdResponse || f.Call == loseResponse {
 		if !call.Send() {
 			return withoutEffect("the call failed by itself"), nil
 		}
 	}
-	event, err := attempt(p, matched.Target, eventAtCall{event: f.Event, match: matched.match})
+	event, err := unmatched.Attempt(func(s *Scope) (Evidence, error) { return f.causeEvent(s, match) })
 	if event.Skipped != "" {
 		event = withoutEffect("%s", event.Skipped)
 	}
-	return event.merge(f.finishCall(p, call)), err
+	return event.merge(f.finishCall(s, call)), err
 }
 
 // finishCall releases the client, and delivers its request if that is late.
@@ -154,47 +154,39 @@ func (f interruptFault) finishCall(p world.Proc, call target.HeldCall) Evidence 
 	return withEffect("the late request arrived")
 }
 
-// eventAtCall is the event of an interruptFault. It is a fault so that it can be skipped by itself.
-type eventAtCall struct {
-	// event may be noEvent.
-	event clientEvent
-	// match holds the call.
-	match target.Match
-}
-
-// apply aims the event at the region that currently holds the call's first key.
-func (f eventAtCall) apply(p world.Proc, t target.Target) (Evidence, error) {
-	call := f.match.Call
+// causeEvent aims the event at the region that currently holds the call's first key.
+func (f interruptFault) causeEvent(s *Scope, match target.Match) (Evidence, error) {
+	call := match.Call
 	switch {
-	case f.event == noEvent:
+	case f.Event == noEvent:
 		return Evidence{}, nil
-	case f.event == eventDeadline:
+	case f.Event == eventDeadline:
 		call.Expire()
 		return withEffect("the operation ran out of time"), nil
-	case f.event == eventTransfer && f.match.Store == 0:
-		skipFor(Missing(transferPDFault{}, t))
-		return transferPDFault{}.apply(p, t)
+	case f.Event == eventTransfer && match.Store == 0:
+		s.SkipFor(Missing(transferPDFault{}, s.Target))
+		return transferPDFault{}.Inject(s)
 	}
 
 	keys, _ := call.Keys()
-	regions := regionsOf(t)
+	regions := regionsOf(s.Target)
 	i := slices.IndexFunc(regions, func(r target.Region) bool { return r.Contains(keys[0]) })
 	if i < 0 {
-		skipf("no known region holds the call's key")
+		s.Skipf("no known region holds the call's key")
 	}
 	r := regions[i]
-	switch f.event {
+	switch f.Event {
 	case eventTransfer:
-		return TransferLeader{Region: uint64(i), To: r.Term}.apply(p, t)
+		return TransferLeader{Region: uint64(i), To: r.Term}.Inject(s)
 	case eventSplit:
-		return splitAt(p, t, r, splitKeyOfCall(p, t, r, call), len(regions))
+		return splitAt(s, r, splitKeyOfCall(s, r, call), len(regions))
 	case eventMerge:
-		return mergeWithNeighbor(p, t, regions, i)
+		return mergeWithNeighbor(s, regions, i)
 	}
-	if called := slices.Index(r.Stores(), f.match.Store); called >= 0 && len(r.Voters()) > replicasMin {
-		return ConfChange{Kind: RemoveReplica, Region: uint64(i), From: uint64(called)}.apply(p, t)
+	if called := slices.Index(r.Stores(), match.Store); called >= 0 && len(r.Voters()) > replicasMin {
+		return ConfChange{Kind: RemoveReplica, Region: uint64(i), From: uint64(called)}.Inject(s)
 	}
-	return ConfChange{Kind: AddReplica, Region: uint64(i), To: r.Term}.apply(p, t)
+	return ConfChange{Kind: AddReplica, Region: uint64(i), To: r.Term}.Inject(s)
 }
 
 // rangeSplitChoices is the number of a range's first keys among which it is split. A scan with a
@@ -203,7 +195,7 @@ const rangeSplitChoices = 4
 
 // splitKeyOfCall returns a key of r that divides the call's keys, or the data in its range. A single
 // key becomes the boundary itself.
-func splitKeyOfCall(p world.Proc, t target.Target, r target.Region, call target.HeldCall) []byte {
+func splitKeyOfCall(s *Scope, r target.Region, call target.HeldCall) []byte {
 	keys, isRange := call.Keys()
 	if isRange {
 		span := target.Region{Start: keys[0]}
@@ -212,32 +204,32 @@ func splitKeyOfCall(p world.Proc, t target.Target, r target.Region, call target.
 		}
 		// A bound is no candidate. It may be the immediate successor of a key, and a region of that one
 		// key would have no unused key for a probe.
-		keys = xslices.Filter(capability[target.BatchSplits](t).SplitKeys(p, r.ID, splitChoices), span.Contains)
+		keys = xslices.Filter(s.Capability[target.BatchSplits]().SplitKeys(s, r.ID, splitChoices), span.Contains)
 		keys = keys[:min(len(keys), rangeSplitChoices)]
 	}
 	keys = xslices.Filter(keys, func(key []byte) bool { return r.Contains(key) && !bytes.Equal(key, r.Start) })
 	if len(keys) == 0 {
-		skipf("region %d has no split key among the call's keys", r.ID)
+		s.Skipf("region %d has no split key among the call's keys", r.ID)
 	}
 	return keys[len(keys)/2]
 }
 
 // mergeWithNeighbor merges the i-th region with a neighbor on the same stores. The side and the
 // direction vary with the region's term and version.
-func mergeWithNeighbor(p world.Proc, t target.Target, regions []target.Region, i int) (Evidence, error) {
+func mergeWithNeighbor(s *Scope, regions []target.Region, i int) (Evidence, error) {
 	source := regions[i]
 	neighbors := xslices.Filter(regions[max(i-1, 0):min(i+2, len(regions))], func(r target.Region) bool {
 		return r.ID != source.ID && slices.Equal(r.Stores(), source.Stores())
 	})
 	if len(neighbors) == 0 {
-		skipf("region %d has no neighbor on the same stores", source.ID)
+		s.Skipf("region %d has no neighbor on the same stores", source.ID)
 	}
 	into := nth(neighbors, source.Term)
 	if source.Version%2 == 0 {
 		source, into = into, source
 	}
-	err := requestMerge(p, t, source, into)
-	return awaitMerge(p, t, source, into, len(regions), err)
+	err := requestMerge(s, source, into)
+	return awaitMerge(s, source, into, len(regions), err)
 }
 
 const (

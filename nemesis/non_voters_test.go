@@ -58,7 +58,7 @@ func TestPartitionsLeaveTheLeaderWithNonVoters(t *testing.T) {
 		if !ok || p.OneWay {
 			return false
 		}
-		_, second := p.storeGroups(s)
+		_, second := p.storeGroups(scopeOf(s.f.p, s))
 		return slices.Equal(second, []world.NodeID{2, 3, 4})
 	})
 	require.Greater(t, count, 25)

@@ -43,39 +43,37 @@ type risk struct {
 	outlasts bool
 }
 
-func addRisk(t target.Target, r risk) {
-	r.owner = rowOf(t)
+func (s *Scope) AddRisk(r risk) {
+	r.owner = s.row
 	tb := r.owner.table
 	tb.locked(func() { tb.risks = append(tb.risks, &r) })
 }
 
-// riskData declares that the fault makes the target damage or remove the data of a node. The target stops
+// RiskData declares that the fault makes the target damage or remove the data of a node. The target stops
 // the node for that, and the node may refuse to run until it has been repaired.
-func riskData(t target.Target, n world.NodeID) {
+func (s *Scope) RiskData(n world.NodeID) {
 	nodes := []world.NodeID{n}
-	addRisk(t, risk{nodes: nodes, causes: []target.StopCause{target.StopRequested, target.StopByItself}})
-	if has[target.Processes](t) {
-		addRisk(t, risk{nodes: nodes, causes: []target.StopCause{target.StopForRepair}, outlasts: true})
+	s.AddRisk(risk{nodes: nodes, causes: []target.StopCause{target.StopRequested, target.StopByItself}})
+	if has[target.Processes](s.Target) {
+		s.AddRisk(risk{nodes: nodes, causes: []target.StopCause{target.StopForRepair}, outlasts: true})
 	}
-	watchData(t, n)
+	s.WatchData(n)
 }
 
-// watchData records a node as damaged whenever it lacks data, in the name of the latest fault that
+// WatchData records a node as damaged whenever it lacks data, in the name of the latest fault that
 // has called watchData for it.
-func watchData(t target.Target, n world.NodeID) {
-	if lacksData := target.TraitsOf(t).LacksData; lacksData != nil {
+func (s *Scope) WatchData(n world.NodeID) {
+	if lacksData := target.TraitsOf(s.Target).LacksData; lacksData != nil {
 		damage := subject{kind: world.DataDamaged, node: n}
-		rowOf(t).table.endAftereffects(func(a *aftereffect) bool { return a.subject == damage })
-		addAftereffect(t, aftereffect{subject: damage, holds: func() bool { return lacksData(n) }})
+		s.EndAftereffects(damage)
+		s.AddAftereffect(aftereffect{subject: damage, holds: func() bool { return lacksData(n) }})
 	}
 }
 
-// takeDown keeps nodes down until the fault ends, or calls bringUp. It calls stop for those that are up,
+// TakeDown keeps nodes down until the fault ends, or calls bringUp. It calls stop for those that are up,
 // if there are any, and returns its results.
-func takeDown(
-	t target.Target, nodes []world.NodeID, stop func(up []world.NodeID) (Evidence, error),
-) (e Evidence, err error) {
-	row := rowOf(t)
+func (s *Scope) TakeDown(nodes []world.NodeID, stop func(up []world.NodeID) (Evidence, error)) (e Evidence, err error) {
+	row := s.row
 	tb := row.table
 	for _, n := range nodes {
 		unlock := tb.lock(subject{kind: world.NodeDown, node: n}) // waits for a start that is in progress
@@ -84,39 +82,42 @@ func takeDown(
 	}
 	// The target reports no stop of a node that is already down, and some targets report none at all.
 	noteStops := func() {
-		for _, n := range without(nodes, upOnly(t, nodes)) {
+		for _, n := range without(nodes, upOnly(s.Target, nodes)) {
 			tb.stopped(n, target.StopRequested)
 		}
 	}
 	noteStops()
-	up := upOnly(t, nodes)
+	up := upOnly(s.Target, nodes)
 	if len(up) > 0 {
 		e, err = stop(up)
 		noteStops()
 	}
 	down := without(nodes, up)
-	return e.merge(withEffect("%s already down, and kept so", formatNodes(t, down)).onlyIf(len(down) > 0)), err
+	return e.merge(withEffect("%s already down, and kept so", s.Names(down)).onlyIf(len(down) > 0)), err
 }
 
-// crashNode cuts the power of one node, as takeDown does.
-func crashNode(t target.Target, n world.NodeID) (lost target.LostWrites, err error) {
-	_, err = takeDown(t, []world.NodeID{n}, func([]world.NodeID) (_ Evidence, err error) {
-		lost, err = t.Crash(n)
-		return Evidence{}, wrapf(err, "crash %s", NameOf(t, n))
+// CrashNode cuts the power of one node, as takeDown does.
+func (s *Scope) CrashNode(n world.NodeID) (lost target.LostWrites, err error) {
+	_, err = s.TakeDown([]world.NodeID{n}, func([]world.NodeID) (_ Evidence, err error) {
+		lost, err = s.Target.Crash(n)
+		return Evidence{}, wrapf(err, "crash %s", s.Name(n))
 	})
 	return lost, err
 }
 
-func powerCycle(t target.Target, n world.NodeID) (target.LostWrites, error) {
-	lost, err := crashNode(t, n)
-	return lost, joinErrors(err, bringUp(t, n))
+func (s *Scope) PowerCycle(n world.NodeID) (target.LostWrites, error) {
+	lost, err := s.CrashNode(n)
+	return lost, joinErrors(err, s.BringUp(n))
 }
 
-// bringUp ends the fault's outages of some nodes, and starts those that no other fault keeps down.
-func bringUp(t target.Target, nodes ...world.NodeID) error {
-	_, err := rowOf(t).release(func(o *outage) bool { return slices.Contains(nodes, o.node) })
+// BringUp ends the fault's outages of some nodes, and starts those that no other fault keeps down.
+func (s *Scope) BringUp(nodes ...world.NodeID) error {
+	_, err := s.row.release(func(o *outage) bool { return slices.Contains(nodes, o.node) })
 	return err
 }
+
+// IsKeptDown reports whether any fault keeps a node down.
+func (s *Scope) IsKeptDown(n world.NodeID) bool { return s.row.table.isKeptDown(n) }
 
 func (row *faultRow) endOutages() (Evidence, error) {
 	tb := row.table

@@ -67,19 +67,19 @@ type PauseGoroutine struct {
 	world.GoroutinePause
 }
 
-// apply adds the pause to the selected nodes, whether or not they are up.
-func (f PauseGoroutine) apply(_ world.Proc, t target.Target) (Evidence, error) {
-	nodes := f.Nodes.resolve(t)
-	f.Nodes.note(t, nodes)
+// Inject adds the pause to the selected nodes, whether or not they are up.
+func (f PauseGoroutine) Inject(s *Scope) (Evidence, error) {
+	nodes := s.Select(f.Nodes)
+	s.NoteSelected(f.Nodes, nodes)
 	for _, n := range nodes {
-		stop := capability[target.GoroutinePauses](t).PauseGoroutines(n, f.GoroutinePause)
-		armOn(t, []world.NodeID{n}, func() (_ Evidence, isUndated bool) {
+		stop := s.Capability[target.GoroutinePauses]().PauseGoroutines(n, f.GoroutinePause)
+		s.Arm([]world.NodeID{n}, func() (_ Evidence, isUndated bool) {
 			pauses := stop()
-			rowOf(t).count(unit{"goroutine", "paused"}, pauses)
+			s.Count(unit{"goroutine", "paused"}, pauses)
 			return Evidence{}, pauses > 0
 		})
 	}
-	recordDelay(t, world.NodeDisturbed, f.Length)
+	s.RecordDelay(world.NodeDisturbed, f.Length)
 	return Evidence{}, nil
 }
 
@@ -133,9 +133,9 @@ type HoldGoroutine struct {
 	target.GoroutineHold
 }
 
-// heldGoroutine is the subject of a hold on a node.
+// heldGoroutine returns the subject of a hold on a node. A stop of the node ends the effects on it.
 func heldGoroutine(n world.NodeID) subject {
-	return subject{kind: world.NodeDisturbed, node: n, halts: true, aspect: HoldGoroutine{}}
+	return subject{kind: world.NodeDisturbed, node: n, halts: true, aspect: "held goroutine"}
 }
 
 const (
@@ -145,33 +145,32 @@ const (
 	heldFramesMax = 6
 )
 
-// apply waits until a goroutine is held. No node is impaired until then.
-func (f HoldGoroutine) apply(p world.Proc, t target.Target) (Evidence, error) {
-	row := rowOf(t)
-	end := p.Now().Add(row.For)
-	nodes := f.Nodes.selectNodes(t)
-	hold, err := capability[target.GoroutinePauses](t).HoldGoroutine(nodes, f.GoroutineHold)
+// Inject waits until a goroutine is held. No node is impaired until then.
+func (f HoldGoroutine) Inject(s *Scope) (Evidence, error) {
+	end := s.Now().Add(s.Duration())
+	nodes := s.Candidates(f.Nodes)
+	hold, err := s.Capability[target.GoroutinePauses]().HoldGoroutine(nodes, f.GoroutineHold)
 	if err != nil {
-		skipf("%v", err)
+		s.Skipf("%v", err)
 	}
-	cancel := impair(t, "" /* kind */, []world.NodeID{target.AnyNode}, func() Evidence {
+	cancel := s.Impair("" /* kind */, []world.NodeID{target.AnyNode}, func() Evidence {
 		hold.End()
 		return Evidence{}
 	})
-	for ; p.Now() < end; p.Sleep(0) {
-		held, isHeld := hold.Wait(min(holdPoll, end.Sub(p.Now())))
+	for ; s.Now() < end; s.Sleep(0) {
+		held, isHeld := hold.Wait(min(holdPoll, end.Sub(s.Now())))
 		if !isHeld {
 			continue
 		}
-		markBegin(p)
-		f.Nodes.narrow(t, held.Node)
-		row.enter(&effect{subject: heldGoroutine(held.Node)})
+		s.MarkBegin()
+		s.Narrow(f.Nodes, held.Node)
+		s.Enter(heldGoroutine(held.Node), nil /* undo */)
 		f.GoroutineHold = target.GoroutineHold{Code: f.Code, Place: held.Place}
-		row.resolved = f
+		s.MarkResolved(f)
 		hold.Announce(held.Node)
 		stack := slices.Compact(held.Stack) // a closure has the name of its function
 		stack = stack[:min(len(stack), heldFramesMax)]
-		return withEffect("%s held in %s", NameOf(t, held.Node), strings.Join(stack, " < ")), nil
+		return withEffect("%s held in %s", s.Name(held.Node), strings.Join(stack, " < ")), nil
 	}
 	cancel()
 	return Evidence{Skipped: "no goroutine reached such a place"}, nil

@@ -49,10 +49,6 @@ var holds = Variant{
 	},
 }
 
-// heldNode is the capability through which the runner passes the node of SelectHeldStore to a
-// fault.
-type heldNode world.NodeID
-
 // holdsWindow reports whether a fault blocks one activity of a node, while the node continues to
 // run.
 func holdsWindow(f Fault) bool {
@@ -75,29 +71,29 @@ type holdApply struct {
 	AllRegions bool
 }
 
-func (f holdApply) apply(_ world.Proc, t target.Target) (Evidence, error) {
-	nodes := f.Nodes.resolveUp(t)
+func (f holdApply) Inject(s *Scope) (Evidence, error) {
+	nodes := s.SelectUp(f.Nodes)
 	id, what := target.AllRegions, phrase.Format("all regions")
 	if !f.AllRegions {
-		id = selectRegion(t, f.Region).ID
+		id = s.SelectRegion(f.Region).ID
 		what = phrase.Format("%s", phrase.Region(id))
 	}
 	for _, n := range nodes {
-		release := capability[target.Internals](t).HoldApply(n, id)
-		impairNode(t, world.NodeDisturbed, n, unit{"committed command", "waited"}, release)
+		release := s.Capability[target.Internals]().HoldApply(n, id)
+		s.ImpairNode(world.NodeDisturbed, n, unit{"committed command", "waited"}, release)
 	}
-	return withoutEffect("entries of %s held on %s", what, formatNodes(t, nodes)), nil
+	return withoutEffect("entries of %s held on %s", what, s.Names(nodes)), nil
 }
 
 // holdTasks widens the time between the start of a background task and its end.
 type holdTasks struct{ Nodes Selector }
 
-func (f holdTasks) apply(_ world.Proc, t target.Target) (Evidence, error) {
-	nodes := f.Nodes.resolveUp(t)
+func (f holdTasks) Inject(s *Scope) (Evidence, error) {
+	nodes := s.SelectUp(f.Nodes)
 	for _, n := range nodes {
-		impairNode(t, world.NodeDisturbed, n, unit{"task", "waited"}, capability[target.Internals](t).HoldTasks(n))
+		s.ImpairNode(world.NodeDisturbed, n, unit{"task", "waited"}, s.Capability[target.Internals]().HoldTasks(n))
 	}
-	return withoutEffect("tasks held on %s", formatNodes(t, nodes)), nil
+	return withoutEffect("tasks held on %s", s.Names(nodes)), nil
 }
 
 // randomHold returns a hold on a replica of a random region.

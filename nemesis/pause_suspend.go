@@ -27,15 +27,15 @@ var suspensions = Variant{
 // that time has passed: their clocks have stood still, and their peers' messages were lost.
 type suspendFault struct{ Nodes Selector }
 
-func (f suspendFault) apply(_ world.Proc, t target.Target) (Evidence, error) {
-	nodes := f.Nodes.resolveUp(t)
-	if _, err := forEachNode(t, nodes, "suspend", func(n world.NodeID) error { return pause(t, n) }); err != nil {
+func (f suspendFault) Inject(s *Scope) (Evidence, error) {
+	nodes := s.SelectUp(f.Nodes)
+	if _, err := forEachNode(s.Target, nodes, "suspend", func(n world.NodeID) error { return s.Pause(n) }); err != nil {
 		return Evidence{}, err
 	}
-	cutAll(t, nodes, everyStore.resolve(t))
-	stopped := xslices.Filter(nodes, capability[target.StoppedClocks](t).StopClock)
+	s.CutAll(nodes, s.Select(everyStore))
+	stopped := xslices.Filter(nodes, s.Capability[target.StoppedClocks]().StopClock)
 	if len(stopped) == 0 {
-		return withoutEffect("%s paused, with running clocks", formatNodes(t, nodes)), nil
+		return withoutEffect("%s paused, with running clocks", s.Names(nodes)), nil
 	}
-	return withoutEffect("%s paused, and the clock of %s stopped", formatNodes(t, nodes), formatNodes(t, stopped)), nil
+	return withoutEffect("%s paused, and the clock of %s stopped", s.Names(nodes), s.Names(stopped)), nil
 }

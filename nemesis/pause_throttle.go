@@ -40,24 +40,24 @@ type Throttle struct {
 // slowTurns is the evidence of a throttle.
 var slowTurns = unit{"turn", "slowed down"}
 
-// apply throttles the stores until the fault is healed. The highest cost of all faults applies.
-func (f Throttle) apply(_ world.Proc, t target.Target) (Evidence, error) {
-	nodes := f.Nodes.resolve(t)
+// Inject throttles the stores until the fault is healed. The highest cost of all faults applies.
+func (f Throttle) Inject(s *Scope) (Evidence, error) {
+	nodes := s.Select(f.Nodes)
 	for _, n := range nodes {
 		var turns uint64
 		set := func(all []time.Duration) error {
-			turns = capability[target.Internals](t).Throttle(n, slices.Max(append(all, 0)))
+			turns = s.Capability[target.Internals]().Throttle(n, slices.Max(append(all, 0)))
 			return nil
 		}
 		var turnsBefore uint64
-		done := func() { rowOf(t).count(slowTurns, turns-turnsBefore) }
-		s := subject{kind: world.NodeDisturbed, node: n, aspect: slowTurns}
-		if err := share(t, s, f.Cost, set, done); err != nil {
+		done := func() { s.Count(slowTurns, turns-turnsBefore) }
+		sub := subject{kind: world.NodeDisturbed, node: n, aspect: slowTurns}
+		if err := s.Share(sub, f.Cost, set, done); err != nil {
 			return Evidence{}, err
 		}
 		turnsBefore = turns
 	}
-	return withoutEffect("%s throttled", formatNodes(t, nodes)), nil
+	return withoutEffect("%s throttled", s.Names(nodes)), nil
 }
 
 // The bounds of a generated cost, for a cluster with few regions. At the lower one, only the requests

@@ -123,23 +123,23 @@ func regionAt(t target.Target, k uint64) target.Region {
 	return target.Region{}
 }
 
-// selectRegion is like regionAt, but skips the fault if the region or its replicas are unknown.
-func selectRegion(t target.Target, k uint64) target.Region {
-	r := regionAt(t, k)
+// SelectRegion is like regionAt, but skips the fault if the region or its replicas are unknown.
+func (s *Scope) SelectRegion(k uint64) target.Region {
+	r := regionAt(s.Target, k)
 	if len(r.Peers) == 0 {
-		skipf("no region is known")
+		s.Skipf("no region is known")
 	}
-	noteRegion(t, r)
+	s.NoteRegion(r)
 	return r
 }
 
-// selectRegionWithLeader is like regionWithLeader, but skips the fault if there is no such region.
-func selectRegionWithLeader(t target.Target, k uint64) target.Region {
-	r, ok := regionWithLeader(t, k)
+// SelectRegionWithLeader is like regionWithLeader, but skips the fault if there is no such region.
+func (s *Scope) SelectRegionWithLeader(k uint64) target.Region {
+	r, ok := regionWithLeader(s.Target, k)
 	if !ok {
-		skipf("no region has a known leader")
+		s.Skipf("no region has a known leader")
 	}
-	noteRegion(t, r)
+	s.NoteRegion(r)
 	return r
 }
 
@@ -176,11 +176,11 @@ func spareStores(t target.Target, r target.Region) []world.NodeID {
 	return upOnly(t, without(inService, r.Stores()))
 }
 
-// selectSpareStore returns the k-th spare store, wrapping around, as the choice of a field. It skips
+// SelectSpareStore returns the k-th spare store, wrapping around, as the choice of a field. It skips
 // the fault if there is none.
-func selectSpareStore(t target.Target, field string, r target.Region, k uint64) world.NodeID {
-	spare := nonEmpty(spareStores(t, r), "every running store already has a replica of region %d", r.ID)
-	return chooseNode(t, field, spare, k)
+func (s *Scope) SelectSpareStore(field string, r target.Region, k uint64) world.NodeID {
+	spare := s.NonEmpty(spareStores(s.Target, r), "every running store already has a replica of region %d", r.ID)
+	return s.ChooseNode(field, spare, k)
 }
 
 // attractClients announces to the clients that a fault is about to affect a region.
@@ -217,16 +217,14 @@ func waitUntil(p world.Proc, limit, every time.Duration, done func() bool) bool 
 // and returns the region's last state. ok is false if the change was not observed. Callers pass
 // wait=false after a failed command. The region is then still checked once, because a failed
 // command may have had an effect.
-func awaitRegion(
-	p world.Proc, t target.Target, id uint64, wait bool, changed func(target.Region) bool,
-) (now target.Region, ok bool) {
-	every := timeScaleOf(t).scale(settleInterval)
+func awaitRegion(s *Scope, id uint64, wait bool, changed func(target.Region) bool) (now target.Region, ok bool) {
+	every := timeScaleOf(s.Target).scale(settleInterval)
 	polls := settlePolls
-	if target.TraitsOf(t).WatchLeaders != nil { // a poll is free, and the next leader may follow soon
+	if target.TraitsOf(s.Target).WatchLeaders != nil { // a poll is free, and the next leader may follow soon
 		every, polls = settleInterval, int(settlePolls*every/settleInterval)
 	}
 	for poll := 0; ; poll++ {
-		if r, exists := regionByID(t, id); exists {
+		if r, exists := regionByID(s.Target, id); exists {
 			now = r
 			if changed(r) {
 				return now, true
@@ -235,7 +233,7 @@ func awaitRegion(
 		if !wait || poll == polls {
 			return now, false
 		}
-		p.Sleep(every)
+		s.Sleep(every)
 	}
 }
 
@@ -257,13 +255,13 @@ const (
 
 // awaitServing waits until a restarted node is serving, and returns false on timeout. If the target
 // does not implement Processes, it waits for the usual startup time.
-func awaitServing(p world.Proc, t target.Target, n world.NodeID) bool {
-	s, ok := target.As[target.Processes](t)
+func awaitServing(s *Scope, n world.NodeID) bool {
+	processes, ok := target.As[target.Processes](s.Target)
 	if !ok {
-		p.Sleep(timeScaleOf(t).scale(restartUp))
+		s.Sleep(timeScaleOf(s.Target).scale(restartUp))
 		return true
 	}
-	return waitUntil(p, servingTimeout, servingPoll, func() bool { return s.Serves(p, n) })
+	return waitUntil(s, servingTimeout, servingPoll, func() bool { return processes.Serves(s, n) })
 }
 
 // Before all nodes of a real system lose power, the nemesis waits up to workloadWaitTimeout for the
@@ -276,21 +274,21 @@ const (
 
 // awaitWorkload lets the clients of a real system write before a blackout, and dates the fault to
 // the end of that wait.
-func awaitWorkload(p world.Proc, t target.Target) {
-	if !isPaced(t) {
+func awaitWorkload(s *Scope) {
+	if !isPaced(s.Target) {
 		return
 	}
 	// Stores that are down stay down meanwhile, and without a majority the others cannot serve.
-	voters := target.VotersOf(t)
-	up := upOnly(t, voters)
+	voters := target.VotersOf(s.Target)
+	up := upOnly(s.Target, voters)
 	if 2*len(up) <= len(voters) {
 		return
 	}
-	s, ok := target.As[target.Processes](t)
-	idle := func(n world.NodeID) bool { return ok && !s.Serves(p, n) }
-	waitUntil(p, workloadWaitTimeout, servingPoll, func() bool { return !slices.ContainsFunc(up, idle) })
-	p.Sleep(workloadDuration)
-	markBegin(p)
+	processes, ok := target.As[target.Processes](s.Target)
+	idle := func(n world.NodeID) bool { return ok && !processes.Serves(s, n) }
+	waitUntil(s, workloadWaitTimeout, servingPoll, func() bool { return !slices.ContainsFunc(up, idle) })
+	s.Sleep(workloadDuration)
+	s.MarkBegin()
 }
 
 // firstNotServing returns the first store that is down or known not to be serving, or 0.
@@ -306,7 +304,7 @@ const restartPauseMax = 2 * time.Second
 // awaitAllServing waits until all stores are serving, and restarts any that exit meanwhile, because
 // a process may only now notice a disk fault. A store that never recovers is not an error here; the
 // clients and checkers detect that.
-func awaitAllServing(p world.Proc, t target.Target) (evidence Evidence) {
+func awaitAllServing(p world.Proc, t target.Target, tb *Table) (evidence Evidence) {
 	if !has[target.Processes](t) {
 		return evidence
 	}
@@ -321,7 +319,7 @@ func awaitAllServing(p world.Proc, t target.Target) (evidence Evidence) {
 		if allUp || p.Now() < nextRestart {
 			continue
 		}
-		again, _ := tableOf(t, p.Now).startUnheld(storesOf(t)) // failures are retried
+		again, _ := tb.startUnheld(storesOf(t)) // failures are retried
 		evidence = evidence.merge(again)
 		nextRestart = p.Now().Add(pause)
 		pause = min(2*pause, restartPauseMax)

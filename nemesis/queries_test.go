@@ -29,7 +29,7 @@ func TestRestartsBackOff(t *testing.T) {
 	t.Parallel()
 	system := &exitingTarget{processTarget: newProcessTarget(3)}
 	require.NoError(t, system.Kill(2))
-	require.Contains(t, awaitAllServing(system.f.p, system).Text, "is not serving after 20s")
+	require.Contains(t, awaitAllServing(system.f.p, system, NewTable(system, system.f.p.Now)).Text, "is not serving after 20s")
 	require.Equal(t, 15, system.restarts)
 }
 

@@ -226,7 +226,7 @@ func TestTargetsWithFewCapabilities(t *testing.T) {
 						require.Equal(t, why, r.Skipped)
 					}
 				}
-				_, err := HealAll(f.p, system)
+				_, err := healAll(f.p, system)
 				require.NoError(t, err)
 				require.NoError(t, Repair(f.p, system))
 				require.Equal(t, f.stores, upOnly(f, f.stores), "only a lost store stays down")

@@ -244,6 +244,6 @@ func TestWhenSkipReasons(t *testing.T) {
 	}
 	f := newFake(3)
 	require.Equal(t, "states can only be observed in simulation", run(t, f, "+1s when merging within 2s: split region(0)")[0].Skipped)
-	require.PanicsWithValue(t, skipReason("matched-store is only valid in a fault with a \"when\" condition"),
-		func() { Selector{Kind: SelectMatchedStore}.resolve(f) })
+	requireSkip(t, "matched-store is only valid in a fault with a \"when\" condition",
+		func() { scopeOf(f.p, f).Select(Selector{Kind: SelectMatchedStore}) })
 }

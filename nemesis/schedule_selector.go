@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"slices"
 
-	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
@@ -97,109 +96,99 @@ func (sel Selector) needs() []requirement {
 	return nil
 }
 
-// resolve returns the selected nodes in ascending order. It skips the fault if there are none.
-func (sel Selector) resolve(t target.Target) []world.NodeID {
-	nodes := sel.selectNodes(t)
-	sel.note(t, nodes)
+// Select returns the selected nodes in ascending order. It skips the fault if there are none.
+func (s *Scope) Select(sel Selector) []world.NodeID {
+	nodes := s.Candidates(sel)
+	s.NoteSelected(sel, nodes)
 	return nodes
 }
 
-// note records the selected nodes for the fault's description, unless the selector stands for all.
-func (sel Selector) note(t target.Target, nodes []world.NodeID) {
+// NoteSelected records the selected nodes for the fault's description, unless the selector stands for all.
+func (s *Scope) NoteSelected(sel Selector, nodes []world.NodeID) {
 	if sel != everyStore && sel != everyPDMember && sel != rest {
-		noteNodes(t, sel.String(), nodes...)
-	} else if c, ok := target.As[*choices](t); ok && sel != rest {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.group = nodes
+		s.NoteNodes(sel.String(), nodes...)
+	} else if sel != rest {
+		s.choices.mu.Lock()
+		defer s.choices.mu.Unlock()
+		s.choices.group = nodes
 	}
 }
 
-// selectNodes implements resolve.
-func (sel Selector) selectNodes(t target.Target) []world.NodeID {
-	stores := storesOf(t)
+// Candidates is like Select, but notes no choice.
+func (s *Scope) Candidates(sel Selector) []world.NodeID {
+	stores := storesOf(s.Target)
 	switch sel.Kind {
 	case SelectStore:
-		for n := world.NodeID(sel.N); n != 0; n = replacementOf(t, n) {
+		for n := world.NodeID(sel.N); n != 0; n = replacementOf(s.Target, n) {
 			if slices.Contains(stores, n) {
 				return []world.NodeID{n}
 			}
 		}
-		skipf("%v does not exist", sel)
+		s.Skipf("%v does not exist", sel)
 	case SelectAny:
-		up := nonEmpty(upOnly(t, stores), "no node is up")
+		up := s.NonEmpty(upOnly(s.Target, stores), "no node is up")
 		return []world.NodeID{nth(up, sel.N)}
 	case SelectLeader:
-		return []world.NodeID{selectRegionWithLeader(t, sel.N).Leader}
+		return []world.NodeID{s.SelectRegionWithLeader(sel.N).Leader}
 	case SelectFollower:
-		r := selectRegionWithLeader(t, sel.N)
-		followers := nonEmpty(upOnly(t, r.Followers()), "region %d has no running follower", r.ID)
+		r := s.SelectRegionWithLeader(sel.N)
+		followers := s.NonEmpty(upOnly(s.Target, r.Followers()), "region %d has no running follower", r.ID)
 		return []world.NodeID{nth(followers, sel.N)}
 	case SelectHeldStore:
-		held, _ := target.As[heldNode](t)
-		if !slices.Contains(stores, world.NodeID(held)) {
-			skipf("no node has been held")
+		if !slices.Contains(stores, s.Held) {
+			s.Skipf("no node has been held")
 		}
-		return []world.NodeID{world.NodeID(held)}
+		return []world.NodeID{s.Held}
 	case SelectHealedStore:
-		healed, _ := target.As[healedNode](t)
-		if !slices.Contains(stores, world.NodeID(healed)) {
-			skipf("no fault of a single node has ended")
+		if !slices.Contains(stores, s.Healed) {
+			s.Skipf("no fault of a single node has ended")
 		}
-		return []world.NodeID{world.NodeID(healed)}
+		return []world.NodeID{s.Healed}
 	case SelectMajority:
-		r := selectRegion(t, sel.N)
-		followers := nonEmpty(electableFollowers(t, r), "region %d has no replica besides its leader", r.ID)
-		quorum := len(without(r.Stores(), nonVotersOf(t)))/2 + 1
+		r := s.SelectRegion(sel.N)
+		followers := s.NonEmpty(electableFollowers(s.Target, r), "region %d has no replica besides its leader", r.ID)
+		quorum := len(without(r.Stores(), nonVotersOf(s.Target)))/2 + 1
 		return followers[:min(len(followers), quorum)]
 	case SelectStores:
 		nodes, _ := splitByMask(sel.N, stores)
-		return nonEmpty(nodes, "mask %#x selects no node", sel.N)
+		return s.NonEmpty(nodes, "mask %#x selects no node", sel.N)
 	case SelectAll, SelectRest:
 		// It is up to a partition to remove its other group from the rest.
-		return nonEmpty(stores, "there are no stores")
+		return s.NonEmpty(stores, "there are no stores")
 	case SelectMatchedStore, SelectMatchedPeer, SelectItsLeader, SelectOtherLeader:
-		return []world.NodeID{sel.resolveMatch(t)}
+		return []world.NodeID{s.selectMatched(sel)}
 	case SelectAllPD:
-		return pdsOf(t)
+		return pdsOf(s.Target)
 	case SelectPDLeader:
-		return []world.NodeID{selectPDLeader(t)}
+		return []world.NodeID{s.SelectPDLeader()}
 	case SelectPDMember:
-		return []world.NodeID{nth(pdsOf(t), sel.N)}
+		return []world.NodeID{nth(pdsOf(s.Target), sel.N)}
 	}
-	skipf("%v matches no store in this cluster", sel)
+	s.Skipf("%v matches no store in this cluster", sel)
 	return nil
 }
 
-// resolveUp is like resolve, but returns only the nodes that are up.
-func (sel Selector) resolveUp(t target.Target) []world.NodeID {
-	nodes := sel.resolve(t)
-	up := nonEmpty(upOnly(t, nodes), "%s already down", formatNodes(t, nodes))
-	sel.note(t, up)
+// SelectUp is like resolve, but returns only the nodes that are up.
+func (s *Scope) SelectUp(sel Selector) []world.NodeID {
+	nodes := s.Select(sel)
+	up := s.NonEmpty(upOnly(s.Target, nodes), "%s already down", s.Names(nodes))
+	s.NoteSelected(sel, up)
 	return up
 }
 
-// resolveInService returns the first selected store that is not being decommissioned. It skips the
+// SelectInService returns the first selected store that is not being decommissioned. It skips the
 // fault if there is none.
-func (sel Selector) resolveInService(t target.Target) world.NodeID {
-	nodes := sel.resolve(t)
-	inService := without(nodes, decommissionedStores(t))
-	return sel.narrow(t, nonEmpty(inService, "%s is already being decommissioned", formatNodes(t, nodes))[0])
+func (s *Scope) SelectInService(sel Selector) world.NodeID {
+	nodes := s.Select(sel)
+	inService := without(nodes, decommissionedStores(s.Target))
+	return s.Narrow(sel, s.NonEmpty(inService, "%s is already being decommissioned", s.Names(nodes))[0])
 }
 
-// nonEmpty returns nodes, or skips the fault with the given reason if there are none.
-func nonEmpty(nodes []world.NodeID, format string, args ...any) []world.NodeID {
-	if len(nodes) == 0 {
-		skipf(format, args...)
-	}
-	return nodes
-}
-
-// selectPDLeader returns PD's leader. It skips the fault if the leader is unknown.
-func selectPDLeader(t target.Target) world.NodeID {
-	leader := pdLeader(t)
+// SelectPDLeader returns PD's leader. It skips the fault if the leader is unknown.
+func (s *Scope) SelectPDLeader() world.NodeID {
+	leader := pdLeader(s.Target)
 	if leader == 0 {
-		skipf("%s has no known leader", pdName(t))
+		s.Skipf("%s has no known leader", pdName(s.Target))
 	}
 	return leader
 }

@@ -103,27 +103,22 @@ func IsSlowdown(f Fault) bool {
 	return ok
 }
 
-// apply slows the nodes down until the fault is healed. The longest delay of all faults applies.
-func (f slowdown) apply(_ world.Proc, t target.Target) (Evidence, error) {
-	nodes := f.Nodes.resolve(t)
-	isMild := f.By <= slowUnit(t, f.Part)/slowScales[f.Part].mild
+// Inject slows the nodes down until the fault is healed. The longest delay of all faults applies.
+func (f slowdown) Inject(s *Scope) (Evidence, error) {
+	nodes := s.Select(f.Nodes)
+	isMild := f.By <= slowUnit(s.Target, f.Part)/slowScales[f.Part].mild
 	for _, n := range nodes {
-		s := subject{kind: world.NodeSlowed, node: n, aspect: f.Part}
+		sub := subject{kind: world.NodeSlowed, node: n, aspect: f.Part}
 		set := func(all []time.Duration) error {
-			return capability[target.Slowdowns](t).SlowDown(n, f.Part, slices.Max(append(all, 0)))
+			return s.Capability[target.Slowdowns]().SlowDown(n, f.Part, slices.Max(append(all, 0)))
 		}
-		if err := share(t, s, f.By, set, func() {}); err != nil {
+		if err := s.Share(sub, f.By, set, func() {}); err != nil {
 			return Evidence{}, err
 		}
 	}
-	row := rowOf(t)
-	row.table.locked(func() {
-		for _, i := range row.impairments {
-			i.Mild = isMild
-			growDelay(i, f.By)
-		}
-	})
-	return withEffect("%s slowed down", formatNodes(t, nodes)), nil
+	s.Amend(func(i *world.Impairment) { i.Mild = isMild })
+	s.RecordDelay(world.NodeSlowed, f.By)
+	return withEffect("%s slowed down", s.Names(nodes)), nil
 }
 
 func (g *generator) randomSlowdown(part world.SlowPart) slowdown {

@@ -18,7 +18,7 @@ func TestMinorityLeavesPDAQuorum(t *testing.T) {
 	chosenMembers := func(pds, wiped []world.NodeID) (chosen []world.NodeID) {
 		system := newFake(5)
 		system.pds, system.fenced = pds, wiped
-		in := NewInjector(system, Step{}, system.p.Now)
+		in := NewInjector(system, NewTable(system, system.p.Now), Step{})
 		for seed := range uint64(50 * pdMinorityOdds) {
 			m, unfit := ChooseMinority(system.p, in, rand.New(rand.NewPCG(seed, 0)), time.Second)
 			require.Empty(t, unfit)

@@ -23,8 +23,7 @@ import (
 // the function that undoes it; see effects.go and outages.go. A node, link, disk or client recovers when
 // the last fault that affects it ends. The table dates each effect, and so is also the run's record.
 //
-// Add the table to the target with [target.With], so that [Run], [HealAll] and every [Injector] share it. Each
-// of them otherwise uses one of its own. A Table is safe for concurrent use.
+// A Table is safe for concurrent use.
 type Table struct {
 	// Go, if not nil, starts a proc. A fault then ends on time even while another one blocks the runner.
 	Go func(func(world.Proc))
@@ -59,8 +58,13 @@ type Table struct {
 
 // NewTable returns an empty table for a target. now reads the clock of the run.
 func NewTable(t target.Target, now func() world.Time) *Table {
-	tb := newUnwatchedTable(t, now)
-	if watch := target.TraitsOf(t).WatchNodes; watch != nil {
+	return &Table{target: t, now: now, shared: map[subject][]*effect{}, locks: map[subject]*sync.Mutex{}}
+}
+
+// WatchNodes makes the target report the starts and stops of its nodes, if it can. The table otherwise
+// polls them. Only one table may watch a target, from before its first fault.
+func (tb *Table) WatchNodes() {
+	if watch := target.TraitsOf(tb.target).WatchNodes; watch != nil {
 		tb.watched = true
 		watch(&target.NodeWatcher{
 			Started:   tb.started,
@@ -69,24 +73,7 @@ func NewTable(t target.Target, now func() world.Time) *Table {
 			KeptDown:  tb.isKeptDown,
 		})
 	}
-	return tb
 }
-
-// newUnwatchedTable returns a table that polls the nodes.
-func newUnwatchedTable(t target.Target, now func() world.Time) *Table {
-	return &Table{target: t, now: now, shared: map[subject][]*effect{}, locks: map[subject]*sync.Mutex{}}
-}
-
-// tableOf returns the table of a target, or else a new one.
-func tableOf(t target.Target, now func() world.Time) *Table {
-	if tb, ok := target.As[*Table](t); ok {
-		return tb
-	}
-	return newUnwatchedTable(t, now)
-}
-
-// StepPosition becomes [world.FaultRecord.Step] of the faults of a target to which [target.With] has added it.
-type StepPosition int
 
 type rowState uint8
 
@@ -99,7 +86,7 @@ const (
 	rowEnded
 )
 
-// A faultRow is one fault in the table. The runner adds it to the fault's target as a capability.
+// A faultRow is one fault in the table.
 type faultRow struct {
 	// Entry, table, id and mayImpair are constant.
 	Entry
@@ -119,22 +106,20 @@ type faultRow struct {
 	cleanups []func(world.Proc) (Evidence, error)
 	// tallies counts what the undone effects have affected.
 	tallies []tally
-	// resolved, if apply sets it, is the fault with the choice that it has made, and without its condition.
+	// resolved is the argument of MarkResolved, or nil.
 	resolved Fault
+
+	// The remaining fields belong to the proc of the injection. began becomes the start in the record.
+	began world.Time
+	// deadline is when a sleeping fault is interrupted.
+	deadline                   world.Time
+	isInjecting, isInterrupted bool
 }
 
 func (row *faultRow) hasStoppedNode() bool {
 	row.table.mu.Lock()
 	defer row.table.mu.Unlock()
 	return slices.ContainsFunc(row.impairments, func(i *world.Impairment) bool { return i.Kind == world.NodeDown })
-}
-
-// markGraceful records that the fault shuts its nodes down, instead of crashing them.
-func (row *faultRow) markGraceful() { row.table.locked(func() { row.record.Graceful = true }) }
-
-// markVersionChange records that the fault stops its node to start another version.
-func (row *faultRow) markVersionChange() {
-	row.table.locked(func() { row.record.ChangesVersion = true })
 }
 
 // notEnded is the end of an impairment that lasts.
@@ -146,10 +131,9 @@ func newRecord(f Fault, step, entry int) world.FaultRecord {
 	return world.FaultRecord{Kind: FamilyOf(variant), Variant: variant, Step: step, Entry: entry, Fault: Text(f)}
 }
 
-// add adds a pending fault of the target t. index and action are as in world.FaultRecord.
-func (tb *Table) add(t target.Target, e Entry, index, action int) *faultRow {
-	step, _ := target.As[StepPosition](t)
-	row := &faultRow{Entry: e, table: tb, record: newRecord(e.Fault, int(step), index)}
+// add adds a pending fault of the target t. step, index and action are as in world.FaultRecord.
+func (tb *Table) add(t target.Target, e Entry, step, index, action int) *faultRow {
+	row := &faultRow{Entry: e, table: tb, record: newRecord(e.Fault, step, index)}
 	row.mayImpair = ChangeOf(row.record.Variant) == "" && traitsOf(e.Fault)&onlyRequests == 0
 	row.record.Action = action
 	row.record.Named, row.record.Description = Describe(t, e.Fault)
@@ -304,25 +288,23 @@ func (tb *Table) endImpairment(i *world.Impairment) {
 	}
 }
 
-// apply injects the fault, without waiting for its condition, and reports whether it remains active. A
-// fault that has failed halfway does so like any other. known is the evidence of the condition. The fault
-// is interrupted if it still waits at the deadline.
-func (row *faultRow) apply(
-	p world.Proc, t target.Target, known Evidence, deadline world.Time,
-) (_ Injection, lasts bool) {
-	called := p.Now()
+// Inject injects the fault, without waiting for its condition, and reports whether it remains active. A
+// fault that has failed halfway does so like any other. s must be new, and known is the evidence of the
+// condition. The fault is interrupted if it still waits at the deadline.
+func (row *faultRow) Inject(s *Scope, known Evidence, deadline world.Time) (_ Evidence, lasts bool, _ error) {
+	called := s.Now()
 	row.table.locked(func() {
 		row.state = rowApplying
 		row.record.AtS = called.Seconds()
 	})
 	f := unwrapWhen(row.Fault)
-	bounded := &faultProc{Proc: p, began: called, deadline: deadline}
-	chosen := new(choices)
-	applied, err := bounded.apply(f, target.With(t, row, chosen))
-	nodes := disturbedNodes(t, f, applied, chosen)
+	s.row, s.choices = row, new(choices)
+	row.began, row.deadline = called, deadline
+	applied, err := s.inject(f)
+	nodes := disturbedNodes(s.Target, f, applied, s.choices)
 	lasts = applied.Skipped == "" && row.For > 0
 	resolved := row.resolvedFault()
-	named, description := describe(t, resolved, chosen)
+	named, description := describe(s.Target, resolved, s.choices)
 
 	row.table.locked(func() {
 		if applied.Skipped != "" && len(row.impairments) > 0 {
@@ -330,8 +312,8 @@ func (row *faultRow) apply(
 		}
 		row.state = rowActive
 		row.record.Named, row.record.Description = named, description
-		row.record.AtS = bounded.began.Seconds()
-		row.record.WaitedS = bounded.began.Sub(called).Seconds()
+		row.record.AtS = row.began.Seconds()
+		row.record.WaitedS = row.began.Sub(called).Seconds()
 		row.record.Nodes = nodes
 		if row.resolved != nil {
 			row.record.Resolved = Text(resolved)
@@ -340,9 +322,9 @@ func (row *faultRow) apply(
 	})
 	row.table.Poll()
 	if !lasts {
-		err = joinErrors(err, row.heal(p))
+		err = joinErrors(err, row.heal(s.Proc))
 	}
-	return Injection{Evidence: applied, Err: err, row: row}, lasts
+	return applied, lasts, err
 }
 
 // resolvedFault returns the fault of the entry, with the choice that it has made.
@@ -411,44 +393,17 @@ func (row *faultRow) conclude(e Evidence) {
 	row.table.locked(func() { row.end(e, nil) })
 }
 
-// Timeouts of the steps of healing that need the cluster to respond, and the pause between
-// attempts. A single heal gives up early, because other faults may be active. HealAll waits long
-// enough for regions and PD to elect leaders.
-const (
-	healTimeout    = time.Second
-	healAllTimeout = 10 * time.Second
-	healPause      = 200 * time.Millisecond
-)
+// AddError adds an error to the record of the fault.
+func (row *faultRow) AddError(err error) {
+	row.table.locked(func() { addEvidence(&row.record, Evidence{}, err) })
+}
 
-// HealAll undoes the remaining effects in the target's [Table], and then repairs the cluster. It corrects
-// the wall clocks, starts the nodes that are still down, adds replacements for departing and lost stores,
-// and takes every region out of its joint configuration. Finally it waits until all disk corruption is
-// detected and repaired. Steps for which the target lacks the capability are skipped. HealAll is
-// idempotent, and continues after a step fails.
-func HealAll(p world.Proc, t target.Target) (Evidence, error) {
-	tb := tableOf(t, p.Now)
-	// The records have the errors. The repairs below repeat whatever has failed.
+// EndAll ends all faults, and corrects the wall clocks. The records have the errors.
+func (tb *Table) EndAll(p world.Proc) {
 	for _, row := range tb.begun() {
 		_ = row.heal(p)
-		_, _ = row.undoAll() // its apply may not have returned
+		_, _ = row.undoAll() // its injection may not have returned
 	}
 	tb.correctClocks()
 	tb.endAftereffects(func(a *aftereffect) bool { return a.untilHealed })
-	if processes, ok := target.As[target.Processes](t); ok {
-		processes.RestartSurvivors()
-	}
-	// Start PD first, because stores contact it as soon as they are up.
-	evidence, pdErr := tb.startUnheld(pdsOf(t))
-	restarted, restartErr := tb.startUnheld(storesOf(t))
-	serving := awaitAllServing(p, t)
-	// The remaining steps send commands, which can succeed now that all nodes are connected.
-	destroyed, destroyErr := destroyWiped(t)
-	replaced, replaceErr := decommissionLost(p, t, healAllTimeout)
-	allowed, allowErr := allowLeaders(p, t, tb.everEvicted(), healAllTimeout)
-	leftJoints, leaveErr := leaveAllJoints(p, t)
-	repaired := repair(p, t, repairAllTimeout)
-	for _, e := range []Evidence{restarted, serving, destroyed, replaced, allowed, leftJoints, repaired} {
-		evidence = evidence.merge(e)
-	}
-	return evidence, joinErrors(pdErr, restartErr, destroyErr, replaceErr, allowErr, leaveErr, undetectedCorruption(t))
 }

@@ -34,8 +34,9 @@ func TestSubjectRecoversWithItsLastFault(t *testing.T) {
 func TestDiskFaultsCombine(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
-	slow, _ := inject(f, DiskFaultOn(1, world.DiskFault{Slow: time.Second}))
-	low := NewInjector(target.With(f, slow.row.table), Step{}, f.p.Now).Inject(f.p, 0, DiskFaultOn(1, world.DiskFault{Low: true}))
+	in := NewInjector(f, NewTable(f, f.p.Now), Step{})
+	in.Inject(f.p, 0, DiskFaultOn(1, world.DiskFault{Slow: time.Second}))
+	low := in.Inject(f.p, 0, DiskFaultOn(1, world.DiskFault{Low: true}))
 	require.Equal(t, world.DiskFault{Slow: time.Second, Low: true}, f.diskFaults[1])
 	require.NoError(t, low.Heal(f.p))
 	require.Equal(t, world.DiskFault{Slow: time.Second}, f.diskFaults[1])
@@ -76,7 +77,9 @@ func TestPauseThatRacesWithARestartEnds(t *testing.T) {
 			}
 			r.watcher.Started(n)
 		}
-		records := Run(r.p, target.With(r, NewTable(r, r.p.Now)), s, time.Hour, nil)
+		tb := NewTable(r, r.p.Now)
+		tb.WatchNodes()
+		records := NewRunner(r, tb).Run(r.p, s, time.Hour, nil)
 		require.False(t, r.paused[1])
 		require.Empty(t, world.ImpairedAt(records, at(2*time.Second)))
 	}

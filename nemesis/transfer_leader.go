@@ -38,34 +38,34 @@ type TransferLeader struct {
 	To uint64
 }
 
-// apply requests the transfer and waits briefly for the new leader.
-func (f TransferLeader) apply(p world.Proc, t target.Target) (Evidence, error) {
-	before := selectRegionWithLeader(t, f.Region)
-	others := nonEmpty(upOnly(t, electableFollowers(t, before)),
+// Inject requests the transfer and waits briefly for the new leader.
+func (f TransferLeader) Inject(s *Scope) (Evidence, error) {
+	before := s.SelectRegionWithLeader(f.Region)
+	others := s.NonEmpty(upOnly(s.Target, electableFollowers(s.Target, before)),
 		"region %d has no other replica that is up", before.ID)
-	return transferLeader(p, t, before, chooseNode(t, "To", others, f.To))
+	return transferLeader(s, before, s.ChooseNode("To", others, f.To))
 }
 
 // transferLeader transfers a region's leadership to a store, and waits briefly for the new leader.
-func transferLeader(p world.Proc, t target.Target, before target.Region, to world.NodeID) (Evidence, error) {
-	err := capability[target.Transfers](t).TransferLeader(p, before.ID, to)
-	err = wrapf(err, "transfer region %d from %s to %s", before.ID, NameOf(t, before.Leader), NameOf(t, to))
-	now, moved := awaitRegion(p, t, before.ID, err == nil, func(r target.Region) bool {
+func transferLeader(s *Scope, before target.Region, to world.NodeID) (Evidence, error) {
+	err := s.Capability[target.Transfers]().TransferLeader(s, before.ID, to)
+	err = wrapf(err, "transfer region %d from %s to %s", before.ID, s.Name(before.Leader), s.Name(to))
+	now, moved := awaitRegion(s, before.ID, err == nil, func(r target.Region) bool {
 		return r.Leader != 0 && r.Leader != before.Leader && r.Term >= before.Term
 	})
 	isRejected := errors.Is(err, target.ErrCommandRejected)
 	if !moved {
-		e := withoutEffect("leadership of %s did not move from %s", phrase.Region(before.ID), NameOf(t, before.Leader))
+		e := withoutEffect("leadership of %s did not move from %s", phrase.Region(before.ID), s.Name(before.Leader))
 		// A server may have begun the transfer, and only the simulated store would show that.
-		e.Unknown = has[target.Processes](t) && !isRejected
+		e.Unknown = has[target.Processes](s.Target) && !isRejected
 		return e, err
 	}
 	e := withEffect("leadership of %s moved from %s to %s",
-		phrase.Region(before.ID), NameOf(t, before.Leader), NameOf(t, now.Leader))
+		phrase.Region(before.ID), s.Name(before.Leader), s.Name(now.Leader))
 	e.TookEffect = !isRejected // another request, or an election, may have moved it
 	if now.Leader != to {      // an election has moved it, whether or not the transfer has caused that
 		e.TookEffect = false
-		e.Text += fmt.Sprintf(" instead of %s", NameOf(t, to))
+		e.Text += fmt.Sprintf(" instead of %s", s.Name(to))
 	}
 	if now.Term != 0 {
 		e.Text += fmt.Sprintf(" (term %d to %d)", before.Term, now.Term)
@@ -101,30 +101,35 @@ type evictLeader struct {
 	Nodes Selector
 }
 
-// apply sends the request to PD. PD's acceptance counts as the effect.
-func (f evictLeader) apply(p world.Proc, t target.Target) (Evidence, error) {
-	store := f.Nodes.resolveInService(t)
-	led := countRegions(t, func(r target.Region) bool { return r.Leader == store })
-	enterEviction(t, store) // PD may accept a request whose response is lost
-	err := retryChange(p, func() error { return capability[target.PDOperators](t).EvictLeaders(p, store) })
+// Inject sends the request to PD. PD's acceptance counts as the effect.
+func (f evictLeader) Inject(s *Scope) (Evidence, error) {
+	store := s.SelectInService(f.Nodes)
+	led := countRegions(s.Target, func(r target.Region) bool { return r.Leader == store })
+	enterEviction(s, store) // PD may accept a request whose response is lost
+	err := retryChange(s, func() error { return s.Capability[target.PDOperators]().EvictLeaders(s, store) })
 	if err != nil {
-		return Evidence{}, fmt.Errorf("evict leaders from %s: %w", NameOf(t, store), err)
+		return Evidence{}, fmt.Errorf("evict leaders from %s: %w", s.Name(store), err)
 	}
-	return withEffect("evicting leaders from %s, which led %s", NameOf(t, store), phrase.Plural(led, "region")), nil
+	return withEffect("evicting leaders from %s, which led %s", s.Name(store), phrase.Plural(led, "region")), nil
 }
 
 // enterEviction arranges for the eviction of a store to end with the last fault that has requested it.
-func enterEviction(t target.Target, store world.NodeID) {
-	tb := rowOf(t).table
-	tb.locked(func() { tb.evicted = xslices.SortedSet(append(tb.evicted, store)) })
+func enterEviction(s *Scope, store world.NodeID) {
+	s.MarkEvicted(store)
 	eviction := subject{node: store, aspect: "eviction"}
-	rowOf(t).enter(&effect{subject: eviction})
-	afterHeal(t, func(p world.Proc) (Evidence, error) {
-		if len(tb.effectsOn(eviction)) > 0 {
-			return withoutEffect("another fault keeps the leaders off %s", NameOf(t, store)), nil
+	s.Enter(eviction, nil /* undo */)
+	s.AfterHeal(func(p world.Proc) (Evidence, error) {
+		if s.IsAffected(eviction) {
+			return withoutEffect("another fault keeps the leaders off %s", s.Name(store)), nil
 		}
-		return allowLeaders(p, t, []world.NodeID{store}, healTimeout)
+		return allowLeaders(p, s.Target, []world.NodeID{store}, healTimeout)
 	})
+}
+
+// MarkEvicted records that the fault asks PD to keep the leaders off a store.
+func (s *Scope) MarkEvicted(store world.NodeID) {
+	tb := s.row.table
+	tb.locked(func() { tb.evicted = xslices.SortedSet(append(tb.evicted, store)) })
 }
 
 // everEvicted returns the stores whose evictions HealAll ends once more, because a request may have failed,
@@ -196,44 +201,46 @@ type transferPDFault struct {
 // about one election timeout.
 const transferCutDuration = 400 * time.Millisecond
 
-// apply requests the transfer and waits briefly for the new leader.
-func (f transferPDFault) apply(p world.Proc, t target.Target) (Evidence, error) {
-	before := selectPDLeader(t)
-	isPeer := func(n world.NodeID) bool { return n != before && nodeOf(t, n).Service == nodeOf(t, before).Service }
-	others := nonEmpty(upOnly(t, xslices.Filter(pdsOf(t), isPeer)), "%s has no other running member", pdName(t))
-	to := chooseNode(t, "To", others, f.To)
+// Inject requests the transfer and waits briefly for the new leader.
+func (f transferPDFault) Inject(s *Scope) (Evidence, error) {
+	before := s.SelectPDLeader()
+	isPeer := func(n world.NodeID) bool {
+		return n != before && nodeOf(s.Target, n).Service == nodeOf(s.Target, before).Service
+	}
+	others := s.NonEmpty(upOnly(s.Target, xslices.Filter(pdsOf(s.Target), isPeer)), "%s has no other running member", pdName(s.Target))
+	to := s.ChooseNode("To", others, f.To)
 	if f.DropRequest {
-		return transferWithDroppedRequest(p, t, before, to)
+		return transferWithDroppedRequest(s, before, to)
 	}
-	err := transferPD(p, t, before, to)
-	now := pdLeader(t)
+	err := transferPD(s, before, to)
+	now := pdLeader(s.Target)
 	for poll := 0; err == nil && poll < settlePolls && (now == before || now == 0); poll++ {
-		p.Sleep(timeScaleOf(t).scale(settleInterval))
-		now = pdLeader(t)
+		s.Sleep(timeScaleOf(s.Target).scale(settleInterval))
+		now = pdLeader(s.Target)
 	}
-	from := NameOf(t, before)
+	from := s.Name(before)
 	if now == before || now == 0 {
-		return withoutEffect("%s leadership has not moved from %s yet", pdName(t), from), err
+		return withoutEffect("%s leadership has not moved from %s yet", pdName(s.Target), from), err
 	}
-	return withEffect("%s leadership moved from %s to %s", pdName(t), from, NameOf(t, now)), err
+	return withEffect("%s leadership moved from %s to %s", pdName(s.Target), from, s.Name(now)), err
 }
 
 // transferPD requests the transfer, and does not wait for it. from appears only in the error.
-func transferPD(p world.Proc, t target.Target, from, to world.NodeID) error {
-	return wrapf(capability[target.PDMembers](t).TransferPD(p, to), "transfer the leadership from %s to %s",
-		NameOf(t, from), NameOf(t, to))
+func transferPD(s *Scope, from, to world.NodeID) error {
+	return wrapf(s.Capability[target.PDMembers]().TransferPD(s, to), "transfer the leadership from %s to %s",
+		s.Name(from), s.Name(to))
 }
 
 // transferWithDroppedRequest cuts the link from the leader to the transferee during a transfer.
-func transferWithDroppedRequest(p world.Proc, t target.Target, from, to world.NodeID) (Evidence, error) {
-	cutLink(t, from, to)
-	err := transferPD(p, t, from, to)
-	p.Sleep(transferCutDuration)
-	undoKind(t, world.LinksCut)
-	lost := rowOf(t).count(droppedMessages, 0)
+func transferWithDroppedRequest(s *Scope, from, to world.NodeID) (Evidence, error) {
+	s.CutLink(from, to)
+	err := transferPD(s, from, to)
+	s.Sleep(transferCutDuration)
+	s.UndoKind(world.LinksCut)
+	lost := s.Count(droppedMessages, 0)
 	return Evidence{TookEffect: err == nil && lost > 0,
 		Text: fmt.Sprintf("%s did not receive the transfer request; %s dropped",
-			NameOf(t, to), phrase.Plural(lost, "message"))}, err
+			s.Name(to), phrase.Plural(lost, "message"))}, err
 }
 
 func randomTransferPD(g *generator) Fault {

@@ -22,7 +22,7 @@ func TestFaultWithoutRecordedEffectDisturbsItsNodes(t *testing.T) {
 		require.NoError(t, err)
 		f := newFake(3)
 		tb := NewTable(f, f.p.Now)
-		row := tb.add(f, s[0], 0 /* index */, 0 /* action */)
+		row := tb.add(f, s[0], 0 /* step */, 0 /* index */, 0 /* action */)
 		row.state, row.record.Nodes = rowActive, []world.NodeID{2}
 
 		var disturbed []world.NodeID

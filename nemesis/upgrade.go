@@ -95,39 +95,39 @@ type upgradeFault struct {
 // system.
 const upgradeWait = 2 * simElectionTime
 
-// apply does not wait for the new process, so that other faults can hit its first start.
-func (f upgradeFault) apply(p world.Proc, t target.Target) (Evidence, error) {
-	u := capability[target.Upgrades](t)
+// Inject does not wait for the new process, so that other faults can hit its first start.
+func (f upgradeFault) Inject(s *Scope) (Evidence, error) {
+	u := s.Capability[target.Upgrades]()
 	// The wait only gives the nodes time to settle. The loop below decides whether they have.
-	unsettled := func(v target.NodeVersion) bool { return (v.Unproven || v.Failing) && !u.Serves(p, v.ID) }
-	waitUntil(p, timeScaleOf(t).scale(upgradeWait), servingPoll, func() bool {
+	unsettled := func(v target.NodeVersion) bool { return (v.Unproven || v.Failing) && !u.Serves(s, v.ID) }
+	waitUntil(s, timeScaleOf(s.Target).scale(upgradeWait), servingPoll, func() bool {
 		return !slices.ContainsFunc(u.Versions(), unsettled)
 	})
 	for _, v := range u.Versions() {
 		if v.Failing {
-			skipf("%s has exited, and has not served since", NameOf(t, v.ID))
+			s.Skipf("%s has exited, and has not served since", s.Name(v.ID))
 		}
 		if v.Unproven {
-			skipf("%s has not served since its version was changed", NameOf(t, v.ID))
+			s.Skipf("%s has not served since its version was changed", s.Name(v.ID))
 		}
 	}
 
-	n := f.Nodes.narrow(t, f.selectNode(t, u))
-	markBegin(p)
-	rowOf(t).markVersionChange()
-	return f.replace(t, u, n)
+	n := s.Narrow(f.Nodes, f.selectNode(s, u))
+	s.MarkBegin()
+	s.MarkVersionChange()
+	return f.replace(s, u, n)
 }
 
 // selectNode returns the node whose version changes, or skips the fault.
-func (f upgradeFault) selectNode(t target.Target, u target.Upgrades) world.NodeID {
-	selected := f.Nodes.resolve(t)
+func (f upgradeFault) selectNode(s *Scope, u target.Upgrades) world.NodeID {
+	selected := s.Select(f.Nodes)
 	all := u.Versions()
 	i := slices.IndexFunc(all, func(v target.NodeVersion) bool {
 		hasOtherVersion := v.New == f.Rollback
 		return hasOtherVersion && slices.Contains(selected, v.ID)
 	})
 	if i < 0 {
-		skipf("%s cannot be upgraded or already has that version", formatNodes(t, selected))
+		s.Skipf("%s cannot be upgraded or already has that version", s.Names(selected))
 	}
 	n := all[i]
 
@@ -141,7 +141,7 @@ func (f upgradeFault) selectNode(t target.Target, u target.Upgrades) world.NodeI
 		return n.ID
 	}
 	if f.Rollback {
-		skipf("no other node has only ever run the old version, so the upgrade may be final")
+		s.Skipf("no other node has only ever run the old version, so the upgrade may be final")
 	}
 	// The upgrade of the last original node may be final, so other old nodes must precede it.
 	old := xslices.Filter(others, func(v target.NodeVersion) bool { return !v.New })
@@ -152,34 +152,34 @@ func (f upgradeFault) selectNode(t target.Target, u target.Upgrades) world.NodeI
 }
 
 // replace installs the version on a node, and restarts the node if it is up.
-func (f upgradeFault) replace(t target.Target, u target.Upgrades, n world.NodeID) (Evidence, error) {
+func (f upgradeFault) replace(s *Scope, u target.Upgrades, n world.NodeID) (Evidence, error) {
 	verb := "upgraded"
 	if f.Rollback {
 		verb = "rolled back"
 	}
 	version := u.Install(n, !f.Rollback)
-	evidence := withEffect("%s %s to %s", NameOf(t, n), verb, version)
-	if !t.Up(n) {
+	evidence := withEffect("%s %s to %s", s.Name(n), verb, version)
+	if !s.Target.Up(n) {
 		evidence.Text += " while down"
 		return evidence, nil
 	}
 
-	_, err := takeDown(t, []world.NodeID{n}, func([]world.NodeID) (_ Evidence, err error) {
+	_, err := s.TakeDown([]world.NodeID{n}, func([]world.NodeID) (_ Evidence, err error) {
 		switch f.How {
 		case endGracefully:
-			rowOf(t).markGraceful()
+			s.MarkGraceful()
 			_, err = u.StopGracefully([]world.NodeID{n})
 		case endProcess:
 			err = u.Kill(n)
 		case endPower:
 			var lost target.LostWrites
-			lost, err = t.Crash(n)
+			lost, err = s.Target.Crash(n)
 			evidence.Text += lossEvidence(lost)
 		}
 		return Evidence{}, err
 	})
-	restartErr := bringUp(t, n)
-	return evidence, joinErrors(wrapf(err, "stop %s", NameOf(t, n)), restartErr)
+	restartErr := s.BringUp(n)
+	return evidence, joinErrors(wrapf(err, "stop %s", s.Name(n)), restartErr)
 }
 
 // HasUpgrade reports whether the schedule upgrades a node.
@@ -195,13 +195,13 @@ func (s Schedule) HasUpgrade() bool {
 // that takes longer than timeout. While versions are mixed, it also switches the leaders there and
 // back. It records its faults as entries from firstIndex on, and calls injected after each. The
 // caller must restart nodes that exit.
-func FinishUpgrade(p world.Proc, t target.Target, timeout time.Duration, firstIndex int, injected func()) error {
+func (r *Runner) FinishUpgrade(p world.Proc, timeout time.Duration, firstIndex int, injected func()) error {
+	t := r.t
 	u := capability[target.Upgrades](t)
-	table := tableOf(t, p.Now)
 	index := firstIndex
 	inject := func(f Fault) {
-		row := table.add(t, Entry{Fault: f}, index, 0 /* action */)
-		row.apply(p, t, withoutEffect("after healing"), p.Now().Add(untimedLimit))
+		row := r.table.add(t, Entry{Fault: f}, r.Step, index, 0 /* action */)
+		_, _, _ = row.Inject(&Scope{Proc: p, Target: t}, withoutEffect("after healing"), p.Now().Add(untimedLimit))
 		index++
 		injected()
 	}
@@ -266,10 +266,10 @@ type switchLeaders struct {
 // switchedRegionsMax bounds the regions whose leaders one fault moves.
 const switchedRegionsMax = 4
 
-// apply moves the leaders of up to switchedRegionsMax regions, and then PD's leader. It stops at
+// Inject moves the leaders of up to switchedRegionsMax regions, and then PD's leader. It stops at
 // the first error.
-func (f switchLeaders) apply(p world.Proc, t target.Target) (evidence Evidence, err error) {
-	u := capability[target.Upgrades](t)
+func (f switchLeaders) Inject(s *Scope) (evidence Evidence, err error) {
+	u := s.Capability[target.Upgrades]()
 	var newNodes, oldNodes []world.NodeID
 	for _, v := range u.Versions() {
 		if v.New {
@@ -279,11 +279,11 @@ func (f switchLeaders) apply(p world.Proc, t target.Target) (evidence Evidence, 
 		}
 	}
 	if len(newNodes) == 0 || len(oldNodes) == 0 {
-		skipf("all nodes have the same version")
+		s.Skipf("all nodes have the same version")
 	}
 
 	// A transfer to a node that cannot take over would stall the clients.
-	isServing := func(n world.NodeID) bool { return t.Up(n) && u.Serves(p, n) }
+	isServing := func(n world.NodeID) bool { return s.Target.Up(n) && u.Serves(s, n) }
 	serving := xslices.Filter(slices.Concat(newNodes, oldNodes), isServing)
 	// successors returns the serving candidates whose version differs from that of the leader.
 	successors := func(leader world.NodeID, candidates []world.NodeID) []world.NodeID {
@@ -293,54 +293,54 @@ func (f switchLeaders) apply(p world.Proc, t target.Target) (evidence Evidence, 
 		})
 	}
 
-	regions := xslices.Filter(regionsOf(t), func(r target.Region) bool {
+	regions := xslices.Filter(regionsOf(s.Target), func(r target.Region) bool {
 		return slices.Contains(serving, r.Leader) && len(successors(r.Leader, r.Voters())) > 0
 	})
 	for i := range uint64(min(len(regions), switchedRegionsMax)) {
 		region := nth(regions, f.To+i)
 		to := nth(successors(region.Leader, region.Voters()), f.To)
-		moved, err := switchLeader(p, t, region, to)
+		moved, err := switchLeader(s, region, to)
 		evidence = evidence.merge(moved)
 		if err != nil {
 			return evidence, err
 		}
 	}
 
-	if leader := pdLeader(t); leader != 0 && has[target.PDMembers](t) {
-		if candidates := successors(leader, pdsOf(t)); len(candidates) > 0 {
+	if leader := pdLeader(s.Target); leader != 0 && has[target.PDMembers](s.Target) {
+		if candidates := successors(leader, pdsOf(s.Target)); len(candidates) > 0 {
 			to := nth(candidates, f.To)
-			if err := capability[target.PDMembers](t).TransferPD(p, to); err != nil {
-				return evidence, fmt.Errorf("transfer %s's leadership: %w", pdName(t), err)
+			if err := s.Capability[target.PDMembers]().TransferPD(s, to); err != nil {
+				return evidence, fmt.Errorf("transfer %s's leadership: %w", pdName(s.Target), err)
 			}
-			evidence = evidence.merge(withEffect("%s's leadership is moving to %s", pdName(t), NameOf(t, to)))
+			evidence = evidence.merge(withEffect("%s's leadership is moving to %s", pdName(s.Target), s.Name(to)))
 		}
 	}
 	if evidence.Text == "" {
-		skipf("no known leader has a serving follower with the other version")
+		s.Skipf("no known leader has a serving follower with the other version")
 	}
 	return evidence, nil
 }
 
 // switchLeader moves a region's leadership to a follower. If the target cannot transfer leadership,
 // it stops the leader until any other node has taken over, for at most one election time.
-func switchLeader(p world.Proc, t target.Target, region target.Region, to world.NodeID) (Evidence, error) {
-	if has[target.Transfers](t) {
-		return transferLeader(p, t, region, to)
+func switchLeader(s *Scope, region target.Region, to world.NodeID) (Evidence, error) {
+	if has[target.Transfers](s.Target) {
+		return transferLeader(s, region, to)
 	}
 
-	if !canLoseStore(t) {
-		skipf("cannot stop %s without losing a quorum", NameOf(t, region.Leader))
+	if !canLoseStore(s.Target) {
+		s.Skipf("cannot stop %s without losing a quorum", s.Name(region.Leader))
 	}
-	_, err := stopGracefully(t, []world.NodeID{region.Leader})
-	evidence := withoutEffect("%s was restarted, but no other leader was elected meanwhile", NameOf(t, region.Leader))
-	waitUntil(p, ElectionOf(t), servingPoll, func() bool {
-		now, _ := regionByID(t, region.ID) // a region that is gone has no leader
+	_, err := s.StopGracefully([]world.NodeID{region.Leader})
+	evidence := withoutEffect("%s was restarted, but no other leader was elected meanwhile", s.Name(region.Leader))
+	waitUntil(s, ElectionOf(s.Target), servingPoll, func() bool {
+		now, _ := regionByID(s.Target, region.ID) // a region that is gone has no leader
 		if now.Leader != 0 && now.Leader != region.Leader {
-			evidence = withEffect("%s was restarted, and %s took over", NameOf(t, region.Leader), NameOf(t, now.Leader))
+			evidence = withEffect("%s was restarted, and %s took over", s.Name(region.Leader), s.Name(now.Leader))
 		}
 		return evidence.TookEffect
 	})
-	restartErr := bringUp(t, region.Leader)
+	restartErr := s.BringUp(region.Leader)
 	return evidence, joinErrors(err, restartErr)
 }
 

@@ -150,7 +150,7 @@ func TestFinishUpgrade(t *testing.T) {
 	u := transferringTarget{newUpgradeTarget(target.RollbackNever)}
 	var faults []string
 	table := NewTable(u, u.f.p.Now)
-	require.NoError(t, FinishUpgrade(u.f.p, target.With(u, table), time.Minute, 0 /* firstIndex */, func() {}))
+	require.NoError(t, NewRunner(u, table).FinishUpgrade(u.f.p, time.Minute, 0 /* firstIndex */, func() {}))
 	for _, r := range table.All {
 		require.True(t, r.TookEffect, "%v", r)
 		faults = append(faults, r.Fault)
@@ -160,7 +160,7 @@ func TestFinishUpgrade(t *testing.T) {
 
 	broken := newUpgradeTarget(target.RollbackNever)
 	broken.brokenNew = true
-	err := FinishUpgrade(broken.f.p, broken, time.Minute, 0 /* firstIndex */, func() {})
+	err := NewRunner(broken, NewTable(broken, broken.f.p.Now)).FinishUpgrade(broken.f.p, time.Minute, 0 /* firstIndex */, func() {})
 	require.EqualError(t, err, "node1 is not serving after 1m0s")
 	require.False(t, broken.versions[1].New, "the rollout stops")
 }

@@ -140,9 +140,9 @@ func isConditional(f Fault) bool {
 // whenMax is the upper bound on Within.
 const whenMax = time.Hour
 
-// apply injects the inner fault immediately, without a match. It is [Run] that waits for the
+// Inject injects the inner fault immediately, without a match. It is [Run] that waits for the
 // condition.
-func (f When) apply(p world.Proc, t target.Target) (Evidence, error) { return f.Fault.apply(p, t) }
+func (f When) Inject(s *Scope) (Evidence, error) { return f.Fault.Inject(s) }
 
 // UnsupportedCondition returns the reason why t cannot wait for the condition, or "" if it can.
 func UnsupportedCondition(c target.Condition, t target.Target) string {
@@ -177,38 +177,60 @@ func (f When) unsupportedEnd(t target.Target) string {
 	return UnsupportedCondition(f.Until, t)
 }
 
-// matchTarget wraps the target of a conditional fault. It carries the match, and lists regions
-// starting at the matched one.
-type matchTarget struct {
+// Matching returns a scope for a fault that an event has triggered. Its selectors may refer to that match,
+// and its region indexes count from the matched region.
+func (s Scope) Matching(m target.Match) *Scope {
+	s.match, s.unmatched = &m, s.Target
+	s.Target = rotatedRegions{Target: s.Target, first: m.Region}
+	return &s
+}
+
+// Nested is like Matching, for the fault that is a field of this one.
+func (s Scope) Nested(m target.Match) *Scope {
+	s.choices.nested = new(choices)
+	s.choices = s.choices.nested
+	return s.Matching(m)
+}
+
+// Unmatched returns the event that has triggered the fault, and a scope without it, whose choices do not
+// describe the fault. It returns the zero Match and nil if the fault has no condition.
+func (s Scope) Unmatched() (target.Match, *Scope) {
+	if s.match == nil {
+		return target.Match{}, nil
+	}
+	return *s.match, &Scope{Proc: s.Proc, Target: s.unmatched, row: s.row, choices: new(choices)}
+}
+
+// rotatedRegions is a target that lists its regions from the one with the ID first.
+type rotatedRegions struct {
 	target.Target
-	match target.Match
+	first uint64
 }
 
 // Unwrap lets As find the underlying target's capabilities.
-func (t matchTarget) Unwrap() target.Target { return t.Target }
+func (t rotatedRegions) Unwrap() target.Target { return t.Target }
 
 // Regions implements RegionMap.
-func (t matchTarget) Regions() []target.Region {
+func (t rotatedRegions) Regions() []target.Region {
 	regions := regionsOf(t.Target)
-	i := max(0, slices.IndexFunc(regions, func(r target.Region) bool { return r.ID == t.match.Region }))
+	i := max(0, slices.IndexFunc(regions, func(r target.Region) bool { return r.ID == t.first }))
 	return slices.Concat(regions[i:], regions[:i])
 }
 
-// resolveMatch resolves a selector that refers to the match.
-func (sel Selector) resolveMatch(t target.Target) world.NodeID {
-	s, ok := target.As[matchTarget](t)
-	if !ok {
-		skipf("%v is only valid in a fault with a \"when\" condition", sel)
+// selectMatched resolves a selector that refers to the match.
+func (s *Scope) selectMatched(sel Selector) world.NodeID {
+	if s.match == nil {
+		s.Skipf("%v is only valid in a fault with a \"when\" condition", sel)
 	}
 	if sel.Kind == SelectMatchedStore {
 		if s.match.Store == 0 {
-			skipf("the triggering event has no store")
+			s.Skipf("the triggering event has no store")
 		}
 		return s.match.Store
 	}
 	if sel.Kind == SelectMatchedPeer {
-		if !slices.Contains(storesOf(t), s.match.Peer) {
-			skipf("the triggering event concerns no member")
+		if !slices.Contains(storesOf(s.Target), s.match.Peer) {
+			s.Skipf("the triggering event concerns no member")
 		}
 		return s.match.Peer
 	}
@@ -217,11 +239,11 @@ func (sel Selector) resolveMatch(t target.Target) world.NodeID {
 		id = s.match.Other
 	}
 	if id == 0 {
-		skipf("the triggering event has no %v", sel)
+		s.Skipf("the triggering event has no %v", sel)
 	}
-	r, _ := regionByID(t, id)
-	if !hasLiveLeader(t, r) {
-		skipf("region %d has no known leader", id)
+	r, _ := regionByID(s.Target, id)
+	if !hasLiveLeader(s.Target, r) {
+		s.Skipf("region %d has no known leader", id)
 	}
 	return r.Leader
 }

@@ -139,7 +139,7 @@ func (s *script) startCluster() {
 	sim, err := clustersim.New(w, s.cfg)
 	s.must(err)
 	s.world, s.sim = w, sim
-	s.injector = nemesis.NewInjector(sim, nemesis.Step{}, w.Now)
+	s.injector = nemesis.NewInjector(sim, nemesis.NewTable(sim, w.Now), nemesis.Step{})
 	s.isLoaded = false
 	s.meters = newMeters(s)
 

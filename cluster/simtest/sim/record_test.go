@@ -14,7 +14,6 @@ import (
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/nemesis/nemesistest"
-	"ordeal/nemesis/target"
 	"ordeal/world"
 	worldsim "ordeal/world/sim"
 )
@@ -66,8 +65,9 @@ func trueState(c *Sim) nemesistest.Sample {
 // runObserved executes a schedule, and samples the true state until after its end.
 func runObserved(t *testing.T, c *Sim, s nemesis.Schedule) (records []world.FaultRecord, samples []nemesistest.Sample) {
 	table := nemesis.NewTable(c, c.Now)
+	table.WatchNodes()
 	table.Go = func(f func(world.Proc)) { c.Go(cluster.NemesisNode, "nemesis", f) }
-	table.Go(func(p world.Proc) { records = nemesis.Run(p, target.With(c, table), s, time.Hour, nil) })
+	table.Go(func(p world.Proc) { records = nemesis.NewRunner(c, table).Run(p, s, time.Hour, nil) })
 	for records == nil {
 		c.World.Run(c.Now().Add(13 * time.Millisecond))
 		samples = append(samples, trueState(c))

@@ -232,15 +232,16 @@ func runObserved(t *testing.T, plan func(target.Target) nemesis.Schedule) (final
 		}
 	})
 	table := nemesis.NewTable(s, p.now)
-	system := target.With(s, table, twoClients{})
+	table.WatchNodes()
+	system := target.With(s, twoClients{})
 	schedule := plan(system)
-	records := nemesis.Run(p, system, schedule, time.Hour, nil)
+	records := nemesis.NewRunner(system, table).Run(p, schedule, time.Hour, nil)
 	stop()
 	require.NoError(t, nemesistest.Compare(records, samples), "%v", schedule)
 	// A graceful stop of several nodes may wait for one of them.
 	require.NoError(t, nemesistest.CheckDurations(schedule, records, s.params.Election), "%v", schedule)
 
-	_, err := nemesis.HealAll(p, system)
+	_, err := nemesis.HealAll(p, system, table)
 	require.NoError(t, err)
 	for _, r := range table.All {
 		final = append(final, r)
