@@ -94,27 +94,27 @@ func (f pdOperatorBurst) requestAt(s *Scope, i uint64) target.OperatorRequest {
 	}
 
 	// The choices depend only on Pick and i. The seed's low byte has room for any i below burstMax.
-	rng := splitMix64{state: f.Pick<<8 + i}
-	at := rng.intN(len(regions))
+	intN := splitMix64(f.Pick<<8 + i)
+	at := intN(len(regions))
 	r := regions[at]
 	req := target.OperatorRequest{
-		Kind:   target.OperatorKind(rng.intN(int(target.OperatorKindCount))),
+		Kind:   target.OperatorKind(intN(int(target.OperatorKindCount))),
 		Region: r.ID,
-		To:     stores[rng.intN(len(stores))],
+		To:     stores[intN(len(stores))],
 	}
 
 	// Make the request plausible for its kind, so that PD has fewer reasons to reject it.
 	switch req.Kind {
 	case target.OperatorTransferLeader:
 		if len(r.Peers) > 0 {
-			req.To = r.Peers[rng.intN(len(r.Peers))].Store
+			req.To = r.Peers[intN(len(r.Peers))].Store
 		}
 	case target.OperatorMovePeer:
 		if len(r.Peers) > 0 {
-			req.From = r.Peers[rng.intN(len(r.Peers))].Store
+			req.From = r.Peers[intN(len(r.Peers))].Store
 		}
 		if free := without(stores, r.Stores()); len(free) > 0 {
-			req.To = free[rng.intN(len(free))]
+			req.To = free[intN(len(free))]
 		}
 	case target.OperatorMerge:
 		req.Into = regions[(at+1)%len(regions)].ID
@@ -159,18 +159,15 @@ func OrderMove(a *Administrator, r target.Region) Injection {
 	}))
 }
 
-// splitMix64 is the SplitMix64 generator of Steele, Lea and Flood. It yields well-mixed numbers
-// even from consecutive seeds.
-type splitMix64 struct{ state uint64 }
-
-// intN returns the next number, reduced to [0, n).
-func (s *splitMix64) intN(n int) int {
-	s.state += 0x9e3779b97f4a7c15
-	z := s.state
-	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
-	z = (z ^ z>>27) * 0x94d049bb133111eb
-	z ^= z >> 31
-	return int(z % uint64(n))
+// splitMix64 returns the SplitMix64 generator of Steele, Lea and Flood, whose numbers are reduced to [0, n).
+// They are well mixed even for consecutive seeds.
+func splitMix64(state uint64) func(n int) int {
+	return func(n int) int {
+		state += 0x9e3779b97f4a7c15
+		z := (state ^ state>>30) * 0xbf58476d1ce4e5b9
+		z = (z ^ z>>27) * 0x94d049bb133111eb
+		return int((z ^ z>>31) % uint64(n))
+	}
 }
 
 const generatedBurstMax = 32

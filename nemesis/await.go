@@ -15,6 +15,7 @@ var awaitForm = form{
 	text:      fmt.Sprintf("await {State} [on store({Store:1..1000000})] within {Within:1ns..%v}", whenMax),
 	prototype: Await{},
 	written:   true,
+	traits:    standsAlone,
 	about: "stops the clock of the schedule until a store reaches the state. All later faults and scripted " +
 		"calls, and the ends of the active faults, then follow that event at their distance from this entry",
 	step: "waits for \"{State}\"[ on {Store}], and so does all that follows",
@@ -130,15 +131,31 @@ func (c *Clock) start(now world.Time) time.Duration {
 }
 
 // stopClock performs the Await of an entry. It blocks the event loop until the wait is over.
-func (r *Runner) stopClock(entry *faultRow, f Await) {
-	cond := target.Condition{State: f.State}
-	if why := UnsupportedCondition(cond, r.t); why != "" {
-		r.skip(entry, why)
+func (r *Runner) stopClock(row *faultRow, f Await) {
+	if why := UnsupportedCondition(target.Condition{State: f.State}, r.t); why != "" {
+		r.skip(row, why)
 		return
 	}
-	w := &clockWait{Runner: r, await: f, row: entry}
-	if err := w.watch(); err != nil {
-		r.skip(entry, err.Error())
+	var isOver bool
+	var cancel func()
+	var onMatch func(world.Proc, target.Match)
+	onMatch = func(p world.Proc, seen target.Match) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		switch {
+		case isOver:
+		case f.Store != 0 && uint64(seen.Store) != f.Store:
+			cancel, _ = onState(r.t, f.State, 0 /* region */, onMatch) // the target has accepted this state before
+		default:
+			isOver = true
+			waited := r.startClock(p.Now())
+			row.conclude(withEffect("occurred after %s", phrase.Seconds(waited.Truncate(time.Microsecond))))
+			r.log(row.snapshot())
+		}
+	}
+	cancel, err := onState(r.t, f.State, 0 /* region */, onMatch)
+	if err != nil {
+		r.skip(row, err.Error())
 		return
 	}
 
@@ -148,59 +165,27 @@ func (r *Runner) stopClock(entry *faultRow, f Await) {
 		poll = concurrentClockPoll
 	}
 	r.Clock.stop(r.p.Now(), poll)
-	for !w.over && r.p.Now() < due {
+	for !isOver && r.p.Now() < due {
 		r.sleep(min(poll, due.Sub(r.p.Now())))
 	}
-	if !w.over {
-		w.cancel()
-		w.end(r.p.Now())
-		r.skip(entry, fmt.Sprintf("waited %s for %s, which did not occur", phrase.Seconds(f.Within), f.State))
+	if !isOver {
+		isOver = true
+		cancel()
+		r.startClock(r.p.Now())
+		r.skip(row, fmt.Sprintf("waited %s for %s, which did not occur", phrase.Seconds(f.Within), f.State))
 	}
 }
 
-// clockWait is an Await in progress. runner.mu guards its fields.
-type clockWait struct {
-	*Runner
-	await Await
-	row   *faultRow
-	// cancel makes the target stop watching for the state.
-	cancel func()
-	// over is set once the clock runs again.
-	over bool
-}
-
-// watch makes the target report the next occurrence of the state.
-func (w *clockWait) watch() (err error) {
-	w.cancel, err = onState(w.t, w.await.State, 0 /* region */, w.onState)
-	return err
-}
-
-// onState runs in its own proc when a store has reached the state.
-func (w *clockWait) onState(p world.Proc, seen target.Match) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	switch {
-	case w.over:
-	case w.await.Store != 0 && uint64(seen.Store) != w.await.Store:
-		_ = w.watch() // the target has accepted this condition before
-	default:
-		waited := w.end(p.Now())
-		w.row.conclude(withEffect("occurred after %s", phrase.Seconds(waited.Truncate(time.Microsecond))))
-		w.log(w.row.snapshot())
-	}
-}
-
-// end starts the clock, postpones all that the runner has planned by the length of the wait, and
+// startClock starts the clock, postpones all that the runner has planned by the length of the wait, and
 // returns that length.
-func (w *clockWait) end(now world.Time) time.Duration {
-	w.over = true
-	waited := w.Clock.start(now)
-	w.start = w.start.Add(waited)
-	for i := range w.active {
-		w.active[i].due = w.active[i].due.Add(waited)
+func (r *Runner) startClock(now world.Time) time.Duration {
+	waited := r.Clock.start(now)
+	r.start = r.start.Add(waited)
+	for i := range r.active {
+		r.active[i].due = r.active[i].due.Add(waited)
 	}
-	for i := range w.waiting {
-		w.waiting[i].due = w.waiting[i].due.Add(waited)
+	for i := range r.waiting {
+		r.waiting[i].due = r.waiting[i].due.Add(waited)
 	}
 	return waited
 }

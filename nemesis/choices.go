@@ -139,7 +139,7 @@ func (c *choices) allNodes() []world.NodeID {
 // any that it has removed. There are none if the fault was only a command to some regions. If the fault
 // has selected no server, it may have disturbed any.
 func disturbedNodes(t target.Target, f Fault, e Evidence, chosen *choices) []world.NodeID {
-	if _, ok := unwrapWhen(f).(clientFault); ok {
+	if traitsOf(f)&hitsClients != 0 {
 		return clientsOf(t)
 	}
 	const disturbs = takesLinks | takesStore | takesStores | takesPoint | takesDisk | takesAll | losesReplicas

@@ -33,6 +33,7 @@ func clientVariant(name, about string, forms ...form) Variant {
 		About:     about,
 		storesMin: 1,
 		lasts:     true,
+		traits:    hitsClients,
 		needs:     []requirement{needClientFaults},
 		forms:     forms,
 	}

@@ -21,7 +21,7 @@ func anyEntryFault(t *rapid.T) Fault {
 		return f
 	}
 	if rapid.Bool().Draw(t, "seen") {
-		f = Kill{Selector{Kind: SelectorKind(rapid.IntRange(int(SelectMatchedStore), int(SelectOtherLeader)).Draw(t, "nodes"))}}
+		f = Kill{Nodes: Selector{Kind: SelectorKind(rapid.IntRange(int(SelectMatchedStore), int(SelectOtherLeader)).Draw(t, "nodes"))}}
 	}
 	c := target.Condition{AtFailpoint: rapid.Bool().Draw(t, "at"), SingleRegion: rapid.Bool().Draw(t, "one")}
 	if c.State = anyPoint(t); !c.AtFailpoint {
@@ -40,7 +40,7 @@ func TestConditionText(t *testing.T) {
 		"delay-at crashAfterApply all by 0.080s": crashAt{Point: "crashAfterApply", Nodes: Selector{Kind: SelectAll}, Act: target.Act{Kind: target.ActDelay, By: 80 * time.Millisecond}},
 		"error-at errorRead store(2)":            crashAt{Point: "errorRead", Nodes: Store(2), Act: target.Act{Kind: target.ActError}},
 		"when merging within 2.000s: kill other-leader": When{
-			Cond: target.Condition{State: "merging"}, Within: 2 * time.Second, Fault: Kill{Selector{Kind: SelectOtherLeader}}},
+			Cond: target.Condition{State: "merging"}, Within: 2 * time.Second, Fault: Kill{Nodes: Selector{Kind: SelectOtherLeader}}},
 		"when snapshot-receiving region(3) within 0.500s: partition isolate(matched-store)": When{
 			Cond: target.Condition{State: "snapshot-receiving", SingleRegion: true, Region: 3}, Within: 500 * time.Millisecond,
 			Fault: Partition{First: Selector{Kind: SelectMatchedStore}, Second: rest, PD: SideBoth, Clients: SideBoth}},

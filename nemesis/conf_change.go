@@ -437,6 +437,9 @@ type jointFault struct {
 	Learners bool
 }
 
+// Parts implements fault.Composite.
+func (f jointFault) Parts() []Fault { return PartsIf(f.Kill, Blackout()) }
+
 // Inject adds learners on the new stores, and swaps them with the voters once they have caught up.
 func (f jointFault) Inject(s *Scope) (Evidence, error) {
 	before := s.SelectRegion(f.Region)

@@ -45,15 +45,12 @@ type replaceFault struct {
 	// To is an index into the running stores that have no replica of the region.
 	To uint64
 	// Joint swaps the two replicas atomically instead of in two steps.
-	Joint jointSwap
+	Joint bool
 }
 
-// jointSwap is an option that requires joint configurations.
-type jointSwap bool
-
-// needs returns the capabilities that the option requires; see needsOf.
-func (j jointSwap) needs() []requirement {
-	if j {
+// Needs returns the capability that Joint requires.
+func (f replaceFault) Needs() []requirement {
+	if f.Joint {
 		return []requirement{needJointMembers}
 	}
 	return nil
@@ -82,7 +79,7 @@ func selectReplicaMove(s *Scope, r target.Region, i, k uint64) (from, to world.N
 // move makes the new replica a voter before it removes the old one, so that the number of voters
 // never drops.
 func (f replaceFault) move(s *Scope, region uint64, from, to world.NodeID) error {
-	if has[target.ReplicaMoves](s.Target) && !bool(f.Joint) {
+	if has[target.ReplicaMoves](s.Target) && !f.Joint {
 		err := s.Capability[target.ReplicaMoves]().MoveReplica(s, region, from, to)
 		return wrapf(err, "move the replica of region %d from %s to %s", region, s.Name(from), s.Name(to))
 	}
@@ -109,7 +106,7 @@ func randomReplace(g *generator) Fault {
 		return ConfChange{Kind: ReplaceReplica, Region: g.region(), From: g.ordinal(), To: g.ordinal()}
 	}
 	f := replaceFault{Region: g.region(), From: g.ordinal(), To: g.ordinal()}
-	f.Joint = jointSwap(xrand.OneIn(g.rng, 2))
+	f.Joint = xrand.OneIn(g.rng, 2)
 	return f
 }
 

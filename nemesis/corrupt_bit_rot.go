@@ -108,6 +108,12 @@ type bitRotFault struct {
 	Merged bool
 }
 
+// Parts implements fault.Composite.
+func (f bitRotFault) Parts() []Fault {
+	sending := PartsIf(f.Sent, TransferLeader{}, learnerFault{End: learnerStays})
+	return append(sending, PartsIf(f.Merged, Merge{})...)
+}
+
 // corruptionVotersMin is the minimum number of voters that a region needs to keep a quorum when one
 // is corrupted.
 const corruptionVotersMin = 3

@@ -16,10 +16,10 @@ func needTolerance(description string, faults ...target.DataFault) requirement {
 	}})
 }
 
-// needsOfDataFault restricts a fault to systems that claim to survive it. Any other system may lose data
+// Needs restricts the fault to systems that claim to survive it. Any other system may lose data
 // without being wrong.
-func needsOfDataFault(f target.DataFault) []requirement {
-	return []requirement{needTolerance("this kind of data loss (see tolerates in ordeal.yaml)", f)}
+func (f damageFile) Needs() []requirement {
+	return []requirement{needTolerance("this kind of data loss (see tolerates in ordeal.yaml)", f.How)}
 }
 
 // The requirements of the forms for real servers, which must opt into them.
@@ -30,27 +30,13 @@ var (
 		target.WipeInPlace, target.LoseDisk)
 )
 
-// damageFile restarts a real server with a damaged file.
+// damageFile restarts a real server with a damaged file, or without its data.
 type damageFile struct {
 	// Nodes selects the store, unless another one is already impaired; see selectNodeToImpair.
 	Nodes Selector
-	// How is FlipBit, TruncateFile or ZeroBlock.
-	How target.DataFault
+	How   target.DataFault
 	// Choice selects the file and the position in it.
 	Choice uint64
-}
-
-// wipeNode destroys all data of a real server.
-type wipeNode struct {
-	// Nodes selects the store, unless another one is already impaired; see selectNodeToImpair.
-	Nodes Selector
-	// How is WipeInPlace or LoseDisk.
-	How target.DataFault
-}
-
-// Inject delegates to damageFile, because the target injects all kinds of DataFault alike.
-func (f wipeNode) Inject(s *Scope) (Evidence, error) {
-	return damageFile{Nodes: f.Nodes, How: f.How}.Inject(s)
 }
 
 // Inject injects the fault, and does not wait for the store to serve again. It takes effect if any

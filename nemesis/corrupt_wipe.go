@@ -23,14 +23,14 @@ var wipes = Variant{
 	forms: []form{
 		{
 			text:      "wipe {Nodes} in-place",
-			prototype: wipeNode{How: target.WipeInPlace},
+			prototype: damageFile{How: target.WipeInPlace},
 			needs:     []requirement{needNodeWipes},
 			about:     "restarts a real server with an empty directory",
 			step:      "restarts {Nodes} with an empty data directory",
 		},
 		{
 			text:      "wipe {Nodes} replace",
-			prototype: wipeNode{How: target.LoseDisk},
+			prototype: damageFile{How: target.LoseDisk},
 			needs:     []requirement{needNodeWipes},
 			about:     "kills a real server, then replaces it during other faults",
 			step:      "kills {Nodes}, deletes its data, and replaces it with a new member",
@@ -251,7 +251,7 @@ func departedStores(t target.Target) []world.NodeID {
 
 func randomWipe(g *generator) Fault {
 	if g.opts.supports(needDataFaults) {
-		return wipeNode{Nodes: g.leaderOrStore(2), How: xrand.Pick(g.rng, target.WipeInPlace, target.LoseDisk)}
+		return damageFile{Nodes: g.leaderOrStore(2), How: xrand.Pick(g.rng, target.WipeInPlace, target.LoseDisk)}
 	}
 
 	store := g.store()

@@ -67,9 +67,9 @@ var failpointFaults = Variant{
 	preconditionText: "crash points",
 }
 
-// needsOfAct returns the capabilities that the fields in use require. needsOf calls it.
-func needsOfAct(a target.Act) []requirement {
-	if a.Process || a.Skip > 0 || a.Rare > 0 {
+// Needs returns the capabilities that the fields in use require.
+func (f crashAt) Needs() []requirement {
+	if f.Process || f.Skip > 0 || f.Rare > 0 {
 		return []requirement{needServerFailpoints}
 	}
 	return nil

@@ -27,9 +27,9 @@ var targetedCrashes = Variant{
 	}},
 }
 
-// needsOfCrashEvent returns the capabilities required to observe or provoke the event. needsOf calls it.
-func needsOfCrashEvent(e target.CrashEvent) []requirement {
-	switch e {
+// Needs returns the capabilities required to observe or provoke the event.
+func (f CrashOn) Needs() []requirement {
+	switch f.Event {
 	case target.OnNewLeader:
 		return []requirement{needLeader, needProcesses}
 	case target.OnAdminCommand:

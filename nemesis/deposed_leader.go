@@ -157,6 +157,9 @@ type deposedLeader struct {
 	Clients uint64
 }
 
+// Parts implements fault.Composite.
+func (f deposedLeader) Parts() []Fault { return PartsIf(f.Merge, Merge{}) }
+
 // replicationWait is the time allowed for the clients' last writes to reach every replica.
 const replicationWait = 50 * time.Millisecond
 
@@ -367,6 +370,9 @@ func randomDeposedLeader(g *generator) Fault {
 // configuration.
 type isolatedNewVoter struct{ Region uint64 }
 
+// Parts implements fault.Composite.
+func (isolatedNewVoter) Parts() []Fault { return []Fault{ConfChange{Kind: AddReplica}} }
+
 // Inject injects the fault. The former leader's side of the partition is still cut off when apply
 // returns.
 func (f isolatedNewVoter) Inject(s *Scope) (Evidence, error) {
@@ -409,6 +415,9 @@ type inheritedRemoval struct {
 	// On is an index into the region's running followers that vote.
 	On uint64
 }
+
+// Parts implements fault.Composite.
+func (inheritedRemoval) Parts() []Fault { return []Fault{ConfChange{Kind: AddReplica}} }
 
 // Inject injects the fault. The former leader is still cut off when apply returns.
 func (f inheritedRemoval) Inject(s *Scope) (Evidence, error) {

@@ -271,12 +271,16 @@ type Options struct {
 	ErrorPoints []string
 	// States lists the states that can trigger faults.
 	States []target.TriggerState
+	// Unchangeable lists the roles whose nodes have no setting that can change. Uniform also lists those
+	// whose nodes must all change at once.
+	Unchangeable, Uniform []target.Role
 }
 
 // OptionsFor returns the options that describe t in its current state.
 func OptionsFor(t target.Target) Options {
 	o := Options{target: t, Clients: len(clientsOf(t)), PDs: len(pdsOf(t)), FullyReplicated: isFullyReplicated(t)}
 	o.CrashPoints, o.ErrorPoints = SplitPoints(failpointsOf(t))
+	o.Unchangeable, o.Uniform = fixedRoles(t)
 	if triggers := target.TraitsOf(t).Triggers; triggers != nil {
 		o.States = triggers()
 		return o
@@ -285,6 +289,25 @@ func OptionsFor(t target.Target) Options {
 		o.States = append(o.States, target.TriggerState{State: s})
 	}
 	return o
+}
+
+// fixedRoles returns Options.Unchangeable and Options.Uniform for a target.
+func fixedRoles(t target.Target) (unchangeable, uniform []target.Role) {
+	roles := []target.Role{target.RoleStore, target.RolePD}
+	settings, ok := target.As[target.Reconfigurations](t)
+	if !ok {
+		return roles, roles
+	}
+	for _, role := range roles {
+		alone, together := settings.Changeable(role)
+		if !alone {
+			uniform = append(uniform, role)
+		}
+		if !alone && !together {
+			unchangeable = append(unchangeable, role)
+		}
+	}
+	return unchangeable, uniform
 }
 
 func isFullyReplicated(t target.Target) bool {

@@ -51,7 +51,7 @@ func FromBytes(data []byte, selection Selection, duration time.Duration, stores 
 			long := float64(low) * math.Pow(float64(high)/float64(low), float64(lengthByte)/math.MaxUint8)
 			return max(time.Millisecond, min(time.Duration(long), room).Truncate(time.Millisecond))
 		}
-		if e, ok := g.entry(v, at, length); ok {
+		if e, ok := g.entryOf(g.fault(v), at, length); ok {
 			s = append(s, e)
 		}
 	}

@@ -45,7 +45,7 @@ func randomWhen(g *generator) Fault {
 	}
 	f.Cond = target.Condition{State: g.randomState().State}
 	if strings.HasPrefix(f.Cond.State, pdStatePrefix) && !xrand.OneIn(g.rng, 4) {
-		f.Fault = Kill{g.pdMembers()}
+		f.Fault = Kill{Nodes: g.pdMembers()}
 	}
 	return f
 }
@@ -73,9 +73,9 @@ func (g *generator) triggeredFault() Fault {
 	near := g.rng.Uint64N(2) // the matched region or the next one, which may be involved
 	kill := func() Fault {
 		if g.downMax() == 0 || xrand.OneIn(g.rng, 8) {
-			return Kill{everyStore}
+			return Kill{Nodes: everyStore}
 		}
-		return Kill{g.relatedStore()}
+		return Kill{Nodes: g.relatedStore()}
 	}
 	partition := func() Fault {
 		f := Partition{First: g.relatedStore(), Second: rest, Clients: SideBoth}
@@ -85,7 +85,7 @@ func (g *generator) triggeredFault() Fault {
 	}
 	failpoint := func() Fault {
 		if len(g.opts.CrashPoints) == 0 {
-			return Kill{g.relatedStore()}
+			return Kill{Nodes: g.relatedStore()}
 		}
 		f := crashAt{Point: xrand.Pick(g.rng, g.opts.CrashPoints...), Nodes: g.relatedStore()}
 		g.chooseAct(&f)
@@ -197,9 +197,9 @@ func (g *generator) serverInterruption(store Selector) Fault {
 	}
 	return g.chooseSelected(
 		// This is more precise than a power loss, which waits for a write.
-		weighted(3, func() Fault { return killProcess{Nodes: store} }),
+		weighted(3, func() Fault { return Kill{Nodes: store, Process: true} }),
 		weighted(1, func() Fault { return Kill{Nodes: store} }),
-		weighted(1, func() Fault { return stopFault{Nodes: store} }),
+		weighted(1, func() Fault { return Kill{Nodes: store, Graceful: true} }),
 		weighted(1, func() Fault { return pauseFault{Nodes: store} }),
 		weighted(1, partition),
 		weighted(1, func() Fault { return diskStall(store) }),

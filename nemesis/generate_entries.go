@@ -22,18 +22,11 @@ const (
 	longFaultMax = 6 * time.Second
 )
 
-// A lengthFunc chooses the duration of a fault, given the fault's usual range and the time that
-// remains in the episode.
-type lengthFunc func(low, high, remaining time.Duration) time.Duration
-
-// entry generates a fault of a variant that starts at the given time. ok is false if the fault does
-// not fit at that time.
-func (g *generator) entry(v Variant, at time.Duration, length lengthFunc) (e Entry, ok bool) {
-	return g.entryOf(g.fault(v), at, length)
-}
-
-// entryOf is like entry for a fault that has already been generated. ok is false if f is nil.
-func (g *generator) entryOf(f Fault, at time.Duration, length lengthFunc) (e Entry, ok bool) {
+// entryOf returns the entry of a fault that starts at the given time. length chooses its duration, given the
+// usual range and the time that remains. ok is false if f is nil, or does not fit at that time.
+func (g *generator) entryOf(
+	f Fault, at time.Duration, length func(low, high, remaining time.Duration) time.Duration,
+) (e Entry, ok bool) {
 	e = Entry{At: at, Fault: f}
 	if e.Fault == nil {
 		return e, false

@@ -172,7 +172,7 @@ func (g *generator) openingFault(all []Variant, from time.Duration) (e Entry, ok
 // needsHealth reports whether a fault is injected only while all stores are serving.
 func needsHealth(f Fault) bool {
 	switch f.(type) {
-	case bitRotFault, damageFile, Wipe, wipeNode, replaceMember, delayedLeader:
+	case bitRotFault, damageFile, Wipe, replaceMember, delayedLeader:
 		return true
 	}
 	return false

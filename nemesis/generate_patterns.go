@@ -86,13 +86,13 @@ func (g *generator) independent(variants []Variant, from time.Duration) (s Sched
 	gap := g.meanGap(from)
 	for at := from + g.gap(gap); at < g.episodeEnd; at += g.gap(gap) {
 		variant := variants[g.weightedIndex(rates)]
-		if e, ok := g.entry(variant, at, g.randomLength); ok {
+		if e, ok := g.entryOf(g.fault(variant), at, g.randomLength); ok {
 			s = append(s, g.withCause(e)...)
 		}
 	}
 	// An episode that is too short for its rate still gets one fault.
 	for i := 0; len(s) == 0 && i < len(variants); i++ {
-		if e, ok := g.entry(variants[i], from, g.randomLength); ok {
+		if e, ok := g.entryOf(g.fault(variants[i]), from, g.randomLength); ok {
 			s = g.withCause(e)
 		}
 	}
@@ -328,18 +328,6 @@ const (
 	heldNodeOdds = 3
 )
 
-// windowEnd is the way in which a window ends.
-type windowEnd uint8
-
-const (
-	// endReleased lets the node continue its work.
-	endReleased windowEnd = iota
-	// endPowerLoss cuts the node's power while its work is still held.
-	endPowerLoss
-	// endReleasedThenPowerLoss cuts it while the node catches up with that work.
-	endReleasedThenPowerLoss
-)
-
 type window struct {
 	// hold is the fault that holds the window open.
 	hold Fault
@@ -373,6 +361,11 @@ func (g *generator) window(all []Variant, w window) Schedule {
 	defer func() { g.pinnedRegion = nil }()
 	w.hold, w.node = g.windowHold(all, w.region)
 
+	const (
+		endReleased              = iota // the node continues its work
+		endPowerLoss                    // it loses power while its work is still held
+		endReleasedThenPowerLoss        // it loses power while it catches up with that work
+	)
 	heldUntil := w.to
 	end := xrand.Pick(g.rng, endReleased, endPowerLoss, endReleasedThenPowerLoss)
 	if end == endPowerLoss {

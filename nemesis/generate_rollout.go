@@ -49,7 +49,7 @@ func (g *generator) rollout(variants []Variant) (s Schedule) {
 		s = append(s, Entry{At: at, Fault: step})
 		if crashes && !step.Nodes.selectsPD() && xrand.OneIn(g.rng, firstStartCrashOdds) {
 			delay := g.logUniform(time.Millisecond, firstStartMax)
-			crash := Entry{At: at + delay, For: faultDurationMin, Fault: Kill{step.Nodes}}
+			crash := Entry{At: at + delay, For: faultDurationMin, Fault: Kill{Nodes: step.Nodes}}
 			if crash.end() <= g.end && g.keepsMajority(crash) {
 				s = append(s, crash)
 			}

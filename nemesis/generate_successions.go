@@ -223,7 +223,7 @@ func (r *round) absence(store Selector) Fault {
 
 // crash returns a fault that stops stores, or nil.
 func (r *round) crash(stores Selector) Fault {
-	return r.pick(Kill{Nodes: stores}, killProcess{Nodes: stores})
+	return r.pick(Kill{Nodes: stores}, Kill{Nodes: stores, Process: true})
 }
 
 // anyFaultOn returns a fault of any variant that is aimed at a store, or nil.
@@ -500,8 +500,8 @@ func (r *round) disturbedMemberChange() {
 	member := xrand.Pick(r.rng, leaderSelector(0), r.follower())
 	change := r.pick(
 		replaceMember{Nodes: member},
-		shrinkFault{Nodes: member},
-		growFault{},
+		resizeFault{Nodes: member},
+		resizeFault{Grow: true},
 	)
 	if change == nil {
 		return

@@ -94,13 +94,13 @@ var resizes = Variant{
 	forms: []form{
 		{
 			text:      "resize grow",
-			prototype: growFault{},
+			prototype: resizeFault{Grow: true},
 			about:     "adds a spare node to the cluster",
 			step:      "adds an empty node to the cluster",
 		},
 		{
 			text:      "resize shrink {Nodes}",
-			prototype: shrinkFault{},
+			prototype: resizeFault{},
 			about: "removes the first of STORES that is up, and deletes its data. If the cluster has only " +
 				"its initial size, it adds a spare node first",
 			step: "permanently removes {Nodes} from the cluster",
@@ -108,11 +108,8 @@ var resizes = Variant{
 	},
 }
 
-// growFault adds a store to the cluster.
-type growFault struct{}
-
-// Inject does not wait for the new store to serve, so that other faults can meet its first start.
-func (growFault) Inject(s *Scope) (Evidence, error) {
+// grow adds a store. It does not wait for that to serve, so that other faults can meet its first start.
+func grow(s *Scope) (Evidence, error) {
 	resizer := s.Capability[target.Resizes]()
 	if change, err := resizer.FinishResize(); change != "" {
 		return resumedResize(change, err)
@@ -144,15 +141,20 @@ func resumedResize(change string, err error) (Evidence, error) {
 	return withEffect("completed %s", change).onlyIf(err == nil), wrapf(err, "complete %s", change)
 }
 
-// shrinkFault removes a store from the cluster. No system guarantees to survive this while another copy
-// of its data is missing, so the fault is injected only when all stores are serving.
-type shrinkFault struct {
+// resizeFault adds a store to the cluster, or removes one. No system guarantees to survive a removal while
+// another copy of its data is missing, so that happens only when all stores are serving.
+type resizeFault struct {
+	// Grow adds a store, instead of removing one.
+	Grow bool
 	// Nodes selects the store: the first selected one that is up.
 	Nodes Selector
 }
 
-// Inject removes the store, and adds another one first if too few would remain.
-func (f shrinkFault) Inject(s *Scope) (e Evidence, err error) {
+// Inject adds another store before a removal if too few would remain.
+func (f resizeFault) Inject(s *Scope) (e Evidence, err error) {
+	if f.Grow {
+		return grow(s)
+	}
 	resizer := s.Capability[target.Resizes]()
 	if change, err := resizer.FinishResize(); change != "" {
 		return resumedResize(change, err)
@@ -160,7 +162,7 @@ func (f shrinkFault) Inject(s *Scope) (e Evidence, err error) {
 	n := s.Narrow(f.Nodes, s.SelectUp(f.Nodes)[0])
 	name := s.Name(n)
 	if len(storesOf(s.Target)) <= resizer.StoresMin() {
-		if e, err = (growFault{}).Inject(s); err != nil {
+		if e, err = grow(s); err != nil {
 			return e, err
 		}
 	}
@@ -194,9 +196,9 @@ func checkStoresIntact(s *Scope) error {
 // select one that joins during the run.
 func randomResize(g *generator) Fault {
 	if xrand.OneIn(g.rng, 2) {
-		return growFault{}
+		return resizeFault{Grow: true}
 	}
-	return shrinkFault{Nodes: g.maybeLeader(2, Selector{Kind: SelectAny, N: g.ordinal()})}
+	return resizeFault{Nodes: g.maybeLeader(2, Selector{Kind: SelectAny, N: g.ordinal()})}
 }
 
 var decommissions = Variant{

@@ -25,6 +25,7 @@ var messageForms = []form{
 	{
 		text:      "net unreliable loss({Loss}) duplicate({Duplicate}) reorder({Reorder}) late({Late})",
 		prototype: unreliableNet{},
+		traits:    standsAlone,
 		needs:     []requirement{needInterception},
 		written:   true,
 		about: "drops, duplicates and reorders small percentages of the messages on all links, such as 0.25. A " +
@@ -51,6 +52,7 @@ func singleMessageForm(action messageAction, text, about, step string) form {
 	return form{
 		text:      text,
 		prototype: singleMessage{Action: action},
+		traits:    instantaneous | standsAlone,
 		needs:     []requirement{needInterception},
 		written:   true,
 		about:     about,

@@ -67,6 +67,12 @@ type delayMessages struct {
 	Fault Fault
 }
 
+// Parts implements fault.Composite.
+func (f delayMessages) Parts() []Fault {
+	change := PartsIf(f.What != target.HeldLog, ConfChange{Kind: AddReplica})
+	return append(change, PartsIf(f.Fault != nil, f.Fault)...)
+}
+
 // holdTimeout is the time to wait for a message to be held, and heldPoll is the polling interval.
 const (
 	holdTimeout = 2500 * time.Millisecond

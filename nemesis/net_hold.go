@@ -187,9 +187,9 @@ func (g *generator) lateConnections(enabled []Variant, s Schedule) (holds Schedu
 func lostNode(f Fault) (node Selector, ok bool) {
 	switch f := f.(type) {
 	case Kill:
-		node = f.Nodes
-	case killProcess:
-		node = f.Nodes
+		if !f.Graceful {
+			node = f.Nodes
+		}
 	case pauseFault:
 		node = f.Nodes
 	case Partition:

@@ -91,6 +91,14 @@ const (
 
 var clientEventNames = []string{"transfer", "split", "merge", "conf-change", "deadline"}
 
+// eventParts holds the faults that the events inject.
+var eventParts = map[clientEvent][]Fault{
+	eventTransfer:   {TransferLeader{}, transferPDFault{}},
+	eventSplit:      {Split{}},
+	eventMerge:      {Merge{}},
+	eventConfChange: {ConfChange{Kind: AddReplica}},
+}
+
 // interruptFault disturbs the call that has triggered a conditional fault.
 type interruptFault struct {
 	// Call is the fate of the call.
@@ -101,6 +109,9 @@ type interruptFault struct {
 	// after the event, during which others may overwrite its keys or resolve its locks.
 	Wait time.Duration
 }
+
+// Parts implements fault.Composite.
+func (f interruptFault) Parts() []Fault { return eventParts[f.Event] }
 
 // IsInterruption reports whether f disturbs a client's call, with or without its condition.
 func IsInterruption(f Fault) bool {

@@ -96,6 +96,7 @@ var goroutineHoldForms = []form{
 	{
 		text:      "hold-goroutine {Nodes} in {Code:rare|busy} code " + pickSyntax,
 		prototype: HoldGoroutine{},
+		traits:    waitsWithinDuration,
 		about: "holds one goroutine of one of the stores, from its arrival at a place until the fault ends. " +
 			"`pick` selects the place among those that the stores reach. Rare code runs for the first time or " +
 			"seldom, as after an election. Busy code is that of a long-lived loop. The arrival is the state `" +
@@ -105,6 +106,7 @@ var goroutineHoldForms = []form{
 	{
 		text:      "hold-goroutine {Nodes} in rare code after a sync " + pickSyntax,
 		prototype: HoldGoroutine{GoroutineHold: target.GoroutineHold{Code: target.RareCode, Synced: true}},
+		traits:    waitsWithinDuration,
 		written:   true,
 		about:     "the same, among the places that follow a sync on an idle disk, such as that of a vote",
 		step:      "holds a goroutine of {Nodes} in rare code after a sync",
@@ -112,6 +114,7 @@ var goroutineHoldForms = []form{
 	{
 		text:      "hold-goroutine {Nodes} " + placeSyntax,
 		prototype: HoldGoroutine{},
+		traits:    waitsWithinDuration,
 		written:   true,
 		about: "holds the first goroutine whose FUNCTION is about to perform such an operation, after `skip` " +
 			"others. FUNCTION is a name as for `pause-goroutine`",
@@ -120,6 +123,7 @@ var goroutineHoldForms = []form{
 	{
 		text:      "hold-goroutine {Nodes} in {Code:rare|busy} code " + placeSyntax,
 		prototype: HoldGoroutine{},
+		traits:    waitsWithinDuration,
 		written:   true,
 		about:     "the same, but only in that kind of code. Shrunk plans and cases have this form instead of `pick`",
 		step:      heldAtPlace,

@@ -181,30 +181,29 @@ var listPattern = regexp.MustCompile(`^[^)]*`)
 // step without a seed has the seed 0. An error gives the line, the column and the expected input.
 // ParsePlan accepts any name of a step, because only the system under test knows the valid ones.
 func ParsePlan(text string) (Plan, error) {
-	var p planParser
+	var p Plan
+	entries := 0
 	for i, line := range strings.Split(text, "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		line = strings.TrimRight(line, " \t\r")
 		switch {
 		case line == "":
 			continue
-		case p.entries == entriesMax:
+		case entries == entriesMax:
 			return Plan{}, fmt.Errorf("schedule, line %d: more than %d entries", i+1, entriesMax)
 		}
+		steps := len(p.Steps)
 		if err := p.parseLine(&scanner{text: line}); err != nil {
 			return Plan{}, fmt.Errorf("schedule, line %d, %w", i+1, err)
 		}
+		if len(p.Steps) == steps {
+			entries++
+		}
 	}
-	return p.plan, nil
+	return p, nil
 }
 
-type planParser struct {
-	plan Plan
-	// entries counts the entries of all schedules of the plan.
-	entries int
-}
-
-func (p *planParser) parseLine(s *scanner) error {
+func (p *Plan) parseLine(s *scanner) error {
 	s.skipSpace()
 	start := s.pos
 	if strings.HasPrefix(s.text[start:], "+") {
@@ -218,35 +217,34 @@ func (p *planParser) parseLine(s *scanner) error {
 		if !strings.HasPrefix(s.text[s.pos:], "+") {
 			return s.errorAt(s.pos, "want a time such as +1.250s, found %q", s.text[s.pos:])
 		}
-		return p.addEntryTo(&p.plan.Start, StartStep, s)
+		return p.addEntryTo(&p.Start, StartStep, s)
 	case word != duringWord && word != thenWord:
 		return s.errorAt(start, "want a time such as +1.250s, %s or %s, found %q", duringWord, thenWord, s.text[start:])
 	case word == duringWord && p.isPastSchedule():
 		return s.errorAt(start, "a %q line must precede all %q lines", duringWord, thenWord)
-	case len(p.plan.Steps) == stepsMax:
+	case len(p.Steps) == stepsMax:
 		return s.errorAt(start, "more than %d steps", stepsMax)
 	}
 	step, err := s.step(word == duringWord)
-	p.plan.Steps = append(p.plan.Steps, step)
+	p.Steps = append(p.Steps, step)
 	return err
 }
 
 // isPastSchedule reports whether the latest step follows the schedule.
-func (p *planParser) isPastSchedule() bool {
-	steps := p.plan.Steps
-	return len(steps) > 0 && !steps[len(steps)-1].Concurrent
+func (p *Plan) isPastSchedule() bool {
+	return len(p.Steps) > 0 && !p.Steps[len(p.Steps)-1].Concurrent
 }
 
 // addEntry adds an entry to the latest step that follows the schedule, or else to that schedule.
-func (p *planParser) addEntry(s *scanner) error {
+func (p *Plan) addEntry(s *scanner) error {
 	if p.isPastSchedule() {
-		return p.addEntryTo(&p.plan.Steps[len(p.plan.Steps)-1].Schedule, len(p.plan.Steps), s)
+		return p.addEntryTo(&p.Steps[len(p.Steps)-1].Schedule, len(p.Steps), s)
 	}
-	return p.addEntryTo(&p.plan.Schedule, 0 /* step */, s)
+	return p.addEntryTo(&p.Schedule, 0 /* step */, s)
 }
 
 // addEntryTo adds an entry to a schedule. step is the entry's world.FaultRecord.Step.
-func (p *planParser) addEntryTo(schedule *Schedule, step int, s *scanner) error {
+func (p *Plan) addEntryTo(schedule *Schedule, step int, s *scanner) error {
 	start := s.pos
 	e, err := s.entry()
 	if err != nil {
@@ -256,7 +254,6 @@ func (p *planParser) addEntryTo(schedule *Schedule, step int, s *scanner) error 
 		return s.errorAt(start, "%s", why)
 	}
 	*schedule = append(*schedule, e)
-	p.entries++
 	return nil
 }
 

@@ -30,7 +30,7 @@ type form struct {
 	// prototype supplies the fields that text does not mention.
 	prototype Fault
 	// needs lists the capabilities that the form requires. Selectors and nested faults may require
-	// more.
+	// more, and so may a fault with a method Needs() []Requirement.
 	needs []requirement
 	// storesMin is the minimum number of stores, if that exceeds the variant's.
 	storesMin int
@@ -145,15 +145,12 @@ func needsOf(f Fault) (needs []requirement) {
 			needs = append(needs, needsOf(part)...)
 		case target.Condition:
 			needs = append(needs, needsOfCondition(part)...)
-		case target.Act:
-			needs = append(needs, needsOfAct(part)...)
-		case target.CrashEvent:
-			needs = append(needs, needsOfCrashEvent(part)...)
-		case target.DataFault:
-			needs = append(needs, needsOfDataFault(part)...)
-		case interface{ needs() []requirement }:
+		case Selector:
 			needs = append(needs, part.needs()...)
 		}
+	}
+	if own, ok := f.(interface{ Needs() []requirement }); ok {
+		needs = append(needs, own.Needs()...)
 	}
 	return needs
 }
@@ -171,6 +168,8 @@ func setFields(to, from reflect.Value, parts []formToken) bool {
 			if strings.Contains(p.valid, "..") {
 				n := v.Convert(reflect.TypeFor[uint64]()).Uint() // a number, or a duration
 				complete = complete && inRange(n, p.valid)
+			} else if p.hasWords() && v.CanUint() {
+				complete = complete && v.Uint() <= uint64(len(strings.Split(p.valid, "|")))
 			}
 			to.FieldByIndex(p.field).Set(v)
 		}
@@ -350,14 +349,13 @@ func (s *scanner) nestedFault(to *Fault, valid string) (ok bool) {
 		return false
 	}
 
-	_, isAwait := (*to).(Await)
 	switch {
 	case isConditional(*to):
 		s.faultErr = s.errorAt(start, `"when" faults cannot be nested`)
-	case isAwait:
-		s.faultErr = s.errorAt(start, `"await" cannot be nested`)
-	case IsMessageFault(*to):
-		s.faultErr = s.errorAt(start, `this form of "net" cannot be nested`)
+	case traitsOf(*to)&standsAlone != 0 && VariantOf(*to) == conditionsName:
+		s.faultErr = s.errorAt(start, "%q cannot be nested", verbOf(*to))
+	case traitsOf(*to)&standsAlone != 0:
+		s.faultErr = s.errorAt(start, "this form of %q cannot be nested", verbOf(*to))
 	case valid != "" && hasDuration(*to):
 		s.faultErr = s.errorAt(start, "%s has a duration: want an instantaneous fault", verbOf(*to))
 	}

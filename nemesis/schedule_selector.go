@@ -236,12 +236,14 @@ var selectorWords = [...]struct {
 	word string
 	// valid is the range of the argument, or "" if the kind takes none.
 	valid string
+	// hint stands for the argument in parse errors.
+	hint string
 }{
-	SelectStore:        {word: "store", valid: ordinalRange},
-	SelectAny:          {word: "any", valid: ordinalRange},
-	SelectLeader:       {word: "leader", valid: ordinalRange},
-	SelectMajority:     {word: "majority", valid: ordinalRange},
-	SelectStores:       {word: "stores", valid: "0x0.."},
+	SelectStore:        {word: "store", valid: ordinalRange, hint: "(ID)"},
+	SelectAny:          {word: "any", valid: ordinalRange, hint: "(K)"},
+	SelectLeader:       {word: "leader", valid: ordinalRange, hint: "(K)"},
+	SelectMajority:     {word: "majority", valid: ordinalRange, hint: "(K)"},
+	SelectStores:       {word: "stores", valid: "0x0..", hint: "(MASK)"},
 	SelectAll:          {word: "all"},
 	SelectRest:         {word: "rest"},
 	SelectMatchedStore: {word: "matched-store"},
@@ -249,40 +251,21 @@ var selectorWords = [...]struct {
 	SelectOtherLeader:  {word: "other-leader"},
 	SelectAllPD:        {word: "all"},
 	SelectPDLeader:     {word: "leader"},
-	SelectPDMember:     {word: "any", valid: ordinalRange},
-	SelectFollower:     {word: "follower", valid: ordinalRange},
+	SelectPDMember:     {word: "any", valid: ordinalRange, hint: "(K)"},
+	SelectFollower:     {word: "follower", valid: ordinalRange, hint: "(K)"},
 	SelectHeldStore:    {word: "held-store"},
 	SelectMatchedPeer:  {word: "matched-peer"},
 	SelectHealedStore:  {word: "healed-store"},
 }
 
-// selectorGroup is a set of kinds that are valid in the same places.
-type selectorGroup struct {
-	kinds []SelectorKind
-	// usage is how parse errors suggest the kinds.
-	usage []string
-}
-
-// SelectRest is in no group, because forms spell it out as a literal.
+// The kinds that are valid in the same places. SelectRest is in no group, because forms spell it out as a literal.
 var (
-	storeSelectors = selectorGroup{
-		kinds: []SelectorKind{
-			SelectStore, SelectAny, SelectLeader, SelectFollower, SelectMajority, SelectStores, SelectHeldStore,
-			SelectHealedStore, SelectAll,
-		},
-		usage: []string{
-			"store(ID)", "any(K)", "leader(K)", "follower(K)", "majority(K)", "stores(MASK)", "held-store",
-			"healed-store", "all",
-		},
+	storeSelectors = []SelectorKind{
+		SelectStore, SelectAny, SelectLeader, SelectFollower, SelectMajority, SelectStores, SelectHeldStore,
+		SelectHealedStore, SelectAll,
 	}
-	matchSelectors = selectorGroup{
-		kinds: []SelectorKind{SelectMatchedStore, SelectMatchedPeer, SelectItsLeader, SelectOtherLeader},
-		usage: []string{"matched-store", "matched-peer", "its-leader", "other-leader"},
-	}
-	memberSelectors = selectorGroup{
-		kinds: []SelectorKind{SelectAllPD, SelectPDLeader, SelectPDMember},
-		usage: []string{"all", "leader", "any(K)"},
-	}
+	matchSelectors  = []SelectorKind{SelectMatchedStore, SelectMatchedPeer, SelectItsLeader, SelectOtherLeader}
+	memberSelectors = []SelectorKind{SelectAllPD, SelectPDLeader, SelectPDMember}
 )
 
 // String returns the selector in schedule syntax.
@@ -315,26 +298,25 @@ func (s *scanner) selector(to *Selector, scope selectorScope) bool {
 		return s.selectorOf(to, memberSelectors)
 	case s.nested:
 		// Only a nested fault has a match to refer to.
-		return s.selectorOf(to, matchSelectors, storeSelectors)
+		return s.selectorOf(to, slices.Concat(matchSelectors, storeSelectors))
 	default:
 		return s.selectorOf(to, storeSelectors)
 	}
 }
 
-// selectorOf parses a selector of one of the groups. If the next word is not one of their keywords,
+// selectorOf parses a selector of one of the kinds. If the next word is not one of their keywords,
 // it consumes nothing and leaves to unchanged, so that a selector can be optional.
-func (s *scanner) selectorOf(to *Selector, groups ...selectorGroup) bool {
+func (s *scanner) selectorOf(to *Selector, kinds []SelectorKind) bool {
 	start := s.pos
 	word := s.word()
 	var usage []string
-	for _, group := range groups {
-		for _, kind := range group.kinds {
-			if syntax := selectorWords[kind]; syntax.word == word {
-				*to = Selector{Kind: kind}
-				return syntax.valid == "" || s.argument(&to.N, syntax.valid)
-			}
+	for _, kind := range kinds {
+		syntax := selectorWords[kind]
+		if syntax.word == word {
+			*to = Selector{Kind: kind}
+			return syntax.valid == "" || s.argument(&to.N, syntax.valid)
 		}
-		usage = append(usage, group.usage...)
+		usage = append(usage, syntax.word+syntax.hint)
 	}
 	s.pos = start
 	return s.recordExpected(start, usage...)

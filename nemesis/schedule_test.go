@@ -32,7 +32,7 @@ func anySide(t *rapid.T, label string) Side {
 }
 
 func anyPDSelector(t *rapid.T) Selector {
-	sel := Selector{Kind: rapid.SampledFrom(memberSelectors.kinds).Draw(t, "nodes")}
+	sel := Selector{Kind: rapid.SampledFrom(memberSelectors).Draw(t, "nodes")}
 	if sel.Kind == SelectPDMember {
 		sel.N = uint64(rapid.Uint32().Draw(t, "number"))
 	}
@@ -62,9 +62,9 @@ func anyFault(t *rapid.T) Fault {
 		}
 		return f
 	case 1:
-		return Kill{anySelector(t, "nodes")}
+		return Kill{Nodes: anySelector(t, "nodes")}
 	case 2:
-		return Kill{anyPDSelector(t)}
+		return Kill{Nodes: anyPDSelector(t)}
 	case 18:
 		return pauseFault{anyNodeSelector(t)}
 	case 19:
@@ -142,7 +142,7 @@ func anyFault(t *rapid.T) Fault {
 		end := learnerEnd(rapid.IntRange(int(learnerStays), int(learnerDemoted)).Draw(t, "end"))
 		return learnerFault{Region: n("region"), On: n("on"), End: end}
 	case 9:
-		return replaceFault{Region: n("region"), From: n("from"), To: n("to"), Joint: jointSwap(rapid.Bool().Draw(t, "joint"))}
+		return replaceFault{Region: n("region"), From: n("from"), To: n("to"), Joint: rapid.Bool().Draw(t, "joint")}
 	case 10:
 		return batchSplit{Region: n("region"), Keys: n("keys"), Right: rapid.Bool().Draw(t, "right")}
 	case 11:
@@ -172,14 +172,14 @@ func anyFault(t *rapid.T) Fault {
 		}
 		return f
 	case 27:
-		return killProcess{anySelector(t, "nodes")}
+		return Kill{Nodes: anySelector(t, "nodes"), Process: true}
 	case 28:
 		return adminCommand{What: rapid.StringMatching(`[a-z]+(-[a-z]+)?`).Draw(t, "what"), Nodes: anySelector(t, "nodes")}
 	case 32:
 		return damageFile{anySelector(t, "nodes"), target.DataFault(rapid.IntRange(int(target.FlipBit), int(target.ZeroBlock)).Draw(t, "how")), n("choice")}
 	case 17:
 		nodes := anySelector(t, "nodes")
-		return rapid.SampledFrom([]Fault{wipeNode{nodes, target.WipeInPlace}, wipeNode{nodes, target.LoseDisk}, stopFault{nodes},
+		return rapid.SampledFrom([]Fault{damageFile{Nodes: nodes, How: target.WipeInPlace}, damageFile{Nodes: nodes, How: target.LoseDisk}, Kill{Nodes: nodes, Graceful: true},
 			adminCommandAt{"compact", nodes, target.AtElection}, CrashOn{target.OnAdminCommand, nodes, true}}).Draw(t, "of processes")
 	case 29:
 		return replaceMember{anySelector(t, "nodes")}
@@ -226,11 +226,11 @@ func TestFaultText(t *testing.T) {
 		"partition isolate(leader(7))":                                Partition{First: leaderSelector(7), Second: rest, PD: SideBoth, Clients: SideBoth},
 		"partition oneway(leader(2)->rest)":                           Partition{First: leaderSelector(2), Second: rest, OneWay: true, PD: SideBoth, Clients: SideBoth},
 		"partition oneway(rest->any(1)) clients=0x5":                  Partition{First: rest, Second: Selector{SelectAny, 1}, OneWay: true, PD: SideBoth, Clients: Side{In: 5}},
-		"kill store(3)":                                               Kill{Store(3)},
-		"kill all":                                                    Kill{Selector{Kind: SelectAll}},
-		"kill pd":                                                     Kill{everyPDMember},
-		"kill pd leader":                                              Kill{Selector{Kind: SelectPDLeader}},
-		"kill pd any(2)":                                              Kill{pdMemberSelector(2)},
+		"kill store(3)":                                               Kill{Nodes: Store(3)},
+		"kill all":                                                    Kill{Nodes: Selector{Kind: SelectAll}},
+		"kill pd":                                                     Kill{Nodes: everyPDMember},
+		"kill pd leader":                                              Kill{Nodes: Selector{Kind: SelectPDLeader}},
+		"kill pd any(2)":                                              Kill{Nodes: pdMemberSelector(2)},
 		"pd-partition leader members":                                 pdPartition(Selector{Kind: SelectPDLeader}, true, 0),
 		"pd-partition any(1) members stores=0x5 oneway":               Partition{First: pdMemberSelector(1), Second: Stores(5), OneWay: true, PD: SideOut, Clients: SideBoth},
 		"pd-partition all stores=0x3":                                 pdPartition(everyPDMember, false, 3),
@@ -286,7 +286,7 @@ func TestFaultText(t *testing.T) {
 		"hold apply all everything":                                                holdApply{Nodes: everyStore, AllRegions: true},
 		"hold apply all region(1)":                                                 holdApply{Nodes: everyStore, Region: 1},
 		"hold tasks all":                                                           holdTasks{everyStore},
-		"kill majority(1) process":                                                 killProcess{Selector{SelectMajority, 1}},
+		"kill majority(1) process":                                                 Kill{Nodes: Selector{SelectMajority, 1}, Process: true},
 		"admin-command compact leader(0)":                                          adminCommand{"compact", leaderSelector(0)},
 		"crash-on rename store(2) process":                                         CrashOn{target.OnRename, Store(2), true},
 		"crash-on new-leader all":                                                  CrashOn{target.OnNewLeader, Selector{Kind: SelectAll}, false},

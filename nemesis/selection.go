@@ -8,7 +8,6 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis/target"
 )
 
 // A family names what happens, and its variants name how, or to whom, so a user need not know every
@@ -163,54 +162,30 @@ func (s Selection) Available(stores int, o Options) (available Selection, reason
 }
 
 // permits reports whether the variant of a fault is selected, and so are those of all of its parts.
-func (s Selection) permits(f Fault) bool {
-	f = unwrapWhen(f)
-	v := formOf(f).variant
-	isAwait := v.Name == conditionsName // it injects nothing
-	return (isAwait || s.has(*v)) && !slices.ContainsFunc(partsOf(f), func(part Fault) bool { return !s.permits(part) })
+func (s Selection) permits(f Fault) bool { return IsPermitted(f, s.has) }
+
+// Composite is a fault that injects others, which the user must have selected too.
+type Composite interface {
+	// Parts returns an example of each fault that this one adds to what its own variant does. It omits the
+	// means without which the variant could not exist, such as the cuts that depose a leader.
+	// docs/reference/faults.md lists those.
+	Parts() []Fault
 }
 
-// partsOf returns an example of each fault that a composite fault adds to what its own variant does.
-// It omits the means without which the variant could not exist, such as the cuts that depose a leader.
-// docs/reference/faults.md lists those.
-func partsOf(f Fault) (parts []Fault) {
-	addIf := func(applies bool, some ...Fault) {
-		if applies {
-			parts = append(parts, some...)
-		}
-	}
-	powerLoss := Kill{Nodes: everyStore}
-	confChange := ConfChange{Kind: AddReplica}
-	switch f := f.(type) {
-	case jointFault:
-		addIf(f.Kill, powerLoss)
-	case Merge:
-		addIf(f.Race == RaceDisk, diskFault{}, powerLoss)
-		addIf(f.Race == RaceSplit, Split{})
-		addIf(f.Race == RaceSource || f.Race == RaceTarget, confChange)
-	case absorbFault:
-		return []Fault{batchSplit{}}
-	case deposedLeader:
-		addIf(f.Merge, Merge{})
-	case isolatedNewVoter, inheritedRemoval:
-		return []Fault{confChange}
-	case bitRotFault:
-		addIf(f.Sent, TransferLeader{}, learnerFault{End: learnerStays})
-		addIf(f.Merged, Merge{})
-	case restartFault:
-		addIf(f.Late > 0, netFault{})
-	case transferPDFault:
-		addIf(f.DropRequest, pdPartition(everyPDMember, true /* fromOthers */, 0 /* stores */))
-	case delayMessages:
-		addIf(f.What != target.HeldLog, confChange)
-		addIf(f.Fault != nil, f.Fault)
-	case interruptFault:
-		addIf(f.Event == eventTransfer, TransferLeader{}, transferPDFault{})
-		addIf(f.Event == eventSplit, Split{})
-		addIf(f.Event == eventMerge, Merge{})
-		addIf(f.Event == eventConfChange, confChange)
-	case upgradeFault:
-		addIf(f.How == endProcess || f.How == endPower, powerLoss)
+// PartsIf returns the parts of a [Composite] if the condition holds, and nil otherwise.
+func PartsIf(condition bool, parts ...Fault) []Fault {
+	if !condition {
+		return nil
 	}
 	return parts
+}
+
+// IsPermitted reports whether the variant of a fault is selected, and so are those of all of its parts.
+func IsPermitted(f Fault, isSelected func(Variant) bool) bool {
+	f = unwrapWhen(f)
+	if v := formOf(f).variant; v.Name != conditionsName && !isSelected(*v) { // a wait injects nothing
+		return false
+	}
+	composite, ok := f.(Composite)
+	return !ok || !slices.ContainsFunc(composite.Parts(), func(part Fault) bool { return !IsPermitted(part, isSelected) })
 }

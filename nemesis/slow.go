@@ -60,18 +60,16 @@ func (v Variant) slowsDown() bool {
 	return v.Name == slowPackets.Name || v.Name == slowSyncs.Name || v.Name == slowGoroutines.Name
 }
 
-// slowScale holds the bounds of the slowdowns of one part, as divisors of slowUnit.
-type slowScale struct {
+// slowScales holds the bounds of the slowdowns of each part, as divisors of slowUnit. At the slowest, a request
+// of four hops and eight syncs takes about a third of its timeout. Long pauses of goroutines may exceed that
+// timeout, because they are rare.
+var slowScales = [...]struct {
 	// fastest and slowest bound the generated delays. The first is about the normal speed.
 	fastest, slowest time.Duration
 	// mild gives the longest delay with which every system must serve.
 	mild      time.Duration
 	storesMin int
-}
-
-// slowScales is indexed by the part. At the slowest, a request of four hops and eight syncs takes about a
-// third of its timeout. Long pauses of goroutines may exceed that timeout, because they are rare.
-var slowScales = [...]slowScale{
+}{
 	world.SlowPackets:    {fastest: 64, mild: 32, slowest: 4, storesMin: 2},
 	world.SlowSyncs:      {fastest: 128, mild: 64, slowest: 12, storesMin: 1},
 	world.SlowGoroutines: {fastest: 6, mild: 4, slowest: 1, storesMin: 1},

@@ -68,10 +68,6 @@ type Contender interface {
 	Finish(p world.Proc) (done bool)
 }
 
-// NewContender returns the contender for a range of boundaries. rng makes the choices that hold for the
-// whole step.
-type NewContender func(rng *rand.Rand, start, end []byte) Contender
-
 type contention struct {
 	*Injector
 	contender Contender
@@ -104,10 +100,14 @@ type plannedAction struct {
 	beginsPeriod bool
 }
 
-// RunContention performs the step contention, and leaves it to the caller to heal its last faults. If
-// newContender is nil, the requests are the faults that change a region. It returns the reason why the
-// cluster is unfit for the step, or "".
-func RunContention(p world.Proc, in *Injector, newContender NewContender) (unfit string) {
+// RunContention performs the step contention, and leaves it to the caller to heal its last faults. It
+// returns the reason why the cluster is unfit for the step, or "".
+//
+// newContender returns the contender for a range of boundaries, and rng makes the choices that hold for the
+// whole step. If it is nil, the requests are the faults that change a region.
+func RunContention(
+	p world.Proc, in *Injector, newContender func(rng *rand.Rand, start, end []byte) Contender,
+) (unfit string) {
 	regions := in.Regions()
 	if len(regions) == 0 {
 		return "no region is known"

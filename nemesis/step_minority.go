@@ -72,15 +72,8 @@ func ChooseMinority(p world.Proc, in *Injector, rng *rand.Rand, syncDelay time.D
 	if pds := participatingPDs(t); len(pds)-1 > len(pdsOf(t))/2 && xrand.OneIn(rng, pdMinorityOdds) {
 		options = m.pdFaults(xrand.Pick(rng, pds...), syncDelay)
 	}
-	var choices []minorityOption
-	for _, o := range options {
-		if in.CanInject(o.fault) {
-			choices = append(choices, slices.Repeat([]minorityOption{o}, o.weight)...)
-		}
-	}
-	if len(choices) > 0 {
-		chosen := xrand.Pick(rng, choices...)
-		m.Nodes, m.Fault, m.fault = chosen.nodes, chosen.kind, chosen.fault
+	if possible := xslices.Filter(options, func(o *Minority) bool { return in.CanInject(o.fault) }); len(possible) > 0 {
+		m = xrand.Pick(rng, possible...)
 	}
 	return m, ""
 }
@@ -117,22 +110,20 @@ func hasQuorumWithout(r target.Region, stores []world.NodeID) bool {
 	return !r.Joint && 2*len(without(r.Voters(), stores)) > len(r.Voters())
 }
 
-// minorityOption is a possible minority, with its relative frequency.
-type minorityOption struct {
-	weight int
-	kind   MinorityFault
-	nodes  []world.NodeID
-	fault  Fault
+// options returns copies of m with a fault on some nodes. weight is their number.
+func (m Minority) options(weight int, kind MinorityFault, nodes []world.NodeID, f Fault) []*Minority {
+	m.Nodes, m.Fault, m.fault = nodes, kind, f
+	return slices.Repeat([]*Minority{&m}, weight)
 }
 
 // storeFaults returns the faults that some stores can keep.
-func (m *Minority) storeFaults(stores []world.NodeID, syncDelay time.Duration) (options []minorityOption) {
+func (m *Minority) storeFaults(stores []world.NodeID, syncDelay time.Duration) (options []*Minority) {
 	if len(stores) == 0 {
 		return nil
 	}
 	t := m.in.target
 	add := func(weight int, kind MinorityFault, f Fault) {
-		options = append(options, minorityOption{weight: weight, kind: kind, nodes: stores, fault: f})
+		options = append(options, m.options(weight, kind, stores, f)...)
 	}
 	all := storesOf(t)
 	nodes := selectorOfStores(t, stores)
@@ -169,18 +160,16 @@ func (m *Minority) slowDisks(nodes Selector, syncDelay time.Duration) Fault {
 }
 
 // pdFaults returns the faults that a member of PD can keep. A slow disk is that of the leader instead.
-func (m *Minority) pdFaults(member world.NodeID, syncDelay time.Duration) []minorityOption {
+func (m *Minority) pdFaults(member world.NodeID, syncDelay time.Duration) []*Minority {
 	nodes := []world.NodeID{member}
-	options := []minorityOption{
-		{weight: 1, kind: MinorityDown, nodes: nodes, fault: PowerLoss(m.in.target, member)},
-		{weight: 1, kind: MinorityIsolated, nodes: nodes, fault: Isolation(m.in.target, member)},
-	}
+	options := m.options(1, MinorityDown, nodes, PowerLoss(m.in.target, member))
+	options = append(options, m.options(1, MinorityIsolated, nodes, Isolation(m.in.target, member))...)
 	if t := m.in.target; !has[target.Processes](t) {
 		leader := cmp.Or(pdLeader(t), member)
 		slow := m.slowDisks(selectorOf(t, leader), syncDelay)
 		nodes = []world.NodeID{leader}
 		// With half of this weight, PD's leader resigned because of its disk in under 5% of the runs.
-		options = append(options, minorityOption{weight: 6, kind: MinoritySlowDisk, nodes: nodes, fault: slow})
+		options = append(options, m.options(6, MinoritySlowDisk, nodes, slow)...)
 	}
 	return options
 }
@@ -188,10 +177,7 @@ func (m *Minority) pdFaults(member world.NodeID, syncDelay time.Duration) []mino
 // keepDown returns the fault that keeps stores down. It spares the unsynced writes of a process,
 // whose loss is a test of durability and not of availability.
 func keepDown(t target.Target, stores Selector) Fault {
-	if has[target.Processes](t) {
-		return killProcess{Nodes: stores}
-	}
-	return Kill{Nodes: stores}
+	return Kill{Nodes: stores, Process: has[target.Processes](t)}
 }
 
 // Describe returns a clause such as "n2 was paused".

@@ -341,7 +341,7 @@ func (row *faultRow) resolvedFault() Fault {
 
 // length returns the time from the return of apply until the fault is due to be healed.
 func (row *faultRow) length() time.Duration {
-	if _, isHold := unwrapWhen(row.Fault).(HoldGoroutine); isHold {
+	if traitsOf(row.Fault)&waitsWithinDuration != 0 {
 		return max(0, row.For-time.Duration(row.snapshot().WaitedS*float64(time.Second)))
 	}
 	return row.For

@@ -197,6 +197,11 @@ type transferPDFault struct {
 	DropRequest bool
 }
 
+// Parts implements fault.Composite.
+func (f transferPDFault) Parts() []Fault {
+	return PartsIf(f.DropRequest, pdPartition(everyPDMember, true /* fromOthers */, 0 /* stores */))
+}
+
 // transferCutDuration is how long transferPDFault.DropRequest drops the leader's messages. It is
 // about one election timeout.
 const transferCutDuration = 400 * time.Millisecond

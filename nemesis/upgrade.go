@@ -91,6 +91,9 @@ type upgradeFault struct {
 	How ending
 }
 
+// Parts implements fault.Composite.
+func (f upgradeFault) Parts() []Fault { return PartsIf(f.How != endGracefully, Blackout()) }
+
 // upgradeWait bounds the wait for the nodes that hold up a rollout, at the pace of a simulated
 // system.
 const upgradeWait = 2 * simElectionTime
