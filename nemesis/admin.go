@@ -40,7 +40,7 @@ var targetedCommands = Variant{
 	}},
 	// A pause forces an election, or makes a follower need a snapshot. A kill would not suit a
 	// server that keeps its data in memory.
-	cause: func(*generator, Fault) string { return pauses.Name },
+	cause: func(*Dice, Fault) string { return pauses.Name },
 	lasts: true,
 }
 
@@ -104,22 +104,22 @@ func (f adminCommand) Inject(s *Scope) (Evidence, error) {
 	return withEffect("ran %s on %s", f.What, s.Names(done)).onlyIf(len(done) > 0).merge(outcome), errs
 }
 
-func randomTargetedCommand(g *generator) Fault {
-	what := xrand.Pick(g.rng, capability[target.AdminCommands](g.opts.target).AdminCommands()...)
-	event := xrand.Pick(g.rng, target.AtRestart, target.AtElection, target.AtSnapshot, target.AtRandom)
+func randomTargetedCommand(d *Dice) Fault {
+	what := xrand.Pick(d.rng, capability[target.AdminCommands](d.opts.target).AdminCommands()...)
+	event := xrand.Pick(d.rng, target.AtRestart, target.AtElection, target.AtSnapshot, target.AtRandom)
 	return adminCommandAt{What: what, Nodes: everyStore, Event: event}
 }
 
 // randomAdminCommand usually selects a single node, as an operator would.
-func randomAdminCommand(g *generator) Fault {
-	all := capability[target.AdminCommands](g.opts.target).AdminCommands()
-	f := adminCommand{What: xrand.Pick(g.rng, all...), Nodes: g.store()}
+func randomAdminCommand(d *Dice) Fault {
+	all := capability[target.AdminCommands](d.opts.target).AdminCommands()
+	f := adminCommand{What: xrand.Pick(d.rng, all...), Nodes: d.store()}
 
-	switch g.rng.IntN(4) {
+	switch d.rng.IntN(4) {
 	case 0:
 		f.Nodes = everyStore
 	case 1:
-		f.Nodes = g.leader()
+		f.Nodes = d.leader()
 	}
 	return f
 }

@@ -172,6 +172,6 @@ func splitMix64(state uint64) func(n int) int {
 
 const generatedBurstMax = 32
 
-func randomPDOperatorBurst(g *generator) Fault {
-	return pdOperatorBurst{Orders: g.between(1, generatedBurstMax), Pick: uint64(g.rng.Uint32())}
+func randomPDOperatorBurst(d *Dice) Fault {
+	return pdOperatorBurst{Orders: d.between(1, generatedBurstMax), Pick: uint64(d.rng.Uint32())}
 }

@@ -150,14 +150,14 @@ func shrink(s *Scope, before target.Region) (Evidence, error) {
 
 // randomConfChange sets only the indexes that the kind uses, because the text form omits the
 // others.
-func randomConfChange(g *generator) Fault {
-	kind := xrand.Pick(g.rng, AddReplica, RemoveReplica, ShrinkRegion)
-	f := ConfChange{Kind: kind, Region: g.region()}
+func randomConfChange(d *Dice) Fault {
+	kind := xrand.Pick(d.rng, AddReplica, RemoveReplica, ShrinkRegion)
+	f := ConfChange{Kind: kind, Region: d.region()}
 	if f.Kind == RemoveReplica {
-		f.From = g.ordinal()
+		f.From = d.ordinal()
 	}
 	if f.Kind == AddReplica {
-		f.To = g.ordinal()
+		f.To = d.ordinal()
 	}
 	return f
 }
@@ -369,9 +369,9 @@ func (f learnerFault) Inject(s *Scope) (Evidence, error) {
 	return evidence, err
 }
 
-func randomLearner(g *generator) Fault {
-	end := xrand.Pick(g.rng, learnerStays, learnerRemoved, learnerPromoted, learnerDemoted)
-	return learnerFault{Region: g.region(), On: g.ordinal(), End: end}
+func randomLearner(d *Dice) Fault {
+	end := xrand.Pick(d.rng, learnerStays, learnerRemoved, learnerPromoted, learnerDemoted)
+	return learnerFault{Region: d.region(), On: d.ordinal(), End: end}
 }
 
 var jointChanges = Variant{
@@ -588,14 +588,14 @@ func leaveAllJoints(p world.Proc, t target.Target) (Evidence, error) {
 // jointSwapsMax bounds the generated swaps. A region with three replicas on five stores allows two.
 const jointSwapsMax = 2
 
-func randomJoint(g *generator) Fault {
+func randomJoint(d *Dice) Fault {
 	f := jointFault{
-		Region: g.region(),
-		From:   g.ordinal(),
-		To:     g.ordinal(),
-		Swaps:  1 + g.rng.Uint64N(jointSwapsMax),
+		Region: d.region(),
+		From:   d.ordinal(),
+		To:     d.ordinal(),
+		Swaps:  1 + d.rng.Uint64N(jointSwapsMax),
 	}
-	f.Explicit = xrand.OneIn(g.rng, 2)
-	f.Kill = xrand.OneIn(g.rng, 3) && g.downMax() > 0
+	f.Explicit = xrand.OneIn(d.rng, 2)
+	f.Kill = xrand.OneIn(d.rng, 3) && d.downMax() > 0
 	return f
 }

@@ -101,12 +101,12 @@ func (f replaceFault) move(s *Scope, region uint64, from, to world.NodeID) error
 	return changePeer(s, region, from, target.Drop)
 }
 
-func randomReplace(g *generator) Fault {
-	if xrand.OneIn(g.rng, 4) {
-		return ConfChange{Kind: ReplaceReplica, Region: g.region(), From: g.ordinal(), To: g.ordinal()}
+func randomReplace(d *Dice) Fault {
+	if xrand.OneIn(d.rng, 4) {
+		return ConfChange{Kind: ReplaceReplica, Region: d.region(), From: d.ordinal(), To: d.ordinal()}
 	}
-	f := replaceFault{Region: g.region(), From: g.ordinal(), To: g.ordinal()}
-	f.Joint = xrand.OneIn(g.rng, 2)
+	f := replaceFault{Region: d.region(), From: d.ordinal(), To: d.ordinal()}
+	f.Joint = xrand.OneIn(d.rng, 2)
 	return f
 }
 
@@ -221,8 +221,8 @@ func describeMove(m target.Move, t target.Target) phrase.Text {
 
 // randomMove holds each step for up to an election time. Short holds suffice for requests, and long ones
 // let a failover happen between two steps.
-func randomMove(g *generator) Fault {
-	shortest, _ := g.electionRange()
-	hold := g.logUniform(shortest, g.election())
-	return moveFault{Region: g.region(), Pick: g.ordinal(), To: g.ordinal(), Hold: hold}
+func randomMove(d *Dice) Fault {
+	shortest, _ := d.electionRange()
+	hold := d.logUniform(shortest, d.election())
+	return moveFault{Region: d.region(), Pick: d.ordinal(), To: d.ordinal(), Hold: hold}
 }

@@ -208,29 +208,29 @@ func ordinalOrLast(n uint64, last bool) uint64 {
 
 // randomBitRot often corrupts a leader, whose data is read most often, and the first or last record
 // or block, where code has edge cases.
-func randomBitRot(g *generator) Fault {
-	if g.opts.supports(needDataFaults) {
-		return randomFileDamage(g)
+func randomBitRot(d *Dice) Fault {
+	if d.opts.supports(needDataFaults) {
+		return randomFileDamage(d)
 	}
-	end := g.randomExtremity()
-	if xrand.OneIn(g.rng, 4) {
-		f := corruptLog{Nodes: g.store(), Last: end == lastEnd}
+	end := d.randomExtremity()
+	if xrand.OneIn(d.rng, 4) {
+		f := corruptLog{Nodes: d.store(), Last: end == lastEnd}
 		if end != firstEnd {
-			f.Record = g.rng.Uint64N(logRecordOrdinalLimit)
+			f.Record = d.rng.Uint64N(logRecordOrdinalLimit)
 		}
 		return f
 	}
-	f := bitRotFault{Nodes: g.leader(), Last: end == lastEnd}
+	f := bitRotFault{Nodes: d.leader(), Last: end == lastEnd}
 	if !f.Last {
-		use := g.rng.IntN(3)
+		use := d.rng.IntN(3)
 		f.Sent = use == 1
 		f.Merged = use == 2
 	}
 	if end == noEnd {
-		f.Block = g.ordinal()
+		f.Block = d.ordinal()
 	}
-	if xrand.OneIn(g.rng, 2) {
-		f.Nodes = g.store()
+	if xrand.OneIn(d.rng, 2) {
+		f.Nodes = d.store()
 	}
 	return f
 }

@@ -78,10 +78,10 @@ func selectNodeToImpair(s *Scope, sel Selector) world.NodeID {
 // choiceLimit is the exclusive upper bound on generated values of damageFile.Choice.
 const choiceLimit = 1 << 20
 
-func randomFileDamage(g *generator) Fault {
+func randomFileDamage(d *Dice) Fault {
 	return damageFile{
-		Nodes:  g.leaderOrStore(2),
-		How:    xrand.Pick(g.rng, target.FlipBit, target.TruncateFile, target.ZeroBlock),
-		Choice: g.rng.Uint64N(choiceLimit),
+		Nodes:  d.leaderOrStore(2),
+		How:    xrand.Pick(d.rng, target.FlipBit, target.TruncateFile, target.ZeroBlock),
+		Choice: d.rng.Uint64N(choiceLimit),
 	}
 }

@@ -249,14 +249,14 @@ func departedStores(t target.Target) []world.NodeID {
 	return append(onlyLost, decommissioned...)
 }
 
-func randomWipe(g *generator) Fault {
-	if g.opts.supports(needDataFaults) {
-		return damageFile{Nodes: g.leaderOrStore(2), How: xrand.Pick(g.rng, target.WipeInPlace, target.LoseDisk)}
+func randomWipe(d *Dice) Fault {
+	if d.opts.supports(needDataFaults) {
+		return damageFile{Nodes: d.leaderOrStore(2), How: xrand.Pick(d.rng, target.WipeInPlace, target.LoseDisk)}
 	}
 
-	store := g.store()
-	kind := g.rng.IntN(3) // blank, dead or plain, with equal probability
-	return Wipe{Nodes: g.maybeLeader(3, store), Blank: kind == 0, Dead: kind == 1}
+	store := d.store()
+	kind := d.rng.IntN(3) // blank, dead or plain, with equal probability
+	return Wipe{Nodes: d.maybeLeader(3, store), Blank: kind == 0, Dead: kind == 1}
 }
 
 var pdWipes = Variant{
@@ -297,6 +297,6 @@ func (f wipePD) Inject(s *Scope) (Evidence, error) {
 	return Evidence{TookEffect: err == nil, Text: s.Name(nodes[0]) + " lost its disk"}, err
 }
 
-func randomPDWipe(g *generator) Fault {
-	return wipePD{Nodes: g.pdMember()}
+func randomPDWipe(d *Dice) Fault {
+	return wipePD{Nodes: d.pdMember()}
 }

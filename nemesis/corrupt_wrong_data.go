@@ -17,8 +17,8 @@ var wrongDisks = Variant{
 	storesMin: 2,
 	traits:    takesStore,
 	needs:     []requirement{needDiskDamage},
-	generate: func(g *generator) Fault {
-		return wrongDisk{Nodes: g.store(), Older: xrand.OneIn(g.rng, 2)}
+	generate: func(d *Dice) Fault {
+		return wrongDisk{Nodes: d.store(), Older: xrand.OneIn(d.rng, 2)}
 	},
 	forms: []form{
 		{

@@ -21,7 +21,7 @@ var failpointFaults = Variant{
 	lasts:     true,
 	needs:     []requirement{needFailpoints},
 	generate:  randomCrashAt,
-	cause:     func(_ *generator, f Fault) string { return causeOfFailpoint(f.(crashAt).Point) },
+	cause:     func(_ *Dice, f Fault) string { return causeOfFailpoint(f.(crashAt).Point) },
 	forms: []form{
 		{
 			text:      "crash-at {Point} {Nodes} [skip({Skip})] [process]",
@@ -208,13 +208,13 @@ const (
 
 // chooseAct chooses a failpoint's action. Power loss is the most frequent, because it finds the
 // most bugs.
-func (g *generator) chooseAct(f *crashAt) {
-	switch choose(g, weighted(4, target.ActCrash), weighted(1, target.ActDelay), weighted(1, target.ActError)) {
+func (d *Dice) chooseAct(f *crashAt) {
+	switch choose(d, weighted(4, target.ActCrash), weighted(1, target.ActDelay), weighted(1, target.ActError)) {
 	case target.ActDelay:
-		f.Act = target.Act{Kind: target.ActDelay, By: min(delayMax, g.logUniform(g.scaleRange(stallMin, stallMax)))}
+		f.Act = target.Act{Kind: target.ActDelay, By: min(delayMax, d.logUniform(d.scaleRange(stallMin, stallMax)))}
 	case target.ActError:
-		if n := len(g.opts.ErrorPoints); n > 0 {
-			f.Point = g.opts.ErrorPoints[g.rng.IntN(n)]
+		if n := len(d.opts.ErrorPoints); n > 0 {
+			f.Point = d.opts.ErrorPoints[d.rng.IntN(n)]
 			f.Act = target.Act{Kind: target.ActError}
 		}
 	}
@@ -223,38 +223,38 @@ func (g *generator) chooseAct(f *crashAt) {
 // randomServerPoints arms all, half or a quarter of a real server's failpoints. Most of them are
 // reached only during a snapshot, a compaction or the like, so arming one at a time would waste
 // runs.
-func (g *generator) randomServerPoints() Fault {
-	allPoints := ^uint64(0) >> max(0, 64-len(failpointsOf(g.opts.target)))
-	f := crashAt{Points: allPoints, Nodes: g.store()}
-	for range g.rng.IntN(3) { // each round drops about half of the points, but never all
-		f.Points = cmp.Or(f.Points&g.rng.Uint64(), f.Points)
+func (d *Dice) randomServerPoints() Fault {
+	allPoints := ^uint64(0) >> max(0, 64-len(failpointsOf(d.opts.target)))
+	f := crashAt{Points: allPoints, Nodes: d.store()}
+	for range d.rng.IntN(3) { // each round drops about half of the points, but never all
+		f.Points = cmp.Or(f.Points&d.rng.Uint64(), f.Points)
 	}
-	if xrand.OneIn(g.rng, 2) { // only some store will receive a snapshot, for example
+	if xrand.OneIn(d.rng, 2) { // only some store will receive a snapshot, for example
 		f.Nodes = everyStore
 	}
-	if xrand.OneIn(g.rng, 2) {
-		f.Process = xrand.OneIn(g.rng, 2)
-		f.Rare = g.logUniform(g.election()/4, 2*g.election())
+	if xrand.OneIn(d.rng, 2) {
+		f.Process = xrand.OneIn(d.rng, 2)
+		f.Rare = d.logUniform(d.election()/4, 2*d.election())
 		return f
 	}
 	// With a shorter Rare, the frequent failpoints would stall the store permanently.
 	f.Kind = target.ActDelay
-	f.By = min(delayMax, g.logUniform(g.election()/8, g.election()))
-	f.Rare = g.logUniform(f.By/2, 4*f.By)
+	f.By = min(delayMax, d.logUniform(d.election()/8, d.election()))
+	f.Rare = d.logUniform(f.By/2, 4*f.By)
 	return f
 }
 
 // randomCrashAt arms a set of a real server's failpoints, or a single failpoint of a simulated
 // store.
-func randomCrashAt(g *generator) Fault {
-	if g.opts.supports(needServerFailpoints) {
-		return g.randomServerPoints()
+func randomCrashAt(d *Dice) Fault {
+	if d.opts.supports(needServerFailpoints) {
+		return d.randomServerPoints()
 	}
-	f := crashAt{Point: xrand.Pick(g.rng, g.opts.CrashPoints...), Nodes: g.store()}
-	g.chooseAct(&f)
-	switch g.rng.IntN(4) {
+	f := crashAt{Point: xrand.Pick(d.rng, d.opts.CrashPoints...), Nodes: d.store()}
+	d.chooseAct(&f)
+	switch d.rng.IntN(4) {
 	case 0:
-		f.Nodes = g.leader()
+		f.Nodes = d.leader()
 	case 1, 2:
 		// Many failpoints are rarely reached, so arming all stores is more likely to hit.
 		f.Nodes = everyStore

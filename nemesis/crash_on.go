@@ -68,11 +68,11 @@ func (f CrashOn) Inject(s *Scope) (Evidence, error) {
 	return Evidence{}, nil
 }
 
-func randomCrashOn(g *generator) Fault {
-	if g.hasSimulatedDisks() {
-		return g.randomFileCrashes()
+func randomCrashOn(d *Dice) Fault {
+	if d.hasSimulatedDisks() {
+		return d.randomFileCrashes()
 	}
-	event := choose(g,
+	event := choose(d,
 		// These events occur in every server and every run, or the fault causes them.
 		weighted(3, target.OnSync),
 		weighted(3, target.OnFileOp),
@@ -82,12 +82,12 @@ func randomCrashOn(g *generator) Fault {
 		weighted(1, target.OnSnapshot),
 		weighted(1, target.OnNewLeader),
 	)
-	f := CrashOn{Event: event, Process: xrand.OneIn(g.rng, 2)}
-	f.Nodes = g.store()
+	f := CrashOn{Event: event, Process: xrand.OneIn(d.rng, 2)}
+	f.Nodes = d.store()
 	if f.Event == target.OnNewLeader {
 		f.Nodes = everyStore // any store may win the next election
 	} else {
-		f.Nodes = g.maybeLeader(3, f.Nodes)
+		f.Nodes = d.maybeLeader(3, f.Nodes)
 	}
 	return f
 }
@@ -119,9 +119,9 @@ func (g *generator) fileCrashes(enabled []Variant) Schedule {
 }
 
 // randomFileCrashes returns a fault that crashes all stores of a simulated system.
-func (g *generator) randomFileCrashes() CrashOn {
-	f := CrashOn{Event: target.OnSnapshot, Nodes: everyStore, Process: xrand.OneIn(g.rng, processCrashOdds)}
-	if xrand.OneIn(g.rng, fileCrashOdds) {
+func (d *Dice) randomFileCrashes() CrashOn {
+	f := CrashOn{Event: target.OnSnapshot, Nodes: everyStore, Process: xrand.OneIn(d.rng, processCrashOdds)}
+	if xrand.OneIn(d.rng, fileCrashOdds) {
 		f.Event = target.OnFileOp
 	}
 	return f

@@ -319,47 +319,47 @@ const (
 
 // randomDeposedLeader chooses among the forms. The one that restarts the followers also
 // replaces isolatedNewVoter if no store can take another replica.
-func randomDeposedLeader(g *generator) Fault {
+func randomDeposedLeader(d *Dice) Fault {
 	// In workloads with read-only clients, those are the first clients.
-	someOfFirstTwoClients := func() uint64 { return 1 + g.rng.Uint64N(0b11) }
+	someOfFirstTwoClients := func() uint64 { return 1 + d.rng.Uint64N(0b11) }
 
 	restarting := func() Fault {
-		f := deposedLeader{Region: g.region()}
-		f.After = g.logUniform(g.scaleRange(deposedAfterMin, deposedAfterMax))
-		f.Clients = g.mask(g.opts.Clients)
-		if !xrand.OneIn(g.rng, 4) {
+		f := deposedLeader{Region: d.region()}
+		f.After = d.logUniform(d.scaleRange(deposedAfterMin, deposedAfterMax))
+		f.Clients = d.mask(d.opts.Clients)
+		if !xrand.OneIn(d.rng, 4) {
 			f.Clients = someOfFirstTwoClients()
 		}
 		return f
 	}
-	transfer := func() Fault { return deposedLeader{Region: g.region(), Transfer: true} }
-	merge := func() Fault { return deposedLeader{Region: g.region(), Merge: true, Right: xrand.OneIn(g.rng, 2)} }
+	transfer := func() Fault { return deposedLeader{Region: d.region(), Transfer: true} }
+	merge := func() Fault { return deposedLeader{Region: d.region(), Merge: true, Right: xrand.OneIn(d.rng, 2)} }
 	late := func() Fault {
-		delay := g.logUniform(g.scaleRange(deposedLateMin, deposedLateMax))
-		return deposedLeader{Region: g.region(), Late: delay, After: delay, Clients: someOfFirstTwoClients()}
+		delay := d.logUniform(d.scaleRange(deposedLateMin, deposedLateMax))
+		return deposedLeader{Region: d.region(), Late: delay, After: delay, Clients: someOfFirstTwoClients()}
 	}
 	newcomer := func() Fault {
-		if g.opts.FullyReplicated {
+		if d.opts.FullyReplicated {
 			return restarting()
 		}
-		return isolatedNewVoter{Region: g.region()}
+		return isolatedNewVoter{Region: d.region()}
 	}
 	tail := func() Fault {
-		f := divergentLog{Region: g.region(), Clients: g.mask(g.opts.Clients), After: deposedTailMax}
-		f.Campaigns = g.opts.supports(needHeldMessages) && xrand.OneIn(g.rng, 2)
+		f := divergentLog{Region: d.region(), Clients: d.mask(d.opts.Clients), After: deposedTailMax}
+		f.Campaigns = d.opts.supports(needHeldMessages) && xrand.OneIn(d.rng, 2)
 		if !f.Campaigns {
-			f.After = g.logUniform(deposedTailMin, deposedTailMax)
+			f.After = d.logUniform(deposedTailMin, deposedTailMax)
 		}
 		return f
 	}
 	missedMerge := func() Fault {
-		f := deposedLeader{Region: g.region(), Merge: true, Right: xrand.OneIn(g.rng, 2)}
-		f.After = g.logUniform(g.scaleRange(followerIsolationMin, followerIsolationMax))
-		f.Long = xrand.OneIn(g.rng, 2)
+		f := deposedLeader{Region: d.region(), Merge: true, Right: xrand.OneIn(d.rng, 2)}
+		f.After = d.logUniform(d.scaleRange(followerIsolationMin, followerIsolationMax))
+		f.Long = xrand.OneIn(d.rng, 2)
 		return f
 	}
-	removal := func() Fault { return inheritedRemoval{Region: g.region(), On: g.ordinal()} }
-	generate := xrand.Pick(g.rng, restarting, transfer, merge, late, newcomer, tail, missedMerge, removal)
+	removal := func() Fault { return inheritedRemoval{Region: d.region(), On: d.ordinal()} }
+	generate := xrand.Pick(d.rng, restarting, transfer, merge, late, newcomer, tail, missedMerge, removal)
 	return generate()
 }
 

@@ -190,7 +190,7 @@ func (f delayedLeader) startDelay() time.Duration {
 }
 
 // fit implements delayedFault. It drops rounds until they fit, but always keeps one.
-func (f delayedLeader) fit(_ *generator, room time.Duration) (Fault, bool) {
+func (f delayedLeader) fit(_ *Dice, room time.Duration) (Fault, bool) {
 	for f.Times > 1 && f.startDelay()+f.round() > room {
 		f.Times--
 	}
@@ -209,21 +209,21 @@ const (
 // randomDelayedLeader usually chooses delays at the edge of the shortest election timeout, which is
 // half of the election time. The first responses then arrive just before the leader would step down,
 // and the others after the election but before the news of it. Arbitrary delays rarely do both.
-func randomDelayedLeader(g *generator) Fault {
-	f := delayedLeader{Times: 1 + g.rng.Uint64N(delayRoundsMixed)}
-	if g.singleVariant {
+func randomDelayedLeader(d *Dice) Fault {
+	f := delayedLeader{Times: 1 + d.rng.Uint64N(delayRoundsMixed)}
+	if d.singleVariant {
 		// No other fault is waiting, so avoid the gaps between separate faults.
 		f.Times = delayRoundsAlone
 	}
-	if xrand.OneIn(g.rng, freeDelaysOdds) {
-		f.First = g.aroundElection()
-		f.Others = f.First + g.aroundElection()
-		f.Heard = g.logUniform(g.election(), aboveElection*g.election())
+	if xrand.OneIn(d.rng, freeDelaysOdds) {
+		f.First = d.aroundElection()
+		f.Others = f.First + d.aroundElection()
+		f.Heard = d.logUniform(d.election(), aboveElection*d.election())
 		return f
 	}
-	timeout := g.election() / 2
-	f.First = g.logUniform(timeout*5/6, timeout)
-	f.Others = f.First + g.logUniform(timeout/2, timeout*3/4)
-	f.Heard = g.logUniform(3*timeout, 4*timeout)
+	timeout := d.election() / 2
+	f.First = d.logUniform(timeout*5/6, timeout)
+	f.Others = f.First + d.logUniform(timeout/2, timeout*3/4)
+	f.Heard = d.logUniform(3*timeout, 4*timeout)
 	return f
 }

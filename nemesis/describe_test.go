@@ -8,14 +8,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
-
-	"ordeal/internal/xslices"
-	"ordeal/world"
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
+	"ordeal/world"
 )
 
 func TestRecordsNameTheirChoices(t *testing.T) {
@@ -60,12 +58,13 @@ var unnamed = regexp.MustCompile(`\b(a region|(a|one|some) nodes?( |$|,)|a major
 // TestStepsOfAllFamilies describes each usage of each family before and after its injection.
 func TestStepsOfAllFamilies(t *testing.T) {
 	t.Parallel()
-	g := newGenerator(rand.New(rand.NewPCG(1, 1)), All(), time.Minute, 5, Options{})
-	for _, forms := range formsOf {
-		for _, m := range forms {
+	types := map[reflect.Type]bool{}
+	for _, variant := range append(slices.Clip(allVariants), conditions) {
+		for _, m := range variant.forms {
+			types[reflect.TypeOf(m.prototype)] = true
 			require.NotEmpty(t, m.step, m.text)
-			for _, v := range g.plainFaults(m, m.newFault(), m.parts) {
-				title, description := Describe(newFakeWithPD(), v.Interface().(Fault))
+			for _, f := range m.PlainFaults(simElectionTime/2, Split{}) {
+				title, description := Describe(newFakeWithPD(), f)
 				require.NotRegexp(t, scheduleSyntax, title, m.text)
 				require.NotRegexp(t, scheduleSyntax, description, m.text)
 			}
@@ -91,7 +90,7 @@ func TestStepsOfAllFamilies(t *testing.T) {
 			}
 		}
 	}
-	require.Greater(t, len(injected), len(formsOf)/2, "the fake target must support most faults")
+	require.Greater(t, len(injected), len(types)/2, "the fake target must support most faults")
 }
 
 // renamedFake is a target whose stores are called n1, n2 and so on, and whose service is called meta.

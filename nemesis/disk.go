@@ -148,25 +148,25 @@ const diskPDOdds = 4
 
 // randomDisk returns a random disk fault. It picks one that makes the node exit only if the cluster
 // has a store to spare, or has only one store.
-func randomDisk(g *generator) Fault {
-	nodes := g.randomNodeSelector(diskPDOdds)
+func randomDisk(d *Dice) Fault {
+	nodes := d.randomNodeSelector(diskPDOdds)
 	kinds := []world.DiskFault{{Slow: fsyncMin}, {Stalls: true}, {Low: true}}
-	if g.stoppedMax() != 0 {
+	if d.stoppedMax() != 0 {
 		kinds = append(kinds,
 			world.DiskFault{Fails: true},
 			world.DiskFault{Full: true},
 			world.DiskFault{Unreadable: true},
 			world.DiskFault{NoDescriptors: true},
 		)
-		if g.opts.supports(needProcesses) {
+		if d.opts.supports(needProcesses) {
 			kinds = append(kinds, world.DiskFault{Fails: true, KeepsFailing: true})
 		}
 	}
-	f := diskFault{Nodes: nodes, DiskFault: xrand.Pick(g.rng, kinds...)}
+	f := diskFault{Nodes: nodes, DiskFault: xrand.Pick(d.rng, kinds...)}
 	if f.Slow > 0 {
-		f.Slow = g.logUniform(fsyncMin, g.pace.scale(fsyncMax))
-		if g.opts.supports(needDelayPatterns) {
-			f.DiskFault = randomDelays(g.rng, f.Slow, g.pace.scale(fsyncMax))
+		f.Slow = d.logUniform(fsyncMin, d.pace.scale(fsyncMax))
+		if d.opts.supports(needDelayPatterns) {
+			f.DiskFault = randomDelays(d.rng, f.Slow, d.pace.scale(fsyncMax))
 		}
 	}
 	return f
@@ -197,7 +197,7 @@ var fileErrors = Variant{
 	About:     "single file operations fail with EIO or ENOSPC",
 	storesMin: 1,
 	needs:     []requirement{needFileErrors},
-	generate:  func(*generator) Fault { return fileErrorFault{Nodes: everyStore} },
+	generate:  func(*Dice) Fault { return fileErrorFault{Nodes: everyStore} },
 	lasts:     true,
 	forms: []form{{
 		text:      "file-error {Nodes:nodes}",

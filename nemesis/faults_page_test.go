@@ -3,7 +3,6 @@ package nemesis
 import (
 	"flag"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -20,7 +19,7 @@ func TestFaultsPage(t *testing.T) {
 	t.Parallel()
 	var overview, sections strings.Builder
 	overview.WriteString("| variant | effect | built-in store | other servers |\n|-|-|-|-|\n")
-	for _, f := range allFamilies {
+	for _, f := range Families {
 		sections.WriteString("\n### " + f.Name + "\n")
 		for _, v := range f.Variants {
 			store, server := supportOf(t, v)
@@ -175,7 +174,7 @@ func formList(t *testing.T, v Variant) (section string) {
 		section = "\n"
 	}
 	for _, m := range v.forms {
-		section += "- `" + usage(reflect.TypeOf(m.prototype), m.parts) + "`\\\n"
+		section += "- `" + m.Syntax() + "`\\\n"
 		section += testutil.Wrap(testutil.Sentence(m.about)+formNote(t, v, m), "  ")
 	}
 	return section
@@ -211,19 +210,4 @@ func commonNeeds(t *testing.T, v Variant) []string {
 		}
 	}
 	return nil
-}
-
-// usage formats a form's syntax for the documentation.
-func usage(of reflect.Type, parts []formToken) (text string) {
-	for _, p := range parts {
-		switch {
-		case p.group != nil:
-			text += "[" + usage(of, p.group) + "]"
-		case p.field == nil:
-			text += p.text
-		default:
-			text += placeholder(of, p)
-		}
-	}
-	return text
 }

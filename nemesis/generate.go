@@ -38,17 +38,9 @@ const (
 )
 
 type generator struct {
-	rng *rand.Rand
+	*Dice
 	// selection bounds the faults; see allows.
 	selection Selection
-	// stores is the number of stores at the start of the run.
-	stores int
-	// opts has its defaults filled in.
-	opts Options
-	// pace is the target's time scale.
-	pace timeScale
-	// end is the time by which all faults end.
-	end time.Duration
 	// episodeEnd is the end of the current episode. No fault of the episode starts later.
 	episodeEnd time.Duration
 	// heldUntil is the end of the latest round with a hold, which delays the next episode.
@@ -57,15 +49,6 @@ type generator struct {
 	episodeEntriesMax int
 	// quiet is the length of the quiet period at the end of the chaos phase.
 	quiet time.Duration
-	// singleVariant is set if independent faults come from only one variant.
-	singleVariant bool
-	// focus selects the region that most faults target, if any.
-	focus extremity
-	// pinned, if set, is the result of store and leader. It lets faultOn aim any fault at one
-	// store.
-	pinned Selector
-	// pinnedRegion, if not nil, is the result of region. It aims all faults of a race at one region.
-	pinnedRegion *uint64
 	// timedEntries holds the entries so far that have a duration. New entries must be compatible
 	// with those that they overlap.
 	timedEntries []Entry
@@ -162,17 +145,14 @@ func newGenerator(rng *rand.Rand, selection Selection, duration time.Duration, s
 	pace := timeScaleOf(opts.target)
 	quiet := min(duration/quietShare, pace.scale(quietMax))
 	g := &generator{
-		rng:               rng,
+		Dice:              &Dice{rng: rng, stores: stores, opts: opts, pace: pace, end: duration - quiet},
 		selection:         selection,
-		stores:            stores,
-		opts:              opts,
-		pace:              pace,
-		end:               duration - quiet,
 		episodeEnd:        duration - quiet,
 		episodeEntriesMax: expectedEntriesMax,
 		quiet:             quiet,
 	}
-	if g.isLongRun() { // its last faults mostly end long before their limits
+	g.IsSelected = func(v Variant) bool { return g.selection.has(v) } // withCause extends the selection
+	if g.isLongRun() {                                                // its last faults mostly end long before their limits
 		g.quiet = g.election()
 		g.end, g.episodeEnd = duration-g.quiet, duration-g.quiet
 	}

@@ -32,20 +32,20 @@ func (g *generator) withConditions(variants []Variant) []Variant {
 
 // randomWhen returns a random conditional fault. It does not restrict the condition to one region,
 // because a particular region would rarely reach the state in time.
-func randomWhen(g *generator) Fault {
-	if g.opts.supports(needServerStates) {
-		c := g.serverCondition(g.randomState().State)
-		return When{Cond: c, Fault: g.serverInterruption(g.roleAt(c))}
+func randomWhen(d *Dice) Fault {
+	if d.opts.supports(needServerStates) {
+		c := d.serverCondition(d.randomState().State)
+		return When{Cond: c, Fault: d.serverInterruption(d.roleAt(c))}
 	}
-	f := When{Fault: g.triggeredFault()}
-	points := len(g.opts.CrashPoints)
-	if points > 0 && xrand.OneIn(g.rng, 4) && !armsFailpoint(f.Fault) {
-		f.Cond = target.Condition{State: g.opts.CrashPoints[g.rng.IntN(points)], AtFailpoint: true}
+	f := When{Fault: d.triggeredFault()}
+	points := len(d.opts.CrashPoints)
+	if points > 0 && xrand.OneIn(d.rng, 4) && !armsFailpoint(f.Fault) {
+		f.Cond = target.Condition{State: d.opts.CrashPoints[d.rng.IntN(points)], AtFailpoint: true}
 		return f
 	}
-	f.Cond = target.Condition{State: g.randomState().State}
-	if strings.HasPrefix(f.Cond.State, pdStatePrefix) && !xrand.OneIn(g.rng, 4) {
-		f.Fault = Kill{Nodes: g.pdMembers()}
+	f.Cond = target.Condition{State: d.randomState().State}
+	if strings.HasPrefix(f.Cond.State, pdStatePrefix) && !xrand.OneIn(d.rng, 4) {
+		f.Fault = Kill{Nodes: d.pdMembers()}
 	}
 	return f
 }
@@ -55,60 +55,60 @@ func randomWhen(g *generator) Fault {
 const pdStatePrefix = "pd-"
 
 // causeOfState returns the variant that causes the condition a fault waits for.
-func causeOfState(g *generator, fault Fault) string {
+func causeOfState(d *Dice, fault Fault) string {
 	f := fault.(When)
 	if f.Cond.AtFailpoint {
 		return causeOfFailpoint(f.Cond.State)
 	}
 	if f.Cond.State == target.AnyState {
-		return g.randomState().By
+		return d.randomState().By
 	}
-	ways := xslices.Filter(g.opts.States, func(s target.TriggerState) bool { return s.State == f.Cond.State })
-	return xrand.Pick(g.rng, ways...).By
+	ways := xslices.Filter(d.opts.States, func(s target.TriggerState) bool { return s.State == f.Cond.State })
+	return xrand.Pick(d.rng, ways...).By
 }
 
 // triggeredFault generates the fault to inject when a condition becomes true, usually on a store
 // involved in the match.
-func (g *generator) triggeredFault() Fault {
-	near := g.rng.Uint64N(2) // the matched region or the next one, which may be involved
+func (d *Dice) triggeredFault() Fault {
+	near := d.rng.Uint64N(2) // the matched region or the next one, which may be involved
 	kill := func() Fault {
-		if g.downMax() == 0 || xrand.OneIn(g.rng, 8) {
+		if d.downMax() == 0 || xrand.OneIn(d.rng, 8) {
 			return Kill{Nodes: everyStore}
 		}
-		return Kill{Nodes: g.relatedStore()}
+		return Kill{Nodes: d.relatedStore()}
 	}
 	partition := func() Fault {
-		f := Partition{First: g.relatedStore(), Second: rest, Clients: SideBoth}
-		f.OneWay = xrand.OneIn(g.rng, 4)
-		f.PD = xrand.Pick(g.rng, SideOut, SideIn, SideBoth)
+		f := Partition{First: d.relatedStore(), Second: rest, Clients: SideBoth}
+		f.OneWay = xrand.OneIn(d.rng, 4)
+		f.PD = xrand.Pick(d.rng, SideOut, SideIn, SideBoth)
 		return f
 	}
 	failpoint := func() Fault {
-		if len(g.opts.CrashPoints) == 0 {
-			return Kill{Nodes: g.relatedStore()}
+		if len(d.opts.CrashPoints) == 0 {
+			return Kill{Nodes: d.relatedStore()}
 		}
-		f := crashAt{Point: xrand.Pick(g.rng, g.opts.CrashPoints...), Nodes: g.relatedStore()}
-		g.chooseAct(&f)
+		f := crashAt{Point: xrand.Pick(d.rng, d.opts.CrashPoints...), Nodes: d.relatedStore()}
+		d.chooseAct(&f)
 		return f
 	}
-	return g.chooseSelected(
+	return d.chooseSelected(
 		weighted(1, kill),
 		weighted(1, partition),
 		weighted(1, failpoint),
-		weighted(1, func() Fault { return TransferLeader{Region: near, To: g.ordinal()} }),
-		weighted(1, func() Fault { return ConfChange{Kind: RemoveReplica, Region: near, From: g.ordinal()} }),
+		weighted(1, func() Fault { return TransferLeader{Region: near, To: d.ordinal()} }),
+		weighted(1, func() Fault { return ConfChange{Kind: RemoveReplica, Region: near, From: d.ordinal()} }),
 		weighted(1, func() Fault { return Split{Region: near} }),
 		// Unlike after a kill, the store returns before the others have replaced it as leader.
-		weighted(3, func() Fault { return restartFault{Nodes: g.relatedStore(), Times: 1 + g.rng.Uint64N(2)} }),
-		weighted(1, func() Fault { return Merge{Region: 0, Right: xrand.OneIn(g.rng, 2)} }),
+		weighted(3, func() Fault { return restartFault{Nodes: d.relatedStore(), Times: 1 + d.rng.Uint64N(2)} }),
+		weighted(1, func() Fault { return Merge{Region: 0, Right: xrand.OneIn(d.rng, 2)} }),
 	)
 }
 
 // chooseSelected generates a fault with one of the options. It prefers one that the selection permits.
-func (g *generator) chooseSelected(options ...option[func() Fault]) (f Fault) {
+func (d *Dice) chooseSelected(options ...option[func() Fault]) (f Fault) {
 	for range faultTries {
-		f = choose(g, options...)()
-		if g.selection.permits(f) {
+		f = choose(d, options...)()
+		if IsPermitted(f, d.IsSelected) {
 			break
 		}
 	}
@@ -117,8 +117,8 @@ func (g *generator) chooseSelected(options ...option[func() Fault]) (f Fault) {
 
 // relatedStore returns a random selector for a store involved in the match. Only a few states
 // involve a second region, without which a fault of its leader is skipped.
-func (g *generator) relatedStore() Selector {
-	kind := choose(g, weighted(3, SelectMatchedStore), weighted(3, SelectItsLeader), weighted(1, SelectOtherLeader))
+func (d *Dice) relatedStore() Selector {
+	kind := choose(d, weighted(3, SelectMatchedStore), weighted(3, SelectItsLeader), weighted(1, SelectOtherLeader))
 	return Selector{Kind: kind}
 }
 
@@ -141,61 +141,61 @@ const (
 //
 // A server's states are observed from the outside, and its vulnerable window follows at an unknown
 // distance. Many conditions therefore have a random delay.
-func (g *generator) serverCondition(state string) target.Condition {
+func (d *Dice) serverCondition(state string) target.Condition {
 	c := target.Condition{State: state}
-	if xrand.OneIn(g.rng, anyStateOdds) {
+	if xrand.OneIn(d.rng, anyStateOdds) {
 		c.State = target.AnyState
 	}
-	if xrand.OneIn(g.rng, pairOdds) {
+	if xrand.OneIn(d.rng, pairOdds) {
 		c.Then = target.AnyState
-		if xrand.OneIn(g.rng, 2) {
-			c.Then = g.randomState().State
+		if xrand.OneIn(d.rng, 2) {
+			c.Then = d.randomState().State
 		}
 	}
-	if !xrand.OneIn(g.rng, immediateOdds) {
-		c.After = g.logUniform(time.Millisecond, g.election()/triggerDelayDivisor)
+	if !xrand.OneIn(d.rng, immediateOdds) {
+		c.After = d.logUniform(time.Millisecond, d.election()/triggerDelayDivisor)
 	}
 	return c
 }
 
 // randomState returns one of the target's states, of which there must be at least one.
-func (g *generator) randomState() target.TriggerState {
-	return xrand.Pick(g.rng, g.opts.States...)
+func (d *Dice) randomState() target.TriggerState {
+	return xrand.Pick(d.rng, d.opts.States...)
 }
 
 // roleAt returns a selector for one of the stores that take part in the last state of a condition.
-func (g *generator) roleAt(c target.Condition) Selector {
+func (d *Dice) roleAt(c target.Condition) Selector {
 	state := cmp.Or(c.Then, c.State)
 	hasPeer := func(s target.TriggerState) bool { return s.State == state && s.HasPeer }
 	// The leader takes part in most activities, but only the other two are certain to.
 	roles := []option[Selector]{weighted(4, matchedStore)}
-	if slices.ContainsFunc(g.opts.States, hasPeer) {
+	if slices.ContainsFunc(d.opts.States, hasPeer) {
 		roles = append(roles, weighted(4, matchedPeer))
 	}
-	if g.opts.supports(needLeader) {
+	if d.opts.supports(needLeader) {
 		roles = append(roles, weighted(1, leaderSelector(0)))
 	}
-	return choose(g, roles...)
+	return choose(d, roles...)
 }
 
 // serverInterruption generates the fault to inject into a store when a server reaches a state. The
 // target need not support it.
-func (g *generator) serverInterruption(store Selector) Fault {
+func (d *Dice) serverInterruption(store Selector) Fault {
 	partition := func() Fault {
-		return Partition{First: store, Second: rest, Clients: SideBoth, OneWay: xrand.OneIn(g.rng, 2)}
+		return Partition{First: store, Second: rest, Clients: SideBoth, OneWay: xrand.OneIn(d.rng, 2)}
 	}
 	diskFailure := func() Fault {
 		failures := []world.DiskFault{{Fails: true}, {Full: true}, {NoDescriptors: true}}
-		return diskFault{Nodes: store, DiskFault: xrand.Pick(g.rng, failures...)}
+		return diskFault{Nodes: store, DiskFault: xrand.Pick(d.rng, failures...)}
 	}
 	command := func() Fault {
-		commands := callOptional(g.opts.target, target.AdminCommands.AdminCommands)
+		commands := callOptional(d.opts.target, target.AdminCommands.AdminCommands)
 		if len(commands) == 0 {
 			return pauseFault{Nodes: store}
 		}
-		return adminCommand{What: nth(commands, g.ordinal()), Nodes: store}
+		return adminCommand{What: nth(commands, d.ordinal()), Nodes: store}
 	}
-	return g.chooseSelected(
+	return d.chooseSelected(
 		// This is more precise than a power loss, which waits for a write.
 		weighted(3, func() Fault { return Kill{Nodes: store, Process: true} }),
 		weighted(1, func() Fault { return Kill{Nodes: store} }),
@@ -203,7 +203,7 @@ func (g *generator) serverInterruption(store Selector) Fault {
 		weighted(1, func() Fault { return pauseFault{Nodes: store} }),
 		weighted(1, partition),
 		weighted(1, func() Fault { return diskStall(store) }),
-		weighted(1, func() Fault { return TransferLeader{To: g.ordinal()} }),
+		weighted(1, func() Fault { return TransferLeader{To: d.ordinal()} }),
 		weighted(1, diskFailure),
 		weighted(1, command),
 	)

@@ -33,7 +33,7 @@ func (g *generator) entryOf(
 	}
 	remaining := g.faultsEnd() - at
 	if w, waits := e.Fault.(delayedFault); waits {
-		e.Fault, ok = w.fit(g, remaining)
+		e.Fault, ok = w.fit(g.Dice, remaining)
 		if !ok {
 			return e, false
 		}
@@ -92,7 +92,7 @@ const faultTries = 32
 // fault generates a fault of a variant that the target supports, or returns nil.
 func (g *generator) fault(v Variant) Fault {
 	for range faultTries {
-		fault := v.generate(g)
+		fault := v.generate(g.Dice)
 		if g.allows(fault) {
 			return fault
 		}
@@ -171,7 +171,7 @@ func (g *generator) matchingFault(variants []Variant, want func(Fault) bool) Fau
 func (g *generator) sampleFault(variants []Variant, n int, want func(Fault) bool) Fault {
 	weights := weightsOf(variants)
 	for range n {
-		f := variants[g.weightedIndex(weights)].generate(g)
+		f := variants[g.weightedIndex(weights)].generate(g.Dice)
 		if want(f) && g.allows(f) {
 			return f
 		}
@@ -189,7 +189,7 @@ func (g *generator) withCause(e Entry) Schedule {
 	if causeOf == nil || IsInterruption(e.Fault) { // clients reach their steps unaided
 		return s
 	}
-	cause := causeOf(g, e.Fault)
+	cause := causeOf(g.Dice, e.Fault)
 	if _, isTrap := e.Fault.(crashAt); isTrap && cause != "" {
 		// The cause is a part of the trap, which could not have an effect without it.
 		defer func(selection Selection) { g.selection = selection }(g.selection)
@@ -241,16 +241,16 @@ func (g *generator) keepsMajority(e Entry) bool {
 
 // stoppedMax is like downMax, but lets faults stop a single store. It has no majority to keep, and would
 // otherwise never get the faults that may end a process.
-func (g *generator) stoppedMax() int {
-	if g.stores == 1 {
+func (d *Dice) stoppedMax() int {
+	if d.stores == 1 {
 		return 1
 	}
-	return g.downMax()
+	return d.downMax()
 }
 
 // downMax returns the number of stores that may be down at the same time. Any of them may be
 // a voter.
-func (g *generator) downMax() int { return (g.stores - len(nonVotersOf(g.opts.target)) - 1) / 2 }
+func (d *Dice) downMax() int { return (d.stores - len(nonVotersOf(d.opts.target)) - 1) / 2 }
 
 // dropLate returns the entries of s for which the runner will have time, ordered by their start.
 //

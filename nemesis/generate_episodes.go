@@ -179,7 +179,7 @@ func needsHealth(f Fault) bool {
 }
 
 // election returns the time that the target needs to elect a leader.
-func (g *generator) election() time.Duration { return g.pace.scale(simElectionTime) }
+func (d *Dice) election() time.Duration { return d.pace.scale(simElectionTime) }
 
 // isSharded reports whether the target has regions. Most faults then affect only some of its Raft
 // groups, and the others keep serving. It therefore gets more independent faults, of more variants.
@@ -214,4 +214,4 @@ func (g *generator) subset(all []Variant) (in []Variant) {
 
 // hasSimulatedDisks reports whether the target's stores are no processes. Such a store recovers in no
 // time, so that its targeted crashes can overlap any other fault.
-func (g *generator) hasSimulatedDisks() bool { return !g.opts.supports(needProcesses) }
+func (d *Dice) hasSimulatedDisks() bool { return !d.opts.supports(needProcesses) }

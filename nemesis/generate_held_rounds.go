@@ -65,7 +65,7 @@ func (g *generator) heldRun(enabled []Variant) Schedule {
 }
 
 func (r *round) heldRound() {
-	choose(r.generator,
+	choose(r.Dice,
 		// These two construct the sequences above, which other faults hardly ever produce.
 		weighted(4, r.heldTransition),
 		weighted(4, r.heldLaggard),

@@ -3,6 +3,7 @@ package nemesis
 import (
 	"cmp"
 	"math"
+	"math/rand/v2"
 	"time"
 
 	"ordeal/internal/xrand"
@@ -10,7 +11,30 @@ import (
 	"ordeal/world"
 )
 
-// Patterns and variants share these random choices of times, indexes, regions and stores.
+// Dice makes the random choices of a generated fault: its times, indexes, regions and stores. The
+// generator of a schedule sets the fields, and a variant only reads them.
+type Dice struct {
+	rng *rand.Rand
+	// stores is the number of stores at the start of the run.
+	stores int
+	// opts has its defaults filled in.
+	opts Options
+	// pace is the target's time scale.
+	pace timeScale
+	// end is the time by which all faults end.
+	end time.Duration
+	// singleVariant is set if independent faults come from only one variant.
+	singleVariant bool
+	// focus selects the region that most faults target, if any.
+	focus extremity
+	// pinned, if set, is the result of store and leader. It lets faultOn aim any fault at one
+	// store.
+	pinned Selector
+	// pinnedRegion, if not nil, is the result of region. It aims all faults of a race at one region.
+	pinnedRegion *uint64
+	// IsSelected reports whether the user has selected a variant.
+	IsSelected func(Variant) bool
+}
 
 const (
 	// ordinalLimit is the exclusive upper bound on generated indexes. Indexes wrap around, so any
@@ -49,20 +73,20 @@ func (g *generator) gap(mean time.Duration) time.Duration {
 
 // logUniform returns a duration in [lo, hi], truncated to milliseconds. It is often one of the
 // bounds, and otherwise log-uniform.
-func (g *generator) logUniform(lo, hi time.Duration) time.Duration {
-	return max(time.Millisecond, xrand.LogBetween(g.rng, lo, hi).Truncate(time.Millisecond))
+func (d *Dice) logUniform(lo, hi time.Duration) time.Duration {
+	return max(time.Millisecond, xrand.LogBetween(d.rng, lo, hi).Truncate(time.Millisecond))
 }
 
 // between returns a number in [lo, hi]. It is often one of the bounds, and otherwise uniform.
-func (g *generator) between(lo, hi uint64) uint64 { return xrand.Between(g.rng, lo, hi) }
+func (d *Dice) between(lo, hi uint64) uint64 { return xrand.Between(d.rng, lo, hi) }
 
 // weightedIndex returns a random index with probability proportional to its rate.
-func (g *generator) weightedIndex(rates []float64) int {
+func (d *Dice) weightedIndex(rates []float64) int {
 	sum := 0.0
 	for _, r := range rates {
 		sum += r
 	}
-	x := g.rng.Float64() * sum
+	x := d.rng.Float64() * sum
 	for i, r := range rates {
 		x -= r
 		if x < 0 {
@@ -87,13 +111,13 @@ func weighted[T any](weight float64, value T) option[T] {
 //
 // If an option needs further random choices, the values must be functions, so that only the chosen
 // one makes them.
-func choose[T any](g *generator, options ...option[T]) T {
+func choose[T any](d *Dice, options ...option[T]) T {
 	weights := xslices.Map(options, func(o option[T]) float64 { return o.weight })
-	return options[g.weightedIndex(weights)].value
+	return options[d.weightedIndex(weights)].value
 }
 
 // ordinal returns a random index for a list whose length is unknown until the fault is injected.
-func (g *generator) ordinal() uint64 { return g.rng.Uint64N(ordinalLimit) }
+func (d *Dice) ordinal() uint64 { return d.rng.Uint64N(ordinalLimit) }
 
 // extremity selects the first or last item of a sequence, or neither.
 type extremity uint8
@@ -105,50 +129,50 @@ const (
 )
 
 // randomExtremity returns firstEnd and lastEnd with probability 1/4 each.
-func (g *generator) randomExtremity() extremity {
-	return xrand.Pick(g.rng, noEnd, noEnd, firstEnd, lastEnd)
+func (d *Dice) randomExtremity() extremity {
+	return xrand.Pick(d.rng, noEnd, noEnd, firstEnd, lastEnd)
 }
 
-func (g *generator) region() uint64 {
+func (d *Dice) region() uint64 {
 	switch {
-	case g.pinnedRegion != nil:
-		return *g.pinnedRegion
-	case g.focus == firstEnd && !xrand.OneIn(g.rng, unfocusedOdds):
+	case d.pinnedRegion != nil:
+		return *d.pinnedRegion
+	case d.focus == firstEnd && !xrand.OneIn(d.rng, unfocusedOdds):
 		return 0
-	case g.focus == lastEnd && !xrand.OneIn(g.rng, unfocusedOdds):
+	case d.focus == lastEnd && !xrand.OneIn(d.rng, unfocusedOdds):
 		return lastOrdinal
-	case len(g.opts.BusyRegions) == 0:
-		return g.ordinal()
-	case xrand.OneIn(g.rng, 2):
-		return xrand.Pick(g.rng, g.opts.BusyRegions...)
+	case len(d.opts.BusyRegions) == 0:
+		return d.ordinal()
+	case xrand.OneIn(d.rng, 2):
+		return xrand.Pick(d.rng, d.opts.BusyRegions...)
 	default:
-		return g.rng.Uint64N(g.opts.Regions)
+		return d.rng.Uint64N(d.opts.Regions)
 	}
 }
 
-func (g *generator) store() Selector {
-	if g.pinned.Kind != 0 {
-		return g.pinned
+func (d *Dice) store() Selector {
+	if d.pinned.Kind != 0 {
+		return d.pinned
 	}
-	return g.storeAt(g.rng.IntN(g.stores))
+	return d.storeAt(d.rng.IntN(d.stores))
 }
 
 // storeAt returns a selector for the i-th store, counting from 0.
-func (g *generator) storeAt(i int) Selector {
-	if g.opts.target == nil {
+func (d *Dice) storeAt(i int) Selector {
+	if d.opts.target == nil {
 		return Store(world.NodeID(1 + i))
 	}
-	return Store(storesOf(g.opts.target)[i])
+	return Store(storesOf(d.opts.target)[i])
 }
 
 // leader returns a selector for a random region's leader, or for any store if the target cannot
 // identify leaders.
-func (g *generator) leader() Selector {
-	if g.pinned.Kind != 0 {
-		return g.pinned
+func (d *Dice) leader() Selector {
+	if d.pinned.Kind != 0 {
+		return d.pinned
 	}
-	k := g.region()
-	if !g.opts.supports(needLeader) {
+	k := d.region()
+	if !d.opts.supports(needLeader) {
 		return Selector{Kind: SelectAny, N: k}
 	}
 	return leaderSelector(k)
@@ -156,51 +180,51 @@ func (g *generator) leader() Selector {
 
 // randomNodeSelector selects PD members with a probability of one in pdOdds, and otherwise a
 // region's leader or any store.
-func (g *generator) randomNodeSelector(pdOdds int) Selector {
-	if xrand.OneIn(g.rng, pdOdds) {
-		return g.pdMember()
+func (d *Dice) randomNodeSelector(pdOdds int) Selector {
+	if xrand.OneIn(d.rng, pdOdds) {
+		return d.pdMember()
 	}
-	return g.leaderOrStore(2)
+	return d.leaderOrStore(2)
 }
 
 // pdMember selects PD's leader or any one of its members.
-func (g *generator) pdMember() Selector {
-	if g.opts.PDs < 2 {
+func (d *Dice) pdMember() Selector {
+	if d.opts.PDs < 2 {
 		return everyPDMember
 	}
-	return xrand.Pick(g.rng, Selector{Kind: SelectPDLeader}, pdMemberSelector(g.ordinal()))
+	return xrand.Pick(d.rng, Selector{Kind: SelectPDLeader}, pdMemberSelector(d.ordinal()))
 }
 
 // pdMembers selects PD's leader, any one of its members, or all of them.
-func (g *generator) pdMembers() Selector {
-	if xrand.OneIn(g.rng, 3) {
+func (d *Dice) pdMembers() Selector {
+	if xrand.OneIn(d.rng, 3) {
 		return everyPDMember
 	}
-	return g.pdMember()
+	return d.pdMember()
 }
 
 // leaderOrStore selects a leader with a probability of one in odds, and otherwise any store.
-func (g *generator) leaderOrStore(odds int) Selector {
-	if xrand.OneIn(g.rng, odds) {
-		return g.leader()
+func (d *Dice) leaderOrStore(odds int) Selector {
+	if xrand.OneIn(d.rng, odds) {
+		return d.leader()
 	}
-	return g.store()
+	return d.store()
 }
 
 // maybeLeader selects a leader with a probability of one in odds, and otherwise returns other.
-func (g *generator) maybeLeader(odds int, other Selector) Selector {
-	if xrand.OneIn(g.rng, odds) {
-		return g.leader()
+func (d *Dice) maybeLeader(odds int, other Selector) Selector {
+	if xrand.OneIn(d.rng, odds) {
+		return d.leader()
 	}
 	return other
 }
 
 // mask returns a random non-empty subset of n nodes, which is a proper subset if n > 1. It often
 // has one node, or all but one.
-func (g *generator) mask(n int) (m uint64) {
+func (d *Dice) mask(n int) (m uint64) {
 	n = min(max(n, 1), 64)
-	size := xrand.Between(g.rng, 1, max(1, n-1))
-	for _, i := range g.rng.Perm(n)[:size] {
+	size := xrand.Between(d.rng, 1, max(1, n-1))
+	for _, i := range d.rng.Perm(n)[:size] {
 		m |= 1 << i
 	}
 	return m

@@ -77,7 +77,7 @@ func (g *generator) isLongRun() bool {
 
 func (g *generator) successions(all []Variant, at time.Duration) Schedule {
 	return g.rounds(all, at, func(r *round) {
-		choose(g,
+		choose(g.Dice,
 			// A transfer takes a fraction of the time of an election, so these rounds are cheap.
 			weighted(4, r.transfers),
 			weighted(1, r.depositions),
@@ -338,7 +338,7 @@ func (r *round) contestedElection() {
 
 // unnoticedElection deposes a leader that keeps receiving old responses.
 func (r *round) unnoticedElection() {
-	f := randomDelayedLeader(r.generator).(delayedLeader)
+	f := randomDelayedLeader(r.Dice).(delayedLeader)
 	f.Times = 1
 	if r.can(f) {
 		r.add(0, f.round(), f)

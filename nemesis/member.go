@@ -76,8 +76,8 @@ func (f replaceMember) replace(s *Scope) (Evidence, error) {
 	return evidence, nil
 }
 
-func randomReplaceMember(g *generator) Fault {
-	return replaceMember{Nodes: g.leaderOrStore(2)}
+func randomReplaceMember(d *Dice) Fault {
+	return replaceMember{Nodes: d.leaderOrStore(2)}
 }
 
 var needResizes = processOnly(requirementOf[target.Resizes]("adding and removing nodes"))
@@ -194,11 +194,11 @@ func checkStoresIntact(s *Scope) error {
 
 // randomResize selects a store by its position among the running ones, because an ID could not
 // select one that joins during the run.
-func randomResize(g *generator) Fault {
-	if xrand.OneIn(g.rng, 2) {
+func randomResize(d *Dice) Fault {
+	if xrand.OneIn(d.rng, 2) {
 		return resizeFault{Grow: true}
 	}
-	return resizeFault{Nodes: g.maybeLeader(2, Selector{Kind: SelectAny, N: g.ordinal()})}
+	return resizeFault{Nodes: d.maybeLeader(2, Selector{Kind: SelectAny, N: d.ordinal()})}
 }
 
 var decommissions = Variant{
@@ -309,8 +309,8 @@ func countRegions(t target.Target, match func(target.Region) bool) uint64 {
 	return uint64(xslices.Count(regionsOf(t), match))
 }
 
-func randomDecommission(g *generator) Fault {
-	return decommissionFault{Nodes: g.leaderOrStore(3)}
+func randomDecommission(d *Dice) Fault {
+	return decommissionFault{Nodes: d.leaderOrStore(3)}
 }
 
 var pdMemberChanges = Variant{
@@ -344,12 +344,12 @@ var pdMemberChanges = Variant{
 	preconditionText: sparePDMemberText,
 }
 
-func randomPDMemberChange(g *generator) Fault {
-	if xrand.OneIn(g.rng, 3) {
-		members := g.pdMember()
-		return removePDMembers{Nodes: members, Twice: xrand.OneIn(g.rng, 4)}
+func randomPDMemberChange(d *Dice) Fault {
+	if xrand.OneIn(d.rng, 3) {
+		members := d.pdMember()
+		return removePDMembers{Nodes: members, Twice: xrand.OneIn(d.rng, 4)}
 	}
-	return replacePDMember{g.pdMember()}
+	return replacePDMember{d.pdMember()}
 }
 
 // replacePDMember adds a new PD member and, once it is a voter, permanently removes an old one.

@@ -169,33 +169,32 @@ func awaitHeld(p world.Proc, hold target.MessageHold) {
 // randomDelayMessages delays one kind of message. A delayed log or snapshot gets a fault that
 // changes the region meanwhile, so that the messages are stale when they arrive. If no such change
 // is selected, a store merely misses the log.
-func randomDelayMessages(g *generator) Fault {
-	changes := Selection{splits.Name, batchSplits.Name, merges.Name, confChanges.Name}
-	if !slices.ContainsFunc(changes.Variants(), g.selection.has) {
-		return MessageDrop{Type: LogMessages, To: g.storeAt(g.rng.IntN(g.stores)).N}
+func randomDelayMessages(d *Dice) Fault {
+	if !slices.ContainsFunc([]Variant{splits, batchSplits, merges, confChanges}, d.IsSelected) {
+		return MessageDrop{Type: LogMessages, To: d.storeAt(d.rng.IntN(d.stores)).N}
 	}
-	what := xrand.Pick(g.rng, target.HeldLog, target.HeldSnapshot, target.HeldVotes)
-	f := delayMessages{What: what, Region: g.region(), On: g.ordinal()}
+	what := xrand.Pick(d.rng, target.HeldLog, target.HeldSnapshot, target.HeldVotes)
+	f := delayMessages{What: what, Region: d.region(), On: d.ordinal()}
 	switch f.What {
 	case target.HeldLog:
-		f.Fault = xrand.Pick[Fault](g.rng,
+		f.Fault = xrand.Pick[Fault](d.rng,
 			batchSplit{Keys: 2},
 			Split{},
-			Merge{Right: xrand.OneIn(g.rng, 2)},
+			Merge{Right: xrand.OneIn(d.rng, 2)},
 			absorbFault{},
 			ConfChange{Kind: AddReplica},
 		)
 	case target.HeldSnapshot:
-		f.Renew = xrand.OneIn(g.rng, 2)
+		f.Renew = xrand.OneIn(d.rng, 2)
 		if f.Renew {
-			f.Fault = batchSplit{Keys: 2, Right: xrand.OneIn(g.rng, 2)}
+			f.Fault = batchSplit{Keys: 2, Right: xrand.OneIn(d.rng, 2)}
 			break
 		}
-		f.Fault = xrand.Pick[Fault](g.rng,
+		f.Fault = xrand.Pick[Fault](d.rng,
 			batchSplit{Keys: 2},
-			ConfChange{Kind: AddReplica, To: g.ordinal()},
-			ConfChange{Kind: RemoveReplica, From: g.ordinal()},
-			ConfChange{Kind: ReplaceReplica, From: g.ordinal(), To: g.ordinal()},
+			ConfChange{Kind: AddReplica, To: d.ordinal()},
+			ConfChange{Kind: RemoveReplica, From: d.ordinal()},
+			ConfChange{Kind: ReplaceReplica, From: d.ordinal(), To: d.ordinal()},
 		)
 	}
 	return f

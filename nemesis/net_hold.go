@@ -79,13 +79,13 @@ const (
 )
 
 // randomConnectionHold returns a hold of the connections from or to a node, which is most often the leader.
-func randomConnectionHold(g *generator) Fault {
-	leader, store := g.leader(), g.store()
+func randomConnectionHold(d *Dice) Fault {
+	leader, store := d.leader(), d.store()
 	follower := Selector{Kind: SelectFollower, N: leader.N}
 	if leader.Kind != SelectLeader {
 		follower = Selector{Kind: SelectAny, N: leader.N + 1}
 	}
-	return g.withRandomConnection(xrand.Pick(g.rng,
+	return d.withRandomConnection(xrand.Pick(d.rng,
 		holdConnection{From: leader, Nodes: everyStore},
 		holdConnection{From: leader, Nodes: follower},
 		holdConnection{From: everyStore, Nodes: leader},
@@ -94,15 +94,15 @@ func randomConnectionHold(g *generator) Fault {
 	))
 }
 
-func (g *generator) withRandomConnection(f holdConnection) holdConnection {
+func (d *Dice) withRandomConnection(f holdConnection) holdConnection {
 	f.Connection, f.Segment = 1, 1
-	choose(g,
+	choose(d,
 		// Entries or a snapshot. Any other choice mostly catches a heartbeat, which does no harm.
 		weighted(3, func() { f.Large = true }),
 		// Any message, perhaps between a handshake and its request.
-		weighted(1, func() { f.Segment = g.between(1, heldSegmentMax) }),
+		weighted(1, func() { f.Segment = d.between(1, heldSegmentMax) }),
 		// A connection that is new or seldom used, as for a vote.
-		weighted(1, func() { f.Connection = g.between(2, heldConnectionMax) }),
+		weighted(1, func() { f.Connection = d.between(2, heldConnectionMax) }),
 	)()
 	return f
 }

@@ -270,7 +270,7 @@ func (g *generator) interruptions() (s Schedule) {
 	gap = max(gap, 2*g.end/interruptionsMax) // so that they last until the end
 	first := min(g.gap(gap), g.end/2).Truncate(time.Millisecond)
 	for at := first; at < g.end && len(s) < interruptionsMax; at += g.gap(gap) {
-		f := randomInterruption(g).(When)
+		f := randomInterruption(g.Dice).(When)
 		f.Within = min(f.Within, g.end-at)
 		s = append(s, Entry{At: at, Fault: f})
 	}
@@ -279,20 +279,20 @@ func (g *generator) interruptions() (s Schedule) {
 
 // randomInterruption returns an interruption at no particular step, because only the target knows which steps
 // its clients take.
-func randomInterruption(g *generator) Fault {
-	f := interruptFault{Call: xrand.Pick(g.rng, holdRequest, holdResponse, loseResponse, lateRequest)}
+func randomInterruption(d *Dice) Fault {
+	f := interruptFault{Call: xrand.Pick(d.rng, holdRequest, holdResponse, loseResponse, lateRequest)}
 	events := []clientEvent{noEvent, eventDeadline}
-	if !g.opts.Light {
+	if !d.opts.Light {
 		events = append(events, eventTransfer, eventSplit, eventMerge, eventConfChange)
 	}
-	isPermitted := func(e clientEvent) bool { return g.selection.permits(interruptFault{Call: f.Call, Event: e}) }
-	f.Event = xrand.Pick(g.rng, xslices.Filter(events, isPermitted)...)
-	if f.Event == noEvent || f.Call == lateRequest || xrand.OneIn(g.rng, interruptionWaitOdds) {
-		f.Wait = g.logUniform(time.Millisecond, interruptionWaitMax)
+	isPermitted := func(e clientEvent) bool { return IsPermitted(interruptFault{Call: f.Call, Event: e}, d.IsSelected) }
+	f.Event = xrand.Pick(d.rng, xslices.Filter(events, isPermitted)...)
+	if f.Event == noEvent || f.Call == lateRequest || xrand.OneIn(d.rng, interruptionWaitOdds) {
+		f.Wait = d.logUniform(time.Millisecond, interruptionWaitMax)
 	}
 	step := target.AnyState
 	changesRange := f.Event == eventSplit || f.Event == eventMerge
-	if changesRange && !xrand.OneIn(g.rng, singleKeyOdds) {
+	if changesRange && !xrand.OneIn(d.rng, singleKeyOdds) {
 		step = target.MultiKeyStep
 	}
 	return When{Cond: target.Condition{State: step, AtClient: true}, Within: interruptionWithin, Fault: f}

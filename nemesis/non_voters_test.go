@@ -52,7 +52,7 @@ func TestPartitionsLeaveTheLeaderWithNonVoters(t *testing.T) {
 	t.Parallel()
 	s := newObservedTarget()
 	g := newGenerator(rand.New(rand.NewPCG(1, 1)), All(), time.Minute, 5, OptionsFor(s))
-	faults := xslices.Map(make([]Fault, 100), func(Fault) Fault { return randomPartition(g) })
+	faults := xslices.Map(make([]Fault, 100), func(Fault) Fault { return randomPartition(g.Dice) })
 	count := xslices.Count(faults, func(f Fault) bool {
 		p, ok := f.(Partition)
 		if !ok || p.OneWay {

@@ -181,24 +181,24 @@ func (f HoldGoroutine) Inject(s *Scope) (Evidence, error) {
 }
 
 // randomGoroutineHold returns a hold of busy code, or else one of rare code, which may run on any store.
-func randomGoroutineHold(g *generator) Fault {
-	if g.pinned.Kind == 0 && xrand.OneIn(g.rng, 2) {
-		return g.holdIn(target.RareCode, everyStore)
+func randomGoroutineHold(d *Dice) Fault {
+	if d.pinned.Kind == 0 && xrand.OneIn(d.rng, 2) {
+		return d.holdIn(target.RareCode, everyStore)
 	}
-	return g.holdIn(target.BusyCode, g.replicaOf(g.region()))
+	return d.holdIn(target.BusyCode, d.replicaOf(d.region()))
 }
 
-func (g *generator) holdIn(code target.Code, nodes Selector) HoldGoroutine {
-	hold := target.GoroutineHold{Code: code, Pick: g.rng.Uint64N(target.HoldPicks)}
+func (d *Dice) holdIn(code target.Code, nodes Selector) HoldGoroutine {
+	hold := target.GoroutineHold{Code: code, Pick: d.rng.Uint64N(target.HoldPicks)}
 	return HoldGoroutine{Nodes: nodes, GoroutineHold: hold}
 }
 
 // causeOfRareCode names a variant that makes stores run rare code, if the fault waits for that.
-func causeOfRareCode(g *generator, f Fault) string {
+func causeOfRareCode(d *Dice, f Fault) string {
 	if hold, _ := f.(HoldGoroutine); hold.Code != target.RareCode {
 		return ""
 	}
-	return xrand.Pick(g.rng, leaderTransfers.Name, partitions.Name, adminCommands.Name)
+	return xrand.Pick(d.rng, leaderTransfers.Name, partitions.Name, adminCommands.Name)
 }
 
 // Resolved returns a copy of the plan in which each fault is replaced by the FaultRecord.Resolved that

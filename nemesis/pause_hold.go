@@ -97,10 +97,10 @@ func (f holdTasks) Inject(s *Scope) (Evidence, error) {
 }
 
 // randomHold returns a hold on a replica of a random region.
-func randomHold(g *generator) Fault {
-	region := g.region()
-	nodes := g.replicaOf(region)
-	return xrand.Pick[Fault](g.rng,
+func randomHold(d *Dice) Fault {
+	region := d.region()
+	nodes := d.replicaOf(region)
+	return xrand.Pick[Fault](d.rng,
 		holdApply{Nodes: nodes, Region: region},
 		holdApply{Nodes: nodes, AllRegions: true},
 		holdApply{Nodes: everyStore, AllRegions: true},
@@ -114,11 +114,11 @@ const heldLeaderOdds = 3
 
 // replicaOf returns a selector for the store of one of a region's replicas, or for any store if the
 // target cannot identify leaders.
-func (g *generator) replicaOf(region uint64) Selector {
+func (d *Dice) replicaOf(region uint64) Selector {
 	switch {
-	case g.pinned.Kind != 0 || !g.opts.supports(needLeader):
-		return g.store()
-	case g.stores == 1 || xrand.OneIn(g.rng, heldLeaderOdds):
+	case d.pinned.Kind != 0 || !d.opts.supports(needLeader):
+		return d.store()
+	case d.stores == 1 || xrand.OneIn(d.rng, heldLeaderOdds):
 		return leaderSelector(region)
 	}
 	return Selector{Kind: SelectFollower, N: region}
@@ -126,7 +126,7 @@ func (g *generator) replicaOf(region uint64) Selector {
 
 // causeOfHeldWork names a variant that makes stores run tasks, by sending a snapshot. Clients supply
 // the entries for the other holds.
-func causeOfHeldWork(_ *generator, f Fault) string {
+func causeOfHeldWork(_ *Dice, f Fault) string {
 	if _, ok := f.(holdTasks); ok {
 		return replicaMoves.Name
 	}

@@ -13,7 +13,7 @@ var suspensions = Variant{
 	traits:    alwaysEffective | outlastsTimeouts,
 	lasts:     true,
 	needs:     []requirement{needPauses, needLinks, needStoppedClocks},
-	generate:  func(g *generator) Fault { return suspendFault{Nodes: g.leaderOrStore(2)} },
+	generate:  func(d *Dice) Fault { return suspendFault{Nodes: d.leaderOrStore(2)} },
 	forms: []form{{
 		text:      "suspend {Nodes:nodes}",
 		prototype: suspendFault{},

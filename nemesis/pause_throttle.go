@@ -65,7 +65,7 @@ func (f Throttle) Inject(s *Scope) (Evidence, error) {
 const throttleCostMin, throttleCostMax = 20 * time.Microsecond, 5 * time.Millisecond
 
 // randomThrottle throttles one store or all of them, with equal probability.
-func randomThrottle(g *generator) Fault {
-	cost := xrand.LogBetween(g.rng, throttleCostMin, throttleCostMax).Truncate(time.Microsecond)
-	return Throttle{Nodes: xrand.Pick(g.rng, g.leaderOrStore(2), everyStore), Cost: cost}
+func randomThrottle(d *Dice) Fault {
+	cost := xrand.LogBetween(d.rng, throttleCostMin, throttleCostMax).Truncate(time.Microsecond)
+	return Throttle{Nodes: xrand.Pick(d.rng, d.leaderOrStore(2), everyStore), Cost: cost}
 }

@@ -46,9 +46,9 @@ type form struct {
 	// part in brackets is omitted if one of its fields is zero or has selected nothing.
 	step string
 
-	// variant is the variant that declares the form. registerForms sets it.
+	// variant is the variant that declares the form. Register sets it.
 	variant *Variant
-	// parts is the tokenized text. registerForms sets it.
+	// parts is the tokenized text. Register sets it.
 	parts []formToken
 }
 

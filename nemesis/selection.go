@@ -32,7 +32,7 @@ type Selection []string
 const allWord = "all"
 
 // All returns the selection of all families.
-func All() Selection { return xslices.Map(allFamilies, func(f Family) string { return f.Name }) }
+func All() Selection { return xslices.Map(Families, func(f Family) string { return f.Name }) }
 
 // ParseSelection parses "all", "none" or a comma-separated list of families and variants. The result is
 // like that of filter, so the order of the list does not affect a seed's schedule.
@@ -98,7 +98,7 @@ func (s Selection) has(v Variant) bool {
 
 // borrows reports whether a family of the selection selects the named variant of another family.
 func (s Selection) borrows(variant string) bool {
-	return slices.ContainsFunc(allFamilies, func(f Family) bool {
+	return slices.ContainsFunc(Families, func(f Family) bool {
 		return includes(f.borrowed, variant) && slices.Contains(s, f.Name)
 	})
 }
@@ -111,7 +111,7 @@ func (s Selection) IsAll() bool { return xslices.Count(allVariants, s.has) == le
 
 // Includes reports whether the named variant is selected, or every variant of the named family.
 func (s Selection) Includes(name string) bool {
-	for _, f := range allFamilies {
+	for _, f := range Families {
 		if f.Name == name {
 			return xslices.Count(f.selected(), s.has) == len(f.selected())
 		}
@@ -124,7 +124,7 @@ func (s Selection) Includes(name string) bool {
 func (s Selection) filter(keep func(Variant) bool) Selection {
 	kept := Selection{}
 	isKept := func(v Variant) bool { return s.has(v) && keep(v) }
-	for _, f := range allFamilies {
+	for _, f := range Families {
 		names := xslices.Select(f.Variants, isKept, func(v Variant) string { return v.Name })
 		if xslices.Count(f.selected(), isKept) == len(f.selected()) {
 			names = []string{f.Name}

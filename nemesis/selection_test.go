@@ -46,7 +46,7 @@ func TestParseSelection(t *testing.T) {
 func TestVariantsAreNamedAfterTheirFamilies(t *testing.T) {
 	t.Parallel()
 	var names []string
-	for _, f := range allFamilies {
+	for _, f := range Families {
 		for _, v := range f.Variants {
 			require.Equal(t, f.Name, FamilyOf(v.Name))
 			require.NotContains(t, names, v.Name)

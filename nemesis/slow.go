@@ -51,7 +51,7 @@ func slowVariant(name, about string, part world.SlowPart, m form) Variant {
 		storesMin: slowScales[part].storesMin,
 		lasts:     true,
 		needs:     []requirement{needSlowdowns},
-		generate:  func(g *generator) Fault { return g.randomSlowdown(part) },
+		generate:  func(d *Dice) Fault { return d.randomSlowdown(part) },
 		forms:     []form{m},
 	}
 }
@@ -119,9 +119,9 @@ func (f slowdown) Inject(s *Scope) (Evidence, error) {
 	return withEffect("%s slowed down", s.Names(nodes)), nil
 }
 
-func (g *generator) randomSlowdown(part world.SlowPart) slowdown {
-	unit, scale := slowUnit(g.opts.target, part), slowScales[part]
-	return slowdown{Part: part, Nodes: everyStore, By: g.logUniform(unit/scale.fastest, unit/scale.slowest)}
+func (d *Dice) randomSlowdown(part world.SlowPart) slowdown {
+	unit, scale := slowUnit(d.opts.target, part), slowScales[part]
+	return slowdown{Part: part, Nodes: everyStore, By: d.logUniform(unit/scale.fastest, unit/scale.slowest)}
 }
 
 const (
@@ -150,7 +150,7 @@ func (g *generator) slowdowns(enabled []Variant) (s Schedule) {
 		length := shortest
 		for _, v := range variants {
 			if isCertain || !xrand.OneIn(g.rng, fastPartOdds) {
-				f := v.generate(g).(slowdown)
+				f := v.generate(g.Dice).(slowdown)
 				faults = append(faults, f)
 				length = max(length, g.stretchOf(f))
 			}

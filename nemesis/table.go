@@ -134,7 +134,7 @@ func newRecord(f Fault, step, entry int) world.FaultRecord {
 // add adds a pending fault of the target t. step, index and action are as in world.FaultRecord.
 func (tb *Table) add(t target.Target, e Entry, step, index, action int) *faultRow {
 	row := &faultRow{Entry: e, table: tb, record: newRecord(e.Fault, step, index)}
-	row.mayImpair = ChangeOf(row.record.Variant) == "" && traitsOf(e.Fault)&onlyRequests == 0
+	row.mayImpair = formOf(unwrapWhen(e.Fault)).variant.Change == "" && traitsOf(e.Fault)&onlyRequests == 0
 	row.record.Action = action
 	row.record.Named, row.record.Description = Describe(t, e.Fault)
 	row.record.AtS = tb.now().Seconds()

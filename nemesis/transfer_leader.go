@@ -73,8 +73,8 @@ func transferLeader(s *Scope, before target.Region, to world.NodeID) (Evidence, 
 	return e, err
 }
 
-func randomTransferLeader(g *generator) Fault {
-	return TransferLeader{Region: g.region(), To: g.ordinal()}
+func randomTransferLeader(d *Dice) Fault {
+	return TransferLeader{Region: d.region(), To: d.ordinal()}
 }
 
 var evictions = Variant{
@@ -154,11 +154,11 @@ func allowLeaders(p world.Proc, t target.Target, stores []world.NodeID, within t
 }
 
 // randomEvictLeader usually selects a store that leads a region.
-func randomEvictLeader(g *generator) Fault {
-	if xrand.OneIn(g.rng, 3) {
-		return evictLeader{Nodes: g.store()}
+func randomEvictLeader(d *Dice) Fault {
+	if xrand.OneIn(d.rng, 3) {
+		return evictLeader{Nodes: d.store()}
 	}
-	return evictLeader{Nodes: g.leader()}
+	return evictLeader{Nodes: d.leader()}
 }
 
 var pdTransfers = Variant{
@@ -248,6 +248,6 @@ func transferWithDroppedRequest(s *Scope, from, to world.NodeID) (Evidence, erro
 			s.Name(to), phrase.Plural(lost, "message"))}, err
 }
 
-func randomTransferPD(g *generator) Fault {
-	return transferPDFault{To: g.ordinal(), DropRequest: xrand.OneIn(g.rng, 3)}
+func randomTransferPD(d *Dice) Fault {
+	return transferPDFault{To: d.ordinal(), DropRequest: xrand.OneIn(d.rng, 3)}
 }

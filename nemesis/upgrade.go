@@ -348,4 +348,4 @@ func switchLeader(s *Scope, region target.Region, to world.NodeID) (Evidence, er
 }
 
 // randomUpgrade returns the upgrade of a random store. Generated schedules use rollout instead.
-func randomUpgrade(g *generator) Fault { return upgradeFault{Nodes: g.store()} }
+func randomUpgrade(d *Dice) Fault { return upgradeFault{Nodes: d.store()} }

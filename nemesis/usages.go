@@ -59,13 +59,13 @@ func Usages(rng *rand.Rand, stores int, opts Options) (all []Usage) {
 			if m.written {
 				continue
 			}
-			for _, f := range g.plainFaults(m, m.newFault(), m.parts) {
-				v := Usage{Variant: variant.Name, Name: m.usageName(f, m.parts), Unavailable: unavailable}
+			for _, f := range m.PlainFaults(election/2, Split{}) {
+				v := Usage{Variant: variant.Name, Name: m.Usage(f), Unavailable: unavailable}
 				if v.Unavailable == "" && stores < m.storesMin {
 					v.Unavailable = fmt.Sprintf("not available here: it needs %d stores", m.storesMin)
 				}
 				if v.Unavailable == "" {
-					v.Examples, v.Unavailable = g.examplesOf(f.Interface().(Fault), generated[v.Name])
+					v.Examples, v.Unavailable = g.examplesOf(f, generated[v.Name])
 				}
 				all = append(all, v)
 			}
@@ -78,7 +78,7 @@ func Usages(rng *rand.Rand, stores int, opts Options) (all []Usage) {
 func (g *generator) examplesByUsage(variant Variant) map[string][]string {
 	examples := map[string][]string{}
 	for range exampleSamples {
-		f := variant.generate(g)
+		f := variant.generate(g.Dice)
 		if !g.allows(f) {
 			continue
 		}
@@ -86,8 +86,7 @@ func (g *generator) examplesByUsage(variant Variant) map[string][]string {
 		if IsInterruption(f) {
 			named = unwrapWhen(f)
 		}
-		m := formOf(named)
-		name := m.usageName(reflect.ValueOf(named), m.parts)
+		name := formOf(named).Usage(named)
 		if len(examples[name]) == examplesMax {
 			continue
 		}
@@ -140,28 +139,31 @@ func (g *generator) example(f Fault) string {
 	return g.withCause(e).String()
 }
 
-// plainFaults returns a copy of f for each choice of the words among parts. The copies have simple
-// values in the other fields of parts, and omit the optional groups that have fields.
-func (g *generator) plainFaults(m *form, f reflect.Value, parts []formToken) (all []reflect.Value) {
-	if len(parts) == 0 {
-		return []reflect.Value{f}
-	}
-	p := parts[0]
-	if p.field == nil {
-		return g.plainFaults(m, f, parts[1:])
-	}
-	for _, value := range g.plainValues(f.FieldByIndex(p.field).Type(), p) {
-		choice := m.newFault()
-		choice.Set(f)
-		field := choice.FieldByIndex(p.field)
-		field.Set(reflect.ValueOf(value).Convert(field.Type()))
-		all = append(all, g.plainFaults(m, choice, parts[1:])...)
+// PlainFaults returns a fault for each choice of the form's words. Each time is d, a fault within the fault
+// is nested, and the other fields have simple values. Optional groups with fields are omitted.
+func (m *form) PlainFaults(d time.Duration, nested Fault) []Fault {
+	all := []Fault{m.prototype}
+	for _, p := range m.parts {
+		if p.field == nil {
+			continue
+		}
+		var choices []Fault
+		for _, f := range all {
+			for _, value := range plainValues(reflect.TypeOf(f).FieldByIndex(p.field).Type, p, d, nested) {
+				choice := m.newFault()
+				choice.Set(reflect.ValueOf(f))
+				field := choice.FieldByIndex(p.field)
+				field.Set(reflect.ValueOf(value).Convert(field.Type()))
+				choices = append(choices, choice.Interface().(Fault))
+			}
+		}
+		all = choices
 	}
 	return all
 }
 
 // plainValues returns the value of each word of a field, or else one simple value.
-func (g *generator) plainValues(of reflect.Type, p formToken) (values []any) {
+func plainValues(of reflect.Type, p formToken, d time.Duration, nested Fault) (values []any) {
 	switch {
 	case of.Kind() == reflect.Bool:
 		return []any{false, true}
@@ -175,7 +177,7 @@ func (g *generator) plainValues(of reflect.Type, p formToken) (values []any) {
 	case of == reflect.TypeFor[Selector]():
 		return []any{Selector{Kind: SelectAny}}
 	case of == reflect.TypeFor[time.Duration]():
-		return []any{g.election() / 2}
+		return []any{d}
 	case of == reflect.TypeFor[target.Condition]():
 		return []any{target.Condition{State: target.AnyState}}
 	case of == reflect.TypeFor[world.Site]():
@@ -183,7 +185,7 @@ func (g *generator) plainValues(of reflect.Type, p formToken) (values []any) {
 	case of == reflect.TypeFor[endpoint]():
 		return []any{endpoint{Word: "store", N: 1}}
 	case of == reflect.TypeFor[Fault]():
-		return []any{Split{}}
+		return []any{nested}
 	case of.Kind() == reflect.String:
 		return []any{"name"}
 	}
@@ -193,10 +195,12 @@ func (g *generator) plainValues(of reflect.Type, p formToken) (values []any) {
 // hasWords reports whether the token is a field whose values are words, such as left|right.
 func (p formToken) hasWords() bool { return strings.Contains(p.valid, "|") }
 
-// usageName returns the Usage.Name of a fault of the form, given the form's parts.
-func (m *form) usageName(f reflect.Value, parts []formToken) string {
+// Usage returns the text of a fault of the form with placeholders for all but its words, as in
+// "crash-on new-leader STORES process".
+func (m *form) Usage(of Fault) string {
+	f := reflect.ValueOf(of)
 	var name strings.Builder
-	for _, p := range parts {
+	for _, p := range m.parts {
 		switch {
 		case p.group != nil && p.field == nil:
 			// An optional group with fields does not distinguish usages.
@@ -207,6 +211,23 @@ func (m *form) usageName(f reflect.Value, parts []formToken) string {
 		}
 	}
 	return strings.ReplaceAll(strings.Join(strings.Fields(name.String()), " "), " :", ":")
+}
+
+// Syntax returns the form's text with placeholders for its fields, for the reference.
+func (m *form) Syntax() string { return syntaxOf(reflect.TypeOf(m.prototype), m.parts) }
+
+func syntaxOf(of reflect.Type, parts []formToken) (text string) {
+	for _, p := range parts {
+		switch {
+		case p.group != nil:
+			text += "[" + syntaxOf(of, p.group) + "]"
+		case p.field == nil:
+			text += p.text
+		default:
+			text += placeholder(of, p)
+		}
+	}
+	return text
 }
 
 // placeholder returns the word that stands for the field p of a type of fault in the documentation.

@@ -2,7 +2,6 @@ package nemesis
 
 import (
 	"math/rand/v2"
-	"reflect"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -30,8 +29,7 @@ func TestUsagesHaveExamplesOrReasons(t *testing.T) {
 				if IsInterruption(f) {
 					f = unwrapWhen(f)
 				}
-				m := formOf(f)
-				require.Equal(t, v.Name, m.usageName(reflect.ValueOf(f), m.parts))
+				require.Equal(t, v.Name, formOf(f).Usage(f))
 			}
 		}
 		require.True(t, names["crash-on new-leader STORES process"])

@@ -256,13 +256,13 @@ const (
 
 // fit implements delayedFault. The wait takes at most half of the time, so that the inner fault has
 // the rest.
-func (f When) fit(g *generator, room time.Duration) (Fault, bool) {
+func (f When) fit(d *Dice, room time.Duration) (Fault, bool) {
 	room -= f.Cond.After
 	if room < 2*time.Millisecond {
 		return f, false
 	}
-	low, high := g.scaleRange(withinMin, withinMax)
-	f.Within = g.logUniform(min(low, room/2), min(high, room/2))
+	low, high := d.scaleRange(withinMin, withinMax)
+	f.Within = d.logUniform(min(low, room/2), min(high, room/2))
 	return f, true
 }
 

@@ -29,7 +29,7 @@ func benchConfig(seed uint64) Config {
 		Regions:  16,
 		Clients:  256,
 	}
-	for _, f := range nemesis.Families() {
+	for _, f := range nemesis.Families {
 		cfg.Nemesis = append(cfg.Nemesis, f.Name)
 	}
 	return cfg

@@ -3,7 +3,7 @@ package simtest
 import "ordeal/nemesis"
 
 func nemesisNames() (names []string) {
-	for _, f := range nemesis.Families() {
+	for _, f := range nemesis.Families {
 		names = append(names, f.Name)
 	}
 	return names

@@ -51,7 +51,7 @@ func TestFlagsDefault(t *testing.T) {
 	require.Equal(t, "out", d.Out)
 	all := decodeArgs(t)
 	require.Len(t, all, 5*len(d.Workloads()))
-	require.Len(t, all[0].Nemesis, len(nemesis.Families()))
+	require.Len(t, all[0].Nemesis, len(nemesis.Families))
 }
 
 func TestSingleAndDoubleDashFlags(t *testing.T) {

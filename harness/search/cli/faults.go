@@ -86,7 +86,7 @@ func (cmd *Command) printFamilies(s *runs.Summary) {
 	const row = "%-15s  %-26s  %s"
 	fmt.Fprintf(cmd.Stdout, row+"\n", "FAMILY", "EFFECT", "VARIANTS")
 	indent := len(fmt.Sprintf(row, "", "", ""))
-	for _, f := range nemesis.Families() {
+	for _, f := range nemesis.Families {
 		var variants []string
 		for _, v := range f.Variants {
 			_, name, _ := strings.Cut(v.Name, "/")
