@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 )
 
@@ -88,7 +89,7 @@ func (f pdOperatorBurst) Inject(s *Scope) (Evidence, error) {
 // requestAt returns the i-th request of the burst. It skips the fault if there can be none.
 func (f pdOperatorBurst) requestAt(s *Scope, i uint64) target.OperatorRequest {
 	regions := regionsOf(s.Target)
-	stores := without(storesOf(s.Target), decommissionedStores(s.Target))
+	stores := xslices.Difference(storesOf(s.Target), decommissionedStores(s.Target))
 	if len(regions) == 0 || len(stores) == 0 {
 		s.Skipf("the cluster has no regions or no stores")
 	}
@@ -113,7 +114,7 @@ func (f pdOperatorBurst) requestAt(s *Scope, i uint64) target.OperatorRequest {
 		if len(r.Peers) > 0 {
 			req.From = r.Peers[intN(len(r.Peers))].Store
 		}
-		if free := without(stores, r.Stores()); len(free) > 0 {
+		if free := xslices.Difference(stores, r.Stores()); len(free) > 0 {
 			req.To = free[intN(len(free))]
 		}
 	case target.OperatorMerge:

@@ -148,7 +148,7 @@ func disturbedNodes(t target.Target, f Fault, e Evidence, chosen *choices) []wor
 	}
 	isServer := func(n target.Node) bool { return n.Role != target.RoleClient }
 	servers := xslices.Select(t.Nodes(), isServer, func(n target.Node) world.NodeID { return n.ID })
-	if noted := without(chosen.allNodes(), clientsOf(t)); len(noted) > 0 {
+	if noted := xslices.Difference(chosen.allNodes(), clientsOf(t)); len(noted) > 0 {
 		return xslices.SortedSet(noted)
 	}
 	if len(chosen.group) > 0 {
@@ -159,7 +159,7 @@ func disturbedNodes(t target.Target, f Fault, e Evidence, chosen *choices) []wor
 
 // ChooseNode returns the k-th of the nodes, wrapping around, and notes it as the choice of a field.
 func (s *Scope) ChooseNode(field string, nodes []world.NodeID, k uint64) world.NodeID {
-	n := nth(nodes, k)
+	n := xslices.Nth(nodes, k)
 	s.NoteNodes(field, n)
 	return n
 }

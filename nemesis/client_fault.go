@@ -104,7 +104,7 @@ func (f clientFault) Inject(s *Scope) (Evidence, error) {
 		if len(holders) == 0 {
 			s.Skipf("no client holds a lock")
 		}
-		client = nth(holders, f.Client)
+		client = xslices.Nth(holders, f.Client)
 		evidence = withoutEffect("c%d held a lock", client)
 	}
 	s.Note("Client", fmt.Sprintf("c%d", client))

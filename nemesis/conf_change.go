@@ -8,6 +8,7 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -87,7 +88,7 @@ func (f ConfChange) Inject(s *Scope) (Evidence, error) {
 	}
 	// Adding a replica and removing a learner are always safe.
 	if f.Kind == ReplaceReplica || f.Kind == RemoveReplica && slices.Contains(voters, from) {
-		s.SkipFor(unsafeVotersReason(s.Target, before, without(voters, []world.NodeID{from})))
+		s.SkipFor(unsafeVotersReason(s.Target, before, xslices.Without(voters, from)))
 	}
 	steps, err := f.request(s, before.ID, from, to)
 	return membershipEvidence(s, before, steps, err == nil), err
@@ -208,8 +209,8 @@ func unsafeVotersReason(t target.Target, before target.Region, left []world.Node
 	if why := corruptedStoreReason(t, before.ID, append(before.Stores(), left...)); why != "" {
 		return why
 	}
-	gone := without(before.Voters(), left)
-	left = without(left, before.StoresWhere(func(p target.Peer) bool { return p.Demoting }))
+	gone := xslices.Difference(before.Voters(), left)
+	left = xslices.Difference(left, before.StoresWhere(func(p target.Peer) bool { return p.Demoting }))
 	if len(left) < replicasMin {
 		return fmt.Sprintf("region %d has only %s", before.ID, phrase.Plural(len(before.Voters()), "replica"))
 	}
@@ -241,7 +242,7 @@ func corruptedStoreReason(t target.Target, region uint64, stores []world.NodeID)
 // the region's current state, which PD may have changed since the fault began.
 func checkDemotion(t target.Target, region uint64, on world.NodeID) error {
 	if r, ok := regionByID(t, region); ok && slices.Contains(r.Voters(), on) {
-		if why := unsafeVotersReason(t, r, without(r.Voters(), []world.NodeID{on})); why != "" {
+		if why := unsafeVotersReason(t, r, xslices.Without(r.Voters(), on)); why != "" {
 			return errors.New(why)
 		}
 	}
@@ -313,14 +314,14 @@ func (f roleChange) Inject(s *Scope) (Evidence, error) {
 		s.Skipf("the replica of region %d on %s is already a %s", before.ID, s.Name(on), f.Kind)
 	}
 	if f.Kind == target.MakeLearner {
-		s.SkipFor(unsafeVotersReason(s.Target, before, without(before.Voters(), []world.NodeID{on})))
+		s.SkipFor(unsafeVotersReason(s.Target, before, xslices.Without(before.Voters(), on)))
 	}
 	change := []target.PeerChange{{Kind: f.Kind, Store: on}}
 	err := s.Capability[target.JointMembers]().ChangePeers(s, before.ID, change, false /* explicitLeave */)
 	return membershipEvidence(s, before, 1 /* steps */, err == nil), err
 }
 
-func learnersOf(r target.Region) []world.NodeID { return without(r.Stores(), r.Voters()) }
+func learnersOf(r target.Region) []world.NodeID { return xslices.Difference(r.Stores(), r.Voters()) }
 
 // learnerEnd is the last step in a learner's life cycle.
 type learnerEnd uint8
@@ -493,18 +494,18 @@ func (f jointFault) planChanges(s *Scope, r target.Region) []target.PeerChange {
 	var changes []target.PeerChange
 	newVoters := voters
 	for i := range swaps {
-		from := nth(voters, f.From+i)
-		newVoters = without(newVoters, []world.NodeID{from})
+		from := xslices.Nth(voters, f.From+i)
+		newVoters = xslices.Without(newVoters, from)
 		if len(spare) > 0 {
-			to := nth(spare, f.To+i)
+			to := xslices.Nth(spare, f.To+i)
 			changes = append(changes, target.PeerChange{Kind: target.MakeVoter, Store: to})
 			newVoters = append(newVoters, to)
 		}
 		changes = append(changes, target.PeerChange{Kind: target.MakeLearner, Store: from})
 	}
 	s.SkipFor(unsafeVotersReason(s.Target, r, newVoters))
-	s.NoteNodes("From", without(voters, newVoters)...)
-	s.NoteNodes("To", without(newVoters, voters)...)
+	s.NoteNodes("From", xslices.Difference(voters, newVoters)...)
+	s.NoteNodes("To", xslices.Difference(newVoters, voters)...)
 	return changes
 }
 

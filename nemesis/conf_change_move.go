@@ -70,7 +70,7 @@ func selectReplicaMove(s *Scope, r target.Region, i, k uint64) (from, to world.N
 	to = s.SelectSpareStore("To", r, k)
 	voters := s.NonEmpty(r.Voters(), "region %d has no voter", r.ID)
 	from = s.ChooseNode("From", voters, i)
-	newVoters := without(voters, []world.NodeID{from})
+	newVoters := xslices.Without(voters, from)
 	newVoters = append(newVoters, to)
 	s.SkipFor(unsafeVotersReason(s.Target, r, newVoters))
 	return from, to
@@ -196,7 +196,7 @@ func (f moveFault) choose(s *Scope) target.Move {
 	if len(others) == 0 {
 		s.Skipf("no region other than %d has a running leader", r.ID)
 	}
-	other := nth(others, f.To)
+	other := xslices.Nth(others, f.To)
 	return target.Move{Region: r.ID, Other: other.ID, From: r.Leader, To: other.Leader}
 }
 

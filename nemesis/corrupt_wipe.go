@@ -7,6 +7,7 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -223,7 +224,7 @@ func decommissionLost(p world.Proc, t target.Target, within time.Duration) (evid
 		evidence = evidence.merge(joined)
 
 		var refused error // the failures of this attempt
-		for _, n := range without(lostStores(t), decommissionedStores(t)) {
+		for _, n := range xslices.Difference(lostStores(t), decommissionedStores(t)) {
 			if refused != nil && p.Now() >= end {
 				break
 			}
@@ -245,7 +246,7 @@ func decommissionLost(p world.Proc, t target.Target, within time.Duration) (evid
 // listed once.
 func departedStores(t target.Target) []world.NodeID {
 	decommissioned := decommissionedStores(t)
-	onlyLost := without(lostStores(t), decommissioned)
+	onlyLost := xslices.Difference(lostStores(t), decommissioned)
 	return append(onlyLost, decommissioned...)
 }
 

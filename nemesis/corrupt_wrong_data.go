@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
-	"ordeal/world"
 )
 
 var wrongDisks = Variant{
@@ -52,7 +52,7 @@ type wrongDisk struct {
 func (f wrongDisk) Inject(s *Scope) (Evidence, error) {
 	on := s.SelectInService(f.Nodes)
 	requireAllReplicas(s)
-	others := without(storesOf(s.Target), []world.NodeID{on})
+	others := xslices.Without(storesOf(s.Target), on)
 	if len(others) == 0 {
 		s.Skipf("there is no other store")
 	}

@@ -96,11 +96,12 @@ const (
 	// In one of fileCrashOdds runs of a simulated store, crashes fall at any file operation. In most
 	// others they fall only at the work on snapshots, which is rare.
 	fileCrashOdds = 3
-	// One in noFileCrashOdds of those other runs has no such crashes.
-	noFileCrashOdds = 6
 	// One in processCrashOdds of these faults never cuts the power.
 	processCrashOdds = 8
 )
+
+// Of the runs whose crashes would fall only at the work on snapshots, one in noFileCrashOdds has none.
+const noFileCrashOdds = 6
 
 // fileCrashes generates crashes at file operations for the whole run. They belong to no episode,
 // because the rare operations occur only as a result of other faults.

@@ -8,6 +8,7 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -242,7 +243,7 @@ func (f deposedLeader) merge(s *Scope) (Evidence, error) {
 // mergeWithIsolatedFollower merges a region while a store that leads neither the source nor the
 // target has been isolated for a while.
 func (f deposedLeader) mergeWithIsolatedFollower(s *Scope, source, into target.Region) (Evidence, error) {
-	away := s.NonEmpty(without(upOnly(s.Target, source.Stores()), []world.NodeID{source.Leader, into.Leader}),
+	away := s.NonEmpty(xslices.Difference(upOnly(s.Target, source.Stores()), []world.NodeID{source.Leader, into.Leader}),
 		"no store is a follower of both region %d and region %d", source.ID, into.ID)
 	s.CutAll(storesOf(s.Target), away[:1])
 	s.Sleep(f.After)
@@ -378,7 +379,7 @@ func (isolatedNewVoter) Parts() []Fault { return []Fault{ConfChange{Kind: AddRep
 func (f isolatedNewVoter) Inject(s *Scope) (Evidence, error) {
 	r := s.SelectRegionWithLeader(f.Region)
 	free := spareStores(s.Target, r)
-	others := upOnly(s.Target, without(r.Voters(), []world.NodeID{r.Leader}))
+	others := upOnly(s.Target, xslices.Without(r.Voters(), r.Leader))
 	quorum := len(r.Voters())/2 + 1
 	if len(free) == 0 || r.Joint || len(others) < quorum {
 		s.Skipf("cannot add a voter to region %d (joint: %v): %s running besides the leader, %s available", r.ID, r.Joint,
@@ -388,7 +389,7 @@ func (f isolatedNewVoter) Inject(s *Scope) (Evidence, error) {
 	behind := others[:quorum-1]
 	leaving := others[quorum-1]
 	joining := free[0]
-	s.SkipFor(unsafeVotersReason(s.Target, r, append(without(r.Voters(), []world.NodeID{leaving}), joining)))
+	s.SkipFor(unsafeVotersReason(s.Target, r, append(xslices.Without(r.Voters(), leaving), joining)))
 	s.CutAll(behind, storesOf(s.Target))
 	swap := []target.PeerChange{{Kind: target.MakeVoter, Store: joining}, {Kind: target.MakeLearner, Store: leaving}}
 	if err := enterJoint(s, r.ID, swap, false /* explicit */); err != nil {
@@ -402,7 +403,7 @@ func (f isolatedNewVoter) Inject(s *Scope) (Evidence, error) {
 	s.Sleep(replicationWait) // until the new peer learns that it is a voter
 	newSide := append(behind, joining)
 	s.UncutAll(newSide, storesOf(s.Target))
-	s.CutAll(newSide, without(now.Stores(), newSide))
+	s.CutAll(newSide, xslices.Difference(now.Stores(), newSide))
 	return withoutEffect("%s: partitioned %s from the other replicas; %s missed the addition of %s",
 		phrase.Region(r.ID), s.Names(newSide), s.Names(behind), s.Name(joining)), nil
 }
@@ -423,14 +424,14 @@ func (inheritedRemoval) Parts() []Fault { return []Fault{ConfChange{Kind: AddRep
 func (f inheritedRemoval) Inject(s *Scope) (Evidence, error) {
 	r := s.SelectRegionWithLeader(f.Region)
 	leader := []world.NodeID{r.Leader}
-	followers := upOnly(s.Target, without(r.Voters(), leader))
+	followers := upOnly(s.Target, xslices.Difference(r.Voters(), leader))
 	if r.Joint || len(followers) < 2 {
 		s.Skipf("region %d is joint, or has fewer than two running followers that vote", r.ID)
 	}
 	heir := []world.NodeID{s.ChooseNode("On", followers, f.On)}
-	s.SkipFor(unsafeVotersReason(s.Target, r, without(r.Voters(), heir)))
+	s.SkipFor(unsafeVotersReason(s.Target, r, xslices.Difference(r.Voters(), heir)))
 
-	s.CutAll(leader, without(storesOf(s.Target), heir))
+	s.CutAll(leader, xslices.Difference(storesOf(s.Target), heir))
 	s.CutLinks(heir, leader, true /* oneWay */)
 	_ = removePeer(s, r.ID, heir[0]) // the leader cannot commit the request
 	s.CutAll(leader, heir)
@@ -472,7 +473,7 @@ const (
 func (f divergentLog) Inject(s *Scope) (Evidence, error) {
 	r := s.SelectRegionWithLeader(f.Region)
 	old := r.Leader
-	others := without(storesOf(s.Target), []world.NodeID{old})
+	others := xslices.Without(storesOf(s.Target), old)
 	if !canLoseStore(s.Target) {
 		s.Skipf("cannot isolate %s, the leader of region %d, without losing a quorum", s.Name(old), r.ID)
 	}
@@ -536,7 +537,7 @@ func (f divergentLog) appendUnreplicated(s *Scope, region uint64) {
 // and the remaining followers must hold an election.
 func (f divergentLog) campaign(s *Scope, region uint64, old, next world.NodeID) (Evidence, error) {
 	s.Sleep(f.After)
-	others := without(storesOf(s.Target), []world.NodeID{old, next})
+	others := xslices.Difference(storesOf(s.Target), []world.NodeID{old, next})
 	awaitState(s, "longer-stale-log", region, campaignTimeout, func() {
 		// clients still write only to the old leader
 		s.UncutAll([]world.NodeID{old}, others)

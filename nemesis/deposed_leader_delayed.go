@@ -6,6 +6,7 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -154,7 +155,7 @@ func (f delayedLeader) delay(s *Scope, r target.Region, k uint64) {
 	// The responses are delayed before the requests; see delayOnsetGap.
 	for _, n := range followers {
 		late := f.Others
-		if n == nth(electableFollowers(s.Target, r), k) {
+		if n == xslices.Nth(electableFollowers(s.Target, r), k) {
 			late = f.First
 		}
 		s.DelayLink(n, r.Leader, late)

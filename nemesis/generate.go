@@ -292,7 +292,7 @@ func fixedRoles(t target.Target) (unchangeable, uniform []target.Role) {
 
 func isFullyReplicated(t target.Target) bool {
 	stores := storesOf(t)
-	lacksStore := func(r target.Region) bool { return len(without(stores, r.Stores())) > 0 }
+	lacksStore := func(r target.Region) bool { return len(xslices.Difference(stores, r.Stores())) > 0 }
 	return !slices.ContainsFunc(regionsOf(t), lacksStore)
 }
 

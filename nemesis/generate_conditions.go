@@ -104,9 +104,12 @@ func (d *Dice) triggeredFault() Fault {
 	)
 }
 
+// selectedTries is the number of attempts to generate a fault that the user has selected.
+const selectedTries = 32
+
 // chooseSelected generates a fault with one of the options. It prefers one that the selection permits.
 func (d *Dice) chooseSelected(options ...option[func() Fault]) (f Fault) {
-	for range faultTries {
+	for range selectedTries {
 		f = choose(d, options...)()
 		if IsPermitted(f, d.IsSelected) {
 			break
@@ -193,7 +196,7 @@ func (d *Dice) serverInterruption(store Selector) Fault {
 		if len(commands) == 0 {
 			return pauseFault{Nodes: store}
 		}
-		return adminCommand{What: nth(commands, d.ordinal()), Nodes: store}
+		return adminCommand{What: xslices.Nth(commands, d.ordinal()), Nodes: store}
 	}
 	return d.chooseSelected(
 		// This is more precise than a power loss, which waits for a write.

@@ -48,9 +48,10 @@ const (
 	// region, and only one fault in unfocusedOdds targets a random region. The first and last regions
 	// keep their positions across splits and merges, so focused faults also interact more often.
 	unfocusedOdds = 4
-	// A seed scales each variant's weight by up to 2^skew in either direction.
-	skew = 2
 )
+
+// A seed scales each variant's weight by up to 2^skew in either direction.
+const skew = 2
 
 // rates returns the variants' weights, each scaled by a random factor.
 func (g *generator) rates(variants []Variant) []float64 {

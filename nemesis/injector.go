@@ -149,7 +149,7 @@ func (tb *Table) RecordStop(r world.FaultRecord, nodes []world.NodeID) {
 			tb.outages = append(tb.outages, &outage{owner: row, node: n, outlasts: true, announced: true})
 		}
 	})
-	for _, n := range without(nodes, upOnly(tb.target, nodes)) {
+	for _, n := range xslices.Difference(nodes, upOnly(tb.target, nodes)) {
 		tb.stopped(n, target.StopRequested)
 	}
 }

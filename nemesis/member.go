@@ -237,7 +237,7 @@ func (f decommissionFault) Inject(s *Scope) (Evidence, error) {
 
 	var evidence Evidence
 	leaving := append(decommissionedStores(s.Target), store)
-	remaining := upOnly(s.Target, without(storesOf(s.Target), leaving))
+	remaining := upOnly(s.Target, xslices.Difference(storesOf(s.Target), leaving))
 	// PD rejects the request if too few stores would remain, so the replacement must join first.
 	if len(remaining) < s.Capability[target.Losses]().ReplicasWanted() {
 		joined, err := s.Capability[target.Losses]().Join(s)

@@ -16,14 +16,12 @@ type MessageDrop target.DropSelector
 // DropNthMax is the highest value of MessageDrop.Nth.
 const DropNthMax = 1000
 
-// The types of the messages with which a replica catches up.
-const (
-	LogMessages      = "MsgApp"
-	snapshotMessages = "snapshot-chunk"
-)
+// LogMessages is the type of the messages that replicate a log.
+const LogMessages = "MsgApp"
 
 // The types of the other messages that steps drop.
 const (
+	snapshotMessages  = "snapshot-chunk"
 	heartbeatMessages = "MsgHeartbeat"
 	operatorMessages  = "region-heartbeat-response"
 )

@@ -235,7 +235,7 @@ func mergeWithNeighbor(s *Scope, regions []target.Region, i int) (Evidence, erro
 	if len(neighbors) == 0 {
 		s.Skipf("region %d has no neighbor on the same stores", source.ID)
 	}
-	into := nth(neighbors, source.Term)
+	into := xslices.Nth(neighbors, source.Term)
 	if source.Version%2 == 0 {
 		source, into = into, source
 	}
@@ -251,6 +251,9 @@ const (
 	uninterruptedOdds = 5
 	// interruptionsMax bounds the interruptions of a schedule.
 	interruptionsMax = generatedMax / 8
+)
+
+const (
 	// interruptionWithin is how long an interruption waits for a call.
 	interruptionWithin = 500 * time.Millisecond
 	// interruptionWaitMax bounds interruptFault.Wait. It lets short locks expire and old versions

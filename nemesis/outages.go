@@ -82,7 +82,7 @@ func (s *Scope) TakeDown(nodes []world.NodeID, stop func(up []world.NodeID) (Evi
 	}
 	// The target reports no stop of a node that is already down, and some targets report none at all.
 	noteStops := func() {
-		for _, n := range without(nodes, upOnly(s.Target, nodes)) {
+		for _, n := range xslices.Difference(nodes, upOnly(s.Target, nodes)) {
 			tb.stopped(n, target.StopRequested)
 		}
 	}
@@ -92,7 +92,7 @@ func (s *Scope) TakeDown(nodes []world.NodeID, stop func(up []world.NodeID) (Evi
 		e, err = stop(up)
 		noteStops()
 	}
-	down := without(nodes, up)
+	down := xslices.Difference(nodes, up)
 	return e.merge(withEffect("%s already down, and kept so", s.Names(down)).onlyIf(len(down) > 0)), err
 }
 

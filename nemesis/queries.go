@@ -31,13 +31,13 @@ func nonVotersOf(t target.Target) []world.NodeID {
 	if t == nil {
 		return nil
 	}
-	return without(storesOf(t), target.VotersOf(t))
+	return xslices.Difference(storesOf(t), target.VotersOf(t))
 }
 
 // electableFollowers returns the followers of r, except the stores that never vote. It includes
 // other learners, which a promotion may turn into voters at any time.
 func electableFollowers(t target.Target, r target.Region) []world.NodeID {
-	return without(r.Followers(), nonVotersOf(t))
+	return xslices.Difference(r.Followers(), nonVotersOf(t))
 }
 
 // implicitRegionID is the ID of the single implicit region of a target without a RegionMap.
@@ -106,7 +106,7 @@ func regionsFrom(t target.Target, k uint64) []target.Region {
 	regions := regionsOf(t)
 	var busy, idle []target.Region
 	for i := range regions {
-		if r := nth(regions, k+uint64(i)); r.Idle {
+		if r := xslices.Nth(regions, k+uint64(i)); r.Idle {
 			idle = append(idle, r)
 		} else {
 			busy = append(busy, r)
@@ -172,8 +172,8 @@ func areAdjacent(a, b target.Region) bool { return precedes(a, b) || precedes(b,
 // spareStores returns the stores that can take a new replica of r: those that are up, are not being
 // decommissioned, and have none.
 func spareStores(t target.Target, r target.Region) []world.NodeID {
-	inService := without(storesOf(t), decommissionedStores(t))
-	return upOnly(t, without(inService, r.Stores()))
+	inService := xslices.Difference(storesOf(t), decommissionedStores(t))
+	return upOnly(t, xslices.Difference(inService, r.Stores()))
 }
 
 // SelectSpareStore returns the k-th spare store, wrapping around, as the choice of a field. It skips

@@ -49,12 +49,10 @@ var (
 		func(t target.Traits) bool { return t.DelayPatterns })
 	needClocks        = requirementOf[target.Simulator]("clock rate changes")
 	needStoppedClocks = requirementOf[target.StoppedClocks]("clocks that stop")
-	needFailpoints    = requirementOf[target.FailpointControl]("failpoints")
 	needStates        = requirementOf[target.StateWatch]("state-triggered faults")
 	needHeldMessages  = requirementOf[target.Internals]("holding individual messages")
 	needHeldWork      = requirementOf[target.Internals]("holding the work of a store")
 	needWorkCosts     = requirementOf[target.Internals]("a cost for the work of a store")
-	needRegions       = requirementOf[target.RegionMap]("region lookup")
 	needTransfers     = requirementOf[target.Transfers]("leader transfers")
 	needMembers       = requirementOf[target.Members]("membership changes")
 	needJointMembers  = requirementOf[target.JointMembers]("joint configurations and learners")
@@ -64,7 +62,6 @@ var (
 	needDecommissions = requirementOf[target.Losses]("store decommissioning")
 	needHealth        = requirementOf[target.Losses]("consistency checks")
 	needDiskDamage    = requirementOf[target.Losses]("disk corruption and loss")
-	needPDLeader      = requirementOf[target.PDLeaders]("leader detection in a service")
 	needPDMembers     = requirementOf[target.PDMembers]("leader transfers in a service")
 	needPDFaults      = requirementOf[target.Losses]("faults of PD's disks and members")
 	needPDOperators   = requirementOf[target.PDOperators]("PD operators and leader eviction")
@@ -75,7 +72,6 @@ var (
 	needTargetedCrashes = requirementOf[target.TargetedCrashes]("crashes triggered by syncs")
 	needFileErrors      = requirementOf[target.FileErrors]("errors of single file operations")
 
-	needProcesses          = processOnly(requirementOf[target.Processes]("killing and stopping processes"))
 	needDataFaults         = processOnly(requirementOf[target.Processes]("damaged files"))
 	needTargetedCommands   = processOnly(requirementOf[target.AdminCommands]("maintenance commands"))
 	needLatencies          = processOnly(requirementOf[target.Latencies]("message delay injection"))
@@ -96,7 +92,15 @@ var (
 			return has[target.Members](t) || has[target.JointMembers](t) || has[target.ReplicaMoves](t)
 		},
 	}
-	needPD = requirement{
+)
+
+// The capabilities that selectors, conditions and the dice require.
+var (
+	needFailpoints = requirementOf[target.FailpointControl]("failpoints")
+	needRegions    = requirementOf[target.RegionMap]("region lookup")
+	needPDLeader   = requirementOf[target.PDLeaders]("leader detection in a service")
+	needProcesses  = processOnly(requirementOf[target.Processes]("killing and stopping processes"))
+	needPD         = requirement{
 		description: "PD faults",
 		supportedBy: func(t target.Target) bool { return len(pdsOf(t)) > 0 },
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -23,7 +24,7 @@ func (s fakeSettings) Changeable(role target.Role) (alone, together bool) {
 }
 
 func (s fakeSettings) Reconfigure(nodes []world.NodeID, pick uint64) (all []target.SettingChange) {
-	for _, n := range without(nodes, upOnly(s.target, nodes)) {
+	for _, n := range xslices.Difference(nodes, upOnly(s.target, nodes)) {
 		s.target.calls = append(s.target.calls, fmt.Sprint("change ", n))
 		all = append(all, target.SettingChange{Node: n, Name: "size", From: "1", To: fmt.Sprint(pick)})
 	}

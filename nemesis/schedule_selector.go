@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -127,13 +128,13 @@ func (s *Scope) Candidates(sel Selector) []world.NodeID {
 		s.Skipf("%v does not exist", sel)
 	case SelectAny:
 		up := s.NonEmpty(upOnly(s.Target, stores), "no node is up")
-		return []world.NodeID{nth(up, sel.N)}
+		return []world.NodeID{xslices.Nth(up, sel.N)}
 	case SelectLeader:
 		return []world.NodeID{s.SelectRegionWithLeader(sel.N).Leader}
 	case SelectFollower:
 		r := s.SelectRegionWithLeader(sel.N)
 		followers := s.NonEmpty(upOnly(s.Target, r.Followers()), "region %d has no running follower", r.ID)
-		return []world.NodeID{nth(followers, sel.N)}
+		return []world.NodeID{xslices.Nth(followers, sel.N)}
 	case SelectHeldStore:
 		if !slices.Contains(stores, s.Held) {
 			s.Skipf("no node has been held")
@@ -147,7 +148,7 @@ func (s *Scope) Candidates(sel Selector) []world.NodeID {
 	case SelectMajority:
 		r := s.SelectRegion(sel.N)
 		followers := s.NonEmpty(electableFollowers(s.Target, r), "region %d has no replica besides its leader", r.ID)
-		quorum := len(without(r.Stores(), nonVotersOf(s.Target)))/2 + 1
+		quorum := len(xslices.Difference(r.Stores(), nonVotersOf(s.Target)))/2 + 1
 		return followers[:min(len(followers), quorum)]
 	case SelectStores:
 		nodes, _ := splitByMask(sel.N, stores)
@@ -162,7 +163,7 @@ func (s *Scope) Candidates(sel Selector) []world.NodeID {
 	case SelectPDLeader:
 		return []world.NodeID{s.SelectPDLeader()}
 	case SelectPDMember:
-		return []world.NodeID{nth(pdsOf(s.Target), sel.N)}
+		return []world.NodeID{xslices.Nth(pdsOf(s.Target), sel.N)}
 	}
 	s.Skipf("%v matches no store in this cluster", sel)
 	return nil
@@ -180,7 +181,7 @@ func (s *Scope) SelectUp(sel Selector) []world.NodeID {
 // fault if there is none.
 func (s *Scope) SelectInService(sel Selector) world.NodeID {
 	nodes := s.Select(sel)
-	inService := without(nodes, decommissionedStores(s.Target))
+	inService := xslices.Difference(nodes, decommissionedStores(s.Target))
 	return s.Narrow(sel, s.NonEmpty(inService, "%s is already being decommissioned", s.Names(nodes))[0])
 }
 

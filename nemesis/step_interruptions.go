@@ -174,9 +174,9 @@ func (r *interruption) chooseRegion(rng *rand.Rand) (ok bool) {
 		return false
 	}
 	// Later choices must not depend on the number of regions.
-	r.original = nth(candidates, rng.Uint64())
+	r.original = xslices.Nth(candidates, rng.Uint64())
 	r.focus = r.original
-	r.Victim = nth(r.bystanders(), rng.Uint64())
+	r.Victim = xslices.Nth(r.bystanders(), rng.Uint64())
 	return true
 }
 
@@ -370,7 +370,7 @@ func (r *interruption) parts() []target.Region { return r.regionsIn(r.original.S
 // bystanders returns the voters other than the leader and the victim.
 func (r *interruption) bystanders() []world.NodeID {
 	g := r.region()
-	return without(g.Voters(), []world.NodeID{g.Leader, r.Victim})
+	return xslices.Difference(g.Voters(), []world.NodeID{g.Leader, r.Victim})
 }
 
 // within waits until done holds, and reports whether it did so within the limit and before any violation.

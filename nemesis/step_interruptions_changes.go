@@ -183,9 +183,9 @@ func (r *interruption) chooseMember() world.NodeID {
 // passes over the victim, which may be unable to catch up.
 func (r *interruption) provideLearner() world.NodeID {
 	g := r.region()
-	learners, spare := learnersOf(g), without(spareStores(r.target, g), []world.NodeID{r.Victim})
+	learners, spare := learnersOf(g), xslices.Without(spareStores(r.target, g), r.Victim)
 	if len(spare) > 0 && !xrand.OneIn(r.Rand, 3) {
-		learners = without(learners, []world.NodeID{r.Victim})
+		learners = xslices.Without(learners, r.Victim)
 	}
 	if len(learners) > 0 {
 		return xrand.Pick(r.Rand, learners...)
@@ -209,7 +209,7 @@ func (r *interruption) provideLearner() world.NodeID {
 // It may first have to add another.
 func (r *interruption) provideSurplusVoter() world.NodeID {
 	store := r.chooseVoter()
-	remaining := without(r.focus.Voters(), []world.NodeID{store, r.Victim})
+	remaining := xslices.Difference(r.focus.Voters(), []world.NodeID{store, r.Victim})
 	if len(remaining) < replicasMin && len(r.focus.Voters()) < len(storesOf(r.target)) {
 		r.request(r.region(), roleRequest(r.provideLearner(), target.MakeVoter))
 	}
@@ -295,16 +295,16 @@ func (r *interruption) provideNeighbor() (neighbor target.Region, ok bool) {
 
 // align gives the region n the stores and roles of model. It stops at the first failure.
 func (r *interruption) align(n, model target.Region) {
-	requests := xslices.Map(without(model.Stores(), n.Stores()), addition)
+	requests := xslices.Map(xslices.Difference(model.Stores(), n.Stores()), addition)
 	if r.CanInject(anyLearner) {
-		for _, store := range without(model.Voters(), n.Voters()) {
+		for _, store := range xslices.Difference(model.Voters(), n.Voters()) {
 			requests = append(requests, roleRequest(store, target.MakeVoter))
 		}
 	}
 	for _, store := range n.Stores() {
 		if !slices.Contains(model.Stores(), store) {
 			requests = append(requests, removal(store))
-		} else if slices.Contains(without(n.Voters(), model.Voters()), store) {
+		} else if slices.Contains(xslices.Difference(n.Voters(), model.Voters()), store) {
 			requests = append(requests, roleRequest(store, target.MakeLearner))
 		}
 	}

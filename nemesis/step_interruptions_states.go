@@ -76,7 +76,7 @@ func (r *interruption) provoke(s changeState, way absence) *absentNode {
 		if way.holdsTasks && s.hasTasks && r.cell.Role != followerRole && r.CanInject(tasks) {
 			faults = []Fault{tasks}
 		}
-		fault = nth(faults, r.Step.Rand(action).Uint64())
+		fault = xslices.Nth(faults, r.Step.Rand(action).Uint64())
 	}
 
 	// The first to set isDecided is either the state, or the end of the wait for it.
@@ -114,7 +114,7 @@ func (r *interruption) storeInRole() (store world.NodeID, ok bool) {
 	case targetRole:
 		store = r.partner
 	case followerRole:
-		if others := without(g.Voters(), []world.NodeID{g.Leader, r.partner}); len(others) > 0 {
+		if others := xslices.Difference(g.Voters(), []world.NodeID{g.Leader, r.partner}); len(others) > 0 {
 			store = xrand.Pick(r.Rand, others...)
 		}
 	}
@@ -168,7 +168,7 @@ func (r *interruption) requesting(send adminRequest) func() {
 // chooseFollower makes a random voter other than the leader the partner, and reports whether there is one.
 func (r *interruption) chooseFollower() bool {
 	g := r.region()
-	followers := upOnly(r.target, without(g.Voters(), []world.NodeID{g.Leader}))
+	followers := upOnly(r.target, xslices.Without(g.Voters(), g.Leader))
 	if len(followers) > 0 {
 		r.partner = xrand.Pick(r.Rand, followers...)
 	}

@@ -296,7 +296,7 @@ func (t tour) at(position uint64) (Cell, changeState, absence) {
 	s, a := t.states[row], t.absences[column%ways]
 	cell := Cell{
 		State:   s.name,
-		Role:    nth(a.rolesIn(s, t.CanInject), lap+column),
+		Role:    xslices.Nth(a.rolesIn(s, t.CanInject), lap+column),
 		Absence: a.name,
 		Long:    (column%ways+column/ways)%lengths == 1,
 	}

@@ -91,7 +91,7 @@ func (m *Minority) chooseStores() (chosen []world.NodeID) {
 	stores := storesOf(t)
 	candidates := xslices.Map(m.rng.Perm(len(stores)), func(i int) world.NodeID { return stores[i] })
 	if r, ok := regionWithLeader(t, m.rng.Uint64N(ordinalLimit)); ok && !xrand.OneIn(m.rng, followersOdds) {
-		candidates = slices.Insert(without(candidates, []world.NodeID{r.Leader}), 0, r.Leader)
+		candidates = slices.Insert(xslices.Without(candidates, r.Leader), 0, r.Leader)
 	}
 	size := xrand.Between(m.rng, 1, max(1, len(nonVotersOf(t))+(len(target.VotersOf(t))-1)/2))
 	for _, n := range candidates {
@@ -107,7 +107,7 @@ func (m *Minority) chooseStores() (chosen []world.NodeID) {
 
 // hasQuorumWithout reports whether the region can certainly commit entries without some stores.
 func hasQuorumWithout(r target.Region, stores []world.NodeID) bool {
-	return !r.Joint && 2*len(without(r.Voters(), stores)) > len(r.Voters())
+	return !r.Joint && 2*len(xslices.Difference(r.Voters(), stores)) > len(r.Voters())
 }
 
 // options returns copies of m with a fault on some nodes. weight is their number.
@@ -131,7 +131,7 @@ func (m *Minority) storeFaults(stores []world.NodeID, syncDelay time.Duration) (
 	if len(pdsOf(t)) > 0 {
 		isolation.PD = SideOut
 	}
-	bridge := slices.Index(all, xrand.Pick(m.rng, without(all, stores)...))
+	bridge := slices.Index(all, xrand.Pick(m.rng, xslices.Difference(all, stores)...))
 	add(1, MinorityDown, keepDown(t, nodes))
 	add(1, MinorityPaused, pauseFault{Nodes: nodes})
 	add(1, MinorityIsolated, isolation)
@@ -209,7 +209,7 @@ func (m *Minority) Regions(n int) []target.Region {
 		switch {
 		case slices.Contains(m.Nodes, r.Leader):
 			return 0
-		case len(without(r.Stores(), m.Nodes)) < len(r.Peers):
+		case len(xslices.Difference(r.Stores(), m.Nodes)) < len(r.Peers):
 			return 1
 		}
 		return 2
@@ -243,7 +243,7 @@ func (m *Minority) Sustain(p world.Proc) {
 // leaves no quorum for a while.
 func (m *Minority) DisturbQuorum(p world.Proc, action int, d time.Duration) {
 	t := m.in.target
-	victim := Store(xrand.Pick(m.rng, without(storesOf(t), m.Nodes)...))
+	victim := Store(xrand.Pick(m.rng, xslices.Difference(storesOf(t), m.Nodes)...))
 	faults := []Fault{
 		keepDown(t, victim),
 		pauseFault{Nodes: victim},
@@ -267,7 +267,7 @@ func (m *Minority) DisturbQuorum(p world.Proc, action int, d time.Duration) {
 // SlowQuorumDisks delays each sync of the other stores, which stay healthy if the delay is short. That
 // widens the races of what follows.
 func (m *Minority) SlowQuorumDisks(p world.Proc, action int, delay time.Duration) (heal func()) {
-	others := selectorOfStores(m.in.target, without(storesOf(m.in.target), m.Nodes))
+	others := selectorOfStores(m.in.target, xslices.Difference(storesOf(m.in.target), m.Nodes))
 	injection := m.in.Inject(p, action, diskFault{Nodes: others, DiskFault: world.DiskFault{Slow: delay}})
 	return func() { injection.Heal(p) }
 }
@@ -305,7 +305,7 @@ func (m *Minority) Transfer(
 		if r, isLed = m.awaitLeader(p, key, limit); !isLed {
 			break
 		}
-		targets := upOnly(in.target, without(r.Voters(), append([]world.NodeID{r.Leader}, m.Nodes...)))
+		targets := upOnly(in.target, xslices.Difference(r.Voters(), append([]world.NodeID{r.Leader}, m.Nodes...)))
 		needed, took := transferAttemptsMin, p.Now().Sub(began)
 		if !has[target.RegionMap](in.target) {
 			needed *= len(targets)

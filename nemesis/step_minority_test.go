@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -22,7 +23,7 @@ func TestMinorityLeavesPDAQuorum(t *testing.T) {
 		for seed := range uint64(50 * pdMinorityOdds) {
 			m, unfit := ChooseMinority(system.p, in, rand.New(rand.NewPCG(seed, 0)), time.Second)
 			require.Empty(t, unfit)
-			chosen = append(chosen, without(m.Nodes, system.stores)...)
+			chosen = append(chosen, xslices.Difference(m.Nodes, system.stores)...)
 		}
 		slices.Sort(chosen)
 		return slices.Compact(chosen)

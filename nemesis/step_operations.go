@@ -157,7 +157,7 @@ func (a *Administrator) replace(r target.Region) Injection {
 
 // transfer transfers the leadership to a random follower other than the victim.
 func (a *Administrator) transfer(r target.Region) Injection {
-	candidates := without(r.Voters(), []world.NodeID{r.Leader, a.Victim})
+	candidates := xslices.Difference(r.Voters(), []world.NodeID{r.Leader, a.Victim})
 	if len(candidates) == 0 {
 		return a.Do(nil)
 	}

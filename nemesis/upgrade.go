@@ -300,8 +300,8 @@ func (f switchLeaders) Inject(s *Scope) (evidence Evidence, err error) {
 		return slices.Contains(serving, r.Leader) && len(successors(r.Leader, r.Voters())) > 0
 	})
 	for i := range uint64(min(len(regions), switchedRegionsMax)) {
-		region := nth(regions, f.To+i)
-		to := nth(successors(region.Leader, region.Voters()), f.To)
+		region := xslices.Nth(regions, f.To+i)
+		to := xslices.Nth(successors(region.Leader, region.Voters()), f.To)
 		moved, err := switchLeader(s, region, to)
 		evidence = evidence.merge(moved)
 		if err != nil {
@@ -311,7 +311,7 @@ func (f switchLeaders) Inject(s *Scope) (evidence Evidence, err error) {
 
 	if leader := pdLeader(s.Target); leader != 0 && has[target.PDMembers](s.Target) {
 		if candidates := successors(leader, pdsOf(s.Target)); len(candidates) > 0 {
-			to := nth(candidates, f.To)
+			to := xslices.Nth(candidates, f.To)
 			if err := s.Capability[target.PDMembers]().TransferPD(s, to); err != nil {
 				return evidence, fmt.Errorf("transfer %s's leadership: %w", pdName(s.Target), err)
 			}

@@ -68,6 +68,9 @@ func Join[E any](s []E, sep string, format func(E) string) string {
 // SortedSet returns a sorted copy of a slice, without duplicates.
 func SortedSet[T cmp.Ordered](all []T) []T { return slices.Compact(slices.Sorted(slices.Values(all))) }
 
+// Nth returns the k-th element, wrapping around. s must not be empty.
+func Nth[E any](s []E, k uint64) E { return s[k%uint64(len(s))] }
+
 // Difference returns the elements of s that omitted lacks, in their order.
 func Difference[E comparable](s, omitted []E) []E {
 	return Filter(s, func(e E) bool { return !slices.Contains(omitted, e) })
