@@ -20,7 +20,7 @@ lint:
 # store's checks.
 docs:
 	go test -vet=off -run='Page$$|^TestGenerated(Reference|Schema|StoreChecks)$$' \
-		./cmd/ordeal ./internal/lint ./nemesis ./servers/adapters/spec ./workloads -rewrite
+		./cmd/ordeal ./internal/lint ./nemesis/catalog ./servers/adapters/spec ./workloads -rewrite
 
 # Runs everything that CI runs for a change.
 check:

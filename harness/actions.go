@@ -8,7 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/world"
 )
 
@@ -63,10 +63,10 @@ func (r *StepRun) RecordLater(list func() []world.FaultRecord) {
 
 // attribute returns f as an action of the step.
 func (r *StepRun) attribute(f world.FaultRecord) world.FaultRecord {
-	f.Kind = cmp.Or(nemesis.FamilyOf(f.Variant), f.Kind)
+	f.Kind = cmp.Or(fault.FamilyOf(f.Variant), f.Kind)
 	f.Step = r.position
 	f.StepName = r.Name
-	f.Entry = nemesis.NoEntry
+	f.Entry = fault.NoEntry
 	return f
 }
 

@@ -15,7 +15,7 @@ import (
 	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -124,7 +124,7 @@ func (j *judge) check(isFinal bool) availability.Result {
 		MeasuresOutages: isFinal,
 	}
 	for _, f := range record.Faults {
-		if nemesis.ChangeOf(f.Variant) == world.LeaderTransfer && f.WasAttempted() {
+		if catalog.ChangeOf(f.Variant) == world.LeaderTransfer && f.WasAttempted() {
 			record.Transfers = append(record.Transfers, f.From())
 		}
 	}

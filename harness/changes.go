@@ -12,6 +12,7 @@ import (
 	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -68,7 +69,7 @@ func (rec *record) changes(log []datedChange) []datedChange {
 	var all []datedChange
 	for _, r := range rec.env.table.All {
 		// A step that replaces a node by itself does so after the clients have stopped.
-		if kind := nemesis.ChangeOf(r.Variant); kind != "" && r.TookEffect && r.HasSource() {
+		if kind := catalog.ChangeOf(r.Variant); kind != "" && r.TookEffect && r.HasSource() {
 			c := target.Change{Kind: kind, Region: cmp.Or(cmp.Or(r.Regions...), report.SingleRegion), Nodes: r.Nodes}
 			all = append(all, datedChange{Change: c, from: r.From(), to: r.To(), isOfGroup: !hasRegions})
 		}

@@ -12,6 +12,7 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -88,7 +89,7 @@ func TestChosenFaultsAreRecordedAndHealed(t *testing.T) {
 	require.NoError(t, s.Err())
 	require.Len(t, s.Faults, 3)
 	f := xslices.Find(s.Faults, world.FaultRecord.IsFault)
-	require.Equal(t, []int{2, nemesis.NoEntry, 4}, []int{f.Step, f.Entry, f.Action})
+	require.Equal(t, []int{2, fault.NoEntry, 4}, []int{f.Step, f.Entry, f.Action})
 	require.InDelta(t, 0.1, f.HealS-f.AtS, 1e-6)
 	require.Equal(t, []int{2, 5}, []int{s.Faults[2].Step, s.Faults[2].Action})
 	require.Contains(t, s.String(), "1 of 1 faults took effect")
@@ -108,7 +109,7 @@ func TestViolationThatEndsAStepUnderLoadBelongsToIt(t *testing.T) {
 type slowlyElecting struct{ *changing }
 
 func (slowlyElecting) Configure(p *harness.Parameters) {
-	p.FaultOptions = &nemesis.Options{Election: time.Hour}
+	p.FaultOptions = &fault.Options{Election: time.Hour}
 }
 
 func TestClientsAreCalmDuringSteps(t *testing.T) {

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
+	"ordeal/nemesis/generate"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -54,7 +57,7 @@ func IsEndingStep(name string) bool { return kindIndex(name, endingSteps) >= 0 }
 func (p *player) rotationKind() StepKind {
 	kind := endingSteps[kindIndex(RotationStepName, endingSteps)]
 	kind.Run = p.rotateLeaders
-	if nemesis.Missing(nemesis.TransferLeader{}, p.env.target) != "" {
+	if fault.Missing(catalog.TransferLeader{}, p.env.target) != "" {
 		kind.Unavailable = "the system cannot transfer its leadership"
 	}
 	return kind
@@ -84,17 +87,17 @@ func (p *player) declareEnding() {
 // rotation if it transfers a leader, and the power loss if it cuts the power of all stores. A user who
 // writes a plan thus gets the ending of a generated one, but no fault that the system may not tolerate.
 func WithEnding(plan nemesis.Plan) nemesis.Plan {
-	addIfAny := func(name string, implies func(nemesis.Entry) bool) {
+	addIfAny := func(name string, implies func(fault.Entry) bool) {
 		isStep := func(step nemesis.Step) bool { return step.Name == name }
 		if slices.ContainsFunc(plan.Entries(), implies) && !slices.ContainsFunc(plan.Steps, isStep) {
 			plan.Steps = append(slices.Clip(plan.Steps), nemesis.Step{Name: name})
 		}
 	}
-	addIfAny(RotationStepName, func(e nemesis.Entry) bool {
-		return nemesis.VariantOf(e.Fault) == nemesis.TransferVariant
+	addIfAny(RotationStepName, func(e fault.Entry) bool {
+		return fault.VariantOf(e.Fault) == nemesis.TransferVariant
 	})
-	addIfAny(PowerLossStepName, func(e nemesis.Entry) bool {
-		return nemesis.Text(e.Fault) == nemesis.Text(nemesis.Blackout())
+	addIfAny(PowerLossStepName, func(e fault.Entry) bool {
+		return fault.Text(e.Fault) == fault.Text(catalog.Blackout())
 	})
 	return plan
 }
@@ -152,9 +155,9 @@ func (p *player) cutPowerAndRead(step *StepRun) error {
 	}
 	stopWriters := p.clients.startWriters(p.judge.outageMax())
 	err := step.Perform(func(proc world.Proc) string {
-		blackout := step.Injector().Inject(proc, 0 /* action */, nemesis.Blackout())
+		blackout := step.Injector().Inject(proc, 0 /* action */, catalog.Blackout())
 		p.env.Locked(stopWriters)
-		proc.Sleep(nemesis.BlackoutDuration)
+		proc.Sleep(generate.BlackoutDuration)
 		return blackout.Skipped
 	})
 	stopWriters()

@@ -11,7 +11,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -34,7 +34,7 @@ type environment struct {
 	// target receives the faults. It is nil until the system has started.
 	target target.Target
 	// table holds the injected faults and their effects. It is nil until the system has started.
-	table *nemesis.Table
+	table *fault.Table
 	// procClients injects the faults of single clients in a simulated world of actors, and is
 	// otherwise nil.
 	procClients *procClients
@@ -130,7 +130,7 @@ func (e *environment) start(system System) error {
 	} else if isSimulated := target.TraitsOf(e.target).ManyRuns; !isSimulated {
 		e.measureStalls(system)
 	}
-	e.table = nemesis.NewTable(e.target, e.Now)
+	e.table = fault.NewTable(e.target, e.Now)
 	e.table.Go = spawn
 	e.table.WatchNodes()
 	return nil
@@ -217,4 +217,4 @@ func (e *environment) serverNodes(faults []world.FaultRecord) []report.Node {
 }
 
 // nodeName returns the name by which all texts of the run call a node.
-func (e *environment) nodeName(id world.NodeID) string { return nemesis.NameOf(e.target, id) }
+func (e *environment) nodeName(id world.NodeID) string { return target.NameOf(e.target, id) }

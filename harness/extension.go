@@ -7,6 +7,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness/known"
 	"ordeal/nemesis"
+	"ordeal/nemesis/generate"
 	"ordeal/world"
 )
 
@@ -153,7 +154,7 @@ type Draft struct {
 	// Nemesis holds the requested faults. A generated plan must have no others.
 	Nemesis nemesis.Selection
 	// Episodes describes how the schedule was generated. It is empty for a given plan.
-	Episodes []nemesis.Episode
+	Episodes []generate.Episode
 	// Rand has generated the schedule, and may generate further faults.
 	Rand *rand.Rand
 }

@@ -8,6 +8,7 @@ import (
 	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 )
 
 // addGap records a gap of the run, unless it has that gap already.
@@ -37,7 +38,7 @@ func (res *results) applyGaps() {
 // requestedFaults returns the faults that the run was to have, whether or not the system has them.
 func (rec *record) requestedFaults() nemesis.Selection {
 	if rec.plan.given {
-		return xslices.Map(rec.plan.variants(), func(v nemesis.Variant) string { return v.Name })
+		return xslices.Map(rec.plan.variants(), func(v fault.Variant) string { return v.Name })
 	}
 	selection, _ := nemesis.ParseSelection(rec.cfg.Nemesis) // Config.Validate has reported the error
 	return selection
@@ -52,8 +53,8 @@ func (p *player) addImpossibleFaults() {
 		return
 	}
 	for _, e := range p.record.plan.whole.Entries() {
-		if reason := nemesis.Missing(e.Fault, p.env.target); reason != "" {
-			text := nemesis.Text(e.Fault) + " is " + reason + ", so remove it from the schedule"
+		if reason := fault.Missing(e.Fault, p.env.target); reason != "" {
+			text := fault.Text(e.Fault) + " is " + reason + ", so remove it from the schedule"
 			p.verdict.addGap(runs.Gap{Reason: text})
 		}
 	}

@@ -6,7 +6,7 @@ import (
 
 	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
 	"ordeal/world"
 )
 
@@ -81,7 +81,7 @@ func countedEffects(f world.FaultRecord) (effects []world.FaultRecord) {
 	tookEffect := f.TookEffect || (f.Active && hasImpaired)
 	hasOnlyCrashed := len(effects) > 0 && !hasImpaired
 	isRequestOfStep := len(f.Impairments) == 0 && !f.HasSource()
-	isChange := nemesis.ChangeOf(f.Variant) != "" // it would always meet itself
+	isChange := catalog.ChangeOf(f.Variant) != "" // it would always meet itself
 	if !tookEffect || hasOnlyCrashed || isRequestOfStep || isChange {
 		return effects
 	}

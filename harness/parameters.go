@@ -7,7 +7,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness/runs"
 	"ordeal/internal/xrand"
-	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/workloads"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -40,7 +40,7 @@ type Parameters struct {
 	FaultRand *rand.Rand
 	// FaultOptions tells the generator what the system supports. If it is nil, it is derived from
 	// the system's capabilities.
-	FaultOptions *nemesis.Options
+	FaultOptions *fault.Options
 	// Stores is the number of stores that the schedule assumes. If it is 0, the system's are
 	// counted.
 	Stores int

@@ -10,6 +10,7 @@ import (
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/steps"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -34,10 +35,10 @@ type PartialHealing struct {
 	Prolonged bool
 	// Meanwhile, unless it is nil, makes further checks once the majority has served. The minority
 	// still has its fault, and the clients visit the regions. Its result is that of a check.
-	Meanwhile func(p world.Proc, m *nemesis.Minority, regions []target.Region) error
+	Meanwhile func(p world.Proc, m *steps.Minority, regions []target.Region) error
 	// Finally, unless it is nil, follows the last probes, and so may leave no healthy majority. The
 	// minority still has its fault, and the clients visit the regions.
-	Finally func(p world.Proc, m *nemesis.Minority, regions []target.Region)
+	Finally func(p world.Proc, m *steps.Minority, regions []target.Region)
 }
 
 // PartialHealingStep keeps the faults of a minority. Its Run must call StepRun.HealPartially.
@@ -115,7 +116,7 @@ type partialHealing struct {
 	in           *nemesis.Injector
 	p            world.Proc
 	rng          *rand.Rand
-	minority     *nemesis.Minority
+	minority     *steps.Minority
 	// began is the start of the step. It leaves earlier failures alone, because a write may hide a
 	// lost one.
 	began world.Time
@@ -145,7 +146,7 @@ func (r *StepRun) HealPartially(options PartialHealing) error {
 // run performs the parts of the step in order.
 func (s *partialHealing) run() error {
 	var unfit string
-	if s.minority, unfit = nemesis.ChooseMinority(s.p, s.in, s.rng, s.declared.Promise.SyncDelay); unfit != "" {
+	if s.minority, unfit = steps.ChooseMinority(s.p, s.in, s.rng, s.declared.Promise.SyncDelay); unfit != "" {
 		return Inapplicable(unfit)
 	}
 	if s.options.Prolonged {
@@ -286,7 +287,7 @@ func (s *partialHealing) checkTransfer(regions []target.Region) (err error) {
 }
 
 // transferUnderLoad moves the leadership of a region while the clients write at full speed.
-func (s *partialHealing) transferUnderLoad(region target.Region) nemesis.TransferResult {
+func (s *partialHealing) transferUnderLoad(region target.Region) steps.TransferResult {
 	defer s.slowClients()
 	defer s.in.Visit(target.Visit{Pause: s.in.Election / transferVisitsPerElection}, region)()
 	return s.minority.Transfer(s.p, transferAction, region.Start, s.declared.Promise.Limit, func() {
@@ -301,7 +302,7 @@ func (s *partialHealing) transferUnderLoad(region target.Region) nemesis.Transfe
 
 // concludeTransfer returns the result of the step for transfers that began at the given time. A
 // missed limit that rests on a guess makes the run INCONCLUSIVE.
-func (s *partialHealing) concludeTransfer(result nemesis.TransferResult, began world.Time) error {
+func (s *partialHealing) concludeTransfer(result steps.TransferResult, began world.Time) error {
 	switch {
 	case result.Leaderless:
 		s.verdict.warn(fmt.Sprintf(

@@ -9,6 +9,8 @@ import (
 	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
+	"ordeal/nemesis/generate"
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
 )
@@ -33,15 +35,15 @@ type plan struct {
 	// unavailable has the reason for each requested family or variant that was left out.
 	unavailable []string
 	// usages is set if Config.ListUsages is.
-	usages []nemesis.Usage
+	usages []generate.Usage
 }
 
 // String returns the text of the whole plan.
 func (p plan) String() string { return p.whole.String() }
 
 // variants returns the variants from which the plan was generated, or which its entries have.
-func (p plan) variants() []nemesis.Variant {
-	planned := xslices.Map(p.whole.Entries(), func(e nemesis.Entry) string { return nemesis.VariantOf(e.Fault) })
+func (p plan) variants() []fault.Variant {
+	planned := xslices.Map(p.whole.Entries(), func(e fault.Entry) string { return fault.VariantOf(e.Fault) })
 	return slices.Concat(p.available, planned).Variants()
 }
 
@@ -98,7 +100,7 @@ func (pl planner) generate(draft *Draft, result *plan) error {
 	}
 	opts := pl.params.FaultOptions
 	if opts == nil {
-		opts = new(nemesis.OptionsFor(pl.target))
+		opts = new(fault.OptionsFor(pl.target))
 		opts.Lease = pl.load.Lease
 	}
 	result.available, result.unavailable = draft.Nemesis.Available(stores, *opts)
@@ -108,16 +110,16 @@ func (pl planner) generate(draft *Draft, result *plan) error {
 			strings.Join(result.unavailable, "; "))
 	}
 	if c.ListUsages {
-		result.usages = nemesis.Usages(rand.New(rand.NewPCG(c.Seed, usageStream)), stores, *opts)
+		result.usages = generate.Usages(rand.New(rand.NewPCG(c.Seed, usageStream)), stores, *opts)
 	}
 
-	draft.Schedule, draft.Episodes = nemesis.GenerateEpisodes(draft.Rand, draft.Nemesis, c.Duration, stores, *opts)
+	draft.Schedule, draft.Episodes = generate.Episodes(draft.Rand, draft.Nemesis, c.Duration, stores, *opts)
 	if c.LateFaults {
-		isEarly := func(e nemesis.Entry) bool { return e.At < c.Duration-c.Duration/lateDivisor }
+		isEarly := func(e fault.Entry) bool { return e.At < c.Duration-c.Duration/lateDivisor }
 		draft.Schedule, draft.Episodes = slices.DeleteFunc(draft.Schedule, isEarly), nil
 	}
 	seed := runs.WorkloadSeed(c.Seed, c.Workload)
-	draft.Plan = draft.WithUnreliableNetwork(seed, draft.Nemesis, c.Duration, *opts)
+	draft.Plan = generate.WithUnreliableNetwork(draft.Plan, seed, draft.Nemesis, c.Duration, *opts)
 	draft.Steps = chooseSteps(pl.kinds, draft.Nemesis, seed)
 	draft.Plan = WithEnding(draft.Plan) // the family crash may have added a kill
 	if c.Unhealed {

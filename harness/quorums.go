@@ -7,7 +7,6 @@ import (
 
 	"ordeal/checker/health"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -85,7 +84,7 @@ func (l *quorumLog) addNodes(t target.Target) {
 		isKnown := slices.ContainsFunc(l.nodes, func(known health.Node) bool { return known.ID == n.ID })
 		if !isKnown && n.Role != target.RoleClient {
 			l.nodes = append(l.nodes, health.Node{
-				ID: n.ID, Name: nemesis.NameOf(t, n.ID), Service: n.Role == target.RolePD, NonVoter: n.NonVoter,
+				ID: n.ID, Name: target.NameOf(t, n.ID), Service: n.Role == target.RolePD, NonVoter: n.NonVoter,
 			})
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"ordeal/internal/cputime"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -110,7 +112,7 @@ func (rec *record) faults() (all []world.FaultRecord) {
 	}
 	var indexes []int // of the runner's entries
 	for i, e := range rec.plan.whole.Schedule {
-		if !nemesis.IsMessageFault(e.Fault) {
+		if !catalog.IsMessageFault(e.Fault) {
 			indexes = append(indexes, i)
 		}
 	}
@@ -120,7 +122,7 @@ func (rec *record) faults() (all []world.FaultRecord) {
 			r.StepName = rec.steps[r.Step-1].Name
 		case r.Entry >= len(indexes): // it completes an upgrade
 			r.Entry += len(rec.plan.whole.Schedule) - len(indexes)
-		case r.Entry != nemesis.NoEntry:
+		case r.Entry != fault.NoEntry:
 			r.Entry = indexes[r.Entry]
 		}
 		all = append(all, r)

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -107,11 +106,11 @@ func (ro *rotation) rotateRegion(key []byte) error {
 		}
 	}
 	if len(missing) > 0 && ro.unserved == "" {
-		ro.unserved = nemesis.NameOf(ro.env.target, missing[0]) + " has not led for long enough to serve the keys"
+		ro.unserved = target.NameOf(ro.env.target, missing[0]) + " has not led for long enough to serve the keys"
 	}
 	// Faults select an idle region only if there is no other, so it may have had no transfers to refuse.
 	if neverLed := xslices.Difference(missing, led); len(neverLed) > 0 && ro.refused == "" && !region.Idle {
-		name := nemesis.NameOf(ro.env.target, neverLed[0])
+		name := target.NameOf(ro.env.target, neverLed[0])
 		ro.refused = fmt.Sprintf("no transfer has made %s the leader of region %d, unless a balancer undid it at once",
 			name, region.ID)
 	}

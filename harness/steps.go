@@ -13,6 +13,7 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/steps"
 )
 
 // StepKind declares a kind of step. A generated plan has any number of steps of each kind.
@@ -119,7 +120,7 @@ func chooseSteps(kinds []StepKind, selection nemesis.Selection, seed uint64) (st
 }
 
 // generate returns a random number of steps of the kind.
-func (k StepKind) generate(rng *rand.Rand, selection nemesis.Selection) (steps []nemesis.Step) {
+func (k StepKind) generate(rng *rand.Rand, selection nemesis.Selection) (all []nemesis.Step) {
 	if !k.IsPossible(selection) {
 		return nil
 	}
@@ -135,16 +136,16 @@ func (k StepKind) generate(rng *rand.Rand, selection nemesis.Selection) (steps [
 			Nemesis:    k.limit(selection),
 		}
 		if k.Turn != nil {
-			step.Seed += *k.Turn%nemesis.InterruptionTurns - step.Seed%nemesis.InterruptionTurns
+			step.Seed += *k.Turn%steps.InterruptionTurns - step.Seed%steps.InterruptionTurns
 		}
 		if k.Schedule != nil {
 			step.Schedule = k.Schedule(step, selection)
 		}
 		if k.Schedule == nil || len(step.Schedule) > 0 {
-			steps = append(steps, step)
+			all = append(all, step)
 		}
 	}
-	return steps
+	return all
 }
 
 // limit returns nemesis.Step.Nemesis for a step of a run with the requested faults. It is part of

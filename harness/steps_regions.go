@@ -8,6 +8,9 @@ import (
 	"ordeal/harness/runs"
 	"ordeal/internal/xrand"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
+	"ordeal/nemesis/generate"
+	"ordeal/nemesis/steps"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -43,7 +46,7 @@ var ContentionStep = StepKind{
 	},
 	Selective: true,
 	Run: func(step *StepRun) error {
-		return step.Perform(func(p world.Proc) string { return nemesis.RunContention(p, step.Injector(), nil) })
+		return step.Perform(func(p world.Proc) string { return steps.RunContention(p, step.Injector(), nil) })
 	},
 }
 
@@ -64,7 +67,7 @@ var InterruptionsStep = StepKind{
 // Interrupt performs a step of the kind InterruptionsStep; see nemesis.RunInterruptions.
 func (r *StepRun) Interrupt(longAbsence time.Duration) error {
 	return r.Perform(func(p world.Proc) string {
-		met, unfit := nemesis.RunInterruptions(p, r.Injector(), longAbsence)
+		met, unfit := steps.RunInterruptions(p, r.Injector(), longAbsence)
 		r.injector.env.Locked(func() { r.interruptions = met })
 		return unfit
 	})
@@ -84,16 +87,16 @@ const regionIndexMax = 64
 func regionOf(step nemesis.Step) uint64 { return step.Rand(0).Uint64N(regionIndexMax) }
 
 // GenerateRace returns the schedule of a RaceStep. It is empty if the families have no operations.
-func GenerateRace(step nemesis.Step, selection nemesis.Selection, stores int, opts nemesis.Options) nemesis.Schedule {
-	return nemesis.GenerateRace(step.Rand(1), selection, regionOf(step), stores, opts)
+func GenerateRace(step nemesis.Step, selection nemesis.Selection, stores int, opts fault.Options) nemesis.Schedule {
+	return generate.Race(step.Rand(1), selection, regionOf(step), stores, opts)
 }
 
 // GenerateHandover returns the schedule of a HandoverStep. It is empty if the families cannot
 // change an owner.
 func GenerateHandover(
-	step nemesis.Step, selection nemesis.Selection, stores int, opts nemesis.Options,
+	step nemesis.Step, selection nemesis.Selection, stores int, opts fault.Options,
 ) nemesis.Schedule {
-	return nemesis.GenerateHandover(step.Rand(1), selection, regionOf(step), stores, opts)
+	return generate.Handover(step.Rand(1), selection, regionOf(step), stores, opts)
 }
 
 // raceVisits lists the numbers of the clients' turns per election time at the region of a race,
@@ -112,7 +115,7 @@ func (r *StepRun) runOnRegion(visits int) error {
 		visit := target.Visit{Pause: in.Election / time.Duration(visits), ReadOnly: r.Schedule.FavorsStraggler()}
 		defer in.Visit(visit, region)()
 	}
-	r.injector.injectStepFaults(r, nemesis.StepElections*in.Election)
+	r.injector.injectStepFaults(r, generate.StepElections*in.Election)
 	return nil
 }
 
@@ -122,8 +125,8 @@ func (r *StepRun) runOnRegion(visits int) error {
 func (h *Handle) RegionSteps() Steps {
 	t := h.player.env.target
 	stores := cmp.Or(len(target.NodesOf(t, target.RoleStore)), 1)
-	opts := nemesis.OptionsFor(t)
-	type generator func(nemesis.Step, nemesis.Selection, int, nemesis.Options) nemesis.Schedule
+	opts := fault.OptionsFor(t)
+	type generator func(nemesis.Step, nemesis.Selection, int, fault.Options) nemesis.Schedule
 	kind := func(k StepKind, perRun float64, generate generator) StepKind {
 		k.PerRun = perRun
 		if generate != nil {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -40,7 +41,7 @@ func (p *player) examineSurvivors() {
 
 // mayTransferLeaders reports whether the plan allows leader transfers.
 func (rec *record) mayTransferLeaders() bool {
-	isTransfer := func(v nemesis.Variant) bool { return v.Name == nemesis.TransferVariant }
+	isTransfer := func(v fault.Variant) bool { return v.Name == nemesis.TransferVariant }
 	isRotation := func(step *StepRun) bool {
 		return step.Name == RotationStepName && step.Allows(nemesis.TransferVariant)
 	}

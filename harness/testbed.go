@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -70,7 +70,7 @@ func (t *Testbed) Now() world.Time { return t.now() }
 // Record adds an event of a node, such as a repair or a loss of data, to the run's record of
 // faults. It sets the times of f, and is safe for concurrent use.
 func (t *Testbed) Record(f world.FaultRecord) {
-	f.Entry = nemesis.NoEntry
+	f.Entry = fault.NoEntry
 	t.log.add(f)
 }
 

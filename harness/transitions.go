@@ -9,6 +9,8 @@ import (
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
+	"ordeal/nemesis/generate"
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -47,10 +49,10 @@ func (cl *clients) followLeaders() {
 	}
 	t := &transitions{env: cl.env}
 	t.rng = rand.New(rand.NewPCG(runs.WorkloadSeed(cl.cfg.Seed, cl.cfg.Workload), backlogStream))
-	t.Election = nemesis.ElectionOf(cl.env.target)
+	t.Election = target.ElectionOf(cl.env.target)
 	t.NodeOf = cl.record.homeOf
 	t.Sleep, t.Wake = t.sleep, t.wake
-	isLong := cl.cfg.Duration >= nemesis.LongRunElections*t.Election || cl.record.plan.Schedule.FollowsLeaders()
+	isLong := cl.cfg.Duration >= generate.LongRunElections*t.Election || cl.record.plan.Schedule.FollowsLeaders()
 	t.Sparse = isLong && cl.cfg.Bursts && cl.record.main().Load.IsKeyValue()
 	if t.Sparse {
 		cl.knobs.WaveKeys /= sparseWaveDivisor
@@ -86,9 +88,9 @@ func (t *transitions) beginSchedule(s nemesis.Schedule) {
 		return
 	}
 	t.setPatient(t.Sparse)
-	lasts := func(e nemesis.Entry) bool { return e.For > 0 }
+	lasts := func(e fault.Entry) bool { return e.For > 0 }
 	t.Planned.Before = nemesis.RequestLead
-	t.Planned.Expect(xslices.Select(s, lasts, func(e nemesis.Entry) world.Time { return t.env.Now().Add(e.At) }))
+	t.Planned.Expect(xslices.Select(s, lasts, func(e fault.Entry) world.Time { return t.env.Now().Add(e.At) }))
 }
 
 // endSchedule restores the clients' usual pace, on which the steps rely. t may be nil.
@@ -109,7 +111,7 @@ func (t *transitions) setPatient(isPatient bool) {
 }
 
 // noteFault reports that the fault of an entry has begun or ended. t may be nil.
-func (t *transitions) noteFault(e nemesis.Entry, r world.FaultRecord) {
+func (t *transitions) noteFault(e fault.Entry, r world.FaultRecord) {
 	isOfNode := func(i world.Impairment) bool { return i.Kind != world.ClientImpaired }
 	isOnlyOfClients := len(r.Impairments) > 0 && !slices.ContainsFunc(r.Impairments, isOfNode)
 	if t == nil || e.For == 0 || r.Skipped != "" || isOnlyOfClients {
@@ -157,7 +159,7 @@ func (rec *record) countLeaderChanges() *int {
 		return c.Done && (c.Kind == world.Election || c.Kind == world.LeaderTransfer)
 	})
 	isWatched := rec.changeLog.since != 0 || target.TraitsOf(rec.env.target).WatchLeaders != nil
-	deposes := func(v nemesis.Variant) bool { return slices.Contains(deposingVariants, v.Name) }
+	deposes := func(v fault.Variant) bool { return slices.Contains(deposingVariants, v.Name) }
 	if n == 0 && !(isWatched && len(rec.homes) > 1 && slices.ContainsFunc(rec.plan.variants(), deposes)) {
 		return nil
 	}

@@ -8,6 +8,8 @@ import (
 	"ordeal/harness/known"
 	"ordeal/harness/runs"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/target"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -112,15 +114,15 @@ func (rec *record) fulfillsSchedule(r world.FaultRecord) bool {
 	if r.Step == nemesis.StartStep {
 		schedule = rec.plan.whole.Start
 	}
-	if !r.TookEffect || r.Step > 0 || r.Entry == nemesis.NoEntry || r.Entry >= len(schedule) {
+	if !r.TookEffect || r.Step > 0 || r.Entry == fault.NoEntry || r.Entry >= len(schedule) {
 		return false
 	}
 	f := schedule[r.Entry].Fault
-	if nemesis.IsSlowdown(f) {
-		isOther := func(e nemesis.Entry) bool { return !nemesis.IsSlowdown(e.Fault) }
+	if catalog.IsSlowdown(f) {
+		isOther := func(e fault.Entry) bool { return !catalog.IsSlowdown(e.Fault) }
 		return !slices.ContainsFunc(rec.plan.Schedule, isOther)
 	}
-	return !nemesis.IsMessageFault(f) || nemesis.IsSingleMessage(f)
+	return !catalog.IsMessageFault(f) || catalog.IsSingleMessage(f)
 }
 
 // missedUpgrade reports whether the system has a new version that no node has received.

@@ -6,42 +6,16 @@ import (
 	"time"
 
 	"ordeal/internal/phrase"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
 
-// awaitForm is the form of [Await], which is a condition without a fault.
-var awaitForm = form{
-	text:      fmt.Sprintf("await {State} [on store({Store:1..1000000})] within {Within:1ns..%v}", whenMax),
-	prototype: Await{},
-	written:   true,
-	traits:    standsAlone,
-	about: "stops the clock of the schedule until a store reaches the state. All later faults and scripted " +
-		"calls, and the ends of the active faults, then follow that event at their distance from this entry",
-	step: "waits for \"{State}\"[ on {Store}], and so does all that follows",
-}
-
-// Await is an entry that ties the rest of a schedule to an event instead of a time. It injects nothing,
-// but stops the [Clock] until the event. If the event does not occur, the entry is skipped, and the
-// schedule continues.
-type Await struct {
-	// State is one of StateWatch.States.
-	State string
-	// Store, if not 0, is the ID of the store that must reach the state.
-	Store uint64
-	// Within is the maximum time to wait.
-	Within time.Duration
-}
-
-// Inject implements Fault. It is [Run] that waits.
-func (Await) Inject(s *Scope) (Evidence, error) {
-	return Evidence{Skipped: "only a schedule can wait"}, nil
-}
-
 // WaitMax returns the longest time for which the schedule can stop its clock.
 func (s Schedule) WaitMax() (total time.Duration) {
 	for _, e := range s {
-		if f, ok := e.Fault.(Await); ok {
+		if f, ok := e.Fault.(catalog.Await); ok {
 			total += f.Within
 		}
 	}
@@ -131,8 +105,8 @@ func (c *Clock) start(now world.Time) time.Duration {
 }
 
 // stopClock performs the Await of an entry. It blocks the event loop until the wait is over.
-func (r *Runner) stopClock(row *faultRow, f Await) {
-	if why := UnsupportedCondition(target.Condition{State: f.State}, r.t); why != "" {
+func (r *Runner) stopClock(row *fault.Row, f catalog.Await) {
+	if why := fault.UnsupportedCondition(target.Condition{State: f.State}, r.t); why != "" {
 		r.skip(row, why)
 		return
 	}
@@ -145,15 +119,15 @@ func (r *Runner) stopClock(row *faultRow, f Await) {
 		switch {
 		case isOver:
 		case f.Store != 0 && uint64(seen.Store) != f.Store:
-			cancel, _ = onState(r.t, f.State, 0 /* region */, onMatch) // the target has accepted this state before
+			cancel, _ = target.OnState(r.t, f.State, 0 /* region */, onMatch) // it has accepted this state before
 		default:
 			isOver = true
 			waited := r.startClock(p.Now())
-			row.conclude(withEffect("occurred after %s", phrase.Seconds(waited.Truncate(time.Microsecond))))
-			r.log(row.snapshot())
+			row.Conclude(fault.WithEffect("occurred after %s", phrase.Seconds(waited.Truncate(time.Microsecond))))
+			r.log(row.Record())
 		}
 	}
-	cancel, err := onState(r.t, f.State, 0 /* region */, onMatch)
+	cancel, err := target.OnState(r.t, f.State, 0 /* region */, onMatch)
 	if err != nil {
 		r.skip(row, err.Error())
 		return
@@ -161,7 +135,7 @@ func (r *Runner) stopClock(row *faultRow, f Await) {
 
 	due := r.p.Now().Add(f.Within)
 	poll := clockPoll
-	if isConcurrent(r.t) {
+	if target.IsConcurrent(r.t) {
 		poll = concurrentClockPoll
 	}
 	r.Clock.stop(r.p.Now(), poll)

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -29,11 +31,11 @@ func ExampleParseSchedule() {
 // Faults are also plain values. This schedule splits a region during a transfer, and then kills its
 // leader.
 func ExampleSchedule() {
-	leader := nemesis.Selector{Kind: nemesis.SelectLeader, N: 3}
+	leader := fault.Selector{Kind: fault.SelectLeader, N: 3}
 	fmt.Print(nemesis.Schedule{
-		{At: time.Second, Fault: nemesis.TransferLeader{Region: 3, To: 1}},
-		{At: time.Second, Fault: nemesis.Split{Region: 3}},
-		{At: 2 * time.Second, For: time.Second, Fault: nemesis.Kill{Nodes: leader}},
+		{At: time.Second, Fault: catalog.TransferLeader{Region: 3, To: 1}},
+		{At: time.Second, Fault: catalog.Split{Region: 3}},
+		{At: 2 * time.Second, For: time.Second, Fault: catalog.Kill{Nodes: leader}},
 	})
 	// Output:
 	// +1.000s transfer-leader region(3) to(1)
@@ -69,7 +71,7 @@ func ExampleRun() {
 		return
 	}
 	target := lamps{1: true, 2: true}
-	fmt.Println(nemesis.Missing(schedule[1].Fault, target))
+	fmt.Println(fault.Missing(schedule[1].Fault, target))
 
 	w := sim.New(sim.Config{Seed: 1})
 	defer w.Close()

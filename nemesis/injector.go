@@ -8,22 +8,21 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
-
-// NoEntry is the world.FaultRecord.Entry of a fault that a step has injected by itself.
-const NoEntry = -1
 
 // untimedLimit replaces the limit of a schedule for a fault that has none. Its caller bounds the duration.
 const untimedLimit = 24 * time.Hour
 
 // untimedEntry returns the entry of such a fault.
-func untimedEntry(f Fault) Entry {
-	if hasDuration(f) {
-		return Entry{Fault: f, For: untimedLimit}
+func untimedEntry(f fault.Fault) fault.Entry {
+	if fault.HasDuration(f) {
+		return fault.Entry{Fault: f, For: untimedLimit}
 	}
-	return Entry{Fault: f}
+	return fault.Entry{Fault: f}
 }
 
 // An Injector injects the faults that a step chooses while it runs. It shares the run's [Table],
@@ -44,37 +43,37 @@ type Injector struct {
 	// left a record. The text begins with a verb.
 	Note func(action int, what phrase.Text)
 
-	target target.Target
-	table  *Table
+	Target target.Target
+	table  *fault.Table
 	// changingReplicas is set while a fault of the replicasLane is being injected into a concurrent target.
 	changingReplicas atomic.Bool
 
 	// mu guards lasting.
 	mu sync.Mutex
 	// lasting holds the faults with a duration that HealAll has not ended yet.
-	lasting []*faultRow
+	lasting []*fault.Row
 }
 
 // NewInjector returns an injector that records its faults in a table. The caller must set Go, Failed and Note.
-func NewInjector(t target.Target, table *Table, step Step) *Injector {
-	return &Injector{Step: step, Election: ElectionOf(t), target: t, table: table}
+func NewInjector(t target.Target, table *fault.Table, step Step) *Injector {
+	return &Injector{Step: step, Election: target.ElectionOf(t), Target: t, table: table}
 }
 
 // Apply injects a single fault, which the target must support, and does not heal it.
-func Apply(p world.Proc, t target.Target, f Fault) (Evidence, error) {
-	row := NewTable(t, p.Now).add(t, untimedEntry(f), 0 /* step */, NoEntry, 0 /* action */)
-	e, _, err := row.Inject(&Scope{Proc: p, Target: t}, Evidence{}, p.Now().Add(untimedLimit))
+func Apply(p world.Proc, t target.Target, f fault.Fault) (fault.Evidence, error) {
+	row := fault.NewTable(t, p.Now).Add(t, untimedEntry(f), 0 /* step */, fault.NoEntry, 0 /* action */)
+	e, _, err := row.Inject(&fault.Scope{Proc: p, Target: t}, fault.Evidence{}, p.Now().Add(untimedLimit))
 	return e, err
 }
 
 // Injection is a fault that an Injector has attempted.
 type Injection struct {
-	Evidence
+	fault.Evidence
 	// Err is the error of a command that the system has rejected or not responded to.
 	Err error
 
 	// row holds the fault's record. It is nil if nothing was recorded.
-	row *faultRow
+	row *fault.Row
 }
 
 // Accepted reports whether the fault was injected, and the system has accepted all of its commands.
@@ -86,7 +85,7 @@ func (i Injection) Description() string {
 	if i.row == nil {
 		return ""
 	}
-	return i.row.snapshot().Description
+	return i.row.Record().Description
 }
 
 // Heal ends the fault. It does nothing if the fault has
@@ -96,31 +95,31 @@ func (i Injection) Heal(p world.Proc) error {
 	if i.row == nil {
 		return nil
 	}
-	return i.row.heal(p)
+	return i.row.Heal(p)
 }
 
 // CanInject reports whether the step permits f, and the target supports f. f may be nil.
-func (in *Injector) CanInject(f Fault) bool {
-	return f != nil && in.Step.selection().permits(f) && Missing(f, in.target) == ""
+func (in *Injector) CanInject(f fault.Fault) bool {
+	return f != nil && in.Step.selection().Permits(f) && fault.Missing(f, in.Target) == ""
 }
 
 // Inject injects a fault as the step's action with the given number, which may be 0. A fault with a
 // duration lasts until it is healed. Unless CanInject holds, nothing happens and nothing is recorded.
 // f must not be a When.
-func (in *Injector) Inject(p world.Proc, action int, f Fault) Injection {
+func (in *Injector) Inject(p world.Proc, action int, f fault.Fault) Injection {
 	if !in.CanInject(f) {
-		return Injection{Evidence: Evidence{Skipped: "the fault is not possible in this step"}}
+		return Injection{Evidence: fault.Evidence{Skipped: "the fault is not possible in this step"}}
 	}
 	// Two faults that each leave enough replicas may not do so together; see replicasLane.
-	if isConcurrent(in.target) && laneOf(f) == replicasLane {
+	if target.IsConcurrent(in.Target) && LaneOf(f) == replicasLane {
 		if in.changingReplicas.Swap(true) {
-			return Injection{Evidence: Evidence{Skipped: "another change of replicas is in progress"}}
+			return Injection{Evidence: fault.Evidence{Skipped: "another change of replicas is in progress"}}
 		}
 		defer in.changingReplicas.Store(false)
 	}
 
-	row := in.table.add(in.target, untimedEntry(f), in.Position, NoEntry, action)
-	e, lasts, err := row.Inject(&Scope{Proc: p, Target: in.target}, Evidence{}, p.Now().Add(untimedLimit))
+	row := in.table.Add(in.Target, untimedEntry(f), in.Position, fault.NoEntry, action)
+	e, lasts, err := row.Inject(&fault.Scope{Proc: p, Target: in.Target}, fault.Evidence{}, p.Now().Add(untimedLimit))
 	if lasts {
 		in.mu.Lock()
 		defer in.mu.Unlock()
@@ -137,23 +136,6 @@ func (in *Injector) RecordStop(r world.FaultRecord, nodes ...world.NodeID) {
 	in.table.RecordStop(r, nodes)
 }
 
-// RecordStop adds the record of an action that is no Fault, and explains the next stops of the nodes by it.
-func (tb *Table) RecordStop(r world.FaultRecord, nodes []world.NodeID) {
-	r.Kind, r.Entry = FamilyOf(r.Variant), NoEntry
-	r.AtS = tb.now().Seconds()
-	row := &faultRow{table: tb, record: r}
-	tb.locked(func() {
-		row.end(Evidence{TookEffect: true}, nil)
-		tb.rows = append(tb.rows, row)
-		for _, n := range nodes {
-			tb.outages = append(tb.outages, &outage{owner: row, node: n, outlasts: true, announced: true})
-		}
-	})
-	for _, n := range xslices.Difference(nodes, upOnly(tb.target, nodes)) {
-		tb.stopped(n, target.StopRequested)
-	}
-}
-
 // HealAll ends the active faults of the injector, the oldest first. Its error is like that of Heal.
 func (in *Injector) HealAll(p world.Proc) (err error) {
 	in.mu.Lock()
@@ -161,7 +143,7 @@ func (in *Injector) HealAll(p world.Proc) (err error) {
 	in.lasting = nil
 	in.mu.Unlock()
 	for _, row := range lasting {
-		err = joinErrors(err, row.heal(p))
+		err = fault.JoinErrors(err, row.Heal(p))
 	}
 	return err
 }
@@ -169,13 +151,13 @@ func (in *Injector) HealAll(p world.Proc) (err error) {
 // Supervise restarts the nodes that exit on their own until stop is called, as [Run] does during a schedule.
 // It does nothing unless the nodes are processes.
 func (in *Injector) Supervise() (stop func()) {
-	if !has[target.Processes](in.target) {
+	if !target.Has[target.Processes](in.Target) {
 		return func() {}
 	}
 	var stopped atomic.Bool
 	in.Go(func(p world.Proc) {
 		for ; !stopped.Load(); p.Sleep(exitsPoll) {
-			in.table.supervise()
+			in.table.Supervise()
 		}
 	})
 	return func() { stopped.Store(true) }
@@ -184,8 +166,8 @@ func (in *Injector) Supervise() (stop func()) {
 // Visit makes the recorded clients use the keys of some adjacent regions until leave is called. It sets
 // the keys of v. It does nothing if the step runs without clients.
 func (in *Injector) Visit(v target.Visit, regions ...target.Region) (leave func()) {
-	clients, hasClients := target.As[target.Clients](in.target)
-	feed, hasFeed := target.As[target.ChangeFeed](in.target)
+	clients, hasClients := target.As[target.Clients](in.Target)
+	feed, hasFeed := target.As[target.ChangeFeed](in.Target)
 	if !hasClients || !hasFeed || len(regions) == 0 {
 		return func() {}
 	}
@@ -201,11 +183,13 @@ func (in *Injector) Visit(v target.Visit, regions ...target.Region) (leave func(
 }
 
 // Regions returns the target's current regions, sorted by start key.
-func (in *Injector) Regions() []target.Region { return regionsOf(in.target) }
+func (in *Injector) Regions() []target.Region { return target.RegionsOf(in.Target) }
 
 // RegionByIndex returns the region that a fault selects with the given index, or the zero Region if there
 // is none.
-func (in *Injector) RegionByIndex(index uint64) target.Region { return regionAt(in.target, index) }
+func (in *Injector) RegionByIndex(index uint64) target.Region {
+	return target.RegionAt(in.Target, index)
+}
 
 // RegionAt returns the region that now contains a boundary. Its ID is 0 if there is none, as between the
 // halves of a split.
@@ -216,7 +200,7 @@ func (in *Injector) RegionAt(key []byte) target.Region {
 // RegionsWithSpareReplica returns the regions that have a leader, and can continue without any one of
 // their replicas. It omits the idle ones if there are others.
 func (in *Injector) RegionsWithSpareReplica() []target.Region {
-	hasSpare := func(r target.Region) bool { return r.Leader != 0 && !r.Joint && len(r.Voters()) > replicasMin }
+	hasSpare := func(r target.Region) bool { return r.Leader != 0 && !r.Joint && len(r.Voters()) > catalog.ReplicasMin }
 	regions := xslices.Filter(in.Regions(), hasSpare)
 	if busy := xslices.Filter(regions, func(r target.Region) bool { return !r.Idle }); len(busy) > 0 {
 		return busy
@@ -224,21 +208,21 @@ func (in *Injector) RegionsWithSpareReplica() []target.Region {
 	return regions
 }
 
-// regionsIn returns the current regions that overlap a range of boundaries. An empty end is the end of
+// RegionsIn returns the current regions that overlap a range of boundaries. An empty end is the end of
 // the key space.
-func (in *Injector) regionsIn(start, end []byte) []target.Region {
+func (in *Injector) RegionsIn(start, end []byte) []target.Region {
 	wanted := world.KeyRange{Start: string(start), End: string(end)}
 	return xslices.Filter(in.Regions(), func(r target.Region) bool {
 		return wanted.Overlaps(world.KeyRange{Start: string(r.Start), End: string(r.End)})
 	})
 }
 
-// pollsPerElection is how often a step that waits checks its condition.
-const pollsPerElection = 10
+// PollsPerElection is how often a step that waits checks its condition.
+const PollsPerElection = 10
 
-// await waits for at most the given number of election times, until done holds or the run has failed.
-func (in *Injector) await(p world.Proc, elections int, done func() bool) {
-	waitUntil(p, time.Duration(elections)*in.Election, in.Election/pollsPerElection, func() bool {
+// Await waits for at most the given number of election times, until done holds or the run has failed.
+func (in *Injector) Await(p world.Proc, elections int, done func() bool) {
+	fault.WaitUntil(p, time.Duration(elections)*in.Election, in.Election/PollsPerElection, func() bool {
 		return done() || in.Failed()
 	})
 }

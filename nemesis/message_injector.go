@@ -9,6 +9,8 @@ import (
 
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -35,7 +37,7 @@ type MessageInjector struct {
 	// start and chaos hold the faults of Plan.Start and Plan.Schedule.
 	start, chaos messagePhase
 	// endpoints caches endpointOf.
-	endpoints map[world.NodeID]endpoint
+	endpoints map[world.NodeID]fault.Endpoint
 	// packet is the argument of Intercept, which is kept here to save an allocation.
 	packet namedPacket
 	// lastPacketAt is the time at which the latest packet counts as sent.
@@ -56,7 +58,7 @@ type messagePhase struct {
 }
 
 type messageFault struct {
-	Entry
+	fault.Entry
 	// record lacks its texts. It is Active until the fault has ended.
 	record world.FaultRecord
 	// effects counts the affected packets.
@@ -73,7 +75,7 @@ func (f *messageFault) end(at world.Time) { f.record.Active, f.record.HealS = fa
 // t has [target.Simulator]. Without that capability, the faults are recorded as skipped. clock is that of the
 // runner of Plan.Schedule, and ended returns the end of the chaos phase, or 0 until then.
 func NewMessageInjector(t target.Target, plan Plan, clock *Clock, ended func() world.Time) *MessageInjector {
-	in := &MessageInjector{t: t, clock: clock, ended: ended, endpoints: map[world.NodeID]endpoint{}}
+	in := &MessageInjector{t: t, clock: clock, ended: ended, endpoints: map[world.NodeID]fault.Endpoint{}}
 	in.start.add(StartStep, plan.Start)
 	in.chaos.add(0 /* step */, plan.Schedule)
 	if len(in.start.upcoming)+len(in.chaos.upcoming) > 0 {
@@ -91,8 +93,8 @@ func (in *MessageInjector) install() {
 
 func (ph *messagePhase) add(step int, s Schedule) {
 	for i, e := range s {
-		if IsMessageFault(e.Fault) {
-			record := newRecord(e.Fault, step, i)
+		if catalog.IsMessageFault(e.Fault) {
+			record := fault.NewRecord(e.Fault, step, i)
 			record.Active = true
 			ph.upcoming = append(ph.upcoming, &messageFault{Entry: e, record: record})
 		}
@@ -165,10 +167,10 @@ func (in *MessageInjector) Intercept(p world.Packet) (fate world.Fate) {
 	for _, losing := range []bool{true, false} {
 		for _, f := range phase.armed {
 			switch fault := f.Fault.(type) {
-			case unreliableNet:
+			case catalog.UnreliableNet:
 				in.log.add(f.record.Step, f.record.Entry, f.sample(fault, p, losing, &fate))
-			case singleMessage:
-				if losing == (fault.Action == loseMessage) {
+			case catalog.SingleMessage:
+				if losing == (fault.Action == catalog.LoseMessage) {
 					f.match(fault, packet, &fate)
 				}
 			}
@@ -182,8 +184,10 @@ func (in *MessageInjector) Intercept(p world.Packet) (fate world.Fate) {
 
 // sample lets an unreliable network decide whether it loses a packet, or else what else it does. It adds
 // the effects to fate, and returns them.
-func (f *messageFault) sample(n unreliableNet, p world.Packet, losing bool, fate *world.Fate) (own world.Fate) {
-	hits := func(share percentage) bool { return percentage(p.Rand.Uint64N(uint64(allPackets))) < share }
+func (f *messageFault) sample(n catalog.UnreliableNet, p world.Packet, losing bool, fate *world.Fate) (own world.Fate) {
+	hits := func(share catalog.Percentage) bool {
+		return catalog.Percentage(p.Rand.Uint64N(uint64(catalog.AllPackets))) < share
+	}
 	if losing {
 		if hits(n.Loss) {
 			f.effects.Lost++
@@ -206,17 +210,17 @@ func (f *messageFault) sample(n unreliableNet, p world.Packet, losing bool, fate
 
 // match applies a single message to fate if it selects the packet. A packet takes at most one fault of
 // each action, so equal entries affect consecutive packets.
-func (f *messageFault) match(m singleMessage, p *namedPacket, fate *world.Fate) {
+func (f *messageFault) match(m catalog.SingleMessage, p *namedPacket, fate *world.Fate) {
 	isOnLink := m.Sender == p.in.endpointOf(p.From) && m.Receiver == p.in.endpointOf(p.To)
 	if !isOnLink || !slices.Contains(p.types(), m.Type) {
 		return
 	}
 	switch {
-	case m.Action == loseMessage:
+	case m.Action == catalog.LoseMessage:
 		fate.Lost = true
-	case m.Action == duplicateMessage && !fate.Duplicated && p.Kind == world.PacketMessage:
+	case m.Action == catalog.DuplicateMessage && !fate.Duplicated && p.Kind == world.PacketMessage:
 		fate.Duplicated, fate.CopyDelay = true, m.Delay
-	case m.Action == reorderMessage && !fate.Reordered:
+	case m.Action == catalog.ReorderMessage && !fate.Reordered:
 		fate.Reordered, fate.Delay = true, m.Delay
 	default:
 		return
@@ -229,10 +233,10 @@ func (f *messageFault) match(m singleMessage, p *namedPacket, fate *world.Fate) 
 }
 
 // endpointOf returns the name that a node had when it first mattered.
-func (in *MessageInjector) endpointOf(id world.NodeID) endpoint {
+func (in *MessageInjector) endpointOf(id world.NodeID) fault.Endpoint {
 	e, known := in.endpoints[id]
 	if !known {
-		e = endpointOf(in.t, id)
+		e = fault.EndpointOf(in.t, id)
 		in.endpoints[id] = e
 	}
 	return e
@@ -263,13 +267,13 @@ func (in *MessageInjector) Records(now world.Time) (all []world.FaultRecord) {
 	in.advance(now)
 	for _, f := range slices.Concat(in.start.due, in.chaos.due) {
 		if f.record.Named == "" {
-			f.record.Named, f.record.Description = Describe(in.t, f.Fault)
+			f.record.Named, f.record.Description = fault.Describe(in.t, f.Fault)
 		}
 		r := f.record
 		if r.Active {
 			r.HealS = now.Seconds()
 		}
-		addEvidence(&r, f.evidence(in.t), nil)
+		fault.AddEvidence(&r, f.evidence(in.t), nil)
 		if r.TookEffect {
 			r.Impairments = []world.Impairment{f.impairment(r)}
 		}
@@ -282,26 +286,26 @@ func (in *MessageInjector) Records(now world.Time) (all []world.FaultRecord) {
 // except for the heavy losses that a system's start may have.
 func (f *messageFault) impairment(r world.FaultRecord) world.Impairment {
 	i := world.Impairment{Kind: world.LinksDegraded, Mild: true, FromS: r.AtS, ToS: r.HealS}
-	if unreliable, ok := f.Fault.(unreliableNet); ok {
-		i.Mild = unreliable.Loss <= mildLossMax
+	if unreliable, ok := f.Fault.(catalog.UnreliableNet); ok {
+		i.Mild = unreliable.Loss <= catalog.MildLossMax
 	} else {
 		i.Node, i.Peers = f.sender, []world.NodeID{f.receiver}
 	}
 	return i
 }
 
-func (f *messageFault) evidence(t target.Target) Evidence {
+func (f *messageFault) evidence(t target.Target) fault.Evidence {
 	switch {
-	case !has[target.Simulator](t):
-		return Evidence{Skipped: Missing(f.Fault, t)}
-	case !IsSingleMessage(f.Fault):
+	case !target.Has[target.Simulator](t):
+		return fault.Evidence{Skipped: fault.Missing(f.Fault, t)}
+	case !catalog.IsSingleMessage(f.Fault):
 		text := fmt.Sprintf("%d messages lost, %d duplicated, %d reordered",
 			f.effects.Lost, f.effects.Duplicated, f.effects.Reordered)
-		return Evidence{Text: text, TookEffect: f.effects != world.LinkEffects{}}
+		return fault.Evidence{Text: text, TookEffect: f.effects != world.LinkEffects{}}
 	case !f.record.TookEffect:
-		return Evidence{Skipped: "no message that it can affect was sent in time"}
+		return fault.Evidence{Skipped: "no message that it can affect was sent in time"}
 	case len(f.others) > 0:
-		return Evidence{Text: "its packet also held " + strings.Join(f.others, ", "), TookEffect: true}
+		return fault.Evidence{Text: "its packet also held " + strings.Join(f.others, ", "), TookEffect: true}
 	}
-	return Evidence{TookEffect: true}
+	return fault.Evidence{TookEffect: true}
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/world"
 )
 
@@ -36,7 +38,7 @@ type messageLog struct {
 	lastSent map[sentMessage]time.Duration
 
 	// current selects the latest packet. It lacks its action.
-	current singleMessage
+	current catalog.SingleMessage
 	// sentAt is the time of that packet, and armedAt is the Entry.At that selects it.
 	sentAt  world.Time
 	armedAt time.Duration
@@ -68,7 +70,7 @@ func (in *MessageInjector) Affected() []AffectedMessage {
 
 // Degraded implements world.Interceptor.
 func (in *MessageInjector) Degraded(owner string, f world.Fate) {
-	if VariantOfOwner(owner) == linkFaults.Name {
+	if fault.VariantOfOwner(owner) == catalog.LinkFaults.Name {
 		in.log.add(0 /* step */, DegradedLinks, f)
 	}
 }
@@ -84,7 +86,7 @@ func (l *messageLog) see(p *namedPacket, phase *messagePhase, elapsed time.Durat
 		return
 	}
 	const never = time.Duration(-1)
-	l.current = singleMessage{Sender: p.in.endpointOf(p.From), Receiver: p.in.endpointOf(p.To)}
+	l.current = catalog.SingleMessage{Sender: p.in.endpointOf(p.From), Receiver: p.in.endpointOf(p.To)}
 	oldest := never
 	for _, name := range p.types() {
 		key := sentMessage{phase: phase, from: p.From, to: p.To, name: name}
@@ -120,26 +122,26 @@ func (l *messageLog) add(step, index int, f world.Fate) {
 	if l == nil || l.ended {
 		return
 	}
-	add := func(action messageAction, verb string, delay time.Duration) {
+	add := func(action catalog.MessageAction, verb string, delay time.Duration) {
 		m := l.current
 		m.Action, m.Delay = action, delay.Truncate(time.Microsecond)
 		l.affected = append(l.affected, AffectedMessage{
 			Step:   step,
 			Index:  index,
 			At:     l.sentAt,
-			Line:   Entry{At: l.armedAt, Fault: m}.String(),
+			Line:   fault.Entry{At: l.armedAt, Fault: m}.String(),
 			Class:  verb + " " + m.Type,
-			Slight: action == reorderMessage && delay == 0,
+			Slight: action == catalog.ReorderMessage && delay == 0,
 		})
 	}
 	if f.Lost {
-		add(loseMessage, "lose", 0)
+		add(catalog.LoseMessage, "lose", 0)
 	}
 	if f.Duplicated {
-		add(duplicateMessage, "duplicate", f.CopyDelay)
+		add(catalog.DuplicateMessage, "duplicate", f.CopyDelay)
 	}
 	if f.Reordered {
-		add(reorderMessage, "reorder", f.Delay)
+		add(catalog.ReorderMessage, "reorder", f.Delay)
 	}
 	if len(l.affected) >= 2*affectedMax {
 		l.affected = slices.Delete(l.affected, 0, affectedMax)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -66,13 +68,13 @@ func (o Omission) Missed(repeated []world.FaultRecord) (missed []world.FaultReco
 	return missed
 }
 
-func (o Omission) keeps(e Entry) bool {
-	return !o.Variants.Includes(VariantOf(e.Fault)) && !slices.Contains(o.Faults, Text(e.Fault))
+func (o Omission) keeps(e fault.Entry) bool {
+	return !o.Variants.Includes(fault.VariantOf(e.Fault)) && !slices.Contains(o.Faults, fault.Text(e.Fault))
 }
 
 // recordedEntry is an entry with its record, which is zero if the entry has not come due.
 type recordedEntry struct {
-	Entry
+	fault.Entry
 	record world.FaultRecord
 }
 
@@ -92,10 +94,10 @@ func (o Omission) scheduleOf(step int) recordedSchedule {
 	if step > 0 {
 		schedule = o.Plan.Steps[step-1].Schedule
 	}
-	entries := xslices.Map(schedule, func(e Entry) recordedEntry { return recordedEntry{Entry: e} })
+	entries := xslices.Map(schedule, func(e fault.Entry) recordedEntry { return recordedEntry{Entry: e} })
 	for _, r := range o.Records {
 		isOfSchedule := r.Step == step && 0 <= r.Entry && r.Entry < len(entries)
-		if isOfSchedule && r.Fault == Text(entries[r.Entry].Fault) {
+		if isOfSchedule && r.Fault == fault.Text(entries[r.Entry].Fault) {
 			entries[r.Entry].record = r
 		}
 	}
@@ -122,13 +124,13 @@ var dependentSelector = regexp.MustCompile(
 
 // pin returns an attempted entry without its references to omitted faults. It returns the entry unchanged
 // if the records do not identify a node that it needs.
-func (s recordedSchedule) pin(e recordedEntry) Entry {
+func (s recordedSchedule) pin(e recordedEntry) fault.Entry {
 	isForced := slices.ContainsFunc(s.omission.Pinned, func(r world.FaultRecord) bool {
 		return r.Step == s.step && r.Entry == e.record.Entry
 	})
 	pinned := e.Entry
 	announcer := s.announcer(e)
-	losesCondition := isConditional(e.Fault) && (isForced || s.isOmitted(announcer))
+	losesCondition := fault.IsConditional(e.Fault) && (isForced || s.isOmitted(announcer))
 	if losesCondition {
 		pinned = s.withoutCondition(e)
 	}
@@ -137,24 +139,24 @@ func (s recordedSchedule) pin(e recordedEntry) Entry {
 	text := dependentSelector.ReplaceAllStringFunc(pinned.String(), func(selector string) string {
 		source, isLost := e, losesCondition
 		switch {
-		case selector == heldStore.String():
-			source = s.latestHold(e.record.Armed(), holdsWindow)
+		case selector == fault.HeldStore.String():
+			source = s.latestHold(e.record.Armed(), HoldsWindow)
 			isLost = isForced || s.isOmitted(source)
-		case selector == healedStore.String():
+		case selector == fault.HealedStore.String():
 			source = s.latestHealed(e)
 			isLost = isForced || s.isOmitted(source)
-		case selector == matchedStore.String() && announcer.wasAttempted():
+		case selector == fault.MatchedStore.String() && announcer.wasAttempted():
 			source = announcer
 		}
 		if !isLost {
 			return selector
 		}
 		nodes := source.record.Nodes
-		if len(nodes) == 0 || len(nodes) > 1 && selector != heldStore.String() {
+		if len(nodes) == 0 || len(nodes) > 1 && selector != fault.HeldStore.String() {
 			isComplete = false
 			return selector
 		}
-		return Store(nodes[0]).String()
+		return fault.Store(nodes[0]).String()
 	})
 	parsed, err := ParseSchedule(text)
 	if err != nil || !isComplete {
@@ -170,12 +172,12 @@ func (s recordedSchedule) isOmitted(e recordedEntry) bool {
 
 // announcer returns the hold for which e has waited, or zero.
 func (s recordedSchedule) announcer(e recordedEntry) recordedEntry {
-	f, _ := e.Fault.(When)
+	f, _ := e.Fault.(fault.When)
 	if f.Cond.State != target.GoroutineHeld || f.Cond.Then != "" {
 		return recordedEntry{}
 	}
-	holdsGoroutine := func(f Fault) bool {
-		_, ok := f.(HoldGoroutine)
+	holdsGoroutine := func(f fault.Fault) bool {
+		_, ok := f.(catalog.HoldGoroutine)
 		return ok
 	}
 	return s.latestHold(e.record.Armed().Add(-f.Cond.After), holdsGoroutine)
@@ -185,10 +187,10 @@ func (s recordedSchedule) announcer(e recordedEntry) recordedEntry {
 const recordPrecision = time.Microsecond
 
 // latestHold returns the last entry that began by the given time and whose fault satisfies holds, or zero.
-func (s recordedSchedule) latestHold(by world.Time, holds func(Fault) bool) (latest recordedEntry) {
+func (s recordedSchedule) latestHold(by world.Time, holds func(fault.Fault) bool) (latest recordedEntry) {
 	for _, e := range s.entries {
 		isEarlier := e.wasAttempted() && e.record.From() <= by.Add(recordPrecision)
-		if isEarlier && holds(unwrapWhen(e.Fault)) && e.record.AtS >= latest.record.AtS {
+		if isEarlier && holds(fault.UnwrapWhen(e.Fault)) && e.record.AtS >= latest.record.AtS {
 			latest = e
 		}
 	}
@@ -207,10 +209,10 @@ func (s recordedSchedule) latestHealed(next recordedEntry) (latest recordedEntry
 }
 
 // withoutCondition returns the inner fault of a conditional entry, with its times in the run.
-func (s recordedSchedule) withoutCondition(e recordedEntry) Entry {
-	f := e.Fault.(When)
+func (s recordedSchedule) withoutCondition(e recordedEntry) fault.Entry {
+	f := e.Fault.(fault.When)
 	at := s.withoutWaits(e.record.Armed()).Sub(s.start())
-	pinned := Entry{At: at.Round(time.Millisecond), For: e.For, Fault: f.Fault}
+	pinned := fault.Entry{At: at.Round(time.Millisecond), For: e.For, Fault: f.Fault}
 	if f.Until.State != "" && !e.record.Active {
 		lasted := e.record.To().Sub(e.record.Armed())
 		pinned.For = max(time.Millisecond, lasted.Round(time.Millisecond))
@@ -234,7 +236,7 @@ func (s recordedSchedule) start() world.Time {
 func (s recordedSchedule) withoutWaits(t world.Time) world.Time {
 	var waited time.Duration
 	for _, e := range s.entries {
-		if _, waits := e.Fault.(Await); waits && e.record.From() < t {
+		if _, waits := e.Fault.(catalog.Await); waits && e.record.From() < t {
 			waited += min(t, e.record.To()).Sub(e.record.From())
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/nemesis/fault"
 	"ordeal/world"
 )
 
@@ -15,7 +16,7 @@ func omitFirst(t *testing.T, text string, records ...world.FaultRecord) Omission
 	plan, err := ParsePlan(text)
 	require.NoError(t, err)
 	for i, e := range plan.Entries() {
-		records[i].Step, records[i].Entry, records[i].Fault = len(plan.Steps), i, Text(e.Fault)
+		records[i].Step, records[i].Entry, records[i].Fault = len(plan.Steps), i, fault.Text(e.Fault)
 	}
 	return Omission{Plan: plan, Records: records, Start: world.Time(10 * time.Second), Faults: []string{records[0].Fault}}
 }

@@ -7,8 +7,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
+	"ordeal/world"
 )
 
 // A step is a name and a seed, because it reacts to the cluster in ways that timed faults cannot
@@ -149,10 +153,10 @@ func (p Plan) Entries() Schedule {
 
 // Without returns a copy of the plan that has no faults of the omitted variants. It keeps all steps.
 func (p Plan) Without(omitted Selection) Plan {
-	isKept := func(e Entry) bool { return !omitted.Includes(VariantOf(e.Fault)) }
+	isKept := func(e fault.Entry) bool { return !omitted.Includes(fault.VariantOf(e.Fault)) }
 	less := Plan{Start: xslices.Filter(p.Start, isKept), Schedule: xslices.Filter(p.Schedule, isKept)}
 	for _, step := range p.Steps {
-		step.Nemesis = step.selection().filter(func(v Variant) bool { return !omitted.has(v) })
+		step.Nemesis = step.selection().filter(func(v fault.Variant) bool { return !omitted.Has(v) })
 		step.Schedule = xslices.Filter(step.Schedule, isKept)
 		less.Steps = append(less.Steps, step)
 	}
@@ -193,7 +197,7 @@ func ParsePlan(text string) (Plan, error) {
 			return Plan{}, fmt.Errorf("schedule, line %d: more than %d entries", i+1, entriesMax)
 		}
 		steps := len(p.Steps)
-		if err := p.parseLine(&scanner{text: line}); err != nil {
+		if err := p.parseLine(&fault.Scanner{Text: line}); err != nil {
 			return Plan{}, fmt.Errorf("schedule, line %d, %w", i+1, err)
 		}
 		if len(p.Steps) == steps {
@@ -203,29 +207,29 @@ func ParsePlan(text string) (Plan, error) {
 	return p, nil
 }
 
-func (p *Plan) parseLine(s *scanner) error {
-	s.skipSpace()
-	start := s.pos
-	if strings.HasPrefix(s.text[start:], "+") {
+func (p *Plan) parseLine(s *fault.Scanner) error {
+	s.SkipSpace()
+	start := s.Pos
+	if strings.HasPrefix(s.Text[start:], "+") {
 		return p.addEntry(s)
 	}
 
-	word := s.word()
+	word := s.Word()
 	switch {
 	case word == startWord:
-		s.skipSpace()
-		if !strings.HasPrefix(s.text[s.pos:], "+") {
-			return s.errorAt(s.pos, "want a time such as +1.250s, found %q", s.text[s.pos:])
+		s.SkipSpace()
+		if !strings.HasPrefix(s.Text[s.Pos:], "+") {
+			return s.ErrorAt(s.Pos, "want a time such as +1.250s, found %q", s.Text[s.Pos:])
 		}
 		return p.addEntryTo(&p.Start, StartStep, s)
 	case word != duringWord && word != thenWord:
-		return s.errorAt(start, "want a time such as +1.250s, %s or %s, found %q", duringWord, thenWord, s.text[start:])
+		return s.ErrorAt(start, "want a time such as +1.250s, %s or %s, found %q", duringWord, thenWord, s.Text[start:])
 	case word == duringWord && p.isPastSchedule():
-		return s.errorAt(start, "a %q line must precede all %q lines", duringWord, thenWord)
+		return s.ErrorAt(start, "a %q line must precede all %q lines", duringWord, thenWord)
 	case len(p.Steps) == stepsMax:
-		return s.errorAt(start, "more than %d steps", stepsMax)
+		return s.ErrorAt(start, "more than %d steps", stepsMax)
 	}
-	step, err := s.step(word == duringWord)
+	step, err := step(s, word == duringWord)
 	p.Steps = append(p.Steps, step)
 	return err
 }
@@ -236,7 +240,7 @@ func (p *Plan) isPastSchedule() bool {
 }
 
 // addEntry adds an entry to the latest step that follows the schedule, or else to that schedule.
-func (p *Plan) addEntry(s *scanner) error {
+func (p *Plan) addEntry(s *fault.Scanner) error {
 	if p.isPastSchedule() {
 		return p.addEntryTo(&p.Steps[len(p.Steps)-1].Schedule, len(p.Steps), s)
 	}
@@ -244,50 +248,50 @@ func (p *Plan) addEntry(s *scanner) error {
 }
 
 // addEntryTo adds an entry to a schedule. step is the entry's world.FaultRecord.Step.
-func (p *Plan) addEntryTo(schedule *Schedule, step int, s *scanner) error {
-	start := s.pos
-	e, err := s.entry()
+func (p *Plan) addEntryTo(schedule *Schedule, step int, s *fault.Scanner) error {
+	start := s.Pos
+	e, err := entry(s)
 	if err != nil {
 		return err
 	}
-	if why := e.misplaced(step); why != "" {
-		return s.errorAt(start, "%s", why)
+	if why := misplaced(e, step); why != "" {
+		return s.ErrorAt(start, "%s", why)
 	}
 	*schedule = append(*schedule, e)
 	return nil
 }
 
 // step parses the line of a step from its name on.
-func (s *scanner) step(concurrent bool) (step Step, err error) {
-	s.skipSpace()
-	step = Step{Concurrent: concurrent, Name: s.word()}
+func step(s *fault.Scanner, concurrent bool) (step Step, err error) {
+	s.SkipSpace()
+	step = Step{Concurrent: concurrent, Name: s.Word()}
 	if step.Name == "" {
-		s.recordExpected(s.pos, "the name of a step")
-		return step, s.parseError()
+		s.RecordExpected(s.Pos, "the name of a step")
+		return step, s.ParseError()
 	}
 
 	// Each option may appear once, at any position.
 	options := []string{"seed", "nemesis", "only"}
-	for !s.atEnd() {
-		i := s.oneOf(options)
-		if i < 0 || !s.literal("(") {
-			return step, s.parseError()
+	for !s.AtEnd() {
+		i := s.OneOf(options)
+		if i < 0 || !s.Literal("(") {
+			return step, s.ParseError()
 		}
 		switch options[i] {
 		case "seed":
-			if !s.number(&step.Seed, seedRange) {
-				err = s.parseError()
+			if !s.Number(&step.Seed, seedRange) {
+				err = s.ParseError()
 			}
 		case "nemesis":
-			step.Nemesis, err = s.selection()
+			step.Nemesis, err = selection(s)
 		case "only":
-			step.Only, err = s.actionNumbers()
+			step.Only, err = actionNumbers(s)
 		}
 		if err != nil {
 			return step, err
 		}
-		if !s.literal(")") {
-			return step, s.parseError()
+		if !s.Literal(")") {
+			return step, s.ParseError()
 		}
 		options = slices.Delete(options, i, i+1)
 	}
@@ -299,11 +303,11 @@ func (s *scanner) step(concurrent bool) (step Step, err error) {
 }
 
 // selection parses a value of the flag -nemesis, and returns it in the form of Step.Nemesis.
-func (s *scanner) selection() (Selection, error) {
-	start := s.pos
-	selection, err := ParseSelection(s.take(listPattern))
+func selection(s *fault.Scanner) (Selection, error) {
+	start := s.Pos
+	selection, err := ParseSelection(s.Take(listPattern))
 	if err != nil {
-		return nil, s.errorAt(start, "%v", err)
+		return nil, s.ErrorAt(start, "%v", err)
 	}
 	if selection.IsAll() {
 		return nil, nil
@@ -313,24 +317,24 @@ func (s *scanner) selection() (Selection, error) {
 
 // actionNumbers parses a list of numbers and ranges such as 3,7-9, which may be empty. It returns
 // them in the form of Step.Only.
-func (s *scanner) actionNumbers() ([]int, error) {
+func actionNumbers(s *fault.Scanner) ([]int, error) {
 	numbers := []int{}
-	for more := !strings.HasPrefix(s.text[s.pos:], ")"); more; more = s.literal(",") {
-		s.skipSpace()
-		start := s.pos
+	for more := !strings.HasPrefix(s.Text[s.Pos:], ")"); more; more = s.Literal(",") {
+		s.SkipSpace()
+		start := s.Pos
 		var first uint64
-		if !s.number(&first, actionRange) {
-			return nil, s.parseError()
+		if !s.Number(&first, actionRange) {
+			return nil, s.ParseError()
 		}
 		last := first
-		if s.literal("-") && !s.number(&last, actionRange) {
-			return nil, s.parseError()
+		if s.Literal("-") && !s.Number(&last, actionRange) {
+			return nil, s.ParseError()
 		}
 		switch {
 		case last < first:
-			return nil, s.errorAt(start, "the range %d-%d is empty", first, last)
+			return nil, s.ErrorAt(start, "the range %d-%d is empty", first, last)
 		case uint64(len(numbers))+last-first >= onlyMax:
-			return nil, s.errorAt(start, "more than %d actions", onlyMax)
+			return nil, s.ErrorAt(start, "more than %d actions", onlyMax)
 		}
 		for n := first; n <= last; n++ {
 			numbers = append(numbers, int(n))
@@ -338,4 +342,44 @@ func (s *scanner) actionNumbers() ([]int, error) {
 	}
 	slices.Sort(numbers)
 	return slices.Compact(numbers), nil
+}
+
+// LateMessageMax returns the longest time by which a message fault of the plan can make a packet late.
+func (p Plan) LateMessageMax() (late time.Duration) {
+	for _, e := range slices.Concat(p.Start, p.Schedule) {
+		switch f := e.Fault.(type) {
+		case catalog.UnreliableNet:
+			late = max(late, f.Late)
+		case catalog.SingleMessage:
+			late = max(late, f.Delay)
+		}
+	}
+	return late
+}
+
+// Resolved returns a copy of the plan in which each fault is replaced by the FaultRecord.Resolved that
+// it has in the records of the plan's run.
+func (p Plan) Resolved(records []world.FaultRecord) Plan {
+	p.Schedule = p.Schedule.resolved(records, 0 /* step */)
+	p.Steps = slices.Clone(p.Steps)
+	for i := range p.Steps {
+		p.Steps[i].Schedule = p.Steps[i].Schedule.resolved(records, i+1)
+	}
+	return p
+}
+
+// resolved implements Plan.Resolved for the schedule of the step at a position.
+func (s Schedule) resolved(records []world.FaultRecord, step int) Schedule {
+	s = slices.Clone(s)
+	for _, r := range records {
+		isOfSchedule := r.Step == step && 0 <= r.Entry && r.Entry < len(s)
+		if r.Resolved == "" || !isOfSchedule || fault.Text(s[r.Entry].Fault) != r.Fault {
+			continue
+		}
+		// The text may be that of another build. The entry then makes its choice again.
+		if parsed, err := ParseSchedule("+0s for 1s " + r.Resolved); err == nil {
+			s[r.Entry].Fault = parsed[0].Fault
+		}
+	}
+	return s
 }

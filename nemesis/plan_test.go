@@ -68,3 +68,10 @@ func TestPlanErrors(t *testing.T) {
 	_, err := ParseSchedule("then a")
 	require.ErrorContains(t, err, `unexpected step "then a seed(0)"`)
 }
+
+func TestPlansWithPairsStillRun(t *testing.T) {
+	t.Parallel()
+	plan, err := ParsePlan("then pairs seed(7)")
+	require.NoError(t, err)
+	require.Equal(t, "then interruptions seed(7)\n", plan.String())
+}

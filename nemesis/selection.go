@@ -8,6 +8,8 @@ import (
 
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 )
 
 // A family names what happens, and its variants name how, or to whom, so a user need not know every
@@ -32,7 +34,9 @@ type Selection []string
 const allWord = "all"
 
 // All returns the selection of all families.
-func All() Selection { return xslices.Map(Families, func(f Family) string { return f.Name }) }
+func All() Selection {
+	return xslices.Map(catalog.Families, func(f catalog.Family) string { return f.Name })
+}
 
 // ParseSelection parses "all", "none" or a comma-separated list of families and variants. The result is
 // like that of filter, so the order of the list does not affect a seed's schedule.
@@ -54,7 +58,7 @@ func ParseSelection(list string) (Selection, error) {
 	if err := named.Check(); err != nil {
 		return nil, err
 	}
-	return All().filter(named.has), nil
+	return All().filter(named.Has), nil
 }
 
 // Check returns an error if an element is neither a family nor a variant.
@@ -70,10 +74,10 @@ func (s Selection) Check() error {
 // suggestNemesis is [phrase.Suggest] for a name that is neither a family nor a variant. There are too many
 // variants to list, so it offers them only if the name resembles one or begins with their family.
 func suggestNemesis(name string) string {
-	nameOf := func(v Variant) string { return v.Name }
+	nameOf := func(v fault.Variant) string { return v.Name }
 	families := slices.Concat([]string{allWord, noneWord}, All())
-	variants := xslices.Map(allVariants, nameOf)
-	siblings := xslices.Map(Selection{FamilyOf(name)}.Variants(), nameOf)
+	variants := xslices.Map(catalog.Variants, nameOf)
+	siblings := xslices.Map(Selection{fault.FamilyOf(name)}.Variants(), nameOf)
 	mayBeVariant := strings.Contains(name, "/") || len(phrase.Similar(name, families)) == 0
 	switch {
 	case len(siblings) > 0:
@@ -92,41 +96,44 @@ func (s Selection) String() string {
 	return cmp.Or(strings.Join(s, ","), noneWord)
 }
 
-func (s Selection) has(v Variant) bool {
-	return slices.Contains(s, v.Name) || slices.Contains(s, FamilyOf(v.Name)) || s.borrows(v.Name)
+// Has reports whether a variant is selected.
+func (s Selection) Has(v fault.Variant) bool {
+	return slices.Contains(s, v.Name) || slices.Contains(s, fault.FamilyOf(v.Name)) || s.borrows(v.Name)
 }
 
 // borrows reports whether a family of the selection selects the named variant of another family.
 func (s Selection) borrows(variant string) bool {
-	return slices.ContainsFunc(Families, func(f Family) bool {
-		return includes(f.borrowed, variant) && slices.Contains(s, f.Name)
+	return slices.ContainsFunc(catalog.Families, func(f catalog.Family) bool {
+		return Includes(f.Borrowed, variant) && slices.Contains(s, f.Name)
 	})
 }
 
 // Variants returns the selected variants, in the order of [Families].
-func (s Selection) Variants() []Variant { return xslices.Filter(allVariants, s.has) }
+func (s Selection) Variants() []fault.Variant { return xslices.Filter(catalog.Variants, s.Has) }
 
 // IsAll reports whether every variant is selected.
-func (s Selection) IsAll() bool { return xslices.Count(allVariants, s.has) == len(allVariants) }
+func (s Selection) IsAll() bool {
+	return xslices.Count(catalog.Variants, s.Has) == len(catalog.Variants)
+}
 
 // Includes reports whether the named variant is selected, or every variant of the named family.
 func (s Selection) Includes(name string) bool {
-	for _, f := range Families {
+	for _, f := range catalog.Families {
 		if f.Name == name {
-			return xslices.Count(f.selected(), s.has) == len(f.selected())
+			return xslices.Count(f.Selected(), s.Has) == len(f.Selected())
 		}
 	}
-	return includes(allVariants, name) && s.has(Variant{Name: name})
+	return Includes(catalog.Variants, name) && s.Has(fault.Variant{Name: name})
 }
 
 // filter returns the selected variants that satisfy keep. The result is not nil, is in the order of
 // [Families], and has the name of a family in place of all of its variants.
-func (s Selection) filter(keep func(Variant) bool) Selection {
+func (s Selection) filter(keep func(fault.Variant) bool) Selection {
 	kept := Selection{}
-	isKept := func(v Variant) bool { return s.has(v) && keep(v) }
-	for _, f := range Families {
-		names := xslices.Select(f.Variants, isKept, func(v Variant) string { return v.Name })
-		if xslices.Count(f.selected(), isKept) == len(f.selected()) {
+	isKept := func(v fault.Variant) bool { return s.Has(v) && keep(v) }
+	for _, f := range catalog.Families {
+		names := xslices.Select(f.Variants, isKept, func(v fault.Variant) string { return v.Name })
+		if xslices.Count(f.Selected(), isKept) == len(f.Selected()) {
 			names = []string{f.Name}
 		}
 		kept = append(kept, names...)
@@ -135,7 +142,7 @@ func (s Selection) filter(keep func(Variant) bool) Selection {
 }
 
 // Intersect returns the variants that both selections have, as filter does.
-func (s Selection) Intersect(other Selection) Selection { return s.filter(other.has) }
+func (s Selection) Intersect(other Selection) Selection { return s.filter(other.Has) }
 
 // NameFor returns the name under which a variant's faults are counted: the element of the selection that
 // selects it, and otherwise its family.
@@ -143,16 +150,16 @@ func (s Selection) NameFor(variant string) string {
 	switch {
 	case slices.Contains(s, variant):
 		return variant
-	case s.borrows(variant) && !slices.Contains(s, FamilyOf(variant)):
-		return crashFamily
+	case s.borrows(variant) && !slices.Contains(s, fault.FamilyOf(variant)):
+		return catalog.CrashFamily
 	}
-	return FamilyOf(variant)
+	return fault.FamilyOf(variant)
 }
 
 // Available returns the selected variants that such a cluster supports. It also returns a sentence for
 // each element of which the cluster supports nothing. The sentence begins with that element.
-func (s Selection) Available(stores int, o Options) (available Selection, reasons []string) {
-	isAvailable := func(v Variant) bool { return v.Unavailable(stores, o) == "" }
+func (s Selection) Available(stores int, o fault.Options) (available Selection, reasons []string) {
+	isAvailable := func(v fault.Variant) bool { return v.Unavailable(stores, o) == "" }
 	for _, name := range s {
 		if variants := (Selection{name}).Variants(); len(variants) > 0 && !slices.ContainsFunc(variants, isAvailable) {
 			reasons = append(reasons, name+" "+variants[0].Unavailable(stores, o))
@@ -161,31 +168,10 @@ func (s Selection) Available(stores int, o Options) (available Selection, reason
 	return s.filter(isAvailable), reasons
 }
 
-// permits reports whether the variant of a fault is selected, and so are those of all of its parts.
-func (s Selection) permits(f Fault) bool { return IsPermitted(f, s.has) }
+// Permits reports whether the variant of a fault is selected, and so are those of all of its parts.
+func (s Selection) Permits(f fault.Fault) bool { return fault.IsPermitted(f, s.Has) }
 
-// Composite is a fault that injects others, which the user must have selected too.
-type Composite interface {
-	// Parts returns an example of each fault that this one adds to what its own variant does. It omits the
-	// means without which the variant could not exist, such as the cuts that depose a leader.
-	// docs/reference/faults.md lists those.
-	Parts() []Fault
-}
-
-// PartsIf returns the parts of a [Composite] if the condition holds, and nil otherwise.
-func PartsIf(condition bool, parts ...Fault) []Fault {
-	if !condition {
-		return nil
-	}
-	return parts
-}
-
-// IsPermitted reports whether the variant of a fault is selected, and so are those of all of its parts.
-func IsPermitted(f Fault, isSelected func(Variant) bool) bool {
-	f = unwrapWhen(f)
-	if v := formOf(f).variant; v.Name != conditionsName && !isSelected(*v) { // a wait injects nothing
-		return false
-	}
-	composite, ok := f.(Composite)
-	return !ok || !slices.ContainsFunc(composite.Parts(), func(part Fault) bool { return !IsPermitted(part, isSelected) })
+// Includes reports whether the named variant is among some variants.
+func Includes(variants []fault.Variant, name string) bool {
+	return slices.ContainsFunc(variants, func(v fault.Variant) bool { return v.Name == name })
 }

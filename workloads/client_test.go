@@ -12,6 +12,8 @@ import (
 	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/kv/proto/wire"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
+	"ordeal/nemesis/generate"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -55,7 +57,7 @@ func (c *simCluster) InjectFaults(f clusterFaults, d time.Duration) {
 	w.Go(cluster.NemesisNode, "nemesis", func(p world.Proc) {
 		require.NoError(c.t, w.DegradeLinks("test", cluster.FirstClient, world.LinkFault{Loss: 10}))
 		w.After(d, func() { w.RestoreLinks("test") })
-		nemesis.Run(p, c.sim, nemesis.Generate(p.Rand(), families, d, len(c.sim.Stores()), nemesis.Options{}), d, nil)
+		nemesis.Run(p, c.sim, generate.Schedule(p.Rand(), families, d, len(c.sim.Stores()), fault.Options{}), d, nil)
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/target"
 	"ordeal/pd/schedule"
 	"ordeal/world"
@@ -17,7 +18,7 @@ import (
 // faults that were skipped, and the scheduled faults and requests that had no effect.
 
 // parseFault parses a line of a schedule that has neither a start time nor a duration.
-func (s *script) parseFault(line string) nemesis.Fault {
+func (s *script) parseFault(line string) fault.Fault {
 	entries, err := nemesis.ParseSchedule("+0s " + line)
 	if err != nil {
 		var lastingErr error

@@ -15,6 +15,7 @@ import (
 	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/internal/kv/event"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/pd"
 	"ordeal/system/kvclient"
 	"ordeal/world"
@@ -139,7 +140,7 @@ func (s *script) startCluster() {
 	sim, err := clustersim.New(w, s.cfg)
 	s.must(err)
 	s.world, s.sim = w, sim
-	s.injector = nemesis.NewInjector(sim, nemesis.NewTable(sim, w.Now), nemesis.Step{})
+	s.injector = nemesis.NewInjector(sim, fault.NewTable(sim, w.Now), nemesis.Step{})
 	s.isLoaded = false
 	s.meters = newMeters(s)
 

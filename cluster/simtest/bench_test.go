@@ -10,7 +10,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/simtest/internal/knobs"
 	"ordeal/cluster/simtest/internal/state"
-	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
 )
 
 // The benchmarks measure the speed of a simulation on one core: checked client operations per
@@ -29,7 +29,7 @@ func benchConfig(seed uint64) Config {
 		Regions:  16,
 		Clients:  256,
 	}
-	for _, f := range nemesis.Families {
+	for _, f := range catalog.Families {
 		cfg.Nemesis = append(cfg.Nemesis, f.Name)
 	}
 	return cfg

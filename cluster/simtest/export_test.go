@@ -1,9 +1,9 @@
 package simtest
 
-import "ordeal/nemesis"
+import "ordeal/nemesis/catalog"
 
 func nemesisNames() (names []string) {
-	for _, f := range nemesis.Families {
+	for _, f := range catalog.Families {
 		names = append(names, f.Name)
 	}
 	return names

@@ -10,7 +10,7 @@ import (
 	"ordeal/cluster/simtest/internal/steps"
 	"ordeal/cluster/simtest/invariants"
 	"ordeal/harness"
-	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/system/store"
 )
 
@@ -154,8 +154,8 @@ func (r *run) revise(draft *harness.Draft) error {
 // Such a fault would never be injected, and the run would pass without testing anything.
 func (r *run) checkConditions() error {
 	for _, e := range r.Plan.Entries() {
-		if w, ok := e.Fault.(nemesis.When); ok {
-			if why := nemesis.UnsupportedCondition(w.Cond, r.Cluster); why != "" {
+		if w, ok := e.Fault.(fault.When); ok {
+			if why := fault.UnsupportedCondition(w.Cond, r.Cluster); why != "" {
 				return fmt.Errorf("schedule: %v: %s", e, why)
 			}
 		}

@@ -19,6 +19,8 @@ import (
 	"ordeal/harness/search"
 	"ordeal/internal/testutil"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
+	"ordeal/nemesis/generate"
 	"ordeal/workloads"
 )
 
@@ -32,7 +34,7 @@ func fuzzConfig(workload byte, seed uint16, faults []byte) Config {
 		Stores: 5, Replicas: 3, Regions: 3, Clients: 4,
 	}
 	members := knobs.Generate(cfg.KnobParams()).PDs
-	schedule := nemesis.FromBytes(faults, nemesis.All(), cfg.Duration, cfg.Stores, nemesis.Options{
+	schedule := generate.FromBytes(faults, nemesis.All(), cfg.Duration, cfg.Stores, fault.Options{
 		Clients: cfg.Clients,
 		PDs:     members,
 	})

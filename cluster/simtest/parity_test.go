@@ -15,6 +15,8 @@ import (
 	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/internal/testutil"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -275,9 +277,9 @@ func (r *parityRun) partition(p world.Proc) {
 		// Bit i selects the side of the i-th store. The masks that would leave a side empty are
 		// excluded.
 		mask := 1 + p.Rand().Uint64N(1<<parityStores-2)
-		cut := nemesis.Partition{
-			First: nemesis.Stores(mask), Second: nemesis.Selector{Kind: nemesis.SelectRest},
-			PD: nemesis.SideBoth, Clients: nemesis.SideBoth,
+		cut := catalog.Partition{
+			First: fault.Stores(mask), Second: fault.Selector{Kind: fault.SelectRest},
+			PD: fault.SideBoth, Clients: fault.SideBoth,
 		}
 		_, err := nemesis.Apply(p, r.c, cut)
 		require.NoError(r.t, err)

@@ -11,7 +11,7 @@ import (
 	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/workloads"
 )
 
@@ -99,7 +99,7 @@ func (r *run) explainFaults(w io.Writer, unavailable []string) {
 	table.Flush()
 	scheduled := map[string]bool{}
 	for _, e := range r.Plan.Schedule {
-		scheduled[r.Config.Nemesis.NameFor(nemesis.VariantOf(e.Fault))] = true
+		scheduled[r.Config.Nemesis.NameFor(fault.VariantOf(e.Fault))] = true
 	}
 	omitted := xslices.Filter(r.Config.Nemesis, func(name string) bool { return !scheduled[name] })
 	if len(omitted) > 0 {

@@ -11,6 +11,8 @@ import (
 	"ordeal/cluster/simtest/internal/state"
 	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
+	"ordeal/nemesis/generate"
 )
 
 // TestRunsCountStates checks that a run reports how often it reached each declared coverage state.
@@ -69,7 +71,7 @@ func TestAwaitedStatesAreDeclared(t *testing.T) {
 		require.Len(t, families.Variants(), 1, name)
 		if namesForm {
 			rng := rand.New(rand.NewPCG(1, 1))
-			schedule := nemesis.Generate(rng, append(families, "split", "conf-change/simple"), 10*time.Minute, 5 /* stores */, nemesis.Options{})
+			schedule := generate.Schedule(rng, append(families, "split", "conf-change/simple"), 10*time.Minute, 5 /* stores */, fault.Options{})
 			require.Contains(t, schedule.String(), " "+form)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"ordeal/harness/runs"
 	"ordeal/internal/kv/event"
 	"ordeal/internal/nodelog"
-	"ordeal/nemesis"
+	"ordeal/nemesis/generate"
 	"ordeal/workloads"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -32,7 +32,7 @@ type run struct {
 	// tune, if not nil, modifies the generated knobs. Benchmarks and tests use it.
 	tune func(*knobs.Knobs)
 	// episodes describes how the schedule was generated. It is empty for a given plan.
-	episodes []nemesis.Episode
+	episodes []generate.Episode
 	// logOrder is the result of checking the log positions of responses.
 	logOrder checker.Result
 	// logOrderCount is the number of responses that logOrder covers.

@@ -19,7 +19,8 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/runs"
 	"ordeal/internal/failpoint"
-	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
+	"ordeal/nemesis/target"
 	"ordeal/pd/schedule"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -119,9 +120,9 @@ func (sys system) Configure(p *harness.Parameters) {
 }
 
 // faultOptions returns the options for generating faults that suit the cluster and its knobs.
-func (r *run) faultOptions() nemesis.Options {
+func (r *run) faultOptions() fault.Options {
 	cfg := r.Config
-	opts := nemesis.Options{
+	opts := fault.Options{
 		Clients:         cfg.Clients,
 		FullyReplicated: cfg.Replicas == cfg.Stores,
 		PDs:             r.Knobs.PDs,
@@ -134,7 +135,7 @@ func (r *run) faultOptions() nemesis.Options {
 		opts.InterruptionGap = checks.TxnInterruptionGap
 	}
 	// The store's failpoints let faults take effect at chosen lines of its code.
-	opts.CrashPoints, opts.ErrorPoints = nemesis.SplitPoints(clustersim.Failpoints())
+	opts.CrashPoints, opts.ErrorPoints = target.SplitPoints(clustersim.Failpoints())
 	if cfg.Regions > knobs.ManyRegions {
 		// A fault that picks one of thousands of regions at random would rarely hit one that
 		// clients use.

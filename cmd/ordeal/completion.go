@@ -19,6 +19,7 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/workloads"
 )
 
@@ -151,7 +152,7 @@ func flagValues(name, typed string) []string {
 		return append(workloads.Names(), "all")
 	case "nemesis":
 		if strings.Contains(typed, "/") {
-			return xslices.Map(nemesis.All().Variants(), func(v nemesis.Variant) string { return v.Name })
+			return xslices.Map(nemesis.All().Variants(), func(v fault.Variant) string { return v.Name })
 		}
 		return append(nemesis.All(), "all", "none", cli.ListValue)
 	case "bug":

@@ -20,6 +20,9 @@ import (
 	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
+	"ordeal/nemesis/generate"
 	"ordeal/world"
 )
 
@@ -125,7 +128,7 @@ type usageMatrix struct {
 func (m *usageMatrix) check() {
 	all := m.available()
 	m.t.Logf("%d usages are available", len(all))
-	needsLock := func(v nemesis.Usage) bool { return strings.Contains(v.Name, "holder(") }
+	needsLock := func(v generate.Usage) bool { return strings.Contains(v.Name, "holder(") }
 	m.checkUsages(slices.DeleteFunc(slices.Clone(all), needsLock))
 
 	m.workload = "lock"
@@ -139,9 +142,9 @@ func (m *usageMatrix) check() {
 }
 
 // checkUsages fails the test unless each of the usages takes effect in one of the rounds.
-func (m *usageMatrix) checkUsages(pending []nemesis.Usage) {
+func (m *usageMatrix) checkUsages(pending []generate.Usage) {
 	for round := range usageRounds {
-		var left []nemesis.Usage
+		var left []generate.Usage
 		for batch := range slices.Chunk(pending, usagesPerRun) {
 			left = append(left, m.try(batch, round)...)
 		}
@@ -163,9 +166,9 @@ func (m *usageMatrix) command(flags ...string) (output *json.Decoder, stderr str
 }
 
 // available returns the usages that the system does not declare unavailable.
-func (m *usageMatrix) available() (all []nemesis.Usage) {
+func (m *usageMatrix) available() (all []generate.Usage) {
 	for output, _ := m.command("-nemesis=list"); output.More(); {
-		var v nemesis.Usage
+		var v generate.Usage
 		require.NoError(m.t, output.Decode(&v))
 		selected, err := regexp.MatchString(*usagePattern, v.Name)
 		require.NoError(m.t, err)
@@ -178,7 +181,7 @@ func (m *usageMatrix) available() (all []nemesis.Usage) {
 }
 
 // example returns the schedule of a usage for a round. Its first fault is the usage's.
-func (m *usageMatrix) example(v nemesis.Usage, round int) nemesis.Schedule {
+func (m *usageMatrix) example(v generate.Usage, round int) nemesis.Schedule {
 	example, err := nemesis.ParseSchedule(v.Examples[round%len(v.Examples)])
 	require.NoError(m.t, err)
 	require.NotEmpty(m.t, example, v.Name)
@@ -192,21 +195,21 @@ func (m *usageMatrix) example(v nemesis.Usage, round int) nemesis.Schedule {
 	if e.For > 0 {
 		e.For = provokedDuration
 	}
-	if crash, ok := e.Fault.(nemesis.CrashOn); ok {
-		crash.Nodes = nemesis.Selector{Kind: nemesis.SelectAll} // the event may occur on any of them
+	if crash, ok := e.Fault.(catalog.CrashOn); ok {
+		crash.Nodes = fault.Selector{Kind: fault.SelectAll} // the event may occur on any of them
 		e.Fault = crash
 	}
 	return append(nemesis.Schedule{e}, provocation...)
 }
 
 // try injects one example of each usage in a single run, and returns the usages without effect.
-func (m *usageMatrix) try(batch []nemesis.Usage, round int) (left []nemesis.Usage) {
+func (m *usageMatrix) try(batch []generate.Usage, round int) (left []generate.Usage) {
 	var schedule nemesis.Schedule
 	var faults []string
 	end := usageGap
 	for _, v := range batch {
 		example := m.example(v, round)
-		faults = append(faults, nemesis.Text(example[0].Fault))
+		faults = append(faults, fault.Text(example[0].Fault))
 		start := end
 		for _, e := range example {
 			e.At += start

@@ -16,6 +16,7 @@ import (
 	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 )
 
 // A bug in code that few runs reach is found late or never. Each kind of event of the store and PD must
@@ -168,7 +169,7 @@ func TestRunsReachEveryFault(t *testing.T) {
 	}
 	require.NotEmpty(t, available)
 	for _, v := range available.Variants() {
-		family := nemesis.FamilyOf(v.Name)
+		family := fault.FamilyOf(v.Name)
 		require.GreaterOrEqual(t, 100*runsWith[family], familyPercentMin*reachBatch, family)
 		// The store's clients get the more precise net/interrupt in place of net/client.
 		require.True(t, runsWith[v.Name] > 0 || v.Name == "net/client", "%s never took effect", v.Name)

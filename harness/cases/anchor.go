@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"ordeal/harness/runs"
-	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -106,10 +107,10 @@ func (w *witness) suspects(n int) (all []runs.NodeEvent) {
 }
 
 // entryOf returns the entry of the witness's timeline that a fault of its run belongs to, if there is one.
-func (w *witness) entryOf(f world.FaultRecord) (_ nemesis.Entry, ok bool) {
+func (w *witness) entryOf(f world.FaultRecord) (_ fault.Entry, ok bool) {
 	schedule := w.timeline.Plan.Schedule
-	if f.Step != 0 || !f.HasSource() || f.Entry >= len(schedule) || nemesis.Text(schedule[f.Entry].Fault) != f.Fault {
-		return nemesis.Entry{}, false
+	if f.Step != 0 || !f.HasSource() || f.Entry >= len(schedule) || fault.Text(schedule[f.Entry].Fault) != f.Fault {
+		return fault.Entry{}, false
 	}
 	return schedule[f.Entry], true
 }
@@ -119,7 +120,7 @@ func (w *witness) planTime(at world.Time) time.Duration {
 	elapsed := at.Sub(w.summary.Times.FaultsStart)
 	for _, f := range w.summary.Faults {
 		e, _ := w.entryOf(f)
-		if _, isAwait := e.Fault.(nemesis.Await); isAwait {
+		if _, isAwait := e.Fault.(catalog.Await); isAwait {
 			elapsed -= max(0, min(at, f.To()).Sub(f.From()))
 		}
 	}
@@ -162,7 +163,7 @@ func (w *witness) dependingOn(ev runs.NodeEvent) (all []Timeline) {
 	if ev.State == "" {
 		length := max(pauseLengthMin, 2*ev.Length).Round(time.Millisecond)
 		pause := world.GoroutinePause{Site: ev.Site, Point: ev.Point, Length: length, Odds: firstOdds[ev.Point]}
-		a.pause = nemesis.PauseGoroutine{Nodes: nemesis.Store(ev.Node), GoroutinePause: pause}
+		a.pause = catalog.PauseGoroutine{Nodes: fault.Store(ev.Node), GoroutinePause: pause}
 	}
 
 	// A call that was sent just before the event may have caused it, or may have raced with it.
@@ -183,15 +184,15 @@ func (w *witness) dependingOn(ev runs.NodeEvent) (all []Timeline) {
 
 	// Generated calls and the system's own activities meet a pause without waiting for it.
 	repeated := a.pause
-	repeated.Nodes = nemesis.Selector{Kind: nemesis.SelectAll}
-	isSame := func(e nemesis.Entry) bool {
-		p, ok := e.Fault.(nemesis.PauseGoroutine)
+	repeated.Nodes = fault.Selector{Kind: fault.SelectAll}
+	isSame := func(e fault.Entry) bool {
+		p, ok := e.Fault.(catalog.PauseGoroutine)
 		return ok && p.Site == ev.Site && p.Point == ev.Point
 	}
 	if slices.ContainsFunc(t.Plan.Schedule, isSame) {
 		return waiting
 	}
-	always := w.timeline.With(nemesis.Entry{For: w.timeline.Duration, Fault: repeated})
+	always := w.timeline.With(fault.Entry{For: w.timeline.Duration, Fault: repeated})
 	return append(waiting, always)
 }
 
@@ -214,7 +215,7 @@ func (w *witness) withLateFaultsAfter(after time.Duration) Timeline {
 		}
 		struck := w.planTime(f.From())
 		switch planned.Fault.(type) {
-		case nemesis.When, nemesis.HoldGoroutine:
+		case fault.When, catalog.HoldGoroutine:
 			continue // it must be waiting before its event
 		}
 		if struck <= after || struck < planned.At+lateMin {
@@ -234,7 +235,7 @@ type anchor struct {
 	// at is the time of the event in the timeline.
 	at time.Duration
 	// pause prolongs the event. It is zero for a state.
-	pause nemesis.PauseGoroutine
+	pause catalog.PauseGoroutine
 }
 
 const (
@@ -279,10 +280,10 @@ func (a anchor) awaitedAfter(t Timeline, earlier []time.Duration) Timeline {
 
 	// A periodic activity may take as long to recur as it took to occur.
 	within := max(waitMin, 2*time.Duration(a.event.At)).Round(time.Second)
-	wait := nemesis.Await{State: a.event.State, Store: uint64(a.event.Node), Within: within}
+	wait := catalog.Await{State: a.event.State, Store: uint64(a.event.Node), Within: within}
 	if a.pause.Length > 0 {
 		wait.State = target.GoroutinePaused
-		t = t.With(nemesis.Entry{At: begin, For: armingTime + time.Millisecond, Fault: a.pause})
+		t = t.With(fault.Entry{At: begin, For: armingTime + time.Millisecond, Fault: a.pause})
 	}
-	return t.With(nemesis.Entry{At: armingTime + begin, Fault: wait})
+	return t.With(fault.Entry{At: armingTime + begin, Fault: wait})
 }

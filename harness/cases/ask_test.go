@@ -14,6 +14,8 @@ import (
 	"ordeal/harness/known"
 	"ordeal/harness/runs"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/world"
 )
 
@@ -236,7 +238,7 @@ func TestFailureOfBothBuildsIsNoReasonForDoubt(t *testing.T) {
 func TestVariationsFindAFailureThatComesLater(t *testing.T) {
 	t.Parallel()
 	asked := auditedCase(t)
-	asked.Timeline = asked.With(nemesis.Entry{At: time.Second, Fault: nemesis.Await{State: "idle", Within: time.Second}})
+	asked.Timeline = asked.With(fault.Entry{At: time.Second, Fault: catalog.Await{State: "idle", Within: time.Second}})
 	isLate := func(c runs.Config) bool {
 		plan, err := nemesis.ParsePlan(c.Schedule)
 		require.NoError(t, err)
@@ -275,7 +277,7 @@ func TestEditThatMovesAHoldIsNoFix(t *testing.T) {
 	t.Parallel()
 	plan, err := nemesis.ParsePlan("+1s for 2s when leading within 1s: hold-goroutine all at a.b before lock skip(2)")
 	require.NoError(t, err)
-	hold := nemesis.Text(plan.Schedule[0].Fault)
+	hold := fault.Text(plan.Schedule[0].Fault)
 	asked := auditedCase(t)
 	asked.Plan, asked.Needs = plan, map[string]int{hold: asked.Rate.Attempts}
 	for name, c := range map[string]struct {

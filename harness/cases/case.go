@@ -22,6 +22,8 @@ import (
 	"ordeal/harness/known"
 	"ordeal/harness/runs"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -145,7 +147,7 @@ func Happenings(s *runs.Summary) (names []string) {
 // happeningOf returns the name of one of a run's faults among its Happenings. The text of a fault that a step
 // has chosen depends on the state of the system, which any fix may change, so only its family counts.
 func happeningOf(f world.FaultRecord) string {
-	if f.Entry != nemesis.NoEntry {
+	if f.Entry != fault.NoEntry {
 		return f.Fault
 	}
 	return f.Kind + inStep + f.StepName
@@ -165,7 +167,7 @@ func (c *Case) Pauses() (descriptions []string) {
 	}
 	for _, e := range c.Plan.Schedule {
 		if c.isNeededPause(e) {
-			descriptions = append(descriptions, e.Fault.(nemesis.PauseGoroutine).GoroutinePause.String())
+			descriptions = append(descriptions, e.Fault.(catalog.PauseGoroutine).GoroutinePause.String())
 		}
 	}
 	return descriptions
@@ -268,14 +270,14 @@ func (t Timeline) Retimed(exact func(time.Duration) time.Duration) Timeline {
 }
 
 // With returns the timeline with further entries in its schedule. Each follows those with the same time.
-func (t Timeline) With(entries ...nemesis.Entry) Timeline {
+func (t Timeline) With(entries ...fault.Entry) Timeline {
 	t.Plan.Schedule = slices.Concat(t.Plan.Schedule, entries)
-	slices.SortStableFunc(t.Plan.Schedule, func(a, b nemesis.Entry) int { return int(a.At - b.At) })
+	slices.SortStableFunc(t.Plan.Schedule, func(a, b fault.Entry) int { return int(a.At - b.At) })
 	return t
 }
 
 // WithFault returns the timeline with the fault of entry i replaced.
-func (t Timeline) WithFault(i int, f nemesis.Fault) Timeline {
+func (t Timeline) WithFault(i int, f fault.Fault) Timeline {
 	t.Plan.Schedule = slices.Clone(t.Plan.Schedule)
 	t.Plan.Schedule[i].Fault = f
 	return t

@@ -16,6 +16,8 @@ import (
 	"ordeal/harness/known"
 	"ordeal/harness/runs"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/world"
 )
 
@@ -165,11 +167,11 @@ func TestOnlyWhatPrecedesAFailureHasHappened(t *testing.T) {
 	s := &runs.Summary{
 		Faults: []world.FaultRecord{
 			{Fault: "partition", AtS: 1, TookEffect: true},
-			{Kind: "split", StepName: "storm", Entry: nemesis.NoEntry, AtS: 1, TookEffect: true},
-			{Kind: "merge", StepName: "storm", Entry: nemesis.NoEntry, AtS: 1},
-			{Description: "waits", StepName: "storm", Entry: nemesis.NoEntry, AtS: 1, TookEffect: true},
+			{Kind: "split", StepName: "storm", Entry: fault.NoEntry, AtS: 1, TookEffect: true},
+			{Kind: "merge", StepName: "storm", Entry: fault.NoEntry, AtS: 1},
+			{Description: "waits", StepName: "storm", Entry: fault.NoEntry, AtS: 1, TookEffect: true},
 			{Fault: "kill", AtS: 3, TookEffect: true},
-			{Kind: "pause", StepName: "storm", Entry: nemesis.NoEntry, AtS: 3, Unknown: true},
+			{Kind: "pause", StepName: "storm", Entry: fault.NoEntry, AtS: 3, Unknown: true},
 		},
 	}
 	require.Equal(t, []string{"kill", "partition", "pause in step storm", "split in step storm"}, Happenings(s))
@@ -182,8 +184,8 @@ func TestChosenFaultsHappenByFamily(t *testing.T) {
 	s := &runs.Summary{
 		Faults: []world.FaultRecord{
 			{Kind: "split", Fault: "split region(3)", Step: 1, Entry: 0, TookEffect: true},
-			{Kind: "kill", Fault: "kill store(1)", StepName: "pairs", Entry: nemesis.NoEntry, TookEffect: true},
-			{Kind: "kill", Fault: "kill store(2)", StepName: "pairs", Entry: nemesis.NoEntry, TookEffect: true},
+			{Kind: "kill", Fault: "kill store(1)", StepName: "pairs", Entry: fault.NoEntry, TookEffect: true},
+			{Kind: "kill", Fault: "kill store(2)", StepName: "pairs", Entry: fault.NoEntry, TookEffect: true},
 		},
 	}
 	require.Equal(t, []string{"kill in step pairs", "split region(3)"}, Happenings(s))
@@ -199,7 +201,7 @@ func TestAttemptsVaryOnlyWhatIsFree(t *testing.T) {
 	require.Equal(t, timeline.Plan.Steps[1], attempt.Plan.Steps[1])
 	require.Equal(t, time.Second, attempt.Duration, "there are no times to shift")
 
-	timeline = timeline.With(nemesis.Entry{Fault: nemesis.PauseGoroutine{}})
+	timeline = timeline.With(fault.Entry{Fault: catalog.PauseGoroutine{}})
 	long := 0
 	for n := range uint64(800) {
 		if timeline.Attempt(n).Times()[0] > leadMax {

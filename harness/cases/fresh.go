@@ -12,6 +12,9 @@ import (
 	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
+	"ordeal/nemesis/generate"
 )
 
 // The attempts of a timeline repeat its times, lengths and load. However many pass, they miss a bug
@@ -40,7 +43,7 @@ func searchFor(original, small *runs.Summary) Search {
 	if !small.HasRecords() {
 		plan, _ := nemesis.ParsePlan(small.Schedule) // the run has parsed it
 		for _, e := range plan.Entries() {
-			families = append(families, nemesis.FamilyOf(nemesis.VariantOf(e.Fault)))
+			families = append(families, fault.FamilyOf(fault.VariantOf(e.Fault)))
 		}
 	}
 	allowed, _ := nemesis.ParseSelection(original.Config.Nemesis) // likewise
@@ -244,12 +247,12 @@ func (c *Case) withMovedHolds() (all []runs.Config) {
 }
 
 // moveHold adds to the operations that a fault skips, if it is a hold with a named place.
-func moveHold(f nemesis.Fault, shift int) nemesis.Fault {
+func moveHold(f fault.Fault, shift int) fault.Fault {
 	switch f := f.(type) {
-	case nemesis.When:
+	case fault.When:
 		f.Fault = moveHold(f.Fault, shift)
 		return f
-	case nemesis.HoldGoroutine:
+	case catalog.HoldGoroutine:
 		if f.Function != "" {
 			f.Skip = uint64(max(0, int(f.Skip)+shift))
 		}
@@ -268,7 +271,7 @@ const (
 // pausedFunctions returns the functions in which the timeline pauses a goroutine, and their callers.
 func (c *Case) pausedFunctions() (functions []string) {
 	for _, e := range xslices.Filter(c.Plan.Schedule, c.isNeededPause) {
-		site := e.Fault.(nemesis.PauseGoroutine).Site
+		site := e.Fault.(catalog.PauseGoroutine).Site
 		functions = append(functions, site.Function, site.Caller)
 	}
 	return xslices.Without(xslices.SortedSet(functions), "")
@@ -293,11 +296,11 @@ func (k *asker) attemptEdits(ctx context.Context) error {
 		t.Script, t.Unhealed, t.LastStage = nil, false, ""
 		t.Clients, t.Knobs = original.Clients, original.Knobs
 		long := max(original.Duration, min(lengthFactors[0]*original.Duration, v.affordable))
-		if crashes := nemesis.CrashesAfterPauses(allowed, long, uint64(n)); n%2 == 1 && crashes != nil {
+		if crashes := generate.CrashesAfterPauses(allowed, long, uint64(n)); n%2 == 1 && crashes != nil {
 			t.Plan.Schedule, t.Duration = crashes, long
 			t.Knobs.Rate = lightRate // under load, the next write soon syncs what the function did not
 		}
-		return t.With(nemesis.PausesIn(edited, t.Duration)...).Run()
+		return t.With(generate.PausesIn(edited, t.Duration)...).Run()
 	}
 	isOver := func() bool {
 		return v.varied.attempts-before.attempts >= editVariationsMax || v.varied.spent-before.spent > k.Budget

@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"ordeal/harness/runs"
-	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 )
 
 // A longer sleep passes every attempt whose delays it outlasts. Once the attempts have passed, they are
@@ -134,7 +135,7 @@ func (k *asker) attemptLongerPauses(ctx context.Context) error {
 	if first < 0 || !v.Check.Absolute {
 		return nil
 	}
-	pause := v.Plan.Schedule[first].Fault.(nemesis.PauseGoroutine)
+	pause := v.Plan.Schedule[first].Fault.(catalog.PauseGoroutine)
 	for _, factor := range pauseFactors {
 		lengthen := func(t Timeline) runs.Config { return v.withLongerPauses(t, factor).Run() }
 		hasPassed, err := k.attemptLengthened(ctx, lengthen, v.takeVariation)
@@ -153,9 +154,9 @@ func (k *asker) attemptLongerPauses(ctx context.Context) error {
 }
 
 // isNeededPause reports whether an entry of the plan is a pause that every failed attempt has had.
-func (c *Case) isNeededPause(e nemesis.Entry) bool {
-	p, ok := e.Fault.(nemesis.PauseGoroutine)
-	return ok && c.Needs[nemesis.Text(p)] > 0
+func (c *Case) isNeededPause(e fault.Entry) bool {
+	p, ok := e.Fault.(catalog.PauseGoroutine)
+	return ok && c.Needs[fault.Text(p)] > 0
 }
 
 // withLongerPauses multiplies the needed pauses of an attempt, and the times of all that happens during them.
@@ -165,7 +166,7 @@ func (c *Case) withLongerPauses(t Timeline, factor int) Timeline {
 		if !c.isNeededPause(e) {
 			continue
 		}
-		pause := e.Fault.(nemesis.PauseGoroutine)
+		pause := e.Fault.(catalog.PauseGoroutine)
 		window := pauseWindow * pause.Length
 		pause.Length *= time.Duration(factor)
 		t = t.WithFault(i, pause).Retimed(func(at time.Duration) time.Duration {

@@ -10,6 +10,8 @@ import (
 
 	"ordeal/harness/runs"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/world"
 )
 
@@ -61,13 +63,13 @@ func TestRaceThatOnlyNeedsMoreIsNotFixed(t *testing.T) {
 	require.NoError(t, err)
 	c := auditedCase(t)
 	c.Plan, c.Check.Absolute = paused.Plan, true
-	c.Needs = map[string]int{nemesis.Text(c.Plan.Schedule[0].Fault): 1}
+	c.Needs = map[string]int{fault.Text(c.Plan.Schedule[0].Fault): 1}
 	ask := func(question Question, fails func(nemesis.Schedule) bool) string {
 		question.Case = c
 		build := auditedBuild(func(s *runs.Summary) {
 			plan, _ := nemesis.ParsePlan(s.Config.Schedule)
 			for _, e := range plan.Schedule {
-				s.Faults = append(s.Faults, world.FaultRecord{Fault: nemesis.Text(e.Fault), TookEffect: true})
+				s.Faults = append(s.Faults, world.FaultRecord{Fault: fault.Text(e.Fault), TookEffect: true})
 			}
 			if len(plan.Schedule) > 0 && fails(plan.Schedule) {
 				lose(s)
@@ -83,7 +85,7 @@ func TestRaceThatOnlyNeedsMoreIsNotFixed(t *testing.T) {
 	require.Regexp(t, "^cannot tell: .* narrower: .* no symbols", ask(stripped, never))
 
 	sleeps := func(s nemesis.Schedule) bool {
-		pause, _ := s[0].Fault.(nemesis.PauseGoroutine)
+		pause, _ := s[0].Fault.(catalog.PauseGoroutine)
 		return pause.Length > time.Second/2 && s[2].At-s[1].At > pause.Length
 	}
 	require.Equal(t, "still fails if the goroutine in main.syncPath is 960 ms late, instead of 60 ms",

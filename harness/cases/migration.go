@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ordeal/harness/internal/retired"
-	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 )
 
 // All versions derive their attempts in the same way, so their rates still hold. The versions 2 to 5 have
@@ -51,7 +51,7 @@ func migrate(values map[string]any) error {
 // migrateNeed returns one of the Happenings with the current name of its fault or family.
 func migrateNeed(name string) string {
 	if family, step, ok := strings.Cut(name, inStep); ok {
-		return nemesis.FamilyOf(retired.Selection(family)) + inStep + step
+		return fault.FamilyOf(retired.Selection(family)) + inStep + step
 	}
 	return retired.Plan(name)
 }

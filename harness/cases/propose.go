@@ -8,6 +8,8 @@ import (
 	"ordeal/harness/internal/shrink"
 	"ordeal/harness/runs"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/workloads"
 )
 
@@ -84,8 +86,8 @@ func startingTimelines(original, small *runs.Summary) ([]Timeline, error) {
 func awaitedBy(plan nemesis.Plan) (texts []string) {
 	for _, e := range plan.Schedule {
 		switch e.Fault.(type) {
-		case nemesis.Await, nemesis.PauseGoroutine, nemesis.HoldGoroutine:
-			texts = append(texts, nemesis.Text(e.Fault))
+		case catalog.Await, catalog.PauseGoroutine, catalog.HoldGoroutine:
+			texts = append(texts, fault.Text(e.Fault))
 		}
 	}
 	return texts
@@ -127,7 +129,7 @@ const (
 // pause falls on a later operation of its function.
 func (w *witness) withOtherPauses() (all []Timeline) {
 	for i, e := range w.timeline.Plan.Schedule {
-		p, ok := e.Fault.(nemesis.PauseGoroutine)
+		p, ok := e.Fault.(catalog.PauseGoroutine)
 		if !ok {
 			continue
 		}

@@ -12,6 +12,7 @@ import (
 	"ordeal/harness/known"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/world"
 )
 
@@ -224,7 +225,7 @@ func omissionOf(s *Summary, e *known.Excuse) (nemesis.Omission, error) {
 
 	// A fault that a step has chosen is no entry of the plan, and can only be omitted with its variant.
 	variants := slices.Clone(e.Without)
-	planned := xslices.Map(plan.Entries(), func(entry nemesis.Entry) string { return nemesis.Text(entry.Fault) })
+	planned := xslices.Map(plan.Entries(), func(entry fault.Entry) string { return fault.Text(entry.Fault) })
 	for _, fault := range s.Faults {
 		if slices.Contains(e.Faults, fault.Fault) && !slices.Contains(planned, fault.Fault) {
 			variants = append(variants, fault.Variant)

@@ -13,6 +13,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness/known"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/world"
 )
 
@@ -102,7 +103,7 @@ func TestControlRunsInRealTime(t *testing.T) {
 		if parsed, _ := nemesis.ParsePlan(c.Schedule); len(parsed.Schedule) > 0 {
 			f = known.Failure{Name: "bug 1", Status: known.StatusKnown, Symptom: "lost write", InHistory: true}
 			f.Rules = []string{f.Name}
-			f.Blame = &known.Excuse{Faults: []string{nemesis.Text(parsed.Schedule[0].Fault)}, Rules: f.Rules}
+			f.Blame = &known.Excuse{Faults: []string{fault.Text(parsed.Schedule[0].Fault)}, Rules: f.Rules}
 		}
 		return &Summary{Verdict: checker.FAIL, Failures: []known.Failure{f}, Schedule: c.Schedule}, nil
 	})

@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/world"
 )
 
@@ -154,12 +155,12 @@ func writeMissingIssue(c Config, s *Summary) error {
 	}
 	for _, e := range plan.Schedule {
 		planned := world.FaultRecord{
-			Fault:      nemesis.Text(e.Fault),
+			Fault:      fault.Text(e.Fault),
 			AtS:        e.At.Seconds(),
 			HealS:      (e.At + e.For).Seconds(),
 			TookEffect: true,
 		}
-		planned.Named, planned.Description = nemesis.Describe(nil /* target */, e.Fault)
+		planned.Named, planned.Description = fault.Describe(nil /* target */, e.Fault)
 		d.Faults = append(d.Faults, planned)
 	}
 	d = maskReport(d)

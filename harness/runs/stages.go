@@ -9,6 +9,7 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 )
 
 // Stage is the record of one part of a phase: the start, the faults of the schedule, a named check,
@@ -49,8 +50,8 @@ func plannedStages(c Config, plan nemesis.Plan) []report.Stage {
 	all := []report.Stage{WorkloadStage(c)}
 	for i, step := range plan.Steps {
 		stage := StepStage(step, i+1)
-		stage.About = xslices.Join(step.Schedule, "; ", func(e nemesis.Entry) string {
-			_, description := nemesis.Describe(nil /* target */, e.Fault)
+		stage.About = xslices.Join(step.Schedule, "; ", func(e fault.Entry) string {
+			_, description := fault.Describe(nil /* target */, e.Fault)
 			return description
 		})
 		all = append(all, stage)

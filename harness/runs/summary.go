@@ -15,6 +15,7 @@ import (
 	"ordeal/harness/known"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/generate"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -184,7 +185,7 @@ type Support struct {
 	// Supported names the workloads that the client can run. It is nil if no client has started.
 	Supported []string `json:"supported_workloads,omitempty"`
 	// Usages describes all forms of faults for this system, if Config.ListUsages is set.
-	Usages []nemesis.Usage `json:"usages,omitempty"`
+	Usages []generate.Usage `json:"usages,omitempty"`
 }
 
 // CheckedHistory is the result of checking the history of one workload.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/steps"
 )
 
 //go:embed interruptions.html.tmpl
@@ -33,7 +33,7 @@ type interruptionRow struct {
 
 // interruptionMark shows one cell.
 type interruptionMark struct {
-	nemesis.Cell
+	steps.Cell
 	// Count is the number of faults that have met the state.
 	Count int
 	// Attempted is set if some run has aimed for the cell.
@@ -44,7 +44,7 @@ type interruptionMark struct {
 // It omits the states, roles and absences that no run has attempted, which a system may lack, and is empty
 // if that leaves none.
 func (t *Tally) DrawInterruptions() (template.HTML, error) {
-	marks := xslices.Map(nemesis.Cells(), func(c nemesis.Cell) interruptionMark {
+	marks := xslices.Map(steps.Cells(), func(c steps.Cell) interruptionMark {
 		count, attempted := t.Interruptions[c.String()]
 		return interruptionMark{Cell: c, Count: count, Attempted: attempted}
 	})

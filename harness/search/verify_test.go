@@ -21,6 +21,8 @@ import (
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/world"
 )
 
@@ -61,8 +63,8 @@ func (b racyBuild) Run(_ context.Context, c runs.Config) (*runs.Summary, error) 
 	var lag time.Duration
 	for i, e := range plan.Schedule {
 		at := e.At + lag
-		f := world.FaultRecord{Entry: i, Fault: nemesis.Text(e.Fault), AtS: at.Seconds(), HealS: at.Seconds(), TookEffect: true}
-		if wait, ok := e.Fault.(nemesis.Await); ok {
+		f := world.FaultRecord{Entry: i, Fault: fault.Text(e.Fault), AtS: at.Seconds(), HealS: at.Seconds(), TookEffect: true}
+		if wait, ok := e.Fault.(catalog.Await); ok {
 			flush = at + wait.Within/2
 			f.TookEffect = wait.State == "flushing" && !has("renamed")
 			f.HealS = flush.Seconds()

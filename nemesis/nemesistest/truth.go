@@ -8,6 +8,9 @@ import (
 
 	"ordeal/internal/xrand"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
+	"ordeal/nemesis/generate"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -17,7 +20,7 @@ import (
 func Overlapping(rng *rand.Rand, t target.Target, n int, length time.Duration) (s nemesis.Schedule) {
 	var variants []string
 	examples := map[string][]string{}
-	for _, u := range nemesis.Usages(rng, len(target.NodesOf(t, target.RoleStore)), nemesis.OptionsFor(t)) {
+	for _, u := range generate.Usages(rng, len(target.NodesOf(t, target.RoleStore)), fault.OptionsFor(t)) {
 		if len(u.Examples) > 0 && examples[u.Variant] == nil {
 			variants = append(variants, u.Variant)
 		}
@@ -33,7 +36,7 @@ func Overlapping(rng *rand.Rand, t target.Target, n int, length time.Duration) (
 		}
 		start := time.Duration(rng.Int64N(int64(length)))
 		for _, e := range example.WithoutMessageFaults() {
-			if _, stopsClock := e.Fault.(nemesis.Await); stopsClock {
+			if _, stopsClock := e.Fault.(catalog.Await); stopsClock {
 				continue
 			}
 			e.At += start

@@ -8,6 +8,8 @@
 // starts an effect and returns the function that ends it. None heals everything at once: package nemesis
 // decides when a subject recovers.
 //
+// Functions such as [StoresOf] and [RegionsOf] query any target, and change nothing.
+//
 // One large interface with stubs would reveal a missing operation only when its fault is injected.
 // With small ones, the fault is not generated, and Ordeal can print the reason.
 package target

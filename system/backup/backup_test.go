@@ -21,6 +21,8 @@ import (
 	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
+	"ordeal/nemesis/generate"
 	"ordeal/system/backup"
 	"ordeal/system/kvclient"
 	"ordeal/system/mvcc"
@@ -87,7 +89,7 @@ func withFaults(t *testing.T, c *clustertest.Simulated, p world.Proc, f func()) 
 	healed := false
 	c.World.Go(cluster.NemesisNode, "nemesis", func(p world.Proc) {
 		for !stop {
-			nemesis.Run(p, c, nemesis.Generate(p.Rand(), families, duration, len(c.Stores()), nemesis.Options{}),
+			nemesis.Run(p, c, generate.Schedule(p.Rand(), families, duration, len(c.Stores()), fault.Options{}),
 				duration, nil)
 			p.Sleep(100 * time.Millisecond)
 		}

@@ -15,6 +15,7 @@ import (
 	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/kv/proto/wire"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -109,7 +110,7 @@ func (c *testCluster) changeTopology(p world.Proc) {
 	case 0, 1, 2:
 		_ = c.Split(p, randomKey(rnd))
 	case 3, 4:
-		_, _ = nemesis.Apply(p, c.Simulated, nemesis.Merge{Region: uint64(i), Right: rnd.IntN(2) == 0})
+		_, _ = nemesis.Apply(p, c.Simulated, catalog.Merge{Region: uint64(i), Right: rnd.IntN(2) == 0})
 	case 5, 6:
 		_ = c.TransferLeader(p, r.ID, r.Peers[rnd.IntN(len(r.Peers))].Store)
 	case 7, 8:

@@ -20,6 +20,7 @@ import (
 	"ordeal/internal/kv/setting"
 	"ordeal/internal/testutil"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
 )
 
 // parse returns the store's command, configured with the given arguments.
@@ -51,7 +52,7 @@ func TestFlagsDefault(t *testing.T) {
 	require.Equal(t, "out", d.Out)
 	all := decodeArgs(t)
 	require.Len(t, all, 5*len(d.Workloads()))
-	require.Len(t, all[0].Nemesis, len(nemesis.Families))
+	require.Len(t, all[0].Nemesis, len(catalog.Families))
 }
 
 func TestSingleAndDoubleDashFlags(t *testing.T) {

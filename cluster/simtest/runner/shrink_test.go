@@ -14,6 +14,7 @@ import (
 	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/world"
 )
 
@@ -68,7 +69,7 @@ func (f fakeExecutor) shrink(ctx context.Context, from *runs.Summary) (simtest.C
 
 func hasFault(s nemesis.Schedule, text string) bool {
 	for _, e := range s {
-		if nemesis.Text(e.Fault) == text {
+		if fault.Text(e.Fault) == text {
 			return true
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"ordeal/internal/kv/proto/metapb"
 	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/kv/proto/region"
-	"ordeal/nemesis"
+	"ordeal/nemesis/steps"
 	"ordeal/nemesis/target"
 	"ordeal/pd"
 	"ordeal/world"
@@ -127,7 +127,7 @@ func (cf *changeFeed) onStarted(e event.Started) {
 // onProposed announces the split or the merge that a leader has proposed.
 func (cf *changeFeed) onProposed(e event.Proposed) {
 	mergeTarget := e.Command.GetPrepareMerge().GetTarget().GetId()
-	cf.reportActivity(nemesis.Proposal, e.Region.GetId(), mergeTarget)
+	cf.reportActivity(steps.Proposal, e.Region.GetId(), mergeTarget)
 	c := target.Change{Other: mergeTarget, Nodes: []world.NodeID{e.Store}}
 	switch e.Command.GetBody().(type) {
 	case *ordealpb.AdminCommand_Split:

@@ -11,6 +11,8 @@ import (
 	"ordeal/internal/kv/engine"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 	worldsim "ordeal/world/sim"
@@ -144,10 +146,10 @@ func TestFailedDiskCountsAsLost(t *testing.T) {
 	require.True(t, c.Up(3))
 	require.Empty(t, c.UnhealthyOn(1))
 	do(t, c, func(p world.Proc) {
-		for _, other := range []nemesis.Fault{
-			nemesis.Wipe{Nodes: nemesis.Store(1)},
-			nemesis.ConfChange{Kind: nemesis.RemoveReplica},
-			nemesis.ConfChange{Kind: nemesis.ShrinkRegion},
+		for _, other := range []fault.Fault{
+			catalog.Wipe{Nodes: fault.Store(1)},
+			catalog.ConfChange{Kind: catalog.RemoveReplica},
+			catalog.ConfChange{Kind: catalog.ShrinkRegion},
 		} {
 			r, err := nemesis.Apply(p, c, other)
 			require.NoError(t, err)

@@ -7,7 +7,6 @@ import (
 	gofail "go.etcd.io/gofail/runtime"
 
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -50,7 +49,7 @@ func (fp *failpoints) Failpoints() []string { return Failpoints() }
 // Failpoints returns the sorted names of the store's failpoints, which exclude planted bugs.
 func Failpoints() []string {
 	sorted := slices.Sorted(slices.Values(gofail.List()))
-	crashes, errs := nemesis.SplitPoints(sorted)
+	crashes, errs := target.SplitPoints(sorted)
 	return append(crashes, errs...)
 }
 

@@ -13,6 +13,7 @@ import (
 	"ordeal/internal/testutil"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/nemesistest"
 	"ordeal/world"
 	worldsim "ordeal/world/sim"
@@ -64,7 +65,7 @@ func trueState(c *Sim) nemesistest.Sample {
 
 // runObserved executes a schedule, and samples the true state until after its end.
 func runObserved(t *testing.T, c *Sim, s nemesis.Schedule) (records []world.FaultRecord, samples []nemesistest.Sample) {
-	table := nemesis.NewTable(c, c.Now)
+	table := fault.NewTable(c, c.Now)
 	table.WatchNodes()
 	table.Go = func(f func(world.Proc)) { c.Go(cluster.NemesisNode, "nemesis", f) }
 	table.Go(func(p world.Proc) { records = nemesis.NewRunner(c, table).Run(p, s, time.Hour, nil) })

@@ -8,6 +8,8 @@ import (
 	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/world"
 )
 
@@ -38,7 +40,7 @@ func (r failedRun) randomFaults() []world.FaultRecord {
 			schedule = r.plan.Start
 		}
 		isScheduled := f.Step <= 0 && f.HasSource() && f.Entry < len(schedule)
-		return isScheduled && nemesis.AffectsRandomMessages(schedule[f.Entry].Fault) &&
+		return isScheduled && catalog.AffectsRandomMessages(schedule[f.Entry].Fault) &&
 			f.Skipped == "" && f.From() <= r.failedAt
 	})
 }
@@ -61,7 +63,7 @@ func (s *shrinker) replaceRandomFaults(ctx context.Context) {
 		messages := xslices.Filter(listed.Messages, func(m nemesis.AffectedMessage) bool {
 			isOwn := m.Index == f.Entry
 			if m.Index == nemesis.DegradedLinks {
-				isOwn = !nemesis.IsMessageFault(s.best.entryOf(f).Fault) && f.From() <= m.At && m.At <= f.To()
+				isOwn = !catalog.IsMessageFault(s.best.entryOf(f).Fault) && f.From() <= m.At && m.At <= f.To()
 			}
 			return isOwn && m.Step == f.Step && m.At <= s.best.failedAt
 		})
@@ -78,7 +80,7 @@ func (s *shrinker) replaceRandomFaults(ctx context.Context) {
 }
 
 // entryOf returns the entry of a record of randomFaults.
-func (r failedRun) entryOf(f world.FaultRecord) nemesis.Entry {
+func (r failedRun) entryOf(f world.FaultRecord) fault.Entry {
 	if f.Step == nemesis.StartStep {
 		return r.plan.Start[f.Entry]
 	}

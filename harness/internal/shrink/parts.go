@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker/report"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -164,7 +165,7 @@ func (r failedRun) entryParts(step int, schedule nemesis.Schedule) (parts []part
 			continue
 		}
 		f, recorded := records[i]
-		p := r.partOfFault(partID{step: step, entry: i + 1}, nemesis.VariantOf(e.Fault), f)
+		p := r.partOfFault(partID{step: step, entry: i + 1}, fault.VariantOf(e.Fault), f)
 		p.inert = p.inert && recorded
 		p.idle = r.summary.HasRecords() && (!recorded || f.Skipped != "" || f.From() > r.failedAt)
 		parts = append(parts, p)
@@ -202,7 +203,7 @@ func (r failedRun) actionParts(step int) (parts []part) {
 		if f.Action == 0 {
 			id.variant = f.Variant
 		}
-		if f.Step != step || f.Entry != nemesis.NoEntry || id == (partID{step: step}) || f.From() > r.failedAt {
+		if f.Step != step || f.Entry != fault.NoEntry || id == (partID{step: step}) || f.From() > r.failedAt {
 			continue
 		}
 		p := partOf(id)

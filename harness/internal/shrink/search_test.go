@@ -18,6 +18,7 @@ import (
 	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -36,8 +37,8 @@ func parseFakeRun(c runs.Config) fakeRun {
 	return fakeRun{Config: c, faults: plan.Schedule, steps: plan.Steps, shards: shards}
 }
 
-func (c fakeRun) has(fault string) bool {
-	return slices.ContainsFunc(c.faults, func(e nemesis.Entry) bool { return nemesis.Text(e.Fault) == fault })
+func (c fakeRun) has(text string) bool {
+	return slices.ContainsFunc(c.faults, func(e fault.Entry) bool { return fault.Text(e.Fault) == text })
 }
 
 // opCount returns an operation count of one per client and millisecond.

@@ -7,6 +7,8 @@ import (
 	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/workloads"
 )
 
@@ -158,8 +160,8 @@ func (c candidate) withPausesUpTo(limit time.Duration) candidate {
 		from := times[i]
 		excess := max(0, to-from-limit).Truncate(time.Millisecond)
 		// An unreliable network lasts for the whole run, and shrinks with it.
-		isActive := func(e nemesis.Entry) bool {
-			return e.At <= from && to <= e.At+e.For && !nemesis.IsMessageFault(e.Fault)
+		isActive := func(e fault.Entry) bool {
+			return e.At <= from && to <= e.At+e.For && !catalog.IsMessageFault(e.Fault)
 		}
 		if slices.ContainsFunc(faults, isActive) {
 			excess = 0

@@ -10,6 +10,7 @@ import (
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -265,7 +266,7 @@ func (r failedRun) withLatestFaults(rng *rand.Rand) []candidate {
 	parts = shuffled(xslices.Filter(parts, func(p part) bool { return r.failedAfter()-p.distance >= from }), rng)
 	parts = parts[:min(len(parts), xrand.Pick(rng, worldFaults...))]
 	slices.SortFunc(parts, func(a, b part) int { return a.entry - b.entry })
-	c.plan.Schedule = xslices.Map(parts, func(p part) nemesis.Entry { return entries[p.entry-1] })
+	c.plan.Schedule = xslices.Map(parts, func(p part) fault.Entry { return entries[p.entry-1] })
 
 	pause := xrand.Pick(rng, worldPauses...)
 	return []candidate{c.window(from, end+max(slackMin, pause/2)).withPausesUpTo(pause)}
@@ -280,7 +281,7 @@ func (r failedRun) injectedFaults() (entries nemesis.Schedule, parts []part) {
 		}
 		if e, ok := r.asEntry(f); ok {
 			entries = append(entries, e)
-			parts = append(parts, r.partOfFault(partID{entry: len(entries)}, nemesis.VariantOf(e.Fault), f))
+			parts = append(parts, r.partOfFault(partID{entry: len(entries)}, fault.VariantOf(e.Fault), f))
 		}
 	}
 	estimateSuspicion(parts)
@@ -289,13 +290,13 @@ func (r failedRun) injectedFaults() (entries nemesis.Schedule, parts []part) {
 
 // asEntry returns the entry that repeats a fault during the workload. ok is false if no schedule can
 // have the fault.
-func (r failedRun) asEntry(f world.FaultRecord) (e nemesis.Entry, ok bool) {
+func (r failedRun) asEntry(f world.FaultRecord) (e fault.Entry, ok bool) {
 	start := r.summary.Times.FaultsStart
 	schedule, origin := r.plan.Schedule, start
 	if stage, found := r.stageOf(f.Step); found && f.Step > 0 {
 		schedule, origin = r.plan.Steps[f.Step-1].Schedule, secondsToTime(stage.StartS)
 	}
-	if f.Entry == nemesis.NoEntry || f.Entry >= len(schedule) {
+	if f.Entry == fault.NoEntry || f.Entry >= len(schedule) {
 		if f.To() >= r.failedAt {
 			f.HealS += slackMin.Seconds() // the failure has ended it early
 		}

@@ -14,6 +14,7 @@ import (
 	"ordeal/harness/known"
 	"ordeal/harness/runs"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/workloads"
 )
 
@@ -109,7 +110,7 @@ func TestFaultsOfStepsJoinTheSchedule(t *testing.T) {
 	runner := runs.Runner{Executor: luckyFailure("")}
 	first, err := runner.Run(t.Context(), runs.Config{Schedule: stormPlan}.WithDefaults())
 	require.NoError(t, err)
-	first.Faults[2].Entry = nemesis.NoEntry // as if the step had chosen the kill by itself
+	first.Faults[2].Entry = fault.NoEntry // as if the step had chosen the kill by itself
 	r, err := newFailedRun(first, 0 /* lag */)
 	require.NoError(t, err)
 	entries, _ := r.injectedFaults()

@@ -14,6 +14,7 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness/runs"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -76,7 +77,7 @@ func (fails steppingSystem) Run(_ context.Context, c runs.Config) (*runs.Summary
 func recordsOf(schedule nemesis.Schedule, step int, start world.Time) (records []world.FaultRecord) {
 	for i, e := range schedule {
 		records = append(records, world.FaultRecord{
-			Fault:      nemesis.Text(e.Fault),
+			Fault:      fault.Text(e.Fault),
 			Step:       step,
 			Entry:      i,
 			AtS:        start.Add(e.At).Seconds(),
@@ -94,7 +95,7 @@ func stormOf(step nemesis.Step, position int, start world.Time) (actions []world
 			actions = append(actions, world.FaultRecord{
 				AtS:         start.Add(time.Duration(n) * time.Millisecond).Seconds(),
 				HealS:       start.Add(time.Duration(n) * time.Millisecond).Seconds(),
-				Entry:       nemesis.NoEntry,
+				Entry:       fault.NoEntry,
 				TookEffect:  true,
 				Step:        position,
 				StepName:    step.Name,
@@ -142,7 +143,7 @@ func TestShrinkFollowsTheFailingRegion(t *testing.T) {
 
 func TestShrinkKeepsNeededEntriesOfEarlierStep(t *testing.T) {
 	t.Parallel()
-	isKill := func(e nemesis.Entry) bool { return nemesis.Text(e.Fault) == "kill store(1)" }
+	isKill := func(e fault.Entry) bool { return fault.Text(e.Fault) == "kill store(1)" }
 	system := steppingSystem(func(run fakeRun, step nemesis.Step) bool {
 		return step.Name == "storm" && slices.ContainsFunc(nemesis.Plan{Steps: run.steps}.Entries(), isKill)
 	})

@@ -16,6 +16,9 @@ import (
 	"ordeal/harness/search"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
+	"ordeal/nemesis/generate"
 )
 
 // listFamilies prints each fault family with its description and variants. -v describes each
@@ -86,7 +89,7 @@ func (cmd *Command) printFamilies(s *runs.Summary) {
 	const row = "%-15s  %-26s  %s"
 	fmt.Fprintf(cmd.Stdout, row+"\n", "FAMILY", "EFFECT", "VARIANTS")
 	indent := len(fmt.Sprintf(row, "", "", ""))
-	for _, f := range nemesis.Families {
+	for _, f := range catalog.Families {
 		var variants []string
 		for _, v := range f.Variants {
 			_, name, _ := strings.Cut(v.Name, "/")
@@ -103,8 +106,8 @@ func (cmd *Command) printFamilies(s *runs.Summary) {
 }
 
 // printVariant prints the examples of a variant, or the reason why it has none.
-func (cmd *Command) printVariant(v nemesis.Variant, s *runs.Summary) {
-	usages := xslices.Filter(s.Usages, func(u nemesis.Usage) bool { return u.Variant == v.Name })
+func (cmd *Command) printVariant(v fault.Variant, s *runs.Summary) {
+	usages := xslices.Filter(s.Usages, func(u generate.Usage) bool { return u.Variant == v.Name })
 	if len(usages) > 0 && !s.Available.Includes(v.Name) {
 		fmt.Fprintln(cmd.Stdout, usages[0].Unavailable)
 		return

@@ -8,7 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/nemesis"
+	"ordeal/nemesis/steps"
 	"ordeal/nemesis/target"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
@@ -70,8 +70,8 @@ func (qs *quietSteps) healPartially(step *harness.StepRun) error {
 
 	var promise harness.PartialHealing
 	if s.operations.generator != nil {
-		promise.Meanwhile = func(_ world.Proc, m *nemesis.Minority, _ []target.Region) error {
-			if m.Fault != nemesis.MinorityDown || len(m.Nodes) != 1 {
+		promise.Meanwhile = func(_ world.Proc, m *steps.Minority, _ []target.Region) error {
+			if m.Fault != steps.MinorityDown || len(m.Nodes) != 1 {
 				return nil
 			}
 			defer qs.run.SuspendClients()()

@@ -9,6 +9,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
 	"ordeal/world"
@@ -150,7 +151,7 @@ func (qs *quietSteps) revise(draft *harness.Draft) error {
 		return nil
 	}
 	if slices.ContainsFunc(draft.Steps, func(step nemesis.Step) bool { return step.Name == upgradeStep }) {
-		isUpgrade := func(e nemesis.Entry) bool { return nemesis.Schedule{e}.HasUpgrade() }
+		isUpgrade := func(e fault.Entry) bool { return nemesis.Schedule{e}.HasUpgrade() }
 		draft.Schedule = slices.DeleteFunc(draft.Schedule, isUpgrade)
 	} else if !draft.Schedule.HasUpgrade() {
 		isQuiet := func(step nemesis.Step) bool {

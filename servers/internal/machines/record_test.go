@@ -16,6 +16,7 @@ import (
 
 	"ordeal/internal/testutil"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/nemesistest"
 	"ordeal/nemesis/target"
 	"ordeal/servers"
@@ -231,7 +232,7 @@ func runObserved(t *testing.T, plan func(target.Target) nemesis.Schedule) (final
 			add(trueState(s, net))
 		}
 	})
-	table := nemesis.NewTable(s, p.now)
+	table := fault.NewTable(s, p.now)
 	table.WatchNodes()
 	system := target.With(s, twoClients{})
 	schedule := plan(system)

@@ -15,6 +15,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/runs"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/servers"
 	"ordeal/servers/internal/healthy"
 	"ordeal/servers/internal/machines"
@@ -294,7 +295,7 @@ func faultsOf(c runs.Config) nemesis.Selection {
 	plan, _ := nemesis.ParsePlan(c.Schedule)
 	var planned nemesis.Selection
 	for _, e := range plan.Entries() {
-		planned = append(planned, nemesis.VariantOf(e.Fault))
+		planned = append(planned, fault.VariantOf(e.Fault))
 	}
 	return nemesis.All().Intersect(planned)
 }

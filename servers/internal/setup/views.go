@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/servers"
 	"ordeal/servers/internal/healthy"
 	"ordeal/servers/internal/machines"
@@ -117,7 +117,7 @@ func (d *declaredCheck) checkRestartedViews() error {
 			if len(d.cluster.Voters()) < machines.ReplaceMinNodes || (leader != nil && leader.ID != int(all[round])) {
 				continue
 			}
-			stopped, downtime = nemesis.Store(all[round]).String(), 2*d.params.Election
+			stopped, downtime = fault.Store(all[round]).String(), 2*d.params.Election
 		}
 		err := d.during("kill "+stopped+" graceful", func() error {
 			time.Sleep(downtime)

@@ -15,6 +15,8 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/servers"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -72,8 +74,8 @@ var demands = []demand{
 }
 
 // generate returns the faults of one attempt at the region with the given index.
-func (d demand) generate(rng *rand.Rand, region int) []nemesis.Fault {
-	return xslices.Map(d.faults, func(text string) nemesis.Fault {
+func (d demand) generate(rng *rand.Rand, region int) []fault.Fault {
+	return xslices.Map(d.faults, func(text string) fault.Fault {
 		text = strings.ReplaceAll(text, "$R", strconv.Itoa(region))
 		for strings.Contains(text, "$N") {
 			text = strings.Replace(text, "$N", strconv.Itoa(rng.IntN(ordinalMax)), 1)
@@ -178,7 +180,7 @@ func (t *Tracker) demandsKind(run *harness.Handle) harness.StepKind {
 		About:     "the healed system must perform each declared kind of change of its shards",
 		PerRun:    demandsPerRun,
 		Once:      true,
-		Needs:     append(slices.Clone(nemesis.RequestVariants), "conf-change/move"),
+		Needs:     append(slices.Clone(catalog.RequestVariants), "conf-change/move"),
 		Selective: true,
 		Run:       func(step *harness.StepRun) error { return t.changer.demandChanges(run, step) },
 	}

@@ -11,6 +11,8 @@ import (
 
 	"ordeal/harness/runs"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
+	"ordeal/nemesis/generate"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
 	"ordeal/servers/internal/tuning"
@@ -52,7 +54,7 @@ const (
 
 // electingRunElections is the default length, in election times, of a run that tests elections and
 // has bursts. Its clients are mostly idle, so it costs about as much as a short run under full load.
-const electingRunElections = 2 * nemesis.LongRunElections
+const electingRunElections = 2 * generate.LongRunElections
 
 // testsElections reports whether a run has a key-value workload on a single group that can replace its leader.
 func (s *Executor) testsElections(c runs.Config) bool {
@@ -77,7 +79,7 @@ func (s *Executor) hasBursts(c runs.Config) bool {
 // plan is long only if the plan has late faults, as one that was copied from a long run does.
 func (s *Executor) DefaultDuration(c runs.Config) time.Duration {
 	plan, _ := nemesis.ParsePlan(c.Schedule) // the run reports the error
-	isLate := func(e nemesis.Entry) bool { return e.At > c.Duration }
+	isLate := func(e fault.Entry) bool { return e.At > c.Duration }
 	mayBeLong := s.Upgrade == nil && (c.Schedule == "" || slices.ContainsFunc(plan.Schedule, isLate))
 	if mayBeLong && s.testsElections(c) && s.hasBursts(c) {
 		election := cmp.Or(c.Election, machines.ElectionMax(s.Adapter))

@@ -8,6 +8,7 @@ import (
 
 	"ordeal/harness/runs"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/servers"
 	"ordeal/servers/internal/machines"
 	"ordeal/servers/internal/tuning"
@@ -44,8 +45,8 @@ func (s *Executor) variedSettings(c runs.Config) []servers.Tunable {
 	settings := settingsFor(s.Settings, c)
 	values := tuning.Choose(settings, c.Seed, c.Workload).Values
 	plan, _ := nemesis.ParsePlan(c.Schedule) // the run has parsed it
-	reconfigures := slices.ContainsFunc(plan.Entries(), func(e nemesis.Entry) bool {
-		return nemesis.VariantOf(e.Fault) == machines.ReconfigureVariant
+	reconfigures := slices.ContainsFunc(plan.Entries(), func(e fault.Entry) bool {
+		return fault.VariantOf(e.Fault) == machines.ReconfigureVariant
 	})
 	return slices.DeleteFunc(settings.Tunables, func(t servers.Tunable) bool {
 		startsSimple := len(t.Choices) == 1 || values[t.Name] == t.Choices[0]

@@ -9,6 +9,8 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
+	"ordeal/nemesis/generate"
 	"ordeal/world"
 )
 
@@ -39,6 +41,6 @@ func (j *Joining) JoinStores(step *harness.StepRun) {
 // PDFaults returns PD-only faults for a light schedule, because PD is busy throughout such a run.
 func (j *Joining) PDFaults(rng *rand.Rand, selection nemesis.Selection) nemesis.Schedule {
 	own := selection.Intersect(nemesis.Selection{"kill/pd", "corrupt/pd", "transfer-leader/pd", "member/pd"})
-	opts := nemesis.Options{PDs: j.Knobs.PDs}
-	return nemesis.Generate(rng, own, j.Config.Duration, j.Config.Stores, opts)
+	opts := fault.Options{PDs: j.Knobs.PDs}
+	return generate.Schedule(rng, own, j.Config.Duration, j.Config.Stores, opts)
 }

@@ -12,7 +12,7 @@ import (
 	clustersim "ordeal/cluster/simtest/sim"
 	"ordeal/harness"
 	"ordeal/internal/phrase"
-	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
 	"ordeal/nemesis/target"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
@@ -106,7 +106,7 @@ func (q *Quiescence) repairDamage(limit time.Duration) {
 
 	undetected := func(d target.Damage) bool { return len(d.Undetected) > 0 }
 	if slices.ContainsFunc(q.Cluster.Damages(), undetected) {
-		q.Do("repair", state.DrainTimeout, func(p world.Proc) { q.Must(nemesis.Repair(p, q.Cluster), "healing") })
+		q.Do("repair", state.DrainTimeout, func(p world.Proc) { q.Must(catalog.Repair(p, q.Cluster), "healing") })
 	}
 }
 

@@ -11,7 +11,8 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/world"
 	"ordeal/world/sim"
 )
@@ -143,9 +144,9 @@ func (sc Script) Mention(nodes ...world.NodeID) phrase.Text {
 // Inject injects a fault that takes no time to inject, such as a partition. Unlike the step's
 // injector, it needs no proc, so it may be called between two events. f may be nil. Heal ends the
 // fault.
-func (sc Script) Inject(f nemesis.Fault) {
+func (sc Script) Inject(f fault.Fault) {
 	if result := sc.Step.Injector().Inject(instant{world: sc.World}, sc.Action, f); result.Err != nil {
-		sc.Fail("%s: %v", nemesis.Text(f), result.Err)
+		sc.Fail("%s: %v", fault.Text(f), result.Err)
 	}
 }
 
@@ -155,7 +156,7 @@ func (sc Script) Heal() { sc.Must(sc.Step.Injector().HealAll(instant{world: sc.W
 // PowerCycle cuts the power of a node, and restarts it immediately.
 func (sc Script) PowerCycle(n world.NodeID) {
 	p := instant{world: sc.World}
-	err := sc.Step.Injector().Inject(p, sc.Action, nemesis.PowerLoss(sc.Cluster, n)).Heal(p)
+	err := sc.Step.Injector().Inject(p, sc.Action, catalog.PowerLoss(sc.Cluster, n)).Heal(p)
 	sc.Must(err, "power cycle")
 }
 

@@ -10,6 +10,7 @@ import (
 	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/target"
 	"ordeal/pd/core"
 	"ordeal/workloads"
@@ -30,7 +31,7 @@ type Run struct {
 	// Knobs holds the settings that the seed has selected.
 	Knobs knobs.Knobs
 	// FaultOptions tells the generator of faults what the cluster supports.
-	FaultOptions nemesis.Options
+	FaultOptions fault.Options
 	// Handle advances time, and receives the violations.
 	Handle *harness.Handle
 	// Plan holds the run's faults and steps.

@@ -10,7 +10,7 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/steps"
 	"ordeal/world"
 )
 
@@ -34,7 +34,7 @@ type contender struct {
 
 // runContention performs the step, which must allow some kind of admin request.
 func (r *Set) runContention(step *harness.StepRun) error {
-	newContender := func(rng *rand.Rand, start, end []byte) nemesis.Contender {
+	newContender := func(rng *rand.Rand, start, end []byte) steps.Contender {
 		admin := &apiclient.AdminCaller{Env: apiEnv(r.Run, checkStaleAdmin), Start: start, End: end}
 		// Each step has its own mix. With frequent membership changes, for example, few merges are
 		// valid.
@@ -45,11 +45,11 @@ func (r *Set) runContention(step *harness.StepRun) error {
 		}
 		return &contender{Script: r.Script, admin: admin, runner: newRunner(r.Run, step)}
 	}
-	return step.Perform(func(p world.Proc) string { return nemesis.RunContention(p, step.Injector(), newContender) })
+	return step.Perform(func(p world.Proc) string { return steps.RunContention(p, step.Injector(), newContender) })
 }
 
 // Request implements nemesis.Contender. Any outcome is acceptable, apart from a violation.
-func (c *contender) Request(a *nemesis.Administrator, preferred ...uint64) {
+func (c *contender) Request(a *steps.Administrator, preferred ...uint64) {
 	p := state.SeededProc{Proc: a.Proc, Rng: a.Rand}
 	turn := calls.Turn{Step: a.Step, Number: a.Action, Rand: a.Rand}
 	_ = c.runner.Take(turn, func(t calls.Turn) (calls.Call, error) { return c.admin.Next(p, t, preferred...) })

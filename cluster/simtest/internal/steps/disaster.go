@@ -12,7 +12,8 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -217,7 +218,7 @@ func (d *disaster) reshape(sc state.Script, p world.Proc) {
 	g := regions[index]
 	member := g.Peers[rng.IntN(len(g.Peers))].Store
 	store := stores[rng.IntN(len(stores))]
-	inject := func(f nemesis.Fault) { in.Inject(p, sc.Action, f) }
+	inject := func(f fault.Fault) { in.Inject(p, sc.Action, f) }
 
 	// Merges and splits are the most likely changes.
 	switch rng.IntN(8) {
@@ -227,8 +228,8 @@ func (d *disaster) reshape(sc state.Script, p world.Proc) {
 		what := phrase.Format("splits the region of the key %q there", phrase.Key(d.Cluster.UserKey(key)))
 		_ = sc.Request("split/single", what, func() error { return d.Cluster.BatchSplit(p, [][]byte{key}, right) })
 	case 2, 3, 4:
-		races := []nemesis.Race{nemesis.RaceNone, nemesis.RaceNone, nemesis.RaceSplit, nemesis.RaceTarget}
-		inject(nemesis.Merge{Region: uint64(index), Right: rng.IntN(2) == 0, Race: races[rng.IntN(len(races))]})
+		races := []catalog.Race{catalog.RaceNone, catalog.RaceNone, catalog.RaceSplit, catalog.RaceTarget}
+		inject(catalog.Merge{Region: uint64(index), Right: rng.IntN(2) == 0, Race: races[rng.IntN(len(races))]})
 	case 5:
 		move := target.OperatorRequest{Kind: target.OperatorMovePeer, Region: g.ID, From: member, To: store}
 		what := phrase.Format("has PD move %s from %s to %s",
@@ -238,9 +239,9 @@ func (d *disaster) reshape(sc state.Script, p world.Proc) {
 			return err
 		})
 	case 6:
-		inject(nemesis.AddOn(d.Cluster, g, store))
+		inject(catalog.AddOn(d.Cluster, g, store))
 	case 7:
-		inject(nemesis.RemoveFrom(d.Cluster, g, member))
+		inject(catalog.RemoveFrom(d.Cluster, g, member))
 	}
 }
 
@@ -255,7 +256,7 @@ func (d *disaster) awaitTrigger() {
 		}
 		d.World.After(randomDelay(rng), func() {
 			if d.ledger.beforeDisaster {
-				sc.Inject(nemesis.Isolation(d.Cluster, n))
+				sc.Inject(catalog.Isolation(d.Cluster, n))
 			}
 		})
 	}

@@ -17,7 +17,7 @@ import (
 	"ordeal/internal/kv/proto/wire"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )
@@ -79,7 +79,7 @@ func (l *pdLoss) prepare() {
 	// ledger checks that.
 	sc, _, hides := l.Choose(hidePDAction, hidePDOdds)
 	if hides && l.Workload.Transactions && len(l.failed) == 0 && sc.Allows("partition/pd") {
-		sc.Inject(nemesis.SeparationFromPD(l.Cluster, l.Cluster.Stores()...))
+		sc.Inject(catalog.SeparationFromPD(l.Cluster, l.Cluster.Stores()...))
 		l.jumpClocks(sc)
 		return
 	}

@@ -15,7 +15,7 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
 	"ordeal/nemesis/target"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
@@ -87,9 +87,9 @@ func (d *disaster) checkRefusesLiveStores() {
 	hiddenFromPD := rng.IntN(2) == 0
 	for _, n := range d.failed {
 		if hiddenFromPD {
-			sc.Inject(nemesis.SeparationFromPD(d.Cluster, n))
+			sc.Inject(catalog.SeparationFromPD(d.Cluster, n))
 		} else {
-			sc.Inject(nemesis.SeparationFrom(d.Cluster, n, cluster.SetupNode, false /* oneWay */))
+			sc.Inject(catalog.SeparationFrom(d.Cluster, n, cluster.SetupNode, false /* oneWay */))
 		}
 	}
 	d.CountChecks(CheckLiveStoreKept, 1)
@@ -131,12 +131,12 @@ func (d *disaster) spreadRegion() {
 		_, _ = d.Cluster.Client(p).Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
 		for _, n := range slices.Concat(missingOn(survivors), missingOn(d.failed)) {
 			current, _ := d.FindRegion(g.ID)
-			sc.Step.Injector().Inject(p, sc.Action, nemesis.AddOn(d.Cluster, current, n))
+			sc.Step.Injector().Inject(p, sc.Action, catalog.AddOn(d.Cluster, current, n))
 		}
 	})
 	wait(spreadTime)
 	holders := append(xslices.Filter(survivors, hasPeer), missingOn(survivors)...)
-	sc.Inject(nemesis.Isolation(d.Cluster, xrand.Pick(rng, holders...)))
+	sc.Inject(catalog.Isolation(d.Cluster, xrand.Pick(rng, holders...)))
 }
 
 // interruptedProc is a proc whose process is killed after a number of calls.
@@ -235,7 +235,7 @@ func (d *disaster) reviveFailedStores() {
 		d.Must(err, "start %s again", phrase.Store(n))
 		// The target does not list a removed store.
 		for _, member := range d.Cluster.PDs() {
-			sc.Inject(nemesis.SeparationFrom(d.Cluster, member, n, false /* oneWay */))
+			sc.Inject(catalog.SeparationFrom(d.Cluster, member, n, false /* oneWay */))
 		}
 	}
 

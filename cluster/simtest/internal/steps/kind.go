@@ -6,6 +6,7 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/phrase"
 	"ordeal/nemesis"
+	"ordeal/nemesis/fault"
 )
 
 // Kind describes a kind of step for all runs.
@@ -112,7 +113,7 @@ func shared(kind harness.StepKind, perRun float64) harness.StepKind {
 
 // generatedBy adapts the generator of a shared kind to Kind.faults.
 func generatedBy(
-	generate func(nemesis.Step, nemesis.Selection, int, nemesis.Options) nemesis.Schedule,
+	generate func(nemesis.Step, nemesis.Selection, int, fault.Options) nemesis.Schedule,
 ) func(*Set, nemesis.Step, nemesis.Selection) nemesis.Schedule {
 	return func(r *Set, step nemesis.Step, selection nemesis.Selection) nemesis.Schedule {
 		return generate(step, selection, r.Config.Stores, r.FaultOptions)

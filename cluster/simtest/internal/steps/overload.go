@@ -15,7 +15,8 @@ import (
 	"ordeal/harness"
 	"ordeal/internal/kv/diskhealth"
 	"ordeal/internal/xrand"
-	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/system/kvclient"
@@ -75,8 +76,8 @@ func (r *Set) runOverload(*harness.StepRun) {
 		return
 	}
 	work := float64(replicas) * clustersim.AwakeWork(r.Config.Replicas, r.Knobs.Store.HeartbeatTicks)
-	slow := nemesis.Throttle{
-		Nodes: nemesis.Selector{Kind: nemesis.SelectAll},
+	slow := catalog.Throttle{
+		Nodes: fault.Selector{Kind: fault.SelectAll},
 		Cost:  time.Duration(float64(r.Knobs.Ticks(1)) * overloadPercent / 100 / work),
 	}
 
@@ -108,9 +109,9 @@ func (r *Set) replicasOfBusiestStore() (most int) {
 
 // starve makes one store or all of them much slower for a while. slow is the fault that is in force
 // before and afterward.
-func starve(sc state.Script, rng *rand.Rand, slow nemesis.Throttle) {
-	nodes := xrand.Pick(rng, slow.Nodes, nemesis.Store(xrand.Pick(rng, sc.Cluster.Stores()...)))
-	sc.Inject(nemesis.Throttle{Nodes: nodes, Cost: starvationFactor * slow.Cost})
+func starve(sc state.Script, rng *rand.Rand, slow catalog.Throttle) {
+	nodes := xrand.Pick(rng, slow.Nodes, fault.Store(xrand.Pick(rng, sc.Cluster.Stores()...)))
+	sc.Inject(catalog.Throttle{Nodes: nodes, Cost: starvationFactor * slow.Cost})
 	sc.Advance(sc.Knobs.Elections(xrand.Between(rng, 2, starvationElectionsMax)))
 	sc.Heal()
 	sc.Inject(slow)

@@ -13,7 +13,9 @@ import (
 	"ordeal/internal/phrase"
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
+	"ordeal/nemesis/steps"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -61,7 +63,7 @@ const (
 func (r *Set) healPartially(step *harness.StepRun) error {
 	return step.HealPartially(harness.PartialHealing{
 		Prolonged: true,
-		Meanwhile: func(p world.Proc, m *nemesis.Minority, regions []target.Region) error {
+		Meanwhile: func(p world.Proc, m *steps.Minority, regions []target.Region) error {
 			r.checkHandover(p, m, regions)
 			return nil
 		},
@@ -71,8 +73,8 @@ func (r *Set) healPartially(step *harness.StepRun) error {
 
 // checkHandover checks that a minority that would be a bad leader gives up the regions that the
 // clients use.
-func (r *Set) checkHandover(p world.Proc, m *nemesis.Minority, regions []target.Region) {
-	if m.Fault != nemesis.MinoritySlowDisk && m.Fault != nemesis.MinorityWithoutPD {
+func (r *Set) checkHandover(p world.Proc, m *steps.Minority, regions []target.Region) {
+	if m.Fault != steps.MinoritySlowDisk && m.Fault != steps.MinorityWithoutPD {
 		return
 	}
 	if slices.Contains(r.Cluster.PDs(), m.Nodes[0]) {
@@ -82,7 +84,7 @@ func (r *Set) checkHandover(p world.Proc, m *nemesis.Minority, regions []target.
 	k := r.Knobs
 	limit := k.Late + k.Elections(checks.FailoverElections) + k.Ticks(handoverHeartbeats*k.Store.StoreHeartbeatTicks) +
 		r.SnapshotTime()
-	if m.Fault == nemesis.MinoritySlowDisk {
+	if m.Fault == steps.MinoritySlowDisk {
 		limit += k.Elections(handoverWindows * diskhealth.WindowPeriods)
 	}
 	in := r.Step.Injector()
@@ -113,7 +115,7 @@ func (r *Set) checkHandover(p world.Proc, m *nemesis.Minority, regions []target.
 // requests timestamps, because a member knows of a slow disk only once a sync has been delayed. The
 // limit begins then. The requests have random intervals, or all writes could fall between the
 // bursts of a fault.
-func (r *Set) checkPDHandover(p world.Proc, m *nemesis.Minority) {
+func (r *Set) checkPDHandover(p world.Proc, m *steps.Minority) {
 	r.CountChecks(CheckPDHandover, 1)
 	election := pdElectionTicks * r.Knobs.PD.Tick
 	limit := r.Knobs.Late + (handoverWindows*diskhealth.WindowPeriods+checks.FailoverElections)*election
@@ -141,7 +143,7 @@ func (r *Set) checkPDHandover(p world.Proc, m *nemesis.Minority) {
 //
 // A store reacts to its own fault by relying on another store. If that one has a fault too, their
 // reactions must still end; see checks.Rest.
-func (r *Set) spreadFaults(p world.Proc, m *nemesis.Minority, regions []target.Region) {
+func (r *Set) spreadFaults(p world.Proc, m *steps.Minority, regions []target.Region) {
 	in, rng := r.Step.Injector(), r.Step.Rand(spreadFaultsAction)
 	if !xrand.OneIn(rng, spreadOdds) || !r.Step.Performs(spreadFaultsAction) {
 		return
@@ -163,13 +165,13 @@ func (r *Set) spreadFaults(p world.Proc, m *nemesis.Minority, regions []target.R
 }
 
 // handicapsOf returns the faults with which a store still runs, but is a bad leader.
-func (r *Set) handicapsOf(rng *rand.Rand, store world.NodeID) []nemesis.Fault {
+func (r *Set) handicapsOf(rng *rand.Rand, store world.NodeID) []fault.Fault {
 	threshold := r.Knobs.SlowDiskThreshold()
 	delay := xrand.LogBetween(rng, 2*threshold, knobs.SlowDiskFactor*threshold/2)
-	return []nemesis.Fault{
-		nemesis.DiskFaultOn(store, world.DiskFault{Slow: delay.Round(time.Millisecond)}),
-		nemesis.DiskFaultOn(store, world.DiskFault{Low: true}),
-		nemesis.SeparationFromPD(r.Cluster, store),
+	return []fault.Fault{
+		catalog.DiskFaultOn(store, world.DiskFault{Slow: delay.Round(time.Millisecond)}),
+		catalog.DiskFaultOn(store, world.DiskFault{Low: true}),
+		catalog.SeparationFromPD(r.Cluster, store),
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"ordeal/internal/kv/proto/ordealpb"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
 	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/system/kvclient"
@@ -102,7 +102,7 @@ func (pc *PDChecks) isolatePDMember() {
 		pc.Skip("PD has no member to spare")
 		return
 	}
-	pc.Inject(nemesis.Isolation(pc.Cluster, all[0]))
+	pc.Inject(catalog.Isolation(pc.Cluster, all[0]))
 	pc.Advance(pdIsolationTicks * pc.Knobs.PD.Tick)
 	pc.withPolicy(func(*kvclient.Client, *ordealpb.PlacementPolicy) error { return nil })
 	pc.Heal()
@@ -143,7 +143,7 @@ func (pc *PDChecks) changePolicyWithLostResponses() {
 			// Only the direction from the leader to the client is cut, so the request still
 			// arrives.
 			if leader := pc.Cluster.PDLeader(); leader != 0 {
-				pc.Inject(nemesis.SeparationFrom(pc.Cluster, leader, cluster.SetupNode, true /* oneWay */))
+				pc.Inject(catalog.SeparationFrom(pc.Cluster, leader, cluster.SetupNode, true /* oneWay */))
 			}
 			outcome := pc.raiseHotBytes(cl, policy, 1)
 			pc.Heal()

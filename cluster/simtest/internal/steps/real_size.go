@@ -14,7 +14,7 @@ import (
 	"ordeal/internal/kv/proto/region"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -177,7 +177,7 @@ func (rs *RealSizeStep) restartStore(rng *rand.Rand) {
 	peers := rs.load.hotRegion().Peers
 	a := rs.watchAbsence(peers[rng.IntN(len(peers))].Store)
 	defer func() { a.ended = true }()
-	rs.Inject(nemesis.PowerLoss(rs.Cluster, a.store))
+	rs.Inject(catalog.PowerLoss(rs.Cluster, a.store))
 	rs.transfers.outages++
 	ok := rs.awaitTime(k.Downtime)
 	rs.Heal()

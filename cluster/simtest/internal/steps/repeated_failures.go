@@ -11,6 +11,9 @@ import (
 	"ordeal/internal/xrand"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
+	"ordeal/nemesis/steps"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -35,7 +38,7 @@ const (
 
 // A repeatedFailure makes one stage of an operation fail.
 type repeatedFailure struct {
-	operation nemesis.Operation
+	operation steps.Operation
 	obstacle  obstacle
 	// once is set if the cluster itself retries the stage, once it has accepted the request.
 	once bool
@@ -49,17 +52,17 @@ type repeatedFailure struct {
 
 // An obstacle returns the faults that affect one stage of an operation on a region. victim is the
 // store of one of its followers.
-type obstacle func(g target.Region, victim world.NodeID) []nemesis.Fault
+type obstacle func(g target.Region, victim world.NodeID) []fault.Fault
 
 // The operations that only this step has.
 var (
 	// clientRequests leaves the demand to the recorded clients.
-	clientRequests = nemesis.Operation{
+	clientRequests = steps.Operation{
 		Name:    "request",
-		Request: func(*nemesis.Administrator, target.Region) nemesis.Injection { return nemesis.Injection{} },
+		Request: func(*steps.Administrator, target.Region) nemesis.Injection { return nemesis.Injection{} },
 	}
-	snapshotOperation = nemesis.Operation{Name: "snapshot", Request: outrunVictim}
-	operatorOperation = nemesis.Operation{Name: "operator", Request: nemesis.OrderMove}
+	snapshotOperation = steps.Operation{Name: "snapshot", Request: outrunVictim}
+	operatorOperation = steps.Operation{Name: "operator", Request: steps.OrderMove}
 )
 
 // repeatedFailures lists each operation with the stages on which it depends.
@@ -70,22 +73,22 @@ var repeatedFailures = []repeatedFailure{
 	{operation: clientRequests, obstacle: dropped("MsgReadIndexResp")},
 	{operation: clientRequests, obstacle: dropped("MsgHeartbeatResp")},
 	{operation: clientRequests, obstacle: dropped(clustersim.PDResponse("tso")), txn: true},
-	{operation: nemesis.TransferOperation, obstacle: dropped("MsgTimeoutNow")},
-	{operation: nemesis.TransferOperation, obstacle: dropped("MsgVoteResp")},
-	{operation: nemesis.TransferOperation, obstacle: dropped(clustersim.PDRequest("tso")), txn: true},
+	{operation: steps.TransferOperation, obstacle: dropped("MsgTimeoutNow")},
+	{operation: steps.TransferOperation, obstacle: dropped("MsgVoteResp")},
+	{operation: steps.TransferOperation, obstacle: dropped(clustersim.PDRequest("tso")), txn: true},
 	{operation: snapshotOperation, obstacle: dropped(clustersim.SnapshotChunk)},
 	{operation: snapshotOperation, obstacle: dropped(clustersim.SnapshotChunk), once: true},
 	{operation: snapshotOperation, obstacle: dropped(clustersim.SnapshotAck), once: true},
 	{operation: snapshotOperation, obstacle: failing("errorBuildSnapshot"), once: true},
 	{operation: snapshotOperation, obstacle: fillVictimDisk},
-	{operation: nemesis.SplitOperation, obstacle: dropped(clustersim.PDRequest("ask_batch_split"))},
-	{operation: nemesis.SplitOperation, obstacle: dropped(clustersim.PDResponse("ask_batch_split"))},
-	{operation: nemesis.SplitOperation, obstacle: dropped("MsgAppResp")},
-	{operation: nemesis.MergeInOperation, obstacle: dropped("MsgApp"), once: true, merges: true},
-	{operation: nemesis.MergeOutOperation, obstacle: dropped(clustersim.MergeQuery), once: true, merges: true},
-	{operation: nemesis.RollbackOperation, obstacle: dropped("MsgAppResp"), once: true, late: true, merges: true},
-	{operation: nemesis.DemoteOperation, obstacle: dropped("MsgAppResp"), once: true},
-	{operation: nemesis.RemoveOperation, obstacle: hideRemoval, once: true},
+	{operation: steps.SplitOperation, obstacle: dropped(clustersim.PDRequest("ask_batch_split"))},
+	{operation: steps.SplitOperation, obstacle: dropped(clustersim.PDResponse("ask_batch_split"))},
+	{operation: steps.SplitOperation, obstacle: dropped("MsgAppResp")},
+	{operation: steps.MergeInOperation, obstacle: dropped("MsgApp"), once: true, merges: true},
+	{operation: steps.MergeOutOperation, obstacle: dropped(clustersim.MergeQuery), once: true, merges: true},
+	{operation: steps.RollbackOperation, obstacle: dropped("MsgAppResp"), once: true, late: true, merges: true},
+	{operation: steps.DemoteOperation, obstacle: dropped("MsgAppResp"), once: true},
+	{operation: steps.RemoveOperation, obstacle: hideRemoval, once: true},
 	{operation: operatorOperation, obstacle: dropped(clustersim.PDResponse("region_heartbeat"))},
 	{operation: operatorOperation, obstacle: dropped(clustersim.PDRequest("region_heartbeat"))},
 	{operation: operatorOperation, obstacle: dropped(clustersim.PDResponse("store_heartbeat"))},
@@ -95,40 +98,40 @@ var repeatedFailures = []repeatedFailure{
 
 // dropped returns the obstacle that drops a region's messages of one type.
 func dropped(t clustersim.MessageType) obstacle {
-	return func(g target.Region, _ world.NodeID) []nemesis.Fault {
-		return []nemesis.Fault{nemesis.MessageDrop{Type: t.Name(), Region: g.ID}}
+	return func(g target.Region, _ world.NodeID) []fault.Fault {
+		return []fault.Fault{catalog.MessageDrop{Type: t.Name(), Region: g.ID}}
 	}
 }
 
 // hideRemoval drops all messages from which the victim could learn that its peer was removed.
-func hideRemoval(g target.Region, victim world.NodeID) []nemesis.Fault {
+func hideRemoval(g target.Region, victim world.NodeID) []fault.Fault {
 	types := []clustersim.MessageType{"MsgApp", clustersim.RemovalNotice, clustersim.PDResponse("get_region_by_id")}
-	return xslices.Map(types, func(t clustersim.MessageType) nemesis.Fault {
-		return nemesis.MessageDrop{Type: t.Name(), Region: g.ID, To: uint64(victim)}
+	return xslices.Map(types, func(t clustersim.MessageType) fault.Fault {
+		return catalog.MessageDrop{Type: t.Name(), Region: g.ID, To: uint64(victim)}
 	})
 }
 
 // failing returns the obstacle that makes a failpoint return errors on the store of a region's
 // leader.
 func failing(point string) obstacle {
-	return func(g target.Region, _ world.NodeID) []nemesis.Fault {
-		return []nemesis.Fault{nemesis.ErrorsAt(point, g.Leader)}
+	return func(g target.Region, _ world.NodeID) []fault.Fault {
+		return []fault.Fault{catalog.ErrorsAt(point, g.Leader)}
 	}
 }
 
 // stallLeaderDisk blocks the syncs on the store of a region's leader.
-func stallLeaderDisk(g target.Region, _ world.NodeID) []nemesis.Fault {
-	return []nemesis.Fault{nemesis.DiskFaultOn(g.Leader, world.DiskFault{Stalls: true})}
+func stallLeaderDisk(g target.Region, _ world.NodeID) []fault.Fault {
+	return []fault.Fault{catalog.DiskFaultOn(g.Leader, world.DiskFault{Stalls: true})}
 }
 
 // fillVictimDisk leaves the victim with only its reserve.
-func fillVictimDisk(_ target.Region, victim world.NodeID) []nemesis.Fault {
-	return []nemesis.Fault{nemesis.DiskFaultOn(victim, world.DiskFault{Low: true})}
+func fillVictimDisk(_ target.Region, victim world.NodeID) []fault.Fault {
+	return []fault.Fault{catalog.DiskFaultOn(victim, world.DiskFault{Low: true})}
 }
 
 // outrunVictim makes the victim need a snapshot: the leader drops entries that the victim lacks.
-func outrunVictim(a *nemesis.Administrator, g target.Region) nemesis.Injection {
-	drop := a.Do(nemesis.MessageDrop{Type: nemesis.LogMessages, Region: g.ID, To: uint64(a.Victim)})
+func outrunVictim(a *steps.Administrator, g target.Region) nemesis.Injection {
+	drop := a.Do(catalog.MessageDrop{Type: catalog.LogMessages, Region: g.ID, To: uint64(a.Victim)})
 	if drop.Accepted() {
 		a.CompactLogs(g)
 		drop.Heal(a.Proc)
@@ -138,7 +141,7 @@ func outrunVictim(a *nemesis.Administrator, g target.Region) nemesis.Injection {
 
 // failingRegion is one region of the step, with its failure.
 type failingRegion struct {
-	nemesis.Administrator
+	steps.Administrator
 	repeatedFailure
 	// key is a key of the region, as a region boundary.
 	key []byte
@@ -186,7 +189,7 @@ func (r *Set) chooseFailingRegions(in *nemesis.Injector) (chosen []*failingRegio
 		})
 		if len(failures) > 0 && in.Step.Performs(number) {
 			chosen = append(chosen, &failingRegion{
-				Administrator:   nemesis.Administrator{Injector: in, Action: number, Rand: rng, Victim: victim},
+				Administrator:   steps.Administrator{Injector: in, Action: number, Rand: rng, Victim: victim},
 				repeatedFailure: xrand.Pick(rng, failures...),
 				key:             g.Start,
 			})
@@ -201,7 +204,7 @@ func (f *failingRegion) prepare() {
 	if !f.merges {
 		return
 	}
-	for _, op := range []nemesis.Operation{nemesis.SplitOperation, nemesis.TransferOperation} {
+	for _, op := range []steps.Operation{steps.SplitOperation, steps.TransferOperation} {
 		f.Perform(op, f.key)
 		f.Proc.Sleep(f.Election) // the new leader applies an entry of its own term
 	}

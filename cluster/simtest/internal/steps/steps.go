@@ -3,7 +3,8 @@ package steps
 import (
 	"ordeal/cluster/simtest/internal/state"
 	"ordeal/harness"
-	"ordeal/nemesis"
+	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/steps"
 	"ordeal/world"
 )
 
@@ -158,12 +159,12 @@ var AfterSchedule = []Kind{
 			Name:   "corruption",
 			About:  "a data block of one store is corrupted, and the cluster must replace each replica with data in it",
 			PerRun: 0.25,
-			Needs:  []string{nemesis.CorruptionVariant},
+			Needs:  []string{catalog.CorruptionVariant},
 		},
 		requires:     []precondition{hasFewRegions},
 		takesReplica: true,
 		perform: func(_ *Set, step *harness.StepRun) error {
-			return step.Perform(func(p world.Proc) string { return nemesis.RunCorruption(p, step.Injector()) })
+			return step.Perform(func(p world.Proc) string { return steps.RunCorruption(p, step.Injector()) })
 		},
 	},
 	{
