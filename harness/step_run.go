@@ -28,7 +28,7 @@ type StepRun struct {
 	injector *injector
 	// own is the result of Injector, or nil.
 	own *nemesis.Injector
-	// interruptions is the result of nemesis.RunInterruptions, or nil.
+	// interruptions is the result of steps.RunInterruptions, or nil.
 	interruptions map[string]int
 }
 

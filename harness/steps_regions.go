@@ -16,7 +16,7 @@ import (
 )
 
 // The kinds of steps in this file need only regions and nodes, so every sharded system has them in
-// its phase Load. Package nemesis has their faults.
+// its phase Load. Package nemesis/steps has their faults.
 
 // RaceStep interrupts one operation. Its Schedule must come from GenerateRace.
 var RaceStep = StepKind{
@@ -64,7 +64,7 @@ var InterruptionsStep = StepKind{
 	Run:       func(step *StepRun) error { return step.Interrupt(0 /* longAbsence */) },
 }
 
-// Interrupt performs a step of the kind InterruptionsStep; see nemesis.RunInterruptions.
+// Interrupt performs a step of the kind InterruptionsStep; see steps.RunInterruptions.
 func (r *StepRun) Interrupt(longAbsence time.Duration) error {
 	return r.Perform(func(p world.Proc) string {
 		met, unfit := steps.RunInterruptions(p, r.Injector(), longAbsence)

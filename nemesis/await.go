@@ -29,7 +29,7 @@ const (
 	concurrentClockPoll = 10 * time.Millisecond
 )
 
-// A Clock tells how far a schedule lags behind the world, because of its [Await] entries. A [Runner] stops
+// A Clock tells how far a schedule lags behind the world, because of its [catalog.Await] entries. A [Runner] stops
 // and starts its clock, which others may read. It is safe for concurrent use, and the
 // zero value has no lag.
 type Clock struct {

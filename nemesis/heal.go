@@ -10,7 +10,7 @@ import (
 )
 
 // HealAll undoes the remaining effects in a table, and then repairs the cluster. It corrects
-// the wall clocks, starts the nodes that are still down, and calls [Restore]. Steps for which the target
+// the wall clocks, starts the nodes that are still down, and calls [catalog.Restore]. Steps for which the target
 // lacks the capability are skipped. HealAll is idempotent, and continues after a step fails.
 func HealAll(p world.Proc, t target.Target, tb *fault.Table) (fault.Evidence, error) {
 	tb.EndAll(p) // the repairs below repeat whatever has failed

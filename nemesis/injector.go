@@ -25,7 +25,7 @@ func untimedEntry(f fault.Fault) fault.Entry {
 	return fault.Entry{Fault: f}
 }
 
-// An Injector injects the faults that a step chooses while it runs. It shares the run's [Table],
+// An Injector injects the faults that a step chooses while it runs. It shares the run's [fault.Table],
 // so these faults have the same preconditions, evidence and healing as any other. It is safe for
 // concurrent use.
 type Injector struct {

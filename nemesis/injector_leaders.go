@@ -12,7 +12,7 @@ import (
 var (
 	// TransferVariant is that of [Injector.MakeLeader].
 	TransferVariant = catalog.LeaderTransfers.Name
-	// PowerLossVariant is that of [Blackout].
+	// PowerLossVariant is that of [catalog.Blackout].
 	PowerLossVariant = catalog.Kills.Name
 )
 

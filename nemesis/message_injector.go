@@ -22,7 +22,7 @@ import (
 // StartStep is the world.FaultRecord.Step of the entries of Plan.Start.
 const StartStep = -1
 
-// A MessageInjector performs the message faults of a plan; see [IsMessageFault]. It has neither procs nor
+// A MessageInjector performs the message faults of a plan; see [catalog.IsMessageFault]. It has neither procs nor
 // timers, and compares the time of each packet with those of its entries. A plan that lists the packets
 // that an unreliable network has affected therefore yields the same run as that network.
 //

@@ -108,7 +108,7 @@ func (s Selection) borrows(variant string) bool {
 	})
 }
 
-// Variants returns the selected variants, in the order of [Families].
+// Variants returns the selected variants, in the order of [catalog.Families].
 func (s Selection) Variants() []fault.Variant { return xslices.Filter(catalog.Variants, s.Has) }
 
 // IsAll reports whether every variant is selected.
@@ -127,7 +127,7 @@ func (s Selection) Includes(name string) bool {
 }
 
 // filter returns the selected variants that satisfy keep. The result is not nil, is in the order of
-// [Families], and has the name of a family in place of all of its variants.
+// [catalog.Families], and has the name of a family in place of all of its variants.
 func (s Selection) filter(keep func(fault.Variant) bool) Selection {
 	kept := Selection{}
 	isKept := func(v fault.Variant) bool { return s.Has(v) && keep(v) }

@@ -15,7 +15,7 @@ type NodeEvent struct {
 	At world.Time `json:"at_ns"`
 	// Node is the node, or 0 if the state does not belong to a store.
 	Node world.NodeID `json:"node,omitempty"`
-	// State is a name that nemesis.Await accepts, or "" for a delay.
+	// State is a name that catalog.Await accepts, or "" for a delay.
 	State string `json:"state,omitempty"`
 	// Site is where a goroutine was delayed.
 	Site world.Site `json:"site,omitzero"`

@@ -42,7 +42,7 @@ type UnderLoad struct {
 	// Overlaps counts the faults during the workload, and the changes that they have met, by family
 	// and for AnyFamily. Requests for changes are no such faults.
 	Overlaps map[string]Overlap `json:"overlaps,omitempty"`
-	// Interruptions has an element for each nemesis.Cell that the step interruptions has attempted, by its
+	// Interruptions has an element for each steps.Cell that the step interruptions has attempted, by its
 	// name. It counts the faults that have met the cell's state.
 	Interruptions map[string]int `json:"interruptions,omitempty"`
 }

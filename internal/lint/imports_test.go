@@ -264,6 +264,27 @@ func TestImportLayering(t *testing.T) {
 	}
 }
 
+// nemesisLayers lists the packages of nemesis from the lowest to the highest.
+var nemesisLayers = []string{
+	"nemesis/target", "nemesis/fault", "nemesis/catalog", "nemesis", "nemesis/generate", "nemesis/steps",
+}
+
+// TestLayersOfNemesis checks that a reader of one package can skip all later ones.
+func TestLayersOfNemesis(t *testing.T) {
+	t.Parallel()
+	for i, pkg := range nemesisLayers {
+		forbidDependencies(t, pkg, nemesisLayers[i+1:]...)
+	}
+}
+
+// TestSearchDoesNotImportPlayer checks that these packages treat a run as data.
+func TestSearchDoesNotImportPlayer(t *testing.T) {
+	t.Parallel()
+	for _, pkg := range []string{"runs", "search", "cases", "internal/shrink", "nightly", "results", "known"} {
+		forbidDependencies(t, "harness/"+pkg, "harness")
+	}
+}
+
 // TestGuestDoesNotImportStore checks that the first simulated test of a user's server does not
 // compile Ordeal's store.
 func TestGuestDoesNotImportStore(t *testing.T) {
@@ -301,6 +322,7 @@ func TestWorkloadTestsAvoidLargeLibraries(t *testing.T) {
 // forbidDependencies fails if a package imports a forbidden one, directly or through others.
 func forbidDependencies(t *testing.T, pkg string, forbidden ...string) {
 	sources := load(t).sources
+	require.True(t, slices.ContainsFunc(sources, func(f goFile) bool { return f.pkg() == pkg }), "%s is missing", pkg)
 	reached := []string{pkg}
 	for i := 0; i < len(reached); i++ {
 		for _, file := range sources {

@@ -236,7 +236,7 @@ var awaitForm = fault.Form{
 }
 
 // Await is an entry that ties the rest of a schedule to an event instead of a time. It injects nothing,
-// but stops the [Clock] until the event. If the event does not occur, the entry is skipped, and the
+// but stops the clock until the event. If the event does not occur, the entry is skipped, and the
 // schedule continues.
 type Await struct {
 	// State is one of StateWatch.States.
@@ -247,7 +247,7 @@ type Await struct {
 	Within time.Duration
 }
 
-// Inject implements Fault. It is [Run] that waits.
+// Inject implements fault.Fault. It is the runner that waits.
 func (Await) Inject(s *fault.Scope) (fault.Evidence, error) {
 	return fault.Evidence{Skipped: "only a schedule can wait"}, nil
 }

@@ -166,7 +166,7 @@ func (f DeposedLeader) Parts() []fault.Fault { return fault.PartsIf(f.Merge, Mer
 // replicationWait is the time allowed for the clients' last writes to reach every replica.
 const replicationWait = 50 * time.Millisecond
 
-// Inject deposes the leader, which is still cut off when apply returns. PD stays connected to all
+// Inject deposes the leader, which is still cut off when Inject returns. PD stays connected to all
 // stores.
 func (f DeposedLeader) Inject(s *fault.Scope) (fault.Evidence, error) {
 	if f.Merge {
@@ -380,7 +380,7 @@ type isolatedNewVoter struct{ Region uint64 }
 // Parts implements fault.Composite.
 func (isolatedNewVoter) Parts() []fault.Fault { return []fault.Fault{ConfChange{Kind: AddReplica}} }
 
-// Inject injects the fault. The former leader's side of the partition is still cut off when apply
+// Inject injects the fault. The former leader's side of the partition is still cut off when Inject
 // returns.
 func (f isolatedNewVoter) Inject(s *fault.Scope) (fault.Evidence, error) {
 	r := s.SelectRegionWithLeader(f.Region)
@@ -427,7 +427,7 @@ type InheritedRemoval struct {
 // Parts implements fault.Composite.
 func (InheritedRemoval) Parts() []fault.Fault { return []fault.Fault{ConfChange{Kind: AddReplica}} }
 
-// Inject injects the fault. The former leader is still cut off when apply returns.
+// Inject injects the fault. The former leader is still cut off when Inject returns.
 func (f InheritedRemoval) Inject(s *fault.Scope) (fault.Evidence, error) {
 	r := s.SelectRegionWithLeader(f.Region)
 	leader := []world.NodeID{r.Leader}

@@ -35,7 +35,7 @@ func generateSeed(seed uint64, stores int, points ...string) nemesis.Schedule {
 	return generate.Schedule(rng, nemesis.All(), 20*time.Second, stores, fault.Options{CrashPoints: points, ErrorPoints: []string{"errorA"}, States: []target.TriggerState{{State: "merging", By: "merge"}, {State: "hibernating"}}, PDs: 3})
 }
 
-// GenerateFor is like [Generate], but derives the store count and options from t.
+// GenerateFor is like [generate.Schedule], but derives the store count and options from t.
 func GenerateFor(rng *rand.Rand, families nemesis.Selection, duration time.Duration, t target.Target) nemesis.Schedule {
 	return generate.Schedule(rng, families, duration, len(target.StoresOf(t)), fault.OptionsFor(t))
 }

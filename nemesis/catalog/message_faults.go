@@ -11,7 +11,7 @@ import (
 )
 
 // Message faults are the forms of the family net that decide the fates of single packets. A
-// [MessageInjector] performs them instead of the runner, so no other fault can delay or heal them. They
+// nemesis.MessageInjector performs them instead of the runner, so no other fault can delay or heal them. They
 // are mild enough for a system to make progress, and are recorded as world.Impairment.Mild.
 
 // NeedInterception is the requirement of message faults.
@@ -92,7 +92,7 @@ func (UnreliableNet) Inject(s *fault.Scope) (fault.Evidence, error) { return not
 // Inject implements fault.Fault.
 func (SingleMessage) Inject(s *fault.Scope) (fault.Evidence, error) { return notByRunner, nil }
 
-// IsMessageFault reports whether a [MessageInjector] performs f, instead of [Run].
+// IsMessageFault reports whether a nemesis.MessageInjector performs f, instead of the runner.
 func IsMessageFault(f fault.Fault) bool {
 	_, isUnreliable := f.(UnreliableNet)
 	return isUnreliable || IsSingleMessage(f)

@@ -330,7 +330,7 @@ var _ world.Proc = (*fakeProc)(nil)
 
 var _ target.Target = (*fakeTarget)(nil)
 
-// ParseFault parses the output of [Text]. An error gives the column and the expected input.
+// ParseFault parses the output of [fault.Text]. An error gives the column and the expected input.
 func ParseFault(text string) (fault.Fault, error) {
 	s := &fault.Scanner{Text: text}
 	f, ok := s.Fault()

@@ -67,7 +67,7 @@ func (tb *Table) correctClocks() {
 	})
 }
 
-// HasSetBackClocks reports whether [HealAll] has set the wall clocks behind a time that one of them had
+// HasSetBackClocks reports whether nemesis.HealAll has set the wall clocks behind a time that one of them had
 // shown, and AdvanceClocks has not been called since.
 func (tb *Table) HasSetBackClocks() bool {
 	tb.mu.Lock()

@@ -118,7 +118,7 @@ func (d *describer) valueOf(p formToken) fieldValue {
 	case slices.Contains(indexFields, name):
 		return choiceValue(d.chosen.get(name), "a node")
 	}
-	text := FieldText(v, p.valid)
+	text := fieldText(v, p.valid)
 	return fieldValue{short: text, long: text, absent: v.IsZero()}
 }
 
@@ -205,13 +205,13 @@ func (d *describer) title(parts []formToken) (text string) {
 }
 
 var (
-	// optionalPattern matches an optional part of form.step.
+	// optionalPattern matches an optional part of Form.Step.
 	optionalPattern = regexp.MustCompile(`\[[^\]]*\]`)
-	// fieldPattern matches a field in form.step.
+	// fieldPattern matches a field in Form.Step.
 	fieldPattern = regexp.MustCompile(`\{[\w.]+\}`)
 )
 
-// expand fills in a template of the kind of form.step. It leaves an unknown field as it is.
+// expand fills in a template of the kind of Form.Step. It leaves an unknown field as it is.
 func (d *describer) expand(template string) string {
 	key := func(field string) string { return strings.ToLower(strings.Trim(field, "{}")) }
 	isAbsent := func(field string) bool { return d.fields[key(field)].absent }

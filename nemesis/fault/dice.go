@@ -27,10 +27,9 @@ type Dice struct {
 	SingleVariant bool
 	// Focus selects the region that most faults target, if any.
 	Focus Extremity
-	// PinnedStore, if set, is the result of store and leader. It lets faultOn aim any fault at one
-	// store.
+	// PinnedStore, if set, is the result of Store and Leader. It aims any fault at one store.
 	PinnedStore Selector
-	// PinnedRegion, if not nil, is the result of region. It aims all faults of a race at one region.
+	// PinnedRegion, if not nil, is the result of Region. It aims all faults of a race at one region.
 	PinnedRegion *uint64
 	// IsSelected reports whether the user has selected a variant.
 	IsSelected func(Variant) bool

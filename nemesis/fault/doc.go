@@ -9,14 +9,14 @@
 // others as they were.
 //
 // A [Variant] declares the syntax of its faults as a list of [Form], and generates them with [Dice].
-// Each [Requirement] names a capability that the target must have:
+// Each [Requirement] names a capability that the target must have; see [Requires]:
 //
 //	var followerPauses = fault.Variant{
 //		Name:      "pause/followers",
 //		About:     "all followers of a region are paused",
 //		StoresMin: 2,
 //		Lasts:     true,
-//		Needs:     []fault.Requirement{fault.Requires[target.Pauses]("node pauses"), fault.NeedLeader},
+//		Needs:     []fault.Requirement{needPauses, fault.NeedLeader},
 //		Generate:  func(d *fault.Dice) fault.Fault { return pauseFollowers{Region: d.Region()} },
 //		Forms: []fault.Form{{
 //			Text:      "pause-followers region({Region})",
@@ -33,11 +33,16 @@
 //   - [Scope.Select], [Scope.SelectRegion] and [Scope.ChooseNode] resolve the fields, and note their
 //     choices for reports. [Scope.Skipf] ends a fault that the state of the system rules out.
 //   - [Scope.Crash], [Scope.Pause], [Scope.CutLinks], [Scope.DelayLink] and [Scope.ImpairDisk] impair the
-//     system. For a new kind of effect, use [Scope.ImpairNode] or [Scope.Share].
+//     system. For a new kind of effect, add a method to a capability in package target. Let it return
+//     the function that ends the effect, and pass that to [Scope.ImpairNode].
 //   - [Scope.Capability] returns an interface of package target, for commands such as a split.
 //
 // The fault returns [Evidence]. Effects add their own when they end, such as the number of dropped
 // messages, so a fault with a duration usually returns [WithoutEffect], and any other [WithEffect].
+//
+// Set Variant.Traits to [TakesStore] if the fault takes a store down, which a pause does not, or to
+// [TakesLinks] if it cuts links. Set Variant.Change if it requests a leader transfer, a conf change, a split
+// or a merge. A fault that injects others implements [Composite].
 //
 // # A fault undoes what it did, and nothing else
 //

@@ -32,7 +32,7 @@ type effect struct {
 	Subject
 	owner      *Row
 	impairment *world.Impairment
-	// value is the argument of share.
+	// value is the argument of Share.
 	value any
 	// undo may be nil.
 	undo func() (Evidence, error)
@@ -134,7 +134,7 @@ func (s *Scope) Impair(kind world.ImpairmentKind, nodes []world.NodeID, undo fun
 	return func() Evidence { return s.Undo(func(sub Subject) bool { return sub.Aspect == own }) }
 }
 
-// ImpairNode is like impair, for one node and an effect whose evidence is the count that stop returns.
+// ImpairNode is like Impair, for one node and an effect whose evidence is the count that stop returns.
 func (s *Scope) ImpairNode(
 	kind world.ImpairmentKind, n world.NodeID, u Unit, stop func() uint64,
 ) (end func() Evidence) {
@@ -169,7 +169,7 @@ func (s *Scope) Share[V any](sub Subject, v V, set func(all []V) error, done fun
 	return update()
 }
 
-// ShareSwitch is like share, for a subject that is either impaired or not. It calls begin unless another
+// ShareSwitch is like Share, for a subject that is either impaired or not. It calls begin unless another
 // fault has impaired the subject. When the fault ends, it calls end, whose argument reports whether the
 // subject must recover.
 func (s *Scope) ShareSwitch(sub Subject, begin func() error, end func(isLast bool) Evidence) error {
@@ -259,5 +259,5 @@ func (row *Row) talliedEvidence() (all Evidence) {
 	return all
 }
 
-// NoChange is the begin of a shareSwitch whose caller changes the target itself.
+// NoChange is the begin of a ShareSwitch whose caller changes the target itself.
 func NoChange() error { return nil }

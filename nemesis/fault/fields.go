@@ -114,7 +114,7 @@ func (e *Endpoint) Read(s *Scanner) bool {
 		return false
 	}
 	e.Word = endpointWords[i]
-	return s.argument(&e.N, OrdinalRange)
+	return s.argument(&e.N, ordinalRange)
 }
 
 var functionPattern = regexp.MustCompile(`^\S+\.\S*`)

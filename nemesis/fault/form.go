@@ -21,13 +21,13 @@ import (
 //	joint region({Region}) {From}->{To} swaps({Swaps}) [explicit]
 //
 // {Field} refers to a field of the fault. A colon introduces its valid values: 1..8, 0x0.. (any
-// mask), 1ns..1h, a list of words such as left|right, or the selectorScope of a Selector. A group
-// in brackets is omitted if its fields equal those of the prototype. A lone word in brackets names
-// a boolean field.
+// mask), 1ns..1h, a list of words such as left|right, or for a Selector, "members" of PD or all
+// "nodes" instead of stores. A group in brackets is omitted if its fields equal those of the
+// prototype. A lone word in brackets names a boolean field. Numbers have the type uint64.
 type Form struct {
 	// Text is the template. It starts with the literal word that names the fault.
 	Text string
-	// Prototype supplies the fields that text does not mention.
+	// Prototype supplies the fields that Text does not mention.
 	Prototype Fault
 	// Needs lists the capabilities that the form requires. Selectors and nested faults may require
 	// more, and so may a fault with a method Needs() []Requirement.
@@ -37,12 +37,12 @@ type Form struct {
 	// Traits is added to the variant's traits.
 	Traits Traits
 	// Written marks a form that is meant for steps and written plans, usually because it needs knowledge
-	// of the run. It has no Usage.
+	// of the run. It has no generate.Usage.
 	Written bool
 	// About describes the form for docs/reference/faults.md.
 	About string
 	// Step describes one fault of the form as a step of a report, and starts with a verb. {Field}
-	// stands for a field that text has, or for the nodes or the region that the field has selected. A
+	// stands for a field that Text has, or for the nodes or the region that the field has selected. A
 	// part in brackets is omitted if one of its fields is zero or has selected nothing.
 	Step string
 
@@ -207,7 +207,7 @@ func formatTokens(f, prototype reflect.Value, parts []formToken) (text string) {
 			}
 			text += part
 		case p.field != nil:
-			text += FieldText(f.FieldByIndex(p.field), p.valid)
+			text += fieldText(f.FieldByIndex(p.field), p.valid)
 		default:
 			text += p.text
 		}
@@ -215,9 +215,12 @@ func formatTokens(f, prototype reflect.Value, parts []formToken) (text string) {
 	return text
 }
 
-// FieldText formats the value of a field. If valid lists words, a boolean selects the first word
+// IndexText returns an index as it is written in a schedule.
+func IndexText(k uint64) string { return fieldText(reflect.ValueOf(k), ordinalRange) }
+
+// fieldText formats the value of a field. If valid lists words, a boolean selects the first word
 // for false and the second for true, and an enumeration's value 1 selects the first.
-func FieldText(v reflect.Value, valid string) string {
+func fieldText(v reflect.Value, valid string) string {
 	words := strings.Split(valid, "|")
 	switch x := v.Interface().(type) {
 	case time.Duration:
@@ -233,7 +236,7 @@ func FieldText(v reflect.Value, valid string) string {
 		return words[0]
 	}
 
-	isOrdinal := v.CanUint() && cmp.Or(valid, OrdinalRange) == OrdinalRange
+	isOrdinal := v.CanUint() && cmp.Or(valid, ordinalRange) == ordinalRange
 	switch {
 	case len(words) > 1:
 		return words[v.Uint()-1]
@@ -303,7 +306,7 @@ func (s *Scanner) readParts(f reflect.Value, parts []formToken) bool {
 func (s *Scanner) field(v reflect.Value, valid string) bool {
 	switch to := v.Addr().Interface().(type) {
 	case *uint64:
-		return s.Number(to, cmp.Or(valid, OrdinalRange))
+		return s.Number(to, cmp.Or(valid, ordinalRange))
 	case *time.Duration:
 		return s.Time(to, valid)
 	case *string:
@@ -324,7 +327,7 @@ func (s *Scanner) field(v reflect.Value, valid string) bool {
 		return s.nestedFault(to, valid)
 	}
 
-	// The field is a boolean or an enumeration; see FieldText.
+	// The field is a boolean or an enumeration; see fieldText.
 	i := s.OneOf(strings.Split(valid, "|"))
 	switch {
 	case i < 0:

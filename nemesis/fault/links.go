@@ -74,7 +74,7 @@ func (s *Scope) DelayLink(from, to world.NodeID, late time.Duration) {
 }
 
 // DegradeLinks degrades all links of some nodes. It replaces an earlier call for the same nodes, and the
-// fault must not make one for others before restoreLinks.
+// fault must not make one for others before RestoreLinks.
 func (s *Scope) DegradeLinks(nodes []world.NodeID, f world.LinkFault) error {
 	links := s.Capability[target.Links]()
 	owner := s.linkOwner()
@@ -106,7 +106,7 @@ func VariantOfOwner(owner string) string {
 	return variant
 }
 
-// RestoreLinks undoes degradeLinks, and returns its evidence.
+// RestoreLinks undoes DegradeLinks, and returns its evidence.
 func (s *Scope) RestoreLinks() Evidence {
 	return s.Undo(func(sub Subject) bool { return sub.Aspect == s.linkOwner() })
 }

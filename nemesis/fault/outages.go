@@ -8,7 +8,7 @@ import (
 	"ordeal/world"
 )
 
-// A fault takes a node down in one of two ways. It stops the node itself, with takeDown. Or it declares a
+// A fault takes a node down in one of two ways. It stops the node itself, with TakeDown. Or it declares a
 // risk, such as an armed failpoint, and the node stops later. The target reports each stop with its cause,
 // so the outage belongs to the right fault from its true start. Only Table.start starts a node, and
 // never one that a fault keeps down.
@@ -21,7 +21,7 @@ type outage struct {
 	keepsDown bool
 	// outlasts is that of the outage's risk.
 	outlasts bool
-	// announced marks an outage of [Injector.RecordStop]. It explains the stop, but allows starts.
+	// announced marks an outage of [Table.RecordStop]. It explains the stop, but allows starts.
 	announced bool
 	// impairment is nil until the node is down.
 	impairment *world.Impairment
@@ -62,7 +62,7 @@ func (s *Scope) RiskData(n world.NodeID) {
 }
 
 // WatchData records a node as damaged whenever it lacks data, in the name of the latest fault that
-// has called watchData for it.
+// has called WatchData for it.
 func (s *Scope) WatchData(n world.NodeID) {
 	if lacksData := target.TraitsOf(s.Target).LacksData; lacksData != nil {
 		damage := Subject{Kind: world.DataDamaged, Node: n}
@@ -71,7 +71,7 @@ func (s *Scope) WatchData(n world.NodeID) {
 	}
 }
 
-// TakeDown keeps nodes down until the fault ends, or calls bringUp. It calls stop for those that are up,
+// TakeDown keeps nodes down until the fault ends, or calls BringUp. It calls stop for those that are up,
 // if there are any, and returns its results.
 func (s *Scope) TakeDown(nodes []world.NodeID, stop func(up []world.NodeID) (Evidence, error)) (e Evidence, err error) {
 	row := s.row
@@ -97,7 +97,7 @@ func (s *Scope) TakeDown(nodes []world.NodeID, stop func(up []world.NodeID) (Evi
 	return e.Merge(WithEffect("%s already down, and kept so", s.Names(down)).OnlyIf(len(down) > 0)), err
 }
 
-// CrashNode cuts the power of one node, as takeDown does.
+// CrashNode cuts the power of one node, as TakeDown does.
 func (s *Scope) CrashNode(n world.NodeID) (lost target.LostWrites, err error) {
 	_, err = s.TakeDown([]world.NodeID{n}, func([]world.NodeID) (_ Evidence, err error) {
 		lost, err = s.Target.Crash(n)
@@ -190,7 +190,7 @@ func (tb *Table) start(n world.NodeID) (started bool, err error) {
 	return tb.target.Up(n), nil
 }
 
-// StartError is wrapped by the error of a fault, or of [HealAll], that could not restart a node.
+// StartError is wrapped by the error of a fault, or of nemesis.HealAll, that could not restart a node.
 type StartError struct{ error }
 
 func (e StartError) Unwrap() error { return e.error }

@@ -131,14 +131,14 @@ func (s *Scanner) OneOf(words []string) int {
 	return i
 }
 
-// OrdinalRange is the default range of a number.
-const OrdinalRange = "0..4294967295"
+// ordinalRange is the default range of a number.
+const ordinalRange = "0..4294967295"
 
 // Number parses a number within limits. It expects hexadecimal if limits is hexadecimal.
 func (s *Scanner) Number(to *uint64, limits string) bool {
 	start := s.Pos
 	text := s.Take(numberPattern)
-	if limits == OrdinalRange && text == lastWord {
+	if limits == ordinalRange && text == lastWord {
 		*to = LastOrdinal
 		return true
 	}

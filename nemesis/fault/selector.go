@@ -174,7 +174,7 @@ func (s *Scope) Candidates(sel Selector) []world.NodeID {
 	return nil
 }
 
-// SelectUp is like resolve, but returns only the nodes that are up.
+// SelectUp is like Select, but returns only the nodes that are up.
 func (s *Scope) SelectUp(sel Selector) []world.NodeID {
 	nodes := s.Select(sel)
 	up := s.NonEmpty(target.UpOnly(s.Target, nodes), "%s already down", s.Names(nodes))
@@ -231,10 +231,10 @@ var selectorWords = [...]struct {
 	// hint stands for the argument in parse errors.
 	hint string
 }{
-	SelectStore:        {word: "store", valid: OrdinalRange, hint: "(ID)"},
-	SelectAny:          {word: "any", valid: OrdinalRange, hint: "(K)"},
-	SelectLeader:       {word: "leader", valid: OrdinalRange, hint: "(K)"},
-	SelectMajority:     {word: "majority", valid: OrdinalRange, hint: "(K)"},
+	SelectStore:        {word: "store", valid: ordinalRange, hint: "(ID)"},
+	SelectAny:          {word: "any", valid: ordinalRange, hint: "(K)"},
+	SelectLeader:       {word: "leader", valid: ordinalRange, hint: "(K)"},
+	SelectMajority:     {word: "majority", valid: ordinalRange, hint: "(K)"},
 	SelectStores:       {word: "stores", valid: "0x0..", hint: "(MASK)"},
 	SelectAll:          {word: "all"},
 	SelectRest:         {word: "rest"},
@@ -243,8 +243,8 @@ var selectorWords = [...]struct {
 	SelectOtherLeader:  {word: "other-leader"},
 	SelectAllPD:        {word: "all"},
 	SelectPDLeader:     {word: "leader"},
-	SelectPDMember:     {word: "any", valid: OrdinalRange, hint: "(K)"},
-	SelectFollower:     {word: "follower", valid: OrdinalRange, hint: "(K)"},
+	SelectPDMember:     {word: "any", valid: ordinalRange, hint: "(K)"},
+	SelectFollower:     {word: "follower", valid: ordinalRange, hint: "(K)"},
 	SelectHeldStore:    {word: "held-store"},
 	SelectMatchedPeer:  {word: "matched-peer"},
 	SelectHealedStore:  {word: "healed-store"},
@@ -271,7 +271,7 @@ func (sel Selector) format(scope selectorScope) string {
 	syntax := selectorWords[sel.Kind]
 	text := syntax.word
 	if syntax.valid != "" {
-		text += "(" + FieldText(reflect.ValueOf(sel.N), syntax.valid) + ")"
+		text += "(" + fieldText(reflect.ValueOf(sel.N), syntax.valid) + ")"
 	}
 	if sel.SelectsPD() && scope != scopeMembers {
 		return pdPrefix + " " + text

@@ -102,7 +102,7 @@ type Row struct {
 	impairments []*world.Impairment
 	// effects holds those that have not been undone, oldest first.
 	effects []*effect
-	// cleanups holds the arguments of afterHeal.
+	// cleanups holds the arguments of AfterHeal.
 	cleanups []func(world.Proc) (Evidence, error)
 	// tallies counts what the undone effects have affected.
 	tallies []tally
@@ -158,7 +158,7 @@ func (tb *Table) lock(s Subject) (unlock func()) {
 }
 
 // All yields each fault that has begun or was skipped, with its record. The fault is nil for a record
-// of [Injector.RecordStop]. tb may be nil.
+// of [Table.RecordStop]. tb may be nil.
 func (tb *Table) All(yield func(Fault, world.FaultRecord) bool) {
 	for _, row := range tb.begun() {
 		if !yield(row.Fault, row.Record()) {
@@ -197,7 +197,7 @@ func (tb *Table) Progress() (faults int, last string) {
 	return len(rows), rows[len(rows)-1].Record().Title()
 }
 
-// begun returns the rows of All. A scheduled fault may wait for an opportunity in its apply, so it counts
+// begun returns the rows of All. A scheduled fault may wait for an opportunity in its Inject, so it counts
 // only once it has impaired something.
 func (tb *Table) begun() []*Row {
 	if tb == nil {
@@ -333,7 +333,7 @@ func (row *Row) resolvedFault() Fault {
 	return row.resolved
 }
 
-// Length returns the time from the return of apply until the fault is due to be healed.
+// Length returns the time from the return of Inject until the fault is due to be healed.
 func (row *Row) Length() time.Duration {
 	if TraitsOf(row.Fault)&WaitsWithinDuration != 0 {
 		return max(0, row.For-time.Duration(row.Record().WaitedS*float64(time.Second)))
@@ -382,7 +382,7 @@ func (row *Row) end(e Evidence, err error) {
 	AddEvidence(&row.record, e, err)
 }
 
-// Conclude ends a pending fault without applying it.
+// Conclude ends a pending fault without injecting it.
 func (row *Row) Conclude(e Evidence) {
 	row.table.locked(func() { row.end(e, nil) })
 }

@@ -35,7 +35,7 @@ const (
 	// LosesReplicas marks a fault that destroys data of a store. It is skipped until the replicas that
 	// the previous one destroyed have been replaced.
 	LosesReplicas
-	// ChangesReplicas marks a fault that may remove or damage a replica; see replicasLane.
+	// ChangesReplicas marks a fault that may remove or damage a replica. Such faults wait for each other.
 	ChangesReplicas
 	// AlwaysEffective marks a fault that takes effect in any state of the cluster.
 	AlwaysEffective
@@ -69,7 +69,7 @@ type Variant struct {
 	Weight float64
 
 	// Busy is the mean time for which injecting and healing one fault blocks the runner, as measured on
-	// the simulated store. It is 0 if neither waits for the system. See generator.dropLate.
+	// the simulated store. It is 0 if neither waits for the system. The generator allows for it.
 	Busy time.Duration
 	// Needs lists the capabilities that all faults of the variant require.
 	Needs []Requirement
@@ -78,7 +78,7 @@ type Variant struct {
 	Forms []Form
 	// StoresMin is the minimum number of stores for the variant to have any effect.
 	StoresMin int
-	// AnyStores, if set, is a capability with which storesMin does not apply.
+	// AnyStores, if set, is a capability with which StoresMin does not apply.
 	AnyStores Requirement
 	// Precondition, if set, reports whether the variant's other requirements are met.
 	Precondition func(Options) bool
@@ -93,7 +93,7 @@ type Variant struct {
 	// TriggerState.By does. It returns "" if there are none.
 	Cause func(*Dice, Fault) string
 	// Lasts is set if the faults have a duration, at whose end their effects are undone. The effects of
-	// any other fault are undone when its apply returns.
+	// any other fault are undone when its Inject returns.
 	Lasts bool
 }
 

@@ -30,7 +30,7 @@ func readCondition(c *target.Condition, s *Scanner) bool {
 	s.SkipSpace()
 	if s.Literal("region") {
 		c.SingleRegion = true
-		if !s.argument(&c.Region, OrdinalRange) {
+		if !s.argument(&c.Region, ordinalRange) {
 			return false
 		}
 	}
@@ -49,7 +49,7 @@ func readConditionTail(c *target.Condition, s *Scanner) bool {
 			return s.RecordExpected(start, "a state name")
 		}
 		s.SkipSpace()
-		if s.Literal("skip") && !s.argument(&c.Skip, OrdinalRange) {
+		if s.Literal("skip") && !s.argument(&c.Skip, ordinalRange) {
 			return false
 		}
 		s.SkipSpace()
@@ -95,7 +95,7 @@ func IsConditional(f Fault) bool {
 // WhenMax is the upper bound on Within.
 const WhenMax = time.Hour
 
-// Inject injects the inner fault immediately, without a match. It is [Run] that waits for the
+// Inject injects the inner fault immediately, without a match. It is the runner that waits for the
 // condition.
 func (f When) Inject(s *Scope) (Evidence, error) { return f.Fault.Inject(s) }
 

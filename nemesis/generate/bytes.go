@@ -23,7 +23,7 @@ const (
 )
 
 // FromBytes decodes arbitrary bytes into a schedule, for fuzzing. It gives the same guarantees as
-// [Generate]: all faults end in time, and a majority of stores stays up. Unavailable variants yield
+// [Schedule]: all faults end in time, and a majority of stores stays up. Unavailable variants yield
 // no faults, and trailing bytes are ignored.
 func FromBytes(
 	data []byte, selection nemesis.Selection, duration time.Duration, stores int, opts fault.Options,

@@ -16,7 +16,7 @@ import (
 //
 //   - ambient faults, which are mild and last for the whole episode;
 //   - an opening fault, which needs a healthy system;
-//   - the faults of one pattern; see generate_patterns.go;
+//   - the faults of one pattern; see patterns.go;
 //   - independent faults from a subset of the variants. In a sharded system, they may outlast the
 //     episode.
 

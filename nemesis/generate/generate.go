@@ -63,7 +63,7 @@ type generator struct {
 // Schedule generates a schedule for a chaos phase of the given duration on a cluster with the given
 // number of stores. rng determines which variants participate, how frequent each is, and how long
 // faults last. Every fault ends before the phase does. Unavailable variants are omitted;
-// [Variant.Unavailable] gives the reason. The same rng state yields the same schedule.
+// [fault.Variant.Unavailable] gives the reason. The same rng state yields the same schedule.
 func Schedule(
 	rng *rand.Rand, selection nemesis.Selection, duration time.Duration, stores int, opts fault.Options,
 ) nemesis.Schedule {
@@ -71,7 +71,7 @@ func Schedule(
 	return s
 }
 
-// Episodes is like Generate, but also returns the episodes of the schedule, in order. The
+// Episodes is like Schedule, but also returns the episodes of the schedule, in order. The
 // faults of a rolling upgrade, and power losses of all stores, may belong to none of them.
 func Episodes(
 	rng *rand.Rand, selection nemesis.Selection, duration time.Duration, stores int, opts fault.Options,

@@ -295,7 +295,7 @@ func TestGenerateForLongRuns(t *testing.T) {
 	}
 }
 
-// GenerateFor is like [Generate], but derives the store count and options from t.
+// GenerateFor is like [Schedule], but derives the store count and options from t.
 func GenerateFor(rng *rand.Rand, families nemesis.Selection, duration time.Duration, t target.Target) nemesis.Schedule {
 	return Schedule(rng, families, duration, len(target.StoresOf(t)), fault.OptionsFor(t))
 }

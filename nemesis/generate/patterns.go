@@ -3,7 +3,6 @@ package generate
 import (
 	"cmp"
 	"fmt"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -433,7 +432,7 @@ func (g *generator) aimedFault(all []fault.Variant, w window, remaining time.Dur
 		defer func() { g.PinnedStore = fault.Selector{} }()
 		return g.matchingFault(variants, func(f fault.Fault) bool { return isRepeatable(f) && targets(f, w.node) })
 	}
-	region := fmt.Sprintf("region(%s)", fault.FieldText(reflect.ValueOf(w.region), fault.OrdinalRange))
+	region := fmt.Sprintf("region(%s)", fault.IndexText(w.region))
 	return g.matchingFault(variants, func(f fault.Fault) bool {
 		return isRepeatable(f) &&
 			(strings.Contains(fault.Text(f), region) || targets(f, fault.LeaderSelector(w.region)))

@@ -16,7 +16,7 @@ import (
 // Under load, faults follow each other so closely that a later one often repairs what an earlier one
 // has broken, and none lasts long enough to exceed a liveness limit. The following functions
 // generate a single pattern for a healed system with little load, where simulated time is cheap.
-// Their common arguments are those of Generate.
+// Their common arguments are those of Schedule.
 
 // StepElections bounds the schedule of a race or a handover, in election times.
 const StepElections = 16

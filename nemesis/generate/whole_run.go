@@ -44,7 +44,7 @@ func blackoutAt(at time.Duration) fault.Entry {
 	return fault.Entry{At: at.Truncate(time.Millisecond), For: BlackoutDuration, Fault: catalog.Blackout()}
 }
 
-// BlackoutDuration is the time for which all stores stay down after a [Blackout].
+// BlackoutDuration is the time for which all stores stay down after a [catalog.Blackout].
 const BlackoutDuration = 500 * time.Millisecond
 
 // A run whose fault phase lasts at least earlyBlackoutsPhaseMin has earlyBlackouts blackouts, and a

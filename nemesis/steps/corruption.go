@@ -32,8 +32,8 @@ func RunCorruption(p world.Proc, in *nemesis.Injector) (unfit string) {
 	rng := in.Step.Rand(0)
 	store := xrand.Pick(rng, xrand.Pick(rng, regions...).Stores()...)
 	use := rng.IntN(3)
-	damage := catalog.BitRot{Nodes: fault.Store(store), Block: rng.Uint64N(fault.OrdinalLimit), Sent: use == 1,
-		Merged: use == 2}
+	block := rng.Uint64N(fault.OrdinalLimit)
+	damage := catalog.BitRot{Nodes: fault.Store(store), Block: block, Sent: use == 1, Merged: use == 2}
 	if !in.CanInject(damage) {
 		damage.Sent, damage.Merged = false, false // these need faults of other families
 	}

@@ -22,7 +22,7 @@ import (
 )
 
 // listFamilies prints each fault family with its description and variants. -v describes each
-// variant instead, with examples. -json prints each nemesis.Usage.
+// variant instead, with examples. -json prints each generate.Usage.
 func (cmd *Command) listFamilies(ctx context.Context) (checker.Verdict, error) {
 	s, err := cmd.probeFaults(ctx)
 	if err != nil {
