@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"ordeal/cluster/simtest/runner"
-	"ordeal/harness/nightly"
+	"ordeal/harness/nightly/nightlycli"
 	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/servers/adapters"
@@ -47,7 +47,7 @@ the next seeds.`,
 	adapterArgs: []string{"nightly"},
 	configure: func(d *cli.Command, system string) (release func()) {
 		if system == simulatedStore {
-			return nightly.Configure(d, false /* inner */)
+			return nightlycli.Configure(d, false /* inner */)
 		}
 		// Shards run on several machines and are merged on another, so their paths stay relative.
 		d.Name = runs.TestPrefix + system

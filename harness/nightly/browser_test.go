@@ -1,6 +1,6 @@
 //go:build slow || long
 
-package nightly
+package nightly_test
 
 import (
 	"bytes"

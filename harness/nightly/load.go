@@ -14,7 +14,6 @@ import (
 	"ordeal/harness/results"
 	"ordeal/harness/runs"
 	"ordeal/harness/search"
-	"ordeal/harness/search/cli"
 )
 
 const (
@@ -27,9 +26,9 @@ const (
 
 // commandLine returns the value of results.Shard.Command. It names the workloads as the user has,
 // because the meaning of "all" changes with the server, and with the result of its setup check.
-func (c *command) commandLine() string {
+func (c *Command) commandLine() string {
 	config := c.Config
-	config.Workload = c.requestedWorkloads
+	config.Workload = c.RequestedWorkloads
 	args := slices.DeleteFunc(config.Args(), func(arg string) bool {
 		name, _, _ := strings.Cut(strings.TrimPrefix(arg, "-"), "=")
 		return name == "seed" || name == "seeds" || slices.Contains(c.Measured, name)
@@ -38,7 +37,7 @@ func (c *command) commandLine() string {
 }
 
 // newState returns the state of a shard that has not run yet.
-func (c *command) newState() *results.Shard {
+func (c *Command) newState() *results.Shard {
 	// The remainder of a seed decides its shard, so shards with different first seeds do not overlap.
 	count := uint64(c.count)
 	fresh := &results.Shard{
@@ -58,12 +57,12 @@ func (c *command) newState() *results.Shard {
 // load reads or creates the shard's state, and decides which nightly run to run. It returns a usage
 // error, and changes nothing, if its own state is unusable or any shard belongs to a series with
 // other flags.
-func (c *command) load(now time.Time) (*shard, error) {
+func (c *Command) load(now time.Time) (*shard, error) {
 	unusable := func(err error) error {
-		return runs.Usagef("in %s: %v; no state was changed; move it elsewhere, or choose another -out", c.root, err)
+		return runs.Usagef("in %s: %v; no state was changed; move it elsewhere, or choose another -out", c.Root, err)
 	}
 	fresh := c.newState()
-	root := os.DirFS(c.root)
+	root := os.DirFS(c.Root)
 	state, err := results.ReadShard(root, c.name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -94,9 +93,9 @@ func (c *command) load(now time.Time) (*shard, error) {
 	}
 	for _, err := range damaged { // errors in other shards must not stop this one
 		c.Console.Line("ordeal: in %s: %v; %s will not be updated until it is moved elsewhere",
-			c.root, err, results.IndexFile)
+			c.Root, err, results.IndexFile)
 	}
-	if cli.IsSet(c.FlagSet, "seed") && c.Seed != state.Base {
+	if c.SeedGiven && c.Seed != state.Base {
 		c.Console.Line("-seed is ignored: this shard continues its existing sequence, which started at seed %d",
 			state.Base)
 	}
@@ -110,8 +109,8 @@ func (c *command) load(now time.Time) (*shard, error) {
 }
 
 // checkID returns a usage error if -id names a nightly run that another one has followed.
-func (c *command) checkID(all []*results.Shard, latest results.NightlyRun) error {
-	isNamed := func(n results.NightlyRun) bool { return c.id != "" && n.ID == c.id }
+func (c *Command) checkID(all []*results.Shard, latest results.NightlyRun) error {
+	isNamed := func(n results.NightlyRun) bool { return c.ID != "" && n.ID == c.ID }
 	for _, s := range all {
 		if slices.ContainsFunc(s.NightlyRuns, isNamed) && !isNamed(latest) {
 			return c.usedIDError()
@@ -121,8 +120,8 @@ func (c *command) checkID(all []*results.Shard, latest results.NightlyRun) error
 }
 
 // usedIDError returns the usage error for an -id whose nightly run is over.
-func (c *command) usedIDError() error {
-	return runs.Usagef("-id=%s names an earlier nightly run; choose a new ID, such as the date and time", c.id)
+func (c *Command) usedIDError() error {
+	return runs.Usagef("-id=%s names an earlier nightly run; choose a new ID, such as the date and time", c.ID)
 }
 
 // chooseNightlyRun resumes the shard's own nightly run, joins the latest one of any shard, or begins the next.
@@ -131,13 +130,13 @@ func (s *shard) chooseNightlyRun(latest results.NightlyRun, now time.Time) {
 	isBehind := len(s.NightlyRuns) == 0 || s.Latest().Number < latest.Number
 	resumes := !isBehind && s.Status != results.Finished && now.Sub(s.Updated) < resumeWithin
 	joins := isBehind && now.Sub(latest.Begun) < results.JoinWithin
-	if id := s.c.id; id != "" {
+	if id := s.c.ID; id != "" {
 		resumes = len(s.NightlyRuns) > 0 && s.Latest().ID == id
 		joins = isBehind && latest.ID == id
 	}
 	switch {
 	case resumes && s.Status == results.Finished:
-		s.c.Console.Line("this shard has already finished the nightly run with -id=%s", s.c.id)
+		s.c.Console.Line("this shard has already finished the nightly run with -id=%s", s.c.ID)
 		s.wasFinished = true
 		s.Latest().IDReused = now.Sub(s.Updated) > restartWithin
 		return
@@ -148,7 +147,7 @@ func (s *shard) chooseNightlyRun(latest results.NightlyRun, now time.Time) {
 		s.Latest().ID = latest.ID
 	default:
 		s.startNightlyRun(latest.Number+1, now)
-		s.Latest().ID = s.c.id
+		s.Latest().ID = s.c.ID
 	}
 	s.Status = results.Running
 }

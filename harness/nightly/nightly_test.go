@@ -1,4 +1,4 @@
-package nightly
+package nightly_test
 
 import (
 	"bytes"
@@ -22,6 +22,8 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/known"
+	"ordeal/harness/nightly"
+	"ordeal/harness/nightly/nightlycli"
 	"ordeal/harness/results"
 	"ordeal/harness/runs"
 	"ordeal/harness/search"
@@ -93,7 +95,7 @@ func (f *fixture) main(code int, args string, more ...string) string {
 	if !strings.Contains(args, "-merge") {
 		all = append(all, "-workload=register", "-seed=100")
 	}
-	require.Equal(f.t, code, Main(d, slices.Concat(all, strings.Fields(args), more), false), out)
+	require.Equal(f.t, code, nightlycli.Main(d, slices.Concat(all, strings.Fields(args), more), false), out)
 	return out.String()
 }
 
@@ -173,14 +175,6 @@ func TestMergeMatchesNightlyRunsByTime(t *testing.T) {
 	require.Contains(t, a.main(cli.ExitInconclusive, "-merge"), "shard 0: stale")
 }
 
-func TestDefaultSeedIsTheDate(t *testing.T) {
-	t.Parallel()
-	d, _ := newFixture(t, nil).searcher()
-	(&command{Command: d}).defineFlags(time.Date(2026, 11, 28, 23, 0, 0, 0, time.UTC))
-	require.Equal(t, uint64(20261128_00000000), d.Seed)
-	require.Less(t, d.Seed, uint64(1)<<53, "JavaScript would read another seed")
-}
-
 func TestFastestRunOfEachKindIsShown(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{101: "stale read", 102: "panic", 104: "stale read"})
@@ -216,7 +210,7 @@ func TestKeptRunsAreBounded(t *testing.T) {
 		var want []string
 		for seed := uint64(101); seed <= 115; seed++ {
 			s.kinds[seed] = "stale read"
-			if seed <= 100+failedRunsKept || seed == 112 || seed == 114 {
+			if seed <= 100+nightly.FailedRunsKept || seed == 112 || seed == 114 {
 				want = append(want, fmt.Sprintf("shard-0/runs/register-%d", seed))
 			}
 		}
@@ -354,20 +348,6 @@ func TestFailureInRealTimeIsFixedByItsRate(t *testing.T) {
 	s.kinds = nil
 	s.main(cli.ExitOK, "-seeds=1")
 	require.Contains(t, s.report().Findings[0].History.Fixed, "the unfixed build failed 4 of 4 attempts")
-}
-
-func TestStateIsBounded(t *testing.T) {
-	t.Parallel()
-	s := &shard{Shard: &results.Shard{Count: 1}}
-	for i := range results.NightlyRunsMax + 5 {
-		s.startNightlyRun(i+1, time.Now())
-	}
-	require.Len(t, s.NightlyRuns, results.NightlyRunsMax)
-	for i := range uint64(512) {
-		s.markDone(runs.Config{Workload: "register", Seed: i ^ 7})
-	}
-	require.Empty(t, s.Done["register"].Ahead)
-	require.Equal(t, uint64(512), s.Done["register"].Next)
 }
 
 // TestMergeCountsEachFailureOnce merges shards that were copied from separate machines.

@@ -19,9 +19,9 @@ var publishedFiles = []struct{ name, mark string }{
 }
 
 // checkPublished returns a usage error if publishing would replace a file that Ordeal has not written.
-func (c *command) checkPublished() error {
+func (c *Command) checkPublished() error {
 	for _, file := range publishedFiles {
-		path := filepath.Join(c.root, file.name)
+		path := filepath.Join(c.Root, file.name)
 		if text, _ := os.ReadFile(path); len(text) > 0 && !bytes.Contains(text, []byte(file.mark)) {
 			return runs.Usagef("refusing to replace %s, which Ordeal has not written: "+
 				"move it or choose another -out", path)
@@ -32,8 +32,8 @@ func (c *command) checkPublished() error {
 
 // invalidateJUnit replaces the JUnit file of all shards, if there is one, with an error. CI would otherwise
 // take the result of an earlier nightly run for the current one.
-func (c *command) invalidateJUnit() error {
-	path := filepath.Join(c.root, results.JUnitFile)
+func (c *Command) invalidateJUnit() error {
+	path := filepath.Join(c.Root, results.JUnitFile)
 	if _, err := os.Stat(path); err != nil {
 		return nil
 	}

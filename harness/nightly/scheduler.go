@@ -10,8 +10,8 @@ import (
 	"ordeal/harness/results"
 )
 
-// autoIndex stands for the index that the scheduler has given this process.
-const autoIndex = "auto"
+// AutoIndex, in a value of -shard, stands for the index that the scheduler has given this process.
+const AutoIndex = "auto"
 
 // The variables of a task in a job array of Slurm, and of a pod in an indexed Job of Kubernetes.
 const (
@@ -28,16 +28,16 @@ func parseShard(text string, getenv func(string) string) (index, count int, err 
 	indexText, countText, _ := strings.Cut(text, "/")
 	assigned := cmp.Or(getenv(slurmIndex), getenv(kubernetesIndex))
 	switch {
-	case text == autoIndex && getenv(slurmIndex) != "":
+	case text == AutoIndex && getenv(slurmIndex) != "":
 		return shardOfArray(getenv)
-	case text == autoIndex && assigned != "":
+	case text == AutoIndex && assigned != "":
 		return 0, 0, errors.New("a pod does not know the size of its Job; " +
 			"pass -shard=auto/n, where n is its completions")
-	case text == autoIndex:
+	case text == AutoIndex:
 		return 0, 1, nil
-	case indexText == autoIndex && assigned == "":
+	case indexText == AutoIndex && assigned == "":
 		return 0, 0, fmt.Errorf("neither %s nor %s is set; pass the index, as in 3/10", slurmIndex, kubernetesIndex)
-	case indexText == autoIndex:
+	case indexText == AutoIndex:
 		indexText = assigned
 	}
 

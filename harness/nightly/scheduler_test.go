@@ -1,4 +1,4 @@
-package nightly
+package nightly_test
 
 import (
 	"bytes"
@@ -14,38 +14,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/harness/nightly"
 	"ordeal/harness/results"
 	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/harness/search/cli"
 )
-
-func TestParseShard(t *testing.T) {
-	t.Parallel()
-	array := func(task, first, last, count string) map[string]string {
-		return map[string]string{slurmIndex: task, slurmFirstIndex: first, slurmLastIndex: last, slurmCount: count}
-	}
-	pod := map[string]string{kubernetesIndex: "7"}
-	for _, c := range []struct {
-		text string
-		env  map[string]string
-		want string
-	}{
-		{"auto", nil, "0/1 <nil>"},
-		{"auto", array("3", "0", "9", "10"), "3/10 <nil>"},
-		{"auto", array("10", "1", "10", "10"), "9/10 <nil>"},
-		{"auto", array("3", "3", "7", "2"), "not a range"},
-		{"auto/10", array("3", "3", "7", "2"), "3/10 <nil>"},
-		{"auto", pod, "pass -shard=auto/n"},
-		{"auto/10", pod, "7/10 <nil>"},
-		{"auto/7", pod, `i is "7"`},
-		{"auto/10", nil, "pass the index"},
-		{"1/2", pod, "1/2 <nil>"},
-	} {
-		index, count, err := parseShard(c.text, func(name string) string { return c.env[name] })
-		require.Contains(t, fmt.Sprintf("%d/%d %v", index, count, err), c.want, c)
-	}
-}
 
 func TestIDNamesOneNightlyRun(t *testing.T) {
 	t.Parallel()
@@ -62,7 +36,7 @@ func TestIDNamesOneNightlyRun(t *testing.T) {
 	require.Contains(t, s.main(cli.ExitOK, "-merge -id=wednesday"), "nightly run 3: 2 runs; 2 of 2")
 	require.Contains(t, s.main(cli.ExitUsage, "-shard=1/2 -seeds=1 -id=tuesday"), "names an earlier nightly run")
 
-	s.edit("shard-0", func(state *results.Shard) { state.Updated = state.Updated.Add(-2 * staleAfter) })
+	s.edit("shard-0", func(state *results.Shard) { state.Updated = state.Updated.Add(-2 * nightly.StaleAfter) })
 	require.Contains(t, s.main(cli.ExitUsage, "-shard=0/2 -seeds=1 -id=wednesday"), "choose a new ID")
 }
 
@@ -101,9 +75,9 @@ func TestMergeRefusesAnOldID(t *testing.T) {
 	s := newFixture(t, nil)
 	s.main(cli.ExitOK, "-shard=0/2 -seeds=1 -id=monday")
 	s.main(cli.ExitOK, "-shard=1/2 -seeds=1 -id=monday")
-	s.age("shard-0", 2*staleAfter)
+	s.age("shard-0", 2*nightly.StaleAfter)
 	s.main(cli.ExitOK, "-merge -id=monday") // the other shard has waited in a queue
-	s.age("shard-1", 2*staleAfter)
+	s.age("shard-1", 2*nightly.StaleAfter)
 	require.Contains(t, s.main(cli.ExitInconclusive, "-merge -id=monday"), "shard 0: stale; shard 1: stale")
 }
 
@@ -111,7 +85,7 @@ func TestReusedJobIDOfSlurmBeginsAnotherNightlyRun(t *testing.T) {
 	t.Setenv("SLURM_ARRAY_JOB_ID", "1")
 	s := newFixture(t, nil)
 	s.main(cli.ExitOK, "-seeds=1")
-	s.age("shard-0", 24*time.Hour-defaultLength)
+	s.age("shard-0", 24*time.Hour-nightly.DefaultLength)
 	require.Contains(t, s.main(cli.ExitOK, "-seeds=1"), "nightly run 2: 1 run")
 }
 
@@ -131,7 +105,7 @@ func TestNightWithoutAnyShardDoesNotPass(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
 	s.main(cli.ExitOK, "-seeds=1 -id=1")
-	s.age("shard-0", 24*time.Hour-defaultLength)
+	s.age("shard-0", 24*time.Hour-nightly.DefaultLength)
 	s.main(cli.ExitInconclusive, "-merge -id=1")
 	s.main(cli.ExitInconclusive, "-merge")
 }

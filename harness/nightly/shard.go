@@ -32,7 +32,7 @@ const (
 type shard struct {
 	*results.Shard
 	// c holds the flags and performs the runs.
-	c *command
+	c *Command
 	// resumed is the nightly run's start time, shifted to exclude interruptions.
 	resumed time.Time
 	// saved is when the state was last written.
@@ -45,9 +45,9 @@ type shard struct {
 	otherFailures []string
 }
 
-// run performs the shard's runs until the nightly run is over or ctx ends. The verdict covers the
+// Perform performs the shard's runs until the nightly run is over or ctx ends. The verdict covers the
 // open failures of this shard only; -merge gives that of all shards.
-func (c *command) run(ctx context.Context) (checker.Verdict, error) {
+func (c *Command) Perform(ctx context.Context) (checker.Verdict, error) {
 	s, err := c.load(time.Now())
 	if err != nil {
 		return "", err
@@ -144,7 +144,7 @@ func (s *shard) adopt(sum *runs.Summary) error {
 }
 
 // path returns the path of a file in the shard's directory.
-func (s *shard) path(name string) string { return filepath.Join(s.c.root, s.Dir, name) }
+func (s *shard) path(name string) string { return filepath.Join(s.c.Root, s.Dir, name) }
 
 // save replaces the state file, and refreshes the page if that is due or requested. While any
 // state is unusable, the page is left alone, so that it never shows a partial result as complete.

@@ -16,7 +16,7 @@ var exemptPackages = []struct{ pkg, why string }{
 	{pkg: "system/client/...", why: "used by real applications"},
 	{pkg: "cmd/...", why: "commands run outside the simulation"},
 	{pkg: "harness/search/...", why: "distributes runs across CPUs but is not part of one"},
-	{pkg: "harness/nightly", why: "schedules runs but is not part of one"},
+	{pkg: "harness/nightly/...", why: "schedules runs but is not part of one"},
 	{pkg: "harness/results", why: "reads the files of finished runs"},
 	{pkg: "servers/...", why: "manages real processes"},
 	{pkg: "harness/internal/...", why: "performs runs but is not part of one"},

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"ordeal/harness"
-	"ordeal/harness/nightly"
+	"ordeal/harness/nightly/nightlycli"
 	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 	"ordeal/internal/phrase"
@@ -61,7 +61,7 @@ func Nightly(d *cli.Command) (release func()) {
 		d.SetDefault("simulated", true)
 	}
 	d.DefaultSearch = 0
-	return nightly.Configure(d, sandbox.Inside())
+	return nightlycli.Configure(d, sandbox.Inside())
 }
 
 // Guest performs one run and exits, if a simulation has started this process. Otherwise it returns

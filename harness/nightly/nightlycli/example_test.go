@@ -1,4 +1,4 @@
-package nightly_test
+package nightlycli_test
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/nightly"
+	"ordeal/harness/nightly/nightlycli"
 	"ordeal/harness/runs"
 	"ordeal/harness/search/cli"
 )
@@ -34,7 +34,7 @@ func ExampleMain() {
 		d.Stdout = io.Discard
 		d.Executor = passingExecutor{}
 		d.Prepare = func(context.Context) error { return nil }
-		return nightly.Main(d, append(args, "-out="+dir), false)
+		return nightlycli.Main(d, append(args, "-out="+dir), false)
 	}
 	run("-shard=0/2", "-seeds=3", "-workload=register")
 	fmt.Println("one shard missing:", run("-merge"))

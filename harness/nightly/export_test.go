@@ -1,0 +1,7 @@
+package nightly
+
+// Limits on which the external tests depend.
+const (
+	FailedRunsKept = failedRunsKept
+	StaleAfter     = staleAfter
+)
