@@ -149,7 +149,7 @@ const stallDivisor = 10
 
 // excusesOf returns the excuses for the stalls of the machine. An excuse restarts the limit, so if
 // each short stall were one, a busy machine would hide every outage.
-func excusesOf(stalls []stall, limit time.Duration) (excuses []health.Excuse) {
+func excusesOf(stalls []period, limit time.Duration) (excuses []health.Excuse) {
 	var total time.Duration
 	first := 0
 	for _, s := range stalls {

@@ -1,6 +1,10 @@
 package harness
 
-import "ordeal/world"
+import (
+	"errors"
+
+	"ordeal/world"
+)
 
 // A shorter run is in general not a prefix of a longer one, because a run looks ahead. Clients
 // speed up before a fault that is due, faults wait for a condition only until the end of the fault
@@ -10,14 +14,14 @@ import "ordeal/world"
 // A cut avoids all of that. The run keeps its whole configuration, and only this file ends it at
 // Config.CutAt. Up to that time, the run therefore has exactly the events of the uncut one.
 
-// cutReached is the value of the panic with which stopIfCut ends Play.
-type cutReached struct{}
+// errCut is the value of the panic with which stopIfCut ends Play.
+var errCut = errors.New("the run has reached its cut")
 
 // stopIfCut does not return once the clock has reached the cut. It then unwinds the stack to
 // Prepared.recoverPanic, so that no check mistakes the cut for a timeout.
 func (e *environment) stopIfCut() {
 	if e.isCut() {
-		panic(cutReached{})
+		panic(errCut)
 	}
 }
 
@@ -45,7 +49,7 @@ func (e *environment) runUntilCut(cond func() bool, limit world.Time) bool {
 
 // isCut reports whether the clock has reached Config.CutAt, or the run has used up its aftermath.
 func (e *environment) isCut() bool {
-	if limit := e.aftermath; limit.events > 0 && (e.sim.Events() > limit.events || e.sim.BytesSent() > limit.bytes) {
+	if e.eventsMax > 0 && (e.sim.Events() > e.eventsMax || e.sim.BytesSent() > e.bytesMax) {
 		return true
 	}
 	return e.cutAt > 0 && e.Now() >= e.cutAt
@@ -60,15 +64,10 @@ const (
 	aftermathBytesMax  = 256 << 20
 )
 
-// workLimit holds the totals of a simulated world's events and bytes at which its run is cut.
-type workLimit struct{ events, bytes uint64 }
-
 // beginAftermath bounds the work that follows a violation.
 func (e *environment) beginAftermath() {
 	if e.sim != nil {
-		e.aftermath = workLimit{
-			events: e.sim.Events() + aftermathEventsMax,
-			bytes:  e.sim.BytesSent() + aftermathBytesMax,
-		}
+		e.eventsMax = e.sim.Events() + aftermathEventsMax
+		e.bytesMax = e.sim.BytesSent() + aftermathBytesMax
 	}
 }

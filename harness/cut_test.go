@@ -40,7 +40,7 @@ func TestCutRunIsPrefix(t *testing.T) {
 	c.CutAt = whole.Times.Failure.Add(time.Millisecond)
 	cut, trace := runWithTrace(t, c)
 	require.True(t, strings.HasPrefix(wholeTrace, trace))
-	require.Less(t, cut.Ops.All(), whole.Ops.All())
+	require.Less(t, cut.Ops.Total(), whole.Ops.Total())
 	require.Equal(t, whole.Kind, cut.Kind)
 	require.Equal(t, whole.Times.Failure, cut.Times.Failure)
 
@@ -55,7 +55,7 @@ func TestUnprobedRunDoesNotPassTheProbes(t *testing.T) {
 	whole, _ := runWithTrace(t, c)
 	c.Unprobed = true
 	unprobed, _ := runWithTrace(t, c)
-	require.Less(t, unprobed.Ops.All(), whole.Ops.All())
+	require.Less(t, unprobed.Ops.Total(), whole.Ops.Total())
 	require.Contains(t, strings.Join(unprobed.DescribeChecks(), "\n"), "not exercised: final probes")
 }
 

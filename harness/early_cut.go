@@ -26,17 +26,9 @@ const (
 	earlyCheckIntervalMin = time.Second
 )
 
-// earlyChecks holds the schedule of a run's early checks. The zero value has none.
-type earlyChecks struct {
-	// began is the start of the load.
-	began world.Time
-	// next is the time of the next check, or 0 if there will be none.
-	next world.Time
-}
-
-// scheduleAfter sets the time of the check that follows one at the time now.
-func (ec *earlyChecks) scheduleAfter(now world.Time) {
-	ec.next = now.Add(max(earlyCheckIntervalMin, now.Sub(ec.began)/earlyCheckDivisor))
+// scheduleEarlyCheck sets the time of the next early check.
+func (p *player) scheduleEarlyCheck(now world.Time) {
+	p.nextEarlyCheck = now.Add(max(earlyCheckIntervalMin, now.Sub(p.loadBegan)/earlyCheckDivisor))
 }
 
 // beginEarlyChecks schedules the first early check, if the run has any. A simulated process has them
@@ -46,8 +38,8 @@ func (p *player) beginEarlyChecks() {
 	isSimulatedProcess := p.cfg.Wall && target.TraitsOf(p.env.target).ManyRuns
 	isShort := p.cfg.Script != nil || p.cfg.Unhealed
 	if (isSimulatedProcess || p.cfg.CutAt == runs.CutAtFailure) && !isShort {
-		p.early.began = p.env.Now()
-		p.early.scheduleAfter(p.early.began)
+		p.loadBegan = p.env.Now()
+		p.scheduleEarlyCheck(p.loadBegan)
 	}
 }
 
@@ -55,9 +47,9 @@ func (p *player) beginEarlyChecks() {
 // chosen a cut. That cut must not wait, because a history with only some of its final reads could seem
 // to have lost data.
 func (p *player) endEarlyChecks() {
-	p.early.next = min(p.early.next, p.env.Now())
+	p.nextEarlyCheck = min(p.nextEarlyCheck, p.env.Now())
 	p.checkEarly()
-	p.early.next = 0
+	p.nextEarlyCheck = 0
 	if p.env.cutAt != p.cfg.CutAt {
 		p.env.cutAt = p.env.Now()
 		p.env.stopIfCut()
@@ -67,13 +59,13 @@ func (p *player) endEarlyChecks() {
 // checkEarly performs an early check if one is due.
 func (p *player) checkEarly() {
 	now := p.env.Now()
-	if p.early.next == 0 || now < p.early.next {
+	if p.nextEarlyCheck == 0 || now < p.nextEarlyCheck {
 		return
 	}
-	p.early.scheduleAfter(now)
+	p.scheduleEarlyCheck(now)
 	violations, isDecided := p.violationsSoFar()
 	if !isDecided {
-		p.early.next = 0 // each further check would use up the checker's budget again
+		p.nextEarlyCheck = 0 // each further check would use up the checker's budget again
 	}
 
 	triage := p.results().newTriage()
@@ -81,7 +73,7 @@ func (p *player) checkEarly() {
 	if !slices.ContainsFunc(violations, justifiesCut) {
 		return
 	}
-	p.early.next = 0
+	p.nextEarlyCheck = 0
 	if p.env.cutAt == runs.CutAtFailure {
 		p.env.cutAt = now.Add(postViolationPeriod)
 	}

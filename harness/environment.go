@@ -44,8 +44,9 @@ type environment struct {
 	inspector *actorInspector
 	// cutAt is Config.CutAt, or the time that the run has chosen for runs.CutAtFailure.
 	cutAt world.Time
-	// aftermath is zero until a Monitor has reported a violation.
-	aftermath workLimit
+	// eventsMax and bytesMax are the totals of a simulated world at which its run is cut. They are 0
+	// until a Monitor has reported a violation.
+	eventsMax, bytesMax uint64
 	// onPoll is called at each step of waitWhile.
 	onPoll func()
 	// close releases the world.
@@ -128,7 +129,7 @@ func (e *environment) start(system System) error {
 		e.procClients = &procClients{spawn: spawn}
 		e.target = target.With(e.target, e.procClients)
 	} else if isSimulated := target.TraitsOf(e.target).ManyRuns; !isSimulated {
-		e.measureStalls(system)
+		e.measureStalls()
 	}
 	e.table = fault.NewTable(e.target, e.Now)
 	e.table.Go = spawn

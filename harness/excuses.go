@@ -29,7 +29,7 @@ func (vd *verdict) excuse(reason string, n int) {
 func excuseOf(what string, cause workloads.Cause) string { return fmt.Sprintf("%s (%s)", what, cause) }
 
 // stalls returns the measured stalls so far, in order. There are none in simulated time.
-func (rec *record) stalls() []stall { return rec.env.stallMeter.list() }
+func (rec *record) stalls() []period { return rec.env.stallMeter.list() }
 
 // hasStalledRecently reports whether stalls would excuse an outage within the latest limit for a recovery.
 func (rec *record) hasStalledRecently() bool {
@@ -42,7 +42,7 @@ func (rec *record) hasStalledRecently() bool {
 // if the cause has occurred with an unknown size.
 func (rec *record) sizeOf(cause workloads.Cause, client int, since world.Time) (sum time.Duration, isKnown bool) {
 	if cause == workloads.MachineStall {
-		return 0, !slices.ContainsFunc(rec.stalls(), func(s stall) bool { return s.to >= since })
+		return 0, !slices.ContainsFunc(rec.stalls(), func(s period) bool { return s.to >= since })
 	}
 	for _, f := range rec.env.table.All {
 		hadNoEffect := f.Inert() && !f.Active // the effect of an active fault may not be known yet

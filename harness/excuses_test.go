@@ -55,5 +55,5 @@ func TestOnlyLastingOverloadIsAStall(t *testing.T) {
 			meter.tick()
 		}
 	}
-	require.Equal(t, []stall{{from: world.Time(3 * loadInterval), to: world.Time(4 * loadInterval)}}, meter.list())
+	require.Equal(t, []period{{from: world.Time(3 * loadInterval), to: world.Time(4 * loadInterval)}}, meter.list())
 }

@@ -40,20 +40,17 @@ type Activity struct {
 	Did string
 	// Refusal names the error with which the node answers that call, or is "".
 	Refusal string
+
+	// at and stack are set when the activity is recorded. Equal stacks share one pointer.
+	at    world.Time
+	stack *activityStack
 }
 
 // activityStack holds the innermost calls of an activity.
 type activityStack [32]uintptr
 
-// recordedActivity is an Activity with its time and its stack. Equal stacks share one pointer.
-type recordedActivity struct {
-	Activity
-	at    world.Time
-	stack *activityStack
-}
-
 // addSite appends the site of an activity, unless one of sites already leads there.
-func (in *actorInspector) addSite(sites []report.Site, a *recordedActivity, subject string) []report.Site {
+func (in *actorInspector) addSite(sites []report.Site, a *Activity, subject string) []report.Site {
 	frames := nodeFrames(framesOf(a.stack[:]))
 	isSame := func(s report.Site) bool { return s.Covers(frames) }
 	if len(frames) == 0 || slices.ContainsFunc(sites, isSame) {
@@ -89,7 +86,8 @@ func (in *actorInspector) onActivity(a Activity) {
 	if len(in.activities) == 2*runs.MessagesMax {
 		in.activities = slices.Delete(in.activities, 0, runs.MessagesMax)
 	}
-	in.activities = append(in.activities, recordedActivity{Activity: a, at: now, stack: in.stacks[stack]})
+	a.at, a.stack = now, in.stacks[stack]
+	in.activities = append(in.activities, a)
 }
 
 // lastWriters returns the sites that have last written a key of v, and last changed a region of v. Damage
@@ -100,8 +98,8 @@ func (in *actorInspector) lastWriters(v *checker.Violation) (sites []report.Site
 	if wrong := xslices.Find(v.Ops, func(o checker.Op) bool { return o.ID == v.Wrong }); wrong.Store != 0 {
 		failed.Nodes, end = []world.NodeID{world.NodeID(wrong.Store)}, wrong.Return
 	}
-	add := func(subject string, matches func(*recordedActivity) bool) {
-		var last *recordedActivity
+	add := func(subject string, matches func(*Activity) bool) {
+		var last *Activity
 		for i := range slices.Backward(in.activities) {
 			a := &in.activities[i]
 			if a.at > end || !matches(a) {
@@ -117,10 +115,10 @@ func (in *actorInspector) lastWriters(v *checker.Violation) (sites []report.Site
 			sites = in.addSite(sites, last, subject)
 		}
 	}
-	add("last write of the key", func(a *recordedActivity) bool {
+	add("last write of the key", func(a *Activity) bool {
 		return a.Written != nil && slices.ContainsFunc(failed.Keys, a.Written.Contains)
 	})
-	add("last change of the region", func(a *recordedActivity) bool {
+	add("last change of the region", func(a *Activity) bool {
 		return a.ChangesRegion && slices.Contains(failed.Regions, a.Region)
 	})
 	return sites
@@ -135,10 +133,10 @@ func (in *actorInspector) lastWriters(v *checker.Violation) (sites []report.Site
 func (in *actorInspector) suspects(v *checker.Violation, listed []report.Site) []report.Site {
 	failed := v.Objects()
 	words := strings.FieldsFunc(v.Message, func(r rune) bool { return !unicode.IsLetter(r) })
-	latest := map[*activityStack]*recordedActivity{}
+	latest := map[*activityStack]*Activity{}
 	counts := map[*activityStack]int{}
 	var candidates []*activityStack
-	var mentioned *recordedActivity
+	var mentioned *Activity
 	for i := range in.activities {
 		a := &in.activities[i]
 		counts[a.stack]++

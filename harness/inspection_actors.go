@@ -32,7 +32,7 @@ type actorInspector struct {
 	// journeys holds the latest packets, up to twice runs.MessagesMax.
 	journeys []sim.Journey
 	// activities holds the latest activities of the nodes, up to twice runs.MessagesMax.
-	activities []recordedActivity
+	activities []Activity
 	// stacks holds one copy of each of their stacks.
 	stacks map[activityStack]*activityStack
 	// held is set once the process has waited for a debugger.

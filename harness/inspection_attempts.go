@@ -73,7 +73,7 @@ func mayCarry(m report.Message, o *checker.Op) bool {
 }
 
 // attempt returns what has become of a call, and the last activity of its node for it, or nil.
-func (in *actorInspector) attempt(client string, c clientCall) (a report.Attempt, last *recordedActivity) {
+func (in *actorInspector) attempt(client string, c clientCall) (a report.Attempt, last *Activity) {
 	a = report.Attempt{Client: client, Node: c.To, Sent: c.At, Loss: c.Loss}
 	a.Call, _, _ = strings.Cut(c.message.Text, " ")
 	if c.Loss != "" {

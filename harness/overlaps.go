@@ -22,7 +22,7 @@ func (rec *record) duringWorkload(at world.Time) bool {
 	if rec.finalReadsStart == 0 || at < rec.finalReadsStart {
 		return true
 	}
-	return slices.ContainsFunc(rec.resumed, func(r *resumption) bool { return r.from <= at && at <= r.to })
+	return slices.ContainsFunc(rec.resumed, func(r *period) bool { return r.from <= at && at <= r.to })
 }
 
 // countOverlaps returns Summary.Overlaps.

@@ -67,8 +67,8 @@ const pastLastStage = Inapplicable("it follows the stage in which the case's fai
 // isPastLastStage reports whether Config.LastStage has begun, so that any new stage would follow
 // it.
 func (p *player) isPastLastStage() bool {
-	isLast := func(s stageStart) bool { return s.name == p.cfg.LastStage }
-	return p.cfg.LastStage != "" && slices.ContainsFunc(p.record.stages.starts, isLast)
+	isLast := func(s runs.Stage) bool { return s.Name == p.cfg.LastStage }
+	return p.cfg.LastStage != "" && slices.ContainsFunc(p.record.stages.begun, isLast)
 }
 
 // isSkippable reports whether a part is a check that is not Diagnostic.

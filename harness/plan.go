@@ -12,7 +12,6 @@ import (
 	"ordeal/nemesis/fault"
 	"ordeal/nemesis/generate"
 	"ordeal/nemesis/target"
-	"ordeal/workloads"
 )
 
 // usageStream separates the random numbers of the examples of faults from others of the same seed.
@@ -47,65 +46,52 @@ func (p plan) variants() []fault.Variant {
 	return slices.Concat(p.available, planned).Variants()
 }
 
-// planner turns the seed of a run into its plan. It reads the capabilities of a system that has
-// started, and changes nothing.
-type planner struct {
-	cfg    Config
-	params Parameters
-	// load is the main workload.
-	load workloads.Workload
-	// target receives the faults.
-	target target.Target
-	// kinds lists the system's kinds of steps.
-	kinds []StepKind
-	// revise is Extension.Revise, and may be nil.
-	revise func(*Draft) error
-}
-
-// makePlan parses the given plan, or generates one. Every error is the user's.
-func (pl planner) makePlan() (plan, error) {
-	selection, _ := nemesis.ParseSelection(pl.cfg.Nemesis) // Config.Validate has reported the error
-	draft := Draft{Given: pl.cfg.HasGivenPlan(), Nemesis: selection, Rand: pl.params.FaultRand}
+// makePlan parses the given plan, or generates one from the seed. It reads the capabilities of a system
+// that has started, and changes nothing. kinds lists the system's kinds of steps. Every error is the user's.
+func (p *player) makePlan(kinds []StepKind) (plan, error) {
+	load := p.record.main().Load
+	selection, _ := nemesis.ParseSelection(p.cfg.Nemesis) // Config.Validate has reported the error
+	draft := Draft{Given: p.cfg.HasGivenPlan(), Nemesis: selection, Rand: p.params.FaultRand}
 	result := plan{given: draft.Given}
 	if draft.Given {
-		draft.Plan, _ = nemesis.ParsePlan(pl.cfg.Schedule) // likewise
-	} else if err := pl.generate(&draft, &result); err != nil {
+		draft.Plan, _ = nemesis.ParsePlan(p.cfg.Schedule) // likewise
+	} else if err := p.generate(kinds, &draft, &result); err != nil {
 		return plan{}, err
 	}
-	if !pl.load.HasClients() && len(draft.Start)+len(draft.Schedule) > 0 {
+	if !load.HasClients() && len(draft.Start)+len(draft.Schedule) > 0 {
 		return plan{}, fmt.Errorf("schedule: workload %s has only the faults of its steps; remove the lines "+
-			"that have a time", pl.load.Name)
+			"that have a time", load.Name)
 	}
-	if pl.revise != nil {
-		if err := pl.revise(&draft); err != nil {
+	if p.extension.Revise != nil {
+		if err := p.extension.Revise(&draft); err != nil {
 			return plan{}, err
 		}
 	}
-	draft.Steps = placeEnding(draft.Steps, pl.kinds)
+	draft.Steps = placeEnding(draft.Steps, kinds)
 	result.whole = draft.Plan
 	result.Plan = nemesis.Plan{Schedule: draft.Schedule.WithoutMessageFaults(), Steps: draft.Steps}
-	return result, checkPlan(draft.Plan, pl.kinds)
+	return result, checkPlan(draft.Plan, kinds)
 }
 
 // generate fills the draft with faults and steps, and records in result which of the requested
 // families the system supports. It returns an error if that is none of them.
-func (pl planner) generate(draft *Draft, result *plan) error {
-	if !pl.load.HasClients() {
-		return pl.generateSteps(draft, result)
+func (p *player) generate(kinds []StepKind, draft *Draft, result *plan) error {
+	c, load := p.cfg, p.record.main().Load
+	if !load.HasClients() {
+		return p.generateSteps(kinds, draft, result)
 	}
-	c := pl.cfg
-	stores := pl.params.Stores
+	stores := p.params.Stores
 	if stores == 0 {
-		stores = len(target.NodesOf(pl.target, target.RoleStore))
+		stores = len(target.NodesOf(p.env.target, target.RoleStore))
 	}
-	opts := pl.params.FaultOptions
+	opts := p.params.FaultOptions
 	if opts == nil {
-		opts = new(fault.OptionsFor(pl.target))
-		opts.Lease = pl.load.Lease
+		opts = new(fault.OptionsFor(p.env.target))
+		opts.Lease = load.Lease
 	}
 	result.available, result.unavailable = draft.Nemesis.Available(stores, *opts)
 	// A system that sets FaultOptions may support the faults with another seed.
-	if len(draft.Nemesis) > 0 && len(result.available) == 0 && pl.params.FaultOptions == nil {
+	if len(draft.Nemesis) > 0 && len(result.available) == 0 && p.params.FaultOptions == nil {
 		return fmt.Errorf("the system supports none of the requested faults: %s",
 			strings.Join(result.unavailable, "; "))
 	}
@@ -120,7 +106,7 @@ func (pl planner) generate(draft *Draft, result *plan) error {
 	}
 	seed := runs.WorkloadSeed(c.Seed, c.Workload)
 	draft.Plan = generate.WithUnreliableNetwork(draft.Plan, seed, draft.Nemesis, c.Duration, *opts)
-	draft.Steps = chooseSteps(pl.kinds, draft.Nemesis, seed)
+	draft.Steps = chooseSteps(kinds, draft.Nemesis, seed)
 	draft.Plan = WithEnding(draft.Plan) // the family crash may have added a kill
 	if c.Unhealed {
 		draft.Steps = slices.DeleteFunc(draft.Steps, func(step nemesis.Step) bool { return !step.Concurrent })
@@ -130,16 +116,16 @@ func (pl planner) generate(draft *Draft, result *plan) error {
 
 // generateSteps is generate for a workload without clients, whose only faults are those of its
 // steps.
-func (pl planner) generateSteps(draft *Draft, result *plan) error {
+func (p *player) generateSteps(kinds []StepKind, draft *Draft, result *plan) error {
 	var used nemesis.Selection
-	for _, k := range pl.kinds {
+	for _, k := range kinds {
 		used = slices.Concat(used, k.Needs, k.Uses)
 	}
 	result.available = draft.Nemesis.Intersect(used)
 	if len(draft.Nemesis) > 0 && len(result.available) == 0 {
 		return fmt.Errorf("workload %s has none of the requested faults (valid: %v)",
-			pl.load.Name, nemesis.All().Intersect(used))
+			p.record.main().Load.Name, nemesis.All().Intersect(used))
 	}
-	draft.Steps = chooseSteps(pl.kinds, draft.Nemesis, runs.WorkloadSeed(pl.cfg.Seed, pl.cfg.Workload))
+	draft.Steps = chooseSteps(kinds, draft.Nemesis, runs.WorkloadSeed(p.cfg.Seed, p.cfg.Workload))
 	return nil
 }

@@ -26,6 +26,7 @@ const postViolationPeriod = time.Second
 // clients, the injector and the system's extension. They write to the record and the verdict.
 type player struct {
 	cfg     Config
+	params  Parameters
 	env     *environment
 	record  *record
 	verdict *verdict
@@ -37,8 +38,9 @@ type player struct {
 	// extension is zero unless the system is an Extender.
 	extension Extension
 
-	// early schedules the checks that may cut the run; see early_cut.go.
-	early earlyChecks
+	// nextEarlyCheck is the time of the next check that may cut the run, or 0 if there will be none. Its
+	// intervals grow with the time since loadBegan; see early_cut.go.
+	nextEarlyCheck, loadBegan world.Time
 	// journal is nil if the history is only written at the end.
 	journal *journal
 	// violatedAt is when a poll first noticed a violation, or 0. It stays 0 without a Monitor.
@@ -54,7 +56,7 @@ type player struct {
 
 // newPlayer returns a player without a plan.
 func newPlayer(c Config, params Parameters, env *environment, rec *record, vd *verdict) *player {
-	p := &player{cfg: c, env: env, record: rec, verdict: vd}
+	p := &player{cfg: c, params: params, env: env, record: rec, verdict: vd}
 	p.supervisor = &supervisor{env: env, verdict: vd}
 	p.clients = &clients{
 		cfg:     c,

@@ -66,7 +66,7 @@ func TestRepeatsAreBounded(t *testing.T) {
 
 func TestOnlyStallsThatAddUpAreExcuses(t *testing.T) {
 	t.Parallel()
-	at := func(s world.Time) stall { return stall{from: s * second, to: s*second + second/2} }
-	require.Empty(t, excusesOf([]stall{at(0), at(11), at(22)}, 10*time.Second))
-	require.Len(t, excusesOf([]stall{at(0), at(11), at(12), at(30)}, 10*time.Second), 1)
+	at := func(s world.Time) period { return period{from: s * second, to: s*second + second/2} }
+	require.Empty(t, excusesOf([]period{at(0), at(11), at(22)}, 10*time.Second))
+	require.Len(t, excusesOf([]period{at(0), at(11), at(12), at(30)}, 10*time.Second), 1)
 }

@@ -48,8 +48,9 @@ type record struct {
 	faultsEnd world.Time
 	// finalReadsStart is when the final reads have begun, or 0.
 	finalReadsStart world.Time
-	// resumed lists the later periods in which the clients have run again.
-	resumed []*resumption
+	// resumed lists the later periods in which the clients have run again; see Handle.ResumeClients. One
+	// ends at checker.Never while they run.
+	resumed []*period
 	// homes lists the nodes to which the clients are bound round-robin. It is empty if they may use
 	// any.
 	homes []world.NodeID
@@ -57,8 +58,8 @@ type record struct {
 	startUsage time.Duration
 }
 
-// resumption is a period of Handle.ResumeClients. It ends at checker.Never while the clients run.
-type resumption struct{ from, to world.Time }
+// period is an interval of the run's clock.
+type period struct{ from, to world.Time }
 
 // newRecord returns the empty record of a run with the given workloads, the main one first.
 func newRecord(c Config, env *environment, loads []workloads.Workload) *record {

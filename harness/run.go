@@ -45,11 +45,7 @@ func Execute(c Config) (_ *runs.Summary, err error) {
 // only a part of Execute, for example to print the plan. Its methods must be called in the order
 // Play, Finish, Close, of which only Close is required.
 type Prepared struct {
-	cfg     Config
-	env     *environment
-	record  *record
-	verdict *verdict
-	player  *player
+	*player
 
 	// planned is set if the system has started, and has a plan.
 	planned bool
@@ -91,15 +87,15 @@ func Prepare(c Config) (*Prepared, error) {
 	if vd.muted {
 		vd.warn(mutedWarning)
 	}
-	run := &Prepared{cfg: c, env: env, record: rec, verdict: vd, player: newPlayer(c, params, env, rec, vd)}
-	if err := run.startAndPlan(params); err != nil {
+	run := &Prepared{player: newPlayer(c, params, env, rec, vd)}
+	if err := run.startAndPlan(); err != nil {
 		return nil, errors.Join(err, run.Close())
 	}
 	return run, nil
 }
 
 // startAndPlan starts the system, and makes the plan.
-func (r *Prepared) startAndPlan(params Parameters) error {
+func (r *Prepared) startAndPlan() error {
 	defer r.recoverPanic()
 	r.record.stages.begin(runs.StartStage, 0 /* step */)
 	switch err := r.env.start(r.cfg.System); {
@@ -110,29 +106,22 @@ func (r *Prepared) startAndPlan(params Parameters) error {
 		return nil
 	}
 	if system, ok := r.cfg.System.(Extender); ok {
-		r.player.extend(system)
+		r.extend(system)
 	}
-	r.player.declareEnding()
-	kinds, err := r.player.extension.kinds()
+	r.declareEnding()
+	kinds, err := r.extension.kinds()
 	if err != nil {
 		return runs.Usagef("%w", err)
 	}
-	planned, err := planner{
-		cfg:    r.cfg,
-		params: params,
-		load:   r.record.main().Load,
-		target: r.env.target,
-		kinds:  kinds,
-		revise: r.player.extension.Revise,
-	}.makePlan()
+	planned, err := r.makePlan(kinds)
 	if err != nil {
 		return runs.Usagef("%w", err)
 	}
 	r.record.setPlan(planned, kinds)
-	if params.FaultOptions == nil { // otherwise the system may have the faults with another seed
-		r.player.addImpossibleFaults()
+	if r.params.FaultOptions == nil { // otherwise the system may have the faults with another seed
+		r.addImpossibleFaults()
 	}
-	r.record.armMessageFaults(&r.player.clients.clock)
+	r.record.armMessageFaults(&r.clients.clock)
 	r.planned = true
 	// The plan is written first, so that a run that kills its process can be repeated.
 	return r.cfg.WriteFile(runs.ScheduleFile, planned.String())
@@ -149,9 +138,9 @@ func (r *Prepared) Play() {
 	defer r.record.stages.end()
 	disarm := r.env.armCut()
 	defer disarm()
-	defer func() { r.player.clients.stopping = true }() // after a panic, the world cannot wake them
+	defer func() { r.clients.stopping = true }() // after a panic, the world cannot wake them
 	if r.planned {
-		r.playErr = r.player.play()
+		r.playErr = r.play()
 	}
 }
 
@@ -160,8 +149,8 @@ func (r *Prepared) Play() {
 func (r *Prepared) recoverPanic() {
 	switch recovered := recover(); recovered {
 	case nil:
-	case cutReached{}:
-		r.player.stoppedEarly = true
+	case errCut:
+		r.stoppedEarly = true
 	default:
 		r.verdict.recordPanic(recovered, string(debug.Stack()))
 	}
@@ -175,7 +164,7 @@ func (r *Prepared) Finish() (*runs.Summary, error) {
 			return nil, err
 		}
 	}
-	if err := r.player.setupError(); err != nil {
+	if err := r.setupError(); err != nil {
 		return nil, runs.Usagef("%w", err)
 	}
 	if err := errors.Join(r.playErr, r.stopSystem()); err != nil {
@@ -185,7 +174,7 @@ func (r *Prepared) Finish() (*runs.Summary, error) {
 		return nil, fmt.Errorf("check history: %w", err)
 	}
 
-	res := r.player.results()
+	res := r.results()
 	if r.cfg.LoadKnown != nil {
 		if err := r.cfg.LoadKnown(&res.loaded.Config); err != nil {
 			return nil, fmt.Errorf("load known failures: %w", err)
@@ -222,15 +211,15 @@ func (r *Prepared) check() error {
 		vd.merge(result)
 		vd.endHistoryCheck(result)
 	}
-	r.player.checkStopped()
+	r.checkStopped()
 	if vd.monitor != nil {
 		vd.merge(vd.monitor.Result())
 	}
 	if hadClients && !r.record.checksSetup() { // that check leaves outages to the runs
-		vd.checkStrength(r.record, r.player.stoppedEarly)
+		vd.checkStrength(r.record, r.stoppedEarly)
 	}
 	if hadClients && !vd.panicked && !r.record.checksSetup() {
-		r.player.judge.conclude(!r.player.stoppedEarly)
+		r.judge.conclude(!r.stoppedEarly)
 	}
 	vd.requireChecks()
 	return nil
@@ -238,7 +227,7 @@ func (r *Prepared) check() error {
 
 // Summary returns the outcome of the run so far. Before Finish, the verdict omits the history and
 // the Monitor.
-func (r *Prepared) Summary() *runs.Summary { return r.player.results().summary() }
+func (r *Prepared) Summary() *runs.Summary { return r.results().summary() }
 
 // results returns the writer of the run's results.
 func (p *player) results() *results {
@@ -268,6 +257,6 @@ func (r *Prepared) Close() error {
 		// A world that panicked in the middle of an event may panic again.
 		defer func() { _ = recover() }()
 	}
-	r.player.journal.close()
+	r.journal.close()
 	return errors.Join(r.stopSystem(), r.env.close())
 }

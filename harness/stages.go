@@ -14,62 +14,38 @@ const (
 	noStage = ""
 )
 
-// stageStart holds the readings of the run's counters at the start of a stage.
-type stageStart struct {
-	// name and step are those of the Stage.
-	name string
-	step int
-	// virtualS, events and wallS count from the start of the run.
-	virtualS float64
-	events   uint64
-	wallS    float64
-}
-
 // stageLog records the stages of a run.
 type stageLog struct {
 	env *environment
 	// began is the real time at which the run began.
 	began time.Time
-	// starts lists the stages that have begun.
-	starts []stageStart
+	// begun lists the stages that have begun. Their Events and WallS are the readings at their start.
+	begun []runs.Stage
 }
 
 // begin ends the current stage, and begins the next. step is Stage.Step.
-func (l *stageLog) begin(name string, step int) {
-	start := l.readCounters()
-	start.name = name
-	start.step = step
-	l.starts = append(l.starts, start)
-}
+func (l *stageLog) begin(name string, step int) { l.begun = append(l.begun, l.startNow(name, step)) }
 
 // end ends the last stage, so that it does not include the report.
 func (l *stageLog) end() { l.begin(noStage, 0 /* step */) }
 
-// readCounters returns the start of an unnamed stage that begins now.
-func (l *stageLog) readCounters() stageStart {
-	now := stageStart{virtualS: l.env.Now().Seconds(), wallS: sinceWall(l.began).Seconds()}
+// startNow returns an element of begun with the current readings of the run's counters.
+func (l *stageLog) startNow(name string, step int) runs.Stage {
+	s := runs.Stage{Name: name, Step: step, StartS: l.env.Now().Seconds(), WallS: sinceWall(l.began).Seconds()}
 	if l.env.sim != nil {
-		now.events = l.env.sim.Events()
+		s.Events = l.env.sim.Events()
 	}
-	return now
+	return s
 }
 
 // list returns the stages so far. One that is still in progress ends now.
 func (l *stageLog) list() (all []runs.Stage) {
-	starts := append(slices.Clip(l.starts), l.readCounters())
-	for i, start := range l.starts {
-		if start.name == noStage {
-			continue
+	starts := append(slices.Clip(l.begun), l.startNow(noStage, 0 /* step */))
+	for i, s := range l.begun {
+		if next := starts[i+1]; s.Name != noStage {
+			s.EndS, s.Events, s.WallS = next.StartS, next.Events-s.Events, next.WallS-s.WallS
+			all = append(all, s)
 		}
-		end := starts[i+1]
-		all = append(all, runs.Stage{
-			Name:   start.name,
-			Step:   start.step,
-			StartS: start.virtualS,
-			EndS:   end.virtualS,
-			Events: end.events - start.events,
-			WallS:  end.wallS - start.wallS,
-		})
 	}
 	return all
 }

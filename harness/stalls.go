@@ -31,11 +31,9 @@ const (
 	overloadMin = 10
 )
 
-// stall is a period in which the machine did not run the harness, or was overloaded.
-type stall struct{ from, to world.Time }
-
-// stallMeter measures stalls. Its goroutine calls no tested code, and does not take the scheduler's lock,
-// which such code may hold. It is safe for concurrent use.
+// stallMeter measures stalls: the periods in which the machine did not run the harness, or was overloaded.
+// Its goroutine calls no tested code, and does not take the scheduler's lock, which such code may hold.
+// It is safe for concurrent use.
 type stallMeter struct {
 	now func() world.Time
 	// load returns the number of runnable threads per processor.
@@ -49,19 +47,13 @@ type stallMeter struct {
 	sampledAt     world.Time
 	wasOverloaded bool
 	// stalls is ordered by the ends of the stalls, which may overlap.
-	stalls []stall
-}
-
-// processRunner is implemented by a System whose nodes may be processes of this machine.
-type processRunner interface {
-	// RunsProcesses reports whether they are. Only then does the machine's load excuse them.
-	RunsProcesses() bool
+	stalls []period
 }
 
 // measureStalls starts the environment's stallMeter, which runs until the environment is closed.
-func (e *environment) measureStalls(system System) {
+func (e *environment) measureStalls() {
 	meter := &stallMeter{now: e.Now, load: func() int { return 0 }, last: e.Now()}
-	if runner, ok := system.(processRunner); ok && runner.RunsProcesses() {
+	if e.testbed.RunsProcesses {
 		meter.load = machineLoad
 	}
 	e.stallMeter = meter
@@ -80,7 +72,7 @@ func (m *stallMeter) tick() {
 	defer m.mu.Unlock()
 	now := m.now()
 	if now.Sub(m.last) >= stallMin {
-		m.stalls = append(m.stalls, stall{from: m.last, to: now})
+		m.stalls = append(m.stalls, period{from: m.last, to: now})
 	}
 	m.last = now
 
@@ -89,13 +81,13 @@ func (m *stallMeter) tick() {
 	}
 	isOverloaded := m.load() >= overloadMin
 	if isOverloaded && m.wasOverloaded {
-		m.stalls = append(m.stalls, stall{from: m.sampledAt, to: now})
+		m.stalls = append(m.stalls, period{from: m.sampledAt, to: now})
 	}
 	m.sampledAt, m.wasOverloaded = now, isOverloaded
 }
 
 // list returns the stalls so far. m may be nil.
-func (m *stallMeter) list() []stall {
+func (m *stallMeter) list() []period {
 	if m == nil {
 		return nil
 	}

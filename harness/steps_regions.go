@@ -126,23 +126,19 @@ func (h *Handle) RegionSteps() Steps {
 	t := h.player.env.target
 	stores := cmp.Or(len(target.NodesOf(t, target.RoleStore)), 1)
 	opts := fault.OptionsFor(t)
-	type generator func(nemesis.Step, nemesis.Selection, int, fault.Options) nemesis.Schedule
-	kind := func(k StepKind, perRun float64, generate generator) StepKind {
-		k.PerRun = perRun
-		if generate != nil {
-			k.Schedule = func(step nemesis.Step, selection nemesis.Selection) nemesis.Schedule {
-				return generate(step, selection, stores, opts)
-			}
-		}
+	race, handover, contention := RaceStep, HandoverStep, ContentionStep
+	race.PerRun, handover.PerRun, contention.PerRun = 1, 0.5, 1
+	race.Schedule = func(step nemesis.Step, selection nemesis.Selection) nemesis.Schedule {
+		return GenerateRace(step, selection, stores, opts)
+	}
+	handover.Schedule = func(step nemesis.Step, selection nemesis.Selection) nemesis.Schedule {
+		return GenerateHandover(step, selection, stores, opts)
+	}
+	steps := Steps{race, handover, contention, h.InterruptionsKind(1)}
+	for i, k := range steps {
 		if usable, _ := nemesis.Selection(k.Needs).Available(stores, opts); len(k.Needs) > 0 && len(usable) == 0 {
-			k.Unavailable = "it needs one of the faults " + strings.Join(k.Needs, ", ")
+			steps[i].Unavailable = "it needs one of the faults " + strings.Join(k.Needs, ", ")
 		}
-		return k
 	}
-	return Steps{
-		kind(RaceStep, 1, GenerateRace),
-		kind(HandoverStep, 0.5, GenerateHandover),
-		kind(ContentionStep, 1, nil),
-		kind(h.InterruptionsKind(1), 1, nil),
-	}
+	return steps
 }

@@ -146,7 +146,7 @@ func TestCheckOfTheSetupReplacesTheWorkload(t *testing.T) {
 	s, err := runSteps("none", "then setup")
 	require.NoError(t, err)
 	require.Equal(t, []string{known.KindInvalidSetup + ": no response"}, s.Reasons)
-	require.Zero(t, s.Ops.All())
+	require.Zero(t, s.Ops.Total())
 
 	_, err = runSteps("none", "during calls\nthen setup")
 	require.ErrorContains(t, err, "remove all other lines")

@@ -39,6 +39,9 @@ type Testbed struct {
 	// OnActivity is nil, except in the replay of a simulated failure. A node may call it whenever it
 	// does something, so that the report can name the code that has caused the failure.
 	OnActivity func(Activity)
+	// RunsProcesses is for System.Start to set if the nodes are processes of this machine. Only then does
+	// the machine's load excuse them.
+	RunsProcesses bool
 
 	// now reads the run's clock.
 	now func() world.Time

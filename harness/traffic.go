@@ -2,7 +2,6 @@ package harness
 
 import (
 	"ordeal/checker"
-	"ordeal/harness/runs"
 	"ordeal/workloads"
 )
 
@@ -51,9 +50,9 @@ func (rec *record) setPhase(p workloads.Phase) {
 }
 
 // counts returns the number of operations by outcome. It is zero until the histories are checked.
-func (rec *record) counts() (all runs.Ops) {
+func (rec *record) counts() (all checker.Counts) {
 	for _, t := range rec.traffic {
-		all.OK += t.counts.Ok
+		all.Ok += t.counts.Ok
 		all.Failed += t.counts.Failed
 		all.Unknown += t.counts.Unknown
 	}

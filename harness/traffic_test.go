@@ -108,5 +108,5 @@ func TestFinalReadsBackOff(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.Equal(t, availability.Majority.Title, r.Kind)
-	require.Less(t, r.Ops.All()-before, 100)
+	require.Less(t, r.Ops.Total()-before, 100)
 }

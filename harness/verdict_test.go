@@ -297,8 +297,8 @@ func TestResultsThatFailARun(t *testing.T) {
 
 // stagesOf returns the names of the stages that have begun.
 func stagesOf(p *player) (names []string) {
-	for _, start := range p.record.stages.starts {
-		names = append(names, start.name)
+	for _, stage := range p.record.stages.begun {
+		names = append(names, stage.Name)
 	}
 	return names
 }

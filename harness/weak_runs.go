@@ -32,7 +32,7 @@ func (vd *verdict) checkStrength(rec *record, stoppedEarly bool) {
 	if rec.cfg.Script != nil && vd.worst == checker.FAIL {
 		return // a shrunk run has few operations and faults on purpose
 	}
-	if rec.counts().OK == 0 && rec.cfg.Script == nil {
+	if rec.counts().Ok == 0 && rec.cfg.Script == nil {
 		vd.markInconclusive(known.KindNoOperations, nil)
 	}
 	for _, t := range rec.traffic {
@@ -51,7 +51,7 @@ func (vd *verdict) checkProgress(rec *record, t *traffic) {
 	if t.history == nil {
 		return
 	}
-	if rec.counts().OK > 0 && rec.hadNoFaults() {
+	if rec.counts().Ok > 0 && rec.hadNoFaults() {
 		if err := neverSucceeded(t.history); err != nil {
 			vd.markInconclusive(known.KindInvalidSetup, err)
 		}
@@ -60,7 +60,7 @@ func (vd *verdict) checkProgress(rec *record, t *traffic) {
 		vd.markInconclusive(known.KindInvalidSetup, fmt.Errorf("workload %s: %w; implement workloads.Partial, "+
 			"so that -workload=all omits it", t.Load.Name, workloads.ErrNoUpdates))
 	}
-	if rec.counts().OK > 0 && t.history.Count().Ok == 0 && rec.cfg.Script == nil {
+	if rec.counts().Ok > 0 && t.history.Count().Ok == 0 && rec.cfg.Script == nil {
 		vd.markInconclusive(known.KindNoOperations, fmt.Errorf("workload %s", t.Load.Name))
 	}
 }

@@ -37,7 +37,7 @@ func TestObjects(t *testing.T) {
 			c.Nemesis = store.Nemesis
 			c.Seed = store.Seed
 			c.Out = t.TempDir()
-			require.NotZero(t, runOne(t, store.Searcher, c).Ops.OK)
+			require.NotZero(t, runOne(t, store.Searcher, c).Ops.Ok)
 		})
 	}
 }

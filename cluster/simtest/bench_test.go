@@ -47,7 +47,7 @@ func BenchmarkLoad(b *testing.B) {
 		r.Close()
 		require.NoError(b, err)
 		require.Equal(b, checker.OK, s.Verdict, "%v", s.Reasons)
-		ops += s.Ops.All()
+		ops += s.Ops.Total()
 		virtual += s.VirtualS
 	}
 	b.ReportMetric(float64(ops)/b.Elapsed().Seconds(), "ops/s")

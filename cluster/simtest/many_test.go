@@ -72,11 +72,11 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 	r.Play()
 	s, err := r.Finish()
 	require.NoError(t, err)
-	t.Logf("%d ok, %d failed, %d unknown, %d faults, %.1f virtual s in %.2f s, hibernating: %+v", s.Ops.OK,
+	t.Logf("%d ok, %d failed, %d unknown, %d faults, %.1f virtual s in %.2f s, hibernating: %+v", s.Ops.Ok,
 		s.Ops.Failed, s.Ops.Unknown,
 		len(s.Faults), s.VirtualS, s.WallS, r.Hibernation.Samples)
 	require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
-	require.Positive(t, s.Ops.OK)
+	require.Positive(t, s.Ops.Ok)
 	require.Len(t, r.Hibernation.Samples, 3)
 	for _, rest := range r.Hibernation.Samples {
 		require.InDelta(t, regions*cfg.Replicas, rest.Peers, float64(regions), "%s: faults add and remove some peers",

@@ -21,7 +21,7 @@ import (
 // attemptsOf returns n attempts that have had a successful operation, which the case of newTestVerification needs.
 func attemptsOf(n int, verdict checker.Verdict, kind string) []*runs.Summary {
 	s := &runs.Summary{Verdict: verdict, Kind: kind, ProcessorS: 1}
-	s.Ops.OK = 1
+	s.Ops.Ok = 1
 	return slices.Repeat([]*runs.Summary{s}, n)
 }
 

@@ -132,7 +132,7 @@ const anySuccess = "a successful operation"
 // operation has succeeded. The names are sorted, and do not say when something has happened.
 func Happenings(s *runs.Summary) (names []string) {
 	inTime := func(seconds float64) bool { return s.Times.Failure == 0 || seconds <= s.Times.Failure.Seconds() }
-	if s.Ops.OK > 0 {
+	if s.Ops.Ok > 0 {
 		names = append(names, anySuccess)
 	}
 	for _, f := range s.Faults {

@@ -52,10 +52,10 @@ func newFixture(t testing.TB, kinds map[uint64]string) *fixture {
 // Run fakes a run, which fails if f.kinds lists its seed. Higher seeds report shorter durations.
 func (f *fixture) Run(_ context.Context, c runs.Config) (*runs.Summary, error) {
 	sum := &runs.Summary{
-		Verdict:       checker.OK,
-		TraceHash:     "c0ffee",
-		WallS:         1000 / float64(c.Seed),
-		SystemResults: runs.SystemResults{Reached: map[string]uint64{"split": 2, "merging": 0}},
+		Verdict:   checker.OK,
+		TraceHash: "c0ffee",
+		WallS:     1000 / float64(c.Seed),
+		Reached:   map[string]uint64{"split": 2, "merging": 0},
 	}
 	if kind := f.kinds[c.Seed]; kind != "" {
 		sum.Verdict = checker.FAIL

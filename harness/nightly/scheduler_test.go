@@ -215,7 +215,7 @@ func TestBaselineAfterFailedCheckCountsOncePerNight(t *testing.T) {
 		d.Baseline = time.Second
 	}
 	s.hook = func(_ runs.Config, sum *runs.Summary) error {
-		sum.Ops.OK = 100
+		sum.Ops.Ok = 100
 		return nil
 	}
 	s.main(cli.ExitFail, "-seeds=5")

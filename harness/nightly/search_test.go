@@ -187,7 +187,7 @@ func TestSearchContinuesAfterCheckFailsUnderFaults(t *testing.T) {
 	s := newFixture(t, map[uint64]string{100: "stale read"})
 	s.prepare = checkSetup
 	s.hook = func(_ runs.Config, sum *runs.Summary) error {
-		sum.Ops.OK = 100
+		sum.Ops.Ok = 100
 		sum.Faults = []world.FaultRecord{{Kind: "kill", TookEffect: true}}
 		return nil
 	}

@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"bytes"
 	"compress/gzip"
 	"errors"
 	"fmt"
@@ -55,20 +56,15 @@ func OpenRunFile(dir fs.FS, name string) (io.ReadCloser, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return f, err
 	}
-	if f, err = dir.Open(name + CompressedSuffix); err != nil {
+	compressed, err := fs.ReadFile(dir, name+CompressedSuffix)
+	if err != nil {
 		return nil, err
 	}
-	zip, err := gzip.NewReader(f)
+	zip, err := gzip.NewReader(bytes.NewReader(compressed))
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("decompress %s: %w", name, err), f.Close())
+		return nil, fmt.Errorf("decompress %s: %w", name, err)
 	}
-	return decompressedFile{Reader: zip, Closer: f}, nil
-}
-
-// decompressedFile reads from a decompressor, and closes the file below it.
-type decompressedFile struct {
-	io.Reader
-	io.Closer
+	return zip, nil
 }
 
 // readLog returns the text of a log. A compressed log lacks its end if its process has died, which

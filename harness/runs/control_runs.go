@@ -43,7 +43,7 @@ var (
 // the final summary. A failure becomes new if it recurs in one of them, or if that has no result. Run
 // calls Confirm if Config.ConfirmExcuses is set.
 func (r Runner) Confirm(ctx context.Context, s *Summary) (*Summary, error) {
-	controls := &controlRuns{runner: r, results: map[controlChange]controlResult{}}
+	controls := &controlRuns{runner: r, results: map[controlChange]func() (*Summary, error){}}
 	var refuted, unconfirmed []string
 	for _, f := range s.Failures {
 		switch err := controls.confirm(ctx, s, f); {
@@ -97,20 +97,15 @@ func (r Runner) reclassify(ctx context.Context, s *Summary, refuted []string) (*
 
 // controlRuns performs the control runs of one run, each at most once.
 type controlRuns struct {
-	runner  Runner
-	results map[controlChange]controlResult
+	runner Runner
+	// results returns the results of the earlier calls of runControl.
+	results map[controlChange]func() (*Summary, error)
 	// due is added to the summary of the run.
 	due []checker.DueCheck
 }
 
 // controlChange distinguishes the control runs of one run.
 type controlChange struct{ prevention, schedule string }
-
-// controlResult holds the results of runControl.
-type controlResult struct {
-	summary *Summary
-	err     error
-}
 
 // confirm returns nil if the failure f of the run s keeps its excuse. It returns errRecurred if f also
 // occurs without the conditions that excuse it, and has no explanation then. Any other error is the
@@ -184,12 +179,11 @@ func (cr *controlRuns) perform(ctx context.Context, s *Summary, flag string, o n
 		c = c.WithSchedule(o.Remainder().String())
 	}
 	change := controlChange{prevention: c.Prevention, schedule: c.Schedule}
-	result, isDone := cr.results[change]
-	if !isDone {
-		result.summary, result.err = cr.runner.runControl(ctx, c)
-		cr.results[change] = result
+	if cr.results[change] == nil {
+		control, err := cr.runner.runControl(ctx, c)
+		cr.results[change] = func() (*Summary, error) { return control, err }
 	}
-	return result.summary, result.err
+	return cr.results[change]()
 }
 
 // record adds the result of a control run for one failure. If several failures share that run, its check

@@ -15,27 +15,18 @@ import (
 // Every search begins with the same seed, and so uses the same directories. After an edit, the seed
 // no longer reproduces a failure, and only its directory can tell whether it is fixed.
 
-// earlierFailure is a run that was moved out of the way of another one.
-type earlierFailure struct {
-	// dir is its new directory, or "" if there was no such run.
-	dir string
-	// summary is nil if it cannot be read.
-	summary *Summary
-}
-
-// moveFailureAside renames dir if it holds a run that must be kept. The new name has the first unused
-// suffix of the form "-failed-1".
-func moveFailureAside(dir string) (earlierFailure, error) {
+// moveFailureAside renames dir if it holds a run that must be kept, and returns the new name or "". That
+// name has the first unused suffix of the form "-failed-1".
+func moveFailureAside(dir string) (aside string, _ error) {
 	s, err := ReadSummary(dir)
 	if !exists(filepath.Join(dir, SummaryFile)) || (err == nil && !mustKeep(dir, s)) {
-		return earlierFailure{}, nil
+		return "", nil
 	}
-	aside := earlierFailure{summary: s}
-	for n := 1; aside.dir == "" || exists(aside.dir); n++ {
-		aside.dir = fmt.Sprintf("%s-failed-%d", filepath.Clean(dir), n)
+	for n := 1; aside == "" || exists(aside); n++ {
+		aside = fmt.Sprintf("%s-failed-%d", filepath.Clean(dir), n)
 	}
-	if err := os.Rename(dir, aside.dir); err != nil {
-		return earlierFailure{}, Usagef("cannot keep the earlier failure: %v; choose another -out", err)
+	if err := os.Rename(dir, aside); err != nil {
+		return "", Usagef("cannot keep the earlier failure: %v; choose another -out", err)
 	}
 	return aside, nil
 }
@@ -56,26 +47,26 @@ func mustKeep(dir string, s *Summary) bool {
 	return err != nil || original.Kind != s.Kind || original.Schedule != s.Schedule
 }
 
-// settle concludes the move, once the run s has taken the place of the earlier one. If s repeats that
-// failure, it inherits the files that it lacks, such as the case. s may be nil.
-func (r Runner) settle(earlier earlierFailure, s *Summary) error {
-	old := earlier.summary
-	if earlier.dir == "" {
+// settle concludes moveFailureAside, once the run s has taken the place of the earlier one. If s repeats
+// that failure, it inherits the files that it lacks, such as the case. s may be nil.
+func (r Runner) settle(aside string, s *Summary) error {
+	if aside == "" {
 		return nil
 	}
+	old, _ := ReadSummary(aside) // nil if it cannot be read
 	isRepeated := old != nil && s != nil && s.RunDir != "" && s.HasNewFailure() && !old.Edited &&
 		s.TraceHash != "" && s.TraceHash == old.TraceHash && s.Kind == old.Kind
 	if isRepeated {
-		return inheritFiles(earlier.dir, s.RunDir)
+		return inheritFiles(aside, s.RunDir)
 	}
 	if r.OnMoved != nil {
-		r.OnMoved(earlier.dir)
+		r.OnMoved(aside)
 	}
 	if old == nil || old.Edited {
 		return nil // writing its summary would lose something
 	}
-	old.RunDir = earlier.dir
-	return r.MoveRun(old, earlier.dir)
+	old.RunDir = aside
+	return r.MoveRun(old, aside)
 }
 
 // inheritFiles moves the entries of the run in from to another run, and removes those that this has

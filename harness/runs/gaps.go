@@ -79,7 +79,7 @@ func (c Config) DescribeGaps(gaps []Gap) string {
 }
 
 // ImpossibleFaults returns a gap for each fault that c.Nemesis names and the system lacks, given the
-// reasons of Support.Unavailable. The default selection names none.
+// reasons of Summary.Unavailable. The default selection names none.
 func (c Config) ImpossibleFaults(unavailable []string) []Gap {
 	if c.Nemesis == DefaultNemesis {
 		return nil

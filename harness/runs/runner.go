@@ -67,12 +67,12 @@ func (r Runner) Run(ctx context.Context, c Config) (s *Summary, err error) {
 		} else if errors.Is(err, dirlock.ErrInUse) { // the earlier run is being replayed
 			return nil, Usagef("%w; wait for it, or choose another -out", err)
 		}
-		earlier, moveErr := moveFailureAside(c.Out)
+		aside, moveErr := moveFailureAside(c.Out)
 		if moveErr != nil {
 			return nil, moveErr
 		}
 		defer func() {
-			if settleErr := r.settle(earlier, s); err == nil {
+			if settleErr := r.settle(aside, s); err == nil {
 				err = settleErr
 			}
 		}()

@@ -20,20 +20,6 @@ import (
 	"ordeal/world"
 )
 
-// Ops counts client operations by outcome.
-type Ops struct {
-	// OK counts the operations that succeeded.
-	OK int `json:"ok"`
-	// Failed counts the operations that certainly had no effect.
-	Failed int `json:"failed"`
-	// Unknown counts the operations that may or may not have taken effect, such as those that timed
-	// out.
-	Unknown int `json:"unknown"`
-}
-
-// All returns the total number of operations.
-func (o Ops) All() int { return o.OK + o.Failed + o.Unknown }
-
 // Summary is the outcome of a run of any system. It is written to the run's directory as
 // summary.json. Runner.Record masks the secrets in it, except in the fields from which other runs
 // are derived; see MarshalJSON for those.
@@ -99,7 +85,7 @@ type Summary struct {
 	// Times dates the fault phase and the failure.
 	Times Times `json:"times,omitzero"`
 	// Ops counts the operations of all clients.
-	Ops Ops `json:"ops"`
+	Ops checker.Counts `json:"ops"`
 	// Successes counts the successful operations of each kind that the clients have sent.
 	Successes map[checker.OpKind]int `json:"successes,omitempty"`
 	// Faults records all that the run has done to the system, in the order of the starts. It
@@ -171,12 +157,9 @@ type Summary struct {
 	Script *workloads.Script `json:"-"`
 
 	UnderLoad
-	Support
-	SystemResults
-}
 
-// Support describes which of the requested faults and workloads a system supports.
-type Support struct {
+	// The following fields describe which of the requested faults and workloads the system supports.
+
 	// Available holds the requested faults that the system supports, unless the plan was given.
 	Available nemesis.Selection `json:"available,omitempty"`
 	// Unavailable has the reason for each requested family or variant that the system does not
@@ -186,19 +169,9 @@ type Support struct {
 	Supported []string `json:"supported_workloads,omitempty"`
 	// Usages describes all forms of faults for this system, if Config.ListUsages is set.
 	Usages []generate.Usage `json:"usages,omitempty"`
-}
 
-// CheckedHistory is the result of checking the history of one workload.
-type CheckedHistory struct {
-	// Guarantee is "linearizable", an isolation level, a phrase such as "at read level monotonic",
-	// or "valid" for the model of another object, such as a queue.
-	Guarantee string `json:"guarantee"`
-	// Holds is set if the history satisfies the guarantee.
-	Holds bool `json:"holds"`
-}
+	// The remaining fields hold the results that a harness.Reporter adds.
 
-// SystemResults holds the results that a harness.Reporter adds to a summary.
-type SystemResults struct {
 	// Settings holds the values that the seed has chosen for the settings of a server, by name.
 	Settings map[string]string `json:"settings,omitempty" secret:"-"`
 	// Conditions describes the system's settings that disturb it as faults do, but are not part of
@@ -210,6 +183,15 @@ type SystemResults struct {
 	Counts map[string]uint64 `json:"counts,omitempty"`
 	// Details holds anything else that the system reports, in a format of its own. It may be nil.
 	Details json.RawMessage `json:"details"`
+}
+
+// CheckedHistory is the result of checking the history of one workload.
+type CheckedHistory struct {
+	// Guarantee is "linearizable", an isolation level, a phrase such as "at read level monotonic",
+	// or "valid" for the model of another object, such as a queue.
+	Guarantee string `json:"guarantee"`
+	// Holds is set if the history satisfies the guarantee.
+	Holds bool `json:"holds"`
 }
 
 // Cause returns the failure under which a search counts the run; see known.Failures.Cause. It is

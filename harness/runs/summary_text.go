@@ -37,9 +37,9 @@ func (s *Summary) Reason() string {
 // String describes the run in one line.
 func (s *Summary) String() string {
 	text := fmt.Sprintf("%s: %s", s.Title(), s.Outcome())
-	if s.Ops.All() > 0 || s.Attempted() > 0 {
+	if s.Ops.Total() > 0 || s.Attempted() > 0 {
 		text += fmt.Sprintf(", %d operations (%d unknown), %d of %d faults took effect",
-			s.Ops.All(), s.Ops.Unknown, s.TookEffect(), s.Attempted())
+			s.Ops.Total(), s.Ops.Unknown, s.TookEffect(), s.Attempted())
 	} else if s.Kind != "" {
 		text += " (" + s.Kind + ")"
 	}

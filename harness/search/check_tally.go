@@ -34,7 +34,7 @@ func checksOf(s *runs.Summary) checkTally {
 		Invariants: map[string]int{},
 		Common:     map[string]int{},
 	}
-	if s.Ops.All() > 0 {
+	if s.Ops.Total() > 0 {
 		c.Runs = 1
 	}
 	for _, h := range s.Histories {

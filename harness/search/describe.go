@@ -27,7 +27,7 @@ func (t *Tally) Describe() []string {
 		return nil
 	}
 	lines := []string{t.describeSubject(names)}
-	if t.Ops.All() > 0 || slices.ContainsFunc(names, hasClients) {
+	if t.Ops.Total() > 0 || slices.ContainsFunc(names, hasClients) {
 		lines = append(lines, t.describeOperations(), t.describeFaults())
 		if changes := t.ChangeCounts(); len(changes) > 0 {
 			lines = append(lines, "changes under load: "+xslices.Join(changes, ", ", report.Count.String))
@@ -69,8 +69,8 @@ func (t *Tally) describeSubject(names []string) string {
 // describeOperations returns the line with the outcomes of the clients' operations.
 func (t *Tally) describeOperations() string {
 	line := fmt.Sprintf("operations: %d ok, %d without effect, %d with unknown outcome",
-		t.Ops.OK, t.Ops.Failed, t.Ops.Unknown)
-	if len(t.Overlaps) > 0 && t.Ops.OK > 0 && t.Ops.OK < t.Ops.All() {
+		t.Ops.Ok, t.Ops.Failed, t.Ops.Unknown)
+	if len(t.Overlaps) > 0 && t.Ops.Ok > 0 && t.Ops.Ok < t.Ops.Total() {
 		line += " (normal under faults)"
 	}
 	return line

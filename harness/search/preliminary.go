@@ -20,13 +20,13 @@ func (sr *Searcher) FailedEndsSearch() bool {
 	if sr.Failed == nil {
 		return false
 	}
-	return !sr.Unattended || sr.UntilFail || sr.Failed.Ops.OK == 0 || sr.Failed.Attempted() == 0
+	return !sr.Unattended || sr.UntilFail || sr.Failed.Ops.Ok == 0 || sr.Failed.Attempted() == 0
 }
 
 // clearestFailure returns Failed or, if that has a wrong result without any fault, a run of Baseline that
 // fails too. Such a run has calls that can be shrunk, and enough load to tell a fix from a higher threshold.
 func (s *search) clearestFailure(ctx context.Context) *runs.Summary {
-	if s.Baseline == 0 || s.Failed.Ops.OK == 0 || s.Failed.Attempted() > 0 || s.Failed.Stack != "" {
+	if s.Baseline == 0 || s.Failed.Ops.Ok == 0 || s.Failed.Attempted() > 0 || s.Failed.Stack != "" {
 		return s.Failed
 	}
 	c := baselineFor(s.Searcher, s.Failed.Workload)
@@ -97,7 +97,7 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 
 // isUnimplemented reports whether a run without faults suggests that the server lacks the calls of its workload.
 func isUnimplemented(sum *runs.Summary) bool {
-	return sum.Kind == known.KindInvalidSetup || (sum.Verdict != checker.OK && sum.Ops.OK == 0 && sum.Stack == "")
+	return sum.Kind == known.KindInvalidSetup || (sum.Verdict != checker.OK && sum.Ops.Ok == 0 && sum.Stack == "")
 }
 
 // omitWorkload removes the workload of a run from the search, which leaves a gap.

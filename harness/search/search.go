@@ -125,7 +125,7 @@ func (s *search) run(ctx context.Context) error {
 				s.verdicts.Count()+1, p.VirtualS, p.Ops, p.Faults, p.Fault))
 		}
 	}
-	if s.Failed != nil && s.Failed.Ops.OK > 0 { // without a working setup, nothing can be compared
+	if s.Failed != nil && s.Failed.Ops.Ok > 0 { // without a working setup, nothing can be compared
 		s.compareWithBase(ctx, s.Failed)
 	}
 	if s.Failed != nil && s.Failed.HasNewFailure() {

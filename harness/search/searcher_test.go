@@ -53,13 +53,13 @@ type fakeExecutor func(context.Context, runs.Config, *runs.Summary) error
 // Run returns the summary of a passing run, after f has modified it.
 func (f fakeExecutor) Run(ctx context.Context, c runs.Config) (*runs.Summary, error) {
 	s := &runs.Summary{
-		Verdict: checker.OK, TraceHash: "c0ffee", VirtualS: 20, Ops: runs.Ops{OK: 7, Failed: 2, Unknown: 1},
+		Verdict: checker.OK, TraceHash: "c0ffee", VirtualS: 20, Ops: checker.Counts{Ok: 7, Failed: 2, Unknown: 1},
 		UnderLoad: runs.UnderLoad{
 			Changes:  map[world.ChangeKind]int{world.LeaderTransfer: 3, world.RegionSplit: 0},
 			Overlaps: map[string]runs.Overlap{runs.AnyFamily: {Faults: 4}, "crash": {Faults: 3}, "disk": {Faults: 1}},
 		},
-		Histories:     []runs.CheckedHistory{{Guarantee: "linearizable", Holds: true}},
-		SystemResults: runs.SystemResults{Reached: map[string]uint64{"split": 2, "merging": 0}},
+		Histories: []runs.CheckedHistory{{Guarantee: "linearizable", Holds: true}},
+		Reached:   map[string]uint64{"split": 2, "merging": 0},
 		Faults: []world.FaultRecord{
 			{Kind: "split", Skipped: "too little data"},
 			{Kind: "kill", Fault: "kill all", TookEffect: true, Evidence: strings.Repeat("cut ", 50)},

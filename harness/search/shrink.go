@@ -114,7 +114,7 @@ func (sr *Searcher) shrinkAndDescribe(
 		fmt.Fprintf(w, "shrinking failed: %v\n", err)
 	case small == s:
 		fmt.Fprintf(w, "found no smaller run with the same failure in %s\n", phrase.Plural(effort.Attempts, "attempt"))
-	case small.Ops.All() == s.Ops.All() && len(small.Faults) == len(s.Faults):
+	case small.Ops.Total() == s.Ops.Total() && len(small.Faults) == len(s.Faults):
 		fmt.Fprintf(w, "shrinking simplified the run, which still has %s\n", shrink.Size(small))
 	default:
 		fmt.Fprintf(w, "shrunk to %s, from %s\n", shrink.Size(small), shrink.Size(s))

@@ -52,7 +52,7 @@ func TestShrink(t *testing.T) {
 			require.Equal(t, checker.FAIL, found.Verdict)
 			require.Equal(t, large.Schedule == dataLoss, len(found.Faults) > 0, "only the data loss requires a fault")
 			require.LessOrEqual(t, len(found.Faults), 3)
-			require.Less(t, found.Ops.All(), 10)
+			require.Less(t, found.Ops.Total(), 10)
 			require.Equal(t, r.MainFailure().Symptom, found.MainFailure().Symptom)
 			issue, err := os.ReadFile(filepath.Join(large.Out, runs.IssueFile))
 			require.NoError(t, err)

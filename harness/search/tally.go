@@ -39,7 +39,7 @@ type Tally struct {
 	// Checked counts what the runs have checked.
 	Checked checkTally `json:"checked,omitzero"`
 	// Ops is the sum of Summary.Ops.
-	Ops runs.Ops `json:"ops"`
+	Ops checker.Counts `json:"ops"`
 	// VirtualS is the total duration of the runs on their own clocks, in seconds.
 	VirtualS float64 `json:"virtual_s"`
 	// Faults are counted by family.
@@ -156,7 +156,7 @@ func (t *Tally) Merge(o Tally) {
 	t.UnderLoad.Add(o.UnderLoad)
 	t.Excused = addCounts(t.Excused, o.Excused)
 	t.Outage = t.Outage.longer(o.Outage)
-	t.Ops.OK += o.Ops.OK
+	t.Ops.Ok += o.Ops.Ok
 	t.Ops.Failed += o.Ops.Failed
 	t.Ops.Unknown += o.Ops.Unknown
 	t.VirtualS += o.VirtualS

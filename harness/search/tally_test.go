@@ -68,7 +68,7 @@ func TestOnlyExercisedChecksAreListed(t *testing.T) {
 	var tally Tally
 	for _, state := range []checker.CheckState{checker.Passed, checker.NotExercised, checker.Unfinished} {
 		tally.Add(&runs.Summary{
-			Ops: runs.Ops{OK: 1},
+			Ops: checker.Counts{Ok: 1},
 			Due: []checker.DueCheck{{Name: "availability", State: state}, {Name: "final reads", State: checker.Unfinished}},
 			Checks: []checker.CheckCount{
 				{Property: checker.Property{Title: "evaluated"}, Invariant: true, Times: 5},

@@ -39,7 +39,7 @@ func serveRuns(t *testing.T) (server *httptest.Server, dir string) {
 				Verdict:   checker.FAIL,
 				Reasons:   []string{"<b>stale</b>"},
 				Faults:    []world.FaultRecord{{Kind: "kill", Fault: "kill s1", TookEffect: true}},
-				Ops:       runs.Ops{OK: 5},
+				Ops:       checker.Counts{Ok: 5},
 				TraceHash: "1",
 				Revision:  "4e91d27aa0b1",
 				Config:    runs.Config{Options: map[string]string{"bug": "stale-read"}},
@@ -56,7 +56,7 @@ func serveRuns(t *testing.T) (server *httptest.Server, dir string) {
 		},
 		{
 			dir:     "register-7/shrunk",
-			summary: runs.Summary{Workload: "register", Seed: 7, Verdict: checker.FAIL, Ops: runs.Ops{OK: 2}},
+			summary: runs.Summary{Workload: "register", Seed: 7, Verdict: checker.FAIL, Ops: checker.Counts{Ok: 2}},
 		},
 	} {
 		run := filepath.Join(dir, r.dir)

@@ -49,7 +49,7 @@ func opCount(c runs.Config) int { return int(c.Duration.Milliseconds()) * c.Clie
 type fakeRuns func(fakeRun, *runs.Summary) (fails bool, err error)
 
 func (f fakeRuns) Run(_ context.Context, c runs.Config) (*runs.Summary, error) {
-	s := &runs.Summary{Verdict: checker.OK, Kind: "stale read", Ops: runs.Ops{OK: opCount(c)}}
+	s := &runs.Summary{Verdict: checker.OK, Kind: "stale read", Ops: checker.Counts{Ok: opCount(c)}}
 	fails, err := f(parseFakeRun(c), s)
 	if fails {
 		s.Verdict = checker.FAIL
@@ -81,7 +81,7 @@ func fakeFailure(schedule string, d time.Duration) *runs.Summary {
 		Verdict:  checker.FAIL,
 		Kind:     "stale read",
 		Schedule: schedule,
-		Ops:      runs.Ops{OK: opCount(c)},
+		Ops:      checker.Counts{Ok: opCount(c)},
 	}
 	_ = runs.Runner{}.Record(c, s) // completes s as Run does, and cannot fail without a directory
 	return s
@@ -179,7 +179,7 @@ func TestShrinkEndsWithoutOperations(t *testing.T) {
 	s := fakeOptions(nil)
 	s.Runner.Executor = fakeRuns(func(_ fakeRun, sum *runs.Summary) (bool, error) {
 		count++
-		sum.Ops = runs.Ops{}
+		sum.Ops = checker.Counts{}
 		return true, nil
 	})
 	got := mustShrink(t, s, "+0.500s for 1.000s kill all\n", 6*time.Second)
@@ -256,7 +256,7 @@ func shrinkPuts(t *testing.T, anomaly func(c fakeRun, keys []string) string) (be
 			return false, nil
 		}
 		sum.Script = c.Script
-		sum.Ops.OK = len(c.Script.Lines)
+		sum.Ops.Ok = len(c.Script.Lines)
 		found := anomaly(c, keysOf(c))
 		sum.Failures = findingsOf(found)
 		return found != "", nil

@@ -42,7 +42,7 @@ func sizeUntil(s *runs.Summary, end world.Time) (z size) {
 			z.operations++
 		}
 	}
-	operations := s.Ops.All()
+	operations := s.Ops.Total()
 	if s.Script != nil {
 		for _, l := range s.Script.Lines {
 			if s.Script.Origin.Add(l.At) > end {
@@ -89,7 +89,7 @@ func lengthOf(s *runs.Summary) int {
 		return (f.IsFault() || f.Step > 0) && f.Skipped == "" && f.From() <= s.FailureTime()
 	})
 	if s.Script == nil {
-		return length + s.Ops.All()
+		return length + s.Ops.Total()
 	}
 	for _, l := range s.Script.Lines {
 		if l.Result.Involved || (l.Phase != workloads.FinalPhase && s.Script.Origin.Add(l.At) <= s.FailureTime()) {
@@ -105,8 +105,8 @@ func Size(s *runs.Summary) string {
 	isAction := func(f world.FaultRecord) bool {
 		return f.Step > 0 && f.Skipped == "" && !f.WasAttempted() && f.From() <= s.FailureTime()
 	}
-	work := phrase.Plural(s.Ops.All(), "operation")
-	if actions := xslices.Count(s.Faults, isAction); s.Ops.All() == 0 && actions > 0 {
+	work := phrase.Plural(s.Ops.Total(), "operation")
+	if actions := xslices.Count(s.Faults, isAction); s.Ops.Total() == 0 && actions > 0 {
 		work = phrase.Plural(actions, "action") + " of the test"
 	}
 	return work + " and " + phrase.Plural(s.Attempted(), "fault")

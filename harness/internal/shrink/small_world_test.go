@@ -28,7 +28,7 @@ func (failure shardedSystem) Run(ctx context.Context, c runs.Config) (*runs.Summ
 	fails := func(_ fakeRun, step nemesis.Step) bool { return step.Name == "race" && check != "" }
 	s, err := steppingSystem(fails).Run(ctx, c)
 	s.Kind = check
-	s.Ops.OK = opCount(c) / 10
+	s.Ops.Ok = opCount(c) / 10
 	s.Events = uint64(100*run.shards + opCount(c))
 	s.ProcessorS = 0.01
 	return s, err
@@ -123,7 +123,7 @@ func TestFaultsOfStepsJoinTheSchedule(t *testing.T) {
 
 func TestSizeIncludesWhatTheFailureNeedsLater(t *testing.T) {
 	t.Parallel()
-	s := &runs.Summary{VirtualS: 3, Ops: runs.Ops{OK: 30}}
+	s := &runs.Summary{VirtualS: 3, Ops: checker.Counts{Ok: 30}}
 	s.Times.Failure = secondsToTime(1)
 	late := workloads.Line{At: 2 * time.Second, Result: workloads.CallResult{Ops: 25}}
 	s.Script = &workloads.Script{Lines: []workloads.Line{late}}

@@ -71,6 +71,7 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	}
 	*s = *New(s.cfg) // forgets the previous run
 	s.findings.Now = testbed.Now
+	testbed.RunsProcesses = s.RunsProcesses()
 	err := s.Prepare(machines.Run{
 		Seed:            testbed.Seed,
 		Workload:        testbed.Workload.Name,
