@@ -76,25 +76,3 @@ func isCause(i world.Impairment, cause workloads.Cause, client int) bool {
 	}
 	return i.Kind == world.ClientImpaired && i.Halts && i.Client == client
 }
-
-// clientExcuses provides the excuses of one client.
-type clientExcuses struct {
-	record  *record
-	verdict *verdict
-	client  int
-}
-
-// excuse implements workloads.Ctx.Excuse. It names the cause that has exceeded the tolerated size.
-func (e clientExcuses) excuse(
-	what string, since world.Time, tolerated time.Duration, causes ...workloads.Cause,
-) (sum time.Duration, isExcused bool) {
-	for _, cause := range causes {
-		size, isKnown := e.record.sizeOf(cause, e.client, since)
-		sum += size
-		if !isKnown || sum > tolerated {
-			e.verdict.excuse(excuseOf(what, cause), 1)
-			return sum, true
-		}
-	}
-	return sum, false
-}

@@ -74,7 +74,7 @@ const (
 
 // onActivity implements Testbed.OnActivity.
 func (in *actorInspector) onActivity(a Activity) {
-	now := in.world.Now()
+	now := in.env.sim.Now()
 	if !in.KeepsMessagesAt(now) || (a.Request == "" && in.FailedAt.Sub(now) > activitySpan) {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker/report"
 	"ordeal/harness/runs"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -27,7 +28,8 @@ type MessageDescriber interface {
 // actorInspector performs an Inspection in a simulated world of actors.
 type actorInspector struct {
 	*runs.Inspection
-	world     *sim.World
+	env *environment
+	// describer is the system, or the inspector itself if the system is no MessageDescriber.
 	describer MessageDescriber
 	// journeys holds the latest packets, up to twice runs.MessagesMax.
 	journeys []sim.Journey
@@ -41,7 +43,8 @@ type actorInspector struct {
 
 // inspect makes the environment's world perform an inspection of the system.
 func (e *environment) inspect(in *runs.Inspection, system System) {
-	e.inspector = &actorInspector{Inspection: in, world: e.sim, describer: plainDescriber{e}}
+	e.inspector = &actorInspector{Inspection: in, env: e}
+	e.inspector.describer = e.inspector
 	if describer, ok := system.(MessageDescriber); ok {
 		e.inspector.describer = describer
 	}
@@ -54,10 +57,10 @@ func (e *environment) inspect(in *runs.Inspection, system System) {
 
 // Running implements sim.Inspector.
 func (in *actorInspector) Running(node world.NodeID) {
-	if in.Hold == nil || in.world.Now() < in.Hold.At {
+	if in.Hold == nil || in.env.sim.Now() < in.Hold.At {
 		return
 	}
-	sim.Seconds = in.world.Now().Seconds()
+	sim.Seconds = in.env.sim.Now().Seconds()
 	sim.Node, _ = in.describer.NodeName(node)
 	if in.held {
 		return
@@ -139,25 +142,20 @@ func (in *actorInspector) withJourney(m report.Message, j sim.Journey) report.Me
 	return m
 }
 
-// plainDescriber is the MessageDescriber of a system that has none of its own.
-type plainDescriber struct{ env *environment }
-
-func (d plainDescriber) NodeName(id world.NodeID) (name string, isServer bool) {
-	var nodes []target.Node
-	if d.env.target != nil {
-		nodes = d.env.target.Nodes()
-	}
-	for _, n := range nodes {
-		if n.ID == id && n.Name != "" {
+// NodeName implements MessageDescriber.
+func (in *actorInspector) NodeName(id world.NodeID) (name string, isServer bool) {
+	if t := in.env.target; t != nil {
+		if n := xslices.Find(t.Nodes(), func(n target.Node) bool { return n.ID == id }); n.Name != "" {
 			return n.Name, n.Role != target.RoleClient
 		}
 	}
 	if id > nodesMax {
 		return "harness", false
 	}
-	return d.env.nodeName(id), true
+	return in.env.nodeName(id), true
 }
 
-func (plainDescriber) DescribeMessages(p world.Packet) []report.Message {
+// DescribeMessages implements MessageDescriber.
+func (*actorInspector) DescribeMessages(p world.Packet) []report.Message {
 	return []report.Message{{Text: fmt.Sprintf("%v of %d bytes", p.Kind, len(p.Payload))}}
 }

@@ -45,6 +45,14 @@ func newVisitors(env *environment) *visitors {
 	return v
 }
 
+// attentionFor returns workloads.Ctx.Attention for the clients of a workload. v may be nil.
+func (v *visitors) attentionFor(load workloads.Workload) *workloads.Attention {
+	if v == nil || !load.IsKeyValue() {
+		return nil
+	}
+	return v.attention
+}
+
 // spanOf returns how long before and after a change of the target a request counts as close to it.
 func spanOf(t target.Target) time.Duration {
 	if election := target.TraitsOf(t).Election; election > 0 {

@@ -70,8 +70,8 @@ func marksOf(s *runs.Summary) []mark {
 }
 
 // suspects returns up to n events that the failure may depend on, the likeliest first.
-func (w *witness) suspects(n int) (all []runs.NodeEvent) {
-	s := w.summary
+func (fa *failedAttempt) suspects(n int) (all []runs.NodeEvent) {
+	s := fa.summary
 	marks := marksOf(s)
 	suspicion := map[runs.NodeEvent]float64{}
 	for _, ev := range s.NodeEvents {
@@ -106,31 +106,31 @@ func (w *witness) suspects(n int) (all []runs.NodeEvent) {
 	return all[:min(n, len(all))]
 }
 
-// entryOf returns the entry of the witness's timeline that a fault of its run belongs to, if there is one.
-func (w *witness) entryOf(f world.FaultRecord) (_ fault.Entry, ok bool) {
-	schedule := w.timeline.Plan.Schedule
+// entryOf returns the entry of the attempt's timeline that a fault of its run belongs to, if there is one.
+func (fa *failedAttempt) entryOf(f world.FaultRecord) (_ fault.Entry, ok bool) {
+	schedule := fa.timeline.Plan.Schedule
 	if f.Step != 0 || !f.HasSource() || f.Entry >= len(schedule) || fault.Text(schedule[f.Entry].Fault) != f.Fault {
 		return fault.Entry{}, false
 	}
 	return schedule[f.Entry], true
 }
 
-// planTime returns the time of the witness's timeline that corresponds to a time of its run.
-func (w *witness) planTime(at world.Time) time.Duration {
-	elapsed := at.Sub(w.summary.Times.FaultsStart)
-	for _, f := range w.summary.Faults {
-		e, _ := w.entryOf(f)
+// planTime returns the time of the attempt's timeline that corresponds to a time of its run.
+func (fa *failedAttempt) planTime(at world.Time) time.Duration {
+	elapsed := at.Sub(fa.summary.Times.FaultsStart)
+	for _, f := range fa.summary.Faults {
+		e, _ := fa.entryOf(f)
 		if _, isAwait := e.Fault.(catalog.Await); isAwait {
 			elapsed -= max(0, min(at, f.To()).Sub(f.From()))
 		}
 	}
 
 	// An attempt differs from its timeline by a linear function.
-	from, to := w.performed.Times(), w.timeline.Times()
-	if len(from) == 0 || w.performed.Duration == from[0] {
+	from, to := fa.performed.Times(), fa.timeline.Times()
+	if len(from) == 0 || fa.performed.Duration == from[0] {
 		return elapsed
 	}
-	pace := float64(w.timeline.Duration-to[0]) / float64(w.performed.Duration-from[0])
+	pace := float64(fa.timeline.Duration-to[0]) / float64(fa.performed.Duration-from[0])
 	return max(0, to[0]+time.Duration(pace*float64(elapsed-from[0])))
 }
 
@@ -157,9 +157,9 @@ var firstOdds = [...]uint64{
 }
 
 // dependingOn returns timelines that bring about an event and wait for it.
-func (w *witness) dependingOn(ev runs.NodeEvent) (all []Timeline) {
-	a := anchor{event: ev, at: w.planTime(ev.At)}
-	t := w.withLateFaultsAfter(a.at)
+func (fa *failedAttempt) dependingOn(ev runs.NodeEvent) (all []Timeline) {
+	a := anchor{event: ev, at: fa.planTime(ev.At)}
+	t := fa.withLateFaultsAfter(a.at)
 	if ev.State == "" {
 		length := max(pauseLengthMin, 2*ev.Length).Round(time.Millisecond)
 		pause := world.GoroutinePause{Site: ev.Site, Point: ev.Point, Length: length, Odds: firstOdds[ev.Point]}
@@ -192,7 +192,7 @@ func (w *witness) dependingOn(ev runs.NodeEvent) (all []Timeline) {
 	if slices.ContainsFunc(t.Plan.Schedule, isSame) {
 		return waiting
 	}
-	always := w.timeline.With(fault.Entry{For: w.timeline.Duration, Fault: repeated})
+	always := fa.timeline.With(fault.Entry{For: fa.timeline.Duration, Fault: repeated})
 	return append(waiting, always)
 }
 
@@ -203,17 +203,17 @@ const (
 	lateMax = time.Second
 )
 
-// withLateFaultsAfter returns the witness's timeline, in which the faults that have struck late, and after
+// withLateFaultsAfter returns the attempt's timeline, in which the faults that have struck late, and after
 // the given time, are due when they struck. A power loss, for example, first waits for a write that it can
 // undo. It will wait again, perhaps for longer, so all that has followed such a fault is delayed.
-func (w *witness) withLateFaultsAfter(after time.Duration) Timeline {
-	t := w.timeline
-	for _, f := range slices.Backward(w.summary.Faults) {
-		planned, ok := w.entryOf(f)
+func (fa *failedAttempt) withLateFaultsAfter(after time.Duration) Timeline {
+	t := fa.timeline
+	for _, f := range slices.Backward(fa.summary.Faults) {
+		planned, ok := fa.entryOf(f)
 		if !ok || !f.TookEffect {
 			continue
 		}
-		struck := w.planTime(f.From())
+		struck := fa.planTime(f.From())
 		switch planned.Fault.(type) {
 		case fault.When, catalog.HoldGoroutine:
 			continue // it must be waiting before its event

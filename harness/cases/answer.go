@@ -174,22 +174,19 @@ func (t *tally) describeWasted() string {
 
 // verification is the state of the runs of a case on one build.
 type verification struct {
+	Tester
+	Question
+	// Case is a copy of Question.Case, or of the result of Question.Improve.
 	*Case
-	changes Changes
-	// precedesSearch is Question.PrecedesSearch.
-	precedesSearch bool
+	// written is the latest run that was performed in the directory Out.
+	written *runs.Summary
 	// whyUnmeasured is the reason why the case has no rate, if Question.Improve has given one.
 	whyUnmeasured error
-	// editsErr is Question.EditsErr.
-	editsErr error
 	// needed is the number of passes after which the failure is fixed.
 	needed int
-	// marginBudget, unless it is 0, is the cost from which needed no longer includes the margin for a
-	// failure that has become rarer.
-	marginBudget time.Duration
-	// attemptsMax and budget end the attempts.
-	attemptsMax int
-	budget      time.Duration
+	// attemptLimit and costLimit end the attempts.
+	attemptLimit int
+	costLimit    time.Duration
 
 	// tally counts the attempts of the timeline.
 	tally
@@ -242,30 +239,30 @@ type suspect struct {
 	failure known.Failure
 }
 
-// newVerification returns a verification without runs. attemptsMax is that of a Question.
-func newVerification(c *Case, attemptsMax int) *verification {
-	v := &verification{passesWith: map[string]int{}, affordable: runs.DurationMax}
+// newVerification returns a verification without runs.
+func newVerification(t Tester, q Question) *verification {
+	v := &verification{Tester: t, Question: q, passesWith: map[string]int{}, affordable: runs.DurationMax}
 	v.wasted = map[string]int{}
 	v.fresh.wasted = map[string]int{}
-	v.setCase(c, attemptsMax)
+	v.setCase(q.Case)
 	return v
 }
 
 // setCase sets the case, and the bounds that follow from its rate. It must precede the first attempt.
-func (v *verification) setCase(c *Case, attemptsMax int) {
+func (v *verification) setCase(c *Case) {
 	v.Case = new(*c)
 	v.Check.Property = cmp.Or(c.Check.Property, c.Failure.Symptom) // no failed attempt may have had records
 	v.needed = c.Rate.PassesNeeded()
-	v.attemptsMax = answerAttemptsMax
-	v.budget = answerBudget
+	v.attemptLimit = answerAttemptsMax
+	v.costLimit = answerBudget
 	switch {
-	case attemptsMax > 0:
-		v.attemptsMax = attemptsMax
-		v.budget = math.MaxInt64
+	case v.AttemptsMax > 0:
+		v.attemptLimit = v.AttemptsMax
+		v.costLimit = math.MaxInt64
 	case c.Rate.Failures == 0 && c.Wall:
-		v.attemptsMax = unmeasuredWallAttempts
+		v.attemptLimit = unmeasuredWallAttempts
 	case c.Rate.Failures == 0:
-		v.attemptsMax = unmeasuredAttempts
+		v.attemptLimit = unmeasuredAttempts
 	}
 }
 
@@ -327,7 +324,8 @@ func (v *verification) take(s *runs.Summary) {
 	flaw := cmp.Or(flawOf(s), v.Check.missedBy(s))
 	v.add(s, flaw)
 	v.note(s, fmt.Sprint("attempt ", v.attempts))
-	if v.marginBudget > 0 && v.spent >= v.marginBudget && v.Rate.Failures > 0 {
+	// From this cost on, needed no longer includes the margin for a failure that has become rarer.
+	if v.Budget > 0 && v.spent >= 2*v.Budget && v.Rate.Failures > 0 {
 		v.needed = max(passesMin, v.Rate.PassesNeeded()/margin)
 	}
 	switch {
@@ -362,8 +360,8 @@ func (v *verification) evidence() (passes int, scarcest string) {
 func (v *verification) isOver() bool {
 	passes, _ := v.evidence()
 	isWasteful := v.attempts >= max(wasteMin, min(v.needed, unmeasuredAttempts)) && passes*wasteMax < v.attempts
-	isPointless := v.attempts >= serialAttempts && len(v.changes.Weakened) > 0
-	isSpent := v.attempts >= v.attemptsMax || v.spent >= v.budget
+	isPointless := v.attempts >= serialAttempts && len(v.Changes.Weakened) > 0
+	isSpent := v.attempts >= v.attemptLimit || v.spent >= v.costLimit
 	return v.failed != nil || passes >= v.needed || isSpent || isWasteful || isPointless
 }
 
@@ -371,13 +369,13 @@ func (v *verification) isOver() bool {
 // workers is the number of attempts that are performed at a time.
 func (v *verification) progress(workers int) string {
 	passes, _ := v.evidence()
-	left := float64(v.attemptsMax - v.attempts)
-	text := fmt.Sprintf("%d of %d attempts made", v.attempts, v.attemptsMax)
+	left := float64(v.attemptLimit - v.attempts)
+	text := fmt.Sprintf("%d of %d attempts made", v.attempts, v.attemptLimit)
 	if v.Rate.Failures > 0 {
 		left = min(left, float64(v.needed-passes)*float64(v.attempts+1)/float64(passes+1))
 		text = fmt.Sprintf("%d of %d attempts passed", passes, v.needed)
 	}
-	seconds := min(left*v.wallS/float64(v.attempts), (v.budget - v.spent).Seconds())
+	seconds := min(left*v.wallS/float64(v.attempts), (v.costLimit - v.spent).Seconds())
 	if !v.Wall {
 		seconds /= float64(max(1, workers))
 	}
@@ -391,7 +389,7 @@ func (v *verification) hasInvalidSetup() bool {
 
 // isDecided reports whether further runs cannot lead to the answer "fixed".
 func (v *verification) isDecided() bool {
-	return v.failed != nil || len(v.suspects) > 0 || v.hasInvalidSetup() || len(v.changes.Weakened) > 0
+	return v.failed != nil || len(v.suspects) > 0 || v.hasInvalidSetup() || len(v.Changes.Weakened) > 0
 }
 
 // answer returns the result of the runs so far. No other function decides that a failure is fixed.
@@ -400,7 +398,7 @@ func (v *verification) answer() Answer {
 		Attempts:   v.attempts,
 		Passes:     v.passes,
 		FreshRuns:  v.fresh.passes,
-		Changed:    v.changes.Names,
+		Changed:    v.Changes.Names,
 		ProcessorS: v.cost.Seconds(),
 		Run:        v.failed,
 		IsExact:    v.isExact,
@@ -467,10 +465,10 @@ func (v *verification) doubt() string {
 	switch passes, _ := v.evidence(); {
 	case v.whyUntestable() != "":
 		return v.whyUntestable()
-	case len(v.changes.Weakened) > 0:
+	case len(v.Changes.Weakened) > 0:
 		return "the failure did not recur, but the test may have become weaker: " +
-			strings.Join(v.changes.Weakened, "; ")
-	case v.changes.SameSystem:
+			strings.Join(v.Changes.Weakened, "; ")
+	case v.Changes.SameSystem:
 		return "the failure did not recur, but the system's executables and settings are unchanged"
 	case v.hasInvalidSetup():
 		return fmt.Sprintf("the failure did not recur, but the setup check failed: %s; -check=false skips it",
@@ -480,9 +478,9 @@ func (v *verification) doubt() string {
 			v.unfinished, v.attempts, v.describeWasted())
 	case passes < v.needed:
 		return v.describeShortfall()
-	case v.editsErr != nil:
+	case v.EditsErr != nil:
 		return fmt.Sprintf("%s, but the race may only have become narrower: cannot find the edited functions: %v",
-			v.describePassed(), v.editsErr)
+			v.describePassed(), v.EditsErr)
 	case v.whyUnsearched != nil:
 		return fmt.Sprintf("%s, but a fresh search is impossible: %v", v.describePassed(), v.whyUnsearched)
 	case v.fresh.passes < v.freshRunsNeeded():
@@ -551,7 +549,7 @@ func (v *verification) caveat() string {
 	switch {
 	case v.Terms == nil:
 		all = append(all, "the case does not describe the build that failed, so it may miss a weaker test")
-	case len(v.changes.Names) == 0:
+	case len(v.Changes.Names) == 0:
 		all = append(all, "Ordeal does not know all files of both builds, and has seen no change")
 	}
 	if len(v.older) > 0 {

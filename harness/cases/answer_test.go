@@ -39,12 +39,12 @@ func idleAttempts(n int, verdict checker.Verdict) []*runs.Summary {
 
 // newTestVerification returns a verification that needs 20 passes, and has taken the attempts.
 func newTestVerification(attempts ...[]*runs.Summary) *verification {
-	v := newVerification(&Case{
+	v := newVerification(Tester{}, Question{Case: &Case{
 		Failure: FailureID{Symptom: "lost write"},
 		Needs:   map[string]int{anySuccess: 12},
 		Also:    []string{"usual", "old loss"},
 		Rate:    Rate{Failures: 12, Attempts: 12},
-	}, 0 /* attemptsMax */)
+	}})
 	for _, s := range slices.Concat(attempts...) {
 		v.take(s)
 	}
@@ -133,11 +133,11 @@ func TestEndOfAttempts(t *testing.T) {
 	require.True(t, newTestVerification(passes(2), idleAttempts(58, checker.OK)).isOver())
 
 	v := newTestVerification(passes(3))
-	v.budget = 3 * time.Second
+	v.costLimit = 3 * time.Second
 	require.True(t, v.isOver())
-	v.budget++
+	v.costLimit++
 	require.False(t, v.isOver())
-	v.attemptsMax = 3
+	v.attemptLimit = 3
 	require.True(t, v.isOver())
 }
 
@@ -146,7 +146,7 @@ func TestCaseThatNeverFailedGetsFewAttempts(t *testing.T) {
 	attemptsMax := func(failures int, wall bool) int {
 		c := &Case{Rate: Rate{Failures: failures, Attempts: 10}}
 		c.Wall = wall
-		return newVerification(c, 0 /* attemptsMax */).attemptsMax
+		return newVerification(Tester{}, Question{Case: c}).attemptLimit
 	}
 	require.Equal(t, unmeasuredAttempts, attemptsMax(0, false))
 	require.Equal(t, unmeasuredWallAttempts, attemptsMax(0, true))
@@ -155,7 +155,7 @@ func TestCaseThatNeverFailedGetsFewAttempts(t *testing.T) {
 
 func TestRequestedAttemptsLiftTheBudget(t *testing.T) {
 	t.Parallel()
-	require.Greater(t, newVerification(lossCase(), 500).budget, answerBudget)
+	require.Greater(t, newVerification(Tester{}, Question{Case: lossCase(), AttemptsMax: 500}).costLimit, answerBudget)
 }
 
 // lossCase returns a case whose attempts have all had the failure "loss".

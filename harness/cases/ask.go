@@ -48,34 +48,20 @@ type Question struct {
 	Out string
 }
 
-// asker performs the runs of a verification.
-type asker struct {
-	Tester
-	Question
-	v *verification
-	// written is the latest run that was performed in the directory Out.
-	written *runs.Summary
-}
-
 // Ask performs runs until they give an answer: the recorded ones, attempts of the timeline, those with
 // longer delays, the setup check, variations of the timeline and a fresh search. The error is that of a
 // run, or of ctx.
 func (t Tester) Ask(ctx context.Context, question Question) (Answer, error) {
-	v := newVerification(question.Case, question.AttemptsMax)
-	v.changes = question.Changes
-	v.editsErr = question.EditsErr
-	v.precedesSearch = question.PrecedesSearch
-	v.marginBudget = 2 * question.Budget
-	k := &asker{Tester: t, Question: question, v: v}
-	if err := k.repeatRecorded(ctx); err != nil {
+	v := newVerification(t, question)
+	if err := v.repeatRecorded(ctx); err != nil {
 		return Answer{}, err
 	}
 	if v.failed == nil {
-		k.improveCase()
+		v.improveCase()
 	}
-	phases := []func(context.Context) error{k.attemptTimeline, k.attemptLongerDelays}
+	phases := []func(context.Context) error{v.attemptTimeline, v.attemptLongerDelays}
 	if v.Search != (Search{}) {
-		phases = append(phases, k.checkSetup, k.attemptVariations, k.attemptEdits, k.searchAfresh)
+		phases = append(phases, v.checkSetup, v.attemptVariations, v.attemptEdits, v.searchAfresh)
 	}
 	if v.whyUntestable() != "" { // the recorded runs have shown whether another check finds the bug
 		phases = nil
@@ -84,37 +70,37 @@ func (t Tester) Ask(ctx context.Context, question Question) (Answer, error) {
 		if err := cmp.Or(phase(ctx), ctx.Err()); err != nil {
 			return Answer{}, err
 		}
-		k.clearSuspects()
+		v.clearSuspects()
 		if v.isDecided() {
 			break
 		}
 	}
 	a := v.answer()
-	err := k.saveAttempt(ctx, &a)
+	err := v.saveAttempt(ctx, &a)
 	return a, err
 }
 
 // run performs a run. It writes its files in case it fails, unless they would replace those of a run
 // with the failure.
-func (k *asker) run(ctx context.Context, c runs.Config) (_ *runs.Summary, err error) {
-	if k.v.failed != nil {
-		return k.Runner.Run(ctx, c)
+func (v *verification) run(ctx context.Context, c runs.Config) (_ *runs.Summary, err error) {
+	if v.failed != nil {
+		return v.Runner.Run(ctx, c)
 	}
-	c.Out = k.Out
+	c.Out = v.Out
 	c.FailedOnly = true
-	c.KeepsFailure = k.written == nil && !k.replacesOwnReplay()
-	k.written, err = k.Runner.Run(ctx, c)
-	return k.written, err
+	c.KeepsFailure = v.written == nil && !v.replacesOwnReplay()
+	v.written, err = v.Runner.Run(ctx, c)
+	return v.written, err
 }
 
 // replacesOwnReplay reports whether the directory Out has only an earlier answer of the run that contains it.
 // That run still has the failure and its case.
-func (k *asker) replacesOwnReplay() bool {
-	if filepath.Base(k.Out) != runs.ReplayDir {
+func (v *verification) replacesOwnReplay() bool {
+	if filepath.Base(v.Out) != runs.ReplayDir {
 		return false
 	}
-	earlier, err := runs.ReadSummary(k.Out)
-	return err == nil && !earlier.Edited && k.v.Failure.In(earlier)
+	earlier, err := runs.ReadSummary(v.Out)
+	return err == nil && !earlier.Edited && v.Failure.In(earlier)
 }
 
 // A series is a sequence of runs that ends early if one has the failure.
@@ -130,12 +116,12 @@ type series struct {
 }
 
 // perform performs the runs of a series.
-func (k *asker) perform(ctx context.Context, sr series) error {
+func (v *verification) perform(ctx context.Context, sr series) error {
 	n := 0
-	continues := func() bool { return k.v.failed == nil && !sr.isOver() && ctx.Err() == nil }
+	continues := func() bool { return v.failed == nil && !sr.isOver() && ctx.Err() == nil }
 	// A run in real time cannot be repeated, so each writes its files.
-	for ; continues() && (n < sr.serial || k.v.Wall); n++ {
-		s, err := k.run(ctx, sr.config(n))
+	for ; continues() && (n < sr.serial || v.Wall); n++ {
+		s, err := v.run(ctx, sr.config(n))
 		if err != nil {
 			return err
 		}
@@ -146,23 +132,22 @@ func (k *asker) perform(ctx context.Context, sr series) error {
 			n++
 		}
 	}
-	return k.Runner.Each(ctx, rest, func(_ int, s *runs.Summary) bool {
+	return v.Runner.Each(ctx, rest, func(_ int, s *runs.Summary) bool {
 		sr.take(s)
-		return k.v.failed == nil // runs that have begun must end: a failure may take longer than a pass
+		return v.failed == nil // runs that have begun must end: a failure may take longer than a pass
 	})
 }
 
 // repeatRecorded repeats the recorded runs. A shrunk run is repeated even if the original one has
 // failed, because it is easier to debug. In real time, it would be only one more attempt.
-func (k *asker) repeatRecorded(ctx context.Context) error {
+func (v *verification) repeatRecorded(ctx context.Context) error {
 	const name = "the recorded seed"
-	v := k.v
 	for i, r := range v.Recorded {
 		if i > 0 && v.Wall {
 			break
 		}
-		k.Status("repeating " + name)
-		s, err := k.run(ctx, r.Config)
+		v.Status("repeating " + name)
+		s, err := v.run(ctx, r.Config)
 		if err != nil {
 			return err
 		}
@@ -172,11 +157,11 @@ func (k *asker) repeatRecorded(ctx context.Context) error {
 		}
 		if i == 0 && s.Cost() > 0 {
 			planned := max(r.Config.Duration, runs.DefaultDuration) // a given plan may have only steps
-			length := float64(planned) * k.Budget.Seconds() / s.Cost().Seconds()
+			length := float64(planned) * v.Budget.Seconds() / s.Cost().Seconds()
 			v.affordable = time.Duration(min(length, float64(runs.DurationMax))).Round(time.Second)
 		}
-		if i == 0 && k.Announce != nil && v.whyUntestable() == "" {
-			k.Announce(fmt.Sprintf("the original run, %s, %s", s.Title(), cmp.Or(flawOf(s), "passed")))
+		if i == 0 && v.Announce != nil && v.whyUntestable() == "" {
+			v.Announce(fmt.Sprintf("the original run, %s, %s", s.Title(), cmp.Or(flawOf(s), "passed")))
 		}
 		if r.isRepeatedBy(s) { // even if a rule now explains its failure
 			v.failed, v.failedName, v.isExact = s, name, true
@@ -186,14 +171,14 @@ func (k *asker) repeatRecorded(ctx context.Context) error {
 }
 
 // improveCase replaces the case with the result of Question.Improve.
-func (k *asker) improveCase() {
-	if k.Improve == nil || len(k.Changes.Weakened) > 0 || k.v.hasRetiredCheck() {
+func (v *verification) improveCase() {
+	if v.Improve == nil || len(v.Changes.Weakened) > 0 || v.hasRetiredCheck() {
 		return
 	}
-	if better, err := k.Improve(); err == nil {
-		k.v.setCase(better, k.AttemptsMax)
-	} else if k.v.Rate.Attempts == 0 {
-		k.v.whyUnmeasured = err
+	if better, err := v.Improve(); err == nil {
+		v.setCase(better)
+	} else if v.Rate.Attempts == 0 {
+		v.whyUnmeasured = err
 	}
 }
 
@@ -201,28 +186,26 @@ func (k *asker) improveCase() {
 const estimateAttempts = 2
 
 // attemptTimeline performs the attempts that are comparable with those of the case's rate.
-func (k *asker) attemptTimeline(ctx context.Context) error {
-	v := k.v
+func (v *verification) attemptTimeline(ctx context.Context) error {
 	take := func(s *runs.Summary) {
 		v.take(s)
-		show := k.Status
-		if v.attempts == estimateAttempts && k.Announce != nil {
-			show = k.Announce
+		show := v.Status
+		if v.attempts == estimateAttempts && v.Announce != nil {
+			show = v.Announce
 		}
 		if !v.isOver() {
-			show(v.progress(k.Runner.Workers))
+			show(v.progress(v.Runner.Workers))
 		}
 	}
 	attempt := func(n int) runs.Config { return v.Attempt(firstAnswerAttempt + uint64(n)).Run() }
-	return k.perform(ctx, series{config: attempt, take: take, isOver: v.isOver, serial: serialAttempts})
+	return v.perform(ctx, series{config: attempt, take: take, isOver: v.isOver, serial: serialAttempts})
 }
 
 // clearSuspects removes the suspects that the unfixed build has too, up to the first that it lacks.
-func (k *asker) clearSuspects() {
-	v := k.v
-	for v.failed == nil && len(v.suspects) > 0 && k.HadBefore != nil {
+func (v *verification) clearSuspects() {
+	for v.failed == nil && len(v.suspects) > 0 && v.HadBefore != nil {
 		first := v.suspects[0]
-		if v.isSameAnomaly(first.failure) || !k.HadBefore(first.run, first.failure) {
+		if v.isSameAnomaly(first.failure) || !v.HadBefore(first.run, first.failure) {
 			return
 		}
 		v.older = append(v.older, first.failure.Name)
@@ -231,29 +214,29 @@ func (k *asker) clearSuspects() {
 }
 
 // saveAttempt makes the directory Out hold a.Run, or nothing if that is nil.
-func (k *asker) saveAttempt(ctx context.Context, a *Answer) error {
-	if k.Out == "" || (k.written == nil && a.Run == nil) {
+func (v *verification) saveAttempt(ctx context.Context, a *Answer) error {
+	if v.Out == "" || (v.written == nil && a.Run == nil) {
 		return nil
 	}
 	if a.Run == nil {
-		return runs.RemoveRun(k.Out)
+		return runs.RemoveRun(v.Out)
 	}
-	if a.Run == k.written {
+	if a.Run == v.written {
 		return nil
 	}
 	c := a.Run.Config
-	c.Out = k.Out
+	c.Out = v.Out
 	c.FailedOnly = false
 	if c.Wall { // a later attempt has replaced the files
-		return errors.Join(runs.RemoveRun(k.Out), os.MkdirAll(k.Out, 0o755), k.Runner.Record(c, a.Run))
+		return errors.Join(runs.RemoveRun(v.Out), os.MkdirAll(v.Out, 0o755), v.Runner.Record(c, a.Run))
 	}
-	again, err := k.Runner.Run(ctx, c)
+	again, err := v.Runner.Run(ctx, c)
 	if err != nil {
 		return err
 	}
 	if again.Verdict != checker.FAIL {
 		a.Run.Divergence = fmt.Sprintf("the verdict was %s when the attempt was repeated", again.Verdict)
-		return k.Runner.Record(c, a.Run)
+		return v.Runner.Record(c, a.Run)
 	}
 	a.Run = again
 	return nil

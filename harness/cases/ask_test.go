@@ -192,7 +192,8 @@ func TestFreshSearchHasTheFamiliesOfTheShrunkFailure(t *testing.T) {
 	}
 	original.Available = nemesis.Selection{"kill/store", "merge"}
 	small.LatestChanges = nemesis.Selection{"merge", "split/single"}
-	c := newVerification(&Case{Search: searchFor(original, small), Recorded: []Recorded{RecordOf(original)}}, 0)
+	asked := &Case{Search: searchFor(original, small), Recorded: []Recorded{RecordOf(original)}}
+	c := newVerification(Tester{}, Question{Case: asked})
 	c.Recorded[0].Config.Schedule = "+1s for 1s kill all"
 	require.Equal(t, "kill/store,merge,admin", c.freshRun(0).Nemesis)
 	require.Empty(t, c.freshRun(0).Schedule)

@@ -131,7 +131,7 @@ func (v *verification) freshRun(n int) runs.Config {
 // freshRunsNeeded returns the number of runs of the fresh search that must finish their checks.
 func (v *verification) freshRunsNeeded() int {
 	switch {
-	case v.Search == Search{} || v.precedesSearch:
+	case v.Search == Search{} || v.PrecedesSearch:
 		return 0
 	case v.fresh.spent >= freshCostMax:
 		return freshRunsMin
@@ -140,21 +140,20 @@ func (v *verification) freshRunsNeeded() int {
 }
 
 // checkSetup performs Question.SetupCheck. It notices a build that refuses a declared request.
-func (k *asker) checkSetup(ctx context.Context) (err error) {
-	if k.SetupCheck == nil || k.PrecedesSearch {
+func (v *verification) checkSetup(ctx context.Context) (err error) {
+	if v.SetupCheck == nil || v.PrecedesSearch {
 		return nil
 	}
-	k.Status("checking the setup")
-	if k.v.setup, err = k.run(ctx, k.SetupCheck(k.v.freshRun(0))); err == nil {
-		k.v.note(k.v.setup, "the setup check")
+	v.Status("checking the setup")
+	if v.setup, err = v.run(ctx, v.SetupCheck(v.freshRun(0))); err == nil {
+		v.note(v.setup, "the setup check")
 	}
 	return err
 }
 
 // searchAfresh performs the fresh search. Another bug may fail all of its runs, so a failed run
 // counts if it has finished its checks.
-func (k *asker) searchAfresh(ctx context.Context) error {
-	v := k.v
+func (v *verification) searchAfresh(ctx context.Context) error {
 	take := func(s *runs.Summary) {
 		flaw := flawOf(s)
 		if s.Verdict == checker.FAIL && s.HasRecords() && countUnfinished(s) == 0 {
@@ -163,7 +162,7 @@ func (k *asker) searchAfresh(ctx context.Context) error {
 		v.fresh.add(s, flaw)
 		v.requests = append(v.requests, requestsOf(s)...)
 		v.note(s, fmt.Sprintf("run %d of a fresh search", v.fresh.attempts))
-		k.Status(fmt.Sprintf("searching with new seeds: run %d, of at least %d", v.fresh.attempts, v.freshRunsNeeded()))
+		v.Status(fmt.Sprintf("searching with new seeds: run %d, of at least %d", v.fresh.attempts, v.freshRunsNeeded()))
 	}
 	// A fix may keep the attempts from reaching the check, so the search must make up for them.
 	unexercised := passesMin - v.exercised
@@ -172,15 +171,15 @@ func (k *asker) searchAfresh(ctx context.Context) error {
 		if v.fresh.passes < v.freshRunsNeeded() || v.exercised < passesMin || v.missingRequest() != "" {
 			return v.fresh.attempts >= freshTries*needed
 		}
-		return v.precedesSearch || v.fresh.spent >= k.Budget/2 || v.fresh.attempts >= cheapRunsMax
+		return v.PrecedesSearch || v.fresh.spent >= v.Budget/2 || v.fresh.attempts >= cheapRunsMax
 	}
 	config := func(n int) runs.Config {
-		if v.fresh.passes >= v.freshRunsNeeded() && v.fresh.spent > k.Budget/2 {
+		if v.fresh.passes >= v.freshRunsNeeded() && v.fresh.spent > v.Budget/2 {
 			return v.freshRun(2 * n) // the cheaper runs suffice for what is still missing
 		}
 		return v.freshRun(n)
 	}
-	err := k.perform(ctx, series{config: config, take: take, isOver: isOver})
+	err := v.perform(ctx, series{config: config, take: take, isOver: isOver})
 	if runs.IsUsage(err) { // a given plan may have had faults that cannot be generated
 		v.whyUnsearched = err
 		return nil
@@ -280,13 +279,12 @@ func (c *Case) pausedFunctions() (functions []string) {
 // attemptEdits performs variations that aim their faults at the edited functions or, if those are
 // unknown or too many, at those of the race. Every other one has crashes instead of the timeline's
 // faults, if the original search allowed those.
-func (k *asker) attemptEdits(ctx context.Context) error {
-	v := k.v
-	edited := k.Edited
-	if (len(edited) == 0 || len(edited) > editedMax) && slices.Contains(v.changes.Names, ExecutableTerm) {
+func (v *verification) attemptEdits(ctx context.Context) error {
+	edited := v.Edited
+	if (len(edited) == 0 || len(edited) > editedMax) && slices.Contains(v.Changes.Names, ExecutableTerm) {
 		edited = v.pausedFunctions()
 	}
-	if len(edited) == 0 || len(edited) > editedMax || len(v.Recorded) == 0 || k.PrecedesSearch {
+	if len(edited) == 0 || len(edited) > editedMax || len(v.Recorded) == 0 || v.PrecedesSearch {
 		return nil
 	}
 	original, before := v.Recorded[0].Config, v.varied
@@ -303,10 +301,10 @@ func (k *asker) attemptEdits(ctx context.Context) error {
 		return t.With(generate.PausesIn(edited, t.Duration)...).Run()
 	}
 	isOver := func() bool {
-		return v.varied.attempts-before.attempts >= editVariationsMax || v.varied.spent-before.spent > k.Budget
+		return v.varied.attempts-before.attempts >= editVariationsMax || v.varied.spent-before.spent > v.Budget
 	}
-	k.Status("pausing the edited functions")
-	return k.perform(ctx, series{config: config, take: v.takeVariation, isOver: isOver})
+	v.Status("pausing the edited functions")
+	return v.perform(ctx, series{config: config, take: v.takeVariation, isOver: isOver})
 }
 
 // takeVariation adds the result of a variation. Only a failure counts, because a variation need not
@@ -317,8 +315,7 @@ func (v *verification) takeVariation(s *runs.Summary) {
 }
 
 // attemptVariations performs the variations that move the holds of the timeline, or delay it.
-func (k *asker) attemptVariations(ctx context.Context) error {
-	v := k.v
+func (v *verification) attemptVariations(ctx context.Context) error {
 	if v.Wall {
 		return nil
 	}
@@ -330,10 +327,10 @@ func (k *asker) attemptVariations(ctx context.Context) error {
 		return v.delayed(n - len(moved))
 	}
 	isOver := func() bool {
-		isSpent := k.PrecedesSearch || v.varied.spent > k.Budget/2 || v.varied.attempts >= cheapRunsMax
+		isSpent := v.PrecedesSearch || v.varied.spent > v.Budget/2 || v.varied.attempts >= cheapRunsMax
 		return isSpent && v.varied.attempts >= len(moved)
 	}
 	serial := len(moved) + growingVariations
-	k.Status("varying the case")
-	return k.perform(ctx, series{config: config, take: v.takeVariation, isOver: isOver, serial: serial})
+	v.Status("varying the case")
+	return v.perform(ctx, series{config: config, take: v.takeVariation, isOver: isOver, serial: serial})
 }

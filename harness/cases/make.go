@@ -73,7 +73,7 @@ type contender struct {
 	// Before the first attempt, it is an estimate for one, or 0.
 	events uint64
 	// failed is the latest attempt that had the failure, or nil.
-	failed *witness
+	failed *failedAttempt
 	// measured holds the attempts that were performed while the timeline was the best one.
 	measured measurement
 }
@@ -103,7 +103,7 @@ type maker struct {
 	// best is the best timeline so far.
 	best *contender
 	// first is the shrunk run, once it has been observed. Only its timing is known until an attempt fails.
-	first *witness
+	first *failedAttempt
 	// pool holds the timelines of the search in the order of their proposal, and proposed their fingerprints.
 	pool     []*contender
 	proposed map[uint64]bool
@@ -306,7 +306,7 @@ func (m *maker) propose(timelines []Timeline) {
 }
 
 // observe repeats a failed run exactly, and returns it with its events.
-func (m *maker) observe(ctx context.Context, failed *runs.Summary) *witness {
+func (m *maker) observe(ctx context.Context, failed *runs.Summary) *failedAttempt {
 	c := failed.Config.WithoutFiles()
 	c.ListNodeEvents = true
 	again, err := m.Runner.Run(ctx, c)
@@ -316,7 +316,7 @@ func (m *maker) observe(ctx context.Context, failed *runs.Summary) *witness {
 		failed = again
 	}
 	timeline, _ := timelineOf(failed) // startingTimelines has parsed the plan
-	return &witness{timeline: timeline, performed: timeline, summary: failed}
+	return &failedAttempt{timeline: timeline, performed: timeline, summary: failed}
 }
 
 // challenge adds a batch of attempts to a contender, and reports whether it has become the best one.
@@ -380,7 +380,7 @@ func (m *maker) take(c *contender, attempt Timeline, result *runs.Summary) {
 	if m.failure.In(result) {
 		m.failures++
 		c.rate.Failures++
-		c.failed = &witness{timeline: c.Timeline, performed: attempt, summary: result}
+		c.failed = &failedAttempt{timeline: c.Timeline, performed: attempt, summary: result}
 	}
 	if c == m.best {
 		c.measured.add(result, m.failure)

@@ -39,33 +39,31 @@ const (
 )
 
 // attemptLongerDelays finds the margin of a build whose attempts have passed.
-func (k *asker) attemptLongerDelays(ctx context.Context) error {
-	v := k.v
-	if passes, _ := v.evidence(); k.KeepsDelays || passes < v.needed {
+func (v *verification) attemptLongerDelays(ctx context.Context) error {
+	if passes, _ := v.evidence(); v.KeepsDelays || passes < v.needed {
 		return nil
 	}
-	k.Status("lengthening the delay")
-	if staller, ok := k.Runner.Executor.(Staller); ok {
-		return k.attemptLongerStalls(ctx, staller)
+	v.Status("lengthening the delay")
+	if staller, ok := v.Runner.Executor.(Staller); ok {
+		return v.attemptLongerStalls(ctx, staller)
 	}
-	return k.attemptLongerPauses(ctx)
+	return v.attemptLongerPauses(ctx)
 }
 
 // attemptLengthened performs the attempts for one length of the delays, and reports whether any has passed.
 // take receives each run.
-func (k *asker) attemptLengthened(
+func (v *verification) attemptLengthened(
 	ctx context.Context, lengthen func(Timeline) runs.Config, take func(*runs.Summary),
 ) (hasPassed bool, err error) {
-	v := k.v
 	outcomes := tally{wasted: map[string]int{}}
-	err = k.perform(ctx, series{
+	err = v.perform(ctx, series{
 		config: func(n int) runs.Config { return lengthen(v.Attempt(5*firstAnswerAttempt + uint64(n))) },
 		take: func(s *runs.Summary) {
 			outcomes.add(s, flawOf(s))
 			take(s)
 		},
 		isOver: func() bool {
-			isSpent := outcomes.spent > k.Budget/4 && outcomes.attempts >= v.needed/4
+			isSpent := outcomes.spent > v.Budget/4 && outcomes.attempts >= v.needed/4
 			return isSpent || outcomes.attempts >= v.needed
 		},
 	})
@@ -74,8 +72,7 @@ func (k *asker) attemptLengthened(
 
 // attemptLongerStalls lengthens the random stalls of a test. Almost any test fails somewhere if they are
 // long enough, so only the failure of the case counts.
-func (k *asker) attemptLongerStalls(ctx context.Context, staller Staller) error {
-	v := k.v
+func (v *verification) attemptLongerStalls(ctx context.Context, staller Staller) error {
 	take := func(s *runs.Summary) {
 		v.cost += s.Cost()
 		if v.failed == nil && v.Failure.In(s) {
@@ -91,9 +88,9 @@ func (k *asker) attemptLongerStalls(ctx context.Context, staller Staller) error 
 			c, _ := staller.WithLongerStalls(t.Run(), factor)
 			return c
 		}
-		hasPassed, err := k.attemptLengthened(ctx, lengthen, take)
+		hasPassed, err := v.attemptLengthened(ctx, lengthen, take)
 		if err == nil && v.failed != nil {
-			return k.judgeMargin(ctx, staller)
+			return v.judgeMargin(ctx, staller)
 		}
 		if err != nil || !hasPassed {
 			return err
@@ -104,16 +101,15 @@ func (k *asker) attemptLongerStalls(ctx context.Context, staller Staller) error 
 }
 
 // judgeMargin describes the delay that the failed run needs. The run no longer counts if that is ample.
-func (k *asker) judgeMargin(ctx context.Context, staller Staller) error {
-	v := k.v
+func (v *verification) judgeMargin(ctx context.Context, staller Staller) error {
 	delay, err := staller.DelayOf(ctx, v.failed)
 	if err != nil {
 		return err
 	}
 	v.failedLate = v.failed
 	v.margin = "if a goroutine is " + describeDelay(delay) + " late"
-	if k.DelayBefore != nil {
-		if before, isKnown := k.DelayBefore(); isKnown {
+	if v.DelayBefore != nil {
+		if before, isKnown := v.DelayBefore(); isKnown {
 			v.margin += ", instead of " + describeDelay(before)
 		}
 	}
@@ -129,8 +125,7 @@ func describeDelay(d time.Duration) string { return fmt.Sprint(d.Milliseconds(),
 
 // attemptLongerPauses lengthens the pauses on which the failure of a server depends. No pause excuses an
 // anomaly or a crash, whereas it may explain any other failure.
-func (k *asker) attemptLongerPauses(ctx context.Context) error {
-	v := k.v
+func (v *verification) attemptLongerPauses(ctx context.Context) error {
 	first := slices.IndexFunc(v.Plan.Schedule, v.isNeededPause)
 	if first < 0 || !v.Check.Absolute {
 		return nil
@@ -138,7 +133,7 @@ func (k *asker) attemptLongerPauses(ctx context.Context) error {
 	pause := v.Plan.Schedule[first].Fault.(catalog.PauseGoroutine)
 	for _, factor := range pauseFactors {
 		lengthen := func(t Timeline) runs.Config { return v.withLongerPauses(t, factor).Run() }
-		hasPassed, err := k.attemptLengthened(ctx, lengthen, v.takeVariation)
+		hasPassed, err := v.attemptLengthened(ctx, lengthen, v.takeVariation)
 		longer := describeDelay(time.Duration(factor) * pause.Length)
 		if v.failed != nil {
 			v.failedLate = v.failed

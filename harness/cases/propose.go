@@ -93,8 +93,8 @@ func awaitedBy(plan nemesis.Plan) (texts []string) {
 	return texts
 }
 
-// A witness is a failed run of a timeline. Its methods propose timelines that may fail more often.
-type witness struct {
+// A failedAttempt is a failed run of a timeline. Its methods propose timelines that may fail more often.
+type failedAttempt struct {
 	timeline Timeline
 	// performed is the attempt of the timeline that has failed.
 	performed Timeline
@@ -105,17 +105,17 @@ type witness struct {
 const suspectsPerRound = 6
 
 // propose returns the proposals of a round of the search, counting from 0. The likeliest come first.
-func (w *witness) propose(round int) []Timeline {
-	return slices.Concat(w.withOtherPauses(), interleave(w.proposeAnchors(round), w.widened()))
+func (fa *failedAttempt) propose(round int) []Timeline {
+	return slices.Concat(fa.withOtherPauses(), interleave(fa.proposeAnchors(round), fa.widened()))
 }
 
 // proposeAnchors returns those proposals of a round that can help even if the timeline fails only by luck.
-func (w *witness) proposeAnchors(round int) []Timeline {
+func (fa *failedAttempt) proposeAnchors(round int) []Timeline {
 	var anchored []Timeline
-	for _, m := range w.suspects(suspectsPerRound * (round + 1)) {
-		anchored = append(anchored, w.dependingOn(m)...)
+	for _, m := range fa.suspects(suspectsPerRound * (round + 1)) {
+		anchored = append(anchored, fa.dependingOn(m)...)
 	}
-	return interleave(anchored, w.withOtherSteps())
+	return interleave(anchored, fa.withOtherSteps())
 }
 
 const (
@@ -127,8 +127,8 @@ const (
 
 // withOtherPauses returns the timeline with one of its pauses made longer, rarer or more frequent. A rarer
 // pause falls on a later operation of its function.
-func (w *witness) withOtherPauses() (all []Timeline) {
-	for i, e := range w.timeline.Plan.Schedule {
+func (fa *failedAttempt) withOtherPauses() (all []Timeline) {
+	for i, e := range fa.timeline.Plan.Schedule {
 		p, ok := e.Fault.(catalog.PauseGoroutine)
 		if !ok {
 			continue
@@ -136,7 +136,7 @@ func (w *witness) withOtherPauses() (all []Timeline) {
 		longer := p
 		longer.Length *= pauseGrowth
 		if longer.Length <= pauseLengthMax {
-			t := w.timeline.WithFault(i, longer)
+			t := fa.timeline.WithFault(i, longer)
 			if isAwaited := e.For < p.Length; isAwaited {
 				t = delayedAfter(t, e.At+e.For+p.Length, longer.Length-p.Length)
 			}
@@ -146,7 +146,7 @@ func (w *witness) withOtherPauses() (all []Timeline) {
 			if odds > 0 {
 				other := p
 				other.Odds = odds
-				all = append(all, w.timeline.WithFault(i, other))
+				all = append(all, fa.timeline.WithFault(i, other))
 			}
 		}
 	}
@@ -175,8 +175,8 @@ const (
 // widened returns the timeline with more time for what it sets in motion: with healing and all checks,
 // with a longer end, at another pace, and with each gap wider. A gap may also have to be narrower, if a
 // fault must interrupt an activity.
-func (w *witness) widened() (all []Timeline) {
-	t := w.timeline
+func (fa *failedAttempt) widened() (all []Timeline) {
+	t := fa.timeline
 	times := t.Times()
 	if t.Unhealed || t.LastStage != "" {
 		complete := t
@@ -207,14 +207,14 @@ func (w *witness) widened() (all []Timeline) {
 // withOtherSteps returns the timeline with its last step changed. Shrinking has kept only the actions that
 // one run needed, and a seed whose luck may not hold. The step therefore gets all its actions, and any seed.
 // A seed with which it has then failed may be a better one.
-func (w *witness) withOtherSteps() (all []Timeline) {
-	steps := w.timeline.Plan.Steps
+func (fa *failedAttempt) withOtherSteps() (all []Timeline) {
+	steps := fa.timeline.Plan.Steps
 	if len(steps) == 0 {
 		return nil
 	}
 	last := len(steps) - 1
-	requested, _ := nemesis.ParseSelection(w.summary.Config.Nemesis) // the run has had it
-	for _, seed := range slices.Compact([]uint64{w.performed.Plan.Steps[last].Seed, AnySeed}) {
+	requested, _ := nemesis.ParseSelection(fa.summary.Config.Nemesis) // the run has had it
+	for _, seed := range slices.Compact([]uint64{fa.performed.Plan.Steps[last].Seed, AnySeed}) {
 		whole := steps[last]
 		whole.Seed = seed
 		whole.Only = nil
@@ -223,7 +223,7 @@ func (w *witness) withOtherSteps() (all []Timeline) {
 			whole.Nemesis = requested
 		}
 		if whole.String() != steps[last].String() {
-			t := w.timeline
+			t := fa.timeline
 			t.Plan.Steps = append(slices.Clone(steps[:last]), whole)
 			all = append(all, t)
 		}

@@ -35,8 +35,8 @@ func isFromCase(sum *runs.Summary) bool {
 // position returns the position of a run's seed among the shard's seeds of the current nightly run.
 func (s *shard) position(c runs.Config) uint64 { return (c.Seed - s.First) / uint64(s.Count) }
 
-// IsDone implements search.Series.
-func (s *shard) IsDone(c runs.Config) bool {
+// isDone implements search.Hooks.IsDone.
+func (s *shard) isDone(c runs.Config) bool {
 	// Each nightly run begins without faults, even if it has taken over the seeds of an unfinished one.
 	isFirstBaseline := s.isBaseline(c) && s.Latest().Runs == 0
 	return !isFirstBaseline && s.Done[c.Workload].Contains(s.position(c))
@@ -52,9 +52,9 @@ func (s *shard) markDone(c runs.Config) {
 	s.Done[c.Workload] = s.Done[c.Workload].With(s.position(c))
 }
 
-// Admit implements search.Series. It refuses a run whose end may be due to a full disk or to the scheduler, which
-// also signals the servers. The shard repeats such a run when it resumes.
-func (s *shard) Admit(ctx context.Context, sum *runs.Summary) (bool, error) {
+// admit implements search.Hooks.Admit. It refuses a run whose end may be due to a full disk or to the scheduler,
+// which also signals the servers. The shard repeats such a run when it resumes.
+func (s *shard) admit(ctx context.Context, sum *runs.Summary) (bool, error) {
 	if sum.HasNewFailure() || sum.Verdict == checker.INCONCLUSIVE {
 		select {
 		case <-ctx.Done():
@@ -81,9 +81,9 @@ func (s *shard) isPreliminary(sum *runs.Summary) bool {
 	return isFromCase(sum) || sum.Config.Schedule != s.Schedule
 }
 
-// Record implements search.Series. It saves the state when that is due, and then removes the directory
+// record implements search.Hooks.Record. It saves the state when that is due, and then removes the directory
 // that the run has made obsolete, if any.
-func (s *shard) Record(ctx context.Context, sum *runs.Summary, f *search.Finding) error {
+func (s *shard) record(ctx context.Context, sum *runs.Summary, f *search.Finding) error {
 	obsolete := ""
 	if isFromCase(sum) { // the next nightly run reuses the case's directory
 		if err := s.adopt(sum); err != nil {

@@ -15,6 +15,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness/results"
 	"ordeal/harness/runs"
+	"ordeal/harness/search"
 )
 
 // The state of a shard is saved after each
@@ -28,7 +29,7 @@ const (
 	publishInterval = time.Minute
 )
 
-// shard is the state of a running shard. It implements search.Series.
+// shard is the state of a running shard.
 type shard struct {
 	*results.Shard
 	// c holds the flags and performs the runs.
@@ -116,7 +117,7 @@ func (s *shard) search(ctx context.Context) (notes []string, err error) {
 			return nil, fmt.Errorf("keep the failed check: %w", err)
 		}
 	}
-	return searcher.Search(ctx, &s.Results, s)
+	return searcher.Search(ctx, &s.Results, search.Hooks{IsDone: s.isDone, Admit: s.admit, Record: s.record})
 }
 
 // adopt moves a run that has preceded the search into the shard, under a name that no later nightly run

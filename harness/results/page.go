@@ -15,7 +15,6 @@ import (
 	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/internal/webstyle"
-	"ordeal/internal/xslices"
 )
 
 var (
@@ -78,13 +77,13 @@ func (p *Page) Write(w io.Writer) error {
 	found := slices.DeleteFunc(slices.Clone(all), func(r Run) bool { return !r.matches(p.Query) })
 	outsideShards := slices.DeleteFunc(slices.Clone(found), p.isInShard)
 	findings := findingsOf(outsideShards)
-	filters := xslices.Map(filterNames, func(name string) filter { return newFilter(name, all) })
 	return pageTemplate.Execute(w, map[string]any{
 		"P":        p,
 		"All":      len(all),
 		"Found":    len(found),
 		"Broken":   broken,
-		"Filters":  filters,
+		"Filters":  filterNames,
+		"ValuesOf": func(filter string) map[string]int { return countValues(filter, all) },
 		"Runs":     found[:min(len(found), rowsMax)],
 		"Findings": findings[:min(len(findings), rowsMax)],
 	})

@@ -14,6 +14,7 @@ import (
 	"ordeal/harness/runs"
 	"ordeal/harness/search"
 	"ordeal/internal/phrase"
+	"ordeal/internal/xslices"
 )
 
 const (
@@ -179,23 +180,13 @@ func (r Run) values(filter string) (values []string) {
 	return values
 }
 
-// filter is a field of the form, with the number of runs that have each value.
-type filter struct {
-	// Name is one of filterNames.
-	Name string
-	// Counts maps each value to its number of runs.
-	Counts map[string]int
-}
-
-// newFilter returns the filter with the given name. A run counts once for each distinct value.
-func newFilter(name string, all []Run) filter {
-	f := filter{Name: name, Counts: map[string]int{}}
+// countValues returns the number of runs that have each value of a filter.
+func countValues(filter string, all []Run) map[string]int {
+	counts := map[string]int{}
 	for _, r := range all {
-		values := r.values(name)
-		slices.Sort(values)
-		for _, value := range slices.Compact(values) {
-			f.Counts[value]++
+		for _, value := range xslices.SortedSet(r.values(filter)) {
+			counts[value]++
 		}
 	}
-	return f
+	return counts
 }

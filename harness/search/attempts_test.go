@@ -85,8 +85,8 @@ func corpusSearch(t *testing.T, b *scriptedBuild) *search {
 	d := searcherOf(b)
 	d.Out = t.TempDir()
 	d.Seeds = 5
-	d.corpus = []corpusCase{{Case: lossCase(40), path: "a.yaml"}, {Case: lossCase(40), path: "b.yaml"}}
-	return newSearch(d, new(Results), noSeries{})
+	d.corpus = map[string]*cases.Case{"a.yaml": lossCase(40), "b.yaml": lossCase(40)}
+	return newSearch(d, new(Results), Hooks{})
 }
 
 func TestResultsOfTheCorpus(t *testing.T) {
@@ -105,8 +105,8 @@ func TestResultsOfTheCorpus(t *testing.T) {
 		"new failure":        {failure: "panic", kind: "panic", runs: 2, planned: 7},
 		"now known":          {failure: "(loss)", change: untilFail, kind: "case a has no answer", runs: 2, planned: 7},
 		"another known":      {failure: "(old)", kind: "case a has no answer", runs: 2, planned: 7},
-		"of another system":  {"loss", func(s *search) { s.corpus[1].Program = "ordeal test etcd" }, "loss", false, 1, 6},
-		"known, as expected": {"(loss)", func(s *search) { s.corpus[0].Failure.Known = "(loss)" }, "loss", false, 2, 7},
+		"of another system":  {"loss", func(s *search) { s.corpus["b.yaml"].Program = "ordeal test etcd" }, "loss", false, 1, 6},
+		"known, as expected": {"(loss)", func(s *search) { s.corpus["a.yaml"].Failure.Known = "(loss)" }, "loss", false, 2, 7},
 		"on the base": {
 			failure: "loss", kind: "loss", runs: 2, planned: 7,
 			change: func(s *search) { untilFail(s); s.Base = failsWhen("base", anyRun, "loss") },
@@ -171,7 +171,7 @@ func TestFilesOfTheCorpus(t *testing.T) {
 		if strings.HasSuffix(defaultPath, "replay") {
 			d.ReplayPath = dir
 		}
-		d.corpus = []corpusCase{{Case: new(cases.Case)}}
+		d.corpus = map[string]*cases.Case{"old.yaml": {}}
 		err := d.LoadCases(cmp.Or(given, defaultPath), given == "" || given == defaultPath)
 		return len(d.corpus), err
 	}

@@ -19,18 +19,6 @@ import (
 // failure of a run by itself: a run of the base that has had it. A failure stays new in case of doubt or an
 // error, and if the change has made it far more frequent.
 
-// baseComparison is the state of the comparison of a search with the base.
-type baseComparison struct {
-	// runs counts the runs of the build under test.
-	runs int
-	// failures is keyed by known.Failure.Name.
-	failures map[string]*baseRecord
-	// samples holds the runs whose rates of events are compared.
-	samples []rateSample
-	// notes describes the result of that.
-	notes []string
-}
-
 // baseRecord is the history of one kind of failure.
 type baseRecord struct {
 	// occurrences counts the runs of the build under test that had it.
@@ -41,7 +29,7 @@ type baseRecord struct {
 
 // compareWithBase gives those failures of a run the status StatusOnBase that the revision of -base has too.
 func (s *search) compareWithBase(ctx context.Context, sum *runs.Summary) {
-	s.comparison.runs++
+	s.compared++
 	if s.Base == nil || !sum.HasNewFailure() {
 		return
 	}
@@ -78,15 +66,15 @@ type baseQuestion struct {
 	sum *runs.Summary
 	// twin is the run of the base with the same seed, or nil if there can be none.
 	twin *runs.Summary
-	// witnesses lists the other runs of the base that had one of the failures.
-	witnesses []*runs.Summary
+	// failedAttempts lists the other runs of the base that had one of the failures.
+	failedAttempts []*runs.Summary
 }
 
 // isOnBase reports whether the base has a failure of the run, and prints the reason. isMain is set
 // for the failure that shrinking preserves.
 func (q *baseQuestion) isOnBase(ctx context.Context, f known.Failure, isMain bool) bool {
 	record := q.count(f)
-	rate := cases.Rate{Failures: record.occurrences, Attempts: q.comparison.runs}
+	rate := cases.Rate{Failures: record.occurrences, Attempts: q.compared}
 	if exceeds(rate, record.onSameSeeds) {
 		q.Console.Line("%s: it counts as new, because %d of %d runs had it, but only %d of their seeds do on %s",
 			f.Name, rate.Failures, rate.Attempts, record.onSameSeeds.Failures, q.BaseRevision)
@@ -139,8 +127,8 @@ func logChoose(n, k int) float64 {
 
 // count adds a failure of the run to its record, which it returns.
 func (q *baseQuestion) count(f known.Failure) *baseRecord {
-	record := cmp.Or(q.comparison.failures[f.Name], new(baseRecord))
-	q.comparison.failures[f.Name] = record
+	record := cmp.Or(q.baseRecords[f.Name], new(baseRecord))
+	q.baseRecords[f.Name] = record
 	record.occurrences++
 	if q.twin != nil {
 		record.onSameSeeds.Attempts++
@@ -165,7 +153,7 @@ func (q *baseQuestion) find(ctx context.Context, f known.Failure, isMain bool) (
 	if hasFailure(q.twin, f) {
 		return stillFails(q.twin, "the recorded seed had the same failure"), nil
 	}
-	if s := xslices.Find(q.witnesses, func(s *runs.Summary) bool { return hasFailure(s, f) }); s != nil {
+	if s := xslices.Find(q.failedAttempts, func(s *runs.Summary) bool { return hasFailure(s, f) }); s != nil {
 		return stillFails(s, "an earlier attempt had this failure too"), nil
 	}
 
@@ -191,7 +179,7 @@ func (q *baseQuestion) find(ctx context.Context, f known.Failure, isMain bool) (
 	if err != nil || a.Outcome != cases.StillFails {
 		return a, err
 	}
-	q.witnesses = append(q.witnesses, a.Run)
+	q.failedAttempts = append(q.failedAttempts, a.Run)
 	if !hasFailure(a.Run, f) { // a case knows only the symptom
 		return cannotTell("an attempt failed only in a similar way: %s", a.Run.Cause().Name), nil
 	}

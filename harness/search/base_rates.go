@@ -34,28 +34,19 @@ const (
 	rateFactorMin = 1.6
 )
 
-// rateSample describes a run that has passed.
-type rateSample struct {
-	config runs.Config
-	// counts is the result of Summary.EventCounts.
-	counts map[string]uint64
-	cost   time.Duration
-}
-
 // sampleRates keeps a run for compareRates, if that needs more.
 func (s *search) sampleRates(sum *runs.Summary) {
-	samples := s.comparison.samples
-	cost := xslices.Sum(samples, func(r rateSample) time.Duration { return r.cost })
+	samples := s.rateSamples
+	cost := xslices.Sum(samples, (*runs.Summary).Cost)
 	isEnough := len(samples) == ratePairsMax || (len(samples) >= ratePairsMin && cost >= rateBudget)
 	if s.Base != nil && sum.Verdict == checker.OK && !isEnough {
-		sample := rateSample{config: sum.Config.WithoutFiles(), counts: sum.EventCounts(), cost: sum.Cost()}
-		s.comparison.samples = append(samples, sample)
+		s.rateSamples = append(samples, sum)
 	}
 }
 
 // compareRates repeats the sampled runs on the base, and returns the notes about the comparison.
 func (s *search) compareRates(ctx context.Context) (notes []string) {
-	samples := s.comparison.samples
+	samples := s.rateSamples
 	skipped := "rates of events were not compared with " + s.BaseRevision
 	switch {
 	case s.Base == nil || ctx.Err() != nil:
@@ -67,8 +58,8 @@ func (s *search) compareRates(ctx context.Context) (notes []string) {
 	}
 
 	base := s.onBase()
-	configs := xslices.Map(samples, func(r rateSample) runs.Config {
-		c := r.config
+	configs := xslices.Map(samples, func(sample *runs.Summary) runs.Config {
+		c := sample.Config.WithoutFiles()
 		c.Options = s.verifier().caseOptions(c.Options)
 		c.Subject = base.Subject
 		return c
@@ -76,7 +67,7 @@ func (s *search) compareRates(ctx context.Context) (notes []string) {
 	var pairs []countPair
 	err := base.Runner().Each(ctx, slices.Values(configs), func(i int, twin *runs.Summary) bool {
 		if twin.Verdict == checker.OK {
-			pairs = append(pairs, countPair{before: twin.EventCounts(), after: samples[i].counts})
+			pairs = append(pairs, countPair{before: twin.EventCounts(), after: samples[i].EventCounts()})
 		}
 		s.Console.Status(fmt.Sprintf("comparing rates with %s: %d of %d runs",
 			s.BaseRevision, len(pairs), len(configs)))

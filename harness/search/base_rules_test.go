@@ -30,7 +30,7 @@ func compareLoss(t *testing.T, n int, wall bool, runDir string) (sum *runs.Summa
 	d.Console = NewConsole(&console)
 	d.Wall = wall
 	d.Base = failsWhen("base", isAttempt, "loss")
-	s := newSearch(d, new(Results), noSeries{})
+	s := newSearch(d, new(Results), Hooks{})
 	for range n {
 		var err error
 		sum, err = d.Run(t.Context(), d.Config)
@@ -95,7 +95,7 @@ func TestWhatTheBaseIsAsked(t *testing.T) {
 		require.NoError(t, err)
 		sum.RunDir = dir.path
 		sum.Failures[0].Suggested = []known.Rule{{Pattern: "loss"}}
-		newSearch(d, new(Results), noSeries{}).compareWithBase(t.Context(), sum)
+		newSearch(d, new(Results), Hooks{}).compareWithBase(t.Context(), sum)
 		return sum, change
 	}
 
@@ -155,7 +155,7 @@ func TestFailureWithoutTheUsualFaultIsComparedAgain(t *testing.T) {
 	d.Console = NewConsole(&console)
 	d.Executor = faultyBuild{alwaysLoses: true}
 	d.Base = faultyBuild{}
-	s := newSearch(d, new(Results), noSeries{})
+	s := newSearch(d, new(Results), Hooks{})
 	for seed := uint64(1); seed <= 5; seed++ {
 		sum, err := d.Run(t.Context(), d.ConfigFor("register", seed))
 		require.NoError(t, err)

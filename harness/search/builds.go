@@ -179,22 +179,19 @@ func keepFile(f runs.BuildFile) error {
 // removeOldFiles removes the oldest files of the cache in dir until it has at most bytesMax. It ignores
 // errors, because other processes may do the same.
 func removeOldFiles(dir string, bytesMax int64) {
-	type keptFile struct {
-		path string
-		fs.FileInfo
-	}
-	var all []keptFile
+	files := map[string]fs.FileInfo{}
 	paths, _ := filepath.Glob(filepath.Join(dir, "*", "*"))
 	for _, path := range paths {
 		if info, err := os.Stat(path); err == nil {
-			all = append(all, keptFile{path: path, FileInfo: info})
+			files[path] = info
 		}
 	}
-	slices.SortFunc(all, func(a, b keptFile) int { return b.ModTime().Compare(a.ModTime()) })
-	for _, f := range all {
-		if bytesMax -= f.Size(); bytesMax < 0 {
-			_ = os.Remove(f.path)
-			_ = os.Remove(filepath.Dir(f.path))
+	paths = slices.Sorted(maps.Keys(files))
+	slices.SortFunc(paths, func(a, b string) int { return files[b].ModTime().Compare(files[a].ModTime()) })
+	for _, path := range paths {
+		if bytesMax -= files[path].Size(); bytesMax < 0 {
+			_ = os.Remove(path)
+			_ = os.Remove(filepath.Dir(path))
 		}
 	}
 }

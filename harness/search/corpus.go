@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"ordeal/checker"
@@ -20,13 +22,6 @@ const CasesDir = "testdata/cases"
 
 // CaseRunPrefix starts the name of the directory of a run that comes from a case's file.
 const CaseRunPrefix = "case-"
-
-// A corpusCase is a regression test.
-type corpusCase struct {
-	*cases.Case
-	// path is the case's file.
-	path string
-}
 
 // caseName returns the name of the case in a file.
 func caseName(path string) string { return strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)) }
@@ -42,7 +37,7 @@ func (vf verifier) caseDir(path string) string {
 // LoadCases reads the cases that precede a search from a file or a directory, or none from "". The
 // path may be missing if it is the default of -cases.
 func (sr *Searcher) LoadCases(path string, isDefault bool) error {
-	sr.corpus = nil
+	sr.corpus = map[string]*cases.Case{}
 	if sr.ReplayPath != "" {
 		return nil
 	}
@@ -55,7 +50,7 @@ func (sr *Searcher) LoadCases(path string, isDefault bool) error {
 		if err != nil {
 			return err
 		}
-		sr.corpus = append(sr.corpus, corpusCase{Case: c, path: file})
+		sr.corpus[file] = c
 	}
 	if sr.Seeds == 0 && len(sr.corpus) == 0 {
 		return runs.Usagef("-seeds=0: want 1 or more, since there are no cases in %q", path)
@@ -87,17 +82,18 @@ func caseFiles(path string) (files []string, err error) {
 
 // runCorpus performs the attempts of each case, and reports whether the search should end with them.
 func (s *search) runCorpus(ctx context.Context) (ends bool, err error) {
-	for _, c := range s.corpus {
+	for _, path := range slices.Sorted(maps.Keys(s.corpus)) {
+		c := s.corpus[path]
 		if builtinSystem(c.Program) != builtinSystem(s.Name) {
-			s.Console.Line("warning: case %s is not run, because it belongs to %s", c.path,
+			s.Console.Line("warning: case %s is not run, because it belongs to %s", path,
 				cmp.Or(c.Program, "a system of your own"))
 			continue
 		}
-		perform := func() { ends, err = s.runCase(ctx, c) }
+		perform := func() { ends, err = s.runCase(ctx, c, path) }
 		if s.hooks.AroundCase == nil {
 			perform()
 		} else {
-			s.hooks.AroundCase(caseName(c.path), perform)
+			s.hooks.AroundCase(caseName(path), perform)
 		}
 		if ends || err != nil {
 			break
@@ -109,31 +105,31 @@ func (s *search) runCorpus(ctx context.Context) (ends bool, err error) {
 	return ends, err
 }
 
-// runCase performs the attempts of one case. Unless its failure is fixed, it adds one run to the results.
-func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err error) {
-	dir := s.verifier().caseDir(c.path)
-	question := cases.Question{Case: c.Case, Out: dir, PrecedesSearch: s.Seeds > 0, KeepsDelays: s.Seeds > 0}
+// runCase performs the attempts of the case in a file. Unless its failure is fixed, it adds one run to the results.
+func (s *search) runCase(ctx context.Context, c *cases.Case, path string) (ends bool, err error) {
+	dir := s.verifier().caseDir(path)
+	question := cases.Question{Case: c, Out: dir, PrecedesSearch: s.Seeds > 0, KeepsDelays: s.Seeds > 0}
 	a, err := s.verifier().answer(ctx, question)
 	if err != nil {
-		return false, fmt.Errorf("case %s: %w", c.path, err)
+		return false, fmt.Errorf("case %s: %w", path, err)
 	}
 	if a.Outcome == cases.Fixed {
 		s.casesPassed++
 		s.results.Tally.Checked.merge(checkTally{Cases: s.casesPassed})
 		if s.Verbose || s.Seeds == 0 {
-			s.caseNotes = append(s.caseNotes, fmt.Sprintf("case %s: passed %s", c.path, a.DescribePasses()))
+			s.caseNotes = append(s.caseNotes, fmt.Sprintf("case %s: passed %s", path, a.DescribePasses()))
 		}
 		if a.Caveat != "" {
-			s.Console.Line("%s", paragraph(fmt.Sprintf("warning: case %s: %s", c.path, a.Caveat)))
+			s.Console.Line("%s", paragraph(fmt.Sprintf("warning: case %s: %s", path, a.Caveat)))
 		}
 		return false, nil
 	}
-	note := fmt.Sprintf("case %s: %v", c.path, a)
+	note := fmt.Sprintf("case %s: %v", path, a)
 	s.caseNotes = append(s.caseNotes, note)
 
 	sum := a.Run
 	if a.Outcome == cases.CannotTell && (sum == nil || !sum.HasNewFailure()) { // a test that has not run is not a pass
-		if sum, err = s.recordUnanswered(c, dir, note); err != nil {
+		if sum, err = s.recordUnanswered(c, path, dir, note); err != nil {
 			return false, err
 		}
 	}
@@ -148,9 +144,9 @@ func (s *search) runCase(ctx context.Context, c corpusCase) (ends bool, err erro
 
 // recordUnanswered returns an INCONCLUSIVE run that stands for a case without an answer. The run
 // replaces the one in dir, unless that is "" or has a new failure.
-func (s *search) recordUnanswered(c corpusCase, dir, reason string) (*runs.Summary, error) {
+func (s *search) recordUnanswered(c *cases.Case, path, dir, reason string) (*runs.Summary, error) {
 	sum := runs.Unfinished(checker.INCONCLUSIVE, reason)
-	sum.Kind = "case " + caseName(c.path) + " has no answer"
+	sum.Kind = "case " + caseName(path) + " has no answer"
 	if earlier, err := runs.ReadSummary(dir); err == nil && earlier.HasNewFailure() {
 		dir = ""
 	}

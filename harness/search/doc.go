@@ -8,8 +8,8 @@
 // [Searcher.ShrinkAndPrint] then shrinks the most important failure, and makes its case with
 // package cases.
 //
-// There is only this one loop, so that every kind of search gets every feature. Three types
-// adapt it: [Hooks] turn its runs into subtests of a Go test, a [Series] continues it over many
+// There is only this one loop, so that every kind of search gets every feature. Two types
+// adapt it: [Hooks] turn its runs into subtests of a Go test or continue it over many
 // nights, and a [Suite] replaces its workloads with a project's own tests.
 //
 // A [Replayer] repeats the run that is recorded in a directory. If the traces differ, it shows the

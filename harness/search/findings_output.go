@@ -51,7 +51,8 @@ func (sr *Searcher) PrintResults(
 	fmt.Fprintln(sr.Stdout, "report:", page)
 }
 
-// printer is the part of a searcher that describes its results and its faults on the console.
+// printer is the part of a searcher that describes its results and its faults on the console. It is also
+// the default Suite.
 type printer struct{ *Searcher }
 
 // printer returns the printer of the searcher's results.

@@ -21,7 +21,7 @@ func TestSearchWithoutChangeOfLeaderWarns(t *testing.T) {
 				UnderLoad: runs.UnderLoad{LeaderChanges: n},
 			})
 		}
-		return new(Searcher).printer().describeTally(&tally)
+		return new(Searcher).printer().Describe(&tally)
 	}
 	require.Contains(t, describe(new(0), nil), warning)
 	require.NotContains(t, describe(new(1), new(0)), warning)

@@ -72,7 +72,7 @@ func (s *search) runBaseline(ctx context.Context) (failed bool, err error) {
 	var configs []runs.Config
 	for _, workload := range s.Workloads() {
 		c := baselineFor(s.Searcher, workload)
-		if s.series.IsDone(c) {
+		if s.hooks.isDone(c) {
 			continue
 		}
 		configs = append(configs, c)

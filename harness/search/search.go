@@ -27,53 +27,46 @@ type Results struct {
 	Untested string `json:"untested,omitempty"`
 }
 
-// A Series follows the runs of a search, and can thereby continue it in a later process. Its methods
-// are never called concurrently. A run is identified by its workload and its seed.
-type Series interface {
-	// IsDone reports whether an earlier search has performed a run.
-	IsDone(c runs.Config) bool
-	// Admit reports whether a finished run should be added to the Results. An error ends the search.
-	Admit(ctx context.Context, s *runs.Summary) (bool, error)
-	// Record is called once a run has been added to the Results. f is its finding, or nil if the run
-	// is OK. If Record removes the directory of the run, it must clear s.RunDir. An error ends the
-	// search.
-	Record(ctx context.Context, s *runs.Summary, f *Finding) error
-}
-
-// noSeries is the Series of a search that begins and ends in this process.
-type noSeries struct{}
-
-func (noSeries) IsDone(runs.Config) bool { return false }
-
-func (noSeries) Admit(context.Context, *runs.Summary) (bool, error) { return true, nil }
-
-func (noSeries) Record(context.Context, *runs.Summary, *Finding) error { return nil }
-
-// Hooks let a Go test make a subtest of each run and case of a search. Each may be nil. They are
-// never called concurrently, except that others may be called during a function perform.
+// Hooks follow the runs of a search. With them, a Go test makes a subtest of each run and case, and a
+// nightly run continues the search of an earlier process. Each may be nil. They are never called
+// concurrently, except that others may be called during a function perform.
 type Hooks struct {
+	// IsDone reports whether an earlier search has performed the run with this workload and seed.
+	IsDone func(c runs.Config) bool
 	// AroundRun is Runner.Around, for the runs of seeds.
 	AroundRun func(c runs.Config, perform func())
 	// AroundCase is called with the name of each case, and with a function that runs it.
 	AroundCase func(name string, perform func())
+	// Admit reports whether a finished run should be added to the Results. An error ends the search.
+	Admit func(ctx context.Context, s *runs.Summary) (bool, error)
 	// OnRun is called with each run that the search counts. If the run keeps the verdict of the search
 	// from being OK, finding is the name under which the results describe it. Otherwise it is "".
 	OnRun func(s *runs.Summary, finding string)
+	// Record is called after OnRun. f is the run's finding, or nil if the run is OK. If Record removes
+	// the directory of the run, it must clear s.RunDir. An error ends the search.
+	Record func(ctx context.Context, s *runs.Summary, f *Finding) error
 }
+
+// isDone calls IsDone unless that is nil.
+func (h Hooks) isDone(c runs.Config) bool { return h.IsDone != nil && h.IsDone(c) }
 
 // search is the state of the loop over seeds, which commands, Go tests and nightly runs share.
 type search struct {
 	*Searcher
 	// results receives the runs. It may already hold those of earlier searches.
 	results *Results
-	series  Series
 	hooks   Hooks
 	// caseNotes has a line for each case that has not passed or, on request, for each case.
 	caseNotes []string
 	// casesPassed counts the cases whose failures are fixed.
 	casesPassed int
-	// comparison holds what is known about the revision of -base.
-	comparison baseComparison
+	// compared counts the runs that compareWithBase has seen.
+	compared int
+	// baseRecords holds their failures, by known.Failure.Name.
+	baseRecords map[string]*baseRecord
+	// rateSamples holds the runs whose rates of events are compared with the base, and rateNotes the result.
+	rateSamples []*runs.Summary
+	rateNotes   []string
 	// verdicts counts the runs of this search, by their verdicts alone.
 	verdicts Tally
 	// examples holds the summaries of the findings' first runs, or is nil if none will be shrunk.
@@ -93,22 +86,22 @@ type search struct {
 }
 
 // newSearch returns a search that has not begun.
-func newSearch(sr *Searcher, results *Results, series Series) *search {
+func newSearch(sr *Searcher, results *Results, hooks Hooks) *search {
 	return &search{
-		Searcher:   sr,
-		results:    results,
-		series:     series,
-		comparison: baseComparison{failures: map[string]*baseRecord{}},
-		matches:    map[string]int{},
-		began:      time.Now(),
-		planned:    sr.plannedRuns(),
+		Searcher:    sr,
+		results:     results,
+		hooks:       hooks,
+		baseRecords: map[string]*baseRecord{},
+		matches:     map[string]int{},
+		began:       time.Now(),
+		planned:     sr.plannedRuns(),
 	}
 }
 
-// Search performs the runs that the flags select and that series has not done, and adds them to
-// results. It returns notes for PrintResults. Cancellation of ctx is not an error.
-func (sr *Searcher) Search(ctx context.Context, results *Results, series Series) (notes []string, err error) {
-	s := newSearch(sr, results, series)
+// Search performs the runs that the flags select, and adds them to results. It returns
+// notes for PrintResults. Cancellation of ctx is not an error.
+func (sr *Searcher) Search(ctx context.Context, results *Results, hooks Hooks) (notes []string, err error) {
+	s := newSearch(sr, results, hooks)
 	err = s.run(ctx)
 	results.Untested = s.describeGaps()
 	return s.notes(), err
@@ -150,13 +143,13 @@ func (s *search) run(ctx context.Context) error {
 	if err := s.runSeeds(ctx); err != nil {
 		return err
 	}
-	s.comparison.notes = s.compareRates(ctx)
+	s.rateNotes = s.compareRates(ctx)
 	return nil
 }
 
 // runSeeds performs the runs that the selector chooses.
 func (s *search) runSeeds(ctx context.Context) error {
-	selector := newSelector(s.Searcher, s.series)
+	selector := newSelector(s.Searcher, s.hooks)
 	var addErr error
 	configs := func(yield func(runs.Config) bool) {
 		for c := range selector.configs {
@@ -217,8 +210,10 @@ func (s *search) applyScreening(selector *selector, workload string, screening S
 // add counts, records and prints a finished run. It does all of that even after an
 // error, and returns the first one.
 func (s *search) add(ctx context.Context, sum *runs.Summary) error {
-	if isAdmitted, err := s.series.Admit(ctx, sum); !isAdmitted {
-		return err
+	if s.hooks.Admit != nil {
+		if isAdmitted, err := s.hooks.Admit(ctx, sum); !isAdmitted {
+			return err
+		}
 	}
 	s.results.Tally.Add(sum)
 	s.verdicts.Add(&runs.Summary{Verdict: sum.Verdict, Failures: sum.Failures})
@@ -242,7 +237,10 @@ func (s *search) add(ctx context.Context, sum *runs.Summary) error {
 		}
 		s.hooks.OnRun(sum, finding)
 	}
-	recordErr := s.series.Record(ctx, sum, f)
+	var recordErr error
+	if s.hooks.Record != nil {
+		recordErr = s.hooks.Record(ctx, sum, f)
+	}
 	knownErr := s.noteKnown(sum, f)
 	if sum.RunDir != "" {
 		s.keep(sum)

@@ -33,8 +33,7 @@ func (sr *Searcher) SearchAndReport(ctx context.Context, hooks Hooks) (checker.V
 		return "", err
 	}
 	defer release()
-	s := newSearch(sr, new(Results), noSeries{})
-	s.hooks = hooks
+	s := newSearch(sr, new(Results), hooks)
 	s.examples = map[*Finding]*runs.Summary{}
 	err = s.run(ctx)
 	runs := s.verdicts.Count()
@@ -131,7 +130,7 @@ func (s *search) isUneventful(notes []string) bool {
 
 // notes returns lines about the cases and the unavailable faults, and one line for each -known flag.
 func (s *search) notes() []string {
-	lines := slices.Concat(s.caseNotes, s.printer().describeUnavailable(s.unavailable), s.comparison.notes)
+	lines := slices.Concat(s.caseNotes, s.printer().describeUnavailable(s.unavailable), s.rateNotes)
 	for _, name := range s.KnownLabels {
 		if s.matches[name] == 0 {
 			lines = append(lines, "known failure: "+name+": never matched")

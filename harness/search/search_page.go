@@ -44,7 +44,8 @@ func (s *search) keep(sum *runs.Summary) {
 	if len(s.kept) == pageRunsMax {
 		return
 	}
-	run := keptRun{Example: exampleOf(sum), Outcome: sum.Outcome(), Operations: sum.Ops.Total(), Counts: map[string]int{}}
+	run := keptRun{Example: exampleOf(sum), Outcome: sum.Outcome(), Operations: sum.Ops.Total()}
+	run.Counts = map[string]int{}
 	faults, _ := sum.FaultCounts()
 	for _, c := range append(faults, sum.ChangeCounts()...) {
 		run.Counts[c.Many] = c.N

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/harness/cases"
 	"ordeal/harness/runs"
 	"ordeal/workloads"
 )
@@ -119,8 +120,8 @@ type Searcher struct {
 	overrides []string
 	// given names all options that the user has given to a replay. The runs of a case may differ in them.
 	given []string
-	// corpus holds the cases of -cases.
-	corpus []corpusCase
+	// corpus holds the cases of -cases, by the paths of their files.
+	corpus map[string]*cases.Case
 	// files is nil unless New has made the searcher.
 	files *fileHashes
 	// ownsOut is set while ClaimOut holds the lock of Out.

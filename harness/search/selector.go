@@ -42,8 +42,8 @@ const soloOdds = 5
 // selector is the state of that selection. It is not safe for concurrent use.
 type selector struct {
 	*Searcher
-	// series has the runs of earlier searches.
-	series Series
+	// hooks know the runs of earlier searches.
+	hooks Hooks
 	// sources has an element for each of Searcher.Workloads, in the same order.
 	sources []*seedSource
 	// groups partitions the sources.
@@ -78,12 +78,12 @@ func (sr *Searcher) IsOpenEnded() bool { return (sr.UntilFail || sr.For > 0) && 
 // -workload=register,scan -seeds=2, the order is register-1, scan-1, register-2, scan-2. In an
 // open-ended search, some workloads get more seeds than others, and runs may have companions.
 func (sr *Searcher) Configs(yield func(runs.Config) bool) {
-	newSelector(sr, noSeries{}).configs(yield)
+	newSelector(sr, Hooks{}).configs(yield)
 }
 
-// newSelector returns a selector that omits the runs that series has done.
-func newSelector(sr *Searcher, series Series) *selector {
-	s := &selector{Searcher: sr, series: series}
+// newSelector returns a selector that omits the runs for which Hooks.IsDone is true.
+func newSelector(sr *Searcher, hooks Hooks) *selector {
+	s := &selector{Searcher: sr, hooks: hooks}
 	keyValue := new(workloadGroup)
 	for _, name := range sr.Workloads() {
 		group := new(workloadGroup)
@@ -115,14 +115,12 @@ func (s *selector) configs(yield func(runs.Config) bool) {
 		return s.For > 0 && time.Since(began) >= s.For && !incomplete
 	}
 	for sources := s.nextSources(); sources != nil; sources = s.nextSources() {
-		next, found := s.nextCandidate(sources)
+		next, found := s.selectFrom(sources)
 		if !found {
 			continue // an earlier search has done the remaining seeds of these sources
 		}
-		next.source.selected = true
-		next.source.group.runs++
 		for n := range s.Repetitions {
-			if !yield(repetition(next.config, n)) || expired() {
+			if !yield(repetition(next, n)) || expired() {
 				return
 			}
 		}
@@ -182,19 +180,13 @@ func (sr *Searcher) plannedRuns() (n int) {
 	return n
 }
 
-// offer is a candidate for a run.
-type offer struct {
-	config runs.Config
-	source *seedSource
-}
-
-// nextCandidate returns the next run that the series has not done. The sources take turns. It returns
+// selectFrom selects the next run that no earlier search has done. The sources take turns. It returns
 // false if they have no seeds left.
-func (s *selector) nextCandidate(sources []*seedSource) (_ offer, found bool) {
+func (s *selector) selectFrom(sources []*seedSource) (_ runs.Config, found bool) {
 	for {
 		source := slices.MinFunc(sources, func(a, b *seedSource) int { return cmp.Compare(a.offered, b.offered) })
 		if !s.hasSeeds(source) {
-			return offer{}, false
+			return runs.Config{}, false
 		}
 		seed := s.seedAt(source.offered)
 		source.offered++
@@ -202,14 +194,16 @@ func (s *selector) nextCandidate(sources []*seedSource) (_ offer, found bool) {
 			continue
 		}
 		c := s.ConfigFor(source.workload, seed)
-		if s.series.IsDone(c) {
+		if s.hooks.isDone(c) {
 			continue
 		}
 		// No flag selects companions, so only its directory can repeat such a run.
 		if s.IsOpenEnded() && s.SharesCluster && s.Out != "" {
 			c.Companions = s.companions(source, c.Seed)
 		}
-		return offer{config: c, source: source}, true
+		source.selected = true
+		source.group.runs++
+		return c, true
 	}
 }
 

@@ -40,38 +40,32 @@ type Screening struct {
 // suite returns Suite or its default.
 func (sr *Searcher) suite() Suite {
 	if sr.Suite == nil {
-		return workloadSuite{sr.printer()}
+		return sr.printer()
 	}
 	return sr.Suite
 }
 
-// workloadSuite is the default Suite.
-type workloadSuite struct{ printer }
-
 // Select implements Suite. Every run is performed.
-func (workloadSuite) Select(runs.Config) Screening { return Screening{} }
+func (printer) Select(runs.Config) Screening { return Screening{} }
 
 // Explain implements Suite. The search itself shrinks such runs.
-func (workloadSuite) Explain(context.Context, *runs.Summary) error { return nil }
+func (printer) Explain(context.Context, *runs.Summary) error { return nil }
 
 // Screen implements Suite. Every run counts.
-func (workloadSuite) Screen(*runs.Summary, *Tally) (Screening, error) { return Screening{}, nil }
-
-// Describe implements Suite.
-func (w workloadSuite) Describe(t *Tally) []string { return w.describeTally(t) }
+func (printer) Screen(*runs.Summary, *Tally) (Screening, error) { return Screening{}, nil }
 
 // PrintFindings implements Suite. The most important finding comes last, where the user sees it.
-func (w workloadSuite) PrintFindings(r *Results) (last *Finding) {
-	open := w.printOverview(r.Findings)
+func (pr printer) PrintFindings(r *Results) (last *Finding) {
+	open := pr.printOverview(r.Findings)
 	if len(open) == 0 {
 		return nil
 	}
-	open[1:].print(w.Stdout, w.Verbose)
+	open[1:].print(pr.Stdout, pr.Verbose)
 	return open[0]
 }
 
 // AddTestCases implements Suite. It adds each workload with runs that are OK.
-func (workloadSuite) AddTestCases(j *JUnit, t *Tally) {
+func (printer) AddTestCases(j *JUnit, t *Tally) {
 	for _, workload := range slices.Sorted(maps.Keys(t.Runs)) {
 		if t.Runs[workload][checker.OK] > 0 {
 			j.Add("workloads", workload, 0, checker.OK, "", "")

@@ -30,8 +30,8 @@ const (
 	outageOdds = 20
 )
 
-// describeTally returns the lines that state what the runs have tested, followed by the warnings.
-func (pr printer) describeTally(t *Tally) (lines []string) {
+// Describe implements Suite. The warnings come last.
+func (pr printer) Describe(t *Tally) (lines []string) {
 	lines = append(t.Describe(), pr.describeIneffective(t)...)
 	if o := t.Outage; o.Length > 0 {
 		const precision = 100 * time.Millisecond

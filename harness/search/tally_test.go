@@ -18,7 +18,7 @@ func TestRareOutagesAreLeftToVerbose(t *testing.T) {
 	t.Parallel()
 	var d Searcher
 	var tally Tally
-	printed := func() string { return strings.Join(d.printer().describeTally(&tally), "\n") }
+	printed := func() string { return strings.Join(d.printer().Describe(&tally), "\n") }
 	tally.Add(&runs.Summary{Verdict: checker.OK, Warnings: []string{availability.MostFailed + ": 3 of 4", "another"}})
 	for range outageOdds {
 		require.Contains(t, printed(), availability.MostFailed)
@@ -37,7 +37,7 @@ func TestWorkloadWithoutClientsCountsNoOperations(t *testing.T) {
 	for workload, want := range map[string]bool{"pd": false, "register": true} {
 		var tally Tally
 		tally.Add(&runs.Summary{Verdict: checker.OK, Workload: workload})
-		printed := strings.Join(d.printer().describeTally(&tally), "\n")
+		printed := strings.Join(d.printer().Describe(&tally), "\n")
 		require.Equal(t, want, strings.Contains(printed, "operations: 0 ok"), workload)
 	}
 }
