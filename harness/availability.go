@@ -62,7 +62,7 @@ type judge struct {
 const (
 	// defaultSyncDelay is a delay of syncs with which every system serves.
 	defaultSyncDelay = time.Millisecond
-	// settlingSpans is the default of Promise.Settling, in multiples of spanOf. A span is half an election
+	// settlingSpans is the default of Promise.Settling, in multiples of changeWindow. That is half an election
 	// or more, so this covers an election that a fault has caused.
 	settlingSpans = 8
 )
@@ -76,7 +76,7 @@ func (j *judge) declared() Availability {
 	a.Promise.Limit = cmp.Or(a.Promise.Limit, j.record.cfg.recoveryLimit())
 	a.Promise.Recovery = cmp.Or(a.Promise.Recovery, j.record.cfg.recoveryLimit())
 	a.Promise.SyncDelay = cmp.Or(a.Promise.SyncDelay, defaultSyncDelay)
-	a.Promise.Settling = cmp.Or(a.Promise.Settling, settlingSpans*spanOf(j.env.target))
+	a.Promise.Settling = cmp.Or(a.Promise.Settling, settlingSpans*changeWindow(j.env.target))
 	return a
 }
 

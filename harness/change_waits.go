@@ -33,7 +33,7 @@ func (j *judge) measureWaits() map[world.ChangeKind]runs.Waits {
 	slices.SortStableFunc(changes, func(a, b datedChange) int { return cmp.Compare(a.to, b.to) })
 	length := func(c datedChange) time.Duration { return c.to.Sub(c.from) }
 	lengthMax := slices.Max(xslices.Map(changes, length))
-	settling := spanOf(rec.env.target) / settlingDivisor
+	settling := changeWindow(rec.env.target) / settlingDivisor
 	requests := j.declared().Requests
 	if requests == nil {
 		requests = j.undisturbedRequests

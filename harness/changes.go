@@ -115,7 +115,7 @@ func (rec *record) countChanges() (observed, unobserved map[world.ChangeKind]int
 		return observed, unobserved
 	}
 	successes := rec.successfulOps()
-	span := spanOf(rec.env.target)
+	span := changeWindow(rec.env.target)
 	for _, c := range rec.changes(rec.changeLog.list()) {
 		if !rec.duringWorkload(c.to) {
 			continue

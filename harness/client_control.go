@@ -36,8 +36,8 @@ func (c clientControl) Holders() (clients []int) {
 
 // Attract implements target.Clients.
 func (c clientControl) Attract(change target.Change) {
-	if v := c.injector.clients.visitors; v != nil {
-		v.attract(change)
+	if load := c.injector.clients.targeted; load != nil {
+		load.aimAt(change)
 	}
 	if t := c.injector.clients.transitions; t != nil {
 		t.env.Locked(func() { t.Disturbed(t.env.Now(), 0 /* backlog */) })
@@ -46,13 +46,13 @@ func (c clientControl) Attract(change target.Change) {
 
 // Visit implements target.Clients.
 func (c clientControl) Visit(visit target.Visit) (leave func()) {
-	v := c.injector.clients.visitors
-	if v == nil {
+	load := c.injector.clients.targeted
+	if load == nil {
 		return func() {}
 	}
-	spot := spotOf(visit.Change)
-	spot.Patient = visit.Patient
-	return v.attention.Visit(v.env.Now(), spot, visit.Pause, visit.ReadOnly)
+	scope := scopeOf(visit.Change)
+	scope.Patient = visit.Patient
+	return load.attention.Visit(load.env.Now(), scope, visit.Pause, visit.ReadOnly)
 }
 
 // CanHold implements target.Clients.

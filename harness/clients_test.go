@@ -31,7 +31,7 @@ func TestClientsLeaveAStormOfChanges(t *testing.T) {
 	t.Parallel()
 	w := sim.New(sim.Config{})
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
-	v := newVisitors(&environment{scheduler: simScheduler{w}})
+	v := newTargetedLoad(&environment{scheduler: simScheduler{w}})
 	samples := 0
 	// spotsOf returns the number of the spots that n changes create, apart from samples.
 	spotsOf := func(n int, kind world.ChangeKind, report func(target.Change)) (spots int) {
@@ -51,9 +51,9 @@ func TestClientsLeaveAStormOfChanges(t *testing.T) {
 
 	require.Zero(t, spotsOf(reportsFollowed, world.Activity, v.follow), "which also does not count")
 	require.Equal(t, reportsFollowed, spotsOf(reportsFollowed, world.LeaderTransfer, v.follow))
-	require.Equal(t, 10, spotsOf(10*stormDivisor, world.LeaderTransfer, v.follow))
-	require.Equal(t, 10*(stormDivisor-1), samples)
-	require.Equal(t, 10, spotsOf(10, world.RegionSplit, v.attract), "the changes that a fault announces")
+	require.Equal(t, 10, spotsOf(10*samplingDivisor, world.LeaderTransfer, v.follow))
+	require.Equal(t, 10*(samplingDivisor-1), samples)
+	require.Equal(t, 10, spotsOf(10, world.RegionSplit, v.aimAt), "the changes that a fault announces")
 	v.beginStep()
 	require.Equal(t, reportsFollowed, spotsOf(reportsFollowed, world.LeaderTransfer, v.follow))
 }

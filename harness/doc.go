@@ -34,7 +34,7 @@
 //  1. Start. The system starts, and becomes ready.
 //  2. Load. The clients send requests (clients.go), while package nemesis injects the faults of the
 //     plan (faults.go). Each operation is recorded as ok, failed or unknown. When a region splits
-//     or changes its leader, the clients turn to its keys (visitors.go), because most bugs of such
+//     or changes its leader, the clients turn to its keys (targeted_load.go), because most bugs of such
 //     a change are visible only briefly. The steps follow, such as a merge that a crash interrupts.
 //  3. Healed. All faults are undone. Final reads of every key reveal lost writes (final_reads.go).
 //     The clients then repeat the requests that have failed (probes.go), until package availability

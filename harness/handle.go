@@ -60,7 +60,9 @@ func (h *Handle) Stopped() bool { return h.player.clients.stopping }
 // FaultsEnded reports whether the clients should stop, or have turned to the steps under load.
 // Concurrent steps should end then, because later steps assume a system that is otherwise left
 // alone.
-func (h *Handle) FaultsEnded() bool { return h.player.clients.stopping || h.player.clients.calmed }
+func (h *Handle) FaultsEnded() bool {
+	return h.player.clients.stopping || h.player.clients.isLoadReduced
+}
 
 // StopClients stops the clients before the end of the phase Healed, and waits for them. The run
 // fails if they do not stop in time.

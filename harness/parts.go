@@ -197,7 +197,7 @@ func (p *player) runStep(step *StepRun) error {
 	}
 	step.injector = p.injector
 	if !step.Concurrent {
-		p.clients.visitors.beginStep()
+		p.clients.targeted.beginStep()
 	}
 	return step.kind.Run(step)
 }

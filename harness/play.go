@@ -199,7 +199,7 @@ func (p *player) injectSchedule() error {
 
 // healBeforeSteps ends the faults of the schedule, and calms the clients.
 func (p *player) healBeforeSteps() error {
-	p.clients.calm(p.injector.election)
+	p.clients.reduceLoad(p.injector.election)
 	p.examineSurvivors()
 	return p.injector.healAll(recoveryCheck)
 }

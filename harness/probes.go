@@ -344,7 +344,7 @@ func (p *prober) Send(c *workloads.Ctx) {
 
 // probeKeys returns the keys that cover some regions of a sharded system, or any other system.
 func (cl *clients) probeKeys(t *traffic, regions []target.Region) []string {
-	shards := xslices.Map(regions, func(r target.Region) workloads.Spot { return spotOf(keysOf(cl.env.target, r)) })
+	shards := xslices.Map(regions, func(r target.Region) workloads.Spot { return scopeOf(keysOf(cl.env.target, r)) })
 	used := t.Keys
 	if cl.probeGeneration > 0 {
 		used = nil // their data may have been lost by design
@@ -404,8 +404,8 @@ func (cl *clients) setProbing(pr *probing) {
 		}
 	}
 	cl.probing = pr
-	if pr != nil && cl.visitors != nil {
-		cl.visitors.wake()
+	if pr != nil && cl.targeted != nil {
+		cl.targeted.wake()
 	}
 }
 
