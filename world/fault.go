@@ -314,7 +314,7 @@ type FaultRecord struct {
 	Impairments []Impairment `json:"impairments,omitempty"`
 	// TookEffect reports whether the fault had an effect on the system.
 	TookEffect bool `json:"took_effect"`
-	// Unknown is set instead of TookEffect for a request that may or may not have been executed.
+	// Unknown is set instead of TookEffect for a request or a fault that may or may not have been executed.
 	Unknown bool `json:"unknown,omitempty"`
 	// Graceful is set if the fault has shut its nodes down with SIGTERM, which is no crash.
 	Graceful bool `json:"graceful,omitempty"`

@@ -31,6 +31,24 @@ func TestIssueOfADeadProcess(t *testing.T) {
 	}
 }
 
+// TestFaultsOfADeadProcessAreUnknown checks that nothing claims an effect for faults that were only planned.
+func TestFaultsOfADeadProcessAreUnknown(t *testing.T) {
+	t.Parallel()
+	c := Config{Files: Files{Out: t.TempDir(), Program: "ordeal run"}}.WithDefaults()
+	sum := Unfinished(checker.FAIL, "the worker died")
+	sum.Schedule = "+1s for 1s kill all"
+	require.NoError(t, Runner{}.Record(c, sum))
+
+	d, err := ReadReportData(c.Out)
+	require.NoError(t, err)
+	require.Len(t, d.Faults, 1)
+	require.True(t, d.Faults[0].Unknown)
+	require.False(t, d.Faults[0].TookEffect)
+	issue, err := os.ReadFile(filepath.Join(c.Out, IssueFile))
+	require.NoError(t, err)
+	require.Regexp(t, `power of all nodes.*\s*.*effect: unknown`, string(issue))
+}
+
 // TestIssueFollowsShrinking checks that even a run whose process died has an issue, which gets the
 // steps of the shrunk run and keeps its own seed.
 func TestIssueFollowsShrinking(t *testing.T) {

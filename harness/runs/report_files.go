@@ -144,8 +144,7 @@ func writeMissingIssue(c Config, s *Summary) error {
 		Replay:       s.Replay,
 		Reproduction: c.Reproduction(),
 		Stages:       plannedStages(c, plan),
-		Warnings: []string{"the run's process died, so its requests are unknown, and the faults are the planned " +
-			"ones, with times from the start of the schedule"},
+		Warnings:     []string{"the run's process died, so it has no history; times count from the start of the schedule"},
 		Violations: []checker.Violation{{
 			Check:     s.Kind,
 			Message:   s.Reason(),
@@ -155,10 +154,11 @@ func writeMissingIssue(c Config, s *Summary) error {
 	}
 	for _, e := range plan.Schedule {
 		planned := world.FaultRecord{
-			Fault:      fault.Text(e.Fault),
-			AtS:        e.At.Seconds(),
-			HealS:      (e.At + e.For).Seconds(),
-			TookEffect: true,
+			Fault:    fault.Text(e.Fault),
+			AtS:      e.At.Seconds(),
+			HealS:    (e.At + e.For).Seconds(),
+			Unknown:  true,
+			Evidence: "unknown, because it was planned but not recorded",
 		}
 		planned.Named, planned.Description = fault.Describe(nil /* target */, e.Fault)
 		d.Faults = append(d.Faults, planned)
