@@ -43,6 +43,9 @@ var searchFlags = []cli.FlagGroup{
 	{Title: "Output", Names: []string{"out", "keep", "v", "json", "junit"}},
 }
 
+// testOptions lists the flags that change only how hard the tests are run.
+var testOptions = []string{"race", "tags", "timeout", "stall", "short", "env"}
+
 // usages describes the common flags that mean something else for Go tests.
 var usages = map[string]string{
 	"seeds": "`number` of consecutive seeds to run for each test; the default is 1 with -seed, and otherwise " +
@@ -67,7 +70,6 @@ type Command struct {
 	// isBuildChecked spares checkBuild, which links each package once more.
 	isBuildChecked bool
 	executor       *executor
-	suite          *suite
 }
 
 // NewCommand returns the command, with flags that have not been parsed.
@@ -84,17 +86,6 @@ func NewCommand() *Command {
 	c.SetDefault("keep", 0)
 	c.SetDefault("cases", "")
 	c.SetDefault("shrink", time.Duration(0)) // the first replay on another build makes the case
-	c.TestOptions = []string{"race", "tags", "timeout", "stall", "short", "env"}
-	c.suite = &suite{
-		searcher: c.Searcher,
-		executor: c.executor,
-		options:  &c.options,
-		skipped:  map[string]skipRecord{},
-		empty:    map[string]bool{},
-		unsound:  map[string][]string{},
-	}
-	c.Suite = c.suite
-	c.KeptPerFinding = keptPerFinding
 	c.Validate = c.validate
 	c.Prepare = c.prepare
 	return c
@@ -115,7 +106,6 @@ func (c *Command) validate() error {
 	if !slices.ContainsFunc([]string{"seed", "seeds", "for", "until-fail"}, isSet) {
 		c.Seeds, c.For = defaultSeeds, defaultSearch
 	}
-	c.TestsEachWorkload = true
 	if c.Out == "" {
 		return runs.Usagef("-out must name a directory, in which failed runs keep their logs")
 	}
@@ -125,7 +115,7 @@ func (c *Command) validate() error {
 	return cli.RejectFlags(c.FlagSet, true, "to Go tests", cli.FlagsExcept(c.FlagSet, c.SearchFlags().Names()...)...)
 }
 
-// prepare builds the tests, and completes the searcher.
+// prepare builds the tests, and then configures the searcher.
 func (c *Command) prepare(ctx context.Context) (err error) {
 	if err := simproc.Supported(); err != nil {
 		return runs.Usagef("%w", err)
@@ -146,8 +136,35 @@ func (c *Command) prepare(ctx context.Context) (err error) {
 	if err != nil {
 		return errors.Join(runs.Usagef("%w", err), e.Close())
 	}
-	c.Executor = e
+	c.configureSearcher()
 	return nil
+}
+
+// configureSearcher connects the searcher to the tests that have been built. The flags set its other fields.
+func (c *Command) configureSearcher() {
+	e := c.executor
+	tests := &suite{
+		searcher: c.Searcher,
+		executor: e,
+		options:  &c.options,
+		tests:    labelTests(e.selected),
+		skipped:  map[string]skipRecord{},
+		empty:    map[string]bool{},
+		unsound:  map[string][]string{},
+	}
+	c.Executor = e
+	c.Suite = tests
+	c.TestOptions = testOptions
+	c.KeptPerFinding = keptPerFinding
+	if c.ReplayPath != "" {
+		c.Build = e.programs[c.GoTest.Package].build()
+		c.OpenBuild = c.openBuild
+		return
+	}
+	c.Workload = strings.Join(slices.Sorted(maps.Keys(tests.tests)), ",")
+	c.TestsEachWorkload = true
+	c.Adjust = func(run *runs.Config) { run.GoTest = tests.testFor(run.Workload) }
+	c.BuildOf = func(run runs.Config) runs.Build { return e.programs[run.GoTest.Package].build() }
 }
 
 // prepareSearch lists and builds the selected tests.
@@ -187,10 +204,6 @@ func (c *Command) prepareSearch(ctx context.Context) error {
 		tests[i].Flags = c.testFlags
 	}
 	c.executor.selected = tests
-	c.suite.tests = labelTests(tests)
-	c.Workload = strings.Join(slices.Sorted(maps.Keys(c.suite.tests)), ",")
-	c.Adjust = func(run *runs.Config) { run.GoTest = c.suite.testFor(run.Workload) }
-	c.BuildOf = func(run runs.Config) runs.Build { return c.executor.programs[run.GoTest.Package].build() }
 	return createIgnored(c.Out)
 }
 
@@ -209,7 +222,7 @@ func (c *Command) adoptGoFlags(ctx context.Context) error {
 			if err := c.FlagSet.Lookup(name).Value.Set(value); err != nil {
 				return fmt.Errorf("%s in GOFLAGS: %w", setting, err)
 			}
-			if slices.Contains(c.TestOptions, name) {
+			if slices.Contains(testOptions, name) {
 				c.Options[name] = value
 			}
 		}
@@ -306,22 +319,24 @@ func (c *Command) prepareReplay(ctx context.Context) error {
 	}
 	c.executor.isReplay = recorded.Verdict == checker.FAIL
 	c.executor.spinsFail = recorded.Kind == kindSpin
-	c.Build = c.executor.programs[test.Package].build()
-	c.OpenBuild = func(b runs.Build, paths map[string]string) (runs.Executor, error) {
-		old := c.executor.programs[test.Package]
-		old.file = paths[b.Files[0].Path]
-		if _, err := os.Stat(test.Dir); err == nil {
-			old.dir, old.roots.Checkout = test.Dir, toolchain.CheckoutRoot(test.Dir)
-		}
-		return &executor{
-			programs:  map[string]program{test.Package: old},
-			isReplay:  true,
-			spinsFail: c.executor.spinsFail,
-			withheld:  c.executor.withheld,
-			turnMax:   spinMax,
-		}, nil
-	}
 	return nil
+}
+
+// openBuild implements search.Searcher.OpenBuild for the recorded test.
+func (c *Command) openBuild(b runs.Build, paths map[string]string) (runs.Executor, error) {
+	test := c.GoTest
+	old := c.executor.programs[test.Package]
+	old.file = paths[b.Files[0].Path]
+	if _, err := os.Stat(test.Dir); err == nil {
+		old.dir, old.roots.Checkout = test.Dir, toolchain.CheckoutRoot(test.Dir)
+	}
+	return &executor{
+		programs:  map[string]program{test.Package: old},
+		isReplay:  true,
+		spinsFail: c.executor.spinsFail,
+		withheld:  c.executor.withheld,
+		turnMax:   spinMax,
+	}, nil
 }
 
 // findPackage returns the package of a recorded test, and the directory in which the go command has found it.

@@ -32,7 +32,7 @@ type suite struct {
 	searcher *search.Searcher
 	executor *executor
 	options  *options
-	// tests is keyed by the names of the workloads. It is nil in a replay.
+	// tests is keyed by the names of the workloads. It is empty in a replay.
 	tests map[string]runs.GoTest
 	// skipped holds the tests that have skipped themselves at least once.
 	skipped map[string]skipRecord
@@ -92,7 +92,7 @@ func (s *suite) Explain(ctx context.Context, run *runs.Summary) error {
 
 // Describe implements search.Suite. It counts the tests by their worst verdicts.
 func (s *suite) Describe(t *search.Tally) []string {
-	if s.tests == nil {
+	if len(s.tests) == 0 {
 		return nil // a replay prints its one run itself
 	}
 	tests := map[checker.Verdict]int{}
