@@ -133,13 +133,10 @@ func (rec *record) countChanges() (observed, unobserved map[world.ChangeKind]int
 // successfulOps returns the successful operations of all workloads in the order of their
 // invocation.
 func (rec *record) successfulOps() (ops []*checker.Op) {
+	isOk := func(op *checker.Op) bool { return op.Outcome == checker.Ok }
 	for _, t := range rec.traffic {
 		for _, recorder := range t.recs {
-			for _, op := range recorder.Since(0) {
-				if op.Outcome == checker.Ok {
-					ops = append(ops, op)
-				}
-			}
+			ops = append(ops, xslices.Filter(recorder.Since(0), isOk)...)
 		}
 	}
 	slices.SortFunc(ops, func(a, b *checker.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -30,8 +31,7 @@ func (c clientControl) Holders() (clients []int) {
 			}
 		}
 	})
-	slices.Sort(clients)
-	return slices.Compact(clients)
+	return xslices.SortedSet(clients)
 }
 
 // Attract implements target.Clients.

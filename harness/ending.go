@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/nemesis/catalog"
 	"ordeal/nemesis/fault"
@@ -177,12 +178,10 @@ func (p *player) cutPowerAndRead(step *StepRun) error {
 
 // firstConclusive returns the first of the results of checks that is neither nil nor Inapplicable.
 func firstConclusive(results ...error) error {
-	for _, result := range results {
-		if _, isInapplicable := result.(Inapplicable); result != nil && !isInapplicable {
-			return result
-		}
-	}
-	return nil
+	return xslices.Find(results, func(result error) bool {
+		_, isInapplicable := result.(Inapplicable)
+		return result != nil && !isInapplicable
+	})
 }
 
 // writerPause is the time between two writes of a client before the power loss.

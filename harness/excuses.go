@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/harness/runs"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -16,13 +17,9 @@ import (
 // excuse counts n excuses. reason has the form "what (cause)", such as "exit (disk error)". It must
 // not contain nodes, keys or times, because a search adds up the counts of its runs.
 func (vd *verdict) excuse(reason string, n int) {
-	if n == 0 {
-		return
+	if n != 0 {
+		vd.excused = runs.AddCounts(vd.excused, map[string]int{reason: n})
 	}
-	if vd.excused == nil {
-		vd.excused = map[string]int{}
-	}
-	vd.excused[reason] += n
 }
 
 // excuseOf returns the reason of a client's excuse.

@@ -61,11 +61,8 @@ func (p *player) readAllKeys() error {
 
 // readPatience returns the time for which the final reads may make no progress.
 func (p *player) readPatience() time.Duration {
-	patience := p.judge.outageMax()
-	for _, t := range p.record.traffic {
-		patience += t.Load.FinalWait
-	}
-	return patience
+	waits := xslices.Sum(p.record.traffic, func(t *traffic) time.Duration { return t.Load.FinalWait })
+	return p.judge.outageMax() + waits
 }
 
 // unreadError returns the error for a key whose final read has failed. That of a lock is an attempt

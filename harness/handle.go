@@ -76,9 +76,6 @@ func (h *Handle) SuspendClients() (resume func()) {
 	return func() { p.env.Locked(func() { p.clients.suspended = false }) }
 }
 
-// Faults returns the run's record of faults and other actions so far, sorted by their start.
-func (h *Handle) Faults() []world.FaultRecord { return h.player.record.faults() }
-
 // Health returns the model of the nodes' health in the run so far. Every check of progress must take its
 // excuses from that model.
 func (h *Handle) Health() *health.Model { return h.player.judge.health() }

@@ -54,12 +54,11 @@ func (rec *record) countOverlaps() map[string]runs.Overlap {
 }
 
 // countInterruptions returns Summary.Interruptions.
-func (rec *record) countInterruptions() map[string]int {
-	var sum runs.UnderLoad
+func (rec *record) countInterruptions() (sum map[string]int) {
 	for _, step := range rec.steps {
-		sum.Add(runs.UnderLoad{Interruptions: step.interruptions})
+		sum = runs.AddCounts(sum, step.interruptions)
 	}
-	return sum.Interruptions
+	return sum
 }
 
 // countedEffects returns a record for each time that a fault counts, whose Kind is a key of

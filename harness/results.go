@@ -8,21 +8,17 @@ import (
 	"ordeal/harness/known"
 	"ordeal/harness/runs"
 	"ordeal/internal/secret"
+	"ordeal/internal/xslices"
 )
 
 // results turns the record and the findings of a run into its summary, its report and its other
 // files. It changes nothing of the run.
 type results struct {
-	cfg     Config
-	env     *environment
-	record  *record
-	verdict *verdict
+	*player
 	// loaded is cfg with the known failures and the version that Config.LoadKnown provides.
 	loaded Config
 	// triage is nil until summary has been called.
 	triage *known.Triage
-	// supported is Summary.Supported.
-	supported []string
 }
 
 // write writes the history, the notes and the report.
@@ -46,12 +42,8 @@ func (res *results) write(sum *runs.Summary) error {
 // reported returns the workload whose history the run's report and runs.HistoryFile show. That is the
 // first one with a failure of its own, in the order of failures, or else the main workload.
 func (res *results) reported() *traffic {
-	for _, v := range res.triage.Violations() {
-		if v.Workload != "" {
-			return res.record.trafficOf(v)
-		}
-	}
-	return res.record.main()
+	hasWorkload := func(v checker.Violation) bool { return v.Workload != "" }
+	return res.record.trafficOf(xslices.Find(res.triage.Violations(), hasWorkload))
 }
 
 // reportedFailures returns report.Data.Violations and report.Data.Reasons. A violation whose

@@ -230,16 +230,7 @@ func (r *Prepared) check() error {
 func (r *Prepared) Summary() *runs.Summary { return r.results().summary() }
 
 // results returns the writer of the run's results.
-func (p *player) results() *results {
-	return &results{
-		cfg:       p.cfg,
-		env:       p.env,
-		record:    p.record,
-		verdict:   p.verdict,
-		loaded:    p.cfg,
-		supported: p.clients.supported,
-	}
-}
+func (p *player) results() *results { return &results{player: p, loaded: p.cfg} }
 
 // stopSystem stops a Stopper, once.
 func (r *Prepared) stopSystem() error {

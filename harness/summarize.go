@@ -10,6 +10,7 @@ import (
 	"ordeal/harness/known"
 	"ordeal/harness/runs"
 	"ordeal/internal/cputime"
+	"ordeal/internal/xslices"
 )
 
 // summary returns the outcome of the run so far.
@@ -41,7 +42,7 @@ func (res *results) summary() *runs.Summary {
 		RunDir:      res.cfg.Out,
 		Schedule:    res.record.plan.String(),
 		Unavailable: res.record.plan.unavailable,
-		Supported:   res.supported,
+		Supported:   res.clients.supported,
 		Usages:      res.record.plan.usages,
 		Available:   res.record.plan.available,
 		Ineffective: res.record.ineffectiveFaults(),
@@ -157,12 +158,7 @@ func (res *results) reasons(failures known.Failures, background []string) []stri
 	if !strings.Contains(first.Title(), first.Detail()) {
 		all = append(all, first.Message)
 	}
-	for _, r := range res.verdict.reasons {
-		if r != first.Message && r != first.Title() {
-			all = append(all, r)
-		}
-	}
-	return all
+	return append(all, xslices.Difference(res.verdict.reasons, []string{first.Message, first.Title()})...)
 }
 
 // background describes the circumstances of the main failure that its steps do not show.

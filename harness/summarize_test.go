@@ -33,13 +33,8 @@ func failedRun(t *testing.T, rules ...known.Rule) *results {
 	rec := newRecord(c, env, loads)
 	vd := newVerdict(env, &historyChecker{record: rec})
 	vd.worst = checker.FAIL
-	return &results{
-		cfg:     c,
-		env:     env,
-		record:  rec,
-		verdict: vd,
-		loaded:  c,
-	}
+	p := &player{cfg: c, env: env, record: rec, verdict: vd, clients: new(clients)}
+	return p.results()
 }
 
 // fixedMonitor is a Monitor that has found the given violations.

@@ -1,7 +1,10 @@
 package harness
 
 import (
+	"cmp"
+
 	"ordeal/checker"
+	"ordeal/internal/xslices"
 	"ordeal/workloads"
 )
 
@@ -83,10 +86,6 @@ func (rec *record) successesByKind() map[checker.OpKind]int {
 // trafficOf returns the workload whose clients observed a violation. Any other violation, such as a
 // crash, belongs to the main workload.
 func (rec *record) trafficOf(v checker.Violation) *traffic {
-	for _, t := range rec.companions() {
-		if t.Load.Name == v.Workload {
-			return t
-		}
-	}
-	return rec.main()
+	hasObserved := func(t *traffic) bool { return t.Load.Name == v.Workload }
+	return cmp.Or(xslices.Find(rec.companions(), hasObserved), rec.main())
 }

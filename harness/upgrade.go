@@ -22,23 +22,19 @@ func (in *injector) finishUpgrade(step, firstIndex int) error {
 	if !ok {
 		return Inapplicable("the system has no new version")
 	}
-	done := false
-	var err error
-	in.env.GoBlocking(in.env.nodes.Helper, "upgrade", func(p world.Proc) {
-		runner := nemesis.NewRunner(in.env.target, in.env.table)
-		runner.Step = step
-		result := runner.FinishUpgrade(p, in.cfg.recoveryLimit(), firstIndex, in.beginBurst)
-		in.env.Locked(func() {
-			done = true
-			err = result
-		})
-	})
 	// The nodes are upgraded one after another, so their time limits add up.
 	limit := drainTimeout
 	for range u.Versions() {
 		limit += 2*in.cfg.recoveryLimit() + drainTimeout
 	}
-	finished := in.env.waitWhile(func() bool { return !done }, limit)
+	finished := false
+	var err error
+	in.env.await("upgrade", limit, func(p world.Proc) func() {
+		runner := nemesis.NewRunner(in.env.target, in.env.table)
+		runner.Step = step
+		result := runner.FinishUpgrade(p, in.cfg.recoveryLimit(), firstIndex, in.beginBurst)
+		return func() { finished, err = true, result }
+	})
 	switch {
 	case !finished:
 		in.supervisor.fail(upgradeProperty, "it is still in progress %v"+AfterHealing, limit)

@@ -9,6 +9,7 @@ import (
 	"ordeal/checker/availability"
 	"ordeal/harness/known"
 	"ordeal/harness/runs"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -126,13 +127,11 @@ func (vd *verdict) violated() bool {
 	return hasFailed || len(vd.histories.result.Violations) > 0 || len(vd.monitored()) > 0
 }
 
-// merge merges results into the run's verdict, keeping the worst, and appends their reasons.
-func (vd *verdict) merge(results ...checker.Result) {
-	for _, r := range results {
-		vd.worst = checker.Worst(vd.worst, r.Verdict)
-		vd.reasons = append(vd.reasons, r.Reasons...)
-		vd.restated = append(vd.restated, r.Restated...)
-	}
+// merge merges a result into the run's verdict, keeping the worse, and appends its reasons.
+func (vd *verdict) merge(r checker.Result) {
+	vd.worst = checker.Worst(vd.worst, r.Verdict)
+	vd.reasons = append(vd.reasons, r.Reasons...)
+	vd.restated = append(vd.restated, r.Restated...)
 }
 
 // markInternal records an error of the harness, which makes the verdict at best INCONCLUSIVE.
@@ -176,17 +175,14 @@ var (
 // 0 shows that the run did not test the property.
 func (vd *verdict) checkCounts() []checker.CheckCount {
 	t := vd.histories.record.main()
-	scans := uint64(0)
+	scans := 0
 	if t.history != nil {
-		for i := range t.history.Ops {
-			if o := &t.history.Ops[i]; o.Kind == checker.Scan && o.Outcome == checker.Ok {
-				scans++
-			}
-		}
+		isScan := func(o checker.Op) bool { return o.Kind == checker.Scan && o.Outcome == checker.Ok }
+		scans = xslices.Count(t.history.Ops, isScan)
 	}
 	all := []checker.CheckCount{
 		{Property: linearizabilityProperty, Times: uint64(vd.histories.result.KeysChecked)},
-		{Property: scanProperty, Times: scans},
+		{Property: scanProperty, Times: uint64(scans)},
 	}
 	if t.Load.Transactions || vd.histories.reads != "" {
 		all[0].Property = consistencyProperty

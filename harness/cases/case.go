@@ -21,6 +21,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness/known"
 	"ordeal/harness/runs"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/nemesis/catalog"
 	"ordeal/nemesis/fault"
@@ -140,8 +141,7 @@ func Happenings(s *runs.Summary) (names []string) {
 			names = append(names, happeningOf(f))
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return xslices.SortedSet(names)
 }
 
 // happeningOf returns the name of one of a run's faults among its Happenings. The text of a fault that a step
@@ -165,10 +165,8 @@ func (c *Case) Pauses() (descriptions []string) {
 	if c.Rate.Failures < evidenceMin {
 		return nil
 	}
-	for _, e := range c.Plan.Schedule {
-		if c.isNeededPause(e) {
-			descriptions = append(descriptions, e.Fault.(catalog.PauseGoroutine).GoroutinePause.String())
-		}
+	for _, e := range xslices.Filter(c.Plan.Schedule, c.isNeededPause) {
+		descriptions = append(descriptions, e.Fault.(catalog.PauseGoroutine).GoroutinePause.String())
 	}
 	return descriptions
 }
@@ -237,8 +235,7 @@ func (t Timeline) Times() (times []time.Duration) {
 			}
 		}
 	}
-	slices.Sort(times)
-	return slices.Compact(times)
+	return xslices.SortedSet(times)
 }
 
 // timeUnit is the precision of the times that Retimed produces.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ordeal/harness/runs"
+	"ordeal/internal/xslices"
 )
 
 // ExecutableTerm is the key of the executables in runs.Terms.System.
@@ -66,6 +67,5 @@ func (c *Case) ChangesTo(now *runs.Terms) Changes {
 // differing returns the sorted keys whose values differ. A missing key has the zero value.
 func differing[V comparable](a, b map[string]V) []string {
 	keys := slices.Concat(slices.Sorted(maps.Keys(a)), slices.Sorted(maps.Keys(b)))
-	slices.Sort(keys)
-	return slices.DeleteFunc(slices.Compact(keys), func(key string) bool { return a[key] == b[key] })
+	return slices.DeleteFunc(xslices.SortedSet(keys), func(key string) bool { return a[key] == b[key] })
 }

@@ -150,8 +150,7 @@ func (c Circumstances) faultsSince(from world.Time) (variants []string, evidence
 			evidence = fmt.Sprintf("it follows %s at %s", fault.Title(), checker.Clock(fault.From()))
 		}
 	}
-	slices.Sort(variants)
-	return slices.Compact(variants), evidence
+	return xslices.SortedSet(variants), evidence
 }
 
 // transferVariant names the fault that transfers the leadership of a system or a shard.

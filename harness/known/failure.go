@@ -200,6 +200,4 @@ func (all Failures) ForReport() (items []report.Known) {
 }
 
 // sortedUnion returns the strings that either list has, sorted and without duplicates.
-func sortedUnion(a, b []string) []string {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
-}
+func sortedUnion(a, b []string) []string { return xslices.SortedSet(slices.Concat(a, b)) }

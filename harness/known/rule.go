@@ -178,12 +178,8 @@ func (r Rule) match(c Circumstances) (excuse *Excuse, matches bool) {
 	if !r.matchesSymptom(c) || !r.matchesCircumstances(c) {
 		return nil, false
 	}
-	var texts []string
-	for _, fault := range c.Faults {
-		if fault.HasSource() && r.names(c, fault) {
-			texts = append(texts, fault.Fault)
-		}
-	}
+	isNamed := func(fault world.FaultRecord) bool { return fault.HasSource() && r.names(c, fault) }
+	texts := xslices.Select(c.Faults, isNamed, textOf)
 	if len(texts) == 0 {
 		return nil, true
 	}
@@ -196,7 +192,7 @@ const reconfigureVariant = "restart/reconfigure"
 // names reports whether a fault that has preceded a violation is one that the rule requires.
 func (r Rule) names(c Circumstances, fault world.FaultRecord) bool {
 	isActive := r.Fault != "" && matchesAny(r.Fault, fault.Fault) && slices.Contains(c.activeFaults(), fault.Fault)
-	isEarlier := r.EarlierFault != "" && mayHaveActed(fault) && matchesAny(r.EarlierFault, fault.Fault, fault.Evidence)
+	isEarlier := r.EarlierFault != "" && !fault.Inert() && matchesAny(r.EarlierFault, fault.Fault, fault.Evidence)
 	hasChanged := len(r.Changed) > 0 && fault.Variant == reconfigureVariant
 	needsPowerLoss := r.MajorityLostPower || r.LogBeforePowerLoss != ""
 	return isActive || isEarlier || hasChanged || (needsPowerLoss && c.hasCutPower(fault))
@@ -273,18 +269,14 @@ func (c Circumstances) crashedIn(suffix string) bool {
 }
 
 // errors returns the errors of the operations in the counterexample.
-func (c Circumstances) errors() (texts []string) {
-	for _, op := range c.Ops {
-		if op.Err != "" {
-			texts = append(texts, op.Err)
-		}
-	}
-	return texts
+func (c Circumstances) errors() []string {
+	texts := xslices.Map(c.Ops, func(op checker.Op) string { return op.Err })
+	return xslices.Difference(texts, []string{""})
 }
 
 // activeFaults returns the texts of the faults that were active during the violation, except those that
 // have disturbed only bystanders. It returns noFaultWord if no fault was active at all.
-func (c Circumstances) activeFaults() (texts []string) {
+func (c Circumstances) activeFaults() []string {
 	from, to := report.Span(&c.Violation)
 	active := xslices.Filter(c.Faults, func(fault world.FaultRecord) bool {
 		return fault.IsFault() && fault.During(from, to)
@@ -298,27 +290,23 @@ func (c Circumstances) activeFaults() (texts []string) {
 	if len(active) == 0 && !slices.ContainsFunc(c.Faults, isImpairing) {
 		return []string{noFaultWord}
 	}
-	for _, fault := range active {
-		if fault.HasSource() && c.wasImpairedBy(fault, from, to) {
-			texts = append(texts, fault.Fault)
-		}
-	}
-	return texts
+	hasImpaired := func(fault world.FaultRecord) bool { return fault.HasSource() && c.wasImpairedBy(fault, from, to) }
+	return xslices.Select(active, hasImpaired, textOf)
 }
+
+// textOf returns the text of a fault, as a schedule has it.
+func textOf(fault world.FaultRecord) string { return fault.Fault }
 
 // earlierFaults returns the texts and the effects of the faults that took effect before the failure was
 // seen. Bystanders count, because an earlier leader may have passed its damage on to the other nodes.
 func (c Circumstances) earlierFaults() (texts []string) {
 	for _, fault := range c.Faults {
-		if fault.HasSource() && mayHaveActed(fault) && fault.From() <= c.Seen {
+		if fault.HasSource() && !fault.Inert() && fault.From() <= c.Seen {
 			texts = append(texts, fault.Fault, fault.Evidence)
 		}
 	}
 	return texts
 }
-
-// mayHaveActed reports whether a fault has taken effect, or has sent a request whose outcome is unknown.
-func mayHaveActed(fault world.FaultRecord) bool { return fault.TookEffect || fault.Unknown }
 
 // wasImpairedBy reports whether a fault that was active in [from, to] has then affected a node of the
 // failure. A rolling restart, for example, affects each node only during its turn.

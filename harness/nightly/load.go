@@ -111,10 +111,9 @@ func (c *Command) load(now time.Time) (*shard, error) {
 // checkID returns a usage error if -id names a nightly run that another one has followed.
 func (c *Command) checkID(all []*results.Shard, latest results.NightlyRun) error {
 	isNamed := func(n results.NightlyRun) bool { return c.ID != "" && n.ID == c.ID }
-	for _, s := range all {
-		if slices.ContainsFunc(s.NightlyRuns, isNamed) && !isNamed(latest) {
-			return c.usedIDError()
-		}
+	hasUsed := func(s *results.Shard) bool { return slices.ContainsFunc(s.NightlyRuns, isNamed) }
+	if slices.ContainsFunc(all, hasUsed) && !isNamed(latest) {
+		return c.usedIDError()
 	}
 	return nil
 }

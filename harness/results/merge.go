@@ -15,7 +15,9 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/known"
+	"ordeal/harness/runs"
 	"ordeal/harness/search"
+	"ordeal/internal/xslices"
 )
 
 // shardDepthMax is the maximum nesting depth of a shard's directory. Downloaded artifacts and
@@ -181,9 +183,7 @@ func (r *Report) add(s *Shard, shift int) {
 // mergeHistory adds the history of the same finding in another shard to f, and chooses the better
 // example. The result is fixed only if both are.
 func mergeHistory(f *search.Finding, other search.Finding) {
-	for number, n := range other.History.ByNightlyRun {
-		f.History.ByNightlyRun[number] += n
-	}
+	f.History.ByNightlyRun = runs.AddCounts(f.History.ByNightlyRun, other.History.ByNightlyRun)
 	// The origin and the example come from a shard in which the finding is still open, if any.
 	if other.IsFixed() {
 		return
@@ -207,11 +207,8 @@ func mergeHistory(f *search.Finding, other search.Finding) {
 func (r *Report) Latest() NightlyRun { return r.NightlyRuns[len(r.NightlyRuns)-1] }
 
 // Elapsed returns the total duration of the nightly runs.
-func (r *Report) Elapsed() (d time.Duration) {
-	for _, n := range r.NightlyRuns {
-		d += n.Elapsed
-	}
-	return d
+func (r *Report) Elapsed() time.Duration {
+	return xslices.Sum(r.NightlyRuns, func(n NightlyRun) time.Duration { return n.Elapsed })
 }
 
 // Incomplete returns the shards that have not finished the latest nightly run.

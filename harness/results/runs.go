@@ -15,6 +15,7 @@ import (
 	"ordeal/harness/search"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
+	"ordeal/world"
 )
 
 const (
@@ -171,11 +172,8 @@ func (r Run) values(filter string) (values []string) {
 			values = append(values, name+"="+value)
 		}
 	case "fault":
-		for _, f := range r.Faults {
-			if f.IsFault() && f.Skipped == "" {
-				values = append(values, f.Kind)
-			}
-		}
+		isApplied := func(f world.FaultRecord) bool { return f.IsFault() && f.Skipped == "" }
+		return xslices.Select(r.Faults, isApplied, func(f world.FaultRecord) string { return f.Kind })
 	}
 	return values
 }

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"ordeal/internal/xslices"
 )
 
 // Build identifies the code that has performed a run. A seed repeats its run only on the same
@@ -52,13 +54,10 @@ type BuildFile struct {
 }
 
 // ChangedSince returns the base names of the files whose contents an earlier build does not have.
-func (b Build) ChangedSince(earlier Build) (names []string) {
-	for _, f := range b.Files {
-		if !slices.ContainsFunc(earlier.Files, func(old BuildFile) bool { return old.Hash == f.Hash }) {
-			names = append(names, filepath.Base(f.Path))
-		}
-	}
-	return names
+func (b Build) ChangedSince(earlier Build) []string {
+	hashes := xslices.Map(earlier.Files, func(f BuildFile) string { return f.Hash })
+	isChanged := func(f BuildFile) bool { return !slices.Contains(hashes, f.Hash) }
+	return xslices.Select(b.Files, isChanged, func(f BuildFile) string { return filepath.Base(f.Path) })
 }
 
 // SameAs reports whether two builds are known, and have files with the same contents.

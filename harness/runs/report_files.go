@@ -39,13 +39,10 @@ func writeReport(dir string, d report.Data) error {
 	page.Issue = issue
 	err := ReplaceFile(filepath.Join(dir, ReportFile), func(w io.Writer) error { return report.Write(w, page) })
 	err = errors.Join(err, issueErr, writeIssue(dir, issue))
-	var dataErr error
 	if d.Verdict == checker.OK {
-		dataErr = os.RemoveAll(filepath.Join(dir, ReportDataFile))
-	} else {
-		dataErr = writeReportData(dir, d)
+		return errors.Join(err, os.RemoveAll(filepath.Join(dir, ReportDataFile)))
 	}
-	return errors.Join(err, dataErr)
+	return errors.Join(err, writeReportData(dir, d))
 }
 
 // writeReportData replaces the ReportDataFile in dir with a result of maskReport.

@@ -11,6 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness/known"
+	"ordeal/internal/xslices"
 )
 
 // reasonsMax bounds the reasons that Reason includes.
@@ -115,11 +116,8 @@ func (s *Summary) Advice() (lines []string) {
 
 // FormatCounts lists counts by name, such as "3× exit (disk error), 1× exit (member removal)".
 func FormatCounts(counts map[string]int) string {
-	var all []string
-	for _, name := range slices.Sorted(maps.Keys(counts)) {
-		all = append(all, fmt.Sprintf("%d× %s", counts[name], name))
-	}
-	return strings.Join(all, ", ")
+	format := func(name string) string { return fmt.Sprintf("%d× %s", counts[name], name) }
+	return xslices.Join(slices.Sorted(maps.Keys(counts)), ", ", format)
 }
 
 // WeakRun begins a warning that a run has not exercised something, as may happen by chance. If all runs

@@ -49,10 +49,12 @@ type UnderLoad struct {
 
 // Add adds the counts of other, and keeps no reference to it.
 func (u *UnderLoad) Add(other UnderLoad) {
-	u.Changes = addCounts(u.Changes, other.Changes)
-	u.Unobserved = addCounts(u.Unobserved, other.Unobserved)
-	u.Interruptions = addCounts(u.Interruptions, other.Interruptions)
-	u.addWaits(other.Waits)
+	u.Changes = AddCounts(u.Changes, other.Changes)
+	u.Unobserved = AddCounts(u.Unobserved, other.Unobserved)
+	u.Interruptions = AddCounts(u.Interruptions, other.Interruptions)
+	for _, kind := range slices.Sorted(maps.Keys(other.Waits)) {
+		u.addWaits(kind, other.Waits[kind])
+	}
 	if other.LeaderChanges != nil {
 		u.LeaderChanges = new(*cmp.Or(u.LeaderChanges, new(0)) + *other.LeaderChanges)
 	}
@@ -61,15 +63,15 @@ func (u *UnderLoad) Add(other UnderLoad) {
 			u.Overlaps = map[string]Overlap{}
 		}
 		sum, o := u.Overlaps[family], other.Overlaps[family]
-		u.Overlaps[family] = Overlap{Faults: sum.Faults + o.Faults, Changes: addCounts(sum.Changes, o.Changes)}
+		u.Overlaps[family] = Overlap{Faults: sum.Faults + o.Faults, Changes: AddCounts(sum.Changes, o.Changes)}
 	}
 }
 
-// addCounts adds counts to sum, which may be nil, and returns it.
-func addCounts[K ~string](sum, counts map[K]int) map[K]int {
+// AddCounts adds counts to sum, and returns sum. It allocates a nil sum only if there is a count.
+func AddCounts[M ~map[K]int, K cmp.Ordered](sum, counts M) M {
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
 		if sum == nil {
-			sum = map[K]int{}
+			sum = M{}
 		}
 		sum[kind] += counts[kind]
 	}

@@ -18,6 +18,7 @@ import (
 
 	"ordeal/harness/cases"
 	"ordeal/harness/runs"
+	"ordeal/internal/xslices"
 )
 
 // The rate of a case can be measured only on a build that has the failure. A user who asks whether a
@@ -85,12 +86,8 @@ func (vf verifier) identify(b runs.Build) runs.Build {
 // termsOf returns the terms of a build whose files have been hashed, with the system's executables.
 func termsOf(b runs.Build) *runs.Terms {
 	terms := *b.Terms
-	var hashes []string
-	for _, f := range b.Files {
-		if !f.OfTest {
-			hashes = append(hashes, f.Hash)
-		}
-	}
+	isOfSystem := func(f runs.BuildFile) bool { return !f.OfTest }
+	hashes := xslices.Select(b.Files, isOfSystem, func(f runs.BuildFile) string { return f.Hash })
 	system := map[string]string{}
 	maps.Copy(system, terms.System)
 	system[cases.ExecutableTerm] = strings.Join(hashes, " ")

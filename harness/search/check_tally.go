@@ -56,10 +56,10 @@ func checksOf(s *runs.Summary) checkTally {
 
 // merge adds the checks of other runs.
 func (c *checkTally) merge(o checkTally) {
-	c.Histories = addCounts(c.Histories, o.Histories)
-	c.Held = addCounts(c.Held, o.Held)
-	c.Invariants = addCounts(c.Invariants, o.Invariants)
-	c.Common = addCounts(c.Common, o.Common)
+	c.Histories = runs.AddCounts(c.Histories, o.Histories)
+	c.Held = runs.AddCounts(c.Held, o.Held)
+	c.Invariants = runs.AddCounts(c.Invariants, o.Invariants)
+	c.Common = runs.AddCounts(c.Common, o.Common)
 	c.Runs += o.Runs
 	c.Cases = max(c.Cases, o.Cases)
 }

@@ -15,6 +15,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness/cases"
 	"ordeal/harness/runs"
+	"ordeal/internal/xslices"
 )
 
 // CasesDir is the default of -cases: the directory of a project whose cases precede each search.
@@ -61,7 +62,7 @@ func (sr *Searcher) LoadCases(path string, isDefault bool) error {
 // caseFiles returns the files that a value of -cases selects: none for "", a file itself, or all entries of
 // a directory that are neither hidden nor a README. Each must be a case, so that none is skipped because
 // of its name.
-func caseFiles(path string) (files []string, err error) {
+func caseFiles(path string) ([]string, error) {
 	if path == "" {
 		return nil, nil
 	}
@@ -72,12 +73,9 @@ func caseFiles(path string) (files []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), ".") && !strings.HasPrefix(e.Name(), "README") {
-			files = append(files, filepath.Join(path, e.Name()))
-		}
-	}
-	return files, nil
+	isCase := func(name string) bool { return !strings.HasPrefix(name, ".") && !strings.HasPrefix(name, "README") }
+	names := xslices.Map(entries, fs.DirEntry.Name)
+	return xslices.Select(names, isCase, func(name string) string { return filepath.Join(path, name) }), nil
 }
 
 // runCorpus performs the attempts of each case, and reports whether the search should end with them.

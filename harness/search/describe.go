@@ -9,7 +9,6 @@ import (
 	"ordeal/checker/report"
 	"ordeal/harness/runs"
 	"ordeal/internal/xslices"
-	"ordeal/workloads"
 )
 
 // The lines of this file tell a reader who does not know Ordeal what was done to a system, and what was
@@ -43,10 +42,7 @@ func (t *Tally) Describe() []string {
 }
 
 // hasClients reports whether the runs of a workload are expected to have operations.
-func hasClients(workload string) bool {
-	load, _ := workloads.ByName(workload) // a run has used it
-	return load.HasClients()
-}
+func hasClients(workload string) bool { return workloadNamed(workload).HasClients() }
 
 // describeSubject returns the line with the system and the named workloads.
 func (t *Tally) describeSubject(names []string) string {

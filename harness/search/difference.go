@@ -30,17 +30,12 @@ const (
 	afterMax = 4
 )
 
-// sortEvents sorts lines by time, and keeps the order of simultaneous ones.
-func sortEvents(all []nodelog.Line) {
-	slices.SortStableFunc(all, func(a, b nodelog.Line) int { return cmp.Compare(a.At, b.At) })
-}
-
 // readEvents returns the log lines, faults and operations in a run's directory, ordered by time.
 //
 // Only the first operationsMax operations are included. A missing history is not an error, but a
 // missing summary is.
 func readEvents(dir fs.FS) (all []nodelog.Line, err error) {
-	defer func() { sortEvents(all) }()
+	defer func() { slices.SortStableFunc(all, func(a, b nodelog.Line) int { return cmp.Compare(a.At, b.At) }) }()
 	all, err = runs.ReadLogs(dir)
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"ordeal/checker"
 	"ordeal/harness/known"
 	"ordeal/harness/runs"
+	"ordeal/internal/xslices"
 )
 
 const (
@@ -199,13 +200,9 @@ func (all *Findings) Merge(other Finding) (f *Finding, isFirst bool) {
 
 // Find returns the finding with the verdict and the cause of other, or nil.
 func (all Findings) Find(other *Finding) *Finding {
-	isSame := func(f *Finding) bool {
+	return xslices.Find(all, func(f *Finding) bool {
 		return f.Verdict == other.Verdict && f.Name == other.Name && f.Status == other.Status && f.Link == other.Link
-	}
-	if i := slices.IndexFunc(all, isSame); i >= 0 {
-		return all[i]
-	}
-	return nil
+	})
 }
 
 // labelOrder lists the labels by their importance to the reader.

@@ -1,12 +1,14 @@
 package search
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 
 	"ordeal/checker"
 	"ordeal/harness/known"
 	"ordeal/harness/runs"
+	"ordeal/internal/xslices"
 )
 
 // pageOf returns the name of the most informative file in the directory of a run with the given
@@ -16,12 +18,8 @@ func pageOf(dir, kind string) string {
 	if kind == known.KindInternal {
 		files = []string{runs.CrashFile, runs.ReportFile}
 	}
-	for _, name := range files {
-		if exists(filepath.Join(dir, name)) {
-			return name
-		}
-	}
-	return runs.SummaryFile
+	isPresent := func(name string) bool { return exists(filepath.Join(dir, name)) }
+	return cmp.Or(xslices.Find(files, isPresent), runs.SummaryFile)
 }
 
 // exists reports whether a file exists and is accessible.

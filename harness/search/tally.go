@@ -105,7 +105,7 @@ func (t *Tally) Add(s *runs.Summary) {
 		Outage:    LongestOutage{Length: s.Outage.Length(), Run: s.Title()},
 	})
 	if s.HasOnlyKnownFailures() {
-		t.Known = addCounts(t.Known, map[string]int{s.Workload: 1})
+		t.Known = runs.AddCounts(t.Known, map[string]int{s.Workload: 1})
 	}
 	selection, _ := nemesis.ParseSelection(s.Config.Nemesis) // without one, faults count by family
 	for _, f := range s.Faults {
@@ -142,19 +142,14 @@ func (t *Tally) Merge(o Tally) {
 		t.Reached = map[string]int{}
 	}
 	for workload, counts := range o.Runs {
-		if t.Runs[workload] == nil {
-			t.Runs[workload] = map[checker.Verdict]int{}
-		}
-		for v, n := range counts {
-			t.Runs[workload][v] += n
-		}
+		t.Runs[workload] = runs.AddCounts(t.Runs[workload], counts)
 	}
 	t.System = cmp.Or(o.System, t.System)
 	t.Simulated = t.Simulated || o.Simulated
-	t.Known = addCounts(t.Known, o.Known)
+	t.Known = runs.AddCounts(t.Known, o.Known)
 	t.Checked.merge(o.Checked)
 	t.UnderLoad.Add(o.UnderLoad)
-	t.Excused = addCounts(t.Excused, o.Excused)
+	t.Excused = runs.AddCounts(t.Excused, o.Excused)
 	t.Outage = t.Outage.longer(o.Outage)
 	t.Ops.Ok += o.Ops.Ok
 	t.Ops.Failed += o.Ops.Failed
@@ -171,20 +166,7 @@ func (t *Tally) Merge(o Tally) {
 	for family, n := range o.Faults {
 		t.addFaults(family, n)
 	}
-	for state, runs := range o.Reached {
-		t.Reached[state] += runs
-	}
-}
-
-// addCounts adds counts to sum, and returns sum. It allocates sum only if there is a count.
-func addCounts(sum, counts map[string]int) map[string]int {
-	for name, n := range counts {
-		if sum == nil {
-			sum = map[string]int{}
-		}
-		sum[name] += n
-	}
-	return sum
+	t.Reached = runs.AddCounts(t.Reached, o.Reached)
 }
 
 // addFaults adds n to the counts of a family, and keeps its first example.

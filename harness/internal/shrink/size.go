@@ -91,12 +91,9 @@ func lengthOf(s *runs.Summary) int {
 	if s.Script == nil {
 		return length + s.Ops.Total()
 	}
-	for _, l := range s.Script.Lines {
-		if l.Result.Involved || (l.Phase != workloads.FinalPhase && s.Script.Origin.Add(l.At) <= s.FailureTime()) {
-			length++
-		}
-	}
-	return length
+	return length + xslices.Count(s.Script.Lines, func(l workloads.Line) bool {
+		return l.Result.Involved || (l.Phase != workloads.FinalPhase && s.Script.Origin.Add(l.At) <= s.FailureTime())
+	})
 }
 
 // Size describes the size of a run, such as "40 operations and 2 faults". If the clients have sent nothing, it

@@ -20,6 +20,7 @@ import (
 	"ordeal/harness/known"
 	"ordeal/harness/runs"
 	"ordeal/harness/search"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
@@ -254,11 +255,8 @@ func checkOutDir(dir string) error {
 }
 
 // commonExcept returns the names of the common flags, except for the given ones.
-func commonExcept(except ...string) (names []string) {
-	for _, g := range commonFlags {
-		names = append(names, g.Names...)
-	}
-	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(except, name) })
+func commonExcept(except ...string) []string {
+	return xslices.Difference(FlagList{Groups: commonFlags}.Names(), except)
 }
 
 // SearchesByDefault reports whether DefaultSearch applies, because no flag selects the runs or

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"ordeal/internal/xslices"
 )
 
 // Package testing applies -run only to the subtests that a test starts. A search must know the selection
@@ -30,10 +32,7 @@ func newTestFilter(parent, run, skip string) testFilter {
 func patternsBelow(parent, value string) (all []levelPatterns) {
 	value = strings.ReplaceAll(value, " ", "_") // as in the names
 	for _, alternative := range splitExpression(value, "|") {
-		var p levelPatterns
-		for _, level := range splitExpression(alternative, "/") {
-			p = append(p, regexp.MustCompile(level))
-		}
+		p := levelPatterns(xslices.Map(splitExpression(alternative, "/"), regexp.MustCompile))
 		if p.matches(parent) {
 			all = append(all, p[min(len(p), levelsOf(parent)):])
 		}
