@@ -193,12 +193,10 @@ func (j *judge) report(v *checker.Violation) {
 
 // nameRegions adds the current regions of its keys to a violation.
 func (j *judge) nameRegions(v *checker.Violation) {
-	var names []phrase.Text
-	for _, r := range regionsOf(j.env.target) {
-		if slices.ContainsFunc(v.Concerns.Keys, keysOf(j.env.target, r).Affects) {
-			names = append(names, phrase.Region(r.ID))
-		}
-	}
+	regions := xslices.Filter(regionsOf(j.env.target), func(r target.Region) bool {
+		return slices.ContainsFunc(v.Concerns.Keys, keysOf(j.env.target, r).Affects)
+	})
+	names := xslices.Map(regions, func(r target.Region) phrase.Text { return phrase.Region(r.ID) })
 	if len(names) > 0 {
 		v.Prefix("in %s, ", phrase.Join(names, " and "))
 	}

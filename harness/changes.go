@@ -13,6 +13,7 @@ import (
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/nemesis/catalog"
+	"ordeal/nemesis/fault"
 	"ordeal/nemesis/target"
 	"ordeal/world"
 )
@@ -93,12 +94,8 @@ func (rec *record) latestChanges(focus report.Focus, failedAt world.Time) nemesi
 	if kinds[world.RegionMerge] { // merges alone would soon run out of regions
 		kinds[world.RegionSplit] = true
 	}
-	var variants nemesis.Selection
-	for _, v := range nemesis.All().Variants() {
-		if kinds[v.Change] {
-			variants = append(variants, v.Name)
-		}
-	}
+	isChanging := func(v fault.Variant) bool { return kinds[v.Change] }
+	variants := xslices.Select(nemesis.All().Variants(), isChanging, func(v fault.Variant) string { return v.Name })
 	slices.Sort(variants)
 	return variants
 }

@@ -33,31 +33,19 @@ const (
 	PowerLossStepName = "power-loss"
 )
 
-// endingSteps lists the kinds of those steps in order, without the fields that depend on the run.
-var endingSteps = []StepKind{
-	{
+// IsEndingStep reports whether the named kind of step belongs to the ending of every run.
+func IsEndingStep(name string) bool { return name == RotationStepName || name == PowerLossStepName }
+
+// rotationKind declares the step leader-rotation.
+func (p *player) rotationKind() StepKind {
+	kind := StepKind{
 		Name:   RotationStepName,
 		About:  "each voter becomes the leader, accepts a write, and serves the keys",
 		Needs:  []string{nemesis.TransferVariant},
 		PerRun: 1,
 		Once:   true,
-	},
-	{
-		Name:   PowerLossStepName,
-		About:  "all stores lose power while clients write, and the keys are read again",
-		Needs:  []string{nemesis.PowerLossVariant},
-		PerRun: 1,
-		Once:   true,
-	},
-}
-
-// IsEndingStep reports whether the named kind of step belongs to the ending of every run.
-func IsEndingStep(name string) bool { return kindIndex(name, endingSteps) >= 0 }
-
-// rotationKind declares the step leader-rotation.
-func (p *player) rotationKind() StepKind {
-	kind := endingSteps[kindIndex(RotationStepName, endingSteps)]
-	kind.Run = p.rotateLeaders
+		Run:    p.rotateLeaders,
+	}
 	if fault.Missing(catalog.TransferLeader{}, p.env.target) != "" {
 		kind.Unavailable = "the system cannot transfer its leadership"
 	}
@@ -66,9 +54,14 @@ func (p *player) rotationKind() StepKind {
 
 // powerLossKind declares the step power-loss.
 func (p *player) powerLossKind() StepKind {
-	kind := endingSteps[kindIndex(PowerLossStepName, endingSteps)]
-	kind.Run = p.cutPowerAndRead
-	return kind
+	return StepKind{
+		Name:   PowerLossStepName,
+		About:  "all stores lose power while clients write, and the keys are read again",
+		Needs:  []string{nemesis.PowerLossVariant},
+		PerRun: 1,
+		Once:   true,
+		Run:    p.cutPowerAndRead,
+	}
 }
 
 // declareEnding appends the steps of the ending to the phase Quiet, unless the system has given them

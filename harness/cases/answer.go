@@ -15,6 +15,7 @@ import (
 	"ordeal/harness/runs"
 	"ordeal/internal/phrase"
 	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 )
 
 // An answer states no probability, because the rate holds only for a bug that has not changed, and
@@ -443,12 +444,8 @@ func (v *verification) hasRetiredCheck() bool {
 // whyUntestable names the check and the steps of the case that no longer exist, and advises the
 // user. It returns "" if there are none.
 func (v *verification) whyUntestable() string {
-	var missing []string
-	for _, step := range v.Plan.Steps {
-		if retired.IsStep(v.Subject.Name, step.Name) {
-			missing = append(missing, "the step "+step.Name)
-		}
-	}
+	isRetired := func(s nemesis.Step) bool { return retired.IsStep(v.Subject.Name, s.Name) }
+	missing := xslices.Select(v.Plan.Steps, isRetired, func(s nemesis.Step) string { return "the step " + s.Name })
 	if v.hasRetiredCheck() {
 		missing = append(missing, fmt.Sprintf("the check %q", v.Check.Property))
 	}

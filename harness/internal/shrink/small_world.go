@@ -177,12 +177,10 @@ func (s *shrinker) withNewFaults(r failedRun, rng *rand.Rand) []candidate {
 		return nil
 	}
 	c := s.withNewPlan(r, rng)
-	var parts []part
-	for _, f := range r.summary.Faults {
-		if s.original.summary.Available.Includes(f.Variant) && f.During(0, r.failedAt) {
-			parts = append(parts, r.partOfFault(partID{}, f.Variant, f))
-		}
-	}
+	faults := xslices.Filter(r.summary.Faults, func(f world.FaultRecord) bool {
+		return s.original.summary.Available.Includes(f.Variant) && f.During(0, r.failedAt)
+	})
+	parts := xslices.Map(faults, func(f world.FaultRecord) part { return r.partOfFault(partID{}, f.Variant, f) })
 	estimateSuspicion(parts)
 	parts = shuffled(parts, rng)[:min(len(parts), xrand.Pick(rng, worldFaults...))]
 	if len(parts) > 0 && !xrand.OneIn(rng, exceptionOdds) {

@@ -118,10 +118,7 @@ func (l FlagList) UsageError(err error) error {
 	if !isUnknown {
 		return runs.Usagef("%w", errors.New(invalidValue.ReplaceAllString(err.Error(), "-$2=$1: ")))
 	}
-	valid := []string{"-h"}
-	for _, known := range l.Visible().Names() {
-		valid = append(valid, "-"+known)
-	}
+	valid := xslices.Map(append(l.Visible().Names(), "h"), func(known string) string { return "-" + known })
 	slices.Sort(valid)
 	return runs.Usagef("unknown flag %s %s", name, phrase.Suggest(name, valid))
 }
