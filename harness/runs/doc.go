@@ -21,7 +21,7 @@
 //
 //   - It maintains the directory, and keeps an earlier failure there (earlier_failure.go).
 //   - It confirms the excuses of known failures with control runs (control_runs.go).
-//   - It turns an error of Ordeal itself into an INCONCLUSIVE run (internal_errors.go).
+//   - It turns an error of Ordeal itself into an INCONCLUSIVE run (errors.go).
 //   - It performs runs in parallel ([Runner.Each]).
 //
 // A misbehaving system changes the verdict, and is never an error. An invalid Config is a usage error;
