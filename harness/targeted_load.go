@@ -55,10 +55,7 @@ func (tl *targetedLoad) attentionFor(load workloads.Workload) *workloads.Attenti
 
 // changeWindow returns how long before and after a change of the target a request counts as close to it.
 func changeWindow(t target.Target) time.Duration {
-	if election := target.TraitsOf(t).Election; election > 0 {
-		return max(changeWindowMin, election/2)
-	}
-	return changeWindowMin
+	return max(changeWindowMin, target.TraitsOf(t).Election/2)
 }
 
 // park implements workloads.Attention.Sleep.

@@ -133,7 +133,7 @@ func (s *shard) adopt(sum *runs.Summary) error {
 		name = fmt.Sprintf("%s-%d", first, n)
 	}
 	dir := s.path(name)
-	if _, err := os.Stat(filepath.Join(dir, runs.CaseFile)); err == nil {
+	if runs.Exists(filepath.Join(dir, runs.CaseFile)) {
 		repetition := sum.RunDir
 		sum.RunDir = dir
 		return runs.RemoveRun(repetition)

@@ -222,3 +222,9 @@ func (c Config) WriteFile(name, text string) error {
 	}
 	return os.WriteFile(filepath.Join(c.Out, name), []byte(text), 0o644)
 }
+
+// Exists reports whether a file exists and is accessible.
+func Exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}

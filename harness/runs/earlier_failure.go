@@ -19,10 +19,10 @@ import (
 // name has the first unused suffix of the form "-failed-1".
 func moveFailureAside(dir string) (aside string, _ error) {
 	s, err := ReadSummary(dir)
-	if !exists(filepath.Join(dir, SummaryFile)) || (err == nil && !mustKeep(dir, s)) {
+	if !Exists(filepath.Join(dir, SummaryFile)) || (err == nil && !mustKeep(dir, s)) {
 		return "", nil
 	}
-	for n := 1; aside == "" || exists(aside); n++ {
+	for n := 1; aside == "" || Exists(aside); n++ {
 		aside = fmt.Sprintf("%s-failed-%d", filepath.Clean(dir), n)
 	}
 	if err := os.Rename(dir, aside); err != nil {
@@ -34,7 +34,7 @@ func moveFailureAside(dir string) (aside string, _ error) {
 // mustKeep reports whether the run s in dir has a case, a plan that the user has edited, or a failure
 // that no other directory has.
 func mustKeep(dir string, s *Summary) bool {
-	if s.Edited || exists(filepath.Join(dir, CaseFile)) {
+	if s.Edited || Exists(filepath.Join(dir, CaseFile)) {
 		return true
 	}
 	if s.Verdict != checker.FAIL || (s.HasOnlyKnownFailures() && s.TraceHash != "") {
@@ -74,7 +74,7 @@ func (r Runner) settle(aside string, s *Summary) error {
 func inheritFiles(from, to string) error {
 	entries, err := os.ReadDir(from)
 	for _, e := range entries {
-		if target := filepath.Join(to, e.Name()); !exists(target) {
+		if target := filepath.Join(to, e.Name()); !Exists(target) {
 			err = errors.Join(err, os.Rename(filepath.Join(from, e.Name()), target))
 		}
 	}
@@ -96,10 +96,4 @@ func (r Runner) MoveRun(s *Summary, to string) error {
 	summaryErr := WriteSummary(to, s)
 	reportErr := UpdateReport(to, func(page *report.Data) { page.Replay = s.Replay })
 	return errors.Join(summaryErr, reportErr)
-}
-
-// exists reports whether a file exists and is accessible.
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }

@@ -129,7 +129,7 @@ func TestResultsOfTheCorpus(t *testing.T) {
 		saved, err := runs.ReadSummary(dir)
 		require.NoError(t, err, name)
 		require.Equal(t, c.kind, saved.Kind, name)
-		require.Equal(t, c.kind == "loss", exists(filepath.Join(s.verifier().caseDir("a.yaml"), runs.CaseFile)), name)
+		require.Equal(t, c.kind == "loss", runs.Exists(filepath.Join(s.verifier().caseDir("a.yaml"), runs.CaseFile)), name)
 	}
 }
 

@@ -194,7 +194,7 @@ func stillFails(s *runs.Summary, reason string) cases.Answer {
 // caseOfMain returns the case of the run's main failure. Unless the run has one, it shrinks the run within
 // the budget, and makes one.
 func (q *baseQuestion) caseOfMain(ctx context.Context, budget time.Duration) (*cases.Case, error) {
-	if path := filepath.Join(q.sum.RunDir, runs.CaseFile); q.sum.RunDir != "" && exists(path) {
+	if path := filepath.Join(q.sum.RunDir, runs.CaseFile); q.sum.RunDir != "" && runs.Exists(path) {
 		return cases.Read(path)
 	}
 	small, err := q.Shrink(ctx, q.sum, budget)

@@ -32,7 +32,7 @@ const keptBytesMax = 2 << 30
 // been replaced.
 func OwnExecutable() string {
 	const running = "/proc/self/exe"
-	if exists(running) {
+	if runs.Exists(running) {
 		return running
 	}
 	path, _ := os.Executable() // without it, the build is unknown
@@ -151,7 +151,7 @@ func keepFile(f runs.BuildFile) error {
 	if err != nil {
 		return err
 	}
-	if exists(path) {
+	if runs.Exists(path) {
 		return os.Chtimes(path, time.Now(), time.Now())
 	}
 	original, err := os.Open(f.Path)

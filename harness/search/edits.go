@@ -26,7 +26,7 @@ func (vf verifier) editedFunctions(recorded runs.Build) (edited []string, _ erro
 	for i, file := range current.Files {
 		old := recorded.Files[i]
 		kept, err := keptPath(old)
-		if file.OfTest || file.Hash == old.Hash || err != nil || !exists(kept) {
+		if file.OfTest || file.Hash == old.Hash || err != nil || !runs.Exists(kept) {
 			continue
 		}
 		functions, err := differingFunctions(kept, file.Path)

@@ -272,7 +272,7 @@ func (pr printer) printReplay(e Example) {
 	if filepath.Base(dir) == runs.ShrunkDir {
 		dir = filepath.Dir(dir) // its issue has the same steps, and also the command with the seed
 	}
-	if issuePath := filepath.Join(dir, runs.IssueFile); pr.Verbose && dir != "" && exists(issuePath) {
+	if issuePath := filepath.Join(dir, runs.IssueFile); pr.Verbose && dir != "" && runs.Exists(issuePath) {
 		fmt.Fprintln(pr.Stdout, "issue:", issuePath)
 	}
 }

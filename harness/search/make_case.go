@@ -46,7 +46,7 @@ func (sr *Searcher) EnsureCase(ctx context.Context, dir string) error {
 		budget = max(budget, lateCaseBudget)
 	}
 	var c *cases.Case
-	if path := filepath.Join(dir, runs.CaseFile); exists(path) {
+	if path := filepath.Join(dir, runs.CaseFile); runs.Exists(path) {
 		c, err = cases.Read(path)
 	} else if c, err = sr.verifier().makeCaseLate(ctx, dir, recorded, budget); errors.Is(err, errNoCase) {
 		return nil
@@ -63,7 +63,7 @@ func (vf verifier) ensureCauseCase(
 	ctx context.Context, dir string, recorded *runs.Summary, budget time.Duration,
 ) error {
 	path := filepath.Join(dir, runs.CauseCaseFile)
-	if exists(path) || vf.hasChanged(recorded) {
+	if runs.Exists(path) || vf.hasChanged(recorded) {
 		return nil
 	}
 	recorded.Config = vf.withUnrecorded(recorded.Config)
@@ -91,12 +91,12 @@ func (vf verifier) isWorthImproving(c *cases.Case) bool {
 // copyCase saves the case in one run's directory to others, if they and the case exist.
 func copyCase(from string, to ...string) error {
 	path := filepath.Join(from, runs.CaseFile)
-	if !exists(path) {
+	if !runs.Exists(path) {
 		return nil
 	}
 	c, err := cases.Read(path)
 	for _, dir := range to {
-		if err == nil && exists(dir) {
+		if err == nil && runs.Exists(dir) {
 			c, err = saveCase(c, dir)
 		}
 	}
@@ -107,7 +107,7 @@ func copyCase(from string, to ...string) error {
 // that it cannot read, which may come from a later build.
 func saveCase(c *cases.Case, dir string) (*cases.Case, error) {
 	path := filepath.Join(dir, runs.CaseFile)
-	if _, err := cases.Read(path); err != nil && exists(path) {
+	if _, err := cases.Read(path); err != nil && runs.Exists(path) {
 		if err := os.Rename(path, path+".unreadable"); err != nil {
 			return nil, err
 		}
@@ -136,7 +136,7 @@ func (vf verifier) caseOf(failed []*runs.Summary) (*cases.Case, error) {
 	vf.makePortable(c)
 	for _, s := range failed {
 		path := filepath.Join(s.RunDir, runs.CaseFile)
-		if !exists(path) {
+		if !runs.Exists(path) {
 			continue
 		}
 		saved, err := cases.Read(path)

@@ -149,7 +149,7 @@ func (rp *Replayer) Perform(ctx context.Context) (checker.Verdict, error) {
 	}
 	// A user who edits the plan wants to see that very run.
 	isFailure := recorded.Verdict == checker.FAIL && !recorded.Edited
-	hasCase := exists(filepath.Join(rp.ReplayPath, runs.CaseFile))
+	hasCase := runs.Exists(filepath.Join(rp.ReplayPath, runs.CaseFile))
 	// In real time, the system may have changed in a script or a file that its build does not list.
 	mayHaveChanged := func() bool { return rp.verifier().hasChanged(recorded) || (rp.Wall && hasCase) }
 	if rp.recordedCase != nil || (isFailure && mayHaveChanged()) {

@@ -31,7 +31,7 @@ type Comparison struct {
 func (rp *Replayer) reportReplay(ctx context.Context, s *runs.Summary) (checker.Verdict, error) {
 	rp.explain(ctx, s)
 	result, verdict := rp.compare(s)
-	if result.Agree && !rp.Wall && !exists(filepath.Join(rp.ReplayPath, runs.MessagesFile)) {
+	if result.Agree && !rp.Wall && !runs.Exists(filepath.Join(rp.ReplayPath, runs.MessagesFile)) {
 		if err := runs.AdoptInspection(s, rp.ReplayPath, s.RunDir); err != nil {
 			return "", err
 		}
@@ -51,7 +51,7 @@ func (rp *Replayer) reportReplay(ctx context.Context, s *runs.Summary) (checker.
 	}
 	f.Example.Replay = rp.ReplayCommand(rp.ReplayPath) // not a replay of the replay
 	isSameRun := result.Agree && rp.recorded.TraceHash != "" && !rp.recorded.Edited
-	if isSameRun && exists(filepath.Join(rp.ReplayPath, runs.ReportFile)) {
+	if isSameRun && runs.Exists(filepath.Join(rp.ReplayPath, runs.ReportFile)) {
 		// Only the recorded report knows what shrinking has shown, and a debugger uses its steps.
 		f.Example.Dir = rp.ReplayPath
 	}

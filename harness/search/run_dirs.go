@@ -2,7 +2,6 @@ package search
 
 import (
 	"cmp"
-	"os"
 	"path/filepath"
 
 	"ordeal/checker"
@@ -18,14 +17,8 @@ func pageOf(dir, kind string) string {
 	if kind == known.KindInternal {
 		files = []string{runs.CrashFile, runs.ReportFile}
 	}
-	isPresent := func(name string) bool { return exists(filepath.Join(dir, name)) }
+	isPresent := func(name string) bool { return runs.Exists(filepath.Join(dir, name)) }
 	return cmp.Or(xslices.Find(files, isPresent), runs.SummaryFile)
-}
-
-// exists reports whether a file exists and is accessible.
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }
 
 // discardDir removes the directory of a run, if it has one.
@@ -41,7 +34,7 @@ func discardDir(sum *runs.Summary) error {
 // lineageOf returns the directory of the original run from which the run in dir was shrunk, followed by
 // those of all its shrunk runs. They share one case. The result includes dir.
 func lineageOf(dir string) []string {
-	isRun := func(dir string) bool { return exists(filepath.Join(dir, runs.SummaryFile)) }
+	isRun := func(dir string) bool { return runs.Exists(filepath.Join(dir, runs.SummaryFile)) }
 	for filepath.Base(runs.Absolute(dir)) == runs.ShrunkDir && isRun(filepath.Join(dir, "..")) {
 		dir = filepath.Join(dir, "..")
 	}

@@ -52,7 +52,7 @@ func (sr *Searcher) Verify(ctx context.Context, dir string) (cases.Answer, error
 // answerForCause returns the answer for the runs.CauseCaseFile in dir.
 func (vf verifier) answerForCause(ctx context.Context, dir string) (cases.Answer, error) {
 	path := filepath.Join(dir, runs.CauseCaseFile)
-	if !exists(path) {
+	if !runs.Exists(path) {
 		return cannotTell("its case tests only another failure of the same run, which is fixed"), nil
 	}
 	c, err := cases.Read(path)

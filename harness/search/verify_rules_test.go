@@ -206,7 +206,7 @@ func TestWhichRunsShowThatAFailureRemains(t *testing.T) {
 		}
 		require.Equal(t, name == "none", a.Outcome == cases.Fixed, name)
 		require.True(t, c.build.runs[0].FailedOnly)
-		require.Equal(t, a.Run != nil, exists(filepath.Join(dir.path, runs.ReplayDir)), name)
+		require.Equal(t, a.Run != nil, runs.Exists(filepath.Join(dir.path, runs.ReplayDir)), name)
 		require.NotEqual(t, "old", c.build.runs[0].Options["bin"], "the recorded build is not selected")
 		_, err := os.Stat(filepath.Join(dir.path, runs.ReplayDir, runs.CaseFile))
 		require.Equal(t, a.Outcome == cases.StillFails, err == nil, name)
