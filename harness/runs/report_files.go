@@ -141,7 +141,7 @@ func writeMissingIssue(c Config, s *Summary) error {
 		Replay:       s.Replay,
 		Reproduction: c.Reproduction(),
 		Stages:       plannedStages(c, plan),
-		Warnings:     []string{"the run's process died, so it has no history; times count from the start of the schedule"},
+		Warnings:     []string{"the run's process died and left no history; times are those of the schedule"},
 		Violations: []checker.Violation{{
 			Check:     s.Kind,
 			Message:   s.Reason(),
